@@ -8,24 +8,51 @@
 
 enum { RESTART_LEASES = 3 }; /* how long the outbox's own relay may take to start */
 
-/* For a relay that does not fit. A presumed virtual host only delays the relay, because it may be wrong. */
+/* What a relay of another virtual host expects of the outbox's own relay. */
+typedef enum expectation { IS_REPLACED, MAY_RESTART, WILL_RESTART } expectation;
+
+/* A file that has none of the outbox's queues is either a second service's, or has moved and renamed its queues. It has
+ * replaced the outbox's relay if nothing of that one was left when its queues came. Otherwise a clean stop may be the
+ * end of a rolling deploy, but a crash is not. A presumed virtual host may be wrong, so it only delays the relay. */
+static relmq_code expect_own_relay(
+    relmq__db *db, const relmq__settings *s, const relmq__vhost *v, expectation *out, relmq_error *err)
+{
+	*out = IS_REPLACED;
+	bool may_be_second = v->fit == RELMQ__VHOST_SECOND || (v->fit == RELMQ__VHOST_UNCLEAR && v->has_consumer);
+	if (!may_be_second)
+		return RELMQ_OK;
+
+	relmq__last_relay last = { 0 };
+	relmq_code code = relmq__vhost_last_relay(db, s->rabbitmq.vhost, &last, err);
+	if (last.ended_before_queues && !v->has_consumer)
+		return code;
+
+	*out = last.has_crashed && !v->is_presumed ? WILL_RESTART : MAY_RESTART;
+	return code;
+}
+
+/* For a relay that does not fit. */
 static relmq_code may_move(
     relmq__standby *b, relmq__db *db, const relmq__settings *s, const relmq__vhost *v, bool *may, relmq_error *err)
 {
 	relmq__other_relays others;
+	expectation own_relay;
 	relmq_code code = relmq__vhost_other_relays(db, s->rabbitmq.vhost, &others, err);
-	bool is_second = v->fit == RELMQ__VHOST_SECOND || (v->fit == RELMQ__VHOST_UNCLEAR && v->has_consumer);
+	if (code == RELMQ_OK)
+		code = expect_own_relay(db, s, v, &own_relay, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	/* After an outage of the database, the other relay may only be slower to connect. */
-	bool waits_anew = b->until_ms == 0 ? v->is_presumed && v->fit == RELMQ__VHOST_SECOND
-	                                   : relmq__now_ms() - b->looked_ms > s->publisher.lease_ms;
+	bool had_outage = relmq__now_ms() - b->looked_ms > s->publisher.lease_ms;
+	bool waits_anew = b->until_ms == 0 ? own_relay != IS_REPLACED : had_outage;
 	b->looked_ms = relmq__now_ms();
 	if (waits_anew || (others.live > 0 && !relmq__vhost_has_moved_before(v)))
 		b->until_ms = b->looked_ms + RESTART_LEASES * s->publisher.lease_ms;
-	*may = others.live == 0 && relmq__now_ms() >= b->until_ms && !v->record.is_pinned &&
-	    (v->is_presumed || !is_second);
-	return code;
+
+	bool is_awaited = others.live > 0 || own_relay == WILL_RESTART || b->looked_ms < b->until_ms;
+	*may = !is_awaited && !v->record.is_pinned;
+	return RELMQ_OK;
 }
 
 /* Of two relays that write at once, one finds the other's record afterwards. */

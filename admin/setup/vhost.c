@@ -35,14 +35,21 @@ static relmq_code check_move(relmq__setup *u, const relmq__vhost *v, relmq_error
 	return code;
 }
 
+static relmq_code check_file(relmq__setup *u, const relmq__vhost *v, relmq_error *err)
+{
+	relmq_code code = relmq__vhost_check_answers(v, u->settings, &u->rows, err);
+	if (code == RELMQ_OK)
+		code = relmq__vhost_check_sending(&u->db, v, u->settings, &u->rows, err);
+	return code;
+}
+
 bool relmq__setup_check_vhost(relmq__setup *u)
 {
 	relmq__vhost v;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__vhost_compare(&u->db, u->settings, &v, &err);
 	if (code == RELMQ_OK)
-		code = u->moves_outbox ? check_move(u, &v, &err)
-		                       : relmq__vhost_check_answers(&v, u->settings, &u->rows, &err);
+		code = u->moves_outbox ? check_move(u, &v, &err) : check_file(u, &v, &err);
 	if (code == RELMQ_OK && !u->dry_run && v.record.former[0] != '\0') /* before this file adds queues there */
 		(void) !relmq__vhost_forget_former(&u->db, &err);
 	return report(code, &err);
@@ -50,16 +57,20 @@ bool relmq__setup_check_vhost(relmq__setup *u)
 
 /* --- the outbox ------------------------------------------------------------------------------ */
 
-/* Once a relay has run, only a relay knows where the outbox was sent. A file that is only for the tables has the
- * default virtual host, which means nothing. */
+/* A file that is only for the tables has the default virtual host, which means nothing. */
+static bool names_broker(const relmq__settings *s)
+{
+	return s->dlx.queue_count > 0 || strcmp(s->rabbitmq.vhost, "/") != 0 ||
+	    (s->rabbitmq.password != NULL && s->rabbitmq.password[0] != '\0');
+}
+
+/* Once a relay has run, only a relay knows where the outbox was sent. */
 static relmq_code record_first(relmq__setup *u, relmq__vhost *v, relmq_error *err)
 {
 	const relmq__settings *s = u->settings;
-	bool has_broker = s->dlx.queue_count > 0 || strcmp(s->rabbitmq.vhost, "/") != 0 ||
-	    (s->rabbitmq.password != NULL && s->rabbitmq.password[0] != '\0');
 	if (u->dry_run || !v->record.is_readable)
 		return RELMQ_OK;
-	if (has_broker && v->is_presumed && v->fit == RELMQ__VHOST_FITS && !v->record.has_run &&
+	if (names_broker(s) && v->is_presumed && v->fit == RELMQ__VHOST_FITS && !v->record.has_run &&
 	    s->defaults >= RELMQ__DEFAULTS_0_6)
 		return relmq__vhost_write(&u->db, v, s->rabbitmq.vhost, true, err);
 	return v->is_seen ? relmq__vhost_write(&u->db, v, v->name, false, err) : RELMQ_OK;
@@ -70,6 +81,14 @@ bool relmq__setup_record_vhost(relmq__setup *u)
 	relmq__vhost v;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__vhost_compare(&u->db, u->settings, &v, &err);
+
+	/* This file has no queues, so a virtual host that it names can only be meant for a relay. */
+	const relmq__queue_rows no_rows = { 0 };
+	if (code == RELMQ_OK && strcmp(u->settings->rabbitmq.vhost, "/") != 0)
+		code = relmq__vhost_check_sending(&u->db, &v, u->settings, &no_rows, &err);
+	if (code == RELMQ_ECONFIG)
+		return report(code, &err);
+
 	if (code == RELMQ_OK)
 		code = record_first(u, &v, &err);
 	return relmq__setup_rows_written(code, "the virtual hosts", &err);

@@ -128,6 +128,33 @@ relmq_code relmq__vhost_other_relays(relmq__db *db, const char *vhost, relmq__ot
 	return unless_denied(db, code);
 }
 
+/* A clean stop releases the shards, and dates them. After a crash they keep their owner, whose last report has the
+ * time. */
+relmq_code relmq__vhost_last_relay(relmq__db *db, const char *vhost, relmq__last_relay *out, relmq_error *err)
+{
+	enum { HAS_RUN, HAS_CRASHED, ENDED_US };
+	MYSQL_RES *rows = NULL;
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT MAX(l.epoch) > 0, MAX(l.owner <> ''), MAX(COALESCE(CAST(JSON_EXTRACT(IF(JSON_VALID(r.report),"
+	    " r.report, NULL), '$.at_us') AS SIGNED), %s)) FROM outbox_lease l LEFT JOIN outbox_relay r USING (owner)",
+	    RELMQ__EPOCH_US("l.expires_at"));
+	if (code != RELMQ_OK)
+		return code;
+
+	MYSQL_ROW row = mysql_fetch_row(rows);
+	bool has_run = relmq__field_number(row[HAS_RUN]) != 0;
+	long long ended_us = relmq__field_number(row[ENDED_US]);
+	out->has_crashed = relmq__field_number(row[HAS_CRASHED]) != 0;
+	mysql_free_result(rows);
+
+	int64_t older_queues = 0;
+	code = relmq__db_number(db, 0, &older_queues, err,
+	    "SELECT COUNT(*) FROM relmq_layout WHERE vhost = %s:bytes AND %s < %lld", vhost,
+	    RELMQ__EPOCH_US("changed_at"), ended_us);
+	out->ended_before_queues = has_run && code == RELMQ_OK && older_queues == 0;
+	return unless_denied(db, code);
+}
+
 const char *relmq__vhost_of_process(const relmq__reports *reports, const char *relay)
 {
 	for (size_t i = 0; i < reports->process_count; i++) {
@@ -305,6 +332,27 @@ relmq_code relmq__vhost_check_relay(const relmq__vhost *v, const relmq__settings
 	    "the outbox sends to another virtual host, %.32s: run only relmq-consumer, " RELMQ__VHOST_REMEDY, v->name);
 }
 
+/* A file of another virtual host is either a further consumer's, or a move that lacks --move-outbox. It is taken for
+ * the former if its virtual host has recorded queues, or while the installation is new. */
+relmq_code relmq__vhost_check_sending(
+    relmq__db *db, const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err)
+{
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	bool admits_relay = relmq__vhost_check_relay(v, s, &ignored) == RELMQ_OK;
+	if (admits_relay || !v->record.has_run || has_queue_in(rows, s->rabbitmq.vhost))
+		return RELMQ_OK;
+
+	relmq__other_relays others;
+	relmq_code code = relmq__vhost_other_relays(db, s->rabbitmq.vhost, &others, err);
+	if (code != RELMQ_OK || others.live > 0)
+		return code;
+
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "nothing could be sent: the outbox has the virtual host %.32s, where no relay runs; to move it, add"
+	    " --move-outbox; if this file only consumes, start that relay first",
+	    v->name);
+}
+
 /* An outbox that is named with its database may be a second one. */
 static bool replies(const relmq__statement *statements, size_t count)
 {
@@ -327,20 +375,22 @@ static bool answers(const relmq__settings *s, const relmq__consumer_queue *q)
 	    (has_reply && s->defaults >= RELMQ__DEFAULTS_0_6);
 }
 
-/* Three kinds of file pass: one that empties its queues after a move, one that may have worked before anything was
- * recorded, and one whose relay will move the outbox by itself. Their consumers hold each command that they
- * cannot answer. */
+/* Three kinds of file pass: one whose relay may move the outbox by itself, one that may have worked before anything was
+ * recorded, and one that empties its queues after a move. Their consumers hold each command that they cannot answer. */
 relmq_code relmq__vhost_check_answers(
     const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err)
 {
-	if (v->fit == RELMQ__VHOST_FITS || (v->is_presumed && has_queue_in(rows, s->rabbitmq.vhost)))
+	bool may_move = !v->record.is_pinned && s->defaults < RELMQ__DEFAULTS_0_6;
+	if (v->fit == RELMQ__VHOST_FITS || may_move)
 		return RELMQ_OK;
-	bool may_move = v->is_presumed || (!v->record.is_pinned && s->defaults < RELMQ__DEFAULTS_0_6);
+	if (v->is_presumed && has_queue_in(rows, s->rabbitmq.vhost))
+		return RELMQ_OK;
+
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
 		const relmq__consumer_queue *q = &s->consumer.queues[i];
 		bool empties =
 		    strcmp(v->record.former, s->rabbitmq.vhost) == 0 && relmq__queue_rows_find(rows, q->queue) != NULL;
-		if (answers(s, q) && !empties && !(may_move && is_in(rows, q->queue, v->name)))
+		if (answers(s, q) && !empties && !(v->is_presumed && is_in(rows, q->queue, v->name)))
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 			    "queue %.30s must answer, but the outbox has the virtual host %.30s: " RELMQ__VHOST_REMEDY,
 			    q->queue, v->name);

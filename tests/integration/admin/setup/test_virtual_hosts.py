@@ -117,11 +117,11 @@ class SecondRelay(TwoHosts):
 
 class Answers(TwoHosts):
     def test_setup_and_the_consumer_refuse(self):
-        self.configure(audit=True)
+        self.configure(defaults="0.6", audit=True)
         self.call("relmq", "setup")
         reply = {"kind": "sql",
                  "statements": ["INSERT INTO message_outbox (routing_key, payload) SELECT :reply_to, ''"]}
-        for keys in PARTICIPANT, SAGAS, {"defaults": "0.6", "consumer": {"queues": [queue("ask", handler=reply)]}}:
+        for keys in PARTICIPANT, SAGAS, {"consumer": {"queues": [queue("ask", handler=reply)]}}:
             for command, status in (["relmq", "setup"], 1), (["relmq-consumer"], 2):
                 self.assertRegex(self.call(*command, config=self.second | keys, status=status),
                                  "must answer.*second relmq database.*--move-outbox")
@@ -141,6 +141,23 @@ class Answers(TwoHosts):
         self.until(lambda: orders.sql("SELECT state FROM message_saga"), "4")
         self.until_effects(1)
         self.until(lambda: "commands of a saga" not in str(self.problems()))
+
+    def test_a_consumer_that_cannot_read_the_record_holds_no_command_with_defaults_0_5(self):
+        """The oldest queue is in a virtual host that the outbox does not use."""
+        self.configure(defaults="0.5")
+        self.call("relmq", "setup")
+        self.call("relmq", "setup", "--move-outbox", config=self.second)
+        self.start("relmq-publisher", config=self.second)
+        self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
+        self.addCleanup(self.sql, f"DROP USER {self.name}")
+        for table in self.sql("SHOW TABLES").split():
+            if not table.startswith("outbox_"):
+                self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {self.name}")
+
+        orders = self.start_saga()
+        self.start("relmq-consumer", config=self.second | {"mysql": {"user": self.name}})
+        self.until(lambda: orders.sql("SELECT state FROM message_saga"), "4")
+        self.until_effects(1)
 
     def test_a_command_waits_although_the_queues_have_the_same_names(self):
         self.configure(consumer={"queues": [queue("events"), queue("refund", undoes="events")]})
@@ -341,10 +358,62 @@ class Move(TwoHosts):
         self.call("relmq", "setup", "--move-outbox", config=self.edited)
         self.assertNotIn("relmq resend", self.problems(self.edited)["queue-lost"])
 
-    def test_a_file_that_also_renames_all_queues_needs_the_option(self):
-        self.stop(self.begin())
+
+class MoveAndRename(TwoHosts):
+    """The new file has another virtual host, and none of the old file's queues."""
+
+    def begin(self, **keys):
+        self.configure(**keys)
+        self.call("relmq", "setup")
+        old = self.start("relmq", "run")
+        self.write()
+        self.until_effects(40)
+        return old
+
+    def expect_flow(self, config):
+        self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('events', '{}')")
+        self.until_effects(41)
+        self.assertEqual(self.sql(RECORD), self.other)
+        self.until(lambda: self.capture("relmq", "status", "--problems", config=config, status=(0, 1)).returncode, 0)
+
+    def test_stop_setup_start_needs_no_wait(self):
+        self.stop(self.begin(defaults="0.5", publisher={"lease": "10m"}))
+        participant = self.edited | {"consumer": {"queues": [queue("events"), queue("refund", undoes="events")]}}
+        self.call("relmq", "setup", config=participant)
+        self.start("relmq", "run", config=participant)
+        self.expect_flow(participant)
+
+    def test_after_a_kill(self):
+        self.begin(defaults="0.5", consumer={"report_interval": "1s"}).kill()
         self.call("relmq", "setup", config=self.second)
-        relay = self.start("relmq", "run", config=self.second)
-        self.until(lambda: "--move-outbox" in self.problems(self.second).get("vhost-differs", ""))
+        self.start("relmq", "run", config=self.second)
+        self.expect_flow(self.second)
+
+    def test_a_live_relay_prevents_it_until_it_stops(self):
+        old = self.begin(defaults="0.5")
+        self.call("relmq", "setup", config=self.second)
+        self.start("relmq", "run", config=self.second)
+        self.until_stood_by(7)
+        self.assertEqual(self.sql(RECORD), self.name)
+        self.assertIn("change no exit status", self.call("relmq", "status", "--problems"))
+
+        self.stop(old)
+        self.expect_flow(self.second)
+
+    def test_with_defaults_0_6_a_setup_after_which_nothing_is_sent_fails(self):
+        self.stop(self.begin(defaults="0.6"))
+        for config in self.second, self.second, self.edited, self.edited | NO_QUEUES:
+            self.assertRegex(self.call("relmq", "setup", config=config, status=1), "nothing could be.*--move-outbox")
+        self.assertEqual(manage("GET", f"queues/{self.other}"), [])
+
         self.call("relmq", "setup", "--move-outbox", config=self.second)
-        self.until_logged(relay, "owns 16")
+        self.start("relmq", "run", config=self.second)
+        self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('events', '{}')")
+        self.until_effects(41)
+
+    def test_with_defaults_0_6_a_known_consumer_of_another_virtual_host_passes_setup(self):
+        old = self.begin(defaults="0.6")
+        self.call("relmq", "setup", config=self.second)
+        self.stop(old)
+        self.call("relmq", "setup", config=self.second)
+        self.assertEqual(self.sql(RECORD), self.name)
