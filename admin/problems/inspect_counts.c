@@ -1,8 +1,8 @@
 /* admin/problems/inspect_counts.c - counts whole tables, as far as half a second allows.
  *
  * Sent rows and finished ids are kept for days, and monitoring asks every few seconds. So only a short history is
- * counted, and the size of a long one comes from InnoDB's statistics. Before defaults 0.6, an estimate is replaced by a
- * count if time is left, because scripts for earlier releases expect exact numbers. */
+ * counted, and the size of a long one comes from InnoDB's statistics. Before defaults 0.6, `relmq status` replaces an
+ * estimate by a count if time is left, because scripts for earlier releases expect exact numbers. */
 #include <strings.h>
 
 #include "admin/problems/parts.h"
@@ -283,8 +283,10 @@ void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s, relmq__counting co
 		    (counts_lists || all[i].out != &counts->deferred_keys))
 			count_before(db, all[i].sql, deadline_ms, all[i].out, counts);
 	count_sent(db, deadline_ms, counts);
-	if (counting == RELMQ__COUNT_ALL)
-		count_inbox(db, s, deadline_ms);
+	if (counting != RELMQ__COUNT_ALL)
+		return;
+
+	count_inbox(db, s, deadline_ms);
 	if (s->settings->defaults < RELMQ__DEFAULTS_0_6)
 		replace_estimates(db, counts, deadline_ms);
 }

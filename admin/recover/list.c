@@ -182,15 +182,15 @@ static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, r
 	return judge_and_send(r, NULL, err);
 }
 
-static bool has_renamed_event(const relmq__resender *r)
+static bool has_renamed_pair(const relmq__resender *r)
 {
 	for (const relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++)
-		if (row->renamed_pairs > 0 && row->exchange[0] != '\0')
+		if (row->renamed_pairs > 0)
 			return true;
 	return false;
 }
 
-/* No table says which queue had an earlier name, but each such name stands for one queue. So an event has reached all
+/* No table says which queue had an earlier name, but each such name stands for one queue. So a message has reached all
  * its queues, unless more of them lack it than earlier names have it. */
 static void count_renamed(relmq__resender *r)
 {
@@ -206,7 +206,7 @@ static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, rel
 	relmq_code code = surveys_first ? relmq__resend_survey(r, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		code = list_chosen(r, after, last, err);
-	if (code == RELMQ_OK && !surveys_first && has_renamed_event(r))
+	if (code == RELMQ_OK && !surveys_first && has_renamed_pair(r))
 		code = relmq__resend_survey(r, err);
 
 	count_renamed(r);

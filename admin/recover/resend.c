@@ -28,7 +28,7 @@ static const char *const left_alone[VERDICTS][2] = {
 	                   " never --all for a retired queue" },
 	[UNANSWERED] = { "are left alone: their service has not answered" },
 	[RENAMED] = { "are left alone: the inbox has them under a name that no queue has now, and no table tells which"
-	              " subscriber had that name; --all may repeat their effects" },
+	              " queue had that name; --all may repeat their effects" },
 	[DONE_BEFORE_RENAMING] = { "have taken effect under a name that no queue has now, so --all would repeat their"
 	                           " effects" },
 	[WITHHELD] = { "are left alone: their exchange would reach a queue that has dropped, given up or forgotten them" },
@@ -113,6 +113,8 @@ static relmq_code conclude(const relmq__resender *r, relmq_error *err)
 
 	relmq_code code = relmq__fail(
 	    err, RELMQ_EINVAL, 0, "%llu message(s) may be lost and are not sent again: see the reasons above", undone);
+	if (r->only_missing) /* came with 0.6.0, so no earlier script has it */
+		return code;
 	return relmq__program_warn_before_0_6(r->settings, "resend", code, err);
 }
 

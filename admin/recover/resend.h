@@ -52,7 +52,7 @@ typedef struct relmq__sent_row {
 	bool harms_a_queue;      /* the event must not reach one of its receivers again */
 	bool is_resent;          /* through its exchange, for an earlier receiver */
 	unsigned earlier_names;  /* of queues, under which the inbox has the id */
-	unsigned lacking_queues; /* that expect such an event, and lack it under their present names */
+	unsigned lacking_queues; /* that expect this id, and lack it under their present names */
 	unsigned renamed_pairs;  /* with the verdict RENAMED, which are counted when the page ends */
 } relmq__sent_row;
 
@@ -142,7 +142,7 @@ RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q
 
 /* --- survey.c -------------------------------------------------------------------------------- */
 
-/** Sets `harms_a_queue` and `lacking_queues` of the page's events. Overwrites r->pairs, and moves r->receivers. */
+/** Sets `harms_a_queue` and `lacking_queues` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
 RELMQ_CHECK relmq_code relmq__resend_survey(relmq__resender *r, relmq_error *err);
 
 /* --- send.c ---------------------------------------------------------------------------------- */

@@ -1,5 +1,5 @@
-/* admin/recover/survey.c - asks every subscriber about a page's events, also those that the options do not choose. Two
- * questions need all of them: whether an event may pass its exchange again, and whose effect an earlier name has. */
+/* admin/recover/survey.c - asks every queue about a page's messages, also the queues that the options do not choose. Two
+ * questions need all of them: whether an event may pass its exchange again, and which queue had an earlier name. */
 #include "admin/recover/resend.h"
 
 /* A queue that has done or parked the event drops a copy. One that lacks it is repaired by the copy. */
@@ -42,11 +42,39 @@ static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *q, relmq_err
 	return code;
 }
 
+/* A writer may give one id to its messages for several queues. The earlier name that has the id may then be that of
+ * any of them. */
+static relmq_code count_namesakes(relmq__resender *r, relmq_error *err)
+{
+	MYSQL_RES *counts = NULL;
+	relmq_code code = relmq__db_askf(&r->db, &counts, err,
+	    "SELECT o.id, COUNT(DISTINCT l.queue) FROM message_outbox o FORCE INDEX (PRIMARY)"
+	    " STRAIGHT_JOIN message_outbox same FORCE INDEX (msg_id) ON same.msg_id = o.msg_id AND same.exchange = ''"
+	    " STRAIGHT_JOIN relmq_layout l ON l.queue = same.routing_key"
+	    " LEFT JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.consumer = l.inbox AND i.msg_id = o.msg_id"
+	    " WHERE o.id BETWEEN %lld AND %lld AND o.exchange = '' AND l.inbox IS NOT NULL AND i.msg_id IS NULL"
+	    " GROUP BY o.id ORDER BY o.id",
+	    (long long) r->rows[0].id, (long long) r->rows[r->row_count - 1].id);
+
+	relmq__sent_row *row = r->rows;
+	for (MYSQL_ROW count; code == RELMQ_OK && (count = mysql_fetch_row(counts)) != NULL;) {
+		int64_t id = relmq__field_number(count[0]);
+		while (row->id < id)
+			row++;
+		if (row->id == id)
+			row->lacking_queues = (unsigned) relmq__field_number(count[1]);
+	}
+	mysql_free_result(counts);
+	return code;
+}
+
 relmq_code relmq__resend_survey(relmq__resender *r, relmq_error *err)
 {
 	relmq_code code = relmq__receivers_add_others(r, err);
 	for (size_t i = 0; code == RELMQ_OK && i < r->receiver_count; i++)
 		code = ask_receiver(r, &r->receivers[i], err);
+	if (code == RELMQ_OK && r->has_index && !r->finder.queues.unreadable)
+		code = count_namesakes(r, err);
 
 	/* A service that does not list its queues may have any subscriber. */
 	bool knows_all = relmq__receivers_unanswered(r) == NULL;

@@ -23,14 +23,14 @@ endfunction()
 
 set(since_0_2 sagas checks watching)
 set(since_0_3 ${since_0_2} resize calls adopted actions variables chart)
-set(since_0_4 ${since_0_3} no_broker change_over pause rate reading losses first_steps)
+set(since_0_4 ${since_0_3} no_broker change_over bindings pause rate reading losses first_steps)
 set(since_0_5 ${since_0_4} defaults missing set_aside outage erase services)
 set(since_0_6 ${since_0_5} key_from embedded cxx retired given_up resent accepted recorded_host)
 relmq_release(0.1.0 d68108868e8699cb07d57fd71042ead5904854f1 partitions)
 relmq_release(0.2.0 b3bc83a25bbfb99feda1787366f09e26bd7df474 partitions restored ${since_0_2})
 relmq_release(0.3.0 79f4b5aa0c1aac05f06a6a50fe5f09bde5b6ef2a ${since_0_3})
-relmq_release(0.4.0 35913300698991d9e967dc2d820699af6bc9700e audit bindings ${since_0_4})
-relmq_release(0.5.0 89ca5974c040f65af1eef9366bde880bd2798aad bindings virtual_hosts ${since_0_5})
+relmq_release(0.4.0 35913300698991d9e967dc2d820699af6bc9700e audit ${since_0_4})
+relmq_release(0.5.0 89ca5974c040f65af1eef9366bde880bd2798aad virtual_hosts ${since_0_5})
 relmq_release(0.6.0 6963f411c5ee4165a04e3725837cfc8850665bc5 ${since_0_6})
 
 # The gate checks what the last release has stored, the programs made for it, and its variables and defaults.

@@ -69,6 +69,9 @@ class Bindings(OldAndNew):
         self.until_logged(new, "is in force")
         self.expect_routes(OLD, billing=["order.placed", "order.paid"], mail=[])
 
+    def prune_with_defaults_0_6(self):
+        return self.call(NEW / "relmq", "setup", "--prune", config={"defaults": "0.6"})
+
     @unittest.skipIf(VERSION < (0, 5), "guards came with 0.5.0")
     def test_its_consumers_park_the_events_of_a_binding_that_today_has_pruned(self):
         self.sql("CREATE TABLE got (n SERIAL, queue VARCHAR(9), id VARCHAR(40))")
@@ -83,10 +86,10 @@ class Bindings(OldAndNew):
         newer_file = self.start(OLD / "relmq-consumer")
         self.until_sql("SELECT COUNT(*) FROM relmq_consumer", 1)
         self.subscribe({"billing": ["order.placed"]})
-        self.assertIn(f"stop pid {newer_file.pid}", self.call(NEW / "relmq", "setup", "--prune"))
+        self.assertEqual(f"stop pid {newer_file.pid}" in self.prune_with_defaults_0_6(), VERSION < (0, 6))
         self.assertEqual(self.number("SELECT SUM(postponed) FROM relmq_binding_guard"), 0)  # or it would bind again
         self.stop(newer_file)
-        self.set_up(NEW, "--prune")
+        self.prune_with_defaults_0_6()
         self.call(NEW / "relmq", "queue", "resume", "billing")
         self.start(OLD / "relmq-consumer")
         self.until(lambda: (self.sql("SELECT id FROM got"), self.parked()), ("placed", 1))

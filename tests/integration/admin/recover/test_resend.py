@@ -281,12 +281,15 @@ class Losses(Subscribers):
         self.change_name("orders", "mails")
         self.assertIn("4 have taken effect under a name", self.relmq("resend", "--yes"))
 
-    def test_the_earlier_name_of_one_subscriber_hides_no_loss_of_another(self):
+    def test_the_earlier_name_of_one_queue_hides_no_loss_of_another(self):
+        """Both queues expect m1, an event, and m2, which the writer has sent to each."""
         self.publish([1])
+        self.publish([2], "orders", "")
+        self.publish([2], "mails", "")
         self.purge("mails")
-        self.consume_until("got", 1)
+        self.consume_until("got", 2)
         self.change_name("orders")
-        self.assertIn("1 are left alone: the inbox has them under a name",
+        self.assertIn("2 are left alone: the inbox has them under a name",
                       self.relmq("resend", "--queue", "mails", "--yes", status=1))
 
     def test_a_message_that_is_dropped_sent_anew_and_lost(self):

@@ -59,6 +59,7 @@ class Retention(Shop):
         self.were_sent([1, 3])
         self.sql("UPDATE relmq_layout SET finished_at = NOW(); INSERT INTO relmq_consumer"
                  " SET id = UUID(), queue = 'orders', report = '{}', reported_at = NOW(), expires_at = NOW()")
+        self.configure(defaults="0.6")
         self.assertIn("2 are left alone: no retention is recorded (consumer.inbox_retention of queue orders)",
                       self.relmq("resend", "--yes", status=1))
         self.assertEqual(self.count("message_outbox WHERE status = 0"), 0)

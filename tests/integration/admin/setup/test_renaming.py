@@ -92,7 +92,9 @@ class Renaming(Deploys):
         self.deploy(OLD)
         self.send(1)
         if "rabbitmq" in self.servers:
-            self.assertIn("let it run empty", self.retire("sales", "--to", "orders", status=1))
+            retire = "relmq", "queue", "retire", "sales", "--to", "orders"
+            self.assertRegex(self.call(*retire), "warning: .* let it run empty")
+            self.assertIn("let it run empty", self.call(*retire, "--yes", config={"defaults": "0.6"}, status=1))
         self.consume_until(lambda: 1 in self.effects(), True)
         self.retire("sales", "--to", "orders")
         self.assertEqual(self.effects(), [1])
@@ -193,6 +195,7 @@ class Audited(Deploys):
         self.lose_after_the_move(self.release("sales", "order.placed"), [])
 
     def test_a_loss_that_the_audit_has_not_reached_keeps_the_old_queue(self):
+        self.configure(defaults="0.6")
         self.send(2, "orders", "")
         self.purge("orders")
         self.send(1, "orders", "")
