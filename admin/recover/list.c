@@ -185,19 +185,9 @@ static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, r
 static bool has_renamed_pair(const relmq__resender *r)
 {
 	for (const relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++)
-		if (row->renamed_pairs > 0)
+		if (row->renamed.with_older_name + row->renamed.others > 0)
 			return true;
 	return false;
-}
-
-/* No table says which queue had an earlier name, but each such name stands for one queue. So a message has reached all
- * its queues, unless more of them lack it than earlier names have it. */
-static void count_renamed(relmq__resender *r)
-{
-	for (const relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
-		bool may_be_lost = row->lacking_queues > row->earlier_names;
-		r->counts[may_be_lost ? RENAMED : DONE_BEFORE_RENAMING] += row->renamed_pairs;
-	}
 }
 
 static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
@@ -209,7 +199,7 @@ static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, rel
 	if (code == RELMQ_OK && !surveys_first && has_renamed_pair(r))
 		code = relmq__resend_survey(r, err);
 
-	count_renamed(r);
+	relmq__count_renamed(r);
 	return code;
 }
 

@@ -36,9 +36,15 @@ typedef enum relmq__resend_verdict {
 typedef struct relmq__receiver { /* a queue whose messages are compared */
 	relmq__subscriber to;    /* to.inbox is NULL if neither this database nor a service consumes the queue */
 	int64_t given_up_us;     /* a person has acknowledged the loss of what the queue lacked until this time */
+	int64_t first_id_us;     /* the time of the oldest id under its present name; 0: none, or not known */
 	bool is_chosen;          /* by the options; the others are only asked by survey.c */
 	unsigned long long missing;
 } relmq__receiver;
+
+/** A number of queues, by whether the present name of each is known to be older than a message. */
+typedef struct relmq__by_name {
+	unsigned with_older_name, others;
+} relmq__by_name;
 
 typedef struct relmq__sent_row {
 	int64_t id, created_us, sent_us;
@@ -49,11 +55,11 @@ typedef struct relmq__sent_row {
 	bool was_dropped; /* by publisher.unroutable */
 	/* Results. */
 	bool has_receiver;
-	bool harms_a_queue;      /* the event must not reach one of its receivers again */
-	bool is_resent;          /* through its exchange, for an earlier receiver */
-	unsigned earlier_names;  /* of queues, under which the inbox has the id */
-	unsigned lacking_queues; /* that expect this id, and lack it under their present names */
-	unsigned renamed_pairs;  /* with the verdict RENAMED, which are counted when the page ends */
+	bool harms_a_queue;     /* the event must not reach one of its receivers again */
+	bool is_resent;         /* through its exchange, for an earlier receiver */
+	unsigned earlier_names; /* of queues, under which the inbox has the id */
+	relmq__by_name lacking; /* the queues that expect this id, and lack it under their present names */
+	relmq__by_name renamed; /* the pairs with the verdict RENAMED, which are counted when the page ends */
 } relmq__sent_row;
 
 typedef struct relmq__pair {
@@ -142,7 +148,11 @@ RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q
 
 /* --- survey.c -------------------------------------------------------------------------------- */
 
-/** Sets `harms_a_queue` and `lacking_queues` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
+/** Counts the queue, which may be NULL, in `count`. */
+void relmq__count_by_name(relmq__by_name *count, const relmq__receiver *q, const relmq__sent_row *row);
+/** Gives the page's RENAMED pairs their final verdicts in r->counts. Call after a survey, if there are such pairs. */
+void relmq__count_renamed(relmq__resender *r);
+/** Sets `harms_a_queue` and `lacking` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
 RELMQ_CHECK relmq_code relmq__resend_survey(relmq__resender *r, relmq_error *err);
 
 /* --- send.c ---------------------------------------------------------------------------------- */

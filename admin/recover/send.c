@@ -150,7 +150,7 @@ relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error
 			continue;
 		}
 		if (v == RENAMED) {
-			row->renamed_pairs++;
+			relmq__count_by_name(&row->renamed, q, row);
 			continue;
 		}
 		if (row->is_resent && v == MISSING)

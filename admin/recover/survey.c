@@ -2,6 +2,14 @@
  * questions need all of them: whether an event may pass its exchange again, and which queue had an earlier name. */
 #include "admin/recover/resend.h"
 
+void relmq__count_by_name(relmq__by_name *count, const relmq__receiver *q, const relmq__sent_row *row)
+{
+	if (q != NULL && q->first_id_us != 0 && q->first_id_us < row->sent_us)
+		count->with_older_name++;
+	else
+		count->others++;
+}
+
 /* A queue that has done or parked the event drops a copy. One that lacks it is repaired by the copy. */
 static bool is_harmed_by_copy(const relmq__pair *p, const relmq__where *place)
 {
@@ -37,7 +45,7 @@ static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *q, relmq_err
 		bool is_expected =
 		    relmq__subscriber_expects(&q->to, row->exchange, row->routing_key, row->sent_us) != NULL;
 		if (r->pairs[i].verdict == RENAMED && is_expected)
-			row->lacking_queues++;
+			relmq__count_by_name(&row->lacking, q, row);
 	}
 	return code;
 }
@@ -62,7 +70,7 @@ static relmq_code count_namesakes(relmq__resender *r, relmq_error *err)
 		while (row->id < id)
 			row++;
 		if (row->id == id)
-			row->lacking_queues = (unsigned) relmq__field_number(count[1]);
+			row->lacking.others = (unsigned) relmq__field_number(count[1]);
 	}
 	mysql_free_result(counts);
 	return code;
@@ -81,4 +89,17 @@ relmq_code relmq__resend_survey(relmq__resender *r, relmq_error *err)
 	for (size_t i = 0; !knows_all && i < r->row_count; i++)
 		r->rows[i].harms_a_queue = true;
 	return code;
+}
+
+/* No table says which queue had an earlier name, but each such name stands for one queue. So a message has reached all
+ * its queues, unless more of them lack it than earlier names have it. In that case the earlier names belong to the
+ * queues whose present names are new, if they are enough for those. */
+void relmq__count_renamed(relmq__resender *r)
+{
+	for (const relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
+		bool enough_for_all = row->lacking.with_older_name + row->lacking.others <= row->earlier_names;
+		bool enough_for_others = row->lacking.others <= row->earlier_names;
+		r->counts[enough_for_all ? DONE_BEFORE_RENAMING : RENAMED] += row->renamed.with_older_name;
+		r->counts[enough_for_others ? DONE_BEFORE_RENAMING : RENAMED] += row->renamed.others;
+	}
 }

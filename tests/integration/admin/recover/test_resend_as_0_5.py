@@ -202,7 +202,7 @@ class WithTheAudit(Operator):
         self.until_sql("SELECT SUM(missing) FROM relmq_audit", 20)
         self.relmq("acknowledge")
 
-        self.assertRegex(self.resend("--missing"), "20 are left alone: `relmq ack.*\nthe relay sends 0 ")
+        self.assertRegex(self.resend("--missing"), "20 are left alone: `relmq ack(.*\n)+the relay sends 0 ")
         self.assertIn("sends 20 ", self.resend())
         self.until_count("got", 40)
 
