@@ -47,8 +47,8 @@ typedef struct relmq__rule_variant {
 
 extern const relmq__rule_variant relmq__rules_without_broker[]; /* a NULL name ends the table */
 
-/** A rule that came after 0.4.0. With earlier defaults, its yes sets the exit status only if messages stand still or are
- *  lost. */
+/** A rule that came after 0.4.0. With earlier defaults, its yes sets the exit status only if messages stand still or
+ *  are lost. */
 typedef struct relmq__rule_release {
 	const char *name;
 	relmq__defaults since; /* the first defaults whose release has the rule */

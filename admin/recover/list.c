@@ -192,12 +192,12 @@ static bool has_renamed_pair(const relmq__resender *r)
 
 static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
 {
-	bool surveys_first = r->why_exchange != NULL;
-	relmq_code code = surveys_first ? relmq__resend_survey(r, err) : RELMQ_OK;
+	bool asks_first = r->why_exchange != NULL;
+	relmq_code code = asks_first ? relmq__ask_all_queues(r, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		code = list_chosen(r, after, last, err);
-	if (code == RELMQ_OK && !surveys_first && has_renamed_pair(r))
-		code = relmq__resend_survey(r, err);
+	if (code == RELMQ_OK && !asks_first && has_renamed_pair(r))
+		code = relmq__ask_all_queues(r, err);
 
 	relmq__count_renamed(r);
 	return code;

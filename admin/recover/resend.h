@@ -37,7 +37,7 @@ typedef struct relmq__receiver { /* a queue whose messages are compared */
 	relmq__subscriber to;    /* to.inbox is NULL if neither this database nor a service consumes the queue */
 	int64_t given_up_us;     /* a person has acknowledged the loss of what the queue lacked until this time */
 	int64_t first_id_us;     /* the time of the oldest id under its present name; 0: none, or not known */
-	bool is_chosen;          /* by the options; the others are only asked by survey.c */
+	bool is_chosen;          /* by the options; the others are only asked by all_queues.c */
 	unsigned long long missing;
 } relmq__receiver;
 
@@ -146,14 +146,14 @@ const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *
 /** Gives each of r->pairs its verdict. With a `q` of NULL, the pairs are rows of no receiver. */
 RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_error *err);
 
-/* --- survey.c -------------------------------------------------------------------------------- */
+/* --- all_queues.c ---------------------------------------------------------------------------- */
 
 /** Counts the queue, which may be NULL, in `count`. */
 void relmq__count_by_name(relmq__by_name *count, const relmq__receiver *q, const relmq__sent_row *row);
-/** Gives the page's RENAMED pairs their final verdicts in r->counts. Call after a survey, if there are such pairs. */
+/** Gives the page's RENAMED pairs their final verdicts in r->counts. If there are any, ask all queues first. */
 void relmq__count_renamed(relmq__resender *r);
 /** Sets `harms_a_queue` and `lacking` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
-RELMQ_CHECK relmq_code relmq__resend_survey(relmq__resender *r, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *err);
 
 /* --- send.c ---------------------------------------------------------------------------------- */
 

@@ -1,7 +1,7 @@
 /* admin/recover/send.c - gives missing messages to the relay, each for its one queue.
  *
- * A row that names only that queue is made PENDING. Any other message gets a new row for the queue, from this command or
- * from the relay. Each statement commits by itself, so the command may be repeated after a kill. */
+ * A row that names only that queue is made PENDING. Any other message gets a new row for the queue, from this command
+ * or from the relay. Each statement commits by itself, so the command may be repeated after a kill. */
 #include <string.h>
 
 #include "admin/recover/resend.h"

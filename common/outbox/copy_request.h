@@ -9,8 +9,8 @@
 #include "db/session.h"
 #include "outbox/status.h"
 
-/* The property: an object with a member for each queue, whose name is in hex digits. A relay before 0.7.0 abandons a row
- * that has it. */
+/* The property: an object with a member for each queue, whose name is in hex digits. A relay before 0.7.0 abandons a
+ * row that has it. */
 #define RELMQ__COPY_TO "copy_to"
 /* The SQL condition that a row, whose alias is given, waits for a relay to copy it. It is never NULL. */
 #define RELMQ__REQUESTS_COPIES(o) \

@@ -1,4 +1,4 @@
-"""With defaults 0.5, `relmq resend` does what scripts for that release expect, and with the rights that it asked for."""
+"""With defaults 0.5, `relmq resend` does what scripts for that release expect, with the rights that it asked for."""
 
 from tests.rig import ENV, KILLED, gate
 

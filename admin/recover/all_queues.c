@@ -1,5 +1,6 @@
-/* admin/recover/survey.c - asks every queue about a page's messages, also the queues that the options do not choose. Two
- * questions need all of them: whether an event may pass its exchange again, and which queue had an earlier name. */
+/* admin/recover/all_queues.c - asks every queue about a page's messages, also the queues that the options do not
+ * choose. Two questions need all of them: whether an event may pass its exchange again, and which queue had an earlier
+ * name. */
 #include "admin/recover/resend.h"
 
 void relmq__count_by_name(relmq__by_name *count, const relmq__receiver *q, const relmq__sent_row *row)
@@ -76,7 +77,7 @@ static relmq_code count_namesakes(relmq__resender *r, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__resend_survey(relmq__resender *r, relmq_error *err)
+relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *err)
 {
 	relmq_code code = relmq__receivers_add_others(r, err);
 	for (size_t i = 0; code == RELMQ_OK && i < r->receiver_count; i++)
