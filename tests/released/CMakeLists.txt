@@ -46,3 +46,5 @@ endfunction()
 
 relmq_release_beside(0.1.0 repair admin.reconcile.repair)
 relmq_release_beside(0.2.0 coordinator saga.coordinator)
+
+include(operators/tests.cmake)
