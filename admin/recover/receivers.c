@@ -37,8 +37,8 @@ static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *er
 		code = relmq__subscriber_read_inbox(&q->to, &r->db, r->settings, r->now_us, err);
 	if (code == RELMQ_OK && q->to.inbox != NULL)
 		code = relmq__db_number(&r->db, 0, &q->first_id_us, err,
-		    "SELECT %s FROM message_inbox WHERE consumer = %s:bytes", RELMQ__TIMESTAMP_US("MIN(processed_at)"),
-		    q->to.inbox);
+		    "SELECT %s FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes",
+		    RELMQ__TIMESTAMP_US("MIN(processed_at)"), q->to.inbox);
 	if (code == RELMQ_OK && r->has_audit)
 		code = relmq__subscriber_read_bindings(&q->to, &r->db, r->settings, &r->bindings, err);
 	if (code == RELMQ_OK && r->finder.has_losses)
