@@ -71,7 +71,7 @@ typedef struct relmq__row {
 	relmq__unroutable unroutable; /* other than "wait": the row is an event that is set aside or dropped */
 	int64_t outcome_ms;           /* when the settler took the row */
 	bool locked;                  /* by another session; the row waits without its payload */
-	struct relmq__row *next;      /* in the list of followers, and then in the pipeline */
+	struct relmq__row *next;      /* in the list of followers, and then in the pipeline or among the requests */
 } relmq__row;
 
 relmq__row *relmq__row_new(void); /* NULL: out of memory */

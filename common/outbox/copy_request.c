@@ -13,6 +13,12 @@
 #define JOIN_ROWS   RELMQ__JOIN_BY_ID("message_outbox", "o")
 #define KEEPS_TIME  "o.updated_at = o.updated_at" /* the server would set that column by itself */
 #define EVERY_SHARD "o.shard IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15)"
+/* A row that an older relay has abandoned, and a person has retried, has that relay's error. In a SENT row, any error
+ * would mean that the event was dropped. */
+#define END_REQUEST                                                          \
+	" SET o.status = " RELMQ__SQL_SENT ", " KEEPS_TIME ","               \
+	" o.properties = JSON_REMOVE(o.properties, '$." RELMQ__COPY_TO "')," \
+	" o.last_error = IF(o.last_error = '" RELMQ__DROPPED_ERROR "', o.last_error, NULL)"
 
 /* An INSERT ... SELECT can hold the outbox's AUTO_INCREMENT lock, and so the application's writers, to its end. */
 enum { PAGE_ROWS = 200, PAGE_BYTES = 1 << 20 };
@@ -30,6 +36,17 @@ relmq_code relmq__copies_request(
 	    queue);
 
 	relmq_code code = relmq__db_run(db, &sql, requested, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+relmq_code relmq__copies_withdraw(relmq__db *db, const relmq__buf *ids, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__list_join(
+	    &sql, "UPDATE", ids, RELMQ__LIST_ID, JOIN_ROWS " AND " RELMQ__REQUESTS_COPIES("o") END_REQUEST);
+
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
 }
@@ -85,57 +102,63 @@ typedef struct page {
 	size_t count;
 } page;
 
-/* Lists the ids of the page. Takes no lock, so that it waits for no row that an application has not committed. */
-static relmq_code choose_rows(relmq__db *db, uint64_t last_id, relmq__buf *ids, relmq_error *err)
+static void list_ids(relmq__buf *sql, const page *p, const char *head, const char *tail)
 {
+	relmq__list_begin(sql, head);
+	for (size_t i = 0; i < p->count; i++)
+		relmq__list_number(sql, p->rows[i].id);
+	relmq__list_end(sql, RELMQ__LIST_ID, tail);
+}
+
+/* Takes no lock, so that it waits for no row that an application has not committed. */
+static relmq_code read_page(relmq__db *db, uint64_t last_id, page *p, relmq_error *err)
+{
+	enum { ID, PROPERTIES, BYTES };
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT id, OCTET_LENGTH(payload) FROM message_outbox o FORCE INDEX (ready)"
-	    " WHERE " RELMQ__REQUESTS_COPIES("o") " AND " EVERY_SHARD " AND id <= %llu ORDER BY id LIMIT %d",
-	    (unsigned long long) last_id, PAGE_ROWS);
+	    "SELECT id, properties, OCTET_LENGTH(payload) FROM message_outbox o FORCE INDEX (ready)"
+	    " WHERE %s AND " EVERY_SHARD " AND id <= %llu ORDER BY id LIMIT %d",
+	    RELMQ__REQUESTS_COPIES("o"), (unsigned long long) last_id, PAGE_ROWS);
 
 	int64_t bytes = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && bytes < PAGE_BYTES && (row = mysql_fetch_row(rows)) != NULL;) {
-		relmq__list_number(ids, strtoull(row[0], NULL, 10));
-		bytes += relmq__field_number(row[1]);
+		json_t *queues = parse_request(row[PROPERTIES], mysql_fetch_lengths(rows)[PROPERTIES]);
+		if (queues == NULL)
+			continue;
+		p->rows[p->count].id = strtoull(row[ID], NULL, 10);
+		p->rows[p->count++].queues = queues;
+		bytes += relmq__field_number(row[BYTES]);
 	}
 	mysql_free_result(rows);
 	return code;
 }
 
-/* Reads the requests under a lock, because `relmq resend` may add a queue, and another relay may be faster. */
-static relmq_code lock_rows(relmq__db *db, const relmq__buf *ids, page *p, relmq_error *err)
+/* Another relay may have been faster, and `relmq resend` may have added a queue. That queue's earlier requests may lie
+ * before the page, so a page that has changed must be read anew. */
+static relmq_code lock_page(relmq__db *db, const page *p, bool *is_unchanged, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
-	relmq__list_join(&sql, "SELECT o.id, o.properties FROM" RELMQ__DERIVED, ids, RELMQ__LIST_ID,
+	list_ids(&sql, p, "SELECT o.properties FROM" RELMQ__DERIVED,
 	    RELMQ__DERIVED_END JOIN_ROWS " WHERE o.status = " RELMQ__SQL_PENDING " ORDER BY o.id FOR UPDATE");
 	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
 	relmq__buf_free(&sql);
 
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
-		json_t *queues = parse_request(row[1], mysql_fetch_lengths(rows)[1]);
-		if (queues == NULL)
-			continue;
-		p->rows[p->count].id = strtoull(row[0], NULL, 10);
-		p->rows[p->count++].queues = queues;
+	*is_unchanged = code == RELMQ_OK && mysql_num_rows(rows) == p->count;
+	for (size_t i = 0; *is_unchanged && i < p->count; i++) {
+		MYSQL_ROW row = mysql_fetch_row(rows);
+		json_t *queues = parse_request(row[0], mysql_fetch_lengths(rows)[0]);
+		*is_unchanged = json_equal(queues, p->rows[i].queues);
+		json_decref(queues);
 	}
 	mysql_free_result(rows);
 	return code;
 }
 
-/* A row that an older relay has abandoned, and a person has retried, has that relay's error. In a SENT row, any error
- * would mean that the event was dropped. */
 static relmq_code make_sent(relmq__db *db, const page *p, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
-	relmq__list_begin(&sql, "UPDATE");
-	for (size_t i = 0; i < p->count; i++)
-		relmq__list_number(&sql, p->rows[i].id);
-	relmq__list_end(&sql, RELMQ__LIST_ID,
-	    JOIN_ROWS " SET o.status = " RELMQ__SQL_SENT ", " KEEPS_TIME ","
-	              " o.properties = JSON_REMOVE(o.properties, '$." RELMQ__COPY_TO "'),"
-	              " o.last_error = IF(o.last_error = '" RELMQ__DROPPED_ERROR "', o.last_error, NULL)");
+	list_ids(&sql, p, "UPDATE", JOIN_ROWS END_REQUEST);
 
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
@@ -161,10 +184,11 @@ static relmq_code copy_for_queue(relmq__db *db, page *p, const char *digits, rel
 	return code;
 }
 
-static relmq_code fulfil(relmq__db *db, const relmq__buf *ids, page *p, relmq_error *err)
+static relmq_code fulfil(relmq__db *db, page *p, relmq_error *err)
 {
-	relmq_code code = lock_rows(db, ids, p, err);
-	if (code != RELMQ_OK || p->count == 0)
+	bool is_unchanged = false;
+	relmq_code code = lock_page(db, p, &is_unchanged, err);
+	if (!is_unchanged)
 		return code;
 
 	/* The request must be gone first, or the copies would have it too. */
@@ -181,18 +205,16 @@ static relmq_code fulfil(relmq__db *db, const relmq__buf *ids, page *p, relmq_er
 
 relmq_code relmq__copies_write(relmq__db *db, uint64_t last_id, relmq_error *err)
 {
-	relmq__buf ids = { 0 };
 	page p = { 0 };
-	relmq_code code = choose_rows(db, last_id, &ids, err);
-	if (code == RELMQ_OK) {
+	relmq_code code = read_page(db, last_id, &p, err);
+	if (code == RELMQ_OK && p.count > 0) {
 		code = relmq__db_begin(db, err);
 		if (code == RELMQ_OK)
-			code = fulfil(db, &ids, &p, err);
+			code = fulfil(db, &p, err);
 		code = relmq__db_finish(db, code, err);
 	}
 
 	for (size_t i = 0; i < p.count; i++)
 		json_decref(p.rows[i].queues);
-	relmq__buf_free(&ids);
 	return code;
 }

@@ -22,9 +22,12 @@
 /** Requests a copy for `queue` of each row of `ids`, a list of db/list.h, that is SENT or has a request already. */
 RELMQ_CHECK relmq_code relmq__copies_request(
     relmq__db *db, const relmq__buf *ids, const char *queue, uint64_t *requested, relmq_error *err);
+/** Makes those rows of `ids` SENT again that have a request. No copies are written. */
+RELMQ_CHECK relmq_code relmq__copies_withdraw(relmq__db *db, const relmq__buf *ids, relmq_error *err);
 /** Whether the column `properties`, which may be NULL, has a well-formed request. Does no I/O. */
 bool relmq__copies_are_requested(const char *properties, size_t len);
-/** Writes the copies of the first requests up to the row `last_id`, in one transaction and in the order of the rows. */
+/** Writes the copies of the first requests up to the row `last_id`, in one transaction and in the order of the rows.
+ *  Writes none if one of those requests changes meanwhile. */
 RELMQ_CHECK relmq_code relmq__copies_write(relmq__db *db, uint64_t last_id, relmq_error *err);
 
 #endif

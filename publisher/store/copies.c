@@ -1,39 +1,45 @@
-/* publisher/store/copies.c - notes the requests for copies that scans meet, and has them fulfilled. */
+/* publisher/store/copies.c - has the requests for copies fulfilled that a scan has met. */
 #include "publisher/store/copies.h"
 
-#include "base/clock.h"
 #include "outbox/copy_request.h"
+#include "publisher/store/flight.h"
 
-enum {
-	AHEAD_IDS = 2000, /* a scan reads one row of each key, so a run also takes the requests that follow */
-	REFUSING_MS = 10000
-};
+enum { AHEAD_IDS = 2000 }; /* a scan hands out one row of each key, so a page also takes the requests that follow */
 
-void relmq__copier_take(relmq__copier *c, relmq__row *row)
+/* With a `failure` the rows are abandoned. Otherwise their outcome is unknown, which leaves the table as it is. */
+static void end_requests(relmq__store *s, const relmq_error *failure)
 {
-	if (relmq__now_ms() < c->failed_until_ms) {
-		(void) snprintf(row->item.reason, sizeof(row->item.reason), "%s", c->reason);
-		return;
-	}
+	while (s->requests != NULL) {
+		relmq__row *row = s->requests;
+		s->requests = row->next;
+		row->next = NULL;
 
-	row->outcome = RELMQ__UNKNOWN;
-	if (c->first_id == 0 || row->id < c->first_id)
-		c->first_id = row->id;
+		row->outcome = failure != NULL ? RELMQ__REFUSED : RELMQ__UNKNOWN;
+		if (failure != NULL)
+			(void) snprintf(row->item.reason, sizeof(row->item.reason),
+			    "the relay cannot copy it for relmq resend: %.150s", failure->text);
+		relmq__store_sort_outcome(s, row);
+	}
 }
 
-/* A request that stayed PENDING after a lasting failure would hold up its key for ever. So it is abandoned, which
- * `relmq status` reports with the reason. */
-relmq_code relmq__copier_run(relmq__copier *c, relmq__db *db, relmq_error *err)
+void relmq__store_leave_requests(relmq__store *s)
 {
-	if (c->first_id == 0)
+	end_requests(s, NULL);
+}
+
+relmq_code relmq__store_write_copies(relmq__store *s, relmq_error *err)
+{
+	if (s->requests == NULL)
 		return RELMQ_OK;
 
-	relmq_code code = relmq__copies_write(db, c->first_id + AHEAD_IDS, err);
-	c->first_id = 0;
-	if (code != RELMQ_EDB || db->class != RELMQ__DB_PERMANENT)
-		return code;
+	uint64_t first_id = UINT64_MAX;
+	for (const relmq__row *row = s->requests; row != NULL; row = row->next)
+		if (row->id < first_id)
+			first_id = row->id;
+	relmq_code code = relmq__copies_write(&s->db, first_id + AHEAD_IDS, err);
 
-	(void) snprintf(c->reason, sizeof(c->reason), "the relay cannot copy it for relmq resend: %.150s", err->text);
-	c->failed_until_ms = relmq__now_ms() + REFUSING_MS;
-	return RELMQ_OK;
+	/* A request that stayed PENDING after a lasting failure would hold up its key for ever. */
+	bool is_refused = code == RELMQ_EDB && s->db.class == RELMQ__DB_PERMANENT;
+	end_requests(s, is_refused ? err : NULL);
+	return is_refused ? RELMQ_OK : code;
 }

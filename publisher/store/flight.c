@@ -144,7 +144,7 @@ static void end_pipeline(relmq__store *s, const relmq__row *first)
 	free(first->pipeline);
 }
 
-static void sort_outcome(relmq__store *s, relmq__row *row)
+void relmq__store_sort_outcome(relmq__store *s, relmq__row *row)
 {
 	if (row->reordered && row->outcome == RELMQ__CONFIRMED)
 		relmq__relay_report_priority(&s->report, row);
@@ -176,7 +176,7 @@ static void take_news(relmq__store *s, relmq__row **entry)
 		return;
 	}
 	s->with_wire--;
-	sort_outcome(s, row);
+	relmq__store_sort_outcome(s, row);
 }
 
 void relmq__store_collect(relmq__store *s)
@@ -208,14 +208,14 @@ void relmq__store_hand_out(void *arg, relmq__row *row)
 	s->outstanding++;
 	s->relay->stats.read++;
 	if (row->requests_copies) {
-		relmq__copier_take(&s->copier, row);
-		sort_outcome(s, row);
+		row->next = s->requests;
+		s->requests = row;
 		return;
 	}
 	if (row->outcome == RELMQ__REFUSED) { /* AMQP cannot carry the row, so the broker is not asked */
 		relmq__span_open(&row->span, row->msg);
 		relmq__row_end_span(row, &s->relay->stats);
-		sort_outcome(s, row);
+		relmq__store_sort_outcome(s, row);
 		return;
 	}
 	s->with_wire++;

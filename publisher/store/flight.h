@@ -18,6 +18,9 @@ void relmq__store_tell_wire(relmq__store *s);
  *  go. */
 void relmq__store_collect(relmq__store *s);
 
+/** For a row that was handed out, and has got its outcome without the wire thread. */
+void relmq__store_sort_outcome(relmq__store *s, relmq__row *row);
+
 /* The settler's callbacks; `arg` is the store. */
 void relmq__store_on_settled(void *arg, relmq__row *row);
 void relmq__store_on_set_aside(void *arg, relmq__row *row);

@@ -6,7 +6,6 @@
 #include "publisher/context.h"
 #include "publisher/scan/schedule.h"
 #include "publisher/scan/state.h"
-#include "publisher/store/copies.h"
 #include "publisher/store/purge.h"
 #include "publisher/store/report.h"
 #include "publisher/store/settler.h"
@@ -20,15 +19,15 @@ typedef struct relmq__store {
 	relmq__schedule schedule;
 	relmq__relay_reporter report;
 	relmq__purge purge;
-	relmq__copier copier;
 	relmq__outage outage;
 	relmq__backoff conflicts; /* counts the failures in a row that have kept the session */
 	int64_t retry_at_ms;      /* the end of the pause after a failure; no statement runs before it */
 	relmq__settler settler;
 	relmq__unrouted unrouted;
-	size_t outstanding; /* rows handed out and not yet settled */
-	size_t with_wire;   /* outstanding rows that the wire thread still has */
-	size_t unsignalled; /* rows for which the wire thread has not been woken */
+	relmq__row *requests; /* handed out, and waiting for copies.c; linked by `next` */
+	size_t outstanding;   /* rows handed out and not yet settled */
+	size_t with_wire;     /* outstanding rows that the wire thread still has */
+	size_t unsignalled;   /* rows for which the wire thread has not been woken */
 	bool idle;
 	bool lost;          /* the session has ended in an outage, and is not replaced yet */
 	int64_t stop_by_ms; /* the deadline of the shutdown; 0: not stopping */

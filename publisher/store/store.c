@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "publisher/scan/scan.h"
+#include "publisher/store/copies.h"
 #include "publisher/store/flight.h"
 #include "publisher/store/session.h"
 
@@ -121,7 +122,7 @@ static relmq_code work(relmq__store *s, relmq_error *err)
 	if (code == RELMQ_OK && relmq__now_ms() >= next_scan_ms(s))
 		code = scan(s, err);
 	if (code == RELMQ_OK)
-		code = relmq__copier_run(&s->copier, &s->db, err);
+		code = relmq__store_write_copies(s, err);
 	if (code == RELMQ_OK && s->stop_by_ms == 0)
 		code = relmq__purge_tick(&s->purge, &s->db, s->relay, s->idle, err);
 	if (code == RELMQ_OK)
@@ -244,6 +245,7 @@ relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
 	relmq__loop_end();
 	end_wire(r, wire);
 	relmq__store_collect(s); /* the wire thread has left wire_up false, so no follower is handed out */
+	relmq__store_leave_requests(s);
 	if (code == RELMQ_OK)
 		code = settle_and_release(s, err);
 	else if (code == RELMQ_ECONFIG) /* the relays of the outbox's broker and virtual host wait for the shards */
