@@ -3,12 +3,15 @@
  * name. */
 #include "admin/recover/resend.h"
 
-void relmq__count_by_name(relmq__by_name *count, const relmq__receiver *q, const relmq__sent_row *row)
+/* An earlier name that has an event's id may be any subscriber's. It is not that of a queue which had its present name
+ * before the event was written, or which has finished no message since. */
+bool relmq__may_claim(const relmq__receiver *q, const relmq__sent_row *row)
 {
-	if (q != NULL && q->first_id_us != 0 && q->first_id_us < row->sent_us)
-		count->with_older_name++;
-	else
-		count->others++;
+	if (q == NULL || row->exchange[0] == '\0')
+		return true;
+
+	bool has_older_name = q->first_id_us != 0 && q->first_id_us < row->created_us;
+	return !has_older_name && q->finished_us >= row->created_us;
 }
 
 /* A queue that has done or parked the event drops a copy. One that lacks it is repaired by the copy. */
@@ -43,10 +46,11 @@ static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *q, relmq_err
 		if (is_harmed_by_copy(&r->pairs[i], &r->places[i]))
 			row->harms_a_queue = true;
 
+		bool is_asked_for = q->is_chosen && r->exchange != NULL;
 		bool is_expected =
 		    relmq__subscriber_expects(&q->to, row->exchange, row->routing_key, row->sent_us) != NULL;
-		if (r->pairs[i].verdict == RENAMED && is_expected)
-			relmq__count_by_name(&row->lacking, q, row);
+		if (r->pairs[i].verdict == RENAMED && (is_expected || is_asked_for) && relmq__may_claim(q, row))
+			row->claimants++;
 	}
 	return code;
 }
@@ -71,7 +75,7 @@ static relmq_code count_namesakes(relmq__resender *r, relmq_error *err)
 		while (row->id < id)
 			row++;
 		if (row->id == id)
-			row->lacking.others = (unsigned) relmq__field_number(count[1]);
+			row->claimants = (unsigned) relmq__field_number(count[1]);
 	}
 	mysql_free_result(counts);
 	return code;
@@ -92,15 +96,12 @@ relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *err)
 	return code;
 }
 
-/* No table says which queue had an earlier name, but each such name stands for one queue. So a message has reached all
- * its queues, unless more of them lack it than earlier names have it. In that case the earlier names belong to the
- * queues whose present names are new, if they are enough for those. */
-void relmq__count_renamed(relmq__resender *r)
+/* No table says which queue had an earlier name, but each such name stands for one queue. So the message has reached
+ * all its claimants, unless they outnumber the earlier names that have it. */
+void relmq__count_claims(relmq__resender *r)
 {
 	for (const relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
-		bool enough_for_all = row->lacking.with_older_name + row->lacking.others <= row->earlier_names;
-		bool enough_for_others = row->lacking.others <= row->earlier_names;
-		r->counts[enough_for_all ? DONE_BEFORE_RENAMING : RENAMED] += row->renamed.with_older_name;
-		r->counts[enough_for_others ? DONE_BEFORE_RENAMING : RENAMED] += row->renamed.others;
+		bool may_be_lost = row->claimants > row->earlier_names;
+		r->counts[may_be_lost ? RENAMED : DONE_BEFORE_RENAMING] += row->claiming_pairs;
 	}
 }

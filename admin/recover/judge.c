@@ -82,7 +82,10 @@ relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_erro
 			.id = row->msg_id.bytes, .id_len = row->msg_id.len, .queue = q != NULL ? q->to.queue : queue
 		};
 	}
-	relmq_code code = relmq__where_find(&r->finder, r->places, r->pair_count, r->has_index, err);
+
+	/* A copy that waits for one queue does not replace an event's passage through its exchange. */
+	bool counts_copies = r->has_index && !(r->all && r->queue == NULL);
+	relmq_code code = relmq__where_find(&r->finder, r->places, r->pair_count, counts_copies, err);
 	for (size_t i = 0; i < r->pair_count; i++)
 		r->pairs[i].verdict = by_place(r, &r->pairs[i], &r->places[i]);
 	if (code == RELMQ_OK && q != NULL && q->to.answer.service != NULL)

@@ -6,6 +6,7 @@
 #include "admin/recover/resend.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "mq/topology.h"
 #include "outbox/copy_request.h"
 #include "outbox/edit.h"
 #include "records/routes.h"
@@ -43,24 +44,42 @@ static bool is_bound_to(const relmq__receiver *q, const char *exchange, bool *is
 	return false;
 }
 
-/* A copy passes no exchange, so relmq must know that the exchange would have routed the event to the queue. If the
- * queue is bound by hand, only the operator can say so, or the exchange itself. */
-static relmq_code check_one_key(relmq__resender *r, const relmq__buf *choice, relmq_error *err)
+/* Before defaults 0.6, the exchange decides what no recorded binding tells. But --routing-key for a queue that is bound
+ * only by hand is the operator's word. */
+static void leave_to_exchange(relmq__resender *r)
 {
+	const relmq__receiver *q = &r->receivers[0];
 	bool is_certain = false;
-	int64_t has_several = 0;
-	if (r->exchange == NULL || r->queue == NULL || r->routing_key != NULL ||
-	    is_bound_to(&r->receivers[0], r->exchange, &is_certain))
+	if (!is_bound_to(q, r->exchange, &is_certain))
+		r->lacks_binding = r->routing_key == NULL;
+	else if (r->routing_key != NULL && !relmq__key_is_pattern(r->routing_key))
+		r->lacks_binding = relmq__subscriber_expects(
+		                       &q->to, r->exchange, amqp_cstring_bytes(r->routing_key), INT64_MAX) == NULL;
+
+	if (r->lacks_binding)
+		r->why_exchange = "relmq has made no binding that sends these events to the queue";
+}
+
+/* A copy passes no exchange, so relmq must know that the exchange would have routed the event to the queue. If the
+ * queue is bound by hand, only the operator can say so. */
+static relmq_code check_binding(relmq__resender *r, const relmq__buf *choice, relmq_error *err)
+{
+	if (r->exchange == NULL || r->queue == NULL)
 		return RELMQ_OK;
+	if (relmq__resends_as_0_5(r->settings)) {
+		leave_to_exchange(r);
+		return RELMQ_OK;
+	}
+
+	bool is_certain = false;
+	if (r->routing_key != NULL || is_bound_to(&r->receivers[0], r->exchange, &is_certain))
+		return RELMQ_OK;
+
+	int64_t has_several = 0;
 	relmq_code code = relmq__db_number(&r->db, 0, &has_several, err,
 	    "SELECT MIN(routing_key) <> MAX(routing_key) FROM message_outbox o WHERE %s", relmq__buf_text(choice));
 	if (code != RELMQ_OK || has_several == 0)
 		return code;
-
-	if (relmq__resends_as_0_5(r->settings)) {
-		r->why_exchange = "to send them to the queue alone, give its binding's pattern with --routing-key";
-		return RELMQ_OK;
-	}
 	return relmq__fail(err, RELMQ_EINVAL, 0,
 	    "the events have several routing keys, and no binding of the queue to that exchange is recorded:"
 	    " give the binding's key or pattern with --routing-key");
@@ -89,7 +108,7 @@ static reach reach_of(const relmq__resender *r, const relmq__receiver *q, const 
 		return relmq__exchange_reaches(r, q, row) ? FOR_QUEUE : NOT_FOR_QUEUE;
 
 	bool is_certain = false, is_asked = r->exchange != NULL;
-	if (!is_bound_to(q, row->exchange, &is_certain))
+	if (r->lacks_binding || !is_bound_to(q, row->exchange, &is_certain))
 		return is_asked ? FOR_QUEUE : NOT_FOR_QUEUE;
 
 	int64_t sent_us = is_asked ? INT64_MAX : row->sent_us;
@@ -182,10 +201,10 @@ static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, r
 	return judge_and_send(r, NULL, err);
 }
 
-static bool has_renamed_pair(const relmq__resender *r)
+static bool has_claiming_pair(const relmq__resender *r)
 {
 	for (const relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++)
-		if (row->renamed.with_older_name + row->renamed.others > 0)
+		if (row->claiming_pairs > 0)
 			return true;
 	return false;
 }
@@ -196,10 +215,10 @@ static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, rel
 	relmq_code code = asks_first ? relmq__ask_all_queues(r, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		code = list_chosen(r, after, last, err);
-	if (code == RELMQ_OK && !asks_first && has_renamed_pair(r))
+	if (code == RELMQ_OK && !asks_first && has_claiming_pair(r))
 		code = relmq__ask_all_queues(r, err);
 
-	relmq__count_renamed(r);
+	relmq__count_claims(r);
 	return code;
 }
 
@@ -262,7 +281,7 @@ relmq_code relmq__resend_list(relmq__resender *r, relmq_error *err)
 	int64_t end = 0;
 	relmq__buf choice = { 0 };
 	add_choice(&choice, r);
-	relmq_code code = choice.failed ? relmq__fail_nomem(err) : check_one_key(r, &choice, err);
+	relmq_code code = choice.failed ? relmq__fail_nomem(err) : check_binding(r, &choice, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(&r->db, 0, &end, err, "SELECT MAX(id) FROM message_outbox");
 	for (int64_t after = 0; code == RELMQ_OK && after < end;)

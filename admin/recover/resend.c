@@ -155,7 +155,7 @@ static relmq_code run(relmq__resender *r, relmq_error *err)
 		code = relmq__db_number(&r->db, 0, &r->now_us, err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
 	if (code == RELMQ_OK)
 		code = check_queue(r, err);
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK && !r->is_quiet)
 		code = relmq__resend_prepare(r, err);
 	if (code == RELMQ_OK)
 		code = relmq__idset_init(&r->listed, RELMQ__RESEND_PAGE) ? relmq__receivers_read(r, err)

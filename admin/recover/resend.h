@@ -37,14 +37,10 @@ typedef struct relmq__receiver { /* a queue whose messages are compared */
 	relmq__subscriber to;    /* to.inbox is NULL if neither this database nor a service consumes the queue */
 	int64_t given_up_us;     /* a person has acknowledged the loss of what the queue lacked until this time */
 	int64_t first_id_us;     /* the time of the oldest id under its present name; 0: none, or not known */
+	int64_t finished_us;     /* when it last finished a message, under any name; 0: never; INT64_MAX: not known */
 	bool is_chosen;          /* by the options; the others are only asked by all_queues.c */
 	unsigned long long missing;
 } relmq__receiver;
-
-/** A number of queues, by whether the present name of each is known to be older than a message. */
-typedef struct relmq__by_name {
-	unsigned with_older_name, others;
-} relmq__by_name;
 
 typedef struct relmq__sent_row {
 	int64_t id, created_us, sent_us;
@@ -58,8 +54,8 @@ typedef struct relmq__sent_row {
 	bool harms_a_queue;     /* the event must not reach one of its receivers again */
 	bool is_resent;         /* through its exchange, for an earlier receiver */
 	unsigned earlier_names; /* of queues, under which the inbox has the id */
-	relmq__by_name lacking; /* the queues that expect this id, and lack it under their present names */
-	relmq__by_name renamed; /* the pairs with the verdict RENAMED, which are counted when the page ends */
+	unsigned claimants; /* the queues that lack the id under their present names, and may have had such a name */
+	unsigned claiming_pairs; /* of chosen claimants; they are counted when the page ends */
 } relmq__sent_row;
 
 typedef struct relmq__pair {
@@ -82,7 +78,7 @@ typedef struct relmq__resender {
 	const char *queue, *exchange, *routing_key; /* options; NULL: any */
 	int64_t since_ms;                           /* 0: any time */
 	bool all, only_missing, with_given_up, changes;
-	bool is_quiet; /* prints no ids */
+	bool is_quiet; /* only counts, and prints no ids */
 	relmq__db db;
 	relmq__record *record;
 	relmq__finder finder;
@@ -108,6 +104,7 @@ typedef struct relmq__resender {
 	/* send.c */
 	relmq__copy_way way;
 	const char *why_exchange; /* not NULL: events pass their exchange again, for this reason */
+	bool lacks_binding;       /* no recorded binding tells whether the chosen events reach r->queue */
 	bool copies;              /* an event has got a new row, so later messages get one too, and keep their order */
 	size_t copy_rows;         /* in one statement */
 
@@ -148,11 +145,11 @@ RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q
 
 /* --- all_queues.c ---------------------------------------------------------------------------- */
 
-/** Counts the queue, which may be NULL, in `count`. */
-void relmq__count_by_name(relmq__by_name *count, const relmq__receiver *q, const relmq__sent_row *row);
-/** Gives the page's RENAMED pairs their final verdicts in r->counts. If there are any, ask all queues first. */
-void relmq__count_renamed(relmq__resender *r);
-/** Sets `harms_a_queue` and `lacking` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
+/** Whether the queue, which may be NULL, can have done the message under an earlier name. */
+bool relmq__may_claim(const relmq__receiver *q, const relmq__sent_row *row);
+/** Gives the page's claiming pairs their verdicts in r->counts. If there are any, ask all queues first. */
+void relmq__count_claims(relmq__resender *r);
+/** Sets `harms_a_queue` and `claimants` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
 RELMQ_CHECK relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *err);
 
 /* --- send.c ---------------------------------------------------------------------------------- */

@@ -27,16 +27,18 @@ static relmq_code relays_know(relmq__resender *r, const char *property, bool *al
 	return code;
 }
 
-/* The right is tried with no rows, so that its lack does not stop the messages that need no new row. */
+/* The right is tried with no rows, so that its lack does not stop the messages that need no new row. A dry run needs
+ * the answer only if events may pass their exchange, and may be on a read-only server. */
 static relmq_code try_insert(relmq__resender *r, bool *may_insert, relmq_error *err)
 {
-	relmq_code code = RELMQ_OK;
-	if (r->changes)
-		code = relmq__outbox_copy_rows(&r->db, &(relmq__buf){ 0 }, "none", NULL, err);
+	*may_insert = true;
+	if (!r->changes && !relmq__resends_as_0_5(r->settings))
+		return RELMQ_OK;
 
-	bool is_denied = code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR;
-	*may_insert = !is_denied;
-	return is_denied ? RELMQ_OK : code;
+	relmq_code code = relmq__outbox_copy_rows(&r->db, &(relmq__buf){ 0 }, "none", NULL, err);
+	*may_insert = code != RELMQ_EDB || err->native != ER_TABLEACCESS_DENIED_ERROR;
+	bool has_session = r->db.mysql != NULL;
+	return !*may_insert || (!r->changes && has_session) ? RELMQ_OK : code;
 }
 
 relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
@@ -59,24 +61,26 @@ relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
 	return code;
 }
 
-static bool passes_exchange(const relmq__resender *r, const relmq__sent_row *row)
+/* As in 0.5.0, only an event that the operator or the audit has named passes its exchange. */
+static bool passes_exchange(const relmq__resender *r, const relmq__pair *p)
 {
-	return r->why_exchange != NULL && row->exchange[0] != '\0';
+	return r->why_exchange != NULL && p->row->exchange[0] != '\0' && (r->exchange != NULL || p->is_named);
 }
 
-static bool needs_copy(relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
+static bool needs_copy(relmq__resender *r, const relmq__receiver *q, const relmq__pair *p)
 {
-	if (q == NULL || passes_exchange(r, row))
+	if (q == NULL || passes_exchange(r, p))
 		return false;
 
-	bool names_queue = row->exchange[0] == '\0' && strcmp(row->routing_key.bytes, q->to.queue) == 0;
-	return r->copies || !names_queue || (row->has_cc && !r->all);
+	bool names_queue = p->row->exchange[0] == '\0' && strcmp(p->row->routing_key.bytes, q->to.queue) == 0;
+	bool may_reach_others = r->all || (r->way == NO_COPY_WITH_OLD_RELAY && relmq__resends_as_0_5(r->settings));
+	return r->copies || !names_queue || (p->row->has_cc && !may_reach_others);
 }
 
 /* The verdict on a missing message: MISSING, or what prevents that it is sent. */
-static relmq__resend_verdict judge_way(const relmq__resender *r, const relmq__sent_row *row, bool is_copy)
+static relmq__resend_verdict judge_way(const relmq__resender *r, const relmq__pair *p, bool is_copy)
 {
-	if (passes_exchange(r, row) && row->harms_a_queue)
+	if (passes_exchange(r, p) && p->row->harms_a_queue)
 		return WITHHELD;
 	if (is_copy && r->way == NO_COPY_WITHOUT_RIGHT)
 		return NO_RIGHT;
@@ -106,7 +110,7 @@ static void note_missing(relmq__resender *r, relmq__receiver *q, const relmq__se
 	}
 	if (q != NULL)
 		q->missing++;
-	if (q == NULL || r->why_exchange != NULL)
+	if (q == NULL || row->is_resent)
 		r->through_exchange += row->exchange[0] != '\0';
 }
 
@@ -121,6 +125,8 @@ static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, 
 	(void) relmq__record_write(r->record);
 	int64_t began_ms = relmq__now_ms();
 	relmq_code code = relmq__record_check(r->record, err);
+	if (code == RELMQ_OK && queue == NULL) /* the row itself goes to all its queues, in place of copies for some */
+		code = relmq__copies_withdraw(&r->db, ids, err);
 	if (code == RELMQ_OK && queue == NULL)
 		code = relmq__outbox_edit_rows(
 		    &r->db, (relmq__outbox_edit){ .kind = RELMQ__EDIT_RESEND }, ids, &changed, err);
@@ -149,27 +155,27 @@ relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error
 			row->harms_a_queue = row->harms_a_queue || v != MISSING;
 			continue;
 		}
-		if (v == RENAMED) {
-			relmq__count_by_name(&row->renamed, q, row);
+		if (v == RENAMED && relmq__may_claim(q, row)) {
+			row->claiming_pairs++;
 			continue;
 		}
 		if (row->is_resent && v == MISSING)
 			v = UNSENT;
 
-		bool is_copy = needs_copy(r, q, row), is_new = true;
+		bool is_copy = needs_copy(r, q, &r->pairs[i]), is_new = true;
 		if (v == MISSING)
 			code = list_once(r, &r->places[i], &is_new, err);
 		if (!is_new)
 			continue;
 		if (v == MISSING)
-			v = judge_way(r, row, is_copy);
+			v = judge_way(r, &r->pairs[i], is_copy);
 
 		r->copies = r->copies || (is_copy && (v == MISSING || v == UNSENT));
 		if (v == MISSING) {
+			row->is_resent = passes_exchange(r, &r->pairs[i]);
 			note_missing(r, q, row);
 			relmq__list_number(is_copy ? &to_copy : &in_place, (uint64_t) row->id);
 			copied += is_copy;
-			row->is_resent = r->changes && passes_exchange(r, row);
 		}
 		r->counts[v]++;
 		r->has_events = r->has_events || (q != NULL && row->exchange[0] != '\0');

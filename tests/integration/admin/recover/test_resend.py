@@ -281,6 +281,15 @@ class Losses(Subscribers):
         self.change_name("orders", "mails")
         self.assertIn("4 have taken effect under a name", self.relmq("resend", "--yes"))
 
+    def test_the_earlier_name_of_a_former_subscriber_hides_no_loss(self):
+        self.publish([1])
+        self.purge("mails")
+        self.consume_until("got", 1)
+        self.change_name("orders")
+        self.config["consumer"]["queues"][0]["bindings"] = []
+        self.relmq("setup", "--prune")
+        self.assertIn("1 message(s) may be lost", self.relmq("resend", "--yes", status=1))
+
     def test_the_earlier_name_of_one_queue_hides_no_loss_of_another(self):
         """Both queues expect m1, an event, and m2, which the writer has sent to each."""
         self.publish([1])

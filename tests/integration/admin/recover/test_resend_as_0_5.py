@@ -1,6 +1,6 @@
 """With defaults 0.5, `relmq resend` does what scripts for that release expect, with the rights that it asked for."""
 
-from tests.rig import ENV, KILLED, gate
+from tests.rig import ENV, KILLED, gate, manage
 
 from .test_audit import MISSING
 from .test_resend import NOTE, Subscribers
@@ -37,6 +37,13 @@ class Operator(Subscribers):
         self.queues(*({"queue": name, "handler": NOTE, "bindings": events, "max_attempts": 1, "on_error": "attempt"}
                       for name in names))
 
+    def note_order(self):
+        self.sql("CREATE TABLE turn (id SERIAL, queue VARCHAR(20), n INT); CREATE TRIGGER turn AFTER INSERT ON got"
+                 " FOR EACH ROW INSERT INTO turn (queue, n) VALUES (NEW.queue, NEW.n)")
+
+    def order_in(self, queue):
+        return [n for n, in self.rows("SELECT n FROM turn WHERE queue = %s ORDER BY id", queue)]
+
     def let_mails_drop_the_first_of(self, count):
         """orders loses all the events, and mails does all but m0."""
         self.sql("INSERT INTO got (queue, n) VALUES ('mails', 0)")
@@ -66,8 +73,7 @@ class WithoutInsert(Operator):
         self.assertEqual((self.take(), self.sql(ROWS)), ([], before))  # no message, and the rows are as they were
 
     def test_two_queues_get_them_in_order_although_the_relay_is_killed(self):
-        self.sql("CREATE TABLE turn (id SERIAL, queue VARCHAR(20), n INT); CREATE TRIGGER turn AFTER INSERT ON got"
-                 " FOR EACH ROW INSERT INTO turn (queue, n) VALUES (NEW.queue, NEW.n)")
+        self.note_order()
         self.publish(range(450))
         self.publish([450], "orders", "")
         self.replace_broker()
@@ -77,10 +83,33 @@ class WithoutInsert(Operator):
         self.call("relmq-publisher", fail="publisher.copying=kill@2", status=KILLED)
         self.deliver(901)
 
-        for queue, count in ("orders", 451), ("mails", 450):
-            effects = self.rows("SELECT n FROM turn WHERE queue = %s ORDER BY id", queue)
-            self.assertEqual(effects, [(n,) for n in range(count)])
+        self.assertEqual((self.order_in("orders"), self.order_in("mails")), (list(range(451)), list(range(450))))
         self.assertEqual(self.count("message_outbox"), 451 + 901)
+
+    def test_requests_do_not_disturb_the_order_of_the_rows_behind_them(self):
+        """The second relay finds six requests of a key, and behind them the copies of six earlier ones."""
+        self.subscribe("orders")
+        self.note_order()
+        self.publish(range(6))
+        self.publish(range(6, 12), "order.paid")
+        self.purge()
+
+        self.resend("--queue", "orders", "--routing-key", "order.placed")
+        self.call("relmq-publisher", fail="publisher.read=kill", status=KILLED)
+        self.resend("--queue", "orders", "--routing-key", "order.paid")
+        self.deliver(12)
+
+        self.assertEqual(self.order_in("orders"), list(range(12)))
+
+    def test_all_reaches_other_programs_although_requests_wait(self):
+        self.publish(range(20))
+        self.replace_broker()
+        self.plain_client()
+
+        self.resend()
+        self.assertIn("sends 20 ", self.resend("--all", "--since", "1h"))
+        self.deliver(40)
+        self.assertEqual(len(self.take()), 20)
 
     def test_without_a_broker(self):
         self.sql("DELETE FROM relmq_layout; DELETE FROM relmq_broker")
@@ -124,8 +153,9 @@ class ThroughTheExchange(Operator):
         self.let_mails_drop_the_first_of(20)
         self.sql(OLD_RELAY, report)
 
-        said = self.resend(*EVENTS_OF_ORDERS)
-        self.assertRegex(said, "1 are left alone: their exchange(.*\n)+19 go through their exchange.*\n.*upgrade the")
+        self.assertRegex(self.resend(), "20 are left alone: an older relay(.*\n)+the relay sends 0 ")  # as 0.5.0
+        for said in self.operate("resend", *EVENTS_OF_ORDERS), self.resend(*EVENTS_OF_ORDERS):
+            self.assertRegex(said, "1 are left alone: their exchange(.*\n)+19 go through their exchange.*\n.*upgrade")
         self.sql("DELETE FROM outbox_relay")
         self.deliver(38)
         self.assertEqual((self.got("orders"), self.got("mails")), (list(range(1, 20)), list(range(1, 20))))
@@ -140,14 +170,22 @@ class ThroughTheExchange(Operator):
     def test_beside_a_relay_of_0_6(self):
         self.expect_exchange_beside('{"resent_from": true}')
 
-    def test_an_event_that_two_queues_lack_passes_once(self):
-        self.publish(range(20))
+    def test_a_message_with_a_header_cc_is_sent_as_it_was(self):
+        self.publish([1], "orders", "", headers='{"CC": ["mails"]}')
         self.replace_broker()
         self.sql(OLD_RELAY, "{}")
 
-        self.assertIn("the relay sends 20 ", self.resend())
+        self.resend()
         self.sql("DELETE FROM outbox_relay")
-        self.deliver(40)
+        self.deliver(2)
+
+    def test_for_a_further_binding_that_is_made_by_hand(self):
+        manage("POST", f"bindings/{self.name}/e/shop/q/orders", {"routing_key": "user.*"})
+        self.publish(range(20), "user.added")
+        self.purge()
+
+        self.resend(*EVENTS_OF_ORDERS, "--routing-key", "user.added")
+        self.deliver(20)
 
     def test_for_a_queue_that_is_bound_by_hand(self):
         self.plain_client("order.*")
@@ -156,7 +194,7 @@ class ThroughTheExchange(Operator):
         self.publish([2], "user.added")
         self.take()
 
-        self.assertIn("--routing-key", self.resend("--all", "--since", "1h", "--queue", "plain", "--exchange", "shop"))
+        self.assertIn("no binding", self.resend("--all", "--since", "1h", "--queue", "plain", "--exchange", "shop"))
         self.relay_all()
         self.assertEqual([message["routing_key"] for message in self.take()], ["order.placed"])
 

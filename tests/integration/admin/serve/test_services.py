@@ -253,7 +253,7 @@ class Faults(Pair):
         self.stock.sql("INSERT INTO message_inbox (consumer, msg_id, state, processed_at)"
                        " VALUES ('former', 'm2', 1, NOW(6))")
         said = self.answered("resend")
-        for line in "m3\n1 of 1 ", "1 are left alone: the inbox may have forgotten", "1 are left alone: the inbox has":
+        for line in "m3\n1 of 1 ", "1 are left alone: the inbox may have forgotten", "1 have taken effect under":
             self.assertIn(line, said)
 
     def test_resend_judges_an_event_for_each_queue_by_itself(self):
@@ -266,7 +266,7 @@ class Faults(Pair):
                        " VALUES ('former', 'm2', 1, NOW(6))")
         self.serve()
         said = self.answered("resend")
-        for line in "1 are left alone: the inbox has", "sends 3 message(s) again, 2 to orders, 1 to stock":
+        for line in "1 have taken effect under", "sends 3 message(s) again, 2 to orders, 1 to stock":
             self.assertIn(line, said)
         self.stop(self.its_serve)
         self.assertIn("sends 2 message(s) again", self.relmq("resend", "--queue", "orders", "--yes"))
