@@ -8,26 +8,34 @@
 
 enum { RESTART_LEASES = 3 }; /* how long the outbox's own relay may take to start */
 
+#define LONGEST_MOVE_US (INT64_C(24) * 3600 * 1000000) /* from the new file's setup to the old relay's end */
+
 /* What a relay of another virtual host expects of the outbox's own relay. */
 typedef enum expectation { IS_REPLACED, MAY_RESTART, WILL_RESTART } expectation;
 
-/* A file that has none of the outbox's queues is either a second service's, or has moved and renamed its queues. It has
- * replaced the outbox's relay if nothing of that one was left when its queues came. Otherwise a clean stop may be the
- * end of a rolling deploy, but a crash is not. A presumed virtual host may be wrong, so it only delays the relay. */
+/* A file that has none of the outbox's queues is either a second service's, or has moved and renamed its queues. Taking
+ * the outbox from a service loses that service's events. So a consumer in the outbox's virtual host rules a move out,
+ * and so do two files that have long been in use together. A presumed virtual host may be wrong, and only delays. */
 static relmq_code expect_own_relay(
     relmq__db *db, const relmq__settings *s, const relmq__vhost *v, expectation *out, relmq_error *err)
 {
 	*out = IS_REPLACED;
-	bool may_be_second = v->fit == RELMQ__VHOST_SECOND || (v->fit == RELMQ__VHOST_UNCLEAR && v->has_consumer);
-	if (!may_be_second)
+	if (v->fit == RELMQ__VHOST_EDITED || (v->fit == RELMQ__VHOST_UNCLEAR && !v->has_consumer))
 		return RELMQ_OK;
 
-	relmq__last_relay last = { 0 };
-	relmq_code code = relmq__vhost_last_relay(db, s->rabbitmq.vhost, &last, err);
-	if (last.ended_before_queues && !v->has_consumer)
-		return code;
+	/* With 0.5.0 or earlier, a move and its renaming have left the old queues as the oldest ones. */
+	if (v->is_presumed) {
+		bool may_have_moved = v->record.has_run && !v->has_consumer && s->defaults < RELMQ__DEFAULTS_0_6;
+		*out = may_have_moved ? IS_REPLACED : MAY_RESTART;
+		return RELMQ_OK;
+	}
 
-	*out = last.has_crashed && !v->is_presumed ? WILL_RESTART : MAY_RESTART;
+	int64_t overlap_us = 0;
+	relmq_code code = relmq__vhost_overlap(db, s, v, &overlap_us, err);
+	if (v->has_consumer || overlap_us > LONGEST_MOVE_US)
+		*out = WILL_RESTART;
+	else if (overlap_us >= 0)
+		*out = MAY_RESTART;
 	return code;
 }
 

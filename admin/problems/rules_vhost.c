@@ -31,14 +31,36 @@ static void check_consumers(relmq__evaluation *j)
 	}
 }
 
+static bool is_left(const relmq__vhost_record *outbox, const char *vhost)
+{
+	return outbox->former[0] != '\0' && strcmp(vhost, outbox->former) == 0;
+}
+
+/* A queue that still has a consumer in the former virtual host misses what this database sends. */
+static void check_left_consumers(relmq__evaluation *j, const relmq__vhost_record *outbox)
+{
+	const relmq__reports *all = &j->snapshot->consumers;
+	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++) {
+		if (!p->live || !is_left(outbox, p->report.wants.vhost))
+			continue;
+		j->loses_messages = true;
+		relmq__evaluation_yes(j, 0,
+		    "the outbox has moved to %s, but queue %s is still in %s, and its consumer gets no messages from this"
+		    " database; let it empty the queue, and move its file too; relmq setup --move-outbox with that file"
+		    " takes an unwanted move back",
+		    outbox->name, p->queue, outbox->former);
+	}
+}
+
 static void check_queues(relmq__evaluation *j, const relmq__vhost_record *outbox)
 {
 	const relmq__queue_rows *rows = &j->snapshot->rows;
-	for (size_t i = 0; outbox->former[0] != '\0' && i < rows->count; i++)
-		if (strcmp(rows->all[i].vhost, outbox->former) == 0)
+	for (size_t i = 0; i < rows->count; i++)
+		if (is_left(outbox, rows->all[i].vhost))
 			relmq__evaluation_yes(j, 0,
 			    "the outbox has moved to %s, but queue %s is still in %s; let its consumers empty it, stop them,"
-			    " and run `relmq setup` with their configuration and the new rabbitmq.vhost",
+			    " and run `relmq setup` with their configuration and the new rabbitmq.vhost; if the move has"
+			    " renamed the queue, retire it with the old virtual host instead",
 			    outbox->name, rows->all[i].queue, outbox->former);
 }
 
@@ -52,6 +74,7 @@ void relmq__find_vhost_differs(relmq__evaluation *j)
 	for (size_t i = 0; relays->vhost.name[0] != '\0' && i < relays->count; i++)
 		check_older(j, &relays->items[i], relays->vhost.name);
 	check_consumers(j);
+	check_left_consumers(j, &relays->vhost);
 	if (relays->standby.outbox[0] != '\0')
 		relmq__evaluation_yes(j, 0,
 		    "relay %s stands by, because the outbox sends to %s, and its file has %s; " RELMQ__VHOST_REMEDY,

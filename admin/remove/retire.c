@@ -182,9 +182,13 @@ static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *v, 
 	if (code != RELMQ_OK)
 		return code;
 
+	if (r->settings->defaults < RELMQ__DEFAULTS_0_6)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "%lld sent message(s) of %s are lost, and stay a problem until you acknowledge that",
+		    (long long) lacking, v->queue);
 	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-	    "%lld sent message(s) of %s are lost: `relmq resend` sends them again while the queue exists%s",
-	    (long long) lacking, v->queue, r->changes ? "; see `relmq status`" : "");
+	    "%lld sent message(s) of %s are lost: `relmq resend` sends them again%s", (long long) lacking, v->queue,
+	    r->changes ? "; see `relmq status`" : "");
 }
 
 /* Only while both queues of a rename exist does a drop at one count for the copy in the other. */
@@ -257,7 +261,12 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, 
 		    "note: another service's audit does not follow its messages beyond %s: before the "
 		    "queue is removed, run `relmq resend` there, to replace any that are lost",
 		    v->queue);
-	code = check_postponed(r, v);
+
+	if (v->losses > 0)
+		code =
+		    warn_before_0_6(r, relmq__fail(&r->err, RELMQ_EINVAL, 0, "a loss of %s is still open", v->queue));
+	if (code == RELMQ_OK)
+		code = check_postponed(r, v);
 	if (code == RELMQ_OK)
 		code = warn_before_0_6(r, check_dropped(r, v));
 	if (code == RELMQ_OK)

@@ -108,7 +108,7 @@ static relmq_code review_guard(relmq__setup *u, relmq__remover *r, const relmq__
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	bool has_broker = u->settings->broker != RELMQ__BROKER_NONE;
 	relmq__inventory v = { .queue = b->queue };
-	relmq_code code = u->binds_now ? RELMQ_OK : relmq__inventory_take(r, &v);
+	relmq_code code = keeps_guards(u) ? relmq__inventory_take(r, &v) : RELMQ_OK;
 	bool may_have_events = v.waiting + v.losses + v.missing > 0 || v.sharer != NULL || (has_broker && v.only_rows);
 	bool ends = !may_have_events && (has_broker ? v.consumers : v.relays) == 0;
 	if (code == RELMQ_OK && !u->dry_run && (code = relmq__setup_session(u, &r->err)) == RELMQ_OK)

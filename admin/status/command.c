@@ -113,7 +113,7 @@ static bool print(const options *o, const relmq__snapshot *s, const relmq__findi
 	relmq__status_print_problems(findings, s, o->with_failing);
 	if (o->only_problems && relmq__findings_have_problem(findings) && !fails_by_problem(o, findings))
 		(void) puts("note: these problems change no exit status, because they are newer than this file's"
-		            " \"defaults\" and stop or lose no message");
+		            " \"defaults\" and are not known to stop or lose messages");
 	relmq__status_print_not_known(findings);
 	if (o->only_problems)
 		return true;

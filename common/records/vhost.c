@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/literal.h"
 #include "records/broker_row.h"
 #include "records/report_read.h"
 
@@ -130,28 +131,43 @@ relmq_code relmq__vhost_other_relays(relmq__db *db, const char *vhost, relmq__ot
 
 /* A clean stop releases the shards, and dates them. After a crash they keep their owner, whose last report has the
  * time. */
-relmq_code relmq__vhost_last_relay(relmq__db *db, const char *vhost, relmq__last_relay *out, relmq_error *err)
+static relmq_code read_end_of_relays(relmq__db *db, int64_t *ended_us, relmq_error *err)
 {
-	enum { HAS_RUN, HAS_CRASHED, ENDED_US };
-	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT MAX(l.epoch) > 0, MAX(l.owner <> ''), MAX(COALESCE(CAST(JSON_EXTRACT(IF(JSON_VALID(r.report),"
-	    " r.report, NULL), '$.at_us') AS SIGNED), %s)) FROM outbox_lease l LEFT JOIN outbox_relay r USING (owner)",
+	return relmq__db_number(db, 0, ended_us, err,
+	    "SELECT MAX(COALESCE(CAST(JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$.at_us') AS SIGNED), %s))"
+	    " FROM outbox_lease l LEFT JOIN outbox_relay r USING (owner)",
 	    RELMQ__EPOCH_US("l.expires_at"));
-	if (code != RELMQ_OK)
-		return code;
+}
 
-	MYSQL_ROW row = mysql_fetch_row(rows);
-	bool has_run = relmq__field_number(row[HAS_RUN]) != 0;
-	long long ended_us = relmq__field_number(row[ENDED_US]);
-	out->has_crashed = relmq__field_number(row[HAS_CRASHED]) != 0;
-	mysql_free_result(rows);
+/* For a file without queues, all those of its virtual host count. Without any row, the time is now. */
+static relmq_code read_birth_of_queues(relmq__db *db, const relmq__settings *s, int64_t *born_us, relmq_error *err)
+{
+	relmq__buf names = { 0 };
+	relmq__buf_adds(&names, s->dlx.queue_count > 0 ? "''" : "queue");
+	for (size_t i = 0; i < s->dlx.queue_count; i++)
+		relmq__sql_addf(&names, ", %s:bytes", s->dlx.queues[i].queue);
 
-	int64_t older_queues = 0;
-	code = relmq__db_number(db, 0, &older_queues, err,
-	    "SELECT COUNT(*) FROM relmq_layout WHERE vhost = %s:bytes AND %s < %lld", vhost,
-	    RELMQ__EPOCH_US("changed_at"), ended_us);
-	out->ended_before_queues = has_run && code == RELMQ_OK && older_queues == 0;
+	relmq_code code = names.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+	if (code == RELMQ_OK)
+		code = relmq__db_number(db, 0, born_us, err,
+		    "SELECT %s FROM relmq_layout WHERE vhost = %s:bytes AND queue IN (%s)",
+		    RELMQ__EPOCH_US("COALESCE(MIN(changed_at), NOW(6))"), s->rabbitmq.vhost, names.data);
+	relmq__buf_free(&names);
+	return code;
+}
+
+relmq_code relmq__vhost_overlap(
+    relmq__db *db, const relmq__settings *s, const relmq__vhost *v, int64_t *overlap_us, relmq_error *err)
+{
+	int64_t ended_us = 0;
+	relmq_code code = read_end_of_relays(db, &ended_us, err);
+
+	/* After a move, the queues of the former virtual host have been beside the outbox's only since that move. */
+	int64_t since_us = v->record.moved_us;
+	if (code == RELMQ_OK && strcmp(v->record.former, s->rabbitmq.vhost) != 0)
+		code = read_birth_of_queues(db, s, &since_us, err);
+
+	*overlap_us = code == RELMQ_OK ? ended_us - since_us : 0;
 	return unless_denied(db, code);
 }
 

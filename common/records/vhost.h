@@ -59,12 +59,6 @@ typedef struct relmq__other_relays {
 	unsigned older;         /* they report no virtual host, as before 0.6.0 */
 } relmq__other_relays;
 
-/** How the relays that last held the shards have ended. It means nothing while one of them lives. */
-typedef struct relmq__last_relay {
-	bool has_crashed;         /* it has not released its shards */
-	bool ended_before_queues; /* it has run, and no queue of a given virtual host was recorded until its end */
-} relmq__last_relay;
-
 /* --- vhost.c: reads take no lock, and an unreadable table counts as empty ---------------------- */
 
 RELMQ_CHECK relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_error *err);
@@ -73,8 +67,10 @@ RELMQ_CHECK relmq_code relmq__vhost_compare(
     relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__vhost_other_relays(
     relmq__db *db, const char *vhost, relmq__other_relays *out, relmq_error *err);
-RELMQ_CHECK relmq_code relmq__vhost_last_relay(
-    relmq__db *db, const char *vhost, relmq__last_relay *out, relmq_error *err);
+/** For how long the file's queues, in another virtual host, have existed while the outbox's relays still ran. Negative:
+ *  those relays had ended before. 0: not known. */
+RELMQ_CHECK relmq_code relmq__vhost_overlap(
+    relmq__db *db, const relmq__settings *s, const relmq__vhost *v, int64_t *overlap_us, relmq_error *err);
 /** A relay of 0.5.0 or earlier reports no virtual host. Under `relmq run`, the consumer of its process does: returns
  *  that one, borrowed; or NULL. */
 const char *relmq__vhost_of_process(const relmq__reports *reports, const char *relay);

@@ -170,6 +170,7 @@ Test(problems, without_reports_the_only_problem_is_the_schema)
 	env_sql(&e, "DROP TABLE relmq_consumer, message_failure");
 	env_sql(&e, "DELETE FROM relmq_schema_addition WHERE version > 1");
 	consumer = consumer_start(&e, NULL);
+	cr_assert_eq(setenv("RELMQ_DEFAULTS", "0.6", 1), 0); /* schema-behind fails no script with earlier defaults */
 	problem_ends(&e, "no-consumer", e.queue);
 	expect_answer("retrying", NOT_KNOWN);
 	problem_says("relmq migrate");

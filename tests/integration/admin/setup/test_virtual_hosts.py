@@ -52,6 +52,7 @@ class SecondRelay(TwoHosts):
     def test_it_stands_by_also_while_the_right_one_is_down(self):
         self.call("relmq", "setup")
         self.assertIn("the outbox sends to it", self.call("relmq", "setup", config=self.second))
+        self.sql("UPDATE relmq_layout SET changed_at = changed_at - INTERVAL 25 HOUR")
         self.add_wrong_queue()
         self.beside(self.second).kill()
         self.write()
@@ -399,6 +400,44 @@ class MoveAndRename(TwoHosts):
 
         self.stop(old)
         self.expect_flow(self.second)
+
+    def test_a_rollback_after_a_kill(self):
+        self.stop(self.begin(defaults="0.5", consumer={"report_interval": "1s"}))
+        self.call("relmq", "setup", config=self.second)
+        new = self.start("relmq", "run", config=self.second)
+        self.expect_flow(self.second)
+        new.kill()
+
+        self.call("relmq", "setup")
+        self.start("relmq", "run")
+        self.write()
+        self.until_effects(81)
+
+    def test_a_service_keeps_the_outbox_while_its_consumer_runs(self):
+        self.stop(self.begin(defaults="0.5"))
+        consumer = self.start("relmq-consumer")
+        self.until_logged(consumer, "consuming")
+        self.call("relmq", "setup", config=self.second)
+        self.start("relmq", "run", config=self.second)
+        self.until_stood_by(7)
+
+        self.stop(consumer)
+        self.expect_flow(self.second)
+        self.start("relmq-consumer")
+        self.until(lambda: "gets no messages" in self.call("relmq", "status", "--problems", status=(0, 1)))
+        self.call("relmq", "status", "--problems", config=self.second, status=1)
+
+    def test_a_second_service_of_long_standing_does_not_take_the_outbox(self):
+        old = self.begin(defaults="0.5")
+        self.call("relmq", "setup", config=self.second)
+        self.sql("UPDATE relmq_layout SET changed_at = changed_at - INTERVAL 25 HOUR")
+        self.stop(old)
+        self.start("relmq", "run", config=self.second)
+        self.until_stood_by(7)
+
+        self.start("relmq", "run")
+        self.write()
+        self.until_effects(80)
 
     def test_with_defaults_0_6_a_setup_after_which_nothing_is_sent_fails(self):
         self.stop(self.begin(defaults="0.6"))
