@@ -45,7 +45,7 @@ void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding 
 	relmq__setup_say(u, true, "binding", relmq__binding_text(b, name), waits ? why : how);
 	if (b->configured && b->has_other_reader && !waits && !u->binds_now)
 		(void) relmq__program_fail(
-		    "setup: warning: binding %s: a running consumer has no bindings in its file, and "
+		    "setup: warning: binding %s: a running consumer lacks it in its file, and "
 		    "gets these events at once; with \"defaults\": \"0.6\" they wait for its restart",
 		    name);
 	const relmq__queue_binding *first = u->bindings.all;

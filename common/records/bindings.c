@@ -120,8 +120,7 @@ static bool lacks(const relmq__process_report *p, const relmq__settings *s, cons
 }
 
 /* Reads the reports only if a binding has no row. If the account may not read them, a postponed binding stays so.
- * A file without any binding for the queue may never get one, since 0.4.0 needed bindings only in the file of setup or
- * relay. So only with `defaults` does such a consumer hold a binding up. */
+ * 0.4.0 made every binding at once, so only with `defaults` does a consumer hold a new one up. */
 static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__bindings *all, relmq_error *err)
 {
 	relmq__reports r = { 0 };
@@ -135,8 +134,7 @@ static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__b
 			const relmq__report *its = &r.processes[i].report;
 			if (!lacks(&r.processes[i], s, b))
 				continue;
-			if (its->lists_bindings && its->binding_count == 0 && !b->postponed &&
-			    !relmq__settings_has_defaults(s)) {
+			if (!b->postponed && !relmq__settings_has_defaults(s)) {
 				b->has_other_reader = true;
 				continue;
 			}
@@ -198,6 +196,9 @@ relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, r
 
 relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guards, relmq_error *err)
 {
+	/* A consumer that gets the events at once must handle them, and not park them. */
+	guards = guards && !b->has_other_reader;
+
 	relmq_code code = guards
 	    ? relmq__db_runf(db, NULL, err,
 	          "INSERT INTO relmq_binding_guard (queue, exchange, routing_key, postponed)"

@@ -6,6 +6,7 @@ from .old_and_new import NEW, OLD, VERSION, OldAndNew, WithoutBroker
 
 BINDINGS = {"billing": ["order.placed"], "mail": ["order.*", "customer.#"]}
 EVENTS = ("order.placed", "order.paid", "order.paid.late", "customer.address.changed")
+ALL_INDEXES = {"indexes": "all"}
 
 
 class Bindings(OldAndNew):
@@ -61,7 +62,7 @@ class Bindings(OldAndNew):
         old = self.start(OLD / "relmq-consumer")
         self.until_sql("SELECT COUNT(*) FROM relmq_consumer", 1)
         self.subscribe({"billing": ["order.placed", "order.paid"]})
-        self.set_up(NEW)
+        self.call(NEW / "relmq", "setup", config={"defaults": "0.5", "mysql": self.owner, "publisher": ALL_INDEXES})
         new = self.start(NEW / "relmq-consumer")
         self.expect_routes(OLD, billing=["order.placed"], mail=[])
         self.until_problem("binding-missing", NEW)
@@ -87,7 +88,8 @@ class Bindings(OldAndNew):
         self.until_sql("SELECT COUNT(*) FROM relmq_consumer", 1)
         self.subscribe({"billing": ["order.placed"]})
         self.assertEqual(f"stop pid {newer_file.pid}" in self.prune_with_defaults_0_6(), VERSION < (0, 6))
-        self.assertEqual(self.number("SELECT SUM(postponed) FROM relmq_binding_guard"), 0)  # or it would bind again
+        if VERSION < (0, 6):
+            self.assertEqual(self.number("SELECT SUM(postponed) FROM relmq_binding_guard"), 0)  # or it would bind again
         self.stop(newer_file)
         self.prune_with_defaults_0_6()
         self.call(NEW / "relmq", "queue", "resume", "billing")

@@ -165,7 +165,7 @@ class WithRabbitMQ(Case):
         self.until_sql("SELECT COUNT(*) FROM relmq_consumer", 1)
         more = [{"exchange": "shop", "routing_key": f"order.{name}"} for name in ("viewed", "liked")]
         newer = {"consumer": {"queues": [BILLING | {"bindings": BILLING["bindings"] + more}]}}
-        self.assertIn("postponed", self.call("relmq", "setup", config=newer))
+        self.assertIn("postponed", self.call("relmq", "setup", config=newer | {"defaults": "0.5"}))
         self.unroutable(drop="order.viewed")
         self.write("order.viewed", "order.paid", "order.liked", customers=1)
         self.start("relmq-publisher")

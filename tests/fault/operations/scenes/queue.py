@@ -125,7 +125,10 @@ def bind(it: Installation, setup_first: bool, version: str = "") -> None:
     old = config(configs.sql(*step("ship")), "order.placed")
     new = config(configs.sql(*step("ship")) | {"when": [{"routing_key": "*.cancelled", "statements": step("cancel")}]},
                  "order.placed", "order.cancelled")
-    it.start(old, version=version)
+    it.traffic.some_are_late = False  # with defaults, the last late messages would wait for a success for ever
+    postpones = {"defaults": "0.5"}
+    it.start(old if version else old | postpones, version=version)
+    old, new = old | postpones, new | postpones
     it.deploy(new, send, sets_up=setup_first)
     if not setup_first:
         it.shop.set_up(new)

@@ -17,6 +17,7 @@ class NewBindings(Services):
         if "rabbitmq" not in self.servers:
             self.without_broker()
         self.env["RELMQ_FAIL"] = "agreement.round_ms=100"
+        self.configure(defaults="0.5")
         self.configure(consumer={"report_interval": "5s"})  # a consumer whose report has expired postpones nothing
         self.call("relmq", "setup", config=self.service("all", "#"))  # so that no event waits in the outbox
 
@@ -135,12 +136,19 @@ class NewBindings(Services):
         self.write(1, "order.placed", "shop")
         self.until(lambda: len(self.parked(NEW)), 1)
 
-    def test_a_consumer_without_bindings_postpones_one_only_with_defaults(self):
-        bare = self.begin(self.service("ship"))
-        self.assertIn(f"postponed, because the consumer pid {bare.pid}",
+    def expect_binding_at_once(self, file):
+        self.configure(defaults="0.4")
+        old = self.begin(file)
+        self.assertIn(f"postponed, because the consumer pid {old.pid}",
                       self.call("relmq", "setup", "--dry-run", config=NEW | {"defaults": "0.5"}))
         self.assertIn("gets these events at once", self.call("relmq", "setup", config=NEW))
         self.assertTrue(self.events())
+
+    def test_without_defaults_a_consumer_postpones_nothing(self):
+        self.expect_binding_at_once(OLD)
+
+    def test_nor_does_one_without_bindings(self):
+        self.expect_binding_at_once(self.service("ship"))
 
     def test_a_consumer_that_may_not_bind_says_so(self):
         del self.config["rabbitmq"]["management_url"]
@@ -165,5 +173,6 @@ class WithoutBroker(NewBindings):
     test_a_consumer_that_may_not_bind_says_so = None
 
     def test_a_relay_routes_by_bindings_that_only_its_file_has(self):
+        self.configure(defaults="0.4")
         self.begin(self.service("ship"))
         self.assertTrue(self.events())

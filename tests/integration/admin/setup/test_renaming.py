@@ -55,6 +55,7 @@ class Renaming(Deploys):
         self.assertEqual(self.sql("SELECT n FROM effects WHERE n NOT IN (3, 4) ORDER BY id").split(), list("0125"))
 
     def test_the_old_handler_gets_no_event_of_a_binding_that_came_with_the_rename(self):
+        self.configure(defaults="0.6")
         self.deploy(OLD)
         self.deploy(self.release("sales", "order.placed", "order.cancelled", name="orders"))
         self.send(5, "order.cancelled")
@@ -100,6 +101,7 @@ class Renaming(Deploys):
         self.assertEqual(self.effects(), [1])
 
     def test_no_queue_is_retired_before_the_next_one_is_bound(self):
+        self.configure(defaults="0.5")
         self.deploy(OLD)
         self.deploy(self.release("sales", name="orders"))
         self.sql("INSERT INTO relmq_binding_guard VALUES ('sales', 'shop', 'order.*', 1, 0)")
@@ -251,6 +253,7 @@ class WithoutBroker(Renaming):
         self.assertEqual(self.number(WAITING), 10)
 
     def test_a_new_binding_waits_for_the_consumers_of_the_old_queue(self):
+        self.configure(defaults="0.5")
         self.deploy(OLD)
         old = self.consumer()
         said = self.deploy(self.release("sales", "order.placed", "order.cancelled", name="orders"))

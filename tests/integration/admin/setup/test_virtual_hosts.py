@@ -33,7 +33,7 @@ class SecondRelay(TwoHosts):
         self.call("relmq", "setup")
         self.addCleanup(self.sql, f"DROP USER IF EXISTS {self.name}")
         wrong = self.start("relmq", "run", config=self.second | {"mysql": {"user": self.name}})
-        self.until_logged(wrong, "denied")
+        self.until_logged(wrong, "trying again")  # MySQL refuses an unknown account with one of several errors
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s; GRANT ALL ON * TO {self.name}",
                  ENV["RELMQ_MYSQL_PASSWORD"])
         self.ends(wrong, 2)
@@ -369,11 +369,13 @@ class MoveAndRename(TwoHosts):
         old = self.start("relmq", "run")
         self.write()
         self.until_effects(40)
+        self.until_sent()  # or a kill would leave rows for a queue that the other virtual host lacks
         return old
 
     def expect_flow(self, config):
         self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('events', '{}')")
         self.until_effects(41)
+        self.until_sent()
         self.assertEqual(self.sql(RECORD), self.other)
         self.until(lambda: self.capture("relmq", "status", "--problems", config=config, status=(0, 1)).returncode, 0)
 
