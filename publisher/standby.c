@@ -20,21 +20,16 @@ static relmq_code expect_own_relay(
     relmq__db *db, const relmq__settings *s, const relmq__vhost *v, expectation *out, relmq_error *err)
 {
 	*out = IS_REPLACED;
-	if (v->fit == RELMQ__VHOST_EDITED || (v->fit == RELMQ__VHOST_UNCLEAR && !v->has_consumer))
+	bool has_known_consumer = v->has_consumer && !v->is_presumed;
+	if (v->fit == RELMQ__VHOST_EDITED || (v->fit == RELMQ__VHOST_UNCLEAR && !has_known_consumer))
 		return RELMQ_OK;
-
-	/* With 0.5.0 or earlier, a move and its renaming have left the old queues as the oldest ones. */
-	if (v->is_presumed) {
-		bool may_have_moved = v->record.has_run && !v->has_consumer && s->defaults < RELMQ__DEFAULTS_0_6;
-		*out = may_have_moved ? IS_REPLACED : MAY_RESTART;
-		return RELMQ_OK;
-	}
 
 	int64_t overlap_us = 0;
 	relmq_code code = relmq__vhost_overlap(db, s, v, &overlap_us, err);
-	if (v->has_consumer || overlap_us > LONGEST_MOVE_US)
+	bool is_in_use = v->has_consumer || overlap_us > LONGEST_MOVE_US;
+	if (is_in_use && !v->is_presumed)
 		*out = WILL_RESTART;
-	else if (overlap_us >= 0)
+	else if (is_in_use || overlap_us >= 0 || !v->record.has_run)
 		*out = MAY_RESTART;
 	return code;
 }

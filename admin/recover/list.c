@@ -6,7 +6,6 @@
 #include "admin/recover/resend.h"
 #include "base/error.h"
 #include "db/literal.h"
-#include "mq/topology.h"
 #include "outbox/copy_request.h"
 #include "outbox/edit.h"
 #include "records/routes.h"
@@ -52,7 +51,7 @@ static void leave_to_exchange(relmq__resender *r)
 	bool is_certain = false;
 	if (!is_bound_to(q, r->exchange, &is_certain))
 		r->lacks_binding = r->routing_key == NULL;
-	else if (r->routing_key != NULL && !relmq__key_is_pattern(r->routing_key))
+	else if (r->routing_key != NULL)
 		r->lacks_binding = relmq__subscriber_expects(
 		                       &q->to, r->exchange, amqp_cstring_bytes(r->routing_key), INT64_MAX) == NULL;
 
@@ -153,6 +152,9 @@ static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *n
 			r->pairs[r->pair_count++] = p;
 		else if (its == NOT_KNOWN && !r->only_missing)
 			r->counts[NOT_COMPARED]++;
+		else if (its == NOT_FOR_QUEUE && r->exchange != NULL && r->queue != NULL &&
+		    relmq__resends_as_0_5(r->settings))
+			r->counts[NOT_BOUND]++; /* 0.5.0 has sent these too */
 	}
 }
 

@@ -22,21 +22,8 @@ static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **o
 		return relmq__fail_nomem(err);
 	r->receivers = all;
 	*out = &all[r->receiver_count++];
-	**out = (relmq__receiver){ .to.queue = queue, .is_chosen = is_chosen, .finished_us = INT64_MAX };
+	**out = (relmq__receiver){ .to.queue = queue, .is_chosen = is_chosen };
 	return RELMQ_OK;
-}
-
-/* Before addition 13, no table says when a queue has last finished a message. */
-static relmq_code read_times(relmq__resender *r, relmq__receiver *q, relmq_error *err)
-{
-	relmq_code code = relmq__db_number(&r->db, 0, &q->first_id_us, err,
-	    "SELECT %s FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes",
-	    RELMQ__TIMESTAMP_US("MIN(processed_at)"), q->to.inbox);
-	if (code != RELMQ_OK || !r->finder.has_losses || r->finder.queues.unreadable)
-		return code;
-
-	return relmq__db_number(&r->db, 0, &q->finished_us, err, "SELECT %s FROM relmq_layout WHERE queue = %s:bytes",
-	    RELMQ__EPOCH_US("finished_at"), q->to.queue);
 }
 
 static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *err)
@@ -49,7 +36,9 @@ static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *er
 	if (q->to.inbox != NULL)
 		code = relmq__subscriber_read_inbox(&q->to, &r->db, r->settings, r->now_us, err);
 	if (code == RELMQ_OK && q->to.inbox != NULL)
-		code = read_times(r, q, err);
+		code = relmq__db_number(&r->db, 0, &q->first_id_us, err,
+		    "SELECT %s FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes",
+		    RELMQ__TIMESTAMP_US("MIN(processed_at)"), q->to.inbox);
 	if (code == RELMQ_OK && r->has_audit)
 		code = relmq__subscriber_read_bindings(&q->to, &r->db, r->settings, &r->bindings, err);
 	if (code == RELMQ_OK && r->finder.has_losses)

@@ -40,6 +40,8 @@ static const char *const left_alone[VERDICTS][2] = {
 	[REDIRECTED] = { "are left alone: they may have been replayed to another queue" },
 	[GIVEN_UP] = { "are left alone: `relmq acknowledge` has given them up; --given-up sends them too" },
 	[UNSENT] = { "are in the outbox again, and wait for the relay" },
+	[NOT_BOUND] = { "are left alone: they match no binding that relmq has made for the queue; for a binding that you"
+	                " have made by hand, give its pattern with --routing-key" },
 };
 
 static void print_name(const char *before, const char *name)
@@ -96,8 +98,8 @@ static relmq_code conclude(const relmq__resender *r, relmq_error *err)
 		pairs += r->counts[v];
 		undone += v < EXPIRED ? r->counts[v] : 0;
 	}
-	/* 0.5.0 took each event of --exchange for one of the queue's, and counted the rows that it could not compare. */
-	bool counts_rows = relmq__resends_as_0_5(r->settings) && (r->queue == NULL || r->exchange != NULL);
+	/* 0.5.0 also counted the rows that it could not compare. */
+	bool counts_rows = relmq__resends_as_0_5(r->settings) && r->queue == NULL;
 	bool has_match = pairs > 0 || (counts_rows && r->has_rows);
 	if (!has_match && silent == NULL && !r->only_missing)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "no sent row matches, so nothing is known: %s",

@@ -27,6 +27,7 @@ typedef enum relmq__resend_verdict {
 	REDIRECTED,
 	GIVEN_UP,
 	UNSENT,
+	NOT_BOUND,
 	ARRIVED,
 	/* The message is sent again. */
 	MISSING,
@@ -37,7 +38,6 @@ typedef struct relmq__receiver { /* a queue whose messages are compared */
 	relmq__subscriber to;    /* to.inbox is NULL if neither this database nor a service consumes the queue */
 	int64_t given_up_us;     /* a person has acknowledged the loss of what the queue lacked until this time */
 	int64_t first_id_us;     /* the time of the oldest id under its present name; 0: none, or not known */
-	int64_t finished_us;     /* when it last finished a message, under any name; 0: never; INT64_MAX: not known */
 	bool is_chosen;          /* by the options; the others are only asked by all_queues.c */
 	unsigned long long missing;
 } relmq__receiver;

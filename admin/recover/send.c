@@ -143,55 +143,84 @@ static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, 
 	return code;
 }
 
+typedef struct batch { /* the ids of the rows that are sent next */
+	relmq__buf in_place, to_copy;
+	size_t copies;
+} batch;
+
+/* The rows that need no copy come first, because they are the earlier ones. */
+static relmq_code flush_batch(relmq__resender *r, const relmq__receiver *q, batch *b, relmq_error *err)
+{
+	relmq_code code = flush(r, &b->in_place, NULL, err);
+	if (code == RELMQ_OK && q != NULL)
+		code = flush(r, &b->to_copy, q->to.queue, err);
+	b->copies = 0;
+	return code;
+}
+
+/* True: the pair's verdict only goes into its row, which is judged as a whole afterwards. */
+static bool leave_to_row(const relmq__resender *r, const relmq__receiver *q, const relmq__pair *p)
+{
+	if (q != NULL && relmq__goes_through_exchange(r, p->row)) {
+		p->row->harms_a_queue = p->row->harms_a_queue || p->verdict != MISSING;
+		return true;
+	}
+	if (p->verdict == RENAMED && relmq__may_claim(q, p->row)) {
+		p->row->claiming_pairs++;
+		return true;
+	}
+	return false;
+}
+
+/* Counts the pair with the index `i`, and adds its row to the batch if the message is to be sent. */
+static relmq_code take_pair(relmq__resender *r, relmq__receiver *q, size_t i, batch *b, relmq_error *err)
+{
+	const relmq__pair *p = &r->pairs[i];
+	relmq__resend_verdict v = p->verdict;
+	if (v == MISSING && p->row->is_resent)
+		v = UNSENT;
+
+	bool is_copy = needs_copy(r, q, p);
+	if (v == MISSING) {
+		bool is_new = true;
+		relmq_code code = list_once(r, &r->places[i], &is_new, err);
+		if (code != RELMQ_OK || !is_new)
+			return code;
+		v = judge_way(r, p, is_copy);
+	}
+
+	if (is_copy && (v == MISSING || v == UNSENT))
+		r->copies = true;
+	if (v == MISSING) {
+		p->row->is_resent = passes_exchange(r, p);
+		note_missing(r, q, p->row);
+		relmq__list_number(is_copy ? &b->to_copy : &b->in_place, (uint64_t) p->row->id);
+		b->copies += is_copy;
+	}
+
+	r->counts[v]++;
+	if (q != NULL) {
+		r->has_events = r->has_events || p->row->exchange[0] != '\0';
+		r->cause[v] = q->to.queue;
+	}
+	return RELMQ_OK;
+}
+
 relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error *err)
 {
-	relmq__buf in_place = { 0 }, to_copy = { 0 };
-	size_t copied = 0;
+	batch b = { 0 };
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < r->pair_count; i++) {
-		relmq__sent_row *row = r->pairs[i].row;
-		relmq__resend_verdict v = r->pairs[i].verdict;
-		if (q != NULL && relmq__goes_through_exchange(r, row)) {
-			row->harms_a_queue = row->harms_a_queue || v != MISSING;
+		if (leave_to_row(r, q, &r->pairs[i]))
 			continue;
-		}
-		if (v == RENAMED && relmq__may_claim(q, row)) {
-			row->claiming_pairs++;
-			continue;
-		}
-		if (row->is_resent && v == MISSING)
-			v = UNSENT;
-
-		bool is_copy = needs_copy(r, q, &r->pairs[i]), is_new = true;
-		if (v == MISSING)
-			code = list_once(r, &r->places[i], &is_new, err);
-		if (!is_new)
-			continue;
-		if (v == MISSING)
-			v = judge_way(r, &r->pairs[i], is_copy);
-
-		r->copies = r->copies || (is_copy && (v == MISSING || v == UNSENT));
-		if (v == MISSING) {
-			row->is_resent = passes_exchange(r, &r->pairs[i]);
-			note_missing(r, q, row);
-			relmq__list_number(is_copy ? &to_copy : &in_place, (uint64_t) row->id);
-			copied += is_copy;
-		}
-		r->counts[v]++;
-		r->has_events = r->has_events || (q != NULL && row->exchange[0] != '\0');
-		r->cause[v] = q != NULL ? q->to.queue : r->cause[v];
-
-		if (code != RELMQ_OK || q == NULL || copied < r->copy_rows)
-			continue;
-		code = flush(r, &in_place, NULL, err);
-		code = code == RELMQ_OK ? flush(r, &to_copy, q->to.queue, err) : code;
-		copied = 0;
+		code = take_pair(r, q, i, &b, err);
+		if (code == RELMQ_OK && b.copies > 0 && b.copies >= r->copy_rows)
+			code = flush_batch(r, q, &b, err);
 	}
 	if (code == RELMQ_OK)
-		code = flush(r, &in_place, NULL, err);
-	if (code == RELMQ_OK && q != NULL)
-		code = flush(r, &to_copy, q->to.queue, err);
-	relmq__buf_free(&in_place);
-	relmq__buf_free(&to_copy);
+		code = flush_batch(r, q, &b, err);
+
+	relmq__buf_free(&b.in_place);
+	relmq__buf_free(&b.to_copy);
 	return code;
 }

@@ -136,7 +136,7 @@ static relmq_code place_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *er
 	bool relay_may_move = !v->record.is_pinned && u->settings->defaults < RELMQ__DEFAULTS_0_6;
 	if (v->fit != RELMQ__VHOST_FITS && relay_may_move)
 		relmq__setup_say(u, false, "note: virtual host", v->name,
-		    "the outbox sends to it, also what this file's handlers write; a relay with this file can move the"
+		    "the outbox sends to it, also what this file's handlers write; a relay with this file may move the"
 		    " outbox once the programs there have stopped; with \"defaults\": \"0.6\" only --move-outbox does");
 	else if (v->fit != RELMQ__VHOST_FITS)
 		relmq__setup_say(u, false, "note: virtual host", v->name,

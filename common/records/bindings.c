@@ -119,13 +119,26 @@ static bool lacks(const relmq__process_report *p, const relmq__settings *s, cons
 	        strcmp(w->vhost, s->rabbitmq.vhost) == 0);
 }
 
+/* For a file without `defaults`, 0.4.0 made a binding at once, and 0.5.0 and 0.6.0 guarded it. A database that has a
+ * guard was set up by one of the later releases, or with `defaults`, and so keeps their way. */
+static bool uses_guards(const relmq__settings *s, const relmq__bindings *all)
+{
+	for (size_t i = 0; i < all->count + all->removed; i++)
+		if (all->all[i].guarded)
+			return true;
+	return relmq__settings_has_defaults(s);
+}
+
 /* Reads the reports only if a binding has no row. If the account may not read them, a postponed binding stays so.
- * 0.4.0 made every binding at once, so only with `defaults` does a consumer hold a new one up. */
+ * A file without any binding for the queue may never get one, since 0.4.0 needed bindings only in the file of setup or
+ * relay. So only with `defaults` does such a consumer hold a binding up. */
 static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__bindings *all, relmq_error *err)
 {
 	relmq__reports r = { 0 };
 	relmq_code code = RELMQ_OK;
+	bool has_guards = uses_guards(s, all);
 	for (relmq__queue_binding *b = all->all; b < all->all + all->count; b++) {
+		b->needs_no_guard = !has_guards;
 		if (!b->recorded && code == RELMQ_OK && r.processes == NULL)
 			code = relmq__reports_read(db, &r, err);
 		if (code != RELMQ_OK && b->postponed)
@@ -134,7 +147,8 @@ static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__b
 			const relmq__report *its = &r.processes[i].report;
 			if (!lacks(&r.processes[i], s, b))
 				continue;
-			if (!b->postponed && !relmq__settings_has_defaults(s)) {
+			bool is_bare = its->lists_bindings && its->binding_count == 0;
+			if (b->needs_no_guard || (is_bare && !b->postponed && !relmq__settings_has_defaults(s))) {
 				b->has_other_reader = true;
 				continue;
 			}
@@ -196,9 +210,7 @@ relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, r
 
 relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guards, relmq_error *err)
 {
-	/* A consumer that gets the events at once must handle them, and not park them. */
-	guards = guards && !b->has_other_reader;
-
+	guards = guards && !b->needs_no_guard;
 	relmq_code code = guards
 	    ? relmq__db_runf(db, NULL, err,
 	          "INSERT INTO relmq_binding_guard (queue, exchange, routing_key, postponed)"

@@ -15,6 +15,7 @@ typedef struct relmq__queue_binding {
 	bool dropped; /* recorded or postponed, but removed from its queue's entry in consumer.queues */
 	bool guarded, postponed, consumed; /* it has a row in relmq_binding_guard, and that row's columns */
 	bool holder_is_older;              /* `holder` is of 0.4.0 or earlier, and so reports no bindings */
+	bool needs_no_guard;               /* neither the file nor the database asks for guards, as in 0.4.0 */
 	bool has_other_reader;             /* if not recorded: a live consumer lacks it, but is no `holder` */
 	char holder[100];                  /* if not recorded: a live consumer of the queue that lacks it; or "" */
 } relmq__queue_binding;

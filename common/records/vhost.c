@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/literal.h"
 #include "records/broker_row.h"
 #include "records/report_read.h"
 
@@ -139,23 +138,6 @@ static relmq_code read_end_of_relays(relmq__db *db, int64_t *ended_us, relmq_err
 	    RELMQ__EPOCH_US("l.expires_at"));
 }
 
-/* For a file without queues, all those of its virtual host count. Without any row, the time is now. */
-static relmq_code read_birth_of_queues(relmq__db *db, const relmq__settings *s, int64_t *born_us, relmq_error *err)
-{
-	relmq__buf names = { 0 };
-	relmq__buf_adds(&names, s->dlx.queue_count > 0 ? "''" : "queue");
-	for (size_t i = 0; i < s->dlx.queue_count; i++)
-		relmq__sql_addf(&names, ", %s:bytes", s->dlx.queues[i].queue);
-
-	relmq_code code = names.failed ? relmq__fail_nomem(err) : RELMQ_OK;
-	if (code == RELMQ_OK)
-		code = relmq__db_number(db, 0, born_us, err,
-		    "SELECT %s FROM relmq_layout WHERE vhost = %s:bytes AND queue IN (%s)",
-		    RELMQ__EPOCH_US("COALESCE(MIN(changed_at), NOW(6))"), s->rabbitmq.vhost, names.data);
-	relmq__buf_free(&names);
-	return code;
-}
-
 relmq_code relmq__vhost_overlap(
     relmq__db *db, const relmq__settings *s, const relmq__vhost *v, int64_t *overlap_us, relmq_error *err)
 {
@@ -165,7 +147,8 @@ relmq_code relmq__vhost_overlap(
 	/* After a move, the queues of the former virtual host have been beside the outbox's only since that move. */
 	int64_t since_us = v->record.moved_us;
 	if (code == RELMQ_OK && strcmp(v->record.former, s->rabbitmq.vhost) != 0)
-		code = read_birth_of_queues(db, s, &since_us, err);
+		code = relmq__db_number(db, 0, &since_us, err, "SELECT %s FROM relmq_layout WHERE vhost = %s:bytes",
+		    RELMQ__EPOCH_US("COALESCE(MIN(changed_at), NOW(6))"), s->rabbitmq.vhost);
 
 	*overlap_us = code == RELMQ_OK ? ended_us - since_us : 0;
 	return unless_denied(db, code);
@@ -295,7 +278,12 @@ static relmq_code find_unrecorded(relmq__db *db, const relmq__settings *s, const
 	judge(v, s, rows, reports);
 	memcpy(v->leaves, v->name, sizeof(v->leaves));
 	code = ask_relays(db, reports, v, err);
-	if (v->fit != RELMQ__VHOST_EDITED || (v->has_consumer && !v->is_presumed))
+
+	/* If a second file's relay takes the outbox, status must be able to name the queues that are left behind. */
+	bool may_be_taken =
+	    v->fit == RELMQ__VHOST_SECOND && v->is_presumed && v->record.has_run && s->defaults < RELMQ__DEFAULTS_0_6;
+	bool is_moved = v->fit == RELMQ__VHOST_EDITED && (v->is_presumed || !v->has_consumer);
+	if (!is_moved && !may_be_taken)
 		v->leaves[0] = '\0';
 	return code;
 }

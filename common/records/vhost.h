@@ -67,8 +67,8 @@ RELMQ_CHECK relmq_code relmq__vhost_compare(
     relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__vhost_other_relays(
     relmq__db *db, const char *vhost, relmq__other_relays *out, relmq_error *err);
-/** For how long the file's queues, in another virtual host, have existed while the outbox's relays still ran. Negative:
- *  those relays had ended before. 0: not known. */
+/** For how long the file's virtual host, which is another, has had queues while the outbox's relays still ran.
+ *  Negative: those relays had ended before. 0: not known. */
 RELMQ_CHECK relmq_code relmq__vhost_overlap(
     relmq__db *db, const relmq__settings *s, const relmq__vhost *v, int64_t *overlap_us, relmq_error *err);
 /** A relay of 0.5.0 or earlier reports no virtual host. Under `relmq run`, the consumer of its process does: returns

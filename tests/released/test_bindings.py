@@ -42,8 +42,10 @@ class Bindings(OldAndNew):
         self.start(second / "relmq-consumer")
         self.set_up(second)
         orders = ["order.placed", "order.paid"]
-        # Since 0.5.0, setup guards its bindings, and a consumer parks the events of those that its file lacks.
-        parked = [("billing", "order.placed"), ("mail", "customer.address.changed")] if VERSION >= (0, 5) else []
+        # Without defaults, only 0.5.0 and 0.6.0 guard a database's first bindings. A consumer then parks the events of
+        # those that its file lacks.
+        is_guarded = first == OLD and (0, 5) <= VERSION < (0, 7)
+        parked = [("billing", "order.placed"), ("mail", "customer.address.changed")] if is_guarded else []
         self.expect_routes(second, billing=orders, mail=[*orders, "customer.address.changed"], parked=parked)
         self.set_up(second, "--prune")
         self.expect_routes(first, billing=["order.paid"], mail=orders)
@@ -77,6 +79,7 @@ class Bindings(OldAndNew):
     def test_its_consumers_park_the_events_of_a_binding_that_today_has_pruned(self):
         self.sql("CREATE TABLE got (n SERIAL, queue VARCHAR(9), id VARCHAR(40))")
         self.subscribe({"billing": ["order.placed", "order.cancelled"]})
+        self.set_up(OLD)
         self.set_up(NEW)
         self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload)"
                  " VALUES ('shop', 'order.cancelled', 'cancelled', ''), ('shop', 'order.placed', 'placed', '')")

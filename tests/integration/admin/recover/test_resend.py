@@ -284,7 +284,8 @@ class Losses(Subscribers):
     def test_the_earlier_name_of_a_former_subscriber_hides_no_loss(self):
         self.publish([1])
         self.purge("mails")
-        self.consume_until("got", 1)
+        self.publish([2])
+        self.consume_until("got", 3)
         self.change_name("orders")
         self.config["consumer"]["queues"][0]["bindings"] = []
         self.relmq("setup", "--prune")

@@ -184,7 +184,8 @@ class ThroughTheExchange(Operator):
         self.publish(range(20), "user.added")
         self.purge()
 
-        self.resend(*EVENTS_OF_ORDERS, "--routing-key", "user.added")
+        self.assertIn("20 are left alone: they match no binding", self.resend(*EVENTS_OF_ORDERS))
+        self.resend(*EVENTS_OF_ORDERS, "--routing-key", "user.*")
         self.deliver(20)
 
     def test_for_a_queue_that_is_bound_by_hand(self):

@@ -136,19 +136,22 @@ class NewBindings(Services):
         self.write(1, "order.placed", "shop")
         self.until(lambda: len(self.parked(NEW)), 1)
 
-    def expect_binding_at_once(self, file):
+    def test_a_consumer_without_bindings_postpones_one_only_with_defaults(self):
         self.configure(defaults="0.4")
-        old = self.begin(file)
+        old = self.begin(self.service("ship"))
         self.assertIn(f"postponed, because the consumer pid {old.pid}",
                       self.call("relmq", "setup", "--dry-run", config=NEW | {"defaults": "0.5"}))
         self.assertIn("gets these events at once", self.call("relmq", "setup", config=NEW))
         self.assertTrue(self.events())
 
-    def test_without_defaults_a_consumer_postpones_nothing(self):
-        self.expect_binding_at_once(OLD)
+    def test_without_defaults_only_a_database_that_has_a_guard_gets_more(self):
+        self.configure(defaults="0.4")
+        self.begin(OLD)
+        self.assertIn("postponed", self.call("relmq", "setup", config=NEW))
 
-    def test_nor_does_one_without_bindings(self):
-        self.expect_binding_at_once(self.service("ship"))
+        self.sql("DELETE FROM relmq_binding_guard")
+        self.assertIn("gets these events at once", self.call("relmq", "setup", config=NEW))
+        self.assertEqual(self.number("SELECT COUNT(*) FROM relmq_binding_guard"), 0)
 
     def test_a_consumer_that_may_not_bind_says_so(self):
         del self.config["rabbitmq"]["management_url"]

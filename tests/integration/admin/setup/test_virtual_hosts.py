@@ -441,6 +441,17 @@ class MoveAndRename(TwoHosts):
         self.write()
         self.until_effects(80)
 
+    def test_without_a_record_such_a_service_waits_and_status_fails_if_it_takes_the_outbox(self):
+        self.call("relmq", "setup")
+        self.call("relmq", "setup", config=self.second)
+        self.stop(self.begin(defaults="0.5"))
+        self.sql("UPDATE outbox_lease SET vhost = NULL")  # as relays of 0.5.0 leave it
+        self.until_logged(self.start("relmq", "run", config=self.second), "stands by")
+
+        self.expect_flow(self.second)
+        self.start("relmq", "run")
+        self.until(lambda: "gets no messages" in self.call("relmq", "status", "--problems", status=(0, 1)))
+
     def test_with_defaults_0_6_a_setup_after_which_nothing_is_sent_fails(self):
         self.stop(self.begin(defaults="0.6"))
         for config in self.second, self.second, self.edited, self.edited | NO_QUEUES:
