@@ -73,20 +73,17 @@ void relmq__in_force_compare(const relmq__in_force *f, relmq__buf *out)
 	const json_t *operators = operator_definition(f);
 	const char *key;
 	json_t *value;
-	json_object_foreach(json_object_get(p->wanted, "definition"), key, value)
-	{
+	json_object_foreach (json_object_get(p->wanted, "definition"), key, value) {
 		const json_t *about = json_object_get(json_object_get(p->file, "definition"), key);
 		bool fixed = json_object_get(about, "value") != NULL || strstr(key, "delayed-retry-") == key;
 		if (fixed || !json_equal(json_object_get(own_definition(f), key), value))
 			compare(out, key, in_force(f, operators, key), value, relmq__member_text(about, "else"));
 	}
-	json_object_foreach(json_object_get(p->file, "definition"), key, value)
-	{
+	json_object_foreach (json_object_get(p->file, "definition"), key, value) {
 		if (!relmq__policy_key_exists(value, f->cluster->version))
 			compare(out, key, in_force(f, operators, key), NULL, relmq__member_text(value, "else"));
 	}
-	json_object_foreach(json_object_get(p->file, "forbidden"), key, value)
-	{
+	json_object_foreach (json_object_get(p->file, "forbidden"), key, value) {
 		compare(out, key, in_force(f, operators, key), NULL, relmq__member_text(value, "why"));
 	}
 	relmq__setting ttl = in_force(f, operators, "message-ttl");

@@ -121,8 +121,7 @@ static bool put_file_keys(json_t *definition, json_t *keys, const relmq__cluster
 	const char *name;
 	json_t *key;
 	bool ok = true;
-	json_object_foreach(keys, name, key)
-	{
+	json_object_foreach (keys, name, key) {
 		json_t *value = json_object_get(key, "value");
 		size_t nodes = (size_t) json_integer_value(json_object_get(key, "nodes"));
 		if (value != NULL && (nodes == 0 || c->nodes != 0))
@@ -204,13 +203,11 @@ bool relmq__policy_changes(const relmq__policy *p, relmq__buf *out)
 	    !json_equal(pattern, json_object_get(p->file, wide_pattern));
 	chosen = add_change(out, "priority", p->now, p->wanted) || chosen;
 	(void) add_change(out, "apply-to", p->now, p->wanted);
-	json_object_foreach(wanted, key, value)
-	{
+	json_object_foreach (wanted, key, value) {
 		if (add_change(out, key, now, wanted) && json_object_get(json_object_get(keys, key), "value") != NULL)
 			chosen = true;
 	}
-	json_object_foreach(now, key, value)
-	{
+	json_object_foreach (now, key, value) {
 		if (json_object_get(wanted, key) == NULL)
 			(void) add_change(out, key, now, wanted);
 	}

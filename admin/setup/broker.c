@@ -201,8 +201,7 @@ static void guard_other(relmq__setup *u, const relmq__place *at, const json_t *o
 	json_int_t lead = relmq__policy_priority(other) - RELMQ__POLICY_PRIORITY;
 	if (other == at->policy.now || lead > 0 || (lead == 0 && at->policy.now != NULL))
 		return; /* relmq__setup_verify() reports a policy that hides relmq's */
-	json_object_foreach(json_object_get(other, "definition"), key, value)
-	{
+	json_object_foreach (json_object_get(other, "definition"), key, value) {
 		if (!json_equal(value, json_object_get(json_object_get(at->policy.wanted, "definition"), key)))
 			relmq__buf_addf(&keys, "%s%s", keys.len > 0 ? ", " : "", key);
 	}

@@ -301,8 +301,7 @@ static bool read_members(const reader *r, const json_t *in, amqp_table_t *out, i
 	out->entries = amqp_pool_alloc(&r->m->pool, (json_object_size(in) + 1) * sizeof(*out->entries));
 	if (out->entries == NULL)
 		return false;
-	json_object_foreach((json_t *) (uintptr_t) in, name, value)
-	{
+	json_object_foreach ((json_t *) (uintptr_t) in, name, value) {
 		amqp_table_entry_t *e = &out->entries[out->num_entries];
 		if (strlen(name) > NAME_MAX_BYTES) { /* rabbitmq-c would cut the name silently */
 			(void) snprintf(r->why, r->why_size,

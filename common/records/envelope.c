@@ -142,8 +142,7 @@ static bool set_properties(const draft *d, relmq__column text)
 		json_decref(root);
 		return refuse(d, "properties: not a JSON object: ", where.text);
 	}
-	json_object_foreach(root, name, value)
-	{
+	json_object_foreach (root, name, value) {
 		ok = json_is_null(value) || set_property(d, name, value);
 		if (!ok)
 			break;

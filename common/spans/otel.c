@@ -92,8 +92,7 @@ static bool read_headers(relmq__otel *o)
 	relmq__buf line = { 0 };
 	o->headers = curl_slist_append(NULL, "Content-Type: application/x-protobuf");
 	bool ok = o->headers != NULL && curl_slist_append(o->headers, "Expect:") != NULL;
-	json_object_foreach(pairs, name, value)
-	{
+	json_object_foreach (pairs, name, value) {
 		relmq__buf_reset(&line);
 		relmq__buf_addf(&line, "%s: %s", name, json_string_value(value));
 		ok = ok && !line.failed && curl_slist_append(o->headers, line.data) != NULL;
@@ -116,8 +115,7 @@ static bool read_resource(relmq__otel *o)
 	        "host.name", host));
 	if (value_of("OTEL_SERVICE_NAME")[0] != '\0')
 		(void) json_object_set_new(pairs, "service.name", json_string(value_of("OTEL_SERVICE_NAME")));
-	json_object_foreach(pairs, name, value)
-	{
+	json_object_foreach (pairs, name, value) {
 		relmq__proto_attribute(&o->resource, ATTRIBUTES, name, json_string_value(value), 0);
 	}
 	json_decref(pairs);

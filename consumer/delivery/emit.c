@@ -67,8 +67,7 @@ static bool has_unknown_member(json_t *object)
 	const char *name;
 	json_t *value;
 	size_t unknown = 0;
-	json_object_foreach(object, name, value)
-	{
+	json_object_foreach (object, name, value) {
 		unknown += !json_is_null(value);
 	}
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
@@ -116,8 +115,7 @@ static relmq_code read_headers(emitted *m, json_t *headers, size_t index, relmq_
 	if (m->headers == NULL)
 		return relmq__fail_nomem(err);
 	m->msg.headers = m->headers;
-	json_object_foreach(headers, name, value)
-	{
+	json_object_foreach (headers, name, value) {
 		if (text_of(value) == NULL)
 			return refuse(index, "headers", "has a value that is not plain text", err);
 		m->headers[m->msg.header_count++] = (relmq_header){ name, text_of(value) };

@@ -347,8 +347,7 @@ static void show_state(const failure_publisher *p)
 static int64_t due_ms(const failure_publisher *p, int64_t max_ms)
 {
 	const relmq_delivery *d = NULL;
-	TAILQ_FOREACH(d, &p->waiting, link)
-	{
+	TAILQ_FOREACH (d, &p->waiting, link) {
 		int64_t wait = wait_ms(p, d);
 		if (wait > 0 || has_room(p, d)) /* without room, the outcome of a message in flight wakes the thread */
 			max_ms = wait < max_ms ? wait : max_ms;

@@ -47,10 +47,10 @@ static const char *set_unleased(const relmq__deferred_keys *h)
 static void name_rows(relmq__deferred_keys *h, const struct relmq__key_batch_list *list, unsigned outcomes)
 {
 	const relmq__key_batch *s;
-	TAILQ_FOREACH(s, list, link)
-	for (size_t i = 0; i < s->count; i++)
-		if ((outcome_of(h, s->ds[i]) & outcomes) != 0)
-			relmq__deferred_keys_name_taken(h, s->ds[i], s->ds[i]->row.copies);
+	TAILQ_FOREACH (s, list, link)
+		for (size_t i = 0; i < s->count; i++)
+			if ((outcome_of(h, s->ds[i]) & outcomes) != 0)
+				relmq__deferred_keys_name_taken(h, s->ds[i], s->ds[i]->row.copies);
 }
 
 #define NO_NEW_COPY " AND d.copies = j.n"
@@ -101,22 +101,22 @@ static void postpone_rows(relmq__deferred_keys *h, const struct relmq__key_batch
 	const relmq__key_batch *s;
 	relmq__buf rows = { 0 };
 	bool any_leaves = false;
-	TAILQ_FOREACH(s, list, link)
-	for (size_t i = 0; i < s->count; i++) {
-		const relmq_delivery *d = s->ds[i];
-		if (outcome_of(h, d) != LATER)
-			continue;
-		relmq__list_name(&rows, (relmq__row_name){ d->row.position, d->row.born_us });
-		const relmq__deferred_history history = relmq__delivery_stored_history(d);
-		relmq__list_number(&rows, d->verdict != 0 ? d->attempt : d->attempt - 1);
-		relmq__list_number(&rows, (uint64_t) d->worker.delay_ms * 1000);
-		relmq__list_number(&rows, leaves_key(d));
-		relmq__list_number(&rows, history.judged_ago_us);
-		relmq__list_number(&rows, history.failing_ago_us);
-		relmq__list_number(&rows, history.failures);
-		relmq__list_text(&rows, d->reason);
-		any_leaves = any_leaves || leaves_key(d);
-	}
+	TAILQ_FOREACH (s, list, link)
+		for (size_t i = 0; i < s->count; i++) {
+			const relmq_delivery *d = s->ds[i];
+			if (outcome_of(h, d) != LATER)
+				continue;
+			relmq__list_name(&rows, (relmq__row_name){ d->row.position, d->row.born_us });
+			const relmq__deferred_history history = relmq__delivery_stored_history(d);
+			relmq__list_number(&rows, d->verdict != 0 ? d->attempt : d->attempt - 1);
+			relmq__list_number(&rows, (uint64_t) d->worker.delay_ms * 1000);
+			relmq__list_number(&rows, leaves_key(d));
+			relmq__list_number(&rows, history.judged_ago_us);
+			relmq__list_number(&rows, history.failing_ago_us);
+			relmq__list_number(&rows, history.failures);
+			relmq__list_text(&rows, d->reason);
+			any_leaves = any_leaves || leaves_key(d);
+		}
 	if (rows.len == 0 && !rows.failed)
 		return;
 	relmq__deferred_keys_begin(h, "");
@@ -254,13 +254,13 @@ static bool name_key_batch(
 {
 	const relmq__key_batch *s;
 	bool any = false;
-	TAILQ_FOREACH(s, list, link)
-	for (size_t i = 0; i < s->count; i++) {
-		if (relmq__idset_has(except, s->ds[i]->row.position))
-			continue;
-		relmq__deferred_keys_name_taken(h, s->ds[i], s->ds[0]->row.position);
-		any = true;
-	}
+	TAILQ_FOREACH (s, list, link)
+		for (size_t i = 0; i < s->count; i++) {
+			if (relmq__idset_has(except, s->ds[i]->row.position))
+				continue;
+			relmq__deferred_keys_name_taken(h, s->ds[i], s->ds[0]->row.position);
+			any = true;
+		}
 	return any;
 }
 

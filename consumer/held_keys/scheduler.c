@@ -206,9 +206,9 @@ static void fini(relmq__scheduler *k)
 	k->locked_at_ms = k->isolated_at_ms = 0; /* the last chance to settle locked key batches */
 	relmq__scheduler_take_back(k);
 	relmq__key_batch *s;
-	TAILQ_FOREACH(s, &k->in_flight, link) /* handed over after the workers had ended */
-	for (size_t i = 0; i < s->count; i++)
-		relmq__delivery_drop(s->ds[i]);
+	TAILQ_FOREACH (s, &k->in_flight, link) /* handed over after the workers had ended */
+		for (size_t i = 0; i < s->count; i++)
+			relmq__delivery_drop(s->ds[i]);
 	TAILQ_CONCAT(&k->ended, &k->in_flight, link);
 	if (k->db.mysql != NULL && relmq__scheduler_settle(k, &err) != RELMQ_OK)
 		LOG_WARN("key scheduler", "%s; what waits is free when its lease is over", err.text);

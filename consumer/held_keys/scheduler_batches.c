@@ -98,8 +98,7 @@ void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__key_batch *s, unsign
 static void keep_locked(relmq__scheduler *k, struct relmq__key_batch_list *locked)
 {
 	relmq__key_batch *s = NULL;
-	TAILQ_FOREACH(s, locked, link)
-	{
+	TAILQ_FOREACH (s, locked, link) {
 		s->locked = true;
 		k->locked_at_ms = relmq__now_ms() + k->locked_ms;
 		for (size_t i = 0; i < s->count; i++)

@@ -101,8 +101,7 @@ static relmq_code read_layouts(router *t, relmq_error *err)
 	if (code != RELMQ_OK)
 		return code;
 	atomic_store(t->env->layouts_unreadable, t->layouts.unreadable);
-	EACH_ROUTE(t, r)
-	{
+	EACH_ROUTE (t, r) {
 		if (!t->layouts.unreadable) {
 			relmq__resize_follow(r, relmq__layouts_find(&t->layouts, r->name));
 			continue;
@@ -143,8 +142,7 @@ static bool refresh_layouts(router *t)
 	    !relmq__session_pool_open(e->sessions, &t->db, &t->slot, &t->outage, &t->waiting))
 		return false;
 	relmq_code code = read_layouts(t, &err);
-	EACH_ROUTE(t, r)
-	{
+	EACH_ROUTE (t, r) {
 		if (code == RELMQ_OK && !t->layouts.unreadable && !atomic_load(&e->control->draining))
 			code = advance_layout(t, r, &changed, &err);
 	}
@@ -232,8 +230,7 @@ static void turn(router *t)
 	if (t->stop_by_ms == 0 && atomic_load(&t->env->control->draining))
 		t->stop_by_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(STOP_MS);
 	take_new(t);
-	EACH_ROUTE(t, r)
-	{
+	EACH_ROUTE (t, r) {
 		relmq__forward_read_confirms(r);
 		if (t->stop_by_ms != 0 && r->sender.window.count > 0 &&
 		    (r->sender.blocked || relmq__now_ms() >= t->stop_by_ms))
@@ -241,8 +238,7 @@ static void turn(router *t)
 		due = needs_layout(r) || due;
 	}
 	bool fresh = due && refresh_layouts(t);
-	EACH_ROUTE(t, r)
-	{
+	EACH_ROUTE (t, r) {
 		relmq__forward_pass(r, fresh);
 	}
 	if (due)
@@ -256,8 +252,7 @@ static void wait_for_work(router *t)
 	nfds_t n = 0;
 	int64_t wait_ms = IDLE_MS;
 	t->fds[n++] = (struct pollfd){ .fd = relmq__queue_fd(t->env->mailboxes->to_router), .events = POLLIN };
-	EACH_ROUTE(t, r)
-	{
+	EACH_ROUTE (t, r) {
 		wait_ms = relmq__earlier(wait_ms, is_busy(r) ? BUSY_MS : 2 * REPORT_MS);
 		wait_ms = relmq__earlier(wait_ms, relmq__sender_sleep_ms(&r->sender));
 		t->fds[n++] = (struct pollfd){ .fd = relmq__conn_fd(&r->sender.conn), .events = POLLIN };
@@ -277,8 +272,7 @@ static void run(router *t)
 	}
 	relmq__loop_end();
 	take_new(t);
-	EACH_ROUTE(t, r)
-	{
+	EACH_ROUTE (t, r) {
 		free_route(r);
 	}
 	relmq__layouts_free(&t->layouts);

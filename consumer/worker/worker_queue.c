@@ -194,18 +194,18 @@ void relmq__worker_queue_back_off(relmq__worker_queue *q, relmq_delivery *d, int
 {
 	int64_t share = 1;
 	const relmq_delivery *other;
-	TAILQ_FOREACH(other, &q->all, link)
-	if (other != d && other->worker.db_failures > 0)
-		share += 2;
+	TAILQ_FOREACH (other, &q->all, link)
+		if (other != d && other->worker.db_failures > 0)
+			share += 2;
 	d->not_before_ms = from_ms + share * cost_ms;
 }
 
 void relmq__worker_queue_end_backoffs(relmq__worker_queue *q)
 {
 	relmq_delivery *d;
-	TAILQ_FOREACH(d, &q->all, link)
-	if (d->worker.db_failures > 0)
-		d->not_before_ms = 0;
+	TAILQ_FOREACH (d, &q->all, link)
+		if (d->worker.db_failures > 0)
+			d->not_before_ms = 0;
 }
 
 /* Ignores a delivery that was due at the last pick: if it was not picked, it waits for an earlier one of its key. */
@@ -213,8 +213,8 @@ int64_t relmq__worker_queue_due_ms(const relmq__worker_queue *q)
 {
 	int64_t due = INT64_MAX;
 	const relmq_delivery *d;
-	TAILQ_FOREACH(d, &q->all, link)
-	if (due_ms(q, d) > q->picked_ms && due_ms(q, d) < due)
-		due = due_ms(q, d);
+	TAILQ_FOREACH (d, &q->all, link)
+		if (due_ms(q, d) > q->picked_ms && due_ms(q, d) < due)
+			due = due_ms(q, d);
 	return due;
 }

@@ -196,8 +196,7 @@ bool relmq__parked_props_read(relmq__msg *m, const json_t *props, const json_t *
 	why[0] = '\0';
 	if (props != NULL && !json_is_object(props))
 		return refuse(why, why_size, "properties", "is not an object");
-	json_object_foreach((json_t *) (uintptr_t) props, name, value)
-	{
+	json_object_foreach ((json_t *) (uintptr_t) props, name, value) {
 		if (!read_property(m, name, value, why, why_size))
 			return false;
 	}
@@ -234,8 +233,7 @@ static bool check_names(json_t *line, char *why, size_t why_size)
 		"attempts", "properties", "headers", "body", "body_base64" };
 	const char *name;
 	json_t *value;
-	json_object_foreach(line, name, value)
-	{
+	json_object_foreach (line, name, value) {
 		bool known = false;
 		for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && !known; i++)
 			known = strcmp(name, names[i]) == 0;

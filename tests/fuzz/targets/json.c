@@ -65,8 +65,7 @@ static void check_found(const relmq__buf *text, const json_t *value, relmq__json
 	check_value(v, value);
 	if (depth == RELMQ__JSON_STEPS_MAX)
 		return;
-	json_object_foreach((json_t *) (uintptr_t) value, name, member)
-	{
+	json_object_foreach ((json_t *) (uintptr_t) value, name, member) {
 		steps[depth] = (relmq__json_step){ name, strlen(name), 0 };
 		check_found(text, member, steps, depth + 1);
 	}

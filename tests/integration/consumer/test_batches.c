@@ -146,8 +146,7 @@ static void coordinate_and_commit(relmq_delivery **batch, size_t n, int trips)
 
 Test(batches, starts_and_answers_take_two_round_trips, QUICK)
 {
-	EACH_SIZE(n)
-	{
+	EACH_SIZE (n) {
 		new_batch();
 		for (int i = 0; i < n; i++)
 			(void) add(text("old-%d-%d", n, i), NULL);
@@ -269,8 +268,7 @@ static size_t admit(void)
 
 Test(batches, undos_of_commands_that_were_done_take_one_round_trip, QUICK)
 {
-	EACH_SIZE(n)
-	{
+	EACH_SIZE (n) {
 		new_batch();
 		env_sql(&e, "START TRANSACTION");
 		for (int i = 0; i < n; i++) {
@@ -285,8 +283,7 @@ Test(batches, undos_of_commands_that_were_done_take_one_round_trip, QUICK)
 
 Test(batches, undos_of_every_kind_share_one_transaction)
 {
-	EACH_SIZE(n)
-	{
+	EACH_SIZE (n) {
 		relmq_delivery **first = made + made_count;
 		new_batch();
 		env_sql(&e, "START TRANSACTION");
@@ -384,8 +381,7 @@ static relmq_code emit(void)
 
 Test(batches, emits_take_two_round_trips_and_keep_their_order, GATE)
 {
-	EACH_SIZE(n)
-	{
+	EACH_SIZE (n) {
 		new_batch();
 		for (int i = 0; i < n; i++)
 			add_emitter(text("%03d-%03d", n, i), "body", 3600000);
@@ -440,8 +436,7 @@ static void hold_keys(int n)
 Test(batches, joining_lists_takes_seven_round_trips_also_beside_a_locked_list, GATE)
 {
 	relmq__deferred t = { .db = &db };
-	EACH_SIZE(n)
-	{
+	EACH_SIZE (n) {
 		size_t settled, unheld;
 		new_batch();
 		hold_keys(n + 1);

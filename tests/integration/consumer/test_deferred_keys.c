@@ -62,10 +62,10 @@ static void expect_take(size_t rows, size_t keys, const char *expected)
 	forget(&taken);
 	OK(relmq__deferred_keys_take(&deferred, &due, &(relmq__take){ rows, keys, rows, kind }, &taken, &err));
 	relmq__buf_adds(&seen, "");
-	TAILQ_FOREACH(s, &taken, link)
-	for (size_t i = 0; i < s->count; i++)
-		relmq__buf_addf(
-		    &seen, "%c%s", s->list[0] - (s->ds[i]->may_crash ? 'a' - 'A' : 0), i + 1 == s->count ? " " : "");
+	TAILQ_FOREACH (s, &taken, link)
+		for (size_t i = 0; i < s->count; i++)
+			relmq__buf_addf(&seen, "%c%s", s->list[0] - (s->ds[i]->may_crash ? 'a' - 'A' : 0),
+			    i + 1 == s->count ? " " : "");
 	cr_expect_str_eq(seen.len > 0 ? seen.data : "", expected);
 	relmq__buf_free(&seen);
 }

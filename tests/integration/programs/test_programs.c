@@ -72,7 +72,8 @@ Test(programs, a_command_without_its_server_fails, QUICK)
 	e.settings.mysql.port = e.settings.rabbitmq.port = NOWHERE;
 	configure();
 	(void) snprintf(where, sizeof(where), "127.0.0.1:%d", NOWHERE);
-	EACH(i, one_shots) env_expect_line(&e, one_shots[i].name, one_shots[i].args, FAILED, where);
+	EACH (i, one_shots)
+		env_expect_line(&e, one_shots[i].name, one_shots[i].args, FAILED, where);
 	char *said;
 	cr_expect_eq(env_run(&e, &said, "relmq", (char *[]){ (char *) "status", NULL }), FAILED);
 	cr_expect_eq(times_in(said, "relmq: status: connect to 127.0.0.1:"), 1, "%s", said);
@@ -178,16 +179,17 @@ Test(programs, a_wrong_password_of_the_database)
 	char as[128];
 	(void) snprintf(as, sizeof(as), "as %s", e.settings.mysql.user);
 	(void) setenv("RELMQ_MYSQL_PASSWORD", SECRET, 1);
-	EACH(i, daemons) expect_complaint(daemons[i], as);
+	EACH (i, daemons)
+		expect_complaint(daemons[i], as);
 	expect_status_names_account(FAILED, as);
-	EACH(i, one_shots)
-	if (!one_shots[i].broker) {
-		char *said;
-		env_expect_line(&e, one_shots[i].name, one_shots[i].args, FAILED, as);
-		(void) env_run(&e, &said, one_shots[i].name, one_shots[i].args);
-		cr_expect_null(strstr(said, SECRET), "%s", said);
-		free(said);
-	}
+	EACH (i, one_shots)
+		if (!one_shots[i].broker) {
+			char *said;
+			env_expect_line(&e, one_shots[i].name, one_shots[i].args, FAILED, as);
+			(void) env_run(&e, &said, one_shots[i].name, one_shots[i].args);
+			cr_expect_null(strstr(said, SECRET), "%s", said);
+			free(said);
+		}
 }
 
 Test(programs, a_wrong_password_of_the_broker)
@@ -195,16 +197,17 @@ Test(programs, a_wrong_password_of_the_broker)
 	char as[128];
 	(void) snprintf(as, sizeof(as), "as %s", e.settings.rabbitmq.user);
 	(void) setenv("RELMQ_RABBITMQ_PASSWORD", SECRET, 1);
-	EACH(i, daemons) expect_complaint(daemons[i], as);
+	EACH (i, daemons)
+		expect_complaint(daemons[i], as);
 	expect_status_names_account(0, as);
-	EACH(i, one_shots)
-	if (one_shots[i].broker) {
-		char *said;
-		env_expect_line(&e, one_shots[i].name, one_shots[i].args, FAILED, as);
-		(void) env_run(&e, &said, one_shots[i].name, one_shots[i].args);
-		cr_expect_null(strstr(said, SECRET), "%s", said);
-		free(said);
-	}
+	EACH (i, one_shots)
+		if (one_shots[i].broker) {
+			char *said;
+			env_expect_line(&e, one_shots[i].name, one_shots[i].args, FAILED, as);
+			(void) env_run(&e, &said, one_shots[i].name, one_shots[i].args);
+			cr_expect_null(strstr(said, SECRET), "%s", said);
+			free(said);
+		}
 }
 
 /* --- a backlog without a relay ------------------------------------------------------------------ */
@@ -278,8 +281,7 @@ Test(programs, a_relay_reports_a_change_of_broker_state_at_once)
 
 static void expect_daemons_end(const char *what)
 {
-	EACH(i, daemons)
-	{
+	EACH (i, daemons) {
 		char *said;
 		int status = env_run(&e, &said, daemons[i], NULL);
 		cr_expect_eq(status, FAILED, "%s: exit status %d", daemons[i], status);

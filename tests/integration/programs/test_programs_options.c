@@ -48,8 +48,7 @@ Test(options, version_help_and_check_config, QUICK)
 	char *version[] = { (char *) "--version", NULL };
 	char *help[] = { (char *) "--help", NULL };
 	char *check[] = { (char *) "--check-config", NULL };
-	EACH(i, programs)
-	{
+	EACH (i, programs) {
 		char *said;
 		env_expect_line(&e, programs[i], version, 0, programs[i]);
 		env_expect_line(&e, programs[i], check, 0, "ok");
@@ -65,8 +64,7 @@ Test(options, show_config_hides_the_passwords)
 	char *show[] = { (char *) "--show-config", NULL };
 	(void) setenv("RELMQ_MYSQL_PASSWORD", SECRET, 1);
 	(void) setenv("RELMQ_RABBITMQ_PASSWORD", SECRET, 1);
-	EACH(i, programs)
-	{
+	EACH (i, programs) {
 		char *said;
 		cr_expect_eq(env_run(&e, &said, programs[i], show), 0, "%s", said);
 		cr_expect_not_null(strstr(said, e.name), "%s", said);
@@ -79,8 +77,7 @@ Test(options, usage_that_is_wrong)
 {
 	char *option[] = { (char *) "--no-such-option", NULL };
 	char *command[] = { (char *) "no-such-command", NULL };
-	EACH(i, programs)
-	{
+	EACH (i, programs) {
 		env_expect_line(&e, programs[i], option, USAGE, "--no-such-option");
 		env_expect_line(&e, programs[i], command, USAGE, "no-such-command");
 	}
@@ -108,8 +105,7 @@ Test(options, configuration_that_is_wrong)
 {
 	char *migrate[] = { (char *) "migrate", NULL };
 	char *list[] = { (char *) "list", NULL };
-	EACH(i, bad_configs)
-	{
+	EACH (i, bad_configs) {
 		write_config(bad_configs[i].text);
 		env_expect_line(&e, "relmq-publisher", NULL, USAGE, bad_configs[i].what);
 		env_expect_line(&e, "relmq-consumer", NULL, USAGE, bad_configs[i].what);
@@ -143,8 +139,7 @@ Test(options, check_config_looks_into_the_consumer_queues)
 		    "queue a: handler.headers_file: /no/such: cannot read", false },
 	};
 	char *check[] = { (char *) "--check-config", NULL };
-	EACH(i, wrong)
-	{
+	EACH (i, wrong) {
 		char config[300];
 		(void) snprintf(
 		    config, sizeof(config), "{\"consumer\":{\"queues\":[{\"queue\":\"a\",%s}]}}", wrong[i].queue);

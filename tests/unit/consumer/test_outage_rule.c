@@ -70,8 +70,7 @@ static double recovery(answer a)
 
 Test(outage_rule, an_outage_parks_nothing_and_gets_few_calls)
 {
-	EACH(a, HTTP_503, REFUSED, TIME_OUT, HTTP_404, HTTP_401, HTTP_500)
-	{
+	EACH (a, HTTP_503, REFUSED, TIME_OUT, HTTP_404, HTTP_401, HTTP_500) {
 		for (int length = 5; length < 3 * HOUR; length *= 40) {
 			scenario s = { .flows = { { .count = 1000, .gap = (length + 20) / 1000.0 } },
 				.fault = { .answer = *a, .from = 10, .until = 10 + length } };
@@ -93,8 +92,7 @@ Test(outage_rule, an_outage_parks_nothing_and_gets_few_calls)
 /* Nothing tells the first two refusals from those of bad messages. Restarts do not add to them. */
 Test(outage_rule, in_a_quiet_queue_at_most_two_refused_messages_are_parked)
 {
-	EACH(a, HTTP_503, REFUSED, TIME_OUT, HTTP_404, HTTP_401, HTTP_500)
-	{
+	EACH (a, HTTP_503, REFUSED, TIME_OUT, HTTP_404, HTTP_401, HTTP_500) {
 		scenario s = { .flows = { { .count = 30, .gap = 60 } },
 			.fault = { .answer = *a, .from = 10, .until = 1200 } };
 		double parked = *a == HTTP_404 ? 2 : 0, retry = *a == HTTP_401 || *a == HTTP_500 ? 5 * MINUTE : 0;
@@ -111,8 +109,7 @@ Test(outage_rule, a_failure_to_connect_never_counts)
 
 Test(outage_rule, a_service_that_flaps_or_sheds_load_parks_nothing)
 {
-	EACH(a, HTTP_503, HTTP_404, HTTP_500, TIME_OUT)
-	{
+	EACH (a, HTTP_503, HTTP_404, HTTP_500, TIME_OUT) {
 		double last = *a == HTTP_404 ? 2 : 0; /* the last messages of a backlog may fail alone for 6 s */
 		scenario stream = { .flows = { { .count = 3000, .gap = 0.2 } },
 			.fault = { .answer = *a, .from = 10, .until = 20, .period = 20 } };
@@ -140,8 +137,7 @@ Test(outage_rule, a_service_that_flaps_or_sheds_load_parks_nothing)
 
 Test(outage_rule, a_consumer_whose_own_service_is_dead_steps_down)
 {
-	EACH(a, HTTP_503, HTTP_404, TIME_OUT, REFUSED)
-	{
+	EACH (a, HTTP_503, HTTP_404, TIME_OUT, REFUSED) {
 		scenario s = { .flows = { { .count = 3000, .gap = 0.1 } },
 			.fault = { .answer = *a, .from = 10, .until = ANY, .only_first = 1 },
 			.consumers = 2 };
@@ -153,14 +149,14 @@ Test(outage_rule, a_consumer_whose_own_service_is_dead_steps_down)
 
 Test(outage_rule, good_messages_pass_a_burst_of_bad_ones)
 {
-	EACH(a, HTTP_404, SLOW_503, TIME_OUT)
-	for (size_t concurrency = 1; concurrency < 1000; concurrency *= 22) {
-		double delay = *a == HTTP_404 ? 12 : *a == SLOW_503 ? 2 * MINUTE : 15 * MINUTE;
-		scenario s = { .flows = { { .count = 2000, .bad = *a }, { .count = 20, .start = 1 } },
-			.concurrency = concurrency };
-		s.consumers = 1;
-		expect_once("burst", *a, &s, (bounds){ 0, delay, 0, ANY, ANY });
-	}
+	EACH (a, HTTP_404, SLOW_503, TIME_OUT)
+		for (size_t concurrency = 1; concurrency < 1000; concurrency *= 22) {
+			double delay = *a == HTTP_404 ? 12 : *a == SLOW_503 ? 2 * MINUTE : 15 * MINUTE;
+			scenario s = { .flows = { { .count = 2000, .bad = *a }, { .count = 20, .start = 1 } },
+				.concurrency = concurrency };
+			s.consumers = 1;
+			expect_once("burst", *a, &s, (bounds){ 0, delay, 0, ANY, ANY });
+		}
 }
 
 Test(outage_rule, uncalled_messages_wait_about_one_time_out_for_each_bad_one)
@@ -171,8 +167,7 @@ Test(outage_rule, uncalled_messages_wait_about_one_time_out_for_each_bad_one)
 
 Test(outage_rule, steady_good_messages_get_a_burst_of_bad_ones_parked)
 {
-	EACH(a, HTTP_404, HTTP_500, SLOW_503)
-	{
+	EACH (a, HTTP_404, HTTP_500, SLOW_503) {
 		scenario s = { .flows = { { .count = 300, .bad = *a }, { .count = 7200, .gap = 1, .start = 1 } } };
 		s.consumers = 1;
 		expect_once("traffic", *a, &s, (bounds){ 0, MINUTE, 0, HOUR, 30 });
@@ -187,8 +182,7 @@ Test(outage_rule, steady_good_messages_get_a_burst_of_bad_ones_parked)
 
 Test(outage_rule, a_bad_message_in_a_quiet_queue_is_parked_by_any_number_of_consumers)
 {
-	EACH(a, HTTP_404, HTTP_500, HTTP_503, SLOW_503)
-	{
+	EACH (a, HTTP_404, HTTP_500, HTTP_503, SLOW_503) {
 		scenario s = { .flows = { { .count = 1, .bad = *a }, { .count = 800, .gap = 35, .start = 5 } } };
 		expect("quiet", *a, s, (bounds){ 0, 3, 0, 40 * MINUTE, 200 });
 	}
@@ -202,8 +196,7 @@ Test(outage_rule, a_job_that_always_times_out_runs_seldom)
 
 Test(outage_rule, the_messages_of_a_key_share_the_clock_of_the_limit)
 {
-	EACH(a, HTTP_404, HTTP_503)
-	{
+	EACH (a, HTTP_404, HTTP_503) {
 		scenario s = { .flows = { { .count = 20, .bad = *a, .keys = 1 } } };
 		expect("one key", *a, s, (bounds){ 0, 0, 0, 10 * HOUR, dead_calls(*a, 6 * HOUR, 0) });
 	}

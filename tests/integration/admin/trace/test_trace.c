@@ -248,8 +248,7 @@ Test(trace, ids_prefixes_and_keys_choose_their_messages, QUICK)
 	json_t *all = json_loads(said, 0, NULL), *event;
 	const char *before = "";
 	size_t i;
-	json_array_foreach(json_object_get(all, "events"), i, event)
-	{
+	json_array_foreach (json_object_get(all, "events"), i, event) {
 		const char *at = json_string_value(json_object_get(event, "at"));
 		cr_expect_leq(strcmp(before, at), 0, "%s", said);
 		before = at;
