@@ -51,17 +51,17 @@ int relmq__left_status(const relmq__left *left);
 void relmq__left_print(const relmq__left *left);
 void relmq__left_free(relmq__left *left);
 
-/* --- tables.c and broker.c: each function adds to w->left, and fails with w->servers.err ----- */
+/* --- tables.c and broker.c: each function adds to idle->left, and fails with idle->servers.err */
 
 /** Call once, before the consumer starts. Only sets old_probes_us. */
-RELMQ_CHECK relmq_code relmq__idle_read_old_probes(relmq__idle *w);
+RELMQ_CHECK relmq_code relmq__idle_read_old_probes(relmq__idle *idle);
 /** The outbox, the adopted tables, message_parked and the sagas. */
-RELMQ_CHECK relmq_code relmq__idle_read_tables(relmq__idle *w);
-RELMQ_CHECK relmq_code relmq__idle_read_deferred(relmq__idle *w, const relmq__idle_queue *q);
+RELMQ_CHECK relmq_code relmq__idle_read_tables(relmq__idle *idle);
+RELMQ_CHECK relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue *q);
 /** The failed messages that the broker has, as message_failure knows them. Lowers the broker's counts by those. */
 RELMQ_CHECK relmq_code relmq__idle_read_failures(
-    relmq__idle *w, const relmq__idle_queue *q, int64_t *in_tiers, int64_t *parked);
-RELMQ_CHECK relmq_code relmq__idle_read_consumers(relmq__idle *w);
-RELMQ_CHECK relmq_code relmq__idle_read_broker(relmq__idle *w, const relmq__idle_queue *q);
+    relmq__idle *idle, const relmq__idle_queue *q, int64_t *in_tiers, int64_t *parked);
+RELMQ_CHECK relmq_code relmq__idle_read_consumers(relmq__idle *idle);
+RELMQ_CHECK relmq_code relmq__idle_read_broker(relmq__idle *idle, const relmq__idle_queue *q);
 
 #endif

@@ -61,9 +61,9 @@ static const struct {
 #define TIME            RELMQ__TIME_AT("%lld")
 #define SECONDS_TO(due) "CEIL(TIMESTAMPDIFF(MICROSECOND, NOW(6), " due ") / 1000000)"
 
-static long long horizon_us(const relmq__idle *w)
+static long long horizon_us(const relmq__idle *idle)
 {
-	return w->now_us + w->options->within_ms * 1000;
+	return idle->now_us + idle->options->within_ms * 1000;
 }
 
 static void add_line(relmq__left *left, state is, MYSQL_ROW row, const char *obstacle)
@@ -79,18 +79,19 @@ static void add_line(relmq__left *left, state is, MYSQL_ROW row, const char *obs
 }
 
 /* Runs and frees `sql`. Lowers *unlisted, unless that is NULL, by the number of lines. */
-static relmq_code list(relmq__idle *w, relmq__buf *sql, const char *obstacle, int64_t *unlisted)
+static relmq_code list(relmq__idle *idle, relmq__buf *sql, const char *obstacle, int64_t *unlisted)
 {
 	MYSQL_RES *rows = NULL;
 	int64_t count = 0;
 	relmq__buf_addf(sql, " ORDER BY 1, 2 LIMIT %d", RELMQ__LEFT_LINES + 1);
-	relmq_code code = relmq__db_ask(&w->servers.db, sql, &rows, &w->servers.err);
+	relmq_code code = relmq__db_ask(&idle->servers.db, sql, &rows, &idle->servers.err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		state is = (state) relmq__field_number(row[STATE]);
 		if (count++ < RELMQ__LEFT_LINES)
-			add_line(&w->left, is, row, obstacle);
+			add_line(&idle->left, is, row, obstacle);
 		else
-			relmq__left_add(&w->left, states[is].kind, "more %ss, which are not listed", states[is].thing);
+			relmq__left_add(
+			    &idle->left, states[is].kind, "more %ss, which are not listed", states[is].thing);
 	}
 	if (unlisted != NULL)
 		*unlisted = count > RELMQ__LEFT_LINES ? 0 : *unlisted - count;
@@ -101,7 +102,7 @@ static relmq_code list(relmq__idle *w, relmq__buf *sql, const char *obstacle, in
 
 /* A refusal pauses its destination in the relay that has met it. So an older refusal counts only beside another relay.
  * A FAILED row holds its key, as does a row that waits for its destination. An open saga stands for its time-out. */
-static relmq_code read_outbox(relmq__idle *w)
+static relmq_code read_outbox(relmq__idle *idle)
 {
 	relmq__buf sql = { 0 };
 	relmq__sql_addf(&sql,
@@ -111,7 +112,7 @@ static relmq_code read_outbox(relmq__idle *w)
 	    " held AS (SELECT key_hash, MIN(id) AS id FROM message_outbox WHERE %d AND (status = " RELMQ__SQL_FAILED
 	    " OR status = " RELMQ__SQL_PENDING " AND (exchange, routing_key) IN (SELECT * FROM paused))"
 	    " GROUP BY key_hash)",
-	    (long long) w->began_us, w->settings->publisher.ordering != RELMQ__ORDER_NONE);
+	    (long long) idle->began_us, idle->settings->publisher.ordering != RELMQ__ORDER_NONE);
 	relmq__sql_addf(&sql,
 	    " SELECT CASE WHEN status = " RELMQ__SQL_ABANDONED " THEN %d"
 	    " WHEN status <> " RELMQ__SQL_PENDING " AND next_retry_at > " TIME " THEN IF(status = " RELMQ__SQL_FAILED
@@ -119,37 +120,37 @@ static relmq_code read_outbox(relmq__idle *w)
 	    " WHEN held.id < o.id OR status <> " RELMQ__SQL_FAILED
 	    " AND (exchange, routing_key) IN (SELECT * FROM paused) THEN %d ELSE %d END,"
 	    " msg_id, CONCAT_WS(' ', NULLIF(exchange, ''), routing_key), last_error, " SECONDS_TO("next_retry_at"),
-	    ABANDONED, horizon_us(w), REFUSED, SCHEDULED, BEHIND_REFUSED, UNSENT);
+	    ABANDONED, horizon_us(idle), REFUSED, SCHEDULED, BEHIND_REFUSED, UNSENT);
 	relmq__sql_addf(&sql,
 	    " FROM message_outbox o FORCE INDEX (ready) LEFT JOIN held USING (key_hash)"
 	    " WHERE status <> " RELMQ__SQL_SENT " AND NOT (status = " RELMQ__SQL_SCHEDULED
 	    " AND type = '" RELMQ__SAGA_TIMEOUT_TYPE "' AND next_retry_at > " TIME ")",
-	    horizon_us(w));
-	return list(w, &sql, NULL, NULL);
+	    horizon_us(idle));
+	return list(idle, &sql, NULL, NULL);
 }
 
 /* An error counts once a pass of this run has recorded it, which sets expected_at more than a second ahead. */
-static relmq_code read_adopted(relmq__idle *w)
+static relmq_code read_adopted(relmq__idle *idle)
 {
 	enum { DATABASE, NAME, ROW_ID, IS_UNSENT, ERROR };
 	MYSQL_RES *tables = NULL;
-	relmq_code code = relmq__db_askf(&w->servers.db, &tables, &w->servers.err,
+	relmq_code code = relmq__db_askf(&idle->servers.db, &tables, &idle->servers.err,
 	    "SELECT " RELMQ__ADOPTED_DATABASE ", name, row_id, unsent,"
 	    " IF(expected_at - INTERVAL 2 SECOND > " TIME ", last_error, NULL)"
 	    " FROM relmq_adoption WHERE NOT " RELMQ__ADOPTION_IS_COPY,
-	    (long long) w->began_us);
+	    (long long) idle->began_us);
 	for (MYSQL_ROW t; code == RELMQ_OK && (t = mysql_fetch_row(tables)) != NULL;) {
 		relmq__buf sql = { 0 };
 		relmq__sql_addf(&sql, "SELECT %d, %s, %s:text, %s:text, NULL FROM %s:name.%s:name AS NEW WHERE %s",
 		    t[ERROR] != NULL ? UNREADABLE : UNREAD, t[ROW_ID], t[NAME], t[ERROR] != NULL ? t[ERROR] : "",
 		    t[DATABASE], t[NAME], t[IS_UNSENT]);
-		code = list(w, &sql, NULL, NULL);
+		code = list(idle, &sql, NULL, NULL);
 	}
 	mysql_free_result(tables);
 	return code;
 }
 
-relmq_code relmq__idle_read_tables(relmq__idle *w)
+relmq_code relmq__idle_read_tables(relmq__idle *idle)
 {
 	relmq__buf sql = { 0 };
 	relmq__sql_addf(&sql,
@@ -157,18 +158,18 @@ relmq_code relmq__idle_read_tables(relmq__idle *w)
 	    " SELECT IF(state = " RELMQ__SQL_SAGA_STUCK ", %d, %d), id, CONCAT(name, '/', step), reason, NULL"
 	    " FROM message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK,
 	    PARKED, STUCK, OPEN_SAGA);
-	relmq_code code = list(w, &sql, NULL, NULL);
+	relmq_code code = list(idle, &sql, NULL, NULL);
 	if (code == RELMQ_OK)
-		code = read_outbox(w);
-	return code == RELMQ_OK ? read_adopted(w) : code;
+		code = read_outbox(idle);
+	return code == RELMQ_OK ? read_adopted(idle) : code;
 }
 
 #define IN_OUTAGE " FROM message_deferred WHERE judged_at IS NOT NULL AND starts = 0"
 
-relmq_code relmq__idle_read_old_probes(relmq__idle *w)
+relmq_code relmq__idle_read_old_probes(relmq__idle *idle)
 {
 	enum { BACKOFF_MAX_S = 10 }; /* a longer delay is one that the service has asked for */
-	return relmq__db_number(&w->servers.db, 0, &w->old_probes_us, &w->servers.err,
+	return relmq__db_number(&idle->servers.db, 0, &idle->old_probes_us, &idle->servers.err,
 	    "SELECT " RELMQ__EPOCH_US("MAX(next_attempt_at)") IN_OUTAGE
 	    " AND next_attempt_at < NOW(6) + INTERVAL %d SECOND",
 	    BACKOFF_MAX_S);
@@ -176,7 +177,7 @@ relmq_code relmq__idle_read_old_probes(relmq__idle *w)
 
 /* A row that waits for its service is due until a call of this run has failed, because the service may be back.
  * Each failed call renews next_attempt_at. */
-relmq_code relmq__idle_read_deferred(relmq__idle *w, const relmq__idle_queue *q)
+relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue *q)
 {
 	relmq__buf sql = { 0 };
 	state due = q->obstacle != NULL ? UNCONSUMED : UNHANDLED;
@@ -184,39 +185,39 @@ relmq_code relmq__idle_read_deferred(relmq__idle *w, const relmq__idle_queue *q)
 	relmq__sql_addf(&sql,
 	    " WHEN f.next_attempt_at > " TIME " AND (f.attempts > 0 OR f.judged_at IS NULL)"
 	    " THEN IF(d.position <> f.position, %d, IF(f.attempts > 0, %d, %d))",
-	    horizon_us(w), BEHIND_FAILED, RETRYING, DELAYED);
+	    horizon_us(idle), BEHIND_FAILED, RETRYING, DELAYED);
 	relmq__sql_addf(&sql,
 	    " WHEN f.judged_at IS NOT NULL AND COALESCE(f.failing_since, f.judged_at) <= " TIME
 	    " AND EXISTS (SELECT 1" IN_OUTAGE " AND consumer = %s:bytes AND next_attempt_at > " TIME ")"
 	    " THEN IF(d.position <> f.position, %d, IF(d.reason <> '', %d, %d)) ELSE %d END,",
-	    (long long) (w->now_us - w->options->within_ms * 1000), q->inbox, (long long) w->old_probes_us,
+	    (long long) (idle->now_us - idle->options->within_ms * 1000), q->inbox, (long long) idle->old_probes_us,
 	    BEHIND_FAILED, NO_SERVICE, UNTRIED, due);
 	relmq__sql_addf(&sql, " d.msg_id, %s:bytes, d.reason, " SECONDS_TO("f.next_attempt_at"), q->name);
 	relmq__sql_addf(
 	    &sql, " FROM message_deferred d" RELMQ__SQL_JOIN_FIRST_ROW " WHERE d.consumer = %s:bytes", q->inbox);
-	return list(w, &sql, q->obstacle, NULL);
+	return list(idle, &sql, q->obstacle, NULL);
 }
 
 /* The broker counts neither a native retry, nor a message on its way from a tier to the work queue. So a retry counts
  * by its row. The row of a message that was parked before this run may have outlasted a purge of the parking queue. */
-relmq_code relmq__idle_read_failures(relmq__idle *w, const relmq__idle_queue *q, int64_t *in_tiers, int64_t *parked)
+relmq_code relmq__idle_read_failures(relmq__idle *idle, const relmq__idle_queue *q, int64_t *in_tiers, int64_t *parked)
 {
 	relmq__buf retries = { 0 }, parkings = { 0 };
 	relmq__sql_addf(&retries,
 	    "SELECT IF(state_at > " TIME " OR %d, %d, %d), d.msg_id, queue, reason, " SECONDS_TO("state_at"),
-	    horizon_us(w), q->obstacle != NULL, RETRYING, RETRY_DUE);
+	    horizon_us(idle), q->obstacle != NULL, RETRYING, RETRY_DUE);
 	relmq__sql_addf(&retries,
 	    " FROM message_failure d" RELMQ__SQL_JOIN_INBOX " WHERE queue = %s:bytes"
 	    " AND d.state = " RELMQ__SQL_FAILURE_RETRYING " AND " RELMQ__SQL_IS_NOT_DONE
 	    " AND NOT EXISTS (SELECT 1 FROM message_deferred l WHERE l.consumer = d.consumer AND l.msg_id = d.msg_id)",
 	    q->name);
-	relmq_code code = list(w, &retries, NULL, in_tiers);
+	relmq_code code = list(idle, &retries, NULL, in_tiers);
 	if (code != RELMQ_OK)
 		return code;
 	relmq__sql_addf(&parkings,
 	    "SELECT %d, msg_id, queue, reason, NULL FROM message_failure f WHERE queue = %s:bytes"
 	    " AND state = " RELMQ__SQL_FAILURE_PARKED " AND (%d OR failed_at >= " TIME ") AND NOT EXISTS (SELECT 1"
 	    " FROM message_parked p WHERE p.msg_id = f.msg_id AND p.queue = f.queue AND p.replayed_at IS NULL)",
-	    PARKED, q->name, *parked > 0, (long long) w->began_us);
-	return list(w, &parkings, NULL, parked);
+	    PARKED, q->name, *parked > 0, (long long) idle->began_us);
+	return list(idle, &parkings, NULL, parked);
 }

@@ -178,35 +178,35 @@ void relmq__inspect_adoptions(relmq__db *db, relmq__snapshot *s)
 	(void) relmq__known_set(&s->stalled.part, read_mappings(db, &s->stalled, &err), &err);
 }
 
-static void say_each(relmq__evaluation *j, const relmq__seen_adoptions *all)
+static void say_each(relmq__evaluation *e, const relmq__seen_adoptions *all)
 {
-	if (!relmq__evaluation_knows(j, &all->part))
+	if (!relmq__evaluation_knows(e, &all->part))
 		return;
 	if (all->incomplete_reason[0] != '\0')
-		relmq__evaluation_not_known(j, all->incomplete_reason);
+		relmq__evaluation_not_known(e, all->incomplete_reason);
 	for (const struct relmq__seen_adoption *seen = all->items; seen < all->items + all->count; seen++) {
-		bool is_old = j->snapshot->clock_us - seen->since_us >= j->limits->rows_old_ms * 1000;
+		bool is_old = e->snapshot->clock_us - seen->since_us >= e->limits->rows_old_ms * 1000;
 		if (seen->if_old && !is_old)
 			continue;
-		j->stands_still = seen->flow == RELMQ__ROWS_STOPPED || (seen->flow == RELMQ__ROWS_WAIT && is_old);
-		j->subject = seen->table;
-		relmq__buf_reset(&j->command);
-		relmq__buf_adds(&j->command, seen->command);
-		relmq__evaluation_yes(j, seen->since_us, "%s", seen->details);
+		e->stands_still = seen->flow == RELMQ__ROWS_STOPPED || (seen->flow == RELMQ__ROWS_WAIT && is_old);
+		e->subject = seen->table;
+		relmq__buf_reset(&e->command);
+		relmq__buf_adds(&e->command, seen->command);
+		relmq__evaluation_yes(e, seen->since_us, "%s", seen->details);
 	}
 }
 
-void relmq__find_adoption_unfinished(relmq__evaluation *j)
+void relmq__find_adoption_unfinished(relmq__evaluation *e)
 {
-	say_each(j, &j->snapshot->unfinished);
+	say_each(e, &e->snapshot->unfinished);
 }
 
-void relmq__find_adoption_broken(relmq__evaluation *j)
+void relmq__find_adoption_broken(relmq__evaluation *e)
 {
-	say_each(j, &j->snapshot->broken);
+	say_each(e, &e->snapshot->broken);
 }
 
-void relmq__find_adoption_stalled(relmq__evaluation *j)
+void relmq__find_adoption_stalled(relmq__evaluation *e)
 {
-	say_each(j, &j->snapshot->stalled);
+	say_each(e, &e->snapshot->stalled);
 }

@@ -185,40 +185,40 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 	return said;
 }
 
-static void find_missing(relmq__evaluation *j, const relmq__seen_queue *q)
+static void find_missing(relmq__evaluation *e, const relmq__seen_queue *q)
 {
 	const char *service = q->audit.service;
 	if (q->audit.missing > 0)
-		relmq__evaluation_yes(j, 0,
+		relmq__evaluation_yes(e, 0,
 		    "%s%s%s%s; send them again, or give them up with `relmq acknowledge --queue %s`",
 		    service[0] != '\0' ? "at service " : "", service, service[0] != '\0' ? ", " : "",
-		    relmq__audit_say(j->snapshot, q).text, relmq__shell_quoted(q->name).text);
-	else if (!q->audit.part.known && (q->audit.is_running || j->snapshot->audit_unreadable))
-		relmq__evaluation_not_known(j, q->audit.part.why); /* if that lasts, it is audit-stalled */
+		    relmq__audit_say(e->snapshot, q).text, relmq__shell_quoted(q->name).text);
+	else if (!q->audit.part.known && (q->audit.is_running || e->snapshot->audit_unreadable))
+		relmq__evaluation_not_known(e, q->audit.part.why); /* if that lasts, it is audit-stalled */
 	else
-		(void) relmq__evaluation_knows(j, &q->audit.part);
+		(void) relmq__evaluation_knows(e, &q->audit.part);
 }
 
-/* Applies a rule to j->queue, or in the turn without a queue to the queues of other services. */
-static void apply(relmq__evaluation *j, void (*find)(relmq__evaluation *, const relmq__seen_queue *))
+/* Applies a rule to e->queue, or in the turn without a queue to the queues of other services. */
+static void apply(relmq__evaluation *e, void (*find)(relmq__evaluation *, const relmq__seen_queue *))
 {
-	const relmq__snapshot *s = j->snapshot;
-	if (j->queue != NULL) {
-		find(j, j->queue);
+	const relmq__snapshot *s = e->snapshot;
+	if (e->queue != NULL) {
+		find(e, e->queue);
 		return;
 	}
-	if (relmq__evaluation_knows(j, &s->all_queues) && s->settings->audit && s->settings->service_count > 0)
-		(void) relmq__evaluation_knows(j, &s->remote.part);
+	if (relmq__evaluation_knows(e, &s->all_queues) && s->settings->audit && s->settings->service_count > 0)
+		(void) relmq__evaluation_knows(e, &s->remote.part);
 	for (const relmq__seen_queue *q = s->remote.items; q < s->remote.items + s->remote.count; q++) {
-		j->subject = q->name;
-		relmq__evaluation_advise(j, j->rule->command);
-		find(j, q);
+		e->subject = q->name;
+		relmq__evaluation_advise(e, e->rule->command);
+		find(e, q);
 	}
 }
 
-void relmq__find_messages_missing(relmq__evaluation *j)
+void relmq__find_messages_missing(relmq__evaluation *e)
 {
-	apply(j, find_missing);
+	apply(e, find_missing);
 }
 
 static bool is_service_down(const relmq__snapshot *s, const char *name)
@@ -242,51 +242,51 @@ static bool is_outdated(const relmq__snapshot *s, const relmq__seen_queue *q)
 }
 
 /* An obstacle counts only for as long as rounds have met it: the next `relmq audit` from cron may be hours away. */
-static void check_obstacle(relmq__evaluation *j, const relmq__seen_queue *q)
+static void check_obstacle(relmq__evaluation *e, const relmq__seen_queue *q)
 {
 	const relmq__seen_audit *a = &q->audit;
-	if (a->stalled_us == 0 || a->looked_us - a->stalled_us < j->limits->message_stuck_ms * 1000)
+	if (a->stalled_us == 0 || a->looked_us - a->stalled_us < e->limits->message_stuck_ms * 1000)
 		return;
-	if (relmq__obstacle_is_harmless(a->obstacle) || is_service_down(j->snapshot, a->service) ||
-	    is_outdated(j->snapshot, q))
-		relmq__evaluation_not_known(j, a->obstacle);
+	if (relmq__obstacle_is_harmless(a->obstacle) || is_service_down(e->snapshot, a->service) ||
+	    is_outdated(e->snapshot, q))
+		relmq__evaluation_not_known(e, a->obstacle);
 	else
-		relmq__evaluation_yes(j, a->stalled_us, "%s%s%s%s; its last round was %s ago",
+		relmq__evaluation_yes(e, a->stalled_us, "%s%s%s%s; its last round was %s ago",
 		    a->service[0] != '\0' ? "at service " : "", a->service, a->service[0] != '\0' ? ", " : "",
-		    a->obstacle, relmq__evaluation_ago(j, a->looked_us / 1000).text);
+		    a->obstacle, relmq__evaluation_ago(e, a->looked_us / 1000).text);
 }
 
 /* A backlog, or the time between two rounds, may delay the audit until sent rows are about to be purged unseen. */
-static void check_retention(relmq__evaluation *j, const relmq__seen_audit *a)
+static void check_retention(relmq__evaluation *e, const relmq__seen_audit *a)
 {
-	int64_t kept_us = j->snapshot->settings->publisher.sent_retention_ms * 1000;
+	int64_t kept_us = e->snapshot->settings->publisher.sent_retention_ms * 1000;
 	int64_t since_us = a->is_running ? a->until_us : a->looked_us;
-	if (since_us != 0 && kept_us > 0 && j->snapshot->clock_us - since_us >= kept_us / 10 * 9)
-		relmq__evaluation_yes(j, since_us, "publisher.sent_retention runs out, and %s",
+	if (since_us != 0 && kept_us > 0 && e->snapshot->clock_us - since_us >= kept_us / 10 * 9)
+		relmq__evaluation_yes(e, since_us, "publisher.sent_retention runs out, and %s",
 		    a->is_running ? "the audit has not caught up: work off the queue's backlog, or raise that key"
 		                  : no_round);
 }
 
-static void find_stall(relmq__evaluation *j, const relmq__seen_queue *q)
+static void find_stall(relmq__evaluation *e, const relmq__seen_queue *q)
 {
-	const relmq__snapshot *s = j->snapshot;
+	const relmq__snapshot *s = e->snapshot;
 	bool is_wanted = relmq__is_audited(s, q) || (s->settings->audit && q->audit.service[0] != '\0');
 	if (!s->settings->audit)
-		relmq__evaluation_advise(j, "relmq status");
+		relmq__evaluation_advise(e, "relmq status");
 	if (s->audit_unreadable) {
 		if (is_wanted)
-			relmq__evaluation_yes(j, 0, "%s", denied);
+			relmq__evaluation_yes(e, 0, "%s", denied);
 		return;
 	}
-	if (!relmq__evaluation_knows(j, &s->remote.part))
+	if (!relmq__evaluation_knows(e, &s->remote.part))
 		return;
 	if (is_wanted || q->audit.is_running)
-		check_obstacle(j, q);
+		check_obstacle(e, q);
 	if (is_wanted && strstr(q->audit.obstacle, RELMQ__OBSTACLE_RETIRED) == NULL)
-		check_retention(j, &q->audit);
+		check_retention(e, &q->audit);
 }
 
-void relmq__find_audit_stalled(relmq__evaluation *j)
+void relmq__find_audit_stalled(relmq__evaluation *e)
 {
-	apply(j, find_stall);
+	apply(e, find_stall);
 }

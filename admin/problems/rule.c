@@ -33,59 +33,59 @@ static char *proposal_copy(void (*complete)(relmq__buf *, const char *), const c
 	return copy;
 }
 
-void relmq__evaluation_command(relmq__evaluation *j, const char *text, const char *word, size_t len)
+void relmq__evaluation_command(relmq__evaluation *e, const char *text, const char *word, size_t len)
 {
-	relmq__buf_adds(&j->command, text);
-	relmq__shell_word(&j->command, word, len);
+	relmq__buf_adds(&e->command, text);
+	relmq__shell_word(&e->command, word, len);
 }
 
-void relmq__evaluation_trace(relmq__evaluation *j, const char *id, size_t len)
+void relmq__evaluation_trace(relmq__evaluation *e, const char *id, size_t len)
 {
 	if (len > 0)
-		relmq__shell_operand(&j->command, id, len);
+		relmq__shell_operand(&e->command, id, len);
 	else
-		relmq__evaluation_advise(j, "relmq status");
+		relmq__evaluation_advise(e, "relmq status");
 }
 
-void relmq__evaluation_advise_sql(relmq__evaluation *j, const char *sql)
+void relmq__evaluation_advise_sql(relmq__evaluation *e, const char *sql)
 {
-	relmq__buf_reset(&j->command);
-	relmq__shell_mysql(&j->command, &j->snapshot->settings->mysql, &j->snapshot->database_at, "", sql);
+	relmq__buf_reset(&e->command);
+	relmq__shell_mysql(&e->command, &e->snapshot->settings->mysql, &e->snapshot->database_at, "", sql);
 }
 
-void relmq__evaluation_advise(relmq__evaluation *j, const char *command)
+void relmq__evaluation_advise(relmq__evaluation *e, const char *command)
 {
 	bool follows_option = false;
 	if (strncmp(command, RELMQ__MYSQL, strlen(RELMQ__MYSQL)) == 0) {
-		relmq__evaluation_advise_sql(j, command + strlen(RELMQ__MYSQL));
+		relmq__evaluation_advise_sql(e, command + strlen(RELMQ__MYSQL));
 		return;
 	}
-	relmq__buf_reset(&j->command);
+	relmq__buf_reset(&e->command);
 	for (size_t len; *command != '\0'; command += len) {
-		const char *name = command[1] == '^' ? j->snapshot->settings->rabbitmq.vhost : j->subject;
+		const char *name = command[1] == '^' ? e->snapshot->settings->rabbitmq.vhost : e->subject;
 		len = 1 + strcspn(command + 1, " ");
 		if (command[1] != '^' && command[1] != '@')
-			relmq__buf_add(&j->command, command, len);
+			relmq__buf_add(&e->command, command, len);
 		else if (follows_option)
-			relmq__evaluation_command(j, " ", name, strlen(name));
+			relmq__evaluation_command(e, " ", name, strlen(name));
 		else
-			relmq__shell_operand(&j->command, name, strlen(name));
+			relmq__shell_operand(&e->command, name, strlen(name));
 		follows_option = command[1] == '-';
 	}
 }
 
-relmq__age relmq__evaluation_ago(const relmq__evaluation *j, int64_t at_ms)
+relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms)
 {
-	int64_t age_ms = j->snapshot->clock_us / 1000 - at_ms;
+	int64_t age_ms = e->snapshot->clock_us / 1000 - at_ms;
 	return relmq__age_of(age_ms > 0 ? age_ms / 1000 : 0);
 }
 
-static void begin_answer(relmq__evaluation *j)
+static void begin_answer(relmq__evaluation *e)
 {
-	j->stands_still = j->rule->stands_still;
-	j->loses_messages = j->release->loses_messages;
-	j->is_unread = j->has_lasted = false;
-	relmq__evaluation_advise(j, j->rule->command);
+	e->stands_still = e->rule->stands_still;
+	e->loses_messages = e->release->loses_messages;
+	e->is_unread = e->has_lasted = false;
+	relmq__evaluation_advise(e, e->rule->command);
 }
 
 /* --- answers ------------------------------------------------------------------------ */
@@ -112,20 +112,20 @@ static bool is_about(const relmq__finding *cause, const char *name, const char *
 }
 
 /* A table that differs explains other problems only if messages cannot do without it. */
-static bool explains(const relmq__evaluation *j, const relmq__finding *cause, const char *subject)
+static bool explains(const relmq__evaluation *e, const relmq__finding *cause, const char *subject)
 {
 	relmq__scope scope = scope_of(cause->name);
-	if (!cause->stands_still && (j->only_standstills || scope == RELMQ__OF_TABLE))
+	if (!cause->stands_still && (e->only_standstills || scope == RELMQ__OF_TABLE))
 		return false;
-	return cause->answer == RELMQ__YES && is_about(cause, j->rule->name, subject);
+	return cause->answer == RELMQ__YES && is_about(cause, e->rule->name, subject);
 }
 
-static const char *listed_cause(const relmq__evaluation *j, const char *subject)
+static const char *listed_cause(const relmq__evaluation *e, const char *subject)
 {
-	for (const char *const *name = j->rule->causes; *name != NULL && !j->no_cause; name++) {
-		for (size_t i = 0; i < j->out->count; i++) {
-			const relmq__finding *f = &j->out->items[i];
-			if (strcmp(f->name, *name) == 0 && explains(j, f, subject))
+	for (const char *const *name = e->rule->causes; *name != NULL && !e->no_cause; name++) {
+		for (size_t i = 0; i < e->out->count; i++) {
+			const relmq__finding *f = &e->out->items[i];
+			if (strcmp(f->name, *name) == 0 && explains(e, f, subject))
 				return f->hidden_by != NULL ? f->hidden_by : f->name;
 		}
 	}
@@ -160,68 +160,68 @@ static relmq__finding *earlier_answer(const relmq__findings *all, const relmq__f
 }
 
 /* The slot for the finding `f`, or NULL if an earlier answer about the same subject stays. */
-static relmq__finding *make_place(relmq__evaluation *j, const relmq__finding *f)
+static relmq__finding *make_place(relmq__evaluation *e, const relmq__finding *f)
 {
-	relmq__finding *earlier = earlier_answer(j->out, f);
+	relmq__finding *earlier = earlier_answer(e->out, f);
 	if (earlier != NULL) {
 		if (earlier->answer == RELMQ__YES || f->answer != RELMQ__YES)
 			return NULL;
 		free_texts(earlier);
 		return earlier;
 	}
-	relmq__finding *items = realloc(j->out->items, (j->out->count + 1) * sizeof(*items));
+	relmq__finding *items = realloc(e->out->items, (e->out->count + 1) * sizeof(*items));
 	if (items == NULL) {
-		j->failed = true;
+		e->failed = true;
 		return NULL;
 	}
-	j->out->items = items;
-	return &items[j->out->count++];
+	e->out->items = items;
+	return &items[e->out->count++];
 }
 
 /* A script that was written for an earlier release does not expect a newer problem to fail it. Only harm to messages
  * outweighs that. */
-static bool sets_exit_status(const relmq__evaluation *j)
+static bool sets_exit_status(const relmq__evaluation *e)
 {
-	bool is_expected = (int) j->release->since <= j->snapshot->settings->defaults;
-	return is_expected || j->stands_still || j->loses_messages;
+	bool is_expected = (int) e->release->since <= e->snapshot->settings->defaults;
+	return is_expected || e->stands_still || e->loses_messages;
 }
 
-static void record(relmq__evaluation *j, relmq__rule_answer answer, int64_t since_us, const char *sentence)
+static void record(relmq__evaluation *e, relmq__rule_answer answer, int64_t since_us, const char *sentence)
 {
 	relmq__finding f = {
-		.name = j->rule->name,
-		.subject = printable_copy(j->subject),
+		.name = e->rule->name,
+		.subject = printable_copy(e->subject),
 		.answer = answer,
-		.stands_still = answer == RELMQ__YES && j->stands_still,
-		.sets_exit_status = answer == RELMQ__YES && sets_exit_status(j),
-		.is_unread = j->is_unread,
-		.has_lasted = j->has_lasted,
+		.stands_still = answer == RELMQ__YES && e->stands_still,
+		.sets_exit_status = answer == RELMQ__YES && sets_exit_status(e),
+		.is_unread = e->is_unread,
+		.has_lasted = e->has_lasted,
 		.since_us = since_us,
 		.sentence = proposal_copy(relmq__proposal_sentence, sentence),
-		.command = j->command.failed
+		.command = e->command.failed
 		    ? NULL
-		    : proposal_copy(relmq__proposal_command, answer == RELMQ__YES ? j->command.data : ""),
+		    : proposal_copy(relmq__proposal_command, answer == RELMQ__YES ? e->command.data : ""),
 	};
-	begin_answer(j);
+	begin_answer(e);
 	if (f.subject == NULL || f.sentence == NULL || f.command == NULL) {
-		j->failed = true;
+		e->failed = true;
 		free_texts(&f);
 		return;
 	}
 	if (answer == RELMQ__NOT_KNOWN)
-		f.hidden_by = server_cause(j->snapshot, sentence);
+		f.hidden_by = server_cause(e->snapshot, sentence);
 	if (answer != RELMQ__NO && f.hidden_by == NULL)
-		f.hidden_by = listed_cause(j, f.subject);
-	relmq__finding *place = make_place(j, &f);
+		f.hidden_by = listed_cause(e, f.subject);
+	relmq__finding *place = make_place(e, &f);
 	if (place != NULL)
 		*place = f;
 	else
 		free_texts(&f);
 }
 
-void relmq__evaluation_yes(relmq__evaluation *j, int64_t since_us, const char *details, ...)
+void relmq__evaluation_yes(relmq__evaluation *e, int64_t since_us, const char *details, ...)
 {
-	const char *lead = j->rule->sentence, *placeholder = lead + strcspn(lead, "@");
+	const char *lead = e->rule->sentence, *placeholder = lead + strcspn(lead, "@");
 	char *rest = NULL;
 	relmq__buf sentence = { 0 };
 	va_list args;
@@ -230,88 +230,88 @@ void relmq__evaluation_yes(relmq__evaluation *j, int64_t since_us, const char *d
 	va_end(args);
 	relmq__buf_add(&sentence, lead, (size_t) (placeholder - lead));
 	if (*placeholder == '@')
-		relmq__buf_addf(&sentence, "%.512s%s", j->subject, placeholder + 1);
+		relmq__buf_addf(&sentence, "%.512s%s", e->subject, placeholder + 1);
 	relmq__buf_addf(&sentence, ": %s", written ? rest : "");
-	j->failed = j->failed || !written || sentence.failed;
-	record(j, RELMQ__YES, since_us, sentence.failed ? "" : sentence.data);
+	e->failed = e->failed || !written || sentence.failed;
+	record(e, RELMQ__YES, since_us, sentence.failed ? "" : sentence.data);
 	relmq__buf_free(&sentence);
 	free(written ? rest : NULL);
 }
 
-void relmq__evaluation_not_known(relmq__evaluation *j, const char *why)
+void relmq__evaluation_not_known(relmq__evaluation *e, const char *why)
 {
-	record(j, RELMQ__NOT_KNOWN, 0, why);
+	record(e, RELMQ__NOT_KNOWN, 0, why);
 }
 
-void relmq__evaluation_unread(relmq__evaluation *j, const char *why)
+void relmq__evaluation_unread(relmq__evaluation *e, const char *why)
 {
-	j->is_unread = true;
-	relmq__evaluation_not_known(j, why);
+	e->is_unread = true;
+	relmq__evaluation_not_known(e, why);
 }
 
-bool relmq__evaluation_knows(relmq__evaluation *j, const relmq__known *part)
+bool relmq__evaluation_knows(relmq__evaluation *e, const relmq__known *part)
 {
 	if (!part->known)
-		relmq__evaluation_unread(j, part->why);
+		relmq__evaluation_unread(e, part->why);
 	return part->known;
 }
 
-bool relmq__evaluation_knows_queue_rows(relmq__evaluation *j)
+bool relmq__evaluation_knows_queue_rows(relmq__evaluation *e)
 {
-	if (!relmq__evaluation_knows(j, &j->snapshot->all_queues))
+	if (!relmq__evaluation_knows(e, &e->snapshot->all_queues))
 		return false;
-	if (j->snapshot->rows.unreadable)
+	if (e->snapshot->rows.unreadable)
 		relmq__evaluation_unread(
-		    j, "relmq_layout cannot be read: run `relmq setup`, or grant this account SELECT on that table");
-	return !j->snapshot->rows.unreadable;
+		    e, "relmq_layout cannot be read: run `relmq setup`, or grant this account SELECT on that table");
+	return !e->snapshot->rows.unreadable;
 }
 
-bool relmq__evaluation_knows_queue(relmq__evaluation *j, const relmq__broker_queue *q)
+bool relmq__evaluation_knows_queue(relmq__evaluation *e, const relmq__broker_queue *q)
 {
 	if (q->state == RELMQ__QUEUE_UNKNOWN)
-		relmq__evaluation_unread(j, q->why);
+		relmq__evaluation_unread(e, q->why);
 	return q->state != RELMQ__QUEUE_UNKNOWN;
 }
 
 /* --- the list ----------------------------------------------------------------------- */
 
-static void apply_rule(relmq__evaluation *j, const char *subject)
+static void apply_rule(relmq__evaluation *e, const char *subject)
 {
-	j->only_standstills = j->no_cause = false;
-	j->subject = subject;
-	begin_answer(j);
-	if (j->rule->find != NULL && !relmq__pause_explains(j))
-		j->rule->find(j);
-	j->subject = subject;
-	record(j, RELMQ__NO, 0, "");
+	e->only_standstills = e->no_cause = false;
+	e->subject = subject;
+	begin_answer(e);
+	if (e->rule->find != NULL && !relmq__pause_explains(e))
+		e->rule->find(e);
+	e->subject = subject;
+	record(e, RELMQ__NO, 0, "");
 }
 
-static void apply_to_scope(relmq__evaluation *j)
+static void apply_to_scope(relmq__evaluation *e)
 {
-	const relmq__snapshot *s = j->snapshot;
-	j->queue = NULL;
-	j->check = NULL;
-	if (j->rule->scope == RELMQ__OF_QUEUE) {
+	const relmq__snapshot *s = e->snapshot;
+	e->queue = NULL;
+	e->check = NULL;
+	if (e->rule->scope == RELMQ__OF_QUEUE) {
 		for (size_t i = 0; i < s->queue_count; i++) {
-			j->queue = &s->queues[i];
-			apply_rule(j, j->queue->name);
+			e->queue = &s->queues[i];
+			apply_rule(e, e->queue->name);
 		}
-	} else if (j->rule->scope == RELMQ__OF_ANY_QUEUE) {
-		for (size_t i = 0; (j->queue = relmq__snapshot_queue(s, i)) != NULL; i++)
-			apply_rule(j, j->queue->name);
-		apply_rule(j, "");
-	} else if (j->rule->scope == RELMQ__OF_CHECK) {
+	} else if (e->rule->scope == RELMQ__OF_ANY_QUEUE) {
+		for (size_t i = 0; (e->queue = relmq__snapshot_queue(s, i)) != NULL; i++)
+			apply_rule(e, e->queue->name);
+		apply_rule(e, "");
+	} else if (e->rule->scope == RELMQ__OF_CHECK) {
 		for (size_t i = 0; i < s->check_count; i++) {
-			j->check = &s->checks[i];
-			apply_rule(j, j->check->settings->name);
+			e->check = &s->checks[i];
+			apply_rule(e, e->check->settings->name);
 		}
-	} else if (j->rule->scope == RELMQ__OF_SERVICE) {
+	} else if (e->rule->scope == RELMQ__OF_SERVICE) {
 		for (size_t i = 0; i < s->settings->service_count; i++) {
-			j->service = &s->services[i];
-			apply_rule(j, s->settings->services[i].name);
+			e->service = &s->services[i];
+			apply_rule(e, s->settings->services[i].name);
 		}
 	} else {
-		apply_rule(j, "");
+		apply_rule(e, "");
 	}
 }
 
@@ -351,20 +351,20 @@ static const relmq__rule_release *release_of(const relmq__rule *rule)
 
 bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 {
-	relmq__evaluation j = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
+	relmq__evaluation e = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
 	*out = (relmq__findings){ 0 };
 	relmq__rule variant;
-	j.rule = &variant;
+	e.rule = &variant;
 	for (const relmq__rule *rule = relmq__rules; rule->name != NULL; rule++) {
 		variant = variant_of(rule, snapshot);
-		j.release = release_of(rule);
-		apply_to_scope(&j);
+		e.release = release_of(rule);
+		apply_to_scope(&e);
 	}
 	show_hidden_standstills(out);
-	relmq__buf_free(&j.command);
-	if (j.failed)
+	relmq__buf_free(&e.command);
+	if (e.failed)
 		relmq__findings_free(out);
-	return !j.failed;
+	return !e.failed;
 }
 
 void relmq__findings_free(relmq__findings *findings)

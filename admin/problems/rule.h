@@ -23,7 +23,7 @@ typedef enum relmq__scope {
 
 typedef struct relmq__evaluation relmq__evaluation;
 /** Runs once, or once for each queue, check or service. A subject for which the function gives no answer gets a no. */
-typedef void relmq__rule_fn(relmq__evaluation *j);
+typedef void relmq__rule_fn(relmq__evaluation *e);
 
 typedef struct relmq__rule {
 	const char *name;
@@ -76,29 +76,29 @@ struct relmq__evaluation {
 };
 
 /** The first yes about a subject counts, and replaces a not known. */
-void relmq__evaluation_yes(relmq__evaluation *j, int64_t since_us, const char *details, ...)
+void relmq__evaluation_yes(relmq__evaluation *e, int64_t since_us, const char *details, ...)
     __attribute__((format(printf, 3, 4)));
 /** For a limit of what relmq can know, which healthy operation may have for any time. */
-void relmq__evaluation_not_known(relmq__evaluation *j, const char *why);
+void relmq__evaluation_not_known(relmq__evaluation *e, const char *why);
 /** Not known, because a server did not give a fact. If that lasts, it is the problem cannot-check. */
-void relmq__evaluation_unread(relmq__evaluation *j, const char *why);
+void relmq__evaluation_unread(relmq__evaluation *e, const char *why);
 /** Returns part->known, and answers unread when that is false. */
-bool relmq__evaluation_knows(relmq__evaluation *j, const relmq__known *part);
+bool relmq__evaluation_knows(relmq__evaluation *e, const relmq__known *part);
 /** Answers not known, and returns false, unless the broker has counted the queue, or said that it is missing or has no
  *  leader. */
-bool relmq__evaluation_knows_queue(relmq__evaluation *j, const relmq__broker_queue *q);
+bool relmq__evaluation_knows_queue(relmq__evaluation *e, const relmq__broker_queue *q);
 /** Answers not known, and returns false, unless the queues' rows in relmq_layout were read. */
-bool relmq__evaluation_knows_queue_rows(relmq__evaluation *j);
+bool relmq__evaluation_knows_queue_rows(relmq__evaluation *e);
 /** Replaces the command of the next yes by one that is written as in the table of rules. */
-void relmq__evaluation_advise(relmq__evaluation *j, const char *command);
+void relmq__evaluation_advise(relmq__evaluation *e, const char *command);
 /** Replaces it by a command that runs this statement, which must change nothing. */
-void relmq__evaluation_advise_sql(relmq__evaluation *j, const char *sql);
+void relmq__evaluation_advise_sql(relmq__evaluation *e, const char *sql);
 /** Appends `text`, and then `word` as one word of a shell, to the command. */
-void relmq__evaluation_command(relmq__evaluation *j, const char *text, const char *word, size_t len);
+void relmq__evaluation_command(relmq__evaluation *e, const char *text, const char *word, size_t len);
 /** Appends an id as the operand of `relmq trace`. Without an id there is nothing to trace, and status is proposed. */
-void relmq__evaluation_trace(relmq__evaluation *j, const char *id, size_t len);
+void relmq__evaluation_trace(relmq__evaluation *e, const char *id, size_t len);
 /** The age of a time on the snapshot's clock; "0s" for a later time. */
-relmq__age relmq__evaluation_ago(const relmq__evaluation *j, int64_t at_ms);
+relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms);
 
 #define RELMQ__SHOW_SESSIONS RELMQ__MYSQL "SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST"
 #define RELMQ__MORE_SESSIONS "raise the limit, or lower consumer.workers"
@@ -111,7 +111,7 @@ relmq__rule_fn relmq__find_schema_behind;
 /* rules_broker.c */
 relmq__rule_fn relmq__find_broker_differs;
 /** A live consumer of the queue whose configuration has, or has not, "broker": "none"; or NULL. */
-const relmq__process_report *relmq__consumer_with(const relmq__evaluation *j, bool none);
+const relmq__process_report *relmq__consumer_with(const relmq__evaluation *e, bool none);
 /* rules_vhost.c */
 relmq__rule_fn relmq__find_vhost_differs;
 /* rules_outbox.c */
@@ -131,8 +131,8 @@ relmq__rule_fn relmq__find_binding_missing;
 relmq__rule_fn relmq__find_partition_no_consumer, relmq__find_partition_full, relmq__find_partitions_differ,
     relmq__find_resize_stuck;
 /* rules_consumers.c */
-/** The live report about j->queue after `p`, which is NULL at first. NULL after the last. */
-const relmq__process_report *relmq__next_consumer(const relmq__evaluation *j, const relmq__process_report *p);
+/** The live report about e->queue after `p`, which is NULL at first. NULL after the last. */
+const relmq__process_report *relmq__next_consumer(const relmq__evaluation *e, const relmq__process_report *p);
 relmq__rule_fn relmq__find_connections_lacking, relmq__find_effect_uncertain;
 relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find_transaction_ended,
     relmq__find_queue_paused, relmq__find_message_stuck, relmq__find_retrying, relmq__find_queue_growing,
@@ -148,7 +148,7 @@ relmq__rule_fn relmq__find_pause_ignored;
 /** Is the queue paused by hand, or was it a moment ago? `q` may be NULL. */
 bool relmq__seen_at_rest(const relmq__seen_queue *q);
 /** True: the rule would only find what a pause by hand is meant to do, so its answer is no. */
-bool relmq__pause_explains(const relmq__evaluation *j);
+bool relmq__pause_explains(const relmq__evaluation *e);
 /* audit.c */
 relmq__rule_fn relmq__find_messages_missing, relmq__find_audit_stalled;
 /* rules_unknown.c */

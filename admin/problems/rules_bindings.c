@@ -2,27 +2,27 @@
  * has it, so nothing else shows that another queue has missed it. */
 #include "admin/problems/rule.h"
 
-void relmq__find_binding_missing(relmq__evaluation *j)
+void relmq__find_binding_missing(relmq__evaluation *e)
 {
-	const relmq__snapshot *s = j->snapshot;
-	const relmq__seen_queue *q = j->queue;
+	const relmq__snapshot *s = e->snapshot;
+	const relmq__seen_queue *q = e->queue;
 	char more[40] = "";
 	if (q == NULL) {
-		if (relmq__evaluation_knows(j, &s->all_queues))
-			(void) relmq__evaluation_knows(j, &s->all_bindings);
+		if (relmq__evaluation_knows(e, &s->all_queues))
+			(void) relmq__evaluation_knows(e, &s->all_bindings);
 		return;
 	}
 	const relmq__queue_binding *b = q->bindings.first;
 	if (b == NULL) {
 		if (q->consumer == NULL)
-			(void) relmq__evaluation_knows(j, &s->all_bindings);
+			(void) relmq__evaluation_knows(e, &s->all_bindings);
 		if (q->bindings.expected)
-			(void) relmq__evaluation_knows(j, &q->bindings.part);
+			(void) relmq__evaluation_knows(e, &q->bindings.part);
 		return;
 	}
 	if (q->bindings.missing > 1)
 		(void) snprintf(more, sizeof(more), ", and %zu more", q->bindings.missing - 1);
-	relmq__evaluation_yes(j, 0, "exchange %s with \"%s\"%s; %s%s%s", b->exchange, b->routing_key, more,
+	relmq__evaluation_yes(e, 0, "exchange %s with \"%s\"%s; %s%s%s", b->exchange, b->routing_key, more,
 	    b->holder[0] != '\0' ? "it gets no such events until all its consumers run with the new file: restart "
 	        : relmq__without_broker(s) && !b->postponed
 	        ? "it gets such events only from a relay whose own file has the binding"

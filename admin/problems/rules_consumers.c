@@ -5,47 +5,47 @@
 #include "admin/problems/rule.h"
 #include "base/cell.h"
 
-const relmq__process_report *relmq__next_consumer(const relmq__evaluation *j, const relmq__process_report *p)
+const relmq__process_report *relmq__next_consumer(const relmq__evaluation *e, const relmq__process_report *p)
 {
-	const relmq__reports *all = &j->snapshot->consumers;
+	const relmq__reports *all = &e->snapshot->consumers;
 	for (size_t i = p == NULL ? 0 : (size_t) (p - all->processes) + 1; i < all->process_count; i++)
-		if (all->processes[i].live && strcmp(all->processes[i].queue, j->queue->name) == 0)
+		if (all->processes[i].live && strcmp(all->processes[i].queue, e->queue->name) == 0)
 			return &all->processes[i];
 	return NULL;
 }
 
 /* The sum of the queue's reports. If none is live, answers not known and returns NULL. */
-static const relmq__report *live_report(relmq__evaluation *j)
+static const relmq__report *live_report(relmq__evaluation *e)
 {
-	if (!relmq__evaluation_knows(j, &j->snapshot->reports))
+	if (!relmq__evaluation_knows(e, &e->snapshot->reports))
 		return NULL;
-	if (j->queue->report != NULL && j->queue->report->live > 0)
-		return &j->queue->report->sum;
-	relmq__evaluation_not_known(j, "no live consumer reports the queue; older versions write no reports");
+	if (e->queue->report != NULL && e->queue->report->live > 0)
+		return &e->queue->report->sum;
+	relmq__evaluation_not_known(e, "no live consumer reports the queue; older versions write no reports");
 	return NULL;
 }
 
-void relmq__find_sessions_lacking(relmq__evaluation *j)
+void relmq__find_sessions_lacking(relmq__evaluation *e)
 {
-	if (live_report(j) == NULL)
+	if (live_report(e) == NULL)
 		return;
-	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(j, p)) != NULL;)
+	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;)
 		if (p->report.sessions.lacking > 0)
-			relmq__evaluation_yes(j, 0, "process %lld on %s needs %lld more (%s); " RELMQ__MORE_SESSIONS,
+			relmq__evaluation_yes(e, 0, "process %lld on %s needs %lld more (%s); " RELMQ__MORE_SESSIONS,
 			    (long long) p->report.pid, p->report.host, (long long) p->report.sessions.lacking,
 			    p->report.sessions.refusal);
 }
 
-void relmq__find_connections_lacking(relmq__evaluation *j)
+void relmq__find_connections_lacking(relmq__evaluation *e)
 {
-	if (live_report(j) == NULL)
+	if (live_report(e) == NULL)
 		return;
-	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(j, p)) != NULL;)
+	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;)
 		if (p->report.sessions.broker_limit[0] != '\0')
-			relmq__evaluation_yes(j, 0, "process %lld on %s needs more (%s); " RELMQ__MORE_CONNECTIONS,
+			relmq__evaluation_yes(e, 0, "process %lld on %s needs more (%s); " RELMQ__MORE_CONNECTIONS,
 			    (long long) p->report.pid, p->report.host, p->report.sessions.broker_limit);
 		else if (p->report.subscribed && p->report.sessions.broker_denial[0] != '\0')
-			relmq__evaluation_yes(j, 0,
+			relmq__evaluation_yes(e, 0,
 			    "process %lld on %s cannot retry, park or route messages (%s); renew its credentials, or correct"
 			    " its rights",
 			    (long long) p->report.pid, p->report.host, p->report.sessions.broker_denial);
@@ -53,50 +53,50 @@ void relmq__find_connections_lacking(relmq__evaluation *j)
 
 /* The reports keep the last reused id after its consumer has ended, so neither a restart nor an idle queue ends the
  * problem. */
-void relmq__find_ids_reused(relmq__evaluation *j)
+void relmq__find_ids_reused(relmq__evaluation *e)
 {
-	if (j->limits->ids_reused_ms == 0 || !relmq__evaluation_knows(j, &j->snapshot->reports) ||
-	    j->queue->report == NULL)
+	if (e->limits->ids_reused_ms == 0 || !relmq__evaluation_knows(e, &e->snapshot->reports) ||
+	    e->queue->report == NULL)
 		return;
-	const relmq__report *r = &j->queue->report->sum;
-	if (r->reuse.at_ms == 0 || j->snapshot->clock_us / 1000 - r->reuse.at_ms >= j->limits->ids_reused_ms)
+	const relmq__report *r = &e->queue->report->sum;
+	if (r->reuse.at_ms == 0 || e->snapshot->clock_us / 1000 - r->reuse.at_ms >= e->limits->ids_reused_ms)
 		return;
-	relmq__evaluation_trace(j, r->reuse.msg_id, strlen(r->reuse.msg_id));
-	relmq__evaluation_yes(j, 0,
+	relmq__evaluation_trace(e, r->reuse.msg_id, strlen(r->reuse.msg_id));
+	relmq__evaluation_yes(e, 0,
 	    "%llu so far, the last %s ago with the id %s; fix the writer, and send them again with ids of their own",
-	    (unsigned long long) r->total.ids_reused, relmq__evaluation_ago(j, r->reuse.at_ms).text, r->reuse.msg_id);
+	    (unsigned long long) r->total.ids_reused, relmq__evaluation_ago(e, r->reuse.at_ms).text, r->reuse.msg_id);
 }
 
-static void add_repeats(const relmq__evaluation *j, relmq__buf *text)
+static void add_repeats(const relmq__evaluation *e, relmq__buf *text)
 {
-	const relmq__report_incident *all = j->queue->report->sum.repeats;
+	const relmq__report_incident *all = e->queue->report->sum.repeats;
 	for (size_t i = 0; i < RELMQ__REPORT_REPEATS && all[i].at_ms != 0; i++)
 		relmq__buf_addf(text, "%s %s (%s ago)", i == 0 ? "; these may have run twice:" : ",", all[i].msg_id,
-		    relmq__evaluation_ago(j, all[i].at_ms).text);
+		    relmq__evaluation_ago(e, all[i].at_ms).text);
 	if (all[RELMQ__REPORT_REPEATS - 1].at_ms != 0)
 		relmq__buf_adds(text, ", and any others in the log");
 }
 
 /* A handler that has ended a transaction will do so again, so the problem lasts while the consumer that noticed runs.
  * It lasts at least an hour, because effects are doubled when that consumer crashes. */
-void relmq__find_transaction_ended(relmq__evaluation *j)
+void relmq__find_transaction_ended(relmq__evaluation *e)
 {
 	enum { LASTS_MS = 60 * 60 * 1000 };
-	if (!relmq__evaluation_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
+	if (!relmq__evaluation_knows(e, &e->snapshot->reports) || e->queue->report == NULL)
 		return;
-	const relmq__report_incident *last = &j->queue->report->sum.ended;
-	bool lasts = last->at_ms != 0 && j->snapshot->clock_us / 1000 - last->at_ms < LASTS_MS;
-	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(j, p)) != NULL;)
+	const relmq__report_incident *last = &e->queue->report->sum.ended;
+	bool lasts = last->at_ms != 0 && e->snapshot->clock_us / 1000 - last->at_ms < LASTS_MS;
+	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;)
 		lasts = lasts || p->report.ended.at_ms != 0;
 	if (!lasts)
 		return;
 	relmq__buf repeats = { 0 };
-	add_repeats(j, &repeats);
-	relmq__evaluation_trace(j, last->msg_id, strlen(last->msg_id));
-	relmq__evaluation_yes(j, 0,
+	add_repeats(e, &repeats);
+	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
+	relmq__evaluation_yes(e, 0,
 	    "last %s ago, in the batch of %s; remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, or what swallows "
 	    "its deadlocks, and restart the consumer%s",
-	    relmq__evaluation_ago(j, last->at_ms).text, last->msg_id, repeats.len > 0 ? repeats.data : "");
+	    relmq__evaluation_ago(e, last->at_ms).text, last->msg_id, repeats.len > 0 ? repeats.data : "");
 	relmq__buf_free(&repeats);
 }
 
@@ -104,176 +104,176 @@ void relmq__find_transaction_ended(relmq__evaluation *j)
  * rename's deploy or rollback. Then they run side by side only for a short time, and the name is that of one of the
  * queues, or both begin with the same binding. */
 static bool may_be_renaming(
-    const relmq__evaluation *j, const relmq__process_report *own, const relmq__process_report *other)
+    const relmq__evaluation *e, const relmq__process_report *own, const relmq__process_report *other)
 {
 	const relmq__report *a = &own->report, *b = &other->report;
-	const char *name = j->queue->row->inbox;
+	const char *name = e->queue->row->inbox;
 	int64_t since_ms = a->started_at_ms > b->started_at_ms ? a->started_at_ms : b->started_at_ms;
-	return other->reported_at_ms - since_ms < j->limits->message_stuck_ms &&
+	return other->reported_at_ms - since_ms < e->limits->message_stuck_ms &&
 	    (strcmp(name, own->queue) == 0 || strcmp(name, other->queue) == 0 ||
 	        (a->binding_count > 0 && b->binding_count > 0 && a->bindings[0] == b->bindings[0]));
 }
 
 /* Whether the other queue is consumed beside this one, or has been long after a live consumer of this one started. */
-static bool both_last(const relmq__evaluation *j, const char *queue)
+static bool both_last(const relmq__evaluation *e, const char *queue)
 {
-	const relmq__reports *all = &j->snapshot->consumers;
+	const relmq__reports *all = &e->snapshot->consumers;
 	const relmq__queue_report *sum = relmq__reports_find(all, queue);
-	for (const relmq__process_report *own = NULL; sum != NULL && (own = relmq__next_consumer(j, own)) != NULL;) {
-		if (sum->live == 0 && sum->reported_at_ms - own->report.started_at_ms >= j->limits->message_stuck_ms)
+	for (const relmq__process_report *own = NULL; sum != NULL && (own = relmq__next_consumer(e, own)) != NULL;) {
+		if (sum->live == 0 && sum->reported_at_ms - own->report.started_at_ms >= e->limits->message_stuck_ms)
 			return true;
 		for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
-			if (p->live && strcmp(p->queue, queue) == 0 && !may_be_renaming(j, own, p))
+			if (p->live && strcmp(p->queue, queue) == 0 && !may_be_renaming(e, own, p))
 				return true;
 	}
 	return false;
 }
 
-static const char *lasting_sharer(const relmq__evaluation *j)
+static const char *lasting_sharer(const relmq__evaluation *e)
 {
-	const relmq__queue_rows *rows = &j->snapshot->rows;
-	const relmq__queue_row *own = j->queue->row;
+	const relmq__queue_rows *rows = &e->snapshot->rows;
+	const relmq__queue_row *own = e->queue->row;
 	for (const relmq__queue_row *row = rows->all; own != NULL && row < rows->all + rows->count; row++)
 		if (row != own && own->inbox[0] != '\0' && strcmp(row->inbox, own->inbox) == 0 &&
-		    both_last(j, row->queue))
+		    both_last(e, row->queue))
 			return row->queue;
 	return NULL;
 }
 
-void relmq__find_effect_uncertain(relmq__evaluation *j)
+void relmq__find_effect_uncertain(relmq__evaluation *e)
 {
 	enum { LASTS_MS = 60 * 60 * 1000 };
-	const char *other = lasting_sharer(j);
+	const char *other = lasting_sharer(e);
 	if (other != NULL) {
-		relmq__evaluation_advise(j, "relmq-consumer --show-config");
-		relmq__evaluation_yes(j, 0, RELMQ__SHARED_NAME, other, j->queue->row->inbox);
+		relmq__evaluation_advise(e, "relmq-consumer --show-config");
+		relmq__evaluation_yes(e, 0, RELMQ__SHARED_NAME, other, e->queue->row->inbox);
 		return;
 	}
-	if (!relmq__evaluation_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
+	if (!relmq__evaluation_knows(e, &e->snapshot->reports) || e->queue->report == NULL)
 		return;
-	const relmq__report_failure *last = &j->queue->report->sum.uncertain;
-	if (last->at_ms == 0 || j->snapshot->clock_us / 1000 - last->at_ms >= LASTS_MS)
+	const relmq__report_failure *last = &e->queue->report->sum.uncertain;
+	if (last->at_ms == 0 || e->snapshot->clock_us / 1000 - last->at_ms >= LASTS_MS)
 		return;
-	relmq__evaluation_trace(j, last->msg_id, strlen(last->msg_id));
+	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(
-	    j, 0, "last %s ago, %s: %s", relmq__evaluation_ago(j, last->at_ms).text, last->msg_id, last->reason);
+	    e, 0, "last %s ago, %s: %s", relmq__evaluation_ago(e, last->at_ms).text, last->msg_id, last->reason);
 }
 
 /* A service may ask for a pause in its normal work, so only a long pause counts. A refusal counts at once: it lasts
  * until somebody acts. */
-void relmq__find_queue_paused(relmq__evaluation *j)
+void relmq__find_queue_paused(relmq__evaluation *e)
 {
-	const relmq__report *r = live_report(j);
+	const relmq__report *r = live_report(e);
 	if (r == NULL)
 		return;
 	const relmq__report_bottleneck *b = &r->bottleneck;
-	int64_t for_ms = relmq__seen_failing_ms(j->queue);
+	int64_t for_ms = relmq__seen_failing_ms(e->queue);
 	if (b->cause == RELMQ__CAUSE_REFUSAL ||
-	    (b->cause == RELMQ__CAUSE_PAUSE && for_ms >= j->limits->message_stuck_ms))
-		relmq__evaluation_yes(j, (j->queue->report->reported_at_ms - for_ms) * 1000, "%s",
-		    relmq__bottleneck_say(j->snapshot, j->queue->report, "").text);
+	    (b->cause == RELMQ__CAUSE_PAUSE && for_ms >= e->limits->message_stuck_ms))
+		relmq__evaluation_yes(e, (e->queue->report->reported_at_ms - for_ms) * 1000, "%s",
+		    relmq__bottleneck_say(e->snapshot, e->queue->report, "").text);
 }
 
 /* The broker does not count prefetched messages as ready, so only the reports show a backlog among them. */
-static bool may_have_prefetched_backlog(const relmq__evaluation *j)
+static bool may_have_prefetched_backlog(const relmq__evaluation *e)
 {
-	return j->snapshot->clock_us / 1000 < j->queue->report->sum.backlog_until_ms;
+	return e->snapshot->clock_us / 1000 < e->queue->report->sum.backlog_until_ms;
 }
 
 /* A late retry is a problem only if the message can be nowhere else: it returns to the end of its queue, and the broker
  * and older consumers retry or park a message without updating message_failure. */
-static void check_late_retry(relmq__evaluation *j)
+static void check_late_retry(relmq__evaluation *e)
 {
-	const relmq__seen_queue *q = j->queue;
-	if (!relmq__evaluation_knows(j, &q->late.part) || q->late.count == 0)
+	const relmq__seen_queue *q = e->queue;
+	if (!relmq__evaluation_knows(e, &q->late.part) || q->late.count == 0)
 		return;
-	if (q->ready != 0 || may_have_prefetched_backlog(j) || q->parking.ready != 0 || q->parking.consumers != 0 ||
+	if (q->ready != 0 || may_have_prefetched_backlog(e) || q->parking.ready != 0 || q->parking.consumers != 0 ||
 	    q->work.consumers > (int64_t) q->report->subscribed) {
 		relmq__evaluation_not_known(
-		    j, "a retry is late, but the message may be in the backlog, parked, or at an older consumer");
+		    e, "a retry is late, but the message may be in the backlog, parked, or at an older consumer");
 		return;
 	}
-	relmq__evaluation_trace(j, q->late.msg_id.text, q->late.msg_id.len);
+	relmq__evaluation_trace(e, q->late.msg_id.text, q->late.msg_id.len);
 	relmq__evaluation_yes(
-	    j, q->late.since_us, "%s has not come back for its retry (%s)", q->late.msg_id.text, q->late.reason);
+	    e, q->late.since_us, "%s has not come back for its retry (%s)", q->late.msg_id.text, q->late.reason);
 }
 
-void relmq__find_message_stuck(relmq__evaluation *j)
+void relmq__find_message_stuck(relmq__evaluation *e)
 {
-	const relmq__report *r = live_report(j);
+	const relmq__report *r = live_report(e);
 	if (r == NULL)
 		return;
-	if (r->longest_ms < j->limits->message_stuck_ms) {
-		check_late_retry(j);
+	if (r->longest_ms < e->limits->message_stuck_ms) {
+		check_late_retry(e);
 		return;
 	}
-	relmq__evaluation_trace(j, r->longest_id, strlen(r->longest_id));
-	relmq__evaluation_yes(j, (j->queue->report->reported_at_ms - r->longest_ms) * 1000,
+	relmq__evaluation_trace(e, r->longest_id, strlen(r->longest_id));
+	relmq__evaluation_yes(e, (e->queue->report->reported_at_ms - r->longest_ms) * 1000,
 	    "a worker of process %lld on %s has had %s for %s", (long long) r->pid, r->host, r->longest_id,
 	    relmq__age_of(r->longest_ms / 1000).text);
 }
 
-void relmq__find_retrying(relmq__evaluation *j)
+void relmq__find_retrying(relmq__evaluation *e)
 {
 	char window[RELMQ__DURATION_SIZE];
-	const relmq__report *r = live_report(j);
+	const relmq__report *r = live_report(e);
 	if (r == NULL)
 		return;
 	unsigned long long retried = r->recent.retried, all = retried + r->recent.done + r->recent.parked;
-	if (retried < (uint64_t) j->limits->retrying_messages ||
-	    retried * 100 <= all * (uint64_t) j->limits->retrying_percent)
+	if (retried < (uint64_t) e->limits->retrying_messages ||
+	    retried * 100 <= all * (uint64_t) e->limits->retrying_percent)
 		return;
-	relmq__duration_text(j->limits->window_ms, window);
-	relmq__evaluation_yes(j, 0, "%llu of %llu attempts in the last %s; the last failure was %s (%s)", retried, all,
+	relmq__duration_text(e->limits->window_ms, window);
+	relmq__evaluation_yes(e, 0, "%llu of %llu attempts in the last %s; the last failure was %s (%s)", retried, all,
 	    window, r->failure.msg_id, r->failure.reason);
 }
 
-void relmq__find_queue_growing(relmq__evaluation *j)
+void relmq__find_queue_growing(relmq__evaluation *e)
 {
-	const relmq__seen_queue *q = j->queue;
-	if (q->work.consumers > 0 && q->ready >= 0 && q->ready <= j->limits->growing_messages)
+	const relmq__seen_queue *q = e->queue;
+	if (q->work.consumers > 0 && q->ready >= 0 && q->ready <= e->limits->growing_messages)
 		return;
-	const relmq__report *r = live_report(j);
+	const relmq__report *r = live_report(e);
 	if (r == NULL)
 		return;
 	size_t last = r->ready_count > 0 ? r->ready_count - 1 : 0, first = last;
 	while (first > 0 && r->ready[first - 1] >= 0 && r->ready[first - 1] < r->ready[first])
 		first--;
 	int64_t rises = (int64_t) (last - first);
-	if (rises >= j->limits->growing_rises && r->ready[last] > j->limits->growing_messages)
-		relmq__evaluation_yes(j, j->snapshot->clock_us - rises * j->limits->growing_interval_ms * 1000,
+	if (rises >= e->limits->growing_rises && r->ready[last] > e->limits->growing_messages)
+		relmq__evaluation_yes(e, e->snapshot->clock_us - rises * e->limits->growing_interval_ms * 1000,
 		    "the ready messages rose from %lld to %lld%s", (long long) r->ready[first],
-		    (long long) r->ready[last], relmq__bottleneck_say(j->snapshot, j->queue->report, "; ").text);
-	else if (relmq__without_broker(j->snapshot) && q->deferred.of[RELMQ__DEFERRED_WAITING].cut)
-		relmq__evaluation_not_known(j, "more messages wait than are counted");
+		    (long long) r->ready[last], relmq__bottleneck_say(e->snapshot, e->queue->report, "; ").text);
+	else if (relmq__without_broker(e->snapshot) && q->deferred.of[RELMQ__DEFERRED_WAITING].cut)
+		relmq__evaluation_not_known(e, "more messages wait than are counted");
 	else if (first == 0 || r->ready[first] < 0 || r->ready[first - 1] < 0)
-		relmq__evaluation_not_known(j, "the consumer has not counted the queue often enough yet");
+		relmq__evaluation_not_known(e, "the consumer has not counted the queue often enough yet");
 }
 
 /* The threshold is rounded up to a bound of the histogram. Under a rate, messages are late on purpose. */
-void relmq__find_latency(relmq__evaluation *j)
+void relmq__find_latency(relmq__evaluation *e)
 {
 #define X(ms) ms,
 	static const int64_t bounds_ms[] = { RELMQ_LATENCY_BOUNDS_MS(X) };
 #undef X
 	char window[RELMQ__DURATION_SIZE], bound[RELMQ__DURATION_SIZE];
-	const relmq__report *r = live_report(j);
+	const relmq__report *r = live_report(e);
 	if (r == NULL || r->rate > 0)
 		return;
 	size_t at = 0;
-	while (at + 2 < RELMQ_LATENCY_BUCKETS && bounds_ms[at] < j->limits->latency_ms)
+	while (at + 2 < RELMQ_LATENCY_BUCKETS && bounds_ms[at] < e->limits->latency_ms)
 		at++;
 	unsigned long long slow = 0, all = r->recent.latency.count;
 	for (size_t i = at + 1; i < RELMQ_LATENCY_BUCKETS; i++)
 		slow += r->recent.latency.buckets[i];
-	if (all < (uint64_t) j->limits->latency_messages || slow * 100 <= all * (uint64_t) j->limits->latency_percent)
+	if (all < (uint64_t) e->limits->latency_messages || slow * 100 <= all * (uint64_t) e->limits->latency_percent)
 		return;
-	relmq__duration_text(j->limits->window_ms, window);
+	relmq__duration_text(e->limits->window_ms, window);
 	relmq__duration_text(bounds_ms[at], bound);
-	if (bounds_ms[at] < j->limits->latency_ms)
+	if (bounds_ms[at] < e->limits->latency_ms)
 		relmq__evaluation_not_known(
-		    j, "alerts.latency is above 1m, the longest time that consumers tell apart");
+		    e, "alerts.latency is above 1m, the longest time that consumers tell apart");
 	else
-		relmq__evaluation_yes(j, 0, "%llu of %llu in the last %s took longer than %s%s", slow, all, window,
-		    bound, relmq__bottleneck_say(j->snapshot, j->queue->report, "; ").text);
+		relmq__evaluation_yes(e, 0, "%llu of %llu in the last %s took longer than %s%s", slow, all, window,
+		    bound, relmq__bottleneck_say(e->snapshot, e->queue->report, "; ").text);
 }

@@ -3,27 +3,27 @@
 
 /* The command that queue-stranger suggests only lists consumers: a person must decide which database keeps the
  * queue. */
-void relmq__find_queue_stranger(relmq__evaluation *j)
+void relmq__find_queue_stranger(relmq__evaluation *e)
 {
-	const relmq__seen_queue *q = j->queue;
+	const relmq__seen_queue *q = e->queue;
 	const relmq__home *h = &q->home.seen;
 	if (q->consumer == NULL)
-		(void) relmq__evaluation_knows(j, &j->snapshot->broker);
+		(void) relmq__evaluation_knows(e, &e->snapshot->broker);
 	else if (h->state == RELMQ__HOME_OTHER || h->state == RELMQ__HOME_BESIDE)
-		relmq__evaluation_yes(j, 0, "the queue belongs to the database %s, and this is %s", h->other, h->here);
+		relmq__evaluation_yes(e, 0, "the queue belongs to the database %s, and this is %s", h->other, h->here);
 	else if (h->other[0] != '\0')
 		relmq__evaluation_yes(
-		    j, 0, "the database %s has consumed the queue too, and this is %s", h->other, h->here);
+		    e, 0, "the database %s has consumed the queue too, and this is %s", h->other, h->here);
 	else if (h->state == RELMQ__HOME_MOVED && h->renamed)
-		relmq__evaluation_yes(j, 0,
+		relmq__evaluation_yes(e, 0,
 		    "the queue was last consumed by the database %s, and this is %s, whose consumers may be waiting",
 		    h->place, h->here);
 	else if (q->home.strangers > 0)
-		relmq__evaluation_yes(j, 0, "%lld of its consumers report%s to another database, or to none%s%s",
+		relmq__evaluation_yes(e, 0, "%lld of its consumers report%s to another database, or to none%s%s",
 		    (long long) q->home.strangers, q->home.strangers == 1 ? "s" : "",
 		    q->home.hosts[0] != '\0' ? "; its consumers connect from " : "", q->home.hosts);
 	else
-		(void) (relmq__evaluation_knows(j, &j->snapshot->reports) &&
-		    relmq__evaluation_knows_queue(j, &q->work) && relmq__evaluation_knows(j, &j->snapshot->broker) &&
-		    relmq__evaluation_knows(j, &q->home.part));
+		(void) (relmq__evaluation_knows(e, &e->snapshot->reports) &&
+		    relmq__evaluation_knows_queue(e, &q->work) && relmq__evaluation_knows(e, &e->snapshot->broker) &&
+		    relmq__evaluation_knows(e, &q->home.part));
 }

@@ -19,18 +19,18 @@ static const relmq__broker_queue *member(const relmq__seen_queue *q, size_t inde
 	    : NULL;
 }
 
-void relmq__find_queue_missing(relmq__evaluation *j)
+void relmq__find_queue_missing(relmq__evaluation *e)
 {
 	const relmq__broker_queue *q;
-	bool foreign = j->queue->ladder != NULL && j->queue->ladder->work_queue == RELMQ__QUEUE_FOREIGN;
-	for (size_t i = 0; (q = member(j->queue, i)) != NULL; i++) {
+	bool foreign = e->queue->ladder != NULL && e->queue->ladder->work_queue == RELMQ__QUEUE_FOREIGN;
+	for (size_t i = 0; (q = member(e->queue, i)) != NULL; i++) {
 		if (q->state == RELMQ__QUEUE_MISSING)
-			relmq__evaluation_yes(j, 0, "the broker has no queue %s%s", q->name,
-			    foreign && q == &j->queue->work
+			relmq__evaluation_yes(e, 0, "the broker has no queue %s%s", q->name,
+			    foreign && q == &e->queue->work
 			        ? "; it is foreign, so first start the program that declares it"
 			        : "");
 		else if (q->state == RELMQ__QUEUE_UNKNOWN && !q->exists)
-			relmq__evaluation_unread(j, q->why);
+			relmq__evaluation_unread(e, q->why);
 	}
 }
 
@@ -40,16 +40,16 @@ static bool may_lack_leader(const relmq__broker_queue *q)
 	return q->slow || (q->ready == 0 && q->consumers == 0);
 }
 
-static bool has_subscriber(const relmq__evaluation *j)
+static bool has_subscriber(const relmq__evaluation *e)
 {
-	return j->snapshot->reports.known && j->queue->report != NULL && j->queue->report->subscribed > 0;
+	return e->snapshot->reports.known && e->queue->report != NULL && e->queue->report->subscribed > 0;
 }
 
 /* A report outlives a killed consumer. So a count of 0 contradicts a subscription only if the consumer itself, while it
  * was alive, failed to count the queue. */
-static bool subscriber_cannot_count(const relmq__evaluation *j)
+static bool subscriber_cannot_count(const relmq__evaluation *e)
 {
-	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(j, p)) != NULL;) {
+	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;) {
 		const relmq__report *r = &p->report;
 		if (r->subscribed && r->ready_count > 0 && r->ready[r->ready_count - 1] < 0)
 			return true;
@@ -57,116 +57,116 @@ static bool subscriber_cannot_count(const relmq__evaluation *j)
 	return false;
 }
 
-static void say_no_leader(relmq__evaluation *j, const relmq__broker_queue *q, const char *sign)
+static void say_no_leader(relmq__evaluation *e, const relmq__broker_queue *q, const char *sign)
 {
-	relmq__shell_operand(&j->command, q->name, strlen(q->name));
-	relmq__evaluation_yes(j, 0, "%s %s", q->name, sign);
+	relmq__shell_operand(&e->command, q->name, strlen(q->name));
+	relmq__evaluation_yes(e, 0, "%s %s", q->name, sign);
 }
 
-void relmq__find_queue_no_leader(relmq__evaluation *j)
+void relmq__find_queue_no_leader(relmq__evaluation *e)
 {
-	const relmq__broker_queue *q = &j->queue->work;
-	if (may_lack_leader(q) && has_subscriber(j) && (q->slow || subscriber_cannot_count(j)))
-		say_no_leader(j, q, "counts no consumer although a consumer reports it");
-	else if (may_lack_leader(q) && has_subscriber(j))
-		relmq__evaluation_not_known(j, died_or_no_leader);
-	else if (may_lack_leader(q) && relmq__evaluation_knows(j, &j->snapshot->reports))
+	const relmq__broker_queue *q = &e->queue->work;
+	if (may_lack_leader(q) && has_subscriber(e) && (q->slow || subscriber_cannot_count(e)))
+		say_no_leader(e, q, "counts no consumer although a consumer reports it");
+	else if (may_lack_leader(q) && has_subscriber(e))
+		relmq__evaluation_not_known(e, died_or_no_leader);
+	else if (may_lack_leader(q) && relmq__evaluation_knows(e, &e->snapshot->reports))
 		relmq__evaluation_not_known(
-		    j, "a work queue without messages and consumers looks like one without a leader");
-	for (size_t i = 0; (q = member(j->queue, i)) != NULL; i++) {
+		    e, "a work queue without messages and consumers looks like one without a leader");
+	for (size_t i = 0; (q = member(e->queue, i)) != NULL; i++) {
 		if (q->down) {
-			relmq__evaluation_advise(j, "rabbitmqctl cluster_status");
-			relmq__evaluation_yes(j, 0, "%s exists, but its node or its process does not run", q->name);
+			relmq__evaluation_advise(e, "rabbitmqctl cluster_status");
+			relmq__evaluation_yes(e, 0, "%s exists, but its node or its process does not run", q->name);
 		} else if (q->state == RELMQ__QUEUE_NO_LEADER) {
-			say_no_leader(j, q, "does not answer");
+			say_no_leader(e, q, "does not answer");
 		} else if (q->state == RELMQ__QUEUE_UNKNOWN) {
-			relmq__evaluation_unread(j, q->why);
+			relmq__evaluation_unread(e, q->why);
 		}
 	}
 }
 
-void relmq__find_no_consumer(relmq__evaluation *j)
+void relmq__find_no_consumer(relmq__evaluation *e)
 {
-	const relmq__broker_queue *q = &j->queue->work;
-	const relmq__queue_report *report = j->snapshot->reports.known ? j->queue->report : NULL;
-	const relmq__amount waiting = j->queue->deferred.of[RELMQ__DEFERRED_WAITING];
-	long long ready = j->queue->ready >= 0 ? j->queue->ready : q->ready;
-	ready += relmq__without_broker(j->snapshot) || !j->snapshot->uses_lists ? 0 : waiting.count;
-	ready += j->snapshot->uses_lists ? j->queue->deferred.of[RELMQ__DEFERRED_SERVICE].count : 0;
-	if (q->consumers > 0 || (report != NULL && report->live > 0 && relmq__layout_resizes(&j->queue->layout)))
+	const relmq__broker_queue *q = &e->queue->work;
+	const relmq__queue_report *report = e->snapshot->reports.known ? e->queue->report : NULL;
+	const relmq__amount waiting = e->queue->deferred.of[RELMQ__DEFERRED_WAITING];
+	long long ready = e->queue->ready >= 0 ? e->queue->ready : q->ready;
+	ready += relmq__without_broker(e->snapshot) || !e->snapshot->uses_lists ? 0 : waiting.count;
+	ready += e->snapshot->uses_lists ? e->queue->deferred.of[RELMQ__DEFERRED_SERVICE].count : 0;
+	if (q->consumers > 0 || (report != NULL && report->live > 0 && relmq__layout_resizes(&e->queue->layout)))
 		return; /* a process that starts during a resize subscribes afterwards; see resize-stuck */
-	if (report != NULL && relmq__consumer_with(j, true) != NULL)
+	if (report != NULL && relmq__consumer_with(e, true) != NULL)
 		return; /* that consumer serves message_deferred; for messages in RabbitMQ, see broker-differs */
-	bool is_embedded = j->queue->consumer != NULL && j->queue->consumer->handler.kind == RELMQ__HANDLER_EMBEDDED;
+	bool is_embedded = e->queue->consumer != NULL && e->queue->consumer->handler.kind == RELMQ__HANDLER_EMBEDDED;
 	if (is_embedded) /* relmq does not know the command that starts the service */
-		relmq__evaluation_advise(j, "relmq status");
+		relmq__evaluation_advise(e, "relmq status");
 	if (q->state != RELMQ__QUEUE_COUNTED)
-		relmq__evaluation_not_known(j, q->why);
-	else if (may_lack_leader(q) && has_subscriber(j) && subscriber_cannot_count(j))
-		relmq__evaluation_not_known(j, died_or_no_leader);
-	else if (may_lack_leader(q) && has_subscriber(j))
-		relmq__evaluation_yes(j, j->queue->report->reported_at_ms * 1000,
+		relmq__evaluation_not_known(e, q->why);
+	else if (may_lack_leader(q) && has_subscriber(e) && subscriber_cannot_count(e))
+		relmq__evaluation_not_known(e, died_or_no_leader);
+	else if (may_lack_leader(q) && has_subscriber(e))
+		relmq__evaluation_yes(e, e->queue->report->reported_at_ms * 1000,
 		    "the consumer has died since its last report, or the queue has lost its leader");
 	else if (report != NULL && report->live > report->subscribed)
 		relmq__evaluation_yes(
-		    j, 0, "%lld ready; a consumer runs but has not subscribed, and its log says why", ready);
+		    e, 0, "%lld ready; a consumer runs but has not subscribed, and its log says why", ready);
 	else
-		relmq__evaluation_yes(j, report != NULL ? report->reported_at_ms * 1000 : 0, "%s%lld message%s ready%s",
+		relmq__evaluation_yes(e, report != NULL ? report->reported_at_ms * 1000 : 0, "%s%lld message%s ready%s",
 		    relmq__at_least(waiting), ready, ready == 1 ? " is" : "s are",
 		    is_embedded ? "; start the service that embeds its handler" : "");
 }
 
-void relmq__find_parked(relmq__evaluation *j)
+void relmq__find_parked(relmq__evaluation *e)
 {
-	const relmq__broker_queue *q = &j->queue->parking;
-	const relmq__seen_messages *table = &j->queue->parked;
+	const relmq__broker_queue *q = &e->queue->parking;
+	const relmq__seen_messages *table = &e->queue->parked;
 	long long ready = q->ready > 0 ? q->ready : 0;
-	if (ready + table->count < j->limits->parked_messages) {
+	if (ready + table->count < e->limits->parked_messages) {
 		if (q->state == RELMQ__QUEUE_UNKNOWN)
-			relmq__evaluation_unread(j, q->why);
+			relmq__evaluation_unread(e, q->why);
 		else if (q->state == RELMQ__QUEUE_NO_LEADER)
-			relmq__evaluation_not_known(j, "the parking queue has no leader");
-		else if (relmq__evaluation_knows(j, &table->part) && q->consumers > 0)
-			relmq__evaluation_not_known(j, "a reader of the parking queue may hold messages");
+			relmq__evaluation_not_known(e, "the parking queue has no leader");
+		else if (relmq__evaluation_knows(e, &table->part) && q->consumers > 0)
+			relmq__evaluation_not_known(e, "a reader of the parking queue may hold messages");
 	} else if (table->count == 0) {
-		relmq__evaluation_yes(j, 0, "%lld in %s", ready, q->name);
+		relmq__evaluation_yes(e, 0, "%lld in %s", ready, q->name);
 	} else {
 		char also[sizeof(q->name) + 32] = "";
 		if (ready > 0)
 			(void) snprintf(also, sizeof(also), "%lld in %s and ", ready, q->name);
-		relmq__evaluation_yes(j, table->since_us, "%s%s%lld in the table message_parked, such as %s (%s)", also,
+		relmq__evaluation_yes(e, table->since_us, "%s%s%lld in the table message_parked, such as %s (%s)", also,
 		    table->count >= RELMQ__ROWS_SAMPLED ? "at least " : "", (long long) table->count,
 		    table->msg_id.len > 0 ? table->msg_id.text : "one without an id", table->reason);
 	}
 }
 
-void relmq__find_keys_held(relmq__evaluation *j)
+void relmq__find_keys_held(relmq__evaluation *e)
 {
-	const relmq__seen_messages *held = &j->queue->held;
-	if (!relmq__evaluation_knows(j, &held->part))
+	const relmq__seen_messages *held = &e->queue->held;
+	if (!relmq__evaluation_knows(e, &held->part))
 		return;
 	if (held->count > 0 &&
-	    j->snapshot->clock_us - relmq__seen_unpaused_us(j->queue, held->since_us) >=
-	        j->limits->keys_held_ms * 1000) {
-		relmq__evaluation_yes(j, held->since_us, "key %s waits for message %s (%s)", held->key.text,
+	    e->snapshot->clock_us - relmq__seen_unpaused_us(e->queue, held->since_us) >=
+	        e->limits->keys_held_ms * 1000) {
+		relmq__evaluation_yes(e, held->since_us, "key %s waits for message %s (%s)", held->key.text,
 		    held->msg_id.text, held->reason[0] != '\0' ? held->reason : "not tried yet");
-	} else if (j->snapshot->uses_lists) {
-		if (j->queue->deferred.estimated && j->snapshot->oldest_deferred_us >= j->limits->keys_held_ms * 1000)
-			relmq__evaluation_not_known(j, "the backlog has too many keys to look at each");
-	} else if (j->queue->consumer == NULL && j->snapshot->oldest_deferred_us >= j->limits->keys_held_ms * 1000) {
+	} else if (e->snapshot->uses_lists) {
+		if (e->queue->deferred.estimated && e->snapshot->oldest_deferred_us >= e->limits->keys_held_ms * 1000)
+			relmq__evaluation_not_known(e, "the backlog has too many keys to look at each");
+	} else if (e->queue->consumer == NULL && e->snapshot->oldest_deferred_us >= e->limits->keys_held_ms * 1000) {
 		relmq__evaluation_not_known(
-		    j, "a key is held, but consumer.queues does not name the consumer of this queue");
+		    e, "a key is held, but consumer.queues does not name the consumer of this queue");
 	}
 }
 
-void relmq__find_policy_missing(relmq__evaluation *j)
+void relmq__find_policy_missing(relmq__evaluation *e)
 {
-	const relmq__policy_check *check = &j->queue->policies;
+	const relmq__policy_check *check = &e->queue->policies;
 	if (check->state == RELMQ__POLICY_MISSING)
-		relmq__evaluation_yes(j, 0, "%s", check->text);
-	else if (j->snapshot->settings->rabbitmq.management_url[0] == '\0')
+		relmq__evaluation_yes(e, 0, "%s", check->text);
+	else if (e->snapshot->settings->rabbitmq.management_url[0] == '\0')
 		relmq__evaluation_not_known(
-		    j, "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
+		    e, "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
 	else if (check->state == RELMQ__POLICY_NOT_KNOWN)
-		relmq__evaluation_unread(j, check->text);
+		relmq__evaluation_unread(e, check->text);
 }

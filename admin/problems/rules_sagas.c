@@ -3,18 +3,18 @@
 
 #include "admin/problems/rule.h"
 
-static void say_stuck(relmq__evaluation *j, const relmq__seen_kind *kind)
+static void say_stuck(relmq__evaluation *e, const relmq__seen_kind *kind)
 {
 	const relmq__seen_saga *oldest = &kind->examples.items[0];
-	bool capped = j->snapshot->sagas.capped || kind->stuck >= RELMQ__ROWS_SAMPLED;
+	bool capped = e->snapshot->sagas.capped || kind->stuck >= RELMQ__ROWS_SAMPLED;
 	long long count = kind->stuck + kind->overdue;
 	if (count == 1 && !capped) {
-		relmq__buf_reset(&j->command);
-		relmq__sagas_command(&j->command, "show", oldest);
+		relmq__buf_reset(&e->command);
+		relmq__sagas_command(&e->command, "show", oldest);
 	} else {
-		relmq__evaluation_command(j, " --saga ", kind->name, strlen(kind->name));
+		relmq__evaluation_command(e, " --saga ", kind->name, strlen(kind->name));
 	}
-	relmq__evaluation_yes(j, oldest->overdue ? oldest->due_us : oldest->state_us,
+	relmq__evaluation_yes(e, oldest->overdue ? oldest->due_us : oldest->state_us,
 	    "%s%lld, %s %s at step %s (%.320s)", capped ? "at least " : "", count, count == 1 ? "namely" : "such as",
 	    oldest->id, oldest->step, oldest->overdue ? RELMQ__SAGAS_OVERDUE_REASON : oldest->reason);
 }
@@ -30,17 +30,17 @@ static bool is_paused(const relmq__snapshot *s, const char *kind)
 	return false;
 }
 
-void relmq__find_saga_stuck(relmq__evaluation *j)
+void relmq__find_saga_stuck(relmq__evaluation *e)
 {
-	const relmq__seen_kinds *kinds = &j->snapshot->sagas;
-	if (!relmq__evaluation_knows(j, &kinds->part))
+	const relmq__seen_kinds *kinds = &e->snapshot->sagas;
+	if (!relmq__evaluation_knows(e, &kinds->part))
 		return;
 	if (kinds->capped)
-		relmq__evaluation_not_known(j, "only the first 1000 overdue sagas and 100 kinds of saga are read");
+		relmq__evaluation_not_known(e, "only the first 1000 overdue sagas and 100 kinds of saga are read");
 	for (size_t i = 0; i < kinds->count; i++) {
-		j->subject = kinds->items[i].name;
+		e->subject = kinds->items[i].name;
 		if (kinds->items[i].examples.count > 0 &&
-		    (kinds->items[i].stuck > 0 || !is_paused(j->snapshot, j->subject)))
-			say_stuck(j, &kinds->items[i]);
+		    (kinds->items[i].stuck > 0 || !is_paused(e->snapshot, e->subject)))
+			say_stuck(e, &kinds->items[i]);
 	}
 }

@@ -12,74 +12,74 @@ static bool stops_messages(const relmq__difference *d)
 	return false;
 }
 
-void relmq__find_schema_differs(relmq__evaluation *j)
+void relmq__find_schema_differs(relmq__evaluation *e)
 {
-	const relmq__snapshot *s = j->snapshot;
-	if (!relmq__evaluation_knows(j, &s->schema))
+	const relmq__snapshot *s = e->snapshot;
+	if (!relmq__evaluation_knows(e, &s->schema))
 		return;
 	for (const relmq__difference *d = s->differences.items; d < s->differences.items + s->differences.count; d++) {
 		const char *fixable = d->fixable.len > 0 ? d->fixable.data : "";
-		j->subject = d->table;
-		j->stands_still = s->tables_differ || stops_messages(d);
+		e->subject = d->table;
+		e->stands_still = s->tables_differ || stops_messages(d);
 		bool lost = d->gone && strncmp(d->table, "message_", 8) == 0; /* an empty inbox lets duplicates pass */
 		if (d->by_hand.len == 0 && !lost) {
-			relmq__evaluation_yes(j, 0, "it %s", fixable);
+			relmq__evaluation_yes(e, 0, "it %s", fixable);
 			continue;
 		}
 		char show[sizeof(d->table) +
 		    32]; /* the name is that of one of relmq's own tables, so it needs no quotes */
 		(void) snprintf(show, sizeof(show), "SHOW CREATE TABLE %s", d->table);
-		relmq__evaluation_advise_sql(j, lost ? "SHOW TABLES" : show);
+		relmq__evaluation_advise_sql(e, lost ? "SHOW TABLES" : show);
 		if (lost)
 			relmq__evaluation_yes(
-			    j, 0, "it %s; restore it, or else `relmq migrate` creates it empty", fixable);
+			    e, 0, "it %s; restore it, or else `relmq migrate` creates it empty", fixable);
 		else if (d->foreign)
-			relmq__evaluation_yes(j, 0,
+			relmq__evaluation_yes(e, 0,
 			    "it %s; if it is another program's, rename it or give relmq a database of its own",
 			    d->by_hand.data);
 		else
-			relmq__evaluation_yes(j, 0, "it %s, which you must alter yourself%s%s", d->by_hand.data,
+			relmq__evaluation_yes(e, 0, "it %s, which you must alter yourself%s%s", d->by_hand.data,
 			    d->fixable.len > 0 ? "; it also " : "", fixable);
 	}
 }
 
-void relmq__find_database_down(relmq__evaluation *j)
+void relmq__find_database_down(relmq__evaluation *e)
 {
-	if (j->snapshot->tables.known)
+	if (e->snapshot->tables.known)
 		return;
-	j->no_cause = !j->snapshot->tables_differ;
-	if (j->snapshot->no_session) {
-		relmq__evaluation_advise(j, RELMQ__SHOW_SESSIONS);
-		relmq__evaluation_yes(j, 0,
+	e->no_cause = !e->snapshot->tables_differ;
+	if (e->snapshot->no_session) {
+		relmq__evaluation_advise(e, RELMQ__SHOW_SESSIONS);
+		relmq__evaluation_yes(e, 0,
 		    "%s; the server runs, but no session is left for this inspection: " RELMQ__MORE_SESSIONS,
-		    j->snapshot->tables.why);
+		    e->snapshot->tables.why);
 		return;
 	}
-	if (j->snapshot->wrong_schema)
-		relmq__evaluation_advise(j, "relmq setup");
-	relmq__evaluation_yes(j, 0, "%s", j->snapshot->tables.why);
+	if (e->snapshot->wrong_schema)
+		relmq__evaluation_advise(e, "relmq setup");
+	relmq__evaluation_yes(e, 0, "%s", e->snapshot->tables.why);
 }
 
-void relmq__find_database_read_only(relmq__evaluation *j)
+void relmq__find_database_read_only(relmq__evaluation *e)
 {
-	if (relmq__evaluation_knows(j, &j->snapshot->database) && j->snapshot->read_only)
-		relmq__evaluation_yes(j, 0, "relays and consumers wait until a configured server can be written");
+	if (relmq__evaluation_knows(e, &e->snapshot->database) && e->snapshot->read_only)
+		relmq__evaluation_yes(e, 0, "relays and consumers wait until a configured server can be written");
 }
 
-void relmq__find_setting_unsafe(relmq__evaluation *j)
+void relmq__find_setting_unsafe(relmq__evaluation *e)
 {
-	const relmq__unsafe_settings *all = &j->snapshot->durability.unsafe;
-	if (!relmq__evaluation_knows(j, &j->snapshot->durability.part))
+	const relmq__unsafe_settings *all = &e->snapshot->durability.unsafe;
+	if (!relmq__evaluation_knows(e, &e->snapshot->durability.part))
 		return;
 	for (const relmq__unsafe_setting *s = all->items; s < all->items + all->count; s++) {
-		j->subject = s->subject;
+		e->subject = s->subject;
 		if (!s->is_acknowledged)
-			relmq__evaluation_yes(j, 0, RELMQ__UNSAFE_SETTING, s->risk, s->remedy, s->subject);
+			relmq__evaluation_yes(e, 0, RELMQ__UNSAFE_SETTING, s->risk, s->remedy, s->subject);
 	}
 }
 
-void relmq__find_broker_down(relmq__evaluation *j)
+void relmq__find_broker_down(relmq__evaluation *e)
 {
-	if (!j->snapshot->broker.known)
-		relmq__evaluation_yes(j, 0, "%s", j->snapshot->broker.why);
+	if (!e->snapshot->broker.known)
+		relmq__evaluation_yes(e, 0, "%s", e->snapshot->broker.why);
 }

@@ -6,23 +6,23 @@
 #include "program/proposal.h"
 
 /* The cause may quote the service's answer. */
-static void say_down(relmq__evaluation *j, const char *why)
+static void say_down(relmq__evaluation *e, const char *why)
 {
 	relmq__buf text = { 0 };
 	relmq__proposal_omit(&text, why);
-	relmq__evaluation_yes(j, 0, "it %s", text.failed ? "fails" : relmq__buf_text(&text));
+	relmq__evaluation_yes(e, 0, "it %s", text.failed ? "fails" : relmq__buf_text(&text));
 	relmq__buf_free(&text);
 }
 
-void relmq__find_service_down(relmq__evaluation *j)
+void relmq__find_service_down(relmq__evaluation *e)
 {
-	const relmq__seen_service *service = j->service;
+	const relmq__seen_service *service = e->service;
 	if (service->answers == RELMQ__SERVICE_FAILS)
-		say_down(j, service->why);
+		say_down(e, service->why);
 	else if (service->answers == RELMQ__SERVICE_NO_SECRET)
-		relmq__evaluation_unread(j, "a service is not asked: set its secret_file, or serve.secret_file");
+		relmq__evaluation_unread(e, "a service is not asked: set its secret_file, or serve.secret_file");
 	else if (service->answers == RELMQ__SERVICE_UNASKED)
-		relmq__evaluation_not_known(j, "the service was not asked, or has not answered yet");
+		relmq__evaluation_not_known(e, "the service was not asked, or has not answered yet");
 }
 
 /* With RabbitMQ only the management API lists bindings, and management_url is optional. */
@@ -33,24 +33,24 @@ static bool is_optional(const relmq__snapshot *s, const relmq__finding *f)
 }
 
 /* Must be the last rule, because it reads the answers of all others. */
-void relmq__find_cannot_check(relmq__evaluation *j)
+void relmq__find_cannot_check(relmq__evaluation *e)
 {
-	const relmq__snapshot *s = j->snapshot;
+	const relmq__snapshot *s = e->snapshot;
 	const relmq__finding *first = NULL;
 	size_t count = 0;
-	if (!relmq__evaluation_knows(j, &s->tables))
+	if (!relmq__evaluation_knows(e, &s->tables))
 		return;
-	for (const relmq__finding *f = j->out->items; f < j->out->items + j->out->count; f++)
+	for (const relmq__finding *f = e->out->items; f < e->out->items + e->out->count; f++)
 		if (f->is_unread && f->hidden_by == NULL && !is_optional(s, f) && count++ == 0)
 			first = f;
-	j->out->has_unread = first != NULL;
+	e->out->has_unread = first != NULL;
 	if (first == NULL || s->unread_since_us == 0 ||
-	    s->clock_us - s->unread_since_us < j->limits->message_stuck_ms * 1000)
+	    s->clock_us - s->unread_since_us < e->limits->message_stuck_ms * 1000)
 		return;
 	char more[48] = "";
 	if (count > 1)
 		(void) snprintf(more, sizeof(more), ", and %zu more", count - 1);
-	j->has_lasted = true;
-	relmq__evaluation_yes(j, s->unread_since_us, "%s%s%s%s; %s", first->name, first->subject[0] != '\0' ? " " : "",
+	e->has_lasted = true;
+	relmq__evaluation_yes(e, s->unread_since_us, "%s%s%s%s; %s", first->name, first->subject[0] != '\0' ? " " : "",
 	    first->subject, more, first->sentence);
 }

@@ -3,28 +3,28 @@
 
 #include "admin/problems/rule.h"
 
-static void check_older(relmq__evaluation *j, const relmq__seen_relay *r, const char *outbox)
+static void check_older(relmq__evaluation *e, const relmq__seen_relay *r, const char *outbox)
 {
-	const char *vhost = relmq__vhost_of_process(&j->snapshot->consumers, r->owner.text);
+	const char *vhost = relmq__vhost_of_process(&e->snapshot->consumers, r->owner.text);
 	bool is_older = json_object_get(r->report, "vhost") == NULL;
 	if (r->shards == 0 || !is_older || vhost == NULL || strcmp(vhost, outbox) == 0)
 		return;
 
-	j->loses_messages = true;
-	relmq__evaluation_yes(j, 0,
+	e->loses_messages = true;
+	relmq__evaluation_yes(e, 0,
 	    "relay %s is too old to stand by, and its process has the virtual host %s instead of %s; stop it",
 	    r->owner.text, vhost, outbox);
 }
 
-static void check_consumers(relmq__evaluation *j)
+static void check_consumers(relmq__evaluation *e)
 {
-	const relmq__reports *all = &j->snapshot->consumers;
+	const relmq__reports *all = &e->snapshot->consumers;
 	for (size_t i = 0; i < all->process_count; i++) {
 		const relmq__process_report *p = &all->processes[i];
 		if (!p->live || !p->report.wants.holds_commands)
 			continue;
-		j->stands_still = true;
-		relmq__evaluation_yes(j, 0,
+		e->stands_still = true;
+		relmq__evaluation_yes(e, 0,
 		    "commands of a saga wait in queue %s of %s, because the outbox would send"
 		    " the answers to another virtual host; " RELMQ__VHOST_REMEDY,
 		    p->queue, p->report.wants.vhost);
@@ -37,14 +37,14 @@ static bool is_left(const relmq__vhost_record *outbox, const char *vhost)
 }
 
 /* A queue that still has a consumer in the former virtual host misses what this database sends. */
-static void check_left_consumers(relmq__evaluation *j, const relmq__vhost_record *outbox)
+static void check_left_consumers(relmq__evaluation *e, const relmq__vhost_record *outbox)
 {
-	const relmq__reports *all = &j->snapshot->consumers;
+	const relmq__reports *all = &e->snapshot->consumers;
 	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++) {
 		if (!p->live || !is_left(outbox, p->report.wants.vhost))
 			continue;
-		j->loses_messages = true;
-		relmq__evaluation_yes(j, 0,
+		e->loses_messages = true;
+		relmq__evaluation_yes(e, 0,
 		    "the outbox has moved to %s, but queue %s is still in %s, and its consumer gets no messages from this"
 		    " database; let it empty the queue, and move its file too; relmq setup --move-outbox with that file"
 		    " takes an unwanted move back",
@@ -52,12 +52,12 @@ static void check_left_consumers(relmq__evaluation *j, const relmq__vhost_record
 	}
 }
 
-static void check_queues(relmq__evaluation *j, const relmq__vhost_record *outbox)
+static void check_queues(relmq__evaluation *e, const relmq__vhost_record *outbox)
 {
-	const relmq__queue_rows *rows = &j->snapshot->rows;
+	const relmq__queue_rows *rows = &e->snapshot->rows;
 	for (size_t i = 0; i < rows->count; i++)
 		if (is_left(outbox, rows->all[i].vhost))
-			relmq__evaluation_yes(j, 0,
+			relmq__evaluation_yes(e, 0,
 			    "the outbox has moved to %s, but queue %s is still in %s; let its consumers empty it, stop them,"
 			    " and run `relmq setup` with their configuration and the new rabbitmq.vhost; if the move has"
 			    " renamed the queue, retire it with the old virtual host instead",
@@ -65,19 +65,19 @@ static void check_queues(relmq__evaluation *j, const relmq__vhost_record *outbox
 }
 
 /* The first yes counts, so the reasons that lose or stop messages come first. */
-void relmq__find_vhost_differs(relmq__evaluation *j)
+void relmq__find_vhost_differs(relmq__evaluation *e)
 {
-	const relmq__snapshot *s = j->snapshot;
+	const relmq__snapshot *s = e->snapshot;
 	const relmq__seen_relays *relays = &s->relays;
-	if (!relmq__evaluation_knows(j, &relays->part) || s->choice.row.broker == RELMQ__BROKER_NONE)
+	if (!relmq__evaluation_knows(e, &relays->part) || s->choice.row.broker == RELMQ__BROKER_NONE)
 		return;
 	for (size_t i = 0; relays->vhost.name[0] != '\0' && i < relays->count; i++)
-		check_older(j, &relays->items[i], relays->vhost.name);
-	check_consumers(j);
-	check_left_consumers(j, &relays->vhost);
+		check_older(e, &relays->items[i], relays->vhost.name);
+	check_consumers(e);
+	check_left_consumers(e, &relays->vhost);
 	if (relays->standby.outbox[0] != '\0')
-		relmq__evaluation_yes(j, 0,
+		relmq__evaluation_yes(e, 0,
 		    "relay %s stands by, because the outbox sends to %s, and its file has %s; " RELMQ__VHOST_REMEDY,
 		    relays->standby.owner.text, relays->standby.outbox, relays->standby.vhost);
-	check_queues(j, &relays->vhost);
+	check_queues(e, &relays->vhost);
 }

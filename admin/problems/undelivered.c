@@ -44,11 +44,11 @@ void relmq__inspect_alerts(relmq__db *db, relmq__snapshot *s)
 	read_unread_since(db, s);
 }
 
-void relmq__find_alert_undelivered(relmq__evaluation *j)
+void relmq__find_alert_undelivered(relmq__evaluation *e)
 {
-	const relmq__snapshot *s = j->snapshot;
-	if (relmq__evaluation_knows(j, &s->undelivered.part) && s->undelivered.count > 0)
-		relmq__evaluation_yes(j, s->undelivered.since_us,
+	const relmq__snapshot *s = e->snapshot;
+	if (relmq__evaluation_knows(e, &s->undelivered.part) && s->undelivered.count > 0)
+		relmq__evaluation_yes(e, s->undelivered.since_us,
 		    "alerts.%s has not accepted %lld alert(s); the log of relmq serve says why",
 		    s->undelivered.recipient, (long long) s->undelivered.count);
 }

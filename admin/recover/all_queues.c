@@ -7,11 +7,11 @@
 
 /* An earlier name that has an event's id may be any subscriber's, except that of a queue which had its present name
  * before the event was written. */
-bool relmq__may_claim(const relmq__receiver *q, const relmq__sent_row *row)
+bool relmq__may_claim(const relmq__receiver *receiver, const relmq__sent_row *row)
 {
-	if (q == NULL || row->exchange[0] == '\0')
+	if (receiver == NULL || row->exchange[0] == '\0')
 		return true;
-	return q->first_id_us == 0 || q->first_id_us >= row->created_us;
+	return receiver->first_id_us == 0 || receiver->first_id_us >= row->created_us;
 }
 
 /* A queue that has done or parked the event drops a copy. One that lacks it is repaired by the copy. */
@@ -33,30 +33,32 @@ static bool is_harmed_by_copy(const relmq__pair *p, const relmq__where *place)
 
 /* A queue with a `name` of its own may have changed it. That queue may have got the event through a binding that is
  * gone, or was made by hand. */
-static bool may_have_got(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
+static bool may_have_got(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row)
 {
-	if (q->is_chosen && r->exchange != NULL)
+	if (receiver->is_chosen && r->exchange != NULL)
 		return true;
-	if (q->to.answer.service == NULL && q->to.inbox != NULL && strcmp(q->to.inbox, q->to.queue) != 0)
+	if (receiver->to.answer.service == NULL && receiver->to.inbox != NULL &&
+	    strcmp(receiver->to.inbox, receiver->to.queue) != 0)
 		return true;
-	return relmq__subscriber_expects(&q->to, row->exchange, row->routing_key, row->sent_us) != NULL;
+	return relmq__subscriber_expects(&receiver->to, row->exchange, row->routing_key, row->sent_us) != NULL;
 }
 
-static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *q, relmq_error *err)
+static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
 {
 	r->pair_count = 0;
 	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++)
-		if (row->exchange[0] != '\0' && (relmq__exchange_reaches(r, q, row) || may_have_got(r, q, row)))
+		if (row->exchange[0] != '\0' &&
+		    (relmq__exchange_reaches(r, receiver, row) || may_have_got(r, receiver, row)))
 			r->pairs[r->pair_count++] = (relmq__pair){ .row = row };
 	if (r->pair_count == 0)
 		return RELMQ_OK;
 
-	relmq_code code = relmq__pairs_judge(r, q, err);
+	relmq_code code = relmq__pairs_judge(r, receiver, err);
 	for (size_t i = 0; code == RELMQ_OK && i < r->pair_count; i++) {
 		relmq__sent_row *row = r->pairs[i].row;
-		if (relmq__exchange_reaches(r, q, row) && is_harmed_by_copy(&r->pairs[i], &r->places[i]))
+		if (relmq__exchange_reaches(r, receiver, row) && is_harmed_by_copy(&r->pairs[i], &r->places[i]))
 			row->harms_a_queue = true;
-		if (r->pairs[i].verdict == RENAMED && may_have_got(r, q, row) && relmq__may_claim(q, row))
+		if (r->pairs[i].verdict == RENAMED && may_have_got(r, receiver, row) && relmq__may_claim(receiver, row))
 			row->claimants++;
 	}
 	return code;

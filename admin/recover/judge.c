@@ -33,38 +33,40 @@ static relmq__resend_verdict by_place(const relmq__resender *r, const relmq__pai
 }
 
 /* With --all, the operator says that a consumer which relmq cannot ask remembers ids as long as this file says. */
-static int64_t forgotten_by(const relmq__resender *r, const relmq__receiver *q)
+static int64_t forgotten_by(const relmq__resender *r, const relmq__receiver *receiver)
 {
 	int64_t ms = r->settings->consumer.inbox_retention_ms;
-	if (q != NULL && q->to.inbox != NULL && !(r->all && q->to.lacks_retention))
-		return q->to.forgotten_us;
+	if (receiver != NULL && receiver->to.inbox != NULL && !(r->all && receiver->to.lacks_retention))
+		return receiver->to.forgotten_us;
 	return ms > 0 ? r->now_us - ms * 900 : 0;
 }
 
 /* Judges a message that no table has as finished. That proves a loss only if the inbox would have the id. */
 static relmq__resend_verdict by_memory(
-    const relmq__resender *r, const relmq__receiver *q, const relmq__pair *p, const relmq__where *place)
+    const relmq__resender *r, const relmq__receiver *receiver, const relmq__pair *p, const relmq__where *place)
 {
 	const relmq__sent_row *row = p->row;
 	bool is_given_up = p->is_given_up ||
-	    (q != NULL && !p->is_named && !relmq__where_is_seen_since(place, row->sent_us, q->given_up_us));
+	    (receiver != NULL && !p->is_named &&
+	        !relmq__where_is_seen_since(place, row->sent_us, receiver->given_up_us));
 	if (is_given_up && !r->with_given_up)
 		return GIVEN_UP;
-	if (!r->all && (q == NULL || q->to.inbox == NULL || q->to.watermark.begins_anew))
+	if (!r->all && (receiver == NULL || receiver->to.inbox == NULL || receiver->to.watermark.begins_anew))
 		return NOT_COMPARED;
-	if (row->created_us < forgotten_by(r, q))
-		return q != NULL && q->to.lacks_retention && !r->all ? NO_RETENTION : TOO_OLD;
-	return q == NULL && row->harms_a_queue ? WITHHELD : MISSING;
+	if (row->created_us < forgotten_by(r, receiver))
+		return receiver != NULL && receiver->to.lacks_retention && !r->all ? NO_RETENTION : TOO_OLD;
+	return receiver == NULL && row->harms_a_queue ? WITHHELD : MISSING;
 }
 
 /* A service's failure is no failure: the messages of its queue are left alone. */
-static void ask_service(relmq__resender *r, relmq__receiver *q, unsigned *names)
+static void ask_service(relmq__resender *r, relmq__receiver *receiver, unsigned *names)
 {
 	relmq_error failure = RELMQ_ERROR_INIT;
-	bool knows = q->to.answer.why[0] == '\0' &&
-	    relmq__subscriber_find(&q->to, r->places, r->pair_count, names, &failure) == RELMQ_OK;
-	if (!knows && q->to.answer.why[0] == '\0')
-		(void) snprintf(q->to.answer.why, sizeof(q->to.answer.why), "does not tell where its messages are");
+	bool knows = receiver->to.answer.why[0] == '\0' &&
+	    relmq__subscriber_find(&receiver->to, r->places, r->pair_count, names, &failure) == RELMQ_OK;
+	if (!knows && receiver->to.answer.why[0] == '\0')
+		(void) snprintf(
+		    receiver->to.answer.why, sizeof(receiver->to.answer.why), "does not tell where its messages are");
 	for (size_t i = 0; i < r->pair_count; i++)
 		if (r->pairs[i].verdict == MISSING || r->pairs[i].verdict == EXPIRED)
 			r->pairs[i].verdict = knows ? by_place(r, &r->pairs[i], &r->places[i]) : UNANSWERED;
@@ -72,15 +74,15 @@ static void ask_service(relmq__resender *r, relmq__receiver *q, unsigned *names)
 
 /* This database's tables are asked about every queue: it may have consumed the queue earlier, and its outbox may have
  * the copy already. A message that a queue has done under an earlier `name` would take effect again. */
-relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_error *err)
+relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
 {
 	unsigned names[RELMQ__RESEND_PAGE] = { 0 };
 	for (size_t i = 0; i < r->pair_count; i++) {
 		const relmq__sent_row *row = r->pairs[i].row;
 		const char *queue = row->exchange[0] == '\0' ? row->routing_key.bytes : "";
-		r->places[i] = (relmq__where){
-			.id = row->msg_id.bytes, .id_len = row->msg_id.len, .queue = q != NULL ? q->to.queue : queue
-		};
+		r->places[i] = (relmq__where){ .id = row->msg_id.bytes,
+			.id_len = row->msg_id.len,
+			.queue = receiver != NULL ? receiver->to.queue : queue };
 	}
 
 	/* A copy that waits for one queue does not replace an event's passage through its exchange. */
@@ -88,8 +90,8 @@ relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_erro
 	relmq_code code = relmq__where_find(&r->finder, r->places, r->pair_count, counts_copies, err);
 	for (size_t i = 0; i < r->pair_count; i++)
 		r->pairs[i].verdict = by_place(r, &r->pairs[i], &r->places[i]);
-	if (code == RELMQ_OK && q != NULL && q->to.answer.service != NULL)
-		ask_service(r, q, names);
+	if (code == RELMQ_OK && receiver != NULL && receiver->to.answer.service != NULL)
+		ask_service(r, receiver, names);
 	else if (code == RELMQ_OK && !r->all)
 		code = relmq__where_renamed(&r->finder, r->places, r->pair_count, names, err);
 	for (size_t i = 0; i < r->pair_count; i++) {
@@ -99,7 +101,7 @@ relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_erro
 
 		bool has_queue = r->places[i].queue[0] != '\0';
 		bool is_renamed = names[i] > 0 && has_queue && !p->is_named;
-		p->verdict = is_renamed ? RENAMED : by_memory(r, q, p, &r->places[i]);
+		p->verdict = is_renamed ? RENAMED : by_memory(r, receiver, p, &r->places[i]);
 		if (names[i] > p->row->earlier_names)
 			p->row->earlier_names = names[i];
 	}

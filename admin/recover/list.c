@@ -33,9 +33,10 @@ static void add_choice(relmq__buf *sql, const relmq__resender *r)
 		    sql, " AND updated_at >= NOW(6) - INTERVAL %lld SECOND", (long long) (r->since_ms + 999) / 1000);
 }
 
-static bool is_bound_to(const relmq__receiver *q, const char *exchange, bool *is_certain)
+static bool is_bound_to(const relmq__receiver *receiver, const char *exchange, bool *is_certain)
 {
-	for (const relmq__expected *b = q->to.bindings; b < q->to.bindings + q->to.binding_count; b++)
+	for (const relmq__expected *b = receiver->to.bindings; b < receiver->to.bindings + receiver->to.binding_count;
+	     b++)
 		if (strcmp(b->exchange, exchange) == 0) {
 			*is_certain = b->is_certain;
 			return true;
@@ -47,13 +48,13 @@ static bool is_bound_to(const relmq__receiver *q, const char *exchange, bool *is
  * only by hand is the operator's word. */
 static void leave_to_exchange(relmq__resender *r)
 {
-	const relmq__receiver *q = &r->receivers[0];
+	const relmq__receiver *receiver = &r->receivers[0];
 	bool is_certain = false;
-	if (!is_bound_to(q, r->exchange, &is_certain))
+	if (!is_bound_to(receiver, r->exchange, &is_certain))
 		r->lacks_binding = r->routing_key == NULL;
 	else if (r->routing_key != NULL)
-		r->lacks_binding = relmq__subscriber_expects(
-		                       &q->to, r->exchange, amqp_cstring_bytes(r->routing_key), INT64_MAX) == NULL;
+		r->lacks_binding = relmq__subscriber_expects(&receiver->to, r->exchange,
+		                       amqp_cstring_bytes(r->routing_key), INT64_MAX) == NULL;
 
 	if (r->lacks_binding)
 		r->why_exchange = "relmq has made no binding that sends these events to the queue";
@@ -85,33 +86,33 @@ static relmq_code check_binding(relmq__resender *r, const relmq__buf *choice, re
 }
 
 /* A queue without any known binding may be bound by hand. */
-bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
+bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row)
 {
 	bool is_certain = false;
-	if (relmq__subscriber_expects(&q->to, row->exchange, row->routing_key, INT64_MAX) != NULL)
+	if (relmq__subscriber_expects(&receiver->to, row->exchange, row->routing_key, INT64_MAX) != NULL)
 		return true;
-	if (is_bound_to(q, row->exchange, &is_certain))
+	if (is_bound_to(receiver, row->exchange, &is_certain))
 		return !is_certain;
-	return q->to.binding_count == 0 && r->settings->broker != RELMQ__BROKER_NONE;
+	return receiver->to.binding_count == 0 && r->settings->broker != RELMQ__BROKER_NONE;
 }
 
 typedef enum reach { NOT_FOR_QUEUE, FOR_QUEUE, NOT_KNOWN } reach;
 
 /* With --exchange, the operator also asks for the events from before the queue's binding. */
-static reach reach_of(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
+static reach reach_of(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row)
 {
 	if (row->exchange[0] == '\0')
-		return relmq__subscriber_is_named(&q->to, row->routing_key.bytes, row->sent_us) ? FOR_QUEUE
-		                                                                                : NOT_FOR_QUEUE;
+		return relmq__subscriber_is_named(&receiver->to, row->routing_key.bytes, row->sent_us) ? FOR_QUEUE
+		                                                                                       : NOT_FOR_QUEUE;
 	if (relmq__goes_through_exchange(r, row))
-		return relmq__exchange_reaches(r, q, row) ? FOR_QUEUE : NOT_FOR_QUEUE;
+		return relmq__exchange_reaches(r, receiver, row) ? FOR_QUEUE : NOT_FOR_QUEUE;
 
 	bool is_certain = false, is_asked = r->exchange != NULL;
-	if (r->lacks_binding || !is_bound_to(q, row->exchange, &is_certain))
+	if (r->lacks_binding || !is_bound_to(receiver, row->exchange, &is_certain))
 		return is_asked ? FOR_QUEUE : NOT_FOR_QUEUE;
 
 	int64_t sent_us = is_asked ? INT64_MAX : row->sent_us;
-	bool matches = relmq__subscriber_expects(&q->to, row->exchange, row->routing_key, sent_us) != NULL;
+	bool matches = relmq__subscriber_expects(&receiver->to, row->exchange, row->routing_key, sent_us) != NULL;
 	if (matches && (is_certain || is_asked))
 		return FOR_QUEUE;
 	return is_certain ? NOT_FOR_QUEUE : NOT_KNOWN;
@@ -119,11 +120,11 @@ static reach reach_of(const relmq__resender *r, const relmq__receiver *q, const 
 
 /* Copies what the audit has noted about the pair. The notes are sorted like the rows, and *note is the next one. */
 static void take_notes(
-    relmq__pair *p, const relmq__resender *r, const relmq__receiver *q, MYSQL_RES *notes, MYSQL_ROW *note)
+    relmq__pair *p, const relmq__resender *r, const relmq__receiver *receiver, MYSQL_RES *notes, MYSQL_ROW *note)
 {
 	for (; *note != NULL && relmq__field_number((*note)[NOTE_ROW]) <= p->row->id; *note = mysql_fetch_row(notes)) {
 		if (relmq__field_number((*note)[NOTE_ROW]) < p->row->id ||
-		    !relmq__subscriber_is_named(&q->to, (*note)[NOTE_QUEUE], p->row->sent_us))
+		    !relmq__subscriber_is_named(&receiver->to, (*note)[NOTE_QUEUE], p->row->sent_us))
 			continue;
 		p->is_given_up = (*note)[NOTE_GIVEN_UP][0] == '1';
 		p->is_named = relmq__field_number((*note)[NOTE_STATE]) == RELMQ__SOUGHT_MISSING ||
@@ -134,7 +135,7 @@ static void take_notes(
 
 /* An event that the audit names belongs to its queue even if the binding has gone since. But the audit names only an
  * id, which a message for another queue may have too. */
-static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *notes)
+static void pair_with(relmq__resender *r, const relmq__receiver *receiver, MYSQL_RES *notes)
 {
 	MYSQL_ROW note = NULL;
 	if (notes != NULL) {
@@ -144,9 +145,10 @@ static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *n
 	r->pair_count = 0;
 	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
 		relmq__pair p = { .row = row };
-		take_notes(&p, r, q, notes, &note);
-		reach its =
-		    p.is_named && !p.shares_id && !r->all && row->exchange[0] != '\0' ? FOR_QUEUE : reach_of(r, q, row);
+		take_notes(&p, r, receiver, notes, &note);
+		reach its = p.is_named && !p.shares_id && !r->all && row->exchange[0] != '\0'
+		    ? FOR_QUEUE
+		    : reach_of(r, receiver, row);
 		row->has_receiver = row->has_receiver || its != NOT_FOR_QUEUE;
 		if (its == FOR_QUEUE && (p.is_named || p.is_given_up || !r->only_missing))
 			r->pairs[r->pair_count++] = p;
@@ -172,10 +174,10 @@ static void pair_the_rest(relmq__resender *r)
 			r->counts[NOT_COMPARED]++;
 }
 
-static relmq_code judge_and_send(relmq__resender *r, relmq__receiver *q, relmq_error *err)
+static relmq_code judge_and_send(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
 {
-	relmq_code code = r->pair_count > 0 ? relmq__pairs_judge(r, q, err) : RELMQ_OK;
-	return code == RELMQ_OK ? relmq__pairs_send(r, q, err) : code;
+	relmq_code code = r->pair_count > 0 ? relmq__pairs_judge(r, receiver, err) : RELMQ_OK;
+	return code == RELMQ_OK ? relmq__pairs_send(r, receiver, err) : code;
 }
 
 static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
@@ -189,11 +191,12 @@ static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, r
 		    " ORDER BY o.id",
 		    r->has_index ? SHARES_ID : "TRUE", (long long) after, (long long) last);
 
-	for (relmq__receiver *q = r->receivers; code == RELMQ_OK && q < r->receivers + r->receiver_count; q++) {
-		if (!q->is_chosen)
+	for (relmq__receiver *receiver = r->receivers; code == RELMQ_OK && receiver < r->receivers + r->receiver_count;
+	     receiver++) {
+		if (!receiver->is_chosen)
 			continue;
-		pair_with(r, q, notes);
-		code = judge_and_send(r, q, err);
+		pair_with(r, receiver, notes);
+		code = judge_and_send(r, receiver, err);
 	}
 	mysql_free_result(notes);
 	if (code != RELMQ_OK || r->queue != NULL || r->only_missing)

@@ -28,21 +28,22 @@ static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **o
 
 static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *err)
 {
-	relmq__receiver *q;
-	relmq_code code = add(r, queue, &q, err);
-	if (q == NULL)
+	relmq__receiver *receiver;
+	relmq_code code = add(r, queue, &receiver, err);
+	if (receiver == NULL)
 		return code;
-	q->to.inbox = relmq__finder_inbox(&r->finder, queue);
-	if (q->to.inbox != NULL)
-		code = relmq__subscriber_read_inbox(&q->to, &r->db, r->settings, r->now_us, err);
-	if (code == RELMQ_OK && q->to.inbox != NULL)
-		code = relmq__db_number(&r->db, 0, &q->first_id_us, err,
+	receiver->to.inbox = relmq__finder_inbox(&r->finder, queue);
+	if (receiver->to.inbox != NULL)
+		code = relmq__subscriber_read_inbox(&receiver->to, &r->db, r->settings, r->now_us, err);
+	if (code == RELMQ_OK && receiver->to.inbox != NULL)
+		code = relmq__db_number(&r->db, 0, &receiver->first_id_us, err,
 		    "SELECT %s FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes",
-		    RELMQ__TIMESTAMP_US("MIN(processed_at)"), q->to.inbox);
+		    RELMQ__TIMESTAMP_US("MIN(processed_at)"), receiver->to.inbox);
 	if (code == RELMQ_OK && r->has_audit)
-		code = relmq__subscriber_read_bindings(&q->to, &r->db, r->settings, &r->bindings, err);
+		code = relmq__subscriber_read_bindings(&receiver->to, &r->db, r->settings, &r->bindings, err);
 	if (code == RELMQ_OK && r->finder.has_losses)
-		code = relmq__subscriber_given_up(&q->to, &r->db, q->to.inbox != NULL, &q->given_up_us, err);
+		code = relmq__subscriber_given_up(
+		    &receiver->to, &r->db, receiver->to.inbox != NULL, &receiver->given_up_us, err);
 	return code;
 }
 
@@ -56,19 +57,20 @@ static relmq_code add_service(relmq__resender *r, relmq__service_answer *summary
 	if (!relmq__summary_shares_broker(summary->json, r->settings))
 		return RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && (item = relmq__answer_item(summary->json, "queues", i)) != NULL; i++) {
-		relmq__receiver *q;
+		relmq__receiver *receiver;
 		relmq_error failure = RELMQ_ERROR_INIT;
-		code = add(r, relmq__answer_text(item, "queue"), &q, err);
-		if (q == NULL)
+		code = add(r, relmq__answer_text(item, "queue"), &receiver, err);
+		if (receiver == NULL)
 			continue;
-		q->to.answer = *summary;
-		q->to.answer.json = NULL;
-		if (relmq__subscriber_ask(&q->to, &r->db, &failure) == RELMQ_OK)
+		receiver->to.answer = *summary;
+		receiver->to.answer.json = NULL;
+		if (relmq__subscriber_ask(&receiver->to, &r->db, &failure) == RELMQ_OK)
 			continue;
-		memcpy(summary->why, q->to.answer.why, sizeof(summary->why)); /* "": only this queue was refused */
-		if (q->to.answer.why[0] == '\0')
-			(void) snprintf(
-			    q->to.answer.why, sizeof(q->to.answer.why), "refuses to tell about one of its queues");
+		memcpy(
+		    summary->why, receiver->to.answer.why, sizeof(summary->why)); /* "": only this queue was refused */
+		if (receiver->to.answer.why[0] == '\0')
+			(void) snprintf(receiver->to.answer.why, sizeof(receiver->to.answer.why),
+			    "refuses to tell about one of its queues");
 	}
 	return code;
 }
@@ -122,9 +124,9 @@ relmq_code relmq__receivers_add_others(relmq__resender *r, relmq_error *err)
 const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r)
 {
 	bool reaches_all = r->why_exchange != NULL;
-	for (const relmq__receiver *q = r->receivers; q < r->receivers + r->receiver_count; q++)
-		if (q->to.answer.why[0] != '\0' && (q->is_chosen || reaches_all))
-			return &q->to.answer;
+	for (const relmq__receiver *receiver = r->receivers; receiver < r->receivers + r->receiver_count; receiver++)
+		if (receiver->to.answer.why[0] != '\0' && (receiver->is_chosen || reaches_all))
+			return &receiver->to.answer;
 
 	if (r->queue != NULL && r->receivers[0].to.inbox != NULL && !reaches_all)
 		return NULL;

@@ -81,10 +81,10 @@ static void print_counts(const relmq__resender *r)
 		(void) printf("the relay sends %llu message(s) again", (unsigned long long) r->record->done);
 	else
 		(void) printf("this was a dry run: --yes sends %llu message(s) again", n[MISSING]);
-	for (const relmq__receiver *q = r->receivers; q < r->receivers + r->receiver_count; q++)
-		if (q->missing > 0) {
-			(void) printf(", %llu", q->missing);
-			print_name(" to ", q->to.queue);
+	for (const relmq__receiver *receiver = r->receivers; receiver < r->receivers + r->receiver_count; receiver++)
+		if (receiver->missing > 0) {
+			(void) printf(", %llu", receiver->missing);
+			print_name(" to ", receiver->to.queue);
 		}
 	(void) printf("\n");
 }

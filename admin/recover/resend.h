@@ -140,13 +140,13 @@ const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *
 
 /* --- judge.c --------------------------------------------------------------------------------- */
 
-/** Gives each of r->pairs its verdict. With a `q` of NULL, the pairs are rows of no receiver. */
-RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_error *err);
+/** Gives each of r->pairs its verdict. With a `receiver` of NULL, the pairs are rows of no receiver. */
+RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, relmq_error *err);
 
 /* --- all_queues.c ---------------------------------------------------------------------------- */
 
 /** Whether the queue, which may be NULL, can have done the message under an earlier name. */
-bool relmq__may_claim(const relmq__receiver *q, const relmq__sent_row *row);
+bool relmq__may_claim(const relmq__receiver *receiver, const relmq__sent_row *row);
 /** Gives the page's claiming pairs their verdicts in r->counts. If there are any, ask all queues first. */
 void relmq__count_claims(relmq__resender *r);
 /** Sets `harms_a_queue` and `claimants` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
@@ -157,12 +157,12 @@ RELMQ_CHECK relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *er
 /** Sets r->way, and r->why_exchange if no copy can be written. */
 RELMQ_CHECK relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err);
 /** Counts the verdicts of r->pairs, prints the first missing ids, and with --yes gives those messages to the relay. */
-RELMQ_CHECK relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *receiver, relmq_error *err);
 
 /* --- list.c ---------------------------------------------------------------------------------- */
 
 /** Whether the event may reach the queue if it passes its exchange now. */
-bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row);
+bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row);
 /** Walks the chosen rows of the outbox, and judges and sends their pairs page by page. */
 RELMQ_CHECK relmq_code relmq__resend_list(relmq__resender *r, relmq_error *err);
 

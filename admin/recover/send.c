@@ -67,12 +67,12 @@ static bool passes_exchange(const relmq__resender *r, const relmq__pair *p)
 	return r->why_exchange != NULL && p->row->exchange[0] != '\0' && (r->exchange != NULL || p->is_named);
 }
 
-static bool needs_copy(relmq__resender *r, const relmq__receiver *q, const relmq__pair *p)
+static bool needs_copy(relmq__resender *r, const relmq__receiver *receiver, const relmq__pair *p)
 {
-	if (q == NULL || passes_exchange(r, p))
+	if (receiver == NULL || passes_exchange(r, p))
 		return false;
 
-	bool names_queue = p->row->exchange[0] == '\0' && strcmp(p->row->routing_key.bytes, q->to.queue) == 0;
+	bool names_queue = p->row->exchange[0] == '\0' && strcmp(p->row->routing_key.bytes, receiver->to.queue) == 0;
 	bool may_reach_others = r->all || (r->way == NO_COPY_WITH_OLD_RELAY && relmq__resends_as_0_5(r->settings));
 	return r->copies || !names_queue || (p->row->has_cc && !may_reach_others);
 }
@@ -97,7 +97,7 @@ static relmq_code list_once(relmq__resender *r, const relmq__where *place, bool 
 	return relmq__idset_add(&r->listed, hash) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-static void note_missing(relmq__resender *r, relmq__receiver *q, const relmq__sent_row *row)
+static void note_missing(relmq__resender *r, relmq__receiver *receiver, const relmq__sent_row *row)
 {
 	if (r->changes)
 		(void) relmq__record_add(
@@ -108,9 +108,9 @@ static void note_missing(relmq__resender *r, relmq__receiver *q, const relmq__se
 	} else if (!r->is_quiet && r->counts[MISSING] == IDS_SHOWN) {
 		(void) printf("...\n");
 	}
-	if (q != NULL)
-		q->missing++;
-	if (q == NULL || row->is_resent)
+	if (receiver != NULL)
+		receiver->missing++;
+	if (receiver == NULL || row->is_resent)
 		r->through_exchange += row->exchange[0] != '\0';
 }
 
@@ -149,23 +149,23 @@ typedef struct batch { /* the ids of the rows that are sent next */
 } batch;
 
 /* The rows that need no copy come first, because they are the earlier ones. */
-static relmq_code flush_batch(relmq__resender *r, const relmq__receiver *q, batch *b, relmq_error *err)
+static relmq_code flush_batch(relmq__resender *r, const relmq__receiver *receiver, batch *b, relmq_error *err)
 {
 	relmq_code code = flush(r, &b->in_place, NULL, err);
-	if (code == RELMQ_OK && q != NULL)
-		code = flush(r, &b->to_copy, q->to.queue, err);
+	if (code == RELMQ_OK && receiver != NULL)
+		code = flush(r, &b->to_copy, receiver->to.queue, err);
 	b->copies = 0;
 	return code;
 }
 
 /* True: the pair's verdict only goes into its row, which is judged as a whole afterwards. */
-static bool leave_to_row(const relmq__resender *r, const relmq__receiver *q, const relmq__pair *p)
+static bool leave_to_row(const relmq__resender *r, const relmq__receiver *receiver, const relmq__pair *p)
 {
-	if (q != NULL && relmq__goes_through_exchange(r, p->row)) {
+	if (receiver != NULL && relmq__goes_through_exchange(r, p->row)) {
 		p->row->harms_a_queue = p->row->harms_a_queue || p->verdict != MISSING;
 		return true;
 	}
-	if (p->verdict == RENAMED && relmq__may_claim(q, p->row)) {
+	if (p->verdict == RENAMED && relmq__may_claim(receiver, p->row)) {
 		p->row->claiming_pairs++;
 		return true;
 	}
@@ -173,14 +173,14 @@ static bool leave_to_row(const relmq__resender *r, const relmq__receiver *q, con
 }
 
 /* Counts the pair with the index `i`, and adds its row to the batch if the message is to be sent. */
-static relmq_code take_pair(relmq__resender *r, relmq__receiver *q, size_t i, batch *b, relmq_error *err)
+static relmq_code take_pair(relmq__resender *r, relmq__receiver *receiver, size_t i, batch *b, relmq_error *err)
 {
 	const relmq__pair *p = &r->pairs[i];
 	relmq__resend_verdict v = p->verdict;
 	if (v == MISSING && p->row->is_resent)
 		v = UNSENT;
 
-	bool is_copy = needs_copy(r, q, p);
+	bool is_copy = needs_copy(r, receiver, p);
 	if (v == MISSING) {
 		bool is_new = true;
 		relmq_code code = list_once(r, &r->places[i], &is_new, err);
@@ -193,32 +193,32 @@ static relmq_code take_pair(relmq__resender *r, relmq__receiver *q, size_t i, ba
 		r->copies = true;
 	if (v == MISSING) {
 		p->row->is_resent = passes_exchange(r, p);
-		note_missing(r, q, p->row);
+		note_missing(r, receiver, p->row);
 		relmq__list_number(is_copy ? &b->to_copy : &b->in_place, (uint64_t) p->row->id);
 		b->copies += is_copy;
 	}
 
 	r->counts[v]++;
-	if (q != NULL) {
+	if (receiver != NULL) {
 		r->has_events = r->has_events || p->row->exchange[0] != '\0';
-		r->cause[v] = q->to.queue;
+		r->cause[v] = receiver->to.queue;
 	}
 	return RELMQ_OK;
 }
 
-relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error *err)
+relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
 {
 	batch b = { 0 };
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < r->pair_count; i++) {
-		if (leave_to_row(r, q, &r->pairs[i]))
+		if (leave_to_row(r, receiver, &r->pairs[i]))
 			continue;
-		code = take_pair(r, q, i, &b, err);
+		code = take_pair(r, receiver, i, &b, err);
 		if (code == RELMQ_OK && b.copies > 0 && b.copies >= r->copy_rows)
-			code = flush_batch(r, q, &b, err);
+			code = flush_batch(r, receiver, &b, err);
 	}
 	if (code == RELMQ_OK)
-		code = flush_batch(r, q, &b, err);
+		code = flush_batch(r, receiver, &b, err);
 
 	relmq__buf_free(&b.in_place);
 	relmq__buf_free(&b.to_copy);

@@ -81,49 +81,49 @@ void relmq__remover_say(const relmq__remover *r, const char *what, const char *n
 
 /* --- the broker --------------------------------------------------------------------- */
 
-static relmq_code add_member(relmq__remover *r, relmq__inventory *v, const char *name, bool parks)
+static relmq_code add_member(relmq__remover *r, relmq__inventory *inventory, const char *name, bool parks)
 {
 	relmq__queue_info info;
-	for (size_t i = 0; i < v->member_count; i++)
-		if (strcmp(v->members[i].name, name) == 0)
+	for (size_t i = 0; i < inventory->member_count; i++)
+		if (strcmp(inventory->members[i].name, name) == 0)
 			return RELMQ_OK;
 	if (relmq__queue_inspect(&r->conn, name, &info, &r->err) != RELMQ_OK)
 		return r->err.native == AMQP_NOT_FOUND ? RELMQ_OK : r->err.code;
-	if (v->member_count == RELMQ__MEMBERS_MAX)
+	if (inventory->member_count == RELMQ__MEMBERS_MAX)
 		return relmq__fail(
-		    &r->err, RELMQ_EINVAL, 0, "%s has too many retry tiers: delete some empty ones", v->queue);
-	struct relmq__member *m = &v->members[v->member_count++];
+		    &r->err, RELMQ_EINVAL, 0, "%s has too many retry tiers: delete some empty ones", inventory->queue);
+	struct relmq__member *m = &inventory->members[inventory->member_count++];
 	*m = (struct relmq__member){ .ready = info.ready, .consumers = info.consumers, .parks = parks };
 	(void) snprintf(m->name, sizeof(m->name), "%s", name);
-	v->waiting += info.ready;
-	v->consumers = info.consumers > v->consumers ? info.consumers : v->consumers;
+	inventory->waiting += info.ready;
+	inventory->consumers = info.consumers > inventory->consumers ? info.consumers : inventory->consumers;
 	return RELMQ_OK;
 }
 
-static relmq_code add_tier(relmq__remover *r, relmq__inventory *v, const char *delay)
+static relmq_code add_tier(relmq__remover *r, relmq__inventory *inventory, const char *delay)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
-	relmq__ladder_tier_name(name, v->queue, delay);
-	return add_member(r, v, name, false);
+	relmq__ladder_tier_name(name, inventory->queue, delay);
+	return add_member(r, inventory, name, false);
 }
 
 /* Adds the tiers and partitions that the management API lists: only the broker knows tiers from before the queue had a
  * row, and partitions that no consumer has used. A queue belongs to the ladder only if it sends its dead letters as
  * relmq's queues do. */
-static relmq_code add_listed(relmq__remover *r, relmq__inventory *v, const char *parking, unsigned *partitions)
+static relmq_code add_listed(relmq__remover *r, relmq__inventory *inventory, const char *parking, unsigned *partitions)
 {
 	char prefix[RELMQ__QUEUE_NAME_SIZE];
 	json_t *queues = NULL;
-	relmq_code code = relmq__management_ladder(&r->api, v->queue, &queues, &r->err);
-	relmq__ladder_tier_name(prefix, v->queue, "");
+	relmq_code code = relmq__management_ladder(&r->api, inventory->queue, &queues, &r->err);
+	relmq__ladder_tier_name(prefix, inventory->queue, "");
 	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(queues); i++) {
 		const json_t *q = json_array_get(queues, i);
 		const char *name = relmq__member_text(q, "name");
 		const char *target = relmq__member_text(json_object_get(q, "arguments"), "x-dead-letter-routing-key");
-		int64_t number = relmq__partition_number(name, v->queue);
+		int64_t number = relmq__partition_number(name, inventory->queue);
 		if (strncmp(name, prefix, strlen(prefix)) == 0 && relmq__duration_ms(name + strlen(prefix)) > 0 &&
-		    strcmp(target, v->queue) == 0)
-			code = add_member(r, v, name, false);
+		    strcmp(target, inventory->queue) == 0)
+			code = add_member(r, inventory, name, false);
 		else if (number >= *partitions && number < RELMQ__PARTITIONS_MAX && strcmp(target, parking) == 0)
 			*partitions = (unsigned) number + 1;
 	}
@@ -133,28 +133,28 @@ static relmq_code add_listed(relmq__remover *r, relmq__inventory *v, const char 
 
 /* Counts the queues in the order in which messages move between them by themselves, so that no moving message is
  * missed. That order also has the oldest messages first. */
-relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *v)
+relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *inventory)
 {
-	const relmq__queue_row *row = relmq__queue_rows_find(&r->rows, v->queue);
+	const relmq__queue_row *row = relmq__queue_rows_find(&r->rows, inventory->queue);
 	char delays[sizeof(row->tiers)], *rest = NULL, name[RELMQ__QUEUE_NAME_SIZE], parking[RELMQ__QUEUE_NAME_SIZE];
-	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, v->queue);
-	unsigned partitions = relmq__layouts_find(&r->layouts, v->queue)->highest;
+	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, inventory->queue);
+	unsigned partitions = relmq__layouts_find(&r->layouts, inventory->queue)->highest;
 	if (ladder != NULL && ladder->partitions > 1 && ladder->partitions > partitions)
 		partitions = (unsigned) ladder->partitions;
-	relmq__ladder_parked_name(parking, v->queue);
+	relmq__ladder_parked_name(parking, inventory->queue);
 	(void) snprintf(delays, sizeof(delays), "%s", row != NULL ? row->tiers : "");
-	relmq_code code = r->api.broker != NULL ? add_listed(r, v, parking, &partitions) : RELMQ_OK;
+	relmq_code code = r->api.broker != NULL ? add_listed(r, inventory, parking, &partitions) : RELMQ_OK;
 	for (char *d = strtok_r(delays, ",", &rest); code == RELMQ_OK && d != NULL; d = strtok_r(NULL, ",", &rest))
-		code = add_tier(r, v, d);
+		code = add_tier(r, inventory, d);
 	for (size_t i = 0; code == RELMQ_OK && ladder != NULL && i < ladder->tier_count; i++)
-		code = add_tier(r, v, ladder->tiers[i]);
+		code = add_tier(r, inventory, ladder->tiers[i]);
 	for (unsigned i = 0; code == RELMQ_OK && i < partitions; i++) {
-		relmq__partition_name(name, v->queue, i);
-		code = add_member(r, v, name, false);
+		relmq__partition_name(name, inventory->queue, i);
+		code = add_member(r, inventory, name, false);
 	}
-	if (code == RELMQ_OK && !v->keeps_work)
-		code = add_member(r, v, v->queue, false);
-	return code == RELMQ_OK ? add_member(r, v, parking, true) : code;
+	if (code == RELMQ_OK && !inventory->keeps_work)
+		code = add_member(r, inventory, inventory->queue, false);
+	return code == RELMQ_OK ? add_member(r, inventory, parking, true) : code;
 }
 
 /* --- tables and broker together ----------------------------------------------------- */
@@ -186,93 +186,103 @@ static const struct dependent {
 };
 
 /* An account with rights to single tables may lack those that hold no message. */
-static relmq_code count(relmq__remover *r, relmq__inventory *v, const struct dependent *d)
+static relmq_code count(relmq__remover *r, relmq__inventory *inventory, const struct dependent *d)
 {
 	char sql[160];
-	int64_t *n = (int64_t *) (void *) ((char *) v + d->member);
-	bool of_queue = v->queue != NULL && d->of_queue != NULL;
+	int64_t *n = (int64_t *) (void *) ((char *) inventory + d->member);
+	bool of_queue = inventory->queue != NULL && d->of_queue != NULL;
 	*n = 0;
-	if ((n == &v->sagas && v->queue != NULL) || (n == &v->unsent && v->keeps_work) ||
-	    (n == &v->deferred && v->sharer != NULL))
+	if ((n == &inventory->sagas && inventory->queue != NULL) ||
+	    (n == &inventory->unsent && inventory->keeps_work) ||
+	    (n == &inventory->deferred && inventory->sharer != NULL))
 		return RELMQ_OK;
 	(void) snprintf(sql, sizeof(sql), "%s%s", d->count, of_queue ? d->of_queue : "");
-	relmq_code code = relmq__remover_sql(r, sql, !of_queue ? NULL : n == &v->deferred ? v->inbox : v->queue, n);
-	bool is_optional = n == &v->relays || n == &v->losses || n == &v->missing;
+	relmq_code code = relmq__remover_sql(r, sql,
+	    !of_queue                       ? NULL
+	        : n == &inventory->deferred ? inventory->inbox
+	                                    : inventory->queue,
+	    n);
+	bool is_optional = n == &inventory->relays || n == &inventory->losses || n == &inventory->missing;
 	return is_optional && code == RELMQ_EDB && r->err.native == ER_TABLEACCESS_DENIED_ERROR ? RELMQ_OK : code;
 }
 
-static relmq_code count_rows(relmq__remover *r, relmq__inventory *v)
+static relmq_code count_rows(relmq__remover *r, relmq__inventory *inventory)
 {
 	relmq_code code = RELMQ_OK;
 	for (const struct dependent *d = dependents; code == RELMQ_OK && d->count != NULL; d++)
-		code = count(r, v, d);
-	v->waiting = v->unsent + v->deferred + v->parked;
-	return code == RELMQ_OK && v->queue != NULL ? relmq__sagas_need(&r->db, v->queue, v->saga, &r->err) : code;
+		code = count(r, inventory, d);
+	inventory->waiting = inventory->unsent + inventory->deferred + inventory->parked;
+	return code == RELMQ_OK && inventory->queue != NULL
+	    ? relmq__sagas_need(&r->db, inventory->queue, inventory->saga, &r->err)
+	    : code;
 }
 
-/* Sets v->only_rows if another database may use the queue, which must then stay on the broker. A missing right or
- * column is no failure: no home can have been recorded then. */
-static relmq_code check_home(relmq__remover *r, relmq__inventory *v)
+/* Sets inventory->only_rows if another database may use the queue, which must then stay on the broker. A missing
+ * right or column is no failure: no home can have been recorded then. */
+static relmq_code check_home(relmq__remover *r, relmq__inventory *inventory)
 {
-	relmq__home h = { .queue = v->queue };
+	relmq__home h = { .queue = inventory->queue };
 	relmq_code code = relmq__home_look(&h, &r->db, &r->conn, r->settings, &r->err);
-	v->only_rows = h.state == RELMQ__HOME_OTHER || h.state == RELMQ__HOME_BESIDE || h.state == RELMQ__HOME_COPY ||
-	    (h.renamed && h.state != RELMQ__HOME_FREE) || strcmp(h.name, RELMQ__HOME_SHARED) == 0;
+	inventory->only_rows = h.state == RELMQ__HOME_OTHER || h.state == RELMQ__HOME_BESIDE ||
+	    h.state == RELMQ__HOME_COPY || (h.renamed && h.state != RELMQ__HOME_FREE) ||
+	    strcmp(h.name, RELMQ__HOME_SHARED) == 0;
 	return code != RELMQ_OK && relmq__home_is_denied(&r->db, &r->err) ? RELMQ_OK : code;
 }
 
-relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v)
+relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *inventory)
 {
-	if (v->queue == NULL)
-		return count_rows(r, v);
-	const relmq__queue_row *row = relmq__queue_rows_find(&r->rows, v->queue);
-	v->inbox = row != NULL && row->inbox[0] != '\0' ? row->inbox : v->queue;
-	v->member_count = 0;
-	v->sharer = relmq__queue_rows_sharer(&r->rows, v->queue, v->inbox);
-	v->only_rows = r->settings->broker == RELMQ__BROKER_NONE;
-	if (v->only_rows)
-		return count_rows(r, v);
+	if (inventory->queue == NULL)
+		return count_rows(r, inventory);
+	const relmq__queue_row *row = relmq__queue_rows_find(&r->rows, inventory->queue);
+	inventory->inbox = row != NULL && row->inbox[0] != '\0' ? row->inbox : inventory->queue;
+	inventory->member_count = 0;
+	inventory->sharer = relmq__queue_rows_sharer(&r->rows, inventory->queue, inventory->inbox);
+	inventory->only_rows = r->settings->broker == RELMQ__BROKER_NONE;
+	if (inventory->only_rows)
+		return count_rows(r, inventory);
 	if (row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, r->settings->rabbitmq.vhost) != 0)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-		    "queue %s is in the virtual host %s: retire it with a configuration for that", v->queue,
+		    "queue %s is in the virtual host %s: retire it with a configuration for that", inventory->queue,
 		    row->vhost);
-	relmq_code code = count_rows(r, v);
+	relmq_code code = count_rows(r, inventory);
 	if (code == RELMQ_OK && r->conn.state == NULL)
 		code = relmq__conn_open_idle(&r->conn, &r->settings->rabbitmq, "relmq removal", &r->err);
 	if (code == RELMQ_OK)
-		code = check_home(r, v);
-	return code == RELMQ_OK && !v->only_rows ? relmq__inventory_of_broker(r, v) : code;
+		code = check_home(r, inventory);
+	return code == RELMQ_OK && !inventory->only_rows ? relmq__inventory_of_broker(r, inventory) : code;
 }
 
-void relmq__inventory_print(const relmq__inventory *v)
+void relmq__inventory_print(const relmq__inventory *inventory)
 {
 	char remedy[1024];
-	for (const struct relmq__member *m = v->members; m < v->members + v->member_count; m++) {
+	for (const struct relmq__member *m = inventory->members; m < inventory->members + inventory->member_count;
+	     m++) {
 		if (m->ready == 0)
 			continue;
 		(void) printf("%lld message(s) in queue ", (long long) m->ready);
 		end_line(m->name);
 	}
 	for (const struct dependent *d = dependents; d->count != NULL; d++) {
-		int64_t n = *(const int64_t *) (const void *) ((const char *) v + d->member);
-		if (n == 0 || (v->queue != NULL && d->of_queue == NULL))
+		int64_t n = *(const int64_t *) (const void *) ((const char *) inventory + d->member);
+		if (n == 0 || (inventory->queue != NULL && d->of_queue == NULL))
 			continue;
-		if (v->queue != NULL)
-			relmq__cell_put(stdout, "queue ", v->queue, ": ");
+		if (inventory->queue != NULL)
+			relmq__cell_put(stdout, "queue ", inventory->queue, ": ");
 		relmq__proposal_copy(remedy, sizeof(remedy), d->remedy);
 		(void) printf("%lld %s: %s\n", (long long) n, d->what, remedy);
 	}
-	if (v->queue != NULL && v->saga[0] != '\0') {
-		relmq__cell_put(stdout, "queue ", v->queue, ": open sagas still need it and its consumer, such as ");
+	if (inventory->queue != NULL && inventory->saga[0] != '\0') {
+		relmq__cell_put(
+		    stdout, "queue ", inventory->queue, ": open sagas still need it and its consumer, such as ");
 		relmq__proposal_copy(remedy, sizeof(remedy), ": see `relmq saga list`\n");
-		relmq__cell_put(stdout, "", v->saga, remedy);
+		relmq__cell_put(stdout, "", inventory->saga, remedy);
 	}
 }
 
-bool relmq__inventory_is_needed(const relmq__remover *r, const relmq__inventory *v)
+bool relmq__inventory_is_needed(const relmq__remover *r, const relmq__inventory *inventory)
 {
-	bool has_loss = v->losses + v->missing > 0;
+	bool has_loss = inventory->losses + inventory->missing > 0;
 	if (has_loss && r->settings->defaults >= RELMQ__DEFAULTS_0_6)
 		return true;
-	return v->consumers + v->sagas > 0 || v->saga[0] != '\0';
+	return inventory->consumers + inventory->sagas > 0 || inventory->saga[0] != '\0';
 }

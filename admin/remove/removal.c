@@ -76,23 +76,24 @@ static relmq_code delete_queue(relmq__remover *r, const char *queue)
 
 /* The layout is changed last: until then consumers take a late message from any partition that is left. A broker may
  * leave the messages of native retry out of its count, so message_failure must show none. */
-relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *v)
+relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inventory)
 {
-	const relmq__layout *l = relmq__layouts_find(&r->layouts, v->queue);
-	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, v->queue);
+	const relmq__layout *l = relmq__layouts_find(&r->layouts, inventory->queue);
+	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, inventory->queue);
 	int64_t delayed = 0, kept = l->count > 1 ? l->count : 0;
-	if (v->only_rows || ladder == NULL || relmq__layout_resizes(l) || ladder->partitions != l->count)
+	if (inventory->only_rows || ladder == NULL || relmq__layout_resizes(l) || ladder->partitions != l->count)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "%s must be this database's queue on RabbitMQ, and run with the partitions of this configuration",
-		    v->queue);
+		    inventory->queue);
 	relmq_code code = ladder->retry != RELMQ__RETRY_NATIVE
 	    ? RELMQ_OK
 	    : relmq__remover_sql(r,
 	          "SELECT COUNT(*) FROM message_failure WHERE state = " RELMQ__SQL_FAILURE_RETRYING
 	          " AND state_at > NOW(6) AND queue = ",
-	          v->queue, &delayed);
-	for (const struct relmq__member *m = v->members; code == RELMQ_OK && m < v->members + v->member_count; m++) {
-		if (relmq__partition_number(m->name, v->queue) < kept)
+	          inventory->queue, &delayed);
+	for (const struct relmq__member *m = inventory->members;
+	     code == RELMQ_OK && m < inventory->members + inventory->member_count; m++) {
+		if (relmq__partition_number(m->name, inventory->queue) < kept)
 			continue;
 		if (m->ready + delayed > 0)
 			return relmq__fail(&r->err, RELMQ_EINVAL, 0, "%s %s messages: let a consumer finish them",
@@ -149,18 +150,18 @@ static void warn_of_events(relmq__remover *r, const char *queue)
 
 /* If the work queue stays, only the bindings' rows are deleted: the queue is another program's, which may have made the
  * same bindings. */
-relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v)
+relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *inventory)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
-	bool on_broker = r->changes && !v->only_rows && !v->keeps_work;
+	bool on_broker = r->changes && !inventory->only_rows && !inventory->keeps_work;
 	relmq_code code = RELMQ_OK;
-	if (r->retires && !v->keeps_work)
-		warn_of_events(r, v->queue);
-	if (r->changes && relmq__renamed_to(r, v) != NULL && !r->bindings.unreadable)
-		code = relmq__bindings_backdate(&r->db, v->queue, v->sharer, &r->err);
+	if (r->retires && !inventory->keeps_work)
+		warn_of_events(r, inventory->queue);
+	if (r->changes && relmq__renamed_to(r, inventory) != NULL && !r->bindings.unreadable)
+		code = relmq__bindings_backdate(&r->db, inventory->queue, inventory->sharer, &r->err);
 	for (size_t i = 0; code == RELMQ_OK && i < r->bindings.count; i++) {
 		relmq__queue_binding *b = &r->bindings.all[i];
-		if (!(b->recorded || b->postponed) || strcmp(b->queue, v->queue) != 0)
+		if (!(b->recorded || b->postponed) || strcmp(b->queue, inventory->queue) != 0)
 			continue;
 		if (on_broker)
 			code = relmq__queue_unbind(&r->conn, b->queue, b->exchange, b->routing_key, &r->err);
@@ -168,7 +169,7 @@ relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v)
 			code = relmq__binding_remove(&r->db, b, RELMQ__GUARD_STAYS, &r->err);
 		if (code == RELMQ_OK)
 			relmq__remover_say(
-			    r, v->keeps_work ? "the row of binding" : "binding", relmq__binding_text(b, name));
+			    r, inventory->keeps_work ? "the row of binding" : "binding", relmq__binding_text(b, name));
 		b->recorded = b->postponed = false;
 	}
 	return code;
@@ -176,19 +177,19 @@ relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v)
 
 /* Locks relmq_broker, which every append locks in share mode, and fails if a message has arrived. So an append is
  * either counted here, or finds the queue's row gone, which without a broker is the queue. */
-static relmq_code hold_appends(relmq__remover *r, const relmq__inventory *v)
+static relmq_code hold_appends(relmq__remover *r, const relmq__inventory *inventory)
 {
 	int64_t deferred = 0;
 	relmq_code code = relmq__broker_row_lock(&r->db, &r->choice, &r->err);
 	if (code == RELMQ_OK && r->choice.unreadable)
 		return r->err.code;
-	if (code == RELMQ_OK && v->sharer == NULL)
+	if (code == RELMQ_OK && inventory->sharer == NULL)
 		code = relmq__remover_sql(
-		    r, "SELECT COUNT(*) FROM message_deferred WHERE consumer = ", v->inbox, &deferred);
+		    r, "SELECT COUNT(*) FROM message_deferred WHERE consumer = ", inventory->inbox, &deferred);
 	RELMQ_FAIL_POINT("remove.appends_held");
 	if (deferred > 0)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-		    "a message has just reached %s: stop its writer, and try again", v->queue);
+		    "a message has just reached %s: stop its writer, and try again", inventory->queue);
 	return code;
 }
 
@@ -201,75 +202,81 @@ static relmq_code optional(const relmq__remover *r, relmq_code code)
 
 /* The heir has the parked messages. The sharer has the rows of message_deferred, and may be the older queue, whose
  * handler must get no event of this queue's bindings. */
-static relmq_code hand_over(relmq__remover *r, const relmq__inventory *v)
+static relmq_code hand_over(relmq__remover *r, const relmq__inventory *inventory)
 {
-	const relmq__queue_row *heir = v->heir != NULL ? relmq__queue_rows_find(&r->rows, v->heir) : NULL;
-	const relmq__consumer_queue *entry = heir != NULL ? relmq__settings_consumed(r->settings, v->heir) : NULL;
+	const relmq__queue_row *heir =
+	    inventory->heir != NULL ? relmq__queue_rows_find(&r->rows, inventory->heir) : NULL;
+	const relmq__consumer_queue *entry =
+	    heir != NULL ? relmq__settings_consumed(r->settings, inventory->heir) : NULL;
 	const char *inbox = heir != NULL && heir->inbox[0] != '\0' ? heir->inbox : entry != NULL ? entry->name : NULL;
 	relmq_code code = RELMQ_OK;
 	if (inbox != NULL)
-		code = optional(r, relmq__failures_hand_over(&r->db, v->queue, v->heir, inbox, &r->err));
-	if (code == RELMQ_OK && v->sharer != NULL)
-		code = optional(r, relmq__failures_hand_over(&r->db, v->queue, v->sharer, v->inbox, &r->err));
-	if (code == RELMQ_OK && v->sharer != NULL)
-		code = optional(r, relmq__guards_hand_over(&r->db, v->queue, v->sharer, &r->err));
-	if (code == RELMQ_OK && relmq__renamed_to(r, v) != NULL)
-		code = optional(r, relmq__audit_hand_over(&r->db, v->queue, v->sharer, &r->err));
-	return code == RELMQ_OK ? relmq__retired_add(&r->db, v->queue, v->inbox, relmq__renamed_to(r, v), &r->err)
-	                        : code;
+		code =
+		    optional(r, relmq__failures_hand_over(&r->db, inventory->queue, inventory->heir, inbox, &r->err));
+	if (code == RELMQ_OK && inventory->sharer != NULL)
+		code = optional(r,
+		    relmq__failures_hand_over(&r->db, inventory->queue, inventory->sharer, inventory->inbox, &r->err));
+	if (code == RELMQ_OK && inventory->sharer != NULL)
+		code = optional(r, relmq__guards_hand_over(&r->db, inventory->queue, inventory->sharer, &r->err));
+	if (code == RELMQ_OK && relmq__renamed_to(r, inventory) != NULL)
+		code = optional(r, relmq__audit_hand_over(&r->db, inventory->queue, inventory->sharer, &r->err));
+	return code == RELMQ_OK
+	    ? relmq__retired_add(&r->db, inventory->queue, inventory->inbox, relmq__renamed_to(r, inventory), &r->err)
+	    : code;
 }
 
 /* message_inbox keeps its rows: a queue of this name may come back, and get copies of old messages. */
-static relmq_code delete_rows(relmq__remover *r, const relmq__inventory *v)
+static relmq_code delete_rows(relmq__remover *r, const relmq__inventory *inventory)
 {
 	static relmq_code (*const deletes[])(relmq__db *, const char *, relmq_error *) = { relmq__failures_delete,
 		relmq__reports_delete, relmq__audit_delete, relmq__queue_row_delete };
 	relmq_code code = relmq__db_begin(&r->db, &r->err);
 	if (code == RELMQ_OK && r->choice.broker == RELMQ__BROKER_NONE)
-		code = hold_appends(r, v);
+		code = hold_appends(r, inventory);
 	if (code == RELMQ_OK && r->retires)
-		code = hand_over(r, v);
+		code = hand_over(r, inventory);
 	if (code == RELMQ_OK)
-		code = optional(r, relmq__guards_delete(&r->db, v->queue, &r->err));
+		code = optional(r, relmq__guards_delete(&r->db, inventory->queue, &r->err));
 	if (code == RELMQ_OK)
-		code = optional(r, relmq__tickets_give_up(&r->db, v->queue, NULL, &r->err));
+		code = optional(r, relmq__tickets_give_up(&r->db, inventory->queue, NULL, &r->err));
 	for (size_t i = 0; code == RELMQ_OK && i < sizeof(deletes) / sizeof(deletes[0]); i++) {
-		code = deletes[i](&r->db, v->queue, &r->err);
+		code = deletes[i](&r->db, inventory->queue, &r->err);
 		code = code == RELMQ_EDB && r->err.native == ER_NO_SUCH_TABLE ? RELMQ_OK : code;
 	}
 	return relmq__db_finish(&r->db, code, &r->err);
 }
 
-static relmq_code remove_rows(relmq__remover *r, const relmq__inventory *v)
+static relmq_code remove_rows(relmq__remover *r, const relmq__inventory *inventory)
 {
 	RELMQ_FAIL_POINT("remove.before_rows");
-	relmq_code code = r->changes ? delete_rows(r, v) : RELMQ_OK;
-	if (code == RELMQ_OK && relmq__queue_rows_find(&r->rows, v->queue) != NULL)
-		relmq__remover_say(r, "the row and the reports of", v->queue);
+	relmq_code code = r->changes ? delete_rows(r, inventory) : RELMQ_OK;
+	if (code == RELMQ_OK && relmq__queue_rows_find(&r->rows, inventory->queue) != NULL)
+		relmq__remover_say(r, "the row and the reports of", inventory->queue);
 	return code;
 }
 
 /* The queue's row is first marked as retiring, so that its deletion is not reported as a loss. */
-relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *v)
+relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *inventory)
 {
-	relmq_code code = relmq__inventory_unbind(r, v);
-	if (v->only_rows && r->settings->broker != RELMQ__BROKER_NONE)
-		(void) relmq__program_fail("warning: queue %s stays on the broker, for another database", v->queue);
-	if (code != RELMQ_OK || v->only_rows)
-		return code == RELMQ_OK ? remove_rows(r, v) : code;
+	relmq_code code = relmq__inventory_unbind(r, inventory);
+	if (inventory->only_rows && r->settings->broker != RELMQ__BROKER_NONE)
+		(void) relmq__program_fail(
+		    "warning: queue %s stays on the broker, for another database", inventory->queue);
+	if (code != RELMQ_OK || inventory->only_rows)
+		return code == RELMQ_OK ? remove_rows(r, inventory) : code;
 	if (r->changes)
-		code = relmq__queue_retiring(&r->db, v->queue, &r->err);
+		code = relmq__queue_retiring(&r->db, inventory->queue, &r->err);
 	if (code == RELMQ_EDB && (r->err.native == ER_BAD_FIELD_ERROR || r->err.native == ER_NO_SUCH_TABLE))
 		code = RELMQ_OK;
-	for (size_t i = 0; code == RELMQ_OK && i < v->member_count; i++) {
-		code = r->changes ? delete_queue(r, v->members[i].name) : RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < inventory->member_count; i++) {
+		code = r->changes ? delete_queue(r, inventory->members[i].name) : RELMQ_OK;
 		if (code == RELMQ_OK)
-			relmq__remover_say(r, "queue", v->members[i].name);
+			relmq__remover_say(r, "queue", inventory->members[i].name);
 	}
 	if (code == RELMQ_OK)
-		code = remove_policies(r, v->queue);
-	if (code == RELMQ_OK && r->changes && relmq__home_forget(&r->conn, v->queue, &r->err) != RELMQ_OK &&
+		code = remove_policies(r, inventory->queue);
+	if (code == RELMQ_OK && r->changes && relmq__home_forget(&r->conn, inventory->queue, &r->err) != RELMQ_OK &&
 	    r->err.native != AMQP_ACCESS_REFUSED)
 		code = r->err.code;
-	return code == RELMQ_OK ? remove_rows(r, v) : code;
+	return code == RELMQ_OK ? remove_rows(r, inventory) : code;
 }

@@ -54,11 +54,13 @@ typedef struct relmq__inventory {
 } relmq__inventory;
 
 /** The queue that stands for this one afterwards, with its name in the inbox and all its messages; or NULL. */
-static inline const char *relmq__renamed_to(const relmq__remover *r, const relmq__inventory *v)
+static inline const char *relmq__renamed_to(const relmq__remover *r, const relmq__inventory *inventory)
 {
-	bool stays_for_another = v->keeps_work || (v->only_rows && r->settings->broker != RELMQ__BROKER_NONE);
-	bool has_messages = v->sharer != NULL && (v->heir == NULL || strcmp(v->heir, v->sharer) == 0);
-	return r->retires && has_messages && !stays_for_another ? v->sharer : NULL;
+	bool stays_for_another =
+	    inventory->keeps_work || (inventory->only_rows && r->settings->broker != RELMQ__BROKER_NONE);
+	bool has_messages =
+	    inventory->sharer != NULL && (inventory->heir == NULL || strcmp(inventory->heir, inventory->sharer) == 0);
+	return r->retires && has_messages && !stays_for_another ? inventory->sharer : NULL;
 }
 
 /* --- inventory.c: changes nothing ---------------------------------------------------- */
@@ -74,25 +76,25 @@ RELMQ_CHECK relmq_code relmq__remover_sql(relmq__remover *r, const char *sql, co
 /** Prints a line such as "removed queue orders", or "would remove ...". */
 void relmq__remover_say(const relmq__remover *r, const char *what, const char *name);
 
-RELMQ_CHECK relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v);
+RELMQ_CHECK relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *inventory);
 /** The part of relmq__inventory_take() that asks the broker: fills `members`, and raises `waiting` and `consumers`. */
-RELMQ_CHECK relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *v);
+RELMQ_CHECK relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *inventory);
 /** Prints a line for each thing that depends on the queue. */
-void relmq__inventory_print(const relmq__inventory *v);
+void relmq__inventory_print(const relmq__inventory *inventory);
 /** Does anything depend on the queue that no move of its messages can end? An open loss counts from
  *  defaults 0.6 on. */
-bool relmq__inventory_is_needed(const relmq__remover *r, const relmq__inventory *v);
+bool relmq__inventory_is_needed(const relmq__remover *r, const relmq__inventory *inventory);
 
 /* --- removal.c ----------------------------------------------------------------------- */
 
 /** Fails unless the queue's leader confirms that it has no message and no consumer. Stays subscribed. */
 RELMQ_CHECK relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue);
 /** Removes the bindings that relmq has made, so that no more events come. May be repeated. */
-RELMQ_CHECK relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v);
+RELMQ_CHECK relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *inventory);
 /** Removes the partitions that the queue no longer uses, which must be empty. No consumer may run. */
-RELMQ_CHECK relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *v);
+RELMQ_CHECK relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inventory);
 /** Removes the bindings, the member queues, which must be empty, the policies, and the queue's rows. The heir and the
  *  sharer get the rows that they still need. */
-RELMQ_CHECK relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *v);
+RELMQ_CHECK relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *inventory);
 
 #endif

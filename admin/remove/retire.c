@@ -22,33 +22,35 @@ static relmq_code warn_before_0_6(relmq__remover *r, relmq_code code)
 
 /* Moves all waiting messages to `to`, the oldest of a key first. r->conn is closed first, because the move needs two
  * connections of its own, and the broker may limit their number. */
-static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char *to, const char *parking)
+static relmq_code move(relmq__remover *r, const relmq__inventory *inventory, const char *to, const char *parking)
 {
 	relmq__transfer t = { .broker = &r->settings->rabbitmq,
 		.db = &r->db,
-		.inbox = v->inbox,
+		.inbox = inventory->inbox,
 		.heir = to,
-		.shares_inbox = !v->only_rows && v->sharer != NULL && strcmp(v->sharer, to) == 0,
+		.shares_inbox =
+		    !inventory->only_rows && inventory->sharer != NULL && strcmp(inventory->sharer, to) == 0,
 		.settings = r->settings };
 	bool has_index = false; /* `relmq setup` makes it where sent rows are kept */
 	relmq__conn_close(&r->conn, true);
 	relmq_code code = relmq__index_exists(&r->db, RELMQ__INDEX_MSG_ID, &has_index, &r->err);
-	t.sent_to = has_index ? v->queue : NULL;
+	t.sent_to = has_index ? inventory->queue : NULL;
 	if (code == RELMQ_OK && !has_index && r->settings->publisher.keep_sent)
 		(void) relmq__program_fail(
 		    "warning: the outbox lacks the index msg_id, so neither the audit nor `relmq resend` "
 		    "follows the moved messages");
-	if (code == RELMQ_OK && v->deferred > 0)
+	if (code == RELMQ_OK && inventory->deferred > 0)
 		code = relmq__transfer_deferred(&t, to, &r->err);
-	for (const struct relmq__member *m = v->members; code == RELMQ_OK && m < v->members + v->member_count; m++)
+	for (const struct relmq__member *m = inventory->members;
+	     code == RELMQ_OK && m < inventory->members + inventory->member_count; m++)
 		code = relmq__transfer_queue(&t, m->name, m->parks ? parking : to, m->parks, &r->err);
 	if (code == RELMQ_OK)
-		code = relmq__transfer_parked(&t, v->queue, to, &r->err);
-	if (code == RELMQ_OK && v->unsent > 0)
-		code = relmq__outbox_change_queue(&r->db, v->queue, to, &r->err);
-	if (code == RELMQ_OK && (v->waiting > 0 || t.moved > 0))
+		code = relmq__transfer_parked(&t, inventory->queue, to, &r->err);
+	if (code == RELMQ_OK && inventory->unsent > 0)
+		code = relmq__outbox_change_queue(&r->db, inventory->queue, to, &r->err);
+	if (code == RELMQ_OK && (inventory->waiting > 0 || t.moved > 0))
 		(void) printf("moved %lld message(s) to %s; %llu more had taken effect already, or were dropped\n",
-		    (long long) t.moved + v->parked + v->unsent, to, (unsigned long long) t.done);
+		    (long long) t.moved + inventory->parked + inventory->unsent, to, (unsigned long long) t.done);
 	relmq__buf_free(&t.ids);
 	return code;
 }
@@ -66,9 +68,9 @@ static relmq_code check_queue(relmq__remover *r, const char *name)
 /* Rows of message_deferred move only to a queue whose inbox name is known. If that name were the old queue's, each row
  * would be appended onto itself, and then deleted. The inventory leaves out rows under a shared name, but sees the
  * sharing only if the target's row has its name. */
-static relmq_code check_inbox(relmq__remover *r, const relmq__inventory *v, const relmq__queue_row *to)
+static relmq_code check_inbox(relmq__remover *r, const relmq__inventory *inventory, const relmq__queue_row *to)
 {
-	if (v->deferred > 0 && to->inbox[0] == '\0')
+	if (inventory->deferred > 0 && to->inbox[0] == '\0')
 		return relmq__fail(
 		    &r->err, RELMQ_EINVAL, 0, "%s has no name in the inbox yet: run `relmq setup` first", to->queue);
 	return RELMQ_OK;
@@ -76,17 +78,18 @@ static relmq_code check_inbox(relmq__remover *r, const relmq__inventory *v, cons
 
 /* Checks that the target queue exists, and that the relays already send to the configured broker: otherwise messages
  * that they still append would overtake the moved ones. */
-static relmq_code check_target(relmq__remover *r, const relmq__inventory *v, const char *to, const char *parking)
+static relmq_code check_target(
+    relmq__remover *r, const relmq__inventory *inventory, const char *to, const char *parking)
 {
 	if (r->settings->broker == RELMQ__BROKER_NONE && relmq__queue_rows_find(&r->rows, to) == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "there is no queue %s: run `relmq setup` first", to);
 	if (r->settings->broker == RELMQ__BROKER_NONE)
-		return check_inbox(r, v, relmq__queue_rows_find(&r->rows, to));
+		return check_inbox(r, inventory, relmq__queue_rows_find(&r->rows, to));
 	if (r->choice.broker == RELMQ__BROKER_NONE)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "no relay sends to RabbitMQ yet: set \"broker\": \"none\" for this command");
 	relmq_code code = check_queue(r, to);
-	if (code == RELMQ_OK && v->parked > 0 && relmq__queue_rows_find(&r->rows, to) == NULL &&
+	if (code == RELMQ_OK && inventory->parked > 0 && relmq__queue_rows_find(&r->rows, to) == NULL &&
 	    relmq__settings_dlx(r->settings, to) == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "%.50s is no queue of this database, so message_parked cannot move: run `relmq parked drop` with"
@@ -95,47 +98,49 @@ static relmq_code check_target(relmq__remover *r, const relmq__inventory *v, con
 	return code == RELMQ_OK ? check_queue(r, parking) : code;
 }
 
-static relmq_code empty(relmq__remover *r, relmq__inventory *v, const char *to)
+static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const char *to)
 {
 	char parking[RELMQ__QUEUE_NAME_SIZE];
 	if (to == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to %s%s",
-		    (long long) v->waiting, v->queue, v->sharer != NULL ? v->sharer : "QUEUE",
-		    v->waiting == v->deferred ? "; --discard deletes them"
-		        : v->unsent > 0       ? "; delete scheduled rows of message_outbox that you no longer want"
-		                              : "");
+		    (long long) inventory->waiting, inventory->queue,
+		    inventory->sharer != NULL ? inventory->sharer : "QUEUE",
+		    inventory->waiting == inventory->deferred ? "; --discard deletes them"
+		        : inventory->unsent > 0 ? "; delete scheduled rows of message_outbox that you no longer want"
+		                                : "");
 	relmq__ladder_parked_name(parking, to);
-	relmq_code code = check_target(r, v, to, parking);
+	relmq_code code = check_target(r, inventory, to, parking);
 	/* The consumers of a shared name purge old ids again once this queue is unbound, so its old copies go first. */
-	if (code == RELMQ_OK && r->changes && v->sharer != NULL && (code = move(r, v, to, parking)) == RELMQ_OK)
-		code = relmq__inventory_take(r, v);
+	if (code == RELMQ_OK && r->changes && inventory->sharer != NULL &&
+	    (code = move(r, inventory, to, parking)) == RELMQ_OK)
+		code = relmq__inventory_take(r, inventory);
 	if (code == RELMQ_OK)
-		code = relmq__inventory_unbind(r, v);
+		code = relmq__inventory_unbind(r, inventory);
 	if (code == RELMQ_OK && !r->changes)
 		(void) printf(
-		    "would move %lld message(s) to %s, behind those that it has\n", (long long) v->waiting, to);
+		    "would move %lld message(s) to %s, behind those that it has\n", (long long) inventory->waiting, to);
 	if (code != RELMQ_OK || !r->changes)
 		return code;
-	code = relmq__inventory_take(r, v); /* again, with the events that came before the unbinding */
+	code = relmq__inventory_take(r, inventory); /* again, with the events that came before the unbinding */
 	if (code == RELMQ_OK)
-		code = move(r, v, to, parking);
+		code = move(r, inventory, to, parking);
 	if (code == RELMQ_OK)
-		code = relmq__inventory_take(r, v);
-	if (code == RELMQ_OK && v->waiting > 0)
-		return relmq__fail(
-		    &r->err, RELMQ_EINVAL, 0, "messages still reach %s: stop their writer, and try again", v->queue);
+		code = relmq__inventory_take(r, inventory);
+	if (code == RELMQ_OK && inventory->waiting > 0)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "messages still reach %s: stop their writer, and try again", inventory->queue);
 	return code;
 }
 
 /* Deletes the queue's bindings and its rows in message_deferred. Without a broker, the bindings of a service that is
  * gone go on collecting events there. */
-static relmq_code discard(relmq__remover *r, relmq__inventory *v)
+static relmq_code discard(relmq__remover *r, relmq__inventory *inventory)
 {
-	uint64_t count = (uint64_t) v->deferred;
-	relmq_code code = relmq__inventory_unbind(r, v);
+	uint64_t count = (uint64_t) inventory->deferred;
+	relmq_code code = relmq__inventory_unbind(r, inventory);
 	if (code == RELMQ_OK && r->changes)
-		code = relmq__deferred_table_clear(&r->db, v->inbox, &count, &r->err);
+		code = relmq__deferred_table_clear(&r->db, inventory->inbox, &count, &r->err);
 	if (code == RELMQ_OK)
 		(void) printf(
 		    "%s %llu message(s)\n", r->changes ? "discarded" : "would discard", (unsigned long long) count);
@@ -143,70 +148,73 @@ static relmq_code discard(relmq__remover *r, relmq__inventory *v)
 }
 
 /* Is this a queue of relmq's? A mistyped name must not remove another program's queue. */
-static bool is_known(const relmq__remover *r, const relmq__inventory *v)
+static bool is_known(const relmq__remover *r, const relmq__inventory *inventory)
 {
-	return relmq__queue_rows_find(&r->rows, v->queue) != NULL || v->deferred + v->parked > 0 ||
-	    (v->member_count > 0 && v->members[v->member_count - 1].parks);
+	return relmq__queue_rows_find(&r->rows, inventory->queue) != NULL ||
+	    inventory->deferred + inventory->parked > 0 ||
+	    (inventory->member_count > 0 && inventory->members[inventory->member_count - 1].parks);
 }
 
-static int64_t ready_in(const relmq__inventory *v)
+static int64_t ready_in(const relmq__inventory *inventory)
 {
 	int64_t ready = 0;
-	for (size_t i = 0; i < v->member_count; i++)
-		ready += v->members[i].ready;
+	for (size_t i = 0; i < inventory->member_count; i++)
+		ready += inventory->members[i].ready;
 	return ready;
 }
 
 /* The audit follows a queue only while it has a consumer, and ends with the queue. So the sent messages that have not
  * arrived, `lacking`, must still wait in the broker. Any more are recorded as a loss, which a person can resend or give
  * up. After a rename, an interrupted move may have taken them to the queue that stays, whose audit follows them. */
-static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *v, int64_t lacking)
+static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *inventory, int64_t lacking)
 {
-	relmq__inventory stays = { .queue = relmq__renamed_to(r, v) };
+	relmq__inventory stays = { .queue = relmq__renamed_to(r, inventory) };
 	if (lacking > 0 && stays.queue != NULL && relmq__inventory_take(r, &stays) != RELMQ_OK)
 		return r->err.code;
-	lacking -= ready_in(v) + ready_in(&stays);
-	if (v->keeps_work || (v->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
+	lacking -= ready_in(inventory) + ready_in(&stays);
+	if (inventory->keeps_work || (inventory->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
 		lacking = 0;
 
 	/* Before defaults 0.6 the queue is removed in spite of missing messages, and the audit's finding with it. */
-	if (lacking < v->missing)
-		lacking = v->missing;
+	if (lacking < inventory->missing)
+		lacking = inventory->missing;
 	if (lacking <= 0)
 		return RELMQ_OK;
 
 	static const char evidence[] = "relmq queue retire has not found them" RELMQ__PARKING_IS_INTACT;
 	relmq_code code = RELMQ_OK;
-	if (r->changes && v->losses == 0)
-		code = relmq__loss_of_messages(&r->db, v->queue, (unsigned) lacking, evidence, &r->err);
+	if (r->changes && inventory->losses == 0)
+		code = relmq__loss_of_messages(&r->db, inventory->queue, (unsigned) lacking, evidence, &r->err);
 	if (code != RELMQ_OK)
 		return code;
 
 	if (r->settings->defaults < RELMQ__DEFAULTS_0_6)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "%lld sent message(s) of %s are lost, and stay a problem until you acknowledge that",
-		    (long long) lacking, v->queue);
+		    (long long) lacking, inventory->queue);
 	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-	    "%lld sent message(s) of %s are lost: `relmq resend` sends them again%s", (long long) lacking, v->queue,
-	    r->changes ? "; see `relmq status`" : "");
+	    "%lld sent message(s) of %s are lost: `relmq resend` sends them again%s", (long long) lacking,
+	    inventory->queue, r->changes ? "; see `relmq status`" : "");
 }
 
 /* Only while both queues of a rename exist does a drop at one count for the copy in the other. */
-static relmq_code check_dropped(relmq__remover *r, const relmq__inventory *v)
+static relmq_code check_dropped(relmq__remover *r, const relmq__inventory *inventory)
 {
 	relmq_error ignored = RELMQ_ERROR_INIT; /* without these tables, no drop counts for both */
 	relmq__queue_info other = { 0 };
 	int64_t dropped = 0;
-	if (v->sharer == NULL || v->only_rows ||
+	if (inventory->sharer == NULL || inventory->only_rows ||
 	    relmq__db_number(&r->db, 0, &dropped, &ignored,
 	        "SELECT COUNT(*) FROM message_failure WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_DROPPED
 	        " AND state_at > (SELECT MIN(GREATEST(a.recorded_at, b.recorded_at)) FROM relmq_binding a"
 	        " JOIN relmq_binding b USING (exchange, routing_key) WHERE a.queue = %s:bytes AND b.queue = %s:bytes)",
-	        v->queue, v->queue, v->sharer) != RELMQ_OK ||
-	    dropped == 0 || relmq__queue_inspect(&r->conn, v->sharer, &other, &ignored) != RELMQ_OK || other.ready == 0)
+	        inventory->queue, inventory->queue, inventory->sharer) != RELMQ_OK ||
+	    dropped == 0 || relmq__queue_inspect(&r->conn, inventory->sharer, &other, &ignored) != RELMQ_OK ||
+	    other.ready == 0)
 		return RELMQ_OK;
 	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-	    "%s may have copies of events that were dropped at %s: let it run empty first", v->sharer, v->queue);
+	    "%s may have copies of events that were dropped at %s: let it run empty first", inventory->sharer,
+	    inventory->queue);
 }
 
 static bool is_bound(const relmq__bindings *bindings, const char *queue, const char *exchange)
@@ -219,9 +227,9 @@ static bool is_bound(const relmq__bindings *bindings, const char *queue, const c
 
 /* The events of an exchange would reach neither queue. If the removed queue has no recorded binding to that exchange,
  * it gets those events only if it was bound by hand. */
-static relmq_code check_postponed(relmq__remover *r, const relmq__inventory *v)
+static relmq_code check_postponed(relmq__remover *r, const relmq__inventory *inventory)
 {
-	const char *next = v->heir != NULL ? v->heir : v->sharer;
+	const char *next = inventory->heir != NULL ? inventory->heir : inventory->sharer;
 	const relmq__bindings *bindings = &r->bindings;
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && next != NULL && i < bindings->count; i++) {
@@ -231,49 +239,50 @@ static relmq_code check_postponed(relmq__remover *r, const relmq__inventory *v)
 
 		code = relmq__fail(
 		    &r->err, RELMQ_EINVAL, 0, "a binding of %s is still postponed: start its consumers first", next);
-		if (!is_bound(bindings, v->queue, b->exchange))
+		if (!is_bound(bindings, inventory->queue, b->exchange))
 			code = warn_before_0_6(r, code);
 	}
 	return code;
 }
 
-static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, bool trims)
+static relmq_code retire(relmq__remover *r, relmq__inventory *inventory, bool discards, bool trims)
 {
 	int64_t lacking = 0; /* counted first, so that a message which is sent meanwhile does not seem lost */
 	relmq_code code = RELMQ_OK;
 	if (r->settings->audit && !trims)
-		code = warn_before_0_6(r, relmq__resend_count(r->settings, v->queue, &lacking, &r->err));
+		code = warn_before_0_6(r, relmq__resend_count(r->settings, inventory->queue, &lacking, &r->err));
 	if (code == RELMQ_OK)
-		code = relmq__inventory_take(r, v);
+		code = relmq__inventory_take(r, inventory);
 	if (code != RELMQ_OK)
 		return code;
-	relmq__inventory_print(v);
-	if (trims ? v->consumers > 0 : relmq__inventory_is_needed(r, v))
+	relmq__inventory_print(inventory);
+	if (trims ? inventory->consumers > 0 : relmq__inventory_is_needed(r, inventory))
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "%s %s: deal with the lines above, and try again",
-		    v->queue, v->consumers > 0 ? "or its ladder has a consumer" : "is still needed");
-	if (!is_known(r, v))
-		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "relmq has no work queue %s: check the name%s", v->queue,
-		    r->settings->broker == RELMQ__BROKER_NONE ? "" : ", and rabbitmq.vhost");
+		    inventory->queue, inventory->consumers > 0 ? "or its ladder has a consumer" : "is still needed");
+	if (!is_known(r, inventory))
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "relmq has no work queue %s: check the name%s",
+		    inventory->queue, r->settings->broker == RELMQ__BROKER_NONE ? "" : ", and rabbitmq.vhost");
 	if (trims)
-		return relmq__inventory_trim(r, v);
-	if (r->settings->serve.secret[0] != '\0' && !v->only_rows && relmq__renamed_to(r, v) == NULL)
+		return relmq__inventory_trim(r, inventory);
+	if (r->settings->serve.secret[0] != '\0' && !inventory->only_rows && relmq__renamed_to(r, inventory) == NULL)
 		(void) relmq__program_fail(
 		    "note: another service's audit does not follow its messages beyond %s: before the "
 		    "queue is removed, run `relmq resend` there, to replace any that are lost",
-		    v->queue);
+		    inventory->queue);
 
-	if (v->losses > 0)
-		code =
-		    warn_before_0_6(r, relmq__fail(&r->err, RELMQ_EINVAL, 0, "a loss of %s is still open", v->queue));
+	if (inventory->losses > 0)
+		code = warn_before_0_6(
+		    r, relmq__fail(&r->err, RELMQ_EINVAL, 0, "a loss of %s is still open", inventory->queue));
 	if (code == RELMQ_OK)
-		code = check_postponed(r, v);
+		code = check_postponed(r, inventory);
 	if (code == RELMQ_OK)
-		code = warn_before_0_6(r, check_dropped(r, v));
+		code = warn_before_0_6(r, check_dropped(r, inventory));
 	if (code == RELMQ_OK)
-		code = warn_before_0_6(r, check_unaudited(r, v, lacking));
-	if (code == RELMQ_OK && (v->waiting > 0 || (v->sharer != NULL && v->heir != NULL)))
-		code = discards && v->waiting == v->deferred ? discard(r, v) : empty(r, v, v->heir);
-	return code == RELMQ_OK ? relmq__inventory_remove(r, v) : code;
+		code = warn_before_0_6(r, check_unaudited(r, inventory, lacking));
+	if (code == RELMQ_OK && (inventory->waiting > 0 || (inventory->sharer != NULL && inventory->heir != NULL)))
+		code = discards && inventory->waiting == inventory->deferred ? discard(r, inventory)
+		                                                             : empty(r, inventory, inventory->heir);
+	return code == RELMQ_OK ? relmq__inventory_remove(r, inventory) : code;
 }
 
 int relmq__admin_retire(const relmq__settings *s, const relmq__args *a)
@@ -281,19 +290,22 @@ int relmq__admin_retire(const relmq__settings *s, const relmq__args *a)
 	const char *to = relmq__args_text(a, "--to");
 	if (a->operand_count != 1 || a->operands[0][0] == '\0' || strlen(a->operands[0]) > QUEUE_BYTES_MAX)
 		return relmq__program_misuse("queue retire takes the name of one work queue");
-	relmq__inventory v = { .queue = a->operands[0], .heir = to, .keeps_work = relmq__args_has(a, "--keep-queue") };
-	if (to != NULL && strcmp(to, v.queue) == 0)
+	relmq__inventory inventory = {
+		.queue = a->operands[0], .heir = to, .keeps_work = relmq__args_has(a, "--keep-queue")
+	};
+	if (to != NULL && strcmp(to, inventory.queue) == 0)
 		return relmq__program_misuse("queue retire: --to must name another queue");
 	bool discards = relmq__args_has(a, "--discard"), trims = relmq__args_has(a, "--partitions");
 	if ((to != NULL) + discards + trims > 1)
 		return relmq__program_misuse("queue retire: give only one of --to, --discard and --partitions");
-	bool named = relmq__settings_dlx(s, v.queue) != NULL;
+	bool named = relmq__settings_dlx(s, inventory.queue) != NULL;
 	for (size_t i = 0; i < s->saga_count; i++)
-		named = named || relmq__settings_saga_names(&s->sagas[i], v.queue);
+		named = named || relmq__settings_saga_names(&s->sagas[i], inventory.queue);
 	if (named && !trims)
 		return relmq__program_fail(
-		    "queue retire: the configuration still names %s: remove it there first", v.queue);
+		    "queue retire: the configuration still names %s: remove it there first", inventory.queue);
 	relmq__remover r = { .settings = s, .changes = relmq__args_has(a, "--yes"), .retires = true };
 	relmq_code code = relmq__remover_open(&r);
-	return relmq__remover_close(&r, "queue retire", code == RELMQ_OK ? retire(&r, &v, discards, trims) : code);
+	return relmq__remover_close(
+	    &r, "queue retire", code == RELMQ_OK ? retire(&r, &inventory, discards, trims) : code);
 }

@@ -53,12 +53,12 @@ static relmq_code check_tables(relmq__remover *r, int *found)
 
 /* Whether another service's work queue may be foreign, that is, declared by another program. Only that service's
  * configuration would tell, so the queue counts as relmq's only if it has the arguments that relmq declares. */
-static bool may_be_foreign(relmq__remover *r, const relmq__inventory *v)
+static bool may_be_foreign(relmq__remover *r, const relmq__inventory *inventory)
 {
-	relmq__dlx_queue one = { .queue = (char *) v->queue, .consumers = RELMQ__CONSUMERS_ONE }, all = one;
+	relmq__dlx_queue one = { .queue = (char *) inventory->queue, .consumers = RELMQ__CONSUMERS_ONE }, all = one;
 	all.consumers = RELMQ__CONSUMERS_ALL;
-	for (size_t i = 0; i < v->member_count; i++)
-		if (strcmp(v->members[i].name, v->queue) == 0)
+	for (size_t i = 0; i < inventory->member_count; i++)
+		if (strcmp(inventory->members[i].name, inventory->queue) == 0)
 			return !relmq__ladder_parks_itself(&r->conn, &one) &&
 			    !relmq__ladder_parks_itself(&r->conn, &all);
 	return false;
@@ -68,20 +68,20 @@ static bool may_be_foreign(relmq__remover *r, const relmq__inventory *v)
 static relmq_code visit_queue(relmq__remover *r, const char *queue, bool removes, int *found)
 {
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, queue);
-	relmq__inventory v = { .queue = queue,
+	relmq__inventory inventory = { .queue = queue,
 		.keeps_work = ladder != NULL && ladder->work_queue == RELMQ__QUEUE_FOREIGN };
-	relmq_code code = relmq__inventory_take(r, &v);
-	if (code == RELMQ_OK && ladder == NULL && may_be_foreign(r, &v)) {
+	relmq_code code = relmq__inventory_take(r, &inventory);
+	if (code == RELMQ_OK && ladder == NULL && may_be_foreign(r, &inventory)) {
 		if (removes)
 			(void) printf("queue %s stays, because another program may have declared it\n", queue);
-		v = (relmq__inventory){ .queue = queue, .keeps_work = true };
-		code = relmq__inventory_take(r, &v);
+		inventory = (relmq__inventory){ .queue = queue, .keeps_work = true };
+		code = relmq__inventory_take(r, &inventory);
 	}
 	if (code != RELMQ_OK)
 		return code;
-	relmq__inventory_print(&v);
-	*found += v.waiting > 0 || relmq__inventory_is_needed(r, &v);
-	return removes && *found == 0 ? relmq__inventory_remove(r, &v) : RELMQ_OK;
+	relmq__inventory_print(&inventory);
+	*found += inventory.waiting > 0 || relmq__inventory_is_needed(r, &inventory);
+	return removes && *found == 0 ? relmq__inventory_remove(r, &inventory) : RELMQ_OK;
 }
 
 static relmq_code visit_queues(relmq__remover *r, bool removes, int *found)

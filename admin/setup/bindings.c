@@ -10,47 +10,47 @@
 #include "program/program.h"
 
 /* AMQP does not tell the type of an exchange, but it accepts a second declaration only with the same type. */
-static bool has_type(relmq__setup *u, const char *exchange, const char *wanted)
+static bool has_type(relmq__setup *setup, const char *exchange, const char *wanted)
 {
 	char type[RELMQ__EXCHANGE_TYPE_SIZE];
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (u->api.broker != NULL && relmq__management_exchange_type(&u->api, exchange, type, &err) == RELMQ_OK)
+	if (setup->api.broker != NULL && relmq__management_exchange_type(&setup->api, exchange, type, &err) == RELMQ_OK)
 		return strcmp(type, wanted) == 0;
 	if (relmq__exchange_is_reserved(exchange)) /* such as amq.direct */
 		return strcmp(strcmp(exchange, "amq.match") == 0 ? "headers" : exchange + strlen("amq."), wanted) == 0;
-	return !u->dry_run && relmq__exchange_declare(&u->conn, exchange, wanted, &err) == RELMQ_OK;
+	return !setup->dry_run && relmq__exchange_declare(&setup->conn, exchange, wanted, &err) == RELMQ_OK;
 }
 
 /* Only a warning, because such a binding works, and a released configuration may have one. */
-static void warn_of_ignored_key(relmq__setup *u, const relmq__queue_binding *b)
+static void warn_of_ignored_key(relmq__setup *setup, const relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
-	if (b->routing_key[0] == '\0' || strcmp(b->routing_key, "#") == 0 || has_type(u, b->exchange, "topic"))
+	if (b->routing_key[0] == '\0' || strcmp(b->routing_key, "#") == 0 || has_type(setup, b->exchange, "topic"))
 		return;
-	bool is_fanout = has_type(u, b->exchange, "fanout");
-	if (is_fanout || has_type(u, b->exchange, "headers"))
+	bool is_fanout = has_type(setup, b->exchange, "fanout");
+	if (is_fanout || has_type(setup, b->exchange, "headers"))
 		(void) relmq__program_fail(
 		    "setup: warning: binding %s: a %s exchange ignores routing_key, so the queue gets "
 		    "all its events: use a topic exchange, or remove routing_key",
 		    relmq__binding_text(b, name), is_fanout ? "fanout" : "headers");
 }
 
-bool relmq__setup_check_bindings(relmq__setup *u)
+bool relmq__setup_check_bindings(relmq__setup *setup)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	relmq_error err = RELMQ_ERROR_INIT;
-	for (size_t i = 0; i < u->bindings.count; i++) {
-		const relmq__queue_binding *b = &u->bindings.all[i];
-		relmq_code code = b->configured ? relmq__exchange_inspect(&u->conn, b->exchange, &err) : RELMQ_OK;
+	for (size_t i = 0; i < setup->bindings.count; i++) {
+		const relmq__queue_binding *b = &setup->bindings.all[i];
+		relmq_code code = b->configured ? relmq__exchange_inspect(&setup->conn, b->exchange, &err) : RELMQ_OK;
 		const char *wrong = NULL;
 		if (code != RELMQ_OK && err.native != AMQP_NOT_FOUND)
-			return relmq__setup_fail_amqp(u, true, &err);
+			return relmq__setup_fail_amqp(setup, true, &err);
 		if (code != RELMQ_OK && relmq__exchange_is_reserved(b->exchange))
 			wrong = "RabbitMQ keeps names with \"amq.\" for itself: choose another exchange";
 		if (b->configured && strcmp(b->exchange, "amq.default") == 0)
 			wrong = "the default exchange takes no bindings: remove this one";
 		else if (b->configured && code == RELMQ_OK && relmq__key_is_pattern(b->routing_key) &&
-		    has_type(u, b->exchange, "direct"))
+		    has_type(setup, b->exchange, "direct"))
 			wrong = "a direct exchange knows no patterns: give each routing_key a binding of its own";
 		if (wrong != NULL) {
 			(void) relmq__program_fail(
@@ -58,145 +58,148 @@ bool relmq__setup_check_bindings(relmq__setup *u)
 			return false;
 		}
 		if (b->configured && code == RELMQ_OK)
-			warn_of_ignored_key(u, b);
+			warn_of_ignored_key(setup, b);
 	}
 	return true;
 }
 
 /* Are the queue's bindings recorded in relmq_binding for this virtual host? Not if the queue's row belongs to
  * another. */
-static bool has_rows(const relmq__setup *u, const char *queue)
+static bool has_rows(const relmq__setup *setup, const char *queue)
 {
-	return !u->bindings.unreadable && relmq__setup_owns_row(u, queue);
+	return !setup->bindings.unreadable && relmq__setup_owns_row(setup, queue);
 }
 
 /* Adds a configured binding's rows, and deletes the row of any other. */
-static bool write_row(relmq__setup *u, relmq__queue_binding *b, bool guards)
+static bool write_row(relmq__setup *setup, relmq__queue_binding *b, bool guards)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (!has_rows(u, b->queue))
+	if (!has_rows(setup, b->queue))
 		b->holder[0] = '\0';
-	if (u->dry_run || !has_rows(u, b->queue))
+	if (setup->dry_run || !has_rows(setup, b->queue))
 		return true;
-	relmq_code code = relmq__setup_session(u, &err);
+	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
-		code = b->configured ? relmq__binding_add(&u->db, b, guards, &err)
-		                     : relmq__setup_remove_binding(u, b, &err);
+		code = b->configured ? relmq__binding_add(&setup->db, b, guards, &err)
+		                     : relmq__setup_remove_binding(setup, b, &err);
 	return relmq__setup_rows_written(code, "the bindings' rows", &err);
 }
 
 /* Declares the binding's exchange if it is missing. Only the first binding to an exchange does so, or a dry run would
  * announce the exchange again for each. */
-static bool add_exchange(relmq__setup *u, const relmq__queue_binding *b)
+static bool add_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	for (const relmq__queue_binding *before = u->bindings.all; before < b; before++)
+	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
 		if (before->configured && strcmp(before->exchange, b->exchange) == 0)
 			return true;
-	if (relmq__exchange_inspect(&u->conn, b->exchange, &err) == RELMQ_OK)
+	if (relmq__exchange_inspect(&setup->conn, b->exchange, &err) == RELMQ_OK)
 		return true;
 	if (err.native != AMQP_NOT_FOUND ||
-	    (!u->dry_run && relmq__exchange_declare(&u->conn, b->exchange, "topic", &err) != RELMQ_OK))
-		return relmq__setup_fail_amqp(u, true, &err);
-	relmq__setup_say(u, true, "exchange", b->exchange, "created");
+	    (!setup->dry_run && relmq__exchange_declare(&setup->conn, b->exchange, "topic", &err) != RELMQ_OK))
+		return relmq__setup_fail_amqp(setup, true, &err);
+	relmq__setup_say(setup, true, "exchange", b->exchange, "created");
 	return true;
 }
 
 /* Finds out whether the binding exists. Without the management API only its row tells, so the caller binds again, which
  * changes nothing if the binding exists. */
-static bool find(relmq__setup *u, const relmq__queue_binding *b, bool *exists)
+static bool find(relmq__setup *setup, const relmq__queue_binding *b, bool *exists)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *listed = NULL;
 	*exists = b->recorded;
-	if (u->api.broker == NULL)
+	if (setup->api.broker == NULL)
 		return true;
-	if (relmq__management_bindings(&u->api, b->queue, &listed, &err) != RELMQ_OK)
-		return relmq__setup_fail_api(u, &err);
+	if (relmq__management_bindings(&setup->api, b->queue, &listed, &err) != RELMQ_OK)
+		return relmq__setup_fail_api(setup, &err);
 	*exists = relmq__management_binds(listed, b->exchange, b->routing_key);
 	json_decref(listed);
 	return true;
 }
 
 /* A binding that RabbitMQ has already is not postponed, and gets no new guard: its consumers get its events anyway. */
-static bool add_binding(relmq__setup *u, relmq__queue_binding *b)
+static bool add_binding(relmq__setup *setup, relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	relmq_error err = RELMQ_ERROR_INIT;
-	bool exists = false, binds = !u->dry_run;
-	if (relmq__settings_dlx(u->settings, b->queue)->work_queue == RELMQ__QUEUE_FOREIGN &&
-	    relmq__queue_inspect(&u->conn, b->queue, NULL, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND) {
-		relmq__setup_say(u, false, "binding", relmq__binding_text(b, name), "missing, as its queue is");
+	bool exists = false, binds = !setup->dry_run;
+	if (relmq__settings_dlx(setup->settings, b->queue)->work_queue == RELMQ__QUEUE_FOREIGN &&
+	    relmq__queue_inspect(&setup->conn, b->queue, NULL, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND) {
+		relmq__setup_say(setup, false, "binding", relmq__binding_text(b, name), "missing, as its queue is");
 		return true;
 	}
-	if (!find(u, b, &exists) || (!b->recorded && !write_row(u, b, !u->binds_now && (!exists || b->guarded))))
+	if (!find(setup, b, &exists) ||
+	    (!b->recorded && !write_row(setup, b, !setup->binds_now && (!exists || b->guarded))))
 		return false;
 	binds = binds && b->holder[0] == '\0';
 	RELMQ_FAIL_POINT("setup.binding_recorded");
-	if (binds && !(exists && u->api.broker != NULL) &&
-	    relmq__queue_bind(&u->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
-		return relmq__setup_fail_amqp(u, true, &err);
+	if (binds && !(exists && setup->api.broker != NULL) &&
+	    relmq__queue_bind(&setup->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
+		return relmq__setup_fail_amqp(setup, true, &err);
 	if (!exists)
-		relmq__setup_say_binding(u, b, "created");
+		relmq__setup_say_binding(setup, b, "created");
 	else if (binds)
-		relmq__setup_say(u, false, "binding", relmq__binding_text(b, name), "verified");
+		relmq__setup_say(setup, false, "binding", relmq__binding_text(b, name), "verified");
 	return true;
 }
 
-static bool remove_binding(relmq__setup *u, relmq__queue_binding *b)
+static bool remove_binding(relmq__setup *setup, relmq__queue_binding *b)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (!u->dry_run && relmq__queue_unbind(&u->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
-		return relmq__setup_fail_amqp(u, true, &err);
+	if (!setup->dry_run &&
+	    relmq__queue_unbind(&setup->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
+		return relmq__setup_fail_amqp(setup, true, &err);
 	RELMQ_FAIL_POINT("setup.unbound");
-	if (!write_row(u, b, false))
+	if (!write_row(setup, b, false))
 		return false;
-	relmq__setup_say_binding(u, b, "removed");
+	relmq__setup_say_binding(setup, b, "removed");
 	return true;
 }
 
 /* Whether RabbitMQ should have the binding. While the outbox has no broker, a binding that was removed from the
  * configuration is in force until --prune, so a change to RabbitMQ keeps that binding. */
-static bool is_wanted(const relmq__setup *u, const relmq__queue_binding *b)
+static bool is_wanted(const relmq__setup *setup, const relmq__queue_binding *b)
 {
-	return b->configured || (b->dropped && b->recorded && !u->prune && u->choice.broker == RELMQ__BROKER_NONE);
+	return b->configured ||
+	    (b->dropped && b->recorded && !setup->prune && setup->choice.broker == RELMQ__BROKER_NONE);
 }
 
 /* Records the type of a binding's exchange for the audit and `relmq resend`, once for each exchange. Without the
  * management API, the type of a plugin's exchange, or of one with an alternate exchange as its argument,
  * stays unknown. */
-static bool note_exchange(relmq__setup *u, const relmq__queue_binding *b)
+static bool note_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 {
 	static const char *const types[] = { "topic", "direct", "fanout", "headers", "" };
 	const char *const *type = types;
 	relmq_error err = RELMQ_ERROR_INIT;
-	for (const relmq__queue_binding *before = u->bindings.all; before < b; before++)
-		if (has_rows(u, before->queue) && strcmp(before->exchange, b->exchange) == 0)
+	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
+		if (has_rows(setup, before->queue) && strcmp(before->exchange, b->exchange) == 0)
 			return true;
-	if (!has_rows(u, b->queue) || relmq__exchange_inspect(&u->conn, b->exchange, &err) != RELMQ_OK)
+	if (!has_rows(setup, b->queue) || relmq__exchange_inspect(&setup->conn, b->exchange, &err) != RELMQ_OK)
 		return true;
-	while (**type != '\0' && !has_type(u, b->exchange, *type))
+	while (**type != '\0' && !has_type(setup, b->exchange, *type))
 		type++;
-	relmq_code code = relmq__setup_session(u, &err);
+	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
-		code = relmq__audit_note_exchange(&u->db, b->exchange, *type, &err);
+		code = relmq__audit_note_exchange(&setup->db, b->exchange, *type, &err);
 	return relmq__setup_rows_written(code, "the exchanges' types", &err);
 }
 
-bool relmq__setup_bindings(relmq__setup *u)
+bool relmq__setup_bindings(relmq__setup *setup)
 {
-	relmq__queue_binding *all = u->bindings.all;
+	relmq__queue_binding *all = setup->bindings.all;
 	bool ok = true, any = false;
-	for (size_t i = 0; ok && i < u->bindings.count; i++) {
+	for (size_t i = 0; ok && i < setup->bindings.count; i++) {
 		any = any || all[i].configured;
-		ok = !is_wanted(u, &all[i]) || (add_exchange(u, &all[i]) && add_binding(u, &all[i]));
+		ok = !is_wanted(setup, &all[i]) || (add_exchange(setup, &all[i]) && add_binding(setup, &all[i]));
 	}
-	for (size_t i = 0; ok && !u->dry_run && i < u->bindings.count; i++)
-		ok = note_exchange(u, &all[i]);
-	for (size_t i = 0; ok && i < u->bindings.count; i++)
-		if (has_rows(u, all[i].queue) && relmq__setup_prunes(u, &all[i]))
-			ok = remove_binding(u, &all[i]);
-	if (ok && any && u->bindings.unreadable && !u->dry_run)
+	for (size_t i = 0; ok && !setup->dry_run && i < setup->bindings.count; i++)
+		ok = note_exchange(setup, &all[i]);
+	for (size_t i = 0; ok && i < setup->bindings.count; i++)
+		if (has_rows(setup, all[i].queue) && relmq__setup_prunes(setup, &all[i]))
+			ok = remove_binding(setup, &all[i]);
+	if (ok && any && setup->bindings.unreadable && !setup->dry_run)
 		(void) relmq__program_fail(
 		    "setup: warning: this account may not read relmq_binding, so --prune and the "
 		    "status of other services do not know the bindings");

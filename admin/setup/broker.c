@@ -11,45 +11,46 @@
 #include "program/program.h"
 #include "settings/settings.h"
 
-typedef bool step(relmq__setup *u, const relmq__place *at);
+typedef bool step(relmq__setup *setup, const relmq__place *at);
 
 enum { KINDS = 3 };
 
-static bool has_api(const relmq__setup *u)
+static bool has_api(const relmq__setup *setup)
 {
-	return u->settings->rabbitmq.management_url[0] != '\0';
+	return setup->settings->rabbitmq.management_url[0] != '\0';
 }
 
 /* --- what the broker has ---------------------------------------------------------------------- */
 
-static bool read_list(relmq__setup *u, const char *resource, json_t **list)
+static bool read_list(relmq__setup *setup, const char *resource, json_t **list)
 {
 	relmq_error err;
 	json_decref(*list);
-	relmq__management_request r = { .resource = resource, .vhost = u->settings->rabbitmq.vhost };
-	return relmq__management_list(&u->api, r, list, &err) == RELMQ_OK || relmq__setup_fail_api(u, &err);
+	relmq__management_request r = { .resource = resource, .vhost = setup->settings->rabbitmq.vhost };
+	return relmq__management_list(&setup->api, r, list, &err) == RELMQ_OK || relmq__setup_fail_api(setup, &err);
 }
 
-static bool read_ladder(relmq__setup *u, const char *queue, json_t **queues)
+static bool read_ladder(relmq__setup *setup, const char *queue, json_t **queues)
 {
 	relmq_error err;
-	return relmq__management_ladder(&u->api, queue, queues, &err) == RELMQ_OK || relmq__setup_fail_api(u, &err);
+	return relmq__management_ladder(&setup->api, queue, queues, &err) == RELMQ_OK ||
+	    relmq__setup_fail_api(setup, &err);
 }
 
-static bool read_policies(relmq__setup *u)
+static bool read_policies(relmq__setup *setup)
 {
-	return read_list(u, "policies", &u->cluster.policies) &&
-	    read_list(u, "operator-policies", &u->cluster.operators);
+	return read_list(setup, "policies", &setup->cluster.policies) &&
+	    read_list(setup, "operator-policies", &setup->cluster.operators);
 }
 
 /* Raises q->partitions to the partitions that exist, which stay in use when their configured number falls. Refuses a
  * user's queue that is named like a partition: it must not come under the work queue's policy. */
-static bool find_partitions(relmq__setup *u, relmq__dlx_queue *q)
+static bool find_partitions(relmq__setup *setup, relmq__dlx_queue *q)
 {
 	char parked[RELMQ__QUEUE_NAME_SIZE];
 	json_t *queues = NULL;
 	const char *foreign_name = NULL;
-	bool ok = read_ladder(u, q->queue, &queues);
+	bool ok = read_ladder(setup, q->queue, &queues);
 	relmq__ladder_parked_name(parked, q->queue);
 	for (size_t i = 0; i < json_array_size(queues); i++) {
 		const char *name = relmq__member_text(json_array_get(queues, i), "name");
@@ -72,63 +73,63 @@ static bool find_partitions(relmq__setup *u, relmq__dlx_queue *q)
 
 /* During a rolling upgrade the oldest node's version counts: RabbitMQ 4 needs the delivery limit -1, which RabbitMQ 3
  * reads as 0. The nodes' versions are known only if the user has the tag monitoring and the broker keeps statistics. */
-static void follow_oldest_node(relmq__setup *u)
+static void follow_oldest_node(relmq__setup *setup)
 {
 	relmq_error ignored;
 	json_t *nodes = NULL;
-	unsigned own = u->cluster.version;
+	unsigned own = setup->cluster.version;
 	relmq__management_request r = { .resource = "nodes", .query = "columns=name,applications" };
-	if (relmq__management_list(&u->api, r, &nodes, &ignored) != RELMQ_OK)
+	if (relmq__management_list(&setup->api, r, &nodes, &ignored) != RELMQ_OK)
 		return;
 	for (size_t i = 0; i < json_array_size(nodes); i++) {
 		const json_t *rabbit =
 		    relmq__management_find(json_object_get(json_array_get(nodes, i), "applications"), "rabbit");
 		char *dot = NULL;
 		unsigned long major = strtoul(relmq__member_text(rabbit, "version"), &dot, 10);
-		if (*dot == '.' && major > 0 && major < u->cluster.version / 10000)
-			u->cluster.version = (unsigned) (major * 10000 + strtoul(dot + 1, NULL, 10) % 100 * 100);
+		if (*dot == '.' && major > 0 && major < setup->cluster.version / 10000)
+			setup->cluster.version = (unsigned) (major * 10000 + strtoul(dot + 1, NULL, 10) % 100 * 100);
 	}
 	json_decref(nodes);
-	if (u->cluster.version != own)
+	if (setup->cluster.version != own)
 		(void) relmq__program_fail(
 		    "setup: warning: a node still runs RabbitMQ %u.%u: run `relmq setup` again when all are upgraded",
-		    u->cluster.version / 10000, u->cluster.version / 100 % 100);
+		    setup->cluster.version / 10000, setup->cluster.version / 100 % 100);
 }
 
-bool relmq__setup_connect(relmq__setup *u)
+bool relmq__setup_connect(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *nodes = NULL;
-	if (relmq__conn_open_idle(&u->conn, &u->settings->rabbitmq, "relmq setup", &err) != RELMQ_OK)
-		return relmq__setup_fail_amqp(u, false, &err);
-	u->cluster.version = relmq__conn_version(&u->conn);
-	if (!has_api(u))
+	if (relmq__conn_open_idle(&setup->conn, &setup->settings->rabbitmq, "relmq setup", &err) != RELMQ_OK)
+		return relmq__setup_fail_amqp(setup, false, &err);
+	setup->cluster.version = relmq__conn_version(&setup->conn);
+	if (!has_api(setup))
 		return true;
-	relmq__management_open(&u->api, &u->settings->rabbitmq, 0);
-	if (!read_policies(u))
+	relmq__management_open(&setup->api, &setup->settings->rabbitmq, 0);
+	if (!read_policies(setup))
 		return false;
-	follow_oldest_node(u);
-	for (size_t i = 0; i < u->settings->dlx.queue_count; i++)
-		if (u->ladders[i].work_queue == RELMQ__QUEUE_OWN && !find_partitions(u, &u->ladders[i]))
+	follow_oldest_node(setup);
+	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++)
+		if (setup->ladders[i].work_queue == RELMQ__QUEUE_OWN && !find_partitions(setup, &setup->ladders[i]))
 			return false;
 	relmq__management_request r = { .resource = "nodes", .query = "columns=name&disable_stats=true" };
-	if (u->cluster.nodes == 0 && relmq__management_list(&u->api, r, &nodes, &err) == RELMQ_OK)
-		u->cluster.nodes = json_array_size(nodes);
+	if (setup->cluster.nodes == 0 && relmq__management_list(&setup->api, r, &nodes, &err) == RELMQ_OK)
+		setup->cluster.nodes = json_array_size(nodes);
 	json_decref(nodes);
 	return true;
 }
 
-void relmq__setup_close(relmq__setup *u)
+void relmq__setup_close(relmq__setup *setup)
 {
-	relmq__conn_close(&u->conn, true);
-	if (u->api.broker != NULL)
-		relmq__management_close(&u->api);
-	json_decref(u->cluster.policies);
-	json_decref(u->cluster.operators);
-	free(u->homes);
-	relmq__bindings_free(&u->bindings);
-	relmq__queue_rows_free(&u->rows);
-	relmq__db_close(&u->db);
+	relmq__conn_close(&setup->conn, true);
+	if (setup->api.broker != NULL)
+		relmq__management_close(&setup->api);
+	json_decref(setup->cluster.policies);
+	json_decref(setup->cluster.operators);
+	free(setup->homes);
+	relmq__bindings_free(&setup->bindings);
+	relmq__queue_rows_free(&setup->rows);
+	relmq__db_close(&setup->db);
 }
 
 /* Infers the number of nodes if it is not known: listing them needs the tag monitoring, but a quorum queue with three
@@ -141,36 +142,36 @@ static void count_members(relmq__cluster *c, const json_t *queues)
 	}
 }
 
-static bool make(const relmq__setup *u, const relmq__dlx_queue *q, const char *kind, relmq__policy *p)
+static bool make(const relmq__setup *setup, const relmq__dlx_queue *q, const char *kind, relmq__policy *p)
 {
-	if (relmq__policy_make(u->settings, q, kind, &u->cluster, p))
+	if (relmq__policy_make(setup->settings, q, kind, &setup->cluster, p))
 		return true;
 	(void) relmq__program_fail("setup: out of memory");
 	return false;
 }
 
 /* A queue with native retry gets the tiers' policy too: tiers from an earlier configuration may still hold messages. */
-bool relmq__setup_each_policy(relmq__setup *u, relmq__policy_step *take, void *arg)
+bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, void *arg)
 {
 	static const char *const kinds[KINDS] = { "work", "tier", "parked" };
 	bool ok = true;
-	for (size_t i = 0; ok && i < KINDS * u->settings->dlx.queue_count; i++) {
+	for (size_t i = 0; ok && i < KINDS * setup->settings->dlx.queue_count; i++) {
 		relmq__policy p;
-		ok = make(u, &u->settings->dlx.queues[i / KINDS], kinds[i % KINDS], &p) && take(u, &p, arg);
+		ok = make(setup, &setup->settings->dlx.queues[i / KINDS], kinds[i % KINDS], &p) && take(setup, &p, arg);
 		relmq__policy_free(&p);
 	}
 	return ok;
 }
 
-static bool each_place_of(relmq__setup *u, const relmq__dlx_queue *q, step *take)
+static bool each_place_of(relmq__setup *setup, const relmq__dlx_queue *q, step *take)
 {
 	json_t *queues = NULL;
 	relmq__place at = { .ladder = q };
-	bool ok = read_ladder(u, q->queue, &queues);
-	count_members(&u->cluster, queues);
-	for (size_t i = 0; ok && relmq__ladder_part_at(q, u->cluster.version, i, &at.part); i++) {
+	bool ok = read_ladder(setup, q->queue, &queues);
+	count_members(&setup->cluster, queues);
+	for (size_t i = 0; ok && relmq__ladder_part_at(q, setup->cluster.version, i, &at.part); i++) {
 		at.listed = relmq__management_find(queues, at.part.name);
-		ok = make(u, q, at.part.kind, &at.policy) && (take == NULL || take(u, &at));
+		ok = make(setup, q, at.part.kind, &at.policy) && (take == NULL || take(setup, &at));
 		relmq__policy_free(&at.policy);
 	}
 	json_decref(queues);
@@ -178,11 +179,11 @@ static bool each_place_of(relmq__setup *u, const relmq__dlx_queue *q, step *take
 }
 
 /* Calls `take` for each queue of each ladder. With NULL, only learns the number of nodes from the queues' members. */
-static bool each_place(relmq__setup *u, step *take)
+static bool each_place(relmq__setup *setup, step *take)
 {
 	bool ok = true;
-	for (size_t i = 0; ok && i < u->settings->dlx.queue_count; i++)
-		ok = each_place_of(u, &u->settings->dlx.queues[i], take);
+	for (size_t i = 0; ok && i < setup->settings->dlx.queue_count; i++)
+		ok = each_place_of(setup, &setup->settings->dlx.queues[i], take);
 	return ok;
 }
 
@@ -190,7 +191,7 @@ static bool each_place(relmq__setup *u, step *take)
 
 /* Reports a user's policy whose keys relmq's policy would switch off. The broker applies only one policy to a queue,
  * that of the highest priority. */
-static void guard_other(relmq__setup *u, const relmq__place *at, const json_t *other)
+static void guard_other(relmq__setup *setup, const relmq__place *at, const json_t *other)
 {
 	relmq__buf keys = { 0 };
 	const char *key, *name = relmq__member_text(other, "name");
@@ -208,39 +209,40 @@ static void guard_other(relmq__setup *u, const relmq__place *at, const json_t *o
 	if (keys.len > 0 && (in_force || would_be))
 		(void) relmq__program_fail("setup: queue %s: %s hides your policy %s, and with it %s", at->part.name,
 		    at->policy.name, name, keys.data);
-	u->faults += keys.len > 0 && in_force && !u->force;
+	setup->faults += keys.len > 0 && in_force && !setup->force;
 	relmq__buf_free(&keys);
 }
 
-static bool guard_listed(relmq__setup *u, const relmq__place *at)
+static bool guard_listed(relmq__setup *setup, const relmq__place *at)
 {
 	if (relmq__policy_is_foreign_classic(at->ladder, at->listed))
 		return true;
 	bool other_type = at->listed != NULL && strcmp(relmq__member_text(at->listed, "type"), "quorum") != 0;
 	/* the policy would end a classic queue's mirroring */
-	if (other_type && u->cluster.version < RELMQ__RABBITMQ_3_12) {
+	if (other_type && setup->cluster.version < RELMQ__RABBITMQ_3_12) {
 		(void) relmq__program_fail(
 		    "setup: queue %s is no quorum queue: rabbit-policies/migrate-to-quorum.sh converts it",
 		    at->part.name);
 		return false;
 	}
-	for (size_t i = 0; !other_type && i < json_array_size(u->cluster.policies); i++)
-		guard_other(u, at, json_array_get(u->cluster.policies, i));
+	for (size_t i = 0; !other_type && i < json_array_size(setup->cluster.policies); i++)
+		guard_other(setup, at, json_array_get(setup->cluster.policies, i));
 	return true;
 }
 
 /* Checks a queue before any change. A queue that the management API does not list is absent only if AMQP agrees:
  * another `relmq setup` may have declared it since the list was read. */
-static bool guard_queue(relmq__setup *u, const relmq__place *at)
+static bool guard_queue(relmq__setup *setup, const relmq__place *at)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__queue_info info;
 	json_t *queues = NULL;
-	if (at->listed != NULL || u->force)
-		return guard_listed(u, at);
-	if (relmq__queue_inspect(&u->conn, at->part.name, &info, &err) != RELMQ_OK)
-		return err.native == AMQP_NOT_FOUND ? guard_listed(u, at) : relmq__setup_fail_amqp(u, true, &err);
-	if (!read_ladder(u, at->ladder->queue, &queues))
+	if (at->listed != NULL || setup->force)
+		return guard_listed(setup, at);
+	if (relmq__queue_inspect(&setup->conn, at->part.name, &info, &err) != RELMQ_OK)
+		return err.native == AMQP_NOT_FOUND ? guard_listed(setup, at)
+		                                    : relmq__setup_fail_amqp(setup, true, &err);
+	if (!read_ladder(setup, at->ladder->queue, &queues))
 		return false;
 	relmq__place again = *at;
 	again.listed = relmq__management_find(queues, at->part.name);
@@ -249,37 +251,37 @@ static bool guard_queue(relmq__setup *u, const relmq__place *at)
 		    "setup: the broker was not changed: queue %s exists, but rabbitmq.management_url "
 		    "does not list it, so its policy is not known; is that the same broker?",
 		    at->part.name);
-	bool ok = again.listed != NULL && guard_listed(u, &again);
+	bool ok = again.listed != NULL && guard_listed(setup, &again);
 	json_decref(queues);
 	return ok;
 }
 
-static bool guard_values(relmq__setup *u, const relmq__policy *p, void *unused)
+static bool guard_values(relmq__setup *setup, const relmq__policy *p, void *unused)
 {
 	relmq__buf changes = { 0 };
 	(void) unused;
-	if (!u->force && relmq__policy_changes(p, &changes)) {
+	if (!setup->force && relmq__policy_changes(p, &changes)) {
 		(void) relmq__program_fail(
 		    "setup: policy %s would lose values of yours: %s", p->name, changes.failed ? "" : changes.data);
-		u->faults++;
+		setup->faults++;
 	}
 	relmq__buf_free(&changes);
 	return true;
 }
 
-static bool set_policy(relmq__setup *u, const relmq__policy *p, void *unused)
+static bool set_policy(relmq__setup *setup, const relmq__policy *p, void *unused)
 {
 	relmq_error err;
 	relmq__buf changes = { 0 };
-	relmq__management_request r = { "policies", u->settings->rabbitmq.vhost, p->name, .put = p->wanted };
+	relmq__management_request r = { "policies", setup->settings->rabbitmq.vhost, p->name, .put = p->wanted };
 	(void) unused;
 	(void) relmq__policy_changes(p, &changes);
 	bool differs = changes.len > 0 || changes.failed;
-	bool ok = !differs || u->dry_run || relmq__management_ask(&u->api, r, NULL, &err) == RELMQ_OK ||
-	    relmq__setup_fail_api(u, &err);
+	bool ok = !differs || setup->dry_run || relmq__management_ask(&setup->api, r, NULL, &err) == RELMQ_OK ||
+	    relmq__setup_fail_api(setup, &err);
 	if (ok && differs)
 		relmq__setup_say(
-		    u, true, "policy", p->name, p->now != NULL && !changes.failed ? changes.data : "created");
+		    setup, true, "policy", p->name, p->now != NULL && !changes.failed ? changes.data : "created");
 	RELMQ_FAIL_POINT("setup.policy_set");
 	relmq__buf_free(&changes);
 	return ok;
@@ -287,36 +289,36 @@ static bool set_policy(relmq__setup *u, const relmq__policy *p, void *unused)
 
 /* --- queues ----------------------------------------------------------------------------------- */
 
-static relmq_code declare(relmq__setup *u, const relmq__dlx_queue *q, relmq_error *err)
+static relmq_code declare(relmq__setup *setup, const relmq__dlx_queue *q, relmq_error *err)
 {
 	relmq__ladder_part part;
 	relmq__queue_info info;
-	for (size_t i = 0; relmq__ladder_part_at(q, u->cluster.version, i, &part); i++) {
-		relmq_code code = relmq__queue_inspect(&u->conn, part.name, &info, err);
-		if (code == RELMQ_OK && part.foreign && !has_api(u))
-			relmq__setup_say_classic(u, q, NULL);
+	for (size_t i = 0; relmq__ladder_part_at(q, setup->cluster.version, i, &part); i++) {
+		relmq_code code = relmq__queue_inspect(&setup->conn, part.name, &info, err);
+		if (code == RELMQ_OK && part.foreign && !has_api(setup))
+			relmq__setup_say_classic(setup, q, NULL);
 		if (code == RELMQ_OK)
 			continue;
 		if (err->native != AMQP_NOT_FOUND)
 			return code;
-		if (!part.foreign && !u->dry_run && relmq__ladder_create_part(&u->conn, &part, err) != RELMQ_OK)
+		if (!part.foreign && !setup->dry_run && relmq__ladder_create_part(&setup->conn, &part, err) != RELMQ_OK)
 			return err->code;
 		if (!part.foreign && strcmp(part.name, q->queue) == 0)
-			u->is_made[q - u->ladders] = true;
-		relmq__setup_say(u, !part.foreign, "queue", part.name,
+			setup->is_made[q - setup->ladders] = true;
+		relmq__setup_say(setup, !part.foreign, "queue", part.name,
 		    part.foreign ? "missing; run `relmq setup` again when its own program has declared it" : "created");
 		RELMQ_FAIL_POINT("setup.queue_declared");
 	}
 	return RELMQ_OK;
 }
 
-static bool each_ladder(relmq__setup *u, bool declares)
+static bool each_ladder(relmq__setup *setup, bool declares)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	for (size_t i = 0; i < u->settings->dlx.queue_count; i++) {
-		const relmq__dlx_queue *q = &u->settings->dlx.queues[i];
-		if ((declares ? declare(u, q, &err) : relmq__ladder_compare(&u->conn, q, &err)) != RELMQ_OK)
-			return relmq__setup_fail_amqp(u, true, &err);
+	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++) {
+		const relmq__dlx_queue *q = &setup->settings->dlx.queues[i];
+		if ((declares ? declare(setup, q, &err) : relmq__ladder_compare(&setup->conn, q, &err)) != RELMQ_OK)
+			return relmq__setup_fail_amqp(setup, true, &err);
 	}
 	return true;
 }
@@ -325,38 +327,38 @@ static bool each_ladder(relmq__setup *u, bool declares)
 
 /* Verifies the queues. If the number of nodes was unknown, the new queues' members may show a cluster, so the policies
  * are set again with the keys for clusters. */
-static bool verify(relmq__setup *u)
+static bool verify(relmq__setup *setup)
 {
-	if (!u->dry_run && u->cluster.nodes == 0 &&
-	    !(each_place(u, NULL) && read_policies(u) && relmq__setup_each_policy(u, set_policy, NULL)))
+	if (!setup->dry_run && setup->cluster.nodes == 0 &&
+	    !(each_place(setup, NULL) && read_policies(setup) && relmq__setup_each_policy(setup, set_policy, NULL)))
 		return false;
-	return (u->dry_run || read_policies(u)) && each_place(u, relmq__setup_verify);
+	return (setup->dry_run || read_policies(setup)) && each_place(setup, relmq__setup_verify);
 }
 
 /* Prints a line for each work queue that exists; a foreign queue may not exist yet. */
-static bool say_verified(relmq__setup *u, const relmq__place *at)
+static bool say_verified(relmq__setup *setup, const relmq__place *at)
 {
 	if (at->listed != NULL && strcmp(at->part.name, at->ladder->queue) == 0)
-		relmq__setup_say(u, false, "queue", at->part.name,
+		relmq__setup_say(setup, false, "queue", at->part.name,
 		    at->ladder->partitions > 1 ? "verified, with its ladder and partitions"
 		                               : "verified, with its ladder");
 	return true;
 }
 
-bool relmq__setup_broker(relmq__setup *u)
+bool relmq__setup_broker(relmq__setup *setup)
 {
-	if (!each_ladder(u, false) || !relmq__setup_check_bindings(u))
+	if (!each_ladder(setup, false) || !relmq__setup_check_bindings(setup))
 		return false;
-	if (!has_api(u))
-		return each_ladder(u, true);
-	if (!each_place(u, guard_queue) || !relmq__setup_each_policy(u, guard_values, NULL))
+	if (!has_api(setup))
+		return each_ladder(setup, true);
+	if (!each_place(setup, guard_queue) || !relmq__setup_each_policy(setup, guard_values, NULL))
 		return false;
-	if (u->faults > 0) {
+	if (setup->faults > 0) {
 		(void) relmq__program_fail(
 		    "setup: the broker was not changed: --force sets relmq's policies, and you can add keys to them");
 		return false;
 	}
-	if (!relmq__setup_each_policy(u, set_policy, NULL) || !each_ladder(u, true) || !verify(u))
+	if (!relmq__setup_each_policy(setup, set_policy, NULL) || !each_ladder(setup, true) || !verify(setup))
 		return false;
-	return u->faults > 0 || u->dry_run || each_place(u, say_verified);
+	return setup->faults > 0 || setup->dry_run || each_place(setup, say_verified);
 }

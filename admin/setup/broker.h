@@ -41,105 +41,106 @@ typedef struct relmq__place {
 
 /** Connects to the broker, and reads its version. With `management_url` it also reads the policies, the partitions, and
  *  the number of nodes unless that is known. */
-bool relmq__setup_connect(relmq__setup *u);
+bool relmq__setup_connect(relmq__setup *setup);
 /** Checks what exists, then sets the policies, declares the queues, and verifies them. A queue that fails the
  *  verification is in use all the same, so that only counts as a fault, and it still gets its bindings. */
-bool relmq__setup_broker(relmq__setup *u);
-void relmq__setup_close(relmq__setup *u);
+bool relmq__setup_broker(relmq__setup *setup);
+void relmq__setup_close(relmq__setup *setup);
 
-typedef bool relmq__policy_step(relmq__setup *u, const relmq__policy *p, void *arg);
+typedef bool relmq__policy_step(relmq__setup *setup, const relmq__policy *p, void *arg);
 /** Calls `take` for the three policies of each work queue. */
-bool relmq__setup_each_policy(relmq__setup *u, relmq__policy_step *take, void *arg);
+bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, void *arg);
 
 /** Reports each setting that is in force for a queue and should not be. A dry run assumes that relmq's policy is
  *  set. */
-bool relmq__setup_verify(relmq__setup *u, const relmq__place *at);
+bool relmq__setup_verify(relmq__setup *setup, const relmq__place *at);
 /** Prints the policies and queues in RabbitMQ's import format; `with_vhost`: and the virtual host. */
-bool relmq__setup_print_definitions(relmq__setup *u, bool with_vhost);
+bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost);
 
 /* --- rows.c ---------------------------------------------------------------------------------- */
 
-/** Opens u->db, unless it is still open. */
-RELMQ_CHECK relmq_code relmq__setup_session(relmq__setup *u, relmq_error *err);
+/** Opens setup->db, unless it is still open. */
+RELMQ_CHECK relmq_code relmq__setup_session(relmq__setup *setup, relmq_error *err);
 /** Reads the queues' rows and the bindings. */
-RELMQ_CHECK relmq_code relmq__setup_read_rows(relmq__setup *u, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__setup_read_rows(relmq__setup *setup, relmq_error *err);
 /** False: the queue's row is that of another virtual host. */
-bool relmq__setup_owns_row(const relmq__setup *u, const char *queue);
+bool relmq__setup_owns_row(const relmq__setup *setup, const char *queue);
 /** Call before the queues are `declared`, to record those that the broker has lost, and afterwards, to give each queue
  *  its row in relmq_layout. */
-bool relmq__setup_rows(relmq__setup *u, bool declared);
+bool relmq__setup_rows(relmq__setup *setup, bool declared);
 /** Reports a failure to write `what`. A missing right is only a warning. */
 bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq_error *err);
 /** Call after the bindings. Warns of other services' queues that the broker lacks. If the outbox still has no broker,
  *  records that the configured queues are ready for RabbitMQ, and prints what the change still waits for. */
-bool relmq__setup_tell_of_others(relmq__setup *u);
+bool relmq__setup_tell_of_others(relmq__setup *setup);
 
 /* --- vhost.c --------------------------------------------------------------------------------- */
 
 /** Call before the broker is changed. False: a handler could not answer from here, or the outbox cannot move. */
-bool relmq__setup_check_vhost(relmq__setup *u);
+bool relmq__setup_check_vhost(relmq__setup *setup);
 /** Call before the queues are declared. Records a loss for each that has missed events since the outbox moved. */
-bool relmq__setup_note_late_queues(relmq__setup *u);
+bool relmq__setup_note_late_queues(relmq__setup *setup);
 /** In place of relmq__setup_vhost(), for a file without queues. Needs no broker. */
-bool relmq__setup_record_vhost(relmq__setup *u);
-/** Call after the bindings. Reads u->rows and u->bindings again if a queue has moved. */
-bool relmq__setup_vhost(relmq__setup *u);
+bool relmq__setup_record_vhost(relmq__setup *setup);
+/** Call after the bindings. Reads setup->rows and setup->bindings again if a queue has moved. */
+bool relmq__setup_vhost(relmq__setup *setup);
 
 /* --- homes.c -------------------------------------------------------------------------------- */
 
 /** Changes nothing. False: another database consumes a queue. */
-bool relmq__setup_check_homes(relmq__setup *u);
+bool relmq__setup_check_homes(relmq__setup *setup);
 /** Call when the queues have their rows. */
-bool relmq__setup_record_homes(relmq__setup *u);
+bool relmq__setup_record_homes(relmq__setup *setup);
 
 /* --- bindings.c ------------------------------------------------------------------------------ */
 
 /** Changes nothing. False: a binding cannot work. */
-bool relmq__setup_check_bindings(relmq__setup *u);
-bool relmq__setup_bindings(relmq__setup *u);
+bool relmq__setup_check_bindings(relmq__setup *setup);
+bool relmq__setup_bindings(relmq__setup *setup);
 
 /* --- prune.c --------------------------------------------------------------------------------- */
 
 /** Is the binding to be removed? Warns of one that only --prune would remove. */
-bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b);
-/** Deletes the binding's row through u->db, which must be open. Its guard stays, except with --bind-now. */
-RELMQ_CHECK relmq_code relmq__setup_remove_binding(relmq__setup *u, const relmq__queue_binding *b, relmq_error *err);
+bool relmq__setup_prunes(const relmq__setup *setup, const relmq__queue_binding *b);
+/** Deletes the binding's row through setup->db, which must be open. Its guard stays, except with --bind-now. */
+RELMQ_CHECK relmq_code relmq__setup_remove_binding(
+    relmq__setup *setup, const relmq__queue_binding *b, relmq_error *err);
 /** Ends the guard of each binding that an earlier set-up has removed, if none of its events can be left. A failure is
  *  only a warning. */
-void relmq__setup_review_guards(relmq__setup *u);
+void relmq__setup_review_guards(relmq__setup *setup);
 
 /* --- names.c --------------------------------------------------------------------------------- */
 
 /** Says which queues share a name in the inbox, and which seem to be renamed without keeping theirs. */
-void relmq__setup_tell_of_names(const relmq__setup *u);
+void relmq__setup_tell_of_names(const relmq__setup *setup);
 /** With RabbitMQ a queue's first consumer records its name. But a shared name must be known also if a deploy is rolled
  *  back before that. Call when the queues have their rows. */
-bool relmq__setup_record_shared_names(relmq__setup *u);
+bool relmq__setup_record_shared_names(relmq__setup *setup);
 /** For a queue that this run has made, before it gets its name: takes over the retention recorded for that name.
  *  Otherwise the next consumer would count all ids before the inbox's oldest as forgotten. */
 RELMQ_CHECK relmq_code relmq__setup_inherit_retention(
-    relmq__setup *u, const relmq__consumer_queue *q, relmq_error *err);
+    relmq__setup *setup, const relmq__consumer_queue *q, relmq_error *err);
 
 /* --- no_broker.c and way_back.c: `err` is required, and the caller reports it ---------------- */
 
 /** The rest of the set-up after the tables, with "broker": "none": writes the rows of the queues and bindings. */
-RELMQ_CHECK relmq_code relmq__setup_without_broker(relmq__setup *u, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__setup_without_broker(relmq__setup *setup, relmq_error *err);
 /** Changes the outbox from RabbitMQ to no broker, if nothing speaks against it. Call in the transaction that has locked
  *  the row of relmq_broker. */
-RELMQ_CHECK relmq_code relmq__setup_leave_broker(relmq__setup *u, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__setup_leave_broker(relmq__setup *setup, relmq_error *err);
 
 /* --- refusals.c: both return false ----------------------------------------------------------- */
 
-bool relmq__setup_fail_amqp(const relmq__setup *u, bool logged_in, const relmq_error *err);
-bool relmq__setup_fail_api(relmq__setup *u, const relmq_error *err);
+bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const relmq_error *err);
+bool relmq__setup_fail_api(relmq__setup *setup, const relmq_error *err);
 
 /* --- say.c ----------------------------------------------------------------------------------- */
 
 /** Prints "WHAT NAME: HOW". In a dry run, a `change` begins with "would change". */
-void relmq__setup_say(const relmq__setup *u, bool change, const char *what, const char *name, const char *how);
+void relmq__setup_say(const relmq__setup *setup, bool change, const char *what, const char *name, const char *how);
 /** Says that a configured binding is postponed instead, if it has a holder. */
-void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding *b, const char *how);
+void relmq__setup_say_binding(const relmq__setup *setup, const relmq__queue_binding *b, const char *how);
 /** Says what a foreign classic queue lacks. `listed` is NULL without the management API: AMQP shows no type. */
-void relmq__setup_say_classic(const relmq__setup *u, const relmq__dlx_queue *q, const json_t *listed);
+void relmq__setup_say_classic(const relmq__setup *setup, const relmq__dlx_queue *q, const json_t *listed);
 
 #endif

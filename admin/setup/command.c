@@ -102,15 +102,15 @@ static int print_sql(const relmq__settings *s, bool from_nothing)
 	                                                              : relmq__program_fail("setup: %s", err.text);
 }
 
-static bool print_definitions(relmq__setup *u, const char *version)
+static bool print_definitions(relmq__setup *setup, const char *version)
 {
 	if (version != NULL)
-		u->cluster.version = version_of(version);
-	else if (!relmq__setup_connect(u))
+		setup->cluster.version = version_of(version);
+	else if (!relmq__setup_connect(setup))
 		return false;
-	if (u->cluster.nodes == 0)
+	if (setup->cluster.nodes == 0)
 		(void) relmq__program_fail("setup: these definitions are for one node; for a cluster give --nodes 3");
-	return relmq__setup_print_definitions(u, version != NULL);
+	return relmq__setup_print_definitions(setup, version != NULL);
 }
 
 static void print_script_call(const relmq__args *a)
@@ -127,64 +127,68 @@ static void print_script_call(const relmq__args *a)
 	relmq__buf_free(&file);
 }
 
-static bool set_up_without_broker(relmq__setup *u)
+static bool set_up_without_broker(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq_code code = relmq__setup_without_broker(u, &err);
-	return relmq__tables_close(&u->db, "setup", &u->settings->mysql, code, &err) == RELMQ__EXIT_OK;
+	relmq_code code = relmq__setup_without_broker(setup, &err);
+	return relmq__tables_close(&setup->db, "setup", &setup->settings->mysql, code, &err) == RELMQ__EXIT_OK;
 }
 
-static bool read_rows(relmq__setup *u)
+static bool read_rows(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (relmq__setup_session(u, &err) == RELMQ_OK && relmq__broker_row_read(&u->db, &u->choice, &err) == RELMQ_OK &&
-	    relmq__setup_read_rows(u, &err) == RELMQ_OK)
+	if (relmq__setup_session(setup, &err) == RELMQ_OK &&
+	    relmq__broker_row_read(&setup->db, &setup->choice, &err) == RELMQ_OK &&
+	    relmq__setup_read_rows(setup, &err) == RELMQ_OK)
 		return true;
 	(void) relmq__program_fail("setup: %s", err.text);
 	return false;
 }
 
-static bool suits_open_sagas(relmq__setup *u)
+static bool suits_open_sagas(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (relmq__setup_session(u, &err) == RELMQ_OK && relmq__sagas_fit(&u->db, u->settings, false, &err) == RELMQ_OK)
+	if (relmq__setup_session(setup, &err) == RELMQ_OK &&
+	    relmq__sagas_fit(&setup->db, setup->settings, false, &err) == RELMQ_OK)
 		return true;
 	(void) relmq__program_fail("setup: %s", err.text);
 	return false;
 }
 
-static bool begin_audit(relmq__setup *u)
+static bool begin_audit(relmq__setup *setup)
 {
-	const relmq__consumer_settings *c = &u->settings->consumer;
+	const relmq__consumer_settings *c = &setup->settings->consumer;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
-	for (size_t i = 0; code == RELMQ_OK && u->settings->audit && !u->dry_run && i < c->queue_count; i++)
-		code = relmq__audit_begin(&u->db, c->queues[i].queue, c->queues[i].name, &err);
+	for (size_t i = 0; code == RELMQ_OK && setup->settings->audit && !setup->dry_run && i < c->queue_count; i++)
+		code = relmq__audit_begin(&setup->db, c->queues[i].queue, c->queues[i].name, &err);
 	return code == RELMQ_OK ||
-	    relmq__tables_close(&u->db, "setup", &u->settings->mysql, code, &err) == RELMQ__EXIT_OK;
+	    relmq__tables_close(&setup->db, "setup", &setup->settings->mysql, code, &err) == RELMQ__EXIT_OK;
 }
 
-static bool set_up(relmq__setup *u, const relmq__args *a)
+static bool set_up(relmq__setup *setup, const relmq__args *a)
 {
-	const relmq__settings *s = u->settings;
-	if (set_up_tables(s, !u->dry_run, false) != RELMQ__EXIT_OK)
+	const relmq__settings *s = setup->settings;
+	if (set_up_tables(s, !setup->dry_run, false) != RELMQ__EXIT_OK)
 		return false;
 	(void) fflush(stdout);
-	if (!suits_open_sagas(u))
+	if (!suits_open_sagas(setup))
 		return false;
 	if (s->broker == RELMQ__BROKER_NONE)
-		return begin_audit(u) && set_up_without_broker(u);
-	if (s->dlx.queue_count == 0 && !u->moves_outbox)
-		return printf("broker: the configuration names no queue\n") > 0 && relmq__setup_record_vhost(u);
-	if (!read_rows(u) || !relmq__setup_check_vhost(u) || !begin_audit(u) || !relmq__setup_connect(u))
+		return begin_audit(setup) && set_up_without_broker(setup);
+	if (s->dlx.queue_count == 0 && !setup->moves_outbox)
+		return printf("broker: the configuration names no queue\n") > 0 && relmq__setup_record_vhost(setup);
+	if (!read_rows(setup) || !relmq__setup_check_vhost(setup) || !begin_audit(setup) ||
+	    !relmq__setup_connect(setup))
 		return false;
 	if (s->dlx.queue_count == 0)
-		return relmq__setup_vhost(u);
-	if (!relmq__setup_check_homes(u) || !relmq__setup_note_late_queues(u) || !relmq__setup_rows(u, false) ||
-	    !relmq__setup_broker(u) || !relmq__setup_rows(u, true) || !relmq__setup_record_homes(u) ||
-	    !relmq__setup_record_shared_names(u) || !relmq__setup_bindings(u))
+		return relmq__setup_vhost(setup);
+	if (!relmq__setup_check_homes(setup) || !relmq__setup_note_late_queues(setup) ||
+	    !relmq__setup_rows(setup, false) || !relmq__setup_broker(setup) || !relmq__setup_rows(setup, true) ||
+	    !relmq__setup_record_homes(setup) || !relmq__setup_record_shared_names(setup) ||
+	    !relmq__setup_bindings(setup))
 		return false;
-	if (u->faults > 0 || !relmq__setup_vhost(u) || !relmq__setup_tell_of_others(u))
+	if (setup->faults > 0 || !relmq__setup_vhost(setup) || !relmq__setup_tell_of_others(setup))
 		return false;
 	if (s->rabbitmq.management_url[0] == '\0')
 		print_script_call(a);
@@ -192,7 +196,7 @@ static bool set_up(relmq__setup *u, const relmq__args *a)
 }
 
 /* A user who allows one attempt expects one call. An explicit "on_error": "outage" asks for more. */
-static void tell_of_repeats(const relmq__setup *u, const relmq__consumer_queue *q)
+static void tell_of_repeats(const relmq__setup *setup, const relmq__consumer_queue *q)
 {
 	bool waits = q->outage_limit_ms > 0, errors_wait = q->on_error == RELMQ__ERROR_OUTAGE;
 	bool is_external = relmq__handler_kind_is_external(q->handler.kind);
@@ -204,7 +208,7 @@ static void tell_of_repeats(const relmq__setup *u, const relmq__consumer_queue *
 		    "may be an outage: set \"on_error\": \"attempt\", or \"defaults\": \"0.6\"",
 		    q->queue);
 	if (is_external && (waits || q->defaults < RELMQ__DEFAULTS_0_6))
-		relmq__setup_say(u, false, "note: queue", q->queue,
+		relmq__setup_say(setup, false, "note: queue", q->queue,
 		    waits ? "even one attempt repeats its call after a time-out, a crash of the service, or HTTP "
 		            "401, 403, 404, 429 or 502 to 504; \"outage_limit\": \"0s\" with defaults 0.6 stops that"
 		          : "a call can be repeated after a crash of the service; \"defaults\": \"0.6\" stops that");
@@ -244,7 +248,7 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 	own.dlx.queues = ladders;
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		ladders[i] = s->dlx.queues[i];
-	relmq__setup u = { .settings = &own,
+	relmq__setup setup = { .settings = &own,
 		.ladders = ladders,
 		.dry_run = relmq__args_has(a, "--dry-run"),
 		.force = relmq__args_has(a, "--force"),
@@ -256,19 +260,19 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		                                            : RELMQ__HOME_KEEP,
 		.homes = calloc(s->consumer.queue_count + 1, sizeof(relmq__home)),
 		.cluster.nodes = (size_t) relmq__args_number(a, "--nodes", 0) };
-	if (u.homes == NULL)
+	if (setup.homes == NULL)
 		return relmq__program_fail("setup: out of memory");
-	bool ok = m == SET_UP ? set_up(&u, a) : print_definitions(&u, relmq__args_text(a, "--rabbitmq"));
-	relmq__setup_tell_of_names(&u);
-	if (ok && u.prune && u.bindings.removed > 0) {
+	bool ok = m == SET_UP ? set_up(&setup, a) : print_definitions(&setup, relmq__args_text(a, "--rabbitmq"));
+	relmq__setup_tell_of_names(&setup);
+	if (ok && setup.prune && setup.bindings.removed > 0) {
 		relmq__conn_close(
-		    &u.conn, true); /* the inventory opens its own, and the broker may limit their number */
-		relmq__setup_review_guards(&u);
+		    &setup.conn, true); /* the inventory opens its own, and the broker may limit their number */
+		relmq__setup_review_guards(&setup);
 	}
 	for (size_t i = 0; ok && m == SET_UP && i < s->consumer.queue_count; i++)
-		tell_of_repeats(&u, &s->consumer.queues[i]);
-	relmq__setup_close(&u);
-	if (ok && m == SET_UP && !u.dry_run)
+		tell_of_repeats(&setup, &s->consumer.queues[i]);
+	relmq__setup_close(&setup);
+	if (ok && m == SET_UP && !setup.dry_run)
 		relmq__setup_statements(s);
 	if (ok && m == SET_UP && s->defaults_unset)
 		recommend_defaults(s);

@@ -6,9 +6,9 @@
 #include "json/text.h"
 #include "json/write.h"
 
-static bool add_policy(relmq__setup *u, const relmq__policy *p, void *out)
+static bool add_policy(relmq__setup *setup, const relmq__policy *p, void *out)
 {
-	(void) u;
+	(void) setup;
 	relmq__add_value(relmq__json_name(out, NULL), p->wanted);
 	return true;
 }
@@ -82,9 +82,9 @@ static void add_bindings(const char *vhost, const relmq__bindings *bindings, rel
 
 /* The virtual host is written only `with_vhost`: an import would overwrite the description and tags of one that
  * exists. */
-bool relmq__setup_print_definitions(relmq__setup *u, bool with_vhost)
+bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost)
 {
-	const relmq__settings *s = u->settings;
+	const relmq__settings *s = setup->settings;
 	relmq__ladder_part part;
 	relmq__buf out = { 0 };
 	relmq__json_object(&out, NULL);
@@ -96,18 +96,18 @@ bool relmq__setup_print_definitions(relmq__setup *u, bool with_vhost)
 		relmq__json_end_array(&out);
 	}
 	relmq__json_array(&out, "policies");
-	out.failed = !relmq__setup_each_policy(u, add_policy, &out) || out.failed;
+	out.failed = !relmq__setup_each_policy(setup, add_policy, &out) || out.failed;
 	relmq__json_end_array(&out);
 	relmq__json_array(&out, "queues");
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
-		for (size_t n = 0; relmq__ladder_part_at(&s->dlx.queues[i], u->cluster.version, n, &part); n++)
+		for (size_t n = 0; relmq__ladder_part_at(&s->dlx.queues[i], setup->cluster.version, n, &part); n++)
 			if (!part.foreign)
 				add_queue(s->rabbitmq.vhost, &part, &out);
 	relmq__json_end_array(&out);
-	out.failed = relmq__bindings_read(NULL, s, &u->bindings, NULL) != RELMQ_OK || out.failed;
-	if (u->bindings.count > 0) {
-		add_exchanges(s->rabbitmq.vhost, &u->bindings, &out);
-		add_bindings(s->rabbitmq.vhost, &u->bindings, &out);
+	out.failed = relmq__bindings_read(NULL, s, &setup->bindings, NULL) != RELMQ_OK || out.failed;
+	if (setup->bindings.count > 0) {
+		add_exchanges(s->rabbitmq.vhost, &setup->bindings, &out);
+		add_bindings(s->rabbitmq.vhost, &setup->bindings, &out);
 	}
 	relmq__json_end_object(&out);
 	bool ok = !out.failed;

@@ -23,11 +23,11 @@ static bool inherits_bindings(const relmq__bindings *all, const relmq__consumer_
 }
 
 /* Only a warning, because the other queue may be another service's. */
-static void warn_of_rename(const relmq__setup *u, const relmq__consumer_queue *q)
+static void warn_of_rename(const relmq__setup *setup, const relmq__consumer_queue *q)
 {
-	for (const relmq__queue_row *row = u->rows.all; row < u->rows.all + u->rows.count; row++)
-		if (relmq__settings_dlx(u->settings, row->queue) == NULL &&
-		    inherits_bindings(&u->bindings, q, row->queue))
+	for (const relmq__queue_row *row = setup->rows.all; row < setup->rows.all + setup->rows.count; row++)
+		if (relmq__settings_dlx(setup->settings, row->queue) == NULL &&
+		    inherits_bindings(&setup->bindings, q, row->queue))
 			(void) relmq__program_fail(
 			    "setup: warning: queue %s has the bindings of %s, which this file lacks: if "
 			    "that is a rename, set \"name\": \"%s\", or events can take effect twice",
@@ -35,64 +35,65 @@ static void warn_of_rename(const relmq__setup *u, const relmq__consumer_queue *q
 }
 
 /* The queue whose name in the inbox `q` has too, or NULL. A queue that nobody has consumed yet has no recorded name. */
-static const char *sharer_of(const relmq__setup *u, const relmq__consumer_queue *q)
+static const char *sharer_of(const relmq__setup *setup, const relmq__consumer_queue *q)
 {
-	const relmq__queue_row *named = relmq__queue_rows_find(&u->rows, q->name);
-	if (named != NULL && named->inbox[0] == '\0' && relmq__settings_dlx(u->settings, q->name) == NULL)
+	const relmq__queue_row *named = relmq__queue_rows_find(&setup->rows, q->name);
+	if (named != NULL && named->inbox[0] == '\0' && relmq__settings_dlx(setup->settings, q->name) == NULL)
 		return named->queue;
-	return relmq__queue_rows_sharer(&u->rows, q->queue, q->name);
+	return relmq__queue_rows_sharer(&setup->rows, q->queue, q->name);
 }
 
-void relmq__setup_tell_of_names(const relmq__setup *u)
+void relmq__setup_tell_of_names(const relmq__setup *setup)
 {
-	const relmq__consumer_settings *c = &u->settings->consumer;
+	const relmq__consumer_settings *c = &setup->settings->consumer;
 	for (const relmq__consumer_queue *q = c->queues; q < c->queues + c->queue_count; q++) {
-		const char *other = sharer_of(u, q);
+		const char *other = sharer_of(setup, q);
 		if (other != NULL)
 			(void) relmq__program_fail(
 			    "setup: note: queue %s: " RELMQ__SHARED_NAME, q->queue, other, q->name);
 		else
-			warn_of_rename(u, q);
+			warn_of_rename(setup, q);
 	}
 }
 
-relmq_code relmq__setup_inherit_retention(relmq__setup *u, const relmq__consumer_queue *q, relmq_error *err)
+relmq_code relmq__setup_inherit_retention(relmq__setup *setup, const relmq__consumer_queue *q, relmq_error *err)
 {
 	relmq__retention kept = { 0 };
-	const char *queue = q->queue, *other = sharer_of(u, q);
-	if (other == NULL || relmq__queue_rows_find(&u->rows, queue) != NULL)
+	const char *queue = q->queue, *other = sharer_of(setup, q);
+	if (other == NULL || relmq__queue_rows_find(&setup->rows, queue) != NULL)
 		return RELMQ_OK;
-	relmq_code code = relmq__setup_session(u, err);
+	relmq_code code = relmq__setup_session(setup, err);
 	if (code == RELMQ_OK)
-		code = relmq__retention_read(&u->db, u->settings, other, &kept, err);
+		code = relmq__retention_read(&setup->db, setup->settings, other, &kept, err);
 	if (code != RELMQ_OK || !kept.recorded)
 		return code;
-	code = relmq__queue_row_add(&u->db, NULL, relmq__settings_dlx(u->settings, queue), err);
-	return code == RELMQ_OK ? relmq__queues_set_retention(&u->db, &queue, 1, kept.ms, kept.forgotten_us, err)
+	code = relmq__queue_row_add(&setup->db, NULL, relmq__settings_dlx(setup->settings, queue), err);
+	return code == RELMQ_OK ? relmq__queues_set_retention(&setup->db, &queue, 1, kept.ms, kept.forgotten_us, err)
 	                        : code;
 }
 
-static relmq_code record_name(relmq__setup *u, const char *queue, const char *name, relmq_error *err)
+static relmq_code record_name(relmq__setup *setup, const char *queue, const char *name, relmq_error *err)
 {
-	const relmq__queue_row *row = relmq__queue_rows_find(&u->rows, queue);
-	if ((row != NULL && row->inbox[0] != '\0') || !relmq__setup_owns_row(u, queue))
+	const relmq__queue_row *row = relmq__queue_rows_find(&setup->rows, queue);
+	if ((row != NULL && row->inbox[0] != '\0') || !relmq__setup_owns_row(setup, queue))
 		return RELMQ_OK;
-	relmq_code code = relmq__setup_session(u, err);
-	return code == RELMQ_OK ? relmq__queue_row_agree(&u->db, queue, &(relmq__queue_change){ .inbox = name }, err)
-	                        : code;
+	relmq_code code = relmq__setup_session(setup, err);
+	return code == RELMQ_OK
+	    ? relmq__queue_row_agree(&setup->db, queue, &(relmq__queue_change){ .inbox = name }, err)
+	    : code;
 }
 
-bool relmq__setup_record_shared_names(relmq__setup *u)
+bool relmq__setup_record_shared_names(relmq__setup *setup)
 {
-	const relmq__consumer_settings *c = &u->settings->consumer;
+	const relmq__consumer_settings *c = &setup->settings->consumer;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
 	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
-		const char *other = u->dry_run ? NULL : sharer_of(u, q);
-		if (other != NULL && u->is_made[relmq__settings_dlx(u->settings, q->queue) - u->ladders])
-			code = relmq__setup_inherit_retention(u, q, &err);
-		if (code == RELMQ_OK && other != NULL && (code = record_name(u, other, q->name, &err)) == RELMQ_OK)
-			code = record_name(u, q->queue, q->name, &err);
+		const char *other = setup->dry_run ? NULL : sharer_of(setup, q);
+		if (other != NULL && setup->is_made[relmq__settings_dlx(setup->settings, q->queue) - setup->ladders])
+			code = relmq__setup_inherit_retention(setup, q, &err);
+		if (code == RELMQ_OK && other != NULL && (code = record_name(setup, other, q->name, &err)) == RELMQ_OK)
+			code = record_name(setup, q->queue, q->name, &err);
 	}
 	return relmq__setup_rows_written(code, "the queues' names", &err);
 }

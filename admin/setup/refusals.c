@@ -59,9 +59,9 @@ static void add_homes(const relmq__consumer_settings *c, relmq__buf *pattern)
 	relmq__buf_adds(pattern, c->queue_count > 0 ? ")" RELMQ__HOME_PATTERN : "");
 }
 
-static void add_permissions(const relmq__setup *u, relmq__buf *remedy)
+static void add_permissions(const relmq__setup *setup, relmq__buf *remedy)
 {
-	const relmq__settings *s = u->settings;
+	const relmq__settings *s = setup->settings;
 	relmq__buf names = { 0 }, written = { 0 };
 	bool partitions = false;
 	for (size_t i = 0; i < s->dlx.queue_count; i++) {
@@ -70,7 +70,7 @@ static void add_permissions(const relmq__setup *u, relmq__buf *remedy)
 	}
 	relmq__buf_addf(&names, ")(\\.retry\\..+|\\.parked%s)?$", partitions ? "|\\.p[0-9]+" : "");
 	relmq__buf_adds(&written, "^amq\\.default$");
-	if (add_exchanges(&u->bindings, &names) && !names.failed)
+	if (add_exchanges(&setup->bindings, &names) && !names.failed)
 		relmq__buf_addf(&written, "|%s", names.data);
 	add_homes(&s->consumer, &names);
 	add_homes(&s->consumer, &written);
@@ -85,7 +85,7 @@ static void add_permissions(const relmq__setup *u, relmq__buf *remedy)
 }
 
 /* `logged_in` is needed because a refused login and a refused queue have the same AMQP code, 403. */
-bool relmq__setup_fail_amqp(const relmq__setup *u, bool logged_in, const relmq_error *err)
+bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const relmq_error *err)
 {
 	relmq__buf remedy = { 0 };
 	if (err->code == RELMQ_EBROKER && err->native == AMQP_PRECONDITION_FAILED)
@@ -99,12 +99,12 @@ bool relmq__setup_fail_amqp(const relmq__setup *u, bool logged_in, const relmq_e
 	if (!logged_in && err->native == AMQP_NOT_ALLOWED) /* also the code for a missing virtual host */
 		relmq__buf_adds(&remedy, "; if the virtual host is missing, an administrator must add it");
 	if (err->native == (logged_in ? AMQP_ACCESS_REFUSED : AMQP_NOT_ALLOWED))
-		add_permissions(u, &remedy);
+		add_permissions(setup, &remedy);
 	return fail(err, &remedy);
 }
 
 /* set_user_tags replaces all tags, so the command repeats those that the account has. */
-bool relmq__setup_fail_api(relmq__setup *u, const relmq_error *err)
+bool relmq__setup_fail_api(relmq__setup *setup, const relmq_error *err)
 {
 	relmq__buf remedy = { 0 };
 	relmq_error ignored;
@@ -118,9 +118,9 @@ bool relmq__setup_fail_api(relmq__setup *u, const relmq_error *err)
 	relmq__buf_addf(&remedy,
 	    "; have the output of `relmq setup --print definitions --rabbitmq %u.%u` imported for you, "
 	    "or ask for: rabbitmqctl set_user_tags",
-	    u->cluster.version / 10000, u->cluster.version / 100 % 100);
-	add_word(&remedy, u->settings->rabbitmq.user);
-	if (relmq__management_ask(&u->api, (relmq__management_request){ .resource = "whoami" }, &me, &ignored) ==
+	    setup->cluster.version / 10000, setup->cluster.version / 100 % 100);
+	add_word(&remedy, setup->settings->rabbitmq.user);
+	if (relmq__management_ask(&setup->api, (relmq__management_request){ .resource = "whoami" }, &me, &ignored) ==
 	    RELMQ_OK)
 		for (size_t i = 0; json_is_string(json_array_get(json_object_get(me, "tags"), i)); i++)
 			add_word(&remedy, json_string_value(json_array_get(json_object_get(me, "tags"), i)));

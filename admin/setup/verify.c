@@ -122,14 +122,15 @@ static void check_members(const look *l)
 		fault(l, "only %zu of its %zu members are online: start their nodes", online, members);
 }
 
-bool relmq__setup_verify(relmq__setup *u, const relmq__place *at)
+bool relmq__setup_verify(relmq__setup *setup, const relmq__place *at)
 {
-	look l = { u, at, { &u->cluster, &at->policy, at->part.name, at->listed, at->part.delay_ms, u->dry_run } };
+	look l = { setup, at,
+		{ &setup->cluster, &at->policy, at->part.name, at->listed, at->part.delay_ms, setup->dry_run } };
 	const char *type = relmq__member_text(at->listed, "type");
-	if (at->listed == NULL && !u->dry_run && !at->part.foreign) {
+	if (at->listed == NULL && !setup->dry_run && !at->part.foreign) {
 		fault(&l, "the management API does not list it: check that rabbitmq.management_url is this broker's");
 	} else if (relmq__policy_is_foreign_classic(at->ladder, at->listed)) {
-		relmq__setup_say_classic(u, at->ladder, at->listed);
+		relmq__setup_say_classic(setup, at->ladder, at->listed);
 	} else if (at->listed != NULL && strstr(type, "quorum") == NULL) {
 		fault(&l, "it is a %s queue: rabbit-policies/migrate-to-quorum.sh converts it", type);
 	} else if (check_other_policies(&l)) {

@@ -22,12 +22,12 @@ static bool report(relmq_code code, const relmq_error *err)
 	return code == RELMQ_OK;
 }
 
-static relmq_code check_move(relmq__setup *u, const relmq__vhost *v, relmq_error *err)
+static relmq_code check_move(relmq__setup *setup, const relmq__vhost *v, relmq_error *err)
 {
 	relmq__other_relays others;
 	if (v->without_broker)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the outbox uses no broker yet: leave out --move-outbox");
-	relmq_code code = relmq__vhost_other_relays(&u->db, u->settings->rabbitmq.vhost, &others, err);
+	relmq_code code = relmq__vhost_other_relays(&setup->db, setup->settings->rabbitmq.vhost, &others, err);
 	if (code == RELMQ_OK && others.older > 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "%u relay(s) of 0.5.0 or earlier run, which would not notice the move: stop or upgrade them",
@@ -35,23 +35,23 @@ static relmq_code check_move(relmq__setup *u, const relmq__vhost *v, relmq_error
 	return code;
 }
 
-static relmq_code check_file(relmq__setup *u, const relmq__vhost *v, relmq_error *err)
+static relmq_code check_file(relmq__setup *setup, const relmq__vhost *v, relmq_error *err)
 {
-	relmq_code code = relmq__vhost_check_answers(v, u->settings, &u->rows, err);
+	relmq_code code = relmq__vhost_check_answers(v, setup->settings, &setup->rows, err);
 	if (code == RELMQ_OK)
-		code = relmq__vhost_check_sending(&u->db, v, u->settings, &u->rows, err);
+		code = relmq__vhost_check_sending(&setup->db, v, setup->settings, &setup->rows, err);
 	return code;
 }
 
-bool relmq__setup_check_vhost(relmq__setup *u)
+bool relmq__setup_check_vhost(relmq__setup *setup)
 {
 	relmq__vhost v;
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq_code code = relmq__vhost_compare(&u->db, u->settings, &v, &err);
+	relmq_code code = relmq__vhost_compare(&setup->db, setup->settings, &v, &err);
 	if (code == RELMQ_OK)
-		code = u->moves_outbox ? check_move(u, &v, &err) : check_file(u, &v, &err);
-	if (code == RELMQ_OK && !u->dry_run && v.record.former[0] != '\0') /* before this file adds queues there */
-		(void) !relmq__vhost_forget_former(&u->db, &err);
+		code = setup->moves_outbox ? check_move(setup, &v, &err) : check_file(setup, &v, &err);
+	if (code == RELMQ_OK && !setup->dry_run && v.record.former[0] != '\0') /* before this file adds queues there */
+		(void) !relmq__vhost_forget_former(&setup->db, &err);
 	return report(code, &err);
 }
 
@@ -65,42 +65,42 @@ static bool names_broker(const relmq__settings *s)
 }
 
 /* Once a relay has run, only a relay knows where the outbox was sent. */
-static relmq_code record_first(relmq__setup *u, relmq__vhost *v, relmq_error *err)
+static relmq_code record_first(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
 {
-	const relmq__settings *s = u->settings;
-	if (u->dry_run || !v->record.is_readable)
+	const relmq__settings *s = setup->settings;
+	if (setup->dry_run || !v->record.is_readable)
 		return RELMQ_OK;
 	if (names_broker(s) && v->is_presumed && v->fit == RELMQ__VHOST_FITS && !v->record.has_run &&
 	    s->defaults >= RELMQ__DEFAULTS_0_6)
-		return relmq__vhost_write(&u->db, v, s->rabbitmq.vhost, true, err);
-	return v->is_seen ? relmq__vhost_write(&u->db, v, v->name, false, err) : RELMQ_OK;
+		return relmq__vhost_write(&setup->db, v, s->rabbitmq.vhost, true, err);
+	return v->is_seen ? relmq__vhost_write(&setup->db, v, v->name, false, err) : RELMQ_OK;
 }
 
-bool relmq__setup_record_vhost(relmq__setup *u)
+bool relmq__setup_record_vhost(relmq__setup *setup)
 {
 	relmq__vhost v;
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq_code code = relmq__vhost_compare(&u->db, u->settings, &v, &err);
+	relmq_code code = relmq__vhost_compare(&setup->db, setup->settings, &v, &err);
 
 	/* This file has no queues, so a virtual host that it names can only be meant for a relay. */
 	const relmq__queue_rows no_rows = { 0 };
-	if (code == RELMQ_OK && strcmp(u->settings->rabbitmq.vhost, "/") != 0)
-		code = relmq__vhost_check_sending(&u->db, &v, u->settings, &no_rows, &err);
+	if (code == RELMQ_OK && strcmp(setup->settings->rabbitmq.vhost, "/") != 0)
+		code = relmq__vhost_check_sending(&setup->db, &v, setup->settings, &no_rows, &err);
 	if (code == RELMQ_ECONFIG)
 		return report(code, &err);
 
 	if (code == RELMQ_OK)
-		code = record_first(u, &v, &err);
+		code = record_first(setup, &v, &err);
 	return relmq__setup_rows_written(code, "the virtual hosts", &err);
 }
 
 /* A relay notices the move at its next renewal, and then releases its shards. */
-static relmq_code await_old_relays(relmq__setup *u, relmq_error *err)
+static relmq_code await_old_relays(relmq__setup *setup, relmq_error *err)
 {
-	int64_t end_ms = relmq__now_ms() + WAIT_LEASES * u->settings->publisher.lease_ms;
+	int64_t end_ms = relmq__now_ms() + WAIT_LEASES * setup->settings->publisher.lease_ms;
 	do {
 		relmq__other_relays others;
-		relmq_code code = relmq__vhost_other_relays(&u->db, u->settings->rabbitmq.vhost, &others, err);
+		relmq_code code = relmq__vhost_other_relays(&setup->db, setup->settings->rabbitmq.vhost, &others, err);
 		if (code != RELMQ_OK || others.sending == 0)
 			return code;
 		(void) poll(NULL, 0, LOOK_MS);
@@ -109,69 +109,69 @@ static relmq_code await_old_relays(relmq__setup *u, relmq_error *err)
 	    "the outbox has moved, but a relay of the old virtual host still has shards: stop it, and run this again");
 }
 
-static relmq_code move_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *err)
+static relmq_code move_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
 {
-	const char *own = u->settings->rabbitmq.vhost;
+	const char *own = setup->settings->rabbitmq.vhost;
 	memcpy(v->leaves, v->name, sizeof(v->leaves));
 	(void) snprintf(v->name, sizeof(v->name), "%s", own);
-	relmq_code code = u->dry_run ? RELMQ_OK : relmq__vhost_write(&u->db, v, own, true, err);
+	relmq_code code = setup->dry_run ? RELMQ_OK : relmq__vhost_write(&setup->db, v, own, true, err);
 	RELMQ_FAIL_POINT("setup.outbox_moved");
 	if (code == RELMQ_OK)
-		code = relmq__vhost_read(&u->db, &v->record, err);
+		code = relmq__vhost_read(&setup->db, &v->record, err);
 	if (code != RELMQ_OK)
 		return code;
-	if (!u->dry_run && strcmp(v->record.name, own) != 0)
+	if (!setup->dry_run && strcmp(v->record.name, own) != 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a relay has just recorded its virtual host: run this again");
-	relmq__setup_say(u, v->fit != RELMQ__VHOST_FITS, "virtual host", own, "the outbox sends to it");
-	return u->dry_run ? RELMQ_OK : await_old_relays(u, err);
+	relmq__setup_say(setup, v->fit != RELMQ__VHOST_FITS, "virtual host", own, "the outbox sends to it");
+	return setup->dry_run ? RELMQ_OK : await_old_relays(setup, err);
 }
 
 /* Leaves in `v` where the outbox sends afterwards. Only --move-outbox moves it: an edited file may be that of a
  * consumer, whose relay stays where it is. */
-static relmq_code place_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *err)
+static relmq_code place_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
 {
-	if (u->moves_outbox)
-		return move_outbox(u, v, err);
+	if (setup->moves_outbox)
+		return move_outbox(setup, v, err);
 
-	bool relay_may_move = !v->record.is_pinned && u->settings->defaults < RELMQ__DEFAULTS_0_6;
+	bool relay_may_move = !v->record.is_pinned && setup->settings->defaults < RELMQ__DEFAULTS_0_6;
 	if (v->fit != RELMQ__VHOST_FITS && relay_may_move)
-		relmq__setup_say(u, false, "note: virtual host", v->name,
+		relmq__setup_say(setup, false, "note: virtual host", v->name,
 		    "the outbox sends to it, also what this file's handlers write; a relay with this file may move the"
 		    " outbox once the programs there have stopped; with \"defaults\": \"0.6\" only --move-outbox does");
 	else if (v->fit != RELMQ__VHOST_FITS)
-		relmq__setup_say(u, false, "note: virtual host", v->name,
+		relmq__setup_say(setup, false, "note: virtual host", v->name,
 		    "the outbox sends to it, also what this file's handlers write; for a relay, " RELMQ__VHOST_REMEDY);
-	return record_first(u, v, err);
+	return record_first(setup, v, err);
 }
 
 /* --- the queues ------------------------------------------------------------------------------ */
 
-static bool is_missing(relmq__setup *u, const char *queue)
+static bool is_missing(relmq__setup *setup, const char *queue)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__queue_info info;
-	return relmq__queue_inspect(&u->conn, queue, &info, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND;
+	return relmq__queue_inspect(&setup->conn, queue, &info, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND;
 }
 
-bool relmq__setup_note_late_queues(relmq__setup *u)
+bool relmq__setup_note_late_queues(relmq__setup *setup)
 {
 	relmq__vhost_record outbox = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq_code code = relmq__setup_session(u, &err);
-	if (code == RELMQ_OK && !u->dry_run)
-		code = relmq__vhost_read(&u->db, &outbox, &err);
-	bool follows = outbox.former[0] != '\0' && strcmp(outbox.name, u->settings->rabbitmq.vhost) == 0;
-	for (size_t i = 0; follows && code == RELMQ_OK && i < u->rows.count; i++) {
-		const relmq__queue_row *row = &u->rows.all[i];
-		if (strcmp(row->vhost, outbox.former) == 0 && relmq__settings_dlx(u->settings, row->queue) != NULL &&
-		    is_missing(u, row->queue))
-			code = relmq__loss_of_late_move(&u->db, row->queue, &err);
+	relmq_code code = relmq__setup_session(setup, &err);
+	if (code == RELMQ_OK && !setup->dry_run)
+		code = relmq__vhost_read(&setup->db, &outbox, &err);
+	bool follows = outbox.former[0] != '\0' && strcmp(outbox.name, setup->settings->rabbitmq.vhost) == 0;
+	for (size_t i = 0; follows && code == RELMQ_OK && i < setup->rows.count; i++) {
+		const relmq__queue_row *row = &setup->rows.all[i];
+		if (strcmp(row->vhost, outbox.former) == 0 &&
+		    relmq__settings_dlx(setup->settings, row->queue) != NULL && is_missing(setup, row->queue))
+			code = relmq__loss_of_late_move(&setup->db, row->queue, &err);
 	}
 	return relmq__setup_rows_written(code, "the losses", &err);
 }
 
 static relmq_code move_queue(
-    relmq__setup *u, const relmq__queue_row *row, const char *outbox, bool *moved, relmq_error *err)
+    relmq__setup *setup, const relmq__queue_row *row, const char *outbox, bool *moved, relmq_error *err)
 {
 	static const char *const results[] = {
 		[RELMQ__MOVE_WAITS] = "is still in use; let its consumers empty it, and restart them with this file",
@@ -183,35 +183,36 @@ static relmq_code move_queue(
 	char name[RELMQ__QUEUE_NAME_SIZE + RELMQ__VHOST_SIZE + 32], preview[100];
 	int64_t left = 0;
 	relmq__queue_move result = RELMQ__MOVE_DONE;
-	relmq_code code = u->dry_run ? relmq__queue_count_left(&u->db, u->settings, row, &left, err)
-	                             : relmq__queue_move_here(&u->db, u->settings, row, outbox, &result, err);
+	relmq_code code = setup->dry_run
+	    ? relmq__queue_count_left(&setup->db, setup->settings, row, &left, err)
+	    : relmq__queue_move_here(&setup->db, setup->settings, row, outbox, &result, err);
 	(void) snprintf(name, sizeof(name), "%s of the virtual host %s", row->queue, row->vhost);
 	(void) snprintf(
 	    preview, sizeof(preview), "its records move here, and %lld message(s) are left there", (long long) left);
 	if (left < 0)
 		result = RELMQ__MOVE_UNCOUNTED;
 	if (code == RELMQ_OK)
-		relmq__setup_say(u, true, "queue", name, left > 0 ? preview : results[result]);
-	*moved = *moved || (!u->dry_run && result >= RELMQ__MOVE_DONE);
+		relmq__setup_say(setup, true, "queue", name, left > 0 ? preview : results[result]);
+	*moved = *moved || (!setup->dry_run && result >= RELMQ__MOVE_DONE);
 	return code;
 }
 
 /* Without --move-outbox, only the rows of the former virtual host move: elsewhere, a second queue of that name may be
  * in use. A queue that another service consumes moves with that service's file, which has its bindings. */
-static relmq_code move_queues(relmq__setup *u, const relmq__vhost *v, bool *moved, relmq_error *err)
+static relmq_code move_queues(relmq__setup *setup, const relmq__vhost *v, bool *moved, relmq_error *err)
 {
-	const relmq__settings *s = u->settings;
+	const relmq__settings *s = setup->settings;
 	relmq_code code = RELMQ_OK;
-	for (size_t i = 0; code == RELMQ_OK && i < u->rows.count; i++) {
-		const relmq__queue_row *row = &u->rows.all[i];
+	for (size_t i = 0; code == RELMQ_OK && i < setup->rows.count; i++) {
+		const relmq__queue_row *row = &setup->rows.all[i];
 		bool is_left = strcmp(row->vhost, v->record.former) == 0;
-		if (relmq__setup_owns_row(u, row->queue) || !(is_left || u->moves_outbox))
+		if (relmq__setup_owns_row(setup, row->queue) || !(is_left || setup->moves_outbox))
 			continue;
 		if (relmq__settings_consumed(s, row->queue) != NULL ||
 		    (relmq__settings_dlx(s, row->queue) != NULL && row->inbox[0] == '\0'))
-			code = move_queue(u, row, v->name, moved, err);
+			code = move_queue(setup, row, v->name, moved, err);
 		else if (is_left)
-			relmq__setup_say(u, false, "note: queue", row->queue,
+			relmq__setup_say(setup, false, "note: queue", row->queue,
 			    "is still in the old virtual host, and gets no messages:"
 			    " run `relmq setup` with its service's file too");
 	}
@@ -219,31 +220,32 @@ static relmq_code move_queues(relmq__setup *u, const relmq__vhost *v, bool *move
 }
 
 /* The earlier steps have written no counts and no bindings for the rows of another virtual host. */
-static bool complete_rows(relmq__setup *u)
+static bool complete_rows(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq__queue_rows_free(&u->rows);
-	relmq__bindings_free(&u->bindings);
-	return report(relmq__setup_read_rows(u, &err), &err) && relmq__setup_rows(u, true) && relmq__setup_bindings(u);
+	relmq__queue_rows_free(&setup->rows);
+	relmq__bindings_free(&setup->bindings);
+	return report(relmq__setup_read_rows(setup, &err), &err) && relmq__setup_rows(setup, true) &&
+	    relmq__setup_bindings(setup);
 }
 
-bool relmq__setup_vhost(relmq__setup *u)
+bool relmq__setup_vhost(relmq__setup *setup)
 {
 	relmq__vhost v = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool moved = false;
-	relmq_code code = relmq__setup_session(u, &err);
+	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
-		code = relmq__vhost_compare(&u->db, u->settings, &v, &err);
+		code = relmq__vhost_compare(&setup->db, setup->settings, &v, &err);
 	if (code != RELMQ_OK || v.without_broker)
 		return report(code, &err);
-	code = place_outbox(u, &v, &err);
+	code = place_outbox(setup, &v, &err);
 	if (code == RELMQ_OK)
-		code = move_queues(u, &v, &moved, &err);
-	if (code == RELMQ_OK && !u->dry_run && v.record.former[0] != '\0')
-		code = relmq__vhost_forget_former(&u->db, &err);
+		code = move_queues(setup, &v, &moved, &err);
+	if (code == RELMQ_OK && !setup->dry_run && v.record.former[0] != '\0')
+		code = relmq__vhost_forget_former(&setup->db, &err);
 	if (code != RELMQ_OK)
-		return u->moves_outbox ? report(code, &err)
-		                       : relmq__setup_rows_written(code, "the virtual hosts", &err);
-	return !moved || complete_rows(u);
+		return setup->moves_outbox ? report(code, &err)
+		                           : relmq__setup_rows_written(code, "the virtual hosts", &err);
+	return !moved || complete_rows(setup);
 }

@@ -7,65 +7,67 @@
 
 /* Adds to the trace, for each consumer, the first offered place whose state is the one that relmq__where_find()
  * gives. */
-static void choose_places(relmq__traced *m, const relmq__trace_id *id)
+static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
 {
-	relmq__trace_search *s = m->search;
-	for (size_t i = 0; i < m->question_count; i++) {
-		m->questions[i].id = id->bytes;
-		m->questions[i].id_len = id->len;
+	relmq__trace_search *s = traced->search;
+	for (size_t i = 0; i < traced->question_count; i++) {
+		traced->questions[i].id = id->bytes;
+		traced->questions[i].id_len = id->len;
 	}
 	if (s->code == RELMQ_OK)
-		s->code = relmq__where_find(&s->finder, m->questions, m->question_count, false, s->err);
-	for (size_t i = 0; i < m->question_count; i++) {
-		const struct offer *o = m->offers, *end = m->offers + m->offer_count;
-		while (o < end && (o->question != i || o->state != m->questions[i].state))
+		s->code = relmq__where_find(&s->finder, traced->questions, traced->question_count, false, s->err);
+	for (size_t i = 0; i < traced->question_count; i++) {
+		const struct offer *o = traced->offers, *end = traced->offers + traced->offer_count;
+		while (o < end && (o->question != i || o->state != traced->questions[i].state))
 			o++;
 		if (o == end)
 			continue;
-		relmq__trace_add_place(m->trace, &o->place);
-		m->trace->in_broker = m->trace->in_broker || relmq__trace_asks_status(o->place.command);
-		m->sent = false;
+		relmq__trace_add_place(traced->trace, &o->place);
+		traced->trace->in_broker = traced->trace->in_broker || relmq__trace_asks_status(o->place.command);
+		traced->sent = false;
 	}
 }
 
-static void note_missing(relmq__traced *m)
+static void note_missing(relmq__traced *traced)
 {
-	relmq__trace_add_note(m->trace, TEXT("the audit has found %s missing at queue %s", m->id, text(m, 1)));
+	relmq__trace_add_note(
+	    traced->trace, TEXT("the audit has found %s missing at queue %s", traced->id, text(traced, 1)));
 }
 
 /* An event may be done at one subscriber, and lost at another, which then has no row of it. */
-static void read_sought(relmq__traced *m)
+static void read_sought(relmq__traced *traced)
 {
-	relmq__trace_rows(m, note_missing,
+	relmq__trace_rows(traced, note_missing,
 	    TEXT("SELECT '', queue FROM message_sought FORCE INDEX (msg_id) WHERE msg_id = %s AND state = %d LIMIT %d",
-	        m->literal, RELMQ__SOUGHT_MISSING, ROWS_MAX));
+	        traced->literal, RELMQ__SOUGHT_MISSING, ROWS_MAX));
 }
 
 void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 {
 	relmq__trace *t = s->trace;
 	size_t places_before = t->place_count;
-	relmq__traced m = { .search = s, .trace = t };
-	m.id = relmq__trace_printable(t, id->bytes, id->len);
-	m.literal = relmq__trace_literal(t, id->bytes, id->len);
-	m.operand = relmq__trace_operand(t, id->bytes, id->len);
+	relmq__traced traced = { .search = s, .trace = t };
+	traced.id = relmq__trace_printable(t, id->bytes, id->len);
+	traced.literal = relmq__trace_literal(t, id->bytes, id->len);
+	traced.operand = relmq__trace_operand(t, id->bytes, id->len);
 	if (s->finder.has_actions)
-		relmq__trace_actions(&m);
-	relmq__trace_outbox(&m);
+		relmq__trace_actions(&traced);
+	relmq__trace_outbox(&traced);
 	if (s->finder.has_failures)
-		relmq__trace_failures(&m);
-	relmq__trace_parked(&m);
-	relmq__trace_deferred(&m);
-	relmq__trace_inbox(&m);
+		relmq__trace_failures(&traced);
+	relmq__trace_parked(&traced);
+	relmq__trace_deferred(&traced);
+	relmq__trace_inbox(&traced);
 	if (s->has_sought)
-		read_sought(&m);
-	if (m.acted_on != NULL)
-		relmq__trace_offer_recorded(&m);
-	choose_places(&m, id);
-	if (m.sent) {
-		place(&m, "sent",
-		    without_broker(&m) ? "was sent, and no queue has a record of it any more"
-		                       : "was sent: it lies in a queue, a handler has it, or another program took it",
+		read_sought(&traced);
+	if (traced.acted_on != NULL)
+		relmq__trace_offer_recorded(&traced);
+	choose_places(&traced, id);
+	if (traced.sent) {
+		place(&traced, "sent",
+		    without_broker(&traced)
+		        ? "was sent, and no queue has a record of it any more"
+		        : "was sent: it lies in a queue, a handler has it, or another program took it",
 		    RELMQ__TRACE_ASK_STATUS);
 		t->in_broker = true;
 	}

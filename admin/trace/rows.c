@@ -5,25 +5,25 @@
 #include "program/proposal.h"
 
 /* The current row's queue, or "". A row of message_deferred names only its consumer. */
-static const char *queue_of(const relmq__traced *m)
+static const char *queue_of(const relmq__traced *traced)
 {
-	const relmq__queue_rows *rows = &m->search->finder.queues;
-	const relmq__consumer_settings *configured = &m->search->settings->consumer;
-	if (m->queue[0] != '\0')
-		return m->queue;
+	const relmq__queue_rows *rows = &traced->search->finder.queues;
+	const relmq__consumer_settings *configured = &traced->search->settings->consumer;
+	if (traced->queue[0] != '\0')
+		return traced->queue;
 	for (size_t i = 0; i < configured->queue_count; i++)
-		if (strcmp(configured->queues[i].name, m->inbox) == 0)
+		if (strcmp(configured->queues[i].name, traced->inbox) == 0)
 			return configured->queues[i].queue;
 	for (size_t i = 0; i < rows->count; i++)
-		if (strcmp(rows->all[i].inbox, m->inbox) == 0)
+		if (strcmp(rows->all[i].inbox, traced->inbox) == 0)
 			return rows->all[i].queue;
 	return "";
 }
 
 /* Without a queue, the command would take the messages of other queues that have the same id or key. */
-const char *relmq__trace_waiting(const relmq__traced *m, const char *verb, const char *last)
+const char *relmq__trace_waiting(const relmq__traced *traced, const char *verb, const char *last)
 {
-	const char *queue = queue_of(m);
+	const char *queue = queue_of(traced);
 	return queue[0] != '\0' ? TEXT("relmq waiting %s --queue %s%s", verb, relmq__shell_quoted(queue).text, last)
 	                        : RELMQ__TRACE_ASK_STATUS;
 }
@@ -35,31 +35,33 @@ static bool is_about(const relmq__where *w, const char *inbox, const char *queue
 }
 
 void relmq__trace_offer(
-    relmq__traced *m, relmq__where_state is, const char *state, const char *what, const char *command)
+    relmq__traced *traced, relmq__where_state is, const char *state, const char *what, const char *command)
 {
 	size_t i = 0;
-	while (i < m->question_count && !is_about(&m->questions[i], m->inbox, m->queue))
+	while (i < traced->question_count && !is_about(&traced->questions[i], traced->inbox, traced->queue))
 		i++;
-	if (i == CONSUMERS_MAX || m->offer_count == OFFERS_MAX)
+	if (i == CONSUMERS_MAX || traced->offer_count == OFFERS_MAX)
 		return;
-	if (i == m->question_count)
-		m->questions[m->question_count++] = (relmq__where){ .queue = m->queue, .inbox = m->inbox };
-	const char *queue = relmq__trace_printable(m->trace, queue_of(m), strlen(queue_of(m)));
-	m->offers[m->offer_count++] =
-	    (struct offer){ { m->id, m->consumer, state, what, command, "", NULL, queue }, is, i };
+	if (i == traced->question_count)
+		traced->questions[traced->question_count++] =
+		    (relmq__where){ .queue = traced->queue, .inbox = traced->inbox };
+	const char *queue = relmq__trace_printable(traced->trace, queue_of(traced), strlen(queue_of(traced)));
+	traced->offers[traced->offer_count++] =
+	    (struct offer){ { traced->id, traced->consumer, state, what, command, "", NULL, queue }, is, i };
 }
 
-void relmq__trace_rows(relmq__traced *m, void (*read_row)(relmq__traced *m), const char *sql)
+void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *traced), const char *sql)
 {
-	MYSQL_RES *res = relmq__trace_ask(m->search, sql);
-	while (res != NULL && (m->row = mysql_fetch_row(res)) != NULL) {
-		const char *named =
-		    m->row[0][0] != '\0' ? m->row[0] : relmq__finder_inbox(&m->search->finder, m->row[1]);
-		m->lengths = mysql_fetch_lengths(res);
-		m->queue = TEXT("%s", m->row[1]);
-		m->inbox = named != NULL ? TEXT("%s", named) : m->queue;
-		m->consumer = relmq__trace_printable(m->trace, m->inbox, strlen(m->inbox));
-		read_row(m);
+	MYSQL_RES *res = relmq__trace_ask(traced->search, sql);
+	while (res != NULL && (traced->row = mysql_fetch_row(res)) != NULL) {
+		const char *named = traced->row[0][0] != '\0'
+		    ? traced->row[0]
+		    : relmq__finder_inbox(&traced->search->finder, traced->row[1]);
+		traced->lengths = mysql_fetch_lengths(res);
+		traced->queue = TEXT("%s", traced->row[1]);
+		traced->inbox = named != NULL ? TEXT("%s", named) : traced->queue;
+		traced->consumer = relmq__trace_printable(traced->trace, traced->inbox, strlen(traced->inbox));
+		read_row(traced);
 	}
 	mysql_free_result(res);
 }

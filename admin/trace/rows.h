@@ -9,7 +9,7 @@
 #include "base/cell.h"
 
 #define US        RELMQ__TIMESTAMP_US
-#define TEXT(...) relmq__trace_format(m->trace, __VA_ARGS__)
+#define TEXT(...) relmq__trace_format(traced->trace, __VA_ARGS__)
 
 enum {
 	ROWS_MAX = 20 /* rows of one id in the outbox, or in message_parked */,
@@ -42,79 +42,80 @@ typedef struct relmq__traced {
 
 /* --- the current row ------------------------------------------------------------------------- */
 
-static inline int64_t number(const relmq__traced *m, int column)
+static inline int64_t number(const relmq__traced *traced, int column)
 {
-	return m->row[column] != NULL ? strtoll(m->row[column], NULL, 10) : 0;
+	return traced->row[column] != NULL ? strtoll(traced->row[column], NULL, 10) : 0;
 }
 
-static inline const char *text(const relmq__traced *m, int column)
+static inline const char *text(const relmq__traced *traced, int column)
 {
-	return relmq__trace_printable(m->trace, m->row[column], m->lengths[column]);
+	return relmq__trace_printable(traced->trace, traced->row[column], traced->lengths[column]);
 }
 
-static inline const char *word(const relmq__traced *m, int column)
+static inline const char *word(const relmq__traced *traced, int column)
 {
-	return relmq__trace_word(m->trace, m->row[column], m->lengths[column]);
+	return relmq__trace_word(traced->trace, traced->row[column], traced->lengths[column]);
 }
 
-static inline const char *trace_command(const relmq__traced *m, const char *id, size_t len)
+static inline const char *trace_command(const relmq__traced *traced, const char *id, size_t len)
 {
-	return TEXT("relmq trace%s", relmq__trace_operand(m->trace, id, len));
+	return TEXT("relmq trace%s", relmq__trace_operand(traced->trace, id, len));
 }
 
-static inline bool without_broker(const relmq__traced *m)
+static inline bool without_broker(const relmq__traced *traced)
 {
-	return m->search->settings->broker == RELMQ__BROKER_NONE;
+	return traced->search->settings->broker == RELMQ__BROKER_NONE;
 }
 
-static inline bool is_future(const relmq__traced *m, int column)
+static inline bool is_future(const relmq__traced *traced, int column)
 {
-	return number(m, column) > m->search->now_us;
+	return number(traced, column) > traced->search->now_us;
 }
 
 /* The time in a column, relative to now: "in 5m" or "5m ago". */
-static inline const char *when(const relmq__traced *m, int column)
+static inline const char *when(const relmq__traced *traced, int column)
 {
 	char span[RELMQ__AGE_SIZE];
-	relmq__age_text(llabs(number(m, column) - m->search->now_us) / 1000000, span);
-	return is_future(m, column) ? TEXT("in %s", span) : TEXT("%s ago", span);
+	relmq__age_text(llabs(number(traced, column) - traced->search->now_us) / 1000000, span);
+	return is_future(traced, column) ? TEXT("in %s", span) : TEXT("%s ago", span);
 }
 
-static inline const char *due(const relmq__traced *m, int column)
+static inline const char *due(const relmq__traced *traced, int column)
 {
-	return TEXT("%s due %s", is_future(m, column) ? "is" : "was", when(m, column));
+	return TEXT("%s due %s", is_future(traced, column) ? "is" : "was", when(traced, column));
 }
 
-static inline void event(const relmq__traced *m, int column, const char *name, const char *what)
+static inline void event(const relmq__traced *traced, int column, const char *name, const char *what)
 {
-	relmq__trace_add_event(
-	    m->trace, &(relmq__trace_event){ number(m, column), m->id, m->consumer, name, what, "", NULL });
+	relmq__trace_add_event(traced->trace,
+	    &(relmq__trace_event){ number(traced, column), traced->id, traced->consumer, name, what, "", NULL });
 }
 
-static inline void place(const relmq__traced *m, const char *state, const char *what, const char *command)
+static inline void place(const relmq__traced *traced, const char *state, const char *what, const char *command)
 {
-	relmq__trace_add_place(m->trace, &(relmq__trace_place){ m->id, "", state, what, command, .saga = "" });
+	relmq__trace_add_place(
+	    traced->trace, &(relmq__trace_place){ traced->id, "", state, what, command, .saga = "" });
 }
 
 /* --- rows.c ---------------------------------------------------------------------------------- */
 
 /** Calls `read_row` for each row. The first two columns of every statement are the consumer and the queue, or ''. */
-void relmq__trace_rows(relmq__traced *m, void (*read_row)(relmq__traced *m), const char *sql);
+void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *traced), const char *sql);
 /** Notes the place to show for the current row's consumer, if relmq__where_find() later gives the state `is`. */
 void relmq__trace_offer(
-    relmq__traced *m, relmq__where_state is, const char *state, const char *what, const char *command);
+    relmq__traced *traced, relmq__where_state is, const char *state, const char *what, const char *command);
 /** The command `relmq waiting VERB` for the current row's queue. `last` begins with a blank. */
-const char *relmq__trace_waiting(const relmq__traced *m, const char *verb, const char *last);
+const char *relmq__trace_waiting(const relmq__traced *traced, const char *verb, const char *last);
 
 /* --- the readers, in rows_*.c ---------------------------------------------------------------- */
 
-void relmq__trace_actions(relmq__traced *m);
-void relmq__trace_outbox(relmq__traced *m);
-void relmq__trace_failures(relmq__traced *m);
-void relmq__trace_parked(relmq__traced *m);
-void relmq__trace_deferred(relmq__traced *m);
-void relmq__trace_inbox(relmq__traced *m);
+void relmq__trace_actions(relmq__traced *traced);
+void relmq__trace_outbox(relmq__traced *traced);
+void relmq__trace_failures(relmq__traced *traced);
+void relmq__trace_parked(relmq__traced *traced);
+void relmq__trace_deferred(relmq__traced *traced);
+void relmq__trace_inbox(relmq__traced *traced);
 /** For a message that only the record of actions knows. Call after all readers, if `acted_on` is set. */
-void relmq__trace_offer_recorded(relmq__traced *m);
+void relmq__trace_offer_recorded(relmq__traced *traced);
 
 #endif

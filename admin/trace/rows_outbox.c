@@ -19,88 +19,91 @@ enum {
 	O_HOLDER
 };
 
-static void place_behind(const relmq__traced *m)
+static void place_behind(const relmq__traced *traced)
 {
-	MYSQL_RES *res = relmq__trace_ask(m->search,
+	MYSQL_RES *res = relmq__trace_ask(traced->search,
 	    TEXT("SELECT IF(status = %d, 'failed', 'pending'), msg_id FROM message_outbox WHERE id = %s", RELMQ__FAILED,
-	        text(m, O_HOLDER)));
+	        text(traced, O_HOLDER)));
 	MYSQL_ROW holder = res != NULL ? mysql_fetch_row(res) : NULL;
 	if (holder != NULL)
-		place(m, "behind",
-		    TEXT("waits in the outbox behind the %s row %s of its key", holder[0], text(m, O_HOLDER)),
-		    trace_command(m, holder[1], mysql_fetch_lengths(res)[1]));
+		place(traced, "behind",
+		    TEXT("waits in the outbox behind the %s row %s of its key", holder[0], text(traced, O_HOLDER)),
+		    trace_command(traced, holder[1], mysql_fetch_lengths(res)[1]));
 	mysql_free_result(res);
 }
 
 /* Proposes a retry for a refused row. For an abandoned one that is a dry run: a person may have skipped the row on
  * purpose. If the destination does not exist, a retry would be refused again, so the cause is explained instead. */
-static void place_refused_row(const relmq__traced *m, const char *state, const char *what)
+static void place_refused_row(const relmq__traced *traced, const char *state, const char *what)
 {
-	relmq__trace_search *s = m->search;
-	bool abandoned = number(m, O_STATUS) == RELMQ__ABANDONED;
-	const char *filters = TEXT(" --key %s --exchange %s --routing-key %s --msg-id %s", word(m, O_KEY),
-	    word(m, O_EXCHANGE), word(m, O_ROUTING), word(m, O_ID));
-	if (m->row[O_ERROR] == NULL || !relmq__is_no_route(m->row[O_ERROR]) || s->code != RELMQ_OK) {
-		place(m, state, what,
+	relmq__trace_search *s = traced->search;
+	bool abandoned = number(traced, O_STATUS) == RELMQ__ABANDONED;
+	const char *filters = TEXT(" --key %s --exchange %s --routing-key %s --msg-id %s", word(traced, O_KEY),
+	    word(traced, O_EXCHANGE), word(traced, O_ROUTING), word(traced, O_ID));
+	if (traced->row[O_ERROR] == NULL || !relmq__is_no_route(traced->row[O_ERROR]) || s->code != RELMQ_OK) {
+		place(traced, state, what,
 		    abandoned ? TEXT("relmq outbox retry --all --status abandoned%s", filters)
-		              : TEXT("relmq outbox retry %s", text(m, O_ROW)));
+		              : TEXT("relmq outbox retry %s", text(traced, O_ROW)));
 		return;
 	}
 	relmq__buf why = { 0 }, command = { 0 };
 	relmq__bindings bindings;
-	const relmq__no_route n = { s->settings, &s->finder.queues, &bindings, m->row[O_EXCHANGE], m->row[O_ROUTING],
-		m->row[O_ERROR], filters, abandoned };
+	const relmq__no_route n = { s->settings, &s->finder.queues, &bindings, traced->row[O_EXCHANGE],
+		traced->row[O_ROUTING], traced->row[O_ERROR], filters, abandoned };
 	s->code = relmq__bindings_read(s->db, s->settings, &bindings, s->err);
 	relmq__no_route_explain(&n, &why, &command);
 	relmq__bindings_free(&bindings);
-	const char *cause = relmq__trace_take(m->trace, &why);
-	place(m, state, TEXT("%s; %s", what, relmq__trace_printable(m->trace, cause, strlen(cause))),
-	    command.len > 0 ? relmq__trace_take(m->trace, &command) : TEXT("relmq outbox show %s", text(m, O_ROW)));
+	const char *cause = relmq__trace_take(traced->trace, &why);
+	place(traced, state, TEXT("%s; %s", what, relmq__trace_printable(traced->trace, cause, strlen(cause))),
+	    command.len > 0 ? relmq__trace_take(traced->trace, &command)
+	                    : TEXT("relmq outbox show %s", text(traced, O_ROW)));
 }
 
-static void read_outbox_row(relmq__traced *m)
+static void read_outbox_row(relmq__traced *traced)
 {
-	const char *to = m->lengths[O_EXCHANGE] > 0 ? TEXT("exchange %s, routing key", text(m, O_EXCHANGE)) : "queue";
-	event(m, O_CREATED, "written",
-	    TEXT("outbox row %s for %s %s%s%s", text(m, O_ROW), to, text(m, O_ROUTING),
-	        m->lengths[O_KEY] > 0 ? ", key " : "", text(m, O_KEY)));
-	int64_t status = number(m, O_STATUS);
+	const char *to =
+	    traced->lengths[O_EXCHANGE] > 0 ? TEXT("exchange %s, routing key", text(traced, O_EXCHANGE)) : "queue";
+	event(traced, O_CREATED, "written",
+	    TEXT("outbox row %s for %s %s%s%s", text(traced, O_ROW), to, text(traced, O_ROUTING),
+	        traced->lengths[O_KEY] > 0 ? ", key " : "", text(traced, O_KEY)));
+	int64_t status = number(traced, O_STATUS);
 	if (status == RELMQ__FAILED)
-		event(m, O_UPDATED, "refused", TEXT("%s time(s): %s", text(m, O_REFUSALS), text(m, O_ERROR)));
-	if (m->row[O_HOLDER] != NULL && m->search->settings->publisher.ordering != RELMQ__ORDER_NONE) {
-		place_behind(m);
-	} else if (status == RELMQ__SENT && strcmp(text(m, O_ERROR), RELMQ__DROPPED_ERROR) == 0) {
-		place(m, "dropped", "had no subscriber, and was dropped as publisher.unroutable says", "");
+		event(traced, O_UPDATED, "refused",
+		    TEXT("%s time(s): %s", text(traced, O_REFUSALS), text(traced, O_ERROR)));
+	if (traced->row[O_HOLDER] != NULL && traced->search->settings->publisher.ordering != RELMQ__ORDER_NONE) {
+		place_behind(traced);
+	} else if (status == RELMQ__SENT && strcmp(text(traced, O_ERROR), RELMQ__DROPPED_ERROR) == 0) {
+		place(traced, "dropped", "had no subscriber, and was dropped as publisher.unroutable says", "");
 	} else if (status == RELMQ__SENT) {
-		event(m, O_UPDATED, "sent",
-		    without_broker(m) ? "the relay passed the message on" : "the broker confirmed the message");
-		m->sent = true;
+		event(traced, O_UPDATED, "sent",
+		    without_broker(traced) ? "the relay passed the message on" : "the broker confirmed the message");
+		traced->sent = true;
 	} else if (status == RELMQ__FAILED) {
-		place_refused_row(
-		    m, "refused", TEXT("waits in the outbox after a refusal; the next attempt %s", due(m, O_NEXT)));
+		place_refused_row(traced, "refused",
+		    TEXT("waits in the outbox after a refusal; the next attempt %s", due(traced, O_NEXT)));
 	} else if (status == RELMQ__ABANDONED) {
-		event(m, O_UPDATED, "abandoned", text(m, O_ERROR));
-		place_refused_row(m, "abandoned", "is abandoned in the outbox; no relay will send it");
+		event(traced, O_UPDATED, "abandoned", text(traced, O_ERROR));
+		place_refused_row(traced, "abandoned", "is abandoned in the outbox; no relay will send it");
 	} else if (status == RELMQ__SCHEDULED) {
-		place(m, "scheduled", TEXT("is scheduled in the outbox, and %s", due(m, O_NEXT)),
-		    is_future(m, O_NEXT) ? "" : RELMQ__TRACE_ASK_STATUS);
-	} else if (relmq__destination_is_paused(m->search->db, m->row[O_EXCHANGE], m->row[O_ROUTING])) {
-		place(m, "paused", "waits in the outbox, because the relay has paused its destination",
+		place(traced, "scheduled", TEXT("is scheduled in the outbox, and %s", due(traced, O_NEXT)),
+		    is_future(traced, O_NEXT) ? "" : RELMQ__TRACE_ASK_STATUS);
+	} else if (relmq__destination_is_paused(traced->search->db, traced->row[O_EXCHANGE], traced->row[O_ROUTING])) {
+		place(traced, "paused", "waits in the outbox, because the relay has paused its destination",
 		    RELMQ__TRACE_ASK_STATUS);
 	} else {
-		place(m, "pending", TEXT("waits in the outbox for a relay; written %s", when(m, O_CREATED)),
+		place(traced, "pending", TEXT("waits in the outbox for a relay; written %s", when(traced, O_CREATED)),
 		    RELMQ__TRACE_ASK_STATUS);
 	}
 }
 
 /* A prefix may match a hundred keys, so only a trace of few keys seeks PENDING holders. */
-void relmq__trace_outbox(relmq__traced *m)
+void relmq__trace_outbox(relmq__traced *traced)
 {
-	relmq__trace_rows(m, read_outbox_row,
+	relmq__trace_rows(traced, read_outbox_row,
 	    TEXT("SELECT '', '', id, msg_id, status, exchange, routing_key, business_key, retry_count, last_error,"
 	         " %s, %s, %s, %s"
 	         " FROM message_outbox o FORCE INDEX (%s) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
 	        US("created_at"), US("updated_at"), US("next_retry_at"),
-	        m->search->few_keys ? RELMQ__HOLDER("TRUE") : RELMQ__HOLDER("FALSE"), m->search->msg_id_index,
-	        m->literal, ROWS_MAX));
+	        traced->search->few_keys ? RELMQ__HOLDER("TRUE") : RELMQ__HOLDER("FALSE"), traced->search->msg_id_index,
+	        traced->literal, ROWS_MAX));
 }

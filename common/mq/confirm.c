@@ -5,78 +5,78 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool relmq__confirms_init(relmq__confirms *w, size_t capacity)
+bool relmq__confirms_init(relmq__confirms *c, size_t capacity)
 {
 	/* Four times the capacity: publishing goes on behind a tag whose confirm is late. */
 	size_t size = 16;
 	while (size < capacity * 4)
 		size *= 2;
-	memset(w, 0, sizeof(*w));
-	w->slots = calloc(size, sizeof(*w->slots));
-	w->mask = size - 1;
-	w->base = w->next = 1;
-	return w->slots != NULL;
+	memset(c, 0, sizeof(*c));
+	c->slots = calloc(size, sizeof(*c->slots));
+	c->mask = size - 1;
+	c->base = c->next = 1;
+	return c->slots != NULL;
 }
 
-void relmq__confirms_free(relmq__confirms *w)
+void relmq__confirms_free(relmq__confirms *c)
 {
-	free(w->slots);
-	memset(w, 0, sizeof(*w));
+	free(c->slots);
+	memset(c, 0, sizeof(*c));
 }
 
-bool relmq__confirms_full(const relmq__confirms *w)
+bool relmq__confirms_full(const relmq__confirms *c)
 {
-	return w->next - w->base > w->mask;
+	return c->next - c->base > c->mask;
 }
 
-uint64_t relmq__confirms_add(relmq__confirms *w, void *item)
+uint64_t relmq__confirms_add(relmq__confirms *c, void *item)
 {
-	assert(item != NULL && !relmq__confirms_full(w));
-	w->slots[w->next & w->mask] = item;
-	w->count++;
-	return w->next++;
+	assert(item != NULL && !relmq__confirms_full(c));
+	c->slots[c->next & c->mask] = item;
+	c->count++;
+	return c->next++;
 }
 
-static void settle_one(relmq__confirms *w, uint64_t tag, bool ack, relmq__settle_fn fn, void *arg)
+static void settle_one(relmq__confirms *c, uint64_t tag, bool ack, relmq__settle_fn fn, void *arg)
 {
-	void *item = w->slots[tag & w->mask];
+	void *item = c->slots[tag & c->mask];
 	if (item == NULL)
 		return;
-	w->slots[tag & w->mask] = NULL;
-	w->count--;
+	c->slots[tag & c->mask] = NULL;
+	c->count--;
 	fn(arg, item, ack);
 }
 
-void relmq__confirms_settle(relmq__confirms *w, uint64_t tag, bool multiple, bool ack, relmq__settle_fn fn, void *arg)
+void relmq__confirms_settle(relmq__confirms *c, uint64_t tag, bool multiple, bool ack, relmq__settle_fn fn, void *arg)
 {
 	if (tag == 0 && multiple)
-		tag = w->next - 1; /* in AMQP this means all tags */
-	if (tag >= w->next || (!multiple && tag < w->base))
+		tag = c->next - 1; /* in AMQP this means all tags */
+	if (tag >= c->next || (!multiple && tag < c->base))
 		return; /* an unused tag: a broken peer must not corrupt the window */
 	if (multiple) {
-		for (uint64_t t = w->base; t <= tag; t++)
-			settle_one(w, t, ack, fn, arg);
+		for (uint64_t t = c->base; t <= tag; t++)
+			settle_one(c, t, ack, fn, arg);
 	} else {
-		settle_one(w, tag, ack, fn, arg);
+		settle_one(c, tag, ack, fn, arg);
 	}
-	while (w->base < w->next && w->slots[w->base & w->mask] == NULL)
-		w->base++;
+	while (c->base < c->next && c->slots[c->base & c->mask] == NULL)
+		c->base++;
 }
 
-void *relmq__confirms_next(const relmq__confirms *w, uint64_t *tag)
+void *relmq__confirms_next(const relmq__confirms *c, uint64_t *tag)
 {
-	for (uint64_t t = *tag > w->base ? *tag : w->base; t < w->next; t++) {
-		if (w->slots[t & w->mask] != NULL) {
+	for (uint64_t t = *tag > c->base ? *tag : c->base; t < c->next; t++) {
+		if (c->slots[t & c->mask] != NULL) {
 			*tag = t + 1;
-			return w->slots[t & w->mask];
+			return c->slots[t & c->mask];
 		}
 	}
 	return NULL;
 }
 
-void relmq__confirms_reset(relmq__confirms *w)
+void relmq__confirms_reset(relmq__confirms *c)
 {
-	memset(w->slots, 0, (w->mask + 1) * sizeof(*w->slots));
-	w->base = w->next = 1;
-	w->count = 0;
+	memset(c->slots, 0, (c->mask + 1) * sizeof(*c->slots));
+	c->base = c->next = 1;
+	c->count = 0;
 }

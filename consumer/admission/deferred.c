@@ -25,11 +25,11 @@ static const int64_t behind = -1;        /* as a delay: the row has no due time,
 static const int64_t if_leading = 0;     /* as a delay: the row is due at once if the delivery leads its key */
 static const int64_t locked = INT64_MAX; /* as not_before_ms: the list is locked; back_off() sets a time */
 
-void relmq__deferred_free(relmq__deferred *t)
+void relmq__deferred_free(relmq__deferred *deferred)
 {
-	relmq__buf_free(&t->sql);
-	relmq__deferred_table_free(&t->table);
-	relmq__multi_query_free(&t->multi);
+	relmq__buf_free(&deferred->sql);
+	relmq__deferred_table_free(&deferred->table);
+	relmq__multi_query_free(&deferred->multi);
 }
 
 static void add_where(relmq__buf *sql, const relmq_delivery *d)
@@ -43,7 +43,7 @@ static void add_where(relmq__buf *sql, const relmq_delivery *d)
 
 /* Adds the delivery to the INSERT. Reads a body from its file into a copy, because the body of an open call must stay
  * where it is. */
-static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_ms, bool with_history)
+static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t delay_ms, bool with_history)
 {
 	bool tried = delay_ms > 0; /* false: the message has used no attempt, and only waits */
 	bool leads = delay_ms == if_leading && d->deferral.leads;
@@ -68,30 +68,30 @@ static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_m
 		    : pause_ms > 0 ? pause_ms
 		                   : 0,
 		.tries = &tries };
-	if (!in_file || (copy != NULL && relmq__bodies_read(t->bodies, d, 0, copy, len)))
-		relmq__deferred_table_add(&t->table, &row);
+	if (!in_file || (copy != NULL && relmq__bodies_read(deferred->bodies, d, 0, copy, len)))
+		relmq__deferred_table_add(&deferred->table, &row);
 	else
-		t->table.sql.failed = true;
+		deferred->table.sql.failed = true;
 	free(copy);
 }
 
 /* Reads the payload hashes of the existing rows that some deliveries were copies of. Such a delivery does not count as
  * overtaken, because the row has kept its message's place. */
-static relmq_code read_hashes(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err)
+static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	relmq__buf_reset(&t->sql);
+	relmq__buf_reset(&deferred->sql);
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t id = relmq__delivery_id_bytes(ds[i]);
-		relmq__buf_addf(&t->sql,
+		relmq__buf_addf(&deferred->sql,
 		    "%sSELECT %zu, " RELMQ__PAYLOAD_HASH_SQL " FROM message_deferred"
 		    " WHERE copies > 0 AND consumer = ",
 		    i > 0 ? " UNION ALL " : "", i);
-		relmq__sql_bytes(&t->sql, ds[i]->consumer, strlen(ds[i]->consumer));
-		relmq__buf_adds(&t->sql, " AND msg_id = ");
-		relmq__sql_bytes(&t->sql, id.bytes, id.len);
+		relmq__sql_bytes(&deferred->sql, ds[i]->consumer, strlen(ds[i]->consumer));
+		relmq__buf_adds(&deferred->sql, " AND msg_id = ");
+		relmq__sql_bytes(&deferred->sql, id.bytes, id.len);
 	}
-	relmq_code code = relmq__db_ask(t->db, &t->sql, &res, err);
+	relmq_code code = relmq__db_ask(deferred->db, &deferred->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		size_t i = strtoul(row[0], NULL, 10);
 		if (i >= n)
@@ -104,23 +104,24 @@ static relmq_code read_hashes(relmq__deferred *t, relmq_delivery *const *ds, siz
 }
 
 /* Inserts the rows. A copy of an existing row only raises `copies`: see held_keys/deferred_keys_settle.c. */
-static relmq_code insert(relmq__deferred *t, relmq_delivery *const *ds, size_t n, int64_t delay_ms, relmq_error *err)
+static relmq_code insert(
+    relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, int64_t delay_ms, relmq_error *err)
 {
-	relmq__buf *sql = &t->table.sql;
+	relmq__buf *sql = &deferred->table.sql;
 	relmq_code code = RELMQ_OK;
 	bool with_history = false;
 	for (size_t i = 0; i < n && !with_history; i++)
-		with_history = ds[i]->history.waits && atomic_load(t->keeps_history);
+		with_history = ds[i]->history.waits && atomic_load(deferred->keeps_history);
 	for (size_t i = 0; i < n && code == RELMQ_OK;) {
 		size_t from = i;
 		uint64_t affected = 0; /* the upsert counts a copy of an existing row as two */
 		relmq__buf_reset(sql);
 		for (; i < n && (i == from || sql->len + 2 * ds[i]->msg->body.len < STATEMENT_BYTES); i++)
-			add_row(t, ds[i], delay_ms, with_history);
-		relmq__deferred_table_or_join(&t->table);
-		code = relmq__db_run_short_wait(t->db, sql, &affected, err);
-		if (code == RELMQ_OK && affected > i - from && t->db->has_payload_hash)
-			code = read_hashes(t, ds + from, i - from, err);
+			add_row(deferred, ds[i], delay_ms, with_history);
+		relmq__deferred_table_or_join(&deferred->table);
+		code = relmq__db_run_short_wait(deferred->db, sql, &affected, err);
+		if (code == RELMQ_OK && affected > i - from && deferred->db->has_payload_hash)
+			code = read_hashes(deferred, ds + from, i - from, err);
 	}
 	relmq__buf_trim(sql, STATEMENT_BYTES);
 	return code;
@@ -136,22 +137,22 @@ static void refuse(relmq_delivery *d, const char *why)
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }
 
-relmq_code relmq__deferred_prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__deferred_prepare(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
 {
 	size_t size = 2 * (d->msg->body.len + relmq__props_size(&d->msg->props) + RELMQ__REASON_MAX) + ROW_BYTES;
-	relmq_code code = relmq__db_check_size(t->db, size, err);
+	relmq_code code = relmq__db_check_size(deferred->db, size, err);
 	if (code != RELMQ_OK || d->deferral.prepared)
 		return code;
 	d->deferral.prepared = relmq__ladder_note_origin(d->msg, d->queue);
 	return d->deferral.prepared ? code : relmq__fail_nomem(err);
 }
 
-relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err)
+relmq_code relmq__deferred_write(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
-	relmq_code code = relmq__db_begin(t->db, err);
+	relmq_code code = relmq__db_begin(deferred->db, err);
 	if (code == RELMQ_OK)
-		code = insert(t, ds, n, if_leading, err);
-	return relmq__db_finish(t->db, code, err);
+		code = insert(deferred, ds, n, if_leading, err);
+	return relmq__db_finish(deferred->db, code, err);
 }
 
 /* --- scanning -------------------------------------------------------------------------------- */
@@ -161,14 +162,15 @@ bool relmq__deferred_may_follow(const relmq_delivery *d)
 	return d->row.key_batch == NULL && relmq__delivery_order_key(d).len > 0;
 }
 
-relmq_code relmq__deferred_count(relmq__deferred *t, const char *consumer, int64_t max, int64_t *rows, relmq_error *err)
+relmq_code relmq__deferred_count(
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq_error *err)
 {
-	relmq__buf_reset(&t->sql);
-	relmq__buf_addf(
-	    &t->sql, "%sSELECT 1 FROM message_deferred WHERE consumer = ", max > 1 ? "SELECT COUNT(*) FROM (" : "");
-	relmq__sql_bytes(&t->sql, consumer, strlen(consumer));
-	relmq__buf_addf(&t->sql, " LIMIT %lld%s", (long long) max, max > 1 ? ") d" : "");
-	return relmq__db_number(t->db, 0, rows, err, "%s", relmq__buf_text(&t->sql));
+	relmq__buf_reset(&deferred->sql);
+	relmq__buf_addf(&deferred->sql,
+	    "%sSELECT 1 FROM message_deferred WHERE consumer = ", max > 1 ? "SELECT COUNT(*) FROM (" : "");
+	relmq__sql_bytes(&deferred->sql, consumer, strlen(consumer));
+	relmq__buf_addf(&deferred->sql, " LIMIT %lld%s", (long long) max, max > 1 ? ") d" : "");
+	return relmq__db_number(deferred->db, 0, rows, err, "%s", relmq__buf_text(&deferred->sql));
 }
 
 /* ~0 + TRUE overflows, which is an error in every sql_mode. */
@@ -183,31 +185,31 @@ void relmq__deferred_build_guard(relmq__buf *sql, const relmq_delivery *d)
 }
 
 /* One index lookup for each key, however long its list is. */
-static void build_find(relmq__deferred *t, relmq_delivery *const *ds, size_t n)
+static void build_find(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n)
 {
-	relmq__buf_reset(&t->sql);
-	relmq__list_begin(&t->sql, "SELECT j.i FROM");
+	relmq__buf_reset(&deferred->sql);
+	relmq__list_begin(&deferred->sql, "SELECT j.i FROM");
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t key = relmq__delivery_list_key(ds[i]);
 		if (!relmq__deferred_may_follow(ds[i]))
 			continue;
-		relmq__list_row(&t->sql);
-		relmq__list_number(&t->sql, i);
-		relmq__list_bytes(&t->sql, key.bytes, key.len);
+		relmq__list_row(&deferred->sql);
+		relmq__list_number(&deferred->sql, i);
+		relmq__list_bytes(&deferred->sql, key.bytes, key.len);
 	}
 	relmq__list_end(
-	    &t->sql, "i INT, k VARCHAR(510)", " WHERE (SELECT 1 FROM message_deferred d FORCE INDEX (PRIMARY)");
-	add_where(&t->sql, ds[0]);
-	relmq__buf_adds(&t->sql, "UNHEX(j.k) LIMIT 1) = 1 ORDER BY j.i");
+	    &deferred->sql, "i INT, k VARCHAR(510)", " WHERE (SELECT 1 FROM message_deferred d FORCE INDEX (PRIMARY)");
+	add_where(&deferred->sql, ds[0]);
+	relmq__buf_adds(&deferred->sql, "UNHEX(j.k) LIMIT 1) = 1 ORDER BY j.i");
 }
 
 /* Lists, in order, the deliveries whose key seems to have a list, and moves them to JOINING. */
-static relmq_code find_held(
-    relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_delivery **found, size_t *count, relmq_error *err)
+static relmq_code find_held(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq_delivery **found,
+    size_t *count, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	build_find(t, ds, n);
-	relmq_code code = relmq__db_ask(t->db, &t->sql, &res, err);
+	build_find(deferred, ds, n);
+	relmq_code code = relmq__db_ask(deferred->db, &deferred->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		size_t i = strtoul(row[0], NULL, 10);
 		if (i >= n || *count == n)
@@ -232,27 +234,28 @@ static int by_key(const void *a, const void *b)
 
 /* Asks in one round trip whether each key of the sorted deliveries has a row. `how` is the SELECT's locking clause, or
  * "". Moves the deliveries for which no row is found to the front, and counts them in *n. */
-static relmq_code find_rows(relmq__deferred *t, relmq_delivery **sorted, size_t *n, const char *how, relmq_error *err)
+static relmq_code find_rows(
+    relmq__deferred *deferred, relmq_delivery **sorted, size_t *n, const char *how, relmq_error *err)
 {
-	size_t next = t->multi.count, missing = 0;
+	size_t next = deferred->multi.count, missing = 0;
 	for (size_t i = 0; i < *n; i++) {
 		amqp_bytes_t key = relmq__delivery_list_key(sorted[i]);
 		if (i > 0 && by_key(&sorted[i - 1], &sorted[i]) == 0)
 			continue;
-		relmq__buf_reset(&t->sql);
-		relmq__buf_adds(&t->sql, "SELECT 1 FROM message_deferred");
-		add_where(&t->sql, sorted[i]);
-		relmq__sql_bytes(&t->sql, key.bytes, key.len);
-		relmq__buf_addf(&t->sql, " ORDER BY position DESC LIMIT 1%s", how);
-		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_ROWS);
+		relmq__buf_reset(&deferred->sql);
+		relmq__buf_adds(&deferred->sql, "SELECT 1 FROM message_deferred");
+		add_where(&deferred->sql, sorted[i]);
+		relmq__sql_bytes(&deferred->sql, key.bytes, key.len);
+		relmq__buf_addf(&deferred->sql, " ORDER BY position DESC LIMIT 1%s", how);
+		(void) relmq__multi_query_add(&deferred->multi, &deferred->sql, RELMQ__MULTI_ROWS);
 	}
-	relmq_code code = relmq__multi_query_run(t->db, &t->multi, err);
+	relmq_code code = relmq__multi_query_run(deferred->db, &deferred->multi, err);
 	bool there = false;
 	relmq_delivery *before = NULL;
 	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
 		relmq_delivery *d = sorted[i];
 		if (before == NULL || by_key(&before, &d) != 0)
-			there = mysql_num_rows(t->multi.results[next++].rows) > 0;
+			there = mysql_num_rows(deferred->multi.results[next++].rows) > 0;
 		before = d;
 		if (there)
 			continue;
@@ -268,19 +271,19 @@ static relmq_code find_rows(relmq__deferred *t, relmq_delivery **sorted, size_t 
  *
  * A delivery whose list has ended is QUEUED again. If all rows are locked, another session is removing them or was left
  * open. Then the delivery tries again later, and other keys go on. */
-static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, size_t n, relmq_error *err)
+static relmq_code hold_lists(relmq__deferred *deferred, relmq_delivery *const *found, size_t n, relmq_error *err)
 {
 	relmq_delivery **sorted = malloc(n * sizeof(*sorted));
 	if (sorted == NULL)
 		return relmq__fail_nomem(err);
 	memcpy(sorted, found, n * sizeof(*sorted));
 	qsort(sorted, n, sizeof(*sorted), by_key);
-	relmq__multi_query_begin(&t->multi);
+	relmq__multi_query_begin(&deferred->multi);
 	size_t unlocked = n;
-	relmq_code code = find_rows(t, sorted, &unlocked, " FOR UPDATE SKIP LOCKED", err);
+	relmq_code code = find_rows(deferred, sorted, &unlocked, " FOR UPDATE SKIP LOCKED", err);
 	size_t ended = unlocked;
 	if (code == RELMQ_OK)
-		code = find_rows(t, sorted, &ended, "", err);
+		code = find_rows(deferred, sorted, &ended, "", err);
 	for (size_t i = 0; i < unlocked && code == RELMQ_OK; i++) {
 		relmq__delivery_move(sorted[i], RELMQ__DELIVERY_QUEUED);
 		if (i < ended)
@@ -288,17 +291,17 @@ static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, s
 		sorted[i]->not_before_ms = locked;
 		RELMQ_FAIL_POINT("consumer.list_locked");
 	}
-	relmq__multi_query_reset(&t->multi);
+	relmq__multi_query_reset(&deferred->multi);
 	free(sorted);
 	return code;
 }
 
 /* Prepares ds[0] for its row. If the table cannot take the message, it is parked if its key is held. Otherwise it waits
  * in the worker until its key's list has ended, and so do the later messages of its key. */
-static relmq_code prepare_first(relmq__deferred *t, relmq_delivery **ds, size_t n, relmq_error *err)
+static relmq_code prepare_first(relmq__deferred *deferred, relmq_delivery **ds, size_t n, relmq_error *err)
 {
 	bool holds = ds[0]->key.on_retry == RELMQ__WAITS_WITH_KEY;
-	relmq_code code = t->full && !holds ? RELMQ_ETOOBIG : relmq__deferred_prepare(t, ds[0], err);
+	relmq_code code = deferred->full && !holds ? RELMQ_ETOOBIG : relmq__deferred_prepare(deferred, ds[0], err);
 	if (code != RELMQ_ETOOBIG)
 		return code;
 	if (holds)
@@ -313,33 +316,33 @@ static relmq_code prepare_first(relmq__deferred *t, relmq_delivery **ds, size_t 
 	return RELMQ_OK;
 }
 
-static relmq_code append(relmq__deferred *t, relmq_delivery **found, size_t n, relmq_error *err)
+static relmq_code append(relmq__deferred *deferred, relmq_delivery **found, size_t n, relmq_error *err)
 {
 	size_t count = 0;
-	relmq_code code = hold_lists(t, found, n, err);
+	relmq_code code = hold_lists(deferred, found, n, err);
 	for (size_t i = 0; i < n && code == RELMQ_OK; i++) {
 		if (found[i]->state != RELMQ__DELIVERY_JOINING)
 			continue;
-		code = prepare_first(t, found + i, n - i, err);
+		code = prepare_first(deferred, found + i, n - i, err);
 		if (found[i]->state == RELMQ__DELIVERY_JOINING)
 			found[count++] = found[i];
 	}
 	if (code == RELMQ_OK)
-		code = insert(t, found, count, behind, err);
-	code = relmq__db_finish(t->db, code, err);
+		code = insert(deferred, found, count, behind, err);
+	code = relmq__db_finish(deferred->db, code, err);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		relmq__delivery_move(found[i], RELMQ__DELIVERY_DEFERRED);
 	return code;
 }
 
 /* Takes the duplicates out of `found`: a message whose id is DONE needs no place in a list. */
-static relmq_code leave_out_known(relmq__deferred *t, relmq_delivery **found, size_t *n, relmq_error *err)
+static relmq_code leave_out_known(relmq__deferred *deferred, relmq_delivery **found, size_t *n, relmq_error *err)
 {
 	size_t count = 0;
 	relmq__inbox_state *states = malloc(*n * sizeof(*states));
 	if (states == NULL)
 		return relmq__fail_nomem(err);
-	relmq_code code = relmq__inbox_known(t->db, &t->sql, found, *n, states, err);
+	relmq_code code = relmq__inbox_known(deferred->db, &deferred->sql, found, *n, states, err);
 	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
 		if (states[i] == RELMQ__INBOX_DONE)
 			relmq__delivery_move(found[i], RELMQ__DELIVERY_DUPLICATE);
@@ -388,26 +391,26 @@ static size_t to_front(relmq_delivery **ds, size_t n, bool (*is_one)(const relmq
 	return count;
 }
 
-static relmq_code follow(relmq__deferred *t, relmq_delivery **ds, size_t n, relmq_error *err)
+static relmq_code follow(relmq__deferred *deferred, relmq_delivery **ds, size_t n, relmq_error *err)
 {
 	size_t count = 0;
 	relmq_delivery **found = malloc(n * sizeof(*found));
 	if (found == NULL)
 		return relmq__fail_nomem(err);
-	relmq_code code = find_held(t, ds, n, found, &count, err);
+	relmq_code code = find_held(deferred, ds, n, found, &count, err);
 	if (code == RELMQ_OK && count > 0)
-		code = leave_out_known(t, found, &count, err);
+		code = leave_out_known(deferred, found, &count, err);
 	if (code == RELMQ_OK && count > 0)
-		code = append(t, found, count, err);
+		code = append(deferred, found, count, err);
 	free(found);
 	return code;
 }
 
 /* Delays the deliveries that met a locked list or a conflict. The pause starts now, and is as long as all such tries
  * have cost since other deliveries last ran. Otherwise one of them would always be due, and no other would run. */
-static void back_off(relmq__deferred *t, relmq_delivery **ds, size_t n, bool conflict)
+static void back_off(relmq__deferred *deferred, relmq_delivery **ds, size_t n, bool conflict)
 {
-	int64_t pause_ms = t->cost_ms + PAUSE_MS;
+	int64_t pause_ms = deferred->cost_ms + PAUSE_MS;
 	if (pause_ms > PAUSE_MAX_MS)
 		pause_ms = PAUSE_MAX_MS;
 	for (size_t i = 0; i < n; i++)
@@ -416,24 +419,24 @@ static void back_off(relmq__deferred *t, relmq_delivery **ds, size_t n, bool con
 }
 
 relmq_code relmq__deferred_follow(
-    relmq__deferred *t, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err)
+    relmq__deferred *deferred, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err)
 {
 	int64_t rows = 0, began_ms = relmq__now_ms();
 	*settled = 0;
 	*unheld = n;
 	if (!clear_reasons(ds, n))
 		return RELMQ_OK;
-	relmq_code code = relmq__deferred_count(t, ds[0]->consumer, 1, &rows, err);
-	t->saw_no_lists = code == RELMQ_OK && rows == 0;
+	relmq_code code = relmq__deferred_count(deferred, ds[0]->consumer, 1, &rows, err);
+	deferred->saw_no_lists = code == RELMQ_OK && rows == 0;
 	if (code != RELMQ_OK || rows == 0) /* usually no key is held, and one short query shows that */
 		return code;
-	code = follow(t, ds, n, err);
-	bool conflict = code == RELMQ_EDB && t->db->class == RELMQ__DB_RETRY_TX;
+	code = follow(deferred, ds, n, err);
+	bool conflict = code == RELMQ_EDB && deferred->db->class == RELMQ__DB_RETRY_TX;
 	if (code == RELMQ_OK)
 		*settled = to_front(ds, n, is_settled);
 	*unheld = code == RELMQ_OK ? to_front(ds + *settled, n - *settled, may_run) : 0;
-	t->cost_ms = relmq__now_ms() - began_ms + t->cost_ms / (*settled + *unheld > 0 ? 2 : 1);
-	back_off(t, ds, n, conflict);
+	deferred->cost_ms = relmq__now_ms() - began_ms + deferred->cost_ms / (*settled + *unheld > 0 ? 2 : 1);
+	back_off(deferred, ds, n, conflict);
 	for (size_t i = 0; i < n && code != RELMQ_OK; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_JOINING || ds[i]->state == RELMQ__DELIVERY_REJECT)
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_QUEUED);
@@ -444,20 +447,20 @@ relmq_code relmq__deferred_follow(
 
 /* The row gets a due time even if another consumer has just begun a list for the key. The key scheduler then clears
  * that time, and the row waits for its turn. */
-relmq_code relmq__deferred_begin(relmq__deferred *t, relmq_delivery *d, int64_t delay_ms, relmq_error *err)
+relmq_code relmq__deferred_begin(relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	relmq_code code = relmq__delivery_order_key(d).len > RELMQ__DEFERRED_NAME_BYTES
 	    ? relmq__fail(err, RELMQ_ETOOBIG, 0, "it is longer than 255 bytes")
-	    : relmq__deferred_prepare(t, d, err);
+	    : relmq__deferred_prepare(deferred, d, err);
 	if (code == RELMQ_ETOOBIG)
 		refuse(d, err->text);
 	if (code != RELMQ_OK)
 		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;
-	code = relmq__inbox_known(t->db, &t->sql, &d, 1, &state, err);
+	code = relmq__inbox_known(deferred->db, &deferred->sql, &d, 1, &state, err);
 	bool duplicate = state == RELMQ__INBOX_DONE;
 	if (code == RELMQ_OK && !duplicate)
-		code = insert(t, &d, 1, delay_ms, err);
+		code = insert(deferred, &d, 1, delay_ms, err);
 	if (code == RELMQ_OK)
 		relmq__delivery_move(d, duplicate ? RELMQ__DELIVERY_DUPLICATE : RELMQ__DELIVERY_DEFERRED);
 	return code;

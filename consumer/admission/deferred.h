@@ -22,7 +22,7 @@ typedef struct relmq__deferred {
 	int64_t cost_ms; /* time spent on locked lists; halved whenever other deliveries go on */
 } relmq__deferred;
 
-void relmq__deferred_free(relmq__deferred *t);
+void relmq__deferred_free(relmq__deferred *deferred);
 
 /** False for a delivery that is never appended to a list: it has no key, or comes from a list. */
 bool relmq__deferred_may_follow(const relmq_delivery *d);
@@ -38,20 +38,22 @@ void relmq__deferred_build_guard(relmq__buf *sql, const relmq_delivery *d);
  *
  * RELMQ_EDB: an outage; nothing is settled. */
 RELMQ_CHECK relmq_code relmq__deferred_follow(
-    relmq__deferred *t, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err);
+    relmq__deferred *deferred, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err);
 
 /** Writes a delivery in state RETRY as the first row of its key's list, due in `delay_ms`; if another consumer has
  *  begun a list meanwhile, behind that. The delivery becomes DEFERRED, DUPLICATE, or REJECT if the table cannot take
  *  it. */
-RELMQ_CHECK relmq_code relmq__deferred_begin(relmq__deferred *t, relmq_delivery *d, int64_t delay_ms, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__deferred_begin(
+    relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq_error *err);
 
 /** Counts the consumer's rows in message_deferred, up to `max`. */
 RELMQ_CHECK relmq_code relmq__deferred_count(
-    relmq__deferred *t, const char *consumer, int64_t max, int64_t *rows, relmq_error *err);
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq_error *err);
 /** Adds the headers that a message needs in message_deferred. RELMQ_ETOOBIG: the table cannot take the message. */
-RELMQ_CHECK relmq_code relmq__deferred_prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__deferred_prepare(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err);
 /** Writes prepared deliveries to the ends of their lists, in one transaction, and changes no state. The row of a
  *  delivery with `deferral.leads` is due at once, unless its key has a list already. */
-RELMQ_CHECK relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__deferred_write(
+    relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq_error *err);
 
 #endif

@@ -102,16 +102,16 @@ void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
 	relmq_error ignored; /* the rows of message_deferred show these failures too */
 	relmq__failure failures[ROWS_MAX];
 	size_t count = 0;
-	for (relmq__key_batch *s = first; s != NULL; s = TAILQ_NEXT(s, link)) {
-		for (size_t i = 0; i < s->count && !s->recorded; i++) {
-			if (s->ds[i]->state == RELMQ__DELIVERY_DEFERRED && s->ds[i]->verdict != 0)
-				failures[count++] = failure_of(s->ds[i]);
+	for (relmq__key_batch *batch = first; batch != NULL; batch = TAILQ_NEXT(batch, link)) {
+		for (size_t i = 0; i < batch->count && !batch->recorded; i++) {
+			if (batch->ds[i]->state == RELMQ__DELIVERY_DEFERRED && batch->ds[i]->verdict != 0)
+				failures[count++] = failure_of(batch->ds[i]);
 			if (count == ROWS_MAX) {
 				(void) record(r, failures, count, &ignored);
 				count = 0;
 			}
 		}
-		s->recorded = true;
+		batch->recorded = true;
 	}
 	if (count == 0)
 		return;

@@ -17,23 +17,23 @@ enum {
 	ATTEMPTS_MAX = 1000000 /* bounds `attempts`, which an operator may have set to anything */
 };
 
-void relmq__deferred_keys_free(relmq__deferred_keys *h)
+void relmq__deferred_keys_free(relmq__deferred_keys *keys)
 {
-	relmq__buf_free(&h->sql);
-	relmq__multi_query_free(&h->multi);
-	relmq__buf_free(&h->named);
-	relmq__buf_free(&h->woken);
+	relmq__buf_free(&keys->sql);
+	relmq__multi_query_free(&keys->multi);
+	relmq__buf_free(&keys->named);
+	relmq__buf_free(&keys->woken);
 }
 
-void relmq__key_batch_free(relmq__key_batch *s)
+void relmq__key_batch_free(relmq__key_batch *batch)
 {
-	for (size_t i = 0; i < s->count; i++)
-		relmq__delivery_free(s->ds[i]);
-	free(s);
+	for (size_t i = 0; i < batch->count; i++)
+		relmq__delivery_free(batch->ds[i]);
+	free(batch);
 }
 
 typedef struct taking {
-	relmq__deferred_keys *h;
+	relmq__deferred_keys *keys;
 	const relmq__next_due *due;
 	int64_t asked_us; /* just before the rows were read */
 	relmq__chosen_row *rows;
@@ -104,7 +104,7 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 	amqp_bytes_t body = column(row, len, ROW_BODY);
 	d->consumer = t->due->consumer;
 	d->row.due_us = relmq__field_number(row[ROW_DUE_US]);
-	if (t->h->keeps_history)
+	if (t->keys->keeps_history)
 		d->history = read_history(t, row, d->row.due_us);
 	d->row.position = c->position;
 	d->row.born_us = strtoull(row[ROW_BORN], NULL, 10);
@@ -132,10 +132,10 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 	if (t->count == 0)
 		return RELMQ_OK;
 	for (size_t i = 0; i < t->count; i++)
-		relmq__deferred_keys_name(t->h, t->rows[i].position, i);
+		relmq__deferred_keys_name(t->keys, t->rows[i].position, i);
 	t->asked_us = relmq__now_us();
 	relmq_code code = relmq__deferred_keys_lock(
-	    t->h, t->h->keeps_history ? ROW_COLUMNS HISTORY_COLUMNS " FROM" : ROW_COLUMNS " FROM", &res, err);
+	    t->keys, t->keys->keeps_history ? ROW_COLUMNS HISTORY_COLUMNS " FROM" : ROW_COLUMNS " FROM", &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__chosen_row *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
 		if (c->first && row[ROW_DUE][0] != '1')
@@ -150,49 +150,49 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 static relmq_code lease(taking *t, struct relmq__key_batch_list *out, relmq_error *err)
 {
 	relmq__buf how = { 0 };
-	int64_t now_ms = relmq__now_ms(), until_ms = relmq__deferred_keys_set_lease(t->h, now_ms, &how);
+	int64_t now_ms = relmq__now_ms(), until_ms = relmq__deferred_keys_set_lease(t->keys, now_ms, &how);
 	for (size_t i = 0, end; i < t->count; i = end) {
 		for (end = i + 1; end < t->count && !t->rows[end].first;)
 			end++;
 		if (t->rows[i].d == NULL)
 			continue;
-		relmq__key_batch *s = calloc(1, sizeof(*s) + (end - i) * sizeof(relmq_delivery *));
-		if (s == NULL) {
+		relmq__key_batch *batch = calloc(1, sizeof(*batch) + (end - i) * sizeof(relmq_delivery *));
+		if (batch == NULL) {
 			relmq__buf_free(&how);
 			return relmq__fail_nomem(err);
 		}
-		TAILQ_INSERT_TAIL(out, s, link);
-		s->taken_ms = now_ms;
-		s->leased_until_ms = until_ms;
-		s->waits = t->rows[i].d->history.waits;
-		s->list_len = t->rows[i].list.len < sizeof(s->list) ? t->rows[i].list.len : sizeof(s->list);
-		memcpy(s->list, t->rows[i].list.bytes, s->list_len);
-		relmq__deferred_keys_name(t->h, t->rows[i].position, 0);
+		TAILQ_INSERT_TAIL(out, batch, link);
+		batch->taken_ms = now_ms;
+		batch->leased_until_ms = until_ms;
+		batch->waits = t->rows[i].d->history.waits;
+		batch->list_len = t->rows[i].list.len < sizeof(batch->list) ? t->rows[i].list.len : sizeof(batch->list);
+		memcpy(batch->list, t->rows[i].list.bytes, batch->list_len);
+		relmq__deferred_keys_name(t->keys, t->rows[i].position, 0);
 		for (relmq__chosen_row *c = t->rows + i; c < t->rows + end && c->d != NULL; c++) {
-			c->d->row.key_batch = s;
-			s->ds[s->count++] = c->d;
+			c->d->row.key_batch = batch;
+			batch->ds[batch->count++] = c->d;
 			c->d = NULL;
 		}
 	}
 	relmq__buf_adds(&how, ", d.starts = d.starts + 1");
-	relmq__deferred_keys_write(t->h, "UPDATE", relmq__buf_text(&how));
+	relmq__deferred_keys_write(t->keys, "UPDATE", relmq__buf_text(&how));
 	relmq__buf_free(&how);
 	return RELMQ_OK;
 }
 
-relmq_code relmq__deferred_keys_take(relmq__deferred_keys *h, relmq__next_due *due, const relmq__take *bounds,
+relmq_code relmq__deferred_keys_take(relmq__deferred_keys *keys, relmq__next_due *due, const relmq__take *bounds,
     struct relmq__key_batch_list *out, relmq_error *err)
 {
-	taking t = { .h = h, .due = due, .rows = calloc(bounds->rows, sizeof(*t.rows)) };
+	taking t = { .keys = keys, .due = due, .rows = calloc(bounds->rows, sizeof(*t.rows)) };
 	if (t.rows == NULL)
 		return relmq__fail_nomem(err);
-	relmq__multi_query_begin(&h->multi);
-	relmq_code code = relmq__deferred_keys_choose(h, due, bounds, t.rows, &t.count, err);
+	relmq__multi_query_begin(&keys->multi);
+	relmq_code code = relmq__deferred_keys_choose(keys, due, bounds, t.rows, &t.count, err);
 	if (code == RELMQ_OK)
 		code = lock_and_read(&t, err);
 	if (code == RELMQ_OK)
 		code = lease(&t, out, err);
-	code = relmq__deferred_keys_commit(h, code, err);
+	code = relmq__deferred_keys_commit(keys, code, err);
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.taken");
 	for (size_t i = 0; i < t.count; i++)

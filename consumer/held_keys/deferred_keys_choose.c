@@ -32,7 +32,7 @@ typedef struct due_row {
 } due_row;
 
 typedef struct choosing {
-	relmq__deferred_keys *h;
+	relmq__deferred_keys *keys;
 	const char *consumer;
 	relmq__next_due *next;
 	const relmq__take *bounds;
@@ -65,7 +65,7 @@ static bool takes_waiting(const choosing *c)
 /* An open snapshot keeps deleted entries in the index. So the range begins at the row that the poll has found. */
 static void add_due_range(const choosing *c, size_t limit)
 {
-	relmq__buf *sql = &c->h->sql;
+	relmq__buf *sql = &c->keys->sql;
 	relmq__sql_addf(sql,
 	    " FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes",
 	    c->consumer);
@@ -77,18 +77,18 @@ static void add_due_range(const choosing *c, size_t limit)
 
 static void begin_due_columns(const choosing *c, const char *hint)
 {
-	relmq__deferred_keys_begin(c->h, "");
-	relmq__buf_addf(&c->h->sql, "SELECT %s position, business_key, attempts > 0%s", hint,
-	    c->h->keeps_history ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL"
-	                        : ", 0");
+	relmq__deferred_keys_begin(c->keys, "");
+	relmq__buf_addf(&c->keys->sql, "SELECT %s position, business_key, attempts > 0%s", hint,
+	    c->keys->keeps_history ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL"
+	                           : ", 0");
 }
 
 static relmq_code lock_range(const choosing *c, size_t most, MYSQL_RES **rows, relmq_error *err)
 {
 	begin_due_columns(c, RELMQ__ENDS_AT_RANGE);
 	add_due_range(c, most);
-	relmq__buf_adds(&c->h->sql, " FOR UPDATE SKIP LOCKED");
-	return relmq__deferred_keys_ask(c->h, rows, err);
+	relmq__buf_adds(&c->keys->sql, " FOR UPDATE SKIP LOCKED");
+	return relmq__deferred_keys_ask(c->keys, rows, err);
 }
 
 /* MariaDB ends a range only at a live entry. A locking read would lock each deleted entry up to there, such as the
@@ -99,17 +99,17 @@ static relmq_code lock_listed(const choosing *c, size_t most, MYSQL_RES **rows, 
 	MYSQL_RES *more = NULL;
 	size_t listed = c->next->arrived > 0 ? c->next->arrived : most + SPARE_ROWS;
 	begin_due_columns(c, "");
-	relmq__buf_adds(&c->h->sql, " FROM (SELECT position AS id");
+	relmq__buf_adds(&c->keys->sql, " FROM (SELECT position AS id");
 	add_due_range(c, listed);
-	relmq__buf_addf(&c->h->sql,
+	relmq__buf_addf(&c->keys->sql,
 	    ") j" RELMQ__JOIN_BY_POSITION " WHERE next_attempt_at <= NOW(6) LIMIT %zu FOR UPDATE SKIP LOCKED", most);
-	relmq_code code = relmq__deferred_keys_ask(c->h, rows, err);
+	relmq_code code = relmq__deferred_keys_ask(c->keys, rows, err);
 	if (code != RELMQ_OK || mysql_num_rows(*rows) > 0 || c->next->arrived > 0)
 		return code;
-	relmq__deferred_keys_begin(c->h, "SELECT 1");
+	relmq__deferred_keys_begin(c->keys, "SELECT 1");
 	add_due_range(c, 1);
-	relmq__buf_addf(&c->h->sql, " OFFSET %zu", listed);
-	code = relmq__deferred_keys_ask(c->h, &more, err);
+	relmq__buf_addf(&c->keys->sql, " OFFSET %zu", listed);
+	code = relmq__deferred_keys_ask(c->keys, &more, err);
 	return code == RELMQ_OK && mysql_num_rows(more) > 0 ? lock_range(c, most, rows, err) : code;
 }
 
@@ -121,7 +121,8 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 	MYSQL_RES *res = NULL;
 	bool seeks_probe = c->bounds->kind == RELMQ__TAKE_NEWEST || c->bounds->kind == RELMQ__TAKE_UNCALLED;
 	size_t wanted = seeks_probe ? PROBE_ROWS : most;
-	relmq_code code = c->h->db->is_mariadb ? lock_listed(c, wanted, &res, err) : lock_range(c, wanted, &res, err);
+	relmq_code code =
+	    c->keys->db->is_mariadb ? lock_listed(c, wanted, &res, err) : lock_range(c, wanted, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		amqp_bytes_t key = { mysql_fetch_lengths(res)[DUE_KEY], row[DUE_KEY] };
 		uint64_t position = strtoull(row[DUE_POSITION], NULL, 10);
@@ -151,9 +152,9 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 
 static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
 {
-	relmq__buf *sql = &c->h->sql;
-	relmq__deferred_keys_begin(c->h, FRONT_COLUMNS FROM_LISTS);
-	relmq__deferred_keys_add_consumer(c->h, c->consumer);
+	relmq__buf *sql = &c->keys->sql;
+	relmq__deferred_keys_begin(c->keys, FRONT_COLUMNS FROM_LISTS);
+	relmq__deferred_keys_add_consumer(c->keys, c->consumer);
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
 		if (d->list != d)
 			continue;
@@ -163,23 +164,23 @@ static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
 			relmq__buf_addf(sql, " AND position <= %llu", (unsigned long long) d->position);
 	}
 	relmq__buf_addf(sql, ") ORDER BY business_key, position LIMIT %zu", most);
-	return relmq__deferred_keys_ask(c->h, &c->fronts, err);
+	return relmq__deferred_keys_ask(c->keys, &c->fronts, err);
 }
 
 static relmq_code read_each(choosing *c, relmq_error *err)
 {
-	relmq__buf *sql = &c->h->sql;
-	relmq__deferred_keys_begin(c->h, "");
+	relmq__buf *sql = &c->keys->sql;
+	relmq__deferred_keys_begin(c->keys, "");
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
 		if (d->list != d)
 			continue;
 		relmq__buf_addf(sql, "%s(" FRONT_COLUMNS FROM_LISTS, d == c->due ? "" : " UNION ALL ");
-		relmq__deferred_keys_add_consumer(c->h, c->consumer);
+		relmq__deferred_keys_add_consumer(c->keys, c->consumer);
 		relmq__buf_adds(sql, " AND business_key = ");
 		relmq__sql_bytes(sql, d->key.bytes, d->key.len);
 		relmq__buf_addf(sql, " ORDER BY position LIMIT %zu)", d->share);
 	}
-	return relmq__deferred_keys_ask(c->h, &c->fronts, err);
+	return relmq__deferred_keys_ask(c->keys, &c->fronts, err);
 }
 
 /* Reads the first rows of each due list. A LIMIT for each list needs a branch of a UNION, which costs the server as
@@ -236,13 +237,13 @@ static relmq_code clear_misplaced_due_times(choosing *c, relmq_error *err)
 	MYSQL_RES *locked = NULL;
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++)
 		if (d->list->count > 0 && d->list->first_position != d->position)
-			relmq__deferred_keys_name(c->h, d->list->first_position, d->position);
-	if (c->h->named.len == 0 && !c->h->named.failed)
+			relmq__deferred_keys_name(c->keys, d->list->first_position, d->position);
+	if (c->keys->named.len == 0 && !c->keys->named.failed)
 		return RELMQ_OK;
-	relmq_code code = relmq__deferred_keys_lock(c->h, "SELECT j.n FROM", &locked, err);
+	relmq_code code = relmq__deferred_keys_lock(c->keys, "SELECT j.n FROM", &locked, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(locked)) != NULL;)
-		relmq__deferred_keys_name(c->h, strtoull(row[0], NULL, 10), 0);
-	relmq__deferred_keys_write(c->h, "UPDATE", " SET d.next_attempt_at = NULL");
+		relmq__deferred_keys_name(c->keys, strtoull(row[0], NULL, 10), 0);
+	relmq__deferred_keys_write(c->keys, "UPDATE", " SET d.next_attempt_at = NULL");
 	return code;
 }
 
@@ -256,13 +257,13 @@ static relmq_code choose_among_due(choosing *c, relmq_error *err)
 	return code == RELMQ_OK ? clear_misplaced_due_times(c, err) : code;
 }
 
-relmq_code relmq__deferred_keys_choose(relmq__deferred_keys *h, relmq__next_due *due, const relmq__take *bounds,
+relmq_code relmq__deferred_keys_choose(relmq__deferred_keys *keys, relmq__next_due *due, const relmq__take *bounds,
     relmq__chosen_row *rows, size_t *count, relmq_error *err)
 {
-	size_t keys = bounds->rows < bounds->keys ? bounds->rows : bounds->keys;
-	choosing c = { .h = h, .consumer = due->consumer, .next = due, .bounds = bounds, .rows = rows };
-	c.due = calloc(keys, sizeof(*c.due));
-	relmq_code code = c.due != NULL ? find_due(&c, keys, err) : relmq__fail_nomem(err);
+	size_t max_keys = bounds->rows < bounds->keys ? bounds->rows : bounds->keys;
+	choosing c = { .keys = keys, .consumer = due->consumer, .next = due, .bounds = bounds, .rows = rows };
+	c.due = calloc(max_keys, sizeof(*c.due));
+	relmq_code code = c.due != NULL ? find_due(&c, max_keys, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_OK && c.due_count > 0)
 		code = choose_among_due(&c, err);
 	free(c.due);

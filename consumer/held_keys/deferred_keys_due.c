@@ -85,19 +85,20 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quic
 }
 
 relmq_code relmq__deferred_keys_due(
-    relmq__deferred_keys *h, relmq__next_due *due, size_t count, bool quick, relmq_error *err)
+    relmq__deferred_keys *keys, relmq__next_due *due, size_t count, bool quick, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
-	relmq__deferred_keys_begin(h, "");
+	relmq__deferred_keys_begin(keys, "");
 	for (size_t i = 0; i < count; i++) {
 		if (due[i].consumer == NULL)
 			continue;
 		due[i].new_ms = due[i].waiting_ms = INT64_MAX;
 		due[i].new_us = 0;
-		due[i].waits_before_us = h->keeps_history ? due[i].waits_before_us : 0;
-		add_select(&h->sql, i, &due[i], quick);
+		due[i].waits_before_us = keys->keeps_history ? due[i].waits_before_us : 0;
+		add_select(&keys->sql, i, &due[i], quick);
 	}
-	relmq_code code = h->sql.len > 0 || h->sql.failed ? relmq__db_ask(h->db, &h->sql, &rows, err) : RELMQ_OK;
+	relmq_code code =
+	    keys->sql.len > 0 || keys->sql.failed ? relmq__db_ask(keys->db, &keys->sql, &rows, err) : RELMQ_OK;
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		int64_t numbers[COLUMNS];
 		for (int i = 0; i < COLUMNS; i++)
@@ -110,22 +111,22 @@ relmq_code relmq__deferred_keys_due(
 }
 
 relmq_code relmq__deferred_keys_sift_due(
-    relmq__deferred_keys *h, const char **consumers, size_t count, relmq_error *err)
+    relmq__deferred_keys *keys, const char **consumers, size_t count, relmq_error *err)
 {
 	char soon[64];
 	relmq__sought_rows rows = relmq__any_deferred_row;
 	(void) snprintf(soon, sizeof(soon), "next_attempt_at <= NOW(6) + INTERVAL %d MICROSECOND", AHEAD_MS * 1000);
 	rows.condition = soon;
-	return relmq__sift(h->db, &rows, consumers, count, err);
+	return relmq__sift(keys->db, &rows, consumers, count, err);
 }
 
 /* Reads upwards to the end of the index, and so passes none of the deleted entries of older rows. */
-relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *h, int64_t *position, bool *too_many,
+relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *keys, int64_t *position, bool *too_many,
     void (*fn)(void *arg, const char *consumer, int64_t due_us), void *arg, relmq_error *err)
 {
 	enum { POSITION, CONSUMER, DUE_US };
 	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_askf(h->db, &rows, err,
+	relmq_code code = relmq__db_askf(keys->db, &rows, err,
 	    "SELECT position, consumer, CASE WHEN next_attempt_at <= NOW(6) THEN %s"
 	    " WHEN next_attempt_at IS NOT NULL AND starts = 0 THEN 0 END"
 	    " FROM message_deferred FORCE INDEX (position) WHERE position > %lld ORDER BY position LIMIT %d",
@@ -137,6 +138,6 @@ relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *h, int64_t *positio
 			fn(arg, row[CONSUMER], relmq__field_number(row[DUE_US]));
 	}
 	mysql_free_result(rows);
-	return *too_many ? relmq__db_number(h->db, 0, position, err, "SELECT MAX(position) FROM message_deferred")
+	return *too_many ? relmq__db_number(keys->db, 0, position, err, "SELECT MAX(position) FROM message_deferred")
 	                 : code;
 }

@@ -12,81 +12,83 @@ enum {
 
 /* --- to the workers and back -------------------------------------------------------------- */
 
-void relmq__scheduler_take_back(relmq__scheduler *k)
+void relmq__scheduler_take_back(relmq__scheduler *scheduler)
 {
-	const relmq__scheduler_env *e = k->env;
+	const relmq__scheduler_env *e = scheduler->env;
 	for (relmq_delivery *d; (d = relmq__queue_pop(e->mailboxes->to_scheduler)) != NULL;) {
-		relmq__key_batch *s = d->row.key_batch;
-		int64_t *waits_before_us = &k->due[d->queue_index].waits_before_us;
+		relmq__key_batch *batch = d->row.key_batch;
+		int64_t *waits_before_us = &scheduler->due[d->queue_index].waits_before_us;
 		if (d->call.defers_earlier && d->row.due_us >= *waits_before_us)
 			*waits_before_us = d->row.due_us + 1;
-		if (++s->back == s->count)
-			relmq__take_size_ran(&k->sizes[d->queue_index], s->count, relmq__now_ms() - s->taken_ms);
+		if (++batch->back == batch->count)
+			relmq__take_size_ran(
+			    &scheduler->sizes[d->queue_index], batch->count, relmq__now_ms() - batch->taken_ms);
 		if (e->without_broker) {
 			e->queues[d->queue_index].unacked--;
 			e->stats->received += d->state != RELMQ__DELIVERY_DROPPED && !d->call.failed;
 		}
 		atomic_fetch_sub(&e->mailboxes->held_in_flight, 1);
 	}
-	bool try_locked = relmq__now_ms() >= k->locked_at_ms;
-	for (relmq__key_batch *s = TAILQ_FIRST(&k->in_flight), *next; s != NULL; s = next) {
-		next = TAILQ_NEXT(s, link);
-		if (s->back < s->count || (s->locked && !try_locked))
+	bool try_locked = relmq__now_ms() >= scheduler->locked_at_ms;
+	for (relmq__key_batch *batch = TAILQ_FIRST(&scheduler->in_flight), *next; batch != NULL; batch = next) {
+		next = TAILQ_NEXT(batch, link);
+		if (batch->back < batch->count || (batch->locked && !try_locked))
 			continue;
-		TAILQ_REMOVE(&k->in_flight, s, link);
-		TAILQ_INSERT_TAIL(&k->ended, s, link);
+		TAILQ_REMOVE(&scheduler->in_flight, batch, link);
+		TAILQ_INSERT_TAIL(&scheduler->ended, batch, link);
 	}
 	if (atomic_load(&e->control->draining))
 		relmq__mailboxes_wake_receiver(e->mailboxes); /* at a stop, it waits for the last delivery */
 }
 
-void relmq__scheduler_free_batches(relmq__scheduler *k, struct relmq__key_batch_list *list)
+void relmq__scheduler_free_batches(relmq__scheduler *scheduler, struct relmq__key_batch_list *list)
 {
-	const relmq__scheduler_env *e = k->env;
-	for (relmq__key_batch *s = TAILQ_FIRST(list), *next; s != NULL; s = next) {
-		next = TAILQ_NEXT(s, link);
-		TAILQ_REMOVE(list, s, link);
-		e->queues[s->ds[0]->queue_index].held_in_flight -= s->count;
-		e->queues[s->ds[0]->queue_index].waiting_in_flight -= s->waits ? s->count : 0;
-		for (size_t i = 0; i < s->count; i++)
-			relmq__bodies_forget(&e->mailboxes->bodies, s->ds[i]);
-		relmq__key_batch_free(s);
+	const relmq__scheduler_env *e = scheduler->env;
+	for (relmq__key_batch *batch = TAILQ_FIRST(list), *next; batch != NULL; batch = next) {
+		next = TAILQ_NEXT(batch, link);
+		TAILQ_REMOVE(list, batch, link);
+		e->queues[batch->ds[0]->queue_index].held_in_flight -= batch->count;
+		e->queues[batch->ds[0]->queue_index].waiting_in_flight -= batch->waits ? batch->count : 0;
+		for (size_t i = 0; i < batch->count; i++)
+			relmq__bodies_forget(&e->mailboxes->bodies, batch->ds[i]);
+		relmq__key_batch_free(batch);
 	}
 }
 
 /* Rejects a message without running it if an operator has used up its row's attempts, or if there is no broker and the
  * message has outlasted its expiration. */
-static void give_up_if_over(const relmq__scheduler *k, relmq_delivery *d)
+static void give_up_if_over(const relmq__scheduler *scheduler, relmq_delivery *d)
 {
-	int64_t max = k->env->queues[d->queue_index].settings->max_attempts;
+	int64_t max = scheduler->env->queues[d->queue_index].settings->max_attempts;
 	if (d->state == RELMQ__DELIVERY_QUEUED && (int64_t) d->attempt > max) {
 		d->attempt--;
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 		if (d->reason[0] == '\0')
 			relmq_delivery_reason(d, "given up before its first attempt");
-	} else if (d->state == RELMQ__DELIVERY_QUEUED && d->row.overdue && k->env->without_broker) {
+	} else if (d->state == RELMQ__DELIVERY_QUEUED && d->row.overdue && scheduler->env->without_broker) {
 		relmq_delivery_reason(d, "expired: it was not consumed within the time that it had");
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 	}
 }
 
-void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__key_batch *s, unsigned queue_index)
+void relmq__scheduler_hand_over(relmq__scheduler *scheduler, relmq__key_batch *batch, unsigned queue_index)
 {
-	const relmq__scheduler_env *e = k->env;
-	for (size_t i = 0; i < s->count; i++) {
-		relmq__identity_give(&e->queues[queue_index].identity, s->ds[i]); /* an appended row may have no id */
-		relmq__work_queue_assign(&e->queues[queue_index], s->ds[i]);
+	const relmq__scheduler_env *e = scheduler->env;
+	for (size_t i = 0; i < batch->count; i++) {
+		relmq__identity_give(
+		    &e->queues[queue_index].identity, batch->ds[i]); /* an appended row may have no id */
+		relmq__work_queue_assign(&e->queues[queue_index], batch->ds[i]);
 	}
 	relmq__worker *w = relmq__mailboxes_least_busy(
-	    e->mailboxes, &e->queues[queue_index], s->ds[0]); /* one worker for the whole key batch */
-	TAILQ_INSERT_TAIL(&k->in_flight, s, link);
-	e->queues[queue_index].held_in_flight += s->count;
-	e->queues[queue_index].waiting_in_flight += s->waits ? s->count : 0;
-	e->queues[queue_index].unacked += e->without_broker ? s->count : 0;
-	atomic_fetch_add(&e->mailboxes->held_in_flight, s->count);
-	for (size_t i = 0; i < s->count; i++) {
-		relmq_delivery *d = s->ds[i];
-		give_up_if_over(k, d);
+	    e->mailboxes, &e->queues[queue_index], batch->ds[0]); /* one worker for the whole key batch */
+	TAILQ_INSERT_TAIL(&scheduler->in_flight, batch, link);
+	e->queues[queue_index].held_in_flight += batch->count;
+	e->queues[queue_index].waiting_in_flight += batch->waits ? batch->count : 0;
+	e->queues[queue_index].unacked += e->without_broker ? batch->count : 0;
+	atomic_fetch_add(&e->mailboxes->held_in_flight, batch->count);
+	for (size_t i = 0; i < batch->count; i++) {
+		relmq_delivery *d = batch->ds[i];
+		give_up_if_over(scheduler, d);
 		relmq__bodies_store(&e->mailboxes->bodies, d);
 		relmq__worker_put(w, d);
 	}
@@ -95,112 +97,116 @@ void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__key_batch *s, unsign
 
 /* --- the table ------------------------------------------------------------------------------ */
 
-static void keep_locked(relmq__scheduler *k, struct relmq__key_batch_list *locked)
+static void keep_locked(relmq__scheduler *scheduler, struct relmq__key_batch_list *locked)
 {
-	relmq__key_batch *s = NULL;
-	TAILQ_FOREACH (s, locked, link) {
-		s->locked = true;
-		k->locked_at_ms = relmq__now_ms() + k->locked_ms;
-		for (size_t i = 0; i < s->count; i++)
-			relmq__bodies_store(&k->env->mailboxes->bodies, s->ds[i]);
+	relmq__key_batch *batch = NULL;
+	TAILQ_FOREACH (batch, locked, link) {
+		batch->locked = true;
+		scheduler->locked_at_ms = relmq__now_ms() + scheduler->locked_ms;
+		for (size_t i = 0; i < batch->count; i++)
+			relmq__bodies_store(&scheduler->env->mailboxes->bodies, batch->ds[i]);
 	}
-	TAILQ_CONCAT(&k->in_flight, locked, link);
+	TAILQ_CONCAT(&scheduler->in_flight, locked, link);
 }
 
 /* Whether the error is a wait for a lock, which only puts off the work that met it. Locked rows are skipped, but no
  * statement can skip a locked gap, and a new next_attempt_at is an insert into the index `due`. */
-static bool met_lock(relmq__scheduler *k, unsigned queue_index, relmq_code code, const relmq_error *err)
+static bool met_lock(relmq__scheduler *scheduler, unsigned queue_index, relmq_code code, const relmq_error *err)
 {
 	if (code == RELMQ_OK || !relmq__db_met_lock(err))
 		return false;
-	if (relmq__now_ms() >= k->log_at_ms) {
-		k->log_at_ms = relmq__now_ms() + LOG_MS;
+	if (relmq__now_ms() >= scheduler->log_at_ms) {
+		scheduler->log_at_ms = relmq__now_ms() + LOG_MS;
 		LOG_WARN("key scheduler",
 		    "queue %s: held keys wait, because another session holds a lock in message_deferred;"
 		    " if that lasts, look for an open transaction",
-		    k->env->queues[queue_index].settings->queue);
+		    scheduler->env->queues[queue_index].settings->queue);
 	}
 	return true;
 }
 
 relmq_code relmq__scheduler_pause_if_locked(
-    relmq__scheduler *k, unsigned queue_index, relmq_code code, const relmq_error *err)
+    relmq__scheduler *scheduler, unsigned queue_index, relmq_code code, const relmq_error *err)
 {
-	if (!met_lock(k, queue_index, code, err))
+	if (!met_lock(scheduler, queue_index, code, err))
 		return code;
-	k->env->queues[queue_index].locked_until_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
+	scheduler->env->queues[queue_index].locked_until_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
 	return RELMQ_OK;
 }
 
 /* Moves the first key batch of `ended` to `group`, with the key batches of its queue that can share its transaction. */
-static void next_group(relmq__scheduler *k, struct relmq__key_batch_list *group)
+static void next_group(relmq__scheduler *scheduler, struct relmq__key_batch_list *group)
 {
-	relmq__key_batch *first = TAILQ_FIRST(&k->ended);
-	for (relmq__key_batch *s = first, *next; s != NULL; s = next) {
-		next = first->isolated ? NULL : TAILQ_NEXT(s, link);
-		if (s != first && (s->isolated || s->ds[0]->queue_index != first->ds[0]->queue_index))
+	relmq__key_batch *first = TAILQ_FIRST(&scheduler->ended);
+	for (relmq__key_batch *batch = first, *next; batch != NULL; batch = next) {
+		next = first->isolated ? NULL : TAILQ_NEXT(batch, link);
+		if (batch != first && (batch->isolated || batch->ds[0]->queue_index != first->ds[0]->queue_index))
 			continue;
-		TAILQ_REMOVE(&k->ended, s, link);
-		TAILQ_INSERT_TAIL(group, s, link);
+		TAILQ_REMOVE(&scheduler->ended, batch, link);
+		TAILQ_INSERT_TAIL(group, batch, link);
 	}
 }
 
-static relmq_code settle_group(
-    relmq__scheduler *k, struct relmq__key_batch_list *group, struct relmq__key_batch_list *locked, relmq_error *err)
+static relmq_code settle_group(relmq__scheduler *scheduler, struct relmq__key_batch_list *group,
+    struct relmq__key_batch_list *locked, relmq_error *err)
 {
-	relmq__key_batch *s = TAILQ_FIRST(group);
-	unsigned queue_index = s->ds[0]->queue_index;
-	relmq_code code = relmq__deferred_keys_settle(&k->keys, group, locked, err);
-	if (k->keys.gave_due_times)
-		k->due[queue_index].quiet_until_ms = 0;
+	relmq__key_batch *batch = TAILQ_FIRST(group);
+	unsigned queue_index = batch->ds[0]->queue_index;
+	relmq_code code = relmq__deferred_keys_settle(&scheduler->keys, group, locked, err);
+	if (scheduler->keys.gave_due_times)
+		scheduler->due[queue_index].quiet_until_ms = 0;
 	if (code == RELMQ_OK)
-		relmq__scheduler_free_batches(k, group);
-	if (!met_lock(k, queue_index, code, err))
+		relmq__scheduler_free_batches(scheduler, group);
+	if (!met_lock(scheduler, queue_index, code, err))
 		return code;
-	for (s = TAILQ_FIRST(group); s != NULL; s = TAILQ_NEXT(s, link))
-		s->isolated = true;
-	k->isolated_at_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
+	for (batch = TAILQ_FIRST(group); batch != NULL; batch = TAILQ_NEXT(batch, link))
+		batch->isolated = true;
+	scheduler->isolated_at_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
 	TAILQ_CONCAT(locked, group, link);
 	return RELMQ_OK;
 }
 
 /* A key batch with a locked row stays in flight, and keeps its lease and its share of the prefetch. It goes behind the
  * key batches that were not tried, so that each is tried in turn. */
-relmq_code relmq__scheduler_settle(relmq__scheduler *k, relmq_error *err)
+relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err)
 {
 	struct relmq__key_batch_list locked = TAILQ_HEAD_INITIALIZER(locked);
 	relmq_code code = RELMQ_OK;
-	if (TAILQ_EMPTY(&k->ended))
+	if (TAILQ_EMPTY(&scheduler->ended))
 		return code;
-	relmq__record_key_batches(&k->recorder, TAILQ_FIRST(&k->ended));
-	bool again = TAILQ_FIRST(&k->ended)->locked; /* a first retry may be quick: an append locks only briefly */
-	k->locked_ms = again || !k->env->without_broker ? relmq__earlier(2 * k->locked_ms, LOCKED_MS) : ARRIVAL_MIN_MS;
-	while (code == RELMQ_OK && !TAILQ_EMPTY(&k->ended)) {
+	relmq__record_key_batches(&scheduler->recorder, TAILQ_FIRST(&scheduler->ended));
+	bool again =
+	    TAILQ_FIRST(&scheduler->ended)->locked; /* a first retry may be quick: an append locks only briefly */
+	scheduler->locked_ms = again || !scheduler->env->without_broker
+	    ? relmq__earlier(2 * scheduler->locked_ms, LOCKED_MS)
+	    : ARRIVAL_MIN_MS;
+	while (code == RELMQ_OK && !TAILQ_EMPTY(&scheduler->ended)) {
 		struct relmq__key_batch_list group = TAILQ_HEAD_INITIALIZER(group);
-		bool rests = TAILQ_FIRST(&k->ended)->isolated && relmq__now_ms() < k->isolated_at_ms;
-		next_group(k, &group);
+		bool rests = TAILQ_FIRST(&scheduler->ended)->isolated && relmq__now_ms() < scheduler->isolated_at_ms;
+		next_group(scheduler, &group);
 		if (rests)
-			keep_locked(k, &group);
+			keep_locked(scheduler, &group);
 		else
-			code = settle_group(k, &group, &locked, err);
-		TAILQ_CONCAT(&k->ended, &group, link); /* a group that is left after a failure is tried again */
+			code = settle_group(scheduler, &group, &locked, err);
+		TAILQ_CONCAT(&scheduler->ended, &group, link); /* a group that is left after a failure is tried again */
 	}
-	keep_locked(k, &locked);
+	keep_locked(scheduler, &locked);
 	return code;
 }
 
-relmq_code relmq__scheduler_renew(relmq__scheduler *k, relmq_error *err)
+relmq_code relmq__scheduler_renew(relmq__scheduler *scheduler, relmq_error *err)
 {
 	int64_t now = relmq__now_ms();
-	if (TAILQ_EMPTY(&k->in_flight) && TAILQ_EMPTY(&k->ended) && (k->took_ms == 0 || now - k->took_ms > IDLE_MS))
-		return relmq__deferred_keys_end_lease(&k->keys, err);
-	if (now < k->renew_at_ms)
+	if (TAILQ_EMPTY(&scheduler->in_flight) && TAILQ_EMPTY(&scheduler->ended) &&
+	    (scheduler->took_ms == 0 || now - scheduler->took_ms > IDLE_MS))
+		return relmq__deferred_keys_end_lease(&scheduler->keys, err);
+	if (now < scheduler->renew_at_ms)
 		return RELMQ_OK;
-	k->renew_at_ms = now + relmq__earlier(k->keys.lease_ms / RENEWALS, RENEW_MAX_MS);
-	relmq_code code = relmq__deferred_keys_hold_lease(&k->keys, err);
-	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++)
-		if (!is_locked_out(k, i))
-			code = relmq__scheduler_pause_if_locked(
-			    k, i, relmq__deferred_keys_renew(&k->keys, &k->in_flight, i, err), err);
+	scheduler->renew_at_ms = now + relmq__earlier(scheduler->keys.lease_ms / RENEWALS, RENEW_MAX_MS);
+	relmq_code code = relmq__deferred_keys_hold_lease(&scheduler->keys, err);
+	for (unsigned i = 0; i < scheduler->env->queue_count && code == RELMQ_OK; i++)
+		if (!is_locked_out(scheduler, i))
+			code = relmq__scheduler_pause_if_locked(scheduler, i,
+			    relmq__deferred_keys_renew(&scheduler->keys, &scheduler->in_flight, i, err), err);
 	return code;
 }

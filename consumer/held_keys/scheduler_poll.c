@@ -14,30 +14,30 @@ enum {
 	QUIET_MAX_MS = 60000
 };
 
-int64_t relmq__scheduler_arrival_poll_ms(const relmq__scheduler *k)
+int64_t relmq__scheduler_arrival_poll_ms(const relmq__scheduler *scheduler)
 {
-	int64_t ms = relmq__earlier((relmq__now_ms() - k->found_ms) / IDLE_PART, ARRIVAL_MAX_MS);
-	int64_t rest_ms = relmq__earlier(REST_FACTOR * k->poll_cost_us / 1000, POLL_MAX_MS);
+	int64_t ms = relmq__earlier((relmq__now_ms() - scheduler->found_ms) / IDLE_PART, ARRIVAL_MAX_MS);
+	int64_t rest_ms = relmq__earlier(REST_FACTOR * scheduler->poll_cost_us / 1000, POLL_MAX_MS);
 	ms = ms > rest_ms ? ms : rest_ms;
 	return ms > ARRIVAL_MIN_MS ? ms : ARRIVAL_MIN_MS;
 }
 
 /* A late commit follows another new row, so full polls may become rare while no row comes. */
-static bool is_full_poll_due(const relmq__scheduler *k)
+static bool is_full_poll_due(const relmq__scheduler *scheduler)
 {
-	int64_t now_ms = relmq__now_ms(), rest_ms = REST_FACTOR * k->full_cost_us / 1000;
-	int64_t idle_ms = relmq__earlier(now_ms - k->found_ms, now_ms - k->newest_ms);
-	int64_t ms = relmq__earlier(idle_ms / IDLE_PART, IDLE_FACTOR * k->full_cost_us / 1000);
+	int64_t now_ms = relmq__now_ms(), rest_ms = REST_FACTOR * scheduler->full_cost_us / 1000;
+	int64_t idle_ms = relmq__earlier(now_ms - scheduler->found_ms, now_ms - scheduler->newest_ms);
+	int64_t ms = relmq__earlier(idle_ms / IDLE_PART, IDLE_FACTOR * scheduler->full_cost_us / 1000);
 	ms = relmq__earlier(ms > rest_ms ? ms : rest_ms, POLL_MAX_MS - ARRIVAL_MAX_MS);
-	return now_ms - k->full_poll_ms >= RELMQ_FAIL_NUMBER("consumer.poll_all_ms", ms);
+	return now_ms - scheduler->full_poll_ms >= RELMQ_FAIL_NUMBER("consumer.poll_all_ms", ms);
 }
 
 static void note_arrival(void *arg, const char *consumer, int64_t due_us)
 {
-	relmq__scheduler *k = arg;
-	for (unsigned i = 0; i < k->env->queue_count; i++) {
-		relmq__next_due *due = &k->due[i];
-		if (strcmp(k->env->queues[i].consumer, consumer) != 0)
+	relmq__scheduler *scheduler = arg;
+	for (unsigned i = 0; i < scheduler->env->queue_count; i++) {
+		relmq__next_due *due = &scheduler->due[i];
+		if (strcmp(scheduler->env->queues[i].consumer, consumer) != 0)
 			continue;
 		due->rests = false;
 		if (due_us == 0 || due->waits_before_us != 0)
@@ -48,89 +48,91 @@ static void note_arrival(void *arg, const char *consumer, int64_t due_us)
 }
 
 /* Counts the new rows of quiet queues. If there are too many, the poll becomes a full one. */
-static relmq_code read_arrivals(relmq__scheduler *k, relmq_error *err)
+static relmq_code read_arrivals(relmq__scheduler *scheduler, relmq_error *err)
 {
 	bool any_is_quiet = false;
-	int64_t now_ms = relmq__now_ms(), newest = k->newest;
-	for (unsigned i = 0; i < k->env->queue_count && !any_is_quiet; i++)
-		any_is_quiet = k->due[i].quiet_until_ms > now_ms;
+	int64_t now_ms = relmq__now_ms(), newest = scheduler->newest;
+	for (unsigned i = 0; i < scheduler->env->queue_count && !any_is_quiet; i++)
+		any_is_quiet = scheduler->due[i].quiet_until_ms > now_ms;
 	if (!any_is_quiet)
 		return RELMQ_OK;
-	relmq_code code = relmq__deferred_keys_newest(&k->keys, &k->newest, &k->poll_is_full, note_arrival, k, err);
-	if (k->newest != newest)
-		k->newest_ms = now_ms;
+	relmq_code code = relmq__deferred_keys_newest(
+	    &scheduler->keys, &scheduler->newest, &scheduler->poll_is_full, note_arrival, scheduler, err);
+	if (scheduler->newest != newest)
+		scheduler->newest_ms = now_ms;
 	return code;
 }
 
 /* Only a resting queue without a row that is due soon stays quiet in a full poll. */
-static relmq_code sift_resting(relmq__scheduler *k, relmq_error *err)
+static relmq_code sift_resting(relmq__scheduler *scheduler, relmq_error *err)
 {
-	size_t count = k->env->queue_count;
+	size_t count = scheduler->env->queue_count;
 	for (size_t i = 0; i < count; i++)
-		k->polled[i] = k->due[i].rests ? k->env->queues[i].consumer : NULL;
-	relmq_code code = relmq__deferred_keys_sift_due(&k->keys, k->polled, count, err);
+		scheduler->polled[i] = scheduler->due[i].rests ? scheduler->env->queues[i].consumer : NULL;
+	relmq_code code = relmq__deferred_keys_sift_due(&scheduler->keys, scheduler->polled, count, err);
 	for (size_t i = 0; i < count; i++)
-		if (!k->due[i].rests || k->polled[i] != NULL)
-			k->due[i].quiet_until_ms = 0;
+		if (!scheduler->due[i].rests || scheduler->polled[i] != NULL)
+			scheduler->due[i].quiet_until_ms = 0;
 	return code;
 }
 
 /* A queue that can take no message now is not asked for, and counts as having a list that is due at the next poll. */
-static relmq_code ask_queues(relmq__scheduler *k, bool all, relmq_error *err)
+static relmq_code ask_queues(relmq__scheduler *scheduler, bool all, relmq_error *err)
 {
 	int64_t now_ms = relmq__now_ms();
-	for (unsigned i = 0; i < k->env->queue_count; i++) {
-		relmq__next_due *due = &k->due[i];
+	for (unsigned i = 0; i < scheduler->env->queue_count; i++) {
+		relmq__next_due *due = &scheduler->due[i];
 		int64_t quiet_ms = due->quiet_until_ms - now_ms;
-		bool wanted = all || has_deferred_keys(k, i) || k->leftovers;
-		bool asks = wanted && quiet_ms <= 0 && relmq__scheduler_bounds(k, i).rows > 0;
-		due->consumer = asks ? k->env->queues[i].consumer : NULL;
-		due->new_ms = quiet_ms > 0 ? quiet_ms : wanted ? k->poll_ms : INT64_MAX;
+		bool wanted = all || has_deferred_keys(scheduler, i) || scheduler->leftovers;
+		bool asks = wanted && quiet_ms <= 0 && relmq__scheduler_bounds(scheduler, i).rows > 0;
+		due->consumer = asks ? scheduler->env->queues[i].consumer : NULL;
+		due->new_ms = quiet_ms > 0 ? quiet_ms : wanted ? scheduler->poll_ms : INT64_MAX;
 		due->waiting_ms = INT64_MAX;
 		due->rests = due->rests && quiet_ms > 0;
 		due->arrived = quiet_ms > 0 ? due->arrived : 0;
 	}
-	return relmq__deferred_keys_due(&k->keys, k->due, k->env->queue_count, !k->poll_is_full, err);
+	return relmq__deferred_keys_due(
+	    &scheduler->keys, scheduler->due, scheduler->env->queue_count, !scheduler->poll_is_full, err);
 }
 
-relmq_code relmq__scheduler_poll(relmq__scheduler *k, bool all, relmq_error *err)
+relmq_code relmq__scheduler_poll(relmq__scheduler *scheduler, bool all, relmq_error *err)
 {
 	int64_t began_us = relmq__now_us();
-	for (unsigned i = 0; i < k->env->queue_count; i++)
-		k->due[i].arrived = 0;
-	k->poll_is_full = all || !k->env->without_broker || is_full_poll_due(k);
-	relmq_code code = k->poll_is_full ? RELMQ_OK : read_arrivals(k, err);
-	if (code == RELMQ_OK && k->poll_is_full)
-		code = sift_resting(k, err);
+	for (unsigned i = 0; i < scheduler->env->queue_count; i++)
+		scheduler->due[i].arrived = 0;
+	scheduler->poll_is_full = all || !scheduler->env->without_broker || is_full_poll_due(scheduler);
+	relmq_code code = scheduler->poll_is_full ? RELMQ_OK : read_arrivals(scheduler, err);
+	if (code == RELMQ_OK && scheduler->poll_is_full)
+		code = sift_resting(scheduler, err);
 	if (code == RELMQ_OK)
-		code = ask_queues(k, all, err);
-	for (unsigned i = 0; i < k->env->queue_count; i++) {
-		if (k->due[i].arrived == 0)
+		code = ask_queues(scheduler, all, err);
+	for (unsigned i = 0; i < scheduler->env->queue_count; i++) {
+		if (scheduler->due[i].arrived == 0)
 			continue;
-		k->due[i].consumer = k->env->queues[i].consumer;
-		k->due[i].new_ms = 0;
+		scheduler->due[i].consumer = scheduler->env->queues[i].consumer;
+		scheduler->due[i].new_ms = 0;
 	}
 	int64_t cost_us = relmq__now_us() - began_us;
-	if (k->poll_is_full) {
-		k->full_poll_ms = relmq__now_ms();
-		k->full_cost_us = cost_us;
+	if (scheduler->poll_is_full) {
+		scheduler->full_poll_ms = relmq__now_ms();
+		scheduler->full_cost_us = cost_us;
 	}
 	/* After one slow quick poll, the pause may be so long that only full polls follow. */
-	k->poll_cost_us = k->poll_is_full ? relmq__earlier(cost_us, k->poll_cost_us) : cost_us;
+	scheduler->poll_cost_us = scheduler->poll_is_full ? relmq__earlier(cost_us, scheduler->poll_cost_us) : cost_us;
 	return code;
 }
 
 /* A finished delivery makes room and may open the gate. So a queue with deliveries is quiet only if no row is due. A
  * queue whose service fails does not rest, because its report must show when the last row has gone. */
-void relmq__scheduler_note_quiet(relmq__scheduler *k, unsigned queue_index, bool was_due, int64_t due_ms)
+void relmq__scheduler_note_quiet(relmq__scheduler *scheduler, unsigned queue_index, bool was_due, int64_t due_ms)
 {
-	relmq__work_queue *q = &k->env->queues[queue_index];
-	relmq__next_due *due = &k->due[queue_index];
+	relmq__work_queue *q = &scheduler->env->queues[queue_index];
+	relmq__next_due *due = &scheduler->due[queue_index];
 	bool is_idle = q->held_in_flight == 0, has_no_work = !was_due && due->waits_before_us == 0;
 	bool is_quiet = due->arrived == 0 && (is_idle || has_no_work);
 	if (due_ms == INT64_MAX && atomic_load(&q->unacked) == 0)
-		relmq__tally_nothing_waits(relmq__reporter_tally(k->env->sessions->reporter), queue_index);
+		relmq__tally_nothing_waits(relmq__reporter_tally(scheduler->env->sessions->reporter), queue_index);
 	due->quiet_until_ms = is_quiet ? relmq__now_ms() + relmq__earlier(due_ms, QUIET_MAX_MS) : 0;
-	due->rests = k->poll_is_full && k->env->queue_count >= MANY_QUEUES && is_idle && has_no_work &&
-	    has_deferred_keys(k, queue_index) && relmq__breaker_health(&q->breaker).failures == 0;
+	due->rests = scheduler->poll_is_full && scheduler->env->queue_count >= MANY_QUEUES && is_idle && has_no_work &&
+	    has_deferred_keys(scheduler, queue_index) && relmq__breaker_health(&q->breaker).failures == 0;
 }

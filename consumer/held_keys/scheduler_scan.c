@@ -8,57 +8,58 @@ enum {
 	GATE_MS = 200       /* between two checks whether the service lets more rows be taken */
 };
 
-relmq__take relmq__scheduler_bounds(relmq__scheduler *k, unsigned queue_index)
+relmq__take relmq__scheduler_bounds(relmq__scheduler *scheduler, unsigned queue_index)
 {
-	relmq__work_queue *q = &k->env->queues[queue_index];
+	relmq__work_queue *q = &scheduler->env->queues[queue_index];
 	size_t room = q->prefetch - q->held_in_flight;
-	if (is_locked_out(k, queue_index) || atomic_load(&q->agreed.leaves))
+	if (is_locked_out(scheduler, queue_index) || atomic_load(&q->agreed.leaves))
 		return (relmq__take){ 0 };
 	if (!q->without_broker)
 		return (relmq__take){ .rows = room,
-			.keys = relmq__take_size_next(&k->sizes[queue_index], q->held_in_flight, true).keys,
+			.keys = relmq__take_size_next(&scheduler->sizes[queue_index], q->held_in_flight, true).keys,
 			.per_key = relmq__handler_is_external(q->handler) ? 1 + room / KEY_BATCH_PART : room };
 	/* Without addition 20, failed messages stay in flight, and others need room beside them. */
-	int64_t failed_ms = k->keys.keeps_history ? 0 : relmq__breaker_health(&q->breaker).failed_us / 1000;
+	int64_t failed_ms = scheduler->keys.keeps_history ? 0 : relmq__breaker_health(&q->breaker).failed_us / 1000;
 	bool fails = failed_ms != 0 && relmq__now_ms() - failed_ms < FAILS_MS;
-	return relmq__take_size_next(&k->sizes[queue_index], q->held_in_flight, fails);
+	return relmq__take_size_next(&scheduler->sizes[queue_index], q->held_in_flight, fails);
 }
 
 /* Whether a key batch of that kind is in flight that can be the next probe. A key batch that was taken before the last
  * failure does not count: it may be in a long call, and the queue would stand still until that ends. */
-static bool has_probe(const relmq__scheduler *k, unsigned queue_index, bool waits)
+static bool has_probe(const relmq__scheduler *scheduler, unsigned queue_index, bool waits)
 {
-	int64_t failed_ms = relmq__breaker_health(&k->env->queues[queue_index].breaker).failed_us / 1000;
-	for (const relmq__key_batch *s = TAILQ_FIRST(&k->in_flight); s != NULL; s = TAILQ_NEXT(s, link))
-		if (s->ds[0]->queue_index == queue_index && s->waits == waits && s->taken_ms >= failed_ms)
+	int64_t failed_ms = relmq__breaker_health(&scheduler->env->queues[queue_index].breaker).failed_us / 1000;
+	for (const relmq__key_batch *batch = TAILQ_FIRST(&scheduler->in_flight); batch != NULL;
+	     batch = TAILQ_NEXT(batch, link))
+		if (batch->ds[0]->queue_index == queue_index && batch->waits == waits && batch->taken_ms >= failed_ms)
 			return true;
 	return false;
 }
 
 /* Cuts the bounds of a take to what the queue's gate would let run. Returns 0, or else the time until that may
  * change. */
-static int64_t pass_gate(const relmq__scheduler *k, unsigned queue_index, relmq__take *bounds)
+static int64_t pass_gate(const relmq__scheduler *scheduler, unsigned queue_index, relmq__take *bounds)
 {
-	relmq__work_queue *q = &k->env->queues[queue_index];
+	relmq__work_queue *q = &scheduler->env->queues[queue_index];
 	const relmq__gate gate = relmq__breaker_gate(&q->breaker);
 	int64_t now_us = relmq__now_us();
-	if (!k->keys.keeps_history || (bounds->kind == RELMQ__TAKE_NEW && !gate.paused))
+	if (!scheduler->keys.keeps_history || (bounds->kind == RELMQ__TAKE_NEW && !gate.paused))
 		return 0;
-	if (gate.paused && has_probe(k, queue_index, false)) /* a new message goes first */
+	if (gate.paused && has_probe(scheduler, queue_index, false)) /* a new message goes first */
 		return GATE_MS;
 	if (bounds->kind == RELMQ__TAKE_NEW) {
 		*bounds = (relmq__take){ 1, 1, 1, RELMQ__TAKE_NEWEST };
 		return 0;
 	}
 	if (gate.waiting_room == 0 && gate.waiting_probe_at_us > now_us) {
-		if (gate.probe_at_us > now_us || k->due[queue_index].uncalled_at_ms > now_us / 1000 ||
-		    has_probe(k, queue_index, true))
+		if (gate.probe_at_us > now_us || scheduler->due[queue_index].uncalled_at_ms > now_us / 1000 ||
+		    has_probe(scheduler, queue_index, true))
 			return relmq__earlier((gate.waiting_probe_at_us - now_us) / 1000 + 1, GATE_MS);
 		*bounds = (relmq__take){ 1, 1, 1, RELMQ__TAKE_UNCALLED }; /* only failed messages rest so long */
 		return 0;
 	}
 	int64_t room = gate.waiting_room > 0 ? (int64_t) gate.waiting_room - (int64_t) q->waiting_in_flight
-	                                     : !has_probe(k, queue_index, true);
+	                                     : !has_probe(scheduler, queue_index, true);
 	if (room <= 0)
 		return GATE_MS;
 	bounds->rows = (size_t) relmq__earlier((int64_t) bounds->rows, room);
@@ -66,87 +67,87 @@ static int64_t pass_gate(const relmq__scheduler *k, unsigned queue_index, relmq_
 }
 
 static relmq_code take(
-    relmq__scheduler *k, unsigned queue_index, const relmq__take *bounds, size_t *keys, relmq_error *err)
+    relmq__scheduler *scheduler, unsigned queue_index, const relmq__take *bounds, size_t *keys, relmq_error *err)
 {
 	struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken);
 	size_t rows = 0, failed = 0;
-	k->took_ms = relmq__now_ms();
-	relmq_code code = k->keys.has_lease ? RELMQ_OK : relmq__deferred_keys_hold_lease(&k->keys, err);
+	scheduler->took_ms = relmq__now_ms();
+	relmq_code code = scheduler->keys.has_lease ? RELMQ_OK : relmq__deferred_keys_hold_lease(&scheduler->keys, err);
 	if (code == RELMQ_OK)
-		code = relmq__deferred_keys_take(&k->keys, &k->due[queue_index], bounds, &taken, err);
-	for (relmq__key_batch *s; (s = TAILQ_FIRST(&taken)) != NULL; ++*keys) {
-		TAILQ_REMOVE(&taken, s, link);
-		rows += s->count;
-		failed += s->ds[0]->history.has_failed;
+		code = relmq__deferred_keys_take(&scheduler->keys, &scheduler->due[queue_index], bounds, &taken, err);
+	for (relmq__key_batch *batch; (batch = TAILQ_FIRST(&taken)) != NULL; ++*keys) {
+		TAILQ_REMOVE(&taken, batch, link);
+		rows += batch->count;
+		failed += batch->ds[0]->history.has_failed;
 		if (code == RELMQ_OK)
-			relmq__scheduler_hand_over(k, s, queue_index);
+			relmq__scheduler_hand_over(scheduler, batch, queue_index);
 		else
-			relmq__key_batch_free(s);
+			relmq__key_batch_free(batch);
 	}
-	relmq__take_size_took(&k->sizes[queue_index], bounds, rows, *keys, failed);
+	relmq__take_size_took(&scheduler->sizes[queue_index], bounds, rows, *keys, failed);
 	return code;
 }
 
 /* Takes due rows of one kind, and hands them to workers. Leaves *due_ms at 0 if more may be due. */
 static relmq_code take_due(
-    relmq__scheduler *k, unsigned queue_index, relmq__take_kind kind, int64_t *due_ms, relmq_error *err)
+    relmq__scheduler *scheduler, unsigned queue_index, relmq__take_kind kind, int64_t *due_ms, relmq_error *err)
 {
 	size_t keys = 0;
 	if (*due_ms != 0)
 		return RELMQ_OK;
-	relmq__take bounds = relmq__scheduler_bounds(k, queue_index);
+	relmq__take bounds = relmq__scheduler_bounds(scheduler, queue_index);
 	bounds.kind = kind;
-	if (bounds.rows > 0 && (*due_ms = pass_gate(k, queue_index, &bounds)) != 0)
+	if (bounds.rows > 0 && (*due_ms = pass_gate(scheduler, queue_index, &bounds)) != 0)
 		return RELMQ_OK;
-	relmq_code code = bounds.rows > 0 ? take(k, queue_index, &bounds, &keys, err) : RELMQ_OK;
+	relmq_code code = bounds.rows > 0 ? take(scheduler, queue_index, &bounds, &keys, err) : RELMQ_OK;
 	if (keys == 0 && bounds.kind == RELMQ__TAKE_UNCALLED)
-		k->due[queue_index].uncalled_at_ms = relmq__now_ms() + UNCALLED_MS;
+		scheduler->due[queue_index].uncalled_at_ms = relmq__now_ms() + UNCALLED_MS;
 	if (keys > 0)
-		k->found_ms = relmq__now_ms();
+		scheduler->found_ms = relmq__now_ms();
 	else /* the due rows are locked by another session, or the queue has no room */
-		*due_ms = k->env->without_broker ? relmq__scheduler_arrival_poll_ms(k) : POLL_MIN_MS;
-	if (keys > 0 && keys == k->due[queue_index].arrived) { /* all arrivals are taken */
-		k->due[queue_index].consumer = NULL;
-		*due_ms = relmq__scheduler_arrival_poll_ms(k);
+		*due_ms = scheduler->env->without_broker ? relmq__scheduler_arrival_poll_ms(scheduler) : POLL_MIN_MS;
+	if (keys > 0 && keys == scheduler->due[queue_index].arrived) { /* all arrivals are taken */
+		scheduler->due[queue_index].consumer = NULL;
+		*due_ms = relmq__scheduler_arrival_poll_ms(scheduler);
 	}
-	return relmq__scheduler_pause_if_locked(k, queue_index, code, err);
+	return relmq__scheduler_pause_if_locked(scheduler, queue_index, code, err);
 }
 
 /* While the service answers, waiting and new rows take turns to get the queue's room. */
-static relmq_code take_both(relmq__scheduler *k, unsigned queue_index, relmq_error *err)
+static relmq_code take_both(relmq__scheduler *scheduler, unsigned queue_index, relmq_error *err)
 {
-	relmq__next_due *due = &k->due[queue_index];
+	relmq__next_due *due = &scheduler->due[queue_index];
 	relmq_code code = RELMQ_OK;
 	bool waiting_first = due->waiting_ms == 0 && !due->waiting_was_first &&
-	    relmq__breaker_gate(&k->env->queues[queue_index].breaker).waiting_room > 0;
+	    relmq__breaker_gate(&scheduler->env->queues[queue_index].breaker).waiting_room > 0;
 	due->waiting_was_first = due->consumer != NULL ? waiting_first : due->waiting_was_first;
 	if (!waiting_first)
-		code = take_due(k, queue_index, RELMQ__TAKE_NEW, &due->new_ms, err);
+		code = take_due(scheduler, queue_index, RELMQ__TAKE_NEW, &due->new_ms, err);
 	if (code == RELMQ_OK)
-		code = take_due(k, queue_index, RELMQ__TAKE_OLDEST, &due->waiting_ms, err);
+		code = take_due(scheduler, queue_index, RELMQ__TAKE_OLDEST, &due->waiting_ms, err);
 	if (code == RELMQ_OK && waiting_first)
-		code = take_due(k, queue_index, RELMQ__TAKE_NEW, &due->new_ms, err);
+		code = take_due(scheduler, queue_index, RELMQ__TAKE_NEW, &due->new_ms, err);
 	return code;
 }
 
-relmq_code relmq__scheduler_scan(relmq__scheduler *k, int64_t *wait_ms, relmq_error *err)
+relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, relmq_error *err)
 {
-	bool all = relmq__now_ms() >= k->wake_at_ms, leftovers = false;
-	relmq_code code = relmq__scheduler_end_dead_leases(k, wait_ms, err);
+	bool all = relmq__now_ms() >= scheduler->wake_at_ms, leftovers = false;
+	relmq_code code = relmq__scheduler_end_dead_leases(scheduler, wait_ms, err);
 	if (code == RELMQ_OK && all)
-		code = relmq__scheduler_wake(k, err);
+		code = relmq__scheduler_wake(scheduler, err);
 	if (code == RELMQ_OK)
-		code = relmq__scheduler_poll(k, all, err);
-	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++) {
-		bool was_due = k->due[i].new_ms == 0;
-		code = take_both(k, i, err);
-		int64_t due_ms = relmq__earlier(k->due[i].new_ms, k->due[i].waiting_ms);
-		if (k->due[i].consumer != NULL)
-			relmq__scheduler_note_quiet(k, i, was_due, due_ms);
+		code = relmq__scheduler_poll(scheduler, all, err);
+	for (unsigned i = 0; i < scheduler->env->queue_count && code == RELMQ_OK; i++) {
+		bool was_due = scheduler->due[i].new_ms == 0;
+		code = take_both(scheduler, i, err);
+		int64_t due_ms = relmq__earlier(scheduler->due[i].new_ms, scheduler->due[i].waiting_ms);
+		if (scheduler->due[i].consumer != NULL)
+			relmq__scheduler_note_quiet(scheduler, i, was_due, due_ms);
 		*wait_ms = due_ms < *wait_ms ? due_ms : *wait_ms;
-		leftovers = leftovers || (!has_deferred_keys(k, i) && due_ms != INT64_MAX);
+		leftovers = leftovers || (!has_deferred_keys(scheduler, i) && due_ms != INT64_MAX);
 	}
 	if (code == RELMQ_OK)
-		k->leftovers = leftovers;
+		scheduler->leftovers = leftovers;
 	return code;
 }

@@ -43,37 +43,37 @@ static int64_t later(int64_t a, int64_t b)
 	return a > b ? a : b;
 }
 
-static void forget_failures(relmq__breaker *p)
+static void forget_failures(relmq__breaker *b)
 {
-	p->health.failures = p->health.first_failures = 0;
-	p->gate.paused = false;
-	p->gate.probe_at_us = RELMQ__AT_ONCE;
-	p->gate.defer_before_us = RELMQ__NEVER;
+	b->health.failures = b->health.first_failures = 0;
+	b->gate.paused = false;
+	b->gate.probe_at_us = RELMQ__AT_ONCE;
+	b->gate.defer_before_us = RELMQ__NEVER;
 }
 
-static void forget_refusals(relmq__breaker *p)
+static void forget_refusals(relmq__breaker *b)
 {
-	p->health.refused = p->health.new_refusals = p->shared_refusals = 0;
-	p->health.reached_us = 0;
+	b->health.refused = b->health.new_refusals = b->shared_refusals = 0;
+	b->health.reached_us = 0;
 }
 
-void relmq__breaker_init(relmq__breaker *p, size_t concurrency, int64_t outage_limit_ms)
+void relmq__breaker_init(relmq__breaker *b, size_t concurrency, int64_t outage_limit_ms)
 {
-	memset(p, 0, sizeof(*p));
-	p->allowed = p->concurrency = concurrency;
-	p->window = (double) concurrency;
-	p->outage_limit_us = outage_limit_ms * 1000;
-	p->recovers = true;
-	p->succeeded_us = p->failed_again_us = p->resumed_us = RELMQ__NEVER;
-	p->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
-	p->gate.answered_us = p->gate.failed_probe_us = RELMQ__NEVER;
-	forget_failures(p);
-	(void) pthread_mutex_init(&p->lock, NULL);
+	memset(b, 0, sizeof(*b));
+	b->allowed = b->concurrency = concurrency;
+	b->window = (double) concurrency;
+	b->outage_limit_us = outage_limit_ms * 1000;
+	b->recovers = true;
+	b->succeeded_us = b->failed_again_us = b->resumed_us = RELMQ__NEVER;
+	b->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
+	b->gate.answered_us = b->gate.failed_probe_us = RELMQ__NEVER;
+	forget_failures(b);
+	(void) pthread_mutex_init(&b->lock, NULL);
 }
 
-void relmq__breaker_free(relmq__breaker *p)
+void relmq__breaker_free(relmq__breaker *b)
 {
-	(void) pthread_mutex_destroy(&p->lock);
+	(void) pthread_mutex_destroy(&b->lock);
 }
 
 /* --- the gate ----------------------------------------------------------------------------- */
@@ -91,70 +91,70 @@ int64_t relmq__gate_opens_us(const relmq__gate *g, const relmq__failure_history 
 }
 
 /* The room for waiting messages grows with each answer, because those that were taken in vain cost two writes. */
-static relmq__gate gate_of(const relmq__breaker *p)
+static relmq__gate gate_of(const relmq__breaker *b)
 {
-	relmq__gate g = p->gate;
-	if (p->probe != 0)
+	relmq__gate g = b->gate;
+	if (b->probe != 0)
 		g.probe_at_us = g.waiting_probe_at_us = INT64_MAX;
-	g.waiting_room = g.answered_us != RELMQ__NEVER && !g.paused ? 1 + (size_t) p->window + p->answers : 0;
+	g.waiting_room = g.answered_us != RELMQ__NEVER && !g.paused ? 1 + (size_t) b->window + b->answers : 0;
 	return g;
 }
 
-relmq__gate relmq__breaker_gate(relmq__breaker *p)
+relmq__gate relmq__breaker_gate(relmq__breaker *b)
 {
-	(void) pthread_mutex_lock(&p->lock);
-	relmq__gate g = gate_of(p);
-	(void) pthread_mutex_unlock(&p->lock);
+	(void) pthread_mutex_lock(&b->lock);
+	relmq__gate g = gate_of(b);
+	(void) pthread_mutex_unlock(&b->lock);
 	return g;
 }
 
 bool relmq__breaker_begin(
-    relmq__breaker *p, const relmq__failure_history *history, int64_t now_us, relmq__call_start *start)
+    relmq__breaker *b, const relmq__failure_history *history, int64_t now_us, relmq__call_start *start)
 {
-	(void) pthread_mutex_lock(&p->lock);
-	relmq__gate g = gate_of(p);
+	(void) pthread_mutex_lock(&b->lock);
+	relmq__gate g = gate_of(b);
 	bool begins = relmq__gate_opens_us(&g, history) <= now_us;
 	if (begins)
-		*start = (relmq__call_start){ ++p->begun, now_us, p->succeeded_us, !relmq__gate_passes(&g, history) };
+		*start = (relmq__call_start){ ++b->begun, now_us, b->succeeded_us, !relmq__gate_passes(&g, history) };
 	if (begins && start->is_probe)
-		p->probe = start->number;
-	(void) pthread_mutex_unlock(&p->lock);
+		b->probe = start->number;
+	(void) pthread_mutex_unlock(&b->lock);
 	return begins;
 }
 
-void relmq__breaker_release(relmq__breaker *p, const relmq__call_start *start)
+void relmq__breaker_release(relmq__breaker *b, const relmq__call_start *start)
 {
 	if (!start->is_probe)
 		return;
-	(void) pthread_mutex_lock(&p->lock);
-	p->probe = p->probe == start->number ? 0 : p->probe;
-	(void) pthread_mutex_unlock(&p->lock);
+	(void) pthread_mutex_lock(&b->lock);
+	b->probe = b->probe == start->number ? 0 : b->probe;
+	(void) pthread_mutex_unlock(&b->lock);
 }
 
 /* --- the window --------------------------------------------------------------------------- */
 
 /* Halves the window, once in a round: calls that began before it last shrank say nothing about its new size. */
-static void shrink(relmq__breaker *p, const relmq__ended_call *call)
+static void shrink(relmq__breaker *b, const relmq__ended_call *call)
 {
-	if (p->concurrency == 0 || call->start.number <= p->shrunk_at)
+	if (b->concurrency == 0 || call->start.number <= b->shrunk_at)
 		return;
 	double open = call->others < OPEN_CALLS_MIN ? OPEN_CALLS_MIN : (double) call->others + 1;
-	double half = (p->window < open ? p->window : open) / 2;
-	p->window = half > 1 ? half : 1;
-	if (p->recovers) /* after an outage, the window returns quickly to what worked before */
-		p->threshold = p->window;
-	p->recovers = false;
-	p->shrunk_at = p->begun;
+	double half = (b->window < open ? b->window : open) / 2;
+	b->window = half > 1 ? half : 1;
+	if (b->recovers) /* after an outage, the window returns quickly to what worked before */
+		b->threshold = b->window;
+	b->recovers = false;
+	b->shrunk_at = b->begun;
 }
 
-static void grow(relmq__breaker *p, const relmq__ended_call *call)
+static void grow(relmq__breaker *b, const relmq__ended_call *call)
 {
-	if (p->concurrency == 0 || call->start.number <= p->shrunk_at)
+	if (b->concurrency == 0 || call->start.number <= b->shrunk_at)
 		return;
-	p->recovers = true;
-	p->window += p->window < p->threshold ? 1 : 1 / (p->window < GROWTH ? p->window : GROWTH);
-	if (p->window > (double) p->concurrency)
-		p->window = (double) p->concurrency;
+	b->recovers = true;
+	b->window += b->window < b->threshold ? 1 : 1 / (b->window < GROWTH ? b->window : GROWTH);
+	if (b->window > (double) b->concurrency)
+		b->window = (double) b->concurrency;
 }
 
 /* --- what a call says about the service --------------------------------------------------- */
@@ -162,34 +162,34 @@ static void grow(relmq__breaker *p, const relmq__ended_call *call)
 /* Notes the last finished call, by which waiting messages may run and get strikes. Failures are mostly quicker than
  * successes, so an answer does not count if a waiting message has failed in a later call. The success of a message
  * that had failed before shows that the service may flap, so the next few successes give no strike either. */
-static void note_last_call(relmq__breaker *p, const relmq__ended_call *call, bool had_failed)
+static void note_last_call(relmq__breaker *b, const relmq__ended_call *call, bool had_failed)
 {
 	int64_t began_us = call->start.began_us;
 	bool accepts = call->end == RELMQ__CALL_SUCCEEDED;
 	if (accepts)
-		p->recovering = had_failed ? RECOVERING : p->recovering - (p->recovering > 0);
-	if (began_us < p->failed_again_us)
+		b->recovering = had_failed ? RECOVERING : b->recovering - (b->recovering > 0);
+	if (began_us < b->failed_again_us)
 		return;
-	p->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
-	p->gate.answered_us = later(p->gate.answered_us, began_us);
-	if (began_us >= p->succeeded_us)
-		p->succeeded_us = accepts && p->recovering == 0 ? began_us : RELMQ__NEVER;
+	b->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
+	b->gate.answered_us = later(b->gate.answered_us, began_us);
+	if (began_us >= b->succeeded_us)
+		b->succeeded_us = accepts && b->recovering == 0 ? began_us : RELMQ__NEVER;
 }
 
 /* The end of a pause lets the oldest messages run. If they only pause the queue again, they are bad, and the next pause
  * lasts for twice as many good probes. Otherwise each good message behind them would wait for a failed call. */
-static void note_answer(relmq__breaker *p, const relmq__ended_call *call)
+static void note_answer(relmq__breaker *b, const relmq__ended_call *call)
 {
-	bool stays_paused = p->gate.paused && call->start.is_probe && ++p->probes_answered < p->probes_needed;
-	forget_failures(p);
-	p->gate.paused = stays_paused;
-	p->probes_needed = call->start.is_probe ? p->probes_needed : 0;
-	p->answers += call->messages;
+	bool stays_paused = b->gate.paused && call->start.is_probe && ++b->probes_answered < b->probes_needed;
+	forget_failures(b);
+	b->gate.paused = stays_paused;
+	b->probes_needed = call->start.is_probe ? b->probes_needed : 0;
+	b->answers += call->messages;
 	if (call->end == RELMQ__CALL_SUCCEEDED) {
-		p->health.successes++;
-		forget_refusals(p);
+		b->health.successes++;
+		forget_refusals(b);
 	}
-	grow(p, call);
+	grow(b, call);
 }
 
 static void count_first_failure(relmq__service_health *h, int64_t now_us)
@@ -200,12 +200,12 @@ static void count_first_failure(relmq__service_health *h, int64_t now_us)
 
 /* Sets the time of the next probe. The pause varies by a fifth, or the probes could keep missing a service that is up
  * at regular times. Without its longer pause, a job that always times out would keep its service busy. */
-static void delay_probes(relmq__breaker *p, const relmq__ended_call *call, bool is_first, int64_t now_us)
+static void delay_probes(relmq__breaker *b, const relmq__ended_call *call, bool is_first, int64_t now_us)
 {
-	relmq__gate *g = &p->gate;
+	relmq__gate *g = &b->gate;
 	int64_t pause_us = PROBE_PAUSE_US;
-	p->health.failures++;
-	unsigned in_a_row = call->end == RELMQ__CALL_LOST ? 1 : p->health.failures; /* one exit loses many calls */
+	b->health.failures++;
+	unsigned in_a_row = call->end == RELMQ__CALL_LOST ? 1 : b->health.failures; /* one exit loses many calls */
 	for (unsigned i = 0; i < in_a_row && pause_us < PROBE_PAUSE_MAX_US; i++)
 		pause_us *= 2;
 	pause_us = relmq__earlier(pause_us, PROBE_PAUSE_MAX_US);
@@ -219,65 +219,65 @@ static void delay_probes(relmq__breaker *p, const relmq__ended_call *call, bool 
 }
 
 /* Only a message's first failure says much about the service, so that one bad message cannot pause the queue. */
-static void note_failure(relmq__breaker *p, const relmq__ended_call *call, bool is_first, int64_t now_us)
+static void note_failure(relmq__breaker *b, const relmq__ended_call *call, bool is_first, int64_t now_us)
 {
 	const struct kind *kind = &kinds[call->end];
-	if (call->start.began_us >= p->succeeded_us)
-		p->succeeded_us = RELMQ__NEVER;
-	if (call->start.began_us >= p->gate.answered_us)
-		p->gate.answered_us = RELMQ__NEVER;
+	if (call->start.began_us >= b->succeeded_us)
+		b->succeeded_us = RELMQ__NEVER;
+	if (call->start.began_us >= b->gate.answered_us)
+		b->gate.answered_us = RELMQ__NEVER;
 	if (call->start.is_probe)
-		p->gate.failed_probe_us = call->start.began_us;
-	p->answers /= 2;
-	p->health.failed_us = now_us;
-	p->health.reached_us = kind->reaches ? now_us : p->health.reached_us;
-	delay_probes(p, call, is_first, now_us);
+		b->gate.failed_probe_us = call->start.began_us;
+	b->answers /= 2;
+	b->health.failed_us = now_us;
+	b->health.reached_us = kind->reaches ? now_us : b->health.reached_us;
+	delay_probes(b, call, is_first, now_us);
 	if (!is_first && !call->start.is_probe)
-		p->failed_again_us = later(p->failed_again_us, call->start.began_us);
+		b->failed_again_us = later(b->failed_again_us, call->start.began_us);
 	if (!is_first)
 		return;
-	count_first_failure(&p->health, now_us);
-	if (!p->gate.paused && kind->overloads && p->health.first_failures > 1) {
-		p->probes_needed =
-		    p->probes_needed == 0 ? 1 : (unsigned) relmq__earlier(2L * p->probes_needed, PROBES_MAX);
-		p->probes_answered = 0;
+	count_first_failure(&b->health, now_us);
+	if (!b->gate.paused && kind->overloads && b->health.first_failures > 1) {
+		b->probes_needed =
+		    b->probes_needed == 0 ? 1 : (unsigned) relmq__earlier(2L * b->probes_needed, PROBES_MAX);
+		b->probes_answered = 0;
 	}
-	p->gate.paused = kind->overloads && (p->gate.paused || p->health.first_failures > 1);
-	if (kind->overloads && (p->gate.paused || call->others > 0))
-		shrink(p, call);
+	b->gate.paused = kind->overloads && (b->gate.paused || b->health.first_failures > 1);
+	if (kind->overloads && (b->gate.paused || call->others > 0))
+		shrink(b, call);
 }
 
 /* True: the service has refused for some seconds, but too few different messages to be at fault itself. */
-static bool note_refusal(relmq__breaker *p, uint64_t id_hash, bool is_first, int64_t now_us)
+static bool note_refusal(relmq__breaker *b, uint64_t id_hash, bool is_first, int64_t now_us)
 {
-	relmq__service_health *h = &p->health;
+	relmq__service_health *h = &b->health;
 	unsigned at = 0;
-	while (at < h->refused && p->refused_ids[at] != id_hash)
+	while (at < h->refused && b->refused_ids[at] != id_hash)
 		at++;
 	if (at == h->refused && at < RELMQ__SEVERAL) {
-		p->refused_ids[h->refused++] = id_hash;
-		p->refused_us = now_us;
+		b->refused_ids[h->refused++] = id_hash;
+		b->refused_us = now_us;
 		h->new_refusals += is_first;
 	}
 	int64_t limit_us = RELMQ_FAIL_NUMBER("breaker.refusal_ms", REFUSAL_LIMIT_MS) * INT64_C(1000);
-	return h->refused < RELMQ__SEVERAL && p->shared_refusals + h->new_refusals < RELMQ__SEVERAL &&
-	    now_us - p->refused_us >= relmq__earlier(limit_us, p->outage_limit_us);
+	return h->refused < RELMQ__SEVERAL && b->shared_refusals + h->new_refusals < RELMQ__SEVERAL &&
+	    now_us - b->refused_us >= relmq__earlier(limit_us, b->outage_limit_us);
 }
 
 /* --- what a failure costs its message ----------------------------------------------------- */
 
-static bool exceeds_limit(const relmq__breaker *p, const relmq__failure_history *history, int64_t now_us)
+static bool exceeds_limit(const relmq__breaker *b, const relmq__failure_history *history, int64_t now_us)
 {
-	return history->failing_us != 0 && now_us - later(history->failing_us, p->resumed_us) >= p->outage_limit_us;
+	return history->failing_us != 0 && now_us - later(history->failing_us, b->resumed_us) >= b->outage_limit_us;
 }
 
 static relmq__cost blame(
-    relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
+    relmq__breaker *b, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
 {
 	const struct kind *kind = &kinds[call->end];
 	bool is_first = !history->has_failed;
 	bool is_strike = kind->reaches && !is_first && call->start.succeeded_us > history->judged_us;
-	bool is_lone = kind->refuses && note_refusal(p, call->id_hash, history->failing_us == 0, now_us);
+	bool is_lone = kind->refuses && note_refusal(b, call->id_hash, history->failing_us == 0, now_us);
 	history->waits = history->has_failed = true;
 	history->strikes += is_strike;
 	history->judged_us = is_first || is_strike ? now_us : history->judged_us;
@@ -288,31 +288,31 @@ static relmq__cost blame(
 		return RELMQ__COSTS_VERDICT;
 	if (is_lone) /* without a strike, the client's token may have expired */
 		return kind->denies && history->strikes == 0 ? RELMQ__COSTS_ATTEMPT : RELMQ__COSTS_VERDICT;
-	return exceeds_limit(p, history, now_us) ? RELMQ__COSTS_ATTEMPT : RELMQ__COSTS_NOTHING;
+	return exceeds_limit(b, history, now_us) ? RELMQ__COSTS_ATTEMPT : RELMQ__COSTS_NOTHING;
 }
 
 static relmq__judgement judge_failure(
-    relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
+    relmq__breaker *b, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
 {
 	relmq__judgement j = { .cost = RELMQ__COSTS_NOTHING };
 	bool was_new = !history->waits;
-	note_failure(p, call, !history->has_failed, now_us);
+	note_failure(b, call, !history->has_failed, now_us);
 	if (call->end != RELMQ__CALL_LOST)
-		j.cost = blame(p, call, history, now_us);
-	j.exceeds_limit = exceeds_limit(p, history, now_us);
-	j.probe_at_us = p->gate.waiting_probe_at_us;
-	j.fails_again = p->health.failures > 1;
-	j.defers_earlier = was_new && call->start.is_probe && p->gate.paused;
+		j.cost = blame(b, call, history, now_us);
+	j.exceeds_limit = exceeds_limit(b, history, now_us);
+	j.probe_at_us = b->gate.waiting_probe_at_us;
+	j.fails_again = b->health.failures > 1;
+	j.defers_earlier = was_new && call->start.is_probe && b->gate.paused;
 	j.refuses_client =
-	    kinds[call->end].denies && (!kinds[call->end].reaches || p->health.refused == RELMQ__SEVERAL);
+	    kinds[call->end].denies && (!kinds[call->end].reaches || b->health.refused == RELMQ__SEVERAL);
 	if (j.defers_earlier) {
-		p->gate.defer_before_us = call->start.began_us;
-		p->probes_needed = 1;
+		b->gate.defer_before_us = call->start.began_us;
+		b->probes_needed = 1;
 	}
 	if (j.cost == RELMQ__COSTS_NOTHING)
 		j.pause_ms =
 		    call->pause_us > 0 ? call->pause_us / 1000 : (int64_t) MESSAGE_PAUSE_MS << history->strikes;
-	else if (p->outage_limit_us == 0) /* every failure counts, so the retry is an ordinary one */
+	else if (b->outage_limit_us == 0) /* every failure counts, so the retry is an ordinary one */
 		*history = (relmq__failure_history){ 0 };
 	else
 		history->strikes = 0;
@@ -325,68 +325,68 @@ void relmq__breaker_keep_strikes(relmq__failure_history *history)
 }
 
 relmq__judgement relmq__breaker_end(
-    relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
+    relmq__breaker *b, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
 {
 	relmq__judgement j = { .cost = RELMQ__COSTS_VERDICT };
-	(void) pthread_mutex_lock(&p->lock);
-	p->probe = p->probe == call->start.number ? 0 : p->probe;
+	(void) pthread_mutex_lock(&b->lock);
+	b->probe = b->probe == call->start.number ? 0 : b->probe;
 	if (call->end < RELMQ__CALL_BAD_MESSAGE) {
-		note_last_call(p, call, history->has_failed);
-		note_answer(p, call);
+		note_last_call(b, call, history->has_failed);
+		note_answer(b, call);
 	}
 	if (call->end > RELMQ__CALL_BAD_MESSAGE)
-		j = judge_failure(p, call, history, now_us);
+		j = judge_failure(b, call, history, now_us);
 	else
 		*history = (relmq__failure_history){ 0 };
-	atomic_store(&p->allowed, (size_t) p->window);
-	(void) pthread_mutex_unlock(&p->lock);
+	atomic_store(&b->allowed, (size_t) b->window);
+	(void) pthread_mutex_unlock(&b->lock);
 	return j;
 }
 
 /* --- the service's health ------------------------------------------------------------------ */
 
-void relmq__breaker_unable(relmq__breaker *p, int64_t now_us)
+void relmq__breaker_unable(relmq__breaker *b, int64_t now_us)
 {
-	(void) pthread_mutex_lock(&p->lock);
-	count_first_failure(&p->health, now_us);
-	p->health.failures++;
-	p->health.failed_us = now_us;
-	(void) pthread_mutex_unlock(&p->lock);
+	(void) pthread_mutex_lock(&b->lock);
+	count_first_failure(&b->health, now_us);
+	b->health.failures++;
+	b->health.failed_us = now_us;
+	(void) pthread_mutex_unlock(&b->lock);
 }
 
-relmq__service_health relmq__breaker_health(relmq__breaker *p)
+relmq__service_health relmq__breaker_health(relmq__breaker *b)
 {
-	(void) pthread_mutex_lock(&p->lock);
-	relmq__service_health health = p->health;
-	(void) pthread_mutex_unlock(&p->lock);
+	(void) pthread_mutex_lock(&b->lock);
+	relmq__service_health health = b->health;
+	(void) pthread_mutex_unlock(&b->lock);
 	return health;
 }
 
-void relmq__breaker_share_refusals(relmq__breaker *p, const relmq__service_health *seen, unsigned total)
+void relmq__breaker_share_refusals(relmq__breaker *b, const relmq__service_health *seen, unsigned total)
 {
-	(void) pthread_mutex_lock(&p->lock);
-	if (p->health.successes == seen->successes && p->health.new_refusals >= seen->new_refusals) {
-		p->health.new_refusals -= seen->new_refusals;
-		p->shared_refusals = total;
+	(void) pthread_mutex_lock(&b->lock);
+	if (b->health.successes == seen->successes && b->health.new_refusals >= seen->new_refusals) {
+		b->health.new_refusals -= seen->new_refusals;
+		b->shared_refusals = total;
 	}
-	(void) pthread_mutex_unlock(&p->lock);
+	(void) pthread_mutex_unlock(&b->lock);
 }
 
-void relmq__breaker_forget(relmq__breaker *p)
+void relmq__breaker_forget(relmq__breaker *b)
 {
-	(void) pthread_mutex_lock(&p->lock);
-	forget_failures(p);
-	(void) pthread_mutex_unlock(&p->lock);
+	(void) pthread_mutex_lock(&b->lock);
+	forget_failures(b);
+	(void) pthread_mutex_unlock(&b->lock);
 }
 
-void relmq__breaker_resume(relmq__breaker *p, int64_t at_us)
+void relmq__breaker_resume(relmq__breaker *b, int64_t at_us)
 {
-	(void) pthread_mutex_lock(&p->lock);
-	p->resumed_us = at_us;
-	if (p->health.failed_us <= at_us) {
-		forget_failures(p);
-		forget_refusals(p);
-		p->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
+	(void) pthread_mutex_lock(&b->lock);
+	b->resumed_us = at_us;
+	if (b->health.failed_us <= at_us) {
+		forget_failures(b);
+		forget_refusals(b);
+		b->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
 	}
-	(void) pthread_mutex_unlock(&p->lock);
+	(void) pthread_mutex_unlock(&b->lock);
 }

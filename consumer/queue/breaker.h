@@ -107,30 +107,30 @@ typedef struct relmq__breaker {
 	int64_t resumed_us;       /* the end of a pause by hand, before which no failure counts for outage_limit */
 } relmq__breaker;
 
-void relmq__breaker_init(relmq__breaker *p, size_t concurrency, int64_t outage_limit_ms);
-void relmq__breaker_free(relmq__breaker *p);
+void relmq__breaker_init(relmq__breaker *b, size_t concurrency, int64_t outage_limit_ms);
+void relmq__breaker_free(relmq__breaker *b);
 
-relmq__gate relmq__breaker_gate(relmq__breaker *p);
+relmq__gate relmq__breaker_gate(relmq__breaker *b);
 /** Call before the handler gets a message. A batch in a transaction is one call. False: the gate is closed for it. */
 bool relmq__breaker_begin(
-    relmq__breaker *p, const relmq__failure_history *history, int64_t now_us, relmq__call_start *start);
+    relmq__breaker *b, const relmq__failure_history *history, int64_t now_us, relmq__call_start *start);
 /** Judges an ended call, and updates the failure history of its message. */
 relmq__judgement relmq__breaker_end(
-    relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us);
+    relmq__breaker *b, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us);
 /** For a message that is retried although its REJECT has counted: one strike will do for its next attempt. Each strike
  *  needs another message's success, so thousands of refused messages would otherwise hold their keys for long. */
 void relmq__breaker_keep_strikes(relmq__failure_history *history);
 /** For a call that has begun, and may have ended without a judgement, as for a duplicate: allows the next probe. */
-void relmq__breaker_release(relmq__breaker *p, const relmq__call_start *start);
+void relmq__breaker_release(relmq__breaker *b, const relmq__call_start *start);
 /** Notes that this process could not even begin a call, because the database refuses its statements. */
-void relmq__breaker_unable(relmq__breaker *p, int64_t now_us);
+void relmq__breaker_unable(relmq__breaker *b, int64_t now_us);
 
-relmq__service_health relmq__breaker_health(relmq__breaker *p);
+relmq__service_health relmq__breaker_health(relmq__breaker *b);
 /** Call when the queue's row has taken in the new refusals of `seen`, and so counts `total` in all processes. */
-void relmq__breaker_share_refusals(relmq__breaker *p, const relmq__service_health *seen, unsigned total);
+void relmq__breaker_share_refusals(relmq__breaker *b, const relmq__service_health *seen, unsigned total);
 /** Forgets the failures in a row, which are too old to say anything about the service. */
-void relmq__breaker_forget(relmq__breaker *p);
+void relmq__breaker_forget(relmq__breaker *b);
 /** For a pause by hand that lasts or has ended at `at_us`: forgets what happened before. */
-void relmq__breaker_resume(relmq__breaker *p, int64_t at_us);
+void relmq__breaker_resume(relmq__breaker *b, int64_t at_us);
 
 #endif

@@ -119,10 +119,10 @@ bool relmq__work_queue_must_wait(const relmq__work_queue *q)
 
 static bool is_in_list_of_key(const relmq_delivery *d)
 {
-	const relmq__key_batch *s = d->row.key_batch;
+	const relmq__key_batch *batch = d->row.key_batch;
 	amqp_bytes_t list = relmq__delivery_list_key(d);
-	return s != NULL && relmq__delivery_order_key(d).len > 0 && s->list_len == list.len &&
-	    memcmp(s->list, list.bytes, list.len) == 0;
+	return batch != NULL && relmq__delivery_order_key(d).len > 0 && batch->list_len == list.len &&
+	    memcmp(batch->list, list.bytes, list.len) == 0;
 }
 
 /* A message that has used an attempt in its key's list stays there. Without a broker or with native retry, a row has no

@@ -82,8 +82,9 @@ static bool is_native(const relmq__outcomes *o, const relmq_delivery *d)
  * possible crashes, because this run was no crash. */
 static relmq_code requeue(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
-	relmq__deferred *t = &o->deferred;
-	relmq_code code = d->inbox.starts > 0 ? relmq__inbox_reset_starts(t->db, &t->sql, d, err) : RELMQ_OK;
+	relmq__deferred *deferred = &o->deferred;
+	relmq_code code =
+	    d->inbox.starts > 0 ? relmq__inbox_reset_starts(deferred->db, &deferred->sql, d, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		relmq__delivery_move(d, RELMQ__DELIVERY_REQUEUED);
 	return code;

@@ -19,14 +19,14 @@ static bool pass_on_call(relmq__worker_context *w, relmq_delivery *d)
 bool relmq__worker_settle_external(relmq__worker_context *w)
 {
 	relmq_error err;
-	relmq__external *o = &w->external;
+	relmq__external *e = &w->external;
 	bool all = true;
-	if (relmq__external_settle(o, &err) != RELMQ_OK) {
+	if (relmq__external_settle(e, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
 		return false;
 	}
-	for (size_t i = 0; i < o->settled_count; i++) {
-		relmq_delivery *d = o->settled[i];
+	for (size_t i = 0; i < e->settled_count; i++) {
+		relmq_delivery *d = e->settled[i];
 		if (d->deferral.has_row)
 			relmq__worker_leave_to_row(d);
 		if (d->state != RELMQ__DELIVERY_QUEUED)

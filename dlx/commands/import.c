@@ -68,17 +68,17 @@ typedef relmq_code (*each_fn)(importing *in, relmq__msg *msg, place *p, relmq_er
 
 /* Returns the line to report for a bad record: that of its syntax error, else its first line. For a common mistake,
  * `why` gets a plainer text. */
-static uint64_t explain(const relmq__input *r, char why[RELMQ__SELECT_WHY_SIZE])
+static uint64_t explain(const relmq__input *input, char why[RELMQ__SELECT_WHY_SIZE])
 {
 	json_error_t e;
-	json_t *root = json_loadb(r->text.data, r->text.len, JSON_REJECT_DUPLICATES, &e);
+	json_t *root = json_loadb(input->text.data, input->text.len, JSON_REJECT_DUPLICATES, &e);
 	bool parses = root != NULL;
 	json_decref(root);
 	if (parses || e.line < 1 || json_error_code(&e) == json_error_premature_end_of_input)
-		return r->line;
-	if (relmq__json_explain(r->text.data, r->text.len, &e))
+		return input->line;
+	if (relmq__json_explain(input->text.data, input->text.len, &e))
 		(void) snprintf(why, RELMQ__SELECT_WHY_SIZE, "%s", e.text);
-	return r->line + (uint64_t) e.line - 1;
+	return input->line + (uint64_t) e.line - 1;
 }
 
 static relmq_code note_bad(importing *in, uint64_t line, const char *why)
@@ -94,15 +94,15 @@ static relmq_code read_record(importing *in, each_fn fn, relmq_error *err)
 {
 	char why[RELMQ__SELECT_WHY_SIZE];
 	const char *queue;
-	const relmq__input *r = &in->input;
-	if (r->wrong != NULL)
-		return note_bad(in, r->line, r->wrong);
-	relmq__msg *msg = relmq__parked_from_json(r->text.data, r->text.len, &queue, why, sizeof(why));
+	const relmq__input *input = &in->input;
+	if (input->wrong != NULL)
+		return note_bad(in, input->line, input->wrong);
+	relmq__msg *msg = relmq__parked_from_json(input->text.data, input->text.len, &queue, why, sizeof(why));
 	place *p = msg != NULL ? place_of(in, queue, why) : NULL;
 	if (p != NULL)
 		return fn(in, msg, p, err);
 	relmq__msg_free(msg);
-	return why[0] != '\0' ? note_bad(in, explain(r, why), why) : relmq__fail_nomem(err);
+	return why[0] != '\0' ? note_bad(in, explain(input, why), why) : relmq__fail_nomem(err);
 }
 
 static void report(void *arg)

@@ -22,10 +22,10 @@ enum {
 
 /* --- an input that can be read twice --------------------------------------------------------- */
 
-static relmq_code fail_read(const relmq__input *r, relmq_error *err)
+static relmq_code fail_read(const relmq__input *input, relmq_error *err)
 {
 	return relmq__fail_from(
-	    err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno, "cannot read %.120s: %s", r->name, strerror(errno));
+	    err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno, "cannot read %.120s: %s", input->name, strerror(errno));
 }
 
 static relmq_code fail_copy(relmq_error *err)
@@ -34,107 +34,107 @@ static relmq_code fail_copy(relmq_error *err)
 	    "cannot copy the input to %.100s: %s; set TMPDIR, or name a file", relmq__temp_folder(), strerror(errno));
 }
 
-static void close_pipe(relmq__input *r)
+static void close_pipe(relmq__input *input)
 {
-	if (r->pipe >= 0)
-		(void) close(r->pipe);
-	r->pipe = -1;
+	if (input->pipe >= 0)
+		(void) close(input->pipe);
+	input->pipe = -1;
 }
 
-static bool append(relmq__input *r, const char *bytes, size_t len)
+static bool append(relmq__input *input, const char *bytes, size_t len)
 {
-	for (ssize_t n; len > 0; bytes += n, len -= (size_t) n, r->copied += n)
-		if ((n = pwrite(r->file, bytes, len, r->copied)) < 0)
+	for (ssize_t n; len > 0; bytes += n, len -= (size_t) n, input->copied += n)
+		if ((n = pwrite(input->file, bytes, len, input->copied)) < 0)
 			return false;
 	return true;
 }
 
 /* Waits for the pipe's next bytes, and appends them to the file. False: none come any more. A pipe is copied only as
  * far as it is read, so the limits of a record also end an endless input. */
-static bool copy_more(relmq__input *r)
+static bool copy_more(relmq__input *input)
 {
-	char part[sizeof(r->part)];
-	while (r->pipe >= 0 && !*r->stop) {
-		if (poll(&(struct pollfd){ .fd = r->pipe, .events = POLLIN }, 1, POLL_MS) <= 0)
+	char part[sizeof(input->part)];
+	while (input->pipe >= 0 && !*input->stop) {
+		if (poll(&(struct pollfd){ .fd = input->pipe, .events = POLLIN }, 1, POLL_MS) <= 0)
 			continue;
-		ssize_t n = read(r->pipe, part, sizeof(part));
+		ssize_t n = read(input->pipe, part, sizeof(part));
 		if (n < 0 && (errno == EAGAIN || errno == EINTR))
 			continue;
-		if (n > 0 && append(r, part, (size_t) n))
+		if (n > 0 && append(input, part, (size_t) n))
 			return true;
 		if (n != 0)
-			(void) (n < 0 ? fail_read(r, &r->failure) : fail_copy(&r->failure));
-		close_pipe(r);
+			(void) (n < 0 ? fail_read(input, &input->failure) : fail_copy(&input->failure));
+		close_pipe(input);
 	}
-	if (r->pipe >= 0)
-		(void) relmq__fail(&r->failure, RELMQ_ECLOSED, 0, "stopped: nothing was imported");
+	if (input->pipe >= 0)
+		(void) relmq__fail(&input->failure, RELMQ_ECLOSED, 0, "stopped: nothing was imported");
 	return false;
 }
 
 /* Reads the next bytes of the file into `part`. False: the input has ended. */
-static bool fill(relmq__input *r)
+static bool fill(relmq__input *input)
 {
-	r->offset += (off_t) r->part_len;
-	r->at = r->part_len = 0;
-	if (r->offset == r->copied)
-		(void) copy_more(r);
-	ssize_t n = *r->stop ? 0 : pread(r->file, r->part, sizeof(r->part) - 1, r->offset);
+	input->offset += (off_t) input->part_len;
+	input->at = input->part_len = 0;
+	if (input->offset == input->copied)
+		(void) copy_more(input);
+	ssize_t n = *input->stop ? 0 : pread(input->file, input->part, sizeof(input->part) - 1, input->offset);
 	if (n < 0)
-		(void) fail_read(r, &r->failure);
-	r->part_len = n > 0 ? (size_t) n : 0;
+		(void) fail_read(input, &input->failure);
+	input->part_len = n > 0 ? (size_t) n : 0;
 	return n > 0;
 }
 
-static int read_byte(relmq__input *r)
+static int read_byte(relmq__input *input)
 {
-	return r->at < r->part_len || fill(r) ? (unsigned char) r->part[r->at++] : EOF;
+	return input->at < input->part_len || fill(input) ? (unsigned char) input->part[input->at++] : EOF;
 }
 
-relmq_code relmq__input_open(relmq__input *r, const char *path, const volatile sig_atomic_t *stop, relmq_error *err)
+relmq_code relmq__input_open(relmq__input *input, const char *path, const volatile sig_atomic_t *stop, relmq_error *err)
 {
 	struct stat st;
 	/* /dev/stdin cannot be opened by name when it is a socket, or the pipe of another user. */
 	bool is_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0;
-	*r = (relmq__input){ .name = is_stdin ? "standard input" : path, .file = -1, .pipe = -1, .stop = stop };
+	*input = (relmq__input){ .name = is_stdin ? "standard input" : path, .file = -1, .pipe = -1, .stop = stop };
 	int fd = is_stdin ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
 	                  : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	if (fd < 0)
-		return fail_read(r, err);
+		return fail_read(input, err);
 	if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode)) {
-		r->file = fd;
-		r->start = lseek(fd, 0, SEEK_CUR);
+		input->file = fd;
+		input->start = lseek(fd, 0, SEEK_CUR);
 		return RELMQ_OK;
 	}
-	r->pipe = fd;
-	r->file = relmq__temp_open(relmq__temp_folder());
-	return r->file >= 0 ? RELMQ_OK : fail_copy(err);
+	input->pipe = fd;
+	input->file = relmq__temp_open(relmq__temp_folder());
+	return input->file >= 0 ? RELMQ_OK : fail_copy(err);
 }
 
-relmq_code relmq__input_rewind(relmq__input *r, relmq_error *err)
+relmq_code relmq__input_rewind(relmq__input *input, relmq_error *err)
 {
 	char first[4];
-	while (r->copied < (off_t) sizeof(first) && copy_more(r)) {
+	while (input->copied < (off_t) sizeof(first) && copy_more(input)) {
 	}
-	ssize_t n = pread(r->file, first, sizeof(first), r->start);
+	ssize_t n = pread(input->file, first, sizeof(first), input->start);
 	if (n < 0)
-		return fail_read(r, err);
+		return fail_read(input, err);
 	const char *other = relmq__utf8_other_encoding(first, (size_t) n);
 	if (other != NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "%.120s is %s text: save it as UTF-8", r->name, other);
-	r->offset = r->start;
-	r->at = r->part_len = 0;
-	r->next = read_byte(r);
-	r->next_line = r->line = 1;
-	r->last = 0;
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%.120s is %s text: save it as UTF-8", input->name, other);
+	input->offset = input->start;
+	input->at = input->part_len = 0;
+	input->next = read_byte(input);
+	input->next_line = input->line = 1;
+	input->last = 0;
 	return RELMQ_OK;
 }
 
-void relmq__input_close(relmq__input *r)
+void relmq__input_close(relmq__input *input)
 {
-	if (r->file >= 0)
-		(void) close(r->file);
-	close_pipe(r);
-	relmq__buf_free(&r->text);
+	if (input->file >= 0)
+		(void) close(input->file);
+	close_pipe(input);
+	relmq__buf_free(&input->text);
 }
 
 /* --- records --------------------------------------------------------------------------------- */
@@ -144,80 +144,81 @@ static bool is_blank(int c)
 	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-static void give_up(relmq__input *r, const char *why)
+static void give_up(relmq__input *input, const char *why)
 {
-	r->why_ended = why;
-	r->next = EOF;
+	input->why_ended = why;
+	input->next = EOF;
 }
 
-static int skip(relmq__input *r)
+static int skip(relmq__input *input)
 {
-	int c = r->next;
-	r->next_line += c == '\n';
-	r->next = read_byte(r);
+	int c = input->next;
+	input->next_line += c == '\n';
+	input->next = read_byte(input);
 	return c;
 }
 
-static int take(relmq__input *r)
+static int take(relmq__input *input)
 {
-	if (r->len++ < AT_ONCE_BYTES && (r->text.len + 1 < r->text.cap || relmq__buf_reserve(&r->text, 1) != NULL))
-		r->text.data[r->text.len++] = (char) r->next;
-	int c = skip(r);
+	if (input->len++ < AT_ONCE_BYTES &&
+	    (input->text.len + 1 < input->text.cap || relmq__buf_reserve(&input->text, 1) != NULL))
+		input->text.data[input->text.len++] = (char) input->next;
+	int c = skip(input);
 	if (c == '\0')
-		give_up(r, "has a NUL byte, so it is no JSON; a record is text of at most 768 MiB");
-	else if (r->len > RECORD_MAX_BYTES)
-		give_up(r, "has a record of more than 768 MiB");
+		give_up(input, "has a NUL byte, so it is no JSON; a record is text of at most 768 MiB");
+	else if (input->len > RECORD_MAX_BYTES)
+		give_up(input, "has a record of more than 768 MiB");
 	return c;
 }
 
-static bool in_line(const relmq__input *r)
+static bool in_line(const relmq__input *input)
 {
-	return r->next != EOF && r->next != '\n';
+	return input->next != EOF && input->next != '\n';
 }
 
 /* Passes over the buffered bytes of a long string that cannot end it, much quicker than take() does. */
-static void take_plain(relmq__input *r)
+static void take_plain(relmq__input *input)
 {
-	const char *from = r->part + r->at - 1, *at = from, *last = r->part + r->part_len - 1;
-	r->part[r->part_len] = '\0';
+	const char *from = input->part + input->at - 1, *at = from, *last = input->part + input->part_len - 1;
+	input->part[input->part_len] = '\0';
 	while ((at += *at == '\\' ? 0 : strcspn(at, "\"\\\n")) + 1 < last && *at == '\\' && at[1] >= ' ')
 		at += 2;
 	size_t len = (size_t) ((at < last ? at : last) - from);
-	r->len += len;
-	r->at += len;
-	r->next = (unsigned char) from[len];
+	input->len += len;
+	input->at += len;
+	input->next = (unsigned char) from[len];
 }
 
-static void count_syntax(relmq__input *r)
+static void count_syntax(relmq__input *input)
 {
-	if (++r->syntax_len > SYNTAX_MAX_BYTES)
-		give_up(r, "has more than 16 MiB of blanks, brackets or other text outside strings");
+	if (++input->syntax_len > SYNTAX_MAX_BYTES)
+		give_up(input, "has more than 16 MiB of blanks, brackets or other text outside strings");
 }
 
 /* Reads the rest of a JSON string whose opening quote is already read. False: the line ends first. */
-static bool take_string(relmq__input *r)
+static bool take_string(relmq__input *input)
 {
-	while (in_line(r)) {
-		if (r->len > AT_ONCE_BYTES)
-			take_plain(r);
-		int c = take(r);
+	while (in_line(input)) {
+		if (input->len > AT_ONCE_BYTES)
+			take_plain(input);
+		int c = take(input);
 		if (c == '"')
 			return true;
-		if (c == '\\' && in_line(r))
-			(void) take(r);
+		if (c == '\\' && in_line(input))
+			(void) take(input);
 	}
 	return false;
 }
 
 /* Reads one JSON object. An object that is never closed ends where a new line begins another object, so that each bad
  * line is reported. */
-static void take_object(relmq__input *r)
+static void take_object(relmq__input *input)
 {
 	bool value_due = false;
-	for (int64_t depth = 0; r->next != EOF;) {
-		int c = take(r);
-		count_syntax(r);
-		if ((c == '"' && !take_string(r)) || (c == '\n' && r->next == '{' && !value_due))
+	for (int64_t depth = 0; input->next != EOF;) {
+		int c = take(input);
+		count_syntax(input);
+		if ((c == '"' && !take_string(input)) || (c == '\n' && input->next == '{' && !value_due))
 			break;
 		depth += (c == '{' || c == '[') - (c == '}' || c == ']');
 		if (depth == 0)
@@ -225,89 +226,89 @@ static void take_object(relmq__input *r)
 		if (!is_blank(c))
 			value_due = c == ':' || c == '[' || (c == ',' && depth > 1);
 	}
-	r->cut = r->next == EOF;
+	input->cut = input->next == EOF;
 }
 
 /* Reads text that is no JSON object, to the end of its line. A byte order mark is dropped: files that were joined have
  * one each. */
-static void take_other(relmq__input *r)
+static void take_other(relmq__input *input)
 {
-	while (in_line(r)) {
-		(void) take(r);
-		if (relmq__utf8_bom(r->text.data, r->text.len) > 0) {
-			r->text.len = r->len = 0;
+	while (in_line(input)) {
+		(void) take(input);
+		if (relmq__utf8_bom(input->text.data, input->text.len) > 0) {
+			input->text.len = input->len = 0;
 			return;
 		}
-		if (r->len > AT_ONCE_BYTES)
-			give_up(r, "has more than 1 MiB that is no JSON object");
+		if (input->len > AT_ONCE_BYTES)
+			give_up(input, "has more than 1 MiB that is no JSON object");
 	}
 }
 
 /* Reads one record, or one bracket or comma of an array. */
-static void advance(relmq__input *r)
+static void advance(relmq__input *input)
 {
-	if (r->next == ']' && r->last != 0) {
-		if (r->last == ',')
-			r->wrong = "a trailing comma is not allowed: remove it";
-		r->last = 0;
-		(void) skip(r);
+	if (input->next == ']' && input->last != 0) {
+		if (input->last == ',')
+			input->wrong = "a trailing comma is not allowed: remove it";
+		input->last = 0;
+		(void) skip(input);
 		return; /* `line` stays that of a trailing comma, for the error message */
 	}
-	r->line = r->next_line;
-	if ((r->next == '[' && r->last == 0) || (r->next == ',' && r->last == '}')) {
-		r->last = skip(r);
-	} else if (r->next == ',') {
-		r->wrong = "a comma belongs only between the items of an array: remove it";
-		(void) skip(r);
-	} else if (r->next == EOF) {
-		r->wrong = "the file ends in the middle of an array";
-		r->last = 0;
-	} else if (r->next != '{') {
-		take_other(r);
-	} else if (r->last == '}') {
-		r->wrong = "a comma is missing before this item";
-		r->last = ',';
+	input->line = input->next_line;
+	if ((input->next == '[' && input->last == 0) || (input->next == ',' && input->last == '}')) {
+		input->last = skip(input);
+	} else if (input->next == ',') {
+		input->wrong = "a comma belongs only between the items of an array: remove it";
+		(void) skip(input);
+	} else if (input->next == EOF) {
+		input->wrong = "the file ends in the middle of an array";
+		input->last = 0;
+	} else if (input->next != '{') {
+		take_other(input);
+	} else if (input->last == '}') {
+		input->wrong = "a comma is missing before this item";
+		input->last = ',';
 	} else {
-		take_object(r);
-		r->last = r->last != 0 && !r->cut ? '}' : 0;
+		take_object(input);
+		input->last = input->last != 0 && !input->cut ? '}' : 0;
 	}
 }
 
 /* Reads a long record again, whole, now that its length is known. The buffer gets the exact size: doubling might not
  * fit into memory. */
-static relmq_code read_whole(relmq__input *r, relmq_error *err)
+static relmq_code read_whole(relmq__input *input, relmq_error *err)
 {
-	relmq__buf_free(&r->text);
-	char *all = malloc(r->len + 1);
+	relmq__buf_free(&input->text);
+	char *all = malloc(input->len + 1);
 	if (all == NULL)
 		return relmq__fail_nomem(err);
-	r->text = (relmq__buf){ .data = all, .len = r->len, .cap = r->len + 1 };
-	off_t from = r->offset + (off_t) r->at - (r->next != EOF) - (off_t) r->len;
+	input->text = (relmq__buf){ .data = all, .len = input->len, .cap = input->len + 1 };
+	off_t from = input->offset + (off_t) input->at - (input->next != EOF) - (off_t) input->len;
 	errno = EIO;
-	return pread(r->file, all, r->len, from) == (ssize_t) r->len ? RELMQ_OK : fail_read(r, err);
+	return pread(input->file, all, input->len, from) == (ssize_t) input->len ? RELMQ_OK : fail_read(input, err);
 }
 
-relmq_code relmq__input_next(relmq__input *r, bool *found, relmq_error *err)
+relmq_code relmq__input_next(relmq__input *input, bool *found, relmq_error *err)
 {
-	relmq__buf_reset(&r->text);
-	r->wrong = NULL;
-	r->len = r->syntax_len = 0;
-	r->cut = *found = false;
-	while (!*found && (r->next != EOF || r->last != 0)) {
-		if (is_blank(r->next))
-			(void) skip(r);
+	relmq__buf_reset(&input->text);
+	input->wrong = NULL;
+	input->len = input->syntax_len = 0;
+	input->cut = *found = false;
+	while (!*found && (input->next != EOF || input->last != 0)) {
+		if (is_blank(input->next))
+			(void) skip(input);
 		else
-			advance(r);
-		count_syntax(r);
-		*found = r->len > 0 || r->wrong != NULL;
+			advance(input);
+		count_syntax(input);
+		*found = input->len > 0 || input->wrong != NULL;
 	}
-	if (r->failure.code != RELMQ_OK) {
-		*err = r->failure;
+	if (input->failure.code != RELMQ_OK) {
+		*err = input->failure;
 		return err->code;
 	}
-	if (r->why_ended != NULL)
+	if (input->why_ended != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "line %llu: %.100s %s: give a file that `export` has written",
-		    (unsigned long long) r->line, r->name, r->why_ended);
-	*found = *found && !*r->stop;
-	return *found && r->len > r->text.len ? read_whole(r, err) : RELMQ_OK;
+		    (unsigned long long) input->line, input->name, input->why_ended);
+	*found = *found && !*input->stop;
+	return *found && input->len > input->text.len ? read_whole(input, err) : RELMQ_OK;
 }

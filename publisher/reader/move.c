@@ -24,7 +24,7 @@ typedef struct listed {
 typedef struct mover {
 	const atomic_bool *stop;
 	relmq__db *db;
-	const relmq__adopted *t;
+	const relmq__adopted *adopted;
 	relmq__move_result *pass;
 	relmq__buf sql;
 	char listed_id[256]; /* SQL that converts j.id to the type of the table's row id */
@@ -79,8 +79,8 @@ static void join(mover *m, const listed *rows, size_t count, bool locking)
 	}
 	(void) snprintf(columns, sizeof(columns), "n INT, id VARCHAR(%zu)", 2 * longest);
 	relmq__list_end(&m->sql, columns, locking ? RELMQ__DERIVED_END : "");
-	relmq__buf_addf(&m->sql, " STRAIGHT_JOIN %s AS NEW FORCE INDEX (%s) ON %s = %s", m->t->table, m->t->row_index,
-	    m->t->row_id, m->listed_id);
+	relmq__buf_addf(&m->sql, " STRAIGHT_JOIN %s AS NEW FORCE INDEX (%s) ON %s = %s", m->adopted->table,
+	    m->adopted->row_index, m->adopted->row_id, m->listed_id);
 }
 
 static relmq_code lock_rows(mover *m, listed *rows, size_t count, relmq_error *err)
@@ -91,9 +91,10 @@ static relmq_code lock_rows(mover *m, listed *rows, size_t count, relmq_error *e
 		rows[i].bytes = -1;
 	}
 	relmq__buf_addf(statement(m), "SELECT j.n, COALESCE(OCTET_LENGTH(%s), 0), " RELMQ__ROW_CHECKSUM " FROM",
-	    m->t->payload, m->watches_ids ? m->t->row_key : "0", m->watches_ids ? m->t->payload : "''");
+	    m->adopted->payload, m->watches_ids ? m->adopted->row_key : "0",
+	    m->watches_ids ? m->adopted->payload : "''");
 	join(m, rows, count, true);
-	relmq__buf_addf(&m->sql, " WHERE %s FOR UPDATE SKIP LOCKED", m->t->unsent);
+	relmq__buf_addf(&m->sql, " WHERE %s FOR UPDATE SKIP LOCKED", m->adopted->unsent);
 	relmq_code code = relmq__db_ask(m->db, &m->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		listed *locked = &rows[strtoul(row[0], NULL, 10)];
@@ -125,7 +126,7 @@ static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relm
 	int64_t unsent = 0;
 	relmq__buf_addf(statement(m),
 	    "INSERT INTO message_outbox (" RELMQ__MESSAGE_COLUMNS ", status, last_error) SELECT %s FROM",
-	    m->t->message);
+	    m->adopted->message);
 	join(m, rows, count, false);
 	relmq_code code = relmq__db_run(m->db, &m->sql, NULL, err);
 	if (code != RELMQ_OK)
@@ -135,16 +136,17 @@ static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relm
 	 * might roll back the application's transaction. */
 	relmq__buf_addf(statement(m), "%s%s",
 	    m->db->is_mariadb ? "SET STATEMENT innodb_lock_wait_timeout = 0 FOR " : "",
-	    m->t->set_sent != NULL ? "UPDATE" : "DELETE NEW FROM");
+	    m->adopted->set_sent != NULL ? "UPDATE" : "DELETE NEW FROM");
 	join(m, rows, count, false);
-	if (m->t->set_sent != NULL)
-		relmq__buf_addf(&m->sql, " SET %s", m->t->set_sent);
+	if (m->adopted->set_sent != NULL)
+		relmq__buf_addf(&m->sql, " SET %s", m->adopted->set_sent);
 	if ((code = relmq__db_run(m->db, &m->sql, NULL, err)) != RELMQ_OK)
 		return code;
 	RELMQ_FAIL_POINT("reader.marked");
 	relmq__buf_adds(statement(m), "SELECT 1 FROM");
 	join(m, rows, count, false);
-	code = relmq__db_number(m->db, 0, &unsent, err, "%s WHERE %s LIMIT 1", relmq__buf_text(&m->sql), m->t->unsent);
+	code = relmq__db_number(
+	    m->db, 0, &unsent, err, "%s WHERE %s LIMIT 1", relmq__buf_text(&m->sql), m->adopted->unsent);
 	return unsent != 0
 	    ? relmq__fail(err, RELMQ_EINVAL, 0, "a row stays unsent when it is marked: look at the UPDATE triggers")
 	    : code;
@@ -157,16 +159,16 @@ static relmq_code watch_ids(mover *m, const listed *rows, size_t count, bool *st
 	for (size_t i = 0; i < count; i++)
 		if (rows[i].chosen && relmq__field_number(rows[i].id) < lowest)
 			lowest = relmq__field_number(rows[i].id);
-	relmq_code code = relmq__taken_ids_read(m->db, m->t, &m->ids, err);
+	relmq_code code = relmq__taken_ids_read(m->db, m->adopted, &m->ids, err);
 	if (code == RELMQ_OK)
-		code = relmq__taken_ids_check(m->db, m->t, &m->ids, lowest, stops, err);
+		code = relmq__taken_ids_check(m->db, m->adopted, &m->ids, lowest, stops, err);
 	if (code != RELMQ_OK || *stops || !m->ids.kept)
 		return code;
 	for (size_t i = 0; i < count; i++)
 		if (rows[i].chosen)
 			relmq__taken_ids_add(
 			    &m->ids, (relmq__taken_row){ relmq__field_number(rows[i].id), rows[i].checksum });
-	return relmq__taken_ids_write(m->db, m->t, &m->ids, err);
+	return relmq__taken_ids_write(m->db, m->adopted, &m->ids, err);
 }
 
 static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error *err)
@@ -177,7 +179,7 @@ static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error 
 	relmq_code code = relmq__db_begin(m->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(m->db, 0, &ours, err,
-		    "SELECT 1 FROM relmq_adoption WHERE id = %s FOR UPDATE SKIP LOCKED", m->t->id);
+		    "SELECT 1 FROM relmq_adoption WHERE id = %s FOR UPDATE SKIP LOCKED", m->adopted->id);
 	m->pass->taken = code == RELMQ_OK && ours == 0;
 	if (ours != 0 && (code = lock_rows(m, rows, *count, err)) == RELMQ_OK)
 		chosen = choose(m, rows, count);
@@ -244,7 +246,7 @@ static relmq_code move_listed(mover *m, listed *rows, size_t total, relmq_error 
 static void learn_id_type(mover *m, const MYSQL_FIELD *id, const char *charset, const char *collation)
 {
 	bool number = IS_NUM(id->type);
-	m->watches_ids = number && relmq__reader_ids_are_row_ids(m->t);
+	m->watches_ids = number && relmq__reader_ids_are_row_ids(m->adopted);
 	m->binary_ids = !number && strcmp(charset, "binary") == 0;
 	if (number || m->binary_ids)
 		(void) snprintf(m->listed_id, sizeof(m->listed_id), "%s",
@@ -256,16 +258,16 @@ static void learn_id_type(mover *m, const MYSQL_FIELD *id, const char *charset, 
 
 static relmq_code list(mover *m, MYSQL_RES **res, relmq_error *err)
 {
-	const relmq__adopted *t = m->t;
+	const relmq__adopted *adopted = m->adopted;
 	long long limit = RELMQ_FAIL_NUMBER("reader.list_rows", LIST_ROWS);
 	int64_t began_us = relmq__now_us();
-	relmq__buf_addf(statement(m), "SELECT %s, %s, CHARSET(%s), COLLATION(%s) FROM %s AS NEW WHERE %s", t->row_id,
-	    t->row_key, t->row_id, t->row_id, t->table, t->unsent);
+	relmq__buf_addf(statement(m), "SELECT %s, %s, CHARSET(%s), COLLATION(%s) FROM %s AS NEW WHERE %s",
+	    adopted->row_id, adopted->row_key, adopted->row_id, adopted->row_id, adopted->table, adopted->unsent);
 	if (m->held_count > 0)
-		relmq__buf_addf(&m->sql, " AND %s NOT IN (", t->row_key);
+		relmq__buf_addf(&m->sql, " AND %s NOT IN (", adopted->row_key);
 	for (size_t i = 0; i < m->held_count; i++)
 		relmq__buf_addf(&m->sql, "%u%c", m->held[i], i + 1 < m->held_count ? ',' : ')');
-	relmq__buf_addf(&m->sql, " ORDER BY %s LIMIT %lld", t->row_order, limit);
+	relmq__buf_addf(&m->sql, " ORDER BY %s LIMIT %lld", adopted->row_order, limit);
 	relmq_code code = relmq__db_ask(m->db, &m->sql, res, err);
 	m->pass->overhead_us += relmq__now_us() - began_us;
 	m->pass->more = code == RELMQ_OK && (long long) mysql_num_rows(*res) == limit;
@@ -297,9 +299,9 @@ static relmq_code list_and_move(mover *m, relmq_error *err)
 /* Rows of held keys may fill a whole list, so the table is listed again without those keys. The loop ends, because each
  * repeat needs a further held key. */
 relmq_code relmq__reader_move(
-    const atomic_bool *stop, relmq__db *db, const relmq__adopted *t, relmq__move_result *out, relmq_error *err)
+    const atomic_bool *stop, relmq__db *db, const relmq__adopted *adopted, relmq__move_result *out, relmq_error *err)
 {
-	mover m = { .stop = stop, .db = db, .t = t, .pass = out };
+	mover m = { .stop = stop, .db = db, .adopted = adopted, .pass = out };
 	relmq_code code;
 	size_t held;
 	do {

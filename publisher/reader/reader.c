@@ -46,7 +46,8 @@ static relmq_code record(
 	    pass->oldest_row, pass->oldest_row, pass->refusal.text, (long long) (pause_ms + RECORD_MS) * 1000, id);
 }
 
-relmq_code relmq__taken_ids_write(relmq__db *db, const relmq__adopted *t, const relmq__taken_ids *ids, relmq_error *err)
+relmq_code relmq__taken_ids_write(
+    relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, "UPDATE relmq_adoption SET highest_taken = JSON_ARRAY(");
@@ -54,7 +55,7 @@ relmq_code relmq__taken_ids_write(relmq__db *db, const relmq__adopted *t, const 
 		relmq__buf_addf(&sql, "%sJSON_ARRAY(%lld, %lu)", i > 0 ? ", " : "", (long long) ids->rows[i].id,
 		    (unsigned long) ids->rows[i].checksum);
 	relmq__buf_addf(&sql, "), reused_up_to = IF(%d, %lld, NULL) WHERE id = %s", ids->reused,
-	    (long long) ids->reused_up_to, t->id);
+	    (long long) ids->reused_up_to, adopted->id);
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -63,33 +64,33 @@ relmq_code relmq__taken_ids_write(relmq__db *db, const relmq__adopted *t, const 
 /* Records how many rows have a status that the mapping does not know. If the newest row has one, the application
  * probably writes every row so. A permanent error is ignored: the pass over the table meets the same error, and records
  * it. */
-static relmq_code count_unknown(relmq__db *db, const relmq__adopted *t, timers *next, relmq_error *err)
+static relmq_code count_unknown(relmq__db *db, const relmq__adopted *adopted, timers *next, relmq_error *err)
 {
 	int64_t rows = 0, newest = 0;
-	size_t first = strlen(t->row_order); /* row_order is "ROW_ID", or "COLUMN, ROW_ID" */
-	first -= first > strlen(t->row_id) ? strlen(t->row_id) + 2 : 0;
-	if (t->unknown == NULL)
+	size_t first = strlen(adopted->row_order); /* row_order is "ROW_ID", or "COLUMN, ROW_ID" */
+	first -= first > strlen(adopted->row_id) ? strlen(adopted->row_id) + 2 : 0;
+	if (adopted->unknown == NULL)
 		return RELMQ_OK;
-	relmq_code code =
-	    relmq__db_number(db, 0, &rows, err, "SELECT COUNT(*) FROM %s AS NEW WHERE %s", t->table, t->unknown);
+	relmq_code code = relmq__db_number(
+	    db, 0, &rows, err, "SELECT COUNT(*) FROM %s AS NEW WHERE %s", adopted->table, adopted->unknown);
 	if (rows > 0)
 		code = relmq__db_number(db, 0, &newest, err, "SELECT %s FROM %s AS NEW ORDER BY %.*s DESC LIMIT 1",
-		    t->unknown, t->table, (int) first, t->row_order);
+		    adopted->unknown, adopted->table, (int) first, adopted->row_order);
 	next->newest_is_unknown = newest != 0;
 	if (code != RELMQ_OK)
 		return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
-	return relmq__db_runf(
-	    db, NULL, err, "UPDATE relmq_adoption SET unknown_rows = %lld WHERE id = %s", (long long) rows, t->id);
+	return relmq__db_runf(db, NULL, err, "UPDATE relmq_adoption SET unknown_rows = %lld WHERE id = %s",
+	    (long long) rows, adopted->id);
 }
 
-static relmq_code record_swapped(relmq__db *db, const relmq__adopted *t, relmq_error *err)
+static relmq_code record_swapped(relmq__db *db, const relmq__adopted *adopted, relmq_error *err)
 {
 	relmq__buf name = { 0 };
-	relmq_code code = relmq__reader_find_swapped(db, t, &name, err);
+	relmq_code code = relmq__reader_find_swapped(db, adopted, &name, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE relmq_adoption SET left_in = NULLIF(%s:text, '') WHERE id = %s", relmq__buf_text(&name),
-		    t->id);
+		    adopted->id);
 	relmq__buf_free(&name);
 	return code;
 }
@@ -110,10 +111,10 @@ static bool is_conflict(const reading *r, relmq_code code)
 
 /* Runs one pass over a table. A failure of this table alone is recorded, and does not stop the other tables. A deadlock
  * or lock time-out is not recorded as an error: only the age of the oldest row shows it. */
-static relmq_code read_table(reading *r, const relmq__adopted *t, timers *next, relmq_error *err)
+static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *next, relmq_error *err)
 {
 	relmq__move_result pass = { .refusal = RELMQ_ERROR_INIT };
-	relmq_code code = relmq__reader_move(r->reader->stop, &r->db, t, &pass, err);
+	relmq_code code = relmq__reader_move(r->reader->stop, &r->db, adopted, &pass, err);
 	int64_t pause_ms = pause_after(r, &pass), now_ms = relmq__now_ms();
 	next->pass_ms = now_ms + pause_ms;
 	if (code != RELMQ_OK && (r->db.mysql == NULL || (code == RELMQ_EDB && relmq__db_is_outage(r->db.class))))
@@ -129,16 +130,17 @@ static relmq_code read_table(reading *r, const relmq__adopted *t, timers *next, 
 	}
 	bool failed = pass.refusal.code != RELMQ_OK;
 	if (failed && !next->failed)
-		LOG_WARN("reader", "rows of %s.%s are not sent: %s", t->database, t->name, pass.refusal.text);
+		LOG_WARN(
+		    "reader", "rows of %s.%s are not sent: %s", adopted->database, adopted->name, pass.refusal.text);
 	if (failed == next->failed && next->pass_ms < next->record_ms)
 		return RELMQ_OK;
 	next->failed = failed;
 	next->record_ms = now_ms + RECORD_MS;
-	code = record(&r->db, t->id, &pass, pause_ms, err);
+	code = record(&r->db, adopted->id, &pass, pause_ms, err);
 	if (code == RELMQ_OK && now_ms >= next->search_ms) {
-		code = count_unknown(&r->db, t, next, err);
+		code = count_unknown(&r->db, adopted, next, err);
 		if (code == RELMQ_OK)
-			code = record_swapped(&r->db, t, err);
+			code = record_swapped(&r->db, adopted, err);
 		next->search_ms = now_ms + RELMQ_FAIL_NUMBER("reader.search_ms", SEARCH_MS) +
 		    PAUSE_PER_COST * (relmq__now_ms() - now_ms);
 	}
@@ -154,9 +156,9 @@ static relmq_code read_if_due(reading *r, MYSQL_ROW row, timers *next, relmq_err
 		return RELMQ_OK;
 	relmq__buf table = { 0 };
 	relmq__sql_table(&table, row[1], row[2]);
-	const relmq__adopted t = { row[0], row[1], row[2], row[3], row[4], row[5], row[6], row[7], row[8], row[9],
+	const relmq__adopted adopted = { row[0], row[1], row[2], row[3], row[4], row[5], row[6], row[7], row[8], row[9],
 		row[10], row[11], table.data };
-	relmq_code code = table.failed ? relmq__fail_nomem(err) : read_table(r, &t, next, err);
+	relmq_code code = table.failed ? relmq__fail_nomem(err) : read_table(r, &adopted, next, err);
 	relmq__buf_free(&table);
 	return code;
 }

@@ -5,13 +5,14 @@
 
 #include "publisher/reader/parts.h"
 
-bool relmq__reader_ids_are_row_ids(const relmq__adopted *t)
+bool relmq__reader_ids_are_row_ids(const relmq__adopted *adopted)
 {
-	const char *end = strstr(t->message, RELMQ__AFTER_MSG_ID);
-	size_t len = strlen(t->row_id);
+	const char *end = strstr(adopted->message, RELMQ__AFTER_MSG_ID);
+	size_t len = strlen(adopted->row_id);
 	bool any = false;
-	for (const char *at = t->message; end != NULL && (at = strstr(at, "NEW.`")) != NULL && at < end; at += len) {
-		if (strncmp(at, t->row_id, len) != 0)
+	for (const char *at = adopted->message; end != NULL && (at = strstr(at, "NEW.`")) != NULL && at < end;
+	     at += len) {
+		if (strncmp(at, adopted->row_id, len) != 0)
 			return false;
 		any = true;
 	}
@@ -32,14 +33,14 @@ void relmq__taken_ids_add(relmq__taken_ids *ids, relmq__taken_row row)
 	ids->rows[at] = row;
 }
 
-relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *t, relmq__taken_ids *ids, relmq_error *err)
+relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, relmq_error *err)
 {
 	MYSQL_RES *res;
 	*ids = (relmq__taken_ids){ 0 };
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT a.reused_up_to, j.id, j.sum FROM relmq_adoption a, JSON_TABLE(a.highest_taken, '$[*]'"
 	    " COLUMNS (id BIGINT PATH '$[0]', sum BIGINT PATH '$[1]')) j WHERE a.id = %s",
-	    t->id);
+	    adopted->id);
 	ids->kept = code == RELMQ_OK;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		ids->reused = row[0] != NULL;
@@ -54,14 +55,14 @@ relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *t, relmq__
 /* Looks at the rows that were taken, from the highest down. One that is unsent again with other contents is a new row.
  * One that is unchanged and not unsent shows that the table still has its history. *has_highest is set if the first is
  * in the table. */
-static relmq_code compare_rows(relmq__db *db, const relmq__adopted *t, const relmq__taken_ids *ids, bool *has_highest,
-    bool *is_new, relmq_error *err)
+static relmq_code compare_rows(relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids,
+    bool *has_highest, bool *is_new, relmq_error *err)
 {
 	enum { ID, CHECKSUM, UNSENT };
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
-	relmq__buf_addf(&sql, "SELECT %s, " RELMQ__ROW_CHECKSUM ", %s FROM %s AS NEW WHERE %s IN ", t->row_id,
-	    t->row_key, t->payload, t->unsent, t->table, t->row_id);
+	relmq__buf_addf(&sql, "SELECT %s, " RELMQ__ROW_CHECKSUM ", %s FROM %s AS NEW WHERE %s IN ", adopted->row_id,
+	    adopted->row_key, adopted->payload, adopted->unsent, adopted->table, adopted->row_id);
 	for (size_t i = 0; i < ids->count; i++)
 		relmq__buf_addf(&sql, "%c%lld", i == 0 ? '(' : ',', (long long) ids->rows[i].id);
 	relmq__buf_adds(&sql, ") ORDER BY 1 DESC");
@@ -83,7 +84,7 @@ static relmq_code compare_rows(relmq__db *db, const relmq__adopted *t, const rel
 }
 
 /* A table without AUTO_INCREMENT gives INT64_MAX. MySQL would answer from a cache of up to a day. */
-static relmq_code read_next_id(relmq__db *db, const relmq__adopted *t, int64_t *next, relmq_error *err)
+static relmq_code read_next_id(relmq__db *db, const relmq__adopted *adopted, int64_t *next, relmq_error *err)
 {
 	relmq_code code = db->is_mariadb
 	    ? RELMQ_OK
@@ -92,23 +93,23 @@ static relmq_code read_next_id(relmq__db *db, const relmq__adopted *t, int64_t *
 		return code;
 	return relmq__db_number(db, INT64_MAX, next, err,
 	    "SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s:text AND TABLE_NAME = %s:text",
-	    t->database, t->name);
+	    adopted->database, adopted->name);
 }
 
 relmq_code relmq__taken_ids_check(
-    relmq__db *db, const relmq__adopted *t, relmq__taken_ids *ids, int64_t lowest, bool *stops, relmq_error *err)
+    relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, int64_t lowest, bool *stops, relmq_error *err)
 {
 	bool has_highest = false, is_new = false;
 	int64_t next = INT64_MAX;
 	*stops = ids->reused && lowest <= ids->reused_up_to;
 	if (*stops || ids->count == 0 || lowest > ids->rows[0].id)
 		return RELMQ_OK;
-	relmq_code code = compare_rows(db, t, ids, &has_highest, &is_new, err);
+	relmq_code code = compare_rows(db, adopted, ids, &has_highest, &is_new, err);
 	if (code == RELMQ_OK && !has_highest && !is_new)
-		code = read_next_id(db, t, &next, err);
+		code = read_next_id(db, adopted, &next, err);
 	if (code != RELMQ_OK || (!is_new && next > ids->rows[0].id))
 		return code;
 	*stops = ids->reused = true;
 	ids->reused_up_to = ids->rows[0].id;
-	return relmq__taken_ids_write(db, t, ids, err);
+	return relmq__taken_ids_write(db, adopted, ids, err);
 }

@@ -7,22 +7,24 @@
 
 /* Has the table `name` unsent rows that the adopted table lacks? A row that both tables have was copied, and is sent
  * from the adopted table. */
-static relmq_code has_rows(relmq__db *db, const relmq__adopted *t, const char *name, bool *found, relmq_error *err)
+static relmq_code has_rows(
+    relmq__db *db, const relmq__adopted *adopted, const char *name, bool *found, relmq_error *err)
 {
 	MYSQL_RES *res;
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT 1 FROM (SELECT %s AS id, %s AS payload FROM %s:name.%s:name"
 	    " AS NEW WHERE %s) o LEFT JOIN %s AS NEW ON %s = o.id AND CRC32(%s) <=> CRC32(o.payload) WHERE %s IS NULL"
 	    " AND NOT EXISTS (" COLUMNS_OF " AND COLUMN_NAME NOT IN (" COLUMNS_OF ")) LIMIT 1",
-	    t->row_id, t->payload, t->database, name, t->unsent, t->table, t->row_id, t->payload, t->row_id,
-	    t->database, name, t->database, t->name);
+	    adopted->row_id, adopted->payload, adopted->database, name, adopted->unsent, adopted->table,
+	    adopted->row_id, adopted->payload, adopted->row_id, adopted->database, name, adopted->database,
+	    adopted->name);
 	*found = code == RELMQ_OK && mysql_num_rows(res) > 0;
 	mysql_free_result(res);
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* its columns do not fit */
 }
 
 /* Tables named _*_gho and _*_new are left out: gh-ost and pt-online-schema-change are still filling them. */
-relmq_code relmq__reader_find_swapped(relmq__db *db, const relmq__adopted *t, relmq__buf *name, relmq_error *err)
+relmq_code relmq__reader_find_swapped(relmq__db *db, const relmq__adopted *adopted, relmq__buf *name, relmq_error *err)
 {
 	MYSQL_RES *res;
 	MYSQL_ROW row = NULL;
@@ -32,9 +34,9 @@ relmq_code relmq__reader_find_swapped(relmq__db *db, const relmq__adopted *t, re
 	    " AND a.id = %s AND TABLE_NAME NOT REGEXP '^_.*_(gho|new)$'"
 	    " AND NOT JSON_CONTAINS(a.known_tables, CONCAT(CRC32(TABLE_NAME))) AND CRC32(TABLE_NAME) NOT IN"
 	    " (SELECT CRC32(name) FROM relmq_adoption WHERE in_database = a.in_database)",
-	    t->database, t->id);
+	    adopted->database, adopted->id);
 	while (code == RELMQ_OK && !found && (row = mysql_fetch_row(res)) != NULL)
-		code = has_rows(db, t, row[0], &found, err);
+		code = has_rows(db, adopted, row[0], &found, err);
 	relmq__buf_adds(name, found ? row[0] : "");
 	mysql_free_result(res);
 	return code;

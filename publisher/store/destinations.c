@@ -20,34 +20,34 @@ enum {
 
 /* --- the table ------------------------------------------------------------------------- */
 
-bool relmq__destinations_init(relmq__destinations *t, const relmq__publisher_settings *settings)
+bool relmq__destinations_init(relmq__destinations *destinations, const relmq__publisher_settings *settings)
 {
-	memset(t, 0, sizeof(*t));
-	t->settings = settings;
-	TAILQ_INIT(&t->all);
-	return relmq__idset_init(&t->held_paused, 64) && relmq__idset_init(&t->held_narrow, 64) &&
-	    relmq__idset_init(&t->held_scheduled, 64);
+	memset(destinations, 0, sizeof(*destinations));
+	destinations->settings = settings;
+	TAILQ_INIT(&destinations->all);
+	return relmq__idset_init(&destinations->held_paused, 64) && relmq__idset_init(&destinations->held_narrow, 64) &&
+	    relmq__idset_init(&destinations->held_scheduled, 64);
 }
 
-static void forget(relmq__destinations *t, relmq__destination *d)
+static void forget(relmq__destinations *destinations, relmq__destination *d)
 {
 	LIST_REMOVE(d, place);
-	TAILQ_REMOVE(&t->all, d, link);
-	t->count--;
+	TAILQ_REMOVE(&destinations->all, d, link);
+	destinations->count--;
 	free(d->held_ids);
 	free(d->text);
 	free(d);
 }
 
-void relmq__destinations_free(relmq__destinations *t)
+void relmq__destinations_free(relmq__destinations *destinations)
 {
-	for (relmq__destination *d = TAILQ_FIRST(&t->all), *next; d != NULL; d = next) {
+	for (relmq__destination *d = TAILQ_FIRST(&destinations->all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
-		forget(t, d);
+		forget(destinations, d);
 	}
-	relmq__idset_free(&t->held_paused);
-	relmq__idset_free(&t->held_narrow);
-	relmq__idset_free(&t->held_scheduled);
+	relmq__idset_free(&destinations->held_paused);
+	relmq__idset_free(&destinations->held_narrow);
+	relmq__idset_free(&destinations->held_scheduled);
 }
 
 static uint64_t hash_of(const relmq__row *row, relmq__extent extent)
@@ -55,32 +55,34 @@ static uint64_t hash_of(const relmq__row *row, relmq__extent extent)
 	return extent == RELMQ__EXACT ? row->destination : relmq__exchange_hash(row->item.exchange);
 }
 
-relmq__destination *relmq__destination_find(const relmq__destinations *t, const relmq__row *row, relmq__extent extent)
+relmq__destination *relmq__destination_find(
+    const relmq__destinations *destinations, const relmq__row *row, relmq__extent extent)
 {
-	if (t->count == 0)
+	if (destinations->count == 0)
 		return NULL;
 	uint64_t hash = hash_of(row, extent);
-	relmq__destination *d = LIST_FIRST(&t->places[hash % RELMQ__DESTINATION_PLACES]);
+	relmq__destination *d = LIST_FIRST(&destinations->places[hash % RELMQ__DESTINATION_PLACES]);
 	while (d != NULL && d->hash != hash)
 		d = LIST_NEXT(d, place);
 	return d;
 }
 
-relmq__destination *relmq__destination_watch(relmq__destinations *t, const relmq__row *row, relmq__extent extent)
+relmq__destination *relmq__destination_watch(
+    relmq__destinations *destinations, const relmq__row *row, relmq__extent extent)
 {
-	relmq__destination *d = relmq__destination_find(t, row, extent);
+	relmq__destination *d = relmq__destination_find(destinations, row, extent);
 	if (d != NULL && d->window.paused)
 		return d; /* a paused destination keeps its position in the relay's report */
 	if (d != NULL) {
-		TAILQ_REMOVE(&t->all, d, link);
-	} else if (t->count < RECORDS_MAX && (d = calloc(1, sizeof(*d))) != NULL) {
+		TAILQ_REMOVE(&destinations->all, d, link);
+	} else if (destinations->count < RECORDS_MAX && (d = calloc(1, sizeof(*d))) != NULL) {
 		*d = (relmq__destination){ .hash = hash_of(row, extent), .extent = extent };
-		LIST_INSERT_HEAD(&t->places[d->hash % RELMQ__DESTINATION_PLACES], d, place);
-		t->count++;
+		LIST_INSERT_HEAD(&destinations->places[d->hash % RELMQ__DESTINATION_PLACES], d, place);
+		destinations->count++;
 	} else {
 		return NULL;
 	}
-	TAILQ_INSERT_HEAD(&t->all, d, link);
+	TAILQ_INSERT_HEAD(&destinations->all, d, link);
 	return d;
 }
 
@@ -91,15 +93,15 @@ static bool is_paused(const relmq__destination *d)
 
 /* --- held rows ------------------------------------------------------------------------- */
 
-static relmq__idset *held_by(relmq__destinations *t, const relmq__destination *d)
+static relmq__idset *held_by(relmq__destinations *destinations, const relmq__destination *d)
 {
-	return d->window.paused ? &t->held_paused : &t->held_narrow;
+	return d->window.paused ? &destinations->held_paused : &destinations->held_narrow;
 }
 
 /* Notes that a row for this destination was just seen, so its pause is still needed. */
-void relmq__destination_seen(relmq__destinations *t, relmq__destination *d)
+void relmq__destination_seen(relmq__destinations *destinations, relmq__destination *d)
 {
-	t->paused += d->vacant;
+	destinations->paused += d->vacant;
 	d->vacant = false;
 	d->release = 1;
 	d->seen_ms = relmq__now_ms();
@@ -122,80 +124,83 @@ static bool grow(relmq__destination *d)
 }
 
 /* A row that is not held, for lack of room or memory, is read again by the next scan. */
-void relmq__destination_hold(relmq__destinations *t, relmq__destination *d, const relmq__row *row)
+void relmq__destination_hold(relmq__destinations *destinations, relmq__destination *d, const relmq__row *row)
 {
 	uint64_t held_id = relmq__held_id(row->id, row->key_hash);
-	if (relmq__destinations_is_held(t, held_id) || (!d->window.paused && t->held_narrow.count >= HELD_NARROW_MAX) ||
-	    (d->end == d->room && !grow(d)) || !relmq__idset_add(held_by(t, d), held_id))
+	if (relmq__destinations_is_held(destinations, held_id) ||
+	    (!d->window.paused && destinations->held_narrow.count >= HELD_NARROW_MAX) ||
+	    (d->end == d->room && !grow(d)) || !relmq__idset_add(held_by(destinations, d), held_id))
 		return;
 	if (row->status == RELMQ__SCHEDULED)
-		(void) relmq__idset_add(&t->held_scheduled, held_id); /* without memory, the row holds its key */
+		(void) relmq__idset_add(
+		    &destinations->held_scheduled, held_id); /* without memory, the row holds its key */
 	d->held_ids[d->end++] = held_id;
-	t->total_paused += d->window.paused;
+	destinations->total_paused += d->window.paused;
 }
 
-void relmq__destination_pause_changed(relmq__destinations *t, relmq__destination *d)
+void relmq__destination_pause_changed(relmq__destinations *destinations, relmq__destination *d)
 {
 	bool paused = d->window.paused;
 	for (size_t i = d->first; i < d->end; i++) {
-		relmq__idset_remove(paused ? &t->held_narrow : &t->held_paused, d->held_ids[i]);
-		t->total_paused += relmq__idset_add(held_by(t, d), d->held_ids[i]) && paused;
+		relmq__idset_remove(paused ? &destinations->held_narrow : &destinations->held_paused, d->held_ids[i]);
+		destinations->total_paused += relmq__idset_add(held_by(destinations, d), d->held_ids[i]) && paused;
 	}
-	t->paused = paused ? t->paused + 1 : t->paused - !d->vacant;
+	destinations->paused = paused ? destinations->paused + 1 : destinations->paused - !d->vacant;
 	d->vacant = false;
 }
 
 /* Releases `n` held rows. Those of a paused destination are its probes, and are picked at random: a row that is itself
  * at fault must not be the probe for ever. */
-static void release(relmq__destinations *t, relmq__destination *d, size_t n)
+static void release(relmq__destinations *destinations, relmq__destination *d, size_t n)
 {
 	for (; n > 0 && d->first < d->end; n--, d->first++) {
 		size_t at = d->first + (d->window.paused ? (size_t) relmq__random_below(d->end - d->first) : 0);
-		relmq__idset_remove(held_by(t, d), d->held_ids[at]);
-		relmq__idset_remove(&t->held_scheduled, d->held_ids[at]);
+		relmq__idset_remove(held_by(destinations, d), d->held_ids[at]);
+		relmq__idset_remove(&destinations->held_scheduled, d->held_ids[at]);
 		d->held_ids[at] = d->held_ids[d->first];
 	}
 }
 
-void relmq__destinations_release(relmq__destinations *t, const uint64_t *held_ids, size_t count)
+void relmq__destinations_release(relmq__destinations *destinations, const uint64_t *held_ids, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
-		relmq__idset_remove(&t->held_paused, held_ids[i]);
-		relmq__idset_remove(&t->held_scheduled, held_ids[i]);
+		relmq__idset_remove(&destinations->held_paused, held_ids[i]);
+		relmq__idset_remove(&destinations->held_scheduled, held_ids[i]);
 	}
-	for (relmq__destination *d = TAILQ_FIRST(&t->all); d != NULL; d = TAILQ_NEXT(d, link)) {
+	for (relmq__destination *d = TAILQ_FIRST(&destinations->all); d != NULL; d = TAILQ_NEXT(d, link)) {
 		size_t end = d->end;
 		d->end = d->first;
 		for (size_t i = d->first; i < end; i++)
-			if (relmq__idset_has(held_by(t, d), d->held_ids[i]))
+			if (relmq__idset_has(held_by(destinations, d), d->held_ids[i]))
 				d->held_ids[d->end++] = d->held_ids[i];
 	}
 }
 
 /* --- admitting ------------------------------------------------------------------------- */
 
-static bool has_answered(const relmq__destinations *t, const relmq__row *row)
+static bool has_answered(const relmq__destinations *destinations, const relmq__row *row)
 {
-	return t->answered[row->destination % RELMQ__DESTINATION_PLACES] == row->destination;
+	return destinations->answered[row->destination % RELMQ__DESTINATION_PLACES] == row->destination;
 }
 
 /* The record whose window limits the row, or NULL. One silent queue may stand behind thousands of routing keys, so an
  * exchange's narrow window applies to all its destinations that have not answered yet. */
-static relmq__destination *limiting_record(const relmq__destinations *t, const relmq__row *row, relmq__extent extent)
+static relmq__destination *limiting_record(
+    const relmq__destinations *destinations, const relmq__row *row, relmq__extent extent)
 {
-	relmq__destination *d = relmq__destination_find(t, row, extent);
-	return d == NULL || extent == RELMQ__EXACT || d->window.paused || !has_answered(t, row) ? d : NULL;
+	relmq__destination *d = relmq__destination_find(destinations, row, extent);
+	return d == NULL || extent == RELMQ__EXACT || d->window.paused || !has_answered(destinations, row) ? d : NULL;
 }
 
-bool relmq__destinations_keep(relmq__destinations *t, const relmq__row *row, bool follows)
+bool relmq__destinations_keep(relmq__destinations *destinations, const relmq__row *row, bool follows)
 {
 	for (relmq__extent extent = RELMQ__EXACT; extent < RELMQ__EXTENTS; extent++) {
-		relmq__destination *d = limiting_record(t, row, extent);
+		relmq__destination *d = limiting_record(destinations, row, extent);
 		if (d == NULL)
 			continue;
-		relmq__destination_seen(t, d);
+		relmq__destination_seen(destinations, d);
 		if (relmq__window_room(&d->window) == 0 || (follows && d->first < d->end)) {
-			relmq__destination_hold(t, d, row);
+			relmq__destination_hold(destinations, d, row);
 			return true;
 		}
 	}
@@ -213,32 +218,33 @@ static void enter(relmq__row *row, relmq__destination *d)
 	row->own_connection = row->own_connection || row->silent_probe || d->window.narrow != 0;
 }
 
-bool relmq__destinations_admit(relmq__destinations *t, relmq__row *row, bool follows)
+bool relmq__destinations_admit(relmq__destinations *destinations, relmq__row *row, bool follows)
 {
-	if (relmq__destinations_keep(t, row, follows))
+	if (relmq__destinations_keep(destinations, row, follows))
 		return false;
-	enter(row, limiting_record(t, row, RELMQ__EXCHANGE));
+	enter(row, limiting_record(destinations, row, RELMQ__EXCHANGE));
 	/* A destination that gets its own connection because of its exchange sends one row at a time, or it could fill
 	 * the exchange's window alone. */
-	relmq__destination *d = row->own_connection ? relmq__destination_watch(t, row, RELMQ__EXACT) : NULL;
+	relmq__destination *d = row->own_connection ? relmq__destination_watch(destinations, row, RELMQ__EXACT) : NULL;
 	if (d != NULL && d->window.narrow == 0)
 		d->window.narrow = 1;
-	enter(row, limiting_record(t, row, RELMQ__EXACT));
-	if (row->silent_probe || !has_answered(t, row))
+	enter(row, limiting_record(destinations, row, RELMQ__EXACT));
+	if (row->silent_probe || !has_answered(destinations, row))
 		row->group = relmq__exchange_hash(row->item.exchange);
 	return true;
 }
 
-bool relmq__destinations_trust(const relmq__destinations *t, const relmq__row *row)
+bool relmq__destinations_trust(const relmq__destinations *destinations, const relmq__row *row)
 {
-	return limiting_record(t, row, RELMQ__EXACT) == NULL && limiting_record(t, row, RELMQ__EXCHANGE) == NULL &&
-	    relmq__now_ms() >= t->no_pipeline_until_ms[row->destination % RELMQ__DESTINATION_PLACES];
+	return limiting_record(destinations, row, RELMQ__EXACT) == NULL &&
+	    limiting_record(destinations, row, RELMQ__EXCHANGE) == NULL &&
+	    relmq__now_ms() >= destinations->no_pipeline_until_ms[row->destination % RELMQ__DESTINATION_PLACES];
 }
 
-bool relmq__destinations_is_paused(const relmq__destinations *t, const relmq__row *row)
+bool relmq__destinations_is_paused(const relmq__destinations *destinations, const relmq__row *row)
 {
-	const relmq__destination *exact = limiting_record(t, row, RELMQ__EXACT),
-	                         *exchange = limiting_record(t, row, RELMQ__EXCHANGE);
+	const relmq__destination *exact = limiting_record(destinations, row, RELMQ__EXACT),
+	                         *exchange = limiting_record(destinations, row, RELMQ__EXCHANGE);
 	return (exact != NULL && exact->window.paused) || (exchange != NULL && exchange->window.paused);
 }
 
@@ -247,18 +253,18 @@ bool relmq__destinations_is_paused(const relmq__destinations *t, const relmq__ro
 /* Releases held rows where the window has room. A released row that was deleted, or is another relay's by now, is never
  * seen again, so each release doubles until a row is seen. A full window releases one row now and then, to learn
  * whether its rows still exist. */
-static void release_due(relmq__destinations *t, relmq__destination *d, int64_t now)
+static void release_due(relmq__destinations *destinations, relmq__destination *d, int64_t now)
 {
 	size_t room = relmq__window_room(&d->window);
 	bool unseen = now - d->seen_ms >= CHECK_MS;
 	if (d->first == d->end && is_paused(d) && unseen && d->window.in_flight == 0) {
 		LOG_INFO("breaker", "%s is no longer paused: no row waits for it", d->text->name);
 		d->vacant = true;
-		t->paused--;
+		destinations->paused--;
 	}
 	if (d->first == d->end || now < d->release_ms || (room == 0 && d->release == 1 && !unseen))
 		return;
-	release(t, d, room > d->release ? room : d->release);
+	release(destinations, d, room > d->release ? room : d->release);
 	d->release *= 2;
 	d->release_ms = now + RELEASE_MS;
 	d->seen_ms = now;
@@ -267,35 +273,35 @@ static void release_due(relmq__destinations *t, relmq__destination *d, int64_t n
 /* May the narrow window open by time alone? A slow destination with few rows cannot show that it is fast. A destination
  * that only shared a late connection may wait long for its turn, so the last late confirm of any destination counts for
  * it. */
-static bool was_late_long_ago(const relmq__destinations *t, const relmq__destination *d, int64_t now)
+static bool was_late_long_ago(const relmq__destinations *destinations, const relmq__destination *d, int64_t now)
 {
 	if (d->extent == RELMQ__EXCHANGE)
 		return now - d->late_ms > EXCHANGE_NARROW_MS;
-	return now - (d->slow ? d->late_ms : t->late_ms) > NARROW_MS;
+	return now - (d->slow ? d->late_ms : destinations->late_ms) > NARROW_MS;
 }
 
-void relmq__destinations_tick(relmq__destinations *t)
+void relmq__destinations_tick(relmq__destinations *destinations)
 {
 	int64_t now = relmq__now_ms();
 	size_t refusing = 0; /* records that only count refusals */
-	for (relmq__destination *d = TAILQ_FIRST(&t->all), *next; d != NULL; d = next) {
+	for (relmq__destination *d = TAILQ_FIRST(&destinations->all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
-		if (was_late_long_ago(t, d, now)) {
+		if (was_late_long_ago(destinations, d, now)) {
 			d->window.narrow = 0;
 			d->slow = false;
 		}
-		release_due(t, d, now);
+		release_due(destinations, d, now);
 		bool used = is_paused(d) || d->window.narrow != 0 || d->window.in_flight > 0 || d->first < d->end;
 		if (!used && (d->window.refusals == 0 || ++refusing > RELMQ__PAUSED_MAX))
-			forget(t, d);
+			forget(destinations, d);
 	}
 }
 
-void relmq__destinations_json(const relmq__destinations *t, relmq__buf *out, size_t max)
+void relmq__destinations_json(const relmq__destinations *destinations, relmq__buf *out, size_t max)
 {
 	relmq__json_array(out, NULL);
-	for (const relmq__destination *d = TAILQ_LAST(&t->all, relmq__destination_list); d != NULL && max > 0;
-	     d = TAILQ_PREV(d, relmq__destination_list, link)) {
+	for (const relmq__destination *d = TAILQ_LAST(&destinations->all, relmq__destination_list);
+	     d != NULL && max > 0; d = TAILQ_PREV(d, relmq__destination_list, link)) {
 		if (!is_paused(d))
 			continue;
 		relmq__json_object(out, NULL);

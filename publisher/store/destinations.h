@@ -74,51 +74,54 @@ static inline uint64_t relmq__held_id(uint64_t id, uint32_t key_hash)
 	return id ^ (uint64_t) key_hash << 32;
 }
 
-static inline size_t relmq__destinations_held(const relmq__destinations *t)
+static inline size_t relmq__destinations_held(const relmq__destinations *destinations)
 {
-	return t->held_paused.count + t->held_narrow.count;
+	return destinations->held_paused.count + destinations->held_narrow.count;
 }
 
 /** Is this row held? Later rows of its key must wait too, unless it is in held_scheduled. */
-static inline bool relmq__destinations_is_held(const relmq__destinations *t, uint64_t held_id)
+static inline bool relmq__destinations_is_held(const relmq__destinations *destinations, uint64_t held_id)
 {
-	return relmq__destinations_held(t) > 0 &&
-	    (relmq__idset_has(&t->held_paused, held_id) || relmq__idset_has(&t->held_narrow, held_id));
+	return relmq__destinations_held(destinations) > 0 &&
+	    (relmq__idset_has(&destinations->held_paused, held_id) ||
+	        relmq__idset_has(&destinations->held_narrow, held_id));
 }
 
-bool relmq__destinations_init(relmq__destinations *t, const relmq__publisher_settings *settings);
-void relmq__destinations_free(relmq__destinations *t);
+bool relmq__destinations_init(relmq__destinations *destinations, const relmq__publisher_settings *settings);
+void relmq__destinations_free(relmq__destinations *destinations);
 
 /** Is a window of this row full? Then the row is held from now on. A row that `follows` one of its key may not pass the
  *  held rows of its destination either. Needs no payload. */
-bool relmq__destinations_keep(relmq__destinations *t, const relmq__row *row, bool follows);
+bool relmq__destinations_keep(relmq__destinations *destinations, const relmq__row *row, bool follows);
 /** The opposite of relmq__destinations_keep(). A row that may go takes its place in the windows, and is told which kind
  *  of connection it needs (row.h). */
-bool relmq__destinations_admit(relmq__destinations *t, relmq__row *row, bool follows);
+bool relmq__destinations_admit(relmq__destinations *destinations, relmq__row *row, bool follows);
 /** May the row join a pipeline? Its windows must be open, and its destination must have refused nothing lately. */
-bool relmq__destinations_trust(const relmq__destinations *t, const relmq__row *row);
+bool relmq__destinations_trust(const relmq__destinations *destinations, const relmq__row *row);
 /** The row has come back with its outcome. False: the row was refused, but must stay unchanged and uncharged. */
-bool relmq__destinations_outcome(relmq__destinations *t, relmq__row *row);
+bool relmq__destinations_outcome(relmq__destinations *destinations, relmq__row *row);
 /** Narrows the windows of a row that is still in flight and whose confirm is late; a silence pauses the destination. */
-void relmq__destinations_late(relmq__destinations *t, const relmq__row *row, relmq__news news);
+void relmq__destinations_late(relmq__destinations *destinations, const relmq__row *row, relmq__news news);
 /** Releases held rows where there is room, and forgets what is old. Call it before each scan. */
-void relmq__destinations_tick(relmq__destinations *t);
+void relmq__destinations_tick(relmq__destinations *destinations);
 
 /** Is the destination of this row paused? Changes nothing. */
-bool relmq__destinations_is_paused(const relmq__destinations *t, const relmq__row *row);
+bool relmq__destinations_is_paused(const relmq__destinations *destinations, const relmq__row *row);
 /** Releases these rows of paused destinations. */
-void relmq__destinations_release(relmq__destinations *t, const uint64_t *held_ids, size_t count);
+void relmq__destinations_release(relmq__destinations *destinations, const uint64_t *held_ids, size_t count);
 /** The paused destinations as a JSON array, at most `max` of them. */
-void relmq__destinations_json(const relmq__destinations *t, relmq__buf *out, size_t max);
+void relmq__destinations_json(const relmq__destinations *destinations, relmq__buf *out, size_t max);
 
 /* For destinations_resize.c. */
-relmq__destination *relmq__destination_find(const relmq__destinations *t, const relmq__row *row, relmq__extent extent);
+relmq__destination *relmq__destination_find(
+    const relmq__destinations *destinations, const relmq__row *row, relmq__extent extent);
 /** Finds or makes the record of the row's destination or exchange. NULL: no room or memory, so this trouble is not
  *  remembered. */
-relmq__destination *relmq__destination_watch(relmq__destinations *t, const relmq__row *row, relmq__extent extent);
-void relmq__destination_seen(relmq__destinations *t, relmq__destination *d);
-void relmq__destination_hold(relmq__destinations *t, relmq__destination *d, const relmq__row *row);
+relmq__destination *relmq__destination_watch(
+    relmq__destinations *destinations, const relmq__row *row, relmq__extent extent);
+void relmq__destination_seen(relmq__destinations *destinations, relmq__destination *d);
+void relmq__destination_hold(relmq__destinations *destinations, relmq__destination *d, const relmq__row *row);
 /** Call when d->window.paused has changed: moves the held ids to the other set, and counts the pause. */
-void relmq__destination_pause_changed(relmq__destinations *t, relmq__destination *d);
+void relmq__destination_pause_changed(relmq__destinations *destinations, relmq__destination *d);
 
 #endif

@@ -24,9 +24,9 @@ static void shrink(relmq__destination *d, size_t size)
 	d->window.narrow = size > least ? size : least;
 }
 
-static void note_late(relmq__destinations *t, const relmq__row *row, relmq__extent extent, bool cause)
+static void note_late(relmq__destinations *destinations, const relmq__row *row, relmq__extent extent, bool cause)
 {
-	relmq__destination *d = relmq__destination_watch(t, row, extent);
+	relmq__destination *d = relmq__destination_watch(destinations, row, extent);
 	if (d == NULL)
 		return;
 	if (d->window.narrow == 0)
@@ -34,31 +34,32 @@ static void note_late(relmq__destinations *t, const relmq__row *row, relmq__exte
 	if (cause || !d->slow)
 		d->late_ms = relmq__now_ms();
 	d->slow = d->slow || cause;
-	t->late_ms = relmq__now_ms();
+	destinations->late_ms = relmq__now_ms();
 }
 
 /* An answer opens a destination's narrow window, but a slow destination must answer fast. Otherwise the window grows by
  * one; an exchange's window opens only with time. */
-static void note_answer(const relmq__destinations *t, relmq__destination *d, const relmq__row *row)
+static void note_answer(const relmq__destinations *destinations, relmq__destination *d, const relmq__row *row)
 {
 	if (d->extent == RELMQ__EXACT && (row->fast || !d->slow)) {
 		d->window.narrow = 0;
 		d->slow = false;
-	} else if (d->window.narrow != 0 && d->window.narrow < (size_t) t->settings->window / RELMQ__SLOW_PART) {
+	} else if (d->window.narrow != 0 &&
+	    d->window.narrow < (size_t) destinations->settings->window / RELMQ__SLOW_PART) {
 		d->window.narrow++;
 	}
 	d->release_ms = 0;
 }
 
 /* The wire thread had no room for the row, so what is in flight is all that the destination takes. */
-static void note_unsent(relmq__destinations *t, relmq__destination *d, const relmq__row *row)
+static void note_unsent(relmq__destinations *destinations, relmq__destination *d, const relmq__row *row)
 {
 	if (d->window.narrow != 0)
 		shrink(d, d->window.in_flight);
 	if (d->extent == RELMQ__EXCHANGE)
 		return;
-	relmq__destination_seen(t, d);
-	relmq__destination_hold(t, d, row);
+	relmq__destination_seen(destinations, d);
+	relmq__destination_hold(destinations, d, row);
 	d->release_ms = relmq__now_ms() + UNSENT_MS;
 }
 
@@ -120,23 +121,26 @@ static bool describe(relmq__destination *d, const relmq__item *item, trouble why
 
 /* Counts a refusal or a silence, and pauses the window if that is due. False: the row is not at fault, and loses no
  * attempt. The row that begins a pause loses one, like the refused rows before it. `back`: the row has its outcome. */
-static bool note_trouble(relmq__destinations *t, const relmq__row *row, relmq__extent extent, trouble why, bool back)
+static bool note_trouble(
+    relmq__destinations *destinations, const relmq__row *row, relmq__extent extent, trouble why, bool back)
 {
-	relmq__pause_rules rules = rules_for(t->settings, extent, why);
-	relmq__destination *d = relmq__destination_find(t, row, extent);
+	relmq__pause_rules rules = rules_for(destinations->settings, extent, why);
+	relmq__destination *d = relmq__destination_find(destinations, row, extent);
 	bool was_paused = d != NULL && d->window.paused;
 	if (!was_paused)
-		d = rules.after > 0 && t->paused < RELMQ__PAUSED_MAX ? relmq__destination_watch(t, row, extent) : NULL;
+		d = rules.after > 0 && destinations->paused < RELMQ__PAUSED_MAX
+		    ? relmq__destination_watch(destinations, row, extent)
+		    : NULL;
 	if (d == NULL || !describe(d, &row->item, why))
 		return true;
 	if (extent == RELMQ__EXCHANGE && why == FORBIDDEN && d->last_refused == row->destination && !was_paused)
 		return false; /* the same forbidden routing key counts once for its exchange */
 	d->last_refused = row->destination;
 	d->silent = why >= OVERDUE;
-	relmq__destination_seen(t, d);
+	relmq__destination_seen(destinations, d);
 	if (relmq__window_refused(&d->window, &rules, back && row->probe) && !was_paused) {
 		d->paused_ms = relmq__now_ms();
-		relmq__destination_pause_changed(t, d);
+		relmq__destination_pause_changed(destinations, d);
 		LOG_WARN("breaker",
 		    "%s is paused after %llu refusal%s (%s): its rows wait and are charged nothing, one tries again in"
 		    " %lld ms",
@@ -145,11 +149,11 @@ static bool note_trouble(relmq__destinations *t, const relmq__row *row, relmq__e
 	}
 	bool charged = !was_paused && why != FORBIDDEN;
 	if (!charged && back && d->window.paused)
-		relmq__destination_hold(t, d, row);
+		relmq__destination_hold(destinations, d, row);
 	return charged;
 }
 
-static void resume(relmq__destinations *t, relmq__destination *d)
+static void resume(relmq__destinations *destinations, relmq__destination *d)
 {
 	bool was_paused = d->window.paused;
 	relmq__window_resume(&d->window);
@@ -158,19 +162,19 @@ static void resume(relmq__destinations *t, relmq__destination *d)
 	if (!d->vacant)
 		LOG_INFO("breaker", "%s accepts messages again after %lld ms, %zu rows waited", d->text->name,
 		    (long long) (relmq__now_ms() - d->paused_ms), d->end - d->first);
-	relmq__destination_pause_changed(t, d);
+	relmq__destination_pause_changed(destinations, d);
 	d->release_ms = 0;
 }
 
 /* --- news from the wire thread --------------------------------------------------------- */
 
-void relmq__destinations_late(relmq__destinations *t, const relmq__row *row, relmq__news news)
+void relmq__destinations_late(relmq__destinations *destinations, const relmq__row *row, relmq__news news)
 {
 	if (!row->silent_probe) /* a late probe of a silent destination says nothing about its exchange */
-		note_late(t, row, RELMQ__EXCHANGE, false);
-	note_late(t, row, RELMQ__EXACT, news != RELMQ__NEWS_LATE);
+		note_late(destinations, row, RELMQ__EXCHANGE, false);
+	note_late(destinations, row, RELMQ__EXACT, news != RELMQ__NEWS_LATE);
 	if (news == RELMQ__NEWS_SILENT)
-		(void) note_trouble(t, row, RELMQ__EXACT, SILENCE, false);
+		(void) note_trouble(destinations, row, RELMQ__EXACT, SILENCE, false);
 }
 
 typedef enum health { NOTHING, GOOD, BAD } health;
@@ -193,39 +197,39 @@ static health health_shown_by(const relmq__row *row, relmq__extent extent)
 	return missing || item->code == AMQP_ACCESS_REFUSED ? BAD : NOTHING;
 }
 
-static bool note_outcome(relmq__destinations *t, relmq__row *row, relmq__extent extent)
+static bool note_outcome(relmq__destinations *destinations, relmq__row *row, relmq__extent extent)
 {
-	relmq__destination *d = relmq__destination_find(t, row, extent);
+	relmq__destination *d = relmq__destination_find(destinations, row, extent);
 	bool counted = d != NULL && row->counted[extent];
 	row->counted[extent] = false;
 	if (counted)
 		d->window.in_flight--;
 	if (counted && row->unsent)
-		note_unsent(t, d, row);
+		note_unsent(destinations, d, row);
 	if ((counted || (d != NULL && extent == RELMQ__EXACT)) && relmq__is_answer(&row->item, row->outcome))
-		note_answer(t, d, row);
+		note_answer(destinations, d, row);
 	health found = health_shown_by(row, extent);
 	if (found == GOOD && d != NULL)
-		resume(t, d);
-	return found != BAD || note_trouble(t, row, extent, trouble_of(&row->item), true);
+		resume(destinations, d);
+	return found != BAD || note_trouble(destinations, row, extent, trouble_of(&row->item), true);
 }
 
-bool relmq__destinations_outcome(relmq__destinations *t, relmq__row *row)
+bool relmq__destinations_outcome(relmq__destinations *destinations, relmq__row *row)
 {
 	size_t place = row->destination % RELMQ__DESTINATION_PLACES;
 	if (relmq__is_answer(&row->item, row->outcome))
-		t->answered[place] = row->destination;
+		destinations->answered[place] = row->destination;
 	if (row->item.refusal != RELMQ__REFUSED_LOCAL)
-		t->no_pipeline_until_ms[place] =
+		destinations->no_pipeline_until_ms[place] =
 		    relmq__now_ms() + RELMQ_FAIL_NUMBER("publisher.no_pipeline_ms", NO_PIPELINE_MS);
 	if (row->item.late)
-		relmq__destinations_late(t, row, RELMQ__NEWS_LATE);
+		relmq__destinations_late(destinations, row, RELMQ__NEWS_LATE);
 	bool had_turn = row->counted[RELMQ__EXCHANGE] && row->item.overdue;
-	bool charged = note_outcome(t, row, RELMQ__EXCHANGE);
-	charged = note_outcome(t, row, RELMQ__EXACT) && charged;
+	bool charged = note_outcome(destinations, row, RELMQ__EXCHANGE);
+	charged = note_outcome(destinations, row, RELMQ__EXACT) && charged;
 	/* The overdue row queues up again for its exchange's window. With too many silent destinations to pause them
 	 * all, the oldest rows would otherwise keep that window for ever. */
-	if (had_turn && !relmq__destinations_is_paused(t, row))
-		relmq__destination_hold(t, relmq__destination_find(t, row, RELMQ__EXCHANGE), row);
+	if (had_turn && !relmq__destinations_is_paused(destinations, row))
+		relmq__destination_hold(destinations, relmq__destination_find(destinations, row, RELMQ__EXCHANGE), row);
 	return charged;
 }

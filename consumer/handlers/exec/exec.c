@@ -44,16 +44,17 @@ typedef struct exec_worker { /* one worker's own state */
 static void end_child(program *p, const char *then)
 {
 	char how[RELMQ__CHILD_END_SIZE];
-	relmq__protocol *t = &p->protocol;
-	relmq__child_end(&p->child, t->silent ? EXIT_MS : 0, t->calls->tick, t->calls->arg, how);
-	int shown = t->fault[0] != '\0' && relmq__log_quotable(t->fault) < FAULT_SHOWN ? relmq__log_quotable(t->fault)
-	                                                                               : FAULT_SHOWN;
-	if (t->fault[0] == '\0')
-		(void) snprintf(t->fault, sizeof(t->fault), "%s",
+	relmq__protocol *protocol = &p->protocol;
+	relmq__child_end(&p->child, protocol->silent ? EXIT_MS : 0, protocol->calls->tick, protocol->calls->arg, how);
+	int shown = protocol->fault[0] != '\0' && relmq__log_quotable(protocol->fault) < FAULT_SHOWN
+	    ? relmq__log_quotable(protocol->fault)
+	    : FAULT_SHOWN;
+	if (protocol->fault[0] == '\0')
+		(void) snprintf(protocol->fault, sizeof(protocol->fault), "%s",
 		    strcmp(how, RELMQ__CHILD_WAS_ENDED) == 0 ? "closed its output" : how);
-	int kind = (int) relmq__hash(t->fault, strlen(t->fault));
-	relmq__calls_pause(
-	    t->calls, kind, "queue %.60s: the handler %.*s%s", t->calls->queue->queue, shown, t->fault, then);
+	int kind = (int) relmq__hash(protocol->fault, strlen(protocol->fault));
+	relmq__calls_pause(protocol->calls, kind, "queue %.60s: the handler %.*s%s", protocol->calls->queue->queue,
+	    shown, protocol->fault, then);
 }
 
 /* Ends the open calls of a failed child. If it had read one unanswered message, or a part of it, that message may be
@@ -61,27 +62,27 @@ static void end_child(program *p, const char *then)
  * that cannot start must not park every message. */
 static void charge_failure(program *p)
 {
-	relmq__protocol *t = &p->protocol;
+	relmq__protocol *protocol = &p->protocol;
 	uint64_t unread = relmq__child_unread(&p->child);
-	uint64_t seen = t->given > unread ? t->given - unread : 0;
+	uint64_t seen = protocol->given > unread ? protocol->given - unread : 0;
 	size_t n = 0;
-	for (const relmq_delivery *d = TAILQ_FIRST(&t->calls->open); d != NULL; d = TAILQ_NEXT(d, call.link))
-		n += d->call.with == t && d->call.begun_at < seen;
+	for (const relmq_delivery *d = TAILQ_FIRST(&protocol->calls->open); d != NULL; d = TAILQ_NEXT(d, call.link))
+		n += d->call.with == protocol && d->call.begun_at < seen;
 	end_child(p, n == 0 ? "; no message is charged" : n > 1 ? "; the messages in flight are tried apart" : "");
-	for (relmq_delivery *d = TAILQ_FIRST(&t->calls->open), *next; d != NULL; d = next) {
+	for (relmq_delivery *d = TAILQ_FIRST(&protocol->calls->open), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, call.link);
-		if (d->call.with != t)
+		if (d->call.with != protocol)
 			continue;
 		relmq__call_end how = n > 1 ? RELMQ__CALL_LOST : RELMQ__CALL_CRASHED;
 		if (d->call.begun_at >= seen) {
 			how = RELMQ__CALL_UNSENT;
 		} else if (n == 1) {
-			relmq_delivery_reason(d, "the handler %s", t->fault);
+			relmq_delivery_reason(d, "the handler %s", protocol->fault);
 			relmq__delivery_answer(d, RELMQ_RETRY);
 		}
-		relmq__calls_end(t->calls, d, how);
+		relmq__calls_end(protocol->calls, d, how);
 	}
-	t->open = 0;
+	protocol->open = 0;
 }
 
 /* One error can leave a program unable to do any message, as when its ORM has closed the session. Its failures would
@@ -89,13 +90,13 @@ static void charge_failure(program *p)
 static void stop_if_only_retrying(program *p)
 {
 	char how[RELMQ__CHILD_END_SIZE];
-	const relmq__protocol *t = &p->protocol;
-	if (p->child.pid == 0 || t->retries < RESTART_RETRIES || t->open + t->abandoned > 0 ||
-	    t->calls->queue->defaults < RELMQ__DEFAULTS_0_6 || relmq__now_ms() < p->next_restart_ms)
+	const relmq__protocol *protocol = &p->protocol;
+	if (p->child.pid == 0 || protocol->retries < RESTART_RETRIES || protocol->open + protocol->abandoned > 0 ||
+	    protocol->calls->queue->defaults < RELMQ__DEFAULTS_0_6 || relmq__now_ms() < p->next_restart_ms)
 		return;
 	LOG_INFO("handler", "queue %s: restarting pid %ld, which has answered \"retry\" %zu times without a \"done\"",
-	    t->calls->queue->queue, (long) p->child.pid, t->retries);
-	relmq__child_end(&p->child, STOP_MS, t->calls->tick, t->calls->arg, how);
+	    protocol->calls->queue->queue, (long) p->child.pid, protocol->retries);
+	relmq__child_end(&p->child, STOP_MS, protocol->calls->tick, protocol->calls->arg, how);
 	p->next_restart_ms = relmq__now_ms() + RESTART_PAUSE_MS;
 }
 

@@ -32,22 +32,22 @@ typedef struct relmq__protocol {
 	char fault[240];      /* what the child did wrong; "" if it only closed its stdout */
 } relmq__protocol;
 
-void relmq__protocol_init(relmq__protocol *t, relmq__calls *calls);
-void relmq__protocol_free(relmq__protocol *t);
+void relmq__protocol_init(relmq__protocol *protocol, relmq__calls *calls);
+void relmq__protocol_free(relmq__protocol *protocol);
 /** Starts anew with the pipes of another child. Keeps the window. */
-void relmq__protocol_open(relmq__protocol *t, int to, int from);
+void relmq__protocol_open(relmq__protocol *protocol, int to, int from);
 
-bool relmq__protocol_has_room(const relmq__protocol *t);
-void relmq__protocol_begin(relmq__protocol *t, relmq_delivery *d);
+bool relmq__protocol_has_room(const relmq__protocol *protocol);
+void relmq__protocol_begin(relmq__protocol *protocol, relmq_delivery *d);
 /** Writes and reads once, and ends the calls that are answered. Returns false when the child has failed. */
-bool relmq__protocol_advance(relmq__protocol *t);
+bool relmq__protocol_advance(relmq__protocol *protocol);
 /** Call when no call is open. Returns false, and sets `fault`, if the child wrote or closed its stdout meanwhile. */
-bool relmq__protocol_is_quiet(relmq__protocol *t);
+bool relmq__protocol_is_quiet(relmq__protocol *protocol);
 /** For an overdue call: fails only that call if the child answers others. Otherwise returns false: the child has
  *  failed. */
-bool relmq__protocol_abandon(relmq__protocol *t, relmq_delivery *d);
+bool relmq__protocol_abandon(relmq__protocol *protocol, relmq_delivery *d);
 /** Appends at most two descriptors. Returns the time until the child's silence is a failure. */
-int64_t relmq__protocol_watch(const relmq__protocol *t, struct pollfd *fds, size_t *count);
+int64_t relmq__protocol_watch(const relmq__protocol *protocol, struct pollfd *fds, size_t *count);
 
 /* --- delivery_json.c ------------------------------------------------------------------------- */
 
