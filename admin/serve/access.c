@@ -25,6 +25,7 @@ static address as_text(const void *socket_address, socklen_t len)
 	static const char mapped[] = "::ffff:";
 	const size_t skip = sizeof(mapped) - 1;
 	address a = { "", "" };
+
 	(void) getnameinfo(
 	    socket_address, len, a.host, sizeof(a.host), a.port, sizeof(a.port), NI_NUMERICHOST | NI_NUMERICSERV);
 	if (strncmp(a.host, mapped, skip) == 0 && strchr(a.host, '.') != NULL)
@@ -82,6 +83,7 @@ relmq_code relmq__access_check(const relmq__settings *s, relmq_error *err)
 static relmq_code listen_at(const struct addrinfo *at, int *fd, char *where, relmq_error *err)
 {
 	join(as_text(at->ai_addr, at->ai_addrlen), where);
+
 	int on = 1;
 	*fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (*fd >= 0 && setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
@@ -89,6 +91,7 @@ static relmq_code listen_at(const struct addrinfo *at, int *fd, char *where, rel
 		join(own_address(*fd), where);
 		return RELMQ_OK;
 	}
+
 	int error = errno;
 	if (*fd >= 0)
 		(void) close(*fd);
@@ -103,9 +106,11 @@ relmq_code relmq__access_listen(
 	struct addrinfo *found = NULL;
 	char port[24];
 	(void) snprintf(port, sizeof(port), "%lld", (long long) s->port);
+
 	int error = getaddrinfo(s->host, port, &hints, &found);
 	if (error != 0)
 		return relmq__fail(err, RELMQ_ECONFIG, 0, "serve.host %s: %s", s->host, gai_strerror(error));
+
 	relmq_code code = check_address(s, found, err);
 	if (code == RELMQ_OK)
 		code = listen_at(found, fd, where, err);
@@ -125,11 +130,13 @@ bool relmq__access_host(const relmq__serve_settings *s, int fd, const char *head
 	char allowed[RELMQ__HOST_SIZE];
 	if (!name_of(header, name))
 		return false;
+
 	address own = own_address(fd);
 	const char *const always[] = { "localhost", "127.0.0.1", "::1", own.host, s->host };
 	for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)
 		if (strcasecmp(name, always[i]) == 0)
 			return true;
+
 	for (size_t i = 0; i < s->name_count; i++)
 		if (name_of(s->names[i], allowed) && strcasecmp(name, allowed) == 0)
 			return true;
@@ -155,16 +162,19 @@ bool relmq__access_password(const relmq__serve_settings *s, const char *header, 
 		return true;
 	if (header == NULL || strncasecmp(header, scheme, strlen(scheme)) != 0)
 		return false;
+
 	const char *encoded = header + strlen(scheme);
 	relmq__buf login = { 0 };
 	const char *colon = NULL;
 	if (relmq__base64_read(&login, encoded, strlen(encoded)) && login.len > 0)
 		colon = memchr(login.data, ':', login.len);
+
 	bool right = colon != NULL &&
 	    matches_taken((relmq__part){ colon + 1, login.len - (size_t) (colon + 1 - login.data) },
 	        relmq__serve_password_now(s));
 	if (right)
 		(void) snprintf(user, RELMQ__USER_SIZE, "%.*s", (int) (colon - login.data), login.data);
+
 	relmq__buf_free(&login);
 	return right;
 }
@@ -183,9 +193,11 @@ bool relmq__access_origin(const relmq__serve_settings *s, const char *site, cons
 {
 	if (site != NULL)
 		return strcmp(site, "same-origin") == 0;
+
 	const char *name = origin != NULL ? strstr(origin, "://") : NULL;
 	if (name == NULL)
 		return false;
+
 	name += strlen("://");
 	for (size_t i = 0; i < s->name_count; i++)
 		if (strcasecmp(name, s->names[i]) == 0)
@@ -198,6 +210,7 @@ void relmq__access_source(int fd, const char *forwarded_for, char source[RELMQ__
 	struct sockaddr_storage peer = { 0 };
 	socklen_t len = sizeof(peer);
 	(void) getpeername(fd, (struct sockaddr *) &peer, &len);
+
 	const address a = as_text(&peer, len);
 	const char *client = a.host;
 	if (forwarded_for != NULL && is_loopback(a)) {
@@ -205,6 +218,7 @@ void relmq__access_source(int fd, const char *forwarded_for, char source[RELMQ__
 		client = comma != NULL ? comma + 1 : forwarded_for;
 		client += strspn(client, " ");
 	}
+
 	struct in6_addr net;
 	if (inet_pton(AF_INET6, client, &net) == 1 && !IN6_IS_ADDR_V4MAPPED(&net) && !IN6_IS_ADDR_LOOPBACK(&net)) {
 		memset(&net.s6_addr[8], 0, 8);
@@ -224,11 +238,13 @@ relmq__token relmq__access_sign(const relmq__settings *s, const char *user, cons
 	relmq__part parts[sizeof(texts) / sizeof(texts[0])];
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		parts[i] = (relmq__part){ texts[i], texts[i] != NULL ? strlen(texts[i]) : 0 };
+
 	relmq__token token = { "" };
 	unsigned char digest[RELMQ__DIGEST_SIZE];
 	if (password != NULL && relmq__digest(digest, parts, sizeof(parts) / sizeof(parts[0])))
 		for (size_t i = 0; i < sizeof(token.text) / 2; i++)
 			(void) snprintf(token.text + 2 * i, 3, "%02x", digest[i]);
+
 	relmq__secret_free(password);
 	return token;
 }

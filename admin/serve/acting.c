@@ -35,11 +35,13 @@ static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, 
 	const relmq__buf *old = &d->message.body;
 	if (a->item_count != 1)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "an edit needs exactly one message");
+
 	relmq_code code = relmq__catalog_open(routes->jobs.catalog, db, a->queue, a->items[0], NULL, &d->message, err);
 	if (code != RELMQ_OK)
 		return code;
 	if (!relmq__body_is_editable(old, d->message.entry.size))
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", RELMQ__BODY_NOT_EDITABLE);
+
 	const relmq__field *text = relmq__form_find(&d->plan.form, "text");
 	a->body = NULL;
 	if (text == NULL) {
@@ -61,8 +63,10 @@ static relmq_code make_preview(relmq__web_routes *routes, relmq__db *db, draft *
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", RELMQ__BODY_NOT_EDITABLE);
 	if (relmq__uuid7(uuid) != 0)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the kernel gives no random bytes");
+
 	(void) snprintf(d->token, sizeof(d->token), "%lld.%s", (long long) time(NULL), uuid);
 	relmq_code code = relmq__action_preview(routes->jobs.catalog, db, &a, &d->preview, err);
+
 	a.token = d->token;
 	a.seal = d->preview.seal;
 	relmq__plan_write(&d->signed_text, &a);
@@ -75,11 +79,14 @@ static relmq_code answer_draft(
 	relmq__action *a = &d->plan.action;
 	relmq__page_draft page = { a, .user = r->user, .message = &d->message, .typed = &d->typed };
 	const bool edits = a->kind == RELMQ__ACT_EDIT, redirects = a->kind == RELMQ__ACT_REDIRECT;
+
 	a->token = a->seal = NULL;
 	a->to_routing_key = relmq__form_text(&d->plan.form, "to_routing_key");
+
 	relmq_code code = edits ? read_edit(routes, db, d, err) : RELMQ_OK;
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__token token;
 	const bool asks_first = (edits && a->body == NULL) || (redirects && a->to_exchange == NULL);
 	if (!asks_first && (code = make_preview(routes, db, d, err)) == RELMQ_OK) {
@@ -93,6 +100,7 @@ static relmq_code answer_draft(
 		page.error = err->text; /* shown above the form, so that nothing typed is lost */
 		r->status = relmq__web_routes_status(code);
 	}
+
 	relmq__page_preview(&r->body, &page);
 	return RELMQ_OK;
 }
@@ -102,9 +110,11 @@ relmq_code relmq__route_preview(relmq__web_routes *routes, relmq__db *db, relmq_
 	draft *d = calloc(1, sizeof(*d));
 	if (d == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = relmq__plan_read(&d->plan, &r->form, relmq__form_text(&r->form, "plan"), err);
 	if (code == RELMQ_OK)
 		code = answer_draft(routes, db, r, d, err);
+
 	relmq__opened_free(&d->message);
 	relmq__buf_free(&d->typed);
 	relmq__buf_free(&d->body);
@@ -143,6 +153,7 @@ static relmq_code read_job(relmq__job *job, const char *plan, const relmq__web_r
 	relmq_code code = relmq__plan_read(&job->plan, NULL, plan, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (a->token == NULL || time(NULL) - strtoll(a->token, NULL, 10) > PREVIEW_LASTS_S)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the preview is over an hour old: go back, and load it again");
 	if (why == NULL || why[strspn(why, " \t\r\n")] == '\0' || strlen(why) >= sizeof(job->why))
@@ -151,10 +162,12 @@ static relmq_code read_job(relmq__job *job, const char *plan, const relmq__web_r
 	if (relmq__form_find(&r->form, "rate") != NULL && (rate < 1 || rate > RELMQ__PAGE_RATE_MAX))
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "go back, and choose a rate from 1 to %d", RELMQ__PAGE_RATE_MAX);
+
 	(void) snprintf(job->who, sizeof(job->who), "%s", r->user);
 	(void) snprintf(job->why, sizeof(job->why), "%s", why);
 	relmq__utf8_sanitize(job->who, strlen(job->who));
 	relmq__utf8_sanitize(job->why, strlen(job->why));
+
 	a->who = job->who;
 	a->why = job->why;
 	a->rate = (int64_t) rate;
@@ -167,6 +180,7 @@ relmq_code relmq__route_act(relmq__web_routes *routes, relmq__db *db, relmq__web
 	const char *plan = signed_field(routes, r, "plan");
 	if (plan == NULL)
 		return RELMQ_OK;
+
 	relmq__job *job = calloc(1, sizeof(*job));
 	uint64_t id = 0;
 	relmq_code code = job != NULL ? read_job(job, plan, r, err) : relmq__fail_nomem(err);
@@ -174,6 +188,7 @@ relmq_code relmq__route_act(relmq__web_routes *routes, relmq__db *db, relmq__web
 		code = relmq__jobs_start(&routes->jobs, job, &id, err);
 	else
 		relmq__job_free(job);
+
 	if (code == RELMQ_OK)
 		lead_to_record(r, id);
 	return code;
@@ -205,11 +220,13 @@ static relmq_code find_loss(relmq__db *db, const char *text, bool by_queue, relm
 {
 	relmq__losses all;
 	relmq_code code = relmq__losses_read(db, &all, err);
+
 	*out = (relmq__loss){ .last_id = 0 };
 	for (size_t i = 0; i < all.count; i++)
 		if (strcmp(text, by_queue ? all.items[i].queue : name_of(&all.items[i]).text) == 0)
 			*out = all.items[i];
 	free(all.items);
+
 	if (code == RELMQ_OK && out->last_id == 0)
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "the loss was acknowledged or has grown: load the overview again");
@@ -224,6 +241,7 @@ static relmq_code find_missing(
 	relmq__inspection *in = relmq__inspector_get(routes->inspector, 0, AUDIT_INSPECTION_MS);
 	const relmq__seen_queue *q = NULL;
 	*out = (relmq__loss){ .last_id = 0 };
+
 	for (size_t i = 0; in != NULL && (q = relmq__own_or_remote_queue(in->snapshot, i)) != NULL; i++) {
 		*out = (relmq__loss){ .last_id = -q->audit.missing,
 			.noticed_us = q->audit.last_us ^ (int64_t) relmq__hash(q->name, strlen(q->name)) };
@@ -233,6 +251,7 @@ static relmq_code find_missing(
 		relmq__report_copy_text(out->text, sizeof(out->text), relmq__audit_say(in->snapshot, q).text);
 		break;
 	}
+
 	relmq__inspection_release(in);
 	return q != NULL
 	    ? RELMQ_OK
@@ -256,9 +275,11 @@ relmq_code relmq__route_loss(relmq__web_routes *routes, relmq__db *db, relmq__we
 	const char *setting = relmq__form_text(&r->form, "setting");
 	if (setting != NULL)
 		return show_setting(routes, db, r, setting, err);
+
 	const char *queue = relmq__form_text(&r->form, "queue"), *audited = relmq__form_text(&r->form, "audit");
 	relmq_code code = audited != NULL ? find_missing(routes, audited, true, &loss, err)
 	                                  : find_loss(db, queue != NULL ? queue : "", true, &loss, err);
+
 	const relmq__label name = name_of(&loss);
 	if (code == RELMQ_OK)
 		relmq__page_loss(&r->body, routes->jobs.settings, &loss, name.text,
@@ -276,6 +297,7 @@ static relmq_code acknowledge_loss(
 	    of_audit ? find_missing(routes, name, false, &loss, err) : find_loss(db, name, false, &loss, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	return of_audit ? relmq__audit_acknowledge(db, loss.queue, who, why, &count, err)
 	                : relmq__loss_acknowledge(db, &loss, who, why, err);
 }
@@ -295,15 +317,19 @@ relmq_code relmq__route_acknowledge(relmq__web_routes *routes, relmq__db *db, re
 	const char *why = relmq__form_text(&r->form, "why");
 	if (name == NULL)
 		return RELMQ_OK;
+
 	if (why == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "go back, and say %s",
 		    of_setting ? "why the setting may stay" : "what was done about the loss");
+
 	relmq_code code = of_setting ? acknowledge_setting(db, name, r->user, why, err)
 	                             : acknowledge_loss(routes, db, name, r->user, why, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	/* This renews the overview. */
 	relmq__inspection_release(relmq__inspector_get(routes->inspector, 0, RELMQ_FAIL_PATIENT(INSPECTION_MS)));
+
 	r->status = MHD_HTTP_SEE_OTHER;
 	(void) snprintf(r->location, sizeof(r->location), "./");
 	return RELMQ_OK;
@@ -321,10 +347,12 @@ relmq_code relmq__route_action(relmq__web_routes *routes, relmq__db *db, relmq__
 		return code;
 	if (count == 0 || action.id != id)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the record has no such action");
+
 	const relmq__token token = relmq__access_sign(routes->jobs.settings, r->user, relmq__label_number(id).text);
 	const bool running = action.state == RELMQ__ACTION_RUNNING, stops = relmq__form_find(&r->form, "stop") != NULL;
 	relmq__actions_read_results(db, routes->jobs.settings, &action, 1);
 	r->refresh = running && !stops;
+
 	relmq__page_action_begin(&r->body, &action, stops ? token.text : NULL);
 	if (!running)
 		code = relmq__touched_each(db, id, TOUCHED_SHOWN, relmq__page_touched, &r->body, err);
@@ -339,12 +367,14 @@ relmq_code relmq__route_actions(relmq__web_routes *routes, relmq__db *db, relmq_
 	size_t count = 0;
 	if (actions == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code =
 	    relmq__actions_read(db, last != 0 ? last : INT64_MAX, actions, RELMQ__PAGE_ROWS + 1, &count, err);
 	if (code == RELMQ_OK) {
 		relmq__actions_read_results(db, routes->jobs.settings, actions, count);
 		relmq__page_actions(&r->body, actions, count);
 	}
+
 	free(actions);
 	return code;
 }

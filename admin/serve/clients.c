@@ -19,6 +19,7 @@ relmq__client *relmq__clients_add(relmq__clients *all, int fd)
 	relmq__client *slot = NULL;
 	relmq__client *slowest = NULL;
 	int connected = 0;
+
 	(void) pthread_mutex_lock(&all->lock);
 	for (relmq__client *c = all->slots; c < all->slots + RELMQ__CLIENTS_MAX; c++) {
 		if (c->state == RELMQ__CLIENT_NONE)
@@ -28,12 +29,14 @@ relmq__client *relmq__clients_add(relmq__clients *all, int fd)
 		if (c->state == RELMQ__CLIENT_SENDING && (slowest == NULL || c->since_ms < slowest->since_ms))
 			slowest = c;
 	}
+
 	if (connected >= ACTIVE_MAX && slowest != NULL)
 		drop(slowest);
 	if (slot != NULL)
 		*slot = (relmq__client){ RELMQ__CLIENT_SENDING, fd, relmq__now_ms() };
 	else
 		(void) shutdown(fd, SHUT_RDWR);
+
 	(void) pthread_mutex_unlock(&all->lock);
 	return slot;
 }

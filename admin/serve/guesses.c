@@ -19,6 +19,7 @@ static relmq__guesser *slot_of(relmq__guesses *all, const char *source, int64_t 
 		if (g->forgotten_at_ms <= now_ms && g->kept_ms <= now_ms)
 			unused = g;
 	}
+
 	if (unused == NULL)
 		return &all->others;
 	(void) snprintf(unused->source, sizeof(unused->source), "%s", source);
@@ -33,6 +34,7 @@ bool relmq__guesses_admit(relmq__guesses *all, const char *source, bool right, i
 		g->forgotten_at_ms = now_ms;
 		g->logged = false;
 	}
+
 	bool admitted = g->forgotten_at_ms - now_ms <= (FREE_TRIES - 1) * COST_MS;
 	bool news = !admitted && !g->logged;
 	g->logged = g->logged || news;
@@ -40,7 +42,9 @@ bool relmq__guesses_admit(relmq__guesses *all, const char *source, bool right, i
 		g->kept_ms = now_ms + KEPT_MS;
 	else if (admitted)
 		g->forgotten_at_ms += COST_MS;
+
 	(void) pthread_mutex_unlock(&all->lock);
+
 	if (news)
 		LOG_WARN("serve", "%s sends wrong %s, and now gets one try in %d s", source,
 		    all->of_secrets ? "secrets" : "passwords", COST_MS / 1000);

@@ -33,12 +33,14 @@ static relmq_code read_since(relmq__db *db, relmq__inspection *in, relmq_error *
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
 		for (size_t i = 0; row[2] != NULL && i < in->findings.count; i++) {
 			relmq__finding *f = &in->findings.items[i];
 			if (f->since_us == 0 && strcmp(f->name, row[0]) == 0 && strcmp(f->subject, row[1]) == 0)
 				f->since_us = strtoll(row[2], NULL, 10);
 		}
+
 	mysql_free_result(rows);
 	return RELMQ_OK;
 }
@@ -59,10 +61,12 @@ static void read_for_page(relmq__inspection *in, relmq__db *db)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	in->view.reasons = in->reasons = relmq__reasons_new(db, in->snapshot);
+
 	if (db->mysql != NULL &&
 	    relmq__minutes_read(db, in->snapshot, &in->series, &in->view.series_count, &err) != RELMQ_OK)
 		LOG_DEBUG("serve", "no charts: %s", err.text);
 	in->view.series = in->series;
+
 	if (db->mysql != NULL)
 		in->view.latest = in->latest = relmq__latest_new(db, in->snapshot);
 }
@@ -76,11 +80,13 @@ static void complete_view(relmq__inspection *in)
 		write_summary(in, NULL);
 		return;
 	}
+
 	if (read_since(&db, in, &err) != RELMQ_OK)
 		LOG_DEBUG("serve", "no tickets: %s", err.text);
 	if (db.mysql != NULL && in->has_page)
 		read_for_page(in, &db);
 	write_summary(in, db.mysql != NULL ? &db : NULL);
+
 	relmq__db_close(&db);
 }
 
@@ -91,11 +97,13 @@ static bool find_problems(relmq__inspector *inspector, relmq__snapshot *s, relmq
 	(void) pthread_mutex_lock(&inspector->lock);
 	memcpy(s->services, inspector->services, sizeof(s->services));
 	(void) pthread_mutex_unlock(&inspector->lock);
+
 	int64_t since_ms = inspector->unread_since_ms != 0 ? inspector->unread_since_ms : s->began_ms;
 	if (s->unread_since_us == 0)
 		s->unread_since_us = s->clock_us - (s->began_ms - since_ms) * 1000;
 	if (!relmq__findings_make(s, findings))
 		return false;
+
 	if (s->tables.known)
 		inspector->unread_since_ms = findings->has_unread ? since_ms : 0;
 	return true;
@@ -108,18 +116,22 @@ static relmq__inspection *new_inspection(relmq__inspector *inspector)
 	relmq__inspection *in = calloc(1, sizeof(*in));
 	if (in == NULL)
 		return NULL;
+
 	atomic_init(&in->holders, 1);
 	in->settings = *inspector->settings;
 	relmq__reload_thresholds(&in->settings.alerts);
+
 	in->snapshot = relmq__snapshot_take(&in->settings, RELMQ__COUNT_FOR_SERVE);
 	if (in->snapshot == NULL || !find_problems(inspector, in->snapshot, &in->findings)) {
 		relmq__inspection_release(in);
 		return NULL;
 	}
+
 	in->view = (relmq__view){ .settings = &in->settings, .snapshot = in->snapshot, .findings = &in->findings };
 	/* After a slow inspection, the first page could not wait for another one. */
 	in->has_page = relmq__now_ms() < atomic_load(&inspector->page_until_ms) ||
 	    relmq__now_us() - began_us >= RELMQ_FAIL_PATIENT(SLOW_MS) * 1000;
+
 	complete_view(in);
 	in->view.took_us = relmq__now_us() - began_us;
 	return in;
@@ -129,6 +141,7 @@ void relmq__inspection_release(relmq__inspection *inspection)
 {
 	if (inspection == NULL || atomic_fetch_sub(&inspection->holders, 1) > 1)
 		return;
+
 	json_decref(inspection->own.json);
 	relmq__buf_free(&inspection->summary);
 	free(inspection->reasons);
@@ -164,12 +177,14 @@ static relmq__inspection *inspect(relmq__inspector *in)
 {
 	int64_t started_by_ms = in->rounds == 0 && !in->tells_contact ? relmq__now_ms() + START_MS : 0;
 	relmq__inspection *fresh = NULL;
+
 	do {
 		relmq__loop_turn();
 		relmq__inspection_release(fresh);
 		fresh = new_inspection(in);
 	} while (fresh != NULL && relmq__now_ms() < started_by_ms && lacks_a_part(&fresh->findings) &&
 	    relmq__inspector_idle(in, relmq__now_ms() + START_STEP_MS));
+
 	if (fresh != NULL && in->tells_contact) {
 		note_contact(RELMQ__WITH_DATABASE, &fresh->snapshot->tables);
 		note_contact(RELMQ__WITH_BROKER, &fresh->snapshot->broker);
@@ -181,6 +196,7 @@ static void *inspect_on_demand(void *arg)
 {
 	relmq__inspector *in = arg;
 	int64_t started_by_ms = in->tells_contact ? 0 : relmq__now_ms() + SLOW_START_MS;
+
 	relmq__loop_begin("inspector");
 	(void) pthread_mutex_lock(&in->lock);
 	while (!in->stopping) {
@@ -190,9 +206,11 @@ static void *inspect_on_demand(void *arg)
 			relmq__loop_unwatched(false);
 			continue;
 		}
+
 		(void) pthread_mutex_unlock(&in->lock);
 		relmq__inspection *fresh = inspect(in);
 		(void) pthread_mutex_lock(&in->lock);
+
 		relmq__inspection_release(in->newest);
 		in->newest = fresh;
 		in->ended_ms = relmq__now_ms();
@@ -200,10 +218,12 @@ static void *inspect_on_demand(void *arg)
 		    relmq__figures_standstill(&fresh->view) == RELMQ__YES)
 			/* A standstill just after the start is not cached: it may end at any moment. */
 			in->ended_ms -= in->settings->serve.cache_ms;
+
 		in->rounds++;
 		in->wanted = false;
 		(void) pthread_cond_broadcast(&in->changed);
 	}
+
 	(void) pthread_mutex_unlock(&in->lock);
 	relmq__loop_end();
 	mysql_thread_end();
@@ -244,8 +264,10 @@ static relmq__inspection *get(relmq__inspector *in, bool for_page, int64_t max_a
 	(void) pthread_mutex_lock(&in->lock);
 	int64_t now = relmq__now_ms();
 	bool fresh = (in->newest != NULL && now - in->ended_ms < max_age_ms) || await_next(in, now + wait_ms);
+
 	while (fresh && for_page && in->newest != NULL && !in->newest->has_page)
 		fresh = await_next(in, now + wait_ms);
+
 	relmq__inspection *result = fresh ? in->newest : NULL;
 	if (result != NULL)
 		atomic_fetch_add(&result->holders, 1);

@@ -27,6 +27,7 @@ static void *work(void *job)
 static int take_slot(relmq__jobs *all)
 {
 	int found = -1;
+
 	(void) pthread_mutex_lock(&all->lock);
 	for (int i = 0; i < RELMQ__JOBS_MAX; i++) {
 		if (all->slots[i].job != NULL && pthread_tryjoin_np(all->slots[i].job->thread, NULL) == 0) {
@@ -37,6 +38,7 @@ static int take_slot(relmq__jobs *all)
 		if (!all->slots[i].taken)
 			found = i;
 	}
+
 	if (found >= 0)
 		all->slots[found].taken = true;
 	(void) pthread_mutex_unlock(&all->lock);
@@ -51,6 +53,7 @@ static bool runs_on(relmq__job *job)
 		relmq__action_finish(job->run);
 		return false;
 	}
+
 	struct timespec until;
 	(void) clock_gettime(CLOCK_REALTIME, &until);
 	until.tv_sec++;
@@ -65,6 +68,7 @@ relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, re
 		return relmq__fail(err, RELMQ_ETIMEDOUT, RELMQ_F_RETRY,
 		    "%d actions are running: wait until one has ended, or stop one", RELMQ__JOBS_MAX);
 	}
+
 	relmq_code code = relmq__action_begin(all->catalog, all->settings, &job->plan.action, id, &job->run, err);
 	bool begun = code == RELMQ_OK && job->run != NULL;
 	if (begun)
@@ -74,6 +78,7 @@ relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, re
 		relmq__job_free(job);
 		job = NULL;
 	}
+
 	(void) pthread_mutex_lock(&all->lock);
 	all->slots[slot].taken = job != NULL;
 	all->slots[slot].job = job;

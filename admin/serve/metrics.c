@@ -78,14 +78,17 @@ static void add_inspection(writer *w, const relmq__view *view)
 {
 	family(w, "build_info", "gauge", "Always 1; the label is the version of relmq serve.");
 	sample(w, LABELS("version", relmq_version()), 1);
+
 	family(w, "inspection_timestamp_seconds", "gauge", "When these values were read.");
 	sample_seconds(w, NULL, view->snapshot->clock_us);
 	family(w, "inspection_duration_seconds", "gauge", "How long reading these values took.");
 	sample_seconds(w, NULL, view->took_us);
+
 	family(w, "database_up", "gauge", "1 if the database accepted a connection.");
 	sample(w, NULL, view->snapshot->database.known);
 	family(w, "broker_up", "gauge", "1 if the broker accepted a connection.");
 	sample(w, NULL, relmq__without_broker(view->snapshot) ? -1 : view->snapshot->broker.known);
+
 	family(w, "standstill", "gauge", "1 if a problem keeps messages from moving.");
 	sample_answer(w, NULL, relmq__figures_standstill(view));
 }
@@ -96,6 +99,7 @@ static void add_processes(writer *w, const relmq__snapshot *s)
 	family(w, "processes", "gauge", "Live relays, consumers and instances of relmq serve, by their version.");
 	for (size_t i = 0, count; (count = relmq__seen_alike(s, i)) > 0; i += count)
 		sample(w, LABELS("role", p[i].role, "version", relmq__seen_version(&p[i])), (int64_t) count);
+
 	family(w, "log_dropped_lines", "gauge",
 	    "Log lines that the live processes of a role have dropped since their start.");
 	int64_t dropped = 0;
@@ -116,6 +120,7 @@ static void add_problems(writer *w, const relmq__findings *findings)
 		if (f->hidden_by == NULL)
 			sample_answer(w, LABELS("problem", f->name, "subject", f->subject), f->answer);
 	}
+
 	family(w, "problem_unknown", "gauge", "1 if the problem could not be checked, or its cause hides it.");
 	for (size_t i = 0; i < findings->count; i++) {
 		const relmq__finding *f = &findings->items[i];
@@ -138,12 +143,15 @@ static void add_tables(writer *w, const relmq__snapshot *s)
 	family(w, "outbox_rows", "gauge", "Rows of the outbox. Over about 20000 sent rows may be estimated.");
 	for (size_t i = 0; i < RELMQ__OUTBOX_STATES; i++)
 		sample(w, LABELS("state", relmq__outbox_states[i]), s->counts.outbox[i]);
+
 	family(w, "outbox_rows_estimated", "gauge", "1 if relmq_outbox_rows is an estimate for this state.");
 	if (s->counts.outbox[RELMQ__SENT] >= 0)
 		sample(w, LABELS("state", relmq__outbox_states[RELMQ__SENT]), s->counts.sent_is_estimated);
+
 	family(
 	    w, "outbox_oldest_ready_age_seconds", "gauge", "How long the oldest ready row has waited; 0 without one.");
 	sample_seconds(w, NULL, relmq__figures_of_outbox(s).latency_ms * 1000);
+
 	family(w, "deferred_messages", "gauge", "Messages that wait in the database because their key is held.");
 	sample(w, NULL, s->uses_lists ? of_held_keys(s) : s->counts.deferred);
 }
@@ -163,8 +171,10 @@ static void add_relays(writer *w, const relmq__seen_relays *relays)
 		{ "relay_paused_destinations", "gauge", "Destinations that a circuit breaker holds.",
 		    { "breakers_open" } },
 	};
+
 	family(w, "relays", "gauge", "Live relays.");
 	sample(w, NULL, relays->part.known ? (int64_t) relays->count : -1);
+
 	for (size_t m = 0; m < sizeof(metrics) / sizeof(metrics[0]); m++) {
 		family(w, metrics[m].name, metrics[m].type, metrics[m].help);
 		for (size_t i = 0; relays->part.known && i < relays->count; i++) {
@@ -183,19 +193,24 @@ static void add_queues(writer *w, const relmq__snapshot *s)
 	family(w, "queue_consumers", "gauge", "Consumers of the work queue, with those that stand by.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), q[i].consumers);
+
 	family(w, "queue_ready_messages", "gauge", "Messages that wait in the work queue and its partitions.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), q[i].ready);
+
 	family(w, "queue_paused_by_hand", "gauge", "1 if an operator has paused the queue.");
 	for (size_t i = 0; i < s->queue_count && s->all_queues.known; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__seen_pause(&q[i]) != NULL);
+
 	family(w, "queue_retrying_messages", "gauge", "Messages that wait in the retry tiers.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_retrying(s, &q[i]));
+
 	family(w, "queue_delayed_messages", "gauge",
 	    "Messages that wait for a retry, in any place, for their service, or behind a held key.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_delayed(s, &q[i]));
+
 	family(w, "queue_parked_messages", "gauge", "Messages in the parking queue, and up to 1000 in message_parked.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_of_queue(s, &q[i]).parked);
@@ -225,6 +240,7 @@ static void add_partitions(writer *w, const relmq__snapshot *s)
 	family(w, "queue_partitions", "gauge", "Partitions in use; 1: the work queue is consumed directly.");
 	for (const relmq__seen_queue *q = s->queues; q < end && s->layouts.known; q++)
 		sample(w, LABELS("queue", q->name), q->layout.count);
+
 	family(w, "partition_ready_messages", "gauge", "Messages that wait in one partition.");
 	for (const relmq__seen_queue *q = s->queues; q < end; q++) {
 		for (unsigned i = 0; i < q->partition_count; i++) {
@@ -241,6 +257,7 @@ static void add_audit(writer *w, const relmq__snapshot *s)
 	family(w, "audit_missing_messages", "gauge", "Sent messages that have not arrived at the queue's consumers.");
 	for (size_t at = 0; (q = relmq__next_audited(s, &at)) != NULL;)
 		sample(w, LABELS("queue", q->name), q->audit.missing);
+
 	family(
 	    w, "audit_timestamp_seconds", "gauge", "What was sent before this time has arrived, or counts as missing.");
 	for (size_t at = 0; (q = relmq__next_audited(s, &at)) != NULL;)
@@ -262,6 +279,7 @@ static void add_latency(writer *w, const char *queue, const relmq_histogram *h)
 	static const int bounds_ms[] = { RELMQ_LATENCY_BOUNDS_MS(X) };
 #undef X
 	uint64_t count = 0;
+
 	w->name = "latency_seconds_bucket";
 	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++) {
 		char bound[16] = "+Inf";
@@ -270,6 +288,7 @@ static void add_latency(writer *w, const char *queue, const relmq_histogram *h)
 		count += h->buckets[i];
 		sample(w, LABELS("queue", queue, "le", bound), (int64_t) count);
 	}
+
 	w->name = "latency_seconds_sum";
 	sample_seconds(w, LABELS("queue", queue), (int64_t) h->sum_us);
 	w->name = "latency_seconds_count";
@@ -290,10 +309,12 @@ static void add_consumers(writer *w, const relmq__snapshot *s)
 	for (size_t i = 0; i < s->queue_count; i++)
 		if (q[i].report != NULL)
 			add_outcomes(w, q[i].name, &q[i].report->sum.total);
+
 	family(w, "queue_bottleneck", "gauge", "1 if this cause holds the queue back, 0 if not.");
 	for (size_t i = 0; s->reports.known && i < s->queue_count; i++)
 		if (q[i].report != NULL && q[i].report->live > 0)
 			add_bottleneck(w, q[i].report);
+
 	family(w, "latency_seconds", "histogram", "Time from commit to effect, of first attempts.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		if (q[i].report != NULL)
@@ -313,8 +334,10 @@ static void add_sagas(writer *w, const relmq__seen_kinds *kinds)
 {
 	family(w, "sagas_open", "gauge", "Sagas that have not ended.");
 	add_saga_states(w, kinds, RELMQ__SAGA_RUNNING, RELMQ__SAGA_STUCK);
+
 	family(w, "sagas_recently_ended", "gauge", "Sagas that ended in the last hour.");
 	add_saga_states(w, kinds, RELMQ__SAGA_DONE, RELMQ__SAGA_UNDONE);
+
 	family(w, "sagas_overdue", "gauge", "Open sagas whose time-out is over a minute late, up to 1000.");
 	for (size_t i = 0; kinds->part.known && i < kinds->count; i++)
 		if (kinds->items[i].overdue > 0 || !kinds->capped)
@@ -328,14 +351,17 @@ static void add_check_counts(writer *w, const relmq__seen_check *c, size_t count
 		for (int kind = 0; kind < RELMQ__CHECK_MOVING; kind++)
 			sample(w, LABELS("check", c[i].settings->name, "kind", relmq__seen_check_kinds[kind]),
 			    c[i].keys[kind]);
+
 	family(w, "check_moving_keys", "gauge", "Keys that differed only for a while during the newest run.");
 	for (size_t i = 0; i < count; i++)
 		sample(w, LABELS("check", c[i].settings->name), c[i].keys[RELMQ__CHECK_MOVING]);
+
 	family(w, "check_rows", "gauge", "Rows of each side, in the newest result.");
 	for (size_t i = 0; i < count; i++) {
 		sample(w, LABELS("check", c[i].settings->name, "side", "expected"), c[i].expected_rows);
 		sample(w, LABELS("check", c[i].settings->name, "side", "found"), c[i].found_rows);
 	}
+
 	family(w, "check_repairs", "gauge", "Repairs that the run of the newest result wrote.");
 	for (size_t i = 0; i < count; i++)
 		sample(w, LABELS("check", c[i].settings->name), c[i].repaired);
@@ -346,9 +372,11 @@ static void add_check_runs(writer *w, const relmq__seen_check *c, size_t count)
 	family(w, "check_duration_seconds", "gauge", "How long the run of the newest result took.");
 	for (size_t i = 0; i < count; i++)
 		sample_seconds(w, LABELS("check", c[i].settings->name), c[i].took_us);
+
 	family(w, "check_result_timestamp_seconds", "gauge", "When the run of the newest result ended.");
 	for (size_t i = 0; i < count; i++)
 		sample_seconds(w, LABELS("check", c[i].settings->name), c[i].ended_us);
+
 	family(w, "check_failed", "gauge", "1 if the last run ended with an error.");
 	for (size_t i = 0; i < count; i++)
 		if (c[i].compared || c[i].failed)

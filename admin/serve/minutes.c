@@ -28,6 +28,7 @@ static void add_row(relmq__buf *sql, const relmq__snapshot *s, const char *queue
 {
 	const int64_t values[] = { relmq__minute_of(s), s->clock_us / 1000, m.ready, m.parked, m.done, m.retried,
 		m.latency_ms };
+
 	relmq__buf_adds(sql, "(");
 	relmq__sql_bytes(sql, queue, strlen(queue));
 	for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
@@ -48,10 +49,12 @@ relmq_code relmq__minutes_write(relmq__db *db, const relmq__snapshot *s, relmq_e
 		add_row(&sql, s, s->queues[i].name, relmq__figures_of_queue(s, &s->queues[i]));
 	}
 	relmq__buf_adds(&sql, " ON DUPLICATE KEY UPDATE minute = minute");
+
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	return relmq__db_in_pages(db, RELMQ__PAGES_SOME, err,
 	    "DELETE FROM relmq_minute WHERE minute < %lld ORDER BY minute, queue",
 	    (long long) (relmq__minute_of(s) - s->settings->serve.retention_ms / MINUTE_MS));
@@ -120,6 +123,7 @@ static void fill(relmq__time_series *all, size_t count, int64_t last, MYSQL_RES 
 	stored before = { 0 };
 	for (size_t i = 0; i < count; i++)
 		all[i].last_minute = last;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
 		if (series == NULL || strcmp(series->queue, row[0]) != 0) {
 			series = series_named(all, count, row[0]);
@@ -145,6 +149,7 @@ static relmq_code read_rows(relmq__db *db, const relmq__snapshot *s, const relmq
 		relmq__sql_bytes(&sql, only, strlen(only));
 	}
 	relmq__buf_adds(&sql, " ORDER BY queue, minute");
+
 	relmq_code code = relmq__db_ask(db, &sql, rows, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -157,6 +162,7 @@ relmq_code relmq__minutes_read(
 	relmq_code code = read_rows(db, s, relmq__range_of_view, NULL, &rows, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	*series = calloc(s->queue_count + 1, sizeof(**series));
 	if (*series != NULL) {
 		*count = s->queue_count + 1;
@@ -165,6 +171,7 @@ relmq_code relmq__minutes_read(
 			    &(*series)[i], i > 0 ? s->queues[i - 1].name : RELMQ__MINUTES_OUTBOX, relmq__range_of_view);
 		fill(*series, *count, relmq__minute_of(s), rows);
 	}
+
 	mysql_free_result(rows);
 	return *series != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 }

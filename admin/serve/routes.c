@@ -49,8 +49,10 @@ static void answer_health(relmq__web_routes *routes, const relmq__view *view, re
 	static const char *const json[] = { [RELMQ__NOT_KNOWN] = "null", [RELMQ__NO] = "false", [RELMQ__YES] = "true" };
 	(void) routes;
 	relmq__rule_answer standstill = relmq__figures_standstill(view);
+
 	r->type = "application/json";
 	r->status = standstill == RELMQ__YES ? MHD_HTTP_SERVICE_UNAVAILABLE : MHD_HTTP_OK;
+
 	relmq__json_object(&r->body, NULL);
 	relmq__json_raw(&r->body, "stands_still", json[standstill]);
 	relmq__findings_json(view->findings, &r->body);
@@ -69,6 +71,7 @@ static relmq__inspection *get_inspection(relmq__web_routes *routes, relmq__web_r
 	int64_t wait_ms = RELMQ_FAIL_PATIENT(FRESH_WAIT_MS);
 	relmq__inspection *in = for_page ? relmq__inspector_get_page(inspector, cache_ms, wait_ms)
 	                                 : relmq__inspector_get(inspector, cache_ms, wait_ms);
+
 	if (in == NULL)
 		in = relmq__inspector_get(inspector, cache_ms + STALE_MS, LAST_WAIT_MS);
 	if (in == NULL)
@@ -150,6 +153,7 @@ static void answer_live(
 	relmq__time_series series;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__period period = { .range = range_of(r) };
+
 	if (period.range != relmq__range_of_view && view->series_count > 0) {
 		relmq_code code = begin_session(routes, &db, false, &err);
 		if (code == RELMQ_OK) {
@@ -160,6 +164,7 @@ static void answer_live(
 		period.series = code == RELMQ_OK ? &series : NULL;
 		period.error = code == RELMQ_OK ? NULL : err.text;
 	}
+
 	r->type = html;
 	r->live = true;
 	if (queue != NULL)
@@ -208,8 +213,10 @@ static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, r
 	relmq_code code = begin_session(routes, &db, false, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	code = relmq__trace_read(&trace, &db, s, search.text, search.by_key, err);
 	end_session(routes, &db);
+
 	if (code == RELMQ_OK && r->of_service) {
 		relmq__trace_json(&trace, true, &r->body);
 	} else if (code == RELMQ_OK && (code = await_slot(&routes->traces, err)) == RELMQ_OK) {
@@ -218,6 +225,7 @@ static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, r
 		relmq__page_trace(&search, &trace, NULL, &r->body);
 		(void) sem_post(&routes->traces);
 	}
+
 	relmq__trace_free(&trace);
 	return code;
 }
@@ -227,6 +235,7 @@ static void answer_trace(relmq__web_routes *routes, relmq__web_request *r)
 	const relmq__page_search search = search_of(r);
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
+
 	r->type = html;
 	if (search.len == 0) {
 		relmq__page_trace(&search, NULL, NULL, &r->body);
@@ -258,15 +267,18 @@ static bool answer_for_actions(relmq__web_routes *routes, relmq__web_request *r)
 		{ "/loss", relmq__route_loss, false },
 		{ "/acknowledge", relmq__route_acknowledge, true },
 	};
+
 	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
 		if (strcmp(r->path, table[i].path) != 0 ||
 		    (routes->jobs.catalog == NULL && table[i].route != relmq__route_waiting))
 			continue;
+
 		relmq_error err = RELMQ_ERROR_INIT;
 		r->type = html;
 		relmq_code code = table[i].changes && !r->post
 		    ? relmq__fail(&err, RELMQ_EINVAL, 0, "an action begins only with the button of its preview")
 		    : with_session(routes, r, table[i].route, &err);
+
 		if (code != RELMQ_OK) {
 			r->status = relmq__web_routes_status(code);
 			relmq__buf_reset(&r->body);
@@ -297,9 +309,11 @@ static relmq_code tell_queue(
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", s->tables.why);
 	if (q == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, RELMQ__OBSTACLE_RETIRED);
+
 	relmq_code code = await_slot(&routes->sessions, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	code = relmq__audit_tell(s, q, (int64_t) relmq__form_number(&r->form, "emptied_ago_us"), &r->body, err);
 	mysql_thread_end();
 	(void) sem_post(&routes->sessions);
@@ -314,6 +328,7 @@ static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
 	relmq__inspection *in = NULL;
+
 	r->type = "application/json";
 	if (strcmp(route, "trace") == 0)
 		code = read_trace(routes, r, &err);
@@ -327,6 +342,7 @@ static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 		code = tell_queue(routes, in->snapshot, r, &err);
 	else if (in != NULL)
 		relmq__buf_add(&r->body, in->summary.data, in->summary.len);
+
 	relmq__inspection_release(in);
 	if (code != RELMQ_OK)
 		relmq__web_request_refuse(r, relmq__web_routes_status(code), err.text);
@@ -346,6 +362,7 @@ relmq_code relmq__web_routes_init(relmq__web_routes *routes, relmq__inspector *i
 	(void) sem_init(&routes->traces, 0, s->serve.actions ? SESSIONS_WITH_ACTIONS : SESSIONS);
 	if (!s->serve.actions)
 		return RELMQ_OK;
+
 	relmq__page_acts = true;
 	routes->jobs.catalog = relmq__catalog_new(s);
 	return routes->jobs.catalog != NULL ? RELMQ_OK : relmq__fail_nomem(err);

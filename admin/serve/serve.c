@@ -46,17 +46,20 @@ static void write_minute(watcher *w, const relmq__snapshot *s)
 {
 	if (!s->tables.known || s->read_only || relmq__minute_of(s) == w->written_minute)
 		return;
+
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = relmq__minutes_write(&db, s, &err);
+
 	if (code == RELMQ_OK)
 		w->written_minute = relmq__minute_of(s);
 	else if (!w->cannot_write)
 		LOG_WARN("serve", "the charts get no new numbers: %s%s", err.text,
 		    (err.flags & RELMQ_F_RETRY) != 0 ? "" : "; run relmq migrate, and check the account's rights");
 	w->cannot_write = code != RELMQ_OK;
+
 	if (db.mysql != NULL)
 		purge_actions(w, &db, s->settings->serve.action_retention_ms);
 	relmq__db_close(&db);
@@ -70,11 +73,14 @@ static relmq_code write_count(
 	if (q->work.state == RELMQ__QUEUE_MISSING)
 		return relmq__loss_of_queue(db, q->name, with_ladder, relmq__now_ms() - s->began_ms,
 		    "relmq serve found the queue missing", err);
+
 	if (q->ready < 0 || q->parking.ready < 0)
 		return RELMQ_OK;
+
 	int64_t in_ladder = relmq__seen_in_tiers(q) + q->parking.ready;
 	if (q->ready != 0 || in_ladder != 0)
 		return relmq__queues_counted(db, (const char *[]){ q->name }, 1, q->ready, in_ladder, err);
+
 	*empty = q->name;
 	return RELMQ_OK;
 }
@@ -86,12 +92,14 @@ static relmq_code write_all_counts(relmq__db *db, const relmq__snapshot *s, relm
 	const char **empty = calloc(count + 1, sizeof(*empty));
 	if (empty == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && (q = relmq__snapshot_queue(s, i)) != NULL; i++)
 		if (q->row != NULL)
 			code = write_count(db, s, q, &empty[i], err);
 	if (code == RELMQ_OK)
 		code = relmq__queues_counted(db, empty, count, 0, 0, err);
+
 	free(empty);
 	return code;
 }
@@ -101,11 +109,13 @@ static void write_counts(watcher *w, const relmq__snapshot *s)
 {
 	if (!s->all_losses.known || !s->broker.known || relmq__without_broker(s) || s->read_only || s->rows.count == 0)
 		return;
+
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = write_all_counts(&db, s, &err);
+
 	if (code != RELMQ_OK && !w->cannot_count)
 		LOG_INFO(
 		    "serve", "the counts of the queues are not kept, so a lost queue may go unnoticed: %s", err.text);
@@ -119,10 +129,12 @@ static void audit(watcher *w, const relmq__snapshot *s)
 	enum { ROUND_MS = 10000 };
 	if (!s->settings->audit || !s->tables.known || s->read_only)
 		return;
+
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__round round = { .budget_ms = relmq__earlier(s->settings->alerts.interval_ms, ROUND_MS),
 		.patience_ms = relmq__audit_patience_ms(s) };
 	bool failed = relmq__audit_round(s, &round, &err) != RELMQ_OK;
+
 	if (failed && !w->cannot_audit)
 		LOG_WARN("serve", "the audit does not move on: %s", err.text);
 	w->cannot_audit = failed;
@@ -131,6 +143,7 @@ static void audit(watcher *w, const relmq__snapshot *s)
 static void *watch(void *arg)
 {
 	watcher *w = arg;
+
 	relmq__loop_begin("watcher");
 	for (int64_t next_ms = 0; relmq__inspector_idle(w->inspector, next_ms);) {
 		relmq__loop_turn();
@@ -138,12 +151,14 @@ static void *watch(void *arg)
 		relmq__inspection *in = relmq__inspector_get(w->inspector, 0, INSPECTION_WAIT_MS);
 		if (in == NULL)
 			continue;
+
 		relmq__alerts_note(w->alerts, in->snapshot);
 		write_minute(w, in->snapshot);
 		write_counts(w, in->snapshot);
 		audit(w, in->snapshot);
 		relmq__inspection_release(in);
 	}
+
 	relmq__loop_end();
 	mysql_thread_end();
 	return NULL;
@@ -161,8 +176,10 @@ static int run_until_stop(relmq__inspector *inspector, relmq__alerts *alerts, re
 	int error = relmq__thread_start(&thread, "watcher", watch, &w);
 	if (error != 0)
 		return no_thread(error);
+
 	(void) pthread_sigmask(SIG_UNBLOCK, signals, NULL);
 	LOG_INFO("serve", "listening on http://%s/", web->where);
+
 	relmq__loop_begin("serve");
 	while (!stopping) {
 		relmq__loop_turn();
@@ -170,6 +187,7 @@ static int run_until_stop(relmq__inspector *inspector, relmq__alerts *alerts, re
 		relmq__web_tick(web);
 	}
 	relmq__loop_end();
+
 	LOG_INFO("serve", "stopping");
 	relmq__inspector_stop(inspector);
 	relmq__web_routes_stop(web->arg);
@@ -184,17 +202,21 @@ static int serve(relmq__inspector *inspector, int (*start_others)(void), const s
 	relmq__web web = { .settings = inspector->settings, .route = relmq__web_routes_answer, .arg = &routes };
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__alerts *alerts = NULL;
+
 	relmq_code code = relmq__web_routes_init(&routes, inspector, &err);
 	if (code == RELMQ_OK)
 		code = relmq__alerts_start(inspector->settings, &alerts, &err);
 	if (code == RELMQ_OK)
 		code = relmq__web_start(&web, &err);
+
 	int error = code == RELMQ_OK ? relmq__askers_start(&routes.askers, inspector) : 0;
 	if (code == RELMQ_OK && error == 0 && start_others != NULL)
 		error = start_others();
+
 	int status = code != RELMQ_OK ? relmq__program_fail("%s", err.text)
 	    : error != 0              ? no_thread(error)
 	                              : run_until_stop(inspector, alerts, &web, signals);
+
 	relmq__web_stop(&web);
 	relmq__inspector_stop(inspector);
 	relmq__web_routes_end(&routes);
@@ -210,10 +232,12 @@ int relmq__serve_run(const relmq__settings *s, int (*start_others)(void))
 	(void) sigaddset(&signals, SIGTERM);
 	(void) sigaddset(&signals, SIGINT);
 	(void) pthread_sigmask(SIG_BLOCK, &signals, NULL);
+
 	relmq__inspector inspector;
 	int error = relmq__inspector_start(&inspector, s, start_others == NULL);
 	if (error != 0)
 		return no_thread(error);
+
 	int status = serve(&inspector, start_others, &signals);
 	relmq__inspector_end(&inspector);
 	return status;

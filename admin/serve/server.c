@@ -76,9 +76,11 @@ static bool may_try(visit *v, bool right)
 	const relmq__settings *s = v->web->settings;
 	char name[16];
 	char source[RELMQ__SOURCE_SIZE];
+
 	(void) snprintf(name, sizeof(name), "relmq-%.8s", relmq__access_sign(s, "", "name").text);
 	if (relmq__access_signed(s, "", "cookie", MHD_lookup_connection_value(v->connection, MHD_COOKIE_KIND, name)))
 		return true;
+
 	relmq__access_source(socket_of(v->connection), header(v, "X-Forwarded-For"), source);
 	bool admitted = relmq__guesses_admit(&v->web->guesses, source, right, relmq__now_ms());
 	if (admitted && right)
@@ -92,11 +94,13 @@ static bool logs_in(visit *v)
 	const relmq__serve_settings *s = &v->web->settings->serve;
 	const char *login = header(v, "Authorization");
 	char *user = v->request.user;
+
 	bool right = relmq__access_password(s, login, user);
 	if (s->actions && login != NULL && !may_try(v, right))
 		return refuse(v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong passwords from your address: wait 5 s");
 	if (!right)
 		return refuse(v, MHD_HTTP_UNAUTHORIZED, "log in with any user name and the password of relmq serve");
+
 	if (s->user_header[0] != '\0') {
 		const char *named = header(v, s->user_header);
 		(void) snprintf(user, RELMQ__USER_SIZE, "%s", named != NULL ? named : "");
@@ -113,12 +117,14 @@ static bool is_service(visit *v, const char *method)
 	char source[RELMQ__SOURCE_SIZE];
 	bool right = relmq__access_secret(s, header(v, "Authorization"));
 	relmq__access_source(socket_of(v->connection), header(v, "X-Forwarded-For"), source);
+
 	if (s->secret[0] == '\0')
 		return refuse(v, MHD_HTTP_FORBIDDEN, "this relmq serve answers no services: set its serve.secret_file");
 	if (!relmq__guesses_admit(&v->web->secret_guesses, source, right, relmq__now_ms()))
 		return refuse(v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong secrets from your address: wait 5 s");
 	if (!right)
 		return refuse(v, MHD_HTTP_FORBIDDEN, "wrong secret: send the one of this service's serve.secret_file");
+
 	v->request.of_service = true;
 	return v->request.post || strcmp(method, "GET") == 0 || refuse(v, MHD_HTTP_BAD_REQUEST, "use GET or POST");
 }
@@ -128,6 +134,7 @@ static bool may_post(visit *v)
 	static const char form_type[] = "application/x-www-form-urlencoded";
 	const relmq__serve_settings *s = &v->web->settings->serve;
 	const char *type = header(v, "Content-Type"), *length = header(v, "Content-Length");
+
 	if (!relmq__access_origin(s, header(v, "Sec-Fetch-Site"), header(v, "Origin"), header(v, "Host")))
 		return refuse(v, MHD_HTTP_FORBIDDEN,
 		    "the form comes from another site; behind a proxy, add the proxy's name and port to serve.names");
@@ -137,6 +144,7 @@ static bool may_post(visit *v)
 		return refuse(v, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE, "only the page's own forms are accepted");
 	if (length != NULL && strtoull(length, NULL, 10) > RELMQ__FORM_BYTES)
 		return refuse(v, MHD_HTTP_CONTENT_TOO_LARGE, "the form is larger than 2 MiB: use the command");
+
 	return true;
 }
 
@@ -150,8 +158,10 @@ static bool is_accepted(visit *v, const char *method)
 		    "the headers are larger than 128 KiB: let the proxy drop its cookies");
 	if (!relmq__access_host(s, socket_of(v->connection), header(v, "Host")))
 		return refuse(v, MHD_HTTP_FORBIDDEN, "unknown host name: add the name to serve.names");
+
 	if (strncmp(v->request.path, RELMQ__SERVICE_ROUTES, strlen(RELMQ__SERVICE_ROUTES)) == 0)
 		return is_service(v, method);
+
 	if (!logs_in(v))
 		return false;
 	if (v->request.post && s->actions)
@@ -179,10 +189,12 @@ static void build_answer(visit *v)
 		relmq__form_parse(&r->form, v->posted.data);
 	else
 		(void) MHD_get_connection_values_n(v->connection, MHD_GET_ARGUMENT_KIND, add_field, &r->form);
+
 	if (r->form.too_many)
 		relmq__web_request_refuse(r, MHD_HTTP_CONTENT_TOO_LARGE, "the form has too many fields: choose fewer");
 	else
 		v->web->route(v->web->arg, r);
+
 	if (r->body.failed)
 		relmq__web_request_refuse(
 		    r, MHD_HTTP_INTERNAL_SERVER_ERROR, "the answer is too large: use relmq status");
@@ -212,6 +224,7 @@ static enum MHD_Result add_headers(const visit *v, struct MHD_Response *response
 		{ r->status == MHD_HTTP_METHOD_NOT_ALLOWED, "Allow", actions ? "GET, HEAD, POST" : "GET, HEAD" },
 		{ r->status == MHD_HTTP_TOO_MANY_REQUESTS, "Retry-After", "5" },
 	};
+
 	enum MHD_Result result = MHD_YES;
 	for (size_t i = 0; result == MHD_YES && i < sizeof(headers) / sizeof(headers[0]); i++)
 		if (headers[i].wanted)
@@ -224,15 +237,18 @@ static enum MHD_Result answer(visit *v, bool accepted)
 	relmq__web_request *r = &v->request;
 	relmq__client *client =
 	    MHD_get_connection_info(v->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+
 	relmq__clients_move(&v->web->clients, client, RELMQ__CLIENT_WAITING);
 	if (accepted)
 		build_answer(v);
 	relmq__clients_move(&v->web->clients, client, RELMQ__CLIENT_READING);
+
 	struct MHD_Response *response =
 	    MHD_create_response_from_buffer(r->body.len, r->body.data, MHD_RESPMEM_MUST_FREE);
 	if (response == NULL)
 		return MHD_NO;
 	r->body = (relmq__buf){ 0 };
+
 	enum MHD_Result result = add_headers(v, response);
 	if (result == MHD_YES)
 		result = MHD_queue_response(v->connection, r->status, response);
@@ -248,16 +264,19 @@ static enum MHD_Result on_request(void *web, struct MHD_Connection *connection, 
 	visit *v = *state;
 	if (v != NULL && *upload_len == 0)
 		return answer(v, true);
+
 	if (v != NULL) {
 		relmq__buf_add(&v->posted, upload, *upload_len);
 		*upload_len = 0;
 		return v->posted.failed ? MHD_NO : MHD_YES;
 	}
+
 	if ((*state = v = malloc(sizeof(*v))) == NULL)
 		return MHD_NO;
 	*v = (visit){ web, connection, .posted.max = RELMQ__FORM_BYTES + 1,
 		.request = { path, strcmp(method, "POST") == 0, .status = MHD_HTTP_OK, .type = plain_text,
 		    .body.max = ANSWER_MAX_BYTES } };
+
 	bool accepted = is_accepted(v, method);
 	return accepted && v->request.post ? MHD_YES : answer(v, accepted);
 }
@@ -268,6 +287,7 @@ static void on_request_end(
 	(void) web;
 	(void) connection;
 	(void) how;
+
 	visit *v = *state;
 	if (v != NULL) {
 		relmq__buf_free(&v->posted);
@@ -292,10 +312,12 @@ relmq_code relmq__web_start(relmq__web *web, relmq_error *err)
 	relmq_code code = relmq__access_listen(&web->settings->serve, &fd, web->where, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	(void) pthread_mutex_init(&web->clients.lock, NULL);
 	(void) pthread_mutex_init(&web->guesses.lock, NULL);
 	(void) pthread_mutex_init(&web->secret_guesses.lock, NULL);
 	web->secret_guesses.of_secrets = true;
+
 	web->daemon = MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC, 0,
 	    NULL, NULL, on_request, web, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
 	    (unsigned) RELMQ__CLIENTS_MAX, MHD_OPTION_NOTIFY_CONNECTION, on_connection, web,

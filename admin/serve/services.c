@@ -21,6 +21,7 @@ static bool audit(relmq__inspector *inspector, relmq__service_answer *summary, r
 		in != NULL ? relmq__audit_patience_ms(in->snapshot) : 0, .service = summary };
 	bool ok = in == NULL || !in->snapshot->tables.known || in->snapshot->read_only ||
 	    relmq__audit_round(in->snapshot, &round, err) == RELMQ_OK;
+
 	relmq__inspection_release(in);
 	return ok;
 }
@@ -31,31 +32,37 @@ static void *ask(void *arg)
 	relmq__asker *a = arg;
 	const relmq__settings *s = a->inspector->settings;
 	bool was_silent = false, audit_failed = false; /* each failure is logged only once */
+
 	for (int64_t next_ms = 0; relmq__inspector_idle(a->inspector, next_ms);) {
 		relmq_error err = RELMQ_ERROR_INIT;
 		relmq__service_answer fresh = { .service = a->newest.service };
 		next_ms = relmq__now_ms() + s->alerts.interval_ms;
 		relmq__services_ask(&fresh, 1, RELMQ__ASK_STATUS, NULL);
+
 		if (!relmq__inspector_idle(a->inspector, 0)) {
 			json_decref(fresh.json);
 			break;
 		}
+
 		(void) pthread_mutex_lock(&a->lock);
 		json_decref(a->newest.json);
 		a->newest = fresh;
 		(void) pthread_mutex_unlock(&a->lock);
 		relmq__inspector_note_service(a->inspector, &fresh);
+
 		if (fresh.json == NULL && !was_silent)
 			LOG_WARN("serve", "service %s %s", fresh.service->name, fresh.why);
 		else if (fresh.json != NULL && was_silent)
 			LOG_INFO("serve", "service %s answers again", fresh.service->name);
 		was_silent = fresh.json == NULL;
+
 		bool failed = s->audit && !audit(a->inspector, &fresh, &err);
 		if (failed && !audit_failed)
 			LOG_WARN(
 			    "serve", "the audit of service %s does not move on: %s", fresh.service->name, err.text);
 		audit_failed = failed;
 	}
+
 	mysql_thread_end();
 	return NULL;
 }

@@ -67,6 +67,7 @@ static bool fits(const json_t *value, const member *m)
 		    json_integer_value(value) < number_max;
 	if (m->type == FLAG)
 		return json_is_boolean(value);
+
 	bool all = json_is_array(value) && json_array_size(value) <= m->max;
 	for (size_t i = 0; all && i < json_array_size(value); i++)
 		all = m->item != NULL ? misfit(json_array_get(value, i), m->item) == NULL
@@ -97,16 +98,19 @@ static void explain_refusal(relmq__service_answer *a, long code, const char *bod
 	int line = 0;
 	while ((size_t) line < len && line < (int) sizeof(a->why) && body[line] >= ' ' && body[line] <= '~')
 		line++;
+
 	char said[sizeof(a->why) + 1];
 	relmq__buf text = { 0 };
 	(void) snprintf(said, sizeof(said), "%.*s", line, body);
 	relmq__proposal_omit(&text, relmq__redact(said));
+
 	if (code == 401 || code == 404)
 		(void) snprintf(a->why, sizeof(a->why),
 		    "answers HTTP %ld: it is older than 0.5.0, or its url is not that of relmq serve", code);
 	else
 		(void) snprintf(a->why, sizeof(a->why), "answers HTTP %ld%s%.170s", code, line > 0 ? ": " : "",
 		    text.failed ? "" : relmq__buf_text(&text));
+
 	relmq__buf_free(&text);
 }
 
@@ -116,12 +120,14 @@ void relmq__answer_read(relmq__service_answer *a, relmq__question question, long
 		[RELMQ__ASK_TRACE] = trace,
 		[RELMQ__ASK_QUEUE] = facts,
 		[RELMQ__ASK_IDS] = ids };
+
 	a->json = NULL;
 	a->status = code;
 	if (code != 200) {
 		explain_refusal(a, code, body, len);
 		return;
 	}
+
 	json_t *json = parse(body, len);
 	const char *wrong =
 	    relmq__answer_number(json, "version") != RELMQ__ANSWER_VERSION ? "version" : misfit(json, shapes[question]);
@@ -132,6 +138,7 @@ void relmq__answer_read(relmq__service_answer *a, relmq__question question, long
 		    a->why, sizeof(a->why), "answers with no JSON that relmq serve would write: check its url");
 	else
 		(void) snprintf(a->why, sizeof(a->why), "answers with JSON whose \"%s\" is missing or wrong", wrong);
+
 	json_decref(json);
 }
 

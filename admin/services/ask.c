@@ -35,6 +35,7 @@ static bool prepare(transfer *t, const relmq__service_settings *s, relmq__questi
 		[RELMQ__ASK_IDS] = "queue" };
 	char url[1100];
 	(void) snprintf(url, sizeof(url), "%s" RELMQ__SERVICE_ROUTES "%s", s->url, routes[question]);
+
 	*t = (transfer){ relmq__http_new(&(relmq__tls_settings){ .verify = true, .ca_file = s->ca_file }),
 		CURLE_FAILED_INIT, { .max = HEADER_BYTES }, { .max = RELMQ__ANSWER_BYTES },
 		relmq__service_secret_now(s) };
@@ -43,6 +44,7 @@ static bool prepare(transfer *t, const relmq__service_settings *s, relmq__questi
 	if (easy != NULL) /* or else the time-out would still wait for a name server */
 		(void) RELMQ__HTTP_SET(easy, QUICK_EXIT, 1L);
 #endif
+
 	return easy != NULL && s->secret[0] != '\0' && t->secret != NULL && RELMQ__HTTP_SET(easy, URL, url) &&
 	    RELMQ__HTTP_SET(easy, NOPROXY, "*") && RELMQ__HTTP_SET(easy, HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1) &&
 	    RELMQ__HTTP_SET(easy, HTTPAUTH, CURLAUTH_BEARER) && RELMQ__HTTP_SET(easy, XOAUTH2_BEARER, t->secret) &&
@@ -57,10 +59,12 @@ static void conclude(relmq__service_answer *a, relmq__question question, const t
 	long status = 0;
 	char limit[RELMQ__DURATION_SIZE];
 	relmq__duration_text(a->service->timeout_ms, limit);
+
 	*a = (relmq__service_answer){ .service = a->service };
 	bool answers = t->result == CURLE_OK && curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK;
 	const char *body = t->body.len > 0 ? t->body.data : "";
 	a->status = status;
+
 	if (answers &&
 	    memmem(body, t->body.len, t->secret, strlen(t->secret)) != NULL) /* relmq serve never does that */
 		(void) snprintf(
@@ -83,9 +87,11 @@ void relmq__services_ask(relmq__service_answer *all, size_t count, relmq__questi
 {
 	transfer transfers[RELMQ__SERVICES_MAX];
 	CURLM *multi = curl_multi_init();
+
 	for (size_t i = 0; i < count; i++)
 		if (prepare(&transfers[i], all[i].service, question, form))
 			(void) curl_multi_add_handle(multi, transfers[i].easy);
+
 	int left = 0;
 	while (!stopping && curl_multi_perform(multi, &left) == CURLM_OK && left > 0)
 		(void) curl_multi_poll(multi, NULL, 0, POLL_MS, NULL);
@@ -93,6 +99,7 @@ void relmq__services_ask(relmq__service_answer *all, size_t count, relmq__questi
 		for (size_t i = 0; i < count; i++)
 			if (transfers[i].easy == done->easy_handle)
 				transfers[i].result = done->data.result;
+
 	for (size_t i = 0; i < count; i++) {
 		conclude(&all[i], question, &transfers[i]);
 		(void) curl_multi_remove_handle(multi, transfers[i].easy);

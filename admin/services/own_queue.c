@@ -29,6 +29,7 @@ relmq_code relmq__subscriber_read_bindings(
 	    "SELECT exchange, routing_key, %s, COALESCE(e.type, '') FROM relmq_binding"
 	    " LEFT JOIN relmq_exchange e USING (exchange) WHERE queue = %s:bytes LIMIT %d",
 	    RELMQ__EPOCH_US("recorded_at"), to->queue, RELMQ__BINDINGS_MAX);
+
 	to->binding_count = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		const relmq__queue_binding *b = relmq__bindings_find(all, to->queue, row[EXCHANGE], row[ROUTING_KEY]);
@@ -37,6 +38,7 @@ relmq_code relmq__subscriber_read_bindings(
 			    expected_by(b, s->broker == RELMQ__BROKER_NONE ? "topic" : row[TYPE],
 			        relmq__field_number(row[RECORDED_US]));
 	}
+
 	mysql_free_result(rows);
 	return code;
 }
@@ -83,11 +85,14 @@ relmq_code relmq__subscriber_read_inbox(
 		code = relmq__retention_prove(db, to->queue, to->inbox, &kept, err);
 	if (code == RELMQ_OK)
 		code = relmq__retired_read(db, to->queue, &to->former, err);
+
 	int64_t by_file_us = kept.ms > 0 ? now_us - kept.ms * 900 : 0;
 	to->forgotten_us = by_file_us > kept.forgotten_us ? by_file_us : kept.forgotten_us;
 	to->lacks_retention = !kept.recorded && !is_configured;
+
 	if (code != RELMQ_OK || s->broker == RELMQ__BROKER_NONE)
 		return code;
+
 	code = relmq__db_number(db, 0, &is_shared, err,
 	    "SELECT home = '" RELMQ__HOME_SHARED "' FROM relmq_layout WHERE queue = %s:bytes", to->queue);
 	if (is_shared != 0)

@@ -40,8 +40,10 @@ static relmq_code ask(relmq__service_answer *a, relmq__question question, relmq_
 	if (a->why[0] == '\0')
 		relmq__services_ask(a, 1, question, form);
 	relmq__buf_free(form);
+
 	if (a->json != NULL)
 		return RELMQ_OK;
+
 	(void) relmq__fail(err, RELMQ_ETIMEDOUT, 0, "service %s %s", a->service->name, a->why);
 	if (a->status == RELMQ__ANSWER_BAD_REQUEST)
 		a->why[0] = '\0';
@@ -56,18 +58,21 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 	int64_t now_us = relmq__answer_number(json, "now_us"), watermark_us = relmq__answer_number(json, "mark_us");
 	int64_t forgotten_us = relmq__answer_number(json, "forgotten_us");
 	watermark_us = relmq__earlier(watermark_us, before_us + relmq__earlier(watermark_us - now_us, 0));
+
 	to->ahead_us = after_us - now_us;
 	to->inbox = relmq__answer_text(json, "inbox");
 	to->watermark = (relmq__watermark){ watermark_us > 0 ? watermark_us : 0, relmq__answer_is(json, "none_ready"),
 		relmq__answer_is(json, "begins_anew"), relmq__answer_text(json, "obstacle") };
 	to->forgotten_us = forgotten_us > 0 ? forgotten_us + to->ahead_us : 0;
 	to->restored_us = relmq__answer_number(json, "restored_us");
+
 	to->failed.has_unrecorded = relmq__answer_is(json, "has_unrecorded");
 	to->failed.has_reader = relmq__answer_is(json, "parking_reader"); /* 0.5.0 lacks this member and the next two */
 	to->failed.lacks_parked = relmq__answer_is(json, "parking_lacks");
 	to->failed.unexplained = relmq__answer_number(json, "parking_unexplained");
 	to->failed.is_empty = relmq__answer_is(json, "parking_empty");
 	to->redirected_us = relmq__answer_number(json, "redirected_us") + to->ahead_us;
+
 	int64_t retired_us = relmq__earlier(relmq__answer_number(json, "retired_us"), now_us);
 	to->former = (relmq__former_queues){ .own_until_us = retired_us > 0 ? retired_us + to->ahead_us : 0 };
 	for (size_t i = 0; i < RELMQ__FORMER_MAX && (b = relmq__answer_item(json, "former_queues", i)) != NULL; i++) {
@@ -75,6 +80,7 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 		(void) snprintf(f->queue, sizeof(f->queue), "%s", relmq__answer_text(b, "queue"));
 		f->until_us = relmq__earlier(relmq__answer_number(b, "until_us"), now_us) + to->ahead_us;
 	}
+
 	for (to->binding_count = 0; (b = relmq__answer_item(json, "bindings", to->binding_count)) != NULL;)
 		to->bindings[to->binding_count++] = (relmq__expected){ relmq__answer_text(b, "exchange"),
 			relmq__answer_is(b, "any_key") ? NULL : relmq__answer_text(b, "pattern"),
@@ -89,9 +95,11 @@ relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq_err
 	relmq_code code = relmq__db_number(db, 0, &before_us, err, "SELECT " NOW_US);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__services_field(&form, "name", to->queue);
 	if (to->failed.emptied_us > 0)
 		relmq__buf_addf(&form, "&emptied_ago_us=%lld", (long long) (before_us - to->failed.emptied_us));
+
 	code = ask(&to->answer, RELMQ__ASK_QUEUE, &form, err);
 	if (code == RELMQ_OK)
 		take_facts(to, before_us, before_us + relmq__now_us() - began_us);
@@ -104,6 +112,7 @@ static bool take_place(relmq__where *w, const json_t *item, const relmq__subscri
 	w->is_redirected = relmq__answer_is(item, "redirected");
 	const char *state = w->is_redirected ? states[RELMQ__IS_REPLAYED] : relmq__answer_text(item, "state");
 	w->is_redirected = w->is_redirected || w->at_us <= at->redirected_us;
+
 	for (w->state = 0; (int) w->state < STATES; w->state++)
 		if (states[w->state] != NULL && strcmp(states[w->state], state) == 0)
 			return true;
@@ -115,9 +124,11 @@ relmq_code relmq__subscriber_find(
 {
 	if (count == 0)
 		return RELMQ_OK;
+
 	relmq__service_answer a = at->answer;
 	relmq__buf form = { 0 };
 	a.json = NULL;
+
 	relmq__services_field(&form, "name", at->queue);
 	relmq__services_field(&form, "inbox", at->inbox);
 	relmq__services_field(&form, "renamed", names != NULL ? "1" : "");
@@ -126,6 +137,7 @@ relmq_code relmq__subscriber_find(
 		relmq__buf_add_hex(&form, all[i].id, all[i].id_len);
 		relmq__buf_adds(&form, ".");
 	}
+
 	relmq_code code = ask(&a, RELMQ__ASK_IDS, &form, err);
 	bool fits = relmq__answer_item(a.json, "ids", count) == NULL;
 	for (size_t i = 0; code == RELMQ_OK && i < count; i++) {
@@ -136,6 +148,7 @@ relmq_code relmq__subscriber_find(
 			code = relmq__fail(err, RELMQ_EINVAL, 0,
 			    "service %s does not answer with a known state for each id", a.service->name);
 	}
+
 	memcpy(at->answer.why, a.why, sizeof(a.why));
 	json_decref(a.json);
 	return code;
@@ -150,6 +163,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(noticed_at)) FROM relmq_loss WHERE queue = ''");
 	if (code == RELMQ_OK)
 		code = relmq__db_number(db, 0, &now_us, err, "SELECT " NOW_US);
+
 	relmq__answer_begin(out);
 	relmq__json_int(out, "now_us", now_us);
 	relmq__json_string(out, "inbox", own->inbox);
@@ -159,6 +173,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	relmq__json_string(out, "obstacle", own->watermark.obstacle);
 	relmq__json_int(out, "forgotten_us", own->forgotten_us);
 	relmq__json_int(out, "restored_us", restored_us);
+
 	relmq__json_bool(out, "has_unrecorded", own->failed.has_unrecorded);
 	relmq__json_bool(out, "parking_reader", own->failed.has_reader);
 	relmq__json_bool(out, "parking_lacks", own->failed.lacks_parked);
@@ -166,6 +181,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	relmq__json_bool(out, "parking_empty", own->failed.is_empty);
 	relmq__json_int(out, "redirected_us", 0);                     /* 0.5.0 demands the member */
 	relmq__json_int(out, "retired_us", own->former.own_until_us); /* 0.5.0 lacks this member and the next */
+
 	relmq__json_array(out, "former_queues");
 	for (size_t i = 0; i < own->former.count; i++) {
 		relmq__json_object(out, NULL);
@@ -174,6 +190,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);
+
 	relmq__json_array(out, "bindings");
 	for (const relmq__expected *b = own->bindings; b < own->bindings + own->binding_count; b++) {
 		relmq__json_object(out, NULL);
@@ -185,6 +202,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);
+
 	relmq__json_end_object(out);
 	return code;
 }
@@ -216,15 +234,18 @@ relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const 
 	if (!(f->has_failures && f->has_actions && f->has_losses))
 		return relmq__fail(err, RELMQ_ESCHEMA, 0,
 		    "message_failure, message_action or relmq_loss cannot be read: check the account's rights");
+
 	asked_ids *asked = calloc(1, sizeof(*asked));
 	if (asked == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = read_ids(asked, ids, queue, inbox)
 	    ? relmq__where_find(f, asked->all, asked->count, false, err)
 	    : relmq__fail(err, RELMQ_EINVAL, 0, "send up to %d ids, each in hex digits and followed by a dot",
 	          RELMQ__ANSWER_IDS);
 	if (code == RELMQ_OK && with_renamed)
 		code = relmq__where_renamed(f, asked->all, asked->count, asked->earlier_names, err);
+
 	relmq__answer_begin(out);
 	relmq__json_array(out, "ids");
 	for (size_t i = 0; i < asked->count; i++) {
@@ -239,6 +260,7 @@ relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const 
 	}
 	relmq__json_end_array(out);
 	relmq__json_end_object(out);
+
 	free(asked);
 	return code;
 }

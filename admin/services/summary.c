@@ -28,11 +28,13 @@ static void add_problems(relmq__buf *out, const relmq__snapshot *s, const relmq_
 {
 	size_t count = 0;
 	bool all_known = true;
+
 	relmq__json_array(out, "problems");
 	for (const relmq__finding *f = findings->items; f < findings->items + findings->count; f++) {
 		all_known = all_known && f->answer != RELMQ__NOT_KNOWN;
 		if (!relmq__finding_is_problem(f) || count++ >= RELMQ__ANSWER_PROBLEMS)
 			continue;
+
 		relmq__json_object(out, NULL);
 		relmq__json_string(out, "name", f->name);
 		relmq__json_string(out, "sentence", f->sentence);
@@ -40,6 +42,7 @@ static void add_problems(relmq__buf *out, const relmq__snapshot *s, const relmq_
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);
+
 	relmq__json_uint(out, "problem_count", count);
 	relmq__json_uint(out, "failing_count", relmq__failing_count(s, findings)); /* 0.5.0 lacks this member */
 	relmq__json_bool(out, "all_known", all_known);
@@ -62,10 +65,12 @@ static void add_queues(relmq__buf *out, const relmq__snapshot *s)
 {
 	const relmq__seen_queue *q;
 	size_t count = 0;
+
 	relmq__json_array(out, "queues");
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		if (!relmq__is_consumed_here(q) || count++ >= RELMQ__ANSWER_QUEUES)
 			continue;
+
 		relmq__json_object(out, NULL);
 		add_name(out, "queue", q->name);
 		relmq__json_count(out, "waiting", count_waiting(s, q));
@@ -73,6 +78,7 @@ static void add_queues(relmq__buf *out, const relmq__snapshot *s)
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);
+
 	relmq__json_bool(out, "all_queues", s->all_queues.known && s->reports.known && count <= RELMQ__ANSWER_QUEUES);
 }
 
@@ -95,6 +101,7 @@ static void add_sends(relmq__buf *out, relmq__db *db)
 	relmq_error ignored;
 	MYSQL_RES *rows = NULL;
 	int64_t unsent = 0;
+
 	bool is_read = db != NULL && relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(STATEMENT_MS), &ignored) == RELMQ_OK &&
 	    relmq__db_askf(db, &rows, &ignored,
 	        "SELECT exchange, routing_key, SUM(unsent) FROM ((SELECT exchange, routing_key, 1 AS unsent"
@@ -102,6 +109,7 @@ static void add_sends(relmq__buf *out, relmq__db *db)
 	        " (SELECT exchange, routing_key, 0 FROM message_outbox FORCE INDEX (PRIMARY) ORDER BY id DESC LIMIT %d))"
 	        " few GROUP BY exchange, routing_key ORDER BY 3 DESC, COUNT(*) DESC, 1, 2 LIMIT %d",
 	        RELMQ__PENDING, RELMQ__FAILED, ROWS, NEWEST_ROWS, RELMQ__ANSWER_SENDS) == RELMQ_OK;
+
 	int64_t last = 0;
 	relmq__json_array(out, "sends");
 	for (MYSQL_ROW row; is_read && (row = mysql_fetch_row(rows)) != NULL; unsent += last) {
@@ -112,6 +120,7 @@ static void add_sends(relmq__buf *out, relmq__db *db)
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);
+
 	relmq__json_bool(out, "more_unsent",
 	    !is_read || unsent >= ROWS || (last > 0 && mysql_num_rows(rows) == RELMQ__ANSWER_SENDS));
 	mysql_free_result(rows);
@@ -123,10 +132,12 @@ void relmq__summary_write(relmq__buf *out, relmq__db *db, const relmq__snapshot 
 	relmq__home home = { .queue = "" };
 	if (db != NULL)
 		(void) !relmq__home_read(&home, db, s->settings, &ignored);
+
 	relmq__answer_begin(out);
 	add_name(out, "database", s->settings->mysql.database);
 	add_name(out, "place", home.here);
 	add_name(out, "vhost", vhost_of(s->settings));
+
 	add_problems(out, s, findings);
 	add_queues(out, s);
 	add_bindings(out, &s->bindings);

@@ -27,6 +27,7 @@ static void warn_of_ignored_key(relmq__setup *setup, const relmq__queue_binding 
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	if (b->routing_key[0] == '\0' || strcmp(b->routing_key, "#") == 0 || has_type(setup, b->exchange, "topic"))
 		return;
+
 	bool is_fanout = has_type(setup, b->exchange, "fanout");
 	if (is_fanout || has_type(setup, b->exchange, "headers"))
 		(void) relmq__program_fail(
@@ -39,12 +40,15 @@ bool relmq__setup_check_bindings(relmq__setup *setup)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	for (size_t i = 0; i < setup->bindings.count; i++) {
 		const relmq__queue_binding *b = &setup->bindings.all[i];
 		relmq_code code = b->configured ? relmq__exchange_inspect(&setup->conn, b->exchange, &err) : RELMQ_OK;
 		const char *wrong = NULL;
+
 		if (code != RELMQ_OK && err.native != AMQP_NOT_FOUND)
 			return relmq__setup_fail_amqp(setup, true, &err);
+
 		if (code != RELMQ_OK && relmq__exchange_is_reserved(b->exchange))
 			wrong = "RabbitMQ keeps names with \"amq.\" for itself: choose another exchange";
 		if (b->configured && strcmp(b->exchange, "amq.default") == 0)
@@ -52,11 +56,13 @@ bool relmq__setup_check_bindings(relmq__setup *setup)
 		else if (b->configured && code == RELMQ_OK && relmq__key_is_pattern(b->routing_key) &&
 		    has_type(setup, b->exchange, "direct"))
 			wrong = "a direct exchange knows no patterns: give each routing_key a binding of its own";
+
 		if (wrong != NULL) {
 			(void) relmq__program_fail(
 			    "setup: the broker was not changed: binding %s: %s", relmq__binding_text(b, name), wrong);
 			return false;
 		}
+
 		if (b->configured && code == RELMQ_OK)
 			warn_of_ignored_key(setup, b);
 	}
@@ -74,10 +80,12 @@ static bool has_rows(const relmq__setup *setup, const char *queue)
 static bool write_row(relmq__setup *setup, relmq__queue_binding *b, bool guards)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	if (!has_rows(setup, b->queue))
 		b->holder[0] = '\0';
 	if (setup->dry_run || !has_rows(setup, b->queue))
 		return true;
+
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
 		code = b->configured ? relmq__binding_add(&setup->db, b, guards, &err)
@@ -90,14 +98,17 @@ static bool write_row(relmq__setup *setup, relmq__queue_binding *b, bool guards)
 static bool add_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
 		if (before->configured && strcmp(before->exchange, b->exchange) == 0)
 			return true;
+
 	if (relmq__exchange_inspect(&setup->conn, b->exchange, &err) == RELMQ_OK)
 		return true;
 	if (err.native != AMQP_NOT_FOUND ||
 	    (!setup->dry_run && relmq__exchange_declare(&setup->conn, b->exchange, "topic", &err) != RELMQ_OK))
 		return relmq__setup_fail_amqp(setup, true, &err);
+
 	relmq__setup_say(setup, true, "exchange", b->exchange, "created");
 	return true;
 }
@@ -111,6 +122,7 @@ static bool find(relmq__setup *setup, const relmq__queue_binding *b, bool *exist
 	*exists = b->recorded;
 	if (setup->api.broker == NULL)
 		return true;
+
 	if (relmq__management_bindings(&setup->api, b->queue, &listed, &err) != RELMQ_OK)
 		return relmq__setup_fail_api(setup, &err);
 	*exists = relmq__management_binds(listed, b->exchange, b->routing_key);
@@ -124,19 +136,23 @@ static bool add_binding(relmq__setup *setup, relmq__queue_binding *b)
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool exists = false, binds = !setup->dry_run;
+
 	if (relmq__settings_dlx(setup->settings, b->queue)->work_queue == RELMQ__QUEUE_FOREIGN &&
 	    relmq__queue_inspect(&setup->conn, b->queue, NULL, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND) {
 		relmq__setup_say(setup, false, "binding", relmq__binding_text(b, name), "missing, as its queue is");
 		return true;
 	}
+
 	if (!find(setup, b, &exists) ||
 	    (!b->recorded && !write_row(setup, b, !setup->binds_now && (!exists || b->guarded))))
 		return false;
 	binds = binds && b->holder[0] == '\0';
+
 	RELMQ_FAIL_POINT("setup.binding_recorded");
 	if (binds && !(exists && setup->api.broker != NULL) &&
 	    relmq__queue_bind(&setup->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
 		return relmq__setup_fail_amqp(setup, true, &err);
+
 	if (!exists)
 		relmq__setup_say_binding(setup, b, "created");
 	else if (binds)
@@ -150,9 +166,11 @@ static bool remove_binding(relmq__setup *setup, relmq__queue_binding *b)
 	if (!setup->dry_run &&
 	    relmq__queue_unbind(&setup->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
 		return relmq__setup_fail_amqp(setup, true, &err);
+
 	RELMQ_FAIL_POINT("setup.unbound");
 	if (!write_row(setup, b, false))
 		return false;
+
 	relmq__setup_say_binding(setup, b, "removed");
 	return true;
 }
@@ -173,13 +191,17 @@ static bool note_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 	static const char *const types[] = { "topic", "direct", "fanout", "headers", "" };
 	const char *const *type = types;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
 		if (has_rows(setup, before->queue) && strcmp(before->exchange, b->exchange) == 0)
 			return true;
+
 	if (!has_rows(setup, b->queue) || relmq__exchange_inspect(&setup->conn, b->exchange, &err) != RELMQ_OK)
 		return true;
+
 	while (**type != '\0' && !has_type(setup, b->exchange, *type))
 		type++;
+
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
 		code = relmq__audit_note_exchange(&setup->db, b->exchange, *type, &err);
@@ -190,15 +212,19 @@ bool relmq__setup_bindings(relmq__setup *setup)
 {
 	relmq__queue_binding *all = setup->bindings.all;
 	bool ok = true, any = false;
+
 	for (size_t i = 0; ok && i < setup->bindings.count; i++) {
 		any = any || all[i].configured;
 		ok = !is_wanted(setup, &all[i]) || (add_exchange(setup, &all[i]) && add_binding(setup, &all[i]));
 	}
+
 	for (size_t i = 0; ok && !setup->dry_run && i < setup->bindings.count; i++)
 		ok = note_exchange(setup, &all[i]);
+
 	for (size_t i = 0; ok && i < setup->bindings.count; i++)
 		if (has_rows(setup, all[i].queue) && relmq__setup_prunes(setup, &all[i]))
 			ok = remove_binding(setup, &all[i]);
+
 	if (ok && any && setup->bindings.unreadable && !setup->dry_run)
 		(void) relmq__program_fail(
 		    "setup: warning: this account may not read relmq_binding, so --prune and the "

@@ -51,6 +51,7 @@ static bool find_partitions(relmq__setup *setup, relmq__dlx_queue *q)
 	json_t *queues = NULL;
 	const char *foreign_name = NULL;
 	bool ok = read_ladder(setup, q->queue, &queues);
+
 	relmq__ladder_parked_name(parked, q->queue);
 	for (size_t i = 0; i < json_array_size(queues); i++) {
 		const char *name = relmq__member_text(json_array_get(queues, i), "name");
@@ -63,10 +64,12 @@ static bool find_partitions(relmq__setup *setup, relmq__dlx_queue *q)
 		else if (number >= q->partitions && number < RELMQ__PARTITIONS_MAX)
 			q->partitions = number + 1;
 	}
+
 	if (foreign_name != NULL && q->partitions > 1) {
 		(void) relmq__program_fail("setup: " RELMQ__NO_PARTITION, foreign_name);
 		ok = false;
 	}
+
 	json_decref(queues);
 	return ok;
 }
@@ -81,6 +84,7 @@ static void follow_oldest_node(relmq__setup *setup)
 	relmq__management_request r = { .resource = "nodes", .query = "columns=name,applications" };
 	if (relmq__management_list(&setup->api, r, &nodes, &ignored) != RELMQ_OK)
 		return;
+
 	for (size_t i = 0; i < json_array_size(nodes); i++) {
 		const json_t *rabbit =
 		    relmq__management_find(json_object_get(json_array_get(nodes, i), "applications"), "rabbit");
@@ -90,6 +94,7 @@ static void follow_oldest_node(relmq__setup *setup)
 			setup->cluster.version = (unsigned) (major * 10000 + strtoul(dot + 1, NULL, 10) % 100 * 100);
 	}
 	json_decref(nodes);
+
 	if (setup->cluster.version != own)
 		(void) relmq__program_fail(
 		    "setup: warning: a node still runs RabbitMQ %u.%u: run `relmq setup` again when all are upgraded",
@@ -100,18 +105,23 @@ bool relmq__setup_connect(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *nodes = NULL;
+
 	if (relmq__conn_open_idle(&setup->conn, &setup->settings->rabbitmq, "relmq setup", &err) != RELMQ_OK)
 		return relmq__setup_fail_amqp(setup, false, &err);
 	setup->cluster.version = relmq__conn_version(&setup->conn);
+
 	if (!has_api(setup))
 		return true;
+
 	relmq__management_open(&setup->api, &setup->settings->rabbitmq, 0);
 	if (!read_policies(setup))
 		return false;
 	follow_oldest_node(setup);
+
 	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++)
 		if (setup->ladders[i].work_queue == RELMQ__QUEUE_OWN && !find_partitions(setup, &setup->ladders[i]))
 			return false;
+
 	relmq__management_request r = { .resource = "nodes", .query = "columns=name&disable_stats=true" };
 	if (setup->cluster.nodes == 0 && relmq__management_list(&setup->api, r, &nodes, &err) == RELMQ_OK)
 		setup->cluster.nodes = json_array_size(nodes);
@@ -124,6 +134,7 @@ void relmq__setup_close(relmq__setup *setup)
 	relmq__conn_close(&setup->conn, true);
 	if (setup->api.broker != NULL)
 		relmq__management_close(&setup->api);
+
 	json_decref(setup->cluster.policies);
 	json_decref(setup->cluster.operators);
 	free(setup->homes);
@@ -169,11 +180,13 @@ static bool each_place_of(relmq__setup *setup, const relmq__dlx_queue *q, step *
 	relmq__place at = { .ladder = q };
 	bool ok = read_ladder(setup, q->queue, &queues);
 	count_members(&setup->cluster, queues);
+
 	for (size_t i = 0; ok && relmq__ladder_part_at(q, setup->cluster.version, i, &at.part); i++) {
 		at.listed = relmq__management_find(queues, at.part.name);
 		ok = make(setup, q, at.part.kind, &at.policy) && (take == NULL || take(setup, &at));
 		relmq__policy_free(&at.policy);
 	}
+
 	json_decref(queues);
 	return ok;
 }
@@ -202,10 +215,12 @@ static void guard_other(relmq__setup *setup, const relmq__place *at, const json_
 	json_int_t lead = relmq__policy_priority(other) - RELMQ__POLICY_PRIORITY;
 	if (other == at->policy.now || lead > 0 || (lead == 0 && at->policy.now != NULL))
 		return; /* relmq__setup_verify() reports a policy that hides relmq's */
+
 	json_object_foreach (json_object_get(other, "definition"), key, value) {
 		if (!json_equal(value, json_object_get(json_object_get(at->policy.wanted, "definition"), key)))
 			relmq__buf_addf(&keys, "%s%s", keys.len > 0 ? ", " : "", key);
 	}
+
 	if (keys.len > 0 && (in_force || would_be))
 		(void) relmq__program_fail("setup: queue %s: %s hides your policy %s, and with it %s", at->part.name,
 		    at->policy.name, name, keys.data);
@@ -217,6 +232,7 @@ static bool guard_listed(relmq__setup *setup, const relmq__place *at)
 {
 	if (relmq__policy_is_foreign_classic(at->ladder, at->listed))
 		return true;
+
 	bool other_type = at->listed != NULL && strcmp(relmq__member_text(at->listed, "type"), "quorum") != 0;
 	/* the policy would end a classic queue's mirroring */
 	if (other_type && setup->cluster.version < RELMQ__RABBITMQ_3_12) {
@@ -225,6 +241,7 @@ static bool guard_listed(relmq__setup *setup, const relmq__place *at)
 		    at->part.name);
 		return false;
 	}
+
 	for (size_t i = 0; !other_type && i < json_array_size(setup->cluster.policies); i++)
 		guard_other(setup, at, json_array_get(setup->cluster.policies, i));
 	return true;
@@ -237,21 +254,26 @@ static bool guard_queue(relmq__setup *setup, const relmq__place *at)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__queue_info info;
 	json_t *queues = NULL;
+
 	if (at->listed != NULL || setup->force)
 		return guard_listed(setup, at);
+
 	if (relmq__queue_inspect(&setup->conn, at->part.name, &info, &err) != RELMQ_OK)
 		return err.native == AMQP_NOT_FOUND ? guard_listed(setup, at)
 		                                    : relmq__setup_fail_amqp(setup, true, &err);
+
 	if (!read_ladder(setup, at->ladder->queue, &queues))
 		return false;
 	relmq__place again = *at;
 	again.listed = relmq__management_find(queues, at->part.name);
+
 	if (again.listed == NULL)
 		(void) relmq__program_fail(
 		    "setup: the broker was not changed: queue %s exists, but rabbitmq.management_url "
 		    "does not list it, so its policy is not known; is that the same broker?",
 		    at->part.name);
 	bool ok = again.listed != NULL && guard_listed(setup, &again);
+
 	json_decref(queues);
 	return ok;
 }
@@ -260,6 +282,7 @@ static bool guard_values(relmq__setup *setup, const relmq__policy *p, void *unus
 {
 	relmq__buf changes = { 0 };
 	(void) unused;
+
 	if (!setup->force && relmq__policy_changes(p, &changes)) {
 		(void) relmq__program_fail(
 		    "setup: policy %s would lose values of yours: %s", p->name, changes.failed ? "" : changes.data);
@@ -275,6 +298,7 @@ static bool set_policy(relmq__setup *setup, const relmq__policy *p, void *unused
 	relmq__buf changes = { 0 };
 	relmq__management_request r = { "policies", setup->settings->rabbitmq.vhost, p->name, .put = p->wanted };
 	(void) unused;
+
 	(void) relmq__policy_changes(p, &changes);
 	bool differs = changes.len > 0 || changes.failed;
 	bool ok = !differs || setup->dry_run || relmq__management_ask(&setup->api, r, NULL, &err) == RELMQ_OK ||
@@ -282,6 +306,7 @@ static bool set_policy(relmq__setup *setup, const relmq__policy *p, void *unused
 	if (ok && differs)
 		relmq__setup_say(
 		    setup, true, "policy", p->name, p->now != NULL && !changes.failed ? changes.data : "created");
+
 	RELMQ_FAIL_POINT("setup.policy_set");
 	relmq__buf_free(&changes);
 	return ok;
@@ -297,14 +322,17 @@ static relmq_code declare(relmq__setup *setup, const relmq__dlx_queue *q, relmq_
 		relmq_code code = relmq__queue_inspect(&setup->conn, part.name, &info, err);
 		if (code == RELMQ_OK && part.foreign && !has_api(setup))
 			relmq__setup_say_classic(setup, q, NULL);
+
 		if (code == RELMQ_OK)
 			continue;
 		if (err->native != AMQP_NOT_FOUND)
 			return code;
+
 		if (!part.foreign && !setup->dry_run && relmq__ladder_create_part(&setup->conn, &part, err) != RELMQ_OK)
 			return err->code;
 		if (!part.foreign && strcmp(part.name, q->queue) == 0)
 			setup->is_made[q - setup->ladders] = true;
+
 		relmq__setup_say(setup, !part.foreign, "queue", part.name,
 		    part.foreign ? "missing; run `relmq setup` again when its own program has declared it" : "created");
 		RELMQ_FAIL_POINT("setup.queue_declared");
@@ -351,6 +379,7 @@ bool relmq__setup_broker(relmq__setup *setup)
 		return false;
 	if (!has_api(setup))
 		return each_ladder(setup, true);
+
 	if (!each_place(setup, guard_queue) || !relmq__setup_each_policy(setup, guard_values, NULL))
 		return false;
 	if (setup->faults > 0) {
@@ -358,6 +387,7 @@ bool relmq__setup_broker(relmq__setup *setup)
 		    "setup: the broker was not changed: --force sets relmq's policies, and you can add keys to them");
 		return false;
 	}
+
 	if (!relmq__setup_each_policy(setup, set_policy, NULL) || !each_ladder(setup, true) || !verify(setup))
 		return false;
 	return setup->faults > 0 || setup->dry_run || each_place(setup, say_verified);

@@ -36,6 +36,7 @@ static unsigned version_of(const char *text)
 static const char *misuse_in(const relmq__args *a, mode m)
 {
 	const char *version = relmq__args_text(a, "--rabbitmq");
+
 	if (m != SET_UP && (relmq__args_has(a, "--dry-run") || relmq__args_has(a, "--force")))
 		return "--print changes nothing, and takes neither --dry-run nor --force";
 	if (m != SET_UP && (relmq__args_has(a, "--prune") || relmq__args_has(a, "--bind-now")))
@@ -82,14 +83,17 @@ static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__mysql_settings long_timeouts = s->mysql;
+
 	relmq_code code = changes ? relmq__migrate_open(&db, &long_timeouts, &err)
 	                          : relmq__db_open_any(&db, &s->mysql, 10, false, &err);
 	if (code == RELMQ_OK)
 		code = changes ? relmq__tables_set_up(&db, s, &err) : relmq__tables_preview(&db, s, as_sql, &err);
+
 	if (code == RELMQ_OK && changes && s->audit)
 		code = index_for_audit(&db, &err);
 	if (code == RELMQ_OK && !as_sql)
 		warn_of_unsafe_settings(&db);
+
 	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
 }
 
@@ -120,6 +124,7 @@ static void print_script_call(const relmq__args *a)
 	config = config != NULL ? config : a->program->default_config;
 	if (config != NULL)
 		relmq__shell_word(&file, config, strlen(config));
+
 	(void) relmq__program_fail(
 	    "setup: policies were neither set nor verified: set rabbitmq.management_url, or run on a "
 	    "node of the broker: rabbit-policies/apply.sh --config %s",
@@ -172,17 +177,21 @@ static bool set_up(relmq__setup *setup, const relmq__args *a)
 	if (set_up_tables(s, !setup->dry_run, false) != RELMQ__EXIT_OK)
 		return false;
 	(void) fflush(stdout);
+
 	if (!suits_open_sagas(setup))
 		return false;
+
 	if (s->broker == RELMQ__BROKER_NONE)
 		return begin_audit(setup) && set_up_without_broker(setup);
 	if (s->dlx.queue_count == 0 && !setup->moves_outbox)
 		return printf("broker: the configuration names no queue\n") > 0 && relmq__setup_record_vhost(setup);
+
 	if (!read_rows(setup) || !relmq__setup_check_vhost(setup) || !begin_audit(setup) ||
 	    !relmq__setup_connect(setup))
 		return false;
 	if (s->dlx.queue_count == 0)
 		return relmq__setup_vhost(setup);
+
 	if (!relmq__setup_check_homes(setup) || !relmq__setup_note_late_queues(setup) ||
 	    !relmq__setup_rows(setup, false) || !relmq__setup_broker(setup) || !relmq__setup_rows(setup, true) ||
 	    !relmq__setup_record_homes(setup) || !relmq__setup_record_shared_names(setup) ||
@@ -190,6 +199,7 @@ static bool set_up(relmq__setup *setup, const relmq__args *a)
 		return false;
 	if (setup->faults > 0 || !relmq__setup_vhost(setup) || !relmq__setup_tell_of_others(setup))
 		return false;
+
 	if (s->rabbitmq.management_url[0] == '\0')
 		print_script_call(a);
 	return true;
@@ -202,11 +212,13 @@ static void tell_of_repeats(const relmq__setup *setup, const relmq__consumer_que
 	bool is_external = relmq__handler_kind_is_external(q->handler.kind);
 	if (q->max_attempts != 1 || q->defaults < RELMQ__DEFAULTS_0_5 || (errors_wait && !q->on_error_unset))
 		return;
+
 	if (errors_wait && waits)
 		(void) relmq__program_fail(
 		    "setup: warning: queue %s: max_attempts is 1, but the handler runs again after an error, which "
 		    "may be an outage: set \"on_error\": \"attempt\", or \"defaults\": \"0.6\"",
 		    q->queue);
+
 	if (is_external && (waits || q->defaults < RELMQ__DEFAULTS_0_6))
 		relmq__setup_say(setup, false, "note: queue", q->queue,
 		    waits ? "even one attempt repeats its call after a time-out, a crash of the service, or HTTP "
@@ -220,6 +232,7 @@ static void recommend_defaults(const relmq__settings *s)
 	const char *path, *value;
 	for (size_t at = 0; relmq__settings_next_default(s, &at, &path, &value);)
 		relmq__buf_addf(&keys, "%s \"%s\", ", strchr(path, '.') + 1, value);
+
 	(void) relmq__program_fail(
 	    "setup: we recommend \"defaults\": \"0.6\", which would set %sa transaction for each message unless "
 	    "its handler only inserts, and retries after HTTP 401, 403 and 404; \"0.4\" changes nothing, and "
@@ -234,8 +247,10 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 	const char *misuse = misuse_in(a, m);
 	if (misuse != NULL)
 		return relmq__program_misuse("setup: %s", misuse);
+
 	if (m == PRINT_SQL)
 		return print_sql(s, relmq__args_has(a, "--from-nothing"));
+
 	if (s->broker == RELMQ__BROKER_NONE && (m == PRINT_DEFINITIONS || relmq__args_has(a, "--nodes")))
 		return relmq__program_misuse("setup: %s needs a broker, but broker is \"none\"",
 		    m == PRINT_DEFINITIONS ? "--print definitions" : "--nodes");
@@ -243,11 +258,13 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		return relmq__program_misuse("setup: --move-outbox needs a broker, but broker is \"none\"");
 	if (m == PRINT_DEFINITIONS && s->dlx.queue_count == 0)
 		return relmq__program_misuse("setup: the configuration names no queue, so there are no definitions");
+
 	relmq__dlx_queue ladders[2 * RELMQ__QUEUES_MAX]; /* each saga can add a queue */
 	relmq__settings own = *s;
 	own.dlx.queues = ladders;
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		ladders[i] = s->dlx.queues[i];
+
 	relmq__setup setup = { .settings = &own,
 		.ladders = ladders,
 		.dry_run = relmq__args_has(a, "--dry-run"),
@@ -262,6 +279,7 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		.cluster.nodes = (size_t) relmq__args_number(a, "--nodes", 0) };
 	if (setup.homes == NULL)
 		return relmq__program_fail("setup: out of memory");
+
 	bool ok = m == SET_UP ? set_up(&setup, a) : print_definitions(&setup, relmq__args_text(a, "--rabbitmq"));
 	relmq__setup_tell_of_names(&setup);
 	if (ok && setup.prune && setup.bindings.removed > 0) {
@@ -269,9 +287,11 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		    &setup.conn, true); /* the inventory opens its own, and the broker may limit their number */
 		relmq__setup_review_guards(&setup);
 	}
+
 	for (size_t i = 0; ok && m == SET_UP && i < s->consumer.queue_count; i++)
 		tell_of_repeats(&setup, &s->consumer.queues[i]);
 	relmq__setup_close(&setup);
+
 	if (ok && m == SET_UP && !setup.dry_run)
 		relmq__setup_statements(s);
 	if (ok && m == SET_UP && s->defaults_unset)

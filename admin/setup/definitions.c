@@ -20,6 +20,7 @@ static void add_queue(const char *vhost, const relmq__ladder_part *part, relmq__
 	relmq__json_string(out, "name", part->name);
 	relmq__json_bool(out, "durable", true);
 	relmq__json_bool(out, "auto_delete", false);
+
 	relmq__json_object(out, "arguments");
 	for (const amqp_table_entry_t *e = part->entries; e < part->entries + part->count; e++) {
 		const char *key = e->key.bytes; /* a string literal, so it ends with a NUL */
@@ -30,6 +31,7 @@ static void add_queue(const char *vhost, const relmq__ladder_part *part, relmq__
 		else
 			relmq__json_int(out, key, e->value.value.i64);
 	}
+
 	relmq__json_end_object(out);
 	relmq__json_end_object(out);
 }
@@ -49,6 +51,7 @@ static void add_exchanges(const char *vhost, const relmq__bindings *bindings, re
 	for (const relmq__queue_binding *b = bindings->all; b < bindings->all + bindings->count; b++) {
 		if (!is_first(bindings, b) || relmq__exchange_is_reserved(b->exchange))
 			continue;
+
 		relmq__json_object(out, NULL);
 		relmq__json_string(out, "vhost", vhost);
 		relmq__json_string(out, "name", b->exchange);
@@ -87,6 +90,7 @@ bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost)
 	const relmq__settings *s = setup->settings;
 	relmq__ladder_part part;
 	relmq__buf out = { 0 };
+
 	relmq__json_object(&out, NULL);
 	if (with_vhost) {
 		relmq__json_array(&out, "vhosts");
@@ -95,26 +99,31 @@ bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost)
 		relmq__json_end_object(&out);
 		relmq__json_end_array(&out);
 	}
+
 	relmq__json_array(&out, "policies");
 	out.failed = !relmq__setup_each_policy(setup, add_policy, &out) || out.failed;
 	relmq__json_end_array(&out);
+
 	relmq__json_array(&out, "queues");
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		for (size_t n = 0; relmq__ladder_part_at(&s->dlx.queues[i], setup->cluster.version, n, &part); n++)
 			if (!part.foreign)
 				add_queue(s->rabbitmq.vhost, &part, &out);
 	relmq__json_end_array(&out);
+
 	out.failed = relmq__bindings_read(NULL, s, &setup->bindings, NULL) != RELMQ_OK || out.failed;
 	if (setup->bindings.count > 0) {
 		add_exchanges(s->rabbitmq.vhost, &setup->bindings, &out);
 		add_bindings(s->rabbitmq.vhost, &setup->bindings, &out);
 	}
 	relmq__json_end_object(&out);
+
 	bool ok = !out.failed;
 	if (ok)
 		relmq__json_print(stdout, out.data, out.len);
 	else
 		(void) relmq__program_fail("setup: out of memory");
+
 	relmq__buf_free(&out);
 	return ok;
 }

@@ -35,6 +35,7 @@ static bool look(relmq__setup *setup, relmq__home *h, relmq_error *err)
 		(void) poll(NULL, 0, first ? 0 : LOOK_MS);
 		code = relmq__home_look(h, &setup->db, &setup->conn, setup->settings, err);
 	}
+
 	if (!relmq__home_refuses(h, err))
 		return true;
 	(void) relmq__program_fail("setup: the broker was not changed: %s", err->text);
@@ -46,6 +47,7 @@ bool relmq__setup_check_homes(relmq__setup *setup)
 	const relmq__consumer_settings *c = &setup->settings->consumer;
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool ok = true;
+
 	for (size_t i = 0; i < c->queue_count; i++) {
 		setup->homes[i].queue = c->queues[i].queue;
 		ok = (setup->wish != RELMQ__HOME_KEEP || look(setup, &setup->homes[i], &err)) && ok;
@@ -60,13 +62,16 @@ static bool record(relmq__setup *setup, relmq__home *h)
 	relmq_error err = RELMQ_ERROR_INIT;
 	const relmq__queue_row *row = relmq__queue_rows_find(&setup->rows, h->queue);
 	bool keeps = setup->wish == RELMQ__HOME_KEEP;
+
 	if (h->state == RELMQ__HOME_BESIDE)
 		warn(h->queue, "has two databases: give --take-queues or --share-queues; the other is ", h->other);
 	if (keeps && (h->state == RELMQ__HOME_BESIDE || (h->used_before && (row == NULL || row->inbox[0] == '\0'))))
 		return true;
+
 	if (!setup->dry_run &&
 	    relmq__home_record(h, &setup->db, &setup->conn, setup->settings, setup->wish, &err) != RELMQ_OK)
 		return is_tolerable(setup, h->queue, &err);
+
 	if (!keeps)
 		relmq__setup_say(setup, true, "queue", h->queue,
 		    setup->wish == RELMQ__HOME_SHARE ? "any database may consume it"

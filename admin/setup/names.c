@@ -16,6 +16,7 @@ static bool inherits_bindings(const relmq__bindings *all, const relmq__consumer_
 		if (is_own ? b->recorded
 		           : is_others && relmq__bindings_find(all, q->queue, b->exchange, b->routing_key) == NULL)
 			return false;
+
 		own += is_own;
 		same += is_others;
 	}
@@ -62,11 +63,13 @@ relmq_code relmq__setup_inherit_retention(relmq__setup *setup, const relmq__cons
 	const char *queue = q->queue, *other = sharer_of(setup, q);
 	if (other == NULL || relmq__queue_rows_find(&setup->rows, queue) != NULL)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__setup_session(setup, err);
 	if (code == RELMQ_OK)
 		code = relmq__retention_read(&setup->db, setup->settings, other, &kept, err);
 	if (code != RELMQ_OK || !kept.recorded)
 		return code;
+
 	code = relmq__queue_row_add(&setup->db, NULL, relmq__settings_dlx(setup->settings, queue), err);
 	return code == RELMQ_OK ? relmq__queues_set_retention(&setup->db, &queue, 1, kept.ms, kept.forgotten_us, err)
 	                        : code;
@@ -88,6 +91,7 @@ bool relmq__setup_record_shared_names(relmq__setup *setup)
 	const relmq__consumer_settings *c = &setup->settings->consumer;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
+
 	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
 		const char *other = setup->dry_run ? NULL : sharer_of(setup, q);
 		if (other != NULL && setup->is_made[relmq__settings_dlx(setup->settings, q->queue) - setup->ladders])
@@ -95,5 +99,6 @@ bool relmq__setup_record_shared_names(relmq__setup *setup)
 		if (code == RELMQ_OK && other != NULL && (code = record_name(setup, other, q->name, &err)) == RELMQ_OK)
 			code = record_name(setup, q->queue, q->name, &err);
 	}
+
 	return relmq__setup_rows_written(code, "the queues' names", &err);
 }

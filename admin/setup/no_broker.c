@@ -29,6 +29,7 @@ static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const rel
 	bool named = row != NULL && row->inbox[0] != '\0';
 	if (named && (consumed == NULL || strcmp(inbox, row->inbox) == 0))
 		return RELMQ_OK;
+
 	relmq_code code = named ? is_in_use(&setup->db, row, &used, err) : RELMQ_OK;
 	if (used != 0)
 		(void) relmq__program_fail("setup: warning: queue %s keeps the name %s until a consumer starts as %s, "
@@ -36,10 +37,12 @@ static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const rel
 		    queue, row->inbox, inbox);
 	if (code != RELMQ_OK || used != 0)
 		return code;
+
 	if (!setup->dry_run && consumed != NULL)
 		code = relmq__setup_inherit_retention(setup, consumed, err);
 	if (!setup->dry_run && code == RELMQ_OK)
 		code = relmq__queue_row_add_named(&setup->db, queue, inbox, true, err);
+
 	(void) snprintf(how, sizeof(how), "its name is now %s", inbox);
 	if (code == RELMQ_OK)
 		relmq__setup_say(setup, true, "queue", queue, row == NULL ? "created" : how);
@@ -53,6 +56,7 @@ static relmq_code set_up_queues(relmq__setup *setup, relmq_error *err)
 	for (size_t i = 0; code == RELMQ_OK && i < dlx->queue_count; i++)
 		code = set_up_queue(
 		    setup, dlx->queues[i].queue, relmq__queue_rows_find(&setup->rows, dlx->queues[i].queue), err);
+
 	for (size_t i = 0; code == RELMQ_OK && !setup->dry_run && i < setup->settings->consumer.queue_count; i++)
 		code = relmq__queue_row_set_key_from(&setup->db, &setup->settings->consumer.queues[i], err);
 	return code;
@@ -71,6 +75,7 @@ static relmq_code set_up_bindings(relmq__setup *setup, relmq_error *err)
 		if (code == RELMQ_OK && adds)
 			relmq__setup_say_binding(setup, b, "created");
 	}
+
 	for (size_t i = 0; code == RELMQ_OK && i < setup->bindings.count;
 	     i++) { /* now it is known which are postponed */
 		relmq__queue_binding *b = &setup->bindings.all[i];
@@ -95,6 +100,7 @@ static relmq_code change(relmq__setup *setup, relmq_error *err)
 	                                 : relmq__broker_row_lock(&setup->db, &setup->choice, err);
 	if (code == RELMQ_OK && setup->choice.unreadable && !setup->dry_run)
 		return err->code;
+
 	if (code == RELMQ_OK)
 		code = relmq__setup_read_rows(setup, err);
 	if (code == RELMQ_OK && leaves_broker(setup))
@@ -103,6 +109,7 @@ static relmq_code change(relmq__setup *setup, relmq_error *err)
 		code = set_up_queues(setup, err);
 	if (code == RELMQ_OK)
 		code = set_up_bindings(setup, err);
+
 	RELMQ_FAIL_POINT("setup.rows_written");
 	return code;
 }
@@ -125,12 +132,15 @@ relmq_code relmq__setup_without_broker(relmq__setup *setup, relmq_error *err)
 {
 	const relmq__dlx_settings *dlx = &setup->settings->dlx;
 	relmq_code code = relmq__setup_session(setup, err);
+
 	if (code == RELMQ_OK && !setup->dry_run)
 		code = relmq__broker_row_offer(&setup->db, RELMQ__BROKER_NONE, &setup->choice, err);
 	if (code != RELMQ_OK || setup->choice.unreadable)
 		return err->code;
+
 	code = relmq__db_begin(&setup->db, err);
 	code = relmq__db_finish(&setup->db, code == RELMQ_OK ? change(setup, err) : code, err);
+
 	if (code == RELMQ_OK && leaves_broker(setup))
 		relmq__setup_say(
 		    setup, true, "broker", "RabbitMQ", "left; start relays and consumers with this configuration");

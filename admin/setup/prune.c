@@ -46,6 +46,7 @@ bool relmq__setup_prunes(const relmq__setup *setup, const relmq__queue_binding *
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	const char *awaited = b->dropped && setup->prune ? awaited_queue(setup, b) : NULL;
+
 	if (awaited != NULL) {
 		(void) relmq__program_fail("setup: warning: binding %s stays while a new one is postponed: restart the "
 		                           "consumers of %s, and run `relmq setup --prune` again%s",
@@ -55,6 +56,7 @@ bool relmq__setup_prunes(const relmq__setup *setup, const relmq__queue_binding *
 		        : "");
 		return false;
 	}
+
 	if (b->dropped && setup->prune) {
 		relmq__no_route_warn(stdout, setup->settings, &setup->bindings, b->exchange, b->routing_key);
 		relmq__setup_say(setup, false, "note: binding", relmq__binding_text(b, name),
@@ -62,11 +64,13 @@ bool relmq__setup_prunes(const relmq__setup *setup, const relmq__queue_binding *
 	}
 	if (b->dropped && setup->prune && b->guarded && b->recorded)
 		tell_of_left_events(setup, name);
+
 	if (b->dropped && !setup->prune)
 		(void) relmq__program_fail("setup: warning: binding %s stays%s, although the configuration lacks it%s: "
 		                           "`relmq setup --prune` removes it",
 		    relmq__binding_text(b, name), b->postponed ? " postponed" : "",
 		    b->guarded && b->recorded ? ", so consumers with this file park its events" : "");
+
 	return b->dropped && setup->prune;
 }
 
@@ -78,6 +82,7 @@ static relmq__guard staying_guard(relmq__setup *setup, const relmq__queue_bindin
 	relmq__reports all = { 0 };
 	relmq_error ignored = RELMQ_ERROR_INIT;
 	const relmq__report *maker = NULL;
+
 	(void) !relmq__reports_read(&setup->db, &all, &ignored);
 	for (const relmq__process_report *p = all.processes; p < all.processes + all.process_count; p++) {
 		if (!p->live || p->report.version[0] != '\0' || strcmp(p->queue, b->queue) != 0)
@@ -85,11 +90,13 @@ static relmq__guard staying_guard(relmq__setup *setup, const relmq__queue_bindin
 		matters = true;
 		maker = relmq__binding_is_reported(b, &p->report) ? &p->report : maker;
 	}
+
 	if (maker != NULL)
 		(void) relmq__program_fail(
 		    "setup: warning: binding %s: consumers of 0.5.0 do not park the events that are "
 		    "left: stop pid %lld on %.40s, and prune again before one starts with this file",
 		    relmq__binding_text(b, name), (long long) maker->pid, maker->host);
+
 	bool is_shown = matters && maker == NULL;
 	relmq__reports_free(&all);
 	return is_shown ? RELMQ__GUARD_STAYS_FOR_0_5 : RELMQ__GUARD_STAYS;
@@ -113,9 +120,11 @@ static relmq_code review_guard(relmq__setup *setup, relmq__remover *r, const rel
 	bool may_have_events = inventory.waiting + inventory.losses + inventory.missing > 0 ||
 	    inventory.sharer != NULL || (has_broker && inventory.only_rows);
 	bool ends = !may_have_events && (has_broker ? inventory.consumers : inventory.relays) == 0;
+
 	if (code == RELMQ_OK && !setup->dry_run && (code = relmq__setup_session(setup, &r->err)) == RELMQ_OK)
 		code = relmq__binding_remove(
 		    &setup->db, b, ends ? RELMQ__GUARD_ENDS : staying_guard(setup, b, may_have_events), &r->err);
+
 	if (code == RELMQ_OK && ends)
 		relmq__setup_say(
 		    setup, true, "binding", relmq__binding_text(b, name), "its events are no longer parked");
@@ -127,10 +136,12 @@ void relmq__setup_review_guards(relmq__setup *setup)
 	const relmq__queue_binding *first = setup->bindings.all + setup->bindings.count;
 	relmq__remover r = { .settings = setup->settings };
 	relmq_code code = relmq__remover_open(&r);
+
 	for (const relmq__queue_binding *b = first; code == RELMQ_OK && b < first + setup->bindings.removed; b++)
 		if (b->dropped &&
 		    (setup->settings->broker == RELMQ__BROKER_NONE || relmq__setup_owns_row(setup, b->queue)))
 			code = review_guard(setup, &r, b);
+
 	if (code != RELMQ_OK)
 		(void) relmq__program_fail("setup: warning: the guards of removed bindings stay: %s", r.err.text);
 	relmq__remover_free(&r);

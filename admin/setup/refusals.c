@@ -39,6 +39,7 @@ static bool is_own(const relmq__queue_binding *b)
 static bool add_exchanges(const relmq__bindings *bindings, relmq__buf *pattern)
 {
 	size_t len = pattern->len;
+
 	for (size_t i = 0; i < bindings->count; i++) {
 		const relmq__queue_binding *b = &bindings->all[i];
 		bool is_new = is_own(b);
@@ -46,9 +47,11 @@ static bool add_exchanges(const relmq__bindings *bindings, relmq__buf *pattern)
 			is_new = is_new && !(is_own(before) && strcmp(before->exchange, b->exchange) == 0);
 		if (!is_new)
 			continue;
+
 		add_literal(pattern, "|^", b->exchange);
 		relmq__buf_adds(pattern, "$");
 	}
+
 	return pattern->len > len;
 }
 
@@ -64,22 +67,26 @@ static void add_permissions(const relmq__setup *setup, relmq__buf *remedy)
 	const relmq__settings *s = setup->settings;
 	relmq__buf names = { 0 }, written = { 0 };
 	bool partitions = false;
+
 	for (size_t i = 0; i < s->dlx.queue_count; i++) {
 		partitions = partitions || s->dlx.queues[i].partitions > 1;
 		add_literal(&names, i == 0 ? "^(" : "|", s->dlx.queues[i].queue);
 	}
 	relmq__buf_addf(&names, ")(\\.retry\\..+|\\.parked%s)?$", partitions ? "|\\.p[0-9]+" : "");
+
 	relmq__buf_adds(&written, "^amq\\.default$");
 	if (add_exchanges(&setup->bindings, &names) && !names.failed)
 		relmq__buf_addf(&written, "|%s", names.data);
 	add_homes(&s->consumer, &names);
 	add_homes(&s->consumer, &written);
+
 	relmq__buf_adds(remedy, "; the account needs at least: rabbitmqctl set_permissions -p");
 	add_word(remedy, s->rabbitmq.vhost);
 	add_word(remedy, s->rabbitmq.user);
 	add_word(remedy, names.failed ? ".*" : names.data);
 	add_word(remedy, written.failed ? ".*" : written.data);
 	add_word(remedy, names.failed ? ".*" : names.data);
+
 	relmq__buf_free(&names);
 	relmq__buf_free(&written);
 }
@@ -88,6 +95,7 @@ static void add_permissions(const relmq__setup *setup, relmq__buf *remedy)
 bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const relmq_error *err)
 {
 	relmq__buf remedy = { 0 };
+
 	if (err->code == RELMQ_EBROKER && err->native == AMQP_PRECONDITION_FAILED)
 		relmq__buf_adds(&remedy,
 		    "; it exists with other arguments: delete it when it is empty, or if another "
@@ -100,6 +108,7 @@ bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const rel
 		relmq__buf_adds(&remedy, "; if the virtual host is missing, an administrator must add it");
 	if (err->native == (logged_in ? AMQP_ACCESS_REFUSED : AMQP_NOT_ALLOWED))
 		add_permissions(setup, &remedy);
+
 	return fail(err, &remedy);
 }
 
@@ -109,22 +118,26 @@ bool relmq__setup_fail_api(relmq__setup *setup, const relmq_error *err)
 	relmq__buf remedy = { 0 };
 	relmq_error ignored;
 	json_t *me = NULL;
+
 	if (err->code == RELMQ_EBROKER && (err->native == 0 || err->native == RELMQ__HTTP_NOT_FOUND))
 		relmq__buf_adds(&remedy,
 		    "; it must be the address of the broker's management page, such as http://HOST:15672, "
 		    "which needs the plugin rabbitmq_management");
 	if (err->native != RELMQ__HTTP_UNAUTHORIZED)
 		return fail(err, &remedy);
+
 	relmq__buf_addf(&remedy,
 	    "; have the output of `relmq setup --print definitions --rabbitmq %u.%u` imported for you, "
 	    "or ask for: rabbitmqctl set_user_tags",
 	    setup->cluster.version / 10000, setup->cluster.version / 100 % 100);
 	add_word(&remedy, setup->settings->rabbitmq.user);
+
 	if (relmq__management_ask(&setup->api, (relmq__management_request){ .resource = "whoami" }, &me, &ignored) ==
 	    RELMQ_OK)
 		for (size_t i = 0; json_is_string(json_array_get(json_object_get(me, "tags"), i)); i++)
 			add_word(&remedy, json_string_value(json_array_get(json_object_get(me, "tags"), i)));
 	add_word(&remedy, "policymaker");
+
 	json_decref(me);
 	return fail(err, &remedy);
 }

@@ -59,9 +59,11 @@ static relmq_code note_uncounted_loss(relmq__setup *setup, const char *queue, re
 	int64_t is_counted = 0, lacking = 0;
 	relmq_code code = relmq__db_number(&setup->db, 0, &is_counted, err,
 	    "SELECT 1 FROM relmq_layout WHERE counted_at IS NOT NULL AND ready = 0 AND queue = %s:bytes", queue);
+
 	if (code != RELMQ_OK || is_counted == 0 ||
 	    relmq__resend_count(setup->settings, queue, &lacking, &ignored) != RELMQ_OK || lacking == 0)
 		return code;
+
 	code = relmq__loss_of_messages(&setup->db, queue, (unsigned) lacking, EVIDENCE RELMQ__PARKING_IS_INTACT, err);
 	return code == RELMQ_OK ? relmq__queue_clear_counts(&setup->db, queue, err) : code;
 }
@@ -83,12 +85,14 @@ static relmq_code add_row(relmq__setup *setup, const relmq__dlx_queue *q, relmq_
 	relmq_code code = relmq__queue_row_add(&setup->db, setup->settings->rabbitmq.vhost, q, err);
 	if (code == RELMQ_OK && has_no_broker_yet(setup))
 		code = relmq__queue_row_set_vhost(&setup->db, q->queue, setup->settings->rabbitmq.vhost, err);
+
 	for (size_t i = 0; code == RELMQ_OK && relmq__ladder_part_at(q, setup->cluster.version, i, &part); i++) {
 		int64_t messages = count(setup, part.name);
 		if (messages < 0)
 			return RELMQ_OK;
 		*(strcmp(part.kind, "work") == 0 ? &ready : &in_ladder) += messages;
 	}
+
 	return code == RELMQ_OK
 	    ? relmq__queues_counted(&setup->db, (const char *[]){ q->queue }, 1, ready, in_ladder, err)
 	    : code;
@@ -98,12 +102,14 @@ static relmq_code print_losses(relmq__db *db, relmq_error *err)
 {
 	relmq__losses losses;
 	relmq_code code = relmq__losses_read(db, &losses, err);
+
 	(void) fflush(stdout);
 	for (size_t i = 0; i < losses.count; i++)
 		if (relmq__loss_is_of_queue(&losses.items[i]))
 			(void) relmq__program_fail(
 			    "setup: warning: the broker has lost queue %s: %s; see `relmq status`",
 			    losses.items[i].queue, losses.items[i].text);
+
 	free(losses.items);
 	return code;
 }
@@ -122,6 +128,7 @@ static relmq_code note_bindings(relmq__setup *setup, bool made, relmq_error *err
 {
 	const relmq__settings *s = setup->settings;
 	relmq_code code = RELMQ_OK;
+
 	for (const relmq__queue_row *row = setup->rows.all;
 	     code == RELMQ_OK && row < setup->rows.all + setup->rows.count; row++) {
 		bool consumed = relmq__settings_consumed(s, row->queue) != NULL;
@@ -149,12 +156,14 @@ static relmq_code write_rows(relmq__setup *setup, bool declared, relmq_error *er
 {
 	const relmq__settings *s = setup->settings;
 	relmq_code code = relmq__setup_session(setup, err);
+
 	if (code == RELMQ_OK && !declared && has_no_broker_yet(setup))
 		code = note_bindings(setup, false, err);
 	for (size_t i = 0; code == RELMQ_OK && !declared && i < setup->rows.count; i++)
 		if (strcmp(setup->rows.all[i].vhost, s->rabbitmq.vhost) == 0)
 			code = has_no_broker_yet(setup) ? forget_set_up(setup, setup->rows.all[i].queue, err)
 			                                : note_loss(setup, setup->rows.all[i].queue, err);
+
 	for (size_t i = 0; code == RELMQ_OK && declared && i < s->dlx.queue_count; i++)
 		if (relmq__setup_owns_row(setup, s->dlx.queues[i].queue))
 			code = add_row(setup, &s->dlx.queues[i], err);
@@ -184,6 +193,7 @@ static bool tell_of_change(relmq__setup *setup)
 {
 	char awaited[RELMQ__AWAITED_SIZE];
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
 		code = note_bindings(setup, true, &err);
@@ -191,6 +201,7 @@ static bool tell_of_change(relmq__setup *setup)
 		code = relmq__broker_row_awaited(&setup->db, setup->settings->rabbitmq.vhost, awaited, &err);
 	if (code != RELMQ_OK)
 		return relmq__setup_rows_written(code, "the queues' rows", &err);
+
 	if (awaited[0] != '\0')
 		relmq__setup_say(
 		    setup, false, "broker: the change to RabbitMQ waits for", awaited, RELMQ__AWAITED_REMEDY);
@@ -214,5 +225,6 @@ bool relmq__setup_tell_of_others(relmq__setup *setup)
 			    "run `relmq setup` with its configuration before a relay sends to RabbitMQ",
 			    queue);
 	}
+
 	return !has_no_broker_yet(setup) || setup->dry_run || tell_of_change(setup);
 }

@@ -21,6 +21,7 @@ void relmq__setup_say_classic(const relmq__setup *setup, const relmq__dlx_queue 
 {
 	char text[512];
 	const json_t *single = json_object_get(json_object_get(listed, "arguments"), "x-single-active-consumer");
+
 	(void) snprintf(text, sizeof(text),
 	    "%s a classic queue, it keeps its own policy and arguments, and lacks a quorum queue's replication, delivery "
 	    "limit and safe dead-lettering; relmq retries and parks, but not what the broker expires or drops%s%s",
@@ -41,13 +42,16 @@ void relmq__setup_say_binding(const relmq__setup *setup, const relmq__queue_bind
 	    "postponed, because the consumer %s lacks it; the queue gets these events when all its "
 	    "consumers run with this file",
 	    b->holder);
+
 	bool waits = b->configured && b->holder[0] != '\0' && !setup->binds_now;
 	relmq__setup_say(setup, true, "binding", relmq__binding_text(b, name), waits ? why : how);
+
 	if (b->configured && b->has_other_reader && !waits && !setup->binds_now)
 		(void) relmq__program_fail(
 		    "setup: warning: binding %s: a running consumer lacks it in its file, and "
 		    "gets these events at once; with \"defaults\": \"0.6\" they wait for its restart",
 		    name);
+
 	const relmq__queue_binding *first = setup->bindings.all;
 	while (first < b && strcmp(first->exchange, b->exchange) != 0)
 		first++;

@@ -14,16 +14,20 @@ void relmq__setup_statements(const relmq__settings *s)
 {
 	relmq__mysql_settings mysql = s->mysql;
 	mysql.handler_timeout_ms = mysql.read_timeout_ms; /* gives the session a handler's sql_mode */
+
 	relmq__db db = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	for (const relmq__consumer_queue *q = s->consumer.queues; q < s->consumer.queues + s->consumer.queue_count;
 	     q++) {
 		if (relmq__handler_kind_is_external(q->handler.kind) || q->handler.kind == RELMQ__HANDLER_SAGA)
 			continue;
+
 		relmq_code code =
 		    db.mysql != NULL ? RELMQ_OK : relmq__db_open_any(&db, &mysql, LOCK_WAIT_S, false, &err);
 		if (code == RELMQ_OK && q->handler.kind == RELMQ__HANDLER_SQL)
 			code = relmq__consumer_prepare(q, &db, &err);
+
 		if (code == RELMQ_ECONFIG) {
 			(void) relmq__program_fail(
 			    "setup: warning: queue %s: %s; its consumer cannot start until that is fixed", q->queue,
@@ -33,6 +37,7 @@ void relmq__setup_statements(const relmq__settings *s)
 			break;
 		}
 	}
+
 	if (db.mysql != NULL)
 		relmq__server_defaults_compare(&db, warn);
 	relmq__db_close(&db);

@@ -47,6 +47,7 @@ relmq_code relmq__tables_set_indexes(
 {
 	relmq__index_plan plan[RELMQ__INDEXES];
 	relmq_code code = relmq__indexes_set(db, s, choice, plan, err);
+
 	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
 		const char *name = relmq__index_name(i);
 		if (choice == RELMQ__INDEXES_AT_LEAST_NEEDED && plan[i].existed == (plan[i].reason != NULL))
@@ -72,11 +73,13 @@ relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq_e
 	relmq__migrated would;
 	if (s->publisher.indexes == RELMQ__INDEXES_ALL)
 		return relmq__tables_migrate(db, s, RELMQ__SCHEMA_BASE, RELMQ__INDEXES_ALL, err);
+
 	relmq_code code = relmq__migrate_preview(db, &would, err);
 	bool drops = drops_indexes(s, &would);
 	if (code == RELMQ_OK)
 		code = relmq__tables_migrate(
 		    db, s, drops ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE, RELMQ__INDEXES_NEEDED, err);
+
 	relmq__index_plan unsaid[RELMQ__INDEXES]; /* the user has never had the indexes that a new outbox loses */
 	if (code == RELMQ_OK && drops)
 		return relmq__indexes_set(db, s, RELMQ__INDEXES_NEEDED, unsaid, err);
@@ -91,12 +94,14 @@ static relmq_code is_needed(relmq__db *db, relmq__ddl_statement s, bool *needed,
 {
 	bool has = false;
 	relmq__ddl_element added;
+
 	*needed = true;
 	if (db != NULL && s.kind == RELMQ__DDL_DEFAULT)
 		return relmq__default_id_is_old(db, needed, err);
 	if (db == NULL || s.kind != RELMQ__DDL_ALTER || !relmq__ddl_next_element(&s.body, &added) ||
 	    added.kind != RELMQ__DDL_COLUMN)
 		return RELMQ_OK;
+
 	relmq_code code =
 	    relmq__schema_has(db, relmq__ddl_name_of(s.table).text, relmq__ddl_name_of(added.name).text, &has, err);
 	*needed = !has;
@@ -119,9 +124,11 @@ static relmq_code add_series(
     relmq__db *db, const relmq__migrations *series, relmq__span span, relmq__buf *sql, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+
 	for (int i = span.from; i < span.to; i++) {
 		const relmq__migration *m = &series->items[i];
 		relmq__buf_addf(sql, "\n-- %s\n", m->name);
+
 		relmq__ddl_statement s;
 		for (const char *at = m->sql; code == RELMQ_OK && relmq__ddl_next_statement(&at, &s);) {
 			bool needed = false;
@@ -129,6 +136,7 @@ static relmq_code add_series(
 			if (needed)
 				add_statement(sql, s.text);
 		}
+
 		relmq__buf_addf(sql, "INSERT IGNORE INTO %s (version) VALUES (%d);\n", series->table, m->version);
 	}
 	return code;
@@ -141,18 +149,21 @@ static relmq_code add_repairs(relmq__db *db, bool as_sql, relmq__buf *sql, relmq
 	relmq_code code = relmq__schema_compare(db, &relmq__versions, &all, err);
 	if (code == RELMQ_OK)
 		code = relmq__fix_refuse_foreign(db, &all, print_note, err);
+
 	for (size_t i = 0; i < all.count && code == RELMQ_OK; i++) {
 		const relmq__difference *d = &all.items[i];
 		if (d->script.len > 0 && as_sql)
 			relmq__buf_addf(sql, "\n-- %s %s\n%s", d->table, d->fixable.data, d->script.data);
 		else if (d->script.len > 0)
 			(void) printf("would change: schema: %s %s\n", d->table, d->fixable.data);
+
 		if (d->by_hand.len == 0)
 			continue;
 		(void) relmq__program_fail("setup: %s %s", d->table, d->by_hand.data);
 		(void) relmq__fail(left, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 		    "%s.%s differs from what relmq needs: alter that table", db->settings->database, d->table);
 	}
+
 	relmq__differences_free(&all);
 	return code;
 }
@@ -162,22 +173,26 @@ relmq_code relmq__tables_preview(relmq__db *db, const relmq__settings *s, bool a
 	relmq__buf sql = { 0 };
 	relmq_error left = RELMQ_ERROR_INIT;
 	relmq__migrated would = { { 0, RELMQ__SCHEMA_BASE }, { 0, relmq__additions.count } };
+
 	relmq_code code = db != NULL ? add_repairs(db, as_sql, &sql, &left, err) : RELMQ_OK;
 	if (code == RELMQ_OK && db != NULL)
 		code = relmq__migrate_preview(db, &would, err);
 	if (!as_sql && drops_indexes(s, &would))
 		would.versions.to = RELMQ__SCHEMA_ONE_INDEX;
+
 	if (code == RELMQ_OK)
 		code = add_series(db, &relmq__versions, would.versions, &sql, err);
 	if (code == RELMQ_OK)
 		code = add_series(db, &relmq__additions, would.additions, &sql, err);
 	if (code == RELMQ_OK && sql.failed)
 		code = relmq__fail_nomem(err);
+
 	if (code == RELMQ_OK && as_sql)
 		(void) printf("-- relmq " RELMQ_VERSION ", for a database with schema version %d and %d additions\n%s",
 		    would.versions.from, would.additions.from, sql.len > 0 ? sql.data : "-- Nothing is missing.\n");
 	else if (code == RELMQ_OK)
 		print_spans("would change: ", &would);
+
 	relmq__buf_free(&sql);
 	if (code == RELMQ_OK)
 		*err = left;
@@ -195,10 +210,12 @@ static void add_account(relmq__buf *out, const relmq__mysql_settings *s)
 	char none[] = "";
 	relmq__mysql_settings anywhere = *s;
 	anywhere.database = none;
+
 	bool asked = relmq__db_open_any(&db, &anywhere, 1, false, NULL) == RELMQ_OK &&
 	    relmq__db_askf(&db, &res, NULL, "SELECT SUBSTRING_INDEX(CURRENT_USER(), '@', -1)") == RELMQ_OK;
 	MYSQL_ROW row = asked ? mysql_fetch_row(res) : NULL;
 	relmq__sql_addf(out, "%s:name@%s:name", s->user, row != NULL && row[0] != NULL ? row[0] : "%");
+
 	mysql_free_result(res);
 	relmq__db_close(&db);
 }
@@ -210,6 +227,7 @@ int relmq__tables_close(
 	relmq__db_close(db);
 	if (code == RELMQ_OK)
 		return RELMQ__EXIT_OK;
+
 	int number = err->origin == RELMQ_FROM_MYSQL ? err->native : 0;
 	if (number == ER_BAD_DB_ERROR) {
 		relmq__sql_addf(&remedy, "; an administrator makes it with: CREATE DATABASE %s:name", s->database);
@@ -221,6 +239,7 @@ int relmq__tables_close(
 		    s->database);
 		add_account(&remedy, s);
 	}
+
 	int status = relmq__program_fail("%s: %s%s", command, err->text, remedy.len > 0 ? remedy.data : "");
 	relmq__buf_free(&remedy);
 	return status;

@@ -46,6 +46,7 @@ static bool check_other_policies(const look *l)
 	const char *applied = relmq__member_text(at->listed, "policy");
 	bool asked = at->listed != NULL && !l->setup->dry_run;
 	int before = l->setup->faults;
+
 	for (size_t i = 0; i < json_array_size(l->setup->cluster.policies); i++) {
 		const json_t *other = json_array_get(l->setup->cluster.policies, i);
 		const char *name = relmq__member_text(other, "name");
@@ -58,6 +59,7 @@ static bool check_other_policies(const look *l)
 			    name, relmq__policy_priority(other), tie ? "may at any time hide" : "hides",
 			    at->policy.name, RELMQ__POLICY_PRIORITY);
 	}
+
 	if (asked && l->setup->faults == before && strcmp(applied, at->policy.name) != 0)
 		fault(l, "the broker does not apply %s: remove keys from it that quorum queues do not have",
 		    at->policy.name);
@@ -76,12 +78,14 @@ static void check_keys(const look *l)
 {
 	relmq__buf lines = { 0 };
 	char *rest = NULL;
+
 	relmq__in_force_compare(&l->force, &lines);
 	if (lines.failed)
 		fault(l, "out of memory");
 	for (char *at = lines.len > 0 ? lines.data : NULL; at != NULL && (at = strtok_r(at, "\n", &rest)) != NULL;
 	     at = rest)
 		fault(l, "%s", at);
+
 	relmq__buf_free(&lines);
 }
 
@@ -96,10 +100,12 @@ static void check_work(const look *l)
 	bool long_timeouts = version >= RABBITMQ_4_3 && (holds || l->at->ladder->retry == RELMQ__RETRY_NATIVE);
 	relmq__setting timeout = relmq__in_force_of(&l->force, "consumer-timeout");
 	long long handler_ms = relmq__policy_handler_ms(s);
+
 	if (l->at->listed != NULL && (holds || ordered) &&
 	    !json_is_true(json_object_get(json_object_get(l->at->listed, "arguments"), "x-single-active-consumer")))
 		fault(l,
 		    "it has no x-single-active-consumer, so several consumers lose the order of a key: declare it anew");
+
 	if (version < RELMQ__RABBITMQ_3_12 && !l->at->part.partition && handler_ms >= NODE_TIMEOUT_MS)
 		(void) relmq__program_fail(
 		    "setup: queue %s: make sure that consumer_timeout in rabbitmq.conf is above %lld", l->at->part.name,
@@ -107,6 +113,7 @@ static void check_work(const look *l)
 	else if (!long_timeouts && timeout.value != NULL && json_integer_value(timeout.value) <= handler_ms)
 		fault(l, "consumer-timeout must be above the longest handler_timeout, %lld ms: %s", handler_ms,
 		    timeout.source);
+
 	if (version >= RABBITMQ_4_3 && version < RABBITMQ_4_3_3 && !l->at->part.partition)
 		fault(l, "RabbitMQ 4.3.0 to 4.3.2 can lose its messages: upgrade to 4.3.3 or later");
 }
@@ -127,6 +134,7 @@ bool relmq__setup_verify(relmq__setup *setup, const relmq__place *at)
 	look l = { setup, at,
 		{ &setup->cluster, &at->policy, at->part.name, at->listed, at->part.delay_ms, setup->dry_run } };
 	const char *type = relmq__member_text(at->listed, "type");
+
 	if (at->listed == NULL && !setup->dry_run && !at->part.foreign) {
 		fault(&l, "the management API does not list it: check that rabbitmq.management_url is this broker's");
 	} else if (relmq__policy_is_foreign_classic(at->ladder, at->listed)) {

@@ -27,6 +27,7 @@ static relmq_code check_move(relmq__setup *setup, const relmq__vhost *v, relmq_e
 	relmq__other_relays others;
 	if (v->without_broker)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the outbox uses no broker yet: leave out --move-outbox");
+
 	relmq_code code = relmq__vhost_other_relays(&setup->db, setup->settings->rabbitmq.vhost, &others, err);
 	if (code == RELMQ_OK && others.older > 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
@@ -47,9 +48,11 @@ bool relmq__setup_check_vhost(relmq__setup *setup)
 {
 	relmq__vhost v;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__vhost_compare(&setup->db, setup->settings, &v, &err);
 	if (code == RELMQ_OK)
 		code = setup->moves_outbox ? check_move(setup, &v, &err) : check_file(setup, &v, &err);
+
 	if (code == RELMQ_OK && !setup->dry_run && v.record.former[0] != '\0') /* before this file adds queues there */
 		(void) !relmq__vhost_forget_former(&setup->db, &err);
 	return report(code, &err);
@@ -98,6 +101,7 @@ bool relmq__setup_record_vhost(relmq__setup *setup)
 static relmq_code await_old_relays(relmq__setup *setup, relmq_error *err)
 {
 	int64_t end_ms = relmq__now_ms() + WAIT_LEASES * setup->settings->publisher.lease_ms;
+
 	do {
 		relmq__other_relays others;
 		relmq_code code = relmq__vhost_other_relays(&setup->db, setup->settings->rabbitmq.vhost, &others, err);
@@ -105,6 +109,7 @@ static relmq_code await_old_relays(relmq__setup *setup, relmq_error *err)
 			return code;
 		(void) poll(NULL, 0, LOOK_MS);
 	} while (relmq__now_ms() < end_ms);
+
 	return relmq__fail(err, RELMQ_ETIMEDOUT, 0,
 	    "the outbox has moved, but a relay of the old virtual host still has shards: stop it, and run this again");
 }
@@ -112,16 +117,20 @@ static relmq_code await_old_relays(relmq__setup *setup, relmq_error *err)
 static relmq_code move_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
 {
 	const char *own = setup->settings->rabbitmq.vhost;
+
 	memcpy(v->leaves, v->name, sizeof(v->leaves));
 	(void) snprintf(v->name, sizeof(v->name), "%s", own);
+
 	relmq_code code = setup->dry_run ? RELMQ_OK : relmq__vhost_write(&setup->db, v, own, true, err);
 	RELMQ_FAIL_POINT("setup.outbox_moved");
 	if (code == RELMQ_OK)
 		code = relmq__vhost_read(&setup->db, &v->record, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (!setup->dry_run && strcmp(v->record.name, own) != 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a relay has just recorded its virtual host: run this again");
+
 	relmq__setup_say(setup, v->fit != RELMQ__VHOST_FITS, "virtual host", own, "the outbox sends to it");
 	return setup->dry_run ? RELMQ_OK : await_old_relays(setup, err);
 }
@@ -157,9 +166,11 @@ bool relmq__setup_note_late_queues(relmq__setup *setup)
 {
 	relmq__vhost_record outbox = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK && !setup->dry_run)
 		code = relmq__vhost_read(&setup->db, &outbox, &err);
+
 	bool follows = outbox.former[0] != '\0' && strcmp(outbox.name, setup->settings->rabbitmq.vhost) == 0;
 	for (size_t i = 0; follows && code == RELMQ_OK && i < setup->rows.count; i++) {
 		const relmq__queue_row *row = &setup->rows.all[i];
@@ -167,6 +178,7 @@ bool relmq__setup_note_late_queues(relmq__setup *setup)
 		    relmq__settings_dlx(setup->settings, row->queue) != NULL && is_missing(setup, row->queue))
 			code = relmq__loss_of_late_move(&setup->db, row->queue, &err);
 	}
+
 	return relmq__setup_rows_written(code, "the losses", &err);
 }
 
@@ -180,12 +192,14 @@ static relmq_code move_queue(
 		[RELMQ__MOVE_UNCOUNTED] =
 		    "its records have moved here, but it could not be counted: see that it is empty",
 	};
+
 	char name[RELMQ__QUEUE_NAME_SIZE + RELMQ__VHOST_SIZE + 32], preview[100];
 	int64_t left = 0;
 	relmq__queue_move result = RELMQ__MOVE_DONE;
 	relmq_code code = setup->dry_run
 	    ? relmq__queue_count_left(&setup->db, setup->settings, row, &left, err)
 	    : relmq__queue_move_here(&setup->db, setup->settings, row, outbox, &result, err);
+
 	(void) snprintf(name, sizeof(name), "%s of the virtual host %s", row->queue, row->vhost);
 	(void) snprintf(
 	    preview, sizeof(preview), "its records move here, and %lld message(s) are left there", (long long) left);
@@ -193,6 +207,7 @@ static relmq_code move_queue(
 		result = RELMQ__MOVE_UNCOUNTED;
 	if (code == RELMQ_OK)
 		relmq__setup_say(setup, true, "queue", name, left > 0 ? preview : results[result]);
+
 	*moved = *moved || (!setup->dry_run && result >= RELMQ__MOVE_DONE);
 	return code;
 }
@@ -203,11 +218,13 @@ static relmq_code move_queues(relmq__setup *setup, const relmq__vhost *v, bool *
 {
 	const relmq__settings *s = setup->settings;
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; code == RELMQ_OK && i < setup->rows.count; i++) {
 		const relmq__queue_row *row = &setup->rows.all[i];
 		bool is_left = strcmp(row->vhost, v->record.former) == 0;
 		if (relmq__setup_owns_row(setup, row->queue) || !(is_left || setup->moves_outbox))
 			continue;
+
 		if (relmq__settings_consumed(s, row->queue) != NULL ||
 		    (relmq__settings_dlx(s, row->queue) != NULL && row->inbox[0] == '\0'))
 			code = move_queue(setup, row, v->name, moved, err);
@@ -216,6 +233,7 @@ static relmq_code move_queues(relmq__setup *setup, const relmq__vhost *v, bool *
 			    "is still in the old virtual host, and gets no messages:"
 			    " run `relmq setup` with its service's file too");
 	}
+
 	return code;
 }
 
@@ -234,16 +252,19 @@ bool relmq__setup_vhost(relmq__setup *setup)
 	relmq__vhost v = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool moved = false;
+
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
 		code = relmq__vhost_compare(&setup->db, setup->settings, &v, &err);
 	if (code != RELMQ_OK || v.without_broker)
 		return report(code, &err);
+
 	code = place_outbox(setup, &v, &err);
 	if (code == RELMQ_OK)
 		code = move_queues(setup, &v, &moved, &err);
 	if (code == RELMQ_OK && !setup->dry_run && v.record.former[0] != '\0')
 		code = relmq__vhost_forget_former(&setup->db, &err);
+
 	if (code != RELMQ_OK)
 		return setup->moves_outbox ? report(code, &err)
 		                           : relmq__setup_rows_written(code, "the virtual hosts", &err);

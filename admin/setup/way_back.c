@@ -29,10 +29,12 @@ static relmq_code end_relays(relmq__setup *setup, relmq_error *err)
 	                    " UNION SELECT owner FROM outbox_lease WHERE expires_at > NOW(6) AND owner <> '') live"
 	                    " LEFT JOIN outbox_relay r ON r.owner = live.owner"
 	                    " WHERE " REPORTED("without_broker") " IS NULL");
+
 	if (code == RELMQ_OK && relays > 0)
 		return REFUSE(err,
 		    "%lld relay(s) with RabbitMQ run: stop them, or wait for the lease of one that was killed",
 		    (long long) relays);
+
 	if (code != RELMQ_OK || setup->dry_run)
 		return code;
 	return relmq__db_runf(
@@ -44,10 +46,12 @@ static relmq_code check_consumers(relmq__setup *setup, relmq_error *err)
 {
 	relmq__reports reports;
 	relmq_code code = relmq__reports_read(&setup->db, &reports, err);
+
 	for (size_t i = 0; code == RELMQ_OK && i < reports.process_count; i++)
 		if (reports.processes[i].live && !reports.processes[i].report.wants.without_broker)
 			code = REFUSE(err, "a consumer of %s runs with RabbitMQ: let it empty the queue, and stop it",
 			    reports.processes[i].queue);
+
 	relmq__reports_free(&reports);
 	return code == RELMQ_ESCHEMA && setup->dry_run ? RELMQ_OK : code;
 }
@@ -60,9 +64,11 @@ static relmq_code check_section(const relmq__rabbitmq_settings *r, relmq_error *
 	relmq__settings usual;
 	relmq_code code = relmq__settings_default(&usual, err);
 	const relmq__rabbitmq_settings *d = &usual.rabbitmq;
+
 	if (code == RELMQ_OK && r->host_count == 0 && r->port == d->port && strcmp(r->host, d->host) == 0 &&
 	    strcmp(r->vhost, d->vhost) == 0 && strcmp(r->user, d->user) == 0 && r->management_url[0] == '\0')
 		code = relmq__fail(err, RELMQ_ECONFIG, 0, "the section rabbitmq names no broker");
+
 	relmq__settings_free(&usual);
 	return code;
 }
@@ -75,9 +81,11 @@ static relmq_code check_binding(relmq__setup *setup, relmq__remover *r, const ch
 	const char *exchange = relmq__member_text(listed, "source"), *key = relmq__member_text(listed, "routing_key");
 	if (exchange[0] == '\0')
 		return RELMQ_OK;
+
 	relmq_code code = relmq__management_exchange_type(&r->api, exchange, type, &r->err);
 	if (code == RELMQ_OK && strcmp(type, "topic") != 0 && strcmp(type, "direct") != 0)
 		key = "#";
+
 	if (code == RELMQ_OK && relmq__bindings_find(&setup->bindings, queue, exchange, key) == NULL &&
 	    relmq__bindings_find(&setup->bindings, queue, exchange, "#") == NULL)
 		return REFUSE(&r->err,
@@ -104,9 +112,11 @@ static bool may_overlap(const char *a, const char *b)
 		size_t a_len = strcspn(a, "."), b_len = strcspn(b, ".");
 		if ((a_len == 1 && *a == '#') || (b_len == 1 && *b == '#'))
 			return true;
+
 		bool any = (a_len == 1 && *a == '*') || (b_len == 1 && *b == '*');
 		if (!any && (a_len != b_len || memcmp(a, b, a_len) != 0))
 			return false;
+
 		a += a_len;
 		b += b_len;
 		if (*a == '\0' || *b == '\0')
@@ -122,17 +132,20 @@ static bool may_count_as_sent(const relmq__setup *setup, const char *exchange, c
 {
 	const relmq__unroutable_settings *rules = &setup->settings->publisher.unroutable;
 	bool drops = rules->otherwise == RELMQ__UNROUTABLE_DROP;
+
 	for (size_t i = 0; i < setup->bindings.count; i++) {
 		const relmq__queue_binding *b = &setup->bindings.all[i];
 		if (strcmp(b->exchange, exchange) == 0 && (drops || may_overlap(key, b->routing_key)))
 			return true;
 	}
+
 	for (size_t i = 0; i < rules->event_count; i++) {
 		const relmq__unroutable_event *e = &rules->events[i];
 		if (strcmp(e->exchange, exchange) == 0 &&
 		    (drops || (e->then == RELMQ__UNROUTABLE_DROP && may_overlap(key, e->routing_key))))
 			return true;
 	}
+
 	return false;
 }
 
@@ -142,15 +155,18 @@ static relmq_code check_subscriber(relmq__setup *setup, relmq__remover *r, const
 	const char *exchange = relmq__member_text(listed, "source"), *key = relmq__member_text(listed, "routing_key");
 	const char *to = relmq__member_text(listed, "destination");
 	char type[RELMQ__EXCHANGE_TYPE_SIZE];
+
 	bool own = relmq__queue_rows_find(&setup->rows, to) != NULL;
 	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++)
 		own = own || strcmp(setup->settings->dlx.queues[i].queue, to) == 0;
 	if (own || !may_count_as_sent(setup, exchange, "#"))
 		return RELMQ_OK;
+
 	relmq_code code = relmq__management_exchange_type(&r->api, exchange, type, &r->err);
 	if (code != RELMQ_OK ||
 	    ((strcmp(type, "topic") == 0 || strcmp(type, "direct") == 0) && !may_count_as_sent(setup, exchange, key)))
 		return code;
+
 	return REFUSE(&r->err,
 	    "%.50s is no queue of this database, and would miss its events to exchange \"%.50s\":"
 	    " keep RabbitMQ, or give --force if it needs none",
@@ -174,11 +190,13 @@ static relmq_code give_up_queue(relmq__setup *setup, const char *queue, relmq_er
 {
 	int64_t counted = 0;
 	relmq_code code = RELMQ_OK;
+
 	if (relmq__queue_rows_find(&setup->rows, queue) != NULL)
 		code = relmq__db_number(&setup->db, 0, &counted, err,
 		    "SELECT 1 FROM relmq_layout WHERE counted_at IS NOT NULL AND " RELMQ__SQL_NOT_RETIRING
 		    " AND queue = %s:bytes",
 		    queue);
+
 	if (counted > 0 && !setup->force)
 		code = REFUSE(err, "this broker lacks %s: check the section rabbitmq, or give --force", queue);
 	else if (counted > 0 && !setup->dry_run)
@@ -191,6 +209,7 @@ static relmq_code give_up_queue(relmq__setup *setup, const char *queue, relmq_er
 static relmq_code check_members(relmq__setup *setup, relmq__remover *r, const relmq__inventory *inventory)
 {
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; i < inventory->member_count; i++)
 		if (inventory->members[i].ready > 0)
 			return REFUSE(&r->err, "%lld message(s) are in %s: %s", (long long) inventory->members[i].ready,
@@ -198,9 +217,11 @@ static relmq_code check_members(relmq__setup *setup, relmq__remover *r, const re
 			    inventory->members[i].parks
 			        ? "let `relmq parked watch` move them to message_parked, or replay them"
 			        : "let a consumer with RabbitMQ finish them");
+
 	if (inventory->consumers > 0)
 		return REFUSE(
 		    &r->err, "%s or its ladder has a consumer, which may hold messages: stop it", inventory->queue);
+
 	for (size_t i = 0; code == RELMQ_OK && !setup->dry_run && i < inventory->member_count; i++)
 		code = relmq__remover_check_empty(r, inventory->members[i].name);
 	return code == RELMQ_OK && r->api.broker != NULL && !setup->force ? check_bindings(setup, r, inventory->queue)
@@ -212,11 +233,13 @@ static relmq_code check_queue(relmq__setup *setup, relmq__remover *r, const char
 {
 	relmq__inventory inventory = { .queue = queue };
 	const relmq__queue_row *row = relmq__queue_rows_find(&setup->rows, queue);
+
 	bool elsewhere =
 	    row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, setup->settings->rabbitmq.vhost) != 0;
 	if (elsewhere && !setup->force)
 		return REFUSE(&r->err, "%.80s is in the virtual host %.80s: check rabbitmq.vhost, or retire that queue",
 		    queue, row->vhost);
+
 	relmq_code code = r->conn.state != NULL && !elsewhere ? relmq__inventory_of_broker(r, &inventory) : RELMQ_OK;
 	*found += inventory.member_count > 0;
 	if (code != RELMQ_OK)
@@ -231,11 +254,13 @@ static relmq_code check_queues(relmq__setup *setup, relmq__remover *r)
 	const relmq__dlx_settings *dlx = &setup->settings->dlx;
 	size_t found = 0;
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; code == RELMQ_OK && i < setup->rows.count; i++)
 		code = check_queue(setup, r, setup->rows.all[i].queue, &found);
 	for (size_t i = 0; code == RELMQ_OK && i < dlx->queue_count; i++)
 		if (relmq__queue_rows_find(&setup->rows, dlx->queues[i].queue) == NULL)
 			code = check_queue(setup, r, dlx->queues[i].queue, &found);
+
 	if (code == RELMQ_OK && found == 0 && dlx->queue_count > 0 && !setup->force)
 		return REFUSE(
 		    &r->err, "this broker has none of the queues: check the section rabbitmq, or give --force");
@@ -248,6 +273,7 @@ static relmq_code check_broker(relmq__setup *setup, relmq_error *err)
 	relmq__settings with_broker = *setup->settings;
 	with_broker.broker = RELMQ__BROKER_RABBITMQ;
 	relmq__remover r = { .settings = &with_broker };
+
 	bool named = check_section(&with_broker.rabbitmq, &why) == RELMQ_OK;
 	relmq_code code = relmq__remover_open(&r);
 	if (code == RELMQ_OK &&
@@ -259,19 +285,23 @@ static relmq_code check_broker(relmq__setup *setup, relmq_error *err)
 		else
 			code = REFUSE(&r.err, "its queues must be counted; --force says that it is gone: %s", why.text);
 	}
+
 	if (code == RELMQ_OK)
 		code = check_queues(setup, &r);
 	if (code == RELMQ_OK && r.api.broker != NULL && !setup->force &&
 	    setup->bindings.count + setup->settings->publisher.unroutable.event_count > 0)
 		code = check_subscribers(setup, &r);
+
 	if (code == RELMQ_OK && r.api.broker == NULL && !setup->force && setup->settings->service_count > 0)
 		code = REFUSE(
 		    &r.err, "the other `services` would miss this database's messages: keep RabbitMQ, or give --force");
+
 	if (code == RELMQ_OK && r.conn.state != NULL && r.api.broker == NULL)
 		(void) relmq__program_fail(
 		    "setup: warning: without rabbitmq.management_url, bindings that were made by hand"
 		    " cannot be seen: name each in its queue's `bindings`, or the queue misses events."
 		    " Queues of other databases get no more events from this one");
+
 	if (code != RELMQ_OK)
 		*err = r.err;
 	relmq__remover_free(&r);
@@ -285,9 +315,11 @@ relmq_code relmq__setup_leave_broker(relmq__setup *setup, relmq_error *err)
 		code = check_consumers(setup, err);
 	if (code == RELMQ_OK)
 		code = check_broker(setup, err);
+
 	RELMQ_FAIL_POINT("setup.broker_counted");
 	if (code != RELMQ_OK || setup->dry_run)
 		return code;
+
 	code = relmq__queue_rows_leave_broker(&setup->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__vhost_reset(&setup->db, "", err);

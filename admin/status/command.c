@@ -36,12 +36,14 @@ static int read_options(options *o, const relmq__args *a)
 		.max_age_ms = relmq__args_number(a, "--max-age", -1),
 		.history_ms = relmq__args_number(a, "--history", 0),
 	};
+
 	for (size_t i = 0; i < a->operand_count; i++) {
 		if (!is_problem(a->operands[i]))
 			return relmq__program_misuse(
 			    "no problem is named %s; `man relmq` lists the names", a->operands[i]);
 		o->with_failing = o->with_failing || strcmp(a->operands[i], "queue-paused") == 0;
 	}
+
 	if (o->history_ms > 0 && (o->only_problems || o->max_age_ms >= 0))
 		return relmq__program_misuse(
 		    "--history cannot be combined with --problems or --max-age, nor with a name");
@@ -98,6 +100,7 @@ static void print_acknowledged(const relmq__unsafe_settings *all)
 		const relmq__acknowledgement *a = &s->acknowledgement;
 		if (!s->is_acknowledged)
 			continue;
+
 		(void) printf("acknowledged: %s, at %s UTC", s->subject, a->at);
 		relmq__cell_put(stdout, " by ", a->who, a->why[0] != '\0' ? ": " : "");
 		relmq__cell_put(stdout, "", a->why, "\n");
@@ -108,8 +111,10 @@ static bool print(const options *o, const relmq__snapshot *s, const relmq__findi
 {
 	if (s->wrong_schema && !s->tables_differ && !o->only_problems)
 		return true; /* exit_status() prints the error, which says enough */
+
 	if (o->json)
 		return relmq__status_print_json(findings, s, o->with_failing, !o->only_problems);
+
 	relmq__status_print_problems(findings, s, o->with_failing);
 	if (o->only_problems && relmq__findings_have_problem(findings) && !fails_by_problem(o, findings))
 		(void) puts("note: these problems change no exit status, because they are newer than this file's"
@@ -117,6 +122,7 @@ static bool print(const options *o, const relmq__snapshot *s, const relmq__findi
 	relmq__status_print_not_known(findings);
 	if (o->only_problems)
 		return true;
+
 	print_acknowledged(&s->durability.unsafe);
 	relmq__status_print_state(s);
 	return true;
@@ -127,9 +133,11 @@ static int print_history(const options *o, const relmq__settings *s)
 	enum { LOCK_WAIT_S = 5 };
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)
 		code = relmq__history_print(&db, o->history_ms, o->json, stdout, &err);
+
 	relmq__db_close(&db);
 	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("status: %s", err.text);
 }
@@ -140,8 +148,10 @@ int relmq__admin_status(const relmq__settings *s, const relmq__args *a)
 	int status = read_options(&o, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	if (o.history_ms > 0)
 		return print_history(&o, s);
+
 	relmq__findings findings = { 0 };
 	relmq__snapshot *snapshot = relmq__snapshot_take(s, o.only_problems ? RELMQ__COUNT_NOTHING : RELMQ__COUNT_ALL);
 	if (snapshot != NULL && asks_services(&o, a))
@@ -149,10 +159,12 @@ int relmq__admin_status(const relmq__settings *s, const relmq__args *a)
 	bool evaluated = snapshot != NULL && relmq__findings_make(snapshot, &findings);
 	if (evaluated && a->operand_count > 0)
 		relmq__findings_keep(&findings, a->operands, a->operand_count);
+
 	if (evaluated && print(&o, snapshot, &findings))
 		status = exit_status(&o, snapshot, &findings);
 	else
 		status = relmq__program_fail("status: out of memory");
+
 	relmq__findings_free(&findings);
 	relmq__snapshot_free(snapshot);
 	return status;

@@ -28,6 +28,7 @@ static void begin_item(relmq__buf *b, const char *name, const char *text)
 static void add_relays(relmq__buf *b, const relmq__seen_relays *relays)
 {
 	relmq__json_bool(b, "relays_known", relays->part.known);
+
 	relmq__json_array(b, "relays");
 	for (size_t i = 0; i < relays->count; i++) {
 		const relmq__seen_relay *relay = &relays->items[i];
@@ -40,6 +41,7 @@ static void add_relays(relmq__buf *b, const relmq__seen_relays *relays)
 		relmq__json_end_object(b);
 	}
 	relmq__json_end_array(b);
+
 	relmq__json_count(b, "free_shards", relays->free_shards);
 }
 
@@ -49,6 +51,7 @@ static void add_sagas(relmq__buf *b, const relmq__seen_kinds *kinds)
 		relmq__json_null(b, "sagas");
 		return;
 	}
+
 	relmq__json_array(b, "sagas");
 	for (size_t i = 0; i < kinds->count; i++) {
 		begin_item(b, "saga", kinds->items[i].name);
@@ -68,6 +71,7 @@ static void add_checks(relmq__buf *b, const relmq__snapshot *s)
 		relmq__json_fixed(b, "age_s", c->age_us, US_DECIMALS);
 		relmq__json_count(b, "expected_rows", c->expected_rows);
 		relmq__json_count(b, "found_rows", c->found_rows);
+
 		for (int kind = 0; kind < RELMQ__CHECK_KINDS; kind++)
 			relmq__json_count(b, relmq__seen_check_kinds[kind], c->keys[kind]);
 		relmq__json_count(b, "repaired", c->repaired);
@@ -80,14 +84,17 @@ static void add_checks(relmq__buf *b, const relmq__snapshot *s)
 static void add_versions(relmq__buf *b, const relmq__snapshot *s)
 {
 	relmq__json_string(b, "version", RELMQ_VERSION);
+
 	relmq__json_object(b, "additions");
 	relmq__json_count(b, "applied", s->schema.known ? s->differences.additions : RELMQ__UNCOUNTED);
 	relmq__json_count(b, "known", relmq__additions.count);
 	relmq__json_end_object(b);
+
 	if (!s->processes.part.known) {
 		relmq__json_null(b, "processes");
 		return;
 	}
+
 	relmq__json_array(b, "processes");
 	for (size_t i = 0; i < s->processes.count; i++) {
 		const relmq__seen_process *p = &s->processes.items[i];
@@ -107,6 +114,7 @@ static void add_acknowledged(relmq__buf *b, const relmq__unsafe_settings *all)
 	for (const relmq__unsafe_setting *s = all->items; s < all->items + all->count; s++) {
 		if (!s->is_acknowledged)
 			continue;
+
 		begin_item(b, "setting", s->subject);
 		relmq__json_string(b, "risk", s->risk);
 		relmq__json_string(b, "who", s->acknowledgement.who);
@@ -125,6 +133,7 @@ static void add_inexact(relmq__buf *b, const relmq__counts *c)
 	if (c->inbox_is_estimated)
 		relmq__json_string(b, NULL, "inbox.done");
 	relmq__json_end_array(b);
+
 	relmq__json_array(b, "at_least");
 	if (c->inbox_is_estimated)
 		relmq__json_string(b, NULL, "inbox.processing");
@@ -134,26 +143,32 @@ static void add_inexact(relmq__buf *b, const relmq__counts *c)
 static void add_tables(relmq__buf *b, const relmq__snapshot *s)
 {
 	const relmq__counts *c = &s->counts;
+
 	relmq__json_object(b, "outbox");
 	for (int i = 0; i < RELMQ__OUTBOX_STATES; i++)
 		relmq__json_count(b, relmq__outbox_states[i], c->outbox[i]);
 	relmq__json_end_object(b);
+
 	relmq__json_count(b, "held_keys", c->held_keys);
 	relmq__json_fixed(b, "oldest_ready_age_s", s->oldest_ready_us, US_DECIMALS);
 	add_relays(b, &s->relays);
+
 	relmq__json_object(b, "inbox");
 	relmq__json_count(b, "done", c->inbox[0]);
 	relmq__json_count(b, "processing", c->inbox[1]);
 	relmq__json_end_object(b);
+
 	relmq__json_object(b, "deferred");
 	relmq__json_count(b, "messages", c->deferred);
 	relmq__json_count(b, "keys", c->deferred_keys);
 	relmq__json_fixed(b, "oldest_age_s", s->oldest_deferred_us, US_DECIMALS);
 	relmq__json_end_object(b);
+
 	relmq__json_object(b, "parked");
 	relmq__json_count(b, "waiting", c->parked[0]);
 	relmq__json_count(b, "replaying", c->parked[1]);
 	relmq__json_end_object(b);
+
 	add_sagas(b, &s->sagas);
 	add_checks(b, s);
 	add_versions(b, s);
@@ -167,6 +182,7 @@ static void add_process(relmq__buf *b, const char *name, const relmq__process_re
 		relmq__json_null(b, name);
 		return;
 	}
+
 	relmq__json_object(b, name);
 	relmq__json_string(b, "host", p->report.host);
 	relmq__json_count(b, "pid", p->report.pid);
@@ -178,11 +194,13 @@ static void add_partitions(relmq__buf *b, const relmq__snapshot *s, const relmq_
 {
 	if (q->partition_count == 0)
 		return;
+
 	relmq__json_object(b, "partitions");
 	relmq__json_count(b, "count", s->layouts.known ? (int64_t) q->layout.count : -1);
 	relmq__json_count(b, "wanted", s->layouts.known ? (int64_t) q->layout.wanted : -1);
 	relmq__json_count(b, "unrouted", q->work.ready);
 	add_process(b, "router", q->router);
+
 	relmq__json_array(b, "queues");
 	for (const relmq__seen_partition *p = q->partitions; p < q->partitions + q->partition_count; p++) {
 		begin_item(b, "queue", p->queue.name);
@@ -199,11 +217,13 @@ static void add_partitions(relmq__buf *b, const relmq__snapshot *s, const relmq_
 static void add_deferred(relmq__buf *b, const relmq__snapshot *s, const relmq__deferred_counts *l)
 {
 	bool cut = false;
+
 	relmq__json_object(b, s->uses_lists ? "lists" : "deferred");
 	for (int i = 0; i < RELMQ__DEFERRED_STATES; i++) {
 		relmq__json_count(b, relmq__deferred_state_names[i], l->part.known ? l->of[i].count : RELMQ__UNCOUNTED);
 		cut = cut || l->of[i].cut;
 	}
+
 	relmq__json_bool(b, "at_least", cut);
 	relmq__json_bool(b, "estimated", l->estimated);
 	relmq__json_end_object(b);
@@ -241,6 +261,7 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 		relmq__json_count(b, "consumers", q->consumers);
 		relmq__json_count(
 		    b, "parked", relmq__without_broker(s) ? relmq__seen_parked(q).count : q->parking.ready);
+
 		relmq__json_array(b, "tiers");
 		for (size_t i = 0; i < q->tier_count; i++) {
 			begin_item(b, "queue", q->tiers[i].name);
@@ -248,11 +269,13 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 			relmq__json_end_object(b);
 		}
 		relmq__json_end_array(b);
+
 		add_partitions(b, s, q);
 		add_pause(b, relmq__seen_pause(q));
 		add_deferred(b, s, &q->deferred);
 		if (relmq__is_audited(s, q))
 			add_audit(b, &q->audit);
+
 		relmq__json_end_object(b);
 	}
 	relmq__json_end_array(b);
@@ -263,6 +286,7 @@ static void add_remote_queues(relmq__buf *b, const relmq__snapshot *s)
 {
 	if (s->remote.count == 0)
 		return;
+
 	relmq__json_array(b, "queues_of_services");
 	for (const relmq__seen_queue *q = s->remote.items; q < s->remote.items + s->remote.count; q++) {
 		begin_item(b, "queue", q->name);
@@ -279,11 +303,13 @@ static void add_consumers(relmq__buf *b, const relmq__snapshot *s)
 		relmq__json_null(b, "consumers");
 		return;
 	}
+
 	relmq__json_array(b, "consumers");
 	for (size_t i = 0; i < s->consumers.process_count; i++) {
 		const relmq__process_report *p = &s->consumers.processes[i];
 		if (!p->live)
 			continue;
+
 		begin_item(b, "queue", p->queue);
 		relmq__json_count(b, "reported_at_ms", p->reported_at_ms);
 		add_report(b, relmq__report_to_json(&p->report));
@@ -296,6 +322,7 @@ bool relmq__status_print_json(
     const relmq__findings *findings, const relmq__snapshot *s, bool with_failing, bool with_state)
 {
 	relmq__buf b = { 0 };
+
 	relmq__json_object(&b, NULL);
 	if (with_state) {
 		if (s->tables.known)
@@ -304,9 +331,11 @@ bool relmq__status_print_json(
 		add_remote_queues(&b, s);
 		add_consumers(&b, s);
 	}
+
 	relmq__findings_json(findings, relmq__json_name(&b, NULL));
 	if (with_failing)
 		relmq__failing_json(s, findings, &b);
+
 	relmq__json_end_object(&b);
 	return relmq__json_put(&b, stdout);
 }

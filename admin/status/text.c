@@ -31,23 +31,28 @@ void relmq__status_print_problems(const relmq__findings *findings, const relmq__
 {
 	relmq__failing failing;
 	bool any = false;
+
 	for (size_t i = 0; i < findings->count; i++) {
 		const relmq__finding *f = &findings->items[i];
 		if (!relmq__finding_is_problem(f))
 			continue;
+
 		(void) printf(
 		    "%s  %s%s%s", any ? "" : "problems\n", f->name, f->subject[0] != '\0' ? " " : "", f->subject);
 		print_since(f->since_us, s->clock_us);
 		(void) printf("\n    %s\n    $ %s\n", f->sentence, f->command);
 		any = true;
 	}
+
 	if (any && relmq__proposal_note()[0] != '\0')
 		(void) printf("note: %s\n", relmq__proposal_note());
+
 	for (size_t at = 0; with_failing && relmq__failing_next(s, findings, &at, &failing);) {
 		relmq__cell_put(stdout, "queue ", failing.queue, " is ");
 		relmq__cell_put(stdout, "", relmq__failing_say(&failing).text, "\n");
 		any = true;
 	}
+
 	if (!any)
 		(void) printf("no problems found\n");
 }
@@ -60,21 +65,25 @@ static bool is_not_known_for(const relmq__finding *f, const char *reason)
 static void print_rules_with_reason(const relmq__findings *findings, const char *reason)
 {
 	const char *name = NULL;
+
 	for (size_t i = 0; i < findings->count; i++) {
 		const relmq__finding *f = &findings->items[i];
 		if (!is_not_known_for(f, reason))
 			continue;
+
 		if (f->name != name)
 			(void) printf("%s%s", name == NULL ? "  " : ", ", f->name);
 		(void) printf("%s%s", f->subject[0] != '\0' ? " " : "", f->subject);
 		name = f->name;
 	}
+
 	(void) printf("\n    %s\n", reason);
 }
 
 void relmq__status_print_not_known(const relmq__findings *findings)
 {
 	const char *heading = "not known\n";
+
 	for (size_t i = 0; i < findings->count; i++) {
 		const char *reason = findings->items[i].sentence;
 		size_t first = 0;
@@ -82,6 +91,7 @@ void relmq__status_print_not_known(const relmq__findings *findings)
 			first++;
 		if (first != i)
 			continue;
+
 		(void) fputs(heading, stdout);
 		heading = "";
 		print_rules_with_reason(findings, reason);
@@ -113,6 +123,7 @@ static void print_breaker(const json_t *breaker)
 		print_text_member(breaker, "routing_key");
 		(void) printf("\"");
 	}
+
 	(void) printf(", %lld rows held, next try in %.1f s: ", number(breaker, "held"),
 	    (double) number(breaker, "next_probe_ms") / 1000);
 	print_text_member(breaker, "reason");
@@ -125,6 +136,7 @@ static void print_numbers(const json_t *report, const json_t *stats, int64_t clo
 	long long at_us = number(report, "at_us");
 	if (number(stats, "confirmed") < 0)
 		return;
+
 	(void) printf("    %lld confirmed, %lld in flight, %lld in doubt, %lld abandoned", number(stats, "confirmed"),
 	    number(stats, "in_flight"), number(stats, "in_doubt"), number(stats, "abandoned"));
 	if (number(stats, "overtaken") > 0)
@@ -139,6 +151,7 @@ static void print_report(const json_t *report, int64_t clock_us)
 	const json_t *stats = json_object_get(report, "stats");
 	const json_t *breakers = json_object_get(report, "breakers");
 	json_t *dropped = json_object_get(report, "dropped");
+
 	if (number(stats, "blocked") == 1)
 		(void) printf("    blocked: the broker has an alarm and accepts nothing\n");
 	if (number(stats, "broker_up") == 0)
@@ -148,6 +161,7 @@ static void print_report(const json_t *report, int64_t clock_us)
 	if (number(report, "doorbell") == 0)
 		(void) printf(
 		    "    polling: the binary log does not wake this relay; if that lasts, its log says why\n");
+
 	print_numbers(report, stats, clock_us);
 	for (void *at = json_object_iter(dropped); at != NULL; at = json_object_iter_next(dropped, at)) {
 		(void) printf("    %lld dropped without a subscriber", number(dropped, json_object_iter_key(at)));
@@ -165,6 +179,7 @@ static void begin_line(const char *name, int64_t count, const char *otherwise)
 	static const relmq__table_column layout[] = { { "", 24, .whole = true },
 		{ "", 12, .right = true, .tight = true }, { "", .open = true }, { 0 } };
 	relmq__table t = { stdout, layout, .indent = 2, .narrow = true };
+
 	relmq__table_text(&t, name);
 	if (count >= 0)
 		relmq__table_number(&t, count);
@@ -203,12 +218,14 @@ static void print_outbox(const relmq__snapshot *s)
 		    i == RELMQ__SENT && s->counts.sent_is_estimated, "about");
 	line("keys held by failed rows", s->counts.held_keys);
 	line_age("oldest ready row", s->oldest_ready_us);
+
 	(void) printf("relays\n");
 	if (!s->relays.part.known) {
 		begin_line("alive", -1, "not known");
 		(void) printf(": %s\n", s->relays.part.why);
 		return;
 	}
+
 	line("alive", (int64_t) s->relays.count);
 	for (size_t i = 0; i < s->relays.count; i++) {
 		begin_line(s->relays.items[i].owner.text, s->relays.items[i].shards, "?");
@@ -218,6 +235,7 @@ static void print_outbox(const relmq__snapshot *s)
 		if (ordering.text[0] != '\0')
 			relmq__cell_put(stdout, "    ", ordering.text, "\n");
 	}
+
 	line("shards without a relay", s->relays.free_shards);
 }
 
@@ -244,10 +262,12 @@ static void print_partitions(const relmq__seen_queue *q)
 		(void) printf(", %lld consumer%s", (long long) q->consumers, q->consumers == 1 ? "" : "s");
 	(void) printf(", %s", relmq__seen_layout(q).text);
 	end_with_process("routed by ", q->router);
+
 	for (unsigned i = 0; i < q->partition_count; i++) {
 		const relmq__seen_partition *p = &q->partitions[i];
 		if (!relmq__seen_partition_matters(q, i))
 			continue;
+
 		begin_queue(&p->queue, p->queue.ready);
 		(void) fputs(p->queue.consumers == 0 ? ", no consumer" : "", stdout);
 		end_with_process("", p->queue.consumers == 0 ? NULL : p->holder);
@@ -274,10 +294,12 @@ static void begin_deferred(const char *name, const relmq__deferred_counts *l)
 {
 	const relmq__amount waiting = l->of[RELMQ__DEFERRED_WAITING];
 	char number[40];
+
 	(void) snprintf(number, sizeof(number), "%s%lld", relmq__at_least(waiting), (long long) waiting.count);
 	begin_line(name, -1, l->part.known ? number : "not known");
 	if (!l->part.known)
 		return;
+
 	(void) printf(" waiting");
 	for (int i = RELMQ__DEFERRED_WAITING + 1; i < RELMQ__DEFERRED_STATES; i++)
 		print_amount(l->of[i], relmq__deferred_state_words[i]);
@@ -307,20 +329,24 @@ static void print_queues(const relmq__snapshot *s)
 	(void) printf("queues%s\n", relmq__without_broker(s) ? " (in the database, without a broker)" : "");
 	if (s->queue_count == 0)
 		(void) printf("  not checked: the configuration names none in consumer.queues or dlx.queues\n");
+
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		if (relmq__without_broker(s)) {
 			print_without_broker(q);
 			print_pause(relmq__seen_pause(q));
 			continue;
 		}
+
 		if (relmq__seen_partitioned(q))
 			print_partitions(q);
 		else
 			print_broker_queue(&q->work, q->consumers - q->work.consumers);
+
 		print_pause(relmq__seen_pause(q));
 		for (size_t i = 0; i < q->tier_count; i++)
 			print_broker_queue(&q->tiers[i], 0);
 		print_broker_queue(&q->parking, 0);
+
 		if (q->progress.deferred.count > 0) {
 			begin_deferred("  in message_deferred", &q->deferred);
 			(void) printf("\n");
@@ -343,6 +369,7 @@ static void print_outcomes(const relmq__report_counts *c)
 {
 	static const relmq_histogram none;
 	long long p99_ms = relmq__histogram_quantile_ms(&none, &c->latency, 0.99);
+
 	(void) printf("%llu done, %llu retried, %llu parked", (unsigned long long) c->done,
 	    (unsigned long long) c->retried, (unsigned long long) c->parked);
 	if (c->ids_reused > 0)
@@ -351,6 +378,7 @@ static void print_outcomes(const relmq__report_counts *c)
 		(void) printf(", 99%% within %lld ms", p99_ms);
 	else if (c->latency.count > 0)
 		(void) printf(", over 1%% later than a minute");
+
 	(void) printf("\n");
 }
 
@@ -363,12 +391,15 @@ static void print_hint(const char *lead, relmq__bottleneck_text hint)
 static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_report *q)
 {
 	char window[RELMQ__DURATION_SIZE];
+
 	relmq__cell_put(stdout, "  ", q->queue, ": ");
 	(void) printf("%zu reporting\n", q->live);
+
 	for (size_t i = 0; i < s->consumers.process_count; i++) {
 		const relmq__process_report *p = &s->consumers.processes[i];
 		if (!p->live || strcmp(p->queue, q->queue) != 0)
 			continue;
+
 		(void) printf("    process %lld", (long long) p->report.pid);
 		const char *state = p->report.subscribed ? "\n" : ", not subscribed\n";
 		relmq__cell_put(stdout, " on ", p->report.host,
@@ -376,8 +407,10 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 		if (p->report.wants.note[0] != '\0')
 			relmq__cell_put(stdout, "      ", p->report.wants.note, "\n");
 	}
+
 	print_hint("    bottleneck: ", relmq__bottleneck_say(s, q, ""));
 	print_hint("    batches: ", relmq__batches_say(q));
+
 	if (q->live > 0) {
 		relmq__duration_text(s->settings->alerts.window_ms, window);
 		(void) printf("    last %s: ", window);
@@ -385,6 +418,7 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 	}
 	(void) printf("    in all: ");
 	print_outcomes(&q->sum.total);
+
 	if (q->sum.failure.at_ms > 0) {
 		int64_t age_ms = s->clock_us / 1000 - q->sum.failure.at_ms;
 		(void) printf("    last failure, %s ago", relmq__age_of(age_ms / 1000).text);
@@ -430,10 +464,12 @@ static void print_check(const relmq__seen_check *c)
 		(void) printf("  no result yet\n");
 		return;
 	}
+
 	(void) printf(
 	    "  %s %s ago\n", c->differs ? "differed" : "no findings", relmq__age_of(c->age_us / 1000000).text);
 	line("rows expected", c->expected_rows);
 	line("rows found", c->found_rows);
+
 	for (int kind = 0; kind < RELMQ__CHECK_KINDS; kind++)
 		if (c->keys[kind] > 0)
 			line(relmq__seen_check_kinds[kind], c->keys[kind]);
@@ -448,6 +484,7 @@ static void print_versions(const relmq__snapshot *s)
 	(void) printf("\n");
 	if (!s->processes.part.known)
 		relmq__cell_put(stdout, "  there may be more: ", s->processes.part.why, "\n");
+
 	for (size_t i = 0; i < s->processes.count; i++) {
 		const relmq__seen_process *p = &s->processes.items[i];
 		begin_line(p->role, -1, relmq__seen_version(p));
@@ -458,6 +495,7 @@ static void print_versions(const relmq__snapshot *s)
 		print_amount((relmq__amount){ .count = p->log_dropped }, "log lines dropped");
 		(void) printf("\n");
 	}
+
 	if (s->schema.known && s->differences.additions >= 0 && s->differences.additions < relmq__additions.count) {
 		(void) printf("schema (relmq migrate applies the additions)\n");
 		line("additions missing", relmq__additions.count - s->differences.additions);
@@ -470,22 +508,27 @@ void relmq__status_print_state(const relmq__snapshot *s)
 		print_queues(s);
 		return;
 	}
+
 	print_outbox(s);
 	print_queues(s);
 	print_consumers(s);
 	if (s->settings->audit)
 		print_audit(s);
+
 	(void) printf("inbox\n");
 	line_inexact("done", s->counts.inbox[0], s->counts.inbox_is_estimated, "about");
 	line_inexact("processing", s->counts.inbox[1], s->counts.inbox_is_estimated, "at least");
+
 	(void) printf("%s\n", s->uses_lists ? "message_deferred" : "deferred");
 	line("messages", s->counts.deferred);
 	line(s->uses_lists ? "lists" : "keys held by them", s->counts.deferred_keys);
 	line_age("oldest", s->oldest_deferred_us);
+
 	(void) printf(
 	    "parked%s\n", relmq__without_broker(s) ? "" : ", in the table (relmq parked list has those at the broker)");
 	line("waiting", s->counts.parked[0]);
 	line("replaying", s->counts.parked[1]);
+
 	print_sagas(&s->sagas);
 	for (size_t i = 0; i < s->check_count; i++)
 		print_check(&s->checks[i]);

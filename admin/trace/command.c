@@ -24,6 +24,7 @@ static int read_request(trace_options *r, const relmq__args *a)
 	size_t count = a->operand_count;
 	for (size_t i = 0; i < a->option_count; i++)
 		count += strcmp(a->options[i].name, "--key") == 0;
+
 	*r = (trace_options){ key != NULL ? key : a->operands[0], key != NULL, relmq__args_has(a, "--json") };
 	if (count != 1)
 		return relmq__program_misuse("trace takes one ID, one PREFIX/ or --key KEY");
@@ -46,6 +47,7 @@ static void print_subject(const char *msg_id, const char *consumer, const char *
 static void print_text(const relmq__trace *t)
 {
 	bool proposes = false;
+
 	for (size_t i = 0; i < t->event_count; i++) {
 		const relmq__trace_event *e = &t->events[i];
 		relmq__trace_begin_line(e, 9);
@@ -54,8 +56,10 @@ static void print_text(const relmq__trace *t)
 	}
 	if (t->event_count > 0)
 		(void) printf("\n");
+
 	for (size_t i = 0; i < t->note_count; i++)
 		(void) printf("note: %s\n", t->notes[i]);
+
 	for (size_t i = 0; i < t->place_count; i++) {
 		const relmq__trace_place *p = &t->places[i];
 		(void) printf("now: ");
@@ -65,6 +69,7 @@ static void print_text(const relmq__trace *t)
 			(void) printf("     %s\n", p->command);
 		proposes = proposes || (p->command[0] != '\0' && p->service == NULL);
 	}
+
 	if (proposes && relmq__proposal_note()[0] != '\0')
 		(void) printf("note: %s\n", relmq__proposal_note());
 }
@@ -75,15 +80,18 @@ int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 	relmq__db db;
 	relmq__trace t = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	int status = read_request(&r, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&db, &err);
 	if (code == RELMQ_OK)
 		code = relmq__trace_read(&t, &db, s, r.what, r.by_key, &err);
 	relmq__db_close(&db);
+
 	if (code == RELMQ_OK) {
 		relmq__buf json = { 0 };
 		relmq__trace_ask_services(&t, s, r.what, r.by_key);
@@ -95,6 +103,7 @@ int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 		if ((r.json && !relmq__json_put(&json, stdout)) || t.failed)
 			code = relmq__fail_nomem(&err);
 	}
+
 	status = t.message_count + t.saga_count > 0 ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
 	relmq__trace_free(&t);
 	return code == RELMQ_OK ? status : relmq__program_fail("trace: %s", err.text);

@@ -45,23 +45,28 @@ static void add_place(relmq__buf *b, const relmq__trace_place *p, bool for_servi
 void relmq__trace_json(const relmq__trace *t, bool for_service, relmq__buf *b)
 {
 	const size_t max = for_service ? RELMQ__ANSWER_LINES : SIZE_MAX;
+
 	if (for_service)
 		relmq__answer_begin(b);
 	else
 		relmq__json_object(b, NULL);
 	relmq__json_uint(b, "messages", t->message_count);
 	relmq__json_bool(b, "more", t->more || t->event_count > max || t->place_count > max);
+
 	relmq__json_array(b, "events");
 	for (size_t i = 0; i < t->event_count && i < max; i++)
 		add_event(b, &t->events[i], for_service);
 	relmq__json_end_array(b);
+
 	relmq__json_array(b, "notes");
 	for (size_t i = 0; i < t->note_count && i < max; i++)
 		relmq__json_string(b, NULL, t->notes[i]);
 	relmq__json_end_array(b);
+
 	relmq__json_array(b, "now");
 	for (size_t i = 0; i < t->place_count && i < max; i++)
 		add_place(b, &t->places[i], for_service);
 	relmq__json_end_array(b);
+
 	relmq__json_end_object(b);
 }

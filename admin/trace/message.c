@@ -10,18 +10,22 @@
 static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
 {
 	relmq__trace_search *s = traced->search;
+
 	for (size_t i = 0; i < traced->question_count; i++) {
 		traced->questions[i].id = id->bytes;
 		traced->questions[i].id_len = id->len;
 	}
+
 	if (s->code == RELMQ_OK)
 		s->code = relmq__where_find(&s->finder, traced->questions, traced->question_count, false, s->err);
+
 	for (size_t i = 0; i < traced->question_count; i++) {
 		const struct offer *o = traced->offers, *end = traced->offers + traced->offer_count;
 		while (o < end && (o->question != i || o->state != traced->questions[i].state))
 			o++;
 		if (o == end)
 			continue;
+
 		relmq__trace_add_place(traced->trace, &o->place);
 		traced->trace->in_broker = traced->trace->in_broker || relmq__trace_asks_status(o->place.command);
 		traced->sent = false;
@@ -47,9 +51,11 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 	relmq__trace *t = s->trace;
 	size_t places_before = t->place_count;
 	relmq__traced traced = { .search = s, .trace = t };
+
 	traced.id = relmq__trace_printable(t, id->bytes, id->len);
 	traced.literal = relmq__trace_literal(t, id->bytes, id->len);
 	traced.operand = relmq__trace_operand(t, id->bytes, id->len);
+
 	if (s->finder.has_actions)
 		relmq__trace_actions(&traced);
 	relmq__trace_outbox(&traced);
@@ -62,6 +68,7 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 		read_sought(&traced);
 	if (traced.acted_on != NULL)
 		relmq__trace_offer_recorded(&traced);
+
 	choose_places(&traced, id);
 	if (traced.sent) {
 		place(&traced, "sent",
@@ -71,5 +78,6 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 		    RELMQ__TRACE_ASK_STATUS);
 		t->in_broker = true;
 	}
+
 	t->message_count += t->place_count > places_before;
 }

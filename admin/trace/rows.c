@@ -9,11 +9,14 @@ static const char *queue_of(const relmq__traced *traced)
 {
 	const relmq__queue_rows *rows = &traced->search->finder.queues;
 	const relmq__consumer_settings *configured = &traced->search->settings->consumer;
+
 	if (traced->queue[0] != '\0')
 		return traced->queue;
+
 	for (size_t i = 0; i < configured->queue_count; i++)
 		if (strcmp(configured->queues[i].name, traced->inbox) == 0)
 			return configured->queues[i].queue;
+
 	for (size_t i = 0; i < rows->count; i++)
 		if (strcmp(rows->all[i].inbox, traced->inbox) == 0)
 			return rows->all[i].queue;
@@ -42,9 +45,11 @@ void relmq__trace_offer(
 		i++;
 	if (i == CONSUMERS_MAX || traced->offer_count == OFFERS_MAX)
 		return;
+
 	if (i == traced->question_count)
 		traced->questions[traced->question_count++] =
 		    (relmq__where){ .queue = traced->queue, .inbox = traced->inbox };
+
 	const char *queue = relmq__trace_printable(traced->trace, queue_of(traced), strlen(queue_of(traced)));
 	traced->offers[traced->offer_count++] =
 	    (struct offer){ { traced->id, traced->consumer, state, what, command, "", NULL, queue }, is, i };
@@ -57,6 +62,7 @@ void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *tr
 		const char *named = traced->row[0][0] != '\0'
 		    ? traced->row[0]
 		    : relmq__finder_inbox(&traced->search->finder, traced->row[1]);
+
 		traced->lengths = mysql_fetch_lengths(res);
 		traced->queue = TEXT("%s", traced->row[1]);
 		traced->inbox = named != NULL ? TEXT("%s", named) : traced->queue;

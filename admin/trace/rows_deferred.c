@@ -13,6 +13,7 @@ static void offer_first_row(relmq__traced *traced, relmq__deferred_state state)
 	const char *name = relmq__deferred_state_names[state];
 	const char *command = state == RELMQ__DEFERRED_RETRYING ? relmq__trace_waiting(traced, "retry", traced->operand)
 	                                                        : RELMQ__TRACE_ASK_STATUS;
+
 	if (state == RELMQ__DEFERRED_SERVICE)
 		relmq__trace_offer(traced, RELMQ__IS_DEFERRED, name,
 		    TEXT("waits for the handler's service%s%s", traced->lengths[D_REASON] > 0 ? ", which failed: " : "",
@@ -34,6 +35,7 @@ static void read_deferred_row(relmq__traced *traced)
 	const relmq__deferred_state state = (relmq__deferred_state) number(traced, D_STATE);
 	const char *name = relmq__deferred_state_names[state], *key = text(traced, D_KEY),
 	           *first = text(traced, D_FIRST);
+
 	if (without_broker(traced) || number(traced, D_APPENDED) != 0)
 		event(traced, D_CREATED, "queued",
 		    strcmp(key, traced->id) != 0 ? TEXT("in message_deferred, with key %s", key)
@@ -41,6 +43,7 @@ static void read_deferred_row(relmq__traced *traced)
 	else
 		event(traced, D_CREATED, "held",
 		    TEXT("with key %s%s%s", key, traced->lengths[D_REASON] > 0 ? ": " : "", text(traced, D_REASON)));
+
 	if (state == RELMQ__DEFERRED_RUNNING)
 		relmq__trace_offer(traced, RELMQ__IS_DEFERRED, name,
 		    TEXT("is taken by a consumer; the lease ends %s", when(traced, D_NEXT)), "");

@@ -17,10 +17,12 @@ static void read_action_row(relmq__traced *traced)
 	const char *kind = text(traced, A_KIND), *end = number(traced, A_CUT_SHORT) != 0 ? ", which was cut short" : "";
 	if (number(traced, A_STATE) == RELMQ__ACTION_FAILED)
 		end = ", which did not complete";
+
 	event(traced, A_AT, "action",
 	    TEXT("%s by %s, in action %s%s%s%s%s", kind, text(traced, A_WHO), text(traced, A_ACTION), end,
 	        strcmp(kind, relmq__action_names[RELMQ__ACT_REDIRECT]) == 0 ? TEXT(" (%s)", text(traced, A_WHAT)) : "",
 	        traced->lengths[A_WHY] > 0 ? ": " : "", text(traced, A_WHY)));
+
 	traced->acted_on = traced->lengths[A_QUEUE] > 0 ? TEXT("%s", traced->row[A_QUEUE]) : traced->acted_on;
 	if (strcmp(kind, relmq__action_names[RELMQ__ACT_DROP]) == 0 && traced->drop_count < ROWS_MAX) {
 		traced->drops[traced->drop_count].queue = TEXT("%s", traced->row[A_QUEUE]);
@@ -46,10 +48,12 @@ static const char *import_command(const relmq__traced *traced)
 {
 	relmq__buf command = { 0 };
 	size_t i = traced->drop_count;
+
 	while (i > 0 && strcmp(traced->drops[i - 1].queue, traced->queue) != 0)
 		i--;
 	if (i == 0)
 		return "";
+
 	relmq__shell_mysql(&command, &traced->search->settings->mysql, &traced->search->db->hosts,
 	    " --default-character-set=utf8mb4 -BNr",
 	    TEXT("SELECT message FROM message_action WHERE id = %s", traced->drops[i - 1].row));
@@ -97,6 +101,7 @@ static void offer_retry(relmq__traced *traced)
 {
 	const char *next = TEXT("attempt %lld %s", (long long) number(traced, F_ATTEMPT) + 1, due(traced, F_STATE_AT));
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(traced->search->settings, traced->queue);
+
 	if (is_future(traced, F_STATE_AT))
 		relmq__trace_offer(traced, RELMQ__IS_RETRYING, "retrying",
 		    TEXT("waits for a retry in queue %s; %s", text(traced, F_QUEUE), next),
@@ -112,12 +117,14 @@ static void read_failure_row(relmq__traced *traced)
 {
 	const char *parking = without_broker(traced) ? "message_parked" : TEXT("%s.parked", text(traced, F_QUEUE));
 	bool in_table = without_broker(traced) || number(traced, F_IN_TABLE) != 0; /* the row there gives the events */
+
 	if (number(traced, F_FAILURES) > 1)
 		event(traced, F_FIRST_FAILED, "failed",
 		    TEXT("first of %s failures: %s", text(traced, F_FAILURES), text(traced, F_FIRST_REASON)));
 	if (number(traced, F_FAILURES) > 0) /* 0: a command has parked the message */
 		event(traced, F_FAILED, "failed",
 		    TEXT("attempt %s: %s", text(traced, F_ATTEMPT), text(traced, F_REASON)));
+
 	switch (number(traced, F_STATE)) {
 	case RELMQ__FAILURE_PARKED:
 		if (!in_table)
@@ -170,6 +177,7 @@ static void read_parked_row(relmq__traced *traced)
 {
 	const char *row = TEXT("row %s of message_parked", text(traced, P_ROW));
 	event(traced, P_PARKED, "parked", TEXT("in %s: %s", row, text(traced, P_REASON)));
+
 	if (traced->row[P_REPLAYED] != NULL) {
 		event(traced, P_REPLAYED, "replayed", TEXT("from %s", row));
 		relmq__trace_offer(traced, RELMQ__IS_REPLAYED, "replayed",

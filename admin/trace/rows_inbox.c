@@ -42,10 +42,12 @@ static void read_inbox_row(relmq__traced *traced)
 {
 	if (read_handlers_row(traced))
 		return;
+
 	if (strncmp(traced->row[I_OWNER], RELMQ__INBOX_REPLACED, strlen(RELMQ__INBOX_REPLACED)) == 0) {
 		read_replaced_row(traced);
 		return;
 	}
+
 	if (number(traced, I_STATE) == RELMQ__INBOX_DONE &&
 	    strcmp(text(traced, I_OWNER), RELMQ__INBOX_PREEMPTED) == 0) {
 		event(traced, I_PROCESSED, "preempted",
@@ -54,12 +56,14 @@ static void read_inbox_row(relmq__traced *traced)
 		    "will not run: a saga's undo has claimed its id, or it was erased", "");
 		return;
 	}
+
 	if (number(traced, I_STATE) == RELMQ__INBOX_DONE) {
 		event(traced, I_PROCESSED, "done", "the handler succeeded");
 		relmq__trace_offer(traced, RELMQ__IS_DONE, "done",
 		    TEXT("was done %s%s", when(traced, I_PROCESSED), remark_on_start(traced)), "");
 		return;
 	}
+
 	event(traced, I_CREATED, "started", "a handler got the message");
 	if (is_future(traced, I_LEASE))
 		relmq__trace_offer(traced, RELMQ__IS_RUNNING, "running",

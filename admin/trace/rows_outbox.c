@@ -24,11 +24,13 @@ static void place_behind(const relmq__traced *traced)
 	MYSQL_RES *res = relmq__trace_ask(traced->search,
 	    TEXT("SELECT IF(status = %d, 'failed', 'pending'), msg_id FROM message_outbox WHERE id = %s", RELMQ__FAILED,
 	        text(traced, O_HOLDER)));
+
 	MYSQL_ROW holder = res != NULL ? mysql_fetch_row(res) : NULL;
 	if (holder != NULL)
 		place(traced, "behind",
 		    TEXT("waits in the outbox behind the %s row %s of its key", holder[0], text(traced, O_HOLDER)),
 		    trace_command(traced, holder[1], mysql_fetch_lengths(res)[1]));
+
 	mysql_free_result(res);
 }
 
@@ -40,12 +42,14 @@ static void place_refused_row(const relmq__traced *traced, const char *state, co
 	bool abandoned = number(traced, O_STATUS) == RELMQ__ABANDONED;
 	const char *filters = TEXT(" --key %s --exchange %s --routing-key %s --msg-id %s", word(traced, O_KEY),
 	    word(traced, O_EXCHANGE), word(traced, O_ROUTING), word(traced, O_ID));
+
 	if (traced->row[O_ERROR] == NULL || !relmq__is_no_route(traced->row[O_ERROR]) || s->code != RELMQ_OK) {
 		place(traced, state, what,
 		    abandoned ? TEXT("relmq outbox retry --all --status abandoned%s", filters)
 		              : TEXT("relmq outbox retry %s", text(traced, O_ROW)));
 		return;
 	}
+
 	relmq__buf why = { 0 }, command = { 0 };
 	relmq__bindings bindings;
 	const relmq__no_route n = { s->settings, &s->finder.queues, &bindings, traced->row[O_EXCHANGE],
@@ -53,6 +57,7 @@ static void place_refused_row(const relmq__traced *traced, const char *state, co
 	s->code = relmq__bindings_read(s->db, s->settings, &bindings, s->err);
 	relmq__no_route_explain(&n, &why, &command);
 	relmq__bindings_free(&bindings);
+
 	const char *cause = relmq__trace_take(traced->trace, &why);
 	place(traced, state, TEXT("%s; %s", what, relmq__trace_printable(traced->trace, cause, strlen(cause))),
 	    command.len > 0 ? relmq__trace_take(traced->trace, &command)
@@ -63,6 +68,7 @@ static void read_outbox_row(relmq__traced *traced)
 {
 	const char *to =
 	    traced->lengths[O_EXCHANGE] > 0 ? TEXT("exchange %s, routing key", text(traced, O_EXCHANGE)) : "queue";
+
 	event(traced, O_CREATED, "written",
 	    TEXT("outbox row %s for %s %s%s%s", text(traced, O_ROW), to, text(traced, O_ROUTING),
 	        traced->lengths[O_KEY] > 0 ? ", key " : "", text(traced, O_KEY)));
@@ -70,6 +76,7 @@ static void read_outbox_row(relmq__traced *traced)
 	if (status == RELMQ__FAILED)
 		event(traced, O_UPDATED, "refused",
 		    TEXT("%s time(s): %s", text(traced, O_REFUSALS), text(traced, O_ERROR)));
+
 	if (traced->row[O_HOLDER] != NULL && traced->search->settings->publisher.ordering != RELMQ__ORDER_NONE) {
 		place_behind(traced);
 	} else if (status == RELMQ__SENT && strcmp(text(traced, O_ERROR), RELMQ__DROPPED_ERROR) == 0) {

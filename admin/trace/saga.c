@@ -36,6 +36,7 @@ static const char *event_text(relmq__trace *t, const json_t *entry)
 	relmq__saga_event event = RELMQ__SAGA_ON_START;
 	while (event <= RELMQ__SAGA_ON_UNDO && strcmp(name, relmq__saga_event_name(event)) != 0)
 		event++;
+
 	switch (event) {
 	case RELMQ__SAGA_ON_START:
 		return "the saga started";
@@ -62,10 +63,12 @@ static const char *event_text(relmq__trace *t, const json_t *entry)
 static const char *what_followed(relmq__trace *t, const json_t *entry)
 {
 	const char *sent = member(t, entry, "sent");
+
 	if (json_is_true(json_object_get(entry, "ignored")))
 		return "; this answer was not awaited";
 	if (strcmp(sent, "time-out") == 0)
 		return "; the time-out was itself late, so the wait begins again";
+
 	if (strcmp(sent, "done") == 0)
 		sent = "final message";
 	return sent[0] != '\0' ? TEXT("; %s sent to %s", sent, member(t, entry, "to")) : "";
@@ -108,6 +111,7 @@ static const char *where_it_stands(relmq__trace *t, const relmq__seen_saga *saga
 {
 	const char *state = relmq__saga_state_name(saga->state), *step = printable(t, saga->step);
 	const char *reason = bracketed(t, "", printable(t, saga->reason)), *age = distance(t, saga, saga->state_us);
+
 	if (saga->state == RELMQ__SAGA_STUCK && skip_was_tried(t, saga))
 		return TEXT("has been STUCK for %s, because the skip of %s is not confirmed; bring the participant back"
 		            " and skip again; only if it is gone for good, add --force",
@@ -118,8 +122,10 @@ static const char *where_it_stands(relmq__trace *t, const relmq__seen_saga *saga
 		    age, undo_of(t, step));
 	if (saga->state == RELMQ__SAGA_STUCK)
 		return TEXT("has been STUCK for %s; remove the cause, then retry %s", age, undo_of(t, step));
+
 	if (saga->due_us == 0)
 		return TEXT("has been %s for %s%s", state, age, reason);
+
 	const char *left = distance(t, saga, saga->due_us);
 	return TEXT("is %s%s and waits for %s; the time limit %s%s", state, reason,
 	    saga->state == RELMQ__SAGA_RUNNING ? TEXT("step %s", step) : undo_of(t, step),
@@ -139,8 +145,10 @@ static const char *what_helps(relmq__trace *t, const relmq__seen_saga *saga)
 void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga)
 {
 	const char *id = printable(t, saga->id), *name = printable(t, saga->name);
+
 	if (!json_is_array(saga->history))
 		relmq__trace_add_note(t, TEXT("the history of saga %s, id %s is damaged", name, id));
+
 	for (size_t i = 0; i < json_array_size(saga->history); i++) {
 		const json_t *entry = json_array_get(saga->history, i);
 		const char *text = TEXT("%s%s%s%s", event_text(t, entry), bracketed(t, "", member(t, entry, "reason")),
@@ -149,6 +157,7 @@ void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga)
 		    &(relmq__trace_event){ json_integer_value(json_object_get(entry, "at_us")), id, "",
 		        relmq__sagas_state_word(relmq__sagas_state_after(entry)), text, name, NULL });
 	}
+
 	relmq__trace_add_place(t,
 	    &(relmq__trace_place){ id, "", relmq__sagas_state_word(saga->state), where_it_stands(t, saga),
 	        what_helps(t, saga), .saga = name });

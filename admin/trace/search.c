@@ -38,8 +38,10 @@ static const char *next_consumer(relmq__trace_search *s, const char *after)
 	        " (SELECT consumer FROM message_deferred FORCE INDEX (msg_id) WHERE consumer > %s"
 	        " ORDER BY consumer LIMIT 1) ORDER BY consumer LIMIT 1",
 	        after, after));
+
 	MYSQL_ROW row = res != NULL ? mysql_fetch_row(res) : NULL;
 	const char *name = row != NULL ? relmq__trace_literal(s->trace, row[0], mysql_fetch_lengths(res)[0]) : NULL;
+
 	mysql_free_result(res);
 	return name;
 }
@@ -69,10 +71,12 @@ static void add_id(relmq__trace_search *s, const char *bytes, size_t len)
 	relmq__trace_id id = { .len = len };
 	if (len == 0 || len > RELMQ__TRACE_ID_MAX)
 		return;
+
 	memcpy(id.bytes, bytes, len);
 	for (size_t i = 0; i < s->id_count; i++)
 		if (compare_ids(&s->ids[i], &id) == 0)
 			return;
+
 	if (s->id_count < RELMQ__TRACE_MESSAGES_MAX)
 		s->ids[s->id_count++] = id;
 	else
@@ -86,6 +90,7 @@ static void add_ids(relmq__trace_search *s, const char *table, const char *index
 	        s->trace, "SELECT msg_id FROM %s FORCE INDEX (%s) WHERE %s LIMIT %d", table, index, where, LIMIT));
 	if (res == NULL)
 		return;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
 		add_id(s, row[0], mysql_fetch_lengths(res)[0]);
 	s->trace->more = s->trace->more || mysql_num_rows(res) == LIMIT;
@@ -98,6 +103,7 @@ static void find_by_prefix(relmq__trace_search *s, const char *stem, size_t len,
 {
 	relmq__trace *t = s->trace;
 	char prefix[RELMQ__TRACE_ID_MAX + 1];
+
 	memcpy(prefix, stem, len);
 	prefix[len] = separator;
 	const char *from = relmq__trace_literal(t, prefix, len + 1);
@@ -105,6 +111,7 @@ static void find_by_prefix(relmq__trace_search *s, const char *stem, size_t len,
 	const char *range =
 	    relmq__trace_format(t, "msg_id >= %s AND msg_id < %s", from, relmq__trace_literal(t, prefix, len + 1));
 	const char *ranges = relmq__trace_format(t, "consumer IN (%s) AND %s", s->consumers, range);
+
 	if (s->finder.has_failures)
 		add_ids(s, "message_failure", "msg_id", range);
 	add_ids(s, "message_parked", "msg_id", range);
@@ -131,6 +138,7 @@ static void find_by_key(relmq__trace_search *s, const char *what)
 {
 	relmq__trace *t = s->trace;
 	const char *key = relmq__trace_literal(t, what, strlen(what));
+
 	find_rows_of_key(s, key, RELMQ__FAILED, "ASC");
 	add_ids(s, "message_deferred", "PRIMARY",
 	    relmq__trace_format(t, "consumer IN (%s) AND business_key = %s", s->consumers, key));
@@ -138,6 +146,7 @@ static void find_by_key(relmq__trace_search *s, const char *what)
 		add_ids(s, "message_failure", "business_key",
 		    relmq__trace_format(t, "business_key = %s ORDER BY failed_at DESC", key));
 	add_ids(s, "message_parked", "business_key", relmq__trace_format(t, "business_key = %s ORDER BY id DESC", key));
+
 	find_rows_of_key(s, key, RELMQ__ABANDONED, "DESC");
 	find_rows_of_key(s, key, RELMQ__PENDING, "ASC");
 	find_rows_of_key(s, key, RELMQ__SCHEDULED, "ASC");
@@ -154,6 +163,7 @@ static bool ends_in_number(const char *id)
 void relmq__trace_find(relmq__trace_search *s, const char *what, bool by_key)
 {
 	size_t len = strlen(what);
+
 	find_consumers(s);
 	if (by_key) {
 		find_by_key(s, what);
@@ -165,6 +175,7 @@ void relmq__trace_find(relmq__trace_search *s, const char *what, bool by_key)
 		if (ends_in_number(what))
 			find_by_prefix(s, what, len, '.');
 	}
+
 	qsort(s->ids, s->id_count, sizeof(s->ids[0]), compare_ids);
 }
 
@@ -176,11 +187,13 @@ static const char *saga_ids(relmq__trace *t, const char *what)
 	const char *whole = relmq__trace_literal(t, what, len);
 	const char *beyond = relmq__trace_format(t, "%.*s%c", (int) len - 1, what, '/' + 1);
 	relmq__buf where = { 0 };
+
 	if (what[len - 1] == '/')
 		relmq__buf_addf(
 		    &where, "(id >= %s AND id < %s)", whole, relmq__trace_literal(t, beyond, strlen(beyond)));
 	else
 		relmq__buf_addf(&where, "id = %s", whole);
+
 	for (const char *slash = strchr(what, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
 		relmq__buf_addf(&where, " OR (id = %s AND name = %s)",
 		    relmq__trace_literal(t, what, (size_t) (slash - what)),
@@ -193,11 +206,13 @@ void relmq__trace_find_sagas(relmq__trace_search *s, const char *what, bool by_k
 	relmq__trace *t = s->trace;
 	relmq__sagas_query query = { "PRIMARY", saga_ids(t, what), "id, name", NULL, RELMQ__TRACE_SAGAS_MAX + 1, true };
 	bool readable = false;
+
 	if (by_key) {
 		query.index = "business_key";
 		query.where = relmq__trace_format(t, "business_key = %s", relmq__trace_literal(t, what, strlen(what)));
 		query.order = "business_key DESC, id DESC, name DESC";
 	}
+
 	if (s->code == RELMQ_OK)
 		s->code = relmq__schema_has(s->db, "message_saga", "state", &readable, s->err);
 	if (readable && !t->failed)

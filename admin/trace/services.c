@@ -29,6 +29,7 @@ static const char *word_of(
 {
 	char name[NAME_MAX_BYTES];
 	size_t len = 0;
+
 	while (*c != '\0' && len < sizeof(name)) {
 		bool is_hex = strncmp(c, "\\x", 2) == 0 && strspn(c + 2, "0123456789abcdef") >= 2;
 		long byte = is_hex ? strtol((const char[]){ c[2], c[3], '\0' }, NULL, 16) : ' ';
@@ -36,6 +37,7 @@ static const char *word_of(
 		name[len++] = (char) (is_escape ? byte : *c);
 		c += is_escape ? 4 : 1;
 	}
+
 	return len > 0 && *c == '\0' ? quote(t, name, len) : "";
 }
 
@@ -45,6 +47,7 @@ static const char *command_for(relmq__trace *t, const relmq__trace_place *p)
 {
 	const char *id = word_of(t, p->msg_id, relmq__trace_operand);
 	const char *queue = word_of(t, p->queue, relmq__trace_word), *saga = word_of(t, p->saga, relmq__trace_word);
+
 	if (id[0] == '\0')
 		return RELMQ__TRACE_ASK_STATUS;
 	if (saga[0] != '\0')
@@ -72,10 +75,12 @@ static void add_event(relmq__trace *t, const json_t *item, const char *service)
 		text_of(t, item, "consumer"), text_of(t, item, "event"),
 		sentence_of(t, relmq__answer_text(item, "text")), .saga = text_of(t, item, "saga"),
 		.service = service };
+
 	for (const relmq__trace_event *o = t->events; o < t->events + t->event_count; o++)
 		if (o->at_us == e.at_us && strcmp(o->msg_id, e.msg_id) == 0 && strcmp(o->name, e.name) == 0 &&
 		    strcmp(o->consumer, e.consumer) == 0 && o->service != service)
 			return;
+
 	relmq__trace_add_event(t, &e);
 }
 
@@ -85,8 +90,10 @@ static void add_place(relmq__trace *t, const json_t *item, const char *service)
 		sentence_of(t, relmq__answer_text(item, "text")), "", .saga = text_of(t, item, "saga"),
 		.service = service, .queue = text_of(t, item, "queue") };
 	bool is_new_message = p.saga[0] == '\0';
+
 	if (strcmp(p.state, "unknown") == 0)
 		return;
+
 	for (const relmq__trace_place *o = t->places; o < t->places + t->place_count; o++) {
 		if (strcmp(o->msg_id, p.msg_id) != 0 || strcmp(o->saga, p.saga) != 0 ||
 		    strcmp(o->state, "unknown") == 0)
@@ -95,6 +102,7 @@ static void add_place(relmq__trace *t, const json_t *item, const char *service)
 			return;
 		is_new_message = false;
 	}
+
 	t->message_count += is_new_message;
 	t->saga_count += p.saga[0] != '\0';
 	propose(t, &p, relmq__answer_text(item, "command"));
@@ -105,10 +113,12 @@ static void add_answer(relmq__trace *t, const relmq__service_answer *a)
 {
 	const json_t *item;
 	const char *service = relmq__trace_printable(t, a->service->name, strlen(a->service->name));
+
 	if (a->json == NULL)
 		relmq__trace_add_note(
 		    t, relmq__trace_format(t, "not known: service %s %s", service, sentence_of(t, a->why)));
 	t->more = t->more || relmq__answer_is(a->json, "more");
+
 	for (size_t i = 0; (item = relmq__answer_item(a->json, "events", i)) != NULL; i++)
 		add_event(t, item, service);
 	for (size_t i = 0; (item = relmq__answer_item(a->json, "now", i)) != NULL; i++)
@@ -131,15 +141,19 @@ void relmq__trace_ask_services(relmq__trace *t, const relmq__settings *s, const 
 {
 	relmq__service_answer answers[RELMQ__SERVICES_MAX];
 	relmq__buf form = { 0 };
+
 	if (s->service_count == 0)
 		return;
+
 	relmq__services_field(&form, by_key ? "key" : "id", what);
 	relmq__services_ask_all(answers, s, RELMQ__ASK_TRACE, &form);
 	relmq__buf_free(&form);
+
 	for (size_t i = 0; i < s->service_count; i++) {
 		add_answer(t, &answers[i]);
 		json_decref(answers[i].json);
 	}
+
 	size_t kept = 0;
 	bool in_broker = false;
 	for (size_t i = 0; i < t->place_count; i++) {
@@ -149,6 +163,7 @@ void relmq__trace_ask_services(relmq__trace *t, const relmq__settings *s, const 
 		in_broker = in_broker || relmq__trace_asks_status(p.command);
 		t->places[kept++] = p;
 	}
+
 	t->place_count = kept;
 	t->in_broker = t->in_broker && in_broker;
 }

@@ -22,14 +22,17 @@ const char *relmq__trace_format(relmq__trace *t, const char *fmt, ...)
 	va_start(args, fmt);
 	int len = vsnprintf(NULL, 0, fmt, args);
 	va_end(args);
+
 	struct relmq__trace_text *made = len >= 0 ? malloc(sizeof(*made) + (size_t) len + 1) : NULL;
 	if (made == NULL) {
 		t->failed = true;
 		return "";
 	}
+
 	va_start(args, fmt);
 	(void) vsnprintf(made->text, (size_t) len + 1, fmt, args);
 	va_end(args);
+
 	made->next = t->texts;
 	t->texts = made;
 	return made->text;
@@ -46,6 +49,7 @@ const char *relmq__trace_take(relmq__trace *t, relmq__buf *buf)
 const char *relmq__trace_printable(relmq__trace *t, const char *bytes, size_t len)
 {
 	relmq__buf out = { 0 };
+
 	for (size_t i = 0; i < len;) {
 		size_t width = relmq__utf8_width(bytes + i, len - i);
 		bool plain = relmq__utf8_plain(bytes + i, width);
@@ -55,6 +59,7 @@ const char *relmq__trace_printable(relmq__trace *t, const char *bytes, size_t le
 			relmq__buf_addf(&out, "\\x%02x", (unsigned) (unsigned char) bytes[i]);
 		i += plain ? width : 1;
 	}
+
 	return relmq__trace_take(t, &out);
 }
 
@@ -121,6 +126,7 @@ void relmq__trace_add_event(relmq__trace *t, const relmq__trace_event *event)
 	relmq__trace_event *events = grow(t, t->events, t->event_count, sizeof(*events));
 	if (events == NULL)
 		return;
+
 	size_t at = t->event_count++;
 	for (; at > 0 && events[at - 1].at_us > event->at_us; at--)
 		events[at] = events[at - 1];
@@ -133,9 +139,11 @@ void relmq__trace_add_place(relmq__trace *t, const relmq__trace_place *place)
 	relmq__trace_place *places = grow(t, t->places, t->place_count, sizeof(*places));
 	if (places == NULL)
 		return;
+
 	relmq__trace_place *added = &places[t->place_count++];
 	*added = *place;
 	t->places = places;
+
 	if (place->service == NULL) {
 		added->text = sentence(t, place->text);
 		added->command = relmq__trace_command(t, place->command);
@@ -158,6 +166,7 @@ void relmq__trace_free(relmq__trace *t)
 		free(t->texts);
 		t->texts = next;
 	}
+
 	free(t->events);
 	free(t->places);
 	free(t->notes);

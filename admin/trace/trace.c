@@ -19,6 +19,7 @@ static relmq_code begin(relmq__trace_search *s)
 {
 	s->msg_id_index = relmq__index_to_force(s->db, RELMQ__INDEX_MSG_ID);
 	relmq_code code = relmq__finder_open(&s->finder, s->db, s->settings, s->err);
+
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(s->db, "message_sought", "state", &s->has_sought, s->err);
 	if (code == RELMQ_OK)
@@ -32,11 +33,13 @@ static void add_sagas(relmq__trace_search *s, const char *what, bool by_key)
 {
 	relmq__sagas found = { 0 };
 	relmq__trace_find_sagas(s, what, by_key, &found);
+
 	for (size_t i = 0; i < found.count && i < RELMQ__TRACE_SAGAS_MAX; i++)
 		relmq__trace_saga(s->trace, &found.items[i]);
 	if (found.count > RELMQ__TRACE_SAGAS_MAX)
 		relmq__trace_add_note(s->trace,
 		    relmq__trace_format(s->trace, "only %d sagas are shown: trace one id", RELMQ__TRACE_SAGAS_MAX));
+
 	relmq__sagas_free(&found);
 }
 
@@ -46,10 +49,12 @@ static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s
 	relmq__retention shortest;
 	const relmq__unroutable_settings *u = &s->publisher.unroutable;
 	(void) !relmq__retention_read(db, s, "", &shortest, &ignored);
+
 	char kept[RELMQ__DURATION_SIZE];
 	relmq__trace_place place = { relmq__trace_printable(t, what, strlen(what)), "", "unknown",
 		"is the key of no waiting or failed message", RELMQ__TRACE_ASK_STATUS, .saga = "" };
 	relmq__duration_text(shortest.ms, kept);
+
 	if (!by_key)
 		place.text = relmq__trace_format(t, "is in no table: it was never committed%s%s",
 		    s->broker == RELMQ__BROKER_NONE ? ", or no queue wanted it"
@@ -57,6 +62,7 @@ static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s
 		        ? ", had no subscriber, or is in a queue or a handler"
 		        : ", is in a queue or a handler, or another program took it",
 		    shortest.ms > 0 ? relmq__trace_format(t, "; ids are forgotten after %s", kept) : "");
+
 	relmq__trace_add_place(t, &place);
 	t->in_broker = true;
 }
@@ -91,20 +97,25 @@ relmq_code relmq__trace_read(
 	*t = (relmq__trace){ 0 };
 	if (what[0] == '\0' || strlen(what) > RELMQ__TRACE_ID_MAX)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "an id or key has 1 to %d bytes", RELMQ__TRACE_ID_MAX);
+
 	relmq__trace_search search = { .trace = t, .db = db, .settings = s, .err = err };
 	search.code = begin(&search);
 	relmq__trace_find(&search, what, by_key);
 	search.few_keys = by_key || search.id_count <= FEW_MESSAGES;
+
 	add_sagas(&search, what, by_key);
 	for (size_t i = 0; i < search.id_count; i++)
 		relmq__trace_message(&search, &search.ids[i]);
 	add_pauses(t, &search.finder.queues);
 	relmq__finder_free(&search.finder);
+
 	if (search.code != RELMQ_OK)
 		return relmq__db_give_up(db, search.code);
+
 	if (t->message_count + t->saga_count == 0)
 		add_unknown(t, db, s, what, by_key);
 	add_notes(&search, by_key);
+
 	relmq_code code = relmq__db_finish(db, RELMQ_OK, err);
 	if (code == RELMQ_OK && t->in_broker)
 		code = relmq__layouts_read(db, &t->layouts, err);
@@ -120,6 +131,7 @@ static relmq_code count_queue(relmq__trace *t, relmq__conn *c, const char *queue
 	relmq_code code = relmq__queue_inspect(c, queue, &info, err);
 	if (code != RELMQ_OK && !relmq__queue_is_away(err))
 		return code;
+
 	if (code != RELMQ_OK && err->native == RELMQ__QUEUE_DOWN)
 		relmq__trace_add_note(
 		    t, relmq__trace_format(t, "queue %s is down, so its messages are not known", name));
@@ -136,14 +148,17 @@ static relmq_code count_ladder(relmq__trace *t, relmq__conn *c, const relmq__dlx
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq_code code = count_queue(t, c, q->queue, true, err);
+
 	for (size_t i = 0; i < q->tier_count && q->retry == RELMQ__RETRY_LADDER && code == RELMQ_OK; i++) {
 		relmq__ladder_tier_name(name, q->queue, q->tiers[i]);
 		code = count_queue(t, c, name, false, err);
 	}
+
 	for (unsigned i = 0; i < relmq__layouts_find(&t->layouts, q->queue)->highest && code == RELMQ_OK; i++) {
 		relmq__partition_name(name, q->queue, i);
 		code = count_queue(t, c, name, false, err);
 	}
+
 	relmq__ladder_parked_name(name, q->queue);
 	return code == RELMQ_OK ? count_queue(t, c, name, false, err) : code;
 }
@@ -152,11 +167,14 @@ void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s)
 {
 	relmq__conn conn = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	if (!t->in_broker || s->broker == RELMQ__BROKER_NONE || s->dlx.queue_count == 0)
 		return;
+
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq trace", &err);
 	for (size_t i = 0; i < s->dlx.queue_count && code == RELMQ_OK; i++)
 		code = count_ladder(t, &conn, &s->dlx.queues[i], &err);
+
 	if (code != RELMQ_OK)
 		relmq__trace_add_note(t,
 		    relmq__trace_format(

@@ -75,6 +75,7 @@ static relmq_code read_rows(const look *l, const char *isolation, MYSQL_RES **ou
 {
 	const source *s = l->source;
 	const int64_t *open = (const int64_t *) (const void *) s->open.data;
+
 	relmq__buf sql = { 0 };
 	relmq__buf_addf(&sql, "SELECT msg_id, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', %s)%s", time_column(s),
 	    s->failures ? ", state, attempt, business_key, reason" : "");
@@ -86,9 +87,11 @@ static relmq_code read_rows(const look *l, const char *isolation, MYSQL_RES **ou
 		add_range(&sql, s, " OR ", open[i], open[i]);
 	relmq__buf_addf(&sql, ")%s ORDER BY %s DESC LIMIT %d", s->failures ? "" : " AND " RELMQ__SQL_SUCCEEDED,
 	    time_column(s), RELMQ__FINISHED_MAX);
+
 	relmq_code code = relmq__db_runf(l->db, NULL, l->err, "SET SESSION TRANSACTION ISOLATION LEVEL %s", isolation);
 	if (code == RELMQ_OK)
 		code = relmq__db_ask(l->db, &sql, out, l->err);
+
 	relmq__buf_free(&sql);
 	return code;
 }
@@ -100,13 +103,16 @@ static relmq_code count_skipped(const look *l, int64_t to_us, int64_t *skipped)
 	const row_key *found = (const row_key *) (const void *) s->found.data;
 	int64_t from_us = later(s->floor_us, s->looked_us - OVERLAP_US);
 	from_us = to_us < from_us ? to_us : from_us; /* the rows of a slow statement are older than the last look */
+
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, "SELECT COUNT(*)");
 	add_from(&sql, s);
 	add_range(&sql, s, " AND ", from_us, to_us);
 	relmq_code code = relmq__db_number(l->db, 0, skipped, l->err, "%s", relmq__buf_text(&sql));
+
 	for (size_t i = 0; i < s->found.len / sizeof(*found); i++)
 		*skipped -= found[i].at_us >= from_us && found[i].at_us <= to_us;
+
 	relmq__buf_free(&sql);
 	return code;
 }
@@ -133,11 +139,13 @@ static void report(const source *s, MYSQL_ROW row, const unsigned long *lengths,
 {
 	relmq__finished f = { at_us, s->queue, "done", .id_len = lengths[ID] };
 	relmq__buf texts = { 0 };
+
 	relmq__buf_add(&texts, row[ID], lengths[ID] + 1);
 	if (s->failures) {
 		relmq__buf_add(&texts, row[KEY], lengths[KEY] + 1);
 		relmq__buf_add(&texts, row[REASON], lengths[REASON] + 1);
 	}
+
 	if (s->failures && !texts.failed) {
 		f.outcome = outcome_of(row[STATE]);
 		f.attempt = strtoll(row[ATTEMPT], NULL, 10);
@@ -146,6 +154,7 @@ static void report(const source *s, MYSQL_ROW row, const unsigned long *lengths,
 		f.reason = f.key + f.key_len + 1;
 	}
 	f.id = texts.data;
+
 	out->failed = out->failed || texts.failed;
 	relmq__buf_add(out, &f, sizeof(f));
 	if (out->failed)
@@ -158,6 +167,7 @@ static void report_new(look *l, MYSQL_RES *committed, relmq__buf *out)
 		row_key key = key_of(committed, row);
 		if (relmq__idset_has(&l->found, key.hash))
 			continue;
+
 		out->failed = out->failed || !relmq__idset_add(&l->found, key.hash);
 		relmq__buf_add(&l->source->found, &key, sizeof(key));
 		report(l->source, row, mysql_fetch_lengths(committed), key.at_us, out);
@@ -169,6 +179,7 @@ static void list_unreported(const look *l, MYSQL_RES *rows, relmq__buf *times)
 {
 	int64_t last_us = 0;
 	mysql_data_seek(rows, 0);
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL && times->len < OPEN_MAX * sizeof(last_us);) {
 		row_key key = key_of(rows, row);
 		if (key.at_us == last_us || relmq__idset_has(&l->found, key.hash))
@@ -224,19 +235,23 @@ static relmq_code read_twice(look *l, relmq__buf *out, int64_t *skipped)
 	source *s = l->source;
 	MYSQL_RES *written = NULL, *committed = NULL;
 	relmq__buf open = { 0 };
+
 	relmq_code code = read_rows(l, "READ UNCOMMITTED", &written);
 	if (code == RELMQ_OK)
 		list_unreported(l, written, &open);
+
 	if (code == RELMQ_OK && open.len > 0)
 		code = read_rows(l, "READ COMMITTED", &committed);
 	if (committed != NULL)
 		report_new(l, committed, out);
+
 	int64_t cut_us = later(cut_at(written), cut_at(committed));
 	/* If only the uncommitted result was cut at its LIMIT, the skipped rows cannot be counted yet, so the next look
 	 * reads this range again. */
 	bool goes_on = committed == NULL || cut_us == 0 || cut_at(committed) != 0;
 	if (code == RELMQ_OK && goes_on && cut_us >= s->floor_us)
 		code = count_skipped(l, cut_us, skipped);
+
 	if (code == RELMQ_OK && goes_on) {
 		keep_open_up_to(s, cut_us);
 		list_unreported(l, written, &s->open);
@@ -244,6 +259,7 @@ static relmq_code read_twice(look *l, relmq__buf *out, int64_t *skipped)
 		s->looked_us = l->now_us;
 		forget_old(s);
 	}
+
 	out->failed = out->failed || open.failed || s->open.failed || s->found.failed;
 	relmq__buf_free(&open);
 	mysql_free_result(written);
@@ -257,14 +273,17 @@ relmq_code relmq__finished_look(
 	const row_key *found = (const row_key *) (const void *) s->found.data;
 	size_t count = s->found.len / sizeof(*found);
 	look l = { s, db, now_us, .err = err };
+
 	*skipped = 0;
 	if (now_us < s->looked_us) { /* the clock has gone back */
 		s->looked_us = now_us;
 		s->floor_us = now_us < s->floor_us ? now_us : s->floor_us;
 	}
+
 	bool has_memory = relmq__idset_init(&l.found, count);
 	for (size_t i = 0; i < count && has_memory; i++)
 		has_memory = relmq__idset_add(&l.found, found[i].hash);
+
 	relmq_code code = has_memory ? read_twice(&l, out, skipped) : RELMQ_OK;
 	relmq__idset_free(&l.found);
 	return has_memory && !out->failed ? code : relmq__fail_nomem(err);

@@ -28,11 +28,13 @@ bool relmq__typed_message_next(const relmq__typed_message *m, relmq__export_reco
 	json_error_t why;
 	if (m->payload.len == 0)
 		return false;
+
 	const char *at = m->payload.data, *end = at + m->payload.len;
 	at = e->text != NULL ? e->text + e->len : at + relmq__utf8_bom(at, m->payload.len);
 	at += strspn(at, " \t\r\n[,]");
 	if (at == end)
 		return false;
+
 	json_t *record = json_loadb(at, (size_t) (end - at), JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, &why);
 	*e = (relmq__export_record){ at, (size_t) why.position, e->number + 1, "" };
 	if (record == NULL)
@@ -61,6 +63,7 @@ static int read_stream(relmq__typed_message *m, FILE *in, const char *command)
 	char part[READ_BYTES];
 	for (size_t n; !m->payload.failed && (n = fread(part, 1, sizeof(part), in)) > 0;)
 		relmq__buf_add(&m->payload, part, n);
+
 	if (ferror(in))
 		return relmq__program_misuse("%s: cannot read %s: %s", command, m->source, strerror(errno));
 	if (m->payload.failed)
@@ -80,6 +83,7 @@ static int read_file(relmq__typed_message *m, const char *path, const char *comm
 		    "%s: cannot open the file %.200s: %s; a payload that is no JSON object or array"
 		    " goes behind --text",
 		    command, path, strerror(errno));
+
 	m->source = path;
 	m->claims_json = ending != NULL && (strcasecmp(ending, ".json") == 0 || strcasecmp(ending, ".jsonl") == 0);
 	int status = read_stream(m, in, command);
@@ -91,14 +95,17 @@ static int read_payload(relmq__typed_message *m, const relmq__args *a)
 {
 	const char *command = a->command->name, *text = relmq__args_text(a, "--text");
 	*m = (relmq__typed_message){ .source = "the payload", .payload.max = PAYLOAD_MAX };
+
 	if (a->operand_count + (text != NULL) != 2 || a->operand_count == 0)
 		return relmq__program_misuse(
 		    "%s takes a QUEUE and one payload: JSON in quotes, a file, - or --text", command);
+
 	const char *given = text != NULL ? text : a->operands[1];
 	if (text != NULL || begins_like_json(given, strlen(given))) {
 		relmq__buf_adds(&m->payload, given);
 		return m->payload.failed ? relmq__program_fail("out of memory") : RELMQ__EXIT_OK;
 	}
+
 	if (strcmp(given, "-") != 0)
 		return read_file(m, given, command);
 	m->source = "standard input";
@@ -122,6 +129,7 @@ static int refuse_json(const relmq__typed_message *m, const char *command, const
 	json_t *parsed = json_loadb(m->msg.body, m->msg.body_len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &e);
 	bool explained = parsed == NULL && relmq__json_explain(m->msg.body, m->msg.body_len, &e);
 	json_decref(parsed);
+
 	if (explained)
 		return relmq__program_misuse(
 		    "%s: %s is not JSON: line %d: %s; %s", command, m->source, e.line, e.text, hint);
@@ -136,11 +144,13 @@ static int find_content_type(relmq__typed_message *m, const char *command)
 	const char *text = m->msg.body, *other = relmq__utf8_other_encoding(text, m->msg.body_len);
 	size_t bom = relmq__utf8_bom(text, m->msg.body_len), len = m->msg.body_len - bom;
 	bool has_wide_bom = len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
+
 	if (other != NULL && (m->claims_json || has_wide_bom))
 		return relmq__program_misuse(
 		    "%s: %s is %s text: save it as UTF-8; --content-type takes it as it is", command, m->source, other);
 	if (!m->claims_json && !begins_like_json(text + bom, len))
 		return RELMQ__EXIT_OK;
+
 	m->msg.body = text + bom;
 	m->msg.body_len = len;
 	m->msg.content_type = "application/json";
@@ -153,6 +163,7 @@ static void warn_of_near_json(const relmq__typed_message *m, const char *command
 {
 	char start[80], why[96];
 	const char *type = m->msg.content_type;
+
 	(void) snprintf(start, sizeof(start), "%.79s", m->payload.len > 0 ? m->payload.data : "");
 	bool is_near = type != NULL ? strstr(type, "json") != NULL && strstr(type, "ndjson") == NULL
 	                            : start[strspn(start, " \t\r\n'")] == '{' || strstr(start, "\":") != NULL;
@@ -166,13 +177,16 @@ static int read_headers(relmq__typed_message *m, const relmq__args *a)
 	for (size_t i = 0; i < a->option_count; i++)
 		if (strcmp(a->options[i].name, "--header") == 0)
 			relmq__buf_add(&m->header_texts, a->options[i].text, strlen(a->options[i].text) + 1);
+
 	m->msg.headers = m->headers = calloc(a->option_count + 1, sizeof(*m->headers));
 	if (m->headers == NULL || m->header_texts.failed)
 		return relmq__program_fail("out of memory");
+
 	for (size_t at = 0; at < m->header_texts.len;) {
 		char *name = m->header_texts.data + at, *equals = strchr(name, '=');
 		if (equals == NULL)
 			return relmq__program_misuse("%s: --header takes NAME=VALUE", a->command->name);
+
 		at += strlen(name) + 1;
 		*equals = '\0';
 		m->headers[m->msg.header_count++] = (relmq_header){ name, equals + 1 };
@@ -196,6 +210,7 @@ int relmq__typed_message_build(relmq__typed_message *m, const relmq__args *a)
 		.type = relmq__args_text(a, "--type"),
 		.correlation_id = relmq__args_text(a, "--correlation-id"),
 		.reply_to = relmq__args_text(a, "--reply-to") };
+
 	int status = read_headers(m, a);
 	if (status == RELMQ__EXIT_OK && m->msg.content_type == NULL && !relmq__args_has(a, "--text"))
 		status = find_content_type(m, a->command->name);

@@ -14,11 +14,13 @@ static relmq_code run_what_may_run(
 {
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; i < wanted->count && code == RELMQ_OK; i++) {
 		MYSQL_RES *rows = NULL;
 		relmq__buf_reset(&sql);
 		relmq__buf_add(
 		    &sql, wanted->sql.data + wanted->results[i].from, wanted->results[i].to - wanted->results[i].from);
+
 		code = relmq__db_ask(db, &sql, &rows, err);
 		mysql_free_result(rows);
 		if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT) {
@@ -26,8 +28,10 @@ static relmq_code run_what_may_run(
 			relmq__buf_adds(&sql, "SELECT 1 LIMIT 0");
 			code = RELMQ_OK;
 		}
+
 		(void) relmq__multi_query_add(out, &sql, RELMQ__MULTI_ROWS);
 	}
+
 	relmq__buf_free(&sql);
 	return code == RELMQ_OK ? relmq__multi_query_run(db, out, err) : code;
 }
@@ -37,12 +41,14 @@ relmq_code relmq__known_queues_read(relmq__known_queues *k, relmq__db *db, const
 	*k = (relmq__known_queues){ 0 };
 	size_t at = relmq__routes_ask(&k->multi, false);
 	relmq_code code = relmq__multi_query_run(db, &k->multi, err);
+
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT) {
 		relmq__multi_query wanted = k->multi;
 		k->multi = (relmq__multi_query){ 0 };
 		code = run_what_may_run(&k->multi, db, &wanted, err);
 		relmq__multi_query_free(&wanted);
 	}
+
 	if (code == RELMQ_OK && !relmq__routes_read(&k->routes, s, &k->multi, at))
 		return relmq__fail_nomem(err);
 	return code;
@@ -60,8 +66,10 @@ const char *relmq__known_queues_hint(const relmq__known_queues *k, const char *t
 	static char hint[400];
 	const relmq__routes *r = &k->routes;
 	relmq__nearest near = { .word = typed };
+
 	for (size_t i = 0; i < r->queue_count; i++)
 		relmq__nearest_offer(&near, r->queues[i].queue);
+
 	hint[0] = '\0';
 	if (near.best != NULL)
 		(void) snprintf(hint, sizeof(hint), "; did you mean %s?", near.best);

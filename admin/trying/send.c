@@ -22,12 +22,15 @@ static relmq_code ask_broker(const relmq__settings *s, const relmq__msg *m, bool
 {
 	relmq__conn conn = { 0 };
 	relmq__queue_info info;
+
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq send", err);
 	if (code != RELMQ_OK)
 		return code;
+
 	code = m->exchange.len > 0 ? relmq__exchange_inspect(&conn, m->exchange.bytes, err)
 	                           : relmq__queue_inspect(&conn, m->routing_key.bytes, &info, err);
 	relmq__conn_close(&conn, true);
+
 	*found = code == RELMQ_OK || err->native == AMQP_ACCESS_REFUSED || err->native == AMQP_RESOURCE_LOCKED ||
 	    err->native == RELMQ__QUEUE_DOWN;
 	return *found || err->native == AMQP_NOT_FOUND ? RELMQ_OK : code;
@@ -41,12 +44,14 @@ static int choose_queues(relmq__known_queues *k, const relmq__settings *s, const
 	relmq_error err = RELMQ_ERROR_INIT;
 	const relmq__msg m = { .exchange = amqp_cstring_bytes(msg->exchange != NULL ? msg->exchange : ""),
 		.routing_key = amqp_cstring_bytes(msg->routing_key) };
+
 	bool routed = relmq__routes_choose(&k->routes, &m) > 0, found = routed || force;
 	relmq_code code = found || s->broker == RELMQ__BROKER_NONE ? RELMQ_OK : ask_broker(s, &m, &found, &err);
 	if (found && !routed && !force && m.exchange.len > 0)
 		relmq__no_route_warn(stderr, s, &(relmq__bindings){ 0 }, msg->exchange, msg->routing_key);
 	if (found)
 		return RELMQ__EXIT_OK;
+
 	const char *hint = m.exchange.len == 0 ? relmq__known_queues_hint(k, msg->routing_key) : "";
 	if (m.exchange.len == 0)
 		(void) snprintf(why, sizeof(why), "there is no queue %s", msg->routing_key);
@@ -54,6 +59,7 @@ static int choose_queues(relmq__known_queues *k, const relmq__settings *s, const
 		relmq__routes_explain(&k->routes, &m, why, sizeof(why));
 	else
 		(void) snprintf(why, sizeof(why), "there is no exchange %s", msg->exchange);
+
 	if (code != RELMQ_OK)
 		(void) relmq__program_fail(
 		    "send: nothing was written, because relmq does not know %s, and cannot ask the"
@@ -70,11 +76,13 @@ static int choose_queues(relmq__known_queues *k, const relmq__settings *s, const
 static relmq_code write_message(relmq__db *db, const relmq_msg *msg, char id[RELMQ_ID_SIZE], relmq_error *err)
 {
 	relmq_outbox *writer = NULL;
+
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq_outbox_open(&writer, db->mysql, NULL, err);
 	if (code == RELMQ_OK)
 		code = relmq_outbox_add(writer, msg, id, err);
+
 	relmq_outbox_close(writer);
 	return relmq__db_finish(db, code, err);
 }
@@ -83,6 +91,7 @@ static void print_written(const relmq_msg *msg, const char *id)
 {
 	char delay[RELMQ__DURATION_SIZE];
 	bool to_exchange = msg->exchange != NULL && msg->exchange[0] != '\0';
+
 	(void) printf("wrote message ");
 	relmq__cell_print_whole(stdout, id, strlen(id));
 	(void) printf(to_exchange ? " for exchange " : " for queue ");
@@ -91,6 +100,7 @@ static void print_written(const relmq_msg *msg, const char *id)
 		(void) printf(", routing key ");
 	}
 	relmq__cell_print_whole(stdout, msg->routing_key, strlen(msg->routing_key));
+
 	relmq__duration_text(msg->delay_ms, delay);
 	(void) printf("%s%s\n", msg->delay_ms > 0 ? ", due in " : "", msg->delay_ms > 0 ? delay : "");
 	(void) fflush(stdout);
@@ -101,6 +111,7 @@ static int write_and_wait(relmq__wait *w, const relmq_msg *msg, const relmq__arg
 	char id[RELMQ_ID_SIZE] = "";
 	relmq__buf json = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code =
 	    relmq__db_number(w->db, 0, &w->written_us, &err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6))");
 	if (code == RELMQ_OK)
@@ -110,10 +121,12 @@ static int write_and_wait(relmq__wait *w, const relmq_msg *msg, const relmq__arg
 	if (code != RELMQ_OK)
 		return relmq__program_fail("send: nothing was written: %s%s", err.text,
 		    err.native == ER_NO_SUCH_TABLE ? "; run relmq setup" : "");
+
 	w->id = id;
 	w->json = relmq__args_has(a, "--json") ? &json : NULL;
 	if (w->json == NULL)
 		print_written(msg, id);
+
 	relmq__json_object(&json, NULL);
 	relmq__json_id(&json, "msg_id", id);
 	bool waits = relmq__args_has(a, "--wait") || relmq__args_has(a, "--timeout");
@@ -121,6 +134,7 @@ static int write_and_wait(relmq__wait *w, const relmq_msg *msg, const relmq__arg
 	relmq__json_end_object(&json);
 	if (w->json != NULL && !relmq__json_put(&json, stdout))
 		status = relmq__program_fail("send: the message is written, but memory ran out");
+
 	relmq__buf_free(&json);
 	w->id = NULL;
 	w->json = NULL;
@@ -134,13 +148,16 @@ static int send_message(const relmq__settings *s, const relmq_msg *msg, const re
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__wait w = { s, &db, &known.routes,
 		.timeout_ms = relmq__args_number(a, "--timeout", TIMEOUT_MS + msg->delay_ms) };
+
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = relmq__known_queues_read(&known, &db, s, &err);
+
 	int status = code == RELMQ_OK ? choose_queues(&known, s, msg, relmq__args_has(a, "--force"))
 	                              : relmq__program_fail("send: nothing was written: %s", err.text);
 	if (status == RELMQ__EXIT_OK)
 		status = write_and_wait(&w, msg, a);
+
 	relmq__known_queues_free(&known);
 	relmq__db_close(&db);
 	return status;
@@ -150,15 +167,18 @@ int relmq__admin_send(const relmq__settings *s, const relmq__args *a)
 {
 	relmq__typed_message m;
 	int status = relmq__typed_message_read(&m, a);
+
 	if (m.is_export)
 		status =
 		    relmq__program_misuse("send: %s is an export of parked messages, which relmq parked import takes;"
 		                          " --content-type sends it as a payload",
 		        m.source);
+
 	if (status == RELMQ__EXIT_OK)
 		status = relmq__typed_message_build(&m, a);
 	if (status == RELMQ__EXIT_OK)
 		status = send_message(s, &m.msg, a);
+
 	relmq__typed_message_free(&m);
 	return status;
 }

@@ -32,11 +32,13 @@ static void print_text(const tail *t, const relmq__finished *f)
 {
 	char at[RELMQ__TRACE_TIME_SIZE];
 	relmq__table line = { stdout, .columns = t->columns };
+
 	relmq__trace_time(f->at_us, at);
 	(void) printf("%s UTC  ", at);
 	relmq__table_text(&line, f->outcome);
 	relmq__table_text(&line, f->queue);
 	relmq__cell_print_whole(stdout, f->id, f->id_len);
+
 	if (f->reason != NULL) {
 		(void) printf("  attempt %lld: ", (long long) f->attempt);
 		relmq__cell_print_whole(stdout, f->reason, strlen(f->reason));
@@ -54,14 +56,17 @@ static void begin_json(relmq__buf *b, int64_t at_us, const char *queue)
 static void print_json(const relmq__finished *f)
 {
 	relmq__buf b = { 0 };
+
 	begin_json(&b, f->at_us, f->queue);
 	relmq__json_string(&b, "outcome", f->outcome);
 	relmq__json_idn(&b, "msg_id", f->id, f->id_len);
+
 	if (f->reason != NULL) {
 		relmq__json_idn(&b, "key", f->key_len > 0 ? f->key : NULL, f->key_len);
 		relmq__json_int(&b, "attempt", f->attempt);
 		relmq__json_string(&b, "reason", f->reason);
 	}
+
 	relmq__json_end_object(&b);
 	(void) relmq__json_put(&b, stdout);
 }
@@ -72,10 +77,12 @@ static void print_skipped(const tail *t, const relmq__finished_source *s, int64_
 	relmq__buf b = { 0 };
 	int len = snprintf(text, sizeof(text), "about %lld %s, which came too fast", (long long) count,
 	    s->failures ? "failures" : "done messages");
+
 	if (!t->json) {
 		print_text(t, &(relmq__finished){ s->floor_us, s->queue, "skipped", text, .id_len = (size_t) len });
 		return;
 	}
+
 	begin_json(&b, s->floor_us, s->queue);
 	relmq__json_string(&b, "outcome", "skipped");
 	relmq__json_int(&b, s->failures ? "failures" : "done", count);
@@ -101,19 +108,23 @@ static relmq_code look(tail *t, relmq_error *err)
 	relmq__buf found = { 0 };
 	int64_t now_us = 0, skipped = 0;
 	relmq_code code = RELMQ_OK;
+
 	if (t->db.mysql == NULL)
 		code = relmq__db_open_any(&t->db, &t->settings->mysql, LOCK_WAIT_S, false, err);
 	if (code == RELMQ_OK)
 		code = read_clock(t, &now_us, err);
+
 	for (size_t i = 0; i < t->count && code == RELMQ_OK; i++) {
 		code = relmq__finished_look(&t->sources[i], &t->db, now_us, &found, &skipped, err);
 		if (skipped > 0)
 			print_skipped(t, &t->sources[i], skipped);
 	}
+
 	relmq__finished *all = (relmq__finished *) (void *) found.data;
 	size_t count = found.len / sizeof(*all);
 	if (count > 0)
 		qsort(all, count, sizeof(*all), by_time);
+
 	for (size_t i = 0; i < count; i++) {
 		if (t->json)
 			print_json(&all[i]);
@@ -121,6 +132,7 @@ static relmq_code look(tail *t, relmq_error *err)
 			print_text(t, &all[i]);
 		free(all[i].id);
 	}
+
 	relmq__buf_free(&found);
 	return code;
 }
@@ -131,21 +143,25 @@ static int follow(tail *t, bool once)
 {
 	const volatile sig_atomic_t *stop = relmq__program_catch_stop();
 	struct pollfd output = { .fd = fileno(stdout) };
+
 	for (bool down = false; !*stop && output.revents == 0;) {
 		relmq_error err = RELMQ_ERROR_INIT;
 		int64_t began_ms = relmq__now_ms();
 		relmq_code code = look(t, &err);
 		int64_t took_ms = relmq__now_ms() - began_ms;
+
 		if (code != RELMQ_OK && (once || code != RELMQ_EDB || t->db.class == RELMQ__DB_PERMANENT))
 			return relmq__program_fail("tail: %s", err.text);
 		if (once || fflush(stdout) != 0)
 			break;
+
 		if (code != RELMQ_OK && !down)
 			(void) relmq__program_fail(
 			    "tail: %s; it goes on from here when the database is back", err.text);
 		down = code != RELMQ_OK;
 		if (down)
 			relmq__db_close(&t->db);
+
 		if (!*stop)
 			(void) poll(
 			    &output, 1, down || took_ms > OUTAGE_PAUSE_MS ? OUTAGE_PAUSE_MS : PAUSE_MS + (int) took_ms);
@@ -161,6 +177,7 @@ static int choose_queues(relmq__known_queues *k, const relmq__args *a)
 	relmq__routes *r = &k->routes;
 	for (size_t i = 0; i < r->queue_count; i++)
 		r->queues[i].chosen = a->operand_count == 0;
+
 	for (char **name = a->operands; *name != NULL; name++) {
 		size_t i = 0;
 		while (i < r->queue_count && strcmp(r->queues[i].queue, *name) != 0)
@@ -170,6 +187,7 @@ static int choose_queues(relmq__known_queues *k, const relmq__args *a)
 			    "tail: there is no queue %s%s", *name, relmq__known_queues_hint(k, *name));
 		r->queues[i].chosen = true;
 	}
+
 	if (r->queue_count == 0)
 		return relmq__program_misuse("tail: there is no queue: name one in consumer.queues");
 	return RELMQ__EXIT_OK;
@@ -192,12 +210,15 @@ static relmq_code add_sources(tail *t, const relmq__routes *r, int64_t since_ms,
 		code = read_clock(t, &now_us, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (!has_failures)
 		(void) relmq__program_fail("tail: failures are left out, because message_failure cannot be read");
+
 	t->count = 0;
 	t->sources = calloc(2 * r->queue_count, sizeof(*t->sources));
 	if (t->sources == NULL)
 		return relmq__fail_nomem(err);
+
 	int64_t from_us = since_ms < now_us / 1000 ? now_us - since_ms * 1000 : 1;
 	for (const relmq__route_queue *q = r->queues; q < r->queues + r->queue_count; q++) {
 		if (!q->chosen || has_source(t, q->consumer))
@@ -218,18 +239,22 @@ int relmq__admin_tail(const relmq__settings *s, const relmq__args *a)
 		.columns = { { "", 6, .whole = true }, { "", .whole = true }, { "", .open = true } } };
 	relmq__known_queues known = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__db_open_any(&t.db, &s->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&t.db, &err);
 	if (code == RELMQ_OK)
 		code = relmq__known_queues_read(&known, &t.db, s, &err);
+
 	int status = code == RELMQ_OK ? choose_queues(&known, a) : RELMQ__EXIT_FAILED;
 	if (status == RELMQ__EXIT_OK)
 		code = add_sources(&t, &known.routes, relmq__args_number(a, "--since", SINCE_MS), &err);
 	if (code != RELMQ_OK)
 		status = relmq__program_fail("tail: %s", err.text);
+
 	if (status == RELMQ__EXIT_OK)
 		status = follow(&t, relmq__args_has(a, "--once"));
+
 	for (size_t i = 0; i < t.count; i++)
 		relmq__finished_source_free(&t.sources[i]);
 	free(t.sources);

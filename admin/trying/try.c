@@ -52,11 +52,13 @@ static relmq_code read_parked(const try_job *r, relmq__buf *record, relmq_error 
 	relmq__catalog *catalog = relmq__catalog_new(r->settings);
 	if (catalog == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = relmq__db_open_any(&db, &r->settings->mysql, LOCK_WAIT_S, false, err);
 	if (code == RELMQ_OK)
 		code = relmq__catalog_open(catalog, &db, r->queue, 0, r->parked_id, &o, err);
 	if (code == RELMQ_OK && o.body.len < o.entry.size)
 		code = relmq__fail(err, RELMQ_ETOOBIG, 0, "it is too large: try the file of relmq parked export");
+
 	if (code == RELMQ_OK) {
 		relmq__json_object(record, NULL);
 		relmq__json_string(record, "id", r->parked_id);
@@ -65,6 +67,7 @@ static relmq_code read_parked(const try_job *r, relmq__buf *record, relmq_error 
 		relmq__json_base64(record, "body_base64", o.body.len > 0 ? o.body.data : "", o.body.len);
 		relmq__json_end_object(record);
 	}
+
 	relmq__opened_free(&o);
 	relmq__catalog_free(catalog);
 	relmq__db_close(&db);
@@ -77,10 +80,12 @@ static int try_parked(try_job *r, const relmq__typed_message *body)
 	char who[128];
 	relmq__action edit = { .who = who, .body = body->payload.data, .body_len = body->payload.len };
 	relmq__login_name(who, sizeof(who));
+
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__buf record = { 0 };
 	relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
 	int status = RELMQ__EXIT_OK;
+
 	if (read_parked(r, &record, &err) != RELMQ_OK)
 		status = relmq__program_fail(
 		    "try: cannot read the parked message %s of queue %s: %s", r->parked_id, r->queue, err.text);
@@ -88,6 +93,7 @@ static int try_parked(try_job *r, const relmq__typed_message *body)
 	    relmq__trial_run_parked(r->trial, record.data, record.len, &end, &err) != RELMQ_OK)
 		status = fail(&err);
 	r->ends[end]++;
+
 	relmq__buf_free(&record);
 	return status;
 }
@@ -111,6 +117,7 @@ static int check_export(const try_job *r, const relmq__typed_message *m)
 	size_t chosen = 0;
 	while (relmq__typed_message_next(m, &e))
 		chosen += is_chosen(r, &e);
+
 	if (e.wrong[0] != '\0')
 		return relmq__program_misuse("try: %s, message %zu: %s", m->source, e.number, e.wrong);
 	if (chosen == 0)
@@ -126,19 +133,23 @@ static int try_export(try_job *r, const relmq__typed_message *m)
 	relmq__export_record e = { 0 };
 	size_t tried = 0;
 	int status = check_export(r, m);
+
 	while (status == RELMQ__EXIT_OK && relmq__typed_message_next(m, &e)) {
 		relmq_error err = RELMQ_ERROR_INIT;
 		relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
 		if (!is_chosen(r, &e))
 			continue;
+
 		if (tried++ > 0)
 			(void) putchar('\n');
+
 		relmq_code code = relmq__trial_run_parked(r->trial, e.text, e.len, &end, &err);
 		if (code == RELMQ_EINVAL)
 			return relmq__program_misuse("try: %s, message %zu: %s", m->source, e.number, err.text);
 		status = code == RELMQ_OK ? status : fail(&err);
 		r->ends[end]++;
 	}
+
 	if (status == RELMQ__EXIT_OK && e.number > 1 && r->parked_id == NULL)
 		(void) printf("\n%zu messages: %zu done, %zu failed, %zu without an outcome, %zu of other queues\n",
 		    e.number, r->ends[RELMQ__TRIAL_DONE], r->ends[RELMQ__TRIAL_FAILED],
@@ -153,6 +164,7 @@ static int try_messages(try_job *r, const relmq__args *a)
 	relmq__typed_message m = { 0 };
 	bool as_it_is = r->parked_id != NULL && a->operand_count == 1;
 	int status = as_it_is ? RELMQ__EXIT_OK : relmq__typed_message_read(&m, a);
+
 	bool is_parked = m.is_export || r->parked_id != NULL;
 	const char *option = relmq__typed_message_option(a);
 	if (status == RELMQ__EXIT_OK && is_parked && option != NULL)
@@ -161,6 +173,7 @@ static int try_messages(try_job *r, const relmq__args *a)
 		status = m.is_export ? try_export(r, &m) : try_parked(r, &m);
 	else if (status == RELMQ__EXIT_OK)
 		status = try_typed(r, &m, a);
+
 	relmq__typed_message_free(&m);
 	if (status != RELMQ__EXIT_OK)
 		return status;
@@ -175,9 +188,11 @@ int relmq__admin_try(const relmq__settings *s, const relmq__args *a)
 	relmq_error err = RELMQ_ERROR_INIT;
 	if (r.queue == NULL)
 		return relmq__program_misuse("try takes a QUEUE, and a payload or --parked ID");
+
 	const relmq__consumer_queue *queue = relmq__settings_consumed(s, r.queue);
 	if (queue == NULL) /* program/mistyped.h adds a similar name */
 		return relmq__program_misuse("try: consumer.queues has no queue %s", r.queue);
+
 	int status =
 	    relmq__trial_open(&r.trial, s, queue, r.calls, &err) == RELMQ_OK ? try_messages(&r, a) : fail(&err);
 	if (r.calls && r.parked_id != NULL && r.ends[RELMQ__TRIAL_DONE] > 0 &&

@@ -90,11 +90,13 @@ static bool find_in_outbox(look *l, leg *out)
 	const relmq__trace_place *p = place_at(l, "");
 	if (p == NULL || event_since(l, "", "written") == NULL || event_since(l, "", "sent") != NULL)
 		return false;
+
 	const relmq__trace_event *why = event_since(l, "", p->state);
 	*out = (leg){ "", is(p->state, "abandoned") || is(p->state, "dropped") ? FAILED : WAITING, p->text, p->command,
 		p->state };
 	if (why != NULL)
 		out->text = TEXT("%s: %s", p->text, why->text);
+
 	if (out->outcome == WAITING && l->relays == 0)
 		*out = (leg){ "", WAITING, "no relay runs", relmq__trace_command(&l->trace, "relmq run"), "no relay" };
 	return true;
@@ -125,18 +127,21 @@ static leg leg_to(look *l, const char *queue, const char *consumer)
 	const relmq__trace_event *failure = event_since(l, consumer, "failed");
 	leg out = { queue, WAITING, "is in the queue, or a handler has it", "", "sent" };
 	failure = failure != NULL ? failure : event_since(l, consumer, "parked");
+
 	if (p != NULL && is(p->state, "done")) {
 		const relmq__trace_event *done = event_since(l, consumer, "done");
 		return (leg){ queue, DONE, done != NULL ? "done" : "a duplicate: this id was done before", "", "" };
 	}
 	if (p != NULL && (is(p->state, "preempted") || is(p->state, "replaced")))
 		return (leg){ queue, FAILED, p->text, p->command, "" };
+
 	bool has_ended = p != NULL && (is(p->state, "parked") || is(p->state, "answered") || is(p->state, "dropped"));
 	if (p != NULL && failure != NULL)
 		out = (leg){ queue, has_ended ? FAILED : WAITING, TEXT("%s; it %s", failure->text, p->text), p->command,
 			failure->text };
 	else if (p != NULL && !has_ended)
 		out = (leg){ queue, WAITING, p->text, p->command, p->state };
+
 	if (out.outcome == WAITING)
 		explain_queue(l, &out);
 	return out;
@@ -150,12 +155,14 @@ static void find_legs(look *l)
 		l->count = 1;
 		return;
 	}
+
 	for (const relmq__route_queue *q = r->queues; q < r->queues + r->queue_count; q++) {
 		const char *consumer = printable(l, q->consumer);
 		if (q->chosen || event_since(l, consumer, "done") != NULL ||
 		    event_since(l, consumer, "failed") != NULL || event_since(l, consumer, "started") != NULL)
 			l->legs[l->count++] = leg_to(l, printable(l, q->queue), consumer);
 	}
+
 	if (l->count == 0)
 		l->legs[l->count++] =
 		    (leg){ "", WAITING, "was sent, and no consumer of this database has had it", "", "sent" };
@@ -188,12 +195,14 @@ static bool take_look(look *l, const relmq__wait *w)
 	relmq_error err = RELMQ_ERROR_INIT;
 	*l = (look){ .wait = w, .legs = calloc(w->routes->queue_count + 1, sizeof(leg)) };
 	relmq_code code = RELMQ_OK;
+
 	if (w->db->mysql == NULL)
 		code = relmq__db_open_any(w->db, &w->settings->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)
 		code = relmq__trace_read(&l->trace, w->db, w->settings, w->id, false, &err);
 	if (l->legs == NULL)
 		return false;
+
 	if (code != RELMQ_OK) {
 		outcome next = w->db->class == RELMQ__DB_PERMANENT ? FAILED : WAITING;
 		l->legs[l->count++] =
@@ -201,6 +210,7 @@ static bool take_look(look *l, const relmq__wait *w)
 		relmq__db_close(w->db);
 		return !l->trace.failed;
 	}
+
 	l->id = printable(l, w->id);
 	read_causes(l);
 	find_legs(l);
@@ -225,6 +235,7 @@ static void tell_news(const look *l, relmq__idset *told, bool with_waits)
 		    relmq__hash(g->queue, strlen(g->queue)) * 31 + relmq__hash(g->cause, strlen(g->cause)) + g->outcome;
 		if (relmq__idset_has(told, news) || (g->outcome == WAITING ? !with_waits : l->wait->json != NULL))
 			continue;
+
 		(void) relmq__idset_add(told, news);
 		print_leg(g->outcome == WAITING ? stderr : stdout, g->outcome == WAITING ? "waiting for " : "", g);
 	}
@@ -242,6 +253,7 @@ static void add_json(relmq__buf *b, const look *l, outcome whole)
 {
 	relmq__json_string(b, "outcome", outcome_names[whole]);
 	relmq__json_array(b, "queues");
+
 	for (const leg *g = l->legs; g < l->legs + l->count; g++) {
 		relmq__json_object(b, NULL);
 		relmq__json_string(b, "queue", g->queue[0] != '\0' ? g->queue : NULL);
@@ -258,10 +270,12 @@ static int conclude(look *l)
 	outcome whole = count_of(l, FAILED) > 0 && !is_unknown ? FAILED
 	    : count_of(l, DONE) == l->count                    ? DONE
 	                                                       : WAITING;
+
 	if (l->wait->json != NULL)
 		add_json(l->wait->json, l, whole);
 	if (whole != WAITING)
 		return whole == DONE ? RELMQ__EXIT_OK : RELMQ__EXIT_MESSAGE_FAILED;
+
 	(void) relmq__program_fail(
 	    "send: the message is written, and has no outcome yet; follow it with `relmq trace%s`",
 	    relmq__shell_last(l->wait->id).text);
@@ -274,11 +288,14 @@ int relmq__wait_for_message(const relmq__wait *w)
 	int64_t began_ms = relmq__now_ms();
 	relmq__idset told;
 	int status = relmq__idset_init(&told, 0) ? -1 : relmq__program_fail("out of memory");
+
 	for (int64_t pause_ms = FIRST_PAUSE_MS; status < 0; pause_ms = relmq__earlier(pause_ms * 3 / 2, PAUSE_MAX_MS)) {
 		look l;
 		(void) poll(NULL, 0, (int) pause_ms);
+
 		int64_t waited_ms = relmq__now_ms() - began_ms;
 		bool is_last = waited_ms >= w->timeout_ms || *stop;
+
 		if (take_look(&l, w)) {
 			tell_news(&l, &told, is_last || waited_ms >= QUIET_MS);
 			status = is_last || count_of(&l, WAITING) == 0 ? conclude(&l) : -1;
@@ -287,6 +304,7 @@ int relmq__wait_for_message(const relmq__wait *w)
 		}
 		free_look(&l);
 	}
+
 	relmq__idset_free(&told);
 	return status;
 }

@@ -36,6 +36,7 @@ static void print_json(job *j, const relmq__waiter *w)
 {
 	const bool runs = w->state == RELMQ__DEFERRED_RUNNING;
 	relmq__buf b = { 0 };
+
 	relmq__json_object(&b, NULL);
 	relmq__json_id(&b, "queue", j->queue.queue);
 	relmq__json_idn(&b, "id", w->id, w->id_len);
@@ -47,6 +48,7 @@ static void print_json(job *j, const relmq__waiter *w)
 	relmq__json_id(&b, "holder", w->holder[0] != '\0' ? w->holder : NULL);
 	relmq__json_string(&b, "reason", w->reason);
 	relmq__json_end_object(&b);
+
 	j->chosen.failed = !relmq__json_put(&b, stdout) || j->chosen.failed;
 }
 
@@ -62,11 +64,13 @@ static void print_text(job *j, const relmq__waiter *w)
 {
 	static const char *const names[] = { "queue", "id", "state", "attempts", "due", "key", "waits for", "reason" };
 	char span[RELMQ__AGE_SIZE], due[40] = "-", attempts[24], awaits[300];
+
 	relmq__age_text(llabs(w->in_ms) / 1000, span);
 	if (w->at_us != 0)
 		(void) snprintf(due, sizeof(due), w->in_ms > 0 ? "in %s" : "%s ago", span);
 	(void) snprintf(attempts, sizeof(attempts), "%lld", (long long) w->attempts);
 	(void) snprintf(awaits, sizeof(awaits), "%s%s", relmq__waiter_awaits(&j->queue, w), w->holder);
+
 	const char *cells[] = { j->queue.queue, w->id, relmq__deferred_state_names[w->state], attempts, due, w->key,
 		awaits, w->reason };
 	for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]); i++) {
@@ -83,16 +87,20 @@ static void take(void *arg, const relmq__waiter *w)
 	job *j = arg;
 	const bool changes = j->kind != RELMQ__ACT_KINDS;
 	const char *refusal = changes ? relmq__waiter_refusal(w, j->kind) : NULL;
+
 	if (j->filter.id_count > 0 && !relmq__idset_add(&j->found, relmq__waiting_handle(w->id, w->id_len)))
 		j->chosen.failed = true;
 	if (refusal != NULL && (j->filter.id_count > 0 || (w->name.handle == 0 && w->failed)))
 		j->failed = relmq__program_fail("message %s %s%s", w->id, refusal, w->holder) != RELMQ__EXIT_OK;
+
 	j->more = j->more || (!changes && (int64_t) j->count + 1 == j->filter.limit);
 	if (refusal != NULL || j->more)
 		return;
+
 	relmq__buf_add(&j->chosen, &w->name, sizeof(w->name));
 	if (j->count++ >= SHOWN && changes)
 		return;
+
 	if (relmq__args_has(j->args, "--json"))
 		print_json(j, w);
 	else if (!relmq__args_has(j->args, "--payload"))
@@ -107,6 +115,7 @@ static relmq_code show(job *j, relmq__chosen name)
 	relmq_code code = name.handle != 0
 	    ? relmq__waiting_open(&j->queue, name, &m, &j->err)
 	    : relmq__fail(&j->err, RELMQ_EINVAL, 0, "its payload cannot be read: a consumer or the work queue has it");
+
 	if (code == RELMQ_OK && !relmq__args_has(j->args, "--payload")) {
 		print_field("properties", m.properties.data, m.properties.len);
 		print_field("headers", m.headers.data, m.headers.len);
@@ -117,6 +126,7 @@ static relmq_code show(job *j, relmq__chosen name)
 	} else if (code == RELMQ_OK && m.body.len > 0) {
 		(void) fwrite(m.body.data, 1, m.body.len, stdout);
 	}
+
 	relmq__opened_free(&m);
 	return code;
 }
@@ -125,12 +135,15 @@ static relmq_code change(job *j, relmq__chosen *chosen, size_t count)
 {
 	relmq__command_action c;
 	relmq__command_action_init(&c, j->kind, relmq__args_text(j->args, "--why"), j->args);
+
 	c.record.db = j->queue.db;
 	c.record.subject = j->queue.queue;
 	c.record.total = count;
 	j->queue.stop = relmq__program_catch_stop();
+
 	relmq_code code = relmq__waiting_change(&j->queue, &c.record, chosen, count, &j->err);
 	j->done += c.record.done;
+
 	(void) relmq__command_action_end(&c,
 	    code == RELMQ_OK && c.record.done == count ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED,
 	    code != RELMQ_OK ? &j->err : NULL);
@@ -143,10 +156,12 @@ static relmq_code run_queue(job *j)
 	relmq__buf_reset(&j->chosen);
 	relmq_code code = relmq__waiting_each(&j->queue, &j->filter, take, j, &j->err);
 	relmq__chosen *chosen = (void *) j->chosen.data;
+
 	if (code != RELMQ_OK || j->chosen.failed)
 		return code != RELMQ_OK ? code : relmq__fail_nomem(&j->err);
 	if (j->chosen.len == 0)
 		return RELMQ_OK;
+
 	return j->shows ? show(j, chosen[0]) : j->acts ? change(j, chosen, j->chosen.len / sizeof(*chosen)) : RELMQ_OK;
 }
 
@@ -155,6 +170,7 @@ static relmq_code run_queues(job *j, const relmq__settings *s, relmq__db *db)
 	relmq__finder finder;
 	const char *only = relmq__args_text(j->args, "--queue");
 	relmq_code code = relmq__finder_open(&finder, db, s, &j->err);
+
 	if (code == RELMQ_OK && only != NULL)
 		code = relmq__waiting_queue_of(&finder, only, 0, &j->queue)
 		    ? run_queue(j)
@@ -162,6 +178,7 @@ static relmq_code run_queues(job *j, const relmq__settings *s, relmq__db *db)
 	for (size_t i = 0;
 	     code == RELMQ_OK && only == NULL && !j->more && relmq__waiting_queue_of(&finder, NULL, i, &j->queue); i++)
 		code = run_queue(j);
+
 	relmq__finder_free(&finder);
 	return code;
 }
@@ -172,6 +189,7 @@ static int sum_up(job *j, relmq_code code)
 {
 	const unsigned long long count = j->count, done = j->done;
 	const char *verb = j->kind == RELMQ__ACT_PARK ? "parked" : "retried";
+
 	if (j->acts && (code == RELMQ_OK || done > 0))
 		(void) printf("%llu message(s) %s\n", done, verb);
 	else if (code == RELMQ_OK && j->kind != RELMQ__ACT_KINDS)
@@ -180,14 +198,17 @@ static int sum_up(job *j, relmq_code code)
 		(void) printf(
 		    "%llu message(s)%s\n", count, j->more ? ", and there are more: --limit N shows more" : "");
 	(void) fflush(stdout);
+
 	if (code != RELMQ_OK) {
 		int status = relmq__program_fail("waiting %s: %s", j->args->subcommand->name, j->err.text);
 		return j->queue.stop != NULL && *j->queue.stop ? RELMQ__EXIT_STOPPED : status;
 	}
+
 	for (char *const *id = j->filter.ids; *id != NULL && !j->more; id++)
 		if (!relmq__idset_has(&j->found, relmq__waiting_handle(*id, strlen(*id))))
 			j->failed = relmq__program_fail("no waiting message %s matches: relmq trace says where it is",
 			                *id) != RELMQ__EXIT_OK;
+
 	if (j->acts && done < count)
 		return relmq__program_fail(
 		    "%llu left out: they have moved on, or a consumer has their key; try again, or"
@@ -207,20 +228,24 @@ int relmq__admin_waiting(const relmq__settings *s, const relmq__args *a)
 		                                  : RELMQ__ACT_KINDS,
 		.shows = strcmp(verb, "show") == 0, .acts = relmq__args_has(a, "--yes"),
 		.table = { stdout, .columns = columns } };
+
 	relmq__waiting_filter *f = &j.filter;
 	f->states = relmq__args_has(a, "--state") ? 1U << relmq__args_number(a, "--state", 0) : 0;
 	f->limit = j.kind == RELMQ__ACT_KINDS ? relmq__args_number(a, "--limit", SHOWN) + 1 : INT64_MAX;
 	f->only_first = j.kind == RELMQ__ACT_RETRY_NOW && f->id_count == 0;
+
 	if (j.shows && f->id_count != 1)
 		return relmq__program_misuse("waiting show takes one id");
 	if (j.kind != RELMQ__ACT_KINDS && f->id_count == 0 && f->key == NULL && f->reason == NULL && f->states == 0 &&
 	    !relmq__args_has(a, "--all"))
 		return relmq__program_misuse("waiting %s takes ids, --key, --reason, --state or --all", verb);
+
 	relmq__db db;
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, j.acts, &j.err);
 	if (code == RELMQ_OK)
 		code = relmq__idset_init(&j.found, 0) ? relmq__schema_check(&db, &j.err) : relmq__fail_nomem(&j.err);
 	int status = sum_up(&j, code == RELMQ_OK ? run_queues(&j, s, &db) : code);
+
 	relmq__db_close(&db);
 	relmq__idset_free(&j.found);
 	relmq__buf_free(&j.chosen);

@@ -25,14 +25,17 @@ bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t in
 	const relmq__dlx_settings *x = &f->settings->dlx;
 	if (name == NULL && index >= (x->queue_count > 0 ? x->queue_count : f->queues.count))
 		return false;
+
 	if (name == NULL)
 		name = x->queue_count > 0 ? x->queues[index].queue : f->queues.all[index].queue;
 	const relmq__queue_row *row = relmq__queue_rows_find(&f->queues, name);
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(f->settings, name);
 	const char *inbox = relmq__finder_inbox(f, name);
+
 	*q = (relmq__waiting_queue){ f->settings, f->db, name, inbox != NULL ? inbox : name,
 		.native = ladder != NULL && ladder->retry == RELMQ__RETRY_NATIVE,
 		.paused = row != NULL && row->pause.since_us != 0 };
+
 	if (row != NULL && row->tiers[0] != '\0')
 		(void) snprintf(q->tiers, sizeof(q->tiers), "%s", row->tiers);
 	else
@@ -61,6 +64,7 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 	                  " FROM message_inbox%s WHERE consumer = %s:bytes",
 	    RELMQ__DEFERRED_RUNNING, f->id_count > 0 ? "" : " IGNORE INDEX (PRIMARY)", inbox);
 	add_ids(sql, "msg_id", f);
+
 	relmq__sql_addf(sql,
 	    " AND processed_at IS NOT NULL ORDER BY processed_at DESC LIMIT %d) n STRAIGHT_JOIN message_inbox i"
 	    " FORCE INDEX (PRIMARY) ON i.consumer = n.consumer AND i.msg_id = n.msg_id%s WHERE " IS_OPEN
@@ -96,10 +100,12 @@ static const char *select_rows(
 	    US("CASE WHEN " IS_OPEN " THEN i.processed_at WHEN f.position = d.position AND NOT (" IS_LEASED ")"
 	       " THEN d.next_attempt_at END"),
 	    HAS_FAILED, RELMQ__BORN_US("d.created_at"), US("NOW(6)"));
+
 	relmq__sql_addf(sql,
 	    " FROM message_deferred d FORCE INDEX (%s)" RELMQ__SQL_JOIN_FIRST_ROW RELMQ__SQL_JOIN_INBOX
 	    "%s WHERE d.consumer = %s:bytes AND d.next_attempt_at IS %s AND " RELMQ__SQL_IS_NOT_DONE,
 	    f->id_count > 0 ? "msg_id" : index, JOIN("failure", "m", "d"), inbox, first ? "NOT NULL" : "NULL");
+
 	add_ids(sql, "d.msg_id", f);
 	if (f->key != NULL)
 		relmq__sql_addf(sql, " AND (d.business_key = %s:bytes%s)", f->key, first ? " OR " HAS_FAILED : "");
@@ -112,6 +118,7 @@ static void build(
 	const char *order = p == CALLS ? select_calls(sql, q->inbox, f)
 	    : p == TIERS               ? select_tiers(sql, q->queue, f)
 	                               : select_rows(sql, state, q->inbox, f, p == FIRST_ROWS);
+
 	relmq__sql_addf(sql, " HAVING (1 << st) & %u", f->states != 0 ? f->states : ~0U);
 	if (f->key != NULL)
 		relmq__sql_addf(sql, " AND k = %s:bytes", f->key);
@@ -120,6 +127,7 @@ static void build(
 	if (f->search != NULL)
 		relmq__sql_addf(
 		    sql, " AND (%s:bytes IN (id, k) OR LOCATE(%s:bytes, CAST(why AS BINARY)))", f->search, f->search);
+
 	relmq__sql_addf(sql, "%s LIMIT %lld", order, (long long) (f->limit > 0 ? f->limit : RELMQ__SELECTION_MAX));
 }
 
@@ -130,9 +138,11 @@ static relmq__waiter read_waiter(const relmq__waiting_queue *q, place p, MYSQL_R
 	int64_t n[NOW + 1];
 	for (int i = 0; i <= NOW; i++)
 		n[i] = relmq__field_number(row[i]);
+
 	relmq__chosen name = { (uint64_t) n[POSITION], (uint64_t) n[FIRST], (uint64_t) n[BORN] };
 	if (p == TIERS && !q->native)
 		name = (relmq__chosen){ relmq__waiting_handle(row[ID], len[ID]), .size = UINT64_MAX };
+
 	return (relmq__waiter){ (relmq__deferred_state) n[STATE], name, row[ID], row[KEY], row[REASON], row[HOLDER],
 		len[ID], len[KEY], n[ATTEMPTS], n[AT], (n[AT] - n[NOW]) / 1000, n[FAILED] != 0 };
 }
@@ -158,20 +168,24 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 		code = relmq__deferred_sql_make(q->db, &deferred, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_begin_snapshot(q->db, true, err);
+
 	for (place p = CALLS; p < PLACES && code == RELMQ_OK; p++) {
 		MYSQL_RES *res = NULL;
 		if (!may_have(p, q, filter))
 			continue;
+
 		relmq__buf_reset(&sql);
 		build(&sql, deferred.state, q, filter, p);
 		if ((code = relmq__db_stream(q->db, &sql, &res, err)) != RELMQ_OK)
 			break;
+
 		for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
 			const relmq__waiter w = read_waiter(q, p, row, mysql_fetch_lengths(res));
 			fn(arg, &w);
 		}
 		code = relmq__db_end(q->db, res, err);
 	}
+
 	relmq__buf_free(&sql);
 	return relmq__db_finish(q->db, code, err);
 }
