@@ -35,13 +35,16 @@ relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__d
 {
 	const relmq__callback *c = (const relmq__callback *) h;
 	(void) scratch;
+
 	relmq__delivery_begin_run(d);
 	relmq__outbox_set_parent(relmq_delivery_id(d));
 	relmq__outbox_set_trace(d->msg);
+
 	begin_call(h, db);
 	relmq_verdict verdict = c->fn(d, db->mysql, c->arg);
 	end_call(h, db, verdict);
 	relmq__outbox_set_parent(NULL);
+
 	if (verdict != RELMQ_RETRY)
 		d->handler.retry_after_ms = d->handler.pause_ms = 0;
 	switch (verdict) {
@@ -63,9 +66,11 @@ relmq_verdict relmq__callback_run_batch(
 	*ran = n;
 	for (size_t i = 0; i < n; i++)
 		relmq__delivery_begin_run(ds[i]);
+
 	begin_call(h, db);
 	relmq_verdict verdict = c->batch(ds, n, db->mysql, c->arg);
 	end_call(h, db, verdict);
+
 	for (size_t i = 0; i < n && verdict != RELMQ_RETRY; i++)
 		ds[i]->handler.pause_ms = 0;
 	return verdict;
@@ -86,9 +91,11 @@ relmq_code relmq__handler_callback_open(
 		.run_batch = relmq__callback_run_batch,
 		.close = close_callback,
 		.runs_user_code = true };
+
 	relmq__callback *c = calloc(1, sizeof(*c));
 	if (c == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq__client_review_handler(RTLD_DEFAULT);
 	c->base.ops = batch != NULL ? &in_batches : &singly;
 	c->fn = fn;

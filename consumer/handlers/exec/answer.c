@@ -11,6 +11,7 @@ static relmq_verdict verdict_of(const json_t *answer)
 		const char *name;
 		relmq_verdict verdict;
 	} verdicts[] = { { "done", RELMQ_DONE }, { "retry", RELMQ_RETRY }, { "reject", RELMQ_REJECT } };
+
 	const char *name = json_string_value(json_object_get(answer, "verdict"));
 	for (size_t i = 0; name != NULL && i < sizeof(verdicts) / sizeof(verdicts[0]); i++)
 		if (strcmp(name, verdicts[i].name) == 0)
@@ -41,6 +42,7 @@ void relmq__answer_apply(relmq_delivery *d, const json_t *answer)
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *emit = json_object_get(answer, "emit");
 	relmq_verdict verdict = verdict_of(answer);
+
 	if (verdict == 0) {
 		retry_invalid(d, "its verdict must be \"done\", \"retry\" or \"reject\"");
 	} else if (verdict != RELMQ_DONE && json_array_size(emit) > 0) {

@@ -34,6 +34,7 @@ static void add_inbox(relmq__buf *out, const relmq_delivery *d)
 		out->failed = true;
 		return;
 	}
+
 	relmq__json_string(out, "inbox", name);
 	relmq__json_string(out, "inbox_id", id);
 }
@@ -42,6 +43,7 @@ void relmq__delivery_json(relmq__buf *out, const relmq_delivery *d)
 {
 	const amqp_basic_properties_t *p = &d->msg->props;
 	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
+
 	relmq__json_object(out, NULL);
 	add_text(out, "id", relmq__delivery_id_bytes(d));
 	add_text(out, "key", relmq__msg_header_bytes(d->msg, "x-relmq-key"));
@@ -52,6 +54,7 @@ void relmq__delivery_json(relmq__buf *out, const relmq_delivery *d)
 	relmq__table_to_json(relmq__json_name(out, "headers"), &p->headers);
 	relmq__json_uint(out, "attempt", relmq_delivery_attempt(d));
 	add_text(out, "content_type", p->content_type);
+
 	if (relmq__encoding_of(d->msg).len > 0)
 		add_text(out, "content_encoding", relmq__encoding_of(d->msg));
 	if (p->correlation_id.len > 0)
@@ -60,8 +63,10 @@ void relmq__delivery_json(relmq__buf *out, const relmq_delivery *d)
 		add_text(out, "reply_to", p->reply_to);
 	if (created_us > 0)
 		relmq__json_int(out, "created_us", created_us);
+
 	add_inbox(out, d);
 	add_body(out, d->msg->body);
+
 	relmq__json_end_object(out);
 	relmq__buf_adds(out, "\n");
 }
@@ -73,8 +78,10 @@ bool relmq__delivery_json_is(const relmq_delivery *d, const char *text, size_t l
 	amqp_bytes_t id = relmq__delivery_id_bytes(d);
 	if (relmq__utf8_ok(id.bytes, id.len))
 		return relmq__bytes_equal(id, (amqp_bytes_t){ len, (char *) text });
+
 	if (len < lead_len || memcmp(text, lead, lead_len) != 0)
 		return false;
+
 	relmq__buf bytes = { 0 };
 	bool same = relmq__base64_read(&bytes, text + lead_len, len - lead_len) &&
 	    relmq__bytes_equal(id, (amqp_bytes_t){ bytes.len, bytes.data });

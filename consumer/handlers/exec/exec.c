@@ -46,12 +46,15 @@ static void end_child(program *p, const char *then)
 	char how[RELMQ__CHILD_END_SIZE];
 	relmq__protocol *protocol = &p->protocol;
 	relmq__child_end(&p->child, protocol->silent ? EXIT_MS : 0, protocol->calls->tick, protocol->calls->arg, how);
+
 	int shown = protocol->fault[0] != '\0' && relmq__log_quotable(protocol->fault) < FAULT_SHOWN
 	    ? relmq__log_quotable(protocol->fault)
 	    : FAULT_SHOWN;
+
 	if (protocol->fault[0] == '\0')
 		(void) snprintf(protocol->fault, sizeof(protocol->fault), "%s",
 		    strcmp(how, RELMQ__CHILD_WAS_ENDED) == 0 ? "closed its output" : how);
+
 	int kind = (int) relmq__hash(protocol->fault, strlen(protocol->fault));
 	relmq__calls_pause(protocol->calls, kind, "queue %.60s: the handler %.*s%s", protocol->calls->queue->queue,
 	    shown, protocol->fault, then);
@@ -66,13 +69,16 @@ static void charge_failure(program *p)
 	uint64_t unread = relmq__child_unread(&p->child);
 	uint64_t seen = protocol->given > unread ? protocol->given - unread : 0;
 	size_t n = 0;
+
 	for (const relmq_delivery *d = TAILQ_FIRST(&protocol->calls->open); d != NULL; d = TAILQ_NEXT(d, call.link))
 		n += d->call.with == protocol && d->call.begun_at < seen;
+
 	end_child(p, n == 0 ? "; no message is charged" : n > 1 ? "; the messages in flight are tried apart" : "");
 	for (relmq_delivery *d = TAILQ_FIRST(&protocol->calls->open), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, call.link);
 		if (d->call.with != protocol)
 			continue;
+
 		relmq__call_end how = n > 1 ? RELMQ__CALL_LOST : RELMQ__CALL_CRASHED;
 		if (d->call.begun_at >= seen) {
 			how = RELMQ__CALL_UNSENT;
@@ -80,8 +86,10 @@ static void charge_failure(program *p)
 			relmq_delivery_reason(d, "the handler %s", protocol->fault);
 			relmq__delivery_answer(d, RELMQ_RETRY);
 		}
+
 		relmq__calls_end(protocol->calls, d, how);
 	}
+
 	protocol->open = 0;
 }
 
@@ -94,6 +102,7 @@ static void stop_if_only_retrying(program *p)
 	if (p->child.pid == 0 || protocol->retries < RESTART_RETRIES || protocol->open + protocol->abandoned > 0 ||
 	    protocol->calls->queue->defaults < RELMQ__DEFAULTS_0_6 || relmq__now_ms() < p->next_restart_ms)
 		return;
+
 	LOG_INFO("handler", "queue %s: restarting pid %ld, which has answered \"retry\" %zu times without a \"done\"",
 	    protocol->calls->queue->queue, (long) p->child.pid, protocol->retries);
 	relmq__child_end(&p->child, STOP_MS, protocol->calls->tick, protocol->calls->arg, how);
@@ -107,16 +116,19 @@ static bool ensure_child(const exec_worker *w, program *p)
 {
 	relmq_error err;
 	stop_if_only_retrying(p);
+
 	if (p->child.pid != 0) {
 		if (p->protocol.open > 0 || relmq__protocol_is_quiet(&p->protocol))
 			return true;
 		end_child(p, ", between two messages");
 		return false;
 	}
+
 	if (relmq__child_start(&p->child, w->command, &err) != RELMQ_OK) {
 		relmq__calls_pause(w->calls, (int) err.native, "%s", err.text);
 		return false;
 	}
+
 	relmq__protocol_open(&p->protocol, p->child.to, p->child.from);
 	LOG_DEBUG("handler", "queue %s: started %s, pid %ld", w->calls->queue->queue, w->command->argv[0],
 	    (long) p->child.pid);
@@ -178,6 +190,7 @@ static relmq_code attach(relmq__handler *h, relmq__calls *calls, void **own, rel
 	exec_worker *w = calloc(1, sizeof(*w) + calls->programs * sizeof(w->programs[0]));
 	if (w == NULL)
 		return relmq__fail_nomem(err);
+
 	w->command = &((const exec_handler *) h)->command;
 	w->calls = calls;
 	for (size_t i = 0; i < calls->programs; i++)
@@ -192,9 +205,11 @@ static void detach(void *own)
 	char how[RELMQ__CHILD_END_SIZE];
 	exec_worker *w = own;
 	int64_t end_ms = relmq__now_ms() + STOP_MS;
+
 	for (program *p = w->programs; p < w->programs + w->calls->programs; p++)
 		if (p->child.pid != 0)
 			relmq__child_close_input(&p->child);
+
 	for (program *p = w->programs; p < w->programs + w->calls->programs; p++) {
 		if (p->child.pid != 0) {
 			relmq__child_end(&p->child, end_ms - relmq__now_ms(), NULL, NULL, how);
@@ -202,6 +217,7 @@ static void detach(void *own)
 		}
 		relmq__protocol_free(&p->protocol);
 	}
+
 	free(w);
 }
 
@@ -224,9 +240,11 @@ static relmq_code open_exec(
 		.detach = detach };
 	const relmq__handler_settings *h = &q->handler;
 	(void) s;
+
 	exec_handler *e = calloc(1, sizeof(*e));
 	if (e == NULL)
 		return relmq__fail_nomem(err);
+
 	e->base.ops = &ops.base;
 	relmq_code code = relmq__child_command_init(&e->command, h->command, h->command_count, h->directory, err);
 	if (code == RELMQ_OK)

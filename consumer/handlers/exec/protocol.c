@@ -40,6 +40,7 @@ void relmq__protocol_open(relmq__protocol *protocol, int to, int from)
 {
 	relmq__buf_trim(&protocol->out, KEEP_BYTES);
 	relmq__buf_trim(&protocol->in, KEEP_BYTES);
+
 	*protocol = (relmq__protocol){ .calls = protocol->calls,
 		.window = protocol->window,
 		.out = protocol->out,
@@ -66,6 +67,7 @@ static bool fault_quoting(relmq__protocol *protocol, const char *what, const cha
 	for (size_t i = 0; i < n; i++)
 		begin[i] = text[i] != '\0' ? text[i] : '?';
 	begin[n] = '\0';
+
 	relmq__redact(begin)[QUOTED] = '\0';
 	relmq__log_escape(begin, escaped, sizeof(escaped));
 	return fault(protocol, "%s: %.150s%s", what, escaped, QUOTED < len ? "..." : "");
@@ -89,6 +91,7 @@ static void adapt_window(relmq__protocol *protocol, const relmq_delivery *d)
 {
 	if (protocol->calls->breaker->concurrency > 0)
 		return;
+
 	if (protocol->heard_ms - d->call.begun_ms < SLOW_MS) {
 		protocol->window += protocol->window < protocol->calls->count;
 	} else if (d->call.begun_ms >= protocol->shrunk_ms) {
@@ -111,6 +114,7 @@ static bool take_answer(relmq__protocol *protocol, const char *line, size_t len)
 	uint64_t hash = json_is_string(id) ? relmq__hash(json_string_value(id), json_string_length(id)) : 0;
 	relmq_delivery *d = find(protocol, id);
 	bool ok = true;
+
 	protocol->heard_ms = protocol->calls->now_ms;
 	if (!json_is_object(answer)) {
 		ok = fault_quoting(protocol, "wrote what is no answer", line, len);
@@ -130,6 +134,7 @@ static bool take_answer(relmq__protocol *protocol, const char *line, size_t len)
 	} else {
 		ok = fault_quoting(protocol, "answered for a message that it was not given", line, len);
 	}
+
 	protocol->last_id = hash;
 	json_decref(answer);
 	return ok;
@@ -151,18 +156,22 @@ static bool take_lines(relmq__protocol *protocol)
 		char *end = memchr(b->data + protocol->searched, '\n', b->len - protocol->searched);
 		if (end == NULL)
 			break;
+
 		*end = '\0';
 		size_t len = (size_t) (end - b->data) - start;
 		ok = first_of(b->data + start) == '\0' || take_answer(protocol, b->data + start, len);
 		start += len + 1;
 		protocol->searched = start;
 	}
+
 	if (start > 0)
 		memmove(b->data, b->data + start, b->len - start + 1);
 	b->len -= start;
 	protocol->searched = b->len;
+
 	if (ok && first_of(b->data) != '\0' && first_of(b->data) != '{')
 		return fault_quoting(protocol, "wrote what is no answer", b->data, b->len);
+
 	if (b->len == 0)
 		relmq__buf_trim(b, KEEP_BYTES);
 	return ok;
@@ -174,9 +183,11 @@ static bool read_output(relmq__protocol *protocol)
 	char *at = relmq__buf_reserve(&protocol->in, READ_BYTES);
 	if (at == NULL)
 		return fault(protocol, "wrote a line of more than %d MiB", LINE_MAX_BYTES >> 20);
+
 	ssize_t n = read(protocol->from, at, READ_BYTES);
 	if (n < 0)
 		return errno == EAGAIN || errno == EINTR || fault(protocol, "cannot be read from");
+
 	protocol->silent = n == 0;
 	protocol->in.len += (size_t) n;
 	protocol->in.data[protocol->in.len] = '\0';
@@ -194,17 +205,21 @@ bool relmq__protocol_has_room(const relmq__protocol *protocol)
 void relmq__protocol_begin(relmq__protocol *protocol, relmq_delivery *d)
 {
 	size_t before = protocol->out.len;
+
 	d->call.with = protocol;
 	d->call.begun_at = protocol->made;
 	if (protocol->open++ == 0)
 		protocol->heard_ms = d->call.begun_ms; /* no answer was due until now */
+
 	relmq__delivery_json(&protocol->out, d);
 	if (protocol->calls->bodies != NULL)
 		relmq__bodies_store(protocol->calls->bodies, d);
+
 	if (!protocol->out.failed) {
 		protocol->made += protocol->out.len - before;
 		return;
 	}
+
 	protocol->out.failed = false;
 	protocol->out.len = before;
 	relmq_delivery_reason(d, "the message is too large for one line of JSON");
@@ -217,12 +232,14 @@ static void write_input(relmq__protocol *protocol)
 {
 	if (protocol->written == protocol->out.len)
 		return;
+
 	ssize_t n = write(protocol->to, protocol->out.data + protocol->written, protocol->out.len - protocol->written);
 	protocol->stdin_closed = n < 0 && errno != EAGAIN && errno != EINTR;
 	if (n > 0) {
 		protocol->written += (size_t) n;
 		protocol->given += (size_t) n;
 	}
+
 	if (protocol->stdin_closed || protocol->written == protocol->out.len) {
 		relmq__buf_trim(&protocol->out, KEEP_BYTES);
 		protocol->written = 0;
@@ -271,6 +288,7 @@ bool relmq__protocol_abandon(relmq__protocol *protocol, relmq_delivery *d)
 		return fault_late(protocol);
 	if (protocol->abandoned == protocol->window)
 		return fault(protocol, "left %zu messages unanswered", protocol->abandoned + 1);
+
 	protocol->abandoned++;
 	relmq_delivery_reason(d, "the handler gave no answer within %lld ms", (long long) timeout_ms);
 	relmq__delivery_answer(d, RELMQ_RETRY);

@@ -79,20 +79,24 @@ bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n
 {
 	char text[RELMQ__HTTP_LOCATION_SIZE + 16]; /* longer lines are cut: no needed header is longer */
 	size_t len = n < sizeof(text) ? n : sizeof(text) - 1;
+
 	memcpy(text, line, len);
 	while (len > 0 && strchr("\r\n \t", text[len - 1]) != NULL)
 		len--;
 	text[len] = '\0';
+
 	char *value = text + strcspn(text, ":");
 	if (*value != '\0')
 		*value++ = '\0';
 	value += strspn(value, " \t");
+
 	if (a->status < 200 && strncmp(text, "HTTP/", 5) == 0)
 		begin(a, text);
 	else if (n > 0 && (line[0] == '\r' || line[0] == '\n'))
 		a->in_body = a->status >= 200;
 	else if (!a->in_body) /* a trailer changes nothing */
 		take_header(a, text, value);
+
 	a->header_bytes += n;
 	a->too_much = a->header_bytes > HEADERS_MAX;
 	return !a->too_much;
@@ -103,6 +107,7 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 	size_t room = is_good(a) ? 0 : RELMQ__REASON_MAX - a->body.len;
 	relmq__buf_add(&a->body, bytes, n < room ? n : room);
 	a->body_bytes += n;
+
 	if (is_good(a) && a->json)
 		a->enough = !relmq__http_members_read(&a->members, bytes, n, a->deflated && !a->decompressed);
 	else
@@ -131,8 +136,10 @@ bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits)
 static void copy_trimmed(const relmq__buf *body, char *out, size_t size)
 {
 	size_t len = 0, n = body->len;
+
 	while (n > 0 && strchr("\r\n \t", body->data[n - 1]) != NULL)
 		n--;
+
 	for (size_t i = 0; i < n;) {
 		size_t width = relmq__utf8_width(body->data + i, n - i);
 		bool is_text = width > 0 && body->data[i] != '\0';
@@ -140,18 +147,22 @@ static void copy_trimmed(const relmq__buf *body, char *out, size_t size)
 		size_t add = is_text ? width : 3;
 		if (len + add >= size)
 			break;
+
 		memcpy(out + len, from, add);
 		len += add;
 		i += is_text ? width : 1;
 	}
+
 	out[len] = '\0';
 }
 
 static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answer *a)
 {
 	char text[RELMQ__REASON_MAX];
+
 	relmq__delivery_answer(d, verdict);
 	copy_trimmed(&a->body, text, sizeof(text));
+
 	if (a->status >= 300 && a->status <= 399)
 		relmq_delivery_reason(d, "HTTP %d: redirects are not followed, and this one leads to %s", a->status,
 		    a->location[0] != '\0' ? a->location : "nowhere");
@@ -191,16 +202,19 @@ static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *list = NULL, *reply = NULL;
+
 	const char *wrong = why_unread(a);
 	if (wrong == NULL)
 		wrong = parse_member(&a->members.of[RELMQ__MEMBER_EMIT], &list);
 	if (wrong == NULL && d->saga.role == RELMQ__ROLE_COMMAND)
 		wrong = parse_member(&a->members.of[RELMQ__MEMBER_REPLY], &reply);
+
 	if (wrong != NULL)
 		retry_incomplete(d, a, wrong);
 	else if (relmq__participant_take_reply(d, reply, &err) != RELMQ_OK ||
 	    relmq__delivery_take_emit(d, list, &err) != RELMQ_OK)
 		retry_incomplete(d, a, err.text);
+
 	json_decref(list);
 	json_decref(reply);
 }

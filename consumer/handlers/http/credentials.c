@@ -44,11 +44,13 @@ bool relmq__http_choose_other_credentials(relmq__http_request *r)
 {
 	relmq__http_site *s = r->site;
 	int status = r->answer.status;
+
 	if (r->files_version == relmq__http_files_version(s) &&
 	    (r->with_former ? refuses_login(status) : status / 100 == 2)) {
 		relmq__headers_file_forget_former(&s->headers);
 		relmq__key_pair_free(&s->tls_files.former);
 	}
+
 	if (r->with_former && status / 100 == 2 && s->logged_version != r->files_version) {
 		s->logged_version = r->files_version;
 		LOG_WARN("http",
@@ -56,8 +58,10 @@ bool relmq__http_choose_other_credentials(relmq__http_request *r)
 		    " correct that before they expire",
 		    s->calls->outage.where);
 	}
+
 	if (!may_refuse_login(r) || r->repeated)
 		return false;
+
 	s->looked_ms = 0;
 	relmq__http_look_at_files(s);
 	r->with_former = r->files_version == relmq__http_files_version(s);
@@ -74,12 +78,15 @@ bool relmq__http_blame_certificate(const relmq__http_request *r, CURLcode result
 	    relmq__calls_never_repeat(r->site->calls) ? 0 : relmq__earlier(SKEW_S, (v.own_until_s - v.from_s) / 10);
 	if (!r->certificate_was_invalid && !relmq__is_invalid(v, margin_s))
 		return false;
+
 	v.until_s = time(NULL) + margin_s >= v.own_until_s ? v.own_until_s : v.until_s;
 	if (r->answer.status / 100 == 2 && r->certificate_was_invalid && time(NULL) >= v.until_s + SKEW_S)
 		*r->site->ignored_end_s = v.until_s;
+
 	bool is_refused = r->answer.status == 0
 	    ? !r->sent_before && (r->cert_refused || relmq__http_request_was_hung_up(r, result))
 	    : may_refuse_login(r) && *r->site->ignored_end_s != v.until_s;
+
 	if (is_refused)
 		relmq_delivery_reason(r->delivery,
 		    "the client certificate %s: renew handler.tls.cert_file and key_file",

@@ -85,6 +85,7 @@ static void add_content_type(writer *w, const relmq_delivery *d)
 {
 	amqp_bytes_t type = property(d, AMQP_BASIC_CONTENT_TYPE_FLAG, d->msg->props.content_type);
 	const char *text = type.len > 0 ? type.bytes : "";
+
 	relmq__buf_reset(&w->line);
 	relmq__buf_adds(&w->line, "Content-Type: ");
 	if (strspn(text, " ") == type.len)
@@ -102,9 +103,11 @@ static void add_inbox(writer *w, const relmq_delivery *d)
 	    w->ok && relmq__inbox_handler_name(name, d->consumer) && relmq__inbox_handler_id(id, raw.bytes, raw.len);
 	if (!w->ok)
 		return;
+
 	relmq__buf_reset(&w->line);
 	relmq__buf_addf(&w->line, "X-Relmq-Inbox: %s", name);
 	end_line(w);
+
 	relmq__buf_reset(&w->line);
 	relmq__buf_addf(&w->line, "X-Relmq-Inbox-Id: %s", id);
 	end_line(w);
@@ -148,12 +151,14 @@ static void add_senders(writer *w, relmq_delivery *d, const amqp_table_entry_t *
 	amqp_bytes_t value = e->value.value.bytes;
 	if (e->key.len == 0 || !is_the_senders(name))
 		return;
+
 	if (e->value.kind != AMQP_FIELD_KIND_UTF8 && e->value.kind != AMQP_FIELD_KIND_BYTES) {
 		const char *text = relmq_delivery_header(d, name);
 		if (text == NULL)
 			return;
 		value = amqp_cstring_bytes(text);
 	}
+
 	relmq__buf_reset(&w->line);
 	relmq__buf_adds(&w->line, "X-Relmq-Header-");
 	add_encoded(&w->line, e->key, is_plain_in_name);
@@ -171,6 +176,7 @@ static void add_trace(writer *w, const relmq_delivery *d)
 		const char *value = relmq__context_of(d->msg, h);
 		if (value == NULL)
 			continue;
+
 		relmq__buf_reset(&w->line);
 		relmq__buf_addf(&w->line, "%s: %s", relmq__context_names[h], value);
 		end_line(w);
@@ -192,6 +198,7 @@ static void add_attribute(writer *w, const char *name, amqp_bytes_t value)
 	relmq__buf_addf(&w->line, "ce-%s:", name);
 	if (value.len == 0 || (!w->line.failed && has_line(*w->list, w->line.data)))
 		return;
+
 	relmq__buf_adds(&w->line, " ");
 	if (relmq__utf8_ok(value.bytes, value.len)) {
 		add_encoded(&w->line, value, is_plain_in_event);
@@ -209,6 +216,7 @@ static void add_time(writer *w, const char *name, uint64_t seconds, uint64_t us)
 	time_t at = (time_t) seconds;
 	if (seconds == 0 || seconds >= UINT64_C(253402300800) || gmtime_r(&at, &parts) == NULL) /* the year 10000 */
 		return;
+
 	size_t len = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &parts);
 	(void) snprintf(text + len, sizeof(text) - len, ".%06uZ", (unsigned) (us % 1000000));
 	add_attribute(w, name, amqp_cstring_bytes(text));
@@ -221,6 +229,7 @@ static bool is_attribute(const char *name, const char *prefix)
 	for (int h = 0; prefix[0] == '\0' && h < RELMQ__CONTEXT_HEADERS; h++)
 		if (strcasecmp(name, relmq__context_names[h]) == 0)
 			return false;
+
 	size_t len = 0;
 	while (isalnum((unsigned char) name[len]) && isascii(name[len]))
 		len++;
@@ -235,6 +244,7 @@ static void add_own_attributes(writer *w, const relmq_delivery *d, const char *p
 		const char *name = relmq__cloudevent_name(&t->entries[i], prefix), *text;
 		if (name == NULL || !is_attribute(name, prefix))
 			continue;
+
 		if (t->entries[i].value.kind == AMQP_FIELD_KIND_TIMESTAMP)
 			add_time(w, name, t->entries[i].value.value.u64, 0);
 		else if ((text = relmq_delivery_header(d, t->entries[i].key.bytes)) != NULL)
@@ -268,6 +278,7 @@ static void add_event(writer *w, const relmq_delivery *d, const char *source)
 	if (relmq__msg_header(d->msg, RELMQ__SAGA_H_ID) !=
 	    NULL) /* a command and its undo must not share the start's ce-id */
 		add_attribute(w, "id", relmq__delivery_id_bytes(d));
+
 	add_own_attributes(w, d, prefix != NULL ? prefix : "ce-");
 	add_attribute(w, "specversion", amqp_cstring_bytes("1.0"));
 	add_attribute(w, "id", relmq__delivery_id_bytes(d));
@@ -275,8 +286,10 @@ static void add_event(writer *w, const relmq_delivery *d, const char *source)
 	add_attribute(w, "type", relmq__delivery_type_bytes(d));
 	add_attribute(w, "type", relmq__delivery_routing_key_bytes(d));
 	add_attribute(w, "type", amqp_cstring_bytes(relmq_delivery_queue(d)));
+
 	if (prefix != NULL)
 		return;
+
 	uint64_t created_us = (uint64_t) relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
 	add_time(w, "time", created_us / 1000000, created_us);
 	add_attribute(w, "subject", relmq__delivery_key_bytes(d));
@@ -291,6 +304,7 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const c
 	const amqp_table_t *t = &d->msg->props.headers;
 	char attempt[16];
 	(void) snprintf(attempt, sizeof(attempt), "%u", relmq_delivery_attempt(d));
+
 	bool as_event = source != NULL && source[0] != '\0', retyped = as_event && is_event_of_other_type(d);
 	if (retyped)
 		add(&w, "Content-Type", amqp_cstring_bytes("application/cloudevents+json"));
@@ -299,11 +313,13 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const c
 	if (!has_line(*list, "Content-Encoding:"))
 		add_content_encoding(&w, d);
 	add(&w, "X-Relmq-Content-Encoding", relmq__encoding_of(d->msg));
+
 	/* Idempotency-Key is sent without the quotes of the IETF draft: Stripe and Adyen take a bare value, and some
 	 * services only a bare UUID. Receivers store the key, so its form must never change. */
 	add(&w, "Idempotency-Key", relmq__delivery_id_bytes(d));
 	add(&w, "X-Relmq-Id", relmq__delivery_id_bytes(d));
 	add_inbox(&w, d);
+
 	add(&w, "X-Relmq-Key", relmq__msg_header_bytes(d->msg, "x-relmq-key"));
 	add(&w, "X-Relmq-Repairs", relmq__msg_header_bytes(d->msg, "x-relmq-repairs"));
 	add(&w, "X-Relmq-Type", property(d, AMQP_BASIC_TYPE_FLAG, d->msg->props.type));
@@ -313,13 +329,16 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const c
 	add(&w, "X-Relmq-Exchange", amqp_cstring_bytes(relmq_delivery_exchange(d)));
 	add(&w, "X-Relmq-Routing-Key", relmq__delivery_routing_key_bytes(d));
 	add(&w, "X-Relmq-Attempt", amqp_cstring_bytes(attempt));
+
 	const char *created = relmq_delivery_header(d, "x-relmq-created-us");
 	add(&w, "X-Relmq-Created-Us", amqp_cstring_bytes(created != NULL ? created : ""));
 	add_trace(&w, d);
+
 	if (as_event && !retyped && !is_typed_as_event(d))
 		add_event(&w, d, source);
 	for (int i = 0; i < t->num_entries; i++)
 		add_senders(&w, d, &t->entries[i]);
+
 	relmq__buf_free(&w.line);
 	return w.ok;
 }

@@ -31,10 +31,12 @@ static const char *what_is_wrong(const char *line)
 	size_t name = 0;
 	while (relmq__http_is_token(line[name]))
 		name++;
+
 	const char *value = line + name + (line[name] == ':');
 	value += strspn(value, " \t");
 	if (name == 0 || line[name] != ':' || *value == '\0')
 		return "is not of the form Name: value";
+
 	for (; *value != '\0'; value++)
 		if (iscntrl((unsigned char) *value) && *value != '\t')
 			return "has a control character";
@@ -46,8 +48,10 @@ static relmq_code read_line(struct curl_slist **list, const char *file, size_t n
 	size_t len = strlen(line);
 	if (len > 0 && line[len - 1] == '\r')
 		line[len - 1] = '\0';
+
 	if (line[strspn(line, " \t")] == '\0' || line[0] == '#')
 		return RELMQ_OK;
+
 	const char *wrong = what_is_wrong(line);
 	if (wrong != NULL)
 		return relmq__config_refuse(err, file, "line %zu %s", number, wrong);
@@ -60,14 +64,17 @@ relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, 
 	relmq_code code = relmq__config_file_text(file, FILE_MAX, &text, err);
 	if (code == RELMQ_OK && text.len > 0 && memchr(text.data, '\0', text.len) != NULL)
 		code = relmq__config_refuse(err, file, "has a NUL inside");
+
 	relmq__buf_add(&text, "", 1);
 	if (code == RELMQ_OK && text.failed)
 		code = relmq__fail_nomem(err);
+
 	char *rest = text.data, *line;
 	for (size_t number = 1; code == RELMQ_OK && (line = strsep(&rest, "\n")) != NULL; number++)
 		code = read_line(list, file, number, line, err);
 	if (code == RELMQ_OK)
 		relmq__http_note_headers(file, *list);
+
 	relmq__buf_wipe(&text);
 	return code;
 }
@@ -100,15 +107,18 @@ void relmq__headers_file_update(relmq__headers_file *f)
 	relmq_error err;
 	if (!relmq__file_changed(&f->file, f->path))
 		return;
+
 	relmq_code code = relmq__http_headers_read(&lines, f->path, &err);
 	if (code != RELMQ_OK)
 		LOG_WARN("http", "headers_file: %s; its former lines stay in use", err.text);
 	if (code == RELMQ_ENOMEM || (code != RELMQ_OK && err.origin == RELMQ_FROM_OS))
 		f->file = (relmq__file_version){ 0 }; /* the next look tries again */
+
 	if (code != RELMQ_OK || lines == NULL || are_equal(lines, f->lines)) {
 		relmq__http_headers_wipe(lines);
 		return;
 	}
+
 	LOG_INFO("http", "using the new content of %s", f->path);
 	if (f->former == NULL)
 		f->former = f->lines;

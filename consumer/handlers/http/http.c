@@ -54,6 +54,7 @@ static relmq__call_end broke_off(const http_handler *h, const relmq__http_reques
 	char timeout[RELMQ__DURATION_SIZE];
 	relmq_delivery *d = r->delivery;
 	relmq__duration_text(h->queue->handler_timeout_ms, timeout);
+
 	relmq__delivery_answer(d, RELMQ_RETRY);
 	if (result == CURLE_OPERATION_TIMEDOUT)
 		relmq_delivery_reason(d, "%s: no whole answer within %s", h->server, timeout);
@@ -66,6 +67,7 @@ static relmq__call_end broke_off(const http_handler *h, const relmq__http_reques
 		    text_of(r, result));
 	else
 		relmq_delivery_reason(d, "%s: %s", h->server, text_of(r, result));
+
 	return result == CURLE_OPERATION_TIMEDOUT ? RELMQ__CALL_TIMED_OUT : RELMQ__CALL_FAILED;
 }
 
@@ -76,6 +78,7 @@ static relmq__call_end found_no_server(const http_worker *w, const relmq__http_r
 	const http_handler *h = w->handler;
 	char why[RELMQ__HTTP_FAILURE_SIZE], proxy[RELMQ__HTTP_SERVER_SIZE];
 	long refusal = relmq__http_proxy_refusal(r->easy);
+
 	if (refusal != 0)
 		(void) relmq__http_failure(r->easy, result, why);
 	else if (h->tls.enabled && (r->cert_refused || relmq__http_request_was_hung_up(r, result)))
@@ -86,10 +89,12 @@ static relmq__call_end found_no_server(const http_worker *w, const relmq__http_r
 		    why, sizeof(why), "through the proxy %.40s: %.90s", relmq__http_proxy(proxy), text_of(r, result));
 	else
 		(void) snprintf(why, sizeof(why), "%.130s", text_of(r, result));
+
 	if ((refusal == FORBIDDEN || refusal == PROXY_UNAUTHORIZED) && !r->sent_before) {
 		relmq_delivery_reason(r->delivery, "%s", why);
 		return RELMQ__CALL_DENIED;
 	}
+
 	relmq__calls_pause(w->site.calls, (int) result, "%.90s: %.130s", h->server, why);
 	return r->sent_before ? RELMQ__CALL_LOST : RELMQ__CALL_UNSENT;
 }
@@ -113,8 +118,10 @@ static void note_body(const http_worker *w, const relmq__http_request *r)
 	r->site->emits = r->site->emits || r->delivery->handler.emit != NULL;
 	if (r->delivery->verdict != RELMQ_DONE || r->answer.typed || r->answer.in_body)
 		return;
+
 	r->delivery->handler.caveat =
 	    "a malformed header hides any emit or reply in the service's answer; fix the header";
+
 	if (r->site->logged_unread)
 		return;
 	r->site->logged_unread = true;
@@ -140,14 +147,17 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	int status = r->answer.status;
 	if (relmq__http_blame_certificate(r, result))
 		return RELMQ__CALL_DENIED;
+
 	if (!relmq__http_request_is_answered(r, result)) {
 		bool may_be_the_message =
 		    !r->cert_refused && (r->sent || relmq__http_request_may_be_too_large(r, result));
 		return may_be_the_message ? broke_off(w->handler, r, result) : found_no_server(w, r, result);
 	}
+
 	relmq__http_answer_apply(&r->answer, r->delivery);
 	note_body(w, r);
 	note_large_headers(r, result);
+
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */
 		obey_retry_after(w, r);
 		return RELMQ__CALL_FAILED;
@@ -175,14 +185,17 @@ static void on_done(void *arg, void *request, CURLcode result)
 	bool turned = relmq__http_request_turn_to_http2(r, result);
 	bool stale = turned || (!r->fresh && relmq__http_request_was_stale(r, result));
 	relmq__http_request_stop(r);
+
 	bool renewed = !stale && relmq__http_choose_other_credentials(r);
 	if ((!stale && !renewed) || (r->sent && relmq__calls_never_repeat(w->site.calls))) {
 		end(w, r, result);
 		return;
 	}
+
 	r->fresh = r->fresh || (stale && !turned);
 	r->repeated = r->repeated || renewed;
 	r->sent_before = stale && (r->sent || r->sent_before);
+
 	if (!relmq__http_request_start(r))
 		end(w, r, CURLE_OUT_OF_MEMORY);
 }
@@ -217,12 +230,14 @@ static void begin(void *own, relmq_delivery *d)
 		relmq__calls_end(c, d, RELMQ__CALL_UNSENT);
 		return;
 	}
+
 	if (c->bodies != NULL)
 		relmq__bodies_store(c->bodies, d);
 	d->call.with = r;
 	r->delivery = d;
 	r->fresh = d->worker.isolated || relmq__calls_never_repeat(c);
 	r->repeated = r->with_former = r->sent_before = r->tries_http2 = false;
+
 	relmq__http_look_at_files(&w->site);
 	if (!relmq__http_request_start(r))
 		end(w, r, CURLE_OUT_OF_MEMORY);
@@ -263,16 +278,19 @@ static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, 
 	http_worker *w = calloc(1, sizeof(*w) + most * sizeof(relmq__http_request *));
 	if (w == NULL)
 		return relmq__fail_nomem(err);
+
 	w->handler = h;
 	w->most = most;
 	w->site = (relmq__http_site){
 		.calls = calls, .tls = h->tls.enabled ? &h->tls : NULL, .ignored_end_s = &h->ignored_end_s
 	};
+
 	if (!relmq__http_pool_init(&w->site.pool, most) || !relmq__tls_files_copy(&w->site.tls_files, &h->tls_files) ||
 	    !relmq__headers_file_init(&w->site.headers, h->queue->handler.headers_file, h->headers)) {
 		detach(w);
 		return relmq__fail_nomem(err);
 	}
+
 	calls->outage = (relmq__outage) RELMQ__OUTAGE_INIT("http", "the server");
 	calls->outage.where = h->server;
 	*own = w;
@@ -301,17 +319,20 @@ static relmq_code read_settings(http_handler *h, relmq_error *err)
 	relmq_error inner = RELMQ_ERROR_INIT;
 	const relmq__handler_settings *s = &h->queue->handler;
 	h->tls = s->tls;
+
 	if (!relmq__http_server(s->url, h->server))
 		return refuse("url", "is not a valid address", err);
 	h->tls.enabled = strncmp(h->server, "https:", strlen("https:")) == 0;
 	if (!relmq__tls_check(&h->tls, why))
 		return refuse("tls", why, err);
+
 	relmq__redact_note_url(s->url, s->url + strcspn(s->url, "?"));
 	h->tls_files.settings = &h->tls;
 	if (h->tls.enabled)
 		relmq__tls_files_update(&h->tls_files);
 	if (h->tls.enabled && !h->tls.verify)
 		LOG_WARN("http", "%s: tls.verify is false: the server's identity is not checked", h->server);
+
 	if (s->headers_file[0] != '\0' && relmq__http_headers_read(&h->headers, s->headers_file, &inner) != RELMQ_OK)
 		return refuse("headers_file", inner.text, err);
 	if (s->headers_file[0] != '\0' && h->headers == NULL)
@@ -329,13 +350,16 @@ relmq_code relmq__handler_http_open(relmq__handler **out, const relmq__consumer_
 		.advance = advance,
 		.watch = watch,
 		.detach = detach };
+
 	if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
 		return relmq__fail_nomem(err);
+
 	http_handler *h = calloc(1, sizeof(*h));
 	if (h == NULL) {
 		curl_global_cleanup();
 		return relmq__fail_nomem(err);
 	}
+
 	h->base.ops = &ops.base;
 	h->queue = queue;
 	relmq_code code = read_settings(h, err);

@@ -27,6 +27,7 @@ static void follow_member(relmq__http_member *m, const char *name, char c, bool 
 		m->value.max = VALUE_MAX;
 		relmq__buf_reset(&m->value);
 	}
+
 	m->named = m->named && is_blank(c);
 	m->matched = c == name[m->matched] ? m->matched + 1 : c == '"';
 	if (name[m->matched] == '\0') {
@@ -41,6 +42,7 @@ static void take_byte(relmq__http_members *m, char c)
 	for (int i = 0; i < RELMQ__MEMBERS; i++) /* an escaped quote neither begins nor ends a name */
 		if (!m->escaped || m->of[i].reading)
 			follow_member(&m->of[i], names[i], c, outermost);
+
 	if (m->first == '\0' && !is_blank(c) && strchr("\xef\xbb\xbf", c) == NULL) { /* skips a byte order mark */
 		m->first = c;
 		m->depth = c == '{' || c == '[';
@@ -70,11 +72,13 @@ static bool decompress(relmq__http_members *m, const char *bytes, size_t n)
 {
 	char plain[4096];
 	z_stream *z = m->compressed;
+
 	z->next_in = (const Bytef *) bytes;
 	z->avail_in = (uInt) n;
 	do {
 		z->next_out = (Bytef *) plain;
 		z->avail_out = sizeof(plain);
+
 		int result = inflate(z, Z_NO_FLUSH);
 		m->damaged = result != Z_OK && result != Z_STREAM_END && result != Z_BUF_ERROR;
 		if (!take(m, plain, sizeof(plain) - z->avail_out) || m->damaged)
@@ -88,12 +92,14 @@ static bool decompress(relmq__http_members *m, const char *bytes, size_t n)
 bool relmq__http_members_read(relmq__http_members *m, const char *bytes, size_t n, bool labelled)
 {
 	enum { GZIP = 0x1f, ZLIB = 0x78, EITHER_HEADER = 32 };
+
 	if (n > 0 && m->bytes == 0 && m->compressed == NULL &&
 	    (bytes[0] == GZIP || (labelled && strchr("{[\" \r\n\t\xef", bytes[0]) == NULL))) {
 		int window = bytes[0] == GZIP || bytes[0] == ZLIB ? MAX_WBITS + EITHER_HEADER : -MAX_WBITS;
 		m->compressed = calloc(1, sizeof(*m->compressed));
 		m->damaged = m->compressed == NULL || inflateInit2(m->compressed, window) != Z_OK;
 	}
+
 	return !m->damaged && (m->compressed != NULL ? decompress(m, bytes, n) : take(m, bytes, n));
 }
 

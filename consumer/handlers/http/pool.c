@@ -21,6 +21,7 @@ static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *kn
 	relmq__http_group *g = arg;
 	struct epoll_event event = { .data.u64 = (uint64_t) (g - g->pool->groups) << 32 | (uint32_t) fd };
 	(void) easy;
+
 	event.events = ((what & CURL_POLL_IN) != 0 ? EPOLLIN : 0U) | ((what & CURL_POLL_OUT) != 0 ? EPOLLOUT : 0U);
 	if (what == CURL_POLL_REMOVE)
 		(void) epoll_ctl(g->pool->epoll, EPOLL_CTL_DEL, fd, NULL);
@@ -54,11 +55,13 @@ CURLM *relmq__http_pool_multi(relmq__http_pool *p, size_t slot)
 	relmq__http_group *g = &p->groups[slot / GROUP];
 	if (g->multi != NULL)
 		return g->multi;
+
 	size_t left = p->slots - slot;
 	g->pool = p;
 	g->multi = curl_multi_init();
 	if (g->multi == NULL)
 		return NULL;
+
 	(void) curl_multi_setopt(g->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
 	(void) curl_multi_setopt(g->multi, CURLMOPT_SOCKETDATA, g);
 	(void) curl_multi_setopt(g->multi, CURLMOPT_MAXCONNECTS, left < GROUP ? (long) left : (long) GROUP);
@@ -88,6 +91,7 @@ static void act(const relmq__http_group *g, curl_socket_t fd, uint32_t events, r
 	int ignored;
 	int mask = ((events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0 ? CURL_CSELECT_IN : 0) |
 	    ((events & EPOLLOUT) != 0 ? CURL_CSELECT_OUT : 0);
+
 	(void) curl_multi_socket_action(g->multi, fd, mask, &ignored);
 	for (const CURLMsg *msg; (msg = curl_multi_info_read(g->multi, &ignored)) != NULL;) {
 		char *request = NULL;
@@ -101,9 +105,11 @@ void relmq__http_pool_advance(relmq__http_pool *p, relmq__http_done_fn *done, vo
 {
 	struct epoll_event events[EVENTS];
 	int n = EVENTS;
+
 	for (size_t i = 0; i < p->group_count; i++)
 		if (wait_ms(&p->groups[i]) == 0)
 			act(&p->groups[i], CURL_SOCKET_TIMEOUT, 0, done, arg);
+
 	for (size_t round = 0; n == EVENTS && round <= p->slots / EVENTS; round++) {
 		n = epoll_wait(p->epoll, events, EVENTS, 0);
 		for (int i = 0; i < n; i++) {

@@ -91,6 +91,7 @@ static int on_debug(CURL *easy, curl_infotype type, char *data, size_t size, voi
 	enum { ALERT_SIZE = 2 };
 	relmq__http_request *r = arg;
 	(void) easy;
+
 	if (type == CURLINFO_HEADER_OUT && strncmp(data, post, sizeof(post) - 1) == 0) {
 		r->sent = true;
 		set_connecting(r, false);
@@ -142,6 +143,7 @@ relmq__http_request *relmq__http_request_new(relmq__http_site *site, size_t slot
 	relmq__http_request *r = calloc(1, sizeof(*r));
 	if (r == NULL)
 		return NULL;
+
 	r->site = site;
 	r->multi = relmq__http_pool_multi(&site->pool, slot);
 	r->easy = relmq__http_new(site->tls);
@@ -149,6 +151,7 @@ relmq__http_request *relmq__http_request_new(relmq__http_site *site, size_t slot
 		relmq__http_request_free(r);
 		return NULL;
 	}
+
 	if (site->calls->breaker->concurrency > 0)
 		set_up_for_many(r);
 	return r;
@@ -186,13 +189,16 @@ static bool check_header_lengths(relmq__http_request *r)
 {
 	enum { MAX_BYTES = 300 << 10, FIRST_WITH_FAULT = 0x080d00, FIRST_MENDED = 0x081600 };
 	const struct curl_slist *line = r->headers;
+
 	while (line != NULL && strlen(line->data) <= MAX_BYTES)
 		line = line->next;
 	if (line == NULL)
 		return true;
+
 	const curl_version_info_data *curl = curl_version_info(CURLVERSION_NOW);
 	if (curl->version_num < FIRST_WITH_FAULT || curl->version_num >= FIRST_MENDED)
 		return true;
+
 	(void) snprintf(
 	    r->text, sizeof(r->text), "libcurl %s sends no header of over 300 KiB; 8.22 does", curl->version);
 	return false;
@@ -232,10 +238,12 @@ bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result)
 	long version = 0;
 	if (!may_choose(s) || s->speaks_http1 || !fits_http2(r))
 		return false;
+
 	if (!r->offers_http2 && !r->cert_refused && refuses_http1(r, result)) {
 		r->tries_http2 = true;
 		return true;
 	}
+
 	if (r->answer.status != 0 && curl_easy_getinfo(r->easy, CURLINFO_HTTP_VERSION, &version) == CURLE_OK) {
 		s->needs_http2 = version == CURL_HTTP_VERSION_2_0;
 		s->speaks_http1 = !s->needs_http2;
@@ -263,11 +271,13 @@ bool relmq__http_request_may_be_too_large(const relmq__http_request *r, CURLcode
 static bool build_headers(relmq__http_request *r)
 {
 	r->headers = curl_slist_append(NULL, "Expect:"); /* do not wait for "100 Continue" */
+
 	const struct curl_slist *own =
 	    r->with_former && r->site->headers.former != NULL ? r->site->headers.former : r->site->headers.lines;
 	bool ok = r->headers != NULL;
 	for (; ok && own != NULL; own = own->next)
 		ok = curl_slist_append(r->headers, own->data) != NULL;
+
 	relmq__bodies *bodies = r->site->calls->bodies;
 	const char *source = r->site->calls->queue->handler.cloudevents_source;
 	bool fetches = source != NULL && source[0] != '\0' && r->delivery->body.place == RELMQ__BODY_IN_FILE;
@@ -294,6 +304,7 @@ bool relmq__http_request_start(relmq__http_request *r)
 	size_t len = r->delivery->msg->body.len;
 	const void *body =
 	    r->delivery->body.place != RELMQ__BODY_IN_FILE ? relmq_delivery_body(r->delivery, &len) : NULL;
+
 	relmq__http_answer_reset(&r->answer);
 	r->text[0] = '\0';
 	r->offset = 0;
@@ -301,10 +312,12 @@ bool relmq__http_request_start(relmq__http_request *r)
 	r->files_version = relmq__http_files_version(r->site);
 	set_certificate(r);
 	r->answer.decompressed = r->site->needs_decompression; /* on demand: libcurl fails on an unknown encoding */
+
 	set_connecting(r, true);
 	r->header_bytes = count_header_bytes(r);
 	set_version(r);
 	bool closes = relmq__calls_never_repeat(r->site->calls) || !fits_http2(r); /* keeps others off HTTP/1.1 */
+
 	if (has_headers && check_header_lengths(r) && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
 	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.decompressed) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
@@ -312,6 +325,7 @@ bool relmq__http_request_start(relmq__http_request *r)
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDS, body) && curl_multi_add_handle(r->multi, r->easy) == CURLM_OK)
 		return true;
+
 	relmq__http_request_stop(r);
 	return false;
 }

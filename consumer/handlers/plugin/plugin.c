@@ -57,10 +57,12 @@ static relmq_code load(plugin *p, const char *path, relmq_error *err)
 	p->object = dlopen(path, RTLD_NOW | RTLD_LOCAL);
 	if (p->object == NULL)
 		return refuse_dl(path, err);
+
 	void *symbol = dlsym(p->object, "relmq_plugin_entry");
 	if (symbol == NULL)
 		return refuse(path, "it exports no relmq_plugin_entry()", err);
 	memcpy(&entry, &symbol, sizeof(entry)); /* ISO C has no cast to a function pointer */
+
 	relmq__client_review_handler(p->object);
 	p->table = entry();
 	return check_table(path, p->table, err);
@@ -95,17 +97,21 @@ relmq_code relmq__handler_plugin_open(relmq__handler **out, const char *path, co
 		.run_batch = relmq__callback_run_batch,
 		.close = close_plugin,
 		.runs_user_code = true };
+
 	plugin *p = calloc(1, sizeof(*p));
 	if (p == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = load(p, path, err);
 	if (code == RELMQ_OK)
 		code = start(p, path, argument != NULL ? argument : "", err);
+
 	if (code == RELMQ_OK) {
 		p->call.base.ops = p->call.batch != NULL ? &in_batches : &singly;
 		*out = &p->call.base;
 		return RELMQ_OK;
 	}
+
 	if (p->object != NULL)
 		(void) dlclose(p->object);
 	free(p);

@@ -24,10 +24,12 @@ static void add_entry(relmq__saga *s)
 	relmq__saga_set_text(s, entry, "step", s->input.step);
 	relmq__saga_set_text(s, entry, "reply", s->input.reply);
 	relmq__saga_set_text(s, entry, "reason", s->input.reason);
+
 	if (json_array_size(s->history) >= HISTORY_MAX)
 		(void) json_array_remove(s->history, HISTORY_MAX / 2);
 	if (json_array_append_new(s->history, entry) != 0)
 		s->failed = true;
+
 	s->changed = true;
 }
 
@@ -54,9 +56,11 @@ static json_t *explain(const relmq__saga *s)
 	const char *what = s->state == RELMQ__SAGA_RUNNING ? "step " : "the undo of step ";
 	if (s->input.event == RELMQ__SAGA_ON_UNDO)
 		return json_string("an operator asked for the undo");
+
 	if (s->state != RELMQ__SAGA_UNDOING &&
 	    (s->input.event == RELMQ__SAGA_ON_UNDONE || s->input.event == RELMQ__SAGA_ON_UNDO_FAILED))
 		return json_string("a participant answered an undo that the saga does not know, as after a restore");
+
 	if (s->at == RELMQ__SAGA_AT_OWN_UNDO)
 		what = "the saga's own ";
 	if (relmq__saga_is_timeout(s->input.event))
@@ -90,10 +94,12 @@ static void set_timeout(relmq__saga *s)
 {
 	const json_t *limits = s->at >= 0 ? relmq__saga_step_in(s->plan, s->at) : s->plan;
 	relmq__saga_event event = s->state == RELMQ__SAGA_RUNNING ? RELMQ__SAGA_ON_LATE : RELMQ__SAGA_ON_UNDO_LATE;
+
 	if (relmq__uuid7(s->timeout.id) != 0)
 		s->failed = true;
 	s->timeout_id = s->timeout.id;
 	s->due_us = s->now_us + relmq__saga_number(limits, "within_ms") * 1000;
+
 	s->timeout.queue = relmq__saga_text(s->plan, "queue");
 	s->timeout.headers = json_pack("{ss}", RELMQ__SAGA_H_ANSWER, relmq__saga_event_name(event));
 	address(s, s->timeout.headers);
@@ -120,15 +126,18 @@ static void add_time(relmq__saga *s, const char *header, int64_t us)
 static void write_message(relmq__saga *s, const char *what, const char *queue, const char *suffix)
 {
 	relmq__saga_message *m = &s->message;
+
 	m->queue = queue;
 	(void) snprintf(m->id, sizeof(m->id), "%s/%s/%s%s", s->id, s->name, relmq__saga_awaited(s), suffix);
 	m->headers = json_copy(json_object_get(s->plan, "headers"));
 	m->properties = json_copy(json_object_get(s->plan, "properties"));
+
 	address(s, m->headers);
 	add_replies(s);
 	relmq__saga_step_span_set_parent(s);
 	add_time(
 	    s, RELMQ__SAGA_H_COMMAND_US, relmq__saga_number(relmq__saga_step_in(s->progress, s->at), "command_us"));
+
 	note_sent(s, what, queue);
 }
 
@@ -142,11 +151,13 @@ static void write_undo(relmq__saga *s, const char *queue)
 {
 	bool skip = relmq__saga_flag(s->progress, "skip");
 	write_message(s, skip ? "skip" : "undo", queue, s->at >= 0 ? "/undo" : "");
+
 	json_t *headers = s->message.headers;
 	add_time(s, RELMQ__SAGA_H_UNDO_US, relmq__saga_number(s->progress, "undo_us"));
 	relmq__saga_set_text(s, headers, RELMQ__SAGA_H_REASON, relmq__saga_text(s->progress, "cause"));
 	if (skip)
 		relmq__saga_set_text(s, headers, RELMQ__SAGA_H_SKIP, "true");
+
 	if (s->at >= 0) {
 		const char *command = relmq__saga_text(relmq__saga_step_in(s->plan, s->at), "command");
 		relmq__saga_set_text(s, headers, RELMQ__SAGA_H_COMMAND_QUEUE, command);
@@ -155,6 +166,7 @@ static void write_undo(relmq__saga *s, const char *queue)
 		relmq__saga_set(
 		    s, headers, RELMQ__SAGA_H_UNDOES, json_sprintf("%s/%s/%s", s->id, s->name, relmq__saga_awaited(s)));
 	}
+
 	await_answer(s);
 }
 
@@ -171,6 +183,7 @@ static void move(relmq__saga *s, relmq__saga_state state, int at)
 	if (state != RELMQ__SAGA_STUCK)
 		(void) json_object_del(s->progress, "stuck");
 	(void) json_object_del(s->progress, "renewals");
+
 	if (state != s->state)
 		s->state_us = s->now_us;
 	s->state = state;
@@ -183,6 +196,7 @@ static void next_command(relmq__saga *s)
 	json_t *begun = json_object_get(s->progress, "steps");
 	int at = (int) json_array_size(begun);
 	const json_t *step = relmq__saga_step_in(s->plan, at);
+
 	if (step == NULL) {
 		const char *done = relmq__saga_text(s->plan, "done");
 		move(s, RELMQ__SAGA_DONE, RELMQ__SAGA_AT_NONE);
@@ -190,8 +204,10 @@ static void next_command(relmq__saga *s)
 			write_message(s, "done", done, "done");
 		return;
 	}
+
 	if (json_array_append_new(begun, json_pack("{sI}", "command_us", (json_int_t) s->now_us)) != 0)
 		s->failed = true;
+
 	move(s, RELMQ__SAGA_RUNNING, at);
 	write_message(s, "command", relmq__saga_text(step, "command"), "");
 	await_answer(s);
@@ -204,12 +220,14 @@ static void undo_from(relmq__saga *s, int at)
 		const char *queue = relmq__saga_text(at >= 0 ? relmq__saga_step_in(s->plan, at) : s->plan, "undo");
 		if (queue[0] == '\0')
 			continue;
+
 		move(s, RELMQ__SAGA_UNDOING, at);
 		if (relmq__saga_number(s->progress, "undo_us") == 0)
 			relmq__saga_set(s, s->progress, "undo_us", json_integer(s->now_us));
 		write_undo(s, queue);
 		return;
 	}
+
 	move(s, RELMQ__SAGA_UNDONE, RELMQ__SAGA_AT_NONE);
 }
 
@@ -220,9 +238,11 @@ static void undo_all(relmq__saga *s)
 	json_t *begun = json_object_get(s->progress, "steps");
 	int last = (int) json_array_size(begun) - 1;
 	json_int_t command_us = relmq__saga_number(relmq__saga_step_in(s->progress, last), "command_us");
+
 	for (; relmq__saga_step_in(s->plan, last + 1) != NULL; last++)
 		if (json_array_append_new(begun, json_pack("{sI}", "command_us", command_us)) != 0)
 			s->failed = true;
+
 	relmq__saga_set(s, s->progress, "cause", explain(s));
 	undo_from(s, last);
 }
@@ -297,13 +317,16 @@ bool relmq__saga_apply(relmq__saga *s)
 	relmq__saga_action action = action_of(s);
 	if (action == RELMQ__SAGA_IGNORE && !relmq__saga_is_answer(s->input.event))
 		return false;
+
 	add_entry(s);
 	if (s->input.event == RELMQ__SAGA_ON_DONE)
 		note_done(s);
+
 	if (tells_of_outage(s) && relmq__saga_number(s->progress, "renewals") < RENEWALS_MAX)
 		renew_timeout(s);
 	else
 		act(s, action);
+
 	relmq__saga_set_text(s, last_entry(s), "state", relmq__saga_state_name(s->state));
 	return action != RELMQ__SAGA_IGNORE;
 }

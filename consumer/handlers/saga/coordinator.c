@@ -51,10 +51,12 @@ static relmq_verdict read_group(const coordinator *c, group *g, relmq_delivery *
 static void list_sagas(group *g)
 {
 	relmq__saga *sagas = g->store.sagas;
+
 	for (size_t i = 0; i < g->count; i++) {
 		sagas[i].id = g->inputs[i].id;
 		sagas[i].name = g->inputs[i].name;
 	}
+
 	qsort(sagas, g->count, sizeof(*sagas), by_primary_key);
 	for (size_t i = 0; i < g->count; i++)
 		if (i == 0 || by_primary_key(&sagas[g->store.count - 1], &sagas[i]) != 0)
@@ -84,8 +86,10 @@ static bool apply_traced(relmq__saga *s, relmq__buf *span)
 {
 	relmq__saga_state state = s->state;
 	int at = s->at;
+
 	relmq__buf_reset(span);
 	relmq__saga_step_span_encode(s, span);
+
 	bool awaited = relmq__saga_apply(s);
 	if (s->state == state && s->at == at)
 		relmq__buf_reset(span);
@@ -97,6 +101,7 @@ static bool apply_traced(relmq__saga *s, relmq__buf *span)
 static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery *d)
 {
 	relmq__saga_event event = s->input.event;
+
 	if (relmq__saga_is_answer(event) && s->state == RELMQ__SAGA_NEW) {
 		relmq_delivery_reason(
 		    d, "saga %s %s is unknown: its retention is over, or it began in another database", s->name, s->id);
@@ -114,10 +119,12 @@ static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery 
 		    s->name, s->id, s->input.step);
 		return RELMQ_REJECT;
 	}
+
 	if (event == RELMQ__SAGA_ON_START && s->state == RELMQ__SAGA_NEW)
 		relmq__saga_begin(s, c->kind, d);
 	bool was_done = s->state == RELMQ__SAGA_DONE;
 	bool awaited = apply_traced(s, &d->traced.step);
+
 	relmq__context_log(d->msg, d->queue);
 	if (event == RELMQ__SAGA_ON_START && s->input.reason[0] != '\0')
 		LOG_WARN("saga", "%s %s: %s", s->name, s->id, s->input.reason);
@@ -130,6 +137,7 @@ static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery 
 		LOG_INFO("saga", "%s %s is %s and does not await message %s (%s): ignored", s->name, s->id,
 		    relmq__saga_state_name(s->state), s->input.message_id, relmq__saga_event_name(event));
 	relmq__context_log(NULL, NULL);
+
 	return RELMQ_DONE;
 }
 
@@ -144,15 +152,18 @@ static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	list_sagas(g);
+
 	if (relmq__saga_store_lock(&g->store, &err) != RELMQ_OK)
 		return failed(ds[0], &err);
 	RELMQ_FAIL_POINT("saga.locked");
+
 	for (size_t i = 0; i < g->count; i++) {
 		relmq__saga *s = saga_with(g, &g->inputs[i]);
 		if (apply(c, s, ds[i]) != RELMQ_DONE)
 			return RELMQ_REJECT;
 		relmq__saga_store_take(&g->store, s);
 	}
+
 	return relmq__saga_store_write(&g->store, &err) == RELMQ_OK ? RELMQ_DONE : failed(ds[0], &err);
 }
 
@@ -165,12 +176,14 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 	relmq_verdict verdict = RELMQ_RETRY;
 	(void) scratch;
 	(void) until_ms;
+
 	if (g.inputs == NULL || g.store.sagas == NULL)
 		relmq_delivery_reason(ds[0], "out of memory");
 	else
 		verdict = read_group(c, &g, ds, n);
 	if (verdict == RELMQ_DONE)
 		verdict = run_group(c, &g, ds);
+
 	*ran = g.count;
 	relmq__saga_store_free(&g.store);
 	free(g.store.sagas);
@@ -200,9 +213,11 @@ relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_sett
 	static const relmq__handler_ops ops = {
 		.run = run, .run_batch = run_batch, .check = check, .close = close_coordinator
 	};
+
 	coordinator *c = malloc(sizeof(*c));
 	if (c == NULL)
 		return relmq__fail_nomem(err);
+
 	*c = (coordinator){ .base = { .ops = &ops }, .kind = kind };
 	*out = &c->base;
 	return RELMQ_OK;

@@ -66,6 +66,7 @@ static const char *check_start_headers(const relmq__msg *start)
 {
 	amqp_table_t headers = headers_of(start);
 	size_t bytes = 0;
+
 	for (int i = 0; i < headers.num_entries; i++) {
 		const amqp_table_entry_t *h = &headers.entries[i];
 		if (is_named(h, RELMQ__SAGA_H_PREFIX "*"))
@@ -73,6 +74,7 @@ static const char *check_start_headers(const relmq__msg *start)
 		if (is_plain(h))
 			bytes += h->key.len + h->value.value.bytes.len + HEADER_OVERHEAD;
 	}
+
 	return bytes > PLAIN_MAX ? "the headers of a start must have at most 16 KiB together" : NULL;
 }
 
@@ -82,6 +84,7 @@ static size_t size_of(json_t *value, int depth)
 	size_t bytes = VALUE_OVERHEAD + json_string_length(value);
 	if (depth > DEPTH_MAX)
 		return OTHERS_MAX + 1;
+
 	for (size_t i = 0; i < json_array_size(value); i++)
 		bytes += size_of(json_array_get(value, i), depth + 1);
 	for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at))
@@ -95,6 +98,7 @@ static json_t *to_json(relmq__saga *s, amqp_table_entry_t *h)
 	relmq__buf text = { 0 }, kept = { 0 };
 	bool changed = false;
 	json_t *object = NULL;
+
 	relmq__table_to_json(&text, &(amqp_table_t){ 1, h });
 	if (!text.failed)
 		relmq__json_keep_digits(text.data, text.len, &kept, &changed);
@@ -102,6 +106,7 @@ static json_t *to_json(relmq__saga *s, amqp_table_entry_t *h)
 		s->failed = true;
 	else
 		object = json_loadb(changed ? kept.data : text.data, changed ? kept.len : text.len, 0, NULL);
+
 	relmq__buf_free(&text);
 	relmq__buf_free(&kept);
 	return object;
@@ -121,6 +126,7 @@ static void keep_other(relmq__saga *s, json_t *kept, amqp_table_entry_t *h, size
 {
 	json_t *object = is_header_text(h->key) ? to_json(s, h) : NULL;
 	size_t bytes = object != NULL ? size_of(object, 0) : SIZE_MAX;
+
 	if (bytes > *room)
 		note_left_out(s, h->key);
 	else if (json_object_update(kept, object) == 0)
@@ -136,6 +142,7 @@ static void keep_start_headers(relmq__saga *s, const relmq__msg *start)
 	amqp_table_t headers = headers_of(start);
 	json_t *kept = json_object_get(s->plan, "headers");
 	size_t room = OTHERS_MAX;
+
 	for (int i = 0; i < headers.num_entries; i++) {
 		amqp_table_entry_t *h = &headers.entries[i];
 		if (is_transport_header(h))
@@ -145,6 +152,7 @@ static void keep_start_headers(relmq__saga *s, const relmq__msg *start)
 		else
 			keep_other(s, kept, h, &room);
 	}
+
 	amqp_bytes_t encoding = relmq__encoding_of(start), rest = encoding;
 	if (is_header_text(encoding) && relmq__encoding_next(&rest) != NULL)
 		relmq__saga_set_text(s, kept, RELMQ__SAGA_H_ENCODING, encoding.bytes);
@@ -169,6 +177,7 @@ static const char *read_start(relmq__saga_input *in, const relmq__saga_settings 
 	in->id = relmq_delivery_id(d);
 	in->name = kind->name;
 	in->event = RELMQ__SAGA_ON_START;
+
 	const char *wrong = check_start_headers(d->msg);
 	if (wrong != NULL)
 		return wrong;
@@ -202,13 +211,16 @@ static bool read_reply(relmq__saga_input *in, const relmq_delivery *d)
 static const char *read_answer(relmq__saga_input *in, const relmq_delivery *d)
 {
 	const char *answer = text_header(d, RELMQ__SAGA_H_ANSWER, SHORT_MAX);
+
 	in->id = text_header(d, RELMQ__SAGA_H_ID, RELMQ__SAGA_ID_MAX);
 	in->name = text_header(d, RELMQ__SAGA_H_NAME, RELMQ__SAGA_NAME_MAX);
 	in->step = text_header(d, RELMQ__SAGA_H_STEP, RELMQ__SAGA_NAME_MAX);
+
 	if (in->id == NULL || in->name == NULL || in->step == NULL)
 		return "an answer must repeat the headers saga-id, saga-name and saga-step, as text";
 	if (answer == NULL || !relmq__saga_event_of_header(answer, &in->event))
 		return "the header saga-answer must be done, failed, undone or undo-failed";
+
 	read_reason(in, d);
 	return read_reply(in, d) ? NULL : "the header saga-reply must be UTF-8 text of at most 1024 bytes";
 }
@@ -227,9 +239,11 @@ static void plan_steps(relmq__saga *s, const relmq__saga_settings *kind)
 		json_int_t within_ms = step->within_ms > 0 ? step->within_ms : kind->within_ms;
 		json_t *planned =
 		    json_pack("{ss ss sI}", "name", step->name, "command", step->command, "within_ms", within_ms);
+
 		relmq__saga_set_text(s, planned, "undo", step->undo);
 		if (step->optional)
 			relmq__saga_set(s, planned, "optional", json_true());
+
 		if (json_array_append_new(json_object_get(s->plan, "steps"), planned) != 0)
 			s->failed = true;
 	}
@@ -239,9 +253,11 @@ static void keep_start(relmq__saga *s, const relmq_delivery *start)
 {
 	const amqp_basic_properties_t *p = &start->msg->props;
 	keep_start_headers(s, start->msg);
+
 	bool correlated = (p->_flags & AMQP_BASIC_CORRELATION_ID_FLAG) != 0 && is_text(p->correlation_id, SHORT_MAX);
 	relmq__saga_set_text(
 	    s, json_object_get(s->plan, "properties"), "correlation_id", correlated ? p->correlation_id.bytes : s->id);
+
 	s->key = relmq__delivery_key_bytes(start);
 	s->type = relmq__delivery_type_bytes(start);
 	s->content_type = (p->_flags & AMQP_BASIC_CONTENT_TYPE_FLAG) != 0 ? p->content_type : amqp_empty_bytes;
@@ -254,8 +270,10 @@ void relmq__saga_begin(relmq__saga *s, const relmq__saga_settings *kind, const r
 	    "grace_ms", (json_int_t) kind->grace_ms, "steps", "headers", "properties");
 	relmq__saga_set_text(s, s->plan, "undo", kind->undo);
 	relmq__saga_set_text(s, s->plan, "done", kind->done);
+
 	plan_steps(s, kind);
 	keep_start(s, start);
+
 	s->progress = json_pack("{s[]}", "steps");
 	/* Coordinators up to 0.4.0 read written_us, to know a start that was sent again after a restore. */
 	relmq__saga_set(s, s->progress, "written_us",

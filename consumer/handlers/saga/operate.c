@@ -28,20 +28,24 @@ static relmq_code find_unsent(relmq__db *db, const relmq__saga *s, unsent *out, 
 {
 	char undo[RELMQ_ID_SIZE];
 	MYSQL_RES *res = NULL;
+
 	(void) snprintf(
 	    undo, sizeof(undo), "%s/%s/%s%s", s->id, s->name, relmq__saga_awaited(s), s->at >= 0 ? "/undo" : "");
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT o.id, EXISTS (SELECT 1 FROM message_outbox f WHERE f.status IN (%d, %d) AND f.exchange = o.exchange"
 	    " AND f.routing_key = o.routing_key), o.msg_id FROM message_outbox o WHERE o.status <> %d"
 	    " AND o.msg_id IN (%.*s:bytes, %s:bytes)",
 	    RELMQ__FAILED, RELMQ__ABANDONED, RELMQ__SENT, (int) (strlen(undo) - (s->at >= 0 ? strlen("/undo") : 0)),
 	    undo, undo);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		bool refused = row[1][0] == '1', is_undo = strcmp(row[2], undo) == 0;
 		relmq__list_number(&out->rows, strtoull(row[0], NULL, 10));
 		out->command_refused |= refused && !is_undo;
 		out->undos_refused += refused && is_undo;
 	}
+
 	mysql_free_result(res);
 	return code == RELMQ_OK && out->rows.failed ? relmq__fail_nomem(err) : code;
 }
@@ -89,14 +93,17 @@ static relmq_code prepare_skip(relmq__db *db, relmq__saga *s, bool forced, relmq
 	unsent u = { 0 };
 	if (!awaits_undo(s->state))
 		return RELMQ_OK;
+
 	relmq_code code = find_unsent(db, s, &u, err);
 	out->why_passed = code == RELMQ_OK ? why_unconfirmed(s, &u, forced) : NULL;
+
 	if (out->why_passed != NULL) {
 		s->input.unconfirmed = true;
 		(void) snprintf(s->input.reason, sizeof(s->input.reason), "%s", out->why_passed);
 		(void) snprintf(out->passed, sizeof(out->passed), "%s", relmq__saga_awaited(s));
 		code = withdraw(db, &u, err);
 	}
+
 	relmq__buf_free(&u.rows);
 	return code;
 }
@@ -115,14 +122,17 @@ relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, re
 {
 	relmq__saga saga = { .id = order->id, .name = order->name, .input = { .event = order->event } };
 	relmq__saga_store store = { .db = db, .sagas = &saga, .count = 1 };
+
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__saga_store_lock(&store, err);
 	*out = (relmq__saga_change){ .found = saga.state != RELMQ__SAGA_NEW, .before = saga.state };
+
 	bool meant = code == RELMQ_OK && out->found &&
 	    (order->step == NULL || strcmp(order->step, relmq__saga_awaited(&saga)) == 0);
 	if (meant && order->event == RELMQ__SAGA_ON_SKIP)
 		code = prepare_skip(db, &saga, order->forced, out, err);
+
 	if (meant && code == RELMQ_OK) {
 		saga.input.step = relmq__saga_awaited(&saga);
 		out->changed = relmq__saga_apply(&saga);
@@ -131,6 +141,7 @@ relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, re
 		relmq__saga_store_take(&store, &saga);
 		code = relmq__saga_store_write(&store, err);
 	}
+
 	relmq__saga_store_free(&store);
 	RELMQ_FAIL_POINT("saga.operated");
 	return relmq__db_finish(db, code, err);

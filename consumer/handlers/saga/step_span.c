@@ -50,11 +50,13 @@ void relmq__saga_step_span_encode(const relmq__saga *s, relmq__buf *out)
 	char id[RELMQ__SPAN_ID_LEN], subject[2 * RELMQ__SAGA_NAME_MAX + 2];
 	if (!has_span(s))
 		return;
+
 	const char *traceparent = header_of(s, RELMQ__TRACEPARENT), *tracestate = header_of(s, RELMQ__TRACESTATE);
 	const char *event = relmq__saga_event_name(s->input.event);
 	int64_t now_us = relmq__now_us();
 	write_id(s, id);
 	(void) snprintf(subject, sizeof(subject), "%s/%s", s->name, relmq__saga_awaited(s));
+
 	relmq__span_facts step = { .traceparent = traceparent,
 		.tracestate = relmq__context_is_valid(RELMQ__TRACESTATE, tracestate) ? tracestate : NULL,
 		.id = id,

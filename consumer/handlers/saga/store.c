@@ -41,6 +41,7 @@ static void build_lock(relmq__saga_store *store)
 	    " s.state, s.step, s.timeout_id, s.plan, s.progress, s.history, s.business_key, s.type, s.content_type,"
 	    " IF(OCTET_LENGTH(s.payload) <= %d, s.payload, NULL)",
 	    PAYLOAD_READ_MAX);
+
 	relmq__list_begin(sql, " FROM" RELMQ__DERIVED);
 	for (size_t i = 0; i < store->count; i++) {
 		const relmq__saga *s = &store->sagas[i];
@@ -68,21 +69,26 @@ static relmq_code read_row(relmq__saga *s, MYSQL_ROW row, const unsigned long *l
 	s->now_us = relmq__field_number(row[NOW]);
 	s->at = RELMQ__SAGA_AT_NONE;
 	s->timeout_id = "";
+
 	if (row[STATE] == NULL)
 		return RELMQ_OK;
+
 	s->has_row = true;
 	s->state = (relmq__saga_state) relmq__field_number(row[STATE]);
 	s->state_us = relmq__field_number(row[STATE_AT]);
 	s->due_us = relmq__field_number(row[DUE_AT]);
 	s->timeout_id = row[TIMEOUT_ID];
+
 	s->plan = json_loadb(row[PLAN], len[PLAN], 0, NULL);
 	s->progress = json_loadb(row[PROGRESS], len[PROGRESS], 0, NULL);
 	s->history = json_loadb(row[HISTORY], len[HISTORY], 0, NULL);
 	s->at = relmq__saga_find(s, row[STEP]);
+
 	s->key = (amqp_bytes_t){ len[KEY], row[KEY] };
 	s->type = (amqp_bytes_t){ len[TYPE], row[TYPE] };
 	s->content_type = (amqp_bytes_t){ len[CONTENT_TYPE], row[CONTENT_TYPE] };
 	s->payload = (amqp_bytes_t){ len[PAYLOAD], row[PAYLOAD] };
+
 	if (is_whole(s))
 		return RELMQ_OK;
 	return relmq__fail(
@@ -112,6 +118,7 @@ static void add_saga(relmq__buf *sql, const relmq__saga *s)
 		    "INSERT INTO message_saga (state, id, name, step, reason, timeout_id, state_at, due_at, progress,"
 		    " history, plan, %s) VALUES ",
 		    s->has_row ? "payload" : "started_at, payload, business_key, type, content_type");
+
 	relmq__sql_addf(sql, "(%d,%s:bytes,%s:bytes,%s:bytes,%s:bytes,%s:bytes", (int) s->state, s->id, s->name,
 	    relmq__saga_awaited(s), relmq__saga_text(s->progress, s->state == RELMQ__SAGA_STUCK ? "stuck" : "cause"),
 	    s->timeout_id);
@@ -119,10 +126,12 @@ static void add_saga(relmq__buf *sql, const relmq__saga *s)
 	relmq__sql_time(sql, ",", s->due_us);
 	relmq__sql_json(sql, ",", s->progress);
 	relmq__sql_json(sql, ",", s->history);
+
 	if (s->has_row) {
 		relmq__buf_adds(sql, ",'','')");
 		return;
 	}
+
 	relmq__sql_json(sql, ",", s->plan);
 	relmq__sql_time(sql, ",", s->now_us);
 	relmq__sql_addf(sql, ",%.*s:bytes,%.*s:bytes,%.*s:bytes,%.*s:bytes)", RELMQ__BYTES(s->payload),
@@ -142,6 +151,7 @@ void relmq__saga_store_take(relmq__saga_store *store, relmq__saga *s)
 	bool is_large = s->payload.bytes == NULL || s->payload.len > PAYLOAD_READ_MAX;
 	if (m->queue == NULL)
 		return;
+
 	s->failed = s->failed || m->headers == NULL || m->properties == NULL;
 	relmq__outbox_add_command(&store->messages,
 	    &(relmq__command_row){ m->id, m->queue, m->headers, m->properties, 0,
@@ -155,6 +165,7 @@ static void add_timeout(relmq__buf *sql, const relmq__saga *s)
 	char key[RELMQ_ID_SIZE];
 	if (s->timeout.queue == NULL)
 		return;
+
 	(void) snprintf(key, sizeof(key), "%s/%s", s->id, s->name);
 	sql->failed = sql->failed || s->timeout.headers == NULL;
 	relmq__outbox_add_command(sql,
@@ -173,16 +184,19 @@ static void add_sagas(relmq__saga_store *store, bool known)
 {
 	relmq__buf *sql = &store->sql;
 	relmq__buf_reset(sql);
+
 	for (const relmq__saga *s = store->sagas; s < store->sagas + store->count; s++) {
 		sql->failed = sql->failed || s->failed || store->messages.failed;
 		if (s->changed && s->has_row == known)
 			add_saga(sql, s);
 	}
+
 	if (known && sql->len > 0)
 		relmq__buf_adds(sql,
 		    " ON DUPLICATE KEY UPDATE state = VALUES(state), step = VALUES(step), reason = VALUES(reason),"
 		    " state_at = VALUES(state_at), due_at = VALUES(due_at), timeout_id = VALUES(timeout_id),"
 		    " progress = VALUES(progress), history = VALUES(history)");
+
 	add_statement(store);
 }
 
@@ -203,6 +217,7 @@ static void add_delete(relmq__saga_store *store)
 	for (const relmq__saga *s = store->sagas; s < store->sagas + store->count; s++)
 		if (s->obsolete_timeout_id != NULL)
 			relmq__list_bytes(&ids, s->obsolete_timeout_id, strlen(s->obsolete_timeout_id));
+
 	relmq__buf_reset(&store->sql);
 	if (ids.len > 0 || ids.failed)
 		relmq__outbox_delete_timeouts(&store->sql, &ids);
@@ -217,8 +232,10 @@ relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err)
 	add_sagas(store, false);
 	add_sagas(store, true);
 	add_messages(store);
+
 	size_t needed = store->multi.count;
 	add_delete(store);
+
 	relmq_code code = relmq__multi_query_run(store->db, &store->multi, err);
 	bool only_delete = code == RELMQ_EDB && store->multi.done == needed;
 	return only_delete && err->native == RELMQ__ER_NO_SUCH_INDEX ? RELMQ_OK : code;
@@ -242,8 +259,10 @@ relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err)
 		code = relmq__db_runf(db, NULL, err, "UPDATE message_saga SET state = state WHERE FALSE");
 	if (code == RELMQ_OK)
 		code = relmq__outbox_check_rights(db, err);
+
 	if (code == RELMQ_OK || db->class != RELMQ__DB_PERMANENT)
 		return code;
+
 	if (mysql_errno(db->mysql) == ER_NO_SUCH_TABLE)
 		return relmq__fail(
 		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "sagas need the table message_saga: run relmq migrate");

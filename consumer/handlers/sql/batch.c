@@ -30,6 +30,7 @@ static bool refresh_types(batch *b, const step *s, bool at_once)
 	statement *st = &s->set->all[s->index];
 	bool was_read_ahead =
 	    b->db->isolation.level != RELMQ__LEVEL_READ_COMMITTED && atomic_load(&st->types_until_ms) != 0;
+
 	if ((was_read_ahead && !at_once) || relmq__sql_statement_refresh_types(st, b->db, at_once, &err) == RELMQ_OK)
 		return true;
 	relmq__sql_step_fail_with(b, s, &err);
@@ -62,11 +63,13 @@ static bool refuse_value(batch *b, const step *s, const char *value, int len, co
 	char name[RELMQ__STEP_NAME_SIZE];
 	if (b->n == 1 && !relmq__sql_batch_flush(b))
 		return false;
+
 	if (value != NULL)
 		relmq_delivery_reason(b->source.d, "%s: %.*s %s%s", relmq__sql_step_name(s, name), len, value, why,
 		    why == relmq__sql_missing ? "; if it is optional, write ? behind it" : "");
 	else
 		relmq_delivery_reason(b->source.d, "statement %zu: a column's type has just changed", s->index + 1);
+
 	relmq__sql_batch_fail(b, s->message, value != NULL ? RELMQ_REJECT : RELMQ_RETRY, true);
 	return false;
 }
@@ -88,12 +91,14 @@ static bool render_large(batch *b, const step *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 	statement *st = &s->set->all[s->index];
 	int64_t as_set_up = 0;
+
 	if (!st->reads_a_count && !relmq__sql_batch_flush(b))
 		return false;
 	if (!st->reads_a_count && relmq__db_number(b->db, 0, &as_set_up, &err, "%s", ask) != RELMQ_OK) {
 		relmq__sql_step_fail_with(b, s, &err);
 		return false;
 	}
+
 	b->source.escaping = as_set_up != 0 ? b->db->mysql : NULL;
 	bool valid = render(b, st, 0);
 	b->source.escaping = NULL;
@@ -111,6 +116,7 @@ static bool render_or_refuse(batch *b, const step *s)
 		if (!render(b, st, room) || (st->reads_a_count && b->multi.count == 0))
 			return refuse(b, s);
 	}
+
 	return !b->sql->failed || render_large(b, s);
 }
 
@@ -121,18 +127,22 @@ static void share(batch *b, step *s, size_t same)
 	statement *st = &s->set->all[s->index];
 	const relmq__sql_template *t = &st->text;
 	size_t tail = 0, room = relmq__multi_query_room(b->db);
+
 	for (size_t i = t->tuple_to; i < t->count; i++)
 		tail += t->parts[i].len;
 	if (b->sql->failed || b->sql->len >= room)
 		return;
+
 	b->sql->len -= tail;
 	b->sql->max = room - tail;
+
 	for (size_t *tuples = t->repeats ? &s->elements : &s->messages; *tuples < same; ++*tuples) {
 		size_t len = b->sql->len;
 		if (t->repeats
 		        ? !relmq__sql_source_has_item(&b->source)
 		        : !relmq__sql_source_begin(&b->source, b->ds[s->message + s->messages], s->set->reads_json))
 			break;
+
 		relmq__buf_add(b->sql, ",", 1);
 		render_parts(b, st, t->tuple_from, t->tuple_to);
 		if (b->source.fault != NULL || b->sql->failed) {
@@ -140,9 +150,11 @@ static void share(batch *b, step *s, size_t same)
 			b->sql->failed = false;
 			break;
 		}
+
 		if (t->repeats)
 			relmq__sql_array_next(&b->source);
 	}
+
 	b->sql->max = 0;
 	relmq__sql_statement_render(st, t->tuple_to, t->count, &b->source, b->sql);
 }
@@ -158,18 +170,22 @@ static bool is_last(const step *s)
 static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 {
 	statement *st = &s->set->all[s->index];
+
 	bool is_valid = render_or_refuse(b, s);
 	if (b->observer != NULL)
 		b->observer->rendered(st, s->index, &b->source);
 	if (!is_valid)
 		return false;
+
 	if (st->text.repeats)
 		relmq__sql_array_next(&b->source);
 	if (same > 1)
 		share(b, s, same);
+
 	relmq__sql_step_add(b, *s, st->results);
 	if (stepwise)
 		return relmq__sql_batch_flush(b);
+
 	if (relmq__sql_step_checks_warnings(s) &&
 	    ((b->n == 1 && !is_last(s)) || relmq__now_ms() < atomic_load(&st->warns_until_ms)))
 		relmq__sql_step_add_own(b, *s, RELMQ__STEP_WARNINGS, "SHOW WARNINGS");
@@ -188,27 +204,32 @@ static bool add_elements(batch *b, step s, bool stepwise)
 	const statement *st = &s.set->all[s.index];
 	bool merges = st->merges_elements && b->observer == NULL && relmq_delivery_attempt(b->source.d) <= 1;
 	const char *wrong = relmq__sql_array_begin(&b->source, &st->array, &st->text);
+
 	if (!relmq__sql_source_has_item(&b->source)) {
 		if (b->observer != NULL)
 			b->observer->rendered(st, s.index, &b->source);
 		b->skipped = b->skipped || st->may_end;
 		return wrong == NULL || refuse_value(b, &s, st->array.name, st->array.len, wrong);
 	}
+
 	if (s.set->reads_id)
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, "SET @relmq_insert_id = LAST_INSERT_ID()");
 	while (relmq__sql_source_has_item(&b->source)) {
 		s.element = b->source.index;
 		s.elements = 1;
+
 		if (!add_statement(b, &s, merges ? ELEMENTS_MERGED : 1, stepwise))
 			return false;
 		if (s.set->reads_id)
 			relmq__sql_step_add_own(b, s, RELMQ__STEP_FLAG, "DO LAST_INSERT_ID(@relmq_insert_id)");
+
 		if (is_full(b) || b->multi.count >= STATEMENTS_UNSENT) {
 			b->closed = true;
 			if (!relmq__sql_batch_flush(b))
 				return false;
 		}
 	}
+
 	return true;
 }
 
@@ -243,6 +264,7 @@ static void add_done_and_savepoint(batch *b, step s)
 {
 	const relmq__done_cursor *m = b->ds[0]->txn.cursor;
 	relmq_delivery **next = b->ds + s.message;
+
 	if (m != NULL) {
 		relmq_delivery **from = b->unmarked != NULL ? b->unmarked : m->unmarked;
 		size_t statements = b->multi.count;
@@ -251,6 +273,7 @@ static void add_done_and_savepoint(batch *b, step s)
 			relmq__buf_add(&b->steps, &s, sizeof(s));
 		b->unmarked = next;
 	}
+
 	relmq__sql_step_add_own(b, s, RELMQ__STEP_SAVEPOINT, RELMQ__SAVEPOINT_SET);
 }
 
@@ -258,9 +281,11 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 {
 	step s = { .role = RELMQ__STEP_EFFECT, .message = b->added, .messages = 1, .set = set };
 	bool guarded = set->may_end && (b->opening != NULL || relmq__guest_in_transaction(b->db->mysql));
+
 	for (s.index = 0; s.index < set->count; s.index++) /* all now: a query in between would reset ROW_COUNT() */
 		if (!refresh_types(b, &s, false))
 			return;
+
 	s.index = 0;
 	if (same < b->n && !stepwise) /* one INSERT for the whole batch needs no guard */
 		add_clock_guard(b, s);
@@ -268,10 +293,12 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 		add_done_and_savepoint(b, s);
 	if (set->reads_id) /* no server flags it as a change of the session */
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, "DO LAST_INSERT_ID(0)");
+
 	for (; s.index < set->count; s.index++)
 		if (set->all[s.index].text.repeats ? !add_elements(b, s, stepwise)
 		                                   : !add_statement(b, &s, same, stepwise))
 			return;
+
 	if (!b->db->is_mariadb && set->count > 0 && !set->all[set->count - 1].counts_changes)
 		relmq__sql_step_add_own(
 		    b, s, RELMQ__STEP_FLAG, "DO 0"); /* MySQL may flag a change by a SELECT only in the next result */
@@ -279,8 +306,10 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, set->clear.failed ? "" : set->clear.data);
 		b->multi.sql.failed |= set->clear.failed;
 	}
+
 	if (guarded)
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_END_GUARD, RELMQ__SAVEPOINT_RELEASE);
+
 	b->added += s.messages;
 	b->closed = b->closed || stepwise || set->may_use || is_full(b);
 	if (stepwise && guarded && relmq__sql_batch_flush(b) && set->trust == RELMQ__SQL_UNTRIED && !b->skipped)
@@ -311,8 +340,10 @@ relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran)
 {
 	if (b->failure == 0)
 		(void) relmq__sql_batch_flush(b);
+
 	if (b->ended && b->ds[0]->txn.cursor != NULL)
 		b->ds[0]->txn.cursor->ended = true;
+
 	if (b->ended && b->failure != 0) { /* the handler has ended the transaction, so no rollback undoes these */
 		if (b->failed_at < b->added)
 			LOG_ABOUT(b->ds[b->failed_at]->msg, b->ds[0]->queue,
@@ -322,6 +353,7 @@ relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran)
 			        relmq__reason_logged(b->ds[b->failed_at]->reason)));
 		b->failure = 0;
 	}
+
 	*ran = b->added;
 	relmq__multi_query_free(&b->multi);
 	relmq__buf_free(&b->steps);

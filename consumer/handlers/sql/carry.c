@@ -72,9 +72,11 @@ static bool meet_variable(flow *f, int i)
 {
 	relmq__sql_variable *all = (void *) f->variables->data;
 	bool found = false, executes = is(f, 1, "EXECUTE");
+
 	for (size_t k = 0; k < f->variables->len / sizeof(*all); k++) {
 		if (!is_named(f, i, all[k].name) || is(f, i + 1, "."))
 			continue;
+
 		found = true;
 		f->source = all[k].source;
 		all[k].is_read = all[k].is_read || (!executes && !is_set(f, i));
@@ -90,6 +92,7 @@ static bool meet_parameter(flow *f, const relmq__sql_part *part)
 	    part->kind == RELMQ__SQL_ATTEMPT || part->kind == RELMQ__SQL_INDEX;
 	if (!may_be_number || part->cast != RELMQ__CAST_NONE)
 		return false;
+
 	f->source = part;
 	if (is(f, 1, "EXECUTE"))
 		relmq__buf_add(f->variables, &executed, sizeof(executed));
@@ -113,6 +116,7 @@ static void keep_if_matched(flow *f, relmq__sql_use *use, span carrier)
 		relmq__sql_use_clear(use);
 		return;
 	}
+
 	use->from = at(f, carrier.first).token.at;
 	use->to = at(f, carrier.last).token.at + at(f, carrier.last).token.len;
 	f->uses[f->count++] = *use;
@@ -154,6 +158,7 @@ static void follow_outer_name(flow *f, int i, int alias)
 	relmq__sql_use use = { .is_carrier = true };
 	relmq__sql_place end = { .value = { i, i } };
 	int block = block_of(f, i), outer = block_of(f, alias);
+
 	for (size_t n = 0; block != outer && at(f, block).parent > 0 && n < RELMQ__SQL_PROBES_MAX;) {
 		if (has_tables(f, block)) {
 			use.shadows[n] = relmq__sql_probe_column(&f->tokens, block, 0, i);
@@ -161,6 +166,7 @@ static void follow_outer_name(flow *f, int i, int alias)
 		}
 		block = block_of(f, at(f, block).parent);
 	}
+
 	if (block == outer)
 		f->failed = !relmq__sql_use_find(&f->tokens, &end, &use) || f->failed;
 	keep_if_matched(f, &use, (span){ i, i });
@@ -213,11 +219,13 @@ static void follow_mentions(flow *f, int alias, int name)
 		bool is_mention = is_named(f, i, name_at(f, name)) && !is(f, i + 1, ". (");
 		if (!is_star && !is_mention && !is(f, i, "NATURAL"))
 			continue;
+
 		bool belongs = belongs_to(f, i, alias);
 		if (!belongs && is_mention && !is(f, i - 1, ".") && is_new(f, i, -name))
 			follow_outer_name(f, i, alias);
 		if (!belongs || !is_new(f, i, name))
 			continue;
+
 		if (is_star)
 			follow_star(f, i, name);
 		else if (!is_mention)
@@ -263,8 +271,10 @@ static void follow_item(flow *f, int list, int position)
 	int table = at(f, list).parent, into = seek(f, list, 1, "INTO");
 	if (is(f, into, "INTO"))
 		note_variable(f, end_of_item(f, into, position));
+
 	if (!relmq__sql_is_table(&f->tokens, table))
 		return;
+
 	int columns = name_of_table(f, table) + 1;
 	int name = end_of_item(f, is(f, columns, "(") ? columns : seek(f, table + 1, 1, "SELECT"), position);
 	if (name > 0)
@@ -290,10 +300,12 @@ static void follow(flow *f, span value, bool is_carrier)
 	relmq__sql_use use = { .is_carrier = is_carrier };
 	relmq__sql_place end = { .value = value };
 	f->failed = !relmq__sql_use_find(&f->tokens, &end, &use) || f->failed;
+
 	int left = end.value.first - 1, right = end.value.last + 1, open = at(f, end.value.first).parent;
 	bool goes_on = !use.computed && !f->failed,
 	     is_whole = is(f, right, ", ) AS " LIST_END) || right > f->tokens.count;
 	keep_if_matched(f, &use, value);
+
 	if (goes_on && end.list > 0)
 		follow_item(f, end.list, end.position);
 	else if (goes_on && is_whole && (is(f, left, ":=") || (is(f, left, "=") && is(f, 1, "SET") && open == 0)))
@@ -306,15 +318,18 @@ bool relmq__sql_carriers_find(const relmq__sql_template *t, relmq__buf *variable
 {
 	flow f = { .variables = variables, .uses = *uses, .count = *count };
 	const relmq__sql_part *part = t->parts;
+
 	f.failed = !relmq__sql_tokens_read(&f.tokens, t) || !relmq__idset_init(&f.seen, t->count);
 	for (f.origin = 1; !f.failed && f.origin <= f.tokens.count; f.origin++) {
 		relmq__sql_token token = at(&f, f.origin).token;
 		while (part + 1 < t->parts + t->count && part[1].text <= token.at)
 			part++;
+
 		bool is_parameter = part->kind != RELMQ__SQL_TEXT;
 		if (is_parameter ? meet_parameter(&f, part) : meet_variable(&f, f.origin))
 			follow(&f, (span){ f.origin, f.origin }, !is_parameter);
 	}
+
 	*uses = f.uses;
 	*count = f.count;
 	relmq__idset_free(&f.seen);

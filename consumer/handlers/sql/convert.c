@@ -61,6 +61,7 @@ static const char *to_exact(datum *v, int places)
 	const char *wrong = check_places(&d, places);
 	if (wrong != NULL)
 		return wrong;
+
 	if (places != ANY_PLACES && d.scale > places)
 		d.scale = places;
 	size_t len = relmq__decimal_write(&d, v->room);
@@ -75,6 +76,7 @@ static const char *to_real(datum *v, bool single, int places)
 	const char *wrong = check_places(&d, places);
 	if (wrong != NULL)
 		return wrong;
+
 	size_t len = relmq__decimal_write_real(&d, single, v->room);
 	if (len == 0)
 		return single ? "does not fit a FLOAT" : "does not fit a DOUBLE";
@@ -132,11 +134,13 @@ static const char *from_epoch(datum *v, int digits)
 	relmq__decimal d;
 	if (!relmq__decimal_read(&d, v->text, v->len))
 		return no_number;
+
 	long places = d.scale + RELMQ__INSTANT_PLACES - digits, whole = d.count > 0 ? d.count + d.exponent + digits : 0;
 	relmq__instant t = { .places = places < RELMQ__INSTANT_PLACES ? (int) places : RELMQ__INSTANT_PLACES };
 	for (long i = 0; i < whole && t.us < INT64_MAX / 20; i++) /* a count that hits the bound is past 9999 */
 		t.us = t.us * 10 + (i < d.count ? d.digits[i] - '0' : 0);
 	t.us = d.negative ? -t.us : t.us;
+
 	return write_instant(v, &t);
 }
 
@@ -147,14 +151,17 @@ static const char *to_instant(datum *v, int places, bool day_only)
 	const char *wrong = v->kind == RELMQ__VALUE_SECONDS ? from_epoch(v, SECOND_DIGITS) : NULL;
 	if (wrong != NULL)
 		return wrong;
+
 	if (is_number(v) &&
 	    ((v->len != strlen("20260506") && v->len < strlen("20260506070809")) ||
 	        memchr(v->text, '.', strlen("20260506")) != NULL))
 		return "is a number, not a time; name its unit with ::epoch_s or ::epoch_ms";
 	if (!relmq__instant_read(&t, v->text, v->len))
 		return no_time;
+
 	if (day_only && t.us % DAY_US != 0)
 		return "has a time of day in UTC, which a date cannot hold; DATE() would cut it";
+
 	t.day_only = t.day_only || day_only;
 	t.places = places != ANY_PLACES && places < t.places ? places : t.places;
 	return write_instant(v, &t);
@@ -216,6 +223,7 @@ static const char *to_member(datum *v, const char *members)
 	(void) to_text(v, true);
 	if (members == NULL || !relmq__decimal_read(&d, v->text, v->len))
 		return NULL;
+
 	(void) snprintf(quoted, sizeof(quoted), "'%.*s'", /* not SQL */
 	    (int) (v->len < sizeof(quoted) ? v->len : sizeof(quoted)), v->text);
 	return strstr(members, quoted) != NULL ? NULL : "is no member of its ENUM or SET";
@@ -258,6 +266,7 @@ static const char *to_type(datum *v, relmq__sql_role role, const relmq__sql_type
 {
 	bool stored = role == RELMQ__SQL_STORED || role == RELMQ__SQL_PASSED;
 	int places = stored ? type->places : ANY_PLACES;
+
 	switch (type->family) {
 	case RELMQ__FAMILY_UNKNOWN:
 		break;

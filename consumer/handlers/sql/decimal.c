@@ -28,6 +28,7 @@ static const char *read_digits(relmq__decimal *d, const char *at, const char *en
 			d->exponent += d->count > 0;
 			continue;
 		}
+
 		for (; d->exponent >= 0; d->exponent--, d->count++)
 			if (d->count < RELMQ__DECIMAL_DIGITS)
 				d->digits[d->count] = (char) (d->exponent > 0 ? '0' : *at);
@@ -42,6 +43,7 @@ static const char *read_exponent(const char *at, const char *end, long *exponent
 	at = read_sign(at, end, &negative);
 	if (!is_digit(at, end))
 		return NULL;
+
 	for (; is_digit(at, end); at++)
 		*exponent = *exponent < EXPONENT_MAX ? *exponent * 10 + (*at - '0') : *exponent;
 	*exponent = negative ? -*exponent : *exponent;
@@ -54,19 +56,23 @@ bool relmq__decimal_read(relmq__decimal *d, const char *text, size_t len)
 	*d = (relmq__decimal){ 0 };
 	if (len == 0)
 		return false;
+
 	const char *at = text, *end = text + len;
 	while (at < end && *at == ' ')
 		at++;
 	while (at < end && end[-1] == ' ')
 		end--;
+
 	const char *first = read_sign(at, end, &d->negative), *point = read_digits(d, first, end);
 	d->plain = point == end;
 	at = point < end && *point == '.' ? read_digits(d, point + 1, end) : point;
 	d->scale = at > point ? at - point - 1 : 0;
 	if (point == first && d->scale == 0)
 		return false;
+
 	if (at < end && (*at == 'e' || *at == 'E'))
 		at = read_exponent(at + 1, end, &exponent);
+
 	d->exponent = d->count > 0 ? d->exponent + exponent - d->scale : 0;
 	d->scale = d->scale > exponent ? d->scale - exponent : 0;
 	d->negative = d->negative && d->count > 0;
@@ -85,8 +91,10 @@ size_t relmq__decimal_write(const relmq__decimal *d, char out[RELMQ__DECIMAL_SIZ
 	size_t n = 0;
 	if (!fits(whole, scale))
 		return 0;
+
 	if (d->negative)
 		out[n++] = '-';
+
 	for (long i = whole > 0 ? 0 : whole - 1; i < whole + scale; i++) {
 		if (i == whole)
 			out[n++] = '.';
@@ -104,12 +112,14 @@ size_t relmq__decimal_write_real(const relmq__decimal *d, bool single, char out[
 	int n = snprintf(out, RELMQ__DECIMAL_SIZE, "%s%se%ld", d->negative ? "-" : "", kept > 0 ? d->digits : "0",
 	    d->exponent + d->count - kept);
 	double size = single ? (double) strtof(out + d->negative, NULL) : strtod(out + d->negative, NULL);
+
 	if (d->count == 0)
 		return (size_t) n;
 	if (size == 0 || size > DBL_MAX)
 		return 0;
 	if (!d->plain)
 		return (size_t) n;
+
 	(void) snprintf(back, sizeof(back), "%.*e", kept - 1, size);
 	const char *digit = d->digits;
 	for (const char *at = back; *at != 'e'; at++)

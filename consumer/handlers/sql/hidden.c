@@ -43,11 +43,13 @@ static MYSQL_RES *ask(search *s, relmq__buf *sql)
 	relmq_error why = RELMQ_ERROR_INIT;
 	MYSQL_RES *res = NULL;
 	relmq_code code = s->code == RELMQ_OK ? relmq__db_ask(s->db, sql, &res, &why) : RELMQ_OK;
+
 	if (code != RELMQ_OK && (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)) {
 		s->code = code;
 		if (s->err != NULL)
 			*s->err = why;
 	}
+
 	relmq__buf_free(sql);
 	return res;
 }
@@ -105,17 +107,20 @@ static bool is_numeric(search *s, token t)
 		t = (token){ RELMQ__SQL_WORD, t.at + 1, t.len - 2 };
 	if (t.kind != RELMQ__SQL_WORD || strspn(t.at, "0123456789") >= t.len)
 		return t.kind == RELMQ__SQL_WORD;
+
 	relmq__buf_adds(&sql,
 	    "SELECT TABLE_NAME, NUMERIC_PRECISION FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE()"
 	    " AND COLUMN_NAME = ");
 	relmq__sql_text(&sql, t.at, t.len);
 	MYSQL_RES *res = ask(s, &sql);
+
 	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL;) {
 		if (!has_word(s->unit->text, row[0]) && (s->unit->name == NULL || strcmp(s->unit->name, row[0]) != 0))
 			continue;
 		any = true;
 		all = all && row[1] != NULL;
 	}
+
 	mysql_free_result(res);
 	return any && all;
 }
@@ -132,6 +137,7 @@ static void advance(context *c, token t)
 		c->in_condition = true;
 	else if (relmq__sql_is(t, ';') || is_among(t, "THEN DO UPDATE LIMIT"))
 		c->in_condition = false;
+
 	size_t len = strlen(c->sign);
 	if (is_operator(t) && len + 1 < sizeof(c->sign))
 		c->sign[len] = *t.at;
@@ -150,10 +156,12 @@ static bool is_harmless(search *s, const context *before, token t, const char *e
 	context after = { 0 };
 	if (!before->in_condition) /* harmless outside a condition, unless copied to another variable */
 		return before->operand.len == 0 || *before->operand.at != '@';
+
 	for (t = next(t, end); is_operator(t); t = next(t, end))
 		advance(&after, t);
 	if (after.sign[0] == '\0')
 		return is_among(t, "IS") || is_harmless_against(s, before->sign, before->operand);
+
 	while (relmq__sql_is(next(t, end), '.'))
 		t = next(next(t, end), end);
 	return is_harmless_against(s, after.sign, t);
@@ -167,12 +175,14 @@ static finding find_in(search *s, const char *at, const char *end, bool only_str
 	finding worst = ABSENT;
 	context c = { 0 };
 	token t = next((token){ RELMQ__SQL_BLANK, at, 0 }, end);
+
 	for (; t.kind != RELMQ__SQL_END && worst != MATCHED; t = next(t, end)) {
 		finding here = ABSENT;
 		if (t.kind == RELMQ__SQL_QUOTED && *t.at != '`')
 			here = find_in(s, t.at + 1, t.at + t.len - 1, false);
 		else if (!only_strings && t.len == s->name.len && strncasecmp(t.at, s->name.at, t.len) == 0)
 			here = is_harmless(s, &c, t, end) ? HARMLESS : MATCHED;
+
 		worst = here > worst ? here : worst;
 		advance(&c, t);
 	}
@@ -184,9 +194,11 @@ static finding find(search *s, token name, bool in_handler_only)
 {
 	finding worst = ABSENT;
 	s->name = name;
+
 	for (const unit *u = s->units; u < s->units + s->count; u++) {
 		if (!u->is_reached || (in_handler_only && u->name != NULL))
 			continue;
+
 		s->unit = u;
 		finding here = find_in(s, u->text, u->text + strlen(u->text), u->name == NULL);
 		worst = here > worst ? here : worst;
@@ -226,22 +238,27 @@ relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq_erro
 	const relmq__sql_variable *vs = (const void *) set->variables.data;
 	search s = { .db = db, .err = err };
 	relmq__buf sql = { 0 };
+
 	relmq__buf_adds(&sql, CODE);
 	MYSQL_RES *code = ask(&s, &sql);
+
 	s.units = calloc(1 + set->count + (code != NULL ? (size_t) mysql_num_rows(code) : 0), sizeof(*s.units));
 	if (s.units != NULL)
 		add_units(&s, set->all, set->count, code);
 	else
 		s.code = relmq__fail_nomem(err);
+
 	for (size_t i = 0; i < s.count; i++) {
 		if (i >= set->count && s.units[i].is_reached)
 			relmq__sql_add_assigned(&set->clear, s.units[i].text);
 		set->reads_id |= s.units[i].is_reached && has_word(s.units[i].text, "LAST_INSERT_ID");
 	}
 	set->reads_id |= set->may_end; /* the account may be unable to read a procedure */
+
 	for (size_t k = 0; k < set->variables.len / sizeof(*vs) && s.code == RELMQ_OK; k++)
 		if (is_hidden(&s, &vs[k]) && s.code == RELMQ_OK)
 			set_hidden(set->all, set->count, vs[k].source);
+
 	free(s.units);
 	mysql_free_result(code);
 	return s.code;

@@ -38,10 +38,12 @@ bool relmq__sql_is_plain_insert(const relmq__sql_template *t)
 	relmq__sql_tokens s;
 	bool is_plain = relmq__sql_tokens_read(&s, t) && relmq__sql_among(&s, 1, "INSERT") &&
 	    !relmq__sql_among(&s, 2, "IGNORE LOW_PRIORITY HIGH_PRIORITY DELAYED");
+
 	int i = relmq__sql_seek(&s, find_target(&s).last + 1, 1, "VALUES VALUE SELECT SET TABLE");
 	is_plain = is_plain && relmq__sql_among(&s, i, "VALUES VALUE");
 	for (; is_plain && i <= s.count; i++)
 		is_plain = !may_read_rows(&s, i);
+
 	free(s.nodes);
 	return is_plain;
 }
@@ -62,6 +64,7 @@ static void add_is_target(relmq__buf *sql, const char *schema, const char *table
 	relmq__sql_tokens s;
 	sql->failed |= !relmq__sql_tokens_read(&s, &insert->text);
 	relmq__sql_span name = find_target(&s);
+
 	relmq__buf_addf(sql, "(%s = ", schema);
 	if (name.first < name.last)
 		add_name(sql, &s, name.first);
@@ -70,6 +73,7 @@ static void add_is_target(relmq__buf *sql, const char *schema, const char *table
 	relmq__buf_addf(sql, " AND %s = ", table);
 	add_name(sql, &s, name.last);
 	relmq__buf_adds(sql, ")");
+
 	free(s.nodes);
 }
 
@@ -77,9 +81,11 @@ static void add_search(relmq__buf *sql, const relmq__sql_statement *all, size_t 
 {
 	relmq__buf_adds(sql, "SELECT 1 FROM information_schema.TABLES WHERE TABLE_TYPE = 'VIEW' AND ");
 	add_is_target(sql, "TABLE_SCHEMA", "TABLE_NAME", &all[index]);
+
 	relmq__buf_adds(
 	    sql, " UNION SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_MANIPULATION = 'INSERT' AND ");
 	add_is_target(sql, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE", &all[index]);
+
 	relmq__buf_adds(sql,
 	    " UNION SELECT 1 FROM information_schema.KEY_COLUMN_USAGE WHERE REFERENCED_TABLE_NAME IS NOT NULL AND ");
 	add_is_target(sql, "TABLE_SCHEMA", "TABLE_NAME", &all[index]);
@@ -108,13 +114,16 @@ relmq_code relmq__sql_inserts_find_locks(
 	for (size_t i = 0; i < count && !atomic_load(locks); i++) {
 		relmq__buf sql = { 0 };
 		MYSQL_RES *rows = NULL;
+
 		add_search(&sql, all, i);
 		if (!db->is_mariadb)
 			add_hidden_triggers(&sql, &all[i]);
+
 		relmq_code code = relmq__db_ask(db, &sql, &rows, err);
 		relmq__buf_free(&sql);
 		if (code != RELMQ_OK && (code != RELMQ_EDB || db->class != RELMQ__DB_PERMANENT))
 			return code;
+
 		atomic_store(locks, rows == NULL || mysql_num_rows(rows) > 0); /* a refused search rules nothing out */
 		mysql_free_result(rows);
 	}

@@ -55,6 +55,7 @@ static bool take_fraction(reader *r)
 {
 	if (!take_one_of(r, ".,"))
 		return true;
+
 	size_t n = strspn(r->at, DIGITS);
 	for (size_t i = 0; i < RELMQ__INSTANT_PLACES; i++)
 		r->us = r->us * 10 + (i < n ? r->at[i] - '0' : 0);
@@ -77,9 +78,11 @@ static bool take_clock(reader *r)
 static bool take_zone(reader *r)
 {
 	int hours = 0, minutes = 0, seconds = 0;
+
 	(void) take(r, " ");
 	bool utc = take_one_of(r, "Zz") || take(r, "UTC") || take(r, "GMT"), west = *r->at == '-';
 	bool offset = take_one_of(r, "+-");
+
 	if (offset && !take_number(r, 2, 2, &hours))
 		return false;
 	if (offset && (take(r, ":") || strspn(r->at, DIGITS) > 0) && !take_number(r, 2, 2, &minutes))
@@ -87,9 +90,11 @@ static bool take_zone(reader *r)
 	if (offset && take(r, ":") && !take_number(r, 2, 2, &seconds))
 		return false;
 	r->offset_s = (west ? -1 : 1) * (hours * 3600 + minutes * 60 + seconds);
+
 	bool go_name = offset && r->at[0] == ' ' && r->at[1] != '\0' && strchr(DIGITS, r->at[1]) == NULL;
 	if (go_name || ((utc || offset) && r->at[0] == '['))
 		r->at += strlen(r->at);
+
 	return hours < 24 && minutes < 60 && seconds < 60;
 }
 
@@ -109,6 +114,7 @@ static bool take_worded(reader *r)
 	bool has_day = take(r, ", ")
 	    ? take_number(r, 1, 2, &r->day) && take(r, " ") && take_name(r, months, &r->month)
 	    : take(r, " ") && take_name(r, months, &r->month) && take(r, " ") && take_number(r, 1, 2, &r->day);
+
 	if (!has_day || !take(r, " "))
 		return false;
 	if (take_number(r, 4, 4, &r->year))
@@ -134,9 +140,11 @@ bool relmq__instant_read(relmq__instant *t, const char *text, size_t len)
 	if (!start(&r, copy, text, len) ||
 	    !(take_name(&r, "MonTueWedThuFriSatSun", &weekday) ? take_worded(&r) : take_numeric(&r)))
 		return false;
+
 	struct tm day = { .tm_year = r.year - 1900, .tm_mon = r.month - 1, .tm_mday = r.day };
 	int64_t seconds = (int64_t) timegm(&day) + r.hour * 3600 + r.minute * 60 + r.second - r.offset_s;
 	*t = (relmq__instant){ seconds * MILLION + r.us, r.places, !r.has_clock };
+
 	/* A day that does not exist shows by timegm() having moved it into another month. */
 	return *r.at == '\0' && day.tm_mon == r.month - 1 && day.tm_mday == r.day && r.hour < 24 && r.minute < 60 &&
 	    r.second < 60;
@@ -151,6 +159,7 @@ size_t relmq__instant_write(const relmq__instant *t, char out[RELMQ__INSTANT_SIZ
 	    snprintf(out, RELMQ__INSTANT_SIZE, "%04d-%02d-%02d %02d:%02d:%02d.%06d", tm.tm_year + 1900, tm.tm_mon + 1,
 	        tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, us) >= RELMQ__INSTANT_SIZE)
 		return 0;
+
 	if (t->day_only)
 		return strlen("2026-05-06");
 	return strlen("2026-05-06 07:08:09") + (size_t) (t->places > 0 ? t->places + 1 : 0);
@@ -162,13 +171,16 @@ size_t relmq__instant_clock_length(const char *text, size_t len, int places)
 	reader r;
 	if (!start(&r, copy, text, len))
 		return 0;
+
 	(void) take(&r, "-");
 	if (!take_number(&r, 1, 3, &r.hour) || (take(&r, " ") && !take_number(&r, 1, 2, &r.hour)) || !take(&r, ":") ||
 	    !take_number(&r, 1, 2, &r.minute) || (take(&r, ":") && !take_number(&r, 1, 2, &r.second)))
 		return 0;
+
 	size_t whole = (size_t) (r.at - copy);
 	if (*r.at == ',' || !take_fraction(&r) || *r.at != '\0' || r.minute >= 60 || r.second >= 60)
 		return 0;
+
 	places = places < r.places ? places : r.places;
 	return whole + (size_t) (places > 0 ? places + 1 : 0);
 }

@@ -59,12 +59,14 @@ static relmq_code refused(relmq__db *db, relmq_error *err)
 	/* No mistake: some statements can be run but not prepared, and max_prepared_stmt_count may well be 0. */
 	if (number == ER_UNSUPPORTED_PS || number == ER_MAX_PREPARED_STMT_COUNT_REACHED)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__db_fail(db, "check a statement", &why);
 	if (db->class != RELMQ__DB_PERMANENT) {
 		if (err != NULL)
 			*err = why;
 		return code;
 	}
+
 	return relmq__fail_from(err, RELMQ_ECONFIG, RELMQ_F_FATAL, RELMQ_FROM_MYSQL, (int) number, "error %u: %s%s",
 	    number, number == ER_PARSE_ERROR ? "syntax error " : "", error_position(number, mysql_error(db->mysql)));
 }
@@ -75,12 +77,14 @@ static relmq_code prepare(relmq__db *db, const relmq__buf *sql, unsigned long pa
 	MYSQL_STMT *stmt = mysql_stmt_init(db->mysql);
 	if (stmt == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq__db_announce_wait(db);
 	if (mysql_stmt_prepare(stmt, sql->data, (unsigned long) sql->len) != 0)
 		code = refused(db, err);
 	else if (mysql_stmt_param_count(stmt) != params)
 		code = relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "'?' stands for nothing here; parameters have names, such as :msg_id");
+
 	(void) mysql_stmt_close(stmt);
 	relmq__db_end_wait(db);
 	return code;
@@ -121,15 +125,18 @@ static statements *find(const sql_handler *h, relmq_delivery *d)
 {
 	if (!relmq__identity_give_type(&h->type_from, d))
 		return NULL;
+
 	amqp_bytes_t type = relmq__delivery_type_bytes(d), routing_key = relmq__delivery_routing_key_bytes(d);
 	statements *s = h->sets;
 	while (
 	    s < h->sets + h->count && s->when != NULL && !fits(s->when, type, relmq_delivery_exchange(d), routing_key))
 		s++;
+
 	if (s < h->sets + h->count) {
 		d->handler.is_ignored = s->count == 0;
 		return s;
 	}
+
 	bool names_key = relmq_delivery_exchange(d)[0] != '\0';
 	for (s = h->sets; s < h->sets + h->count; s++)
 		names_key = names_key || (s->when != NULL && names_destination(s->when));
@@ -167,6 +174,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 		.stride = h->quick ? QUICK_STRIDE : 1,
 		.observer = h->observer,
 		.source.strict = h->strict };
+
 	relmq__sql_batch_begin(&b);
 	while (b.added < n && !b.closed) {
 		statements *s = find(h, ds[b.added]);
@@ -175,6 +183,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 			same++;
 		relmq__sql_batch_add(&b, s, same);
 	}
+
 	relmq_verdict verdict = relmq__sql_batch_end(&b, ran);
 	if (verdict == RELMQ_DONE && n > 1)
 		h->quick = relmq__now_us() - began_us < (int64_t) *ran * QUICK_US;
@@ -231,10 +240,12 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
 {
 	const sql_handler *h = (const sql_handler *) base;
 	relmq_error why = RELMQ_ERROR_INIT;
+
 	for (size_t i = 0; i < h->count; i++)
 		for (size_t j = 0; j < h->sets[i].count; j++)
 			if (check_statement(db, &h->sets[i].all[j].text, &why) != RELMQ_OK)
 				return fail_statement(h, &h->sets[i], j, &why, err);
+
 	relmq_code code = RELMQ_OK;
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
 		code = relmq__sql_hidden_find(db, s, err);
@@ -248,6 +259,7 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
 static void close_sql(relmq__handler *base)
 {
 	sql_handler *h = (sql_handler *) base;
+
 	for (size_t i = 0; i < h->count; i++) {
 		for (size_t j = 0; j < h->sets[i].count; j++)
 			relmq__sql_statement_close(&h->sets[i].all[j]);
@@ -255,6 +267,7 @@ static void close_sql(relmq__handler *base)
 		relmq__buf_free(&h->sets[i].variables);
 		relmq__buf_free(&h->sets[i].clear);
 	}
+
 	free(h->sets);
 	free(h);
 }
@@ -278,10 +291,12 @@ static relmq_code add_set(
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	statements *s = &h->sets[h->count++];
+
 	s->when = when;
 	s->all = calloc(count > 0 ? count : 1, sizeof(*s->all));
 	if (s->all == NULL)
 		return relmq__fail_nomem(err);
+
 	for (; s->count < count; s->count++) {
 		if (relmq__sql_statement_open(&s->all[s->count], &given[s->count], &s->variables, &why) != RELMQ_OK)
 			break;
@@ -294,8 +309,10 @@ static relmq_code add_set(
 		    (h->unbatched && s->all[s->count].must_change &&
 		        (s->count + 1 < count || s->all[s->count].text.repeats));
 	}
+
 	if (s->count < count)
 		return fail_statement(h, s, s->count, &why, err);
+
 	h->base.calls_procedures = h->base.calls_procedures || s->may_end;
 	/* An INSERT with a required change is not shared: in its one count, an updated row (two) would hide an
 	 * unchanged one. */
@@ -330,9 +347,11 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 	relmq_code code = RELMQ_OK;
 	if (h == NULL)
 		return relmq__fail_nomem(err);
+
 	h->strict = settings->missing == RELMQ__MISSING_REJECT;
 	h->unbatched = settings->unbatched;
 	h->base.only_inserts = true;
+
 	if (settings->type_from != NULL)
 		code = relmq__identity_parse_type(&h->type_from, settings->type_from, err);
 	for (size_t i = 0; i < settings->when_count && code == RELMQ_OK; i++) {
@@ -343,6 +362,7 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 	}
 	if (code == RELMQ_OK && settings->statement_count > 0)
 		code = add_set(h, NULL, settings->statements, settings->statement_count, err);
+
 	if (code == RELMQ_OK)
 		*out = &h->base;
 	else

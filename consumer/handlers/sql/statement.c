@@ -55,6 +55,7 @@ static relmq_code check_counts_changes(const char *sql, relmq_error *err)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "\"changes\": \"required\" needs an INSERT, UPDATE, DELETE or REPLACE;"
 		    " the server does not count the changes of other statements");
+
 	for (; t.kind != RELMQ__SQL_END; t = next_outer_word(t, end))
 		if (relmq__sql_is_word(t, "RETURNING"))
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
@@ -100,8 +101,10 @@ static void note_verb(relmq__sql_statement *s)
 	relmq__sql_token verb = find_verb(sql, end), next = next_outer_word(verb, end);
 	bool sets = relmq__sql_is_word(verb, "SET") && !relmq__sql_is_word(next, "STATEMENT");
 	bool sets_its_own = sets && *next.at == '@' && strcasestr(sql, "autocommit") == NULL;
+
 	s->counts_changes = writes(verb);
 	s->may_end = !writes(verb) && !relmq__sql_is_word(verb, "SELECT") && !sets_its_own;
+
 	if (relmq__sql_is_word(verb, "CALL"))
 		s->results = RELMQ__MULTI_CALL;
 	else if (sets_its_own && sets_only_user_variables(verb, end))
@@ -140,6 +143,7 @@ void relmq__sql_add_assigned(relmq__buf *clear, const char *sql)
 	bool in_call = false, in_list = false, in_set = false, begins_item = false;
 	for (relmq__sql_token t = relmq__sql_next(sql, end), next; t.kind != RELMQ__SQL_END; t = next) {
 		bool is_variable = t.kind == RELMQ__SQL_WORD && t.at[0] == '@' && t.at[1] != '@';
+
 		if (is_variable && t.len == 1) /* a name in quotes */
 			t.len += relmq__sql_next(t.at + 1, end).len;
 		for (next = relmq__sql_next(t.at + t.len, end); is_variable && relmq__sql_is(next, '.');
@@ -147,9 +151,11 @@ void relmq__sql_add_assigned(relmq__buf *clear, const char *sql)
 			t.len += 1 + relmq__sql_next(next.at + 1, end).len;
 		while (next.kind == RELMQ__SQL_BLANK)
 			next = relmq__sql_next(next.at + next.len, end);
+
 		if (is_variable &&
 		    (in_call || in_list || (begins_item && *next.at == '=') || strncmp(next.at, ":=", 2) == 0))
 			add_variable(clear, t.at, t.len);
+
 		in_list = relmq__sql_is_word(t, "INTO") ||
 		    (in_list && (t.kind == RELMQ__SQL_WORD || *t.at == ',') && (*next.at == ',' || *t.at == ','));
 		in_call = relmq__sql_is_word(t, "CALL") || (in_call && *t.at != ';');
@@ -178,6 +184,7 @@ relmq_code relmq__sql_statement_open(
 		code = parse(s, given, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	s->uses = relmq__sql_uses_find(&s->text);
 	s->use_count = s->text.count;
 	s->lacks = calloc(s->text.count + 1, sizeof(*s->lacks));
@@ -188,10 +195,12 @@ relmq_code relmq__sql_statement_open(
 		relmq__sql_template_free(&s->text);
 		return relmq__fail_nomem(err);
 	}
+
 	note_words(s);
 	note_verb(s);
 	s->merges_elements = s->text.repeats && s->text.tuple_to > 0 && s->use_count == s->text.count &&
 	    relmq__sql_is_plain_insert(&s->text);
+
 	(void) pthread_rwlock_init(&s->lock, NULL);
 	return RELMQ_OK;
 }
@@ -212,13 +221,16 @@ relmq_code relmq__sql_statement_refresh_types(relmq__sql_statement *s, relmq__db
 	int64_t now = relmq__now_ms();
 	if (!at_once && now < atomic_load(&s->types_until_ms))
 		return RELMQ_OK;
+
 	relmq_code code = relmq__sql_types_ask(db, s->uses, s->use_count, &types, &lasting, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	(void) pthread_rwlock_wrlock(&s->lock);
 	relmq__sql_type *old = s->types;
 	s->types = types;
 	(void) pthread_rwlock_unlock(&s->lock);
+
 	atomic_store(&s->types_until_ms, lasting ? now + TYPES_LAST_MS : 0);
 	relmq__sql_types_free(old, s->use_count);
 	return RELMQ_OK;
@@ -260,6 +272,7 @@ void relmq__sql_statement_render(
     relmq__sql_statement *s, size_t from, size_t to, relmq__sql_source *source, relmq__buf *out)
 {
 	(void) pthread_rwlock_rdlock(&s->lock);
+
 	source->parts = s->text.parts;
 	source->uses = s->uses;
 	source->types = s->types;
@@ -267,5 +280,6 @@ void relmq__sql_statement_render(
 		render_with_carriers(s, source, out);
 	else
 		relmq__sql_template_render(&s->text, from, to, out, relmq__sql_value, source);
+
 	(void) pthread_rwlock_unlock(&s->lock);
 }

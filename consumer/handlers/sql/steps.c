@@ -39,6 +39,7 @@ static bool changes_a_value(long number)
 		RELMQ__ER_MARIADB_DATA_OVERFLOW,
 		RELMQ__ER_MARIADB_BAD_DATA,
 	};
+
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
 		if (numbers[i] == number)
 			return true;
@@ -91,6 +92,7 @@ const char *relmq__sql_step_name(const step *s, char out[RELMQ__STEP_NAME_SIZE])
 		(void) snprintf(out, RELMQ__STEP_NAME_SIZE, "statement %zu", s->index + 1);
 		return out;
 	}
+
 	const relmq__sql_array *a = &s->set->all[s->index].array;
 	if (s->elements > 1)
 		(void) snprintf(last, sizeof(last), " to %zu", s->element + s->elements - 1);
@@ -126,6 +128,7 @@ void relmq__sql_step_fail_with(batch *b, const step *s, const relmq_error *err)
 	bool is_cut = relmq__timeout_exceeded(b->db);
 	bool its_own = refused || relmq__db_met_lock(err) || relmq__db_took_too_long(err) || is_cut ||
 	    (err->code == RELMQ_EDB && err->flags == 0);
+
 	relmq_delivery_reason(b->ds[s->message], "%s: %s", relmq__sql_step_name(s, name), without_statement(err));
 	relmq__sql_batch_fail(b, s->message, refused ? RELMQ_REJECT : RELMQ_RETRY,
 	    its_own && s->role == RELMQ__STEP_EFFECT && s->messages == 1);
@@ -142,6 +145,7 @@ static void fail_unchanged(batch *b, const step *s)
 	int n = 0;
 	while (n < EXCERPT_MAX && sql[n] >= ' ' && sql[n] <= '~' && sql[n] != '\'' && sql[n] != '"')
 		n++;
+
 	relmq_delivery_reason(b->ds[s->message], "%s changed no row: %.*s%s", relmq__sql_step_name(s, name), n, sql,
 	    sql[n] != '\0' ? "..." : "");
 	relmq__sql_batch_fail(b, s->message, RELMQ_REJECT, true);
@@ -162,11 +166,13 @@ static bool check_warnings(batch *b, size_t i)
 	relmq_error err = RELMQ_ERROR_INIT;
 	const step s = *step_at(b, i);
 	atomic_store(&s.set->all[s.index].warns_until_ms, relmq__now_ms() + WARNS_MS);
+
 	relmq_code code = RELMQ_OK;
 	if (i + 1 == b->multi.count) {
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_WARNINGS, "SHOW WARNINGS");
 		code = b->steps.failed ? relmq__fail_nomem(&err) : relmq__multi_query_run(b->db, &b->multi, &err);
 	}
+
 	bool shown = code == RELMQ_OK && i + 1 < b->multi.done && step_at(b, i + 1)->role == RELMQ__STEP_WARNINGS;
 	MYSQL_RES *rows = shown ? b->multi.results[i + 1].rows : NULL;
 	if (rows != NULL)
@@ -174,6 +180,7 @@ static bool check_warnings(batch *b, size_t i)
 	if (code == RELMQ_OK &&
 	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->multi.results[i].warnings)))
 		code = relmq__fail(&err, RELMQ_EINTERNAL, 0, "the server has not shown all warnings");
+
 	if (code != RELMQ_OK)
 		relmq__sql_step_fail_with(b, &s, &err);
 	return code == RELMQ_OK;
@@ -184,11 +191,14 @@ static bool check_result(batch *b, size_t i)
 	if (b->observer != NULL)
 		b->observer->ran(
 		    &step_at(b, i)->set->all[step_at(b, i)->index], step_at(b, i)->element, &b->multi.results[i]);
+
 	if (b->multi.results[i].warnings > 0 && relmq__sql_step_checks_warnings(step_at(b, i)) && !check_warnings(b, i))
 		return false;
+
 	const step *s = step_at(b, i);
 	if (s->set->all[s->index].may_end && strcasestr(s->set->all[s->index].text.sql, "SET ROLE") != NULL)
 		b->db->state.changed = true; /* MySQL does not flag it, and allows it in no routine */
+
 	if (!s->set->all[s->index].must_change || b->multi.results[i].affected > 0)
 		return true;
 	fail_unchanged(b, s);
@@ -199,6 +209,7 @@ static void check_stop(batch *b, const step *s, bool has_failed, const relmq_err
 {
 	b->closed = true;
 	b->added = s->message;
+
 	if (s->role == RELMQ__STEP_END_GUARD && err->native == ER_SP_DOES_NOT_EXIST) {
 		b->added += s->messages;
 		b->ended = true;
@@ -217,19 +228,24 @@ bool relmq__sql_batch_flush(batch *b)
 		relmq__sql_batch_fail(b, 0, RELMQ_RETRY, false);
 		return false;
 	}
+
 	bool whole = b->steps.len == 0 || relmq__multi_query_run(b->db, &b->multi, &err) == RELMQ_OK;
 	size_t done = b->multi.done;
+
 	if (b->opening != NULL)
 		relmq__opening_read(b->opening, &b->multi, &err);
 	b->opening = NULL;
+
 	for (size_t i = 0; i < done; i++)
 		if (step_at(b, i)->role == RELMQ__STEP_SAVEPOINT && b->ds[0]->txn.cursor != NULL)
 			b->ds[0]->txn.cursor->unmarked = b->ds + step_at(b, i)->message;
 		else if (step_at(b, i)->role == RELMQ__STEP_EFFECT && step_at(b, i)->message != failed &&
 		    !check_result(b, i))
 			failed = step_at(b, i)->message;
+
 	if (!whole)
 		check_stop(b, step_at(b, done), step_at(b, done)->message == failed, &err);
+
 	relmq__multi_query_reset(&b->multi);
 	relmq__buf_reset(&b->steps);
 	return whole && b->failure == 0;

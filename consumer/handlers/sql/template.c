@@ -118,11 +118,13 @@ static bool take_group(cursor *c, bool may_have_params)
 	size_t open = 0;
 	if (!relmq__sql_is(c->t, '('))
 		return false;
+
 	do {
 		if (c->t.kind == RELMQ__SQL_END || !is_local(c))
 			return false;
 		if (c->t.kind == RELMQ__SQL_PARAM && !may_have_params)
 			return false;
+
 		if (relmq__sql_is(c->t, '('))
 			open++;
 		else if (relmq__sql_is(c->t, ')'))
@@ -147,6 +149,7 @@ static bool take_tail(cursor *c)
 static bool find_tuple(const relmq__sql_template *t, const char *end, const char **from, const char **to)
 {
 	cursor c = { { RELMQ__SQL_BLANK, t->sql, 0 }, t->sql, end, t->repeats };
+
 	step(&c);
 	if (!take_word(&c, "INSERT"))
 		return false;
@@ -157,6 +160,7 @@ static bool find_tuple(const relmq__sql_template *t, const char *end, const char
 		return false;
 	if (!take_word(&c, "VALUES"))
 		return false;
+
 	*from = c.t.at;
 	if (!take_group(&c, true))
 		return false;
@@ -187,9 +191,11 @@ static relmq_code find_end(const char *sql, const char **end, relmq_error *err)
 	const char *text_end = sql + strlen(sql);
 	relmq__sql_token first = { RELMQ__SQL_END, sql, 0 };
 	*end = NULL;
+
 	for (const char *at = sql; at < text_end;) {
 		relmq__sql_token t = relmq__sql_next(at, text_end);
 		at += t.len;
+
 		if (t.kind == RELMQ__SQL_OPEN)
 			return relmq__fail(
 			    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "a quote or comment does not end: %.40s", t.at);
@@ -198,6 +204,7 @@ static relmq_code find_end(const char *sql, const char **end, relmq_error *err)
 			    "the server runs what is in this comment; write it without one: %.40s", t.at);
 		if (t.kind == RELMQ__SQL_BLANK)
 			continue;
+
 		if (*end != NULL)
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 			    "only one statement in a text, but after ';' comes: %.40s", t.at);
@@ -206,6 +213,7 @@ static relmq_code find_end(const char *sql, const char **end, relmq_error *err)
 		else if (first.kind == RELMQ__SQL_END)
 			first = t;
 	}
+
 	if (first.kind == RELMQ__SQL_END)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "the statement is empty");
 	if (*end == NULL)
@@ -249,6 +257,7 @@ static relmq_code fail_unknown(relmq__sql_token name, relmq_error *err)
 	(void) snprintf(word, sizeof(word), "%.*s", (int) name.len, name.at);
 	for (size_t i = 0; i < sizeof(params) / sizeof(params[0]); i++)
 		relmq__nearest_offer(&near, params[i].name);
+
 	if (near.best == NULL)
 		return fail_param("unknown", name.at, name.len, err);
 	return relmq__fail(
@@ -263,6 +272,7 @@ static relmq_code add_header(relmq__sql_part *part, relmq__sql_token *name, cons
 	size_t n = at < end && *at == '.' ? strspn(at + 1, bytes) : 0;
 	if (n == 0)
 		return fail_param("malformed", name->at, name->len + (at < end), err);
+
 	name->len += n + 1;
 	part->header = strndup(at + 1, n);
 	return part->header != NULL ? RELMQ_OK : relmq__fail_nomem(err);
@@ -276,12 +286,14 @@ static relmq_code add_path(
 	const char *at = name->at + name->len;
 	size_t n = relmq__json_steps(at, (size_t) (end - at), steps, &part->step_count);
 	name->len += n;
+
 	if (part->step_count == SIZE_MAX)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "malformed path in parameter %.*s (write .member or [0]; for all elements, use for_each)",
 		    (int) (name->len < 60 ? name->len + 1 : 60), name->at);
 	if (part->step_count == 0)
 		return RELMQ_OK;
+
 	part->kind = RELMQ__SQL_PAYLOAD_PATH;
 	t->reads_json = true;
 	part->steps = malloc(part->step_count * sizeof(steps[0]));
@@ -297,11 +309,13 @@ static relmq_code add_cast(relmq__sql_part *part, relmq__sql_token *name, const 
 	const char *at = name->at + name->len;
 	if (end - at < 2 || memcmp(at, "::", 2) != 0)
 		return RELMQ_OK;
+
 	relmq__sql_token word = relmq__sql_next(at + 2, end);
 	name->len += 2 + word.len;
 	for (size_t i = RELMQ__CAST_TEXT; i < sizeof(casts) / sizeof(casts[0]); i++)
 		if (relmq__sql_is_word(word, casts[i]))
 			part->cast = (relmq__sql_cast_kind) i;
+
 	if (part->cast != RELMQ__CAST_NONE)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
@@ -335,29 +349,35 @@ static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, cons
 	size_t i = 0, known = sizeof(params) / sizeof(params[0]);
 	while (i < known && (strlen(params[i].name) != name->len || memcmp(params[i].name, name->at, name->len) != 0))
 		i++;
+
 	if (i == known)
 		return fail_unknown(*name, err);
 	if (!may_have(t, i))
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "%s needs an array; write the statement as {\"for_each\": \"payload.NAME\", \"sql\": \"...\"}",
 		    params[i].name);
+
 	relmq__sql_part *part = add_part(t, params[i].kind);
 	if (part == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = RELMQ_OK;
 	part->in_item = part->kind == RELMQ__SQL_PAYLOAD_PATH;
 	if (part->kind == RELMQ__SQL_PAYLOAD || part->in_item)
 		code = add_path(t, part, name, end, err);
 	else if (part->kind == RELMQ__SQL_HEADER)
 		code = add_header(part, name, end, err);
+
 	add_optional(part, name);
 	if (code == RELMQ_OK)
 		code = add_cast(part, name, end, err);
 	add_optional(part, name);
+
 	if (code == RELMQ_OK && part->is_optional && part->kind != RELMQ__SQL_PAYLOAD_PATH &&
 	    part->kind != RELMQ__SQL_HEADER)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "%s is never missing; only a path or a header takes a ?", params[i].name);
+
 	const char *behind = name->at + name->len;
 	part->text = name->at;
 	part->len = name->len;
@@ -396,6 +416,7 @@ static relmq_code cut(relmq__sql_template *t, const char *end, relmq_error *err)
 		relmq__sql_token token = relmq__sql_next(at, end);
 		bool edge = has_tuple && (at == tuple_from || at == tuple_to);
 		bool param = token.kind == RELMQ__SQL_PARAM, done = token.kind == RELMQ__SQL_END;
+
 		if (edge || param || done) {
 			if (!add_text(t, text, (size_t) (at - text)))
 				return relmq__fail_nomem(err);
@@ -403,9 +424,11 @@ static relmq_code cut(relmq__sql_template *t, const char *end, relmq_error *err)
 		}
 		if (edge)
 			*(at == tuple_from ? &t->tuple_from : &t->tuple_to) = t->count;
+
 		relmq_code code = param ? add_spaced_param(t, &token, end, err) : RELMQ_OK;
 		if (code != RELMQ_OK || done)
 			return code;
+
 		at += token.len;
 		if (param)
 			text = at;

@@ -23,6 +23,7 @@ bool relmq__sql_among(const relmq__sql_tokens *s, int i, const char *words)
 	if (t.kind != RELMQ__SQL_SYMBOL &&
 	    (t.kind != RELMQ__SQL_WORD || relmq__sql_is(relmq__sql_at(s, i - 1).token, '.')))
 		return false;
+
 	for (size_t n; *words != '\0'; words += n + (words[n] == ' ')) {
 		n = strcspn(words, " ");
 		if (n == t.len && strncasecmp(words, t.at, n) == 0)
@@ -62,8 +63,10 @@ bool relmq__sql_tokens_read(relmq__sql_tokens *s, const relmq__sql_template *t)
 	const char *end = t->sql + strlen(t->sql);
 	const relmq__sql_part *part = t->parts, *parts_end = t->parts + t->count;
 	*s = (relmq__sql_tokens){ .nodes = calloc((size_t) (end - t->sql) + 1, sizeof(*s->nodes)) };
+
 	for (const char *at = t->sql; s->nodes != NULL && at < end && *at != ';';) {
 		relmq__sql_token token = relmq__sql_next(at, end);
+
 		while (part < parts_end && part->kind == RELMQ__SQL_TEXT)
 			part++;
 		if (part < parts_end && part->text == at)
@@ -71,11 +74,13 @@ bool relmq__sql_tokens_read(relmq__sql_tokens *s, const relmq__sql_template *t)
 		else if (token.kind == RELMQ__SQL_SYMBOL && token.len == 1)
 			token.len = operator_length(at);
 		at += token.len;
+
 		if (token.kind == RELMQ__SQL_BLANK)
 			continue;
 		s->count++;
 		s->nodes[s->count] = (relmq__sql_node){ token, 0, s->count };
 	}
+
 	link_groups(s);
 	return s->nodes != NULL;
 }

@@ -36,8 +36,10 @@ static MYSQL_RES *ask(type_query *a, question *q)
 		relmq__buf asked = a->sql;
 		a->sql = q->sql;
 		q->sql = asked;
+
 		mysql_free_result(q->answer);
 		q->answer = NULL;
+
 		relmq_code code = relmq__db_ask(a->db, &q->sql, &q->answer, &why);
 		bool refused = code == RELMQ_EDB && a->db->class == RELMQ__DB_PERMANENT;
 		a->no_table = a->no_table || why.native == ER_NO_SUCH_TABLE;
@@ -45,6 +47,7 @@ static MYSQL_RES *ask(type_query *a, question *q)
 		if (a->code != RELMQ_OK && a->err != NULL)
 			*a->err = why;
 	}
+
 	relmq__buf_reset(&a->sql);
 	if (a->code != RELMQ_OK || q->answer == NULL)
 		return NULL;
@@ -58,6 +61,7 @@ static relmq__sql_family family_of_field(const MYSQL_FIELD *f)
 {
 	if ((f->flags & (ENUM_FLAG | SET_FLAG)) != 0)
 		return RELMQ__FAMILY_CHOICE;
+
 	switch ((int) f->type) {
 	case MYSQL_TYPE_NULL:
 	case MYSQL_TYPE_GEOMETRY:
@@ -94,6 +98,7 @@ static relmq__sql_family family_of_name(const char *name)
 		{ "datetime", RELMQ__FAMILY_DATETIME }, { "timestamp", RELMQ__FAMILY_DATETIME },
 		{ "time", RELMQ__FAMILY_TIME }, { "enum", RELMQ__FAMILY_CHOICE }, { "set", RELMQ__FAMILY_CHOICE },
 		{ "json", RELMQ__FAMILY_JSON } };
+
 	size_t len = strcspn(name, "( ");
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (strlen(names[i].name) == len && strncasecmp(name, names[i].name, len) == 0)
@@ -107,10 +112,12 @@ static void read_name(type_query *a, const char *name, relmq__sql_type *type)
 	type->family = family_of_name(name);
 	type->is_binary =
 	    type->family == RELMQ__FAMILY_TEXT && (strstr(name, "blob") != NULL || strstr(name, "binary") != NULL);
+
 	bool is_time = type->family == RELMQ__FAMILY_DATETIME || type->family == RELMQ__FAMILY_TIME;
 	bool is_real = type->family == RELMQ__FAMILY_FLOAT || type->family == RELMQ__FAMILY_DOUBLE;
 	const char *places = strchr(name, is_time ? '(' : ',');
 	type->places = places != NULL ? (int) strtol(places + 1, NULL, 10) : is_real ? -1 : 0;
+
 	if (type->family == RELMQ__FAMILY_CHOICE && (type->members = strdup(name)) == NULL)
 		a->code = relmq__fail_nomem(a->err);
 }
@@ -134,10 +141,12 @@ static void ask_column(type_query *a, const char *table, const char *column, int
 	enum { NAME, TYPE, EXTRA = 5 };
 	relmq__buf_addf(&a->sql, "SHOW COLUMNS FROM %s", table);
 	MYSQL_RES *res = ask(a, &a->columns);
+
 	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL;) {
 		bool visible = row[EXTRA] == NULL || strstr(row[EXTRA], "INVISIBLE") == NULL;
 		if (column != NULL ? strcasecmp(row[NAME], column) != 0 : !visible || position-- > 0)
 			continue;
+
 		read_name(a, row[TYPE], type);
 		if (a->db->is_mariadb && strcmp(row[TYPE], "longtext") == 0 && is_checked_as_json(a, table, row[NAME]))
 			type->family = RELMQ__FAMILY_JSON;
@@ -156,6 +165,7 @@ static void ask_argument(type_query *a, const relmq__sql_use *use, relmq__sql_ty
 		relmq__sql_text(&a->sql, use->schema, strlen(use->schema));
 	else
 		relmq__buf_adds(&a->sql, "DATABASE()");
+
 	MYSQL_RES *res = ask(a, &a->columns);
 	for (MYSQL_ROW row;
 	     res != NULL && type->family == RELMQ__FAMILY_UNKNOWN && (row = mysql_fetch_row(res)) != NULL;)
@@ -189,6 +199,7 @@ static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *t
 {
 	if (ask_probes(a, use->shadows) != NULL)
 		return;
+
 	const MYSQL_FIELD *f = ask_probes(a, use->probes);
 	/* Ignore a carrier's type of length 0: a probe has NULL for each parameter, which a derived table makes
 	 * BINARY(0). */
@@ -198,6 +209,7 @@ static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *t
 		type->is_binary = f->charsetnr == BINARY_SET && type->family == RELMQ__FAMILY_TEXT;
 		type->as_doubles = !a->db->is_mariadb;
 	}
+
 	if (use->role == RELMQ__SQL_PASSED)
 		ask_argument(a, use, type);
 	else if (use->role == RELMQ__SQL_STORED && f == NULL)
@@ -219,13 +231,16 @@ relmq_code relmq__sql_types_ask(
 	relmq__sql_type *types = calloc(count, sizeof(*types));
 	if (types == NULL)
 		return relmq__fail_nomem(err);
+
 	for (size_t i = 0; i < count && a.code == RELMQ_OK; i++)
 		ask_use(&a, &uses[i], &types[i]);
 	*lasting = !a.no_table;
+
 	forget(&a.probe);
 	forget(&a.columns);
 	forget(&a.definition);
 	relmq__buf_free(&a.sql);
+
 	if (a.code == RELMQ_OK)
 		*out = types;
 	else

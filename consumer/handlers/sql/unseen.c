@@ -28,10 +28,12 @@ static bool find_like(const relmq__sql_template *t, const relmq__sql_part *p, co
 {
 	char written[RELMQ__JSON_PATH_SIZE];
 	size_t skip = strlen(relmq__sql_path_root(p));
+
 	(void) snprintf(written, sizeof(written), "%.*s", (int) (p->len - skip), p->text + skip);
 	char *cast = strstr(written, "::");
 	if (cast != NULL)
 		*cast = '\0';
+
 	relmq__nearest near = { .word = written };
 	if (relmq__sql_source_nearest(s, p, like) && !reads_path(t, p, like))
 		relmq__nearest_offer(&near, like);
@@ -43,12 +45,14 @@ static void watch(
 {
 	enum { SEARCHED_MAX = 256 * 1024 }; /* bytes of a body: the search for a similar path parses it into memory */
 	char like[RELMQ__JSON_PATH_SIZE] = "";
+
 	if (relmq__sql_source_find(s, p).kind != RELMQ__JSON_MISSING) {
 		atomic_store(lacks, LACKS_MAX);
 		return;
 	}
 	if (t->repeats && s->index > 0) /* the count is of messages */
 		return;
+
 	unsigned count = atomic_fetch_add(lacks, 1) + 1;
 	if (count == 1 && s->body.len <= SEARCHED_MAX && find_like(t, p, s, like) &&
 	    atomic_exchange(lacks, LACKS_MAX) < LACKS_MAX)

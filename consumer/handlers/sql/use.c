@@ -85,15 +85,18 @@ static span tables_of(const search *s, int verb)
 {
 	static const char ends[] =
 	    "WHERE GROUP HAVING WINDOW ORDER LIMIT UNION EXCEPT INTERSECT INTO FOR LOCK RETURNING ON";
+
 	if (is(s, verb - 1, "KEY") || (verb == 1 && is_insert(s)))
 		return relmq__sql_name(s->tokens, skip_modifiers(s, 2));
 	if (is(s, verb, "UPDATE"))
 		return (span){ skip_modifiers(s, verb + 1), seek(s, verb + 1, 1, "SET") - 1 };
+
 	int from = seek(s, verb + 1, 1, "FROM SELECT"), using = seek(s, from + 1, 1, "USING");
 	if (!is(s, from, "FROM"))
 		return (span){ 1, 0 };
 	if (is(s, verb, "DELETE") && is(s, using, "USING") && !is(s, using + 1, "("))
 		from = using;
+
 	int end = seek(s, from + 1, 1, ends);
 	while (is(s, end, ends) && !ends_tables(s, end))
 		end = seek(s, end + 1, 1, ends);
@@ -106,8 +109,10 @@ static char *probe(search *s, int qualifier, span column, span tables)
 	int with = s->value.first;
 	while (with > 0 && (!is(s, with, "WITH") || is(s, with + 1, "ROLLUP")))
 		with--;
+
 	if (with > 0)
 		relmq__sql_add_span(&sql, s->tokens, (span){ with, seek(s, with, 1, "SELECT UPDATE DELETE") - 1 });
+
 	relmq__buf_adds(&sql, " SELECT ");
 	relmq__sql_add_span(&sql, s->tokens, (span){ qualifier, qualifier });
 	relmq__buf_adds(&sql, qualifier > 0 ? "." : "");
@@ -115,6 +120,7 @@ static char *probe(search *s, int qualifier, span column, span tables)
 	relmq__buf_adds(&sql, tables.first <= tables.last ? " FROM " : "");
 	relmq__sql_add_span(&sql, s->tokens, tables);
 	relmq__buf_adds(&sql, " LIMIT 0");
+
 	return keep_buffer(s, &sql);
 }
 
@@ -132,6 +138,7 @@ static void add_probes(search *s, span column)
 		if (is(s, i, "SELECT UPDATE DELETE"))
 			s->use->probes[n++] = probe(s, 0, column, tables_of(s, i));
 	}
+
 	if (n < RELMQ__SQL_PROBES_MAX && (n == 0 || is_insert(s)))
 		s->use->probes[n] = probe(s, 0, column, is_insert(s) ? tables_of(s, 1) : (span){ 1, 0 });
 }
@@ -237,15 +244,18 @@ static bool in_function(search *s, int open, int position)
 {
 	int name = open - 1;
 	s->use->parsed = strncasecmp(at(s, name).token.at, "JSON", strlen("JSON")) == 0 || is(s, name, "CAST CONVERT");
+
 	if (is(s, name, "COALESCE IFNULL") || (is(s, name, "IF") && position > 0)) {
 		s->use->guarded = s->use->guarded || is(s, name, "IF");
 		return widen(s, name, open);
 	}
+
 	relmq__sql_token second = at(s, s->value.last + 2).token;
 	if (is(s, name, "NULLIF") && !s->use->computed && second.kind == RELMQ__SQL_QUOTED && second.len == 2) {
 		s->use->guarded = s->use->quoted = true;
 		return widen(s, name, open);
 	}
+
 	if (is(s, name, "NULLIF FIELD GREATEST LEAST"))
 		compared(s, is(s, name, "NULLIF FIELD") ? RELMQ__SQL_MATCHED : RELMQ__SQL_ORDERED,
 		    relmq__sql_item(s->tokens, open, position == 0));
@@ -268,6 +278,7 @@ static bool is_tuple(const search *s, int open)
 static bool in_brackets(search *s, int open, int position)
 {
 	bool alone = position == 0 && !is(s, s->value.last + 1, ",");
+
 	if (is_tuple(s, open)) {
 		inserted(s, position);
 	} else if (at(s, open).parent > 0 && is(s, at(s, open).parent + 1, "VALUES") &&
@@ -294,10 +305,12 @@ static bool in_list(search *s)
 	int position = 0, start = seek(s, s->value.first - 1, -1, separators), open = at(s, s->value.first).parent;
 	for (; is(s, start, ",") && !is(s, start - 1, "*"); position++)
 		start = seek(s, start - 1, -1, separators);
+
 	if (is(s, start, "("))
 		return in_brackets(s, start, position);
 	if (!is(s, start, "SELECT"))
 		return false;
+
 	if (is_insert(s) && open == 0)
 		inserted(s, position);
 	if (open == 0 || relmq__sql_is_table(s->tokens, open)) {
@@ -305,6 +318,7 @@ static bool in_list(search *s)
 		s->position = position;
 		return false;
 	}
+
 	bool is_row = position > 0 || is(s, seek(s, s->value.last + 1, 1, separators), ",");
 	s->element = is_row ? position : s->element;
 	return in_brackets(s, open, position);
@@ -334,12 +348,14 @@ static bool behind_keyword(search *s, int left)
 {
 	int open = at(s, s->value.first).parent;
 	int between = is(s, left, "AND") ? operand(s, left - 1).first - 1 : left;
+
 	if (is(s, between, "BETWEEN"))
 		compared(s, RELMQ__SQL_ORDERED, before_keyword(s, between));
 	else if (is(s, left, "CASE"))
 		compared(s, RELMQ__SQL_MATCHED, operand(s, s->value.last + 2));
 	else if (is(s, left, "WHEN") && !is(s, open + 1, "WHEN"))
 		compared(s, RELMQ__SQL_MATCHED, operand(s, open + 1));
+
 	if (!is(s, left, "THEN ELSE") || open == 0)
 		return false;
 	s->use->guarded = true;
@@ -350,10 +366,12 @@ static bool look_around(search *s)
 {
 	int left = s->value.first - 1, right = s->value.last + 1;
 	bool goes_on = is(s, right, "IS NOT LIKE REGEXP RLIKE SOUNDS MEMBER COLLATE AND OR XOR && ||");
+
 	if (s->use->is_carrier && (is_assignment(s, right) || is(s, left, "SET")))
 		return false;
 	if (is(s, left, "+ - " PRODUCT) || is(s, right, "+ - " PRODUCT))
 		return in_arithmetic(s, left, right);
+
 	if (is(s, left, "LIMIT OFFSET") || is(s, left - 2, "LIMIT") ||
 	    (is(s, left, "INTERVAL") && is(s, right, WHOLE_UNITS)))
 		return end_as(s, RELMQ__SQL_COUNTED);
@@ -363,6 +381,7 @@ static bool look_around(search *s)
 	}
 	if (is(s, left - 1, "CAST") && is(s, right + 1, "DATE DATETIME"))
 		return end_as(s, RELMQ__SQL_DATED);
+
 	if (is(s, right + is(s, right, "NOT"), "IN BETWEEN " EQUALITY " " ORDER))
 		return before_comparison(s, right + is(s, right, "NOT"));
 	if (is_assignment(s, left)) {
@@ -374,6 +393,7 @@ static bool look_around(search *s)
 		compared(s, is(s, left, ORDER) ? RELMQ__SQL_ORDERED : RELMQ__SQL_MATCHED, operand(s, left - 1));
 		return false;
 	}
+
 	if (is(s, left, "( , SELECT DISTINCT"))
 		return !goes_on && in_list(s);
 	return behind_keyword(s, left);
@@ -396,6 +416,7 @@ relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 	relmq__sql_use *uses = calloc(t->count, sizeof(*uses));
 	bool failed = !relmq__sql_tokens_read(&tokens, t) || uses == NULL;
 	int i = 1;
+
 	for (size_t part = 0; part < t->count && !failed; part++) {
 		if (t->parts[part].kind == RELMQ__SQL_TEXT)
 			continue;
@@ -403,6 +424,7 @@ relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 			i++;
 		failed = !relmq__sql_use_find(&tokens, &(relmq__sql_place){ .value = { i, i } }, &uses[part]);
 	}
+
 	free(tokens.nodes);
 	if (failed)
 		relmq__sql_uses_free(uses, t->count);

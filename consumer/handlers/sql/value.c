@@ -28,11 +28,13 @@ static void add_escaped(relmq__buf *out, MYSQL *mysql, const char *bytes, size_t
 		out->failed = true;
 		return;
 	}
+
 	unsigned long n = mysql_real_escape_string(mysql, at + 1, bytes, (unsigned long) len);
 	if (n == (unsigned long) -1) { /* libmysqlclient fails in a session without backslash escapes */
 		out->failed = true;
 		return;
 	}
+
 	at[0] = at[n + 1] = '\'';
 	at[n + 2] = '\0';
 	out->len += n + 2;
@@ -97,12 +99,14 @@ static const char *read_header(relmq__sql_source *s, const relmq__sql_part *para
 	const amqp_field_value_t *h = relmq__msg_header(s->d->msg, param->header);
 	if (h == NULL)
 		return missing(s, param);
+
 	if (h->kind == AMQP_FIELD_KIND_VOID)
 		return NULL;
 	if (h->kind == AMQP_FIELD_KIND_UTF8 || h->kind == AMQP_FIELD_KIND_BYTES)
 		return found_text(v, h->value.bytes);
 	if (h->kind == AMQP_FIELD_KIND_BOOLEAN)
 		return found_boolean(v, h->value.boolean != 0);
+
 	if (relmq__number_write(&s->text, h)) {
 		(void) found(v, h->kind == AMQP_FIELD_KIND_TIMESTAMP ? RELMQ__VALUE_SECONDS : RELMQ__VALUE_NUMBER,
 		    s->text.data, s->text.len);
@@ -117,6 +121,7 @@ static const char *read_header(relmq__sql_source *s, const relmq__sql_part *para
 static const char *read_path(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
 {
 	relmq__json_value j = relmq__sql_source_find(s, param);
+
 	switch (j.kind) {
 	case RELMQ__JSON_MISSING:
 		return missing(s, param);
@@ -197,12 +202,14 @@ static const char *read_value(relmq__sql_source *s, const relmq__sql_part *param
 bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads_json)
 {
 	char why[96];
+
 	s->d = d;
 	s->body = d->msg->body;
 	s->is_json = reads_json;
 	s->item = (relmq__json_value){ 0 };
 	if (!reads_json)
 		return true;
+
 	const char *wrong = relmq__encoding_decompress(d->msg, &s->decompressed, &s->body);
 	if (wrong != NULL)
 		relmq_delivery_reason(d, "payload with content_encoding %.40s %s",
@@ -244,12 +251,14 @@ void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *sourc
 {
 	relmq__sql_source *s = source;
 	datum v = { .quoted = &s->quoted };
+
 	relmq__buf_reset(&s->text);
 	const char *wrong = read_value(s, param, &v);
 	if (wrong == NULL)
 		wrong = relmq__sql_cast(&v, param->cast);
 	if (wrong == NULL)
 		wrong = relmq__sql_convert(&v, &s->uses[param - s->parts], &s->types[param - s->parts]);
+
 	if (s->text.failed || s->quoted.failed) {
 		out->failed = true;
 	} else if (wrong == NULL) {
