@@ -10,8 +10,10 @@ uint64_t relmq__random_below(uint64_t bound)
 	static _Thread_local uint64_t state;
 	if (bound == 0)
 		return 0;
+
 	if (state == 0 && getrandom(&state, sizeof(state), GRND_NONBLOCK) != sizeof(state))
 		state = (uint64_t) relmq__now_us() | 1;
+
 	/* splitmix64 */
 	uint64_t z = (state += 0x9e3779b97f4a7c15U);
 	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9U;
@@ -55,10 +57,12 @@ bool relmq__rate_take(relmq__rate *r, int64_t now_us)
 	int64_t now = now_us * 1000;
 	if (r->per_s == 0)
 		return true;
+
 	if (r->next_ns < now - CATCH_UP_NS)
 		r->next_ns = now - CATCH_UP_NS;
 	if (r->next_ns > now)
 		return false;
+
 	r->next_ns += SECOND_NS / r->per_s;
 	return true;
 }

@@ -54,6 +54,7 @@ char *relmq__buf_reserve(relmq__buf *b, size_t n)
 		b->failed = true;
 		return NULL;
 	}
+
 	size_t need = b->len + n + 1;
 	if (need > b->cap) {
 		size_t cap = b->cap != 0 ? b->cap : 256;
@@ -64,6 +65,7 @@ char *relmq__buf_reserve(relmq__buf *b, size_t n)
 			b->failed = true;
 			return NULL;
 		}
+
 		b->data = data;
 		b->cap = cap;
 	}
@@ -93,15 +95,18 @@ void relmq__buf_addf(relmq__buf *b, const char *fmt, ...)
 	va_start(args, fmt);
 	int n = vsnprintf(brief, sizeof(brief), fmt, args);
 	va_end(args);
+
 	if (n >= 0 && (size_t) n < sizeof(brief)) {
 		relmq__buf_add(b, brief, (size_t) n);
 		return;
 	}
+
 	char *at = n >= 0 ? relmq__buf_reserve(b, (size_t) n) : NULL;
 	if (at == NULL) {
 		b->failed = true;
 		return;
 	}
+
 	va_start(args, fmt);
 	(void) vsnprintf(at, (size_t) n + 1, fmt, args);
 	va_end(args);
@@ -127,6 +132,7 @@ void relmq__buf_add_hex(relmq__buf *b, const void *bytes, size_t n)
 		b->failed = true;
 		return;
 	}
+
 	for (size_t i = 0; i < n; i++) {
 		*at++ = hex_digits[from[i] >> 4];
 		*at++ = hex_digits[from[i] & 15];
@@ -151,12 +157,14 @@ static size_t plain_length(const char *bytes, size_t n)
 void relmq__buf_add_json(relmq__buf *b, const char *bytes, size_t n)
 {
 	relmq__buf_add(b, "\"", 1);
+
 	for (size_t i = 0; i < n; i++) {
 		size_t plain = plain_length(bytes + i, n - i);
 		relmq__buf_add(b, bytes + i, plain);
 		i += plain;
 		if (i == n)
 			break;
+
 		unsigned char c = (unsigned char) bytes[i];
 		if (c >= 0x80)
 			relmq__buf_adds(b, "\\ufffd");
@@ -165,6 +173,7 @@ void relmq__buf_add_json(relmq__buf *b, const char *bytes, size_t n)
 		else
 			relmq__buf_addf(b, "\\u%04x", (unsigned) c);
 	}
+
 	relmq__buf_add(b, "\"", 1);
 }
 

@@ -50,8 +50,10 @@ int64_t relmq__duration_ms(const char *text)
 			return -1;
 		n = n * 10 + (text[i] - '0');
 	}
+
 	if (i == 0 || (text[0] == '0' && i > 1))
 		return -1;
+
 	for (size_t u = 0; u < UNIT_COUNT; u++)
 		if (strcmp(text + i, units[u].name) == 0)
 			return n <= INT64_MAX / units[u].ms ? n * units[u].ms : -1;

@@ -54,6 +54,7 @@ bool relmq__contact_describe(char *text, size_t size)
 			return true;
 		}
 	}
+
 	(void) snprintf(text, size, "connected to the database%s", needs_no_broker ? "" : " and the broker");
 	return true;
 }

@@ -38,6 +38,7 @@ static void fill(
 {
 	if (err == NULL)
 		return;
+
 	memset(err, 0, sizeof(*err));
 	err->code = code;
 	err->flags = flags;

@@ -31,17 +31,20 @@ static void parse(void)
 	static char *text; /* never freed: `points` holds pointers into this text */
 	const char *env = getenv("RELMQ_FAIL");
 	text = env != NULL ? strdup(env) : NULL;
+
 	char *save = NULL;
 	for (char *item = text != NULL ? strtok_r(text, ",", &save) : NULL; item != NULL && point_count < MAX_POINTS;
 	     item = strtok_r(NULL, ",", &save)) {
 		char *eq = strchr(item, '=');
 		if (eq == NULL)
 			continue;
+
 		*eq = '\0';
 		point *p = &points[point_count++];
 		p->name = item;
 		p->action = eq + 1;
 		p->at = 1;
+
 		char *at = strchr(p->action, '@');
 		if (at != NULL) {
 			*at = '\0';
@@ -64,12 +67,14 @@ static void hold_while_exists(const char *path)
 void relmq__fail_point(const char *name)
 {
 	(void) pthread_once(&once, parse);
+
 	for (size_t i = 0; i < point_count; i++) {
 		point *p = &points[i];
 		if (strcmp(p->name, name) != 0)
 			continue;
 		if (strncmp(p->action, "delay:", 6) == 0)
 			(void) poll(NULL, 0, (int) strtol(p->action + 6, NULL, 10));
+
 		unsigned long hit = ++p->hits;
 		if (hit != p->at && p->at != 0)
 			continue;

@@ -19,11 +19,13 @@ bool relmq__digest(unsigned char out[RELMQ__DIGEST_SIZE], const relmq__part *par
 {
 	EVP_MD_CTX *c = EVP_MD_CTX_new();
 	bool ok = c != NULL && EVP_DigestInit_ex(c, EVP_sha256(), NULL) == 1;
+
 	for (size_t i = 0; i < count && ok; i++) {
 		uint64_t len = parts[i].len;
 		ok = EVP_DigestUpdate(c, &len, sizeof(len)) == 1 &&
 		    (len == 0 || EVP_DigestUpdate(c, parts[i].bytes, parts[i].len) == 1);
 	}
+
 	ok = ok && EVP_DigestFinal_ex(c, out, NULL) == 1;
 	EVP_MD_CTX_free(c);
 	return ok;
@@ -49,6 +51,7 @@ uint64_t relmq__payload_hash(const void *bytes, size_t len)
 	(void) pthread_once(&sha256_once, find_sha256);
 	if (sha256 == NULL || EVP_Digest(bytes, len, digest, NULL, sha256, NULL) != 1)
 		return 0;
+
 	for (size_t i = 0; i < sizeof(hash); i++)
 		hash = hash << 8 | digest[i];
 	return hash;

@@ -16,6 +16,7 @@ bool relmq__idset_init(relmq__idset *s, size_t expected)
 	size_t size = 64;
 	while (size < expected * 2)
 		size *= 2;
+
 	s->slots = calloc(size, sizeof(*s->slots));
 	s->mask = size - 1;
 	s->count = 0;
@@ -51,11 +52,13 @@ static bool grow(relmq__idset *s)
 	relmq__idset bigger;
 	if (!relmq__idset_init(&bigger, s->mask + 1))
 		return false;
+
 	for (uint64_t i = 0; i <= s->mask; i++)
 		if (s->slots[i] != 0)
 			bigger.slots[find(&bigger, s->slots[i] - 1)] = s->slots[i];
 	bigger.count = s->count;
 	bigger.has_max = s->has_max;
+
 	free(s->slots);
 	*s = bigger;
 	return true;
@@ -73,8 +76,10 @@ bool relmq__idset_add(relmq__idset *s, uint64_t value)
 		set_max(s, true);
 		return true;
 	}
+
 	if ((s->count + 1) * 2 > s->mask + 1 && !grow(s))
 		return false;
+
 	uint64_t at = find(s, value);
 	if (s->slots[at] == 0)
 		s->count++;
@@ -94,15 +99,19 @@ void relmq__idset_remove(relmq__idset *s, uint64_t value)
 		set_max(s, false);
 		return;
 	}
+
 	uint64_t hole = find(s, value);
 	if (s->slots[hole] == 0)
 		return;
+
 	s->slots[hole] = 0;
 	s->count--;
+
 	for (uint64_t at = (hole + 1) & s->mask; s->slots[at] != 0; at = (at + 1) & s->mask) {
 		uint64_t want = home(s, s->slots[at] - 1);
 		if (((at - want) & s->mask) < ((at - hole) & s->mask))
 			continue;
+
 		s->slots[hole] = s->slots[at];
 		s->slots[at] = 0;
 		hole = at;

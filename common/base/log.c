@@ -48,6 +48,7 @@ void relmq__log_escape(const char *in, char *out, size_t size)
 	enum { ESCAPED = 4 };
 	size_t len = strlen(in);
 	size_t n = 0;
+
 	for (size_t i = 0; i < len;) {
 		size_t width = relmq__utf8_width(in + i, len - i);
 		if (relmq__utf8_plain(in + i, width)) {
@@ -58,6 +59,7 @@ void relmq__log_escape(const char *in, char *out, size_t size)
 			i += width;
 			continue;
 		}
+
 		/* Escape all bytes of the character, or the one byte that is not UTF-8. */
 		for (size_t end = i + (width > 0 ? width : 1); i < end && n + ESCAPED < size; i++) {
 			unsigned char c = (unsigned char) in[i];
@@ -69,6 +71,7 @@ void relmq__log_escape(const char *in, char *out, size_t size)
 		if (n + ESCAPED >= size)
 			break;
 	}
+
 	out[n] = '\0';
 }
 
@@ -80,6 +83,7 @@ void relmq__log_write(relmq_log_level level, const char *subject, const char *fm
 	va_start(args, fmt);
 	(void) vsnprintf(raw, sizeof(raw), fmt, args);
 	va_end(args);
+
 	relmq__log_escape(raw, line, sizeof(line));
 	sink.fn(level, subject, line, sink.arg);
 }
@@ -91,17 +95,21 @@ void relmq__log_stderr(relmq_log_level level, const char *subject, const char *t
 	struct timespec now;
 	struct tm utc;
 	(void) arg;
+
 	(void) clock_gettime(CLOCK_REALTIME, &now);
 	(void) gmtime_r(&now.tv_sec, &utc);
 	size_t seconds = strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%S", &utc);
 	(void) snprintf(stamp + seconds, sizeof(stamp) - seconds, ".%03ldZ", now.tv_nsec / 1000000);
+
 	if (relmq__log_is_json()) {
 		relmq__log_json_line(stamp, relmq__log_level_name(level), subject, text);
 		return;
 	}
+
 	int n = snprintf(line, sizeof(line), "%s %s %s: %s\n", stamp, relmq__log_level_name(level), subject, text);
 	if (n < 0)
 		return;
+
 	size_t len = (size_t) n < sizeof(line) ? (size_t) n : sizeof(line) - 1;
 	line[len - 1] = '\n'; /* also if the line was cut */
 	relmq__log_output(line, len);

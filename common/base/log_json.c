@@ -69,6 +69,7 @@ void relmq__log_json_line(const char *time, const char *level, const char *subje
 {
 	static const char lost[] = "{\"level\":\"error\",\"message\":\"out of memory: a line of the log is lost\"}\n";
 	relmq__buf line = { 0 };
+
 	add_member(&line, "time", time, strlen(time));
 	add_member(&line, "level", level, strlen(level));
 	add_member(&line, "subject", subject, strlen(subject));
@@ -77,6 +78,7 @@ void relmq__log_json_line(const char *time, const char *level, const char *subje
 	add_member(&line, "queue", context.queue, strlen(context.queue));
 	add_member(&line, "trace_id", context.trace_id, strlen(context.trace_id));
 	relmq__buf_adds(&line, "}\n");
+
 	relmq__log_output(line.failed ? lost : line.data, line.failed ? strlen(lost) : line.len);
 	relmq__buf_free(&line);
 }

@@ -81,9 +81,11 @@ static void write_next_line(void)
 	do
 		line[len] = ring[(written + len - origin) % BUFFER_BYTES];
 	while (line[len++] != '\n' && len < sizeof(line) && written + len < added);
+
 	(void) pthread_mutex_unlock(&lock);
 	bool is_taken = write_whole(line, len);
 	(void) pthread_mutex_lock(&lock);
+
 	written += len;
 	if (!is_taken)
 		drop_line();
@@ -105,6 +107,7 @@ static void *write_lines(void *arg)
 			origin = added; /* with a healthy reader, only the ring's first page is ever used */
 			is_writing = is_behind = false;
 		}
+
 		(void) pthread_cond_broadcast(&has_written);
 		while (!is_writing)
 			(void) pthread_cond_wait(&has_lines, &lock);
@@ -125,11 +128,14 @@ static void add_line(const char *line, size_t len)
 		drop_line();
 		return;
 	}
+
 	for (size_t i = 0; i < len; i++)
 		ring[(added++ - origin) % BUFFER_BYTES] = line[i];
+
 	is_behind = is_behind || poll(&(struct pollfd){ .fd = STDERR_FILENO, .events = POLLOUT }, 1, 0) == 0;
 	is_writing = true;
 	(void) pthread_cond_signal(&has_lines);
+
 	int64_t until_ms = relmq__now_ms() + WRITE_MS;
 	for (uint64_t end = added; written < end && !is_behind;)
 		if (!await_writer(until_ms) && written < end)
@@ -142,6 +148,7 @@ void relmq__log_output(const char *line, size_t len)
 		has_told = write_whole(line, len);
 		return;
 	}
+
 	(void) pthread_mutex_lock(&lock);
 	if (tell_of_dropped != NULL)
 		add_line(line, len);
@@ -154,6 +161,7 @@ int relmq__log_output_start(void (*tell)(int64_t count))
 {
 	pthread_t thread;
 	relmq__cond_init(&has_written);
+
 	(void) pthread_mutex_lock(&lock);
 	int error = relmq__thread_start_masked(&thread, "log", write_lines, NULL);
 	if (error == 0) {

@@ -33,6 +33,7 @@ void relmq__loop_begin(const char *name)
 {
 	if (!enabled)
 		return;
+
 	self.name = name;
 	(void) pthread_mutex_lock(&lock);
 	LIST_INSERT_HEAD(&loops, &self, link);
@@ -45,9 +46,11 @@ void relmq__loop_end(void)
 {
 	if (self.name == NULL)
 		return;
+
 	(void) pthread_mutex_lock(&lock);
 	LIST_REMOVE(&self, link);
 	(void) pthread_mutex_unlock(&lock);
+
 	self.name = NULL;
 	if (self.is_main)
 		main_loop = RELMQ__LOOP_ENDED;
@@ -100,15 +103,18 @@ const char *relmq__loops_find_hung(int64_t passed_ms, int64_t grace_ms)
 {
 	const char *hung = NULL;
 	(void) pthread_mutex_lock(&lock);
+
 	for (loop *l = LIST_FIRST(&loops); l != NULL; l = LIST_NEXT(l, link)) {
 		bool unwatched = l->unwatched;
 		int64_t wait_ms = l->wait_ms;
 		unsigned steps = l->steps;
+
 		l->quiet_ms = unwatched || steps != l->seen_steps ? 0 : l->quiet_ms + passed_ms;
 		l->seen_steps = steps;
 		if (l->quiet_ms > wait_ms + grace_ms)
 			hung = l->name;
 	}
+
 	(void) pthread_mutex_unlock(&lock);
 	return hung;
 }

@@ -25,8 +25,10 @@ size_t relmq__distance(const char *a, const char *b)
 	size_t m = strlen(a), n = strlen(b);
 	if (m > NAME_MAX_BYTES || n > NAME_MAX_BYTES)
 		return SIZE_MAX;
+
 	for (size_t j = 0; j <= n; j++)
 		rows[0][j] = j;
+
 	for (size_t i = 1; i <= m; i++) {
 		size_t *row = rows[i % 3];
 		const size_t *above = rows[(i + 2) % 3], *two_above = rows[(i + 1) % 3];
@@ -37,6 +39,7 @@ size_t relmq__distance(const char *a, const char *b)
 				row[j] = least(row[j], two_above[j - 2] + 1);
 		}
 	}
+
 	return rows[m % 3][n];
 }
 

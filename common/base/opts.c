@@ -9,14 +9,17 @@ relmq_code relmq__opts_read(void *to, size_t size, const void *from, const char 
 {
 	const unsigned char *bytes = from;
 	size_t given = 0;
+
 	memset(to, 0, size);
 	if (from != NULL)
 		memcpy(&given, from, sizeof(given));
 	if (given < sizeof(given))
 		return relmq__fail(err, RELMQ_EINVAL, 0, "opts: start from %s", init);
+
 	for (size_t i = size; i < given; i++)
 		if (bytes[i] != 0)
 			return relmq__fail(err, RELMQ_EINVAL, 0, "opts: a member this library does not know is set");
+
 	memcpy(to, from, given < size ? given : size);
 	return RELMQ_OK;
 }

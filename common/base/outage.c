@@ -13,9 +13,11 @@ static bool is_new_reason(relmq__outage *o, int native)
 	uint64_t reason = (uint64_t) (unsigned) native;
 	if (o->where != NULL)
 		reason ^= relmq__hash(o->where, strlen(o->where)) << 32;
+
 	for (unsigned i = 0; i < o->told_count; i++)
 		if (o->told[i] == reason)
 			return false;
+
 	if (o->told_count == RELMQ__OUTAGE_REASONS)
 		return false;
 	o->told[o->told_count++] = reason;

@@ -22,6 +22,7 @@ relmq__queue *relmq__queue_new(size_t capacity)
 	relmq__queue *q = calloc(1, sizeof(*q));
 	if (q == NULL)
 		return NULL;
+
 	q->capacity = capacity;
 	q->items = calloc(capacity, sizeof(void *));
 	q->fd = q->items != NULL ? eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC) : -1;
@@ -30,6 +31,7 @@ relmq__queue *relmq__queue_new(size_t capacity)
 		free(q);
 		return NULL;
 	}
+
 	(void) pthread_mutex_init(&q->lock, NULL);
 	return q;
 }
@@ -47,6 +49,7 @@ void relmq__queue_free(relmq__queue *q)
 bool relmq__queue_reserve(relmq__queue *q, size_t capacity)
 {
 	(void) pthread_mutex_lock(&q->lock);
+
 	void **items = capacity > q->capacity ? calloc(capacity, sizeof(void *)) : NULL;
 	if (items != NULL) {
 		for (size_t i = 0; i < q->count; i++)
@@ -56,6 +59,7 @@ bool relmq__queue_reserve(relmq__queue *q, size_t capacity)
 		q->capacity = capacity;
 		q->head = 0;
 	}
+
 	bool enough = q->capacity >= capacity;
 	(void) pthread_mutex_unlock(&q->lock);
 	return enough;
@@ -70,6 +74,7 @@ static bool add(relmq__queue *q, void *item, bool *was_empty)
 		q->items[(q->head + q->count) % q->capacity] = item;
 		q->count++;
 	}
+
 	(void) pthread_mutex_unlock(&q->lock);
 	return room;
 }
@@ -95,12 +100,14 @@ size_t relmq__queue_pop_many(relmq__queue *q, void **items, size_t max)
 {
 	(void) pthread_mutex_lock(&q->lock);
 	size_t n = q->count < max ? q->count : max;
+
 	for (size_t i = 0; i < n; i++) {
 		items[i] = q->items[q->head];
 		q->head = (q->head + 1) % q->capacity;
 	}
 	q->count -= n;
 	bool more = q->count > 0;
+
 	(void) pthread_mutex_unlock(&q->lock);
 	if (more) /* a reader that takes less than all must not sleep on the rest */
 		relmq__queue_wake(q);

@@ -49,6 +49,7 @@ static size_t escape_length(const char *text)
 		return begins_with_hex(text + 2, 4) ? 6 : 0;
 	if (text[0] == '\\')
 		return text[1] != '\0' && strchr("nrt", text[1]) != NULL ? 2 : 0;
+
 	size_t len = 1;
 	while (text[0] == '&' && len < ENTITY_MAX && (is_letter(text[len]) || text[len] == '#'))
 		len++;
@@ -80,13 +81,16 @@ static bool add_runs(
 {
 	char run[RUN];
 	size_t len = 0;
+
 	for (const char *at = next(line, end); at < end; at = next(at + 1, end)) {
 		if (len == RUN)
 			memmove(run, run + 1, --len);
 		run[len++] = *at;
+
 		if (len == RUN && !relmq__idset_add(runs, relmq__hash(run, len)))
 			return false;
 	}
+
 	return len < SHORTEST || relmq__idset_add(runs, relmq__hash(run, len));
 }
 
@@ -102,10 +106,12 @@ static noted *new_noted(const char *secrets)
 {
 	noted *n = calloc(1, sizeof(*n));
 	bool ok = n != NULL && relmq__idset_init(&n->runs, strlen(secrets));
+
 	for (const char *line = secrets, *end; ok && *line != '\0'; line = end + (*end == '\n')) {
 		end = line + strcspn(line, "\n");
 		ok = add_runs(&n->runs, line, end, next_letter) && add_runs(&n->runs, line, end, next_of_escaped);
 	}
+
 	if (ok)
 		return n;
 	free_noted(n);
@@ -129,9 +135,11 @@ void relmq__redact_note(const char *source, const char *secrets)
 {
 	if (secrets == NULL || strlen(secrets) < SHORTEST)
 		return;
+
 	uint64_t of = relmq__hash(source, strlen(source)), value = relmq__hash(secrets, strlen(secrets));
 	(void) pthread_mutex_lock(&lock);
 	noted *n = take_out(of, value);
+
 	if (n == NULL || n->value != value) {
 		free_noted(n);
 		n = new_noted(secrets);
@@ -140,6 +148,7 @@ void relmq__redact_note(const char *source, const char *secrets)
 		*n = (noted){ all, of, value, n->runs };
 		all = n;
 	}
+
 	(void) pthread_mutex_unlock(&lock);
 }
 
@@ -153,6 +162,7 @@ void relmq__redact_note_url(const char *source, const char *url)
 			relmq__buf_addf(&words, "%.*s\n", (int) len, at);
 		at += len;
 	}
+
 	relmq__redact_note(source, words.len > 0 ? words.data : "");
 	relmq__buf_wipe(&words);
 }
@@ -179,6 +189,7 @@ static size_t secret_length(const letters *l, size_t i)
 	for (size_t len = l->count - i < RUN ? l->count - i : RUN; len >= least; len--) {
 		if (len < RUN && !is_boundary(l, i + len))
 			continue;
+
 		uint64_t run = relmq__hash(l->byte + i, len);
 		for (const noted *n = all; n != NULL; n = n->next)
 			if (relmq__idset_has(&n->runs, run))
@@ -192,10 +203,12 @@ char *relmq__redact(char *text)
 {
 	letters l = { 0 };
 	const char *end = text + strnlen(text, RELMQ__REDACTED_MAX);
+
 	for (const char *at = next_letter(text, end); at < end; at = next_letter(at + 1, end)) {
 		l.byte[l.count] = *at;
 		l.offset[l.count++] = (uint16_t) (at - text);
 	}
+
 	(void) pthread_mutex_lock(&lock);
 	for (size_t i = 0; i < l.count; i++) {
 		size_t len = secret_length(&l, i);
@@ -203,6 +216,7 @@ char *relmq__redact(char *text)
 			memset(text + l.offset[i], '\0', (size_t) l.offset[i + len - 1] + 1 - l.offset[i]);
 	}
 	(void) pthread_mutex_unlock(&lock);
+
 	char *out = text;
 	size_t hidden = 0;
 	for (const char *at = text; at < end; at++) {

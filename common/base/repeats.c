@@ -26,8 +26,10 @@ static void log_summary(relmq__repeats *r, int64_t after_ms)
 {
 	if (atomic_load(&r->unlogged) == 0)
 		return;
+
 	summary s = { 0 };
 	const relmq__log_about outer = *relmq__log_context();
+
 	(void) pthread_mutex_lock(&r->lock);
 	s.span_ms = relmq__now_ms() - r->logged_ms;
 	if (s.span_ms >= after_ms) {
@@ -37,6 +39,7 @@ static void log_summary(relmq__repeats *r, int64_t after_ms)
 		r->logged_ms += s.span_ms;
 	}
 	(void) pthread_mutex_unlock(&r->lock);
+
 	if (s.count > 0)
 		RELMQ_LOG(r->level, r->subject, "%llu more in %lld s, the newest: %s", (unsigned long long) s.count,
 		    (long long) (s.span_ms < 1000 ? 1 : s.span_ms / 1000), s.newest);

@@ -20,6 +20,7 @@ int relmq__temp_open(const char *folder)
 	int fd = open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 	if (fd >= 0 || snprintf(path, sizeof(path), "%s/.relmq-XXXXXX", folder) >= (int) sizeof(path))
 		return fd;
+
 	fd = mkostemp(path, O_CLOEXEC);
 	if (fd >= 0)
 		(void) unlink(path);

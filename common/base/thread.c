@@ -37,6 +37,7 @@ static int create(pthread_t *thread, thread_plan *plan)
 	int error = pthread_attr_init(&attributes);
 	if (error != 0)
 		return error;
+
 	bool enlarged = pthread_attr_getstacksize(&attributes, &size) == 0 && size < SMALL_STACK &&
 	    pthread_attr_setstacksize(&attributes, USUAL_STACK) == 0;
 	error = pthread_create(thread, enlarged ? &attributes : NULL, begin, plan);
@@ -49,10 +50,12 @@ int relmq__thread_start(pthread_t *thread, const char *name, void *(*run)(void *
 	sem_t copied;
 	thread_plan plan = { .part = own_part, .run = run, .arg = arg, .copied = &copied };
 	(void) snprintf(plan.name, sizeof(plan.name), "relmq/%s", name);
+
 	(void) sem_init(&copied, 0, 0);
 	int error = create(thread, &plan);
 	while (error == 0 && sem_wait(&copied) != 0 && errno == EINTR)
 		continue;
+
 	(void) sem_destroy(&copied);
 	return error;
 }

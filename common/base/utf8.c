@@ -13,18 +13,21 @@ size_t relmq__utf8_width(const char *s, size_t n)
 		return 0;
 	if (p[0] < 0x80)
 		return 1;
+
 	size_t width = p[0] >= 0xf0 && p[0] < 0xf8 ? 4
 	    : p[0] >= 0xe0 && p[0] < 0xf0          ? 3
 	    : p[0] >= 0xc0 && p[0] < 0xe0          ? 2
 	                                           : 0;
 	if (width == 0 || n < width)
 		return 0;
+
 	uint32_t point = p[0] & (0xffU >> (width + 1));
 	for (size_t i = 1; i < width; i++) {
 		if ((p[i] & 0xc0) != 0x80)
 			return 0;
 		point = point << 6 | (p[i] & 0x3fU);
 	}
+
 	if (point < least[width] || point > 0x10ffff || (point >= 0xd800 && point <= 0xdfff))
 		return 0;
 	return width;
@@ -85,6 +88,7 @@ const char *relmq__utf8_other_encoding(const char *s, size_t n)
 		return "UTF-32";
 	if (n >= 2 && (memcmp(s, "\xff\xfe", 2) == 0 || memcmp(s, "\xfe\xff", 2) == 0))
 		return "UTF-16";
+
 	/* Without a byte order mark, every other byte of ASCII text is zero. */
 	for (size_t i = 0; i < 2 && n >= 4; i++)
 		if (s[i] == 0 && s[i + 2] == 0 && s[1 - i] != 0 && s[3 - i] != 0)

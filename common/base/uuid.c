@@ -12,6 +12,7 @@ int relmq__uuid7(char out[RELMQ__UUID_SIZE])
 	struct timespec now;
 	if (clock_gettime(CLOCK_REALTIME, &now) != 0 || getrandom(b, sizeof(b), 0) != sizeof(b))
 		return -1;
+
 	uint64_t ms = (uint64_t) now.tv_sec * 1000 + (uint64_t) now.tv_nsec / 1000000;
 	/* rand_a carries the fraction of the millisecond, so that ids of one writer sort. */
 	unsigned fraction = (unsigned) ((uint64_t) (now.tv_nsec % 1000000) * 4096 / 1000000);
@@ -20,6 +21,7 @@ int relmq__uuid7(char out[RELMQ__UUID_SIZE])
 	b[6] = (uint8_t) (0x70 | (fraction >> 8));
 	b[7] = (uint8_t) fraction;
 	b[8] = (uint8_t) (0x80 | (b[8] & 0x3f));
+
 	char *at = out;
 	for (int i = 0; i < 16; i++) {
 		if (i == 4 || i == 6 || i == 8 || i == 10)

@@ -45,11 +45,14 @@ static bool open_pipes(int ends[PIPES][2])
 {
 	for (int i = 0; i < PIPES; i++)
 		ends[i][0] = ends[i][1] = -1;
+
 	for (int i = 0; i < PIPES; i++)
 		if (pipe2(ends[i], O_CLOEXEC) != 0)
 			return false;
+
 	(void) fcntl(ends[TO][1], F_SETPIPE_SZ, PIPE_BYTES);
 	(void) fcntl(ends[FROM][0], F_SETPIPE_SZ, PIPE_BYTES);
+
 	/* Each end of a pipe has its own flags: the child's ends stay blocking. */
 	return fcntl(ends[TO][1], F_SETFL, O_NONBLOCK) == 0 && fcntl(ends[FROM][0], F_SETFL, O_NONBLOCK) == 0 &&
 	    fcntl(ends[LOG][0], F_SETFL, O_NONBLOCK) == 0 && fcntl(ends[REFUSAL][0], F_SETFL, O_NONBLOCK) == 0;
@@ -72,15 +75,18 @@ static _Noreturn void execute(const relmq__child_command *c, int ends[PIPES][2],
 	(void) prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != parent) /* the parent died before prctl() */
 		_exit(CANNOT_EXECUTE);
+
 	for (int sig = 1; sig < NSIG; sig++)
 		(void) signal(sig, SIG_DFL); /* an ignored signal would stay ignored after execve() */
 	(void) sigemptyset(&none);
 	(void) sigprocmask(SIG_SETMASK, &none, NULL);
+
 	if (dup2(ends[TO][0], STDIN_FILENO) >= 0 && dup2(ends[FROM][1], STDOUT_FILENO) >= 0 &&
 	    dup2(ends[LOG][1], STDERR_FILENO) >= 0 && chdir(c->directory) == 0) {
 		close_others_on_exec();
 		(void) execve(c->program, c->argv, c->environment);
 	}
+
 	int why = errno;
 	ssize_t ignored = write(ends[REFUSAL][1], &why, sizeof(why));
 	(void) ignored;
@@ -94,11 +100,13 @@ static pid_t fork_child(const relmq__child_command *command, int ends[PIPES][2])
 	pid_t parent = getpid();
 	(void) sigfillset(&all);
 	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
+
 	pid_t pid = fork();
 	if (pid == 0)
 		execute(command, ends, parent);
 	if (pid > 0)
 		(void) setpgid(pid, pid); /* in both processes: the parent may kill the group before the child runs */
+
 	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
 	return pid;
 }
@@ -135,6 +143,7 @@ relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *comma
 		return relmq__fail_from(err, RELMQ_ENOMEM, RELMQ_F_RETRY, RELMQ_FROM_OS, why,
 		    "%s cannot be started: %s", command->argv[0], strerror(why));
 	}
+
 	kill_group_on_close(ends[STOP], pid);
 	c->pid = pid;
 	c->to = ends[TO][1];
@@ -143,12 +152,15 @@ relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *comma
 	c->refusal = ends[REFUSAL][0];
 	c->stop[0] = ends[STOP][0];
 	c->stop[1] = ends[STOP][1];
+
 	(void) close(ends[TO][0]);
 	(void) close(ends[FROM][1]);
 	(void) close(ends[LOG][1]);
 	(void) close(ends[REFUSAL][1]);
+
 	if (relmq__thread_start(&c->logger, "child-log", log_lines, c) == 0)
 		return RELMQ_OK;
+
 	(void) kill(-pid, SIGKILL);
 	(void) waitpid(pid, NULL, 0);
 	close_parent_ends(c);
@@ -193,10 +205,12 @@ static void *log_lines(void *arg)
 	const relmq__child *c = arg;
 	line l = { .pid = c->pid };
 	struct pollfd fds[2] = { { .fd = c->log, .events = POLLIN }, { .fd = c->stop[0] } };
+
 	for (int left = LAST_READS; left > 0;) {
 		char bytes[4096];
 		(void) poll(fds, 2, -1);
 		bool stopped = fds[1].revents != 0;
+
 		ssize_t n = read(c->log, bytes, sizeof(bytes));
 		if (n > 0)
 			take_bytes(&l, bytes, (size_t) n);
@@ -204,6 +218,7 @@ static void *log_lines(void *arg)
 			break;
 		left -= stopped;
 	}
+
 	end_line(&l);
 	return NULL;
 }
@@ -230,6 +245,7 @@ static bool wait_end(const relmq__child *c, int64_t ms, void (*tick)(void *), vo
 	while (!relmq__child_ended(c)) {
 		if (relmq__now_ms() >= end)
 			return false;
+
 		(void) poll(NULL, 0, POLL_MS);
 		if (tick != NULL)
 			tick(arg);
@@ -268,9 +284,11 @@ void relmq__child_end(
 		(void) kill(-c->pid, SIGTERM);
 		(void) wait_end(c, TERM_MS, tick, arg);
 	}
+
 	(void) kill(-c->pid, SIGKILL); /* also kills the rest of the child's group */
 	(void) wait_end(c, KILL_MS, tick, arg);
 	describe(c, by_itself, how);
+
 	(void) close(c->stop[1]);
 	c->stop[1] = -1;
 	(void) pthread_join(c->logger, NULL);

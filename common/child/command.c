@@ -29,8 +29,10 @@ static char *join(const char *folder, size_t len, const char *name)
 	char here[4096];
 	if (len == 0 || folder[0] != '/') /* make the path absolute: the child runs in another directory */
 		relmq__buf_addf(&path, "%s/", getcwd(here, sizeof(here)) != NULL ? here : ".");
+
 	relmq__buf_add(&path, folder, len);
 	relmq__buf_addf(&path, "/%s", name);
+
 	if (!path.failed)
 		return path.data;
 	relmq__buf_free(&path);
@@ -45,6 +47,7 @@ static char *find_in_path(const char *name)
 		char *path = join(at, len, name);
 		if (path != NULL && cannot_execute(path) == 0)
 			return path;
+
 		free(path);
 		at = at[len] == ':' ? at + len + 1 : NULL;
 	}
@@ -67,6 +70,7 @@ static char **copy_environment(void)
 	size_t n = 0;
 	while (environ[n] != NULL)
 		n++;
+
 	char **copy = calloc(n + 1, sizeof(char *));
 	for (size_t i = 0, to = 0; copy != NULL && i < n; i++)
 		if (is_inherited(environ[i]))
@@ -87,6 +91,7 @@ static relmq_code check(const relmq__child_command *c, relmq_error *err)
 		return refuse(c->argv[0], "is not executable", err);
 	if (why != 0)
 		return refuse(c->argv[0], strerror(why), err);
+
 	if (stat(c->directory, &st) != 0 || !S_ISDIR(st.st_mode))
 		return refuse(c->argv[0], "there is no such directory to run it in", err);
 	return RELMQ_OK;
@@ -97,11 +102,13 @@ relmq_code relmq__child_command_init(
 {
 	bool is_path = strchr(words[0], '/') != NULL;
 	*c = (relmq__child_command){ .directory = directory };
+
 	c->argv = calloc(count + 1, sizeof(char *));
 	c->environment = copy_environment();
 	if (c->argv == NULL || c->environment == NULL)
 		return relmq__fail_nomem(err);
 	memcpy(c->argv, words, count * sizeof(char *));
+
 	c->program = is_path ? strdup(words[0]) : find_in_path(words[0]);
 	if (c->program != NULL)
 		return check(c, err);

@@ -66,10 +66,12 @@ static unsigned read_statement(const relmq__binlog_table *t, const unsigned char
 	static const char *const frames[] = { "BEGIN", "COMMIT", "SAVEPOINT ", "ROLLBACK", "XA START ", "XA END " };
 	if (len < QUERY_HEAD)
 		return RELMQ__EVENT_MAYBE;
+
 	size_t at = QUERY_HEAD + body[QUERY_VARS_AT] + body[QUERY_VARS_AT + 1] * 256U + body[QUERY_NAME_AT] + 1;
 	for (size_t i = 0; i < sizeof(frames) / sizeof(frames[0]); i++)
 		if (at + strlen(frames[i]) <= len && memcmp(body + at, frames[i], strlen(frames[i])) == 0)
 			return 0;
+
 	return holds(body, len, t->table) && holds(body, len, t->database) ? RELMQ__EVENT_INSERT : RELMQ__EVENT_MAYBE;
 }
 
@@ -80,12 +82,14 @@ unsigned relmq__binlog_event(relmq__binlog_table *t, const unsigned char *event,
 		return 0;
 	if (k == UNKNOWN || len < HEADER + TABLE_ID)
 		return RELMQ__EVENT_MAYBE;
+
 	if (k == TRANSACTION)
 		return RELMQ__EVENT_MAYBE | RELMQ__EVENT_DATABASE;
 	if (k == STATEMENT)
 		return read_statement(t, event + HEADER, len - HEADER);
 	if (k == TABLE_MAP)
 		return read_map(t, event + HEADER, len - HEADER);
+
 	if (table_id(event + HEADER) != t->table_id)
 		return 0;
 	return k == INSERT ? RELMQ__EVENT_INSERT : RELMQ__EVENT_MAYBE;

@@ -70,6 +70,7 @@ relmq__db_class relmq__db_classify(unsigned error_number)
 		return RELMQ__DB_OK;
 	if (error_number >= 1155 && error_number <= 1161)
 		return RELMQ__DB_RECONNECT; /* network errors */
+
 	for (size_t i = 0; i < sizeof(known_errors) / sizeof(known_errors[0]); i++)
 		if (known_errors[i].number == error_number)
 			return known_errors[i].class;

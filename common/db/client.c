@@ -65,6 +65,7 @@ static int search_file(struct dl_phdr_info *info, size_t size, void *arg)
 	static const char program[] = ""; /* as glibc names it; musl gives a path, for which dlopen() finds nothing */
 	search *s = arg;
 	(void) size;
+
 	for (size_t i = 0; i < info->dlpi_phnum; i++) {
 		const ElfW(Phdr) *segment = &info->dlpi_phdr[i];
 		if (segment->p_type == PT_LOAD && s->address - (info->dlpi_addr + segment->p_vaddr) < segment->p_memsz)
@@ -99,9 +100,11 @@ static unsigned long version_of(const char *file)
 {
 	if (file == file_at((uintptr_t) mysql_get_client_info())) /* the library that relmq's calls go to */
 		return mysql_get_client_version();
+
 	void *object = dlopen(file[0] != '\0' ? file : NULL, RTLD_LAZY | RTLD_NOLOAD);
 	if (object == NULL)
 		return 0;
+
 	unsigned long version = version_in(object, file);
 	(void) dlclose(object);
 	return version;
@@ -128,6 +131,7 @@ static relmq_code refuse(const char *subject, unsigned long version, const char 
 	else /* a static client library whose symbols are hidden */
 		(void) snprintf(
 		    used, sizeof(used), "the client library inside %.36s", file[0] != '\0' ? name : "itself");
+
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "%s: the program uses %s, but relmq was built for %s: build both with the same library (see RELMQ_MYSQL)",
 	    subject, used, name_of(built_for, wanted));
@@ -142,6 +146,7 @@ relmq_code relmq__client_check(const MYSQL *mysql, relmq__client_use use, const 
 			return RELMQ_OK;
 		return refuse(subject, can_use(built_for, made_by, use) ? called : made_by, maker, err);
 	}
+
 	for (ptrdiff_t shift = -CHARSET_SHIFT_MAX; maker == NULL && shift <= CHARSET_SHIFT_MAX; shift++)
 		maker = maker_at(mysql, shift);
 	return maker != NULL ? refuse(subject, version_of(maker), maker, err) : RELMQ_OK;

@@ -51,6 +51,7 @@ static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__
 	    mariadb_rpl_optionsv(rpl, MARIADB_RPL_START, strtoul(end[1], NULL, 10)) == 0 &&
 	    mariadb_rpl_optionsv(rpl, MARIADB_RPL_SERVER_ID, reader_id) == 0 && mariadb_rpl_open(rpl) == 0;
 	mariadb_rpl_close(rpl);
+
 	while (ok) {
 		unsigned long len = mysql_net_read_packet(mysql);
 		ok = len != packet_error && mysql->net.read_pos[0] == 0;
@@ -69,6 +70,7 @@ static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__
 {
 	MYSQL_RPL rpl = { .file_name = end[0], .start_position = strtoull(end[1], NULL, 10), .server_id = reader_id };
 	bool ok = mysql_binlog_open(mysql, &rpl) == 0;
+
 	while (ok) {
 		ok = mysql_binlog_fetch(mysql, &rpl) == 0 && rpl.size > 0;
 		if (ok && !fn(arg, rpl.buffer + 1, rpl.size - 1))
@@ -110,6 +112,7 @@ static relmq_code refuse_if_counted_as_replica(relmq__db *db, relmq_error *err)
 		return err->native == ER_UNKNOWN_SYSTEM_VARIABLE ? RELMQ_OK : code;
 	if (counts == 0)
 		return RELMQ_OK;
+
 	return relmq__fail(err, RELMQ_EDB, 0,
 	    "%.60s would count the doorbell as a replica, and purge logs that a stopped replica needs:"
 	    " set slave_connections_needed_for_purge = 0, or leave publisher.doorbell off",
@@ -123,6 +126,7 @@ static relmq_code read_from(
 	if (end == NULL || end[0] == NULL || end[1] == NULL)
 		return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ER_NO_BINARY_LOGGING,
 		    "the binary log of %.80s is off: start the server with log_bin", db->hosts.text);
+
 	db->mysql->net.max_packet_size = EVENT_MAX;
 	if (read_events(db->mysql, end, reader_id, fn, arg))
 		return RELMQ_OK;
@@ -142,6 +146,7 @@ static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "libmysqlclient %.20s cannot read the binary log: build relmq with 8.4 or with libmariadb",
 		    mysql_get_client_info());
+
 	relmq_code code = set_reader_variables(db, err);
 	if (code == RELMQ_OK)
 		code = ask_for_end(db, &res, err);
@@ -150,6 +155,7 @@ static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_
 	if (code == RELMQ_OK)
 		code = read_from(db, res, reader_id, fn, arg, err);
 	mysql_free_result(res);
+
 	if (code == RELMQ_OK || err->native != ER_SPECIFIC_ACCESS_DENIED_ERROR)
 		return code;
 	return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ER_SPECIFIC_ACCESS_DENIED_ERROR,
@@ -213,16 +219,19 @@ static bool on_event(void *arg, const unsigned char *event, size_t len)
 {
 	reader *r = arg;
 	unsigned news = relmq__binlog_event(&r->table, event, len);
+
 	if ((news & RELMQ__EVENT_DATABASE) != 0) {
 		r->bell->unseen_renewals = 0;
 		if (!r->worked)
 			LOG_INFO("doorbell", "the binary log wakes this relay");
 		r->worked = true;
 	}
+
 	if (((news & RELMQ__EVENT_INSERT) != 0 &&
 	        atomic_fetch_add(&r->bell->ring, RELMQ__RING_INSERT) < RELMQ__RING_INSERT) ||
 	    ((news & RELMQ__EVENT_MAYBE) != 0 && atomic_fetch_or(&r->bell->ring, RELMQ__RING_MAYBE) == 0))
 		relmq__queue_wake(r->bell->owner);
+
 	return r->bell->unseen_renewals < GIVE_UP;
 }
 
@@ -233,9 +242,11 @@ static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
 	relmq__hosts_return(&db.hosts, server);
 	if (relmq__db_open(&db, mysql, 1, err) != RELMQ_OK)
 		return;
+
 	r->table = (relmq__binlog_table){ .database = mysql->database, .table = r->bell->table };
 	r->bell->unseen_renewals = UNTRUSTED_AFTER;
 	r->bell->socket = fcntl(db.mysql->net.fd, F_DUPFD_CLOEXEC, 0);
+
 	if (r->bell->socket < 0)
 		(void) relmq__fail_nomem(err);
 	else if (r->session == r->bell->sessions && binlog_follow(&db, id, on_event, r, err) == RELMQ_OK)
@@ -243,6 +254,7 @@ static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
 		    "the binary log of %.60s has not shown the relay's renewals: the reader has fallen behind, or"
 		    " binlog_do_db or binlog_ignore_db leaves out %.40s",
 		    db.hosts.text, mysql->database);
+
 	shut_reader_socket(r->bell);
 	relmq__queue_wake(r->bell->owner);
 	relmq__db_close(&db);
@@ -255,6 +267,7 @@ void *relmq__doorbell_main(void *doorbell)
 	reader r = { .bell = doorbell };
 	relmq__outage outage = no_outage;
 	uint32_t id = new_reader_id();
+
 	for (;;) {
 		relmq_error err;
 		relmq__queue_wait(r.bell->wake, r.session == 0 ? -1 : (int) relmq__outage_wait_ms(&outage));
@@ -262,8 +275,10 @@ void *relmq__doorbell_main(void *doorbell)
 		size_t server = r.bell->server;
 		if (server == SIZE_MAX)
 			return NULL;
+
 		r.worked = false;
 		listen_once(&r, server, id, &err);
+
 		if (r.worked || r.session != r.bell->sessions)
 			outage = no_outage;
 		else

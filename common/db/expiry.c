@@ -26,6 +26,7 @@ static void build_lock(relmq__buf *sql, const relmq__expired *e, const relmq__ex
 	relmq__buf_addf(
 	    sql, "SELECT %s, %s, " RELMQ__EPOCH_US("%s"), t->id, t->more_id != NULL ? t->more_id : "''", t->since);
 	add_from(sql, e);
+
 	if (page->after_us != 0) /* skips the index entries that were just deleted */
 		relmq__buf_addf(sql, " AND %s >= " RELMQ__TIME_AT("%lld"), t->since, (long long) page->after_us);
 	relmq__buf_addf(sql, " ORDER BY %s LIMIT %zu FOR UPDATE SKIP LOCKED", t->since, page->limit);
@@ -38,6 +39,7 @@ static relmq_code lock_page(
 	MYSQL_RES *res = NULL;
 	build_lock(&p->sql, e, page);
 	relmq_code code = relmq__db_ask(db, &p->sql, &res, err);
+
 	relmq__buf_reset(&p->ids);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; page->found++) {
 		const unsigned long *len = mysql_fetch_lengths(res);
@@ -46,6 +48,7 @@ static relmq_code lock_page(
 		relmq__list_bytes(&p->ids, row[1], len[1]);
 		page->after_us = relmq__field_number(row[2]);
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -58,6 +61,7 @@ relmq_code relmq__expiry_delete(
 	relmq_code code = lock_page(db, p, e, page, err);
 	if (code != RELMQ_OK || page->found == 0)
 		return code;
+
 	relmq__buf_reset(&p->sql);
 	relmq__list_join(&p->sql, "DELETE t FROM", &p->ids, "id VARCHAR(510), more_id VARCHAR(510)", "");
 	relmq__buf_addf(
@@ -65,5 +69,6 @@ relmq_code relmq__expiry_delete(
 	if (rows->more_id != NULL)
 		relmq__buf_addf(&p->sql, " AND t.%s = UNHEX(j.more_id)", rows->more_id);
 	relmq__sql_addf(&p->sql, " AND %s%s:bytes", rows->of_name, e->name);
+
 	return relmq__db_run(db, &p->sql, &page->deleted, err);
 }

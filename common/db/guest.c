@@ -32,6 +32,7 @@ relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *las
 	*last_error = mysql_errno(mysql);
 	if (*last_error == 0 && mysql_affected_rows(mysql) != UINT64_MAX)
 		return RELMQ_OK;
+
 	unsigned before = mysql->server_status;
 	relmq__db_clear_tls_errors();
 	relmq__guest_hold(mysql);
@@ -40,6 +41,7 @@ relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *las
 		mysql->server_status &= before;
 		return relmq__guest_fail(subject, mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql), err);
 	}
+
 	MYSQL_ROW row = rows != NULL && mysql_num_fields(rows) > 1 ? mysql_fetch_row(rows) : NULL;
 	if (row != NULL && *last_error == 0)
 		*last_error = (unsigned) relmq__field_number(row[1]);
@@ -53,19 +55,23 @@ relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *er
 {
 	static const char ended[] = "an earlier error has ended the transaction: roll back";
 	relmq__db_clear_tls_errors();
+
 	unsigned last = mysql_errno(mysql);
 	if (last == ER_LOCK_DEADLOCK || last == ER_CHECKREAD || last == ER_XA_RBDEADLOCK ||
 	    last == ER_ERROR_DURING_COMMIT || last == RELMQ__ER_MYSQL_ROLLBACK_DURING_COMMIT)
 		return relmq__guest_fail(subject, last, mysql_sqlstate(mysql), ended, err);
+
 	bool had_begun = (mysql->server_status & SERVER_STATUS_IN_TRANS) != 0;
 	relmq_code code = relmq__guest_refresh(mysql, subject, &last, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (had_begun && last != 0 && (mysql->server_status & SERVER_STATUS_IN_TRANS) == 0) {
 		relmq__guest_hold(mysql); /* with the next line, so that a second call finds the same */
 		mysql->affected_rows = UINT64_MAX;
 		return relmq__guest_fail(subject, last, "40000", ended, err);
 	}
+
 	if (relmq__guest_in_transaction(mysql))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ENOTX, 0,

@@ -105,11 +105,14 @@ relmq_code relmq_session_set(MYSQL *tx, const void *key, void *state, relmq_rele
 		return refuse_connection(err);
 	if (key == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "session: `key` is NULL");
+
 	if (state != NULL && add(db, key, state, release) == NULL)
 		return relmq__fail_nomem(err);
+
 	kept **former = find(state != NULL ? &db->kept.newest->next : &db->kept.newest, key);
 	if (*former == NULL)
 		return RELMQ_OK;
+
 	if ((*former)->state == state)
 		(*former)->release = NULL;
 	release_entry(former);
@@ -130,8 +133,10 @@ static kept *statement_of(relmq__db *db, const char *sql)
 	for (entry = db->kept.newest; entry != NULL; entry = entry->next)
 		if (entry->key == NULL && strcmp(entry->sql, sql) == 0 && strcmp(entry->database, database) == 0)
 			return entry;
+
 	if ((entry = add(db, NULL, NULL, close_statement)) == NULL)
 		return NULL;
+
 	entry->state = mysql_stmt_init(db->mysql);
 	entry->sql = strdup(sql);
 	entry->database = strdup(database);
@@ -139,6 +144,7 @@ static kept *statement_of(relmq__db *db, const char *sql)
 		release_entry(&db->kept.newest);
 		return NULL;
 	}
+
 	db->kept.statements++;
 	return entry;
 }
@@ -161,12 +167,15 @@ relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, r
 	if (tx == NULL)
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "session: `tx` is NULL: give relmq_test_deliver() a connection");
+
 	relmq__db *db = session_of(tx);
 	if (db == NULL)
 		return refuse_connection(err);
+
 	kept *entry = statement_of(db, sql);
 	if (entry == NULL)
 		return relmq__fail_nomem(err);
+
 	MYSQL_STMT *stmt = entry->state;
 	if (!entry->is_prepared || mysql_stmt_errno(stmt) != 0 || has_long_data(stmt)) {
 		relmq__db_clear_tls_errors();
@@ -175,6 +184,7 @@ relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, r
 	if (!entry->is_prepared)
 		return relmq__guest_fail(
 		    "prepare", mysql_stmt_errno(stmt), mysql_stmt_sqlstate(stmt), mysql_stmt_error(stmt), err);
+
 	*out = stmt;
 	return RELMQ_OK;
 }

@@ -58,6 +58,7 @@ static bool has_rows(const char *columns)
 static void add_columns(relmq__buf *sql, const char *columns, const char *tail)
 {
 	relmq__buf_adds(sql, ", '$[*]' COLUMNS (");
+
 	if (has_rows(columns)) {
 		for (unsigned i = 0; *columns != '\0'; i++) {
 			size_t n = strcspn(columns + 1, ",") + 1; /* one column, with the comma before it */
@@ -67,6 +68,7 @@ static void add_columns(relmq__buf *sql, const char *columns, const char *tail)
 	} else {
 		relmq__buf_addf(sql, "%s PATH '$'", columns);
 	}
+
 	relmq__buf_adds(sql, ")) j");
 	relmq__buf_adds(sql, tail);
 }
@@ -97,5 +99,6 @@ void relmq__list_join(relmq__buf *sql, const char *head, const relmq__buf *list,
 		relmq__buf_adds(sql, "'");
 		add_columns(sql, columns, tail);
 	}
+
 	sql->failed = sql->failed || list->failed;
 }

@@ -61,6 +61,7 @@ static void add_text(relmq__buf *b, const char *text, size_t n)
 			return;
 		}
 	}
+
 	relmq__buf_add(b, "'", 1);
 	relmq__buf_add(b, text, n);
 	relmq__buf_add(b, "'", 1);
@@ -108,6 +109,7 @@ static void add_number(relmq__buf *b, const char **fmt, va_list *args)
 	assert(n < sizeof(spec) && strchr("cdfgux", (*fmt)[n - 1]) != NULL);
 	memcpy(spec, *fmt, n);
 	*fmt += n;
+
 	/* NOLINTBEGIN(bugprone-branch-clone): the branches differ in the argument's type */
 	if (spec[n - 1] == 'f' || spec[n - 1] == 'g')
 		relmq__buf_addf(b, spec, va_arg(*args, double));
@@ -126,10 +128,12 @@ void relmq__sql_vaddf(relmq__buf *b, const char *fmt, va_list args)
 {
 	va_list rest;
 	va_copy(rest, args);
+
 	do {
 		size_t plain = strcspn(fmt, "%");
 		relmq__buf_add(b, fmt, plain);
 		fmt += plain;
+
 		if (skip(&fmt, "%s")) {
 			const char *text = va_arg(rest, const char *);
 			b->failed = b->failed || text == NULL;
@@ -143,6 +147,7 @@ void relmq__sql_vaddf(relmq__buf *b, const char *fmt, va_list args)
 			add_number(b, &fmt, &rest);
 		}
 	} while (*fmt != '\0');
+
 	va_end(rest);
 }
 

@@ -16,15 +16,18 @@ relmq_code relmq__db_cluster(relmq__db *db, relmq__primaries *cluster, relmq_err
 	MYSQL_RES *res = NULL;
 	size_t galera = 0;
 	*cluster = RELMQ__ONE_PRIMARY;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SHOW VARIABLES WHERE Variable_name = 'group_replication_single_primary_mode' AND Value = 'OFF'"
 	    " OR Variable_name = 'wsrep_on' AND Value = 'ON' OR Variable_name = 'wsrep_provider' AND Value <> 'none'");
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		if (strncmp(row[0], "wsrep_", 6) != 0)
 			*cluster = RELMQ__MULTI_PRIMARY;
 		else if (++galera == 2)
 			*cluster = RELMQ__GALERA;
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -41,6 +44,7 @@ static relmq_code try_lease(relmq__db *db, const char *name, bool *mine, relmq_e
 		    "INSERT INTO relmq_lock (name, owner, expires_at) VALUES (%s, %s:bytes, " RELMQ__LEASE_END ")"
 		    " ON DUPLICATE KEY UPDATE expires_at = LEAST(expires_at, VALUES(expires_at))",
 		    name, owner);
+
 	if (code == RELMQ_OK)
 		code = relmq__db_number(db, 0, &owned, err,
 		    "SELECT owner = %s:bytes FROM relmq_lock WHERE name = CAST(%s AS BINARY)", owner, name);
@@ -53,11 +57,13 @@ static relmq_code try_lease(relmq__db *db, const char *name, bool *mine, relmq_e
 static relmq_code take_lease(relmq__db *db, const char *name, int64_t end_ms, bool *mine, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+
 	db->end_leases = relmq__renewer_stop;
 	if (db->leases == NULL)
 		db->leases = relmq__renewer_start(db->settings, "relmq_lock", "DELETE FROM relmq_lock");
 	if (db->leases == NULL)
 		return relmq__fail_nomem(err);
+
 	for (bool waits = true; waits;) {
 		unsigned tries = 0;
 		do
@@ -67,8 +73,10 @@ static relmq_code take_lease(relmq__db *db, const char *name, int64_t end_ms, bo
 		if (waits)
 			code = relmq__db_runf(db, NULL, err, "DO SLEEP(0.2)");
 	}
+
 	if (code != RELMQ_EDB || db->class != RELMQ__DB_PERMANENT)
 		return code;
+
 	LOG_WARN("database",
 	    "a lock holds only on this member of the cluster; run relmq migrate, and grant the rights on relmq_lock: %s",
 	    err->text);
@@ -81,12 +89,14 @@ relmq_code relmq__lock_take(relmq__db *db, const char *name, int wait_s, bool *m
 	relmq_error ignored;
 	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
 	int64_t named = 0, end_ms = relmq__now_ms() + wait_s * INT64_C(1000);
+
 	relmq_code code = relmq__db_cluster(db, &cluster, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(db, 0, &named, err, "SELECT GET_LOCK(%s, %d)", name, wait_s);
 	*mine = named == 1;
 	if (!*mine || cluster == RELMQ__ONE_PRIMARY)
 		return code;
+
 	code = take_lease(db, name, end_ms, mine, err);
 	*mine = *mine && code == RELMQ_OK;
 	if (!*mine) /* RELEASE_LOCK may fail: a lost session has lost its named locks anyway */
@@ -98,10 +108,12 @@ void relmq__lock_release(relmq__db *db, const char *name)
 {
 	relmq_code code = RELMQ_OK;
 	unsigned tries = 0;
+
 	for (bool again = db->leases != NULL; again; again = relmq__db_again(db, code, &tries, CONFLICT_TRIES))
 		code = relmq__db_runf(db, NULL, NULL,
 		    "DELETE FROM relmq_lock WHERE name = CAST(%s AS BINARY) AND owner = %s:bytes", name,
 		    relmq__renewer_owner(db->leases));
+
 	if ((code != RELMQ_OK && db->class != RELMQ__DB_PERMANENT) ||
 	    relmq__db_runf(db, NULL, NULL, "DO RELEASE_LOCK(%s)", name) != RELMQ_OK)
 		relmq__db_close(db);
@@ -111,9 +123,11 @@ const char *relmq__lock_is_free(relmq__db *db, const char *name, char out[RELMQ_
 {
 	if (db->read_only)
 		return "FALSE";
+
 	int len = snprintf(out, RELMQ__LOCK_SQL_SIZE, "IS_FREE_LOCK(%s)", name);
 	if (relmq__db_runf(db, NULL, NULL, "SELECT 1 FROM relmq_lock LIMIT 0") != RELMQ_OK)
 		return db->class == RELMQ__DB_PERMANENT ? out : "FALSE"; /* only a cluster has relmq_lock */
+
 	(void) snprintf(out + len, RELMQ__LOCK_SQL_SIZE - (size_t) len,
 	    " AND CAST(%s AS BINARY) NOT IN (SELECT name FROM relmq_lock WHERE expires_at > NOW(6))", name);
 	return out;

@@ -32,6 +32,7 @@ static size_t add(relmq__multi_query *multi, const char *sql, size_t len, relmq_
 		multi->sql.failed = true;
 		return multi->count;
 	}
+
 	multi->results[multi->count] =
 	    (relmq__multi_query_result){ .kind = kind, .from = multi->sql.len, .to = multi->sql.len + len };
 	relmq__buf_add(&multi->sql, sql, len);
@@ -100,8 +101,10 @@ static void note_change(relmq__db *db, relmq__multi_query_result *r, const char 
 	size_t len;
 	if (r->kind == RELMQ__MULTI_VARIABLES || strncmp(sql, "SET ", 4) == 0)
 		db->state.count = 0;
+
 	if ((db->mysql->server_status & SERVER_SESSION_STATE_CHANGED) == 0)
 		return;
+
 	r->reports_variables =
 	    mysql_session_track_get_first(db->mysql, SESSION_TRACK_SYSTEM_VARIABLES, &name, &len) == 0;
 	r->reports_change = mysql_session_track_get_first(db->mysql, SESSION_TRACK_STATE_CHANGE, &name, &len) == 0;
@@ -114,9 +117,11 @@ static bool read_result(MYSQL *mysql, relmq__multi_query_result *r, bool *has_ro
 	MYSQL_RES *rows;
 	if (!relmq__db_store(mysql, &rows))
 		return false;
+
 	*has_rows = rows != NULL;
 	r->affected = rows == NULL ? (uint64_t) mysql_affected_rows(mysql) : 0;
 	r->warnings = mysql_warning_count(mysql);
+
 	if (r->kind == RELMQ__MULTI_ROWS && r->rows == NULL)
 		r->rows = rows;
 	else if (rows != NULL)
@@ -145,6 +150,7 @@ static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last
 {
 	size_t from = multi->results[multi->done].from;
 	relmq_code code = relmq__db_send(db, multi->sql.data + from, multi->results[last].to - from, err);
+
 	int64_t since_us = relmq__now_us();
 	for (int more = 0, results = 1; code == RELMQ_OK && more == 0; results++) {
 		relmq__multi_query_result *r = &multi->results[multi->done];
@@ -152,10 +158,12 @@ static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last
 		if (!read_result(db->mysql, r, &has_rows))
 			return fail_next(db, multi, err);
 		note_change(db, r, multi->sql.data + r->from);
+
 		multi->done += multi->done < last && !(has_rows && r->kind == RELMQ__MULTI_CALL);
 		bool is_short = multi->results + last != r && !mysql_more_results(db->mysql);
 		if (results % PACE_RESULTS == 0)
 			let_results_gather(last - multi->done, &since_us);
+
 		relmq__db_announce_wait(db);
 		more = relmq__db_next_result(db->mysql);
 		if (more > 0)
@@ -165,6 +173,7 @@ static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last
 			code = relmq__fail(err, RELMQ_EDB, 0, "the server took several statements for one");
 		}
 	}
+
 	relmq__db_end_wait(db);
 	multi->done += code == RELMQ_OK;
 	return code;
@@ -188,12 +197,15 @@ static relmq_code try_two(relmq__db *db, relmq_error *err)
 	relmq__multi_query multi = { 0 };
 	(void) relmq__multi_query_say(&multi, "DO 0");
 	size_t last = relmq__multi_query_ask(&multi, "SELECT @@max_allowed_packet");
+
 	bool is_built = !multi.sql.failed && multi.results != NULL;
 	relmq_code code = is_built ? run_text(db, &multi, last, err) : relmq__fail_nomem(err);
+
 	MYSQL_RES *rows = is_built && code == RELMQ_OK ? multi.results[last].rows : NULL;
 	MYSQL_ROW row = rows != NULL ? mysql_fetch_row(rows) : NULL;
 	if (row != NULL && row[0] != NULL)
 		db->together.max_packet = strtoull(row[0], NULL, 10);
+
 	relmq__multi_query_free(&multi);
 	return code;
 }
@@ -202,10 +214,12 @@ static relmq_code switch_on(relmq__db *db, relmq_error *err)
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq__hosts hosts = db->hosts;
+
 	relmq_code code = set_option(db, MYSQL_OPTION_MULTI_STATEMENTS_ON, &why);
 	db->together.on = code == RELMQ_OK;
 	if (code == RELMQ_OK && db->together.max_packet == 0)
 		code = try_two(db, &why);
+
 	/* A permanent error or "unknown command" means that multi-statements are refused, as some proxies do. Galera
 	 * says "unknown command" in an outage, and the next statement then fails too. */
 	if (code != RELMQ_OK &&
@@ -214,6 +228,7 @@ static relmq_code switch_on(relmq__db *db, relmq_error *err)
 			*err = why;
 		return code;
 	}
+
 	db->hosts = hosts;
 	db->together.refused = code != RELMQ_OK || db->together.max_packet == 0;
 	if (db->together.refused)
@@ -234,8 +249,10 @@ static bool drop_unread(MYSQL *m)
 {
 	if (mysql_errno(m) != 0 && mysql_errno(m) != CR_COMMANDS_OUT_OF_SYNC)
 		return true;
+
 	for (LIST *each = m->stmts; each != NULL && m->status != MYSQL_STATUS_READY; each = each->next)
 		(void) mysql_stmt_free_result(each->data);
+
 	for (;;) {
 		if (m->status == MYSQL_STATUS_GET_RESULT)
 			mysql_free_result(mysql_use_result(m));
@@ -253,9 +270,11 @@ bool relmq__multi_query_take_back(relmq__db *db)
 	relmq__db_clear_tls_errors();
 	if (m == NULL || db->settings == NULL)
 		return true;
+
 	bool is_whole = drop_unread(m);
 	if (m->db != NULL && strcasecmp(m->db, db->settings->database) == 0)
 		return is_whole;
+
 	const NET last = m->net;
 	if (mysql_select_db(m, db->settings->database) != 0)
 		return is_whole;
@@ -293,15 +312,18 @@ relmq_code relmq__multi_query_run(relmq__db *db, relmq__multi_query *multi, relm
 {
 	bool guarded = multi->commits && db->mysql != NULL && db->writable.exempt;
 	relmq_code code = multi->sql.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+
 	if (code == RELMQ_OK && is_worth_switching(db, multi))
 		code = switch_on(db, err);
 	if (code == RELMQ_OK && guarded)
 		code = relmq__db_confirm_writable(db, "COMMIT", strlen("COMMIT"), err);
+
 	while (code == RELMQ_OK && multi->done < multi->count) {
 		code = relmq__db_check_size(db, multi->results[multi->done].to - multi->results[multi->done].from, err);
 		if (code == RELMQ_OK)
 			code = run_text(db, multi, last_of_text(db, multi), err);
 	}
+
 	if (code == RELMQ_OK && guarded && !db->writable.may_lose)
 		code = relmq__db_confirm_writable(db, "COMMIT", strlen("COMMIT"), err);
 	return code;

@@ -12,12 +12,14 @@ relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq_error *er
 	relmq__buf sql = { 0 };
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, fmt);
 	relmq__buf_addf(&sql, " LIMIT %d", RELMQ__PAGE_ROWS);
+
 	int64_t end_ms = pages == RELMQ__PAGES_ALL ? INT64_MAX : relmq__now_ms() + SOME_PAGES_MS;
 	uint64_t changed = 0;
 	relmq_code code;
 	do
 		code = relmq__db_run(db, &sql, &changed, err);
 	while (code == RELMQ_OK && changed == RELMQ__PAGE_ROWS && relmq__now_ms() < end_ms);
+
 	relmq__buf_free(&sql);
 	return code;
 }

@@ -30,12 +30,14 @@ static void write_leases(const relmq__renewer *r, relmq__db *db, bool stopping)
 	    db->mysql != NULL ? RELMQ_OK : relmq__db_open_any(db, r->settings, LOCK_WAIT_S, true, &ignored);
 	if (code != RELMQ_OK)
 		return;
+
 	do
 		code = stopping
 		    ? relmq__db_runf(db, NULL, &ignored, "%s WHERE owner = %s:bytes", r->at_stop, r->owner)
 		    : relmq__db_runf(db, NULL, &ignored,
 		          "UPDATE %s SET expires_at = " RELMQ__LEASE_END " WHERE owner = %s:bytes", r->table, r->owner);
 	while (relmq__db_again(db, code, &tries, TRIES));
+
 	if (code != RELMQ_OK || stopping)
 		relmq__db_close(db);
 }
@@ -49,6 +51,7 @@ static void *renew(void *arg)
 		stopping = atomic_load(&r->stopping);
 		write_leases(r, &db, stopping);
 	}
+
 	mysql_thread_end();
 	return NULL;
 }
@@ -58,11 +61,13 @@ relmq__renewer *relmq__renewer_start(const relmq__mysql_settings *settings, cons
 	relmq__renewer *r = malloc(sizeof(*r));
 	if (r == NULL)
 		return NULL;
+
 	*r = (relmq__renewer){ .settings = settings, .table = table, .at_stop = at_stop, .wake = relmq__queue_new(1) };
 	bool started = r->wake != NULL && relmq__uuid7(r->owner) == 0 &&
 	    relmq__thread_start_masked(&r->thread, "db-locks", renew, r) == 0;
 	if (started)
 		return r;
+
 	relmq__queue_free(r->wake);
 	free(r);
 	return NULL;

@@ -31,6 +31,7 @@ static void select_modes(char *out, const char *sql_mode, const char *wanted)
 		len = strcspn(wanted, ",");
 		if (memmem(sql_mode, strlen(sql_mode), wanted, len) == NULL)
 			continue;
+
 		*out++ = ',';
 		out = mempcpy(out, wanted, len);
 	}
@@ -44,10 +45,12 @@ static void follow_modes(relmq__db *db, const char *sql_mode)
 	_Static_assert(sizeof(strict) + sizeof(followed) < sizeof(db->server_defaults.sql_mode), "room for all modes");
 	static const char all[] = UNFOLLOWED_MODES "," FOLLOWED_MODES;
 	_Static_assert(sizeof(all) < sizeof(db->server_defaults.lacking_modes), "room for all modes");
+
 	select_modes(
 	    db->server_defaults.lacking_modes, sql_mode, db->settings->follows_sql_mode ? UNFOLLOWED_MODES : all);
 	if (!db->settings->follows_sql_mode)
 		return;
+
 	select_modes(mempcpy(literal, strict, strlen(strict)), sql_mode, followed);
 	memcpy(literal + strlen(literal), "'", sizeof("'"));
 }
@@ -59,6 +62,7 @@ relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SHOW SESSION VARIABLES WHERE Variable_name IN"
 	    " ('sql_mode', 'time_zone', 'transaction_isolation', 'tx_isolation')");
+
 	db->server_defaults.level = RELMQ__LEVEL_REPEATABLE_READ;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		const char *value = row[1] != NULL ? row[1] : "";
@@ -67,10 +71,12 @@ relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
 		if (strcmp(row[0], "time_zone") == 0)
 			(void) snprintf(
 			    db->server_defaults.time_zone, sizeof(db->server_defaults.time_zone), "%s", value);
+
 		for (size_t i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
 			if (strcmp(value, levels[i].shown) == 0)
 				db->server_defaults.level = (relmq__isolation_level) i;
 	}
+
 	mysql_free_result(rows);
 	return code;
 }
@@ -83,6 +89,7 @@ relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, rel
 	db->isolation.is_held = true;
 	if (level == db->isolation.level)
 		return RELMQ_OK;
+
 	relmq_code code =
 	    relmq__db_runf(db, NULL, err, "SET SESSION TRANSACTION ISOLATION LEVEL %s", levels[level].sql);
 	if (code == RELMQ_OK)
@@ -100,10 +107,12 @@ relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, r
 {
 	if (db->isolation.level == RELMQ__LEVEL_READ_COMMITTED || db->isolation.is_held || db->mysql == NULL)
 		return RELMQ_OK;
+
 	bool is_select = (begins(sql, len, "SELECT ") || begins(sql, len, RELMQ__DB_MARIADB_SHORT_SELECT)) &&
 	    memchr(sql, ';', len) == NULL;
 	if (is_select && db->isolation.level != RELMQ__LEVEL_READ_UNCOMMITTED)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__db_hold_level(db, RELMQ__LEVEL_READ_COMMITTED, err);
 	relmq__db_release_level(db);
 	return code;
@@ -118,6 +127,7 @@ void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line
 	char line[sizeof(db->server_defaults) + 200];
 	int64_t differs = 0;
 	relmq_error ignored; /* a lost session fails the caller's next statement too */
+
 	if (relmq__db_number(db, 0, &differs, &ignored,
 	        "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
 	        " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times",
@@ -129,6 +139,7 @@ void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line
 		    zone);
 		warn(line);
 	}
+
 	if (modes[0] != '\0') {
 		(void) snprintf(line, sizeof(line),
 		    "handlers run without the server's sql_mode %s; put a statement that relies on it into a procedure",

@@ -37,6 +37,7 @@ static relmq_code fail_as(
 		db->class = RELMQ__DB_PERMANENT; /* on MariaDB this number means "no such trigger" */
 	if (db->class == RELMQ__DB_FAIL_OVER)
 		relmq__hosts_leave(&db->hosts);
+
 	unsigned flags = db->class == RELMQ__DB_PERMANENT ? 0 : RELMQ_F_RETRY | RELMQ_F_TX_LOST;
 	(void) relmq__fail_from(
 	    err, RELMQ_EDB, flags, RELMQ_FROM_MYSQL, (int) number, "%s: error %u: %s", doing, number, text);
@@ -54,9 +55,11 @@ static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 	if (db->writable.cut_off)
 		return fail_as(db, ER_READ_ONLY_MODE, "HY000", doing,
 		    "the server cannot commit: no majority of its group answers within connect_timeout", err);
+
 	unsigned number = mysql_errno(db->mysql);
 	if (number == 0) /* no error number: assume that the result could not be allocated */
 		return fail_as(db, CR_OUT_OF_MEMORY, "HY000", doing, "no result", err);
+
 	char text[MYSQL_ERRMSG_SIZE];
 	(void) snprintf(text, sizeof(text), "%s", mysql_error(db->mysql));
 	return fail_as(db, number, mysql_sqlstate(db->mysql), doing, relmq__redact(text), err);
@@ -69,6 +72,7 @@ relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err)
 	unsigned number = db->mysql != NULL ? mysql_errno(db->mysql) : 0;
 	if (number == CR_SERVER_LOST && db->settings != NULL)
 		db->timed_out |= relmq__now_ms() - db->used_ms >= db->settings->read_timeout_ms;
+
 	if (db->hosts.text[0] == '\0' || !relmq__db_is_outage(relmq__db_classify(number)))
 		return fail_last(db, doing, err);
 	(void) snprintf(at, sizeof(at), "%.64s: %.60s", db->hosts.text, doing);
@@ -81,12 +85,14 @@ bool relmq__db_lost_auto_increment(relmq__db *db, relmq_error *err)
 	MYSQL *m = db->mysql;
 	if (m == NULL || mysql_errno(m) != ER_AUTOINC_READ_FAILED || db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
 		return false;
+
 	const NET last = m->net;
 	if (relmq__db_runf(db, NULL, err, "DO 0") != RELMQ_OK)
 		return true;
 	if ((m->server_status & SERVER_STATUS_IN_TRANS) == 0)
 		return fail_as(db, ER_LOCK_DEADLOCK, "40001", "handler", "deadlock over an AUTO-INC lock", err) !=
 		    RELMQ_OK;
+
 	relmq__db_put_error_back(m, &last);
 	return false;
 }
@@ -159,6 +165,7 @@ static void set_options(MYSQL *mysql, const relmq__mysql_settings *s)
 	unsigned protocol = given(s->socket) ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
 	unsigned local_infile = 0; /* otherwise a server could ask for any local file */
 	unsigned long packet = 1UL << 30;
+
 	(void) mysql_options(mysql, MYSQL_OPT_CONNECT_TIMEOUT, &connect_s);
 	(void) mysql_options(mysql, MYSQL_OPT_READ_TIMEOUT, &read_s);
 	(void) mysql_options(mysql, MYSQL_OPT_WRITE_TIMEOUT, &write_s);
@@ -166,6 +173,7 @@ static void set_options(MYSQL *mysql, const relmq__mysql_settings *s)
 	(void) mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &local_infile);
 	(void) mysql_options(mysql, MYSQL_OPT_MAX_ALLOWED_PACKET, &packet);
 	(void) mysql_options(mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
+
 #if !defined(MARIADB_BASE_VERSION) && !defined(LIBMARIADB)
 	/* For caching_sha2_password without TLS, MariaDB's client fetches the server's key by itself, and Oracle's only
 	 * on request. By default Oracle's client also retries after a time-out. */
@@ -198,6 +206,7 @@ const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTI
 {
 	static const char own_mode[] = "'" RELMQ__DB_STRICT_MODES RELMQ__DB_ZERO_DATE_MODES "'";
 	bool has_hypergraph = !db->is_mariadb && mysql_get_server_version(db->mysql) >= 90000;
+
 	(void) snprintf(sql, RELMQ__DB_SETTINGS_SIZE,
 	    "SET NAMES utf8mb4, SESSION time_zone = '+00:00',"
 	    " SESSION sql_mode = %s,"
@@ -214,8 +223,10 @@ static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *d
 	/* The isolation level gets a statement of its own, because its variable's name differs between servers. */
 	static const char isolation[] = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED";
 	char settings[RELMQ__DB_SETTINGS_SIZE], sql[RELMQ__DB_SETTINGS_SIZE + 32];
+
 	db->lock_wait_s = bound_lock_wait(db->settings, lock_wait_s);
 	(void) snprintf(sql, sizeof(sql), "%s, SESSION autocommit = 1", relmq__db_settings_sql(db, settings));
+
 	relmq__db_announce_wait(db);
 	if (mysql_real_query(db->mysql, sql, (unsigned long) strlen(sql)) != 0 ||
 	    mysql_real_query(db->mysql, isolation, sizeof(isolation) - 1) != 0)
@@ -242,6 +253,7 @@ static relmq_code refuse_read_only(relmq__db *db, const char *doing, relmq_error
 	    relmq__writable_begin(&db->writable, db->mysql, may_have_group ? db->settings->connect_timeout_ms : 0);
 	if (answer == RELMQ__NO_ANSWER)
 		return fail_last(db, doing, err);
+
 	if (answer == RELMQ__READ_ONLY && splits_reads(db))
 		return fail_as(db, ER_NOT_SUPPORTED_YET, "HY000", doing,
 		    "a proxy sends reads to a replica: route all statements of this account to the primary", err);
@@ -280,26 +292,31 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_clear
 	char doing[320];
 	const relmq__mysql_settings *s = db->settings;
 	bool by_socket = given(s->socket);
+
 	(void) pthread_once(&library_once, start_library);
 	db->mysql = library_failed == 0 ? mysql_init(NULL) : NULL;
 	if (db->mysql == NULL) {
 		db->class = RELMQ__DB_BACK_OFF;
 		return relmq__fail_nomem(err);
 	}
+
 	/* A static relmq, or a static client library in the program, can send relmq's own calls to the wrong library. */
 	relmq_code code = relmq__client_check(db->mysql, RELMQ__CLIENT_PREPARED, "database", err);
 	if (code != RELMQ_OK) {
 		db->class = RELMQ__DB_PERMANENT;
 		return code;
 	}
+
 	set_options(db->mysql, s);
 	relmq__db_set_tls(db->mysql, &s->tls);
 	relmq__cleartext_set(db->mysql, in_cleartext);
+
 	relmq__db_announce_wait(db);
 	bool bounded;
 	bool connected = relmq__db_connect(db->mysql, s, login->password, by_socket ? NULL : db->hosts.name,
 	    by_socket ? 0 : (unsigned) db->hosts.port, &bounded);
 	(void) describe(db, is_refused(db->mysql) ? login->remark : "", doing, sizeof(doing));
+
 	if (bounded)
 		return fail_as(db, CR_SERVER_LOST, "HY000", doing, "no TLS handshake within connect_timeout", err);
 	if (!connected && !in_cleartext && relmq__cleartext_was_refused(db->mysql))
@@ -310,8 +327,10 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_clear
 		    err);
 	if (!connected)
 		return fail_last(db, doing, err);
+
 	if (!relmq__db_tls_kept(db->mysql, &s->tls))
 		return fail_as(db, CR_SSL_CONNECTION_ERROR, "HY000", doing, "the server does not offer TLS", err);
+
 	db->is_mariadb = strstr(mysql_get_server_info(db->mysql), "MariaDB") != NULL;
 	return RELMQ_OK;
 }
@@ -322,6 +341,7 @@ static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
 	relmq__login_mysql(&login, db->settings);
 	bool in_cleartext = relmq__cleartext_is_allowed(db->settings, db->hosts.name);
 	relmq_code code = log_in(db, &login, in_cleartext, err);
+
 	while (code != RELMQ_OK && db->mysql != NULL) {
 		if (!in_cleartext && relmq__cleartext_was_refused(db->mysql) &&
 		    relmq__cleartext_give_in(db->mysql, db->settings, db->hosts.text))
@@ -332,6 +352,7 @@ static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
 		db->class = RELMQ__DB_OK;
 		code = log_in(db, &login, in_cleartext, err);
 	}
+
 	if (code == RELMQ_OK)
 		relmq__login_note_success(&login);
 	else
@@ -347,6 +368,7 @@ static relmq_code open_next(
 	*db = (relmq__db){ .settings = s, .hosts = db->hosts };
 	pick_server(db, s);
 	(void) describe(db, "", doing, sizeof(doing));
+
 	relmq_code code = log_in_with_any(db, err);
 	if (code == RELMQ_OK && s->handler_timeout_ms > 0) /* the session is for handlers */
 		code = relmq__server_defaults_read(db, err);
@@ -356,10 +378,12 @@ static relmq_code open_next(
 		code = refuse_read_only(db, doing, err);
 	if (code == RELMQ_OK)
 		code = relmq__timeout_open(db, err);
+
 	relmq__db_end_wait(db);
 	db->used_ms = relmq__now_ms();
 	if (code == RELMQ_OK)
 		return RELMQ_OK;
+
 	if (db->class == RELMQ__DB_PERMANENT && err != NULL)
 		err->flags |= RELMQ_F_FATAL; /* wrong password, database or plugin: an operator must act */
 	relmq__hosts_leave(&db->hosts);
@@ -381,6 +405,7 @@ static relmq_code try_each(relmq__db *db, const relmq__mysql_settings *s, unsign
 		*read_only = *read_only || db->class == RELMQ__DB_FAIL_OVER;
 		if (--left == 0)
 			break;
+
 		LOG_WARN("database", "%s; trying the next server", err->text);
 		code = open_next(db, s, lock_wait_s, to_write, err);
 	}
@@ -392,12 +417,14 @@ relmq_code relmq__db_open_any(
 {
 	relmq_error last;
 	bool read_only = false;
+
 	*db = (relmq__db){ .settings = s };
 	relmq_code code = try_each(db, s, lock_wait_s, true, &read_only, &last);
 	if (code != RELMQ_OK && read_only && !to_write) {
 		code = try_each(db, s, lock_wait_s, false, &read_only, &last);
 		db->read_only = code == RELMQ_OK;
 	}
+
 	if (!to_write)
 		db->writable = (relmq__writable){ 0 };
 	if (code != RELMQ_OK && err != NULL)
@@ -412,6 +439,7 @@ void relmq__db_log_less(relmq__db *db)
 	if (!db->settings->minimal_row_images ||
 	    relmq__db_runf(db, NULL, &err, "SET SESSION binlog_row_image = MINIMAL") == RELMQ_OK)
 		return;
+
 	/* A lost session is not reported here, because it fails the next statement too. */
 	if (db->class == RELMQ__DB_PERMANENT && !atomic_flag_test_and_set(&told))
 		LOG_WARN("database",
@@ -425,11 +453,13 @@ void relmq__db_close(relmq__db *db)
 {
 	if (db->mysql == NULL)
 		return;
+
 	relmq__db_announce_wait(db);
 	relmq__kept_release(db);
 	if (db->leases != NULL)
 		db->end_leases(db->leases);
 	db->leases = NULL;
+
 	mysql_close(db->mysql);
 	relmq__db_end_wait(db);
 	db->mysql = NULL;
@@ -442,13 +472,16 @@ void relmq__db_close_if_dropped(relmq__db *db)
 	int64_t now_ms = relmq__now_ms();
 	if (db->mysql == NULL || now_ms - db->used_ms < QUIET_MS)
 		return;
+
 	db->used_ms = now_ms;
 	relmq__db_announce_wait(db);
+
 	if (db->writable.watched ? relmq__writable_ask(&db->writable, db->mysql) != RELMQ__WRITABLE
 	                         : mysql_ping(db->mysql) != 0) {
 		if (mysql_errno(db->mysql) == 0 || db->writable.cut_off) /* read-only or cut off, not merely gone */
 			(void) relmq__db_fail_read_only(db, "", NULL);
 		relmq__db_close(db);
 	}
+
 	relmq__db_end_wait(db);
 }

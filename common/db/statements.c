@@ -16,6 +16,7 @@ static const char *summary(const char *sql, size_t len, char *out, size_t size)
 		n++;
 	while (n > 0 && sql[n - 1] == ' ')
 		n--;
+
 	(void) snprintf(out, size, "%.*s", (int) n, sql);
 	return n > 0 ? out : "statement";
 }
@@ -33,11 +34,14 @@ relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len
 	static const char rollback[] = "ROLLBACK";
 	relmq__db_announce_wait(db);
 	relmq__answer answer = relmq__writable_ask(&db->writable, db->mysql);
+
 	if (answer == RELMQ__NO_ANSWER)
 		return relmq__db_fail_statement(db, sql, len, err);
+
 	if (answer == RELMQ__READ_ONLY)
 		(void) mysql_real_query(db->mysql, rollback, sizeof(rollback) - 1);
 	relmq__db_end_wait(db);
+
 	if (answer == RELMQ__WRITABLE)
 		return RELMQ_OK;
 	return relmq__db_fail_read_only(db, db->hosts.text, err);
@@ -50,9 +54,11 @@ relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_erro
 		code = relmq__db_confirm_writable(db, sql, len, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	db->used_ms = relmq__now_ms();
 	if (len > 4 && memcmp(sql, "SET ", 4) == 0)
 		db->state.count = 0;
+
 	relmq__db_announce_wait(db);
 	if (db->mysql == NULL || mysql_real_query(db->mysql, sql, (unsigned long) len) != 0)
 		return relmq__db_fail_statement(db, sql, len, err);
@@ -80,6 +86,7 @@ static relmq_code execute(relmq__db *db, const char *sql, size_t len, uint64_t *
 	relmq_code code = guarded ? relmq__db_confirm_writable(db, sql, len, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		code = relmq__db_send(db, sql, len, err);
+
 	for (int more = 0; code == RELMQ_OK && more == 0;) {
 		MYSQL_RES *res;
 		if (!relmq__db_store(db->mysql, &res))
@@ -87,11 +94,13 @@ static relmq_code execute(relmq__db *db, const char *sql, size_t len, uint64_t *
 		if (res == NULL)
 			rows = (uint64_t) mysql_affected_rows(db->mysql);
 		mysql_free_result(res);
+
 		more = relmq__db_next_result(db->mysql);
 		if (more > 0)
 			code = relmq__db_fail_statement(db, sql, len, err);
 	}
 	relmq__db_end_wait(db);
+
 	if (code == RELMQ_OK && guarded && !db->writable.may_lose)
 		code = relmq__db_confirm_writable(db, sql, len, err);
 	if (code == RELMQ_OK && affected != NULL)
@@ -118,15 +127,18 @@ relmq_code relmq__db_run_short_wait(relmq__db *db, const relmq__buf *sql, uint64
 	char restore[64];
 	relmq__multi_query multi = { .commits = db->mysql != NULL &&
 		    relmq__writable_guards(&db->writable, db->mysql, sql->data, sql->len) };
+
 	(void) snprintf(restore, sizeof(restore), "SET SESSION innodb_lock_wait_timeout = %u", db->lock_wait_s);
 	(void) relmq__multi_query_say(&multi, "SET SESSION innodb_lock_wait_timeout = 1");
 	size_t at = relmq__multi_query_add(&multi, sql, RELMQ__MULTI_PLAIN);
 	(void) relmq__multi_query_say(&multi, restore);
+
 	relmq_code code = relmq__multi_query_run(db, &multi, err);
 	if (code == RELMQ_OK && affected != NULL)
 		*affected = multi.results[at].affected;
 	bool has_short_wait = multi.done > 0 && multi.done < multi.count;
 	relmq__multi_query_free(&multi);
+
 	if (!has_short_wait || (code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT))
 		return code;
 	relmq_code restored = execute(db, restore, strlen(restore), NULL, err);
@@ -150,10 +162,12 @@ relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err)
 	int64_t max = (int64_t) db->together.max_packet;
 	if (max == 0 && len <= ALWAYS)
 		return RELMQ_OK;
+
 	relmq_code code =
 	    max > 0 ? RELMQ_OK : relmq__db_number(db, INT64_MAX, &max, err, "SELECT @@max_allowed_packet");
 	if (code != RELMQ_OK || (uint64_t) len + HEAD_ROOM <= (uint64_t) max)
 		return code;
+
 	return relmq__fail(err, RELMQ_ETOOBIG, 0,
 	    "%zu bytes of SQL do not fit into the server's max_allowed_packet of %lld", len, (long long) max);
 }
@@ -192,9 +206,11 @@ relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error *err)
 {
 	if (res == NULL)
 		return RELMQ_OK;
+
 	while (mysql_errno(db->mysql) == 0 && mysql_fetch_row(res) != NULL) {
 	}
 	relmq__db_end_wait(db);
+
 	relmq_code code = mysql_errno(db->mysql) != 0 ? relmq__db_fail(db, "read rows", err) : RELMQ_OK;
 	mysql_free_result(res);
 	return code;
@@ -207,8 +223,10 @@ relmq_code relmq__db_number(relmq__db *db, int64_t otherwise, int64_t *out, relm
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, fmt);
 	relmq_code code = relmq__db_ask(db, &sql, &res, err);
 	relmq__buf_free(&sql);
+
 	if (code != RELMQ_OK)
 		return code;
+
 	MYSQL_ROW row = mysql_fetch_row(res);
 	*out = row != NULL && row[0] != NULL ? strtoll(row[0], NULL, 10) : otherwise;
 	mysql_free_result(res);

@@ -74,14 +74,17 @@ static void add_blockers(relmq__db *db, const char *table, relmq__buf *out)
 {
 	MYSQL_RES *res = NULL;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	if (table != NULL && find_holders(db, table, &res) == RELMQ_OK)
 		add_connections(out, res, " by ", " and ");
 	mysql_free_result(res);
 	if (out->len > 0)
 		return;
+
 	if (find_old_transactions(db, &res, &err) == RELMQ_OK)
 		add_connections(out, res, ", probably by ", " or ");
 	mysql_free_result(res);
+
 	if (err.native == ER_SPECIFIC_ACCESS_DENIED_ERROR)
 		relmq__buf_adds(out,
 		    " by a transaction, which an account with the right PROCESS finds by"
@@ -94,10 +97,12 @@ void relmq__db_log_blockers(relmq__db *db, const char *what, const char *table)
 {
 	relmq__buf blockers = { 0 };
 	relmq__db_class class = db->class;
+
 	pause_for(DRAIN_MS);
 	add_blockers(db, table, &blockers);
 	LOG_WARN("schema", "%s is in use%s; its other users go first, and relmq tries again", what,
 	    blockers.len > 0 ? blockers.data : "");
+
 	relmq__buf_free(&blockers);
 	db->class = class;
 }
@@ -119,6 +124,7 @@ static relmq_code try_once(relmq__db *db, const char *sql, relmq_error *err)
 		code = relmq__db_runf(db, NULL, err, "%s", sql);
 	if (code == RELMQ_OK)
 		return limit_waits(db, db->lock_wait_s, err);
+
 	relmq__db_class class = db->class;
 	if (!relmq__db_is_outage(class))
 		(void) limit_waits(db, db->lock_wait_s, NULL);
@@ -139,12 +145,14 @@ relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char 
 	int64_t pause_ms = FIRST_PAUSE_MS, began_ms = relmq__now_ms();
 	if (sql == NULL)
 		return relmq__fail_nomem(err);
+
 	(void) snprintf(what, sizeof(what), "%.64s.%.64s", db->settings->database, table);
 	relmq_code code;
 	while ((code = try_once(db, sql, &failure)) != RELMQ_OK && was_in_use(&failure)) {
 		relmq__db_log_blockers(db, what, table);
 		pause_for(RELMQ_FAIL_NUMBER("table_lock.pause_ms", pause_ms));
 		pause_ms = relmq__earlier(2 * pause_ms, LONGEST_PAUSE_MS);
+
 		if (relmq__now_ms() - began_ms < RELMQ_FAIL_NUMBER("table_lock.patience_ms", PATIENCE_MS))
 			continue;
 		(void) snprintf(failure.text, sizeof(failure.text),
@@ -152,6 +160,7 @@ relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char 
 		    relmq__age_of((relmq__now_ms() - began_ms) / 1000).text);
 		break;
 	}
+
 	if (code != RELMQ_OK && err != NULL)
 		*err = failure;
 	return code;

@@ -61,19 +61,23 @@ static finding look_once(const relmq__db *db, bool in_handler, bool kills, int64
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__mysql_settings s = *db->settings;
 	int64_t running = 1; /* assumed behind a proxy that hides the session */
+
 	s.host = (char *) db->hosts.name;
 	s.port = db->hosts.port;
 	s.host_count = 0;
 	s.handler_timeout_ms = 0;
 	s.connect_timeout_ms = s.read_timeout_ms = s.write_timeout_ms = wait_ms;
+
 	relmq_code code = relmq__db_open_any(&second, &s, 1, false, &err);
 	second.self.id = 0; /* or its own time-out would open a third session */
+
 	if (code == RELMQ_OK && db->self.id != 0)
 		code = relmq__db_number(&second, 0, &running, &err,
 		    "SELECT IF(" SERVER
 		    " <> %lld, -1, NOT EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE id = %lu"
 		    " AND (command = 'Sleep' OR state REGEXP %s:text)))",
 		    (long long) db->self.server, db->self.id, in_handler ? "semi-sync" : "[Cc]ommit|semi-sync");
+
 	if (code == RELMQ_OK && running > 0 && kills &&
 	    relmq__db_runf(&second, NULL, &err, "KILL %lu", db->self.id) != RELMQ_OK &&
 	    err.native == ER_KILL_DENIED_ERROR)
@@ -81,10 +85,12 @@ static finding look_once(const relmq__db *db, bool in_handler, bool kills, int64
 		    "session %lu on %s has timed out in a routine or trigger of another account, and may go on: KILL it,"
 		    " or grant relmq's account CONNECTION_ADMIN (MariaDB: CONNECTION ADMIN)",
 		    db->self.id, db->hosts.text);
+
 	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
 	if (code == RELMQ_OK && running < 0)
 		code = relmq__db_cluster(&second, &cluster, &err);
 	relmq__db_close(&second);
+
 	if (code != RELMQ_OK) /* a server that refuses the login, as with an expired token, is not silent */
 		return relmq__db_too_many_sessions(&err) || (err.flags & RELMQ_F_FATAL) != 0 ? RUNNING : NO_ANSWER;
 	if (running < 0)
@@ -98,10 +104,12 @@ static finding look(const relmq__db *db, bool in_handler, bool kills, int64_t wa
 {
 	int64_t end_ms = relmq__now_ms() + wait_ms;
 	finding best = NO_ANSWER;
+
 	for (int tries = 0; tries < MEMBER_TRIES && relmq__now_ms() < end_ms; tries++) {
 		finding found = look_once(db, in_handler, kills, wait_ms);
 		if (found == IDLE || found == RUNNING)
 			return found;
+
 		best = found != NO_ANSWER ? found : best;
 		(void) poll(NULL, 0, (int) relmq__jitter_ms(tries + 1));
 	}
@@ -115,9 +123,11 @@ static void judge(struct relmq__timeout *w, finding found)
 {
 	if (found == OTHER_SERVER || found == OTHER_MEMBER)
 		found = found == OTHER_MEMBER && relmq__now_ms() - w->since_ms < w->limit.ms ? RUNNING : IDLE;
+
 	bool may_compute = w->limit.kind != RELMQ__LIMIT_STATEMENT && found == IDLE;
 	w->exceeded = relmq__now_ms() - w->since_ms >= w->limit.ms &&
 	    (found == RUNNING || (may_compute && w->limit.kind == RELMQ__LIMIT_CALL));
+
 	if (w->exceeded ? w->limit.kind != RELMQ__LIMIT_LIBRARY : found != RUNNING && !may_compute) {
 		(void) shutdown(w->socket, SHUT_RDWR);
 		w->since_ms = 0;
@@ -129,27 +139,32 @@ static void *watch_main(void *arg)
 	struct relmq__timeout *w = arg;
 	const relmq__mysql_settings *s = w->db->settings;
 	int64_t looked_ms = 0;
+
 	while (poll(&(struct pollfd){ .fd = w->stop, .events = POLLIN }, 1, TICK_MS) <= 0) {
 		(void) pthread_mutex_lock(&w->lock);
 		int64_t since_ms = w->since_ms, limit_ms = w->limit.ms;
 		int64_t due_ms = (looked_ms > since_ms ? looked_ms : since_ms) + s->read_timeout_ms;
 		if (limit_ms > 0 && looked_ms < since_ms + limit_ms)
 			due_ms = relmq__earlier(due_ms, since_ms + limit_ms);
+
 		if (since_ms != 0 && relmq__now_ms() >= due_ms) {
 			(void) pthread_mutex_unlock(&w->lock);
 			looked_ms = relmq__now_ms();
 			finding found = limit_ms > 0 ? look(w->db, true, false, s->connect_timeout_ms) : NO_ANSWER;
+
 			if (found == OTHER_MEMBER)
 				LOG_WARN("database",
 				    "%s leads to other members than the one with a handler's statement, which has until"
 				    " handler_timeout to answer; if that member is gone, restart the consumer",
 				    w->db->hosts.text);
+
 			(void) pthread_mutex_lock(&w->lock);
 			if (w->since_ms == since_ms)
 				judge(w, found);
 		}
 		(void) pthread_mutex_unlock(&w->lock);
 	}
+
 	mysql_thread_end();
 	return NULL;
 }
@@ -190,11 +205,13 @@ bool relmq__timeout_end(relmq__db *db)
 {
 	if (db->watch == NULL || !change_limit(db->watch, (relmq__time_limit){ 0 }))
 		return false;
+
 	if (mysql_errno(db->mysql) == 0) {
 		relmq__db_announce_wait(db);
 		(void) mysql_ping(db->mysql);
 		relmq__db_end_wait(db);
 	}
+
 	db->timed_out = relmq__db_classify(mysql_errno(db->mysql)) == RELMQ__DB_RECONNECT;
 	db->watch->cut_handler = db->timed_out;
 	return db->timed_out;
@@ -207,6 +224,7 @@ void relmq__timeout_end_running(const relmq__mysql_settings *s)
 		(void) pthread_mutex_lock(&w->lock);
 		bool waits = w->since_ms != 0, in_handler = w->limit.ms > 0;
 		(void) pthread_mutex_unlock(&w->lock);
+
 		if (waits && in_handler && w->db->settings->database == s->database && w->db->self.id != 0 &&
 		    look(w->db, true, true, KILL_MS) == NO_ANSWER)
 			break;
@@ -228,10 +246,13 @@ relmq_code relmq__timeout_open(relmq__db *db, relmq_error *err)
 	    relmq__db_number(db, -1, &db->self.server, err, "SELECT IF(CONNECTION_ID() = %lu, " SERVER ", NULL)", id);
 	if (code != RELMQ_OK && db->class == RELMQ__DB_RECONNECT)
 		return code;
+
 	db->self.id = code == RELMQ_OK && db->self.server >= 0 ? id : 0;
 	db->class = RELMQ__DB_OK;
+
 	if (db->settings->handler_timeout_ms == 0)
 		return RELMQ_OK;
+
 	struct relmq__timeout *w = malloc(sizeof(*w));
 	if (w != NULL) {
 		*w = (struct relmq__timeout){ .db = db, .lock = PTHREAD_MUTEX_INITIALIZER };
@@ -243,12 +264,14 @@ relmq_code relmq__timeout_open(relmq__db *db, relmq_error *err)
 		else
 			free_watch(w);
 	}
+
 	if (db->watch != NULL) {
 		(void) pthread_mutex_lock(&watches_lock);
 		LIST_INSERT_HEAD(&watches, db->watch, link);
 		(void) pthread_mutex_unlock(&watches_lock);
 		return RELMQ_OK;
 	}
+
 	db->class = RELMQ__DB_BACK_OFF;
 	return relmq__fail(err, RELMQ_ENOMEM, RELMQ_F_RETRY, "no memory, file or thread for a session's time-out");
 }
@@ -256,6 +279,7 @@ relmq_code relmq__timeout_open(relmq__db *db, relmq_error *err)
 void relmq__timeout_close(relmq__db *db)
 {
 	bool in_handler = db->watch != NULL && db->watch->cut_handler;
+
 	if (db->watch != NULL) {
 		(void) pthread_mutex_lock(&watches_lock);
 		LIST_REMOVE(db->watch, link);
@@ -265,6 +289,7 @@ void relmq__timeout_close(relmq__db *db)
 		free_watch(db->watch);
 		db->watch = NULL;
 	}
+
 	if (db->timed_out && db->self.id != 0)
 		(void) look(db, in_handler, true, KILL_MS);
 }

@@ -27,10 +27,12 @@ static void set_authorities(MYSQL *mysql, const relmq__tls_settings *t)
 	const char *folder = NULL;
 	if (!t->verify)
 		return;
+
 	if (file == NULL) {
 		file = relmq__tls_system_file();
 		folder = relmq__tls_system_folder();
 	}
+
 	if (file != NULL)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_CA, file);
 	if (folder != NULL)
@@ -75,6 +77,7 @@ static void accept_any_name(MYSQL *mysql)
 	(void) mariadb_get_infov(mysql, MARIADB_TLS_LIBRARY, &library);
 	if (strncmp(library, "OpenSSL", strlen("OpenSSL")) != 0)
 		return;
+
 	if (mysql_get_client_version() / 100 == 303 && mysql_options(mysql, MARIADB_OPT_TLS_PEER_FP, "") == 0)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &off);
 #if MARIADB_PACKAGE_VERSION_ID >= 30402
@@ -111,11 +114,13 @@ static int wait_in_login(my_socket socket, my_bool is_read, int timeout_ms)
 	struct pollfd wanted = { .fd = socket, .events = is_read ? POLLIN : POLLOUT };
 	int64_t until_ms = relmq__now_ms() + timeout_ms;
 	close_on_exec(socket);
+
 	for (int64_t left_ms = timeout_ms; timeout_ms <= 0 || left_ms > 0; left_ms = until_ms - relmq__now_ms()) {
 		int ready = poll(&wanted, 1, timeout_ms > 0 ? (int) left_ms : -1);
 		if (ready > 0 || (ready < 0 && errno != EINTR))
 			return ready;
 	}
+
 	errno = ETIMEDOUT;
 	return 0;
 }
@@ -161,6 +166,7 @@ static bool start_bound(bound *b, pthread_t *thread)
 {
 	if (pipe2(b->ends, O_CLOEXEC) != 0)
 		return false;
+
 	bool started = relmq__thread_start_masked(thread, "tls-timer", bound_main, b) == 0;
 	if (!started) {
 		(void) close(b->ends[0]);
@@ -177,9 +183,11 @@ bool relmq__db_connect(
 {
 	pthread_t thread;
 	bound b = { .mysql = mysql, .ms = s->connect_timeout_ms * (s->tls.enabled ? 1 : 3) };
+
 	*bounded = false;
 	if ((!s->tls.enabled && host == NULL) || !start_bound(&b, &thread))
 		return connect_directly(mysql, s, password, host, port);
+
 	bool connected = connect_directly(mysql, s, password, host, port);
 	(void) close(b.ends[1]);
 	(void) pthread_join(thread, NULL);
@@ -194,9 +202,11 @@ void relmq__db_set_tls(MYSQL *mysql, const relmq__tls_settings *t)
 	set_mode(mysql, t);
 	if (!t->enabled)
 		return;
+
 	(void) mysql_options(
 	    mysql, MYSQL_OPT_TLS_VERSION, t->min_version == RELMQ__TLS_1_3 ? "TLSv1.3" : "TLSv1.2,TLSv1.3");
 	set_authorities(mysql, t);
+
 	if (or_null(t->cert_file) != NULL)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_CERT, t->cert_file);
 	if (or_null(t->key_file) != NULL)

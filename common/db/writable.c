@@ -33,15 +33,18 @@ static bool ask_group(relmq__writable *w, MYSQL *mysql)
 	static const char nothing[] = "SELECT 1 FROM information_schema.engines LIMIT 0";
 	if (w->group_ms == 0 || in_transaction(mysql) || relmq__now_ms() < w->ask_group_at_ms)
 		return true;
+
 	w->ask_group_at_ms = relmq__now_ms() + GROUP_EVERY_MS;
 	if (mysql_query(mysql, "SET SESSION group_replication_consistency = 'BEFORE'") != 0 ||
 	    mysql_send_query(mysql, nothing, sizeof(nothing) - 1) != 0)
 		return !is_lost(mysql);
+
 	w->cut_off = poll(&(struct pollfd){ .fd = mysql->net.fd, .events = POLLIN }, 1, (int) w->group_ms) == 0;
 	if (w->cut_off)
 		(void) shutdown(mysql->net.fd, SHUT_RDWR);
 	if (!mysql_read_query_result(mysql))
 		mysql_free_result(mysql_store_result(mysql));
+
 	return !is_lost(mysql) && mysql_query(mysql, "SET SESSION group_replication_consistency = DEFAULT") == 0;
 }
 
@@ -57,6 +60,7 @@ relmq__answer relmq__writable_ask(relmq__writable *w, MYSQL *mysql)
 {
 	uint64_t insert_id = mysql->insert_id, affected = mysql->affected_rows;
 	unsigned warnings = mysql->warning_count;
+
 	/* In newer MariaDB versions @@read_only is text with more than two values. */
 	MYSQL_RES *res = rows_of(mysql, "SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only");
 	if (res == NULL)
@@ -64,11 +68,14 @@ relmq__answer relmq__writable_ask(relmq__writable *w, MYSQL *mysql)
 	MYSQL_ROW row = mysql_fetch_row(res);
 	bool read_only = row != NULL && row[0] != NULL && row[0][0] != '0';
 	mysql_free_result(res);
+
 	if (!read_only && !ask_group(w, mysql))
 		return RELMQ__NO_ANSWER;
+
 	mysql->insert_id = insert_id;
 	mysql->affected_rows = affected;
 	mysql->warning_count = warnings;
+
 	w->asked_ms = read_only ? 0 : relmq__now_ms();
 	return read_only ? RELMQ__READ_ONLY : RELMQ__WRITABLE;
 }
@@ -91,10 +98,12 @@ relmq__answer relmq__writable_begin(relmq__writable *w, MYSQL *mysql, int64_t gr
 	MYSQL_RES *grants = rows_of(mysql, "SHOW GRANTS");
 	if (grants == NULL && is_lost(mysql))
 		return RELMQ__NO_ANSWER;
+
 	*w = (relmq__writable){ .watched = true, .exempt = grants == NULL };
 	for (MYSQL_ROW row; grants != NULL && (row = mysql_fetch_row(grants)) != NULL;)
 		w->exempt = w->exempt || (row[0] != NULL && lifts_read_only(row[0]));
 	mysql_free_result(grants);
+
 	w->group_ms = group_ms > 0 && has_group(mysql) ? group_ms : 0;
 	return relmq__writable_ask(w, mysql);
 }

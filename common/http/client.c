@@ -29,12 +29,15 @@ static bool may_be_secret(const char *line, const char *value)
 	static const char *const plain[] = { "Accept", "Content-", "User-Agent:", "Host:", "ce-" };
 	static const char *const hints[] = { "auth", "key", "token", "secret", "pass", "cookie", "sig", "cred",
 		"session" };
+
 	for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
 		if (begins_with(line, plain[i]))
 			return false;
+
 	for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++)
 		if (strcasestr(line, hints[i]) != NULL)
 			return true;
+
 	return strlen(value) >= LONG_VALUE;
 }
 
@@ -46,13 +49,16 @@ static void add_secret(relmq__buf *secrets, const char *line)
 	value += strspn(value, ": \t");
 	if (!may_be_secret(line, value))
 		return;
+
 	for (const char *at = value; (at = strchr(at, '=')) != NULL; at += strcspn(at, ";,"))
 		relmq__buf_addf(secrets, "%.*s\n", (int) strcspn(at, ";,"), at);
+
 	const char *rest = value + strcspn(value, " ");
 	rest += strspn(rest, " ");
 	bool has_scheme =
 	    *rest != '\0' && (strcasestr(line, "Authorization:") != NULL || begins_with(value, "Bearer "));
 	relmq__buf_addf(secrets, "%s\n", has_scheme ? rest : value);
+
 	relmq__buf login = { 0 };
 	if (begins_with(value, "Basic ") && relmq__base64_read(&login, rest, strcspn(rest, " \t")) && login.len > 0) {
 		const char *colon = strchr(login.data, ':'); /* without a password, the user's name is the key */
@@ -92,6 +98,7 @@ static void note_proxy_logins(void)
 		relmq__buf line = { 0 };
 		if (login == NULL)
 			continue;
+
 		relmq__buf_adds(&line, "Proxy-Authorization: Basic ");
 		relmq__base64_add(&line, login, strlen(login));
 		if (!line.failed)
@@ -144,6 +151,7 @@ static bool set_tls(CURL *easy, const relmq__tls_settings *t)
 #if LIBCURL_VERSION_NUM >= 0x075700
 	(void) RELMQ__HTTP_SET(easy, CA_CACHE_TIMEOUT, 0L); /* each new connection reads the authorities again */
 #endif
+
 	return RELMQ__HTTP_SET(easy, SSLVERSION,
 	           (long) (t->min_version == RELMQ__TLS_1_3 ? CURL_SSLVERSION_TLSv1_3 : CURL_SSLVERSION_TLSv1_2)) &&
 	    RELMQ__HTTP_SET(easy, SSL_VERIFYPEER, (long) t->verify) &&
@@ -175,9 +183,11 @@ CURL *relmq__http_new(const relmq__tls_settings *tls)
 	static pthread_once_t noted = PTHREAD_ONCE_INIT;
 	CURL *easy = curl_easy_init();
 	(void) pthread_once(&noted, note_proxy_logins);
+
 	if (easy != NULL && RELMQ__HTTP_SET(easy, NOSIGNAL, 1L) && RELMQ__HTTP_SET(easy, FOLLOWLOCATION, 0L) &&
 	    RELMQ__HTTP_SET(easy, USERAGENT, "relmq/" RELMQ_VERSION) && (tls == NULL || set_tls(easy, tls)))
 		return easy;
+
 	curl_easy_cleanup(easy);
 	return NULL;
 }
@@ -190,8 +200,10 @@ bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE])
 	    curl_url_get(parts, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
 	    curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
 	    curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK;
+
 	if (ok)
 		(void) snprintf(out, RELMQ__HTTP_SERVER_SIZE, "%s://%s:%s", scheme, host, port);
+
 	curl_free(scheme);
 	curl_free(host);
 	curl_free(port);
@@ -240,12 +252,14 @@ int64_t relmq__http_retry_after_ms(const char *value)
 	if (*end == '.' && value[0] != '-')
 		for (int64_t worth = 100; isdigit((unsigned char) *++end); worth /= 10)
 			ms += (*end - '0') * worth;
+
 	end += strspn(end, " \t");
 	bool is_number = end > value && (strchr(",;\r\n", end[*end == 's']) != NULL || strncmp(end, "sec", 3) == 0);
 	if (!is_number)
 		seconds = read_date(value);
 	if (!is_number || seconds >= YEAR_2001_S)
 		seconds -= time(NULL);
+
 	if (seconds < 0)
 		return 0;
 	return seconds < WAIT_MAX_S ? seconds * 1000 + ms : WAIT_MAX_S * INT64_C(1000);

@@ -48,9 +48,11 @@ static CURLcode perform(
 	static char json[] = "Content-Type: application/json";
 	static struct curl_slist headers = { json, NULL };
 	CURL *easy = m->easy;
+
 	int64_t left_ms = m->deadline_ms != 0 ? m->deadline_ms - relmq__now_ms() : m->broker->send_timeout_ms;
 	if (left_ms <= 0)
 		return CURLE_OPERATION_TIMEDOUT;
+
 	relmq__buf_reset(body);
 	bool ready = easy != NULL && RELMQ__HTTP_SET(easy, NOPROXY, "*") && RELMQ__HTTP_SET(easy, URL, url) &&
 	    relmq__http_set_text(easy, CURLOPT_USERNAME, m->broker->user) &&
@@ -59,6 +61,7 @@ static CURLcode perform(
 	    RELMQ__HTTP_SET(easy, TIMEOUT_MS, (long) left_ms) && RELMQ__HTTP_SET(easy, HTTPHEADER, &headers) &&
 	    relmq__http_set_text(easy, CURLOPT_CUSTOMREQUEST, method) &&
 	    (put != NULL ? RELMQ__HTTP_SET(easy, POSTFIELDS, put) : RELMQ__HTTP_SET(easy, HTTPGET, 1L));
+
 	relmq__loop_wait_for_server(left_ms);
 	CURLcode code = ready ? curl_easy_perform(easy) : CURLE_FAILED_INIT;
 	relmq__loop_resume();
@@ -76,12 +79,14 @@ static relmq_code check_response(
 	char reason[RELMQ__REDACTED_MAX + 1];
 	const char *said = json_string_value(json_object_get(answer, "reason"));
 	(void) snprintf(reason, sizeof(reason), "%s", said != NULL ? said : "");
+
 	if (code == CURLE_WRITE_ERROR)
 		return relmq__fail(
 		    err, RELMQ_EBROKER, 0, "rabbitmq.management_url answers with more than 16 MiB of %s", r.resource);
 	if (code != CURLE_OK)
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY, "no answer from rabbitmq.management_url: %s",
 		    curl_easy_strerror(code));
+
 	if (status == HEADERS_TOO_LARGE)
 		return relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, status,
 		    "rabbitmq.management_url answers HTTP 431, so the token is too long for it: raise its"
@@ -91,6 +96,7 @@ static relmq_code check_response(
 		    "rabbitmq.management_url answers HTTP %d for %s%s%s%s%s", status, r.resource,
 		    r.name != NULL ? " " : "", r.name != NULL ? r.name : "", said != NULL ? ": " : "",
 		    relmq__redact(reason));
+
 	return r.put == NULL && !r.deletes && answer == NULL ? fail_unexpected(err) : RELMQ_OK;
 }
 
@@ -103,14 +109,17 @@ static size_t find_base(relmq__management *m)
 	size_t len = strlen(base);
 	while (base[len - 1] == '/')
 		len--;
+
 	size_t shorter = len - strlen(api);
 	if (strncmp(base + shorter, api, strlen(api)) != 0 || base[shorter - 1] == '/') /* as in http://api */
 		return len;
+
 	long status = 0;
 	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
 	relmq__buf_addf(&url, "%.*s/whoami", (int) len, base);
 	bool is_prefix = !url.failed && perform(m, NULL, url.data, NULL, &body, &status) == CURLE_OK &&
 	    status != HTTP_OK && status != RELMQ__HTTP_UNAUTHORIZED;
+
 	relmq__buf_free(&url);
 	relmq__buf_free(&body);
 	return is_prefix ? len : shorter;
@@ -130,25 +139,30 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__management_request
 {
 	long status = 0;
 	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
+
 	follow_password(m);
 	if (m->base_len == 0)
 		m->base_len = find_base(m);
+
 	relmq__buf_addf(&url, "%.*s/api/%s", (int) m->base_len, m->broker->management_url, r.resource);
 	add_part(&url, r.vhost);
 	add_part(&url, r.name);
 	add_part(&url, r.below);
 	if (r.query != NULL)
 		relmq__buf_addf(&url, "?%s", r.query);
+
 	char *put = json_dumps(r.put, JSON_COMPACT);
 	const char *method = r.deletes ? "DELETE" : (r.put != NULL ? "PUT" : NULL);
 	bool ready = !url.failed && (put != NULL || r.put == NULL);
 	CURLcode sent = ready ? perform(m, method, url.data, put, &body, &status) : CURLE_OUT_OF_MEMORY;
 	while (sent == CURLE_OK && status == RELMQ__HTTP_UNAUTHORIZED && relmq__login_next(&m->login))
 		sent = perform(m, method, url.data, put, &body, &status);
+
 	json_t *root = json_loadb(body.data, body.len, 0, NULL);
 	relmq_code code = check_response(r, sent, (int) status, root, err);
 	if (answer != NULL)
 		*answer = code == RELMQ_OK ? json_incref(root) : NULL;
+
 	json_decref(root);
 	free(put);
 	relmq__buf_free(&url);
@@ -162,11 +176,13 @@ static relmq_code read_page(
 	json_t *answer = NULL;
 	relmq_code code = relmq__management_ask(m, r, &answer, err);
 	json_t *items = json_is_object(answer) ? json_object_get(answer, "items") : answer; /* a page, or all */
+
 	if (code == RELMQ_OK && !json_is_array(items))
 		code = fail_unexpected(err);
 	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(items); i++)
 		if (!json_is_string(json_object_get(json_array_get(items, i), "name")))
 			code = fail_unexpected(err);
+
 	*pages = json_integer_value(json_object_get(answer, "page_count"));
 	*list = code == RELMQ_OK ? json_incref(items) : NULL;
 	json_decref(answer);
@@ -180,6 +196,7 @@ relmq_code relmq__management_list(relmq__management *m, relmq__management_reques
 	relmq__buf query = { 0 };
 	const char *given = r.query != NULL ? r.query : "";
 	relmq_code code = RELMQ_OK;
+
 	*list = json_array();
 	for (int page = 1; code == RELMQ_OK && (page == 1 || page <= pages); page++) {
 		json_t *items = NULL;
@@ -187,12 +204,14 @@ relmq_code relmq__management_list(relmq__management *m, relmq__management_reques
 		relmq__buf_addf(&query, "%s&page=%d", given, page);
 		if (r.in_pages || page > 1)
 			r.query = query.data;
+
 		code = pages > PAGES_MAX ? fail_unexpected(err) : read_page(m, r, &items, &pages, err);
 		if (code == RELMQ_OK && (query.failed || json_array_extend(*list, items) != 0))
 			code = relmq__fail_nomem(err);
 		json_decref(items);
 	}
 	relmq__buf_free(&query);
+
 	if (code != RELMQ_OK) {
 		json_decref(*list);
 		*list = NULL;
@@ -208,6 +227,7 @@ static void add_pattern(relmq__buf *query, const char *name)
 		size_t len = 0;
 		while ((name[len] & 0x80) != 0)
 			len++;
+
 		if (len > 0)
 			relmq__buf_addf(query, ".%%7B%zu%%2C%zu%%7D", (len + 3) / 4, len);
 		else
@@ -221,11 +241,13 @@ relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue
 	relmq__buf query = { 0 };
 	relmq__buf_addf(
 	    &query, "disable_stats=true&sort=name&page_size=%d", (int) RELMQ_FAIL_NUMBER("management.page_size", 500));
+
 	if (work_queue != NULL) {
 		relmq__buf_adds(&query, "&use_regex=true&name=%5E");
 		add_pattern(&query, work_queue);
 		relmq__buf_adds(&query, "(.retry.%7C.parked%7C.p%5B0-9%5D%7C%24)");
 	}
+
 	relmq__management_request r = { "queues", m->broker->vhost, .query = query.data, .in_pages = true };
 	*queues = NULL;
 	relmq_code code = query.failed ? relmq__fail_nomem(err) : relmq__management_list(m, r, queues, err);

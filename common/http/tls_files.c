@@ -26,8 +26,10 @@ bool relmq__tls_files_copy(relmq__tls_files *to, const relmq__tls_files *from)
 	*to = *from;
 	to->former = (relmq__key_pair){ 0 };
 	to->pair.chain = to->pair.key = (relmq__buf){ 0 };
+
 	if (from->pair.chain.len == 0)
 		return true;
+
 	relmq__buf_add(&to->pair.chain, from->pair.chain.data, from->pair.chain.len);
 	relmq__buf_add(&to->pair.key, from->pair.key.data, from->pair.key.len);
 	return !to->pair.chain.failed && !to->pair.key.failed;
@@ -38,12 +40,14 @@ static void read_pair(relmq__tls_files *t)
 {
 	relmq__key_pair read = { 0 };
 	read.validity = relmq__certificate_read(t->settings->cert_file, t->settings->key_file, &read.chain, &read.key);
+
 	int64_t due_s = relmq__earlier(read.validity.from_s, t->pair.validity.until_s);
 	t->read_again_s = due_s > time(NULL) && !t->pair.is_invalid ? due_s : 0;
 	if (read.validity.until_s == 0 || t->read_again_s != 0) {
 		relmq__key_pair_free(&read);
 		return;
 	}
+
 	if (t->former.chain.len == 0)
 		t->former = t->pair;
 	else
@@ -58,14 +62,17 @@ void relmq__tls_files_update(relmq__tls_files *t)
 	if (relmq__file_changed(&t->key_file, t->settings->key_file) || new_certificate ||
 	    (t->read_again_s != 0 && time(NULL) >= t->read_again_s))
 		read_pair(t);
+
 	if (relmq__is_invalid(t->former.validity, 0))
 		relmq__key_pair_free(&t->former);
+
 	/* A server judges the dates only in a full handshake. A further line end makes libcurl begin one. */
 	if (t->pair.is_invalid != relmq__is_invalid(t->pair.validity, 0)) {
 		t->pair.is_invalid = !t->pair.is_invalid;
 		relmq__buf_adds(&t->pair.chain, "\n");
 		t->version++;
 	}
+
 	if (relmq__file_changed(&t->ca_file, t->settings->ca_file)) {
 		t->ca_version++;
 		t->version++;
