@@ -45,6 +45,7 @@ static relmq_code check_queue(const relmq__settings *s, const relmq__consumer_qu
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq__work_queue q = { 0 };
 	const relmq__handler_factory *factory = relmq__handler_factory_of(entry);
+
 	relmq_code code = relmq__work_queue_configure(&q, s, entry, &why);
 	if (code == RELMQ_OK && !is_embedded(entry))
 		code = factory->check != NULL ? factory->check(entry, &why) : factory->open(&q.handler, s, entry, &why);
@@ -78,15 +79,19 @@ static relmq_code allow_open_files(const relmq__consumer_settings *s, relmq_erro
 	enum { OTHER_FILES = 256, SPARE_PART = 16 };
 	struct rlimit limit;
 	rlim_t calls = 0;
+
 	for (size_t i = 0; i < s->queue_count; i++)
 		calls +=
 		    relmq__handler_factory_of(&s->queues[i])->socket_per_call ? (rlim_t) s->queues[i].concurrency : 0;
+
 	rlim_t least = calls + calls / SPARE_PART + OTHER_FILES, wanted = least + FD_SETSIZE;
 	if (calls == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
 		return RELMQ_OK;
+
 	limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
 	if (limit.rlim_cur >= least && setrlimit(RLIMIT_NOFILE, &limit) == 0)
 		return RELMQ_OK;
+
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "%llu http calls need %llu open files, but the hard limit is %llu: raise it (LimitNOFILE, ulimit -Hn), or "
 	    "lower concurrency",
@@ -101,9 +106,11 @@ static relmq_code open_queues(relmq__engine *e, const relmq__settings *s, relmq_
 	if (!relmq__consumer_daemon_has_work(s))
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "every handler in consumer.queues is embedded: start your service instead of relmq-consumer");
+
 	e->queues = calloc(s->consumer.queue_count, sizeof(*e->queues));
 	if (e->queues == NULL)
 		return relmq__fail_nomem(err);
+
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
 		const relmq__consumer_queue *entry = &s->consumer.queues[i];
 		relmq__work_queue *q = &e->queues[e->queue_count];
@@ -111,6 +118,7 @@ static relmq_code open_queues(relmq__engine *e, const relmq__settings *s, relmq_
 			LOG_INFO("consumer", "queue %s is left to the service that embeds its handler", entry->queue);
 			continue;
 		}
+
 		relmq_code code = open_queue(q, s, entry, err);
 		if (code != RELMQ_OK)
 			return code;

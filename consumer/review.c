@@ -33,6 +33,7 @@ static bool has_json_table_on_parameter(const relmq__sql_template *t)
 	relmq__sql_tokens s;
 	bool found = false;
 	(void) relmq__sql_tokens_read(&s, t); /* without memory there are no tokens, and no warning */
+
 	for (int i = 1, document_end = 0; i <= s.count && !found; i++) {
 		if (relmq__sql_among(&s, i, "JSON_TABLE") && relmq__sql_among(&s, i + 1, "("))
 			document_end = relmq__sql_item(&s, i + 1, 0).last;
@@ -40,6 +41,7 @@ static bool has_json_table_on_parameter(const relmq__sql_template *t)
 			document_end = 0;
 		found = i <= document_end && s.nodes[i].token.kind == RELMQ__SQL_PARAM;
 	}
+
 	free(s.nodes);
 	return found;
 }
@@ -51,10 +53,12 @@ static void review_statement(const review *r, const relmq__statement *given, con
 	relmq__buf variables = { 0 };
 	relmq_code code = relmq__sql_statement_open(&s, given, &variables, &err);
 	relmq__buf_free(&variables);
+
 	if (code != RELMQ_OK) {
 		remark(r, RELMQ_LOG_ERROR, key, where, err.text);
 		return;
 	}
+
 	relmq__sql_token quoted = relmq__sql_template_quoted(&s.text);
 	if (quoted.kind != RELMQ__SQL_END) {
 		char text[200];
@@ -63,21 +67,25 @@ static void review_statement(const review *r, const relmq__statement *given, con
 		    (int) quoted.len, quoted.at);
 		remark(r, RELMQ_LOG_WARN, key, where, text);
 	}
+
 	if (has_json_table_on_parameter(&s.text))
 		remark(r, RELMQ_LOG_WARN, key, where,
 		    "JSON_TABLE on a parameter rounds a value that does not fit, or makes it NULL;"
 		    " use \"for_each\", which refuses the message");
+
 	relmq__sql_statement_close(&s);
 }
 
 static void review_handler(const review *r, const relmq__handler_settings *h)
 {
 	char key[100], where[120];
+
 	for (size_t i = 0; i < h->statement_count; i++) {
 		(void) snprintf(key, sizeof(key), "handler.statements[%zu]", i);
 		(void) snprintf(where, sizeof(where), "statement %zu: ", i + 1);
 		review_statement(r, &h->statements[i], key, where);
 	}
+
 	for (size_t c = 0; c < h->when_count; c++)
 		for (size_t i = 0; i < h->when[c].statement_count; i++) {
 			(void) snprintf(key, sizeof(key), "handler.when[%zu].statements[%zu]", c, i);
@@ -115,15 +123,18 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 {
 	for (size_t i = 0; i < s->check_count; i++)
 		review_check(notes, i, &s->checks[i]);
+
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
 		const relmq__consumer_queue *q = &s->consumer.queues[i];
 		const review r = { notes, q, i };
 		relmq_error err = RELMQ_ERROR_INIT;
 		relmq__source identity = { 0 };
+
 		if (relmq__identity_parse(&identity, q->id_from, &err) != RELMQ_OK)
 			remark(&r, RELMQ_LOG_ERROR, "id_from", "", err.text);
 		if (relmq__source_parse_key(&identity, q->key_from, &err) != RELMQ_OK)
 			remark(&r, RELMQ_LOG_ERROR, "key_from", "", err.text);
+
 		if (q->handler.kind != RELMQ__HANDLER_SQL)
 			continue;
 		if (relmq__identity_parse_type(&identity, q->handler.type_from, &err) != RELMQ_OK)

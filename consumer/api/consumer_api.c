@@ -43,6 +43,7 @@ static relmq_code copy_texts(relmq_consumer *c, const relmq_consumer_opts *o, re
 	relmq__source ignored;
 	if (o->retry_tiers != NULL && (c->tiers = strdup(o->retry_tiers)) == NULL)
 		return relmq__fail_nomem(err);
+
 	if (o->id_from == NULL)
 		return RELMQ_OK;
 	if ((c->id_from = strdup(o->id_from)) == NULL)
@@ -87,12 +88,14 @@ static void apply_numbers(relmq_consumer *c, const relmq_consumer_opts *o)
 		s->workers = o->workers;
 		s->workers_unset = false;
 	}
+
 	if (o->prefetch != 0)
 		s->prefetch = clamp_option("prefetch", o->prefetch, RELMQ__PREFETCH_MAX);
 	if (o->batch_max != 0)
 		s->batch_max = o->batch_max;
 	if (o->shutdown_timeout_ms != 0)
 		s->shutdown_timeout_ms = clamp_option("shutdown_timeout_ms", o->shutdown_timeout_ms, shutdown_max_ms);
+
 	c->max_attempts = o->max_attempts;
 	c->batch_max = o->batch_max;
 }
@@ -103,12 +106,15 @@ relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *
 	if (out == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "out is NULL");
 	*out = NULL;
+
 	relmq_code code = read_opts(&o, opts, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq_consumer *c = calloc(1, sizeof(*c));
 	if (c == NULL)
 		return relmq__fail_nomem(err);
+
 	code = relmq__uri_configure(&c->settings, o.config_file, o.config, o.amqp_uri, o.mysql_dsn, err);
 	if (code == RELMQ_OK)
 		code = copy_texts(c, &o, err);
@@ -120,6 +126,7 @@ relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *
 		relmq_consumer_close(c);
 		return code;
 	}
+
 	apply_numbers(c, &o);
 	c->configured = c->settings.consumer.queue_count;
 	*out = c;
@@ -142,19 +149,23 @@ static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error
 	q->tiers = calloc(RELMQ_TIERS_MAX, sizeof(char *));
 	if (q->tiers == NULL)
 		return relmq__fail_nomem(err);
+
 	while (*text != '\0') {
 		size_t n = strcspn(text, ",");
 		char *tier = strndup(text, n);
 		if (tier == NULL)
 			return relmq__fail_nomem(err);
+
 		if (q->tier_count == RELMQ_TIERS_MAX || relmq__duration_ms(tier) <= 0) {
 			free(tier);
 			return relmq__fail(err, RELMQ_ECONFIG, 0,
 			    "retry_tiers: at most %d durations such as 5s, with commas between", RELMQ_TIERS_MAX);
 		}
+
 		q->tiers[q->tier_count++] = tier;
 		text += text[n] == ',' ? n + 1 : n;
 	}
+
 	if (q->tier_count > 1 && q->retry == RELMQ__RETRY_NATIVE)
 		LOG_WARN("consumer",
 		    "opts: queue %s has retry \"native\", which has one delay: name one in retry_tiers", q->queue);
@@ -168,11 +179,13 @@ static relmq_code find_queue(relmq_consumer *c, const char *queue, size_t *at, r
 	for (*at = 0; *at < s->queue_count; (*at)++)
 		if (strcmp(s->queues[*at].queue, queue) == 0)
 			return RELMQ_OK;
+
 	if (!relmq__array_extend(&s->queues, s->queue_count, sizeof(*s->queues)))
 		return relmq__fail_nomem(err);
 	relmq__consumer_queue *q = &s->queues[s->queue_count++];
 	relmq_code code = relmq__config_default(relmq__consumer_queue_keys, q, err);
 	q->handler.kind = RELMQ__HANDLER_EMBEDDED;
+
 	free(q->name);
 	q->name = strdup(queue);
 	q->queue = strdup(queue);
@@ -203,12 +216,14 @@ static relmq_code apply_to_queue(
 		q->partitions = c->partitions;
 	if (c->consumers >= 0)
 		q->consumers = c->consumers;
+
 	if (c->id_from != NULL) {
 		free(q->id_from);
 		q->id_from = strdup(c->id_from);
 		if (q->id_from == NULL)
 			return relmq__fail_nomem(err);
 	}
+
 	return c->tiers != NULL ? split_tiers(c->tiers, ladder, err) : RELMQ_OK;
 }
 
@@ -221,12 +236,14 @@ static relmq_code add_queue(relmq_consumer *c, const char *queue, relmq_error *e
 		    err, RELMQ_EINVAL, 0, "queue %.100s has a handler already, or another one has its name", queue);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__dlx_settings *x = &c->settings.dlx;
 	const relmq__dlx_queue *listed = relmq__settings_dlx(&c->settings, queue);
 	relmq__dlx_queue *ladder = listed != NULL ? &x->queues[listed - x->queues]
 	                                          : relmq__settings_add_dlx(x, &c->settings.consumer.queues[entry]);
 	if (ladder == NULL)
 		return relmq__fail_nomem(err);
+
 	c->entries[c->engine.queue_count] = entry;
 	code = apply_to_queue(c, &c->settings.consumer.queues[entry], ladder, err);
 	return code == RELMQ_OK ? relmq__settings_share(&c->settings, "options", err) : code;
@@ -238,9 +255,11 @@ static relmq_code register_handler(
 	relmq__engine *e = &c->engine;
 	if (queue == NULL || queue[0] == '\0' || strlen(queue) > 200 || fn == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a queue of 1..200 bytes and a handler are required");
+
 	if (!relmq__array_extend(&e->queues, e->queue_count, sizeof(*e->queues)) ||
 	    !relmq__array_extend(&c->entries, e->queue_count, sizeof(*c->entries)))
 		return relmq__fail_nomem(err);
+
 	relmq_error failure = RELMQ_ERROR_INIT;
 	relmq_code code = add_queue(c, queue, &failure);
 	if (code == RELMQ_OK)
@@ -268,9 +287,11 @@ relmq_code relmq_consumer_declare(relmq_consumer *c, relmq_error *err)
 	size_t count = c->engine.queue_count;
 	if (count == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "no queue has a handler");
+
 	relmq__dlx_queue *ladders = calloc(count, sizeof(*ladders)); /* shallow copies of the settings' entries */
 	if (ladders == NULL)
 		return relmq__fail_nomem(err);
+
 	for (size_t i = 0; i < count; i++)
 		ladders[i] = *relmq__settings_dlx(&c->settings, c->settings.consumer.queues[c->entries[i]].queue);
 	relmq_code code = relmq__setup_declare(&c->settings, ladders, count, err);
@@ -285,6 +306,7 @@ static void warn_of_kinds(const relmq_consumer *c)
 	for (size_t i = 0; i < c->settings.consumer.queue_count; i++) {
 		const relmq__consumer_queue *q = &c->settings.consumer.queues[i];
 		bool is_embedded = q->handler.kind == RELMQ__HANDLER_EMBEDDED;
+
 		if (has_handler(c, i) && !is_embedded)
 			LOG_WARN("consumer",
 			    "queue %s: `relmq run` and relmq-consumer would give its messages to the configured %s handler, "
@@ -307,9 +329,11 @@ static relmq_code run(relmq_consumer *c, relmq_error *err)
 	relmq__engine *e = &c->engine;
 	if (e->queue_count == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "no queue has a handler");
+
 	relmq_code code = relmq__settings_check_retention(&c->settings, "options", err);
 	if (code != RELMQ_OK)
 		return code;
+
 	e->settings = &c->settings;
 	/* The queues point into the settings' arrays, which move whenever a handler is registered. So bind them only
 	 * now. */
@@ -319,8 +343,10 @@ static relmq_code run(relmq_consumer *c, relmq_error *err)
 		if (code != RELMQ_OK)
 			return code;
 	}
+
 	warn_of_kinds(c);
 	relmq__settings_warn_without_defaults(&c->settings, "consumer");
+
 	(void) pthread_sigmask(SIG_BLOCK, NULL, &e->handler_mask);
 	return relmq__engine_run(e, err);
 }
@@ -349,12 +375,14 @@ void relmq_consumer_close(relmq_consumer *c)
 	 * ends. */
 	if (c == NULL || !relmq__engine_free(&c->engine))
 		return;
+
 	for (size_t i = 0; i < c->engine.queue_count; i++)
 		relmq__handler_close(c->engine.queues[i].handler);
 	free(c->engine.queues);
 	free(c->entries);
 	free(c->tiers);
 	free(c->id_from);
+
 	relmq__settings_free(&c->settings);
 	free(c);
 }

@@ -26,19 +26,23 @@ relmq_code relmq_inbox_open(relmq_inbox **out, MYSQL *db, const char *consumer, 
 	if (out == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "inbox: `out` is NULL");
 	*out = NULL;
+
 	if (db == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "inbox: `db` is NULL");
 	size_t len = consumer != NULL ? strnlen(consumer, NAME_MAX_BYTES + 1) : 0;
 	if (len == 0 || len > NAME_MAX_BYTES)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "inbox: `consumer` must have 1 to %d bytes", NAME_MAX_BYTES);
+
 	relmq_code code = relmq__client_check(db, RELMQ__CLIENT_TEXT, subject, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq_inbox *in = calloc(1, sizeof(*in));
 	if (in == NULL || !relmq__inbox_handler_name(in->service, consumer)) {
 		free(in);
 		return relmq__fail_nomem(err);
 	}
+
 	in->mysql = db;
 	memcpy(in->consumer, consumer, len);
 	*out = in;
@@ -68,23 +72,27 @@ static relmq_code claim(relmq_inbox *in, const void *id, size_t id_len, relmq_er
 	relmq__inbox_state state;
 	if (in == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "inbox: it is NULL");
+
 	relmq_code code = check_id(id, id_len, err);
 	if (code == RELMQ_OK)
 		code = relmq__guest_check(in->mysql, subject, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__guest_hold(in->mysql);
 	relmq__db db = relmq__guest_session(in->mysql);
 	relmq__inbox_key key = {
 		.consumer = in->consumer, .id = { id_len, (void *) (uintptr_t) id }, .skips_external = true
 	};
 	code = relmq__inbox_claim_one(&db, &in->sql, key, &state, err);
+
 	/* The id is claimed for an external handler, which may be calling this very service. If that claim became DONE
 	 * here, the consumer would take its message for a duplicate, and drop the answer's `emit` and `reply`. */
 	if (code == RELMQ_OK && state == RELMQ__INBOX_EXTERNAL) {
 		key = (relmq__inbox_key){ .consumer = in->service, .id = key.id };
 		code = relmq__inbox_claim_one(&db, &in->sql, key, &state, err);
 	}
+
 	if (code != RELMQ_OK)
 		err->flags |= RELMQ_F_TX_LOST;
 	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)

@@ -22,14 +22,17 @@ static bool fill(relmq__msg *out, const relmq_msg *m, const relmq__buf *headers,
 		(void) relmq__fail(err, RELMQ_EINTERNAL, 0, "no random bytes for a message id");
 		return false;
 	}
+
 	relmq_msg with_id = *m;
 	if (with_id.message_id == NULL)
 		with_id.message_id = made;
+
 	relmq__row_columns columns = relmq__outbox_values(&with_id, headers, properties);
 	columns.created_us = (uint64_t) time(NULL) * 1000000;
 	columns.default_content_type = default_content_type;
 	if (relmq__envelope(&item, out, &columns))
 		return true;
+
 	if (item.reason[0] != '\0') /* an empty reason means out of memory */
 		(void) relmq__fail(err, RELMQ_EINVAL, 0, "%s", item.reason);
 	else
@@ -47,15 +50,18 @@ relmq_delivery *relmq__local_delivery(const relmq_msg *msg, const char *default_
 		(void) relmq__fail_nomem(err);
 		return NULL;
 	}
+
 	relmq_code code = relmq__outbox_read(&m, msg, err);
 	if (code == RELMQ_OK)
 		code = relmq__outbox_headers(&headers, &m, err);
 	if (code == RELMQ_OK)
 		code = relmq__outbox_properties(&properties, &m, err);
+
 	if (code == RELMQ_OK && fill(sent, &m, &headers, &properties, default_content_type, err)) {
 		d = relmq__delivery_new(sent);
 		sent = NULL;
 	}
+
 	relmq__buf_free(&headers);
 	relmq__buf_free(&properties);
 	relmq__msg_free(sent);
@@ -70,10 +76,12 @@ relmq_verdict relmq_test_deliver(
 	relmq__steps steps = { .db = { .mysql = tx }, .is_test = true };
 	relmq_verdict verdict = 0;
 	relmq_delivery *d = NULL;
+
 	if (fn == NULL || msg == NULL)
 		(void) relmq__fail(&err, RELMQ_EINVAL, 0, "handler or message is NULL");
 	else
 		d = relmq__local_delivery(msg, NULL, &err);
+
 	if (d != NULL) {
 		d->queue = d->consumer = msg->routing_key;
 		d->attempt = attempt;
@@ -81,8 +89,10 @@ relmq_verdict relmq_test_deliver(
 		verdict = relmq__callback_run(&handler.base, d, &steps.db, NULL);
 		relmq__kept_release(&steps.db);
 	}
+
 	if (reason != NULL)
 		(void) snprintf(reason, RELMQ_REASON_SIZE, "%s", d != NULL ? d->reason : err.text);
+
 	relmq__delivery_free(d);
 	relmq__buf_free(&steps.sql);
 	return verdict;

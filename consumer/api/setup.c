@@ -40,11 +40,13 @@ static relmq_code migrate(const relmq__settings *s, const relmq_setup_opts *o, r
 	relmq__index_plan plan[RELMQ__INDEXES];
 	relmq__mysql_settings long_timeouts = s->mysql;
 	int64_t target = o->schema_version != 0 ? o->schema_version : RELMQ__SCHEMA_BASE;
+
 	if (target < RELMQ__SCHEMA_BASE || target > relmq__schema_newest())
 		return relmq__fail(err, RELMQ_EINVAL, 0, "opts: schema_version must be %d to %d, is %lld",
 		    RELMQ__SCHEMA_BASE, relmq__schema_newest(), (long long) target);
 	if (o->indexes != NULL && strcmp(o->indexes, "needed") != 0 && strcmp(o->indexes, "all") != 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "opts: indexes must be \"needed\" or \"all\"");
+
 	relmq__sigpipe_hold(&sigpipe);
 	relmq_code code = relmq__migrate_open(&db, &long_timeouts, err);
 	if (code == RELMQ_OK)
@@ -52,6 +54,7 @@ static relmq_code migrate(const relmq__settings *s, const relmq_setup_opts *o, r
 		    &db, s, (int) target, relmq__index_choice_of(o->indexes), log_note, &done, err);
 	if (code == RELMQ_OK && o->indexes != NULL)
 		code = relmq__indexes_set(&db, s, relmq__index_choice_of(o->indexes), plan, err);
+
 	relmq__db_close(&db);
 	relmq__sigpipe_release(&sigpipe);
 	return code;
@@ -62,6 +65,7 @@ relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err)
 	relmq__settings s;
 	relmq_setup_opts o;
 	relmq_error failure = RELMQ_ERROR_INIT;
+
 	relmq_code code = configure(&s, &o, opts, &failure);
 	if (code == RELMQ_OK)
 		code = migrate(&s, &o, &failure);
@@ -85,6 +89,7 @@ static relmq_code declare_ladder(relmq__conn *conn, const relmq__dlx_queue *q, r
 {
 	bool is_new = is_missing(conn, q);
 	relmq_code code = relmq__ladder_declare(conn, q, err);
+
 	if (code == RELMQ_OK)
 		RELMQ_LOG(is_new ? RELMQ_LOG_WARN : RELMQ_LOG_INFO, "declare",
 		    "queue %s is %s, but the library neither sets nor verifies its policies: unless they are set, "
@@ -99,12 +104,14 @@ static relmq_code declare_on_broker(
 {
 	relmq__conn conn = { 0 };
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq declare", err);
+
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		code = relmq__ladder_compare(&conn, &queues[i], err);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		code = declare_ladder(&conn, &queues[i], err);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		code = relmq__ladder_bind(&conn, s, &queues[i], err);
+
 	relmq__conn_close(&conn, true);
 	return code;
 }
@@ -128,11 +135,13 @@ static relmq_code declare_in_tables(
 	enum { LOCK_WAIT_S = 10 };
 	relmq__db db;
 	relmq__bindings bindings = { 0 };
+
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK)
 		code = relmq__broker_row_require_none(&db, err);
 	if (code == RELMQ_OK)
 		code = relmq__bindings_read(&db, s, &bindings, err);
+
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++) {
 		code = add_queue_row(&db, &s->consumer, queues[i].queue, err);
 		for (size_t n = 0; n < bindings.count && code == RELMQ_OK; n++)
@@ -140,6 +149,7 @@ static relmq_code declare_in_tables(
 			    strcmp(bindings.all[n].queue, queues[i].queue) == 0)
 				code = relmq__binding_add(&db, &bindings.all[n], true, err);
 	}
+
 	relmq__bindings_free(&bindings);
 	relmq__db_close(&db);
 	return code;
@@ -161,11 +171,13 @@ relmq_code relmq_declare(const relmq_setup_opts *opts, relmq_error *err)
 {
 	relmq__settings s;
 	relmq_setup_opts o;
+
 	relmq_code code = configure(&s, &o, opts, err);
 	if (code == RELMQ_OK && s.dlx.queue_count == 0)
 		code = relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "dlx.queues is empty: name at least one queue");
 	if (code == RELMQ_OK)
 		code = relmq__setup_declare(&s, s.dlx.queues, s.dlx.queue_count, err);
+
 	relmq__settings_free(&s);
 	return code;
 }

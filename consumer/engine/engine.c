@@ -73,8 +73,10 @@ static void close_parts(relmq__engine *e)
 	}
 	free(e->threads);
 	e->threads = NULL;
+
 	for (size_t i = 0; i < e->queue_count; i++)
 		relmq__work_queue_end(&e->queues[i]);
+
 	relmq__mailboxes_close(&e->mailboxes);
 }
 
@@ -172,12 +174,14 @@ static bool start_threads(relmq__engine *e, threads *t)
 {
 	sigset_t old;
 	relmq__thread_block_signals(&old);
+
 	bool ok = relmq__reporter_start(t->reporter);
 	if (e->settings->broker != RELMQ__BROKER_NONE)
 		ok = ok && start_failure_publisher(e, t) && start_router(e, t);
 	for (size_t i = 0; ok && i < e->mailboxes.worker_count; i++)
 		ok = start_worker(e, t, i);
 	ok = ok && start_scheduler(e, t); /* last, because the key scheduler needs the workers */
+
 	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
 	return ok;
 }
@@ -186,10 +190,12 @@ static void join_threads(relmq__engine *e, const threads *t)
 {
 	atomic_store(&e->control.quit, true);
 	relmq__mailboxes_wake_all(&e->mailboxes);
+
 	for (size_t i = 0; i < e->mailboxes.worker_count; i++)
 		join(&t->workers[i].thread);
 	join(&t->failure_publisher);
 	join(&t->router);
+
 	atomic_store(&e->control.scheduler_quit, true);
 	relmq__queue_wake(e->mailboxes.to_scheduler);
 	join(&t->scheduler);
@@ -214,22 +220,27 @@ relmq_code relmq__engine_run(relmq__engine *e, relmq_error *err)
 		close_parts(e);
 		return relmq__fail_nomem(err);
 	}
+
 	threads *t = e->threads;
 	relmq__sigpipe sigpipe;
 	relmq__sigpipe_hold(&sigpipe); /* for the calling thread, which is the receiver */
+
 	relmq_code code = start_threads(e, t) ? run_receiver(e, t, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_ETIMEDOUT) /* the statements would keep their locks, and the next consumer waiting */
 		relmq__timeout_end_running(&e->settings->mysql);
 	relmq__sigpipe_release(&sigpipe);
+
 	log_totals(e);
 	relmq__reporter_stop(t->reporter);
 	if (code == RELMQ_ETIMEDOUT) {
 		relmq__reporter_await(t->reporter);
 		return code; /* handlers still run: their memory stays */
 	}
+
 	join_threads(e, t);
 	relmq__reporter_await(t->reporter);
 	close_parts(e);
+
 	if (!atomic_load(&e->control.fatal))
 		return code;
 	if (err != NULL)

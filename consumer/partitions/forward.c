@@ -51,6 +51,7 @@ static void note_refusal(relmq__queue_router *r, const relmq_delivery *d)
 	bool full = d->item.refusal == RELMQ__REFUSED_NACK;
 	if (!relmq__window_refused(w, &pause_rules, relmq__window_wait_ms(w) == 0))
 		return;
+
 	(void) relmq__fail(&r->send_error, RELMQ_EBROKER, RELMQ_F_RETRY, "partition %.200s.p%u takes no messages: %s",
 	    r->name, d->route.partition,
 	    full ? "it is full or has no leader; see whether its consumer keeps up" : d->item.reason);
@@ -82,6 +83,7 @@ static bool note_marker_outcome(relmq__queue_router *r, relmq__item *item, relmq
 {
 	if ((uintptr_t) item - (uintptr_t) r->markers >= sizeof(r->markers))
 		return false;
+
 	relmq__marker *m = (relmq__marker *) item;
 	bool counts = outcome == RELMQ__CONFIRMED && m->header.value.value.i64 == r->layout.epoch;
 	if (outcome == RELMQ__CONFIRMED && m->header.value.value.i64 == RELMQ__PROBE_EPOCH)
@@ -94,16 +96,19 @@ static bool note_marker_outcome(relmq__queue_router *r, relmq__item *item, relmq
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 {
 	relmq__queue_router *r = arg;
+
 	r->missing = r->missing || (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_RETURNED);
 	if (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_NACK)
 		note_nack(r);
 	if (note_marker_outcome(r, item, outcome))
 		return;
+
 	relmq_delivery *d = (relmq_delivery *) item;
 	relmq__window *w = &r->windows[d->route.partition];
 	w->in_flight--;
 	relmq__delivery_move(
 	    d, outcome == RELMQ__CONFIRMED ? RELMQ__DELIVERY_CONFIRMED : RELMQ__DELIVERY_FOR_PARTITION);
+
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("router.confirmed");
 		if (relmq__window_wait_ms(w) == 0) /* paused: this message was sent together with a refused one */
@@ -177,9 +182,11 @@ static bool address(relmq__queue_router *r, relmq_delivery *d, unsigned partitio
 	unsigned version = relmq__conn_version(&r->sender.conn);
 	amqp_table_entry_t attempt = { amqp_cstring_bytes(own[1]), { AMQP_FIELD_KIND_I64, { .i64 = d->attempt } } };
 	bool edits = d->attempt > 1 || relmq__msg_header(m, own[0]) != NULL;
+
 	if ((edits && !relmq__msg_edit_headers(m, own, 2, &attempt, d->attempt > 1)) ||
 	    !relmq__ladder_to_partition(m, r->name, partition))
 		return false;
+
 	if (version >= 40000 && version < 40300)
 		m->props._flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
 	d->item = (relmq__item){ .exchange = m->exchange, .routing_key = m->routing_key, .props = &m->props };
@@ -194,14 +201,17 @@ static bool try_to_send(relmq__queue_router *r, relmq_delivery *d, relmq_error *
 	relmq__window *w = &r->windows[partition];
 	if (relmq__window_room(w) == 0)
 		return true;
+
 	bool addressed = d->item.props != NULL && d->route.partition == partition;
 	if (!relmq__sender_ready(&r->sender) || (!addressed && !address(r, d, partition)) ||
 	    !relmq__sender_takes(&r->sender, &d->item))
 		return false;
+
 	if (!relmq__mailboxes_load_body(r->env->mailboxes, d)) {
 		drop(r, d);
 		return false;
 	}
+
 	d->item.body = d->msg->body;
 	relmq__delivery_move(d, RELMQ__DELIVERY_PUBLISHED);
 	d->route.epoch = r->layout.epoch;
@@ -214,8 +224,10 @@ static void send_all(relmq__queue_router *r)
 	relmq__burst burst;
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool more = true;
+
 	relmq__idset_clear(&r->busy_keys);
 	relmq__sender_gather(&r->sender, &burst);
+
 	for (relmq_delivery *d = TAILQ_FIRST(&r->deliveries), *next; d != NULL && more; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (relmq__idset_has(&r->busy_keys, d->key.hash))
@@ -223,6 +235,7 @@ static void send_all(relmq__queue_router *r)
 		more = relmq__idset_add(&r->busy_keys, d->key.hash) &&
 		    (d->state != RELMQ__DELIVERY_FOR_PARTITION || try_to_send(r, d, &err));
 	}
+
 	if (err.code != RELMQ_OK || relmq__sender_flush(&r->sender, &err) != RELMQ_OK)
 		lose(r, &err);
 	else if (r->sender.window.count > 0)
@@ -250,10 +263,12 @@ void relmq__forward_pass(relmq__queue_router *r, bool fresh)
 	if (steady && r->layout.count == 1 && !TAILQ_EMPTY(&r->deliveries))
 		atomic_store(recalled, true);
 	bool gives_back = atomic_load(recalled);
+
 	for (relmq_delivery *d = TAILQ_FIRST(&r->deliveries), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (d->state == RELMQ__DELIVERY_PUBLISHED)
 			continue;
+
 		if (d->state == RELMQ__DELIVERY_CONFIRMED && fresh)
 			fence(r, d);
 		if (d->state != RELMQ__DELIVERY_ROUTED && relmq__delivery_stale(d, &r->env->control->draining))
@@ -263,6 +278,7 @@ void relmq__forward_pass(relmq__queue_router *r, bool fresh)
 		else if (relmq__delivery_id_bytes(d).len == 0)
 			reject(r, d); /* identity.c has set the reason */
 	}
+
 	if (TAILQ_EMPTY(&r->deliveries))
 		for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 			relmq__window_resume(&r->windows[i]);
@@ -295,6 +311,7 @@ bool relmq__forward_init(relmq__queue_router *r)
 	TAILQ_INIT(&r->deliveries);
 	r->broker = (relmq__outage) RELMQ__OUTAGE_INIT("router", "rabbitmq");
 	r->broker.where = r->sender.conn.hosts.text;
+
 	r->sender.max_count = WINDOW;
 	r->sender.max_bytes = WINDOW_BYTES;
 	r->sender.confirm_timeout_ms = CONFIRM_TIMEOUT_MS;

@@ -50,11 +50,13 @@ static relmq__queue_router *new_route(const relmq__router_env *e, relmq__work_qu
 	relmq__queue_router *r = calloc(1, sizeof(*r));
 	if (r == NULL)
 		return NULL;
+
 	r->env = e;
 	r->queue = q;
 	r->name = q->settings->queue;
 	r->layout.count = r->layout.wanted = 1;
 	relmq__repeats_init(&r->log, RELMQ_LOG_WARN, "router");
+
 	if (relmq__forward_init(r))
 		return r;
 	free_route(r);
@@ -69,6 +71,7 @@ static bool add_route(router *t, size_t index)
 		t->routes[index] = new_route(t->env, &t->env->queues[index]);
 	if (t->routes[index] != NULL)
 		return true;
+
 	(void) relmq__fail_nomem(&err);
 	relmq__control_fail(t->env->control, &err);
 	return false;
@@ -85,6 +88,7 @@ static void take_new(router *t)
 		relmq__delivery_drop(d);
 		relmq__mailboxes_return(e->mailboxes, d);
 	}
+
 	for (size_t i = 0; i < e->queue_count; i++)
 		if (atomic_load(&e->queues[i].partitioning.in_use))
 			(void) add_route(t, i);
@@ -100,12 +104,14 @@ static relmq_code read_layouts(router *t, relmq_error *err)
 	relmq_code code = relmq__layouts_read(&t->db, &t->layouts, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	atomic_store(t->env->layouts_unreadable, t->layouts.unreadable);
 	EACH_ROUTE (t, r) {
 		if (!t->layouts.unreadable) {
 			relmq__resize_follow(r, relmq__layouts_find(&t->layouts, r->name));
 			continue;
 		}
+
 		(void) relmq__fail(&why, RELMQ_ESCHEMA, 0,
 		    "partitions need the table relmq_layout: run `relmq migrate`, and give the account rights to it");
 		relmq__resize_blocked(r, &why);
@@ -121,6 +127,7 @@ static relmq_code advance_layout(router *t, relmq__queue_router *r, bool *change
 	relmq_code code = relmq__members_refresh(r, &t->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__resize_advance(r, &t->db, changed, err);
+
 	if (code != RELMQ_EDB || t->db.class != RELMQ__DB_PERMANENT)
 		return code;
 	relmq__resize_blocked(r, err);
@@ -135,12 +142,14 @@ static bool refresh_layouts(router *t)
 	relmq__queue_router *r;
 	const relmq__router_env *e = t->env;
 	bool changed = false;
+
 	if (t->db.mysql == NULL &&
 	    (atomic_load(&e->control->draining) || (!t->waiting && !relmq__session_pool_ready(e->sessions))))
 		return false;
 	if (relmq__outage_wait_ms(&t->trouble) > 0 ||
 	    !relmq__session_pool_open(e->sessions, &t->db, &t->slot, &t->outage, &t->waiting))
 		return false;
+
 	relmq_code code = read_layouts(t, &err);
 	EACH_ROUTE (t, r) {
 		if (code == RELMQ_OK && !t->layouts.unreadable && !atomic_load(&e->control->draining))
@@ -148,10 +157,12 @@ static bool refresh_layouts(router *t)
 	}
 	if (code == RELMQ_OK && changed)
 		code = read_layouts(t, &err);
+
 	if (code == RELMQ_OK) {
 		relmq__outage_over(&t->trouble);
 		return true;
 	}
+
 	relmq__outage_failed(&t->trouble, &err);
 	relmq__db_close(&t->db);
 	return false;
@@ -162,6 +173,7 @@ static bool refresh_layouts(router *t)
 static const char *trouble_of(const router *t, const relmq__queue_router *r, bool refused)
 {
 	bool has_work = !TAILQ_EMPTY(&r->deliveries) || relmq__layout_resizes(&r->layout);
+
 	if (r->resize_error.code != RELMQ_OK)
 		return r->resize_error.text;
 	if (has_work && r->sender.blocked)
@@ -176,16 +188,19 @@ static const char *trouble_of(const router *t, const relmq__queue_router *r, boo
 static void describe(const router *t, relmq__queue_router *r, relmq__report_partitions *out)
 {
 	const relmq__partitioning *p = &r->queue->partitioning;
+
 	out->routes = atomic_load(&p->routes);
 	out->owned = atomic_load(&p->owned);
 	out->subscribed = atomic_load(&p->subscribed);
 	out->active = atomic_load(&p->active);
 	out->refusing = relmq__forward_refusing(r);
+
 	const char *trouble = trouble_of(t, r, out->refusing != 0);
 	relmq__report_copy_text(out->trouble, sizeof(out->trouble), trouble);
 	if (trouble[0] == '\0' || r->trouble_since_ms == 0)
 		r->trouble_since_ms = trouble[0] != '\0' ? relmq__now_ms() : 0;
 	out->trouble_ms = trouble[0] != '\0' ? relmq__now_ms() - r->trouble_since_ms : 0;
+
 	relmq__repeats_tick(&r->log);
 }
 
@@ -195,6 +210,7 @@ static void report(router *t)
 	if (relmq__now_ms() < t->report_at_ms)
 		return;
 	t->report_at_ms = relmq__now_ms() + REPORT_MS;
+
 	for (size_t i = 0; i < e->queue_count; i++) {
 		relmq__report_partitions now = { 0 };
 		now.wanted = atomic_load(e->layouts_unreadable) ? 0 : e->queues[i].settings->partitions;
@@ -229,6 +245,7 @@ static void turn(router *t)
 	bool due = false;
 	if (t->stop_by_ms == 0 && atomic_load(&t->env->control->draining))
 		t->stop_by_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(STOP_MS);
+
 	take_new(t);
 	EACH_ROUTE (t, r) {
 		relmq__forward_read_confirms(r);
@@ -237,10 +254,12 @@ static void turn(router *t)
 			relmq__sender_lost(&r->sender);
 		due = needs_layout(r) || due;
 	}
+
 	bool fresh = due && refresh_layouts(t);
 	EACH_ROUTE (t, r) {
 		relmq__forward_pass(r, fresh);
 	}
+
 	if (due)
 		relmq__mailboxes_wake_receiver(t->env->mailboxes);
 	report(t);
@@ -251,12 +270,14 @@ static void wait_for_work(router *t)
 	relmq__queue_router *r;
 	nfds_t n = 0;
 	int64_t wait_ms = IDLE_MS;
+
 	t->fds[n++] = (struct pollfd){ .fd = relmq__queue_fd(t->env->mailboxes->to_router), .events = POLLIN };
 	EACH_ROUTE (t, r) {
 		wait_ms = relmq__earlier(wait_ms, is_busy(r) ? BUSY_MS : 2 * REPORT_MS);
 		wait_ms = relmq__earlier(wait_ms, relmq__sender_sleep_ms(&r->sender));
 		t->fds[n++] = (struct pollfd){ .fd = relmq__conn_fd(&r->sender.conn), .events = POLLIN };
 	}
+
 	(void) poll(t->fds, n, (int) wait_ms);
 	relmq__queue_clear_wake(t->env->mailboxes->to_router);
 }
@@ -264,6 +285,7 @@ static void wait_for_work(router *t)
 static void run(router *t)
 {
 	relmq__queue_router *r;
+
 	relmq__loop_begin("router");
 	while (!atomic_load(&t->env->control->quit)) {
 		relmq__loop_turn();
@@ -271,10 +293,12 @@ static void run(router *t)
 		wait_for_work(t);
 	}
 	relmq__loop_end();
+
 	take_new(t);
 	EACH_ROUTE (t, r) {
 		free_route(r);
 	}
+
 	relmq__layouts_free(&t->layouts);
 	relmq__db_close(&t->db);
 	if (t->db.settings != NULL)
@@ -288,6 +312,7 @@ void *relmq__router_main(void *arg)
 	t.outage = (relmq__outage) RELMQ__OUTAGE_INIT("router", "the database");
 	t.trouble = (relmq__outage) RELMQ__OUTAGE_INIT("router", "relmq_layout");
 	t.outage.where = t.trouble.where = t.db.hosts.text;
+
 	t.routes = calloc(t.env->queue_count, sizeof(relmq__queue_router *));
 	t.fds = calloc(t.env->queue_count + 1, sizeof(*t.fds));
 	if (t.routes != NULL && t.fds != NULL) {
@@ -296,6 +321,7 @@ void *relmq__router_main(void *arg)
 		(void) relmq__fail_nomem(&err);
 		relmq__control_fail(t.env->control, &err);
 	}
+
 	free(t.routes);
 	free(t.fds);
 	return NULL;

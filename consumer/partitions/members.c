@@ -52,16 +52,19 @@ static bool add_row(members *m, const relmq__queue_router *r, MYSQL_ROW row, int
 	relmq__report report;
 	const relmq__report_partitions *p = &report.partitions;
 	int order = strcmp(row[ID], relmq__reporter_id(r->env->reporter));
+
 	if (order >= 0)
 		add_self(m);
 	if (order == 0)
 		return true;
+
 	if (!relmq__report_from_json(&report, row[REPORT]))
 		return false;
 	if (p->wanted != r->queue->settings->partitions && (m->other < 0 || p->wanted < m->other)) {
 		m->other = p->wanted;
 		(void) snprintf(m->wanted_by, sizeof(m->wanted_by), "%lld on %s", (long long) report.pid, report.host);
 	}
+
 	if (report.wants.prefetch == 0) /* an older consumer, beside which only idle partitions move */
 		atomic_store(&r->queue->agreed.beside_older, true);
 	int64_t age_ms = strtoll(row[AGE_MS], NULL, 10);
@@ -76,14 +79,17 @@ static relmq_code read_members(members *m, const relmq__queue_router *r, relmq__
 	char queue[RELMQ__REPORT_NAME_SIZE];
 	int64_t asked_ms = relmq__now_ms();
 	relmq__report_copy_text(queue, sizeof(queue), r->name);
+
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SELECT id, report, TIMESTAMPDIFF(MICROSECOND, reported_at, NOW(6)) DIV 1000 FROM relmq_consumer"
 	    " WHERE " RELMQ__REPORT_LIVE " AND queue = %s:bytes ORDER BY id",
 	    queue);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		if (!add_row(m, r, row, asked_ms))
 			code = relmq__fail_nomem(err);
 	mysql_free_result(rows);
+
 	add_self(m);
 	return code;
 }
@@ -93,6 +99,7 @@ static void assign(relmq__queue_router *r, const members *m)
 {
 	relmq__partitioning *p = &r->queue->partitioning;
 	relmq__partition_set owned = 0, backed = 0;
+
 	for (unsigned i = 0; i < RELMQ__PARTITIONS_MAX; i++) {
 		size_t owner = i % m->count;
 		int64_t seen_ms =
@@ -101,6 +108,7 @@ static void assign(relmq__queue_router *r, const members *m)
 		owned |= owner == m->self ? relmq__partition_bit(i) : 0;
 		backed |= (owner + 1) % m->count == m->self ? relmq__partition_bit(i) : 0;
 	}
+
 	atomic_store(&p->owned, owned & relmq__partitions_below(r->layout.highest));
 	atomic_store(&p->backed, backed & relmq__partitions_below(r->layout.highest));
 	relmq__mailboxes_wake_receiver(r->env->mailboxes);
@@ -113,6 +121,7 @@ static void agree(relmq__queue_router *r, const members *m)
 	char line[RELMQ_REASON_SIZE] = "";
 	int64_t own = r->queue->settings->partitions;
 	r->agreed = m->other < 0 ? (unsigned) own : m->other == 0 ? 1 : 0;
+
 	if (m->other == 0 && (own > 1 || r->layout.count > 1))
 		(void) snprintf(line, sizeof(line),
 		    "queue %s works without partitions while process %s runs: upgrade that process, or let it read "
@@ -123,8 +132,10 @@ static void agree(relmq__queue_router *r, const members *m)
 		    "queue %s keeps its layout until all its processes have the same \"partitions\": this one has %lld, "
 		    "process %s has %lld",
 		    r->name, (long long) own, m->wanted_by, (long long) m->other);
+
 	if (m->other > 0) /* while the numbers differ no resize is tried, so none is blocked */
 		r->resize_error.code = RELMQ_OK;
+
 	uint64_t hash = relmq__hash(line, strlen(line));
 	if (line[0] != '\0' && hash != r->logged_hash)
 		LOG_WARN("router", "%s", line);
@@ -136,13 +147,16 @@ relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_e
 	members m = { .self = SIZE_MAX, .other = -1 };
 	if (relmq__now_ms() < r->refresh_at_ms)
 		return RELMQ_OK;
+
 	relmq_code code = read_members(&m, r, db, err);
 	const char *remedy = code != RELMQ_OK ? relmq__reports_remedy(err) : NULL;
 	if (code != RELMQ_OK && remedy == NULL)
 		return code;
+
 	r->refresh_at_ms = relmq__now_ms() + relmq__earlier(r->env->settings->consumer.report_interval_ms, REFRESH_MS);
 	assign(r, &m);
 	agree(r, &m);
+
 	if (remedy != NULL) {
 		r->agreed = 0;
 		(void) relmq__fail(err, RELMQ_ESCHEMA, 0, "the processes cannot share partitions: %s", remedy);

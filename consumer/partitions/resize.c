@@ -36,8 +36,10 @@ void relmq__resize_follow(relmq__queue_router *r, const relmq__layout *now)
 		else
 			LOG_INFO(subject, "queue %s has %u partition(s)", r->name, now->count);
 	}
+
 	for (size_t i = 0; i < RELMQ__PARTITIONS_MAX && now->epoch < was->epoch; i++) /* the row was deleted */
 		atomic_store(&r->queue->partitioning.all[i].reached, 0);
+
 	r->layout = *now;
 	atomic_store(&r->queue->partitioning.count, now->count);
 	relmq__work_queue_resizes(r->queue, relmq__layout_resizes(now));
@@ -65,6 +67,7 @@ static bool declare(relmq__queue_router *r, unsigned count)
 	relmq__conn conn = { .hosts = r->sender.conn.hosts };
 	if (relmq__now_ms() < r->declare_at_ms)
 		return false;
+
 	relmq_code code = relmq__conn_open_any(&conn, &r->env->settings->rabbitmq, "relmq-consumer check", &err);
 	if (code == RELMQ_OK) {
 		code = relmq__ladder_compare_work(&conn, r->queue->dlx, &err);
@@ -75,9 +78,11 @@ static bool declare(relmq__queue_router *r, unsigned count)
 	} else {
 		relmq__reporter_broker_failed(r->env->reporter, &err);
 	}
+
 	relmq__conn_close(&conn, code == RELMQ_OK);
 	if (code == RELMQ_OK)
 		return true;
+
 	r->declare_at_ms = relmq__now_ms() + DECLARE_AGAIN_MS;
 	relmq__resize_blocked(r, &err);
 	return false;
@@ -87,6 +92,7 @@ static void replace_missing(relmq__queue_router *r)
 {
 	if (r->layout.count > 1 && !declare(r, r->layout.count))
 		return;
+
 	r->missing = false;
 	r->lost_ms = relmq__now_ms();
 	(void) relmq__fail(&r->loss, RELMQ_EBROKER, 0,
@@ -104,6 +110,7 @@ static void send_marker(relmq__queue_router *r, unsigned partition, int64_t epoc
 	relmq__marker *m = &r->markers[partition];
 	if (m->item.props != NULL || relmq__now_ms() < m->due_ms)
 		return;
+
 	relmq__partition_name(m->queue, r->name, partition);
 	m->header =
 	    (amqp_table_entry_t){ amqp_cstring_bytes(RELMQ__H_MARKER), { AMQP_FIELD_KIND_I64, { .i64 = epoch } } };
@@ -113,6 +120,7 @@ static void send_marker(relmq__queue_router *r, unsigned partition, int64_t epoc
 		._flags = AMQP_BASIC_DELIVERY_MODE_FLAG | AMQP_BASIC_HEADERS_FLAG | AMQP_BASIC_MESSAGE_ID_FLAG |
 		    AMQP_BASIC_PRIORITY_FLAG };
 	m->item = (relmq__item){ .routing_key = amqp_cstring_bytes(m->queue), .props = &m->props };
+
 	if (!relmq__forward_send(r, &m->item))
 		m->item.props = NULL;
 }
@@ -126,11 +134,14 @@ static void follow_refusals(relmq__queue_router *r, relmq__db *db)
 	relmq__partition_set in_use = r->layout.count > 1 ? relmq__partitions_below(r->layout.count) : 0;
 	relmq__partition_set noted = atomic_load(&r->queue->partitioning.refusing);
 	relmq__partition_set now = ((noted & ~r->taking) | relmq__forward_near_limit(r)) & in_use;
+
 	r->taking = 0;
 	atomic_store(&r->queue->partitioning.refusing, now);
+
 	if (now != noted && relmq__now_ms() >= r->note_at_ms &&
 	    relmq__layout_set_refusing(db, r->name, now, &ignored) != RELMQ_OK)
 		r->note_at_ms = relmq__now_ms() + (db->class == RELMQ__DB_PERMANENT ? NOTE_AGAIN_MS : 0);
+
 	for (unsigned i = 0; i < r->layout.count; i++)
 		if ((now & relmq__partition_bit(i)) != 0)
 			send_marker(r, i, RELMQ__PROBE_EPOCH);
@@ -151,11 +162,13 @@ static relmq_code answer(relmq__queue_router *r, relmq__db *db, bool *changed, r
 {
 	int64_t current = r->layout.epoch + 1;
 	relmq__partition_set reached = 0;
+
 	for (unsigned i = 0; i < r->layout.count; i++)
 		reached |= atomic_load(&r->queue->partitioning.all[i].reached) == current ? relmq__partition_bit(i) : 0;
 	reached &= relmq__layout_undrained(&r->layout);
 	if (reached == 0)
 		return RELMQ_OK;
+
 	*changed = true;
 	relmq_code code = relmq__layout_add_drained(db, &r->layout, reached, err);
 	if (code == RELMQ_OK)
@@ -169,8 +182,10 @@ static relmq_code continue_resize(relmq__queue_router *r, relmq__db *db, bool *c
 	for (unsigned i = 0; i < r->layout.count; i++)
 		if ((undrained & relmq__partition_bit(i)) != 0)
 			send_marker(r, i, r->layout.epoch);
+
 	if (undrained != 0 || relmq__now_ms() - r->seen_ms < RELMQ__RESIZE_MS)
 		return answer(r, db, changed, err);
+
 	RELMQ_FAIL_POINT("resize.ending");
 	*changed = true;
 	return relmq__layout_end_resize(db, &r->layout, err);
@@ -181,15 +196,18 @@ relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *ch
 	const relmq__layout *l = &r->layout;
 	if (atomic_load(&r->queue->agreed.paused)) /* nobody would take the markers out of the partitions */
 		return RELMQ_OK;
+
 	if (r->missing)
 		replace_missing(r);
 	if (!relmq__layout_resizes(l))
 		follow_refusals(r, db);
+
 	bool differs = r->agreed != 0 && r->agreed != l->wanted;
 	if (differs && r->was_consumed && (r->agreed == 1 || r->agreed == l->count || declare(r, r->agreed))) {
 		*changed = true;
 		return begin(r, db, err);
 	}
+
 	relmq_code code = relmq__layout_resizes(l) ? continue_resize(r, db, changed, err) : RELMQ_OK;
 	if (code == RELMQ_OK && r->agreed == l->wanted && !r->missing)
 		r->resize_error.code = RELMQ_OK;

@@ -65,6 +65,7 @@ void relmq__breaker_init(relmq__breaker *b, size_t concurrency, int64_t outage_l
 	b->outage_limit_us = outage_limit_ms * 1000;
 	b->recovers = true;
 	b->succeeded_us = b->failed_again_us = b->resumed_us = RELMQ__NEVER;
+
 	b->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
 	b->gate.answered_us = b->gate.failed_probe_us = RELMQ__NEVER;
 	forget_failures(b);
@@ -112,12 +113,15 @@ bool relmq__breaker_begin(
     relmq__breaker *b, const relmq__failure_history *history, int64_t now_us, relmq__call_start *start)
 {
 	(void) pthread_mutex_lock(&b->lock);
+
 	relmq__gate g = gate_of(b);
 	bool begins = relmq__gate_opens_us(&g, history) <= now_us;
+
 	if (begins)
 		*start = (relmq__call_start){ ++b->begun, now_us, b->succeeded_us, !relmq__gate_passes(&g, history) };
 	if (begins && start->is_probe)
 		b->probe = start->number;
+
 	(void) pthread_mutex_unlock(&b->lock);
 	return begins;
 }
@@ -138,6 +142,7 @@ static void shrink(relmq__breaker *b, const relmq__ended_call *call)
 {
 	if (b->concurrency == 0 || call->start.number <= b->shrunk_at)
 		return;
+
 	double open = call->others < OPEN_CALLS_MIN ? OPEN_CALLS_MIN : (double) call->others + 1;
 	double half = (b->window < open ? b->window : open) / 2;
 	b->window = half > 1 ? half : 1;
@@ -166,10 +171,12 @@ static void note_last_call(relmq__breaker *b, const relmq__ended_call *call, boo
 {
 	int64_t began_us = call->start.began_us;
 	bool accepts = call->end == RELMQ__CALL_SUCCEEDED;
+
 	if (accepts)
 		b->recovering = had_failed ? RECOVERING : b->recovering - (b->recovering > 0);
 	if (began_us < b->failed_again_us)
 		return;
+
 	b->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
 	b->gate.answered_us = later(b->gate.answered_us, began_us);
 	if (began_us >= b->succeeded_us)
@@ -181,10 +188,12 @@ static void note_last_call(relmq__breaker *b, const relmq__ended_call *call, boo
 static void note_answer(relmq__breaker *b, const relmq__ended_call *call)
 {
 	bool stays_paused = b->gate.paused && call->start.is_probe && ++b->probes_answered < b->probes_needed;
+
 	forget_failures(b);
 	b->gate.paused = stays_paused;
 	b->probes_needed = call->start.is_probe ? b->probes_needed : 0;
 	b->answers += call->messages;
+
 	if (call->end == RELMQ__CALL_SUCCEEDED) {
 		b->health.successes++;
 		forget_refusals(b);
@@ -204,14 +213,18 @@ static void delay_probes(relmq__breaker *b, const relmq__ended_call *call, bool 
 {
 	relmq__gate *g = &b->gate;
 	int64_t pause_us = PROBE_PAUSE_US;
+
 	b->health.failures++;
 	unsigned in_a_row = call->end == RELMQ__CALL_LOST ? 1 : b->health.failures; /* one exit loses many calls */
+
 	for (unsigned i = 0; i < in_a_row && pause_us < PROBE_PAUSE_MAX_US; i++)
 		pause_us *= 2;
 	pause_us = relmq__earlier(pause_us, PROBE_PAUSE_MAX_US);
 	pause_us -= (int64_t) (relmq__hash(&now_us, sizeof(now_us)) % (uint64_t) (pause_us / 5));
+
 	g->probe_at_us = now_us + (call->pause_us > 0 ? call->pause_us : pause_us);
 	g->waiting_probe_at_us = later(g->waiting_probe_at_us, g->probe_at_us);
+
 	if (call->end == RELMQ__CALL_TIMED_OUT && call->start.is_probe && !is_first)
 		g->waiting_probe_at_us = later(g->probe_at_us,
 		    now_us +
@@ -222,26 +235,31 @@ static void delay_probes(relmq__breaker *b, const relmq__ended_call *call, bool 
 static void note_failure(relmq__breaker *b, const relmq__ended_call *call, bool is_first, int64_t now_us)
 {
 	const struct kind *kind = &kinds[call->end];
+
 	if (call->start.began_us >= b->succeeded_us)
 		b->succeeded_us = RELMQ__NEVER;
 	if (call->start.began_us >= b->gate.answered_us)
 		b->gate.answered_us = RELMQ__NEVER;
 	if (call->start.is_probe)
 		b->gate.failed_probe_us = call->start.began_us;
+
 	b->answers /= 2;
 	b->health.failed_us = now_us;
 	b->health.reached_us = kind->reaches ? now_us : b->health.reached_us;
 	delay_probes(b, call, is_first, now_us);
+
 	if (!is_first && !call->start.is_probe)
 		b->failed_again_us = later(b->failed_again_us, call->start.began_us);
 	if (!is_first)
 		return;
+
 	count_first_failure(&b->health, now_us);
 	if (!b->gate.paused && kind->overloads && b->health.first_failures > 1) {
 		b->probes_needed =
 		    b->probes_needed == 0 ? 1 : (unsigned) relmq__earlier(2L * b->probes_needed, PROBES_MAX);
 		b->probes_answered = 0;
 	}
+
 	b->gate.paused = kind->overloads && (b->gate.paused || b->health.first_failures > 1);
 	if (kind->overloads && (b->gate.paused || call->others > 0))
 		shrink(b, call);
@@ -252,6 +270,7 @@ static bool note_refusal(relmq__breaker *b, uint64_t id_hash, bool is_first, int
 {
 	relmq__service_health *h = &b->health;
 	unsigned at = 0;
+
 	while (at < h->refused && b->refused_ids[at] != id_hash)
 		at++;
 	if (at == h->refused && at < RELMQ__SEVERAL) {
@@ -259,6 +278,7 @@ static bool note_refusal(relmq__breaker *b, uint64_t id_hash, bool is_first, int
 		b->refused_us = now_us;
 		h->new_refusals += is_first;
 	}
+
 	int64_t limit_us = RELMQ_FAIL_NUMBER("breaker.refusal_ms", REFUSAL_LIMIT_MS) * INT64_C(1000);
 	return h->refused < RELMQ__SEVERAL && b->shared_refusals + h->new_refusals < RELMQ__SEVERAL &&
 	    now_us - b->refused_us >= relmq__earlier(limit_us, b->outage_limit_us);
@@ -278,12 +298,15 @@ static relmq__cost blame(
 	bool is_first = !history->has_failed;
 	bool is_strike = kind->reaches && !is_first && call->start.succeeded_us > history->judged_us;
 	bool is_lone = kind->refuses && note_refusal(b, call->id_hash, history->failing_us == 0, now_us);
+
 	history->waits = history->has_failed = true;
 	history->strikes += is_strike;
 	history->judged_us = is_first || is_strike ? now_us : history->judged_us;
+
 	if (!kind->reaches)
 		return RELMQ__COSTS_NOTHING;
 	history->failing_us = history->failing_us != 0 ? history->failing_us : now_us;
+
 	if (history->strikes >= STRIKES)
 		return RELMQ__COSTS_VERDICT;
 	if (is_lone) /* without a strike, the client's token may have expired */
@@ -296,19 +319,23 @@ static relmq__judgement judge_failure(
 {
 	relmq__judgement j = { .cost = RELMQ__COSTS_NOTHING };
 	bool was_new = !history->waits;
+
 	note_failure(b, call, !history->has_failed, now_us);
 	if (call->end != RELMQ__CALL_LOST)
 		j.cost = blame(b, call, history, now_us);
 	j.exceeds_limit = exceeds_limit(b, history, now_us);
+
 	j.probe_at_us = b->gate.waiting_probe_at_us;
 	j.fails_again = b->health.failures > 1;
 	j.defers_earlier = was_new && call->start.is_probe && b->gate.paused;
 	j.refuses_client =
 	    kinds[call->end].denies && (!kinds[call->end].reaches || b->health.refused == RELMQ__SEVERAL);
+
 	if (j.defers_earlier) {
 		b->gate.defer_before_us = call->start.began_us;
 		b->probes_needed = 1;
 	}
+
 	if (j.cost == RELMQ__COSTS_NOTHING)
 		j.pause_ms =
 		    call->pause_us > 0 ? call->pause_us / 1000 : (int64_t) MESSAGE_PAUSE_MS << history->strikes;
@@ -329,15 +356,18 @@ relmq__judgement relmq__breaker_end(
 {
 	relmq__judgement j = { .cost = RELMQ__COSTS_VERDICT };
 	(void) pthread_mutex_lock(&b->lock);
+
 	b->probe = b->probe == call->start.number ? 0 : b->probe;
 	if (call->end < RELMQ__CALL_BAD_MESSAGE) {
 		note_last_call(b, call, history->has_failed);
 		note_answer(b, call);
 	}
+
 	if (call->end > RELMQ__CALL_BAD_MESSAGE)
 		j = judge_failure(b, call, history, now_us);
 	else
 		*history = (relmq__failure_history){ 0 };
+
 	atomic_store(&b->allowed, (size_t) b->window);
 	(void) pthread_mutex_unlock(&b->lock);
 	return j;
@@ -383,10 +413,12 @@ void relmq__breaker_resume(relmq__breaker *b, int64_t at_us)
 {
 	(void) pthread_mutex_lock(&b->lock);
 	b->resumed_us = at_us;
+
 	if (b->health.failed_us <= at_us) {
 		forget_failures(b);
 		forget_refusals(b);
 		b->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
 	}
+
 	(void) pthread_mutex_unlock(&b->lock);
 }

@@ -25,9 +25,11 @@ void relmq__call_rate_init(relmq__call_rate *r, int64_t thousandths)
 	memset(r, 0, sizeof(*r));
 	if (thousandths == 0)
 		return;
+
 	int64_t burst = thousandths / 1000 > BURSTS ? thousandths / 1000 / BURSTS : 1;
 	int64_t spaced = thousandths - (burst - 1) * 1000, margin_us = CATCH_UP_US + DELAY_US;
 	int64_t whole_us = INT64_C(1000) * SECOND_US + margin_us * relmq__earlier(thousandths, 1000);
+
 	r->burst = (size_t) burst;
 	r->gap_us = (whole_us + spaced - 1) / spaced;
 }
@@ -39,8 +41,10 @@ relmq__permit relmq__call_rate_plan(
 {
 	int64_t gap_us = r->gap_us * (int64_t) shares;
 	relmq__permit p = { .was_us = next_us };
+
 	if (next_us > now_us + gap_us * (int64_t) r->burst + SECOND_US)
 		next_us = now_us;
+
 	if (next_us > now_us)
 		p.wait_ms = (next_us - now_us + 999) / 1000;
 	else
@@ -53,14 +57,17 @@ static relmq_code plan_by_row(const relmq__call_rate *r, relmq__db *db, const ch
     relmq__permit *out, bool *found, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
+
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SELECT COALESCE(next_call_us, 0), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) FROM relmq_layout"
 	    " WHERE queue = %s:bytes",
 	    queue);
+
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 	*found = row != NULL;
 	if (row != NULL)
 		*out = relmq__call_rate_plan(r, 1, calls, strtoll(row[0], NULL, 10), strtoll(row[1], NULL, 10));
+
 	mysql_free_result(rows);
 	return code;
 }
@@ -72,10 +79,12 @@ static relmq_code ask_row(
 	bool found = false;
 	uint64_t moved = 0;
 	relmq_code code = plan_by_row(r, db, queue, calls, out, &found, err);
+
 	if (found && out->wait_ms == 0) {
 		code = relmq__queue_move_next_call(db, queue, out->was_us, out->next_us, &moved, err);
 		out->wait_ms = moved == 0; /* another worker moved the time first: ask again in 1 ms */
 	}
+
 	out->in_row = found && code == RELMQ_OK;
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }
@@ -98,12 +107,14 @@ relmq_code relmq__call_rate_ask(
     relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err)
 {
 	*out = (relmq__permit){ 0 };
+
 	if (relmq__now_ms() >= atomic_load(&r->alone_until_ms)) {
 		relmq_code code = ask_row(r, db, queue, calls, out, err);
 		if (code != RELMQ_OK)
 			return code;
 		atomic_store(&r->alone_until_ms, out->in_row ? 0 : relmq__now_ms() + ALONE_MS);
 	}
+
 	if (!out->in_row)
 		*out = ask_alone(r, calls);
 	if (out->wait_ms > 0)

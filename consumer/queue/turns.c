@@ -45,8 +45,10 @@ uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *
 	uint64_t turn = 0;
 	if (atomic_load(&t->span) == 0)
 		return 0;
+
 	int64_t end_ms = relmq__now_ms() + WAIT_MS;
 	relmq__loop_wait(WAIT_MS + POLL_MS);
+
 	lock_turns();
 	while (t->count < t->span && relmq__now_ms() < relmq__earlier(held_until_ms, end_ms) && !atomic_load(draining))
 		wait_a_little();
@@ -54,6 +56,7 @@ uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *
 		turn = ++newest_turn;
 		held_until_ms = relmq__now_ms() + hold_ms;
 	}
+
 	(void) pthread_mutex_unlock(&lock);
 	relmq__loop_resume();
 	return turn;
@@ -76,6 +79,7 @@ void relmq__turns_give_back(relmq__turns *t, uint64_t turn, bool deadlock, const
 {
 	if (turn == 0 && !deadlock && atomic_load(&t->span) == 0)
 		return;
+
 	lock_turns();
 	count_transaction(t, deadlock);
 	bool tell = t->span == SPAN_MAX && !t->logged;
@@ -84,6 +88,7 @@ void relmq__turns_give_back(relmq__turns *t, uint64_t turn, bool deadlock, const
 		held_until_ms = 0;
 	(void) pthread_cond_broadcast(&given_back);
 	(void) pthread_mutex_unlock(&lock);
+
 	if (tell)
 		LOG_INFO("worker",
 		    "queue %s: its transactions deadlock again and again, so the workers take turns; to run them side by side,"

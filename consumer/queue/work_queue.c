@@ -61,12 +61,15 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 	q->concurrency = relmq__handler_is_external(q->handler) ? (size_t) q->settings->concurrency : 0;
 	relmq__work_queue_size_batches(q, s);
 	q->prefetch = prefetch_for(q, s);
+
 	atomic_store(&q->agreed.prefetch, q->prefetch);
 	atomic_store(&q->agreed.holds_keys, q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);
 	atomic_store(&q->partitioning.in_use, q->settings->partitions > 1);
+
 	relmq__breaker_init(&q->breaker, q->concurrency, q->settings->outage_limit_ms);
 	(void) pthread_mutex_init(&q->foreign.lock, NULL);
 	relmq__call_rate_init(&q->rate, q->settings->rate);
+
 	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->failure_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->parking_log, RELMQ_LOG_WARN, "failure publisher");
@@ -81,6 +84,7 @@ void relmq__work_queue_end(relmq__work_queue *q)
 	relmq__breaker_free(&q->breaker);
 	(void) pthread_mutex_destroy(&q->foreign.lock);
 	relmq__buf_free(&q->foreign.names);
+
 	relmq__repeats_end(&q->retry_log);
 	relmq__repeats_end(&q->failure_log);
 	relmq__repeats_end(&q->parking_log);
@@ -133,6 +137,7 @@ static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_de
 	bool has_tiers = !q->without_broker && q->dlx->retry != RELMQ__RETRY_NATIVE;
 	bool keeps_row = d->row.key_batch != NULL && (!has_tiers || d->history.failing_us != 0);
 	bool was_retried_in_list = d->reason[0] != '\0' && !d->history.has_failed;
+
 	if (keeps_row && !is_in_list_of_key(d))
 		return RELMQ__WAITS_IN_OWN_LIST;
 	if (d->row.key_batch != NULL && was_retried_in_list)
@@ -149,11 +154,14 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	d->queue_index = q->index;
 	d->queue = q->settings->queue;
 	d->consumer = q->consumer;
+
 	d->saga.role = relmq__participant_role(d);
 	relmq__identity_give_key(&q->key_from, d);
+
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;
 	d->worker.isolated = d->worker.isolated || (d->history.strikes > 0 && !relmq__handler_is_external(q->handler));
+
 	d->key.on_retry = retry_place(q, d);
 	d->key.one_per_batch =
 	    q->concurrency > 0 || (d->key.on_retry == RELMQ__WAITS_WITH_KEY && relmq__handler_is_external(q->handler));
@@ -163,6 +171,7 @@ int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_deliv
 {
 	if (d->verdict == RELMQ_REJECT || q->dlx->tier_count == 0 || (int64_t) d->attempt >= q->settings->max_attempts)
 		return 0;
+
 	/* A retry tier has a fixed delay, but a row in message_deferred can wait for any time that the handler asks
 	 * for. */
 	bool held = d->key.on_retry != RELMQ__WAITS_IN_BROKER;
@@ -177,6 +186,7 @@ int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d)
 	int64_t until_ms = relmq__now_ms() + d->handler.pause_ms, known_ms = atomic_load(&q->paused_until_ms);
 	while (known_ms < until_ms && !atomic_compare_exchange_weak(&q->paused_until_ms, &known_ms, until_ms))
 		continue;
+
 	relmq__duration_text(d->handler.pause_ms, pause);
 	LOG_ABOUT(d->msg, d->queue,
 	    relmq__repeats_log(&q->pause_log, "queue %s: the handler of message %s pauses the queue for %s%s%s",

@@ -19,6 +19,7 @@ void relmq__pressure_set(relmq__pressure *p, bool on, int64_t now_ms)
 		p->credit_ms = 0;
 		p->since_ms = now_ms;
 	}
+
 	p->at_ms = now_ms;
 	p->on = on;
 }

@@ -12,6 +12,7 @@ void relmq__last_effect_note(relmq__last_effect *l, const relmq_delivery *d)
 	size_t name_len = strlen(d->consumer);
 	if (id.len == 0 || id.len > sizeof(l->newest.id) || name_len >= sizeof(l->newest.consumer))
 		return;
+
 	(void) pthread_mutex_lock(&l->lock);
 	memcpy(l->newest.consumer, d->consumer, name_len + 1);
 	memcpy(l->newest.id, id.bytes, id.len);
@@ -56,15 +57,19 @@ relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, r
     int64_t retention_ms, relmq_error *err)
 {
 	int64_t began_ms = relmq__now_ms(), last_beat_us = h->beat_us;
+
 	(void) pthread_mutex_lock(&l->lock);
 	relmq__unverified_effects asked = l->unverified;
 	(void) pthread_mutex_unlock(&l->lock);
+
 	bool lacks = false;
 	for (const relmq__effect *e = asked.items; h->beats > 0 && !lacks && e < asked.items + asked.count; e++)
 		lacks = (retention_ms == 0 || began_ms - e->at_ms < retention_ms / 2) && is_missing(db, e);
+
 	relmq_code code = relmq__heartbeat_write(h, db, interval_ms, lacks, err);
 	if (code != RELMQ_OK || h->beat_us == last_beat_us)
 		return code;
+
 	(void) pthread_mutex_lock(&l->lock);
 	l->unverified.count -= asked.count;
 	memmove(l->unverified.items, l->unverified.items + asked.count, l->unverified.count * sizeof(relmq__effect));

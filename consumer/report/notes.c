@@ -15,11 +15,13 @@ void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 {
 	if (!up)
 		relmq__last_effect_session_ended(relmq__tally_last_effect(r->tally));
+
 	(void) pthread_mutex_lock(&r->notes_lock);
 	r->workers_down += up ? -1 : 1;
 	if (r->workers_down == 0)
 		r->refusal[0] = '\0';
 	(void) pthread_mutex_unlock(&r->notes_lock);
+
 	bool may_open = r->workers_down == 0 && atomic_exchange(&r->awaits_workers, false);
 	if (may_open || (up && relmq__last_effect_is_unverified(relmq__tally_last_effect(r->tally))))
 		report_now(r);
@@ -69,11 +71,13 @@ void relmq__reporter_subscribed(relmq__reporter *r, size_t queue, bool subscribe
 void relmq__reporter_partitions(relmq__reporter *r, size_t queue, const relmq__report_partitions *now, unsigned highest)
 {
 	relmq__report_partitions *was = &r->queues[queue].partitions;
+
 	(void) pthread_mutex_lock(&r->notes_lock);
 	bool news = now->wanted != was->wanted || now->routes != was->routes || now->subscribed != was->subscribed ||
 	    now->active != was->active;
 	*was = *now;
 	(void) pthread_mutex_unlock(&r->notes_lock);
+
 	if (atomic_exchange(&r->queues[queue].highest, highest) != highest || news)
 		report_now(r);
 }
@@ -104,6 +108,7 @@ bool relmq__reporter_is_awaited(const relmq__reporter *r)
 relmq__report_sessions relmq__reporter_sessions(relmq__reporter *r)
 {
 	relmq__report_sessions sessions = { 0 };
+
 	(void) pthread_mutex_lock(&r->notes_lock);
 	if (r->refusal[0] != '\0')
 		sessions.lacking = atomic_load(&r->workers_down);
@@ -113,6 +118,7 @@ relmq__report_sessions relmq__reporter_sessions(relmq__reporter *r)
 	if (relmq__now_ms() - r->denied_ms < RELMQ__ASK_BROKER_AGAIN_MS)
 		memcpy(sessions.broker_denial, r->broker_denial, sizeof(sessions.broker_denial));
 	(void) pthread_mutex_unlock(&r->notes_lock);
+
 	return sessions;
 }
 
@@ -120,17 +126,21 @@ void relmq__reporter_gather(relmq__reporter *r)
 {
 	int64_t step = relmq__now_ms() / r->step_ms;
 	relmq__report_sessions sessions = relmq__reporter_sessions(r);
+
 	for (size_t i = 0; i < r->queue_count; i++) {
 		relmq__reported_queue *q = &r->queues[i];
 		for (int64_t s = step; s > r->step && s > step - RELMQ__REPORT_STEPS; s--)
 			q->totals_at[s % RELMQ__REPORT_STEPS] = q->report.total;
+
 		relmq__tally_read(r->tally, i, &q->report);
 		q->report.sessions = sessions;
+
 		(void) pthread_mutex_lock(&r->notes_lock);
 		q->report.partitions = q->partitions;
 		q->report.wants = q->wants;
 		q->report.unacked = q->unacked;
 		(void) pthread_mutex_unlock(&r->notes_lock);
+
 		bool router_waits = q->report.partitions.trouble[0] != '\0' && q->report.wants.unacked_count > 0;
 		q->progress.has_work = q->report.longest_ms > 0 || router_waits;
 		q->report.recent = q->report.total;

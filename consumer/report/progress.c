@@ -31,8 +31,10 @@ static relmq_code write_clock(relmq__progress_clock *p, relmq__db *db, const cha
 	relmq_code code = RELMQ_OK;
 	uint64_t finished = r->total.done + r->total.parked + r->total.duplicates;
 	int64_t now_ms = relmq__now_ms();
+
 	if (p->idle_since_ms == 0 || !r->subscribed || last_ready(r) > 0 || sees_work(p, r))
 		p->idle_since_ms = now_ms;
+
 	if (finished != p->finished)
 		code = relmq__queue_finished(db, queue, err);
 	else if (sees_work(p, r))
@@ -41,6 +43,7 @@ static relmq_code write_clock(relmq__progress_clock *p, relmq__db *db, const cha
 		p->idle_since_ms = now_ms;
 		*idle = queue;
 	}
+
 	if (code == RELMQ_OK) {
 		p->finished_ms = finished != p->finished ? now_ms : p->finished_ms;
 		p->finished = finished;
@@ -66,6 +69,7 @@ static relmq_code write_counts(relmq__reporter *r, relmq__db *db, relmq_error *e
 		if (ready > 0)
 			code = only_outage(db, relmq__queues_counted(db, &q->name, 1, ready, -1, err));
 	}
+
 	return code == RELMQ_OK ? only_outage(db, relmq__queues_counted(db, r->names, r->queue_count, 0, -1, err))
 	                        : code;
 }
@@ -79,6 +83,7 @@ relmq_code relmq__reporter_write_clocks(relmq__reporter *r, relmq__db *db, int64
 		code =
 		    only_outage(db, write_clock(&q->progress, db, q->name, &q->report, lifetime_ms, &r->names[i], err));
 	}
+
 	if (code == RELMQ_OK)
 		code = only_outage(db, relmq__queues_idle(db, r->names, r->queue_count, err));
 	return code == RELMQ_OK ? write_counts(r, db, err) : code;

@@ -16,8 +16,10 @@ static int64_t ask_ready(relmq__conn *conn, const char *queue, int64_t if_missin
 	relmq__queue_info info;
 	if (conn->state == NULL)
 		return -1;
+
 	if (relmq__queue_inspect(conn, queue, &info, &err) == RELMQ_OK)
 		return info.ready > 0 || info.consumers > 0 ? (int64_t) info.ready : -1;
+
 	if (!relmq__queue_is_away(&err) && err.native != AMQP_ACCESS_REFUSED)
 		relmq__conn_close(conn, false);
 	return err.native == AMQP_NOT_FOUND ? if_missing : -1;
@@ -43,6 +45,7 @@ static int64_t count_rows(relmq__reporter *r, const relmq__reported_queue *q)
 	int64_t rows = -1;
 	if (r->db.mysql == NULL)
 		return -1;
+
 	relmq_code code = relmq__db_number(&r->db, -1, &rows, &ignored,
 	    "SELECT IF(%d OR EXISTS (SELECT 1 FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6)"
 	    " AND consumer = %s:bytes"
@@ -85,11 +88,13 @@ void relmq__reporter_count_ready(relmq__reporter *r)
 {
 	relmq_error ignored; /* the receiver logs an outage */
 	bool subscribed = false;
+
 	r->ready_at_ms = relmq__now_ms() + r->ready_every_ms;
 	for (size_t i = 0; i < r->queue_count; i++)
 		subscribed = subscribed || r->queues[i].report.subscribed;
 	if (subscribed && !r->without_broker)
 		(void) !relmq__conn_open(&r->conn, &r->servers.rabbitmq, "relmq-consumer reporter", &ignored);
+
 	int64_t end_ms = relmq__now_ms() + RELMQ__REPORTER_BROKER_MS;
 	if (r->without_broker)
 		sift_due(r);
@@ -97,5 +102,6 @@ void relmq__reporter_count_ready(relmq__reporter *r)
 		add_ready(&r->queues[i].report, count_queue(r, &r->queues[i], end_ms));
 		r->queues[i].progress.counted = true;
 	}
+
 	relmq__conn_close(&r->conn, true);
 }

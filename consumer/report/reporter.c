@@ -27,12 +27,15 @@ static int64_t report(relmq__reporter *r, int64_t *all_at_ms)
 	bool counts = relmq__now_ms() >= r->ready_at_ms;
 	r->only_shared = !atomic_exchange(&r->has_news, false) && !counts && !atomic_load(&r->is_awaited) &&
 	    r->db.mysql != NULL && relmq__now_ms() < *all_at_ms && shares_partitions(r);
+
 	relmq__reporter_gather(r);
 	if (counts)
 		relmq__reporter_count_ready(r);
+
 	atomic_store(&r->asked_ms, relmq__now_ms());
 	int64_t wait_ms = relmq__reporter_store(r), now_ms = relmq__now_ms();
 	atomic_store(&r->asked_ms, 0);
+
 	*all_at_ms = relmq__earlier(now_ms + wait_ms, r->only_shared ? *all_at_ms : INT64_MAX);
 	r->only_shared = false;
 	return relmq__earlier(*all_at_ms - now_ms, shares_partitions(r) ? SHARING_MS : INT64_MAX);
@@ -42,23 +45,29 @@ static void *reporter_main(void *arg)
 {
 	int64_t all_at_ms = 0;
 	relmq__reporter *r = arg;
+
 	r->ready_at_ms = relmq__now_ms() + r->ready_every_ms;
 	relmq__queue_wait(r->wake, (int) r->interval_ms);
+
 	while (!atomic_load(&r->stop)) {
 		(void) pthread_mutex_lock(&r->turn);
 		int64_t wait_ms = report(r, &all_at_ms);
 		(void) pthread_mutex_unlock(&r->turn);
+
 		wait_ms = relmq__earlier(wait_ms, r->ready_at_ms - relmq__now_ms());
 		if (atomic_load(&r->is_awaited))
 			wait_ms = relmq__earlier(wait_ms, RELMQ__IDLE_REPORT_MS);
 		relmq__queue_wait(r->wake, wait_ms > 0 ? (int) wait_ms : 0);
 	}
+
 	(void) pthread_mutex_lock(&r->turn);
 	atomic_store(&r->wants_session, false);
 	relmq__reporter_store_last(r);
 	(void) pthread_mutex_unlock(&r->turn);
+
 	relmq__db_close(&r->db);
 	mysql_thread_end();
+
 	atomic_store(&r->has_ended, true);
 	relmq__queue_wake(r->ended);
 	relmq__reporter_release(r);
@@ -71,9 +80,11 @@ relmq__reporter *relmq__reporter_new(
 	relmq__reporter *r = calloc(1, sizeof(*r) + queues * sizeof(r->queues[0]));
 	if (r == NULL)
 		return NULL;
+
 	(void) pthread_mutex_init(&r->log_lock, NULL);
 	(void) pthread_mutex_init(&r->notes_lock, NULL);
 	(void) pthread_mutex_init(&r->turn, NULL);
+
 	r->owners = 1;
 	r->workers_down = (int) workers;
 	r->queue_count = queues;
@@ -82,6 +93,7 @@ relmq__reporter *relmq__reporter_new(
 	r->retention_ms = settings->consumer.inbox_retention_ms;
 	r->step_ms = settings->alerts.window_ms / RELMQ__REPORT_STEPS;
 	r->ready_every_ms = settings->alerts.growing_interval_ms;
+
 	r->tally = relmq__tally_new(stats, queues, workers, settings->alerts.growing_interval_ms);
 	r->wake = relmq__queue_new(1);
 	r->ended = relmq__queue_new(1);
@@ -92,6 +104,7 @@ relmq__reporter *relmq__reporter_new(
 		relmq__reporter_release(r);
 		return NULL;
 	}
+
 	relmq__rabbitmq_settings *broker = &r->servers.rabbitmq;
 	broker->connect_timeout_ms = relmq__earlier(broker->connect_timeout_ms, RELMQ__REPORTER_BROKER_MS);
 	broker->send_timeout_ms = relmq__earlier(broker->send_timeout_ms, RELMQ__REPORTER_BROKER_MS);
@@ -103,21 +116,26 @@ void relmq__reporter_name_queue(relmq__reporter *r, size_t queue, const relmq__c
 	enum { DEFAULT_TIMEOUT_MS = 30000 };
 	char host[RELMQ__REPORT_NAME_SIZE] = "";
 	relmq__reported_queue *q = &r->queues[queue];
+
 	q->name = r->rows[queue].queue;
 	relmq__report_copy_text(r->rows[queue].queue, sizeof(r->rows[queue].queue), settings->queue);
 	(void) snprintf(q->inbox, sizeof(q->inbox), "%s", settings->name);
 	q->partitions.wanted = settings->partitions;
+
 	(void) gethostname(host, sizeof(host) - 1);
 	relmq__report_copy_text(q->report.host, sizeof(q->report.host), host);
+
 	/* At its default, handler_timeout is no promise that a `sql` or C handler returns. */
 	bool is_bounded = relmq__handler_kind_is_external(settings->handler.kind) ||
 	    (settings->handler.kind != RELMQ__HANDLER_SAGA && settings->handler_timeout_ms != DEFAULT_TIMEOUT_MS);
 	q->report.timeout_ms = is_bounded ? settings->handler_timeout_ms : 0;
 	q->report.rate = settings->rate;
+
 	q->report.lists_bindings = true;
 	for (size_t i = 0; i < settings->binding_count && i < RELMQ__BINDINGS_MAX; i++)
 		q->report.bindings[q->report.binding_count++] =
 		    relmq__binding_checksum(settings->bindings[i].exchange, settings->bindings[i].routing_key);
+
 	relmq__settings_fingerprint(settings, q->report.config);
 	q->report.pid = getpid();
 	q->report.started_at_ms = relmq__now_ms();
@@ -160,12 +178,15 @@ void relmq__reporter_await(relmq__reporter *r)
 	int64_t end_ms = relmq__now_ms() + left;
 	if (!r->started)
 		return;
+
 	for (; left > 0 && !atomic_load(&r->has_ended); left = end_ms - relmq__now_ms())
 		relmq__queue_wait(r->ended, (int) left);
+
 	if (atomic_load(&r->has_ended)) {
 		(void) pthread_join(r->thread, NULL);
 		return;
 	}
+
 	(void) pthread_mutex_lock(&r->log_lock);
 	r->abandoned = true;
 	(void) pthread_mutex_unlock(&r->log_lock);
@@ -176,13 +197,16 @@ void relmq__reporter_release(relmq__reporter *r)
 {
 	if (r == NULL || atomic_fetch_sub(&r->owners, 1) > 1)
 		return;
+
 	relmq__tally_free(r->tally);
 	relmq__queue_free(r->wake);
 	relmq__queue_free(r->ended);
 	relmq__settings_free(&r->servers);
+
 	(void) pthread_mutex_destroy(&r->log_lock);
 	(void) pthread_mutex_destroy(&r->notes_lock);
 	(void) pthread_mutex_destroy(&r->turn);
+
 	free(r->rows);
 	free(r->names);
 	free(r);

@@ -17,6 +17,7 @@ void relmq__totals_read(const relmq__totals *s, unsigned workers_up, bool broker
 		out->retried_by_tier[i] = atomic_load(&s->retried_by_tier[i]);
 	out->workers_up = workers_up;
 	out->broker_up = broker_up;
+
 	relmq__histogram_read(&s->handler, &out->handler);
 	relmq__histogram_read(&s->latency, &out->latency);
 	relmq__histogram_read(&s->due_latency, &out->due_latency);
@@ -41,6 +42,7 @@ static uint64_t per(uint64_t sum, uint64_t count)
 void relmq__totals_json(relmq__buf *out, const relmq_consumer_stats *before, const relmq_consumer_stats *now)
 {
 	const relmq_histogram *h = &now->handler, *was = &before->handler;
+
 	relmq__json_object(out, NULL);
 #define X(name) relmq__json_uint(out, #name, now->name);
 	RELMQ__CONSUMER_COUNTERS(X)

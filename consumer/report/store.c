@@ -33,8 +33,10 @@ static void get_dated(void *arg, size_t index, relmq__report *out)
 	const relmq__reporter *r = arg;
 	int64_t *const times[] = { &out->unacked.at_ms, &out->overtaken.at_ms, &out->failure.at_ms,
 		&out->uncertain.at_ms, &out->reuse.at_ms, &out->ended.at_ms };
+
 	memcpy(out, &r->queues[index].report, sizeof(*out));
 	out->started_at_ms += r->ahead_ms;
+
 	if (out->backlog_until_ms != 0)
 		out->backlog_until_ms += r->ahead_ms + LIFETIME_INTERVALS * r->interval_ms + HANDOVER_MS;
 	for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
@@ -61,6 +63,7 @@ static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime
 	for (size_t i = 0; i < r->queue_count; i++)
 		r->rows[i].is_due = !r->only_shared || atomic_load(&r->queues[i].highest) > 0 ||
 		    r->queues[i].report.partitions.wanted > 1;
+
 	relmq_code code = read_clock(r, db, err);
 	if (code == RELMQ_OK)
 		code = relmq__reports_write(db, &rows, lifetime_ms, err);
@@ -92,6 +95,7 @@ static relmq_code take_running_lock(relmq__db *db, relmq_error *err)
 	for (int i = 0; i < RELMQ__RUNNING_LOCKS; i++)
 		relmq__buf_addf(&sql, " WHEN GET_LOCK(" RELMQ__RUNNING_LOCK ", 0) THEN 0", i);
 	relmq__buf_adds(&sql, " END");
+
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -102,9 +106,11 @@ static relmq_code take_running_lock(relmq__db *db, relmq_error *err)
 static relmq_code follow_idle_lock(relmq__reporter *r, relmq_error *err)
 {
 	int64_t holder = 0;
+
 	relmq_code code =
 	    r->is_new_session && relmq__db_locks_show_liveness(&r->db) ? take_running_lock(&r->db, err) : RELMQ_OK;
 	r->is_new_session = false;
+
 	if (code == RELMQ_OK)
 		code = relmq__db_number(&r->db, 0, &holder, err, "SELECT IS_USED_LOCK(" RELMQ__IDLE_LOCK ")");
 	atomic_store(&r->is_awaited, holder != 0);
@@ -116,11 +122,13 @@ static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, 
 {
 	relmq_code code = relmq__last_effect_beat(
 	    relmq__tally_last_effect(r->tally), &r->heartbeat, db, stops ? 0 : r->interval_ms, r->retention_ms, err);
+
 	(void) pthread_mutex_lock(&r->log_lock);
 	if (r->heartbeat.went_back && !r->abandoned)
 		LOG_WARN("reporter", RELMQ__WENT_BACK);
 	(void) pthread_mutex_unlock(&r->log_lock);
 	r->heartbeat.went_back = false;
+
 	return code == RELMQ_OK ? relmq__reporter_write_clocks(r, db, lifetime_of(r), err) : code;
 }
 
@@ -128,6 +136,7 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 {
 	relmq_error err;
 	int64_t soon_ms = relmq__earlier(r->interval_ms, RECONNECT_MS);
+
 	if (relmq__reporter_sessions(r).lacking > 0)
 		relmq__db_close(&r->db);
 	if (r->db.mysql == NULL && atomic_load(&r->workers_down) > 0) {
@@ -136,6 +145,7 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 		atomic_store(&r->wants_session, true);
 		return soon_ms;
 	}
+
 	relmq_code code = open_session(r, &err);
 	atomic_store(&r->wants_session, code != RELMQ_OK);
 	if (code == RELMQ_OK && !r->without_broker)
@@ -146,12 +156,14 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 		code = write_progress(r, &r->db, false, &err);
 	if (code == RELMQ_OK)
 		code = relmq__report_purge(&r->db, &err);
+
 	if (code == RELMQ_OK) {
 		r->logged = false;
 		bool asks =
 		    r->heartbeat.beats > 0 && relmq__last_effect_is_unverified(relmq__tally_last_effect(r->tally));
 		return asks || r->heartbeat.undecided ? soon_ms : r->interval_ms;
 	}
+
 	relmq__db_close(&r->db);
 	atomic_store(&r->is_awaited, false);
 	if (r->db.class == RELMQ__DB_RECONNECT || r->db.class == RELMQ__DB_FAIL_OVER)
@@ -166,6 +178,7 @@ void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
 	relmq_error err;
 	if (!atomic_load(&r->wants_session) || db->mysql == NULL || pthread_mutex_trylock(&r->turn) != 0)
 		return;
+
 	if (atomic_exchange(&r->wants_session, false) &&
 	    (write_rows(r, db, lifetime_of(r), &err) != RELMQ_OK || write_progress(r, db, false, &err) != RELMQ_OK) &&
 	    db->class == RELMQ__DB_PERMANENT)
@@ -179,6 +192,7 @@ static bool open_last_session(relmq__reporter *r)
 {
 	relmq_error ignored;
 	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(RELMQ__REPORTER_STOP_MS);
+
 	while (open_session(r, &ignored) != RELMQ_OK) {
 		if (!relmq__db_too_many_sessions(&ignored) || relmq__now_ms() >= end_ms)
 			return false;
@@ -193,6 +207,7 @@ void relmq__reporter_store_last(relmq__reporter *r)
 {
 	relmq_error ignored;
 	bool has_counts = false;
+
 	relmq__reporter_gather(r);
 	for (size_t i = 0; i < r->queue_count; i++) {
 		const relmq__report_counts *c = &r->queues[i].report.total;
@@ -201,8 +216,10 @@ void relmq__reporter_store_last(relmq__reporter *r)
 		r->queues[i].progress.has_work =
 		    c->done + c->parked + c->duplicates == 0 && relmq__tally_had_work(r->tally, i);
 	}
+
 	if (!r->has_rows && (!has_counts || r->logged))
 		return;
+
 	if (open_last_session(r) && relmq__db_begin(&r->db, &ignored) == RELMQ_OK &&
 	    relmq__db_finish(&r->db, write_rows(r, &r->db, 0, &ignored), &ignored) == RELMQ_OK)
 		(void) !relmq__report_retire(&r->db, r->id, &ignored);

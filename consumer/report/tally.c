@@ -65,13 +65,16 @@ relmq__tally *relmq__tally_new(relmq__totals *stats, size_t queues, size_t worke
 	relmq__tally *t = calloc(1, sizeof(*t) + workers * sizeof(t->workers[0]));
 	if (t == NULL)
 		return NULL;
+
 	(void) pthread_mutex_init(&t->queues_lock, NULL);
 	(void) pthread_mutex_init(&t->last_effect.lock, NULL);
 	t->stats = stats;
 	t->queue_count = queues;
 	t->burst_ms = burst_ms;
+
 	t->queues = calloc(queues, sizeof(*t->queues));
 	bool ok = t->queues != NULL;
+
 	while (ok && t->worker_count < workers) {
 		worker_tally *w = &t->workers[t->worker_count++];
 		(void) pthread_mutex_init(&w->lock, NULL);
@@ -79,6 +82,7 @@ relmq__tally *relmq__tally_new(relmq__totals *stats, size_t queues, size_t worke
 		w->by_queue = calloc(queues, sizeof(*w->by_queue));
 		ok = w->by_queue != NULL;
 	}
+
 	if (ok)
 		return t;
 	relmq__tally_free(t);
@@ -89,10 +93,12 @@ void relmq__tally_free(relmq__tally *t)
 {
 	if (t == NULL)
 		return;
+
 	for (size_t i = 0; i < t->worker_count; i++) {
 		(void) pthread_mutex_destroy(&t->workers[i].lock);
 		free(t->workers[i].by_queue);
 	}
+
 	(void) pthread_mutex_destroy(&t->queues_lock);
 	(void) pthread_mutex_destroy(&t->last_effect.lock);
 	free(t->queues);
@@ -114,6 +120,7 @@ void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d, bool may_repea
 	relmq__report_incident now = { .at_ms = relmq__now_ms() };
 	if (t == NULL)
 		return;
+
 	relmq__report_copy_text(now.msg_id, sizeof(now.msg_id), relmq_delivery_id(d));
 	(void) pthread_mutex_lock(&t->queues_lock);
 	t->queues[d->queue_index].ended = now;
@@ -131,9 +138,11 @@ static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery 
 	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
 	if (created_us <= 0 || d->attempt > 1 || ahead_us == 0)
 		return;
+
 	int64_t now_us = relmq__now_us() + ahead_us, due_us = relmq__msg_header_int(d->msg, "x-relmq-due-us", 0);
 	int64_t resumed_us = relmq__earlier(atomic_load(&q->resumed_us), now_us);
 	due_us = resumed_us > due_us ? resumed_us : due_us;
+
 	if (relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) == 0) {
 		int64_t late_us = now_us - (due_us > created_us ? due_us : created_us);
 		relmq__histogram_add(&q->latency, late_us, 1);
@@ -155,6 +164,7 @@ static void note_reason(relmq__tally *t, relmq__report_failure *last, const relm
 static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
 {
 	note_reason(t, &q->failure, d, d->reason);
+
 	if (d->verdict == RELMQ_RETRY) {
 		q->retried++;
 		t->stats->retried++;
@@ -183,6 +193,7 @@ static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d
 		    " the message is dropped as a duplicate; send it with an id of its own",
 		    d->queue, relmq_delivery_id(d), (unsigned long long) d->inbox.known_hash,
 		    (unsigned long long) d->inbox.payload_hash);
+
 	q->ids_reused++;
 	t->stats->ids_reused++;
 	note_incident(t, &q->reuse, d);
@@ -191,6 +202,7 @@ static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 {
 	queue_tally *q = &t->queues[d->queue_index];
+
 	if (reuses_id(d))
 		count_reuse(t, q, d);
 	if (d->broker.overtaken && d->state != RELMQ__DELIVERY_DUPLICATE && d->state != RELMQ__DELIVERY_DROPPED)
@@ -198,6 +210,7 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 	if (d->handler.caveat != NULL &&
 	    (d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE))
 		note_reason(t, &q->uncertain, d, d->handler.caveat);
+
 	if (d->state == RELMQ__DELIVERY_COMMITTED) {
 		q->done++;
 		q->keyless += d->key.unordered;
@@ -210,6 +223,7 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 	} else if (d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) {
 		count_failure(t, q, d);
 	}
+
 	if (d->state == RELMQ__DELIVERY_DEFERRED && d->row.key_batch == NULL)
 		t->stats->deferred++;
 }
@@ -226,10 +240,12 @@ static void note_oldest(oldest *o, const relmq_delivery *d, uint64_t turn)
 	const char *id = relmq_delivery_id(d);
 	bool same =
 	    o->turn == turn - 1 && o->tag == d->broker.tag && o->attempt == d->attempt && strcmp(o->id, id) == 0;
+
 	o->turn = turn;
 	o->taken_ms = 0;
 	if (same)
 		return;
+
 	size_t n = strnlen(id, sizeof(o->id) - 1);
 	memcpy(o->id, id, n);
 	o->id[n] = '\0';
@@ -242,8 +258,10 @@ void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery 
 {
 	worker_tally *w = &t->workers[worker];
 	size_t found = 0;
+
 	(void) pthread_mutex_lock(&w->lock);
 	w->turn++;
+
 	for (const relmq_delivery *d = first; d != NULL && found < t->queue_count; d = TAILQ_NEXT(d, link)) {
 		oldest *o = &w->by_queue[d->queue_index];
 		if (o->turn != w->turn)
@@ -253,6 +271,7 @@ void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery 
 		o->taken_ms = d->worker.taken_ms;
 		found++;
 	}
+
 	(void) pthread_mutex_unlock(&w->lock);
 }
 
@@ -295,9 +314,11 @@ void relmq__tally_rate(relmq__tally *t, unsigned worker, size_t queue, int64_t w
 {
 	queue_tally *q = &t->queues[queue];
 	worker_tally *w = &t->workers[worker];
+
 	(void) pthread_mutex_lock(&w->lock);
 	w->by_queue[queue].since_ms += wait_ms;
 	(void) pthread_mutex_unlock(&w->lock);
+
 	(void) pthread_mutex_lock(&t->queues_lock);
 	relmq__pressure_set(&q->for_rate, wait_ms > 0 || (q->rate_refused && has_backlog), relmq__now_ms());
 	q->rate_refused = wait_ms > 0;
@@ -365,26 +386,31 @@ static bool read_workers(relmq__tally *t, size_t queue, relmq__report *out, bool
 	bool has_deliveries = false, any = false;
 	out->longest_ms = 0;
 	out->longest_id[0] = '\0';
+
 	for (worker_tally *w = t->workers; w < t->workers + t->worker_count; w++) {
 		const oldest *o = &w->by_queue[queue];
+
 		(void) pthread_mutex_lock(&w->lock);
 		int64_t now_ms = relmq__now_ms(), behind_ms = relmq__pressure_ms(&w->behind, now_ms);
 		workers += w->ordinary;
 		has_deliveries = has_deliveries || (w->ordinary && o->turn == w->turn);
 		*lags = *lags || (o->turn == w->turn && behind_ms >= t->burst_ms);
 		any = any || o->turn == w->turn;
+
 		if (o->turn == w->turn && now_ms - o->since_ms > out->longest_ms) {
 			out->longest_ms = now_ms - o->since_ms;
 			relmq__report_copy_text(out->longest_id, sizeof(out->longest_id), o->id);
 		}
 		if (o->turn == w->turn && o->taken_ms != 0 && now_ms - o->taken_ms >= BACKLOG_MS)
 			atomic_store(&t->queues[queue].backlog_at_ms, now_ms);
+
 		(void) pthread_mutex_unlock(&w->lock);
 		if (behind_ms >= t->burst_ms) {
 			behind++;
 			least_ms = relmq__earlier(least_ms, behind_ms);
 		}
 	}
+
 	out->bottleneck = (relmq__report_bottleneck){ RELMQ__CAUSE_NONE };
 	if (has_deliveries && behind * 2 > workers)
 		out->bottleneck = (relmq__report_bottleneck){ RELMQ__CAUSE_WORKERS, least_ms, workers, workers, "" };
@@ -397,6 +423,7 @@ static void read_pause_and_calls(const relmq__tally *t, queue_tally *q, relmq__r
 	int64_t now_ms = relmq__now_ms(), calls_ms = relmq__pressure_ms(&q->waiting, now_ms);
 	int64_t keys_ms = relmq__pressure_ms(&q->too_few_keys, now_ms), prefetch = (int64_t) q->prefetch;
 	int64_t rate_ms = relmq__pressure_ms(&q->for_rate, now_ms);
+
 	if (relmq__pauses_last(&q->pauses, atomic_load(&q->done), now_ms)) {
 		relmq__cause cause = q->pauses.refused ? RELMQ__CAUSE_REFUSAL : RELMQ__CAUSE_PAUSE;
 		*b = (relmq__report_bottleneck){ .cause = cause, .for_ms = now_ms - q->pauses.since_ms };
@@ -441,22 +468,27 @@ relmq__last_effect *relmq__tally_last_effect(relmq__tally *t)
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 {
 	queue_tally *q = &t->queues[queue];
+
 	out->subscribed = atomic_load(&q->subscribed);
 #define X(name) out->total.name = atomic_load(&q->name);
 	RELMQ__REPORT_COUNTERS(X)
 #undef X
 	relmq__histogram_read(&q->latency, &out->total.latency);
+
 	bool lags = false, has_deliveries = read_workers(t, queue, out, &lags);
 	out->backlog_until_ms = atomic_load(&q->backlog_at_ms); /* store.c adds the time that a report is valid */
+
 	(void) pthread_mutex_lock(&t->queues_lock);
 	if (!has_deliveries)
 		relmq__pressure_set(&q->for_rate, false, relmq__now_ms());
+
 	out->overtaken = q->overtaken;
 	out->failure = q->failure;
 	out->uncertain = q->uncertain;
 	out->reuse = q->reuse;
 	out->ended = q->ended;
 	memcpy(out->repeats, q->repeats, sizeof(out->repeats));
+
 	read_pause_and_calls(t, q, &out->bottleneck);
 	lags = lags && out->bottleneck.cause <= RELMQ__CAUSE_WORKERS;
 	out->batch_gain_percent = lags ? relmq__single_runs_gain_percent(&q->single_runs) : 0;

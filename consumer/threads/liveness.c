@@ -33,17 +33,20 @@ bool relmq__liveness_take(relmq__db *db, const char *process, unsigned worker)
 	char prefix[RELMQ__LOCK_NAME_SIZE];
 	relmq_error ignored;
 	int64_t holder = 0, taken = 0;
+
 	relmq__liveness_prefix(prefix, process);
 	if (!relmq__db_locks_show_liveness(db) ||
 	    relmq__db_number(db, 0, &holder, &ignored,
 	        "SELECT IS_USED_LOCK(CONCAT(%s:text, '.%u')), GET_LOCK(CONCAT(%s:text, '#', CONNECTION_ID()), 0)",
 	        prefix, worker, prefix) != RELMQ_OK)
 		return false;
+
 	(void) end_session(db, holder);
 	if (relmq__db_number(db, 0, &taken, &ignored, "SELECT GET_LOCK(CONCAT(%s:text, '.%u'), 1)", prefix, worker) !=
 	        RELMQ_OK ||
 	    taken != 1)
 		return false;
+
 	relmq__buf sql = { 0 };
 	relmq__sql_addf(&sql,
 	    "DO RELEASE_ALL_LOCKS(), GET_LOCK(CONCAT(%s:text, '.%u'), 1),"
@@ -61,6 +64,7 @@ void relmq__liveness_end_silent(relmq__db *db, const char *process, int64_t leas
 {
 	relmq_error ignored;
 	MYSQL_RES *rows = NULL;
+
 	relmq_code code = relmq__db_askf(db, &rows, &ignored,
 	    "SELECT DISTINCT p.id, p.host FROM (SELECT DISTINCT id FROM relmq_consumer WHERE id <> %s:text"
 	    " AND TIMESTAMPDIFF(MICROSECOND, reported_at, NOW(6)) >"
@@ -68,9 +72,11 @@ void relmq__liveness_end_silent(relmq__db *db, const char *process, int64_t leas
 	    " JOIN information_schema.PROCESSLIST p ON p.command = 'Sleep' AND p.time >= %d"
 	    " AND IS_USED_LOCK(CONCAT('" RELMQ__LOCK_PREFIX "', RIGHT(c.id, %d), '#', p.id)) = p.id",
 	    process, SILENT_MS, (long long) lease_ms * 2 / 3, IDLE_S, PROCESS_DIGITS);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		if (end_session(db, strtoll(row[0], NULL, 10)))
 			LOG_INFO("worker", "ended database session %s from %s, whose consumer has stopped reporting",
 			    row[0], row[1] != NULL ? row[1] : "");
+
 	mysql_free_result(rows);
 }

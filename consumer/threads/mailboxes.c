@@ -14,17 +14,21 @@ static bool plan_workers(relmq__mailboxes *m, size_t workers, relmq__work_queue 
 	size_t concurrent = 0;
 	for (size_t i = 0; i < queue_count; i++)
 		concurrent += queues[i].concurrency > 0;
+
 	assert(workers > 0);
 	m->ordinary_count = concurrent > 0 && concurrent == queue_count ? 1 : workers;
 	size_t count = m->ordinary_count + (concurrent < workers ? concurrent : workers);
+
 	m->workers = calloc(count, sizeof(*m->workers));
 	if (m->workers == NULL)
 		return false;
 	m->worker_count = count;
+
 	for (size_t i = 0; i < count; i++) {
 		m->workers[i].index = (unsigned) i;
 		m->workers[i].is_caller = i >= m->ordinary_count;
 	}
+
 	for (size_t i = 0, next = 0; i < queue_count; i++)
 		if (queues[i].concurrency > 0)
 			queues[i].caller = m->ordinary_count + next++ % workers;
@@ -35,19 +39,23 @@ bool relmq__mailboxes_open(
     relmq__mailboxes *m, const relmq__consumer_settings *s, relmq__work_queue *queues, size_t count)
 {
 	size_t prefetch = 0;
+
 	for (size_t i = 0; i < count; i++)
 		prefetch += queues[i].prefetch;
+
 	relmq__bodies_init(&m->bodies, s->memory_bytes, s->spill_directory);
 	m->capacity = prefetch * RELMQ__IN_FLIGHT_FACTOR;
 	m->held_capacity = prefetch;
 	m->to_failure_publisher = relmq__queue_new(m->capacity + m->held_capacity);
 	m->to_scheduler = relmq__queue_new(m->held_capacity);
 	m->to_router = relmq__queue_new(m->capacity);
+
 	if (m->to_receiver == NULL)
 		m->to_receiver = relmq__queue_new(m->capacity);
 	if (m->to_failure_publisher == NULL || m->to_scheduler == NULL || m->to_router == NULL ||
 	    m->to_receiver == NULL || !plan_workers(m, (size_t) s->workers, queues, count))
 		return false;
+
 	for (size_t i = 0; i < m->worker_count; i++) {
 		m->workers[i].in = relmq__queue_new(m->capacity + m->held_capacity);
 		if (m->workers[i].in == NULL)
@@ -60,12 +68,15 @@ void relmq__mailboxes_close(relmq__mailboxes *m)
 {
 	for (relmq_delivery *d; m->to_receiver != NULL && (d = relmq__queue_pop(m->to_receiver)) != NULL;)
 		relmq__mailboxes_free_delivery(m, d);
+
 	relmq__queue_free(m->to_failure_publisher);
 	relmq__queue_free(m->to_scheduler);
 	relmq__queue_free(m->to_router);
+
 	for (size_t i = 0; i < m->worker_count; i++)
 		relmq__queue_free(m->workers[i].in);
 	free(m->workers);
+
 	m->to_failure_publisher = m->to_scheduler = m->to_router = NULL;
 	m->workers = NULL;
 	m->worker_count = 0;
@@ -98,10 +109,12 @@ relmq__worker *relmq__mailboxes_least_busy(relmq__mailboxes *m, const relmq__wor
 {
 	if (q->concurrency > 0)
 		return &m->workers[q->caller];
+
 	size_t count = m->ordinary_count;
 	int64_t now_ms = relmq__now_ms();
 	relmq__worker *best = &m->workers[d->key.hash % count];
 	int64_t least = backlog(best, now_ms);
+
 	for (size_t i = 0; i < count && least > 0; i++) {
 		int64_t its_backlog = backlog(&m->workers[i], now_ms);
 		if (its_backlog >= least)
@@ -160,6 +173,7 @@ bool relmq__mailboxes_load_body(relmq__mailboxes *m, relmq_delivery *d)
 	relmq_error err;
 	if (relmq__bodies_fetch(&m->bodies, d, &err) == RELMQ_OK)
 		return true;
+
 	LOG_ERROR("consumer", "%s; it is asked for again", err.text);
 	relmq__channel_state *c = d->row.key_batch == NULL ? d->broker.channel : &m->main_channel;
 	atomic_store(&c->generation, 0); /* drops the channel's later messages, which would overtake */

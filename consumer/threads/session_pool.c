@@ -62,8 +62,10 @@ bool relmq__session_should_release(relmq__session_slot *slot, relmq__session_poo
 		return false;
 	if (has_work && (now_ms - wanted_ms < IDLE_FIRST_MS || now_ms - slot->opened_ms < TURN_MS))
 		return false;
+
 	if (!atomic_compare_exchange_strong(&pool->wanted_ms, &wanted_ms, 0))
 		return false;
+
 	atomic_store(&pool->released_ms, now_ms);
 	slot->refused_ms = now_ms + HANDOVER_MS;
 	return true;
@@ -76,17 +78,21 @@ void relmq__session_pool_note_outage(relmq__session_pool *pool, relmq__db *db, b
 	relmq_error ignored; /* a lost session fails the next statement too */
 	MYSQL_RES *rows = NULL;
 	int64_t none = 0, until_ms = 1;
+
 	if (was_away)
 		atomic_store(&pool->grace_until_ms, relmq__now_ms() + pool->lease_ms);
 	if (atomic_load(&pool->grace_until_ms) != 0)
 		return;
+
 	MYSQL_ROW row = relmq__db_askf(db, &rows, &ignored, "SHOW GLOBAL STATUS LIKE 'Uptime'") == RELMQ_OK
 	    ? mysql_fetch_row(rows)
 	    : NULL;
+
 	int64_t left_ms =
 	    row != NULL ? relmq__earlier(pool->lease_ms, RECONNECT_MS) - relmq__field_number(row[1]) * 1000 : 0;
 	until_ms = left_ms > 0 ? relmq__now_ms() + left_ms : until_ms;
 	(void) atomic_compare_exchange_strong(&pool->grace_until_ms, &none, until_ms);
+
 	mysql_free_result(rows);
 }
 
@@ -124,12 +130,15 @@ bool relmq__session_pool_at_limit(
 	slot->refused_ms = 0;
 	if (!relmq__db_too_many_sessions(err))
 		return false;
+
 	slot->refused_ms = now_ms;
 	if (has_work)
 		relmq__session_pool_request(pool, now_ms);
 	relmq__reporter_refused(pool->reporter, err);
+
 	if (atomic_load(&pool->workers_up) == 0 && !relmq__session_pool_rotates(pool, now_ms))
 		return false;
+
 	relmq__hosts_return(&db->hosts, atomic_load(&pool->server_at));
 	relmq__contact_made(RELMQ__WITH_DATABASE);
 	log_limit(pool, err, now_ms);
@@ -148,20 +157,24 @@ bool relmq__session_pool_open(
     relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, relmq__outage *outage, bool *waiting)
 {
 	relmq_error err;
+
 	if (db->mysql != NULL && atomic_load(&pool->workers_up) == 0 &&
 	    relmq__session_should_release(slot, pool, true, relmq__now_ms()))
 		relmq__db_close(db);
 	relmq__db_close_if_dropped(db);
 	if (db->mysql != NULL)
 		return true;
+
 	set_waiting(pool, waiting, true);
 	if (relmq__outage_wait_ms(outage) > 0 || relmq__session_wait_ms(slot, pool, true, relmq__now_ms()) > 0)
 		return false;
+
 	if (relmq__db_open(db, pool->mysql, BRIEF_LOCK_WAIT_S, &err) != RELMQ_OK) {
 		if (!relmq__session_pool_at_limit(pool, db, slot, true, &err))
 			relmq__outage_failed(outage, &err);
 		return false;
 	}
+
 	relmq__db_log_less(db);
 	relmq__session_pool_note_outage(pool, db, outage->down);
 	relmq__outage_over(outage);

@@ -19,13 +19,16 @@ static relmq_code say_http(const relmq__handler_settings *h, relmq_delivery *d, 
 	char server[RELMQ__HTTP_SERVER_SIZE];
 	struct curl_slist *lines = NULL;
 	size_t hidden = 0;
+
 	relmq_code code =
 	    h->headers_file[0] != '\0' ? relmq__http_headers_read(&lines, h->headers_file, err) : RELMQ_OK;
 	for (const struct curl_slist *line = lines; line != NULL; line = line->next)
 		hidden++;
+
 	if (code == RELMQ_OK &&
 	    (!relmq__http_server(h->url, server) || !relmq__http_headers_of(&lines, d, h->cloudevents_source)))
 		code = relmq__fail_nomem(err);
+
 	if (code == RELMQ_OK)
 		relmq__trial_say("request: POST to %s, with the path of handler.url", server);
 	for (const struct curl_slist *line = lines; code == RELMQ_OK && line != NULL; line = line->next) {
@@ -35,6 +38,7 @@ static relmq_code say_http(const relmq__handler_settings *h, relmq_delivery *d, 
 			relmq__trial_say("    %s", line->data);
 		hidden -= hidden > 0;
 	}
+
 	relmq__http_headers_wipe(lines);
 	if (code == RELMQ_OK) {
 		(void) putchar('\n');
@@ -47,11 +51,13 @@ static relmq_code say_http(const relmq__handler_settings *h, relmq_delivery *d, 
 static relmq_code say_exec(const relmq__handler_settings *h, const relmq_delivery *d, relmq_error *err)
 {
 	relmq__buf line = { 0 };
+
 	relmq__delivery_json(&line, d);
 	if (!line.failed) {
 		relmq__trial_say("request: one line on the stdin of %s", h->command[0]);
 		relmq__trial_say("    %.*s", (int) line.len - 1, line.data);
 	}
+
 	relmq_code code = line.failed ? relmq__fail_nomem(err) : RELMQ_OK;
 	relmq__buf_free(&line);
 	return code;
@@ -71,12 +77,15 @@ relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *er
 	relmq__calls calls = {
 		.handler = t->queue.handler, .queue = t->queue.settings, .breaker = &breaker, .programs = 1
 	};
+
 	(void) signal(SIGCHLD, SIG_DFL);
 	relmq__breaker_init(&breaker, 1, 0);
 	relmq__calls_init(&calls);
+
 	relmq_code code = relmq__calls_attach(&calls, err);
 	if (code == RELMQ_OK)
 		relmq__calls_add(&calls, d, true);
+
 	while (relmq__calls_busy(&calls)) {
 		struct pollfd fds[RELMQ__WATCHED_MAX];
 		size_t count = 0;
@@ -84,8 +93,10 @@ relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *er
 		int64_t wait_ms = relmq__earlier(relmq__calls_watch(&calls, fds, &count), STEP_MS);
 		(void) poll(fds, count, relmq__calls_busy(&calls) ? (int) wait_ms : 0);
 	}
+
 	if (d->traced.http_status != 0)
 		relmq__trial_say("answer: HTTP %d", d->traced.http_status);
+
 	relmq__calls_free(&calls);
 	relmq__breaker_free(&breaker);
 	return code;

@@ -86,13 +86,16 @@ static relmq_code follow(reach *r, relmq__db *db, relmq_error *err)
 {
 	MYSQL_RES *all[KINDS] = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; i < KINDS && code == RELMQ_OK; i++)
 		code = relmq__db_askf(db, &all[i], err, "%s", definitions_sql[i]);
+
 	for (size_t known = 0; code == RELMQ_OK && known < r->names.count;) {
 		known = r->names.count;
 		for (size_t i = 0; i < KINDS; i++)
 			add_definitions(r, all[i]);
 	}
+
 	for (size_t i = 0; i < KINDS; i++)
 		mysql_free_result(all[i]);
 	return code;
@@ -113,17 +116,21 @@ relmq_code relmq__trial_find_lasting(relmq__db *db, const char *sql, relmq__buf 
 	MYSQL_RES *tables = NULL;
 	if (!relmq__idset_init(&r.names, 0))
 		return relmq__fail_nomem(err);
+
 	add_name(&r, db->settings->database, strlen(db->settings->database));
 	add_names(&r, sql);
 	relmq_code code = follow(&r, db, err);
+
 	if (code == RELMQ_OK)
 		code = relmq__db_askf(db, &tables, err, "%s", tables_sql);
+
 	if (code == RELMQ_OK)
 		name_table(&r, tables, true, why);
 	if (code == RELMQ_OK && r.anything)
 		name_table(&r, tables, false, why);
 	if (r.file && why->len == 0)
 		relmq__buf_adds(why, "may write a file");
+
 	mysql_free_result(tables);
 	relmq__idset_free(&r.names);
 	return why->failed ? relmq__fail_nomem(err) : code;

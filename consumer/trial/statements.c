@@ -18,16 +18,19 @@ static void add_readable(relmq__buf *out, const relmq__buf *literal)
 {
 	static const char text[] = "_utf8mb4";
 	char bytes[VALUE_SHOWN + 4] = "";
+
 	const char *hex = strncmp(literal->data, text, strlen(text)) == 0 ? strstr(literal->data, "X'") : NULL;
 	if (hex == NULL) {
 		relmq__buf_addf(out, "%.*s%s", VALUE_SHOWN, literal->data, literal->len > VALUE_SHOWN ? "..." : "");
 		return;
 	}
+
 	hex += 2;
 	size_t size = strcspn(hex, "'") / 2, n = 0;
 	for (; n < size && n < sizeof(bytes); n++)
 		bytes[n] = (char) strtoul((const char[]){ hex[2 * n], hex[2 * n + 1], '\0' }, NULL, 16);
 	n = relmq__utf8_cut(bytes, n, VALUE_SHOWN);
+
 	relmq__buf_adds(out, "'");
 	for (size_t i = 0; i < n; i++)
 		if (bytes[i] == '\0' || bytes[i] == '\'')
@@ -52,9 +55,11 @@ static void add_missing_header(relmq__buf *out, const char *name, const relmq__m
 	relmq__nearest near = { .word = name };
 	if (relmq__msg_header(m, name) != NULL)
 		return;
+
 	for (int i = 0; i < m->props.headers.num_entries; i++)
 		if (m->props.headers.entries[i].key.len > 0)
 			relmq__nearest_offer(&near, m->props.headers.entries[i].key.bytes);
+
 	relmq__buf_adds(out, "  <- the message has no such header");
 	if (near.best != NULL)
 		relmq__buf_addf(out, "; the nearest is :header.%s", near.best);
@@ -63,15 +68,19 @@ static void add_missing_header(relmq__buf *out, const char *name, const relmq__m
 static void add_value(relmq__buf *out, const relmq__sql_part *p, relmq__sql_source *source)
 {
 	relmq__buf literal = { 0 };
+
 	source->fault = NULL;
 	relmq__sql_value(&literal, p, source);
+
 	relmq__buf_addf(out, "    %.*s %s", (int) p->len, p->text, source->fault != NULL ? source->why : "= ");
 	if (literal.len > 0 && !literal.failed)
 		add_readable(out, &literal);
+
 	if (p->kind == RELMQ__SQL_PAYLOAD_PATH)
 		add_missing_path(out, p, source);
 	else if (p->kind == RELMQ__SQL_HEADER)
 		add_missing_header(out, p->header, source->d->msg);
+
 	relmq__buf_free(&literal);
 }
 
@@ -91,6 +100,7 @@ static bool say_element(const relmq__sql_array *a, const relmq__sql_source *sour
 {
 	bool has_item = relmq__sql_source_has_item(source);
 	bool is_shown = has_item && (source->index < ELEMENTS_SHOWN || source->fault != NULL);
+
 	if (is_shown)
 		relmq__trial_say("  for %.*s[%zu]:", a->len, a->name, source->index);
 	else if (!has_item)
@@ -106,13 +116,16 @@ static void on_rendered(const relmq__sql_statement *s, size_t index, const relmq
 	relmq__sql_source source = *rendered;
 	relmq__buf said = { 0 }, line = { 0 };
 	source.text = source.quoted = source.decompressed = source.paths = (relmq__buf){ 0 };
+
 	if (!s->text.repeats || source.index == 0)
 		say_text(s->text.sql, index);
 	if (s->text.repeats && !say_element(&s->array, &source))
 		return;
+
 	for (const relmq__sql_part *p = s->text.parts; p < s->text.parts + s->text.count; p++) {
 		if (p->kind == RELMQ__SQL_TEXT)
 			continue;
+
 		relmq__buf_reset(&line);
 		add_value(&line, p, &source);
 		if (line.failed || (said.len > 0 && memmem(said.data, said.len, line.data, line.len + 1) != NULL))
@@ -120,6 +133,7 @@ static void on_rendered(const relmq__sql_statement *s, size_t index, const relmq
 		relmq__trial_say("%s", line.data);
 		relmq__buf_add(&said, line.data, line.len + 1);
 	}
+
 	relmq__buf_free(&said);
 	relmq__buf_free(&line);
 	relmq__sql_source_free(&source);
@@ -151,6 +165,7 @@ relmq_code relmq__trial_check_statements(relmq__trial *t, relmq_delivery *d, boo
 	const relmq__sql_set *set = relmq__handler_sql_choose(t->queue.handler, d);
 	relmq__buf why = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	*lasts = false;
 	for (size_t i = 0; set != NULL && i < set->count && code == RELMQ_OK; i++) {
 		relmq__buf_reset(&why);
@@ -159,6 +174,7 @@ relmq_code relmq__trial_check_statements(relmq__trial *t, relmq_delivery *d, boo
 			relmq__trial_say("note: statement %zu %s, which no rollback undoes", i + 1, why.data);
 		*lasts = *lasts || why.len > 0;
 	}
+
 	relmq__buf_free(&why);
 	return code;
 }

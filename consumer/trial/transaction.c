@@ -28,6 +28,7 @@ relmq_code relmq__trial_begin(relmq__trial *t, relmq_error *err)
 {
 	t->is_restored = false;
 	prepare_for_emits(t);
+
 	(void) snprintf(t->xid, sizeof(t->xid), "relmq try %llu", (unsigned long long) relmq__random_below(INT64_MAX));
 	relmq_code code = relmq__db_runf(&t->db, NULL, err, "XA START %s:text", t->xid);
 	if (code == RELMQ_EDB && err->native == ER_NOT_SUPPORTED_YET) { /* Galera has no XA */
@@ -61,6 +62,7 @@ static void say_emit(MYSQL_ROW row, const unsigned long *lengths)
 	enum { ID, EXCHANGE, ROUTING_KEY, KEY, TYPE, DELAY_MS, HEADERS, SIZE, PAYLOAD };
 	char delay[RELMQ__DURATION_SIZE];
 	relmq__buf line = { 0 };
+
 	if (lengths[EXCHANGE] > 0)
 		relmq__buf_addf(&line, "exchange %s, routing key %s", row[EXCHANGE], row[ROUTING_KEY]);
 	else
@@ -69,14 +71,17 @@ static void say_emit(MYSQL_ROW row, const unsigned long *lengths)
 		relmq__buf_addf(&line, ", key %s", row[KEY]);
 	if (lengths[TYPE] > 0)
 		relmq__buf_addf(&line, ", type %s", row[TYPE]);
+
 	if (row[DELAY_MS] != NULL && row[DELAY_MS][0] != '-') {
 		relmq__duration_text(strtoll(row[DELAY_MS], NULL, 10), delay);
 		relmq__buf_addf(&line, ", due in %s", delay);
 	}
+
 	relmq__trial_say("emits message %s for %s", row[ID], line.failed ? "?" : line.data);
 	if (row[HEADERS] != NULL)
 		relmq__trial_say("    headers %s", row[HEADERS]);
 	relmq__trial_say_body(row[PAYLOAD], lengths[PAYLOAD], strtoull(row[SIZE], NULL, 10));
+
 	relmq__buf_free(&line);
 }
 
@@ -88,17 +93,20 @@ relmq_code relmq__trial_say_emits(relmq__trial *t, relmq_error *err)
 		    "note: emits are not shown, because the account may not read message_outbox or set timestamp");
 		return RELMQ_OK;
 	}
+
 	relmq_code code = relmq__db_askf(&t->db, &res, err,
 	    "SELECT msg_id, exchange, routing_key, business_key, type,"
 	    " TIMESTAMPDIFF(MICROSECOND, NOW(6), next_retry_at) DIV 1000, headers, OCTET_LENGTH(payload),"
 	    " LEFT(payload, %d) FROM message_outbox WHERE id > %lld AND updated_at = NOW(6) ORDER BY id LIMIT %d",
 	    EMIT_BYTES, (long long) t->last_row, EMITS_SHOWN + 1);
+
 	MYSQL_ROW row;
 	for (int i = 0; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; i++)
 		if (i < EMITS_SHOWN)
 			say_emit(row, mysql_fetch_lengths(res));
 		else
 			relmq__trial_say("emits further messages");
+
 	mysql_free_result(res);
 	return code;
 }
@@ -109,12 +117,14 @@ void relmq__trial_roll_back(relmq__trial *t)
 	relmq_error ignored;
 	bool is_open = t->db.mysql != NULL;
 	bool lasts = t->is_restored ? t->lasts : has_lasting_changes(&t->db);
+
 	if (is_open && t->xid[0] != '\0') {
 		(void) !relmq__db_runf(&t->db, NULL, &ignored, "XA END %s:text", t->xid);
 		(void) !relmq__db_runf(&t->db, NULL, &ignored, "XA ROLLBACK %s:text", t->xid);
 	} else if (is_open) {
 		(void) relmq__db_give_up(&t->db, RELMQ_OK);
 	}
+
 	relmq__db_close(&t->db);
 	relmq__trial_say("rolled back%s", lasts ? ", but the changes to a table without transactions stay" : "");
 }
