@@ -69,18 +69,21 @@ static void describe(relmq__buf *out, const relmq__action *a)
 	const char *noun = a->kind <= RELMQ__ACT_DROP ? "parked messages"
 	    : relmq__action_is_on_waiting(a->kind)    ? "waiting messages"
 	                                              : "rows";
+
 	if (relmq__action_is_on_queue(a->kind))
 		relmq__buf_adds(out, "all consumers of the queue");
 	else if (a->kind > RELMQ__ACT_SKIP)
 		relmq__buf_addf(out, "saga %s", a->saga_id != NULL ? a->saga_id : "");
 	else
 		relmq__buf_addf(out, "%s %s", a->item_count > 0 ? "chosen" : "all", noun);
+
 	if (a->item_count == 0) {
 		relmq__buf_adds(out, a->group != 0 ? " with one reason" : "");
 		add_name(out, "that contain", a->search != NULL && a->search[0] != '\0' ? a->search : NULL);
 		add_name(out, "for exchange", a->exchange);
 		add_name(out, "with routing key", a->routing_key);
 	}
+
 	add_name(out, "to exchange", a->to_exchange);
 	add_name(out, "to routing key", a->to_routing_key);
 	if (a->rate > 0)
@@ -103,14 +106,17 @@ relmq_code relmq__action_begin(relmq__catalog *c, const relmq__settings *s, cons
 	*id = 0;
 	if (run == NULL)
 		return relmq__fail_nomem(err);
+
 	describe(&run->what, a);
 	run->catalog = c;
 	run->record = (relmq__record){ &run->db, a, target_of(a).subject, run->what.data, .required = true };
 	run->record.total = a->seal != NULL ? strtoull(a->seal, NULL, 10) : 0;
+
 	relmq_code code = relmq__db_open_any(&run->db, &s->mysql, LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK && !relmq__record_begin(&run->record))
 		code = relmq__record_check(&run->record, err);
 	*id = run->record.id;
+
 	if (code == RELMQ_OK && !run->record.repeated)
 		*out = run;
 	else
@@ -125,12 +131,14 @@ static relmq_code wait_for_turn(relmq__action_run *run, relmq_error *err)
 	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("action.turn_ms", TURN_MS);
 	bool mine = relmq__action_is_on_queue(run->record.action->kind);
 	relmq_code code = RELMQ_OK;
+
 	while (code == RELMQ_OK && !mine && relmq__now_ms() < end_ms && !relmq__catalog_is_stopped(run->catalog)) {
 		relmq__record_tick(&run->record);
 		code = relmq__record_check(&run->record, err);
 		if (code == RELMQ_OK)
 			code = relmq__subject_lock(&run->db, run->record.subject, 1, &mine, err);
 	}
+
 	if (code != RELMQ_OK || mine)
 		return code;
 	return relmq__fail(
@@ -142,15 +150,18 @@ static void end_record(relmq__action_run *run, relmq_code code, const relmq_erro
 	relmq__record *r = &run->record;
 	char left[120] = "";
 	bool all = code == RELMQ_OK && r->done >= r->total;
+
 	if (!all)
 		(void) snprintf(left, sizeof(left), "%llu were left out: they had gone, or another program had them",
 		    (unsigned long long) (r->total - r->done));
+
 	if (!all && relmq__catalog_is_stopped(run->catalog))
 		relmq__record_end(r, RELMQ__ACTION_RUNNING, "relmq serve was stopped");
 	else if (code != RELMQ_OK)
 		relmq__record_end(r, RELMQ__ACTION_FAILED, err->text);
 	else
 		relmq__record_end(r, RELMQ__ACTION_DONE, left);
+
 	if (r->failure.code != RELMQ_OK)
 		LOG_WARN("serve", "action %llu ended after %llu message(s), and its record is not complete: %s",
 		    (unsigned long long) r->id, (unsigned long long) r->done, r->failure.text);
@@ -161,11 +172,13 @@ void relmq__action_finish(relmq__action_run *run)
 	relmq__record *r = &run->record;
 	relmq__selection selection = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code = wait_for_turn(run, &err);
 	if (code == RELMQ_OK)
 		code = choose(run->catalog, &run->db, r->action, NULL, &selection, &err);
 	if (code == RELMQ_OK)
 		code = target_of(r->action).act(run->catalog, r, &selection, &err);
+
 	end_record(run, code, &err);
 	relmq__selection_free(&selection);
 	free_run(run);

@@ -33,6 +33,7 @@ static void read_page(const relmq__finder *f, relmq__seen_action *a, relmq__wher
 	    " WHERE action_id = %llu AND id > %lld ORDER BY id LIMIT %lld",
 	    of_sagas ? "(SELECT state FROM message_saga s WHERE s.id = t.msg_id AND s.name = t.subject)" : "NULL",
 	    (unsigned long long) a->id, (long long) a->since.read_to, limit);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && asked < PAGE_ROWS && (row = mysql_fetch_row(rows)) != NULL;) {
 		a->since.read_to = relmq__field_number(row[ROW]);
 		a->since.succeeded += relmq__field_number(row[SAGA_STATE]) > RELMQ__SAGA_STUCK;
@@ -42,10 +43,12 @@ static void read_page(const relmq__finder *f, relmq__seen_action *a, relmq__wher
 				.id = row[ID], .id_len = mysql_fetch_lengths(rows)[ID], .queue = row[SUBJECT]
 			};
 	}
+
 	if (code == RELMQ_OK)
 		code = relmq__where_find(f, page, asked, a->kind >= RELMQ__ACT_RETRY && !of_sagas, &ignored);
 	for (size_t i = 0; code == RELMQ_OK && i < asked; i++)
 		count_message(a, &page[i]);
+
 	if (code != RELMQ_OK || (long long) mysql_num_rows(rows) < limit)
 		a->since.read_to = -1;
 	mysql_free_result(rows);
@@ -58,6 +61,7 @@ void relmq__actions_read_results(relmq__db *db, const relmq__settings *s, relmq_
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BUDGET_MS);
 	if (relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(BUDGET_MS), &ignored) != RELMQ_OK)
 		return;
+
 	relmq__finder finder;
 	relmq__where *page = calloc(PAGE_ROWS, sizeof(*page));
 	for (bool more = relmq__finder_open(&finder, db, s, &ignored) == RELMQ_OK && page != NULL; more;) {
@@ -69,6 +73,7 @@ void relmq__actions_read_results(relmq__db *db, const relmq__settings *s, relmq_
 			more = true;
 		}
 	}
+
 	free(page);
 	relmq__finder_free(&finder);
 	(void) !relmq__inspect_limit(db, 0, &ignored);

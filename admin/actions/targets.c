@@ -37,10 +37,12 @@ static bool offer_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 	char line[700];
 	relmq__outbox_effect effect = a->item_count > 0 ? relmq__outbox_effect_on_named(c->db, a->kind, row)
 	                                                : relmq__outbox_effect_on(a->kind, row[RELMQ__CHANGE_STATUS]);
+
 	bool direct = lengths[RELMQ__CHANGE_EXCHANGE] == 0;
 	(void) snprintf(line, sizeof(line), "row %s for %s%.255s%s %.255s: %s", row[RELMQ__CHANGE_ID],
 	    direct ? "queue" : "exchange ", row[RELMQ__CHANGE_EXCHANGE], direct ? "" : ", routing key",
 	    row[RELMQ__CHANGE_ROUTING_KEY], effect.text);
+
 	bool stays = a->kind == RELMQ__ACT_REDIRECT &&
 	    (a->to_exchange == NULL || strcmp(a->to_exchange, row[RELMQ__CHANGE_EXCHANGE]) == 0) &&
 	    (a->to_routing_key == NULL || strcmp(a->to_routing_key, row[RELMQ__CHANGE_ROUTING_KEY]) == 0);
@@ -49,6 +51,7 @@ static bool offer_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 		(void) relmq__selection_offer(c->selection,
 		    (relmq__chosen){ .handle = strtoull(row[RELMQ__CHANGE_ID], NULL, 10) }, row[RELMQ__CHANGE_MSG_ID],
 		    line);
+
 	const char *warning = relmq__outbox_drop_warning(c->settings, &c->bindings, a, row);
 	if (warning != NULL)
 		warn(c->selection, warning);
@@ -61,14 +64,17 @@ static relmq_code offer_named(relmq__db *db, const relmq__action *a, target_sear
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
+
 	relmq__buf_adds(
 	    &sql, "SELECT " RELMQ__CHANGE_COLUMNS " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE o.id IN (");
 	for (size_t i = 0; i < a->item_count; i++)
 		relmq__buf_addf(&sql, "%s%llu", i > 0 ? "," : "", (unsigned long long) a->items[i]);
 	relmq__buf_adds(&sql, ") ORDER BY o.id");
+
 	relmq_code code = relmq__db_ask(db, &sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
 		(void) offer_row(c, row, mysql_fetch_lengths(res));
+
 	mysql_free_result(res);
 	relmq__buf_free(&sql);
 	return code;
@@ -81,12 +87,15 @@ static const char *mistake_in(const relmq__action *a)
 	const char *exchange = a->to_exchange, *key = a->to_routing_key;
 	if (a->kind == RELMQ__ACT_SKIP && a->item_count == 0 && a->routing_key == NULL)
 		return "choose the rows to be skipped, or their destination";
+
 	if (a->kind != RELMQ__ACT_REDIRECT)
 		return NULL;
+
 	if (a->item_count == 0 && a->exchange == NULL && a->routing_key == NULL)
 		return "choose the rows to be redirected, or their old destination";
 	if ((exchange == NULL && key == NULL) || (key != NULL && key[0] == '\0'))
 		return "name the new queue, exchange or routing key";
+
 	bool too_long =
 	    (exchange != NULL && strlen(exchange) > NAME_BYTES_MAX) || (key != NULL && strlen(key) > NAME_BYTES_MAX);
 	return too_long ? "an exchange or a routing key has at most 255 bytes" : NULL;
@@ -99,12 +108,14 @@ relmq_code relmq__choose_rows(
 	target_search c = { selection, db, relmq__catalog_settings(catalog), .action = a };
 	if (mistake_in(a) != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", mistake_in(a));
+
 	relmq_code code =
 	    a->kind == RELMQ__ACT_REDIRECT ? relmq__bindings_read(db, c.settings, &c.bindings, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		code = a->item_count > 0 ? offer_named(db, a, &c, err)
 		                         : relmq__outbox_each_to_change(db, a->kind, filter, offer_row, &c, err);
 	relmq__bindings_free(&c.bindings);
+
 	if (code == RELMQ_OK && c.there_already && selection->found.count == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the rows have that destination already: name another one");
 	if (a->kind == RELMQ__ACT_SKIP)
@@ -119,8 +130,10 @@ relmq_code relmq__act_on_rows(relmq__catalog *c, relmq__record *r, const relmq__
 	for (size_t at = 0; at < selection->found.count && code == RELMQ_OK && !relmq__catalog_is_stopped(c);) {
 		uint64_t ids[RELMQ__CHANGE_ROWS];
 		size_t n = 0;
+
 		while (n < RELMQ__CHANGE_ROWS && at < selection->found.count)
 			ids[n++] = rows[at++].handle;
+
 		code = relmq__outbox_change(r, ids, n, err);
 	}
 	return code;
@@ -135,6 +148,7 @@ static void offer_waiter(void *arg, const relmq__waiter *w)
 	bool chosen = c->action->item_count == 0;
 	for (size_t i = 0; i < c->action->item_count; i++)
 		chosen = chosen || c->action->items[i] == w->name.handle;
+
 	const char *refusal = relmq__waiter_refusal(w, c->action->kind);
 	if (chosen && refusal != NULL && c->selection->preview != NULL &&
 	    (c->action->item_count > 0 || w->name.handle == 0))
@@ -142,6 +156,7 @@ static void offer_waiter(void *arg, const relmq__waiter *w)
 		    "Message %.100s %s%.100s.", w->id, refusal, w->holder);
 	if (!chosen || refusal != NULL)
 		return;
+
 	(void) snprintf(line, sizeof(line), "%s%s%.255s%s%.300s", relmq__deferred_state_names[w->state],
 	    w->key_len > 0 ? ", key " : "", w->key, w->reason[0] != '\0' ? ": " : "", w->reason);
 	(void) relmq__selection_offer(c->selection, w->name, w->id, line);
@@ -165,6 +180,7 @@ relmq_code relmq__choose_waiting(
 	relmq__waiting_queue q;
 	const relmq__waiting_filter filter = { .search = a->search != NULL && a->search[0] != '\0' ? a->search : NULL,
 		.only_first = a->kind == RELMQ__ACT_RETRY_NOW && a->item_count == 0 };
+
 	relmq_code code = find_queue(catalog, db, a, &finder, &q, err);
 	if (code == RELMQ_OK)
 		code =
@@ -202,6 +218,7 @@ static relmq_code read_saga(relmq__db *db, const relmq__action *a, relmq__sagas 
 	    relmq__sagas_with_id(db, a->saga_id != NULL ? a->saga_id : "", a->saga != NULL ? a->saga : "", found, err);
 	if (code == RELMQ_OK && found->count > 0 && relmq__saga_order_applies(&order, found->items[0].state))
 		return RELMQ_OK;
+
 	if (code == RELMQ_OK && found->count == 0)
 		(void) relmq__fail(err, RELMQ_EINVAL, 0, "there is no such saga");
 	else if (code == RELMQ_OK)
@@ -216,6 +233,7 @@ relmq_code relmq__choose_saga(
 	char line[512];
 	relmq__sagas found = { 0 };
 	(void) c;
+
 	relmq_code code = read_saga(db, a, &found, err);
 	if (code == RELMQ_OK) {
 		const relmq__seen_saga *s = &found.items[0];
@@ -223,6 +241,7 @@ relmq_code relmq__choose_saga(
 		    s->reason[0] != '\0' ? ": " : "", s->reason);
 		(void) relmq__selection_offer(selection, (relmq__chosen){ .handle = handle_of(s) }, s->id, line);
 	}
+
 	if (a->kind == RELMQ__ACT_SAGA_SKIP)
 		warn(selection,
 		    "The step is not undone. Wait until the saga has moved on, and then undo by hand what is left.");
@@ -236,10 +255,12 @@ relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__
 	relmq__sagas found = { 0 };
 	relmq__saga_change change = { 0 };
 	(void) c;
+
 	relmq_code code = read_saga(r->db, r->action, &found, err);
 	if (code == RELMQ_OK && handle_of(&found.items[0]) == chosen->handle)
 		code = relmq__sagas_act(r, &found.items[0], true, &change, err);
 	relmq__sagas_free(&found);
+
 	if (code == RELMQ_OK && !change.changed)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing was done: the saga has moved on; look again");
 	return code;
@@ -265,15 +286,18 @@ relmq_code relmq__choose_queue(
 	char line[600] = "is not paused by hand";
 	relmq__queue_row row;
 	(void) c;
+
 	relmq_code code = relmq__pause_read(db, a->queue != NULL ? a->queue : "", &row, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	const relmq__hand_pause *p = &row.pause;
 	if (p->since_us != 0)
 		(void) snprintf(
 		    line, sizeof(line), "was paused by %s%s%s", p->who, p->why[0] != '\0' ? ": " : "", p->why);
 	if ((p->since_us != 0) == (a->kind == RELMQ__ACT_PAUSE))
 		return relmq__fail(err, RELMQ_EINVAL, 0, "there is nothing to do: the queue %.200s", line);
+
 	uint64_t handle = (uint64_t) (p->since_us != 0 ? p->since_us : p->resumed_us) | RELMQ__NO_ROW;
 	(void) relmq__selection_offer(selection, (relmq__chosen){ .handle = handle }, row.queue, line);
 	if (a->kind == RELMQ__ACT_PAUSE)

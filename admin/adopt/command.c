@@ -56,8 +56,10 @@ static void end_adoption(relmq__adoption *a)
 		relmq__adopt_stop_reading(a);
 	if (concerns_triggers(a))
 		relmq__adopt_undo(a);
+
 	if (!a->gone)
 		relmq__adopt_await_outbox(a);
+
 	relmq__adopt_say(a, "%s is %s", a->name,
 	    a->gone ? "gone, and relmq has forgotten its adoption" : "not adopted: its new rows are the old relay's");
 }
@@ -66,6 +68,7 @@ static void undo(relmq__adoption *a)
 {
 	const char *unfinished = relmq__adopt_unfinished(a);
 	bool staging = a->triggers[RELMQ__STAGE] != NULL, sending = a->triggers[RELMQ__SEND] != NULL;
+
 	/* An undo of an unfinished adoption would release the staged messages, which would overtake the old rows. */
 	if (staging && ((!sending && relmq__adopt_can_finish(a)) || has(a, "--print")))
 		relmq__adopt_refuse(a, "first finish the adoption of %s: `%s`", a->name, unfinished);
@@ -73,6 +76,7 @@ static void undo(relmq__adoption *a)
 		relmq__adopt_refuse(a, "%s has no trigger of relmq that this account can see", a->name);
 	if (!relmq__adopt_ok(a))
 		return;
+
 	if (has(a, "--print")) {
 		relmq__adopt_print_sql(a);
 	} else if (has(a, "--yes")) {
@@ -97,6 +101,7 @@ static void adopt(relmq__adoption *a)
 		    *unfinished != '\0' ? "`" : "");
 	if (!relmq__adopt_ok(a))
 		return;
+
 	if (has(a, "--print")) {
 		relmq__adopt_print_sql(a);
 	} else if (has(a, "--yes")) {
@@ -120,9 +125,11 @@ static void read_state(relmq__adoption *a)
 	relmq__adopt_read_table(a, a->args->operands[0]);
 	relmq__adopt_read_triggers(a, a->table_name, a->triggers);
 	relmq__adopt_find_renamed(a);
+
 	a->is_read = relmq__adopt_is_read(a);
 	a->has_record = relmq__adopt_count_if_allowed(
 	                    a, relmq__adopt_text(a, "FROM message_check WHERE name = %s:text", a->tag)) > 0;
+
 	if (a->gone && !(has(a, "--undo") && (a->is_read || a->has_record || a->renamed != NULL)))
 		relmq__adopt_refuse(a, "there is no table %s, or the account has no right to it", a->args->operands[0]);
 }
@@ -148,17 +155,21 @@ static void plan(relmq__adoption *a)
 	if (a->reads ? triggers || a->has_record : a->is_read)
 		relmq__adopt_refuse(
 		    a, "%s is adopted by %s: --undo takes that back", a->name, a->reads ? "triggers" : "reading");
+
 	if (relmq__adopt_ok(a))
 		relmq__adopt_map(a);
 	if (!relmq__adopt_ok(a))
 		return;
+
 	relmq__adopt_refuse_frameworks(a);
 	if (!relmq__adopt_has_triggers(a))
 		relmq__adopt_refuse_doubtful_columns(a);
+
 	relmq__adopt_classify_statuses(a);
 	relmq__adopt_choose_generation(a);
 	relmq__adopt_write_values(a);
 	(a->reads ? relmq__adopt_renew_ids : add_checksum_to_ids)(a);
+
 	if (*a->expressions != '\0')
 		relmq__adopt_try_expressions(a);
 	relmq__adopt_check_hazards(a);
@@ -183,14 +194,17 @@ static void run(relmq__adoption *a)
 {
 	if (has(a, "--yes"))
 		take_adoption_lock(a);
+
 	read_state(a);
 	(has(a, "--undo") ? plan_undo : plan)(a);
 	if (!relmq__adopt_ok(a))
 		return;
+
 	if (a->reads && !has(a, "--undo"))
 		relmq__adopt_check_reading(a);
 	else if (!has(a, "--print") && !a->gone && concerns_triggers(a))
 		check_triggers(a);
+
 	if (relmq__adopt_ok(a))
 		(has(a, "--undo") ? undo : adopt)(a);
 }
@@ -199,6 +213,7 @@ int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args)
 {
 	relmq__mysql_settings long_timeouts = s->mysql; /* counting the rows of an old table can take long */
 	relmq__adoption a = { .args = args, .settings = s, .err = RELMQ_ERROR_INIT };
+
 	if (args->operand_count != 1)
 		return relmq__program_misuse("adopt: name one table, as DATABASE.TABLE");
 	if (has(&a, "--yes") && has(&a, "--print"))
@@ -210,14 +225,17 @@ int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args)
 		return relmq__program_misuse("adopt: --by reading excludes --no-mark, --only-new and --print");
 	if (has(&a, "--all-unsent") && has(&a, "--only-new"))
 		return relmq__program_misuse("adopt: --all-unsent excludes --only-new");
+
 	if (relmq__migrate_open(&a.db, &long_timeouts, &a.err) == RELMQ_OK &&
 	    relmq__schema_check(&a.db, &a.err) == RELMQ_OK)
 		run(&a);
+
 	bool half = has(&a, "--yes") && a.triggers[RELMQ__STAGE] != NULL && a.triggers[RELMQ__SEND] == NULL;
 	int status = relmq__adopt_ok(&a)
 	    ? RELMQ__EXIT_OK
 	    : relmq__program_fail("adopt: %s%s", a.refusal != NULL ? a.refusal : a.err.text,
 	          half ? "; new messages wait until the adoption is finished" : "");
+
 	relmq__adopt_close(&a);
 	return status;
 }

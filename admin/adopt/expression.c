@@ -18,18 +18,21 @@ static const char *with_row_name(relmq__adoption *a, const char *name, const cha
 	const char *end = text + strlen(text);
 	int depth = 0;
 	bool ok = true;
+
 	for (relmq__sql_token t; (t = relmq__sql_next(text, end)).kind != RELMQ__SQL_END; text += t.len) {
 		bool quoted = t.kind == RELMQ__SQL_QUOTED && *text == '`';
 		const relmq__old_column *c = quoted || (t.kind == RELMQ__SQL_WORD && text[t.len] != '(')
 		    ? relmq__adopt_column(a, relmq__adopt_text(a, "%.*s", (int) t.len - 2 * quoted, text + quoted))
 		    : NULL;
 		const char *piece = t.kind == RELMQ__SQL_BLANK ? " " : relmq__adopt_text(a, "%.*s", (int) t.len, text);
+
 		depth += relmq__sql_is(t, '(') - relmq__sql_is(t, ')');
 		bool foreign = strchr(piece, '`') != NULL || strncasecmp(text, "DEFAULT(", 8) == 0 ||
 		    relmq__sql_is_word(t, "SELECT") || relmq__sql_is_word(t, "TABLE") || strncmp(text, "||", 2) == 0;
 		ok = ok && depth >= 0 && t.kind != RELMQ__SQL_OPEN && *text != '@' && (c != NULL || !foreign);
 		relmq__buf_adds(&sql, c != NULL ? c->sql : piece);
 	}
+
 	if (!ok || depth != 0)
 		relmq__adopt_refuse(a, "%s: write one expression, without subquery, @, ||, DEFAULT() or stray `", name);
 	return relmq__adopt_text(a, "(%s)", relmq__adopt_keep(a, &sql));
@@ -42,6 +45,7 @@ static MYSQL_RES *ask(relmq__adoption *a, const char *what, const char *value, c
 	MYSQL_RES *res = relmq__adopt_ask(a, "SELECT %s FROM %s AS NEW WHERE %s", value, a->table, rows);
 	MYSQL_RES *warnings = relmq__adopt_ask(a, "SHOW WARNINGS");
 	MYSQL_ROW warning = relmq__adopt_row(warnings);
+
 	if (warning != NULL)
 		relmq__adopt_refuse(a, "%s: %s", what, warning[2]);
 	else if (!relmq__adopt_ok(a) && a->refusal == NULL)
@@ -65,6 +69,7 @@ void relmq__adopt_expression(relmq__adoption *a, const char *name, const char *t
 	const char *sql = with_row_name(a, name, text);
 	*c = (relmq__old_column){ .name = text, .type = "", .charset = "", .constraints = "", .sql = sql, .text = sql };
 	a->expressions = relmq__adopt_text(a, "%s, CRC32(%s)", a->expressions, sql);
+
 	/* The WHERE makes the server refuse a function of several rows, such as MAX(). */
 	MYSQL_RES *res = ask(a, name, sql, relmq__adopt_text(a, "%s IS NULL LIMIT 0", sql));
 	const MYSQL_FIELD *f = res != NULL ? mysql_fetch_fields(res) : NULL;
@@ -90,13 +95,16 @@ void relmq__adopt_try_expressions(relmq__adoption *a)
 		                                    : "",
 		        c->sql) != NULL)
 			relmq__adopt_refuse(a, "a trigger would read a wrong %s: use `--by reading`", c->name);
+
 	if (strlen(relmq__adopt_command(a)) > COMMAND_MAX)
 		relmq__adopt_refuse(a, "the options are too long: move an expression into a generated column");
+
 	/* A row on which an expression fails would stop a takeover half-way, while new messages wait. */
 	const char *all = relmq__adopt_text(a, "MAX(CONCAT_WS(''%s))", a->expressions), *id = a->row_id->sql;
 	mysql_free_result(ask(a, "an expression fails on an unsent row", all, a->unsent));
 	if (a->reads || relmq__adopt_has_triggers(a))
 		return;
+
 	/* Often no row is unsent, so the last row stands for the next INSERT. A trigger runs in the table's database. */
 	relmq__adopt_run(a, "USE %s", a->schema);
 	mysql_free_result(ask(a, "an expression fails on the last row, and would fail INSERTs", all,

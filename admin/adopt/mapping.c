@@ -67,6 +67,7 @@ static const relmq__old_column *guess(const relmq__adoption *a, relmq__role role
 {
 	if (role == RELMQ__AS_ORDER && a->row_id->number)
 		return a->row_id;
+
 	for (const char *word = roles[role].usual; *word != '\0'; word += strcspn(word, " "), word += *word == ' ')
 		for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
 			if (!c->ignored && is_named(c->name, word) && fits(role, c) &&
@@ -89,15 +90,18 @@ static void map_by_hand(relmq__adoption *a, const char *pair)
 		    pair);
 		return;
 	}
+
 	const char *text = pair + len + 1;
 	const relmq__old_column *c = a->roles[role];
 	if (c != NULL && c != &a->computed[role]) /* the column that was guessed for this role gets no other */
 		a->columns[c - a->columns].ignored = true;
+
 	c = relmq__adopt_column(a, text);
 	if (c == NULL && role != RELMQ__AS_STATUS && role != RELMQ__AS_SENT_AT && strpbrk(text, " (`'<=>") != NULL) {
 		relmq__adopt_expression(a, roles[role].name, text, &a->computed[role]);
 		c = &a->computed[role];
 	}
+
 	a->roles[role] = c;
 	a->by_hand[role] = true;
 	if (c == NULL && *text != '\0')
@@ -123,8 +127,10 @@ static void set_by_hand(relmq__adoption *a, const char *pair)
 		relmq__adopt_refuse(a, "--set %s: write COLUMN=SQL, but not for the row's id, status or sent_at", pair);
 		return;
 	}
+
 	if (r[RELMQ__AS_STATUS] == NULL && r[RELMQ__AS_SENT_AT] == NULL)
 		relmq__adopt_refuse(a, "--set: %s has no status and no sent_at, so its rows get no mark", a->name);
+
 	relmq__adopt_expression(a, name, text + 1, &value);
 	relmq__adopt_add_sent_value(a, c, value.sql);
 	a->sets = a->set_sent;
@@ -154,17 +160,21 @@ static void choose(relmq__adoption *a)
 	for (size_t i = 0; i < a->args->option_count; i++)
 		if (strcmp(a->args->options[i].name, "--ignore") == 0)
 			ignore(a, a->args->options[i].text);
+
 	for (relmq__role role = 0; role < RELMQ__ROLES; role++)
 		r[role] = guess(a, role);
+
 	for (size_t i = 0; i < a->args->option_count; i++)
 		if (strcmp(a->args->options[i].name, "--map") == 0)
 			map_by_hand(a, a->args->options[i].text);
 	for (size_t i = 0; i < a->args->option_count; i++)
 		if (strcmp(a->args->options[i].name, "--set") == 0)
 			set_by_hand(a, a->args->options[i].text);
+
 	fix(a, RELMQ__AS_EXCHANGE, queue != NULL ? "" : relmq__args_text(a->args, "--exchange"));
 	fix(a, RELMQ__AS_ROUTING_KEY, queue != NULL ? queue : relmq__args_text(a->args, "--routing-key"));
 	fix(a, RELMQ__AS_CONTENT_TYPE, relmq__args_text(a->args, "--content-type"));
+
 	if (r[RELMQ__AS_ROUTING_KEY] == NULL && a->constants[RELMQ__AS_ROUTING_KEY] == NULL) {
 		if (r[RELMQ__AS_EXCHANGE] != NULL || a->constants[RELMQ__AS_EXCHANGE] != NULL)
 			r[RELMQ__AS_ROUTING_KEY] = r[RELMQ__AS_TYPE];
@@ -174,6 +184,7 @@ static void choose(relmq__adoption *a)
 			    "routing_key=COLUMN",
 			    a->name);
 	}
+
 	if (r[RELMQ__AS_PAYLOAD] == NULL)
 		relmq__adopt_refuse(a, "%s has no column that looks like a payload: add --map payload=COLUMN", a->name);
 }
@@ -197,10 +208,12 @@ static const char *id_of(relmq__adoption *a, bool with_checksum)
 	const char *prefix = relmq__adopt_literal(a, relmq__adopt_text(a, "%s/", a->name));
 	if (a->generation > 0)
 		prefix = relmq__adopt_text(a, "%s, '%lld/'", prefix, a->generation + 1);
+
 	const char *of_row = relmq__adopt_text(a, "CONCAT(%s, %s)", prefix, a->row_id->text);
 	if (with_checksum)
 		of_row = relmq__adopt_text(
 		    a, "CONCAT(%s, '/', COALESCE(CRC32(%s), 0))", of_row, a->roles[RELMQ__AS_PAYLOAD]->sql);
+
 	if (!relmq__adopt_has_id(a))
 		return a->reads && (c == NULL || !a->by_hand[RELMQ__AS_ID]) ? RELMQ__FRESH_ID : shortened(a, of_row);
 	if (a->reads)
@@ -215,12 +228,14 @@ static const char *short_text(relmq__adoption *a, relmq__role role, const char *
 	const relmq__old_column *c = a->roles[role];
 	if (c == NULL)
 		return relmq__adopt_literal(a, a->constants[role] != NULL ? a->constants[role] : otherwise);
+
 	relmq__buf_addf(faults,
 	    " WHEN OCTET_LENGTH(%s) > 255 THEN 'the %s of the adopted row is longer than 255 bytes'", c->text,
 	    roles[role].name);
 	if (role == RELMQ__AS_ROUTING_KEY)
 		relmq__buf_addf(faults,
 		    " WHEN COALESCE(OCTET_LENGTH(%s), 0) = 0 THEN 'the adopted row has no routing_key'", c->text);
+
 	return relmq__adopt_text(a, "IF(OCTET_LENGTH(%s) > 255, LEFT(%s, 63), IF(OCTET_LENGTH(%s) > 0, %s, %s:text))",
 	    c->text, c->text, c->text, c->text, otherwise);
 }
@@ -240,6 +255,7 @@ static const char *headers_of(relmq__adoption *a, relmq__buf *faults)
 		relmq__buf_addf(faults,
 		    " WHEN %s NOT IN ('OBJECT', 'NULL') THEN 'the headers of the adopted row are no object'", type);
 	}
+
 	return aggregate == NULL
 	    ? headers
 	    : relmq__adopt_text(a, "JSON_INSERT(COALESCE(%s, '{}'), '$.aggregate_type', %s)", headers, aggregate->text);
@@ -256,19 +272,23 @@ void relmq__adopt_write_values(relmq__adoption *a)
 		[RELMQ__AS_TYPE] = "",
 		[RELMQ__AS_CONTENT_TYPE] = payload->json ? "application/json" : "application/octet-stream" };
 	relmq__buf values = { 0 }, faults = { 0 };
+
 	a->id = id_of(a, a->id_has_checksum);
 	for (relmq__role r = 0; r <= RELMQ__AS_PAYLOAD; r++) /* a JSON path that finds nothing must send nothing */
 		if (a->roles[r] == &a->computed[r] &&
 		    (r == RELMQ__AS_ID || r == RELMQ__AS_EXCHANGE || r == RELMQ__AS_PAYLOAD))
 			relmq__buf_addf(&faults, " WHEN %s IS NULL THEN 'the %s of the adopted row is NULL'",
 			    a->roles[r]->sql, roles[r].name);
+
 	a->key = relmq__adopt_text(a, "COALESCE(%s, '')", key != NULL ? shortened(a, key->text) : "NULL");
 	for (relmq__role role = RELMQ__AS_EXCHANGE; role <= RELMQ__AS_CONTENT_TYPE; role++)
 		relmq__buf_addf(&values, "%s,\n  ", short_text(a, role, otherwise[role], &faults));
 	relmq__buf_addf(
 	    &values, "%s,\n  COALESCE(%s, '')", headers_of(a, &faults), payload->binary ? payload->sql : payload->text);
+
 	a->order = order == NULL || order == a->row_id ? a->row_id->sql
 	                                               : relmq__adopt_text(a, "%s, %s", order->sql, a->row_id->sql);
+
 	a->contents = relmq__adopt_keep(a, &values);
 	a->values = relmq__adopt_text(a, "%s" RELMQ__AFTER_MSG_ID "%s,\n  %s", a->id, a->key, a->contents);
 	a->old_values = relmq__adopt_text(a, "%s,\n  %s,\n  %s", id_of(a, false), a->key, a->contents);

@@ -35,10 +35,12 @@ static void print_mapping(relmq__adoption *a)
 			print_role(a, relmq__role_name(r),
 			    relmq__adopt_text(a, "%s%s", a->roles[r]->name, r == RELMQ__AS_STATUS ? a->statuses : ""));
 	}
+
 	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++) {
 		if (!relmq__adopt_uses(a, c, RELMQ__AS_ID))
 			relmq__buf_addf(&unused, "%s%s", unused.len > 0 ? ", " : "", c->name);
 	}
+
 	if (*a->sets != '\0')
 		print_role(a, "the mark sets", a->sets);
 	if (unused.len > 0)
@@ -61,6 +63,7 @@ static void print_messages(relmq__adoption *a, bool unsent)
 	enum { FAULT = RELMQ__AS_PAYLOAD + 1, ID_VARIES, FIRST_WIDTH = 8000, LATER_WIDTH = 100 };
 	MYSQL_RES *res = relmq__adopt_ask(a, "SELECT %s, %s, %s <> %s FROM %s", unsent ? a->old_values : a->values,
 	    a->fault, a->id, a->id, in_order(a, unsent ? a->unsent : "TRUE", unsent ? a->order : a->row_id->sql, 3));
+
 	int width = FIRST_WIDTH;
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL; width = LATER_WIDTH) {
 		(void) printf("\n%s row would become:\n", unsent ? "An unsent" : "Written now, an old");
@@ -70,6 +73,7 @@ static void print_messages(relmq__adoption *a, bool unsent)
 				text = "(not known yet: a new UUID; --map msg_id gives a lasting id)";
 			if (r == RELMQ__AS_CONTENT_TYPE && strcmp(text, RELMQ__DEFAULT_CONTENT_TYPE) == 0)
 				text = a->settings->publisher.default_content_type;
+
 			size_t len = text == row[r] ? mysql_fetch_lengths(res)[r] : strlen(text);
 			if (len == 0 && r != RELMQ__AS_PAYLOAD)
 				continue;
@@ -77,6 +81,7 @@ static void print_messages(relmq__adoption *a, bool unsent)
 			relmq__cell_print_last(stdout, text, len, width);
 		}
 	}
+
 	mysql_free_result(res);
 }
 
@@ -90,6 +95,7 @@ static void print_risks(relmq__adoption *a)
 	if (r[RELMQ__AS_ID] != NULL && r[RELMQ__AS_ID]->index == NULL)
 		SAY(a, "- %s is not unique: of the rows that share a value, only one takes effect.",
 		    r[RELMQ__AS_ID]->name);
+
 	for (relmq__role i = 0; i < RELMQ__AS_RETRIES; i++) {
 		const char *charset = i < RELMQ__AS_STATUS && r[i] != NULL ? r[i]->charset : "";
 		if (*charset != '\0' && strncmp(charset, "utf", 3) != 0)
@@ -102,12 +108,14 @@ static void print_risks(relmq__adoption *a)
 			    "- A constraint names %s. If it refuses a row that is marked as sent, the INSERT fails: see --no-mark.",
 			    r[i]->name);
 	}
+
 	const relmq__old_column *headers = relmq__adopt_column(a, "headers");
 	if (headers != NULL && r[RELMQ__AS_HEADERS] == NULL && !headers->ignored)
 		SAY(a, "- %s is not sent. If it holds JSON, add --map headers=%s.", headers->name, headers->name);
 	if (*a->expressions != '\0')
 		SAY(a, "- If an expression fails, as on invalid JSON or a column that is too short, %s.",
 		    a->reads ? "rows wait, and `relmq status` says why" : "the application's INSERT or UPDATE FAILS");
+
 	SAY(a, "- The relay adds a timestamp, the id as correlation_id, and headers that begin with x-relmq-.");
 	SAY(a, "- A NULL column makes an empty payload. An id or key of over 255 bytes becomes its SHA-256.");
 	if (a->renamed != NULL)
@@ -119,6 +127,7 @@ static void print_reading(relmq__adoption *a)
 {
 	const relmq__old_column *sent_column =
 	    a->roles[a->roles[RELMQ__AS_STATUS] != NULL ? RELMQ__AS_STATUS : RELMQ__AS_SENT_AT];
+
 	SAY(a, "- Stop the old job first. A row that its writer deletes, or writes as sent, is never sent.");
 	SAY(a, "- %s",
 	    strcmp(a->id, RELMQ__FRESH_ID) == 0
@@ -128,8 +137,10 @@ static void print_reading(relmq__adoption *a)
 		SAY(a,
 		    "- The row ids have begun again, so the message ids get a new prefix."
 		    " An unsent row that was sent before, as after a restore, takes effect twice: mark it first.");
+
 	if (a->roles[RELMQ__AS_STATUS] != NULL)
 		SAY(a, "- A row that gets any other status stays, and `relmq status` asks for --sent or --unsent.");
+
 	SAY(a, "- The relay's account needs SELECT and %s on the table.", sent_column != NULL ? "UPDATE" : "DELETE");
 	if (sent_column != NULL && !sent_column->leads_index)
 		SAY(a,
@@ -145,18 +156,21 @@ static void print_triggers(relmq__adoption *a)
 	if (released)
 		SAY(a,
 		    "- The triggers are those of 0.3.0, whose dump feeds this outbox: to renew them, undo and adopt.");
+
 	if (a->id_has_checksum)
 		SAY(a, "- The id of a new row's message ends with a checksum, because TRUNCATE may give its %s again.",
 		    a->row_id->name);
 	else if (!relmq__adopt_has_id(a))
 		SAY(a, "- A row that takes an old %s, as after TRUNCATE, looks like a duplicate: see --map msg_id.",
 		    a->row_id->name);
+
 	if (!a->marks_new)
 		SAY(a, "- New rows stay as they are written, so an old relay that runs sends them too.");
 	SAY(a, "- A trigger sends a row as it is inserted. %s",
 	    a->marks_new && !released
 	        ? "If an UPDATE changes its payload or resets it, that message waits as ABANDONED."
 	        : "What an UPDATE or an upsert changes is not sent.");
+
 	SAY(a,
 	    "- Writers wait twice for about a second. A transaction that reads"
 	    " the table before it writes can then get a deadlock error.");
@@ -176,9 +190,11 @@ static void print_subscribers(relmq__adoption *a)
 	const char *exchange = a->constants[RELMQ__AS_EXCHANGE], *key = a->constants[RELMQ__AS_ROUTING_KEY];
 	relmq__bindings bindings = { 0 };
 	relmq_error ignored = RELMQ_ERROR_INIT;
+
 	if (exchange == NULL && a->roles[RELMQ__AS_EXCHANGE] != NULL)
 		exchange = relmq__adopt_value(
 		    a, "SELECT %s FROM %s AS NEW LIMIT 1", a->roles[RELMQ__AS_EXCHANGE]->text, a->table);
+
 	if (exchange != NULL && *exchange != '\0' && relmq__adopt_ok(a) &&
 	    relmq__bindings_read(&a->db, a->settings, &bindings, &ignored) == RELMQ_OK)
 		relmq__no_route_warn(stdout, a->settings, &bindings, exchange, key != NULL ? key : "#");
@@ -193,6 +209,7 @@ void relmq__adopt_print_plan(relmq__adoption *a)
 	if (counts != NULL) {
 		print_mapping(a);
 		print_messages(a, counts[0][0] != '0');
+
 		(void) printf("\n- Each new row becomes a message%s.\n", a->marks_new ? ", and is marked as sent" : "");
 		SAY(a, "- %s old rows are unsent. They are taken over, and %s.", counts[0],
 		    a->set_sent != NULL ? "marked as sent"
@@ -200,6 +217,7 @@ void relmq__adopt_print_plan(relmq__adoption *a)
 		                        : "DELETED from the table; --only-new leaves them alone");
 		if (counts[1][0] != '0')
 			SAY(a, "- %s of them cannot be sent, and wait in relmq's outbox as ABANDONED.", counts[1]);
+
 		print_risks(a);
 		(a->reads ? print_reading : print_triggers)(a);
 		if (relmq__adopt_could_read(a))
@@ -230,12 +248,14 @@ void relmq__adopt_print_sql(relmq__adoption *a)
 		print_drops(a, a->renamed);
 	if (a->begins_generation)
 		(void) printf("%s;\n", relmq__adopt_new_generation_sql(a));
+
 	if (relmq__args_has(a->args, "--undo")) {
 		if (!a->gone)
 			print_drops(a, a->table_name);
 		(void) printf("%s;\n", relmq__adopt_delete_record_sql(a));
 		return;
 	}
+
 	(void) printf(
 	    "-- Stop the old relay first. Writers wait while the unsent rows are copied. If the lock times out, run the\n"
 	    "-- script again. The triggers run as the account that creates them.\n"
@@ -243,6 +263,7 @@ void relmq__adopt_print_sql(relmq__adoption *a)
 	    "  /*!90000 , optimizer_switch = 'hypergraph_optimizer=off' */;\n"
 	    "USE %s;\nLOCK TABLES %s WRITE, %s AS NEW WRITE, %s AS ids READ, %s WRITE;\n",
 	    a->schema, a->table, a->table, a->table, a->outbox);
+
 	(void) printf("INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS ", status, last_error)\nSELECT\n  %s,\n"
 	              "  %s\nFROM %s;\n%s WHERE %s;\nCOMMIT;\n%s;\n",
 	    a->outbox, a->old_values, relmq__adopt_state(a, a->fault), in_order(a, a->unsent, a->order, INT64_MAX),
@@ -250,6 +271,7 @@ void relmq__adopt_print_sql(relmq__adoption *a)
 	if (a->marks_new)
 		(void) printf("%s;\n%s;\n", relmq__trigger_create_sql(a, RELMQ__CHANGE),
 		    relmq__trigger_create_sql(a, RELMQ__MARK));
+
 	(void) printf("UNLOCK TABLES;\nSET SESSION autocommit = 1;\n%s;\n%s;\n", relmq__adopt_delete_record_sql(a),
 	    relmq__adopt_insert_record_sql(a));
 }

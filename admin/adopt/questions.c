@@ -57,6 +57,7 @@ static bool may_tell(relmq__adoption *a, const relmq__old_column *c, relmq__role
 	*role = RELMQ__ROLES;
 	if (c->json || c->length > 255)
 		return false;
+
 	if (!moment && has_word(c->name, STATE_WORDS))
 		*role = RELMQ__AS_STATUS;
 	else if (has_word(c->name, OTHER_WORDS))
@@ -81,6 +82,7 @@ static void propose(relmq__adoption *a, questions *q, const relmq__old_column *c
 		relmq__buf_addf(&q->unknown, "%s%s", q->unknown.len > 0 ? ", " : "; no role is known for ", c->name);
 		return;
 	}
+
 	q->filled[role] = true;
 	relmq__buf_addf(&q->options, " --map %s=%s", relmq__role_name(role), relmq__adopt_word(a, c->name));
 	if (role == RELMQ__AS_SENT_AT && a->roles[RELMQ__AS_STATUS] != NULL && !relmq__args_has(a->args, "--sent"))
@@ -122,6 +124,7 @@ void relmq__adopt_refuse_frameworks(relmq__adoption *a)
 		{ "Symfony Messenger", { "queue_name", "available_at", "delivered_at" }, RELMQ__AS_HOLD },
 		{ "watermill", { "offset", "uuid", "metadata" }, RELMQ__AS_PAYLOAD },
 	};
+
 	bool adopted = is_adopted(a);
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
 		bool doubtful = !a->by_hand[known[i].role];
@@ -141,20 +144,24 @@ void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a)
 	relmq__role role;
 	for (role = 0; role < RELMQ__ROLES; role++)
 		q.filled[role] = a->roles[role] != NULL;
+
 	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
 		if (!c->ignored && !relmq__adopt_uses(a, c, RELMQ__AS_STATUS) && may_tell(a, c, &role) &&
 		    (role == RELMQ__AS_DUE || role == RELMQ__AS_HOLD || !relmq__adopt_uses(a, c, RELMQ__AS_ID)))
 			propose(a, &q, c, role);
+
 	bool needs_reading = !a->reads && (q.filled[RELMQ__AS_DUE] || q.filled[RELMQ__AS_HOLD]);
 	const char *columns = relmq__adopt_keep(a, &q.columns), *options = relmq__adopt_keep(a, &q.options);
 	const char *unknown = relmq__adopt_keep(a, &q.unknown);
 	if (*options != '\0')
 		options = relmq__adopt_text(a, "; probably `%s%s`", options + 1, needs_reading ? " --by reading" : "");
+
 	if (*columns != '\0')
 		relmq__adopt_refuse(a,
 		    "%s may say in %s that a row is sent, failed or not yet due%s%s; see what the old job does with "
 		    "each, and docs/guides/ADOPTING.md#check-the-mapping",
 		    a->name, columns, options, unknown);
+
 	ask_without_sent_column(a);
 }
 
@@ -180,6 +187,7 @@ static void check_unique_keys(relmq__adoption *a)
 		else if (c->sent_value != NULL || c->index != NULL)
 			distinct = relmq__adopt_text(a, "%s, %s:text", distinct, c->name);
 	}
+
 	const char *key = relmq__adopt_value(a,
 	    "SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE %s AND NON_UNIQUE = 0 GROUP BY INDEX_NAME"
 	    " HAVING MAX(COLUMN_NAME IN (%s)) > MAX(COLUMN_NAME IN (%s)) LIMIT 1",
@@ -213,10 +221,12 @@ static void check_sent_at(relmq__adoption *a)
 	const char *but = NULL;
 	if (c == NULL || a->roles[RELMQ__AS_STATUS] != NULL || relmq__args_has(a->args, "--only-new"))
 		return;
+
 	if (a->reads && (*c->usual != '\0' || c->on_update))
 		but = "gets a value by DEFAULT or ON UPDATE is never sent: remove that clause";
 	else if (has_placeholder(a, c))
 		but = "has a placeholder such as a zero date is never sent: write NULL, or the time of sending";
+
 	if (but != NULL)
 		name_hazard(
 		    a, true, relmq__adopt_text(a, "only NULL in %s means unsent, so a row that %s", c->name, but));

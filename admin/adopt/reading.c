@@ -58,9 +58,11 @@ void relmq__adopt_renew_ids(relmq__adoption *a)
 {
 	if (!repeats_ids(a))
 		return;
+
 	a->begins_generation = true;
 	a->generation++;
 	relmq__adopt_write_values(a);
+
 	if (repeats_ids(a))
 		relmq__adopt_refuse(a,
 		    "the row ids of %s have begun again, so --map msg_id would repeat message ids: put another text into"
@@ -85,10 +87,12 @@ void relmq__adopt_check_reading(relmq__adoption *a)
 		    "%s has no AUTO_INCREMENT column and no time in microseconds, so reading cannot keep a key's order: "
 		    "use triggers, name such a column in --map order=COLUMN, or give up the order with --map business_key=",
 		    a->name);
+
 	relmq__adopt_run(a, "DELETE FROM relmq_adoption WHERE FALSE");
 	if (relmq__adopt_ignore_error(a, ER_NO_SUCH_TABLE))
 		relmq__adopt_refuse(a, "the table relmq_adoption is missing: run `relmq migrate`");
 	relmq__adopt_check_writes(a);
+
 	const char *old = relmq__adopt_value(
 	    a, "SELECT owner " LIVE_RELAYS " AND NOT JSON_CONTAINS_PATH(report, 'one', '$." RELMQ__READS_TABLES "')");
 	if (*old != '\0')
@@ -102,6 +106,7 @@ static void watch_for_old_job(relmq__adoption *a)
 {
 	int64_t wait_ms = relmq__args_number(a->args, "--wait", RELMQ__ADOPT_WAIT_MS), sent = INT64_MAX, unsent = 0;
 	const char *digest = relmq__adopt_row_digest_sql(a), *first = "";
+
 	for (int64_t end_ms = relmq__now_ms() + wait_ms, began_ms = 0; wait_ms > 0 && began_ms < end_ms;) {
 		began_ms = relmq__now_ms();
 		int64_t now_unsent = relmq__adopt_count(a, a->says_unsent);
@@ -115,6 +120,7 @@ static void watch_for_old_job(relmq__adoption *a)
 			    a->name);
 		if (!relmq__adopt_ok(a))
 			return;
+
 		first = relmq__adopt_value(
 		    a, "SELECT %s FROM %s AS NEW WHERE %s ORDER BY %s LIMIT 1", digest, a->table, a->unsent, a->order);
 		if (sent == INT64_MAX)
@@ -142,6 +148,7 @@ static const char *assignments(relmq__adoption *a)
 		{ "mark", a->set_sent },
 		{ "unknown_status", a->unknown },
 	};
+
 	relmq__buf b = { 0 };
 	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++)
 		if (columns[i][1] != NULL)
@@ -153,14 +160,17 @@ void relmq__adopt_start_reading(relmq__adoption *a)
 {
 	if (!a->is_read)
 		watch_for_old_job(a);
+
 	const char *tables = relmq__adopt_value(a,
 	    "SELECT JSON_ARRAYAGG(CRC32(TABLE_NAME)) FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s:text",
 	    a->schema_name);
+
 	relmq__adopt_run(a, "START TRANSACTION");
 	const char *highest = kept(a, "highest_taken", true, " FOR UPDATE"), *up_to = kept(a, "reused_up_to", true, "");
 	const char *history = *highest == '\0' ? ""
 	                                       : relmq__adopt_text(a, ", highest_taken = %s:text, reused_up_to = %s",
 	                                             highest, *up_to != '\0' ? up_to : "NULL");
+
 	relmq__adopt_stop_reading(a);
 	relmq__adopt_run(a,
 	    "INSERT INTO relmq_adoption SET in_database = %s, name = %s:text, home = DATABASE(), known_tables = %s:text,"
@@ -168,6 +178,7 @@ void relmq__adopt_start_reading(relmq__adoption *a)
 	    a->beside_outbox ? RELMQ__SQL_BESIDE_OUTBOX : relmq__adopt_text(a, "%s:text", a->schema_name),
 	    a->table_name, tables, assignments(a), history);
 	a->err.code = relmq__db_finish(&a->db, a->err.code, &a->err);
+
 	if (relmq__adopt_number(a, "SELECT COUNT(*) = 0 " LIVE_RELAYS) == 1)
 		relmq__adopt_say(a, "no relay runs: the rows wait until one starts");
 }

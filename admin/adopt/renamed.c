@@ -32,12 +32,14 @@ void relmq__adopt_drop_renamed(relmq__adoption *a)
 	const char *names[RELMQ__TRIGGERS] = { 0 };
 	if (a->renamed == NULL)
 		return;
+
 	relmq__adopt_read_triggers(a, a->renamed, names);
 	relmq__adopt_lock(a, renamed_table(a), NULL);
 	for (int t = RELMQ__MARK; t >= RELMQ__STAGE; t--)
 		if (names[t] != NULL)
 			relmq__adopt_run(a, "%s", relmq__trigger_drop_sql(a, names[t]));
 	relmq__adopt_unlock(a);
+
 	relmq__adopt_say(a, "dropped the triggers that had moved to %s", a->renamed);
 }
 
@@ -58,5 +60,6 @@ void relmq__adopt_choose_generation(relmq__adoption *a)
 		    relmq__adopt_number(a,
 		        "SELECT COALESCE(MAX(%s), 0) < (SELECT MAX(%s) FROM %s AS NEW) FROM %s AS NEW", a->row_id->sql,
 		        a->row_id->sql, renamed_table(a), a->table) == 1;
+
 	a->generation = a->begins_generation + relmq__adopt_generations(a);
 }

@@ -72,9 +72,11 @@ static meaning guess(relmq__adoption *a, const relmq__old_column *c, const char 
 		return UNSENT;
 	if (!is_digits(value))
 		return meaning_of(a, value);
+
 	meaning said = commented(a, c->comment, value);
 	if (said != UNKNOWN)
 		return said;
+
 	if (strcmp(value, "0") == 0 || strcmp(value, "1") == 0)
 		return *value == '0' ? UNSENT : SENT;
 	return retried ? UNSENT : UNKNOWN;
@@ -90,6 +92,7 @@ static const char *guess_sent_status(relmq__adoption *a, const relmq__old_column
 				return relmq__adopt_text(a, "%d", digit);
 		return "";
 	}
+
 	const char *word =
 	    word_in(a, relmq__adopt_text(a, "%s %s %s", c->type, c->constraints, c->comment), sent_words);
 	if (word != NULL)
@@ -141,26 +144,31 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 	const relmq__old_column *retries = a->roles[RELMQ__AS_RETRIES];
 	const char *given = relmq__args_text(a->args, "--sent"), *unknown = NULL, *words = "";
 	const char *sent_status = list_option(a, c, "--sent", list);
+
 	MYSQL_RES *res = relmq__adopt_ask(a,
 	    "SELECT %s%s, COUNT(*), MIN(COALESCE(%s, 0)) > 0, %s IN (%sNULL) FROM %s AS NEW WHERE %s IS NOT NULL"
 	    " GROUP BY %s ORDER BY 2 DESC, 1 LIMIT %d",
 	    c->sql, c->number ? " + 0" : "", retries != NULL ? retries->sql : "0", c->sql,
 	    given != NULL ? list->data : "", a->table, c->sql, c->sql, STATUSES_MAX);
+
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;) {
 		meaning m = row[3] != NULL ? SENT : beside_sent(a, c, row[0]);
 		if (given == NULL && (m = guess(a, c, row[0], row[2][0] == '1')) == SENT)
 			relmq__buf_addf(list, "%s, ", literal(a, c, row[0]));
 		if (m == UNKNOWN || (given == NULL && mysql_num_rows(res) == STATUSES_MAX))
 			unknown = unknown != NULL ? unknown : relmq__adopt_text(a, "%s", row[0]);
+
 		if (m == SENT)
 			words = relmq__adopt_text(a, "%s,%s", words, row[0]);
 		if (m == SENT && sent_status == NULL)
 			sent_status = relmq__adopt_text(a, "%s", row[0]);
 		*seen = *seen || (m == SENT && strcmp(sent_status, row[0]) == 0);
+
 		a->statuses = relmq__adopt_text(
 		    a, "%s; %s is %s (%s rows)", a->statuses, row[0], m == SENT ? "sent" : "unsent", row[1]);
 	}
 	mysql_free_result(res);
+
 	if (unknown != NULL)
 		relmq__adopt_refuse(a, "cannot tell whether %s '%s' means sent: list the values that do in --sent%s",
 		    c->name, unknown,
@@ -168,6 +176,7 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 		        : *words != '\0' && !c->number
 		        ? relmq__adopt_text(a, "; if it does not, `--sent %s`", relmq__adopt_word(a, words + 1))
 		        : "");
+
 	return sent_status != NULL ? sent_status : guess_sent_status(a, c);
 }
 
@@ -194,10 +203,12 @@ static void check_guess(relmq__adoption *a, const relmq__old_column *c, const ch
 		    "%s and %s disagree on which rows are sent: if %s is right, add `%s`; otherwise "
 		    "list the sent statuses in --sent",
 		    c->name, at->name, at->name, relmq__adopt_options_for_sent_at(a, at));
+
 	if (strcmp(sent_status, "1") == 0 && (seen ? at == NULL : a->reads) && !c->flag && strcmp(c->usual, "0") != 0 &&
 	    commented(a, c->comment, "1") != SENT && !relmq__adopt_has_row(a, relmq__adopt_text(a, "%s = 0", c->sql)))
 		relmq__adopt_refuse(
 		    a, "cannot tell whether %s '1' means sent: list the values that do in --sent", c->name);
+
 	/* A guessed word is no safe sent status: the application may read the status into an enum that lacks it, or
 	 * use a word for "sent" that no row shows yet. */
 	if (a->reads && !seen && !c->number &&
@@ -243,6 +254,7 @@ static void check_declared(relmq__adoption *a, const relmq__old_column *c, const
 static void leave_unknown_statuses(relmq__adoption *a, const relmq__old_column *c)
 {
 	relmq__buf list = { 0 };
+
 	(void) list_option(a, c, "--unsent", &list);
 	if (*c->usual != '\0' && (!c->number || is_digits(c->usual)))
 		relmq__buf_addf(&list, "%s, ", literal(a, c, c->usual));
@@ -251,14 +263,17 @@ static void leave_unknown_statuses(relmq__adoption *a, const relmq__old_column *
 			relmq__buf_addf(&list, "%d, ", digit);
 	for (const char *at = members_of(c), *member; (member = next_member(a, &at)) != NULL;)
 		relmq__buf_addf(&list, "%s, ", literal(a, c, member));
+
 	MYSQL_RES *res = relmq__adopt_ask(a, "SELECT DISTINCT %s%s FROM %s AS NEW WHERE %s LIMIT %d", c->sql,
 	    c->number ? " + 0" : "", a->table, a->says_unsent, STATUSES_MAX);
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;)
 		relmq__buf_addf(&list, "%s, ", row[0] != NULL ? literal(a, c, row[0]) : "NULL");
 	mysql_free_result(res);
+
 	if (list.len == 0)
 		relmq__adopt_refuse(
 		    a, "no row shows what %s says before it is sent: name those values in --unsent", c->name);
+
 	const char *known =
 	    relmq__adopt_text(a, "(%s IS NULL OR %s IN (%sNULL))", c->sql, c->sql, relmq__adopt_keep(a, &list));
 	a->unknown = relmq__adopt_text(a, "%s AND %s IS NOT TRUE", a->says_unsent, known);
@@ -270,16 +285,19 @@ static void classify_column(relmq__adoption *a, const relmq__old_column *c)
 	const relmq__old_column *at = a->roles[RELMQ__AS_SENT_AT];
 	relmq__buf list = { 0 };
 	bool seen = false;
+
 	const char *sent_status = list_sent(a, c, &list, &seen);
 	if (!seen && !can_hold(a, c, sent_status))
 		relmq__adopt_refuse(a,
 		    "the column %s may not take '%s' as the mark of a sent row: name a value in --sent", c->name,
 		    sent_status);
+
 	a->statuses = relmq__adopt_text(a, "%s; the mark is %s", a->statuses, sent_status);
 	relmq__adopt_add_sent_value(a, c, literal(a, c, sent_status));
 	a->says_unsent = relmq__adopt_text(a, "(%s IS NULL%s OR %s IS NOT NULL AND %s NOT IN (%s%s))", c->sql,
 	    at != NULL ? relmq__adopt_text(a, " AND %s IS NULL", at->sql) : "", c->sql, c->sql,
 	    relmq__adopt_keep(a, &list), c->sent_value);
+
 	if (!relmq__args_has(a->args, "--sent") && !relmq__adopt_has_triggers(a))
 		check_guess(a, c, sent_status, seen);
 	if (!relmq__args_has(a->args, "--sent") && a->reads)
@@ -291,6 +309,7 @@ const char *relmq__adopt_now(relmq__adoption *a, const relmq__old_column *c)
 	const char *zone = relmq__args_text(a->args, "--time-zone");
 	if (strncmp(c->type, "datetime", 8) != 0)
 		return c->number ? "UNIX_TIMESTAMP()" : "NOW(6)";
+
 	const char *now = relmq__adopt_text(
 	    a, "CONVERT_TZ(NOW(6), '+00:00', %s)", zone != NULL ? relmq__adopt_literal(a, zone) : "@@global.time_zone");
 	if (zone != NULL && relmq__adopt_number(a, "SELECT %s IS NULL", now) == 1)
@@ -304,12 +323,14 @@ const char *relmq__adopt_now(relmq__adoption *a, const relmq__old_column *c)
 static void leave_waiting_rows(relmq__adoption *a)
 {
 	const relmq__old_column *due = a->roles[RELMQ__AS_DUE], *hold = a->roles[RELMQ__AS_HOLD];
+
 	if (!a->reads && (due != NULL || hold != NULL))
 		relmq__adopt_refuse(
 		    a, "a trigger sends each row at once, so the roles due and hold need `--by reading`");
 	if (due != NULL && strncmp(due->type, "datetime", 8) == 0 && !relmq__args_has(a->args, "--time-zone"))
 		relmq__adopt_refuse(
 		    a, "%s has no time zone: name the application's, such as `--time-zone +00:00`", due->name);
+
 	if (due != NULL)
 		a->unsent = relmq__adopt_text(a, "%s AND (%s IS NULL OR %s <= %s%s)", a->unsent, due->sql, due->sql,
 		    relmq__adopt_now(a, due),
@@ -322,6 +343,7 @@ static void leave_waiting_rows(relmq__adoption *a)
 void relmq__adopt_classify_statuses(relmq__adoption *a)
 {
 	const relmq__old_column *status = a->roles[RELMQ__AS_STATUS], *at = a->roles[RELMQ__AS_SENT_AT];
+
 	a->statuses = "";
 	a->says_unsent = at != NULL ? relmq__adopt_text(a, "%s IS NULL", at->sql) : "TRUE";
 	if (status != NULL)
@@ -329,15 +351,18 @@ void relmq__adopt_classify_statuses(relmq__adoption *a)
 	else if (relmq__args_has(a->args, "--sent"))
 		relmq__adopt_refuse(
 		    a, "--sent: %s has no column that looks like a status: add --map status=COLUMN", a->name);
+
 	if (at != NULL)
 		relmq__adopt_add_sent_value(a, at, a->reads || at->number ? relmq__adopt_now(a, at) : "NOW()");
 	if (a->set_sent != NULL && relmq__args_has(a->args, "--all-unsent"))
 		relmq__adopt_refuse(
 		    a, "--all-unsent: a column of %s says which rows are sent: leave the option out", a->name);
+
 	a->unsent = relmq__args_has(a->args, "--only-new") ? "FALSE" : a->says_unsent;
 	if (a->reads && status != NULL)
 		leave_unknown_statuses(a, status);
 	leave_waiting_rows(a);
+
 	a->marks_new = a->set_sent != NULL && !relmq__args_has(a->args, "--no-mark");
 	/* With a BEFORE INSERT trigger, MySQL computes a DEFAULT before the columns that it reads have their values. */
 	for (size_t i = 0; a->marks_new && !a->reads && !a->db.is_mariadb && i < a->column_count; i++)

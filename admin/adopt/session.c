@@ -51,6 +51,7 @@ const char *relmq__adopt_keep(relmq__adoption *a, relmq__buf *b)
 	} else if (relmq__adopt_ok(a)) {
 		(void) relmq__fail_nomem(&a->err);
 	}
+
 	relmq__buf_free(b);
 	return k != NULL ? k->text : "";
 }
@@ -85,6 +86,7 @@ const char *relmq__adopt_command(relmq__adoption *a)
 	relmq__buf b = { 0 };
 	relmq__buf_adds(&b, "relmq adopt ");
 	relmq__shell_word(&b, a->args->operands[0], strlen(a->args->operands[0]));
+
 	for (const relmq__option *known = a->args->command->options; known->name != NULL; known++) {
 		for (const relmq__arg *o = a->args->options; o < a->args->options + a->args->option_count; o++) {
 			if (strcmp(o->name, known->name) != 0 || strcmp(o->name, "--yes") == 0 ||
@@ -95,6 +97,7 @@ const char *relmq__adopt_command(relmq__adoption *a)
 				relmq__shell_word(&b, o->text, strlen(o->text));
 		}
 	}
+
 	return relmq__adopt_keep(a, &b);
 }
 

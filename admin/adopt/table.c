@@ -22,6 +22,7 @@ static const char *next_name(relmq__adoption *a, const char **at)
 static void set_names(relmq__adoption *a, const char *schema, const char *table)
 {
 	const char *home = relmq__adopt_text(a, "%s:name", relmq__adopt_value(a, "SELECT DATABASE()"));
+
 	a->schema_name = relmq__adopt_text(a, "%s", schema);
 	a->table_name = relmq__adopt_text(a, "%s", table);
 	a->name = relmq__adopt_text(a, "%s.%s", schema, table);
@@ -39,19 +40,23 @@ static void find_table(relmq__adoption *a, const char *operand)
 	const char *at = operand, *schema = next_name(a, &at);
 	at += *at == '.';
 	const char *table = next_name(a, &at);
+
 	if (*at != '\0' || *schema == '\0' || *table == '\0')
 		relmq__adopt_refuse(a, "write the table as DATABASE.TABLE, and a name with a dot in backticks");
+
 	a->where = relmq__adopt_text(a, "TABLE_SCHEMA = %s:text AND TABLE_NAME = %s:text", schema, table);
 	MYSQL_RES *res = relmq__adopt_ask(a,
 	    "SELECT TABLE_SCHEMA, TABLE_NAME, COALESCE(ENGINE, 'a view') FROM information_schema.TABLES WHERE %s",
 	    a->where);
 	MYSQL_ROW row = relmq__adopt_row(res);
+
 	a->gone = row == NULL;
 	set_names(a, row != NULL ? row[0] : schema, row != NULL ? row[1] : table);
 	if (row != NULL && strcmp(row[2], "InnoDB") != 0)
 		relmq__adopt_refuse(a, "%s is %s, but only an InnoDB table can be adopted", a->name, row[2]);
 	if (strcmp(a->table, a->outbox) == 0)
 		relmq__adopt_refuse(a, "%s is relmq's own outbox: give relmq a database of its own", a->name);
+
 	mysql_free_result(res);
 }
 
@@ -74,15 +79,18 @@ static void read_column(relmq__adoption *a, relmq__old_column *c, MYSQL_ROW row,
 	const char **texts[] = { &c->name, &c->type, &c->charset, &c->comment, &c->usual };
 	for (int i = NAME; i <= DEFAULT; i++)
 		*texts[i] = relmq__adopt_text(a, "%s", row[i] != NULL ? row[i] : "");
+
 	bool *flags[] = { &c->nullable, &c->counts_up, &c->number, &c->binary, &c->time, &c->on_update };
 	for (int i = NULLABLE; i <= ON_UPDATE; i++)
 		*flags[i - NULLABLE] = row[i][0] == '1';
+
 	const char *quoted = relmq__adopt_text(a, "%s:name", c->name);
 	c->length = row[LENGTH] != NULL ? strtol(row[LENGTH], NULL, 10) : 0;
 	c->constraints = constraints_of(a, definition, quoted);
 	c->json = strcmp(c->type, "json") == 0 ||
 	    strstr(c->constraints, relmq__adopt_text(a, "CHECK (json_valid(%s))", quoted)) != NULL;
 	c->flag = strcmp(c->type, "bit(1)") == 0 || strncmp(c->type, "tinyint(1)", 10) == 0;
+
 	c->text = c->sql = relmq__adopt_text(a, "NEW.%s", quoted);
 	if (strcmp(c->type, "binary(16)") == 0)
 		c->text = relmq__adopt_text(a,
@@ -97,6 +105,7 @@ static void read_columns(relmq__adoption *a)
 {
 	MYSQL_RES *created = relmq__adopt_ask(a, "SHOW CREATE TABLE %s", a->table);
 	MYSQL_ROW definition = relmq__adopt_row(created);
+
 	MYSQL_RES *res = relmq__adopt_ask(a,
 	    "SELECT COLUMN_NAME, COLUMN_TYPE, CHARACTER_SET_NAME, COLUMN_COMMENT,"
 	    " TRIM(BOTH '''' FROM TRIM(LEADING 'b''' FROM NULLIF(COLUMN_DEFAULT, 'NULL'))), CHARACTER_MAXIMUM_LENGTH,"
@@ -106,11 +115,13 @@ static void read_columns(relmq__adoption *a)
 	    " LOWER(EXTRA) LIKE '%%on update%%'"
 	    " FROM information_schema.COLUMNS WHERE %s ORDER BY ORDINAL_POSITION",
 	    a->where);
+
 	a->columns = calloc(res != NULL ? mysql_num_rows(res) + 1 : 1, sizeof(*a->columns));
 	if (a->columns == NULL)
 		(void) relmq__fail_nomem(&a->err);
 	for (MYSQL_ROW row; a->columns != NULL && definition != NULL && (row = relmq__adopt_row(res)) != NULL;)
 		read_column(a, &a->columns[a->column_count++], row, definition[1]);
+
 	mysql_free_result(res);
 	mysql_free_result(created);
 }
@@ -123,6 +134,7 @@ static void read_keys(relmq__adoption *a)
 	    " FROM information_schema.STATISTICS WHERE %s GROUP BY INDEX_NAME"
 	    " ORDER BY INDEX_NAME = 'PRIMARY' DESC, INDEX_NAME",
 	    a->where);
+
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;) {
 		for (relmq__old_column *c = a->columns; row[0] != NULL && c < a->columns + a->column_count; c++) {
 			c->leads_index = c->leads_index || strcmp(c->name, row[0]) == 0;
@@ -151,6 +163,7 @@ void relmq__adopt_read_triggers(relmq__adoption *a, const char *table_name, cons
 	    "SELECT TRIGGER_NAME, FIELD(SUBSTRING(TRIGGER_NAME, 24), 'stage', 'send', 'change', 'mark')"
 	    " FROM " RELMQ__OUR_TRIGGERS,
 	    a->schema_name, table_name);
+
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;)
 		if (row[1][0] != '0')
 			names[row[1][0] - '1'] = relmq__adopt_text(a, "%s", row[0]);

@@ -66,6 +66,7 @@ static void set_marker(relmq__adoption *a, long long ids)
 	    " VALUES (%s:text, '" RELMQ__MARKER_ROUTING_KEY "', %s:text, %s:text,"
 	    " " RELMQ__SQL_SCHEDULED ", " RELMQ__MARKER_AT ", %lld,",
 	    a->tag, relmq__adopt_text(a, "%s --yes", relmq__adopt_command(a)), a->name, ids);
+
 	relmq__adopt_run(a, "START TRANSACTION");
 	remove_marker(a);
 	relmq__adopt_run(a, "%s NULL)", insert);
@@ -74,6 +75,7 @@ static void set_marker(relmq__adoption *a, long long ids)
 		remove_marker(a);
 		relmq__adopt_run(a, "%s %lld)", insert, id + SPARE_IDS + ids);
 	}
+
 	a->err.code = relmq__db_finish(&a->db, a->err.code, &a->err);
 	RELMQ_FAIL_POINT("adopt.marked");
 }
@@ -94,12 +96,14 @@ static void change_staged(relmq__adoption *a, const char *rows, const char *head
 	relmq__buf sql = { 0 };
 	for (size_t count = BATCH_ROWS; count == BATCH_ROWS && relmq__adopt_ok(a);) {
 		MYSQL_RES *res = relmq__adopt_ask(a, "SELECT id FROM %s ORDER BY id LIMIT %d", rows, BATCH_ROWS);
+
 		relmq__buf_reset(&sql);
 		relmq__list_begin(&sql, head);
 		count = 0;
 		for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL; count++)
 			relmq__list_number(&sql, strtoull(row[0], NULL, 10));
 		mysql_free_result(res);
+
 		relmq__list_end(&sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "message_outbox"));
 		relmq__buf_adds(&sql, tail);
 		if (count > 0 && relmq__db_run(&a->db, &sql, NULL, &a->err) == RELMQ_OK)
@@ -129,8 +133,10 @@ static int64_t wait_for_others(relmq__adoption *a, const char *rows, const char 
 		int64_t began_ms = relmq__now_ms(), count = relmq__adopt_number(a, "SELECT COUNT(*) FROM %s", rows);
 		if (before < 0 || count < before)
 			end_ms = relmq__now_ms() + wait_ms;
+
 		if (count == 0 || wait_ms == 0 || began_ms >= end_ms)
 			return count;
+
 		if (before < 0)
 			relmq__adopt_say(a, "%lld %s", (long long) count, news);
 		before = count;
@@ -149,6 +155,7 @@ typedef struct batch {
 static int64_t move_batch(relmq__adoption *a, const batch *b)
 {
 	const char *id = a->row_id->sql;
+
 	relmq__adopt_run(a, "START TRANSACTION");
 	mysql_free_result(relmq__adopt_ask(
 	    a, "SELECT 1 FROM %s AS NEW%s WHERE %s IN (%s) FOR UPDATE", a->table, b->hint, id, b->ids.data));
@@ -158,12 +165,14 @@ static int64_t move_batch(relmq__adoption *a, const batch *b)
 	    b->marker - b->left - 1, id, b->ids.data, a->old_values, relmq__adopt_state(a, a->fault), a->table, b->hint,
 	    id, b->ids.data, a->unsent);
 	int64_t moved = (int64_t) a->changed_rows;
+
 	RELMQ_FAIL_POINT("adopt.copied");
 	relmq__adopt_run(a, "%s WHERE %s IN (%s) AND %s", b->settle, id, b->ids.data, a->unsent);
 	if (relmq__adopt_number(a, "SELECT COUNT(*) FROM %s AS NEW%s WHERE %s IN (%s) AND %s", a->table, b->hint, id,
 	        b->ids.data, a->unsent) > 0)
 		relmq__adopt_refuse(
 		    a, "rows of %s stay unsent when they are marked: look at its UPDATE triggers", a->name);
+
 	relmq__adopt_run(a, "UPDATE message_outbox SET " RELMQ__MARKER_IDS_LEFT " = %lld WHERE id = %lld",
 	    b->left - b->count, b->marker);
 	a->err.code = relmq__db_finish(&a->db, a->err.code, &a->err);
@@ -174,6 +183,7 @@ static void next_batch(relmq__adoption *a, batch *b, MYSQL_RES *res)
 {
 	relmq__buf_reset(&b->ids);
 	b->count = 0;
+
 	for (MYSQL_ROW row; b->count < BATCH_ROWS && (row = relmq__adopt_row(res)) != NULL; b->count++) {
 		relmq__buf_adds(&b->ids, b->count > 0 ? "," : "");
 		if (a->row_id->number)
@@ -183,6 +193,7 @@ static void next_batch(relmq__adoption *a, batch *b, MYSQL_RES *res)
 		else
 			relmq__sql_text(&b->ids, row[0], mysql_fetch_lengths(res)[0]);
 	}
+
 	if (b->ids.failed || b->count >= b->left)
 		relmq__adopt_refuse(a, "%s has more unsent rows than there is room for", a->name);
 }
@@ -197,6 +208,7 @@ static bool move_listed(relmq__adoption *a, batch *b, MYSQL_RES *res, long long 
 			a->err = (relmq_error) RELMQ_ERROR_INIT;
 			moved = move_batch(a, b);
 		} while (relmq__db_again(&a->db, a->err.code, &tries, CONFLICTS_MAX));
+
 		RELMQ_FAIL_POINT("adopt.moved");
 		b->left -= b->count;
 		*total += moved;
@@ -225,28 +237,34 @@ static void move_old_rows(relmq__adoption *a)
 		.left = relmq__adopt_number(a, "SELECT " RELMQ__MARKER_IDS_LEFT " FROM %s", its_marker(a)),
 		.hint = relmq__adopt_text(a, " FORCE INDEX (%s)", a->row_id->index) };
 	b.settle = relmq__adopt_settle_sql(a, b.hint);
+
 	const char *unsent_rows = relmq__adopt_text(a,
 	    "%s AS NEW LEFT JOIN (SELECT DISTINCT CAST(SUBSTRING(" RELMQ__STAGED_ORIGIN ", %zu,"
 	    " " RELMQ__SQL_STAGED_DIGITS ") AS BINARY(" RELMQ__SQL_STAGED_DIGITS ")) AS old_row FROM %s)"
 	    " staged ON staged.old_row = CAST(%s AS BINARY(" RELMQ__SQL_STAGED_DIGITS ")) WHERE %s",
 	    a->table, strlen(a->tag) + 1, staged_rows(a), relmq__adopt_row_digest_sql(a), a->unsent);
 	const char *rows = relmq__adopt_text(a, "%s AND staged.old_row IS NULL", unsent_rows);
+
 	long long total = 0;
 	if (b.left > 0 && a->marks_new)
 		mark_staged(a, &b, unsent_rows);
+
 	for (bool more = b.left > 0, alone = false; more && relmq__adopt_ok(a);) {
 		if (!alone &&
 		    wait_for_others(a, rows, "old rows are unsent; waiting while an old relay sends them") == 0)
 			break;
+
 		MYSQL_RES *res = relmq__adopt_ask(
 		    a, "SELECT %s FROM %s ORDER BY %s LIMIT %d", a->row_id->sql, rows, a->order, LISTED_ROWS);
 		alone = move_listed(a, &b, res, &total);
 		more = !alone || (res != NULL && mysql_num_rows(res) == LISTED_ROWS);
 		mysql_free_result(res);
+
 		if (!alone)
 			relmq__adopt_say(
 			    a, "warning: an old relay sends old rows too, so some may come twice or out of order");
 	}
+
 	relmq__buf_free(&b.ids);
 	relmq__adopt_run(a, "UPDATE message_outbox SET " RELMQ__MARKER_IDS_LEFT " = 0 WHERE id = %lld", b.marker);
 	relmq__adopt_say(a, "%lld old rows taken over", total);
@@ -297,12 +315,15 @@ static void begin(relmq__adoption *a)
 {
 	if (a->marks_new)
 		try_marking(a);
+
 	release_staged(a); /* left by an earlier table of this name, whose row ids mean nothing here */
 	set_marker(a, relmq__adopt_count(a, a->unsent) + 10LL * SPARE_IDS);
+
 	relmq__adopt_lock(a, a->table, NULL);
 	create(a, RELMQ__STAGE);
 	if (a->triggers[RELMQ__STAGE] != NULL || relmq__db_is_outage(a->db.class))
 		return;
+
 	relmq_error why = a->err;
 	a->err = (relmq_error) RELMQ_ERROR_INIT;
 	relmq__adopt_unlock(a);
@@ -315,6 +336,7 @@ static void begin(relmq__adoption *a)
 static void stage_and_switch(relmq__adoption *a)
 {
 	bool lacks_marking_trigger = a->marks_new && a->triggers[RELMQ__MARK] == NULL;
+
 	if (a->triggers[RELMQ__STAGE] == NULL)
 		begin(a);
 	else if (!relmq__adopt_can_finish(a)) /* somebody has deleted the marker, and with it the skipped ids */
@@ -322,10 +344,13 @@ static void stage_and_switch(relmq__adoption *a)
 		    a, "the marker of %s is gone from the outbox: add --undo, and then adopt again", a->name);
 	else if (lacks_marking_trigger)
 		relmq__adopt_lock(a, a->table, NULL);
+
 	if (lacks_marking_trigger)
 		create_marking_triggers(a);
 	relmq__adopt_unlock(a);
+
 	move_old_rows(a);
+
 	relmq__adopt_lock(a, a->table, release_staged);
 	release_staged(a);
 	create(a, RELMQ__SEND);
@@ -349,12 +374,14 @@ void relmq__adopt_take_over(relmq__adoption *a)
 {
 	if (a->triggers[RELMQ__SEND] == NULL)
 		stage_and_switch(a);
+
 	drop_copies(a);
 	if (a->marks_new && a->triggers[RELMQ__MARK] == NULL) {
 		relmq__adopt_lock(a, a->table, NULL);
 		create_marking_triggers(a);
 		relmq__adopt_unlock(a);
 	}
+
 	relmq__adopt_run(a, "START TRANSACTION");
 	relmq__adopt_run(a, "%s", relmq__adopt_delete_record_sql(a));
 	relmq__adopt_run(a, "%s", relmq__adopt_insert_record_sql(a));
@@ -367,6 +394,7 @@ void relmq__adopt_undo(relmq__adoption *a)
 {
 	if (a->triggers[RELMQ__SEND] != NULL)
 		drop_copies(a);
+
 	if (relmq__adopt_has_triggers(a) || a->triggers[RELMQ__CHANGE] != NULL || a->triggers[RELMQ__MARK] != NULL) {
 		set_marker(a, 0);
 		relmq__adopt_lock(a, a->table, NULL);
@@ -374,6 +402,7 @@ void relmq__adopt_undo(relmq__adoption *a)
 			drop(a, (relmq__trigger) t);
 		relmq__adopt_unlock(a);
 	}
+
 	release_staged(a);
 	relmq__adopt_run(a, "%s", relmq__adopt_delete_record_sql(a));
 	remove_marker(a);
@@ -385,6 +414,7 @@ void relmq__adopt_await_outbox(relmq__adoption *a)
 	const char *rows = relmq__adopt_text(
 	    a, "message_outbox WHERE status IN (" RELMQ__SQL_PENDING ", " RELMQ__SQL_FAILED ") AND id <= %lld", last);
 	long long left = wait_for_others(a, rows, "rows are in relmq's outbox; waiting while its relay sends them");
+
 	if (left > 0)
 		relmq__adopt_refuse(a,
 		    "the adoption has ended, but relmq has yet to send %lld rows, which the old relay could overtake: see "

@@ -94,6 +94,7 @@ static const char *change_body(relmq__adoption *a)
 	for (relmq__role r = 0; r <= RELMQ__AS_AGGREGATE; r++)
 		if (a->roles[r] != NULL)
 			is_new = relmq__adopt_text(a, "%s\n    OR %s", is_new, changes(a, a->roles[r], false));
+
 	const char *sends = relmq__adopt_text(a, "(" IS_UPSERT " AND NOT (%s))", a->says_unsent);
 	const char *id = relmq__adopt_has_id(a) ? relmq__adopt_text(a, "IF(%s, %s, " RELMQ__FRESH_ID ")", sends, a->id)
 	                                        : RELMQ__FRESH_ID;
@@ -101,6 +102,7 @@ static const char *change_body(relmq__adoption *a)
 	const char *fault = relmq__adopt_text(a,
 	    "IF(%s, %s, 'an UPDATE changed or reset the adopted row after it was sent: see relmq adopt --by reading')",
 	    sends, a->fault);
+
 	return relmq__adopt_text(a, "%s AND IF(%s,\n  %s,\n  NOT (%s) AND (%s OR %s AND OCTET_LENGTH(%s) > 0))",
 	    insert(a, values, relmq__adopt_state(a, fault), "NULL"), sends, is_new, was_unsent, a->says_unsent,
 	    changes(a, payload, true), payload->sql);
@@ -162,10 +164,12 @@ void relmq__adopt_check_rights(relmq__adoption *a)
 		relmq__adopt_refuse(a,
 		    "a server with a binary log lets only SUPER change triggers: SET GLOBAL "
 		    "log_bin_trust_function_creators = 1, or hand `--print sql` to a DBA");
+
 	relmq__adopt_try_record(a);
 	explain(a, "SELECT, INSERT, DELETE", a->records);
 	if (relmq__adopt_ignore_error(a, ER_NO_SUCH_TABLE))
 		relmq__adopt_refuse(a, "the table message_check is missing: run `relmq migrate`");
+
 	if (a->values != NULL)
 		relmq__adopt_check_writes(a);
 }
@@ -201,11 +205,13 @@ void relmq__adopt_lock(relmq__adoption *a, const char *table, void (*meanwhile)(
 	for (long long rounds = RELMQ_FAIL_NUMBER("adopt.lock_rounds", LOCK_ROUNDS); rounds > 0; rounds--) {
 		if (meanwhile != NULL)
 			meanwhile(a);
+
 		relmq__adopt_run(a, "SET SESSION lock_wait_timeout = 1, wait_timeout = %d", LOCKED_IDLE_S);
 		if (try_lock(a, table)) {
 			explain(a, "LOCK TABLES", relmq__adopt_text(a, "%s.*", a->schema));
 			return;
 		}
+
 		relmq__adopt_unlock(a);
 		if (relmq__adopt_ok(a))
 			relmq__db_log_blockers(&a->db, relmq__adopt_text(a, "%s or relmq's outbox", a->name), NULL);
@@ -213,6 +219,7 @@ void relmq__adopt_lock(relmq__adoption *a, const char *table, void (*meanwhile)(
 		if (rounds > 1)
 			(void) poll(NULL, 0, (int) RELMQ_FAIL_NUMBER("adopt.lock_pause_ms", LOCK_PAUSE_MS));
 	}
+
 	relmq__adopt_refuse(
 	    a, "a long transaction uses %s or relmq's outbox: repeat the command when it has ended", a->name);
 }

@@ -100,12 +100,14 @@ static void *send_alert(void *arg)
 {
 	sender *s = arg;
 	RELMQ_FAIL_POINT("alerts.leased");
+
 	if (relmq__now_ms() > s->start_by_ms)
 		(void) relmq__fail(
 		    &s->why, RELMQ_EINTERNAL, RELMQ_F_RETRY, "the lease ran out before the alert was sent");
 	else
 		s->accepted = relmq__notifier_send(&s->alerts->notifier, &s->message, &s->why);
 	RELMQ_FAIL_POINT("alerts.told");
+
 	(void) pthread_mutex_lock(&s->alerts->lock);
 	s->finished = true;
 	wake_and_unlock(s->alerts);
@@ -121,6 +123,7 @@ static void start_sending(sender *s, const leases *taken)
 	s->start_by_ms = taken->at_ms + START_MS;
 	s->accepted = s->finished = false;
 	s->why = (relmq_error) RELMQ_ERROR_INIT;
+
 	if (relmq__thread_start(&s->thread, "notifier", send_alert, s) == 0)
 		s->state = SENDING;
 	else
@@ -131,11 +134,13 @@ static void end_sending(sender *s)
 {
 	(void) pthread_join(s->thread, NULL);
 	s->state = ANSWERED;
+
 	if (s->message.wait_ms == 0)
 		s->burst_max = s->accepted ? RELMQ__BURST_MAX : (s->message.count + 1) / 2;
 	bool reached_all = s->accepted && !s->message.missed;
 	if (!reached_all)
 		s->missed_at_ms = relmq__now_ms();
+
 	if (reached_all && s->quiet_until_ms != 0) {
 		LOG_INFO("alerts", "%s accepts alerts again", relmq__recipient_key(s->to));
 		s->quiet_until_ms = 0;
@@ -156,6 +161,7 @@ static int64_t repeat_at(const sender *s, const relmq__ticket *t, int64_t now, i
 {
 	const relmq__alerts *a = s->alerts;
 	int64_t for_ms = RELMQ_FAIL_NUMBER("alerts.closings_for_ms", CLOSINGS_FOR_MS);
+
 	if (!relmq__notifier_repeats(&a->notifier, s->to))
 		return 0;
 	if (t->closed == 0)
@@ -173,12 +179,14 @@ static void note_told(
 	relmq__ticket *t = relmq__tickets_by_id(all, sent->id);
 	if (t == NULL)
 		return;
+
 	relmq__told told = relmq__ticket_next_told(sent, s->to);
 	bool delivered =
 	    s->accepted && !(s->message.missed && told == RELMQ__TOLD_CLOSED && relmq__ticket_may_linger(all, t, now));
 	if (t->after[s->to] == sent->after[s->to]) /* else another instance has the lease by now */
 		t->after[s->to] =
 		    delivered || t->told[s->to] == RELMQ__TOLD_CLOSED ? repeat_at(s, t, now, retry_at) : retry_at;
+
 	if (delivered)
 		relmq__tickets_told(all, t, s->to, told);
 	t->changed = true;
@@ -209,11 +217,13 @@ static void lease_message(const sender *s, relmq__tickets *all, int64_t lease_ms
 	const relmq__recipient to = s->to;
 	int64_t now = taken->at_ms + a->offset_ms;
 	size_t most_bytes = to == RELMQ__TO_URL ? a->notifier.service->burst_bytes : 0;
+
 	for (size_t bytes = 0; taken->count[to] < s->burst_max;) {
 		relmq__ticket *t = relmq__tickets_next_alert(
 		    all, &a->newest.findings, to, relmq__notifier_repeats(&a->notifier, to), now);
 		if (t == NULL)
 			break;
+
 		bytes += strlen(t->name) + strlen(t->subject) + strlen(t->sentence) + strlen(t->command) + WORDS_BYTES;
 		if (taken->count[to] > 0 && bytes > most_bytes)
 			break;
@@ -221,10 +231,12 @@ static void lease_message(const sender *s, relmq__tickets *all, int64_t lease_ms
 			taken->resume_at_ms = all->pause.until - a->offset_ms;
 			break;
 		}
+
 		t->after[to] = now + lease_ms;
 		t->changed = true;
 		taken->of[to][taken->count[to]++] = t;
 	}
+
 	if (taken->count[to] > 0)
 		extend_pause(s, &all->pause, now, 0);
 }
@@ -241,9 +253,11 @@ static leases advance(const relmq__alerts *a, relmq__tickets *all)
 	int64_t now = taken.at_ms + a->offset_ms;
 	relmq__observation v = { &in->findings, in->at_ms + a->offset_ms, in->previous_ms + a->offset_ms };
 	int64_t lease_ms = START_MS + s->timeout_ms + END_MS;
+
 	relmq__tickets_rewind(all, now, now + (lease_ms > s->retry_delay_ms ? lease_ms : s->retry_delay_ms));
 	if (in->fresh)
 		relmq__tickets_update(all, &v, s);
+
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
 		if (a->senders[to].state == ANSWERED)
 			note_answer(&a->senders[to], all, now, a->stopping ? 0 : now + s->retry_delay_ms);
@@ -261,6 +275,7 @@ static void extend_span(relmq__alerts *a)
 	int64_t at = (a->stopping ? relmq__now_ms() : a->newest.at_ms) + a->offset_ms;
 	if ((at > a->span.overdue || at < a->span.last - RELMQ__CLOCK_SLACK_MS) && relmq__uuid7(a->span.id) == 0)
 		a->span.started = at;
+
 	a->span.last = a->span.overdue = at;
 	if (!a->stopping)
 		a->span.overdue += 2 * s->alerts.interval_ms + s->mysql.connect_timeout_ms + s->mysql.read_timeout_ms +
@@ -270,19 +285,23 @@ static void extend_span(relmq__alerts *a)
 static relmq_code read_table(relmq__alerts *a, relmq__tickets *table, relmq_error *err)
 {
 	int64_t from = 0;
+
 	relmq_code rc = relmq__tickets_lock(&a->db, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__tickets_clock(&a->db, &from, err);
 	if (rc != RELMQ_OK)
 		return rc;
+
 	a->offset_ms = from - relmq__now_ms();
 	if (relmq__now_ms() >= a->purge_at_ms) {
 		a->purge_at_ms = relmq__now_ms() + PURGE_MS;
 		rc = relmq__tickets_purge(&a->db, from - a->settings->alerts.retention_ms, err);
 	}
+
 	for (size_t i = 0; i < a->tickets.count; i++)
 		if (a->tickets.items[i].changed)
 			from = relmq__earlier(from, a->tickets.items[i].first_yes);
+
 	if (rc == RELMQ_OK)
 		rc = relmq__tickets_load(&a->db, from, table, err);
 	return rc != RELMQ_OK || relmq__tickets_merge(table, &a->tickets) ? rc : relmq__fail_nomem(err);
@@ -291,12 +310,15 @@ static relmq_code read_table(relmq__alerts *a, relmq__tickets *table, relmq_erro
 static relmq_code transact(relmq__alerts *a, leases *taken, relmq_error *err)
 {
 	relmq__tickets table = { 0 };
+
 	relmq_code rc = read_table(a, &table, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__pause_load(&a->db, &table.pause, err);
+
 	const int64_t stored_until = table.pause.until;
 	if (a->alone && a->tickets.pause.until > stored_until)
 		table.pause = a->tickets.pause;
+
 	if (rc == RELMQ_OK) {
 		*taken = advance(a, &table);
 		rc = relmq__tickets_save(&a->db, &table, err);
@@ -305,15 +327,18 @@ static relmq_code transact(relmq__alerts *a, leases *taken, relmq_error *err)
 		rc = relmq__pause_save(&a->db, table.pause, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__watched_save(&a->db, &a->span, err);
+
 	if (rc == RELMQ_OK) {
 		RELMQ_FAIL_POINT("alerts.written");
 		rc = relmq__db_finish(&a->db, rc, err);
 	}
+
 	if (rc != RELMQ_OK) {
 		relmq__tickets_free(&table);
 		relmq__db_close(&a->db); /* rolls back */
 		return rc;
 	}
+
 	relmq__tickets_free(&a->tickets);
 	a->tickets = table;
 	return RELMQ_OK;
@@ -326,6 +351,7 @@ static bool advance_in_table(relmq__alerts *a, leases *taken, relmq_error *err)
 		(void) relmq__fail(err, RELMQ_EDB, RELMQ_F_RETRY, "the database is down or read-only");
 		return false;
 	}
+
 	relmq__db_close_if_dropped(&a->db);
 	for (int i = 0; i < TRIES; i++) {
 		if (a->db.mysql == NULL && relmq__db_open_any(&a->db, &a->mysql, LOCK_WAIT_S, true, err) != RELMQ_OK)
@@ -335,6 +361,7 @@ static bool advance_in_table(relmq__alerts *a, leases *taken, relmq_error *err)
 		if (a->db.class != RELMQ__DB_RETRY_TX || relmq__db_met_lock(err))
 			break;
 	}
+
 	a->newest.writable = false; /* the database is not tried again before the next inspection */
 	return false;
 }
@@ -343,28 +370,34 @@ static void run_round(relmq__alerts *a)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	leases taken = { 0 };
+
 	if (a->offset_ms == 0)
 		a->offset_ms = a->newest.clock_ms - a->newest.at_ms;
 	extend_span(a);
+
 	relmq__spool_adopt(&a->spool, &a->tickets);
 	bool stored = advance_in_table(a, &taken, &err);
 	if (!stored)
 		taken = advance(a, &a->tickets);
 	const relmq__tickets none = { 0 };
 	relmq__spool_save(&a->spool, stored ? &none : &a->tickets);
+
 	if (!stored && !a->alone)
 		LOG_WARN("alerts", "keeping tickets in memory and sending alerts without a lease: %s", err.text);
 	if (stored && a->alone)
 		LOG_INFO("alerts", "tickets are in the database again");
+
 	a->alone = !stored;
 	a->resume_at_ms = taken.resume_at_ms;
 	a->newest.fresh = false;
+
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
 		if (a->senders[to].state == ANSWERED)
 			a->senders[to].state = IDLE;
 		if (taken.count[to] > 0)
 			start_sending(&a->senders[to], &taken);
 	}
+
 	relmq__tickets_settle(&a->tickets, stored);
 }
 
@@ -373,11 +406,13 @@ static void run_round(relmq__alerts *a)
 static void wait_for_work(relmq__alerts *a)
 {
 	bool finished[RELMQ__RECIPIENTS];
+
 	(void) pthread_mutex_lock(&a->lock);
 	const struct timespec resume = { a->resume_at_ms / 1000, a->resume_at_ms % 1000 * 1000000 };
 	for (int timed_out = 0; !a->has_work && timed_out == 0;)
 		timed_out = a->resume_at_ms != 0 ? pthread_cond_timedwait(&a->wake, &a->lock, &resume)
 		                                 : pthread_cond_wait(&a->wake, &a->lock);
+
 	a->has_work = false;
 	a->stopping = a->asked_to_stop;
 	if (a->handed.fresh) {
@@ -386,9 +421,11 @@ static void wait_for_work(relmq__alerts *a)
 		a->newest = a->handed;
 		a->handed = (inspection){ 0 };
 	}
+
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
 		finished[to] = a->senders[to].finished;
 	(void) pthread_mutex_unlock(&a->lock);
+
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
 		if (a->senders[to].state == SENDING && (finished[to] || a->stopping))
 			end_sending(&a->senders[to]);
@@ -399,6 +436,7 @@ static void *keep_tickets(void *arg)
 	relmq__alerts *a = arg;
 	relmq__thread_block_signals(NULL); /* the senders inherit the mask */
 	relmq__loop_begin("alerts");
+
 	while (!a->stopping) {
 		relmq__loop_turn();
 		relmq__loop_unwatched(true);
@@ -407,6 +445,7 @@ static void *keep_tickets(void *arg)
 		if (a->newest.at_ms != 0)
 			run_round(a);
 	}
+
 	relmq__db_close(&a->db);
 	relmq__loop_end();
 	mysql_thread_end();
@@ -432,6 +471,7 @@ void relmq__alerts_note(relmq__alerts *alerts, const relmq__snapshot *snapshot)
 	in.writable = snapshot->database.known && !snapshot->read_only;
 	if (!relmq__findings_make(snapshot, &in.findings))
 		return;
+
 	(void) pthread_mutex_lock(&alerts->lock);
 	relmq__findings_free(&alerts->handed.findings);
 	alerts->handed = in;
@@ -456,6 +496,7 @@ relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, re
 	*out = NULL;
 	if (a == NULL)
 		return relmq__fail_nomem(err);
+
 	a->settings = s;
 	a->mysql = s->mysql;
 	a->mysql.read_timeout_ms = relmq__earlier(s->mysql.read_timeout_ms, DATABASE_MS);
@@ -466,12 +507,15 @@ relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, re
 		a->senders[to].missed_at_ms = relmq__now_ms();
 		a->senders[to].burst_max = RELMQ__BURST_MAX;
 	}
+
 	(void) pthread_mutex_init(&a->lock, NULL);
 	relmq__cond_init(&a->wake);
+
 	relmq_code rc =
 	    relmq__spool_init(&a->spool, s) ? relmq__notifier_init(&a->notifier, s, err) : relmq__fail_nomem(err);
 	if (rc == RELMQ_OK && relmq__thread_start(&a->thread, "alerts", keep_tickets, a) != 0)
 		rc = relmq__fail_nomem(err);
+
 	if (rc == RELMQ_OK)
 		*out = a;
 	else
@@ -483,10 +527,12 @@ void relmq__alerts_stop(relmq__alerts *alerts)
 {
 	if (alerts == NULL)
 		return;
+
 	atomic_store(&alerts->notifier.stop_at_ms, relmq__now_ms() + STOP_MS);
 	(void) pthread_mutex_lock(&alerts->lock);
 	alerts->asked_to_stop = true;
 	wake_and_unlock(alerts);
+
 	(void) pthread_join(alerts->thread, NULL);
 	destroy(alerts);
 }

@@ -35,6 +35,7 @@ static char *chat_text(const relmq__alert *a, char out[TEXT_SIZE])
 {
 	char line[TEXT_SIZE];
 	size_t len = 0;
+
 	for (const relmq__ticket *t = a->ticket; t <= a->ticket + a->more; t++) {
 		const relmq__alert one = { t,
 			.closing = relmq__ticket_next_told(t, RELMQ__TO_URL) == RELMQ__TOLD_CLOSED };
@@ -42,6 +43,7 @@ static char *chat_text(const relmq__alert *a, char out[TEXT_SIZE])
 		    one.closing ? "" : "\nRun: ", one.closing ? "" : t->command);
 		len += strlen(out + len);
 	}
+
 	(void) snprintf(out + len, TEXT_SIZE - len, "From relmq, %s%sdatabase %s", a->installation,
 	    is_named(a) ? ", " : "", a->database);
 	return out;
@@ -101,6 +103,7 @@ static void compose_slack(const relmq__alert *a, relmq__buf *out)
 		const char *entity = *c == '&' ? "&amp;" : *c == '<' ? "&lt;" : *c == '>' ? "&gt;" : NULL;
 		relmq__buf_add(&plain, entity != NULL ? entity : c, entity != NULL ? strlen(entity) : 1);
 	}
+
 	relmq__json_string(out, "text", plain.data);
 	relmq__json_bool(out, "mrkdwn", false);
 	out->failed |= plain.failed;
@@ -119,6 +122,7 @@ static bool slack_accepted(const relmq__alert_answer *answer)
 static void compose_teams(const relmq__alert *a, relmq__buf *out)
 {
 	char text[TEXT_SIZE], *rest = NULL;
+
 	relmq__json_string(out, "type", "message");
 	relmq__json_array(out, "attachments");
 	relmq__json_object(out, NULL);
@@ -129,6 +133,7 @@ static void compose_teams(const relmq__alert *a, relmq__buf *out)
 	relmq__json_string(out, "type", "AdaptiveCard");
 	relmq__json_string(out, "version", "1.2");
 	relmq__json_array(out, "body");
+
 	for (char *line = strtok_r(chat_text(a, text), "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest)) {
 		relmq__json_object(out, NULL);
 		relmq__json_string(out, "type", "RichTextBlock"); /* a TextBlock would be read as Markdown */
@@ -144,6 +149,7 @@ static void compose_teams(const relmq__alert *a, relmq__buf *out)
 		relmq__json_end_array(out);
 		relmq__json_end_object(out);
 	}
+
 	relmq__json_end_array(out);
 	relmq__json_end_object(out);
 	relmq__json_end_object(out);
@@ -165,12 +171,14 @@ static void compose_pagerduty(const relmq__alert *a, relmq__buf *out)
 		{ t->subject, strlen(t->subject) }, { a->installation, strlen(a->installation) } };
 	unsigned char key[RELMQ__DIGEST_SIZE] = { 0 }; /* a digest: a subject can be longer than a dedup_key */
 	char text[TEXT_SIZE];
+
 	out->failed |= !relmq__digest(key, parts, is_named(a) ? 4 : 3);
 	relmq__json_string(out, "routing_key", a->secret);
 	relmq__json_string(out, "event_action", a->closing ? "resolve" : "trigger");
 	relmq__json_hex(out, "dedup_key", key, sizeof(key));
 	if (a->closing)
 		return;
+
 	(void) headline(a, text);
 	relmq__json_string(out, "client", "relmq");
 	relmq__json_object(out, "payload");
@@ -179,6 +187,7 @@ static void compose_pagerduty(const relmq__alert *a, relmq__buf *out)
 	relmq__json_string(out, "severity", t->stands_still ? "critical" : severity(t));
 	relmq__json_time(out, "timestamp", t->since * 1000, 3);
 	relmq__json_string(out, "class", t->name);
+
 	relmq__json_object(out, "custom_details");
 	relmq__ticket_json(t, out);
 	relmq__json_end_object(out);
@@ -201,6 +210,7 @@ static void compose_alertmanager(const relmq__alert *a, relmq__buf *out)
 	const relmq__ticket *t = a->ticket;
 	int64_t until = relmq__ticket_until(t);
 	int64_t end = !a->closing ? a->now_ms + RELMQ__OPENING_LASTS_MS : until < a->now_ms ? until : a->now_ms;
+
 	relmq__json_object(out, "labels");
 	relmq__json_string(out, "alertname", t->name);
 	relmq__json_string(out, "job", "relmq");
@@ -209,10 +219,12 @@ static void compose_alertmanager(const relmq__alert *a, relmq__buf *out)
 		relmq__json_string(out, "subject", t->subject);
 	relmq__json_string(out, "severity", severity(t));
 	relmq__json_end_object(out);
+
 	relmq__json_object(out, "annotations");
 	relmq__json_string(out, "summary", t->sentence);
 	relmq__json_string(out, "command", t->command);
 	relmq__json_end_object(out);
+
 	relmq__json_time(out, "startsAt", (t->since < end ? t->since : end) * 1000, 3);
 	relmq__json_time(out, "endsAt", end * 1000, 3);
 }
@@ -232,6 +244,7 @@ static void add_bot_text(relmq__buf *out, const char *text, size_t most)
 	const char *line = memrchr(text, '\n', len);
 	if (line != NULL && strncmp(line, "\nRun: ", 6) == 0 && text[len] != '\n') /* half a command takes more rows */
 		len = (size_t) (line - text);
+
 	relmq__json_string(out, "msgtype", "text");
 	relmq__json_object(out, "text");
 	relmq__json_stringn(out, "content", text, len);
@@ -255,15 +268,18 @@ static void compose_wecom(const relmq__alert *a, relmq__buf *out)
 static void sign_dingtalk(const relmq__alert *a, relmq__buf *query)
 {
 	relmq__buf text = { 0 }, signature = { 0 };
+
 	relmq__buf_addf(&text, "%" PRId64 "\n%s", a->now_ms, a->secret);
 	if (!text.failed)
 		add_signature(&signature, a->secret, text.data);
+
 	relmq__buf_addf(query, "timestamp=%" PRId64 "&sign=", a->now_ms);
 	for (const char *c = signature.data; c != NULL && *c != '\0'; c++)
 		if (strchr("+/=", *c) != NULL)
 			relmq__buf_addf(query, "%%%02X", (unsigned) *c);
 		else
 			relmq__buf_add(query, c, 1);
+
 	query->failed |= text.failed || signature.failed;
 	relmq__buf_free(&text);
 	relmq__buf_free(&signature);
@@ -278,12 +294,15 @@ static bool errcode_is_zero(const relmq__alert_answer *answer)
 static void sign_feishu(const relmq__alert *a, relmq__buf *out)
 {
 	relmq__buf key = { 0 }, signature = { 0 };
+
 	relmq__buf_addf(&key, "%" PRId64, a->now_ms / 1000);
 	relmq__json_string(out, "timestamp", key.data);
+
 	relmq__buf_addf(&key, "\n%s", a->secret);
 	if (!key.failed)
 		add_signature(&signature, key.data, "");
 	relmq__json_string(out, "sign", signature.data);
+
 	out->failed |= key.failed || signature.failed;
 	relmq__buf_free(&key);
 	relmq__buf_free(&signature);
@@ -294,6 +313,7 @@ static void compose_feishu(const relmq__alert *a, relmq__buf *out)
 	char text[TEXT_SIZE];
 	if (a->secret[0] != '\0')
 		sign_feishu(a, out);
+
 	relmq__json_string(out, "msg_type", "post"); /* the type "text" would obey <at user_id="all"> */
 	relmq__json_object(out, "content");
 	relmq__json_object(out, "post");
@@ -303,6 +323,7 @@ static void compose_feishu(const relmq__alert *a, relmq__buf *out)
 	relmq__json_object(out, NULL);
 	relmq__json_string(out, "tag", "text");
 	relmq__json_string(out, "text", chat_text(a, text));
+
 	relmq__json_end_object(out);
 	relmq__json_end_array(out);
 	relmq__json_end_array(out);

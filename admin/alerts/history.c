@@ -28,6 +28,7 @@ typedef struct history {
 static void add_gaps(history *h, MYSQL_RES *spans)
 {
 	int64_t covered = h->from;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(spans)) != NULL;) {
 		int64_t start = relmq__earlier(strtoll(row[0], NULL, 10), h->now), end = strtoll(row[1], NULL, 10);
 		if (end <= covered)
@@ -37,6 +38,7 @@ static void add_gaps(history *h, MYSQL_RES *spans)
 		covered = end;
 		h->watched = true;
 	}
+
 	if (covered < h->now)
 		h->entries[h->count++] = (entry){ covered, 0, NULL };
 }
@@ -56,11 +58,13 @@ static relmq_code list_entries(history *h, MYSQL_RES *spans, relmq_error *err)
 	h->entries = calloc(h->tickets.count + (size_t) mysql_num_rows(spans) + 1, sizeof(entry));
 	if (h->entries == NULL)
 		return relmq__fail_nomem(err);
+
 	add_gaps(h, spans);
 	for (size_t i = 0; i < h->tickets.count; i++) {
 		const relmq__ticket *t = &h->tickets.items[i];
 		h->entries[h->count++] = (entry){ t->since, relmq__ticket_until(t), t };
 	}
+
 	qsort(h->entries, h->count, sizeof(entry), by_time);
 	return RELMQ_OK;
 }
@@ -82,9 +86,11 @@ static void print_entry(const entry *e, int64_t now, relmq__table *table)
 	FILE *out = table->out;
 	char at[RELMQ__TICKET_TIME_SIZE];
 	const char *still = t != NULL ? "still open" : "now";
+
 	relmq__table_text(table, relmq__ticket_time(e->from, at));
 	relmq__table_text(table, e->until != 0 ? relmq__ticket_time(e->until, at) : still);
 	relmq__table_age(table, ((e->until != 0 ? e->until : now) - e->from) / 1000);
+
 	print_after(out, "", t != NULL ? t->name : "(not watched: no relmq serve ran)");
 	if (t != NULL) {
 		print_after(out, " ", t->subject);
@@ -102,8 +108,10 @@ static void print_text(const history *h, FILE *out)
 	relmq__table table = { out, .columns = columns };
 	char from[RELMQ__TICKET_TIME_SIZE];
 	size_t count = h->tickets.count, open = 0;
+
 	for (size_t i = 0; i < count; i++)
 		open += h->tickets.items[i].closed == 0;
+
 	(void) fprintf(out, "Since %s UTC: ", relmq__ticket_time(h->from, from));
 	if (count > 0)
 		(void) fprintf(out, "%zu problem%s, %zu still open.%s\n", count, count == 1 ? "" : "s", open,
@@ -114,6 +122,7 @@ static void print_text(const history *h, FILE *out)
 		(void) fputs(
 		    h->count > 0 ? "no problems while relmq serve watched.\n" : "no problems, watched all the time.\n",
 		    out);
+
 	if (h->count > 0)
 		(void) fputc('\n', out);
 	for (size_t i = 0; i < h->count; i++)
@@ -132,6 +141,7 @@ static void add_list(const history *h, bool tickets, relmq__buf *json)
 	for (const entry *e = h->entries; e < h->entries + h->count; e++) {
 		if ((e->ticket != NULL) != tickets)
 			continue;
+
 		relmq__json_object(json, NULL);
 		if (e->ticket != NULL) {
 			relmq__ticket_json(e->ticket, json);
@@ -147,12 +157,14 @@ static void add_list(const history *h, bool tickets, relmq__buf *json)
 static relmq_code print_json(const history *h, FILE *out, relmq_error *err)
 {
 	relmq__buf json = { 0 };
+
 	relmq__json_object(&json, NULL);
 	add_span(&json, h->from, h->now);
 	add_list(h, true, &json);
 	add_list(h, false, &json);
 	relmq__json_bool(&json, "truncated", h->truncated);
 	relmq__json_end_object(&json);
+
 	return relmq__json_put(&json, out) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
@@ -160,6 +172,7 @@ relmq_code relmq__history_print(relmq__db *db, int64_t span_ms, bool json, FILE 
 {
 	history h = { 0 };
 	MYSQL_RES *spans = NULL;
+
 	relmq_code rc = relmq__tickets_clock(db, &h.now, err);
 	h.from = span_ms < h.now ? h.now - span_ms : 1;
 	if (rc == RELMQ_OK)
@@ -172,6 +185,7 @@ relmq_code relmq__history_print(relmq__db *db, int64_t span_ms, bool json, FILE 
 		rc = print_json(&h, out, err);
 	else if (rc == RELMQ_OK)
 		print_text(&h, out);
+
 	mysql_free_result(spans);
 	relmq__tickets_free(&h.tickets);
 	free(h.entries);

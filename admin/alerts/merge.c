@@ -30,9 +30,11 @@ static void join_times(relmq__ticket *row, const relmq__ticket *own)
 {
 	if (row->opened == 0 && row->last_yes < own->first_yes) /* the problem may have ended between the two */
 		row->since = row->first_yes = 0;
+
 	row->since = first(row->since, own->since);
 	row->first_yes = first(row->first_yes, own->first_yes);
 	row->opened = first(row->opened, own->opened);
+
 	if (row->closed == 0 && (row->last_yes <= own->last_yes || row->last_yes < own->first_no)) {
 		memcpy(row->sentence, own->sentence, sizeof(row->sentence));
 		memcpy(row->command, own->command, sizeof(row->command));
@@ -75,6 +77,7 @@ static bool merge_one(relmq__tickets *table, relmq__ticket *own)
 		join(row, own);
 	else if (relmq__tickets_by_id(table, own->id) == NULL || relmq__uuid7(own->id) == 0)
 		row = relmq__tickets_add(table, own);
+
 	for (relmq__recipient to = 0; row != NULL && to < RELMQ__RECIPIENTS; to++) {
 		relmq__tickets_told(table, row, to, own->told[to]);
 		if (row->closed == 0 && own->told[to] == RELMQ__TOLD_OPENED && was_overtaken(table, own, to))

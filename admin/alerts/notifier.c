@@ -59,12 +59,14 @@ static void feed(const relmq__notifier *n, relmq__child *child, const relmq__buf
 		struct pollfd fds[] = { { .fd = child->to, .events = POLLOUT },
 			{ .fd = child->from, .events = POLLIN } };
 		(void) poll(fds, 2, POLL_MS);
+
 		if (fds[0].revents != 0) {
 			ssize_t len = write(child->to, body->data + written, body->len - written);
 			written += len > 0 ? (size_t) len : 0;
 			if (written == body->len || (len < 0 && errno != EAGAIN))
 				close_pipe(&child->to);
 		}
+
 		if (fds[1].revents != 0 && read(child->from, output, sizeof(output)) == 0)
 			close_pipe(&child->from);
 	}
@@ -75,11 +77,14 @@ static bool run_command(const relmq__notifier *n, const relmq__buf *body, relmq_
 	relmq__child child;
 	siginfo_t end = { 0 };
 	char how[RELMQ__CHILD_END_SIZE];
+
 	if (relmq__child_start(&child, &n->command, err) != RELMQ_OK)
 		return false;
+
 	feed(n, &child, body);
 	(void) waitid(P_PID, (id_t) child.pid, &end, WEXITED | WNOHANG | WNOWAIT);
 	relmq__child_end(&child, 0, NULL, NULL, how);
+
 	if (end.si_pid != 0 && end.si_code == CLD_EXITED && end.si_status == 0)
 		return true;
 	return refused(err, end.si_pid != 0 ? end.si_status : TIMED_OUT, how);
@@ -131,6 +136,7 @@ static CURLcode post(const relmq__notifier *n, const char *url, const char *body
 	CURL *easy = relmq__http_new(&(relmq__tls_settings){ .verify = true, .ca_file = s->ca_file });
 	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
 	CURLcode result = CURLE_OUT_OF_MEMORY;
+
 	if (easy != NULL && headers != NULL && curl_slist_append(headers, "Expect:") != NULL &&
 	    RELMQ__HTTP_SET(easy, URL, url) && RELMQ__HTTP_SET(easy, TIMEOUT_MS, (long) timeout_ms) &&
 	    RELMQ__HTTP_SET(easy, XFERINFOFUNCTION, on_progress) && RELMQ__HTTP_SET(easy, XFERINFODATA, n) &&
@@ -141,6 +147,7 @@ static CURLcode post(const relmq__notifier *n, const char *url, const char *body
 		result = curl_easy_perform(easy);
 		(void) curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &r->status);
 	}
+
 	(void) relmq__http_failure(easy, result, r->failure);
 	curl_easy_cleanup(easy);
 	curl_slist_free_all(headers);
@@ -154,6 +161,7 @@ static void add_reason(relmq__buf *out, const char *reason, const char *url)
 	char text[RELMQ__REDACTED_MAX + 1];
 	(void) snprintf(text, sizeof(text), "%s", reason);
 	const char *end = text + relmq__utf8_cut(text, strcspn(relmq__redact(text), "\r\n"), REASON_MAX);
+
 	relmq__buf_adds(out, end > text ? ": " : "");
 	for (const char *at = text; at < end;) {
 		size_t len = 0;
@@ -171,6 +179,7 @@ static bool check_response(const relmq__notifier *n, long status, const char *te
 	json_t *json = *skip_blanks(text) == '{' ? json_loads(text, 0, NULL) : NULL;
 	const relmq__alert_answer answer = { status, text, json };
 	bool accepted = relmq__alert_accepted(n->service, &answer);
+
 	if (!accepted) {
 		relmq__buf why = { 0 };
 		relmq__buf_addf(&why, "%s with HTTP status %ld", status < 300 ? "refused it" : "answered", status);
@@ -178,6 +187,7 @@ static bool check_response(const relmq__notifier *n, long status, const char *te
 		(void) refused(err, (int) status, why.failed ? "refused it" : why.data);
 		relmq__buf_free(&why);
 	}
+
 	json_decref(json);
 	return accepted;
 }
@@ -195,15 +205,18 @@ static bool send_to_address(
 {
 	response r = { .body.max = ANSWER_MAX };
 	CURLcode result = post(n, url, body, timeout_ms, &r);
+
 	bool answered = r.status >= 300 ||
 	    (r.status >= 200 && (n->service->accepted == NULL || result == CURLE_OK || is_whole(&r.body)));
 	bool accepted = answered ? check_response(n, r.status, r.body.len > 0 ? r.body.data : "", url, err)
 	                         : refused(err, result == CURLE_OPERATION_TIMEDOUT ? TIMED_OUT : (int) result,
 	                               r.body.failed ? "the answer is too long for alerts.format" : r.failure);
+
 	if (!accepted && r.retry_after_ms > 0)
 		*wait_ms = relmq__earlier(r.retry_after_ms, WAIT_MAX_MS);
 	else if (r.status == TOO_MANY_REQUESTS)
 		*wait_ms = n->settings->alerts.retry_delay_ms;
+
 	relmq__buf_free(&r.body);
 	return accepted;
 }
@@ -216,9 +229,11 @@ static bool send_to_url(
 	relmq__buf urls = { 0 };
 	char *rest = NULL;
 	int count = 0, accepted = 0;
+
 	add_url(n, alert, &urls);
 	for (const char *url = urls.data; !urls.failed && *url != '\0'; url = relmq__uri_next(url))
 		count++;
+
 	for (int i = 0; i < count; i++) {
 		relmq_error why = RELMQ_ERROR_INIT;
 		const char *url = strtok_r(i == 0 ? urls.data : NULL, " ", &rest);
@@ -229,10 +244,12 @@ static bool send_to_url(
 		else
 			*err = why;
 	}
+
 	m->missed = accepted < count;
 	m->wait_ms = accepted > 0 ? 0 : m->wait_ms;
 	if (urls.failed)
 		(void) relmq__fail_nomem(err);
+
 	relmq__buf_wipe(&urls);
 	return accepted > 0;
 }
@@ -250,16 +267,19 @@ bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq_err
 		.installation = n->settings->alerts.installation,
 		.secret = secret != NULL ? secret : n->settings->alerts.secret,
 		.now_ms = relmq__calendar_ms() };
+
 	relmq__buf body = { 0 };
 	bool accepted = false;
 	relmq__alert_body(
 	    to == RELMQ__TO_URL ? n->service : relmq__alert_service_of(RELMQ__ALERT_JSON, ""), &alert, &body);
+
 	if (body.failed)
 		(void) relmq__fail_nomem(err);
 	else if (to == RELMQ__TO_URL)
 		accepted = send_to_url(n, &alert, body.data, m, err);
 	else
 		accepted = run_command(n, &body, err);
+
 	relmq__buf_free(&body);
 	relmq__secret_free(secret);
 	return accepted;
@@ -284,6 +304,7 @@ static relmq_code init_url(relmq__notifier *n, const relmq__alerts_settings *s, 
 	n->has_curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
 	if (!n->has_curl)
 		return relmq__fail_nomem(err);
+
 	bool valid = true;
 	for (const char *rest = s->url; valid && *rest != '\0'; rest = relmq__uri_next(rest)) {
 		char *url = strndup(rest, strcspn(rest, " "));
@@ -293,9 +314,11 @@ static relmq_code init_url(relmq__notifier *n, const relmq__alerts_settings *s, 
 	if (!valid)
 		return relmq__fail(
 		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "alerts.url: not a valid address; check host and port");
+
 	if (s->ca_file[0] != '\0' && access(s->ca_file, R_OK) != 0)
 		return relmq__fail(
 		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "alerts.ca_file: cannot read: %s", strerror(errno));
+
 	n->service = relmq__alert_service_of(s->format, server);
 	return relmq__notifier_check(s, err);
 }
@@ -304,8 +327,10 @@ relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, re
 {
 	const relmq__alerts_settings *a = &s->alerts;
 	relmq_error why = RELMQ_ERROR_INIT;
+
 	n->settings = s;
 	atomic_init(&n->stop_at_ms, INT64_MAX);
+
 	if (relmq__recipient_is_set(a, RELMQ__TO_COMMAND) &&
 	    relmq__child_command_init(&n->command, a->command, a->command_count, a->directory, &why) != RELMQ_OK)
 		return relmq__fail(err, why.code, why.flags, "alerts.command: %s", why.text);

@@ -27,6 +27,7 @@ static bool is_path(const char *text)
 static void name_folders(relmq__spool *spool)
 {
 	const char *unit = getenv("STATE_DIRECTORY"), *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
+
 	if (is_path(unit)) /* systemd separates several folders by colons */
 		(void) snprintf(spool->folders[0], sizeof(spool->folders[0]), "%.*s", (int) strcspn(unit, ":"), unit);
 	if (is_path(state))
@@ -51,16 +52,20 @@ bool relmq__spool_init(relmq__spool *spool, const relmq__settings *s)
 {
 	const relmq__mysql_settings *m = &s->mysql;
 	relmq__buf text = { 0 };
+
 	*spool = (relmq__spool){ .fd = -1 };
 	name_folders(spool);
+
 	relmq__buf_addf(&text, "%s\n%s\n%s\n%lld", m->database, m->host, m->socket, (long long) m->port);
 	bool ok = make_hash(spool->servers, &text, m->hosts, m->host_count);
+
 	bool tells = relmq__recipient_is_set(&s->alerts, RELMQ__TO_COMMAND) ||
 	    relmq__recipient_is_set(&s->alerts, RELMQ__TO_URL);
 	relmq__buf_addf(&text, "%s\n%s", m->database, tells ? s->alerts.url : spool->servers);
 	if (s->alerts.installation[0] != '\0')
 		relmq__buf_addf(&text, "\n%s", s->alerts.installation);
 	ok = make_hash(spool->recipients, &text, s->alerts.command, s->alerts.command_count) && ok;
+
 	return ok && relmq__uuid7(spool->id) == 0;
 }
 
@@ -109,9 +114,11 @@ static bool write_file(relmq__spool *spool, const char *folder, const relmq__buf
 	(void) snprintf(
 	    path, sizeof(path), "%.1023s/%s-%s-%s" ENDING, folder, spool->servers, spool->recipients, spool->id);
 	(void) snprintf(draft, sizeof(draft), "%s.new", path);
+
 	int fd = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return false;
+
 	errno = ENOSPC; /* a short write sets no errno */
 	if (flock(fd, LOCK_EX | LOCK_NB) != 0 || write(fd, text->data, text->len) != (ssize_t) text->len ||
 	    fsync(fd) != 0 || rename(draft, path) != 0) {
@@ -121,9 +128,11 @@ static bool write_file(relmq__spool *spool, const char *folder, const relmq__buf
 		errno = error;
 		return false;
 	}
+
 	sync_folder(folder);
 	if (strcmp(path, spool->path) != 0)
 		remove_file(spool);
+
 	relmq__spool_close(spool);
 	spool->fd = fd;
 	memcpy(spool->path, path, sizeof(path));
@@ -140,19 +149,23 @@ void relmq__spool_save(relmq__spool *spool, const relmq__tickets *all)
 			relmq__json_array(&text, NULL);
 		relmq__ticket_pack(t, &text);
 	}
+
 	bool saved = text.len == 0 && !text.failed;
 	if (saved)
 		remove_file(spool);
+
 	relmq__json_end_array(&text);
 	for (size_t i = 0; i < RELMQ__SPOOL_FOLDERS && !saved && !text.failed; i++)
 		saved = is_path(spool->folders[i]) && make_folder(spool->folders[i]) &&
 		    write_file(spool, spool->folders[i], &text);
+
 	if (!saved && !spool->warned)
 		LOG_WARN("alerts",
 		    "cannot keep tickets in a file (%s), so a restart would lose them: name a writable folder in "
 		    "STATE_DIRECTORY",
 		    strerror(errno));
 	spool->warned = !saved;
+
 	relmq__buf_free(&text);
 }
 
@@ -176,18 +189,22 @@ static bool is_ours(const relmq__spool *spool, const char *name)
 static bool read_file(int fd, const char *name, relmq__tickets *all)
 {
 	relmq__tickets found = { 0 };
+
 	errno = 0;
 	json_t *list = json_loadfd(fd, 0, NULL);
 	bool ok = list != NULL || errno != ENOMEM;
+
 	for (size_t i = 0; ok && i < json_array_size(list); i++) {
 		relmq__ticket t = { .changed = true };
 		ok = !relmq__ticket_unpack(json_array_get(list, i), &t) || relmq__tickets_add(&found, &t) != NULL;
 	}
 	ok = ok && relmq__tickets_merge(all, &found);
+
 	if (ok && found.count == 0)
 		LOG_WARN("alerts", "deleting the damaged file of tickets %s", name);
 	else if (ok)
 		LOG_INFO("alerts", "took over %zu ticket(s) that an earlier instance could not store", found.count);
+
 	json_decref(list);
 	relmq__tickets_free(&found);
 	return ok;
@@ -201,6 +218,7 @@ static void adopt_file(relmq__spool *spool, int folder, const char *name, relmq_
 	int fd = openat(folder, name, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0)
 		return;
+
 	if (flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &facts) == 0 && S_ISREG(facts.st_mode) &&
 	    facts.st_nlink > 0 && facts.st_uid == geteuid() && read_file(fd, name, all)) {
 		relmq__spool_save(spool, all);
@@ -215,6 +233,7 @@ void relmq__spool_adopt(relmq__spool *spool, relmq__tickets *all)
 		DIR *folder = is_usable(spool->folders[i]) ? opendir(spool->folders[i]) : NULL;
 		if (folder == NULL)
 			continue;
+
 		for (const struct dirent *entry; (entry = readdir(folder)) != NULL;)
 			if (is_ours(spool, entry->d_name) && strstr(entry->d_name, spool->id) == NULL)
 				adopt_file(spool, dirfd(folder), entry->d_name, all);

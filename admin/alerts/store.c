@@ -87,11 +87,13 @@ __attribute__((format(printf, 4, 5))) static relmq_code select_tickets(
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
+
 	for (size_t i = 0; i < COLUMNS; i++)
 		relmq__buf_addf(&sql, columns[i].type == TIME ? "%s " MS_OF("%s") : "%s %s", i == 0 ? "SELECT" : ",",
 		    columns[i].name);
 	relmq__buf_adds(&sql, " FROM relmq_problem WHERE ");
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, condition);
+
 	relmq_code rc = explain(relmq__db_ask(db, &sql, &res, err), err);
 	for (MYSQL_ROW row; rc == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__ticket t = { 0 };
@@ -100,6 +102,7 @@ __attribute__((format(printf, 4, 5))) static relmq_code select_tickets(
 		if (relmq__tickets_add(out, &t) == NULL)
 			rc = relmq__fail_nomem(err);
 	}
+
 	mysql_free_result(res);
 	relmq__buf_free(&sql);
 	return rc;
@@ -124,6 +127,7 @@ relmq_code relmq__pause_load(relmq__db *db, relmq__pause *out, relmq_error *err)
 	MYSQL_RES *res = NULL;
 	relmq_code rc =
 	    relmq__db_askf(db, &res, err, "SELECT " PAUSE_MS " FROM relmq_watch WHERE id = " RELMQ__WATCH_LOCK);
+
 	MYSQL_ROW row = rc == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	if (row != NULL && row[0] != NULL && row[1] != NULL)
 		*out = (relmq__pause){ strtoll(row[0], NULL, 10), strtoll(row[1], NULL, 10) };
@@ -193,6 +197,7 @@ relmq_code relmq__tickets_save(relmq__db *db, const relmq__tickets *all, relmq_e
 		const relmq__ticket *t = &all->items[i];
 		if (!t->changed)
 			continue;
+
 		relmq__buf_reset(&sql);
 		if (t->deleted) {
 			relmq__sql_addf(&sql, "DELETE FROM relmq_problem WHERE id = %s:text", t->id);
@@ -200,8 +205,10 @@ relmq_code relmq__tickets_save(relmq__db *db, const relmq__tickets *all, relmq_e
 			add_assignments(&sql, "INSERT INTO relmq_problem SET", t);
 			add_assignments(&sql, " ON DUPLICATE KEY UPDATE", t);
 		}
+
 		rc = relmq__db_run(db, &sql, NULL, err);
 	}
+
 	relmq__buf_free(&sql);
 	return rc;
 }
@@ -253,6 +260,7 @@ relmq_code relmq__tickets_purge(relmq__db *db, int64_t before, relmq_error *err)
 	    "DELETE FROM relmq_problem WHERE closed_at < %s"
 	    " OR (closed_at IS NULL AND opened_at IS NULL AND last_yes_at < %s - INTERVAL 1 DAY)",
 	    limit.sql, limit.sql);
+
 	if (rc == RELMQ_OK)
 		rc = relmq__db_in_pages(
 		    db, RELMQ__PAGES_SOME, err, "DELETE FROM relmq_watch WHERE last_at < %s", limit.sql);
@@ -267,12 +275,14 @@ void relmq__ticket_pack(const relmq__ticket *t, relmq__buf *out)
 	for (const column *c = columns; c < columns + COLUMNS; c++) {
 		const void *value = (const char *) t + c->offset;
 		char number[24] = "";
+
 		if (c->type == TIME)
 			(void) snprintf(number, sizeof(number), "%lld", (long long) *(const int64_t *) value);
 		else if (c->type == TOLD)
 			(void) snprintf(number, sizeof(number), "%d", *(const relmq__told *) value);
 		else if (c->type == FLAG)
 			number[0] = *(const bool *) value ? '1' : '0';
+
 		relmq__json_string(out, c->name, number[0] != '\0' ? number : value);
 	}
 	relmq__json_end_object(out);

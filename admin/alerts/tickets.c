@@ -33,6 +33,7 @@ relmq__ticket *relmq__tickets_add(relmq__tickets *all, const relmq__ticket *t)
 		all->items = items;
 		all->room = room;
 	}
+
 	all->items[all->count] = *t;
 	return &all->items[all->count++];
 }
@@ -89,10 +90,12 @@ static void note_yes(
 		t->first_yes = v->at;
 		t->since = f->since_us >= 1000 && f->since_us / 1000 < v->at ? f->since_us / 1000 : v->at;
 	}
+
 	t->last_yes = v->at;
 	t->first_no = t->last_no = 0;
 	t->stands_still = f->stands_still;
 	relmq__ticket_text(t->sentence, sizeof(t->sentence), f->sentence);
+
 	relmq__buf shorter = { 0 }; /* half a command takes more rows than the whole */
 	relmq__proposal_command(&shorter, "relmq status");
 	relmq__ticket_text(t->command, sizeof(t->command),
@@ -100,13 +103,16 @@ static void note_yes(
 	        : shorter.failed                    ? ""
 	                                            : shorter.data);
 	relmq__buf_free(&shorter);
+
 	if (t->opened == 0 && v->at - (f->has_lasted ? t->since : t->first_yes) >= s->after_ms) {
 		t->opened = v->at;
 		t->to_log = true;
 	}
+
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
 		if (t->told[to] == RELMQ__NO_RECIPIENT && relmq__recipient_is_set(s, to))
 			t->told[to] = RELMQ__TOLD_NOTHING;
+
 	t->changed = true;
 }
 
@@ -115,6 +121,7 @@ static void note_no(relmq__ticket *t, const relmq__observation *v, const relmq__
 	if (series_broke(t->last_no, v, s))
 		t->first_no = v->at;
 	t->last_no = v->at;
+
 	if (t->opened == 0) {
 		t->deleted = true;
 	} else if (v->at - t->first_no >= s->after_ms) {
@@ -145,6 +152,7 @@ void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest)
 {
 	if (all->pause.from > at + RELMQ__CLOCK_SLACK_MS)
 		all->pause = (relmq__pause){ at, at + all->pause.until - all->pause.from };
+
 	for (size_t i = 0; i < all->count; i++) {
 		relmq__ticket *t = &all->items[i];
 		int64_t *times[] = { &t->since, &t->first_yes, &t->last_yes, &t->first_no, &t->last_no, &t->opened,
@@ -152,6 +160,7 @@ void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest)
 		if (t->closed != 0 && !relmq__ticket_alert_pending(t, RELMQ__TO_COMMAND) &&
 		    !relmq__ticket_alert_pending(t, RELMQ__TO_URL))
 			continue;
+
 		for (size_t n = 0; n < sizeof(times) / sizeof(times[0]); n++)
 			cut_back(t, times[n], at - 1);
 		for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
@@ -171,12 +180,14 @@ void relmq__tickets_update(relmq__tickets *all, const relmq__observation *v, con
 		if (t != NULL)
 			note_yes(t, f, v, s);
 	}
+
 	for (size_t i = 0; i < all->count; i++) {
 		relmq__ticket *t = &all->items[i];
 		if (t->closed == 0 && t->last_yes < v->at &&
 		    relmq__findings_answer(v->findings, t->name, t->subject) == RELMQ__NO)
 			note_no(t, v, s);
 	}
+
 	delete_oldest_closed(all);
 }
 
@@ -199,6 +210,7 @@ void relmq__tickets_settle(relmq__tickets *all, bool stored)
 	size_t kept = 0;
 	for (size_t i = 0; i < all->count; i++) {
 		relmq__ticket t = all->items[i];
+
 		log_change(&t);
 		t.to_log = false;
 		t.changed = t.changed && !stored;
@@ -266,10 +278,12 @@ relmq__ticket *relmq__tickets_next_alert(
 	relmq__ticket *next = NULL;
 	for (size_t i = 0; i < all->count; i++) {
 		relmq__ticket *t = &all->items[i];
+
 		bool again = repeats && !t->deleted &&
 		    (t->told[to] == RELMQ__TOLD_OPENED ||
 		        (t->told[to] == RELMQ__TOLD_CLOSED && t->after[to] != 0 &&
 		            relmq__ticket_may_linger(all, t, now)));
+
 		if ((again || relmq__ticket_alert_pending(t, to)) && t->after[to] <= now &&
 		    (next == NULL || goes_before(t, next, to)) && is_covered(t, findings) &&
 		    !waits_for_earlier(all, t, to))
@@ -283,6 +297,7 @@ void relmq__tickets_told(const relmq__tickets *all, relmq__ticket *t, relmq__rec
 	if (told > t->told[to])
 		t->told[to] = told;
 	t->changed = true;
+
 	/* An instance without the database can send a closing while the problem is open for the other instances. The
 	 * recipient then needs the opening again. */
 	relmq__ticket *open = told == RELMQ__TOLD_CLOSED ? relmq__tickets_current(all, t->name, t->subject) : NULL;
@@ -320,6 +335,7 @@ char *relmq__ticket_time(int64_t ms, char out[RELMQ__TICKET_TIME_SIZE])
 void relmq__ticket_json(const relmq__ticket *t, relmq__buf *out)
 {
 	char key[sizeof(t->name) + sizeof(t->subject)];
+
 	(void) snprintf(key, sizeof(key), "%s%s%s", t->name, t->subject[0] != '\0' ? ":" : "", t->subject);
 	relmq__json_string(out, "key", key);
 	relmq__json_string(out, "name", t->name);
@@ -327,6 +343,7 @@ void relmq__ticket_json(const relmq__ticket *t, relmq__buf *out)
 	relmq__json_string(out, "sentence", t->sentence);
 	relmq__json_string(out, "command", t->command);
 	relmq__json_bool(out, "stands_still", t->stands_still);
+
 	relmq__json_time(out, "since", t->since * 1000, 0);
 	relmq__json_time(out, "until", relmq__ticket_until(t) * 1000, 0);
 	relmq__json_time(out, "opened_at", t->opened * 1000, 0);
