@@ -38,6 +38,7 @@ static void find_significant(number *x, const char *at, const char *end)
 {
 	size_t seen = 0; /* digits since the first non-zero digit */
 	long place = (long) x->integer_count - 1;
+
 	for (; at < end; at++) {
 		if (*at == '.')
 			continue;
@@ -58,6 +59,7 @@ static const char *read_exponent(number *x, const char *at, const char *end)
 	at++;
 	if (at < end && (*at == '+' || *at == '-'))
 		negative = *at++ == '-';
+
 	size_t n = count_digits(at, end);
 	for (size_t i = 0; i < n && value < EXPONENT_MAX; i++)
 		value = value * 10 + (at[i] - '0');
@@ -74,6 +76,7 @@ static number read_number(const char *text, const char *end)
 	x.integer_count = count_digits(at, end);
 	if (x.integer_count == 0 || (x.integer_count > 1 && *at == '0'))
 		return (number){ 0 };
+
 	at += x.integer_count;
 	if (at < end && *at == '.') {
 		size_t n = count_digits(at + 1, end);
@@ -82,11 +85,13 @@ static number read_number(const char *text, const char *end)
 		at += n + 1;
 		x.whole = false;
 	}
+
 	find_significant(&x, x.digits, at);
 	if (at < end && (*at == 'e' || *at == 'E')) {
 		at = read_exponent(&x, at, end);
 		x.whole = false;
 	}
+
 	x.len = at != NULL ? (size_t) (at - text) : 0;
 	return x;
 }
@@ -130,6 +135,7 @@ void relmq__json_keep_digits(const char *text, size_t n, relmq__buf *out, bool *
 	const char *copied = text; /* the text before this position is in `out` */
 	const char *at = text;
 	*changed = false;
+
 	while (at < end) {
 		if (*at == '"') {
 			at = skip_string(at, end);
@@ -139,11 +145,13 @@ void relmq__json_keep_digits(const char *text, size_t n, relmq__buf *out, bool *
 			at++;
 			continue;
 		}
+
 		number x = read_number(at, end);
 		if (x.len == 0) { /* not a number: skip all the digits, or the time would be quadratic */
 			at += 1 + count_digits(at + 1, end);
 			continue;
 		}
+
 		if (ends_value(at + x.len, end) && !fits(&x, *at == '-')) {
 			relmq__buf_add(out, copied, (size_t) (at - copied));
 			relmq__buf_add(out, "\"", 1);
@@ -154,6 +162,7 @@ void relmq__json_keep_digits(const char *text, size_t n, relmq__buf *out, bool *
 		}
 		at += x.len;
 	}
+
 	if (*changed)
 		relmq__buf_add(out, copied, (size_t) (end - copied));
 }

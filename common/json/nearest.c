@@ -24,8 +24,10 @@ static bool add_step(char path[RELMQ__JSON_PATH_SIZE], const relmq__json_step *s
 	size_t at = strlen(path), room = RELMQ__JSON_PATH_SIZE - at, count = 0;
 	if (step->name == NULL)
 		return (size_t) snprintf(path + at, room, "[%zu]", step->index) < room;
+
 	if (step->len + strlen(".\"\"") >= room || memchr(step->name, '"', step->len) != NULL)
 		return false;
+
 	size_t len = (size_t) snprintf(path + at, room, ".%.*s", (int) step->len, step->name);
 	if (relmq__json_steps(path + at, len, read, &count) != len || count != 1 || read[0].len != step->len)
 		(void) snprintf(path + at, room, ".\"%.*s\"", (int) step->len, step->name);
@@ -39,6 +41,7 @@ static void offer(search *s, const char *name)
 	relmq__nearest_offer(&near, name);
 	size_t by_name = near.best != NULL ? near.distance : RELMQ__JSON_PATH_SIZE;
 	size_t score = by_name * RELMQ__JSON_PATH_SIZE + relmq__distance(s->wanted, s->path);
+
 	if (score >= s->best_score)
 		return;
 	s->best_score = score;
@@ -53,6 +56,7 @@ static void visit_children(search *s, json_t *value, const char *name)
 	if (size > 0)
 		visit(s, value, &(relmq__json_step){ .index = s->wanted_index < size ? s->wanted_index : size - 1 },
 		    name);
+
 	for (void *it = json_object_iter(value); it != NULL; it = json_object_iter_next(value, it)) {
 		const char *key = json_object_iter_key(it);
 		visit(s, value, &(relmq__json_step){ key, strlen(key), 0 }, key);
@@ -76,6 +80,7 @@ bool relmq__json_nearest(
 {
 	search s = { .best = out, .best_score = SIZE_MAX };
 	out[0] = '\0';
+
 	for (const relmq__json_step *step = steps; step < steps + count; step++) {
 		if (!add_step(s.wanted, step))
 			return false;
@@ -84,6 +89,7 @@ bool relmq__json_nearest(
 		else
 			s.wanted_index = step->index;
 	}
+
 	json_t *root = json_loadb(text, len, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
 	visit_children(&s, root, "");
 	json_decref(root);

@@ -49,6 +49,7 @@ static void skip_container(reader *r)
 			skip_string(r);
 			continue;
 		}
+
 		if (*r->at == '{' || *r->at == '[')
 			open++;
 		else if (*r->at == '}' || *r->at == ']')
@@ -88,17 +89,20 @@ static relmq__json_value next_value(reader *r)
 {
 	skip_blanks(r);
 	relmq__json_value v = { kind_at(*r->at), r->at, 0 };
+
 	if (v.kind == RELMQ__JSON_OBJECT || v.kind == RELMQ__JSON_ARRAY)
 		skip_container(r);
 	else if (v.kind == RELMQ__JSON_STRING)
 		skip_string(r);
 	else
 		skip_word(r);
+
 	v.len = (size_t) (r->at - v.text);
 	if (v.kind == RELMQ__JSON_STRING) {
 		v.text++;
 		v.len -= 2;
 	}
+
 	skip_blanks(r);
 	return v;
 }
@@ -110,15 +114,18 @@ static relmq__json_value step_into(relmq__json_value in, const relmq__json_step 
 	relmq__json_value found = { RELMQ__JSON_MISSING, "", 0 };
 	if (in.kind != (step->name != NULL ? RELMQ__JSON_OBJECT : RELMQ__JSON_ARRAY))
 		return found;
+
 	reader r = { in.text + 1, in.text + in.len };
 	skip_blanks(&r);
 	for (size_t i = 0; *r.at != '}' && *r.at != ']'; i++) {
 		bool here = i == step->index;
+
 		if (step->name != NULL) {
 			relmq__json_value name = next_value(&r);
 			here = relmq__json_string_equals(name.text, name.len, step->name, step->len);
 			r.at++; /* ':' */
 		}
+
 		relmq__json_value v = next_value(&r);
 		if (here && found.kind != RELMQ__JSON_MISSING)
 			return twice;
@@ -126,6 +133,7 @@ static relmq__json_value step_into(relmq__json_value in, const relmq__json_step 
 			found = v;
 		if (here && step->name == NULL)
 			break;
+
 		if (*r.at == ',')
 			r.at++;
 		skip_blanks(&r);
@@ -146,6 +154,7 @@ relmq__json_value relmq__json_take_element(relmq__json_value *rest)
 	skip_blanks(&r);
 	if (*r.at == ']')
 		return (relmq__json_value){ RELMQ__JSON_MISSING, "", 0 };
+
 	relmq__json_value v = next_value(&r);
 	rest->text = r.at;
 	rest->len = (size_t) (r.end - r.at);
@@ -175,6 +184,7 @@ static size_t read_name(const char *text, size_t len, relmq__json_step *step)
 		*step = (relmq__json_step){ text + 2, quote != NULL ? (size_t) (quote - text) - 2 : 0, 0 };
 		return quote != NULL ? step->len + 3 : 0;
 	}
+
 	while (n < len && is_name_byte(text[n]))
 		n++;
 	*step = (relmq__json_step){ text + 1, n - 1, 0 };
@@ -200,10 +210,12 @@ size_t relmq__json_steps(const char *text, size_t len, relmq__json_step steps[RE
 		if (*count < RELMQ__JSON_STEPS_MAX)
 			n = text[used] == '.' ? read_name(text + used, len - used, &steps[*count])
 			                      : read_index(text + used, len - used, &steps[*count]);
+
 		if (n == 0) {
 			*count = SIZE_MAX;
 			return used;
 		}
+
 		*count += 1;
 		used += n;
 	}

@@ -49,6 +49,7 @@ static const char *mistake_at(const char *at, const char *end)
 		return "a no-break space is not allowed: use a plain space";
 	if (starts(at, end, "```"))
 		return "a Markdown fence is not allowed: remove it";
+
 	const char *next = *at == ',' ? relmq__json_skip_blanks(at + 1, end) : end;
 	if (starts(next, end, "}") || starts(next, end, "]"))
 		return "a trailing comma is not allowed: remove it";
@@ -62,6 +63,7 @@ bool relmq__json_explain(const char *text, size_t len, json_error_t *e)
 		(void) snprintf(e->text, sizeof(e->text), "the text is empty");
 		return true;
 	}
+
 	for (const char *at = text; at < end && at - text < e->position; at = step(at, end)) {
 		const char *mistake = mistake_at(at, end);
 		if (mistake == NULL)
@@ -115,6 +117,7 @@ int relmq__json_line_of(const char *text, size_t len, const char *path, const ch
 {
 	const char *end = text + len;
 	const char *at = relmq__json_skip_blanks(text, end);
+
 	while (*path != '\0') {
 		size_t n = 1 + strcspn(path + 1, ".[");
 		const char *inner =
@@ -124,6 +127,7 @@ int relmq__json_line_of(const char *text, size_t len, const char *path, const ch
 		at = inner;
 		path += n + (path[n] == '.');
 	}
+
 	const char *member = key != NULL ? find_member(at, end, key, strlen(key)) : end;
 	return line_at(text, member != end ? member : at);
 }

@@ -24,6 +24,7 @@ static unsigned point_of(const char *s, size_t width)
 static const char *print_string(FILE *out, const char *at, const char *end)
 {
 	(void) putc(*at++, out);
+
 	while (at < end && *at != '"') {
 		size_t width = *at == '\\' ? 2 : relmq__utf8_width(at, (size_t) (end - at));
 		if (*at == '\\' || relmq__utf8_plain(at, width))
@@ -32,6 +33,7 @@ static const char *print_string(FILE *out, const char *at, const char *end)
 			(void) fprintf(out, "\\u%04x", point_of(at, width));
 		at += width;
 	}
+
 	(void) putc('"', out);
 	return at + 1;
 }
@@ -45,21 +47,25 @@ void relmq__json_print(FILE *out, const char *text, size_t len)
 			at = print_string(out, at, end);
 			continue;
 		}
+
 		char c = *at++;
 		if (c == '}' || c == ']')
 			start_line(out, --depth);
 		(void) putc(c, out);
+
 		if (c == ':')
 			(void) putc(' ', out);
 		if (c == ',')
 			start_line(out, depth);
 		if (c != '{' && c != '[')
 			continue;
+
 		at = relmq__json_skip_blanks(at, end);
 		if (*at == '}' || *at == ']') /* an empty object or array */
 			(void) putc(*at++, out);
 		else
 			start_line(out, ++depth);
 	}
+
 	(void) putc('\n', out);
 }

@@ -63,8 +63,10 @@ static bool check_number(reader *r)
 	} else if (!check_digits(r)) {
 		return false;
 	}
+
 	if (take(r, '.') && !check_digits(r))
 		return false;
+
 	if (take(r, 'e') || take(r, 'E')) {
 		if (!take(r, '+'))
 			(void) take(r, '-');
@@ -87,6 +89,7 @@ static int32_t unit_at(const char *s, const char *end)
 {
 	if (end - s < 6 || s[0] != '\\' || s[1] != 'u')
 		return -1;
+
 	int32_t unit = 0;
 	for (int i = 2; i < 6; i++) {
 		int digit = hex_value(s[i]);
@@ -116,6 +119,7 @@ static bool check_escape(reader *r)
 		r->at += 2;
 		return true;
 	}
+
 	if (is_low_half(unit) || (is_high_half(unit) && !is_low_half(unit_at(r->at + 6, r->end))))
 		return fail(r, "half a surrogate pair");
 	r->at += is_high_half(unit) ? 12 : 6;
@@ -147,6 +151,7 @@ static bool check_string(reader *r)
 {
 	if (!take(r, '"'))
 		return fail(r, "a string is missing");
+
 	while (r->at < r->end && *r->at != '"') {
 		if ((unsigned char) *r->at < 0x20)
 			return fail(r, "a control character in a string");
@@ -155,11 +160,13 @@ static bool check_string(reader *r)
 				return false;
 			continue;
 		}
+
 		size_t width = relmq__utf8_width(r->at, (size_t) (r->end - r->at));
 		if (width == 0)
 			return fail(r, "a string is not UTF-8");
 		r->at = skip_plain(r->at + width, r->end);
 	}
+
 	return take(r, '"') || fail(r, "a string does not end");
 }
 
@@ -180,10 +187,12 @@ static bool check_members(reader *r, bool named, unsigned depth)
 	char close = named ? '}' : ']';
 	if (depth == RELMQ__JSON_DEPTH_MAX)
 		return fail(r, "nested too deep");
+
 	r->at++;
 	skip_blanks(r);
 	if (take(r, close))
 		return true;
+
 	for (;;) {
 		skip_blanks(r);
 		if (named) {
@@ -193,6 +202,7 @@ static bool check_members(reader *r, bool named, unsigned depth)
 			if (!take(r, ':'))
 				return fail(r, "':' is missing");
 		}
+
 		if (!check_value(r, depth + 1))
 			return false;
 		if (take(r, close))
@@ -208,6 +218,7 @@ static bool check_value(reader *r, unsigned depth)
 	skip_blanks(r);
 	if (r->at == r->end)
 		return fail(r, "it ends too early");
+
 	switch (*r->at) {
 	case '{':
 	case '[':
@@ -228,6 +239,7 @@ static bool check_value(reader *r, unsigned depth)
 	default:
 		ok = *r->at == '-' || is_digit(*r->at) ? check_number(r) : fail(r, "no JSON value");
 	}
+
 	skip_blanks(r);
 	return ok;
 }
@@ -239,8 +251,10 @@ bool relmq__json_check(const char *text, size_t len, char *why, size_t why_size)
 		(void) fail(&r, "it is empty");
 	else if (check_value(&r, 0) && r.at != r.end)
 		(void) fail(&r, "something stands behind the value");
+
 	if (r.problem == NULL)
 		return true;
+
 	size_t line = 1, byte = (size_t) (r.at - r.text);
 	for (size_t i = 0; i < byte; i++)
 		line += text[i] == '\n';
@@ -259,6 +273,7 @@ static size_t put_utf8(char out[4], uint32_t point)
 		out[0] = (char) point;
 		return 1;
 	}
+
 	size_t width = point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
 	for (size_t i = width - 1; i > 0; i--) {
 		out[i] = (char) (0x80 | (point & 0x3f));
@@ -279,6 +294,7 @@ static size_t decode_escape(const char **at, const char *end, char out[4])
 		*at += 2;
 		return 1;
 	}
+
 	uint32_t point = (uint32_t) unit;
 	*at += 6;
 	if (is_high_half(unit)) {
@@ -306,6 +322,7 @@ bool relmq__json_string_equals(const char *string, size_t len, const char *name,
 {
 	if (memchr(string, '\\', len) == NULL)
 		return len == name_len && memcmp(string, name, len) == 0;
+
 	const char *at = string, *end = string + len;
 	size_t said = 0;
 	while (at < end) {
@@ -315,9 +332,11 @@ bool relmq__json_string_equals(const char *string, size_t len, const char *name,
 			n = decode_escape(&at, end, decoded);
 		else
 			at++;
+
 		if (n > name_len - said || memcmp(decoded, name + said, n) != 0)
 			return false;
 		said += n;
 	}
+
 	return said == name_len;
 }

@@ -114,6 +114,7 @@ void relmq__json_time(relmq__buf *b, const char *name, int64_t at_us, int decima
 		relmq__json_null(b, name);
 		return;
 	}
+
 	relmq__buf_addf(relmq__json_name(b, name), "\"%s", text);
 	if (decimals > 0)
 		relmq__buf_addf(b, ".%0*lld", decimals, (long long) (at_us % 1000000 / power_of_ten(6 - decimals)));
@@ -148,10 +149,12 @@ void relmq__json_rawn(relmq__buf *b, const char *name, const char *json, size_t 
 	while (
 	    json != NULL && n > 0 && (unsigned char) json[n - 1] <= ' ') /* the next comma depends on the last byte */
 		n--;
+
 	if (json == NULL || n == 0) {
 		relmq__json_null(b, name);
 		return;
 	}
+
 	size_t at = relmq__json_name(b, name)->len;
 	relmq__buf_add(b, json, n);
 	for (; at < b->len; at++)

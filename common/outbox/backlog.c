@@ -13,11 +13,13 @@ static void build(relmq__buf *sql)
 	relmq__buf_adds(sql,
 	    "SELECT MAX(age), CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS UNSIGNED) FROM"
 	    " (SELECT TIMESTAMPDIFF(MICROSECOND, MIN(" RELMQ__READY_SINCE "), NOW(6)) AS age FROM (");
+
 	for (unsigned i = 0; i < 2 * RELMQ__SHARDS; i++)
 		relmq__buf_addf(sql,
 		    "%s(SELECT id FROM message_outbox FORCE INDEX (ready)"
 		    " WHERE status = " RELMQ__SQL_PENDING " AND shard = %u%s ORDER BY id LIMIT 1)",
 		    i > 0 ? " UNION ALL " : "", i / 2, i % 2 == 0 ? "" : " AND next_retry_at IS NULL");
+
 	relmq__buf_adds(sql,
 	    ") AS oldest STRAIGHT_JOIN message_outbox o ON o.id = oldest.id"
 	    " UNION ALL SELECT TIMESTAMPDIFF(MICROSECOND, MIN(next_retry_at), NOW(6))"
@@ -35,11 +37,13 @@ relmq_code relmq__backlog_measure(relmq__db *db, int64_t *oldest_us, int64_t *cl
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	MYSQL_ROW row = mysql_fetch_row(res);
 	*oldest_us = row != NULL && row[0] != NULL ? strtoll(row[0], NULL, 10) : -1;
 	*clock_us = row != NULL && row[1] != NULL ? strtoll(row[1], NULL, 10) : 0;
 	if (row != NULL && row[0] != NULL && *oldest_us < 0)
 		*oldest_us = 0; /* a writer may set created_at in the future */
+
 	mysql_free_result(res);
 	return RELMQ_OK;
 }

@@ -26,6 +26,7 @@ relmq__row_columns relmq__outbox_values(const relmq_msg *m, const relmq__buf *he
 		.properties = json_value(properties),
 		.payload = { m->body != NULL ? m->body : "", m->body_len },
 	};
+
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++) {
 		const char *text;
 		if (relmq__message_columns[i].member == NULL)
@@ -33,5 +34,6 @@ relmq__row_columns relmq__outbox_values(const relmq_msg *m, const relmq__buf *he
 		memcpy(&text, (const char *) m + relmq__message_columns[i].member_at, sizeof(text));
 		*relmq__row_column(&row, i) = (relmq__column){ text, strlen(text) };
 	}
+
 	return row;
 }

@@ -42,6 +42,7 @@ void relmq__outbox_add_states(relmq__buf *sql, unsigned states)
 		relmq__buf_addf(sql, "%s%u", before, i);
 		before = ",";
 	}
+
 	relmq__buf_adds(sql, ")");
 }
 
@@ -52,6 +53,7 @@ relmq_code relmq__outbox_edit_rows(
 	const char *set = edits[edit.kind].set;
 	relmq__list_join(&sql, set != NULL ? "UPDATE" : "DELETE o FROM", ids, RELMQ__LIST_ID,
 	    RELMQ__JOIN_BY_ID("message_outbox", "o"));
+
 	relmq__outbox_add_states(&sql, edits[edit.kind].states);
 	if (set != NULL)
 		relmq__buf_addf(&sql, " SET %s", set);
@@ -59,6 +61,7 @@ relmq_code relmq__outbox_edit_rows(
 		relmq__sql_addf(&sql, ", o.exchange = %s:bytes", edit.exchange);
 	if (edit.routing_key != NULL)
 		relmq__sql_addf(&sql, ", o.routing_key = %s:bytes", edit.routing_key);
+
 	relmq_code code = relmq__db_run(db, &sql, changed, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -75,8 +78,10 @@ relmq_code relmq__outbox_copy_rows(
 	    " JSON_INSERT(JSON_REMOVE(COALESCE(o.properties, '{}'), '$.mandatory'), '$." RELMQ__RESENT_FROM "',"
 	    " JSON_ARRAY(HEX(o.exchange), HEX(o.routing_key))), o.payload, o.created_at FROM",
 	    queue);
+
 	relmq__list_join(&sql, relmq__buf_text(&head), ids, RELMQ__LIST_ID,
 	    RELMQ__JOIN_BY_ID("message_outbox", "o") " AND o.status = " RELMQ__SQL_SENT " ORDER BY o.id");
+
 	relmq_code code = head.failed ? relmq__fail_nomem(err) : relmq__db_run(db, &sql, copied, err);
 	relmq__buf_free(&head);
 	relmq__buf_free(&sql);
@@ -102,6 +107,7 @@ relmq_code relmq__outbox_add_headers(
 		else
 			relmq__buf_addf(&values, "%lld", (long long) h->number);
 	}
+
 	relmq_code code = relmq__db_runf(db, NULL, err,
 	    "UPDATE message_outbox SET headers = JSON_SET(COALESCE(headers, '{}')%s) WHERE id = %llu",
 	    relmq__buf_text(&values), (unsigned long long) id);

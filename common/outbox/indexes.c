@@ -86,12 +86,14 @@ relmq_code relmq__migrate_with_indexes(relmq__db *db, const relmq__settings *set
 	relmq__index_plan plan[RELMQ__INDEXES] = { 0 };
 	bool all = choice == RELMQ__INDEXES_ALL, long_ready = target >= RELMQ__SCHEMA_ONE_INDEX;
 	give_reasons(settings, &(contents){ .version = target }, plan);
+
 	(void) snprintf(keys, sizeof(keys), "%s%s%s%s%s", long_ready ? "" : ", KEY ready (status, shard, id, key_hash)",
 	    !settings->audit && (all || plan[RELMQ__INDEX_DUE].reason != NULL) ? ", KEY due (status, next_retry_at)"
 	                                                                       : "",
 	    all || plan[RELMQ__INDEX_MSG_ID].reason != NULL ? ", KEY msg_id (msg_id)" : "",
 	    long_ready ? ", KEY ready (status, shard, id, key_hash, next_retry_at)" : "",
 	    settings->audit ? ", " AUDITS_DUE : "");
+
 	return relmq__migrate_to(db, target, keys + strlen(", "), note, done, err);
 }
 
@@ -105,12 +107,14 @@ static relmq_code alter(relmq__db *db, bool drops, relmq__index_plan *plan, relm
 			plan[i].reason = "none is to be dropped";
 		if (plan[i].existed == (plan[i].reason != NULL))
 			continue;
+
 		relmq__buf_adds(&sql, sql.len > 0 ? "," : "ALTER TABLE message_outbox");
 		if (plan[i].existed)
 			relmq__buf_addf(&sql, " DROP KEY %s", indexes[i].name);
 		else
 			relmq__buf_addf(&sql, " ADD KEY %s (%s)", indexes[i].name, indexes[i].columns);
 	}
+
 	if (code == RELMQ_OK && (sql.len > 0 || sql.failed))
 		code = relmq__db_run_exclusive(db, "message_outbox", relmq__buf_text(&sql), err);
 	relmq__buf_free(&sql);
@@ -122,9 +126,11 @@ relmq_code relmq__index_widen_due(relmq__db *db, bool *changed, relmq_error *err
 	relmq__migrate_lock lock;
 	int64_t has_key = 0; /* -1: the index is missing */
 	*changed = false;
+
 	relmq_code code = relmq__migrate_lock_take(&lock, db, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	code = relmq__db_number(db, -1, &has_key, err,
 	    "SELECT MAX(column_name = 'routing_key') FROM information_schema.statistics"
 	    " WHERE table_schema = DATABASE() AND table_name = 'message_outbox' AND index_name = 'due'");
@@ -133,6 +139,7 @@ relmq_code relmq__index_widen_due(relmq__db *db, bool *changed, relmq_error *err
 		    has_key == 0 ? "ALTER TABLE message_outbox DROP KEY due, ADD " AUDITS_DUE
 		                 : "ALTER TABLE message_outbox ADD " AUDITS_DUE,
 		    err);
+
 	*changed = code == RELMQ_OK && has_key <= 0;
 	relmq__migrate_lock_release(&lock);
 	return code;
@@ -150,14 +157,17 @@ relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, re
 	bool all = choice == RELMQ__INDEXES_ALL;
 	for (relmq__index i = 0; i < RELMQ__INDEXES; i++)
 		plan[i] = (relmq__index_plan){ .reason = all ? "all are asked for" : NULL };
+
 	relmq_code code = relmq__migrate_lock_take(&lock, db, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	contents found;
 	if (!all && (code = read_contents(db, &found, err)) == RELMQ_OK)
 		give_reasons(settings, &found, plan);
 	if (code == RELMQ_OK)
 		code = alter(db, choice == RELMQ__INDEXES_NEEDED, plan, err);
+
 	relmq__migrate_lock_release(&lock);
 	return code;
 }

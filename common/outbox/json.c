@@ -36,10 +36,12 @@ static bool add_json_ascii(relmq__buf *b, const char *text)
 {
 	size_t n = strlen(text);
 	relmq__buf_add(b, "\"", 1);
+
 	for (size_t i = 0, width; i < n; i += width) {
 		width = relmq__utf8_width(text + i, n - i);
 		if (width == 0)
 			return false;
+
 		uint32_t point = width > 1 ? code_point(text + i, width) : (unsigned char) text[i];
 		if (point > 0xffff) {
 			add_utf16(b, 0xd7c0 + (point >> 10)); /* a pair of surrogates */
@@ -52,6 +54,7 @@ static bool add_json_ascii(relmq__buf *b, const char *text)
 			relmq__buf_add(b, text + i, 1);
 		}
 	}
+
 	relmq__buf_add(b, "\"", 1);
 	return true;
 }
@@ -61,17 +64,21 @@ static relmq_code check_header(const relmq_msg *m, size_t i, size_t *total, relm
 	const relmq_header *h = &m->headers[i];
 	if (h->name == NULL || h->name[0] == '\0' || h->value == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "message: header number %zu has no name or no value", i + 1);
+
 	size_t n = strnlen(h->name, NAME_MAX_BYTES + 1);
 	if (n > NAME_MAX_BYTES)
 		return relmq__fail(err, RELMQ_ETOOBIG, 0,
 		    "message: the name of header number %zu is longer than %d bytes", i + 1, NAME_MAX_BYTES);
+
 	*total += n + strnlen(h->value, HEADERS_MAX) + FIELD_EXTRA;
 	if (*total > HEADERS_MAX)
 		return relmq__fail(err, RELMQ_ETOOBIG, 0, "message: headers are longer than %d bytes", HEADERS_MAX);
+
 	/* The broker closes the channel unless these headers are arrays, and relmq_header holds only text. */
 	if (strcmp(h->name, "CC") == 0 || strcmp(h->name, "BCC") == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "message: header %s must be an array of strings: INSERT the row yourself", h->name);
+
 	for (size_t j = 0; j < i; j++)
 		if (strcmp(h->name, m->headers[j].name) == 0)
 			return relmq__fail(err, RELMQ_EINVAL, 0, "message: header %s is given twice", h->name);
@@ -104,16 +111,19 @@ relmq_code relmq__outbox_headers(relmq__buf *b, const relmq_msg *m, relmq_error 
 {
 	size_t total = 0;
 	relmq__buf_trim(b, HEADERS_MAX);
+
 	for (size_t i = 0; i < m->header_count; i++) {
 		relmq_code code = check_header(m, i, &total, err);
 		if (code != RELMQ_OK)
 			return code;
+
 		relmq__buf_adds(b, i == 0 ? "{" : ",");
 		bool ok = add_json_ascii(b, m->headers[i].name);
 		relmq__buf_adds(b, ":");
 		if (!ok || !add_json_ascii(b, m->headers[i].value))
 			return relmq__fail(err, RELMQ_EINVAL, 0, "message: header number %zu is not UTF-8", i + 1);
 	}
+
 	inherit_trace(b, m, total);
 	if (b->len > 0)
 		relmq__buf_adds(b, "}");
@@ -148,6 +158,7 @@ relmq_code relmq__outbox_properties(relmq__buf *b, const relmq_msg *m, relmq_err
 		return relmq__fail(err, RELMQ_EINVAL, 0, "message: expiration_ms must be 0 to ten years");
 	if (m->priority < 0 || m->priority > PRIORITY_MAX)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "message: priority must be 0 to %d", PRIORITY_MAX);
+
 	relmq_code code = add_text(b, "correlation_id", m->correlation_id, err);
 	if (code == RELMQ_OK)
 		code = add_text(b, "reply_to", m->reply_to, err);
@@ -155,12 +166,14 @@ relmq_code relmq__outbox_properties(relmq__buf *b, const relmq_msg *m, relmq_err
 		code = add_text(b, "app_id", m->app_id, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (m->expiration_ms > 0)
 		relmq__json_int(opened(b), "expiration", m->expiration_ms);
 	if (m->not_mandatory != 0)
 		relmq__json_bool(opened(b), "mandatory", false);
 	if (m->priority > 0)
 		relmq__json_int(opened(b), "priority", m->priority);
+
 	if (b->len > 0)
 		relmq__json_end_object(b);
 	return b->failed ? relmq__fail_nomem(err) : RELMQ_OK;

@@ -20,10 +20,12 @@ static relmq_code copy_known(relmq_msg *out, const relmq_msg *msg, relmq_error *
 	size_t size = msg->struct_size;
 	if (size < offsetof(relmq_msg, content_type) || size % _Alignof(relmq_msg) != 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "message: struct_size: start from RELMQ_MSG_INIT");
+
 	for (size_t i = sizeof(*out); i < size; i++)
 		if (((const char *) msg)[i] != 0)
 			return relmq__fail(err, RELMQ_EINVAL, 0,
 			    "message: a member is set that this version of the library does not know");
+
 	memcpy(out, msg, size < sizeof(*out) ? size : sizeof(*out));
 	return RELMQ_OK;
 }
@@ -35,6 +37,7 @@ static relmq_code check_text(relmq_msg *m, const relmq__outbox_column *c, relmq_
 		*text = c->otherwise;
 	if (*text == NULL) /* the message id, which is made later */
 		return RELMQ_OK;
+
 	size_t n = strnlen(*text, SHORT_MAX + 1);
 	if (n == 0 && c->not_empty)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "message: %s must not be empty", c->member);
@@ -51,6 +54,7 @@ static relmq_code check_message(relmq_msg *m, relmq_error *err)
 			code = check_text(m, &relmq__message_columns[i], err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (m->body == NULL && m->body_len > 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "message: body is NULL and body_len is not 0");
 	if (m->body_len > BODY_MAX)
@@ -77,6 +81,7 @@ relmq_code relmq__outbox_check(const relmq_msg *msg, relmq_error *err)
 		code = relmq__outbox_headers(&json, &m, err);
 	if (code == RELMQ_OK)
 		code = relmq__outbox_properties(&json, &m, err);
+
 	relmq__buf_free(&json);
 	return code;
 }

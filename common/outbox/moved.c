@@ -18,6 +18,7 @@ relmq_code relmq__outbox_note_moved(
 	    " AND o.exchange = '' AND o.routing_key = %s:bytes"
 	    " SET o.routing_key = %s:bytes, o.next_retry_at = " SENT_NOW ", o.updated_at = NOW(6)",
 	    from, to);
+
 	relmq__sql_addf(&head,
 	    "INSERT INTO message_outbox (status, next_retry_at, msg_id, business_key, routing_key, type, content_type,"
 	    " headers, properties, payload, created_at) SELECT o.status, " SENT_NOW
@@ -33,9 +34,11 @@ relmq_code relmq__outbox_note_moved(
 	    " WHERE o.exchange <> '' AND (SELECT 1 FROM" SENT_ROWS("c") "WHERE " IS_LISTED(
 	        "c") " AND c.exchange = '' AND c.routing_key = %s:bytes LIMIT 1) IS NULL ORDER BY o.id",
 	    to);
+
 	relmq_code code = relmq__db_run(db, &update, NULL, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_run(db, &insert, NULL, err);
+
 	relmq__buf_free(&update);
 	relmq__buf_free(&head);
 	relmq__buf_free(&insert);

@@ -70,6 +70,7 @@ static bool name_ok(const char *name)
 		return false;
 	if (name[first] == '\0')
 		return true;
+
 	size_t second = name[first] == '.' ? strspn(name + first + 1, plain) : 0;
 	return second > 0 && second <= IDENTIFIER_MAX && name[first + 1 + second] == '\0';
 }
@@ -79,20 +80,25 @@ relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db, const char *table, r
 	if (out == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "outbox: `out` is NULL");
 	*out = NULL;
+
 	if (db == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "outbox: `db` is NULL");
+
 	if (table == NULL)
 		table = "message_outbox";
 	if (!name_ok(table))
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "outbox: table must be letters, digits and '_', at most %d, with one '.' after a database",
 		    IDENTIFIER_MAX);
+
 	relmq_code code = relmq__client_check(db, RELMQ__CLIENT_PREPARED, subject, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq_outbox *ob = calloc(1, sizeof(*ob));
 	if (ob == NULL)
 		return relmq__fail_nomem(err);
+
 	ob->db = db;
 	(void) snprintf(ob->table, sizeof(ob->table), "%s", table);
 	*out = ob;
@@ -105,6 +111,7 @@ static void forget_statement(prepared *p)
 {
 	if (p->stmt == NULL)
 		return;
+
 	MYSQL *mysql = p->stmt->mysql;
 	const NET last = mysql != NULL ? mysql->net : (NET){ 0 };
 	(void) mysql_stmt_close(p->stmt);
@@ -119,10 +126,12 @@ void relmq_outbox_close(relmq_outbox *ob)
 		return;
 	forget_statement(&ob->plain);
 	forget_statement(&ob->delayed);
+
 	for (size_t i = 0; i < ob->capacity; i++) {
 		relmq__buf_free(&ob->rows[i].headers);
 		relmq__buf_free(&ob->rows[i].properties);
 	}
+
 	free(ob->rows);
 	free(ob->binds);
 	free(ob);
@@ -146,10 +155,12 @@ static void build_insert(relmq__buf *sql, const char *table, size_t rows, bool i
 	relmq__sql_addf(sql, "%s INTO %.*s:name", in_utc ? INSERT_IN_UTC : "INSERT", first, table);
 	if (table[first] == '.')
 		relmq__sql_addf(sql, ".%s:name", table + first + 1);
+
 	relmq__buf_adds(sql, " (");
 	for (size_t i = 0; i < COLUMNS; i++)
 		relmq__buf_addf(sql, "%s, ", relmq__message_columns[i].name);
 	relmq__buf_adds(sql, "next_retry_at, status) VALUES ");
+
 	for (size_t r = 0; r < rows; r++) {
 		relmq__buf_adds(sql, r > 0 ? ", (" : "(");
 		for (size_t i = 0; i < COLUMNS; i++)
@@ -169,6 +180,7 @@ static relmq_code prepare_new(const relmq_outbox *ob, prepared *p, bool in_utc, 
 	relmq_code code = RELMQ_OK;
 	build_insert(&sql, ob->table, p->rows, in_utc);
 	p->stmt = mysql_stmt_init(ob->db);
+
 	if (p->stmt == NULL || sql.failed)
 		code = relmq__fail_nomem(err);
 	else if (mysql_stmt_prepare(p->stmt, sql.data, (unsigned long) sql.len) != 0)
@@ -176,6 +188,7 @@ static relmq_code prepare_new(const relmq_outbox *ob, prepared *p, bool in_utc, 
 	else if (mysql_thread_id(ob->db) != p->connection || !relmq__guest_in_transaction(ob->db))
 		code = relmq__guest_fail(
 		    subject, CR_SERVER_LOST, "08S01", "the connection was replaced, its transaction is lost", err);
+
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		forget_statement(p);
@@ -190,10 +203,12 @@ static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
 	bool is_usable = p->stmt != NULL && p->connection == mysql_thread_id(ob->db) && p->rows == ob->count;
 	if (is_usable && strcmp(p->database, database) == 0)
 		return RELMQ_OK;
+
 	prepared fresh = { .connection = mysql_thread_id(ob->db), .rows = ob->count };
 	(void) snprintf(fresh.database, sizeof(fresh.database), "%s", database);
 	if (!is_usable)
 		forget_statement(p);
+
 	relmq_code code = prepare_new(ob, &fresh, p == &ob->delayed, err);
 	if (is_usable && code == RELMQ_EDB &&
 	    (mysql_errno(ob->db) == ER_NO_SUCH_TABLE || mysql_errno(ob->db) == ER_TABLEACCESS_DENIED_ERROR)) {
@@ -205,6 +220,7 @@ static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
 		p->has_warned = true;
 		return RELMQ_OK;
 	}
+
 	forget_statement(p);
 	*p = fresh;
 	return code;
@@ -230,15 +246,18 @@ static relmq__row_columns values_of(const row *r)
 static bool bind_all(relmq_outbox *ob, const prepared *p)
 {
 	memset(ob->binds, 0, ob->count * PARAMETERS * sizeof(*ob->binds));
+
 	for (size_t r = 0; r < ob->count; r++) {
 		relmq__row_columns values = values_of(&ob->rows[r]);
 		MYSQL_BIND *b = ob->binds + r * PARAMETERS;
 		for (size_t i = 0; i < COLUMNS; i++)
 			bind_value(&b[i], relmq__message_columns[i].kind, relmq__row_column(&values, i));
+
 		b[COLUMNS].buffer_type = ob->rows[r].delay_us > 0 ? MYSQL_TYPE_LONGLONG : MYSQL_TYPE_NULL;
 		b[COLUMNS].buffer = &ob->rows[r].delay_us;
 		b[COLUMNS + 1] = b[COLUMNS];
 	}
+
 	return mysql_stmt_bind_param(p->stmt, ob->binds) == 0;
 }
 
@@ -270,6 +289,7 @@ static relmq_code check_delay(const relmq_outbox *ob, int64_t longest_us, relmq_
 	int64_t too_late = 0, delay_s = longest_us / 1000000 + 1;
 	if (longest_us == 0 || (delay_s <= SHORT_S && time(NULL) < INT32_MAX - 2 * SHORT_S))
 		return RELMQ_OK;
+
 	relmq__db db = relmq__guest_session(ob->db);
 	relmq_code code = relmq__db_number(&db, 0, &too_late, err,
 	    "SELECT at > %d AND (VERSION() NOT LIKE '%%MariaDB%%' OR FROM_UNIXTIME(at) IS NULL)"
@@ -277,6 +297,7 @@ static relmq_code check_delay(const relmq_outbox *ob, int64_t longest_us, relmq_
 	    INT32_MAX, (long long) delay_s);
 	if (code != RELMQ_OK || too_late == 0)
 		return code;
+
 	return relmq__fail(err, RELMQ_EINVAL, 0,
 	    "message: delay_ms ends after the last time that a TIMESTAMP holds (2038-01-19; 2106 from MariaDB 11.5)");
 }
@@ -289,6 +310,7 @@ static relmq_code insert(relmq_outbox *ob, prepared *p, relmq_error *err)
 			return code;
 		if (bind_all(ob, p) && mysql_stmt_execute(p->stmt) == 0)
 			return RELMQ_OK;
+
 		bool lost = only_statement_lost(ob, p);
 		code = fail_stmt(p, err);
 		forget_statement(p); /* preparing again is cheap, and leaves no state of the failure */
@@ -301,9 +323,11 @@ relmq_code relmq__outbox_flush(relmq_outbox *ob, relmq_error *err)
 {
 	if (ob->count == 0)
 		return RELMQ_OK;
+
 	int64_t longest_us = 0;
 	for (size_t r = 0; r < ob->count; r++)
 		longest_us = ob->rows[r].delay_us > longest_us ? ob->rows[r].delay_us : longest_us;
+
 	relmq_code code = relmq__guest_check(ob->db, subject, err);
 	if (code == RELMQ_OK)
 		code = check_size(ob, err);
@@ -311,6 +335,7 @@ relmq_code relmq__outbox_flush(relmq_outbox *ob, relmq_error *err)
 		code = check_delay(ob, longest_us, err);
 	if (code == RELMQ_OK)
 		code = insert(ob, longest_us > 0 ? &ob->delayed : &ob->plain, err);
+
 	ob->count = ob->bytes = 0;
 	return code;
 }
@@ -322,10 +347,12 @@ static bool make_room(relmq_outbox *ob)
 	size_t capacity = 2 * ob->capacity + 1;
 	if (ob->count < ob->capacity)
 		return true;
+
 	MYSQL_BIND *binds = realloc(ob->binds, capacity * PARAMETERS * sizeof(*binds));
 	if (binds == NULL)
 		return false;
 	ob->binds = binds;
+
 	row *rows = realloc(ob->rows, capacity * sizeof(*rows));
 	if (rows == NULL)
 		return false;
@@ -345,9 +372,11 @@ static relmq_code fill(row *r, const relmq_msg *msg, bool needs_uuid, relmq_erro
 		code = relmq__outbox_properties(&r->properties, &r->m, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	r->delay_us = r->m.delay_ms * 1000;
 	if (r->m.message_id != NULL)
 		return RELMQ_OK;
+
 	if (relmq__uuid7(uuid) != 0)
 		return relmq__fail_from(err, RELMQ_EINTERNAL, RELMQ_F_RETRY, RELMQ_FROM_OS, errno,
 		    "outbox: no random bytes for a message id");
@@ -372,12 +401,14 @@ static relmq_code gather(relmq_outbox *ob, const relmq_msg *msg, bool needs_uuid
 	size_t at = ob->count;
 	relmq_code code = make_room(ob) ? fill(&ob->rows[at], msg, needs_uuid, err) : relmq__fail_nomem(err);
 	size_t size = code == RELMQ_OK ? size_of(&ob->rows[at]) : 0;
+
 	if (code == RELMQ_OK && at > 0 && (at == BATCH_ROWS || ob->bytes + size > BATCH_BYTES)) {
 		code = relmq__outbox_flush(ob, err);
 		row first = ob->rows[0];
 		ob->rows[0] = ob->rows[at];
 		ob->rows[at] = first;
 	}
+
 	ob->count = code == RELMQ_OK ? ob->count + 1 : 0;
 	ob->bytes = code == RELMQ_OK ? ob->bytes + size : 0;
 	return code;
@@ -392,11 +423,13 @@ relmq_code relmq_outbox_add(relmq_outbox *ob, const relmq_msg *msg, char id[RELM
 {
 	if (ob == NULL || msg == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "outbox: writer or message is NULL");
+
 	relmq_error failure = RELMQ_ERROR_INIT;
 	/* A caller that asks for the id gets a UUID, never a longer derived id: its column may be made for a UUID. */
 	relmq_code code = gather(ob, msg, id != NULL, &failure);
 	if (code == RELMQ_OK)
 		code = relmq__outbox_flush(ob, &failure);
+
 	if (code == RELMQ_OK && id != NULL) {
 		relmq__column written = values_of(ob->rows).msg_id;
 		memmove(id, written.data, written.len + 1);

@@ -14,12 +14,14 @@ void relmq__outbox_add_command(relmq__buf *sql, const relmq__command_row *row)
 	                   " next_retry_at, headers, properties, payload) VALUES ",
 	    row->due_us != 0 ? RELMQ__SCHEDULED : RELMQ__PENDING, row->msg_id, row->queue, RELMQ__BYTES(row->key),
 	    RELMQ__BYTES(row->type), RELMQ__BYTES(row->content_type));
+
 	relmq__sql_time(sql, ",", row->due_us);
 	relmq__sql_json(sql, ",", row->headers);
 	if (row->properties != NULL)
 		relmq__sql_json(sql, ",", row->properties);
 	else
 		relmq__buf_adds(sql, ",NULL");
+
 	if (row->saga_id == NULL)
 		relmq__sql_addf(sql, ",%.*s:bytes)", RELMQ__BYTES(row->payload));
 	else
@@ -34,12 +36,15 @@ void relmq__outbox_add_answer(relmq__buf *sql, const relmq__answer_row *row)
 	relmq__buf_adds(sql,
 	    sql->len > 0 ? ",("
 	                 : "INSERT INTO message_outbox (msg_id, business_key, routing_key, payload, headers) VALUES (");
+
 	if (row->msg_id != NULL)
 		relmq__sql_bytes(sql, row->msg_id, strlen(row->msg_id));
 	else
 		relmq__buf_adds(sql, "DEFAULT");
+
 	relmq__sql_addf(
 	    sql, ",%.*s:bytes,%.*s:bytes,X'',JSON_OBJECT(", RELMQ__BYTES(row->key), RELMQ__BYTES(row->queue));
+
 	for (const relmq__outbox_header *h = row->headers; h < row->headers + row->header_count; h++) {
 		if (h->text == NULL)
 			continue;
@@ -47,6 +52,7 @@ void relmq__outbox_add_answer(relmq__buf *sql, const relmq__answer_row *row)
 		    sql, "%s%s:text,%.*s:text", comma, h->name, (int) strnlen(h->text, row->header_bytes), h->text);
 		comma = ",";
 	}
+
 	relmq__buf_adds(sql, "))");
 }
 

@@ -16,6 +16,7 @@ void relmq__login_name(char *out, size_t size)
 	const struct passwd *user = getpwuid(getuid());
 	(void) gethostname(host, sizeof(host) - 1);
 	(void) snprintf(uid, sizeof(uid), "uid %ld", (long) getuid());
+
 	if (name == NULL)
 		name = user != NULL ? user->pw_name : uid;
 	(void) snprintf(out, size, "%.60s@%s", name, host);
@@ -34,9 +35,11 @@ void relmq__command_action_init(
 	*c = (relmq__command_action){ .action = { .kind = kind, .who = c->who, .why = why },
 		.record = { .action = &c->action, .subject = "", .what = c->what } };
 	relmq__login_name(c->who, sizeof(c->who));
+
 	add_word(c, a->program->name);
 	add_word(c, a->command->name);
 	add_word(c, a->subcommand != NULL ? a->subcommand->name : "");
+
 	for (const relmq__arg *o = a->options; o < a->options + a->option_count; o++)
 		if (strcmp(o->name, "--why") != 0 && strcmp(o->name, "--config") != 0) {
 			add_word(c, o->name);
@@ -52,10 +55,12 @@ int relmq__command_action_end(relmq__command_action *c, int status, const relmq_
 	const char *result = status == RELMQ__EXIT_STOPPED ? "stopped by a signal" : "not all that was asked was done";
 	if (err != NULL && err->code != RELMQ_OK)
 		result = err->text;
+
 	if (status == RELMQ__EXIT_OK)
 		relmq__record_end(r, RELMQ__ACTION_DONE, "");
 	else
 		relmq__record_end(r, RELMQ__ACTION_FAILED, result);
+
 	(void) fflush(stdout);
 	if (r->failure.code != RELMQ_OK)
 		(void) relmq__program_fail(

@@ -50,6 +50,7 @@ static int64_t read_number(relmq__args *a, const relmq__option *o, const char *t
 	int64_t n = text[0] != '\0' && text[strspn(text, "0123456789")] == '\0' ? strtoll(text, NULL, 10) : -1;
 	if (errno == 0 && n >= o->min && (o->max == 0 || n <= o->max))
 		return n;
+
 	if (o->max == 0)
 		refuse(a, "%s takes a number from %" PRId64 " up, not %s", o->name, o->min, text);
 	else
@@ -68,6 +69,7 @@ static int64_t read_choice(relmq__args *a, const relmq__option *o, const char *t
 		add_to_list(list, at, len, at[len] == '\0');
 		at += len + (at[len] == ' ');
 	}
+
 	refuse(a, "%s takes %s, not %s", o->name, list, text);
 	return 0;
 }
@@ -78,12 +80,14 @@ static int64_t read_value(relmq__args *a, const relmq__option *o, const char *te
 		return read_number(a, o, text);
 	if (o->takes == RELMQ__TAKES_CHOICE)
 		return read_choice(a, o, text);
+
 	if (o->takes == RELMQ__TAKES_DURATION) {
 		int64_t ms = relmq__duration_ms(text);
 		if (ms < o->min)
 			refuse(a, "%s takes " DURATION ", not %s", o->name, text);
 		return ms;
 	}
+
 	int64_t len = (int64_t) strlen(text);
 	if (o->max > 0 && (len < o->min || len > o->max))
 		refuse(a, "%s takes a name of %" PRId64 " to %" PRId64 " bytes", o->name, o->min, o->max);
@@ -97,6 +101,7 @@ static void allow(parser *p, const relmq__option *o)
 	for (; o != NULL && o->name != NULL; o++, p->count++) {
 		if (p->count == RELMQ__ARGS_VALID_MAX)
 			abort();
+
 		p->args->valid[p->count] = o;
 		p->longs[p->count] = (struct option){ .name = o->name + strlen("--"),
 			.has_arg = o->value != NULL ? required_argument : no_argument,
@@ -118,8 +123,10 @@ static void refuse_option(relmq__args *a, const char *word)
 	(void) snprintf(name, sizeof(name), "%.*s", (int) strcspn(word, "="), word);
 	size_t dashes = strspn(name, "-");
 	near.word += dashes;
+
 	for (const relmq__option *const *o = a->valid; *o != NULL && strlen(name) > 3; o++)
 		relmq__nearest_offer(&near, (*o)->name + strlen("--"));
+
 	if (near.best != NULL)
 		(void) snprintf(hint, sizeof(hint), "; did you mean --%s?", near.best);
 	else if (a->command != NULL && dashes == 1)
@@ -133,6 +140,7 @@ static void take_option(parser *p, int result, const char *word)
 	int row = (result == '?' || result == ':' ? optopt : result) - FIRST_ROW;
 	/* For an unknown letter outside ASCII, musl's optopt is a wide character, which lies above all rows. */
 	const relmq__option *o = row >= 0 && row < p->count ? a->valid[row] : NULL;
+
 	if (strcmp(word, "-h") == 0) {
 		a->options[a->option_count++] = (relmq__arg){ "--help", "", 0 };
 	} else if (o == NULL || !is_spelled_out(o, word)) {
@@ -214,6 +222,7 @@ static void take_operand(parser *p, char *word)
 {
 	relmq__args *a = p->args;
 	bool has_overview = a->program->manual != NULL && a->program->manual->overview != NULL;
+
 	if (a->program->commands == NULL) {
 		refuse(a, "takes no operand: %s", word);
 	} else if (a->command == NULL && has_overview && strcmp(word, "help") == 0) {
@@ -243,18 +252,22 @@ bool relmq__args_parse(relmq__args *a, const relmq__program *program, int argc, 
 		.operands = calloc((size_t) argc + 1, sizeof(*a->operands)) };
 	if (a->options == NULL || a->operands == NULL)
 		return false;
+
 	allow(&p, relmq__common_options);
 	optind = 0; /* makes getopt_long() start afresh */
 	int at = 1;
+
 	/* "-": operands come in their order, whatever POSIXLY_CORRECT says. ":": getopt_long() prints nothing. */
 	for (int result; at < argc && (result = getopt_long(argc, argv, "-:h", p.longs, NULL)) != -1; at = optind)
 		if (result == OPERAND)
 			take_operand(&p, optarg);
 		else
 			take_option(&p, result, argv[at]);
+
 	a->literal = at < argc;
 	for (at++; at < argc; at++)
 		take_operand(&p, argv[at]);
+
 	if (lacks_subcommand(a))
 		refuse_subcommand(a, NULL);
 	return true;

@@ -33,6 +33,7 @@ static void log_line(relmq_log_level level, const char *subject, const char *tex
 	const char *part = relmq__thread_part();
 	if (level == RELMQ_LOG_ERROR)
 		relmq__daemon_note_error(text);
+
 	if (part != NULL && strcmp(part, subject) != 0) {
 		(void) snprintf(both, sizeof(both), "%s/%s", part, subject);
 		subject = both;
@@ -54,10 +55,12 @@ static int start_threads(bool has_probes)
 {
 	sigset_t old;
 	relmq__thread_block_signals(&old);
+
 	int error = relmq__service_start(has_probes);
 	if (error == 0)
 		error = relmq__reload_start(&reload);
 	reloads = error == 0;
+
 	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
 	return error;
 }
@@ -74,17 +77,21 @@ int relmq__daemon_start(const char *file, const relmq__settings *s, bool may_lis
 {
 	if (s->broker == RELMQ__BROKER_NONE)
 		relmq__contact_needs_no_broker();
+
 	reload.subject = program->name;
 	reload.file = file;
 	reload.in_force = s;
 	reload.unused = program->unused;
+
 	relmq_log_set(log_line, (relmq_log_level) s->log.level, NULL);
 	relmq__settings_tell_empty_secrets(s);
 	relmq__signals_catch_for_daemon(stop);
+
 	bool has_probes = may_listen && s->probes.port != 0;
 	int status = has_probes ? relmq__probes_listen(&s->probes) : RELMQ__EXIT_OK;
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	int error = log_thread_error != 0 ? log_thread_error : start_threads(has_probes);
 	if (error != 0)
 		LOG_ERROR(program->name, "cannot start a thread: %s", strerror(error));
@@ -107,11 +114,13 @@ void relmq__daemon_end(void)
 void relmq__daemon_exit(int status)
 {
 	char line[RELMQ__STATUS_SIZE] = "stopped";
+
 	(void) pthread_mutex_lock(&error_lock);
 	if (status == RELMQ__EXIT_USAGE)
 		(void) snprintf(line, sizeof(line), "%s; correct this, then restart the service", last_error);
 	else if (status != RELMQ__EXIT_OK)
 		(void) snprintf(line, sizeof(line), "failed: %s", last_error);
 	(void) pthread_mutex_unlock(&error_lock);
+
 	relmq__service_end(line);
 }

@@ -42,11 +42,13 @@ static void print_wrapped(int column, int indent, const char *text)
 			(void) putchar('\n');
 			column = 0;
 		}
+
 		int gap = column < indent ? indent - column : column > 0;
 		(void) printf("%*s%.*s", gap, "", len, text);
 		column += gap + len;
 		text += len + (text[len] == ' ');
 	}
+
 	(void) putchar('\n');
 }
 
@@ -68,12 +70,15 @@ static void print_command(const relmq__command *c, const char *parent, const rel
 {
 	int column = parent != NULL ? printf("  %s %s", parent, c->name) : printf("  %s", c->name);
 	print_wrapped(column, column + 1, c->operands != NULL ? c->operands : "");
+
 	print_wrapped(0, COMMAND_INDENT, c->help);
 	print_options(c->options, COMMAND_INDENT);
+
 	if (c->filters != NULL && (c == only || c[1].filters != c->filters)) {
 		print_wrapped(0, 2, c->filters->help);
 		print_options(c->filters->options, COMMAND_INDENT);
 	}
+
 	for (const relmq__command *sub = c->subcommands; sub != NULL && sub->name != NULL; sub++)
 		if (only == NULL || only == c || only == sub)
 			print_command(sub, c->name, only);
@@ -124,18 +129,23 @@ void relmq__help_print(const relmq__args *a)
 		(void) fputs(overview, stdout);
 		return;
 	}
+
 	(void) printf("%s - %s\n\nusage: %s [OPTION]...%s\n", p->name, p->summary, p->name,
 	    p->commands != NULL ? " COMMAND [OPERAND]..." : "");
+
 	if (p->commands != NULL)
 		print_commands(a);
 	if (overview != NULL && only != NULL)
 		print_examples(p, a->command);
+
 	(void) printf("\noptions:\n");
 	print_options(relmq__common_options, 2);
 	if (p->default_config != NULL)
 		(void) printf("\ndefault configuration: %s\n", p->default_config);
+
 	(void) printf("\nexit status:\n");
 	print_terms(relmq__exit_statuses, COMMAND_INDENT);
+
 	char daemons[RELMQ__DAEMON_NAMES_SIZE];
 	relmq__help_name_daemons(p, daemons);
 	if (only != NULL ? only->daemon : daemons[0] != '\0') {

@@ -23,6 +23,7 @@ static relmq__mistyped judge(const relmq__settings *s, const relmq__program *p, 
 		[RELMQ__OFFER_SAGA] = "saga",
 		[RELMQ__OFFER_CHECK] = "check",
 		[RELMQ__OFFER_PROBLEM] = "problem" };
+
 	relmq__nearest near = { .word = word };
 	const char *name;
 	for (size_t i = 0; (name = known(s, p, kind, i)) != NULL; i++) {
@@ -49,6 +50,7 @@ relmq__mistyped relmq__mistyped_find(const relmq__settings *s, const relmq__args
 		for (const relmq__option *const *o = a->valid; found.word == NULL && *o != NULL; o++)
 			if (strcmp((*o)->name, a->options[i].name) == 0)
 				found = judge(s, a->program, (*o)->offer, a->options[i].text);
+
 	relmq__offer kind = kind_of_operands(a);
 	for (size_t i = 0; found.word == NULL && i < a->operand_count && (i == 0 || kind != RELMQ__OFFER_QUEUE); i++)
 		found = judge(s, a->program, kind, a->operands[i]);

@@ -42,12 +42,14 @@ int relmq__probes_listen(const relmq__probes_settings *s)
 	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV };
 	struct addrinfo *found = NULL;
 	char port[24];
+
 	(void) snprintf(port, sizeof(port), "%lld", (long long) s->port);
 	int error = getaddrinfo(s->host, port, &hints, &found);
 	if (error != 0) {
 		LOG_ERROR("probes", "probes.host %s: %s", s->host, gai_strerror(error));
 		return RELMQ__EXIT_USAGE;
 	}
+
 	error = listen_at(found);
 	freeaddrinfo(found);
 	if (error != 0)
@@ -97,12 +99,14 @@ static void serve(client *c, bool live, bool ready)
 {
 	char bytes[4096];
 	ssize_t got = recv(c->fd, bytes, sizeof(bytes), 0);
+
 	for (ssize_t i = 0; i < got && c->line_ends < 2; i++) {
 		if (c->len < sizeof(c->start) - 1)
 			c->start[c->len++] = bytes[i];
 		if (bytes[i] != '\r')
 			c->line_ends = bytes[i] == '\n' ? c->line_ends + 1 : 0;
 	}
+
 	if (c->line_ends == 2)
 		answer(c, live, ready);
 	if (c->line_ends == 2 || got == 0 || (got < 0 && errno != EAGAIN))
@@ -113,15 +117,18 @@ void relmq__probes_wait(int wake_fd, int ms, bool live, bool ready)
 {
 	enum { LISTENER = CLIENTS, WAKE, FDS };
 	struct pollfd fds[FDS];
+
 	for (size_t i = 0; i < CLIENTS; i++)
 		fds[i] = (struct pollfd){ .fd = clients[i].open ? clients[i].fd : -1, .events = POLLIN };
 	/* After a failed accept(), as without a free descriptor, the listener stays readable. Leaving it out of one
 	 * poll() avoids a busy loop. */
 	fds[LISTENER] = (struct pollfd){ .fd = cannot_accept ? -1 : listener, .events = POLLIN };
 	fds[WAKE] = (struct pollfd){ .fd = wake_fd, .events = POLLIN };
+
 	cannot_accept = false;
 	if (poll(fds, FDS, ms) <= 0)
 		return;
+
 	for (size_t i = 0; i < CLIENTS; i++)
 		if (fds[i].revents != 0)
 			serve(&clients[i], live, ready);

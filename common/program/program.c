@@ -94,13 +94,16 @@ static void init_if_first(void)
 	(void) signal(SIGCHLD, SIG_DFL); /* if the starter ignored this signal, no child would leave an exit status */
 	if (getpid() != 1)
 		return;
+
 	(void) sigfillset(&all);
 	(void) sigprocmask(SIG_SETMASK, &all, &old);
+
 	pid_t child = fork();
 	if (child > 0)
 		run_as_parent(child, &all);
 	if (child < 0)
 		perror("warning: process 1 cannot fork, so orphans will stay as zombies; raise the limit on processes");
+
 	inherit_watchdog();
 	(void) sigprocmask(SIG_SETMASK, &old, NULL);
 }
@@ -113,14 +116,17 @@ static void say(const char *fmt, va_list args, const char *tail)
 	char raw[2048];
 	char text[4096];
 	(void) vsnprintf(raw, sizeof(raw), fmt, args);
+
 	if (mistyped.word != NULL && strstr(raw, mistyped.word) != NULL) {
 		size_t len = strlen(raw);
 		if (strstr(raw, mistyped.meant) == NULL || strstr(raw, "did you mean") == NULL)
 			(void) snprintf(raw + len, sizeof(raw) - len, "; did you mean %s?", mistyped.meant);
 		mistyped.word = NULL;
 	}
+
 	relmq__proposal_copy(raw, sizeof(raw), raw);
 	relmq__log_escape(raw, text, sizeof(text));
+
 	(void) fflush(stdout);
 	if (relmq__log_is_json()) {
 		relmq__log_stderr(RELMQ_LOG_ERROR, program->name, text, NULL);
@@ -129,6 +135,7 @@ static void say(const char *fmt, va_list args, const char *tail)
 		(void) snprintf(line, sizeof(line), "%.60s: %s%.60s\n", program->name, text, tail);
 		relmq__log_output(line, strlen(line));
 	}
+
 	relmq__daemon_note_error(text);
 }
 
@@ -200,12 +207,15 @@ static int parse(call *c, int argc, char **argv)
 		[VERSION] = "--version",
 		[HELP] = "--help" };
 	const relmq__args *a = &c->args;
+
 	if (!relmq__args_parse(&c->args, program, argc, argv))
 		return relmq__program_fail("out of memory");
+
 	for (mode m = CHECK_CONFIG; m <= HELP; m++) /* of several modes, the last in the enum wins */
 		if (relmq__args_has(a, modes[m]))
 			c->mode = m;
 	choose_log_format(c);
+
 	const char *env = getenv("RELMQ_CONFIG"), *named = relmq__args_text(a, "--config");
 	if ((named != NULL && named[0] == '\0') ||
 	    (a->lacks_value != NULL && strcmp(a->lacks_value->name, "--config") == 0))
@@ -214,6 +224,7 @@ static int parse(call *c, int argc, char **argv)
 		return relmq__program_misuse("%s", a->misuse);
 	if (c->mode == RUN && program->commands != NULL && a->command == NULL)
 		return relmq__program_misuse("which command?");
+
 	c->config = named != NULL ? named : env != NULL && env[0] != '\0' ? env : NULL;
 	return RELMQ__EXIT_OK;
 }
@@ -241,6 +252,7 @@ static bool tell_remarks(const call *c, relmq_log_level least)
 {
 	const relmq__buf *all = &c->from.notes.remarks;
 	bool passes = true;
+
 	for (size_t at = 0; at < all->len; at += strlen(all->data + at + 1) + 2) {
 		relmq_log_level level = (relmq_log_level) all->data[at];
 		passes &= level != RELMQ_LOG_ERROR;
@@ -269,9 +281,11 @@ static int run_command(const call *c, const relmq__settings *s)
 {
 	if (!asks_for_daemon(c) || program->stop == NULL) /* `mistyped` has no lock for threads */
 		mistyped = relmq__mistyped_find(s, &c->args);
+
 	int status = (c->args.last->run != NULL ? c->args.last : c->args.command)->run(s, &c->args);
 	relmq__mistyped left = mistyped;
 	mistyped.word = NULL;
+
 	if (left.word != NULL)
 		(void) relmq__program_fail(
 		    "warning: the configuration has no %s %s; did you mean %s?", left.kind, left.word, left.meant);
@@ -291,15 +305,18 @@ static int run(const call *c, const relmq__settings *s)
 {
 	if (!relmq__proposal_setup(config_to_name(c), c->from.variable, RELMQ__KEYS_MAX))
 		return relmq__program_fail("out of memory");
+
 	relmq_log_set(relmq__log_stderr, (relmq_log_level) s->log.level, NULL);
 	if (lacks_config(c))
 		(void) relmq__program_fail("warning: no configuration, so every key has its default; %s",
 		    access("relmq.json", F_OK) == 0
 		        ? "for the file in this folder, add --config relmq.json"
 		        : "name a file with --config or RELMQ_CONFIG, or write one with `relmq init`");
+
 	(void) tell_remarks(c, asks_for_daemon(c) ? RELMQ_LOG_DEBUG : RELMQ_LOG_WARN);
 	warn_unverified("mysql", &s->mysql.tls);
 	warn_unverified("rabbitmq", &s->rabbitmq.tls);
+
 	int status = asks_for_daemon(c) ? relmq__daemon_start(c->config, s, !ends_by_itself(c)) : RELMQ__EXIT_OK;
 	if (status == RELMQ__EXIT_OK)
 		status = c->args.command != NULL ? run_command(c, s) : program->run(s);
@@ -311,14 +328,17 @@ static int check_config(const call *c, const relmq__settings *s)
 {
 	relmq_error err;
 	const relmq__command *command = c->args.command;
+
 	relmq_log_set(relmq__log_stderr, RELMQ_LOG_WARN, NULL);
 	if (!tell_remarks(c, RELMQ_LOG_WARN))
 		return RELMQ__EXIT_USAGE;
+
 	if ((program->check != NULL && program->check(s, &err) != RELMQ_OK) ||
 	    (command != NULL && command->check != NULL && command->check(s, &err) != RELMQ_OK)) {
 		(void) relmq__program_fail("%s", err.text);
 		return RELMQ__EXIT_USAGE;
 	}
+
 	relmq__settings_tell_empty_secrets(s);
 	(void) printf("%s: ok\n", c->config != NULL ? c->config : "no file, defaults");
 	return RELMQ__EXIT_OK;
@@ -331,9 +351,11 @@ static int show_config(const call *c, const relmq__settings *s)
 	struct stat out, other;
 	if (!relmq__settings_show(s, stdout))
 		return RELMQ__EXIT_FAILED;
+
 	if (!isatty(STDERR_FILENO) && fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &other) == 0 &&
 	    out.st_dev == other.st_dev && out.st_ino == other.st_ino)
 		return RELMQ__EXIT_OK;
+
 	relmq__variables_show(s, &c->from, stderr);
 	relmq_log_set(relmq__log_stderr, RELMQ_LOG_DEBUG, NULL);
 	(void) tell_remarks(c, RELMQ_LOG_DEBUG);
@@ -347,14 +369,17 @@ static int choose_default_config(call *c)
 {
 	const char *file = program->default_config;
 	struct stat facts;
+
 	if (file == NULL || c->config != NULL || getenv("RELMQ_CONFIG") != NULL)
 		return RELMQ__EXIT_OK;
 	if (lstat(file, &facts) == 0 ? facts.st_size == 0 : errno == ENOENT)
 		return RELMQ__EXIT_OK;
+
 	if (faccessat(AT_FDCWD, file, R_OK, AT_EACCESS) == 0 || errno != EACCES) {
 		c->config = file;
 		return RELMQ__EXIT_OK;
 	}
+
 	if (getenv("RELMQ_MYSQL_PASSWORD") != NULL || getenv("RELMQ_RABBITMQ_PASSWORD") != NULL ||
 	    getenv("RELMQ_MYSQL_URL") != NULL || getenv("RELMQ_RABBITMQ_URL") != NULL) {
 		(void) relmq__program_fail("warning: this account may not read %s, so every key has its default; "
@@ -362,6 +387,7 @@ static int choose_default_config(call *c)
 		    file);
 		return RELMQ__EXIT_OK;
 	}
+
 	(void) relmq__program_fail(
 	    "this account may not read %s: put `sudo -u relmq` before the command, or name a file with --config", file);
 	return RELMQ__EXIT_USAGE;
@@ -371,11 +397,14 @@ static int with_settings(call *c)
 {
 	relmq__settings s;
 	relmq_error err;
+
 	if (c->mode == RUN && asks_for_daemon(c))
 		relmq__daemon_prepare(program);
+
 	int status = choose_default_config(c);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	relmq_code loaded = relmq__variables_load(&s, c->config, &c->from, &err);
 	choose_log_format(c);
 	if (loaded != RELMQ_OK) {
@@ -384,16 +413,19 @@ static int with_settings(call *c)
 		(void) relmq__program_fail("%s", err.text);
 		return RELMQ__EXIT_USAGE;
 	}
+
 	if (program->review != NULL && (c->mode == CHECK_CONFIG || (c->mode == RUN && asks_for_daemon(c)))) {
 		c->from.notes.only_doubts = c->mode == RUN; /* at its start a consumer reports errors itself */
 		program->review(&s, &c->from.notes);
 	}
+
 	if (c->mode == CHECK_CONFIG)
 		status = check_config(c, &s);
 	else if (c->mode == SHOW_CONFIG)
 		status = show_config(c, &s);
 	else
 		status = run(c, &s);
+
 	relmq__settings_free(&s);
 	return status;
 }
@@ -419,16 +451,20 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv)
 {
 	call c = { .mode = RUN };
 	program = p;
+
 	keep_standard_files();
 	init_if_first();
 	(void) signal(SIGPIPE, SIG_IGN);
 	(void) OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* before libcurl's first use: see db/session.c */
+
 	int status = parse(&c, argc, argv);
 	if (status == RELMQ__EXIT_OK)
 		status = answer(&c);
+
 	relmq__args_free(&c.args);
 	relmq__variables_free(&c.from);
 	relmq__daemon_exit(status);
+
 	status = finish(status);
 	relmq__log_output_flush();
 	return status;

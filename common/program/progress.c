@@ -27,11 +27,13 @@ void relmq__progress_line_say(relmq__progress_line *p, const char *fmt, ...)
 	va_start(args, fmt);
 	(void) vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
+
 	p->next_ms = relmq__now_ms() + (p->terminal ? AGAIN_MS : LINE_MS);
 	if (p->terminal)
 		(void) fprintf(stderr, "\r%s\x1b[K", text);
 	else
 		(void) relmq__program_fail("%s", text);
+
 	p->shown = p->terminal;
 }
 

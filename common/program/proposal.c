@@ -17,20 +17,24 @@ static relmq__buf config_option, note; /* written only by relmq__proposal_setup(
 void relmq__shell_word(relmq__buf *out, const char *word, size_t len)
 {
 	bool bare = len > 0 && !(len == 2 && memcmp(word, "--", 2) == 0), printable = true; /* see add_command() */
+
 	if (len > 0 && memchr(word, '\0', len) != NULL) {
 		relmq__buf_adds(out, "0x");
 		relmq__buf_add_hex(out, word, len);
 		return;
 	}
+
 	for (size_t at = 0, width; at < len && printable; at += width) {
 		width = relmq__utf8_width(word + at, len - at);
 		printable = relmq__utf8_plain(word + at, width);
 		bare = bare && printable && strchr(NAME_BYTES "-/:", word[at]) != NULL;
 	}
+
 	if (bare) {
 		relmq__buf_add(out, word, len);
 		return;
 	}
+
 	relmq__buf_adds(out, printable ? "'" : "$'");
 	for (size_t i = 0; i < len; i++) {
 		if (!printable && (word[i] < ' ' || word[i] > '~' || word[i] == '\'' || word[i] == '\\'))
@@ -101,12 +105,14 @@ bool relmq__proposal_setup(const char *file, const char *const *variables, size_
 	char folder[PATH_MAX], path[2 * PATH_MAX];
 	relmq__buf_reset(&config_option);
 	relmq__buf_reset(&note);
+
 	if (file != NULL) {
 		bool is_relative = file[0] != '/' && getcwd(folder, sizeof(folder)) != NULL;
 		(void) snprintf(path, sizeof(path), "%s%s%s", is_relative ? folder : "", is_relative ? "/" : "", file);
 		relmq__buf_adds(&config_option, " --config ");
 		relmq__shell_word(&config_option, path, strlen(path));
 	}
+
 	for (size_t i = 0; i < count; i++) {
 		bool is_new = variables[i] != NULL && chooses_server(variables[i]);
 		for (size_t earlier = 0; is_new && earlier < i; earlier++)
@@ -116,6 +122,7 @@ bool relmq__proposal_setup(const char *file, const char *const *variables, size_
 			    note.len > 0 ? ", " : "the commands reach this installation only with the same ",
 			    variables[i]);
 	}
+
 	return !config_option.failed && !note.failed;
 }
 
@@ -143,11 +150,13 @@ static void add_command(relmq__buf *out, const char *c, const char *end)
 		const char *next = find_unquoted(c + (*c == ' '), " `");
 		next += next == c;
 		relmq__buf_add(out, c, (size_t) (next - c));
+
 		bool is_last = next >= end || begins(next, " && ") || begins(next, " | ");
 		if (lacks && (is_last || begins(next, " -- "))) {
 			relmq__buf_add(out, config_option.data, config_option.len);
 			lacks = false;
 		}
+
 		lacks = lacks || begins(c, " && relmq") || begins(c, " | relmq");
 		c = next;
 	}
@@ -189,10 +198,12 @@ void relmq__proposal_sentence(relmq__buf *out, const char *text)
 			relmq__buf_add(out, open + 1, (size_t) (close - open - 1));
 			continue;
 		}
+
 		relmq__buf_adds(out, "`");
 		add_command(out, open + 1, close);
 		relmq__buf_adds(out, "`");
 	}
+
 	relmq__buf_adds(out, text);
 }
 

@@ -69,9 +69,11 @@ static void name_changes(
     const relmq__reload *r, const relmq__settings *a, const relmq__settings *b, const char *lead, char *text)
 {
 	relmq__buf keys = { 0 };
+
 	for (const relmq__config_key *k = relmq__settings_keys; k->key != NULL; k++)
 		if (is_used(r, k->key))
 			relmq__config_changes(k, a, b, &keys);
+
 	text[0] = '\0';
 	if (keys.len > 0 || keys.failed)
 		(void) snprintf(text, RELMQ__STATUS_SIZE, "%s %s", lead, keys.failed ? "some keys" : keys.data);
@@ -81,9 +83,11 @@ static void name_changes(
 static void apply_thresholds(const relmq__reload *r, const relmq__settings *fresh, char *text)
 {
 	relmq__settings before = *r->in_force, after = *r->in_force;
+
 	relmq__reload_thresholds(&before.alerts);
 	copy_thresholds(&after.alerts, &fresh->alerts);
 	name_changes(r, &before, &after, "; applied", text);
+
 	(void) pthread_mutex_lock(&lock);
 	copy_thresholds(&thresholds, &fresh->alerts);
 	has_thresholds = true;
@@ -106,6 +110,7 @@ static void take_secrets_back(relmq__settings *s, const relmq__settings *in_forc
 	take_back(&s->alerts.secret, in_force->alerts.secret);
 	if (in_force->alerts.url_file[0] != '\0')
 		take_back(&s->alerts.url, in_force->alerts.url);
+
 	for (size_t i = 0; i < s->service_count; i++) {
 		services[i] = s->services[i];
 		if (i < in_force->service_count)
@@ -120,10 +125,13 @@ static void apply(const relmq__reload *r, const relmq__settings *fresh, char *re
 	char applied[RELMQ__STATUS_SIZE] = "";
 	relmq__settings rest = *fresh; /* a shallow copy, from which the applied changes are taken back */
 	relmq__service_settings services[RELMQ__SERVICES_MAX];
+
 	relmq_log_level level = (relmq_log_level) fresh->log.level;
 	relmq__log_set_level(level);
+
 	rest.log.level = r->in_force->log.level;
 	take_secrets_back(&rest, r->in_force, services);
+
 	if (is_used(r, "serve")) {
 		apply_thresholds(r, fresh, applied);
 		copy_thresholds(&rest.alerts, &r->in_force->alerts);
@@ -132,6 +140,7 @@ static void apply(const relmq__reload *r, const relmq__settings *fresh, char *re
 		rest.alerts.window_ms = fresh->alerts.window_ms;
 		rest.alerts.growing_interval_ms = fresh->alerts.growing_interval_ms;
 	}
+
 	name_changes(r, r->in_force, &rest, "a restart is needed for", remark);
 	bool whole = remark[0] == '\0';
 	relmq__log_write(whole ? RELMQ_LOG_INFO : RELMQ_LOG_WARN, r->subject,
@@ -142,10 +151,12 @@ static void apply(const relmq__reload *r, const relmq__settings *fresh, char *re
 static relmq_code read_again(const char *file, relmq__settings *fresh, relmq_error *err)
 {
 	struct stat st;
+
 	if (file == NULL)
 		return relmq__fail(err, RELMQ_ECONFIG, 0, "no configuration file was named at the start");
 	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode))
 		return relmq__config_refuse(err, file, "only a regular file can be read again");
+
 	relmq__sources from;
 	relmq_code rc = relmq__variables_load(fresh, file, &from, err);
 	relmq__variables_free(&from);
@@ -160,6 +171,7 @@ static void *answer_signals(void *arg)
 		relmq__settings fresh = { 0 };
 		relmq_error err = RELMQ_ERROR_INIT;
 		char remark[RELMQ__STATUS_SIZE] = "";
+
 		relmq__service_reloading();
 		if (read_again(r->file, &fresh, &err) != RELMQ_OK) {
 			(void) snprintf(remark, sizeof(remark), "the old configuration stays in force: %s", err.text);
@@ -167,6 +179,7 @@ static void *answer_signals(void *arg)
 		} else if (!r->stopping) {
 			apply(r, &fresh, remark);
 		}
+
 		relmq__service_reloaded(remark);
 		relmq__settings_free(&fresh);
 	}

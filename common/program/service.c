@@ -75,6 +75,7 @@ static void set_address(const char *name)
 	size_t len = strlen(name);
 	if ((name[0] != '/' && name[0] != '@') || len >= sizeof(manager.address.sun_path))
 		return;
+
 	manager.address.sun_family = AF_UNIX;
 	memcpy(manager.address.sun_path, name, len + 1);
 	if (name[0] == '@')
@@ -89,14 +90,17 @@ static bool open_socket(void)
 	static const struct timeval bound = { .tv_sec = 1 };
 	const char *name = getenv("NOTIFY_SOCKET");
 	bool named = name != NULL && name[0] != '\0';
+
 	if (named) {
 		set_address(name);
 		manager.fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	}
 	if (manager.fd >= 0)
 		(void) setsockopt(manager.fd, SOL_SOCKET, SO_SNDTIMEO, &bound, sizeof(bound));
+
 	if (named && number_in("WATCHDOG_PID", getpid()) == getpid())
 		manager.watchdog_ms = number_in("WATCHDOG_USEC", 0) / 1000;
+
 	(void) unsetenv("NOTIFY_SOCKET");
 	(void) unsetenv("WATCHDOG_USEC");
 	(void) unsetenv("WATCHDOG_PID");
@@ -145,6 +149,7 @@ static void tell_reloading(void)
 	unsigned begun = reloads_begun;
 	if (told.phase == STARTING || begun == told.reloads)
 		return;
+
 	(void) snprintf(text, sizeof(text), "RELOADING=1\nMONOTONIC_USEC=%lld", (long long) relmq__now_us());
 	if (tell(text)) {
 		told.phase = RELOADING;
@@ -156,15 +161,18 @@ static void tell_reloading(void)
 static void tell_running(const char *hung, int64_t ran_ms)
 {
 	char state[PART_SIZE], status[RELMQ__STATUS_SIZE];
+
 	tell_reloading();
 	bool reloaded = reloads_ended == told.reloads;
 	bool tried = relmq__contact_describe(state, sizeof(state));
 	if (hung != NULL)
 		(void) snprintf(state, sizeof(state), "the thread \"%s\" hangs", hung);
+
 	(void) pthread_mutex_lock(&remark_lock);
 	(void) snprintf(status, sizeof(status), "%s%s%s", state, reload_remark[0] != '\0' ? "; " : "", reload_remark);
 	(void) pthread_mutex_unlock(&remark_lock);
 	tell_status(status);
+
 	if (told.phase == STARTING ? tried || ran_ms >= FIRST_CONTACT_MS : reloaded)
 		enter(READY, "READY=1");
 }
@@ -202,16 +210,19 @@ static void *inform(void *arg)
 		relmq__main_loop loop = relmq__loops_main();
 		if (loop == RELMQ__LOOP_NOT_BEGUN)
 			continue;
+
 		ran_ms += passed_ms;
 		const char *hung = relmq__loops_find_hung(passed_ms, grace);
 		if (hung == NULL)
 			feed_watchdog();
+
 		if (stopping || loop == RELMQ__LOOP_ENDED) {
 			enter(STOPPING, "STOPPING=1");
 			tell_status("stopping");
 		} else {
 			tell_running(hung, ran_ms);
 		}
+
 		if (hung != NULL && was_hung == NULL)
 			LOG_ERROR(log_subject, "the thread \"%s\" hangs; unless it goes on, restart the daemon", hung);
 		if (hung == NULL && was_hung != NULL)

@@ -24,6 +24,7 @@ static void print_cell(const relmq__table *t, const relmq__table_column *c, cons
 		(void) fprintf(t->out, "%*s", t->indent, "");
 	if (c->hidden)
 		return;
+
 	int width = c->width;
 	if (c->whole || c->right || c->open) {
 		int needed = count_characters(text, len);
@@ -32,6 +33,7 @@ static void print_cell(const relmq__table *t, const relmq__table_column *c, cons
 		if (c->right || needed > width)
 			width = needed;
 	}
+
 	if (c[1].title == NULL) {
 		relmq__cell_print_last(t->out, text, len, width);
 	} else {

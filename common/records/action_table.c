@@ -82,6 +82,7 @@ relmq_code relmq__action_stop(relmq__db *db, uint64_t id, const char *who, relmq
 	add_text(&sql, "UPDATE message_action SET result = CONCAT('stopped by ', ", who, NAME_BYTES);
 	relmq__buf_addf(&sql, ") WHERE id = %llu AND state = %d AND " RELMQ__SQL_NOT_STOPPED " AND NOT (%s)",
 	    (unsigned long long) id, RELMQ__ACTION_RUNNING, relmq__lock_is_free(db, "run_lock", is_free));
+
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -112,11 +113,14 @@ static relmq_code insert_action(relmq__record *r, relmq_error *err)
 	if (a->token != NULL) {
 		relmq__sql_addf(&sql, ", token = %s:bytes", a->token);
 	}
+
 	relmq_code code = relmq__db_run(r->db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	r->id = code == RELMQ_OK ? mysql_insert_id(r->db->mysql) : 0;
+
 	if (code == RELMQ_OK || err->native != ER_DUP_ENTRY || a->token == NULL)
 		return code;
+
 	int64_t first = 0;
 	code =
 	    relmq__db_number(r->db, 0, &first, err, "SELECT id FROM message_action WHERE token = %s:bytes", a->token);
@@ -131,15 +135,18 @@ static relmq_code begin(relmq__record *r, relmq_error *err)
 {
 	if (relmq__uuid7(stpcpy(r->lock, "relmq.action.")) != 0)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the kernel gives no random bytes");
+
 	relmq__buf name = { 0 };
 	bool mine = false; /* always becomes true, as the name is new */
 	relmq__sql_addf(&name, "%s:text", r->lock);
+
 	relmq_code code = check_table(r->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(r->db, NULL, err, "UPDATE message_action SET state = state WHERE id = 0");
 	if (code == RELMQ_OK)
 		code = relmq__lock_take(r->db, relmq__buf_text(&name), 0, &mine, err);
 	relmq__buf_free(&name);
+
 	return code == RELMQ_OK ? insert_action(r, err) : code;
 }
 
@@ -167,10 +174,12 @@ bool relmq__record_add(relmq__record *r, const relmq__touched *t)
 	size_t bytes = 2 * (t->before_len + t->after_len);
 	if (!relmq__record_begin(r) || (r->rows.len + bytes > LIST_BYTES && !relmq__record_write(r)))
 		return false;
+
 	if (r->failure.code == RELMQ_OK && bytes > LIST_BYTES)
 		r->failure.code = relmq__db_check_size(r->db, bytes + LIST_BYTES, &r->failure);
 	if (r->failure.code != RELMQ_OK)
 		return goes_on(r);
+
 	relmq__buf_addf(&r->rows, "%s(%llu",
 	    r->rows.len > 0 ? ","
 	                    : "INSERT INTO message_action (action_id, subject, msg_id, message, new_body) VALUES ",
@@ -191,10 +200,12 @@ static relmq_code update_action(relmq__record *r, relmq__action_state state, con
 	uint64_t changed = 0;
 	relmq__buf_addf(&sql, "UPDATE message_action SET seen_at = NOW(6), state = %d, done = %llu, total = %llu",
 	    (int) state, (unsigned long long) r->done, (unsigned long long) r->total);
+
 	if (result != NULL && !(r->stopped && state == RELMQ__ACTION_FAILED))
 		add_text(&sql, ", result = ", result, TEXT_BYTES);
 	relmq__sql_addf(&sql, " WHERE id = %llu AND run_lock = %s:text%s", (unsigned long long) r->id, r->lock,
 	    result == NULL ? " AND " RELMQ__SQL_NOT_STOPPED : "");
+
 	relmq_code code = relmq__db_run(r->db, &sql, &changed, err);
 	relmq__buf_free(&sql);
 	r->stopped = r->stopped || (code == RELMQ_OK && changed == 0);
@@ -218,10 +229,12 @@ void relmq__record_tick(relmq__record *r)
 	relmq_error err;
 	if (r->id == 0 || relmq__now_ms() - r->written_ms < TICK_MS)
 		return;
+
 	(void) relmq__record_write(r);
 	r->written_ms = relmq__now_ms();
 	if (update_action(r, RELMQ__ACTION_RUNNING, NULL, &err) == RELMQ_OK)
 		return;
+
 	r->written_ms = INT64_MAX;
 	if (r->failure.code == RELMQ_OK)
 		r->failure = err;
@@ -231,15 +244,18 @@ void relmq__record_end(relmq__record *r, relmq__action_state state, const char *
 {
 	char text[2 * TEXT_BYTES];
 	relmq_error err;
+
 	(void) relmq__record_write(r);
 	relmq__buf_free(&r->rows);
 	if (r->id == 0 || r->repeated)
 		return;
+
 	bool lacks = r->failure.code != RELMQ_OK && !r->required;
 	(void) snprintf(text, sizeof(text), "%s%s%s%s", result, lacks && result[0] != '\0' ? "; " : "",
 	    lacks ? "not all messages are in the record: " : "", lacks ? r->failure.text : "");
 	if (update_action(r, state, text, &err) == RELMQ_OK)
 		return;
+
 	const relmq__mysql_settings *settings = r->db->settings;
 	relmq__db_close(r->db);
 	bool written = relmq__db_open_any(r->db, settings, 1, true, &err) == RELMQ_OK &&
@@ -257,17 +273,20 @@ static void read_action(relmq__seen_action *a, MYSQL_ROW row)
 	const char *cell[A_COLUMNS];
 	for (int i = 0; i < A_COLUMNS; i++)
 		cell[i] = row[i] != NULL ? row[i] : "";
+
 	*a = (relmq__seen_action){ .id = strtoull(cell[A_ID], NULL, 10),
 		.state = (relmq__action_state) strtol(cell[A_STATE], NULL, 10),
 		.began_us = strtoll(cell[A_BEGAN], NULL, 10),
 		.seen_us = strtoll(cell[A_SEEN], NULL, 10),
 		.done = strtoull(cell[A_DONE], NULL, 10),
 		.total = strtoull(cell[A_TOTAL], NULL, 10) };
+
 	if (a->state < RELMQ__ACTION_RUNNING || a->state > RELMQ__ACTION_CUT_SHORT)
 		a->state = RELMQ__ACTION_FAILED;
 	a->ended_us = a->state == RELMQ__ACTION_DONE || a->state == RELMQ__ACTION_FAILED ? a->seen_us : 0;
 	while (a->kind < RELMQ__ACT_UNKNOWN && strcmp(cell[A_KIND], relmq__action_names[a->kind]) != 0)
 		a->kind++;
+
 	(void) snprintf(a->kind_name, sizeof(a->kind_name), "%s", cell[A_KIND]);
 	(void) snprintf(a->who, sizeof(a->who), "%s", cell[A_WHO]);
 	(void) snprintf(a->why, sizeof(a->why), "%s", cell[A_WHY]);
@@ -287,6 +306,7 @@ relmq_code relmq__actions_read(
 	    " AND id <= %llu ORDER BY action_id DESC, id DESC LIMIT %zu",
 	    RELMQ__ACTION_RUNNING, relmq__lock_is_free(db, "run_lock", is_free), RELMQ__ACTION_CUT_SHORT,
 	    US("created_at"), US("seen_at"), (unsigned long long) last_id, room);
+
 	relmq_code code = check_table(db, err);
 	bool cut_short = true;
 	*count = 0;
@@ -295,6 +315,7 @@ relmq_code relmq__actions_read(
 		code = relmq__db_askf(db, &res, err, "%s", sql);
 		cut_short = false;
 		*count = 0;
+
 		for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count) {
 			read_action(&out[*count], row);
 			cut_short = cut_short || out[*count].state == RELMQ__ACTION_CUT_SHORT;
@@ -314,6 +335,7 @@ relmq_code relmq__actions_purge(relmq__db *db, int64_t retention_ms, relmq_error
 		    "SELECT NULLIF(COALESCE((SELECT id" HEADS " AND seen_at > NOW(6) - INTERVAL %lld SECOND"
 		    " ORDER BY action_id, id LIMIT 1), MAX(id) + 1), MIN(id)) FROM message_action",
 		    (long long) (retention_ms / 1000));
+
 	if (code != RELMQ_OK || kept == 0)
 		return code;
 	return relmq__db_in_pages(

@@ -81,8 +81,10 @@ static bool name_row(row *r, relmq__msg *m)
 	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
 	if (!has_id && relmq__uuid7(uuid) != 0)
 		return false;
+
 	r->msg = m;
 	r->id = has_id ? m->props.message_id : relmq__msg_text(m, uuid);
+
 	r->key = relmq__msg_header_bytes(m, "x-relmq-key");
 	if (r->key.len == 0)
 		r->key = r->id;
@@ -98,6 +100,7 @@ static row with_key_from(row r, relmq__msg *m, const char *key_from)
 	relmq__source from;
 	if (relmq__source_parse_key(&from, key_from, &ignored) != RELMQ_OK || from.source == RELMQ__SOURCE_NONE)
 		return r;
+
 	if (from.source == RELMQ__SOURCE_QUEUE) {
 		r.key = amqp_cstring_bytes(RELMQ__WHOLE_QUEUE);
 	} else if (relmq__msg_header_bytes(m, "x-relmq-key").len == 0) {
@@ -111,6 +114,7 @@ static row with_key_from(row r, relmq__msg *m, const char *key_from)
 static bool add_rows(batch *b, const relmq__routes *routes, relmq__msg *m, size_t queues)
 {
 	row named = { 0 };
+
 	if (b->count + queues > b->capacity) {
 		size_t capacity = 2 * b->capacity + queues + b->item_count;
 		row *rows = realloc(b->rows, capacity * sizeof(*rows));
@@ -119,8 +123,10 @@ static bool add_rows(batch *b, const relmq__routes *routes, relmq__msg *m, size_
 		b->rows = rows;
 		b->capacity = capacity;
 	}
+
 	if (!name_row(&named, m))
 		return false;
+
 	for (size_t i = 0, first = b->count; i < routes->queue_count; i++) {
 		bool is_new = routes->queues[i].chosen;
 		named.consumer = routes->queues[i].consumer;
@@ -140,6 +146,7 @@ static relmq_code check_size(relmq__db *db, relmq__append_item *item, relmq_erro
 	relmq_code code = relmq__db_check_size(db, size, err);
 	if (code != RELMQ_ETOOBIG)
 		return code;
+
 	item->result = RELMQ__APPEND_TOO_BIG;
 	(void) snprintf(item->reason, sizeof(item->reason),
 	    "a message of %zu bytes is too large for message_deferred: %.120s; raise that, or send a reference",
@@ -161,6 +168,7 @@ static relmq_code route(batch *b, relmq__routes *routes, relmq_error *err)
 	for (relmq__append_item *item = b->items; item < b->items + b->item_count; item++) {
 		size_t queues = relmq__routes_choose(routes, item->msg);
 		relmq_code code = RELMQ_OK;
+
 		item->result = RELMQ__APPENDED;
 		if (!all && chain_is_broken(b, item)) {
 			item->result = RELMQ__APPEND_HELD_BACK;
@@ -172,6 +180,7 @@ static relmq_code route(batch *b, relmq__routes *routes, relmq_error *err)
 		}
 		if (code != RELMQ_OK)
 			return code;
+
 		all = all && item->result == RELMQ__APPENDED;
 		if (item->result == RELMQ__APPENDED && queues > 0 && !add_rows(b, routes, item->msg, queues))
 			return relmq__fail_nomem(err);
@@ -191,6 +200,7 @@ static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq_error *err)
 	    "SELECT e.i, d.position, CRC32(d.payload) FROM (SELECT DISTINCT j.i, (SELECT l.position"
 	    " FROM message_deferred l FORCE INDEX (msg_id) WHERE l.consumer = UNHEX(j.c) AND l.msg_id = UNHEX(j.m))"
 	    " AS p FROM");
+
 	for (const row *r = b->rows; r < b->rows + b->count; r++) {
 		relmq__list_row(&a->table.sql);
 		relmq__list_number(&a->table.sql, (uint64_t) (r - b->rows));
@@ -199,6 +209,7 @@ static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq_error *err)
 	}
 	relmq__list_end(&a->table.sql, "i INT, c VARCHAR(510), m VARCHAR(510)",
 	    ") e STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = e.p FOR UPDATE");
+
 	size_t at = relmq__multi_query_add(&a->multi, &a->table.sql, RELMQ__MULTI_ROWS);
 	relmq_code code = relmq__multi_query_run(a->db, &a->multi, err);
 	*found = code == RELMQ_OK ? a->multi.results[at].rows : NULL;
@@ -214,14 +225,17 @@ static relmq_code join_copies(batch *b, relmq_error *err)
 	relmq_code code = lock_same_ids(b, &found, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW same; (same = mysql_fetch_row(found)) != NULL;) {
 		row *r = &b->rows[strtoul(same[0], NULL, 10) % b->count];
 		r->joined = strtoul(same[2], NULL, 10) == crc32_z(0, r->msg->body.bytes, r->msg->body.len);
 		if (r->joined)
 			relmq__list_number(&positions, strtoull(same[1], NULL, 10));
 	}
+
 	relmq__deferred_table_join(&b->a->table, &b->a->multi, &positions);
 	relmq__buf_free(&positions);
+
 	for (const row *r = b->rows; r < b->rows + b->count; r++)
 		if (!r->joined)
 			b->rows[left++] = *r;
@@ -238,18 +252,21 @@ static bool add_first_rows(batch *b)
 	relmq__buf *sql = &b->a->table.sql;
 	relmq__idset seen;
 	bool ok = relmq__idset_init(&seen, b->count);
+
 	for (row *r = b->rows; ok && r < b->rows + b->count; r++) {
 		uint64_t hash =
 		    relmq__hash(r->key.bytes, r->key.len) + 31 * relmq__hash(r->consumer, strlen(r->consumer));
 		r->due = !relmq__idset_has(&seen, hash);
 		if (!r->due)
 			continue;
+
 		ok = relmq__idset_add(&seen, hash);
 		relmq__list_row(sql);
 		relmq__list_number(sql, (uint64_t) (r - b->rows));
 		relmq__list_bytes(sql, r->consumer, strlen(r->consumer));
 		relmq__list_bytes(sql, r->key.bytes, r->key.len);
 	}
+
 	relmq__idset_free(&seen);
 	return ok;
 }
@@ -261,6 +278,7 @@ static bool add_first_rows(batch *b)
 static relmq_code lock_ends(batch *b, relmq_error *err)
 {
 	relmq__appender *a = b->a;
+
 	relmq__buf_reset(&a->table.sql);
 	relmq__list_begin(&a->table.sql,
 	    "SELECT e.i FROM (SELECT DISTINCT j.i, j.k, (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
@@ -270,8 +288,10 @@ static relmq_code lock_ends(batch *b, relmq_error *err)
 	relmq__list_end(&a->table.sql, "i INT, c VARCHAR(510), k VARCHAR(510)",
 	    ") e STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = e.p"
 	    " WHERE d.starts = 0 AND d.business_key = UNHEX(e.k) FOR UPDATE SKIP LOCKED");
+
 	size_t at = relmq__multi_query_add(&a->multi, &a->table.sql, RELMQ__MULTI_ROWS);
 	relmq_code code = relmq__multi_query_run(a->db, &a->multi, err);
+
 	for (MYSQL_ROW found; code == RELMQ_OK && (found = mysql_fetch_row(a->multi.results[at].rows)) != NULL;)
 		b->rows[strtoul(found[0], NULL, 10) % b->count].due = false;
 	return code;
@@ -291,6 +311,7 @@ static void add_row(batch *b, const row *r)
 		.body = r->msg->body,
 		.props = &noted.props,
 		.due_in_ms = r->due || b->way == ONE_BY_ONE ? 0 : -1 };
+
 	init_amqp_pool(&noted.pool, 1024);
 	if (!note_destination(&noted) || (r->adds_key && !relmq__source_set_key(&noted, r->key)))
 		b->a->multi.sql.failed = true;
@@ -317,15 +338,18 @@ static void insert_new(batch *b)
 static relmq_code insert_and_commit(batch *b, relmq_error *err)
 {
 	relmq__appender *a = b->a;
+
 	relmq_code code = b->count > 0 && b->way == SOME_COPIES ? join_copies(b, err) : RELMQ_OK;
 	if (code == RELMQ_OK && b->count > 0 && b->way != ONE_BY_ONE)
 		code = lock_ends(b, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (size_t i = 0; i < b->count && b->way == ONE_BY_ONE; i++)
 		add_row(b, &b->rows[i]);
 	if (b->way != ONE_BY_ONE)
 		insert_new(b);
+
 	RELMQ_FAIL_POINT("append.locked");
 	relmq__multi_query_commit(&a->multi);
 	return relmq__multi_query_run(a->db, &a->multi, err);
@@ -339,16 +363,20 @@ static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
 	relmq__multi_query_begin(&a->multi);
 	relmq__buf_reset(&a->table.sql);
 	relmq__buf_adds(&a->table.sql, RELMQ__BROKER_ROW_SHARED);
+
 	size_t broker_at = relmq__multi_query_add(&a->multi, &a->table.sql, RELMQ__MULTI_ROWS);
 	size_t routes_at = relmq__routes_ask(&a->multi, a->has_key_from);
+
 	relmq_code code = relmq__multi_query_run(a->db, &a->multi, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	MYSQL_ROW is_none = mysql_fetch_row(a->multi.results[broker_at].rows);
 	if (is_none == NULL || is_none[0][0] != '1')
 		return relmq__broker_row_differs(err);
 	if (!relmq__routes_read(routes, a->settings, &a->multi, routes_at))
 		return relmq__fail_nomem(err);
+
 	b->count = 0;
 	code = relmq__routes_withhold(routes, a->db, a->settings, err);
 	code = code == RELMQ_OK ? route(b, routes, err) : code;
@@ -367,25 +395,30 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 {
 	batch b = { .a = a, .items = items, .item_count = count };
 	unsigned tries = 0;
+
 	relmq_code code = a->checked ? RELMQ_OK : relmq__broker_row_require_none(a->db, err);
 	if (code == RELMQ_OK && !a->has_key_from)
 		code = relmq__schema_has(a->db, "relmq_layout", "key_from", &a->has_key_from, err);
 	if (code != RELMQ_OK)
 		return code;
 	a->checked = true;
+
 	do {
 		relmq__routes routes = { 0 };
 		code = append_once(&b, &routes, err);
 		relmq__routes_free(&routes);
 		relmq__multi_query_reset(&a->multi);
+
 		a->has_key_from = a->has_key_from && !(code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR);
 		if (code != RELMQ_OK)
 			(void) relmq__db_give_up(a->db, code);
 	} while (met_copy(&b, code, err) || relmq__db_again(a->db, code, &tries, CONFLICT_TRIES));
+
 	free(b.rows);
 	relmq__buf_trim(&a->table.sql, INSERT_BYTES);
 	if (code != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("append.committed");
 	relmq__arrivals_announce();
 	return code;

@@ -47,11 +47,13 @@ static void merge(relmq__bindings *out, const relmq__settings *s)
 {
 	size_t count = out->count;
 	qsort(out->all, count, sizeof(*out->all), compare);
+
 	out->count = 0;
 	for (size_t i = 0; i < count; i++) {
 		const relmq__queue_binding next = out->all[i];
 		if (out->count == 0 || compare(&out->all[out->count - 1], &next) != 0)
 			out->all[out->count++] = next;
+
 		relmq__queue_binding *b = &out->all[out->count - 1];
 		b->configured = b->configured || next.configured;
 		b->recorded = b->recorded || next.recorded;
@@ -60,6 +62,7 @@ static void merge(relmq__bindings *out, const relmq__settings *s)
 		b->consumed = b->consumed || next.consumed;
 		b->dropped = !b->configured && relmq__settings_consumed(s, b->queue) != NULL;
 	}
+
 	qsort(out->all, out->count, sizeof(*out->all), removed_last);
 	for (; out->count > 0 && is_removed(&out->all[out->count - 1]); out->count--)
 		out->removed++;
@@ -69,17 +72,20 @@ static bool join(relmq__bindings *out, const relmq__settings *s, MYSQL_RES *rows
 {
 	const relmq__consumer_settings *c = &s->consumer;
 	size_t max = rows != NULL ? (size_t) mysql_num_rows(rows) : 0;
+
 	for (size_t i = 0; i < c->queue_count; i++)
 		max += c->queues[i].binding_count;
 	out->all = calloc(max + 1, sizeof(*out->all));
 	if (out->all == NULL)
 		return false;
+
 	for (const relmq__consumer_queue *q = c->queues; q < c->queues + c->queue_count; q++) {
 		for (size_t i = 0; i < q->binding_count; i++) {
 			out->all[out->count] = named(q->queue, q->bindings[i].exchange, q->bindings[i].routing_key);
 			out->all[out->count++].configured = true;
 		}
 	}
+
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__queue_binding *b = &out->all[out->count++];
 		*b = named(row[0], row[1], row[2]);
@@ -88,6 +94,7 @@ static bool join(relmq__bindings *out, const relmq__settings *s, MYSQL_RES *rows
 		b->postponed = relmq__field_number(row[3]) == POSTPONED;
 		b->consumed = relmq__field_number(row[4]) != 0;
 	}
+
 	merge(out, s);
 	return true;
 }
@@ -137,26 +144,31 @@ static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__b
 	relmq__reports r = { 0 };
 	relmq_code code = RELMQ_OK;
 	bool has_guards = uses_guards(s, all);
+
 	for (relmq__queue_binding *b = all->all; b < all->all + all->count; b++) {
 		b->needs_no_guard = !has_guards;
 		if (!b->recorded && code == RELMQ_OK && r.processes == NULL)
 			code = relmq__reports_read(db, &r, err);
 		if (code != RELMQ_OK && b->postponed)
 			(void) snprintf(b->holder, sizeof(b->holder), "(not known: relmq_consumer cannot be read)");
+
 		for (size_t i = 0; !b->recorded && i < r.process_count; i++) {
 			const relmq__report *its = &r.processes[i].report;
 			if (!lacks(&r.processes[i], s, b))
 				continue;
+
 			bool is_bare = its->lists_bindings && its->binding_count == 0;
 			if (b->needs_no_guard || (is_bare && !b->postponed && !relmq__settings_has_defaults(s))) {
 				b->has_other_reader = true;
 				continue;
 			}
+
 			b->holder_is_older = !its->lists_bindings;
 			(void) snprintf(b->holder, sizeof(b->holder), "pid %lld on %.40s%s", (long long) its->pid,
 			    its->host, b->holder_is_older ? " (older than 0.5.0)" : "");
 		}
 	}
+
 	relmq__reports_free(&r);
 	return code == RELMQ_ESCHEMA ? RELMQ_OK : code;
 }
@@ -169,9 +181,11 @@ relmq_code relmq__bindings_read(relmq__db *db, const relmq__settings *s, relmq__
 	relmq_code code = db != NULL ? relmq__db_askf(db, &rows, err, "%s", sql) : RELMQ_OK;
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
 		code = relmq__db_askf(db, &rows, err, SELECT_RECORDED);
+
 	*out = (relmq__bindings){ .unreadable = db == NULL || (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT) };
 	if (code != RELMQ_OK && !out->unreadable)
 		return code;
+
 	bool joined = join(out, s, rows);
 	mysql_free_result(rows);
 	if (!joined)
@@ -217,6 +231,7 @@ relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guard
 	          " VALUES (%s:bytes, %s:bytes, %s:bytes, %d) ON DUPLICATE KEY UPDATE postponed = VALUES(postponed)",
 	          b->queue, b->exchange, b->routing_key, b->holder[0] != '\0' ? POSTPONED : NOT_POSTPONED)
 	    : run_on_row(db, "DELETE FROM relmq_binding_guard" OF_BINDING, b, ")", err);
+
 	bool denied = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT && !b->postponed;
 	if (denied || !guards)
 		b->holder[0] = '\0';

@@ -24,6 +24,7 @@ static relmq_code ask(relmq__db *db, const char *sql, relmq__broker_row *out, re
 	*out = (relmq__broker_row){ .unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT };
 	if (code != RELMQ_OK)
 		return out->unreadable ? RELMQ_OK : code;
+
 	out->chosen = is_none >= 0;
 	out->broker = is_none == 1 ? RELMQ__BROKER_NONE : RELMQ__BROKER_RABBITMQ;
 	return RELMQ_OK;
@@ -42,12 +43,14 @@ relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row 
 	relmq_code code = ask(db, RELMQ__BROKER_ROW_SHARED, out, err);
 	if (code != RELMQ_OK || out->chosen || out->unreadable)
 		return code;
+
 	code = relmq__db_runf(db, NULL, err,
 	    "INSERT IGNORE INTO relmq_broker (id, broker, changed_at) SELECT 1, IF(" HAS_RUN
 	    ", 'rabbitmq', %s:text), NOW(6)",
 	    name_of(broker));
 	if (code == RELMQ_OK)
 		return ask(db, RELMQ__BROKER_ROW_SHARED, out, err);
+
 	out->unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
 	return out->unreadable ? RELMQ_OK : code;
 }
@@ -82,11 +85,13 @@ relmq_code relmq__broker_row_awaited(relmq__db *db, const char *vhost, char out[
 	relmq_code code = relmq__db_askf(db, &rows, err, SELECT_AWAITED(" OR lacks_bindings"), vhost);
 	if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR)
 		code = relmq__db_askf(db, &rows, err, SELECT_AWAITED(""), vhost);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t len = strlen(names);
 		(void) snprintf(names + len, sizeof(names) - len, "%s%s", len > 0 ? ", " : "", row[0]);
 	}
 	mysql_free_result(rows);
+
 	relmq__report_copy_text(out, RELMQ__AWAITED_SIZE, names);
 	return code;
 }
@@ -105,6 +110,7 @@ relmq_code relmq__broker_row_require_none(relmq__db *db, relmq_error *err)
 	relmq_code code = relmq__broker_row_offer(db, RELMQ__BROKER_NONE, &row, &why);
 	if (code != RELMQ_OK)
 		return relmq__fail_from(err, why.code, why.flags, why.origin, why.native, "%s", why.text);
+
 	if (row.unreadable)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "\"broker\": \"none\" needs the table relmq_broker: run `relmq setup`, and check the account's"

@@ -18,12 +18,14 @@ static void write_states(relmq__deferred_sql *out, const char *awaits_service)
 {
 	(void) snprintf(
 	    out->holds_key, sizeof(out->holds_key), "(f.attempts > 0 OR %s OR " IS_DELAYED ")", awaits_service);
+
 	/* A failure that has cost an attempt is followed by a retry's delay, also during an outage. */
 	(void) snprintf(out->first_state, sizeof(out->first_state),
 	    "CASE WHEN " IS_LEASED " THEN %d WHEN " IS_DELAYED " AND (f.attempts > 0 OR NOT (%s)) THEN %d"
 	    " WHEN %s THEN %d ELSE %d END",
 	    RELMQ__DEFERRED_RUNNING, awaits_service, RELMQ__DEFERRED_RETRYING, awaits_service, RELMQ__DEFERRED_SERVICE,
 	    RELMQ__DEFERRED_WAITING);
+
 	(void) snprintf(out->state, sizeof(out->state),
 	    "CASE WHEN " RELMQ__SQL_CALL_IS_OPEN " THEN %d WHEN d.position = f.position THEN %s"
 	    " WHEN %s THEN %d ELSE %d END",

@@ -21,6 +21,7 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 {
 	relmq__buf *sql = &t->sql;
 	const relmq__deferred_history *history = row->tries != NULL ? row->tries->history : NULL;
+
 	if (sql->len == 0)
 		relmq__buf_addf(sql,
 		    "INSERT INTO message_deferred (consumer, business_key, properties, headers, payload, next_attempt_at,"
@@ -29,26 +30,31 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 		    row->tries != NULL ? " attempts, starts, reason," : "");
 	else
 		relmq__buf_adds(sql, ",(");
+
 	relmq__buf_reset(&t->properties);
 	relmq__buf_reset(&t->headers);
 	relmq__props_encode(row->props, &t->properties, &t->headers);
 	sql->failed = sql->failed || t->properties.failed || t->headers.failed;
+
 	const amqp_bytes_t columns[] = { amqp_cstring_bytes(row->consumer), row->key,
 		{ t->properties.len, t->properties.data }, { t->headers.len, t->headers.data }, row->body };
 	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
 		relmq__sql_bytes(sql, columns[i].bytes, columns[i].len);
 		relmq__buf_adds(sql, ",");
 	}
+
 	if (row->due_in_ms > 0)
 		relmq__buf_addf(sql, "NOW(6) + INTERVAL %lld MICROSECOND,", (long long) row->due_in_ms * 1000);
 	else
 		relmq__buf_adds(sql, row->due_in_ms == 0 ? "NOW(6)," : "NULL,");
+
 	if (row->tries == NULL)
 		return;
 	if (history != NULL)
 		relmq__buf_addf(sql, RELMQ__SQL_AGO("%llu") "," RELMQ__SQL_AGO("%llu") ",NULLIF(%llu, 0) - 1,",
 		    (unsigned long long) history->judged_ago_us, (unsigned long long) history->failing_ago_us,
 		    (unsigned long long) history->failures);
+
 	relmq__buf_addf(sql, "%u,%u,", row->tries->attempts, row->tries->starts);
 	if (row->tries->reason != NULL)
 		relmq__sql_any_text(sql, row->tries->reason, strlen(row->tries->reason));
@@ -76,12 +82,14 @@ void relmq__deferred_table_add_or_join(
 	unsigned long crc = crc32_z(0, row->body.bytes, row->body.len);
 	size_t suffix_len = (size_t) snprintf(suffix, sizeof(suffix), RELMQ__DEFERRED_OTHER_PAYLOAD, crc);
 	size_t kept = RELMQ__DEFERRED_NAME_BYTES - suffix_len;
+
 	relmq__buf_reset(sql);
 	relmq__sql_addf(sql,
 	    "SET @relmq_other = (SELECT CRC32(payload) <> %lu FROM message_deferred WHERE consumer = %s:bytes"
 	    " AND msg_id = %.*s:bytes)",
 	    crc, row->consumer, (int) row->id.len, id);
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
+
 	relmq__buf_reset(sql);
 	begin_values(t, row);
 	relmq__sql_addf(sql, "IF(@relmq_other, CONCAT(%.*s:bytes, %s:bytes), %.*s:bytes))",
@@ -107,6 +115,7 @@ relmq_code relmq__deferred_table_remove(
 	for (size_t i = 0; i < count; i++)
 		relmq__list_name(&sql, rows[i]);
 	relmq__list_end(&sql, RELMQ__LIST_NAMES, RELMQ__JOIN_BY_POSITION " AND " RELMQ__IS_BORN("d.created_at"));
+
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
@@ -117,6 +126,7 @@ relmq_code relmq__deferred_table_remove(
 		    last, consumer, last);
 	if (code == RELMQ_OK)
 		code = relmq__db_run(db, &sql, NULL, err);
+
 	relmq__buf_free(&sql);
 	return relmq__db_finish(db, code, err);
 }
@@ -145,6 +155,7 @@ relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *c
 	    " next_attempt_at = NOW(6), judged_at = NULL, strikes = NULL"
 	    " WHERE position = %llu AND next_attempt_at IS NOT NULL AND NOT (%s)",
 	    (unsigned long long) position, RELMQ__SQL_DEFERRED_LEASED("d"));
+
 	*changed = rows > 0;
 	return code;
 }

@@ -72,6 +72,7 @@ static bool set_expiration(const draft *d, const json_t *value)
 		ms = digits_value(json_string_value(value), json_string_length(value));
 	if (ms < 0 || ms > EXPIRATION_MAX_MS)
 		return refuse(d, "properties.expiration: must be milliseconds, at most ten years", "");
+
 	int n = snprintf(digits, sizeof(digits), "%lld", (long long) ms);
 	return set_text(d, &d->msg->props.expiration, AMQP_BASIC_EXPIRATION_FLAG, digits, (size_t) n);
 }
@@ -89,6 +90,7 @@ static bool from_hex(const draft *d, const json_t *digits, amqp_bytes_t *out)
 	size_t len = json_string_length(digits);
 	if (text == NULL || len % 2 != 0 || len / 2 > sizeof(bytes) || strspn(text, "0123456789ABCDEF") != len)
 		return refuse(d, "properties: only `relmq resend` writes ", RELMQ__RESENT_FROM);
+
 	for (size_t i = 0; i < len; i += 2)
 		bytes[i / 2] = (char) strtol((char[]){ text[i], text[i + 1], '\0' }, NULL, 16);
 	*out = relmq__msg_bytes(d->msg, bytes, len / 2);
@@ -107,6 +109,7 @@ static bool set_property(const draft *d, const char *name, const json_t *value)
 		{ "reply_to", &p->reply_to, AMQP_BASIC_REPLY_TO_FLAG },
 		{ "app_id", &p->app_id, AMQP_BASIC_APP_ID_FLAG },
 	};
+
 	if (strcmp(name, "priority") == 0)
 		return set_priority(d, value);
 	if (strcmp(name, "mandatory") == 0)
@@ -116,6 +119,7 @@ static bool set_property(const draft *d, const char *name, const json_t *value)
 		    from_hex(d, json_array_get(value, 1), &d->first[1]);
 	if (strcmp(name, "expiration") == 0)
 		return set_expiration(d, value);
+
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
 		if (strcmp(name, texts[i].name) != 0)
 			continue;
@@ -123,6 +127,7 @@ static bool set_property(const draft *d, const char *name, const json_t *value)
 			return refuse(d, "properties: must be a string of at most 255 bytes: ", name);
 		return set_text(d, texts[i].to, texts[i].flag, json_string_value(value), json_string_length(value));
 	}
+
 	return refuse(d,
 	    "properties: allowed are correlation_id, reply_to, priority, expiration,"
 	    " app_id, mandatory; not ",
@@ -137,16 +142,19 @@ static bool set_properties(const draft *d, relmq__column text)
 	bool ok = true;
 	if (text.data == NULL)
 		return true;
+
 	json_t *root = json_loadb(text.data, text.len, JSON_REJECT_DUPLICATES, &where);
 	if (!json_is_object(root)) {
 		json_decref(root);
 		return refuse(d, "properties: not a JSON object: ", where.text);
 	}
+
 	json_object_foreach (root, name, value) {
 		ok = json_is_null(value) || set_property(d, name, value);
 		if (!ok)
 			break;
 	}
+
 	json_decref(root);
 	return ok;
 }
@@ -159,6 +167,7 @@ static bool check_routing_headers(const draft *d)
 		amqp_bytes_t key = t->entries[i].key;
 		if (!relmq__bytes_are(key, "CC") && !relmq__bytes_are(key, "BCC"))
 			continue;
+
 		const amqp_field_value_t *v = &t->entries[i].value;
 		bool ok = v->kind == AMQP_FIELD_KIND_ARRAY;
 		for (int j = 0; ok && j < v->value.array.num_entries; j++)
@@ -178,9 +187,11 @@ static bool set_headers(const draft *d, const relmq__row_columns *c)
 	amqp_table_entry_t added[3];
 	size_t n = 0;
 	char why[160] = "";
+
 	if (c->headers.data != NULL &&
 	    !relmq__table_from_json(d->msg, c->headers.data, c->headers.len, &d->msg->props.headers, why, sizeof(why)))
 		return refuse(d, "headers: ", why);
+
 	if (c->business_key.len > 0)
 		added[n++] =
 		    relmq__entry_text(reserved[2], relmq__msg_bytes(d->msg, c->business_key.data, c->business_key.len));
@@ -188,6 +199,7 @@ static bool set_headers(const draft *d, const relmq__row_columns *c)
 	bool scheduled = c->due_us > c->created_us; /* consumers do not count the planned wait as latency */
 	if (scheduled)
 		added[n++] = relmq__entry_int(reserved[4], (int64_t) c->due_us);
+
 	return relmq__msg_edit_headers(d->msg, reserved, scheduled ? 5 : 4, added, n) && check_routing_headers(d);
 }
 
@@ -218,6 +230,7 @@ static bool set_column_properties(const draft *d, relmq__row_columns values)
 		const relmq__outbox_column *c = &relmq__message_columns[i];
 		if (c->property_flag == 0)
 			continue;
+
 		const relmq__column *value = relmq__row_column(&values, i);
 		void *property = (char *) &d->msg->props + c->property_at;
 		if (!set_text(d, property, c->property_flag, value->data, value->len))
@@ -231,17 +244,21 @@ bool relmq__envelope(relmq__item *item, relmq__msg *m, const relmq__row_columns 
 	amqp_bytes_t first[2] = { { 0 } };
 	const draft *d = &(draft){ item, m, first };
 	amqp_basic_properties_t *p = &m->props;
+
 	m->exchange = relmq__msg_bytes(m, c->exchange.data, c->exchange.len);
 	m->routing_key = relmq__msg_bytes(m, c->routing_key.data, c->routing_key.len);
 	p->_flags = AMQP_BASIC_DELIVERY_MODE_FLAG | AMQP_BASIC_TIMESTAMP_FLAG;
 	p->delivery_mode = AMQP_DELIVERY_PERSISTENT;
 	p->timestamp = c->created_us / 1000000;
+
 	item->reason[0] = '\0';
 	item->not_mandatory = false;
+
 	bool ok = set_column_properties(d, *c) &&
 	    set_text(d, &p->correlation_id, AMQP_BASIC_CORRELATION_ID_FLAG, c->msg_id.data, c->msg_id.len) &&
 	    set_properties(d, c->properties) && set_headers(d, c) && set_first_destination(d) &&
 	    relmq__msg_set_body(m, c->payload.data, c->payload.len);
+
 	item->exchange = m->exchange;
 	item->routing_key = m->routing_key;
 	item->body = m->body;

@@ -42,10 +42,12 @@ static relmq_code write_rows(
 	    "INSERT INTO message_failure"
 	    " (consumer, msg_id, queue, business_key, first_reason, reason, attempt, state, state_at%s) VALUES ",
 	    names_copy ? ", copy_created_us, copy_hash, copy_failed_at" : "");
+
 	for (size_t i = 0; i < count; i++) {
 		relmq__buf_adds(&sql, i > 0 ? "," : "");
 		add_failure(&sql, &failures[i], names_copy);
 	}
+
 	relmq__buf_adds(&sql,
 	    " ON DUPLICATE KEY UPDATE failures = failures + 1, failed_at = NOW(6), queue = VALUES(queue),"
 	    " business_key = VALUES(business_key), reason = VALUES(reason), attempt = VALUES(attempt),"
@@ -53,6 +55,7 @@ static relmq_code write_rows(
 	if (names_copy)
 		relmq__buf_adds(&sql,
 		    ", copy_created_us = VALUES(copy_created_us), copy_hash = VALUES(copy_hash), copy_failed_at = NOW(6)");
+
 	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -71,10 +74,12 @@ void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f)
 {
 	if (f->id.len == 0)
 		return;
+
 	if (f->consumer != NULL)
 		relmq__sql_addf(rows, "(%s:bytes", f->consumer);
 	else
 		relmq__sql_addf(rows, "((SELECT NULLIF(inbox, '') FROM relmq_layout WHERE queue = %s:bytes)", f->queue);
+
 	relmq__sql_addf(rows, ",%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,0,%d,%lld,%llu,NOW(6))",
 	    RELMQ__BYTES(f->id), f->queue, f->key.len <= SHORT_MAX ? (int) f->key.len : 0, (const char *) f->key.bytes,
 	    f->reason, f->reason, f->attempt, (int) f->state, (long long) f->created_us,
@@ -105,14 +110,17 @@ relmq_code relmq__failure_write_moved(
 		for (size_t first = at; at < rows->len && at - first < STATEMENT_BYTES;
 		     at += strlen(rows->data + at) + 1)
 			relmq__buf_addf(&sql, "%s%s", at > first ? "," : "", rows->data + at);
+
 		relmq__buf_adds(&sql, " ON DUPLICATE KEY UPDATE ");
 		if (state == RELMQ__FAILURE_PARKED)
 			add_parked_again(&sql);
 		else
 			relmq__buf_adds(&sql, "state = state");
+
 		code =
 		    in_transaction ? relmq__db_run(db, &sql, NULL, err) : relmq__db_run_short_wait(db, &sql, NULL, err);
 	}
+
 	relmq__buf_free(&sql);
 	relmq__buf_free(rows);
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
@@ -135,6 +143,7 @@ relmq_code relmq__failure_read_waiting(relmq__db *db, const char *consumer, cons
 	    " FROM",
 	    ids, "n INT, id VARCHAR(510), in_table INT",
 	    " STRAIGHT_JOIN message_failure f FORCE INDEX (PRIMARY) ON f.msg_id = UNHEX(j.id)");
+
 	relmq__sql_addf(&sql,
 	    " AND f.consumer = %s:bytes WHERE f.copy_failed_at = f.failed_at AND (f.state = " RELMQ__SQL_FAILURE_PARKED
 	    " OR f.state = " RELMQ__SQL_FAILURE_RETRYING " AND f.state_at > NOW(6) - INTERVAL 1 MINUTE"
@@ -142,6 +151,7 @@ relmq_code relmq__failure_read_waiting(relmq__db *db, const char *consumer, cons
 	    consumer, queue);
 	if (any_in_table) /* with RabbitMQ, a consumer may lack the right to read message_parked */
 		relmq__buf_adds(&sql, " AND (j.in_table = 0 OR " IS_DROPPED " OR " IN_TABLE ")");
+
 	relmq_code code = relmq__db_ask(db, &sql, rows, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -154,6 +164,7 @@ relmq_code relmq__failure_exists(relmq__db *db, const char *consumer, amqp_bytes
 	add_short_select(db, &sql);
 	relmq__sql_addf(&sql, " COUNT(*) FROM message_failure WHERE consumer = %s:bytes AND msg_id = %.*s:bytes",
 	    consumer, RELMQ__BYTES(id));
+
 	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, 0, &count, err, "%s", sql.data);
 	relmq__buf_free(&sql);
 	*exists = count > 0;
@@ -168,6 +179,7 @@ relmq_code relmq__failure_read_parked(relmq__db *db, const char *queue, int most
 	    " msg_id FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
 	    " AND state = " RELMQ__SQL_FAILURE_PARKED " LIMIT %d",
 	    queue, most);
+
 	relmq_code code = relmq__db_ask(db, &sql, rows, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -182,6 +194,7 @@ static relmq_code count_parked(
 	    " COUNT(*) FROM (SELECT 1 FROM message_failure f WHERE f.queue = %s:bytes AND " ARRIVED
 	    "%s LIMIT %lld) few",
 	    queue, condition, (long long) most);
+
 	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, 0, count, err, "%s", sql.data);
 	relmq__buf_free(&sql);
 	return code;
@@ -217,11 +230,13 @@ relmq_code relmq__failure_move(
 	relmq__buf sql = { 0 };
 	if (list->json.failed)
 		return relmq__fail_nomem(err);
+
 	relmq__list_join(&sql, "UPDATE", &list->json, "queue VARCHAR(510), id VARCHAR(510)",
 	    " STRAIGHT_JOIN message_failure f FORCE INDEX (msg_id)"
 	    " ON f.msg_id = UNHEX(j.id) AND f.queue = UNHEX(j.queue)");
 	relmq__buf_addf(&sql, " SET f.state = %d, f.state_at = %s WHERE f.state <> %d AND f.failed_at <= %s", (int) to,
 	    at, RELMQ__FAILURE_DONE, at);
+
 	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;

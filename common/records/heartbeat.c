@@ -46,10 +46,12 @@ static relmq_code find_other_server(relmq__db *db, int64_t *had_us, relmq_error 
 	                   " AND IFNULL(p.expires_at, p.beat_at) >= newest.beat_at ORDER BY p.beat_at DESC LIMIT 1)"
 	                   " <> CAST(%s AS BINARY)",
 	    server(db));
+
 	if (code == RELMQ_OK && *had_us != 0)
 		code = relmq__db_askf(db, &cluster, err,
 		    "SHOW VARIABLES WHERE Variable_name = 'group_replication_group_name' AND Value <> ''"
 		    " OR Variable_name = 'wsrep_provider' AND Value NOT IN ('', 'none')");
+
 	if (code != RELMQ_OK || (cluster != NULL && mysql_num_rows(cluster) > 0))
 		*had_us = 0;
 	mysql_free_result(cluster);
@@ -76,13 +78,16 @@ static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us,
 		evidence = "the tables were loaded from a backup of running programs";
 		code = relmq__db_number(db, 0, &had_us, err, SELECT_UNCLEAN TABLE_IS_NEWER);
 	}
+
 	h->undecided = had_us < 0;
 	if (h->undecided)
 		return code;
+
 	if (code == RELMQ_OK && had_us > 0)
 		code = record_loss(h, db, had_us, evidence, err);
 	if (code == RELMQ_OK && relmq__uuid7(h->id) != 0)
 		code = relmq__fail(err, RELMQ_EINTERNAL, 0, "the kernel gives no random bytes");
+
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
 		    "DELETE FROM relmq_process WHERE beat_at < NOW(6) - INTERVAL %d DAY"
@@ -91,6 +96,7 @@ static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us,
 		    KEPT_DAYS);
 	if (code != RELMQ_OK)
 		return code;
+
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_process (id, beats, beat_at, expires_at)"
 	    " VALUES (%s:text, 1, NOW(6), NOW(6) + INTERVAL NULLIF(%lld, 0) MICROSECOND)",
@@ -110,19 +116,23 @@ static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, 
 		    (long long) h->beats + 1, (long long) lifetime_us, h->id, (long long) h->beats);
 	if (code != RELMQ_OK)
 		return code;
+
 	bool misses = h->beats > 0 && found == 0;
 	if (misses && !h->undecided && lifetime_us > 0) {
 		h->undecided = true;
 		return RELMQ_OK;
 	}
+
 	if (misses)
 		code = record_loss(h, db, h->beat_us, "a running process misses what it had committed", err);
 	if (code == RELMQ_OK && h->beats == 0)
 		code = begin(h, db, lifetime_us, err);
 	if (code != RELMQ_OK || (h->beats == 0 && h->undecided))
 		return code;
+
 	h->undecided = false;
 	h->beats++;
+
 	int64_t now_us = 0;
 	code =
 	    relmq__db_runf(db, NULL, err, "UPDATE relmq_process SET server = %s WHERE id = %s:text", server(db), h->id);
@@ -138,6 +148,7 @@ relmq_code relmq__heartbeat_write(
 	relmq_error failure = RELMQ_ERROR_INIT;
 	if (interval_ms > 0 ? relmq__now_ms() < h->next_ms : h->beats == 0)
 		return RELMQ_OK;
+
 	int64_t lifetime_ms = interval_ms > 0 ? interval_ms + 2 * (int64_t) GAP_MS : 0;
 	relmq_code code = beat(h, db, lifetime_ms * 1000, lacks_commit, &failure);
 	if (code == RELMQ_EDB && (db->class == RELMQ__DB_RECONNECT || db->class == RELMQ__DB_FAIL_OVER)) {
@@ -145,6 +156,7 @@ relmq_code relmq__heartbeat_write(
 			*err = failure;
 		return code;
 	}
+
 	h->next_ms = relmq__now_ms() + (code != RELMQ_OK && h->beat_us == 0 ? WITHOUT_MS : GAP_MS);
 	return RELMQ_OK;
 }

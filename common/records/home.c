@@ -57,6 +57,7 @@ static void add_used_before(relmq__buf *sql, bool by_inbox_alone)
 static void add_tables(relmq__buf *sql, relmq__home *const *homes, size_t count, const relmq__settings *s)
 {
 	relmq__sql_addf(sql, " FROM (SELECT %s:bytes AS vhost) q", s->rabbitmq.vhost);
+
 	relmq__list_begin(sql, " JOIN");
 	for (size_t i = 0; i < count; i++) {
 		const relmq__consumer_queue *entry = relmq__settings_consumed(s, homes[i]->queue);
@@ -66,6 +67,7 @@ static void add_tables(relmq__buf *sql, relmq__home *const *homes, size_t count,
 		relmq__list_bytes(sql, homes[i]->queue, strlen(homes[i]->queue));
 		relmq__list_bytes(sql, inbox, strlen(inbox));
 	}
+
 	relmq__list_end(sql, "i INT, name VARCHAR(510), inbox VARCHAR(510)",
 	    " LEFT JOIN relmq_layout l ON l.queue = UNHEX(j.name) LEFT JOIN (SELECT queue, MAX(reported_at) AS last_at,"
 	    " MAX(" RELMQ__REPORT_LIVE ") AS is_live FROM relmq_consumer WHERE queue IN (");
@@ -84,6 +86,7 @@ static relmq_code read_homes(relmq__home *const *homes, size_t count, relmq__db 
 	add_columns(&sql, db);
 	add_used_before(&sql, by_inbox_alone);
 	add_tables(&sql, homes, count, s);
+
 	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__home *h = homes[(size_t) relmq__field_number(row[INDEX]) % count];
@@ -95,6 +98,7 @@ static relmq_code read_homes(relmq__home *const *homes, size_t count, relmq__db 
 		h->reported_us = relmq__field_number(row[REPORTED_US]);
 		h->has_consumer = relmq__field_number(row[HAS_CONSUMER]) != 0;
 	}
+
 	mysql_free_result(rows);
 	relmq__buf_free(&sql);
 	return code;
@@ -128,10 +132,12 @@ static relmq_code offer(
 {
 	char exchange[RELMQ__QUEUE_NAME_SIZE], text[RELMQ__QUEUE_NAME_SIZE + RELMQ__PLACE_SIZE], held[RELMQ__HELD_SIZE];
 	(void) snprintf(text, sizeof(text), "%.200s%s=%s", h->queue, of_name, value);
+
 	relmq_code code = relmq__exchange_hold(c, exchange_of(exchange, h->queue, suffix), text, held, err);
 	*same = code == RELMQ_OK;
 	if (*same || err->native != AMQP_PRECONDITION_FAILED)
 		return code;
+
 	const char *sign = strchr(held, '=');
 	copy_place(h->other, sign != NULL && sign[1] != '\0' ? sign + 1 : "(name cut off)");
 	return RELMQ_OK;
@@ -145,12 +151,15 @@ static relmq_code compare(relmq__home *h, relmq__conn *c, const char *suffix, co
 	char exchange[RELMQ__QUEUE_NAME_SIZE];
 	bool same = false;
 	*held = NULL;
+
 	if (relmq__exchange_inspect(c, exchange_of(exchange, h->queue, suffix), err) != RELMQ_OK)
 		return err->native == AMQP_NOT_FOUND ? RELMQ_OK : err->code;
+
 	*held = value;
 	relmq_code code = offer(h, c, suffix, value, &same, err);
 	if (code == RELMQ_OK && !same && second[0] != '\0')
 		code = offer(h, c, suffix, *held = second, &same, err);
+
 	if (same)
 		h->other[0] = '\0';
 	else
@@ -163,6 +172,7 @@ static relmq_code replace(relmq__home *h, relmq__conn *c, const char *suffix, co
 	char exchange[RELMQ__QUEUE_NAME_SIZE];
 	bool same = false;
 	relmq_code code = offer(h, c, suffix, value, &same, err);
+
 	for (int i = 0; code == RELMQ_OK && !same && i < TRIES; i++) {
 		code = relmq__exchange_delete(c, exchange_of(exchange, h->queue, suffix), err);
 		if (code == RELMQ_OK)
@@ -187,10 +197,12 @@ relmq_code relmq__home_ask(relmq__home *h, relmq__conn *c, relmq_error *err)
 	const char *name = NULL, *place = NULL;
 	h->state = RELMQ__HOME_FREE;
 	h->other[0] = '\0';
+
 	relmq_code code =
 	    compare(h, c, of_name, h->name[0] != '\0' ? h->name : h->here, RELMQ__HOME_SHARED, &name, err);
 	if (code != RELMQ_OK || name == NULL)
 		return code;
+
 	if (strcmp(name, RELMQ__HOME_SHARED) == 0) {
 		copy_place(h->name, RELMQ__HOME_SHARED);
 		h->state = RELMQ__HOME_HERE;
@@ -217,16 +229,19 @@ static relmq__home_state watch_consumers(relmq__home *h, uint32_t consumers, boo
 	int64_t now_ms = relmq__now_ms();
 	if (h->watch.first_ms != 0 && h->has_consumer && h->reported_us > h->watch.reported_us)
 		return RELMQ__HOME_HERE;
+
 	if (consumers == 0) {
 		RELMQ_FAIL_POINT("home.deserted");
 		return was_copy && (h->renamed || now_ms - h->watch.last_ms < QUIET_MS) ? RELMQ__HOME_COPY
 		                                                                        : RELMQ__HOME_HERE;
 	}
+
 	if (h->watch.first_ms == 0) {
 		h->watch.first_ms = now_ms;
 		h->watch.reported_us = h->reported_us;
 	}
 	h->watch.last_ms = now_ms;
+
 	bool stays = now_ms - h->watch.first_ms >= RELMQ_FAIL_NUMBER("home.leave_ms", LEAVE_MS) && !h->has_consumer;
 	return h->renamed || stays ? RELMQ__HOME_COPY : RELMQ__HOME_MOVED;
 }
@@ -237,13 +252,16 @@ relmq_code relmq__home_look(relmq__home *h, relmq__db *db, relmq__conn *c, const
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(s, h->queue);
 	relmq__queue_info info = { 0 };
 	const relmq__home_state was = h->state;
+
 	relmq_code code = relmq__home_read(h, db, s, err);
 	if (code == RELMQ_OK)
 		code = relmq__home_ask(h, c, err);
+
 	bool moved = code == RELMQ_OK && h->state == RELMQ__HOME_MOVED;
 	if (moved && (ladder == NULL || ladder->work_queue != RELMQ__QUEUE_FOREIGN) &&
 	    relmq__queue_inspect(c, h->queue, &info, err) != RELMQ_OK && !relmq__queue_is_away(err))
 		code = err->code;
+
 	if (code != RELMQ_OK)
 		h->state = was;
 	else if (moved)
@@ -283,6 +301,7 @@ static relmq_code record_name(
 	bool same = false;
 	bool shared =
 	    wish == RELMQ__HOME_SHARE || (wish == RELMQ__HOME_KEEP && strcmp(h->name, RELMQ__HOME_SHARED) == 0);
+
 	relmq_code code = h->here[0] == '\0' ? relmq__home_read(h, db, s, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		code = relmq__queue_name_home(
@@ -291,8 +310,10 @@ static relmq_code record_name(
 		code = relmq__home_read(h, db, s, err);
 	if (code != RELMQ_OK || h->name[0] == '\0')
 		return code;
+
 	if (wish != RELMQ__HOME_KEEP || h->state == RELMQ__HOME_HERE)
 		return replace(h, c, of_name, h->name, err);
+
 	code = offer(h, c, of_name, h->name, &same, err);
 	if (code == RELMQ_OK && !same)
 		h->state = h->used_before ? RELMQ__HOME_BESIDE : RELMQ__HOME_OTHER;

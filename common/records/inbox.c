@@ -24,6 +24,7 @@ static bool write_plain(char *out, size_t max, const void *bytes, size_t len)
 {
 	const unsigned char *in = bytes;
 	size_t n = 0;
+
 	for (size_t i = 0; i < len; i++) {
 		bool plain = in[i] > ' ' && in[i] < 0x7f && in[i] != '%';
 		if (n + (plain ? 1 : 3) > max)
@@ -33,6 +34,7 @@ static bool write_plain(char *out, size_t max, const void *bytes, size_t len)
 		else
 			n += (size_t) snprintf(out + n, 4, "%%%02X", in[i]);
 	}
+
 	out[n] = '\0';
 	return true;
 }

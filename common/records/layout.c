@@ -39,6 +39,7 @@ static relmq_code read_rows(relmq__db *db, MYSQL_RES *rows, relmq__layouts *out,
 	out->all = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*out->all));
 	if (out->all == NULL)
 		return relmq__fail_nomem(err);
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
 		if (db->writable.watched && row[READ_ONLY] != NULL && row[READ_ONLY][0] != '0')
 			return relmq__db_fail_read_only(db, "reading relmq_layout", err);
@@ -53,17 +54,20 @@ relmq_code relmq__layouts_read(relmq__db *db, relmq__layouts *out, relmq_error *
 	MYSQL_RES *rows = NULL;
 	relmq__layouts now = { 0 };
 	relmq_error why = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__db_askf(db, &rows, &why, "%s", select_all);
 	now.unreadable = why.native == ER_NO_SUCH_TABLE || why.native == ER_TABLEACCESS_DENIED_ERROR;
 	if (code == RELMQ_OK)
 		code = read_rows(db, rows, &now, &why);
 	mysql_free_result(rows);
+
 	if (code != RELMQ_OK && !now.unreadable) {
 		free(now.all);
 		if (err != NULL)
 			*err = why;
 		return code;
 	}
+
 	db->class = RELMQ__DB_OK;
 	free(out->all);
 	*out = now;

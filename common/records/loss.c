@@ -28,6 +28,7 @@ static void read_loss(relmq__loss *l, MYSQL_ROW row)
 	(void) snprintf(l->queue, sizeof(l->queue), "%s", row[QUEUE]);
 	l->last_id = strtoll(row[LAST_ID], NULL, 10);
 	l->noticed_us = strtoll(column(row, NOTICED_US), NULL, 10);
+
 	if (!relmq__loss_is_of_queue(l))
 		(void) snprintf(l->text, sizeof(l->text), "commits between %s and %s UTC may be missing (%s)",
 		    row[INTACT_AT], column(row, NOTICED_AT), row[EVIDENCE]);
@@ -41,12 +42,14 @@ relmq_code relmq__losses_read(relmq__db *db, relmq__losses *out, relmq_error *er
 {
 	MYSQL_RES *rows = NULL;
 	*out = (relmq__losses){ 0 };
+
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", select_open);
 	if (code == RELMQ_EDB && (err->native == ER_NO_SUCH_TABLE || err->native == ER_TABLEACCESS_DENIED_ERROR))
 		return relmq__fail(err, RELMQ_ESCHEMA, 0,
 		    "relmq_loss cannot be read: run `relmq migrate`, and check the account's rights");
 	if (code != RELMQ_OK)
 		return code;
+
 	out->items = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*out->items));
 	for (MYSQL_ROW row; out->items != NULL && (row = mysql_fetch_row(rows)) != NULL;)
 		read_loss(&out->items[out->count++], row);
@@ -151,9 +154,11 @@ relmq_code relmq__loss_is_accepted(
 	relmq_code code = relmq__schema_has(db, "relmq_loss", "setting", is_accepted, err);
 	if (code != RELMQ_OK || !*is_accepted)
 		return code;
+
 	code = relmq__db_askf(db, &rows, err,
 	    "SELECT acknowledged_at, who, why FROM relmq_loss WHERE setting = %s:text ORDER BY id DESC LIMIT 1",
 	    setting);
+
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 	*is_accepted = row != NULL;
 	if (row != NULL) {

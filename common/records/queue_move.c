@@ -24,12 +24,14 @@ static relmq_code find_users(
 	relmq_code code = relmq__vhost_other_relays(db, outbox, &relays, err);
 	if (code == RELMQ_OK)
 		code = relmq__reports_read(db, &reports, err);
+
 	*is_used = relays.sending > relays.older;
 	for (size_t i = 0; i < reports.process_count; i++) {
 		const relmq__process_report *p = &reports.processes[i];
 		if (p->live && strcmp(p->queue, row->queue) == 0 && strcmp(p->report.wants.vhost, row->vhost) == 0)
 			*is_used = true;
 	}
+
 	relmq__reports_free(&reports);
 	return code == RELMQ_ESCHEMA ? RELMQ_OK : code;
 }
@@ -52,17 +54,21 @@ static void count(old_queue *q, const relmq__settings *s, const relmq__queue_row
 	relmq__queue_row copy = *row;
 	relmq__rabbitmq_settings broker = s->rabbitmq;
 	char name[RELMQ__QUEUE_NAME_SIZE], queue[201], *rest = NULL;
+
 	(void) snprintf(queue, sizeof(queue), "%.200s", row->queue);
 	broker.vhost = copy.vhost;
 	q->is_counted = relmq__conn_open_any(&q->conn, &broker, "relmq move", &ignored) == RELMQ_OK;
+
 	for (const char *t = strtok_r(copy.tiers, ",", &rest); t != NULL; t = strtok_r(NULL, ",", &rest)) {
 		relmq__ladder_tier_name(name, queue, t);
 		add_part(q, name, false);
 	}
+
 	for (unsigned i = 0; i < partitions; i++) {
 		relmq__partition_name(name, queue, i);
 		add_part(q, name, false);
 	}
+
 	add_part(q, queue, true);
 	relmq__ladder_parked_name(name, queue);
 	add_part(q, name, false);
@@ -78,15 +84,19 @@ static relmq_code write_move(
 	    "SELECT GREATEST(COALESCE(ready, 0), 0) + COALESCE(in_ladder, 0) FROM relmq_layout"
 	    " WHERE queue = %s:bytes AND vhost = %s:bytes FOR UPDATE",
 	    row->queue, row->vhost);
+
 	if (code != RELMQ_OK || last_count < 0) /* another process was faster */
 		return code;
+
 	relmq__report_copy_text(old, sizeof(old), row->vhost);
 	(void) snprintf(evidence, sizeof(evidence), RELMQ__QUEUE_HAS_MOVED ", and they %s left in the virtual host %s",
 	    q->is_counted ? "were" : "may be", old);
+
 	if (!q->is_counted && last_count > 0)
 		code = relmq__loss_of_count(db, row->queue, true, -1, evidence, err);
 	else if (!q->is_counted || q->messages > 0)
 		code = relmq__loss_of_messages(db, row->queue, q->messages, evidence, err);
+
 	RELMQ_FAIL_POINT("queue.moving");
 	return code == RELMQ_OK ? relmq__queue_change_vhost(db, row->queue, vhost, err) : code;
 }
@@ -118,14 +128,17 @@ relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const
 	old_queue q = { 0 };
 	bool is_used = false;
 	*out = RELMQ__MOVE_WAITS;
+
 	relmq_code code = find_users(db, row, outbox, &is_used, err);
 	if (code == RELMQ_OK && !is_used)
 		code = count_parts(db, s, row, &q, err);
 	if (code != RELMQ_OK || is_used)
 		return code;
+
 	*out = q.consumers > 0 ? RELMQ__MOVE_STRANGER : q.is_counted ? RELMQ__MOVE_DONE : RELMQ__MOVE_UNCOUNTED;
 	if (q.consumers > 0)
 		return RELMQ_OK;
+
 	code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = write_move(db, row, s->rabbitmq.vhost, &q, err);

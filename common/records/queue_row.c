@@ -43,10 +43,12 @@ static void read_row(relmq__queue_row *q, MYSQL_ROW row)
 	(void) snprintf(q->vhost, sizeof(q->vhost), "%s", column(row, VHOST));
 	(void) snprintf(q->tiers, sizeof(q->tiers), "%s", column(row, TIERS));
 	(void) snprintf(q->inbox, sizeof(q->inbox), "%s", column(row, INBOX));
+
 	q->prefetch = relmq__field_number(row[PREFETCH]);
 	q->holds_keys = relmq__field_number(row[HOLDS_KEYS]) != 0;
 	q->failing_ms = relmq__field_number(row[FAILING_MS]);
 	q->refusing = strtoull(column(row, REFUSING), NULL, 10);
+
 	q->pause.since_us = relmq__field_number(row[PAUSED]);
 	q->pause.resumed_us = relmq__field_number(row[RESUMED]);
 	q->pause.lasted_ms = relmq__field_number(row[LASTED_MS]);
@@ -59,10 +61,12 @@ relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_e
 {
 	MYSQL_RES *rows = NULL;
 	*out = (relmq__queue_rows){ 0 };
+
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", select_all);
 	out->unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
 	if (code != RELMQ_OK)
 		return out->unreadable ? RELMQ_OK : code;
+
 	out->all = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*out->all));
 	for (MYSQL_ROW row; out->all != NULL && (row = mysql_fetch_row(rows)) != NULL;)
 		read_row(&out->all[out->count++], row);

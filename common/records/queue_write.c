@@ -31,13 +31,16 @@ static relmq_code run_for_all(relmq__db *db, relmq__buf *sql, const char *const 
 {
 	int len = (int) sql->len;
 	size_t named = 0;
+
 	relmq__buf_adds(sql, " WHERE queue");
 	relmq_code code =
 	    relmq__sql_in_names(sql, queues, count) ? relmq__db_run_short_wait(db, sql, NULL, err) : RELMQ_OK;
+
 	for (size_t i = 0; i < count; i++)
 		named += queues[i] != NULL;
 	bool goes_on = named > 1 && code == RELMQ_EDB && db->class == RELMQ__DB_RETRY_TX;
 	code = goes_on ? RELMQ_OK : code;
+
 	for (size_t i = 0, conflicts = 0; goes_on && i < count; i++) {
 		if (queues[i] == NULL ||
 		    run_short(db, NULL, err, "%.*s" OF_QUEUE, len, sql->data, queues[i]) == RELMQ_OK)
@@ -45,6 +48,7 @@ static relmq_code run_for_all(relmq__db *db, relmq__buf *sql, const char *const 
 		code = err->code;
 		goes_on = db->class == RELMQ__DB_RETRY_TX && ++conflicts < CONFLICTS_MAX;
 	}
+
 	relmq__buf_free(sql);
 	return code;
 }
@@ -57,19 +61,23 @@ relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const relmq__d
 	size_t tiers = ladder->retry == RELMQ__RETRY_NATIVE ? 0 : ladder->tier_count;
 	relmq__sql_addf(&sql, "INSERT INTO relmq_layout (changed_at, queue, vhost, tiers) VALUES (NOW(6), %s:bytes, ",
 	    ladder->queue);
+
 	if (vhost != NULL)
 		relmq__sql_bytes(&sql, vhost, strlen(vhost));
 	else
 		relmq__buf_adds(&sql, "NULL");
+
 	relmq__buf_adds(&sql, ", CONCAT(''");
 	for (size_t i = 0; i < tiers; i++)
 		relmq__sql_addf(&sql, "%s, %s:text", i > 0 ? ", ','" : "", ladder->tiers[i]);
 	relmq__buf_adds(&sql,
 	    ")) ON DUPLICATE KEY UPDATE vhost = COALESCE(vhost, VALUES(vhost)), tiers = CONCAT_WS(',', NULLIF(tiers, '')");
+
 	for (size_t i = 0; i < tiers; i++)
 		relmq__sql_addf(
 		    &sql, ", IF(FIND_IN_SET(%s:text, tiers), NULL, %s:text)", ladder->tiers[i], ladder->tiers[i]);
 	relmq__buf_adds(&sql, ")");
+
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -179,6 +187,7 @@ relmq_code relmq__queue_row_agree(relmq__db *db, const char *queue, const relmq_
 {
 	relmq__buf set = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	if (change->prefetch != 0)
 		relmq__buf_addf(&set, ", prefetch = IF(prefetch > %lld, GREATEST(prefetch, %lld), %lld)",
 		    (long long) change->prefetch_was, (long long) change->prefetch, (long long) change->prefetch);
@@ -189,6 +198,7 @@ relmq_code relmq__queue_row_agree(relmq__db *db, const char *queue, const relmq_
 		    change->failing == RELMQ__TURN_ON ? "COALESCE(failing_since, NOW(6))" : "NULL");
 	if (change->inbox != NULL)
 		relmq__sql_addf(&set, ", inbox = %s:bytes", change->inbox);
+
 	if (set.len > 0 && !set.failed)
 		code = run_short(db, NULL, err, UPDATE "%s" OF_QUEUE, set.data + strlen(", "), queue);
 	relmq__buf_free(&set);
@@ -266,12 +276,14 @@ relmq_code relmq__queues_counted(
     relmq__db *db, const char *const *queues, size_t count, int64_t ready, int64_t in_ladder, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
+
 	relmq__buf_addf(&sql,
 	    UPDATE "ready = IF(ready = " RELMQ__SQL_RETIRING
 	           " AND counted_at > NOW(6) - INTERVAL 1 MINUTE, ready, %lld),"
 	           " counted_at = IF(ready = " RELMQ__SQL_RETIRING ", counted_at, NOW(6)),"
 	           " in_ladder = IF(%lld < 0, in_ladder, %lld)",
 	    (long long) ready, (long long) in_ladder, (long long) in_ladder);
+
 	return run_for_all(db, &sql, queues, count, err);
 }
 
@@ -299,6 +311,7 @@ relmq_code relmq__layout_begin_resize(
 		    "INSERT IGNORE INTO relmq_layout (changed_at, queue) VALUES (NOW(6), %s:bytes)", queue);
 	if (code != RELMQ_OK)
 		return code;
+
 	return relmq__db_runf(db, NULL, err,
 	    UPDATE "wanted = %u, highest = GREATEST(highest, %u), changed_at = NOW(6)%s" OF_EPOCH " AND wanted = %u",
 	    wanted, wanted > 1 ? wanted : 0, wanted == read->count ? ", epoch = epoch + 1, drained = 0" : "", queue,

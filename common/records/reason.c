@@ -33,6 +33,7 @@ void relmq__reason_fold(const char *text, char out[RELMQ__FOLDED_MAX + 1])
 				out[n++] = text[i];
 		text += len;
 	}
+
 	out[n] = '\0';
 }
 
@@ -60,6 +61,7 @@ const char *relmq__reason_logged(const char *reason)
 	size_t len = 0;
 	if (!relmq__log_is_json() || reason[0] == '\0')
 		return reason;
+
 	for (size_t i = 0; len == 0 && i < sizeof(kinds) / sizeof(kinds[0]); i++)
 		len = fitting(reason, kinds[i]);
 	(void) snprintf(logged, sizeof(logged), "%.*s%ssee relmq trace", (int) len, reason, len > 0 ? "; " : "");

@@ -37,8 +37,10 @@ void relmq__report_add_repeat(relmq__report_incident all[RELMQ__REPORT_REPEATS],
 	size_t at = 0;
 	while (at + 1 < RELMQ__REPORT_REPEATS && strcmp(all[at].msg_id, repeat->msg_id) != 0)
 		at++;
+
 	if (all[at].at_ms >= repeat->at_ms)
 		return;
+
 	for (; at > 0 && all[at - 1].at_ms < repeat->at_ms; at--)
 		all[at] = all[at - 1];
 	all[at] = *repeat;
@@ -47,6 +49,7 @@ void relmq__report_add_repeat(relmq__report_incident all[RELMQ__REPORT_REPEATS],
 void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 {
 	relmq__report_counts_add(&sum->total, &r->total);
+
 	if (r->backlog_until_ms > sum->backlog_until_ms)
 		sum->backlog_until_ms = r->backlog_until_ms;
 	if (r->overtaken.at_ms > sum->overtaken.at_ms)
@@ -59,6 +62,7 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 		sum->reuse = r->reuse;
 	if (r->ended.at_ms > sum->ended.at_ms)
 		sum->ended = r->ended;
+
 	for (size_t i = 0; i < RELMQ__REPORT_REPEATS; i++)
 		relmq__report_add_repeat(sum->repeats, &r->repeats[i]);
 }
@@ -163,6 +167,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	json_t *ready = json_array();
 	for (size_t i = 0; i < r->ready_count; i++)
 		ready = append(ready, r->ready[i] >= 0 ? json_integer(r->ready[i]) : json_null());
+
 	json_t *all = json_pack("{ss sI sI sb so so so so sI ss so so s{sI ss} so so}", "host", r->host, "pid",
 	    (json_int_t) r->pid, "started_at_ms", (json_int_t) r->started_at_ms, "subscribed", r->subscribed, "total",
 	    counts_json(&r->total), "recent", counts_json(&r->recent), "failure", failure_json(&r->failure), "ready",
@@ -170,6 +175,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    incident_json(&r->reuse), "ended", ended_json(r), "sessions", "lacking", (json_int_t) r->sessions.lacking,
 	    "refusal", r->sessions.refusal, "bottleneck", bottleneck_json(&r->bottleneck), "partitions",
 	    partitions_json(&r->partitions));
+
 	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
 	    json_object_set_new(all, "version", json_string(r->version)) == 0 &&
 	    json_object_set_new(all, "additions", json_integer(r->additions)) == 0 &&
@@ -185,6 +191,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
 	    (!r->lists_bindings || json_object_set_new(all, "bindings", bindings_json(r)) == 0) &&
 	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
+
 	char *text = whole ? json_dumps(all, JSON_COMPACT) : NULL;
 	json_decref(all);
 	return text;
@@ -210,6 +217,7 @@ static void read_counts(relmq__report_counts *c, const json_t *object)
 	RELMQ__REPORT_COUNTERS(X)
 #undef X
 	c->latency.sum_us = (uint64_t) number(object, "latency_sum_us");
+
 	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++) {
 		c->latency.buckets[i] = (uint64_t) json_integer_value(json_array_get(buckets, i));
 		c->latency.count += c->latency.buckets[i];
@@ -223,6 +231,7 @@ static void read_bottleneck(relmq__report_bottleneck *b, const json_t *object)
 	for (relmq__cause cause = RELMQ__CAUSE_NONE; name != NULL && cause <= RELMQ__CAUSE_REFUSAL; cause++)
 		if (strcmp(name, relmq__cause_names[cause]) == 0)
 			b->cause = cause;
+
 	b->for_ms = number(object, "for_ms");
 	b->limit = number(object, "limit");
 	b->allowed = number(object, "allowed");
@@ -287,6 +296,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	json_t *all = json_loads(text, 0, NULL);
 	if (all == NULL)
 		return errno != ENOMEM;
+
 	const json_t *ready = json_object_get(all, "ready"), *bindings = json_object_get(all, "bindings");
 	read_text(r->host, sizeof(r->host), all, "host");
 	read_text(r->version, sizeof(r->version), all, "version");
@@ -295,17 +305,21 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	r->pid = number(all, "pid");
 	r->started_at_ms = number(all, "started_at_ms");
 	r->subscribed = json_is_true(json_object_get(all, "subscribed"));
+
 	read_counts(&r->total, json_object_get(all, "total"));
 	read_counts(&r->recent, json_object_get(all, "recent"));
 	read_failure(&r->failure, json_object_get(all, "failure"));
 	read_failure(&r->uncertain, json_object_get(all, "uncertain"));
+
 	while (r->ready_count < RELMQ__READY_SAMPLES && r->ready_count < json_array_size(ready)) {
 		const json_t *sample = json_array_get(ready, r->ready_count);
 		r->ready[r->ready_count++] = json_is_integer(sample) ? json_integer_value(sample) : -1;
 	}
+
 	r->lists_bindings = json_is_array(bindings);
 	for (size_t i = 0; i < RELMQ__BINDINGS_MAX && i < json_array_size(bindings); i++)
 		r->bindings[r->binding_count++] = (uint32_t) json_integer_value(json_array_get(bindings, i));
+
 	r->timeout_ms = number(all, "timeout_ms");
 	r->batch_gain_percent = number(all, "batch_gain_percent");
 	r->rate = number(all, "rate_thousandths");
@@ -313,25 +327,30 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	r->backlog_until_ms = number(all, "backlog_until_ms");
 	r->longest_ms = number(all, "longest_ms");
 	read_text(r->longest_id, sizeof(r->longest_id), all, "longest_id");
+
 	read_incident(&r->reuse, json_object_get(all, "reuse"));
 	read_incident(&r->ended, json_object_get(all, "ended"));
 	for (size_t i = 0; i < RELMQ__REPORT_REPEATS; i++)
 		read_incident(
 		    &r->repeats[i], json_array_get(json_object_get(json_object_get(all, "ended"), "repeats"), i));
+
 	const json_t *sessions = json_object_get(all, "sessions");
 	r->sessions.lacking = number(sessions, "lacking");
 	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");
 	read_text(r->sessions.broker_limit, sizeof(r->sessions.broker_limit), all, "broker_limit");
 	read_text(r->sessions.broker_denial, sizeof(r->sessions.broker_denial), all, "broker_denial");
+
 	read_wants(&r->wants, json_object_get(all, "wants"));
 	const json_t *unacked = json_object_get(all, "hand");
 	r->unacked = (relmq__report_unacked){ number(unacked, "at_ms"), number(unacked, "steady_ms"),
 		number(unacked, "oldest_us"), json_is_true(json_object_get(unacked, "in_order")),
 		read_set(unacked, "partitions_in_order"), number(unacked, "changes"),
 		json_is_true(json_object_get(unacked, "idle")) };
+
 	read_incident(&r->overtaken, json_object_get(all, "overtaken"));
 	read_bottleneck(&r->bottleneck, json_object_get(all, "bottleneck"));
 	read_partitions(&r->partitions, json_object_get(all, "partitions"));
+
 	json_decref(all);
 	return true;
 }

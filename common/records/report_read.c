@@ -29,17 +29,20 @@ static void add_live(relmq__queue_report *q, const relmq__report *r)
 	q->live++;
 	q->subscribed += r->subscribed;
 	sum->subscribed = q->subscribed > 0;
+
 	relmq__report_counts_add(&sum->recent, &r->recent);
 	if (known_samples(r) >= known_samples(sum)) {
 		memcpy(sum->ready, r->ready, sizeof(sum->ready));
 		sum->ready_count = r->ready_count;
 	}
+
 	if (r->rate > 0 && (sum->rate == 0 || r->rate < sum->rate))
 		sum->rate = r->rate;
 	if (r->bottleneck.cause > sum->bottleneck.cause)
 		sum->bottleneck = r->bottleneck;
 	if (r->batch_gain_percent > sum->batch_gain_percent)
 		sum->batch_gain_percent = r->batch_gain_percent;
+
 	if (r->longest_ms > sum->longest_ms) {
 		sum->longest_ms = r->longest_ms;
 		sum->timeout_ms = r->timeout_ms;
@@ -54,17 +57,21 @@ static bool add_row(relmq__reports *all, MYSQL_ROW row)
 	relmq__process_report p = { .live = row[LIVE] != NULL && row[LIVE][0] == '1' };
 	if (!relmq__report_from_json(&p.report, row[REPORT]))
 		return false;
+
 	relmq__report_copy_text(p.queue, sizeof(p.queue), row[QUEUE]);
 	relmq__report_copy_text(p.id, sizeof(p.id), row[ID] != NULL ? row[ID] : "");
 	p.reported_at_ms = relmq__field_number(row[REPORTED_AT_MS]);
+
 	if (all->queue_count == 0 || strcmp(all->queues[all->queue_count - 1].queue, p.queue) != 0)
 		memcpy(all->queues[all->queue_count++].queue, p.queue, sizeof(p.queue));
 	relmq__queue_report *q = &all->queues[all->queue_count - 1];
+
 	relmq__report_add_lasting(&q->sum, &p.report);
 	if (p.reported_at_ms > q->reported_at_ms)
 		q->reported_at_ms = p.reported_at_ms;
 	if (p.live)
 		add_live(q, &p.report);
+
 	if (row[LIVE] != NULL)
 		all->processes[all->process_count++] = p;
 	return true;
@@ -83,6 +90,7 @@ relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq_error *
 {
 	MYSQL_RES *rows;
 	*out = (relmq__reports){ 0 };
+
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", select_all);
 	const char *remedy = code != RELMQ_OK && err != NULL ? relmq__reports_remedy(err) : NULL;
 	if (remedy != NULL)
@@ -90,11 +98,13 @@ relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq_error *
 		    "the reports of consumers cannot be read: %s", remedy);
 	if (code != RELMQ_OK)
 		return code;
+
 	out->queues = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*out->queues));
 	out->processes = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*out->processes));
 	bool ok = out->queues != NULL && out->processes != NULL;
 	for (MYSQL_ROW row; ok && (row = mysql_fetch_row(rows)) != NULL;)
 		ok = add_row(out, row);
+
 	mysql_free_result(rows);
 	if (ok)
 		return RELMQ_OK;

@@ -38,8 +38,10 @@ static relmq_code read_rows(relmq__db *db, const relmq__report_rows *rows, relmq
 	relmq__report_row *end = rows->all + rows->count;
 	relmq_code code = relmq__db_askf(
 	    db, &res, err, "SELECT queue, CRC32(report) FROM relmq_consumer WHERE id = %s:bytes", rows->id);
+
 	for (relmq__report_row *r = rows->all; code == RELMQ_OK && r < end; r++)
 		r->exists = r->has_text = false;
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		for (relmq__report_row *r = rows->all; r < end; r++) {
 			if (!r->is_due || r->exists || strcmp(r->queue, row[0]) != 0)
@@ -49,6 +51,7 @@ static relmq_code read_rows(relmq__db *db, const relmq__report_rows *rows, relmq
 			break;
 		}
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -66,6 +69,7 @@ static relmq_code insert_missing(relmq__db *db, const relmq__report_rows *rows, 
 		relmq__sql_addf(
 		    &sql, "%s(%s:bytes, %s:bytes, '{}', NOW(6), NOW(6))", sql.len > 0 ? "," : head, rows->id, r->queue);
 	}
+
 	relmq_code code = sql.len > 0 || sql.failed ? relmq__db_run(db, &sql, NULL, err) : RELMQ_OK;
 	relmq__buf_free(&sql);
 	return code;
@@ -81,9 +85,11 @@ static void add_case(relmq__buf *cases, const relmq__report_rows *rows, relmq__r
 	rest.additions = relmq__additions.count;
 	rest.log_dropped = relmq__log_dropped();
 	relmq__report_counts_subtract(&rest.total, &row->summed);
+
 	uint32_t crc = (uint32_t) crc32_z(0, (const Bytef *) &rest, sizeof(rest));
 	if (row->has_text && crc == row->report_crc)
 		return;
+
 	char *json = relmq__report_to_json(&rest);
 	row->report_crc = crc;
 	row->text_crc = json != NULL ? (uint32_t) crc32_z(0, (const Bytef *) json, strlen(json)) : 0;
@@ -102,6 +108,7 @@ static relmq_code run_update(
 {
 	relmq__buf sql = { 0 }, names = { 0 };
 	size_t room = (size_t) relmq__earlier(UPDATE_BYTES, (int64_t) relmq__multi_query_room(db) / 2);
+
 	relmq__buf_adds(&sql, "UPDATE relmq_consumer SET report = CASE queue WHEN NULL THEN report");
 	for (; u->end < rows->all + rows->count && (u->named == 0 || sql.len + names.len < room); u->end++) {
 		if (!u->end->is_due)
@@ -109,10 +116,12 @@ static relmq_code run_update(
 		add_case(&sql, rows, u->end);
 		relmq__sql_addf(&names, "%s%s:bytes", u->named++ > 0 ? "," : "", u->end->queue);
 	}
+
 	relmq__sql_addf(&sql,
 	    " ELSE report END, reported_at = NOW(6), expires_at = NOW(6) + INTERVAL %lld MICROSECOND"
 	    " WHERE id = %s:bytes AND queue IN (%s)",
 	    (long long) lifetime_ms * 1000, rows->id, relmq__buf_text(&names));
+
 	relmq_code code = u->named > 0 ? relmq__db_run(db, &sql, &u->found, err) : RELMQ_OK;
 	relmq__buf_free(&sql);
 	relmq__buf_free(&names);
@@ -137,12 +146,14 @@ static relmq_code update_rows(
 {
 	relmq_code code = RELMQ_OK;
 	*missed = false;
+
 	for (update u = { .end = rows->all }; code == RELMQ_OK && u.end < rows->all + rows->count;) {
 		u = (update){ .first = u.end, .end = u.end };
 		code = run_update(db, rows, &u, lifetime_ms, err);
 		*missed = *missed || u.found < u.named;
 		if (code == RELMQ_OK ? u.found == 0 : code != RELMQ_EDB || db->class != RELMQ__DB_RECONNECT)
 			continue;
+
 		bool only_existing = code == RELMQ_OK && u.found < u.named && find_missed(db, rows, &u);
 		for (relmq__report_row *r = u.first; r < u.end; r++)
 			if (r->is_due && (r->exists || !only_existing))
@@ -183,6 +194,7 @@ static relmq_code read_sum(relmq__db *db, const char *queue, relmq__report *sum,
 	    relmq__db_askf(db, &rows, err, "SELECT report FROM relmq_consumer_sum WHERE queue = %s:bytes", queue);
 	if (code != RELMQ_OK)
 		return code;
+
 	MYSQL_ROW row = mysql_fetch_row(rows);
 	bool ok = relmq__report_from_json(sum, row != NULL ? row[0] : "{}");
 	mysql_free_result(rows);
@@ -198,6 +210,7 @@ static relmq_code add_to_sum(relmq__db *db, MYSQL_ROW row, relmq_error *err)
 		code = read_sum(db, row[QUEUE], &sum, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__report_add_lasting(&sum, &report);
 	char *json = relmq__report_to_json(&sum);
 	code = relmq__db_runf(
@@ -223,6 +236,7 @@ static relmq_code move_rows(relmq__db *db, const char *select, relmq_error *err)
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_askf(db, &rows, err, "%s", select);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		code = move_row(db, row, err);
 	mysql_free_result(rows);

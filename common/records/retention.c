@@ -34,10 +34,12 @@ relmq_code relmq__retention_read(
 	    " GREATEST(MAX(" UNTIL_US "), COALESCE(" NOW_US " - 900 * " SHORTEST ", 0)) FROM relmq_layout l"
 	    " WHERE %s:bytes IN ('', queue) OR inbox = (SELECT inbox FROM relmq_layout WHERE queue = %s:bytes)",
 	    queue, queue, queue, queue);
+
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	for (int i = 0; row != NULL && i < COLUMNS; i++)
 		n[i] = relmq__field_number(row[i]);
 	mysql_free_result(res);
+
 	*out = (relmq__retention){ n[RECORDED] != 0, n[MS], n[OTHERS_MS], n[OWN_MS], n[FORGOTTEN_US] };
 	if (!out->recorded && configured_ms > 0 && (out->ms == 0 || configured_ms < out->ms))
 		out->ms = configured_ms;
@@ -51,12 +53,14 @@ relmq_code relmq__retention_prove(
 	int64_t proven_us = 0;
 	if (r->recorded)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__db_number(db, 0, &proven_us, err,
 	    "SELECT COALESCE((SELECT CAST(UNIX_TIMESTAMP(processed_at) * 1000000 AS SIGNED)"
 	    " FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes AND processed_at IS NOT NULL"
 	    " AND state = " RELMQ__SQL_INBOX_DONE " ORDER BY processed_at LIMIT 1),"
 	    " (SELECT 0 FROM relmq_layout WHERE queue = %s:bytes AND finished_at IS NULL), " NOW_US ")",
 	    inbox, queue);
+
 	r->forgotten_us = proven_us > r->forgotten_us ? proven_us : r->forgotten_us;
 	return code;
 }
@@ -83,11 +87,13 @@ relmq_code relmq__retentions_renew(
 	if (changed == NULL)
 		return relmq__fail_nomem(err);
 	memcpy(changed, queues, count * sizeof(*changed));
+
 	relmq__buf_addf(&differs, "NOT (" IS_RECORDED " AND inbox_retention_ms = %lld)", (long long) ms);
 	const relmq__sought_rows rows = { "relmq_layout l", "queue", relmq__buf_text(&differs) };
 	relmq_code code = relmq__sift(db, &rows, changed, count, err);
 	for (size_t i = 0; i < count; i++)
 		queues[i] = changed[i] == NULL ? queues[i] : NULL;
+
 	free(changed);
 	relmq__buf_free(&differs);
 	return code == RELMQ_OK ? relmq__queues_set_retention(db, queues, count, ms, 0, err) : code;

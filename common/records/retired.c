@@ -32,6 +32,7 @@ relmq_code relmq__retired_read(relmq__db *db, const char *queue, relmq__former_q
 	    "SELECT queue, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', retired_at) FROM relmq_retired"
 	    " WHERE %s:bytes IN (queue, renamed_to) AND queue <> renamed_to ORDER BY retired_at DESC",
 	    queue);
+
 	out->count = 0;
 	out->own_until_us = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
@@ -42,6 +43,7 @@ relmq_code relmq__retired_read(relmq__db *db, const char *queue, relmq__former_q
 			out->all[out->count++].until_us = relmq__field_number(row[1]);
 		}
 	}
+
 	mysql_free_result(rows);
 	return optional(code, err);
 }

@@ -41,11 +41,13 @@ bool relmq__topic_matches(amqp_bytes_t pattern, amqp_bytes_t routing_key)
 			hash_end = in_key;
 			continue;
 		}
+
 		bool has = next_word(routing_key, &in_key, &word);
 		if (!wants && !has)
 			return true;
 		if (wants && has && (relmq__bytes_are(wanted, "*") || relmq__bytes_equal(wanted, word)))
 			continue;
+
 		if (after_hash == SIZE_MAX || !next_word(routing_key, &hash_end, &word))
 			return false;
 		in_pattern = after_hash;
@@ -90,6 +92,7 @@ static void add_configured(relmq__routes *r, const relmq__settings *s)
 {
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		(void) add_queue(r, s->dlx.queues[i].queue);
+
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
 		const relmq__consumer_queue *entry = &s->consumer.queues[i];
 		relmq__route_queue *q = add_queue(r, entry->queue);
@@ -98,6 +101,7 @@ static void add_configured(relmq__routes *r, const relmq__settings *s)
 		for (size_t j = 0; j < entry->binding_count; j++)
 			add_binding(r, q, entry->bindings[j].exchange, entry->bindings[j].routing_key);
 	}
+
 	r->configured_count = r->binding_count;
 }
 
@@ -109,16 +113,19 @@ bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq_
 	size_t queue_max = (size_t) mysql_num_rows(queues) + binding_max + s->dlx.queue_count + s->consumer.queue_count;
 	for (size_t i = 0; i < s->consumer.queue_count; i++)
 		binding_max += s->consumer.queues[i].binding_count;
+
 	*r = (relmq__routes){ .queues = calloc(queue_max + 1, sizeof(*r->queues)),
 		.bindings = calloc(binding_max + 1, sizeof(*r->bindings)) };
 	if (r->queues == NULL || r->bindings == NULL)
 		return false;
+
 	add_configured(r, s);
 	for (MYSQL_ROW row; (row = mysql_fetch_row(queues)) != NULL;) {
 		relmq__route_queue *q = add_queue(r, row[0]);
 		q->consumer = row[1] != NULL ? row[1] : q->consumer;
 		q->key_from = row[2] != NULL ? row[2] : q->key_from;
 	}
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(bindings)) != NULL;)
 		add_binding(r, add_queue(r, row[0]), row[1], row[2]);
 	return true;
@@ -131,12 +138,14 @@ relmq_code relmq__routes_withhold(relmq__routes *r, relmq__db *db, const relmq__
 	relmq__bindings all = { 0 };
 	relmq_code code = RELMQ_OK;
 	const binding *rows = r->bindings + r->configured_count, *end = r->bindings + r->binding_count;
+
 	for (binding *b = r->bindings; code == RELMQ_OK && b < rows; b++) {
 		const binding *row = rows;
 		while (row < end &&
 		    !(row->to == b->to && relmq__bytes_equal(row->exchange, b->exchange) &&
 		        relmq__bytes_equal(row->pattern, b->pattern)))
 			row++;
+
 		if (row == end && all.all == NULL)
 			code = relmq__bindings_read(db, s, &all, err);
 		const relmq__queue_binding *k =
@@ -144,6 +153,7 @@ relmq_code relmq__routes_withhold(relmq__routes *r, relmq__db *db, const relmq__
 		if (k != NULL && (k->postponed || (k->holder[0] != '\0' && (rows < end || !k->holder_is_older))))
 			b->exchange = amqp_empty_bytes; /* no binding matches the default exchange */
 	}
+
 	relmq__bindings_free(&all);
 	return code;
 }
@@ -180,9 +190,11 @@ size_t relmq__routes_choose(relmq__routes *r, const relmq__msg *msg)
 	size_t count = 0;
 	for (size_t i = 0; i < r->queue_count; i++)
 		r->queues[i].chosen = false;
+
 	choose_by_key(r, msg->exchange, msg->routing_key);
 	choose_by_header(r, msg, "CC");
 	choose_by_header(r, msg, "BCC");
+
 	for (size_t i = 0; i < r->queue_count; i++)
 		count += r->queues[i].chosen;
 	return count;
@@ -194,8 +206,10 @@ void relmq__routes_explain(const relmq__routes *r, const relmq__msg *msg, char *
 	bool known = false;
 	for (size_t i = 0; i < r->binding_count; i++)
 		known = known || relmq__bytes_equal(r->bindings[i].exchange, msg->exchange);
+
 	(void) relmq__bytes_text(msg->exchange, exchange, sizeof(exchange));
 	(void) relmq__bytes_text(msg->routing_key, key, sizeof(key));
+
 	if (msg->exchange.len == 0)
 		(void) snprintf(why, size, "312 NO_ROUTE: there is no queue \"%s\" in consumer.queues", key);
 	else if (known)
@@ -218,6 +232,7 @@ relmq__subscription relmq__subscription_of(const relmq__settings *s, const relmq
 {
 	const relmq__unroutable_settings *u = &s->publisher.unroutable;
 	bool exists = s->broker != RELMQ__BROKER_NONE;
+
 	for (size_t i = 0; i < bindings->count; i++) {
 		const relmq__queue_binding *b = &bindings->all[i];
 		bool named = !(pruned && b->dropped) && relmq__bytes_are(exchange, b->exchange);
@@ -225,11 +240,13 @@ relmq__subscription relmq__subscription_of(const relmq__settings *s, const relmq
 			return (relmq__subscription){ .binding = b };
 		exists = exists || named;
 	}
+
 	for (size_t i = 0; i < u->event_count; i++) {
 		bool named = relmq__bytes_are(exchange, u->events[i].exchange);
 		if (named && relmq__topic_matches(amqp_cstring_bytes(u->events[i].routing_key), routing_key))
 			return (relmq__subscription){ .then = (relmq__unroutable) u->events[i].then, .by_entry = true };
 		exists = exists || named;
 	}
+
 	return (relmq__subscription){ .then = exists ? (relmq__unroutable) u->otherwise : RELMQ__UNROUTABLE_WAIT };
 }

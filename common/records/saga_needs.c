@@ -59,13 +59,16 @@ static void add_group(relmq__buf *all, MYSQL_ROW row)
 	json_t *plan = json_loads(row[PLAN], 0, NULL), *steps = json_object_get(plan, "steps");
 	long state = strtol(row[STATE], NULL, 10);
 	bool running = state == RELMQ__SAGA_RUNNING, earlier = !same(row[STEP], RELMQ__SAGA_OWN_UNDO);
+
 	need n = { .moves = state != RELMQ__SAGA_STUCK };
 	(void) snprintf(n.kind, sizeof(n.kind), "%s", row[KIND]);
 	(void) snprintf(n.example, sizeof(n.example), "%s", row[EXAMPLE]);
 	(void) snprintf(n.coordinator, sizeof(n.coordinator), "%s", text_of(plan, "queue"));
+
 	add_need(all, n, n.coordinator, "");
 	add_need(all, n, text_of(plan, "undo"), "");
 	add_need(all, n, running ? text_of(plan, "done") : "", "");
+
 	for (size_t i = 0; i < json_array_size(steps) && (running || earlier); i++) {
 		const json_t *step = json_array_get(steps, i);
 		const char *command = text_of(step, "command"), *undo = text_of(step, "undo");
@@ -73,6 +76,7 @@ static void add_group(relmq__buf *all, MYSQL_ROW row)
 		add_need(all, n, undo, command);
 		add_need(all, n, undo[0] != '\0' || (running && !earlier) ? command : "", "");
 	}
+
 	json_decref(plan);
 }
 
@@ -87,9 +91,11 @@ static relmq_code read_needs(relmq__db *db, const char *limit, relmq__buf *all, 
 	    " AS CHAR), '') AS queues FROM message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK "%s) AS open_sagas"
 	    " GROUP BY state, name, step, SHA2(queues, 224) ORDER BY state",
 	    limit);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
 		add_group(all, row);
 	mysql_free_result(res);
+
 	if (code == RELMQ_EDB && err->native == ER_NO_SUCH_TABLE)
 		return RELMQ_OK;
 	return all->failed ? relmq__fail_nomem(err) : code;
@@ -99,10 +105,12 @@ relmq_code relmq__sagas_need(relmq__db *db, const char *queue, char example[RELM
 {
 	relmq__buf all = { 0 };
 	relmq_code code = read_needs(db, "", &all, err);
+
 	example[0] = '\0';
 	for (const need *n = NULL; example[0] == '\0' && (n = next_need(&all, n)) != NULL;)
 		if (same(n->queue, queue))
 			(void) snprintf(example, RELMQ__SAGA_EXAMPLE_SIZE, "%s %.40s", n->kind, n->example);
+
 	relmq__buf_free(&all);
 	return code;
 }
@@ -155,9 +163,11 @@ static relmq_code judge(
 		    " renamed step a new undo queue",
 		    n->kind, n->example, n->queue, n->undoes);
 	}
+
 	const relmq__saga_settings *kind = kind_of(s, n);
 	if (kind == NULL || relmq__settings_saga_names(kind, n->queue) || relmq__settings_consumed(s, n->queue) != NULL)
 		return RELMQ_OK;
+
 	if (is_deserted(db, n, certain, why) != RELMQ_OK)
 		return why->code;
 	return relmq__fail(why, RELMQ_EINVAL, RELMQ_F_FATAL,
@@ -172,6 +182,7 @@ relmq_code relmq__sagas_fit(relmq__db *db, const relmq__settings *s, bool at_sta
 	bool takes_part = s->saga_count > 0;
 	for (size_t i = 0; i < s->consumer.queue_count; i++)
 		takes_part = takes_part || s->consumer.queues[i].undoes[0] != '\0';
+
 	relmq_code code = takes_part ? read_needs(db, at_start ? " LIMIT 50000" : "", &all, err) : RELMQ_OK;
 	for (const need *n = NULL; code == RELMQ_OK && (n = next_need(&all, n)) != NULL;) {
 		int64_t certain = false;
@@ -181,6 +192,7 @@ relmq_code relmq__sagas_fit(relmq__db *db, const relmq__settings *s, bool at_sta
 			code = RELMQ_OK;
 		}
 	}
+
 	relmq__buf_free(&all);
 	bool unreadable =
 	    code == RELMQ_EDB && (relmq__reports_remedy(err) != NULL || err->native == ER_BAD_FIELD_ERROR);

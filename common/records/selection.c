@@ -32,11 +32,13 @@ static relmq_code read_touched(relmq__selection *f, relmq__db *db, const char *s
 	MYSQL_RES *res = NULL;
 	relmq__sql_addf(
 	    &sql, "SELECT COALESCE(msg_id, '')" FROM_TOUCHED " AND id > %" PRIu64, subject, f->shown.last_touch);
+
 	bool room = relmq__idset_init(&f->touched, 0);
 	relmq_code code = room ? relmq__db_stream(db, &sql, &res, err) : relmq__fail_nomem(err);
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
 		room = room && relmq__idset_add(&f->touched, relmq__hash(row[0], strlen(row[0])));
 	code = relmq__db_end(db, res, err);
@@ -51,12 +53,14 @@ relmq_code relmq__selection_open(relmq__selection *f, relmq__db *db, const char 
 		*preview = (relmq__preview){ 0 };
 		return relmq__selection_last_touch(db, subject, &f->found.last_touch, err);
 	}
+
 	uint64_t *const parts[] = { &f->shown.count, &f->shown.sum, &f->shown.last_row, &f->shown.last_touch };
 	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]) && text != NULL; i++) {
 		char *end;
 		*parts[i] = strtoull(text, &end, 10);
 		text = *end == '.' ? end + 1 : NULL;
 	}
+
 	if (text == NULL || f->shown.count == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the action has had no preview");
 	return read_touched(f, db, subject, err);
@@ -72,17 +76,20 @@ bool relmq__selection_offer(relmq__selection *f, relmq__chosen c, const char *ms
 	relmq__preview *p = f->preview;
 	uint64_t row = (c.handle & RELMQ__NO_ROW) == 0 ? c.handle : 0;
 	uint64_t id_hash = relmq__hash(msg_id, strlen(msg_id));
+
 	if (f->found.count == RELMQ__SELECTION_MAX)
 		return false;
 	if (p == NULL &&
 	    (f->found.count == f->shown.count || row > f->shown.last_row || relmq__idset_has(&f->touched, id_hash)))
 		return false;
+
 	/* The checksum covers more than the row id, which may be another message's after a restore. Each term is mixed
 	 * before it is added, or rows 1 and 4 would give the same sum as rows 2 and 3. */
 	uint64_t mixed = (c.handle + c.born_us + id_hash) * UINT64_C(0x9e3779b97f4a7c15);
 	f->found.sum += (mixed ^ mixed >> 29) * UINT64_C(0xbf58476d1ce4e5b9);
 	f->found.count++;
 	f->found.last_row = row > f->found.last_row ? row : f->found.last_row;
+
 	if (p == NULL) {
 		relmq__buf_add(&f->chosen, &c, sizeof(c));
 	} else if (p->line_count < RELMQ__PREVIEW_LINES) {
@@ -95,6 +102,7 @@ bool relmq__selection_offer(relmq__selection *f, relmq__chosen c, const char *ms
 relmq_code relmq__selection_close(relmq__selection *f, relmq_error *err)
 {
 	relmq__preview *p = f->preview;
+
 	if (f->chosen.failed)
 		return relmq__fail_nomem(err);
 	if (p == NULL && (f->found.count != f->shown.count || f->found.sum != f->shown.sum))
@@ -102,6 +110,7 @@ relmq_code relmq__selection_close(relmq__selection *f, relmq_error *err)
 		    "nothing was done: what the preview showed has changed, or somebody else was first; look again");
 	if (p == NULL)
 		return RELMQ_OK;
+
 	p->count = f->found.count;
 	(void) snprintf(p->seal, sizeof(p->seal), "%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".", p->count,
 	    f->found.sum, f->found.last_row, f->found.last_touch);

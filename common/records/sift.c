@@ -37,6 +37,7 @@ static void read_page(MYSQL_RES *page, const char **open, const char **names, si
 			if (open[i] != NULL && strcmp(open[i], last) == 0)
 				open[i] = NULL;
 	}
+
 	bool is_cut = last != NULL && mysql_num_rows(page) == PAGE_ROWS;
 	for (size_t i = 0; i < count; i++)
 		if (open[i] != NULL && (!is_cut || strcmp(open[i], last) < 0))
@@ -50,6 +51,7 @@ static relmq_code sift_some(
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
 	memcpy(open, names, count * sizeof(*names));
+
 	for (int i = 0; i < PAGES_MAX && code == RELMQ_OK; i++) {
 		MYSQL_RES *page = NULL;
 		relmq__buf_reset(&sql);
@@ -57,12 +59,14 @@ static relmq_code sift_some(
 		    rows->column);
 		if (!relmq__sql_in_names(&sql, open, count))
 			break;
+
 		relmq__buf_addf(&sql, " ORDER BY %s LIMIT %d", rows->column, PAGE_ROWS);
 		code = relmq__db_ask(db, &sql, &page, err);
 		if (code == RELMQ_OK)
 			read_page(page, open, names, count);
 		mysql_free_result(page);
 	}
+
 	relmq__buf_free(&sql);
 	return code;
 }

@@ -16,6 +16,7 @@ bool relmq__source_parse(relmq__source *id, const char *from)
 {
 	size_t len = strlen(from), path = sizeof(payload) - 1;
 	*id = (relmq__source){ .from = from };
+
 	if (strncmp(from, header, sizeof(header) - 1) == 0 && len > sizeof(header) - 1)
 		id->source = RELMQ__SOURCE_HEADER;
 	else if (strncmp(from, payload, path) == 0 && len > path &&
@@ -33,8 +34,10 @@ static bool parse_paths(relmq__source *key, const char *from)
 	size_t len = strncmp(from, payload, path) == 0
 	    ? relmq__json_steps(from + path, strlen(from + path), key->steps, &key->count)
 	    : 0;
+
 	if (len == 0)
 		return false;
+
 	const char *end = from + path + len;
 	key->next = *end == ',' ? end + 1 + strspn(end + 1, " ") : NULL;
 	if (key->next != NULL ? parse_paths(&rest, key->next) : *end == '\0')
@@ -47,6 +50,7 @@ relmq_code relmq__source_parse_key(relmq__source *key, const char *from, relmq_e
 	from = from != NULL ? from : "";
 	if (parse_paths(key, from) || relmq__source_parse(key, from))
 		return RELMQ_OK;
+
 	if (strcmp(from, "correlation_id") == 0)
 		key->source = RELMQ__SOURCE_CORRELATION_ID;
 	else if (strcmp(from, "routing_key") == 0)
@@ -69,6 +73,7 @@ static const char *read_header(const char *name, const relmq__msg *m, relmq__buf
 	const amqp_field_value_t *v = relmq__msg_header(m, name);
 	if (v == NULL)
 		return "is missing";
+
 	if (v->kind == AMQP_FIELD_KIND_UTF8 || v->kind == AMQP_FIELD_KIND_BYTES)
 		relmq__buf_add(out, v->value.bytes.bytes, v->value.bytes.len);
 	else if (relmq__field_int(v, &number))
@@ -85,10 +90,12 @@ static const char *read_payload(const relmq__source *id, amqp_bytes_t body, relm
 	if ((v.kind == RELMQ__JSON_MISSING || v.kind == RELMQ__JSON_NULL) && id->next != NULL &&
 	    parse_paths(&next, id->next))
 		return read_payload(&next, body, out);
+
 	if (v.kind == RELMQ__JSON_MISSING)
 		return "is missing";
 	if (v.kind == RELMQ__JSON_TWICE)
 		return "is there twice";
+
 	if (v.kind == RELMQ__JSON_STRING)
 		relmq__json_unescape(out, v.text, v.len);
 	else if (v.kind == RELMQ__JSON_NUMBER)
@@ -102,6 +109,7 @@ static const char *read_source(const relmq__source *id, const relmq__msg *m, amq
 {
 	const amqp_bytes_t correlation_id = m->props.correlation_id;
 	char uuid[RELMQ__UUID_SIZE];
+
 	switch (id->source) {
 	case RELMQ__SOURCE_HEADER:
 		return read_header(id->from + sizeof(header) - 1, m, out);
@@ -146,16 +154,19 @@ amqp_bytes_t relmq__source_read(const relmq__source *id, relmq__msg *m, char why
 	char syntax[96] = "";
 	relmq__buf decompressed = { 0 };
 	relmq__buf found = { .max = 4 * RELMQ__SOURCE_MAX }; /* bounds the copy of a value that is too long */
+
 	bool in_body = id->source == RELMQ__SOURCE_PAYLOAD;
 	const char *compressed = in_body ? relmq__encoding_decompress(m, &decompressed, &body) : NULL;
 	const char *wrong =
 	    compressed != NULL ? "cannot be read, the payload " : "cannot be read, the payload is not JSON: ";
 	if (!in_body || (compressed == NULL && relmq__json_check(body.bytes, body.len, syntax, sizeof(syntax))))
 		wrong = find(id, m, body, &found);
+
 	if (wrong == NULL && (value = relmq__msg_bytes(m, found.data, found.len)).bytes == NULL)
 		wrong = "does not fit into memory";
 	if (wrong != NULL)
 		(void) snprintf(why, RELMQ__SOURCE_WHY_SIZE, "%s%s", wrong, compressed != NULL ? compressed : syntax);
+
 	relmq__buf_free(&decompressed);
 	relmq__buf_free(&found);
 	return wrong == NULL ? value : amqp_empty_bytes;

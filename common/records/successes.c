@@ -19,6 +19,7 @@ static relmq_code read_among(
 	    " FORCE INDEX (PRIMARY) ON i.consumer = k.consumer AND i.msg_id = k.msg_id WHERE " RELMQ__SQL_SUCCEEDED
 	    " ORDER BY i.processed_at DESC, i.msg_id DESC LIMIT %zu",
 	    consumer, rows, max);
+
 	*count = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count) {
 		relmq__success *s = &out[*count];
@@ -27,6 +28,7 @@ static relmq_code read_among(
 			.at_us = strtoll(row[1], NULL, 10) };
 		memcpy(s->id, row[0], s->id_len);
 	}
+
 	mysql_free_result(res);
 	return code;
 }

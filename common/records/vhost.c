@@ -27,6 +27,7 @@ relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_erro
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SELECT vhost, former_vhost, vhost_pinned, epoch, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', moved_at)"
 	    " FROM outbox_lease WHERE shard = 0");
+
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 	*out = (relmq__vhost_record){ .is_readable = row != NULL };
 	if (row != NULL) {
@@ -36,6 +37,7 @@ relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_erro
 		out->moved_us = relmq__field_number(row[MOVED_US]);
 		out->has_run = relmq__field_number(row[EPOCH]) != 0;
 	}
+
 	mysql_free_result(rows);
 	return unless_denied(db, code);
 }
@@ -58,6 +60,7 @@ relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *
 	relmq__buf sql = { 0 };
 	relmq__buf_addf(&sql, "INSERT IGNORE INTO outbox_lease (shard, epoch%s) VALUES",
 	    record->is_readable ? ", vhost, former_vhost, vhost_pinned, moved_at, moved_epoch" : "");
+
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
 		relmq__buf_addf(&sql, "%s (%u, " RELMQ__EPOCH_US("NOW(6)") " DIV 1000", i > 0 ? "," : "", i);
 		if (record->is_readable)
@@ -68,6 +71,7 @@ relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *
 			    record->moved_us != 0 ? "0" : "NULL");
 		relmq__buf_adds(&sql, ")");
 	}
+
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -119,11 +123,13 @@ relmq_code relmq__vhost_other_relays(relmq__db *db, const char *vhost, relmq__ot
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SELECT report, " HOLDS_SHARD " FROM outbox_relay r WHERE r.expires_at > NOW(6) OR " HOLDS_SHARD
 	    " ORDER BY r.owner");
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		json_t *report = row[0] != NULL ? json_loads(row[0], JSON_ALLOW_NUL, NULL) : NULL;
 		count_relay(out, vhost, report, relmq__field_number(row[1]) != 0);
 		json_decref(report);
 	}
+
 	mysql_free_result(rows);
 	return unless_denied(db, code);
 }
@@ -179,10 +185,12 @@ static void add_sender(senders *all, const json_t *report, const char *of_proces
 	bool has_broker = json_integer_value(json_object_get(json_object_get(report, "stats"), "broker_up")) == 1;
 	if (report == NULL || json_object_get(report, "without_broker") != NULL || (vhost != NULL && !has_broker))
 		return;
+
 	vhost = vhost != NULL ? vhost : of_process;
 	all->has_unknown = all->has_unknown || vhost == NULL;
 	if (vhost == NULL)
 		return;
+
 	all->disagree = all->disagree || (all->vhost[0] != '\0' && strcmp(all->vhost, vhost) != 0);
 	all->has_broker = all->has_broker || has_broker;
 	copy_name(all->vhost, vhost);
@@ -194,12 +202,14 @@ static relmq_code ask_relays(relmq__db *db, const relmq__reports *reports, relmq
 	MYSQL_RES *rows = NULL;
 	senders all = { 0 };
 	relmq_code code = relmq__db_askf(db, &rows, err, "SELECT report, owner FROM outbox_relay r WHERE " HOLDS_SHARD);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		json_t *report = row[0] != NULL ? json_loads(row[0], JSON_ALLOW_NUL, NULL) : NULL;
 		add_sender(&all, report, relmq__vhost_of_process(reports, row[1]));
 		json_decref(report);
 	}
 	mysql_free_result(rows);
+
 	v->has_unknown_relay = all.has_unknown;
 	v->is_presumed = all.vhost[0] == '\0' || all.disagree || all.has_unknown;
 	v->is_seen = !v->is_presumed && all.has_broker;
@@ -219,6 +229,7 @@ static relmq_code presume(relmq__db *db, relmq__vhost *v, relmq_error *err)
 	    " ORDER BY changed_at, queue LIMIT 1) oldest WHERE NOT EXISTS (SELECT 1 FROM relmq_layout l"
 	    " WHERE %d AND l.vhost <> oldest.vhost AND (l.epoch > 0 OR l.wanted <> l.partitions))",
 	    v->record.has_run || !v->record.is_readable);
+
 	MYSQL_ROW row = rows != NULL ? mysql_fetch_row(rows) : NULL;
 	copy_name(v->name, row != NULL ? row[0] : "");
 	mysql_free_result(rows);
@@ -248,21 +259,25 @@ static void judge(
 	bool consumes = s->consumer.queue_count > 0;
 	/* Until a queue has followed the outbox, no row shows that a move is rolled back. */
 	bool is_edited = strcmp(v->record.former, own) == 0 && !has_queue_in(rows, v->name);
+
 	v->fit = RELMQ__VHOST_FITS;
 	v->has_consumer = false;
 	if (v->name[0] == '\0' || strcmp(v->name, own) == 0)
 		return;
+
 	for (size_t i = 0; i < s->dlx.queue_count; i++) {
 		const char *queue = s->dlx.queues[i].queue;
 		if (!consumes || relmq__settings_consumed(s, queue) != NULL)
 			is_edited = is_edited || is_in(rows, queue, v->name);
 	}
+
 	for (size_t i = 0; i < reports->process_count; i++) {
 		const relmq__process_report *p = &reports->processes[i];
 		v->has_consumer = v->has_consumer || (p->live && strcmp(p->report.wants.vhost, v->name) == 0);
 		if (p->live && !consumes && strcmp(p->report.wants.vhost, own) == 0)
 			is_edited = is_edited || is_in(rows, p->queue, v->name);
 	}
+
 	bool is_second = !rows->unreadable && (consumes || has_queue_in(rows, own));
 	v->fit = is_edited ? RELMQ__VHOST_EDITED : is_second ? RELMQ__VHOST_SECOND : RELMQ__VHOST_UNCLEAR;
 }
@@ -275,6 +290,7 @@ static relmq_code find_unrecorded(relmq__db *db, const relmq__settings *s, const
 	relmq_code code = presume(db, v, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	judge(v, s, rows, reports);
 	memcpy(v->leaves, v->name, sizeof(v->leaves));
 	code = ask_relays(db, reports, v, err);
@@ -295,12 +311,14 @@ static relmq_code find_fit(relmq__db *db, const relmq__settings *s, relmq__vhost
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
 	if (code == RELMQ_OK)
 		code = unless_denied(db, relmq__reports_read(db, &reports, err));
+
 	if (code == RELMQ_OK && v->record.name[0] == '\0')
 		code = find_unrecorded(db, s, &rows, &reports, v, err);
 	else
 		memcpy(v->leaves, v->name, sizeof(v->leaves));
 	if (code == RELMQ_OK)
 		judge(v, s, &rows, &reports);
+
 	relmq__reports_free(&reports);
 	relmq__queue_rows_free(&rows);
 	return code;
@@ -312,10 +330,12 @@ relmq_code relmq__vhost_compare(relmq__db *db, const relmq__settings *s, relmq__
 	*out = (relmq__vhost){ .without_broker = s->broker == RELMQ__BROKER_NONE };
 	if (out->without_broker)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__vhost_read(db, &out->record, err);
 	memcpy(out->name, out->record.name, sizeof(out->name));
 	if (code != RELMQ_OK || strcmp(out->name, s->rabbitmq.vhost) == 0)
 		return code;
+
 	code = relmq__broker_row_read(db, &choice, err);
 	out->without_broker = choice.broker == RELMQ__BROKER_NONE;
 	if (out->without_broker)

@@ -28,6 +28,7 @@ static void offer_names(const relmq__settings *s, relmq__offer kind)
 		offer(s->checks[i].name, "");
 	for (size_t i = 0; kind == RELMQ__OFFER_SAGA && i < s->saga_count; i++)
 		offer(s->sagas[i].name, "");
+
 	if (kind != RELMQ__OFFER_QUEUE)
 		return;
 	for (size_t i = 0; i < s->consumer.queue_count; i++)
@@ -46,6 +47,7 @@ static void offer_configured(const char *config, relmq__offer kind)
 	struct stat file;
 	if (config == NULL || stat(config, &file) != 0 || !S_ISREG(file.st_mode))
 		return;
+
 	if (relmq__config_read(relmq__settings_keys, config, &s, NULL, &err) == RELMQ_OK)
 		offer_names(&s, kind);
 	relmq__config_free(relmq__settings_keys, &s);
@@ -71,8 +73,10 @@ static void offer_values(const place *at, const relmq__option *o, const char *wo
 		begin_offers(at, RELMQ__OFFER_QUEUE, word, value + strlen(queue));
 		return;
 	}
+
 	const char *comma = o->offer == RELMQ__OFFER_CHOICE_LIST ? strrchr(value, ',') : NULL;
 	begin_offers(at, o->offer, word, comma != NULL ? comma + 1 : value);
+
 	while (*choices != '\0') {
 		size_t len = strcspn(choices, " ");
 		(void) printf("%.*s\t\n", (int) len, choices);
@@ -88,6 +92,7 @@ static void offer_words(const place *at, const char *word)
 	const relmq__command *next = last != NULL ? last->subcommands : a->early_misuse ? NULL : a->program->commands;
 	relmq__offer operands = last != NULL ? last->offer : RELMQ__OFFER_NOTHING;
 	bool options = !a->literal && (word[0] == '-' || (next == NULL && operands == RELMQ__OFFER_NOTHING));
+
 	begin_offers(at, options ? RELMQ__OFFER_NOTHING : operands, word, word);
 	for (size_t i = 0; options && a->valid[i] != NULL; i++)
 		offer(a->valid[i]->name, a->valid[i]->help);
@@ -111,6 +116,7 @@ static void offer_for(place *at, const char *word)
 	const relmq__option *joined = joined_option(&at->args, word);
 	if (relmq__args_has(&at->args, "--config"))
 		at->config = relmq__args_text(&at->args, "--config");
+
 	if (at->args.lacks_value != NULL)
 		offer_values(at, at->args.lacks_value, word, word);
 	else if (joined != NULL)

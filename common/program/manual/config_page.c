@@ -63,6 +63,7 @@ static bool print_key(const relmq__config_key *k, const char *path)
 	relmq__config_allowed(k, &text);
 	if (relmq__config_variable(path, variable))
 		relmq__buf_addf(&text, ". Variable: %s", variable);
+
 	bool ok = !text.failed;
 	relmq__roff(".TP\n\\fB", path, "\\fR ");
 	relmq__roff("", ok ? text.data : "", ".\n");
@@ -77,8 +78,10 @@ static bool print_keys(const relmq__config_key *table, const char *parent, const
 	for (const relmq__config_key *k = table; ok && k->key != NULL; k++) {
 		char path[256];
 		(void) snprintf(path, sizeof(path), "%.200s%.3s%.50s", parent, separator, k->key);
+
 		if (top)
 			relmq__roff(".SS ", path, "\n");
+
 		if (k->type == RELMQ__CONFIG_OBJECT) {
 			if (!top)
 				relmq__roff(".TP\n\\fB", path, "\\fR\n");
@@ -87,6 +90,7 @@ static bool print_keys(const relmq__config_key *table, const char *parent, const
 		} else if (k->type != RELMQ__CONFIG_SECRET) {
 			ok = print_key(k, path);
 		}
+
 		if (ok && k->type == RELMQ__CONFIG_LIST && k->sub->type == RELMQ__CONFIG_OBJECT)
 			ok = print_keys(k->sub->sub, path, "[].");
 	}
@@ -96,10 +100,13 @@ static bool print_keys(const relmq__config_key *table, const char *parent, const
 bool relmq__manual_config_page(const relmq__program *p)
 {
 	relmq__roff_begin("relmq.json", 5, "the configuration of the relmq programs");
+
 	(void) puts(".SH DESCRIPTION");
 	relmq__roff_paragraphs(description);
+
 	(void) puts(".SH KEYS");
 	bool ok = print_keys(relmq__settings_keys, "", "");
+
 	relmq__roff_inputs(NULL, p->default_config);
 	(void) puts(
 	    ".SH EXAMPLES\nUse the servers on this machine, and post each message of a queue to a web service.");

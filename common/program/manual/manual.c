@@ -11,6 +11,7 @@ int relmq__manual_main(const relmq__program *p, int argc, char **argv)
 #ifdef RELMQ_DEFAULT_CONFIG
 	built.default_config = RELMQ_DEFAULT_CONFIG;
 #endif
+
 	if (argc == 2 && strcmp(argv[1], "--man-page") == 0)
 		relmq__manual_page(&built);
 	else if (argc == 2 && strcmp(argv[1], "--man-page-config") == 0)
@@ -19,5 +20,6 @@ int relmq__manual_main(const relmq__program *p, int argc, char **argv)
 		relmq__manual_complete(&built, argc - 1, argv + 1);
 	else
 		return relmq__program_main(&built, argc, argv);
+
 	return ok && fflush(stdout) == 0 && !ferror(stdout) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
 }

@@ -26,12 +26,15 @@ static void print_command(const relmq__command *c, const char *parent)
 	relmq__roff(".SS \"", parent != NULL ? parent : "", parent != NULL ? " " : "");
 	relmq__roff("", c->name, c->operands != NULL ? " " : "");
 	relmq__roff("", c->operands != NULL ? c->operands : "", "\"\n");
+
 	relmq__roff_sentence(c->help);
 	print_options(c->options);
+
 	if (c->filters != NULL && c[1].filters != c->filters) { /* neighbours that share filters list them once */
 		relmq__roff(".PP\n", c->filters->help, "\n");
 		print_options(c->filters->options);
 	}
+
 	for (const relmq__command *sub = c->subcommands; sub != NULL && sub->name != NULL; sub++)
 		print_command(sub, c->name);
 }
@@ -81,20 +84,25 @@ void relmq__manual_page(const relmq__program *p)
 {
 	relmq__roff_begin(p->name, 1, p->summary);
 	print_synopsis(p);
+
 	(void) puts(".SH DESCRIPTION");
 	relmq__roff_paragraphs(p->manual->description);
+
 	(void) puts(".SH OPTIONS");
 	if (p->commands != NULL)
 		(void) puts("These options can stand before or after the command.");
 	print_options(relmq__common_options);
+
 	if (p->commands != NULL)
 		print_commands(p);
 	if (p->manual->problem != NULL)
 		print_problems(p->manual);
+
 	(void) puts(".SH \"EXIT STATUS\"");
 	relmq__roff_terms(relmq__exit_statuses);
 	print_signals(p);
 	relmq__roff_inputs(p->manual->environment, p->default_config);
+
 	print_examples(p->manual->examples);
 	relmq__roff_end(p->name);
 }

@@ -84,8 +84,10 @@ void relmq__roff_begin(const char *name, int section, const char *summary)
 	for (const char *c = name; *c != '\0'; c++)
 		(void) putchar(toupper((unsigned char) *c));
 	(void) printf(" %d \"\" \"relmq %s\" \"relmq manual\"\n", section, RELMQ_VERSION);
+
 	/* No hyphens inside names, and no stretched lines. groff 1.23 resets both from HY and AD at each paragraph. */
 	(void) puts(".nr HY 0\n.ds AD l\n.nh\n.ad l");
+
 	relmq__roff(".SH NAME\n", name, " \\- ");
 	relmq__roff("", summary, "\n");
 }
@@ -95,6 +97,7 @@ void relmq__roff_inputs(const relmq__term *more, const char *default_config)
 	(void) puts(".SH ENVIRONMENT");
 	relmq__roff_terms(environment);
 	relmq__roff_terms(more);
+
 	relmq__roff(".SH FILES\n.TP\n\\fI", default_config != NULL ? default_config : "relmq.json", "\\fR\n");
 	relmq__roff_sentence(default_config != NULL
 	        ? "the configuration when neither --config nor RELMQ_CONFIG is given. While the file is missing or "
@@ -107,12 +110,14 @@ void relmq__roff_end(const char *name)
 {
 	static const char *const pages[] = { "relmq", "relmq-consumer", "relmq-dlx", "relmq-publisher", "relmq.json" };
 	const char *before = ".SH \"SEE ALSO\"\n.BR ";
+
 	for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
 		if (strcmp(pages[i], name) == 0)
 			continue;
 		relmq__roff(before, pages[i], strchr(pages[i], '.') != NULL ? " (5)" : " (1)");
 		before = ",\n.BR ";
 	}
+
 	(void) puts("\n.PP\nThe full manual starts at \\fIREADME.md\\fR, which the Debian package keeps in\n"
 	            "\\fI/usr/share/doc/relmq\\fR.");
 }
