@@ -26,19 +26,23 @@ static bool print_queues(const relmq__snapshot *s, int64_t until_us, const relmq
 	const relmq__seen_queue *q;
 	size_t count = 0;
 	bool whole = true;
+
 	for (size_t at = 0; (q = relmq__next_audited(s, &at)) != NULL;) {
 		const relmq__audit_text said = relmq__audit_say(s, q);
 		relmq__cell_print_whole(stdout, q->name, strlen(q->name));
 		(void) printf("%s%s: ", q->audit.service[0] != '\0' ? " at service " : "", q->audit.service);
 		relmq__cell_print_whole(stdout, said.text, strlen(said.text));
+
 		bool is_late = q->audit.until_us < until_us;
 		if (is_late && q->audit.until_us != 0 && q->audit.missing == 0 && q->audit.part.known)
 			(void) printf("; later messages are not judged yet%s run `relmq audit` again",
 			    last->skipped ? ", and another process is auditing: check `relmq serve`, and" : ":");
+
 		(void) printf("\n");
 		whole = whole && !is_late && q->audit.missing == 0 && q->audit.unjudged == 0;
 		count++;
 	}
+
 	if (count == 0)
 		(void) printf("no queue is consumed with this database, so nothing is audited\n");
 	return whole && count > 0;
@@ -77,29 +81,35 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 	(void) a;
 	if (!s->audit)
 		return relmq__program_misuse("audit: set \"audit\": true in the configuration, and run `relmq setup`");
+
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__round round = { .budget_ms = ROUND_MS };
 	relmq__service_answer services[RELMQ__SERVICES_MAX];
 	relmq__services_ask_all(services, s, RELMQ__ASK_STATUS, NULL);
+
 	int64_t wait_ms = (2 * RELMQ__AUDIT_LAG_US + RELMQ__AUDIT_GRACE_US(s)) / 1000 +
 	    2 * s->consumer.report_interval_ms + 2000 + (s->service_count > 0 ? 2 * s->serve.cache_ms : 0);
 	int64_t end_ms = INT64_MAX;
 	relmq__snapshot *now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
 	int64_t began_us = now != NULL ? now->clock_us : 0;
 	bool ends = false;
+
 	while (now != NULL && !ends && run_rounds(now, services, &round, &err) == RELMQ_OK) {
 		bool was_last = !round.behind && now->began_ms >= end_ms;
 		relmq__snapshot_free(now);
 		if (round.behind || end_ms == INT64_MAX)
 			end_ms = relmq__now_ms() + wait_ms;
+
 		if (!round.behind)
 			(void) poll(NULL, 0, (int) (RELMQ__AUDIT_LAG_US / 5000));
 		now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
 		ends = now != NULL && now->tables.known && (is_judged(now, began_us) || was_last);
 	}
+
 	int status = !ends ? relmq__program_fail("audit: %s", now != NULL ? err.text : "out of memory")
 	    : print_queues(now, began_us, &round) ? RELMQ__EXIT_OK
 	                                          : RELMQ__EXIT_FAILED;
+
 	relmq__snapshot_free(now);
 	return print_services(services, s->service_count) ? status : RELMQ__EXIT_FAILED;
 }

@@ -33,19 +33,23 @@ static relmq_code find_unrecorded(
 {
 	int64_t in_tiers = 0, parked = waiting_in(&q->parking), retrying = 0, recorded = 0, arrived = 0;
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; i < q->tier_count; i++)
 		in_tiers += waiting_in(&q->tiers[i]);
+
 	if (in_tiers > 0)
 		code = relmq__db_number(db, 0, &retrying, err,
 		    "SELECT COUNT(*) FROM (SELECT 1 FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
 		    " AND state IN (%d, %d, %d) AND state_at > " MOMENT " LIMIT %lld) few",
 		    q->name, RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_DONE,
 		    (long long) (s->clock_us - RELMQ__AUDIT_LAG_US), (long long) in_tiers);
+
 	if (code == RELMQ_OK && parked > 0)
 		code = count_recorded(db, q, f->emptied_us, INT64_MAX, &recorded, err);
 	/* A row is written before its message reaches the parking queue, so only older rows show that one has left. */
 	if (code == RELMQ_OK && recorded > parked)
 		code = count_recorded(db, q, f->emptied_us, s->clock_us - RELMQ__AUDIT_LAG_US, &arrived, err);
+
 	f->unexplained = in_tiers > retrying ? 0
 	    : arrived > parked               ? parked
 	                                     : parked - relmq__earlier(recorded, parked);
@@ -61,6 +65,7 @@ relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const rel
 	*f = (relmq__failed){ .emptied_us = emptied_us > 0 ? emptied_us : 0 };
 	if (relmq__without_broker(s))
 		return RELMQ_OK;
+
 	relmq_code code = RELMQ_OK;
 	f->is_empty = q->parking.state == RELMQ__QUEUE_COUNTED && q->parking.ready == 0 && q->parking.consumers == 0;
 	if (emptied_us < 0)

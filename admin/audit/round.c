@@ -61,12 +61,15 @@ static relmq_code read_subscriber(audit *a, relmq_error *err)
 	a->to.queue = a->q->name;
 	a->to.inbox = a->q->inbox;
 	a->to.watermark = own;
+
 	if (!is_remote(a))
 		return relmq__subscriber_read_inbox(&a->to, &a->db, a->s->settings, a->s->clock_us, err);
+
 	relmq_code code = relmq__db_number(&a->db, 0, &a->to.failed.emptied_us, err,
 	    "SELECT " US("emptied_at") " FROM relmq_audit WHERE queue = %s:bytes", a->q->name);
 	if (code == RELMQ_OK)
 		code = relmq__subscriber_ask(&a->to, &a->db, err);
+
 	if (code != RELMQ_OK || own.begins_anew)
 		a->to.watermark = (relmq__watermark){ .begins_anew = own.begins_anew, .obstacle = own.obstacle };
 	return code;
@@ -108,15 +111,18 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 {
 	int64_t overdue_us = place->at_us + a->s->settings->alerts.message_stuck_ms * 1000;
 	relmq__sought_state found = state_at(a, place, m->written_us, overdue_us);
+
 	bool came_again =
 	    place->state == RELMQ__IS_RETRYING ? overdue_us > a->s->clock_us : found != RELMQ__SOUGHT_ABSENT;
 	if (m->state == RELMQ__SOUGHT_MISSING && !came_again)
 		return true;
+
 	/* A program may move or delete a row of message_parked without a word in message_failure. */
 	if (place->state == RELMQ__IS_PARKED_IN_TABLE || place->state == RELMQ__IS_TO_BE_REPLAYED)
 		m->may_vanish = true;
 	else if (place->state == RELMQ__IS_REPLAYED)
 		m->may_vanish = false;
+
 	if (found != RELMQ__SOUGHT_ABSENT) {
 		m->state = found;
 		m->retry_us = place->state == RELMQ__IS_RETRYING ? overdue_us : 0;
@@ -150,6 +156,7 @@ static relmq_code seek(audit *a, bool are_new, relmq_error *err)
 	int64_t unjudged = 0;
 	relmq_code code = is_remote(a) ? relmq__subscriber_find(&a->to, a->places, a->count, NULL, err)
 	                               : relmq__where_find(&a->finder, a->places, a->count, false, err);
+
 	a->changed = 0;
 	for (size_t i = 0; code == RELMQ_OK && i < a->count; i++) {
 		relmq__sought_state before = a->messages[i].state;
@@ -158,6 +165,7 @@ static relmq_code seek(audit *a, bool are_new, relmq_error *err)
 	}
 	if (code != RELMQ_OK)
 		return code;
+
 	const relmq__sought_page page = { a->messages, a->count, are_new, .unjudged = unjudged, .cursor = a->cursor,
 		.may_have_rows = !are_new || a->q->audit.missing > 0 || a->has_given_up };
 	return relmq__sought_store(&a->db, a->s->settings, a->q->name, &page, err);
@@ -183,11 +191,13 @@ static relmq_code seek_again(audit *a, relmq__sought_state state, int64_t until_
 		    "SELECT msg_id, %s, %s, has_priority, may_vanish FROM message_sought FORCE INDEX (due)"
 		    " WHERE queue = %s:bytes AND state = %d AND due_at < " MOMENT " ORDER BY due_at LIMIT %d",
 		    US("written_at"), US("sent_at"), a->q->name, state, (long long) until_us, PAGE);
+
 		a->count = 0;
 		for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 			take_row(a, row, mysql_fetch_lengths(rows), state);
 		if (code == RELMQ_OK && a->count > 0)
 			code = seek(a, false, err);
+
 		mysql_free_result(rows);
 	} while (code == RELMQ_OK && goes_on(a, a->count == PAGE && (!may_stay || a->changed > 0)));
 	return code;
@@ -209,13 +219,16 @@ static relmq_code bound_span(audit *a, relmq__cursor *end, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
+
 	relmq__buf_adds(&sql, "SELECT " US("next_retry_at") ", id");
 	add_span(&sql, a->cursor, *end);
 	relmq__buf_addf(&sql, " ORDER BY next_retry_at, id LIMIT %d, 1", SPAN_ROWS - 1);
+
 	relmq_code code = relmq__db_ask(&a->db, &sql, &rows, err);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 	if (row != NULL)
 		*end = (relmq__cursor){ relmq__field_number(row[0]), relmq__field_number(row[1]) };
+
 	mysql_free_result(rows);
 	relmq__buf_free(&sql);
 	return code;
@@ -226,20 +239,24 @@ static relmq_code bound_span(audit *a, relmq__cursor *end, relmq_error *err)
 static relmq_code read_span(audit *a, relmq__cursor end, MYSQL_RES **rows, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
+
 	relmq__buf_addf(&sql, "SELECT msg_id, %s, %s, %s, %s, id, exchange, routing_key", US("created_at"),
 	    US("next_retry_at"), RELMQ__HAS_PROPERTY("priority"), RELMQ__HAS_PROPERTY("expiration"));
 	add_span(&sql, a->cursor, end);
+
 	relmq__sql_addf(&sql, " AND (exchange = '' AND routing_key = %s:bytes", a->q->name);
 	for (size_t i = 0; i < a->to.former.count; i++)
 		relmq__sql_addf(&sql, " OR exchange = '' AND routing_key = %s:bytes", a->to.former.all[i].queue);
 	for (const relmq__expected *b = a->to.bindings; b < a->to.bindings + a->to.binding_count; b++)
 		relmq__sql_addf(&sql, " OR exchange = %s:bytes", b->exchange);
 	relmq__buf_adds(&sql, ")");
+
 	if (a->q->audit.missing <= 0 && !is_remote(a))
 		relmq__sql_addf(&sql,
 		    " AND NOT (SELECT state FROM message_inbox i FORCE INDEX (PRIMARY) WHERE consumer = %s:bytes"
 		    " AND i.msg_id = o.msg_id) <=> " RELMQ__SQL_INBOX_DONE,
 		    a->q->inbox);
+
 	relmq__buf_addf(&sql, " ORDER BY next_retry_at, id LIMIT %d", PAGE);
 	relmq_code code = relmq__db_ask(&a->db, &sql, rows, err);
 	relmq__buf_free(&sql);
@@ -253,11 +270,13 @@ static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
 	relmq_code code = read_span(a, end, &rows, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	a->count = 0;
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
 		const unsigned long *lengths = mysql_fetch_lengths(rows);
 		amqp_bytes_t key = { lengths[ROUTING_KEY], row[ROUTING_KEY] };
 		a->cursor = (relmq__cursor){ relmq__field_number(row[SENT]), relmq__field_number(row[ROW_ID]) };
+
 		const relmq__expected *b = /* set-up records a binding first, and then makes it */
 		    relmq__subscriber_expects(&a->to, row[EXCHANGE], key, a->cursor.at_us - RELMQ__AUDIT_LAG_US);
 		if (lengths[EXCHANGE] == 0 ? relmq__subscriber_is_named(&a->to, row[ROUTING_KEY], a->cursor.at_us)
@@ -266,8 +285,10 @@ static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
 		if (b != NULL && !b->is_certain)
 			a->messages[a->count - 1].may_vanish = true;
 	}
+
 	if (mysql_num_rows(rows) < PAGE)
 		a->cursor = end;
+
 	code = seek(a, true, err);
 	mysql_free_result(rows);
 	return code;
@@ -294,6 +315,7 @@ static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)
 			if (code == RELMQ_OK && !relmq__without_broker(a->s) && !is_remote(a))
 				code = relmq__sought_add_failed(&a->db, a->q->name, a->cursor.at_us, end.at_us, err);
 		}
+
 		if (code == RELMQ_OK)
 			code = seek_page(a, end, err);
 	} while (code == RELMQ_OK && goes_on(a, a->cursor.at_us < until_us));
@@ -306,9 +328,11 @@ static relmq_code weigh_parking(audit *a, relmq_error *err)
 {
 	const relmq__failed *f = &a->to.failed;
 	int64_t not_found = 0;
+
 	a->may_be_parked = f->has_unrecorded;
 	if (f->has_reader || f->unexplained <= 0)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__db_number(&a->db, 0, &not_found, err,
 	    "SELECT COUNT(*) FROM message_sought FORCE INDEX (due) WHERE queue = %s:bytes AND state >= %d", a->q->name,
 	    RELMQ__SOUGHT_UNSURE);
@@ -320,22 +344,27 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 {
 	int64_t until_us = a->to.watermark.at_us - RELMQ__AUDIT_LAG_US;
 	relmq__failed *f = &a->to.failed;
+
 	relmq_code code = is_remote(a)
 	    ? relmq__audit_note_parking(&a->db, a->q->name, f->is_empty, a->to.watermark.at_us, &f->emptied_us, err)
 	    : relmq__failed_read(&a->db, a->s, a->q, a->to.watermark.at_us, -1, f, err);
+
 	if (code == RELMQ_OK)
 		code = weigh_parking(a, err);
 	if (code == RELMQ_OK)
 		code = relmq__subscriber_given_up(&a->to, &a->db, false, &a->lost_us, err);
 	if (code == RELMQ_OK)
 		code = relmq__sought_purge(&a->db, a->q->name, &a->has_given_up, err);
+
 	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && a->to.watermark.at_us != 0 && s >= RELMQ__SOUGHT_PARKED;
 	     s--)
 		code = seek_again(a, (relmq__sought_state) s, a->to.watermark.at_us, err);
+
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = stop_at_request(a, &until_us, err);
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = seek_new(a, until_us, err);
+
 	return code == RELMQ_OK ? seek_again(a, RELMQ__SOUGHT_MISSING, a->s->clock_us, err) : code;
 }
 
@@ -368,20 +397,24 @@ static const char *why_unsure(const audit *a, bool has_priority)
 static relmq_code audit_queue(audit *a, relmq_error *err)
 {
 	relmq_error failure = RELMQ_ERROR_INIT;
+
 	relmq_code code = read_subscriber(a, &failure);
 	if (code == RELMQ_OK)
 		code = relmq__cursor_open(&a->db, a->s->settings, &a->to, &a->cursor, &failure);
 	if (code == RELMQ_OK && !(a->finder.has_failures && a->finder.has_actions && a->finder.has_losses))
 		code = relmq__fail(&failure, RELMQ_ESCHEMA, 0,
 		    "message_failure, message_action or relmq_loss cannot be read: check the account's rights");
+
 	if (code == RELMQ_OK)
 		code = seek_all(a, &failure);
+
 	int64_t unsure = 0;
 	if (code == RELMQ_OK && a->to.watermark.at_us != 0)
 		code = relmq__db_number(&a->db, 0, &unsure, &failure,
 		    "SELECT 1 + has_priority FROM message_sought FORCE INDEX (due)"
 		    " WHERE queue = %s:bytes AND state = %d LIMIT 1",
 		    a->q->name, RELMQ__SOUGHT_UNSURE);
+
 	const char *obstacle = explain(code, &failure) != RELMQ_OK ? failure.text
 	    : unsure == 0                                          ? a->to.watermark.obstacle
 	                                                           : why_unsure(a, unsure == 2);
@@ -389,6 +422,7 @@ static relmq_code audit_queue(audit *a, relmq_error *err)
 	if (lacks_parked && obstacle[0] == '\0')
 		obstacle = "parked messages are gone, and no table tells which: replay or drop those that"
 		           " `relmq parked list` shows, and the audit then names the others";
+
 	if (a->db.mysql == NULL)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", obstacle);
 	return relmq__audit_sum_up(&a->db, a->q->name, obstacle, !lacks_parked, a->round->patience_ms, err);
@@ -400,7 +434,9 @@ static relmq_code audit_queues(audit *a, relmq_error *err)
 	relmq__seen_queue *remote = NULL;
 	size_t count = service == NULL ? a->s->queue_count + a->s->other_count : 0;
 	int64_t end_ms = relmq__now_ms() + a->round->budget_ms;
+
 	relmq_code code = relmq__finder_open(&a->finder, &a->db, a->s->settings, err);
+
 	if (code == RELMQ_OK && service != NULL) {
 		a->to.answer = *service; /* after a failure, the service is not asked again in this round */
 		a->to.answer.json = NULL;
@@ -408,12 +444,14 @@ static relmq_code audit_queues(audit *a, relmq_error *err)
 			(void) snprintf(a->to.answer.why, sizeof(a->to.answer.why), "no longer uses this virtual host");
 		code = relmq__audit_list_service(&a->db, a->s, service, &remote, &count, err);
 	}
+
 	for (size_t i = 0; code == RELMQ_OK && i < count; i++) {
 		a->q = service != NULL ? &remote[i] : relmq__snapshot_queue(a->s, i);
 		a->deadline_ms = relmq__now_ms() + (end_ms - relmq__now_ms()) / (int64_t) (count - i);
 		if (service != NULL || relmq__is_audited(a->s, a->q))
 			code = audit_queue(a, err);
 	}
+
 	if (service != NULL && relmq__summary_shares_broker(service->json, a->s->settings))
 		memcpy(service->why, a->to.answer.why, sizeof(service->why));
 	json_decref(a->to.answer.json);
@@ -428,22 +466,27 @@ relmq_code relmq__audit_round(const relmq__snapshot *s, relmq__round *round, rel
 	round->behind = false;
 	if (!s->tables.known)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", s->tables.why);
+
 	audit *a = calloc(1, sizeof(*a));
 	if (a == NULL)
 		return relmq__fail_nomem(err);
 	a->s = s;
 	a->round = round;
+
 	relmq__buf name = { 0 };
 	const char *lock =
 	    round->service != NULL ? relmq__audit_lock_of(&name, round->service->service->name) : RELMQ__AUDIT_LOCK;
+
 	relmq_code code = relmq__db_open_any(&a->db, &s->settings->mysql, LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK)
 		code = relmq__lock_take(&a->db, lock, 0, &mine, err);
 	round->skipped = !mine;
 	if (code == RELMQ_OK && mine)
 		code = audit_queues(a, err);
+
 	if (mine && a->db.mysql != NULL)
 		relmq__lock_release(&a->db, lock);
+
 	relmq__buf_free(&name);
 	relmq__db_close(&a->db);
 	free(a);
@@ -456,22 +499,26 @@ relmq_code relmq__audit_tell(
 {
 	relmq__snapshot without_relays = *s;
 	without_relays.relays.count = 0;
+
 	audit *a = calloc(1, sizeof(*a));
 	if (a == NULL)
 		return relmq__fail_nomem(err);
 	a->s = &without_relays;
 	a->q = q;
+
 	relmq_code code = relmq__db_open_any(&a->db, &s->settings->mysql, LOCK_WAIT_S, false, err);
 	if (code == RELMQ_OK)
 		code = read_subscriber(a, err);
 	if (code == RELMQ_OK)
 		code = read_bindings(a, err);
+
 	int64_t now_us = s->clock_us + (relmq__now_ms() - s->began_ms) * 1000;
 	int64_t emptied_us = emptied_ago_us > 0 && emptied_ago_us < now_us ? now_us - emptied_ago_us : 0;
 	if (code == RELMQ_OK)
 		code = relmq__failed_read(&a->db, s, q, a->to.watermark.at_us, emptied_us, &a->to.failed, err);
 	if (code == RELMQ_OK)
 		code = relmq__subscriber_write(out, &a->db, &a->to, err);
+
 	relmq__db_close(&a->db);
 	free(a);
 	return explain(code, err);

@@ -23,12 +23,14 @@ relmq_code relmq__audit_lock_services(relmq__db *db, bool *mine, relmq_error *er
 	MYSQL_RES *rows = NULL;
 	relmq_code code =
 	    relmq__db_askf(db, &rows, err, "SELECT DISTINCT service FROM relmq_audit WHERE service <> ''");
+
 	*mine = true;
 	for (MYSQL_ROW row; code == RELMQ_OK && *mine && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__buf name = { 0 };
 		code = relmq__lock_take(db, relmq__audit_lock_of(&name, row[0]), ROUND_WAIT_S, mine, err);
 		relmq__buf_free(&name);
 	}
+
 	mysql_free_result(rows);
 	return code;
 }
@@ -42,10 +44,13 @@ static relmq_code add_rows(relmq__db *db, const relmq__snapshot *s, const relmq_
 	const char *service = from->service->name;
 	int64_t count = 0;
 	relmq__buf stays = { 0 };
+
 	for (size_t i = 0; i < s->settings->service_count; i++)
 		relmq__sql_addf(&stays, "%sservice = %s:bytes", i > 0 ? " OR " : "", s->settings->services[i].name);
+
 	relmq_code code =
 	    relmq__db_number(db, 0, &count, err, "SELECT COUNT(*) FROM relmq_audit WHERE service = %s:bytes", service);
+
 	for (size_t i = 0; code == RELMQ_OK && (q = relmq__answer_item(from->json, "queues", i)) != NULL; i++) {
 		const char *queue = relmq__answer_text(q, "queue");
 		uint64_t changed = 0;
@@ -57,6 +62,7 @@ static relmq_code add_rows(relmq__db *db, const relmq__snapshot *s, const relmq_
 			    queue, service, relmq__buf_text(&stays), relmq__buf_text(&stays), service);
 		count += changed > 0;
 	}
+
 	relmq__buf_free(&stays);
 	return code;
 }
@@ -67,6 +73,7 @@ relmq_code relmq__audit_list_service(relmq__db *db, const relmq__snapshot *s, co
 {
 	enum { QUEUE, MISSING, MAY_GO };
 	MYSQL_RES *rows = NULL;
+
 	bool shares = relmq__summary_shares_broker(from->json, s->settings);
 	relmq_code code = shares ? add_rows(db, s, from, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
@@ -74,8 +81,10 @@ relmq_code relmq__audit_list_service(relmq__db *db, const relmq__snapshot *s, co
 		    "SELECT queue, missing, missing + unjudged = 0 AND cursor_at < NOW(6) - INTERVAL %d SECOND"
 		    " FROM relmq_audit WHERE service = %s:bytes",
 		    GONE_S, from->service->name);
+
 	if (code == RELMQ_OK && (*out = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(**out))) == NULL)
 		code = relmq__fail_nomem(err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && *out != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__seen_queue *q = &(*out)[*count];
 		if (row[MAY_GO][0] == '1' && relmq__answer_is(from->json, "all_queues") &&
@@ -88,6 +97,7 @@ relmq_code relmq__audit_list_service(relmq__db *db, const relmq__snapshot *s, co
 			++*count;
 		}
 	}
+
 	mysql_free_result(rows);
 	return code;
 }

@@ -45,6 +45,7 @@ static relmq_code begin_anew(relmq__db *db, const relmq__subscriber *to, relmq_e
 	    to->inbox, service, to->queue, to->watermark.begins_anew, to->inbox, service);
 	if (code != RELMQ_OK || changed == 0)
 		return code;
+
 	return relmq__db_runf(db, NULL, err,
 	    "DELETE FROM message_sought" OF_QUEUE " AND state < %d AND due_at < " RELMQ__SQL_NEVER, to->queue,
 	    RELMQ__SOUGHT_MISSING);
@@ -72,6 +73,7 @@ static relmq_code follow_restore(relmq__db *db, const relmq__subscriber *to, rel
 	    (long long) to->forgotten_us, (long long) to->restored_us, to->queue, (long long) to->restored_us);
 	if (code != RELMQ_OK || changed == 0)
 		return code;
+
 	return relmq__db_runf(db, NULL, err,
 	    "DELETE m FROM relmq_audit a STRAIGHT_JOIN message_sought m ON m.queue = a.queue WHERE a.queue = %s:bytes"
 	    " AND m.state = %d AND m.due_at < " RELMQ__SQL_NEVER " AND m.sent_at > a.cursor_at",
@@ -87,6 +89,7 @@ relmq_code relmq__audit_hand_over(relmq__db *db, const char *queue, const char *
 	    " a.cursor_id = 0, a.accounted_at = NULL, a.unjudged = a.unjudged + former.unjudged,"
 	    " a.looked_at = COALESCE(a.looked_at, former.looked_at) WHERE former.queue = %s:bytes AND a.queue = %s:bytes",
 	    queue, renamed_to);
+
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
 		    "DELETE a FROM message_sought m JOIN message_sought a ON a.queue = %s:bytes AND a.msg_id = m.msg_id"
@@ -94,6 +97,7 @@ relmq_code relmq__audit_hand_over(relmq__db *db, const char *queue, const char *
 		    renamed_to, queue);
 	if (code != RELMQ_OK)
 		return code;
+
 	return relmq__db_runf(
 	    db, NULL, err, "UPDATE IGNORE message_sought SET queue = %s:bytes" OF_QUEUE, renamed_to, queue);
 }
@@ -108,6 +112,7 @@ static relmq_code take_former_queues(relmq__db *db, const relmq__subscriber *to,
 		code = relmq__db_number(db, 0, &is_left, err,
 		    "SELECT 1 FROM relmq_audit" OF_QUEUE " AND service = %s:bytes AND cursor_at < " MOMENT, f->queue,
 		    to->answer.service->name, (long long) f->until_us);
+
 		if (code == RELMQ_OK && is_left != 0)
 			code = relmq__audit_hand_over(db, f->queue, to->queue, err);
 		if (code == RELMQ_OK && is_left != 0)
@@ -122,6 +127,7 @@ relmq_code relmq__cursor_open(
 {
 	MYSQL_RES *rows = NULL;
 	long long kept_s = s->publisher.sent_retention_ms / 1000;
+
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__audit_begin(db, to->queue, to->inbox, err);
@@ -133,12 +139,14 @@ relmq_code relmq__cursor_open(
 		code = take_former_queues(db, to, err);
 	if (code == RELMQ_OK && to->restored_us != 0)
 		code = follow_restore(db, to, err);
+
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE relmq_audit SET began_at = NOW(6) - INTERVAL IF(cursor_at > NOW(6), 0, %lld) SECOND,"
 		    " cursor_at = began_at, cursor_id = 0" OF_QUEUE
 		    " AND (cursor_at > NOW(6) OR %lld > 0 AND cursor_at < NOW(6) - INTERVAL %lld SECOND)",
 		    kept_s * 9 / 10, to->queue, kept_s, kept_s);
+
 	if (code == RELMQ_OK)
 		code = relmq__db_askf(db, &rows, err,
 		    "SELECT " RELMQ__EPOCH_US("cursor_at") ", cursor_id FROM relmq_audit" OF_QUEUE, to->queue);
@@ -146,6 +154,7 @@ relmq_code relmq__cursor_open(
 	if (row != NULL)
 		*out = (relmq__cursor){ relmq__field_number(row[0]), relmq__field_number(row[1]) };
 	mysql_free_result(rows);
+
 	return relmq__db_finish(db, code, err);
 }
 
@@ -156,6 +165,7 @@ static void add_row(relmq__buf *sql, const char *queue, const relmq__sought *m, 
 	        ? ","
 	        : "INSERT INTO message_sought (queue, msg_id, state, due_at, written_at, sent_at, has_priority,"
 	          " may_vanish) VALUES ");
+
 	relmq__sql_addf(sql,
 	    "(%s:bytes, %.*s:bytes, %d, GREATEST(NOW(6) + INTERVAL %lld MICROSECOND, " MOMENT "), " MOMENT ", " MOMENT
 	    ", %d, %d)",
@@ -176,6 +186,7 @@ relmq_code relmq__sought_store(
 {
 	bool deletes = page->may_have_rows && page->count > 0;
 	relmq__buf insert = { 0 }, delete = { 0 };
+
 	relmq__list_begin(&delete, "DELETE m FROM");
 	for (const relmq__sought *m = page->all; m < page->all + page->count; m++) {
 		bool is_found = m->state == RELMQ__SOUGHT_NO_MORE || m->state <= RELMQ__SOUGHT_RETRYING;
@@ -184,10 +195,12 @@ relmq_code relmq__sought_store(
 		if (m->state != RELMQ__SOUGHT_NO_MORE)
 			add_row(&insert, queue, m, RELMQ__AUDIT_GRACE_US(s));
 	}
+
 	relmq__list_end(&delete, "id VARCHAR(512)", " STRAIGHT_JOIN message_sought m FORCE INDEX (PRIMARY)");
 	relmq__sql_addf(&delete, " ON m.queue = %s:bytes AND m.msg_id = UNHEX(j.id)", queue);
 	bool inserts = insert.len > 0 || insert.failed;
 	relmq__buf_adds(&insert, ON_MEETING_AGAIN);
+
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK && deletes)
 		code = relmq__db_run(db, &delete, NULL, err);
@@ -197,6 +210,7 @@ relmq_code relmq__sought_store(
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE relmq_audit SET unjudged = unjudged + %lld, cursor_id = %lld, cursor_at = " MOMENT OF_QUEUE,
 		    (long long) page->unjudged, (long long) page->cursor.id, (long long) page->cursor.at_us, queue);
+
 	relmq__buf_free(&insert);
 	relmq__buf_free(&delete);
 	return relmq__db_finish(db, code, err);
@@ -210,9 +224,11 @@ relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given
 	    RELMQ__EPOCH_US("COALESCE((SELECT MIN(next_retry_at) FROM message_outbox FORCE INDEX (due)"
 	                    " WHERE status = " RELMQ__SQL_SENT "), m.sent_at + INTERVAL 1 SECOND)"),
 	    queue);
+
 	*had_given_up = kept_us != 0;
 	if (code != RELMQ_OK || kept_us == 0)
 		return code;
+
 	return relmq__db_runf(db, NULL, err,
 	    "DELETE FROM message_sought" OF_QUEUE " AND state = %d AND due_at = " RELMQ__SQL_NEVER
 	    " AND sent_at < " MOMENT " LIMIT %d",
@@ -226,6 +242,7 @@ relmq_code relmq__sought_add_failed(
 	relmq_code code = relmq__index_exists(db, RELMQ__INDEX_MSG_ID, &has_index, err);
 	if (code != RELMQ_OK || !has_index)
 		return code;
+
 	return relmq__db_in_pages(db, RELMQ__PAGES_ALL, err,
 	    "INSERT INTO message_sought (queue, msg_id, state, due_at, written_at, sent_at, has_priority, may_vanish)"
 	    " SELECT f.queue, f.msg_id, %d, f.state_at, o.created_at, o.updated_at, %s, %s"
@@ -253,6 +270,7 @@ relmq_code relmq__audit_note_parking(
 	    is_empty, ROUNDS_APART_S, before_us, before_us, queue);
 	if (code != RELMQ_OK)
 		return code;
+
 	return relmq__db_number(
 	    db, 0, emptied_us, err, "SELECT " RELMQ__EPOCH_US("emptied_at") " FROM relmq_audit" OF_QUEUE, queue);
 }
@@ -276,6 +294,7 @@ relmq_code relmq__audit_sum_up(
 	relmq_code code = note_stall(db, queue, obstacle, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	code = relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_audit, (SELECT COUNT(*) AS n, MIN(sent_at) AS first, MAX(sent_at) AS last"
 	    " FROM message_sought FORCE INDEX (due)" OF_QUEUE
@@ -290,6 +309,7 @@ relmq_code relmq__audit_sum_up(
 	    RELMQ__SOUGHT_ABSENT, moves_on, queue);
 	if (code != RELMQ_OK)
 		return code;
+
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_audit SET obstacle = IF(accounted_at > NOW(6) - INTERVAL %lld SECOND, '', LEFT(%s:text, "
 	    "320))" OF_QUEUE,
@@ -320,6 +340,7 @@ static relmq_code give_up(
 		    " examples = NULL, began_at = COALESCE(accounted_at, began_at), acknowledged_at = NOW(6),"
 		    " who = %.*s:text, why = %.*s:text WHERE missing + unjudged > 0 AND %s:bytes IN ('', queue)",
 		    (int) strnlen(who, 255), who, (int) strnlen(why, 1024), why, queue);
+
 	return relmq__db_finish(db, code, err);
 }
 
@@ -329,15 +350,18 @@ relmq_code relmq__audit_acknowledge(
 {
 	bool has = false, mine = false;
 	*count = 0;
+
 	relmq_code code = relmq__schema_has(db, "message_sought", "state", &has, err);
 	if (code == RELMQ_OK && has)
 		code = relmq__lock_take(db, RELMQ__AUDIT_LOCK, ROUND_WAIT_S, &mine, err);
 	if (code != RELMQ_OK || !has)
 		return code;
+
 	if (mine && (code = relmq__audit_lock_services(db, &mine, err)) != RELMQ_OK)
 		return code;
 	if (!mine)
 		return relmq__fail(err, RELMQ_ETIMEDOUT, 0, "the audit is busy: try again");
+
 	code = give_up(db, queue != NULL ? queue : "", who, why, count, err);
 	relmq__lock_release(db, RELMQ__AUDIT_LOCK);
 	return code;

@@ -24,6 +24,7 @@ static const char *add_unacked(all_unacked *all, const relmq__process_report *p)
 	int64_t at_us = (r->unacked.at_ms != 0 ? r->unacked.at_ms : p->reported_at_ms) * 1000;
 	int64_t steady_ms = r->unacked.at_ms != 0 ? r->unacked.steady_ms : p->reported_at_ms - r->started_at_ms;
 	bool is_busy = r->wants.unacked_count > 0 || r->longest_ms > 0 || r->unacked.oldest_us != 0;
+
 	if (r->wants.prefetch == 0)
 		return "a consumer is of 0.3.0 or earlier, or has only just started";
 	if (r->unacked.at_ms == 0 && is_busy)
@@ -32,6 +33,7 @@ static const char *add_unacked(all_unacked *all, const relmq__process_report *p)
 		return RELMQ__OBSTACLE_SUBSCRIBED;
 	if (r->unacked.oldest_us > at_us + RELMQ__AUDIT_LAG_US)
 		return "a consumer has messages that were written in the future: check the clocks";
+
 	all->count++;
 	all->any_busy = all->any_busy || is_busy;
 	all->in_order = all->in_order || r->unacked.in_order;
@@ -45,6 +47,7 @@ static const char *add_unacked(all_unacked *all, const relmq__process_report *p)
 static const char *read_unacked(const relmq__snapshot *s, const relmq__seen_queue *q, all_unacked *all)
 {
 	const char *obstacle = NULL;
+
 	for (size_t i = 0; obstacle == NULL && i < s->consumers.process_count; i++) {
 		const relmq__process_report *p = &s->consumers.processes[i];
 		if (p->live && strcmp(p->queue, q->name) == 0)
@@ -52,6 +55,7 @@ static const char *read_unacked(const relmq__snapshot *s, const relmq__seen_queu
 	}
 	if (obstacle != NULL)
 		return obstacle;
+
 	if (all->count == 0 || q->report->subscribed == 0)
 		return relmq__seen_pause(q) != NULL ? RELMQ__OBSTACLE_PAUSED : "no consumer reports";
 	/* Only the management API tells a consumer that was killed from one that hangs with its messages. */
@@ -82,12 +86,14 @@ static const char *find_in_broker(const relmq__snapshot *s, const relmq__seen_qu
 	all_unacked all = { .watermark_us = s->clock_us };
 	if (!s->broker.known || !s->layouts.known)
 		return s->broker.known ? s->layouts.why : s->broker.why;
+
 	const char *obstacle = read_unacked(s, q, &all);
 	if (obstacle == NULL)
 		obstacle = check_backlog(&q->work, all.in_order);
 	for (unsigned i = 0; obstacle == NULL && i < q->partition_count; i++)
 		if (q->partitions[i].queue.state != RELMQ__QUEUE_MISSING || relmq__seen_partition_in_use(q, i))
 			obstacle = check_backlog(&q->partitions[i].queue, all.partitions_in_order >> i & 1);
+
 	watermark->at_us = obstacle == NULL ? all.watermark_us : 0;
 	watermark->none_ready = q->ready == 0;
 	return obstacle;
@@ -99,6 +105,7 @@ static const char *find_gap(const relmq__snapshot *s, const relmq__seen_queue *q
 	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++)
 		if (r->report != NULL && !json_is_true(json_object_get(r->report, "audit")))
 			return "a relay does not keep its sent rows: run all relays with 0.5.0 or later, and with \"audit\"";
+
 	for (size_t i = 0; i < s->consumers.process_count; i++) {
 		const relmq__process_report *p = &s->consumers.processes[i];
 		const char *inbox = p->report.wants.inbox;
@@ -115,6 +122,7 @@ relmq__watermark relmq__watermark_of(const relmq__snapshot *s, const relmq__seen
 	watermark.begins_anew = watermark.obstacle != NULL;
 	if (watermark.begins_anew)
 		return watermark;
+
 	if (!s->reports.known)
 		watermark.obstacle = s->reports.why;
 	else if (q->row == NULL)
@@ -125,6 +133,7 @@ relmq__watermark relmq__watermark_of(const relmq__snapshot *s, const relmq__seen
 		watermark.obstacle = "the configuration has no broker, but the outbox may use RabbitMQ";
 	else
 		watermark = (relmq__watermark){ .at_us = s->clock_us, .none_ready = true };
+
 	watermark.obstacle = watermark.obstacle != NULL ? watermark.obstacle : "";
 	return watermark;
 }

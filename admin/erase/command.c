@@ -38,6 +38,7 @@ static relmq_code read_routes(relmq__erasure *e, const relmq__settings *s, relmq
 		code = relmq__multi_query_run(&e->db, multi, err);
 	if (code == RELMQ_OK && !relmq__routes_read(&e->routes, s, multi, at))
 		return relmq__fail_nomem(err);
+
 	for (size_t i = 0; i < e->routes.queue_count; i++) {
 		const char *from = e->routes.queues[i].key_from;
 		e->has_key_from = e->has_key_from || (from != NULL && from[0] != '\0' && strcmp(from, "queue") != 0);
@@ -48,6 +49,7 @@ static relmq_code read_routes(relmq__erasure *e, const relmq__settings *s, relmq
 static relmq_code begin(relmq__erasure *e, const relmq__settings *s, relmq__multi_query *multi, relmq_error *err)
 {
 	relmq__broker_row outbox = { 0 };
+
 	relmq_code code = relmq__db_open_any(&e->db, &s->mysql, LOCK_WAIT_S, e->changes, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_require(&e->db, "message_sought", "state", err);
@@ -55,6 +57,7 @@ static relmq_code begin(relmq__erasure *e, const relmq__settings *s, relmq__mult
 		code = relmq__broker_row_read(&e->db, &outbox, err);
 	if (code == RELMQ_OK && s->broker == RELMQ__BROKER_NONE && outbox.chosen && outbox.broker != RELMQ__BROKER_NONE)
 		code = relmq__broker_row_differs(err);
+
 	if (code == RELMQ_OK)
 		code = relmq__finder_open(&e->finder, &e->db, s, err);
 	return code == RELMQ_OK ? read_routes(e, s, multi, err) : code;
@@ -67,17 +70,20 @@ static relmq_code run_round(relmq__erasure *e, relmq_error *err)
 	e->unread.code = RELMQ_OK;
 	relmq__idset_clear(&e->settled);
 	relmq__idset_clear(&e->running);
+
 	relmq_code code = relmq__erase_find_sagas(e, err);
 	if (code == RELMQ_OK)
 		code = relmq__erase_find(e, err);
 	if (code == RELMQ_OK)
 		code = relmq__erase_find_sagas(e, err);
+
 	if (code == RELMQ_OK && e->changes && !relmq__record_begin(e->record))
 		code = relmq__record_check(e->record, err);
 	if (code == RELMQ_OK)
 		code = relmq__erase_cancel(e, err);
 	if (code == RELMQ_OK)
 		code = relmq__erase_quotes(e, err);
+
 	if (code == RELMQ_OK)
 		code = relmq__erase_remove(e, err);
 	return code == RELMQ_OK ? relmq__erase_sagas(e, err) : code;
@@ -93,6 +99,7 @@ static relmq_code run_rounds(relmq__erasure *e, relmq_error *err)
 		if (code != RELMQ_OK || !e->changes || round == ROUNDS ||
 		    (e->left == 0 && e->cancelled_count == cancelled))
 			return code;
+
 		(void) poll(NULL, 0, PAUSE_MS);
 	}
 }
@@ -102,6 +109,7 @@ static relmq_code check_complete(const relmq__erasure *e, relmq_error *err)
 	if (e->unread.code != RELMQ_OK)
 		return relmq__fail(
 		    err, e->unread.code, 0, "parking queues or retry tiers are left out: %.180s", e->unread.text);
+
 	if (e->left == 0 || !e->changes)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ETIMEDOUT, 0,
@@ -113,22 +121,26 @@ static relmq_code check_complete(const relmq__erasure *e, relmq_error *err)
 static void print_counts(const relmq__erasure *e, const relmq__settings *s, bool is_whole)
 {
 	uint64_t all = 0;
+
 	for (int place = 0; place < RELMQ__ERASE_PLACES; place++) {
 		all += e->counts[place];
 		if (e->counts[place] > 0)
 			(void) printf("%s %llu %s\n", e->changes ? "erased" : "would erase",
 			    (unsigned long long) e->counts[place], place_words[place]);
 	}
+
 	if (e->cancelled_count > 0)
 		(void) printf("%llu unfinished message(s) %s cancelled, and will never take effect\n",
 		    (unsigned long long) e->cancelled_count, e->changes ? "are" : "would be");
 	if (!is_whole)
 		return;
+
 	if (e->running.count > 0 && !e->changes)
 		(void) printf(
 		    "%zu message(s) are in a handler now, and can be erased when it returns\n", e->running.count);
 	if (all + e->left == 0)
 		(void) printf("nothing was found of this key\n");
+
 	(void) printf("This command keeps ids and the key itself, and does not reach:\n%s%s",
 	    s->broker != RELMQ__BROKER_NONE ? in_broker : "", elsewhere);
 	if (all + e->left > 0 && !e->changes)
@@ -138,12 +150,14 @@ static void print_counts(const relmq__erasure *e, const relmq__settings *s, bool
 static int end(relmq__erasure *e, relmq__command_action *action, relmq_code code, const relmq_error *err)
 {
 	char result[64];
+
 	(void) fflush(stdout);
 	if (code != RELMQ_OK) {
 		(void) relmq__program_fail("erase: %s; %s", err->text,
 		    e->record->id != 0 ? "run this again to erase the rest" : "nothing was changed");
 		return relmq__command_action_end(action, *e->stop ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED, err);
 	}
+
 	(void) snprintf(
 	    result, sizeof(result), "cancelled %llu unfinished message(s)", (unsigned long long) e->cancelled_count);
 	relmq__record_end(e->record, RELMQ__ACTION_DONE, e->cancelled_count > 0 ? result : "");
@@ -163,10 +177,12 @@ int relmq__admin_erase(const relmq__settings *s, const relmq__args *a)
 	relmq__erasure e = { relmq__args_text(a, "--key"), relmq__args_has(a, "--yes"), .record = &action.record };
 	relmq__idset *sets[] = { &e.saga_keys, &e.settled, &e.running, &e.ids, &e.reasons, &e.recorded, &e.cancelled };
 	size_t keys = 0, set_count = sizeof(sets) / sizeof(sets[0]);
+
 	for (size_t i = 0; i < a->option_count; i++)
 		keys += strcmp(a->options[i].name, "--key") == 0;
 	if (keys != 1)
 		return relmq__program_misuse("erase takes one --key");
+
 	(void) snprintf(
 	    subject, sizeof(subject), "key %016llx", (unsigned long long) relmq__hash(e.key, strlen(e.key)));
 	relmq__command_action_init(&action, RELMQ__ACT_UNKNOWN, relmq__args_text(a, "--why"), a);
@@ -175,14 +191,18 @@ int relmq__admin_erase(const relmq__settings *s, const relmq__args *a)
 	action.record.subject = subject;
 	action.record.required = true;
 	e.stop = relmq__program_catch_stop();
+
 	bool room = (e.pool = relmq__msg_new()) != NULL;
 	for (size_t i = 0; i < set_count; i++)
 		room = room && relmq__idset_init(sets[i], 0);
+
 	relmq_code code = room ? begin(&e, s, &multi, &err) : relmq__fail_nomem(&err);
 	if (code == RELMQ_OK)
 		code = run_rounds(&e, &err);
+
 	print_counts(&e, s, code == RELMQ_OK);
 	int status = end(&e, &action, code == RELMQ_OK ? check_complete(&e, &err) : code, &err);
+
 	for (size_t i = 0; i < set_count; i++)
 		relmq__idset_free(sets[i]);
 	free(e.stored);

@@ -37,11 +37,13 @@ static bool keep(relmq__erasure *e, amqp_bytes_t *text)
 void relmq__erasure_add(relmq__erasure *e, relmq__stored m)
 {
 	amqp_bytes_t queue = amqp_cstring_bytes(m.queue), inbox = amqp_cstring_bytes(m.inbox != NULL ? m.inbox : "");
+
 	if (!keep(e, &m.id) || !keep(e, &m.list) || !keep(e, &queue) || !keep(e, &inbox) ||
 	    !relmq__array_make_room(&e->stored, e->count, &e->room, sizeof(m))) {
 		e->failure.code = relmq__fail_nomem(&e->failure);
 		return;
 	}
+
 	m.queue = queue.bytes;
 	m.inbox = m.inbox != NULL ? inbox.bytes : NULL;
 	e->stored[e->count++] = m;
@@ -52,10 +54,12 @@ void relmq__erasure_add(relmq__erasure *e, relmq__stored m)
 relmq_code relmq__erasure_tick(relmq__erasure *e, relmq_error *err)
 {
 	relmq__record_tick(e->record);
+
 	if (e->failure.code == RELMQ_OK && relmq__now_ms() - e->db.used_ms > PING_MS)
 		e->failure.code = relmq__db_runf(&e->db, NULL, &e->failure, "DO 0");
 	if (e->failure.code == RELMQ_OK && *e->stop)
 		e->failure.code = relmq__fail(&e->failure, RELMQ_ECLOSED, 0, "stopped by a signal");
+
 	if (e->failure.code == RELMQ_OK)
 		return relmq__record_check(e->record, err);
 	*err = e->failure;
@@ -90,10 +94,12 @@ static bool finds_key(const relmq__erasure *e, relmq__msg *msg, const relmq__rou
 static bool any_receiver_finds_key(relmq__erasure *e, relmq__msg *msg)
 {
 	relmq__msg as_sent = *msg;
+
 	if (relmq__msg_header(msg, "x-relmq-exchange") != NULL) {
 		as_sent.exchange = relmq__msg_header_bytes(msg, "x-relmq-exchange");
 		as_sent.routing_key = relmq__msg_header_bytes(msg, "x-relmq-routing-key");
 	}
+
 	(void) relmq__routes_choose(&e->routes, &as_sent);
 	for (const relmq__route_queue *q = e->routes.queues; q < e->routes.queues + e->routes.queue_count; q++)
 		if (q->chosen && finds_key(e, msg, q))
@@ -145,6 +151,7 @@ static relmq_code read_page(
 	relmq_code code = relmq__db_stream(&e->db, sql, &rows, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
 		fn(e, row, mysql_fetch_lengths(rows), arg);
 	code = relmq__db_end(&e->db, rows, err);
@@ -158,17 +165,20 @@ relmq_code relmq__erasure_scan(relmq__erasure *e, const char *table, const char 
 	const long long page = RELMQ_FAIL_NUMBER("erase.page_rows", RELMQ__PAGE_ROWS);
 	relmq__buf sql = { 0 };
 	int64_t last = 0;
+
 	relmq_code code = relmq__db_number(&e->db, 0, &last, err, "SELECT MAX(%s) FROM %s", id, table);
 	for (int64_t after = 0, end = 0; code == RELMQ_OK && after < last; after = end) {
 		code = relmq__db_number(&e->db, last, &end, err,
 		    "SELECT %s FROM %s FORCE INDEX (%s) WHERE %s > %lld AND %s <= %lld ORDER BY 1 LIMIT %lld, 1", id,
 		    table, index, id, (long long) after, id, (long long) last, page - 1);
+
 		relmq__buf_reset(&sql);
 		relmq__sql_addf(&sql, "SELECT %s FROM %s o FORCE INDEX (%s) WHERE %s > %lld AND %s <= %lld AND (%s)",
 		    columns, table, index, id, (long long) after, id, (long long) end, condition);
 		if (code == RELMQ_OK)
 			code = read_page(e, &sql, fn, arg, err);
 	}
+
 	relmq__buf_free(&sql);
 	return code;
 }
@@ -180,6 +190,7 @@ void relmq__erasure_list_ids(const relmq__erasure *e, size_t *at, relmq__buf *li
 		const relmq__stored *m = &e->stored[*at];
 		if (m->id.len == 0 || relmq__stored_runs(e, m))
 			continue;
+
 		relmq__list_row(list);
 		relmq__list_bytes(list, m->id.bytes, m->id.len);
 		relmq__list_bytes(list, m->queue, strlen(m->queue));
@@ -218,10 +229,12 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 	relmq__ladder_walk walk = { on_message, on_meanwhile, &s, false };
 	relmq__waiting_queue ladder;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	if (e->finder.settings->broker == RELMQ__BROKER_NONE ||
 	    (e->unread.code != RELMQ_OK && e->unread.origin != RELMQ_FROM_AMQP) ||
 	    !relmq__waiting_queue_of(&e->finder, queue->queue, 0, &ladder))
 		return;
+
 	ladder.stop = &s.stop;
 	if (relmq__ladder_walk_run(&ladder, &walk, &err) != RELMQ_OK && e->unread.code == RELMQ_OK)
 		e->unread = err;

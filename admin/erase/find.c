@@ -80,8 +80,10 @@ static bool route(relmq__erasure *e, relmq__msg *msg, MYSQL_ROW row, const unsig
 		.headers = COLUMN(HEADERS),
 		.properties = COLUMN(PROPERTIES),
 		.payload = COLUMN(PAYLOAD) };
+
 	if (!relmq__envelope(&item, msg, &columns) && !relmq__msg_set_body(msg, row[PAYLOAD], lengths[PAYLOAD]))
 		e->failure.code = relmq__fail_nomem(&e->failure);
+
 	bool covered = relmq__bytes_are(FIELD(KEY), e->key) || relmq__erasure_covers(e, msg, NULL);
 	(void) relmq__routes_choose(&e->routes, msg);
 	return covered;
@@ -94,14 +96,17 @@ static void take_outbox_row(relmq__erasure *e, MYSQL_ROW row, const unsigned lon
 	relmq__stored m = { RELMQ__IN_OUTBOX, name_of(row), FIELD(ID),
 		.is_live = relmq__field_number(row[O_STATUS]) != RELMQ__SENT };
 	size_t before = e->count;
+
 	(void) arg;
 	relmq__msg_free(msg);
+
 	for (size_t i = 0; covered && m.is_live && i < e->routes.queue_count; i++) {
 		m.queue = e->routes.queues[i].queue;
 		m.inbox = e->routes.queues[i].consumer;
 		if (e->routes.queues[i].chosen)
 			relmq__erasure_add(e, m);
 	}
+
 	m.queue = m.is_live ? row[QUEUE] : "";
 	m.inbox = NULL;
 	if (covered && e->count == before)
@@ -135,6 +140,7 @@ static void take_deferred_row(relmq__erasure *e, MYSQL_ROW row, const unsigned l
 	(void) arg;
 	if (msg == NULL)
 		return;
+
 	bool is_whole = relmq__props_decode(msg, FIELD(PROPERTIES), FIELD(HEADERS));
 	if (is_whole ? relmq__erasure_covers(e, msg, queue)
 	             : relmq__bytes_are(FIELD(KEY), e->key) && !relmq__bytes_are(FIELD(ID), e->key)) {
@@ -145,6 +151,7 @@ static void take_deferred_row(relmq__erasure *e, MYSQL_ROW row, const unsigned l
 		        is_whole && relmq__id_of(msg).len > 0 ? relmq__id_of(msg) : FIELD(ID),
 		        queue != NULL ? queue->queue : row[QUEUE], row[QUEUE], FIELD(KEY), true });
 	}
+
 	relmq__msg_free(msg);
 }
 
@@ -166,6 +173,7 @@ static bool take_from_broker(relmq__erasure *e, const relmq__route_queue *queue,
 {
 	if (!relmq__erasure_covers(e, msg, queue))
 		return false;
+
 	relmq__erasure_check_saga(e, msg);
 	relmq__erasure_note_reason(e, relmq__msg_header_text(msg, "x-relmq-reason"));
 	relmq__erasure_add(e,
@@ -183,7 +191,9 @@ static void take_parked_row(relmq__erasure *e, MYSQL_ROW row, const unsigned lon
 	relmq__msg *msg = new_message(e, FIELD(PAYLOAD));
 	json_t *properties = json_loadb(row[PROPERTIES], lengths[PROPERTIES], 0, NULL);
 	json_t *headers = json_loadb(row[HEADERS], lengths[HEADERS], 0, NULL);
+
 	(void) arg;
+
 	bool is_whole = msg != NULL && relmq__parked_props_read(msg, properties, headers, why, sizeof(why));
 	if (relmq__bytes_are(FIELD(KEY), e->key) || (is_whole && relmq__erasure_covers(e, msg, queue))) {
 		if (is_whole && row[P_REPLAYED] == NULL)
@@ -193,6 +203,7 @@ static void take_parked_row(relmq__erasure *e, MYSQL_ROW row, const unsigned lon
 		    (relmq__stored){ RELMQ__IN_PARKED, name_of(row), FIELD(ID), row[QUEUE],
 		        queue != NULL ? queue->consumer : NULL, .is_live = row[P_REPLAYED] == NULL });
 	}
+
 	json_decref(properties);
 	json_decref(headers);
 	relmq__msg_free(msg);
@@ -205,11 +216,14 @@ static void take_action_row(relmq__erasure *e, MYSQL_ROW row, const unsigned lon
 	char why[200] = "";
 	const char *queue = "";
 	relmq__msg *msg = relmq__parked_from_json(row[A_MESSAGE], lengths[A_MESSAGE], &queue, why, sizeof(why));
+
 	(void) arg;
+
 	if (msg == NULL && why[0] == '\0')
 		e->failure.code = relmq__fail_nomem(&e->failure);
 	if (msg != NULL && relmq__erasure_covers(e, msg, queue_named(e, queue, false)))
 		relmq__erasure_add(e, (relmq__stored){ RELMQ__IN_ACTION, name_of(row), FIELD(ID), .queue = queue });
+
 	relmq__msg_free(msg);
 }
 
@@ -234,6 +248,7 @@ static relmq_code take_failures(
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_ask(&e->db, sql, &rows, err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		const unsigned long *lengths = mysql_fetch_lengths(rows);
 		int64_t state = relmq__field_number(row[F_STATE]);
@@ -241,15 +256,18 @@ static relmq_code take_failures(
 		    state == RELMQ__FAILURE_RETRYING || state == RELMQ__FAILURE_PARKED || state == RELMQ__FAILURE_HELD;
 		if (is_live && found != NULL && !relmq__idset_has(found, relmq__stored_name(row[F_QUEUE], FIELD(F_ID))))
 			continue;
+
 		(void) relmq__erasure_note(e, &e->ids, relmq__id_hash(FIELD(F_ID)));
 		relmq__erasure_note_reason(e, row[F_REASON]);
 		relmq__erasure_note_reason(e, row[F_FIRST_REASON]);
+
 		if ((is_live || strcmp(row[F_REASON], RELMQ__ERASED) != 0) &&
 		    relmq__erasure_note(e, seen, relmq__stored_name(row[F_CONSUMER], FIELD(F_ID))))
 			relmq__erasure_add(e,
 			    (relmq__stored){ RELMQ__IN_FAILURE, .id = FIELD(F_ID), .queue = row[F_QUEUE],
 			        .inbox = row[F_CONSUMER], .is_live = is_live && !is_undo(FIELD(F_ID)) });
 	}
+
 	mysql_free_result(rows);
 	relmq__buf_reset(sql);
 	return code == RELMQ_OK ? relmq__erasure_tick(e, err) : code;
@@ -261,9 +279,11 @@ static relmq_code find_keyless_failures(relmq__erasure *e, relmq__idset *seen, r
 {
 	relmq__buf sql = { 0 }, ids = { 0 };
 	relmq__idset found;
+
 	relmq_code code = relmq__idset_init(&found, 0) ? RELMQ_OK : relmq__fail_nomem(err);
 	for (const relmq__stored *m = e->stored; code == RELMQ_OK && m < e->stored + e->count; m++)
 		(void) relmq__erasure_note(e, &found, relmq__stored_name(m->queue, m->id));
+
 	for (size_t at = 0, end = e->count; code == RELMQ_OK && at < end;) {
 		relmq__erasure_list_ids(e, &at, &ids);
 		relmq__list_join(&sql, "SELECT " FAILURE_COLUMNS " FROM", &ids, RELMQ__ERASURE_ID_COLUMNS,
@@ -271,6 +291,7 @@ static relmq_code find_keyless_failures(relmq__erasure *e, relmq__idset *seen, r
 		    " WHERE f.business_key = ''");
 		code = take_failures(e, &sql, &found, seen, err);
 	}
+
 	relmq__idset_free(&found);
 	relmq__buf_free(&ids);
 	relmq__buf_free(&sql);
@@ -283,6 +304,7 @@ static relmq_code find_failures(relmq__erasure *e, relmq_error *err)
 	relmq__buf sql = { 0 };
 	relmq__idset seen;
 	relmq_code code = relmq__idset_init(&seen, 0) ? RELMQ_OK : relmq__fail_nomem(err);
+
 	mysql_data_seek(e->sagas, 0);
 	for (MYSQL_ROW saga; code == RELMQ_OK && (saga = mysql_fetch_row(e->sagas)) != NULL;) {
 		relmq__sql_addf(&sql,
@@ -292,11 +314,13 @@ static relmq_code find_failures(relmq__erasure *e, relmq_error *err)
 		    saga[0], saga[1], saga[0], saga[1], saga[0], saga[1]);
 		code = take_failures(e, &sql, NULL, &seen, err);
 	}
+
 	relmq__sql_addf(&sql, FAILURES("business_key") "business_key = %s:bytes", e->key);
 	if (code == RELMQ_OK)
 		code = take_failures(e, &sql, NULL, &seen, err);
 	if (code == RELMQ_OK)
 		code = find_keyless_failures(e, &seen, err);
+
 	relmq__idset_free(&seen);
 	relmq__buf_free(&sql);
 	return code;
@@ -307,10 +331,12 @@ relmq_code relmq__erase_find(relmq__erasure *e, relmq_error *err)
 	relmq_code code = find_in_outbox(e, err);
 	if (code == RELMQ_OK)
 		code = find_deferred(e, err);
+
 	for (size_t i = 0; code == RELMQ_OK && i < e->routes.queue_count; i++) {
 		relmq__erasure_walk(e, &e->routes.queues[i], take_from_broker);
 		code = relmq__erasure_tick(e, err);
 	}
+
 	if (code == RELMQ_OK)
 		code = scan(e, "message_parked", "id",
 		    "id, " RELMQ__BORN_US("parked_at") ", msg_id, business_key, queue, properties, headers, payload,"
@@ -320,5 +346,6 @@ relmq_code relmq__erase_find(relmq__erasure *e, relmq_error *err)
 		code = relmq__erasure_scan(e, "message_action", "id",
 		    "id, " RELMQ__BORN_US("created_at") ", msg_id, message", "message IS NOT NULL", take_action_row,
 		    NULL, err);
+
 	return code == RELMQ_OK ? find_failures(e, err) : code;
 }

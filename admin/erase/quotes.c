@@ -35,9 +35,11 @@ static bool erase_finding(const relmq__erasure *e, json_t *finding)
 	static const char *const sides[] = { "expected", "found" };
 	const char *key = json_string_value(json_object_get(finding, "key"));
 	bool changed = false;
+
 	if ((key == NULL || strcmp(key, e->key) != 0) && !is_id(e, key) &&
 	    !is_id(e, json_string_value(json_object_get(finding, "msg_id"))))
 		return false;
+
 	for (size_t i = 0; i < sizeof(sides) / sizeof(sides[0]); i++) {
 		json_t *value = json_object_get(finding, sides[i]);
 		if (!json_is_string(value) || strcmp(json_string_value(value), RELMQ__ERASED) == 0)
@@ -46,6 +48,7 @@ static bool erase_finding(const relmq__erasure *e, json_t *finding)
 		if (json_string_set(value, RELMQ__ERASED) != 0)
 			(void) json_object_del(finding, sides[i]);
 	}
+
 	return changed;
 }
 
@@ -59,8 +62,10 @@ static void take_run(relmq__erasure *e, MYSQL_ROW row, const unsigned long *leng
 	updates *u = arg;
 	json_t *findings = json_loadb(row[1], lengths[1], JSON_ALLOW_NUL, NULL);
 	bool changed = false;
+
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		changed = erase_finding(e, json_array_get(findings, i)) || changed;
+
 	if (changed && !relmq__array_make_room(&u->all, u->count, &u->room, sizeof(*u->all))) {
 		e->failure.code = relmq__fail_nomem(&e->failure);
 	} else if (changed) {
@@ -69,6 +74,7 @@ static void take_run(relmq__erasure *e, MYSQL_ROW row, const unsigned long *leng
 		relmq__sql_json(sql, "UPDATE message_check SET examples = ", findings);
 		relmq__sql_addf(sql, " WHERE id = %s AND examples = %.*s:text", row[0], (int) lengths[1], row[1]);
 	}
+
 	json_decref(findings);
 }
 
@@ -77,10 +83,12 @@ static relmq_code erase_in_checks(relmq__erasure *e, relmq_error *err)
 	updates u = { 0 };
 	relmq_code code = relmq__erasure_scan(e, "message_check", "id", "id, examples",
 	    "outcome <> " RELMQ__SQL_CHECK_NO_RUN " AND examples <> '[]'", take_run, &u, err);
+
 	for (size_t i = 0; i < u.count; i++) {
 		code = code == RELMQ_OK ? change(e, RELMQ__IN_CHECK, &u.all[i], err) : code;
 		relmq__buf_free(&u.all[i]);
 	}
+
 	free(u.all);
 	return code;
 }
@@ -98,6 +106,7 @@ static relmq_code erase_in_reports(relmq__erasure *e, const char *table, const c
 	relmq_code code = relmq__db_askf(&e->db, &rows, err,
 	    "SELECT %s, queue, %s, NULLIF(%s, " RELMQ__SQL_ERASED "), %s FROM %s WHERE JSON_VALID(report)", process,
 	    MEMBER("failure.msg_id"), MEMBER("failure.reason"), MEMBER("bottleneck.reason"), table);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__buf sql = { 0 };
 		bool failed = row[FAILURE] != NULL && is_id(e, row[FAILED_ID]);
@@ -106,12 +115,14 @@ static relmq_code erase_in_reports(relmq__erasure *e, const char *table, const c
 		bool paused = row[PAUSE] != NULL && relmq__erasure_quotes(e, row[PAUSE]);
 		if (!failed && !paused)
 			continue;
+
 		relmq__sql_addf(&sql,
 		    "UPDATE %s SET report = JSON_REPLACE(report%s%s) WHERE %s = %s:bytes AND queue = %s:bytes", table,
 		    failed ? ", '$.failure.reason', " RELMQ__SQL_ERASED : "",
 		    paused ? ", '$.bottleneck.reason', " RELMQ__SQL_ERASED : "", process, row[PROCESS], row[QUEUE]);
 		code = change(e, RELMQ__IN_REPORT, &sql, err);
 	}
+
 	mysql_free_result(rows);
 	return code;
 }
@@ -135,6 +146,7 @@ static const char *find_quote(const relmq__erasure *e, const char *sentence)
 		bool after_id; /* otherwise the sentence names no message, and only the error text tells */
 	} leads[] = { { " (", true }, { ": ", true }, { " has not come back for its retry", true },
 		{ " at step ", true }, { "paused the queue (", false }, { "refused the consumer (", false } };
+
 	for (const char *at = sentence + 1; at[-1] != '\0'; at++) {
 		for (size_t i = 0; i < sizeof(leads) / sizeof(leads[0]); i++) {
 			size_t len = strlen(leads[i].words);
@@ -154,6 +166,7 @@ static relmq_code erase_in_page(relmq__erasure *e, char *after, size_t size, rel
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(&e->db, &rows, err,
 	    "SELECT id, sentence FROM relmq_problem WHERE id > %s:text ORDER BY id LIMIT %d", after, RELMQ__PAGE_ROWS);
+
 	after[0] = '\0';
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__buf sql = { 0 };
@@ -161,11 +174,13 @@ static relmq_code erase_in_page(relmq__erasure *e, char *after, size_t size, rel
 		(void) snprintf(after, size, "%s", row[0]);
 		if (quote == NULL || strcmp(quote, erased) == 0)
 			continue;
+
 		relmq__sql_addf(&sql,
 		    "UPDATE relmq_problem SET sentence = CONCAT(%.*s:text, %s:text) WHERE id = %s:text",
 		    (int) (quote - row[1]), row[1], erased, row[0]);
 		code = change(e, RELMQ__IN_TICKET, &sql, err);
 	}
+
 	mysql_free_result(rows);
 	return code;
 }
@@ -173,11 +188,13 @@ static relmq_code erase_in_page(relmq__erasure *e, char *after, size_t size, rel
 relmq_code relmq__erase_quotes(relmq__erasure *e, relmq_error *err)
 {
 	char after[160] = "";
+
 	relmq_code code = erase_in_checks(e, err);
 	if (code == RELMQ_OK)
 		code = erase_in_reports(e, "relmq_consumer", "id", err);
 	if (code == RELMQ_OK)
 		code = erase_in_reports(e, "relmq_consumer_sum", "queue", err);
+
 	do
 		code = code == RELMQ_OK ? erase_in_page(e, after, sizeof(after), err) : code;
 	while (code == RELMQ_OK && after[0] != '\0');

@@ -15,9 +15,11 @@ static relmq_code run(relmq__erasure *e, relmq__buf *sql, relmq_error *err)
 {
 	unsigned tries = 0;
 	relmq_code code = RELMQ_OK;
+
 	do
 		code = e->changes ? relmq__db_run(&e->db, sql, NULL, err) : RELMQ_OK;
 	while (relmq__db_again(&e->db, code, &tries, TRIES));
+
 	relmq__buf_reset(sql);
 	RELMQ_FAIL_POINT("erase.changed");
 	return code == RELMQ_OK ? relmq__erasure_tick(e, err) : code;
@@ -35,6 +37,7 @@ static relmq_code end_searches(relmq__erasure *e, relmq_error *err)
 {
 	relmq__buf ids = { 0 }, sql = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	for (size_t at = 0; code == RELMQ_OK && at < e->count;) {
 		int64_t count = 0;
 		relmq__erasure_list_ids(e, &at, &ids);
@@ -44,10 +47,12 @@ static relmq_code end_searches(relmq__erasure *e, relmq_error *err)
 		relmq__buf_reset(&sql);
 		if (code != RELMQ_OK || count == 0)
 			continue;
+
 		relmq__list_join(&sql, "DELETE s FROM", &ids, RELMQ__ERASURE_ID_COLUMNS, JOIN_SOUGHT);
 		code = run(e, &sql, err);
 		e->counts[RELMQ__IN_SOUGHT] += code == RELMQ_OK ? (uint64_t) count : 0;
 	}
+
 	relmq__buf_free(&ids);
 	relmq__buf_free(&sql);
 	return code;
@@ -97,6 +102,7 @@ static relmq_code change_rows(relmq__erasure *e, const statement *s, relmq_error
 	relmq__buf list = { 0 }, sql = { 0 };
 	relmq_code code = RELMQ_OK;
 	uint64_t listed_row = 0;
+
 	for (size_t at = e->count; code == RELMQ_OK && at > 0;) {
 		size_t count = 0;
 		for (relmq__buf_reset(&list); at > 0 && count < BATCH; at--) {
@@ -108,13 +114,16 @@ static relmq_code change_rows(relmq__erasure *e, const statement *s, relmq_error
 			listed_row = m->row.id;
 			count++;
 		}
+
 		if (count == 0)
 			break;
+
 		relmq__list_join(&sql, s->head, &list,
 		    s == &failures ? "c VARCHAR(510), id VARCHAR(510)" : RELMQ__LIST_NAMES, s->tail);
 		code = run(e, &sql, err);
 		e->counts[s->place] += code == RELMQ_OK ? count : 0;
 	}
+
 	relmq__buf_free(&list);
 	relmq__buf_free(&sql);
 	return code;
@@ -130,6 +139,7 @@ static relmq_code delete_from_list(
 	relmq__buf sql = { 0 };
 	relmq__list_join(&sql, "DELETE d FROM", rows, RELMQ__LIST_NAMES,
 	    RELMQ__JOIN_BY_POSITION " AND " RELMQ__IS_BORN("d.created_at"));
+
 	relmq_code code = relmq__db_begin(&e->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__deferred_table_lock_list(&e->db, m->inbox, m->list, leased, err);
@@ -137,6 +147,7 @@ static relmq_code delete_from_list(
 		code = relmq__db_run(&e->db, &sql, NULL, err);
 	if (code == RELMQ_OK && !*leased)
 		code = relmq__deferred_table_resume_list(&e->db, m->inbox, m->list, err);
+
 	relmq__buf_free(&sql);
 	return relmq__db_finish(&e->db, code, err);
 }
@@ -151,6 +162,7 @@ static relmq_code remove_deferred(relmq__erasure *e, relmq_error *err)
 {
 	relmq__buf rows = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	for (size_t at = e->count; code == RELMQ_OK && at > 0;) {
 		const relmq__stored *last = &e->stored[--at];
 		size_t count = 1;
@@ -158,6 +170,7 @@ static relmq_code remove_deferred(relmq__erasure *e, relmq_error *err)
 		bool leased = false;
 		if (!is_deferred(e, last))
 			continue;
+
 		relmq__buf_reset(&rows);
 		relmq__list_name(&rows, last->row);
 		for (; at > 0 && count < BATCH && is_deferred(e, &e->stored[at - 1]) &&
@@ -165,15 +178,19 @@ static relmq_code remove_deferred(relmq__erasure *e, relmq_error *err)
 		     relmq__bytes_equal(e->stored[at - 1].list, last->list);
 		     count++)
 			relmq__list_name(&rows, e->stored[--at].row);
+
 		do
 			code = e->changes ? delete_from_list(e, last, &rows, &leased, err) : RELMQ_OK;
 		while (relmq__db_again(&e->db, code, &tries, TRIES));
 		RELMQ_FAIL_POINT("erase.changed");
+
 		if (code != RELMQ_OK)
 			break;
+
 		*(leased ? &e->left : &e->counts[RELMQ__IN_DEFERRED]) += count;
 		code = relmq__erasure_tick(e, err);
 	}
+
 	relmq__buf_free(&rows);
 	return code;
 }
@@ -195,6 +212,7 @@ static bool drops(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg
 static relmq_code remove_from_broker(relmq__erasure *e, const relmq__route_queue *queue, relmq_error *err)
 {
 	uint64_t *counts = e->counts, expected = counts[RELMQ__IN_TIER] + counts[RELMQ__IN_PARKING];
+
 	for (const relmq__stored *m = e->stored; m < e->stored + e->count; m++) {
 		if ((m->place != RELMQ__IN_TIER && m->place != RELMQ__IN_PARKING) || relmq__stored_runs(e, m) ||
 		    strcmp(m->queue, queue->queue) != 0)
@@ -202,10 +220,12 @@ static relmq_code remove_from_broker(relmq__erasure *e, const relmq__route_queue
 		expected++;
 		counts[m->place] += !e->changes;
 	}
+
 	if (expected > counts[RELMQ__IN_TIER] + counts[RELMQ__IN_PARKING])
 		relmq__erasure_walk(e, queue, drops);
 	if (expected > counts[RELMQ__IN_TIER] + counts[RELMQ__IN_PARKING])
 		e->left += expected - counts[RELMQ__IN_TIER] - counts[RELMQ__IN_PARKING];
+
 	return relmq__erasure_tick(e, err);
 }
 
@@ -214,8 +234,10 @@ relmq_code relmq__erase_remove(relmq__erasure *e, relmq_error *err)
 {
 	static const statement *const statements[] = { &failures, &outbox, &actions, &parked };
 	relmq_code code = end_searches(e, err);
+
 	for (const relmq__stored *m = e->stored; m < e->stored + e->count; m++)
 		e->left += relmq__stored_runs(e, m);
+
 	for (size_t i = 0; code == RELMQ_OK && i < sizeof(statements) / sizeof(statements[0]); i++)
 		code = change_rows(e, statements[i], err);
 	if (code == RELMQ_OK)

@@ -20,14 +20,17 @@ static relmq_code count_running(relmq__idle *idle, int64_t *count)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
+
 	for (int i = 0; i < RELMQ__RUNNING_LOCKS; i++)
 		relmq__buf_addf(&sql, "%s IS_USED_LOCK(" RELMQ__RUNNING_LOCK ")", i > 0 ? "," : "SELECT", i);
+
 	relmq_code code = relmq__db_ask(&idle->servers.db, &sql, &rows, &idle->servers.err);
 	MYSQL_ROW holders = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 	for (int i = 0; holders != NULL && i < RELMQ__RUNNING_LOCKS; i++) {
 		*count += holders[i] != NULL;
 		relmq__buf_addf(&idle->left.activity, " %lld", (long long) relmq__field_number(holders[i]));
 	}
+
 	mysql_free_result(rows);
 	relmq__buf_free(&sql);
 	return code;
@@ -40,16 +43,19 @@ relmq_code relmq__idle_read_consumers(relmq__idle *idle)
 {
 	int64_t running = 0, idle_count = 0;
 	relmq_code code = count_running(idle, &running);
+
 	for (size_t i = 0; i < idle->reports.process_count; i++) {
 		const relmq__process_report *p = &idle->reports.processes[i];
 		bool may_run = p->reported_at_ms >= idle->began_us / 1000 || p->report.version[0] == '\0' ||
 		    !idle->trusts_locks || running == RELMQ__RUNNING_LOCKS;
 		if (p->live && may_run && !p->report.wants.without_broker && !was_idle(idle, &p->report))
 			idle->left.is_unconfirmed = true;
+
 		idle_count += is_first_idle_report(idle, p);
 		relmq__buf_addf(&idle->left.activity, " %lld:%lld", (long long) p->report.pid,
 		    (long long) p->report.unacked.changes);
 	}
+
 	idle->left.is_unconfirmed = idle->left.is_unconfirmed || idle_count < running;
 	return code;
 }
@@ -64,6 +70,7 @@ static int64_t count_idle(const relmq__idle *idle, const relmq__idle_queue *q, i
 		if (strcmp(idle->reports.processes[i].queue, q->name) != 0 ||
 		    strcmp(r->wants.vhost, idle->settings->rabbitmq.vhost) != 0)
 			continue;
+
 		bool subscribed = partition < 0 ? r->subscribed : (r->partitions.subscribed >> partition & 1) != 0;
 		count += subscribed && was_idle(idle, r);
 	}
@@ -78,6 +85,7 @@ static void judge_consumed(
 	bool in_use = partition < (int64_t) relmq__layouts_find(&idle->servers.layouts, q->name)->highest;
 	int64_t idle_count = count_idle(idle, q, partition);
 	relmq__buf_addf(&idle->left.activity, " %s=%lld", m->name, (long long) m->consumers);
+
 	if (m->ready > 0 && m->consumers == 0 && q->obstacle != NULL)
 		relmq__left_add(&idle->left, RELMQ__LEFT_WAITS, "%lld message(s) in %s are not handled: %s",
 		    (long long) m->ready, m->name, q->obstacle);
@@ -86,6 +94,7 @@ static void judge_consumed(
 		    (long long) m->ready, m->name);
 	else if (m->consumers == 0 && q->is_own && in_use)
 		relmq__left_add(&idle->left, RELMQ__LEFT_DUE, "queue %s has no consumer yet", m->name);
+
 	if (q->is_reported && idle_count < m->consumers)
 		idle->left.is_unconfirmed = true;
 }
@@ -94,6 +103,7 @@ static relmq_code judge_ladder(relmq__idle *idle, const relmq__idle_queue *q, co
 {
 	int64_t in_tiers = 0, parked = 0;
 	bool exists = false;
+
 	for (const struct relmq__member *m = inventory->members; m < inventory->members + inventory->member_count;
 	     m++) {
 		bool is_work = strcmp(m->name, q->name) == 0;
@@ -104,9 +114,11 @@ static relmq_code judge_ladder(relmq__idle *idle, const relmq__idle_queue *q, co
 		else
 			*(m->parks ? &parked : &in_tiers) += m->ready;
 	}
+
 	if (!exists && q->is_own)
 		return relmq__fail(&idle->servers.err, RELMQ_EBROKER, RELMQ_F_FATAL,
 		    "there is no queue %s: run `relmq setup`", q->name);
+
 	relmq_code code = relmq__idle_read_failures(idle, q, &in_tiers, &parked);
 	if (in_tiers > 0)
 		relmq__left_add(&idle->left, RELMQ__LEFT_FAILED,

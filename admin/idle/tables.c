@@ -73,6 +73,7 @@ static void add_line(relmq__left *left, state is, MYSQL_ROW row, const char *obs
 	bool has_reason = reason != NULL && reason[0] != '\0';
 	bool has_time = is == REFUSED || is == RETRYING || is == SCHEDULED || is == DELAYED;
 	const relmq__age due = relmq__age_of(due_s > 0 ? due_s : 0);
+
 	relmq__left_add(left, states[is].kind, "%s %s %s %s %s%s%s%s%s", states[is].thing,
 	    row[ID] != NULL ? row[ID] : "without an id", states[is].before_place, row[PLACE], states[is].words,
 	    has_time ? " in " : "", has_time ? due.text : "", has_reason ? ": " : "", has_reason ? reason : "");
@@ -83,8 +84,10 @@ static relmq_code list(relmq__idle *idle, relmq__buf *sql, const char *obstacle,
 {
 	MYSQL_RES *rows = NULL;
 	int64_t count = 0;
+
 	relmq__buf_addf(sql, " ORDER BY 1, 2 LIMIT %d", RELMQ__LEFT_LINES + 1);
 	relmq_code code = relmq__db_ask(&idle->servers.db, sql, &rows, &idle->servers.err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		state is = (state) relmq__field_number(row[STATE]);
 		if (count++ < RELMQ__LEFT_LINES)
@@ -93,8 +96,10 @@ static relmq_code list(relmq__idle *idle, relmq__buf *sql, const char *obstacle,
 			relmq__left_add(
 			    &idle->left, states[is].kind, "more %ss, which are not listed", states[is].thing);
 	}
+
 	if (unlisted != NULL)
 		*unlisted = count > RELMQ__LEFT_LINES ? 0 : *unlisted - count;
+
 	mysql_free_result(rows);
 	relmq__buf_free(sql);
 	return code;
@@ -113,6 +118,7 @@ static relmq_code read_outbox(relmq__idle *idle)
 	    " OR status = " RELMQ__SQL_PENDING " AND (exchange, routing_key) IN (SELECT * FROM paused))"
 	    " GROUP BY key_hash)",
 	    (long long) idle->began_us, idle->settings->publisher.ordering != RELMQ__ORDER_NONE);
+
 	relmq__sql_addf(&sql,
 	    " SELECT CASE WHEN status = " RELMQ__SQL_ABANDONED " THEN %d"
 	    " WHEN status <> " RELMQ__SQL_PENDING " AND next_retry_at > " TIME " THEN IF(status = " RELMQ__SQL_FAILED
@@ -121,11 +127,13 @@ static relmq_code read_outbox(relmq__idle *idle)
 	    " AND (exchange, routing_key) IN (SELECT * FROM paused) THEN %d ELSE %d END,"
 	    " msg_id, CONCAT_WS(' ', NULLIF(exchange, ''), routing_key), last_error, " SECONDS_TO("next_retry_at"),
 	    ABANDONED, horizon_us(idle), REFUSED, SCHEDULED, BEHIND_REFUSED, UNSENT);
+
 	relmq__sql_addf(&sql,
 	    " FROM message_outbox o FORCE INDEX (ready) LEFT JOIN held USING (key_hash)"
 	    " WHERE status <> " RELMQ__SQL_SENT " AND NOT (status = " RELMQ__SQL_SCHEDULED
 	    " AND type = '" RELMQ__SAGA_TIMEOUT_TYPE "' AND next_retry_at > " TIME ")",
 	    horizon_us(idle));
+
 	return list(idle, &sql, NULL, NULL);
 }
 
@@ -139,6 +147,7 @@ static relmq_code read_adopted(relmq__idle *idle)
 	    " IF(expected_at - INTERVAL 2 SECOND > " TIME ", last_error, NULL)"
 	    " FROM relmq_adoption WHERE NOT " RELMQ__ADOPTION_IS_COPY,
 	    (long long) idle->began_us);
+
 	for (MYSQL_ROW t; code == RELMQ_OK && (t = mysql_fetch_row(tables)) != NULL;) {
 		relmq__buf sql = { 0 };
 		relmq__sql_addf(&sql, "SELECT %d, %s, %s:text, %s:text, NULL FROM %s:name.%s:name AS NEW WHERE %s",
@@ -146,6 +155,7 @@ static relmq_code read_adopted(relmq__idle *idle)
 		    t[DATABASE], t[NAME], t[IS_UNSENT]);
 		code = list(idle, &sql, NULL, NULL);
 	}
+
 	mysql_free_result(tables);
 	return code;
 }
@@ -158,6 +168,7 @@ relmq_code relmq__idle_read_tables(relmq__idle *idle)
 	    " SELECT IF(state = " RELMQ__SQL_SAGA_STUCK ", %d, %d), id, CONCAT(name, '/', step), reason, NULL"
 	    " FROM message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK,
 	    PARKED, STUCK, OPEN_SAGA);
+
 	relmq_code code = list(idle, &sql, NULL, NULL);
 	if (code == RELMQ_OK)
 		code = read_outbox(idle);
@@ -181,6 +192,7 @@ relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue 
 {
 	relmq__buf sql = { 0 };
 	state due = q->obstacle != NULL ? UNCONSUMED : UNHANDLED;
+
 	relmq__sql_addf(&sql, "SELECT CASE WHEN " RELMQ__SQL_DEFERRED_LEASED("f") " THEN %d", due);
 	relmq__sql_addf(&sql,
 	    " WHEN f.next_attempt_at > " TIME " AND (f.attempts > 0 OR f.judged_at IS NULL)"
@@ -192,9 +204,11 @@ relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue 
 	    " THEN IF(d.position <> f.position, %d, IF(d.reason <> '', %d, %d)) ELSE %d END,",
 	    (long long) (idle->now_us - idle->options->within_ms * 1000), q->inbox, (long long) idle->old_probes_us,
 	    BEHIND_FAILED, NO_SERVICE, UNTRIED, due);
+
 	relmq__sql_addf(&sql, " d.msg_id, %s:bytes, d.reason, " SECONDS_TO("f.next_attempt_at"), q->name);
 	relmq__sql_addf(
 	    &sql, " FROM message_deferred d" RELMQ__SQL_JOIN_FIRST_ROW " WHERE d.consumer = %s:bytes", q->inbox);
+
 	return list(idle, &sql, q->obstacle, NULL);
 }
 
@@ -203,6 +217,7 @@ relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue 
 relmq_code relmq__idle_read_failures(relmq__idle *idle, const relmq__idle_queue *q, int64_t *in_tiers, int64_t *parked)
 {
 	relmq__buf retries = { 0 }, parkings = { 0 };
+
 	relmq__sql_addf(&retries,
 	    "SELECT IF(state_at > " TIME " OR %d, %d, %d), d.msg_id, queue, reason, " SECONDS_TO("state_at"),
 	    horizon_us(idle), q->obstacle != NULL, RETRYING, RETRY_DUE);
@@ -214,6 +229,7 @@ relmq_code relmq__idle_read_failures(relmq__idle *idle, const relmq__idle_queue 
 	relmq_code code = list(idle, &retries, NULL, in_tiers);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__sql_addf(&parkings,
 	    "SELECT %d, msg_id, queue, reason, NULL FROM message_failure f WHERE queue = %s:bytes"
 	    " AND state = " RELMQ__SQL_FAILURE_PARKED " AND (%d OR failed_at >= " TIME ") AND NOT EXISTS (SELECT 1"

@@ -28,12 +28,14 @@ static void lower(int64_t *ms, int64_t most_ms)
 relmq__settings relmq__idle_settings(const relmq__settings *s, const relmq__idle_options *options)
 {
 	relmq__settings bounded = *s;
+
 	lower(&bounded.publisher.shutdown_timeout_ms, STOP_MS);
 	lower(&bounded.consumer.shutdown_timeout_ms, STOP_MS);
 	lower(&bounded.mysql.connect_timeout_ms, options->timeout_ms + STOP_MS);
 	lower(&bounded.mysql.read_timeout_ms, options->timeout_ms + STOP_MS);
 	lower(&bounded.rabbitmq.connect_timeout_ms, options->timeout_ms + STOP_MS);
 	lower(&bounded.rabbitmq.send_timeout_ms, options->timeout_ms + STOP_MS);
+
 	return bounded;
 }
 
@@ -56,12 +58,14 @@ static relmq_code refill(relmq__idle *idle)
 	int64_t has_rows = 0;
 	relmq_code code =
 	    relmq__db_number(&r->db, 0, &has_rows, &r->err, "SELECT 1 FROM outbox_lease, relmq_schema LIMIT 1");
+
 	if (code == RELMQ_OK && has_rows == 0) {
 		LOG_INFO("relmq", "relmq's tables were emptied, so only this file's queues and bindings are known");
 		code = has_broker(idle) ? RELMQ_OK : relmq__broker_row_refill(&r->db, &r->err);
 		if (code == RELMQ_OK)
 			code = relmq__vhost_refill_leases(&r->db, &(relmq__vhost_record){ 0 }, &r->err);
 	}
+
 	if (code == RELMQ_OK)
 		code = relmq__migrate_refill(&r->db, &r->err);
 	return code == RELMQ_EDB && r->db.class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* the next checks tell */
@@ -71,6 +75,7 @@ static relmq_code open_database(relmq__idle *idle)
 {
 	relmq__remover *r = &idle->servers;
 	relmq_code code = relmq__db_open(&r->db, &idle->settings->mysql, LOCK_WAIT_S, &r->err);
+
 	if (code == RELMQ_OK)
 		code = refill(idle);
 	if (code == RELMQ_OK)
@@ -79,8 +84,10 @@ static relmq_code open_database(relmq__idle *idle)
 		code = relmq__schema_require(&r->db, "message_deferred", "judged_at", &r->err);
 	if (code == RELMQ_OK && !has_broker(idle))
 		code = relmq__broker_row_require_none(&r->db, &r->err);
+
 	if (code == RELMQ_OK && idle->began_us == 0)
 		code = relmq__idle_read_old_probes(idle);
+
 	idle->trusts_locks = code == RELMQ_OK && has_broker(idle) && relmq__db_locks_show_liveness(&r->db);
 	return code == RELMQ_OK && idle->began_us == 0 ? read_clock(idle, &idle->began_us) : code;
 }
@@ -92,6 +99,7 @@ static relmq_code open_servers(relmq__idle *idle)
 	relmq_code code = r->db.mysql == NULL ? open_database(idle) : RELMQ_OK;
 	if (code != RELMQ_OK || !has_broker(idle))
 		return code;
+
 	code = relmq__db_runf(
 	    &r->db, NULL, &r->err, "DO IF(IS_FREE_LOCK(" RELMQ__IDLE_LOCK "), GET_LOCK(" RELMQ__IDLE_LOCK ", 0), 0)");
 	if (code == RELMQ_OK && r->conn.state == NULL)
@@ -139,8 +147,10 @@ static relmq__idle_queue describe(const relmq__idle *idle, const char *name)
 	bool may_report =
 	    (idle->now_us - idle->began_us) / 1000 < idle->settings->consumer.report_interval_ms + REPORT_SLACK_MS;
 	relmq__idle_queue q = { name, entry != NULL ? entry->name : name, .is_reported = entry != NULL || is_live };
+
 	if (row != NULL && row->inbox[0] != '\0')
 		q.inbox = row->inbox;
+
 	if (row != NULL && row->pause.since_us != 0)
 		q.obstacle = "the queue is paused";
 	else if (keeps_failing(idle, name))
@@ -157,10 +167,12 @@ static relmq_code each_queue(relmq__idle *idle, relmq_code (*visit)(relmq__idle 
 {
 	const relmq__settings *s = idle->settings;
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; code == RELMQ_OK && i < s->dlx.queue_count; i++) {
 		const relmq__idle_queue q = describe(idle, s->dlx.queues[i].queue);
 		code = visit(idle, &q);
 	}
+
 	for (size_t i = 0; code == RELMQ_OK && i < idle->servers.rows.count; i++) {
 		const relmq__queue_row *row = &idle->servers.rows.all[i];
 		const relmq__idle_queue q = describe(idle, row->queue);
@@ -174,8 +186,10 @@ static relmq_code each_queue(relmq__idle *idle, relmq_code (*visit)(relmq__idle 
 static relmq_code read_all(relmq__idle *idle)
 {
 	relmq__remover *r = &idle->servers;
+
 	relmq__reports_free(&idle->reports);
 	relmq__queue_rows_free(&r->rows);
+
 	relmq_code code = relmq__reports_read(&r->db, &idle->reports, &r->err);
 	if (code == RELMQ_OK)
 		code = read_clock(idle, &idle->now_us);
@@ -187,6 +201,7 @@ static relmq_code read_all(relmq__idle *idle)
 		code = each_queue(idle, relmq__idle_read_deferred);
 	if (code != RELMQ_OK || !has_broker(idle))
 		return code;
+
 	code = relmq__layouts_read(&r->db, &r->layouts, &r->err);
 	if (code == RELMQ_OK)
 		code = relmq__idle_read_consumers(idle);
@@ -198,15 +213,19 @@ static relmq_code look(relmq__idle *idle, bool *is_idle)
 	relmq__remover *r = &idle->servers;
 	relmq__left before = idle->left;
 	idle->left = (relmq__left){ 0 };
+
 	relmq_code code = relmq__db_begin_snapshot(&r->db, true, &r->err);
 	code = relmq__db_finish(&r->db, code == RELMQ_OK ? read_all(idle) : code, &r->err);
+
 	bool is_same = !before.activity.failed && !idle->left.activity.failed &&
 	    strcmp(relmq__buf_text(&before.activity), relmq__buf_text(&idle->left.activity)) == 0;
 	relmq__left_free(&before);
+
 	if (code != RELMQ_OK || relmq__left_status(&idle->left) == RELMQ__LEFT_DUE) {
 		idle->calm_us = 0;
 		return code;
 	}
+
 	if (has_broker(idle) && (idle->calm_us == 0 || !is_same))
 		return read_clock(idle, &idle->calm_us);
 	*is_idle = !idle->left.is_unconfirmed;
@@ -218,6 +237,7 @@ static relmq_code look(relmq__idle *idle, bool *is_idle)
 static void note_unconfirmed(relmq__idle *idle)
 {
 	bool is_explained = false;
+
 	for (size_t i = 0; has_broker(idle) && i < idle->reports.process_count; i++) {
 		const relmq__process_report *p = &idle->reports.processes[i];
 		if (!p->live || p->report.longest_ms == 0)
@@ -226,6 +246,7 @@ static void note_unconfirmed(relmq__idle *idle)
 		    p->report.longest_id, p->queue);
 		is_explained = true;
 	}
+
 	if (!is_explained && idle->left.is_unconfirmed)
 		relmq__left_add(&idle->left, RELMQ__LEFT_DUE,
 		    "a consumer has not reported that it is idle; only those of relmq 0.6 or later do");
@@ -240,11 +261,13 @@ static int conclude(relmq__idle *idle, relmq_code code, bool is_idle)
 		    : is_stopped             ? RELMQ__EXIT_STOPPED
 		                             : RELMQ__EXIT_FAILED;
 	}
+
 	if (!is_idle) {
 		note_unconfirmed(idle);
 		relmq__left_add(
 		    &idle->left, RELMQ__LEFT_DUE, "%s", is_stopped ? "the run was stopped" : "the time is over");
 	}
+
 	relmq__left_print(&idle->left);
 	return relmq__left_status(&idle->left);
 }
@@ -255,6 +278,7 @@ int relmq__idle_run(const relmq__settings *s, const relmq__idle_options *options
 	int64_t end_ms = relmq__now_ms() + options->timeout_ms;
 	relmq_code code;
 	bool has_started = false, is_idle = false;
+
 	do {
 		code = open_servers(&idle);
 		int error = code == RELMQ_OK && !has_started ? start() : 0;
@@ -262,16 +286,20 @@ int relmq__idle_run(const relmq__settings *s, const relmq__idle_options *options
 			code = relmq__fail(
 			    &idle.servers.err, RELMQ_EINTERNAL, 0, "cannot start a thread: %s", strerror(error));
 		has_started = has_started || code == RELMQ_OK;
+
 		int64_t began_ms = relmq__now_ms();
 		if (code == RELMQ_OK)
 			code = look(&idle, &is_idle);
 		if (is_idle || (code != RELMQ_OK && !recover(&idle, code)))
 			break;
+
 		int64_t pause_ms = code != RELMQ_OK ? OUTAGE_MS : PAUSE_MS + relmq__now_ms() - began_ms;
 		lower(&pause_ms, end_ms - relmq__now_ms());
 		(void) poll(NULL, 0, pause_ms > 0 ? (int) pause_ms : 0);
 	} while (relmq__now_ms() < end_ms && !atomic_load(options->stop));
+
 	int status = conclude(&idle, code, is_idle);
+
 	relmq__left_free(&idle.left);
 	relmq__reports_free(&idle.reports);
 	relmq__remover_free(&idle.servers);

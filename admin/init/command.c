@@ -25,12 +25,14 @@ static int take_password(char **password, const char *name)
 		free(*password);
 		*password = strdup(given);
 	}
+
 	if (*password == NULL)
 		return relmq__program_fail("out of memory");
 	if (strpbrk(*password, "\r\n") != NULL)
 		return relmq__program_misuse("init: a password file cannot hold a line break; leave the password out, "
 		                             "add --offline, and give the programs %s",
 		    name);
+
 	return RELMQ__EXIT_OK;
 }
 
@@ -39,6 +41,7 @@ static int take_url(relmq__init *in, const char *url, const char *section)
 	relmq__uri_report report = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	int status = RELMQ__EXIT_OK;
+
 	if (relmq__uri_apply(url, section, &in->s, &report, &err) != RELMQ_OK)
 		status = relmq__program_misuse("init: %s", err.text);
 	else if (strcmp(section, "mysql") == 0 &&
@@ -47,6 +50,7 @@ static int take_url(relmq__init *in, const char *url, const char *section)
 		    "init: the URL must name your application's database, as in mysql://USER@HOST/shop");
 	else if (report.unused.len > 0)
 		(void) relmq__program_fail("init: warning: relmq has no use for: %s", report.unused.data);
+
 	relmq__buf_free(&report.keys);
 	relmq__buf_free(&report.unused);
 	return status;
@@ -61,12 +65,15 @@ static int take_urls(relmq__init *in)
 	if (mysql == NULL || a->operand_count > 2)
 		return relmq__program_misuse(
 		    "init takes mysql://USER@HOST/DATABASE, and for RabbitMQ also amqp://USER@HOST/VHOST");
+
 	in->has_broker = broker != NULL;
 	int status = take_url(in, mysql, "mysql");
 	if (status == RELMQ__EXIT_OK && in->has_broker)
 		status = take_url(in, broker, "rabbitmq");
+
 	for (size_t i = 0; i < a->operand_count && a->operands[i] != NULL; i++)
 		explicit_bzero(a->operands[i], strlen(a->operands[i]));
+
 	if (status == RELMQ__EXIT_OK)
 		status = take_password(&in->s.mysql.password, "RELMQ_MYSQL_PASSWORD");
 	if (status == RELMQ__EXIT_OK && in->has_broker)
@@ -79,6 +86,7 @@ static int choose_queue(relmq__init *in)
 {
 	const relmq__args *a = in->args;
 	int handlers = relmq__args_has(a, "--sql") + relmq__args_has(a, "--url");
+
 	in->queue = relmq__args_has(a, "--queue") ? relmq__args_text(a, "--queue") : "hello";
 	if (handlers != relmq__args_has(a, "--queue"))
 		return relmq__program_misuse("init: --queue and a handler go together: either --sql or --url");
@@ -94,14 +102,18 @@ static int compose_and_check(relmq__init *in)
 	relmq__settings s = { 0 };
 	relmq__config_notes notes = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	if (!relmq__init_compose(in))
 		return relmq__program_fail("out of memory");
+
 	if (relmq__config_read_text(relmq__settings_keys, "init", in->contents[RELMQ__INIT_CONFIG].data, &s, &err) !=
 	    RELMQ_OK)
 		return relmq__program_misuse("%s", err.text);
+
 	s.mysql.password_file[0] = s.rabbitmq.password_file[0] = '\0';
 	if (relmq__settings_complete(&s, "init", &err) != RELMQ_OK)
 		return relmq__program_misuse("%s", err.text);
+
 	int status = RELMQ__EXIT_OK;
 	relmq__consumer_review(&s, &notes);
 	for (size_t at = 0; at < notes.remarks.len; at += strlen(notes.remarks.data + at + 1) + 2) {
@@ -109,6 +121,7 @@ static int compose_and_check(relmq__init *in)
 		(void) relmq__program_fail("init: %s%s", mistake ? "" : "warning: ", notes.remarks.data + at + 1);
 		status = mistake ? RELMQ__EXIT_USAGE : status;
 	}
+
 	relmq__config_notes_free(&notes);
 	relmq__settings_free(&s);
 	return status;
@@ -124,6 +137,7 @@ static void tell_choices(const relmq__init *in)
 	(void) puts(in->doorbell
 	        ? "  \"doorbell\": true          the binary log wakes the relay"
 	        : "  \"doorbell\": false         the relay polls; true needs log_bin and the replication rights");
+
 	if (in->has_broker && !relmq__args_has(in->args, "--management-url"))
 		(void) puts(
 		    "  no \"management_url\"       so `relmq setup` cannot set the broker's policies, and says how to");
@@ -133,14 +147,17 @@ static void tell_next(const relmq__init *in)
 {
 	char whole[PATH_MAX];
 	relmq__buf config = { 0 }, queue = { 0 };
+
 	const char *path = in->paths[RELMQ__INIT_CONFIG];
 	path = realpath(path, whole) != NULL ? whole : path;
 	relmq__shell_word(&config, path, strlen(path));
 	relmq__shell_word(&queue, in->queue, strlen(in->queue));
+
 	if (!config.failed && !queue.failed)
 		(void) printf(
 		    "\nnext:\n  export RELMQ_CONFIG=%s\n  relmq setup\n  relmq run &\n  relmq send --wait %s %s\n",
 		    config.data, queue.data, relmq__args_has(in->args, "--queue") ? "FILE" : "'{\"name\": \"Anna\"}'");
+
 	relmq__buf_free(&config);
 	relmq__buf_free(&queue);
 }
@@ -160,6 +177,7 @@ static int init(relmq__init *in)
 		status = relmq__init_write_files(in);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	tell_choices(in);
 	tell_next(in);
 	return RELMQ__EXIT_OK;
@@ -170,7 +188,9 @@ int relmq__admin_init(const relmq__settings *none, const relmq__args *a)
 	relmq__init in = { .args = a };
 	relmq_error err = RELMQ_ERROR_INIT;
 	(void) none;
+
 	int status = relmq__settings_default(&in.s, &err) == RELMQ_OK ? init(&in) : relmq__program_fail("%s", err.text);
+
 	for (size_t i = 0; i < RELMQ__INIT_FILES; i++) {
 		if (in.contents[i].data != NULL)
 			explicit_bzero(in.contents[i].data, in.contents[i].cap);

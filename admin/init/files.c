@@ -29,20 +29,24 @@ int relmq__init_name_files(relmq__init *in)
 	const char *config = relmq__args_text(in->args, "--config"), *env = getenv("RELMQ_CONFIG");
 	if (config == NULL)
 		config = env != NULL && env[0] != '\0' ? env : "relmq.json";
+
 	if (strlen(config) > PATH_MAX / 2)
 		return relmq__program_misuse("init: the name of the configuration is too long");
+
 	const char *slash = strrchr(config, '/'), *name = slash != NULL ? slash + 1 : config, *dot = strrchr(name, '.');
 	bool usual = strcmp(name, "relmq.json") == 0;
 	int folder = (int) (name - config),
 	    stem = usual  ? folder
 	    : dot != NULL ? (int) (dot - config)
 	                  : (int) strlen(config);
+
 	(void) snprintf(in->paths[RELMQ__INIT_CONFIG], PATH_MAX, "%s", config);
 	(void) snprintf(in->paths[RELMQ__INIT_SCHEMA], PATH_MAX, "%.*srelmq.schema.json", folder, config);
 	(void) snprintf(
 	    in->paths[RELMQ__INIT_MYSQL_PASSWORD], PATH_MAX, "%.*s%smysql.password", stem, config, usual ? "" : ".");
 	(void) snprintf(in->paths[RELMQ__INIT_RABBITMQ_PASSWORD], PATH_MAX, "%.*s%srabbitmq.password", stem, config,
 	    usual ? "" : ".");
+
 	struct stat facts;
 	if (lstat(config, &facts) == 0 && !S_ISREG(facts.st_mode))
 		return relmq__program_fail("init: %s is no plain file; name one with --config", config);
@@ -65,15 +69,19 @@ static bool has_same_text(const char *path, const relmq__buf *text)
 static bool write_whole(const char *path, const relmq__buf *text, mode_t mode, const struct stat *shared)
 {
 	char part[PATH_MAX + 8];
+
 	(void) snprintf(part, sizeof(part), "%s.XXXXXX", path);
 	int fd = mkstemp(part);
 	if (fd < 0)
 		return false;
+
 	if (shared != NULL && fchown(fd, (uid_t) -1, shared->st_gid) == 0)
 		mode = S_IRUSR | S_IWUSR | S_IRGRP;
+
 	errno = ENOSPC; /* a short write sets no errno */
 	bool ok = write(fd, text->data, text->len) == (ssize_t) text->len && fchmod(fd, mode) == 0 && fsync(fd) == 0;
 	ok = close(fd) == 0 && ok && rename(part, path) == 0;
+
 	int why = errno;
 	if (!ok)
 		(void) unlink(part);
@@ -85,18 +93,23 @@ int relmq__init_write_files(const relmq__init *in)
 {
 	struct stat old;
 	bool force = relmq__args_has(in->args, "--force");
+
 	bool shared = lstat(in->paths[RELMQ__INIT_CONFIG], &old) == 0 && old.st_gid != getegid() &&
 	    (old.st_mode & (S_IRGRP | S_IROTH)) == S_IRGRP;
+
 	mode_t mask = umask(0);
 	(void) umask(mask);
+
 	for (relmq__init_file f = 0; f < RELMQ__INIT_SCHEMA && !force; f++)
 		if (in->contents[f].len > 0 && has_content(in->paths[f]) &&
 		    !has_same_text(in->paths[f], &in->contents[f]))
 			return refuse_existing(in->paths[f]);
+
 	for (relmq__init_file f = 0; f < RELMQ__INIT_FILES; f++) {
 		bool secret = f < RELMQ__INIT_SCHEMA;
 		if (in->contents[f].len == 0 || (!force && f != RELMQ__INIT_CONFIG && has_content(in->paths[f])))
 			continue;
+
 		if (!write_whole(in->paths[f], &in->contents[f], secret ? 0600 : 0644 & ~mask, shared ? &old : NULL))
 			return relmq__program_fail("init: cannot write %s: %s", in->paths[f], strerror(errno));
 		(void) printf("wrote %s%s\n", in->paths[f], secret ? "; keep it out of version control" : "");

@@ -14,12 +14,16 @@ int relmq__init_ask_servers(relmq__init *in)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	if (relmq__db_open_any(&db, &in->s.mysql, 1, false, &err) != RELMQ_OK)
 		return refuse(&err, err.native == ER_BAD_DB_ERROR ? "make it with CREATE DATABASE" : "correct the URL");
+
 	in->doorbell = relmq__doorbell_try(&db, &err) == RELMQ_OK;
 	relmq__db_close(&db);
+
 	if (!in->has_broker)
 		return RELMQ__EXIT_OK;
+
 	relmq__conn conn = { 0 };
 	if (relmq__conn_open_any(&conn, &in->s.rabbitmq, "relmq init", &err) != RELMQ_OK)
 		return refuse(&err, "correct the URL");

@@ -29,6 +29,7 @@ static void add_tls(relmq__buf *b, const relmq__tls_settings *t)
 {
 	if (!t->enabled)
 		return;
+
 	relmq__json_object(b, "tls");
 	relmq__json_bool(b, "enabled", true);
 	relmq__json_bool(b, "verify", t->verify);
@@ -52,12 +53,14 @@ static void add_hosts(relmq__buf *b, const char *host, char *const *hosts, size_
 			relmq__json_string(b, NULL, hosts[i]);
 		relmq__json_end_array(b);
 	}
+
 	relmq__json_int(b, "port", port);
 }
 
 static void add_mysql(relmq__buf *b, const relmq__init *in)
 {
 	const relmq__mysql_settings *m = &in->s.mysql;
+
 	relmq__json_object(b, "mysql");
 	if (m->socket[0] != '\0')
 		add_path(b, "socket", m->socket);
@@ -89,6 +92,7 @@ static void add_rabbitmq(relmq__buf *b, const relmq__init *in)
 static void add_handler(relmq__buf *b, const relmq__args *a)
 {
 	const char *url = relmq__args_text(a, "--url");
+
 	relmq__json_object(b, "handler");
 	relmq__json_string(b, "kind", url != NULL ? "http" : "sql");
 	if (url != NULL) {
@@ -111,12 +115,15 @@ static void add_config(relmq__buf *b, const relmq__init *in)
 	add_file(b, "$schema", in, RELMQ__INIT_SCHEMA);
 	relmq__json_string(b, "defaults", "0.6");
 	relmq__json_string(b, "broker", in->has_broker ? "rabbitmq" : "none");
+
 	add_mysql(b, in);
 	if (in->has_broker)
 		add_rabbitmq(b, in);
+
 	relmq__json_object(b, "publisher");
 	relmq__json_bool(b, "doorbell", in->doorbell);
 	relmq__json_end_object(b);
+
 	relmq__json_object(b, "consumer");
 	relmq__json_array(b, "queues");
 	relmq__json_object(b, NULL);
@@ -133,13 +140,16 @@ static bool print_into(relmq__buf *out, const relmq__buf *compact)
 {
 	char *text = NULL;
 	size_t len = 0;
+
 	FILE *memory = open_memstream(&text, &len);
 	if (memory == NULL)
 		return false;
+
 	if (compact != NULL)
 		relmq__json_print(memory, compact->data, compact->len);
 	bool ok = compact != NULL || relmq__json_schema_print(memory);
 	ok = fclose(memory) == 0 && ok;
+
 	if (ok)
 		relmq__buf_add(out, text, len);
 	free(text);
@@ -159,6 +169,7 @@ bool relmq__init_compose(relmq__init *in)
 	bool ok = add_password(&in->contents[RELMQ__INIT_MYSQL_PASSWORD], in->s.mysql.password) &&
 	    add_password(&in->contents[RELMQ__INIT_RABBITMQ_PASSWORD], in->s.rabbitmq.password) &&
 	    print_into(&in->contents[RELMQ__INIT_SCHEMA], NULL);
+
 	add_config(&compact, in);
 	ok = ok && !compact.failed && print_into(&in->contents[RELMQ__INIT_CONFIG], &compact);
 	relmq__buf_free(&compact);

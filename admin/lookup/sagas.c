@@ -28,6 +28,7 @@ static void copy_row(relmq__seen_saga *saga, MYSQL_ROW row, const unsigned long 
 		.steps = parse(row[STEPS]),
 		.history = parse(row[HISTORY]),
 	};
+
 	memcpy(saga->key, row[KEY], saga->key_len);
 	(void) snprintf(saga->id, sizeof(saga->id), "%s", row[ID]);
 	(void) snprintf(saga->name, sizeof(saga->name), "%s", row[NAME]);
@@ -39,6 +40,7 @@ relmq_code relmq__sagas_read(relmq__db *db, const relmq__sagas_query *query, rel
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
+
 	relmq__buf_addf(&sql,
 	    "SELECT id, name, step, business_key, reason, state, %s, %s, %s, %s, %s, %s"
 	    " FROM message_saga FORCE INDEX (%s) WHERE (%s)",
@@ -49,10 +51,12 @@ relmq_code relmq__sagas_read(relmq__db *db, const relmq__sagas_query *query, rel
 	if (query->name != NULL)
 		relmq__sql_addf(&sql, " AND name = %s:bytes", query->name);
 	relmq__buf_addf(&sql, " ORDER BY %s LIMIT %zu", query->order, query->limit);
+
 	relmq_code code = relmq__db_ask(db, &sql, &res, err);
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__seen_saga *items = realloc(out->items, (out->count + (size_t) mysql_num_rows(res) + 1) * sizeof(*items));
 	if (items != NULL) {
 		out->items = items;
@@ -115,12 +119,14 @@ relmq_code relmq__saga_kinds_read(relmq__db *db, relmq__saga_state state, relmq_
 	char last[RELMQ__SAGA_NAME_MAX + 1] = "";
 	relmq_code code = RELMQ_OK;
 	bool found = true;
+
 	for (int i = 0; found && i <= RELMQ__SAGA_KINDS_MAX; i++) {
 		MYSQL_RES *res = NULL;
 		code = relmq__db_askf(db, &res, err,
 		    "SELECT name FROM message_saga FORCE INDEX (state) WHERE state = %d AND name > %s:bytes"
 		    " ORDER BY name LIMIT 1",
 		    (int) state, last);
+
 		MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 		found = row != NULL;
 		if (found) {

@@ -64,6 +64,7 @@ static void add_questions(relmq__buf *sql, const relmq__finder *f, const relmq__
 	    f->has_failures ? "(SELECT consumer FROM message_failure f FORCE INDEX (msg_id)"
 	                      " WHERE f.msg_id = UNHEX(j.id) AND f.queue = UNHEX(j.queue) LIMIT 1)"
 	                    : "NULL");
+
 	relmq__list_begin(sql, " FROM");
 	for (size_t i = 0; i < count; i++) {
 		const char *inbox = all[i].inbox != NULL ? all[i].inbox : relmq__finder_inbox(f, all[i].queue);
@@ -88,8 +89,10 @@ static void add_required_tables(relmq__buf *sql)
 	    " %s AND t.consumer = q.inbox",
 	    OF_INBOX, OF_START, RELMQ__IS_RUNNING, RELMQ__IS_STARTED, RELMQ__IS_REPLACED, RELMQ__IS_PREEMPTED,
 	    RELMQ__IS_DONE, US("processed_at"), US("COALESCE(lease_until, processed_at)"), FROM("inbox", "PRIMARY"));
+
 	relmq__buf_addf(sql, " UNION ALL SELECT n, %d, %d, 0, 0, 0, 0, 0 %s AND t.consumer = q.inbox", OF_DEFERRED,
 	    RELMQ__IS_DEFERRED, FROM("deferred", "msg_id"));
+
 	relmq__buf_addf(sql,
 	    " UNION ALL SELECT n, IF(replayed_at IS NULL, %d, %d), IF(replayed_at IS NULL, IF(replay_at IS NULL, %d, %d),"
 	    " %d), (%s + %s) DIV 2, %s, 0, 0, 0 %s AND t.queue = q.queue",
@@ -111,6 +114,7 @@ static void add_failures(relmq__buf *sql, bool has_losses)
 	    OF_PAST, RELMQ__FAILURE_PARKED, lost_us, RELMQ__IS_PARKED, RELMQ__IS_LOST, RELMQ__FAILURE_DONE,
 	    RELMQ__IS_DONE, RELMQ__FAILURE_REPLAYED, RELMQ__IS_REPLAYED, RELMQ__FAILURE_DROPPED, RELMQ__IS_DROPPED,
 	    RELMQ__FAILURE_ANSWERED, RELMQ__IS_ANSWERED, RELMQ__IS_RETRYING);
+
 	relmq__buf_addf(sql,
 	    " IF(state IN (%d, %d), %s, %s), COALESCE(IF(state = %d, %s, NULL), %s), %s, 0, 0"
 	    " %s AND (t.consumer = q.inbox OR t.queue = q.queue)",
@@ -141,6 +145,7 @@ static void add_outbox(relmq__buf *sql, const char *index)
 	    ", %d,"
 	    " IF(status = " RELMQ__SQL_FAILED " AND next_retry_at > updated_at, %d, %d)), t.id, 0, 0, 0, 0 ",
 	    OF_ABANDONED, OF_UNSENT, RELMQ__IS_ABANDONED, RELMQ__IS_REFUSED, RELMQ__IS_UNSENT);
+
 	relmq__buf_addf(sql, FROM("outbox", "%s"), index);
 	relmq__buf_adds(sql, " AND status <> " RELMQ__SQL_SENT " AND (q.queue = '' OR ");
 	relmq__buf_addf(sql, "IF(%s, %s, q.queue = routing_key OR exchange <> ''))", RELMQ__REQUESTS_COPIES("t"),
@@ -152,13 +157,16 @@ static void take_row(relmq__where *all, MYSQL_ROW row)
 	int64_t n[REDIRECTED + 1];
 	for (int i = 0; i <= REDIRECTED; i++)
 		n[i] = relmq__field_number(row[i]);
+
 	relmq__where *w = &all[n[QUESTION]];
 	w->failed_us = n[FAILED] > w->failed_us ? n[FAILED] : w->failed_us;
 	w->handled_us = n[HANDLED] > w->handled_us ? n[HANDLED] : w->handled_us;
 	w->redirected_us = n[REDIRECTED] > w->redirected_us ? n[REDIRECTED] : w->redirected_us;
 	w->is_redirected = w->redirected_us > w->failed_us;
+
 	if (n[RANK] == OF_NOTHING || n[RANK] < w->rank || (n[RANK] == w->rank && n[SINCE] <= w->since_us))
 		return;
+
 	w->rank = n[RANK];
 	w->since_us = n[SINCE];
 	w->state = (relmq__where_state) n[STATE];
@@ -170,8 +178,10 @@ relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t c
 	const char *outbox_index = in_outbox ? relmq__index_to_force(f->db, RELMQ__INDEX_MSG_ID) : NULL;
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	for (relmq__where *w = all; w < all + count; w++)
 		*w = (relmq__where){ .id = w->id, .id_len = w->id_len, .queue = w->queue, .inbox = w->inbox };
+
 	for (size_t first = 0; first < count && code == RELMQ_OK; first += PAGE_IDS) {
 		MYSQL_RES *rows = NULL;
 		relmq__buf_reset(&sql);
@@ -183,11 +193,13 @@ relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t c
 			add_actions(&sql);
 		if (in_outbox)
 			add_outbox(&sql, outbox_index);
+
 		code = relmq__db_ask(f->db, &sql, &rows, err);
 		for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 			take_row(all + first, row);
 		mysql_free_result(rows);
 	}
+
 	relmq__buf_free(&sql);
 	return code;
 }
@@ -207,23 +219,27 @@ relmq_code relmq__where_renamed(
 {
 	relmq__where *again = calloc(count + 1, sizeof(*again));
 	relmq_code code = again != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+
 	if (code == RELMQ_OK && f->names == NULL)
 		code = relmq__db_askf(f->db, &f->names, err, "SELECT DISTINCT consumer FROM message_inbox");
 	if (code == RELMQ_OK)
 		mysql_data_seek(f->names, 0);
 	memset(names, 0, count * sizeof(*names));
+
 	for (MYSQL_ROW name; again != NULL && code == RELMQ_OK && (name = mysql_fetch_row(f->names)) != NULL;) {
 		bool is_anothers = !is_former_name(f, name[0]);
 		if (!is_anothers)
 			code = relmq__retired_has_inbox(f->db, name[0], &is_anothers, err);
 		if (code != RELMQ_OK || is_anothers)
 			continue;
+
 		for (size_t i = 0; i < count; i++)
 			again[i] = (relmq__where){ all[i].id, all[i].id_len, "", .inbox = name[0] };
 		code = relmq__where_find(f, again, count, false, err);
 		for (size_t i = 0; i < count; i++)
 			names[i] += again[i].state >= RELMQ__IS_REPLACED;
 	}
+
 	free(again);
 	return code;
 }
