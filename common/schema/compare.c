@@ -43,6 +43,7 @@ static relmq_code add_series(relmq__db *db, const relmq__migrations *series, pla
 		*last = -1;
 	if (code != RELMQ_OK && err->native != ER_NO_SUCH_TABLE && err->native != ER_BAD_FIELD_ERROR && !is_hidden(err))
 		return code;
+
 	for (const relmq__migration *m = series->items; m < series->items + series->count; m++) {
 		relmq__ddl_statement s;
 		for (const char *at = m->sql; relmq__ddl_next_statement(&at, &s);) {
@@ -110,6 +111,7 @@ static void check_foreign(visit *v)
 		bool there = relmq__ddl_find(v->found.body, &needed, &found);
 		if (there && (v->create->recorded || relmq__fit_type(&needed, &found)))
 			continue;
+
 		relmq__buf_addf(why, "%s%.*s", why->len > 0 ? ", " : "lacks relmq's columns ", TEXT(needed.name));
 		if (there)
 			relmq__buf_addf(why, " as %.*s", TEXT(needed.type));
@@ -125,6 +127,7 @@ static void add_traits(visit *v, const relmq__ddl_element *column)
 		if (s->is.kind == RELMQ__DDL_DEFAULT && s->recorded &&
 		    relmq__ddl_same(relmq__ddl_after(s->is.body, "COLUMN"), column->name))
 			last = relmq__ddl_after(s->is.body, "DEFAULT");
+
 	int before = (int) (first.at - rest.at);
 	relmq__buf_addf(&v->clauses, "%.*s%.*s%.*s", before, rest.at, TEXT(last), rest.len - before - first.len,
 	    first.at + first.len);
@@ -141,6 +144,7 @@ static void compare_column(visit *v, const step *s, const relmq__ddl_element *ne
 		v->out->unusable = v->out->unusable || !s->addition;
 		return;
 	}
+
 	relmq__ddl_text charset = relmq__fit_other_charset(&found, v->found.options);
 	const char *lost = relmq__fit_lost_trait(needed, &found, v->found.body);
 	/* Only a copy of the structure, which has no record of its migrations, counts here: MySQL before 8.0.23
@@ -148,6 +152,7 @@ static void compare_column(visit *v, const step *s, const relmq__ddl_element *ne
 	if (lost == NULL && !s->recorded && relmq__ddl_has(needed->rest, "INVISIBLE") &&
 	    !relmq__ddl_has(found.rest, "INVISIBLE"))
 		lost = "INVISIBLE";
+
 	if (!relmq__fit_type(needed, &found)) {
 		relmq__buf_addf(and_then(&v->out->by_hand), "has %.*s as %.*s and not as %.*s", TEXT(needed->name),
 		    TEXT(found.type), TEXT(needed->type));
@@ -175,6 +180,7 @@ static void compare_key(visit *v, const step *defining, const relmq__ddl_element
 {
 	relmq__ddl_element found, other;
 	bool there = relmq__ddl_find(v->found.body, needed, &found), outdated = false;
+
 	for (const step *s = v->create; s < v->end; s = step_after(v, s)) {
 		if (!relmq__ddl_find(s->is.body, needed, &other))
 			continue;
@@ -183,6 +189,7 @@ static void compare_key(visit *v, const step *defining, const relmq__ddl_element
 			return;
 		outdated = outdated || fits;
 	}
+
 	if (is_optional(v, needed))
 		return;
 	if (there && !outdated) {
@@ -190,6 +197,7 @@ static void compare_key(visit *v, const step *defining, const relmq__ddl_element
 		    TEXT(needed->name), TEXT(needed->text));
 		return;
 	}
+
 	if (there)
 		relmq__buf_addf(and_then(&v->clauses), "DROP KEY %.*s", TEXT(needed->name));
 	relmq__buf_addf(and_then(&v->clauses), "ADD %.*s", TEXT(needed->text));
@@ -216,6 +224,7 @@ static void compare_checks(visit *v)
 	int lost = count_checks(body) - count_checks(v->found.body);
 	if (lost <= 0)
 		return;
+
 	relmq__buf_addf(and_then(&v->out->fixable), "lacks %d CHECK constraint%s", lost, lost == 1 ? "" : "s");
 	for (relmq__ddl_element needed, found; relmq__ddl_next_element(&body, &needed);)
 		if (needed.kind == RELMQ__DDL_CHECK && !relmq__ddl_find(v->found.body, &needed, &found))
@@ -230,6 +239,7 @@ static void compare_engine(visit *v)
 	bool fixable = relmq__ddl_is(engine, "MyISAM") || relmq__ddl_is(engine, "Aria");
 	if (relmq__ddl_is(engine, "InnoDB"))
 		return;
+
 	relmq__buf_addf(
 	    and_then(fixable ? &v->out->fixable : &v->out->by_hand), "uses %.*s and not InnoDB", TEXT(engine));
 	if (fixable)
@@ -247,6 +257,7 @@ static void add_alter(visit *v, relmq__buf *clauses)
 static void compare_elements(visit *v)
 {
 	compare_engine(v);
+
 	for (const step *s = v->create; s < v->end; s = step_after(v, s)) {
 		relmq__ddl_text body = s->is.body;
 		bool defines = s->is.kind != RELMQ__DDL_ROWS && s->is.kind != RELMQ__DDL_DEFAULT;
@@ -257,6 +268,7 @@ static void compare_elements(visit *v)
 				compare_key(v, s, &e);
 		}
 	}
+
 	compare_checks(v);
 	add_alter(v, &v->clauses);
 	add_alter(v, &v->checks);
@@ -268,9 +280,11 @@ static relmq_code compare_rows(relmq__db *db, visit *v, const step *insert, relm
 	relmq__ddl_text rows = insert->is.body;
 	for (relmq__ddl_text token; (token = relmq__ddl_next(&rows)).len > 0;)
 		needed += token.at[0] == '(';
+
 	relmq_code code = relmq__db_number(db, 0, &found, err, "SELECT COUNT(*) FROM %s", v->out->table);
 	if (code != RELMQ_OK || found >= needed)
 		return code;
+
 	relmq__buf_addf(and_then(&v->out->fixable), "lacks %lld of its %lld rows", (long long) (needed - found),
 	    (long long) needed);
 	relmq__buf_addf(&v->out->script, "%.*s;\n", TEXT(insert->is.text));
@@ -284,6 +298,7 @@ static relmq_code compare_table(relmq__db *db, visit *v, relmq_error *err)
 	check_foreign(v);
 	if (v->out->foreign)
 		return RELMQ_OK;
+
 	compare_elements(v);
 	for (const step *s = v->create; s < v->end && code == RELMQ_OK; s = step_after(v, s))
 		if (s->is.kind == RELMQ__DDL_ROWS && s->recorded)
@@ -297,6 +312,7 @@ static relmq_code compare_view(relmq__db *db, visit *v, relmq_error *err)
 	int64_t none = 0;
 	relmq__buf sql = { 0 };
 	relmq__ddl_text rest = v->create->is.body;
+
 	relmq__buf_adds(&sql, "SELECT 1");
 	while (rest.len > 0) {
 		if (!relmq__ddl_is(relmq__ddl_next(&rest), "AS"))
@@ -305,10 +321,12 @@ static relmq_code compare_view(relmq__db *db, visit *v, relmq_error *err)
 		relmq__buf_addf(&sql, ", %.*s", TEXT(name));
 	}
 	relmq__buf_addf(&sql, " FROM %s LIMIT 0", v->out->table);
+
 	relmq_code code = relmq__db_number(db, 0, &none, err, "%s", relmq__buf_text(&sql));
 	relmq__buf_free(&sql);
 	if (code != RELMQ_EDB || err->native != ER_BAD_FIELD_ERROR)
 		return code;
+
 	say_foreign(v, "is a view with other columns than relmq's");
 	return RELMQ_OK;
 }
@@ -327,11 +345,13 @@ static void say_missing(visit *v)
 {
 	if (!v->create->recorded)
 		return;
+
 	v->out->unusable = true;
 	relmq__buf_adds(&v->out->fixable, "is missing");
 	v->out->gone = v->create->is.kind == RELMQ__DDL_TABLE;
 	if (v->out->gone)
 		relmq__buf_adds(&v->out->fixable, " with all its rows, which only a backup has");
+
 	for (const step *s = v->create; s < v->end; s = step_after(v, s))
 		if (s->recorded)
 			relmq__buf_addf(&v->out->script, "%.*s;\n", TEXT(s->is.text));
@@ -346,15 +366,18 @@ static relmq_code compare_one(relmq__db *db, visit *v, relmq_error *err)
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	if (row != NULL && row[1] != NULL)
 		v->found = relmq__ddl_statement_of(row[1], strlen(row[1]));
+
 	if (row != NULL && v->found.kind != v->create->is.kind)
 		say_foreign(v, view ? "is a table, and relmq needs the name for a view" : "is not a table");
 	else if (view && (row != NULL || is_hidden(err)))
 		code = compare_view(db, v, err);
 	else if (row != NULL)
 		code = compare_table(db, v, err);
+
 	if (view && code == RELMQ_OK && row != NULL && row[1] != NULL)
 		check_placeholder(v, row[1]);
 	mysql_free_result(res);
+
 	if (code != RELMQ_EDB)
 		return code;
 	if (err->native == ER_NO_SUCH_TABLE)
@@ -370,6 +393,7 @@ static relmq_code add_difference(
 	relmq__difference *d = &all->items[all->count];
 	visit v = { .plan = p, .create = create, .end = p->steps + p->count, .out = d };
 	(void) snprintf(d->table, sizeof(d->table), "%.*s", TEXT(create->is.table));
+
 	relmq_code code = compare_one(db, &v, err);
 	bool failed = d->fixable.failed || d->by_hand.failed || d->script.failed;
 	if (failed || d->fixable.len + d->by_hand.len > 0)
@@ -383,6 +407,7 @@ static relmq_code compare_all(relmq__db *db, const plan *p, relmq__differences *
 	out->items = calloc(p->count + 1, sizeof(*out->items));
 	if (out->items == NULL)
 		return relmq__fail_nomem(err);
+
 	for (size_t i = 0; i < p->count && code == RELMQ_OK; i++)
 		if (p->steps[i].is.kind == RELMQ__DDL_TABLE || p->steps[i].is.kind == RELMQ__DDL_VIEW)
 			code = add_difference(db, p, &p->steps[i], out, err);
@@ -396,17 +421,20 @@ relmq_code relmq__schema_compare(
 	int64_t additions = 0;
 	relmq_error failure = RELMQ_ERROR_INIT;
 	*out = (relmq__differences){ 0 };
+
 	relmq_code code = add_series(db, versions, &p, &p.version, &failure);
 	if (code == RELMQ_OK)
 		code = add_series(db, &relmq__additions, &p, &additions, &failure);
 	if (code == RELMQ_OK && p.version <= versions->count)
 		code = compare_all(db, &p, out, &failure);
 	free(p.steps);
+
 	if (code == RELMQ_OK) {
 		db->class = RELMQ__DB_OK;
 		out->additions = (int) additions;
 		return code;
 	}
+
 	relmq__differences_free(out);
 	if (err != NULL)
 		*err = failure;

@@ -16,6 +16,7 @@ static relmq_code count_existing(relmq__db *db, int64_t *count, relmq_error *err
 	for (const char *at = relmq__tables_sql; relmq__ddl_next_statement(&at, &s);)
 		relmq__sql_addf(&sql, ", %.*s:text", TEXT(s.table));
 	relmq__buf_adds(&sql, ")");
+
 	relmq_code code = relmq__db_number(db, 0, count, err, "%s", relmq__buf_text(&sql));
 	relmq__buf_free(&sql);
 	return code;
@@ -27,6 +28,7 @@ static void add_table(relmq__buf *sql, const relmq__ddl_statement *s, const char
 	const char *before = "";
 	relmq__ddl_text body = s->body;
 	relmq__buf_addf(sql, "CREATE TABLE IF NOT EXISTS %.*s (", TEXT(s->table));
+
 	for (relmq__ddl_element e; relmq__ddl_next_element(&body, &e); before = ",") {
 		bool chosen = secondary_keys != NULL && e.kind == RELMQ__DDL_KEY;
 		if (!chosen)
@@ -34,6 +36,7 @@ static void add_table(relmq__buf *sql, const relmq__ddl_statement *s, const char
 		else if (relmq__ddl_is(e.name, "PRIMARY"))
 			relmq__buf_addf(sql, "%s\n\t%.*s, %s", before, TEXT(e.text), secondary_keys);
 	}
+
 	relmq__buf_addf(sql, "\n)%.*s", TEXT(s->options));
 }
 
@@ -45,6 +48,7 @@ static relmq_code create_one(
 		add_table(&sql, s, relmq__ddl_is(s->table, "message_outbox") ? outbox_keys : NULL);
 	else
 		relmq__buf_addf(&sql, "%.*s", TEXT(s->text));
+
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_run_exclusive(lock->db, relmq__ddl_name_of(s->table).text, relmq__buf_text(&sql), err);

@@ -73,6 +73,7 @@ text relmq__ddl_next(text *rest)
 			break;
 		at = skip_blanks(at, end);
 	}
+
 	*rest = between(at, end);
 	return from < end && *from == '`' ? inside(between(from, at)) : between(from, at);
 }
@@ -125,6 +126,7 @@ relmq__ddl_statement relmq__ddl_statement_of(const char *sql, size_t len)
 {
 	text rest = between(skip_blanks(sql, sql + len), sql + len);
 	relmq__ddl_statement s = { .text = rest };
+
 	bool creates = accept(&rest, "CREATE");
 	if (creates && accept(&rest, "TABLE")) {
 		s.kind = RELMQ__DDL_TABLE;
@@ -137,11 +139,13 @@ relmq__ddl_statement relmq__ddl_statement_of(const char *sql, size_t len)
 	} else if (accept(&rest, "INSERT") && skip_past(&rest, "INTO")) {
 		s.kind = RELMQ__DDL_ROWS;
 	}
+
 	s.table = relmq__ddl_next(&rest);
 	if (s.kind == RELMQ__DDL_ALTER && accept(&rest, "ALTER"))
 		s.kind = RELMQ__DDL_DEFAULT;
 	if (s.kind == RELMQ__DDL_VIEW || s.kind == RELMQ__DDL_ROWS)
 		(void) skip_past(&rest, s.kind == RELMQ__DDL_VIEW ? "AS" : "VALUES");
+
 	s.body = s.kind == RELMQ__DDL_TABLE ? inside(relmq__ddl_next(&rest)) : rest;
 	s.options = rest;
 	return s;
@@ -168,10 +172,12 @@ static void read_column(text rest, relmq__ddl_element *out)
 {
 	out->kind = RELMQ__DDL_COLUMN;
 	out->name = relmq__ddl_next(&rest);
+
 	const char *from = relmq__ddl_next(&rest).at;
 	if (rest.len > 0 && rest.at[0] == '(')
 		(void) relmq__ddl_next(&rest);
 	(void) accept(&rest, "UNSIGNED");
+
 	out->type = between(from, rest.at);
 	out->rest = rest;
 }
@@ -191,9 +197,11 @@ static bool read_element(text item, relmq__ddl_element *out)
 		return false;
 	if (accept(&item, "ADD"))
 		(void) accept(&item, "COLUMN");
+
 	*out = (relmq__ddl_element){ .text = between(skip_blanks(item.at, item.at + item.len), item.at + item.len) };
 	bool primary = accept(&item, "PRIMARY");
 	out->unique = primary || accept(&item, "UNIQUE");
+
 	if (accept(&item, "KEY")) {
 		read_key(item, primary, out);
 	} else if (accept(&item, "CONSTRAINT")) {

@@ -30,8 +30,10 @@ static type type_of(const relmq__ddl_element *column)
 		{ "VARCHAR", TEXT, 0 }, { "TINYTEXT", TEXT, 0xff }, { "TEXT", TEXT, 0xffff },
 		{ "MEDIUMTEXT", TEXT, 0xffffff }, { "LONGTEXT", TEXT, 0xffffffff }, { "JSON", JSON, 0xffffffff },
 		{ "TIMESTAMP", TIMESTAMP, 0 }, { "DATETIME", DATETIME, 0 } };
+
 	text rest = column->type, name = relmq__ddl_next(&rest);
 	type t = { .is_unsigned = relmq__ddl_has(rest, "UNSIGNED") };
+
 	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
 		if (!relmq__ddl_is(name, types[i].name))
 			continue;
@@ -64,6 +66,7 @@ bool relmq__fit_type(const relmq__ddl_element *needed, const relmq__ddl_element 
 	type n = type_of(needed), f = type_of(found);
 	if (n.family == JSON && f.family == TEXT) /* as MariaDB stores JSON */
 		f.family = JSON;
+
 	if (lost_in_type(n, f) != NULL)
 		return true;
 	if (n.family != f.family || (f.is_unsigned && !n.is_unsigned))
@@ -88,8 +91,10 @@ static fallback default_of(const relmq__ddl_element *column)
 	text value = relmq__ddl_after(column->rest, "DEFAULT");
 	if (value.len == 0 || relmq__ddl_is(value, "NULL"))
 		return NONE;
+
 	char first = value.at[0];
 	bool hex = relmq__ddl_is(value, "x");
+
 	/* Rails' schema.rb takes MySQL's hex for the value, which then begins with 0x. MariaDB 11.8 shows that in hex. */
 	const char *wrong = hex ? "x'3078" : "'0x";
 	size_t room = (size_t) (column->rest.at + column->rest.len - value.at);
@@ -119,9 +124,11 @@ const char *relmq__fit_lost_trait(const relmq__ddl_element *needed, const relmq_
 		return "AUTO_INCREMENT";
 	if (type_of(needed).family == JSON && !checks_json(found, body))
 		return "its check for JSON";
+
 	const char *lost = lost_in_type(type_of(needed), type_of(found));
 	if (lost != NULL)
 		return lost;
+
 	if (default_of(found) < default_of(needed))
 		return "its default";
 	if (lacks(needed, found, "NOT"))
@@ -147,6 +154,7 @@ bool relmq__fit_key(const relmq__ddl_element *needed, const relmq__ddl_element *
 		if (!needed->unique && token.len > 0 && token.at[0] == '(')
 			token = relmq__ddl_next(&there);
 	}
+
 	if (relmq__ddl_has(found->rest, "INVISIBLE") || relmq__ddl_has(found->rest, "IGNORED"))
 		return false;
 	return !needed->unique || (found->unique && (token.len == 0 || (longer && relmq__ddl_is(token, ","))));

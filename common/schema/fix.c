@@ -26,6 +26,7 @@ relmq_code relmq__fix_refuse_foreign(
 			relmq__buf_addf(&line, "%s %s", all->items[i].table, all->items[i].by_hand.data);
 		tell(note, false, &line);
 	}
+
 	if (first == NULL)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
@@ -44,6 +45,7 @@ static relmq_code run_script(
 	int64_t few_rows = RELMQ_FAIL_NUMBER("schema.few_rows", FEW_ROWS);
 	for (const char *at = d->script.data; code == RELMQ_OK && relmq__ddl_next_statement(&at, &s);)
 		code = relmq__statement_run(lock, &s, few_rows, note, &failure);
+
 	*fixed = code == RELMQ_OK;
 	if (*fixed)
 		relmq__buf_addf(&line, "fixed: %s %s", d->table, d->fixable.data);
@@ -52,6 +54,7 @@ static relmq_code run_script(
 	if (!*fixed && s.kind == RELMQ__DDL_ALTER)
 		relmq__buf_addf(&line, "; this is left to do: %s", s.text.at);
 	tell(note, *fixed, &line);
+
 	if (*fixed || (code == RELMQ_EDB && lock->db->class == RELMQ__DB_PERMANENT))
 		return RELMQ_OK;
 	if (err != NULL)
@@ -67,11 +70,14 @@ relmq_code relmq__fix(const relmq__migrate_lock *lock, const relmq__differences 
 		const relmq__difference *d = &all->items[i];
 		relmq__buf line = { 0 };
 		bool fixed = true;
+
 		if (d->script.len > 0)
 			code = run_script(lock, d, note, &fixed, err);
+
 		if (d->by_hand.len > 0)
 			relmq__buf_addf(&line, "%s %s", d->table, d->by_hand.data);
 		tell(note, false, &line);
+
 		if (!fixed || d->by_hand.len > 0)
 			(void) relmq__fail(left, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 			    "%s.%s differs from what relmq needs: alter that table, and run `relmq migrate` again",

@@ -25,6 +25,7 @@ static relmq_code fail_too_old(relmq__db *db, relmq_error *err)
 	relmq_code code = relmq__db_askf(db, &res, err, "SELECT VERSION()");
 	if (code != RELMQ_OK)
 		return code;
+
 	MYSQL_ROW row = mysql_fetch_row(res);
 	(void) relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 	    "database server %.80s is too old (%.60s): relmq needs MySQL 8.0.16 or MariaDB 10.6, or "
@@ -46,15 +47,18 @@ static relmq_code check_server(relmq__db *db, relmq_error *err)
 	                          " FOR UPDATE SKIP LOCKED";
 	int64_t by_statement = 0;
 	relmq_error failure = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__db_number(db, 0, &by_statement, &failure, "%s", sql);
 	if (code == RELMQ_EDB && failure.native == ER_PARSE_ERROR)
 		return fail_too_old(db, err);
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
 		return RELMQ_OK; /* a server without binlog_format; any other cause shows at the next statement */
+
 	if (code != RELMQ_OK && err != NULL)
 		*err = failure;
 	if (code != RELMQ_OK || by_statement == 0)
 		return code;
+
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 	    "database server %.80s has binlog_format = STATEMENT, which refuses relmq's transactions: set "
 	    "it to ROW or MIXED",
@@ -82,11 +86,13 @@ static relmq_code read_version(
 {
 	int64_t number = 0;
 	relmq_error failure = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__db_number(db, 0, &number, &failure, "SELECT MAX(version) FROM %s", series->table);
 	*table_missing = code == RELMQ_EDB && failure.native == ER_NO_SUCH_TABLE;
 	*version = (int) number;
 	if (code == RELMQ_OK || *table_missing)
 		return RELMQ_OK;
+
 	if (err != NULL)
 		*err = failure;
 	return code;
@@ -120,6 +126,7 @@ static relmq_code record(const relmq__migrate_lock *lock, const char *table, int
 	relmq__buf_addf(&sql, "INSERT INTO %s (version) VALUES (%d)", table, first);
 	for (int version = first + 1; version <= last; version++)
 		relmq__buf_addf(&sql, ", (%d)", version);
+
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_run(lock->db, &sql, NULL, err);
@@ -156,6 +163,7 @@ static relmq_code advance(const relmq__migrate_lock *lock, const relmq__migratio
 	bool table_missing = false;
 	relmq_code code = read_version(lock->db, series, &span->from, &table_missing, err);
 	span->to = span->from;
+
 	for (int i = 0; code == RELMQ_OK && i < series->count; i++) {
 		const relmq__migration *m = &series->items[i];
 		if (m->version <= span->from || m->version > target)
@@ -188,12 +196,14 @@ static relmq_code check_before_lock(relmq__db *db, relmq__fix_note *note, bool *
 	relmq_code code = check_server(db, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	code = relmq__schema_compare(db, &relmq__versions, &all, err);
 	*differs = code != RELMQ_OK || all.count > 0;
 	if (code == RELMQ_OK)
 		code = relmq__fix_refuse_foreign(db, &all, note, err);
 	else if (code == RELMQ_EDB && db->class == RELMQ__DB_RETRY_TX)
 		code = RELMQ_OK; /* another migration's DDL was in the way: the comparison under the lock decides */
+
 	relmq__differences_free(&all);
 	return code;
 }
@@ -205,11 +215,13 @@ relmq_code relmq__migrate_to(
 	relmq_error left = RELMQ_ERROR_INIT;
 	bool differs = false, created = false;
 	*done = (relmq__migrated){ 0 };
+
 	relmq_code code = check_before_lock(db, note, &differs, err);
 	if (code == RELMQ_OK)
 		code = relmq__migrate_lock_take(&lock, db, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	code = create_if_new(&lock, target, outbox_keys, &created, err);
 	if (code == RELMQ_OK && differs)
 		code = fix(&lock, note, &left, err);
@@ -220,6 +232,7 @@ relmq_code relmq__migrate_to(
 	if (code == RELMQ_OK)
 		code = advance(&lock, &relmq__additions, relmq__additions.count, note, &done->additions, err);
 	relmq__migrate_lock_release(&lock);
+
 	if (created)
 		done->versions.from = done->additions.from = 0;
 	if (code == RELMQ_OK && left.code != RELMQ_OK && err != NULL)
@@ -245,6 +258,7 @@ relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_e
 {
 	bool table_missing = false;
 	*would = (relmq__migrated){ .versions.to = RELMQ__SCHEMA_BASE, .additions.to = relmq__additions.count };
+
 	relmq_code code = check_server(db, err);
 	if (code == RELMQ_OK)
 		code = read_version(db, &relmq__versions, &would->versions.from, &table_missing, err);
@@ -252,6 +266,7 @@ relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_e
 		code = refuse_newer(db, would->versions.from, err);
 	if (code == RELMQ_OK)
 		code = read_version(db, &relmq__additions, &would->additions.from, &table_missing, err);
+
 	if (would->versions.from > would->versions.to)
 		would->versions.to = would->versions.from;
 	if (would->additions.from > would->additions.to)
@@ -278,11 +293,13 @@ static relmq_code record_and_compare(const relmq__migrate_lock *lock, relmq_erro
 	relmq_code code = relmq__db_number(lock->db, 0, &one_index, err,
 	    "SELECT 1 FROM information_schema.statistics WHERE table_schema = DATABASE()"
 	    " AND table_name = 'message_outbox' AND index_name = 'ready' AND column_name = 'next_retry_at'");
+
 	if (code == RELMQ_OK)
 		code = record_if_empty(
 		    lock, &relmq__versions, one_index != 0 ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE, err);
 	if (code == RELMQ_OK)
 		code = record_if_empty(lock, &relmq__additions, relmq__additions.count, err);
+
 	if (code == RELMQ_OK)
 		code = relmq__schema_compare(lock->db, &relmq__versions, &all, err);
 	code = code == RELMQ_OK && all.count > 0 ? RELMQ_ESCHEMA : code;
@@ -298,9 +315,11 @@ relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err)
 	    relmq__db_number(db, 0, &has_both, err, "SELECT 1 FROM relmq_schema, relmq_schema_addition LIMIT 1");
 	if (code != RELMQ_OK || has_both != 0)
 		return code;
+
 	code = relmq__migrate_lock_take(&lock, db, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	code = relmq__db_begin(db, err);
 	code = relmq__db_finish(db, code == RELMQ_OK ? record_and_compare(&lock, err) : code, err);
 	relmq__migrate_lock_release(&lock);
@@ -323,6 +342,7 @@ relmq_code relmq__schema_recheck(relmq__db *db, bool has_passed, relmq_error *er
 		code = read_version(db, &relmq__versions, &version, &table_missing, err);
 	if (code != RELMQ_OK || (version >= RELMQ__SCHEMA_BASE && version <= relmq__schema_newest()))
 		return code;
+
 	if (table_missing)
 		return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 		    "database %s has no relmq schema: run `relmq setup`", db->settings->database);
@@ -341,6 +361,7 @@ relmq_code relmq__schema_has(relmq__db *db, const char *table, const char *colum
 {
 	int64_t unused = 0;
 	relmq_error failure = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__db_number(db, 0, &unused, &failure, "SELECT %s FROM %s LIMIT 0", column, table);
 	*has = code == RELMQ_OK;
 	if (*has || failure.native == ER_NO_SUCH_TABLE || failure.native == ER_BAD_FIELD_ERROR ||
@@ -349,6 +370,7 @@ relmq_code relmq__schema_has(relmq__db *db, const char *table, const char *colum
 		db->class = RELMQ__DB_OK;
 		return RELMQ_OK;
 	}
+
 	if (err != NULL)
 		*err = failure;
 	return code;

@@ -42,6 +42,7 @@ static relmq_code prepare_lease(relmq__migrate_lock *lock, relmq__primaries clus
 	};
 	relmq__db *db = lock->db;
 	relmq_code code = RELMQ_OK;
+
 	/* TOI: DDL reaches every node, whatever this node's default is. sync_wait: see what other nodes committed. */
 	if (cluster == RELMQ__GALERA)
 		code =
@@ -50,6 +51,7 @@ static relmq_code prepare_lease(relmq__migrate_lock *lock, relmq__primaries clus
 		code = run_past_conflicts(db, statements[i], NULL, err);
 	if (code != RELMQ_OK) /* in Group Replication, an account that may not create a table cannot migrate either */
 		return cluster == RELMQ__MULTI_PRIMARY && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+
 	lock->lease =
 	    relmq__renewer_start(db->settings, "relmq_migration_lock", "UPDATE relmq_migration_lock SET owner = NULL");
 	if (lock->lease == NULL)
@@ -67,10 +69,12 @@ static relmq_code try_lock(relmq__migrate_lock *lock, relmq__primaries cluster, 
 		if (!lock->is_named || lock->lease == NULL)
 			return code;
 	}
+
 	uint64_t changed = 0;
 	relmq_code code =
 	    run_past_conflicts(lock->db, SET_LEASE " WHERE owner IS NULL OR expires_at < NOW(6)", &changed, err);
 	*mine = changed == 1;
+
 	if (code == RELMQ_OK && changed == 0) /* shorten a lease that a backward clock step has made too long */
 		code = run_past_conflicts(lock->db,
 		    "UPDATE relmq_migration_lock SET expires_at = " RELMQ__LEASE_END
@@ -98,6 +102,7 @@ relmq_code relmq__migrate_lock_take(relmq__migrate_lock *lock, relmq__db *db, re
 	relmq_code code = relmq__db_cluster(db, &cluster, err);
 	if (code == RELMQ_OK && cluster != RELMQ__ONE_PRIMARY)
 		code = prepare_lease(lock, cluster, err);
+
 	int64_t mine = 0;
 	if (code == RELMQ_OK)
 		code = try_lock_for(lock, cluster, SILENT_S, &mine, err);
@@ -107,6 +112,7 @@ relmq_code relmq__migrate_lock_take(relmq__migrate_lock *lock, relmq__db *db, re
 		code =
 		    try_lock_for(lock, cluster, RELMQ_FAIL_NUMBER("schema.lock_wait_s", WAIT_S) - SILENT_S, &mine, err);
 	}
+
 	if (code != RELMQ_OK || mine != 1)
 		relmq__migrate_lock_release(lock);
 	if (code != RELMQ_OK || mine == 1)
@@ -122,10 +128,12 @@ relmq_code relmq__migrate_lock_renew(const relmq__migrate_lock *lock, relmq_erro
 {
 	if (lock->lease == NULL)
 		return RELMQ_OK;
+
 	uint64_t changed = 0;
 	relmq_code code = run_past_conflicts(lock->db, SET_LEASE " WHERE owner = @relmq_owner", &changed, err);
 	if (code != RELMQ_OK || changed == 1)
 		return code;
+
 	return relmq__fail(err, RELMQ_ETIMEDOUT, RELMQ_F_RETRY,
 	    "database %s: another migration has taken over: run `relmq migrate` again", lock->db->settings->database);
 }

@@ -21,6 +21,7 @@ static relmq_code send_sql(
 	if ((s->kind == RELMQ__DDL_ALTER || s->kind == RELMQ__DDL_DEFAULT) && few_rows != RELMQ__ANY_ROWS)
 		code = relmq__db_number(
 		    db, 0, &large, err, "SELECT 1 FROM %s LIMIT %lld, 1", table.text, (long long) few_rows);
+
 	relmq__buf_adds(sql, large != 0 ? ", LOCK=NONE" : "");
 	if (code == RELMQ_OK)
 		code = relmq__db_run_exclusive(db, table.text, relmq__buf_text(sql), err);
@@ -48,11 +49,13 @@ static relmq_code modify_default(relmq__db *db, const relmq__ddl_statement *s, r
 	relmq_code code = relmq__db_askf(db, &res, err, "SELECT column_type, QUOTE(column_comment)" OF_MSG_ID);
 	if (code != RELMQ_OK)
 		return code;
+
 	MYSQL_ROW row = mysql_fetch_row(res);
 	if (row != NULL)
 		relmq__buf_addf(&sql, "ALTER TABLE message_outbox MODIFY msg_id %s NOT NULL DEFAULT %.*s COMMENT %s",
 		    row[0], TEXT(relmq__ddl_after(s->body, "DEFAULT")), row[1]);
 	mysql_free_result(res);
+
 	if (row == NULL)
 		return relmq__fail(
 		    err, RELMQ_ESCHEMA, 0, "message_outbox.msg_id cannot be read: check the account's rights");
@@ -67,6 +70,7 @@ static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, 
 	relmq_code code = relmq__default_id_is_old(db, &is_old, err);
 	if (code != RELMQ_OK || (is_old && (code = modify_default(db, s, err)) == RELMQ_OK))
 		return code;
+
 	if (is_old && err->native != ER_ALTER_OPERATION_NOT_SUPPORTED &&
 	    err->native != ER_ALTER_OPERATION_NOT_SUPPORTED_REASON)
 		return code;
@@ -87,8 +91,10 @@ relmq_code relmq__statement_run(const relmq__migrate_lock *lock, const relmq__dd
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (s->kind == RELMQ__DDL_DEFAULT)
 		return replace_default(lock->db, s, note, err);
+
 	relmq__buf_add(&sql, s->text.at, (size_t) s->text.len);
 	return send_sql(lock->db, s, &sql, few_rows, err);
 }

@@ -56,9 +56,11 @@ static relmq_code check_keys(const relmq__settings *s, const char *file, relmq_e
 			return relmq__config_refuse(
 			    err, file, "reconcile.servers[%zu].name: \"%s\" is there twice", i, server->name);
 	}
+
 	for (size_t i = 0; i < s->check_count; i++) {
 		const relmq__check_settings *c = &s->checks[i];
 		const char *expected = side_fault(s, &c->expected), *found = side_fault(s, &c->found);
+
 		if (c->name[0] == '-' || c->name[strspn(c->name, "abcdefghijklmnopqrstuvwxyz0123456789-_")] != '\0')
 			return relmq__config_refuse(err, file,
 			    "checks[%zu].name: \"%s\" may have only a-z, 0-9, - and _, and no - in front", i, c->name);

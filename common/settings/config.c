@@ -70,6 +70,7 @@ static relmq_code refuse(reader *r, const relmq__config_key *k, json_t *value)
 	relmq__config_allowed(k, &allowed);
 	if ((k->flags & RELMQ__CONFIG_HIDDEN) == 0)
 		relmq__config_describe(value, is);
+
 	relmq_code rc = relmq__config_refuse(r->err, place(r, NULL), "%s: must be %s, is %s%s", r->path,
 	    allowed.failed ? "valid" : allowed.data, is, relmq__config_advice(k, value));
 	relmq__buf_free(&allowed);
@@ -102,6 +103,7 @@ static relmq_code read_lines(reader *r, const relmq__config_key *k, json_t *line
 	size_t count = 0;
 	for (const char *line; (line = text_of(json_array_get(lines, count))) != NULL; count++)
 		relmq__buf_addf(&joined, "%s%s", count > 0 ? "\n" : "", line);
+
 	*at = joined.data;
 	if (joined.failed)
 		return relmq__fail_nomem(r->err);
@@ -120,6 +122,7 @@ static relmq_code place_path(reader *r, const char *text, char **at)
 	const char *folder = is_credential ? relmq__config_credentials() : r->folder;
 	if (folder == NULL)
 		return copy_text(r, text, at);
+
 	relmq__buf joined = { 0 };
 	relmq__buf_addf(&joined, "%s/%s", folder, is_credential ? text + sizeof(prefix) - 1 : text);
 	*at = joined.data;
@@ -130,11 +133,13 @@ static relmq_code read_string(reader *r, const relmq__config_key *k, json_t *val
 {
 	if ((k->flags & RELMQ__CONFIG_LINES) != 0 && json_is_array(value))
 		return read_lines(r, k, value, at);
+
 	const char *text = text_of(value);
 	if (text == NULL && json_is_string(value))
 		return relmq__config_refuse(r->err, place(r, NULL), "%s: has a NUL inside", r->path);
 	if (text == NULL || !in_range(k, (int64_t) strlen(text)))
 		return refuse(r, k, value);
+
 	if (k->type != RELMQ__CONFIG_PATH || text[0] == '/' || text[0] == '\0')
 		return copy_text(r, text, at);
 	return place_path(r, text, at);
@@ -214,17 +219,20 @@ static relmq_code read_list(reader *r, const relmq__config_key *k, json_t *value
 	size_t count = json_array_size(value);
 	if (!json_is_array(value) || !in_range(k, (int64_t) count))
 		return refuse(r, k, value);
+
 	char *items = calloc(count > 0 ? count : 1, k->size);
 	if (items == NULL)
 		return relmq__fail_nomem(r->err);
 	*(void **) (void *) (base + k->offset) = items;
 	*(size_t *) (void *) (base + k->count_offset) = count;
+
 	relmq_code rc = RELMQ_OK;
 	for (size_t i = 0; rc == RELMQ_OK && i < count; i++) {
 		size_t len = enter_item(r, i);
 		rc = read_value(r, k->sub, json_array_get(value, i), items + i * k->size);
 		leave(r, len);
 	}
+
 	if (rc == RELMQ_OK && (k->flags & RELMQ__CONFIG_UNIQUE) != 0)
 		rc = check_unique(r, (char **) (void *) items, count);
 	return rc;
@@ -246,10 +254,12 @@ static relmq_code remark_reference(reader *r, const relmq__config_key *k, json_t
 	const char *text = text_of(value), *form = text != NULL ? relmq__config_unreplaced(text) : NULL;
 	if (r->notes == NULL || form == NULL || k->type == RELMQ__CONFIG_OBJECT || (k->flags & RELMQ__CONFIG_CODE) != 0)
 		return RELMQ_OK;
+
 	bool has_variable = r->len > 0 && relmq__config_variable(r->path, name);
 	(void) snprintf(line, sizeof(line), "%s: relmq does not replace %s; %s%s", r->path, form,
 	    has_variable ? "remove the key, and set the variable " : "write the value itself",
 	    has_variable ? name : "");
+
 	if (k->type != RELMQ__CONFIG_STRING && k->type != RELMQ__CONFIG_PATH)
 		return relmq__config_refuse(r->err, place(r, NULL), "%s", line);
 	relmq__config_remark(r->notes, RELMQ_LOG_ERROR, "%s: %s", place(r, NULL), line);
@@ -261,6 +271,7 @@ static relmq_code read_value(reader *r, const relmq__config_key *k, json_t *valu
 	if (remark_reference(r, k, value) != RELMQ_OK)
 		return RELMQ_ECONFIG;
 	note_unset(k, at, false);
+
 	switch (k->type) {
 	case RELMQ__CONFIG_STRING:
 	case RELMQ__CONFIG_PATH:
@@ -295,10 +306,12 @@ static relmq_code read_fallback(reader *r, const relmq__config_key *k, void *at)
 {
 	if (k->type == RELMQ__CONFIG_OBJECT)
 		return read_object(r, k->sub, NULL, at);
+
 	json_t *value = k->fallback == NULL && k->type == RELMQ__CONFIG_LIST
 	    ? json_array()
 	    : relmq__config_value(k, k->fallback != NULL ? k->fallback : "");
 	relmq_code rc = value != NULL ? read_value(r, k, value, at) : relmq__fail_nomem(r->err);
+
 	note_unset(k, at, true);
 	json_decref(value);
 	return rc;
@@ -324,6 +337,7 @@ static relmq_code refuse_unknown(reader *r, const relmq__config_key *table, json
 			k++;
 		if (k->key != NULL)
 			continue;
+
 		relmq__buf text = { 0 };
 		relmq__config_unknown(table, key, &text);
 		relmq_code rc = relmq__config_refuse(r->err, place(r, key), "%s%s%s", r->path,
@@ -350,10 +364,12 @@ static relmq_code read_member(reader *r, const relmq__config_key *k, json_t *obj
 			*(int *) at = -1;
 		return RELMQ_OK;
 	}
+
 	if (value == NULL && (k->flags & RELMQ__CONFIG_REQUIRED) == 0)
 		return read_fallback(r, k, at);
 	if (value == NULL)
 		return object != NULL ? refuse_missing(r, k) : RELMQ_OK;
+
 	bool empty = json_is_string(value) && json_string_length(value) == 0;
 	if (k->instead != NULL && !empty && json_array_size(json_object_get(object, k->instead)) > 0)
 		return refuse_both(r, k);
@@ -388,13 +404,16 @@ static relmq_code read_root(reader *r, const relmq__config_key *table, char *fol
 {
 	json_t *root = NULL;
 	r->folder = folder;
+
 	relmq_code rc = relmq__config_json(r->file, r->text, r->len, &root, r->err);
 	if (json_is_string(json_object_get(root, "$schema"))) /* only editors use this key */
 		(void) json_object_del(root, "$schema");
+
 	if (r->notes != NULL)
 		r->notes->file = json_incref(root);
 	if (rc == RELMQ_OK)
 		rc = folder != NULL ? read_object(r, table, root, out) : relmq__fail_nomem(r->err);
+
 	free(folder);
 	json_decref(root);
 	if (rc != RELMQ_OK)
@@ -410,10 +429,12 @@ relmq_code relmq__config_read(
 	reader r = { .file = file, .text = text.data, .len = text.len, .notes = notes, .err = err };
 	if (rc == RELMQ_OK)
 		rc = read_root(&r, table, relmq__config_folder(file), out);
+
 	if (notes == NULL) {
 		relmq__buf_free(&text);
 		return rc;
 	}
+
 	notes->text = text;
 	notes->name = file;
 	return rc;
@@ -430,6 +451,7 @@ relmq_code relmq__config_read_text(
 static void free_value(const relmq__config_key *k, char *base)
 {
 	char **text = (char **) (void *) (base + k->offset);
+
 	switch (k->type) {
 	case RELMQ__CONFIG_SECRET:
 		if (*text != NULL)
@@ -443,6 +465,7 @@ static void free_value(const relmq__config_key *k, char *base)
 		break;
 	case RELMQ__CONFIG_LIST: {
 		size_t *count = (size_t *) (void *) (base + k->count_offset);
+
 		for (size_t i = 0; i < *count; i++)
 			free_value(k->sub, *text + i * k->size);
 		free(*text);
@@ -476,11 +499,13 @@ relmq_code relmq__config_set(const relmq__config_key *key, const char *path, con
 	(void) relmq__config_variable(path, name);
 	reader r = { .file = name, .folder = getcwd(here, sizeof(here)), .notes = notes, .err = err };
 	(void) enter(&r, path);
+
 	free_value(key, base);
 	if (text == NULL)
 		return read_fallback(&r, key, at);
 	if (key->type == RELMQ__CONFIG_SECRET)
 		return copy_text(&r, text, at);
+
 	json_t *value = relmq__config_value(key, text);
 	relmq_code rc = value != NULL ? read_value(&r, key, value, at) : relmq__fail_nomem(err);
 	json_decref(value);

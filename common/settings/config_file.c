@@ -33,6 +33,7 @@ static relmq_code accept_text(const char *file, relmq__buf *out, size_t start, r
 	const char *other = relmq__utf8_other_encoding(text, len);
 	if (other != NULL)
 		return relmq__config_refuse(err, file, "is %s text: save it as UTF-8", other);
+
 	size_t bom = relmq__utf8_bom(text, len);
 	memmove(text, text + bom, len - bom);
 	out->len -= bom;
@@ -45,6 +46,7 @@ relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out
 	int fd = open(file, O_RDONLY | O_CLOEXEC | O_NOCTTY);
 	if (fd < 0)
 		return cannot_read(err, file, errno);
+
 	relmq_code rc = RELMQ_OK;
 	size_t start = out->len;
 	ssize_t n = 1;
@@ -58,6 +60,7 @@ relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out
 		else if ((out->len += (size_t) n) > max)
 			rc = relmq__config_refuse(err, file, "is larger than %zu bytes", max);
 	}
+
 	(void) close(fd);
 	return rc == RELMQ_OK ? accept_text(file, out, start, err) : rc;
 }
@@ -70,8 +73,10 @@ static relmq_code refuse_syntax(const char *file, json_error_t *e, relmq_error *
 	char *near = why != json_error_duplicate_key ? strstr(e->text, " near ") : NULL;
 	if (near != NULL)
 		*near = '\0';
+
 	if (why == json_error_out_of_memory || e->text[0] == '\0')
 		return relmq__fail_nomem(err);
+
 	relmq__buf where = { 0 };
 	relmq__buf_addf(&where, "%s:%d:%d", file, e->line, e->column);
 	relmq_code rc = relmq__config_refuse(err, where.failed ? file : where.data, "not valid JSON: %s", e->text);
@@ -82,14 +87,17 @@ static relmq_code refuse_syntax(const char *file, json_error_t *e, relmq_error *
 relmq_code relmq__config_json(const char *file, const char *text, size_t len, json_t **root, relmq_error *err)
 {
 	json_error_t e;
+
 	/* NUL is allowed here, so that config.c can refuse the string and name its key. */
 	*root = json_loadb(text, len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &e);
 	if (*root == NULL) {
 		(void) relmq__json_explain(text, len, &e);
 		return refuse_syntax(file, &e, err);
 	}
+
 	if (json_is_object(*root))
 		return RELMQ_OK;
+
 	json_decref(*root);
 	*root = NULL;
 	return relmq__config_refuse(err, file, "must be a JSON object");
@@ -125,6 +133,7 @@ json_t *relmq__config_value(const relmq__config_key *k, const char *text)
 	char *end = NULL;
 	long long number = strtoll(text, &end, 10);
 	bool yes = strcasecmp(text, "true") == 0 || strcmp(text, "1") == 0;
+
 	if ((k->type == RELMQ__CONFIG_INT || k->type == RELMQ__CONFIG_DECIMAL) && end != text && *end == '\0')
 		return json_integer(number);
 	if (k->type == RELMQ__CONFIG_BOOL && (yes || strcasecmp(text, "false") == 0 || strcmp(text, "0") == 0))

@@ -19,12 +19,14 @@ relmq_code relmq__config_place_command(char **command, char **directory, const c
 {
 	char *folder = relmq__config_folder(file);
 	char *program = command[0];
+
 	if (folder != NULL && program[0] != '/' && strchr(program, '/') != NULL) {
 		relmq__buf joined = { 0 };
 		relmq__buf_addf(&joined, "%s/%s", folder, program);
 		command[0] = joined.data;
 		free(program);
 	}
+
 	if ((*directory)[0] == '\0') {
 		free(*directory);
 		*directory = folder;

@@ -53,6 +53,7 @@ static void show_list(const relmq__config_key *k, const char *base, unsigned dep
 	size_t count = *(const size_t *) (const void *) (base + k->count_offset);
 	bool one_per_line =
 	    k->sub->type == RELMQ__CONFIG_OBJECT && (k->sub->flags & RELMQ__CONFIG_OR_TEXT) == 0 && count > 0;
+
 	relmq__buf_adds(out, "[");
 	for (size_t i = 0; i < count; i++) {
 		relmq__buf_adds(out, i == 0 ? "" : one_per_line ? "," : ", ");
@@ -60,6 +61,7 @@ static void show_list(const relmq__config_key *k, const char *base, unsigned dep
 			show_line(depth + 1, out);
 		show_value(k->sub, items + i * k->size, depth + 1, out);
 	}
+
 	if (one_per_line)
 		show_line(depth, out);
 	relmq__buf_adds(out, "]");
@@ -78,6 +80,7 @@ static bool has_short_form(const relmq__config_key *object, const char *base)
 {
 	if ((object->flags & RELMQ__CONFIG_OR_TEXT) == 0)
 		return false;
+
 	for (const relmq__config_key *k = object->sub + 1; k->key != NULL; k++) {
 		const void *at = base + k->offset;
 		const char *value = k->choices != NULL ? k->choices[*(const int *) at] : *(char *const *) at;
@@ -91,6 +94,7 @@ static void show_object(const relmq__config_key *table, const char *base, unsign
 {
 	const char *separator = "";
 	relmq__buf_adds(out, "{");
+
 	for (const relmq__config_key *k = table; k->key != NULL; k++) {
 		if (is_replaced(table, k, base))
 			continue;
@@ -101,6 +105,7 @@ static void show_object(const relmq__config_key *table, const char *base, unsign
 		relmq__buf_adds(out, ": ");
 		show_value(k, base + k->offset, depth + 1, out);
 	}
+
 	show_line(depth, out);
 	relmq__buf_adds(out, "}");
 }
@@ -158,10 +163,12 @@ static bool differs(const relmq__config_key *k, const void *a, const void *b)
 	relmq__buf one = { 0 }, other = { 0 };
 	if (k->type == RELMQ__CONFIG_SECRET || (k->flags & RELMQ__CONFIG_HIDDEN) != 0)
 		return strcmp(*(char *const *) a, *(char *const *) b) != 0;
+
 	show_value(k, a, 0, &one);
 	show_value(k, b, 0, &other);
 	bool same =
 	    one.data != NULL && other.data != NULL && !one.failed && !other.failed && strcmp(one.data, other.data) == 0;
+
 	relmq__buf_free(&one);
 	relmq__buf_free(&other);
 	return !same;
@@ -194,6 +201,7 @@ static void refer_default(const relmq__config_key *k, relmq__buf *out)
 		relmq__buf_adds(out, " (required)");
 		return;
 	}
+
 	relmq__buf_adds(out, " = ");
 	if (k->type == RELMQ__CONFIG_LIST)
 		relmq__buf_addf(out, "[%s]", text);
@@ -210,17 +218,20 @@ static void refer(const relmq__config_key *table, const char *prefix, relmq__buf
 		char path[128];
 		bool list = k->type == RELMQ__CONFIG_LIST && k->sub->type == RELMQ__CONFIG_OBJECT;
 		(void) snprintf(path, sizeof(path), "%s%s%s.", prefix, k->key, list ? "[]" : "");
+
 		if (k->type == RELMQ__CONFIG_SECRET)
 			continue;
 		if (k->type == RELMQ__CONFIG_OBJECT) {
 			refer(k->sub, path, out);
 			continue;
 		}
+
 		relmq__buf_addf(out, "%s%s", prefix, k->key);
 		refer_default(k, out);
 		relmq__buf_addf(out, "\n    %s; ", k->help);
 		relmq__config_allowed(k, out);
 		relmq__buf_adds(out, "\n");
+
 		if (list)
 			refer(k->sub->sub, path, out);
 	}

@@ -110,6 +110,7 @@ void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SI
 		(void) snprintf(out, RELMQ__CONFIG_SHOWN_SIZE, "a list of %zu", json_array_size(value));
 		return;
 	}
+
 	char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));
 	const char *full = text != NULL ? text : "another";
 	size_t len = strlen(full);
@@ -125,6 +126,7 @@ const char *relmq__config_advice(const relmq__config_key *k, const json_t *value
 		return "; write digits only";
 	if (text == NULL || text[0] == '\0')
 		return "";
+
 	if (k->type == RELMQ__CONFIG_INT && text[strspn(text, "-0123456789")] == '\0')
 		return "; write the number without quotes";
 	if (k->type == RELMQ__CONFIG_DECIMAL && text[strspn(text, ".0123456789")] == '\0')
@@ -150,14 +152,17 @@ void relmq__config_unknown(const relmq__config_key *table, const char *key, relm
 	size_t len = strlen(key);
 	size_t cut = relmq__utf8_cut(key, len, VALUE_SHOWN);
 	const char *near = nearest(table, key);
+
 	relmq__buf_adds(out, "unknown key ");
 	relmq__buf_add_json(out, key, cut);
 	if (near != NULL && strcasecmp(key, near) == 0) {
 		relmq__buf_addf(out, "; keys are in lower case: write \"%s\"", near);
 		return;
 	}
+
 	if (near != NULL)
 		relmq__buf_addf(out, "; did you mean \"%s\"?", near);
+
 	relmq__buf_adds(out, near != NULL ? " Allowed here: " : "; allowed here: ");
 	for (const relmq__config_key *k = table; k->key != NULL; k++)
 		if (k->type != RELMQ__CONFIG_SECRET)
@@ -227,15 +232,18 @@ relmq_code relmq__config_refuse(relmq_error *err, const char *file, const char *
 	size_t skip = len > FILE_SHOWN ? len - FILE_SHOWN : 0;
 	while (skip > 0 && ((unsigned char) file[skip] & 0xc0) == 0x80)
 		skip++;
+
 	int lead = snprintf(text, TEXT_SIZE, "%s%s: ", skip > 0 ? "..." : "", file + skip);
 	va_list args;
 	va_start(args, fmt);
 	(void) vsnprintf(text + lead, sizeof(text) - (size_t) lead, fmt, args);
 	va_end(args);
+
 	make_line(text);
 	len = strlen(text);
 	if (len < TEXT_SIZE)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s", text);
+
 	int cut = (int) relmq__utf8_cut(text, len, TEXT_SIZE - 4);
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%.*s...", cut, text);
 }
@@ -258,14 +266,17 @@ const char *relmq__config_unreplaced(const char *text)
 	static const char name[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz0123456789.-";
 	static const char *const pairs[][3] = { { "${", "}", "${...}" }, { "{{", "}}", "{{...}}" },
 		{ "%env(", ")%", "%env(...)%" } };
+
 	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
 		const char *begin = strstr(text, pairs[i][0]);
 		if (begin != NULL && strstr(begin, pairs[i][1]) != NULL)
 			return pairs[i][2];
 	}
+
 	for (const char *at = text; (at = strchr(at, '$')) != NULL; at++) {
 		if (at[1] == '(' && at[2] != ')' && at[2 + strspn(at + 2, name)] == ')')
 			return "$(...)";
+
 		size_t len = strspn(at + 1, capitals);
 		bool whole_part =
 		    (at == text || strchr(":/@=", at[-1]) != NULL) && strchr(":/@?&", at[1 + len]) != NULL;

@@ -20,13 +20,16 @@ static bool copy_list(const relmq__config_key *key, char *to, const char *from)
 	const char *items;
 	memcpy(&count, from + key->count_offset, sizeof(count));
 	memcpy(&items, from + key->offset, sizeof(items));
+
 	if (count == 0)
 		return true;
+
 	char *copies = calloc(count, key->size);
 	if (copies == NULL)
 		return false;
 	memcpy(to + key->count_offset, &count, sizeof(count));
 	*(char **) (void *) (to + key->offset) = copies;
+
 	for (size_t i = 0; i < count; i++)
 		if (!copy_value(key->sub, copies + i * key->size, items + i * key->size))
 			return false;
@@ -38,6 +41,7 @@ static bool copy_value(const relmq__config_key *key, char *to, const char *from)
 {
 	void *copy = to + key->offset;
 	const void *value = from + key->offset;
+
 	switch (key->type) {
 	case RELMQ__CONFIG_STRING:
 	case RELMQ__CONFIG_PATH:
@@ -71,6 +75,7 @@ bool relmq__settings_copy_servers(relmq__settings *to, const relmq__settings *fr
 	to->mysql.credential = from->mysql.credential; /* static strings, which no key describes */
 	to->rabbitmq.credential = from->rabbitmq.credential;
 	to->mysql.refuses_cleartext = from->mysql.refuses_cleartext;
+
 	for (const relmq__config_key *key = relmq__settings_keys; key->key != NULL; key++) {
 		bool wanted = strcmp(key->key, "mysql") == 0 || strcmp(key->key, "rabbitmq") == 0;
 		if (wanted && !copy_value(key, (char *) to, (const char *) from))

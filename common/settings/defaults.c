@@ -73,13 +73,16 @@ void relmq__settings_apply_defaults(relmq__settings *s)
 {
 	if (!relmq__settings_has_defaults(s))
 		return;
+
 	s->mysql.follows_sql_mode = s->mysql.refuses_cleartext = s->defaults >= RELMQ__DEFAULTS_0_6;
 	if (s->consumer.workers_unset && s->defaults >= RELMQ__DEFAULTS_0_6)
 		s->consumer.workers = WORKERS_0_6;
+
 	for (size_t i = 0; i < s->reconcile.server_count; i++)
 		s->reconcile.servers[i].mysql.refuses_cleartext = s->mysql.refuses_cleartext;
 	for (size_t i = 0; i < s->consumer.queue_count; i++)
 		s->consumer.queues[i].defaults = s->defaults;
+
 	for (const recommendation *r = list; r < list + COUNT; r++) {
 		if (r->since > s->defaults)
 			continue;
@@ -97,9 +100,11 @@ bool relmq__settings_next_default(const relmq__settings *s, size_t *at, const ch
 		const recommendation *r = &list[(*at)++];
 		if (relmq__settings_has_defaults(s) && r->since > s->defaults)
 			continue;
+
 		found = r->suits == NULL && is_open(r, s);
 		for (size_t i = 0; r->suits != NULL && i < s->consumer.queue_count; i++)
 			found |= is_open(r, &s->consumer.queues[i]) && r->suits(s, &s->consumer.queues[i]);
+
 		*path = r->path;
 		*value = r->name;
 	}

@@ -23,13 +23,16 @@ relmq__validity relmq__token_validity(const char *password)
 	const char *first = strchr(password, '.'), *last = strrchr(password, '.');
 	if (first == last)
 		return (relmq__validity){ 0 };
+
 	for (const char *at = first + 1; at < last; at++)
 		relmq__buf_add(&encoded, *at == '-' ? "+" : *at == '_' ? "/" : at, 1);
 	relmq__buf_add(&encoded, "===", (4 - encoded.len % 4) % 4);
+
 	json_t *claims = encoded.len > 0 && relmq__base64_read(&text, encoded.data, encoded.len)
 	    ? json_loadb(text.data, text.len, JSON_DECODE_INT_AS_REAL, NULL)
 	    : NULL;
 	double until_s = json_number_value(json_object_get(claims, "exp"));
+
 	json_decref(claims);
 	relmq__buf_wipe(&encoded);
 	relmq__buf_wipe(&text);
@@ -58,16 +61,19 @@ static relmq__validity validity_of(BIO *chain, BIO *key_text)
 	EVP_PKEY *key = PEM_read_bio_PrivateKey(key_text, NULL, NULL, passphrase);
 	X509 *last = PEM_read_bio_X509_AUX(chain, NULL, NULL, passphrase);
 	bool fits = key != NULL && last != NULL && X509_check_private_key(last, key) == 1;
+
 	if (fits) {
 		v.from_s = seconds_of(X509_get0_notBefore(last));
 		v.until_s = v.own_until_s = seconds_of(X509_get0_notAfter(last));
 	}
+
 	for (X509 *next; fits && (next = PEM_read_bio_X509(chain, NULL, NULL, passphrase)) != NULL;) {
 		bool is_issuer = X509_check_issued(next, last) == X509_V_OK;
 		X509_free(is_issuer ? last : next);
 		last = is_issuer ? next : last;
 		v.until_s = relmq__earlier(v.until_s, seconds_of(X509_get0_notAfter(last)));
 	}
+
 	X509_free(last);
 	EVP_PKEY_free(key);
 	bool is_whole = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
@@ -80,6 +86,7 @@ relmq__validity relmq__certificate_read(const char *cert_file, const char *key_f
 	relmq__validity v = { 0 };
 	if (chain_text != NULL && key_text != NULL)
 		v = validity_of(chain_text, key_text);
+
 	(void) BIO_free(chain_text);
 	(void) BIO_free(key_text);
 	ERR_clear_error();
@@ -100,6 +107,7 @@ const char *relmq__validity_text(relmq__validity v, char out[RELMQ__VALIDITY_SIZ
 	char date[32] = "";
 	time_t now_s = time(NULL), at = (time_t) (now_s < v.from_s ? v.from_s : v.until_s);
 	const char *end = now_s < v.until_s ? "expires at" : "expired at";
+
 	(void) gmtime_r(&at, &utc);
 	(void) strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S", &utc);
 	(void) snprintf(out, RELMQ__VALIDITY_SIZE, "%s %s UTC", now_s < v.from_s ? "is valid only from" : end, date);

@@ -43,11 +43,13 @@ static const char *parse_bracketed(const char *text, char name[RELMQ__HOST_SIZE]
 	const char *end = strchr(text, ']');
 	if (end == NULL)
 		return "has a '[' without ']'";
+
 	const char *wrong = take_name(text + 1, (size_t) (end - text) - 1, name);
 	if (wrong != NULL)
 		return wrong;
 	if (!is_ipv6(name))
 		return "has no IPv6 address in its brackets";
+
 	if (end[1] == '\0' || (end[1] == ':' && read_port(end + 2, port)))
 		return NULL;
 	return "may have only :PORT after ']', from 1 to 65535";
@@ -57,6 +59,7 @@ const char *relmq__host_parse(const char *text, char name[RELMQ__HOST_SIZE], int
 {
 	if (text[0] == '[')
 		return parse_bracketed(text, name, port);
+
 	const char *colon = strchr(text, ':');
 	if (colon != NULL && strchr(colon + 1, ':') != NULL)
 		return "is ambiguous: an IPv6 address stands in brackets here, [::1] or "
@@ -70,12 +73,14 @@ const char *relmq__host_alone(const char *text, int64_t port)
 {
 	const char *last = strrchr(text, ':');
 	int64_t group = 0;
+
 	if (text[0] == '[')
 		return "has brackets: here an IPv6 address has none, and the port stands in port";
 	if (last == NULL)
 		return NULL;
 	if (!is_ipv6(text))
 		return "is no name and no IPv6 address; the port stands in port";
+
 	/* An address with all eight groups is never ambiguous; only one with "::" can end in a port. */
 	if (strstr(text, "::") != NULL && read_port(last + 1, &group) && group == port)
 		return "is ambiguous: does it end in its port? That stands in port";
@@ -87,6 +92,7 @@ static const char *web_wrong(const char *uri, size_t len)
 	bool plain = strncasecmp(uri, "http://", 7) == 0;
 	if (!plain && strncasecmp(uri, "https://", 8) != 0)
 		return "must begin with https:// or http://";
+
 	for (const char *at = uri; at < uri + len; at++)
 		if ((unsigned char) *at <= ' ' || (unsigned char) *at >= 0x7f)
 			return "has a character that must be percent-encoded";
@@ -122,6 +128,7 @@ const char *relmq__uri_http_wrong(const char *uri, bool tls)
 	if (strchr(uri, '@') != NULL)
 		return "has an @: user and password do not belong here, but as an Authorization "
 		       "line into headers_file; elsewhere @ is %40";
+
 	bool plain = strncasecmp(uri, "http://", 7) == 0;
 	return plain && tls ? "is plain text, and tls is of no use to it; write https://" : NULL;
 }
@@ -144,13 +151,16 @@ void relmq__hosts_pick(relmq__hosts *h, const relmq__servers *from, bool anywher
 		h->at = anywhere ? (size_t) relmq__random_below(count) : 0;
 	else if (h->state == LEAVE)
 		h->at++;
+
 	h->state = STAY;
 	h->at %= count;
 	h->port = from->port;
+
 	const char *text = from->count > 0 ? from->list[h->at] : from->host;
 	/* The list was checked when the settings were read. A single host is used as written. */
 	if (from->count == 0 || relmq__host_parse(text, h->name, &h->port) != NULL)
 		(void) snprintf(h->name, sizeof(h->name), "%s", text);
+
 	bool ipv6 = strchr(h->name, ':') != NULL;
 	(void) snprintf(
 	    h->text, sizeof(h->text), "%s%s%s:%lld", ipv6 ? "[" : "", h->name, ipv6 ? "]" : "", (long long) h->port);

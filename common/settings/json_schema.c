@@ -31,12 +31,14 @@ static void add_key(relmq__buf *b, const relmq__config_key *k)
 	relmq__buf_addf(&help, "%s. Allowed: ", k->help);
 	relmq__config_allowed(k, &help);
 	b->failed = b->failed || help.failed;
+
 	relmq__json_object(b, k->key);
 	relmq__json_string(b, "description", k->type == RELMQ__CONFIG_OBJECT ? k->help : help.data);
 	if (k->type != RELMQ__CONFIG_OBJECT && (k->flags & RELMQ__CONFIG_REQUIRED) == 0)
 		add_default(b, "default", k);
 	add_type(b, k);
 	relmq__json_end_object(b);
+
 	relmq__buf_free(&help);
 }
 
@@ -45,6 +47,7 @@ static void add_secrets(relmq__buf *b, const relmq__config_key *table)
 {
 	char pattern[RELMQ__VARIABLE_SIZE];
 	relmq__json_object(b, "patternProperties");
+
 	for (const relmq__config_key *k = table; k->key != NULL; k++) {
 		if (k->type != RELMQ__CONFIG_SECRET)
 			continue;
@@ -54,6 +57,7 @@ static void add_secrets(relmq__buf *b, const relmq__config_key *table)
 		relmq__json_raw(b, "enum", "[\"\",\"(hidden)\",\"(none)\"]");
 		relmq__json_end_object(b);
 	}
+
 	relmq__json_end_object(b);
 }
 
@@ -75,12 +79,14 @@ static void add_kind(relmq__buf *b, const relmq__config_key *table, const char *
 	relmq__json_string(b, "const", kind);
 	for (int depth = 3; depth > 0; depth--)
 		relmq__json_end_object(b);
+
 	relmq__json_object(b, "then");
 	relmq__json_array(b, "required");
 	for (const relmq__config_key *k = table; k->key != NULL; k++)
 		if (is_for(k, kind, ", required:"))
 			relmq__json_string(b, NULL, k->key);
 	relmq__json_end_array(b);
+
 	relmq__json_object(b, "properties");
 	for (const relmq__config_key *k = table; k->key != NULL; k++)
 		for (const char *const *other = table->choices; *other != NULL; other++) {
@@ -90,6 +96,7 @@ static void add_kind(relmq__buf *b, const relmq__config_key *table, const char *
 			add_default(b, "const", k);
 			relmq__json_end_object(b);
 		}
+
 	for (int depth = 3; depth > 0; depth--)
 		relmq__json_end_object(b);
 }
@@ -97,23 +104,28 @@ static void add_kind(relmq__buf *b, const relmq__config_key *table, const char *
 static void add_members(relmq__buf *b, const relmq__config_key *table)
 {
 	relmq__json_object(b, "properties");
+
 	if (table == relmq__settings_keys) {
 		relmq__json_object(b, "$schema");
 		relmq__json_string(b, "description", "Where an editor finds this schema; relmq ignores the value");
 		relmq__json_string(b, "type", "string");
 		relmq__json_end_object(b);
 	}
+
 	for (const relmq__config_key *k = table; k->key != NULL; k++)
 		if (k->type != RELMQ__CONFIG_SECRET)
 			add_key(b, k);
 	relmq__json_end_object(b);
+
 	add_secrets(b, table);
 	relmq__json_bool(b, "additionalProperties", false);
+
 	relmq__json_array(b, "required");
 	for (const relmq__config_key *k = table; k->key != NULL; k++)
 		if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0)
 			relmq__json_string(b, NULL, k->key);
 	relmq__json_end_array(b);
+
 	if (table->type != RELMQ__CONFIG_CHOICE || strcmp(table->key, "kind") != 0)
 		return;
 	relmq__json_array(b, "allOf");
@@ -131,10 +143,12 @@ static void add_range(relmq__buf *b, const char *least, const char *most, const 
 static void add_text(relmq__buf *b, const relmq__config_key *k)
 {
 	bool lines = (k->flags & RELMQ__CONFIG_LINES) != 0;
+
 	relmq__json_raw(b, "type", lines ? "[\"string\",\"array\"]" : "\"string\"");
 	add_range(b, "minLength", "maxLength", k);
 	if (!lines)
 		return;
+
 	relmq__json_int(b, "minItems", 1);
 	relmq__json_object(b, "items");
 	relmq__json_string(b, "type", "string");
@@ -199,15 +213,18 @@ static void add_type(relmq__buf *b, const relmq__config_key *k)
 bool relmq__json_schema_print(FILE *out)
 {
 	relmq__buf b = { 0 };
+
 	relmq__json_object(&b, NULL);
 	relmq__json_string(&b, "$schema", "http://json-schema.org/draft-07/schema#");
 	relmq__json_string(&b, "title", "The configuration of relmq");
 	relmq__json_string(&b, "type", "object");
 	add_members(&b, relmq__settings_keys);
 	relmq__json_end_object(&b);
+
 	bool ok = !b.failed;
 	if (ok)
 		relmq__json_print(out, b.data, b.len);
+
 	relmq__buf_free(&b);
 	return ok;
 }

@@ -53,9 +53,11 @@ relmq__dlx_queue *relmq__settings_add_dlx(relmq__dlx_settings *x, const relmq__c
 	if (all == NULL)
 		return NULL;
 	x->queues = all;
+
 	relmq__dlx_queue *d = memset(&all[x->queue_count++], 0, sizeof(*d));
 	if (relmq__config_default(relmq__dlx_queue_keys, d, NULL) != RELMQ_OK || (d->queue = strdup(q->queue)) == NULL)
 		return NULL;
+
 	d->retry = q->retry >= 0 ? q->retry : d->retry;
 	d->work_queue = q->work_queue >= 0 ? q->work_queue : d->work_queue;
 	return q->tier_count == 0 || copy_tiers(&d->tiers, &d->tier_count, q->tiers, q->tier_count) ? d : NULL;
@@ -78,6 +80,7 @@ static relmq_code complete_ladder(relmq__settings *s, size_t i, const char *file
 {
 	relmq__consumer_queue *q = &s->consumer.queues[i];
 	const relmq__dlx_queue *d = relmq__settings_dlx(s, q->queue);
+
 	if (d != NULL && contradiction(q, d) != NULL)
 		return relmq__config_refuse(err, file,
 		    "consumer.queues[%zu].%s: dlx.queues[%zu] describes this queue differently: move its keys here, and "
@@ -86,9 +89,11 @@ static relmq_code complete_ladder(relmq__settings *s, size_t i, const char *file
 	if (d == NULL && s->dlx.queue_count == RELMQ__QUEUES_MAX)
 		return relmq__config_refuse(err, file,
 		    "dlx.queues: with consumer.queues these are over %d queues; use two files", RELMQ__QUEUES_MAX);
+
 	d = d != NULL ? d : relmq__settings_add_dlx(&s->dlx, q);
 	if (d == NULL || !copy_tiers(&q->tiers, &q->tier_count, d->tiers, d->tier_count))
 		return relmq__fail_nomem(err);
+
 	q->retry = d->retry;
 	q->work_queue = d->work_queue;
 	return check_ladder(s, d, "consumer", i, file, err);
@@ -104,6 +109,7 @@ relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file
 			    err, file, "dlx.queues[%zu].queue: \"%.100s\" is there twice", i, d->queue);
 		rc = check_ladder(s, d, "dlx", i, file, err);
 	}
+
 	for (size_t i = 0; rc == RELMQ_OK && i < s->consumer.queue_count; i++)
 		rc = complete_ladder(s, i, file, err);
 	return rc;
@@ -134,6 +140,7 @@ relmq_code relmq__settings_check_retention(const relmq__settings *s, const char 
 		char parking[RELMQ__DURATION_SIZE];
 		if (c->inbox_retention_ms >= retries_ms + c->parking_age_ms)
 			continue;
+
 		relmq__duration_text(c->inbox_retention_ms, kept);
 		relmq__duration_text(retries_ms, retries);
 		relmq__duration_text(c->parking_age_ms, parking);

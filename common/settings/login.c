@@ -37,10 +37,12 @@ static void note(const char *server, const char *user, const char *place, const 
 	relmq__buf basic = { 0 }, forms = { 0 };
 	if (password[0] == '\0' || strcmp(password, user) == 0 || strcmp(password, place) == 0)
 		return;
+
 	(void) snprintf(source, sizeof(source), "%s %s %s", server, user, place);
 	relmq__buf_addf(&basic, "%s:%s", user, password);
 	relmq__buf_addf(&forms, "%s\n", password);
 	relmq__base64_add(&forms, basic.data, basic.len);
+
 	relmq__redact_note(source, forms.failed ? password : forms.data);
 	relmq__buf_wipe(&basic);
 	relmq__buf_wipe(&forms);
@@ -71,19 +73,23 @@ static void begin(relmq__login *l, const char *loaded, const char *file, const c
 	char joined[PATH_MAX];
 	char when[RELMQ__VALIDITY_SIZE];
 	const char *path = relmq__secret_path(file, credential, joined);
+
 	*l = (relmq__login){ .loaded = or_empty(loaded) };
 	l->id = relmq__secret_id(l->loaded, path);
 	l->password = l->read = relmq__secret_now(l->loaded, file, credential, NULL);
 	if (l->read == NULL || strcmp(l->read, l->loaded) == 0)
 		relmq__login_end(l);
+
 	relmq__validity token = relmq__token_validity(l->password);
 	if (relmq__is_invalid(token, 0))
 		(void) snprintf(
 		    l->remark, sizeof(l->remark), " with a token that %s", relmq__validity_text(token, when));
 	else
 		(void) snprintf(l->remark, sizeof(l->remark), "%s", oddity(l->password));
+
 	if (l->password[0] != '\0')
 		return;
+
 	size_t cut = strlen(path) > PATH_SHOWN ? strlen(path) - PATH_SHOWN : 0;
 	if (!relmq__file_is_regular(path))
 		(void) snprintf(l->remark, sizeof(l->remark), " without a password");
@@ -113,6 +119,7 @@ static bool try_trimmed(relmq__login *l)
 	if (l->trimmed != NULL || (l->trimmed = strdup(l->password)) == NULL || !relmq__config_trim(l->trimmed) ||
 	    l->trimmed[0] == '\0')
 		return false;
+
 	if (!atomic_exchange(&told, true))
 		LOG_WARN("secrets",
 		    "a refused password begins or ends with a blank or a line end; trying without that. "
@@ -130,10 +137,12 @@ static bool try_last_accepted(relmq__login *l)
 {
 	char *accepted = l->is_older ? NULL : relmq__secret_last_accepted(l->id);
 	l->is_older = true;
+
 	if (!may_work(accepted) || strcmp(accepted, l->password) == 0 || strcmp(accepted, l->loaded) == 0) {
 		relmq__secret_free(accepted);
 		return false;
 	}
+
 	relmq__login_end(l);
 	l->password = l->read = accepted;
 	return true;
@@ -159,12 +168,14 @@ void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *se
 	relmq__buf chain = { 0 }, key = { 0 }, text = { 0 };
 	if (!t->enabled || err == NULL)
 		return;
+
 	relmq__validity v = relmq__certificate_read(t->cert_file, t->key_file, &chain, &key);
 	if (relmq__is_invalid(v, 0))
 		relmq__buf_addf(
 		    &text, "%s.tls.cert_file %s: renew it; %s", section, relmq__validity_text(v, when), err->text);
 	if (text.len > 0)
 		(void) snprintf(err->text, sizeof(err->text), "%s", text.data);
+
 	relmq__buf_free(&text);
 	relmq__buf_free(&chain);
 	relmq__buf_wipe(&key);

@@ -13,16 +13,19 @@ relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *f
 	char *api = s->rabbitmq.management_url, *page = strstr(api, "/#/");
 	if (page != NULL) /* the address was copied from a browser */
 		*page = '\0';
+
 	const char *wrong = api[0] != '\0' ? relmq__uri_web_wrong(api) : NULL;
 	if (strchr(api, '@') != NULL)
 		wrong = "has an @: leave out user and password, because relmq logs in as rabbitmq.user";
 	if (wrong != NULL)
 		return relmq__config_refuse(err, file, "rabbitmq.management_url: %s", wrong);
+
 	if (s->audit && s->publisher.sent_retention_ms > 0 && s->publisher.sent_retention_ms < AUDITED_MS)
 		return relmq__config_refuse(
 		    err, file, "publisher.sent_retention: the audit needs the sent rows for at least 10m");
 	if (a->command_count > 0 && a->command[0][0] == '\0')
 		return relmq__config_refuse(err, file, "alerts.command: the first word must name a program");
+
 	relmq_code rc = relmq__settings_check_host(s->serve.host, s->serve.port, "serve", file, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__settings_check_host(s->probes.host, s->probes.port, "probes", file, err);
@@ -40,8 +43,10 @@ relmq_code relmq__settings_complete_services(relmq__settings *s, const char *fil
 		    : relmq__uri_web_wrong(url);
 		if (wrong != NULL)
 			return relmq__config_refuse(err, file, "services[%zu].url: %s", i, wrong);
+
 		for (size_t len = strlen(url); url[len - 1] == '/';)
 			url[--len] = '\0';
+
 		for (size_t j = 0; j < i; j++)
 			if (strcmp(s->services[i].name, s->services[j].name) == 0 ||
 			    strcmp(url, s->services[j].url) == 0)

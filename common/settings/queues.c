@@ -19,6 +19,7 @@ static relmq_code check_handler(const relmq__handler_settings *h, size_t i, cons
 	const relmq__tls_settings *t = &h->tls;
 	bool tls = !t->verify || t->any_name || t->min_version != RELMQ__TLS_1_2 || is_there(t->ca_file) ||
 	    is_there(t->cert_file) || is_there(t->key_file);
+
 	const struct {
 		const char *key;
 		int kind;
@@ -40,6 +41,7 @@ static relmq_code check_handler(const relmq__handler_settings *h, size_t i, cons
 		{ "command", RELMQ__HANDLER_EXEC, h->command_count > 0 && is_there(h->command[0]), "a program" },
 		{ "directory", RELMQ__HANDLER_EXEC, is_there(h->directory), NULL },
 	};
+
 	for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++) {
 		const char *kind = kinds[keys[k].kind];
 		if (keys[k].kind == h->kind && !keys[k].there && keys[k].needs != NULL)
@@ -49,6 +51,7 @@ static relmq_code check_handler(const relmq__handler_settings *h, size_t i, cons
 			return relmq__config_refuse(
 			    err, file, "consumer.queues[%zu].handler.%s: only for kind \"%s\"", i, keys[k].key, kind);
 	}
+
 	const char *wrong = is_there(h->url) ? relmq__uri_http_wrong(h->url, tls) : NULL;
 	if (wrong == NULL)
 		return RELMQ_OK;
@@ -61,6 +64,7 @@ static relmq_code name_consumers(relmq__consumer_settings *c, relmq_error *err)
 		relmq__consumer_queue *q = &c->queues[i];
 		if (q->name[0] != '\0')
 			continue;
+
 		char *name = strdup(q->queue);
 		if (name == NULL)
 			return relmq__fail_nomem(err);
@@ -88,6 +92,7 @@ static relmq_code check_concurrency(const relmq__consumer_settings *c, size_t i,
 		    "consumer.queues[%zu].concurrency: only for handlers of kind \"http\" or \"exec\"; for others, raise "
 		    "consumer.workers",
 		    i);
+
 	if (c->prefetch != 0 && c->prefetch < q->concurrency)
 		return relmq__config_refuse(err, file,
 		    "consumer.queues[%zu].concurrency: %lld calls need more messages than consumer.prefetch %lld allows: "
@@ -102,12 +107,14 @@ relmq_code relmq__settings_complete_queues(relmq__consumer_settings *c, const ch
 	for (size_t i = 0; rc == RELMQ_OK && i < c->queue_count; i++) {
 		c->queues[i].handler.unbatched =
 		    (c->queues[i].batch_max > 0 ? c->queues[i].batch_max : c->batch_max) == 1;
+
 		rc = check_handler(&c->queues[i].handler, i, file, err);
 		if (rc == RELMQ_OK && c->queues[i].handler.kind == RELMQ__HANDLER_EXEC)
 			rc = relmq__config_place_command(
 			    c->queues[i].handler.command, &c->queues[i].handler.directory, file, err);
 		if (rc == RELMQ_OK)
 			rc = check_concurrency(c, i, file, err);
+
 		for (size_t j = 0; rc == RELMQ_OK && j < i; j++) {
 			if (strcmp(c->queues[i].queue, c->queues[j].queue) == 0)
 				rc = relmq__config_refuse(err, file,

@@ -32,16 +32,19 @@ bool relmq__file_changed(relmq__file_version *v, const char *path)
 	struct stat st;
 	if (!is_regular(path, &st))
 		return false;
+
 	const int64_t parts[] = { (int64_t) st.st_ino, st.st_size, st.st_ctim.tv_sec, st.st_ctim.tv_nsec };
 	uint64_t facts = relmq__hash(parts, sizeof(parts)), before = v->content;
 	if (facts == v->facts)
 		return false;
+
 	relmq__buf text = { 0 };
 	bool is_settled = llabs(time(NULL) - st.st_ctim.tv_sec) >= SETTLED_S;
 	bool is_read = relmq__config_file_text(path, FILE_MAX, &text, NULL) == RELMQ_OK;
 	v->facts = is_read && is_settled ? facts : 0;
 	if (is_read && text.len > 0)
 		v->content = relmq__hash(text.data, text.len) | 1;
+
 	relmq__buf_wipe(&text);
 	return v->content != before;
 }
@@ -91,6 +94,7 @@ static renewed *find(uint64_t of, bool adds)
 	renewed *r = all;
 	while (r != NULL && r->of != of)
 		r = r->next;
+
 	if (r == NULL && adds && (r = malloc(sizeof(*r))) != NULL) {
 		*r = (renewed){ .next = all, .of = of };
 		all = r;
@@ -109,6 +113,7 @@ char *relmq__secret_now(const char *loaded, const char *file, const char *creden
 	const char *path = relmq__secret_path(file, credential, joined);
 	char *secret = read_again(path, check);
 	uint64_t of = relmq__secret_id(loaded, path);
+
 	(void) pthread_mutex_lock(&lock);
 	renewed *r = find(of, secret != NULL && strcmp(secret, loaded) != 0);
 	if (r != NULL && secret != NULL) {
@@ -117,6 +122,7 @@ char *relmq__secret_now(const char *loaded, const char *file, const char *creden
 	}
 	if (r != NULL || secret == NULL)
 		secret = strdup(r != NULL ? r->secret : loaded);
+
 	(void) pthread_mutex_unlock(&lock);
 	return secret;
 }

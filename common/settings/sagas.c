@@ -49,6 +49,7 @@ static bool is_name(const char *name)
 static fault step_fault(const relmq__settings *s, const relmq__saga_settings *saga, const relmq__saga_step *step)
 {
 	const relmq__consumer_queue *undo = relmq__settings_consumed(s, step->undo);
+
 	if (!is_name(step->name))
 		return (fault){ "name", step->name, bad_name };
 	if (strcmp(step->name, "undo") == 0 || strcmp(step->name, "done") == 0)
@@ -56,9 +57,11 @@ static fault step_fault(const relmq__settings *s, const relmq__saga_settings *sa
 	for (const relmq__saga_step *other = saga->steps; other < step; other++)
 		if (strcmp(other->name, step->name) == 0)
 			return (fault){ "name", step->name, twice };
+
 	if (!step->optional && step->undo[0] == '\0')
 		return (
 		    fault){ "undo", step->name, "is a required step and needs an undo; name a queue, or set optional" };
+
 	if (relmq__settings_saga(s, step->command) != NULL)
 		return (fault){ "command", step->command, coordinated };
 	if (relmq__settings_saga(s, step->undo) != NULL)
@@ -72,16 +75,19 @@ static fault step_fault(const relmq__settings *s, const relmq__saga_settings *sa
 static fault saga_fault(const relmq__settings *s, const relmq__saga_settings *saga)
 {
 	const relmq__consumer_queue *own = relmq__settings_consumed(s, saga->queue);
+
 	if (!is_name(saga->name))
 		return (fault){ "name", saga->name, bad_name };
 	for (const relmq__saga_settings *other = s->sagas; other < saga; other++)
 		if (strcmp(other->name, saga->name) == 0)
 			return (fault){ "name", saga->name, twice };
+
 	if (relmq__settings_saga(s, saga->queue) != saga)
 		return (fault){ "queue", saga->queue, "belongs to another saga; give each saga its own queue" };
 	if (own != NULL && own->handler.kind != RELMQ__HANDLER_SAGA)
 		return (fault){ "queue", saga->queue,
 			"has another handler in consumer.queues; give the saga its own queue" };
+
 	if (relmq__settings_saga(s, saga->undo) != NULL)
 		return (fault){ "undo", saga->undo, coordinated };
 	if (relmq__settings_saga(s, saga->done) != NULL)
@@ -97,6 +103,7 @@ static fault queue_fault(const relmq__settings *s, const relmq__consumer_queue *
 		    fault){ "queue", q->queue, "has a handler of kind saga, but no entry of sagas names this queue" };
 	if (q->undoes[0] == '\0')
 		return (fault){ 0 };
+
 	if (q->handler.kind == RELMQ__HANDLER_SAGA)
 		return (fault){ "undoes", q->undoes, "cannot be undone by the queue of a saga; remove the key" };
 	if (relmq__settings_saga(s, q->undoes) != NULL)
@@ -116,6 +123,7 @@ static relmq_code check_saga(const relmq__settings *s, size_t i, const char *fil
 	fault f = saga_fault(s, saga);
 	if (f.key != NULL)
 		return relmq__config_refuse(err, file, "sagas[%zu].%s: \"%.80s\" %s", i, f.key, f.value, f.why);
+
 	for (size_t j = 0; j < saga->step_count; j++) {
 		f = step_fault(s, saga, &saga->steps[j]);
 		if (f.key != NULL)
@@ -132,12 +140,14 @@ static relmq_code add_queue(relmq__consumer_settings *c, const char *queue, cons
 	if (!relmq__array_extend(&c->queues, c->queue_count, sizeof(*c->queues)))
 		return relmq__fail_nomem(err);
 	relmq__consumer_queue *added = &c->queues[c->queue_count++];
+
 	relmq__json_object(&text, NULL);
 	relmq__json_string(&text, "queue", queue);
 	relmq__json_object(&text, "handler");
 	relmq__json_string(&text, "kind", "saga");
 	relmq__json_end_object(&text);
 	relmq__json_end_object(&text);
+
 	relmq_code rc = text.failed ? relmq__fail_nomem(err)
 	                            : relmq__config_read_text(relmq__consumer_queue_keys, file, text.data, added, err);
 	relmq__buf_free(&text);
@@ -153,11 +163,13 @@ relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, 
 			return relmq__config_refuse(
 			    err, file, "consumer.queues[%zu].%s: \"%.80s\" %s", i, f.key, f.value, f.why);
 	}
+
 	for (size_t i = 0; rc == RELMQ_OK && i < s->saga_count; i++) {
 		rc = check_saga(s, i, file, err);
 		if (rc == RELMQ_OK && relmq__settings_consumed(s, s->sagas[i].queue) == NULL)
 			rc = add_queue(&s->consumer, s->sagas[i].queue, file, err);
 	}
+
 	if (rc == RELMQ_OK && s->consumer.queue_count > RELMQ__QUEUES_MAX)
 		return relmq__config_refuse(err, file,
 		    "sagas: with consumer.queues these are over %d queues; use two files", RELMQ__QUEUES_MAX);

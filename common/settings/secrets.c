@@ -27,11 +27,13 @@ static relmq_code first_line(const char *path, relmq__buf *line, relmq_error *er
 	relmq_code rc = relmq__config_file_text(path, PASSWORD_FILE_MAX, line, err);
 	if (rc != RELMQ_OK || line->len == 0)
 		return rc;
+
 	const char *end = memchr(line->data, '\n', line->len);
 	if (end != NULL)
 		line->len = (size_t) (end - line->data);
 	if (end != NULL && line->len > 0 && line->data[line->len - 1] == '\r')
 		line->len--;
+
 	if (memchr(line->data, '\0', line->len) != NULL)
 		return relmq__config_refuse(err, path, "has a NUL in its first line");
 	return RELMQ_OK;
@@ -42,6 +44,7 @@ static relmq_code name_key(const relmq_error *inner, const char *config, const c
 {
 	if (inner->code != RELMQ_ECONFIG)
 		return relmq__fail_nomem(err);
+
 	(void) relmq__config_refuse(err, config, "%s: %s", key, inner->text);
 	if (err != NULL) {
 		err->origin = inner->origin;
@@ -66,10 +69,12 @@ relmq_code relmq__config_secret(
 	relmq__buf text = { 0 };
 	relmq_error inner = RELMQ_ERROR_INIT;
 	relmq_code rc = RELMQ_OK;
+
 	if (file[0] != '\0')
 		rc = first_line(file, &text, &inner);
 	else if (env != NULL && getenv(env) != NULL)
 		relmq__buf_adds(&text, getenv(env));
+
 	rc = rc == RELMQ_OK ? set_secret(secret, &text, err) : name_key(&inner, config, key, err);
 	relmq__buf_wipe(&text);
 	return rc;
@@ -99,14 +104,17 @@ static relmq_code take_credential(char **secret, const char *name, const char *c
 	const char *folder = relmq__config_credentials();
 	if (folder == NULL)
 		return RELMQ_OK;
+
 	relmq__buf path = { 0 }, text = { 0 };
 	relmq_error inner = RELMQ_ERROR_INIT;
 	relmq__buf_addf(&path, "%s/%s", folder, name);
 	relmq_code rc = path.failed ? relmq__fail_nomem(&inner) : read_credential(path.data, &text, &inner);
+
 	if (rc != RELMQ_OK)
 		rc = name_key(&inner, config, "credential", err);
 	else if (text.len > 0)
 		rc = set_secret(secret, &text, err);
+
 	relmq__buf_wipe(&text);
 	relmq__buf_free(&path);
 	return rc;
@@ -143,11 +151,13 @@ static relmq_code read_alerts_url(relmq__alerts_settings *a, const char *config,
 	bool written = a->url[0] != '\0' && !relmq__config_is_placeholder(a->url);
 	const char *origin = from_file ? "alerts.url_file" : "alerts.url";
 	relmq_code rc = RELMQ_OK;
+
 	if (from_file && written)
 		return relmq__config_refuse(err, config, "alerts.url: not allowed with alerts.url_file; remove one");
 	if (strstr(a->url_file, "://") != NULL)
 		return relmq__config_refuse(
 		    err, config, "alerts.url_file: must name a file; an address belongs in alerts.url");
+
 	if (from_file) {
 		rc = relmq__config_secret(&a->url, a->url_file, NULL, config, origin, err);
 	} else if (!written) {
@@ -158,6 +168,7 @@ static relmq_code read_alerts_url(relmq__alerts_settings *a, const char *config,
 		if (!relmq__config_is_placeholder(a->url))
 			origin = "credential relmq.alerts-url";
 	}
+
 	if (rc == RELMQ_OK && !written)
 		(void) relmq__config_trim(a->url);
 	const char *wrong =
@@ -195,13 +206,16 @@ static relmq_code read_service_secrets(relmq__settings *s, const char *config, r
 	    &s->serve.secret, &s->serve.secret_credential, s->serve.secret_file, &serve_secret, config, err);
 	if (rc == RELMQ_OK && (s->serve.secret_file[0] != '\0' || s->serve.secret[0] != '\0'))
 		rc = check_service_secret(s, s->serve.secret, serve_secret.key, config, err);
+
 	for (size_t i = 0; rc == RELMQ_OK && i < s->service_count; i++) {
 		relmq__service_settings *each = &s->services[i];
 		char key[64];
 		(void) snprintf(key, sizeof(key), "services[%zu].secret_file", i);
+
 		bool has_own = each->secret_file[0] != '\0';
 		each->secret_from = has_own ? each->secret_file : s->serve.secret_file;
 		each->credential = has_own ? NULL : s->serve.secret_credential;
+
 		rc = has_own
 		    ? relmq__config_secret(&each->secret, each->secret_file, NULL, config, key, err)
 		    : set_secret(&each->secret, &(relmq__buf){ s->serve.secret, .len = strlen(s->serve.secret) }, err);
@@ -216,10 +230,12 @@ static void note_all(const relmq__settings *s)
 {
 	relmq__login_note_mysql(&s->mysql, s->mysql.password);
 	relmq__login_note_rabbitmq(&s->rabbitmq, s->rabbitmq.password);
+
 	relmq__redact_note(serve.key, s->serve.password);
 	relmq__redact_note(serve_secret.key, s->serve.secret);
 	relmq__redact_note(alerts_secret.key, s->alerts.secret);
 	relmq__redact_note_url(alerts.key, s->alerts.url);
+
 	for (size_t i = 0; i < s->service_count; i++)
 		relmq__redact_note(s->services[i].url, s->services[i].secret);
 }
@@ -233,17 +249,20 @@ relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, 
 	if (rc == RELMQ_OK)
 		rc = read_password(
 		    &s->rabbitmq.password, &s->rabbitmq.credential, s->rabbitmq.password_file, &rabbitmq, config, err);
+
 	if (rc == RELMQ_OK)
 		rc = read_password(&s->alerts.secret, &s->alerts.secret_credential, s->alerts.secret_file,
 		    &alerts_secret, config, err);
 	if (rc == RELMQ_OK)
 		(void) relmq__config_trim(s->alerts.secret); /* no alert service issues a secret with blanks */
+
 	if (rc == RELMQ_OK)
 		rc = read_password(
 		    &s->serve.password, &s->serve.password_credential, s->serve.password_file, &serve, config, err);
 	if (rc == RELMQ_OK && s->serve.password_file[0] != '\0' && s->serve.password[0] == '\0')
 		rc = relmq__config_refuse(
 		    err, config, "serve.password_file: the first line is empty; write the password there");
+
 	if (rc == RELMQ_OK)
 		rc = read_service_secrets(s, config, err);
 	if (rc == RELMQ_OK)
@@ -316,13 +335,16 @@ static void tell_if_empty(
 	const char *folder = relmq__config_credentials();
 	if (secret[0] != '\0')
 		return;
+
 	if (file[0] != '\0') {
 		LOG_WARN("secrets", "%s: the first line of %s is empty, so %s", from->key, file, result);
 		return;
 	}
+
 	if (folder == NULL || snprintf(path, sizeof(path), "%s/%s", folder, from->credential) >= PATH_MAX ||
 	    access(path, F_OK) != 0)
 		return;
+
 	RELMQ_LOG(level, "secrets",
 	    "credential %s is empty, so %s. If /etc/credstore has that secret, systemd did not load it,"
 	    " as in an LXC container without nesting: allow nesting, or set %s",
@@ -335,6 +357,7 @@ void relmq__settings_tell_empty_secrets(const relmq__settings *s)
 	if (len > 0 && strchr(" \t\r", s->serve.password[len - 1]) != NULL)
 		LOG_WARN("secrets",
 		    "the password of relmq serve ends in white space, which counts; remove it if it is a mistake");
+
 	tell_if_empty(
 	    s->mysql.password, s->mysql.password_file, &mysql, RELMQ_LOG_WARN, "the database gets no password");
 	tell_if_empty(

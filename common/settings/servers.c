@@ -65,6 +65,7 @@ relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *f
 		rc = check_tls(&s->mysql.tls, "mysql", file, err);
 	if (rc == RELMQ_OK)
 		rc = check_tls(&r->tls, "rabbitmq", file, err);
+
 	for (size_t i = 0; rc == RELMQ_OK && i < s->reconcile.server_count; i++) {
 		char section[64];
 		(void) snprintf(section, sizeof(section), "reconcile.servers[%zu].mysql", i);

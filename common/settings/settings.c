@@ -44,6 +44,7 @@ relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq_
 	const char *file = path != NULL ? path : no_file;
 	fill_port(&s->rabbitmq);
 	s->publisher.keep_sent = s->publisher.keep_sent || s->audit;
+
 	relmq_code rc = relmq__settings_check_servers(s, file, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__settings_complete_sagas(s, file, err);
@@ -63,6 +64,7 @@ relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq_
 		rc = relmq__settings_complete_checks(s, file, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__settings_read_secrets(s, file, err);
+
 	if (rc != RELMQ_OK)
 		relmq__settings_free(s);
 	return rc;
@@ -110,16 +112,20 @@ void relmq__settings_fingerprint(const relmq__consumer_queue *q, char out[RELMQ_
 	relmq__buf text = { 0 };
 	relmq__consumer_queue same = *q;
 	relmq__handler_settings *h = &same.handler;
+
 	h->tls = (relmq__tls_settings){ 0 };
 	h->directory = h->headers_file = NULL;
+
 	char *code = h->command_count > 0 ? *h->command++ : h->path; /* the program, or the plugin */
 	char *slash = code != NULL ? strrchr(code, '/') : NULL;
 	h->path = slash != NULL ? slash + 1 : code;
 	h->command_count -= h->command_count > 0;
+
 	relmq__config_show(relmq__consumer_queue_keys, &same, &text);
 	out[0] = '\0';
 	if (!text.failed && relmq__digest(sum, &(relmq__part){ text.data, text.len }, 1))
 		(void) snprintf(
 		    out, RELMQ__FINGERPRINT_SIZE, RELMQ_VERSION "/%02x%02x%02x%02x", sum[0], sum[1], sum[2], sum[3]);
+
 	relmq__buf_free(&text);
 }

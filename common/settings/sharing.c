@@ -9,6 +9,7 @@ int64_t relmq__partition_number(const char *name, const char *queue)
 	size_t len = strlen(queue);
 	if (strncmp(name, queue, len) != 0 || strncmp(name + len, ".p", 2) != 0 || name[len + 2] == '\0')
 		return -1;
+
 	int64_t number = 0;
 	for (const char *digit = name + len + 2; *digit != '\0'; digit++) {
 		if (*digit < '0' || *digit > '9')
@@ -35,16 +36,19 @@ static const char *conflict(const relmq__consumer_queue *q, const relmq__dlx_que
 relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq_error *err)
 {
 	relmq__settings_apply_defaults(s); /* here, because on_retry depends on `consumers` */
+
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
 		relmq__consumer_queue *q = &s->consumer.queues[i];
 		if (s->broker == RELMQ__BROKER_NONE) /* all processes share the keys of every queue anyway */
 			q->partitions = 1;
+
 		for (relmq__dlx_queue *d = s->dlx.queues; d < s->dlx.queues + s->dlx.queue_count; d++) {
 			if (q->partitions > 1 && relmq__partition_number(d->queue, q->queue) >= 0)
 				return relmq__config_refuse(err, file,
 				    "consumer.queues[%zu].partitions: the work queue \"%.60s\" is named like one of "
 				    "them: rename a queue",
 				    i, d->queue);
+
 			if (strcmp(d->queue, q->queue) != 0)
 				continue;
 			if (conflict(q, d) != NULL)

@@ -37,6 +37,7 @@ static bool check_files(const relmq__tls_settings *t, relmq__buf *key, char *why
 	bool ok = readable("ca_file", t->ca_file, &other, why) && readable("cert_file", t->cert_file, &other, why) &&
 	    readable("key_file", t->key_file, key, why);
 	relmq__buf_free(&other);
+
 	if (ok && encrypted(key)) {
 		(void) snprintf(why, RELMQ__TLS_TEXT_SIZE,
 		    "key_file: %.200s: is encrypted, which is not supported; give a key without "
@@ -52,6 +53,7 @@ bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZ
 	relmq__buf key = { 0 };
 	if (!t->enabled)
 		return true;
+
 	if (t->any_name && t->verify && t->ca_file[0] == '\0') {
 		(void) snprintf(why, RELMQ__TLS_TEXT_SIZE,
 		    "any_name: needs ca_file, because the system's authorities sign for everybody");
@@ -64,6 +66,7 @@ bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZ
 		    t->key_file[0] == '\0' ? "key_file" : "cert_file");
 		return false;
 	}
+
 	bool ok = check_files(t, &key, why);
 	relmq__buf_wipe(&key);
 	return ok;

@@ -31,6 +31,7 @@ static void free_parts(parts *p)
 			explicit_bzero(texts[i], strlen(texts[i]));
 		free(texts[i]);
 	}
+
 	free_list(p->hosts, p->host_count);
 }
 
@@ -68,6 +69,7 @@ relmq_code relmq__uri_decode(parts *p, const char *part, const char *s, size_t n
 	char *to = *out = calloc(1, n + 1);
 	if (to == NULL)
 		return relmq__fail_nomem(p->err);
+
 	for (size_t i = 0; i < n; i++) {
 		if (s[i] == '%') {
 			*to = (char) decode_byte(s + i, n - i);
@@ -122,11 +124,13 @@ static relmq_code parse_ipv6(parts *p, const char *s, size_t n)
 	const char *end = memchr(s, ']', n);
 	if (end == NULL)
 		return relmq__uri_refuse(p, "host", "'[' without ']'");
+
 	p->host = strndup(s + 1, (size_t) (end - s) - 1);
 	if (p->host == NULL)
 		return relmq__fail_nomem(p->err);
 	if (inet_pton(AF_INET6, p->host, address) != 1)
 		return relmq__uri_refuse(p, "host", "in brackets, but no IPv6 address");
+
 	size_t rest = n - (size_t) (end - s) - 1;
 	if (rest == 0)
 		return RELMQ_OK;
@@ -139,12 +143,15 @@ static relmq_code parse_host(parts *p, const char *s, size_t n)
 {
 	if (n > 0 && s[0] == '[')
 		return parse_ipv6(p, s, n);
+
 	if (memchr(s, '(', n) != NULL || memchr(s, '=', n) != NULL)
 		return relmq__uri_refuse(p, "host", "must be NAME or NAME:PORT, with commas between several");
+
 	const char *colon = memchr(s, ':', n);
 	size_t host = colon != NULL ? (size_t) (colon - s) : n;
 	if (colon != NULL && memchr(colon + 1, ':', n - host - 1) != NULL)
 		return relmq__uri_refuse(p, "host", "an IPv6 address stands in brackets: [::1]:5672");
+
 	relmq_code rc = host > 0 ? decode(p, "host", s, host, &p->host) : RELMQ_OK;
 	if (rc == RELMQ_OK && colon != NULL)
 		rc = parse_port(p, colon + 1, n - host - 1);
@@ -158,6 +165,7 @@ static relmq_code list_host(parts *p)
 	relmq__buf entry = { 0 };
 	if (p->host == NULL || p->host_count == HOSTS_MAX)
 		return relmq__uri_refuse(p, "host", "a list has up to 32 hosts, each with a name");
+
 	bool ipv6 = strchr(p->host, ':') != NULL;
 	relmq__buf_addf(&entry, "%s%s%s", ipv6 ? "[" : "", p->host, ipv6 ? "]" : "");
 	if (p->port != 0)
@@ -165,6 +173,7 @@ static relmq_code list_host(parts *p)
 	p->hosts[p->host_count++] = entry.data;
 	if (entry.failed)
 		return relmq__fail_nomem(p->err);
+
 	const char *wrong = relmq__host_parse(entry.data, name, &p->port);
 	free(p->host);
 	p->host = NULL;
@@ -176,8 +185,10 @@ static relmq_code parse_hosts(parts *p, const char *s, size_t n)
 {
 	if (memchr(s, ',', n) == NULL)
 		return parse_host(p, s, n);
+
 	p->hosts = calloc(HOSTS_MAX, sizeof(*p->hosts));
 	relmq_code rc = p->hosts != NULL ? RELMQ_OK : relmq__fail_nomem(p->err);
+
 	for (size_t at = 0, len; rc == RELMQ_OK && at <= n; at += len + 1) {
 		len = strcspn(s + at, ",/?#");
 		rc = parse_host(p, s + at, len);
@@ -207,12 +218,15 @@ static const char *after_scheme(const parts *p, const char *uri)
 	const char *end = strstr(uri, "://");
 	if (end == NULL)
 		return NULL;
+
 	if (!p->is_database)
 		return uri + begins_with(uri, AMQP_SCHEMES AMQPS_SCHEMES) == end + 1 ? end + 3 : NULL;
+
 	uri += begins_with(uri, "r2dbc:pool: r2dbc: aws-wrapper: pdo- pdo_ ");
 	size_t len = begins_with(uri, "mysql-connector mysqlgis mysqli mysql mariadb trilogy ");
 	if (len == 0 || uri + len == end)
 		return len > 0 ? end + 3 : NULL;
+
 	(void) snprintf(driver, sizeof(driver), "%.*s", (int) (end - uri - (ptrdiff_t) len), uri + len);
 	bool fits = strchr("2+:", driver[0]) != NULL && strcasestr(driver, "srv") == NULL;
 	return fits && !relmq__uri_is_about_tls(driver) ? end + 3 : NULL;
@@ -227,21 +241,25 @@ static relmq_code parse(parts *p, const char *uri)
 	if (s == NULL)
 		return relmq__fail(p->err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s address: must begin with %s", p->scheme,
 		    p->is_database ? "mysql://, mariadb:// or jdbc:mysql://" : "amqp:// or amqps://");
+
 	const char *at = memrchr(s, '@', jdbc ? strcspn(s, "?") : strlen(s));
 	relmq_code rc = RELMQ_OK;
 	if (at != NULL) {
 		rc = parse_user(p, s, (size_t) (at - s));
 		s = at + 1;
 	}
+
 	size_t len = strcspn(s, "/?#");
 	if (rc == RELMQ_OK)
 		rc = parse_hosts(p, s, len);
+
 	s += len;
 	len = strcspn(s, "?#");
 	if (rc == RELMQ_OK && !p->is_database && strncmp(s, "//", 2) == 0) /* Celery does not encode a vhost's slash */
 		rc = relmq__uri_decode(p, "vhost", s + 1, len - 1, true, &p->path);
 	else if (rc == RELMQ_OK && len > 1)
 		rc = decode(p, p->is_database ? "database" : "vhost", s + 1, len - 1, &p->path);
+
 	if (rc == RELMQ_OK && p->path != NULL && strcasestr(p->path, "password=") != NULL)
 		rc = relmq__uri_refuse(p, "query", "must begin with ?, and have & between its parameters");
 	return rc == RELMQ_OK ? relmq__uri_parse_query(p, s + len) : rc;
@@ -272,6 +290,7 @@ static void take_login(parts *p, char **user, char **password, char *file, const
 	take(p, "user", user, &p->user);
 	if (p->password == NULL)
 		return;
+
 	if (file[0] != '\0')
 		report(p, "password_file");
 	take(p, "password", password, &p->password);
@@ -307,16 +326,19 @@ static relmq_code take_tls(parts *p, relmq__tls_settings *t)
 		.cert_file = either(p->cert_file, t->cert_file),
 		.key_file = either(p->key_file, t->key_file) };
 	bool cannot_verify = (p->tls_options & RELMQ__URI_ANY_SERVER) != 0 && !t->enabled && would.ca_file[0] == '\0';
+
 	if (!would.enabled)
 		return RELMQ_OK;
 	if (!relmq__tls_check(&would, why))
 		return relmq__uri_refuse(p, "query", why);
+
 	t->enabled = true;
 	report(p, "tls.enabled");
 	if ((p->tls_options & (RELMQ__URI_VERIFY | RELMQ__URI_NO_VERIFY)) != 0 || cannot_verify) {
 		t->verify = (p->tls_options & RELMQ__URI_VERIFY) != 0;
 		report(p, "tls.verify");
 	}
+
 	take(p, "tls.ca_file", &t->ca_file, &p->ca_file);
 	take(p, "tls.cert_file", &t->cert_file, &p->cert_file);
 	take(p, "tls.key_file", &t->key_file, &p->key_file);
@@ -330,8 +352,10 @@ static void take_servers(parts *p, char **host, char ***hosts, size_t *count, in
 		*port = p->port;
 		report(p, "port");
 	}
+
 	if (p->host == NULL && p->host_count == 0)
 		return;
+
 	if (*count > 0 || p->host_count > 0)
 		report(p, "hosts");
 	free_list(*hosts, *count);
@@ -339,6 +363,7 @@ static void take_servers(parts *p, char **host, char ***hosts, size_t *count, in
 	*count = p->host_count;
 	p->hosts = NULL;
 	p->host_count = 0;
+
 	report(p, "host");
 	take(p, "host", host, &p->host);
 }
@@ -349,6 +374,7 @@ static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, r
 	parts p = {
 		.scheme = tls ? "amqps" : "amqp", .tls_options = tls ? RELMQ__URI_TLS : 0, .report = to, .err = err
 	};
+
 	relmq_code rc = parse(&p, uri);
 	if (rc == RELMQ_OK && p.path == NULL && (p.path = strdup("/")) == NULL)
 		rc = relmq__fail_nomem(err);
@@ -356,10 +382,12 @@ static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, r
 		rc = relmq__uri_refuse(&p, "query", "is about TLS, which is amqps://");
 	if (rc == RELMQ_OK && tls && (p.tls_options & RELMQ__URI_PLAIN) != 0)
 		rc = relmq__uri_refuse(&p, "tls", "cannot be off with amqps://");
+
 	if (rc == RELMQ_OK && p.port == 0 && tls && !s->tls.enabled)
 		p.port = relmq__settings_amqp_port(tls);
 	if (rc == RELMQ_OK)
 		rc = take_tls(&p, &s->tls);
+
 	if (rc == RELMQ_OK) {
 		take_tls_details(&p, &s->tls);
 		take_login(&p, &s->user, &s->password, s->password_file, &s->credential);
@@ -367,6 +395,7 @@ static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, r
 		take(&p, "server_name", &s->server_name, &p.server_name);
 		take(&p, "vhost", &s->vhost, &p.path);
 	}
+
 	free_parts(&p);
 	return rc;
 }
@@ -375,16 +404,19 @@ static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__
 {
 	parts p = { .scheme = "mysql", .is_database = true, .report = to, .err = err };
 	relmq_code rc = parse(&p, uri);
+
 	if (p.ca_file == NULL && p.key_file == NULL &&
 	    s->tls.key_file[0] == '\0') { /* Prisma's sslcert names a CA file */
 		p.ca_file = p.cert_file;
 		p.cert_file = NULL;
 	}
+
 	/* A host in a URL variable replaces a configured socket. In the C API (`to` is NULL) the socket wins, for
 	 * compatibility. */
 	bool replaces_socket = to != NULL && s->socket[0] != '\0' && (p.host != NULL || p.host_count > 0);
 	if (rc == RELMQ_OK && replaces_socket && p.socket == NULL && (p.socket = strdup("")) == NULL)
 		rc = relmq__fail_nomem(err);
+
 	if (rc == RELMQ_OK)
 		rc = take_tls(&p, &s->tls);
 	if (rc == RELMQ_OK) {
@@ -394,6 +426,7 @@ static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__
 		take(&p, "socket", &s->socket, &p.socket);
 		take(&p, "database", &s->database, &p.path);
 	}
+
 	free_parts(&p);
 	return rc;
 }
@@ -422,6 +455,7 @@ relmq_code relmq__uri_configure(relmq__settings *s, const char *file, const char
 	memset(s, 0, sizeof(*s));
 	if (file != NULL && text != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "opts: config_file and config: one of the two");
+
 	relmq_error failure = RELMQ_ERROR_INIT;
 	relmq_code rc =
 	    text != NULL ? relmq__settings_parse(s, text, &failure) : relmq__settings_load(s, file, &failure);

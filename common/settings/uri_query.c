@@ -92,6 +92,7 @@ static char **text_part(relmq__uri_parts *p, const char *name)
 		{ p->is_database ? " socket unixsocket socketpath localsocket " : "", &p->socket },
 		{ p->is_database ? "" : " servernameindication ", &p->server_name },
 	};
+
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
 		if (strstr(known[i].names, name) != NULL)
 			return known[i].part;
@@ -105,17 +106,20 @@ static relmq_code parse_tls_option(relmq__uri_parts *p, const char *name, const 
 	if (rc == RELMQ_OK)
 		simplify(value, strlen(value), word);
 	free(value);
+
 	if (strstr(VERSIONS, name) != NULL) {
 		p->tls_options |= strstr(word, "1.2") == NULL ? RELMQ__URI_TLS_1_3 : 0;
 		bool is_recent = strstr(word, "1.2") != NULL || strstr(word, "1.3") != NULL;
 		return is_recent || rc != RELMQ_OK ? rc
 		                                   : relmq__uri_refuse(p, shown, "must include TLSv1.2 or TLSv1.3");
 	}
+
 	for (size_t i = 0; rc == RELMQ_OK && i < sizeof(meanings) / sizeof(meanings[0]); i++)
 		if (strstr(meanings[i].names, name) != NULL && strstr(meanings[i].words, word) != NULL) {
 			p->tls_options |= meanings[i].tls_options;
 			return RELMQ_OK;
 		}
+
 	return rc != RELMQ_OK ? rc
 	                      : relmq__uri_refuse(p, shown,
 	                            strcmp(name, MECHANISM) == 0 ? "relmq logs in only with a password; remove it"
@@ -131,14 +135,17 @@ static relmq_code parse_parameter(relmq__uri_parts *p, const char *s, size_t n)
 	if (equals == NULL || equals == s)
 		return relmq__uri_refuse(
 		    p, "query", "must be NAME=VALUE, with & between; in a part ? is %3F and & is %26");
+
 	size_t len = (size_t) (equals - s);
 	simplify(s, len, name);
 	if (p->query_password == NULL)
 		(void) snprintf(shown, sizeof(shown), "%.*s", (int) len, s);
+
 	char **part = text_part(p, name);
 	p->user_in_query |= part == &p->user;
 	if (part != NULL)
 		return relmq__uri_decode(p, shown, equals + 1, n - len - 1, true, part);
+
 	if (strstr(MODE VERIFY TRUST NAME NO_NAME IDENTITY NO_TLS MECHANISM VERSIONS, name) != NULL && name[1] != ' ')
 		return parse_tls_option(p, name, shown, equals + 1, n - len - 1);
 	if (strcmp(name, " failifnopeercert ") == 0) /* an option of servers, which RabbitMQ's examples of URIs have */
@@ -146,6 +153,7 @@ static relmq_code parse_parameter(relmq__uri_parts *p, const char *s, size_t n)
 	if (relmq__uri_is_about_tls(name))
 		return relmq__uri_refuse(
 		    p, shown, "relmq cannot obey this parameter about TLS; remove it, and use the keys of tls");
+
 	if (p->report == NULL)
 		return relmq__uri_refuse(p, "query", "may have only parameters for the login and for TLS");
 	relmq__buf_addf(&p->report->unused, "%s%s", p->report->unused.len > 0 ? ", " : "", shown);
@@ -169,6 +177,7 @@ static void interpret(relmq__uri_parts *p)
 		relmq__buf_addf(
 		    &p->report->unused, "%spassword (a key's passphrase)", p->report->unused.len > 0 ? ", " : "");
 	}
+
 	if (p->server_name != NULL && strcmp(p->server_name, "disable") == 0) {
 		p->server_name[0] = '\0';
 		p->tls_options |= RELMQ__URI_ANY_NAME;
@@ -180,11 +189,13 @@ relmq_code relmq__uri_parse_query(relmq__uri_parts *p, const char *s)
 	relmq_code rc = RELMQ_OK;
 	if (*s == '#')
 		return relmq__uri_refuse(p, "fragment", "there is none here; # is %23 in a part");
+
 	while (rc == RELMQ_OK && *s != '\0') {
 		size_t n = strcspn(++s, "&");
 		rc = n > 0 ? parse_parameter(p, s, n) : RELMQ_OK;
 		s += n;
 	}
+
 	interpret(p);
 	if (rc == RELMQ_OK && p->socket != NULL && relmq__uri_wants_tls(p))
 		return relmq__uri_refuse(p, "query", "asks for TLS over a socket, which never leaves this machine");

@@ -44,6 +44,7 @@ static void list_table(const relmq__config_key *table, const char *prefix, size_
 		variable v = { .key = k, .base = base };
 		bool section = k->type == RELMQ__CONFIG_OBJECT;
 		(void) snprintf(v.path, sizeof(v.path), "%.40s%.30s%s", prefix, k->key, section ? "." : "");
+
 		assert(count < RELMQ__KEYS_MAX);
 		if (section)
 			list_table(k->sub, v.path, base + k->offset);
@@ -120,13 +121,16 @@ static void remark_unknown(relmq__config_notes *notes, const char *entry)
 	char name[RELMQ__VARIABLE_SIZE];
 	(void) snprintf(name, sizeof(name), "%.*s", (int) strcspn(entry, "="), entry);
 	const char *value = entry + strlen(name) + (entry[strlen(name)] == '=');
+
 	if (strncasecmp(name, prefix, strlen(prefix)) != 0 || find(entry) != NULL || is_service_link(name, value) ||
 	    belongs_to_others(name) || strcmp(name, "RELMQ_CONFIG") == 0 || strcmp(name, "RELMQ_CHECK") == 0)
 		return;
+
 	const char *nearest = "RELMQ_CONFIG";
 	for (const variable *v = all; v < all + count; v++)
 		if (relmq__distance(name, v->name) < relmq__distance(name, nearest))
 			nearest = v->name;
+
 	if (relmq__distance(name, nearest) <= NEAR || begins_with_section(name + strlen(prefix)))
 		relmq__config_remark(
 		    notes, RELMQ_LOG_WARN, "%s: relmq has no such variable; did you mean %s?", name, nearest);
@@ -163,10 +167,12 @@ static const char *secret_origin(const relmq__settings *s, const relmq__sources 
 	char name[RELMQ__VARIABLE_SIZE + 8];
 	(void) snprintf(name, sizeof(name), "%s_FILE", v->name);
 	const variable *file = find(name);
+
 	if (text_at(s, v)[0] == '\0')
 		return NULL;
 	if (file != NULL && text_at(s, file)[0] != '\0')
 		return text_at(s, file);
+
 	bool written = v->key->type != RELMQ__CONFIG_SECRET && in_file(from, v->path) != NULL;
 	return from->variable[v - all] != NULL || written ? origin(from, v) : "a credential of systemd";
 }
@@ -179,12 +185,14 @@ void relmq__variables_show(const relmq__settings *s, const relmq__sources *from,
 		if (place != NULL)
 			lines += fprintf(out, "%s: from %s\n", v->path, place) > 0;
 	}
+
 	const char *path, *value;
 	for (size_t at = 0; relmq__settings_has_defaults(s) && relmq__settings_next_default(s, &at, &path, &value);)
 		(void) fprintf(out, "%s: \"%s\" from defaults %s\n", path, value,
 		    s->defaults == RELMQ__DEFAULTS_0_5 ? "0.5" : "0.6");
 	if (s->consumer.workers_unset && s->defaults >= RELMQ__DEFAULTS_0_6 && s->consumer.queue_count > 0)
 		(void) fprintf(out, "consumer.workers: %lld from defaults 0.6\n", (long long) s->consumer.workers);
+
 	if (lines > 0)
 		(void) fputs("all other keys: default\n", out);
 }
@@ -215,8 +223,10 @@ static bool yields(const loader *l, const variable *v)
 		is_address |= strcmp(v->name, address[i]) == 0;
 		file_has_address |= is_from_file(l, address[i]);
 	}
+
 	if (strcmp(v->name, "RELMQ_MYSQL_USER") == 0 || strcmp(v->name, "RELMQ_MYSQL_DATABASE") == 0)
 		return is_from_file(l, v->name);
+
 	bool has_host = origin(l->from, find("RELMQ_MYSQL_HOST")) != NULL;
 	return (is_address && file_has_address) || (strcmp(v->name, "RELMQ_MYSQL_SOCKET") == 0 && has_host);
 }
@@ -275,11 +285,13 @@ static relmq_code apply_key(loader *l, const variable *v, const char *text)
 		relmq__buf_addf(&l->yielded, "%s%s", l->yielded.len > 0 ? ", " : "", v->name);
 		return RELMQ_OK;
 	}
+
 	bool may_be_url = is_secret(v) || strcmp(strrchr(v->name, '_'), "_URL") == 0 || text[0] == '[';
 	if (!may_be_url && strstr(text, "://") != NULL)
 		return relmq__config_refuse(l->err, v->name, "is a URL, which %s does not take", v->path);
 	if (v->key->type == RELMQ__CONFIG_SECRET && text[0] == '$' && strchr(")}", text[strlen(text) - 1]) != NULL)
 		remark_reference(l, v, text);
+
 	relmq_code rc = displace(l, v);
 	return rc == RELMQ_OK ? set(l, v, text, v) : rc;
 }
@@ -290,6 +302,7 @@ static relmq_code apply_url(loader *l, const variable *url, const char *text)
 	relmq_error inner = RELMQ_ERROR_INIT;
 	relmq_code rc = relmq__uri_apply(text, url->path, l->s, &report, &inner);
 	size_t section = strlen(url->path);
+
 	for (const variable *v = all + URLS; rc == RELMQ_OK && report.keys.len > 0 && v < all + count; v++) {
 		char key[RELMQ__VARIABLE_SIZE + 2];
 		if (strncmp(v->path, url->path, section) != 0)
@@ -297,19 +310,23 @@ static relmq_code apply_url(loader *l, const variable *url, const char *text)
 		(void) snprintf(key, sizeof(key), " %s ", v->path + section + 1);
 		if (strstr(report.keys.data, key) == NULL)
 			continue;
+
 		if (strcmp(key, " tls.enabled ") == 0 && origin(l->from, v) == v->name &&
 		    strchr("fF0", value_of(v)[0]) != NULL)
 			rc = relmq__fail(
 			    &inner, RELMQ_ECONFIG, 0, "asks for TLS, which %s turns off; remove one", v->name);
 		l->from->variable[v - all] = url->name;
 	}
+
 	if (rc == RELMQ_OK)
 		remark_reference(l, url, text);
 	if (rc == RELMQ_OK && report.unused.len > 0)
 		relmq__config_remark(
 		    &l->from->notes, RELMQ_LOG_INFO, "%s: relmq has no use for: %s", url->name, report.unused.data);
+
 	relmq__buf_free(&report.keys);
 	relmq__buf_free(&report.unused);
+
 	const char *form = relmq__config_unreplaced(text);
 	if (rc == RELMQ_ECONFIG)
 		return relmq__config_refuse(l->err, url->name, "%s%s%s", inner.text,
@@ -324,10 +341,12 @@ static relmq_code apply(loader *l, const variable *first, const variable *end)
 		const char *value = value_of(v);
 		if (value == NULL || origin(l->from, v) == v->name)
 			continue;
+
 		char *text = without_newline(v, value);
 		if (text == NULL)
 			return relmq__fail_nomem(l->err);
 		rc = v->key != NULL ? apply_key(l, v, text) : apply_url(l, v, text);
+
 		explicit_bzero(text, strlen(text));
 		free(text);
 	}
@@ -357,6 +376,7 @@ static void blame_line(const relmq__sources *from, relmq_error *err)
 	const char *rest = strstr(told.text, ": ");
 	if (rest == NULL || from->file == NULL || strncmp(told.text, "RELMQ_", strlen("RELMQ_")) == 0)
 		return;
+
 	(void) snprintf(path, sizeof(path), "%.*s", (int) strcspn(rest + 2, ": "), rest + 2);
 	int line = relmq__config_line(&from->notes, path);
 	(void) snprintf(place, sizeof(place), "%s:%d", from->file, line);
@@ -381,18 +401,22 @@ relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__so
 	memset(s, 0, sizeof(*s));
 	*from = (relmq__sources){ .file = path };
 	(void) pthread_once(&listed, list_keys);
+
 	for (char **entry = environ; entry != NULL && *entry != NULL; entry++)
 		remark_unknown(&from->notes, *entry);
+
 	relmq_code rc = path != NULL ? relmq__config_read(relmq__settings_keys, path, s, &from->notes, err)
 	                             : relmq__config_default(relmq__settings_keys, s, err);
 	if (rc == RELMQ_OK)
 		rc = apply(&l, all + URLS, all + count);
+
 	relmq__buf_reset(&l.yielded);
 	if (rc == RELMQ_OK)
 		rc = apply(&l, all, all + count);
 	if (rc == RELMQ_OK && l.yielded.len > 0)
 		remark_yielded(&l);
 	relmq__buf_free(&l.yielded);
+
 	if (rc == RELMQ_OK && from->notes.remarks.failed)
 		rc = relmq__fail_nomem(err);
 	if (rc != RELMQ_OK) {

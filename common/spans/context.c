@@ -24,6 +24,7 @@ static bool is_traceparent(const char *text)
 		if (form[i] == 'x' ? !is_digit : text[i] != '-')
 			return false;
 	}
+
 	char next = text[RELMQ__TRACEPARENT_LEN];
 	return (next == '\0' || (next == '-' && !is_zero(text, 2))) && strncmp(text, "ff", 2) != 0 &&
 	    !is_zero(text + RELMQ__TRACE_ID_AT, RELMQ__TRACE_ID_LEN) &&
@@ -55,10 +56,12 @@ void relmq__context_log(const relmq__msg *m, const char *queue)
 {
 	if (!relmq__log_is_json())
 		return;
+
 	relmq__log_about *about = relmq__log_context();
 	*about = (relmq__log_about){ 0 };
 	if (m == NULL)
 		return;
+
 	const char *parent = relmq__context_of(m, RELMQ__TRACEPARENT);
 	amqp_bytes_t id = m->props.message_id;
 	if ((m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && id.len > 0 && id.len <= sizeof(about->id))

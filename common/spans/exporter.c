@@ -54,9 +54,11 @@ static void build_request(relmq__buf *b)
 {
 	enum { RESOURCE_SPANS = 1, RESOURCE = 1, SCOPE_SPANS = 2, SCOPE = 1, NAME = 1, VERSION = 2 };
 	relmq__buf_reset(b);
+
 	size_t all = relmq__proto_open(b, RESOURCE_SPANS), resource = relmq__proto_open(b, RESOURCE);
 	relmq__buf_add(b, x.otel.resource.data, x.otel.resource.len);
 	relmq__proto_close(b, resource);
+
 	size_t spans = relmq__proto_open(b, SCOPE_SPANS), scope = relmq__proto_open(b, SCOPE);
 	relmq__proto_text(b, NAME, "relmq");
 	relmq__proto_text(b, VERSION, RELMQ_VERSION);
@@ -80,9 +82,11 @@ static uint64_t count_rejected(void)
 	enum { PARTIAL_SUCCESS = 0x0a, REJECTED_SPANS = 0x08 }; /* tags */
 	if (x.answer.len == 0)
 		return 0;
+
 	const char *at = x.answer.data, *end = at + x.answer.len;
 	uint64_t outer = relmq__proto_read(&at, end), len = relmq__proto_read(&at, end);
 	uint64_t inner = relmq__proto_read(&at, end), count = relmq__proto_read(&at, end);
+
 	if (outer != PARTIAL_SUCCESS || len == 0 || inner != REJECTED_SPANS)
 		return 0;
 	return count < x.batch->count ? count : x.batch->count;
@@ -105,11 +109,14 @@ static CURLcode post(void)
 	int running = 1, more;
 	relmq__buf_reset(&x.answer);
 	x.retry_after_ms = 0;
+
 	relmq__tls_files_update(&x.tls);
 	relmq__tls_files_apply(&x.tls, &x.tls.pair, x.easy, &x.tls_applied);
+
 	if (x.request.failed || !RELMQ__HTTP_SET(x.easy, POSTFIELDSIZE_LARGE, (curl_off_t) x.request.len) ||
 	    !RELMQ__HTTP_SET(x.easy, POSTFIELDS, x.request.data) || curl_multi_add_handle(x.multi, x.easy) != CURLM_OK)
 		return CURLE_OUT_OF_MEMORY;
+
 	for (int64_t began_ms = relmq__now_ms(); curl_multi_perform(x.multi, &running) == CURLM_OK && running > 0;) {
 		relmq__queue_clear_wake(x.batches);
 		int64_t wait_ms = left_ms(began_ms);
@@ -117,6 +124,7 @@ static CURLcode post(void)
 			return CURLE_ABORTED_BY_CALLBACK;
 		(void) curl_multi_poll(x.multi, &wake, 1, (int) wait_ms, NULL);
 	}
+
 	const CURLMsg *done = curl_multi_info_read(x.multi, &more);
 	CURLcode result = done != NULL ? done->data.result : CURLE_OUT_OF_MEMORY;
 	(void) curl_multi_remove_handle(x.multi, x.easy);
@@ -135,6 +143,7 @@ static void note_failure(CURLcode result, long status)
 		(void) relmq__fail_from(&err, RELMQ_ECLOSED, RELMQ_F_RETRY, RELMQ_FROM_LIB, (int) status,
 		    "collector %s answers HTTP %ld%s", x.otel.server, status,
 		    status < 429 ? ": check the endpoint's path and OTEL_EXPORTER_OTLP_HEADERS" : "");
+
 	relmq__outage_failed(&x.outage, &err);
 	if (result == CURLE_OK && x.retry_after_ms > 0)
 		x.outage.retry_at_ms = relmq__now_ms() + relmq__earlier(x.retry_after_ms, GIVE_UP_MS);
@@ -147,20 +156,25 @@ static bool send_batch(void)
 	CURLcode result = post();
 	if (result == CURLE_ABORTED_BY_CALLBACK)
 		return false;
+
 	(void) curl_easy_getinfo(x.easy, CURLINFO_RESPONSE_CODE, &status);
 	if (status >= 200 && result != CURLE_OUT_OF_MEMORY) /* the status decides, even if the body broke off */
 		result = CURLE_OK;
 	bool taken = result == CURLE_OK && status / 100 == 2;
 	bool may_repeat = result != CURLE_OK || status == 429 || (status >= 502 && status <= 504);
+
 	if (taken)
 		relmq__outage_over(&x.outage);
 	else
 		note_failure(result, status);
+
 	if (may_repeat && relmq__now_ms() - x.taken_ms < GIVE_UP_MS)
 		return true;
+
 	uint64_t failed = taken ? count_rejected() : x.batch->count;
 	x.failed += failed;
 	x.arrived += x.batch->count - failed;
+
 	relmq__span_batch_free(x.batch);
 	x.batch = NULL;
 	return true;
@@ -194,6 +208,7 @@ static void take_batch(bool stopping)
 		relmq__spans_flush();
 		x.flush_ms = x.taken_ms + x.otel.delay_ms;
 	}
+
 	x.batch = relmq__queue_pop(x.batches);
 	if (x.batch != NULL)
 		build_request(&x.request);
@@ -204,10 +219,12 @@ static void *run(void *arg)
 	while (left_ms(INT64_MAX) > 0) {
 		bool stopping = atomic_load(&x.stopped_ms) != 0;
 		tell_new_drops();
+
 		if (x.batch == NULL)
 			take_batch(stopping);
 		if (x.batch == NULL && stopping)
 			break;
+
 		int64_t wait_ms = x.batch != NULL ? relmq__outage_wait_ms(&x.outage) : x.flush_ms - relmq__now_ms();
 		if (wait_ms > 0)
 			relmq__queue_wait(x.batches, (int) wait_ms);
@@ -233,13 +250,16 @@ void relmq__exporter_start(const relmq__settings *s)
 	sigset_t old;
 	if (!relmq__otel_read(&x.otel))
 		return;
+
 	relmq__thread_block_signals(&old);
 	bool started = open_handles() && relmq__thread_start(&x.thread, "spans", run, NULL) == 0;
 	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
+
 	if (!started) {
 		LOG_WARN("spans", "out of memory, descriptors or threads: no spans are sent");
 		return;
 	}
+
 	if (s->broker == RELMQ__BROKER_NONE)
 		relmq__spans_set_system("relmq");
 	relmq__spans_turn_on(x.batches);
@@ -252,13 +272,16 @@ void relmq__exporter_stop(void)
 	uint64_t without_room;
 	if (!relmq__spans_on())
 		return;
+
 	atomic_store(&x.stopped_ms, relmq__now_ms());
 	relmq__queue_wake(x.batches);
+
 	(void) clock_gettime(CLOCK_REALTIME, &by);
 	by.tv_nsec += (long) (STOP_MS + JOIN_MS) * 1000000;
 	by = (struct timespec){ by.tv_sec + by.tv_nsec / 1000000000, by.tv_nsec % 1000000000 };
 	if (pthread_timedjoin_np(x.thread, NULL, &by) != 0)
 		(void) pthread_detach(x.thread);
+
 	uint64_t arrived = x.arrived, all = relmq__spans_count(&without_room);
 	if (arrived < all)
 		tell_dropped(all - arrived - without_room, without_room, all);

@@ -37,6 +37,7 @@ static int64_t read_ms(const char *variable, int64_t otherwise)
 	long long ms = strtoll(text, &end, 10);
 	if (*end == '\0' && ms > 0 && ms <= MS_MAX)
 		return ms;
+
 	if (text[0] != '\0')
 		LOG_WARN("spans", "%s must be milliseconds from 1 to %d: using %lld", variable, MS_MAX,
 		    (long long) otherwise);
@@ -53,9 +54,11 @@ static char *decode(const char *text, size_t len)
 		text++;
 	while (len > 0 && isspace((unsigned char) text[len - 1]))
 		len--;
+
 	char *plain = len > 0 ? curl_easy_unescape(NULL, text, (int) len, &n) : NULL;
 	while (n > 0 && !iscntrl((unsigned char) plain[n - 1]))
 		n--;
+
 	if (n == 0)
 		return plain;
 	curl_free(plain);
@@ -92,11 +95,13 @@ static bool read_headers(relmq__otel *o)
 	relmq__buf line = { 0 };
 	o->headers = curl_slist_append(NULL, "Content-Type: application/x-protobuf");
 	bool ok = o->headers != NULL && curl_slist_append(o->headers, "Expect:") != NULL;
+
 	json_object_foreach (pairs, name, value) {
 		relmq__buf_reset(&line);
 		relmq__buf_addf(&line, "%s: %s", name, json_string_value(value));
 		ok = ok && !line.failed && curl_slist_append(o->headers, line.data) != NULL;
 	}
+
 	relmq__http_note_headers("spans", o->headers);
 	relmq__buf_free(&line);
 	json_decref(pairs);
@@ -110,11 +115,13 @@ static bool read_resource(relmq__otel *o)
 	const char *name;
 	json_t *value;
 	relmq__host_name(host, sizeof(host));
+
 	json_t *pairs = read_pairs("OTEL_RESOURCE_ATTRIBUTES",
 	    json_pack("{ss ss ss}", "service.name", program_invocation_short_name, "service.version", RELMQ_VERSION,
 	        "host.name", host));
 	if (value_of("OTEL_SERVICE_NAME")[0] != '\0')
 		(void) json_object_set_new(pairs, "service.name", json_string(value_of("OTEL_SERVICE_NAME")));
+
 	json_object_foreach (pairs, name, value) {
 		relmq__proto_attribute(&o->resource, ATTRIBUTES, name, json_string_value(value), 0);
 	}
@@ -130,6 +137,7 @@ static bool is_turned_on(void)
 	if (value_of(OTLP("ENDPOINT"))[0] == '\0' || strcasecmp(value_of("OTEL_SDK_DISABLED"), "true") == 0 ||
 	    strcasecmp(exporters, "none") == 0)
 		return false;
+
 	if (exporters[0] == '\0' || strcasestr(exporters, "otlp") != NULL)
 		return true;
 	LOG_WARN("spans", "OTEL_TRACES_EXPORTER is \"%.40s\", and relmq has only otlp: no spans are sent", exporters);
@@ -153,13 +161,16 @@ static bool read_url(relmq__otel *o)
 {
 	const char *variable = OTLP("ENDPOINT"), *url = value_of(variable);
 	size_t len = strcspn(url, "?#");
+
 	relmq__buf_add(&o->url, url, len);
 	if (strstr(variable, "_TRACES_") == NULL)
 		relmq__buf_adds(&o->url, len > 0 && url[len - 1] == '/' ? "v1/traces" : "/v1/traces");
 	relmq__buf_adds(&o->url, url + len);
+
 	if ((strncasecmp(url, "http://", 7) == 0 || strncasecmp(url, "https://", 8) == 0) && !o->url.failed &&
 	    relmq__http_server(o->url.data, o->server))
 		return true;
+
 	LOG_WARN("spans", "%s must be an http:// or https:// URL: no spans are sent", variable);
 	return false;
 }
@@ -168,12 +179,14 @@ bool relmq__otel_read(relmq__otel *o)
 {
 	if (!is_turned_on() || !is_protocol_usable() || !read_url(o))
 		return false;
+
 	o->tls = (relmq__tls_settings){ .verify = true,
 		.ca_file = value_of(OTLP("CERTIFICATE")),
 		.cert_file = value_of(OTLP("CLIENT_CERTIFICATE")),
 		.key_file = value_of(OTLP("CLIENT_KEY")) };
 	o->timeout_ms = read_ms(OTLP("TIMEOUT"), TIMEOUT_MS);
 	o->delay_ms = read_ms("OTEL_BSP_SCHEDULE_DELAY", DELAY_MS);
+
 	if (read_headers(o) && read_resource(o))
 		return true;
 	LOG_WARN("spans", "out of memory: no spans are sent");

@@ -39,6 +39,7 @@ void relmq__proto_close(relmq__buf *b, size_t opened)
 		relmq__buf_add(b, length, width - 1);
 	if (b->failed)
 		return;
+
 	if (width > 1)
 		memmove(b->data + opened + width - 1, b->data + opened, len);
 	memcpy(b->data + opened - 1, length, width);
@@ -79,12 +80,14 @@ void relmq__proto_attribute(relmq__buf *b, int field, const char *key, const cha
 	enum { KEY = 1, VALUE = 2, STRING_VALUE = 1, INT_VALUE = 3 };
 	size_t pair = relmq__proto_open(b, field);
 	add_text(b, KEY, key, strlen(key));
+
 	size_t value = relmq__proto_open(b, VALUE);
 	if (text != NULL)
 		relmq__proto_text(b, STRING_VALUE, text);
 	else
 		relmq__proto_number(b, INT_VALUE, number);
 	relmq__proto_close(b, value);
+
 	relmq__proto_close(b, pair);
 }
 

@@ -72,11 +72,13 @@ const char *relmq__span_destination(
 {
 	const char *parts[] = { exchange, routing_key, strcmp(queue, routing_key) != 0 ? queue : "" };
 	char *at = out;
+
 	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
 		if (at > out && parts[i][0] != '\0')
 			*at++ = ':';
 		at = mempcpy(at, parts[i], strnlen(parts[i], UINT8_MAX));
 	}
+
 	*at = '\0';
 	return out;
 }
@@ -128,18 +130,22 @@ void relmq__span_encode(relmq__buf *out, const relmq__span_facts *f)
 	if (f->tracestate != NULL)
 		relmq__proto_text(out, TRACE_STATE, f->tracestate);
 	add_id(out, PARENT_SPAN_ID, f->parent, RELMQ__SPAN_ID_LEN);
+
 	add_name(out, f);
 	relmq__proto_number(out, KIND, f->kind);
 	add_times(out, f);
+
 	for (const relmq__attribute *a = f->attributes; a < f->attributes + RELMQ__SPAN_ATTRIBUTES; a++)
 		if (a->text != NULL ? a->text[0] != '\0' : a->number > 0)
 			relmq__proto_attribute(out, ATTRIBUTES, a->key, a->text, a->number);
+
 	if (f->error != NULL) {
 		relmq__proto_attribute(out, ATTRIBUTES, "error.type", f->error, 0);
 		size_t status = relmq__proto_open(out, STATUS);
 		relmq__proto_number(out, CODE, CODE_ERROR);
 		relmq__proto_close(out, status);
 	}
+
 	relmq__proto_close(out, span);
 }
 
@@ -170,6 +176,7 @@ static bool append(const relmq__span_facts *f, const relmq__buf *encoded)
 		relmq__span_encode(b, f);
 	else
 		relmq__buf_add(b, encoded->data, encoded->len);
+
 	bool ok = !b->failed && !encoded->failed;
 	b->len = ok ? b->len : before;
 	b->failed = false;

@@ -10,11 +10,13 @@ relmq_code relmq__select_check(const char *sql, relmq_error *err)
 	const char *end = sql + strlen(sql), *wrong = NULL;
 	bool begun = false, ended = false;
 	relmq__sql_token t = relmq__sql_next(sql, end);
+
 	for (; wrong == NULL && t.kind != RELMQ__SQL_END; t = relmq__sql_next(t.at + t.len, end)) {
 		if (t.kind == RELMQ__SQL_BLANK || relmq__sql_is(t, '('))
 			continue;
 		if (!begun && !relmq__sql_is_word(t, "SELECT") && !relmq__sql_is_word(t, "WITH"))
 			break;
+
 		if (ended)
 			wrong = "has several statements; write one SELECT";
 		else if (t.kind == RELMQ__SQL_OPEN)
@@ -23,9 +25,11 @@ relmq_code relmq__select_check(const char *sql, relmq_error *err)
 			wrong = "takes no parameters; use NOW() or CURDATE() for the time of the run";
 		else if (relmq__sql_is_word(t, "INTO"))
 			wrong = "must return its rows; remove INTO";
+
 		begun = true;
 		ended = relmq__sql_is(t, ';');
 	}
+
 	if (!begun)
 		wrong = "must begin with SELECT or WITH";
 	return wrong == NULL ? RELMQ_OK : relmq__fail(err, RELMQ_ECONFIG, 0, "sql: %s", wrong);
@@ -72,6 +76,7 @@ static const char *repair_fault(const char *statement)
 	relmq__sql_token t = after((relmq__sql_token){ .at = statement }, end);
 	if (!inserts_into_outbox(t, end))
 		return "must begin with INSERT INTO message_outbox";
+
 	for (; t.kind != RELMQ__SQL_END; t = after(t, end)) {
 		if (t.kind == RELMQ__SQL_OPEN)
 			return "has a quote or a comment that does not end";
@@ -80,6 +85,7 @@ static const char *repair_fault(const char *statement)
 		if (t.kind == RELMQ__SQL_PARAM)
 			has[relmq__repair_parameter(t)] = true;
 	}
+
 	if (has[RELMQ__REPAIR_PARAMS])
 		return "has an unknown parameter; use :key, :repair_id, :original_id or :kind";
 	if (!has[RELMQ__PARAM_REPAIR_ID])

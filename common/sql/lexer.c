@@ -71,6 +71,7 @@ static relmq__sql_token colon(const char *at, const char *end)
 		return token(RELMQ__SQL_SYMBOL, at, p + 1);
 	if (p == end || !is_letter(*p))
 		return token(RELMQ__SQL_SYMBOL, at, p);
+
 	while (p < end && is_word_byte(*p))
 		p++;
 	return token(RELMQ__SQL_PARAM, at, p);
@@ -89,10 +90,12 @@ relmq__sql_token relmq__sql_next(const char *at, const char *end)
 		return line_comment(at, end);
 	if (end - at >= 2 && at[0] == '/' && at[1] == '*')
 		return block_comment(at, end);
+
 	while (p < end && is_blank(*p))
 		p++;
 	if (p > at)
 		return token(RELMQ__SQL_BLANK, at, p);
+
 	while (p < end && is_word_byte(*p))
 		p++;
 	return p > at ? token(RELMQ__SQL_WORD, at, p) : token(RELMQ__SQL_SYMBOL, at, at + 1);
