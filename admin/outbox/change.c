@@ -72,9 +72,11 @@ const char *relmq__outbox_drop_warning(
 	    amqp_cstring_bytes(a->to_exchange != NULL ? a->to_exchange : row[RELMQ__CHANGE_EXCHANGE]);
 	amqp_bytes_t key =
 	    amqp_cstring_bytes(a->to_routing_key != NULL ? a->to_routing_key : row[RELMQ__CHANGE_ROUTING_KEY]);
+
 	if (a->kind == RELMQ__ACT_SKIP && row[RELMQ__CHANGE_OF_SAGA] != NULL && row[RELMQ__CHANGE_OF_SAGA][0] == '1')
 		return "A saga waits for this message, and without it can undo a step that was done, or get stuck."
 		       " Set up the message's queue instead.";
+
 	if (a->kind != RELMQ__ACT_REDIRECT || exchange.len == 0 ||
 	    relmq__subscription_of(s, bindings, false, exchange, key).then != RELMQ__UNROUTABLE_DROP)
 		return NULL;
@@ -98,13 +100,16 @@ static relmq_code record_rows(relmq__record *r, const relmq__buf *ids, relmq_err
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
+
 	relmq__list_join(&sql, "SELECT o.msg_id FROM", ids, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
 	relmq__outbox_add_states(&sql, states_of(r->action->kind));
+
 	relmq_code code = relmq__db_ask(r->db, &sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
 		(void) relmq__record_add(r, &(relmq__touched){ row[0], .msg_id_len = mysql_fetch_lengths(res)[0] });
 	mysql_free_result(res);
 	relmq__buf_free(&sql);
+
 	return code != RELMQ_OK || relmq__record_write(r) ? code : relmq__record_check(r, err);
 }
 
@@ -117,10 +122,12 @@ static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq_error
 	relmq_code code;
 	if (a->kind == RELMQ__ACT_REDIRECT)
 		edit = (relmq__outbox_edit){ edit.kind, a->to_exchange, a->to_routing_key };
+
 	do
 		code = relmq__outbox_edit_rows(r->db, edit, ids, &changed, err);
 	while (
 	    relmq__db_again(r->db, code, &tries, TRIES) && err->native == ER_LOCK_DEADLOCK); /* not after a lock wait */
+
 	r->done += code == RELMQ_OK ? changed : 0;
 	relmq__record_tick(r);
 	return code;
@@ -129,13 +136,16 @@ static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq_error
 relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t count, relmq_error *err)
 {
 	relmq__buf list = { 0 };
+
 	for (size_t i = 0; i < count; i++)
 		relmq__list_number(&list, ids[i]);
+
 	relmq_code code = relmq__record_check(r, err);
 	if (code == RELMQ_OK)
 		code = record_rows(r, &list, err);
 	if (code == RELMQ_OK)
 		code = edit_rows(r, &list, err);
+
 	relmq__buf_free(&list);
 	return code;
 }

@@ -69,6 +69,7 @@ static int take_states(relmq__outbox_request *r, const char *text)
 			return relmq__program_misuse("--status takes pending, sent, failed, abandoned, scheduled, "
 			                             "or several with commas, not %s",
 			    text);
+
 		r->filter.states |= 1U << state;
 		at += len;
 		if (*at == '\0')
@@ -94,14 +95,17 @@ static int read_request(relmq__outbox_request *r, const relmq__args *a)
 		.all = relmq__args_has(a, "--all"),
 		.yes = relmq__args_has(a, "--yes"),
 	};
+
 	/* --status and --msg-id may be repeated */
 	for (size_t i = 0; i < a->option_count && status == RELMQ__EXIT_OK; i++)
 		if (strcmp(a->options[i].name, "--status") == 0)
 			status = take_states(r, a->options[i].text);
 		else if (strcmp(a->options[i].name, "--msg-id") == 0)
 			status = take_msg_id(r, a->options[i].text);
+
 	if (r->all && r->ref_count == 1) /* with --all, --msg-id is a filter */
 		r->filter.msg_id = r->refs[--r->ref_count].msg_id;
+
 	for (size_t i = 0; i < a->operand_count && status == RELMQ__EXIT_OK; i++)
 		status = take_operand(r, a->operands[i]);
 	return status;
@@ -145,6 +149,7 @@ static int check_skip_all(const relmq__outbox_filter *f)
 static int check(const relmq__outbox_request *r, verb v)
 {
 	const unsigned retried = 1U << RELMQ__FAILED | 1U << RELMQ__ABANDONED;
+
 	if (v == ON_LIST && r->ref_count > 0)
 		return relmq__program_misuse("outbox list takes no id: see outbox show ID");
 	if (v == ON_SHOW && r->ref_count != 1)
@@ -153,10 +158,12 @@ static int check(const relmq__outbox_request *r, verb v)
 		return relmq__program_misuse("--payload writes the payload alone: not with --json");
 	if (v != ON_RETRY && v != ON_SKIP)
 		return RELMQ__EXIT_OK;
+
 	if (r->all == (r->ref_count > 0))
 		return relmq__program_misuse("outbox %s takes ids, or --all", verbs[v].name);
 	if (!r->all && has_filter(r))
 		return relmq__program_misuse("a filter goes with --all, not with ids");
+
 	if (v == ON_SKIP)
 		return r->all ? check_skip_all(&r->filter) : RELMQ__EXIT_OK;
 	if (redirects(r))
@@ -174,9 +181,11 @@ static int run(const relmq__settings *s, verb v, const relmq__outbox_request *r)
 	relmq_error err = RELMQ_ERROR_INIT;
 	int status;
 	bool writes = v == ON_RETRY || v == ON_SKIP;
+
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, writes, &err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&db, &err);
+
 	if (code != RELMQ_OK)
 		status = relmq__program_fail("outbox %s: %s", verbs[v].name, err.text);
 	else
@@ -190,16 +199,20 @@ int relmq__admin_outbox(const relmq__settings *s, const relmq__args *a)
 	relmq__outbox_request r;
 	relmq__command_action change;
 	verb v = ON_LIST;
+
 	while (v < ON_SKIP && strcmp(a->subcommand->name, verbs[v].name) != 0)
 		v++;
+
 	int status = read_request(&r, a);
 	if (status == RELMQ__EXIT_OK)
 		status = check(&r, v);
+
 	relmq__command_action_init(
 	    &change, v == ON_SKIP ? RELMQ__ACT_SKIP : RELMQ__ACT_RETRY, relmq__args_text(a, "--why"), a);
 	if (redirects(&r))
 		change.action.kind = RELMQ__ACT_REDIRECT;
 	r.change = &change;
 	r.settings = s;
+
 	return status == RELMQ__EXIT_OK ? run(s, v, &r) : status;
 }

@@ -44,6 +44,7 @@ static void print_row(relmq__table *t, MYSQL_ROW row, const unsigned long *lengt
 {
 	int64_t wait_s = row[WAIT] != NULL ? strtoll(row[WAIT], NULL, 10) : 0;
 	int64_t age_s = row[AGE] != NULL ? strtoll(row[AGE], NULL, 10) : -1;
+
 	relmq__table_text(t, row[ID]);
 	relmq__table_bytes(t, row[MSG_ID], lengths[MSG_ID]);
 	relmq__table_text(t, relmq__outbox_state_of(row[STATUS]));
@@ -60,6 +61,7 @@ static void print_row(relmq__table *t, MYSQL_ROW row, const unsigned long *lengt
 static bool print_json(MYSQL_ROW row, const unsigned long *lengths)
 {
 	relmq__buf b = { 0 };
+
 	relmq__json_object(&b, NULL);
 	relmq__json_raw(&b, "id", row[ID]);
 	relmq__json_idn(&b, "msg_id", row[MSG_ID], lengths[MSG_ID]);
@@ -73,6 +75,7 @@ static bool print_json(MYSQL_ROW row, const unsigned long *lengths)
 	relmq__json_idn(&b, "routing_key", row[RKEY], lengths[RKEY]);
 	relmq__json_idn(&b, "last_error", row[ERROR], lengths[ERROR]);
 	relmq__json_end_object(&b);
+
 	return relmq__json_put(&b, stdout);
 }
 
@@ -82,6 +85,7 @@ static bool list_one(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 	l->more = l->count == l->limit;
 	if (l->more)
 		return false;
+
 	l->count++;
 	if (l->request->json)
 		l->nomem = !print_json(row, lengths);
@@ -97,13 +101,16 @@ int relmq__outbox_list(relmq__db *db, const relmq__outbox_request *r)
 		.request = r, .limit = r->limit != 0 ? r->limit : DEFAULT_LIMIT, .table = { stdout, .columns = layout }
 	};
 	relmq__outbox_filter filter = r->filter;
+
 	if (filter.states == 0)
 		filter.states = 1U << RELMQ__FAILED | 1U << RELMQ__ABANDONED;
+
 	relmq_code code = relmq__outbox_each(db, &filter, columns, list_one, &l, &err);
 	if (code != RELMQ_OK)
 		return relmq__program_fail("outbox list: %s", err.text);
 	if (l.nomem)
 		return relmq__program_fail("outbox list: out of memory");
+
 	if (!r->json)
 		(void) printf(
 		    "%" PRId64 " row(s)%s\n", l.count, l.more ? ", and there are more: --limit N shows more" : "");

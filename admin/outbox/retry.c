@@ -47,6 +47,7 @@ static void say_row(const job *j, MYSQL_ROW row, const unsigned long *lengths)
 	bool redirects = j->kind == RELMQ__ACT_REDIRECT;
 	const char *status = row[RELMQ__CHANGE_STATUS];
 	relmq__table t = { stdout, .columns = redirects ? redirected : retried };
+
 	relmq__table_text(&t, redirects ? "would redirect" : j->kind == RELMQ__ACT_SKIP ? "would skip" : "would retry");
 	relmq__table_text(&t, row[RELMQ__CHANGE_ID]);
 	relmq__table_bytes(&t, row[RELMQ__CHANGE_MSG_ID], lengths[RELMQ__CHANGE_MSG_ID]);
@@ -54,6 +55,7 @@ static void say_row(const job *j, MYSQL_ROW row, const unsigned long *lengths)
 	    &t, redirects ? relmq__outbox_state_of(status) : relmq__outbox_effect_on(j->kind, status).text);
 	if (!redirects)
 		return;
+
 	(void) printf("from");
 	say_name("exchange", row[RELMQ__CHANGE_EXCHANGE], lengths[RELMQ__CHANGE_EXCHANGE]);
 	say_name("routing key", row[RELMQ__CHANGE_ROUTING_KEY], lengths[RELMQ__CHANGE_ROUTING_KEY]);
@@ -71,6 +73,7 @@ static void warn_once(job *j, MYSQL_ROW row)
 static bool take_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 {
 	job *j = arg;
+
 	warn_once(j, row);
 	if (j->request->yes)
 		j->chunk[j->chunk_count++] = strtoull(row[RELMQ__CHANGE_ID], NULL, 10);
@@ -78,6 +81,7 @@ static bool take_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 		say_row(j, row, lengths);
 	else if (j->found == SAY_ROWS)
 		(void) printf("...\n");
+
 	j->found++;
 	if (j->chunk_count == RELMQ__CHANGE_ROWS)
 		flush(j);
@@ -88,6 +92,7 @@ static void say_changed(const job *j)
 {
 	const char *done = j->kind == RELMQ__ACT_SKIP ? "skipped" : "retried";
 	uint64_t changed = j->record->done;
+
 	if (!j->request->yes)
 		(void) printf(
 		    "%" PRIu64 " row(s) would be %s%s\n", j->found, done, j->found > 0 ? "; add --yes to do it" : "");
@@ -103,11 +108,13 @@ static void say_redirected(const job *j)
 	const relmq__action *a = j->record->action;
 	bool yes = j->request->yes, to_queue = j->request->to_queue != NULL;
 	uint64_t changed = j->record->done;
+
 	(void) printf("%" PRIu64 " row(s) %sredirected to", yes ? changed : j->found, yes ? "" : "would be ");
 	if (!to_queue && a->to_exchange != NULL)
 		say_name("exchange", a->to_exchange, strlen(a->to_exchange));
 	if (a->to_routing_key != NULL)
 		say_name(to_queue ? "queue" : "routing key", a->to_routing_key, strlen(a->to_routing_key));
+
 	if (!yes && j->found > 0)
 		(void) printf("; add --yes to do it");
 	if (yes && j->err.code == RELMQ_OK && changed < j->found)
@@ -124,9 +131,11 @@ static MYSQL_ROW read_row(const job *j, uint64_t id, MYSQL_RES **res, relmq_erro
 	err->code =
 	    relmq__outbox_named(j->record->db, &(relmq__outbox_ref){ .id = id }, RELMQ__CHANGE_COLUMNS, 1, res, err);
 	MYSQL_ROW row = err->code == RELMQ_OK ? mysql_fetch_row(*res) : NULL;
+
 	relmq__outbox_effect effect = { false, "is gone: it was sent and deleted, or never was" };
 	if (row != NULL)
 		effect = relmq__outbox_effect_on_named(j->record->db, j->kind, row);
+
 	if (err->code == RELMQ_OK && !effect.changes)
 		(void) relmq__program_fail("row %" PRIu64 " %s", id, effect.text);
 	return effect.changes ? row : NULL;
@@ -150,15 +159,18 @@ static int change_row(job *j, uint64_t id)
 	for (int i = 0; i < TRIES; i++) {
 		MYSQL_RES *res = NULL;
 		uint64_t before = j->record->done;
+
 		MYSQL_ROW row = read_row(j, id, &res, &err);
 		const char *text =
 		    row != NULL ? relmq__outbox_effect_on(j->kind, row[RELMQ__CHANGE_STATUS]).text : NULL;
 		if (row != NULL)
 			warn_once(j, row);
 		mysql_free_result(res);
+
 		if (text == NULL)
 			return err.code == RELMQ_OK ? RELMQ__EXIT_FAILED
 			                            : relmq__program_fail("outbox %s: %s", j->verb, err.text);
+
 		if (relmq__outbox_change(j->record, &id, 1, &err) != RELMQ_OK)
 			return relmq__program_fail(
 			    "outbox %s: row %" PRIu64 " was not changed: %s", j->verb, id, err.text);
@@ -167,6 +179,7 @@ static int change_row(job *j, uint64_t id)
 			return RELMQ__EXIT_OK;
 		}
 	}
+
 	return relmq__program_fail(
 	    "row %" PRIu64 " keeps changing under relays at work and was not changed: try again", id);
 }
@@ -178,13 +191,16 @@ static int find_ids(const job *j, const relmq__outbox_ref *ref, relmq__buf *ids)
 	relmq_error err = RELMQ_ERROR_INIT;
 	MYSQL_RES *res = NULL;
 	int status = RELMQ__EXIT_OK;
+
 	if (ref->msg_id == NULL) {
 		relmq__buf_add(ids, &ref->id, sizeof(ref->id));
 		return status;
 	}
+
 	relmq__outbox_name(ref, name, sizeof(name));
 	if (relmq__outbox_named(j->record->db, ref, "o.id", RELMQ__OUTBOX_IDS_MAX + 1, &res, &err) != RELMQ_OK)
 		return relmq__program_fail("outbox %s: %s", j->verb, err.text);
+
 	if (mysql_num_rows(res) == 0)
 		status = relmq__program_fail("no %s: it was sent and deleted, or never was", name);
 	else if (mysql_num_rows(res) > RELMQ__OUTBOX_IDS_MAX)
@@ -193,6 +209,7 @@ static int find_ids(const job *j, const relmq__outbox_ref *ref, relmq__buf *ids)
 	else
 		for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
 			relmq__buf_add(ids, &(uint64_t){ strtoull(row[0], NULL, 10) }, sizeof(uint64_t));
+
 	mysql_free_result(res);
 	return status;
 }
@@ -204,8 +221,10 @@ static int take_named(job *j)
 	const relmq__outbox_request *r = j->request;
 	relmq__buf ids = { 0 };
 	int status = RELMQ__EXIT_OK; /* becomes 1 if any row fails */
+
 	for (int i = 0; i < r->ref_count; i++)
 		status |= find_ids(j, &r->refs[i], &ids);
+
 	size_t count = ids.len / sizeof(uint64_t);
 	if (ids.failed) {
 		status = relmq__program_fail("outbox %s: out of memory", j->verb);
@@ -213,6 +232,7 @@ static int take_named(job *j)
 	}
 	if (count > 1)
 		qsort(ids.data, count, sizeof(uint64_t), relmq__outbox_compare_ids);
+
 	uint64_t last = 0; /* no row has the id 0 */
 	for (size_t i = 0; i < count; i++) {
 		uint64_t id;
@@ -221,6 +241,7 @@ static int take_named(job *j)
 			status |= j->kind == RELMQ__ACT_REDIRECT ? redirect_row(j, id) : change_row(j, id);
 		last = id;
 	}
+
 	relmq__buf_free(&ids);
 	return status;
 }
@@ -233,21 +254,26 @@ int relmq__outbox_retry(relmq__db *db, const relmq__outbox_request *r)
 	job j = { r, &c->record, c->action.kind, .verb = c->action.kind == RELMQ__ACT_SKIP ? "skip" : "retry" };
 	bool redirects = j.kind == RELMQ__ACT_REDIRECT;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	c->record.db = db;
 	c->action.to_exchange = r->to_queue != NULL ? "" : r->to_exchange;
 	c->action.to_routing_key = r->to_queue != NULL ? r->to_queue : r->to_routing_key;
+
 	if (redirects && relmq__bindings_read(db, r->settings, &j.bindings, &err) != RELMQ_OK)
 		j.err = err;
+
 	int status = r->all ? RELMQ__EXIT_OK : take_named(&j);
 	if (r->all && relmq__outbox_each_to_change(db, j.kind, r->filter, take_row, &j, &err) != RELMQ_OK)
 		j.err = err;
 	flush(&j);
 	relmq__bindings_free(&j.bindings);
+
 	bool sums = j.err.code == RELMQ_OK || c->record.done > 0;
 	if (sums && redirects)
 		say_redirected(&j);
 	else if (sums && r->all)
 		say_changed(&j);
+
 	if (j.err.code != RELMQ_OK)
 		status = relmq__program_fail("outbox %s: %s; run the command again", j.verb, j.err.text);
 	return relmq__command_action_end(c, status, &j.err);

@@ -46,12 +46,14 @@ static void add_range(const walk *w, unsigned state, int shard, int number)
 {
 	const relmq__outbox_filter *f = w->filter;
 	relmq__buf *sql = w->sql;
+
 	relmq__buf_addf(sql, "%s(SELECT id, %d FROM message_outbox FORCE INDEX (ready) WHERE status = %u AND shard = ",
 	    number > 0 ? " UNION ALL " : "", number, state);
 	if (by_hash(f))
 		relmq__sql_addf(sql, "CRC32(%s:bytes) MOD %d AND key_hash = CRC32(%s:bytes)", f->key, SHARDS, f->key);
 	else
 		relmq__buf_addf(sql, "%d", shard);
+
 	relmq__buf_addf(sql, " AND id > %llu", (unsigned long long) w->after);
 	if (f->up_to != 0)
 		relmq__buf_addf(sql, " AND id <= %llu", (unsigned long long) f->up_to);
@@ -81,13 +83,16 @@ static void keep_known(walk *w, const size_t *read, const uint64_t *last)
 {
 	uint64_t end = UINT64_MAX;
 	size_t kept = 0;
+
 	for (int i = 0; i < RANGES_MAX; i++)
 		if (read[i] == w->depth && last[i] < end)
 			end = last[i];
+
 	for (size_t i = 0; i < w->count; i++)
 		if (w->ids[i] <= end)
 			w->ids[kept++] = w->ids[i];
 	w->count = kept;
+
 	w->more = end != UINT64_MAX;
 	w->after = end;
 	if (kept > 0)
@@ -99,8 +104,10 @@ static relmq_code read_ids(walk *w, relmq__db *db, relmq_error *err)
 	MYSQL_RES *res = NULL;
 	size_t read[RANGES_MAX] = { 0 };
 	uint64_t last[RANGES_MAX] = { 0 };
+
 	build_ranges(w);
 	w->count = 0;
+
 	relmq_code code = relmq__db_ask(db, w->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		unsigned long range = strtoul(row[1], NULL, 10) % RANGES_MAX;
@@ -111,6 +118,7 @@ static relmq_code read_ids(walk *w, relmq__db *db, relmq_error *err)
 			w->ids[w->count++] = id;
 	}
 	mysql_free_result(res);
+
 	if (code == RELMQ_OK)
 		keep_known(w, read, last);
 	return code;
@@ -130,6 +138,7 @@ static void build_rows(const walk *w, size_t from, size_t n)
 	for (size_t i = from; i < from + n; i++)
 		relmq__list_number(w->sql, w->ids[i]);
 	relmq__list_end(w->sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
+
 	relmq__outbox_add_states(w->sql, w->filter->states);
 	add_equal(w->sql, "business_key", w->filter->key);
 	add_equal(w->sql, "msg_id", w->filter->msg_id);
@@ -157,9 +166,11 @@ relmq_code relmq__outbox_each(relmq__db *db, const relmq__outbox_filter *filter,
 	relmq__buf sql = { 0 };
 	walk w = { .filter = filter, .columns = columns, .sql = &sql, .depth = DEPTH_MIN };
 	relmq_code code = RELMQ_OK;
+
 	w.ids = malloc(sizeof(w.ids[0]) * RANGES_MAX * DEPTH_MAX);
 	if (w.ids == NULL)
 		return relmq__fail_nomem(err);
+
 	do {
 		code = read_ids(&w, db, err);
 		for (size_t at = 0; code == RELMQ_OK && !w.enough && at < w.count; at += PAGE_ROWS) {
@@ -168,6 +179,7 @@ relmq_code relmq__outbox_each(relmq__db *db, const relmq__outbox_filter *filter,
 		}
 		w.depth = w.depth * 2 < DEPTH_MAX ? w.depth * 2 : DEPTH_MAX;
 	} while (code == RELMQ_OK && w.more && !w.enough);
+
 	free(w.ids);
 	relmq__buf_free(&sql);
 	return code;

@@ -38,6 +38,7 @@ static void print_text(MYSQL_ROW row, const unsigned long *lengths)
 {
 	static const relmq__table_column layout[] = { { "", 15, .whole = true }, { "", .open = true }, { 0 } };
 	relmq__table t = { stdout, layout, .narrow = true };
+
 	for (int i = 0; i < PAYLOAD_BYTES; i++) {
 		const char *text = row[i] != NULL ? row[i] : "-";
 		size_t len = row[i] != NULL ? lengths[i] : 1;
@@ -49,6 +50,7 @@ static void print_text(MYSQL_ROW row, const unsigned long *lengths)
 		relmq__cell_print_whole(stdout, text, len);
 		(void) printf("\n");
 	}
+
 	bool cut = strtoull(row[PAYLOAD_BYTES], NULL, 10) > PREVIEW_BYTES;
 	size_t n = preview_len(row[PAYLOAD], lengths[PAYLOAD], cut);
 	relmq__table_text(&t, "payload");
@@ -60,6 +62,7 @@ static void print_text(MYSQL_ROW row, const unsigned long *lengths)
 static bool print_json(MYSQL_ROW row, const unsigned long *lengths)
 {
 	relmq__buf b = { 0 };
+
 	relmq__json_object(&b, NULL);
 	for (int i = 0; i < PAYLOAD; i++) {
 		const relmq__outbox_column *f = field(i);
@@ -70,6 +73,7 @@ static bool print_json(MYSQL_ROW row, const unsigned long *lengths)
 		else
 			relmq__json_idn(&b, f->label, row[i], lengths[i]);
 	}
+
 	bool cut = strtoull(row[PAYLOAD_BYTES], NULL, 10) > PREVIEW_BYTES;
 	size_t n = preview_len(row[PAYLOAD], lengths[PAYLOAD], cut);
 	bool text = relmq__utf8_ok(row[PAYLOAD], n);
@@ -77,6 +81,7 @@ static bool print_json(MYSQL_ROW row, const unsigned long *lengths)
 	if (!text)
 		relmq__json_hex(&b, "payload_hex", row[PAYLOAD], n);
 	relmq__json_bool(&b, "payload_cut", cut);
+
 	relmq__json_end_object(&b);
 	return relmq__json_put(&b, stdout);
 }
@@ -93,6 +98,7 @@ static void add_columns(relmq__buf *sql, bool ordered)
 		else
 			relmq__buf_addf(sql, "o.%s, ", field(i)->name);
 	}
+
 	relmq__buf_addf(sql, "OCTET_LENGTH(o.payload), LEFT(o.payload, %d)", PREVIEW_BYTES);
 }
 
@@ -128,11 +134,13 @@ int relmq__outbox_show(relmq__db *db, const relmq__outbox_request *r)
 	relmq__buf columns = { 0 };
 	MYSQL_RES *res = NULL;
 	int status;
+
 	if (r->payload)
 		relmq__buf_adds(&columns, "o.payload");
 	else
 		add_columns(&columns, r->settings->publisher.ordering != RELMQ__ORDER_NONE);
 	relmq__outbox_name(&r->refs[0], name, sizeof(name));
+
 	if (columns.failed)
 		status = relmq__program_fail("outbox show: out of memory");
 	else if (relmq__outbox_named(db, &r->refs[0], columns.data, r->payload ? 2 : SHOW_ROWS, &res, &err) != RELMQ_OK)
@@ -141,6 +149,7 @@ int relmq__outbox_show(relmq__db *db, const relmq__outbox_request *r)
 		status = relmq__program_fail("no %s: it was sent and deleted, or never was", name);
 	else
 		status = r->payload ? print_payload(res) : print_rows(res, r->json);
+
 	mysql_free_result(res);
 	relmq__buf_free(&columns);
 	return status;

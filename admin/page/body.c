@@ -24,13 +24,16 @@ bool relmq__body_indent(relmq__buf *out, const char *bytes, size_t len)
 {
 	char why[160];
 	const size_t room = (len + 128) * INDENT_GROWTH;
+
 	char *to = len > 0 && relmq__json_check(bytes, len, why, sizeof(why)) ? relmq__buf_reserve(out, room) : NULL;
 	FILE *file = to != NULL ? fmemopen(to, room, "w") : NULL;
 	if (file == NULL)
 		return false;
+
 	relmq__json_print(file, bytes, len);
 	bool fits = fflush(file) == 0 && !ferror(file) && (size_t) ftell(file) < room - 1;
 	out->len += fits ? (size_t) ftell(file) - 1 : 0; /* without the last newline */
+
 	(void) fclose(file);
 	out->data[out->len] = '\0';
 	return fits;
@@ -41,11 +44,13 @@ static void write_hex(relmq__buf *out, const char *bytes, size_t len)
 	for (size_t at = 0; at < len; at += HEX_LINE) {
 		const size_t n = len - at < HEX_LINE ? len - at : HEX_LINE;
 		char text[HEX_LINE];
+
 		relmq__buf_addf(out, "%04zx ", at);
 		for (size_t i = 0; i < n; i++) {
 			relmq__buf_addf(out, " %02x", (unsigned char) bytes[at + i]);
 			text[i] = bytes[at + i] >= ' ' && bytes[at + i] <= '~' ? bytes[at + i] : '.';
 		}
+
 		RELMQ__HTML(out, "<span>%.*s%.*s</span>\n", (int) (HEX_LINE - n) * 3 + 2,
 		    "                                                  ", (int) n, text);
 	}
@@ -55,8 +60,10 @@ void relmq__page_body(relmq__buf *out, const char *bytes, size_t len, uint64_t s
 {
 	relmq__buf json = { 0 };
 	size_t shown = len < RELMQ__BODY_SHOWN ? len : RELMQ__BODY_SHOWN;
+
 	if (shown < size && shown > 0)
 		shown = relmq__utf8_cut(bytes, shown, shown - 1); /* the last character may have lost its end */
+
 	if (size == 0) {
 		RELMQ__HTML(out, "<p class='quiet'>The body is empty.</p>");
 	} else if (shown == size && relmq__body_indent(&json, bytes, len)) {
@@ -71,6 +78,7 @@ void relmq__page_body(relmq__buf *out, const char *bytes, size_t len, uint64_t s
 		write_hex(out, bytes, shown);
 		RELMQ__HTML(out, "</pre>");
 	}
+
 	if (shown < size)
 		RELMQ__HTML(out, "<p class='quiet'>The first %s of %s bytes.</p>",
 		    relmq__label_count((int64_t) shown).text, relmq__label_count((int64_t) size).text);
@@ -88,6 +96,7 @@ static void join_lines(relmq__buf *out, const char *json, size_t len, layout how
 	for (const char *at = json; at < json + len; at++) {
 		if (!quoted && strchr(" \t\r\n", *at) != NULL)
 			continue;
+
 		relmq__buf_add(out, at, 1);
 		if (*at == '\\')
 			relmq__buf_add(out, ++at, 1);
@@ -102,12 +111,14 @@ static layout layout_of(const relmq__buf *body)
 {
 	relmq__buf indented = { 0 }, joined = { 0 };
 	layout how = relmq__body_indent(&indented, body->data, body->len) ? SPACED : AS_TYPED;
+
 	for (; how != AS_TYPED; how--) {
 		relmq__buf_reset(&joined);
 		join_lines(&joined, indented.data, indented.len, how);
 		if (joined.len == body->len && memcmp(joined.data, body->data, body->len) == 0)
 			break;
 	}
+
 	relmq__buf_free(&indented);
 	relmq__buf_free(&joined);
 	return how;
@@ -140,10 +151,12 @@ void relmq__body_from_text(relmq__buf *out, const relmq__buf *old, const char *t
 {
 	char why[160];
 	const layout how = layout_of(old);
+
 	if (how != AS_TYPED && relmq__json_check(text, len, why, sizeof(why))) {
 		join_lines(out, text, len, how);
 		return;
 	}
+
 	const bool crlf = has_crlf(old);
 	for (size_t i = 0; i < len; i++)
 		if (crlf || text[i] != '\r' || i + 1 == len || text[i + 1] != '\n')

@@ -63,10 +63,12 @@ int64_t relmq__chart_draw(relmq__buf *out, const relmq__chart *chart, const relm
 	int64_t values[RELMQ__CHART_MINUTES], peak = earlier_peak(chart, series);
 	if (series == NULL || peak < 0)
 		return -1;
+
 	for (int point = 0; point <= LAST; point++)
 		values[point] = value_at(chart, series, point);
 	values[LAST] = series->step > 1 ? higher(now, values[LAST]) : now;
 	peak = higher(peak, values[LAST]);
+
 	RELMQ__HTML(out, "<svg viewBox='%d 0 %d %d' preserveAspectRatio='none' aria-hidden='true'><path d='",
 	    series->first, LAST - series->first, HEIGHT);
 	write_path(out, values, peak);

@@ -19,11 +19,13 @@ static void write_head(relmq__buf *out, const relmq__seen_check *c)
 static void write_counts(relmq__buf *out, const relmq__seen_check *c)
 {
 	static const char *const captions[RELMQ__CHECK_KINDS] = { "Missing", "Different", "Extra", "Twice", "Moving" };
+
 	RELMQ__HTML(out, "<div class='charts'>");
 	for (int kind = 0; kind < RELMQ__CHECK_KINDS; kind++)
 		RELMQ__HTML(out, "<figure><figcaption>%s</figcaption><b class='%s'>%s</b></figure>", captions[kind],
 		    kind != RELMQ__CHECK_MOVING && c->keys[kind] > 0 ? "tone warn" : "",
 		    relmq__label_count(c->keys[kind]).text);
+
 	RELMQ__HTML(out, "</div>\n<p class='quiet'>Rows: %s expected, %s found. The run took %s",
 	    relmq__label_count(c->expected_rows).text, relmq__label_count(c->found_rows).text,
 	    relmq__label_span(c->took_us / 1000).text);
@@ -37,6 +39,7 @@ static void write_check(relmq__buf *out, const relmq__seen_check *c)
 {
 	RELMQ__HTML(out, "<article class='card'>");
 	write_head(out, c);
+
 	if (!c->part.known)
 		relmq__page_not_known(out, c->part.why);
 	if (c->compared)
@@ -46,6 +49,7 @@ static void write_check(relmq__buf *out, const relmq__seen_check *c)
 		    out, "<p><span class='tone warn'>The last run failed.</span> This command shows the error:</p>");
 		relmq__page_propose(out, "relmq status", NULL);
 	}
+
 	RELMQ__HTML(out, "</article>\n");
 }
 

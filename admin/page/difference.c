@@ -48,12 +48,15 @@ static void compare(comparison *c)
 {
 	while (same(c, c->first, c->first))
 		c->first++;
+
 	c->rows = c->old.count - c->first;
 	c->columns = c->now.count - c->first;
 	for (; c->rows > 0 && c->columns > 0 && same(c, c->first + c->rows - 1, c->first + c->columns - 1); c->rows--)
 		c->columns--;
+
 	if (c->rows * c->columns <= CELLS_MAX)
 		c->common = calloc(c->rows * c->columns + 1, sizeof(*c->common));
+
 	for (size_t i = c->rows; c->common != NULL && i-- > 0;)
 		for (size_t j = c->columns; j-- > 0;) {
 			const uint16_t down = common_from(c, i + 1, j), right = common_from(c, i, j + 1);
@@ -88,6 +91,7 @@ static void write_equal(relmq__buf *out, const side *s, size_t from, size_t to, 
 static void write_lines(relmq__buf *out, const comparison *c)
 {
 	size_t equal_from = 0;
+
 	RELMQ__HTML(out, "<pre class='difference'>");
 	for (size_t i = 0, j = 0; i < c->rows || j < c->columns;) {
 		if (i < c->rows && j < c->columns && same(c, c->first + i, c->first + j)) {
@@ -95,6 +99,7 @@ static void write_lines(relmq__buf *out, const comparison *c)
 			j++;
 			continue;
 		}
+
 		write_equal(out, &c->old, equal_from, c->first + i, i + j == 0, false);
 		if (j == c->columns || (i < c->rows && common_from(c, i + 1, j) >= common_from(c, i, j + 1)))
 			write_line(out, "del", &c->old, c->first + i++);
@@ -102,6 +107,7 @@ static void write_lines(relmq__buf *out, const comparison *c)
 			write_line(out, "ins", &c->now, c->first + j++);
 		equal_from = c->first + i;
 	}
+
 	write_equal(out, &c->old, equal_from, c->old.count, false, true);
 	RELMQ__HTML(out, "</pre>");
 }
@@ -120,6 +126,7 @@ void relmq__page_difference(relmq__buf *out, const char *old, size_t old_len, co
 		relmq__page_body(out, now, now_len, now_len);
 		return;
 	}
+
 	comparison c = { 0 };
 	/* Compare the bodies as indented JSON, unless one is no JSON, or only white space differs, which indenting
 	 * would hide. */
@@ -130,12 +137,14 @@ void relmq__page_difference(relmq__buf *out, const char *old, size_t old_len, co
 		relmq__buf_add(&c.old.text, old_len > 0 ? old : "", old_len);
 		relmq__buf_add(&c.now.text, now_len > 0 ? now : "", now_len);
 	}
+
 	if (split(&c.old) && split(&c.now)) {
 		compare(&c);
 		write_lines(out, &c);
 	} else {
 		out->failed = true;
 	}
+
 	relmq__buf_free(&c.old.text);
 	relmq__buf_free(&c.now.text);
 	free(c.old.starts);

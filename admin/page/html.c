@@ -28,6 +28,7 @@ static void add_text(relmq__buf *out, const char *text, size_t len)
 void relmq__html_format(relmq__buf *out, const char *markup, ...)
 {
 	va_list args;
+
 	va_start(args, markup);
 	for (const char *placeholder; !out->failed && (placeholder = strchr(markup, '%')) != NULL;) {
 		relmq__buf_add(out, markup, (size_t) (placeholder - markup));
@@ -46,6 +47,7 @@ void relmq__html_format(relmq__buf *out, const char *markup, ...)
 			out->failed = true;
 		}
 	}
+
 	va_end(args);
 	relmq__buf_adds(out, markup);
 }
@@ -101,6 +103,7 @@ relmq__label relmq__label_count(int64_t count)
 {
 	if (count < 0)
 		return not_known;
+
 	relmq__label label = { "" };
 	char digits[24];
 	int len = snprintf(digits, sizeof(digits), "%" PRId64, count);
@@ -123,9 +126,11 @@ relmq__label relmq__label_span(int64_t ms)
 {
 	if (ms < 0)
 		return not_known;
+
 	relmq__label label;
 	const size_t size = sizeof(label.text);
 	const int64_t seconds = ms / 1000, tenths = ms % 1000 / 100, minutes = seconds / 60, hours = minutes / 60;
+
 	if (ms > 0 && seconds == 0)
 		(void) snprintf(label.text, size, "%" PRId64 " ms", ms);
 	else if (seconds < 10 && tenths > 0)

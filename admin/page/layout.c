@@ -18,6 +18,7 @@ static void write_frame(relmq__buf *out, const char *title)
 	    "<link rel='icon' href='data:,'><link rel='stylesheet' href='style.css'></head><body>\n"
 	    "<nav><a href='./'>relmq</a>\n<a href='waiting'>Waiting</a> ",
 	    title);
+
 	if (relmq__page_acts)
 		RELMQ__HTML(out,
 		    "<a href='parked'>Parked</a> <a href='outbox'>Outbox</a> <a href='sagas'>Sagas</a>"
@@ -72,12 +73,14 @@ void relmq__page_ranges(
     relmq__buf *out, const relmq__view *view, const char *heading, const char *queue, const relmq__period *p)
 {
 	const relmq__range *shown = p->series != NULL ? p->range : relmq__range_of_view;
+
 	RELMQ__HTML(out, "<div class='head'><h2>%s</h2><p class='tabs ranges'>", heading);
 	for (const relmq__range *r = relmq__ranges; r->name != NULL && view->series_count > 0; r++)
 		if (r == shown || r <= relmq__range_of_view ||
 		    r->minutes * INT64_C(60000) <= view->settings->serve.retention_ms)
 			write_range(out, r, queue, r == shown);
 	RELMQ__HTML(out, "</p></div>");
+
 	if (view->series_count == 0)
 		RELMQ__HTML(out,
 		    "<p class='quiet'>No charts: the table <code>relmq_minute</code> has not been read. A dash means"
@@ -101,13 +104,16 @@ void relmq__page_propose(relmq__buf *out, const char *lead, const char *value)
 {
 	relmq__buf command = { 0 }, whole = { 0 };
 	const char *last = strrchr(lead, ' ');
+
 	relmq__buf_adds(&command, lead);
 	if (value != NULL && last[1] == '-')
 		relmq__buf_addf(&command, " %s", relmq__shell_quoted(value).text);
 	else if (value != NULL)
 		relmq__shell_operand(&command, value, strlen(value));
+
 	relmq__proposal_command(&whole, command.failed ? "" : command.data);
 	relmq__page_command(out, relmq__buf_text(&whole));
+
 	relmq__buf_free(&command);
 	relmq__buf_free(&whole);
 }
@@ -172,6 +178,7 @@ void relmq__page_checkbox(relmq__buf *out, const char *item, const char *name)
 void relmq__page_prev_next(relmq__buf *out, relmq__buf *address, uint64_t offset, uint64_t shown, bool more)
 {
 	const relmq__label before = relmq__label_number(offset > RELMQ__PAGE_ROWS ? offset - RELMQ__PAGE_ROWS : 0);
+
 	if (offset > 0 || more) {
 		RELMQ__HTML(out, "<p class='turn'>");
 		if (offset > 0) {
@@ -191,6 +198,7 @@ void relmq__page_prev_next(relmq__buf *out, relmq__buf *address, uint64_t offset
 		}
 		RELMQ__HTML(out, "</p>\n");
 	}
+
 	out->failed = out->failed || address->failed;
 	relmq__buf_free(address);
 }

@@ -28,11 +28,13 @@ void relmq__page_loss(
 	    "<h1>Acknowledge a loss</h1><article class='card warn'><h3>%s%s</h3><p class='sentence'>%s</p>"
 	    "<p>Acknowledging ends the problem, and brings nothing back. %sThis command finds the missing messages:</p>",
 	    title, loss->queue, loss->text, consequence);
+
 	if (relmq__loss_is_of_queue(loss))
 		relmq__page_propose(
 		    out, loss->last_id < 0 ? "relmq resend --missing --queue" : "relmq resend --queue", loss->queue);
 	else
 		relmq__page_propose(out, "relmq resend", NULL);
+
 	end_with_form(out, "loss", name, token, "What was done about it?");
 }
 

@@ -51,6 +51,7 @@ static void begin_list(const relmq__page_outbox *p)
 	all.kind = RELMQ__ACT_SKIP;
 	if (p->exchange != NULL)
 		relmq__page_button(p->out, &all, "Skip all…");
+
 	RELMQ__HTML(p->out, "</div><form action='preview'><ul class='card rows choice' id='rows'>\n");
 }
 
@@ -58,14 +59,17 @@ static void write_row(relmq__buf *out, MYSQL_ROW row, const unsigned long *lengt
 {
 	RELMQ__HTML(out, "<li>");
 	relmq__page_checkbox(out, row[ID], row[MSG_ID]);
+
 	RELMQ__HTML(out, "<div><div class='head'>");
 	relmq__page_trace_link(out, row[MSG_ID], lengths[MSG_ID]);
+
 	RELMQ__HTML(
 	    out, "<small><span class='tone warn'>%s</span> · row %s · ", relmq__outbox_state_of(row[STATUS]), row[ID]);
 	if (lengths[KEY] > 0)
 		RELMQ__HTML(out, "key %.*s · ", (int) lengths[KEY], row[KEY]);
 	if (ordered && row[HOLDER] != NULL)
 		RELMQ__HTML(out, "waits for row %s · ", row[HOLDER]);
+
 	RELMQ__HTML(out,
 	    "%s refusal%s · %s old</small></div><p class='failure'>%s</p><p class='quiet'>To the <a href='",
 	    row[ATTEMPTS], strtoll(row[ATTEMPTS], NULL, 10) == 1 ? "" : "s",
@@ -73,6 +77,7 @@ static void write_row(relmq__buf *out, MYSQL_ROW row, const unsigned long *lengt
 	write_address(out, row[EXCHANGE], row[ROUTING_KEY]);
 	RELMQ__HTML(out, "'>");
 	write_destination(out, row[EXCHANGE], row[ROUTING_KEY]);
+
 	RELMQ__HTML(out, "</a></p><details><summary>Payload</summary>");
 	relmq__page_body(out, row[PAYLOAD], lengths[PAYLOAD], strtoull(row[SIZE], NULL, 10));
 	RELMQ__HTML(out, "</details></div></li>\n");
@@ -85,6 +90,7 @@ bool relmq__page_outbox_row(void *page, MYSQL_ROW row, const unsigned long *leng
 		return true;
 	if (p->seen - p->offset > RELMQ__PAGE_ROWS)
 		return false;
+
 	if (p->seen - p->offset == 1)
 		begin_list(p);
 	write_row(p->out, row, lengths, p->ordered);
@@ -95,6 +101,7 @@ void relmq__page_outbox_end(const relmq__page_outbox *p)
 {
 	const uint64_t count = p->seen > p->offset ? p->seen - p->offset : 0;
 	const bool more = count > RELMQ__PAGE_ROWS;
+
 	if (count > 0)
 		RELMQ__HTML(p->out,
 		    "</ul><div class='buttons chosen'><small>Ticked:</small>"
@@ -102,8 +109,10 @@ void relmq__page_outbox_end(const relmq__page_outbox *p)
 		    "<button name='do' value='skip' class='stop'>Skip…</button></div></form>\n");
 	else
 		RELMQ__HTML(p->out, "<p class='card quiet' id='none'>No row was found.</p>\n");
+
 	relmq__buf address = { 0 };
 	write_address(&address, p->exchange, p->routing_key);
 	relmq__page_prev_next(p->out, &address, p->offset, more ? RELMQ__PAGE_ROWS : count, more);
+
 	relmq__page_end(p->out);
 }

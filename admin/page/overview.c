@@ -15,6 +15,7 @@ void relmq__page_overview(const relmq__view *view, const relmq__period *p, relmq
 {
 	int64_t problems = 0, failing = (int64_t) relmq__failing_count(view->snapshot, view->findings);
 	bool stands_still = false, all_known = true;
+
 	for (size_t i = 0; i < view->findings->count; i++) {
 		const relmq__finding *finding = &view->findings->items[i];
 		all_known = all_known && finding->answer != RELMQ__NOT_KNOWN;
@@ -23,6 +24,7 @@ void relmq__page_overview(const relmq__view *view, const relmq__period *p, relmq
 			stands_still = stands_still || finding->stands_still;
 		}
 	}
+
 	const relmq__headline counted = relmq__page_headline(problems, stands_still, failing);
 	const char *headline = all_known ? "No problems" : "No known problems";
 	const char *tone = all_known ? "good" : "";
@@ -30,10 +32,12 @@ void relmq__page_overview(const relmq__view *view, const relmq__period *p, relmq
 		headline = counted.text;
 		tone = stands_still ? "stop" : "warn";
 	}
+
 	relmq__page_begin_live(out, headline, view, p);
 	RELMQ__HTML(out, "<h1 class='%s'>%s</h1>", tone, headline);
 	relmq__page_inspected(out, view);
 	relmq__page_trace_form(out, &(relmq__page_search){ .text = "" });
+
 	relmq__page_problems(out, view, NULL);
 	relmq__page_services(out, view);
 	relmq__page_queues(out, view);
@@ -45,5 +49,6 @@ void relmq__page_overview(const relmq__view *view, const relmq__period *p, relmq
 	write_acknowledged(out, &view->snapshot->durability.unsafe);
 	relmq__page_versions(out, view->snapshot);
 	relmq__page_unanswered(out, view->findings);
+
 	relmq__page_end(out);
 }

@@ -51,6 +51,7 @@ static void write_search(relmq__buf *out, const relmq__browse *b, const char *qu
 		RELMQ__HTML(out, "Queue %s%s", queue, b->queue != NULL ? " · " : "");
 	if (b->queue != NULL)
 		write_link(out, NULL, 0, b->search, "All queues");
+
 	RELMQ__HTML(
 	    out, "%s</p><form action='parked' class='search' role='search'>", queue == NULL ? "All queues" : "");
 	if (b->queue != NULL)
@@ -59,8 +60,10 @@ static void write_search(relmq__buf *out, const relmq__browse *b, const char *qu
 	    "<input type='search' name='search' value='%s' aria-label='Search' placeholder='Id, key, reason or body'"
 	    " autocapitalize='none' spellcheck='false'><button>Search</button></form>\n",
 	    b->search);
+
 	if (b->note[0] == '\0')
 		return;
+
 	RELMQ__HTML(out, "<p class='card warn' id='note'>");
 	relmq__html_prose(out, b->note);
 	RELMQ__HTML(out, "</p>\n");
@@ -72,9 +75,11 @@ static void write_groups(relmq__buf *out, const relmq__browse *b, const char *qu
 	if (b->group != 0)
 		write_link(out, b->queue, 0, b->search, "All reasons");
 	RELMQ__HTML(out, "</div><ul class='card rows reasons'>\n");
+
 	for (const relmq__parked_group *g = b->groups; g < b->groups + b->group_count; g++) {
 		if (b->group != 0 && g->group != b->group)
 			continue;
+
 		RELMQ__HTML(out, "<li><b>%s</b><p><span>", relmq__label_count((int64_t) g->count).text);
 		write_link(out, g->queue, g->group, b->search, reason_or_none(g->reason));
 		RELMQ__HTML(out, "</span>");
@@ -83,11 +88,13 @@ static void write_groups(relmq__buf *out, const relmq__browse *b, const char *qu
 			write_link(out, g->queue, 0, b->search, g->queue);
 			RELMQ__HTML(out, "</small>");
 		}
+
 		RELMQ__HTML(out, "</p><div class='buttons'>");
 		write_buttons(out, (relmq__action){ .queue = g->queue, .group = g->group, .search = b->search },
 		    "Replay…", "Drop…");
 		RELMQ__HTML(out, "</div></li>\n");
 	}
+
 	if (b->ungrouped > 0 && b->group == 0)
 		RELMQ__HTML(out, "<li><b>%s</b><p class='quiet'>have rarer reasons</p></li>\n",
 		    relmq__label_count((int64_t) b->ungrouped).text);
@@ -110,9 +117,11 @@ static void write_facts(relmq__buf *out, const relmq__parked_entry *e)
 static void write_entry(relmq__buf *out, const relmq__parked_entry *e, const char *queue)
 {
 	const char *id = e->id[0] != '\0' ? e->id : "(no id)";
+
 	RELMQ__HTML(out, "<li>");
 	if (queue != NULL)
 		relmq__page_checkbox(out, relmq__label_number(e->handle).text, id);
+
 	RELMQ__HTML(out, "<div><div class='head'><a href='message?item=%s", relmq__label_number(e->handle).text);
 	relmq__html_parameter(out, "queue", e->queue);
 	RELMQ__HTML(out, "'>%s</a><small>%s%s", id, queue == NULL ? e->queue : "", queue == NULL ? " · " : "");
@@ -127,10 +136,12 @@ static void write_entries(relmq__buf *out, const relmq__browse *b, const char *q
 	if (queue != NULL)
 		write_buttons(out, (relmq__action){ .queue = queue, .group = b->group, .search = b->search },
 		    "Replay all…", "Drop all…");
+
 	RELMQ__HTML(out, "</div></div><form action='preview'><ul class='card rows choice'>\n");
 	for (size_t i = 0; i < b->entry_count; i++)
 		write_entry(out, &b->entries[i], queue);
 	RELMQ__HTML(out, "</ul>");
+
 	if (queue != NULL)
 		RELMQ__HTML(out,
 		    "<input type='hidden' name='queue' value='%s'><div class='buttons chosen'><small>Ticked:</small>"
@@ -143,8 +154,10 @@ static void write_entries(relmq__buf *out, const relmq__browse *b, const char *q
 void relmq__page_browse(relmq__buf *out, const relmq__browse *b)
 {
 	const char *queue = only_queue(b);
+
 	relmq__page_begin(out, "Parked messages");
 	write_search(out, b, queue);
+
 	if (b->count > 0)
 		write_groups(out, b, queue);
 	if (b->entry_count > 0)
@@ -154,9 +167,11 @@ void relmq__page_browse(relmq__buf *out, const relmq__browse *b)
 		    b->search != NULL || b->group != 0 || b->offset > 0 || b->note[0] != '\0'
 		        ? "No message was found."
 		        : "No message is parked.");
+
 	relmq__buf address = { 0 };
 	write_address(&address, b->queue, b->group, b->search);
 	relmq__page_prev_next(out, &address, b->offset, b->entry_count, b->offset + b->entry_count < b->count);
+
 	relmq__page_end(out);
 }
 
@@ -174,6 +189,7 @@ void relmq__page_message(relmq__buf *out, const relmq__opened *m, const struct r
 	const relmq__parked_entry *e = &m->entry;
 	const relmq__action edit = { RELMQ__ACT_EDIT, .queue = e->queue, .items = &e->handle, .item_count = 1 };
 	const bool editable = relmq__body_is_editable(&m->body, e->size);
+
 	relmq__page_begin(out, "Parked message");
 	RELMQ__HTML(out, "<h1 class='search'><small>Parked message</small><br>%s</h1><p class='quiet'>Queue ",
 	    e->id[0] != '\0' ? e->id : "(no id)");
@@ -182,6 +198,7 @@ void relmq__page_message(relmq__buf *out, const relmq__opened *m, const struct r
 	write_facts(out, e);
 	RELMQ__HTML(out, "%s</p><article class='card warn' id='reason'><p>%s</p><div class='buttons'>",
 	    e->in_table ? " · in the table message_parked" : "", reason_or_none(e->reason));
+
 	relmq__action act = edit;
 	act.kind = RELMQ__ACT_REPLAY;
 	relmq__page_button(out, &act, "Replay…");
@@ -189,15 +206,18 @@ void relmq__page_message(relmq__buf *out, const relmq__opened *m, const struct r
 		relmq__page_button(out, &edit, "Edit and replay…");
 	act.kind = RELMQ__ACT_DROP;
 	relmq__page_button(out, &act, "Drop…");
+
 	RELMQ__HTML(out, "</div></article>\n<section id='body'><h2>Body</h2><div class='card'>");
 	relmq__page_body(out, m->body.data, m->body.len, e->size);
 	if (!editable)
 		relmq__page_prose(out, "quiet", "Not editable here, because " RELMQ__BODY_NOT_EDITABLE);
 	RELMQ__HTML(out, "</div></section>\n");
+
 	if (trace != NULL)
 		relmq__page_timeline(out, &(relmq__page_search){ e->id, strlen(e->id), false }, trace);
 	else if (e->id[0] != '\0')
 		RELMQ__HTML(out, "<h2>Timeline</h2><p class='quiet'>Not known: %s</p>\n", why);
+
 	write_json(out, "headers", "Headers", &m->headers);
 	write_json(out, "properties", "Properties", &m->properties);
 	relmq__page_end(out);

@@ -43,13 +43,16 @@ static void read_action(relmq__plan *p)
 {
 	relmq__action *a = &p->action;
 	const char *kind = value_of(&p->form, "do");
+
 	while (a->kind < RELMQ__ACT_KINDS && (kind == NULL || strcmp(kind, relmq__action_names[a->kind]) != 0))
 		a->kind++;
+
 #define X(member) a->member = value_of(&p->form, #member);
 	TEXTS(X)
 #undef X
 	a->group = relmq__form_number(&p->form, "group");
 	a->forced = value_of(&p->form, "forced") != NULL;
+
 	a->items = p->items;
 	for (const relmq__field *f = p->form.fields; f < p->form.fields + p->form.count; f++) {
 		if (strcmp(f->name, "item") == 0)
@@ -67,10 +70,12 @@ relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char 
 		p->form = *form;
 	if (text != NULL && (p->text = strdup(text)) == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq__form_parse(&p->form, p->text);
 	read_action(p);
 	if (p->action.kind == RELMQ__ACT_KINDS || p->form.too_many)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "this address names no action");
+
 	/* A form in which no box is ticked must not mean everything. */
 	if (p->action.item_count == 0 && value_of(&p->form, "all") == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing is chosen: go back, and tick at least one box");

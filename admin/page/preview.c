@@ -50,6 +50,7 @@ relmq__label relmq__page_action_title(relmq__action_kind kind, uint64_t count)
 		(void) snprintf(title.text, sizeof(title.text), "%s consumers", kinds[kind].verb);
 		return title;
 	}
+
 	(void) snprintf(title.text, sizeof(title.text), "%s %.13s%s%s%s", kinds[kind].verb,
 	    count > 0 ? relmq__label_count((int64_t) count).text : "", count > 0 ? " " : "", kinds[kind].noun,
 	    count == 1 ? "" : "s");
@@ -91,6 +92,7 @@ static void write_editor(relmq__buf *out, const relmq__page_draft *d)
 	    d->message->entry.id);
 	relmq__html_lines(out, d->typed->data, d->typed->len);
 	RELMQ__HTML(out, "</textarea>");
+
 	if (d->error != NULL || d->action->forced)
 		RELMQ__HTML(out,
 		    "<label><input type='checkbox' name='forced'%s> Force: do not check the new body</label>",
@@ -113,11 +115,13 @@ static void write_question(relmq__buf *out, const relmq__page_draft *d)
 	relmq__action bare = *d->action;
 	bare.body = bare.to_exchange = bare.to_routing_key = NULL;
 	bare.forced = false;
+
 	RELMQ__HTML(
 	    out, "<form class='card fields' id='question' action='preview' method='%s'>", edits ? "post" : "get");
 	RELMQ__HTML(out, "<input type='hidden' name='plan' value='");
 	write_plan(out, &bare);
 	RELMQ__HTML(out, "'>");
+
 	if (edits)
 		write_editor(out, d);
 	else
@@ -131,11 +135,13 @@ static void write_touched(relmq__buf *out, const relmq__page_draft *d)
 {
 	const relmq__preview *p = d->preview;
 	const relmq__action *a = d->action;
+
 	if (p->warning[0] != '\0') {
 		RELMQ__HTML(out, "<p class='card warn' id='warning'>");
 		relmq__html_prose(out, p->warning);
 		RELMQ__HTML(out, "</p>\n");
 	}
+
 	RELMQ__HTML(out, "<ul class='card rows touched' id='touched'>\n");
 	for (size_t i = 0; i < p->line_count; i++)
 		RELMQ__HTML(out, "<li><b>%s</b><span>%s</span></li>\n", p->lines[i].msg_id, p->lines[i].text);
@@ -143,11 +149,13 @@ static void write_touched(relmq__buf *out, const relmq__page_draft *d)
 		RELMQ__HTML(out, "<li class='quiet'>and %s more</li>\n",
 		    relmq__label_count((int64_t) (p->count - p->line_count)).text);
 	RELMQ__HTML(out, "</ul>\n");
+
 	if (a->kind == RELMQ__ACT_REDIRECT)
 		RELMQ__HTML(out, "<p class='card' id='destination'>New destination: %s%s%s%s%s</p>\n",
 		    a->to_exchange[0] != '\0' ? "exchange " : "", a->to_exchange,
 		    a->to_exchange[0] != '\0' ? ", routing key " : "queue ", a->to_routing_key,
 		    a->to_routing_key == NULL ? "as each row names it" : "");
+
 	if (a->kind == RELMQ__ACT_EDIT) {
 		RELMQ__HTML(out, "<div class='card' id='difference'>");
 		relmq__page_difference(out, d->message->body.data, d->message->body.len, a->body, a->body_len);
@@ -158,17 +166,20 @@ static void write_touched(relmq__buf *out, const relmq__page_draft *d)
 static void write_confirmation(relmq__buf *out, const relmq__page_draft *d, const char *title)
 {
 	const relmq__action_kind kind = d->action->kind;
+
 	RELMQ__HTML(out,
 	    "<form class='card fields' id='confirm' action='act' method='post'>"
 	    "<input type='hidden' name='plan' value='%s'><input type='hidden' name='token' value='%s'>"
 	    "<label for='why'>Why? <small>The record keeps this%s%s</small></label>"
 	    "<input id='why' name='why' required maxlength='250' pattern='.*\\S.*'>",
 	    d->plan, d->token, d->user[0] != '\0' ? " under the name " : "", d->user);
+
 	if (kind == RELMQ__ACT_REPLAY && d->preview->count > 1)
 		RELMQ__HTML(out,
 		    "<label for='rate'>Messages a second, at most</label>"
 		    "<input id='rate' name='rate' type='number' value='%d' min='1' max='%d' required>",
 		    DEFAULT_RATE, RELMQ__PAGE_RATE_MAX);
+
 	end_form(out, d->action, kinds[kind].gives_up ? "main stop" : "main", title);
 }
 
@@ -178,22 +189,27 @@ void relmq__page_preview(relmq__buf *out, const relmq__page_draft *d)
 	const relmq__label title =
 	    relmq__page_action_title(a->kind, d->preview != NULL ? d->preview->count : a->item_count);
 	const bool by_force = a->kind == RELMQ__ACT_SAGA_SKIP && a->forced;
+
 	relmq__page_begin(out, title.text);
 	RELMQ__HTML(out, "<h1>%s%s%s%s%s</h1><p>%s</p>\n", title.text, a->queue != NULL ? " of " : "", a->queue,
 	    by_force ? " by force" : "", d->preview != NULL ? "?" : "",
 	    by_force ? forced_skip : kinds[a->kind].meaning);
+
 	if (d->error != NULL)
 		relmq__page_sentence(out, d->error);
+
 	if (d->preview == NULL) {
 		write_question(out, d);
 	} else {
 		write_touched(out, d);
 		write_confirmation(out, d, title.text);
 	}
+
 	if (d->preview != NULL && a->kind == RELMQ__ACT_EDIT) {
 		RELMQ__HTML(out, "<details><summary>Edit further</summary>");
 		write_question(out, d);
 		RELMQ__HTML(out, "</details>\n");
 	}
+
 	relmq__page_end(out);
 }

@@ -14,6 +14,7 @@ static void write_destination(relmq__buf *out, const relmq__seen_rows *rows, con
 		if (strncmp(subject, d->exchange.text, len) != 0 || (len > 0 && subject[len] != '/') ||
 		    strcmp(subject + len + (len > 0), d->routing_key.text) != 0)
 			continue;
+
 		relmq__html_parameter(out, "exchange", d->exchange.text);
 		relmq__html_parameter(out, "routing_key", d->routing_key.text);
 		return;
@@ -40,13 +41,16 @@ static bool write_remedy(relmq__buf *out, const relmq__finding *problem, const r
 		{ "messages-missing", "loss", "Acknowledge", .parameter = "audit" },
 		{ "setting-unsafe", "loss", "Acknowledge", .parameter = "setting" },
 	};
+
 	if (relmq__page_acts && strcmp(problem->name, "action-cut-short") == 0) {
 		relmq__page_what_is_left(out, &s->cut_short.oldest);
 		return true;
 	}
+
 	for (size_t i = 0; relmq__page_acts && i < sizeof(remedies) / sizeof(remedies[0]); i++) {
 		if (strcmp(problem->name, remedies[i].name) != 0)
 			continue;
+
 		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?", remedies[i].page);
 		if (remedies[i].rows != NULL)
 			write_destination(out, remedies[i].rows, problem->subject);
@@ -83,6 +87,7 @@ static card card_at(const relmq__finding *from, const relmq__finding *end, const
 		const relmq__finding *f = c.end;
 		if (!is_shown(&c, f))
 			continue;
+
 		if (c.count++ == 0)
 			c.first = f;
 		c.stands_still = c.stands_still || f->stands_still;
@@ -105,11 +110,13 @@ static void write_subject(relmq__buf *out, const card *c, const relmq__snapshot 
 static void write_head(relmq__buf *out, const card *c, const relmq__snapshot *s)
 {
 	const int64_t clock_us = s->clock_us;
+
 	RELMQ__HTML(out, "<div class='head'><h3><span class='tone'>%s</span> ", c->first->name);
 	if (c->count == 1)
 		write_subject(out, c, s);
 	else
 		RELMQ__HTML(out, "%d times", c->count);
+
 	RELMQ__HTML(out, "</h3><small>");
 	if (c->stands_still)
 		RELMQ__HTML(out, "stops messages%s", c->since_us > 0 ? " · " : "");
@@ -133,13 +140,16 @@ static void begin_fold(relmq__buf *out, const card *c, const relmq__finding *fro
 static void write_card(relmq__buf *out, const card *c, const relmq__snapshot *s)
 {
 	int written = 0;
+
 	RELMQ__HTML(out, "<article class='card problem %s'>", c->stands_still ? "stop" : "warn");
 	write_head(out, c, s);
+
 	for (const relmq__finding *f = c->first; f < c->end; f++) {
 		if (!is_shown(c, f))
 			continue;
 		if (written++ == UNFOLDED)
 			begin_fold(out, c, f);
+
 		RELMQ__HTML(out, "<div class='one'><p>");
 		relmq__html_prose(out, f->sentence);
 		RELMQ__HTML(out, "</p>");
@@ -147,6 +157,7 @@ static void write_card(relmq__buf *out, const card *c, const relmq__snapshot *s)
 			relmq__page_command(out, f->command);
 		RELMQ__HTML(out, "</div>");
 	}
+
 	if (written > UNFOLDED)
 		RELMQ__HTML(out, "</details>");
 	if (c->one_command && c->count > 1)
@@ -180,9 +191,11 @@ static void write_failing(relmq__buf *out, const relmq__view *view, const char *
 relmq__headline relmq__page_headline(int64_t problems, bool stands_still, int64_t failing)
 {
 	relmq__headline h = { "" };
+
 	if (problems > 0)
 		(void) snprintf(h.text, sizeof(h.text), "%lld problem%s%s", (long long) problems,
 		    problems == 1 ? "" : "s", stands_still ? ", messages stand still" : "");
+
 	size_t n = strlen(h.text);
 	if (failing > 0)
 		(void) snprintf(h.text + n, sizeof(h.text) - n, "%s%lld %s failing", n > 0 ? ", " : "",
@@ -196,8 +209,10 @@ void relmq__page_problems(relmq__buf *out, const relmq__view *view, const char *
 	const size_t begun = out->len;
 	write_problems(out, view, queue, true);
 	write_problems(out, view, queue, false);
+
 	if (out->len > begun && relmq__proposal_note()[0] != '\0')
 		RELMQ__HTML(out, "<p class='quiet'>Note: %s.</p>", relmq__proposal_note());
+
 	write_failing(out, view, queue);
 	RELMQ__HTML(out, "</section>\n");
 }
@@ -224,9 +239,11 @@ static bool first_of_its_cause(const relmq__findings *findings, size_t index)
 static void write_cause(relmq__buf *out, const relmq__findings *findings, size_t index)
 {
 	const relmq__finding *first = &findings->items[index], *last = first;
+
 	RELMQ__HTML(out, "<li><p>%s", first->hidden_by != NULL ? "because of " : "");
 	relmq__html_prose(out, cause_of(first));
 	RELMQ__HTML(out, "</p><p class='quiet'>%s", first->name);
+
 	for (size_t i = index + 1; i < findings->count; i++) {
 		const relmq__finding *finding = &findings->items[i];
 		if (!not_known_for(finding, cause_of(first)))
@@ -235,8 +252,10 @@ static void write_cause(relmq__buf *out, const relmq__findings *findings, size_t
 			RELMQ__HTML(out, ", %s", finding->name);
 		last = finding;
 	}
+
 	if (last == first && first->subject[0] != '\0')
 		RELMQ__HTML(out, " (%s)", first->subject);
+
 	RELMQ__HTML(out, "</p>");
 	if (last == first)
 		relmq__page_command(out, first->command);

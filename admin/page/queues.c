@@ -32,6 +32,7 @@ void relmq__page_queue_state(relmq__buf *out, const relmq__seen_queue *queue)
 static void write_trouble(relmq__buf *out, const relmq__view *view, const relmq__seen_queue *queue)
 {
 	const relmq__findings *all = view->findings;
+
 	for (const relmq__finding *f = all->items; f < all->items + all->count; f++) {
 		if (!relmq__finding_is_problem(f) || !relmq__finding_is_of_queue(f, queue->name) ||
 		    strcmp(f->name, "no-consumer") == 0 || strcmp(f->name, "parked") == 0 ||
@@ -40,6 +41,7 @@ static void write_trouble(relmq__buf *out, const relmq__view *view, const relmq_
 		RELMQ__HTML(out, " · <span class='tone %s'>%s</span>", f->stands_still ? "stop" : "warn", f->name);
 		return;
 	}
+
 	if (relmq__failing_of(view->snapshot, all, queue, &(relmq__failing){ 0 }))
 		RELMQ__HTML(out, " · <span class='tone warn'>failing</span>");
 	else if (view->snapshot->reports.known && queue->report != NULL &&
@@ -70,10 +72,12 @@ static void write_row(relmq__buf *out, const relmq__view *view, const relmq__see
 	const relmq__time_series *series = relmq__chart_series(view, queue->name);
 	const relmq__minute now = relmq__figures_of_queue(s, queue);
 	const int64_t rate = relmq__chart_newest(&done, series);
+
 	RELMQ__HTML(out, "<tr><th scope='row'>");
 	relmq__page_queue_link(out, queue->name);
 	RELMQ__HTML(out, " <small>");
 	relmq__page_queue_state(out, queue);
+
 	if (!relmq__without_broker(s))
 		write_deferred(out, queue, RELMQ__DEFERRED_WAITING, " in the database");
 	write_deferred(out, queue, RELMQ__DEFERRED_SERVICE, "");
@@ -82,12 +86,14 @@ static void write_row(relmq__buf *out, const relmq__view *view, const relmq__see
 	if (relmq__is_audited(s, queue))
 		RELMQ__HTML(out, "<br>%s", relmq__audit_say(s, queue).text);
 	RELMQ__HTML(out, "</small></th>");
+
 	write_count(out, "", now.ready, relmq__without_broker(s) && queue->deferred.of[RELMQ__DEFERRED_WAITING].cut);
 	write_count(out, "", relmq__figures_delayed(s, queue), relmq__seen_delayed(queue).cut);
 	write_count(out, now.parked > 0 ? "tone warn" : "", now.parked, relmq__seen_parked(queue).cut);
 	RELMQ__HTML(out, "<td class='wide%s'>%s</td>", now.latency_ms < 0 ? " zero" : "",
 	    relmq__label_span(now.latency_ms).text);
 	write_count(out, "wide", rate, false);
+
 	RELMQ__HTML(out, "<td class='wide line'>");
 	(void) relmq__chart_draw(out, &done, series, rate);
 	RELMQ__HTML(out, "</td></tr>\n");
@@ -96,6 +102,7 @@ static void write_row(relmq__buf *out, const relmq__view *view, const relmq__see
 void relmq__page_queues(relmq__buf *out, const relmq__view *view)
 {
 	const relmq__snapshot *s = view->snapshot;
+
 	RELMQ__HTML(out, "<section id='queues'><h2>Queues</h2>");
 	if (s->queue_count == 0) {
 		RELMQ__HTML(out,
@@ -103,11 +110,13 @@ void relmq__page_queues(relmq__buf *out, const relmq__view *view)
 		    " <code>dlx.queues</code>.</p></section>\n");
 		return;
 	}
+
 	RELMQ__HTML(out,
 	    "<div class='card'><table><thead><tr><th>Queue</th><th>Ready</th><th>Retrying or held</th>"
 	    "<th id='parked'>Parked</th><th class='wide'>Latency, p99</th><th class='wide'>Done / min</th>"
 	    "<th class='wide line'>last %s</th></tr></thead><tbody>\n",
 	    relmq__range_of_view->words);
+
 	for (size_t i = 0; i < s->queue_count; i++)
 		write_row(out, view, &s->queues[i]);
 	RELMQ__HTML(out, "</tbody></table></div></section>\n");

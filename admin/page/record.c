@@ -5,14 +5,17 @@
 void relmq__page_what_is_left(relmq__buf *out, const relmq__seen_action *a)
 {
 	const bool of_queue = a->kind < RELMQ__ACT_RETRY;
+
 	if (a->kind == RELMQ__ACT_UNKNOWN)
 		return;
+
 	if (relmq__action_is_on_queue(a->kind)) {
 		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='queue?");
 		relmq__html_parameter(out, "name", a->subject);
 		RELMQ__HTML(out, "'>See the queue</a></div>");
 		return;
 	}
+
 	RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?",
 	    relmq__action_is_on_waiting(a->kind) ? "waiting"
 	        : of_queue                       ? "parked"
@@ -47,8 +50,10 @@ static void write_results(relmq__buf *out, const relmq__seen_action *a)
 {
 	const bool saga = a->kind >= RELMQ__ACT_SAGA_RETRY;
 	const int64_t open = (int64_t) a->done - a->since.succeeded - a->since.failed;
+
 	if (a->state != RELMQ__ACTION_DONE || !relmq__action_sends(a->kind))
 		return;
+
 	RELMQ__HTML(out, "<p id='results'>Since then: %s %s, %s %s again", relmq__label_count(a->since.succeeded).text,
 	    saga ? "ended" : (a->kind >= RELMQ__ACT_RETRY ? "left the outbox" : "took effect"),
 	    relmq__label_count(a->since.failed).text, saga ? "stuck" : "failed");
@@ -80,6 +85,7 @@ static void write_title(relmq__buf *out, const relmq__seen_action *a)
 static void write_next_step(relmq__buf *out, const relmq__seen_action *a, const char *stop_token)
 {
 	const relmq__label id = relmq__label_number(a->id);
+
 	if (a->state == RELMQ__ACTION_RUNNING && stop_token != NULL) {
 		RELMQ__HTML(out,
 		    "<form class='buttons' action='stop' method='post'><input type='hidden' name='id' value='%s'>"
@@ -102,6 +108,7 @@ void relmq__page_action_begin(relmq__buf *out, const relmq__seen_action *a, cons
 	relmq__page_begin(out, title_of(a, a->total).text);
 	RELMQ__HTML(out, "<h1 class='search'><small>Action %s</small><br>", relmq__label_number(a->id).text);
 	write_title(out, a);
+
 	RELMQ__HTML(out, "</h1><article class='card %s' id='state'><div class='head'><h3 class='tone'>%s</h3><b>%s",
 	    verdict_of(a).tone, verdict_of(a).word, relmq__label_count((int64_t) a->done).text);
 	if (a->total > 0)
@@ -110,12 +117,14 @@ void relmq__page_action_begin(relmq__buf *out, const relmq__seen_action *a, cons
 		    relmq__label_number(a->total).text);
 	else
 		RELMQ__HTML(out, " touched</b></div>");
+
 	write_results(out, a);
 	if (a->result[0] != '\0')
 		relmq__page_prose(out, "sentence", a->result);
 	if (a->state == RELMQ__ACTION_CUT_SHORT)
 		RELMQ__HTML(out, "<p>The program that ran this action has ended. The rest was left where it was.</p>");
 	write_next_step(out, a, stop_token);
+
 	RELMQ__HTML(out,
 	    "</article>\n<dl class='card'><dt>Who</dt><dd>%s</dd><dt>Why</dt><dd>%s</dd><dt>What</dt><dd>%s</dd>"
 	    "<dt>When</dt><dd><time>%s UTC</time>",
@@ -132,6 +141,7 @@ void relmq__page_touched(void *out, const relmq__touched *t)
 		relmq__page_trace_link(out, t->msg_id, t->msg_id_len);
 	else
 		RELMQ__HTML(out, "(no id)");
+
 	if (t->before != NULL && t->after != NULL) {
 		relmq__page_difference(out, t->before, t->before_len, t->after, t->after_len);
 	} else if (t->before != NULL) {
@@ -158,6 +168,7 @@ void relmq__page_actions(relmq__buf *out, const relmq__seen_action *actions, siz
 	RELMQ__HTML(out,
 	    "<h1>Actions</h1><p class='quiet'>What people have done, on this page or with a command. The newest is"
 	    " first.</p>\n<ul class='card rows' id='actions'>");
+
 	for (const relmq__seen_action *a = actions; a < actions + count && a < actions + RELMQ__PAGE_ROWS; a++) {
 		RELMQ__HTML(out, "<li><div class='head'><a href='action?id=%s'>", relmq__label_number(a->id).text);
 		write_title(out, a);
@@ -167,11 +178,14 @@ void relmq__page_actions(relmq__buf *out, const relmq__seen_action *actions, siz
 		RELMQ__HTML(out, " · <time>%s UTC</time></small></div><p class='failure'><b>%s</b>%s%s</p></li>\n",
 		    relmq__label_time(a->began_us).text, a->who, a->why[0] != '\0' ? ": " : "", a->why);
 	}
+
 	if (count == 0)
 		RELMQ__HTML(out, "<li class='quiet'>The record is empty.</li>");
 	RELMQ__HTML(out, "</ul>\n");
+
 	if (count > RELMQ__PAGE_ROWS)
 		RELMQ__HTML(out, "<p class='turn'><a rel='next' href='actions?last=%s'>Older</a></p>\n",
 		    relmq__label_number(actions[RELMQ__PAGE_ROWS].id).text);
+
 	relmq__page_end(out);
 }

@@ -34,8 +34,10 @@ static void write_state(relmq__buf *out, const json_t *summary)
 	const json_t *problem;
 	const int64_t count = NUMBER(summary, "problem_count");
 	bool stands_still = false;
+
 	for (size_t i = 0; (problem = ITEM(summary, "problems", i)) != NULL; i++)
 		stands_still = stands_still || relmq__answer_is(problem, "stands_still");
+
 	const relmq__headline counted = relmq__page_headline(count, stands_still, NUMBER(summary, "failing_count"));
 	if (counted.text[0] != '\0')
 		RELMQ__HTML(out, "<small class='tone %s'>%s</small>", stands_still ? "stop" : "warn", counted.text);
@@ -49,6 +51,7 @@ static void write_state(relmq__buf *out, const json_t *summary)
 static void write_problems(relmq__buf *out, const relmq__service_answer *a)
 {
 	const json_t *problem;
+
 	for (size_t i = 0; (problem = ITEM(a->json, "problems", i)) != NULL; i++) {
 		relmq__buf sentence = { 0 };
 		relmq__proposal_omit(&sentence, TEXT(problem, "sentence"));
@@ -57,8 +60,10 @@ static void write_problems(relmq__buf *out, const relmq__service_answer *a)
 		    sentence.failed ? "" : relmq__buf_text(&sentence));
 		relmq__buf_free(&sentence);
 	}
+
 	if (ITEM(a->json, "problems", 0) == NULL)
 		return;
+
 	RELMQ__HTML(out, "<p class='quiet'>For the commands, run this on a machine of %s, with its configuration:</p>",
 	    a->service->name);
 	relmq__page_command(out, "relmq status --problems");
@@ -67,17 +72,21 @@ static void write_problems(relmq__buf *out, const relmq__service_answer *a)
 static void write_row(relmq__buf *out, const relmq__view *view, const relmq__service_answer *a)
 {
 	const relmq__snapshot *s = view->snapshot;
+
 	RELMQ__HTML(out, "<li><div class='head'><h3><a href='%s/'>%s</a></h3>", a->service->url, a->service->name);
 	write_state(out, a->json);
 	RELMQ__HTML(out, "</div>");
+
 	if (a->json == NULL)
 		RELMQ__HTML(out, "<p class='failure'>The service %s</p>", a->why);
 	else if (s->settings->audit && !relmq__summary_shares_broker(a->json, s->settings))
 		RELMQ__HTML(out, "<p class='quiet'>Not audited: the two services share no virtual host.</p>");
 	write_problems(out, a);
+
 	for (const relmq__seen_queue *q = s->remote.items; q < s->remote.items + s->remote.count; q++)
 		if (strcmp(q->audit.service, a->service->name) == 0)
 			RELMQ__HTML(out, "<p class='quiet'>Sent to %s: %s</p>", q->name, relmq__audit_say(s, q).text);
+
 	RELMQ__HTML(out, "</li>\n");
 }
 
@@ -97,9 +106,11 @@ static bool mark_queues(const json_t *send, const json_t *to, bool reached[RELMQ
 {
 	const json_t *b;
 	bool any = false;
+
 	int at = TEXT(send, "exchange")[0] == '\0' ? relmq__summary_queue(to, TEXT(send, "routing_key")) : -1;
 	if (at >= 0)
 		any = reached[at] = true;
+
 	for (size_t i = 0; (b = ITEM(to, "bindings", i)) != NULL; i++)
 		if (binds(b, send) && (at = relmq__summary_queue(to, TEXT(b, "queue"))) >= 0)
 			any = reached[at] = true;
@@ -123,12 +134,14 @@ static arrow find_arrow(const json_t *from, const json_t *to, bool taken[RELMQ__
 	bool reached[RELMQ__ANSWER_QUEUES] = { false };
 	if (strcmp(TEXT(from, "vhost"), TEXT(to, "vhost")) != 0 || (TEXT(to, "vhost")[0] == '\0' && from != to))
 		return a;
+
 	for (size_t i = 0; (item = ITEM(from, "sends", i)) != NULL; i++) {
 		if (!mark_queues(item, to, reached))
 			continue;
 		taken[i] = true;
 		a.unsent = relmq__figures_add(a.unsent, NUMBER(item, "unsent"));
 	}
+
 	for (size_t i = 0; (item = ITEM(to, "queues", i)) != NULL; i++) {
 		if (!reached[i])
 			continue;
@@ -144,10 +157,12 @@ static void write_arrow(relmq__buf *out, const arrow *a, const json_t *from, con
 {
 	if (a->count == 0)
 		return;
+
 	RELMQ__HTML(out, "<li><div class='arrow%s'><small>", a->parked > 0 ? " warn" : "");
 	for (size_t i = 0; i < a->count && i < NAMES_SHOWN; i++)
 		RELMQ__HTML(out, "%s%s", i > 0 ? ", " : "", a->names[i]);
 	RELMQ__HTML(out, "%s</small><p>", a->count > NAMES_SHOWN ? " and more" : "");
+
 	const bool more = relmq__answer_is(from, "more_unsent");
 	if (a->unsent != 0 || more)
 		RELMQ__HTML(out, "<b>%s%s</b> in the outbox · ", relmq__label_count(a->unsent).text, more ? "+" : "");
@@ -166,17 +181,20 @@ static void write_sender(relmq__buf *out, const node *from, const node *all, siz
 	const json_t *send;
 	bool taken[RELMQ__ANSWER_SENDS] = { false };
 	arrow rest = { .waiting = -1 };
+
 	RELMQ__HTML(out, "<div class='sender'><b class='box'>%s</b><ul>\n", from->name);
 	for (const node *to = all; to < all + count; to++) {
 		const arrow a = find_arrow(from->summary, to->summary, taken);
 		write_arrow(out, &a, from->summary, to->name);
 	}
+
 	for (size_t i = 0; (send = ITEM(from->summary, "sends", i)) != NULL; i++) {
 		if (taken[i])
 			continue;
 		add_name(&rest, TEXT(send, TEXT(send, "exchange")[0] != '\0' ? "exchange" : "routing_key"));
 		rest.unsent = relmq__figures_add(rest.unsent, NUMBER(send, "unsent"));
 	}
+
 	write_arrow(out, &rest, from->summary, NULL);
 	RELMQ__HTML(out, "</ul></div>\n");
 }
@@ -186,6 +204,7 @@ static void write_arrows(relmq__buf *out, const relmq__view *view)
 {
 	node all[RELMQ__SERVICES_MAX + 1] = { { view->settings->mysql.database, view->summary } };
 	size_t count = 1;
+
 	for (const relmq__service_answer *a = view->services; a < view->services + view->settings->service_count; a++) {
 		size_t at = 0;
 		while (at < count && !is_same_database(a->json, all[at].summary))
@@ -195,6 +214,7 @@ static void write_arrows(relmq__buf *out, const relmq__view *view)
 		else if (a->json != NULL)
 			all[count++] = (node){ a->service->name, a->json };
 	}
+
 	RELMQ__HTML(out, "<section id='flows'><h2>Who sends to whom</h2><div class='card'>\n");
 	for (size_t i = 0; i < count; i++)
 		if (ITEM(all[i].summary, "sends", 0) != NULL)

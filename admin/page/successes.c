@@ -26,8 +26,10 @@ static size_t insert(entry *all, size_t count, size_t max, entry e)
 static void write_entry(relmq__buf *out, const entry *e, bool with_queue, int64_t clock_us)
 {
 	const struct relmq__success_facts *f = e->facts;
+
 	RELMQ__HTML(out, "<li class='head'>");
 	relmq__page_trace_link(out, e->success->id, e->success->id_len);
+
 	RELMQ__HTML(out, "<small>%s%s", with_queue ? e->queue : "", with_queue ? " · " : "");
 	if (f->type[0] != '\0')
 		RELMQ__HTML(out, "type %s · ", f->type);
@@ -38,6 +40,7 @@ static void write_entry(relmq__buf *out, const entry *e, bool with_queue, int64_
 	RELMQ__HTML(out, "done %s", e->knows_failures && f->failures == 0 ? "at attempt 1, " : "");
 	relmq__page_ago(out, e->success->at_us, clock_us);
 	RELMQ__HTML(out, "</small>");
+
 	if (f->failures > 0)
 		RELMQ__HTML(out, "<p class='failure quiet'>After %s failure%s: %s</p>",
 		    relmq__label_count(f->failures).text, f->failures == 1 ? "" : "s", f->reason);
@@ -50,6 +53,7 @@ void relmq__page_successes(relmq__buf *out, const relmq__view *view, const relmq
 	entry newest[RELMQ__LATEST_MAX];
 	size_t count = 0, max = only != NULL ? RELMQ__LATEST_MAX : SHOWN_OF_ALL;
 	const char *why = view->latest == NULL ? "the inbox has not been read" : NULL;
+
 	for (size_t i = 0; view->latest != NULL && i < s->queue_count; i++) {
 		const relmq__latest *l = &view->latest[i];
 		if (only != NULL && only != &s->queues[i])
@@ -59,6 +63,7 @@ void relmq__page_successes(relmq__buf *out, const relmq__view *view, const relmq
 			count = insert(newest, count, max,
 			    (entry){ &l->items[n], s->queues[i].name, &l->facts[n], l->knows_failures });
 	}
+
 	RELMQ__HTML(out, "<section id='successes'><h2>Latest successes</h2>");
 	if (count > 0)
 		RELMQ__HTML(out, "<ul class='card rows touched'>\n");
@@ -66,9 +71,11 @@ void relmq__page_successes(relmq__buf *out, const relmq__view *view, const relmq
 		write_entry(out, &newest[i], only == NULL, s->clock_us);
 	if (count > 0)
 		RELMQ__HTML(out, "</ul>");
+
 	if (why != NULL)
 		relmq__page_not_known(out, why);
 	else if (count == 0)
 		RELMQ__HTML(out, "<p class='quiet'>The inbox has none.</p>");
+
 	RELMQ__HTML(out, "</section>\n");
 }

@@ -36,9 +36,11 @@ relmq__minute relmq__figures_of_outbox(const relmq__snapshot *s)
 {
 	relmq__minute m = { s->counts.outbox[RELMQ__PENDING], s->counts.outbox[RELMQ__FAILED],
 		s->relays.part.known ? 0 : -1, -1, -1 };
+
 	for (size_t i = 0; i < s->relays.count; i++)
 		m.done =
 		    relmq__figures_add(m.done, relmq__seen_relay_number(&s->relays.items[i], "stats", "confirmed"));
+
 	if (s->tables.known)
 		m.latency_ms = s->oldest_ready_us > 0 ? s->oldest_ready_us / 1000 : 0;
 	return m;
@@ -58,13 +60,16 @@ static int64_t p99_ms(const relmq_histogram *h)
 relmq__minute relmq__figures_of_queue(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
 	relmq__minute m = { q->ready, -1, -1, -1, -1 };
+
 	if (q->parked.part.known)
 		m.parked = relmq__figures_add(q->parking.ready, q->parked.count);
+
 	if (s->reports.known && q->report != NULL) {
 		m.done = (int64_t) q->report->sum.total.done;
 		m.retried = (int64_t) q->report->sum.total.retried;
 		m.latency_ms = p99_ms(&q->report->sum.recent.latency);
 	}
+
 	return m;
 }
 
@@ -89,6 +94,7 @@ relmq__rule_answer relmq__figures_standstill(const relmq__view *view)
 	for (size_t i = 0; i < view->findings->count; i++)
 		if (view->findings->items[i].stands_still && relmq__finding_is_problem(&view->findings->items[i]))
 			return RELMQ__YES;
+
 	const relmq__snapshot *s = view->snapshot;
 	bool known = s->tables.known && s->relays.part.known;
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)

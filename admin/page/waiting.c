@@ -12,6 +12,7 @@ void relmq__page_waiting_begin(relmq__page_waiting *p, const char *queue)
 	    " Messages that are ready in RabbitMQ are not.");
 	if (queue != NULL)
 		RELMQ__HTML(p->out, " <a href='waiting'>All queues</a>");
+
 	RELMQ__HTML(p->out, "</p><form action='waiting' class='search' role='search'>");
 	if (queue != NULL)
 		RELMQ__HTML(p->out, "<input type='hidden' name='queue' value='%s'>", queue);
@@ -24,12 +25,14 @@ void relmq__page_waiting_begin(relmq__page_waiting *p, const char *queue)
 static void begin_list(const relmq__page_waiting *p)
 {
 	relmq__action all = { RELMQ__ACT_RETRY_NOW, .queue = p->queue.queue, .search = p->search };
+
 	RELMQ__HTML(p->out, "<section><div class='head'><h2>%s</h2><div class='buttons'>", all.queue);
 	if (relmq__page_acts) {
 		relmq__page_button(p->out, &all, "Retry all…");
 		all.kind = RELMQ__ACT_PARK;
 		relmq__page_button(p->out, &all, "Park all…");
 	}
+
 	RELMQ__HTML(p->out, "</div></div><form action='preview'><ul class='card rows choice'>\n");
 }
 
@@ -37,8 +40,10 @@ static void write_facts(const relmq__page_waiting *p, const relmq__waiter *w)
 {
 	const relmq__label span = relmq__label_span(llabs(w->in_ms) / 1000 * 1000);
 	const bool runs = w->state == RELMQ__DEFERRED_RUNNING;
+
 	RELMQ__HTML(p->out, "<small><span class='tone %s'>%s</span>",
 	    runs || w->state == RELMQ__DEFERRED_WAITING ? "" : "warn", relmq__deferred_state_names[w->state]);
+
 	if (w->key_len > 0) {
 		RELMQ__HTML(p->out, " · key <a href='waiting?");
 		relmq__html_parameter(p->out, "queue", p->queue.queue);
@@ -50,12 +55,14 @@ static void write_facts(const relmq__page_waiting *p, const relmq__waiter *w)
 		    p->out, " · %s attempt%s", relmq__label_count(w->attempts).text, w->attempts == 1 ? "" : "s");
 	if (!runs && w->state != RELMQ__DEFERRED_RETRYING)
 		RELMQ__HTML(p->out, " · waits for %s%s", relmq__waiter_awaits(&p->queue, w), w->holder);
+
 	if (w->at_us != 0)
 		RELMQ__HTML(p->out, " · %s %s",
 		    runs               ? "call open for"
 		        : w->in_ms > 0 ? "due in"
 		                       : "due for",
 		    span.text);
+
 	RELMQ__HTML(p->out, "</small>");
 }
 
@@ -66,6 +73,7 @@ void relmq__page_waiter(void *page, const relmq__waiter *w)
 		begin_list(p);
 	if (p->count > RELMQ__PAGE_ROWS)
 		return;
+
 	RELMQ__HTML(p->out, "<li>");
 	if (relmq__page_acts && w->name.handle != 0)
 		relmq__page_checkbox(p->out, relmq__label_number(w->name.handle).text, w->id);
@@ -79,11 +87,13 @@ void relmq__page_waiting_queue_end(relmq__page_waiting *p)
 {
 	if (p->count == 0)
 		return;
+
 	RELMQ__HTML(p->out, "</ul>");
 	if (p->count > RELMQ__PAGE_ROWS) {
 		RELMQ__HTML(p->out, "<p class='quiet'>There are more: search, or use this command.</p>");
 		relmq__page_propose(p->out, "relmq waiting list --limit 1000000 --queue", p->queue.queue);
 	}
+
 	if (relmq__page_acts)
 		RELMQ__HTML(p->out,
 		    "<input type='hidden' name='queue' value='%s'><div class='buttons chosen'><small>Ticked:</small>"
@@ -91,6 +101,7 @@ void relmq__page_waiting_queue_end(relmq__page_waiting *p)
 		    "<button name='do' value='park' class='stop'>Park…</button></div>",
 		    p->queue.queue);
 	RELMQ__HTML(p->out, "</form></section>\n");
+
 	p->any = true;
 	p->count = 0;
 }

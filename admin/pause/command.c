@@ -48,11 +48,13 @@ static relmq_code find_row(job *j, bool adds)
 {
 	const char *vhost = j->settings->broker == RELMQ__BROKER_NONE ? NULL : j->settings->rabbitmq.vhost;
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(j->settings, j->queue);
+
 	relmq_code code = relmq__pause_read(&j->db, j->queue, &j->row, &j->err);
 	if (code == RELMQ_EINVAL && ladder != NULL) {
 		code = adds ? relmq__queue_row_add(&j->db, vhost, ladder, &j->err) : RELMQ_OK;
 		j->err.code = code;
 	}
+
 	if (code == RELMQ_OK && vhost != NULL && j->row.vhost[0] != '\0' && strcmp(j->row.vhost, vhost) != 0)
 		return relmq__fail(&j->err, RELMQ_EINVAL, 0,
 		    "the row of %.100s belongs to the virtual host %.100s, and only that queue can be paused", j->queue,
@@ -92,6 +94,7 @@ static void tell_of_sagas(job *j)
 		if (!awaits(saga, j->queue) ||
 		    (relmq__pause_read(&j->db, saga->queue, &row, &ignored) == RELMQ_OK && row.pause.since_us != 0))
 			continue;
+
 		(void) printf(
 		    "the time-outs of saga %s go on, so sagas that wait for this queue will be undone", saga->name);
 		print_command("; to prevent that", "pause", saga->queue);
@@ -105,13 +108,16 @@ static void tell_of_sagas(job *j)
 static int64_t count_subscribers(job *j)
 {
 	relmq__queue_info info;
+
 	if (j->settings->broker == RELMQ__BROKER_NONE)
 		return 0;
+
 	if (relmq__conn_is_outdated(&j->conn))
 		relmq__conn_close(&j->conn, true);
 	relmq_code code = j->conn.state != NULL
 	    ? RELMQ_OK
 	    : relmq__conn_open_idle(&j->conn, &j->settings->rabbitmq, "relmq queue pause", &j->err);
+
 	if (code == RELMQ_OK)
 		code = relmq__queue_inspect(&j->conn, j->queue, &info, &j->err);
 	if (code == RELMQ_OK)
@@ -122,6 +128,7 @@ static int64_t count_subscribers(job *j)
 static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscribers)
 {
 	const relmq__report *r = p->released != NULL ? p->released : p->first;
+
 	if (p->released != NULL)
 		return relmq__program_fail(
 		    "queue pause: process %lld on %s is of 0.3.0 or earlier and cannot be paused, so it goes on with %s:"
@@ -138,9 +145,11 @@ static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscr
 		    "queue pause: %s still has a consumer that writes no report; one of 0.1.0 or another program"
 		    " cannot be paused: stop it",
 		    j->queue);
+
 	if (subscribers < 0)
 		(void) relmq__program_fail(
 		    "warning: only the broker knows of consumers that write no report: %s", j->err.text);
+
 	if (p->stopped > 0)
 		(void) printf("%zu consumer(s) have stopped, and no handler of the queue runs\n", p->stopped);
 	else
@@ -152,21 +161,26 @@ static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscr
 static int look(job *j, int64_t *end_ms)
 {
 	relmq__reports reports;
+
 	if (relmq__pause_read(&j->db, j->queue, &j->row, &j->err) != RELMQ_OK ||
 	    relmq__reports_read(&j->db, &reports, &j->err) != RELMQ_OK)
 		return relmq__program_fail(
 		    "queue pause: it is not known whether the consumers have stopped: %s", j->err.text);
+
 	relmq__pause_progress p = relmq__pause_progress_of(&reports, &j->row);
 	bool resumed = j->row.pause.since_us == 0;
 	int64_t subscribers = p.going == 0 && p.released == NULL ? count_subscribers(j) : 0;
+
 	if (subscribers > 0 && p.subscribed == 0)
 		*end_ms = relmq__earlier(*end_ms, relmq__now_ms() + RELMQ_FAIL_NUMBER("pause.silent_ms", SILENT_MS));
 	bool is_new = j->row.pause.lasted_ms < RELMQ_FAIL_NUMBER("pause.starting_ms", STARTING_MS);
+
 	int status = -1;
 	if (resumed)
 		status = relmq__program_fail("queue pause: somebody has resumed %s meanwhile", j->queue);
 	else if ((p.going == 0 && subscribers <= 0 && !is_new) || relmq__now_ms() >= *end_ms)
 		status = tell_end(j, &p, subscribers);
+
 	relmq__reports_free(&reports);
 	return status;
 }
@@ -186,8 +200,10 @@ static int wait_for_consumers(job *j, int64_t wait_ms)
 static int pause_queue(job *j, const relmq__args *a)
 {
 	bool was_paused = j->row.pause.since_us != 0;
+
 	if (!was_paused && change(j, RELMQ__ACT_PAUSE, a) != RELMQ_OK)
 		return relmq__program_fail("queue pause: %s", j->err.text);
+
 	relmq__cell_put(stdout, "queue ", j->queue, "");
 	if (was_paused) {
 		(void) printf(" was paused %s ago", relmq__age_of(j->row.pause.lasted_ms / 1000).text);
@@ -195,6 +211,7 @@ static int pause_queue(job *j, const relmq__args *a)
 		relmq__cell_put(stdout, j->row.pause.why[0] != '\0' ? ": " : "", j->row.pause.why, "");
 	}
 	print_command(was_paused ? "; to end that" : " is paused by hand; to end that", "resume", j->queue);
+
 	tell_of_sagas(j);
 	return wait_for_consumers(j, relmq__args_number(a, "--wait", WAIT_MS));
 }
@@ -202,8 +219,10 @@ static int pause_queue(job *j, const relmq__args *a)
 static int resume_queue(job *j, const relmq__args *a)
 {
 	bool was_paused = j->row.pause.since_us != 0;
+
 	if (was_paused && change(j, RELMQ__ACT_RESUME, a) != RELMQ_OK)
 		return relmq__program_fail("queue resume: %s", j->err.text);
+
 	relmq__cell_put(stdout, "queue ", j->queue, "");
 	if (was_paused)
 		(void) printf(" is resumed after %s; its consumers go on within seconds\n",
@@ -219,6 +238,7 @@ int relmq__admin_pause(const relmq__settings *s, const relmq__args *a)
 	bool pauses = strcmp(verb, "pause") == 0;
 	if (a->operand_count != 1 || a->operands[0][0] == '\0')
 		return relmq__program_misuse("queue %s takes the name of one work queue", verb);
+
 	job j = { .settings = s, .queue = a->operands[0], .err = RELMQ_ERROR_INIT };
 	int status;
 	if (relmq__db_open_any(&j.db, &s->mysql, LOCK_WAIT_S, true, &j.err) != RELMQ_OK ||
@@ -226,6 +246,7 @@ int relmq__admin_pause(const relmq__settings *s, const relmq__args *a)
 		status = relmq__program_fail("queue %s: %s", verb, j.err.text);
 	else
 		status = pauses ? pause_queue(&j, a) : resume_queue(&j, a);
+
 	relmq__conn_close(&j.conn, true);
 	relmq__db_close(&j.db);
 	return status;

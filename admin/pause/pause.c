@@ -24,6 +24,7 @@ relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row 
 	relmq__queue_rows rows;
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
 	const relmq__queue_row *row = relmq__queue_rows_find(&rows, queue);
+
 	if (code == RELMQ_OK && rows.unreadable)
 		code = relmq__fail(err, RELMQ_ESCHEMA, 0,
 		    "a pause is kept in relmq_layout: run `relmq migrate`, and give the account rights to that table");
@@ -31,6 +32,7 @@ relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row 
 		code = fail_unknown(&rows, queue, err);
 	else if (code == RELMQ_OK)
 		*out = *row;
+
 	relmq__queue_rows_free(&rows);
 	return code;
 }
@@ -39,9 +41,11 @@ relmq_code relmq__pause_switch(relmq__record *r, relmq_error *err)
 {
 	const relmq__action *a = r->action;
 	bool changed = false;
+
 	r->total = 1;
 	if (!relmq__record_begin(r))
 		return relmq__record_check(r, err);
+
 	relmq_code code = a->kind == RELMQ__ACT_PAUSE
 	    ? relmq__queue_row_pause(r->db, r->subject, a->who, a->why, &changed, err)
 	    : relmq__queue_row_resume(r->db, r->subject, &changed, err);
@@ -61,6 +65,7 @@ relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const 
 		    strcmp(r->wants.vhost, row->vhost) != 0;
 		if (!all->processes[i].live || strcmp(all->processes[i].queue, row->queue) != 0 || is_elsewhere)
 			continue;
+
 		p.subscribed += r->subscribed;
 		if (is_released)
 			p.released = r;

@@ -19,12 +19,14 @@ static const json_t *operator_definition(const relmq__in_force *f)
 	    relmq__management_find(f->cluster->operators, relmq__member_text(f->listed, "operator_policy"));
 	if (best != NULL && relmq__policy_fits(best, f->queue) == RELMQ__FITS_NOT)
 		best = NULL;
+
 	for (size_t i = 0; i < json_array_size(f->cluster->operators); i++) {
 		const json_t *policy = json_array_get(f->cluster->operators, i);
 		if ((best == NULL || relmq__policy_priority(policy) > relmq__policy_priority(best)) &&
 		    relmq__policy_fits(policy, f->queue) == RELMQ__FITS)
 			best = policy;
 	}
+
 	return json_object_get(best, "definition");
 }
 
@@ -59,6 +61,7 @@ static void compare(relmq__buf *out, const char *key, relmq__setting found, cons
 {
 	if (found.value == wanted || json_equal(found.value, wanted))
 		return;
+
 	relmq__buf_addf(out, "%s is ", key);
 	relmq__add_value(out, found.value);
 	relmq__buf_adds(out, " and must be ");
@@ -73,19 +76,23 @@ void relmq__in_force_compare(const relmq__in_force *f, relmq__buf *out)
 	const json_t *operators = operator_definition(f);
 	const char *key;
 	json_t *value;
+
 	json_object_foreach (json_object_get(p->wanted, "definition"), key, value) {
 		const json_t *about = json_object_get(json_object_get(p->file, "definition"), key);
 		bool fixed = json_object_get(about, "value") != NULL || strstr(key, "delayed-retry-") == key;
 		if (fixed || !json_equal(json_object_get(own_definition(f), key), value))
 			compare(out, key, in_force(f, operators, key), value, relmq__member_text(about, "else"));
 	}
+
 	json_object_foreach (json_object_get(p->file, "definition"), key, value) {
 		if (!relmq__policy_key_exists(value, f->cluster->version))
 			compare(out, key, in_force(f, operators, key), NULL, relmq__member_text(value, "else"));
 	}
+
 	json_object_foreach (json_object_get(p->file, "forbidden"), key, value) {
 		compare(out, key, in_force(f, operators, key), NULL, relmq__member_text(value, "why"));
 	}
+
 	relmq__setting ttl = in_force(f, operators, "message-ttl");
 	if (json_integer_value(ttl.value) < f->delay_ms)
 		compare(out, "message-ttl", ttl, NULL, "messages use up their attempts too early");

@@ -59,8 +59,10 @@ static int64_t unacked_ms(const relmq__settings *s, const relmq__dlx_queue *q)
 {
 	const relmq__consumer_settings *c = &s->consumer;
 	int64_t sum = 0, prefetch = 0;
+
 	if (q->retry == RELMQ__RETRY_NATIVE || relmq__policy_holds_keys(s, q->queue))
 		return TIMEOUT_MAX_MS;
+
 	for (size_t i = 0; i < c->queue_count; i++) {
 		sum += external_ms(&c->queues[i]);
 		prefetch = larger(prefetch, relmq__settings_prefetch(c, c->queues[i].concurrency));
@@ -87,12 +89,14 @@ static json_t *load_file(const char *kind, const char *queue)
 	const char *at = kind[0] == 'w' ? relmq__policy_work
 	    : kind[0] == 't'            ? relmq__policy_tier
 	                                : relmq__policy_parked;
+
 	for (const char *placeholder; (placeholder = strstr(at, "@QUEUE")) != NULL;
 	     at = strchr(placeholder + 1, '@') + 1) {
 		relmq__buf_add(&text, at, (size_t) (placeholder - at));
 		add_name(&text, queue, placeholder[strlen("@QUEUE")] != '@');
 	}
 	relmq__buf_adds(&text, at);
+
 	json_t *file = text.failed ? NULL : json_loadb(text.data, text.len, 0, NULL);
 	relmq__buf_free(&text);
 	return file;
@@ -121,6 +125,7 @@ static bool put_file_keys(json_t *definition, json_t *keys, const relmq__cluster
 	const char *name;
 	json_t *key;
 	bool ok = true;
+
 	json_object_foreach (keys, name, key) {
 		json_t *value = json_object_get(key, "value");
 		size_t nodes = (size_t) json_integer_value(json_object_get(key, "nodes"));
@@ -139,8 +144,10 @@ static bool put_configured_keys(
 {
 	bool native = q->retry == RELMQ__RETRY_NATIVE;
 	int64_t delay_ms = native ? relmq__duration_ms(q->tiers[0]) : 0, timeout_ms = unacked_ms(s, q);
+
 	bool stays = version < RELMQ__RABBITMQ_3_12 || timeout_ms == 0 ||
 	    json_integer_value(json_object_get(definition, "consumer-timeout")) > relmq__policy_handler_ms(s);
+
 	return put(definition, "delayed-retry-type", native, json_string("returned")) &&
 	    put(definition, "delayed-retry-min", native, json_integer(delay_ms)) &&
 	    put(definition, "delayed-retry-max", native, json_integer(delay_ms)) &&
@@ -151,15 +158,18 @@ bool relmq__policy_make(
     const relmq__settings *s, const relmq__dlx_queue *q, const char *kind, const relmq__cluster *c, relmq__policy *out)
 {
 	bool work = strcmp(kind, "work") == 0, wide = work && q->partitions > 1;
+
 	out->file = load_file(kind, q->queue);
 	out->name = relmq__member_text(out->file, "name");
 	out->now = relmq__management_find(c->policies, out->name);
+
 	const json_t *old = json_object_get(out->now, "definition");
 	json_t *definition = json_is_object(old) ? json_deep_copy(old) : json_object();
 	out->wanted = json_pack("{ss ss sO ss si so}", "vhost", s->rabbitmq.vhost, "name", out->name, "pattern",
 	    json_object_get(out->file, wide ? wide_pattern : "pattern"), "apply-to",
 	    c->version >= RELMQ__RABBITMQ_3_12 ? "quorum_queues" : "queues", "priority", RELMQ__POLICY_PRIORITY,
 	    "definition", definition);
+
 	return out->wanted != NULL && put_file_keys(definition, json_object_get(out->file, "definition"), c) &&
 	    (!work || put_configured_keys(definition, s, q, c->version));
 }
@@ -185,6 +195,7 @@ static bool add_change(relmq__buf *out, const char *key, const json_t *now, cons
 	const json_t *from = json_object_get(now, key), *to = json_object_get(wanted, key);
 	if (json_equal(from, to))
 		return false;
+
 	relmq__buf_addf(out, "%s%s ", out->len > 0 ? ", " : "", key);
 	relmq__add_value(out, from);
 	relmq__buf_adds(out, " -> ");
@@ -197,20 +208,24 @@ bool relmq__policy_changes(const relmq__policy *p, relmq__buf *out)
 	json_t *now = json_object_get(p->now, "definition"), *wanted = json_object_get(p->wanted, "definition"), *value;
 	const json_t *keys = json_object_get(p->file, "definition");
 	const char *key;
+
 	const json_t *pattern = json_object_get(p->now, "pattern");
 	bool chosen = add_change(out, "pattern", p->now, p->wanted) &&
 	    !json_equal(pattern, json_object_get(p->file, "pattern")) &&
 	    !json_equal(pattern, json_object_get(p->file, wide_pattern));
 	chosen = add_change(out, "priority", p->now, p->wanted) || chosen;
 	(void) add_change(out, "apply-to", p->now, p->wanted);
+
 	json_object_foreach (wanted, key, value) {
 		if (add_change(out, key, now, wanted) && json_object_get(json_object_get(keys, key), "value") != NULL)
 			chosen = true;
 	}
+
 	json_object_foreach (now, key, value) {
 		if (json_object_get(wanted, key) == NULL)
 			(void) add_change(out, key, now, wanted);
 	}
+
 	return chosen;
 }
 
@@ -231,11 +246,14 @@ relmq__fit relmq__policy_fits(const json_t *policy, const char *queue)
 	static const char *const not_for_quorum[] = { "ha-mode", "queue-mode", "queue-master-locator", "max-priority",
 		"max-age" };
 	const char *to = relmq__member_text(policy, "apply-to"), *pattern = relmq__member_text(policy, "pattern");
+
 	if (strcmp(to, "all") != 0 && strcmp(to, "queues") != 0 && strcmp(to, "quorum_queues") != 0)
 		return RELMQ__FITS_NOT;
+
 	for (size_t i = 0; i < sizeof(not_for_quorum) / sizeof(not_for_quorum[0]); i++)
 		if (json_object_get(json_object_get(policy, "definition"), not_for_quorum[i]) != NULL)
 			return RELMQ__FITS_NOT;
+
 	if (match("\\(\\?|\\\\[[:alnum:]]|(^|[^\\])\\[[^]]*\\\\", pattern) != RELMQ__FITS_NOT)
 		return RELMQ__FITS_PERHAPS;
 	return match(pattern, queue);
