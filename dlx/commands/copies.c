@@ -20,6 +20,7 @@ static bool read_name(const relmq__msg *m, copy *out)
 	amqp_bytes_t key = relmq__msg_header_bytes(m, "x-relmq-key");
 	const relmq__part parts[] = { { m->props.message_id.bytes, m->props.message_id.len },
 		{ m->props.type.bytes, m->props.type.len }, { key.bytes, key.len }, { m->body.bytes, m->body.len } };
+
 	bool ok = relmq__digest(digest, parts, sizeof(parts) / sizeof(parts[0]));
 	memcpy(out->name, digest, NAME_SIZE);
 	out->left = 1;
@@ -45,6 +46,7 @@ static void sort(relmq__copies *c)
 	size_t kept = 0;
 	if (c->sorted || c->count == 0)
 		return;
+
 	qsort(c->all, c->count, sizeof(*c->all), by_name);
 	for (size_t i = 1; i < c->count; i++) {
 		if (by_name(&c->all[i], &c->all[kept]) == 0)
@@ -52,6 +54,7 @@ static void sort(relmq__copies *c)
 		else
 			c->all[++kept] = c->all[i];
 	}
+
 	c->count = kept + 1;
 	c->sorted = true;
 }
@@ -63,8 +66,10 @@ bool relmq__copies_take(relmq__copies *c, const relmq__msg *msg, bool *taken)
 	sort(c);
 	if (c->count == 0)
 		return true;
+
 	if (!read_name(msg, &wanted))
 		return false;
+
 	copy *found = bsearch(&wanted, c->all, c->count, sizeof(*c->all), by_name);
 	*taken = found != NULL && found->left > 0;
 	if (*taken)

@@ -30,15 +30,18 @@ int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 	int status = relmq__selector_check_queue(s, only);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	if (s->broker == RELMQ__BROKER_NONE) {
 		(void) puts(
 		    "without a broker there is nothing to declare; `relmq setup` makes the tables and bindings");
 		return RELMQ__EXIT_OK;
 	}
+
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq-dlx declare", &err);
 	for (size_t i = 0; i < s->dlx.queue_count && code == RELMQ_OK; i++)
 		if (is_wanted(only, &s->dlx.queues[i]))
 			code = relmq__ladder_compare(&conn, &s->dlx.queues[i], &err);
+
 	for (size_t i = 0; i < s->dlx.queue_count && code == RELMQ_OK; i++) {
 		const relmq__dlx_queue *q = &s->dlx.queues[i];
 		if (!is_wanted(only, q))
@@ -49,6 +52,7 @@ int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 		if (code == RELMQ_OK)
 			say_declared(q);
 	}
+
 	relmq__conn_close(&conn, true);
 	if (code == RELMQ_EBROKER && err.native == AMQP_PRECONDITION_FAILED)
 		return relmq__program_fail("%s (it exists with other arguments; nothing was changed)", err.text);

@@ -55,10 +55,12 @@ static void print_row(dropping *d, const relmq__parked *m)
 	static const relmq__table_column columns[] = { { "", .whole = true }, { "", .width = 36 }, { "", .width = 60 },
 		{ 0 } };
 	relmq__table t = { stdout, .columns = columns };
+
 	if (d->count == SAY_ROWS + 1 && !d->verbose)
 		(void) printf("...\n");
 	if (d->count > SAY_ROWS && !d->verbose)
 		return;
+
 	relmq__progress_line_clear(&d->progress);
 	relmq__table_text(&t, "would drop");
 	relmq__table_text(&t, m->id);
@@ -72,6 +74,7 @@ static relmq__decision count_one(void *arg, relmq__msg *msg, const relmq__parked
 		return RELMQ__ENOUGH;
 	if (!relmq__selector_takes(&d->selected, m) || !relmq__idset_add(&d->counted, relmq__decided_hash(msg, m)))
 		return RELMQ__KEEP;
+
 	d->count++;
 	print_row(d, m);
 	return RELMQ__KEEP;
@@ -93,6 +96,7 @@ static void read_answer(const dropping *d, char *text, size_t size)
 	text[0] = '\0';
 	while (!*d->mover.walk.stop && poll(&fd, 1, POLL_MS) <= 0)
 		;
+
 	ssize_t n = *d->mover.walk.stop ? 0 : read(STDIN_FILENO, text, size - 1);
 	if (n <= 0)
 		(void) printf("\n");
@@ -105,6 +109,7 @@ static const char *ask(const dropping *d, char answer[64])
 {
 	unsigned long long count = d->count;
 	bool asks = d->yes == NULL && count > 0 && isatty(STDIN_FILENO) == 1;
+
 	(void) printf(
 	    "%llu of %llu parked message(s) would be dropped", count, (unsigned long long) d->mover.walk.there);
 	if (asks)
@@ -113,6 +118,7 @@ static const char *ask(const dropping *d, char answer[64])
 		(void) printf("; add --yes %llu to do it\n", count);
 	else
 		(void) printf("\n");
+
 	(void) fflush(stdout);
 	if (asks)
 		read_answer(d, answer, 64);
@@ -143,16 +149,19 @@ static bool write_line(dropping *d)
 {
 	const char *at = d->line.data;
 	const char *end = at + d->line.len;
+
 	while (at < end) {
 		ssize_t n = write(d->file, at, (size_t) (end - at));
 		if (n < 0 && errno != EINTR)
 			break;
 		at += n > 0 ? n : 0;
 	}
+
 	if (at == end) {
 		d->bytes += d->line.len;
 		return true;
 	}
+
 	d->error = errno;
 	int cut = ftruncate(d->file, (off_t) d->bytes); /* removes a partial line; else import will report it */
 	(void) cut;
@@ -166,10 +175,12 @@ static relmq__decision drop_one(void *arg, relmq__msg *msg, const relmq__parked 
 		return RELMQ__ENOUGH;
 	if (!relmq__selector_takes(&d->selected, m) || !relmq__idset_has(&d->counted, relmq__decided_hash(msg, m)))
 		return RELMQ__KEEP;
+
 	relmq__buf_trim(&d->line, LINE_KEPT);
 	relmq__parked_to_json(&d->line, msg, d->mover.walk.queue);
 	if (d->line.failed || check_file(d, write_line(d), NULL) != RELMQ_OK)
 		return RELMQ__ENOUGH;
+
 	d->count--;
 	return RELMQ__DROP;
 }
@@ -184,17 +195,21 @@ static relmq_code save(void *arg, relmq_error *err)
 static relmq_code drop(dropping *d, const relmq__settings *s, relmq_error *err)
 {
 	const volatile sig_atomic_t *stop = d->mover.walk.stop;
+
 	d->selected.taken = 0;
 	d->selected.rows.changes = true;
 	d->command.record.total = d->count;
 	d->mover = (relmq__mover){ .choose = drop_one, .save = save, .meanwhile = report, .arg = d };
 	relmq__mover_init(&d->mover, s, &d->command.record, stop);
+
 	relmq_code code = open_file(d, err);
 	if (code == RELMQ_OK)
 		code = relmq__mover_end(&d->mover, walk(d, err), err);
 	relmq__failure_updates_warn(&d->mover.failures);
+
 	if (code == RELMQ_OK)
 		code = d->line.failed ? relmq__fail_nomem(err) : check_file(d, true, err);
+
 	if (d->file >= 0 && d->bytes == 0)
 		(void) unlink(d->path); /* this command made the empty file */
 	if (d->file >= 0)
@@ -210,10 +225,12 @@ static int finish(const dropping *d, relmq_code code, const relmq_error *err)
 	if (code != RELMQ_OK)
 		return relmq__program_fail(
 		    "%s; %s", err->text, d->mover.walk.dropped > 0 ? "the rest stays parked" : "nothing was dropped");
+
 	/* A row that was chosen is not dropped if `watch` takes it before the claim. */
 	uint64_t left = d->command.record.total - d->mover.walk.dropped;
 	if (left == 0)
 		return RELMQ__EXIT_OK;
+
 	(void) relmq__program_fail("%llu message(s) %s", (unsigned long long) left,
 	    *d->mover.walk.stop ? "stay parked: stopped" : "were not there any more");
 	return *d->mover.walk.stop ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED;
@@ -235,10 +252,12 @@ static int ask_and_drop(dropping *d, const relmq__settings *s)
 	int missing = relmq__selector_tell_missing(&d->selected, &d->mover.walk);
 	if (missing != RELMQ__EXIT_OK && d->count == 0)
 		return missing;
+
 	const char *typed = ask(d, answer);
 	(void) snprintf(count, sizeof(count), "%llu", (unsigned long long) d->count);
 	if (typed == NULL)
 		return missing;
+
 	if (typed[0] == '\0') {
 		(void) relmq__program_fail("nothing was dropped");
 		return *d->mover.walk.stop ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED;
@@ -247,6 +266,7 @@ static int ask_and_drop(dropping *d, const relmq__settings *s)
 		return relmq__program_fail("nothing was dropped: there are %s, not %s", count, typed);
 	if (d->count == 0)
 		return RELMQ__EXIT_OK;
+
 	relmq_code code = drop(d, s, &err);
 	int status = relmq__command_action_end(&d->command, finish(d, code, &err), &err);
 	return status != RELMQ__EXIT_OK ? status : missing;
@@ -261,21 +281,25 @@ int relmq__dlx_drop(const relmq__settings *s, const relmq__args *a)
 		return status;
 	if (relmq__selector_is_empty(&d.selected) && !relmq__args_has(a, "--all"))
 		return relmq__program_misuse("drop which? Ids, a filter, or --all");
+
 	d.verbose = relmq__args_has(a, "--verbose");
 	d.yes = relmq__args_text(a, "--yes");
 	d.path = relmq__args_text(a, "--save");
 	name_file(&d);
 	relmq__command_action_init(&d.command, RELMQ__ACT_DROP, relmq__args_text(a, "--why"), a);
+
 	d.mover.walk =
 	    (relmq__walk){ .decide = count_one, .meanwhile = report, .arg = &d, .stop = relmq__program_catch_stop() };
 	if (!relmq__idset_init(&d.counted, 0))
 		return relmq__program_fail("out of memory");
+
 	if (walk(&d, &err) != RELMQ_OK)
 		status = relmq__program_fail("%s", err.text);
 	else if (*d.mover.walk.stop)
 		status = RELMQ__EXIT_STOPPED;
 	else
 		status = ask_and_drop(&d, s);
+
 	relmq__idset_free(&d.counted);
 	relmq__buf_free(&d.line);
 	relmq__mover_free(&d.mover);

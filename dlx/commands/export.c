@@ -42,6 +42,7 @@ static relmq__decision write_one(void *arg, relmq__msg *msg, const relmq__parked
 		return RELMQ__ENOUGH;
 	if (!relmq__selector_takes(&e->selected, m))
 		return RELMQ__KEEP;
+
 	relmq__buf_trim(&e->line, LINE_KEPT);
 	relmq__parked_to_json(&e->line, msg, e->walk.queue);
 	e->nomem = e->line.failed;
@@ -61,8 +62,10 @@ static relmq_code run(exporting *e, relmq_error *err)
 {
 	e->walk =
 	    (relmq__walk){ .decide = write_one, .meanwhile = report, .arg = e, .stop = relmq__program_catch_stop() };
+
 	relmq_code code = relmq__selector_walk(&e->selected, &e->walk, err);
 	relmq__progress_line_clear(&e->progress);
+
 	if (code == RELMQ_OK && *e->walk.stop)
 		code = relmq__fail(err, RELMQ_ECLOSED, 0, "stopped before all was written");
 	if (code == RELMQ_OK && e->nomem)
@@ -70,6 +73,7 @@ static relmq_code run(exporting *e, relmq_error *err)
 	if (code == RELMQ_OK && e->error != 0)
 		code = relmq__fail_from(
 		    err, RELMQ_EINVAL, 0, RELMQ_FROM_OS, e->error, "cannot write: %s", strerror(e->error));
+
 	relmq__buf_free(&e->line);
 	return code;
 }
@@ -85,9 +89,11 @@ static int to_output(exporting *e)
 	relmq_error err;
 	if (!relmq__printout_open(&e->spool))
 		return relmq__program_fail("out of memory");
+
 	e->out = e->spool.out;
 	relmq_code code = run(e, &err);
 	int status = relmq__printout_close(&e->spool);
+
 	if (code != RELMQ_OK && code != RELMQ_ECLOSED)
 		return fail(&err, "");
 	return status != RELMQ__EXIT_OK ? status : relmq__selector_tell_missing(&e->selected, &e->walk);
@@ -99,14 +105,17 @@ static int to_file(exporting *e)
 	relmq_code code = relmq__safe_file_open(&e->file, e->path, &err);
 	if (code != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);
+
 	e->out = e->file.out;
 	code = run(e, &err);
+
 	int missing = code == RELMQ_OK ? relmq__selector_tell_missing(&e->selected, &e->walk) : RELMQ__EXIT_OK;
 	bool is_wanted = missing == RELMQ__EXIT_OK || e->selected.taken > 0;
 	if (code == RELMQ_OK && is_wanted)
 		code = relmq__safe_file_keep(&e->file, &err);
 	else
 		relmq__safe_file_drop(&e->file);
+
 	if (code != RELMQ_OK)
 		return fail(&err, "; the file was not made");
 	if (is_wanted)

@@ -56,6 +56,7 @@ static place *place_of(const importing *in, const char *queue, char why[RELMQ__S
 	for (size_t i = 0; i < in->settings->dlx.queue_count; i++)
 		if (strcmp(in->places[i].queue, to) == 0)
 			return &in->places[i];
+
 	if (to[0] == '\0')
 		(void) snprintf(why, RELMQ__SELECT_WHY_SIZE, "it names no queue: add --queue");
 	else
@@ -74,8 +75,10 @@ static uint64_t explain(const relmq__input *input, char why[RELMQ__SELECT_WHY_SI
 	json_t *root = json_loadb(input->text.data, input->text.len, JSON_REJECT_DUPLICATES, &e);
 	bool parses = root != NULL;
 	json_decref(root);
+
 	if (parses || e.line < 1 || json_error_code(&e) == json_error_premature_end_of_input)
 		return input->line;
+
 	if (relmq__json_explain(input->text.data, input->text.len, &e))
 		(void) snprintf(why, RELMQ__SELECT_WHY_SIZE, "%s", e.text);
 	return input->line + (uint64_t) e.line - 1;
@@ -97,10 +100,12 @@ static relmq_code read_record(importing *in, each_fn fn, relmq_error *err)
 	const relmq__input *input = &in->input;
 	if (input->wrong != NULL)
 		return note_bad(in, input->line, input->wrong);
+
 	relmq__msg *msg = relmq__parked_from_json(input->text.data, input->text.len, &queue, why, sizeof(why));
 	place *p = msg != NULL ? place_of(in, queue, why) : NULL;
 	if (p != NULL)
 		return fn(in, msg, p, err);
+
 	relmq__msg_free(msg);
 	return why[0] != '\0' ? note_bad(in, explain(input, why), why) : relmq__fail_nomem(err);
 }
@@ -120,6 +125,7 @@ static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq_err
 {
 	bool found = true;
 	relmq_code code = relmq__input_rewind(&in->input, err);
+
 	while (code == RELMQ_OK && found && !*in->stop && in->bad < BAD_MAX) {
 		report(in);
 		code = relmq__input_next(&in->input, &found, err);
@@ -129,6 +135,7 @@ static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq_err
 			code =
 			    relmq__fail(err, RELMQ_EINVAL, 0, "%.120s has changed during the import", in->input.name);
 	}
+
 	if (code == RELMQ_OK && *in->stop)
 		code = relmq__fail(err, RELMQ_ECLOSED, 0, "stopped at line %llu", (unsigned long long) in->input.line);
 	return code;
@@ -159,12 +166,14 @@ static relmq_code check_input(importing *in, relmq_error *err)
 	if (code == RELMQ_OK && in->bad > 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s%llu line(s) of %.100s are no good: nothing was imported",
 		    in->bad == BAD_MAX ? "at least " : "", (unsigned long long) in->bad, in->input.name);
+
 	for (size_t i = 0; i < in->settings->dlx.queue_count && code == RELMQ_OK; i++) {
 		place *p = &in->places[i];
 		relmq__walk w = { .decide = note_parked, .arg = p, .stop = in->stop };
 		in->selected.queue = p->queue;
 		if (p->wanted > 0)
 			code = relmq__selector_walk(&in->selected, &w, err);
+
 		if (code == RELMQ_OK && p->nomem)
 			code = relmq__fail_nomem(err);
 		if (code == RELMQ_OK && !w.enough && (w.shared || w.seen < w.there))
@@ -194,6 +203,7 @@ static relmq_code write_rows(importing *in, relmq_error *err)
 		code = relmq__parked_table_write(&in->table, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	in->arrived += in->unwritten;
 	in->unwritten = 0;
 	return RELMQ_OK;
@@ -210,11 +220,13 @@ static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq_
 	if (code == RELMQ_OK)
 		relmq__failure_updates_add(&in->failures, amqp_cstring_bytes(p->queue), msg);
 	relmq__msg_free(msg);
+
 	if (code == RELMQ_ETOOBIG && in->refusal.code == RELMQ_OK)
 		(void) relmq__fail(&in->refusal, code, 0, "line %llu is not imported: %.150s",
 		    (unsigned long long) in->input.line, err->text);
 	if (code != RELMQ_OK)
 		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;
+
 	return ++in->unwritten == RELMQ__TAKE_MAX ? write_rows(in, err) : RELMQ_OK;
 }
 
@@ -225,14 +237,17 @@ static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_erro
 		relmq__msg_free(msg);
 		return relmq__fail_nomem(err);
 	}
+
 	in->known += known;
 	in->chosen += !known;
+
 	if (!known && in->yes && !in->selected.from_queue)
 		return add_row(in, msg, p, err);
 	if (!known && in->yes) {
 		const relmq__address to = { amqp_empty_bytes, amqp_cstring_bytes(p->parked) };
 		return relmq__resend_one(&in->out, msg, in->input.line, &to, err);
 	}
+
 	relmq__msg_free(msg);
 	return relmq__resend_tick(&in->out, err);
 }
@@ -240,6 +255,7 @@ static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_erro
 static relmq_code send_all(importing *in, relmq_error *err)
 {
 	relmq_error later;
+
 	relmq__failure_updates_init(&in->failures, in->settings, RELMQ__FAILURE_PARKED);
 	in->out = (relmq__resend){ .settings = &in->settings->rabbitmq,
 		.parks = true,
@@ -249,8 +265,10 @@ static relmq_code send_all(importing *in, relmq_error *err)
 		.arg = in };
 	if (!relmq__resend_init(&in->out))
 		return relmq__fail_nomem(err);
+
 	in->selected.rows.changes = true;
 	in->table.db = &in->selected.rows.db;
+
 	relmq_code code = read_file(in, send_line, false, err);
 	relmq_code settled = relmq__resend_settle(&in->out, &later);
 	if (in->unwritten > 0 && (code == RELMQ_OK || code == RELMQ_ECLOSED))
@@ -258,12 +276,14 @@ static relmq_code send_all(importing *in, relmq_error *err)
 	if (code == RELMQ_OK && settled != RELMQ_OK)
 		*err = later;
 	code = code == RELMQ_OK ? settled : code;
+
 	if (in->out.refusal.code != RELMQ_OK)
 		in->refusal = in->out.refusal;
 	if (code == RELMQ_OK && in->refusal.code != RELMQ_OK) {
 		*err = in->refusal;
 		code = err->code;
 	}
+
 	relmq__resend_free(&in->out);
 	if (in->unwritten == 0)
 		relmq__failure_updates_write(&in->failures);
@@ -287,15 +307,18 @@ static void print_sum(const importing *in)
 static int run(importing *in)
 {
 	relmq_error err;
+
 	relmq_code code = relmq__input_open(&in->input, in->path, in->stop, &err);
 	if (code == RELMQ_OK)
 		code = check_input(in, &err);
+
 	if (code == RELMQ_OK) {
 		code = send_all(in, &err);
 		relmq__progress_line_clear(&in->progress);
 		print_sum(in);
 	}
 	relmq__progress_line_clear(&in->progress);
+
 	if (code == RELMQ_OK)
 		return RELMQ__EXIT_OK;
 	(void) relmq__program_fail("%s%s", err.text,
@@ -312,11 +335,13 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 		return status;
 	if (a->operand_count != 1)
 		return relmq__program_misuse("import takes one file (- is standard input), --queue and --yes");
+
 	in.settings = s;
 	relmq__selector_all(&in.selected, s, a, RELMQ__TO_SEND);
 	in.stop = relmq__program_catch_stop();
 	in.path = a->operands[0];
 	in.yes = relmq__args_has(a, "--yes");
+
 	in.places = calloc(s->dlx.queue_count, sizeof(*in.places));
 	if (in.places == NULL)
 		return relmq__program_fail("out of memory");
@@ -324,7 +349,9 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 		in.places[i].queue = s->dlx.queues[i].queue;
 		relmq__ladder_parked_name(in.places[i].parked, in.places[i].queue);
 	}
+
 	status = run(&in);
+
 	relmq__input_close(&in.input);
 	relmq__parked_table_free(&in.table);
 	relmq__parked_rows_close(&in.selected.rows);

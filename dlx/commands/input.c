@@ -57,15 +57,18 @@ static bool copy_more(relmq__input *input)
 	while (input->pipe >= 0 && !*input->stop) {
 		if (poll(&(struct pollfd){ .fd = input->pipe, .events = POLLIN }, 1, POLL_MS) <= 0)
 			continue;
+
 		ssize_t n = read(input->pipe, part, sizeof(part));
 		if (n < 0 && (errno == EAGAIN || errno == EINTR))
 			continue;
 		if (n > 0 && append(input, part, (size_t) n))
 			return true;
+
 		if (n != 0)
 			(void) (n < 0 ? fail_read(input, &input->failure) : fail_copy(&input->failure));
 		close_pipe(input);
 	}
+
 	if (input->pipe >= 0)
 		(void) relmq__fail(&input->failure, RELMQ_ECLOSED, 0, "stopped: nothing was imported");
 	return false;
@@ -78,6 +81,7 @@ static bool fill(relmq__input *input)
 	input->at = input->part_len = 0;
 	if (input->offset == input->copied)
 		(void) copy_more(input);
+
 	ssize_t n = *input->stop ? 0 : pread(input->file, input->part, sizeof(input->part) - 1, input->offset);
 	if (n < 0)
 		(void) fail_read(input, &input->failure);
@@ -96,15 +100,18 @@ relmq_code relmq__input_open(relmq__input *input, const char *path, const volati
 	/* /dev/stdin cannot be opened by name when it is a socket, or the pipe of another user. */
 	bool is_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0;
 	*input = (relmq__input){ .name = is_stdin ? "standard input" : path, .file = -1, .pipe = -1, .stop = stop };
+
 	int fd = is_stdin ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
 	                  : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	if (fd < 0)
 		return fail_read(input, err);
+
 	if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode)) {
 		input->file = fd;
 		input->start = lseek(fd, 0, SEEK_CUR);
 		return RELMQ_OK;
 	}
+
 	input->pipe = fd;
 	input->file = relmq__temp_open(relmq__temp_folder());
 	return input->file >= 0 ? RELMQ_OK : fail_copy(err);
@@ -115,12 +122,15 @@ relmq_code relmq__input_rewind(relmq__input *input, relmq_error *err)
 	char first[4];
 	while (input->copied < (off_t) sizeof(first) && copy_more(input)) {
 	}
+
 	ssize_t n = pread(input->file, first, sizeof(first), input->start);
 	if (n < 0)
 		return fail_read(input, err);
+
 	const char *other = relmq__utf8_other_encoding(first, (size_t) n);
 	if (other != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%.120s is %s text: save it as UTF-8", input->name, other);
+
 	input->offset = input->start;
 	input->at = input->part_len = 0;
 	input->next = read_byte(input);
@@ -163,6 +173,7 @@ static int take(relmq__input *input)
 	if (input->len++ < AT_ONCE_BYTES &&
 	    (input->text.len + 1 < input->text.cap || relmq__buf_reserve(&input->text, 1) != NULL))
 		input->text.data[input->text.len++] = (char) input->next;
+
 	int c = skip(input);
 	if (c == '\0')
 		give_up(input, "has a NUL byte, so it is no JSON; a record is text of at most 768 MiB");
@@ -183,6 +194,7 @@ static void take_plain(relmq__input *input)
 	input->part[input->part_len] = '\0';
 	while ((at += *at == '\\' ? 0 : strcspn(at, "\"\\\n")) + 1 < last && *at == '\\' && at[1] >= ' ')
 		at += 2;
+
 	size_t len = (size_t) ((at < last ? at : last) - from);
 	input->len += len;
 	input->at += len;
@@ -201,6 +213,7 @@ static bool take_string(relmq__input *input)
 	while (in_line(input)) {
 		if (input->len > AT_ONCE_BYTES)
 			take_plain(input);
+
 		int c = take(input);
 		if (c == '"')
 			return true;
@@ -220,6 +233,7 @@ static void take_object(relmq__input *input)
 		count_syntax(input);
 		if ((c == '"' && !take_string(input)) || (c == '\n' && input->next == '{' && !value_due))
 			break;
+
 		depth += (c == '{' || c == '[') - (c == '}' || c == ']');
 		if (depth == 0)
 			return;
@@ -239,6 +253,7 @@ static void take_other(relmq__input *input)
 			input->text.len = input->len = 0;
 			return;
 		}
+
 		if (input->len > AT_ONCE_BYTES)
 			give_up(input, "has more than 1 MiB that is no JSON object");
 	}
@@ -254,6 +269,7 @@ static void advance(relmq__input *input)
 		(void) skip(input);
 		return; /* `line` stays that of a trailing comma, for the error message */
 	}
+
 	input->line = input->next_line;
 	if ((input->next == '[' && input->last == 0) || (input->next == ',' && input->last == '}')) {
 		input->last = skip(input);
@@ -283,6 +299,7 @@ static relmq_code read_whole(relmq__input *input, relmq_error *err)
 	if (all == NULL)
 		return relmq__fail_nomem(err);
 	input->text = (relmq__buf){ .data = all, .len = input->len, .cap = input->len + 1 };
+
 	off_t from = input->offset + (off_t) input->at - (input->next != EOF) - (off_t) input->len;
 	errno = EIO;
 	return pread(input->file, all, input->len, from) == (ssize_t) input->len ? RELMQ_OK : fail_read(input, err);
@@ -294,6 +311,7 @@ relmq_code relmq__input_next(relmq__input *input, bool *found, relmq_error *err)
 	input->wrong = NULL;
 	input->len = input->syntax_len = 0;
 	input->cut = *found = false;
+
 	while (!*found && (input->next != EOF || input->last != 0)) {
 		if (is_blank(input->next))
 			(void) skip(input);
@@ -302,6 +320,7 @@ relmq_code relmq__input_next(relmq__input *input, bool *found, relmq_error *err)
 		count_syntax(input);
 		*found = input->len > 0 || input->wrong != NULL;
 	}
+
 	if (input->failure.code != RELMQ_OK) {
 		*err = input->failure;
 		return err->code;
@@ -309,6 +328,7 @@ relmq_code relmq__input_next(relmq__input *input, bool *found, relmq_error *err)
 	if (input->why_ended != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "line %llu: %.100s %s: give a file that `export` has written",
 		    (unsigned long long) input->line, input->name, input->why_ended);
+
 	*found = *found && !*input->stop;
 	return *found && input->len > input->text.len ? read_whole(input, err) : RELMQ_OK;
 }

@@ -65,6 +65,7 @@ static relmq__decision list_one(void *arg, relmq__msg *msg, const relmq__parked 
 		return RELMQ__ENOUGH;
 	if (!relmq__selector_takes(&l->selected, m))
 		return RELMQ__KEEP;
+
 	if (l->by != NULL) {
 		l->nomem = !relmq__summary_add(&l->groups, m);
 	} else if (l->json) {
@@ -72,6 +73,7 @@ static relmq__decision list_one(void *arg, relmq__msg *msg, const relmq__parked 
 	} else {
 		print_row(&l->table, m);
 	}
+
 	l->count++;
 	l->rows += l->walk.row != 0;
 	return RELMQ__KEEP;
@@ -85,8 +87,10 @@ static void print_end(listing *l)
 	FILE *out = l->spool.out;
 	if (l->by != NULL)
 		l->nomem = !relmq__summary_print(&l->groups, out, l->json) || l->nomem;
+
 	if (l->json)
 		return;
+
 	(void) fprintf(out, "%llu ", (unsigned long long) l->count);
 	if (!relmq__selector_is_empty(&l->selected))
 		(void) fprintf(out, "of %llu ", (unsigned long long) w->there);
@@ -107,11 +111,14 @@ static int list_all(listing *l, const relmq__settings *s)
 	columns[QUEUE_COLUMN].hidden = l->selected.queue != NULL || s->dlx.queue_count == 1;
 	if (!relmq__printout_open(&l->spool))
 		return relmq__program_fail("list: out of memory");
+
 	l->table = (relmq__table){ l->spool.out, .columns = columns };
+
 	relmq_code code = relmq__selector_walk(&l->selected, &l->walk, &err);
 	if (code == RELMQ_OK || (relmq__queue_is_away(&err) && l->walk.there > 0))
 		print_end(l);
 	int status = relmq__printout_close(&l->spool);
+
 	if (code != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);
 	if (l->nomem)
@@ -129,8 +136,10 @@ int relmq__dlx_list(const relmq__settings *s, const relmq__args *a)
 	int status = relmq__selector_init(&l.selected, s, a, l.json ? RELMQ__FOR_PROGRAMS : RELMQ__FOR_PEOPLE);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	l.by = relmq__args_text(a, "--by");
 	l.groups.by = (unsigned) relmq__args_number(a, "--by", 0);
+
 	status = list_all(&l, s);
 	relmq__summary_free(&l.groups);
 	return status;

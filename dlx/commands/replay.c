@@ -39,16 +39,19 @@ static int read_body(replay_job *c, const char *path)
 	struct stat facts;
 	FILE *f = fopen(path, "rb");
 	bool too_large = f != NULL && fstat(fileno(f), &facts) == 0 && facts.st_size > BODY_MAX;
+
 	for (size_t n = 1; f != NULL && n > 0 && !too_large && !c->body.failed;) {
 		n = fread(part, 1, sizeof(part), f);
 		too_large = c->body.len + n > BODY_MAX;
 		relmq__buf_add(&c->body, part, too_large ? 0 : n);
 	}
+
 	int status = RELMQ__EXIT_OK;
 	if (too_large)
 		status = relmq__program_fail("%.120s is too large: a body has 512 MiB at most", path);
 	else if (f == NULL || ferror(f) || c->body.failed)
 		status = relmq__program_fail("cannot read %.120s: %s", path, strerror(c->body.failed ? ENOMEM : errno));
+
 	if (f != NULL)
 		(void) fclose(f);
 	c->command.action.body = c->body.data;
@@ -63,6 +66,7 @@ static int take_edit(replay_job *c, const relmq__args *a)
 	relmq__edit *e = &c->edit;
 	*e = (relmq__edit){ action, relmq__args_text(a, "--edit"), .force = "--force" };
 	action->forced = relmq__args_has(a, "--force");
+
 	for (const relmq__arg *o = a->options; o < a->options + a->option_count; o++) {
 		bool set = strcmp(o->name, "--header") == 0;
 		if (!set && strcmp(o->name, "--no-header") != 0)
@@ -73,16 +77,19 @@ static int take_edit(replay_job *c, const relmq__args *a)
 			return relmq__program_misuse("too many headers");
 		e->headers[e->header_count++] = o->text;
 	}
+
 	if (e->source != NULL || e->header_count > 0) {
 		action->kind = RELMQ__ACT_EDIT;
 		c->mover.edit = e;
 	}
+
 	if (c->mover.edit != NULL && a->operand_count != 1)
 		return relmq__program_misuse("an edit is for one message: name its id");
 	if (action->forced && e->source == NULL)
 		return relmq__program_misuse("--force goes with --edit");
 	if (relmq__edit_check(e, &err) != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);
+
 	return e->source != NULL ? read_body(c, e->source) : RELMQ__EXIT_OK;
 }
 
@@ -93,10 +100,12 @@ static int take_options(replay_job *c, const relmq__args *a)
 	c->yes = relmq__args_has(a, "--yes");
 	c->verbose = relmq__args_has(a, "--verbose");
 	c->mover.walk.rate = relmq__args_number(a, "--rate", 0);
+
 	if (to != NULL && !relmq__target_parse(target, to))
 		return relmq__program_misuse("--to takes origin, queue:NAME or exchange:NAME");
 	if (routing_key != NULL && (target->kind != RELMQ__TO_EXCHANGE || target->routing_key != NULL))
 		return relmq__program_misuse("--routing-key goes with --to exchange:NAME");
+
 	if (routing_key != NULL)
 		target->routing_key = routing_key;
 	return take_edit(c, a);
@@ -114,6 +123,7 @@ static void print_row(replay_job *c, const relmq__parked *m, const relmq__addres
 			(void) printf("...\n");
 		return;
 	}
+
 	relmq__progress_line_clear(&c->progress);
 	relmq__table_text(&t, c->yes ? "replay" : "would replay");
 	relmq__table_text(&t, m->id);
@@ -134,6 +144,7 @@ static bool is_forgotten(replay_job *c, const relmq__parked *m)
 {
 	relmq__parked_rows *rows = &c->selected.rows;
 	relmq_error ignored;
+
 	if (c->queue != c->mover.walk.queue) {
 		c->queue = c->mover.walk.queue;
 		c->kept.ms = rows->settings->consumer.inbox_retention_ms;
@@ -141,6 +152,7 @@ static bool is_forgotten(replay_job *c, const relmq__parked *m)
 		    (rows->db.mysql != NULL || relmq__parked_rows_open(rows, &ignored) == RELMQ_OK))
 			(void) !relmq__retention_read(&rows->db, rows->settings, c->queue, &c->kept, &ignored);
 	}
+
 	bool forgotten = c->kept.ms > 0 && m->age_s > c->kept.ms / 1000;
 	c->exceeded_ms = forgotten ? c->kept.ms : c->exceeded_ms;
 	return forgotten;
@@ -155,10 +167,12 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 		return RELMQ__ENOUGH;
 	if (!relmq__selector_takes(&c->selected, m))
 		return RELMQ__KEEP;
+
 	if (!relmq__target_address(&c->mover.walk.to, m, c->mover.walk.queue, &to)) {
 		c->nowhere++;
 		return RELMQ__KEEP;
 	}
+
 	bool forgotten = is_forgotten(c, m);
 	c->forgotten += forgotten;
 	c->chosen++;
@@ -182,6 +196,7 @@ static void warn_of_forgotten(const replay_job *c)
 	char kept[RELMQ__DURATION_SIZE];
 	if (c->forgotten == 0)
 		return;
+
 	relmq__duration_text(c->exceeded_ms, kept);
 	(void) relmq__program_fail(
 	    "warning: %llu message(s) older than consumer.inbox_retention (%s): the inbox may have "
@@ -200,6 +215,7 @@ static void print_sum(const replay_job *c)
 		(void) printf(", %llu refused", (unsigned long long) w->refused);
 	(void) printf("\n");
 	(void) fflush(stdout);
+
 	warn_of_forgotten(c);
 	if (c->nowhere > 0)
 		(void) relmq__program_fail("%llu message(s) stay: where they were first published is not known; --to"
@@ -212,16 +228,19 @@ static int finish(replay_job *c, relmq_code code, const relmq_error *err)
 	const relmq__walk *w = &c->mover.walk;
 	if (c->mover.failed.code == RELMQ_EINVAL)
 		return relmq__program_fail("%s; it stays parked", err->text);
+
 	if (code == RELMQ_OK || w->seen > 0)
 		print_sum(c);
 	if (code != RELMQ_OK)
 		return relmq__program_fail(
 		    "%s%s", err->text, w->refusals || w->seen == 0 ? "" : "; the rest stays parked: run it again");
+
 	bool all = w->seen == w->there && (!c->yes || w->replayed + w->refused == c->chosen);
 	if (*w->stop && !all) {
 		(void) relmq__program_fail("stopped; the rest stays parked");
 		return RELMQ__EXIT_STOPPED;
 	}
+
 	int missing = relmq__selector_tell_missing(&c->selected, w);
 	return c->nowhere > 0 ? RELMQ__EXIT_FAILED : missing;
 }
@@ -232,17 +251,21 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__command_action_init(&c.command, RELMQ__ACT_REPLAY, relmq__args_text(a, "--why"), a);
 	c.mover = (relmq__mover){ .choose = choose, .edited = print_edit, .meanwhile = report, .arg = &c };
+
 	int status = relmq__selector_init(&c.selected, s, a, RELMQ__TO_SEND);
 	if (status == RELMQ__EXIT_OK)
 		status = take_options(&c, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	c.mover.dry = !c.yes;
 	c.selected.rows.changes = c.yes;
 	relmq__mover_init(&c.mover, s, &c.command.record, relmq__program_catch_stop());
+
 	relmq_code code = relmq__mover_end(&c.mover, relmq__selector_walk(&c.selected, &c.mover.walk, &err), &err);
 	relmq__progress_line_clear(&c.progress);
 	relmq__failure_updates_warn(&c.mover.failures);
+
 	status = relmq__command_action_end(&c.command, finish(&c, code, &err), &err);
 	relmq__mover_free(&c.mover);
 	relmq__buf_free(&c.body);

@@ -21,15 +21,18 @@ relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq_er
 	*f = (relmq__safe_file){ .path = path };
 	if (access(path, F_OK) == 0)
 		return fail(f, EEXIST, err);
+
 	if (asprintf(&f->temp_path, "%s.XXXXXX", path) < 0) {
 		f->temp_path = NULL;
 		return relmq__fail_nomem(err);
 	}
+
 	int fd = mkostemp(f->temp_path, O_CLOEXEC);
 	if (fd >= 0)
 		f->out = fdopen(fd, "w");
 	if (f->out != NULL)
 		return RELMQ_OK;
+
 	relmq_code code = fail(f, errno, err);
 	if (fd >= 0) {
 		(void) close(fd);
@@ -45,6 +48,7 @@ bool relmq__sync_folder(const char *path)
 	char *copy = strdup(path);
 	int fd = copy != NULL ? open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
 	bool ok = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
+
 	int error = errno;
 	if (fd >= 0)
 		(void) close(fd);
@@ -57,16 +61,19 @@ relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq_error *err)
 {
 	int error = 0;
 	errno = EIO; /* an earlier failed write has left no errno */
+
 	if (ferror(f->out) || fflush(f->out) != 0 || fsync(fileno(f->out)) != 0)
 		error = errno;
 	if (fclose(f->out) != 0 && error == 0)
 		error = errno;
 	if (error == 0 && rename(f->temp_path, f->path) != 0)
 		error = errno;
+
 	if (error != 0)
 		(void) unlink(f->temp_path);
 	else if (!relmq__sync_folder(f->path))
 		error = errno;
+
 	free(f->temp_path);
 	return error == 0 ? RELMQ_OK : fail(f, error, err);
 }

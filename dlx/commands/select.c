@@ -17,6 +17,7 @@ void relmq__selector_wrong_queue(const relmq__settings *settings, const char *qu
 	size_t n = (size_t) snprintf(why, size, "queue %.200s is not configured; known: ", queue);
 	for (; i < d->queue_count && n + strlen(d->queues[i].queue) + tail < size; i++)
 		n += (size_t) snprintf(why + n, size - n, "%s%s", i > 0 ? ", " : "", d->queues[i].queue);
+
 	if (i < d->queue_count)
 		(void) snprintf(why + n, size - n, " and %zu more", d->queue_count - i);
 }
@@ -28,6 +29,7 @@ int relmq__selector_check_queue(const relmq__settings *settings, const char *que
 		    "no queue is configured: name the file that does with --config or RELMQ_CONFIG");
 	if (queue == NULL || relmq__settings_dlx(settings, queue) != NULL)
 		return RELMQ__EXIT_OK;
+
 	char why[RELMQ__SELECT_WHY_SIZE];
 	relmq__selector_wrong_queue(settings, queue, why);
 	return relmq__program_fail("%s", why);
@@ -46,6 +48,7 @@ void relmq__selector_all(
 {
 	bool broker = settings->broker != RELMQ__BROKER_NONE, is_relmq_dlx = a->subcommand == NULL;
 	bool rows_optional = broker && (is_relmq_dlx || use == RELMQ__FOR_PEOPLE);
+
 	*s = (relmq__selector){ .rows = { settings, .hurried = rows_optional },
 		.use = use,
 		.from_queue = broker,
@@ -61,6 +64,7 @@ static int take_from(relmq__selector *s, const char *from)
 		return RELMQ__EXIT_OK;
 	if (!s->from_queue && strcmp(from, "queue") == 0)
 		return relmq__program_misuse("--from queue needs a broker, but broker is \"none\"");
+
 	s->from_queue = s->from_queue && strcmp(from, "table") != 0;
 	s->from_table = strcmp(from, "queue") != 0;
 	s->by_default = false;
@@ -74,6 +78,7 @@ int relmq__selector_init(
 {
 	if (a->operand_count > RELMQ__SELECT_IDS_MAX)
 		return relmq__program_misuse("more than %d ids", RELMQ__SELECT_IDS_MAX);
+
 	relmq__selector_all(s, settings, a, use);
 	s->queue = relmq__args_text(a, "--queue");
 	s->key = relmq__args_text(a, "--key");
@@ -86,6 +91,7 @@ int relmq__selector_init(
 	s->ids = s->rows.ids = a->operands;
 	s->id_count = (int) a->operand_count;
 	s->rows.id_count = a->operand_count;
+
 	int status = take_from(s, relmq__args_text(a, "--from"));
 	return status == RELMQ__EXIT_OK ? relmq__selector_check_queue(settings, s->queue) : status;
 }
@@ -137,10 +143,12 @@ static relmq_code count_parked(relmq__walk *w, relmq_error *err)
 	uint64_t ready;
 	if (*w->stop)
 		return RELMQ_OK;
+
 	relmq__ladder_parked_name(name, w->queue);
 	relmq_code code = relmq__parking_count(w->settings, name, &ready, err);
 	if (code != RELMQ_OK)
 		return err->native == AMQP_NOT_FOUND ? RELMQ_OK : code;
+
 	w->there += ready;
 	return RELMQ_OK;
 }
@@ -153,6 +161,7 @@ static relmq_code database_failed(relmq__selector *s, relmq_error *err)
 		(void) snprintf(err->text + len, sizeof(err->text) - len, "; --from queue leaves out message_parked");
 	if (!s->rows.hurried)
 		return err->code;
+
 	if (s->from_table)
 		s->left_out = *err;
 	s->no_database = true;
@@ -169,9 +178,11 @@ static relmq_code check_broker(relmq__selector *s, relmq_error *differs, relmq_e
 		return RELMQ_OK;
 	if (relmq__parked_rows_open(&s->rows, err) != RELMQ_OK)
 		return database_failed(s, err);
+
 	relmq_code code = relmq__resend_check(settings, &s->rows.db, err);
 	if (code != RELMQ_ECONFIG)
 		return code == RELMQ_OK ? code : database_failed(s, err);
+
 	*differs = *err;
 	return settings->broker == RELMQ__BROKER_NONE || s->use == RELMQ__TO_SEND ? code : RELMQ_OK;
 }
@@ -181,9 +192,11 @@ static relmq_code walk_rows(relmq__selector *s, relmq__walk *w, relmq_error *err
 	uint64_t unseen = w->there - w->seen;
 	if (!s->from_table || s->no_database || *w->stop)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__parked_rows_walk(&s->rows, w, err);
 	if (code == RELMQ_OK || !s->rows.hurried)
 		return code;
+
 	w->there = w->seen + unseen;
 	return database_failed(s, err);
 }
@@ -208,14 +221,17 @@ static relmq_code walk_all(relmq__selector *s, relmq__walk *w, relmq_error *err)
 	relmq_code first = RELMQ_OK;
 	bool only_refusals = false;
 	relmq_error now;
+
 	for (size_t i = 0; i < 2 * dlx->queue_count; i++) {
 		w->queue = dlx->queues[i / 2].queue;
 		if (!is_selected(s, w->queue))
 			continue;
+
 		w->refusals = false;
 		relmq_code code = i % 2 == 0 ? walk_rows(s, w, &now) : walk_queue(s, w, &now);
 		if (code == RELMQ_OK)
 			continue;
+
 		bool goes_on = w->refusals || relmq__queue_is_away(&now) || now.native == RELMQ__PARKING_BUSY ||
 		    now.native == RELMQ__PARKING_UNANSWERED;
 		if (first == RELMQ_OK || !goes_on) {
@@ -226,6 +242,7 @@ static relmq_code walk_all(relmq__selector *s, relmq__walk *w, relmq_error *err)
 		if (!goes_on)
 			break;
 	}
+
 	w->refusals = only_refusals;
 	return first;
 }
@@ -235,19 +252,23 @@ relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq_error 
 	relmq_error differs = RELMQ_ERROR_INIT, now;
 	w->settings = &s->rows.settings->rabbitmq;
 	s->rows.damaged = 0;
+
 	relmq_code code = check_broker(s, &differs, &now);
 	if (!s->from_table)
 		relmq__parked_rows_close(&s->rows);
 	if (code == RELMQ_OK)
 		code = walk_all(s, w, &now);
 	relmq__parked_rows_close(&s->rows);
+
 	if (code == RELMQ_OK && s->left_out.code != RELMQ_OK) /* a failing command prints only its error */
 		(void) relmq__program_fail("warning: rows of message_parked are left out: %s", s->left_out.text);
 	s->left_out.code = RELMQ_OK;
+
 	if (code == RELMQ_EBROKER && differs.code != RELMQ_OK)
 		now = differs;
 	else if (code == RELMQ_OK && differs.code != RELMQ_OK && !s->rows.changes)
 		(void) relmq__program_fail("warning: %s", differs.text);
+
 	if (code == RELMQ_OK)
 		return RELMQ_OK;
 	*err = now;
@@ -262,6 +283,7 @@ void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p)
 	uint64_t gone = w->replayed + w->dropped;
 	if (!relmq__progress_line_is_due(p))
 		return;
+
 	if (gone > 0)
 		(void) snprintf(done, sizeof(done), ", %llu %s", (unsigned long long) gone,
 		    w->replayed > 0 ? "replayed" : "dropped");
@@ -274,11 +296,13 @@ static void tell_of_rows(relmq__selector *s)
 	const relmq__dlx_settings *dlx = &s->rows.settings->dlx;
 	relmq_error unread;
 	bool any = false;
+
 	for (size_t i = 0; i < dlx->queue_count && !any && !s->no_database; i++)
 		if (is_selected(s, dlx->queues[i].queue))
 			s->no_database =
 			    relmq__parked_rows_any(&s->rows, dlx->queues[i].queue, &any, &unread) != RELMQ_OK;
 	relmq__parked_rows_close(&s->rows);
+
 	(void) fflush(stdout);
 	if (any)
 		(void) relmq__program_fail(
@@ -293,16 +317,19 @@ int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w)
 		return relmq__program_fail(
 		    "%llu message(s) were not seen: another reader has taken them or holds them; run it again",
 		    (unsigned long long) (w->there - w->seen));
+
 	if (w->shared)
 		(void) relmq__program_fail(
 		    "warning: a parking queue has another reader; messages that it holds were not seen");
 	for (int i = 0; i < s->id_count && !w->enough; i++)
 		if (!s->found[i])
 			status = relmq__program_fail("no parked message has id %s", s->ids[i]);
+
 	if (s->rows.damaged > 0 && !s->rows.hurried)
 		status =
 		    relmq__program_fail("%llu row(s) of message_parked cannot be read: correct or delete them by SQL",
 		        (unsigned long long) s->rows.damaged);
+
 	if (s->by_default && !s->from_table && (s->use != RELMQ__FOR_PROGRAMS || status != RELMQ__EXIT_OK))
 		tell_of_rows(s);
 	return status;

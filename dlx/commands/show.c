@@ -64,6 +64,7 @@ static body_format fit(amqp_bytes_t body, body_format wanted, char why[WHY_SIZE]
 	why[0] = '\0';
 	if (wanted == TEXT || wanted == HEX)
 		return wanted;
+
 	if (relmq__json_check(body.bytes, body.len, why, WHY_SIZE))
 		return JSON;
 	if (wanted == FITTING)
@@ -80,12 +81,14 @@ static void print_body(const showing *s, amqp_bytes_t body)
 	if (s->form == FITTING && whole > PREVIEW_BYTES)
 		body.len = relmq__utf8_cut(bytes, whole, PREVIEW_BYTES);
 	body_format f = fit(body, s->form, why);
+
 	(void) fprintf(label(out, "body"), "%zu bytes%s", whole, f == HEX ? ", in hex" : "");
 	if (why[0] != '\0')
 		(void) fprintf(out, ", and no JSON: %s", why);
 	if (body.len < whole)
 		(void) fprintf(out, "; this is its beginning, --body %s shows all", forms[f]);
 	(void) putc('\n', out);
+
 	if (f == JSON)
 		relmq__json_print(out, bytes, body.len);
 	else if (f == TEXT)
@@ -113,10 +116,12 @@ static void print_origin(FILE *out, const relmq__parked *m)
 		(void) fputs("exchange ", out);
 		relmq__cell_print_whole(out, m->exchange, strlen(m->exchange));
 	}
+
 	if (m->routing_key != NULL) {
 		(void) fputs(", routing key ", out);
 		relmq__cell_print_whole(out, m->routing_key, strlen(m->routing_key));
 	}
+
 	(void) putc('\n', out);
 }
 
@@ -147,6 +152,7 @@ static void print_message(showing *s, const relmq__msg *msg, const relmq__parked
 	relmq__age_text(m->age_s, age);
 	if (s->count > 1)
 		(void) putc('\n', out);
+
 	print_field(out, "id", m->id);
 	print_field(out, "key", m->key);
 	print_field(out, "type", m->type);
@@ -154,14 +160,17 @@ static void print_message(showing *s, const relmq__msg *msg, const relmq__parked
 	if (s->walk.row != 0)
 		(void) fprintf(
 		    label(out, "parked in"), "row %llu of message_parked\n", (unsigned long long) s->walk.row);
+
 	print_origin(out, m);
 	(void) fprintf(label(out, "attempts"), "%lld\n", (long long) m->attempts);
 	print_field(out, "age", age);
 	print_reasons(out, msg, m);
+
 	relmq__parked_props_write(&s->text, &msg->props);
 	print_object(s, "properties");
 	relmq__parked_headers_write(&s->text, msg);
 	print_object(s, "headers");
+
 	print_body(s, msg->body);
 }
 
@@ -187,6 +196,7 @@ static relmq__decision show_one(void *arg, relmq__msg *msg, const relmq__parked 
 		return RELMQ__ENOUGH;
 	if (!relmq__selector_takes(&s->selected, m))
 		return RELMQ__KEEP;
+
 	s->count++;
 	if (s->json) {
 		print_json(s, msg);
@@ -212,6 +222,7 @@ static int tell_count(showing *s)
 {
 	if (s->nomem)
 		return relmq__program_fail("show: out of memory");
+
 	int missing = relmq__selector_tell_missing(&s->selected, &s->walk);
 	if (s->count == 0 && missing == RELMQ__EXIT_OK)
 		return relmq__program_fail("there is no such parked message");
@@ -228,12 +239,14 @@ static int show_all(showing *s)
 	s->walk = (relmq__walk){ .decide = show_one, .arg = s, .stop = relmq__program_catch_stop() };
 	if (!relmq__printout_open(&s->spool))
 		return relmq__program_fail("show: out of memory");
+
 	relmq_code code = relmq__selector_walk(&s->selected, &s->walk, &err);
 	if (s->form == RAW && s->count == 1 && !s->nomem && code == RELMQ_OK)
 		(void) fwrite(s->text.data, 1, s->text.len, s->spool.out);
 	else if (s->count > 1 && !s->json && s->form != RAW)
 		(void) fprintf(s->spool.out, "\n%llu parked messages\n", (unsigned long long) s->count);
 	int status = relmq__printout_close(&s->spool);
+
 	if (code != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);
 	return status != RELMQ__EXIT_OK ? status : tell_count(s);
@@ -244,12 +257,14 @@ int relmq__dlx_show(const relmq__settings *settings, const relmq__args *a)
 	static showing s;
 	s.json = relmq__args_has(a, "--json");
 	s.form = (body_format) relmq__args_number(a, "--body", FITTING);
+
 	int status = relmq__selector_init(
 	    &s.selected, settings, a, s.json || s.form == RAW ? RELMQ__FOR_PROGRAMS : RELMQ__FOR_PEOPLE);
 	if (status == RELMQ__EXIT_OK)
 		status = check_options(&s);
 	if (status == RELMQ__EXIT_OK)
 		status = show_all(&s);
+
 	relmq__buf_free(&s.text);
 	return status;
 }

@@ -29,6 +29,7 @@ static void write_all(relmq__printout *s, const char *bytes, size_t n)
 		struct pollfd fd = { .fd = STDOUT_FILENO, .events = POLLOUT };
 		if (poll(&fd, 1, POLL_MS) <= 0)
 			continue;
+
 		ssize_t done = write(STDOUT_FILENO, bytes, n < PIPE_BUF ? n : PIPE_BUF);
 		if (done < 0 && errno != EAGAIN && errno != EINTR)
 			note_failure(s);
@@ -50,6 +51,7 @@ static size_t write_now(relmq__printout *s, const char *bytes, size_t n)
 		s->gone = poll(&fd, 1, 0) > 0 && (fd.revents & POLLERR) != 0;
 		return 0;
 	}
+
 	ssize_t done = write(s->now, bytes, n);
 	if (done < 0 && errno != EAGAIN && errno != EINTR)
 		note_failure(s);
@@ -64,6 +66,7 @@ static ssize_t put(void *cookie, const char *bytes, size_t n)
 	size_t done = relmq__printout_is_over(s) ? n : write_now(s, bytes, n);
 	if (done == n || relmq__printout_is_over(s))
 		return (ssize_t) n;
+
 	if (s->later == NULL)
 		s->later = relmq__temp_stream(relmq__temp_open(P_tmpdir));
 	if (s->later == NULL)
@@ -108,10 +111,12 @@ static void hand_over(relmq__printout *s)
 	size_t n;
 	if (fflush(s->later) != 0 || fseek(s->later, 0, SEEK_SET) != 0)
 		note_failure(s);
+
 	while (!relmq__printout_is_over(s) && (n = fread(part, 1, sizeof(part), s->later)) > 0)
 		write_all(s, part, n);
 	if (ferror(s->later))
 		note_failure(s);
+
 	(void) fclose(s->later);
 }
 
@@ -123,6 +128,7 @@ int relmq__printout_close(relmq__printout *s)
 		hand_over(s);
 	if (s->now >= 0)
 		(void) close(s->now);
+
 	if (s->error != 0)
 		return relmq__program_fail("cannot write what was found: %s", strerror(s->error));
 	if (!*s->stop)

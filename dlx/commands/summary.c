@@ -55,11 +55,13 @@ static relmq__group *new_group(const char *same, const char *text)
 	relmq__group *g = calloc(1, sizeof(*g));
 	if (g == NULL)
 		return NULL;
+
 	g->oldest_s = g->newest_s = -1;
 	g->same = strdup(same);
 	g->text = strndup(text, relmq__utf8_cut(text, strlen(text), TEXT_MAX));
 	if (g->same != NULL && g->text != NULL)
 		return g;
+
 	free_group(g);
 	return NULL;
 }
@@ -87,18 +89,22 @@ bool relmq__summary_add(relmq__summary *s, const relmq__parked *m)
 {
 	char same[TEXT_MAX + 1];
 	const char *text = *(const char *const *) ((const char *) m + traits[s->by].at);
+
 	if (s->by == REASON)
 		relmq__reason_fold(text, same);
 	else
 		(void) snprintf(same, sizeof(same), "%s", text);
+
 	relmq__group **found = tfind(&(relmq__group){ .same = same }, &s->index, compare_names);
 	if (found == NULL && s->count == (size_t) RELMQ_FAIL_NUMBER("dlx.groups_max", GROUPS_MAX)) {
 		s->others++;
 		return true;
 	}
+
 	relmq__group *g = found != NULL ? *found : add_group(s, same, text);
 	if (g == NULL)
 		return false;
+
 	g->count++;
 	count_age(g, m->age_s);
 	return true;
@@ -125,6 +131,7 @@ static int compare_counts(const void *a, const void *b)
 static bool print_json(const relmq__summary *s, const relmq__group *g, FILE *out)
 {
 	relmq__buf line = { 0 };
+
 	relmq__json_object(&line, NULL);
 	relmq__json_id(&line, traits[s->by].name, g->text);
 	relmq__json_uint(&line, "count", g->count);
@@ -150,6 +157,7 @@ bool relmq__summary_print(relmq__summary *s, FILE *out, bool json)
 	bool ok = true;
 	if (s->count > 0)
 		qsort(s->groups, s->count, sizeof(relmq__group *), compare_counts);
+
 	for (size_t i = 0; i < s->count && ok; i++)
 		if (json)
 			ok = print_json(s, s->groups[i], out);

@@ -80,6 +80,7 @@ static bool open_database(watch *w, relmq_error *err)
 		return true;
 	if (relmq__outage_wait_ms(&w->database) > 0)
 		return false;
+
 	relmq_code code = relmq__db_open(&w->db, &w->settings->mysql, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&w->db, err);
@@ -88,6 +89,7 @@ static bool open_database(watch *w, relmq_error *err)
 		relmq__contact_made(RELMQ__WITH_DATABASE);
 		return true;
 	}
+
 	if (code == RELMQ_ESCHEMA)
 		relmq__db_close(&w->db);
 	else
@@ -104,11 +106,13 @@ static bool open_broker(watch *w)
 		return true;
 	if (relmq__outage_wait_ms(&w->rabbitmq) > 0)
 		return false;
+
 	if (relmq__conn_open(&w->conn, &w->counting, "relmq-dlx watch", &err) == RELMQ_OK) {
 		relmq__outage_over(&w->rabbitmq);
 		relmq__contact_made(RELMQ__WITH_BROKER);
 		return true;
 	}
+
 	relmq__outage_failed(&w->rabbitmq, &err);
 	relmq__contact_lost(RELMQ__WITH_BROKER, err.text);
 	return false;
@@ -129,16 +133,19 @@ static relmq__decision move_one(void *arg, relmq__msg *msg, const relmq__parked 
 	relmq_error err;
 	if (w->failure.code != RELMQ_OK)
 		return RELMQ__ENOUGH;
+
 	relmq_code code = relmq__parked_table_add(&w->table, msg, w->now->queue, &err);
 	if (code == RELMQ_OK) {
 		relmq__failure_note(&w->failures, msg, RELMQ__FAILURE_PARKED, w->now->queue,
 		    relmq__configured_inbox(w->settings, w->now->queue));
 		return RELMQ__DROP;
 	}
+
 	if (code != RELMQ_ETOOBIG) {
 		w->failure = err;
 		return RELMQ__ENOUGH;
 	}
+
 	w->kept++;
 	LOG_WARN(subject, "queue %s: message %s stays at the broker: %s", w->now->queue, what->id, err.text);
 	return RELMQ__KEEP;
@@ -149,10 +156,12 @@ static relmq_code commit(void *arg, relmq_error *err)
 {
 	watch *w = arg;
 	relmq_error ignored;
+
 	if (w->failure.code == RELMQ_OK)
 		(void) !relmq__failure_write_moved(&w->db, &w->failures, RELMQ__FAILURE_PARKED, false, &ignored);
 	if (w->failure.code == RELMQ_OK)
 		w->failure.code = relmq__parked_table_write(&w->table, &w->failure);
+
 	if (w->failure.code != RELMQ_OK)
 		*err = w->failure;
 	return w->failure.code;
@@ -168,16 +177,19 @@ static bool move(watch *w, place *p)
 		.save = commit,
 		.arg = w,
 		.stop = w->stop };
+
 	w->now = p;
 	w->kept = 0;
 	w->failure.code = RELMQ_OK;
 	relmq__buf_reset(&w->table.sql); /* unsaved messages of an earlier walk are back in the queue */
 	relmq__buf_free(&w->failures);
+
 	relmq_code code = relmq__walk_run(&walk, &err);
 	w->moved += walk.dropped;
 	if (walk.dropped > 0)
 		LOG_INFO(subject, "queue %s: %llu parked message(s) moved to message_parked", p->queue,
 		    (unsigned long long) walk.dropped);
+
 	if (w->failure.code != RELMQ_OK)
 		lost_database(w, &w->failure);
 	else if (code == RELMQ_OK)
@@ -186,6 +198,7 @@ static bool move(watch *w, place *p)
 		relmq__outage_failed(&p->silence, &err);
 	else if (err.native != RELMQ__PARKING_BUSY)
 		lost_broker(w, &err);
+
 	p->stuck = w->kept;
 	p->again_ms = relmq__now_ms() + (p->stuck > 0 ? RETRY_STUCK_MS : CONFIRM_EMPTY_MS);
 	return walk.dropped > 0;
@@ -199,12 +212,14 @@ static bool needs_walk(watch *w, place *p)
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	if (relmq__outage_wait_ms(&p->outage) > 0 || relmq__outage_wait_ms(&p->stranger) > 0 || !open_broker(w))
 		return false;
+
 	relmq__ladder_parked_name(name, p->queue);
 	if (relmq__ladder_find(&w->conn, name, &info, &err) == RELMQ_OK) {
 		relmq__outage_over(&p->outage);
 		/* A queue without a leader also reports 0 messages, so it is walked now and then in any case. */
 		return (info.ready > 0 && info.ready != p->stuck) || relmq__now_ms() >= p->again_ms;
 	}
+
 	if (relmq__queue_is_away(&err) || err.native == AMQP_ACCESS_REFUSED)
 		relmq__outage_failed(&p->outage, &err);
 	else
@@ -219,11 +234,13 @@ static bool is_at_home(watch *w, place *p)
 	relmq_error err;
 	if (p->home.queue == NULL)
 		return true;
+
 	relmq_code code = relmq__home_look(&p->home, &w->db, &w->conn, w->settings, &err);
 	if (relmq__home_refuses(&p->home, &err)) {
 		relmq__outage_failed(&p->stranger, &err);
 		return false;
 	}
+
 	relmq__outage_over(&p->stranger);
 	if (code == RELMQ_OK || relmq__home_is_denied(&w->db, &err))
 		p->home.queue = NULL;
@@ -238,11 +255,13 @@ static bool turn(watch *w, relmq_error *err)
 	bool busy = false;
 	if (!open_database(w, err))
 		return false;
+
 	relmq_code code = has_broker(w) ? RELMQ_OK : relmq__resend_check(w->settings, &w->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__row_replay_run(&w->back, err);
 	if (code != RELMQ_OK && code != RELMQ_ECONFIG)
 		lost_database(w, err);
+
 	for (size_t i = 0; i < w->place_count && !*w->stop && w->db.mysql != NULL; i++)
 		if (needs_walk(w, &w->places[i]) && open_database(w, err) && is_at_home(w, &w->places[i]))
 			busy = move(w, &w->places[i]) || busy;
@@ -263,11 +282,13 @@ static int run(watch *w)
 		    "replaying the rows of message_parked that are due; without a broker there is nothing to move");
 	else
 		LOG_INFO(subject, "moving what is parked of %zu queue(s) to message_parked", w->place_count);
+
 	while (!*w->stop) {
 		relmq__loop_turn();
 		relmq_error err = RELMQ_ERROR_INIT;
 		if (turn(w, &err))
 			continue;
+
 		if (err.code == RELMQ_ESCHEMA || (err.code == RELMQ_ECONFIG && w->db.mysql != NULL)) {
 			LOG_ERROR(subject, "%s", err.text);
 			return RELMQ__EXIT_FAILED;
@@ -275,6 +296,7 @@ static int run(watch *w)
 		if (!*w->stop)
 			wait_for_work(w);
 	}
+
 	LOG_INFO(subject, "stopped: %llu moved, %llu replayed", (unsigned long long) w->moved,
 	    (unsigned long long) w->back.replayed);
 	return RELMQ__EXIT_OK;
@@ -286,6 +308,7 @@ static bool set_up(watch *w, const relmq__settings *s, const char *queue)
 	w->counting = s->rabbitmq;
 	w->counting.heartbeat_ms = 0;
 	w->table.db = &w->db;
+
 	w->database = (relmq__outage) RELMQ__OUTAGE_INIT(subject, "the database");
 	w->rabbitmq = (relmq__outage) RELMQ__OUTAGE_INIT(subject, "rabbitmq");
 	w->back = (relmq__row_replay){
@@ -293,6 +316,7 @@ static bool set_up(watch *w, const relmq__settings *s, const char *queue)
 	};
 	w->database.where = w->db.hosts.text;
 	w->rabbitmq.where = w->conn.hosts.text;
+
 	w->places = calloc(s->dlx.queue_count, sizeof(*w->places));
 	for (size_t i = 0; i < s->dlx.queue_count && w->places != NULL && has_broker(w); i++) {
 		const char *name = s->dlx.queues[i].queue;
@@ -314,12 +338,15 @@ int relmq__dlx_watch(const relmq__settings *s, const relmq__args *a)
 	int status = relmq__selector_check_queue(s, only);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	w.stop = relmq__program_catch_stop();
 	if (!set_up(&w, s, only))
 		return relmq__program_fail("out of memory");
+
 	relmq__loop_begin("watch");
 	status = run(&w);
 	relmq__loop_end();
+
 	relmq__parked_table_free(&w.table);
 	relmq__buf_free(&w.failures);
 	relmq__conn_close(&w.conn, true);

@@ -87,6 +87,7 @@ static void describe_work(part *a, const relmq__dlx_queue *q)
 	a->foreign = q->work_queue == RELMQ__QUEUE_FOREIGN;
 	(void) snprintf(a->name, sizeof(a->name), "%s", q->queue);
 	relmq__ladder_parked_name(a->target, q->queue);
+
 	if (q->consumers != RELMQ__CONSUMERS_ALL)
 		add_single_active(a);
 	enough_so_far(a);
@@ -103,6 +104,7 @@ static void describe_partition(part *a, const relmq__dlx_queue *q, unsigned numb
 	a->partition = true;
 	relmq__partition_name(a->name, q->queue, number);
 	relmq__ladder_parked_name(a->target, q->queue);
+
 	add_single_active(a);
 	add_dead_letter_target(a, a->target);
 	add_int(a, "x-delivery-limit", DELIVERY_LIMIT);
@@ -125,6 +127,7 @@ bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t i
 {
 	*a = (part){ 0 };
 	add_text(a, "x-queue-type", "quorum");
+
 	if (index == 0)
 		describe_parked(a, q->queue, version);
 	else if (index <= tier_queues(q))
@@ -133,6 +136,7 @@ bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t i
 		describe_work(a, q);
 	else
 		describe_partition(a, q, (unsigned) (index - work_at(q) - 1));
+
 	return index <= work_at(q) + (q->partitions > 1 ? (size_t) q->partitions : 0);
 }
 
@@ -150,12 +154,14 @@ static relmq_code compare(relmq__conn *c, part *a, unsigned enough, relmq_error 
 	for (int n = 1; n <= a->count; n++) {
 		if ((enough & 1U << n) == 0)
 			continue;
+
 		relmq_code code = relmq__queue_declare(c, a->name, (amqp_table_t){ n, a->entries }, err);
 		if (code == RELMQ_OK || err->native != AMQP_PRECONDITION_FAILED)
 			return code;
 		if (first.code == RELMQ_OK)
 			first = *err;
 	}
+
 	*err = first;
 	return first.code;
 }
@@ -198,6 +204,7 @@ static bool has_other_consumers(relmq__conn *c, const relmq__dlx_queue *q)
 static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part *a, relmq_error *err)
 {
 	const bool differs = err->native == AMQP_PRECONDITION_FAILED, all = q->consumers == RELMQ__CONSUMERS_ALL;
+
 #define REFUSE(code, ...) relmq__fail_from(err, code, err->flags, RELMQ_FROM_AMQP, err->native, __VA_ARGS__)
 	if (a->partition && differs)
 		return REFUSE(RELMQ_ECONFIG, RELMQ__NO_PARTITION, a->name);
@@ -307,6 +314,7 @@ relmq_code relmq__ladder_bind(relmq__conn *c, const relmq__settings *s, const re
 		const relmq__consumer_queue *entry = &s->consumer.queues[i];
 		if (entry->binding_count == 0 || strcmp(entry->queue, q->queue) != 0)
 			continue;
+
 		if (q->work_queue == RELMQ__QUEUE_FOREIGN && relmq__queue_inspect(c, q->queue, &info, err) != RELMQ_OK)
 			return err->native == AMQP_NOT_FOUND ? RELMQ_OK : err->code;
 		return relmq__queue_bind_all(c, entry, err);
@@ -342,10 +350,12 @@ relmq_code relmq__ladder_check(relmq__conn *c, const relmq__dlx_queue *q, relmq_
 	relmq_code code = check_retry(c, q, err);
 	if (code == RELMQ_OK)
 		code = find_work(c, q, &info, err);
+
 	for (size_t i = 0; i < tier_queues(q) && code == RELMQ_OK; i++) {
 		relmq__ladder_tier_name(name, q->queue, q->tiers[i]);
 		code = relmq__ladder_find(c, name, &info, err);
 	}
+
 	relmq__ladder_parked_name(name, q->queue);
 	return code == RELMQ_OK ? relmq__ladder_find(c, name, &info, err) : code;
 }

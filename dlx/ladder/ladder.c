@@ -23,12 +23,14 @@ static bool neutralise(relmq__msg *m)
 	amqp_table_entry_t kept[3];
 	size_t n = 0;
 	const amqp_field_value_t *cc = relmq__msg_header(m, "CC");
+
 	if ((m->props._flags & AMQP_BASIC_EXPIRATION_FLAG) != 0)
 		kept[n++] = relmq__entry_text("x-relmq-expiration", m->props.expiration);
 	if ((m->props._flags & AMQP_BASIC_USER_ID_FLAG) != 0)
 		kept[n++] = relmq__entry_text("x-relmq-user-id", m->props.user_id);
 	if (cc != NULL)
 		kept[n++] = (amqp_table_entry_t){ amqp_cstring_bytes("x-relmq-cc"), .value = *cc };
+
 	m->props._flags &= ~(amqp_flags_t) (AMQP_BASIC_EXPIRATION_FLAG | AMQP_BASIC_USER_ID_FLAG);
 	m->props._flags |= AMQP_BASIC_DELIVERY_MODE_FLAG;
 	m->props.delivery_mode = AMQP_DELIVERY_PERSISTENT;
@@ -126,13 +128,16 @@ bool relmq__ladder_leave(relmq__msg *m, amqp_bytes_t exchange, amqp_bytes_t rout
 	amqp_table_entry_t set[3] = { { amqp_cstring_bytes("x-relmq-replayed"),
 	    { AMQP_FIELD_KIND_I32, { .i32 = 1 } } } };
 	relmq__parked_read(m, "", &what);
+
 	/* The message's own two headers stay as they are: a routing key may contain a NUL. */
 	size_t kept = relmq__msg_header(m, "x-relmq-exchange") != NULL ? 2 : 0;
 	bool known = kept == 0 && what.exchange != NULL && what.routing_key != NULL;
+
 	set[1] = relmq__entry_text("x-relmq-exchange", amqp_cstring_bytes(known ? what.exchange : ""));
 	set[2] = relmq__entry_text("x-relmq-routing-key", amqp_cstring_bytes(known ? what.routing_key : ""));
 	if (!neutralise(m) || !relmq__msg_edit_headers(m, dropped + kept, DROPPED - kept, set, known ? 3 : 1))
 		return false;
+
 	m->exchange = relmq__msg_bytes(m, exchange.bytes, exchange.len);
 	m->routing_key = relmq__msg_bytes(m, routing_key.bytes, routing_key.len);
 	return m->exchange.bytes != NULL && m->routing_key.bytes != NULL;

@@ -45,6 +45,7 @@ static const char *explain(const char *broker_reason)
 		{ "maxlen", "maxlen: its queue was full" },
 		{ "rejected", "rejected: a consumer refused it and left no reason" },
 	};
+
 	for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
 		if (strcmp(broker_reason, reasons[i].name) == 0)
 			return reasons[i].meaning;
@@ -91,6 +92,7 @@ void relmq__parked_read(const relmq__msg *msg, const char *work_queue, relmq__pa
 	const amqp_basic_properties_t *p = &msg->props;
 	const amqp_array_t *deaths = deaths_of(msg);
 	amqp_bytes_t failed_in = relmq__msg_header_bytes(msg, "x-relmq-queue");
+
 	out->id = (p->_flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? text(p->message_id) : "";
 	out->type = (p->_flags & AMQP_BASIC_TYPE_FLAG) != 0 ? text(p->type) : "";
 	out->key = text(relmq__msg_header_bytes(msg, "x-relmq-key"));

@@ -38,12 +38,14 @@ static void try_edit(parked_search *c, const relmq__found *m)
 	relmq__buf what = { 0 };
 	relmq__msg *msg = relmq__msg_new();
 	json_t *properties = json_loadb(props->bytes, props->len, 0, NULL);
+
 	if (body->len < m->size)
 		(void) relmq__fail(
 		    &c->edit, RELMQ_EINVAL, 0, "the body is too large to be edited here: use relmq parked replay");
 	else if (msg != NULL && relmq__parked_props_read(msg, properties, NULL, why, sizeof(why)) &&
 	    relmq__msg_set_body(msg, body->bytes, body->len))
 		c->edit.code = relmq__edit_apply(&edit, msg, &what, &c->edit);
+
 	json_decref(properties);
 	relmq__msg_free(msg);
 	relmq__buf_free(&what);
@@ -56,6 +58,7 @@ static void choose_one(void *arg, const char *queue, const relmq__found *m)
 	if (!relmq__selection_offer(c->selection, (relmq__chosen){ m->handle, m->size, m->born_us },
 	        m->parts[RELMQ__FOUND_ID].bytes, m->parts[RELMQ__FOUND_REASON].bytes))
 		return;
+
 	c->forgotten += m->written_s >= 0 && m->written_s < c->forgotten_before_s;
 	if (c->action->kind == RELMQ__ACT_EDIT && c->selection->found.count == 1)
 		try_edit(c, m);
@@ -79,26 +82,31 @@ relmq_code relmq__catalog_choose(
 	if (a->queue != NULL && a->kind != RELMQ__ACT_DROP)
 		(void) !relmq__retention_read(
 		    db, relmq__catalog_settings(catalog), a->queue, &kept, &(relmq_error){ 0 });
+
 	bool edits = a->kind == RELMQ__ACT_EDIT;
 	parked_search c = { selection, a, .forgotten_before_s = kept.ms > 0 ? time(NULL) - kept.ms / 1000 : 0 };
 	relmq__search s = { a->queue, .handles = a->items, .handle_count = a->item_count, .whole = edits,
 		.found = choose_one, .arg = &c };
 	if (a->queue == NULL || (edits && (a->item_count != 1 || a->body == NULL)))
 		return relmq__fail(err, RELMQ_EINVAL, 0, "an action needs a queue, and an edit one message and a body");
+
 	if (a->item_count == 0) {
 		s.text = a->search;
 		s.group = a->group;
 	}
+
 	relmq_code code = a->kind == RELMQ__ACT_DROP ? RELMQ_OK : check_broker(catalog, db, err);
 	if (code == RELMQ_OK)
 		code = relmq__catalog_search(catalog, db, &s, err);
 	if (code == RELMQ_OK && c.edit.code != RELMQ_OK)
 		return relmq__fail(err, c.edit.code, 0, "%s", c.edit.text);
+
 	relmq__preview *p = selection->preview;
 	if (code == RELMQ_OK && p == NULL && s.note[0] != '\0' && selection->found.count < selection->shown.count)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing was done; %.210s", s.note);
 	if (s.last_touch < selection->found.last_touch)
 		selection->found.last_touch = s.last_touch;
+
 	if (p != NULL && s.note[0] != '\0')
 		(void) snprintf(p->warning, sizeof(p->warning), "%.319s", s.note);
 	else if (p != NULL && c.forgotten > 0)
@@ -126,10 +134,12 @@ static relmq__decision take_one(void *arg, relmq__msg *msg, const relmq__parked 
 	acting *a = arg;
 	if (!a->in_queue)
 		return a->decision;
+
 	if (a->left == 0)
 		return RELMQ__ENOUGH;
 	if (!relmq__idset_has(&a->handles, relmq__decided_hash(msg, what) | RELMQ__NO_ROW))
 		return RELMQ__KEEP;
+
 	a->left--;
 	return a->decision;
 }
@@ -146,12 +156,15 @@ static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, si
 	size_t rows = 0;
 	while (rows < count && (chosen[rows].handle & RELMQ__NO_ROW) == 0)
 		rows++;
+
 	a->count = a->left = count - rows;
 	bool room = relmq__idset_init(&a->handles, a->left);
 	for (size_t i = rows; i < count && room; i++)
 		room = relmq__idset_add(&a->handles, chosen[i].handle);
+
 	relmq__row_source table = { relmq__catalog_settings(a->catalog), db, .changes = true };
 	relmq_code code = room ? relmq__row_walk_run(w, &table, chosen, rows, err) : relmq__fail_nomem(err);
+
 	a->in_queue = true;
 	return code == RELMQ_OK && a->left > 0 && !w->enough ? relmq__walk_run(w, err) : code;
 }
@@ -170,16 +183,19 @@ relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__
 	if (action->kind == RELMQ__ACT_EDIT)
 		a.mover.edit = &edit;
 	relmq__mover_init(&a.mover, relmq__catalog_settings(c), r, &a.stop);
+
 	uint64_t last_touch;
 	relmq_code code = relmq__selection_last_touch(r->db, action->queue, &last_touch, err);
 	if (code == RELMQ_OK)
 		code = move(&a, r->db, (const void *) selection->chosen.data, selection->found.count, err);
 	code = relmq__mover_end(&a.mover, code, err);
+
 	if (code == RELMQ_OK && r->done == selection->found.count)
 		relmq__catalog_removed(c, r->db, action->queue, last_touch, &a.handles, a.count);
 	if (a.mover.failures.failure.code != RELMQ_OK)
 		LOG_WARN(
 		    "serve", "relmq trace will not know that messages have moved: %s", a.mover.failures.failure.text);
+
 	relmq__mover_free(&a.mover);
 	relmq__idset_free(&a.handles);
 	return code;

@@ -25,6 +25,7 @@ static void set_entry(relmq__parked_entry *e, const char *queue, const relmq__fo
 		.size = m->size, .in_table = (m->handle & RELMQ__NO_ROW) == 0 };
 	if (m->written_s < 0)
 		e->age_s = -1;
+
 	set_text(e->id, sizeof(e->id), m, RELMQ__FOUND_ID);
 	set_text(e->key, sizeof(e->key), m, RELMQ__FOUND_KEY);
 	set_text(e->type, sizeof(e->type), m, RELMQ__FOUND_TYPE);
@@ -43,6 +44,7 @@ static void count_one(void *arg, const char *queue, const relmq__found *m)
 {
 	tally *t = arg;
 	relmq__browse *b = t->browse;
+
 	relmq__parked_group *g = t->groups;
 	while (g < t->groups + t->count && (g->group != m->group || g->queue != queue))
 		g++;
@@ -50,9 +52,11 @@ static void count_one(void *arg, const char *queue, const relmq__found *m)
 		t->groups[t->count++] = (relmq__parked_group){ .group = m->group, .queue = queue };
 		set_text(g->reason, sizeof(g->reason), m, RELMQ__FOUND_REASON);
 	}
+
 	if (g < t->groups + t->count)
 		g->count++;
 	b->ungrouped++;
+
 	if (b->group != 0 && b->group != m->group)
 		return;
 	if (b->count++ >= b->offset && b->entry_count < RELMQ__BROWSE_ENTRIES)
@@ -70,21 +74,26 @@ relmq_code relmq__catalog_browse(relmq__catalog *c, relmq__db *db, relmq__browse
 	tally *t = calloc(1, sizeof(*t));
 	if (t == NULL)
 		return relmq__fail_nomem(err);
+
 	t->browse = b;
 	b->group_count = b->entry_count = 0;
 	b->count = b->ungrouped = 0;
+
 	relmq__search s = { .queue = b->queue, .text = b->search, .found = count_one, .arg = t };
 	relmq_code code = relmq__catalog_search(c, db, &s, err);
+
 	qsort(t->groups, t->count, sizeof(t->groups[0]), largest_first);
 	for (; b->group_count < t->count && b->group_count < RELMQ__BROWSE_GROUPS; b->group_count++) {
 		b->groups[b->group_count] = t->groups[b->group_count];
 		b->ungrouped -= t->groups[b->group_count].count;
 	}
+
 	(void) snprintf(b->note, sizeof(b->note), "%s", s.note);
 	if (s.note[0] == '\0' && s.age_ms >= OLD_MS)
 		(void) snprintf(b->note, sizeof(b->note),
 		    "a long parking queue is shown as it was %lld s ago, because it is slow to read",
 		    (long long) s.age_ms / 1000);
+
 	free(t);
 	return code;
 }
@@ -111,6 +120,7 @@ relmq_code relmq__catalog_open(relmq__catalog *c, relmq__db *db, const char *que
 		s.handle_count = 1;
 	else
 		s.msg_id = msg_id != NULL ? msg_id : "";
+
 	relmq_code code = relmq__catalog_search(c, db, &s, err);
 	const char *absent = handle != 0 ? "the message is not parked any more" : "no parked message has this id";
 	if (code == RELMQ_OK && out->entry.handle == 0)
@@ -131,13 +141,16 @@ relmq_code relmq__edit_line(relmq__buf *line, const relmq__action *a, const char
 	char why[200];
 	const char *queue;
 	relmq__buf what = { 0 };
+
 	relmq__msg *msg = relmq__parked_from_json(line->data, line->len, &queue, why, sizeof(why));
 	if (msg == NULL)
 		return why[0] != '\0' ? relmq__fail(err, RELMQ_EINVAL, 0, "%s", why) : relmq__fail_nomem(err);
+
 	relmq_code code =
 	    relmq__edit_apply(&(relmq__edit){ a, source, .force = "a replay with --force" }, msg, &what, err);
 	relmq__buf_reset(line);
 	relmq__parked_to_json(line, msg, "");
+
 	relmq__buf_free(&what);
 	relmq__msg_free(msg);
 	return line->failed ? relmq__fail_nomem(err) : code;
@@ -155,10 +168,12 @@ relmq_code relmq__touched_each(relmq__db *db, uint64_t action_id, size_t limit,
 	    "SELECT COALESCE(msg_id, ''), message, new_body FROM message_action FORCE INDEX (action_id)"
 	    " WHERE action_id = %llu ORDER BY id LIMIT %zu",
 	    (unsigned long long) action_id, limit);
+
 	relmq_code code = relmq__db_stream(db, &sql, &res, err);
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
 		const unsigned long *lengths = mysql_fetch_lengths(res);
 		const char *queue;
@@ -169,8 +184,10 @@ relmq_code relmq__touched_each(relmq__db *db, uint64_t action_id, size_t limit,
 			t.before = msg->body.len > 0 ? msg->body.bytes : "";
 			t.before_len = msg->body.len;
 		}
+
 		fn(arg, &t);
 		relmq__msg_free(msg);
 	}
+
 	return relmq__db_end(db, res, err);
 }

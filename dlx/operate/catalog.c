@@ -110,6 +110,7 @@ static void add_condition(relmq__buf *sql, const char *before, const char *value
 static void select_rows(relmq__buf *sql, const relmq__search *s)
 {
 	static const char *const searched[] = { "msg_id", "business_key", "type", "reason", "payload" };
+
 	relmq__buf_adds(sql, "SELECT COALESCE(msg_id, ''), business_key, type, reason, ");
 	if (s->whole)
 		relmq__buf_addf(sql, "LEFT(payload, %d), properties, headers", RELMQ__FOUND_BODY_MAX);
@@ -121,15 +122,18 @@ static void select_rows(relmq__buf *sql, const relmq__search *s)
 	    s->handle_count > 0     ? "PRIMARY"
 	        : s->msg_id != NULL ? "msg_id"
 	                            : "replay");
+
 	for (size_t i = 0; i < s->handle_count; i++)
 		relmq__buf_addf(sql, "%s%llu%s", i == 0 ? " AND id IN (" : ",", (unsigned long long) s->handles[i],
 		    i + 1 == s->handle_count ? ")" : "");
 	add_condition(sql, " AND queue = ", s->queue, "");
 	add_condition(sql, " AND msg_id = ", s->msg_id, "");
+
 	for (size_t i = 0; s->text != NULL && i <= RELMQ__FOUND_BODY; i++) {
 		relmq__buf_addf(sql, "%sINSTR(CAST(%s AS BINARY), ", i == 0 ? " AND (" : " OR ", searched[i]);
 		add_condition(sql, "", s->text, i == RELMQ__FOUND_BODY ? "))" : ")");
 	}
+
 	relmq__buf_addf(sql, " LIMIT %d", s->whole ? 1 : RELMQ__FOUND_MAX);
 }
 
@@ -141,6 +145,7 @@ static void offer_row(const run *r, MYSQL_ROW row, const unsigned long *lengths)
 		.written_s = strtoll(row[R_WRITTEN], NULL, 10), .born_us = strtoull(row[R_BORN], NULL, 10) };
 	for (int i = 0; i < RELMQ__FOUND_PARTS; i++)
 		m.parts[i] = (relmq__part){ row[i] != NULL ? row[i] : "", lengths[i] };
+
 	if (queue == NULL)
 		add_note(r, "rows of a queue that is not configured are left out", "");
 	else if (r->search->group == 0 || m.group == r->search->group)
@@ -154,14 +159,17 @@ static relmq_code search_table(run *r, relmq_error *err)
 	size_t count = 0;
 	r->queue = "message_parked";
 	select_rows(&sql, r->search);
+
 	relmq_code code = relmq__db_stream(r->db, &sql, &res, err);
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL; count++)
 		offer_row(r, row, mysql_fetch_lengths(res));
 	if (count == RELMQ__FOUND_MAX)
 		add_note(r, "only the first million rows were read", "");
+
 	return relmq__db_end(r->db, res, err);
 }
 
@@ -174,9 +182,11 @@ static void offer_copied(void *arg, const relmq__found *m)
 	bool named = s->handle_count == 0, has_text = s->text == NULL;
 	for (size_t i = 0; i < s->handle_count && !named; i++)
 		named = s->handles[i] == m->handle;
+
 	if (!named || (s->group != 0 && m->group != s->group) ||
 	    (s->msg_id != NULL && strcmp(s->msg_id, m->parts[RELMQ__FOUND_ID].bytes) != 0))
 		return;
+
 	for (int i = 0; i <= RELMQ__FOUND_BODY && !has_text; i++)
 		has_text = memmem(m->parts[i].bytes, m->parts[i].len, s->text, strlen(s->text)) != NULL;
 	if (has_text)
@@ -207,11 +217,13 @@ static bool is_listed_unlimited(const relmq__rabbitmq_settings *broker, const ch
 	json_t *entry = NULL;
 	if (broker->management_url[0] == '\0')
 		return false;
+
 	relmq__ladder_parked_name(name, queue);
 	const relmq__management_request request = { "queues", broker->vhost, .name = name };
 	relmq__management_open(&api, broker, relmq__now_ms() + broker->connect_timeout_ms);
 	(void) !relmq__management_ask(&api, request, &entry, &unread);
 	relmq__management_close(&api);
+
 	const json_t *limit = json_object_get(json_object_get(entry, "effective_policy_definition"), "delivery-limit");
 	if (limit == NULL)
 		limit = json_object_get(json_object_get(entry, "arguments"), "x-delivery-limit");
@@ -227,16 +239,19 @@ static void copy_queue(run *r, cached_queue *s)
 		.stop = &r->stop, .limit = RELMQ__LIMIT_REFUSE };
 	relmq__walk w = careful;
 	int64_t from_ms = relmq__now_ms();
+
 	relmq_code code = relmq__copy_make(&s->copy, &w, &err);
 	if (code != RELMQ_OK && err.native == RELMQ__PARKING_LIMITED && is_listed_unlimited(w.settings, r->queue)) {
 		w = careful;
 		w.limit = RELMQ__LIMIT_IGNORE;
 		code = relmq__copy_make(&s->copy, &w, &err);
 	}
+
 	s->made_ms = relmq__now_ms();
 	s->good_until_ms = 0;
 	r->no_broker = code == RELMQ_EBROKER && !relmq__queue_is_away(&err) && err.native != RELMQ__PARKING_BUSY &&
 	    err.native != AMQP_ACCESS_REFUSED;
+
 	if (code != RELMQ_OK)
 		add_note(r, "the parking queue cannot be read: ", err.text);
 	else if (w.shared || (s->copy.count < w.there && !s->copy.full))
@@ -254,12 +269,14 @@ static relmq_code renew(run *r, cached_queue *s, relmq_error *err)
 	relmq_code code = relmq__selection_last_touch(r->db, r->queue, &last_touch, err);
 	if (code != RELMQ_OK || (last_touch == s->last_touch && relmq__now_ms() < s->good_until_ms))
 		return code;
+
 	code = relmq__subject_lock(r->db, r->queue, LOCK_WAIT_S, &mine, err);
 	if (code == RELMQ_OK && !mine)
 		add_note(
 		    r, "an action or another reader works on the parking queue, so this list may be out of date", "");
 	if (!mine)
 		return code;
+
 	code = relmq__selection_last_touch(r->db, r->queue, &s->last_touch, err);
 	if (code == RELMQ_OK)
 		copy_queue(r, s);
@@ -271,14 +288,17 @@ static relmq_code search_queue(run *r, cached_queue *s, relmq_error *err)
 {
 	(void) pthread_mutex_lock(&s->mutex);
 	relmq_code code = renew(r, s, err);
+
 	if (s->made_ms > 0 && relmq__now_ms() - s->made_ms > r->search->age_ms)
 		r->search->age_ms = relmq__now_ms() - s->made_ms;
 	if (s->copy.full)
 		add_note(r, "only the first messages of the parking queue were read", "");
 	if (s->copy.count > 0 && s->last_touch < r->search->last_touch)
 		r->search->last_touch = s->last_touch;
+
 	if (code == RELMQ_OK)
 		code = relmq__copy_each(&s->copy, offer_copied, r, err);
+
 	(void) pthread_mutex_unlock(&s->mutex);
 	return code;
 }
@@ -301,8 +321,10 @@ relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search
 	run r = { c, db, .search = s, .no_broker = c->settings->broker == RELMQ__BROKER_NONE };
 	s->last_touch = UINT64_MAX;
 	s->text = s->text != NULL && s->text[0] != '\0' ? s->text : NULL;
+
 	if (s->queue != NULL && relmq__settings_dlx(c->settings, s->queue) == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "queue %.100s is not configured", s->queue);
+
 	relmq_code code = names_handles(s, true) ? search_table(&r, err) : RELMQ_OK;
 	for (size_t i = 0; i < dlx->queue_count && code == RELMQ_OK && !r.no_broker && names_handles(s, false); i++) {
 		r.queue = dlx->queues[i].queue;

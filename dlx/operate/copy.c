@@ -63,9 +63,11 @@ static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked 
 	relmq__found m = { relmq__decided_hash(msg, what) | RELMQ__NO_ROW, relmq__found_group(what->reason),
 		msg->body.len, what->attempts, .written_s = what->age_s >= 0 ? (int64_t) time(NULL) - what->age_s : -1,
 		.offset = c->bytes };
+
 	c->full = c->count == RELMQ__FOUND_MAX || c->bytes >= c->bytes_max;
 	if (c->full || (c->file == NULL && !open_file(c)))
 		return RELMQ__ENOUGH;
+
 	relmq__buf_trim(&c->item, ITEM_KEPT);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		add_part(c, &m.parts[i], texts[i], strlen(texts[i]));
@@ -74,9 +76,11 @@ static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked 
 	add_json(c, &m.parts[RELMQ__FOUND_PROPERTIES]);
 	relmq__parked_headers_write(&c->json, msg);
 	add_json(c, &m.parts[RELMQ__FOUND_HEADERS]);
+
 	if (c->item.failed || fwrite(&m, sizeof(m), 1, c->file) != 1 ||
 	    fwrite(c->item.data, c->item.len, 1, c->file) != 1)
 		return RELMQ__ENOUGH;
+
 	c->count++;
 	c->bytes += sizeof(m) + c->item.len;
 	return RELMQ__KEEP;
@@ -91,16 +95,19 @@ static void on_meanwhile(void *arg)
 relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq_error *err)
 {
 	relmq__copy_free(c);
+
 	c->bytes_max = MEMORY_BYTES;
 	c->meanwhile = w->meanwhile;
 	c->arg = w->arg;
 	w->decide = copy_one;
 	w->meanwhile = on_meanwhile;
 	w->arg = c;
+
 	relmq_code code = relmq__walk_run(w, err);
 	bool written = c->file == NULL ? w->seen == 0 : fflush(c->file) == 0 && !ferror(c->file);
 	if (written && !c->item.failed)
 		return code;
+
 	code = written ? relmq__fail_nomem(err) : fail_file(err);
 	relmq__copy_free(c);
 	return code;
@@ -111,17 +118,21 @@ relmq_code relmq__copy_each(
 {
 	if (c->file != NULL && fseek(c->file, 0, SEEK_SET) != 0)
 		return fail_file(err);
+
 	for (uint64_t n = 0; n < c->count; n++) {
 		relmq__found m;
 		size_t len = 0;
 		if (fread(&m, sizeof(m), 1, c->file) != 1)
 			return fail_file(err);
+
 		for (int i = 0; i < RELMQ__FOUND_PARTS; i++)
 			len += m.parts[i].len + 1;
+
 		relmq__buf_trim(&c->item, ITEM_KEPT);
 		char *at = relmq__buf_reserve(&c->item, len);
 		if (at == NULL || fread(at, len, 1, c->file) != 1)
 			return at == NULL ? relmq__fail_nomem(err) : fail_file(err);
+
 		for (int i = 0; i < RELMQ__FOUND_PARTS; at += m.parts[i++].len + 1)
 			m.parts[i].bytes = at;
 		if (m.handle != 0)

@@ -87,12 +87,15 @@ static format format_of(const relmq__msg *m, amqp_bytes_t old)
 	const char *charset = strstr(type, "charset=");
 	if (charset != NULL && strstr(charset, "utf-8") == NULL && strstr(charset, "utf8") == NULL)
 		return BYTES;
+
 	const amqp_bytes_t name = { strcspn(type, "; \t"), type };
 	if (ends_with(name, "/json") || ends_with(name, "+json"))
 		return JSON;
+
 	old = without_bom(old);
 	if (!is_text(old))
 		return BYTES;
+
 	bool unnamed = name.len == 0 || ends_with(name, "/octet-stream");
 	char first = first_of(old);
 	bool was_json = (first == '{' || first == '[') && relmq__json_check(old.bytes, old.len, why, sizeof(why));
@@ -125,6 +128,7 @@ static bool has_format(format f, amqp_bytes_t body, char why[RELMQ__BODY_WHY_SIZ
 		return refuse(why, "is empty", "", "");
 	if (f == BYTES)
 		return true;
+
 	const char *other = relmq__utf8_other_encoding(body.bytes, body.len);
 	if (other != NULL)
 		return refuse(why, "is ", other, " text: save it as UTF-8");
@@ -145,15 +149,18 @@ static bool compressed_fits(const relmq__msg *m, amqp_bytes_t body, char why[REL
 	const char *name = relmq__encoding_next(&rest);
 	bool readable =
 	    (strcmp(name, "gzip") == 0 || strcmp(name, "deflate") == 0) && relmq__encoding_next(&rest) == NULL;
+
 	if (is_text(body) && !is_text(m->body))
 		return refuse(why, "is not compressed, but the message's content encoding is ", name, ": compress it");
 	if (!readable)
 		return true;
+
 	edited.body = body;
 	const char *wrong = relmq__encoding_decompress(&edited, &new_room, &decompressed);
 	if (relmq__encoding_decompress(m, &old_room, &old) != NULL)
 		old = amqp_empty_bytes;
 	bool fits = wrong != NULL ? refuse(why, wrong, " as ", name) : has_format(format_of(m, old), decompressed, why);
+
 	relmq__buf_free(&old_room);
 	relmq__buf_free(&new_room);
 	return fits;
@@ -229,10 +236,12 @@ static void add_difference(relmq__buf *out, const char *a, size_t a_len, const c
 		from++;
 	while (behind < least - from && a[a_len - behind - 1] == b[b_len - behind - 1])
 		behind++;
+
 	for (int i = 0; i < WORD && from > 0 && is_word(a[from - 1]); i++)
 		from--;
 	for (int i = 0; i < WORD && behind > 0 && is_word(a[a_len - behind]); i++)
 		behind--;
+
 	relmq__buf_addf(out, "body of %zu bytes, at byte %zu ", a_len, from);
 	add_excerpt(out, a + from, a_len - behind - from);
 	relmq__buf_adds(out, " to ");
@@ -267,9 +276,11 @@ static relmq_code edit_body(const relmq__edit *e, relmq__msg *m, relmq__buf *wha
 	amqp_bytes_t old = m->body, body = body_trim(m, given);
 	if (relmq__bytes_equal(body, old))
 		return RELMQ_OK;
+
 	if (!e->action->forced && !body_fits(m, body, why))
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "%s %s; %s sends it anyway", file_end(e->source), why, e->force);
+
 	add_difference(what, old.bytes, old.len, body.bytes, body.len);
 	return relmq__msg_set_body(m, body.len > 0 ? body.bytes : "", body.len) ? RELMQ_OK : relmq__fail_nomem(err);
 }
@@ -285,11 +296,13 @@ static bool convert(const amqp_field_value_t *old, const char *text, amqp_field_
 		out->value.bytes = amqp_cstring_bytes(text);
 		return true;
 	}
+
 	*out = *old;
 	if (old->kind == AMQP_FIELD_KIND_BOOLEAN) {
 		out->value.boolean = strcmp(text, "true") == 0;
 		return out->value.boolean || strcmp(text, "false") == 0;
 	}
+
 	if (relmq__field_int(old, &number)) {
 		out->kind = AMQP_FIELD_KIND_I64;
 		out->value.i64 = strtoll(text, &end, 10);
@@ -307,6 +320,7 @@ static relmq_code edit_header(relmq__msg *m, const char *header, relmq__buf *wha
 	const char *text = split(header, name);
 	const amqp_field_value_t *old = relmq__msg_header(m, name);
 	amqp_table_entry_t entry = { .key = amqp_cstring_bytes(name) };
+
 	if (text == NULL && old == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "it has no header \"%.100s\"", name);
 	if (text != NULL && !convert(old, text, &entry.value))
@@ -314,6 +328,7 @@ static relmq_code edit_header(relmq__msg *m, const char *header, relmq__buf *wha
 		    "header \"%.100s\" is no text, and cannot become \"%.60s\"; --no-header takes"
 		    " it off",
 		    name, text);
+
 	relmq__buf_adds(what, "header ");
 	if (old != NULL)
 		add_header(what, name, old);
@@ -321,6 +336,7 @@ static relmq_code edit_header(relmq__msg *m, const char *header, relmq__buf *wha
 	if (text != NULL)
 		add_header(what, name, &entry.value);
 	relmq__buf_adds(what, "; ");
+
 	return relmq__msg_edit_headers(m, names, 1, &entry, text != NULL) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
@@ -334,12 +350,15 @@ static bool note(relmq__msg *m, const relmq__buf *what)
 	amqp_table_entry_t entry = { .key = amqp_cstring_bytes(RELMQ__EDITED) };
 	if (all == NULL)
 		return false;
+
 	if (count > 0)
 		memcpy(all, old->value.array.entries, (size_t) count * sizeof(*all));
 	all[count].kind = AMQP_FIELD_KIND_UTF8;
 	all[count].value.bytes = (amqp_bytes_t){ what->len, what->data };
+
 	entry.value.kind = AMQP_FIELD_KIND_ARRAY;
 	entry.value.value.array = (amqp_array_t){ count + 1, all };
+
 	bool ok = relmq__msg_edit_headers(m, names, 1, &entry, 1);
 	free(all);
 	return ok;
@@ -350,6 +369,7 @@ relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *wh
 	const relmq__action *a = e->action;
 	add_author(what, a->who);
 	size_t before = what->len;
+
 	relmq_code code = a->body != NULL ? edit_body(e, m, what, err) : RELMQ_OK;
 	for (int i = 0; i < e->header_count && code == RELMQ_OK; i++)
 		code = edit_header(m, e->headers[i], what, err);
@@ -357,8 +377,10 @@ relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *wh
 		return code;
 	if (what->len == before)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%.120s is what the body is already", e->source);
+
 	relmq__buf_adds(what, a->why != NULL ? "why: " : "why was not said");
 	if (a->why != NULL)
 		relmq__buf_add_json(what, a->why, strlen(a->why));
+
 	return !what->failed && note(m, what) ? RELMQ_OK : relmq__fail_nomem(err);
 }

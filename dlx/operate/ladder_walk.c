@@ -26,11 +26,13 @@ static relmq_code walk(const relmq__waiting_queue *q, relmq__ladder_walk *s, con
 	relmq__walk w = { &q->settings->rabbitmq, q->queue, decide, .meanwhile = meanwhile, .arg = s, .stop = q->stop,
 		.limit = tier != NULL ? RELMQ__LIMIT_IGNORE : RELMQ__LIMIT_RENEW, .tier = tier };
 	s->in_tier = tier != NULL;
+
 	relmq_code code = relmq__walk_run(&w, err);
 	if (code == RELMQ_EBROKER && err->native == AMQP_NOT_FOUND && w.seen == 0)
 		return RELMQ_OK;
 	if (code != RELMQ_OK || w.enough || !(w.shared || (tier == NULL && w.seen < w.there)))
 		return code;
+
 	return relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_AMQP, AMQP_RESOURCE_LOCKED,
 	    "another reader may hold messages of %.200s%s", tier != NULL ? tier : q->queue,
 	    tier != NULL ? "" : ".parked");

@@ -33,12 +33,14 @@ static void enter_queue(relmq__mover *m)
 	bool mine;
 	if (r->required || r->subject == m->walk.queue)
 		return;
+
 	r->subject = m->walk.queue;
 	if (r->db == NULL) {
 		r->db = &m->db;
 		r->failure.code = relmq__db_open_any(r->db, &m->mysql, LOCK_WAIT_S, true, &r->failure);
 		m->failures.given_up = r->failure.code != RELMQ_OK;
 	}
+
 	if (r->failure.code == RELMQ_OK)
 		(void) !relmq__subject_lock(r->db, r->subject, 0, &mine, &unread);
 	(void) relmq__record_begin(r); /* a record that is not required stops nothing */
@@ -66,10 +68,12 @@ static bool record_whole(relmq__mover *m, const relmq__msg *msg)
 	relmq__touched t = touched(msg);
 	t.before = m->line.data;
 	t.before_len = m->line.len - 1; /* without the newline */
+
 	if (m->edit != NULL) {
 		t.after = msg->body.len > 0 ? msg->body.bytes : "";
 		t.after_len = msg->body.len;
 	}
+
 	return relmq__record_add(m->record, &t) && (drops(m) || relmq__record_write(m->record));
 }
 
@@ -79,9 +83,11 @@ static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *w
 	bool whole = drops(m) || m->edit != NULL;
 	if (m->failed.code != RELMQ_OK || relmq__record_check(m->record, &m->failed) != RELMQ_OK)
 		return RELMQ__ENOUGH;
+
 	relmq__decision decision = m->choose(m->arg, msg, what);
 	if (decision == RELMQ__KEEP || decision == RELMQ__ENOUGH)
 		return decision;
+
 	relmq__buf_trim(&m->line, LINE_KEPT);
 	if (whole)
 		relmq__parked_to_json(&m->line, msg, m->walk.queue);
@@ -89,11 +95,14 @@ static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *w
 		m->failed.code = relmq__fail_nomem(&m->failed);
 	if (m->line.failed || (m->edit != NULL && !apply_edit(m, msg)))
 		return RELMQ__ENOUGH;
+
 	if (m->dry)
 		return RELMQ__KEEP;
+
 	enter_queue(m);
 	if (whole && !check_record(m, record_whole(m, msg)))
 		return RELMQ__ENOUGH;
+
 	if (drops(m))
 		relmq__failure_updates_add(&m->failures, amqp_cstring_bytes(m->walk.queue), msg);
 	return decision;
@@ -137,7 +146,9 @@ void relmq__mover_init(
 	m->mysql = s->mysql;
 	m->mysql.connect_timeout_ms = RELMQ_FAIL_PATIENT(CONNECT_MS);
 	m->mysql.read_timeout_ms = m->mysql.write_timeout_ms = STATEMENT_MS;
+
 	relmq__failure_updates_init(&m->failures, s, drops(m) ? RELMQ__FAILURE_DROPPED : RELMQ__FAILURE_REPLAYED);
+
 	m->walk.settings = &s->rabbitmq;
 	m->walk.decide = decide;
 	m->walk.save = save;
@@ -153,6 +164,7 @@ relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq_error *err)
 	if (!drops(m))
 		relmq__failure_updates_write(&m->failures);
 	(void) check_record(m, relmq__record_write(m->record));
+
 	if (m->failed.code == RELMQ_OK)
 		return code;
 	*err = m->failed;

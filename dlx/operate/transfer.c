@@ -75,10 +75,12 @@ static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, c
 	relmq_code code = has_id && !r->parks ? find_effect(t, m->props.message_id, &done, err) : RELMQ_OK;
 	if (code == RELMQ_OK && done == 0 && has_id && t->shares_inbox)
 		code = find_drop(t, m, to, &done, err);
+
 	if (code == RELMQ_OK && done == 0 && has_id)
 		relmq__list_bytes(&t->ids, m->props.message_id.bytes, m->props.message_id.len);
 	if (code == RELMQ_OK && done == 0)
 		return relmq__resend_one(r, m, 0, &(relmq__address){ amqp_empty_bytes, amqp_cstring_bytes(to) }, err);
+
 	t->done += (uint64_t) done;
 	relmq__msg_free(m);
 	return code == RELMQ_OK ? relmq__resend_tick(r, err) : code;
@@ -114,6 +116,7 @@ static relmq_code send_row(
 	        m, (amqp_bytes_t){ len[PROPERTIES], row[PROPERTIES] }, (amqp_bytes_t){ len[HEADERS], row[HEADERS] }) &&
 	    relmq__msg_set_body(m, row[PAYLOAD], len[PAYLOAD]))
 		return send_on(t, r, m, to, err);
+
 	relmq__msg_free(m);
 	return relmq__fail(err, RELMQ_EINVAL, 0,
 	    "the row of message_deferred at position %s cannot be read: restore or delete it", row[POSITION]);
@@ -125,17 +128,20 @@ static relmq_code move_rows(relmq__transfer *t, relmq__resend *r, const char *to
 	MYSQL_RES *rows = NULL;
 	relmq__row_name moved[BATCH];
 	*count = 0;
+
 	relmq_code code = relmq__db_askf(t->db, &rows, err,
 	    "SELECT position, properties, headers, payload, " RELMQ__BORN_US(
 	        "created_at") " FROM message_deferred"
 	                      " FORCE INDEX (position) WHERE consumer = %s:bytes ORDER BY position LIMIT %d",
 	    t->inbox, BATCH);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && *count < BATCH && (row = mysql_fetch_row(rows)) != NULL;) {
 		moved[(*count)++] =
 		    (relmq__row_name){ strtoull(row[POSITION], NULL, 10), strtoull(row[BORN], NULL, 10) };
 		code = send_row(t, r, row, mysql_fetch_lengths(rows), to, err);
 	}
 	mysql_free_result(rows);
+
 	if (code != RELMQ_OK || *count == 0)
 		return code;
 	code = confirm(t, r, err);
@@ -163,12 +169,14 @@ relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const ch
 	          " AND queue = %s:bytes"
 	          " UNION SELECT msg_id FROM message_deferred WHERE %d AND consumer = %s:bytes",
 	          from, t->shares_inbox, t->inbox);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__list_bytes(&t->ids, row[0], mysql_fetch_lengths(rows)[0]);
 		if (++count % BATCH == 0 || count == mysql_num_rows(rows))
 			code = note_moved(t, err);
 	}
 	mysql_free_result(rows);
+
 	return code == RELMQ_OK ? relmq__parked_table_move(t->db, from, to, err) : code;
 }
 
@@ -180,18 +188,21 @@ static relmq_code receive(relmq__conn *c, const char *queue, relmq__msg *m, uint
 	amqp_envelope_t e;
 	struct timeval wait = { .tv_sec = RELMQ_FAIL_PATIENT(RECEIVE_MS) / 1000 };
 	amqp_maybe_release_buffers(c->state);
+
 	relmq__conn_begin(c);
 	amqp_rpc_reply_t reply = amqp_consume_message(c->state, &e, &wait, 0);
 	relmq__conn_end(c);
 	if (reply.reply_type != AMQP_RESPONSE_NORMAL)
 		return reply.library_error == AMQP_STATUS_TIMEOUT ? RELMQ_OK
 		                                                  : relmq__conn_fail_reply(c, reply, queue, err);
+
 	*tag = e.delivery_tag;
 	m->exchange = relmq__msg_bytes(m, e.exchange.bytes, e.exchange.len);
 	m->routing_key = relmq__msg_bytes(m, e.routing_key.bytes, e.routing_key.len);
 	bool copied = m->exchange.bytes != NULL && m->routing_key.bytes != NULL &&
 	    relmq__msg_set_props(m, &e.message.properties) &&
 	    relmq__msg_set_body(m, e.message.body.bytes, e.message.body.len);
+
 	amqp_destroy_envelope(&e);
 	return copied ? RELMQ_OK : relmq__fail_nomem(err);
 }
@@ -202,13 +213,16 @@ static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *
 {
 	uint64_t tag = 0;
 	relmq_code code = RELMQ_OK;
+
 	for (int i = 0; code == RELMQ_OK && *left > 0 && i < BATCH; i++) {
 		uint64_t before = tag;
 		relmq__msg *m = relmq__msg_new();
 		if (m == NULL)
 			return relmq__fail_nomem(err);
+
 		code = receive(c, from, m, &tag, err);
 		*left = tag != before ? *left - 1 : 0;
+
 		if (code == RELMQ_OK && tag != before && !r->parks && !relmq__ladder_note_origin(m, to))
 			code = relmq__fail_nomem(err);
 		if (code == RELMQ_OK && tag != before)
@@ -216,8 +230,10 @@ static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *
 		else
 			relmq__msg_free(m);
 	}
+
 	if (code != RELMQ_OK || tag == 0 || (code = confirm(t, r, err)) != RELMQ_OK)
 		return code;
+
 	relmq__conn_begin(c);
 	int status = amqp_basic_ack(c->state, RELMQ__CHANNEL, tag, 1);
 	relmq__conn_end(c);
@@ -229,6 +245,7 @@ relmq_code relmq__transfer_queue(relmq__transfer *t, const char *from, const cha
 	relmq__resend r;
 	relmq__conn c = { 0 };
 	relmq__queue_info info = { 0 };
+
 	relmq_code code = open_resend(t, &r, parks, err);
 	if (code == RELMQ_OK)
 		code = relmq__conn_open_idle(&c, t->broker, "relmq queue retire", err);
@@ -238,10 +255,12 @@ relmq_code relmq__transfer_queue(relmq__transfer *t, const char *from, const cha
 		code = relmq__queue_inspect(&c, from, &info, err);
 	if (code == RELMQ_OK && info.ready > 0)
 		code = relmq__queue_consume(&c, from, BATCH, err);
+
 	for (int64_t left = info.ready; code == RELMQ_OK && left > 0;)
 		code = move_batch(t, &c, &r, from, to, &left, err);
 	if (code == RELMQ_OK && info.ready > 0)
 		code = relmq__queue_finish_acks(&c, from, "relmq.retire", err);
+
 	relmq__conn_close(&c, true);
 	relmq__resend_free(&r);
 	return code;

@@ -53,6 +53,7 @@ static void record(moving *m, bool happened)
 		m->record->done++;
 		m->recorded += t.msg_id_len + 1;
 	}
+
 	m->ids.len = m->recorded;
 	relmq__buf_reset(&m->table.sql);
 	relmq__buf_free(&m->failures);
@@ -69,10 +70,12 @@ static void end_noted(moving *m, bool updates_failures)
 		for (size_t n = 0; n < BATCH && at < m->recorded; n++, at += strlen(m->ids.data + at) + 1)
 			relmq__failure_list_add(
 			    &ids, amqp_cstring_bytes(m->q->queue), amqp_cstring_bytes(m->ids.data + at));
+
 		(void) !relmq__failure_move(m->q->db, &ids, m->parks ? RELMQ__FAILURE_PARKED : RELMQ__FAILURE_RETRYING,
 		    m->parks ? "NOW(6)" : m->began, &ignored);
 		relmq__failure_list_free(&ids);
 	}
+
 	m->ids.len = m->recorded = 0;
 }
 
@@ -82,9 +85,11 @@ static void meanwhile(void *arg)
 	const relmq__waiting_queue *q = m->q;
 	if (m->record == NULL)
 		return;
+
 	relmq__record_tick(m->record);
 	if (m->failure.code == RELMQ_OK)
 		m->failure.code = relmq__record_check(m->record, &m->failure);
+
 	m->stop = m->failure.code != RELMQ_OK || (q->stop != NULL && *q->stop) ||
 	    (q->catalog != NULL && relmq__catalog_is_stopped(q->catalog));
 }
@@ -120,12 +125,15 @@ static relmq_code read_row(
 	    " FROM message_deferred d FORCE INDEX (position) WHERE position = %llu AND %s = %llu%s",
 	    (unsigned long long) c->handle, RELMQ__BORN_US("created_at"), (unsigned long long) c->born_us,
 	    m->record != NULL ? " FOR UPDATE" : "");
+
 	*msg = NULL;
 	if (code != RELMQ_OK || (*row = mysql_fetch_row(*res)) == NULL)
 		return code;
+
 	const unsigned long *len = mysql_fetch_lengths(*res);
 	if ((*msg = relmq__msg_new()) == NULL || !relmq__msg_set_body(*msg, (*row)[PAYLOAD], len[PAYLOAD]))
 		return relmq__fail_nomem(err);
+
 	if (!relmq__props_decode(*msg, (amqp_bytes_t){ len[PROPERTIES], (*row)[PROPERTIES] },
 	        (amqp_bytes_t){ len[HEADERS], (*row)[HEADERS] })) {
 		relmq__msg_free(*msg);
@@ -148,10 +156,12 @@ static relmq_code park_row(
 		l->name = (amqp_bytes_t){ key_len, memcpy(l->key, row[KEY], key_len) };
 		code = relmq__deferred_table_lock_list(m->q->db, m->q->inbox, l->name, &l->leased, err);
 	}
+
 	l->leased = l->leased || relmq__field_number(row[IS_OPEN]) != 0;
 	if (code != RELMQ_OK || l->leased || row[IS_OPEN] != NULL || key_len != l->name.len ||
 	    memcmp(row[KEY], l->key, key_len) != 0)
 		return code;
+
 	note(m, row[ID]);
 	code = park(m, msg, relmq__field_number(row[ATTEMPTS]), row[REASON], err);
 	relmq__failure_note(&m->failures, msg, RELMQ__FAILURE_PARKED, m->q->queue, m->q->inbox);
@@ -163,11 +173,13 @@ static relmq_code change_list(moving *m, const relmq__chosen *rows, size_t count
 {
 	list l = { .leased = false };
 	relmq_code code = RELMQ_OK;
+
 	for (const relmq__chosen *c = rows; c < rows + count && code == RELMQ_OK && !l.leased; c++) {
 		MYSQL_RES *res = NULL;
 		MYSQL_ROW row = NULL;
 		relmq__msg *msg;
 		bool changed = false;
+
 		code = read_row(m, c, &res, &row, &msg, err);
 		if (code == RELMQ_OK && msg != NULL && m->parks)
 			code = park_row(m, &l, c, row, mysql_fetch_lengths(res)[KEY], msg, err);
@@ -175,9 +187,11 @@ static relmq_code change_list(moving *m, const relmq__chosen *rows, size_t count
 			code = relmq__deferred_table_retry(m->q->db, c->handle, &changed, err);
 		if (changed)
 			note(m, row[ID]);
+
 		relmq__msg_free(msg);
 		mysql_free_result(res);
 	}
+
 	return code == RELMQ_OK && l.name.len > 0
 	    ? relmq__deferred_table_resume_list(m->q->db, m->q->inbox, l.name, err)
 	    : code;
@@ -193,12 +207,15 @@ static relmq_code change_batch(moving *m, const relmq__chosen *rows, size_t coun
 			end++;
 		code = change_list(m, rows + *taken, end - *taken, err);
 	}
+
 	if (code == RELMQ_OK)
 		code = m->ids.failed ? relmq__fail_nomem(err) : relmq__parked_table_write(&m->table, err);
 	if (code == RELMQ_OK)
 		code = relmq__failure_write_moved(m->q->db, &m->failures, RELMQ__FAILURE_PARKED, true, err);
+
 	RELMQ_FAIL_POINT("waiting.changed");
 	code = relmq__db_finish(m->q->db, code, err);
+
 	record(m, code == RELMQ_OK);
 	end_noted(m, m->parks);
 	return code;
@@ -220,15 +237,18 @@ static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *w
 	moving *m = arg;
 	uint64_t handle = relmq__waiting_handle(what->id, strlen(what->id));
 	const bool is_first = relmq__idset_has(&m->handles, handle);
+
 	if (!seeks_more(m) || m->failure.code != RELMQ_OK)
 		return RELMQ__ENOUGH;
 	if (!is_first && !relmq__idset_has(&m->parked, handle))
 		return RELMQ__KEEP;
+
 	relmq__idset_remove(&m->handles, handle);
 	if (m->record == NULL) {
 		copy_out(m->opened, msg);
 		return RELMQ__ENOUGH;
 	}
+
 	if (m->parks) {
 		if (is_first)
 			note(m, what->id);
@@ -238,6 +258,7 @@ static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *w
 	} else if (!relmq__ladder_to_parking(msg, m->q->queue, (unsigned) what->attempts, what->reason)) {
 		m->failure.code = relmq__fail_nomem(&m->failure);
 	}
+
 	return m->failure.code != RELMQ_OK ? RELMQ__ENOUGH : m->parks ? RELMQ__DROP : RELMQ__REPLAY;
 }
 
@@ -249,6 +270,7 @@ static relmq_code save(void *arg, relmq_error *err)
 		code = relmq__parked_table_write(&m->table, err);
 	else
 		*err = m->failure;
+
 	record(m, code == RELMQ_OK);
 	return code;
 }
@@ -265,19 +287,23 @@ static relmq_code walk_tiers(moving *m, const relmq__chosen *chosen, size_t coun
 {
 	char tiers[sizeof(m->q->tiers)], name[RELMQ__QUEUE_NAME_SIZE],
 	    *rest = memcpy(tiers, m->q->tiers, sizeof(tiers));
+
 	bool room = relmq__idset_init(&m->handles, count) && relmq__idset_init(&m->parked, 0);
 	for (size_t i = 0; i < count && room; i++)
 		room = relmq__idset_add(&m->handles, chosen[i].handle);
 	relmq_code code = room ? RELMQ_OK : relmq__fail_nomem(err);
+
 	for (const char *tier; code == RELMQ_OK && seeks_more(m) && (tier = strsep(&rest, ",")) != NULL;) {
 		relmq__walk w = { &m->q->settings->rabbitmq, m->q->queue, decide, save, arrived, meanwhile, m,
 			.stop = &m->stop, .limit = RELMQ__LIMIT_IGNORE, .tier = name };
 		relmq__ladder_tier_name(name, m->q->queue, tier);
+
 		code = relmq__walk_run(&w, err);
 		end_noted(m, code == RELMQ_OK);
 		if (code == RELMQ_EBROKER && err->native == AMQP_NOT_FOUND && w.seen == 0)
 			code = RELMQ_OK;
 	}
+
 	relmq__idset_free(&m->handles);
 	relmq__idset_free(&m->parked);
 	return code;
@@ -299,12 +325,15 @@ relmq_code relmq__waiting_change(
 	moving m = { q, r, .parks = r->action->kind == RELMQ__ACT_PARK, .table.db = q->db };
 	size_t rows = count, at = 0;
 	int64_t now_us = 0;
+
 	qsort(chosen, count, sizeof(*chosen), by_list);
 	while (rows > 0 && (chosen[rows - 1].handle & RELMQ__NO_ROW) != 0)
 		rows--;
+
 	(void) relmq__record_begin(r);
 	relmq_code code = relmq__db_number(q->db, 0, &now_us, err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
 	(void) snprintf(m.began, sizeof(m.began), RELMQ__TIME_AT("%lld"), (long long) now_us);
+
 	for (meanwhile(&m); code == RELMQ_OK && at < rows && !m.stop; meanwhile(&m)) {
 		size_t taken = 0;
 		unsigned tries = 0;
@@ -313,12 +342,15 @@ relmq_code relmq__waiting_change(
 		while (relmq__db_again(q->db, code, &tries, TRIES));
 		at += taken;
 	}
+
 	if (code == RELMQ_OK && !m.stop)
 		code = walk_tiers(&m, chosen + rows, count - rows, err);
+
 	if (code == RELMQ_OK && (code = m.failure.code) != RELMQ_OK)
 		*err = m.failure;
 	if (m.parks && r->done > 0) /* afterwards each consumer drops a copy of these messages */
 		(void) poll(NULL, 0, RELMQ__PARKED_IDS_MS);
+
 	relmq__parked_table_free(&m.table);
 	relmq__buf_free(&m.ids);
 	return code;
@@ -330,12 +362,15 @@ relmq_code relmq__waiting_open(const relmq__waiting_queue *q, relmq__chosen c, r
 	MYSQL_RES *res = NULL;
 	MYSQL_ROW row;
 	relmq__msg *msg = NULL;
+
 	relmq_code code =
 	    (c.handle & RELMQ__NO_ROW) != 0 ? walk_tiers(&m, &c, 1, err) : read_row(&m, &c, &res, &row, &msg, err);
 	if (code == RELMQ_OK && msg != NULL)
 		copy_out(out, msg);
+
 	relmq__msg_free(msg);
 	mysql_free_result(res);
+
 	if (code == RELMQ_OK && (out->properties.failed || out->headers.failed || out->body.failed))
 		return relmq__fail_nomem(err);
 	return code == RELMQ_OK && out->headers.len == 0

@@ -57,6 +57,7 @@ bool relmq__decided_pass(relmq__decided *k, const relmq__msg *msg, const relmq__
 			k->all[k->count++] = (entry){ .name = name, .tag = tag };
 		return false;
 	}
+
 	e->passed = true;
 	k->doubts += e->in_doubt;
 	return true;
@@ -81,9 +82,11 @@ void relmq__decided_end(relmq__decided *k, bool acks_arrived)
 		if (!acked || !acks_arrived)
 			k->all[kept++] = (entry){ .name = k->all[i].name, .in_doubt = k->all[i].in_doubt || acked };
 	}
+
 	k->earlier = k->count = kept;
 	k->doubts = 0;
 	relmq__idset_clear(&k->leaving);
+
 	if (kept > 0)
 		qsort(k->all, kept, sizeof(*k->all), by_name);
 }

@@ -40,10 +40,12 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 		relmq__msg_free(msg);
 		return;
 	}
+
 	p->block[p->count++] = (relmq__parked_msg){ msg, holder << TAG_BITS | tag };
 	p->bytes += msg->body.len + MESSAGE_BYTES;
 	p->fetched++;
 	p->fresh = p->fresh || !redelivered;
+
 	int64_t returns = redelivered ? relmq__msg_header_int(msg, p->counter, 0) : 0;
 	p->max_redeliveries = returns > p->max_redeliveries ? returns : p->max_redeliveries;
 	relmq__order_add(&p->order, returns);
@@ -69,9 +71,11 @@ static relmq_code open_holder(relmq__parking *p, relmq_error *err)
 		(void) relmq__fail_nomem(err);
 		return RELMQ_ENOMEM;
 	}
+
 	h->place = p->holder_count > 0 ? fetcher(p)->place : 0;
 	p->holders[p->holder_count++] = h;
 	relmq__dispatcher_init(&h->dispatcher, &h->conn, &events, p);
+
 	relmq_code code = relmq__conn_open_any(&h->conn, &p->settings, "relmq-dlx", err);
 	return code == RELMQ_OK ? relmq__conn_take_long_headers(&h->conn, err) : code;
 }
@@ -134,11 +138,13 @@ static relmq_code receive(relmq__parking *p, size_t size, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	int64_t moved_ms = relmq__now_ms();
+
 	while (code == RELMQ_OK && p->count < size && relmq__now_ms() - moved_ms < PAUSE_MS) {
 		size_t before = p->count;
 		struct pollfd fd = { .fd = relmq__conn_fd(&fetcher(p)->conn), .events = POLLIN };
 		if (!relmq__conn_has_buffered(&fetcher(p)->conn))
 			(void) poll(&fd, 1, PAUSE_MS);
+
 		code = read_frames(p, fetcher(p), err);
 		if (p->count > before || fetcher(p)->dispatcher.pending != 0)
 			moved_ms = relmq__now_ms();
@@ -171,6 +177,7 @@ relmq_code relmq__holder_next(relmq__parking *p, relmq_error *err)
 			relmq__holder_wait_for_acks(p, p->holders[i]);
 			relmq__conn_close(&p->holders[i]->conn, true);
 		}
+
 	relmq_code code = open_holder(p, err);
 	if (code == RELMQ_OK && !relmq__acks_init(&fetcher(p)->acks, (size_t) p->left + 1, 1))
 		code = relmq__fail_nomem(err);
@@ -197,6 +204,7 @@ static relmq_code count_as_consumer(relmq__parking *p, relmq__queue_info *info, 
 		relmq_code code = relmq__ladder_find(&fetcher(p)->conn, p->queue, info, err);
 		if (code != RELMQ_OK || info->consumers > 0)
 			return code;
+
 		if (relmq__now_ms() > end_ms)
 			return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
 			    "the broker cannot count the messages of %.200s", p->queue);
@@ -219,9 +227,11 @@ static relmq_code fetch(relmq__parking *p, relmq__queue_info *info, relmq_error 
 	char name[16];
 	size_t size = block_size(p);
 	relmq_code code = begin_block(p, size, err);
+
 	bool is_full = fetcher(p)->blocks >= HOLDER_BLOCKS && p->fetched > p->acked;
 	if (code == RELMQ_OK && (is_full || relmq__conn_is_outdated(&fetcher(p)->conn)))
 		code = relmq__holder_next(p, err);
+
 	(void) snprintf(name, sizeof(name), "relmq.%09u", fetcher(p)->blocks++);
 	if (code == RELMQ_OK)
 		code = consume(fetcher(p), p->queue, name, size, err);
@@ -241,6 +251,7 @@ static relmq_code fetch_some(relmq__parking *p, relmq_error *err)
 		relmq_code code = fetch(p, &info, err);
 		if (code != RELMQ_OK || p->count > 0 || info.ready == 0)
 			return code;
+
 		if (relmq__now_ms() > end_ms)
 			return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
 			    "queue %s has %u messages and delivers none", p->queue, info.ready);
@@ -264,6 +275,7 @@ relmq_code relmq__parking_next(relmq__parking *p, relmq__msg **msg, uint64_t *ta
 	relmq_code code = relmq__parking_fetch(p, err);
 	if (code != RELMQ_OK || p->left == 0)
 		return code;
+
 	*msg = p->block[p->next].msg;
 	*tag = p->block[p->next].tag;
 	p->block[p->next++].msg = NULL;
@@ -288,6 +300,7 @@ static relmq_code flush(relmq__parking *p, relmq__holder *h, bool all, relmq_err
 		relmq_code code = read_frames(p, h, err);
 		if (code != RELMQ_OK)
 			return code;
+
 		relmq__conn_begin(&h->conn);
 		int rc = amqp_basic_ack(h->conn.state, RELMQ__CHANNEL, tag, multiple);
 		relmq__conn_end(&h->conn);
@@ -314,6 +327,7 @@ static relmq_code fail_unanswered(relmq__parking *p, relmq_error *err)
 	relmq__conn_close(&fetcher(p)->conn, false); /* a channel that waits for its queue answers no close */
 	if (err->code == RELMQ_ENOMEM || err->native == AMQP_NOT_FOUND || err->native == AMQP_ACCESS_REFUSED)
 		return err->code;
+
 	LOG_DEBUG("dlx", "%s", err->text);
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, RELMQ__PARKING_UNANSWERED,
 	    "queue %.90s does not answer, so its messages are not known: see whether it has a leader "
@@ -327,6 +341,7 @@ static relmq_code count_again(relmq__parking *p, relmq__queue_info *info, relmq_
 {
 	char name[16];
 	(void) snprintf(name, sizeof(name), "relmq.%09u", fetcher(p)->blocks++);
+
 	relmq_code code = begin_block(p, 1, err);
 	if (code == RELMQ_OK)
 		code = consume(fetcher(p), p->queue, name, 1, err);
@@ -340,6 +355,7 @@ static relmq_code count_again(relmq__parking *p, relmq__queue_info *info, relmq_
 		code = end_block(p, name, err);
 	if (code != RELMQ_OK)
 		return fail_unanswered(p, err);
+
 	info->consumers--;
 	return RELMQ_OK;
 }
@@ -354,11 +370,13 @@ static relmq_code confirm_count(relmq__parking *p, relmq__queue_info *info, relm
 			code = count_again(p, info, err);
 		if (code != RELMQ_OK || info->ready + p->count > 0 || info->consumers == 0)
 			break;
+
 		if (relmq__now_ms() > end_ms)
 			return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, RELMQ__PARKING_BUSY,
 			    "queue %.90s has another reader, so its messages are not known: "
 			    "try again when that reader is done",
 			    p->queue);
+
 		(void) poll(NULL, 0, POLL_MS);
 		code = relmq__ladder_find(&fetcher(p)->conn, p->queue, info, err);
 	}
@@ -374,6 +392,7 @@ relmq_code relmq__parking_open_queue(
 	/* No thread sends heartbeats while a person or a slow target is waited for. */
 	p->settings.heartbeat_ms = 0;
 	(void) snprintf(p->queue, sizeof(p->queue), "%s", queue);
+
 	relmq_code code = relmq__holder_first(p, &info, err);
 	if (code == RELMQ_OK)
 		code = confirm_count(p, &info, err);
@@ -383,6 +402,7 @@ relmq_code relmq__parking_open_queue(
 		relmq__parking_close(p);
 		return code;
 	}
+
 	p->there = p->left = info.ready + (uint32_t) p->count;
 	p->shared = info.consumers > 0;
 	return RELMQ_OK;

@@ -37,6 +37,7 @@ static relmq_code end_channel(const relmq__parking *p, relmq__holder *h)
 		relmq__conn_close(&h->conn, true);
 		return relmq__conn_open_any(&h->conn, &p->settings, "relmq-dlx", &unread);
 	}
+
 	relmq__conn_begin(&h->conn);
 	(void) amqp_channel_close(h->conn.state, RELMQ__CHANNEL, AMQP_REPLY_SUCCESS);
 	relmq__conn_end(&h->conn);
@@ -54,6 +55,7 @@ static void wait_until_requeued(const relmq__parking *p, relmq__holder *h, int w
 	bool lost = (p->lost || p->failed) && p->closed_code == 0;
 	if (lost || (p->fetched == p->acked && p->parked_again == 0))
 		return;
+
 	relmq_code code = end_channel(p, h);
 	while (code == RELMQ_OK && info.ready < wanted && relmq__now_ms() < end_ms) {
 		code = relmq__queue_inspect(&h->conn, p->queue, &info, &unread);
@@ -67,6 +69,7 @@ static void give_back(relmq__parking *p, int wait_ms)
 {
 	for (size_t i = 0; i < p->holder_count; i++)
 		relmq__holder_wait_for_acks(p, p->holders[i]);
+
 	for (size_t i = 0; i < p->holder_count; i++) {
 		if (i + 1 == p->holder_count)
 			wait_until_requeued(p, p->holders[i], wait_ms);
@@ -76,6 +79,7 @@ static void give_back(relmq__parking *p, int wait_ms)
 		free(p->holders[i]);
 	}
 	free(p->holders);
+
 	for (size_t i = p->next; i < p->count; i++)
 		relmq__msg_free(p->block[i].msg);
 	free(p->block);
@@ -88,9 +92,11 @@ static bool hold_piece(relmq__parking *p, const relmq__piece *piece)
 {
 	relmq_error unread;
 	p->left = piece->count;
+
 	if (p->fetched > 0 && relmq__holder_next(p, &unread) != RELMQ_OK)
 		return false;
 	fetcher(p)->place = piece->place;
+
 	uint64_t end = p->fetched + piece->count;
 	while (p->left > 0 && !p->lost)
 		hold_one(p);
@@ -114,8 +120,10 @@ static void restore_order(relmq__parking *p, const relmq__order *order)
 	relmq__queue_info info;
 	bool ok = relmq__holder_first(p, &info, &unread) == RELMQ_OK &&
 	    relmq__holder_expect(p, info.ready, &unread) == RELMQ_OK;
+
 	for (size_t i = 0; i < order->count && ok; i++)
 		ok = hold_piece(p, &order->pieces[i]);
+
 	if (ok)
 		sort_holders(p);
 	give_back(p, RELMQ_FAIL_PATIENT(REQUEUE_MS));
@@ -125,12 +133,15 @@ void relmq__parking_close(relmq__parking *p)
 {
 	relmq__parking again = { .settings = p->settings };
 	memcpy(again.queue, p->queue, sizeof(again.queue));
+
 	p->portion = 0;
 	hold_redelivered(p);
+
 	relmq__order order = p->order;
 	p->order = (relmq__order){ 0 };
 	bool restores =
 	    p->acked == 0 && !p->lost && !p->failed && relmq__order_is_lost(&order) && order.count <= PIECES_MAX;
+
 	give_back(p, restores ? RESTORE_MS : RELMQ_FAIL_PATIENT(REQUEUE_MS));
 	if (restores)
 		restore_order(&again, &order);

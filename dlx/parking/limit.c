@@ -39,12 +39,14 @@ static relmq_code send_all(renewal *r, relmq_error *err)
 	relmq__parking *p = r->parking;
 	const relmq__address to = { amqp_empty_bytes, amqp_cstring_bytes(p->queue) };
 	relmq_code code = RELMQ_OK;
+
 	while (code == RELMQ_OK && !r->stop && !relmq__resend_is_dead(&r->resend, &to)) {
 		relmq__msg *msg;
 		uint64_t tag;
 		code = relmq__parking_next(p, &msg, &tag, err);
 		if (msg == NULL)
 			break;
+
 		code = relmq__resend_one(&r->resend, msg, tag, &to, err);
 		if (code == RELMQ_OK && p->parked_again == 0)
 			code = relmq__resend_settle(&r->resend, err);
@@ -73,12 +75,15 @@ static void renew(relmq__parking *p, relmq__limit *limit)
 		.arrived = on_arrived,
 		.meanwhile = on_meanwhile,
 		.arg = &r };
+
 	keep_first(&failure, relmq__resend_init(&r.resend) ? send_all(&r, &err) : relmq__fail_nomem(&err), &err);
 	keep_first(&failure, relmq__resend_settle(&r.resend, &err), &err);
 	keep_first(&failure, relmq__parking_flush(p, true, &err), &err);
 	keep_first(&failure, r.resend.refusal.code, &r.resend.refusal);
+
 	if (failure.code == RELMQ_OK && r.stop && p->parked_again < p->there)
 		(void) relmq__fail(&failure, RELMQ_EBROKER, 0, "the broker has an alarm");
+
 	if (failure.code == RELMQ_OK) {
 		LOG_WARN("dlx",
 		    "queue %s may have a delivery limit, so %llu message(s) were parked again to reset their count: "
@@ -91,6 +96,7 @@ static void renew(relmq__parking *p, relmq__limit *limit)
 		    p->queue, (long long) p->max_redeliveries + 1, failure.text);
 		*limit = RELMQ__LIMIT_IGNORE;
 	}
+
 	relmq__resend_free(&r.resend);
 	relmq__parking_close(p);
 }
@@ -103,6 +109,7 @@ static bool may_be_limited(const relmq__parking *p, const char *work_queue, relm
 	relmq_error unread;
 	if (p->version < RELMQ_FAIL_NUMBER("dlx.limited_since", RELMQ__LIMITED_SINCE))
 		return false;
+
 	if (relmq__conn_open_any(&conn, &p->settings, "relmq-dlx", &unread) == RELMQ_OK &&
 	    relmq__ladder_is_unlimited(&conn, work_queue))
 		*limit = RELMQ__LIMIT_IGNORE;
@@ -121,6 +128,7 @@ relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *
 	relmq_code code = relmq__parking_open(p, settings, work_queue, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	p->portion = portion;
 	if (*limit == RELMQ__LIMIT_REFUSE && p->there > 0 && may_be_limited(p, work_queue, limit))
 		code = relmq__fail_from(err, RELMQ_ECONFIG, 0, RELMQ_FROM_AMQP, RELMQ__PARKING_LIMITED,
@@ -128,6 +136,7 @@ relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *
 		    "run `relmq setup`, or use `relmq parked`");
 	else if (*limit == RELMQ__LIMIT_RENEW)
 		code = relmq__parking_fetch(p, err);
+
 	if (code != RELMQ_OK) {
 		relmq__parking_close(p);
 	} else if (needs_renewal(p, work_queue, limit)) {

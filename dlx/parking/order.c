@@ -31,11 +31,14 @@ static bool find_places(relmq__order *o)
 	relmq__piece **sorted = malloc(o->count * sizeof(relmq__piece *));
 	if (sorted == NULL)
 		return false;
+
 	for (size_t i = 0; i < o->count; i++)
 		sorted[i] = &o->pieces[i];
 	qsort(sorted, o->count, sizeof(relmq__piece *), by_redeliveries);
+
 	for (size_t i = 0; i < o->count; i++)
 		sorted[i]->place = i;
+
 	free(sorted);
 	return true;
 }
@@ -52,6 +55,7 @@ static void join(relmq__order *o)
 			o->pieces[++last] = next;
 		end_place = next.place;
 	}
+
 	o->count = last + 1;
 }
 

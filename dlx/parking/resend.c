@@ -57,6 +57,7 @@ static void note_refused(relmq__resend *r, const sent *s)
 {
 	size_t row = s->target % RELMQ__RESEND_ROWS;
 	char exchange[40], key[80];
+
 	r->refused++;
 	if (r->refusal.code == RELMQ_OK)
 		(void) relmq__fail_from(&r->refusal, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->item.code,
@@ -65,8 +66,10 @@ static void note_refused(relmq__resend *r, const sent *s)
 		    s->item.exchange.len > 0 ? ", routing key" : "",
 		    relmq__bytes_text(s->item.routing_key, key, sizeof(key)), r->parks ? "" : " back", s->item.reason,
 		    r->parks ? "" : "; it stays parked");
+
 	if (s->item.permanent) /* the message is at fault, not its destination */
 		return;
+
 	if (r->rows[row].target != s->target) {
 		r->rows[row].target = s->target;
 		relmq__window_resume(&r->rows[row].window);
@@ -80,12 +83,14 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	relmq__resend *r = arg;
 	sent *s = (sent *) item;
 	r->in_flight--;
+
 	if (outcome == RELMQ__UNKNOWN) {
 		s->next = NULL;
 		*r->again_end = s;
 		r->again_end = &s->next;
 		return;
 	}
+
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("dlx.replayed");
 		r->arrived(r->arg, s->tag, s->msg);
@@ -108,11 +113,13 @@ static void note_result(relmq__resend *r, sent *s, const relmq__append_item *app
 	relmq__item *item = &s->item;
 	item->permanent = appended->result == RELMQ__APPEND_TOO_BIG;
 	item->code = appended->result == RELMQ__APPEND_NO_ROUTE ? AMQP_NO_ROUTE : 0;
+
 	if (item->permanent)
 		(void) snprintf(item->reason, sizeof(item->reason),
 		    "a body of %zu bytes needs a larger max_allowed_packet", item->body.len);
 	else
 		memcpy(item->reason, appended->reason, sizeof(item->reason));
+
 	on_outcome(r, item, appended->result == RELMQ__APPENDED ? RELMQ__CONFIRMED : RELMQ__REFUSED);
 }
 
@@ -122,15 +129,18 @@ static relmq_code append_batch(relmq__resend *r, relmq_error *err)
 	size_t count = r->in_flight;
 	if (count == 0)
 		return RELMQ_OK;
+
 	relmq__append_item *items = calloc(count, sizeof(*items));
 	for (size_t i = 0; i < count && items != NULL; i++)
 		items[i].msg = r->batch[i]->msg;
 	relmq_code code = items != NULL ? relmq__append(&r->appender, items, count, err) : relmq__fail_nomem(err);
+
 	for (size_t i = 0; i < count; i++)
 		if (code == RELMQ_OK && items != NULL)
 			note_result(r, r->batch[i], &items[i]);
 		else
 			free_sent(r->batch[i]);
+
 	r->in_flight = r->batch_bytes = 0;
 	free(items);
 	return code;
@@ -146,6 +156,7 @@ static relmq_code add_to_batch(relmq__resend *r, sent *s, relmq_error *err)
 		free_sent(s);
 		return RELMQ_OK;
 	}
+
 	r->batch[r->in_flight++] = s;
 	r->batch_bytes += s->item.body.len;
 	return r->in_flight == RELMQ__APPEND_MAX || r->batch_bytes >= WINDOW_BYTES ? append_batch(r, err) : RELMQ_OK;
@@ -186,6 +197,7 @@ static relmq_code publish_again(relmq__resend *r, relmq_error *err)
 		bool dead = relmq__idset_has(&r->dead, r->again->target);
 		if (!dead && (!relmq__sender_ready(&r->sender) || !relmq__sender_takes(&r->sender, &r->again->item)))
 			break;
+
 		sent *s = take_again(r);
 		if (dead)
 			free_sent(s);
@@ -234,9 +246,11 @@ static relmq_code send_in_turn(relmq__resend *r, sent *s, relmq_error *err)
 	while (code == RELMQ_OK && !stopped(r) && !relmq__idset_has(&r->dead, s->target)) {
 		if (may_go(r, s))
 			return appends(r) ? add_to_batch(r, s, err) : publish(r, s, err);
+
 		wait_for_work(r);
 		code = appends(r) ? relmq__resend_tick(r, err) : tick(r, err);
 	}
+
 	free_sent(s);
 	return code;
 }
@@ -252,6 +266,7 @@ relmq_code relmq__resend_one(
 		free(s);
 		return relmq__fail_nomem(err);
 	}
+
 	s->msg = msg;
 	s->tag = tag;
 	s->target = hash_of(to);
@@ -259,9 +274,11 @@ relmq_code relmq__resend_one(
 	s->item.routing_key = msg->routing_key;
 	s->item.body = msg->body;
 	s->item.props = &msg->props;
+
 	relmq_code code = appends(r) || relmq__sender_is_open(&r->sender) ? RELMQ_OK : open_sender(r, err);
 	if (code == RELMQ_OK)
 		return send_in_turn(r, s, err);
+
 	free_sent(s);
 	return code;
 }
@@ -274,6 +291,7 @@ bool relmq__resend_is_dead(const relmq__resend *r, const relmq__address *to)
 relmq_code relmq__resend_settle(relmq__resend *r, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+
 	while (code == RELMQ_OK && (r->in_flight > 0 || r->again != NULL)) {
 		code = tick(r, err);
 		if (code != RELMQ_OK || (r->in_flight == 0 && r->again == NULL))
@@ -284,6 +302,7 @@ relmq_code relmq__resend_settle(relmq__resend *r, relmq_error *err)
 		else
 			wait_for_work(r);
 	}
+
 	if (code != RELMQ_OK && !appends(r))
 		relmq__sender_lost(&r->sender);
 	while (r->again != NULL)
@@ -306,6 +325,7 @@ relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq_er
 	relmq_code code = relmq__broker_row_read(db, &row, err);
 	if (code != RELMQ_OK || !row.chosen || row.broker == s->broker)
 		return code;
+
 	if (s->broker == RELMQ__BROKER_NONE)
 		return relmq__broker_row_differs(err);
 	return relmq__fail(err, RELMQ_ECONFIG, 0,
@@ -316,12 +336,14 @@ relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq_er
 bool relmq__resend_init(relmq__resend *r)
 {
 	r->again_end = &r->again;
+
 	r->sender.max_count = WINDOW;
 	r->sender.max_bytes = WINDOW_BYTES;
 	r->sender.confirm_timeout_ms = CONFIRM_TIMEOUT_MS;
 	r->sender.outcome = on_outcome;
 	r->sender.arg = r;
 	r->sender.subject = "replay";
+
 	return relmq__idset_init(&r->dead, 0) && relmq__sender_init(&r->sender);
 }
 
@@ -333,6 +355,7 @@ void relmq__resend_free(relmq__resend *r)
 		free_sent(take_again(r));
 	while (appends(r) && r->in_flight > 0)
 		free_sent(r->batch[--r->in_flight]);
+
 	relmq__appender_free(&r->appender);
 	relmq__sender_free(&r->sender);
 	relmq__idset_free(&r->dead);

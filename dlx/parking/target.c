@@ -17,10 +17,12 @@ bool relmq__target_parse(relmq__target *t, const char *text)
 	const char *queue = after_prefix(text, "queue:");
 	const char *exchange = after_prefix(text, "exchange:");
 	*t = (relmq__target){ .kind = RELMQ__TO_ORIGIN };
+
 	if (queue != NULL)
 		*t = (relmq__target){ RELMQ__TO_EXCHANGE, "", queue };
 	if (exchange != NULL)
 		*t = (relmq__target){ RELMQ__TO_EXCHANGE, exchange, NULL };
+
 	return (queue != NULL && queue[0] != '\0') || exchange != NULL || strcmp(text, "origin") == 0;
 }
 
@@ -38,6 +40,7 @@ bool relmq__target_address(
 		exchange = "";
 		key = work_queue;
 	}
+
 	if (exchange == NULL || key == NULL)
 		return false;
 	*out = (relmq__address){ amqp_cstring_bytes(exchange), amqp_cstring_bytes(key) };

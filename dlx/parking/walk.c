@@ -72,8 +72,10 @@ static relmq_code save(run *r, relmq_error *err)
 	r->drop_count = 0;
 	if (count > 0 && r->walk->save != NULL)
 		code = r->walk->save(r->walk->arg, err);
+
 	if (code != RELMQ_OK || count == 0)
 		return code;
+
 	RELMQ_FAIL_POINT("dlx.saved");
 	for (size_t i = 0; i < count; i++)
 		let_go(r, r->drops[i]);
@@ -90,6 +92,7 @@ static relmq_code replay(run *r, relmq__msg *msg, const relmq__parked *what, uin
 	bool known = relmq__target_address(&r->walk->to, what, r->walk->queue, &to);
 	if (known && !relmq__resend_is_dead(&r->resend, &to))
 		return relmq__resend_one(&r->resend, msg, tag, &to, err);
+
 	if (known && relmq__target_is_one(&r->walk->to))
 		r->more = false;
 	relmq__msg_free(msg);
@@ -103,14 +106,17 @@ static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq_error *err
 	relmq__walk *w = r->walk;
 	relmq__parked what;
 	relmq_code code = RELMQ_OK;
+
 	relmq__parked_read(msg, w->queue, &what);
 	if (relmq__decided_pass(&r->known, msg, &what, tag)) {
 		relmq__msg_free(msg);
 		return RELMQ_OK;
 	}
+
 	w->seen++;
 	r->more = ++r->decided < r->there;
 	RELMQ_FAIL_POINT("dlx.decided");
+
 	switch (w->decide(w->arg, msg, &what)) {
 	case RELMQ__REPLAY:
 		return replay(r, msg, &what, tag, err);
@@ -126,6 +132,7 @@ static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq_error *err
 	case RELMQ__KEEP:
 		break;
 	}
+
 	relmq__msg_free(msg);
 	return code;
 }
@@ -137,6 +144,7 @@ static relmq_code decide_until(run *r, int64_t end_ms, relmq_error *err)
 	while (r->more && !stopped(r) && (r->decided == before || relmq__now_ms() < end_ms)) {
 		relmq__msg *msg = NULL;
 		uint64_t tag;
+
 		on_meanwhile(r);
 		relmq_code code = r->lost.code;
 		if (code != RELMQ_OK)
@@ -145,6 +153,7 @@ static relmq_code decide_until(run *r, int64_t end_ms, relmq_error *err)
 			code = relmq__resend_tick(&r->resend, err);
 		if (code == RELMQ_OK)
 			code = relmq__parking_next(&r->parking, &msg, &tag, err);
+
 		r->more = msg != NULL;
 		r->at_end = code == RELMQ_OK && msg == NULL;
 		if (msg != NULL)
@@ -152,6 +161,7 @@ static relmq_code decide_until(run *r, int64_t end_ms, relmq_error *err)
 		if (code != RELMQ_OK)
 			return code;
 	}
+
 	return RELMQ_OK;
 }
 
@@ -164,12 +174,14 @@ static relmq_code settle(run *r, relmq_code code, relmq_error *err)
 	relmq_code then = relmq__resend_settle(&r->resend, &later);
 	if (then == RELMQ_OK)
 		then = save(r, &later);
+
 	if (r->lost.code == RELMQ_OK)
 		r->lost.code = relmq__parking_flush(&r->parking, true, &r->lost);
 	if (then == RELMQ_OK && r->lost.code != RELMQ_OK) {
 		later = r->lost;
 		then = later.code;
 	}
+
 	if (code == RELMQ_OK && then != RELMQ_OK)
 		*err = later;
 	return code != RELMQ_OK ? code : then;
@@ -189,9 +201,11 @@ static void prepare_next_session(run *r, bool acks_arrived)
 	uint64_t twins = r->at_end && r->decided < r->there ? r->known.doubts : 0;
 	if (!r->more && twins == 0)
 		return;
+
 	relmq__decided_end(&r->known, acks_arrived);
 	if (twins == 0)
 		return;
+
 	relmq__decided_end_doubts(&r->known);
 	r->there = r->decided + twins;
 	r->more = true;
@@ -201,20 +215,24 @@ static relmq_code session(run *r, relmq_error *err)
 {
 	uint64_t before = r->decided;
 	r->lost = (relmq_error) RELMQ_ERROR_INIT;
+
 	relmq_code code = r->walk->tier != NULL
 	    ? relmq__parking_open_queue(&r->parking, r->walk->settings, r->walk->tier, err)
 	    : relmq__limit_open(
 	          &r->parking, r->walk->settings, r->walk->queue, (uint64_t) r->walk->rate * PORTION_S, &r->limit, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	int64_t from_ms = relmq__now_ms();
 	if (r->first) {
 		r->there = r->parking.there;
 		r->walk->there += r->there;
 		r->walk->shared = r->walk->shared || r->parking.shared;
 	}
+
 	code = settle(r, decide_until(r, from_ms + r->length_ms, err), err);
 	bool acks_arrived = code == RELMQ_OK;
+
 	if (code != RELMQ_OK && timed_out(err) && r->decided > before) {
 		LOG_WARN("dlx",
 		    "the broker's consumer timeout has taken back the messages of %s: the work goes on, but the last few"
@@ -224,6 +242,7 @@ static relmq_code session(run *r, relmq_error *err)
 		r->length_ms = (relmq__now_ms() - from_ms) / 2;
 		code = RELMQ_OK;
 	}
+
 	relmq__limit_close(&r->parking, r->walk->queue, &r->limit);
 	RELMQ_FAIL_POINT("dlx.given_back");
 	r->first = false;
@@ -237,6 +256,7 @@ static bool init(run *r, relmq__walk *w)
 	r->first = r->more = true;
 	r->limit = w->limit;
 	r->length_ms = RELMQ_FAIL_NUMBER("dlx.session_ms", SESSION_MS);
+
 	r->resend.settings = w->settings;
 	r->resend.parks = w->tier != NULL;
 	r->resend.rate.per_s = w->rate;
@@ -244,6 +264,7 @@ static bool init(run *r, relmq__walk *w)
 	r->resend.arrived = on_arrived;
 	r->resend.meanwhile = on_meanwhile;
 	r->resend.arg = r;
+
 	return relmq__resend_init(&r->resend) && relmq__decided_init(&r->known);
 }
 
@@ -252,9 +273,11 @@ relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err)
 	run *r = calloc(1, sizeof(*r));
 	if (r == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = init(r, w) ? RELMQ_OK : relmq__fail_nomem(err);
 	while (code == RELMQ_OK && r->more && !stopped(r))
 		code = session(r, err);
+
 	w->refused += r->resend.refused;
 	w->enough = w->enough || stopped(r);
 	w->refusals = code == RELMQ_OK && r->resend.refused > 0;
@@ -262,6 +285,7 @@ relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err)
 		*err = r->resend.refusal;
 		code = err->code;
 	}
+
 	relmq__resend_free(&r->resend);
 	relmq__decided_free(&r->known);
 	free(r);

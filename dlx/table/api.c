@@ -29,17 +29,21 @@ relmq_code relmq_dlx_open(relmq_dlx **out, const relmq_dlx_opts *opts, relmq_err
 	if (out == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "out is NULL");
 	*out = NULL;
+
 	relmq_code code = relmq__opts_read(&o, sizeof(o), opts, "RELMQ_DLX_OPTS_INIT", err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq_dlx *x = calloc(1, sizeof(*x));
 	if (x == NULL)
 		return relmq__fail_nomem(err);
+
 	code = relmq__uri_configure(&x->settings, o.config_file, o.config, o.amqp_uri, o.mysql_dsn, err);
 	if (code != RELMQ_OK) {
 		relmq_dlx_close(x);
 		return code;
 	}
+
 	x->settings.rabbitmq.heartbeat_ms = 0; /* no thread sends heartbeats while `fn` runs */
 	*out = x;
 	return RELMQ_OK;
@@ -82,10 +86,12 @@ static relmq__decision ask(void *arg, relmq__msg *msg, const relmq__parked *what
 	copy_stop(a);
 	if (a->stop)
 		return RELMQ__ENOUGH;
+
 	a->asked++;
 	relmq__sigpipe_release(&a->sigpipe);
 	relmq_fate fate = a->fn(&m, a->arg);
 	relmq__sigpipe_hold(&a->sigpipe);
+
 	switch (fate) {
 	case RELMQ_REPLAY:
 		return RELMQ__REPLAY;
@@ -111,14 +117,17 @@ static relmq_code walk(const relmq__settings *s, relmq__walk *w, relmq_error *er
 	relmq__parked_rows rows = { s, .changes = true };
 	if (s->broker != RELMQ__BROKER_NONE)
 		return relmq__walk_run(w, err);
+
 	relmq_code code = relmq__parked_rows_open(&rows, err);
 	if (code == RELMQ_OK)
 		code = relmq__resend_check(s, &rows.db, err);
 	if (code == RELMQ_OK)
 		code = relmq__parked_rows_walk(&rows, w, err);
+
 	if (code == RELMQ_OK && w->there == 0 && s->dlx.queue_count > 0 && relmq__settings_dlx(s, w->queue) == NULL)
 		LOG_WARN(
 		    "dlx", "queue %s has nothing parked, and is not in the configuration: check its name", w->queue);
+
 	relmq__parked_rows_close(&rows);
 	return code;
 }
@@ -136,9 +145,11 @@ relmq_code relmq_dlx_each(
 	relmq_error failure = RELMQ_ERROR_INIT;
 	if (queue == NULL || queue[0] == '\0' || fn == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a work queue and a function are required");
+
 	relmq__sigpipe_hold(&a.sigpipe);
 	relmq_code code = atomic_load(&x->stop) ? RELMQ_OK : walk(&x->settings, &w, &failure);
 	relmq__sigpipe_release(&a.sigpipe);
+
 	write_counts(&w, a.asked, counts);
 	return relmq__error_return(code, &failure, err);
 }

@@ -26,6 +26,7 @@ void relmq__failure_note(
 	char reason[RELMQ_REASON_SIZE]; /* the column's length */
 	if ((msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) == 0)
 		return;
+
 	relmq__parked_read(msg, queue, &what);
 	relmq__report_copy_text(reason, sizeof(reason), what.reason);
 	relmq__failure_add_moved(rows,
@@ -52,11 +53,14 @@ void relmq__failure_updates_add(relmq__failure_updates *m, amqp_bytes_t queue, c
 {
 	if (m->given_up || (msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) == 0)
 		return;
+
 	if (m->list.count == 0)
 		m->listed_ms = relmq__now_ms();
 	relmq__failure_list_add(&m->list, queue, msg->props.message_id);
+
 	if (m->state == RELMQ__FAILURE_REPLAYED)
 		return;
+
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	(void) snprintf(name, sizeof(name), "%.*s", RELMQ__BYTES(queue));
 	relmq__failure_note(&m->rows, msg, m->state, name, relmq__configured_inbox(m->settings, name));
@@ -82,6 +86,7 @@ void relmq__failure_updates_write(relmq__failure_updates *m)
 	bool has_table = false;
 	if (m->list.count == 0)
 		return;
+
 	relmq_code code = relmq__db_open_any(&db, &m->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(&db, "message_failure", "state", &has_table, &err);
@@ -89,8 +94,10 @@ void relmq__failure_updates_write(relmq__failure_updates *m)
 		code = move(m, &db, &err);
 	if (code == RELMQ_OK && has_table)
 		code = relmq__failure_write_moved(&db, &m->rows, m->state, false, &err);
+
 	relmq__db_close(&db);
 	relmq__failure_updates_free(m);
+
 	m->given_up = code != RELMQ_OK || !has_table;
 	if (code != RELMQ_OK)
 		m->failure = err;

@@ -29,11 +29,13 @@ relmq_code relmq__parked_rows_open(relmq__parked_rows *p, relmq_error *err)
 	relmq__db_close_if_dropped(&p->db);
 	if (p->db.mysql != NULL)
 		return RELMQ_OK;
+
 	p->mysql = p->settings->mysql;
 	if (p->hurried) {
 		p->mysql.connect_timeout_ms = RELMQ_FAIL_PATIENT(HURRIED_CONNECT_MS);
 		p->mysql.read_timeout_ms = p->mysql.write_timeout_ms = HURRIED_STATEMENT_MS;
 	}
+
 	relmq_code code = relmq__db_open_any(&p->db, &p->mysql, LOCK_WAIT_S, p->changes, err);
 	return code == RELMQ_OK && p->locked != NULL ? lock_queue(p, err) : code;
 }
@@ -66,15 +68,18 @@ relmq_code relmq__parked_rows_any(relmq__parked_rows *p, const char *queue, bool
 {
 	relmq__buf sql = { 0 };
 	int64_t found = 0;
+
 	relmq__buf_adds(&sql, "SELECT 1");
 	add_waiting(&sql, queue);
 	relmq__buf_adds(&sql, " AND ");
 	add_is_named(&sql, p);
 	relmq__buf_adds(&sql, " LIMIT 1");
+
 	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__parked_rows_open(p, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(&p->db, 0, &found, err, "%s", sql.data);
 	relmq__buf_free(&sql);
+
 	*any = found != 0;
 	return code;
 }
@@ -96,6 +101,7 @@ static relmq_code list_rows(
 	add_is_named(&sql, p);
 	relmq__buf_adds(&sql, ", OCTET_LENGTH(payload) + OCTET_LENGTH(headers), NULL), " RELMQ__PARKED_BORN_US);
 	add_waiting(&sql, queue);
+
 	relmq_code code = relmq__db_stream(&p->db, &sql, &res, err);
 	relmq__buf_free(&sql);
 	if (code == RELMQ_EDB && err->native == ER_NO_SUCH_TABLE)
@@ -103,6 +109,7 @@ static relmq_code list_rows(
 		    "database %.100s has no table message_parked: run `relmq setup`", p->mysql.database);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
 		const relmq__chosen c = { strtoull(row[0], NULL, 10), row[1] != NULL ? strtoull(row[1], NULL, 10) : 0,
 			strtoull(row[2], NULL, 10) };
@@ -111,8 +118,10 @@ static relmq_code list_rows(
 			relmq__buf_add(rows, &c, sizeof(c));
 	}
 	code = relmq__db_end(&p->db, res, err);
+
 	if (code == RELMQ_OK && rows->failed)
 		return relmq__fail_nomem(err);
+
 	if (rows->len > 0)
 		qsort(rows->data, rows->len / sizeof(relmq__chosen), sizeof(relmq__chosen), by_id);
 	return code;

@@ -51,6 +51,7 @@ static void add_published(relmq__buf *sql, const relmq__msg *msg)
 	bool stamped = (msg->props._flags & AMQP_BASIC_TIMESTAMP_FLAG) != 0;
 	if (us == 0 && stamped && msg->props.timestamp < (uint64_t) end_s)
 		us = (int64_t) msg->props.timestamp * second_us;
+
 	if (us < second_us || us >= end_s * second_us)
 		relmq__buf_adds(sql, "NULL,");
 	else
@@ -66,10 +67,12 @@ static bool add_digest(relmq__parked_table *t, const relmq__msg *msg, const char
 	const relmq__part parts[] = { { queue, strlen(queue) }, { id.bytes, id.len },
 		{ t->properties.data, t->properties.len }, { t->headers.data, t->headers.len },
 		{ msg->body.bytes, msg->body.len } };
+
 	if ((msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) == 0) {
 		relmq__buf_adds(&t->row, "NULL)");
 		return true;
 	}
+
 	bool ok = relmq__digest(digest, parts, sizeof(parts) / sizeof(parts[0]));
 	relmq__sql_bytes(&t->row, digest, sizeof(digest));
 	relmq__buf_adds(&t->row, ")");
@@ -82,16 +85,19 @@ static bool build_row(relmq__parked_table *t, const relmq__msg *msg, const char 
 	relmq__parked what;
 	bool has_id = (msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0;
 	relmq__parked_read(msg, queue, &what);
+
 	relmq__buf_trim(row, STATEMENT_BYTES);
 	relmq__buf_reset(&t->properties);
 	relmq__buf_reset(&t->headers);
 	relmq__parked_props_write(&t->properties, &msg->props);
 	relmq__parked_headers_write(&t->headers, msg);
+
 	relmq__buf_adds(row, "(");
 	add_bytes(row, queue);
 	if (has_id)
 		relmq__sql_bytes(row, msg->props.message_id.bytes, msg->props.message_id.len);
 	relmq__buf_adds(row, has_id ? "," : "NULL,");
+
 	add_bytes(row, what.key);
 	add_bytes(row, what.type);
 	relmq__sql_any_text(row, what.reason, relmq__utf8_cut(what.reason, strlen(what.reason), REASON_BYTES));
@@ -99,12 +105,14 @@ static bool build_row(relmq__parked_table *t, const relmq__msg *msg, const char 
 	add_bytes(row, what.exchange);
 	add_bytes(row, what.routing_key);
 	add_published(row, msg);
+
 	relmq__sql_text(row, t->properties.data, t->properties.len);
 	relmq__buf_adds(row, ",");
 	relmq__sql_text(row, t->headers.data, t->headers.len);
 	relmq__buf_adds(row, ",");
 	relmq__sql_bytes(row, msg->body.bytes, msg->body.len);
 	relmq__buf_adds(row, ",");
+
 	return add_digest(t, msg, queue) && !row->failed && !t->properties.failed && !t->headers.failed;
 }
 
@@ -113,12 +121,14 @@ relmq_code relmq__parked_table_add(relmq__parked_table *t, const relmq__msg *msg
 	relmq_code code = RELMQ_OK;
 	if (!build_row(t, msg, queue))
 		return relmq__fail_nomem(err);
+
 	if (t->sql.len > 0 && t->sql.len + t->row.len > STATEMENT_BYTES)
 		code = relmq__parked_table_write(t, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_check_size(t->db, t->row.len + COLUMN_BYTES, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__buf_adds(&t->sql,
 	    t->sql.len > 0 ? ","
 	                   : "INSERT INTO message_parked (queue, msg_id, business_key, type, reason,"
@@ -176,15 +186,18 @@ static relmq_code lease(relmq__parked_table *t, relmq__row_name *names, size_t *
 {
 	MYSQL_RES *due = NULL;
 	size_t bytes = 0;
+
 	relmq__buf_reset(&t->sql);
 	relmq__buf_addf(&t->sql,
 	    "SELECT id, " RELMQ__PARKED_BORN_US ", OCTET_LENGTH(payload)" DUE
 	    " ORDER BY replay_at, id LIMIT %d FOR UPDATE SKIP LOCKED",
 	    RELMQ__TAKE_MAX);
+
 	relmq_code code = relmq__db_ask(t->db, &t->sql, &due, err);
 	relmq__buf_reset(&t->sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;) {
 		bytes += strtoull(row[2], NULL, 10);
 		if (*count > 0 && bytes > TAKE_BYTES)
@@ -192,6 +205,7 @@ static relmq_code lease(relmq__parked_table *t, relmq__row_name *names, size_t *
 		names[(*count)++] = name_in(row);
 	}
 	mysql_free_result(due);
+
 	if (*count == 0)
 		return RELMQ_OK;
 	return update_rows(t, " SET p.replay_at = " LEASE_END ", p.digest = NULL", names, *count, err);
@@ -205,10 +219,12 @@ static bool read_props(relmq__msg *m, MYSQL_ROW row, const unsigned long *len, c
 	json_t *properties = json_loadb(row[ROW_PROPERTIES], len[ROW_PROPERTIES], JSON_REJECT_DUPLICATES, &where);
 	json_t *headers =
 	    properties != NULL ? json_loadb(row[ROW_HEADERS], len[ROW_HEADERS], JSON_REJECT_DUPLICATES, &where) : NULL;
+
 	bool ok = headers != NULL && relmq__parked_props_read(m, properties, headers, why, size);
 	if (headers == NULL)
 		(void) snprintf(
 		    why, size, "%s is no JSON: %.80s", properties != NULL ? "headers" : "properties", where.text);
+
 	json_decref(properties);
 	json_decref(headers);
 	return ok;
@@ -220,18 +236,21 @@ static bool read_row(relmq__parked_row *out, MYSQL_ROW row, const unsigned long 
 	relmq__msg *m = relmq__msg_new();
 	why[0] = '\0';
 	*out = (relmq__parked_row){ .name = name_in(row), .msg = m };
+
 	bool ok = m != NULL && read_props(m, row, len, why, why_size);
 	if (ok && row[ROW_MSG_ID] != NULL) {
 		m->props._flags |= AMQP_BASIC_MESSAGE_ID_FLAG;
 		m->props.message_id = relmq__msg_bytes(m, row[ROW_MSG_ID], len[ROW_MSG_ID]);
 		ok = m->props.message_id.bytes != NULL;
 	}
+
 	if (ok) {
 		out->queue = relmq__msg_bytes(m, row[ROW_QUEUE], len[ROW_QUEUE]).bytes;
 		ok = out->queue != NULL && relmq__msg_set_body(m, row[ROW_PAYLOAD], len[ROW_PAYLOAD]);
 	}
 	if (ok)
 		return true;
+
 	relmq__msg_free(m);
 	out->msg = NULL;
 	return false;
@@ -251,8 +270,10 @@ static relmq_code read_rows(relmq__parked_table *t, const char *where, const rel
 	join_rows(&t->sql, "SELECT p.id, j.born_us, p.queue, p.msg_id, p.properties, p.headers, p.payload FROM", names,
 	    taken);
 	relmq__buf_adds(&t->sql, where);
+
 	relmq_code code = relmq__db_ask(t->db, &t->sql, &res, err);
 	relmq__buf_reset(&t->sql);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		if (read_row(&rows[*count], row, mysql_fetch_lengths(res), why, sizeof(why))) {
 			++*count;
@@ -264,6 +285,7 @@ static relmq_code read_rows(relmq__parked_table *t, const char *where, const rel
 		}
 	}
 	mysql_free_result(res);
+
 	while (code != RELMQ_OK && *count > 0)
 		relmq__msg_free(rows[--*count].msg);
 	return code;
@@ -289,15 +311,18 @@ relmq_code relmq__parked_table_take(
 	size_t taken = 0;
 	int64_t any = 0;
 	*count = 0;
+
 	relmq_code code = relmq__db_number(t->db, 0, &any, err, "SELECT 1" DUE " LIMIT 1");
 	if (code != RELMQ_OK || any == 0)
 		return code;
+
 	code = relmq__db_begin(t->db, err);
 	if (code == RELMQ_OK)
 		code = lease(t, names, &taken, err);
 	code = relmq__db_finish(t->db, code, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("watch.taken");
 	return taken > 0 ? read_leased(t, names, taken, rows, count, err) : RELMQ_OK;
 }
@@ -338,15 +363,18 @@ relmq_code relmq__parked_table_claim(
 	    names, count, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	join_rows(&t->sql, "SELECT p.id FROM", names, count);
 	relmq__buf_adds(&t->sql, WAITING " AND (" NEVER_SOON ") ORDER BY p.id");
 	code = relmq__db_ask(t->db, &t->sql, &res, err);
 	relmq__buf_reset(&t->sql);
+
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	for (size_t i = 0; i < count; i++) {
 		claimed[i] = row != NULL && strtoull(row[0], NULL, 10) == names[i].id;
 		row = claimed[i] ? mysql_fetch_row(res) : row;
 	}
+
 	mysql_free_result(res);
 	return code;
 }

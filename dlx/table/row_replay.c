@@ -55,6 +55,7 @@ static void warn_of_forgotten(const relmq__row_replay *r, const relmq__parked_ro
 {
 	size_t forgotten = 0;
 	relmq__retention kept = { 0 };
+
 	for (size_t i = 0; i < count; i++) {
 		relmq__parked what;
 		if (i == 0 || strcmp(rows[i].queue, rows[i - 1].queue) != 0)
@@ -63,6 +64,7 @@ static void warn_of_forgotten(const relmq__row_replay *r, const relmq__parked_ro
 		relmq__parked_read(rows[i].msg, rows[i].queue, &what);
 		forgotten += kept.ms > 0 && what.age_s > kept.ms / 1000;
 	}
+
 	if (forgotten > 0)
 		LOG_WARN(subject,
 		    "%zu message(s) to be replayed are older than consumer.inbox_retention: if one had"
@@ -77,6 +79,7 @@ static relmq_code send_rows(relmq__row_replay *r, const relmq__parked_row *rows,
 	relmq_code code = RELMQ_OK;
 	r->sending = rows;
 	r->sending_ms = relmq__now_ms();
+
 	for (size_t i = 0; i < count; i++) {
 		const relmq__address to = { amqp_empty_bytes, amqp_cstring_bytes(rows[i].queue) };
 		if (code == RELMQ_OK)
@@ -84,6 +87,7 @@ static relmq_code send_rows(relmq__row_replay *r, const relmq__parked_row *rows,
 		else
 			relmq__msg_free(rows[i].msg);
 	}
+
 	relmq_code settled = relmq__resend_settle(&r->out, &later);
 	if (code == RELMQ_OK && settled != RELMQ_OK)
 		*err = later;
@@ -95,14 +99,17 @@ static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
+
 	r->give_up = 0;
 	r->out = (relmq__resend){ .stop = &r->give_up, .arrived = on_arrived, .meanwhile = on_meanwhile, .arg = r };
 	relmq__resend_through(&r->out, r->settings, r->table->db);
 	if (!relmq__resend_init(&r->out))
 		code = relmq__fail_nomem(err);
+
 	bool goes_on = code == RELMQ_OK && relmq__resend_check(r->settings, r->table->db, &why) == RELMQ_OK;
 	while (!goes_on && count > 0)
 		relmq__msg_free(rows[--count].msg);
+
 	while (code == RELMQ_OK && count > 0) {
 		warn_of_forgotten(r, rows, count);
 		goes_on = send_rows(r, rows, count, &why) == RELMQ_OK;
@@ -111,9 +118,11 @@ static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t
 		if (code == RELMQ_OK && goes_on && !*r->stop)
 			code = relmq__parked_table_take(r->table, rows, &count, err);
 	}
+
 	if (why.code == RELMQ_OK)
 		why = r->out.refusal;
 	relmq__resend_free(&r->out);
+
 	if (why.code == RELMQ_OK)
 		relmq__outage_over(&r->outage);
 	else
@@ -128,9 +137,11 @@ relmq_code relmq__row_replay_run(relmq__row_replay *r, relmq_error *err)
 	relmq_code code = mark_replayed(r, err);
 	if (code != RELMQ_OK || relmq__outage_wait_ms(&r->outage) > 0)
 		return code;
+
 	code = relmq__parked_table_take(r->table, rows, &count, err);
 	if (code == RELMQ_OK && count > 0)
 		code = send_all(r, rows, count, err);
+
 	log_replayed(r);
 	return code;
 }

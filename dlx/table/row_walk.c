@@ -72,6 +72,7 @@ static relmq_code claim_and_send(run *r, relmq_error *err)
 	relmq_code code = revive(r, err);
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_claim(&r->table, r->chosen_names, r->chosen_count, claimed, err);
+
 	for (size_t i = 0; i < r->chosen_count; i++) {
 		const row_decision *c = &r->chosen[i];
 		if (code != RELMQ_OK || !claimed[i]) {
@@ -83,6 +84,7 @@ static relmq_code claim_and_send(run *r, relmq_error *err)
 			code = relmq__resend_one(&r->resend, c->msg, i, &c->to, err);
 		}
 	}
+
 	r->chosen_count = 0;
 	return code;
 }
@@ -93,6 +95,7 @@ static relmq_code mark_replayed(run *r, relmq_code code, relmq_error *err)
 	relmq_error later;
 	relmq_code settled = relmq__resend_settle(&r->resend, code == RELMQ_OK ? err : &later);
 	code = code == RELMQ_OK ? settled : code;
+
 	relmq_error *why = code == RELMQ_OK ? err : &later;
 	relmq_code marked = r->arrived_count > 0 ? revive(r, why) : RELMQ_OK;
 	if (marked == RELMQ_OK)
@@ -105,14 +108,17 @@ static relmq_code settle(run *r, relmq_error *err)
 	relmq__walk *w = r->walk;
 	if (r->chosen_count == 0)
 		return RELMQ_OK;
+
 	r->arrived_count = r->drop_count = 0;
 	relmq_code code = mark_replayed(r, claim_and_send(r, err), err);
 	if (code != RELMQ_OK || r->drop_count == 0)
 		return code;
+
 	code = w->save != NULL ? w->save(w->arg, err) : RELMQ_OK;
 	RELMQ_FAIL_POINT("dlx.saved");
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_delete(&r->table, r->drops, r->drop_count, err);
+
 	w->dropped += code == RELMQ_OK ? r->drop_count : 0;
 	return code;
 }
@@ -126,20 +132,24 @@ static void decide(run *r, const relmq__parked_row *row)
 	relmq__parked what;
 	row_decision c = { 0 };
 	relmq__parked_read(row->msg, w->queue, &what);
+
 	w->seen++;
 	w->row = row->name.id;
 	RELMQ_FAIL_POINT("dlx.decided");
 	relmq__decision decision = w->decide(w->arg, row->msg, &what);
 	w->row = 0;
+
 	w->enough = decision == RELMQ__ENOUGH;
 	if (decision == RELMQ__REPLAY && relmq__target_address(&w->to, &what, w->queue, &c.to)) {
 		c.msg = relmq__resend_is_dead(&r->resend, &c.to) ? NULL : row->msg;
 		r->dead = c.msg == NULL && relmq__target_is_one(&w->to);
 	}
+
 	if (c.msg == NULL)
 		relmq__msg_free(row->msg);
 	if (c.msg == NULL && decision != RELMQ__DROP)
 		return;
+
 	r->chosen_names[r->chosen_count] = row->name;
 	r->chosen[r->chosen_count++] = c;
 }
@@ -151,6 +161,7 @@ static relmq_code read_portion(run *r, const relmq__row_name *names, size_t name
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_read(
 		    &r->table, names, name_count, r->from->changes, r->rows, count, &damaged, err);
+
 	r->from->damaged += damaged;
 	r->walk->seen += damaged;
 	if (code == RELMQ_OK && !r->from->changes) /* rows that were not returned are no longer parked */
@@ -162,19 +173,23 @@ static relmq_code run_portion(run *r, const relmq__row_name *names, size_t name_
 {
 	size_t count = 0;
 	relmq_code code = read_portion(r, names, name_count, &count, err);
+
 	int64_t settled_ms = relmq__now_ms();
 	for (size_t i = 0; i < count; i++) {
 		if (code == RELMQ_OK && goes_on(r))
 			decide(r, &r->rows[i]);
 		else
 			relmq__msg_free(r->rows[i].msg);
+
 		if (code != RELMQ_OK || relmq__now_ms() - settled_ms < RELMQ_FAIL_PATIENT(SETTLE_MS))
 			continue;
 		code = settle(r, err);
 		settled_ms = relmq__now_ms();
 	}
+
 	if (code == RELMQ_OK)
 		code = settle(r, err);
+
 	on_meanwhile(r);
 	return code == RELMQ_OK ? relmq__resend_tick(&r->resend, err) : code;
 }
@@ -186,6 +201,7 @@ static relmq_code run_portions(run *r, const relmq__chosen *rows, size_t count, 
 	int64_t rate = r->from->changes ? r->walk->rate : 0;
 	size_t most = rate > 0 && rate < RELMQ__TAKE_MAX ? (size_t) rate : RELMQ__TAKE_MAX;
 	relmq_code code = RELMQ_OK;
+
 	for (size_t at = 0; code == RELMQ_OK && at < count && goes_on(r);) {
 		relmq__row_name names[RELMQ__TAKE_MAX];
 		uint64_t bytes = 0;
@@ -194,6 +210,7 @@ static relmq_code run_portions(run *r, const relmq__chosen *rows, size_t count, 
 			bytes += rows[at].size;
 			names[n++] = (relmq__row_name){ rows[at].handle, rows[at].born_us };
 		}
+
 		code = run_portion(r, names, n, err);
 	}
 	return code;
@@ -205,6 +222,7 @@ relmq_code relmq__row_walk_run(
 	run *r = calloc(1, sizeof(*r));
 	if (r == NULL)
 		return relmq__fail_nomem(err);
+
 	r->walk = w;
 	r->from = from;
 	r->table.db = from->db;
@@ -212,8 +230,10 @@ relmq_code relmq__row_walk_run(
 		.rate.per_s = w->rate, .stop = &r->give_up, .arrived = on_arrived, .meanwhile = on_meanwhile, .arg = r
 	};
 	relmq__resend_through(&r->resend, from->settings, from->db);
+
 	w->there += count;
 	relmq_code code = relmq__resend_init(&r->resend) ? run_portions(r, rows, count, err) : relmq__fail_nomem(err);
+
 	w->refused += r->resend.refused;
 	w->enough = w->enough || stopped(r);
 	w->refusals = code == RELMQ_OK && r->resend.refused > 0;
@@ -221,6 +241,7 @@ relmq_code relmq__row_walk_run(
 		*err = r->resend.refusal;
 		code = err->code;
 	}
+
 	relmq__resend_free(&r->resend);
 	relmq__parked_table_free(&r->table);
 	free(r);
