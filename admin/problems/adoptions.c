@@ -24,6 +24,7 @@ static void note(relmq__seen_adoptions *all, MYSQL_ROW row, const char *details,
 		    all->incomplete_reason, sizeof(all->incomplete_reason), "further adopted tables have this problem");
 		return;
 	}
+
 	struct relmq__seen_adoption *seen = &all->items[all->count++];
 	relmq__report_copy_text(seen->table, sizeof(seen->table), row[TABLE]);
 	relmq__report_copy_text(seen->command, sizeof(seen->command), row[COMMAND]);
@@ -40,6 +41,7 @@ static relmq_code read_markers(relmq__db *db, relmq__seen_adoptions *out, relmq_
 	enum { DETAILS = FLOW + 1 };
 	char is_free[RELMQ__LOCK_SQL_SIZE];
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT " RELMQ__MARKER_TABLE ", " RELMQ__MARKER_COMMAND ", " CREATED_US ","
 	    " IF(EXISTS (SELECT 1 FROM " STAGED_ROWS " AND INSTR(CAST(" RELMQ__STAGED_ORIGIN " AS BINARY),"
@@ -52,6 +54,7 @@ static relmq_code read_markers(relmq__db *db, relmq__seen_adoptions *out, relmq_
 	    " AND NOT EXISTS (SELECT 1 FROM message_outbox WHERE " RELMQ__IS_MARKER ") LIMIT 1)",
 	    relmq__lock_is_free(db, RELMQ__ADOPT_LOCK, is_free), RELMQ__ROWS_STOPPED, RELMQ__ROWS_WAIT,
 	    RELMQ__ROWS_MOVE, RELMQ__ROWS_STOPPED);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
 		note(out, row, row[DETAILS], false);
 	mysql_free_result(res);
@@ -76,9 +79,11 @@ static relmq_code check_columns(
     relmq__db *db, MYSQL_ROW row, relmq__buf *select, relmq__seen_adoptions *out, relmq_error *err)
 {
 	MYSQL_RES *res;
+
 	relmq__sql_addf(select, " FROM %s:name.%s:name AS NEW LIMIT 0", row[SCHEMA_NAME], row[TABLE_NAME]);
 	relmq_code code = relmq__db_ask(db, select, &res, err);
 	mysql_free_result(res);
+
 	if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR)
 		note(out, row,
 		    "every INSERT fails, because a column that they use is gone; add --undo --yes, and adopt it again",
@@ -93,15 +98,18 @@ static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptio
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res;
 	bool sends = false;
+
 	relmq_code code =
 	    relmq__db_askf(db, &res, err, "SELECT RIGHT(TRIGGER_NAME, 5), ACTION_STATEMENT FROM " RELMQ__OUR_TRIGGERS,
 	        row[SCHEMA_NAME], row[TABLE_NAME]);
+
 	relmq__buf_adds(&sql, "SELECT 1");
 	for (MYSQL_ROW trigger; code == RELMQ_OK && (trigger = mysql_fetch_row(res)) != NULL;) {
 		sends = sends || strcmp(trigger[0], "_send") == 0;
 		add_columns(&sql, trigger[1]);
 	}
 	mysql_free_result(res);
+
 	if (sends)
 		code = check_columns(db, row, &sql, out, err);
 	else if (code == RELMQ_OK && relmq__field_number(row[IS_OURS]) == 1)
@@ -110,6 +118,7 @@ static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptio
 	else if (code == RELMQ_OK)
 		(void) snprintf(out->incomplete_reason, sizeof(out->incomplete_reason),
 		    "the trigger of %.200s is gone, or hidden from this account, which did not create it", row[TABLE]);
+
 	relmq__buf_free(&sql);
 	return code;
 }
@@ -120,6 +129,7 @@ static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq_
 {
 	const int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TRIGGERS_MS);
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT " RELMQ__RECORD_FULL_NAME ", JSON_UNQUOTE(" RELMQ__RECORD_COMMAND "), 0, %d,"
 	    " JSON_UNQUOTE(" RELMQ__RECORD_DATABASE "), JSON_UNQUOTE(" RELMQ__RECORD_TABLE "),"
@@ -129,6 +139,7 @@ static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq_
 	    RELMQ__ROWS_STOPPED, RELMQ__IS_RECORD);
 	if (code != RELMQ_OK) /* an installation without the table, or the right to it, is not told about adoptions */
 		return relmq__reports_remedy(err) != NULL ? RELMQ_OK : code;
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		if (relmq__now_ms() < end_ms)
 			code = find_trigger(db, row, out, err);
@@ -136,6 +147,7 @@ static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq_
 			(void) snprintf(out->incomplete_reason, sizeof(out->incomplete_reason),
 			    "reading the triggers of all adopted tables took too long");
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -146,6 +158,7 @@ static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq
 {
 	enum { FAILURE = FLOW + 1, WAIT };
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT CONCAT(" RELMQ__ADOPTED_DATABASE ", '.', name), command, TIMESTAMPDIFF(MICROSECOND, '1970-01-01',"
 	    " IF(oldest_row IS NULL AND last_error IS NULL, LEAST(expected_at, NOW(6)), oldest_since)) AS since,"
@@ -164,6 +177,7 @@ static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq
 	    RELMQ__ROWS_STOPPED, RELMQ__ROWS_WAIT);
 	if (code != RELMQ_OK)
 		return relmq__reports_remedy(err) != NULL ? RELMQ_OK : code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
 		note(out, row, row[row[FAILURE] != NULL ? FAILURE : WAIT], row[FAILURE] == NULL);
 	mysql_free_result(res);
@@ -182,12 +196,15 @@ static void say_each(relmq__evaluation *e, const relmq__seen_adoptions *all)
 {
 	if (!relmq__evaluation_knows(e, &all->part))
 		return;
+
 	if (all->incomplete_reason[0] != '\0')
 		relmq__evaluation_not_known(e, all->incomplete_reason);
+
 	for (const struct relmq__seen_adoption *seen = all->items; seen < all->items + all->count; seen++) {
 		bool is_old = e->snapshot->clock_us - seen->since_us >= e->limits->rows_old_ms * 1000;
 		if (seen->if_old && !is_old)
 			continue;
+
 		e->stands_still = seen->flow == RELMQ__ROWS_STOPPED || (seen->flow == RELMQ__ROWS_WAIT && is_old);
 		e->subject = seen->table;
 		relmq__buf_reset(&e->command);

@@ -17,6 +17,7 @@ static const char denied[] = "relmq_audit cannot be read: run `relmq setup`, and
 static void take_row(const relmq__snapshot *s, relmq__seen_audit *a, MYSQL_ROW row)
 {
 	int64_t stale_us = (STALE_MS + STALE_INTERVALS * s->settings->alerts.interval_ms) * 1000;
+
 	*a = (relmq__seen_audit){ .began_us = relmq__field_number(row[BEGAN]),
 		.until_us = relmq__field_number(row[UNTIL]),
 		.missing = relmq__field_number(row[MISSING]),
@@ -25,11 +26,14 @@ static void take_row(const relmq__snapshot *s, relmq__seen_audit *a, MYSQL_ROW r
 		.unjudged = relmq__field_number(row[UNJUDGED]),
 		.looked_us = relmq__field_number(row[row[LOOKED] != NULL ? LOOKED : BEGAN]),
 		.is_running = s->clock_us - relmq__field_number(row[LOOKED]) <= stale_us };
+
 	int64_t stalled_us = relmq__field_number(row[STALLED]);
 	if (stalled_us != 0 && row[OBSTACLE][0] != '\0') /* a round of 0.5.0 moves only accounted_at */
 		a->stalled_us = stalled_us > a->until_us ? stalled_us : a->until_us;
+
 	relmq__report_copy_text(a->obstacle, sizeof(a->obstacle), row[OBSTACLE]);
 	relmq__report_copy_text(a->examples, sizeof(a->examples), row[EXAMPLES] != NULL ? row[EXAMPLES] : "");
+
 	const char *why = !a->is_running                   ? no_round
 	    : row[OBSTACLE][0] == '\0' && a->until_us == 0 ? "the audit has only just begun"
 	                                                   : row[OBSTACLE];
@@ -70,6 +74,7 @@ static void omit_commands(relmq__seen_audit *a)
 	bool is_why = strcmp(a->part.why, a->obstacle) == 0;
 	if (a->obstacle[0] == '\0')
 		return;
+
 	relmq__proposal_omit(&text, a->obstacle);
 	relmq__report_copy_text(
 	    a->obstacle, sizeof(a->obstacle), text.failed ? "out of memory" : relmq__buf_text(&text));
@@ -83,22 +88,26 @@ static void omit_commands(relmq__seen_audit *a)
 static bool take_remote_rows(relmq__snapshot *s, MYSQL_RES *rows)
 {
 	s->remote.items = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*s->remote.items));
+
 	mysql_data_seek(rows, 0);
 	for (MYSQL_ROW row; s->remote.items != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__seen_queue *q = &s->remote.items[s->remote.count];
 		take_row(s, &q->audit, row);
+
 		bool counts = row[SERVICE][0] != '\0' &&
 		    (q->audit.missing > 0 || (q->audit.is_running && q->audit.stalled_us != 0));
 		for (size_t i = 0; s->settings->audit && i < s->settings->service_count; i++)
 			counts = counts || strcmp(s->settings->services[i].name, row[SERVICE]) == 0;
 		if (!counts || relmq__consumed_queue(s, row[QUEUE]) != NULL)
 			continue;
+
 		s->remote.count++;
 		relmq__report_copy_text(q->work.name, sizeof(q->work.name), row[QUEUE]);
 		q->name = q->work.name;
 		omit_commands(&q->audit);
 		relmq__report_copy_text(q->audit.service, sizeof(q->audit.service), row[SERVICE]);
 	}
+
 	return s->remote.items != NULL;
 }
 
@@ -108,6 +117,7 @@ static bool read_rows(relmq__db *db, MYSQL_RES **rows, relmq_error *err)
 	static const char columns[] =
 	    "queue, " US("began_at") ", " US("accounted_at") ", " US("looked_at") ", obstacle, missing, " US(
 	        "first_sent_at") ", " US("last_sent_at") ", examples, unjudged, service";
+
 	relmq_code code = relmq__db_askf(db, rows, err, "SELECT %s, %s FROM relmq_audit", columns, US("stalled_at"));
 	if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR) {
 		*err = (relmq_error) RELMQ_ERROR_INIT;
@@ -122,23 +132,28 @@ void relmq__inspect_audit(relmq__db *db, relmq__snapshot *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 	MYSQL_RES *rows = NULL;
 	relmq__seen_queue *q;
+
 	bool is_read = db != NULL && read_rows(db, &rows, &err);
 	s->audit_unreadable = relmq__reports_remedy(&err) != NULL;
 	if (s->audit_unreadable)
 		(void) relmq__fail(&err, RELMQ_ESCHEMA, 0, "%s", denied);
 	else if (db == NULL || is_read)
 		(void) relmq__fail(&err, RELMQ_EDB, 0, "%s", is_read ? no_round : s->tables.why);
+
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		q->audit.missing = RELMQ__UNCOUNTED;
 		(void) relmq__known_set(&q->audit.part, err.code, &err);
+
 		if (is_read)
 			mysql_data_seek(rows, 0);
 		for (MYSQL_ROW row; is_read && (row = mysql_fetch_row(rows)) != NULL;)
 			if (strcmp(q->name, row[QUEUE]) == 0)
 				take_row(s, &q->audit, row);
+
 		if ((is_read || s->audit_unreadable) && !relmq__is_audited(s, q))
 			q->audit.part.known = true;
 	}
+
 	if (is_read)
 		err.code = take_remote_rows(s, rows) ? RELMQ_OK : relmq__fail_nomem(&err);
 	(void) relmq__known_set(&s->remote.part, err.code, &err);
@@ -166,11 +181,13 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 	const relmq__seen_audit *a = &q->audit;
 	relmq__audit_text said;
 	char unjudged[160] = "";
+
 	if (a->unjudged > 0)
 		(void) snprintf(unjudged, sizeof(unjudged),
 		    ", except %lld that may have expired, are too old to judge, were deleted by SQL,"
 		    " or went to an exchange of unknown type",
 		    (long long) a->unjudged);
+
 	if (a->missing > 0)
 		(void) snprintf(said.text, sizeof(said.text), "%lld missing, sent from %s to %s UTC, such as %s",
 		    (long long) a->missing, say_time(s, a->first_us).text, say_time(s, a->last_us).text, a->examples);
@@ -181,6 +198,7 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 		    "all accounted for up to %s UTC, since %s, of what this database has sent%s%s%s",
 		    say_time(s, a->until_us).text, say_time(s, a->began_us).text, unjudged,
 		    a->part.known ? "" : "; after that not known: ", a->part.why);
+
 	relmq__proposal_copy(said.text, sizeof(said.text), said.text);
 	return said;
 }
@@ -203,12 +221,15 @@ static void find_missing(relmq__evaluation *e, const relmq__seen_queue *q)
 static void apply(relmq__evaluation *e, void (*find)(relmq__evaluation *, const relmq__seen_queue *))
 {
 	const relmq__snapshot *s = e->snapshot;
+
 	if (e->queue != NULL) {
 		find(e, e->queue);
 		return;
 	}
+
 	if (relmq__evaluation_knows(e, &s->all_queues) && s->settings->audit && s->settings->service_count > 0)
 		(void) relmq__evaluation_knows(e, &s->remote.part);
+
 	for (const relmq__seen_queue *q = s->remote.items; q < s->remote.items + s->remote.count; q++) {
 		e->subject = q->name;
 		relmq__evaluation_advise(e, e->rule->command);
@@ -247,6 +268,7 @@ static void check_obstacle(relmq__evaluation *e, const relmq__seen_queue *q)
 	const relmq__seen_audit *a = &q->audit;
 	if (a->stalled_us == 0 || a->looked_us - a->stalled_us < e->limits->message_stuck_ms * 1000)
 		return;
+
 	if (relmq__obstacle_is_harmless(a->obstacle) || is_service_down(e->snapshot, a->service) ||
 	    is_outdated(e->snapshot, q))
 		relmq__evaluation_not_known(e, a->obstacle);
@@ -271,15 +293,19 @@ static void find_stall(relmq__evaluation *e, const relmq__seen_queue *q)
 {
 	const relmq__snapshot *s = e->snapshot;
 	bool is_wanted = relmq__is_audited(s, q) || (s->settings->audit && q->audit.service[0] != '\0');
+
 	if (!s->settings->audit)
 		relmq__evaluation_advise(e, "relmq status");
+
 	if (s->audit_unreadable) {
 		if (is_wanted)
 			relmq__evaluation_yes(e, 0, "%s", denied);
 		return;
 	}
+
 	if (!relmq__evaluation_knows(e, &s->remote.part))
 		return;
+
 	if (is_wanted || q->audit.is_running)
 		check_obstacle(e, q);
 	if (is_wanted && strstr(q->audit.obstacle, RELMQ__OBSTACLE_RETIRED) == NULL)

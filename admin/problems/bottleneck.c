@@ -21,6 +21,7 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 	char age[RELMQ__AGE_SIZE], rate[RELMQ__CONFIG_DECIMAL_SIZE];
 	if (q == NULL || !s->reports.known)
 		return t;
+
 	const relmq__report_bottleneck *b = &q->sum.bottleneck;
 	const char *reason = b->reason[0] != '\0' ? b->reason : "no reason given";
 	long long limit = b->limit;
@@ -87,6 +88,7 @@ static const char *what_defeats_key_from(
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(s->settings, q->queue);
 	bool has_broker = s->settings->broker != RELMQ__BROKER_NONE;
 	bool any_relay_can = entry->partitions > 1 || strcmp(entry->key_from, "queue") == 0;
+
 	if (entry->on_retry != RELMQ__RETRY_HOLD_KEY)
 		return "in spite of key_from, later messages overtake a retry; set \"on_retry\": \"hold_key\"";
 	if (has_broker && q->subscribed > 1 && ladder != NULL && ladder->work_queue == RELMQ__QUEUE_FOREIGN)
@@ -104,11 +106,13 @@ relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq_
 	if (q == NULL ||
 	    (entry != NULL && (entry->consumers == RELMQ__CONSUMERS_ALL || entry->handler.kind == RELMQ__HANDLER_SAGA)))
 		return t;
+
 	bool is_set = entry != NULL && entry->key_from != NULL && entry->key_from[0] != '\0';
 	const relmq__report_counts *c = is_set || q->sum.recent.done > 0 ? &q->sum.recent : &q->sum.total;
 	const char *advice = !is_set
 	    ? "if order matters, send a business_key or set the queue's key_from"
 	    : "they are older than key_from, or come from an outbox, which keeps an order only by business_key";
+
 	if (c->keyless > 0)
 		(void) snprintf(t.text, sizeof(t.text),
 		    "%llu of %llu messages came without a key, and may have changed places; %s",
@@ -129,15 +133,19 @@ relmq__bottleneck_text relmq__ordering_say(const relmq__snapshot *s, const relmq
 	           *key = json_string_value(json_object_get(json_object_get(relay->report, "hot_key"), "key"));
 	int64_t for_ms = relmq__seen_relay_number(relay, "hot_key", "for_ms");
 	bool all_known = s->queue_count > 0;
+
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		all_known = all_known && q->policies.limits_known;
 		limited = limited == NULL && q->policies.has_limit ? q->name : limited;
 	}
+
 	if (limited != NULL && json_is_true(json_object_get(relay->report, "pipelined")))
 		(void) snprintf(t.text, sizeof(t.text),
 		    "warning: " CAN_REFUSE "; for a strict order, set publisher.ordering to \"key\"", limited);
+
 	if (key == NULL || for_ms < s->settings->alerts.growing_interval_ms)
 		return t;
+
 	relmq__age_text(for_ms / 1000, age);
 	size_t n = (size_t) snprintf(t.text, sizeof(t.text),
 	    "bottleneck: for %s the rows of key %.255s have waited for each other's confirms; ", age, key);

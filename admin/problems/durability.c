@@ -35,8 +35,10 @@ static value select_value(reading *r, const char *lead, const char *rest)
 	MYSQL_RES *res = NULL;
 	if (r->code != RELMQ_OK)
 		return v;
+
 	relmq_code code = relmq__db_askf(r->db, &res, r->err, "SELECT %s%s", lead, rest);
 	r->code = code == RELMQ_EDB && is_absent(r->err) ? RELMQ_OK : code;
+
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	if (row != NULL && row[0] != NULL)
 		(void) snprintf(v.text, sizeof(v.text), "%s", row[0]);
@@ -76,11 +78,13 @@ static void add(reading *r, const char *name, value v, const char *event, const 
 {
 	relmq__unsafe_setting *s = &r->out->items[r->out->count++];
 	bool in_cluster = is_in_cluster(r);
+
 	s->remedy = remedy;
 	(void) snprintf(s->subject, sizeof(s->subject), "%s=%s", name, v.text);
 	(void) snprintf(s->recorded, sizeof(s->recorded), "%s=%s%s", name, v.text, in_cluster ? " in a cluster" : "");
 	(void) snprintf(s->risk, sizeof(s->risk), "%s %s%s", event, effect,
 	    in_cluster ? ", if it hits all members of the cluster at once" : "");
+
 	if (r->code == RELMQ_OK)
 		r->code = relmq__loss_is_accepted(r->db, s->recorded, &s->is_acknowledged, &s->acknowledgement, r->err);
 }
@@ -105,6 +109,7 @@ static void judge_files(reading *r)
 	value method = variable(r, "innodb_flush_method"), twice = variable(r, "innodb_doublewrite");
 	if (is(method, "nosync") || is(method, "littlesync"))
 		add(r, "innodb_flush_method", method, OF_MACHINE, DAMAGES, "set it to O_DIRECT");
+
 	if (is_off(twice))
 		twice = (value){ "OFF" };
 	if ((is(twice, "OFF") || is(twice, "DETECT_ONLY")) && is(variable(r, "aurora_version"), ""))
@@ -112,8 +117,10 @@ static void judge_files(reading *r)
 		    "set it to ON");
 	else if (is(twice, "fast"))
 		add(r, "innodb_doublewrite", twice, OF_MACHINE, DAMAGES, "set it to ON");
+
 	if (r->db->is_mariadb)
 		return;
+
 	value redo = select_value(r, "variable_value FROM performance_schema.global_status",
 	    " WHERE variable_name = 'Innodb_redo_log_enabled'");
 	if (is_off(redo))
@@ -136,11 +143,13 @@ relmq_code relmq__unsafe_setting_find(relmq__db *db, const char *subject, relmq_
 {
 	relmq__unsafe_settings all;
 	relmq_code code = relmq__unsafe_settings_read(db, &all, err);
+
 	for (size_t i = 0; i < all.count; i++)
 		if (strcasecmp(all.items[i].subject, subject) == 0) {
 			*out = all.items[i];
 			return RELMQ_OK;
 		}
+
 	if (code != RELMQ_OK)
 		return code;
 	return relmq__fail(err, RELMQ_EINVAL, 0,

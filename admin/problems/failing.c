@@ -19,6 +19,7 @@ bool relmq__failing_of(
 	if (!s->reports.known || q->report == NULL || q->report->live == 0 || relmq__seen_at_rest(q) ||
 	    relmq__findings_answer(findings, "queue-paused", q->name) == RELMQ__YES)
 		return false;
+
 	const relmq__report_bottleneck *b = &q->report->sum.bottleneck;
 	if (b->cause >= RELMQ__CAUSE_PAUSE)
 		*out = (relmq__failing){ q->name, (q->report->reported_at_ms - relmq__seen_failing_ms(q)) * 1000,
@@ -62,6 +63,7 @@ relmq__bottleneck_text relmq__failing_say(const relmq__failing *failing)
 void relmq__failing_json(const relmq__snapshot *s, const relmq__findings *findings, relmq__buf *out)
 {
 	relmq__failing failing;
+
 	relmq__json_array(out, "failing");
 	for (size_t at = 0; relmq__failing_next(s, findings, &at, &failing);) {
 		relmq__json_object(out, NULL);

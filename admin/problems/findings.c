@@ -10,6 +10,7 @@ static void add_list(relmq__buf *out, const relmq__findings *findings, bool prob
 		const relmq__finding *f = &findings->items[i];
 		if (f->answer == RELMQ__NO || relmq__finding_is_problem(f) != problems)
 			continue;
+
 		relmq__json_object(out, NULL);
 		relmq__json_string(out, "name", f->name);
 		relmq__json_id(out, "subject", f->subject);
@@ -22,6 +23,7 @@ static void add_list(relmq__buf *out, const relmq__findings *findings, bool prob
 			relmq__json_string(out, "reason", f->sentence);
 			relmq__json_string(out, "hidden_by", f->hidden_by);
 		}
+
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);

@@ -30,15 +30,18 @@ static bool inspect_servers(relmq__snapshot *s, relmq__counting counting)
 		relmq__inspect_without_broker(s);
 		return true;
 	}
+
 	pthread_t thread;
 	bool started = relmq__thread_start(&thread, "broker", run_broker_step, s) == 0;
 	relmq__inspect_database(s, counting);
+
 	relmq__loop_unwatched(true);
 	if (started)
 		(void) pthread_join(thread, NULL);
 	else
 		relmq__inspect_broker(s);
 	relmq__loop_unwatched(false);
+
 	count_consumers(s);
 	return relmq__inspect_partitions(s);
 }

@@ -35,6 +35,7 @@ static relmq_code list_bindings(search *f, const char *queue, json_t **listed, r
 	if (f->api.broker == NULL)
 		return relmq__fail(
 		    err, RELMQ_ECONFIG, 0, "not checked: set rabbitmq.management_url, or run `relmq setup`");
+
 	relmq_code code = relmq__management_bindings(&f->api, queue, listed, err);
 	if (code != RELMQ_OK && err->native == RELMQ__HTTP_UNAUTHORIZED)
 		return relmq__fail(err, code, 0,
@@ -49,10 +50,12 @@ static bool lacks_exchange(search *f, const char *exchange)
 	relmq_error err = RELMQ_ERROR_INIT;
 	if (relmq__now_ms() > f->deadline_ms)
 		return false;
+
 	relmq_code code =
 	    f->conn.state != NULL ? RELMQ_OK : relmq__conn_open_idle(&f->conn, &f->broker, "relmq inspection", &err);
 	if (code == RELMQ_OK)
 		code = relmq__exchange_inspect(&f->conn, exchange, &err);
+
 	if (code != RELMQ_OK && err.native != AMQP_NOT_FOUND && err.native != AMQP_ACCESS_REFUSED)
 		f->deadline_ms = 0;
 	return code != RELMQ_OK && err.native == AMQP_NOT_FOUND;
@@ -80,14 +83,17 @@ static void check_queue(search *f, relmq__seen_queue *q)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *listed = NULL;
+
 	relmq_code code =
 	    relmq__without_broker(f->s) ? check_rows(f->s, &err) : list_bindings(f, q->name, &listed, &err);
 	bool known = relmq__known_set(&q->bindings.part, code, &err);
+
 	for (size_t i = 0; i < f->s->bindings.count; i++) {
 		const relmq__queue_binding *b = &f->s->bindings.all[i];
 		if (is_wanted(b, q) && is_missing(f, b, known, listed) && q->bindings.missing++ == 0)
 			q->bindings.first = b;
 	}
+
 	json_decref(listed);
 }
 
@@ -96,18 +102,22 @@ bool relmq__inspect_bindings(relmq__snapshot *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__seen_queue *q;
 	search f = { .s = s, .broker = s->settings->rabbitmq };
+
 	if (!s->all_bindings.known && relmq__bindings_read(NULL, s->settings, &s->bindings, &err) != RELMQ_OK)
 		return false;
+
 	f.broker.send_timeout_ms = 2 * f.broker.connect_timeout_ms;
 	f.deadline_ms = relmq__now_ms() + f.broker.connect_timeout_ms;
 	if (s->bindings.count > 0 && !relmq__without_broker(s) && f.broker.management_url[0] != '\0')
 		relmq__management_open(&f.api, &s->settings->rabbitmq, f.deadline_ms);
+
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		q->bindings.expected = has_bindings(s, q);
 		q->bindings.part = s->broker;
 		if (q->bindings.expected && s->broker.known)
 			check_queue(&f, q);
 	}
+
 	if (f.api.broker != NULL)
 		relmq__management_close(&f.api);
 	relmq__conn_close(&f.conn, true);

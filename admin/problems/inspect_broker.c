@@ -47,6 +47,7 @@ static void count(visit *v, relmq__broker_queue *q)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__queue_info info;
 	int64_t asked_ms = relmq__now_ms();
+
 	if (!v->broker->known) {
 		set_uncounted(q, RELMQ__QUEUE_UNKNOWN, v->broker->why);
 	} else if (asked_ms > v->deadline_ms) {
@@ -73,20 +74,25 @@ static void confirm_empty(visit *v, relmq__broker_queue *q)
 {
 	if (seems_empty(q))
 		count(v, q);
+
 	if (!seems_empty(q))
 		return;
+
 	RELMQ_FAIL_POINT("inspection.counted_empty");
 	relmq__conn_begin(&v->conn);
 	amqp_rpc_reply_t reply = amqp_basic_get(v->conn.state, RELMQ__CHANNEL, amqp_cstring_bytes(q->name), 0);
 	relmq__conn_end(&v->conn);
+
 	if (reply.reply_type == AMQP_RESPONSE_NORMAL && reply.reply.id == AMQP_BASIC_GET_EMPTY_METHOD)
 		return;
+
 	if (reply.reply_type == AMQP_RESPONSE_NORMAL) {
 		/* A message arrived between the two requests. Closing puts it back at the front; a nack would not. */
 		q->ready = (int64_t) ((amqp_basic_get_ok_t *) reply.reply.decoded)->message_count + 1;
 		(void) reconnect(v);
 		return;
 	}
+
 	relmq_error err = RELMQ_ERROR_INIT;
 	(void) relmq__conn_fail_reply(&v->conn, reply, q->name, &err);
 	bool unanswered = err.native == AMQP_INTERNAL_ERROR || reply.library_error == AMQP_STATUS_TIMEOUT;
@@ -114,8 +120,10 @@ static void check_policies(const policy_job *job)
 	relmq__snapshot *s = job->s;
 	bool is_up = job->broker.known;
 	int64_t deadline_ms = relmq__now_ms() + s->settings->rabbitmq.connect_timeout_ms;
+
 	relmq__policy_facts facts;
 	relmq__policies_begin(&facts, s->settings, job->version, is_up ? s->queue_count : 0, deadline_ms);
+
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		if (q->ladder != NULL && is_up)
 			relmq__policies_check(&facts, q->ladder, &q->policies);
@@ -123,6 +131,7 @@ static void check_policies(const policy_job *job)
 			(void) snprintf(q->policies.text, sizeof(q->policies.text), "%s",
 			    is_up ? "dlx.queues does not name the queue" : job->broker.why);
 	}
+
 	relmq__policies_end(&facts);
 }
 
@@ -147,7 +156,9 @@ static void begin(visit *v, relmq__snapshot *s, bool connects)
 void relmq__inspect_further_queues(relmq__snapshot *s)
 {
 	visit v;
+
 	begin(&v, s, s->broker.known);
+
 	relmq__seen_queue *q;
 	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++) {
 		for (unsigned i = 0; i < q->partition_count; i++)
@@ -159,6 +170,7 @@ void relmq__inspect_further_queues(relmq__snapshot *s)
 		for (size_t i = 0; i < q->tier_count; i++)
 			count(&v, &q->tiers[i]);
 	}
+
 	if (s->broker.known)
 		relmq__inspect_strangers(s, &v.conn, v.deadline_ms);
 	relmq__conn_close(&v.conn, true);
@@ -168,14 +180,17 @@ void relmq__inspect_broker(relmq__snapshot *s)
 {
 	visit v;
 	pthread_t thread;
+
 	begin(&v, s, true);
 	policy_job job = { s, s->broker, s->broker.known ? relmq__conn_version(&v.conn) : 0 };
 	bool started = relmq__thread_start(&thread, "policies", run_policy_job, &job) == 0;
+
 	for (size_t i = 0; i < s->queue_count; i++)
 		count(&v, &s->queues[i].work);
 	each_ladder_queue(&v, s, count);
 	each_ladder_queue(&v, s, confirm_empty); /* last, because one queue without a leader can use up the time */
 	relmq__conn_close(&v.conn, true);
+
 	relmq__loop_unwatched(true);
 	if (started)
 		(void) pthread_join(thread, NULL);

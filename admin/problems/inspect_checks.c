@@ -28,10 +28,12 @@ static void select_runs(relmq__buf *sql, const char *name)
 	    " TIMESTAMPDIFF(MICROSECOND, '1970-01-01', ended_at), error, expected_rows, found_rows, repaired,"
 	    " 2 * expected_rows < usual_expected OR 2 * found_rows < usual_found,"
 	    " missing, different, extra, twice, moving, id";
+
 	for (relmq__check_outcome outcome = RELMQ__CHECK_EQUAL; outcome <= RELMQ__CHECK_FAILED; outcome++) {
 		add_runs(sql, columns, name, outcome);
 		relmq__buf_adds(sql, " ORDER BY id DESC LIMIT 1) UNION ALL ");
 	}
+
 	add_runs(sql, columns, name, RELMQ__CHECK_DIFFERS);
 	relmq__buf_adds(sql, " AND id > COALESCE(");
 	add_runs(sql, "MAX(id)", name, RELMQ__CHECK_EQUAL);
@@ -53,18 +55,22 @@ static void note_run(relmq__seen_check *c, MYSQL_ROW row)
 {
 	const int64_t outcome = relmq__field_number(row[OUTCOME]), started_us = relmq__field_number(row[STARTED]),
 	              ended_us = relmq__field_number(row[ENDED]);
+
 	c->failed = outcome == RELMQ__CHECK_FAILED;
 	relmq__report_copy_text(c->error, sizeof(c->error), row[REASON]);
 	if (c->failed)
 		return;
+
 	if (!c->differs)
 		c->differs_since_us = ended_us;
 	c->differs = outcome == RELMQ__CHECK_DIFFERS;
+
 	c->compared = true;
 	c->shrunk = relmq__field_number(row[SHRUNK]) != 0;
 	c->ended_us = ended_us;
 	c->took_us = ended_us > started_us ? ended_us - started_us : 0;
 	c->deadline_us = deadline_us(c);
+
 	c->expected_rows = relmq__field_number(row[EXPECTED]);
 	c->found_rows = relmq__field_number(row[FOUND]);
 	c->repaired = relmq__field_number(row[REPAIRED]);
@@ -76,14 +82,17 @@ static relmq_code read_check(relmq__db *db, relmq__seen_check *c, int64_t clock_
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
+
 	select_runs(&sql, c->settings->name);
 	relmq_code code = relmq__db_ask(db, &sql, &res, err);
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row = mysql_fetch_row(res); row != NULL; row = mysql_fetch_row(res))
 		note_run(c, row);
 	mysql_free_result(res);
+
 	c->late = c->settings->every_ms > 0 && (!c->compared || clock_us > c->deadline_us);
 	if (c->compared)
 		c->age_us = clock_us > c->ended_us ? clock_us - c->ended_us : 0;
@@ -98,6 +107,7 @@ void relmq__inspect_checks(relmq__db *db, relmq__snapshot *s)
 		relmq_code code = relmq__now_ms() < end_ms
 		    ? read_check(db, &s->checks[i], s->clock_us, &err)
 		    : relmq__fail(&err, RELMQ_EDB, 0, "reading message_check took too long");
+
 		if (code != RELMQ_OK && relmq__reports_remedy(&err) != NULL)
 			code = relmq__fail(&err, RELMQ_ESCHEMA, 0,
 			    "message_check cannot be read: run `relmq migrate`, and check the account's rights");

@@ -33,8 +33,10 @@ const char **relmq__inspect_sift(relmq__db *db, const relmq__snapshot *s, const 
 	const relmq__seen_queue *q;
 	size_t count = s->queue_count + s->other_count;
 	const char **names = count >= SIFTED_LEAST ? calloc(count, sizeof(*names)) : NULL;
+
 	for (size_t i = 0; names != NULL && (q = relmq__snapshot_queue(s, i)) != NULL; i++)
 		names[i] = strcmp(rows->column, "consumer") == 0 ? q->inbox : q->name;
+
 	if (names != NULL && relmq__sift(db, rows, names, count, &ignored) == RELMQ_OK)
 		return names;
 	free(names);
@@ -45,6 +47,7 @@ relmq_code relmq__inspect_messages(relmq__db *db, const relmq__buf *sql, relmq__
 {
 	enum { COUNT, SINCE, MSG_ID, KEY, REASON };
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	if (row != NULL) {
@@ -54,6 +57,7 @@ relmq_code relmq__inspect_messages(relmq__db *db, const relmq__buf *sql, relmq__
 		relmq__field_name(&out->key, res, row, KEY);
 		relmq__report_copy_text(out->reason, sizeof(out->reason), row[REASON]);
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -66,9 +70,11 @@ static MYSQL_RES *ask_before(relmq__db *db, const char *sql, int64_t deadline_ms
 	int64_t limit_ms = (deadline_ms - relmq__now_ms()) * 3 / 4;
 	if (limit_ms <= 0)
 		return NULL;
+
 	relmq_code code = relmq__inspect_limit(db, limit_ms, &err);
 	if (code == RELMQ_OK)
 		code = relmq__db_askf(db, &res, &err, "%s", sql);
+
 	if (code != RELMQ_OK && !relmq__db_took_too_long(&err) && counts->error[0] == '\0')
 		(void) snprintf(counts->error, sizeof(counts->error), "%s", err.text);
 	return res;
@@ -92,11 +98,14 @@ static int64_t sample(
     relmq__db *db, const char *select, int64_t most, int64_t deadline_ms, int64_t *ones, relmq__counts *counts)
 {
 	relmq__buf sql = { 0 };
+
 	relmq__buf_addf(&sql, "%s LIMIT %lld", select, (long long) most);
 	MYSQL_RES *res = sql.failed ? NULL : ask_before(db, sql.data, deadline_ms, counts);
 	int64_t rows = res != NULL ? (int64_t) mysql_num_rows(res) : RELMQ__UNCOUNTED;
+
 	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL;)
 		*ones += relmq__field_number(row[0]);
+
 	mysql_free_result(res);
 	relmq__buf_free(&sql);
 	return rows;
@@ -107,12 +116,15 @@ static int64_t estimate(relmq__db *db, const char *table, int64_t deadline_ms, r
 {
 	char sql[96];
 	int64_t rows = RELMQ__UNCOUNTED;
+
 	(void) snprintf(sql, sizeof(sql), "EXPLAIN FORMAT=TRADITIONAL SELECT 1 FROM %s", table);
 	MYSQL_RES *res = ask_before(db, sql, deadline_ms, counts);
 	MYSQL_ROW row = res != NULL ? mysql_fetch_row(res) : NULL;
+
 	for (unsigned i = 0; row != NULL && i < mysql_num_fields(res); i++)
 		if (row[i] != NULL && strcasecmp(mysql_fetch_field_direct(res, i)->name, "rows") == 0)
 			rows = relmq__field_number(row[i]);
+
 	mysql_free_result(res);
 	return rows;
 }
@@ -130,16 +142,19 @@ static void measure(relmq__db *db, history *h, int64_t deadline_ms, relmq__count
 	h->rows = sample(db, h->select, RELMQ__ROWS_SAMPLED + 1, deadline_ms, &h->ones, counts);
 	if (h->rows <= RELMQ__ROWS_SAMPLED)
 		return;
+
 	int64_t all = h->other_rows < 0 ? RELMQ__UNCOUNTED : estimate(db, h->table, deadline_ms, counts);
 	if (all < 0) {
 		h->rows = RELMQ__UNCOUNTED;
 		return;
 	}
+
 	int64_t guess = all - h->other_rows, most = INT64_C(2) * SHORT_HISTORY; /* the guess can be off by half */
 	if (guess <= SHORT_HISTORY) {
 		h->ones = 0;
 		h->rows = sample(db, h->select, most + 1, deadline_ms, &h->ones, counts);
 	}
+
 	h->is_estimated = guess > SHORT_HISTORY || h->rows > most;
 	h->rows = h->is_estimated && guess > h->rows ? guess : h->rows;
 }
@@ -149,10 +164,12 @@ static void count_sent(relmq__db *db, int64_t deadline_ms, relmq__counts *counts
 {
 	history h = { .table = "message_outbox",
 		.select = "SELECT 1 FROM message_outbox WHERE status = " RELMQ__SQL_SENT };
+
 	for (int status = RELMQ__PENDING; status <= RELMQ__SCHEDULED && h.other_rows >= 0; status++)
 		if (status != RELMQ__SENT)
 			h.other_rows =
 			    counts->outbox[status] < 0 ? RELMQ__UNCOUNTED : h.other_rows + counts->outbox[status];
+
 	measure(db, &h, deadline_ms, counts);
 	counts->outbox[RELMQ__SENT] = h.rows;
 	counts->sent_is_estimated = h.is_estimated;
@@ -164,10 +181,12 @@ static int64_t find_processing(relmq__db *db, relmq__snapshot *s, int64_t deadli
 	static const char *const ends[] = { "IS NULL", "IS NOT NULL ORDER BY processed_at DESC" };
 	int64_t found = 0;
 	const relmq__seen_queue *q;
+
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		bool is_first = true; /* queues can share a name in the inbox */
 		for (size_t earlier = 0; earlier < i; earlier++)
 			is_first = is_first && strcmp(relmq__snapshot_queue(s, earlier)->inbox, q->inbox) != 0;
+
 		for (size_t end = 0; is_first && end < sizeof(ends) / sizeof(ends[0]); end++) {
 			relmq__buf sql = { 0 };
 			relmq__sql_addf(&sql,
@@ -180,6 +199,7 @@ static int64_t find_processing(relmq__db *db, relmq__snapshot *s, int64_t deadli
 			relmq__buf_free(&sql);
 		}
 	}
+
 	return found;
 }
 
@@ -189,6 +209,7 @@ static void count_inbox(relmq__db *db, relmq__snapshot *s, int64_t deadline_ms)
 	measure(db, &h, deadline_ms, &s->counts);
 	if (h.rows < 0)
 		return;
+
 	int64_t newest = h.is_estimated ? find_processing(db, s, deadline_ms) : 0;
 	int64_t processing = newest > h.ones ? newest : h.ones;
 	s->counts.inbox[0] = h.rows > processing ? h.rows - processing : 0;
@@ -199,6 +220,7 @@ static void count_inbox(relmq__db *db, relmq__snapshot *s, int64_t deadline_ms)
 static void replace_estimates(relmq__db *db, relmq__counts *counts, int64_t deadline_ms)
 {
 	int64_t sent = RELMQ__UNCOUNTED;
+
 	if (counts->sent_is_estimated && counts->outbox[RELMQ__SENT] <= COUNTABLE_HISTORY)
 		count_before(db, OUTBOX_ROWS RELMQ__SQL_SENT, deadline_ms, &sent, counts);
 	if (sent != RELMQ__UNCOUNTED) {
@@ -224,11 +246,13 @@ static void count_sagas(relmq__db *db, relmq__snapshot *s, relmq__saga_state sta
 	for (size_t i = 0; i < s->sagas.count; i++) {
 		relmq__seen_kind *kind = &s->sagas.items[i];
 		relmq__buf sql = { 0 };
+
 		relmq__sql_addf(&sql,
 		    "SELECT COUNT(*) FROM message_saga FORCE INDEX (state) WHERE state = %d AND name = %s:bytes",
 		    (int) state, kind->name);
 		if (state >= RELMQ__SAGA_DONE)
 			relmq__buf_adds(&sql, " AND state_at > NOW(6) - INTERVAL 1 HOUR");
+
 		if (!sql.failed)
 			count_before(db, sql.data, deadline_ms, &kind->counts[state], &s->counts);
 		relmq__buf_free(&sql);
@@ -240,6 +264,7 @@ static bool has_long_lists(const relmq__snapshot *s)
 {
 	const relmq__seen_queue *q;
 	int64_t sampled = 0;
+
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		sampled += q->progress.deferred.count;
 		if ((s->uses_lists &&
@@ -273,15 +298,19 @@ void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s, relmq__counting co
 		{ OUTBOX_ROWS RELMQ__SQL_SCHEDULED, &counts->outbox[RELMQ__SCHEDULED] },
 		{ OUTBOX_ROWS RELMQ__SQL_PENDING, &counts->outbox[RELMQ__PENDING] },
 	};
+
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BUDGET_MS);
 	int64_t sagas_deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(SAGAS_MS);
+
 	for (size_t i = 0; i < sizeof(saga_states) / sizeof(saga_states[0]) && s->sagas.part.known; i++)
 		count_sagas(db, s, saga_states[i], sagas_deadline_ms);
+
 	bool counts_rows = !has_long_lists(s), counts_lists = counts_rows && counting == RELMQ__COUNT_ALL;
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		if ((counts_rows || all[i].out != &counts->deferred) &&
 		    (counts_lists || all[i].out != &counts->deferred_keys))
 			count_before(db, all[i].sql, deadline_ms, all[i].out, counts);
+
 	count_sent(db, deadline_ms, counts);
 	if (counting != RELMQ__COUNT_ALL)
 		return;

@@ -54,6 +54,7 @@ static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq_
 {
 	enum { EXCHANGE, ROUTING_KEY, ROWS, SINCE, REASON };
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT exchange, routing_key, COUNT(*), MIN(since), COALESCE(MAX(last_error), '') FROM"
 	    " (SELECT exchange, routing_key, %s AS since, last_error FROM message_outbox FORCE INDEX (%s)"
@@ -62,6 +63,7 @@ static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq_
 	    since, relmq__index_to_force(db, RELMQ__INDEX_DUE), status, RELMQ__ROWS_SAMPLED);
 	if (code != RELMQ_OK)
 		return code;
+
 	int64_t rows = 0;
 	out->items = calloc(DESTINATIONS_MAX, sizeof(*out->items));
 	for (MYSQL_ROW row;
@@ -75,6 +77,7 @@ static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq_
 		rows += d->rows;
 	}
 	out->capped = rows == RELMQ__ROWS_SAMPLED || mysql_num_rows(res) > out->count;
+
 	mysql_free_result(res);
 	return out->items != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 }
@@ -83,12 +86,15 @@ static void read_refused_rows(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__buf since = { 0 };
+
 	add_failing_since(&since, &s->settings->publisher);
 	relmq_code code =
 	    since.failed ? relmq__fail_nomem(&err) : read_rows(db, RELMQ__FAILED, since.data, &s->failed, &err);
 	(void) relmq__known_set(&s->failed.part, code, &err);
+
 	code = read_rows(db, RELMQ__ABANDONED, UPDATED_US, &s->abandoned, &err);
 	(void) relmq__known_set(&s->abandoned.part, code, &err);
+
 	relmq__buf_free(&since);
 }
 
@@ -104,6 +110,7 @@ static bool may_hold_rows(const relmq__snapshot *s)
 static void find_lock_holder(relmq__db *db, relmq__snapshot *s)
 {
 	int64_t longest_ms = s->settings->alerts.rows_locked_ms;
+
 	for (size_t i = 0; s->relays.part.known && i < s->relays.count; i++) {
 		const relmq__seen_relay *relay = &s->relays.items[i];
 		int64_t ms = relmq__seen_relay_number(relay, "locked", "oldest_ms");
@@ -112,6 +119,7 @@ static void find_lock_holder(relmq__db *db, relmq__snapshot *s)
 			s->locked_id = relmq__seen_relay_number(relay, "locked", "id");
 		}
 	}
+
 	if (s->locked_id > 0)
 		relmq__lock_holder_find(db, (uint64_t) s->locked_id, &s->lock_holder);
 }
@@ -171,22 +179,27 @@ static relmq_code read_late(
 	MYSQL_RES *res = NULL;
 	size_t count = 0;
 	relmq__retention kept = { 0 };
+
 	relmq__where *all = calloc(RELMQ__ROWS_SAMPLED, sizeof(*all));
 	if (all == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
 		all[count++] = (relmq__where){ .id = row[MSG_ID],
 			.id_len = mysql_fetch_lengths(res)[MSG_ID],
 			.queue = q->name,
 			.inbox = row[INBOX] };
+
 	if (code == RELMQ_OK)
 		code = relmq__where_find(&finder, all, count, false, err);
 	if (code == RELMQ_OK && count > 0)
 		code = relmq__retention_read(db, s->settings, q->name, &kept, err);
+
 	int64_t forgotten_us = kept.ms > 0 ? s->clock_us - kept.ms * 1000 : 0;
 	while (count > 0 && (all[count - 1].state != RELMQ__IS_RETRYING || all[count - 1].failed_us < forgotten_us))
 		count--;
+
 	if (code == RELMQ_OK && count > 0) {
 		mysql_data_seek(res, count - 1);
 		MYSQL_ROW row = mysql_fetch_row(res);
@@ -196,6 +209,7 @@ static relmq_code read_late(
 		relmq__field_name(&q->late.key, res, row, KEY);
 		relmq__report_copy_text(q->late.reason, sizeof(q->late.reason), row[REASON]);
 	}
+
 	mysql_free_result(res);
 	free(all);
 	return code;
@@ -224,12 +238,14 @@ static void read_for_each_queue(
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TABLE_MS);
 	const char **with_rows = relmq__inspect_sift(db, s, rows);
 	size_t count = s->queue_count + (write_select == select_parked ? s->other_count : 0);
+
 	for (size_t i = 0; i < count; i++) {
 		relmq_error err = RELMQ_ERROR_INIT;
 		relmq__buf sql = { 0 };
 		relmq__seen_queue *q = relmq__snapshot_queue(s, i);
 		relmq__seen_messages *out = write_select(&sql, q, s->settings);
 		relmq_code code;
+
 		if (with_rows != NULL && with_rows[i] == NULL)
 			code = RELMQ_OK;
 		else if (relmq__now_ms() >= deadline_ms)
@@ -238,12 +254,14 @@ static void read_for_each_queue(
 			code = read_late(db, s, &sql, q, &err);
 		else
 			code = relmq__inspect_messages(db, &sql, out, &err);
+
 		if (code != RELMQ_OK && relmq__reports_remedy(&err) != NULL)
 			code = relmq__fail(&err, RELMQ_ESCHEMA, 0,
 			    "%s cannot be read: run `relmq migrate`, and check the account's rights", table);
 		(void) relmq__known_set(&out->part, code, &err);
 		relmq__buf_free(&sql);
 	}
+
 	free(with_rows);
 }
 
@@ -253,6 +271,7 @@ static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *er
 {
 	static const char deferred[] =
 	    "SELECT TIMESTAMPDIFF(MICROSECOND, created_at, NOW(6)) FROM message_deferred ORDER BY position LIMIT 1";
+
 	relmq_code code = relmq__schema_check(db, err);
 	s->wrong_schema = code == RELMQ_ESCHEMA;
 	if (code == RELMQ_OK)
@@ -271,9 +290,11 @@ static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *ba
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool schema_differs = basics->native == ER_NO_SUCH_TABLE || basics->native == ER_BAD_FIELD_ERROR ||
 	    basics->native == RELMQ__ER_NO_SUCH_INDEX;
+
 	s->schema = s->tables;
 	if (!s->tables.known && !s->wrong_schema && !schema_differs)
 		return;
+
 	(void) relmq__known_set(&s->schema, relmq__schema_compare(db, &relmq__versions, &s->differences, &err), &err);
 	s->tables_differ = !s->tables.known &&
 	    (schema_differs ? s->differences.count > 0 : relmq__differences_foreign(&s->differences) != NULL);
@@ -282,33 +303,40 @@ static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *ba
 static void read_parts(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	s->relays.part.known = true;
 	(void) relmq__known_set(&s->reports, relmq__reports_read(db, &s->consumers, &err), &err);
+
 	if (s->read_only)
 		s->durability.part = s->relays.part = s->reports =
 		    (relmq__known){ .why = "no program can report to a read-only database" };
 	else
 		(void) relmq__known_set(
 		    &s->durability.part, relmq__unsafe_settings_read(db, &s->durability.unsafe, &err), &err);
+
 	(void) relmq__known_set(&s->all_queues, relmq__inspect_others(db, s, &err), &err);
 	relmq__seen_queue *q;
 	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++)
 		q->report = relmq__reports_find(&s->consumers, q->name);
+
 	(void) relmq__known_set(&s->progress, relmq__inspect_progress(db, s, &err), &err);
 	(void) relmq__known_set(&s->all_losses, relmq__losses_read(db, &s->losses, &err), &err);
 	(void) relmq__known_set(&s->all_bindings, relmq__bindings_read(db, s->settings, &s->bindings, &err), &err);
 	relmq__inspect_choice(db, s);
 	read_refused_rows(db, s);
+
 	read_for_each_queue(db, s, "message_parked", &parked_rows, select_parked);
 	relmq__inspect_deferred(db, s);
 	if (!s->uses_lists)
 		read_for_each_queue(db, s, "message_deferred", &relmq__any_deferred_row, select_held);
+
 	if (!relmq__without_broker(s)) {
 		relmq__inspect_layouts(db, s);
 		relmq__inspect_homes(db, s);
 		read_for_each_queue(db, s, "message_failure", &retrying_rows, select_late);
 		read_for_each_queue(db, s, "message_failure", &retrying_rows, select_retrying);
 	}
+
 	(void) relmq__known_set(&s->sagas.part, relmq__inspect_sagas(db, s, &err), &err);
 	relmq__inspect_audit(db, s);
 	relmq__inspect_adoptions(db, s);
@@ -316,6 +344,7 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	relmq__inspect_alerts(db, s);
 	relmq__inspect_processes(db, s);
 	relmq__inspect_checks(db, s);
+
 	if (may_hold_rows(s))
 		relmq__inspect_holders(db, s);
 	find_lock_holder(db, s);
@@ -327,13 +356,16 @@ void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &err);
 	s->database_at = db.hosts;
 	s->read_only = db.read_only;
 	s->no_session = code != RELMQ_OK && relmq__db_too_many_sessions(&err);
+
 	if (relmq__known_set(&s->database, code, &err))
 		code = read_basics(&db, s, &err);
 	(void) relmq__known_set(&s->tables, code, &err);
+
 	read_schema(&db, s, &err);
 	if (s->tables.known) {
 		read_parts(&db, s);
@@ -351,5 +383,6 @@ void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting)
 		for (size_t i = 0; i < s->check_count; i++)
 			s->checks[i].part = s->tables;
 	}
+
 	relmq__db_close(&db);
 }

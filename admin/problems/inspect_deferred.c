@@ -64,6 +64,7 @@ static relmq_code read_states(reading *r, int64_t n[RELMQ__DEFERRED_STATES], boo
 static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_error *err)
 {
 	int64_t n[RELMQ__DEFERRED_STATES] = { 0 };
+
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
 	    "SELECT %s, COUNT(*), COUNT(%s)"
@@ -71,6 +72,7 @@ static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_
 	    " WHERE consumer = %s GROUP BY business_key)" AS_FIRST_ROWS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " HAS_ITS_KEY
 	    "%s WHERE " RELMQ__SQL_IS_COUNTED " GROUP BY 1",
 	    r->counted.state, r->counted.outage_since, r->name.data, RELMQ__SQL_JOIN_INBOX);
+
 	relmq_code code = read_states(r, n, &out->in_outage, err);
 	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++)
 		out->of[state] = (relmq__amount){ .count = n[state] };
@@ -84,6 +86,7 @@ static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq_er
 {
 	MYSQL_RES *res = NULL;
 	const char *name = r->name.data;
+
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql, "SELECT " COUNT_OF(POSITIONS IS_DUE " LIMIT %d"), name, most);
 	relmq__buf_addf(&r->sql, ", " COUNT_OF(POSITIONS IS_LATER " LIMIT %d"), name, most);
@@ -91,6 +94,7 @@ static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq_er
 	relmq__buf_addf(&r->sql,
 	    ", " COUNT_OF("SELECT 1 FROM " HOLDERS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " BEHIND_IT " LIMIT %d"), name,
 	    r->first_rows, r->counted.holds_key, most < HELD_MAX ? most : HELD_MAX);
+
 	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	for (int i = 0; i < RANGES; i++)
@@ -114,17 +118,21 @@ static relmq_code count_first_rows(
 {
 	int64_t n[RELMQ__DEFERRED_STATES] = { 0 }, read = relmq__earlier(rows.count, r->first_rows);
 	int commonest = RELMQ__DEFERRED_WAITING;
+
 	if (rows.count == 0)
 		return RELMQ_OK;
+
 	relmq__buf_reset(&r->sql);
 	select_first_rows(r, range, "ASC", read - read / 2);
 	relmq__buf_adds(&r->sql, " UNION ALL ");
 	select_first_rows(r, range, "DESC", read / 2);
+
 	relmq_code code = read_states(r, n, &out->in_outage, err);
 	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++) {
 		out->of[state].count += n[state];
 		commonest = n[state] > n[commonest] ? state : commonest;
 	}
+
 	out->of[commonest].count += rows.count - read;
 	out->of[commonest].cut |= rows.cut;
 	return code;
@@ -135,16 +143,20 @@ static relmq_code count_first_rows(
 static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int most, relmq_error *err)
 {
 	int64_t n[RANGES], seen = relmq__earlier(most, r->first_rows);
+
 	memset(out->of, 0, sizeof(out->of));
 	relmq_code code = count_ranges(r, most, n, err);
 	const relmq__amount due = { n[DUE], n[DUE] >= most }, later = { n[LATER], n[LATER] >= most };
+
 	if (code == RELMQ_OK)
 		code = count_first_rows(r, IS_DUE, due, out, err);
 	if (code == RELMQ_OK)
 		code = count_first_rows(r, IS_LATER, later, out, err);
+
 	out->estimated = n[DUE] + n[LATER] >= seen;
 	bool missed_holders = n[LATER] >= seen || out->of[RELMQ__DEFERRED_SERVICE].count >= seen;
 	bool cut = n[HELD] >= (most < HELD_MAX ? most : HELD_MAX) || (n[BEHIND] > n[HELD] && missed_holders);
+
 	out->of[RELMQ__DEFERRED_HELD] = (relmq__amount){ n[HELD], cut };
 	out->of[RELMQ__DEFERRED_WAITING].count += cut || n[BEHIND] < n[HELD] ? 0 : n[BEHIND] - n[HELD];
 	out->of[RELMQ__DEFERRED_WAITING].cut |= cut || n[BEHIND] >= most;
@@ -170,6 +182,7 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 {
 	bool holds_keys =
 	    q->consumer != NULL ? q->consumer->on_retry == RELMQ__RETRY_HOLD_KEY : q->row != NULL && q->row->holds_keys;
+
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
 	    "SELECT 1, " HELD_SINCE " AS since, f.msg_id, f.business_key, COALESCE(f.reason, 'not tried yet')"
@@ -179,6 +192,7 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 	    " ORDER BY since LIMIT 1",
 	    r->has_failures ? FIRST_FAILURE : "NULL", r->deferred.outage_since, r->name.data, r->first_rows,
 	    r->deferred.holds_key, r->deferred.outage_since, holds_keys);
+
 	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
 }
 
@@ -187,11 +201,13 @@ static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_erro
 {
 	if (r->s->settings->broker != RELMQ__BROKER_NONE || q->row == NULL || !q->row->holds_keys)
 		return RELMQ_OK;
+
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
 	    "SELECT 1, 0, f.msg_id, f.business_key, '' FROM " HOLDERS " WHERE " RELMQ__SQL_IN_OWN_LIST
 	    " AND LOCATE('x-relmq-key', f.headers) > 0 LIMIT 1",
 	    r->name.data, r->first_rows, r->deferred.holds_key);
+
 	return relmq__inspect_messages(r->db, &r->sql, &q->retrying, err);
 }
 
@@ -220,15 +236,18 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 		return RELMQ_OK;
 	if (spent_ms >= RELMQ_FAIL_PATIENT(ALL_MS))
 		return relmq__fail(err, RELMQ_EDB, 0, "reading message_deferred took too long");
+
 	relmq__buf_reset(&r->name);
 	relmq__sql_bytes(&r->name, q->inbox, strlen(q->inbox));
 	if (r->name.failed)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = r->is_prepared ? RELMQ_OK : prepare(r, err);
 	if (code == RELMQ_OK)
 		code = count(r, q, spent_ms < RELMQ_FAIL_PATIENT(FULL_COUNTS_MS), err);
 	if (code != RELMQ_OK || !r->s->uses_lists)
 		return code;
+
 	code = find_passed_retry(r, q, err);
 	return code == RELMQ_OK ? find_held_key(r, q, err) : code;
 }
@@ -249,11 +268,13 @@ void relmq__inspect_deferred(relmq__db *db, relmq__snapshot *s)
 	reading r = { .db = db, .s = s, .first_rows_share = first_rows_of_each(s) };
 	relmq__seen_queue *q;
 	int64_t began_ms = relmq__now_ms();
+
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		(void) relmq__known_set(&q->deferred.part, read_queue(&r, q, relmq__now_ms() - began_ms, &err), &err);
 		if (s->uses_lists)
 			q->held.part = q->deferred.part;
 	}
+
 	relmq__buf_free(&r.name);
 	relmq__buf_free(&r.sql);
 }

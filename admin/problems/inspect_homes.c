@@ -12,17 +12,20 @@ void relmq__inspect_homes(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	size_t count = 0;
+
 	relmq__home **homes = calloc(s->queue_count + 1, sizeof(relmq__home *));
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		q->home.seen.queue = q->name;
 		if (homes != NULL && q->consumer != NULL)
 			homes[count++] = &q->home.seen;
 	}
+
 	relmq_code code =
 	    homes != NULL ? relmq__homes_read(homes, count, db, s->settings, &err) : relmq__fail_nomem(&err);
 	code = code != RELMQ_OK && !relmq__home_is_denied(db, &err) ? code : RELMQ_OK;
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
 		(void) relmq__known_set(&q->home.part, q->consumer != NULL ? code : RELMQ_OK, &err);
+
 	free(homes);
 }
 
@@ -45,6 +48,7 @@ static int64_t count_listed(const json_t *listed, relmq__seen_queue *q)
 		if (strcmp(relmq__member_text(json_object_get(c, "queue"), "name"), q->name) != 0 || host[0] == '\0' ||
 		    relmq__member_text(c, "consumer_tag")[0] == '~')
 			continue;
+
 		size_t len = strlen(q->home.hosts);
 		(void) snprintf(
 		    q->home.hosts + len, sizeof(q->home.hosts) - len, "%s%s", count++ > 0 ? ", " : "", host);
@@ -58,9 +62,11 @@ static int64_t count_reports_again(const relmq__snapshot *s, const char *queue)
 	relmq__db db;
 	relmq_error ignored;
 	relmq__reports all = { 0 };
+
 	bool ok = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &ignored) == RELMQ_OK &&
 	    relmq__reports_read(&db, &all, &ignored) == RELMQ_OK;
 	int64_t count = ok ? count_reports(&all, queue) : INT64_MAX;
+
 	relmq__reports_free(&all);
 	relmq__db_close(&db);
 	return count;
@@ -87,6 +93,7 @@ static json_t *list_consumers(const relmq__snapshot *s)
 	const relmq__rabbitmq_settings *broker = &s->settings->rabbitmq;
 	if (broker->management_url[0] == '\0' || s->consumers.process_count == 0)
 		return NULL;
+
 	relmq__management_open(&api, broker, relmq__now_ms() + broker->connect_timeout_ms);
 	relmq__management_request r = { .resource = "consumers", .vhost = broker->vhost };
 	(void) !relmq__management_ask(&api, r, &listed, &ignored);
@@ -99,10 +106,12 @@ static json_t *list_consumers(const relmq__snapshot *s)
 void relmq__inspect_strangers(relmq__snapshot *s, relmq__conn *c, int64_t deadline_ms)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		relmq__home *h = &q->home.seen;
 		if (h->here[0] == '\0' || (h->name[0] == '\0' && (q->work.consumers <= 0 || h->has_consumer)))
 			continue;
+
 		relmq_code code = relmq__now_ms() > deadline_ms
 		    ? relmq__fail(&err, RELMQ_ETIMEDOUT, 0, "other queues used up rabbitmq.connect_timeout")
 		    : relmq__home_ask(h, c, &err);
@@ -110,6 +119,7 @@ void relmq__inspect_strangers(relmq__snapshot *s, relmq__conn *c, int64_t deadli
 		if (code != RELMQ_OK && err.native != AMQP_ACCESS_REFUSED)
 			deadline_ms = 0;
 	}
+
 	json_t *listed = list_consumers(s);
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
 		if (q->consumer != NULL && strcmp(q->home.seen.name, RELMQ__HOME_SHARED) != 0)

@@ -38,17 +38,21 @@ void relmq__inspect_choice(relmq__db *db, relmq__snapshot *s)
 static void stand_in(const relmq__snapshot *s, relmq__seen_queue *q)
 {
 	const relmq__known *part = !s->reports.known ? &s->reports : &q->deferred.part;
+
 	q->work.exists = true;
 	q->work.state = part->known ? RELMQ__QUEUE_COUNTED : RELMQ__QUEUE_UNKNOWN;
 	(void) snprintf(q->work.why, sizeof(q->work.why), "%s", part->why);
+
 	if (q->deferred.part.known)
 		q->ready = q->work.ready = q->deferred.of[RELMQ__DEFERRED_WAITING].count;
 	if (s->reports.known)
 		q->work.consumers = q->report != NULL ? (int64_t) q->report->live : 0;
 	q->consumers = q->work.consumers;
+
 	q->parking.state = RELMQ__QUEUE_COUNTED;
 	q->parking.ready = q->parking.consumers = 0;
 	q->tier_count = 0;
+
 	q->layout = (relmq__layout){ .count = 1, .wanted = 1 };
 	q->late.part = q->retrying.part = s->tables;
 }

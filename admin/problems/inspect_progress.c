@@ -55,11 +55,13 @@ static relmq_code add_from_table(relmq__db *db, relmq__snapshot *s, const char *
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		if (inboxes && is_known_inbox(s, row[0]))
 			continue;
+
 		code = add_other(s, row[0], err);
 		relmq__seen_queue *q = inboxes ? find(s, row[0], false) : NULL;
 		if (q != NULL)
 			q->progress.has_orphans = true;
 	}
+
 	mysql_free_result(rows);
 	return code;
 }
@@ -67,6 +69,7 @@ static relmq_code add_from_table(relmq__db *db, relmq__snapshot *s, const char *
 relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error *err)
 {
 	relmq_code code = relmq__queue_rows_read(db, &s->rows, err);
+
 	for (const relmq__queue_row *row = s->rows.all; code == RELMQ_OK && row < s->rows.all + s->rows.count; row++) {
 		code = add_other(s, row->queue, err);
 		relmq__seen_queue *q = is_elsewhere(s, row) ? NULL : find(s, row->queue, false);
@@ -75,8 +78,10 @@ relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error 
 			q->inbox = row->inbox[0] != '\0' ? row->inbox : q->inbox;
 		}
 	}
+
 	for (size_t i = 0; code == RELMQ_OK && i < s->consumers.queue_count; i++)
 		code = add_other(s, s->consumers.queues[i].queue, err);
+
 	if (code == RELMQ_OK)
 		code = add_from_table(db, s, "SELECT DISTINCT consumer FROM message_deferred", true, err);
 	if (code == RELMQ_OK)
@@ -94,16 +99,20 @@ static void read_clocks(relmq__db *db, relmq__snapshot *s)
 	    "waiting_since") ", waiting_until > NOW(6) FROM relmq_layout";
 	relmq_error ignored;
 	MYSQL_RES *rows = NULL;
+
 	if (relmq__db_askf(db, &rows, &ignored, "%s", sql) != RELMQ_OK)
 		return;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__seen_queue *q = find(s, row[0], false);
 		if (q == NULL || q->row == NULL)
 			continue;
+
 		q->progress.finished_us = relmq__field_number(row[1]);
 		q->progress.waiting_us = relmq__field_number(row[2]);
 		q->progress.seen_waiting = relmq__field_number(row[3]) != 0;
 	}
+
 	mysql_free_result(rows);
 }
 
@@ -114,6 +123,7 @@ static relmq_code read_deferred(relmq__db *db, const char *inbox, relmq__seen_de
 	    RELMQ__ROWS_SAMPLED);
 	if (code != RELMQ_OK || out->count == 0)
 		return code;
+
 	return relmq__db_number(db, 0, &out->due_us, err,
 	    "SELECT " RELMQ__EPOCH_US("MIN(next_attempt_at)") " FROM message_deferred WHERE consumer = %s:bytes",
 	    inbox);
@@ -127,11 +137,13 @@ static void read_inbox(relmq__db *db, const relmq__snapshot *s, relmq__seen_queu
 	int64_t since_us = s->clock_us - relmq__standstill_limit_ms(s, q) * 1000, done_us = 0;
 	if (relmq__standstill_since_us(s, q, true) > since_us)
 		return;
+
 	relmq_code code = relmq__db_number(db, 0, &done_us, &ignored,
 	    "SELECT %s FROM message_inbox IGNORE INDEX (PRIMARY) WHERE consumer = %s:bytes"
 	    " AND state = " RELMQ__SQL_INBOX_DONE " AND processed_at BETWEEN " RELMQ__SQL_MOMENT
 	    " AND NOW(6) ORDER BY processed_at DESC LIMIT 1",
 	    RELMQ__EPOCH_US("processed_at"), q->inbox, (long long) since_us);
+
 	if (code == RELMQ_OK && done_us > 0)
 		q->progress.finished_us = done_us;
 }
@@ -159,6 +171,7 @@ relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_erro
 	relmq__seen_queue *q;
 	relmq_code code = RELMQ_OK;
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(INBOX_MS);
+
 	read_clocks(db, s);
 	const char **with_rows =
 	    s->oldest_deferred_us != -1 ? relmq__inspect_sift(db, s, &relmq__any_deferred_row) : NULL;
@@ -169,9 +182,11 @@ relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_erro
 		bool may_have_rows = s->oldest_deferred_us != -1 && (with_rows == NULL || with_rows[i] != NULL);
 		if (code == RELMQ_OK && may_have_rows && !only_orphans && !leaves_rows_to_another(s, q))
 			code = read_deferred(db, q->inbox, &q->progress.deferred, err);
+
 		if (code == RELMQ_OK && relmq__now_ms() < deadline_ms)
 			read_inbox(db, s, q);
 	}
+
 	free(with_rows);
 	return code;
 }

@@ -36,21 +36,25 @@ static void note_relay(
 	relmq__seen_relays *out = &s->relays;
 	json_t *report = text != NULL ? json_loads(text, 0, NULL) : NULL;
 	const char *outbox = json_string_value(json_object_get(report, "stands_by_for"));
+
 	if (outbox != NULL || json_is_true(json_object_get(report, "makes_way")) ||
 	    json_is_true(json_object_get(report, "awaits_older"))) /* these write their row as expired */
 		expires_us = json_integer_value(json_object_get(report, "at_us")) +
 		    json_integer_value(json_object_get(report, "lease_ms")) * 1000;
+
 	bool is_live = expires_us > clock_us && !expires_too_late(s, report, expires_us, clock_us);
 	if (is_live && outbox == NULL) {
 		out->items[out->count++] = (relmq__seen_relay){ .owner = *owner, .report = report };
 		return;
 	}
+
 	if (is_live) {
 		out->standby.owner = *owner;
 		relmq__report_copy_text(out->standby.outbox, sizeof(out->standby.outbox), outbox);
 		relmq__report_copy_text(out->standby.vhost, sizeof(out->standby.vhost),
 		    json_string_value(json_object_get(report, "vhost")));
 	}
+
 	if (outbox == NULL && expires_us > out->expired_us)
 		out->expired_us = expires_us;
 	json_decref(report);
@@ -65,6 +69,7 @@ static void note_lease(relmq__seen_relays *out, const relmq__name *owner, int64_
 			return;
 		}
 	}
+
 	out->unrenewed_shards += left_us > SLACK_US;
 	if (left_us > SLACK_US && left_us > out->unrenewed_us)
 		out->unrenewed_us = left_us;
@@ -75,24 +80,30 @@ relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq_error 
 	relmq__seen_relays *out = &s->relays;
 	MYSQL_RES *res = NULL;
 	int64_t released_us = 0; /* a relay that stops cleanly leaves its shards without an owner */
+
 	relmq_code code = relmq__db_askf(db, &res, err, "%s", select_all);
 	if (code != RELMQ_OK)
 		return code;
+
 	out->free_shards = RELMQ__SHARDS;
 	out->items = calloc((size_t) mysql_num_rows(res) + 1, sizeof(*out->items));
 	for (MYSQL_ROW row; out->items != NULL && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__name owner;
 		int64_t expires_us = relmq__field_number(row[EXPIRES]), clock_us = relmq__field_number(row[CLOCK]);
 		relmq__field_name(&owner, res, row, OWNER);
+
 		if (row[IS_LEASE][0] == '0') {
 			note_relay(s, &owner, row[REPORT], expires_us, clock_us);
 			continue;
 		}
+
 		note_lease(out, &owner, expires_us - clock_us);
 		if (owner.len == 0 && expires_us > released_us)
 			released_us = expires_us;
 	}
+
 	mysql_free_result(res);
+
 	if (released_us > out->expired_us)
 		out->expired_us = 0;
 	return out->items != NULL ? relmq__vhost_read(db, &out->vhost, err) : relmq__fail_nomem(err);

@@ -22,6 +22,7 @@ static bool leave_out_paused(relmq__buf *sql, const relmq__seen_relays *relays)
 		size_t named = json_array_size(breakers);
 		if (relmq__seen_relay_number(&relays->items[i], "stats", "breakers_open") > (int64_t) named)
 			return false;
+
 		for (size_t b = 0; b < named; b++) {
 			relmq__buf_adds(sql, " AND NOT (TRUE");
 			add_equals(sql, "exchange", json_array_get(breakers, b));
@@ -68,6 +69,7 @@ void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s)
 	MYSQL_RES *res = NULL;
 	int64_t rows = 0;
 	bool ordered = s->settings->publisher.ordering != RELMQ__ORDER_NONE;
+
 	relmq__buf_addf(&sql,
 	    "SELECT o.exchange, o.routing_key, o.status, SUM(%d AND o.business_key <> ''), SUM(k.n),"
 	    " MIN(IF(k.last <> o.id, CONCAT(k.last, ' ', o.id), NULL)) FROM"
@@ -80,11 +82,13 @@ void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s)
 	    " LIMIT %d)) AS unsent GROUP BY %s) AS k STRAIGHT_JOIN message_outbox o ON o.id = k.head"
 	    " GROUP BY 1, 2, 3 ORDER BY 5 DESC LIMIT %d",
 	    RELMQ__ROWS_SAMPLED, ordered ? "key_hash" : "unsent.last", RELMQ__ROWS_SAMPLED);
+
 	if (relmq__db_ask(db, &sql, &res, &ignored) == RELMQ_OK)
 		out->items = calloc((size_t) mysql_num_rows(res) + 1, sizeof(*out->items));
 	for (MYSQL_ROW row; out->items != NULL && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__seen_destination *d = &out->items[out->count++];
 		char *rest = NULL;
+
 		relmq__field_name(&d->exchange, res, row, EXCHANGE);
 		relmq__field_name(&d->routing_key, res, row, ROUTING_KEY);
 		d->failed = relmq__field_number(row[STATUS]) == RELMQ__FAILED;
@@ -93,7 +97,9 @@ void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s)
 		d->waiter = row[EXAMPLE] != NULL ? strtoll(row[EXAMPLE], &rest, 10) : 0;
 		d->holder = relmq__field_number(rest);
 	}
+
 	out->capped = rows >= RELMQ__ROWS_SAMPLED;
+
 	mysql_free_result(res);
 	relmq__buf_free(&sql);
 }
@@ -104,6 +110,7 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 	int64_t age_us = -1;
 	bool ordered = s->settings->publisher.ordering != RELMQ__ORDER_NONE;
+
 	relmq__buf_adds(&sql, "SELECT TIMESTAMPDIFF(MICROSECOND, " RELMQ__READY_SINCE ", NOW(6)) AS age FROM (");
 	add_pending(&sql, "MIN(id) AS id", ordered);
 	relmq__buf_addf(&sql,
@@ -111,13 +118,16 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 	    " WHERE status = " RELMQ__SQL_SCHEDULED " AND next_retry_at <= NOW(6) ORDER BY next_retry_at LIMIT %d)",
 	    relmq__index_to_force(db, RELMQ__INDEX_DUE), RELMQ__ROWS_SAMPLED);
 	relmq__buf_adds(&sql, ") AS candidate STRAIGHT_JOIN message_outbox o WHERE o.id = candidate.id");
+
 	if (ordered)
 		relmq__buf_adds(&sql,
 		    " AND key_hash NOT IN (SELECT key_hash FROM message_outbox FORCE INDEX (ready)"
 		    " WHERE status = " RELMQ__SQL_FAILED ")");
+
 	bool known = leave_out_paused(&sql, &s->relays);
 	int64_t unnamed = leave_out_locked(&sql, &s->relays); /* locked rows with unknown ids may be the oldest */
 	relmq__buf_addf(&sql, " ORDER BY age DESC LIMIT %lld, 1", (long long) unnamed);
+
 	known = known && !sql.failed && relmq__db_number(db, -1, &age_us, &err, "%s", sql.data) == RELMQ_OK;
 	relmq__buf_free(&sql);
 	return known ? age_us : -1;

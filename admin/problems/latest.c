@@ -17,6 +17,7 @@ static bool add_facts(relmq__db *db, relmq__latest *l, const char *columns, cons
 	relmq__buf sql = { 0 };
 	relmq_error ignored;
 	MYSQL_RES *res = NULL;
+
 	relmq__sql_addf(&sql, "SELECT msg_id, business_key, %s FROM %s", columns, from);
 	if (inbox != NULL)
 		relmq__sql_addf(&sql, " = %s:bytes", inbox);
@@ -24,12 +25,14 @@ static bool add_facts(relmq__db *db, relmq__latest *l, const char *columns, cons
 		relmq__sql_addf(
 		    &sql, "%s%.*s:bytes", i == 0 ? " AND msg_id IN (" : ",", (int) l->items[i].id_len, l->items[i].id);
 	relmq__buf_adds(&sql, ") LIMIT 100");
+
 	const bool read = relmq__db_ask(db, &sql, &res, &ignored) == RELMQ_OK;
 	for (MYSQL_ROW row; read && (row = mysql_fetch_row(res)) != NULL;) {
 		for (size_t i = 0; i < l->count; i++) {
 			struct relmq__success_facts *f = &l->facts[i];
 			if (strcmp(row[ID], l->items[i].id) != 0)
 				continue;
+
 			relmq__report_copy_text(f->key, sizeof(f->key), row[KEY]);
 			if (row[TYPE] != NULL)
 				relmq__report_copy_text(f->type, sizeof(f->type), row[TYPE]);
@@ -39,6 +42,7 @@ static bool add_facts(relmq__db *db, relmq__latest *l, const char *columns, cons
 			f->written_us = relmq__field_number(row[WRITTEN]);
 		}
 	}
+
 	mysql_free_result(res);
 	relmq__buf_free(&sql);
 	return read;
@@ -49,17 +53,21 @@ relmq__latest *relmq__latest_new(relmq__db *db, const relmq__snapshot *snapshot)
 	relmq__latest *all = calloc(snapshot->queue_count + 1, sizeof(*all));
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(BUDGET_MS), &err);
+
 	const bool keeps_rows = snapshot->settings->publisher.keep_sent &&
 	    strcmp(relmq__index_to_force(db, RELMQ__INDEX_MSG_ID), "msg_id") == 0;
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BUDGET_MS);
+
 	for (size_t i = 0; all != NULL && i < snapshot->queue_count; i++) {
 		if (code == RELMQ_OK && relmq__now_ms() >= deadline_ms)
 			code = relmq__fail(&err, RELMQ_EDB, 0, "reading message_inbox took too long");
+
 		if (code == RELMQ_OK)
 			code = relmq__successes_read(
 			    db, snapshot->queues[i].inbox, all[i].items, RELMQ__LATEST_MAX, &all[i].count, &err);
 		if (!relmq__known_set(&all[i].part, code, &err) || all[i].count == 0)
 			continue;
+
 		all[i].knows_failures = add_facts(db, &all[i], "NULL, reason, failures, 0",
 		    "message_failure WHERE consumer", snapshot->queues[i].inbox);
 		if (keeps_rows)

@@ -40,6 +40,7 @@ static const char *strongest_lock(relmq__db *waiter)
 static relmq_code begin_wait(relmq__db *waiter, uint64_t row_id, relmq_error *err)
 {
 	char select[80], sql[200];
+
 	if (waiter->is_mariadb)
 		(void) snprintf(
 		    select, sizeof(select), "SET STATEMENT max_statement_time = 0.%03d FOR SELECT", WAIT_MS);
@@ -47,6 +48,7 @@ static relmq_code begin_wait(relmq__db *waiter, uint64_t row_id, relmq_error *er
 		(void) snprintf(select, sizeof(select), "SELECT /*+ MAX_EXECUTION_TIME(%d) */", WAIT_MS);
 	(void) snprintf(sql, sizeof(sql), "%s id FROM message_outbox WHERE id = %llu %s", select,
 	    (unsigned long long) row_id, strongest_lock(waiter));
+
 	relmq__db_announce_wait(waiter);
 	if (mysql_send_query(waiter->mysql, sql, strlen(sql)) != 0)
 		return relmq__db_fail(waiter, "waiting for a locked row", err);
@@ -84,6 +86,7 @@ static void describe(MYSQL_ROW oldest, uint64_t count, relmq__lock_holder *out)
 	unsigned long long connection = strtoull(oldest[COL_CONNECTION], NULL, 10);
 	const char *account = oldest[COL_ACCOUNT] != NULL ? oldest[COL_ACCOUNT] : "?";
 	relmq__age age = relmq__age_of(oldest[COL_AGE] != NULL ? strtoll(oldest[COL_AGE], NULL, 10) : -1);
+
 	if (count > 1) {
 		(void) snprintf(out->text, sizeof(out->text),
 		    "%llu transactions may hold the lock; the oldest began %s ago on connection %llu (%s)",
@@ -108,9 +111,11 @@ static relmq_code watch_waiter(relmq__db *db, int64_t waiter_id, relmq__lock_hol
 	for (int i = 0; i < READS; i++) {
 		MYSQL_RES *res = NULL;
 		(void) poll(NULL, 0, i == 0 ? FIRST_READ_MS : NEXT_READ_MS);
+
 		relmq_code code = read_blockers(db, waiter_id, &res, err);
 		if (code != RELMQ_OK)
 			return code;
+
 		uint64_t count = mysql_num_rows(res);
 		if (count > 0)
 			describe(mysql_fetch_row(res), count, out);
@@ -118,6 +123,7 @@ static relmq_code watch_waiter(relmq__db *db, int64_t waiter_id, relmq__lock_hol
 		if (count > 0)
 			return RELMQ_OK;
 	}
+
 	return relmq__fail(err, RELMQ_ETIMEDOUT, 0, "the server showed none, so the lock may have just ended");
 }
 
@@ -126,8 +132,10 @@ void relmq__lock_holder_find(relmq__db *db, uint64_t row_id, relmq__lock_holder 
 	relmq__db waiter;
 	relmq_error err = RELMQ_ERROR_INIT;
 	int64_t waiter_id = 0;
+
 	memset(out, 0, sizeof(*out));
 	(void) snprintf(out->statement, sizeof(out->statement), "%s", list_transactions);
+
 	relmq_code code = relmq__db_open_any(&waiter, db->settings, 1, false, &err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(&waiter, 0, &waiter_id, &err, "SELECT CONNECTION_ID()");
@@ -137,9 +145,12 @@ void relmq__lock_holder_find(relmq__db *db, uint64_t row_id, relmq__lock_holder 
 		code = watch_waiter(db, waiter_id, out, &err);
 		end_wait(&waiter);
 	}
+
 	relmq__db_close(&waiter);
+
 	if (code == RELMQ_OK)
 		return;
+
 	if (err.native == ER_SPECIFIC_ACCESS_DENIED_ERROR || err.native == ER_TABLEACCESS_DENIED_ERROR)
 		(void) snprintf(out->text, sizeof(out->text), "naming the lock's holder needs the right PROCESS%s",
 		    db->is_mariadb ? "" : " and SELECT on performance_schema.data_lock_waits");

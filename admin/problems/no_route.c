@@ -38,11 +38,13 @@ static void add_line(relmq__buf *text, const char *exchange, const char *pattern
 {
 	bool waits = now.then == RELMQ__UNROUTABLE_WAIT;
 	relmq__buf line = { 0 };
+
 	relmq__json_object(&line, NULL);
 	relmq__json_string(&line, "exchange", exchange);
 	relmq__json_string(&line, "routing_key", pattern);
 	relmq__json_string(&line, "then", waits ? "set_aside" : "drop");
 	relmq__json_end_object(&line);
+
 	relmq__buf_addf(text, "if nobody needs them, add %s to publisher.unroutable.events%s%s",
 	    line.failed ? "a line" : line.data, now.by_entry ? " before the entry that matches now" : "",
 	    waits ? ", or the same with \"drop\"" : "");
@@ -57,19 +59,23 @@ void relmq__no_route_warn(
 	/* The pattern is matched as a key, in which a binding's * must not cover a #. */
 	static const char many[] = "#.#.#.#.#.#.#.#";
 	relmq__buf text = { 0 };
+
 	for (const char *c = pattern; *c != '\0'; c++)
 		relmq__buf_add(&text, *c == '#' ? many : c, *c == '#' ? strlen(many) : 1);
 	relmq__subscription found = relmq__subscription_of(
 	    s, bindings, true, amqp_cstring_bytes(exchange), (amqp_bytes_t){ text.len, text.data });
+
 	relmq__buf_reset(&text);
 	relmq__buf_addf(&text, "note: events for exchange \"%s\" and \"%s\" that no binding matches %s", exchange,
 	    pattern, fates[found.then]);
 	if (found.then != RELMQ__UNROUTABLE_DROP)
 		add_line(&text, exchange, pattern, found);
+
 	if (found.binding == NULL && !text.failed) {
 		relmq__cell_print_whole(out, text.data, text.len);
 		(void) putc('\n', out);
 	}
+
 	relmq__buf_free(&text);
 }
 
@@ -102,15 +108,18 @@ static void explain_queue(const relmq__no_route *n, const char *name, relmq__buf
 	const relmq__settings *s = n->settings;
 	relmq__nearest near = { .word = name };
 	bool configured = relmq__settings_dlx(s, name) != NULL;
+
 	if (configured || relmq__queue_rows_find(n->rows, name) != NULL) {
 		relmq__buf_addf(text, "queue \"%s\" was not set up%s", name, configured ? "" : NEEDS_OWN_FILE);
 		add_retry(n, configured, command);
 		return;
 	}
+
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		relmq__nearest_offer(&near, s->dlx.queues[i].queue);
 	for (size_t i = 0; i < n->rows->count; i++)
 		relmq__nearest_offer(&near, n->rows->all[i].queue);
+
 	relmq__buf_addf(text, "relmq knows no queue \"%s\": add it to consumer.queues and run `relmq setup`%s", name,
 	    s->broker == RELMQ__BROKER_NONE ? "" : ", or set up the service that consumes it");
 	if (looks_mistyped(name, near.best))
@@ -123,9 +132,11 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 	const char *key = n->routing_key != NULL ? n->routing_key : "#";
 	relmq__subscription found = relmq__subscription_of(
 	    n->settings, n->bindings, false, amqp_cstring_bytes(n->exchange), amqp_cstring_bytes(key));
+
 	for (size_t i = 0; n->routing_key == NULL && i < n->bindings->count; i++)
 		if (strcmp(n->bindings->all[i].exchange, n->exchange) == 0)
 			found.binding = &n->bindings->all[i];
+
 	if (found.binding != NULL) {
 		relmq__buf_addf(text, "the binding of queue \"%s\" to exchange \"%s\" %s%s", found.binding->queue,
 		    n->exchange,
@@ -135,12 +146,15 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 		add_retry(n, found.binding->configured, command);
 		return;
 	}
+
 	relmq__buf_addf(text,
 	    "no queue is bound to exchange \"%s\" for \"%s\": add that to a queue's `bindings` and run `relmq setup`; ",
 	    n->exchange, key);
+
 	bool returned = strstr(n->error, NO_ROUTE) != NULL;
 	bool passes =
 	    returned && (n->abandoned ? found.then == RELMQ__UNROUTABLE_DROP : found.then != RELMQ__UNROUTABLE_WAIT);
+
 	if (!returned)
 		relmq__buf_adds(text, "the exchange does not exist, so publisher.unroutable does not apply");
 	else if (passes)
@@ -148,6 +162,7 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 		    "or else restart the relays with this configuration, so that publisher.unroutable applies, and retry");
 	else
 		add_line(text, n->exchange, key, found);
+
 	if (passes)
 		add_retry(n, false, command);
 	else

@@ -50,12 +50,14 @@ static void compare_settings(client *c, const char *queue, const char *kind, con
 	relmq__buf lines = { .failed = !relmq__policy_make(v->settings, c->ladder, kind, &v->cluster, &policy) };
 	bool known = v->why[0] == '\0' && policy.now != NULL && !lines.failed;
 	const relmq__in_force in_force = { &v->cluster, &policy, queue, entry, c->delay_ms, false };
+
 	if (known)
 		relmq__in_force_compare(&in_force, &lines);
 	if (known && queue == c->work_queue) {
 		c->out->limits_known = true;
 		c->out->has_limit = has_limit(&in_force, "max-length") || has_limit(&in_force, "max-length-bytes");
 	}
+
 	if (!known || lines.failed)
 		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN, "the settings of queue %s were not compared: %s", queue,
 		    v->why[0] != '\0' ? v->why : "its policy has just been set, or memory ran out");
@@ -63,6 +65,7 @@ static void compare_settings(client *c, const char *queue, const char *kind, con
 		CONCLUDE(c, RELMQ__POLICY_MISSING, "for queue %s on RabbitMQ %u.%u, %.*s", queue,
 		    v->cluster.version / 10000, v->cluster.version / 100 % 100, (int) strcspn(lines.data, "\n"),
 		    lines.data);
+
 	relmq__buf_free(&lines);
 	relmq__policy_free(&policy);
 }
@@ -70,12 +73,15 @@ static void compare_settings(client *c, const char *queue, const char *kind, con
 static void evaluate(client *c, const char *queue, const char *kind, const json_t *root)
 {
 	char wanted[RELMQ__QUEUE_NAME_SIZE + 16];
+
 	if (relmq__policy_is_foreign_classic(c->ladder, root))
 		return;
+
 	(void) snprintf(wanted, sizeof(wanted), "relmq.%s.%s", kind, c->work_queue);
 	bool named = json_object_get(root, "name") != NULL;
 	const json_t *entry = named && json_object_get(root, "policy") == NULL ? find_listed(c, queue) : root;
 	const json_t *policy = json_object_get(entry, "policy");
+
 	if (!named)
 		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN, "rabbitmq.management_url does not answer like the management API");
 	else if (entry == NULL)
@@ -98,10 +104,12 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 	json_t *root = NULL;
 	bool counts = queue == c->work_queue; /* AMQP counts only the active consumer, and the ready messages */
 	const json_t *listed = counts ? NULL : relmq__management_find(c->listed, queue);
+
 	if (listed != NULL) {
 		evaluate(c, queue, kind, listed);
 		return c->out->state != RELMQ__POLICY_MISSING;
 	}
+
 	relmq__management_request r = { "queues", c->api.broker->vhost, queue,
 		.query = counts ? COLUMNS ",consumer_details,messages_unacknowledged" : COLUMNS };
 	relmq_code code = relmq__management_ask(&c->api, r, &root, &err);
@@ -109,6 +117,7 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 		c->out->subscribers = json_array_size(json_object_get(root, "consumer_details"));
 		c->out->unacknowledged = json_integer_value(json_object_get(root, "messages_unacknowledged"));
 	}
+
 	if (code == RELMQ_OK)
 		evaluate(c, queue, kind, root);
 	else if (err.native == RELMQ__HTTP_UNAUTHORIZED)
@@ -117,6 +126,7 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 		    c->api.broker->user);
 	else
 		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN, "%s", err.text);
+
 	json_decref(root);
 	return (code == RELMQ_OK || err.native == RELMQ__HTTP_NOT_FOUND) && c->out->state != RELMQ__POLICY_MISSING;
 }
@@ -124,14 +134,17 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 static void check_ladder(client *c, const relmq__dlx_queue *ladder)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
+
 	relmq__ladder_parked_name(name, ladder->queue);
 	bool go_on = check_queue(c, ladder->queue, "work") && check_queue(c, name, "parked");
+
 	for (size_t i = 0; go_on && ladder->retry == RELMQ__RETRY_LADDER && i < ladder->tier_count; i++) {
 		relmq__ladder_tier_name(name, ladder->queue, ladder->tiers[i]);
 		c->delay_ms = relmq__duration_ms(ladder->tiers[i]);
 		go_on = check_queue(c, name, "tier");
 	}
 	c->delay_ms = 0;
+
 	for (unsigned i = 0; go_on && ladder->partitions > 1 && i < ladder->partitions; i++) {
 		relmq__partition_name(name, ladder->queue, i);
 		if (find_listed(c, name) != NULL)
@@ -147,17 +160,21 @@ void relmq__policies_begin(
 {
 	relmq__management api;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	*v = (relmq__policy_facts){ s, deadline_ms, .cluster.version = version };
 	if (ladders == 0 || s->rabbitmq.management_url[0] == '\0')
 		return;
+
 	relmq__management_open(&api, &s->rabbitmq, deadline_ms);
 	const relmq__management_request own = { "policies", .vhost = s->rabbitmq.vhost };
 	const relmq__management_request operators = { "operator-policies", .vhost = s->rabbitmq.vhost };
 	if (relmq__management_list(&api, own, &v->cluster.policies, &err) != RELMQ_OK ||
 	    relmq__management_list(&api, operators, &v->cluster.operators, &err) != RELMQ_OK)
 		(void) snprintf(v->why, sizeof(v->why), "%s", err.text);
+
 	if (ladders >= LADDERS_MANY && relmq__management_ladder(&api, NULL, &v->queues, &err) != RELMQ_OK)
 		v->queues = NULL; /* the later requests about single queues report the failure */
+
 	relmq__management_close(&api);
 }
 
@@ -171,12 +188,14 @@ void relmq__policies_end(relmq__policy_facts *v)
 void relmq__policies_check(const relmq__policy_facts *v, const relmq__dlx_queue *ladder, relmq__policy_check *out)
 {
 	client c = { .facts = v, .ladder = ladder, .work_queue = ladder->queue, .out = out };
+
 	*out = (relmq__policy_check){ .state = RELMQ__POLICY_APPLIED };
 	if (v->settings->rabbitmq.management_url[0] == '\0') {
 		CONCLUDE(&c, RELMQ__POLICY_NOT_KNOWN,
 		    "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
 		return;
 	}
+
 	c.listed = json_incref(v->queues);
 	relmq__management_open(&c.api, &v->settings->rabbitmq, v->deadline_ms);
 	check_ladder(&c, ladder);

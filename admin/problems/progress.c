@@ -9,13 +9,16 @@
 const relmq__process_report *relmq__silent_consumer(const relmq__snapshot *s, const relmq__seen_queue *q, bool at_worst)
 {
 	const relmq__process_report *last = NULL;
+
 	if (q->report == NULL || relmq__without_broker(s))
 		return NULL;
+
 	size_t reporting = q->report->subscribed;
 	if (!at_worst &&
 	    (q->work.consumers <= 0 ||
 	        ((size_t) q->work.consumers <= reporting && q->policies.subscribers <= reporting)))
 		return NULL;
+
 	for (size_t i = 0; i < s->consumers.process_count; i++) {
 		const relmq__process_report *p = &s->consumers.processes[i];
 		if (!p->live && p->report.subscribed && strcmp(p->queue, q->name) == 0 &&
@@ -30,6 +33,7 @@ int64_t relmq__standstill_since_us(const relmq__snapshot *s, const relmq__seen_q
 	const relmq__seen_progress *p = &q->progress;
 	const relmq__process_report *silent = relmq__silent_consumer(s, q, at_worst);
 	bool at_broker = at_worst || q->ready > 0 || q->policies.unacknowledged > 0;
+
 	int64_t since_us = s->clock_us;
 	if (p->waiting_us > 0 && (p->seen_waiting || at_broker))
 		since_us = relmq__earlier(since_us, p->waiting_us);
@@ -41,6 +45,7 @@ int64_t relmq__standstill_since_us(const relmq__snapshot *s, const relmq__seen_q
 		since_us = relmq__earlier(since_us, s->clock_us - q->report->sum.bottleneck.for_ms * 1000);
 	if (silent != NULL && at_broker)
 		since_us = relmq__earlier(since_us, silent->reported_at_ms * 1000);
+
 	return relmq__seen_unpaused_us(q, p->finished_us > since_us ? p->finished_us : since_us);
 }
 
@@ -49,11 +54,14 @@ int64_t relmq__standstill_limit_ms(const relmq__snapshot *s, const relmq__seen_q
 {
 	int64_t limit_ms = s->settings->alerts.message_stuck_ms;
 	const relmq__report *r = q->report != NULL ? &q->report->sum : NULL;
+
 	if (r != NULL && r->rate > 0) /* adds the time between two calls */
 		limit_ms += 1000 * 1000 / r->rate;
+
 	if (r == NULL || r->longest_ms == 0 || r->bottleneck.cause >= RELMQ__CAUSE_PAUSE ||
 	    (q->row != NULL && q->row->failing_ms > 0))
 		return limit_ms;
+
 	bool external = q->consumer != NULL && relmq__handler_kind_is_external(q->consumer->handler.kind);
 	int64_t call_ms = r->timeout_ms == 0 && external ? q->consumer->handler_timeout_ms : r->timeout_ms;
 	return call_ms > limit_ms ? call_ms : limit_ms;
@@ -75,8 +83,10 @@ int64_t relmq__seen_in_tiers(const relmq__seen_queue *q)
 int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__buf *text)
 {
 	int64_t in_partitions = 0, sum = 0;
+
 	for (unsigned i = 0; i < q->partition_count; i++)
 		in_partitions += counted(&q->partitions[i].queue);
+
 	const struct {
 		int64_t count;
 		const char *place;
@@ -90,6 +100,7 @@ int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q
 		{ counted(&q->parking), "parked", false },
 		{ q->parked.count, "in message_parked", true },
 	};
+
 	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
 		if (places[i].count > 0)
 			relmq__buf_addf(text, "%s%s%lld %s", sum > 0 ? ", " : "",

@@ -46,6 +46,7 @@ static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq_err
 	tally *tallies = calloc(mysql_num_rows(rows) + 1, sizeof(*tallies));
 	if (tallies == NULL)
 		return relmq__fail_nomem(err);
+
 	size_t count = 0;
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
 		/* The new reason is stored behind the last tally, so the search below always ends. */
@@ -53,13 +54,16 @@ static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq_err
 		size_t i = 0;
 		while (strcmp(tallies[i].folded, tallies[count].folded) != 0)
 			i++;
+
 		if (i == count)
 			set_example(&tallies[count++].group, rows, row);
 		tallies[i].group.count++;
 	}
+
 	qsort(tallies, count, sizeof(*tallies), largest_first);
 	for (; reasons->count < count && reasons->count < RELMQ__REASONS_SHOWN; reasons->count++)
 		reasons->groups[reasons->count] = tallies[reasons->count].group;
+
 	free(tallies);
 	return RELMQ_OK;
 }
@@ -76,6 +80,7 @@ static relmq_code read_queue(relmq__db *db, const relmq__seen_queue *queue, relm
 	    " LEFT JOIN message_inbox i ON i.consumer = f.consumer AND i.msg_id = f.msg_id"
 	    " AND i.state = " RELMQ__SQL_INBOX_DONE " WHERE i.msg_id IS NULL ORDER BY f.state_at DESC LIMIT %lld",
 	    queue->name, RELMQ__ROWS_SAMPLED, (long long) relmq__reasons_parked(queue));
+
 	if (code == RELMQ_OK)
 		code = group_rows(rows, reasons, err);
 	mysql_free_result(rows);
@@ -87,6 +92,7 @@ relmq__reasons *relmq__reasons_new(relmq__db *db, const relmq__snapshot *snapsho
 	relmq__reasons *all = calloc(snapshot->queue_count + 1, sizeof(*all));
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; all != NULL && i < snapshot->queue_count; i++) {
 		relmq__known *part = &all[i].part;
 		if (code == RELMQ_OK && relmq__reasons_parked(&snapshot->queues[i]) > 0)

@@ -60,6 +60,7 @@ void relmq__evaluation_advise(relmq__evaluation *e, const char *command)
 		relmq__evaluation_advise_sql(e, command + strlen(RELMQ__MYSQL));
 		return;
 	}
+
 	relmq__buf_reset(&e->command);
 	for (size_t len; *command != '\0'; command += len) {
 		const char *name = command[1] == '^' ? e->snapshot->settings->rabbitmq.vhost : e->subject;
@@ -169,11 +170,13 @@ static relmq__finding *make_place(relmq__evaluation *e, const relmq__finding *f)
 		free_texts(earlier);
 		return earlier;
 	}
+
 	relmq__finding *items = realloc(e->out->items, (e->out->count + 1) * sizeof(*items));
 	if (items == NULL) {
 		e->failed = true;
 		return NULL;
 	}
+
 	e->out->items = items;
 	return &items[e->out->count++];
 }
@@ -202,16 +205,19 @@ static void record(relmq__evaluation *e, relmq__rule_answer answer, int64_t sinc
 		    ? NULL
 		    : proposal_copy(relmq__proposal_command, answer == RELMQ__YES ? e->command.data : ""),
 	};
+
 	begin_answer(e);
 	if (f.subject == NULL || f.sentence == NULL || f.command == NULL) {
 		e->failed = true;
 		free_texts(&f);
 		return;
 	}
+
 	if (answer == RELMQ__NOT_KNOWN)
 		f.hidden_by = server_cause(e->snapshot, sentence);
 	if (answer != RELMQ__NO && f.hidden_by == NULL)
 		f.hidden_by = listed_cause(e, f.subject);
+
 	relmq__finding *place = make_place(e, &f);
 	if (place != NULL)
 		*place = f;
@@ -225,15 +231,19 @@ void relmq__evaluation_yes(relmq__evaluation *e, int64_t since_us, const char *d
 	char *rest = NULL;
 	relmq__buf sentence = { 0 };
 	va_list args;
+
 	va_start(args, details);
 	bool written = vasprintf(&rest, details, args) >= 0;
 	va_end(args);
+
 	relmq__buf_add(&sentence, lead, (size_t) (placeholder - lead));
 	if (*placeholder == '@')
 		relmq__buf_addf(&sentence, "%.512s%s", e->subject, placeholder + 1);
 	relmq__buf_addf(&sentence, ": %s", written ? rest : "");
+
 	e->failed = e->failed || !written || sentence.failed;
 	record(e, RELMQ__YES, since_us, sentence.failed ? "" : sentence.data);
+
 	relmq__buf_free(&sentence);
 	free(written ? rest : NULL);
 }
@@ -291,6 +301,7 @@ static void apply_to_scope(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	e->queue = NULL;
 	e->check = NULL;
+
 	if (e->rule->scope == RELMQ__OF_QUEUE) {
 		for (size_t i = 0; i < s->queue_count; i++) {
 			e->queue = &s->queues[i];
@@ -334,6 +345,7 @@ static relmq__rule variant_of(const relmq__rule *rule, const relmq__snapshot *s)
 	for (const relmq__rule_variant *v = relmq__rules_without_broker; v->name != NULL; v++) {
 		if (!relmq__without_broker(s) || strcmp(v->name, rule->name) != 0)
 			continue;
+
 		variant.sentence = v->sentence != NULL ? v->sentence : rule->sentence;
 		variant.command = v->command != NULL ? v->command : rule->command;
 		variant.find = v->sentence == NULL && v->command == NULL ? NULL : rule->find;
@@ -355,11 +367,13 @@ bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 	*out = (relmq__findings){ 0 };
 	relmq__rule variant;
 	e.rule = &variant;
+
 	for (const relmq__rule *rule = relmq__rules; rule->name != NULL; rule++) {
 		variant = variant_of(rule, snapshot);
 		e.release = release_of(rule);
 		apply_to_scope(&e);
 	}
+
 	show_hidden_standstills(out);
 	relmq__buf_free(&e.command);
 	if (e.failed)
@@ -380,17 +394,20 @@ void relmq__findings_keep(relmq__findings *findings, char *const *names, size_t 
 {
 	relmq__finding *items = findings->items;
 	size_t first_kept = findings->count;
+
 	for (size_t i = findings->count; i-- > 0;) {
 		bool keep = false;
 		for (size_t n = 0; !keep && n < count; n++)
 			keep = strcmp(items[i].name, names[n]) == 0;
 		for (size_t k = first_kept; !keep && items[i].answer == RELMQ__YES && k < findings->count; k++)
 			keep = items[k].hidden_by != NULL && strcmp(items[k].hidden_by, items[i].name) == 0;
+
 		if (keep)
 			items[--first_kept] = items[i];
 		else
 			free_texts(&items[i]);
 	}
+
 	findings->count -= first_kept;
 	if (findings->count > 0)
 		memmove(items, items + first_kept, findings->count * sizeof(*items));

@@ -7,11 +7,13 @@ void relmq__find_binding_missing(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	const relmq__seen_queue *q = e->queue;
 	char more[40] = "";
+
 	if (q == NULL) {
 		if (relmq__evaluation_knows(e, &s->all_queues))
 			(void) relmq__evaluation_knows(e, &s->all_bindings);
 		return;
 	}
+
 	const relmq__queue_binding *b = q->bindings.first;
 	if (b == NULL) {
 		if (q->consumer == NULL)
@@ -20,6 +22,7 @@ void relmq__find_binding_missing(relmq__evaluation *e)
 			(void) relmq__evaluation_knows(e, &q->bindings.part);
 		return;
 	}
+
 	if (q->bindings.missing > 1)
 		(void) snprintf(more, sizeof(more), ", and %zu more", q->bindings.missing - 1);
 	relmq__evaluation_yes(e, 0, "exchange %s with \"%s\"%s; %s%s%s", b->exchange, b->routing_key, more,

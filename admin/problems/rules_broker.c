@@ -40,9 +40,11 @@ static void check_relays(relmq__evaluation *e)
 {
 	const relmq__snapshot *s = e->snapshot;
 	check_awaited(e);
+
 	const relmq__seen_relay *r = s->choice.row.chosen ? relay_with(s, !outbox_has_none(s)) : NULL;
 	if (r == NULL)
 		return;
+
 	if (outbox_has_none(s) && r->shards > 0)
 		relmq__evaluation_yes(e, 0,
 		    "the outbox uses no broker, but relay %s sends to RabbitMQ, where its messages may find no consumer;"
@@ -60,10 +62,12 @@ static bool changes_over(const relmq__evaluation *e)
 {
 	const relmq__snapshot *s = e->snapshot;
 	const relmq__reports *all = &s->consumers;
+
 	if (!outbox_has_none(s))
 		return is_recent(e, s->choice.changed_us) &&
 		    (relay_with(s, false) != NULL ||
 		        s->clock_us - s->choice.changed_us < s->settings->publisher.lease_ms * 1000);
+
 	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
 		if (p->live && !p->report.wants.without_broker && is_recent(e, p->report.started_at_ms * 1000))
 			return true;
@@ -75,6 +79,7 @@ static void check_configuration(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	if (outbox_has_none(s) == relmq__without_broker(s))
 		return;
+
 	if (changes_over(e)) {
 		relmq__evaluation_not_known(e,
 		    outbox_has_none(s)
@@ -82,6 +87,7 @@ static void check_configuration(relmq__evaluation *e)
 		        : "the outbox has just changed to RabbitMQ, whose queues this configuration does not see");
 		return;
 	}
+
 	relmq__evaluation_advise(e, "relmq --show-config");
 	if (outbox_has_none(s))
 		relmq__evaluation_yes(e, 0,
@@ -108,9 +114,11 @@ static void check_left_in_broker(relmq__evaluation *e)
 	const relmq__seen_queue *q = e->queue;
 	const relmq__process_report *p = relmq__consumer_with(e, true);
 	long long left = (q->ready > 0 ? q->ready : 0) + relmq__seen_in_tiers(q);
+
 	if (relmq__without_broker(e->snapshot) || p == NULL || !relmq__evaluation_knows_queue(e, &q->work) ||
 	    q->work.consumers != 0 || left == 0)
 		return;
+
 	e->stands_still = true;
 	relmq__evaluation_yes(e, 0,
 	    "%lld message%s of %s wait%s in RabbitMQ, and its consumers have \"broker\": \"none\", such as process %lld"
@@ -123,14 +131,18 @@ static void check_left_in_lists(relmq__evaluation *e)
 {
 	const relmq__seen_queue *q = e->queue;
 	int64_t due_us = q->progress.deferred.due_us;
+
 	if (!e->snapshot->uses_lists || !relmq__evaluation_knows(e, &q->deferred.part) ||
 	    q->deferred.of[RELMQ__DEFERRED_RUNNING].count > 0 || due_us == 0 || is_recent(e, due_us))
 		return;
+
 	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;)
 		if (p->report.wants.prefetch > 0)
 			return;
+
 	if (!relmq__evaluation_knows_queue(e, &q->work) || q->work.consumers <= 0)
 		return;
+
 	e->stands_still = true;
 	relmq__evaluation_yes(e, due_us,
 	    "messages of %s wait in message_deferred, and its consumers are too old to take them; upgrade one",
@@ -144,6 +156,7 @@ static void check_consumers(relmq__evaluation *e)
 	const relmq__process_report *p = relmq__consumer_with(e, !none);
 	if (p == NULL || is_recent(e, s->choice.changed_us) || (none && is_recent(e, p->report.started_at_ms * 1000)))
 		return;
+
 	relmq__evaluation_yes(e, 0, "the outbox uses %s, but process %lld on %s consumes %s with %s; %s",
 	    none ? "no broker" : "RabbitMQ", (long long) p->report.pid, p->report.host, e->queue->name,
 	    none ? "RabbitMQ" : "\"broker\": \"none\"",
@@ -156,6 +169,7 @@ void relmq__find_broker_differs(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	if (!relmq__evaluation_knows(e, &s->choice.part))
 		return;
+
 	if (s->choice.row.unreadable) {
 		relmq__evaluation_advise(e, "relmq setup");
 		if (e->queue == NULL && relmq__without_broker(s))

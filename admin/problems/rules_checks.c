@@ -13,6 +13,7 @@ static void say_differs(relmq__evaluation *e, const relmq__seen_check *c)
 		if (c->keys[kind] > 0)
 			len += (size_t) snprintf(counts + len, sizeof(counts) - len, "%s%lld %s", len > 0 ? ", " : "",
 			    (long long) c->keys[kind], relmq__seen_check_kinds[kind]);
+
 	relmq__evaluation_yes(e, c->differs_since_us, "%s, as of %s ago%s%s%s", counts,
 	    relmq__age_of(c->age_us / 1000000).text, c->shrunk ? "; " SHRUNK : "",
 	    c->repaired > 0 ? "; repairs were written, and no run has confirmed them yet" : "",
@@ -24,6 +25,7 @@ void relmq__find_check_differs(relmq__evaluation *e)
 	const relmq__seen_check *c = e->check;
 	if (!relmq__evaluation_knows(e, &c->part))
 		return;
+
 	if (c->differs)
 		say_differs(e, c);
 	else if (c->failed)
@@ -42,6 +44,7 @@ void relmq__find_check_late(relmq__evaluation *e)
 	char every[RELMQ__DURATION_SIZE];
 	if (c->settings->every_ms == 0 || !relmq__evaluation_knows(e, &c->part) || !c->late)
 		return;
+
 	const char *failure = c->failed ? "; the last run failed" : "";
 	relmq__duration_text(c->settings->every_ms, every);
 	if (c->compared)

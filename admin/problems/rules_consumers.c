@@ -40,6 +40,7 @@ void relmq__find_connections_lacking(relmq__evaluation *e)
 {
 	if (live_report(e) == NULL)
 		return;
+
 	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;)
 		if (p->report.sessions.broker_limit[0] != '\0')
 			relmq__evaluation_yes(e, 0, "process %lld on %s needs more (%s); " RELMQ__MORE_CONNECTIONS,
@@ -58,9 +59,11 @@ void relmq__find_ids_reused(relmq__evaluation *e)
 	if (e->limits->ids_reused_ms == 0 || !relmq__evaluation_knows(e, &e->snapshot->reports) ||
 	    e->queue->report == NULL)
 		return;
+
 	const relmq__report *r = &e->queue->report->sum;
 	if (r->reuse.at_ms == 0 || e->snapshot->clock_us / 1000 - r->reuse.at_ms >= e->limits->ids_reused_ms)
 		return;
+
 	relmq__evaluation_trace(e, r->reuse.msg_id, strlen(r->reuse.msg_id));
 	relmq__evaluation_yes(e, 0,
 	    "%llu so far, the last %s ago with the id %s; fix the writer, and send them again with ids of their own",
@@ -84,12 +87,14 @@ void relmq__find_transaction_ended(relmq__evaluation *e)
 	enum { LASTS_MS = 60 * 60 * 1000 };
 	if (!relmq__evaluation_knows(e, &e->snapshot->reports) || e->queue->report == NULL)
 		return;
+
 	const relmq__report_incident *last = &e->queue->report->sum.ended;
 	bool lasts = last->at_ms != 0 && e->snapshot->clock_us / 1000 - last->at_ms < LASTS_MS;
 	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;)
 		lasts = lasts || p->report.ended.at_ms != 0;
 	if (!lasts)
 		return;
+
 	relmq__buf repeats = { 0 };
 	add_repeats(e, &repeats);
 	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
@@ -97,6 +102,7 @@ void relmq__find_transaction_ended(relmq__evaluation *e)
 	    "last %s ago, in the batch of %s; remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, or what swallows "
 	    "its deadlocks, and restart the consumer%s",
 	    relmq__evaluation_ago(e, last->at_ms).text, last->msg_id, repeats.len > 0 ? repeats.data : "");
+
 	relmq__buf_free(&repeats);
 }
 
@@ -144,16 +150,20 @@ void relmq__find_effect_uncertain(relmq__evaluation *e)
 {
 	enum { LASTS_MS = 60 * 60 * 1000 };
 	const char *other = lasting_sharer(e);
+
 	if (other != NULL) {
 		relmq__evaluation_advise(e, "relmq-consumer --show-config");
 		relmq__evaluation_yes(e, 0, RELMQ__SHARED_NAME, other, e->queue->row->inbox);
 		return;
 	}
+
 	if (!relmq__evaluation_knows(e, &e->snapshot->reports) || e->queue->report == NULL)
 		return;
+
 	const relmq__report_failure *last = &e->queue->report->sum.uncertain;
 	if (last->at_ms == 0 || e->snapshot->clock_us / 1000 - last->at_ms >= LASTS_MS)
 		return;
+
 	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(
 	    e, 0, "last %s ago, %s: %s", relmq__evaluation_ago(e, last->at_ms).text, last->msg_id, last->reason);
@@ -166,6 +176,7 @@ void relmq__find_queue_paused(relmq__evaluation *e)
 	const relmq__report *r = live_report(e);
 	if (r == NULL)
 		return;
+
 	const relmq__report_bottleneck *b = &r->bottleneck;
 	int64_t for_ms = relmq__seen_failing_ms(e->queue);
 	if (b->cause == RELMQ__CAUSE_REFUSAL ||
@@ -187,12 +198,14 @@ static void check_late_retry(relmq__evaluation *e)
 	const relmq__seen_queue *q = e->queue;
 	if (!relmq__evaluation_knows(e, &q->late.part) || q->late.count == 0)
 		return;
+
 	if (q->ready != 0 || may_have_prefetched_backlog(e) || q->parking.ready != 0 || q->parking.consumers != 0 ||
 	    q->work.consumers > (int64_t) q->report->subscribed) {
 		relmq__evaluation_not_known(
 		    e, "a retry is late, but the message may be in the backlog, parked, or at an older consumer");
 		return;
 	}
+
 	relmq__evaluation_trace(e, q->late.msg_id.text, q->late.msg_id.len);
 	relmq__evaluation_yes(
 	    e, q->late.since_us, "%s has not come back for its retry (%s)", q->late.msg_id.text, q->late.reason);
@@ -203,10 +216,12 @@ void relmq__find_message_stuck(relmq__evaluation *e)
 	const relmq__report *r = live_report(e);
 	if (r == NULL)
 		return;
+
 	if (r->longest_ms < e->limits->message_stuck_ms) {
 		check_late_retry(e);
 		return;
 	}
+
 	relmq__evaluation_trace(e, r->longest_id, strlen(r->longest_id));
 	relmq__evaluation_yes(e, (e->queue->report->reported_at_ms - r->longest_ms) * 1000,
 	    "a worker of process %lld on %s has had %s for %s", (long long) r->pid, r->host, r->longest_id,
@@ -219,10 +234,12 @@ void relmq__find_retrying(relmq__evaluation *e)
 	const relmq__report *r = live_report(e);
 	if (r == NULL)
 		return;
+
 	unsigned long long retried = r->recent.retried, all = retried + r->recent.done + r->recent.parked;
 	if (retried < (uint64_t) e->limits->retrying_messages ||
 	    retried * 100 <= all * (uint64_t) e->limits->retrying_percent)
 		return;
+
 	relmq__duration_text(e->limits->window_ms, window);
 	relmq__evaluation_yes(e, 0, "%llu of %llu attempts in the last %s; the last failure was %s (%s)", retried, all,
 	    window, r->failure.msg_id, r->failure.reason);
@@ -233,13 +250,16 @@ void relmq__find_queue_growing(relmq__evaluation *e)
 	const relmq__seen_queue *q = e->queue;
 	if (q->work.consumers > 0 && q->ready >= 0 && q->ready <= e->limits->growing_messages)
 		return;
+
 	const relmq__report *r = live_report(e);
 	if (r == NULL)
 		return;
+
 	size_t last = r->ready_count > 0 ? r->ready_count - 1 : 0, first = last;
 	while (first > 0 && r->ready[first - 1] >= 0 && r->ready[first - 1] < r->ready[first])
 		first--;
 	int64_t rises = (int64_t) (last - first);
+
 	if (rises >= e->limits->growing_rises && r->ready[last] > e->limits->growing_messages)
 		relmq__evaluation_yes(e, e->snapshot->clock_us - rises * e->limits->growing_interval_ms * 1000,
 		    "the ready messages rose from %lld to %lld%s", (long long) r->ready[first],
@@ -260,14 +280,17 @@ void relmq__find_latency(relmq__evaluation *e)
 	const relmq__report *r = live_report(e);
 	if (r == NULL || r->rate > 0)
 		return;
+
 	size_t at = 0;
 	while (at + 2 < RELMQ_LATENCY_BUCKETS && bounds_ms[at] < e->limits->latency_ms)
 		at++;
+
 	unsigned long long slow = 0, all = r->recent.latency.count;
 	for (size_t i = at + 1; i < RELMQ_LATENCY_BUCKETS; i++)
 		slow += r->recent.latency.buckets[i];
 	if (all < (uint64_t) e->limits->latency_messages || slow * 100 <= all * (uint64_t) e->limits->latency_percent)
 		return;
+
 	relmq__duration_text(e->limits->window_ms, window);
 	relmq__duration_text(bounds_ms[at], bound);
 	if (bounds_ms[at] < e->limits->latency_ms)

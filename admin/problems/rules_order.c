@@ -10,6 +10,7 @@ static void check_redeliveries(relmq__evaluation *e)
 	const relmq__report_incident *last = &e->queue->report->sum.overtaken;
 	if (last->at_ms == 0 || e->snapshot->clock_us / 1000 - last->at_ms >= LASTS_MS)
 		return;
+
 	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(e, 0,
 	    "%s ago, the broker delivered %s after a later message of its key; check that key's data, upgrade all"
@@ -22,10 +23,12 @@ static void check_unrecorded(relmq__evaluation *e)
 {
 	const relmq__seen_queue *q = e->queue;
 	long long in_tiers = relmq__seen_in_tiers(q);
+
 	for (size_t i = 0; i < q->tier_count; i++)
 		(void) relmq__evaluation_knows_queue(e, &q->tiers[i]);
 	if (in_tiers == 0)
 		return;
+
 	relmq__evaluation_advise(e, "relmq status");
 	relmq__evaluation_yes(e, 0,
 	    "%lld retries of an older consumer wait in a tier; later messages of their keys pass them until they are"
@@ -40,6 +43,7 @@ static void check_tiers(relmq__evaluation *e)
 	const relmq__seen_messages *retry = &q->retrying;
 	if (!relmq__evaluation_knows(e, &retry->part))
 		return;
+
 	if (retry->key.len > 0) {
 		relmq__evaluation_trace(e, retry->msg_id.text, retry->msg_id.len);
 		relmq__evaluation_yes(e, 0,
@@ -57,10 +61,12 @@ void relmq__find_out_of_order(relmq__evaluation *e)
 	bool holds_keys = false, older = false;
 	if (!relmq__evaluation_knows(e, &e->snapshot->reports) || q->report == NULL)
 		return;
+
 	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;) {
 		holds_keys = holds_keys || p->report.wants.holds_keys;
 		older = older || p->report.wants.prefetch == 0;
 	}
+
 	check_redeliveries(e);
 	if (holds_keys) {
 		check_tiers(e);

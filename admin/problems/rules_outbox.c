@@ -14,6 +14,7 @@ void relmq__find_no_relay(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	if (!relmq__evaluation_knows(e, &s->relays.part) || s->relays.count > 0)
 		return;
+
 	if (s->relays.expired_us > s->clock_us)
 		relmq__evaluation_yes(
 		    e, 0, "nobody renews the last relay's lease, and the database's clock has gone back since");
@@ -39,9 +40,11 @@ static void find_relays_with(relmq__evaluation *e, const char *gauge, int64_t ba
 	const relmq__seen_relays *relays = &e->snapshot->relays;
 	if (!relmq__evaluation_knows(e, &relays->part))
 		return;
+
 	for (size_t i = 0; i < relays->count; i++) {
 		const relmq__seen_relay *relay = &relays->items[i];
 		int64_t value = relmq__seen_relay_number(relay, "stats", gauge);
+
 		e->subject = relay->owner.text;
 		if (value < 0)
 			relmq__evaluation_not_known(e, no_report);
@@ -61,6 +64,7 @@ void relmq__find_relay_makes_way(relmq__evaluation *e)
 	const relmq__seen_relays *relays = &e->snapshot->relays;
 	if (!relmq__evaluation_knows(e, &relays->part))
 		return;
+
 	for (const relmq__seen_relay *r = relays->items; r < relays->items + relays->count; r++) {
 		e->subject = r->owner.text;
 		if (json_is_true(json_object_get(r->report, "makes_way")) && r->shards == 0)
@@ -80,6 +84,7 @@ static void add_held_up(const relmq__evaluation *e, const relmq__no_route *n, re
 	const relmq__seen_destination *example = NULL;
 	bool paused = e->rule->find == relmq__find_destination_paused;
 	long long keys = 0, rows = 0;
+
 	for (const relmq__seen_destination *d = all->items; d < all->items + all->count; d++) {
 		if (strcmp(d->exchange.text, n->exchange) != 0 || !(paused || d->failed) ||
 		    (n->routing_key != NULL && strcmp(d->routing_key.text, n->routing_key) != 0))
@@ -88,6 +93,7 @@ static void add_held_up(const relmq__evaluation *e, const relmq__no_route *n, re
 		rows += d->rows;
 		example = d->waiter > 0 ? d : example;
 	}
+
 	if (example != NULL || (paused && rows > 0))
 		relmq__buf_addf(text, "; that holds up %s%lld key%s and %lld row%s", all->capped ? "at least " : "",
 		    keys, keys == 1 ? "" : "s", rows, rows == 1 ? "" : "s");
@@ -106,12 +112,15 @@ static void say_destination(
 	relmq__buf text = { 0 }, filters = { 0 }, command = { 0 };
 	relmq__no_route n = { s->settings, &s->rows, &s->bindings, exchange, routing_key, details,
 		.abandoned = e->rule->find == relmq__find_rows_abandoned };
+
 	(void) snprintf(subject, sizeof(subject), "%s%s%s", exchange, exchange[0] != '\0' ? "/" : "",
 	    routing_key != NULL ? routing_key : "*");
 	relmq__destination_filters(&e->command, exchange, routing_key);
+
 	relmq__buf_add(&text, details, (size_t) relmq__no_route_lead(details));
 	if (!n.abandoned)
 		add_held_up(e, &n, &text);
+
 	if (relmq__is_no_route(details)) {
 		relmq__destination_filters(&filters, exchange, routing_key);
 		n.filters = filters.failed ? "" : filters.data;
@@ -120,10 +129,12 @@ static void say_destination(
 	}
 	if (command.len > 0)
 		relmq__buf_addf(&text, " (`%s`)", command.data);
+
 	e->failed = e->failed || text.failed || filters.failed || command.failed;
 	e->subject = subject;
 	relmq__evaluation_yes(e, since_us, "%s", text.failed ? "" : text.data);
 	e->subject = "";
+
 	relmq__buf_free(&text);
 	relmq__buf_free(&filters);
 	relmq__buf_free(&command);
@@ -133,10 +144,12 @@ static void check_breakers(relmq__evaluation *e, const relmq__seen_relay *relay)
 {
 	const json_t *breakers = json_object_get(relay->report, "breakers");
 	int64_t at_us = json_integer_value(json_object_get(relay->report, "at_us"));
+
 	if (breakers == NULL)
 		relmq__evaluation_not_known(e, no_report);
 	else if (relmq__seen_relay_number(relay, "stats", "breakers_open") > (int64_t) json_array_size(breakers))
 		relmq__evaluation_not_known(e, "a relay has paused more destinations than its report names");
+
 	for (size_t i = 0; i < json_array_size(breakers); i++) {
 		const json_t *b = json_array_get(breakers, i);
 		const char *exchange = json_string_value(json_object_get(b, "exchange"));
@@ -160,8 +173,10 @@ static void find_rows(relmq__evaluation *e, const relmq__seen_rows *rows)
 {
 	if (!relmq__evaluation_knows(e, &rows->part))
 		return;
+
 	if (rows->capped)
 		relmq__evaluation_not_known(e, "only the destinations of the first 1000 rows are named, 20 at most");
+
 	for (size_t i = 0; i < rows->count; i++) {
 		const relmq__seen_destination *d = &rows->items[i];
 		char details[sizeof(d->reason) + 64];
@@ -187,10 +202,12 @@ void relmq__find_rows_overtaken(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	if (!relmq__evaluation_knows(e, &s->relays.part))
 		return;
+
 	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++) {
 		int64_t at_us = json_integer_value(json_object_get(r->report, "overtaken_at_us"));
 		if (at_us <= 0 || s->clock_us - at_us >= e->limits->window_ms * 1000)
 			continue;
+
 		relmq__age age = relmq__age_of(s->clock_us > at_us ? (s->clock_us - at_us) / 1000000 : 0);
 		e->subject = r->owner.text;
 		relmq__evaluation_yes(e, 0, "%lld so far, the last %s ago; its log names each message as \"overtaken\"",
@@ -203,6 +220,7 @@ void relmq__find_priority_overtakes(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	if (!relmq__evaluation_knows(e, &s->relays.part))
 		return;
+
 	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++) {
 		const json_t *last = json_object_get(r->report, "priority");
 		const char *id = json_string_value(json_object_get(last, "msg_id"));
@@ -210,6 +228,7 @@ void relmq__find_priority_overtakes(relmq__evaluation *e)
 		if (id == NULL || routing_key == NULL ||
 		    s->clock_us - relmq__seen_relay_number(r, "priority", "at_us") >= e->limits->window_ms * 1000)
 			continue;
+
 		e->subject = r->owner.text;
 		relmq__evaluation_trace(e, id, strlen(id));
 		relmq__evaluation_yes(e, 0,
@@ -223,6 +242,7 @@ void relmq__find_rows_locked(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	if (!relmq__evaluation_knows(e, &s->relays.part))
 		return;
+
 	for (size_t i = 0; i < s->relays.count; i++) {
 		const relmq__seen_relay *relay = &s->relays.items[i];
 		int64_t rows = relmq__seen_relay_number(relay, "locked", "rows");
@@ -243,11 +263,14 @@ void relmq__find_rows_old(relmq__evaluation *e)
 {
 	const relmq__snapshot *s = e->snapshot;
 	int64_t oldest_us = s->oldest_ready_us;
+
 	for (size_t i = 0; s->failed.part.known && i < s->failed.count; i++)
 		if (s->clock_us - s->failed.items[i].since_us > oldest_us)
 			oldest_us = s->clock_us - s->failed.items[i].since_us;
+
 	if (!relmq__evaluation_knows(e, &s->tables) || oldest_us < e->limits->rows_old_ms * 1000)
 		return;
+
 	e->only_standstills = s->oldest_unheld_us >= e->limits->rows_old_ms * 1000;
 	int64_t age_us = e->only_standstills ? s->oldest_unheld_us : oldest_us;
 	relmq__evaluation_yes(e, s->clock_us - age_us, "the oldest %shas been ready for %s",

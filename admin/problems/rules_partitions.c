@@ -35,12 +35,14 @@ void relmq__find_partition_no_consumer(relmq__evaluation *e)
 	unsigned count = 0;
 	if (!knows_layout(e))
 		return;
+
 	for (unsigned i = 0; i < q->partition_count; i++) {
 		const relmq__broker_queue *p = &q->partitions[i].queue;
 		(void) relmq__evaluation_knows_queue(e, p);
 		if (p->consumers == 0 && (p->ready > 0 || relmq__seen_partition_in_use(q, i)) && count++ == 0)
 			first = p;
 	}
+
 	if (first != NULL)
 		relmq__evaluation_yes(e, 0,
 		    "%u of %u, such as %s with %lld ready; read the consumers' logs, and check their rights on it%s",
@@ -58,6 +60,7 @@ void relmq__find_partition_full(relmq__evaluation *e)
 	int64_t all = 0;
 	if (!knows_layout(e))
 		return;
+
 	(void) knows_reports(e);
 	for (unsigned i = 0; i < q->partition_count; i++) {
 		const relmq__broker_queue *p = &q->partitions[i].queue;
@@ -67,6 +70,7 @@ void relmq__find_partition_full(relmq__evaluation *e)
 		    (fullest == NULL || p->ready > fullest->ready))
 			fullest = p;
 	}
+
 	if (fullest != NULL && fullest->ready == 0 && q->router != NULL)
 		relmq__evaluation_yes(
 		    e, 0, "%s; check its policy, and the router's log", q->router->report.partitions.trouble);
@@ -91,8 +95,10 @@ static void check_unreported(relmq__evaluation *e)
 	long long reporting = q->report != NULL ? (long long) q->report->live : 0,
 	          listed = (long long) q->policies.subscribers;
 	long long subscribers = listed > q->work.consumers ? listed : q->work.consumers;
+
 	if (!knows_layout(e) || q->layout.count <= 1)
 		return;
+
 	(void) relmq__evaluation_knows_queue(e, &q->work);
 	if (subscribers > reporting)
 		relmq__evaluation_yes(e, 0,
@@ -107,10 +113,12 @@ void relmq__find_partitions_differ(relmq__evaluation *e)
 	char a[32], b[32];
 	if (!knows_reports(e))
 		return;
+
 	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;) {
 		least = least == NULL || p->report.partitions.wanted < least->partitions.wanted ? &p->report : least;
 		most = most == NULL || p->report.partitions.wanted > most->partitions.wanted ? &p->report : most;
 	}
+
 	if (most != NULL && most->partitions.wanted > 1 && least->partitions.wanted != most->partitions.wanted)
 		relmq__evaluation_yes(e, 0, "process %lld on %s %s, and process %lld on %s %s; %s",
 		    (long long) most->pid, most->host, number_of(most, a), (long long) least->pid, least->host,
@@ -118,6 +126,7 @@ void relmq__find_partitions_differ(relmq__evaluation *e)
 		    least->partitions.wanted > 0
 		        ? "the number stays as it is until all have the same key \"partitions\""
 		        : "one process does all the work until you upgrade that one, or let it read relmq_layout");
+
 	check_unreported(e);
 }
 
@@ -127,10 +136,12 @@ static void say_late_resize(relmq__evaluation *e)
 	const relmq__layout *l = &q->layout;
 	const relmq__broker_queue *longest = NULL;
 	int64_t since_us = e->snapshot->clock_us - l->age_ms * 1000;
+
 	for (unsigned i = 0; i < q->partition_count; i++)
 		if (relmq__layout_undrained(l) >> i & 1 &&
 		    (longest == NULL || q->partitions[i].queue.ready > longest->ready))
 			longest = &q->partitions[i].queue;
+
 	if (longest == NULL)
 		relmq__evaluation_yes(e, since_us,
 		    "from %u to %u; no consumer finishes it: read their logs, or restart them", l->count, l->wanted);
@@ -145,12 +156,14 @@ static void say_late_resize(relmq__evaluation *e)
 void relmq__find_resize_stuck(relmq__evaluation *e)
 {
 	bool known = knows_reports(e);
+
 	for (const relmq__process_report *p = NULL; known && (p = relmq__next_consumer(e, p)) != NULL;) {
 		const relmq__report_partitions *r = &p->report.partitions;
 		if (r->trouble[0] != '\0' && r->refusing == 0)
 			relmq__evaluation_yes(e, (p->reported_at_ms - r->trouble_ms) * 1000,
 			    "process %lld on %s says: %s", (long long) p->report.pid, p->report.host, r->trouble);
 	}
+
 	int64_t now_us = e->snapshot->clock_us, began_us = now_us - e->queue->layout.age_ms * 1000;
 	if (knows_layout(e) && relmq__layout_resizes(&e->queue->layout) &&
 	    now_us - relmq__seen_unpaused_us(e->queue, began_us) >= e->limits->message_stuck_ms * 1000)

@@ -45,8 +45,10 @@ void relmq__find_pause_ignored(relmq__evaluation *e)
 		return;
 	if (relmq__seen_pause(q) == NULL || !relmq__evaluation_knows(e, &e->snapshot->reports))
 		return;
+
 	const relmq__hand_pause *pause = &q->row->pause;
 	relmq__pause_progress p = relmq__pause_progress_of(&e->snapshot->consumers, q->row);
+
 	if (p.released != NULL)
 		relmq__evaluation_yes(e, pause->since_us,
 		    "process %lld on %s is of 0.3.0 or earlier, and cannot be paused; upgrade or stop it",

@@ -34,11 +34,13 @@ static void add_observations(const relmq__evaluation *e, relmq__buf *text)
 {
 	const relmq__seen_queue *q = e->queue;
 	const relmq__process_report *silent = relmq__silent_consumer(e->snapshot, q, false);
+
 	if (relmq__seen_waiting(e->snapshot, q, text) == 0)
 		relmq__buf_adds(text, "none ready");
 	relmq__buf_addf(text, "; %zu consumer(s) report", q->report != NULL ? q->report->live : 0);
 	if (q->report == NULL)
 		return;
+
 	const relmq__report *r = &q->report->sum;
 	if (silent != NULL)
 		relmq__buf_addf(text, "; process %lld on %s has stopped reporting, so it may hang or lack the database",
@@ -47,6 +49,7 @@ static void add_observations(const relmq__evaluation *e, relmq__buf *text)
 		relmq__buf_addf(text, "; process %lld on %s has %s", (long long) r->pid, r->host, r->longest_id);
 	if (r->failure.at_ms * 1000 > q->progress.finished_us)
 		relmq__buf_addf(text, "; the last failure was %s (%s)", r->failure.msg_id, r->failure.reason);
+
 	relmq__buf_adds(text, relmq__bottleneck_say(e->snapshot, q->report, "; ").text);
 }
 
@@ -56,10 +59,12 @@ void relmq__find_standstill(relmq__evaluation *e)
 	const relmq__seen_queue *q = e->queue;
 	if (!relmq__evaluation_knows(e, &s->progress) || q == NULL)
 		return;
+
 	int64_t since_us = relmq__standstill_since_us(s, q, false), limit_us = relmq__standstill_limit_ms(s, q) * 1000;
 	if (s->clock_us - since_us < limit_us) {
 		if (s->clock_us - relmq__standstill_since_us(s, q, true) >= limit_us)
 			require_backlog(e);
+
 		/* A silent consumer is still subscribed, so an API that lists no subscriber has not answered. */
 		if (relmq__evaluation_knows(e, &s->reports) && q->policies.subscribers == 0 &&
 		    relmq__silent_consumer(s, q, false) != NULL)
@@ -67,6 +72,7 @@ void relmq__find_standstill(relmq__evaluation *e)
 			    "a consumer has stopped reporting, and only rabbitmq.management_url shows whether it holds messages");
 		return;
 	}
+
 	relmq__buf text = { 0 };
 	relmq__buf_addf(&text, "work waits, and nothing has been finished for %s; the cause is unknown: ",
 	    relmq__age_of((s->clock_us - since_us) / 1000000).text);
@@ -93,6 +99,7 @@ static void check_orphans(relmq__evaluation *e)
 	const relmq__seen_deferred *d = &e->queue->progress.orphans;
 	if (d->count == 0 || e->snapshot->clock_us - d->due_us < e->limits->message_stuck_ms * 1000)
 		return;
+
 	if (e->queue->work.state != RELMQ__QUEUE_MISSING && is_served(e))
 		relmq__evaluation_advise(e, "relmq-consumer --show-config");
 	relmq__evaluation_yes(e, d->due_us,
@@ -103,11 +110,13 @@ static void check_orphans(relmq__evaluation *e)
 void relmq__find_stranded(relmq__evaluation *e)
 {
 	const relmq__seen_queue *q = e->queue;
+
 	if (q == NULL) {
 		if (relmq__evaluation_knows_queue_rows(e))
 			(void) relmq__evaluation_knows(e, &e->snapshot->progress);
 		return;
 	}
+
 	relmq__buf text = { 0 };
 	int64_t waiting = is_served(e) ? 0 : relmq__seen_waiting(e->snapshot, q, &text) - q->progress.orphans.count;
 	if (!is_served(e) && q->work.state == RELMQ__QUEUE_UNKNOWN) {
@@ -120,6 +129,7 @@ void relmq__find_stranded(relmq__evaluation *e)
 	} else if (relmq__evaluation_knows(e, &e->snapshot->progress) && !is_served(e)) {
 		require_all_places(e);
 	}
+
 	relmq__buf_free(&text);
 	check_orphans(e);
 }
@@ -139,6 +149,7 @@ void relmq__find_database_went_back(relmq__evaluation *e)
 	const relmq__losses *all = &e->snapshot->losses;
 	if (!relmq__evaluation_knows(e, &e->snapshot->all_losses))
 		return;
+
 	for (const relmq__loss *l = all->items; l < all->items + all->count; l++)
 		if (!relmq__loss_is_of_queue(l))
 			relmq__evaluation_yes(e, l->noticed_us, "%s; send again what is missing, and %s", l->text,
@@ -160,9 +171,11 @@ void relmq__find_queue_lost(relmq__evaluation *e)
 	const relmq__losses *all = &e->snapshot->losses;
 	if (!relmq__evaluation_knows(e, &e->snapshot->all_losses))
 		return;
+
 	for (const relmq__loss *l = all->items; l < all->items + all->count; l++) {
 		if (!relmq__loss_is_of_queue(l))
 			continue;
+
 		e->subject = l->queue;
 		bool resends = strstr(l->text, RELMQ__QUEUE_HAS_MOVED) == NULL || may_keep_sent_rows(e->snapshot);
 		relmq__evaluation_advise(e, resends ? e->rule->command : "relmq status");

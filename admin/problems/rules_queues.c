@@ -23,6 +23,7 @@ void relmq__find_queue_missing(relmq__evaluation *e)
 {
 	const relmq__broker_queue *q;
 	bool foreign = e->queue->ladder != NULL && e->queue->ladder->work_queue == RELMQ__QUEUE_FOREIGN;
+
 	for (size_t i = 0; (q = member(e->queue, i)) != NULL; i++) {
 		if (q->state == RELMQ__QUEUE_MISSING)
 			relmq__evaluation_yes(e, 0, "the broker has no queue %s%s", q->name,
@@ -66,6 +67,7 @@ static void say_no_leader(relmq__evaluation *e, const relmq__broker_queue *q, co
 void relmq__find_queue_no_leader(relmq__evaluation *e)
 {
 	const relmq__broker_queue *q = &e->queue->work;
+
 	if (may_lack_leader(q) && has_subscriber(e) && (q->slow || subscriber_cannot_count(e)))
 		say_no_leader(e, q, "counts no consumer although a consumer reports it");
 	else if (may_lack_leader(q) && has_subscriber(e))
@@ -73,6 +75,7 @@ void relmq__find_queue_no_leader(relmq__evaluation *e)
 	else if (may_lack_leader(q) && relmq__evaluation_knows(e, &e->snapshot->reports))
 		relmq__evaluation_not_known(
 		    e, "a work queue without messages and consumers looks like one without a leader");
+
 	for (size_t i = 0; (q = member(e->queue, i)) != NULL; i++) {
 		if (q->down) {
 			relmq__evaluation_advise(e, "rabbitmqctl cluster_status");
@@ -90,16 +93,20 @@ void relmq__find_no_consumer(relmq__evaluation *e)
 	const relmq__broker_queue *q = &e->queue->work;
 	const relmq__queue_report *report = e->snapshot->reports.known ? e->queue->report : NULL;
 	const relmq__amount waiting = e->queue->deferred.of[RELMQ__DEFERRED_WAITING];
+
 	long long ready = e->queue->ready >= 0 ? e->queue->ready : q->ready;
 	ready += relmq__without_broker(e->snapshot) || !e->snapshot->uses_lists ? 0 : waiting.count;
 	ready += e->snapshot->uses_lists ? e->queue->deferred.of[RELMQ__DEFERRED_SERVICE].count : 0;
+
 	if (q->consumers > 0 || (report != NULL && report->live > 0 && relmq__layout_resizes(&e->queue->layout)))
 		return; /* a process that starts during a resize subscribes afterwards; see resize-stuck */
 	if (report != NULL && relmq__consumer_with(e, true) != NULL)
 		return; /* that consumer serves message_deferred; for messages in RabbitMQ, see broker-differs */
+
 	bool is_embedded = e->queue->consumer != NULL && e->queue->consumer->handler.kind == RELMQ__HANDLER_EMBEDDED;
 	if (is_embedded) /* relmq does not know the command that starts the service */
 		relmq__evaluation_advise(e, "relmq status");
+
 	if (q->state != RELMQ__QUEUE_COUNTED)
 		relmq__evaluation_not_known(e, q->why);
 	else if (may_lack_leader(q) && has_subscriber(e) && subscriber_cannot_count(e))
@@ -121,6 +128,7 @@ void relmq__find_parked(relmq__evaluation *e)
 	const relmq__broker_queue *q = &e->queue->parking;
 	const relmq__seen_messages *table = &e->queue->parked;
 	long long ready = q->ready > 0 ? q->ready : 0;
+
 	if (ready + table->count < e->limits->parked_messages) {
 		if (q->state == RELMQ__QUEUE_UNKNOWN)
 			relmq__evaluation_unread(e, q->why);
@@ -145,6 +153,7 @@ void relmq__find_keys_held(relmq__evaluation *e)
 	const relmq__seen_messages *held = &e->queue->held;
 	if (!relmq__evaluation_knows(e, &held->part))
 		return;
+
 	if (held->count > 0 &&
 	    e->snapshot->clock_us - relmq__seen_unpaused_us(e->queue, held->since_us) >=
 	        e->limits->keys_held_ms * 1000) {
@@ -162,6 +171,7 @@ void relmq__find_keys_held(relmq__evaluation *e)
 void relmq__find_policy_missing(relmq__evaluation *e)
 {
 	const relmq__policy_check *check = &e->queue->policies;
+
 	if (check->state == RELMQ__POLICY_MISSING)
 		relmq__evaluation_yes(e, 0, "%s", check->text);
 	else if (e->snapshot->settings->rabbitmq.management_url[0] == '\0')

@@ -17,8 +17,10 @@ void relmq__find_schema_differs(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 	if (!relmq__evaluation_knows(e, &s->schema))
 		return;
+
 	for (const relmq__difference *d = s->differences.items; d < s->differences.items + s->differences.count; d++) {
 		const char *fixable = d->fixable.len > 0 ? d->fixable.data : "";
+
 		e->subject = d->table;
 		e->stands_still = s->tables_differ || stops_messages(d);
 		bool lost = d->gone && strncmp(d->table, "message_", 8) == 0; /* an empty inbox lets duplicates pass */
@@ -26,10 +28,12 @@ void relmq__find_schema_differs(relmq__evaluation *e)
 			relmq__evaluation_yes(e, 0, "it %s", fixable);
 			continue;
 		}
+
 		char show[sizeof(d->table) +
 		    32]; /* the name is that of one of relmq's own tables, so it needs no quotes */
 		(void) snprintf(show, sizeof(show), "SHOW CREATE TABLE %s", d->table);
 		relmq__evaluation_advise_sql(e, lost ? "SHOW TABLES" : show);
+
 		if (lost)
 			relmq__evaluation_yes(
 			    e, 0, "it %s; restore it, or else `relmq migrate` creates it empty", fixable);
@@ -47,6 +51,7 @@ void relmq__find_database_down(relmq__evaluation *e)
 {
 	if (e->snapshot->tables.known)
 		return;
+
 	e->no_cause = !e->snapshot->tables_differ;
 	if (e->snapshot->no_session) {
 		relmq__evaluation_advise(e, RELMQ__SHOW_SESSIONS);
@@ -55,6 +60,7 @@ void relmq__find_database_down(relmq__evaluation *e)
 		    e->snapshot->tables.why);
 		return;
 	}
+
 	if (e->snapshot->wrong_schema)
 		relmq__evaluation_advise(e, "relmq setup");
 	relmq__evaluation_yes(e, 0, "%s", e->snapshot->tables.why);
@@ -71,6 +77,7 @@ void relmq__find_setting_unsafe(relmq__evaluation *e)
 	const relmq__unsafe_settings *all = &e->snapshot->durability.unsafe;
 	if (!relmq__evaluation_knows(e, &e->snapshot->durability.part))
 		return;
+
 	for (const relmq__unsafe_setting *s = all->items; s < all->items + all->count; s++) {
 		e->subject = s->subject;
 		if (!s->is_acknowledged)

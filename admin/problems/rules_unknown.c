@@ -40,13 +40,16 @@ void relmq__find_cannot_check(relmq__evaluation *e)
 	size_t count = 0;
 	if (!relmq__evaluation_knows(e, &s->tables))
 		return;
+
 	for (const relmq__finding *f = e->out->items; f < e->out->items + e->out->count; f++)
 		if (f->is_unread && f->hidden_by == NULL && !is_optional(s, f) && count++ == 0)
 			first = f;
 	e->out->has_unread = first != NULL;
+
 	if (first == NULL || s->unread_since_us == 0 ||
 	    s->clock_us - s->unread_since_us < e->limits->message_stuck_ms * 1000)
 		return;
+
 	char more[48] = "";
 	if (count > 1)
 		(void) snprintf(more, sizeof(more), ", and %zu more", count - 1);

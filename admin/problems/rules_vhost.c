@@ -71,13 +71,16 @@ void relmq__find_vhost_differs(relmq__evaluation *e)
 	const relmq__seen_relays *relays = &s->relays;
 	if (!relmq__evaluation_knows(e, &relays->part) || s->choice.row.broker == RELMQ__BROKER_NONE)
 		return;
+
 	for (size_t i = 0; relays->vhost.name[0] != '\0' && i < relays->count; i++)
 		check_older(e, &relays->items[i], relays->vhost.name);
 	check_consumers(e);
 	check_left_consumers(e, &relays->vhost);
+
 	if (relays->standby.outbox[0] != '\0')
 		relmq__evaluation_yes(e, 0,
 		    "relay %s stands by, because the outbox sends to %s, and its file has %s; " RELMQ__VHOST_REMEDY,
 		    relays->standby.owner.text, relays->standby.outbox, relays->standby.vhost);
+
 	check_queues(e, &relays->vhost);
 }

@@ -25,12 +25,15 @@ bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name, const relmq
 	if (others == NULL)
 		return false;
 	s->others = others;
+
 	relmq__seen_queue *q = calloc(1, sizeof(*q));
 	if (q == NULL)
 		return false;
 	others[s->other_count++] = q;
+
 	name_queue(q, name);
 	q->name = q->inbox = q->work.name;
+
 	(void) snprintf(delays, sizeof(delays), "%s", row != NULL ? row->tiers : "");
 	q->tiers = calloc(strlen(delays) / 2 + 1, sizeof(*q->tiers));
 	for (char *d = strtok_r(delays, ",", &rest); q->tiers != NULL && d != NULL; d = strtok_r(NULL, ",", &rest)) {
@@ -52,17 +55,21 @@ static bool add_queue(relmq__snapshot *s, const char *name, const relmq__consume
 	for (size_t i = 0; i < s->queue_count; i++)
 		if (strcmp(s->queues[i].name, name) == 0)
 			return true;
+
 	relmq__seen_queue *q = &s->queues[s->queue_count++];
 	name_queue(q, name);
 	q->name = name;
 	q->inbox = consumer != NULL ? consumer->name : name;
 	q->consumer = consumer;
 	q->ladder = relmq__settings_dlx(s->settings, name);
+
 	if (q->ladder == NULL || q->ladder->retry == RELMQ__RETRY_NATIVE)
 		return true;
+
 	q->tiers = calloc(q->ladder->tier_count + 1, sizeof(*q->tiers));
 	if (q->tiers == NULL)
 		return false;
+
 	q->tier_count = q->ladder->tier_count;
 	for (size_t i = 0; i < q->tier_count; i++) {
 		q->tiers[i] = unasked;
@@ -75,8 +82,10 @@ static bool add_queues(relmq__snapshot *s)
 {
 	const relmq__consumer_settings *consumer = &s->settings->consumer;
 	const relmq__dlx_settings *dlx = &s->settings->dlx;
+
 	s->queues = calloc(consumer->queue_count + dlx->queue_count + 1, sizeof(*s->queues));
 	bool ok = s->queues != NULL;
+
 	for (size_t i = 0; ok && i < consumer->queue_count; i++)
 		ok = add_queue(s, consumer->queues[i].queue, &consumer->queues[i]);
 	for (size_t i = 0; ok && i < dlx->queue_count; i++)
@@ -89,6 +98,7 @@ static bool add_checks(relmq__snapshot *s)
 	s->checks = calloc(s->settings->check_count + 1, sizeof(*s->checks));
 	if (s->checks == NULL)
 		return false;
+
 	s->check_count = s->settings->check_count;
 	for (size_t i = 0; i < s->check_count; i++) {
 		relmq__seen_check *c = &s->checks[i];
@@ -107,8 +117,10 @@ relmq__snapshot *relmq__snapshot_new(const relmq__settings *s)
 	relmq__snapshot *snapshot = calloc(1, sizeof(*snapshot));
 	if (snapshot == NULL)
 		return NULL;
+
 	struct timespec now;
 	(void) clock_gettime(CLOCK_REALTIME, &now);
+
 	snapshot->settings = s;
 	snapshot->uses_lists = relmq__without_broker(snapshot);
 	snapshot->began_ms = relmq__now_ms();
@@ -116,6 +128,7 @@ relmq__snapshot *relmq__snapshot_new(const relmq__settings *s)
 	snapshot->oldest_ready_us = snapshot->oldest_deferred_us = snapshot->oldest_unheld_us = -1;
 	snapshot->relays.free_shards = U;
 	snapshot->counts = (relmq__counts){ { U, U, U, U, U }, U, { U, U }, U, U, { U, U }, .error = "" };
+
 	if (add_queues(snapshot) && add_checks(snapshot))
 		return snapshot;
 	relmq__snapshot_free(snapshot);
@@ -126,8 +139,10 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 {
 	if (snapshot == NULL)
 		return;
+
 	for (size_t i = 0; i < snapshot->relays.count; i++)
 		json_decref(snapshot->relays.items[i].report);
+
 	relmq__seen_queue *q;
 	for (size_t i = 0; (q = relmq__snapshot_queue(snapshot, i)) != NULL; i++) {
 		free(q->tiers);
@@ -135,14 +150,17 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 	}
 	for (size_t i = 0; i < snapshot->other_count; i++)
 		free(snapshot->others[i]);
+
 	free(snapshot->others);
 	free(snapshot->remote.items);
 	free(snapshot->losses.items);
 	relmq__queue_rows_free(&snapshot->rows);
 	relmq__bindings_free(&snapshot->bindings);
+
 	for (size_t i = 0; i < snapshot->sagas.count; i++)
 		relmq__sagas_free(&snapshot->sagas.items[i].examples);
 	free(snapshot->sagas.items);
+
 	free(snapshot->checks);
 	free(snapshot->processes.items);
 	free(snapshot->relays.items);

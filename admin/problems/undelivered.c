@@ -16,12 +16,14 @@ static relmq_code read_late(relmq__db *db, relmq__snapshot *s, const char *to, b
 	    " AND IF(told = 0, opened_at, closed_at + INTERVAL %lld MICROSECOND) < NOW(3) - INTERVAL %lld MICROSECOND",
 	    RELMQ__EPOCH_US("MIN(IF(told = 0, opened_at, closed_at))"), to, to, is_set,
 	    (long long) a->retry_delay_ms * 1000, (long long) (a->timeout_ms + a->interval_ms) * 1000);
+
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	if (row != NULL && relmq__field_number(row[0]) > s->undelivered.count) {
 		s->undelivered.count = relmq__field_number(row[0]);
 		s->undelivered.since_us = relmq__field_number(row[1]);
 		s->undelivered.recipient = to;
 	}
+
 	mysql_free_result(res);
 	return code != RELMQ_OK && !is_set && relmq__reports_remedy(err) != NULL ? RELMQ_OK : code;
 }

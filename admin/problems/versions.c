@@ -31,6 +31,7 @@ static relmq__seen_process from_json(const char *role, const json_t *report)
 static relmq__seen_process from_relay(const relmq__seen_relay *relay)
 {
 	relmq__seen_process p = from_json("relay", relay->report);
+
 	relmq__report_copy_text(p.host, sizeof(p.host), relay->owner.text);
 	char *colon = strchr(p.host, ':');
 	if (colon != NULL) {
@@ -74,11 +75,13 @@ static size_t sort_and_merge(relmq__seen_process *all, size_t count)
 static relmq_code select_serve(relmq__db *db, MYSQL_RES **out, relmq_error *err)
 {
 	bool has_reports = false, has_table = true;
+
 	relmq_code code = relmq__schema_has(db, "relmq_watch", "report", &has_reports, err);
 	if (code == RELMQ_OK && !has_reports)
 		code = relmq__schema_has(db, "relmq_watch", "id", &has_table, err);
 	if (code != RELMQ_OK || !has_table)
 		return code;
+
 	return relmq__db_askf(db, out, err,
 	    "SELECT %s FROM relmq_watch WHERE id <> " RELMQ__WATCH_LOCK
 	    " AND overdue_at > NOW(3) AND overdue_at > last_at AND last_at < NOW(3) + INTERVAL 2 SECOND",
@@ -91,6 +94,7 @@ static relmq_code list_processes(relmq__snapshot *s, MYSQL_RES *serve, relmq_err
 	relmq__seen_process *all = s->processes.items = calloc(most + 1, sizeof(*all));
 	if (all == NULL)
 		return relmq__fail_nomem(err);
+
 	for (size_t i = 0; i < s->relays.count; i++)
 		all[n++] = from_relay(&s->relays.items[i]);
 	for (size_t i = 0; i < s->consumers.process_count; i++)
@@ -101,6 +105,7 @@ static relmq_code list_processes(relmq__snapshot *s, MYSQL_RES *serve, relmq_err
 		all[n++] = from_json("serve", report);
 		json_decref(report);
 	}
+
 	s->processes.count = sort_and_merge(all, n);
 	return RELMQ_OK;
 }
@@ -109,14 +114,17 @@ void relmq__inspect_processes(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	MYSQL_RES *serve = NULL;
+
 	s->processes.part = s->reports;
 	if (s->read_only)
 		return;
+
 	relmq_code code = select_serve(db, &serve, &err);
 	if (code == RELMQ_OK)
 		code = list_processes(s, serve, &err);
 	if (code != RELMQ_OK)
 		(void) relmq__known_set(&s->processes.part, code, &err);
+
 	mysql_free_result(serve);
 }
 
@@ -129,6 +137,7 @@ void relmq__find_schema_behind(relmq__evaluation *e)
 	                          *newest = &own;
 	const long long applied = s->differences.additions;
 	char missing[80];
+
 	if (!relmq__evaluation_knows(e, &s->tables) || !relmq__evaluation_knows(e, &s->schema))
 		return;
 	if (applied < 0) {
@@ -136,6 +145,7 @@ void relmq__find_schema_behind(relmq__evaluation *e)
 		    e, "relmq_schema_addition cannot be read: grant this account SELECT on that table");
 		return;
 	}
+
 	for (size_t i = 0; i < s->processes.count; i++)
 		if (s->processes.items[i].additions > newest->additions)
 			newest = &s->processes.items[i];
@@ -143,13 +153,16 @@ void relmq__find_schema_behind(relmq__evaluation *e)
 		(void) relmq__evaluation_knows(e, &s->processes.part);
 		return;
 	}
+
 	if (s->differences.count > 0) /* `relmq migrate` would also create a lost table anew, without its rows */
 		relmq__evaluation_advise(e, "relmq status schema-differs");
+
 	if (applied + 1 == newest->additions)
 		(void) snprintf(missing, sizeof(missing), "addition %lld", applied + 1);
 	else
 		(void) snprintf(
 		    missing, sizeof(missing), "additions %lld to %lld", applied + 1, (long long) newest->additions);
+
 	if (newest == &own)
 		relmq__evaluation_yes(e, 0, "it lacks %s, so features of relmq %s are off", missing, own.version);
 	else
