@@ -108,5 +108,6 @@ int main(int argc, char **argv)
 		.review = relmq__consumer_review,
 		.stop = relmq__admin_stop,
 	};
+
 	return relmq__manual_main(&program, argc, argv);
 }

@@ -40,6 +40,7 @@ static relmq_code check_sent(relmq__db *db, const relmq__settings *s, relmq_erro
 	relmq_code code = relmq__db_number(db, 0, &keeps, err,
 	    "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6) AND NOT"
 	    " CAST(JSON_EXTRACT(IF(JSON_VALID(report), report, NULL), '$.keep_sent') AS SIGNED) <=> 0");
+
 	if (code != RELMQ_OK || (keeps == 0 && !s->publisher.keep_sent))
 		return code;
 	return relmq__fail(err, RELMQ_EINVAL, 0, "%s: shorten publisher.sent_retention, or turn keep_sent off",
@@ -73,14 +74,17 @@ static relmq_code check_sagas(
 {
 	MYSQL_RES *queues = NULL;
 	bool used = false;
+
 	relmq_code code = relmq__db_askf(db, &queues, err,
 	    "SELECT DISTINCT CAST(JSON_UNQUOTE(JSON_EXTRACT(plan, '$.queue')) AS BINARY) FROM message_saga"
 	    " WHERE name = %s:bytes AND JSON_VALID(plan)",
 	    name);
+
 	for (MYSQL_ROW q; code == RELMQ_OK && !used && (q = mysql_fetch_row(queues)) != NULL;)
 		used = q[0] != NULL && relmq__queue_rows_find(rows, q[0]) != NULL &&
 		    relmq__settings_consumed(s, q[0]) == NULL;
 	mysql_free_result(queues);
+
 	for (size_t i = 0; i < s->saga_count; i++)
 		used = used || strcmp(s->sagas[i].name, name) == 0;
 	return code == RELMQ_OK && used ? fail_in_use("the saga's retention", err) : code;
@@ -92,6 +96,7 @@ static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, 
 {
 	if (k < IDS)
 		return k == SENT ? check_sent(db, s, err) : RELMQ_OK;
+
 	relmq__queue_rows rows;
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
 	if (code == RELMQ_OK && rows.unreadable)
@@ -99,6 +104,7 @@ static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, 
 		    "cannot read relmq_layout, which tells what is in use: run `relmq migrate`, or grant SELECT on it");
 	if (code == RELMQ_OK)
 		code = k == IDS ? check_ids(s, &rows, name, err) : check_sagas(db, s, &rows, name, err);
+
 	relmq__queue_rows_free(&rows);
 	return code;
 }
@@ -121,6 +127,7 @@ static relmq_code check_queues(relmq__db *db, const relmq__args *a, relmq_error 
 		int64_t found = 0;
 		if (queue == NULL)
 			continue;
+
 		code = relmq__db_number(db, 0, &found, err, "SELECT 1 FROM relmq_layout WHERE queue = %s:bytes", queue);
 		if (code == RELMQ_OK && found == 0)
 			code = relmq__fail(err, RELMQ_EINVAL, 0, "this database has no queue %s: check --queue", queue);
@@ -133,11 +140,14 @@ static relmq_code check_queues(relmq__db *db, const relmq__args *a, relmq_error 
 static relmq_code record_forgotten(relmq__db *db, const relmq__args *a, relmq__buf *rows, relmq_error *err)
 {
 	int64_t until_us = 0;
+
 	relmq_code code = relmq__db_number(db, 0, &until_us, err,
 	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(processed_at)) FROM %s", rows->data);
+
 	for (size_t i = 0; code == RELMQ_OK && i < a->option_count; i++)
 		if (queue_of(&a->options[i]) != NULL)
 			code = relmq__queue_forget_ids(db, a->options[i].text, until_us, err);
+
 	relmq__buf_addf(rows, " AND processed_at <= TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND",
 	    (long long) until_us);
 	return code == RELMQ_OK && rows->failed ? relmq__fail_nomem(err) : code;
@@ -153,8 +163,10 @@ static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char
 		          " `relmq resend` can repeat the effects of its ids");
 		return RELMQ_OK;
 	}
+
 	if (count == 0 || relmq__args_has(a, "--yes"))
 		return RELMQ_OK;
+
 	bool is_anothers = is_of_handler(name);
 	relmq_code code = is_anothers ? RELMQ_OK : relmq__retired_has_inbox(db, name, &is_anothers, err);
 	if (code == RELMQ_OK && !is_anothers)
@@ -169,17 +181,20 @@ static relmq_code purge(
 {
 	relmq__command_action c;
 	relmq_code code = RELMQ_OK;
+
 	relmq__command_action_init(&c, RELMQ__ACT_UNKNOWN, relmq__args_text(a, "--why"), a);
 	c.record.db = db;
 	c.record.kind = "purge";
 	c.record.subject = table;
 	(void) relmq__record_begin(&c.record);
+
 	for (uint64_t page = RELMQ__PAGE_ROWS; code == RELMQ_OK && page == RELMQ__PAGE_ROWS;) {
 		relmq__record_tick(&c.record);
 		if ((code = relmq__record_check(&c.record, err)) == RELMQ_OK)
 			code = relmq__db_runf(db, &page, err, "DELETE FROM %s LIMIT %d", rows, RELMQ__PAGE_ROWS);
 		c.record.done += code == RELMQ_OK ? page : 0;
 	}
+
 	*count = (int64_t) c.record.done;
 	(void) relmq__command_action_end(&c, code == RELMQ_OK ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED, err);
 	return code;
@@ -190,25 +205,30 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	kind k = SENT;
 	while (k < SAGAS && strcmp(kinds[k].name, a->subcommand->name) != 0)
 		k++;
+
 	int64_t count = 0, age_ms = relmq__args_number(a, "--older-than", -1);
 	if (age_ms < 0 || a->operand_count != (k >= IDS ? 1U : 0U))
 		return relmq__program_misuse(
 		    "purge %s needs %s--older-than", kinds[k].name, k >= IDS ? "one NAME and " : "");
+
 	bool has_queues = relmq__args_has(a, "--queue");
 	if (has_queues && k != IDS)
 		return relmq__program_misuse("purge %s takes no --queue", kinds[k].name);
 	if (has_queues && is_of_handler(a->operands[0]))
 		return relmq__program_misuse("`relmq resend` does not read a handler's claims: leave out --queue");
+
 	relmq__db db;
 	relmq__buf rows = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__mysql_settings long_timeouts = s->mysql;
 	const char *name = k >= IDS ? a->operands[0] : "";
 	bool yes = relmq__args_has(a, "--yes");
+
 	relmq__sql_addf(&rows, "%s WHERE %s < NOW(6) - INTERVAL %lld SECOND AND %s", kinds[k].table, kinds[k].time,
 	    (long long) (age_ms + 999) / 1000, kinds[k].condition);
 	if (k >= IDS)
 		relmq__sql_bytes(&rows, name, strlen(name));
+
 	relmq_code code = relmq__migrate_open(&db, &long_timeouts, &err);
 	if (code == RELMQ_OK)
 		code = rows.failed ? relmq__fail_nomem(&err) : check_unused(&db, s, k, name, &err);
@@ -219,11 +239,13 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	if (code == RELMQ_OK)
 		code = yes ? purge(&db, a, kinds[k].table, rows.data, &count, &err)
 		           : relmq__db_number(&db, 0, &count, &err, "SELECT COUNT(*) FROM %s", rows.data);
+
 	if (code == RELMQ_OK && k == IDS)
 		code = tell_of_resend(&db, a, name, count, &err);
 	if (code == RELMQ_OK)
 		(void) printf("%s %lld row(s) of %s%s\n", yes ? "deleted" : "would delete", (long long) count,
 		    kinds[k].table, yes ? "" : "; this was a dry run: add --yes");
+
 	relmq__buf_free(&rows);
 	relmq__db_close(&db);
 	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("purge: %s", err.text);

@@ -43,10 +43,12 @@ static const relmq__settings *settings;
 static void *run_part(void *arg)
 {
 	part *p = arg;
+
 	relmq__thread_set_part(p->name);
 	p->status = p->run(settings);
 	if (p->status != RELMQ__EXIT_OK && !atomic_load(&stops))
 		atomic_store(&part_failed, true);
+
 	relmq__admin_stop();
 	mysql_thread_end();
 	return NULL;
@@ -67,31 +69,38 @@ static int run_all(const relmq__settings *s, const relmq__idle_options *idle)
 {
 	bool consumes = relmq__consumer_daemon_has_work(s);
 	int parts_status = RELMQ__EXIT_OK;
+
 	settings = s;
 	wanted = consumes ? 2 : 1;
+
 	if (!consumes)
 		LOG_INFO("relmq", "%s, so only the relay %s",
 		    s->consumer.queue_count > 0 ? "all handlers are embedded" : "consumer.queues is empty",
 		    idle != NULL ? "runs" : "and serve run");
+
 	relmq__exporter_start(s);
 	int status = consumes ? relmq__consumer_daemon_open(s) : RELMQ__EXIT_OK;
 	if (status == RELMQ__EXIT_OK)
 		status = relmq__relay_daemon_check(s);
 	if (status == RELMQ__EXIT_OK)
 		status = idle != NULL ? relmq__idle_run(s, idle, start_parts) : relmq__serve_run(s, start_parts);
+
 	relmq__admin_stop();
 	for (size_t i = 0; i < started; i++) {
 		(void) pthread_join(parts[i].thread, NULL);
 		parts_status = parts[i].status > parts_status ? parts[i].status : parts_status;
 	}
 	relmq__exporter_stop();
+
 	/* The highest status wins. With --until-idle, that of a part counts only if the part has ended the run. */
 	if (idle != NULL ? atomic_load(&part_failed) : parts_status > status)
 		status = parts_status;
+
 	if (idle != NULL && parts_status == RELMQ__EXIT_FAILED) {
 		relmq__log_output_flush();
 		_Exit(status); /* a handler may still run, and closing the consumer would then exit with 1 */
 	}
+
 	relmq__consumer_daemon_close();
 	return status;
 }
@@ -102,10 +111,12 @@ int relmq__admin_run(const relmq__settings *s, const relmq__args *a)
 	const relmq__idle_options idle = { .timeout_ms = relmq__args_number(a, "--timeout", IDLE_TIMEOUT_MS),
 		.within_ms = relmq__args_number(a, "--due-within", 0),
 		.stop = &stops };
+
 	if (relmq__args_has(a, "--until-idle")) {
 		bounded = relmq__idle_settings(s, &idle);
 		return run_all(&bounded, &idle);
 	}
+
 	if (relmq__args_has(a, "--timeout") || relmq__args_has(a, "--due-within"))
 		return relmq__program_misuse("run: --timeout and --due-within need --until-idle");
 	return run_all(s, NULL);

@@ -37,6 +37,7 @@ void relmq__shell_mysql(
     relmq__buf *out, const relmq__mysql_settings *s, const relmq__hosts *at, const char *options, const char *sql)
 {
 	relmq__hosts server = *at;
+
 	add_program(out, s);
 	if (is_set(s->socket)) {
 		add(out, " --host=localhost --socket=", s->socket);
@@ -47,11 +48,13 @@ void relmq__shell_mysql(
 		add(out, strcmp(server.name, "localhost") == 0 ? " --protocol=TCP --host=" : " --host=", server.name);
 		relmq__buf_addf(out, " --port=%lld", (long long) server.port);
 	}
+
 	if (s->tls.enabled) {
 		add(out, " --ssl-ca=", s->tls.ca_file);
 		add(out, " --ssl-cert=", s->tls.cert_file);
 		add(out, " --ssl-key=", s->tls.key_file);
 	}
+
 	add(out, " --user=", s->user);
 	add(out, " --database=", s->database);
 	relmq__buf_adds(out, options);

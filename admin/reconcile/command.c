@@ -43,11 +43,13 @@ typedef struct run {
 static relmq_code open_session(run *r, relmq_error *err)
 {
 	bool has_table = false;
+
 	relmq_code rc = relmq__db_open_any(&r->db, &r->settings->mysql, LOCK_WAIT_S, true, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__schema_check(&r->db, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__schema_has(&r->db, "message_check", "id", &has_table, err);
+
 	if (rc != RELMQ_OK || has_table)
 		return rc;
 	return relmq__fail(err, RELMQ_ESCHEMA, 0,
@@ -60,15 +62,18 @@ static relmq_code begin(run *r, relmq_error *err)
 	const relmq__check_settings *check = r->result.check;
 	bool locked = false;
 	int64_t last_ms = 0;
+
 	relmq_code rc = open_session(r, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__check_lock(&r->db, check->name, &locked, err);
+
 	if (rc == RELMQ_OK && !locked) {
 		r->skipped = r->options->due;
 		return r->skipped
 		    ? RELMQ_OK
 		    : relmq__fail(err, RELMQ_EREFUSED, 0, "another process is running this check; wait for its end");
 	}
+
 	if (rc == RELMQ_OK)
 		rc = relmq__check_begin(&r->db, &r->result, &last_ms, err);
 	if (rc == RELMQ_OK)
@@ -106,15 +111,19 @@ static relmq_code compare(run *r, relmq_error *err)
 		.name = r->result.check->name, .stop = relmq__program_catch_stop(), .db = &r->db
 	};
 	relmq__buf examples = { 0 };
+
 	relmq_code rc = relmq__repair_check(r->result.check, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__check_compare(r->settings, &r->result, &supervision, err);
+
 	assume_usual(&r->result);
 	r->result.shrunk = has_shrunk(&r->result);
+
 	if (rc == RELMQ_OK)
 		rc = relmq__check_examples(&r->result, &examples, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__check_record(&r->db, &r->result, &examples, err);
+
 	relmq__buf_free(&examples);
 	return rc;
 }
@@ -125,6 +134,7 @@ static bool user_agrees(const run *r)
 	struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
 	if (r->options->json || isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1)
 		return false;
+
 	(void) fprintf(
 	    stderr, "%s: a side has less than half of its usual rows. Repair anyway? [y/N] ", r->result.check->name);
 	if (poll(&input, 1, ANSWER_MS) != 1 || read(STDIN_FILENO, answer, sizeof(answer) - 1) <= 0)
@@ -138,13 +148,16 @@ static relmq_code repair(run *r, relmq_error *err)
 	bool writes = r->options->yes && r->result.outcome == RELMQ__CHECK_DIFFERS &&
 	    (statements->sql[0] != '\0' || statements->extra_sql[0] != '\0');
 	bool accepted = r->result.shrunk && (r->options->accept_shrunk || (writes && user_agrees(r)));
+
 	if (writes && r->result.shrunk && !accepted)
 		return relmq__fail(err, RELMQ_EREFUSED, 0,
 		    "nothing was repaired, because a side has less than half of its usual rows;"
 		    " if that side is correct, add --accept-shrunk");
+
 	relmq__repair_mode mode = r->options->repair ? RELMQ__REPAIR_SHOW : RELMQ__REPAIR_NONE;
 	relmq_code rc =
 	    relmq__repair_run(&r->repairs, &r->db, r->settings, &r->result, writes ? RELMQ__REPAIR_WRITE : mode, err);
+
 	if (r->repairs.written == 0 && !accepted)
 		return rc;
 	relmq_code amended =
@@ -156,10 +169,13 @@ static relmq_code repair(run *r, relmq_error *err)
 static relmq_code show_and_repair(run *r, relmq_error *err)
 {
 	const volatile sig_atomic_t *stop = relmq__program_catch_stop();
+
 	(void) signal(SIGINT, SIG_DFL);
 	(void) signal(SIGTERM, SIG_DFL);
+
 	relmq_code rc = r->options->json ? RELMQ_OK : relmq__check_print(&r->result, r->options->limit, err);
 	(void) fflush(stdout);
+
 	if (rc == RELMQ_OK && !*stop)
 		rc = repair(r, err);
 	if (!r->options->json)
@@ -171,14 +187,17 @@ static void keep_history(run *r, const char *why)
 {
 	relmq_error err;
 	relmq_code rc = RELMQ_OK;
+
 	if (r->db.mysql == NULL || mysql_ping(r->db.mysql) != 0) {
 		relmq__db_close(&r->db);
 		rc = open_session(r, &err);
 	}
+
 	if (rc == RELMQ_OK && r->result.id == 0)
 		rc = relmq__check_record_failure(&r->db, &r->result, why, &err);
 	if (rc == RELMQ_OK)
 		rc = relmq__check_purge(&r->db, r->result.check->name, r->settings->reconcile.retention_ms, &err);
+
 	if (rc != RELMQ_OK)
 		LOG_WARN("reconcile", "%s: message_check is not up to date: %s", r->result.check->name, err.text);
 }
@@ -189,6 +208,7 @@ static relmq_code print_json(const run *r, relmq_code rc, relmq_error *err)
 	relmq__buf json = { 0 };
 	bool complete = r->result.id != 0;
 	const char *outcome = r->result.outcome == RELMQ__CHECK_EQUAL ? "equal" : "differs";
+
 	relmq__json_object(&json, NULL);
 	relmq__json_string(&json, "name", r->result.check->name);
 	relmq__json_string(&json, "outcome", complete ? outcome : "failed");
@@ -198,6 +218,7 @@ static relmq_code print_json(const run *r, relmq_code rc, relmq_error *err)
 		relmq__repair_json(&r->repairs, &json);
 	relmq__json_string(&json, "error", rc != RELMQ_OK ? err->text : NULL);
 	relmq__json_end_object(&json);
+
 	if (relmq__json_put(&json, stdout))
 		return rc;
 	(void) putchar('\n'); /* the next check gets a line of its own */
@@ -209,22 +230,28 @@ static bool check_run(const relmq__settings *s, const relmq__check_settings *che
 {
 	run r = { .settings = s, .options = options, .result.check = check };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	if (options->due && check->every_ms == 0)
 		return true;
+
 	relmq_code rc = begin(&r, &err);
 	if (rc == RELMQ_OK && !r.skipped)
 		rc = compare(&r, &err);
 	if (rc == RELMQ_OK && !r.skipped)
 		rc = show_and_repair(&r, &err);
+
 	if (r.result.started_us != 0 && !r.skipped)
 		keep_history(&r, err.text);
+
 	relmq__check_unlock(&r.db, check->name);
 	relmq__db_close(&r.db);
+
 	if (options->json && !r.skipped)
 		rc = print_json(&r, rc, &err);
 	(void) fflush(stdout);
 	if (rc != RELMQ_OK)
 		(void) relmq__program_fail("reconcile %s: %s", check->name, err.text);
+
 	relmq__check_findings_free(r.result.findings);
 	return rc == RELMQ_OK && r.result.outcome != RELMQ__CHECK_DIFFERS &&
 	    (!r.result.shrunk || options->accept_shrunk);
@@ -264,13 +291,16 @@ static int read_options(const relmq__settings *s, const relmq__args *a, relmq__c
 		.accept_shrunk = relmq__args_has(a, "--accept-shrunk"),
 		.limit = limit != NULL ? strtoull(limit, NULL, 10) : DEFAULT_LIMIT,
 	};
+
 	if (limit != NULL && strcmp(limit, "all") == 0)
 		o->limit = UINT64_MAX;
 	else if (limit != NULL && (limit[0] == '\0' || limit[strspn(limit, "0123456789")] != '\0'))
 		return relmq__program_misuse("reconcile: --limit takes a number, or all");
+
 	for (size_t i = 0; i < a->operand_count; i++)
 		if (relmq__settings_check_named(s, a->operands[i]) == NULL)
 			return refuse_name(s, a->operands[i]);
+
 	if (o->yes && !o->repair)
 		return relmq__program_misuse("reconcile: --yes needs --repair");
 	if (s->check_count == 0 && !o->due)
@@ -292,8 +322,10 @@ int relmq__admin_reconcile(const relmq__settings *s, const relmq__args *a)
 	int status = read_options(s, a, &options);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	(void) signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files is reported like a full disk */
 	const volatile sig_atomic_t *stop = relmq__program_catch_stop();
+
 	for (size_t i = 0; i < s->check_count && !*stop; i++)
 		if (is_chosen(a, s->checks[i].name) && !check_run(s, &s->checks[i], &options))
 			status = RELMQ__EXIT_FAILED;

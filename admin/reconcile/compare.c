@@ -92,13 +92,16 @@ static relmq_code take_group(relmq__sorter *list, bool has_key, group *g, relmq_
 {
 	const relmq__check_row *row = relmq__sorter_top(list);
 	relmq_code rc;
+
 	g->count = 0;
 	if (!has_key) {
 		g->first = (relmq__check_row){ 0 };
 		return RELMQ_OK;
 	}
+
 	relmq__check_row_pack(row, g->packed);
 	(void) relmq__check_row_unpack(g->packed, &g->first);
+
 	do {
 		g->count++;
 		rc = relmq__sorter_pop(list, err);
@@ -182,6 +185,7 @@ static relmq_code note_difference(merge *m, const relmq__check_row *row, bool kn
 		.msg_id = e->first.msg_id,
 		.expected_rows = e->count,
 		.found_rows = f->count };
+
 	if (phase_kind(e->count, f->count) == RELMQ__CHECK_DIFFERENT && m->look.keys_only != NULL)
 		return relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "%s: has only keys, but the other side has values; give values to both sides or to neither",
@@ -194,9 +198,11 @@ static relmq_code compare_key(merge *m, relmq_error *err)
 {
 	const group *e = &m->expected, *f = &m->found;
 	const relmq__check_row *row = e->count > 0 ? &e->first : &f->first;
+
 	relmq_code rc = note_unseen(m, &row->key, err);
 	if (rc != RELMQ_OK)
 		return rc;
+
 	bool known = m->ahead != NULL && relmq__check_same(&m->ahead->sort_key, &row->key);
 	if (e->count == 1 && f->count == 1 &&
 	    relmq__normal_form_equal(&m->look.value_form, &e->first.value, &f->first.value))
@@ -223,8 +229,10 @@ static relmq_code take_look(
     const relmq__settings *s, relmq__check_result *run, relmq__supervision *supervision, relmq_error *err)
 {
 	merge m = { .look.number = ++run->looks, .run = run, .earlier = run->findings };
+
 	memset(run->counts, 0, sizeof(run->counts));
 	run->changing = 0;
+
 	relmq_code rc = relmq__check_findings_new(&run->findings, s->reconcile.spill_directory, err);
 	if (rc == RELMQ_OK && m.earlier != NULL)
 		rc = relmq__check_findings_next(m.earlier, &m.ahead, err);
@@ -232,6 +240,7 @@ static relmq_code take_look(
 		rc = relmq__look_read(&m.look, s, run, supervision, err);
 	if (rc == RELMQ_OK)
 		rc = merge_lists(&m, supervision, err);
+
 	relmq__look_free(&m.look);
 	relmq__check_findings_free(m.earlier);
 	return rc == RELMQ_OK ? relmq__check_findings_rewind(run->findings, err) : rc;
@@ -273,17 +282,21 @@ relmq_code relmq__check_compare(
     const relmq__settings *s, relmq__check_result *run, relmq__supervision *supervision, relmq_error *err)
 {
 	relmq_code rc = take_look(s, run, supervision, err);
+
 	const uint64_t expected = run->expected_rows, found = run->found_rows;
 	const uint64_t withdrawn = run->changing < WITHDRAWN_MAX ? run->changing : WITHDRAWN_MAX;
 	const uint64_t surplus = run->counts[RELMQ__CHECK_EXTRA] + run->counts[RELMQ__CHECK_TWICE];
+
 	while (rc == RELMQ_OK && run->changing > 0 && run->looks < LOOKS_MAX) {
 		rc = wait_grace(run, supervision, err);
 		if (rc == RELMQ_OK)
 			rc = take_look(s, run, supervision, err);
 	}
 	relmq__progress_line_clear(&supervision->progress);
+
 	if (rc != RELMQ_OK)
 		return rc;
+
 	note_loss(run, expected, withdrawn, run->expected_rows, &run->usual_expected);
 	note_loss(run, found, withdrawn + surplus, run->found_rows, &run->usual_found);
 	run->outcome = count_findings(run) > 0 ? RELMQ__CHECK_DIFFERS : RELMQ__CHECK_EQUAL;

@@ -46,13 +46,16 @@ relmq_code relmq__check_findings_add(relmq__check_findings *all, const relmq__ch
 		finding->watched };
 	relmq__check_row expected = { .key = finding->sort_key, .value = finding->expected, .msg_id = finding->msg_id };
 	const relmq__check_row found = { .value = finding->found };
+
 	if (!relmq__check_same(&finding->key, &finding->sort_key))
 		expected.spelling = finding->key;
+
 	size_t found_at = sizeof(h) + relmq__check_row_size(&expected);
 	char *record = NULL;
 	relmq_code rc = relmq__spill_file_append(&all->file, found_at + relmq__check_row_size(&found), &record, err);
 	if (rc != RELMQ_OK)
 		return rc;
+
 	memcpy(record, &h, sizeof(h));
 	relmq__check_row_pack(&expected, record + sizeof(h));
 	relmq__check_row_pack(&found, record + found_at);
@@ -73,10 +76,12 @@ relmq_code relmq__check_findings_next(relmq__check_findings *all, const relmq__c
 	head h;
 	relmq__check_row expected, found;
 	const char *record = NULL;
+
 	relmq_code rc = relmq__spill_file_read(&all->reader, &record, err);
 	*out = NULL;
 	if (record == NULL)
 		return rc;
+
 	memcpy(&h, record, sizeof(h));
 	size_t found_at = sizeof(h) + relmq__check_row_unpack(record + sizeof(h), &expected);
 	(void) relmq__check_row_unpack(record + found_at, &found);

@@ -53,14 +53,17 @@ static bool take_int(cursor *c, int fewest, int most, int *out)
 static size_t write_number(bool negative, const char *digits, int count, int point, char *out)
 {
 	size_t len = 0;
+
 	for (; count > 0 && digits[0] == '0'; count--, point--)
 		digits++;
 	while (count > 0 && digits[count - 1] == '0')
 		count--;
+
 	if (count == 0)
 		point = 0;
 	if (point > DIGITS_MAX || count - point > DIGITS_MAX)
 		return 0;
+
 	if (negative && count > 0)
 		out[len++] = '-';
 	for (int i = point > 0 ? 0 : point - 1; i < count || i < point; i++) {
@@ -75,16 +78,19 @@ static size_t write_number(bool negative, const char *digits, int count, int poi
 static size_t spell_number(cursor c, char *out)
 {
 	char digits[2 * DIGITS_MAX];
+
 	bool negative = take_sign(&c) < 0;
 	int point = take_digits(&c, digits, DIGITS_MAX), count = point;
 	if (take(&c, '.'))
 		count += take_digits(&c, digits + count, DIGITS_MAX);
+
 	if (take(&c, 'e') || take(&c, 'E')) {
 		int sign = take_sign(&c), exponent = 0;
 		if (!take_int(&c, 1, 4, &exponent))
 			return 0;
 		point += sign < 0 ? -exponent : exponent;
 	}
+
 	return count > 0 && c.at == c.end ? write_number(negative, digits, count, point, out) : 0;
 }
 
@@ -97,8 +103,10 @@ static bool take_wall(cursor *c, bool date_is_enough, time_t *wall)
 	bool midnight = date && date_is_enough && c->at == c->end;
 	bool whole = date && (take(c, ' ') || take(c, 'T')) && take_int(c, 2, 2, &t.tm_hour) && take(c, ':') &&
 	    take_int(c, 2, 2, &t.tm_min) && (!take(c, ':') || take_int(c, 2, 2, &t.tm_sec));
+
 	if ((!whole && !midnight) || t.tm_hour > 23 || t.tm_min > 59 || t.tm_sec > 59)
 		return false;
+
 	int month = --t.tm_mon;
 	t.tm_year -= 1900;
 	*wall = timegm(&t);
@@ -111,6 +119,7 @@ static bool take_offset(cursor *c, int *offset_s)
 	int sign = take_sign(c), hours = 0, minutes = 0;
 	if (sign == 0)
 		return take(c, 'Z');
+
 	bool ok = take_int(c, 2, 2, &hours);
 	if (ok && (take(c, ':') || at_digit(c)))
 		ok = take_int(c, 2, 2, &minutes);
@@ -124,11 +133,14 @@ static size_t spell_time(const relmq__normal_form *form, cursor c, char *out)
 	char fraction[10] = "";
 	struct tm t;
 	time_t wall = 0;
+
 	if (!take_wall(&c, form->dates, &wall))
 		return 0;
+
 	int digits = take(&c, '.') ? take_digits(&c, fraction, sizeof(fraction) - 1) : 0;
 	while (digits > 0 && fraction[digits - 1] == '0')
 		fraction[--digits] = '\0';
+
 	if (c.at < c.end) {
 		int offset_s = 0;
 		if (!take_offset(&c, &offset_s) || c.at < c.end)
@@ -136,6 +148,7 @@ static size_t spell_time(const relmq__normal_form *form, cursor c, char *out)
 		wall -= offset_s;
 		wall += form->has_offset ? form->offset_s : relmq__zone_offset_s(wall);
 	}
+
 	(void) gmtime_r(&wall, &t);
 	return (size_t) snprintf(out, RELMQ__FORM_SIZE, "%04d-%02d-%02d %02d:%02d:%02d%s%s", t.tm_year + 1900,
 	    t.tm_mon + 1, t.tm_mday, t.tm_hour, t.tm_min, t.tm_sec, digits > 0 ? "." : "", fraction);
@@ -158,10 +171,12 @@ bool relmq__normal_form_equal(const relmq__normal_form *form, const relmq__check
 	char a_room[RELMQ__FORM_SIZE], b_room[RELMQ__FORM_SIZE];
 	if (relmq__check_same(a, b))
 		return true;
+
 	relmq__buf a_items = { 0 }, b_items = { 0 };
 	relmq__check_value a_form = relmq__precision_drop(form, relmq__normal_form_apply(form, *a, a_room), &a_items);
 	relmq__check_value b_form = relmq__precision_drop(form, relmq__normal_form_apply(form, *b, b_room), &b_items);
 	bool equal = relmq__check_same(&a_form, &b_form);
+
 	relmq__buf_free(&a_items);
 	relmq__buf_free(&b_items);
 	return equal;
@@ -186,14 +201,17 @@ static relmq__check_value trim_fraction(relmq__check_value v)
 	const char *point = memchr(v.bytes, '.', v.len);
 	if (point == NULL)
 		return v;
+
 	size_t whole = (size_t) (point - v.bytes), sign = v.bytes[0] == '-';
 	const relmq__check_value clock = { v.bytes + sign, whole - sign, false };
 	bool is_time = is_like(clock, TWO ":" TWO ":" TWO) || is_like(clock, "[0-9]" TWO ":" TWO ":" TWO) ||
 	    is_like(clock, DATE " " TWO ":" TWO ":" TWO);
+
 	for (size_t i = whole + 1; i < v.len; i++)
 		is_time = is_time && v.bytes[i] >= '0' && v.bytes[i] <= '9';
 	if (!is_time || v.len == whole + 1)
 		return v;
+
 	while (v.bytes[v.len - 1] == '0')
 		v.len--;
 	v.len -= v.len == whole + 1;
@@ -209,19 +227,24 @@ static const char *add_string(const relmq__normal_form *column, const char *star
 	};
 	char room[RELMQ__FORM_SIZE];
 	relmq__buf decoded = { 0 };
+
 	const char *end = ++start;
 	while (*end != '"')
 		end += *end == '\\' ? 2 : 1;
+
 	relmq__check_value v = { start, (size_t) (end - start), false };
 	if (memchr(v.bytes, '\\', v.len) != NULL) {
 		relmq__json_unescape(&decoded, v.bytes, v.len);
 		v = (relmq__check_value){ decoded.failed ? "" : decoded.data, decoded.failed ? 0 : decoded.len, false };
 	}
+
 	v = trim_fraction(relmq__normal_form_apply(&form, v, room));
 	if (is_like(v, DATE " 00:00:00")) /* a date stays short, so the key does not grow */
 		v.len -= strlen(" 00:00:00");
+
 	relmq__buf_add_json(out, v.bytes, v.len);
 	out->failed |= decoded.failed;
+
 	relmq__buf_free(&decoded);
 	return end + 1;
 }
@@ -232,9 +255,11 @@ static const char *add_word(const char *start, relmq__buf *out)
 	const char *end = start;
 	while (*end > ' ' && *end != ',' && *end != ']' && *end != '}')
 		end++;
+
 	relmq__check_value v = { start, (size_t) (end - start), true };
 	if (*start == 't' || *start == 'f')
 		v = (relmq__check_value){ *start == 't' ? "1" : "0", 1, true };
+
 	v = relmq__normal_form_apply(&(relmq__normal_form){ 0 }, v, room);
 	relmq__buf_add(out, v.bytes, v.len);
 	return end;
@@ -252,6 +277,7 @@ relmq__check_value relmq__precision_drop(const relmq__normal_form *form, relmq__
 		return v;
 	if (!form->json || !has_items(v))
 		return form->clocks || form->times ? trim_fraction(v) : v;
+
 	relmq__buf_reset(room);
 	for (const char *at = v.bytes, *end = at + v.len; at < end; at = relmq__json_skip_blanks(at, end)) {
 		if (*at == '"')

@@ -33,12 +33,14 @@ void relmq__check_unlock(relmq__db *db, const char *name)
 relmq_code relmq__check_begin(relmq__db *db, relmq__check_result *run, int64_t *last_ms, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
+
 	relmq_code rc = relmq__db_askf(db, &res, err,
 	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', started_at) DIV 1000, usual_expected, usual_found"
 	    " FROM message_check WHERE name = %s:text AND outcome <> %d ORDER BY id DESC LIMIT 1",
 	    run->check->name, RELMQ__CHECK_FAILED);
 	if (rc != RELMQ_OK)
 		return rc;
+
 	MYSQL_ROW row = mysql_fetch_row(res);
 	*last_ms = 0;
 	if (row != NULL) {
@@ -47,6 +49,7 @@ relmq_code relmq__check_begin(relmq__db *db, relmq__check_result *run, int64_t *
 		run->usual_found = strtoull(row[2], NULL, 10);
 	}
 	mysql_free_result(res);
+
 	return relmq__db_number(
 	    db, 0, &run->started_us, err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(3))");
 }
@@ -54,6 +57,7 @@ relmq_code relmq__check_begin(relmq__db *db, relmq__check_result *run, int64_t *
 relmq_code relmq__check_record(relmq__db *db, relmq__check_result *run, const relmq__buf *examples, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
+
 	relmq__sql_addf(&sql, NEW_RUN, run->check->name, (int) run->outcome, run->started_us);
 	relmq__buf_addf(
 	    &sql, ", expected_rows = %" PRIu64 ", found_rows = %" PRIu64, run->expected_rows, run->found_rows);
@@ -63,9 +67,11 @@ relmq_code relmq__check_record(relmq__db *db, relmq__check_result *run, const re
 		relmq__buf_addf(&sql, ", %s = %" PRIu64, relmq__check_kind_name(kind), run->counts[kind]);
 	relmq__buf_adds(&sql, ", examples = ");
 	relmq__sql_text(&sql, examples->data, examples->len);
+
 	relmq_code rc = relmq__db_run(db, &sql, NULL, err);
 	if (rc == RELMQ_OK)
 		run->id = mysql_insert_id(db->mysql);
+
 	relmq__buf_free(&sql);
 	return rc;
 }
@@ -88,6 +94,7 @@ relmq_code relmq__check_purge(relmq__db *db, const char *name, int64_t retention
 	int64_t last = 0, complete = 0;
 	if (retention_ms == 0)
 		return RELMQ_OK;
+
 	relmq_code rc =
 	    relmq__db_number(db, 0, &last, err, "SELECT MAX(id) FROM message_check WHERE name = %s:text", name);
 	if (rc == RELMQ_OK)
@@ -96,6 +103,7 @@ relmq_code relmq__check_purge(relmq__db *db, const char *name, int64_t retention
 		    RELMQ__CHECK_FAILED);
 	if (rc != RELMQ_OK)
 		return rc;
+
 	return relmq__db_in_pages(db, RELMQ__PAGES_ALL, err,
 	    "DELETE FROM message_check WHERE name = %s:text AND id < %" PRId64 " AND id <> %" PRId64
 	    " AND ended_at < NOW(3) - INTERVAL %" PRId64 " MICROSECOND ORDER BY id",

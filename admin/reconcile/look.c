@@ -31,10 +31,12 @@ relmq_code relmq__supervision_tick(relmq__supervision *p, relmq_error *err, cons
 {
 	if (*p->stop)
 		return relmq__fail(err, RELMQ_ECLOSED, 0, "a signal stopped the run");
+
 	relmq__db_close_if_dropped(p->db);
 	if (p->db->mysql == NULL)
 		return relmq__fail(
 		    err, RELMQ_EDB, 0, "the connection that held the check's lock was lost; run the check again");
+
 	if (relmq__progress_line_is_due(&p->progress) && p->progress.terminal) {
 		char text[128];
 		va_list args;
@@ -67,11 +69,13 @@ static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq_error *err)
 	const relmq__check_settings *check = sides->run->check;
 	int64_t offset_s = relmq__zone_offset_s(at_s);
 	relmq__zone_offset_text(offset_s, offset);
+
 	if (sides->look == 1 && relmq__zone_offset_s(at_s - (int64_t) RECENT_DAYS * RELMQ__DAY_S) != offset_s)
 		LOG_WARN("reconcile",
 		    "%s: the server does not know %s and uses %s, also for the days before"
 		    " the recent clock change; load its time zone tables",
 		    check->name, check->time_zone, offset);
+
 	for (side *d = sides; d < sides + SIDES; d++) {
 		if (d->select.sql != NULL)
 			d->code = relmq__sql_side_set_zone(&d->select, offset, &d->error);
@@ -91,10 +95,12 @@ static relmq_code agree(side sides[SIDES], relmq__normal_form *values, relmq_err
 	relmq__normal_form keys = { .numbers = (numbers & RELMQ__NUMBER_KEYS) != 0,
 		.offset_s = relmq__zone_offset_s(at_s) };
 	*values = (relmq__normal_form){ .numbers = (numbers & RELMQ__NUMBER_VALUES) != 0, .offset_s = keys.offset_s };
+
 	for (const side *d = sides; d < sides + SIDES; d++) {
 		relmq__sql_side_form(&d->select, 0, by_offset, &keys);
 		relmq__sql_side_form(&d->select, 1, by_offset, values);
 	}
+
 	sides[EXPECTED].sink.key_form = sides[FOUND].sink.key_form = keys;
 	return by_offset ? use_offset(sides, at_s, err) : RELMQ_OK;
 }
@@ -127,12 +133,14 @@ static relmq_code await(side sides[SIDES], relmq__supervision *supervision, relm
 		relmq_code rc =
 		    relmq__supervision_tick(supervision, err, "look %d: %" PRIu64 " rows expected, %" PRIu64 " found",
 		        sides->look, atomic_load(&sides[EXPECTED].sink.rows), atomic_load(&sides[FOUND].sink.rows));
+
 		for (side *d = sides; rc == RELMQ_OK && d < sides + SIDES; d++) {
 			if (!atomic_load(&d->ended))
 				busy = d;
 			else if (d->code != RELMQ_OK)
 				rc = name_failed_side(d, err);
 		}
+
 		if (rc != RELMQ_OK || busy == NULL)
 			return rc;
 		if (relmq__now_ms() > deadline_ms)
@@ -155,11 +163,13 @@ static relmq_code read_both(side sides[SIDES], relmq__supervision *supervision, 
 {
 	int started = start_threads(sides);
 	relmq_code rc = started == SIDES ? await(sides, supervision, err) : relmq__fail_nomem(err);
+
 	for (int i = 0; rc != RELMQ_OK && i < started; i++) {
 		atomic_store(&sides[i].sink.cancelled, true);
 		if (!atomic_load(&sides[i].ended))
 			relmq__sql_side_cancel(&sides[i].select);
 	}
+
 	for (int i = 0; i < started; i++)
 		(void) pthread_join(sides[i].thread, NULL);
 	return rc;
@@ -172,6 +182,7 @@ relmq_code relmq__look_read(relmq__look *look, const relmq__settings *s, relmq__
 		{ .name = "expected", .settings = &run->check->expected, .run = run, .look = look->number },
 		{ .name = "found", .settings = &run->check->found, .run = run, .look = look->number },
 	};
+
 	relmq_code rc = open_side(&sides[EXPECTED], s, err);
 	if (rc == RELMQ_OK)
 		rc = open_side(&sides[FOUND], s, err);
@@ -179,15 +190,18 @@ relmq_code relmq__look_read(relmq__look *look, const relmq__settings *s, relmq__
 		rc = agree(sides, &look->value_form, err);
 	if (rc == RELMQ_OK)
 		rc = read_both(sides, supervision, err);
+
 	if (rc == RELMQ_OK && sides[FOUND].sink.columns == RELMQ__CHECK_COLUMNS)
 		rc = relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "found: a third column would not be compared; join all values into the second");
+
 	for (side *d = sides; d < sides + SIDES; d++) {
 		relmq__sql_side_close(&d->select);
 		relmq__buf_free(&d->sink.key_room);
 		if (d->sink.columns == 1)
 			look->keys_only = d->name;
 	}
+
 	look->expected = sides[EXPECTED].sink.sorter;
 	look->found = sides[FOUND].sink.sorter;
 	run->expected_rows = atomic_load(&sides[EXPECTED].sink.rows);

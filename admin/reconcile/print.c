@@ -40,6 +40,7 @@ static void print_value(const listing *l, const relmq__check_value *v)
 		(void) printf("NULL");
 		return;
 	}
+
 	const char *quote = v->is_number ? "" : "\"";
 	size_t len = relmq__utf8_cut(v->bytes, v->len, l->max_bytes);
 	(void) printf("%s", quote);
@@ -83,6 +84,7 @@ static void print_line(const listing *l, const relmq__check_finding *f)
 	print_value(l, &f->key);
 	print_side(l, ": expected", f->expected_rows, &f->expected);
 	print_side(l, ", found", f->found_rows, &f->found);
+
 	if (f->kind == RELMQ__CHECK_DIFFERENT && f->expected.bytes != NULL && f->found.bytes != NULL)
 		print_place(l, &f->expected, &f->found);
 	if (relmq__check_is_changing(f))
@@ -99,6 +101,7 @@ static void print_summary(const relmq__check_result *run)
 	bool equal = run->outcome == RELMQ__CHECK_EQUAL;
 	const char *comma = equal ? ", " : "";
 	const char *verdict = run->shrunk ? "not known" : "no findings";
+
 	(void) printf("%s: %s", run->check->name, equal ? verdict : "");
 	for (relmq__check_kind kind = 0; kind < RELMQ__CHECK_KINDS; kind++) {
 		if (run->counts[kind] == 0)
@@ -106,7 +109,9 @@ static void print_summary(const relmq__check_result *run)
 		(void) printf("%s%" PRIu64 " %s", comma, run->counts[kind], relmq__check_kind_name(kind));
 		comma = ", ";
 	}
+
 	(void) printf(" (rows: %" PRIu64 " expected, %" PRIu64 " found)\n", run->expected_rows, run->found_rows);
+
 	if (relmq__check_below_half(run))
 		(void) printf("  a side has less than half of its usual rows (%" PRIu64 " expected, %" PRIu64
 		              " found)\n",
@@ -118,6 +123,7 @@ relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, re
 	listing l = { .show = print_line, .limit = limit, .max_bytes = SHORT_BYTES };
 	relmq_code rc = RELMQ_OK;
 	print_summary(run);
+
 	for (relmq__check_kind kind = 0; rc == RELMQ_OK && kind < RELMQ__CHECK_MOVING; kind++) {
 		rc = list_kind(&l, run, kind, err);
 		if (limit > 0 && run->counts[kind] > limit) {
@@ -139,6 +145,7 @@ static void add_object(const listing *l, const relmq__check_finding *f)
 	relmq__json_object(l->json, NULL);
 	relmq__json_string(l->json, "kind", relmq__check_kind_name(f->kind));
 	add_member(l, "key", &f->key);
+
 	if (f->expected_rows == 1)
 		add_member(l, "expected", &f->expected);
 	if (f->found_rows == 1)
@@ -149,6 +156,7 @@ static void add_object(const listing *l, const relmq__check_finding *f)
 		relmq__json_uint(l->json, "expected_rows", f->expected_rows);
 		relmq__json_uint(l->json, "found_rows", f->found_rows);
 	}
+
 	if (relmq__check_is_changing(f))
 		relmq__json_bool(l->json, "changing", true);
 	relmq__json_end_object(l->json);

@@ -44,6 +44,7 @@ void relmq__check_row_pack(const relmq__check_row *row, char *out)
 	    (row->value.bytes == NULL ? VALUE_IS_NULL : 0);
 	head h = { row->value.len & 0xfffff, row->spelling.len & 0xfff, (uint16_t) row->key.len,
 		(uint8_t) row->msg_id.len, (uint8_t) flags };
+
 	out = mempcpy(out, &h, sizeof(h));
 	out = put(out, &row->key);
 	out = put(out, &row->value);
@@ -55,6 +56,7 @@ size_t relmq__check_row_unpack(const char *packed, relmq__check_row *row)
 {
 	head h;
 	memcpy(&h, packed, sizeof(h));
+
 	const char *key = packed + sizeof(h), *value = key + h.key_len;
 	row->key = (relmq__check_value){ key, h.key_len, (h.flags & KEY_IS_NUMBER) != 0 };
 	row->value = (relmq__check_value){ (h.flags & VALUE_IS_NULL) != 0 ? NULL : value, h.value_len,

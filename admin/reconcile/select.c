@@ -70,11 +70,13 @@ static relmq__sql_token read_call(const function *f, relmq__sql_token name, cons
 	relmq__sql_token t = after(name, end);
 	if (!relmq__sql_is(t, '('))
 		return f->is_reserved ? name : none;
+
 	t = after(t, end);
 	if (f->type != NULL && t.len == 1 && *t.at >= '0' && *t.at <= '6') {
 		*digits = *t.at;
 		t = after(t, end);
 	}
+
 	return relmq__sql_is(t, ')') ? t : none;
 }
 
@@ -84,10 +86,12 @@ static void add_value(relmq__buf *out, const function *f, char digits, int64_t a
 		relmq__buf_addf(out, "(%" PRId64 ")", at_s);
 		return;
 	}
+
 	if (f->is_utc)
 		relmq__buf_addf(out, "CAST(TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %" PRId64 " SECOND", at_s);
 	else
 		relmq__buf_addf(out, "CAST(FROM_UNIXTIME(%" PRId64 ")", at_s);
+
 	relmq__buf_addf(out, " AS %s", f->type);
 	if (digits != '0')
 		relmq__buf_addf(out, "(%c)", digits);
@@ -110,6 +114,7 @@ static void freeze_clock_calls(relmq__buf *out, const char *sql, int64_t at_s)
 		} else {
 			relmq__buf_add(out, t.at, t.len);
 		}
+
 		qualified = relmq__sql_is(t, '.');
 		t = relmq__sql_next(t.at + t.len, end);
 	}
@@ -140,6 +145,7 @@ static bool tells_of_cut(long number)
 		ER_QUERY_INTERRUPTED,
 		RELMQ__ER_MARIADB_RESULT_INCOMPLETE, /* max_recursive_iterations, LIMIT ROWS EXAMINED */
 	};
+
 	for (size_t i = 0; i < sizeof(cuts) / sizeof(cuts[0]); i++)
 		if (cuts[i] == number)
 			return true;
@@ -150,16 +156,19 @@ static relmq_code read_warnings(MYSQL_RES *res, unsigned raised, relmq_error *er
 {
 	const char *first = "none was kept";
 	unsigned kept = 0;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL; kept++) {
 		if (tells_of_cut(strtol(row[1], NULL, 10)))
 			return relmq__fail(err, RELMQ_EDB, 0, "the server cut the result: %s", row[2]);
 		if (kept == 0)
 			first = row[2];
 	}
+
 	if (kept < raised || raised == WARNINGS_MAX)
 		return relmq__fail(err, RELMQ_EDB, 0,
 		    "the server may have cut the result, because it keeps only %u warnings; remove their cause (%.80s)%s",
 		    kept, first, kept < WARNINGS_MAX ? ", or raise its max_error_count" : "");
+
 	LOG_WARN("reconcile", "the server warns about a SELECT: %s", first);
 	return RELMQ_OK;
 }
@@ -171,6 +180,7 @@ static relmq_code check_warnings(relmq__db *db, relmq_error *err)
 	unsigned raised = mysql_warning_count(db->mysql);
 	if (raised == 0)
 		return RELMQ_OK;
+
 	relmq_code rc = relmq__db_askf(db, &res, err, "SHOW WARNINGS");
 	if (rc == RELMQ_OK)
 		rc = read_warnings(res, raised, err);
@@ -204,6 +214,7 @@ static relmq_code stop_clock(relmq__sql_side *q, int64_t at_s, relmq_error *err)
 	if (rc != RELMQ_EDB ||
 	    (err->native != ER_SPECIFIC_ACCESS_DENIED_ERROR && err->native != ER_OPTION_PREVENTS_STATEMENT))
 		return rc;
+
 	freeze_clock_calls(&q->stopped, q->sql, at_s);
 	if (q->stopped.failed)
 		return relmq__fail_nomem(err);
@@ -216,6 +227,7 @@ static relmq_code stop_clock(relmq__sql_side *q, int64_t at_s, relmq_error *err)
 static relmq_code set_session(relmq__sql_side *q, const relmq__check_result *run, relmq_error *err)
 {
 	int64_t limit_ms = q->settings.read_timeout_ms;
+
 	relmq_code rc = relmq__db_runf(&q->db, NULL, err,
 	    "SET %s = %" PRId64 ", sql_select_limit = %" PRIu64 ", group_concat_max_len = %d",
 	    q->db.is_mariadb ? "max_statement_time" : "max_execution_time",
@@ -228,6 +240,7 @@ static relmq_code set_session(relmq__sql_side *q, const relmq__check_result *run
 		rc = relmq__db_runf(&q->db, NULL, err, "SET SESSION TRANSACTION READ ONLY");
 	if (rc == RELMQ_OK)
 		rc = relmq__sql_side_set_zone(q, run->check->time_zone, err);
+
 	q->lacks_zone = rc == RELMQ_EDB && err->native == ER_UNKNOWN_TIME_ZONE;
 	return q->lacks_zone ? RELMQ_OK : rc;
 }
@@ -262,6 +275,7 @@ static relmq_code take_columns(relmq__sql_side *q, MYSQL_RES *res, relmq_error *
 		return relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "the SELECT has %u columns, but may have key, value and message id; join values with JSON_ARRAY()",
 		    count);
+
 	q->columns = count;
 	for (unsigned i = 0; i < count; i++) {
 		q->types[i] = mysql_fetch_field_direct(res, i)->type;
@@ -282,6 +296,7 @@ static relmq_code describe_columns(relmq__sql_side *q, relmq_error *err)
 	MYSQL_STMT *statement = mysql_stmt_init(q->db.mysql);
 	if (statement == NULL)
 		return relmq__fail_nomem(err);
+
 	if (mysql_stmt_prepare(statement, q->sql, strlen(q->sql)) == 0) {
 		MYSQL_RES *res = mysql_stmt_result_metadata(statement);
 		rc = take_columns(q, res, err);
@@ -289,6 +304,7 @@ static relmq_code describe_columns(relmq__sql_side *q, relmq_error *err)
 	} else {
 		rc = relmq__db_fail(&q->db, "SELECT", err);
 	}
+
 	(void) mysql_stmt_close(statement);
 	return rc;
 }
@@ -298,12 +314,15 @@ relmq_code relmq__sql_side_open(relmq__sql_side *q, const relmq__settings *s, co
 {
 	const relmq__check_server *other = relmq__settings_server(s, side->server);
 	relmq_code rc = relmq__select_check(side->sql, err);
+
 	*q = (relmq__sql_side){ .sql = side->sql, .settings = other != NULL ? other->mysql : s->mysql, .socket = -1 };
 	q->settings.read_timeout_ms = run->check->timeout_ms + MARGIN_MS; /* the first row may be long in coming */
+
 	if (rc == RELMQ_OK && other != NULL) {
 		rc = relmq__settings_server_password(other, &q->password, err);
 		q->settings.password = q->password;
 	}
+
 	if (rc == RELMQ_OK)
 		rc = relmq__db_open_any(&q->db, &q->settings, LOCK_WAIT_S, false, err);
 	if (rc == RELMQ_OK)
@@ -316,8 +335,10 @@ relmq_code relmq__sql_side_open(relmq__sql_side *q, const relmq__settings *s, co
 void relmq__sql_side_close(relmq__sql_side *q)
 {
 	relmq__db_close(&q->db);
+
 	if (q->sql != NULL && q->socket >= 0)
 		(void) close(q->socket);
+
 	if (q->password != NULL)
 		explicit_bzero(q->password, strlen(q->password));
 	free(q->password);
@@ -334,6 +355,7 @@ void relmq__sql_side_form(const relmq__sql_side *q, unsigned column, bool by_off
 {
 	if (column >= q->columns)
 		return;
+
 	enum enum_field_types type = q->types[column];
 	form->numbers |= is_numeric(type);
 	form->times |= type == MYSQL_TYPE_TIMESTAMP || type == MYSQL_TYPE_DATETIME;
@@ -352,8 +374,10 @@ void relmq__sql_side_cancel(const relmq__sql_side *q)
 static relmq_code take_rows(relmq__sql_side *q, MYSQL_RES *res, relmq__sink *sink, relmq_error *err)
 {
 	relmq__check_value items[RELMQ__CHECK_COLUMNS] = { 0 };
+
 	relmq_code rc = take_columns(q, res, err);
 	sink->columns = q->columns;
+
 	for (MYSQL_ROW row; rc == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		const unsigned long *lengths = mysql_fetch_lengths(res);
 		for (unsigned i = 0; i < q->columns; i++)
@@ -361,8 +385,10 @@ static relmq_code take_rows(relmq__sql_side *q, MYSQL_RES *res, relmq__sink *sin
 			    (relmq__check_value){ row[i], lengths[i], row[i] != NULL && is_numeric(q->types[i]) };
 		rc = relmq__sink_add(sink, items, err);
 	}
+
 	if (rc == RELMQ_OK)
 		return relmq__db_end(&q->db, res, err);
+
 	relmq__sql_side_cancel(q); /* freeing would otherwise read all remaining rows */
 	mysql_free_result(res);
 	return rc;
@@ -372,14 +398,17 @@ relmq_code relmq__sql_side_read(relmq__sql_side *q, relmq__sink *sink, relmq_err
 {
 	MYSQL_RES *res = NULL;
 	(void) mysql_thread_init();
+
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, q->sql);
 	relmq_code rc = relmq__db_stream(&q->db, &sql, &res, err);
 	relmq__buf_free(&sql);
+
 	if (rc == RELMQ_OK)
 		rc = take_rows(q, res, sink, err);
 	if (rc == RELMQ_OK)
 		rc = check_warnings(&q->db, err);
+
 	mysql_thread_end();
 	return rc;
 }

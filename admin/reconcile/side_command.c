@@ -38,8 +38,10 @@ static void write_variables(char v[VARIABLES][VARIABLE_SIZE], const relmq__check
 	char now[32], offset[RELMQ__ZONE_OFFSET_SIZE];
 	struct tm wall;
 	time_t at = (time_t) (run->started_us / 1000000);
+
 	(void) strftime(now, sizeof(now), "%FT%T", localtime_r(&at, &wall));
 	relmq__zone_offset_text(wall.tm_gmtoff, offset);
+
 	(void) snprintf(v[0], VARIABLE_SIZE, "RELMQ_NOW=%s%s", now, offset);
 	(void) snprintf(v[1], VARIABLE_SIZE, "RELMQ_TODAY=%.10s", now);
 	(void) snprintf(v[2], VARIABLE_SIZE, "RELMQ_TIME_ZONE=%s", run->check->time_zone);
@@ -53,6 +55,7 @@ static relmq_code set_variable(relmq__child_command *c, char *variable, relmq_er
 	size_t i = 0;
 	while (c->environment[i] != NULL && strncmp(c->environment[i], variable, strcspn(variable, "=") + 1) != 0)
 		i++;
+
 	if (c->environment[i] == NULL) {
 		char **longer = realloc(c->environment, (i + 2) * sizeof(*longer));
 		if (longer == NULL)
@@ -60,6 +63,7 @@ static relmq_code set_variable(relmq__child_command *c, char *variable, relmq_er
 		longer[i + 1] = NULL;
 		c->environment = longer;
 	}
+
 	c->environment[i] = variable;
 	return RELMQ_OK;
 }
@@ -67,15 +71,18 @@ static relmq_code set_variable(relmq__child_command *c, char *variable, relmq_er
 static relmq_code take_line(reader *r, const char *text, size_t len, relmq_error *err)
 {
 	relmq_error why;
+
 	r->number++;
 	if (relmq__check_line_parse(&r->line, text, len, &why) != RELMQ_OK)
 		return relmq__fail(err, why.code, 0, "line %" PRIu64 " %s", r->number, why.text);
 	if (r->line.count == 0)
 		return RELMQ_OK;
+
 	if (r->sink->columns != 0 && r->sink->columns != r->line.count)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "the number of items changes from %u to %u in line %" PRIu64 "; print null for an absent item",
 		    r->sink->columns, r->line.count, r->number);
+
 	r->sink->columns = r->line.count;
 	return relmq__sink_add(r->sink, r->line.items, err);
 }
@@ -84,13 +91,16 @@ static relmq_code take_line(reader *r, const char *text, size_t len, relmq_error
 static relmq_code take_lines(reader *r, relmq_error *err)
 {
 	const char *at = r->text, *end = r->text + r->len;
+
 	for (const char *next; (next = memchr(at, '\n', (size_t) (end - at))) != NULL; at = next + 1) {
 		relmq_code rc = take_line(r, at, (size_t) (next - at), err);
 		if (rc != RELMQ_OK)
 			return rc;
 	}
+
 	r->len = (size_t) (end - at);
 	memmove(r->text, at, r->len);
+
 	if (r->len < LINE_BYTES)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_EINVAL, 0, "line %" PRIu64 " has over %d bytes; print one row a line",
@@ -126,11 +136,14 @@ static relmq_code run_child(reader *r, relmq_error *err)
 	relmq_code rc = relmq__child_start(&r->child, &r->command, err);
 	if (rc != RELMQ_OK)
 		return rc;
+
 	relmq__child_close_input(&r->child);
 	rc = read_until_exit(r, err);
+
 	siginfo_t end = { 0 };
 	(void) waitid(P_PID, (id_t) r->child.pid, &end, WEXITED | WNOHANG | WNOWAIT);
 	relmq__child_end(&r->child, 0, NULL, NULL, how);
+
 	if (rc == RELMQ_OK && (end.si_code != CLD_EXITED || end.si_status != 0))
 		return relmq__fail(err, RELMQ_EREFUSED, 0,
 		    "%.80s %s (rows until then: %" PRIu64 "); its stderr is in the log", r->command.argv[0], how,
@@ -144,14 +157,17 @@ relmq_code relmq__output_read(
 	reader *r = calloc(1, sizeof(*r));
 	if (r == NULL)
 		return relmq__fail_nomem(err);
+
 	r->sink = sink;
 	write_variables(r->variables, run, look);
+
 	relmq_code rc =
 	    relmq__child_command_init(&r->command, side->command, side->command_count, side->directory, err);
 	for (size_t i = 0; rc == RELMQ_OK && i < VARIABLES; i++)
 		rc = set_variable(&r->command, r->variables[i], err);
 	if (rc == RELMQ_OK)
 		rc = run_child(r, err);
+
 	relmq__child_command_free(&r->command);
 	relmq__check_line_free(&r->line);
 	free(r);

@@ -29,6 +29,7 @@ relmq_code relmq__sink_add(relmq__sink *sink, const relmq__check_value items[REL
 		.key = relmq__normal_form_apply(&sink->key_form, items[0], room), .value = items[1], .msg_id = items[2]
 	};
 	uint64_t number = atomic_load_explicit(&sink->rows, memory_order_relaxed) + 1;
+
 	if (row.key.bytes == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "the key of row %" PRIu64 " is NULL; leave such rows out, or give them a key", number);
@@ -38,6 +39,7 @@ relmq_code relmq__sink_add(relmq__sink *sink, const relmq__check_value items[REL
 		return too_long(number, "value", RELMQ__CHECK_VALUE_MAX, hash, err);
 	if (row.msg_id.len > RELMQ__CHECK_ID_MAX)
 		return too_long(number, "third column", RELMQ__CHECK_ID_MAX, "that column is for a message id", err);
+
 	atomic_store_explicit(&sink->rows, number, memory_order_relaxed);
 	drop_precision(sink, &row);
 	return sink->key_room.failed ? relmq__fail_nomem(err) : relmq__sorter_add(sink->sorter, &row, err);

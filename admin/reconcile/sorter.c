@@ -70,12 +70,15 @@ static void sort(order_entry *e, size_t count, size_t depth, uint64_t *random)
 	while (count > 1) {
 		*random = *random * UINT64_C(6364136223846793005) + 1;
 		uint64_t pivot = e[((*random >> 32) * count) >> 32].digit;
+
 		size_t less = partition(e, count, pivot);
 		size_t equal = partition(e + less, count - less, pivot + 1);
+
 		sort(e, less, depth, random);
 		sort(e + less + equal, count - less - equal, depth, random);
 		if (equal == 1 || (pivot & 0xff) != GOES_ON)
 			return;
+
 		e += less;
 		count = equal;
 		depth += DIGIT_BYTES;
@@ -90,6 +93,7 @@ relmq_code relmq__sorter_new(relmq__sorter **out, const char *directory, size_t 
 	relmq__sorter *s = *out = calloc(1, sizeof(*s));
 	if (s == NULL)
 		return relmq__fail_nomem(err);
+
 	/* mmap(), because malloc() might keep the freed block of one look while the next look allocates its own. */
 	s->memory = mmap(NULL, memory, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (s->memory == MAP_FAILED)
@@ -134,13 +138,16 @@ static relmq_code spill(relmq__sorter *s, relmq_error *err)
 	order_entry *entries = s->memory;
 	relmq_code rc = RELMQ_OK;
 	uint64_t random = (uintptr_t) entries;
+
 	load_digits(entries, s->row_count, 0);
 	sort(entries, s->row_count, 0, &random);
+
 	for (size_t i = 0; rc == RELMQ_OK && i < s->row_count; i++) {
 		relmq__check_row row;
 		(void) relmq__check_row_unpack(entries[i].packed, &row);
 		rc = write_row(s, &row, err);
 	}
+
 	s->row_count = s->row_bytes = 0;
 	return rc == RELMQ_OK ? end_run(s, err) : rc;
 }
@@ -149,10 +156,12 @@ relmq_code relmq__sorter_add(relmq__sorter *s, const relmq__check_row *row, relm
 {
 	order_entry *entries = s->memory;
 	size_t size = relmq__check_row_size(row);
+
 	bool fits = (s->row_count + 1) * sizeof(*entries) + s->row_bytes + size <= s->size;
 	relmq_code rc = fits ? RELMQ_OK : spill(s, err);
 	if (rc != RELMQ_OK)
 		return rc;
+
 	s->row_bytes += size;
 	char *packed = (char *) s->memory + s->size - s->row_bytes;
 	relmq__check_row_pack(row, packed);
@@ -184,11 +193,13 @@ relmq_code relmq__sorter_pop(relmq__sorter *s, relmq_error *err)
 {
 	const char *record = NULL;
 	run_reader *w = s->heap[0];
+
 	relmq_code rc = relmq__spill_file_read(&w->reader, &record, err);
 	if (record != NULL)
 		(void) relmq__check_row_unpack(record, &w->row);
 	else
 		w = s->heap[--s->heap_count];
+
 	size_t at = 0;
 	for (size_t child = 1; child < s->heap_count; at = child, child = 2 * at + 1) {
 		if (child + 1 < s->heap_count)
@@ -212,9 +223,11 @@ static relmq_code open_ways(relmq__sorter *s, size_t count, relmq_error *err)
 			.buffer = (char *) s->memory + i * RELMQ__SORTER_RUN_BYTES,
 			.capacity = RELMQ__SORTER_RUN_BYTES,
 		};
+
 		relmq_code rc = relmq__spill_file_read(&w->reader, &record, err);
 		if (rc != RELMQ_OK)
 			return rc;
+
 		(void) relmq__check_row_unpack(record, &w->row);
 		sift_up(s, s->heap_count++, w);
 	}
@@ -229,8 +242,10 @@ static relmq_code merge_oldest(relmq__sorter *s, size_t count, relmq_error *err)
 		if (rc == RELMQ_OK)
 			rc = relmq__sorter_pop(s, err);
 	}
+
 	if (rc != RELMQ_OK)
 		return rc;
+
 	relmq__spill_file_discard(&s->file, s->ends[s->merged - 1]);
 	return end_run(s, err);
 }

@@ -23,9 +23,11 @@ relmq_code relmq__spill_file_open(relmq__spill_file *t, const char *directory, r
 	*t = (relmq__spill_file){ .fd = relmq__temp_open(directory), .directory = directory };
 	if (t->fd < 0)
 		return fail(t, "create", errno, err);
+
 	t->buffer = malloc(RELMQ__SPILL_BUFFER);
 	if (t->buffer != NULL)
 		return RELMQ_OK;
+
 	(void) close(t->fd);
 	return relmq__fail_nomem(err);
 }
@@ -46,6 +48,7 @@ relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq_error *err)
 			return fail(t, "write", n < 0 ? errno : ENOSPC, err);
 		done += (size_t) n;
 	}
+
 	t->size += (int64_t) t->pending;
 	t->pending = 0;
 	return RELMQ_OK;
@@ -58,6 +61,7 @@ relmq_code relmq__spill_file_append(relmq__spill_file *t, size_t size, char **re
 	    t->pending + sizeof(head) + size > RELMQ__SPILL_BUFFER ? relmq__spill_file_flush(t, err) : RELMQ_OK;
 	if (rc != RELMQ_OK)
 		return rc;
+
 	*record = mempcpy(t->buffer + t->pending, &head, sizeof(head));
 	t->pending += sizeof(head) + size;
 	return RELMQ_OK;
@@ -79,20 +83,25 @@ static bool has_record(const relmq__spill_file_reader *r, uint32_t *size)
 relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **record, relmq_error *err)
 {
 	uint32_t size = 0;
+
 	*record = NULL;
 	if (r->at == r->end && r->from == r->to)
 		return RELMQ_OK;
+
 	while (!has_record(r, &size)) {
 		r->end -= r->at;
 		memmove(r->buffer, r->buffer + r->at, r->end);
 		r->at = 0;
+
 		int64_t room = (int64_t) (r->capacity - r->end), left = r->to - r->from;
 		ssize_t n = pread(r->file->fd, r->buffer + r->end, (size_t) (left < room ? left : room), r->from);
 		if (n <= 0)
 			return fail(r->file, "read", n < 0 ? errno : EIO, err);
+
 		r->from += n;
 		r->end += (size_t) n;
 	}
+
 	*record = r->buffer + r->at + sizeof(size);
 	r->at += sizeof(size) + size;
 	return RELMQ_OK;

@@ -16,13 +16,16 @@ static bool has_file(const char *zone)
 	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-";
 	const char *folder = getenv("TZDIR");
 	char path[PATH_MAX], magic[4];
+
 	if (zone[0] == '/' || zone[strspn(zone, allowed)] != '\0')
 		return false;
+
 	(void) snprintf(
 	    path, sizeof(path), "%s/%s", folder != NULL && folder[0] != '\0' ? folder : "/usr/share/zoneinfo", zone);
 	FILE *file = fopen(path, "rbe");
 	if (file == NULL)
 		return false;
+
 	bool is_zone = fread(magic, sizeof(magic), 1, file) == 1 && memcmp(magic, "TZif", sizeof(magic)) == 0;
 	(void) fclose(file);
 	return is_zone;
@@ -41,6 +44,7 @@ relmq_code relmq__zone_enter(const char *zone, relmq_error *err)
 		    "time_zone: this machine knows no zone \"%s\"; write one like Asia/Shanghai or +08:00, or install tzdata",
 		    zone);
 	}
+
 	if (setenv("TZ", zone, 1) != 0)
 		return relmq__fail_nomem(err);
 	tzset();

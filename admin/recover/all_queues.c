@@ -46,6 +46,7 @@ static bool may_have_got(const relmq__resender *r, const relmq__receiver *receiv
 static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
 {
 	r->pair_count = 0;
+
 	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++)
 		if (row->exchange[0] != '\0' &&
 		    (relmq__exchange_reaches(r, receiver, row) || may_have_got(r, receiver, row)))
@@ -86,6 +87,7 @@ static relmq_code count_namesakes(relmq__resender *r, relmq_error *err)
 		if (row->id == id)
 			row->claimants = (unsigned) relmq__field_number(count[1]);
 	}
+
 	mysql_free_result(counts);
 	return code;
 }

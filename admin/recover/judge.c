@@ -24,9 +24,11 @@ static relmq__resend_verdict by_place(const relmq__resender *r, const relmq__pai
 {
 	if (place->state == RELMQ__IS_UNSENT || place->state == RELMQ__IS_REFUSED)
 		return UNSENT;
+
 	if (place->is_redirected && place->state == RELMQ__IS_REPLAYED &&
 	    relmq__where_is_after(place, p->row->created_us))
 		return REDIRECTED;
+
 	if (has_arrived(r, p, place))
 		return ARRIVED;
 	return place->state == RELMQ__IS_UNKNOWN && p->row->has_expired ? EXPIRED : MISSING;
@@ -49,6 +51,7 @@ static relmq__resend_verdict by_memory(
 	bool is_given_up = p->is_given_up ||
 	    (receiver != NULL && !p->is_named &&
 	        !relmq__where_is_seen_since(place, row->sent_us, receiver->given_up_us));
+
 	if (is_given_up && !r->with_given_up)
 		return GIVEN_UP;
 	if (!r->all && (receiver == NULL || receiver->to.inbox == NULL || receiver->to.watermark.begins_anew))
@@ -77,6 +80,7 @@ static void ask_service(relmq__resender *r, relmq__receiver *receiver, unsigned 
 relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
 {
 	unsigned names[RELMQ__RESEND_PAGE] = { 0 };
+
 	for (size_t i = 0; i < r->pair_count; i++) {
 		const relmq__sent_row *row = r->pairs[i].row;
 		const char *queue = row->exchange[0] == '\0' ? row->routing_key.bytes : "";
@@ -88,12 +92,14 @@ relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, rel
 	/* A copy that waits for one queue does not replace an event's passage through its exchange. */
 	bool counts_copies = r->has_index && !(r->all && r->queue == NULL);
 	relmq_code code = relmq__where_find(&r->finder, r->places, r->pair_count, counts_copies, err);
+
 	for (size_t i = 0; i < r->pair_count; i++)
 		r->pairs[i].verdict = by_place(r, &r->pairs[i], &r->places[i]);
 	if (code == RELMQ_OK && receiver != NULL && receiver->to.answer.service != NULL)
 		ask_service(r, receiver, names);
 	else if (code == RELMQ_OK && !r->all)
 		code = relmq__where_renamed(&r->finder, r->places, r->pair_count, names, err);
+
 	for (size_t i = 0; i < r->pair_count; i++) {
 		relmq__pair *p = &r->pairs[i];
 		if (p->verdict != MISSING)

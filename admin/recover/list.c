@@ -142,10 +142,12 @@ static void pair_with(relmq__resender *r, const relmq__receiver *receiver, MYSQL
 		mysql_data_seek(notes, 0);
 		note = mysql_fetch_row(notes);
 	}
+
 	r->pair_count = 0;
 	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
 		relmq__pair p = { .row = row };
 		take_notes(&p, r, receiver, notes, &note);
+
 		reach its = p.is_named && !p.shares_id && !r->all && row->exchange[0] != '\0'
 		    ? FOR_QUEUE
 		    : reach_of(r, receiver, row);
@@ -198,6 +200,7 @@ static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, r
 		pair_with(r, receiver, notes);
 		code = judge_and_send(r, receiver, err);
 	}
+
 	mysql_free_result(notes);
 	if (code != RELMQ_OK || r->queue != NULL || r->only_missing)
 		return code;
@@ -232,6 +235,7 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 {
 	MYSQL_RES *rows = NULL;
 	int64_t first = *after;
+
 	relmq_code code = relmq__db_askf(&r->db, &rows, err,
 	    "SELECT id, %s, msg_id, exchange, routing_key, %s, %s, TIMESTAMPDIFF(MICROSECOND, updated_at, NOW(6))"
 	    " > 1000 * NULLIF(JSON_UNQUOTE(JSON_EXTRACT(properties, '$.expiration')), 'null'),"
@@ -240,6 +244,7 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 	    " last_error IS NOT NULL" BY_NUMBER " WHERE" IN_PAGE " ORDER BY id LIMIT %d",
 	    relmq__buf_text(choice), US("created_at"), US(SENT_AT), (long long) first, (long long) end,
 	    RELMQ__RESEND_PAGE);
+
 	*after = end;
 	r->row_count = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
@@ -258,9 +263,11 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 				.has_cc = relmq__field_number(row[HAS_CC]) > 0,
 				.was_dropped = relmq__field_number(row[WAS_DROPPED]) > 0 };
 	}
+
 	r->has_rows = r->has_rows || r->row_count > 0;
 	if (code == RELMQ_OK && r->row_count > 0)
 		code = list_page(r, first, *after, err);
+
 	mysql_free_result(rows);
 	return code;
 }
@@ -269,9 +276,11 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 static relmq_code count_without_row(relmq__resender *r, relmq_error *err)
 {
 	int64_t count = 0;
+
 	if (!r->has_audit || !r->has_index || r->all || r->exchange != NULL || r->routing_key != NULL ||
 	    r->since_ms > 0)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__db_number(&r->db, 0, &count, err,
 	    "SELECT COUNT(*) FROM message_sought m WHERE state = %d AND %s:bytes IN ('', queue) AND (SELECT 1"
 	    " FROM message_outbox o FORCE INDEX (msg_id) WHERE o.msg_id = m.msg_id LIMIT 1) IS NULL",
@@ -286,6 +295,7 @@ relmq_code relmq__resend_list(relmq__resender *r, relmq_error *err)
 	int64_t end = 0;
 	relmq__buf choice = { 0 };
 	add_choice(&choice, r);
+
 	relmq_code code = choice.failed ? relmq__fail_nomem(err) : check_binding(r, &choice, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(&r->db, 0, &end, err, "SELECT MAX(id) FROM message_outbox");

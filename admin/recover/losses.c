@@ -55,6 +55,7 @@ static int change_records(const relmq__settings *s, const relmq__args *a, const 
 	relmq_error err = RELMQ_ERROR_INIT;
 	uint64_t count = 0;
 	const char *check = relmq__args_text(a, "--repairs");
+
 	relmq__login_name(who, sizeof(who));
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK && relmq__args_has(a, "--copy"))
@@ -68,6 +69,7 @@ static int change_records(const relmq__settings *s, const relmq__args *a, const 
 	else if (code == RELMQ_OK)
 		code = relmq__tickets_give_up(&db, relmq__args_text(a, "--tickets"), &count, &err);
 	relmq__db_close(&db);
+
 	if (code != RELMQ_OK)
 		return relmq__program_fail("%s: %s", a->command->name, err.text);
 	if (count == 0 && !relmq__args_has(a, "--copy") && !relmq__args_has(a, "--alerts"))
@@ -83,28 +85,35 @@ int relmq__admin_restored(const relmq__settings *s, const relmq__args *a)
 	relmq__losses losses = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool broker = relmq__args_has(a, "--broker");
+
 	if (relmq__args_has(a, "--copy"))
 		return broker || relmq__args_has(a, "--age")
 		    ? relmq__program_misuse("restored: --copy takes neither --age nor --broker")
 		    : change_records(s, a, "queue(s) no longer count as the original's");
+
 	if (broker && relmq__args_has(a, "--age"))
 		return relmq__program_misuse(
 		    "restored: --age is that of a database's backup, so --broker does not take it");
 	if (broker && s->broker == RELMQ__BROKER_NONE)
 		return relmq__program_misuse("restored: --broker needs a broker, but broker is \"none\"");
+
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = broker ? record_broker(&db, s->rabbitmq.vhost, &err)
 		              : relmq__loss_of_restore(&db, relmq__args_number(a, "--age", 0), EVIDENCE, &err);
+
 	if (code == RELMQ_OK)
 		code = relmq__losses_read(&db, &losses, &err);
 	if (code == RELMQ_OK && losses.count == 0)
 		code = relmq__fail(
 		    &err, RELMQ_EINVAL, 0, "no queue of this virtual host was ever counted: check rabbitmq.vhost");
+
 	for (size_t i = 0; i < losses.count; i++)
 		print_loss("recorded", &losses.items[i]);
+
 	free(losses.items);
 	relmq__db_close(&db);
+
 	if (code == RELMQ_OK)
 		return RELMQ__EXIT_OK;
 	return relmq__program_fail(
@@ -119,10 +128,12 @@ static int acknowledge_losses(const relmq__settings *s, const relmq__args *a)
 	relmq_error err = RELMQ_ERROR_INIT;
 	const char *why = relmq__args_text(a, "--why"), *queue = relmq__args_text(a, "--queue");
 	size_t count = 0;
+
 	relmq__login_name(who, sizeof(who));
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = relmq__losses_read(&db, &losses, &err);
+
 	for (size_t i = 0; code == RELMQ_OK && i < losses.count; i++) {
 		if (queue != NULL && strcmp(queue, losses.items[i].queue) != 0)
 			continue;
@@ -133,9 +144,11 @@ static int acknowledge_losses(const relmq__settings *s, const relmq__args *a)
 	}
 	if (code == RELMQ_OK && count > 0)
 		code = relmq__vhost_forget_former(&db, &err);
+
 	int64_t given_up = 0;
 	if (code == RELMQ_OK)
 		code = relmq__audit_acknowledge(&db, queue, who, why != NULL ? why : "", &given_up, &err);
+
 	if (code == RELMQ_OK && given_up > 0)
 		(void) printf("acknowledged: %lld message(s) that the audit has not found\n", (long long) given_up);
 	else if (code == RELMQ_OK && count == 0)
@@ -144,6 +157,7 @@ static int acknowledge_losses(const relmq__settings *s, const relmq__args *a)
 		(void) puts(
 		    "this gives up the lost messages that were not sent again: relmq resend leaves them out, unless"
 		    " you add --given-up");
+
 	free(losses.items);
 	relmq__db_close(&db);
 	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("acknowledge: %s", err.text);
@@ -155,6 +169,7 @@ static int acknowledge_setting(const relmq__settings *s, const char *subject, co
 	relmq__db db;
 	relmq__unsafe_setting setting;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq__login_name(who, sizeof(who));
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
@@ -162,6 +177,7 @@ static int acknowledge_setting(const relmq__settings *s, const char *subject, co
 	if (code == RELMQ_OK)
 		code = relmq__loss_accept(&db, setting.recorded, setting.risk, who, why != NULL ? why : "", &err);
 	relmq__db_close(&db);
+
 	if (code != RELMQ_OK)
 		return relmq__program_fail("acknowledge: %s", err.text);
 	(void) printf("acknowledged: %s: %s\n", setting.subject, setting.risk);
@@ -173,16 +189,20 @@ int relmq__admin_acknowledge(const relmq__settings *s, const relmq__args *a)
 	static const relmq__term others[] = { { "--action", "action(s) that were cut short have ended" },
 		{ "--alerts", "closed ticket(s) no longer owe an alert" }, { "--tickets", "open ticket(s) closed" },
 		{ "--left-in", "move(s) of the outbox ended" }, { "--repairs", "open repair(s) closed" }, { 0 } };
+
 	const char *what = NULL, *setting = relmq__args_text(a, "--setting");
 	int ways = relmq__args_has(a, "--queue") || relmq__args_has(a, "--why") || setting != NULL;
+
 	for (const relmq__term *o = others; o->name != NULL; o++) {
 		ways += relmq__args_has(a, o->name);
 		what = relmq__args_has(a, o->name) ? o->help : what;
 	}
+
 	if (ways > 1 || (relmq__args_has(a, "--key") && !relmq__args_has(a, "--repairs")))
 		return relmq__program_misuse(
 		    "acknowledge: give --action, --alerts, --tickets, --left-in or --repairs alone,"
 		    " and --key only with --repairs");
+
 	if (setting != NULL)
 		return relmq__args_has(a, "--queue")
 		    ? relmq__program_misuse("acknowledge: --setting does not take --queue")

@@ -13,14 +13,17 @@ static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **o
 	bool is_chosen = r->queue == NULL || strcmp(r->queue, queue) == 0;
 	bool is_new = is_chosen || r->has_others;
 	*out = NULL;
+
 	for (size_t i = 0; is_new && i < r->receiver_count; i++)
 		is_new = strcmp(r->receivers[i].to.queue, queue) != 0;
 	if (!is_new)
 		return RELMQ_OK;
+
 	relmq__receiver *all = realloc(r->receivers, (r->receiver_count + 1) * sizeof(*all));
 	if (all == NULL)
 		return relmq__fail_nomem(err);
 	r->receivers = all;
+
 	*out = &all[r->receiver_count++];
 	**out = (relmq__receiver){ .to.queue = queue, .is_chosen = is_chosen };
 	return RELMQ_OK;
@@ -32,6 +35,7 @@ static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *er
 	relmq_code code = add(r, queue, &receiver, err);
 	if (receiver == NULL)
 		return code;
+
 	receiver->to.inbox = relmq__finder_inbox(&r->finder, queue);
 	if (receiver->to.inbox != NULL)
 		code = relmq__subscriber_read_inbox(&receiver->to, &r->db, r->settings, r->now_us, err);
@@ -39,6 +43,7 @@ static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *er
 		code = relmq__db_number(&r->db, 0, &receiver->first_id_us, err,
 		    "SELECT %s FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes",
 		    RELMQ__TIMESTAMP_US("MIN(processed_at)"), receiver->to.inbox);
+
 	if (code == RELMQ_OK && r->has_audit)
 		code = relmq__subscriber_read_bindings(&receiver->to, &r->db, r->settings, &r->bindings, err);
 	if (code == RELMQ_OK && r->finder.has_losses)
@@ -52,20 +57,24 @@ static relmq_code add_service(relmq__resender *r, relmq__service_answer *summary
 {
 	const json_t *item;
 	relmq_code code = RELMQ_OK;
+
 	if (summary->json != NULL && !relmq__answer_is(summary->json, "all_queues"))
 		(void) snprintf(summary->why, sizeof(summary->why), "cannot list its queues: see its page");
 	if (!relmq__summary_shares_broker(summary->json, r->settings))
 		return RELMQ_OK;
+
 	for (size_t i = 0; code == RELMQ_OK && (item = relmq__answer_item(summary->json, "queues", i)) != NULL; i++) {
 		relmq__receiver *receiver;
 		relmq_error failure = RELMQ_ERROR_INIT;
 		code = add(r, relmq__answer_text(item, "queue"), &receiver, err);
 		if (receiver == NULL)
 			continue;
+
 		receiver->to.answer = *summary;
 		receiver->to.answer.json = NULL;
 		if (relmq__subscriber_ask(&receiver->to, &r->db, &failure) == RELMQ_OK)
 			continue;
+
 		memcpy(
 		    summary->why, receiver->to.answer.why, sizeof(summary->why)); /* "": only this queue was refused */
 		if (receiver->to.answer.why[0] == '\0')
@@ -124,6 +133,7 @@ relmq_code relmq__receivers_add_others(relmq__resender *r, relmq_error *err)
 const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r)
 {
 	bool reaches_all = r->why_exchange != NULL;
+
 	for (const relmq__receiver *receiver = r->receivers; receiver < r->receivers + r->receiver_count; receiver++)
 		if (receiver->to.answer.why[0] != '\0' && (receiver->is_chosen || reaches_all))
 			return &receiver->to.answer;

@@ -54,8 +54,10 @@ static void print_counts(const relmq__resender *r)
 {
 	const unsigned long long *n = r->counts;
 	unsigned long long missing = n[MISSING] + n[OLD_RELAY] + n[NO_RIGHT] + n[WITHHELD];
+
 	if (!r->all)
 		(void) printf("%llu of %llu sent message(s) have not taken effect\n", missing, missing + n[ARRIVED]);
+
 	for (int v = 0; v < VERDICTS; v++) {
 		if (n[v] == 0 || left_alone[v][0] == NULL)
 			continue;
@@ -64,6 +66,7 @@ static void print_counts(const relmq__resender *r)
 			print_name(" of queue ", r->cause[v]);
 		(void) printf("%s\n", left_alone[v][1] != NULL ? left_alone[v][1] : "");
 	}
+
 	if (r->through_exchange > 0)
 		(void) printf(
 		    "%llu go through their exchange, to every queue that is bound now\n", r->through_exchange);
@@ -75,8 +78,10 @@ static void print_counts(const relmq__resender *r)
 		(void) printf(
 		    "events are compared only for the bindings that relmq has made, here and in `services`; any other"
 		    " needs --queue and --exchange, and for another program's queue --all\n");
+
 	if (!r->changes && n[MISSING] == 0)
 		return;
+
 	if (r->changes)
 		(void) printf("the relay sends %llu message(s) again", (unsigned long long) r->record->done);
 	else
@@ -94,10 +99,12 @@ static relmq_code conclude(const relmq__resender *r, relmq_error *err)
 {
 	const relmq__service_answer *silent = relmq__receivers_unanswered(r);
 	unsigned long long pairs = 0, undone = 0;
+
 	for (int v = 0; v < VERDICTS; v++) {
 		pairs += r->counts[v];
 		undone += v < EXPIRED ? r->counts[v] : 0;
 	}
+
 	/* 0.5.0 also counted the rows that it could not compare. */
 	bool counts_rows = relmq__resends_as_0_5(r->settings) && r->queue == NULL;
 	bool has_match = pairs > 0 || (counts_rows && r->has_rows);
@@ -127,12 +134,15 @@ static relmq_code check_queue(const relmq__resender *r, relmq_error *err)
 	relmq__conn conn = { 0 };
 	relmq__queue_info info;
 	relmq_error why = RELMQ_ERROR_INIT;
+
 	if (!r->all || r->queue == NULL || r->exchange == NULL || r->settings->broker == RELMQ__BROKER_NONE ||
 	    relmq__conn_open_any(&conn, &r->settings->rabbitmq, "relmq resend", &why) != RELMQ_OK)
 		return RELMQ_OK;
+
 	bool is_missing =
 	    relmq__queue_inspect(&conn, r->queue, &info, &why) != RELMQ_OK && why.native == AMQP_NOT_FOUND;
 	relmq__conn_close(&conn, true);
+
 	if (!is_missing)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_EINVAL, 0,
@@ -146,11 +156,13 @@ static relmq_code run(relmq__resender *r, relmq_error *err)
 		code = relmq__finder_open(&r->finder, &r->db, r->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(&r->db, "message_sought", "state", &r->has_audit, err);
+
 	if (code == RELMQ_OK && !r->all &&
 	    !(r->finder.has_failures && r->finder.has_losses && (r->has_audit || !r->only_missing)))
 		return relmq__fail(err, RELMQ_ESCHEMA, 0,
 		    "message_failure, message_sought or relmq_loss cannot be read: run `relmq migrate` first, and check the"
 		    " account's rights");
+
 	if (code == RELMQ_OK)
 		code = relmq__index_exists(&r->db, RELMQ__INDEX_MSG_ID, &r->has_index, err);
 	if (code == RELMQ_OK)
@@ -159,6 +171,7 @@ static relmq_code run(relmq__resender *r, relmq_error *err)
 		code = check_queue(r, err);
 	if (code == RELMQ_OK && !r->is_quiet)
 		code = relmq__resend_prepare(r, err);
+
 	if (code == RELMQ_OK)
 		code = relmq__idset_init(&r->listed, RELMQ__RESEND_PAGE) ? relmq__receivers_read(r, err)
 		                                                         : relmq__fail_nomem(err);
@@ -201,12 +214,15 @@ int relmq__admin_resend(const relmq__settings *settings, const relmq__args *a)
 		return relmq__program_misuse("resend: give --all or --missing, not both");
 	if (r.exchange != NULL && r.queue == NULL && !r.all)
 		return relmq__program_misuse("resend: --exchange needs the --queue that its messages reach, or --all");
+
 	relmq__command_action_init(&action, RELMQ__ACT_RETRY, relmq__args_text(a, "--why"), a);
 	action.record.db = &r.db;
+
 	int status = run(&r, &err) == RELMQ_OK && conclude(&r, &err) == RELMQ_OK
 	    ? RELMQ__EXIT_OK
 	    : relmq__program_fail(
 	          "resend: %s%s", err.text, err.native == ER_NO_SUCH_TABLE ? "; run `relmq migrate` first" : "");
+
 	status = relmq__command_action_end(&action, status, &err);
 	free_resender(&r);
 	return status;

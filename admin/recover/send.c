@@ -102,12 +102,14 @@ static void note_missing(relmq__resender *r, relmq__receiver *receiver, const re
 	if (r->changes)
 		(void) relmq__record_add(
 		    r->record, &(relmq__touched){ .msg_id = row->msg_id.bytes, .msg_id_len = row->msg_id.len });
+
 	if (!r->is_quiet && r->counts[MISSING] < IDS_SHOWN) {
 		relmq__cell_print_whole(stdout, row->msg_id.bytes, row->msg_id.len);
 		(void) printf("\n");
 	} else if (!r->is_quiet && r->counts[MISSING] == IDS_SHOWN) {
 		(void) printf("...\n");
 	}
+
 	if (receiver != NULL)
 		receiver->missing++;
 	if (receiver == NULL || row->is_resent)
@@ -120,8 +122,10 @@ static void note_missing(relmq__resender *r, relmq__receiver *receiver, const re
 static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, relmq_error *err)
 {
 	uint64_t changed = 0;
+
 	if (!r->changes || (ids->len == 0 && !ids->failed))
 		return RELMQ_OK;
+
 	(void) relmq__record_write(r->record);
 	int64_t began_ms = relmq__now_ms();
 	relmq_code code = relmq__record_check(r->record, err);
@@ -134,10 +138,12 @@ static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, 
 		code = relmq__copies_request(&r->db, ids, queue, &changed, err);
 	else if (code == RELMQ_OK)
 		code = relmq__outbox_copy_rows(&r->db, ids, queue, &changed, err);
+
 	if (queue != NULL && relmq__now_ms() - began_ms >= COPY_MS)
 		r->copy_rows = (r->copy_rows + 1) / 2;
 	else if (queue != NULL && changed == r->copy_rows)
 		r->copy_rows += r->copy_rows / 2 + 1;
+
 	r->record->done += changed;
 	relmq__buf_reset(ids);
 	return code;

@@ -19,9 +19,11 @@ enum { LOCK_WAIT_S = 10 };
 relmq_code relmq__remover_open(relmq__remover *r)
 {
 	const relmq__settings *s = r->settings;
+
 	r->err = (relmq_error) RELMQ_ERROR_INIT;
 	if (s->broker != RELMQ__BROKER_NONE && s->rabbitmq.management_url[0] != '\0')
 		relmq__management_open(&r->api, &s->rabbitmq, 0);
+
 	relmq_code code = relmq__db_open_any(&r->db, &s->mysql, LOCK_WAIT_S, true, &r->err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_rows_read(&r->db, &r->rows, &r->err);
@@ -29,6 +31,7 @@ relmq_code relmq__remover_open(relmq__remover *r)
 		code = relmq__bindings_read(&r->db, s, &r->bindings, &r->err);
 	if (code == RELMQ_OK)
 		code = relmq__broker_row_read(&r->db, &r->choice, &r->err);
+
 	if (code == RELMQ_OK && s->broker == RELMQ__BROKER_NONE && r->choice.chosen && r->choice.broker != s->broker)
 		/* the outbox uses RabbitMQ, whose queues may hold messages */
 		return relmq__broker_row_differs(&r->err);
@@ -58,9 +61,11 @@ int relmq__remover_close(relmq__remover *r, const char *command, relmq_code code
 relmq_code relmq__remover_sql(relmq__remover *r, const char *sql, const char *name, int64_t *number)
 {
 	relmq__buf text = { 0 };
+
 	relmq__buf_adds(&text, sql);
 	if (name != NULL)
 		relmq__sql_bytes(&text, name, strlen(name));
+
 	relmq_code code = number == NULL || text.failed ? relmq__db_run(&r->db, &text, NULL, &r->err)
 	                                                : relmq__db_number(&r->db, 0, number, &r->err, "%s", text.data);
 	relmq__buf_free(&text);
@@ -84,17 +89,21 @@ void relmq__remover_say(const relmq__remover *r, const char *what, const char *n
 static relmq_code add_member(relmq__remover *r, relmq__inventory *inventory, const char *name, bool parks)
 {
 	relmq__queue_info info;
+
 	for (size_t i = 0; i < inventory->member_count; i++)
 		if (strcmp(inventory->members[i].name, name) == 0)
 			return RELMQ_OK;
+
 	if (relmq__queue_inspect(&r->conn, name, &info, &r->err) != RELMQ_OK)
 		return r->err.native == AMQP_NOT_FOUND ? RELMQ_OK : r->err.code;
 	if (inventory->member_count == RELMQ__MEMBERS_MAX)
 		return relmq__fail(
 		    &r->err, RELMQ_EINVAL, 0, "%s has too many retry tiers: delete some empty ones", inventory->queue);
+
 	struct relmq__member *m = &inventory->members[inventory->member_count++];
 	*m = (struct relmq__member){ .ready = info.ready, .consumers = info.consumers, .parks = parks };
 	(void) snprintf(m->name, sizeof(m->name), "%s", name);
+
 	inventory->waiting += info.ready;
 	inventory->consumers = info.consumers > inventory->consumers ? info.consumers : inventory->consumers;
 	return RELMQ_OK;
@@ -114,8 +123,10 @@ static relmq_code add_listed(relmq__remover *r, relmq__inventory *inventory, con
 {
 	char prefix[RELMQ__QUEUE_NAME_SIZE];
 	json_t *queues = NULL;
+
 	relmq_code code = relmq__management_ladder(&r->api, inventory->queue, &queues, &r->err);
 	relmq__ladder_tier_name(prefix, inventory->queue, "");
+
 	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(queues); i++) {
 		const json_t *q = json_array_get(queues, i);
 		const char *name = relmq__member_text(q, "name");
@@ -127,6 +138,7 @@ static relmq_code add_listed(relmq__remover *r, relmq__inventory *inventory, con
 		else if (number >= *partitions && number < RELMQ__PARTITIONS_MAX && strcmp(target, parking) == 0)
 			*partitions = (unsigned) number + 1;
 	}
+
 	json_decref(queues);
 	return code;
 }
@@ -139,10 +151,13 @@ relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *inven
 	char delays[sizeof(row->tiers)], *rest = NULL, name[RELMQ__QUEUE_NAME_SIZE], parking[RELMQ__QUEUE_NAME_SIZE];
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, inventory->queue);
 	unsigned partitions = relmq__layouts_find(&r->layouts, inventory->queue)->highest;
+
 	if (ladder != NULL && ladder->partitions > 1 && ladder->partitions > partitions)
 		partitions = (unsigned) ladder->partitions;
+
 	relmq__ladder_parked_name(parking, inventory->queue);
 	(void) snprintf(delays, sizeof(delays), "%s", row != NULL ? row->tiers : "");
+
 	relmq_code code = r->api.broker != NULL ? add_listed(r, inventory, parking, &partitions) : RELMQ_OK;
 	for (char *d = strtok_r(delays, ",", &rest); code == RELMQ_OK && d != NULL; d = strtok_r(NULL, ",", &rest))
 		code = add_tier(r, inventory, d);
@@ -152,6 +167,7 @@ relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *inven
 		relmq__partition_name(name, inventory->queue, i);
 		code = add_member(r, inventory, name, false);
 	}
+
 	if (code == RELMQ_OK && !inventory->keeps_work)
 		code = add_member(r, inventory, inventory->queue, false);
 	return code == RELMQ_OK ? add_member(r, inventory, parking, true) : code;
@@ -191,17 +207,20 @@ static relmq_code count(relmq__remover *r, relmq__inventory *inventory, const st
 	char sql[160];
 	int64_t *n = (int64_t *) (void *) ((char *) inventory + d->member);
 	bool of_queue = inventory->queue != NULL && d->of_queue != NULL;
+
 	*n = 0;
 	if ((n == &inventory->sagas && inventory->queue != NULL) ||
 	    (n == &inventory->unsent && inventory->keeps_work) ||
 	    (n == &inventory->deferred && inventory->sharer != NULL))
 		return RELMQ_OK;
+
 	(void) snprintf(sql, sizeof(sql), "%s%s", d->count, of_queue ? d->of_queue : "");
 	relmq_code code = relmq__remover_sql(r, sql,
 	    !of_queue                       ? NULL
 	        : n == &inventory->deferred ? inventory->inbox
 	                                    : inventory->queue,
 	    n);
+
 	bool is_optional = n == &inventory->relays || n == &inventory->losses || n == &inventory->missing;
 	return is_optional && code == RELMQ_EDB && r->err.native == ER_TABLEACCESS_DENIED_ERROR ? RELMQ_OK : code;
 }
@@ -233,17 +252,21 @@ relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *inventory)
 {
 	if (inventory->queue == NULL)
 		return count_rows(r, inventory);
+
 	const relmq__queue_row *row = relmq__queue_rows_find(&r->rows, inventory->queue);
 	inventory->inbox = row != NULL && row->inbox[0] != '\0' ? row->inbox : inventory->queue;
 	inventory->member_count = 0;
 	inventory->sharer = relmq__queue_rows_sharer(&r->rows, inventory->queue, inventory->inbox);
+
 	inventory->only_rows = r->settings->broker == RELMQ__BROKER_NONE;
 	if (inventory->only_rows)
 		return count_rows(r, inventory);
+
 	if (row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, r->settings->rabbitmq.vhost) != 0)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "queue %s is in the virtual host %s: retire it with a configuration for that", inventory->queue,
 		    row->vhost);
+
 	relmq_code code = count_rows(r, inventory);
 	if (code == RELMQ_OK && r->conn.state == NULL)
 		code = relmq__conn_open_idle(&r->conn, &r->settings->rabbitmq, "relmq removal", &r->err);
@@ -262,6 +285,7 @@ void relmq__inventory_print(const relmq__inventory *inventory)
 		(void) printf("%lld message(s) in queue ", (long long) m->ready);
 		end_line(m->name);
 	}
+
 	for (const struct dependent *d = dependents; d->count != NULL; d++) {
 		int64_t n = *(const int64_t *) (const void *) ((const char *) inventory + d->member);
 		if (n == 0 || (inventory->queue != NULL && d->of_queue == NULL))
@@ -271,6 +295,7 @@ void relmq__inventory_print(const relmq__inventory *inventory)
 		relmq__proposal_copy(remedy, sizeof(remedy), d->remedy);
 		(void) printf("%lld %s: %s\n", (long long) n, d->what, remedy);
 	}
+
 	if (inventory->queue != NULL && inventory->saga[0] != '\0') {
 		relmq__cell_put(
 		    stdout, "queue ", inventory->queue, ": open sagas still need it and its consumer, such as ");

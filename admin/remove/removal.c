@@ -30,6 +30,7 @@ static bool has_delivery(relmq__conn *c, long wait_us)
 	amqp_frame_t frame;
 	struct timeval wait = { .tv_usec = wait_us };
 	bool found = false;
+
 	relmq__conn_begin(c);
 	while (!found && amqp_simple_wait_frame_noblock(c->state, &frame, &wait) == AMQP_STATUS_OK)
 		found = frame.frame_type == AMQP_FRAME_METHOD && frame.payload.method.id == AMQP_BASIC_DELIVER_METHOD;
@@ -43,6 +44,7 @@ relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue)
 {
 	enum { TRIES = 10, DELIVERY_US = 50000 };
 	relmq__queue_info info = { 0 };
+
 	relmq_code code = relmq__queue_consume(&r->conn, queue, 1, &r->err);
 	for (int i = 0; code == RELMQ_OK && info.consumers == 0 && i < TRIES; i++) {
 		code = relmq__queue_inspect(&r->conn, queue, &info, &r->err);
@@ -50,6 +52,7 @@ relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue)
 			return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 			    "a message has just reached %s: stop its writer, and try again", queue);
 	}
+
 	if (code == RELMQ_OK && info.consumers != 1)
 		return relmq__fail(
 		    &r->err, RELMQ_EBROKER, 0, "%s has a new consumer, or its leader is slow: try again", queue);
@@ -61,6 +64,7 @@ static relmq_code delete_queue(relmq__remover *r, const char *queue)
 	relmq_code code = relmq__remover_check_empty(r, queue);
 	if (code != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("remove.found_empty");
 	relmq__conn_begin(&r->conn);
 	const amqp_queue_delete_ok_t *deleted =
@@ -68,6 +72,7 @@ static relmq_code delete_queue(relmq__remover *r, const char *queue)
 	relmq__conn_end(&r->conn);
 	if (deleted == NULL)
 		return relmq__conn_fail_reply(&r->conn, amqp_get_rpc_reply(r->conn.state), queue, &r->err);
+
 	RELMQ_FAIL_POINT("remove.queue_deleted");
 	unsigned lost = deleted->message_count;
 	lost += has_delivery(&r->conn, 0);
@@ -81,20 +86,24 @@ relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inve
 	const relmq__layout *l = relmq__layouts_find(&r->layouts, inventory->queue);
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, inventory->queue);
 	int64_t delayed = 0, kept = l->count > 1 ? l->count : 0;
+
 	if (inventory->only_rows || ladder == NULL || relmq__layout_resizes(l) || ladder->partitions != l->count)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "%s must be this database's queue on RabbitMQ, and run with the partitions of this configuration",
 		    inventory->queue);
+
 	relmq_code code = ladder->retry != RELMQ__RETRY_NATIVE
 	    ? RELMQ_OK
 	    : relmq__remover_sql(r,
 	          "SELECT COUNT(*) FROM message_failure WHERE state = " RELMQ__SQL_FAILURE_RETRYING
 	          " AND state_at > NOW(6) AND queue = ",
 	          inventory->queue, &delayed);
+
 	for (const struct relmq__member *m = inventory->members;
 	     code == RELMQ_OK && m < inventory->members + inventory->member_count; m++) {
 		if (relmq__partition_number(m->name, inventory->queue) < kept)
 			continue;
+
 		if (m->ready + delayed > 0)
 			return relmq__fail(&r->err, RELMQ_EINVAL, 0, "%s %s messages: let a consumer finish them",
 			    m->name, m->ready > 0 ? "has" : "may have delayed");
@@ -102,15 +111,18 @@ relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inve
 		if (code == RELMQ_OK)
 			relmq__remover_say(r, "queue", m->name);
 	}
+
 	return code == RELMQ_OK && r->changes ? relmq__layout_trim(&r->db, l, (unsigned) kept, &r->err) : code;
 }
 
 static relmq_code remove_policy(relmq__remover *r, const json_t *policies, const char *kind, const char *queue)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE + 16];
+
 	(void) snprintf(name, sizeof(name), "relmq.%s.%s", kind, queue);
 	if (relmq__management_find(policies, name) == NULL)
 		return RELMQ_OK;
+
 	relmq__management_request request = { "policies", r->settings->rabbitmq.vhost, name, .deletes = true };
 	relmq_code code = r->changes ? relmq__management_ask(&r->api, request, NULL, &r->err) : RELMQ_OK;
 	if (code == RELMQ_OK)
@@ -122,6 +134,7 @@ static relmq_code remove_policies(relmq__remover *r, const char *queue)
 {
 	static const char *const kinds[] = { "work", "tier", "parked" };
 	json_t *policies = NULL;
+
 	if (r->api.broker == NULL) {
 		(void) relmq__program_fail(
 		    "warning: without rabbitmq.management_url, the policies relmq.*.%s stay: remove them with "
@@ -129,10 +142,12 @@ static relmq_code remove_policies(relmq__remover *r, const char *queue)
 		    queue);
 		return RELMQ_OK;
 	}
+
 	relmq__management_request request = { .resource = "policies", .vhost = r->settings->rabbitmq.vhost };
 	relmq_code code = relmq__management_list(&r->api, request, &policies, &r->err);
 	for (size_t i = 0; code == RELMQ_OK && i < sizeof(kinds) / sizeof(kinds[0]); i++)
 		code = remove_policy(r, policies, kinds[i], queue);
+
 	json_decref(policies);
 	return code;
 }
@@ -155,14 +170,17 @@ relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *in
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	bool on_broker = r->changes && !inventory->only_rows && !inventory->keeps_work;
 	relmq_code code = RELMQ_OK;
+
 	if (r->retires && !inventory->keeps_work)
 		warn_of_events(r, inventory->queue);
 	if (r->changes && relmq__renamed_to(r, inventory) != NULL && !r->bindings.unreadable)
 		code = relmq__bindings_backdate(&r->db, inventory->queue, inventory->sharer, &r->err);
+
 	for (size_t i = 0; code == RELMQ_OK && i < r->bindings.count; i++) {
 		relmq__queue_binding *b = &r->bindings.all[i];
 		if (!(b->recorded || b->postponed) || strcmp(b->queue, inventory->queue) != 0)
 			continue;
+
 		if (on_broker)
 			code = relmq__queue_unbind(&r->conn, b->queue, b->exchange, b->routing_key, &r->err);
 		if (code == RELMQ_OK && r->changes)
@@ -180,13 +198,16 @@ relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *in
 static relmq_code hold_appends(relmq__remover *r, const relmq__inventory *inventory)
 {
 	int64_t deferred = 0;
+
 	relmq_code code = relmq__broker_row_lock(&r->db, &r->choice, &r->err);
 	if (code == RELMQ_OK && r->choice.unreadable)
 		return r->err.code;
+
 	if (code == RELMQ_OK && inventory->sharer == NULL)
 		code = relmq__remover_sql(
 		    r, "SELECT COUNT(*) FROM message_deferred WHERE consumer = ", inventory->inbox, &deferred);
 	RELMQ_FAIL_POINT("remove.appends_held");
+
 	if (deferred > 0)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "a message has just reached %s: stop its writer, and try again", inventory->queue);
@@ -209,6 +230,7 @@ static relmq_code hand_over(relmq__remover *r, const relmq__inventory *inventory
 	const relmq__consumer_queue *entry =
 	    heir != NULL ? relmq__settings_consumed(r->settings, inventory->heir) : NULL;
 	const char *inbox = heir != NULL && heir->inbox[0] != '\0' ? heir->inbox : entry != NULL ? entry->name : NULL;
+
 	relmq_code code = RELMQ_OK;
 	if (inbox != NULL)
 		code =
@@ -218,6 +240,7 @@ static relmq_code hand_over(relmq__remover *r, const relmq__inventory *inventory
 		    relmq__failures_hand_over(&r->db, inventory->queue, inventory->sharer, inventory->inbox, &r->err));
 	if (code == RELMQ_OK && inventory->sharer != NULL)
 		code = optional(r, relmq__guards_hand_over(&r->db, inventory->queue, inventory->sharer, &r->err));
+
 	if (code == RELMQ_OK && relmq__renamed_to(r, inventory) != NULL)
 		code = optional(r, relmq__audit_hand_over(&r->db, inventory->queue, inventory->sharer, &r->err));
 	return code == RELMQ_OK
@@ -230,11 +253,13 @@ static relmq_code delete_rows(relmq__remover *r, const relmq__inventory *invento
 {
 	static relmq_code (*const deletes[])(relmq__db *, const char *, relmq_error *) = { relmq__failures_delete,
 		relmq__reports_delete, relmq__audit_delete, relmq__queue_row_delete };
+
 	relmq_code code = relmq__db_begin(&r->db, &r->err);
 	if (code == RELMQ_OK && r->choice.broker == RELMQ__BROKER_NONE)
 		code = hold_appends(r, inventory);
 	if (code == RELMQ_OK && r->retires)
 		code = hand_over(r, inventory);
+
 	if (code == RELMQ_OK)
 		code = optional(r, relmq__guards_delete(&r->db, inventory->queue, &r->err));
 	if (code == RELMQ_OK)
@@ -243,6 +268,7 @@ static relmq_code delete_rows(relmq__remover *r, const relmq__inventory *invento
 		code = deletes[i](&r->db, inventory->queue, &r->err);
 		code = code == RELMQ_EDB && r->err.native == ER_NO_SUCH_TABLE ? RELMQ_OK : code;
 	}
+
 	return relmq__db_finish(&r->db, code, &r->err);
 }
 
@@ -259,22 +285,28 @@ static relmq_code remove_rows(relmq__remover *r, const relmq__inventory *invento
 relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *inventory)
 {
 	relmq_code code = relmq__inventory_unbind(r, inventory);
+
 	if (inventory->only_rows && r->settings->broker != RELMQ__BROKER_NONE)
 		(void) relmq__program_fail(
 		    "warning: queue %s stays on the broker, for another database", inventory->queue);
+
 	if (code != RELMQ_OK || inventory->only_rows)
 		return code == RELMQ_OK ? remove_rows(r, inventory) : code;
+
 	if (r->changes)
 		code = relmq__queue_retiring(&r->db, inventory->queue, &r->err);
 	if (code == RELMQ_EDB && (r->err.native == ER_BAD_FIELD_ERROR || r->err.native == ER_NO_SUCH_TABLE))
 		code = RELMQ_OK;
+
 	for (size_t i = 0; code == RELMQ_OK && i < inventory->member_count; i++) {
 		code = r->changes ? delete_queue(r, inventory->members[i].name) : RELMQ_OK;
 		if (code == RELMQ_OK)
 			relmq__remover_say(r, "queue", inventory->members[i].name);
 	}
+
 	if (code == RELMQ_OK)
 		code = remove_policies(r, inventory->queue);
+
 	if (code == RELMQ_OK && r->changes && relmq__home_forget(&r->conn, inventory->queue, &r->err) != RELMQ_OK &&
 	    r->err.native != AMQP_ACCESS_REFUSED)
 		code = r->err.code;

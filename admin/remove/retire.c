@@ -32,6 +32,7 @@ static relmq_code move(relmq__remover *r, const relmq__inventory *inventory, con
 		    !inventory->only_rows && inventory->sharer != NULL && strcmp(inventory->sharer, to) == 0,
 		.settings = r->settings };
 	bool has_index = false; /* `relmq setup` makes it where sent rows are kept */
+
 	relmq__conn_close(&r->conn, true);
 	relmq_code code = relmq__index_exists(&r->db, RELMQ__INDEX_MSG_ID, &has_index, &r->err);
 	t.sent_to = has_index ? inventory->queue : NULL;
@@ -39,6 +40,7 @@ static relmq_code move(relmq__remover *r, const relmq__inventory *inventory, con
 		(void) relmq__program_fail(
 		    "warning: the outbox lacks the index msg_id, so neither the audit nor `relmq resend` "
 		    "follows the moved messages");
+
 	if (code == RELMQ_OK && inventory->deferred > 0)
 		code = relmq__transfer_deferred(&t, to, &r->err);
 	for (const struct relmq__member *m = inventory->members;
@@ -48,9 +50,11 @@ static relmq_code move(relmq__remover *r, const relmq__inventory *inventory, con
 		code = relmq__transfer_parked(&t, inventory->queue, to, &r->err);
 	if (code == RELMQ_OK && inventory->unsent > 0)
 		code = relmq__outbox_change_queue(&r->db, inventory->queue, to, &r->err);
+
 	if (code == RELMQ_OK && (inventory->waiting > 0 || t.moved > 0))
 		(void) printf("moved %lld message(s) to %s; %llu more had taken effect already, or were dropped\n",
 		    (long long) t.moved + inventory->parked + inventory->unsent, to, (unsigned long long) t.done);
+
 	relmq__buf_free(&t.ids);
 	return code;
 }
@@ -88,6 +92,7 @@ static relmq_code check_target(
 	if (r->choice.broker == RELMQ__BROKER_NONE)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "no relay sends to RabbitMQ yet: set \"broker\": \"none\" for this command");
+
 	relmq_code code = check_queue(r, to);
 	if (code == RELMQ_OK && inventory->parked > 0 && relmq__queue_rows_find(&r->rows, to) == NULL &&
 	    relmq__settings_dlx(r->settings, to) == NULL)
@@ -101,6 +106,7 @@ static relmq_code check_target(
 static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const char *to)
 {
 	char parking[RELMQ__QUEUE_NAME_SIZE];
+
 	if (to == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to %s%s",
@@ -109,24 +115,30 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const ch
 		    inventory->waiting == inventory->deferred ? "; --discard deletes them"
 		        : inventory->unsent > 0 ? "; delete scheduled rows of message_outbox that you no longer want"
 		                                : "");
+
 	relmq__ladder_parked_name(parking, to);
 	relmq_code code = check_target(r, inventory, to, parking);
+
 	/* The consumers of a shared name purge old ids again once this queue is unbound, so its old copies go first. */
 	if (code == RELMQ_OK && r->changes && inventory->sharer != NULL &&
 	    (code = move(r, inventory, to, parking)) == RELMQ_OK)
 		code = relmq__inventory_take(r, inventory);
+
 	if (code == RELMQ_OK)
 		code = relmq__inventory_unbind(r, inventory);
 	if (code == RELMQ_OK && !r->changes)
 		(void) printf(
 		    "would move %lld message(s) to %s, behind those that it has\n", (long long) inventory->waiting, to);
+
 	if (code != RELMQ_OK || !r->changes)
 		return code;
+
 	code = relmq__inventory_take(r, inventory); /* again, with the events that came before the unbinding */
 	if (code == RELMQ_OK)
 		code = move(r, inventory, to, parking);
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, inventory);
+
 	if (code == RELMQ_OK && inventory->waiting > 0)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "messages still reach %s: stop their writer, and try again", inventory->queue);
@@ -138,6 +150,7 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const ch
 static relmq_code discard(relmq__remover *r, relmq__inventory *inventory)
 {
 	uint64_t count = (uint64_t) inventory->deferred;
+
 	relmq_code code = relmq__inventory_unbind(r, inventory);
 	if (code == RELMQ_OK && r->changes)
 		code = relmq__deferred_table_clear(&r->db, inventory->inbox, &count, &r->err);
@@ -169,8 +182,10 @@ static int64_t ready_in(const relmq__inventory *inventory)
 static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *inventory, int64_t lacking)
 {
 	relmq__inventory stays = { .queue = relmq__renamed_to(r, inventory) };
+
 	if (lacking > 0 && stays.queue != NULL && relmq__inventory_take(r, &stays) != RELMQ_OK)
 		return r->err.code;
+
 	lacking -= ready_in(inventory) + ready_in(&stays);
 	if (inventory->keeps_work || (inventory->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
 		lacking = 0;
@@ -212,6 +227,7 @@ static relmq_code check_dropped(relmq__remover *r, const relmq__inventory *inven
 	    dropped == 0 || relmq__queue_inspect(&r->conn, inventory->sharer, &other, &ignored) != RELMQ_OK ||
 	    other.ready == 0)
 		return RELMQ_OK;
+
 	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 	    "%s may have copies of events that were dropped at %s: let it run empty first", inventory->sharer,
 	    inventory->queue);
@@ -249,12 +265,14 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *inventory, bool di
 {
 	int64_t lacking = 0; /* counted first, so that a message which is sent meanwhile does not seem lost */
 	relmq_code code = RELMQ_OK;
+
 	if (r->settings->audit && !trims)
 		code = warn_before_0_6(r, relmq__resend_count(r->settings, inventory->queue, &lacking, &r->err));
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, inventory);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__inventory_print(inventory);
 	if (trims ? inventory->consumers > 0 : relmq__inventory_is_needed(r, inventory))
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "%s %s: deal with the lines above, and try again",
@@ -262,8 +280,10 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *inventory, bool di
 	if (!is_known(r, inventory))
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "relmq has no work queue %s: check the name%s",
 		    inventory->queue, r->settings->broker == RELMQ__BROKER_NONE ? "" : ", and rabbitmq.vhost");
+
 	if (trims)
 		return relmq__inventory_trim(r, inventory);
+
 	if (r->settings->serve.secret[0] != '\0' && !inventory->only_rows && relmq__renamed_to(r, inventory) == NULL)
 		(void) relmq__program_fail(
 		    "note: another service's audit does not follow its messages beyond %s: before the "
@@ -279,6 +299,7 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *inventory, bool di
 		code = warn_before_0_6(r, check_dropped(r, inventory));
 	if (code == RELMQ_OK)
 		code = warn_before_0_6(r, check_unaudited(r, inventory, lacking));
+
 	if (code == RELMQ_OK && (inventory->waiting > 0 || (inventory->sharer != NULL && inventory->heir != NULL)))
 		code = discards && inventory->waiting == inventory->deferred ? discard(r, inventory)
 		                                                             : empty(r, inventory, inventory->heir);
@@ -290,20 +311,25 @@ int relmq__admin_retire(const relmq__settings *s, const relmq__args *a)
 	const char *to = relmq__args_text(a, "--to");
 	if (a->operand_count != 1 || a->operands[0][0] == '\0' || strlen(a->operands[0]) > QUEUE_BYTES_MAX)
 		return relmq__program_misuse("queue retire takes the name of one work queue");
+
 	relmq__inventory inventory = {
 		.queue = a->operands[0], .heir = to, .keeps_work = relmq__args_has(a, "--keep-queue")
 	};
+
 	if (to != NULL && strcmp(to, inventory.queue) == 0)
 		return relmq__program_misuse("queue retire: --to must name another queue");
+
 	bool discards = relmq__args_has(a, "--discard"), trims = relmq__args_has(a, "--partitions");
 	if ((to != NULL) + discards + trims > 1)
 		return relmq__program_misuse("queue retire: give only one of --to, --discard and --partitions");
+
 	bool named = relmq__settings_dlx(s, inventory.queue) != NULL;
 	for (size_t i = 0; i < s->saga_count; i++)
 		named = named || relmq__settings_saga_names(&s->sagas[i], inventory.queue);
 	if (named && !trims)
 		return relmq__program_fail(
 		    "queue retire: the configuration still names %s: remove it there first", inventory.queue);
+
 	relmq__remover r = { .settings = s, .changes = relmq__args_has(a, "--yes"), .retires = true };
 	relmq_code code = relmq__remover_open(&r);
 	return relmq__remover_close(

@@ -31,11 +31,13 @@ static relmq_code check_tables(relmq__remover *r, int *found)
 		    "%s is not relmq's, so nothing was removed: check mysql.database",
 		    relmq__differences_foreign(&differences)->table);
 	relmq__differences_free(&differences);
+
 	relmq__inventory all = { 0 };
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, &all);
 	relmq__inventory_print(&all);
 	*found += all.waiting + all.relays > 0 || relmq__inventory_is_needed(r, &all);
+
 	if (all.losses + all.missing > 0 && r->settings->defaults < RELMQ__DEFAULTS_0_6)
 		(void) relmq__program_fail(
 		    "uninstall: warning: lost messages cannot be sent again once the outbox is gone;"
@@ -70,6 +72,7 @@ static relmq_code visit_queue(relmq__remover *r, const char *queue, bool removes
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, queue);
 	relmq__inventory inventory = { .queue = queue,
 		.keeps_work = ladder != NULL && ladder->work_queue == RELMQ__QUEUE_FOREIGN };
+
 	relmq_code code = relmq__inventory_take(r, &inventory);
 	if (code == RELMQ_OK && ladder == NULL && may_be_foreign(r, &inventory)) {
 		if (removes)
@@ -79,6 +82,7 @@ static relmq_code visit_queue(relmq__remover *r, const char *queue, bool removes
 	}
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__inventory_print(&inventory);
 	*found += inventory.waiting > 0 || relmq__inventory_is_needed(r, &inventory);
 	return removes && *found == 0 ? relmq__inventory_remove(r, &inventory) : RELMQ_OK;
@@ -88,11 +92,13 @@ static relmq_code visit_queues(relmq__remover *r, bool removes, int *found)
 {
 	const relmq__dlx_settings *dlx = &r->settings->dlx;
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; code == RELMQ_OK && i < dlx->queue_count; i++)
 		code = visit_queue(r, dlx->queues[i].queue, removes, found);
 	for (size_t i = 0; code == RELMQ_OK && i < r->rows.count; i++)
 		if (relmq__settings_dlx(r->settings, r->rows.all[i].queue) == NULL)
 			code = visit_queue(r, r->rows.all[i].queue, removes, found);
+
 	if (code == RELMQ_OK && *found > 0)
 		return relmq__fail(
 		    &r->err, RELMQ_EINVAL, 0, "relmq is still in use: deal with the lines above, and try again");
@@ -116,14 +122,17 @@ static relmq_code try_lock(relmq__remover *r)
 static relmq_code drop_outbox(relmq__remover *r)
 {
 	int64_t unsent = 0;
+
 	relmq_code code =
 	    relmq__db_run_exclusive(&r->db, "message_outbox", "LOCK TABLES message_outbox WRITE", &r->err);
+
 	if (code == RELMQ_OK)
 		code = relmq__remover_sql(
 		    r, "SELECT COUNT(*) FROM message_outbox WHERE status <> " RELMQ__SQL_SENT, NULL, &unsent);
 	if (unsent > 0)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "an application still writes to message_outbox: the tables stay, and `relmq setup` brings the queues back");
+
 	if (code == RELMQ_OK)
 		code = relmq__remover_sql(r, "DROP TABLE message_outbox", NULL, NULL);
 	return code == RELMQ_OK ? relmq__remover_sql(r, "UNLOCK TABLES", NULL, NULL) : code;
@@ -133,14 +142,17 @@ static relmq_code drop(relmq__remover *r, const char *kind, const char *name)
 {
 	char sql[80];
 	int64_t exists = 0;
+
 	relmq_code code = relmq__db_number(&r->db, 0, &exists, &r->err,
 	    "SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = %s:text", name);
 	if (code != RELMQ_OK || exists == 0)
 		return code;
+
 	(void) snprintf(sql, sizeof(sql), "DROP %s %s", kind, name);
 	if (r->changes)
 		code = strcmp(name, "message_outbox") == 0 ? drop_outbox(r)
 		                                           : relmq__db_run_exclusive(&r->db, name, sql, &r->err);
+
 	if (code == RELMQ_OK)
 		relmq__remover_say(r, kind, name);
 	return code;
@@ -160,15 +172,18 @@ int relmq__admin_uninstall(const relmq__settings *s, const relmq__args *a)
 {
 	int found = 0;
 	relmq__remover r = { .settings = s, .changes = relmq__args_has(a, "--yes") };
+
 	relmq_code code = relmq__remover_open(&r);
 	if (code == RELMQ_OK)
 		code = check_tables(&r, &found);
 	if (code == RELMQ_OK)
 		code = visit_queues(&r, false, &found);
+
 	if (code == RELMQ_OK && r.changes)
 		code = try_lock(&r);
 	if (code == RELMQ_OK)
 		code = visit_queues(&r, true, &found);
+
 	if (code == RELMQ_OK)
 		code = drop_tables(&r);
 	if (code == RELMQ_OK) /* relmq_lock and relmq_migration_lock exist only in a cluster */

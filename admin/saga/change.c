@@ -23,6 +23,7 @@ static const struct {
 static int print_json(const relmq__seen_saga *saga, const relmq__saga_change *change)
 {
 	relmq__buf out = { 0 };
+
 	relmq__json_object(&out, NULL);
 	relmq__sagas_json_text(&out, "id", saga->id);
 	relmq__sagas_json_text(&out, "saga", saga->name);
@@ -46,9 +47,11 @@ static void print_text(const relmq__seen_saga *saga, const relmq__saga_change *c
 {
 	char undo[UNDO_SIZE], line[512];
 	bool passed = change->passed[0] != '\0';
+
 	(void) snprintf(line, sizeof(line), "saga %s, id %s is now %s: %s", saga->name, saga->id,
 	    relmq__saga_state_name(change->after), undo_of(passed ? change->passed : change->step, undo));
 	relmq__cell_print_whole(stdout, line, strlen(line));
+
 	if (passed)
 		(void) printf(" is skipped (%s); drop the step's queued and parked messages, then look at the"
 		              " participant's data, and undo by hand what is left\n",
@@ -70,13 +73,16 @@ relmq_code relmq__sagas_act(
 {
 	relmq__saga_order order = relmq__sagas_order(r->action);
 	const relmq__touched touched = { saga->id, .msg_id_len = strlen(saga->id) };
+
 	order.step = as_seen && order.event != RELMQ__SAGA_ON_UNDO ? saga->step : NULL;
 	*out = (relmq__saga_change){ .found = true, .before = saga->state };
 	if (!relmq__saga_order_applies(&order, saga->state))
 		return RELMQ_OK;
+
 	r->total = 1;
 	if (!relmq__record_add(r, &touched) || !relmq__record_write(r))
 		return relmq__record_check(r, err);
+
 	relmq_code code = relmq__saga_operate(r->db, &order, out, err);
 	r->done = code == RELMQ_OK && out->changed;
 	return code;
@@ -86,13 +92,16 @@ static int change_saga(
     relmq__record *record, const relmq__seen_saga *saga, const relmq__sagas_request *r, relmq_error *err)
 {
 	relmq__saga_change change;
+
 	if (relmq__sagas_act(record, saga, false, &change, err) != RELMQ_OK)
 		return relmq__program_fail("saga %s: %s; look at `relmq saga show%s` before you repeat the command",
 		    r->verb, err->text, relmq__shell_last(saga->id).text);
+
 	if (!change.changed)
 		return relmq__program_fail("saga %s: %s is %s, and %s needs a saga that is %s; nothing was changed",
 		    r->verb, r->id, change.found ? relmq__saga_state_name(change.before) : "deleted", r->verb,
 		    words[r->event].needs);
+
 	if (r->json)
 		return print_json(saga, &change);
 	print_text(saga, &change, r->event);
@@ -108,6 +117,7 @@ int relmq__sagas_change(relmq__db *db, const relmq__sagas *found, const relmq__s
 		return relmq__program_fail(
 		    "saga %s: %zu sagas have the id %s; choose one, as with --saga %s or --saga %s", r->verb,
 		    found->count, r->id, saga[0].name, saga[1].name);
+
 	int nth = (int) r->event - RELMQ__SAGA_ON_RETRY;
 	relmq__command_action_init(
 	    &c, (relmq__action_kind) (RELMQ__ACT_SAGA_RETRY + nth), relmq__args_text(r->args, "--why"), r->args);
@@ -115,5 +125,6 @@ int relmq__sagas_change(relmq__db *db, const relmq__sagas *found, const relmq__s
 	c.action.saga_id = saga->id;
 	c.action.forced = r->forced;
 	c.record.db = db;
+
 	return relmq__command_action_end(&c, change_saga(&c.record, saga, r, &err), &err);
 }

@@ -56,9 +56,11 @@ static int read_request(relmq__sagas_request *r, const relmq__args *a)
 		.forced = relmq__args_has(a, "--force"),
 		.args = a,
 	};
+
 	for (relmq__saga_event event = RELMQ__SAGA_ON_RETRY; event <= RELMQ__SAGA_ON_UNDO; event++)
 		if (strcmp(r->verb, relmq__saga_event_name(event)) == 0)
 			r->event = event;
+
 	const char *state = relmq__args_text(a, "--state");
 	int status = state != NULL ? take_state(r, state) : RELMQ__EXIT_OK;
 	return status == RELMQ__EXIT_OK ? check(r, a->operand_count) : status;
@@ -69,11 +71,13 @@ static int read_request(relmq__sagas_request *r, const relmq__args *a)
 static relmq_code open_table(relmq__db *db, const relmq__settings *s, bool to_write, relmq_error *err)
 {
 	bool readable = false;
+
 	relmq_code code = relmq__db_open_any(db, &s->mysql, LOCK_WAIT_S, to_write, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(db, "message_saga", "state", &readable, err);
+
 	if (code != RELMQ_OK || readable)
 		return code;
 	return relmq__fail(err, RELMQ_ESCHEMA, 0, RELMQ__SAGAS_UNREADABLE);
@@ -83,6 +87,7 @@ static int run_on_id(relmq__db *db, const relmq__sagas_request *r)
 {
 	relmq__sagas found = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq_code code = relmq__sagas_with_id(db, r->id, r->name, &found, &err);
 	int status;
 	if (code != RELMQ_OK)
@@ -94,6 +99,7 @@ static int run_on_id(relmq__db *db, const relmq__sagas_request *r)
 		    relmq__shell_last(r->id).text);
 	else
 		status = is_change(r) ? relmq__sagas_change(db, &found, r) : relmq__sagas_show(&found, r);
+
 	relmq__sagas_free(&found);
 	return status;
 }
@@ -103,13 +109,16 @@ int relmq__admin_saga(const relmq__settings *s, const relmq__args *a)
 	relmq__sagas_request r;
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	int status = read_request(&r, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+
 	if (open_table(&db, s, is_change(&r), &err) != RELMQ_OK)
 		status = relmq__program_fail("saga %s: %s", r.verb, err.text);
 	else
 		status = r.id != NULL ? run_on_id(&db, &r) : relmq__sagas_list(&db, &r);
+
 	relmq__db_close(&db);
 	return status;
 }

@@ -22,11 +22,13 @@ static relmq_code read_state(relmq__db *db, relmq__saga_state state, const relmq
 	relmq__saga_kinds kinds = { 0 };
 	relmq_code code = RELMQ_OK;
 	size_t first = out->count, wanted = r->limit + 1;
+
 	if (r->name != NULL)
 		relmq__saga_kinds_add(&kinds, r->name);
 	else
 		code = relmq__saga_kinds_read(db, state, &kinds, err);
 	*more = *more || kinds.more;
+
 	for (size_t i = 0; i < kinds.count && code == RELMQ_OK; i++) {
 		code = relmq__sagas_in_state(db, state, kinds.names[i], wanted - first, out, err);
 		if (out->count > first)
@@ -44,14 +46,17 @@ relmq_code relmq__sagas_find(
 	static const relmq__saga_state order[] = { RELMQ__SAGA_STUCK, RELMQ__SAGA_UNDOING, RELMQ__SAGA_RUNNING,
 		RELMQ__SAGA_UNDONE, RELMQ__SAGA_DONE };
 	relmq__saga_state only = r->stuck ? RELMQ__SAGA_STUCK : r->state;
+
 	*out = (relmq__sagas){ 0 };
 	*more = false;
+
 	relmq_code code = relmq__db_begin_snapshot(db, true, err);
 	for (size_t i = 0; i < sizeof(order) / sizeof(order[0]) && code == RELMQ_OK && out->count <= r->limit; i++)
 		if (only == RELMQ__SAGA_NEW || only == order[i])
 			code = read_state(db, order[i], r, out, more, err);
 	if (code == RELMQ_OK && r->stuck)
 		code = relmq__sagas_overdue(db, r->name, r->limit + 1 - out->count, out, err);
+
 	if (out->count > r->limit) {
 		out->count = r->limit;
 		*more = true;
@@ -62,6 +67,7 @@ relmq_code relmq__sagas_find(
 static int print_json(const relmq__sagas *sagas, bool more)
 {
 	relmq__buf out = { 0 };
+
 	relmq__json_object(&out, NULL);
 	relmq__json_array(&out, "sagas");
 	for (size_t i = 0; i < sagas->count; i++) {
@@ -70,6 +76,7 @@ static int print_json(const relmq__sagas *sagas, bool more)
 	}
 	relmq__json_end_array(&out);
 	relmq__json_bool(&out, "more", more);
+
 	return relmq__sagas_json_print(&out);
 }
 
@@ -87,11 +94,13 @@ static void print_table(const relmq__sagas *sagas)
 	};
 	relmq__table t = { stdout, .columns = layout };
 	const relmq__seen_saga *end = sagas->items + sagas->count;
+
 	for (const relmq__seen_saga *saga = sagas->items; saga < end; saga++) {
 		relmq__table_fit(&layout[ID], saga->id);
 		relmq__table_fit(&layout[NAME], saga->name);
 		relmq__table_fit(&layout[STEP], saga->step);
 	}
+
 	for (const relmq__seen_saga *saga = sagas->items; saga < end; saga++) {
 		relmq__table_text(&t, saga->id);
 		relmq__table_text(&t, saga->name);
@@ -108,6 +117,7 @@ int relmq__sagas_list(relmq__db *db, const relmq__sagas_request *r)
 	bool more;
 	relmq_error err = RELMQ_ERROR_INIT;
 	int status = RELMQ__EXIT_OK;
+
 	if (relmq__sagas_find(db, r, &sagas, &more, &err) != RELMQ_OK) {
 		status = relmq__program_fail("saga list: %s", err.text);
 	} else if (r->json) {
@@ -119,6 +129,7 @@ int relmq__sagas_list(relmq__db *db, const relmq__sagas_request *r)
 		if (more)
 			(void) printf("more sagas match: raise --limit, or choose with --state or --saga\n");
 	}
+
 	relmq__sagas_free(&sagas);
 	return status;
 }

@@ -12,6 +12,7 @@ static void print_head(const relmq__seen_saga *saga)
 	relmq__cell_put(stdout, "saga ", saga->name, ", ");
 	relmq__cell_put(stdout, "id ", saga->id, saga->key_len > 0 ? ", key " : "");
 	relmq__cell_print_whole(stdout, saga->key, saga->key_len);
+
 	for (size_t i = 0; i < json_array_size(saga->steps); i++) {
 		const json_t *step = json_array_get(saga->steps, i), *name = json_object_get(step, "name");
 		(void) fputs(i == 0 ? "\nsteps: " : ", ", stdout);
@@ -28,8 +29,10 @@ static void print_timeline(const relmq__trace *t)
 		relmq__trace_begin_line(&t->events[i], 7);
 		(void) printf("%s\n", t->events[i].text);
 	}
+
 	for (size_t i = 0; i < t->note_count; i++)
 		(void) printf("note: %s\n", t->notes[i]);
+
 	(void) printf("\nnow: the saga %s\n", t->places[0].text);
 	if (t->places[0].command[0] != '\0')
 		(void) printf("     %s\n", t->places[0].command);
@@ -64,6 +67,7 @@ int relmq__sagas_json_print(relmq__buf *out)
 static void add_entry(relmq__buf *out, const json_t *entry)
 {
 	static const char *const texts[] = { "event", "step", "reply", "reason", "sent", "sent_step", "to" };
+
 	relmq__json_object(out, NULL);
 	relmq__json_time(out, "at", json_integer_value(json_object_get(entry, "at_us")), 3);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
@@ -77,9 +81,11 @@ static void add_saga(relmq__buf *out, const relmq__seen_saga *saga)
 {
 	relmq__trace t = { 0 };
 	char *steps = saga->steps != NULL ? json_dumps(saga->steps, JSON_COMPACT) : NULL;
+
 	relmq__trace_saga(&t, saga);
 	if (t.failed || (steps == NULL && saga->steps != NULL))
 		out->failed = true;
+
 	relmq__sagas_json_begin(out, saga);
 	relmq__json_raw(out, "steps", steps);
 	relmq__json_array(out, "history");
@@ -88,6 +94,7 @@ static void add_saga(relmq__buf *out, const relmq__seen_saga *saga)
 	relmq__json_end_array(out);
 	relmq__sagas_json_text(out, "command", t.failed ? NULL : t.places[0].command);
 	relmq__json_end_object(out);
+
 	relmq__trace_free(&t);
 	free(steps);
 }
@@ -106,8 +113,10 @@ static int print_json(const relmq__sagas *found)
 int relmq__sagas_show(const relmq__sagas *found, const relmq__sagas_request *r)
 {
 	bool ok = true;
+
 	if (r->json)
 		return print_json(found);
+
 	for (size_t i = 0; ok && i < found->count; i++) {
 		relmq__trace t = { 0 };
 		relmq__trace_saga(&t, &found->items[i]);

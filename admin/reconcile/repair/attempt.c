@@ -37,6 +37,7 @@ static relmq__repair_outcome check_kind(attempt *a)
 		relmq__buf_adds(&a->r->detail, relmq__check_kind_name(kind));
 		return RELMQ__REPAIR_NO_STATEMENT;
 	}
+
 	if (a->settings->repeatable)
 		return RELMQ__REPAIR_NEW;
 	if (kind != RELMQ__CHECK_MISSING)
@@ -95,11 +96,14 @@ static relmq_code check_last_repair(attempt *a, relmq_error *err)
 	relmq__repair_place place = RELMQ__PLACE_UNKNOWN;
 	if (a->last.id[0] == '\0')
 		return RELMQ_OK;
+
 	relmq_code code = relmq__repair_find(a->r, a->last.queue, a->last.id, &place, err);
 	leave_to_message(a, place, "repair", a->last.id);
+
 	bool same_loss = !a->last.closed && strcmp(a->last.original, a->next.original) == 0;
 	if (code != RELMQ_OK || a->outcome != RELMQ__REPAIR_NEW || !same_loss)
 		return code;
+
 	relmq__retention kept;
 	code = relmq__retention_read(a->r->db, a->r->settings, a->last.queue, &kept, err);
 	if (a->settings->repeatable)
@@ -117,6 +121,7 @@ static relmq_code choose_id(attempt *a, relmq_error *err)
 		a->next = a->last;
 		return RELMQ_OK;
 	}
+
 	memcpy(a->next.earlier, a->last.earlier, sizeof(a->next.earlier));
 	add_earlier(&a->next, a->last.id);
 	if (relmq__uuid7(a->next.id) != 0)
@@ -127,14 +132,17 @@ static relmq_code choose_id(attempt *a, relmq_error *err)
 static relmq_code run_statement(attempt *a, relmq_error *err)
 {
 	uint64_t rows = 0;
+
 	relmq__buf_reset(&a->r->sql);
 	relmq__repair_render(&a->r->sql, a->statement, a->finding, a->next.id);
 	relmq_code code = relmq__db_run(a->r->db, &a->r->sql, &rows, err);
+
 	if (code != RELMQ_OK)
 		return code;
 	if (rows > 1)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "the statement writes %llu rows for one key; make it write one", (unsigned long long) rows);
+
 	if (rows == 0)
 		a->outcome = RELMQ__REPAIR_NO_ROW;
 	a->outbox_row = mysql_insert_id(a->r->db->mysql);
@@ -145,11 +153,13 @@ static relmq_code read_message(attempt *a, relmq_error *err)
 {
 	enum { ID, EXCHANGE, QUEUE, PAYLOAD };
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_askf(a->r->db, &res, err,
 	    "SELECT msg_id, exchange, routing_key, LEFT(payload, %d) FROM message_outbox WHERE id = %llu",
 	    RELMQ__REPAIR_TEXT_MAX, a->outbox_row);
 	if (code != RELMQ_OK)
 		return code;
+
 	MYSQL_ROW row = mysql_fetch_row(res);
 	if (row == NULL || strcmp(row[ID], a->next.id) != 0) {
 		code = relmq__fail(err, RELMQ_EINVAL, 0, "msg_id must be exactly :repair_id");
@@ -163,6 +173,7 @@ static relmq_code read_message(attempt *a, relmq_error *err)
 		relmq__buf_addf(&a->r->detail, "to queue %s: ", a->next.queue);
 		relmq__buf_add(&a->r->detail, row[PAYLOAD], mysql_fetch_lengths(res)[PAYLOAD]);
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -174,12 +185,14 @@ static relmq_code check_original(attempt *a, relmq_error *err)
 	relmq__repair_place place = RELMQ__PLACE_UNKNOWN;
 	if (a->next.original[0] == '\0')
 		return RELMQ_OK;
+
 	relmq__retention kept;
 	relmq_code code = relmq__retention_read(a->r->db, a->r->settings, a->next.queue, &kept, err);
 	if (code == RELMQ_OK && kept.ms > 0 && a->settings->settle_ms > kept.ms)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "repair.settle must not exceed the inbox_retention of queue %.60s, or a recent original would be forgotten",
 		    a->next.queue);
+
 	if (code == RELMQ_OK)
 		code = relmq__repair_find(a->r, a->next.queue, a->next.original, &place, err);
 	leave_to_message(a, place, "original", a->next.original);
@@ -194,12 +207,14 @@ static relmq_code check_other_repairs(attempt *a, relmq_error *err)
 	MYSQL_RES *res = NULL;
 	if (a->settings->repeatable || a->outcome == RELMQ__REPAIR_REPEATED)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__ledger_others(a->r, &a->next, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		if (row[CLOSED_AT] == NULL)
 			leave(a, RELMQ__REPAIR_OTHER_CHECK, "check", row[NAME]);
 		add_earlier(&a->next, row[ID]);
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -226,12 +241,15 @@ static relmq_code transact(attempt *a, relmq_error *err)
 	static step *const steps[] = { begin, check_last_repair, choose_id, run_statement, read_message, check_original,
 		check_other_repairs, name_original, remember, NULL };
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; steps[i] != NULL && code == RELMQ_OK && relmq__repair_sends(a->outcome); i++)
 		code = steps[i](a, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (!a->r->writes || !relmq__repair_sends(a->outcome))
 		return relmq__db_runf(a->r->db, NULL, err, "ROLLBACK");
+
 	RELMQ_FAIL_POINT("repair.writing");
 	code = relmq__db_runf(a->r->db, NULL, err, "COMMIT");
 	RELMQ_FAIL_POINT("repair.written");

@@ -26,6 +26,7 @@ relmq_code relmq__ledger_read(relmq__repairer *r, relmq__check_value key, relmq_
 {
 	MYSQL_RES *res = NULL;
 	*out = (relmq__repair_entry){ 0 };
+
 	relmq__buf_reset(&r->sql);
 	relmq__sql_addf(&r->sql,
 	    "SELECT repair_id, original_id, earlier_ids, queue, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', written_at),"
@@ -33,6 +34,7 @@ relmq_code relmq__ledger_read(relmq__repairer *r, relmq__check_value key, relmq_
 	    r->result->check->name);
 	add_digest(&r->sql, key);
 	relmq__buf_adds(&r->sql, " FOR UPDATE");
+
 	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	if (row != NULL) {
@@ -43,6 +45,7 @@ relmq_code relmq__ledger_read(relmq__repairer *r, relmq__check_value key, relmq_
 		out->written_us = relmq__field_number(row[4]);
 		out->closed = row[5] != NULL;
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -78,6 +81,7 @@ static relmq_code mark_batch(relmq__repairer *r, size_t *count, relmq_error *err
 	    "UPDATE message_repair FORCE INDEX (PRIMARY) SET seen_at = " UTC_TIME
 	    " WHERE name = %s:text AND key_digest IN (",
 	    (long long) r->result->started_us, r->result->check->name);
+
 	for (*count = 0; *count < BATCH; ++*count) {
 		const relmq__check_finding *f = NULL;
 		relmq_code code = relmq__check_findings_next(r->result->findings, &f, err);
@@ -88,6 +92,7 @@ static relmq_code mark_batch(relmq__repairer *r, size_t *count, relmq_error *err
 		relmq__buf_adds(&r->sql, *count > 0 ? "," : "");
 		add_digest(&r->sql, f->key);
 	}
+
 	relmq__buf_adds(&r->sql, ")");
 	return *count > 0 ? relmq__db_run(r->db, &r->sql, NULL, err) : RELMQ_OK;
 }
@@ -97,8 +102,10 @@ static relmq_code close_unseen(relmq__repairer *r, relmq_error *err)
 	relmq_code code = relmq__check_findings_rewind(r->result->findings, err);
 	for (size_t count = BATCH; code == RELMQ_OK && count == BATCH;)
 		code = mark_batch(r, &count, err);
+
 	if (code != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("repair.marked");
 	return relmq__db_in_pages(r->db, RELMQ__PAGES_ALL, err,
 	    "UPDATE message_repair SET closed_at = UTC_TIMESTAMP(6) WHERE name = %s:text AND closed_at IS NULL"
@@ -119,15 +126,18 @@ relmq_code relmq__ledger_close(relmq__repairer *r, relmq_error *err)
 {
 	const char *name = r->result->check->name;
 	int64_t any = 0, retention_ms = r->settings->consumer.inbox_retention_ms;
+
 	relmq_code code = relmq__db_number(r->db, 0, &any, err,
 	    "SELECT 1 FROM message_repair WHERE name = %s:text AND closed_at IS NULL LIMIT 1", name);
 	if (code == RELMQ_OK && any != 0)
 		code = close_unseen(r, err);
+
 	relmq__retention kept = { 0 };
 	if (code == RELMQ_OK)
 		code = relmq__retention_read(r->db, r->settings, "", &kept, err);
 	if (code != RELMQ_OK || retention_ms == 0 || kept.others_ms == INT64_MAX)
 		return code;
+
 	retention_ms = kept.others_ms > retention_ms ? kept.others_ms : retention_ms;
 	return relmq__db_in_pages(r->db, RELMQ__PAGES_ALL, err,
 	    "DELETE FROM message_repair WHERE name = %s:text AND closed_at < " UTC_TIME, name,

@@ -46,11 +46,13 @@ void relmq__repair_count(
 static void print_outcome(const relmq__repair_report *r, relmq__repair_outcome outcome)
 {
 	uint64_t count = r->counts[outcome];
+
 	if (relmq__repair_sends(outcome))
 		(void) printf("  %s %" PRIu64 " repair(s)%s\n",
 		    r->mode == RELMQ__REPAIR_WRITE ? "wrote" : "would write", count, outcomes[outcome].words);
 	else
 		(void) printf("  %" PRIu64 " not repaired: %s\n", count, outcomes[outcome].words);
+
 	for (size_t i = 0; i < count && i < RELMQ__REPAIR_EXAMPLES; i++) {
 		const relmq__repair_example *example = &r->examples[outcome][i];
 		(void) printf("    key ");
@@ -76,8 +78,10 @@ void relmq__repair_json(const relmq__repair_report *r, relmq__buf *out)
 {
 	relmq__json_object(out, "repair");
 	relmq__json_uint(out, "written", r->written);
+
 	for (size_t o = 0; o < RELMQ__REPAIR_OUTCOME_COUNT; o++)
 		relmq__json_uint(out, outcomes[o].name, r->counts[o]);
+
 	relmq__json_array(out, "examples");
 	for (size_t o = 0; o < RELMQ__REPAIR_OUTCOME_COUNT; o++) {
 		for (size_t i = 0; i < r->counts[o] && i < RELMQ__REPAIR_EXAMPLES; i++) {

@@ -39,6 +39,7 @@ void relmq__repair_render(relmq__buf *out, const char *statement, const relmq__c
 		[RELMQ__PARAM_ORIGINAL_ID] = { f->msg_id.bytes, f->msg_id.len, false },
 		[RELMQ__PARAM_KIND] = { kind, strlen(kind), false },
 	};
+
 	relmq__sql_token t = relmq__sql_next(statement, end);
 	for (; t.kind != RELMQ__SQL_END && !relmq__sql_is(t, ';'); t = relmq__sql_next(t.at + t.len, end)) {
 		size_t i = relmq__repair_parameter(t);
