@@ -17,16 +17,19 @@ int relmq__relay_daemon_check(const relmq__settings *s)
 	relmq__db db = { 0 };
 	relmq__vhost v = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
+
 	relmq__mysql_settings mysql = relmq__lease_bound_session(s, LOCK_WAIT_S);
 	mysql.connect_timeout_ms = relmq__earlier(mysql.connect_timeout_ms, CHECK_MS);
 	bool is_known = s->defaults < RELMQ__DEFAULTS_0_6 || s->broker == RELMQ__BROKER_NONE ||
 	    (relmq__db_open(&db, &mysql, LOCK_WAIT_S, &err) == RELMQ_OK &&
 	        relmq__vhost_compare(&db, s, &v, &err) == RELMQ_OK);
 	relmq__db_close(&db);
+
 	if (is_known && relmq__vhost_check_relay(&v, s, &err) != RELMQ_OK) {
 		LOG_ERROR("relay", "%s", err.text);
 		return RELMQ__EXIT_USAGE;
 	}
+
 	atomic_store(&relay.is_admitted, is_known);
 	return RELMQ__EXIT_OK;
 }

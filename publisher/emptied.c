@@ -25,6 +25,7 @@ static relmq_code is_emptied(relmq__emptied *e, relmq__db *db, bool *is, relmq_e
 		code = relmq__db_number(db, 0, &is_used, err,
 		    "SELECT UNIX_TIMESTAMP(created_at) >= %lld FROM message_outbox ORDER BY id DESC LIMIT 1",
 		    (long long) created_s);
+
 	*is = code == RELMQ_OK && is_used != 0;
 	e->created_s = *is ? created_s : e->created_s;
 	return code;
@@ -37,6 +38,7 @@ static relmq_code refill(relmq__emptied *e, relmq__db *db, bool lacks_leases, re
 		code = relmq__vhost_refill_leases(db, &e->vhost, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	LOG_WARN("lease", "%s was emptied, so this relay has written its rows again",
 	    lacks_leases ? "outbox_lease" : "relmq_broker");
 	e->has_refilled = true;
@@ -47,26 +49,31 @@ relmq_code relmq__emptied_refill(relmq__emptied *e, relmq__db *db, relmq_error *
 {
 	int64_t leases = 0, brokers = 0, due_ms = e->refill_at_ms;
 	e->refill_at_ms = 0;
+
 	relmq_code code = relmq__db_number(db, 0, &leases, err, "SELECT COUNT(*) FROM outbox_lease");
 	if (code == RELMQ_OK && e->had_broker)
 		code = relmq__db_number(db, 0, &brokers, err, "SELECT COUNT(*) FROM relmq_broker");
 	if (code == RELMQ_OK && leases > 0 && !e->had_leases)
 		code = read_creation(db, &e->created_s, err);
 	e->had_leases = e->had_leases || (leases > 0 && code == RELMQ_OK);
+
 	bool lacks_leases = e->had_leases && leases == 0;
 	if (code == RELMQ_OK && (lacks_leases || (e->had_broker && brokers == 0))) {
 		if (due_ms == 0 || relmq__now_ms() < due_ms) {
 			e->refill_at_ms = due_ms != 0 ? due_ms : relmq__now_ms() + REFILL_AFTER_MS;
 			return RELMQ_OK;
 		}
+
 		bool may_write = false;
 		e->has_refilled = false;
 		code = is_emptied(e, db, &may_write, err);
 		if (may_write)
 			code = refill(e, db, lacks_leases, err);
 	}
+
 	if (code == RELMQ_OK && e->has_refilled) /* each time, because a suite empties one table after another */
 		code = relmq__migrate_refill(db, err);
+
 	/* Without a right or a table the rows stay missing, and `relmq status` says so. */
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }

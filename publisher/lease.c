@@ -64,6 +64,7 @@ static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
 	    "SELECT shard, epoch FROM outbox_lease WHERE owner = %s:text AND expires_at > NOW(6)", l->owner);
 	if (code != RELMQ_OK)
 		return code;
+
 	unsigned before = l->held_count;
 	bool held[RELMQ__SHARDS] = { false };
 	l->held_count = 0;
@@ -76,10 +77,12 @@ static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
 		l->held_count++;
 	}
 	mysql_free_result(res);
+
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
 		l->shards[i].held = held[i];
 		l->shards[i].draining = l->shards[i].draining && held[i];
 	}
+
 	if (before != l->held_count)
 		LOG_INFO("lease", "this relay owns %u of %d shards, %u relays live", l->held_count, RELMQ__SHARDS,
 		    l->relays);
@@ -97,6 +100,7 @@ static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
 	long long us = (long long) l->lease_ms * 1000;
 	long long own_us = wants_no_shard(l) ? 0 : us;
 	int64_t asked_ms = relmq__now_ms();
+
 	relmq_code code = relmq__db_runf(db, NULL, err,
 	    "INSERT INTO outbox_relay (owner, expires_at) VALUES (%s:text, " UNTIL ")"
 	    " ON DUPLICATE KEY UPDATE expires_at = " UNTIL,
@@ -105,6 +109,7 @@ static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE outbox_lease SET expires_at = " UNTIL " WHERE owner = %s:text AND expires_at > NOW(6)", us,
 		    l->owner);
+
 	/* Counted from before the statement was sent, so never later than the expiry in the database. */
 	if (code == RELMQ_OK)
 		atomic_store(&l->stop_ms, asked_ms + l->lease_ms - l->lease_ms / MARGIN);
@@ -118,6 +123,7 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 	static const char *const tables[] = { "outbox_lease", "outbox_relay" };
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && code == RELMQ_OK; i++) {
 		relmq__buf_reset(&sql);
 		relmq__sql_addf(&sql,
@@ -127,6 +133,7 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 		RELMQ_FAIL_POINT("publisher.freed");
 	}
 	relmq__buf_free(&sql);
+
 	if (code == RELMQ_OK)
 		LOG_INFO("lease", "relay %s of this machine has died, so its shards are free", owner);
 	return code;
@@ -145,6 +152,7 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 static relmq_code cut_far_expiries(const relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT DISTINCT in_table, HEX(owner), us FROM (SELECT e.*, CAST(" ITS_LEASE " AS SIGNED) AS us FROM"
 	    " (SELECT 'outbox_lease' AS in_table, owner, expires_at FROM outbox_lease UNION"
@@ -152,12 +160,14 @@ static relmq_code cut_far_expiries(const relmq__lease *l, relmq__db *db, relmq_e
 	    " LEFT JOIN outbox_relay r ON r.owner = e.owner WHERE e.owner <> %s:text AND e.expires_at > NOW(6)) others"
 	    " WHERE expires_at > NOW(6) + INTERVAL us + %d MICROSECOND",
 	    (long long) l->lease_ms * 1000, l->owner, SLACK_US);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		long long us = strtoll(row[2], NULL, 10);
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE %s SET expires_at = " UNTIL " WHERE owner = UNHEX(%s:text) AND expires_at > " UNTIL, row[0],
 		    us, row[1], us);
 	}
+
 	if (code == RELMQ_OK && mysql_num_rows(res) > 0)
 		LOG_WARN("lease",
 		    "another relay's lease ended too far in the future, so the database's clock has gone back;"
@@ -173,9 +183,11 @@ static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, re
 	static const char sql[] = "SELECT owner FROM outbox_relay WHERE expires_at > NOW(6)";
 	MYSQL_RES *res;
 	unsigned live = 0, rank = 0;
+
 	relmq_code code = relmq__db_askf(db, &res, err, "%s", sql);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		if (relmq__owner_has_died(l->owner, row[0])) {
 			code = end_leases_of(row[0], db, err);
@@ -185,6 +197,7 @@ static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, re
 		rank += strcmp(row[0], l->owner) < 0;
 	}
 	mysql_free_result(res);
+
 	l->relays = live > 0 ? live : 1;
 	*share = wants_no_shard(l) ? 0 : RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
 	return code;
@@ -211,6 +224,7 @@ static relmq_code choose_rabbitmq(relmq__lease *l, relmq__db *db, bool *chosen, 
 	relmq_code code = relmq__broker_row_offer(db, RELMQ__BROKER_RABBITMQ, &row, err);
 	*changed = code == RELMQ_OK && row.broker == RELMQ__BROKER_NONE && l->no_broker_since_ms == 0;
 	*chosen = *changed || row.broker == RELMQ__BROKER_RABBITMQ;
+
 	if (*changed)
 		code = follow_awaited(l, db, err);
 	if (*changed && code == RELMQ_OK)
@@ -226,6 +240,7 @@ static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, ui
 	relmq__buf own_vhost = { 0 };
 	if (l->standby.has_record)
 		relmq__sql_addf(&own_vhost, " AND (vhost IS NULL OR vhost = %s:bytes)", l->vhost);
+
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK && !l->without_broker)
 		code = choose_rabbitmq(l, db, &may_take, &changed, err);
@@ -235,9 +250,11 @@ static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, ui
 		    " WHERE (expires_at <= NOW(6) OR owner = '')%s ORDER BY shard LIMIT %u",
 		    l->owner, (long long) l->lease_ms * 1000, relmq__buf_text(&own_vhost), count);
 	relmq__buf_free(&own_vhost);
+
 	code = relmq__db_finish(db, code, err);
 	if (code != RELMQ_OK || !changed)
 		return code;
+
 	RELMQ_FAIL_POINT("publisher.broker_changed");
 	LOG_INFO("lease", "the outbox's messages go through RabbitMQ from now on, and relays without a broker end");
 	return code;
@@ -259,13 +276,16 @@ static relmq_code drain(relmq__lease *l, relmq__db *db, unsigned share, relmq_er
 {
 	unsigned over = l->held_count - share;
 	relmq_code code = RELMQ_OK;
+
 	for (unsigned i = RELMQ__SHARDS; i-- > 0 && code == RELMQ_OK;) {
 		relmq__lease_shard *s = &l->shards[i];
 		if (!s->held)
 			continue;
+
 		s->draining = over > 0;
 		if (over > 0)
 			over--;
+
 		if (!s->draining || s->in_flight > 0)
 			continue;
 		code = relmq__db_runf(db, NULL, err,
@@ -273,6 +293,7 @@ static relmq_code drain(relmq__lease *l, relmq__db *db, unsigned share, relmq_er
 		    " WHERE shard = %u AND owner = %s:text AND epoch = %llu",
 		    i, l->owner, (unsigned long long) s->epoch);
 	}
+
 	return code == RELMQ_OK ? read_held(l, db, err) : code;
 }
 
@@ -285,6 +306,7 @@ static void tell_of_wait(relmq__lease *l)
 	l->waiting = l->held_count == 0;
 	if (!l->waiting || told || wants_no_shard(l))
 		return;
+
 	relmq__duration_text(l->lease_ms, lease);
 	LOG_INFO("lease", "no shard is free yet, %u relays live; one that died counts until its lease is over (%s)",
 	    l->relays, lease);
@@ -325,6 +347,7 @@ static relmq_code decide_on_making_way(relmq__lease *l, relmq__db *db, relmq_err
 	    : RELMQ_OK;
 	if (code != RELMQ_OK || l->makes_way == (others > 0))
 		return code;
+
 	l->makes_way = others > 0;
 	if (l->makes_way)
 		LOG_WARN(
@@ -336,11 +359,13 @@ static relmq_code follow_vhost(relmq__lease *l, relmq__db *db, const relmq__sett
 {
 	relmq__vhost v;
 	unsigned ignored;
+
 	relmq_code code = relmq__vhost_compare(db, s, &v, err);
 	if (code == RELMQ_OK && v.fit != RELMQ__VHOST_FITS) /* so that no dead relay of this machine counts as live */
 		code = fair_share(l, db, &ignored, err);
 	if (code == RELMQ_OK)
 		code = relmq__standby_decide(&l->standby, db, s, &v, l->no_broker_since_ms == 0, err);
+
 	if (code == RELMQ_OK && v.record.is_readable)
 		l->emptied.vhost = v.record;
 	return code;
@@ -366,12 +391,14 @@ relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 		l->next_tick_ms = l->emptied.refill_at_ms;
 		return code;
 	}
+
 	if (l->without_broker)
 		code = l->vhost != NULL ? follow_awaited(l, db, err) : follow_none(l, db, err);
 	else
 		code = follow_vhost(l, db, l->settings, err);
 	if (code == RELMQ_OK)
 		code = decide_on_making_way(l, db, err);
+
 	if (code == RELMQ_OK)
 		code = renew(l, db, err);
 	if (code == RELMQ_OK)
@@ -384,11 +411,13 @@ relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 		code = cut_far_expiries(l, db, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (l->held_count > share)
 		code = drain(l, db, share, err);
 	else
 		for (unsigned i = 0; i < RELMQ__SHARDS; i++)
 			l->shards[i].draining = false;
+
 	tell_of_wait(l);
 	/* With too few or too many shards the relay checks more often, so that a takeover is not late. */
 	int64_t pause = l->lease_ms / (l->held_count == share && !l->standby.awaits_older ? RENEWALS : 4 * RENEWALS);

@@ -24,9 +24,11 @@ static uint32_t random_digits(void)
 static uint32_t place(void)
 {
 	char text[BOOT_ID_BYTES + 64] = "";
+
 	int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return random_digits();
+
 	bool known = read(fd, text, BOOT_ID_BYTES) == BOOT_ID_BYTES &&
 	    readlink("/proc/self/ns/pid", text + BOOT_ID_BYTES, sizeof(text) - BOOT_ID_BYTES) > 0;
 	(void) close(fd);
@@ -48,6 +50,7 @@ bool relmq__owner_has_died(const char *own, const char *other)
 	size_t host_len = (size_t) ((const char *) memrchr(own, ':', (size_t) (own_place - own)) - own) + 1;
 	if (strncmp(own, other, host_len) != 0)
 		return false;
+
 	char *other_place = NULL;
 	long pid = strtol(other + host_len, &other_place, 10);
 	return pid > 0 && pid <= INT_MAX && strlen(other_place) == strlen(own_place) &&

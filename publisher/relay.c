@@ -24,14 +24,17 @@ static void log_totals(relmq__relay *r)
 static relmq_code run_wire_and_store(relmq__relay *r, bool without_broker, relmq_error *err)
 {
 	pthread_t wire;
+
 	relmq__lease_init(&r->lease, r->settings->publisher.lease_ms);
 	r->lease.without_broker = without_broker;
 	r->lease.settings = r->settings;
 	r->lease.vhost = r->settings->broker != RELMQ__BROKER_NONE ? r->settings->rabbitmq.vhost : NULL;
+
 	atomic_store(&r->wire_quit, false);
 	if (relmq__thread_start_masked(
 	        &wire, "wire", r->lease.without_broker ? relmq__table_wire_main : relmq__wire_main, r) != 0)
 		return relmq__fail_nomem(err);
+
 	relmq__sigpipe sigpipe;
 	relmq__sigpipe_hold(&sigpipe); /* for the calling thread, which is the store thread */
 	relmq_code code = relmq__store_run(r, wire, err);
@@ -42,14 +45,17 @@ static relmq_code run_wire_and_store(relmq__relay *r, bool without_broker, relmq
 static relmq_code run_with_reader(relmq__relay *r, relmq_error *err)
 {
 	pthread_t reader;
+
 	r->reader = (relmq__reader){ .settings = r->settings, .stop = &r->stop, .wake = relmq__queue_new(0) };
 	if (r->reader.wake == NULL ||
 	    relmq__thread_start_masked(&reader, "reader", relmq__reader_main, &r->reader) != 0)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = run_wire_and_store(r, r->settings->broker == RELMQ__BROKER_NONE, err);
 	while (r->lease.turns)
 		code = run_wire_and_store(r, !r->lease.without_broker, err);
 	log_totals(r);
+
 	atomic_store(&r->stop, true);
 	relmq__queue_wake(r->reader.wake);
 	(void) pthread_join(reader, NULL);
@@ -60,20 +66,25 @@ relmq_code relmq__relay_run(relmq__relay *r, const relmq__settings *settings, re
 {
 	pthread_t doorbell;
 	size_t room = (size_t) settings->publisher.window * RELMQ__WINDOWS_MAX;
+
 	r->settings = settings;
 	relmq__stats_init(&r->stats);
+
 	r->to_wire = relmq__queue_new(room);
 	r->to_store = relmq__queue_new(2 * room); /* room for each row's outcome, and for as much other news */
 	atomic_store(&r->to_wake, r->to_store);
 	r->doorbell = (relmq__doorbell){ &settings->mysql, "message_outbox", r->to_store, .socket = -1 };
 	if (r->to_wire == NULL || r->to_store == NULL)
 		return relmq__fail_nomem(err);
+
 	if (!settings->publisher.doorbell)
 		return run_with_reader(r, err);
+
 	r->doorbell.wake = relmq__queue_new(0);
 	if (r->doorbell.wake == NULL ||
 	    relmq__thread_start_masked(&doorbell, "doorbell", relmq__doorbell_main, &r->doorbell) != 0)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = run_with_reader(r, err);
 	relmq__doorbell_move(&r->doorbell, SIZE_MAX);
 	(void) pthread_join(doorbell, NULL);
@@ -108,16 +119,20 @@ struct relmq_publisher {
 relmq_code relmq_publisher_open(relmq_publisher **out, const relmq_publisher_opts *opts, relmq_error *err)
 {
 	relmq_publisher_opts o;
+
 	if (out == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "out is NULL");
 	*out = NULL;
+
 	relmq_code code = relmq__opts_read(&o, sizeof(o), opts, "RELMQ_PUBLISHER_OPTS_INIT", err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq_publisher *p = calloc(1, sizeof(*p));
 	if (p == NULL)
 		return relmq__fail_nomem(err);
 	relmq__stats_init(&p->relay.stats);
+
 	code = relmq__uri_configure(&p->settings, o.config_file, o.config, o.amqp_uri, o.mysql_dsn, err);
 	if (code == RELMQ_OK)
 		*out = p;

@@ -10,11 +10,13 @@ relmq__row *relmq__row_new(void)
 	relmq__row *row = calloc(1, sizeof(*row));
 	if (row == NULL)
 		return NULL;
+
 	row->msg = relmq__msg_new();
 	if (row->msg == NULL) {
 		free(row);
 		return NULL;
 	}
+
 	for (int i = 0; i < RELMQ__NEWS_KINDS; i++)
 		row->news[i] = row;
 	return row;

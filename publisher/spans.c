@@ -26,6 +26,7 @@ static void record_wait(const relmq__row *row, const relmq__span_facts *send, co
 {
 	char id[RELMQ__SPAN_ID_LEN];
 	relmq__span_id(id, 0);
+
 	relmq__span_facts wait = { .traceparent = send->traceparent,
 		.tracestate = send->tracestate,
 		.id = id,
@@ -37,6 +38,7 @@ static void record_wait(const relmq__row *row, const relmq__span_facts *send, co
 		.ended_us = send->began_us,
 		.attributes = { { "messaging.message.id", .text = row->msg->props.message_id.bytes },
 		    { "relmq.outbox.row", .number = row->id } } };
+
 	relmq__span_record(&wait);
 }
 
@@ -46,9 +48,11 @@ void relmq__row_end_span(relmq__row *row, const relmq__relay_stats *stats)
 	char destination[RELMQ__DESTINATION_SIZE];
 	if (row->span.traceparent == NULL)
 		return;
+
 	const char *exchange = text(row->msg->exchange), *routing_key = text(row->msg->routing_key);
 	bool is_temporary = exchange[0] == '\0' && strncmp(routing_key, "amq.", 4) == 0;
 	relmq__span_destination(destination, exchange, routing_key, "");
+
 	relmq__span_facts send = { .traceparent = row->span.traceparent,
 		.tracestate = relmq__context_of(row->msg, RELMQ__TRACESTATE),
 		.id = row->span.traceparent + RELMQ__SPAN_ID_AT,
@@ -65,6 +69,7 @@ void relmq__row_end_span(relmq__row *row, const relmq__relay_stats *stats)
 		    { "messaging.rabbitmq.destination.routing_key", .text = routing_key },
 		    { "messaging.message.id", .text = row->msg->props.message_id.bytes },
 		    { "relmq.attempt", .number = row->retry_count + UINT64_C(1) } } };
+
 	if (row->outcome == RELMQ__CONFIRMED)
 		record_wait(row, &send, stats);
 	relmq__span_record(&send);

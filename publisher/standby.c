@@ -21,6 +21,7 @@ static relmq_code expect_own_relay(
 {
 	*out = IS_REPLACED;
 	bool has_known_consumer = v->has_consumer && !v->is_presumed;
+
 	if (v->fit == RELMQ__VHOST_EDITED || (v->fit == RELMQ__VHOST_UNCLEAR && !has_known_consumer))
 		return RELMQ_OK;
 
@@ -39,7 +40,9 @@ static relmq_code may_move(
     relmq__standby *b, relmq__db *db, const relmq__settings *s, const relmq__vhost *v, bool *may, relmq_error *err)
 {
 	relmq__other_relays others;
+
 	expectation own_relay;
+
 	relmq_code code = relmq__vhost_other_relays(db, s->rabbitmq.vhost, &others, err);
 	if (code == RELMQ_OK)
 		code = expect_own_relay(db, s, v, &own_relay, err);
@@ -87,6 +90,7 @@ relmq_code relmq__standby_decide(
 		code = relmq__vhost_check_relay(v, s, err);
 	if (code == RELMQ_OK && !goes_on)
 		code = may_move(b, db, s, v, &goes_on, err);
+
 	bool is_recorded = strcmp(v->record.name, s->rabbitmq.vhost) == 0 &&
 	    (v->record.is_pinned || s->defaults < RELMQ__DEFAULTS_0_6);
 	bool records = goes_on && v->record.is_readable && !v->without_broker && !is_recorded && !v->has_unknown_relay;
@@ -94,21 +98,25 @@ relmq_code relmq__standby_decide(
 		code = record(db, s, v, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	b->has_decided = true;
 	b->has_record = v->record.is_readable;
 	b->awaits_broker = records && !has_broker;
 	goes_on = records && has_broker ? v->fit == RELMQ__VHOST_FITS : goes_on;
 	bool awaits_older = goes_on && v->has_unknown_relay && s->defaults >= RELMQ__DEFAULTS_0_6;
+
 	if (awaits_older && !b->awaits_older)
 		LOG_INFO(
 		    "lease", "this relay sends once the older relays have stopped, whose virtual host is not known");
 	b->awaits_older = awaits_older;
 	b->may_send = goes_on && !b->awaits_broker && !awaits_older;
+
 	if (!goes_on && b->outbox[0] == '\0')
 		LOG_WARN("lease",
 		    "this relay stands by, because the outbox sends to the virtual host %s,"
 		    " and the file has %s: " RELMQ__VHOST_REMEDY,
 		    v->name, s->rabbitmq.vhost);
+
 	bool stands_by = !goes_on || (b->awaits_broker && v->fit != RELMQ__VHOST_FITS);
 	(void) snprintf(b->outbox, sizeof(b->outbox), "%s", stands_by ? v->name : "");
 	return RELMQ_OK;

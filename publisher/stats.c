@@ -21,6 +21,7 @@ void relmq__stats_read(const relmq__relay_stats *s, relmq_publisher_stats *out)
 {
 	memset(out, 0, sizeof(*out));
 	out->struct_size = sizeof(*out);
+
 #define X(name) out->name = atomic_load(&s->name);
 	RELMQ__COUNTERS(X)
 #undef X
@@ -34,6 +35,7 @@ void relmq__stats_read(const relmq__relay_stats *s, relmq_publisher_stats *out)
 void relmq__stats_json(relmq__buf *out, const relmq_publisher_stats *before, const relmq_publisher_stats *now)
 {
 	relmq__json_object(out, NULL);
+
 #define X(name) relmq__json_uint(out, #name, (uint64_t) now->name);
 	RELMQ__COUNTERS(X)
 	RELMQ__GAUGES(X)

@@ -51,10 +51,12 @@ bool relmq__acks_delivered(relmq__acks *a, uint64_t tag)
 {
 	if (tag != a->next)
 		return false;
+
 	if (a->end == a->max)
 		compact(a);
 	if (a->end == a->max)
 		return false;
+
 	a->all[a->end++] = (relmq__ack){ .tag = tag, .state = OPEN };
 	a->next = tag + 1;
 	return true;
@@ -93,10 +95,12 @@ void relmq__acks_done(relmq__acks *a, uint64_t tag, int64_t now_ms)
 	relmq__ack *ack = find_open(a, tag);
 	if (ack == NULL)
 		return;
+
 	if (a->ready == 0)
 		a->since_ms = now_ms;
 	if ((size_t) (ack - a->all) < a->looked)
 		a->looked = (size_t) (ack - a->all);
+
 	ack->state = READY;
 	a->ready++;
 }
@@ -119,6 +123,7 @@ static bool run_from_first(relmq__acks *a, uint64_t *tag)
 			a->ready--;
 		}
 	}
+
 	if (a->looked < a->first)
 		a->looked = a->first;
 	return *tag != 0;
@@ -128,16 +133,20 @@ static bool next(relmq__acks *a, int64_t now_ms, bool all, uint64_t *tag, bool *
 {
 	if (a->ready == 0)
 		return false;
+
 	*multiple = true;
 	if (run_from_first(a, tag)) {
 		a->since_ms = now_ms; /* a later run will probably cover the other done deliveries */
 		return true;
 	}
+
 	if (!all && a->ready < a->many && now_ms - a->since_ms < SINGLE_AFTER_MS)
 		return false;
+
 	*multiple = false;
 	while (a->all[a->looked].state != READY) /* ends, because a->ready > 0 */
 		a->looked++;
+
 	a->all[a->looked].state = GONE;
 	a->ready--;
 	*tag = a->all[a->looked].tag;

@@ -11,6 +11,7 @@ bool relmq__confirms_init(relmq__confirms *c, size_t capacity)
 	size_t size = 16;
 	while (size < capacity * 4)
 		size *= 2;
+
 	memset(c, 0, sizeof(*c));
 	c->slots = calloc(size, sizeof(*c->slots));
 	c->mask = size - 1;
@@ -53,12 +54,14 @@ void relmq__confirms_settle(relmq__confirms *c, uint64_t tag, bool multiple, boo
 		tag = c->next - 1; /* in AMQP this means all tags */
 	if (tag >= c->next || (!multiple && tag < c->base))
 		return; /* an unused tag: a broken peer must not corrupt the window */
+
 	if (multiple) {
 		for (uint64_t t = c->base; t <= tag; t++)
 			settle_one(c, t, ack, fn, arg);
 	} else {
 		settle_one(c, tag, ack, fn, arg);
 	}
+
 	while (c->base < c->next && c->slots[c->base & c->mask] == NULL)
 		c->base++;
 }

@@ -33,6 +33,7 @@ const char *relmq__bytes_text(amqp_bytes_t bytes, char *out, size_t size)
 	if (n > 0)
 		memcpy(out, bytes.bytes, n);
 	out[n] = '\0';
+
 	for (size_t i = 0; i < n; i++)
 		if (out[i] == '\0' || out[i] == '\n' || out[i] == '\r')
 			out[i] = ' ';
@@ -91,8 +92,10 @@ relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, 
 	char text[160];
 	int code = 0;
 	amqp_bytes_t reason = amqp_empty_bytes;
+
 	if (reply.reply_type == AMQP_RESPONSE_LIBRARY_EXCEPTION)
 		return relmq__conn_fail_status(c, reply.library_error, doing, err);
+
 	if (reply.reply_type == AMQP_RESPONSE_SERVER_EXCEPTION && reply.reply.id == AMQP_CONNECTION_CLOSE_METHOD) {
 		amqp_connection_close_t *m = reply.reply.decoded;
 		code = m->reply_code;
@@ -105,6 +108,7 @@ relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, 
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, 0,
 		    "%s: %s: unexpected answer", where(c, at, sizeof(at)), doing);
 	}
+
 	(void) relmq__bytes_text(reason, text, sizeof(text));
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, native_of(code, reason),
 	    "%s: %s: %d %s", where(c, at, sizeof(at)), doing, code, relmq__redact(text));
@@ -173,6 +177,7 @@ static amqp_rpc_reply_t login(relmq__conn *c, const char *name, const char *pass
 		{ amqp_cstring_bytes("capabilities"), { AMQP_FIELD_KIND_TABLE, { .table = { 5, caps } } } },
 	};
 	amqp_table_t properties = { 4, entries };
+
 	int heartbeat_s = c->may_idle ? 0 : (int) (s->heartbeat_ms / 1000);
 	return amqp_login_with_properties(c->state, s->vhost, 0, (int) s->frame_max, heartbeat_s, &properties,
 	    AMQP_SASL_METHOD_PLAIN, s->user, password);
@@ -198,6 +203,7 @@ static relmq_code fail_connect(const relmq__conn *c, int status, relmq_error *er
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, status,
 		    "%s: cannot connect: refused or unreachable; does a broker listen there?",
 		    where(c, at, sizeof(at)));
+
 	if (why == NULL)
 		return relmq__conn_fail_status(c, status, "connect", err);
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, status, "%s: TLS refused: %s",
@@ -208,6 +214,7 @@ static relmq_code connect_socket(relmq__conn *c, relmq_error *err)
 {
 	const relmq__rabbitmq_settings *s = c->settings;
 	struct timeval bound = to_timeval(s->connect_timeout_ms);
+
 	if (s->tls.enabled) {
 		bool renamed = s->server_name != NULL && s->server_name[0] != '\0';
 		if (relmq__tls_socket(
@@ -216,14 +223,17 @@ static relmq_code connect_socket(relmq__conn *c, relmq_error *err)
 	} else if (amqp_tcp_socket_new(c->state) == NULL) {
 		return relmq__fail_nomem(err);
 	}
+
 	/* The time-out covers the TLS handshake too. */
 	int rc = amqp_socket_open_noblock(amqp_get_socket(c->state), c->hosts.name, (int) c->hosts.port, &bound);
 	if (rc != AMQP_STATUS_OK)
 		return fail_connect(c, rc, err);
+
 	int fd = amqp_get_sockfd(c->state);
 	unsigned limit = (unsigned) s->send_timeout_ms;
 	/* The kernel ends the connection when the peer acknowledges no bytes for this long. */
 	(void) setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &limit, sizeof(limit));
+
 	c->watched = relmq__watch_add(&c->watch, fd);
 	return c->watched ? RELMQ_OK : relmq__fail_nomem(err);
 }
@@ -253,17 +263,21 @@ static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *a
 	size_t password_len = strlen(as->password);
 	if (!make_room_for(c->state, password_len))
 		return relmq__fail_nomem(err);
+
 	(void) amqp_set_handshake_timeout(c->state, &bound);
 	(void) amqp_set_rpc_timeout(c->state, &bound);
+
 	relmq__conn_begin(c);
 	amqp_rpc_reply_t reply = login(c, name, as->password);
 	relmq__conn_end(c);
+
 	if (reply.reply_type == AMQP_RESPONSE_NORMAL && has_frames(c))
 		return relmq__conn_reopen_channel(c, err);
 	if (reply.reply_type == AMQP_RESPONSE_NORMAL)
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
 		    "rabbitmq %.80s wants frames of %d bytes: AMQP's least is %d", c->hosts.text,
 		    amqp_get_frame_max(c->state), AMQP_FRAME_MIN_SIZE);
+
 	char doing[192];
 	(void) snprintf(doing, sizeof(doing), "log in as %.60s%s", c->settings->user, as->remark);
 	/* RabbitMQ hangs up without a word over a frame that is too large for it. */
@@ -280,11 +294,13 @@ static relmq_code open_as(relmq__conn *c, const char *name, const relmq__login *
 	c->state = amqp_new_connection();
 	if (c->state == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq__loop_wait_for_server(c->settings->connect_timeout_ms);
 	relmq_code code = connect_socket(c, err);
 	relmq__loop_resume();
 	if (code == RELMQ_OK)
 		code = log_in(c, name, as, err);
+
 	if (code != RELMQ_OK)
 		relmq__conn_close(c, false);
 	return code;
@@ -297,20 +313,24 @@ static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_ba
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq__login as;
 	relmq__hosts picked = c->hosts;
+
 	uint64_t version = relmq__conn_read_files(c);
 	relmq__login_rabbitmq(&as, c->settings);
 	relmq_code code = open_as(c, name, &as, &why);
+
 	while (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED && relmq__login_next(&as) &&
 	    (may_fall_back || !as.is_older)) {
 		c->hosts = picked;
 		code = open_as(c, name, &as, &why);
 	}
+
 	c->login.version = as.is_older ? 0 : version;
 	c->login.better = 0;
 	c->login.token = relmq__token_validity(as.password);
 	if (code == RELMQ_OK)
 		relmq__login_note_success(&as);
 	relmq__login_end(&as);
+
 	if (code != RELMQ_OK && err != NULL) {
 		*err = why;
 		relmq__login_blame_certificate(&c->settings->tls, "rabbitmq", err);
@@ -340,10 +360,12 @@ relmq_code relmq__conn_open_any(
 {
 	relmq_error last;
 	relmq_code code = relmq__conn_open(c, settings, name, &last);
+
 	for (size_t left = settings->host_count; code != RELMQ_OK && left > 1; left--) {
 		LOG_WARN("rabbitmq", "%s; trying the next broker", last.text);
 		code = relmq__conn_open(c, settings, name, &last);
 	}
+
 	if (code != RELMQ_OK && err != NULL)
 		*err = last;
 	return code;
@@ -378,6 +400,7 @@ unsigned relmq__conn_version(const relmq__conn *c)
 	unsigned long version = 0;
 	if (strcmp(server_says(c, "product", text, sizeof(text)), "RabbitMQ") != 0)
 		return 0;
+
 	const char *at = server_says(c, "version", text, sizeof(text));
 	for (int part = 0; part < 3; part++) {
 		char *end;
@@ -391,6 +414,7 @@ void relmq__conn_close(relmq__conn *c, bool graceful)
 {
 	if (c->state == NULL)
 		return;
+
 	if (!graceful)
 		relmq__hosts_leave(&c->hosts);
 	if (graceful) {
@@ -398,11 +422,13 @@ void relmq__conn_close(relmq__conn *c, bool graceful)
 		(void) amqp_connection_close(c->state, AMQP_REPLY_SUCCESS);
 		relmq__conn_end(c);
 	}
+
 	if (c->watched)
 		relmq__watch_remove(&c->watch);
 	c->watched = false;
 	(void) amqp_destroy_connection(c->state);
 	c->state = NULL;
+
 	if (c->settings->tls.enabled)
 		relmq__tls_clear_errors();
 }

@@ -31,6 +31,7 @@ static relmq_code begin_content(relmq__dispatcher *d, amqp_method_number_t metho
 	d->msg = relmq__msg_new();
 	if (d->msg == NULL)
 		return relmq__fail_nomem(err);
+
 	d->msg->exchange = relmq__msg_bytes(d->msg, exchange.bytes, exchange.len);
 	d->msg->routing_key = relmq__msg_bytes(d->msg, routing_key.bytes, routing_key.len);
 	d->pending = method;
@@ -45,10 +46,12 @@ static void finish_content(relmq__dispatcher *d)
 	d->msg = NULL;
 	d->pending = 0;
 	d->header_seen = false;
+
 	if (method == AMQP_BASIC_DELIVER_METHOD && e->deliver != NULL) {
 		e->deliver(d->arg, msg, amqp_cstring_bytes(d->consumer_tag), d->delivery_tag, d->redelivered);
 		return;
 	}
+
 	if (method == AMQP_BASIC_RETURN_METHOD && e->returned != NULL)
 		e->returned(d->arg, d->return_code, amqp_cstring_bytes(d->return_text), msg);
 	relmq__msg_free(msg);
@@ -63,11 +66,13 @@ static relmq_code content_header(relmq__dispatcher *d, const amqp_frame_t *f, re
 	if (f->payload.properties.class_id != AMQP_BASIC_CLASS)
 		return relmq__fail(
 		    err, RELMQ_EBROKER, RELMQ_F_RETRY, "broker sent a content header that is no message's");
+
 	const amqp_basic_properties_t *props = f->payload.properties.decoded;
 	d->body_size = d->body_left = f->payload.properties.body_size;
 	d->header_seen = true;
 	if (!relmq__msg_set_props(d->msg, props) || !relmq__msg_body_reserve(d->msg, d->body_size))
 		return relmq__fail_nomem(err);
+
 	if (d->body_left == 0)
 		finish_content(d);
 	return RELMQ_OK;
@@ -80,6 +85,7 @@ static relmq_code content_body(relmq__dispatcher *d, const amqp_frame_t *f, relm
 		return RELMQ_OK;
 	if (part.len > d->body_left)
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY, "broker sent more body bytes than it announced");
+
 	relmq__msg_body_append(d->msg, part);
 	d->body_left -= part.len;
 	if (d->body_left == 0)
@@ -100,9 +106,11 @@ static relmq_code on_connection_close(relmq__dispatcher *d, const amqp_connectio
 	int code = m->reply_code;
 	(void) relmq__bytes_text(m->reply_text, text, sizeof(text));
 	(void) relmq__redact(text);
+
 	amqp_connection_close_ok_t ok = { 0 };
 	send_ok(d, 0, AMQP_CONNECTION_CLOSE_OK_METHOD, &ok);
 	relmq__dispatcher_reset(d);
+
 	if (d->events->connection_closed != NULL)
 		d->events->connection_closed(d->arg, code, amqp_cstring_bytes(text));
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, code,
@@ -115,9 +123,11 @@ static void on_channel_close(relmq__dispatcher *d, const amqp_channel_close_t *m
 	int code = m->reply_code;
 	(void) relmq__bytes_text(m->reply_text, text, sizeof(text));
 	(void) relmq__redact(text);
+
 	amqp_channel_close_ok_t ok = { 0 };
 	send_ok(d, RELMQ__CHANNEL, AMQP_CHANNEL_CLOSE_OK_METHOD, &ok);
 	relmq__dispatcher_reset(d);
+
 	if (d->events->channel_closed != NULL)
 		d->events->channel_closed(d->arg, code, amqp_cstring_bytes(text));
 }
@@ -188,10 +198,12 @@ static relmq_code check_place(const relmq__dispatcher *d, const amqp_frame_t *f,
 	bool method = f->frame_type == AMQP_FRAME_METHOD;
 	bool of_connection =
 	    f->frame_type == AMQP_FRAME_HEARTBEAT || (method && f->payload.method.id >> 16 == CONNECTION_CLASS);
+
 	if (f->channel != (of_connection ? 0 : RELMQ__CHANNEL))
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
 		    "rabbitmq %.80s sent a frame on channel %u where it has no place", d->conn->hosts.text,
 		    (unsigned) f->channel);
+
 	if (d->pending != 0 && method && !of_connection && f->payload.method.id != AMQP_CHANNEL_CLOSE_METHOD)
 		return relmq__fail(
 		    err, RELMQ_EBROKER, RELMQ_F_RETRY, "rabbitmq %.80s broke off a message", d->conn->hosts.text);
@@ -203,6 +215,7 @@ static relmq_code on_frame(relmq__dispatcher *d, const amqp_frame_t *f, relmq_er
 	relmq_code code = check_place(d, f, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	switch (f->frame_type) {
 	case AMQP_FRAME_METHOD:
 		return on_method(d, f, err);
@@ -219,21 +232,25 @@ relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq_error *e
 {
 	amqp_connection_state_t state = d->conn->state;
 	relmq_code code = RELMQ_OK;
+
 	for (unsigned n = 1; n <= budget && code == RELMQ_OK; n++) {
 		amqp_frame_t frame;
 		struct timeval now = { 0, 0 };
 		relmq__conn_begin(d->conn); /* the read may send a heartbeat, and sends have no bound */
 		int rc = amqp_simple_wait_frame_noblock(state, &frame, &now);
 		relmq__conn_end(d->conn);
+
 		if (rc == AMQP_STATUS_TIMEOUT)
 			break;
 		if (rc != AMQP_STATUS_OK)
 			return relmq__conn_fail_status(d->conn, rc, "read", err);
+
 		code = on_frame(d, &frame, err);
 		/* Everything that was in the frame has been copied or used by now. */
 		if (n % RELEASE_EVERY == 0 || frame.frame_type == AMQP_FRAME_BODY)
 			amqp_maybe_release_buffers(state);
 	}
+
 	amqp_maybe_release_buffers(state);
 	return code;
 }

@@ -9,6 +9,7 @@ void relmq__props_encode(const amqp_basic_properties_t *props, relmq__buf *prope
 	amqp_table_t table = props->headers;
 	amqp_bytes_t room = { relmq__props_size(props), NULL };
 	size_t used = 0;
+
 	plain._flags &= ~(amqp_flags_t) AMQP_BASIC_HEADERS_FLAG;
 	if ((props->_flags & AMQP_BASIC_HEADERS_FLAG) == 0)
 		table = amqp_empty_table;
@@ -34,6 +35,7 @@ bool relmq__props_decode(relmq__msg *m, amqp_bytes_t properties, amqp_bytes_t he
 	void *decoded = NULL;
 	size_t used = 0;
 	init_amqp_pool(&pool, POOL_PAGE);
+
 	bool ok = amqp_decode_properties(AMQP_BASIC_CLASS, &pool, properties, &decoded) >= 0 && decoded != NULL;
 	if (ok) {
 		amqp_basic_properties_t *props = decoded;
@@ -41,6 +43,7 @@ bool relmq__props_decode(relmq__msg *m, amqp_bytes_t properties, amqp_bytes_t he
 		props->_flags |= AMQP_BASIC_HEADERS_FLAG;
 		ok = ok && relmq__msg_set_props(m, props);
 	}
+
 	empty_amqp_pool(&pool);
 	return ok;
 }

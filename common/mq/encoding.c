@@ -26,13 +26,16 @@ const char *relmq__encoding_next(amqp_bytes_t *rest)
 {
 	static const char *const names[][2] = { { "gzip", "gzip" }, { "x-gzip", "gzip" }, { "deflate", "deflate" },
 		{ "br", "br" }, { "zstd", "zstd" }, { "compress", "compress" } };
+
 	while (rest->len > 0) {
 		char *word = rest->bytes;
 		size_t n = 0;
 		while (n < rest->len && strchr(",:; \t", word[n]) == NULL)
 			n++;
+
 		size_t taken = n < rest->len ? n + 1 : n;
 		*rest = (amqp_bytes_t){ rest->len - taken, word + taken };
+
 		for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 			if (strlen(names[i][0]) == n && strncasecmp(word, names[i][0], n) == 0)
 				return names[i][1];
@@ -47,13 +50,16 @@ static const char *inflate_all(z_stream *z, int format, relmq__buf *out)
 		z->avail_out = STEP;
 		if (z->next_out == NULL)
 			return no_memory;
+
 		int result = inflate(z, Z_NO_FLUSH);
 		out->len += STEP - z->avail_out;
 		out->data[out->len] = '\0';
+
 		if (out->len > RELMQ__DECOMPRESSED_MAX)
 			return "has more than 32 MiB when decompressed";
 		if (result == Z_STREAM_END && z->avail_in == 0)
 			return NULL;
+
 		if (result == Z_STREAM_END && format == WRAPPED) /* gzip may have several members */
 			result = inflateReset(z);
 		if (result != Z_OK)
@@ -77,9 +83,11 @@ const char *relmq__encoding_decompress(const relmq__msg *m, relmq__buf *room, am
 	amqp_bytes_t rest = relmq__encoding_of(m);
 	const char *name = relmq__encoding_next(&rest),
 	           *wrong = "cannot be decompressed: relmq knows gzip and deflate, once";
+
 	*body = m->body;
 	if (name == NULL)
 		return NULL;
+
 	bool deflate = strcmp(name, "deflate") == 0;
 	if ((deflate || strcmp(name, "gzip") == 0) && relmq__encoding_next(&rest) == NULL)
 		wrong = decompress(m->body, WRAPPED, room);
@@ -87,6 +95,7 @@ const char *relmq__encoding_decompress(const relmq__msg *m, relmq__buf *room, am
 		wrong = decompress(m->body, RAW, room);
 	if (wrong == NULL)
 		*body = (amqp_bytes_t){ room->len, room->data };
+
 	/* A body that fails to decompress but is UTF-8 text is accepted as it is: some services decompress a body, and
 	 * pass it on with its old content_encoding. */
 	bool is_text = wrong != NULL && m->body.len > 1 && relmq__utf8_ok(m->body.bytes, m->body.len);

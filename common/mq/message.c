@@ -32,6 +32,7 @@ amqp_bytes_t relmq__msg_bytes(relmq__msg *m, const void *bytes, size_t len)
 	char *copy = amqp_pool_alloc(&m->pool, len + 1);
 	if (copy == NULL)
 		return out;
+
 	if (len > 0)
 		memcpy(copy, bytes, len);
 	copy[len] = '\0';
@@ -49,10 +50,12 @@ bool relmq__msg_body_reserve(relmq__msg *m, uint64_t len)
 {
 	if (len >> BODY_MAX_BITS != 0)
 		return false;
+
 	free(m->body.bytes);
 	char *bytes = malloc((size_t) len + 1);
 	if (bytes != NULL)
 		bytes[len] = '\0';
+
 	m->body.len = 0;
 	m->body.bytes = bytes;
 	m->body_capacity = bytes != NULL ? (size_t) len : 0;
@@ -91,9 +94,11 @@ static bool copy_table(relmq__msg *m, const amqp_table_t *in, amqp_table_t *out)
 	out->entries = NULL;
 	if (in->num_entries <= 0)
 		return true;
+
 	out->entries = amqp_pool_alloc(&m->pool, (size_t) in->num_entries * sizeof(*out->entries));
 	if (out->entries == NULL)
 		return false;
+
 	for (int i = 0; i < in->num_entries; i++) {
 		out->entries[i].key = relmq__msg_bytes(m, in->entries[i].key.bytes, in->entries[i].key.len);
 		if (out->entries[i].key.bytes == NULL || !copy_value(m, &in->entries[i].value, &out->entries[i].value))
@@ -108,6 +113,7 @@ static bool copy_array(relmq__msg *m, const amqp_array_t *in, amqp_array_t *out)
 	out->entries = NULL;
 	if (in->num_entries <= 0)
 		return true;
+
 	out->entries = amqp_pool_alloc(&m->pool, (size_t) in->num_entries * sizeof(*out->entries));
 	for (int i = 0; out->entries != NULL && i < in->num_entries; i++)
 		if (!copy_value(m, &in->entries[i], &out->entries[i]))
@@ -137,6 +143,7 @@ bool relmq__msg_set_props(relmq__msg *m, const amqp_basic_properties_t *props)
 	amqp_bytes_t *const ours[] = { &m->props.content_type, &m->props.content_encoding, &m->props.correlation_id,
 		&m->props.reply_to, &m->props.expiration, &m->props.message_id, &m->props.type, &m->props.user_id,
 		&m->props.app_id, &m->props.cluster_id };
+
 	m->props = *props;
 	/* Absent properties hold leftovers of the decoder, so only flagged properties are copied. */
 	static const amqp_flags_t flags[] = { AMQP_BASIC_CONTENT_TYPE_FLAG, AMQP_BASIC_CONTENT_ENCODING_FLAG,
@@ -152,6 +159,7 @@ bool relmq__msg_set_props(relmq__msg *m, const amqp_basic_properties_t *props)
 		if (ours[i]->bytes == NULL)
 			return false;
 	}
+
 	if ((props->_flags & AMQP_BASIC_HEADERS_FLAG) == 0) {
 		m->props.headers = amqp_empty_table;
 		return true;
@@ -186,10 +194,12 @@ const char *relmq__msg_header_text(relmq__msg *m, const char *name)
 	const amqp_field_value_t *v = relmq__msg_header(m, name);
 	if (v == NULL)
 		return NULL;
+
 	if (v->kind == AMQP_FIELD_KIND_UTF8 || v->kind == AMQP_FIELD_KIND_BYTES)
 		return v->value.bytes.bytes != NULL ? v->value.bytes.bytes : "";
 	if (v->kind == AMQP_FIELD_KIND_BOOLEAN)
 		return v->value.boolean ? "true" : "false";
+
 	if (relmq__number_write(&digits, v) && !digits.failed)
 		text = relmq__msg_text(m, digits.data).bytes;
 	relmq__buf_free(&digits);
@@ -212,16 +222,19 @@ bool relmq__msg_edit_headers(
 	amqp_table_entry_t *entries = amqp_pool_alloc(&m->pool, (room + 1) * sizeof(*entries));
 	if (entries == NULL)
 		return false;
+
 	int n = 0;
 	for (int i = 0; i < old.num_entries; i++)
 		if (!is_named(old.entries[i].key, drop, count))
 			entries[n++] = old.entries[i];
+
 	amqp_table_t extra = { (int) added_count, (amqp_table_entry_t *) (uintptr_t) added };
 	amqp_table_t copy;
 	if (!copy_table(m, &extra, &copy))
 		return false;
 	for (size_t i = 0; i < added_count; i++)
 		entries[n++] = copy.entries[i];
+
 	m->props.headers.num_entries = n;
 	m->props.headers.entries = entries;
 	m->props._flags |= AMQP_BASIC_HEADERS_FLAG;
@@ -262,6 +275,7 @@ amqp_bytes_t relmq__msg_cut_longest(relmq__msg *m, const char *const *kept, size
 	amqp_table_t *t = &m->props.headers;
 	amqp_table_entry_t *longest = NULL;
 	size_t most = 0;
+
 	for (amqp_table_entry_t *e = t->entries; e < t->entries + t->num_entries; e++) {
 		size_t size = value_size(&e->value) + e->key.len;
 		if (size <= most || is_named(e->key, kept, count))
@@ -269,8 +283,10 @@ amqp_bytes_t relmq__msg_cut_longest(relmq__msg *m, const char *const *kept, size
 		longest = e;
 		most = size;
 	}
+
 	if (longest == NULL)
 		return amqp_empty_bytes;
+
 	amqp_bytes_t name = longest->key;
 	t->num_entries--;
 	memmove(longest, longest + 1, (size_t) (t->entries + t->num_entries - longest) * sizeof(*longest));
@@ -283,6 +299,7 @@ size_t relmq__props_size(const amqp_basic_properties_t *props)
 		props->reply_to, props->expiration, props->message_id, props->type, props->user_id, props->app_id,
 		props->cluster_id };
 	size_t size = 14 + 2 + 1 + 1 + 8; /* fixed part, flags, delivery mode, priority, timestamp */
+
 	for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
 		size += 1 + strings[i].len;
 	if ((props->_flags & AMQP_BASIC_HEADERS_FLAG) != 0)

@@ -44,6 +44,7 @@ static void write_real(relmq__buf *out, double value, bool single)
 {
 	const precision p = single ? (precision){ 6, 9 } : (precision){ 15, 17 };
 	char text[64];
+
 	for (size_t digits = p.least; digits <= p.most; digits++) {
 		json_t *number = json_real(value); /* NULL: JSON has no such number */
 		size_t n = json_dumpb(number, text, sizeof(text), JSON_ENCODE_ANY | JSON_REAL_PRECISION(digits));
@@ -52,11 +53,13 @@ static void write_real(relmq__buf *out, double value, bool single)
 		bool same = json_is_real(back) && (single ? (float) read == (float) value : read == value);
 		json_decref(back);
 		json_decref(number);
+
 		if (same) {
 			relmq__buf_add(out, text, n);
 			return;
 		}
 	}
+
 	relmq__buf_adds(out, "null");
 }
 
@@ -73,10 +76,12 @@ static void write_decimal(relmq__buf *out, const amqp_decimal_t *d)
 	int64_t value = (int32_t) d->value;
 	int n = snprintf(digits, sizeof(digits), "%lld", (long long) (value < 0 ? -value : value));
 	int whole = n - d->decimals;
+
 	relmq__buf_adds(out, value < 0 ? "-" : "");
 	relmq__buf_add(out, whole > 0 ? digits : "0", whole > 0 ? (size_t) whole : 1);
 	if (d->decimals == 0)
 		return;
+
 	relmq__buf_adds(out, ".");
 	for (int i = whole; i < 0; i++)
 		relmq__buf_adds(out, "0");

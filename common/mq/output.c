@@ -24,12 +24,14 @@ enum {
 uint64_t relmq__output_begin(relmq__output *o, const relmq__item *item, size_t props_bytes)
 {
 	assert(!relmq__output_busy(o));
+
 	o->exchange = item->exchange;
 	o->routing_key = item->routing_key;
 	o->mandatory = !item->not_mandatory;
 	o->props = item->props;
 	o->rest = item->body;
 	o->head_bytes = 3 * FRAME_OVERHEAD + PUBLISH_BYTES + o->exchange.len + o->routing_key.len + props_bytes;
+
 	return o->written + o->head_bytes + o->rest.len;
 }
 
@@ -41,6 +43,7 @@ static bool find_room(relmq__output *o, const relmq__conn *conn)
 	socklen_t size = sizeof(buffer);
 	if (poll(&socket, 1, 0) != 1)
 		return false;
+
 	(void) getsockopt(socket.fd, SOL_SOCKET, SO_SNDBUF, &buffer, &size);
 	o->room = (size_t) buffer / BUFFER_PART + 1;
 	return true;
@@ -51,6 +54,7 @@ static void count_written(relmq__output *o, size_t head, size_t body)
 	o->room -= head + body < o->room ? head + body : o->room;
 	o->written += head + body;
 	o->moved_ms = relmq__now_ms();
+
 	o->head_bytes = 0;
 	o->rest.len -= body;
 	if (o->rest.len == 0)
@@ -91,6 +95,7 @@ static int add_to_burst(const relmq__output *o)
 	amqp_basic_publish_t method = {
 		.exchange = o->exchange, .routing_key = o->routing_key, .mandatory = o->mandatory
 	};
+
 	int size = amqp_encode_method(AMQP_BASIC_PUBLISH_METHOD, &method, payload_from(b, METHOD_HEAD));
 	if (size < 0)
 		return size;
@@ -124,6 +129,7 @@ static int send_burst(relmq__burst *b, relmq__conn *conn)
 {
 	struct pollfd socket = { .fd = relmq__conn_fd(conn), .events = POLLOUT };
 	size_t sent = 0, len = b->len;
+
 	b->len = 0;
 	relmq__conn_begin(conn);
 	while (sent < len) {
@@ -135,6 +141,7 @@ static int send_burst(relmq__burst *b, relmq__conn *conn)
 		else if (errno != EINTR)
 			break;
 	}
+
 	relmq__conn_end(conn);
 	return sent == len ? AMQP_STATUS_OK : AMQP_STATUS_SOCKET_ERROR;
 }
@@ -179,8 +186,10 @@ static int write_head(relmq__output *o, amqp_connection_state_t state)
 	amqp_basic_properties_t props = *o->props;
 	amqp_frame_t header = { .frame_type = AMQP_FRAME_HEADER, .channel = RELMQ__CHANNEL };
 	header.payload.properties.class_id = AMQP_BASIC_CLASS;
+
 	header.payload.properties.body_size = o->rest.len;
 	header.payload.properties.decoded = &props;
+
 	int status = amqp_send_method(state, RELMQ__CHANNEL, AMQP_BASIC_PUBLISH_METHOD, &method);
 	if (status == AMQP_STATUS_OK)
 		status = amqp_send_frame(state, &header);
@@ -216,6 +225,7 @@ relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error 
 {
 	size_t frame = (size_t) amqp_get_frame_max(conn->state) - FRAME_OVERHEAD;
 	int status = AMQP_STATUS_OK;
+
 	while (status == AMQP_STATUS_OK && relmq__output_busy(o)) {
 		size_t part = o->rest.len < frame ? o->rest.len : frame;
 		if (fits_burst(o, frame)) {
@@ -229,6 +239,7 @@ relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error 
 			status = write_part(o, conn, part, frame);
 		}
 	}
+
 	return status == AMQP_STATUS_OK ? RELMQ_OK : relmq__conn_fail_status(conn, status, "publish", err);
 }
 

@@ -41,10 +41,12 @@ uint64_t relmq__conn_read_files(relmq__conn *c)
 	const char *const paths[RELMQ__LOGIN_FILES] = { relmq__secret_path(s->password_file, s->credential, joined),
 		s->tls.cert_file, s->tls.key_file, s->tls.ca_file };
 	uint64_t parts[RELMQ__LOGIN_FILES + 1] = { [RELMQ__LOGIN_FILES] = relmq__hash(s->user, strlen(s->user)) };
+
 	for (size_t i = 0; i < (s->tls.enabled ? RELMQ__LOGIN_FILES : 1); i++) {
 		(void) relmq__file_changed(&c->login.files[i], paths[i]);
 		parts[i] = c->login.files[i].content;
 	}
+
 	c->login.look_at_ms = relmq__now_ms() + LOOK_MS;
 	return relmq__hash(parts, sizeof(parts));
 }
@@ -55,10 +57,12 @@ static void log_in(const relmq__conn *c, trial *t)
 	relmq_error err = RELMQ_ERROR_INIT;
 	int64_t began_ms = relmq__now_ms();
 	bool was_accepted = t->accepted;
+
 	t->accepted = relmq__conn_try_new_files(c, &err) == RELMQ_OK || relmq__conn_at_limit(&err);
 	int64_t now_ms = relmq__now_ms();
 	t->until_ms = now_ms +
 	    (t->accepted ? ACCEPTED_MS : relmq__backoff_next_ms(&t->backoff) + SLOW_FACTOR * (now_ms - began_ms));
+
 	if (t->accepted && !was_accepted)
 		LOG_INFO("rabbitmq", "the password or a TLS file is new, so the connections are renewed");
 	else if (!t->accepted && !t->logged)
@@ -70,6 +74,7 @@ static void log_in(const relmq__conn *c, trial *t)
 static bool is_accepted(const relmq__conn *c, uint64_t version)
 {
 	trial *shared = &trials[version % TRIALS];
+
 	(void) pthread_mutex_lock(&lock);
 	if (shared->version != version)
 		*shared = (trial){ version, .backoff = { .first_ms = RETRY_FIRST_MS, .cap_ms = RETRY_MAX_MS } };
@@ -78,8 +83,10 @@ static bool is_accepted(const relmq__conn *c, uint64_t version)
 	if (is_due)
 		*shared = (trial){ version, .until_ms = INT64_MAX };
 	(void) pthread_mutex_unlock(&lock);
+
 	if (!is_due)
 		return t.accepted;
+
 	log_in(c, &t);
 	(void) pthread_mutex_lock(&lock);
 	*shared = t;
@@ -91,6 +98,7 @@ bool relmq__conn_is_outdated(relmq__conn *c)
 {
 	if (c->state == NULL)
 		return false;
+
 	if (relmq__now_ms() >= c->login.look_at_ms) {
 		uint64_t version = relmq__conn_read_files(c);
 		bool is_better = version != c->login.version && (version == c->login.better || is_accepted(c, version));

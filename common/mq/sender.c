@@ -86,6 +86,7 @@ static void on_settled(void *arg, void *slot, bool ack)
 	relmq__sender *s = arg;
 	relmq__item *item = slot;
 	isolation_end(&s->isolated, item, RELMQ__ANY_ISOLATION);
+
 	/* A return precedes the ack and wins over it: the broker confirms what it threw away. */
 	if (item->returned) {
 		finish(s, item, RELMQ__REFUSED);
@@ -105,12 +106,14 @@ static void on_confirm(void *arg, uint64_t tag, bool multiple, bool ack)
 {
 	relmq__sender *s = arg;
 	uint64_t oldest = s->window.base;
+
 	if (relmq__output_busy(&s->output)) { /* the newest item is half written: ignore its confirm */
 		uint64_t newest = s->window.next - 1;
 		tag = tag == 0 && multiple ? newest - 1 : tag;
 		if (tag == 0 || tag >= newest)
 			return;
 	}
+
 	relmq__confirms_settle(&s->window, tag, multiple, ack, on_settled, s);
 	if (s->window.base != oldest)
 		s->advanced_ms = relmq__now_ms();
@@ -123,12 +126,14 @@ static void on_returned(void *arg, int code, amqp_bytes_t text, const relmq__msg
 	relmq__sender *s = arg;
 	char reason[160];
 	uint64_t tag = 0;
+
 	for (relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;) {
 		if (item->returned || item->not_mandatory ||
 		    !relmq__bytes_equal(item->props->message_id, msg->props.message_id) ||
 		    !relmq__bytes_equal(item->exchange, msg->exchange) ||
 		    !relmq__bytes_equal(item->routing_key, msg->routing_key))
 			continue;
+
 		item->returned = true;
 		item->refusal = RELMQ__REFUSED_RETURNED;
 		item->code = code;
@@ -136,6 +141,7 @@ static void on_returned(void *arg, int code, amqp_bytes_t text, const relmq__msg
 		    relmq__bytes_text(text, reason, sizeof(reason)));
 		return;
 	}
+
 	LOG_WARN(s->subject, "a message was returned that is not in flight: %d %s", code,
 	    relmq__bytes_text(text, reason, sizeof(reason)));
 }
@@ -146,6 +152,7 @@ static void on_blocked(void *arg, bool blocked, amqp_bytes_t reason)
 	char text[128];
 	s->blocked = blocked;
 	s->clock_from_ms = relmq__now_ms();
+
 	if (blocked)
 		LOG_WARN(s->subject, "rabbitmq blocks publishers (%s): waiting, nothing is charged",
 		    relmq__bytes_text(reason, text, sizeof(text)));
@@ -168,6 +175,7 @@ static void finish_in_flight(relmq__sender *s)
 static void find_cause(relmq__sender *s)
 {
 	uint64_t tag = 0;
+
 	if (s->window.count > 1) {
 		LOG_WARN(s->subject,
 		    "rabbitmq closed the channel (%d %s) with %zu messages in flight:"
@@ -180,6 +188,7 @@ static void find_cause(relmq__sender *s)
 		s->searches++;
 		return;
 	}
+
 	relmq__item *item = relmq__confirms_next(&s->window, &tag);
 	if (item != NULL && !item->returned) {
 		item->code = s->closed_code;
@@ -187,18 +196,21 @@ static void find_cause(relmq__sender *s)
 		/* Usually the message is too large for this broker. */
 		item->permanent = item->code == AMQP_PRECONDITION_FAILED;
 		item->returned = true; /* so that finish_in_flight() reports a refusal */
+
 		if (item->code != 0)
 			(void) snprintf(item->reason, sizeof(item->reason), "channel closed: %d %.200s", item->code,
 			    s->closed_text);
 		else
 			(void) snprintf(item->reason, sizeof(item->reason),
 			    "the connection breaks each time this message is sent: see the broker's log");
+
 		isolation_end(&s->isolated, item, ID_IN_DOUBT);
 		isolate(&s->isolated, item, ID_FAILED_ALONE);
 		if (item->code == AMQP_NOT_FOUND || item->code == AMQP_ACCESS_REFUSED)
 			isolate(&s->isolated, item, EXCHANGE_FAILED_ALONE);
 		s->lost_connections = s->crashes = 0; /* the cause is found, so the count starts anew */
 	}
+
 	finish_in_flight(s);
 }
 
@@ -222,12 +234,15 @@ static bool is_crash(relmq__sender *s)
 	bool failed_alone = (s->isolation & (ID_FAILED_ALONE | EXCHANGE_FAILED_ALONE)) != 0;
 	unsigned enough = s->window.count > 1 || failed_alone || s->has_own_timeout ? 3 : 6;
 	bool closed_silently = s->closed_code == 0 && s->broke && !s->blocked;
+
 	if (s->closed_code != AMQP_INTERNAL_ERROR && !closed_silently) {
 		s->crashes = 0;
 		return false;
 	}
+
 	s->crashes = s->lost_connections > 1 || id == s->crashed_id ? s->crashes + 1 : 1;
 	s->crashed_id = id;
+
 	if (closed_silently)
 		(void) snprintf(s->closed_text, sizeof(s->closed_text), "without a word");
 	return s->crashes % enough == 0;
@@ -279,6 +294,7 @@ bool relmq__sender_init(relmq__sender *s)
 	s->answered_ms = 0;
 	s->isolation = s->searches = s->lost_connections = s->crashes = 0;
 	s->blocked = s->broke = s->channel_dead = s->is_outdated = s->has_own_timeout = false;
+
 	relmq__dispatcher_init(&s->dispatcher, &s->conn, &sender_events, s);
 	bool ok = relmq__idset_init(&s->isolated, 64);
 	return relmq__confirms_init(&s->window, s->max_count) && ok;
@@ -298,6 +314,7 @@ static relmq_code start_confirms(relmq__sender *s, relmq_error *err)
 	relmq__conn_end(&s->conn);
 	if (!selected)
 		return relmq__conn_fail_reply(&s->conn, amqp_get_rpc_reply(s->conn.state), "confirm.select", err);
+
 	relmq__confirms_reset(&s->window);
 	s->channel_dead = false;
 	s->closed_code = 0;
@@ -311,10 +328,12 @@ relmq_code relmq__sender_open(
 	relmq_code code = relmq__conn_open(&s->conn, settings, name, err);
 	s->blocked = s->is_outdated = false;
 	s->name = name;
+
 	if (code == RELMQ_OK) {
 		relmq__conn_allow_full_socket(&s->conn);
 		code = start_confirms(s, err);
 	}
+
 	if (code != RELMQ_OK)
 		relmq__sender_lost(s);
 	return code;
@@ -350,6 +369,7 @@ size_t relmq__sender_room(const relmq__sender *s)
 static bool refuse_locally(relmq__sender *s, relmq__item *item, size_t header)
 {
 	size_t frame = relmq__sender_room(s);
+
 	if (item->exchange.len > SHORTSTR_MAX || item->routing_key.len > SHORTSTR_MAX)
 		(void) snprintf(item->reason, sizeof(item->reason), "exchange or routing key over 255 bytes");
 	else if (header > frame)
@@ -357,6 +377,7 @@ static bool refuse_locally(relmq__sender *s, relmq__item *item, size_t header)
 		    item->reason, sizeof(item->reason), "headers take %zu bytes, a frame carries %zu", header, frame);
 	else
 		return false;
+
 	item->permanent = true;
 	return true;
 }
@@ -364,21 +385,26 @@ static bool refuse_locally(relmq__sender *s, relmq__item *item, size_t header)
 relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_error *err)
 {
 	size_t header = relmq__props_size(item->props);
+
 	item->returned = item->permanent = item->late = item->overdue = item->silent = false;
 	item->code = 0;
 	item->refusal = RELMQ__REFUSED_LOCAL;
 	item->reason[0] = '\0';
+
 	item->sent_ms = relmq__now_ms();
 	s->bytes += item->body.len;
+
 	if (refuse_locally(s, item, header)) {
 		finish(s, item, RELMQ__REFUSED);
 		return RELMQ_OK;
 	}
+
 	/* The item enters the window before its first byte leaves, so it gets an outcome even if the send fails. */
 	(void) relmq__confirms_add(&s->window, item);
 	s->isolation = isolation_of(&s->isolated, item);
 	s->has_own_timeout = item->timeout_ms != 0;
 	s->sent++;
+
 	item->end = relmq__output_begin(&s->output, item, header);
 	return note_break(s, relmq__output_write(&s->output, &s->conn, err), err);
 }
@@ -409,11 +435,14 @@ static relmq_code reopen_channel(relmq__sender *s, relmq_error *err)
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
 		    "rabbitmq %.80s refuses a connection with a token that %s: write a new one into rabbitmq.password_file",
 		    s->conn.hosts.text, relmq__validity_text(s->conn.login.token, when));
+
 	if (is_outage(s, s->closed_code))
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
 		    "rabbitmq %.80s closed the channel: %d %s", s->conn.hosts.text, s->closed_code, s->closed_text);
+
 	if (relmq__output_busy(&s->output)) /* the broker would accept only the rest of the message, no channel.open */
 		return replace_connection(s, err);
+
 	relmq_code code = relmq__conn_reopen_channel(&s->conn, err);
 	return code == RELMQ_OK ? start_confirms(s, err) : code;
 }
@@ -423,10 +452,12 @@ relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err)
 	relmq_code code = note_break(s, relmq__dispatch(&s->dispatcher, PUMP_BUDGET, err), err);
 	if (s->channel_dead && (code == RELMQ_OK || relmq__output_busy(&s->output)))
 		code = reopen_channel(s, err);
+
 	if (code == RELMQ_OK)
 		code = note_break(s, relmq__output_write(&s->output, &s->conn, err), err);
 	if (code == RELMQ_OK)
 		code = relmq__sender_check_overdue(s, err);
+
 	s->is_outdated = code == RELMQ_OK && !s->blocked && relmq__conn_is_outdated(&s->conn);
 	return s->is_outdated && s->window.count == 0 ? replace_connection(s, err) : code;
 }
@@ -436,11 +467,13 @@ void relmq__sender_lost(relmq__sender *s)
 	relmq__dispatcher_reset(&s->dispatcher);
 	relmq__conn_close(&s->conn, false);
 	memset(&s->output, 0, sizeof(s->output));
+
 	s->lost_connections += s->window.count > 0;
 	if (s->window.count > 0 && is_crash(s))
 		find_cause(s);
 	else if (s->window.count > 0)
 		finish_in_flight(s);
+
 	s->blocked = s->broke = s->channel_dead = false;
 }
 

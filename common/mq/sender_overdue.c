@@ -13,6 +13,7 @@ static size_t mark_overdue(relmq__sender *s, int64_t limit_ms)
 	size_t late = 0;
 	bool silent = (s->window.count == 1 || s->one_destination) && s->has_breakers;
 	int64_t before_ms = relmq__now_ms() - limit_ms;
+
 	for (relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;) {
 		item->late = true;
 		if (item->sent_ms > before_ms)
@@ -21,6 +22,7 @@ static size_t mark_overdue(relmq__sender *s, int64_t limit_ms)
 		item->silent = silent;
 		item->overdue = silent || item->sent_ms <= s->answered_ms;
 	}
+
 	return late;
 }
 
@@ -66,14 +68,17 @@ relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err)
 	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
 	if (oldest == NULL)
 		return RELMQ_OK;
+
 	bool in_transit = s->output.received < oldest->end;
 	if (relmq__output_measure(&s->output, &s->conn) && in_transit && s->output.received < oldest->end)
 		s->clock_from_ms = relmq__now_ms();
+
 	int64_t limit_ms = s->confirm_timeout_ms;
 	if (oldest->timeout_ms != 0)
 		limit_ms = relmq__earlier(limit_ms, oldest->timeout_ms);
 	if (relmq__sender_unconfirmed_ms(s) >= limit_ms)
 		return fail_overdue(s, oldest, limit_ms, "no confirm within", mark_overdue(s, limit_ms), err);
+
 	limit_ms = s->conn.settings->send_timeout_ms;
 	if (relmq__output_busy(&s->output) && relmq__sender_stalled_ms(s) >= limit_ms &&
 	    relmq__now_ms() - s->output.moved_ms >= limit_ms)

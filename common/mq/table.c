@@ -16,11 +16,13 @@ bool relmq__table_from_json(relmq__msg *m, const char *text, size_t len, amqp_ta
 	relmq__buf kept = { 0 };
 	bool changed;
 	why[0] = '\0';
+
 	relmq__json_keep_digits(text, len, &kept, &changed);
 	if (kept.failed) {
 		relmq__buf_free(&kept);
 		return false;
 	}
+
 	json_t *root = json_loadb(changed ? kept.data : text, changed ? kept.len : len, JSON_REJECT_DUPLICATES, &where);
 	relmq__buf_free(&kept);
 	if (!json_is_object(root)) {
@@ -28,6 +30,7 @@ bool relmq__table_from_json(relmq__msg *m, const char *text, size_t len, amqp_ta
 		json_decref(root);
 		return false;
 	}
+
 	bool ok = relmq__plain_table_read(m, root, out, why, why_size);
 	if (ok)
 		m->props._flags |= AMQP_BASIC_HEADERS_FLAG;

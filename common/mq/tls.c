@@ -62,10 +62,12 @@ static relmq_code load_files(SSL_CTX *ctx, const relmq__tls_settings *s, const c
 {
 	bool own_ca = s->ca_file[0] != '\0';
 	ERR_clear_error();
+
 	if (own_ca && SSL_CTX_load_verify_locations(ctx, s->ca_file, NULL) != 1)
 		return fail_file("tls.ca_file", s->ca_file, host, err);
 	if (!own_ca && SSL_CTX_set_default_verify_paths(ctx) != 1)
 		return fail_file("authorities", "of the system", host, err);
+
 	if (s->cert_file[0] == '\0')
 		return RELMQ_OK;
 	if (SSL_CTX_use_certificate_chain_file(ctx, s->cert_file) != 1)
@@ -91,6 +93,7 @@ amqp_socket_t *relmq__tls_socket(
 		(void) relmq__fail_nomem(err);
 		return NULL;
 	}
+
 	SSL_CTX *ctx = amqp_ssl_socket_get_context(socket);
 	*verdict = 0;
 	amqp_ssl_socket_set_verify_peer(socket, s->verify);
@@ -100,12 +103,14 @@ amqp_socket_t *relmq__tls_socket(
 	    s->any_name || !s->verify ? on_verify_any_name : on_verify);
 	SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
 	SSL_CTX_set_info_callback(ctx, on_progress);
+
 	if (SSL_CTX_set_min_proto_version(ctx, s->min_version == RELMQ__TLS_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION) !=
 	        1 ||
 	    !expect_host(ctx, host)) {
 		(void) relmq__fail_nomem(err);
 		return NULL;
 	}
+
 	relmq_code code = load_files(ctx, s, host, err);
 	ERR_clear_error(); /* so that later errors are those of the handshake */
 	return code == RELMQ_OK ? socket : NULL;
@@ -115,6 +120,7 @@ const char *relmq__tls_reason(int status, int verdict)
 {
 	if (verdict != 0)
 		return X509_verify_cert_error_string(verdict);
+
 	switch (status) {
 	case AMQP_STATUS_SSL_ERROR:
 	case AMQP_STATUS_SSL_CONNECTION_FAILED:
@@ -124,6 +130,7 @@ const char *relmq__tls_reason(int status, int verdict)
 	default:
 		return NULL;
 	}
+
 	unsigned long said = ERR_peek_error();
 	if (said == 0)
 		return "the server hung up in the TLS handshake";

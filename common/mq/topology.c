@@ -13,8 +13,10 @@ static relmq_code refused(relmq__conn *c, const char *kind, const char *name, re
 {
 	char doing[300];
 	(void) snprintf(doing, sizeof(doing), "%s %s", kind, name);
+
 	amqp_rpc_reply_t reply = amqp_get_rpc_reply(c->state);
 	relmq_code code = relmq__conn_fail_reply(c, reply, doing, err);
+
 	if (relmq__reply_closed_channel(reply)) {
 		relmq_error again; /* replaces the refusal only if reopening fails too */
 		amqp_channel_close_ok_t close_ok = { 0 };
@@ -35,11 +37,13 @@ static relmq_code declare(
 	struct timeval usual = *amqp_get_rpc_timeout(c->state);
 	struct timeval longer = { .tv_sec = c->settings->send_timeout_ms / 1000 };
 	(void) amqp_set_rpc_timeout(c->state, !passive && longer.tv_sec > usual.tv_sec ? &longer : &usual);
+
 	relmq__conn_begin(c);
 	amqp_queue_declare_ok_t *ok =
 	    amqp_queue_declare(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), passive, 1, 0, 0, args);
 	relmq__conn_end(c);
 	(void) amqp_set_rpc_timeout(c->state, &usual);
+
 	if (ok != NULL) {
 		if (info != NULL) {
 			info->ready = ok->message_count;
@@ -48,6 +52,7 @@ static relmq_code declare(
 		amqp_maybe_release_buffers(c->state);
 		return RELMQ_OK;
 	}
+
 	return refused(c, "queue", queue, err);
 }
 
@@ -70,6 +75,7 @@ relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t a
 	if (code == RELMQ_OK || err->native != AMQP_PRECONDITION_FAILED ||
 	    relmq__queue_inspect(c, queue, NULL, &found) == RELMQ_OK || found.native != AMQP_NOT_FOUND)
 		return code;
+
 	const relmq_error refusal = *err;
 	const char *reason = strstr(refusal.text, "406 ");
 	return relmq__fail_from(err, code, refusal.flags, RELMQ_FROM_AMQP, AMQP_RESOURCE_ERROR,
@@ -103,6 +109,7 @@ static void copy_held(amqp_rpc_reply_t reply, char held[RELMQ__HELD_SIZE])
 	if (relmq__reply_closed_channel(reply))
 		(void) relmq__bytes_text(
 		    ((amqp_channel_close_t *) reply.reply.decoded)->reply_text, text, sizeof(text));
+
 	const char *at = strstr(text, before);
 	at = at != NULL ? at + strlen(before) : "";
 	(void) snprintf(held, RELMQ__HELD_SIZE, "%.*s", (int) strcspn(at, "'"), at);
@@ -112,12 +119,14 @@ relmq_code relmq__exchange_hold(
     relmq__conn *c, const char *exchange, const char *value, char held[RELMQ__HELD_SIZE], relmq_error *err)
 {
 	amqp_table_entry_t argument = relmq__entry_text("alternate-exchange", amqp_cstring_bytes(value));
+
 	relmq__conn_begin(c);
 	bool ok = amqp_exchange_declare(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(exchange),
 	              amqp_cstring_bytes("direct"), 0, 1, 0, 1, (amqp_table_t){ 1, &argument }) != NULL;
 	relmq__conn_end(c);
 	if (ok)
 		return RELMQ_OK;
+
 	copy_held(amqp_get_rpc_reply(c->state), held);
 	relmq_code code = refused(c, "exchange", exchange, err);
 	if (err->native == AMQP_PRECONDITION_FAILED && relmq__exchange_inspect(c, exchange, NULL) != RELMQ_OK)
@@ -170,6 +179,7 @@ bool relmq__key_is_pattern(const char *key)
 relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; code == RELMQ_OK && i < q->binding_count; i++) {
 		const relmq__binding *b = &q->bindings[i];
 		code = relmq__exchange_inspect(c, b->exchange, err);
@@ -179,11 +189,13 @@ relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q,
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 			    "queue %.60s: the direct exchange %.60s knows no patterns: give each routing_key a binding of its own",
 			    q->queue, b->exchange);
+
 		if (code != RELMQ_OK && err->native == AMQP_NOT_FOUND)
 			code = relmq__exchange_declare(c, b->exchange, "topic", err);
 		if (code == RELMQ_OK)
 			code = relmq__queue_bind(c, q->queue, b->exchange, b->routing_key, err);
 	}
+
 	return code;
 }
 
@@ -196,6 +208,7 @@ static relmq_code consume_and_cancel(relmq__conn *c, const char *queue, const ch
 	        NULL &&
 	    amqp_basic_cancel(c->state, RELMQ__CHANNEL, name) != NULL;
 	relmq__conn_end(c);
+
 	return ok ? RELMQ_OK : relmq__conn_fail_reply(c, amqp_get_rpc_reply(c->state), queue, err);
 }
 
@@ -207,11 +220,13 @@ relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const cha
 {
 	char name[256];
 	relmq_code code = RELMQ_OK;
+
 	if (relmq__conn_token_has_expired(c)) {
 		enum { ACKS_MS = 500 };
 		(void) poll(NULL, 0, ACKS_MS);
 		return RELMQ_OK;
 	}
+
 	for (int i = 0; i < 2 && code == RELMQ_OK; i++) {
 		(void) snprintf(name, sizeof(name), "%.250s.%d", tag, i);
 		code = consume_and_cancel(c, queue, name, err);
@@ -235,11 +250,13 @@ static relmq_code reject_first(relmq__conn *c, const char *queue, uint32_t *behi
 {
 	amqp_message_t message;
 	*behind = 0;
+
 	relmq__conn_begin(c);
 	amqp_rpc_reply_t reply = amqp_basic_get(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), 0);
 	if (reply.reply_type == AMQP_RESPONSE_NORMAL && reply.reply.id == AMQP_BASIC_GET_OK_METHOD) {
 		const amqp_basic_get_ok_t got = *(amqp_basic_get_ok_t *) reply.reply.decoded;
 		*behind = got.message_count;
+
 		reply = amqp_read_message(c->state, RELMQ__CHANNEL, &message, 0);
 		if (reply.reply_type == AMQP_RESPONSE_NORMAL) {
 			amqp_destroy_message(&message);
@@ -249,6 +266,7 @@ static relmq_code reject_first(relmq__conn *c, const char *queue, uint32_t *behi
 		}
 	}
 	relmq__conn_end(c);
+
 	if (reply.reply_type != AMQP_RESPONSE_NORMAL)
 		return relmq__conn_fail_reply(c, reply, queue, err);
 	amqp_maybe_release_buffers(c->state);

@@ -64,6 +64,7 @@ static void write_integer(relmq__buf *out, const amqp_field_value_t *v)
 {
 	int64_t number = 0;
 	(void) relmq__field_int(v, &number);
+
 	for (size_t i = 0; i < INTEGERS; i++)
 		if (integers[i].kind == v->kind) {
 			relmq__json_object(out, NULL);
@@ -71,6 +72,7 @@ static void write_integer(relmq__buf *out, const amqp_field_value_t *v)
 			relmq__json_end_object(out);
 			return;
 		}
+
 	relmq__json_int(out, NULL, number);
 }
 
@@ -128,6 +130,7 @@ static bool json_can_express(const amqp_field_value_t *v, int depth)
 		return isfinite(v->value.f64);
 	if (v->kind != AMQP_FIELD_KIND_ARRAY)
 		return true;
+
 	bool ok = depth < DEPTH_MAX;
 	for (int i = 0; i < v->value.array.num_entries && ok; i++)
 		ok = json_can_express(&v->value.array.entries[i], depth + 1);
@@ -146,10 +149,12 @@ static bool is_plain(const amqp_table_t *t, int depth)
 {
 	if (depth > DEPTH_MAX || t->num_entries > ENTRIES_MAX)
 		return false;
+
 	for (int i = 0; i < t->num_entries; i++)
 		if (!relmq__is_json_text(t->entries[i].key) || is_repeated(t, i) ||
 		    !json_can_express(&t->entries[i].value, depth))
 			return false;
+
 	/* A table whose only name begins with "$" would be read back as a typed value, such as {"$int32": 5}. */
 	return t->num_entries != 1 || t->entries[0].key.len == 0 || *(const char *) t->entries[0].key.bytes != '$';
 }
@@ -171,6 +176,7 @@ static void write_table(relmq__buf *out, const amqp_table_t *t, int depth)
 		write_encoded(out, t);
 		return;
 	}
+
 	relmq__json_object(out, NULL);
 	for (int i = 0; i < t->num_entries; i++)
 		write_value(relmq__json_namen(out, t->entries[i].key.bytes, t->entries[i].key.len),
@@ -219,6 +225,7 @@ static bool read_encoded(const reader *r, const json_t *in, amqp_table_t *out)
 	amqp_basic_properties_t before = r->m->props;
 	if (!read_base64(r, in, &bytes))
 		return false;
+
 	bool ok = relmq__props_decode(r->m, (amqp_bytes_t){ sizeof(no_properties), no_properties }, bytes);
 	*out = r->m->props.headers;
 	r->m->props = before;
@@ -265,6 +272,7 @@ static bool read_decimal(const reader *r, const json_t *in, amqp_decimal_t *out)
 static bool read_typed(const reader *r, const char *type, const json_t *in, amqp_field_value_t *out)
 {
 	json_int_t n = json_integer_value(in);
+
 	for (size_t i = 0; i < INTEGERS; i++) {
 		if (strcmp(type, integers[i].name) != 0)
 			continue;
@@ -274,6 +282,7 @@ static bool read_typed(const reader *r, const char *type, const json_t *in, amqp
 		set_integer(out, n);
 		return true;
 	}
+
 	if (strcmp(type, "$float32") == 0 && json_is_number(in)) {
 		out->kind = AMQP_FIELD_KIND_F32;
 		out->value.f32 = (float) json_number_value(in);
@@ -287,6 +296,7 @@ static bool read_typed(const reader *r, const char *type, const json_t *in, amqp
 		out->kind = AMQP_FIELD_KIND_TABLE;
 		return read_encoded(r, in, &out->value.table);
 	}
+
 	out->kind = strcmp(type, "$bytes") == 0 ? AMQP_FIELD_KIND_BYTES : AMQP_FIELD_KIND_UTF8;
 	if (out->kind == AMQP_FIELD_KIND_UTF8 && strcmp(type, "$text") != 0)
 		return refuse(r, "has an unknown type, or a wrong value for it: ", type);
@@ -297,10 +307,12 @@ static bool read_members(const reader *r, const json_t *in, amqp_table_t *out, i
 {
 	const char *name;
 	json_t *value;
+
 	out->num_entries = 0;
 	out->entries = amqp_pool_alloc(&r->m->pool, (json_object_size(in) + 1) * sizeof(*out->entries));
 	if (out->entries == NULL)
 		return false;
+
 	json_object_foreach ((json_t *) (uintptr_t) in, name, value) {
 		amqp_table_entry_t *e = &out->entries[out->num_entries];
 		if (strlen(name) > NAME_MAX_BYTES) { /* rabbitmq-c would cut the name silently */
@@ -308,6 +320,7 @@ static bool read_members(const reader *r, const json_t *in, amqp_table_t *out, i
 			    r->plain ? "a name over 255 bytes: %.40s..." : "has a name of over 255 bytes: %.60s", name);
 			return false;
 		}
+
 		e->key = relmq__msg_text(r->m, name);
 		if (e->key.bytes == NULL || !read_value(r, value, &e->value, depth))
 			return false;
@@ -346,6 +359,7 @@ static bool read_scalar(relmq__msg *m, const json_t *in, amqp_field_value_t *out
 		out->value.bytes = relmq__msg_bytes(m, json_string_value(in), json_string_length(in));
 		return out->value.bytes.bytes != NULL;
 	}
+
 	if (json_is_integer(in)) {
 		out->kind = AMQP_FIELD_KIND_I64;
 		out->value.i64 = json_integer_value(in);
@@ -365,6 +379,7 @@ static bool read_value(const reader *r, const json_t *in, amqp_field_value_t *ou
 		(void) snprintf(r->why, r->why_size, "nested deeper than %d", PLAIN_DEPTH_MAX);
 		return false;
 	}
+
 	if (json_is_object(in))
 		return read_object(r, in, out, depth + 1);
 	if (!json_is_array(in))

@@ -25,6 +25,7 @@ static bool check_deadlines(void)
 {
 	bool any = false;
 	int64_t now = relmq__now_ms();
+
 	(void) pthread_mutex_lock(&list_lock);
 	for (relmq__watch *w = watches; w != NULL; w = w->next) {
 		int64_t deadline = atomic_load(&w->deadline_ms);
@@ -104,9 +105,11 @@ bool relmq__watch_add(relmq__watch *w, int fd)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	(void) pthread_once(&once, follow_forks);
+
 	w->fd = fd;
 	atomic_store(&w->deadline_ms, 0);
 	atomic_store(&w->fired, false);
+
 	lock_both();
 	bool ok = watches != NULL || start_thread();
 	if (ok) {
@@ -121,13 +124,16 @@ bool relmq__watch_add(relmq__watch *w, int fd)
 void relmq__watch_remove(relmq__watch *w)
 {
 	lock_both();
+
 	relmq__watch **at = &watches;
+
 	while (*at != NULL && *at != w)
 		at = &(*at)->next;
 	bool found = *at != NULL;
 	if (found)
 		*at = w->next;
 	(void) pthread_mutex_unlock(&list_lock);
+
 	if (found && watches == NULL)
 		end_thread();
 	(void) pthread_mutex_unlock(&life_lock);

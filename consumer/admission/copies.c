@@ -46,15 +46,18 @@ static bool update_parked_ids(relmq__recorder *r, relmq__work_queue *q, const ch
 	int64_t until_ms = atomic_load(&q->parked_ids_until_ms);
 	if (now_ms < until_ms - READ_EARLY_MS || atomic_exchange(&q->reads_parked_ids, true))
 		return now_ms < until_ms;
+
 	uint64_t words[RELMQ__FAILED_ID_SLOTS] = { 0 };
 	MYSQL_RES *rows = relmq__recorded_parked(r, queue, PARKED_IDS_MAX + 1);
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		uint64_t hash = relmq__hash(row[0], mysql_fetch_lengths(rows)[0]);
 		words[hash % RELMQ__FAILED_ID_SLOTS] |= bits_of(hash);
 	}
+
 	for (size_t i = 0; rows != NULL && i < RELMQ__FAILED_ID_SLOTS; i++)
 		atomic_store(&q->parked_ids[i], mysql_num_rows(rows) > PARKED_IDS_MAX ? UINT64_MAX : words[i]);
 	mysql_free_result(rows);
+
 	atomic_store(&q->parked_ids_until_ms, now_ms + RELMQ__PARKED_IDS_MS);
 	atomic_store(&q->reads_parked_ids, false);
 	return true;
@@ -106,6 +109,7 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	bool any = false, is_complete = false;
 	MYSQL_RES *rows =
 	    ids->len > 0 ? relmq__recorded_waiting(r, q->consumer, q->settings->queue, ids, any_in_table) : NULL;
+
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t i = strtoul(row[NUMBER], NULL, 10) % n;
 		/* During a rename both queues get the very same event, and a drop at one of them counts for both. */
@@ -113,6 +117,7 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 		if (row[CREATED_US] == NULL || is_other_copy(ds[i], strtoll(row[CREATED_US], NULL, 10)) == is_dropped ||
 		    relmq__payload_hash_read(row[HASH]) != ds[i]->inbox.payload_hash)
 			continue;
+
 		if (row[PARKED_IN] != NULL && (asked == NULL || strcmp(asked, row[PARKED_IN]) != 0))
 			is_complete = relmq__recorded_parking_is_complete(r, asked = row[PARKED_IN]);
 		if (row[PARKED_IN] == NULL || is_complete) {
@@ -122,6 +127,7 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 			list_id(doubtful, i, ds[i], true);
 		}
 	}
+
 	mysql_free_result(rows);
 	return any;
 }
@@ -130,19 +136,23 @@ static bool drop_copies(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 {
 	relmq__buf ids = { 0 }, doubtful = { 0 };
 	bool any_in_table = false;
+
 	for (size_t i = 0; i < n; i++) {
 		uint64_t hash = relmq__delivery_id_hash(ds[i]);
 		bool has_failed = ds[i]->attempt == 1 && atomic_load(slot_of(q, hash)) == hash;
 		if (!(ask_for_all || has_failed || may_be_parked(q, hash)) || !may_be_dropped(q, ds[i]))
 			continue;
+
 		/* The failed copy itself, as a retry or a replay, may have joined this delivery's row in
 		 * message_deferred. */
 		bool in_table = q->without_broker || ds[i]->row.copies > 0;
 		list_id(&ids, i, ds[i], in_table);
 		any_in_table = any_in_table || in_table;
 	}
+
 	bool any = drop_listed(r, q, ds, n, &ids, any_in_table, &doubtful);
 	any = drop_listed(r, q, ds, n, &doubtful, true, NULL) || any;
+
 	relmq__buf_free(&doubtful);
 	relmq__buf_free(&ids);
 	return any;

@@ -49,9 +49,11 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 	bool leads = delay_ms == if_leading && d->deferral.leads;
 	int64_t pause_ms = d->call.failed ? d->not_before_ms - relmq__now_ms() : 0;
 	const relmq__deferred_history none = { 0 }, history = relmq__delivery_stored_history(d);
+
 	bool in_file = d->body.place == RELMQ__BODY_IN_FILE;
 	size_t len = d->msg->body.len;
 	char *copy = in_file ? malloc(len) : NULL;
+
 	const relmq__deferred_tries tries = { .attempts = tried ? d->attempt : d->attempt - 1,
 		.starts = delay_ms == if_leading && d->may_crash && !d->call.failed,
 		.reason = tried || (with_history && d->history.has_failed) ? d->reason : NULL,
@@ -68,6 +70,7 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 		    : pause_ms > 0 ? pause_ms
 		                   : 0,
 		.tries = &tries };
+
 	if (!in_file || (copy != NULL && relmq__bodies_read(deferred->bodies, d, 0, copy, len)))
 		relmq__deferred_table_add(&deferred->table, &row);
 	else
@@ -81,6 +84,7 @@ static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *
 {
 	MYSQL_RES *res = NULL;
 	relmq__buf_reset(&deferred->sql);
+
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t id = relmq__delivery_id_bytes(ds[i]);
 		relmq__buf_addf(&deferred->sql,
@@ -91,6 +95,7 @@ static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *
 		relmq__buf_adds(&deferred->sql, " AND msg_id = ");
 		relmq__sql_bytes(&deferred->sql, id.bytes, id.len);
 	}
+
 	relmq_code code = relmq__db_ask(deferred->db, &deferred->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		size_t i = strtoul(row[0], NULL, 10);
@@ -112,17 +117,21 @@ static relmq_code insert(
 	bool with_history = false;
 	for (size_t i = 0; i < n && !with_history; i++)
 		with_history = ds[i]->history.waits && atomic_load(deferred->keeps_history);
+
 	for (size_t i = 0; i < n && code == RELMQ_OK;) {
 		size_t from = i;
 		uint64_t affected = 0; /* the upsert counts a copy of an existing row as two */
+
 		relmq__buf_reset(sql);
 		for (; i < n && (i == from || sql->len + 2 * ds[i]->msg->body.len < STATEMENT_BYTES); i++)
 			add_row(deferred, ds[i], delay_ms, with_history);
+
 		relmq__deferred_table_or_join(&deferred->table);
 		code = relmq__db_run_short_wait(deferred->db, sql, &affected, err);
 		if (code == RELMQ_OK && affected > i - from && deferred->db->has_payload_hash)
 			code = read_hashes(deferred, ds + from, i - from, err);
 	}
+
 	relmq__buf_trim(sql, STATEMENT_BYTES);
 	return code;
 }
@@ -197,6 +206,7 @@ static void build_find(relmq__deferred *deferred, relmq_delivery *const *ds, siz
 		relmq__list_number(&deferred->sql, i);
 		relmq__list_bytes(&deferred->sql, key.bytes, key.len);
 	}
+
 	relmq__list_end(
 	    &deferred->sql, "i INT, k VARCHAR(510)", " WHERE (SELECT 1 FROM message_deferred d FORCE INDEX (PRIMARY)");
 	add_where(&deferred->sql, ds[0]);
@@ -208,8 +218,10 @@ static relmq_code find_held(relmq__deferred *deferred, relmq_delivery *const *ds
     size_t *count, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
+
 	build_find(deferred, ds, n);
 	relmq_code code = relmq__db_ask(deferred->db, &deferred->sql, &res, err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		size_t i = strtoul(row[0], NULL, 10);
 		if (i >= n || *count == n)
@@ -217,6 +229,7 @@ static relmq_code find_held(relmq__deferred *deferred, relmq_delivery *const *ds
 		relmq__delivery_move(ds[i], RELMQ__DELIVERY_JOINING);
 		found[(*count)++] = ds[i];
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -238,10 +251,12 @@ static relmq_code find_rows(
     relmq__deferred *deferred, relmq_delivery **sorted, size_t *n, const char *how, relmq_error *err)
 {
 	size_t next = deferred->multi.count, missing = 0;
+
 	for (size_t i = 0; i < *n; i++) {
 		amqp_bytes_t key = relmq__delivery_list_key(sorted[i]);
 		if (i > 0 && by_key(&sorted[i - 1], &sorted[i]) == 0)
 			continue;
+
 		relmq__buf_reset(&deferred->sql);
 		relmq__buf_adds(&deferred->sql, "SELECT 1 FROM message_deferred");
 		add_where(&deferred->sql, sorted[i]);
@@ -249,7 +264,9 @@ static relmq_code find_rows(
 		relmq__buf_addf(&deferred->sql, " ORDER BY position DESC LIMIT 1%s", how);
 		(void) relmq__multi_query_add(&deferred->multi, &deferred->sql, RELMQ__MULTI_ROWS);
 	}
+
 	relmq_code code = relmq__multi_query_run(deferred->db, &deferred->multi, err);
+
 	bool there = false;
 	relmq_delivery *before = NULL;
 	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
@@ -257,11 +274,13 @@ static relmq_code find_rows(
 		if (before == NULL || by_key(&before, &d) != 0)
 			there = mysql_num_rows(deferred->multi.results[next++].rows) > 0;
 		before = d;
+
 		if (there)
 			continue;
 		sorted[i] = sorted[missing];
 		sorted[missing++] = d;
 	}
+
 	*n = missing;
 	return code;
 }
@@ -276,14 +295,17 @@ static relmq_code hold_lists(relmq__deferred *deferred, relmq_delivery *const *f
 	relmq_delivery **sorted = malloc(n * sizeof(*sorted));
 	if (sorted == NULL)
 		return relmq__fail_nomem(err);
+
 	memcpy(sorted, found, n * sizeof(*sorted));
 	qsort(sorted, n, sizeof(*sorted), by_key);
 	relmq__multi_query_begin(&deferred->multi);
+
 	size_t unlocked = n;
 	relmq_code code = find_rows(deferred, sorted, &unlocked, " FOR UPDATE SKIP LOCKED", err);
 	size_t ended = unlocked;
 	if (code == RELMQ_OK)
 		code = find_rows(deferred, sorted, &ended, "", err);
+
 	for (size_t i = 0; i < unlocked && code == RELMQ_OK; i++) {
 		relmq__delivery_move(sorted[i], RELMQ__DELIVERY_QUEUED);
 		if (i < ended)
@@ -291,6 +313,7 @@ static relmq_code hold_lists(relmq__deferred *deferred, relmq_delivery *const *f
 		sorted[i]->not_before_ms = locked;
 		RELMQ_FAIL_POINT("consumer.list_locked");
 	}
+
 	relmq__multi_query_reset(&deferred->multi);
 	free(sorted);
 	return code;
@@ -304,8 +327,10 @@ static relmq_code prepare_first(relmq__deferred *deferred, relmq_delivery **ds, 
 	relmq_code code = deferred->full && !holds ? RELMQ_ETOOBIG : relmq__deferred_prepare(deferred, ds[0], err);
 	if (code != RELMQ_ETOOBIG)
 		return code;
+
 	if (holds)
 		refuse(ds[0], err->text);
+
 	for (size_t i = 0; i < n && !holds; i++) {
 		if (ds[i]->state != RELMQ__DELIVERY_JOINING || by_key(&ds[0], &ds[i]) != 0)
 			continue;
@@ -320,6 +345,7 @@ static relmq_code append(relmq__deferred *deferred, relmq_delivery **found, size
 {
 	size_t count = 0;
 	relmq_code code = hold_lists(deferred, found, n, err);
+
 	for (size_t i = 0; i < n && code == RELMQ_OK; i++) {
 		if (found[i]->state != RELMQ__DELIVERY_JOINING)
 			continue;
@@ -327,9 +353,11 @@ static relmq_code append(relmq__deferred *deferred, relmq_delivery **found, size
 		if (found[i]->state == RELMQ__DELIVERY_JOINING)
 			found[count++] = found[i];
 	}
+
 	if (code == RELMQ_OK)
 		code = insert(deferred, found, count, behind, err);
 	code = relmq__db_finish(deferred->db, code, err);
+
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		relmq__delivery_move(found[i], RELMQ__DELIVERY_DEFERRED);
 	return code;
@@ -342,6 +370,7 @@ static relmq_code leave_out_known(relmq__deferred *deferred, relmq_delivery **fo
 	relmq__inbox_state *states = malloc(*n * sizeof(*states));
 	if (states == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = relmq__inbox_known(deferred->db, &deferred->sql, found, *n, states, err);
 	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
 		if (states[i] == RELMQ__INBOX_DONE)
@@ -349,6 +378,7 @@ static relmq_code leave_out_known(relmq__deferred *deferred, relmq_delivery **fo
 		else
 			found[count++] = found[i];
 	}
+
 	free(states);
 	*n = count;
 	return code;
@@ -385,6 +415,7 @@ static size_t to_front(relmq_delivery **ds, size_t n, bool (*is_one)(const relmq
 		relmq_delivery *d = ds[i];
 		if (!is_one(d))
 			continue;
+
 		memmove(ds + count + 1, ds + count, (i - count) * sizeof(*ds));
 		ds[count++] = d;
 	}
@@ -397,11 +428,13 @@ static relmq_code follow(relmq__deferred *deferred, relmq_delivery **ds, size_t 
 	relmq_delivery **found = malloc(n * sizeof(*found));
 	if (found == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = find_held(deferred, ds, n, found, &count, err);
 	if (code == RELMQ_OK && count > 0)
 		code = leave_out_known(deferred, found, &count, err);
 	if (code == RELMQ_OK && count > 0)
 		code = append(deferred, found, count, err);
+
 	free(found);
 	return code;
 }
@@ -424,19 +457,25 @@ relmq_code relmq__deferred_follow(
 	int64_t rows = 0, began_ms = relmq__now_ms();
 	*settled = 0;
 	*unheld = n;
+
 	if (!clear_reasons(ds, n))
 		return RELMQ_OK;
+
 	relmq_code code = relmq__deferred_count(deferred, ds[0]->consumer, 1, &rows, err);
 	deferred->saw_no_lists = code == RELMQ_OK && rows == 0;
 	if (code != RELMQ_OK || rows == 0) /* usually no key is held, and one short query shows that */
 		return code;
+
 	code = follow(deferred, ds, n, err);
 	bool conflict = code == RELMQ_EDB && deferred->db->class == RELMQ__DB_RETRY_TX;
+
 	if (code == RELMQ_OK)
 		*settled = to_front(ds, n, is_settled);
 	*unheld = code == RELMQ_OK ? to_front(ds + *settled, n - *settled, may_run) : 0;
+
 	deferred->cost_ms = relmq__now_ms() - began_ms + deferred->cost_ms / (*settled + *unheld > 0 ? 2 : 1);
 	back_off(deferred, ds, n, conflict);
+
 	for (size_t i = 0; i < n && code != RELMQ_OK; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_JOINING || ds[i]->state == RELMQ__DELIVERY_REJECT)
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_QUEUED);
@@ -453,14 +492,17 @@ relmq_code relmq__deferred_begin(relmq__deferred *deferred, relmq_delivery *d, i
 	relmq_code code = relmq__delivery_order_key(d).len > RELMQ__DEFERRED_NAME_BYTES
 	    ? relmq__fail(err, RELMQ_ETOOBIG, 0, "it is longer than 255 bytes")
 	    : relmq__deferred_prepare(deferred, d, err);
+
 	if (code == RELMQ_ETOOBIG)
 		refuse(d, err->text);
 	if (code != RELMQ_OK)
 		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;
+
 	code = relmq__inbox_known(deferred->db, &deferred->sql, &d, 1, &state, err);
 	bool duplicate = state == RELMQ__INBOX_DONE;
 	if (code == RELMQ_OK && !duplicate)
 		code = insert(deferred, &d, 1, delay_ms, err);
+
 	if (code == RELMQ_OK)
 		relmq__delivery_move(d, duplicate ? RELMQ__DELIVERY_DUPLICATE : RELMQ__DELIVERY_DEFERRED);
 	return code;

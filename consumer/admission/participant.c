@@ -74,8 +74,10 @@ static relmq_code find_horizon(admission *a, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	if (retention_ms == 0)
 		return RELMQ_OK;
+
 	if (ahead_us == 0) /* the first worker has not read the database's clock yet */
 		code = relmq__db_number(a->db, 0, &now_us, err, "SELECT UNIX_TIMESTAMP() * 1000000");
+
 	a->horizon_us = now_us - 1000 * (retention_ms - relmq__earlier(retention_ms / MARGIN_PARTS, MARGIN_MAX_MS));
 	return code;
 }
@@ -116,9 +118,11 @@ static void list_ids(admission *a, candidate *c)
 	const char *sent_to = relmq_delivery_header(c->d, RELMQ__SAGA_H_COMMAND_QUEUE);
 	c->own.key = relmq__inbox_key_of(c->d);
 	a->ids[a->id_count++] = &c->own;
+
 	if (c->d->saga.role != RELMQ__ROLE_STEP_UNDO ||
 	    (sent_to != NULL && strcmp(sent_to, a->participant->queue->settings->undoes) != 0))
 		return;
+
 	c->command.key.consumer = consumer_of_commands(a);
 	c->command.key.id = (amqp_bytes_t){ c->own.key.id.len - strlen("/undo"), c->own.key.id.bytes };
 	c->command.has_effect = says(c->d, RELMQ__SAGA_H_DONE);
@@ -135,14 +139,17 @@ static decision decide_by_command(const admission *a, const candidate *c, decisi
 		    sent_to != NULL ? sent_to : "the queue of the step's command");
 		return REFUSE;
 	}
+
 	if (c->command.found == RELMQ__ID_LEASED)
 		return WAIT;
 	if (so_far != RUN || c->command.found == RELMQ__ID_DONE || c->command.has_effect)
 		return so_far;
+
 	if (c->command.found == RELMQ__ID_UNKNOWN && may_be_purged(a, c->d, RELMQ__SAGA_H_COMMAND_US))
 		return refuse(c->d,
 		    "the command is too old for inbox_retention, and may or may not have been done:"
 		    " run relmq saga skip, then undo any effect by hand");
+
 	return may_leave_effects(a->participant->queue->handler) ? RUN : FINISH;
 }
 
@@ -153,10 +160,12 @@ static decision decide_undo(const admission *a, const candidate *c)
 	decision result = says(c->d, RELMQ__SAGA_H_SKIP) ? FINISH : RUN;
 	if (c->own.found == RELMQ__ID_DONE || c->own.found == RELMQ__ID_PREEMPTED)
 		return ANSWER_AGAIN;
+
 	if (result == RUN && c->own.found == RELMQ__ID_UNKNOWN && may_be_purged(a, c->d, RELMQ__SAGA_H_UNDO_US))
 		return refuse(c->d,
 		    "the undo is too old for inbox_retention, and may or may not have been done:"
 		    " run relmq saga skip, then undo any effect by hand");
+
 	if (c->d->saga.role == RELMQ__ROLE_STEP_UNDO)
 		result = decide_by_command(a, c, result);
 	return result == FINISH && c->own.found == RELMQ__ID_LEASED ? WAIT : result;
@@ -176,6 +185,7 @@ static decision decide(const admission *a, const candidate *c)
 {
 	if (c->d->saga.role != RELMQ__ROLE_NONE && !can_answer(a->participant->queue, c->d))
 		return HOLD;
+
 	if (c->own.key.consumer != NULL)
 		return decide_undo(a, c);
 	if (c->d->saga.role == RELMQ__ROLE_COMMAND && may_be_purged(a, c->d, RELMQ__SAGA_H_COMMAND_US))
@@ -196,17 +206,20 @@ static size_t decide_all(admission *a)
 	size_t answered = 0;
 	for (candidate *c = a->all; c < a->all + a->count; c++)
 		c->decision = RUN;
+
 	for (candidate *c = a->all; c < a->all + a->count; c++) {
 		if (c->decision != BEHIND)
 			c->decision = decide(a, c);
 		for (candidate *later = c + 1; holds_back(c) && later < a->all + a->count; later++)
 			if (later->d->key.order == c->d->key.order)
 				later->decision = BEHIND;
+
 		c->own.wanted = c->decision == FINISH;
 		c->command.wanted = c->decision == FINISH || c->decision == RUN;
 		if (c->decision == FINISH || c->decision == ANSWER_AGAIN)
 			a->answered[answered++] = c->d;
 	}
+
 	return answered;
 }
 
@@ -217,8 +230,10 @@ static relmq_code commit(admission *a, size_t answered, relmq_error *err)
 	bool writes = answered > 0;
 	for (size_t i = 0; i < a->id_count; i++)
 		writes = writes || relmq__preempt_claims(a->ids[i]);
+
 	if (!writes)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__db_begin(a->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__preempt_write(a->db, a->sql, a->ids, a->id_count, err);
@@ -228,6 +243,7 @@ static relmq_code commit(admission *a, size_t answered, relmq_error *err)
 		relmq__multi_query_commit(&multi);
 		code = relmq__multi_query_run(a->db, &multi, err);
 	}
+
 	relmq__multi_query_free(&multi);
 	return code == RELMQ_OK ? code : relmq__db_give_up(a->db, code);
 }
@@ -236,11 +252,13 @@ static relmq_code decide_and_commit(admission *a, relmq_error *err)
 {
 	unsigned tries = 0;
 	relmq_code code;
+
 	do {
 		code = a->id_count > 0 ? relmq__preempt_read(a->db, a->sql, a->ids, a->id_count, err) : RELMQ_OK;
 		if (code == RELMQ_OK)
 			code = commit(a, decide_all(a), err);
 	} while (relmq__db_again(a->db, code, &tries, TRIES) && !relmq__db_met_lock(err));
+
 	if (code == RELMQ_OK && a->id_count > 0)
 		RELMQ_FAIL_POINT("participant.claimed");
 	return code;
@@ -271,6 +289,7 @@ static void hold(relmq__work_queue *q, relmq_delivery *d)
 static size_t carry_out(const admission *a, relmq_delivery **ds, bool *finished)
 {
 	size_t admitted = 0;
+
 	for (const candidate *c = a->all; c < a->all + a->count; c++) {
 		if (c->decision == RUN)
 			ds[admitted++] = c->d;
@@ -284,6 +303,7 @@ static size_t carry_out(const admission *a, relmq_delivery **ds, bool *finished)
 			relmq__delivery_move(c->d, RELMQ__DELIVERY_COMMITTED);
 		else if (c->decision == ANSWER_AGAIN)
 			relmq__delivery_move(c->d, RELMQ__DELIVERY_DUPLICATE);
+
 		*finished = *finished || relmq__state_is_final(c->d->state);
 	}
 	return admitted;
@@ -296,6 +316,7 @@ static relmq_code admit(admission *a, relmq_delivery **ds, size_t *n, bool *fini
 		if (ds[i]->saga.role != RELMQ__ROLE_NONE && ds[i]->saga.role != RELMQ__ROLE_COMMAND)
 			list_ids(a, &a->all[i]);
 	}
+
 	relmq_code code = find_horizon(a, err);
 	if (code == RELMQ_OK)
 		code = decide_and_commit(a, err);
@@ -313,12 +334,15 @@ relmq_code relmq__participant_admit(const relmq__participant *p, relmq__db *db, 
 		ordinary++;
 	if (ordinary == *n)
 		return RELMQ_OK;
+
 	admission a = { .participant = p, .db = db, .sql = sql, .count = *n };
 	a.all = calloc(*n, sizeof(*a.all));
 	a.ids = calloc(2 * *n, sizeof(relmq__preemption *));
 	a.answered = calloc(*n, sizeof(relmq_delivery *));
 	bool has_memory = a.all != NULL && a.ids != NULL && a.answered != NULL;
+
 	relmq_code code = has_memory ? admit(&a, ds, n, finished, err) : relmq__fail_nomem(err);
+
 	free(a.answered);
 	free(a.ids);
 	free(a.all);

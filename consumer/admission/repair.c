@@ -35,11 +35,13 @@ static bool read_replaced_ids(const relmq_delivery *d, replaced_ids *r)
 	size_t count = (earlier.len + 1) / RELMQ__UUID_SIZE;
 	if (count > RELMQ__REPAIR_EARLIER_MAX || (earlier.len > 0 && count * RELMQ__UUID_SIZE != earlier.len + 1))
 		return false;
+
 	r->settled_us = relmq__msg_header_int(d->msg, RELMQ__REPAIR_H_SETTLED_US, 0);
 	r->ids[r->count++] = relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_ORIGINAL);
 	for (size_t i = 0; i < count; i++)
 		r->ids[r->count++] =
 		    (amqp_bytes_t){ RELMQ__UUID_SIZE - 1, (char *) earlier.bytes + i * RELMQ__UUID_SIZE };
+
 	for (size_t i = 0; i < r->count; i++)
 		if (r->ids[i].len == 0 || r->ids[i].len > RELMQ__REPAIR_ORIGINAL_MAX || is_own_id(d, r->ids[i]))
 			return false;
@@ -56,8 +58,10 @@ static relmq_code claim(
 		relmq__inbox_key key = { .consumer = d->consumer, .id = r->ids[i] };
 		code = relmq__inbox_replace(db, sql, key, relmq_delivery_id(d), r->settled_us, claimed, err);
 	}
+
 	if (code != RELMQ_OK || !*claimed)
 		return relmq__db_give_up(db, code);
+
 	RELMQ_FAIL_POINT("repair.claiming");
 	code = relmq__db_finish(db, RELMQ_OK, err);
 	if (code == RELMQ_OK)
@@ -70,21 +74,25 @@ relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d
 	replaced_ids r = { 0 };
 	bool claimed = false;
 	relmq__inbox_state own = RELMQ__INBOX_NONE;
+
 	if (!read_replaced_ids(d, &r)) {
 		relmq_delivery_reason(d, "the repair's headers are damaged: drop it, and run relmq reconcile again");
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 		return RELMQ_OK;
 	}
+
 	relmq_code code = relmq__inbox_known(db, sql, &d, 1, &own, err);
 	if (code == RELMQ_OK && own != RELMQ__INBOX_DONE)
 		code = claim(db, sql, d, &r, &claimed, err);
 	if (code != RELMQ_OK || claimed)
 		return code;
+
 	/* The repair's own id stays unclaimed, so that the next `relmq reconcile` can send the repair again. */
 	if (own != RELMQ__INBOX_DONE)
 		LOG_ABOUT(d->msg, d->queue,
 		    LOG_INFO("worker", "queue %s: repair %s does nothing: message %s, or an earlier repair, came first",
 		        d->queue, relmq_delivery_id(d), relmq_delivery_header(d, RELMQ__REPAIR_H_ORIGINAL)));
+
 	d->inbox.known_hash = 0; /* a repeated repair may have a newer payload, which is no reuse of its id */
 	relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 	return RELMQ_OK;

@@ -24,6 +24,7 @@ static void record(const relmq_delivery *d, relmq__delivery_state to)
 	const relmq__open_span *s = &d->traced.span;
 	const char *queue = relmq_delivery_queue(d), *routing_key = relmq_delivery_routing_key(d);
 	relmq__span_destination(destination, relmq_delivery_exchange(d), routing_key, queue);
+
 	relmq__span_facts process = { .traceparent = s->traceparent,
 		.tracestate = relmq__context_of(d->msg, RELMQ__TRACESTATE),
 		.id = s->traceparent + RELMQ__SPAN_ID_AT,
@@ -43,6 +44,7 @@ static void record(const relmq_delivery *d, relmq__delivery_state to)
 		    { "http.response.status_code", .number = (uint64_t) d->traced.http_status },
 		    { "relmq.attempt", .number = relmq_delivery_attempt(d) },
 		    { "relmq.outcome", .text = outcomes[to] != NULL ? outcomes[to] : "none" } } };
+
 	relmq__span_record(&process);
 }
 
@@ -51,12 +53,14 @@ void relmq__attempt_move(relmq_delivery *d, relmq__delivery_state to)
 {
 	if (!relmq__spans_on() || relmq__state_is_pending(to) || to == RELMQ__DELIVERY_DONE)
 		return;
+
 	if (relmq__state_is_pending(d->state) && outcomes[to] != NULL)
 		relmq__span_open(&d->traced.span, d->msg);
 	if (d->traced.span.traceparent != NULL) {
 		record(d, to);
 		relmq__span_close(&d->traced.span);
 	}
+
 	if (d->traced.step.len > 0 && to == RELMQ__DELIVERY_COMMITTED)
 		relmq__span_record_encoded(&d->traced.step);
 	relmq__buf_free(&d->traced.step);

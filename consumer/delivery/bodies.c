@@ -43,6 +43,7 @@ static bool transfer(int fd, char *bytes, size_t n, int64_t at, bool write)
 			errno = EIO;
 		if (done <= 0)
 			return false;
+
 		bytes += done;
 		n -= (size_t) done;
 		at += done;
@@ -61,6 +62,7 @@ static void warn_once(relmq__bodies *b)
 static int64_t take_room(relmq__bodies *b, int64_t n)
 {
 	int64_t at = -1;
+
 	(void) pthread_mutex_lock(&b->lock);
 	if (b->fd < 0)
 		b->fd = relmq__temp_open(b->directory);
@@ -71,6 +73,7 @@ static int64_t take_room(relmq__bodies *b, int64_t n)
 		b->end += n;
 		b->live += n;
 	}
+
 	(void) pthread_mutex_unlock(&b->lock);
 	return at;
 }
@@ -94,19 +97,24 @@ void relmq__bodies_store(relmq__bodies *b, relmq_delivery *d)
 	int64_t n = (int64_t) d->msg->body.len;
 	if (d->body.place == RELMQ__BODY_IN_FILE)
 		return;
+
 	if (d->body.place == RELMQ__BODY_UNCOUNTED)
 		atomic_fetch_add(&b->held, n);
 	d->body.place = RELMQ__BODY_IN_MEMORY;
+
 	if (atomic_load(&b->held) <= b->max_bytes || n < FILE_MIN_BYTES)
 		return;
+
 	d->body.file_at = take_room(b, n);
 	if (d->body.file_at < 0)
 		return;
+
 	if (!transfer(b->fd, d->msg->body.bytes, (size_t) n, d->body.file_at, true)) {
 		warn_once(b);
 		give_room(b, d->body.file_at, n);
 		return;
 	}
+
 	relmq__msg_body_unload(d->msg);
 	atomic_store(&b->logged, false);
 	d->body.place = RELMQ__BODY_IN_FILE;
@@ -118,12 +126,15 @@ relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq_error 
 	size_t n = d->msg->body.len;
 	if (d->body.place != RELMQ__BODY_IN_FILE)
 		return RELMQ_OK;
+
 	if (!relmq__msg_body_reserve(d->msg, n))
 		return relmq__fail_nomem(err);
 	d->msg->body.len = n;
+
 	if (!transfer(b->fd, d->msg->body.bytes, n, d->body.file_at, false))
 		return relmq__fail_from(err, RELMQ_EINTERNAL, RELMQ_F_RETRY, RELMQ_FROM_OS, errno,
 		    "a message that waited in a file in %s cannot be read: %s", b->directory, strerror(errno));
+
 	give_room(b, d->body.file_at, (int64_t) n);
 	d->body.place = RELMQ__BODY_IN_MEMORY;
 	atomic_fetch_add(&b->held, (int64_t) n);

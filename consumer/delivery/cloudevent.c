@@ -59,11 +59,13 @@ static bool read_body(relmq__cloudevent *e, const relmq__msg *m)
 	char why[96];
 	amqp_bytes_t body;
 	relmq__buf decompressed = { 0 };
+
 	bool is_event = relmq__encoding_decompress(m, &decompressed, &body) == NULL &&
 	    relmq__json_check(body.bytes, body.len, why, sizeof(why)) && read_member(NULL, body, "specversion");
 	if (is_event)
 		(void) (read_member(&e->id, body, "id") && read_member(&e->source, body, "source") &&
 		    read_member(&e->type, body, "type"));
+
 	relmq__buf_free(&decompressed);
 	return is_event;
 }
@@ -84,6 +86,7 @@ void relmq__cloudevent_identity(const relmq__cloudevent *e, relmq__buf *out)
 {
 	unsigned char digest[RELMQ__DIGEST_SIZE];
 	const relmq__part parts[] = { { e->source.data, e->source.len }, { e->id.data, e->id.len } };
+
 	if (e->source.len + 1 + e->id.len <= UINT8_MAX && memchr(e->source.data, '#', e->source.len) == NULL) {
 		relmq__buf_add(out, e->source.data, e->source.len);
 		relmq__buf_adds(out, "#");

@@ -31,6 +31,7 @@ relmq_delivery *relmq__delivery_new(relmq__msg *msg)
 		relmq__msg_free(msg);
 		return NULL;
 	}
+
 	int64_t attempt = relmq__msg_header_int(msg, "x-relmq-attempt", 1);
 	restore_encoding(msg);
 	d->msg = msg;
@@ -53,6 +54,7 @@ void relmq__delivery_begin_run(relmq_delivery *d)
 	relmq__emit_free(d->handler.emit);
 	free(d->saga.reply);
 	relmq__buf_free(&d->handler.headers_json);
+
 	d->handler.emit = NULL;
 	d->saga.reply = NULL;
 	d->handler.caveat = NULL;
@@ -75,6 +77,7 @@ relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_erro
 void relmq__delivery_move(relmq_delivery *d, relmq__delivery_state to)
 {
 	bool allowed = relmq__state_allows(d->state, to);
+
 	if (!allowed)
 		LOG_ABOUT(d->msg, d->queue,
 		    LOG_ERROR("consumer",
@@ -82,6 +85,7 @@ void relmq__delivery_move(relmq_delivery *d, relmq__delivery_state to)
 		        relmq_delivery_queue(d), relmq_delivery_id(d), relmq__state_name(d->state),
 		        relmq__state_name(to)));
 	assert(allowed); /* the build keeps assertions in a release, too */
+
 	relmq__attempt_move(d, to);
 	d->state = to;
 	d->verdict = relmq__state_verdict(to, d->verdict);

@@ -142,6 +142,7 @@ void relmq_delivery_reason(relmq_delivery *d, const char *fmt, ...)
 	va_start(args, fmt);
 	(void) vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
+
 	size_t len = relmq__utf8_cut(text, strlen(relmq__redact(text)), RELMQ__REASON_MAX - 1);
 	memcpy(d->reason, text, len);
 	d->reason[len] = '\0';
@@ -154,11 +155,13 @@ relmq_verdict relmq_delivery_saga_reply(relmq_delivery *d, const char *reply)
 	d->saga.reply = NULL;
 	if (reply == NULL)
 		return RELMQ_DONE;
+
 	size_t len = strlen(reply);
 	if (len > RELMQ__SAGA_REPLY_MAX || !relmq__utf8_ok(reply, len)) {
 		relmq_delivery_reason(d, "reply: must be text of at most %d bytes", RELMQ__SAGA_REPLY_MAX);
 		return RELMQ_RETRY;
 	}
+
 	if (d->saga.role == RELMQ__ROLE_COMMAND && (d->saga.reply = strdup(reply)) == NULL) {
 		relmq_delivery_reason(d, "reply: out of memory");
 		return RELMQ_RETRY;

@@ -67,9 +67,11 @@ static bool has_unknown_member(json_t *object)
 	const char *name;
 	json_t *value;
 	size_t unknown = 0;
+
 	json_object_foreach (object, name, value) {
 		unknown += !json_is_null(value);
 	}
+
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		unknown -= member(object, texts[i].name) != NULL;
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
@@ -82,6 +84,7 @@ static bool has_unknown_member(json_t *object)
 static relmq_code read_members(emitted *m, json_t *object, size_t index, relmq_error *err)
 {
 	char *base = (char *) &m->msg;
+
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
 		const json_t *value = member(object, texts[i].name);
 		const char *text = text_of(value);
@@ -89,6 +92,7 @@ static relmq_code read_members(emitted *m, json_t *object, size_t index, relmq_e
 			return refuse(index, texts[i].name, "is not plain text", err);
 		memcpy(base + texts[i].at, &text, sizeof(text));
 	}
+
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
 		const json_t *value = member(object, numbers[i].name);
 		int64_t number = json_integer_value(value);
@@ -96,6 +100,7 @@ static relmq_code read_members(emitted *m, json_t *object, size_t index, relmq_e
 			return refuse(index, numbers[i].name, "is not a whole number", err);
 		memcpy(base + numbers[i].at, &number, sizeof(number));
 	}
+
 	const json_t *mandatory = member(object, "mandatory");
 	if (mandatory != NULL && !json_is_boolean(mandatory))
 		return refuse(index, "mandatory", "is neither true nor false", err);
@@ -111,9 +116,11 @@ static relmq_code read_headers(emitted *m, json_t *headers, size_t index, relmq_
 		return RELMQ_OK;
 	if (!json_is_object(headers))
 		return refuse(index, "headers", "is not an object", err);
+
 	m->headers = calloc(json_object_size(headers) + 1, sizeof(*m->headers));
 	if (m->headers == NULL)
 		return relmq__fail_nomem(err);
+
 	m->msg.headers = m->headers;
 	json_object_foreach (headers, name, value) {
 		if (text_of(value) == NULL)
@@ -127,6 +134,7 @@ static relmq_code read_body(emitted *m, json_t *object, size_t index, relmq_erro
 {
 	const json_t *text = member(object, "body");
 	const json_t *base64 = member(object, "body_base64");
+
 	if (text != NULL && base64 != NULL)
 		return refuse(index, "", "has body and body_base64", err);
 	if (text != NULL && !json_is_string(text))
@@ -135,6 +143,7 @@ static relmq_code read_body(emitted *m, json_t *object, size_t index, relmq_erro
 	    (!json_is_string(base64) ||
 	        !relmq__base64_read(&m->body, json_string_value(base64), json_string_length(base64))))
 		return refuse(index, "body_base64", "is not base64", err);
+
 	m->msg.body = base64 != NULL ? m->body.data : json_string_value(text);
 	m->msg.body_len = base64 != NULL ? m->body.len : json_string_length(text);
 	return RELMQ_OK;
@@ -146,6 +155,7 @@ static relmq_code read_one(emitted *m, json_t *object, size_t index, relmq_error
 	m->msg = (relmq_msg) RELMQ_MSG_INIT;
 	if (!json_is_object(object))
 		return refuse(index, "", "is not an object", err);
+
 	relmq_code code = read_members(m, object, index, err);
 	if (code == RELMQ_OK)
 		code = read_headers(m, member(object, "headers"), index, err);
@@ -153,6 +163,7 @@ static relmq_code read_one(emitted *m, json_t *object, size_t index, relmq_error
 		code = read_body(m, object, index, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	return relmq__outbox_check(&m->msg, &why) == RELMQ_OK ? RELMQ_OK : refuse(index, "", why.text, err);
 }
 
@@ -161,9 +172,11 @@ relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err)
 	*out = NULL;
 	if (!json_is_array(list))
 		return relmq__fail(err, RELMQ_EINVAL, 0, "emit: is not an array");
+
 	size_t count = json_array_size(list);
 	if (count == 0)
 		return RELMQ_OK;
+
 	relmq__emit *e = calloc(1, sizeof(*e));
 	if (e != NULL)
 		e->all = calloc(count, sizeof(*e->all));
@@ -171,6 +184,7 @@ relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err)
 		free(e);
 		return relmq__fail_nomem(err);
 	}
+
 	e->list = json_incref(list);
 	for (size_t i = 0; i < count; i++) {
 		e->count++;
@@ -181,6 +195,7 @@ relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err)
 		}
 		e->has_unknown = e->has_unknown || has_unknown_member(json_array_get(list, i));
 	}
+
 	*out = e;
 	return RELMQ_OK;
 }
@@ -204,10 +219,12 @@ void relmq__emit_free(relmq__emit *e)
 {
 	if (e == NULL)
 		return;
+
 	for (size_t i = 0; i < e->count; i++) {
 		free(e->all[i].headers);
 		relmq__buf_free(&e->all[i].body);
 	}
+
 	free(e->all);
 	json_decref(e->list);
 	free(e);

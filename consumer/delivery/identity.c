@@ -11,6 +11,7 @@ relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_erro
 {
 	if (relmq__source_parse(id, from))
 		return RELMQ_OK;
+
 	if (strcmp(from, "correlation_id") == 0)
 		id->source = RELMQ__SOURCE_CORRELATION_ID;
 	else if (strcmp(from, "random") == 0)
@@ -67,6 +68,7 @@ static bool give(const relmq__source *id, relmq_delivery *d, property p)
 		relmq_delivery_reason(d, "the message has no %s, and %s %s", p.name, id->from, why);
 		return false;
 	}
+
 	*p.value = value;
 	d->msg->props._flags |= p.flag;
 	return true;
@@ -88,6 +90,7 @@ static const char *take_event(relmq_delivery *d, const relmq__cloudevent *e, boo
 	relmq__buf id = { 0 };
 	if (e->id.len == 0 || e->source.len == 0 || e->type.len == 0)
 		return "is a CloudEvent that lacks id, source or type as text";
+
 	relmq__cloudevent_identity(e, &id);
 	bool ok = !id.failed && !e->id.failed && !e->source.failed && !e->type.failed &&
 	    (relmq__delivery_type_bytes(d).len > 0 || e->type.len > RELMQ__SOURCE_MAX ||
@@ -103,10 +106,12 @@ void relmq__identity_give(const relmq__source *id, relmq_delivery *d)
 	bool has_id = relmq__delivery_id_bytes(d).len > 0, asked = id->source == RELMQ__SOURCE_CLOUDEVENT;
 	if (has_id && !asked)
 		return;
+
 	if (id->source != RELMQ__SOURCE_NONE && !asked) {
 		(void) give(id, d, id_of(d));
 		return;
 	}
+
 	const char *wrong = asked ? "is no CloudEvent" : "its queue no id_from";
 	if (relmq__cloudevent_read(&e, d->msg))
 		wrong = take_event(d, &e, has_id && is_from_relmq(d));
@@ -125,23 +130,28 @@ void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d)
 {
 	char why[RELMQ__SOURCE_WHY_SIZE] = "does not fit into memory";
 	relmq__key_batch *batch = d->row.key_batch;
+
 	d->key.whole_queue = batch != NULL
 	    ? relmq__bytes_are((amqp_bytes_t){ batch->list_len, batch->list }, RELMQ__WHOLE_QUEUE)
 	    : key->source == RELMQ__SOURCE_QUEUE;
 	d->key.unordered = relmq__delivery_order_key(d).len == 0;
+
 	/* A relay promises an order only within a business key, so key_from may come too late for its messages. */
 	bool is_relayed = batch == NULL && relmq__msg_header(d->msg, "x-relmq-created-us") != NULL;
 	if (key->source == RELMQ__SOURCE_QUEUE && d->attempt == 1)
 		d->key.unordered = !d->key.whole_queue || (is_relayed && relmq__delivery_key_bytes(d).len == 0);
+
 	if (key->source == RELMQ__SOURCE_NONE || key->source == RELMQ__SOURCE_QUEUE ||
 	    relmq__delivery_key_bytes(d).len > 0 || relmq__delivery_id_bytes(d).len == 0 ||
 	    d->state != RELMQ__DELIVERY_QUEUED)
 		return;
+
 	amqp_bytes_t value = relmq__source_read(key, d->msg, why);
 	if (value.len > 0 && relmq__source_set_key(d->msg, value)) {
 		d->key.unordered = d->key.unordered && (batch != NULL || is_relayed);
 		return;
 	}
+
 	relmq_delivery_reason(d, "the message has no key, and key_from %s %s", key->from, why);
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }

@@ -34,6 +34,7 @@ relmq__saga_role relmq__participant_role(const relmq_delivery *d)
 {
 	if ((d->msg->props._flags & AMQP_BASIC_REPLY_TO_FLAG) == 0 || d->msg->props.reply_to.len == 0)
 		return RELMQ__ROLE_NONE;
+
 	const char *id = relmq_delivery_id(d);
 	size_t len = relmq__delivery_id_bytes(d).len;
 	const char *rest = after_slash(after(id, d, RELMQ__SAGA_H_ID), d, RELMQ__SAGA_H_NAME);
@@ -41,6 +42,7 @@ relmq__saga_role relmq__participant_role(const relmq_delivery *d)
 		return RELMQ__ROLE_NONE;
 	if (strcmp(rest, "/undo") == 0)
 		return RELMQ__ROLE_SAGA_UNDO;
+
 	rest = after_slash(rest, d, RELMQ__SAGA_H_STEP);
 	if (rest != NULL && rest[0] == '\0')
 		return RELMQ__ROLE_COMMAND;
@@ -53,10 +55,12 @@ relmq_code relmq__participant_take_reply(relmq_delivery *d, const json_t *reply,
 {
 	if (d->saga.role != RELMQ__ROLE_COMMAND || reply == NULL || json_is_null(reply))
 		return RELMQ_OK;
+
 	const char *text = json_string_value(reply);
 	if (text == NULL || strlen(text) != json_string_length(reply) || strlen(text) > RELMQ__SAGA_REPLY_MAX)
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "reply: must be text of at most %d bytes", RELMQ__SAGA_REPLY_MAX);
+
 	free(d->saga.reply);
 	d->saga.reply = strdup(text);
 	return d->saga.reply != NULL ? RELMQ_OK : relmq__fail_nomem(err);
@@ -97,6 +101,7 @@ static void add_row(relmq__buf *sql, const relmq_delivery *d, bool succeeded)
 		trace_header(d, RELMQ__TRACEPARENT), trace_header(d, RELMQ__TRACESTATE),
 		{ succeeded ? RELMQ__SAGA_H_REPLY : RELMQ__SAGA_H_REASON,
 		    .text = succeeded ? d->saga.reply : d->reason } };
+
 	/* The business key is "SAGA_ID/SAGA_NAME", with which the id of a command begins. */
 	amqp_bytes_t key = { strlen(id) + 1 + strlen(name), (void *) relmq_delivery_id(d) };
 	relmq__outbox_add_answer(sql,

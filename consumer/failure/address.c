@@ -27,11 +27,13 @@ static bool readdress(relmq_delivery *d, const relmq__dlx_queue *ladder, const r
 {
 	if (!relmq__goes_to_parking(d) && expires_by_priority(sender))
 		d->msg->props._flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
+
 	bool ok = relmq__goes_to_parking(d)
 	    ? relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason)
 	    : relmq__ladder_to_tier(d->msg, ladder, d->attempt, d->handler.retry_after_ms, d->reason);
 	if (!ok)
 		return false;
+
 	d->item.exchange = d->msg->exchange;
 	d->item.routing_key = d->msg->routing_key;
 	d->item.props = &d->msg->props;
@@ -45,13 +47,16 @@ static bool shrink_headers(relmq_delivery *d, size_t excess)
 {
 	char was[REASON_LEAST + 1], name[80];
 	size_t len = strlen(d->reason);
+
 	if (len >= excess + REASON_LEAST) {
 		d->reason[relmq__utf8_cut(d->reason, len, len - excess)] = '\0';
 		return true;
 	}
+
 	amqp_bytes_t header = relmq__ladder_drop_longest_header(d->msg);
 	if (header.bytes == NULL)
 		return false;
+
 	(void) snprintf(was, sizeof(was), "%.*s", REASON_LEAST, d->reason);
 	relmq_delivery_reason(d, "its header %s was left out, there is no room for it: %s",
 	    relmq__bytes_text(header, name, sizeof(name)), was);
@@ -65,9 +70,11 @@ bool relmq__failed_address(relmq_delivery *d, const relmq__dlx_queue *ladder, co
 	size_t room = relmq__sender_room(sender);
 	if (d->item.props == NULL && !readdress(d, ladder, sender))
 		return false;
+
 	for (size_t size; (size = relmq__props_size(&d->msg->props)) > room;)
 		if (!shrink_headers(d, size - room) || !readdress(d, ladder, sender))
 			break;
+
 	d->item.body = d->msg->body; /* the body may have been in a file since the last try */
 	return true;
 }

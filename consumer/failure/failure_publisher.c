@@ -138,6 +138,7 @@ static void note_crash(const destination *to, relmq_delivery *d)
 		d->not_before_ms = now_ms + relmq__crashes_pause_ms(&d->failure.crashes);
 		return;
 	}
+
 	relmq__delivery_move(d, RELMQ__DELIVERY_UNSENDABLE);
 	if (d->item.reason[0] == '\0')
 		(void) snprintf(d->item.reason, sizeof(d->item.reason), "the connection ended %u times over it",
@@ -184,13 +185,16 @@ static void note_silence(failure_publisher *p, destination *to, const relmq_deli
 	int64_t longer = to->timeout_ms > 0 ? 2 * to->timeout_ms : PROBE_MS;
 	int64_t all_ms = 0;
 	relmq_error err;
+
 	to->timeout_ms = longer < PROBE_MAX_MS ? longer : PROBE_MAX_MS;
 	for (size_t i = 0; i < p->destination_count; i++)
 		all_ms += p->destinations[i].timeout_ms;
+
 	(void) relmq__fail_from(&err, RELMQ_ETIMEDOUT, RELMQ_F_RETRY, RELMQ_FROM_AMQP, RELMQ_ETIMEDOUT,
 	    "%.*s gives no answer, message %.64s waits: has it a leader?", (int) item->routing_key.len,
 	    (const char *) item->routing_key.bytes, relmq_delivery_id(d));
 	relmq__outage_failed(&to->outage, &err);
+
 	(void) relmq__window_refused(&to->window, &pause_rules, true);
 	to->window.until_ms = relmq__now_ms() + PROBE_PAUSE_FACTOR * all_ms;
 }
@@ -201,11 +205,13 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	relmq_delivery *d = (relmq_delivery *) item;
 	destination *to = destination_of(p, d);
 	bool silent = outcome == RELMQ__UNKNOWN && item->overdue && item->silent;
+
 	to->window.in_flight--;
 	if (outcome != RELMQ__UNKNOWN)
 		note_answer(p, to);
 	else if (item->late)
 		to->window.narrow = 1;
+
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("consumer.forwarded");
 		note_forwarded(p, d);
@@ -215,6 +221,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 		relmq__mailboxes_wake_receiver(p->env->mailboxes);
 		return;
 	}
+
 	if (outcome == RELMQ__REFUSED && item->permanent)
 		relmq__delivery_move(d, RELMQ__DELIVERY_UNSENDABLE);
 	else if (is_crash(p, item, outcome))
@@ -223,6 +230,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 		note_refusal(to, d);
 	if (silent)
 		note_silence(p, to, d);
+
 	relmq__bodies_store(&p->env->mailboxes->bodies, d);
 	if (outcome == RELMQ__UNKNOWN && !silent)
 		put_first(p, d);
@@ -259,11 +267,13 @@ static void drop_stale(failure_publisher *p)
 	bool stopping = atomic_load(&p->env->control->draining), all = stopping && stuck(p);
 	if (all && p->sender.blocked)
 		relmq__sender_lost(&p->sender);
+
 	for (relmq_delivery *d = TAILQ_FIRST(&p->waiting), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (!all && !(stopping && wait_ms(p, d) > 0) &&
 		    (d->row.key_batch != NULL || !relmq__delivery_channel_gone(d)))
 			continue;
+
 		take_out(p, d);
 		drop(p, d);
 	}
@@ -274,16 +284,19 @@ static void drop_stale(failure_publisher *p)
 static relmq_code send(failure_publisher *p, relmq_delivery *d, relmq_error *err)
 {
 	destination *to = destination_of(p, d);
+
 	d->item.timeout_ms = to->timeout_ms;
 	if (d->item.timeout_ms == 0 && relmq__crashes_isolate(&d->failure.crashes))
 		d->item.timeout_ms = CONFIRM_TIMEOUT_MS;
 	if (d->item.timeout_ms == 0 && to->window.narrow != 0)
 		d->item.timeout_ms = RECHECK_MS;
+
 	p->drains = !relmq__sender_takes(&p->sender, &d->item);
 	if (p->drains) {
 		put_first(p, d);
 		return RELMQ_OK;
 	}
+
 	to->window.in_flight++;
 	return relmq__sender_publish(&p->sender, &d->item, err);
 }
@@ -298,11 +311,13 @@ static relmq_code publish(failure_publisher *p, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	size_t n = p->count; /* each delivery at most once a turn: a refusal puts it back */
+
 	p->drains = false;
 	while (code == RELMQ_OK && n-- > 0 && !p->drains && relmq__sender_ready(&p->sender)) {
 		relmq_delivery *d = take(p);
 		if (d == NULL)
 			break; /* the other deliveries were dropped meanwhile */
+
 		if (wait_ms(p, d) > 0 || !has_room(p, d))
 			put_back(p, d);
 		else if (!relmq__mailboxes_load_body(p->env->mailboxes, d))
@@ -314,6 +329,7 @@ static relmq_code publish(failure_publisher *p, relmq_error *err)
 		else
 			put_back(p, d);
 	}
+
 	return code;
 }
 
@@ -322,12 +338,14 @@ static relmq_code turn(failure_publisher *p, relmq_error *err)
 	if (!relmq__sender_is_open(&p->sender)) {
 		if (relmq__outage_wait_ms(&p->broker) > 0 || (p->count == 0 && atomic_load(&p->env->control->draining)))
 			return RELMQ_OK;
+
 		relmq_code code =
 		    relmq__sender_open(&p->sender, p->env->rabbitmq, "relmq-consumer failure publisher", err);
 		if (code != RELMQ_OK)
 			return code;
 		relmq__outage_over(&p->broker);
 	}
+
 	relmq_code code = relmq__sender_pump(&p->sender, err);
 	return code == RELMQ_OK ? publish(p, err) : code;
 }
@@ -363,15 +381,18 @@ static void wait_for_work(failure_publisher *p)
 		{ .fd = relmq__queue_fd(p->env->mailboxes->to_failure_publisher), .events = POLLIN },
 		{ .fd = relmq__conn_fd(&p->sender.conn), .events = POLLIN },
 	};
+
 	int64_t wait = relmq__outage_wait_ms(&p->broker);
 	if (relmq__sender_is_open(&p->sender))
 		wait = relmq__sender_sleep_ms(&p->sender);
 	else if (wait == 0) /* closed at a stop, and not opened again */
 		wait = IDLE_MS;
 	wait = due_ms(p, wait);
+
 	/* Only an event on the socket can make room in the sender's window, so do not spin. */
 	if (p->count > 0 && wait == 0 && (p->drains || !relmq__sender_ready(&p->sender)))
 		wait = IDLE_MS;
+
 	(void) poll(fds, 2, wait < IDLE_MS ? (int) wait : IDLE_MS);
 	relmq__queue_clear_wake(p->env->mailboxes->to_failure_publisher);
 }
@@ -383,6 +404,7 @@ static bool init(failure_publisher *p, const relmq__failure_publisher_env *e)
 	p->unsendable = (relmq__unsendable){ .mailboxes = e->mailboxes, .sessions = e->sessions };
 	p->broker = (relmq__outage) RELMQ__OUTAGE_INIT("failure publisher", "rabbitmq");
 	p->broker.where = p->sender.conn.hosts.text;
+
 	p->destination_count = e->queue_count * DESTINATIONS;
 	p->destinations = calloc(p->destination_count, sizeof(*p->destinations));
 	for (size_t i = 0; p->destinations != NULL && i < p->destination_count; i++) {
@@ -390,7 +412,9 @@ static bool init(failure_publisher *p, const relmq__failure_publisher_env *e)
 		    "failure publisher", i % DESTINATIONS == 0 ? "the parking queue" : "a tier");
 		p->destinations[i].outage.where = e->queues[i / DESTINATIONS].settings->queue;
 	}
+
 	TAILQ_INIT(&p->waiting);
+
 	p->sender.max_count = WINDOW;
 	p->sender.max_bytes = WINDOW_BYTES;
 	p->sender.confirm_timeout_ms = CONFIRM_TIMEOUT_MS;
@@ -398,6 +422,7 @@ static bool init(failure_publisher *p, const relmq__failure_publisher_env *e)
 	p->sender.arg = p;
 	p->sender.subject = "failure publisher";
 	p->sender.has_breakers = true;
+
 	return p->destinations != NULL && relmq__sender_init(&p->sender);
 }
 
@@ -406,35 +431,43 @@ void *relmq__failure_publisher_main(void *arg)
 	const relmq__failure_publisher_env *e = arg;
 	failure_publisher p;
 	relmq_error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
+
 	if (!init(&p, e)) {
 		free(p.destinations);
 		relmq__control_fail(e->control, &err);
 		return NULL;
 	}
+
 	relmq__loop_begin("failure publisher");
 	while (!atomic_load(&e->control->quit)) {
 		relmq__loop_turn();
 		accept_new(&p);
 		drop_stale(&p);
+
 		if (turn(&p, &err) != RELMQ_OK) {
 			relmq__sender_lost(&p.sender);
 			relmq__reporter_sender_failed(e->reporter, &err);
 			relmq__outage_failed(&p.broker, &err);
 		}
+
 		show_state(&p);
 		for (size_t i = 0; i < e->queue_count; i++)
 			relmq__work_queue_tick_logs(&e->queues[i]);
 		wait_for_work(&p);
 	}
+
 	relmq__loop_end();
+
 	if (p.sender.window.count == 0)
 		relmq__sender_close(&p.sender);
 	else
 		relmq__sender_lost(&p.sender); /* no time is left to wait for confirms */
+
 	accept_new(&p);
 	for (relmq_delivery *d; (d = take(&p)) != NULL;)
 		drop(&p, d);
 	show_state(&p);
+
 	relmq__sender_free(&p.sender);
 	relmq__unsendable_free(&p.unsendable);
 	free(p.destinations);

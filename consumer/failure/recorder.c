@@ -27,9 +27,11 @@ static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_er
 {
 	int64_t now_ms = relmq__now_ms();
 	relmq__db_class class = r->db->class;
+
 	r->from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
 	if (needs_session(r, began_ms))
 		r->lost.until_ms = now_ms + RELMQ_FAIL_NUMBER("recorder.rest_ms", REST_MAX_MS);
+
 	if (!atomic_exchange(r->error_logged, true))
 		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s%s", err->text,
 		    class == RELMQ__DB_PERMANENT ? "; run relmq migrate, and check the account's rights" : "");
@@ -53,6 +55,7 @@ static relmq__failure failure_of(const relmq_delivery *d)
 		.created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0),
 		.payload_hash = d->inbox.payload_hash,
 		.state = d->state == RELMQ__DELIVERY_ANSWERED ? RELMQ__FAILURE_ANSWERED : RELMQ__FAILURE_PARKED };
+
 	if (d->verdict == RELMQ_RETRY && d->worker.delay_ms > 0) {
 		bool holds = d->state == RELMQ__DELIVERY_DEFERRED && d->key.on_retry == RELMQ__WAITS_WITH_KEY;
 		f.state = holds ? RELMQ__FAILURE_HELD : RELMQ__FAILURE_RETRYING;
@@ -79,9 +82,11 @@ static relmq_code record(relmq__recorder *r, const relmq__failure *failures, siz
 	int64_t began_ms = relmq__now_ms();
 	if (count == 0 || began_ms < r->from_ms)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__failure_write(r->db, failures, count, err);
 	if (code == RELMQ_EDB && needs_session(r, began_ms) && !loses_every_session(r))
 		return code;
+
 	r->lost.count = 0;
 	if (code != RELMQ_OK)
 		pause_recording(r, began_ms, err);
@@ -102,6 +107,7 @@ void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
 	relmq_error ignored; /* the rows of message_deferred show these failures too */
 	relmq__failure failures[ROWS_MAX];
 	size_t count = 0;
+
 	for (relmq__key_batch *batch = first; batch != NULL; batch = TAILQ_NEXT(batch, link)) {
 		for (size_t i = 0; i < batch->count && !batch->recorded; i++) {
 			if (batch->ds[i]->state == RELMQ__DELIVERY_DEFERRED && batch->ds[i]->verdict != 0)
@@ -113,6 +119,7 @@ void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
 		}
 		batch->recorded = true;
 	}
+
 	if (count == 0)
 		return;
 	(void) record(r, failures, count, &ignored);
@@ -137,6 +144,7 @@ MYSQL_RES *relmq__recorded_waiting(
 	relmq_error err;
 	MYSQL_RES *rows = NULL;
 	int64_t began_ms = relmq__now_ms();
+
 	if (began_ms >= r->from_ms &&
 	    relmq__failure_read_waiting(r->db, consumer, queue, ids, any_in_table, &rows, &err) == RELMQ_EDB &&
 	    r->db->class != RELMQ__DB_PERMANENT)
@@ -173,11 +181,13 @@ bool relmq__recorded_parking_is_complete(relmq__recorder *r, const char *queue)
 	relmq__conn conn = { 0 };
 	relmq__queue_info info = { 0 };
 	int64_t recorded = 0;
+
 	relmq__ladder_parked_name(parking, queue);
 	relmq_code code = relmq__conn_open_any(&conn, r->rabbitmq, "relmq-consumer check", &ignored);
 	if (code == RELMQ_OK)
 		code = relmq__queue_inspect(&conn, parking, &info, &ignored);
 	relmq__conn_close(&conn, code == RELMQ_OK);
+
 	return code == RELMQ_OK && info.ready > 0 &&
 	    relmq__failure_count_parked(r->db, queue, (int64_t) info.ready + 1, &recorded, &ignored) == RELMQ_OK &&
 	    recorded <= info.ready;

@@ -19,8 +19,10 @@ static relmq_code insert(relmq__unsendable *u, relmq_delivery *d, relmq_error *e
 {
 	if (d->verdict != RELMQ_REJECT && !relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason))
 		return relmq__fail_nomem(err);
+
 	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING); /* a later publish, if any, goes to parking */
 	d->item.routing_key = d->msg->routing_key;
+
 	relmq_code code = relmq__db_open(&u->db, u->sessions->mysql, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
 		code = relmq__parking_insert(&u->db, d, err);
@@ -34,10 +36,13 @@ static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms < u->retry_at_ms)
 		return false;
+
 	if (insert(u, d, &err) == RELMQ_OK)
 		return true;
+
 	if (relmq__db_too_many_sessions(&err))
 		relmq__session_pool_request(u->sessions, relmq__now_ms());
+
 	u->retry_at_ms = relmq__now_ms() + relmq__rest_ms(relmq__now_ms() - began_ms, REST_FACTOR);
 	if (relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_PARKING))
 		LOG_ABOUT(d->msg, d->queue,
@@ -59,11 +64,13 @@ bool relmq__unsendable_park(relmq__unsendable *u, const relmq__work_queue *q, re
 		relmq__bodies_store(&u->mailboxes->bodies, d);
 		return false;
 	}
+
 	LOG_ABOUT(d->msg, d->queue,
 	    LOG_WARN("failure publisher", "queue %s: message %s cannot be sent any more (%.120s): %s: %s", d->queue,
 	        relmq_delivery_id(d), d->item.reason,
 	        by_queue ? "its queue parks it, without the reason" : "it is parked in the table message_parked",
 	        relmq__reason_logged(d->reason)));
+
 	relmq__delivery_move(d, by_queue ? RELMQ__DELIVERY_DEAD_LETTERED : RELMQ__DELIVERY_FORWARDED);
 	relmq__mailboxes_finish(u->mailboxes, d);
 	relmq__mailboxes_wake_receiver(u->mailboxes);

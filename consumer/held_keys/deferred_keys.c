@@ -64,6 +64,7 @@ static bool reject_damaged(relmq_delivery *d, amqp_bytes_t id, amqp_bytes_t key)
 	amqp_basic_properties_t props = { ._flags = AMQP_BASIC_MESSAGE_ID_FLAG | AMQP_BASIC_HEADERS_FLAG,
 		.message_id = id,
 		.headers = { 1, &entry } };
+
 	relmq_delivery_reason(d, "message_deferred held its properties or headers damaged");
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 	return relmq__msg_set_props(d->msg, &props);
@@ -83,12 +84,14 @@ static relmq__failure_history read_history(const taking *t, MYSQL_ROW row, int64
 {
 	relmq__failure_history history = { .waits = due_us != 0 && due_us < t->due->waits_before_us,
 		.judged_us = RELMQ__NEVER };
+
 	if (row[ROW_JUDGED_AGO] != NULL) {
 		history.waits = true;
 		history.judged_us = t->asked_us - relmq__field_number(row[ROW_JUDGED_AGO]);
 		history.has_failed = row[ROW_STRIKES] != NULL;
 		history.strikes = (unsigned) relmq__earlier(relmq__field_number(row[ROW_STRIKES]), STRIKES_MAX);
 	}
+
 	if (row[ROW_FAILING_AGO] != NULL)
 		history.failing_us = (t->asked_us - relmq__field_number(row[ROW_FAILING_AGO])) | 1; /* never 0 */
 	return history;
@@ -100,12 +103,14 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 	relmq_delivery *d = msg != NULL ? relmq__delivery_new(msg) : NULL;
 	if (d == NULL)
 		return NULL;
+
 	unsigned long attempts = strtoul(row[ROW_ATTEMPTS], NULL, 10);
 	amqp_bytes_t body = column(row, len, ROW_BODY);
 	d->consumer = t->due->consumer;
 	d->row.due_us = relmq__field_number(row[ROW_DUE_US]);
 	if (t->keys->keeps_history)
 		d->history = read_history(t, row, d->row.due_us);
+
 	d->row.position = c->position;
 	d->row.born_us = strtoull(row[ROW_BORN], NULL, 10);
 	d->may_crash = c->may_crash;
@@ -113,6 +118,7 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 	d->attempt = 1 + (unsigned) (attempts < ATTEMPTS_MAX ? attempts : ATTEMPTS_MAX);
 	if (row[ROW_REASON] != NULL)
 		relmq_delivery_reason(d, "%s", row[ROW_REASON]);
+
 	if (relmq__msg_set_body(msg, body.bytes, body.len) &&
 	    (relmq__props_decode(msg, column(row, len, ROW_PROPS), column(row, len, ROW_HEADERS)) ||
 	        reject_damaged(d, column(row, len, ROW_ID), column(row, len, ROW_KEY)))) {
@@ -120,6 +126,7 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 		    is_overdue(msg, strtoll(row[ROW_AGE], NULL, 10));
 		return d;
 	}
+
 	relmq__delivery_free(d);
 	return NULL;
 }
@@ -131,11 +138,14 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 	MYSQL_RES *res = NULL;
 	if (t->count == 0)
 		return RELMQ_OK;
+
 	for (size_t i = 0; i < t->count; i++)
 		relmq__deferred_keys_name(t->keys, t->rows[i].position, i);
 	t->asked_us = relmq__now_us();
+
 	relmq_code code = relmq__deferred_keys_lock(
 	    t->keys, t->keys->keeps_history ? ROW_COLUMNS HISTORY_COLUMNS " FROM" : ROW_COLUMNS " FROM", &res, err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__chosen_row *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
 		if (c->first && row[ROW_DUE][0] != '1')
@@ -151,22 +161,26 @@ static relmq_code lease(taking *t, struct relmq__key_batch_list *out, relmq_erro
 {
 	relmq__buf how = { 0 };
 	int64_t now_ms = relmq__now_ms(), until_ms = relmq__deferred_keys_set_lease(t->keys, now_ms, &how);
+
 	for (size_t i = 0, end; i < t->count; i = end) {
 		for (end = i + 1; end < t->count && !t->rows[end].first;)
 			end++;
 		if (t->rows[i].d == NULL)
 			continue;
+
 		relmq__key_batch *batch = calloc(1, sizeof(*batch) + (end - i) * sizeof(relmq_delivery *));
 		if (batch == NULL) {
 			relmq__buf_free(&how);
 			return relmq__fail_nomem(err);
 		}
 		TAILQ_INSERT_TAIL(out, batch, link);
+
 		batch->taken_ms = now_ms;
 		batch->leased_until_ms = until_ms;
 		batch->waits = t->rows[i].d->history.waits;
 		batch->list_len = t->rows[i].list.len < sizeof(batch->list) ? t->rows[i].list.len : sizeof(batch->list);
 		memcpy(batch->list, t->rows[i].list.bytes, batch->list_len);
+
 		relmq__deferred_keys_name(t->keys, t->rows[i].position, 0);
 		for (relmq__chosen_row *c = t->rows + i; c < t->rows + end && c->d != NULL; c++) {
 			c->d->row.key_batch = batch;
@@ -174,6 +188,7 @@ static relmq_code lease(taking *t, struct relmq__key_batch_list *out, relmq_erro
 			c->d = NULL;
 		}
 	}
+
 	relmq__buf_adds(&how, ", d.starts = d.starts + 1");
 	relmq__deferred_keys_write(t->keys, "UPDATE", relmq__buf_text(&how));
 	relmq__buf_free(&how);
@@ -186,6 +201,7 @@ relmq_code relmq__deferred_keys_take(relmq__deferred_keys *keys, relmq__next_due
 	taking t = { .keys = keys, .due = due, .rows = calloc(bounds->rows, sizeof(*t.rows)) };
 	if (t.rows == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq__multi_query_begin(&keys->multi);
 	relmq_code code = relmq__deferred_keys_choose(keys, due, bounds, t.rows, &t.count, err);
 	if (code == RELMQ_OK)
@@ -193,8 +209,10 @@ relmq_code relmq__deferred_keys_take(relmq__deferred_keys *keys, relmq__next_due
 	if (code == RELMQ_OK)
 		code = lease(&t, out, err);
 	code = relmq__deferred_keys_commit(keys, code, err);
+
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.taken");
+
 	for (size_t i = 0; i < t.count; i++)
 		relmq__delivery_free(t.rows[i].d);
 	free(t.rows);

@@ -98,6 +98,7 @@ static relmq_code lock_listed(const choosing *c, size_t most, MYSQL_RES **rows, 
 {
 	MYSQL_RES *more = NULL;
 	size_t listed = c->next->arrived > 0 ? c->next->arrived : most + SPARE_ROWS;
+
 	begin_due_columns(c, "");
 	relmq__buf_adds(&c->keys->sql, " FROM (SELECT position AS id");
 	add_due_range(c, listed);
@@ -106,6 +107,7 @@ static relmq_code lock_listed(const choosing *c, size_t most, MYSQL_RES **rows, 
 	relmq_code code = relmq__deferred_keys_ask(c->keys, rows, err);
 	if (code != RELMQ_OK || mysql_num_rows(*rows) > 0 || c->next->arrived > 0)
 		return code;
+
 	relmq__deferred_keys_begin(c->keys, "SELECT 1");
 	add_due_range(c, 1);
 	relmq__buf_addf(&c->keys->sql, " OFFSET %zu", listed);
@@ -123,10 +125,12 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 	size_t wanted = seeks_probe ? PROBE_ROWS : most;
 	relmq_code code =
 	    c->keys->db->is_mariadb ? lock_listed(c, wanted, &res, err) : lock_range(c, wanted, &res, err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		amqp_bytes_t key = { mysql_fetch_lengths(res)[DUE_KEY], row[DUE_KEY] };
 		uint64_t position = strtoull(row[DUE_POSITION], NULL, 10);
 		size_t share = row[DUE_FAILED][0] == '0' ? c->bounds->rows / (size_t) mysql_num_rows(res) : 0;
+
 		if (row[DUE_WAITS][0] == '1' && !takes_waiting(c)) {
 			c->next->waits_before_us += c->next->waits_before_us == 0 ? RELMQ__BEFORE_ALL_ROWS_US : 0;
 			continue;
@@ -135,6 +139,7 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 			continue;
 		if (c->due_count == most && position < c->due[most - 1].position) /* only the newest row is wanted */
 			continue;
+
 		c->due_count += c->due_count < most;
 		due_row *d = &c->due[c->due_count - 1];
 		*d = (due_row){ .position = position,
@@ -145,6 +150,7 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 			                                 : c->bounds->per_key };
 		d->list = list_of(c, key);
 	}
+
 	return code;
 }
 
@@ -155,6 +161,7 @@ static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
 	relmq__buf *sql = &c->keys->sql;
 	relmq__deferred_keys_begin(c->keys, FRONT_COLUMNS FROM_LISTS);
 	relmq__deferred_keys_add_consumer(c->keys, c->consumer);
+
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
 		if (d->list != d)
 			continue;
@@ -163,6 +170,7 @@ static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
 		if (d->share == 1)
 			relmq__buf_addf(sql, " AND position <= %llu", (unsigned long long) d->position);
 	}
+
 	relmq__buf_addf(sql, ") ORDER BY business_key, position LIMIT %zu", most);
 	return relmq__deferred_keys_ask(c->keys, &c->fronts, err);
 }
@@ -171,6 +179,7 @@ static relmq_code read_each(choosing *c, relmq_error *err)
 {
 	relmq__buf *sql = &c->keys->sql;
 	relmq__deferred_keys_begin(c->keys, "");
+
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
 		if (d->list != d)
 			continue;
@@ -180,6 +189,7 @@ static relmq_code read_each(choosing *c, relmq_error *err)
 		relmq__sql_bytes(sql, d->key.bytes, d->key.len);
 		relmq__buf_addf(sql, " ORDER BY position LIMIT %zu)", d->share);
 	}
+
 	return relmq__deferred_keys_ask(c->keys, &c->fronts, err);
 }
 
@@ -191,17 +201,20 @@ static relmq_code read_fronts(choosing *c, relmq_error *err)
 	relmq_code code = c->due_count > 1 ? read_as_one(c, most, err) : RELMQ_OK;
 	if (code == RELMQ_OK && (c->fronts == NULL || mysql_num_rows(c->fronts) == most))
 		code = read_each(c, err);
+
 	due_row *d = NULL;
 	for (size_t left = code == RELMQ_OK ? mysql_num_rows(c->fronts) : 0; left > 0; left--) {
 		MYSQL_ROW_OFFSET at = mysql_row_tell(c->fronts);
 		MYSQL_ROW row = mysql_fetch_row(c->fronts);
 		amqp_bytes_t key = { mysql_fetch_lengths(c->fronts)[FRONT_KEY], row[FRONT_KEY] };
 		d = d != NULL && has_key(d, key) ? d : list_of(c, key);
+
 		if (d == NULL || d->count++ > 0)
 			continue;
 		d->front = at;
 		d->first_position = strtoull(row[FRONT_POSITION], NULL, 10);
 	}
+
 	return code;
 }
 
@@ -213,17 +226,20 @@ static void choose(choosing *c, const due_row *d)
 {
 	bool may_crash = false;
 	(void) mysql_row_seek(c->fronts, d->front);
+
 	for (size_t i = 0; i < d->count && i < d->share && c->count < c->bounds->rows; i++) {
 		MYSQL_ROW row = mysql_fetch_row(c->fronts);
 		size_t bytes = strtoul(row[FRONT_LENGTH], NULL, 10);
 		if ((i == 0 && row[FRONT_DUE][0] != '1') || (c->count > 0 && c->bytes + bytes > TAKE_BYTES))
 			return;
+
 		may_crash = may_crash || strcmp(row[FRONT_STARTS], "0") != 0;
 		c->bytes += bytes;
 		c->rows[c->count++] = (relmq__chosen_row){ .position = strtoull(row[FRONT_POSITION], NULL, 10),
 			.first = i == 0,
 			.may_crash = may_crash,
 			.list = d->key };
+
 		if (strcmp(row[FRONT_ATTEMPTS], "0") != 0)
 			return;
 	}
@@ -235,11 +251,13 @@ static void choose(choosing *c, const due_row *d)
 static relmq_code clear_misplaced_due_times(choosing *c, relmq_error *err)
 {
 	MYSQL_RES *locked = NULL;
+
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++)
 		if (d->list->count > 0 && d->list->first_position != d->position)
 			relmq__deferred_keys_name(c->keys, d->list->first_position, d->position);
 	if (c->keys->named.len == 0 && !c->keys->named.failed)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__deferred_keys_lock(c->keys, "SELECT j.n FROM", &locked, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(locked)) != NULL;)
 		relmq__deferred_keys_name(c->keys, strtoull(row[0], NULL, 10), 0);
@@ -264,8 +282,10 @@ relmq_code relmq__deferred_keys_choose(relmq__deferred_keys *keys, relmq__next_d
 	choosing c = { .keys = keys, .consumer = due->consumer, .next = due, .bounds = bounds, .rows = rows };
 	c.due = calloc(max_keys, sizeof(*c.due));
 	relmq_code code = c.due != NULL ? find_due(&c, max_keys, err) : relmq__fail_nomem(err);
+
 	if (code == RELMQ_OK && c.due_count > 0)
 		code = choose_among_due(&c, err);
+
 	free(c.due);
 	*count = c.count;
 	return code;

@@ -64,6 +64,7 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quic
 {
 	int64_t latest_ms = reads_all(due, quick) ? INT64_MAX : AHEAD_MS;
 	due->empty_before_us = relmq__earlier(n[FIRST_US] != 0 ? n[FIRST_US] : INT64_MAX, n[NOW_US] - COMMIT_US);
+
 	/* Waiting rows with the same due time as the first new row may fill a take of new rows. */
 	bool new_is_first = n[FIRST_US] == n[NEW_US] && (n[FIRST_US] == 0 || n[FIRST_US] != n[WAITING_US]);
 	if (due->waits_before_us == 0 || new_is_first) { /* no waiting row is in front, or no row at all */
@@ -72,12 +73,15 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quic
 		due->new_ms = relmq__earlier(wait_ms(n[FIRST_US], n[NOW_US]), latest_ms);
 		return;
 	}
+
 	bool may_be_more = n[NEW_US] == 0 && n[ROWS] == PAGE_ROWS;
 	int64_t passed_us = n[NEW_US] != 0 ? n[NEW_US] : may_be_more ? n[LAST_US] + 1 : n[NOW_US];
 	passed_us = relmq__earlier(passed_us, n[NOW_US] - COMMIT_US);
+
 	due->new_us = n[NEW_US];
 	due->new_ms = may_be_more && passed_us > n[LAST_US] ? 1 : wait_ms(n[NEW_US], n[NOW_US]);
 	due->waiting_ms = wait_ms(n[FIRST_US], n[NOW_US]);
+
 	if (due->waits_before_us > n[NOW_US] + 1) /* the database's clock has gone back */
 		due->waits_before_us = RELMQ__BEFORE_ALL_ROWS_US;
 	else if (passed_us > due->waits_before_us)
@@ -89,6 +93,7 @@ relmq_code relmq__deferred_keys_due(
 {
 	MYSQL_RES *rows = NULL;
 	relmq__deferred_keys_begin(keys, "");
+
 	for (size_t i = 0; i < count; i++) {
 		if (due[i].consumer == NULL)
 			continue;
@@ -97,8 +102,10 @@ relmq_code relmq__deferred_keys_due(
 		due[i].waits_before_us = keys->keeps_history ? due[i].waits_before_us : 0;
 		add_select(&keys->sql, i, &due[i], quick);
 	}
+
 	relmq_code code =
 	    keys->sql.len > 0 || keys->sql.failed ? relmq__db_ask(keys->db, &keys->sql, &rows, err) : RELMQ_OK;
+
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		int64_t numbers[COLUMNS];
 		for (int i = 0; i < COLUMNS; i++)
@@ -107,6 +114,7 @@ relmq_code relmq__deferred_keys_due(
 			read_times(&due[numbers[INDEX]], numbers, quick);
 	}
 	mysql_free_result(rows);
+
 	return code;
 }
 
@@ -131,6 +139,7 @@ relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *keys, int64_t *posi
 	    " WHEN next_attempt_at IS NOT NULL AND starts = 0 THEN 0 END"
 	    " FROM message_deferred FORCE INDEX (position) WHERE position > %lld ORDER BY position LIMIT %d",
 	    US("next_attempt_at"), (long long) *position, PAGE_ROWS);
+
 	*too_many = code == RELMQ_OK && mysql_num_rows(rows) == PAGE_ROWS;
 	for (MYSQL_ROW row; code == RELMQ_OK && !*too_many && (row = mysql_fetch_row(rows)) != NULL;) {
 		*position = relmq__field_number(row[POSITION]);
@@ -138,6 +147,7 @@ relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *keys, int64_t *posi
 			fn(arg, row[CONSUMER], relmq__field_number(row[DUE_US]));
 	}
 	mysql_free_result(rows);
+
 	return *too_many ? relmq__db_number(keys->db, 0, position, err, "SELECT MAX(position) FROM message_deferred")
 	                 : code;
 }

@@ -41,10 +41,12 @@ relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq_err
 {
 	if (!keys->may_lease)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__db_runf(keys->db, NULL, err,
 	    "INSERT INTO relmq_lease (owner, expires_at) VALUES (%s:bytes, " IN_MICROSECONDS ")"
 	    " ON DUPLICATE KEY UPDATE expires_at = VALUES(expires_at)",
 	    keys->owner, (long long) keys->lease_ms * 1000);
+
 	keys->has_lease = keys->has_lease || code == RELMQ_OK;
 	return unless_refused(keys, code);
 }
@@ -65,6 +67,7 @@ relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq_er
 	long long longest_us = relmq__deferred_keys_longest_lease_us(keys);
 	int64_t any = 0;
 	keys->may_lease = keys->owner[0] != '\0';
+
 	relmq_code code = relmq__db_number(keys->db, 0, &any, err, "SELECT 1 FROM relmq_lease LIMIT 1");
 	if (code == RELMQ_OK && any)
 		code = relmq__db_runf(
@@ -73,6 +76,7 @@ relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq_er
 		code = relmq__db_runf(keys->db, NULL, err,
 		    "UPDATE relmq_lease SET expires_at = " IN_MICROSECONDS " WHERE expires_at > " IN_MICROSECONDS,
 		    longest_us, longest_us);
+
 	return unless_refused(keys, code);
 }
 
@@ -105,6 +109,7 @@ relmq_code relmq__deferred_keys_renew(
 {
 	relmq__buf how = { 0 };
 	int64_t now_ms = relmq__now_ms(), taken_ms = now_ms;
+
 	for (const relmq__key_batch *batch = TAILQ_FIRST(list); batch != NULL; batch = TAILQ_NEXT(batch, link)) {
 		if (!needs_renewal(keys, batch, queue_index, now_ms))
 			continue;
@@ -112,12 +117,15 @@ relmq_code relmq__deferred_keys_renew(
 		taken_ms = relmq__earlier(taken_ms, batch->taken_ms);
 		keys->has_far_leases = keys->has_far_leases || is_long(keys);
 	}
+
 	int64_t until_ms = relmq__deferred_keys_set_lease(keys, taken_ms, &how);
 	relmq_code code = relmq__deferred_keys_change(keys, relmq__buf_text(&how), err);
+
 	for (relmq__key_batch *batch = TAILQ_FIRST(list); code == RELMQ_OK && batch != NULL;
 	     batch = TAILQ_NEXT(batch, link))
 		if (needs_renewal(keys, batch, queue_index, now_ms))
 			batch->leased_until_ms = until_ms;
+
 	relmq__buf_free(&how);
 	return code;
 }
@@ -182,6 +190,7 @@ static relmq_code read_page(
 	relmq_code code = find_page_end(keys, consumer, search, &end_us, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__deferred_keys_begin(keys, "");
 	relmq__sql_addf(
 	    &keys->sql, "SELECT position, CRC32(lease_lock), lease_lock = %s:bytes" OF_CONSUMER, keys->owner, consumer);
@@ -193,6 +202,7 @@ static relmq_code read_page(
 	    keys->owner);
 	relmq__deferred_keys_add_is_dead(keys, &keys->sql);
 	relmq__buf_adds(&keys->sql, "))");
+
 	search->after_us = end_us;
 	return relmq__db_ask(keys->db, &keys->sql, rows, err);
 }
@@ -204,6 +214,7 @@ relmq_code relmq__deferred_keys_end_dead_leases(relmq__deferred_keys *keys, cons
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = read_page(keys, consumer, search, &rows, err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		uint64_t position = strtoull(row[0], NULL, 10);
 		if (row[2][0] == '1' && relmq__idset_has(in_flight, position))
@@ -212,6 +223,7 @@ relmq_code relmq__deferred_keys_end_dead_leases(relmq__deferred_keys *keys, cons
 		search->found = true;
 	}
 	mysql_free_result(rows);
+
 	if (code != RELMQ_OK)
 		return code;
 	return relmq__deferred_keys_change(

@@ -88,10 +88,12 @@ relmq_code relmq__deferred_keys_change(relmq__deferred_keys *keys, const char *h
 	MYSQL_RES *rows = NULL;
 	if (keys->named.len == 0 && !keys->named.failed)
 		return RELMQ_OK;
+
 	relmq__multi_query_begin(&keys->multi);
 	relmq_code code = relmq__deferred_keys_lock(keys, "SELECT j.id, j.n FROM", &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		relmq__deferred_keys_name(keys, strtoull(row[0], NULL, 10), strtoull(row[1], NULL, 10));
+
 	relmq__deferred_keys_write(keys, "UPDATE", how);
 	return relmq__deferred_keys_commit(keys, code, err);
 }

@@ -62,12 +62,14 @@ static void remove_if_recorded(relmq__deferred_keys *keys, const struct relmq__k
 	relmq__buf_adds(&how,
 	    NO_NEW_COPY " AND ((SELECT i.state FROM message_inbox i WHERE i.consumer = d.consumer"
 	                " AND i.msg_id = d.msg_id) = " RELMQ__SQL_INBOX_DONE);
+
 	if (keys->without_broker)
 		relmq__sql_addf(&how,
 		    " OR (SELECT 1 FROM message_parked p FORCE INDEX (msg_id) WHERE p.msg_id = d.msg_id"
 		    " AND p.replayed_at IS NULL AND p.queue = %s:bytes LIMIT 1)",
 		    TAILQ_FIRST(list)->ds[0]->queue);
 	relmq__buf_adds(&how, ")");
+
 	name_rows(keys, list, RECORDED);
 	relmq__deferred_keys_write(keys, "DELETE d FROM", relmq__buf_text(&how));
 	relmq__buf_free(&how);
@@ -84,8 +86,10 @@ static void remove_gone(relmq__deferred_keys *keys, const struct relmq__key_batc
 {
 	name_rows(keys, list, found.went_back ? SENT_ON : SENT_ON | RECORDED);
 	relmq__deferred_keys_write(keys, "DELETE d FROM", NO_NEW_COPY);
+
 	if (found.went_back && !TAILQ_EMPTY(list))
 		remove_if_recorded(keys, list);
+
 	if (!found.copies && !found.went_back)
 		return;
 	name_rows(keys, list, SENT_ON | RECORDED);
@@ -101,6 +105,7 @@ static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_ba
 	const relmq__key_batch *batch;
 	relmq__buf rows = { 0 };
 	bool any_leaves = false;
+
 	TAILQ_FOREACH (batch, list, link)
 		for (size_t i = 0; i < batch->count; i++) {
 			const relmq_delivery *d = batch->ds[i];
@@ -117,13 +122,16 @@ static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_ba
 			relmq__list_text(&rows, d->reason);
 			any_leaves = any_leaves || leaves_key(d);
 		}
+
 	if (rows.len == 0 && !rows.failed)
 		return;
+
 	relmq__deferred_keys_begin(keys, "");
 	relmq__list_join(&keys->sql, "UPDATE", &rows,
 	    RELMQ__LIST_NAMES ", tries INT UNSIGNED, us BIGINT, goes INT, judged BIGINT, failing BIGINT, failures INT,"
 	                      " why VARCHAR(1024) CHARACTER SET utf8mb4",
 	    RELMQ__JOIN_BY_POSITION " AND " RELMQ__IS_BORN("d.created_at"));
+
 	relmq__buf_addf(&keys->sql,
 	    "%s, d.attempts = j.tries, d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why",
 	    set_unleased(keys));
@@ -135,6 +143,7 @@ static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_ba
 		relmq__buf_adds(&keys->sql,
 		    ", d.business_key = CASE WHEN j.goes = 0 THEN d.business_key WHEN d.business_key <> d.msg_id"
 		    " THEN d.msg_id ELSE CONCAT(LEFT(d.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "') END");
+
 	relmq__buf_free(&rows);
 	(void) relmq__multi_query_add(&keys->multi, &keys->sql, RELMQ__MULTI_PLAIN);
 }
@@ -144,11 +153,13 @@ static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_ba
 static void release_rows(relmq__deferred_keys *keys, const struct relmq__key_batch_list *list)
 {
 	relmq__buf how = { 0 };
+
 	for (const relmq__key_batch *batch = TAILQ_FIRST(list); batch != NULL; batch = TAILQ_NEXT(batch, link))
 		for (size_t i = 0; i < batch->count; i++)
 			if (outcome_of(keys, batch->ds[i]) == UNTOUCHED && (i == 0 || batch->ds[i]->may_crash))
 				relmq__deferred_keys_name_taken(keys, batch->ds[i],
 				    batch->ds[i]->row.keeps_turn ? (uint64_t) batch->ds[i]->row.due_us : 0);
+
 	relmq__buf_addf(&how,
 	    "%s, d.next_attempt_at = CASE WHEN j.n > 0 THEN " RELMQ__TIME_AT(
 	        "j.n") " WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END",
@@ -194,6 +205,7 @@ static bool begin_fronts(relmq__deferred_keys *keys, const struct relmq__key_bat
     const char *condition, bool all)
 {
 	bool any = false;
+
 	relmq__deferred_keys_begin(keys, head);
 	relmq__buf_adds(&keys->sql,
 	    " (SELECT DISTINCT j.a, j.f, j.t, (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
@@ -202,6 +214,7 @@ static bool begin_fronts(relmq__deferred_keys *keys, const struct relmq__key_bat
 	relmq__buf_addf(
 	    &keys->sql, " AND l.business_key = UNHEX(j.k)%s ORDER BY l.business_key, l.position LIMIT 1)", condition);
 	relmq__list_begin(&keys->sql, " AS p FROM");
+
 	for (const relmq__key_batch *batch = TAILQ_FIRST(list); batch != NULL; batch = TAILQ_NEXT(batch, link)) {
 		if (!all && has_due_time(keys, batch))
 			continue;
@@ -213,6 +226,7 @@ static bool begin_fronts(relmq__deferred_keys *keys, const struct relmq__key_bat
 		relmq__list_number(&keys->sql, inherited_due_us(batch));
 		relmq__list_bytes(&keys->sql, batch->list, batch->list_len);
 	}
+
 	relmq__list_end(&keys->sql, "a BIGINT UNSIGNED, z BIGINT UNSIGNED, f BIGINT, t BIGINT, k VARCHAR(510)", ") e");
 	return any;
 }
@@ -242,6 +256,7 @@ static void move(MYSQL_RES *rows, struct relmq__key_batch_list *from, struct rel
 		relmq__key_batch *batch = row[1][0] == '1' ? TAILQ_FIRST(from) : NULL;
 		while (batch != NULL && batch->ds[0]->row.position != strtoull(row[0], NULL, 10))
 			batch = TAILQ_NEXT(batch, link);
+
 		if (batch == NULL)
 			continue; /* not to move, or moved already for another of its rows */
 		TAILQ_REMOVE(from, batch, link);
@@ -255,6 +270,7 @@ static bool name_key_batch(
 {
 	const relmq__key_batch *batch;
 	bool any = false;
+
 	TAILQ_FOREACH (batch, list, link)
 		for (size_t i = 0; i < batch->count; i++) {
 			if (relmq__idset_has(except, batch->ds[i]->row.position))
@@ -275,6 +291,7 @@ static relmq_code lock_or_set_aside(relmq__deferred_keys *keys, struct relmq__ke
 	relmq__idset acquired;
 	if (!relmq__idset_init(&acquired, 0))
 		return relmq__fail_nomem(err);
+
 	(void) name_key_batch(keys, list, &acquired);
 	size_t at = relmq__deferred_keys_select(
 	    keys, "SELECT d.position, d.copies > 0, j.id = j.n AND d.starts = 0 FROM", true);
@@ -282,11 +299,13 @@ static relmq_code lock_or_set_aside(relmq__deferred_keys *keys, struct relmq__ke
 	    " AND l.position + 0 NOT BETWEEN j.a AND j.z", true);
 	relmq__buf_adds(&keys->sql, " LEFT JOIN" FRONT_ROW " FOR UPDATE SKIP LOCKED");
 	relmq_code code = relmq__deferred_keys_ask(keys, &next, err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(keys->multi.results[at].rows)) != NULL;) {
 		found->copies = found->copies || row[1][0] == '1';
 		found->went_back = found->went_back || row[2][0] == '1'; /* a key batch's first row lacks its lease */
 		code = relmq__idset_add(&acquired, strtoull(row[0], NULL, 10)) ? RELMQ_OK : relmq__fail_nomem(err);
 	}
+
 	if (code == RELMQ_OK)
 		move(next, list, locked);
 	if (code == RELMQ_OK && name_key_batch(keys, list, &acquired)) {
@@ -294,6 +313,7 @@ static relmq_code lock_or_set_aside(relmq__deferred_keys *keys, struct relmq__ke
 		if ((code = relmq__multi_query_run(keys->db, &keys->multi, err)) == RELMQ_OK)
 			move(keys->multi.results[at].rows, list, locked);
 	}
+
 	relmq__idset_free(&acquired);
 	return code;
 }
@@ -307,9 +327,11 @@ relmq_code relmq__deferred_keys_settle(relmq__deferred_keys *keys, struct relmq_
 	for (const relmq__key_batch *batch = TAILQ_FIRST(list); batch != NULL; batch = TAILQ_NEXT(batch, link))
 		found.went_back =
 		    found.went_back || batch->taken_ms < keys->opened_ms; /* a new session may mean a failover */
+
 	relmq__multi_query_begin(&keys->multi);
 	relmq_code code = lock_or_set_aside(keys, list, locked, &found, err);
 	size_t first_update = keys->multi.count;
+
 	if (code == RELMQ_OK) {
 		remove_gone(keys, list, found);
 		first_update = keys->multi.count;
@@ -319,9 +341,11 @@ relmq_code relmq__deferred_keys_settle(relmq__deferred_keys *keys, struct relmq_
 		relmq__multi_query_commit(&keys->multi);
 		code = relmq__multi_query_run(keys->db, &keys->multi, err);
 	}
+
 	keys->gave_due_times = code != RELMQ_OK || found.copies || found.went_back;
 	for (size_t i = first_update; i < keys->multi.done; i++)
 		keys->gave_due_times = keys->gave_due_times || keys->multi.results[i].affected > 0;
+
 	code = relmq__deferred_keys_end(keys, code);
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.settled");

@@ -25,16 +25,19 @@ static void build_page(relmq__deferred_keys *keys, const char *consumer, size_t 
 	    " = " RELMQ__SQL_INBOX_DONE ")) THEN %d"
 	    " WHEN " LEASED " + INTERVAL %lld MICROSECOND",
 	    STALLED, relmq__deferred_keys_longest_lease_us(keys));
+
 	if (keys->may_lease) { /* a live process has leased its rows for a long time */
 		relmq__buf_adds(&keys->sql, " AND (SELECT 1 FROM relmq_lease WHERE owner = d.lease_lock AND NOT (");
 		relmq__deferred_keys_add_is_dead(keys, &keys->sql);
 		relmq__buf_adds(&keys->sql, ")) IS NULL");
 	}
+
 	relmq__buf_addf(&keys->sql,
 	    " THEN %d ELSE %d END"
 	    " FROM (SELECT business_key, MIN(position) AS position FROM message_deferred"
 	    " WHERE consumer = ",
 	    LEASED_TOO_FAR, HEALTHY);
+
 	relmq__deferred_keys_add_consumer(keys, consumer);
 	relmq__buf_adds(&keys->sql, " AND business_key > ");
 	relmq__sql_bytes(&keys->sql, keys->woken.data, keys->woken.len);
@@ -48,13 +51,16 @@ static relmq_code find_stalled(relmq__deferred_keys *keys, const char *consumer,
 {
 	MYSQL_RES *lists;
 	build_page(keys, consumer, *left);
+
 	relmq_code code = relmq__db_ask(keys->db, &keys->sql, &lists, err);
 	if (code != RELMQ_OK) {
 		relmq__buf_reset(&keys->woken); /* the next call may be for another consumer, so start over */
 		return code;
 	}
+
 	*left -= (size_t) mysql_num_rows(lists);
 	relmq__buf_reset(&keys->woken);
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(lists)) != NULL;) {
 		uint64_t state = strtoull(row[LIST_STATE], NULL, 10);
 		if (state != HEALTHY)
@@ -63,6 +69,7 @@ static relmq_code find_stalled(relmq__deferred_keys *keys, const char *consumer,
 		if (*left == 0)
 			relmq__buf_add(&keys->woken, row[LIST_KEY], mysql_fetch_lengths(lists)[LIST_KEY]);
 	}
+
 	mysql_free_result(lists);
 	return RELMQ_OK;
 }
@@ -72,6 +79,7 @@ relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *keys, const char *con
 	relmq_code code = find_stalled(keys, consumer, lists, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	char how[320]; /* checks each state again: a row may have been taken or settled meanwhile */
 	(void) snprintf(how, sizeof(how),
 	    " AND IF(j.n = %d, d.next_attempt_at IS NULL OR d.starts = 0, " LEASED ")"

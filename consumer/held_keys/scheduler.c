@@ -42,21 +42,26 @@ static void take_lock(relmq__scheduler *scheduler)
 	char prefix[RELMQ__LOCK_NAME_SIZE];
 	const char *process = relmq__reporter_id(scheduler->env->sessions->reporter);
 	bool has_column = false, had_lock = keys->has_lock;
+
 	if (scheduler->opened_ms != 0) { /* other processes may have lost their sessions too */
 		keys->trusts_locks_at_ms = relmq__now_ms() + keys->lease_ms;
 		relmq__scheduler_doubt_leases(scheduler);
 	}
+
 	scheduler->opened_ms = keys->opened_ms = scheduler->slot.opened_ms;
 	relmq__liveness_prefix(prefix, process);
 	keys->has_lock = relmq__liveness_take(&scheduler->db, process, RELMQ__AS_SCHEDULER);
+
 	keys->owner[0] = '\0';
 	if (relmq__schema_has(&scheduler->db, "message_deferred", "lease_lock", &has_column, &ignored) == RELMQ_OK &&
 	    has_column)
 		(void) snprintf(keys->owner, sizeof(keys->owner), "%s%s.%d", keys->has_lock ? "" : "none.", prefix,
 		    RELMQ__AS_SCHEDULER);
+
 	for (relmq__key_batch *batch = TAILQ_FIRST(&scheduler->in_flight); batch != NULL && keys->has_lock != had_lock;
 	     batch = TAILQ_NEXT(batch, link))
 		batch->leased_until_ms = 0;
+
 	scheduler->renew_at_ms = scheduler->additions_at_ms = scheduler->dead.check_at_ms = 0;
 }
 
@@ -65,12 +70,14 @@ static relmq_code find_additions(relmq__scheduler *scheduler, relmq_error *err)
 {
 	if (relmq__now_ms() < scheduler->additions_at_ms)
 		return RELMQ_OK;
+
 	relmq_code code =
 	    relmq__schema_has(&scheduler->db, "message_deferred", "strikes", &scheduler->keys.keeps_history, err);
 	if (code == RELMQ_OK)
 		code = relmq__deferred_keys_tidy_leases(&scheduler->keys, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	atomic_store(&scheduler->env->sessions->keeps_history, scheduler->keys.keeps_history);
 	scheduler->additions_at_ms = relmq__now_ms() + ADDITIONS_MS;
 	scheduler->dead.is_wanted = true;
@@ -89,9 +96,11 @@ static bool may_work(relmq__scheduler *scheduler)
 	if (e->without_broker && TAILQ_EMPTY(&scheduler->in_flight) && TAILQ_EMPTY(&scheduler->ended) &&
 	    !relmq__session_pool_ready(e->sessions))
 		return false; /* the receiver wakes this thread when the workers are ready */
+
 	if (!relmq__session_pool_open(
 	        e->sessions, &scheduler->db, &scheduler->slot, &scheduler->outage, &scheduler->waiting))
 		return false;
+
 	if (scheduler->opened_ms != scheduler->slot.opened_ms)
 		take_lock(scheduler);
 	return relmq__outage_wait_ms(&scheduler->work_outage) == 0;
@@ -125,16 +134,20 @@ static int64_t turn(relmq__scheduler *scheduler)
 	relmq_error err;
 	int64_t wait_ms =
 	    scheduler->env->without_broker ? relmq__scheduler_arrival_poll_ms(scheduler) : scheduler->poll_ms;
+
 	relmq__scheduler_take_back(scheduler);
 	follow_clock(scheduler);
 	follow_queues(scheduler);
+
 	int64_t gather_ms =
 	    scheduler->work_at_ms - relmq__now_ms(); /* gather outcomes: one transaction serves many keys */
 	if (gather_ms > 0 && atomic_load(&scheduler->env->mailboxes->held_in_flight) > 0)
 		return gather_ms;
+
 	if (!may_work(scheduler))
 		return scheduler->slot.refused_ms != 0 ? relmq__earlier(wait_ms, SESSION_RETRY_MS) : wait_ms;
 	scheduler->work_at_ms = relmq__now_ms() + (scheduler->env->without_broker ? ARRIVAL_MIN_MS : GATHER_MS);
+
 	relmq_code code = find_additions(scheduler, &err);
 	if (code == RELMQ_OK)
 		code = relmq__scheduler_settle(scheduler, &err);
@@ -144,15 +157,18 @@ static int64_t turn(relmq__scheduler *scheduler)
 		code = relmq__scheduler_scan(scheduler, &wait_ms, &err);
 	if (code == RELMQ_OK && !is_needed(scheduler))
 		code = relmq__deferred_keys_end_lease(&scheduler->keys, &err);
+
 	if (code != RELMQ_OK) {
 		recover(scheduler, &err);
 		return 0;
 	}
 	relmq__outage_over(&scheduler->work_outage);
+
 	if (!is_needed(scheduler)) {
 		relmq__db_close(&scheduler->db);
 		scheduler->opened_ms = scheduler->took_ms = 0;
 	}
+
 	int64_t now = relmq__now_ms();
 	if (scheduler->locked_at_ms > now && scheduler->locked_at_ms - now < wait_ms)
 		wait_ms = scheduler->locked_at_ms - now;
@@ -166,12 +182,14 @@ static int64_t poll_interval(const relmq__scheduler *scheduler)
 {
 	const relmq__scheduler_env *e = scheduler->env;
 	int64_t poll_ms = POLL_MAX_MS;
+
 	for (size_t i = 0; i < e->queue_count; i++) {
 		const relmq__dlx_queue *q = e->queues[i].dlx;
 		int64_t half = q->tier_count > 0 ? relmq__duration_ms(q->tiers[0]) / 2 : poll_ms;
 		if (has_deferred_keys(scheduler, i) && half < poll_ms)
 			poll_ms = half;
 	}
+
 	return poll_ms < POLL_MIN_MS ? POLL_MIN_MS : poll_ms;
 }
 
@@ -179,20 +197,24 @@ static bool init(relmq__scheduler *scheduler, const relmq__scheduler_env *e)
 {
 	memset(scheduler, 0, sizeof(*scheduler));
 	scheduler->env = e;
+
 	scheduler->keys.db = &scheduler->db;
 	scheduler->recorder = e->recorder;
 	scheduler->recorder.db = &scheduler->db;
 	scheduler->keys.lease_ms = e->lease_ms;
 	scheduler->keys.without_broker = e->without_broker;
+
 	scheduler->outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "the database");
 	scheduler->work_outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "message_deferred");
 	scheduler->outage.where = scheduler->work_outage.where = scheduler->db.hosts.text;
 	scheduler->poll_ms = poll_interval(scheduler);
+
 	TAILQ_INIT(&scheduler->in_flight);
 	TAILQ_INIT(&scheduler->ended);
 	scheduler->locked_ms = LOCKED_MS;
 	scheduler->listener.wake = e->mailboxes->to_scheduler;
 	relmq__arrivals_listen(&scheduler->listener);
+
 	scheduler->due = calloc(e->queue_count, sizeof(*scheduler->due));
 	scheduler->sizes = calloc(e->queue_count, sizeof(*scheduler->sizes));
 	scheduler->polled = calloc(e->queue_count, sizeof(*scheduler->polled));
@@ -203,6 +225,7 @@ static bool init(relmq__scheduler *scheduler, const relmq__scheduler_env *e)
 		relmq__take_size_init(&scheduler->sizes[i],
 		    q->concurrency > 0 ? q->concurrency : e->mailboxes->ordinary_count, q->prefetch);
 	}
+
 	return scheduler->due != NULL && scheduler->sizes != NULL && scheduler->polled != NULL &&
 	    scheduler->to_wake != NULL && scheduler->dead.consumers != NULL;
 }
@@ -214,25 +237,30 @@ static void fini(relmq__scheduler *scheduler)
 	relmq_error err;
 	scheduler->locked_at_ms = scheduler->isolated_at_ms = 0; /* the last chance to settle locked key batches */
 	relmq__scheduler_take_back(scheduler);
+
 	relmq__key_batch *batch;
 	TAILQ_FOREACH (batch, &scheduler->in_flight, link) /* handed over after the workers had ended */
 		for (size_t i = 0; i < batch->count; i++)
 			relmq__delivery_drop(batch->ds[i]);
 	TAILQ_CONCAT(&scheduler->ended, &scheduler->in_flight, link);
+
 	if (scheduler->db.mysql != NULL && relmq__scheduler_settle(scheduler, &err) != RELMQ_OK)
 		LOG_WARN("key scheduler", "%s; what waits is free when its lease is over", err.text);
 	TAILQ_CONCAT(&scheduler->ended, &scheduler->in_flight, link);
+
 	/* A lease that is left makes the next process search all held keys for its rows. */
 	if (scheduler->db.mysql != NULL && TAILQ_EMPTY(&scheduler->ended) && !scheduler->dead.runs &&
 	    !scheduler->dead.is_wanted)
 		(void) !relmq__deferred_keys_end_lease(&scheduler->keys, &err);
 	relmq__scheduler_free_batches(scheduler, &scheduler->ended);
+
 	relmq__arrivals_leave(&scheduler->listener);
 	free(scheduler->due);
 	free(scheduler->sizes);
 	free(scheduler->polled);
 	free(scheduler->to_wake);
 	free(scheduler->dead.consumers);
+
 	relmq__deferred_keys_free(&scheduler->keys);
 	relmq__db_close(&scheduler->db);
 	mysql_thread_end(); /* frees what the client library keeps for a thread */
@@ -242,9 +270,11 @@ void *relmq__scheduler_main(void *arg)
 {
 	relmq__scheduler scheduler;
 	relmq_error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
+
 	bool ready = init(&scheduler, arg);
 	if (!ready)
 		relmq__control_fail(scheduler.env->control, &err);
+
 	relmq__loop_begin("key scheduler");
 	while (ready && !atomic_load(&scheduler.env->control->scheduler_quit)) {
 		relmq__loop_turn();
@@ -252,6 +282,7 @@ void *relmq__scheduler_main(void *arg)
 		if (wait_ms > 0)
 			relmq__queue_wait(scheduler.env->mailboxes->to_scheduler, (int) wait_ms);
 	}
+
 	relmq__loop_end();
 	fini(&scheduler);
 	return NULL;

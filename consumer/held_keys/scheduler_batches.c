@@ -18,17 +18,21 @@ void relmq__scheduler_take_back(relmq__scheduler *scheduler)
 	for (relmq_delivery *d; (d = relmq__queue_pop(e->mailboxes->to_scheduler)) != NULL;) {
 		relmq__key_batch *batch = d->row.key_batch;
 		int64_t *waits_before_us = &scheduler->due[d->queue_index].waits_before_us;
+
 		if (d->call.defers_earlier && d->row.due_us >= *waits_before_us)
 			*waits_before_us = d->row.due_us + 1;
+
 		if (++batch->back == batch->count)
 			relmq__take_size_ran(
 			    &scheduler->sizes[d->queue_index], batch->count, relmq__now_ms() - batch->taken_ms);
+
 		if (e->without_broker) {
 			e->queues[d->queue_index].unacked--;
 			e->stats->received += d->state != RELMQ__DELIVERY_DROPPED && !d->call.failed;
 		}
 		atomic_fetch_sub(&e->mailboxes->held_in_flight, 1);
 	}
+
 	bool try_locked = relmq__now_ms() >= scheduler->locked_at_ms;
 	for (relmq__key_batch *batch = TAILQ_FIRST(&scheduler->in_flight), *next; batch != NULL; batch = next) {
 		next = TAILQ_NEXT(batch, link);
@@ -37,6 +41,7 @@ void relmq__scheduler_take_back(relmq__scheduler *scheduler)
 		TAILQ_REMOVE(&scheduler->in_flight, batch, link);
 		TAILQ_INSERT_TAIL(&scheduler->ended, batch, link);
 	}
+
 	if (atomic_load(&e->control->draining))
 		relmq__mailboxes_wake_receiver(e->mailboxes); /* at a stop, it waits for the last delivery */
 }
@@ -47,8 +52,10 @@ void relmq__scheduler_free_batches(relmq__scheduler *scheduler, struct relmq__ke
 	for (relmq__key_batch *batch = TAILQ_FIRST(list), *next; batch != NULL; batch = next) {
 		next = TAILQ_NEXT(batch, link);
 		TAILQ_REMOVE(list, batch, link);
+
 		e->queues[batch->ds[0]->queue_index].held_in_flight -= batch->count;
 		e->queues[batch->ds[0]->queue_index].waiting_in_flight -= batch->waits ? batch->count : 0;
+
 		for (size_t i = 0; i < batch->count; i++)
 			relmq__bodies_forget(&e->mailboxes->bodies, batch->ds[i]);
 		relmq__key_batch_free(batch);
@@ -74,18 +81,22 @@ static void give_up_if_over(const relmq__scheduler *scheduler, relmq_delivery *d
 void relmq__scheduler_hand_over(relmq__scheduler *scheduler, relmq__key_batch *batch, unsigned queue_index)
 {
 	const relmq__scheduler_env *e = scheduler->env;
+
 	for (size_t i = 0; i < batch->count; i++) {
 		relmq__identity_give(
 		    &e->queues[queue_index].identity, batch->ds[i]); /* an appended row may have no id */
 		relmq__work_queue_assign(&e->queues[queue_index], batch->ds[i]);
 	}
+
 	relmq__worker *w = relmq__mailboxes_least_busy(
 	    e->mailboxes, &e->queues[queue_index], batch->ds[0]); /* one worker for the whole key batch */
+
 	TAILQ_INSERT_TAIL(&scheduler->in_flight, batch, link);
 	e->queues[queue_index].held_in_flight += batch->count;
 	e->queues[queue_index].waiting_in_flight += batch->waits ? batch->count : 0;
 	e->queues[queue_index].unacked += e->without_broker ? batch->count : 0;
 	atomic_fetch_add(&e->mailboxes->held_in_flight, batch->count);
+
 	for (size_t i = 0; i < batch->count; i++) {
 		relmq_delivery *d = batch->ds[i];
 		give_up_if_over(scheduler, d);
@@ -100,6 +111,7 @@ void relmq__scheduler_hand_over(relmq__scheduler *scheduler, relmq__key_batch *b
 static void keep_locked(relmq__scheduler *scheduler, struct relmq__key_batch_list *locked)
 {
 	relmq__key_batch *batch = NULL;
+
 	TAILQ_FOREACH (batch, locked, link) {
 		batch->locked = true;
 		scheduler->locked_at_ms = relmq__now_ms() + scheduler->locked_ms;
@@ -115,6 +127,7 @@ static bool met_lock(relmq__scheduler *scheduler, unsigned queue_index, relmq_co
 {
 	if (code == RELMQ_OK || !relmq__db_met_lock(err))
 		return false;
+
 	if (relmq__now_ms() >= scheduler->log_at_ms) {
 		scheduler->log_at_ms = relmq__now_ms() + LOG_MS;
 		LOG_WARN("key scheduler",
@@ -142,6 +155,7 @@ static void next_group(relmq__scheduler *scheduler, struct relmq__key_batch_list
 		next = first->isolated ? NULL : TAILQ_NEXT(batch, link);
 		if (batch != first && (batch->isolated || batch->ds[0]->queue_index != first->ds[0]->queue_index))
 			continue;
+
 		TAILQ_REMOVE(&scheduler->ended, batch, link);
 		TAILQ_INSERT_TAIL(group, batch, link);
 	}
@@ -152,13 +166,16 @@ static relmq_code settle_group(relmq__scheduler *scheduler, struct relmq__key_ba
 {
 	relmq__key_batch *batch = TAILQ_FIRST(group);
 	unsigned queue_index = batch->ds[0]->queue_index;
+
 	relmq_code code = relmq__deferred_keys_settle(&scheduler->keys, group, locked, err);
 	if (scheduler->keys.gave_due_times)
 		scheduler->due[queue_index].quiet_until_ms = 0;
 	if (code == RELMQ_OK)
 		relmq__scheduler_free_batches(scheduler, group);
+
 	if (!met_lock(scheduler, queue_index, code, err))
 		return code;
+
 	for (batch = TAILQ_FIRST(group); batch != NULL; batch = TAILQ_NEXT(batch, link))
 		batch->isolated = true;
 	scheduler->isolated_at_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
@@ -174,12 +191,15 @@ relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err
 	relmq_code code = RELMQ_OK;
 	if (TAILQ_EMPTY(&scheduler->ended))
 		return code;
+
 	relmq__record_key_batches(&scheduler->recorder, TAILQ_FIRST(&scheduler->ended));
+
 	bool again =
 	    TAILQ_FIRST(&scheduler->ended)->locked; /* a first retry may be quick: an append locks only briefly */
 	scheduler->locked_ms = again || !scheduler->env->without_broker
 	    ? relmq__earlier(2 * scheduler->locked_ms, LOCKED_MS)
 	    : ARRIVAL_MIN_MS;
+
 	while (code == RELMQ_OK && !TAILQ_EMPTY(&scheduler->ended)) {
 		struct relmq__key_batch_list group = TAILQ_HEAD_INITIALIZER(group);
 		bool rests = TAILQ_FIRST(&scheduler->ended)->isolated && relmq__now_ms() < scheduler->isolated_at_ms;
@@ -190,6 +210,7 @@ relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err
 			code = settle_group(scheduler, &group, &locked, err);
 		TAILQ_CONCAT(&scheduler->ended, &group, link); /* a group that is left after a failure is tried again */
 	}
+
 	keep_locked(scheduler, &locked);
 	return code;
 }
@@ -200,9 +221,11 @@ relmq_code relmq__scheduler_renew(relmq__scheduler *scheduler, relmq_error *err)
 	if (TAILQ_EMPTY(&scheduler->in_flight) && TAILQ_EMPTY(&scheduler->ended) &&
 	    (scheduler->took_ms == 0 || now - scheduler->took_ms > IDLE_MS))
 		return relmq__deferred_keys_end_lease(&scheduler->keys, err);
+
 	if (now < scheduler->renew_at_ms)
 		return RELMQ_OK;
 	scheduler->renew_at_ms = now + relmq__earlier(scheduler->keys.lease_ms / RENEWALS, RENEW_MAX_MS);
+
 	relmq_code code = relmq__deferred_keys_hold_lease(&scheduler->keys, err);
 	for (unsigned i = 0; i < scheduler->env->queue_count && code == RELMQ_OK; i++)
 		if (!is_locked_out(scheduler, i))

@@ -39,6 +39,7 @@ static void note_arrival(void *arg, const char *consumer, int64_t due_us)
 		relmq__next_due *due = &scheduler->due[i];
 		if (strcmp(scheduler->env->queues[i].consumer, consumer) != 0)
 			continue;
+
 		due->rests = false;
 		if (due_us == 0 || due->waits_before_us != 0)
 			due->quiet_until_ms = 0;
@@ -52,10 +53,12 @@ static relmq_code read_arrivals(relmq__scheduler *scheduler, relmq_error *err)
 {
 	bool any_is_quiet = false;
 	int64_t now_ms = relmq__now_ms(), newest = scheduler->newest;
+
 	for (unsigned i = 0; i < scheduler->env->queue_count && !any_is_quiet; i++)
 		any_is_quiet = scheduler->due[i].quiet_until_ms > now_ms;
 	if (!any_is_quiet)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__deferred_keys_newest(
 	    &scheduler->keys, &scheduler->newest, &scheduler->poll_is_full, note_arrival, scheduler, err);
 	if (scheduler->newest != newest)
@@ -69,6 +72,7 @@ static relmq_code sift_resting(relmq__scheduler *scheduler, relmq_error *err)
 	size_t count = scheduler->env->queue_count;
 	for (size_t i = 0; i < count; i++)
 		scheduler->polled[i] = scheduler->due[i].rests ? scheduler->env->queues[i].consumer : NULL;
+
 	relmq_code code = relmq__deferred_keys_sift_due(&scheduler->keys, scheduler->polled, count, err);
 	for (size_t i = 0; i < count; i++)
 		if (!scheduler->due[i].rests || scheduler->polled[i] != NULL)
@@ -80,17 +84,20 @@ static relmq_code sift_resting(relmq__scheduler *scheduler, relmq_error *err)
 static relmq_code ask_queues(relmq__scheduler *scheduler, bool all, relmq_error *err)
 {
 	int64_t now_ms = relmq__now_ms();
+
 	for (unsigned i = 0; i < scheduler->env->queue_count; i++) {
 		relmq__next_due *due = &scheduler->due[i];
 		int64_t quiet_ms = due->quiet_until_ms - now_ms;
 		bool wanted = all || has_deferred_keys(scheduler, i) || scheduler->leftovers;
 		bool asks = wanted && quiet_ms <= 0 && relmq__scheduler_bounds(scheduler, i).rows > 0;
+
 		due->consumer = asks ? scheduler->env->queues[i].consumer : NULL;
 		due->new_ms = quiet_ms > 0 ? quiet_ms : wanted ? scheduler->poll_ms : INT64_MAX;
 		due->waiting_ms = INT64_MAX;
 		due->rests = due->rests && quiet_ms > 0;
 		due->arrived = quiet_ms > 0 ? due->arrived : 0;
 	}
+
 	return relmq__deferred_keys_due(
 	    &scheduler->keys, scheduler->due, scheduler->env->queue_count, !scheduler->poll_is_full, err);
 }
@@ -100,23 +107,27 @@ relmq_code relmq__scheduler_poll(relmq__scheduler *scheduler, bool all, relmq_er
 	int64_t began_us = relmq__now_us();
 	for (unsigned i = 0; i < scheduler->env->queue_count; i++)
 		scheduler->due[i].arrived = 0;
+
 	scheduler->poll_is_full = all || !scheduler->env->without_broker || is_full_poll_due(scheduler);
 	relmq_code code = scheduler->poll_is_full ? RELMQ_OK : read_arrivals(scheduler, err);
 	if (code == RELMQ_OK && scheduler->poll_is_full)
 		code = sift_resting(scheduler, err);
 	if (code == RELMQ_OK)
 		code = ask_queues(scheduler, all, err);
+
 	for (unsigned i = 0; i < scheduler->env->queue_count; i++) {
 		if (scheduler->due[i].arrived == 0)
 			continue;
 		scheduler->due[i].consumer = scheduler->env->queues[i].consumer;
 		scheduler->due[i].new_ms = 0;
 	}
+
 	int64_t cost_us = relmq__now_us() - began_us;
 	if (scheduler->poll_is_full) {
 		scheduler->full_poll_ms = relmq__now_ms();
 		scheduler->full_cost_us = cost_us;
 	}
+
 	/* After one slow quick poll, the pause may be so long that only full polls follow. */
 	scheduler->poll_cost_us = scheduler->poll_is_full ? relmq__earlier(cost_us, scheduler->poll_cost_us) : cost_us;
 	return code;
@@ -130,8 +141,10 @@ void relmq__scheduler_note_quiet(relmq__scheduler *scheduler, unsigned queue_ind
 	relmq__next_due *due = &scheduler->due[queue_index];
 	bool is_idle = q->held_in_flight == 0, has_no_work = !was_due && due->waits_before_us == 0;
 	bool is_quiet = due->arrived == 0 && (is_idle || has_no_work);
+
 	if (due_ms == INT64_MAX && atomic_load(&q->unacked) == 0)
 		relmq__tally_nothing_waits(relmq__reporter_tally(scheduler->env->sessions->reporter), queue_index);
+
 	due->quiet_until_ms = is_quiet ? relmq__now_ms() + relmq__earlier(due_ms, QUIET_MAX_MS) : 0;
 	due->rests = scheduler->poll_is_full && scheduler->env->queue_count >= MANY_QUEUES && is_idle && has_no_work &&
 	    has_deferred_keys(scheduler, queue_index) && relmq__breaker_health(&q->breaker).failures == 0;

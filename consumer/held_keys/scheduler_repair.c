@@ -37,6 +37,7 @@ static relmq_code begin_pass(relmq__scheduler *scheduler, bool reads_all, relmq_
 	s->queue = 0;
 	s->page_at_ms = 0;
 	s->page = (relmq__lease_search){ .reads_all = reads_all };
+
 	name_all(scheduler, s->consumers);
 	return relmq__deferred_keys_sift_leases(
 	    &scheduler->keys, &s->page, s->consumers, scheduler->env->queue_count, err);
@@ -48,18 +49,22 @@ static relmq_code check_processes(relmq__scheduler *scheduler, relmq_error *err)
 	relmq__session_pool *sessions = scheduler->env->sessions;
 	relmq__dead_search *s = &scheduler->dead;
 	int64_t checksum = 0, asked_ms = relmq__now_ms();
+
 	relmq_code code = relmq__deferred_keys_find_dead(&scheduler->keys, &checksum, err);
 	if (code == RELMQ_OK)
 		relmq__session_pool_note_stall(sessions, asked_ms);
+
 	s->check_at_ms = relmq__now_ms() + DEAD_MS;
 	scheduler->keys.in_grace = relmq__now_ms() < atomic_load(&sessions->grace_until_ms);
 	if (code != RELMQ_OK || !scheduler->keys.may_lease)
 		return code;
+
 	bool is_news = checksum != s->checksum;
 	s->checksum = checksum;
 	s->wants_all = s->wants_all || (is_news && checksum != 0);
 	if (!is_news && (s->runs || !s->is_wanted))
 		return RELMQ_OK;
+
 	s->is_wanted = false;
 	return begin_pass(scheduler, false, err);
 }
@@ -80,21 +85,25 @@ static relmq_code search_page(relmq__scheduler *scheduler, const relmq__idset *i
 {
 	relmq__dead_search *s = &scheduler->dead;
 	relmq_code code = RELMQ_OK;
+
 	while (s->queue < scheduler->env->queue_count && s->consumers[s->queue] == NULL)
 		s->queue++;
 	if (s->queue == scheduler->env->queue_count)
 		return end_pass(scheduler, err);
+
 	if (!is_locked_out(scheduler, s->queue))
 		code = relmq__deferred_keys_end_dead_leases(
 		    &scheduler->keys, s->consumers[s->queue], in_flight, &s->page, err);
 	code = relmq__scheduler_pause_if_locked(scheduler, s->queue, code, err);
 	if (is_locked_out(scheduler, s->queue))
 		s->page.after_us = 0;
+
 	/* A page that could not be searched counts as a find, so that the pass is repeated. */
 	s->page.found =
 	    s->page.found || code != RELMQ_OK || is_locked_out(scheduler, s->queue) || scheduler->keys.in_grace;
 	if (s->page.found)
 		scheduler->due[s->queue].quiet_until_ms = 0;
+
 	s->queue += s->page.after_us == 0;
 	return code;
 }
@@ -104,10 +113,12 @@ static relmq_code search_for_a_while(relmq__scheduler *scheduler, relmq_error *e
 	relmq__dead_search *s = &scheduler->dead;
 	relmq__idset in_flight;
 	int64_t began_ms = relmq__now_ms(), spent_ms = 0;
+
 	relmq_code code = list_positions(scheduler, &in_flight) ? RELMQ_OK : relmq__fail_nomem(err);
 	for (; code == RELMQ_OK && s->runs && spent_ms < SEARCH_MS; spent_ms = relmq__now_ms() - began_ms)
 		code = search_page(scheduler, &in_flight, err);
 	relmq__idset_free(&in_flight);
+
 	s->page_at_ms = relmq__now_ms() + relmq__earlier(spent_ms * (s->page.reads_all ? ALL_REST_FACTOR : 1), DEAD_MS);
 	return code;
 }
@@ -117,9 +128,11 @@ relmq_code relmq__scheduler_end_dead_leases(relmq__scheduler *scheduler, int64_t
 	relmq__dead_search *s = &scheduler->dead;
 	relmq_code code =
 	    scheduler->keys.may_lease && relmq__now_ms() >= s->check_at_ms ? check_processes(scheduler, err) : RELMQ_OK;
+
 	s->runs = s->runs && scheduler->keys.may_lease;
 	if (code == RELMQ_OK && s->runs && relmq__now_ms() >= s->page_at_ms)
 		code = search_for_a_while(scheduler, err);
+
 	if (s->runs)
 		*wait_ms = relmq__earlier(*wait_ms, s->page_at_ms - relmq__now_ms());
 	return code;
@@ -137,11 +150,13 @@ relmq_code relmq__scheduler_wake(relmq__scheduler *scheduler, relmq_error *err)
 {
 	size_t lists = WAKE_LISTS;
 	relmq_code code = RELMQ_OK;
+
 	if (scheduler->wake_queue == 0 && scheduler->keys.woken.len == 0) {
 		name_all(scheduler, scheduler->to_wake);
 		code = relmq__sift(
 		    &scheduler->db, &relmq__any_deferred_row, scheduler->to_wake, scheduler->env->queue_count, err);
 	}
+
 	while (code == RELMQ_OK && lists > 0 && scheduler->wake_queue < scheduler->env->queue_count) {
 		if (scheduler->to_wake[scheduler->wake_queue] != NULL)
 			code = relmq__deferred_keys_wake(
@@ -150,6 +165,7 @@ relmq_code relmq__scheduler_wake(relmq__scheduler *scheduler, relmq_error *err)
 		if (code == RELMQ_OK && lists > 0)
 			scheduler->wake_queue++;
 	}
+
 	if (code != RELMQ_OK)
 		return code;
 	if (lists > 0)

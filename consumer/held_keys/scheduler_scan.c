@@ -14,10 +14,12 @@ relmq__take relmq__scheduler_bounds(relmq__scheduler *scheduler, unsigned queue_
 	size_t room = q->prefetch - q->held_in_flight;
 	if (is_locked_out(scheduler, queue_index) || atomic_load(&q->agreed.leaves))
 		return (relmq__take){ 0 };
+
 	if (!q->without_broker)
 		return (relmq__take){ .rows = room,
 			.keys = relmq__take_size_next(&scheduler->sizes[queue_index], q->held_in_flight, true).keys,
 			.per_key = relmq__handler_is_external(q->handler) ? 1 + room / KEY_BATCH_PART : room };
+
 	/* Without addition 20, failed messages stay in flight, and others need room beside them. */
 	int64_t failed_ms = scheduler->keys.keeps_history ? 0 : relmq__breaker_health(&q->breaker).failed_us / 1000;
 	bool fails = failed_ms != 0 && relmq__now_ms() - failed_ms < FAILS_MS;
@@ -45,12 +47,14 @@ static int64_t pass_gate(const relmq__scheduler *scheduler, unsigned queue_index
 	int64_t now_us = relmq__now_us();
 	if (!scheduler->keys.keeps_history || (bounds->kind == RELMQ__TAKE_NEW && !gate.paused))
 		return 0;
+
 	if (gate.paused && has_probe(scheduler, queue_index, false)) /* a new message goes first */
 		return GATE_MS;
 	if (bounds->kind == RELMQ__TAKE_NEW) {
 		*bounds = (relmq__take){ 1, 1, 1, RELMQ__TAKE_NEWEST };
 		return 0;
 	}
+
 	if (gate.waiting_room == 0 && gate.waiting_probe_at_us > now_us) {
 		if (gate.probe_at_us > now_us || scheduler->due[queue_index].uncalled_at_ms > now_us / 1000 ||
 		    has_probe(scheduler, queue_index, true))
@@ -58,6 +62,7 @@ static int64_t pass_gate(const relmq__scheduler *scheduler, unsigned queue_index
 		*bounds = (relmq__take){ 1, 1, 1, RELMQ__TAKE_UNCALLED }; /* only failed messages rest so long */
 		return 0;
 	}
+
 	int64_t room = gate.waiting_room > 0 ? (int64_t) gate.waiting_room - (int64_t) q->waiting_in_flight
 	                                     : !has_probe(scheduler, queue_index, true);
 	if (room <= 0)
@@ -71,10 +76,12 @@ static relmq_code take(
 {
 	struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken);
 	size_t rows = 0, failed = 0;
+
 	scheduler->took_ms = relmq__now_ms();
 	relmq_code code = scheduler->keys.has_lease ? RELMQ_OK : relmq__deferred_keys_hold_lease(&scheduler->keys, err);
 	if (code == RELMQ_OK)
 		code = relmq__deferred_keys_take(&scheduler->keys, &scheduler->due[queue_index], bounds, &taken, err);
+
 	for (relmq__key_batch *batch; (batch = TAILQ_FIRST(&taken)) != NULL; ++*keys) {
 		TAILQ_REMOVE(&taken, batch, link);
 		rows += batch->count;
@@ -84,6 +91,7 @@ static relmq_code take(
 		else
 			relmq__key_batch_free(batch);
 	}
+
 	relmq__take_size_took(&scheduler->sizes[queue_index], bounds, rows, *keys, failed);
 	return code;
 }
@@ -95,13 +103,16 @@ static relmq_code take_due(
 	size_t keys = 0;
 	if (*due_ms != 0)
 		return RELMQ_OK;
+
 	relmq__take bounds = relmq__scheduler_bounds(scheduler, queue_index);
 	bounds.kind = kind;
 	if (bounds.rows > 0 && (*due_ms = pass_gate(scheduler, queue_index, &bounds)) != 0)
 		return RELMQ_OK;
+
 	relmq_code code = bounds.rows > 0 ? take(scheduler, queue_index, &bounds, &keys, err) : RELMQ_OK;
 	if (keys == 0 && bounds.kind == RELMQ__TAKE_UNCALLED)
 		scheduler->due[queue_index].uncalled_at_ms = relmq__now_ms() + UNCALLED_MS;
+
 	if (keys > 0)
 		scheduler->found_ms = relmq__now_ms();
 	else /* the due rows are locked by another session, or the queue has no room */
@@ -110,6 +121,7 @@ static relmq_code take_due(
 		scheduler->due[queue_index].consumer = NULL;
 		*due_ms = relmq__scheduler_arrival_poll_ms(scheduler);
 	}
+
 	return relmq__scheduler_pause_if_locked(scheduler, queue_index, code, err);
 }
 
@@ -121,6 +133,7 @@ static relmq_code take_both(relmq__scheduler *scheduler, unsigned queue_index, r
 	bool waiting_first = due->waiting_ms == 0 && !due->waiting_was_first &&
 	    relmq__breaker_gate(&scheduler->env->queues[queue_index].breaker).waiting_room > 0;
 	due->waiting_was_first = due->consumer != NULL ? waiting_first : due->waiting_was_first;
+
 	if (!waiting_first)
 		code = take_due(scheduler, queue_index, RELMQ__TAKE_NEW, &due->new_ms, err);
 	if (code == RELMQ_OK)
@@ -133,11 +146,13 @@ static relmq_code take_both(relmq__scheduler *scheduler, unsigned queue_index, r
 relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, relmq_error *err)
 {
 	bool all = relmq__now_ms() >= scheduler->wake_at_ms, leftovers = false;
+
 	relmq_code code = relmq__scheduler_end_dead_leases(scheduler, wait_ms, err);
 	if (code == RELMQ_OK && all)
 		code = relmq__scheduler_wake(scheduler, err);
 	if (code == RELMQ_OK)
 		code = relmq__scheduler_poll(scheduler, all, err);
+
 	for (unsigned i = 0; i < scheduler->env->queue_count && code == RELMQ_OK; i++) {
 		bool was_due = scheduler->due[i].new_ms == 0;
 		code = take_both(scheduler, i, err);
@@ -147,6 +162,7 @@ relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, 
 		*wait_ms = due_ms < *wait_ms ? due_ms : *wait_ms;
 		leftovers = leftovers || (!has_deferred_keys(scheduler, i) && due_ms != INT64_MAX);
 	}
+
 	if (code == RELMQ_OK)
 		scheduler->leftovers = leftovers;
 	return code;

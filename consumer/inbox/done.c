@@ -28,6 +28,7 @@ relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sql, uint64_t 
 {
 	enum { BOTH_CHANGED = 4 }; /* an upsert counts each changed row as two */
 	uint64_t affected = 0;
+
 	build_rows(sql, txn_token, &done, 1, next);
 	relmq__buf_adds(sql, "state = IF(lease_owner = ");
 	relmq__inbox_add_txn_token(sql, txn_token);
@@ -36,6 +37,7 @@ relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sql, uint64_t 
 	    " AND lease_owner IN ('',");
 	relmq__inbox_add_txn_token(sql, txn_token);
 	relmq__buf_adds(sql, "), VALUES(lease_owner), lease_owner)");
+
 	relmq_code code = relmq__db_run(db, sql, &affected, err);
 	*moved = affected == BOTH_CHANGED;
 	return code;

@@ -17,6 +17,7 @@ relmq_code relmq__inbox_check(relmq__db *db, relmq_error *err)
 	relmq_code code = relmq__schema_has(db, "message_inbox", "1", &has, err);
 	if (code != RELMQ_OK || has)
 		return code;
+
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 	    "database %s has the relmq schema but no readable table message_inbox:"
 	    " restore it, nothing can be recognised without it",
@@ -45,13 +46,16 @@ relmq_code relmq__inbox_known(
 	MYSQL_RES *res;
 	for (size_t i = 0; i < n; i++)
 		states[i] = RELMQ__INBOX_NONE;
+
 	relmq__buf_reset(sql);
 	relmq__buf_addf(
 	    sql, "SELECT msg_id, state%s FROM message_inbox FORCE INDEX (PRIMARY)", relmq__payload_hash_selected(db));
 	relmq__inbox_add_where_in(sql, ds, n);
+
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
 		note_state(ds, n, states, row, mysql_fetch_lengths(res)[0]);
 	mysql_free_result(res);
@@ -68,6 +72,7 @@ static relmq_delivery **begin_sorted(relmq__buf *sql, relmq_delivery *const *ds,
 		sql->failed = true;
 		return NULL;
 	}
+
 	memcpy(sorted, ds, n * sizeof(relmq_delivery *));
 	qsort(sorted, n, sizeof(relmq_delivery *), relmq__delivery_by_id);
 	return sorted;
@@ -80,6 +85,7 @@ void relmq__inbox_claims(
 	/* The columns' defaults make a row DONE as of now, which spares the server parsing two values of five. */
 	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s) VALUES ", relmq__payload_hash_column(db),
 	    txn_token != 0 ? ", state, processed_at, lease_owner" : "");
+
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
 		relmq__payload_hash_add_value(db, sql, sorted[i]->inbox.payload_hash);
@@ -89,6 +95,7 @@ void relmq__inbox_claims(
 		}
 		relmq__buf_add(sql, ")", 1);
 	}
+
 	free(sorted);
 }
 
@@ -98,18 +105,21 @@ relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_del
 	MYSQL_RES *res = NULL;
 	*first = n;
 	*count = 0;
+
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "SELECT msg_id FROM message_inbox FORCE INDEX (PRIMARY)");
 	relmq__inbox_add_where_in(sql, ds, n);
 	relmq__buf_adds(sql, " AND state = " RELMQ__SQL_INBOX_PROCESSING " AND lease_owner = ");
 	relmq__inbox_add_txn_token(sql, txn_token);
 	relmq__buf_adds(sql, relmq__guest_in_transaction(db->mysql) ? " FOR UPDATE" : "");
+
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count)
 		for (size_t i = 0; i < *first; i++)
 			if (has_id(ds[i], row[0], mysql_fetch_lengths(res)[0]))
 				*first = i;
 	mysql_free_result(res);
+
 	return code;
 }
 
@@ -117,6 +127,7 @@ void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
 	relmq__buf_reset(sql);
 	relmq__list_begin(sql, "DELETE i FROM");
+
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t id = relmq__delivery_id_bytes(ds[i]);
 		relmq__list_bytes(sql, id.bytes, id.len);
@@ -140,6 +151,7 @@ relmq_code relmq__inbox_add_shared_starts(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
 	relmq_delivery **sorted = begin_sorted(sql, ds, n);
+
 	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, attempts) VALUES ");
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
@@ -147,6 +159,7 @@ relmq_code relmq__inbox_add_shared_starts(
 		sorted[i]->inbox.has_shared_start = true; /* set before the INSERT, whose outcome may stay unknown */
 	}
 	free(sorted);
+
 	relmq__buf_adds(sql, " ON DUPLICATE KEY UPDATE state = state");
 	return relmq__db_run(db, sql, NULL, err);
 }
@@ -155,12 +168,14 @@ relmq_code relmq__inbox_add_single_start(
     relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *is_first, relmq_error *err)
 {
 	uint64_t changed = 0;
+
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, processed_at) VALUES ");
 	relmq__inbox_add_row(sql, 0, relmq__inbox_key_of(d));
 	relmq__buf_adds(sql,
 	    "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6))"
 	    " ON DUPLICATE KEY UPDATE processed_at = IFNULL(processed_at, NOW(6))");
+
 	relmq_code code = relmq__db_run(db, sql, &changed, err);
 	d->inbox.has_shared_start = *is_first = changed > 0;
 	return code;
@@ -184,6 +199,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	MYSQL_RES *res;
 	*state = RELMQ__INBOX_NONE;
 	*starts = 0;
+
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
 	    "SELECT state, attempts%s, " RELMQ__SQL_INBOX_WAS_EXTERNAL
@@ -192,9 +208,11 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	    relmq__payload_hash_selected(db));
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, lock);
+
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	MYSQL_ROW row = mysql_fetch_row(res);
 	if (row != NULL) {
 		*state = (relmq__inbox_state) strtoul(row[STATE], NULL, 10);
@@ -202,6 +220,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 		if (key.known_hash != NULL)
 			*key.known_hash = relmq__payload_hash_read(row[HASH]);
 	}
+
 	if (row != NULL && *state == RELMQ__INBOX_PROCESSING) {
 		if ((key.skips_external && *row[EXTERNAL] == '1') || (key.past != NULL && *row[LEASED] == '1'))
 			*state = RELMQ__INBOX_EXTERNAL;
@@ -209,6 +228,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 			*key.past = (relmq__inbox_past){ .has_token = *row[HAS_TOKEN] == '1',
 				.external = *row[EXTERNAL] == '1' };
 	}
+
 	mysql_free_result(res);
 	return RELMQ_OK;
 }
@@ -228,9 +248,11 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 	    " epoch = epoch + (" RELMQ__SQL_INBOX_WAS_EXTERNAL "), lease_until = NULL, lease_owner = ",
 	    claimed_state(key));
 	relmq__inbox_add_txn_token(sql, key.txn_token);
+
 	if (db->has_payload_hash && key.payload_hash != 0)
 		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
 	relmq__inbox_add_where(sql, key);
+
 	return relmq__db_run(db, sql, NULL, err);
 }
 
@@ -239,6 +261,7 @@ static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at%s) VALUES ",
 	    relmq__payload_hash_column(db), key.txn_token != 0 ? ", lease_owner" : "");
+
 	relmq__inbox_add_row(sql, 0, key);
 	relmq__payload_hash_add_value(db, sql, key.payload_hash);
 	relmq__buf_addf(sql, ",%d,NOW(6)%s", claimed_state(key), key.txn_token != 0 ? "," : "");
@@ -253,11 +276,13 @@ static relmq_code claim_known(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err)
 {
 	unsigned starts;
+
 	relmq_code code = read_row(db, sql, key, " LOCK IN SHARE MODE", state, &starts, err);
 	if (code != RELMQ_OK || *state == RELMQ__INBOX_DONE || *state == RELMQ__INBOX_EXTERNAL)
 		return code;
 	if (*state == RELMQ__INBOX_NONE)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the inbox refused the message id");
+
 	if (key.past != NULL && key.past->external) {
 		code = relmq__service_lock(db, sql, key, &key.past->served, err);
 		key.txn_token = key.past->served ? 0 : key.txn_token;
@@ -271,10 +296,12 @@ relmq_code relmq__inbox_claim_one(
 	bool inserted = false;
 	uint64_t affected = 0;
 	*state = RELMQ__INBOX_NONE;
+
 	build_claim(db, sql, key);
 	relmq_code code = relmq__db_run(db, sql, &affected, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_inserted(db, sql, affected, &inserted, err);
+
 	return code != RELMQ_OK || inserted ? code : claim_known(db, sql, key, state, err);
 }
 
@@ -283,9 +310,11 @@ relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, rel
 {
 	bool inserted = false;
 	*state = RELMQ__INBOX_NONE;
+
 	build_claim(db, sql, key);
 	relmq__multi_query_begin(multi);
 	size_t claim = relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
+
 	relmq_code code = relmq__multi_query_run(db, multi, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_inserted(db, sql, multi->results[claim].affected, &inserted, err);
@@ -298,11 +327,13 @@ relmq_code relmq__inbox_record_start(
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, processed_at, attempts) VALUES ");
 	relmq__inbox_add_row(sql, 0, relmq__inbox_key_of(d));
+
 	relmq__buf_addf(sql,
 	    ",%d,NOW(6),1) ON DUPLICATE KEY UPDATE"
 	    " processed_at = CASE WHEN state = %d THEN NOW(6) ELSE processed_at END,"
 	    " attempts = CASE WHEN state = %d THEN attempts + 1 ELSE attempts END",
 	    RELMQ__INBOX_PROCESSING, RELMQ__INBOX_PROCESSING, RELMQ__INBOX_PROCESSING);
+
 	relmq_code code = relmq__db_run(db, sql, NULL, err);
 	return code == RELMQ_OK ? read_row(db, sql, relmq__inbox_key_of(d), "", state, starts, err) : code;
 }

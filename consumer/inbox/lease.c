@@ -42,6 +42,7 @@ void relmq__claimer_opened(relmq__claimer *c)
 	bool has_lock = relmq__liveness_take(c->db, c->process, c->worker);
 	c->renamed = c->renamed || has_lock != c->has_lock;
 	c->has_lock = has_lock;
+
 	relmq__host_name(host, sizeof(host));
 	relmq__liveness_prefix(prefix, c->process);
 	(void) snprintf(c->owner, sizeof(c->owner), "%s:%d:%s%c%u", host, (int) getpid(), prefix,
@@ -65,6 +66,7 @@ static void build_insert(relmq__claimer *c, relmq_delivery *const *sorted, size_
 	    "INSERT INTO message_inbox"
 	    " (consumer, msg_id, state, processed_at, attempts, epoch, lease_owner, lease_until)"
 	    " VALUES ");
+
 	for (size_t i = 0; i < n; i++) {
 		relmq__inbox_add_row(b, i, relmq__inbox_key_of(sorted[i]));
 		relmq__sql_addf(b, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),1,1,%s:bytes," UNTIL ")", c->owner,
@@ -80,6 +82,7 @@ static void add_end_of_dead_leases(relmq__claimer *c, relmq_delivery *const *ds,
 	bool redelivered = false;
 	for (size_t i = 0; i < n; i++)
 		redelivered = redelivered || ds[i]->broker.delivered != RELMQ__DELIVERED_ONCE || ds[i]->may_crash;
+
 	relmq__liveness_prefix(prefix, c->process);
 	if (c->has_lock && redelivered && !c->in_grace)
 		relmq__sql_addf(&c->sql,
@@ -106,9 +109,11 @@ static void build_take(relmq__claimer *c, relmq_delivery *const *sorted, size_t 
 	    "(state = " RELMQ__SQL_INBOX_PROCESSING " AND (lease_until IS NULL%s OR lease_owner LIKE %s:bytes))",
 	    c->in_grace ? "" : " OR lease_until <= NOW(6)", c->any_owner);
 	const char *is_free = relmq__buf_text(&condition);
+
 	build_insert(c, sorted, n);
 	relmq__buf_adds(b, " ON DUPLICATE KEY UPDATE");
 	add_end_of_dead_leases(c, sorted, n);
+
 	relmq__sql_addf(b, " attempts = CASE WHEN NOT %s THEN attempts", is_free);
 	if (sorted[0]->may_crash)
 		relmq__sql_addf(b,
@@ -117,6 +122,7 @@ static void build_take(relmq__claimer *c, relmq_delivery *const *sorted, size_t 
 		    c->any_owner);
 	else
 		relmq__buf_adds(b, " ELSE 1 END,");
+
 	relmq__sql_addf(b,
 	    " processed_at = CASE WHEN %s THEN NOW(6) ELSE processed_at END,"
 	    " epoch = CASE WHEN %s THEN epoch + 1 ELSE epoch END,"
@@ -125,6 +131,7 @@ static void build_take(relmq__claimer *c, relmq_delivery *const *sorted, size_t 
 	    " ELSE LEAST(lease_until, NOW(6) + INTERVAL IF(processed_at > NOW(6), %lld, %lld) MICROSECOND) END",
 	    is_free, is_free, is_free, c->owner, is_free, lease_us, lease_us,
 	    c->lease_ms > RENEWED_MS ? lease_us : RENEWED_MS * 1000LL);
+
 	relmq__buf_free(&condition);
 }
 
@@ -159,12 +166,15 @@ static relmq__claim read_claim(relmq_delivery *d, MYSQL_ROW row)
 	uint64_t epoch = strtoull(row[2], NULL, 10);
 	unsigned attempts = (unsigned) strtoul(row[3], NULL, 10);
 	d->inbox.known_hash = relmq__payload_hash_read(row[6]);
+
 	if (strtoul(row[1], NULL, 10) == RELMQ__INBOX_DONE)
 		return RELMQ__CLAIM_DONE;
+
 	if (d->inbox.epoch != 0 ? d->inbox.epoch != epoch : row[4][0] == '0') {
 		d->not_before_ms = recheck_at_ms(row[5]);
 		return RELMQ__CLAIM_OTHERS;
 	}
+
 	d->inbox.epoch = epoch;
 	d->inbox.starts = attempts > 0 ? attempts - 1 : 0;
 	return RELMQ__CLAIM_OURS;
@@ -178,6 +188,7 @@ static relmq_code read_claims(
 	relmq_code code = relmq__db_ask(c->db, &c->sql, &res, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
 		amqp_bytes_t id = { mysql_fetch_lengths(res)[0], row[0] };
 		relmq_delivery **at = bsearch(&id, sorted, n, sizeof(*sorted), compare_id);
@@ -185,6 +196,7 @@ static relmq_code read_claims(
 			claims[at - sorted] = read_claim(*at, row);
 	}
 	mysql_free_result(res);
+
 	return RELMQ_OK;
 }
 
@@ -197,9 +209,11 @@ static relmq_code take_fresh(relmq__claimer *c, relmq_delivery **sorted, size_t 
 		c->upsert_batches -= c->upsert_batches > 0;
 		return RELMQ_OK;
 	}
+
 	build_insert(c, sorted, n);
 	relmq_code code = relmq__db_run(c->db, &c->sql, NULL, err);
 	*taken = code == RELMQ_OK;
+
 	if (code != RELMQ_EDB || mysql_errno(c->db->mysql) != ER_DUP_ENTRY)
 		return code;
 	c->upsert_batches = UPSERT_BATCHES;
@@ -210,6 +224,7 @@ static relmq_code take(relmq__claimer *c, relmq_delivery **sorted, size_t n, rel
 {
 	bool taken;
 	relmq_code code = take_fresh(c, sorted, n, &taken, err);
+
 	for (size_t i = 0; i < n; i++) {
 		claims[i] = taken ? RELMQ__CLAIM_OURS : RELMQ__CLAIM_OTHERS;
 		sorted[i]->inbox.epoch = taken; /* the first epoch is 1 */
@@ -217,6 +232,7 @@ static relmq_code take(relmq__claimer *c, relmq_delivery **sorted, size_t n, rel
 	}
 	if (code != RELMQ_OK || taken)
 		return code;
+
 	build_take(c, sorted, n);
 	code = relmq__db_run(c->db, &c->sql, NULL, err);
 	return code == RELMQ_OK ? read_claims(c, sorted, n, claims, err) : code;
@@ -231,6 +247,7 @@ static relmq_code ask_sorted(
 	relmq_delivery **sorted = malloc(n * sizeof(*sorted));
 	relmq__claim *found = calloc(n, sizeof(*found));
 	relmq_code code = RELMQ_ENOMEM;
+
 	if (sorted != NULL && found != NULL) {
 		memcpy(sorted, ds, n * sizeof(*sorted));
 		qsort(sorted, n, sizeof(*sorted), relmq__delivery_by_id);
@@ -238,10 +255,12 @@ static relmq_code ask_sorted(
 	} else {
 		(void) relmq__fail_nomem(err);
 	}
+
 	for (size_t i = 0; i < n && code == RELMQ_OK; i++) {
 		relmq_delivery **at = bsearch(&ds[i], sorted, n, sizeof(*sorted), relmq__delivery_by_id);
 		claims[i] = found[at - sorted];
 	}
+
 	free(sorted);
 	free(found);
 	return code;
@@ -265,19 +284,23 @@ relmq_code relmq__claim_find_locked(relmq__claimer *c, relmq_delivery *const *ds
 {
 	for (size_t at = 0, part = n; at < n;) {
 		MYSQL_RES *res = NULL;
+
 		part = part < n - at ? part : n - at;
 		build_read(c, ds + at, part);
 		relmq__buf_adds(&c->sql, " FOR UPDATE NOWAIT");
 		relmq_code code = relmq__db_ask(c->db, &c->sql, &res, err);
 		mysql_free_result(res);
+
 		bool locked = code == RELMQ_EDB &&
 		    err->native == (c->db->is_mariadb ? ER_LOCK_WAIT_TIMEOUT : RELMQ__ER_MYSQL_LOCK_NOWAIT);
 		if (code != RELMQ_OK && !locked)
 			return code;
+
 		if (locked && part > 1) {
 			part /= 2;
 			continue;
 		}
+
 		for (size_t end = at + part; at < end; at++)
 			ds[at]->inbox.locked = locked;
 		part *= locked ? 1 : 2;
@@ -293,6 +316,7 @@ static relmq_code change(
 	relmq__buf *b = &c->sql;
 	relmq__buf_reset(b);
 	relmq__list_begin(b, "UPDATE");
+
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t id = relmq__delivery_id_bytes(ds[i]);
 		uint64_t hash = htobe64(ds[i]->inbox.payload_hash);
@@ -301,6 +325,7 @@ static relmq_code change(
 		relmq__list_number(b, ds[i]->inbox.epoch);
 		relmq__list_bytes(b, &hash, sizeof(hash));
 	}
+
 	relmq__list_end(b, "id VARCHAR(510), epoch BIGINT UNSIGNED, hash VARCHAR(16)",
 	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.consumer = ");
 	relmq__sql_bytes(b, ds[0]->consumer, strlen(ds[0]->consumer));
@@ -308,6 +333,7 @@ static relmq_code change(
 	    " AND i.msg_id = UNHEX(j.id) AND i.epoch = j.epoch SET %s"
 	    " WHERE i.state = " RELMQ__SQL_INBOX_PROCESSING " AND i.lease_owner LIKE %s:bytes",
 	    set, c->any_owner);
+
 	return relmq__db_run(c->db, &c->sql, changed, err);
 }
 
@@ -328,6 +354,7 @@ static relmq_code finish_alike(relmq__claimer *c, relmq_delivery *const *ds, siz
 	uint64_t affected = 0;
 	unsigned long long epoch = ds[0]->inbox.epoch;
 	relmq__buf *b = &c->sql;
+
 	relmq__buf_reset(b);
 	relmq__sql_addf(
 	    b, "INSERT INTO message_inbox (consumer, msg_id%s, epoch) VALUES ", relmq__payload_hash_column(c->db));
@@ -336,6 +363,7 @@ static relmq_code finish_alike(relmq__claimer *c, relmq_delivery *const *ds, siz
 		relmq__payload_hash_add_value(c->db, b, ds[i]->inbox.payload_hash);
 		relmq__sql_addf(b, ",%llu)", epoch);
 	}
+
 	relmq__buf_adds(b, " ON DUPLICATE KEY UPDATE");
 	if (c->db->has_payload_hash)
 		relmq__sql_addf(b,
@@ -346,6 +374,7 @@ static relmq_code finish_alike(relmq__claimer *c, relmq_delivery *const *ds, siz
 	    " lease_until = CASE WHEN " OURS " THEN NULL ELSE lease_until END,"
 	    " state = CASE WHEN " OURS " THEN " RELMQ__SQL_INBOX_DONE " ELSE state END",
 	    epoch, c->any_owner, epoch, c->any_owner, epoch, c->any_owner);
+
 	relmq_code code = relmq__db_run(c->db, &c->sql, &affected, err);
 	*all = n == 1 ? affected > 0 : affected == 2 * n;
 	return code;
@@ -357,8 +386,10 @@ relmq_code relmq__claim_finish(relmq__claimer *c, relmq_delivery *const *ds, siz
 	size_t alike = 1;
 	while (alike < n && ds[alike]->inbox.epoch == ds[0]->inbox.epoch)
 		alike++;
+
 	if (alike == n) /* the usual case: all claims have the same epoch */
 		return finish_alike(c, ds, n, all, err);
+
 	relmq_code code = change(c, ds, n,
 	    c->db->has_payload_hash ? DONE ", i.payload_hash = NULLIF(CONV(j.hash, 16, 10), '0')" : DONE, &marked, err);
 	*all = marked == n;

@@ -38,6 +38,7 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 {
 	MYSQL_RES *res = NULL;
 	qsort(ps, n, sizeof(relmq__preemption *), by_key);
+
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
 	    "SELECT j.n, CASE WHEN lease_owner = " PREEMPTED " THEN %d WHEN state = %d THEN %d"
@@ -45,12 +46,14 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 	    "%%', " RELMQ__SQL_INBOX_WAS_EXTERNAL,
 	    RELMQ__ID_PREEMPTED, RELMQ__INBOX_DONE, RELMQ__ID_DONE, RELMQ__ID_LEASED, RELMQ__ID_BEGUN,
 	    relmq__payload_hash_selected(db));
+
 	relmq__list_begin(sql, " FROM");
 	for (size_t i = 0; i < n; i++) {
 		ps[i]->found = RELMQ__ID_UNKNOWN;
 		list_key(sql, i, ps[i]->key);
 	}
 	relmq__list_end(sql, KEY_COLUMNS, JOIN_BY_KEY);
+
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__preemption *p = ps[strtoul(row[0], NULL, 10)];
@@ -61,6 +64,7 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 		if (p->found == RELMQ__ID_BEGUN && !p->has_effect && *row[4] == '1')
 			code = relmq__service_is_done(db, sql, p->key, &p->has_effect, err);
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -77,6 +81,7 @@ static size_t build_insert(relmq__buf *sql, relmq__preemption *const *ps, size_t
 	size_t rows = 0;
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, lease_owner) VALUES ");
+
 	for (size_t i = 0; i < n; i++) {
 		if (!ps[i]->wanted || ps[i]->found != RELMQ__ID_UNKNOWN)
 			continue;
@@ -92,12 +97,14 @@ static size_t build_update(relmq__buf *sql, relmq__preemption *const *ps, size_t
 	size_t rows = 0;
 	relmq__buf_reset(sql);
 	relmq__list_begin(sql, "UPDATE");
+
 	for (size_t i = 0; i < n; i++) {
 		if (!ps[i]->wanted || ps[i]->found != RELMQ__ID_BEGUN)
 			continue;
 		list_key(sql, ps[i]->has_effect, ps[i]->key);
 		rows++;
 	}
+
 	relmq__list_end(sql, KEY_COLUMNS, JOIN_BY_KEY);
 	relmq__buf_addf(sql,
 	    " SET state = %d, processed_at = NOW(6), lease_until = NULL, lease_owner = IF(j.n, '', " PREEMPTED ")"
@@ -143,6 +150,7 @@ static relmq_code is_settled(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, int64_t settled_us, bool *settled, relmq_error *err)
 {
 	int64_t answer = 0;
+
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
 	    "SELECT %s OR (lease_owner <> " PREEMPTED " AND"
@@ -150,6 +158,7 @@ static relmq_code is_settled(
 	    IS_REPLACED, (long long) settled_us);
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, " FOR UPDATE");
+
 	relmq_code code = relmq__db_number(db, 0, &answer, err, "%s", relmq__buf_text(sql));
 	*settled = answer != 0;
 	return code;
@@ -164,6 +173,7 @@ relmq_code relmq__inbox_replace(relmq__db *db, relmq__buf *sql, relmq__inbox_key
 		code = is_settled(db, sql, key, settled_us, replaced, err);
 	if (code != RELMQ_OK || !*replaced)
 		return code;
+
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
 	    "UPDATE message_inbox SET state = %d, processed_at = NOW(6), lease_until = NULL,"

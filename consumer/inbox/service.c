@@ -12,9 +12,11 @@ static uint64_t add_keys(relmq__buf *sql, relmq__inbox_key key, const char *cons
 	if (!relmq__inbox_handler_name(name, key.consumer) ||
 	    !relmq__inbox_handler_id(escaped, key.id.bytes, key.id.len))
 		sql->failed = true;
+
 	const amqp_bytes_t ids[] = { amqp_cstring_bytes(escaped), key.id };
 	/* An id with "%" is used only escaped, because as it is it may equal another message's escaped id. */
 	uint64_t rows = ids[0].len == key.id.len || memchr(key.id.bytes, '%', key.id.len) != NULL ? 1 : 2;
+
 	for (size_t i = 0; i < rows; i++) {
 		relmq__sql_addf(sql, "%s(%s%s:bytes%s", i > 0 ? separators[0] : "", separators[1], name, separators[2]);
 		relmq__sql_bytes(sql, ids[i].bytes, ids[i].len);
@@ -58,6 +60,7 @@ relmq_code relmq__service_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_key 
 	*done = code == RELMQ_OK && inserted < rows;
 	if (code != RELMQ_OK || *done || key.txn_token == 0)
 		return code;
+
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "DELETE i FROM message_inbox i FORCE INDEX (PRIMARY) WHERE ");
 	(void) add_keys(sql, key, as_where);

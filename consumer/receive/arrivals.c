@@ -48,20 +48,24 @@ bool relmq__arrivals_add(
 {
 	if (a->generation != d->broker.generation)
 		begin_generation(a, d->broker.generation, prefetch);
+
 	uint32_t id = (uint32_t) relmq__delivery_id_hash(d);
 	int64_t redeliveries =
 	    d->broker.delivered != RELMQ__DELIVERED_ONCE ? relmq__msg_header_int(d->msg, "x-delivery-count", 1) : 0;
 	relmq__last_arrival now = { a, a->generation, d->key.order, a->count, relmq__sequence_of(d->msg), redeliveries,
 		d->broker.due_us };
+
 	bool is_behind = last->subscription == a && last->generation == a->generation && last->order == now.order &&
 	    (now.sequence != 0 ? relmq__sequence_precedes(now.sequence, last->sequence)
 	                       : redeliveries > last->redeliveries);
 	bool is_copy = is_behind && has_delivered(a, id);
+
 	if (is_copy || now_ms - a->last_ms >= GAP_MS)
 		a->steady_from = a->count;
 	bool overtaken = is_behind && !is_copy && is_earlier(a, last, &now);
 	if (!overtaken)
 		*last = now;
+
 	if (a->id_count > 0)
 		a->ids[a->count % a->id_count] = id;
 	a->count++;

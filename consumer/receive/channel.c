@@ -26,14 +26,17 @@ bool relmq__channel_add(relmq__receiver *r, relmq__channel *c, relmq__channel_st
 	if (channels == NULL)
 		return false;
 	r->channels = channels;
+
 	struct pollfd *fds = realloc(r->fds, (r->channel_count + 2) * sizeof(*fds));
 	if (fds == NULL)
 		return false;
 	r->fds = fds;
+
 	c->receiver = r;
 	c->state = state;
 	c->conn.settings = &r->env->settings->rabbitmq;
 	relmq__dispatcher_init(&c->dispatcher, &c->conn, r->events, c);
+
 	r->fds[r->channel_count] = (struct pollfd){ .fd = -1 };
 	r->channels[r->channel_count++] = c;
 	return true;
@@ -86,9 +89,11 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, s
 	amqp_table_entry_t timeout;
 	relmq__work_queue *q = &c->receiver->env->queues[index];
 	q->deferred_version++;
+
 	relmq_code code = set_prefetch(&c->conn, prefetch, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	(void) snprintf(tag, sizeof(tag), "%u:%.210s", index, name);
 	relmq__conn_begin(&c->conn);
 	bool ok = amqp_basic_consume(c->conn.state, RELMQ__CHANNEL, amqp_cstring_bytes(name), amqp_cstring_bytes(tag),
@@ -96,6 +101,7 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, s
 	relmq__conn_end(&c->conn);
 	if (ok)
 		return RELMQ_OK;
+
 	code = relmq__conn_fail_reply(&c->conn, amqp_get_rpc_reply(c->conn.state), "basic.consume", err);
 	if (err->native == AMQP_PRECONDITION_FAILED) /* a classic queue refuses x-consumer-timeout */
 		q->refuses_timeout = true;
@@ -119,6 +125,7 @@ static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error 
 	r->by_queue[index].waits = relmq__work_queue_must_wait(q);
 	if (code == RELMQ_OK && !r->by_queue[index].waits)
 		code = consume(&r->main, index, q->settings->queue, r->by_queue[index].prefetch, err);
+
 	r->presence.last_delivery_ms[index] = relmq__now_ms();
 	note_consumed(r, index, code == RELMQ_OK);
 	return code;
@@ -170,7 +177,9 @@ static relmq_code open_all(relmq__receiver *r, relmq_error *err)
 		code = relmq__presence_check(&r->presence, &r->main.conn, err);
 	if (code == RELMQ_OK)
 		code = make_room_for_all(r, err);
+
 	begin_generation(&r->main);
+
 	for (unsigned i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
 		if (!r->presence.absent[i])
 			code = consume_queue(r, i, err);
@@ -181,15 +190,18 @@ relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	name_partition(c, name);
+
 	relmq_code code = open_connection(c, "relmq-consumer partition", err);
 	size_t prefetch = atomic_load(&c->receiver->env->queues[c->queue_index].agreed.prefetch);
 	if (code == RELMQ_OK)
 		code = make_room(c, prefetch, prefetch, err);
+
 	begin_generation(c);
 	if (code == RELMQ_OK)
 		code = relmq__ladder_find(&c->conn, name, NULL, err);
 	if (code == RELMQ_OK)
 		code = consume(c, c->queue_index, name, prefetch, err);
+
 	if (code == RELMQ_OK)
 		atomic_fetch_or(&c->receiver->env->queues[c->queue_index].partitioning.subscribed,
 		    relmq__partition_bit(c->partition));
@@ -200,11 +212,13 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 {
 	unsigned index;
 	relmq_code code = RELMQ_OK;
+
 	while (code == RELMQ_OK && relmq__presence_found(&r->presence, &index)) {
 		code = consume_queue(r, index, err);
 		if (code == RELMQ_OK)
 			LOG_INFO("receiver", "consuming queue %s, too", r->env->queues[index].settings->queue);
 	}
+
 	for (index = 0; index < r->env->queue_count && code == RELMQ_OK; index++) {
 		if (!r->by_queue[index].waits || r->presence.absent[index])
 			continue;
@@ -212,6 +226,7 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 		if (!relmq__work_queue_must_wait(&r->env->queues[index]))
 			code = consume_queue(r, index, err);
 	}
+
 	return code;
 }
 
@@ -221,6 +236,7 @@ static void end_generation(relmq__channel *c, bool graceful)
 	const relmq__receiver_env *e = c->receiver->env;
 	atomic_store(&c->state->generation, 0);
 	atomic_store(&c->state->leaving, false);
+
 	if (relmq__channel_is_main(c)) {
 		for (size_t i = 0; i < e->queue_count; i++)
 			note_consumed(c->receiver, i, false);
@@ -229,6 +245,7 @@ static void end_generation(relmq__channel *c, bool graceful)
 		    &e->queues[c->queue_index].partitioning.subscribed, ~relmq__partition_bit(c->partition));
 		atomic_fetch_and(&e->queues[c->queue_index].partitioning.active, ~relmq__partition_bit(c->partition));
 	}
+
 	relmq__conn_close(&c->conn, graceful);
 	relmq__dispatcher_reset(&c->dispatcher);
 }
@@ -246,10 +263,12 @@ static void note_partition_lost(relmq__channel *c, const relmq_error *err)
 	relmq__receiver *r = c->receiver;
 	unsigned count = atomic_load(&r->env->queues[c->queue_index].partitioning.count);
 	bool retired = err->native == AMQP_NOT_FOUND && (count == 1 || c->partition >= count);
+
 	c->open_at_ms = relmq__now_ms() + relmq__jitter_ms(AGAIN_MS);
 	c->gone_until_ms = retired ? relmq__now_ms() + RETIRED_MS : 0;
 	if (retired || relmq__conn_at_limit(err)) /* rotation.c logs the broker's connection limit */
 		return;
+
 	r->partitions_failed_ms = relmq__now_ms();
 	relmq__outage_failed(&r->partitions_outage, err);
 }
@@ -261,6 +280,7 @@ void relmq__channel_lost(relmq__channel *c, const relmq_error *err)
 	end_generation(c, false);
 	c->renews = c->was_silent = false;
 	relmq__reporter_broker_failed(r->env->reporter, err);
+
 	if (err->code == RELMQ_ECONFIG) {
 		relmq__control_fail(r->env->control, err);
 	} else if (relmq__channel_is_main(c)) {
@@ -269,6 +289,7 @@ void relmq__channel_lost(relmq__channel *c, const relmq_error *err)
 	} else {
 		note_partition_lost(c, err);
 	}
+
 	relmq__mailboxes_wake_all(r->env->mailboxes);
 }
 
@@ -287,18 +308,22 @@ void relmq__receiver_open_if_due(relmq__receiver *r)
 	relmq_error err;
 	if (relmq__outage_wait_ms(&r->outage) > 0 || !relmq__channel_may_open(&r->main))
 		return;
+
 	if (open_all(r, &err) != RELMQ_OK) {
 		relmq__channel_lost(&r->main, &err);
 		return;
 	}
+
 	r->main.opened_ms = relmq__now_ms();
 	relmq__contact_made(RELMQ__WITH_BROKER);
 	if (r->has_begun)
 		return; /* only a stable connection ends an outage: see end_outage_if_stable() in loop.c */
+
 	r->has_begun = true;
 	LOG_INFO("receiver", "consuming %zu queue(s) on rabbitmq %s, prefetch %zu",
 	    r->env->queue_count - r->presence.count, r->main.conn.hosts.text,
 	    (size_t) relmq__settings_prefetch(&r->env->settings->consumer, 0));
+
 	for (size_t i = 0; i < r->env->queue_count; i++) {
 		const relmq__work_queue *q = &r->env->queues[i];
 		if (q->concurrency > 0)
@@ -325,6 +350,7 @@ relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *er
 {
 	uint64_t tag;
 	bool multiple;
+
 	while (relmq__acks_next(&c->acks, relmq__now_ms(), all, &tag, &multiple)) {
 		RELMQ_FAIL_POINT("consumer.before_ack");
 		relmq__conn_begin(&c->conn);
@@ -344,12 +370,15 @@ static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
 	const relmq__receiver *r = c->receiver;
 	relmq_code code = RELMQ_OK;
 	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(FINISH_MS);
+
 	if (!relmq__acks_unsure(&c->acks, relmq__now_ms()))
 		return RELMQ_OK;
+
 	if (!relmq__channel_is_main(c)) {
 		name_partition(c, name);
 		return relmq__queue_finish_acks(&c->conn, name, LAST_TAG, err);
 	}
+
 	for (size_t i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
 		if (!r->presence.absent[i] && !r->by_queue[i].waits && relmq__now_ms() < end_ms)
 			code = relmq__queue_finish_acks(&c->conn, r->env->queues[i].settings->queue, LAST_TAG, err);

@@ -64,6 +64,7 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 	relmq_error err;
 	if (relmq__redelivered_read(&r->requeued, d))
 		return;
+
 	(void) relmq__fail(&err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "queue %.100s gives back at once what is to wait: retry \"native\" needs "
 	    "delayed-retry-type \"returned\" there, by `relmq-dlx declare` or by a policy",
@@ -91,8 +92,10 @@ static void check_order(relmq__channel *c, const relmq__work_queue *q, relmq_del
 		relmq__sequence_remove(d->msg);
 		return;
 	}
+
 	if (in->to_router && d->broker.path != RELMQ__PARTITION_TO_WORKER && relmq__sequence_of(d->msg) != 0)
 		return;
+
 	relmq__last_arrival *last = &c->receiver->last_arrivals[d->key.order % RELMQ__KEY_SLOTS];
 	d->broker.overtaken = relmq__channel_is_main(c)
 	    ? relmq__arrivals_add(&in->arrivals, last, d, in->prefetch, c->read_ms)
@@ -113,11 +116,13 @@ static void to_worker(relmq__receiver *r, relmq_delivery *d)
 static void to_router_or_worker(relmq__receiver *r, relmq_delivery *d)
 {
 	relmq__queue_deliveries *in = &r->by_queue[d->queue_index];
+
 	in->out++;
 	if (!in->to_router || d->state == RELMQ__DELIVERY_REJECT) { /* a worker parks a message that lacks its key */
 		to_worker(r, d);
 		return;
 	}
+
 	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARTITION);
 	d->broker.path = RELMQ__QUEUE_TO_ROUTER;
 	r->router_needs_wake = true;
@@ -148,9 +153,11 @@ static void change_sides_if_due(relmq__receiver *r, size_t queue_index)
 	relmq__partitioning *p = &r->env->queues[queue_index].partitioning;
 	if (in->out > 0 || !atomic_load(&p->recalled))
 		return;
+
 	atomic_store(&p->recalled, false);
 	in->to_router = !in->to_router;
 	atomic_store(&p->routes, in->to_router && atomic_load(&p->consumed));
+
 	for (relmq_delivery *d; (d = TAILQ_FIRST(&in->recalled)) != NULL;) {
 		TAILQ_REMOVE(&in->recalled, d, link);
 		to_router_or_worker(r, d);
@@ -162,30 +169,36 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	relmq__receiver *r = c->receiver;
 	const relmq__receiver_env *e = r->env;
 	relmq__work_queue *q = &e->queues[queue_index];
+
 	relmq__identity_give(&q->identity, d);
 	relmq__work_queue_assign(q, d);
 	if (q->dlx->retry == RELMQ__RETRY_NATIVE)
 		check_requeue_delay(r, d);
+
 	relmq__bodies_store(&e->mailboxes->bodies, d);
 	d->broker.has_priority = (d->msg->props._flags & AMQP_BASIC_PRIORITY_FLAG) != 0;
 	d->broker.due_us =
 	    relmq__msg_header_int(d->msg, "x-relmq-due-us", relmq__msg_header_int(d->msg, "x-relmq-created-us", 0));
 	LIST_INSERT_HEAD(&r->by_queue[queue_index].unacked, d, broker.unacked);
 	check_order(c, q, d);
+
 	q->unacked++;
 	r->changes++;
 	r->in_flight++;
 	if (c->in_flight++ > q->prefetch / BACKLOG_PART || d->broker.delivered != RELMQ__DELIVERED_ONCE)
 		c->backlog_ms = c->read_ms;
 	c->often_redelivered += d->broker.delivered == RELMQ__DELIVERED_OFTEN;
+
 	if (d->broker.path == RELMQ__PARTITION_TO_WORKER) {
 		to_worker(r, d);
 		return;
 	}
+
 	relmq__queue_deliveries *in = &r->by_queue[queue_index];
 	r->presence.last_delivery_ms[queue_index] = relmq__now_ms();
 	if (in->to_router)
 		atomic_store(&q->partitioning.routes, true);
+
 	if (atomic_load(&q->partitioning.recalled))
 		keep_recalled(in, d);
 	else
@@ -201,6 +214,7 @@ void relmq__receiver_wake_workers(relmq__receiver *r)
 			relmq__queue_wake(w->in);
 		w->needs_wake = false;
 	}
+
 	if (r->router_needs_wake)
 		relmq__queue_wake(r->env->mailboxes->to_router);
 	r->router_needs_wake = false;
@@ -225,6 +239,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 		relmq__delivery_free(d);
 		return;
 	}
+
 	d->broker.channel = c->state;
 	d->broker.generation = c->generation;
 	d->broker.tag = tag;
@@ -233,6 +248,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	d->may_crash = relmq__redelivered_may_crash(msg, redelivered) ||
 	    (redelivered && c->receiver->env->queues[index].dlx->work_queue == RELMQ__QUEUE_FOREIGN);
 	d->broker.delivered = how_often(msg, redelivered);
+
 	/* An unwanted message gets no ack, so the broker takes it back when the channel closes. */
 	bool unwanted =
 	    atomic_load(&c->receiver->env->control->draining) || atomic_load(&c->state->leaving) || c->is_broken;
@@ -254,12 +270,15 @@ const relmq__events relmq__receiver_events = {
 static void nack(relmq__channel *c, const relmq_delivery *d)
 {
 	(void) relmq__acks_given_back(&c->acks, d->broker.tag, relmq__now_ms()); /* a tag is finished only once */
+
 	RELMQ_FAIL_POINT("consumer.before_ack");
 	relmq__conn_begin(&c->conn);
 	int rc = amqp_basic_nack(c->conn.state, RELMQ__CHANNEL, d->broker.tag, 0, d->state == RELMQ__DELIVERY_REQUEUED);
 	relmq__conn_end(&c->conn);
+
 	if (rc != AMQP_STATUS_OK)
 		relmq__channel_break(c, rc, "took no basic.nack", amqp_error_string2(rc));
+
 	if (d->state == RELMQ__DELIVERY_REQUEUED)
 		relmq__redelivered_note(&c->receiver->requeued, d);
 }
@@ -268,15 +287,18 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 {
 	const relmq__receiver_env *e = c->receiver->env;
 	bool current = !relmq__delivery_channel_gone(d);
+
 	LIST_REMOVE(d, broker.unacked);
 	if (!current || d->state == RELMQ__DELIVERY_DROPPED)
 		c->receiver->by_queue[d->queue_index].unsteady_ms = relmq__now_ms();
+
 	e->queues[d->queue_index].unacked--;
 	c->receiver->in_flight--;
 	c->receiver->changes++;
 	if (--c->in_flight > e->queues[d->queue_index].prefetch / BACKLOG_PART)
 		c->backlog_ms = c->read_ms;
 	c->often_redelivered -= d->broker.delivered == RELMQ__DELIVERED_OFTEN;
+
 	if (current && (d->state == RELMQ__DELIVERY_REQUEUED || d->state == RELMQ__DELIVERY_DEAD_LETTERED))
 		nack(c, d);
 	else if (current && d->state != RELMQ__DELIVERY_DROPPED)
@@ -288,18 +310,22 @@ static void take_back(relmq__receiver *r, relmq_delivery *d)
 {
 	relmq__queue_deliveries *in = &r->by_queue[d->queue_index];
 	relmq__key_slot *slot = d->broker.path == RELMQ__QUEUE_TO_ROUTER ? NULL : slot_of(r, d);
+
 	if (slot != NULL)
 		slot->in_flight--;
+
 	if (d->state == RELMQ__DELIVERY_REJECT) { /* the router rejected the message; a worker records and parks it */
 		to_worker(r, d);
 		return;
 	}
+
 	in->out -= d->broker.path != RELMQ__PARTITION_TO_WORKER;
 	if (d->state == RELMQ__DELIVERY_QUEUED)
 		keep_recalled(in, d);
 	else
 		finish(
 		    d->broker.path == RELMQ__PARTITION_TO_WORKER ? in->partitions[d->broker.partition] : &r->main, d);
+
 	change_sides_if_due(r, (size_t) (in - r->by_queue));
 }
 
@@ -327,10 +353,12 @@ static relmq__report_unacked describe_unacked(
 {
 	relmq__report_unacked unacked = { .at_ms = now_ms, .changes = r->changes, .is_idle = is_idle };
 	unacked.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(&r->main, now_ms));
+
 	for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 		if (in->partitions[i] != NULL)
 			unacked.steady_ms =
 			    relmq__earlier(unacked.steady_ms, now_ms - unsteady_ms(in->partitions[i], now_ms));
+
 	for (const relmq_delivery *d = LIST_FIRST(&in->unacked); d != NULL; d = LIST_NEXT(d, broker.unacked)) {
 		if (d->broker.due_us <= 0)
 			continue;
@@ -341,6 +369,7 @@ static relmq__report_unacked describe_unacked(
 		else if (!d->broker.has_priority)
 			unacked.in_order = true;
 	}
+
 	return unacked;
 }
 

@@ -52,15 +52,18 @@ static void follow_agreement(relmq__channel *c)
 {
 	const relmq__receiver_env *e = c->receiver->env;
 	bool is_main = relmq__channel_is_main(c);
+
 	for (size_t i = is_main ? 0 : c->queue_index, end = is_main ? e->queue_count : i + 1; i < end; i++) {
 		const relmq__work_queue *q = &e->queues[i];
 		size_t prefetch = prefetch_of(c, i), agreed = atomic_load(&q->agreed.prefetch);
 		bool renews = prefetch != agreed && is_idle(c);
 		if (prefetch == 0 || !(renews || atomic_load(&q->agreed.leaves)))
 			continue;
+
 		if (renews && is_main)
 			LOG_INFO("receiver", "queue %s: this process subscribes anew with prefetch %zu",
 			    q->settings->queue, agreed);
+
 		c->renews = true;
 		relmq__channel_leave(c, STEP_DOWN_MS);
 		return;
@@ -109,10 +112,12 @@ static void leave_for_database(relmq__channel *c)
 void relmq__leaving_tick(relmq__receiver *r)
 {
 	int64_t limit_ms = RELMQ_FAIL_NUMBER("receiver.leave_ms", CUT_OFF_MS), for_ms = cut_off_for_ms(r, limit_ms);
+
 	for (size_t i = 0; i < r->channel_count; i++) {
 		relmq__channel *c = r->channels[i];
 		if (c->conn.state == NULL)
 			continue;
+
 		bool may_leave = c->often_redelivered == 0;
 		if (may_leave && for_ms >= (c->in_flight > 0 ? 2 : 1) * limit_ms)
 			leave_for_database(c);
@@ -120,6 +125,7 @@ void relmq__leaving_tick(relmq__receiver *r)
 			follow_agreement(c);
 		if (may_leave && !atomic_load(&c->state->leaving))
 			follow_credentials(c);
+
 		if (atomic_load(&c->state->leaving) && (c->in_flight == 0 || relmq__now_ms() >= c->leave_by_ms))
 			relmq__channel_close(c);
 	}

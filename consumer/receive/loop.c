@@ -28,21 +28,25 @@ static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *
 {
 	relmq__receiver *r = c->receiver;
 	relmq_code code = RELMQ_OK;
+
 	if (needs_read(c, fd)) {
 		c->read_ms = relmq__now_ms();
 		code = relmq__dispatch(&c->dispatcher, FRAMES_PER_TURN, err);
 		relmq__receiver_collect(r);
 	}
+
 	if (atomic_exchange(&c->state->body_lost, false))
 		relmq__channel_break(c, 0, "has to repeat", "a message could not be read from its file");
 	if (code == RELMQ_OK && c->is_broken) {
 		*err = c->broken;
 		code = RELMQ_EBROKER;
 	}
+
 	if (code == RELMQ_OK && (r->was_woken || relmq__now_ms() >= c->ack_at_ms)) {
 		c->ack_at_ms = relmq__now_ms() + ACK_TICK_MS;
 		code = relmq__channel_send_acks(c, false, err);
 	}
+
 	return code == RELMQ_OK && relmq__channel_is_main(c) ? relmq__receiver_consume_found(r, err) : code;
 }
 
@@ -56,9 +60,11 @@ static void wait_for_work(relmq__receiver *r, int timeout)
 		else if (c->conn.state != NULL && c->acks.ready > 0 && timeout > ACK_TICK_MS)
 			timeout = ACK_TICK_MS;
 	}
+
 	r->fds[r->channel_count] =
 	    (struct pollfd){ .fd = relmq__queue_fd(r->env->mailboxes->to_receiver), .events = POLLIN };
 	(void) poll(r->fds, r->channel_count + 1, timeout);
+
 	r->was_woken = r->fds[r->channel_count].revents != 0;
 	if (r->was_woken)
 		relmq__queue_clear_wake(r->env->mailboxes->to_receiver);
@@ -85,11 +91,14 @@ static void end_outage_if_stable(relmq__receiver *r)
 static void serve_channels(relmq__receiver *r)
 {
 	relmq_error err;
+
 	if (r->main.conn.state == NULL)
 		relmq__receiver_open_if_due(r);
+
 	for (size_t i = 0; i < r->channel_count; i++)
 		if (r->channels[i]->conn.state != NULL && turn(r->channels[i], &r->fds[i], &err) != RELMQ_OK)
 			relmq__channel_lost(r->channels[i], &err);
+
 	if (r->main.conn.state == NULL)
 		return;
 	end_outage_if_stable(r);
@@ -103,12 +112,15 @@ static void serve_without_broker(relmq__receiver *r)
 	const relmq__receiver_env *e = r->env;
 	bool up = relmq__session_pool_ready(e->sessions);
 	atomic_store(&e->stats->ladder_up, up);
+
 	if (atomic_exchange(&r->main.state->generation, up) == 0 && up)
 		relmq__queue_wake(e->mailboxes->to_scheduler);
+
 	for (size_t i = 0; i < e->queue_count; i++) {
 		relmq__reporter_subscribed(e->reporter, i, up && !atomic_load(&e->queues[i].agreed.leaves));
 		relmq__work_queue_tick_logs(&e->queues[i]);
 	}
+
 	if (up && !r->has_begun)
 		LOG_INFO("receiver", "consuming %zu queue(s) from message_deferred, without a broker", e->queue_count);
 	r->has_begun = r->has_begun || up;
@@ -121,6 +133,7 @@ static bool serve(relmq__receiver *r)
 		serve_without_broker(r);
 		return false;
 	}
+
 	serve_channels(r);
 	relmq__leaving_tick(r);
 	relmq__receiver_tell_unacked(r);
@@ -133,10 +146,12 @@ static void log_stats(relmq__receiver *r)
 	int64_t now_ms = relmq__now_ms();
 	if (every_ms == 0 || now_ms < r->log_at_ms)
 		return;
+
 	bool first = r->log_at_ms == 0;
 	r->log_at_ms = now_ms + every_ms;
 	if (first)
 		return;
+
 	relmq_consumer_stats stats;
 	relmq__buf text = { 0 };
 	relmq__totals_read(r->env->stats, atomic_load(&r->env->sessions->workers_up),
@@ -144,6 +159,7 @@ static void log_stats(relmq__receiver *r)
 	relmq__totals_json(&text, &r->logged, &stats);
 	if (!text.failed)
 		LOG_INFO("stats", "%s", text.data);
+
 	relmq__buf_free(&text);
 	r->logged = stats;
 }
@@ -157,17 +173,21 @@ static relmq_code loop(relmq__receiver *r, relmq_error *err)
 {
 	const relmq__receiver_env *e = r->env;
 	int64_t stop_by = 0;
+
 	for (;;) {
 		relmq__loop_turn();
+
 		if (stop_by == 0 && atomic_load(&e->control->stop)) {
 			stop_by = relmq__now_ms() + e->settings->consumer.shutdown_timeout_ms;
 			atomic_store(&e->control->draining, true);
 			LOG_INFO("receiver", "stopping: %zu deliveries in flight", all_in_flight(r));
 			relmq__mailboxes_wake_all(e->mailboxes);
 		}
+
 		relmq__receiver_collect(r);
 		atomic_store(&e->stats->in_flight, all_in_flight(r));
 		atomic_store(&e->stats->queues_failing, relmq__tally_failing_queues(e->mailboxes->tally));
+
 		if (stop_by != 0 && all_in_flight(r) == 0)
 			break;
 		if (stop_by != 0 && relmq__now_ms() >= stop_by)
@@ -175,10 +195,12 @@ static relmq_code loop(relmq__receiver *r, relmq_error *err)
 			    "%zu deliveries were not finished within shutdown_timeout; they are "
 			    "delivered again",
 			    all_in_flight(r));
+
 		bool more = serve(r);
 		log_stats(r);
 		wait_for_work(r, more ? 0 : TICK_MS);
 	}
+
 	relmq__reporter_stop(e->reporter); /* the last report is written while the channels close */
 	for (size_t i = 0; i < r->channel_count; i++)
 		relmq__channel_close(r->channels[i]);
@@ -190,16 +212,19 @@ static bool init(relmq__receiver *r, const relmq__receiver_env *e)
 	memset(r, 0, sizeof(*r));
 	r->env = e;
 	r->events = &relmq__receiver_events;
+
 	r->outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "rabbitmq");
 	r->outage.where = r->main.conn.hosts.text;
 	r->partitions_outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "a partition");
 	r->main.room = e->mailboxes->capacity / RELMQ__IN_FLIGHT_FACTOR;
+
 	r->last_arrivals = calloc(RELMQ__KEY_SLOTS, sizeof(*r->last_arrivals));
 	r->by_queue = calloc(e->queue_count, sizeof(*r->by_queue));
 	for (size_t i = 0; r->by_queue != NULL && i < e->queue_count; i++) {
 		TAILQ_INIT(&r->by_queue[i].recalled);
 		r->by_queue[i].to_router = e->queues[i].settings->partitions > 1;
 	}
+
 	return r->by_queue != NULL && relmq__presence_init(&r->presence, e->settings, e->queues, e->queue_count) &&
 	    r->last_arrivals != NULL && relmq__channel_add(r, &r->main, &e->mailboxes->main_channel);
 }
@@ -211,8 +236,10 @@ static void fini(relmq__receiver *r)
 		if (i > 0)
 			free(r->channels[i]);
 	}
+
 	for (size_t i = 0; r->by_queue != NULL && i < r->env->queue_count; i++)
 		relmq__arrivals_free(&r->by_queue[i].arrivals);
+
 	free(r->channels);
 	free(r->fds);
 	free(r->by_queue);
@@ -225,9 +252,11 @@ relmq_code relmq__receiver_run(const relmq__receiver_env *e, relmq_error *err)
 	relmq__receiver *r = malloc(sizeof(*r)); /* the application's thread may have a stack of only 128 KiB */
 	if (r == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq__loop_begin("receiver");
 	relmq_code code = init(r, e) ? loop(r, err) : relmq__fail_nomem(err);
 	relmq__loop_end();
+
 	fini(r);
 	free(r);
 	return code;

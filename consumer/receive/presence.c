@@ -42,14 +42,17 @@ static void check_arguments(relmq__work_queue *q, relmq__conn *c)
 	relmq_error err;
 	bool holds = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY;
 	bool all = q->dlx->consumers == RELMQ__CONSUMERS_ALL && q->dlx->work_queue == RELMQ__QUEUE_OWN;
+
 	relmq_code code = relmq__ladder_compare_around(c, q->dlx, &err);
 	if (code != RELMQ_OK && err.native == AMQP_ACCESS_REFUSED)
 		return; /* the other declarations would be refused, too */
 	if (differs(code, &err))
 		LOG_WARN(subject, "%s; what fails may be lost there, or not come back", err.text);
+
 	q->parks = relmq__ladder_parks_itself(c, q->dlx);
 	if (!(holds || all) || q->parks || !differs(relmq__ladder_compare_work(c, q->dlx, &err), &err))
 		return;
+
 	LOG_WARN(subject, "%s; %s", err.text,
 	    all ? "with a single active consumer, one process works and the others stand by"
 	        : "on_retry \"hold_key\" keeps the order of a key only where the queue has a single active consumer");
@@ -61,8 +64,10 @@ static void check_all_arguments(relmq__presence *p)
 	relmq__conn conn = { 0 };
 	if (p->checked)
 		return;
+
 	p->checked = true;
 	relmq_code code = relmq__conn_open(&conn, &p->settings->rabbitmq, "relmq-consumer check", &err);
+
 	for (size_t i = 0; i < p->queue_count && conn.state != NULL; i++)
 		if (!p->absent[i])
 			check_arguments(&p->queues[i], &conn);
@@ -106,6 +111,7 @@ static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i,
 	relmq__home *h = &check->home;
 	if (check->passed)
 		return true;
+
 	const relmq__home_state was = h->state;
 	h->queue = p->queues[i].settings->queue;
 	relmq_code code = open_once(s, &p->settings->mysql, why);
@@ -114,16 +120,19 @@ static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i,
 	bool denied = code != RELMQ_OK && relmq__home_is_denied(&s->db, why);
 	if (code != RELMQ_OK)
 		relmq__db_close(&s->db);
+
 	if (relmq__home_refuses(h, why)) {
 		if (h->state != was)
 			RELMQ_LOG(
 			    h->state == RELMQ__HOME_MOVED ? RELMQ_LOG_INFO : RELMQ_LOG_WARN, subject, "%s", why->text);
 		return false;
 	}
+
 	if (code != RELMQ_OK)
 		LOG_INFO(subject, "queue %s is not guarded against other databases: %s", h->queue, why->text);
 	else if (h->state == RELMQ__HOME_BESIDE)
 		LOG_WARN(subject, "queue %s is also consumed by another database: see `relmq status`", h->queue);
+
 	check->passed = code == RELMQ_OK || denied || ++check->failures == HOME_TRIES;
 	return true;
 }
@@ -134,9 +143,11 @@ static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i,
 static relmq_code check_one(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq_error *err)
 {
 	bool was_absent = p->absent[i];
+
 	relmq_code code = relmq__ladder_check(c, p->queues[i].dlx, err);
 	if (code != RELMQ_OK && !relmq__queue_is_away(err))
 		return code;
+
 	p->absent[i] = code != RELMQ_OK || !is_at_home(p, c, s, i, err);
 	p->count += (size_t) p->absent[i] - (size_t) was_absent;
 	if (code != RELMQ_OK && !was_absent && p->queue_count > 1)
@@ -149,20 +160,24 @@ relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, relmq_error
 	relmq_error missing = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
 	session s = { 0 };
+
 	for (size_t i = 0; i < p->queue_count && code == RELMQ_OK; i++) {
 		code = check_one(p, c, &s, i, &missing);
 		if (code == RELMQ_OK && p->homes[i].home.state == RELMQ__HOME_OTHER)
 			code = missing.code;
 	}
 	relmq__db_close(&s.db);
+
 	if (code != RELMQ_OK) {
 		*err = missing;
 		return code;
 	}
+
 	if (p->count == p->queue_count) {
 		*err = missing;
 		return err->code = RELMQ_EBROKER;
 	}
+
 	check_all_arguments(p);
 	return RELMQ_OK;
 }
@@ -175,6 +190,7 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 	bool found = false;
 	if (p->count == 0 || relmq__now_ms() < p->check_at_ms)
 		return false;
+
 	relmq_code code = relmq__conn_open(&conn, &p->settings->rabbitmq, "relmq-consumer check", &err);
 	for (unsigned i = 0; i < p->queue_count && code == RELMQ_OK && !found; i++) {
 		if (!p->absent[i])
@@ -183,8 +199,10 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 		found = code == RELMQ_OK && !p->absent[i];
 		*index = i;
 	}
+
 	relmq__db_close(&s.db);
 	relmq__conn_close(&conn, code == RELMQ_OK);
+
 	if (!found)
 		p->check_at_ms = relmq__now_ms() + relmq__jitter_ms(CHECK_MS);
 	return found;

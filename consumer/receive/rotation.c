@@ -35,6 +35,7 @@ static int64_t turn_ends_ms(const relmq__channel *c)
 static census count(const relmq__receiver *r)
 {
 	census all = { 0 };
+
 	for (size_t i = 1; i < r->channel_count; i++) {
 		relmq__channel *c = r->channels[i];
 		if (c->conn.state == NULL) {
@@ -42,6 +43,7 @@ static census count(const relmq__receiver *r)
 				all.next = c;
 			continue;
 		}
+
 		all.open++;
 		if (atomic_load(&c->state->leaving))
 			all.leaving++;
@@ -49,6 +51,7 @@ static census count(const relmq__receiver *r)
 		    (all.first == NULL || turn_ends_ms(c) < turn_ends_ms(all.first)))
 			all.first = c;
 	}
+
 	return all;
 }
 
@@ -57,6 +60,7 @@ static census count(const relmq__receiver *r)
 static void follow_refusals(relmq__rotation *t, int64_t refused_ms, size_t open)
 {
 	int64_t now_ms = relmq__now_ms();
+
 	if (refused_ms > t->judged_ms && (t->most == 0 || open <= t->most)) {
 		if (t->judged_ms == 0)
 			LOG_WARN("receiver",
@@ -66,6 +70,7 @@ static void follow_refusals(relmq__rotation *t, int64_t refused_ms, size_t open)
 		t->most = open > SPARE ? open - SPARE : 1;
 		t->judged_ms = now_ms;
 	}
+
 	if (t->most > 0 && now_ms >= t->until_ms) {
 		t->most = 0;
 		t->judged_ms = now_ms;
@@ -80,9 +85,11 @@ void relmq__rotation_tick(relmq__receiver *r)
 	int64_t refused_ms = relmq__reporter_at_limit_ms(r->env->reporter);
 	if (r->channel_count == 1 || (t->most == 0 && refused_ms <= t->judged_ms))
 		return;
+
 	census all = count(r);
 	follow_refusals(t, refused_ms, all.open);
 	t->next = all.open < t->most ? all.next : NULL;
+
 	if (t->most == 0 || all.first == NULL)
 		return;
 	size_t staying = all.open - all.leaving;

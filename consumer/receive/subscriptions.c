@@ -34,10 +34,12 @@ static void pass_marker(relmq__channel *c)
 {
 	if (c->marker_tag == 0 || relmq__acks_first_open(&c->acks) != c->marker_tag)
 		return;
+
 	RELMQ_FAIL_POINT("resize.marker_reached");
 	_Atomic int64_t *reached = &queue_of(c)->partitioning.all[c->partition].reached;
 	atomic_store(reached, c->marker_epoch + 1);
 	relmq__queue_wake(c->receiver->env->mailboxes->to_router);
+
 	relmq__acks_done(&c->acks, c->marker_tag, relmq__now_ms());
 	c->marker_tag = 0;
 }
@@ -45,16 +47,19 @@ static void pass_marker(relmq__channel *c)
 bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d)
 {
 	int64_t epoch = relmq__msg_header_int(d->msg, RELMQ__H_MARKER, -1);
+
 	c->last_delivery_ms = relmq__now_ms();
 	if (c->first_ms == 0) {
 		c->first_ms = c->last_delivery_ms;
 		queue_of(c)->deferred_version++;
 		atomic_fetch_or(&queue_of(c)->partitioning.active, relmq__partition_bit(c->partition));
 	}
+
 	if (epoch >= 0 && epoch < INT64_MAX) {
 		take_marker(c, d->broker.tag, epoch);
 		return true;
 	}
+
 	d->broker.path = RELMQ__PARTITION_TO_WORKER;
 	d->broker.partition = c->partition;
 	return false;
@@ -70,6 +75,7 @@ static relmq__channel *add_channel(relmq__receiver *r, unsigned queue_index, uns
 		free(c);
 		return NULL;
 	}
+
 	c->queue_index = queue_index;
 	c->partition = partition;
 	return c;
@@ -81,19 +87,23 @@ static bool open_if_due(relmq__channel *c)
 	relmq_error err = RELMQ_ERROR_INIT;
 	const relmq__channel *first = &c->receiver->main;
 	unsigned count = atomic_load(&queue_of(c)->partitioning.count);
+
 	if (relmq__now_ms() < c->gone_until_ms && (count == 1 || c->partition >= count))
 		return false;
 	if (first->conn.state == NULL || relmq__now_ms() < c->open_at_ms || !relmq__channel_may_open(c) ||
 	    !relmq__rotation_allow(c))
 		return false;
+
 	if (!c->renews)
 		c->conn.hosts = first->conn.hosts;
 	c->first_ms = 0;
 	c->marker_tag = 0;
+
 	if (relmq__channel_open_partition(c, &err) != RELMQ_OK)
 		relmq__channel_lost(c, &err);
 	if (!relmq__conn_at_limit(&err))
 		c->turn_ms = c->opened_ms;
+
 	c->last_delivery_ms = c->opened_ms;
 	c->renews = false;
 	return true;
@@ -127,9 +137,11 @@ static void begin_to_leave(relmq__channel *c)
 static void tick_open(relmq__channel *c)
 {
 	int64_t renew_after_ms = c->receiver->env->settings->consumer.renew_after_ms;
+
 	pass_marker(c);
 	if (atomic_load(&c->state->leaving))
 		return;
+
 	if (should_release(c)) {
 		begin_to_leave(c);
 	} else if (c->in_flight == 0 && renew_after_ms > 0 && relmq__now_ms() - c->last_delivery_ms >= renew_after_ms) {
@@ -143,6 +155,7 @@ static void tick_open(relmq__channel *c)
 static bool open_one(relmq__receiver *r, unsigned queue_index, relmq__partition_set wanted)
 {
 	relmq__channel **channels = r->by_queue[queue_index].partitions;
+
 	for (unsigned i = 0; i < RELMQ__PARTITIONS_MAX && wanted >> i != 0; i++) {
 		if ((wanted & relmq__partition_bit(i)) == 0)
 			continue;
@@ -159,7 +172,9 @@ bool relmq__subscriptions_tick(relmq__receiver *r)
 	for (size_t i = 1; i < r->channel_count; i++)
 		if (r->channels[i]->conn.state != NULL)
 			tick_open(r->channels[i]);
+
 	relmq__rotation_tick(r);
+
 	for (unsigned i = 0; i < r->env->queue_count; i++) {
 		const relmq__partitioning *p = &r->env->queues[i].partitioning;
 		bool stays_away = atomic_load(&r->env->queues[i].agreed.leaves) ||
@@ -168,6 +183,7 @@ bool relmq__subscriptions_tick(relmq__receiver *r)
 		if (open_one(r, i, atomic_load(&p->owned) & closed) || open_one(r, i, atomic_load(&p->backed) & closed))
 			return true;
 	}
+
 	if (r->partitions_outage.down && r->main.conn.state != NULL &&
 	    relmq__now_ms() - r->partitions_failed_ms >= STABLE_MS && relmq__now_ms() - r->main.opened_ms >= STABLE_MS)
 		relmq__outage_over(&r->partitions_outage);

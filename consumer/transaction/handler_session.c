@@ -41,8 +41,10 @@ relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const
 {
 	enum { DEFAULT_MS = 30000 };
 	bool is_code = q->handler != NULL && q->handler->ops->runs_user_code;
+
 	if (!runs_users_sql(q))
 		return (relmq__time_limit){ 0 };
+
 	if (q->settings->handler_timeout_ms != DEFAULT_MS)
 		return (relmq__time_limit){ q->settings->handler_timeout_ms,
 			is_code ? RELMQ__LIMIT_CALL : RELMQ__LIMIT_STATEMENT };
@@ -87,11 +89,14 @@ static relmq_code track(relmq__db *db, relmq_error *err)
 static relmq_code note_roles(relmq__db *db, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
+
 	relmq_code code = relmq__db_askf(db, &rows, err, "SELECT CONCAT('SET ROLE ', COALESCE(%s, 'NONE'))",
 	    db->is_mariadb ? "CONCAT('`', REPLACE(CURRENT_ROLE(), '`', '``'), '`')" : "CURRENT_ROLE()");
+
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 	bool fits = row != NULL && row[0] != NULL && strlen(row[0]) < sizeof(db->state.set_role);
 	(void) snprintf(db->state.set_role, sizeof(db->state.set_role), "%s", fits ? row[0] : "DO 0");
+
 	mysql_free_result(rows);
 	return unless_refused(db, code);
 }
@@ -103,6 +108,7 @@ static relmq_code count_changes(relmq__db *db, int64_t *count, relmq_error *err)
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SHOW SESSION STATUS WHERE Variable_name IN ('Com_set_option', 'Com_set_role', 'Com_prepare_sql',"
 	    " 'Com_create_table', 'Com_create_temporary_table', 'Com_lock_tables', 'Com_xa_start', 'Com_ha_open')");
+
 	*count = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		*count += row[1] != NULL ? strtoll(row[1], NULL, 10) : 0;
@@ -116,13 +122,16 @@ static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	ms = 1000 + (ms > db->lock_wait_s * INT64_C(1000) ? ms : db->lock_wait_s * INT64_C(1000));
+
 	if (db->state.own_limit_ms == 0)
 		code = relmq__db_number(
 		    db, INT64_MAX, &db->state.own_limit_ms, err, "SELECT CEIL(NULLIF(@@max_statement_time, 0) * 1000)");
+
 	ms = relmq__earlier(ms, db->state.own_limit_ms);
 	if (code == RELMQ_OK && ms != db->state.limit_ms)
 		code = relmq__db_runf(db, NULL, err, "SET max_statement_time = %lld / 1000", (long long) ms);
 	db->state.limit_ms = ms;
+
 	return unless_refused(db, code);
 }
 
@@ -130,6 +139,7 @@ relmq_code relmq__handler_session_begin(
     relmq__db *db, bool is_code, relmq__time_limit limit, relmq__isolation_level level, relmq_error *err)
 {
 	relmq_code code = relmq__db_hold_level(db, level, err);
+
 	if (code == RELMQ_OK && db->state.set_role[0] == '\0' && (code = track(db, err)) == RELMQ_OK)
 		code = note_roles(db, err);
 	if (code == RELMQ_OK && db->is_mariadb && db->watch != NULL && limit.ms > 0)
@@ -138,6 +148,7 @@ relmq_code relmq__handler_session_begin(
 		code = relmq__multi_query_lend(db, err);
 	if (code == RELMQ_OK && is_code && (db->state.count == 0 || db->writable.group_ms > 0))
 		code = count_changes(db, &db->state.count, err); /* the test of a replication group uses SET */
+
 	db->state.changed = false;
 	return code;
 }
@@ -161,14 +172,17 @@ static void add_role_and_level(relmq__db *db, relmq__multi_query *multi)
 static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
+
 	build_settings(db, &sql);
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
+
 	if (code == RELMQ_OK && (db->mysql->server_status & SERVER_STATUS_IN_TRANS) == 0)
 		(void) relmq__multi_query_say(multi, "SET autocommit = 1"); /* inside a transaction that would commit */
 	add_role_and_level(db, multi);
 	if (code == RELMQ_OK)
 		code = run_what_works(db, multi, err);
+
 	relmq__multi_query_free(multi);
 	if (code == RELMQ_OK)
 		(void) relmq__multi_query_take_back(db);
@@ -181,16 +195,19 @@ relmq_code relmq__handler_session_restore(relmq__db *db, bool is_code, bool succ
 	int64_t before = db->state.count, count = before;
 	if (db->settings == NULL || db->mysql == NULL)
 		return RELMQ_OK;
+
 	relmq_code code = is_code && !db->state.changed ? count_changes(db, &count, err) : RELMQ_OK;
 	db->state.changed |= count != before;
 	if (code != RELMQ_OK || !db->state.changed)
 		return code;
+
 	if (succeeded)
 		(void) relmq__multi_query_say(&multi, "UNLOCK TABLES");
 	(void) relmq__multi_query_say(&multi, "SET timestamp = DEFAULT");
 	code = restore(db, &multi, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	(void) relmq__multi_query_say(
 	    &multi, "DROP TEMPORARY TABLE IF EXISTS message_inbox, message_outbox, message_step");
 	return run_what_works(db, &multi, err);
@@ -219,15 +236,18 @@ static bool prepare_at_once(relmq__db *db)
 	relmq_error ignored;
 	relmq__multi_query multi = { 0 };
 	relmq__buf sql = { 0 };
+
 	build_settings(db, &sql);
 	relmq__buf_adds(&sql, ", autocommit = 1");
 	(void) relmq__multi_query_add(&multi, &sql, RELMQ__MULTI_PLAIN);
 	size_t init = relmq__multi_query_ask(&multi, ASK_FOR_INIT), tracks = relmq__multi_query_say(&multi, tracking);
 	add_role_and_level(db, &multi);
 	relmq__handler_session_add_locks(db, &multi);
+
 	MYSQL_ROW row =
 	    relmq__multi_query_run(db, &multi, &ignored) == RELMQ_OK ? mysql_fetch_row(multi.results[init].rows) : NULL;
 	bool is_ready = row != NULL && row[0] != NULL && row[0][0] == '0' && multi.results[tracks].reports_change;
+
 	relmq__multi_query_free(&multi);
 	relmq__buf_free(&sql);
 	return is_ready && relmq__multi_query_take_back(db);
@@ -238,18 +258,23 @@ static bool prepare_at_once(relmq__db *db)
 static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
 	int64_t has_init = 0;
+
 	relmq__kept_release(db);
 	if (db->mysql->stmts != NULL)
 		return reconnect(db, multi, err);
+
 	relmq__db_announce_wait(db);
 	bool failed = mysql_reset_connection(db->mysql) != 0;
 	relmq__db_end_wait(db);
+
 	if (!failed && db->together.on && db->state.tracked && prepare_at_once(db))
 		return RELMQ_OK;
+
 	relmq_code code =
 	    failed ? RELMQ_EDB : unless_refused(db, relmq__db_number(db, 0, &has_init, err, "%s", ASK_FOR_INIT));
 	if (code != RELMQ_OK || has_init)
 		return code == RELMQ_OK ? reconnect(db, multi, err) : code;
+
 	relmq__handler_session_add_locks(db, multi);
 	return track(db, err) != RELMQ_OK ? RELMQ_EDB : restore(db, multi, err);
 }
@@ -261,10 +286,12 @@ void relmq__handler_session_end(relmq__db *db, bool has_locks)
 	relmq__db_class class = db->class;
 	if (db->settings == NULL || db->mysql == NULL)
 		return;
+
 	if (!db->state.changed && !has_locks)
 		relmq__handler_session_add_locks(db, &multi);
 	if ((db->state.changed ? reset(db, &multi, &ignored) : run_what_works(db, &multi, &ignored)) != RELMQ_OK)
 		relmq__db_close(db);
+
 	relmq__multi_query_free(&multi);
 	db->state.changed = false;
 	db->class = class;
@@ -277,6 +304,7 @@ void relmq__handler_session_roll_back(relmq__db *db)
 {
 	relmq_error ignored;
 	relmq__multi_query multi = { 0 };
+
 	size_t question = relmq__multi_query_say(&multi, "SET session_track_state_change = 0");
 	(void) relmq__multi_query_say(&multi, "ROLLBACK");
 	(void) relmq__multi_query_say(&multi, "SET session_track_state_change = 1");
@@ -284,11 +312,14 @@ void relmq__handler_session_roll_back(relmq__db *db)
 	size_t variables = relmq__multi_query_ask(&multi,
 	    "SELECT 1 FROM information_schema.USER_VARIABLES"
 	    " WHERE VARIABLE_VALUE IS NOT NULL AND LEFT(VARIABLE_NAME, 6) <> 'relmq_' LIMIT 1");
+
 	bool has_run = relmq__multi_query_run(db, &multi, &ignored) == RELMQ_OK;
 	if (!has_run)
 		(void) relmq__db_give_up(db, RELMQ_OK);
+
 	db->state.changed = !has_run || !multi.results[question].reports_variables ||
 	    multi.results[question].reports_change || mysql_num_rows(multi.results[variables].rows) > 0;
+
 	relmq__multi_query_free(&multi);
 	relmq__handler_session_end(db, true);
 }

@@ -12,6 +12,7 @@ void relmq__opening_add(relmq_delivery *d, const relmq__db *db, relmq__multi_que
 		relmq__deferred_build_guard(sql, d);
 		(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_ROWS);
 	}
+
 	relmq__multi_query_add_begin(multi);
 	relmq__inbox_claims(db, sql, &d, 1, d->txn.cursor->txn_token, false);
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);

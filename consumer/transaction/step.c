@@ -45,12 +45,14 @@ static relmq_code check(const step *s, relmq_error *err)
 		{ "the entity", s->entity.len },
 		{ "the step's name", s->name != NULL ? strlen(s->name) : 0 },
 	};
+
 	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
 		if (parts[i].len == 0 || parts[i].len > PART_MAX)
 			return relmq__fail(err, RELMQ_EINVAL, 0, "step %.60s: %s must have 1 to %d bytes, not %zu",
 			    s->name != NULL ? s->name : "", parts[i].what, PART_MAX, parts[i].len);
 	if (s->fn == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "step %.60s: it has no function", s->name);
+
 	return RELMQ_OK;
 }
 
@@ -69,10 +71,12 @@ static const char *const as_where[] = { " WHERE consumer = ", " AND entity = ", 
 static relmq_code is_marked(relmq__db *db, relmq__buf *sql, const step *s, bool *marked, relmq_error *err)
 {
 	int64_t there = 0;
+
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "SELECT 1 FROM message_step");
 	add_key(sql, s, as_where);
 	relmq__buf_adds(sql, " LOCK IN SHARE MODE");
+
 	relmq_code code = relmq__db_number(db, 0, &there, err, "%s", relmq__buf_text(sql));
 	*marked = there == 1;
 	return code;
@@ -85,14 +89,17 @@ static relmq_code insert_row(relmq__db *db, relmq__buf *sql, const step *s, bool
 	bool there = false;
 	uint64_t affected = 0;
 	*ours = false;
+
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "INSERT IGNORE INTO message_step (consumer, entity, step)");
 	add_key(sql, s, as_values);
+
 	relmq_code code = relmq__db_run(db, sql, &affected, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_inserted(db, sql, affected, ours, err);
 	if (code != RELMQ_OK || *ours)
 		return code;
+
 	code = is_marked(db, sql, s, &there, err);
 	if (code == RELMQ_OK && !there)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "step %.60s: message_step refused it", s->name);
@@ -148,6 +155,7 @@ static bool was_lost(relmq__db *db, const step *s, relmq_error *err)
 	relmq__db_class class = relmq__db_classify(mysql_errno(db->mysql));
 	if (class != RELMQ__DB_RETRY_TX && !relmq__db_is_outage(class))
 		return relmq__db_lost_auto_increment(db, err);
+
 	(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);
 	size_t len = strlen(err->text);
 	if (err->native == ER_LOCK_WAIT_TIMEOUT)
@@ -158,6 +166,7 @@ static bool was_lost(relmq__db *db, const step *s, relmq_error *err)
 static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, relmq_error *err)
 {
 	char doing[80];
+
 	if (db->mysql != NULL && mysql_errno(db->mysql) != 0)
 		(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);
 	else
@@ -165,6 +174,7 @@ static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, re
 		    verdict == RELMQ_REJECT      ? "REJECT"
 		        : verdict == RELMQ_RETRY ? "RETRY"
 		                                 : "no verdict,");
+
 	err->code = RELMQ_EREFUSED;
 	err->flags = verdict == RELMQ_REJECT ? 0 : RELMQ_F_RETRY;
 	return RELMQ_EREFUSED;
@@ -186,9 +196,11 @@ static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const s
 	relmq_error ignored;
 	uint64_t deleted = 0;
 	bool may_be_ours = running->name != s->name || !in_transaction(db);
+
 	(void) give_up(db, code);
 	if (may_be_ours && delete_row(db, sql, running, &deleted, &ignored) == RELMQ_OK && deleted > 0)
 		note_end(s, true);
+
 	if (in_transaction(db)) /* the step's function may have switched autocommit off */
 		(void) !relmq__db_runf(db, NULL, &ignored, deleted > 0 ? "COMMIT" : "ROLLBACK");
 	return code;
@@ -201,13 +213,16 @@ static relmq_code mark_done(
 {
 	bool was_open = in_transaction(db), found = true;
 	relmq_code code = RELMQ_OK;
+
 	if (running->name != s->name)
 		code = rename_row(db, sql, running, s, &found, err);
 	else if (!was_open)
 		code = is_marked(db, sql, s, &found, err);
+
 	*ours = code == RELMQ_OK;
 	if (code != RELMQ_OK)
 		return code == RELMQ_EDB && err->native == ER_DUP_ENTRY ? RELMQ_OK : code;
+
 	if (!was_open || !found)
 		note_end(s, !was_open && !found);
 	if (found || was_open)
@@ -223,9 +238,11 @@ static relmq_code mark_running(
 {
 	bool found = false;
 	relmq_error why = RELMQ_ERROR_INIT;
+
 	relmq_code code = insert_row(db, sql, s, ours, err);
 	if (code != RELMQ_OK || !*ours || rename_row(db, sql, s, running, &found, &why) == RELMQ_OK)
 		return code;
+
 	running->name = s->name;
 	if (why.native == ER_TABLEACCESS_DENIED_ERROR || why.native == ER_COLUMNACCESS_DENIED_ERROR)
 		return relmq__db_runf(db, NULL, err, "DO 0"); /* clears the error, which the step must not see */
@@ -237,18 +254,23 @@ static relmq_code mark_running(
 static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 {
 	relmq_error ignored;
+
 	if (s->steps != NULL)
 		relmq__timeout_begin(db, s->steps->limit);
+
 	relmq__kept_begin_call(db);
 	relmq_verdict verdict = s->fn(db->mysql, s->arg);
 	relmq__kept_end_call(db, verdict == RELMQ_DONE);
+
 	if (!relmq__multi_query_take_back(db))
 		verdict = RELMQ_RETRY;
 	if (s->steps != NULL && relmq__timeout_end(db))
 		s->steps->exceeded = true;
+
 	relmq_code code = was_lost(db, s, err) ? RELMQ_EDB
 	    : verdict == RELMQ_DONE            ? RELMQ_OK
 	                                       : refuse(db, s, verdict, err);
+
 	relmq_code restored =
 	    relmq__handler_session_restore(db, true, code == RELMQ_OK, code == RELMQ_OK ? err : &ignored);
 	return code == RELMQ_OK ? restored : code;
@@ -260,21 +282,26 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 	bool ours = false;
 	char random_name[40];
 	step running = *s;
+
 	(void) snprintf(random_name, sizeof(random_name), RELMQ__STEP_RUNNING "%llu",
 	    (unsigned long long) relmq__random_below(INT64_MAX));
 	running.name = random_name;
+
 	relmq_code code = mark_running(db, sql, s, &running, &ours, err);
 	if (code != RELMQ_OK || !ours)
 		return give_up(db, code);
+
 	code = call(db, s, err);
 	if (code == RELMQ_OK)
 		code = mark_done(db, sql, s, &running, &ours, err);
 	if (code != RELMQ_OK || !ours)
 		return abandon(db, sql, s, &running, code);
+
 	RELMQ_FAIL_POINT("step.before_commit");
 	code = relmq__db_runf(db, NULL, err, "COMMIT");
 	if (code != RELMQ_OK)
 		return give_up(db, code); /* if the outcome is unknown, the next run's INSERT finds out */
+
 	RELMQ_FAIL_POINT("step.committed");
 	return RELMQ_OK;
 }
@@ -289,9 +316,11 @@ static relmq_code begin(relmq__steps *s, relmq_error *err)
 	    relmq__handler_session_begin(&s->db, true, s->limit, s->level, err) == RELMQ_OK &&
 	    relmq__db_begin(&s->db, err) == RELMQ_OK)
 		return RELMQ_OK;
+
 	relmq__db_close(&s->db);
 	s->db.hosts = s->beside->hosts;
 	relmq_code code = relmq__db_open(&s->db, s->beside->settings, LOCK_WAIT_S, err);
+
 	if (code == RELMQ_OK)
 		code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, err);
 	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
@@ -302,21 +331,25 @@ static relmq_code begin(relmq__steps *s, relmq_error *err)
 static relmq_code run_in_test(relmq__steps *s, const step *what, relmq_error *err)
 {
 	static const char *const as_entry[] = { "(", ",", ",", ")" };
+
 	size_t from = s->sql.len;
 	add_key(&s->sql, what, as_entry);
 	if (s->sql.failed)
 		return relmq__fail_nomem(err);
 	if (strstr(s->sql.data, s->sql.data + from) != s->sql.data + from)
 		return RELMQ_OK;
+
 	relmq__buf sql = { 0 };
 	bool marked = false;
 	relmq_code code = s->skips_marked ? is_marked(&s->db, &sql, what, &marked, err) : RELMQ_OK;
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK || marked)
 		return code;
+
 	relmq_verdict verdict = what->fn(s->db.mysql, what->arg);
 	if (verdict == RELMQ_DONE)
 		return RELMQ_OK;
+
 	s->sql.len = from;
 	return refuse(&s->db, what, verdict, err);
 }
@@ -325,8 +358,10 @@ static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 {
 	if (s->running)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "step %.60s: it is called inside another step", what->name);
+
 	s->running = true;
 	relmq_code code;
+
 	if (s->is_test) {
 		code = run_in_test(s, what, err);
 	} else {
@@ -340,6 +375,7 @@ static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 		if (s->db.timed_out)
 			relmq__db_close(&s->db);
 	}
+
 	s->running = false;
 	return code;
 }
@@ -349,20 +385,24 @@ relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name
 	relmq__steps *s = d->txn.steps;
 	relmq_error err = RELMQ_ERROR_INIT;
 	assert(s != NULL); /* the worker sets d->txn.steps while a handler runs */
+
 	const step what = { d->consumer, entity != NULL ? amqp_cstring_bytes(entity) : relmq__delivery_id_bytes(d),
 		name, fn, arg, &s->faults, s };
 	if (s->lost.code != RELMQ_OK) /* the handler ignored a step that the database broke off, and will run again */
 		return RELMQ_RETRY;
+
 	d->reason[0] = '\0';
 	relmq_code code = check(&what, &err);
 	if (code == RELMQ_OK)
 		code = take(s, &what, &err);
 	if (code == RELMQ_OK)
 		return RELMQ_DONE;
+
 	if (code == RELMQ_EDB)
 		s->lost = err;
 	if (d->reason[0] == '\0')
 		relmq_delivery_reason(d, "%s", err.text);
+
 	bool permanent = code == RELMQ_EINVAL || (code == RELMQ_EREFUSED && err.flags == 0);
 	return permanent ? RELMQ_REJECT : RELMQ_RETRY;
 }
@@ -380,20 +420,25 @@ static relmq_code take_on(MYSQL *mysql, const step *what, relmq_error *err)
 	relmq__buf sql = { 0 };
 	if (mysql == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "step: `db` is NULL");
+
 	relmq_code code = check(what, err);
 	if (code == RELMQ_OK)
 		code = relmq__client_check(mysql, RELMQ__CLIENT_TEXT, "step", err);
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__db db = relmq__guest_session(mysql);
 	if (in_transaction(&db) && (code = relmq__guest_refresh(mysql, "step", &(unsigned){ 0 }, err)) != RELMQ_OK)
 		return code;
+
 	if (in_transaction(&db)) /* START TRANSACTION would commit the caller's work */
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "step %.60s: a transaction is open on this connection; end it before", what->name);
+
 	code = relmq__db_begin(&db, err);
 	if (code == RELMQ_OK)
 		code = run(&db, &sql, what, err);
+
 	relmq__kept_release(&db);
 	relmq__buf_free(&sql);
 	return code;

@@ -32,16 +32,20 @@ static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, size_t n, 
 {
 	relmq__handler *h = t->queue->handler;
 	bool may_end = h->ops->runs_user_code || h->calls_procedures;
+
 	t->cursor =
 	    (relmq__done_cursor){ .txn_token = may_end ? 1 + relmq__random_below(INT64_MAX) : 0, .unmarked = ds };
 	t->past = (relmq__inbox_past){ 0 };
+
 	t->steps.limit = relmq__handler_session_limit(t->queue, t->db->settings);
 	t->steps.level = relmq__handler_session_level(t->queue);
 	t->steps.exceeded = false;
+
 	relmq_code code =
 	    relmq__handler_session_begin(t->db, h->ops->runs_user_code, t->steps.limit, t->steps.level, err);
 	if (code != RELMQ_OK || t->db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
 		return code;
+
 	if (h->ops->read_ahead != NULL)
 		code = h->ops->read_ahead(h, ds, n, t->db, err);
 	if (code == RELMQ_OK)
@@ -53,8 +57,10 @@ static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, si
 {
 	if (t->db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
 		take_turn(t);
+
 	t->steps.lost.code = RELMQ_OK;
 	t->db->state.changed = false;
+
 	for (size_t i = 0; i < n; i++) {
 		relmq__delivery_move(ds[i], RELMQ__DELIVERY_IN_TRANSACTION);
 		ds[i]->txn.steps = &t->steps;
@@ -73,8 +79,10 @@ static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, re
 	else if (t->steps.faults.ended)
 		relmq__tally_ended(t->tally, *t->cursor.unmarked, false);
 	t->steps.faults = (relmq__step_faults){ 0 };
+
 	if (relmq__transaction_lost(t, err))
 		return RELMQ_EDB;
+
 	bool is_unsure =
 	    t->queue->handler->ops->runs_user_code && verdict == RELMQ_DONE && mysql_errno(t->db->mysql) != 0;
 	relmq_code code = is_unsure ? relmq__db_runf(t->db, NULL, err, "DO 0") : RELMQ_OK;
@@ -104,6 +112,7 @@ static relmq_verdict leave_handler(relmq__transaction *t, relmq_delivery *d, rel
 		relmq_delivery_reason(d, "a result that the handler did not read: %s", mysql_error(t->db->mysql));
 		verdict = RELMQ_RETRY;
 	}
+
 	t->db->state.changed |= (t->db->mysql->server_status & SERVER_STATUS_AUTOCOMMIT) == 0; /* needs no query */
 	t->steps.exceeded |= relmq__timeout_end(t->db);
 	relmq__loop_unwatched(false);
@@ -113,16 +122,20 @@ static relmq_verdict leave_handler(relmq__transaction *t, relmq_delivery *d, rel
 static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
 {
 	relmq__handler *h = t->queue->handler;
+
 	d->reason[0] = '\0';
 	relmq__attempts_begin(&d, 1);
+
 	int64_t began_us = relmq__now_us();
 	enter_handler(t);
 	relmq_verdict verdict = leave_handler(t, d, h->ops->run(h, d, t->db, &t->scratch));
 	if (d->txn.opening != NULL && !d->txn.opening->has_claimed)
 		return verdict;
+
 	t->handler_us = relmq__now_us() - began_us;
 	relmq__histogram_add(t->handler_time, t->handler_us, 1);
 	d->worker.isolated = d->worker.isolated || t->steps.exceeded;
+
 	if (verdict != RELMQ_DONE && d->reason[0] == '\0')
 		relmq_delivery_reason(
 		    d, "handler said %s without a reason", verdict == RELMQ_REJECT ? "REJECT" : "RETRY");
@@ -152,8 +165,10 @@ static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t
 	relmq__inbox_state *states = malloc(*n * sizeof(*states));
 	if (states == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = relmq__inbox_known(t->db, &t->sql, ds, *n, states, err);
 	*fresh_count = 0;
+
 	for (size_t i = 0, all = *n; code == RELMQ_OK && i < all; i++) {
 		if (states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.has_shared_start) {
 			ds[i]->worker.isolated = true;
@@ -162,6 +177,7 @@ static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t
 		if (i < *n && states[i] != RELMQ__INBOX_DONE)
 			fresh[(*fresh_count)++] = ds[i];
 	}
+
 	free(states);
 	return code;
 }
@@ -172,12 +188,15 @@ static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t
 	*ran = 1;
 	if (h->ops->run_batch == NULL)
 		return call_handler(t, ds[0]);
+
 	relmq__attempts_begin(ds, n);
 	int64_t began_us = relmq__now_us();
 	enter_handler(t);
+
 	relmq_verdict verdict = h->ops->run_batch(
 	    h, ds, n, ran, t->db, &t->scratch, relmq__earlier(end_ms, began_us / 1000 + STOP_CHECK_MS));
 	verdict = leave_handler(t, ds[0], verdict);
+
 	if (*ran > 0)
 		relmq__histogram_add(t->handler_time, (relmq__now_us() - began_us) / (int64_t) *ran, *ran);
 	return verdict;
@@ -189,19 +208,24 @@ static relmq_code run_claimed(relmq__transaction *t, relmq_delivery **ds, size_t
 {
 	relmq_code code = before_handlers(t, ds, n, err);
 	int64_t end_ms = relmq__now_ms() + t->batch_time_ms;
+
 	while (code == RELMQ_OK && !t->cursor.ended) {
 		size_t ran = 0;
+
 		relmq_verdict verdict = run_some(t, ds + *done, n - *done, &ran, end_ms);
 		code = after_handler(t, verdict, err);
 		if (code != RELMQ_OK || verdict != RELMQ_DONE)
 			break;
+
 		*done += ran;
 		if (*done == n || t->cursor.ended || t->db->state.changed || relmq__now_ms() >= end_ms ||
 		    atomic_load(t->draining))
 			return relmq__transaction_commit(t, ds, n, done, err);
+
 		if (t->queue->handler->ops->runs_user_code)
 			code = relmq__done_cursor_advance(&t->cursor, t->db, &t->sql, err);
 	}
+
 	return relmq__transaction_roll_back(t, ds, n, done, code, err);
 }
 
@@ -218,14 +242,17 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 	const relmq__handler_ops *ops = t->queue->handler->ops;
 	relmq_code code = RELMQ_OK;
 	relmq__multi_query_begin(&t->multi);
+
 	if (fresh[0]->may_crash) {
 		code = relmq__inbox_add_shared_starts(t->db, &t->sql, fresh, n, err);
 		RELMQ_FAIL_POINT("consumer.start_recorded");
 		relmq__inbox_drop_shared_starts(&t->sql, fresh, n);
 		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
 	}
+
 	if (code == RELMQ_OK)
 		code = prepare(t, fresh, n, err);
+
 	relmq__inbox_claims(
 	    t->db, &t->sql, fresh, n, t->cursor.txn_token, ops->runs_user_code && ops->run_batch != NULL);
 	(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
@@ -256,22 +283,26 @@ static relmq_code batch(
 {
 	size_t count = 0, done = 0;
 	bool asked = t->read_first_batches > 0 || ds[0]->may_crash;
+
 	relmq_code code = choose(t, ds, &n, fresh, &count, err);
 	if (code != RELMQ_OK || n == 0 || count == 0) {
 		*ran = code == RELMQ_OK ? n : 0; /* no delivery can share a batch, or all are duplicates */
 		return code;
 	}
+
 	code = begin_and_claim_all(t, fresh, count, err);
 	if (code != RELMQ_OK && !asked && met_known(t)) {
 		t->read_first_batches = READ_FIRST_BATCHES;
 		(void) relmq__db_give_up(t->db, RELMQ_OK);
 		return batch(t, ds, n, fresh, ran, err);
 	}
+
 	code = code == RELMQ_OK ? run_claimed(t, fresh, count, &done, err) : relmq__db_give_up(t->db, code);
 	if (code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT)
 		return code;
 	if (done == 0) /* a bad message, or an id that another session claimed: smaller batches find it */
 		return RELMQ_OK;
+
 	for (size_t i = 0; i < done; i++)
 		relmq__delivery_move(fresh[i], RELMQ__DELIVERY_COMMITTED);
 	*ran = done < count ? count_up_to(ds, n, fresh[done]) : n;
@@ -284,14 +315,17 @@ relmq_code relmq__transaction_batch(relmq__transaction *t, relmq_delivery **ds, 
 	*ran = 0;
 	if (fresh == NULL)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = batch(t, ds, n, fresh, ran, err);
 	release(t, code, err);
+
 	for (size_t i = 0; i < *ran; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_QUEUED) /* not claimed, because its id is DONE */
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_DUPLICATE);
 	for (size_t i = *ran; i < n; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_IN_TRANSACTION) /* rolled back, or not reached in time */
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_QUEUED);
+
 	free(fresh);
 	return code;
 }
@@ -302,14 +336,17 @@ relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery 
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	unsigned starts = 0;
+
 	relmq_code code = relmq__inbox_record_start(t->db, &t->sql, d, &state, &starts, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("consumer.start_recorded");
 	if (state == RELMQ__INBOX_DONE) {
 		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 		return RELMQ_OK;
 	}
+
 	d->inbox.starts = starts;
 	if ((int64_t) starts > t->queue->settings->max_attempts) {
 		relmq_delivery_reason(d, "the consumer ended %u times while this message was with it", starts - 1);
@@ -346,10 +383,12 @@ static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_
 	relmq_code code = relmq__db_finish(t->db, relmq__participant_succeeded(t->db, &t->sql, &d, 1, err), err);
 	if (code != RELMQ_OK)
 		return code;
+
 	LOG_ABOUT(d->msg, d->queue,
 	    LOG_INFO("worker",
 	        "queue %s: message %s is a duplicate: the service of an earlier handler has committed it", d->queue,
 	        relmq_delivery_id(d)));
+
 	d->handler.caveat =
 	    "the service of an earlier handler has committed it, but its answer was lost; if that service uses"
 	    " emit or reply, send those yourself";
@@ -363,6 +402,7 @@ static bool blame_handler(const relmq__transaction *t, relmq_delivery *d, const 
 {
 	char limit[RELMQ__DURATION_SIZE];
 	relmq__duration_text(t->steps.limit.ms, limit);
+
 	if (t->steps.exceeded)
 		relmq_delivery_reason(
 		    d, "no answer within %s: raise handler_timeout, or make the handler faster", limit);
@@ -380,21 +420,26 @@ static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdi
 {
 	relmq_delivery **ds = &t->single, *d = t->single;
 	size_t done = 1;
+
 	if (!relmq__transaction_may_batch(t))
 		atomic_fetch_sub(&t->queue->single_runs, 1);
+
 	if (code == RELMQ_OK)
 		code = after_handler(t, verdict, err);
 	code = code == RELMQ_OK && verdict == RELMQ_DONE ? relmq__transaction_commit(t, ds, 1, &done, err)
 	                                                 : relmq__transaction_roll_back(t, ds, 1, &done, code, err);
+
 	if (verdict == RELMQ_DONE && done == 0 && code == RELMQ_OK) {
 		relmq_delivery_reason(d, "handler ended the transaction it was given");
 		verdict = RELMQ_RETRY;
 	}
+
 	if (code == RELMQ_EDB && blame_handler(t, d, err)) {
 		d->handler.pause_ms = 0;
 		relmq__delivery_answer(d, RELMQ_RETRY);
 		return RELMQ_OK;
 	}
+
 	if (code == RELMQ_OK && verdict == RELMQ_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
 	else if (code == RELMQ_OK && d->handler.pause_ms == 0)
@@ -416,6 +461,7 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq_err
 static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
+
 	relmq_code code = claim_single(t, d, &state, err);
 	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
@@ -423,6 +469,7 @@ static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_
 		d->not_before_ms = relmq__now_ms() + LEASE_CHECK_MS;
 	else if (code == RELMQ_OK)
 		return t->past.served ? finish_served(t, d, err) : run_single(t, d, err);
+
 	return relmq__db_give_up(t->db, code);
 }
 
@@ -446,8 +493,10 @@ static relmq_code undo_opening(relmq__transaction *t, relmq_delivery *d, relmq_e
 	d->handler.is_ignored = false;
 	if (d->traced.span.traceparent != NULL) /* a message that joins a list keeps the header that it came with */
 		relmq__span_close(&d->traced.span);
+
 	*err = t->opening.error;
 	bool is_lost = err->code == RELMQ_EDB ? t->db->class != RELMQ__DB_PERMANENT : relmq__transaction_lost(t, err);
+
 	(void) relmq__db_give_up(t->db, RELMQ_OK);
 	if (!is_lost && t->db->mysql == NULL)
 		return relmq__db_fail(t->db, "ROLLBACK", err);
@@ -458,13 +507,16 @@ static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, rel
 {
 	t->opening = (relmq__opening){ .checks_list = t->opening.checks_list };
 	relmq_code code = before_handlers(t, &t->single, 1, err);
+
 	d->txn.opening = &t->opening;
 	relmq_verdict verdict = call_handler(t, d);
 	d->txn.opening = NULL;
+
 	if (t->opening.has_claimed) {
 		RELMQ_FAIL_POINT("consumer.claimed");
 		return end_single(t, code, verdict, err);
 	}
+
 	code = undo_opening(t, d, err);
 	return code != RELMQ_OK || t->opening.checks_list ? code : claim_and_run(t, d, err);
 }
@@ -472,11 +524,13 @@ static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, rel
 relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
 	t->single = d;
+
 	relmq_code code = prepare(t, &t->single, 1, err);
 	if (code != RELMQ_OK)
 		code = relmq__db_give_up(t->db, code);
 	else
 		code = relmq__transaction_has_opening(t, d) ? run_with_opening(t, d, err) : claim_and_run(t, d, err);
+
 	t->met_duplicate = d->state == RELMQ__DELIVERY_DUPLICATE;
 	release(t, code, err);
 	return code;

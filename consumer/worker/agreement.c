@@ -31,16 +31,20 @@ static void follow_pause(relmq__agreement_step *s)
 	relmq__work_queue *q = s->q;
 	const relmq__hand_pause *p = &s->row->pause;
 	bool paused = p->since_us != 0, was_paused = atomic_exchange(&q->agreed.paused, paused);
+
 	if (paused && !was_paused)
 		LOG_INFO("worker", "queue %s is paused by hand, so this process finishes what runs and leaves it",
 		    q->settings->queue);
 	else if (was_paused && !paused)
 		LOG_INFO("worker", "queue %s is resumed", q->settings->queue);
+
 	if (paused || was_paused || (p->resumed_us != 0 && s->a->round == 0))
 		relmq__breaker_resume(&q->breaker, relmq__now_us() - (paused || was_paused ? 0 : p->ended_ms * 1000));
+
 	bool has_stopped = s->state->wants.stopped_for_us == p->since_us ||
 	    atomic_load(&q->unacked) + atomic_load(&q->held_in_flight) == 0;
 	s->state->wants.stopped_for_us = has_stopped ? p->since_us : 0;
+
 	bool is_past_retention = p->ended_ms > s->a->settings->consumer.inbox_retention_ms;
 	atomic_store(&q->agreed.paused_ms, is_past_retention ? 0 : p->lasted_ms);
 	relmq__tally_resumed(relmq__reporter_tally(s->a->sessions->reporter), q->index, p->resumed_us);
@@ -69,6 +73,7 @@ static relmq_code compare_key_from(relmq__agreement *a, relmq__db *db, relmq_err
 {
 	MYSQL_RES *rows = NULL;
 	bool any = false;
+
 	for (size_t i = 0; i < a->count; i++) {
 		a->states[i].has_key_from =
 		    !a->queues[i].without_broker || a->queues[i].key_from.source == RELMQ__SOURCE_NONE;
@@ -76,13 +81,16 @@ static relmq_code compare_key_from(relmq__agreement *a, relmq__db *db, relmq_err
 	}
 	if (!any)
 		return RELMQ_OK;
+
 	relmq_code code =
 	    relmq__db_askf(db, &rows, err, "SELECT queue, key_from FROM relmq_layout WHERE key_from IS NOT NULL");
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		for (size_t i = 0; i < a->count; i++)
 			if (!a->states[i].has_key_from && strcmp(row[0], a->queues[i].settings->queue) == 0)
 				a->states[i].has_key_from = strcmp(row[1], a->queues[i].settings->key_from) == 0;
 	mysql_free_result(rows);
+
 	return relmq__only_lost_session(db, code);
 }
 
@@ -92,6 +100,7 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	if (a->round < a->write_from)
 		return code;
+
 	if (a->round == 0 || s->row->inbox[0] == '\0') {
 		code = relmq__queue_row_add(
 		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->dlx, err);
@@ -101,8 +110,10 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_row_agree(s->db, s->q->settings->queue, &s->change, err);
+
 	if (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)
 		return relmq__only_lost_session(s->db, code);
+
 	a->write_from = a->round + DENIED_ROUNDS;
 	if (!a->logged)
 		LOG_INFO("worker", "the consumer works, but needs the right to write relmq_layout for safe deploys: %s",
@@ -119,14 +130,17 @@ static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_
 	relmq__retention found;
 	if (s->a->began_ms < s->state->record_at_ms)
 		return RELMQ_OK;
+
 	relmq_code code =
 	    relmq__retention_record(s->db, s->a->settings, s->q->settings->queue, s->q->consumer, &found, err);
 	bool refused = code == RELMQ_EDB && s->db->class == RELMQ__DB_PERMANENT;
 	s->state->records_alone = code != RELMQ_OK && !refused;
+
 	if (code == RELMQ_OK || refused) {
 		s->state->record_at_ms = s->a->began_ms + RECORD_ROUNDS * s->a->round_ms;
 		s->state->wants.records_retention = !refused;
 	}
+
 	int64_t least_ms = code != RELMQ_OK && found.own_ms > found.others_ms ? found.own_ms : found.others_ms;
 	if (!s->state->records_alone || least_ms > 0) /* otherwise the read may have failed */
 		atomic_store(&s->q->agreed.others_retention_ms,
@@ -145,7 +159,9 @@ static relmq_code renew_retentions(relmq__agreement *a, relmq__db *db, const rel
 		    relmq__queue_rows_sharer(rows, row->queue, row->inbox) == NULL;
 		a->names[i] = is_alone ? q->settings->queue : NULL;
 	}
+
 	relmq_code code = relmq__retentions_renew(db, a->settings, a->names, a->count, err);
+
 	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {
 		if (a->names[i] == NULL)
 			continue;
@@ -153,6 +169,7 @@ static relmq_code renew_retentions(relmq__agreement *a, relmq__db *db, const rel
 		a->states[i].wants.records_retention = true;
 		atomic_store(&a->queues[i].agreed.others_retention_ms, 0);
 	}
+
 	return relmq__only_lost_session(db, code);
 }
 
@@ -162,9 +179,11 @@ static relmq_code follow_bindings(relmq__agreement_step *s, const relmq__queue_r
 	relmq__foreign_bindings_note(s->q, rows, s->bindings);
 	if (s->a->round < s->state->bind_from || (s->a->round == 0 && !s->q->without_broker))
 		return RELMQ_OK;
+
 	relmq_code code = relmq__own_bindings_complete(s->db, s->a->settings, s->q, s->bindings, err);
 	if (code == RELMQ_OK || relmq__only_lost_session(s->db, code) != RELMQ_OK)
 		return code;
+
 	s->state->bind_from = s->a->round + ((err->flags & RELMQ_F_RETRY) != 0 ? QUIET_ROUNDS : DENIED_ROUNDS);
 	LOG_WARN("worker", "queue %s: cannot complete a new binding, so run `relmq setup`: %s", s->q->settings->queue,
 	    err->text);
@@ -176,29 +195,37 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 {
 	static const relmq__queue_row none;
 	const relmq__queue_row *row = relmq__queue_rows_find(rows, s->q->settings->queue);
+
 	bool is_own = !rows->unreadable &&
 	    (row == NULL || row->vhost[0] == '\0' || s->q->without_broker ||
 	        strcmp(row->vhost, s->a->settings->rabbitmq.vhost) == 0);
 	s->row = is_own && row != NULL ? row : &none;
+
 	if (!rows->unreadable) /* a pause must not end because the row became unreadable */
 		follow_pause(s);
 	s->health = relmq__breaker_health(&s->q->breaker);
+
 	if (s->a->round == 0 && relmq__agreement_check_name(s, err) != RELMQ_OK)
 		return err->code;
+
 	relmq__agreement_find_shared_name(s, rows);
 	s->state->wants.note[0] = '\0';
 	s->state->wants.unacked_count = (int64_t) atomic_load(&s->q->unacked);
 	s->state->wants.holds_commands =
 	    atomic_load(&s->q->agreed.cannot_answer) && relmq__now_ms() < atomic_load(&s->q->holds_commands_until_ms);
+
 	explain_retention(s);
 	relmq__agree_on_values(s);
 	share_rate(s);
 	relmq__agree_on_outage(s, is_own);
+
 	atomic_store(&s->q->partitioning.refusing, s->row->refusing);
 	if (s->row->refusing != 0)
 		RELMQ__EXPLAIN(
 		    s, "a partition takes no messages, so no new consumer subscribes to the work queue until it does");
+
 	relmq__reporter_wants(s->a->sessions->reporter, s->q->index, &s->state->wants);
+
 	relmq_code code = is_own ? write_row(s, err) : row != NULL ? relmq__agreement_move_row(s, row, err) : RELMQ_OK;
 	if (code == RELMQ_OK && is_own)
 		code = follow_bindings(s, rows, err);
@@ -211,13 +238,16 @@ static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *er
 {
 	const char *process = relmq__reporter_id(a->sessions->reporter);
 	bool due = a->round >= a->peers_at;
+
 	for (size_t i = 0; i < a->count && !due; i++)
 		due = a->states[i].wants.failing || a->states[i].wants.note[0] != '\0' || a->peers[i].older;
 	if (!due)
 		return RELMQ_OK;
+
 	a->peers_at = a->round + QUIET_ROUNDS;
 	relmq__liveness_end_silent(db, process, a->settings->consumer.lease_ms);
 	relmq_code code = relmq__peers_read(db, a->settings, process, a->queues, a->count, a->peers, err);
+
 	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {
 		atomic_store(&a->queues[i].agreed.beside_older, a->peers[i].older);
 		atomic_store(&a->queues[i].agreed.renews_rows, a->peers[i].lacks_lease);
@@ -232,6 +262,7 @@ static relmq_code find_deferred_keys(relmq__agreement *a, relmq__db *db, relmq_e
 		const relmq__work_queue *q = &a->queues[i];
 		a->names[i] = atomic_load(&q->agreed.holds_keys) || q->without_broker ? NULL : q->consumer;
 	}
+
 	relmq_code code = relmq__sift(db, &relmq__any_deferred_row, a->names, a->count, err);
 	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++)
 		if (a->names[i] != NULL)
@@ -244,13 +275,16 @@ static relmq_code find_deferred_keys(relmq__agreement *a, relmq__db *db, relmq_e
 static relmq_code follow_broker(relmq__agreement *a, relmq__db *db, relmq_error *err)
 {
 	relmq__broker_row row;
+
 	relmq_code code = relmq__broker_row_read(db, &row, err);
 	bool appends = row.broker == RELMQ__BROKER_NONE;
+
 	for (relmq__work_queue *q = a->queues; code == RELMQ_OK && q < a->queues + a->count; q++) {
 		if (atomic_load(&q->agreed.gets_appends))
 			q->deferred_version++;
 		atomic_store(&q->agreed.gets_appends, appends);
 	}
+
 	if (code == RELMQ_OK && row.chosen && !appends && a->settings->broker == RELMQ__BROKER_NONE &&
 	    !a->broker_logged) {
 		a->broker_logged = true;
@@ -258,6 +292,7 @@ static relmq_code follow_broker(relmq__agreement *a, relmq__db *db, relmq_error 
 		    "this database's messages go through RabbitMQ, so this consumer gets only those that are left in"
 		    " message_deferred: remove \"broker\": \"none\" from its configuration");
 	}
+
 	return a->round > 0 ? relmq__only_lost_session(db, code) : code;
 }
 
@@ -266,6 +301,7 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err
 	relmq__queue_rows rows = { 0 };
 	relmq__bindings bindings = { 0 };
 	a->began_ms = relmq__now_ms();
+
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
 	if (code == RELMQ_OK)
 		code = relmq__bindings_read(db, a->settings, &bindings, err);
@@ -275,22 +311,27 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err
 		code = relmq__agreement_compare_vhost(a, db, &rows, err);
 	if (code == RELMQ_OK)
 		code = read_peers(a, db, err);
+
 	if (code == RELMQ_OK && a->round > 0)
 		code = compare_key_from(a, db, err);
 	if (code == RELMQ_OK && a->round > 0)
 		code = renew_retentions(a, db, &rows, err);
+
 	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {
 		relmq__agreement_step s = { a, db, &a->queues[i], &a->states[i], &a->peers[i], .bindings = &bindings };
 		code = run_step(&s, &rows, err);
 	}
 	relmq__queue_rows_free(&rows);
 	relmq__bindings_free(&bindings);
+
 	if (code == RELMQ_OK && a->round > 0)
 		code = find_deferred_keys(a, db, err);
+
 	if (code != RELMQ_OK) {
 		a->peers_at = 0;
 		return code;
 	}
+
 	a->round++;
 	a->last_ms = a->began_ms;
 	relmq__session_pool_note_stall(a->sessions, a->began_ms);
@@ -322,11 +363,13 @@ relmq__agreement *relmq__agreement_new(
 	    calloc(1, sizeof(*a) + count * (sizeof(relmq__agreed_queue) + sizeof(relmq__peers) + sizeof(char *)));
 	if (a == NULL)
 		return NULL;
+
 	*a = (relmq__agreement){ .settings = s, .queues = queues, .count = count, .sessions = sessions };
 	a->peers = (relmq__peers *) (void *) (a->states + count);
 	a->names = (const char **) (void *) (a->peers + count);
 	a->round_ms = RELMQ_FAIL_NUMBER("agreement.round_ms", ROUND_MS);
 	a->due_ms = relmq__now_ms() + a->round_ms;
+
 	for (size_t i = 0; i < count; i++) {
 		relmq__report_wants *w = &a->states[i].wants;
 		relmq__report_copy_text(w->vhost, sizeof(w->vhost), s->rabbitmq.vhost);
@@ -337,5 +380,6 @@ relmq__agreement *relmq__agreement_new(
 		w->records_retention = true;
 		relmq__reporter_wants(sessions->reporter, i, w);
 	}
+
 	return a;
 }

@@ -20,12 +20,15 @@ static bool fails(const relmq__service_health *h)
 static void keep_outage_clock(relmq__agreement_step *s)
 {
 	bool succeeded = s->health.successes != s->state->successes, runs = s->row->failing_ms > 0;
+
 	if (s->row->failing_ms < s->state->failing_ms && !fails(&s->health))
 		relmq__tally_failure_over(relmq__reporter_tally(s->a->sessions->reporter), s->q->index);
+
 	if (succeeded && runs)
 		s->change.failing = RELMQ__TURN_OFF;
 	else if (!succeeded && !runs && s->health.reached_us / 1000 >= s->a->last_ms && s->health.reached_us != 0)
 		s->change.failing = RELMQ__TURN_ON;
+
 	bool starts = s->change.failing == RELMQ__TURN_ON && s->a->round >= s->a->write_from;
 	s->state->failing_ms = succeeded ? 0 : starts ? 1 : s->row->failing_ms;
 }
@@ -38,6 +41,7 @@ relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq_error
 	if (s->state->failing_ms == 0 || s->health.refused == 0 ||
 	    (s->health.refused == RELMQ__SEVERAL && s->health.new_refusals == 0))
 		return RELMQ_OK;
+
 	relmq_code code = relmq__queue_add_refusals(s->db, s->q->settings->queue, s->health.new_refusals, &total, err);
 	if (code == RELMQ_OK)
 		relmq__breaker_share_refusals(
@@ -50,11 +54,13 @@ relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq_error
 static void forget_old_failures(relmq__agreement_step *s)
 {
 	int64_t after_ms = (FORGET_ROUNDS * s->a->round_ms) << s->state->forgotten;
+
 	if (s->health.successes != s->state->successes)
 		s->state->forgotten = 0;
 	if (s->health.failures < 2 || s->state->wants.unacked_count > 0 ||
 	    relmq__now_ms() - s->health.failed_us / 1000 < after_ms)
 		return;
+
 	relmq__breaker_forget(&s->q->breaker);
 	s->health.failures = s->health.first_failures = 0;
 	s->state->forgotten += s->state->forgotten < FORGET_DOUBLINGS;
@@ -68,8 +74,10 @@ static void decide_to_step_down(relmq__agreement_step *s)
 	const relmq__service_health *h = &s->health;
 	int64_t now_ms = relmq__now_ms(), after_ms = FAILING_ROUNDS * s->a->round_ms;
 	int64_t since_ms = h->since_us / 1000, failed_ms = h->failed_us / 1000;
+
 	if (!s->peers->can_work || s->state->peer_works_ms == 0)
 		s->state->peer_works_ms = s->peers->can_work ? now_ms : 0;
+
 	bool goes = fails(h) && s->peers->can_work && failed_ms > s->state->peer_works_ms &&
 	    now_ms - since_ms >= after_ms && atomic_load(&s->q->breaker.retry_after_until_ms) < failed_ms + after_ms;
 	if (goes)
@@ -78,6 +86,7 @@ static void decide_to_step_down(relmq__agreement_step *s)
 		LOG_WARN("worker",
 		    "queue %s: the handler has failed for %lld s, so this process steps down for another",
 		    s->q->settings->queue, (long long) (now_ms - since_ms) / 1000);
+
 	s->state->steps_down = goes;
 	s->state->wants.failing = h->failures > 1;
 	atomic_store(&s->q->agreed.leaves, goes || atomic_load(&s->q->agreed.paused));

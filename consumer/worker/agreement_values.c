@@ -17,9 +17,11 @@ static int64_t has_rows(relmq__db *db, const char *table, const char *consumer)
 	relmq_error ignored;
 	relmq__buf sql = { 0 };
 	int64_t found = 0;
+
 	relmq__sql_addf(&sql, "SELECT 1 FROM %s WHERE consumer = %s:bytes LIMIT 1", table, consumer);
 	if (sql.failed || relmq__db_number(db, 0, &found, &ignored, "%s", sql.data) != RELMQ_OK)
 		found = -1;
+
 	relmq__buf_free(&sql);
 	return found;
 }
@@ -30,6 +32,7 @@ relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_err
 {
 	const char *queue = s->q->settings->queue, *was = s->row->inbox;
 	bool renamed = was[0] != '\0' && strcmp(was, s->q->consumer) != 0;
+
 	if (s->peers->other_inbox || (s->peers->older_works && has_rows(s->db, "message_inbox", s->q->consumer) == 0))
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "queue %.60s: its running consumers have another \"name\", so a message could take effect twice: keep"
@@ -40,6 +43,7 @@ relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_err
 		    "queue %.60s: messages wait in message_deferred under the name %.60s: keep that \"name\" until they"
 		    " are done, then stop all consumers and change it",
 		    queue, was);
+
 	if (renamed)
 		LOG_WARN("worker",
 		    "queue %s: its name changes from %s to %s, so copies of earlier messages would run again", queue,
@@ -86,18 +90,22 @@ static void agree_on_prefetch(relmq__agreement_step *s)
 	int64_t own = s->state->wants.prefetch, value = s->row->prefetch;
 	int64_t wanted = s->peers->prefetch > own ? s->peers->prefetch : own;
 	int64_t was = s->a->round == 0 ? value : (int64_t) atomic_load(&s->q->agreed.prefetch);
+
 	if (value != was || !atomic_load(&s->q->partitioning.consumed) || atomic_load(&s->q->agreed.paused))
 		s->state->steady_rounds = 0;
 	if (wanted >= value)
 		s->state->small_rounds = 0;
+
 	if (wanted > value || (wanted < value && may_fall_to(s, wanted))) {
 		value = wanted;
 		s->change.prefetch = value;
 		s->change.prefetch_was = s->row->prefetch;
 	}
+
 	if (value != was && s->peers->count > 0)
 		atomic_store(&s->q->agreed.prefetch_changed_ms, relmq__now_ms());
 	atomic_store(&s->q->agreed.prefetch, (size_t) value);
+
 	if (value > own)
 		RELMQ__EXPLAIN(s, "its prefetch falls from %lld to %lld when %s", (long long) value, (long long) own,
 		    wanted > own || s->peers->older ? "all consumers want that" : "the queue has no backlog");
@@ -108,12 +116,15 @@ static void agree_on_prefetch(relmq__agreement_step *s)
 static void agree_on_held_keys(relmq__agreement_step *s)
 {
 	bool wanted = s->state->wants.holds_keys || s->peers->holds_keys, value = s->row->holds_keys;
+
 	if (value != atomic_load(&s->q->agreed.holds_keys))
 		s->state->steady_rounds = 0;
+
 	if (wanted != value && (wanted || s->a->round == 0 || s->state->steady_rounds >= STEADY_ROUNDS)) {
 		value = wanted;
 		s->change.holds_keys = value ? RELMQ__TURN_ON : RELMQ__TURN_OFF;
 	}
+
 	atomic_store(&s->q->agreed.holds_keys, value);
 	if (value && !s->state->wants.holds_keys)
 		RELMQ__EXPLAIN(s, "its on_retry becomes \"pass\" when all consumers want that");

@@ -23,6 +23,7 @@ bool relmq__alone_permits(relmq__worker_context *w)
 	bool is_code = w->transaction.queue->handler->ops->runs_user_code; /* which could crash beside that message */
 	if (until_ms == 0 || now_ms - (is_code ? atomic_load(&w->env->mailboxes->alone_timeout_ms) : 0) >= until_ms)
 		return true;
+
 	atomic_store(&w->self->run_began_ms, before_ms);
 	w->queue.queues[w->transaction.queue->index].not_before_ms = now_ms + POLL_MS;
 	return false;
@@ -52,12 +53,15 @@ relmq_code relmq__alone_is_needed(relmq__worker_context *w, relmq_delivery *d, b
 	*needed = d->may_crash && d->inbox.starts == 0;
 	if (!*needed || !others_have_messages(w))
 		return RELMQ_OK;
+
 	*needed = false;
 	if (d->inbox.has_shared_start)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__inbox_known(&w->db, &w->transaction.sql, &d, 1, &state, err);
 	if (code != RELMQ_OK || state == RELMQ__INBOX_DONE)
 		return code;
+
 	bool is_first = false;
 	code = relmq__inbox_add_single_start(&w->db, &w->transaction.sql, d, &is_first, err);
 	*needed = code == RELMQ_OK && !is_first;
@@ -80,19 +84,23 @@ bool relmq__alone_begin(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq__mailboxes *m = w->env->mailboxes;
 	int64_t none = 0, now_ms = relmq__now_ms(), rest_ms = atomic_load(&m->alone_from_ms) - now_ms;
+
 	if (rest_ms > 0 && others_have_messages(w)) {
 		d->not_before_ms = now_ms + rest_ms;
 		return false;
 	}
+
 	if (!atomic_compare_exchange_strong(&m->alone_until_ms, &none, INT64_MAX)) {
 		d->not_before_ms = now_ms + (none > now_ms ? POLL_MS : WAIT_MS); /* each try reads the inbox */
 		return false;
 	}
+
 	atomic_store(&m->alone_timeout_ms, w->transaction.queue->settings->handler_timeout_ms);
 	relmq__loop_wait(WAIT_MS + POLL_MS);
 	while (others_run(w) && relmq__now_ms() < now_ms + WAIT_MS && !atomic_load(&w->env->control->draining))
 		(void) nanosleep(&(struct timespec){ 0, 1000000 }, NULL);
 	relmq__loop_resume();
+
 	atomic_store(&m->alone_until_ms, relmq__now_ms() + WAIT_MS);
 	return true;
 }

@@ -22,8 +22,10 @@ void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__queue_rows 
 {
 	const relmq__queue_binding *all = bindings->all;
 	bool is_bound = false;
+
 	for (const relmq__queue_binding *b = all; b < all + bindings->count; b++)
 		is_bound = is_bound || (b->recorded && strcmp(b->queue, q->settings->queue) == 0);
+
 	(void) pthread_mutex_lock(&q->foreign.lock);
 	relmq__buf_reset(&q->foreign.names);
 	for (const relmq__queue_binding *b = all; b < all + bindings->count + bindings->removed; b++)
@@ -61,12 +63,14 @@ bool relmq__foreign_bindings_match(relmq__work_queue *q, const relmq_delivery *d
 	bool found = false;
 	if (!atomic_load(&q->foreign.any))
 		return false;
+
 	(void) pthread_mutex_lock(&q->foreign.lock);
 	for (const char *at = q->foreign.names.data, *key; !found && *at != '\0'; at = key + strlen(key) + 1) {
 		key = at + strlen(at) + 1;
 		found = matches(d, at, key);
 	}
 	(void) pthread_mutex_unlock(&q->foreign.lock);
+
 	for (size_t i = 0; found && i < q->settings->binding_count; i++)
 		found = !matches(d, q->settings->bindings[i].exchange, q->settings->bindings[i].routing_key);
 	return found;
@@ -77,12 +81,14 @@ static relmq_code make(relmq__db *db, const relmq__settings *s, const relmq__que
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	relmq__conn conn = { 0 };
+
 	relmq_code code = s->broker == RELMQ__BROKER_NONE
 	    ? relmq__queue_lacks_bindings(db, b->queue, true, err)
 	    : relmq__conn_open_any(&conn, &s->rabbitmq, "relmq bind", err);
 	if (code == RELMQ_OK && s->broker != RELMQ__BROKER_NONE)
 		code = relmq__queue_bind(&conn, b->queue, b->exchange, b->routing_key, err);
 	relmq__conn_close(&conn, true);
+
 	RELMQ_FAIL_POINT("consumer.bound");
 	if (code == RELMQ_OK && (code = relmq__binding_record(db, b, err)) == RELMQ_OK)
 		LOG_INFO("worker", "binding %s is in force: all consumers have it", relmq__binding_text(b, name));
@@ -95,6 +101,7 @@ relmq_code relmq__own_bindings_complete(
 {
 	relmq_code code = RELMQ_OK;
 	bool may_make = !q->without_broker || atomic_load(&q->agreed.gets_appends);
+
 	for (const relmq__queue_binding *b = all->all; code == RELMQ_OK && b < all->all + all->count; b++) {
 		bool is_own = b->configured && strcmp(b->queue, q->settings->queue) == 0;
 		if (is_own && b->postponed && b->holder[0] == '\0' && may_make)
@@ -102,5 +109,6 @@ relmq_code relmq__own_bindings_complete(
 		if (code == RELMQ_OK && is_own && b->guarded && !b->consumed)
 			code = relmq__binding_consumed(db, b, err);
 	}
+
 	return code;
 }

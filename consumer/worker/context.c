@@ -15,6 +15,7 @@ void relmq__worker_take_new(relmq__worker_context *w)
 	size_t n;
 	while ((n = relmq__queue_pop_many(w->self->in, items, sizeof(items) / sizeof(items[0]))) > 0) {
 		int64_t now_ms = relmq__now_ms();
+
 		for (size_t i = 0; i < n; i++) {
 			relmq_delivery *d = items[i];
 			d->worker.taken_ms = now_ms;
@@ -28,16 +29,19 @@ void relmq__worker_set_up(relmq__worker_context *w, bool up)
 {
 	if (w->up == up)
 		return;
+
 	w->up = up;
 	if (!up && w->db.class == RELMQ__DB_FAIL_OVER)
 		atomic_fetch_add(&w->env->sessions->failovers, 1);
 	if (!up) /* the steps' session must follow this one, perhaps to another server */
 		relmq__db_close(&w->transaction.steps.db);
+
 	relmq__reporter_worker_up(w->env->reporter, up);
 	if (up)
 		atomic_fetch_add(&w->env->sessions->workers_up, 1);
 	else
 		atomic_fetch_sub(&w->env->sessions->workers_up, 1);
+
 	relmq__mailboxes_wake_receiver(w->env->mailboxes); /* the receiver consumes only when a worker is up */
 }
 
@@ -80,13 +84,16 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	bool keeps_history = false; /* the key scheduler checks that too, but may start later */
 	relmq_code code = relmq__schema_has(&w->db, "message_deferred", "strikes", &keeps_history, err);
 	atomic_store(&w->env->sessions->keeps_history, keeps_history);
+
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++) {
 		code = relmq__work_queue_check(&w->env->queues[i], &w->db, err);
 		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
 	}
+
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
 		if (relmq__handler_session_compare(&w->env->queues[i], &w->db, log_warning))
 			break;
+
 	if (code == RELMQ_OK)
 		code = relmq__sagas_fit(&w->db, w->env->settings, true, err);
 	if (code == RELMQ_OK)
@@ -100,6 +107,7 @@ static relmq_code check_handlers(relmq__worker_context *w, relmq_error *err)
 	const relmq__worker_env *e = w->env;
 	if (atomic_load(&e->sessions->checked) || atomic_exchange(&e->sessions->checking, true))
 		return RELMQ_OK;
+
 	relmq_code code = atomic_load(&e->sessions->checked) ? RELMQ_OK : check_once(w, err);
 	atomic_store(&e->sessions->checked, code == RELMQ_OK);
 	atomic_store(&e->sessions->checking, false);
@@ -111,6 +119,7 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 {
 	w->recoveries = atomic_load(&w->env->sessions->recoveries);
 	w->failovers = atomic_load(&w->env->sessions->failovers);
+
 	unsigned lock_wait_s = w->self->is_caller ? CALLER_LOCK_WAIT_S : RELMQ__LOCK_WAIT_S;
 	w->mysql = w->env->settings->mysql;
 	for (size_t i = 0; i < w->env->queue_count && !w->self->is_caller; i++) {
@@ -118,6 +127,7 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 		if (limit_ms > w->mysql.handler_timeout_ms)
 			w->mysql.handler_timeout_ms = limit_ms;
 	}
+
 	relmq_code code = relmq__db_open(&w->db, &w->mysql, lock_wait_s, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_recheck(&w->db, atomic_load(&w->env->sessions->checked), err);
@@ -145,15 +155,18 @@ static void open_for_steps(relmq__worker_context *w)
 	relmq_error err;
 	const relmq__worker_env *e = w->env;
 	relmq__db *second = &w->transaction.steps.db;
+
 	set_lacks_second(w, w->needs_two && second->mysql == NULL && w->queue.count > 0);
 	if (!w->lacks_second || relmq__session_wait_ms(&w->second_slot, e->sessions, true, relmq__now_ms()) > 0)
 		return;
+
 	second->hosts = w->db.hosts;
 	if (relmq__db_open(second, w->db.settings, RELMQ__LOCK_WAIT_S / 2, &err) != RELMQ_OK) {
 		(void) relmq__session_pool_at_limit(e->sessions, second, &w->second_slot, true, &err);
 		w->needs_two = relmq__db_too_many_sessions(&err); /* the step itself meets any other failure */
 		return;
 	}
+
 	relmq__session_opened(&w->slot, e->sessions, relmq__now_ms());
 	relmq__worker_queue_end_backoffs(&w->queue);
 	w->work_outage.retry_at_ms = 0;
@@ -166,13 +179,16 @@ static void note_opened(relmq__worker_context *w)
 	w->inbox_seen = true;
 	atomic_store(&e->sessions->answered_ms, relmq__now_ms());
 	atomic_store(&e->sessions->server_at, w->db.hosts.at);
+
 	if (w->outage.down) {
 		atomic_fetch_add(&e->sessions->recoveries, 1);
 		for (size_t i = 0; i < e->mailboxes->worker_count; i++)
 			relmq__queue_wake(e->mailboxes->workers[i].in);
 	}
+
 	relmq__outage_over(&w->outage);
 	relmq__contact_made(RELMQ__WITH_DATABASE);
+
 	relmq__session_opened(&w->slot, e->sessions, relmq__now_ms());
 	atomic_store(&w->self->lacks_session, false);
 	relmq__worker_set_up(w, true);
@@ -181,6 +197,7 @@ static void note_opened(relmq__worker_context *w)
 static void note_failure(relmq__worker_context *w, const relmq_error *err)
 {
 	release_session(w);
+
 	bool refused = err->code == RELMQ_ESCHEMA || err->code == RELMQ_ECONFIG || err->code == RELMQ_EINVAL;
 	if (refused && (err->flags & RELMQ_F_FATAL) != 0) {
 		relmq__control_fail(w->env->control, err);
@@ -196,21 +213,25 @@ bool relmq__worker_open_session(relmq__worker_context *w)
 	const relmq__worker_env *e = w->env;
 	if (w->db.mysql != NULL && relmq__session_should_release(&w->slot, e->sessions, has_work(w), relmq__now_ms()))
 		release_session(w);
+
 	if (w->queue.count > 0)
 		relmq__db_close_if_dropped(&w->db);
 	else if (w->failovers !=
 	    atomic_load(&e->sessions->failovers)) /* an idle session would not notice the failover */
 		relmq__db_close(&w->db);
+
 	bool was_open = w->db.mysql != NULL;
 	if (!was_open) {
 		relmq__worker_set_up(w, false);
 		if (relmq__worker_open_wait_ms(w) > 0 || atomic_load(&e->control->fatal))
 			return false;
 	}
+
 	if ((was_open ? check_handlers(w, &err) : open_and_check(w, &err)) != RELMQ_OK) {
 		note_failure(w, &err);
 		return false;
 	}
+
 	if (!was_open)
 		note_opened(w);
 	open_for_steps(w);
@@ -226,13 +247,16 @@ void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err)
 		relmq__queue_wait(w->self->in, (int) relmq__jitter_ms(5 * (int64_t) w->conflicts));
 		return;
 	}
+
 	relmq__outage_failed(&w->work_outage, err);
 	if (w->db.class == RELMQ__DB_PERMANENT && w->transaction.queue != NULL) /* another account may have the right */
 		relmq__breaker_unable(&w->transaction.queue->breaker, relmq__now_us());
+
 	if (relmq__db_too_many_sessions(err) && w->db.mysql != NULL && mysql_errno(w->db.mysql) == 0) {
 		w->needs_two = true; /* the server refused the session for a step, not the worker's own */
 		return;
 	}
+
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);
 }

@@ -43,6 +43,7 @@ static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, rel
 	int64_t now_ms = relmq__now_ms(), max = RELMQ_FAIL_NUMBER("defer.rows_max", ROWS_MAX);
 	bool resizes = atomic_load(&q->partitioning.resizes);
 	unsigned version = atomic_load(&q->deferred_version);
+
 	if (now_ms >= known->until_ms || (known->rows == 0 && (resizes || version != known->version))) {
 		relmq_code code = relmq__deferred_count(&w->outcomes.deferred, q->consumer, max + 1, &known->rows, err);
 		if (code != RELMQ_OK && (code != RELMQ_EDB || w->db.class != RELMQ__DB_PERMANENT))
@@ -50,6 +51,7 @@ static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, rel
 		known->version = version;
 		known->until_ms = now_ms + COUNT_MS + known->rows / ROWS_PER_MS;
 	}
+
 	w->outcomes.deferred.full = known->rows >= max;
 	return RELMQ_OK;
 }
@@ -103,10 +105,12 @@ static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *
 {
 	if (stuck && q->without_broker) /* the key scheduler takes only what it expects to run soon */
 		return has_idle_worker(w->env->mailboxes);
+
 	size_t prefetch = atomic_load(&q->agreed.prefetch);
 	prefetch = q->prefetch < prefetch ? q->prefetch : prefetch; /* a subscription may predate the agreement */
 	if (atomic_load(&q->unacked) < prefetch - prefetch / 8 || !may_begin_lists(q))
 		return false;
+
 	if (q->concurrency > 0)
 		return w->external.queues[q->index].calls.count < q->concurrency;
 	return !stuck || has_idle_worker(w->env->mailboxes);
@@ -117,17 +121,20 @@ static bool choose_blocked(move *m, bool stuck)
 {
 	size_t waiting = 0, blocked = 0;
 	int64_t now_ms = relmq__now_ms();
+
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link)) {
 		if (d->queue_index != m->q->index)
 			continue;
 		if (stuck || is_blocked(d, now_ms))
 			(void) relmq__idset_add(&m->begun, d->key.order);
+
 		bool has_row = d->deferral.has_row || (d->row.key_batch != NULL && !m->q->without_broker);
 		if (has_row || (relmq__delivery_is_leased(d) && d->call.start.began_us != 0))
 			continue;
 		waiting++;
 		blocked += relmq__idset_has(&m->begun, d->key.order) && relmq__idset_add(&m->keys, d->key.order);
 	}
+
 	relmq__idset_clear(&m->begun);
 	return 2 * blocked > waiting;
 }
@@ -147,6 +154,7 @@ static bool choose_overdue(move *m)
 	int64_t before_ms = relmq__now_ms() - RELMQ_FAIL_NUMBER("defer.rate_ms", RATE_MS);
 	if (m->q->rate.burst == 0 || !may_begin_lists(m->q))
 		return false;
+
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
 		if (d->queue_index == m->q->index && d->worker.taken_ms < before_ms && d->row.key_batch == NULL &&
 		    !relmq__delivery_is_leased(d))
@@ -166,6 +174,7 @@ void relmq__worker_note_waiting(relmq__worker_context *w, unsigned queue_index)
 static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 {
 	relmq_error ignored; /* a final state needs no database */
+
 	if (d->call.failed) {
 		d->row.key_batch->broken = true;
 		d->worker.delay_ms = d->not_before_ms > relmq__now_ms() ? d->not_before_ms - relmq__now_ms() : 0;
@@ -177,6 +186,7 @@ static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 	} else {
 		return;
 	}
+
 	m->returned++;
 }
 
@@ -192,14 +202,17 @@ static bool choose_waiting(move *m)
 {
 	const relmq__gate *gate = &m->w->queue.queues[m->q->index].gate;
 	bool keeps_history = atomic_load(&m->w->env->sessions->keeps_history), any = false;
+
 	for (relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (d->queue_index != m->q->index || d->state != RELMQ__DELIVERY_QUEUED)
 			continue;
+
 		if (!d->history.waits && d->worker.taken_ms * 1000 <= gate->defer_before_us && !expires_in_broker(d)) {
 			d->history.waits = true;
 			d->history.judged_us = gate->defer_before_us;
 		}
+
 		any = any || (d->history.waits && (d->row.key_batch == NULL || !keeps_history));
 		if (d->history.waits && keeps_history && d->row.key_batch != NULL)
 			return_to_row(m, d, gate);
@@ -225,10 +238,12 @@ static relmq_code gather(move *m, relmq_error *err)
 {
 	size_t bytes = 0;
 	relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all);
+
 	for (; d != NULL && m->count < MOVE_MAX && bytes < MOVE_BYTES; d = TAILQ_NEXT(d, link)) {
 		if (d->queue_index != m->q->index || d->row.key_batch != NULL || d->deferral.has_row ||
 		    !relmq__idset_has(&m->keys, d->key.order))
 			continue;
+
 		relmq_code code = relmq__deferred_prepare(&m->w->outcomes.deferred, d, err);
 		if (code != RELMQ_OK && code != RELMQ_ETOOBIG)
 			return code;
@@ -236,6 +251,7 @@ static relmq_code gather(move *m, relmq_error *err)
 			relmq__idset_remove(&m->keys, d->key.order);
 			continue;
 		}
+
 		if (!relmq__delivery_is_leased(d))
 			relmq__payload_hash_set(&m->w->db, d);
 		d->deferral.leads = !relmq__idset_has(&m->begun, d->key.order);
@@ -262,20 +278,25 @@ static relmq_code move_keys(move *m, relmq_error *err)
 {
 	relmq__worker_context *w = m->w;
 	bool may_run = false;
+
 	relmq_code code = relmq__payload_hash_find_column(&w->db, err);
 	if (code == RELMQ_OK)
 		code = gather(m, err);
 	if (code == RELMQ_OK && m->count > 0)
 		code = relmq__worker_check_layout(w->env, &w->db, m->ds, m->count, &may_run, err);
+
 	if (may_run) {
 		code = relmq__deferred_write(&w->outcomes.deferred, m->ds, m->count, err);
 		m->q->deferred_version++;
 	}
+
 	if (code != RELMQ_OK || !may_run) {
 		m->count = 0;
 		return code;
 	}
+
 	RELMQ_FAIL_POINT("consumer.moved");
+
 	w->deferrals[m->q->index].rows += (int64_t) m->count;
 	for (size_t i = 0; i < m->count; i++) {
 		m->ds[i]->deferral.has_row = true;
@@ -284,6 +305,7 @@ static relmq_code move_keys(move *m, relmq_error *err)
 		relmq__worker_leave_to_row(m->ds[i]);
 		(void) !relmq__outcomes_pass(&w->outcomes, m->ds[i], err); /* a final state needs no database */
 	}
+
 	atomic_store(&m->q->has_deferred_keys, true);
 	relmq__queue_wake(w->env->mailboxes->to_scheduler);
 	return RELMQ_OK;
@@ -298,6 +320,7 @@ static void give_keys_back(move *m)
 		if (d->queue_index != m->q->index || d->state != RELMQ__DELIVERY_QUEUED ||
 		    !relmq__idset_has(&m->keys, d->key.order))
 			continue;
+
 		relmq__outcomes_drop(&m->w->outcomes, d);
 		m->returned++;
 	}
@@ -314,9 +337,11 @@ static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 {
 	relmq__deferral_state *known = &m->w->deferrals[m->q->index];
 	relmq_code code = RELMQ_OK;
+
 	known->often_redelivered = known->often_redelivered && choose_often_redelivered(m);
 	bool must_move = known->often_redelivered || choose_overdue(m);
 	known->has_waiting = known->has_waiting && choose_waiting(m);
+
 	if (must_move) {
 		m->why = known->often_redelivered ? "the broker has delivered them many times"
 		                                  : "they have waited long for the queue's rate";
@@ -331,6 +356,7 @@ static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 		else
 			code = move_unless_full(m, err);
 	}
+
 	known->defer_at_ms = relmq__now_ms() + (m->count + m->returned > 0 ? 0 : LOOK_MS);
 	return code;
 }
@@ -340,6 +366,7 @@ static size_t try_queue(relmq__worker_context *w, relmq__work_queue *q, bool stu
 {
 	relmq_error err;
 	move m = { .w = w, .q = q };
+
 	bool has_memory = relmq__idset_init(&m.keys, 0) && relmq__idset_init(&m.begun, 0);
 	if ((has_memory ? defer_queue(&m, stuck, &err) : relmq__fail_nomem(&err)) != RELMQ_OK) {
 		w->deferrals[q->index].defer_at_ms = relmq__now_ms() + BLOCKED_MS;
@@ -350,6 +377,7 @@ static size_t try_queue(relmq__worker_context *w, relmq__work_queue *q, bool stu
 		    "queue %s: %zu message(s) go on waiting in message_deferred, because %s", q->settings->queue,
 		    m.count, m.why);
 	}
+
 	relmq__idset_free(&m.keys);
 	relmq__idset_free(&m.begun);
 	return m.count + m.returned;
@@ -359,6 +387,7 @@ bool relmq__worker_defer(relmq__worker_context *w, bool stuck)
 {
 	size_t moved = 0;
 	int64_t now_ms = relmq__now_ms();
+
 	for (size_t i = 0; i < w->env->queue_count && w->db.mysql != NULL; i++)
 		if (w->queue.queues[i].count > 0 && now_ms >= w->deferrals[i].defer_at_ms &&
 		    (w->deferrals[i].has_waiting || w->deferrals[i].often_redelivered ||

@@ -31,11 +31,13 @@ bool relmq__worker_pass_on(relmq__worker_context *w, relmq_delivery *d)
 	relmq_error err;
 	bool was_backing_off = d->worker.db_failures > 0;
 	int64_t began_ms = relmq__now_ms();
+
 	if (relmq__outcomes_pass(&w->outcomes, d, &err) == RELMQ_OK) {
 		if (was_backing_off)
 			relmq__worker_queue_end_backoffs(&w->queue);
 		return true;
 	}
+
 	int64_t took_ms = relmq__now_ms() - began_ms;
 	relmq__worker_recover(w, &err);
 	d->worker.db_failures = 1;
@@ -71,6 +73,7 @@ static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_e
 	relmq_error ignored; /* the next redelivery resets the starts again */
 	if (!relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_LOCK))
 		return;
+
 	d->worker.db_failures += d->worker.db_failures == 0;
 	LOG_ABOUT(d->msg, d->queue,
 	    LOG_WARN("worker",
@@ -90,18 +93,22 @@ void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_
 	 * charged. A `sql` handler that takes so long is never idle. */
 	bool silent = w->transaction.queue->handler->ops->runs_user_code && w->db.class == RELMQ__DB_RECONNECT &&
 	    took_ms >= relmq__db_idle_ms(w->db.settings);
+
 	d->worker.conflicts += conflict && d->worker.conflicts < DOUBLINGS_MAX;
 	if (relmq__db_met_lock(err))
 		note_lock(w, d, err);
 	else if (d->worker.passed != w->passed && may_be_caused_by_message(w, err))
 		d->worker.db_failures++;
 	d->worker.passed = w->passed;
+
 	if (!conflict)
 		relmq__worker_recover(w, err);
+
 	if (d->worker.db_failures < DB_FAILURES_MAX && !silent) {
 		back_off(w, d, took_ms, conflict || d->worker.db_failures > 1);
 		return;
 	}
+
 	relmq_delivery_reason(
 	    d, "%s%s", silent ? "its handler left its transaction alone for too long: " : "", err->text);
 	relmq__delivery_move(d, RELMQ__DELIVERY_RETRY); /* passed on later: that needs a session */

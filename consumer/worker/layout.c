@@ -14,14 +14,18 @@ static relmq_code read_layouts(
 {
 	relmq__layouts layouts = { 0 };
 	int64_t until_ms = relmq__now_ms() + RELMQ__DIRECT_MS;
+
 	relmq_code code = relmq__layouts_read(db, &layouts, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	bool news = atomic_exchange(e->layouts_unreadable, layouts.unreadable) != layouts.unreadable;
+
 	for (size_t i = 0; i < e->queue_count; i++) {
 		relmq__partitioning *p = &e->queues[i].partitioning;
 		const relmq__layout *l = relmq__layouts_find(&layouts, e->queues[i].settings->queue);
 		bool direct = l->count == 1 && !relmq__layout_resizes(l);
+
 		if ((l->highest > 0 || !direct) && !atomic_exchange(&p->in_use, true))
 			news = true;
 		relmq__work_queue_resizes(&e->queues[i], relmq__layout_resizes(l));
@@ -30,6 +34,7 @@ static relmq_code read_layouts(
 		else if (p == picked)
 			atomic_store(&p->recalled, true);
 	}
+
 	relmq__layouts_free(&layouts);
 	if (news)
 		relmq__queue_wake(e->mailboxes->to_router);
@@ -47,10 +52,12 @@ relmq_code relmq__worker_check_layout(
 {
 	const relmq__partitioning *p = &e->queues[ds[0]->queue_index].partitioning;
 	bool any = false;
+
 	for (size_t i = 0; i < n && !any; i++)
 		any = is_direct(ds[i]);
 	bool expired = any && relmq__now_ms() >= atomic_load(&p->direct_until_ms);
 	relmq_code code = expired ? read_layouts(e, db, p, err) : RELMQ_OK;
+
 	bool recalled = any && atomic_load(&p->recalled);
 	if (recalled)
 		relmq__mailboxes_wake_all(e->mailboxes);

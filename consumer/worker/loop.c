@@ -67,6 +67,7 @@ static void read_gates(relmq__worker_context *w)
 		int64_t failed_probe_us = limits->gate.failed_probe_us;
 		if (limits->count == 0)
 			continue;
+
 		limits->gate = relmq__breaker_gate(&w->env->queues[i].breaker);
 		if (limits->gate.failed_probe_us != failed_probe_us)
 			relmq__worker_note_waiting(w, (unsigned) i);
@@ -82,6 +83,7 @@ static size_t pick(relmq__worker_context *w)
 		else if (w->queue.queues[i].batch_size > batch_max)
 			w->queue.queues[i].batch_size = batch_max;
 	}
+
 	w->picked_count = relmq__worker_queue_pick(&w->queue, w->picked, w->batch_max, relmq__now_ms());
 	return w->picked_count;
 }
@@ -129,10 +131,12 @@ static bool does_upkeep(const relmq__worker_context *w)
 static bool run_upkeep(relmq__worker_context *w)
 {
 	relmq_error err;
+
 	if (relmq__agreement_tick(w->env->agreement, &w->db, &err) == RELMQ_OK &&
 	    (!does_upkeep(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK) &&
 	    (w->self->is_caller || relmq__worker_purge_keep_up(&w->upkeep.purge, &w->db, &err) == RELMQ_OK))
 		return true;
+
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);
 	return false;
@@ -151,8 +155,10 @@ static void run_timed(relmq__worker_context *w, int64_t began_us)
 bool relmq__worker_run_next(relmq__worker_context *w)
 {
 	drop_stale(w);
+
 	if (!relmq__worker_open_session(w) || relmq__outage_wait_ms(&w->work_outage) > 0)
 		return false;
+
 	relmq__external_retry_locked(&w->external);
 	bool settles = relmq__external_unsettled(&w->external);
 	if (settles && (!relmq__worker_settle_external(w) || !w->self->is_caller))
@@ -161,17 +167,20 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 		relmq__outcomes_flush(&w->outcomes);
 		drop_stale(w); /* drops the rest of a key batch whose message has just failed */
 	}
+
 	if (!run_upkeep(w))
 		return false;
 	read_gates(w);
 	if (relmq__worker_defer(w, false))
 		return true;
+
 	int64_t began_us = relmq__now_us();
 	bool picked = pick(w) > 0;
 	if (picked)
 		end_silent_sessions(w);
 	if (picked && layout_admits(w) && fetch_bodies(w))
 		run_timed(w, began_us);
+
 	for (unsigned i = 0; w->self->is_caller && i < w->env->queue_count; i++)
 		if (has_calls_for(w, i))
 			report_calls(w, i);
@@ -184,19 +193,23 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 {
 	relmq__worker *self = e->self;
 	const relmq__consumer_settings *s = &e->settings->consumer;
+
 	relmq__outbox_derive_ids(s->written_ids == RELMQ__IDS_DERIVED);
+
 	memset(w, 0, sizeof(*w));
 	w->env = e;
 	w->self = self;
 	w->outage = (relmq__outage) RELMQ__OUTAGE_INIT("worker", "the database");
 	w->work_outage = (relmq__outage) RELMQ__OUTAGE_INIT("worker", "work on messages");
 	w->outage.where = w->work_outage.where = w->db.hosts.text;
+
 	w->outcomes = (relmq__outcomes){ .queues = e->queues,
 		.mailboxes = e->mailboxes,
 		.stats = e->stats,
 		.recorder = e->recorder,
 		.worker = self,
 		.queue = &w->queue };
+
 	w->transaction.db = w->outcomes.deferred.db = w->outcomes.recorder.db = &w->db;
 	w->outcomes.recorder.rabbitmq = &e->settings->rabbitmq;
 	w->outcomes.deferred.keeps_history = &e->sessions->keeps_history;
@@ -206,6 +219,7 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 	w->transaction.draining = &w->env->control->draining;
 	w->transaction.tally = relmq__reporter_tally(w->env->reporter);
 	w->transaction.handler_time = &w->env->stats->handler;
+
 	w->external = (relmq__external){ .settings = e->settings,
 		.process = relmq__reporter_id(e->reporter),
 		.worker = self,
@@ -214,14 +228,17 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 		.bodies = &e->mailboxes->bodies,
 		.tally = w->transaction.tally,
 		.handler_time = &e->stats->handler };
+
 	relmq__upkeep_init(&w->upkeep, w->env);
 	w->passed = 1; /* differs from the 0 of a delivery that never met a database failure */
 	w->deferrals = calloc(e->queue_count, sizeof(*w->deferrals));
+
 	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
 	for (size_t i = 0; i < e->queue_count && !self->is_caller; i++)
 		if (e->queues[i].batch_max > w->batch_max)
 			w->batch_max = e->queues[i].batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
+
 	bool ok = w->deferrals != NULL && relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
 	for (size_t i = 0; ok && i < e->queue_count; i++)
 		w->queue.queues[i].most = e->queues[i].rate.burst;
@@ -231,6 +248,7 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 void relmq__worker_free(relmq__worker_context *w)
 {
 	relmq__worker_set_up(w, false);
+
 	free(w->picked);
 	free(w->deferrals);
 	relmq__worker_queue_free(&w->queue);
@@ -238,6 +256,7 @@ void relmq__worker_free(relmq__worker_context *w)
 	relmq__upkeep_free(&w->upkeep);
 	relmq__deferred_free(&w->outcomes.deferred);
 	relmq__transaction_free(&w->transaction);
+
 	relmq__db_close(&w->db);
 	mysql_thread_end(); /* frees what the client library keeps for a thread */
 }
@@ -247,12 +266,14 @@ static int64_t rest_ms(const relmq__worker_context *w)
 	int64_t wait = IDLE_MS;
 	bool up = w->db.mysql != NULL;
 	int64_t outage = up ? relmq__outage_wait_ms(&w->work_outage) : relmq__worker_open_wait_ms(w);
+
 	if (atomic_load(&w->env->control->fatal))
 		wait = IDLE_MS;
 	else if (!up || (w->queue.count > 0 && outage > 0))
 		wait = relmq__earlier(wait, outage);
 	else if (w->queue.count > 0)
 		wait = relmq__earlier(wait, relmq__worker_queue_due_ms(&w->queue) - relmq__now_ms());
+
 	if (up && outage == 0 && does_upkeep(w))
 		wait = relmq__earlier(wait, relmq__upkeep_wait_ms(&w->upkeep));
 	return wait;
@@ -276,25 +297,31 @@ void *relmq__worker_main(void *arg)
 		relmq__control_fail(w.env->control, &err);
 		return NULL;
 	}
+
 	relmq__tally *tally = relmq__reporter_tally(w.env->reporter);
 	relmq__loop_begin("worker");
+
 	while (!atomic_load(&w.env->control->quit)) {
 		relmq__loop_turn();
 		relmq__worker_take_new(&w);
 		relmq__tally_oldest(tally, w.self->index, TAILQ_FIRST(&w.queue.all));
 		atomic_store(&w.self->turn_ms, relmq__now_ms());
+
 		bool ran = relmq__worker_run_next(&w);
 		relmq__alone_note_turn_end(&w);
 		atomic_store(&w.self->turn_ms, 0);
+
 		if (!w.self->is_caller)
 			relmq__tally_behind(tally, w.self->index, ran && w.queue.count > 0);
 		relmq__outcomes_flush(&w.outcomes);
 		wait_for_work(&w, ran);
 	}
+
 	relmq__worker_take_new(&w);
 	while (!TAILQ_EMPTY(&w.queue.all))
 		relmq__outcomes_drop(&w.outcomes, TAILQ_FIRST(&w.queue.all));
 	relmq__outcomes_flush(&w.outcomes);
+
 	relmq__loop_end();
 	relmq__worker_free(&w);
 	return NULL;

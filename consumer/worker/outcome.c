@@ -36,9 +36,11 @@ static void give_back(relmq__outcomes *o, relmq_delivery *d)
 	if (d->attempt > 1 && !d->failure.has_other_copy &&
 	    (d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE))
 		relmq__failure_list_add(&o->recovered, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
+
 	if (d->state == RELMQ__DELIVERY_DROPPED &&
 	    d->row.key_batch == NULL) /* a held message only goes back to its list */
 		o->stats->dropped++;
+
 	o->effects = o->effects || d->state == RELMQ__DELIVERY_COMMITTED;
 	o->receiver_needs_wake |= !ack_can_wait(o, d);
 	relmq__mailboxes_finish(o->mailboxes, d);
@@ -51,9 +53,11 @@ void relmq__outcomes_flush(relmq__outcomes *o)
 	if (o->receiver_needs_wake)
 		relmq__mailboxes_wake_receiver(o->mailboxes);
 	o->effects = o->receiver_needs_wake = false;
+
 	bool gathers = o->queue->count > 0 && o->recovered.count < GATHER_ROWS && relmq__now_ms() < o->record_at_ms;
 	if (o->recovered.count == 0 || gathers)
 		return;
+
 	relmq__record_recovered(&o->recorder, &o->recovered);
 	o->record_at_ms = relmq__now_ms() + GATHER_MS;
 }
@@ -66,6 +70,7 @@ static void log_retry(const relmq__outcomes *o, const relmq_delivery *d)
 	char delay[RELMQ__DURATION_SIZE];
 	if (d->worker.delay_ms == 0 || d->verdict != RELMQ_RETRY)
 		return; /* the failure publisher logs parked messages */
+
 	relmq__duration_text(d->worker.delay_ms, delay);
 	LOG_ABOUT(d->msg, d->queue,
 	    relmq__repeats_log(&o->queues[d->queue_index].retry_log,
@@ -102,11 +107,13 @@ static relmq_code answer_failed(relmq__outcomes *o, relmq_delivery *d, relmq_err
 	relmq_code code = relmq__participant_failed(o->deferred.db, &o->deferred.sql, d, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("participant.gave_up");
 	if (d->saga.role != RELMQ__ROLE_COMMAND) {
 		d->saga.role = RELMQ__ROLE_NONE; /* or each try to park the undo would write another answer */
 		return RELMQ_OK;
 	}
+
 	relmq__delivery_move(d, RELMQ__DELIVERY_ANSWERED);
 	LOG_ABOUT(d->msg, d->queue,
 	    relmq__repeats_log(&o->queues[d->queue_index].answer_log,
@@ -120,9 +127,11 @@ static relmq_code park(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
 	if (!relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason))
 		return relmq__fail_nomem(err);
+
 	relmq_code code = relmq__parking_insert(o->deferred.db, d, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("consumer.forwarded");
 	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING);
 	relmq__delivery_move(d, RELMQ__DELIVERY_FORWARDED);
@@ -138,6 +147,7 @@ static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 	relmq_error ignored;
 	int64_t copies = 0;
 	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+
 	if (id.len > 0 &&
 	    relmq__db_number(o->deferred.db, 0, &copies, &ignored,
 	        "SELECT copies FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes", d->consumer,
@@ -149,11 +159,14 @@ static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
 	RELMQ_FAIL_POINT("consumer.refused");
+
 	d->worker.delay_ms = relmq__work_queue_delay_ms(&o->queues[d->queue_index], d);
 	bool has_tiers = !o->queues[d->queue_index].without_broker;
 	bool waits = d->key.on_retry != RELMQ__WAITS_IN_BROKER && d->worker.delay_ms > 0;
+
 	if (relmq__copies_drop_failed(&o->recorder, &o->queues[d->queue_index], d, waits))
 		return RELMQ_OK;
+
 	if (d->row.key_batch != NULL && !waits)
 		recount_copies(o, d);
 	if (d->row.key_batch != NULL) { /* the key scheduler records the outcome */
@@ -173,11 +186,13 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 		if (code != RELMQ_OK)
 			return code;
 	}
+
 	if (d->saga.role != RELMQ__ROLE_NONE && is_given_up(d)) {
 		relmq_code code = answer_failed(o, d, err);
 		if (code != RELMQ_OK)
 			return code;
 	}
+
 	bool stays_in_list = d->row.key_batch != NULL && waits;
 	if ((d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) && !stays_in_list) {
 		/* Only this row shows a message in a tier or parking queue, so the message waits for a session. */
@@ -185,6 +200,7 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 		if (code != RELMQ_OK && !relmq__state_is_final(d->state))
 			return code;
 	}
+
 	RELMQ_FAIL_POINT("consumer.failure_recorded");
 	log_retry(o, d);
 	return has_tiers || relmq__state_is_final(d->state) ? RELMQ_OK : park(o, d, err);
@@ -199,6 +215,7 @@ static bool is_first_copy(relmq__outcomes *o, relmq_delivery *d)
 	if (d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DROPPED ||
 	    relmq__recorded_failure(&o->recorder, d))
 		return false;
+
 	return d->state != RELMQ__DELIVERY_DEFERRED ||
 	    (relmq__inbox_known(o->deferred.db, &o->deferred.sql, &d, 1, &state, &ignored) == RELMQ_OK &&
 	        state != RELMQ__INBOX_DONE);
@@ -210,6 +227,7 @@ relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_err
 	relmq_code code = relmq__state_is_final(d->state) ? RELMQ_OK : note_failure(o, d, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	o->uncommitted += d->state != RELMQ__DELIVERY_COMMITTED;
 	relmq__worker_queue_remove(o->queue, d);
 	atomic_fetch_sub(&o->worker->load, 1);
@@ -217,6 +235,7 @@ relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_err
 		give_back(o, d);
 		return RELMQ_OK;
 	}
+
 	bool retries = d->state == RELMQ__DELIVERY_RETRY && d->worker.delay_ms > 0;
 	relmq__delivery_move(d, retries ? RELMQ__DELIVERY_FOR_TIER : RELMQ__DELIVERY_FOR_PARKING);
 	relmq__bodies_store(&o->mailboxes->bodies, d); /* it may wait long, if its retry tier is full or unreachable */

@@ -30,11 +30,13 @@ bool relmq__pace_permits(relmq__worker_context *w, size_t calls)
 	relmq__pick_limits *limits = limits_of(w);
 	if (q->rate.burst == 0)
 		return true;
+
 	if (relmq__call_rate_ask(&q->rate, &w->db, q->settings->queue, calls, &w->permit, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
 		limits->not_before_ms = relmq__now_ms() + LOCKED_MS;
 		return false;
 	}
+
 	int64_t wait_ms = w->permit.wait_ms;
 	bool has_backlog = atomic_load(&q->unacked) + atomic_load(&q->held_in_flight) > calls;
 	relmq__tally_rate(w->transaction.tally, w->self->index, q->index, wait_ms, has_backlog);

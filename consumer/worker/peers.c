@@ -12,10 +12,12 @@
 static int64_t implied_prefetch(const relmq__consumer_settings *own, const relmq__report_bottleneck *b)
 {
 	relmq__consumer_settings its = *own;
+
 	if (b->limit <= 0 || b->limit > UINT16_MAX)
 		return 0;
 	if (b->cause == RELMQ__CAUSE_PREFETCH)
 		return b->limit;
+
 	if (b->cause == RELMQ__CAUSE_WORKERS)
 		its.workers = b->limit;
 	return relmq__settings_prefetch(&its, b->cause == RELMQ__CAUSE_WORKERS ? 0 : b->limit);
@@ -26,13 +28,16 @@ static void add(relmq__peers *p, const relmq__settings *s, const relmq__work_que
 	char vhost[RELMQ__REPORT_NAME_SIZE], inbox[RELMQ__REPORT_NAME_SIZE];
 	const relmq__report_wants *w = &r->wants;
 	bool older = w->prefetch == 0;
+
 	relmq__report_copy_text(vhost, sizeof(vhost), s->rabbitmq.vhost);
 	relmq__report_copy_text(inbox, sizeof(inbox), q->consumer);
 	if (!older && !w->without_broker && !q->without_broker && strcmp(w->vhost, vhost) != 0)
 		return;
+
 	bool alike = w->without_broker == q->without_broker; /* if not, the peer gets other messages */
 	int64_t prefetch = older ? implied_prefetch(&s->consumer, &r->bottleneck) : alike ? w->prefetch : 0;
 	bool subscribed = r->subscribed || r->partitions.subscribed != 0;
+
 	p->count++;
 	p->prefetch = prefetch > p->prefetch && prefetch <= UINT16_MAX ? prefetch : p->prefetch;
 	p->unacked = w->unacked_count > p->unacked ? w->unacked_count : p->unacked;
@@ -51,6 +56,7 @@ relmq_code relmq__peers_read(relmq__db *db, const relmq__settings *s, const char
 {
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
+
 	memset(out, 0, count * sizeof(*out));
 	relmq__sql_addf(
 	    &sql, "SELECT queue, report FROM relmq_consumer WHERE id <> %s:text AND " RELMQ__REPORT_LIVE, process);
@@ -58,6 +64,7 @@ relmq_code relmq__peers_read(relmq__db *db, const relmq__settings *s, const char
 		relmq__sql_addf(&sql, "%s%s:bytes", i > 0 ? "," : " AND queue IN (", queues[i].settings->queue);
 	}
 	relmq__buf_adds(&sql, ")");
+
 	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__report report;
@@ -66,6 +73,7 @@ relmq_code relmq__peers_read(relmq__db *db, const relmq__settings *s, const char
 			if (strcmp(row[0], queues[i].settings->queue) == 0)
 				add(&out[i], s, &queues[i], &report);
 	}
+
 	mysql_free_result(rows);
 	relmq__buf_free(&sql);
 	return code;

@@ -105,8 +105,10 @@ static bool describe(
 	const char *name = w->kind->owner == OF_SERVICE ? service : w->queue->consumer;
 	int64_t ms = p->env->settings->consumer.inbox_retention_ms;
 	int64_t others_ms = atomic_load(&w->queue->agreed.others_retention_ms);
+
 	if (ms > 0 && others_ms > ms)
 		ms = others_ms < INT64_MAX ? others_ms : 0;
+
 	if (w->kind->owner == OF_SAGA) {
 		const relmq__saga_settings *saga = relmq__settings_saga(p->env->settings, w->queue->settings->queue);
 		if (saga == NULL)
@@ -114,6 +116,7 @@ static bool describe(
 		name = saga->name;
 		ms = saga->retention_ms;
 	}
+
 	*out = (relmq__expired){ w->kind->rows, name, ms + atomic_load(&w->queue->agreed.paused_ms) };
 	return ms > 0 && (w->kind->owner != OF_SERVICE || relmq__inbox_handler_name(service, w->queue->consumer));
 }
@@ -125,6 +128,7 @@ static relmq_code tolerate(
 	char subject[32];
 	if (code != RELMQ_EDB && db->mysql != NULL)
 		return RELMQ_OK;
+
 	p->purger.refused = atomic_load(&p->env->stats->purge_refused);
 	(void) snprintf(subject, sizeof(subject), "%s is", k->rows->table);
 	bool skips =
@@ -140,15 +144,18 @@ static relmq_code tolerate(
 static size_t build_look(relmq__worker_purge *p, walk asked[LOOK_QUEUES])
 {
 	size_t n = 0;
+
 	relmq__buf_reset(&p->purger.sql);
 	for (; p->next_look < walk_count(p) && n < LOOK_QUEUES; p->next_look++) {
 		char service[RELMQ__INBOX_TEXT_SIZE];
 		relmq__expired rows;
 		walk w = walk_at(p, p->next_look);
+
 		if (atomic_load(&w.shared->is_open) || !describe(p, &w, service, &rows))
 			continue;
 		if (n > 0 && w.kind != asked[0].kind)
 			break;
+
 		relmq__expiry_add_look(&p->purger.sql, &rows);
 		asked[n++] = w;
 	}
@@ -160,16 +167,19 @@ static relmq_code look(relmq__worker_purge *p, relmq__db *db, relmq_error *err)
 	walk asked[LOOK_QUEUES];
 	MYSQL_RES *res = NULL;
 	int64_t began_ms = relmq__now_ms();
+
 	size_t n = build_look(p, asked);
 	relmq_code code = RELMQ_OK;
 	if (n > 0)
 		code = tolerate(p, asked[0].kind, db, relmq__db_ask(db, &p->purger.sql, &res, err), err);
+
 	MYSQL_ROW row = res != NULL ? mysql_fetch_row(res) : NULL;
 	for (size_t i = 0; row != NULL && i < n; i++)
 		if (row[i] != NULL)
 			open_walk(p, &asked[i]);
 	p->has_open = true; /* also for the walks that another worker has opened while it did the upkeep */
 	mysql_free_result(res);
+
 	p->look_ms = relmq__purge_next_page_ms(began_ms, RELMQ__PURGE_IDLE);
 	if (n == 0 || code != RELMQ_OK) {
 		p->next_look = 0;
@@ -196,17 +206,20 @@ static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t boun
 	char service[RELMQ__INBOX_TEXT_SIZE];
 	relmq__expired rows;
 	relmq__expiry_page page = { .limit = p->page_rows, .after_us = atomic_load(&w->shared->after_us) };
+
 	relmq_code code = relmq__db_begin(db, err);
 	int64_t began_ms = relmq__now_ms();
 	if (code == RELMQ_OK && describe(p, w, service, &rows))
 		code = relmq__expiry_delete(db, &p->purger, &rows, &page, err);
 	if (page.found == page.limit)
 		adapt_page_size(p, relmq__now_ms() - began_ms, bound_ms);
+
 	code = relmq__db_finish(db, code, err);
 	if (code == RELMQ_OK && page.found == page.limit)
 		atomic_store(&w->shared->after_us, page.after_us);
 	else
 		atomic_store(&w->shared->is_open, false);
+
 	if (code == RELMQ_OK && w->kind->rows != &failures && w->kind->owner != OF_SAGA)
 		p->env->stats->purged += page.deleted;
 	return tolerate(p, w->kind, db, code, err);
@@ -247,8 +260,10 @@ static relmq_code purge_next(relmq__worker_purge *p, relmq__db *db, relmq_error 
 	walk w;
 	uint64_t received = atomic_load(&p->env->stats->received);
 	int64_t began_ms = relmq__now_ms();
+
 	p->has_open = next_in_turn(p, &p->next_page, false, &w);
 	relmq_code code = p->has_open ? purge_page(p, &w, PAGE_MS, db, err) : RELMQ_OK;
+
 	p->page_ms =
 	    relmq__purge_next_page_ms(began_ms, received == p->received ? RELMQ__PURGE_IDLE : RELMQ__PURGE_BUSY);
 	p->received = received;
@@ -261,13 +276,16 @@ relmq_code relmq__worker_purge_keep_up(relmq__worker_purge *p, relmq__db *db, re
 	relmq_code code = RELMQ_OK;
 	int64_t began_ms = relmq__now_ms(), took_ms = 0;
 	uint64_t effects = atomic_load(&p->env->stats->effects);
+
 	if (began_ms < p->late_ms || effects == p->effects || atomic_load(&p->env->control->draining))
 		return code;
 	p->effects = effects;
+
 	for (walk w; code == RELMQ_OK && took_ms < LATE_MS && next_in_turn(p, &p->next_late, true, &w);) {
 		code = purge_page(p, &w, LATE_MS, db, err);
 		took_ms = relmq__now_ms() - began_ms;
 	}
+
 	p->late_ms = relmq__now_ms() + (took_ms / 2 > RECOUNT_MS ? took_ms / 2 : RECOUNT_MS);
 	return code;
 }

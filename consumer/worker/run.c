@@ -38,8 +38,10 @@ static size_t join_lists(relmq__worker_context *w)
 	size_t settled = 0, unheld = 0;
 	bool all = true, any = false;
 	const relmq_delivery *first = w->picked[0];
+
 	w->transaction.opening.checks_list = w->transaction.opening.saw_no_lists = false;
 	w->outcomes.deferred.saw_no_lists = false;
+
 	relmq_code code = relmq__worker_has_deferred_keys(w, w->transaction.queue, &any, &err);
 	if (code == RELMQ_OK && (!any || (w->picked_count == 1 && is_known_unheld(w, first))))
 		return w->picked_count;
@@ -47,6 +49,7 @@ static size_t join_lists(relmq__worker_context *w)
 		w->transaction.opening.checks_list = relmq__deferred_may_follow(first);
 		return 1;
 	}
+
 	if (code == RELMQ_OK)
 		code =
 		    relmq__deferred_follow(&w->outcomes.deferred, w->picked, w->picked_count, &settled, &unheld, &err);
@@ -54,13 +57,16 @@ static size_t join_lists(relmq__worker_context *w)
 		relmq__worker_recover(w, &err);
 		return 0;
 	}
+
 	w->deferrals[first->queue_index].met_list = unheld == 0;
 	if (settled > 0)
 		RELMQ_FAIL_POINT("consumer.deferred");
+
 	for (size_t i = settled + unheld; i < w->picked_count; i++) /* these wait for their lists */
 		relmq__bodies_store(&w->env->mailboxes->bodies, w->picked[i]);
 	for (size_t i = 0; i < settled; i++)
 		all = relmq__worker_pass_on(w, w->picked[i]) && all;
+
 	memmove(w->picked, w->picked + settled, unheld * sizeof(relmq_delivery *));
 	w->picked_count = unheld;
 	return all ? unheld : 0;
@@ -69,10 +75,12 @@ static size_t join_lists(relmq__worker_context *w)
 static bool hash_payloads(relmq__worker_context *w)
 {
 	relmq_error err;
+
 	if (relmq__payload_hash_find_column(&w->db, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
 		return false;
 	}
+
 	for (size_t i = 0; i < w->picked_count; i++)
 		relmq__payload_hash_set(&w->db, w->picked[i]);
 	return true;
@@ -95,12 +103,14 @@ static bool admit_saga_messages(relmq__worker_context *w)
 {
 	relmq_error err;
 	bool finished = false;
+
 	int64_t began_ms = relmq__now_ms();
 	const relmq__participant participant = { .settings = &w->env->settings->consumer,
 		.queue = w->transaction.queue,
 		.clock_ahead_us = atomic_load(&w->env->stats->clock_ahead_us) };
 	relmq_code code = relmq__participant_admit(
 	    &participant, &w->db, &w->transaction.sql, w->picked, &w->picked_count, &finished, &err);
+
 	if (finished)
 		relmq__worker_succeeded(w);
 	if (code != RELMQ_OK && w->picked_count > 1)
@@ -117,9 +127,11 @@ static size_t admit_repair(relmq__worker_context *w)
 	size_t ordinary = 0;
 	while (ordinary < w->picked_count && !relmq__is_repair(w->picked[ordinary]))
 		ordinary++;
+
 	w->picked_count = ordinary > 0 ? ordinary : 1;
 	if (ordinary > 0)
 		return ordinary;
+
 	relmq_error err;
 	relmq_delivery *d = w->picked[0];
 	int64_t began_ms = relmq__now_ms();
@@ -127,6 +139,7 @@ static size_t admit_repair(relmq__worker_context *w)
 		relmq__worker_db_failed(w, d, relmq__now_ms() - began_ms, &err);
 		return 0;
 	}
+
 	if (relmq__state_is_final(d->state))
 		relmq__worker_succeeded(w);
 	return d->state == RELMQ__DELIVERY_QUEUED ? 1 : 0;
@@ -139,8 +152,10 @@ static size_t admit_events(relmq__worker_context *w)
 	size_t known = 0;
 	while (known < w->picked_count && !relmq__foreign_bindings_match(w->transaction.queue, w->picked[known]))
 		known++;
+
 	if (known > 0)
 		return w->picked_count = known;
+
 	relmq_delivery_reason(
 	    w->picked[0], "the consumer's file lacks this event's binding: replay it when the binding is back");
 	relmq__delivery_move(w->picked[0], RELMQ__DELIVERY_REJECT);
@@ -151,22 +166,27 @@ static void run_picked(relmq__worker_context *w)
 {
 	const relmq__no_lists question = { relmq__now_ms(), w->outcomes.uncommitted,
 		atomic_load(&w->transaction.queue->deferred_version) };
+
 	size_t n = hash_payloads(w) && !drop_copies(w) && admit_saga_messages(w) ? join_lists(w) : 0;
 	if (n > 0)
 		n = admit_events(w) > 0 ? admit_repair(w) : 0;
 	if (n == 0 || relmq__external_find_locked(&w->external, w->picked, n, false))
 		return;
+
 	bool is_external = relmq__handler_is_external(w->transaction.queue->handler);
 	if (!is_external &&
 	    (atomic_load(&w->transaction.queue->could_batch) || !relmq__transaction_may_batch(&w->transaction)))
 		n = 1;
+
 	if (!relmq__pace_permits(w, n))
 		return;
+
 	size_t had = w->queue.count;
 	if (is_external)
 		relmq__worker_run_external(w, w->picked, n);
 	else
 		relmq__worker_run_transaction(w, n);
+
 	if (w->transaction.opening.saw_no_lists || w->outcomes.deferred.saw_no_lists)
 		w->deferrals[w->transaction.queue->index].no_lists = question;
 	relmq__pace_adapt(w, n, had > w->queue.count ? had - w->queue.count : 0);
@@ -185,9 +205,11 @@ void relmq__worker_run(relmq__worker_context *w)
 	w->transaction.queue = &w->env->queues[first->queue_index];
 	int64_t paused_until_ms = atomic_load(&w->transaction.queue->paused_until_ms);
 	int64_t now_ms = relmq__now_ms();
+
 	for (size_t i = 0; i < w->picked_count; i++)
 		if (w->picked[i]->worker.picked_ms == 0)
 			w->picked[i]->worker.picked_ms = now_ms;
+
 	if (first->state != RELMQ__DELIVERY_QUEUED)
 		(void) relmq__worker_pass_on(w, first);
 	else if (paused_until_ms > now_ms)

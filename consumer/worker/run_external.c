@@ -21,10 +21,12 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 	relmq_error err;
 	relmq__external *e = &w->external;
 	bool all = true;
+
 	if (relmq__external_settle(e, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
 		return false;
 	}
+
 	for (size_t i = 0; i < e->settled_count; i++) {
 		relmq_delivery *d = e->settled[i];
 		if (d->deferral.has_row)
@@ -34,6 +36,7 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 		else if (d->history.waits)
 			relmq__worker_note_waiting(w, d->queue_index);
 	}
+
 	if (all)
 		relmq__worker_succeeded(w);
 	return all;
@@ -46,6 +49,7 @@ static void during_call(void *arg)
 	const relmq_delivery *oldest = TAILQ_FIRST(&w->external.queues[w->transaction.queue->index].calls.open);
 	if (oldest == NULL || !relmq__worker_call_hangs(oldest) || w->db.mysql == NULL)
 		return;
+
 	relmq__worker_take_new(w);
 	if (relmq__worker_defer(w, true) && relmq__external_unsettled(&w->external))
 		(void) relmq__worker_settle_external(w);
@@ -57,13 +61,16 @@ static void run_claimed(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
 	unsigned queue_index = ds[0]->queue_index;
 	bool has_calls = false;
+
 	for (size_t i = 0; i < n; i++) {
 		has_calls = has_calls || relmq__delivery_is_leased(ds[i]);
 		if (ds[i]->state == RELMQ__DELIVERY_DUPLICATE)
 			(void) relmq__worker_pass_on(w, ds[i]);
 	}
+
 	if (!has_calls)
 		relmq__pace_give_back(w);
+
 	if (!w->self->is_caller)
 		relmq__external_run_batch(&w->external, queue_index, during_call, w);
 	if (!w->self->is_caller && relmq__external_unsettled(&w->external))
@@ -76,8 +83,10 @@ void relmq__worker_run_external(relmq__worker_context *w, relmq_delivery **ds, s
 {
 	relmq_error err;
 	int64_t began_ms = relmq__now_ms();
+
 	w->external.claimer.in_grace = began_ms < atomic_load(&w->env->sessions->grace_until_ms);
 	relmq_code code = relmq__external_claim(&w->external, ds, n, &err);
+
 	if (code == RELMQ_OK)
 		run_claimed(w, ds, n);
 	else if (code != RELMQ_EDB)

@@ -37,19 +37,24 @@ static void note_success(relmq__worker_context *w, relmq_delivery **ds, size_t n
 static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
 	bool asked = false;
+
 	note_success(w, ds, n);
+
 	for (size_t i = 0; i < n; i++) {
 		relmq_delivery *d = ds[i];
 		if (d->handler.pause_ms == 0)
 			continue;
+
 		asked = true;
 		int64_t until_ms = relmq__work_queue_pause(w->transaction.queue, d);
 		relmq__tally_pause(w->transaction.tally, d->queue_index, until_ms, d->reason);
+
 		bool counts =
 		    d->state == RELMQ__DELIVERY_QUEUED && judge(w, d, RELMQ__CALL_FAILED, 1) != RELMQ__COSTS_NOTHING;
 		if (counts && n == 1)
 			relmq__delivery_answer(d, RELMQ_RETRY);
 		d->worker.isolated = d->worker.isolated || counts;
+
 		d->handler.pause_ms = 0;
 		reset_starts(w, d);
 	}
@@ -61,6 +66,7 @@ static relmq_code run_alone(relmq__worker_context *w, relmq_delivery *d, relmq_e
 	relmq_code code = relmq__transaction_count_start(&w->transaction, d, err);
 	if (code == RELMQ_OK && d->state == RELMQ__DELIVERY_QUEUED)
 		code = relmq__transaction_single(&w->transaction, d, err);
+
 	/* The process has survived the run. If the message must wait, as for a lock, its next runs stop nobody. */
 	d->inbox.has_shared_start = d->inbox.starts > 0 || (code != RELMQ_OK && relmq__db_met_lock(err));
 	d->worker.isolated = true;
@@ -73,20 +79,24 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 	relmq_error err;
 	bool alone = false;
 	int64_t began_ms = relmq__now_ms();
+
 	relmq_code code = relmq__alone_is_needed(w, d, &alone, &err);
 	if (alone && !relmq__alone_begin(w, d)) {
 		relmq__pace_give_back(w);
 		return;
 	}
+
 	if (code == RELMQ_OK)
 		code = alone ? run_alone(w, d, &err) : relmq__transaction_single(&w->transaction, d, &err);
 	if (d->state == RELMQ__DELIVERY_DUPLICATE)
 		relmq__pace_give_back(w);
+
 	bool failed = d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT;
 	w->failures = failed ? w->failures + 1 : 0;
 	if (code == RELMQ_OK && failed && d->handler.pause_ms == 0 &&
 	    judge(w, d, RELMQ__CALL_ANSWERED, 1) == RELMQ__COSTS_NOTHING && w->db.mysql != NULL)
 		reset_starts(w, d);
+
 	if (code == RELMQ_EDB)
 		relmq__worker_db_failed(w, d, relmq__now_ms() - began_ms, &err);
 	else if (code != RELMQ_OK)
@@ -112,12 +122,15 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 	relmq_error err;
 	size_t ran = 0;
 	int64_t end_ms = relmq__now_ms() + w->transaction.batch_time_ms;
+
 	relmq_code code = relmq__transaction_batch(&w->transaction, ds, n, &ran, &err);
 	if (ran == n || (ran > 0 && relmq__now_ms() >= end_ms))
 		adapt_batch_size(w, ds[0]->queue_index, ran, n);
+
 	bool paused = code == RELMQ_OK && pause_if_asked(w, ds, n);
 	for (size_t i = 0; i < ran; i++)
 		(void) relmq__worker_pass_on(w, ds[i]);
+
 	w->failures = ran > 0 ? 0 : w->failures;
 	if (ran > 0)
 		relmq__worker_succeeded(w);
@@ -137,13 +150,16 @@ void relmq__worker_run_transaction(relmq__worker_context *w, size_t n)
 		relmq__pace_give_back(w);
 		return;
 	}
+
 	for (size_t i = 0; i < n; i++) {
 		w->picked[i]->call.start = start;
 		w->picked[i]->call.failed = false;
 	}
+
 	if (n > 1 && !start.is_probe)
 		run_batch(w, w->picked, n);
 	else
 		run_single(w, w->picked[0]);
+
 	relmq__breaker_release(breaker, &start);
 }

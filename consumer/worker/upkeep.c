@@ -19,9 +19,11 @@ static relmq_code read_clock(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 {
 	int64_t clock_us = 0;
 	int64_t asked_us = relmq__now_us();
+
 	u->clock_ms = asked_us / 1000 + CLOCK_MS;
 	relmq_code code =
 	    relmq__db_number(db, 0, &clock_us, err, "SELECT CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS UNSIGNED)");
+
 	/* The server read its clock between the query and the result, so take the middle. */
 	int64_t middle_us = asked_us + (relmq__now_us() - asked_us) / 2;
 	if (code == RELMQ_OK)

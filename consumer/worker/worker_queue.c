@@ -12,8 +12,10 @@ bool relmq__worker_queue_init(relmq__worker_queue *q, size_t batch_size, size_t 
 	TAILQ_INIT(&q->all);
 	q->queues = calloc(queues, sizeof(*q->queues));
 	q->queue_count = queues;
+
 	for (size_t i = 0; q->queues != NULL && i < queues; i++)
 		q->queues[i].batch_size = batch_size;
+
 	bool ok = q->queues != NULL && relmq__idset_init(&q->blocked_keys, batch_size);
 	return relmq__idset_init(&q->ids, batch_size) && ok;
 }
@@ -122,32 +124,39 @@ static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery
 	relmq__pick_limits *limits = &q->queues[queue_index];
 	size_t n = 0, bytes = 0, left = limits->count;
 	relmq_delivery *probe = NULL;
+
 	limits->wants_more = limits->drains = false;
 	if (left == 0 || limits->paused_until_ms > now_ms || limits->not_before_ms > now_ms)
 		return 0;
+
 	relmq__idset_clear(&q->blocked_keys);
 	relmq__idset_clear(&q->ids);
+
 	for (relmq_delivery *d = TAILQ_FIRST(&q->all); left > 0 && !limits->wants_more; d = TAILQ_NEXT(d, link)) {
 		if (d->queue_index != queue_index)
 			continue;
 		left--;
 		if (q->blocked_keys.count > 0 && is_blocked(q, d))
 			continue;
+
 		bool goes = may_start(q, d, now_ms);
 		if (goes && !relmq__gate_passes(&limits->gate, &d->history) && is_for_handler(d)) {
 			probe = is_better_probe(d, probe) ? d : probe;
 			goes = false;
 		}
+
 		uint64_t hash = goes ? relmq__delivery_id_hash(d) : 0;
 		goes = goes && fits(q, out, n, d, hash);
 		if (goes && n > 0 && bytes + d->msg->body.len > BATCH_BYTES)
 			break;
+
 		if (goes) {
 			bytes += d->msg->body.len;
 			out[n++] = d;
 		}
 		if (goes && (n == pick_limit(q, out[0], max) || is_isolated(d)))
 			break;
+
 		/* If an id or key cannot be noted for lack of memory, the pick ends here, so that no delivery overtakes
 		 * another. */
 		if (goes && !relmq__idset_add(&q->ids, hash))
@@ -155,6 +164,7 @@ static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery
 		if ((!goes || d->key.one_per_batch) && !relmq__idset_add(&q->blocked_keys, blocked_by(d)))
 			break;
 	}
+
 	if (n > 0) /* a pick that fills `batch_size` would most likely have found more */
 		limits->wants_more = n == limits->batch_size;
 	else if (probe != NULL)
@@ -181,6 +191,7 @@ void relmq__worker_queue_halve(relmq_delivery **ds, size_t n)
 	size_t good = 0;
 	while (good < n && !ds[good]->worker.isolated)
 		good++;
+
 	for (size_t i = 0; i < n; i++) {
 		ds[i]->worker.batch_limit = i < good && good < n ? good : n / 2;
 		ds[i]->worker.isolated =

@@ -53,6 +53,7 @@ static void hold(mover *m, const listed *row)
 		(void) snprintf(m->pass->oldest_row, sizeof(m->pass->oldest_row), "%s", id.len > 0 ? id.data : "''");
 		relmq__buf_free(&id);
 	}
+
 	if (!is_held(m, row))
 		m->held[m->held_count++] = row->key;
 }
@@ -68,6 +69,7 @@ static void join(mover *m, const listed *rows, size_t count, bool locking)
 {
 	char columns[64];
 	size_t longest = 1;
+
 	relmq__list_begin(&m->sql, locking ? RELMQ__DERIVED : "");
 	for (size_t i = 0; i < count; i++) {
 		if (!rows[i].chosen)
@@ -77,6 +79,7 @@ static void join(mover *m, const listed *rows, size_t count, bool locking)
 		relmq__list_bytes(&m->sql, rows[i].id, rows[i].id_len);
 		longest = rows[i].id_len > longest ? rows[i].id_len : longest;
 	}
+
 	(void) snprintf(columns, sizeof(columns), "n INT, id VARCHAR(%zu)", 2 * longest);
 	relmq__list_end(&m->sql, columns, locking ? RELMQ__DERIVED_END : "");
 	relmq__buf_addf(&m->sql, " STRAIGHT_JOIN %s AS NEW FORCE INDEX (%s) ON %s = %s", m->adopted->table,
@@ -86,15 +89,18 @@ static void join(mover *m, const listed *rows, size_t count, bool locking)
 static relmq_code lock_rows(mover *m, listed *rows, size_t count, relmq_error *err)
 {
 	MYSQL_RES *res;
+
 	for (size_t i = 0; i < count; i++) {
 		rows[i].chosen = !is_held(m, &rows[i]);
 		rows[i].bytes = -1;
 	}
+
 	relmq__buf_addf(statement(m), "SELECT j.n, COALESCE(OCTET_LENGTH(%s), 0), " RELMQ__ROW_CHECKSUM " FROM",
 	    m->adopted->payload, m->watches_ids ? m->adopted->row_key : "0",
 	    m->watches_ids ? m->adopted->payload : "''");
 	join(m, rows, count, true);
 	relmq__buf_addf(&m->sql, " WHERE %s FOR UPDATE SKIP LOCKED", m->adopted->unsent);
+
 	relmq_code code = relmq__db_ask(m->db, &m->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		listed *locked = &rows[strtoul(row[0], NULL, 10)];
@@ -110,6 +116,7 @@ static relmq_code lock_rows(mover *m, listed *rows, size_t count, relmq_error *e
 static size_t choose(mover *m, listed *rows, size_t *count)
 {
 	size_t chosen = 0, i = 0;
+
 	for (int64_t bytes = 0; i < *count && (chosen == 0 || bytes + rows[i].bytes <= BATCH_BYTES); i++) {
 		if (rows[i].bytes < 0)
 			hold(m, &rows[i]);
@@ -117,6 +124,7 @@ static size_t choose(mover *m, listed *rows, size_t *count)
 		chosen += rows[i].chosen;
 		bytes += rows[i].chosen ? rows[i].bytes : 0;
 	}
+
 	*count = i;
 	return chosen;
 }
@@ -124,6 +132,7 @@ static size_t choose(mover *m, listed *rows, size_t *count)
 static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relmq_error *err)
 {
 	int64_t unsent = 0;
+
 	relmq__buf_addf(statement(m),
 	    "INSERT INTO message_outbox (" RELMQ__MESSAGE_COLUMNS ", status, last_error) SELECT %s FROM",
 	    m->adopted->message);
@@ -131,7 +140,9 @@ static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relm
 	relmq_code code = relmq__db_run(m->db, &m->sql, NULL, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("reader.copied");
+
 	/* On MariaDB the marking statement waits for no lock: a wait in an index could close a deadlock, and the server
 	 * might roll back the application's transaction. */
 	relmq__buf_addf(statement(m), "%s%s",
@@ -142,6 +153,7 @@ static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relm
 		relmq__buf_addf(&m->sql, " SET %s", m->adopted->set_sent);
 	if ((code = relmq__db_run(m->db, &m->sql, NULL, err)) != RELMQ_OK)
 		return code;
+
 	RELMQ_FAIL_POINT("reader.marked");
 	relmq__buf_adds(statement(m), "SELECT 1 FROM");
 	join(m, rows, count, false);
@@ -156,14 +168,17 @@ static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relm
 static relmq_code watch_ids(mover *m, const listed *rows, size_t count, bool *stops, relmq_error *err)
 {
 	int64_t lowest = INT64_MAX;
+
 	for (size_t i = 0; i < count; i++)
 		if (rows[i].chosen && relmq__field_number(rows[i].id) < lowest)
 			lowest = relmq__field_number(rows[i].id);
+
 	relmq_code code = relmq__taken_ids_read(m->db, m->adopted, &m->ids, err);
 	if (code == RELMQ_OK)
 		code = relmq__taken_ids_check(m->db, m->adopted, &m->ids, lowest, stops, err);
 	if (code != RELMQ_OK || *stops || !m->ids.kept)
 		return code;
+
 	for (size_t i = 0; i < count; i++)
 		if (rows[i].chosen)
 			relmq__taken_ids_add(
@@ -176,17 +191,20 @@ static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error 
 	int64_t ours = 0;
 	size_t chosen = 0;
 	bool stops = false;
+
 	relmq_code code = relmq__db_begin(m->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(m->db, 0, &ours, err,
 		    "SELECT 1 FROM relmq_adoption WHERE id = %s FOR UPDATE SKIP LOCKED", m->adopted->id);
 	m->pass->taken = code == RELMQ_OK && ours == 0;
+
 	if (ours != 0 && (code = lock_rows(m, rows, *count, err)) == RELMQ_OK)
 		chosen = choose(m, rows, count);
 	if (chosen > 0 && m->watches_ids)
 		code = watch_ids(m, rows, *count, &stops, err);
 	if (chosen > 0 && code == RELMQ_OK && !stops)
 		code = copy_and_mark(m, rows, *count, err);
+
 	code = relmq__db_finish(m->db, code, err);
 	if (code == RELMQ_OK && stops)
 		return relmq__fail(err, RELMQ_ECONFIG, 0,
@@ -194,6 +212,7 @@ static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error 
 		    " drop their messages; mark any row that was sent before, and repeat the command with --yes for new"
 		    " message ids",
 		    (long long) m->ids.reused_up_to);
+
 	if (code == RELMQ_OK && chosen > 0) {
 		m->pass->moved += chosen;
 		RELMQ_FAIL_POINT("reader.moved");
@@ -219,6 +238,7 @@ static relmq_code move_listed(mover *m, listed *rows, size_t total, relmq_error 
 			at++;
 			continue;
 		}
+
 		size_t count = total - at < size ? total - at : size;
 		int64_t began_us = relmq__now_us();
 		relmq_code code = move_batch(m, rows + at, &count, err);
@@ -227,10 +247,12 @@ static relmq_code move_listed(mover *m, listed *rows, size_t total, relmq_error 
 			size = 2 * size < BATCH_ROWS ? 2 * size : BATCH_ROWS;
 			continue;
 		}
+
 		if (!may_be_one_row(m, err)) {
 			hold(m, &rows[at]);
 			return code;
 		}
+
 		m->pass->overhead_us += relmq__now_us() - began_us;
 		size = (count + 1) / 2;
 		if (count == 1 && m->pass->refusal.code == RELMQ_OK)
@@ -248,6 +270,7 @@ static void learn_id_type(mover *m, const MYSQL_FIELD *id, const char *charset, 
 	bool number = IS_NUM(id->type);
 	m->watches_ids = number && relmq__reader_ids_are_row_ids(m->adopted);
 	m->binary_ids = !number && strcmp(charset, "binary") == 0;
+
 	if (number || m->binary_ids)
 		(void) snprintf(m->listed_id, sizeof(m->listed_id), "%s",
 		    number ? "CAST(UNHEX(j.id) AS DECIMAL(65))" : "UNHEX(j.id)");
@@ -261,6 +284,7 @@ static relmq_code list(mover *m, MYSQL_RES **res, relmq_error *err)
 	const relmq__adopted *adopted = m->adopted;
 	long long limit = RELMQ_FAIL_NUMBER("reader.list_rows", LIST_ROWS);
 	int64_t began_us = relmq__now_us();
+
 	relmq__buf_addf(statement(m), "SELECT %s, %s, CHARSET(%s), COLLATION(%s) FROM %s AS NEW WHERE %s",
 	    adopted->row_id, adopted->row_key, adopted->row_id, adopted->row_id, adopted->table, adopted->unsent);
 	if (m->held_count > 0)
@@ -268,6 +292,7 @@ static relmq_code list(mover *m, MYSQL_RES **res, relmq_error *err)
 	for (size_t i = 0; i < m->held_count; i++)
 		relmq__buf_addf(&m->sql, "%u%c", m->held[i], i + 1 < m->held_count ? ',' : ')');
 	relmq__buf_addf(&m->sql, " ORDER BY %s LIMIT %lld", adopted->row_order, limit);
+
 	relmq_code code = relmq__db_ask(m->db, &m->sql, res, err);
 	m->pass->overhead_us += relmq__now_us() - began_us;
 	m->pass->more = code == RELMQ_OK && (long long) mysql_num_rows(*res) == limit;
@@ -279,9 +304,11 @@ static relmq_code list_and_move(mover *m, relmq_error *err)
 	enum { ID, KEY, CHARSET, COLLATION };
 	MYSQL_RES *res;
 	size_t count = 0;
+
 	relmq_code code = list(m, &res, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	listed *rows = calloc(mysql_num_rows(res) + 1, sizeof(*rows));
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(res)) != NULL; count++) {
 		if (count == 0)
@@ -291,6 +318,7 @@ static relmq_code list_and_move(mover *m, relmq_error *err)
 		rows[count].key = row[KEY] != NULL ? (uint32_t) strtoul(row[KEY], NULL, 10) : 0;
 	}
 	code = rows != NULL ? move_listed(m, rows, count, err) : relmq__fail_nomem(err);
+
 	free(rows);
 	mysql_free_result(res);
 	return code;
@@ -304,10 +332,12 @@ relmq_code relmq__reader_move(
 	mover m = { .stop = stop, .db = db, .adopted = adopted, .pass = out };
 	relmq_code code;
 	size_t held;
+
 	do {
 		held = m.held_count;
 		code = list_and_move(&m, err);
 	} while (code == RELMQ_OK && out->more && out->moved < BATCH_ROWS && m.held_count > held);
+
 	relmq__buf_free(&m.sql);
 	return code;
 }

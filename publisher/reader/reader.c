@@ -50,12 +50,14 @@ relmq_code relmq__taken_ids_write(
     relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
+
 	relmq__buf_adds(&sql, "UPDATE relmq_adoption SET highest_taken = JSON_ARRAY(");
 	for (size_t i = 0; i < ids->count; i++)
 		relmq__buf_addf(&sql, "%sJSON_ARRAY(%lld, %lu)", i > 0 ? ", " : "", (long long) ids->rows[i].id,
 		    (unsigned long) ids->rows[i].checksum);
 	relmq__buf_addf(&sql, "), reused_up_to = IF(%d, %lld, NULL) WHERE id = %s", ids->reused,
 	    (long long) ids->reused_up_to, adopted->id);
+
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -69,14 +71,17 @@ static relmq_code count_unknown(relmq__db *db, const relmq__adopted *adopted, ti
 	int64_t rows = 0, newest = 0;
 	size_t first = strlen(adopted->row_order); /* row_order is "ROW_ID", or "COLUMN, ROW_ID" */
 	first -= first > strlen(adopted->row_id) ? strlen(adopted->row_id) + 2 : 0;
+
 	if (adopted->unknown == NULL)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__db_number(
 	    db, 0, &rows, err, "SELECT COUNT(*) FROM %s AS NEW WHERE %s", adopted->table, adopted->unknown);
 	if (rows > 0)
 		code = relmq__db_number(db, 0, &newest, err, "SELECT %s FROM %s AS NEW ORDER BY %.*s DESC LIMIT 1",
 		    adopted->unknown, adopted->table, (int) first, adopted->row_order);
 	next->newest_is_unknown = newest != 0;
+
 	if (code != RELMQ_OK)
 		return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 	return relmq__db_runf(db, NULL, err, "UPDATE relmq_adoption SET unknown_rows = %lld WHERE id = %s",
@@ -87,6 +92,7 @@ static relmq_code record_swapped(relmq__db *db, const relmq__adopted *adopted, r
 {
 	relmq__buf name = { 0 };
 	relmq_code code = relmq__reader_find_swapped(db, adopted, &name, err);
+
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE relmq_adoption SET left_in = NULLIF(%s:text, '') WHERE id = %s", relmq__buf_text(&name),
@@ -114,13 +120,16 @@ static bool is_conflict(const reading *r, relmq_code code)
 static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *next, relmq_error *err)
 {
 	relmq__move_result pass = { .refusal = RELMQ_ERROR_INIT };
+
 	relmq_code code = relmq__reader_move(r->reader->stop, &r->db, adopted, &pass, err);
 	int64_t pause_ms = pause_after(r, &pass), now_ms = relmq__now_ms();
 	next->pass_ms = now_ms + pause_ms;
+
 	if (code != RELMQ_OK && (r->db.mysql == NULL || (code == RELMQ_EDB && relmq__db_is_outage(r->db.class))))
 		return code;
 	if (pass.moved == 0 && (pass.taken || (is_conflict(r, code) && pass.oldest_row[0] == '\0')))
 		return RELMQ_OK;
+
 	if (code != RELMQ_OK && !is_conflict(r, code)) {
 		pass.refusal = *err;
 		pass.oldest_row[0] = '\0'; /* the failure is the whole table's, not one row's */
@@ -128,15 +137,19 @@ static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *
 		(void) relmq__fail(&pass.refusal, RELMQ_ECONFIG, 0,
 		    "the newest row has an unknown status; add it to --sent or --unsent");
 	}
+
 	bool failed = pass.refusal.code != RELMQ_OK;
 	if (failed && !next->failed)
 		LOG_WARN(
 		    "reader", "rows of %s.%s are not sent: %s", adopted->database, adopted->name, pass.refusal.text);
+
 	if (failed == next->failed && next->pass_ms < next->record_ms)
 		return RELMQ_OK;
+
 	next->failed = failed;
 	next->record_ms = now_ms + RECORD_MS;
 	code = record(&r->db, adopted->id, &pass, pause_ms, err);
+
 	if (code == RELMQ_OK && now_ms >= next->search_ms) {
 		code = count_unknown(&r->db, adopted, next, err);
 		if (code == RELMQ_OK)
@@ -150,10 +163,12 @@ static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *
 static relmq_code read_if_due(reading *r, MYSQL_ROW row, timers *next, relmq_error *err)
 {
 	int64_t id = strtoll(row[0], NULL, 10);
+
 	if (next->id != id)
 		*next = (timers){ .id = id };
 	if (relmq__now_ms() < next->pass_ms || atomic_load(r->reader->stop))
 		return RELMQ_OK;
+
 	relmq__buf table = { 0 };
 	relmq__sql_table(&table, row[1], row[2]);
 	const relmq__adopted adopted = { row[0], row[1], row[2], row[3], row[4], row[5], row[6], row[7], row[8], row[9],
@@ -170,21 +185,25 @@ static relmq_code read_tables(reading *r, int64_t *wake_ms, relmq_error *err)
 	    ", name, row_id, row_index, row_key, row_order, unsent, payload, message, mark, unknown_status"
 	    " FROM relmq_adoption WHERE NOT " RELMQ__ADOPTION_IS_COPY " ORDER BY id";
 	MYSQL_RES *res = NULL;
+
 	relmq__db_close_if_dropped(&r->db);
 	relmq_code code =
 	    r->db.mysql != NULL ? RELMQ_OK : relmq__db_open(&r->db, &r->reader->settings->mysql, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_askf(&r->db, &res, err, "%s", sql);
+
 	if (code == RELMQ_OK && mysql_num_rows(res) != r->count) {
 		free(r->tables);
 		r->tables = calloc(mysql_num_rows(res) + 1, sizeof(*r->tables));
 		r->count = r->tables != NULL ? mysql_num_rows(res) : 0;
 		code = r->tables != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 	}
+
 	for (size_t i = 0; code == RELMQ_OK && i < r->count; i++) {
 		code = read_if_due(r, mysql_fetch_row(res), &r->tables[i], err);
 		*wake_ms = relmq__earlier(*wake_ms, r->tables[i].pass_ms);
 	}
+
 	mysql_free_result(res);
 	return code;
 }
@@ -193,9 +212,11 @@ void *relmq__reader_main(void *reader)
 {
 	reading r = { .reader = reader };
 	relmq__outage outage = RELMQ__OUTAGE_INIT("reader", "database");
+
 	while (!atomic_load(r.reader->stop)) {
 		relmq_error err = RELMQ_ERROR_INIT;
 		int64_t wake_ms = relmq__now_ms() + RECORD_MS, wait_ms = -1;
+
 		if (!atomic_load(&r.reader->needed)) {
 			relmq__db_close(&r.db);
 		} else if (read_tables(&r, &wake_ms, &err) == RELMQ_OK) {
@@ -206,8 +227,10 @@ void *relmq__reader_main(void *reader)
 			relmq__outage_failed(&outage, &err);
 			wait_ms = relmq__outage_wait_ms(&outage);
 		}
+
 		relmq__queue_wait(r.reader->wake, (int) wait_ms);
 	}
+
 	relmq__db_close(&r.db);
 	free(r.tables);
 	mysql_thread_end();

@@ -10,6 +10,7 @@ bool relmq__reader_ids_are_row_ids(const relmq__adopted *adopted)
 	const char *end = strstr(adopted->message, RELMQ__AFTER_MSG_ID);
 	size_t len = strlen(adopted->row_id);
 	bool any = false;
+
 	for (const char *at = adopted->message; end != NULL && (at = strstr(at, "NEW.`")) != NULL && at < end;
 	     at += len) {
 		if (strncmp(at, adopted->row_id, len) != 0)
@@ -22,10 +23,12 @@ bool relmq__reader_ids_are_row_ids(const relmq__adopted *adopted)
 void relmq__taken_ids_add(relmq__taken_ids *ids, relmq__taken_row row)
 {
 	size_t at = 0;
+
 	while (at < ids->count && ids->rows[at].id > row.id)
 		at++;
 	if (at == RELMQ__HIGHEST_ROWS)
 		return;
+
 	if (at == ids->count || ids->rows[at].id != row.id) {
 		ids->count += ids->count < RELMQ__HIGHEST_ROWS;
 		memmove(&ids->rows[at + 1], &ids->rows[at], (ids->count - 1 - at) * sizeof(row));
@@ -36,18 +39,21 @@ void relmq__taken_ids_add(relmq__taken_ids *ids, relmq__taken_row row)
 relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, relmq_error *err)
 {
 	MYSQL_RES *res;
+
 	*ids = (relmq__taken_ids){ 0 };
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT a.reused_up_to, j.id, j.sum FROM relmq_adoption a, JSON_TABLE(a.highest_taken, '$[*]'"
 	    " COLUMNS (id BIGINT PATH '$[0]', sum BIGINT PATH '$[1]')) j WHERE a.id = %s",
 	    adopted->id);
 	ids->kept = code == RELMQ_OK;
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		ids->reused = row[0] != NULL;
 		ids->reused_up_to = relmq__field_number(row[0]);
 		relmq__taken_ids_add(
 		    ids, (relmq__taken_row){ relmq__field_number(row[1]), (uint32_t) relmq__field_number(row[2]) });
 	}
+
 	mysql_free_result(res);
 	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code; /* it lacks addition 28 */
 }
@@ -61,16 +67,20 @@ static relmq_code compare_rows(relmq__db *db, const relmq__adopted *adopted, con
 	enum { ID, CHECKSUM, UNSENT };
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
+
 	relmq__buf_addf(&sql, "SELECT %s, " RELMQ__ROW_CHECKSUM ", %s FROM %s AS NEW WHERE %s IN ", adopted->row_id,
 	    adopted->row_key, adopted->payload, adopted->unsent, adopted->table, adopted->row_id);
 	for (size_t i = 0; i < ids->count; i++)
 		relmq__buf_addf(&sql, "%c%lld", i == 0 ? '(' : ',', (long long) ids->rows[i].id);
 	relmq__buf_adds(&sql, ") ORDER BY 1 DESC");
+
 	relmq_code code = relmq__db_ask(db, &sql, &res, err);
+
 	const relmq__taken_row *taken = ids->rows;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		while (taken < ids->rows + ids->count - 1 && taken->id > relmq__field_number(row[ID]))
 			taken++;
+
 		bool unsent = relmq__field_number(row[UNSENT]) != 0;
 		bool same = taken->checksum == relmq__field_number(row[CHECKSUM]);
 		*has_highest = *has_highest || taken == ids->rows;
@@ -78,6 +88,7 @@ static relmq_code compare_rows(relmq__db *db, const relmq__adopted *adopted, con
 		if (unsent != same)
 			break;
 	}
+
 	mysql_free_result(res);
 	relmq__buf_free(&sql);
 	return code;
@@ -89,6 +100,7 @@ static relmq_code read_next_id(relmq__db *db, const relmq__adopted *adopted, int
 	relmq_code code = db->is_mariadb
 	    ? RELMQ_OK
 	    : relmq__db_runf(db, NULL, err, "SET SESSION information_schema_stats_expiry = 0");
+
 	if (code != RELMQ_OK)
 		return code;
 	return relmq__db_number(db, INT64_MAX, next, err,
@@ -101,14 +113,17 @@ relmq_code relmq__taken_ids_check(
 {
 	bool has_highest = false, is_new = false;
 	int64_t next = INT64_MAX;
+
 	*stops = ids->reused && lowest <= ids->reused_up_to;
 	if (*stops || ids->count == 0 || lowest > ids->rows[0].id)
 		return RELMQ_OK;
+
 	relmq_code code = compare_rows(db, adopted, ids, &has_highest, &is_new, err);
 	if (code == RELMQ_OK && !has_highest && !is_new)
 		code = read_next_id(db, adopted, &next, err);
 	if (code != RELMQ_OK || (!is_new && next > ids->rows[0].id))
 		return code;
+
 	*stops = ids->reused = true;
 	ids->reused_up_to = ids->rows[0].id;
 	return relmq__taken_ids_write(db, adopted, ids, err);

@@ -11,6 +11,7 @@ static relmq_code has_rows(
     relmq__db *db, const relmq__adopted *adopted, const char *name, bool *found, relmq_error *err)
 {
 	MYSQL_RES *res;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT 1 FROM (SELECT %s AS id, %s AS payload FROM %s:name.%s:name"
 	    " AS NEW WHERE %s) o LEFT JOIN %s AS NEW ON %s = o.id AND CRC32(%s) <=> CRC32(o.payload) WHERE %s IS NULL"
@@ -18,6 +19,7 @@ static relmq_code has_rows(
 	    adopted->row_id, adopted->payload, adopted->database, name, adopted->unsent, adopted->table,
 	    adopted->row_id, adopted->payload, adopted->row_id, adopted->database, name, adopted->database,
 	    adopted->name);
+
 	*found = code == RELMQ_OK && mysql_num_rows(res) > 0;
 	mysql_free_result(res);
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* its columns do not fit */
@@ -29,12 +31,14 @@ relmq_code relmq__reader_find_swapped(relmq__db *db, const relmq__adopted *adopt
 	MYSQL_RES *res;
 	MYSQL_ROW row = NULL;
 	bool found = false;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT TABLE_NAME FROM information_schema.TABLES, relmq_adoption a WHERE TABLE_SCHEMA = %s:text"
 	    " AND a.id = %s AND TABLE_NAME NOT REGEXP '^_.*_(gho|new)$'"
 	    " AND NOT JSON_CONTAINS(a.known_tables, CONCAT(CRC32(TABLE_NAME))) AND CRC32(TABLE_NAME) NOT IN"
 	    " (SELECT CRC32(name) FROM relmq_adoption WHERE in_database = a.in_database)",
 	    adopted->database, adopted->id);
+
 	while (code == RELMQ_OK && !found && (row = mysql_fetch_row(res)) != NULL)
 		code = has_rows(db, adopted, row[0], &found, err);
 	relmq__buf_adds(name, found ? row[0] : "");

@@ -17,10 +17,13 @@ bool relmq__row_choice_begin(
     relmq__row_choice *c, relmq__scan *scan, const relmq__lease *lease, relmq__query_result *result)
 {
 	*c = (relmq__row_choice){ .scan = scan, .lease = lease, .result = result };
+
 	bool ok = relmq__idset_init(&c->held, 64);
 	ok = relmq__idset_init(&c->behind_failed, 64) && ok;
+
 	if (scan->found_count > 1)
 		qsort(scan->found, scan->found_count, sizeof(*scan->found), by_id);
+
 	for (size_t i = 0; ok && i < scan->found_count; i++)
 		if (scan->found[i].status == RELMQ__FAILED)
 			ok = relmq__idset_add(&c->held, scan->found[i].key_hash);
@@ -48,15 +51,19 @@ static bool may_go(const relmq__row_choice *c, const relmq__candidate *row)
 static bool may_follow(relmq__row_choice *c, relmq__candidate *row)
 {
 	relmq__scan *s = c->scan;
+
 	if (!relmq__idset_has(&s->keys, row->key_hash))
 		return false;
+
 	bool held = relmq__idset_has(&c->held, row->key_hash);
 	row->follows = !held && relmq__followers_expect(&s->followers, row->key_hash);
 	if (row->follows)
 		return true;
+
 	s->waiting |= 1U << row->shard;
 	if (held)
 		return false;
+
 	relmq__note_key(&s->pass[row->shard].busy, row->key_hash);
 	if (!relmq__idset_add(&c->held, row->key_hash))
 		c->at = s->found_count; /* without memory the choice ends here */
@@ -112,14 +119,17 @@ bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 	size_t now = 0; /* chosen rows that are not followers */
 	size_t scheduled_left = share_of_scheduled(c, want);
 	bool ok = true;
+
 	*chosen = 0;
 	for (; ok && c->at < s->found_count && now < want && !has_enough(s); c->at++) {
 		relmq__candidate row = s->found[c->at];
 		uint64_t held_id = relmq__held_id(row.id, row.key_hash);
 		bool waits = row.waits || relmq__destinations_is_held(&s->destinations, held_id);
 		c->result->rank[row.shard] += row.status == RELMQ__PENDING;
+
 		bool open = row.due && !c->lease->shards[row.shard].draining && !relmq__idset_has(&s->ids, row.id);
 		open = open && (row.status != RELMQ__SCHEDULED || scheduled_left > 0);
+
 		if (open && !waits && (may_go(c, &row) || may_follow(c, &row))) {
 			ok = take(c, &row);
 			now += !row.follows;
@@ -128,6 +138,7 @@ bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 			if (s->by_id && !row.follows && ends_range(c->result, &row))
 				now = want;
 		}
+
 		/* SCHEDULED rows hold no key, not even when they are due or taken. */
 		if (row.status == RELMQ__FAILED ||
 		    (waits && row.status == RELMQ__PENDING &&
@@ -140,10 +151,12 @@ bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 void relmq__row_choice_take_back(relmq__row_choice *c, size_t chosen)
 {
 	relmq__scan *s = c->scan;
+
 	for (size_t i = 0; i < chosen; i++) {
 		const relmq__candidate *row = &s->found[i];
 		if (row->handed)
 			continue;
+
 		relmq__idset_remove(&s->ids, row->id);
 		if (row->follows) {
 			relmq__followers_give_up(&s->followers, row->key_hash);
@@ -151,6 +164,7 @@ void relmq__row_choice_take_back(relmq__row_choice *c, size_t chosen)
 		} else if (s->by_key) {
 			relmq__idset_remove(&s->keys, row->key_hash);
 		}
+
 		/* Without memory the choice ends here, so that no later row can overtake. */
 		if (!hold_key(c, row->key_hash))
 			c->at = s->found_count;

@@ -40,6 +40,7 @@ static void end_trial(relmq__depth_shard *s, const relmq__depth_seen *seen, int6
 		s->trial_wait_ms = TRIAL_WAIT_MS;
 		return;
 	}
+
 	s->factor = factor_of(s) / STEP;
 	s->next_trial_ms = now_ms + s->trial_wait_ms;
 	s->trial_wait_ms *= 2;
@@ -51,10 +52,12 @@ void relmq__depth_adapt(relmq__depth *d, unsigned shard, const relmq__depth_seen
 {
 	relmq__depth_shard *s = &d->shards[shard];
 	bool cut = seen->read >= seen->limit;
+
 	if (s->trial_wait_ms == 0)
 		s->trial_wait_ms = TRIAL_WAIT_MS;
 	if (s->on_trial)
 		end_trial(s, seen, now_ms);
+
 	if (seen->useful == 0) {
 		if (seen->unexamined > 0)
 			shorten(s, seen->read - seen->unexamined, seen->limit);

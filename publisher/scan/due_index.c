@@ -16,10 +16,12 @@ static bool is_due(const char *name)
 relmq_code relmq__due_index_check(relmq__due_index *d, relmq__db *db, relmq_error *err)
 {
 	int64_t scheduled = 0;
+
 	d->name = relmq__index_to_force(db, RELMQ__INDEX_DUE);
 	relmq_code code = is_due(d->name) ? RELMQ_OK : relmq__count_scheduled(db, MANY_SCHEDULED, &scheduled, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	if (scheduled == MANY_SCHEDULED && !d->told)
 		LOG_WARN("store",
 		    "each scan passes %d or more SCHEDULED rows, because message_outbox has no index due:"

@@ -38,10 +38,12 @@ void relmq__followers_add(relmq__followers *f, relmq__row *row)
 {
 	relmq__followers_bucket *b = bucket_of(f, row->key_hash);
 	relmq__row **at = &b->first;
+
 	if (b->last != NULL && b->last->id < row->id)
 		at = &b->last->next;
 	while (*at != NULL && (*at)->id < row->id)
 		at = &(*at)->next;
+
 	row->next = *at;
 	*at = row;
 	if (row->next == NULL)
@@ -54,13 +56,16 @@ relmq__row *relmq__followers_take(relmq__followers *f, uint32_t key_hash, uint64
 	relmq__followers_bucket *b = bucket_of(f, key_hash);
 	relmq__row *before = NULL;
 	relmq__row *row = b->first;
+
 	for (; row != NULL && (row->key_hash != key_hash || row->id < from_id); row = row->next)
 		before = row;
 	if (row == NULL)
 		return NULL;
+
 	*(before != NULL ? &before->next : &b->first) = row->next;
 	if (b->last == row)
 		b->last = before;
+
 	row->next = NULL;
 	f->bytes -= row->item.body.len;
 	relmq__followers_give_up(f, key_hash);

@@ -109,12 +109,14 @@ void relmq__scan_build_new_rows(relmq__scan *s)
 static void build(relmq__buf *sql, const relmq__candidate *c, size_t n, size_t largest)
 {
 	build_columns(sql, largest);
+
 	if (is_dense(c, n)) {
 		relmq__buf_addf(sql,
 		    " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE o.id BETWEEN %llu AND %llu ORDER BY o.id",
 		    (unsigned long long) c[0].id, (unsigned long long) c[n - 1].id);
 		return;
 	}
+
 	relmq__list_begin(sql, " FROM");
 	for (size_t i = 0; i < n; i++)
 		relmq__list_number(sql, c[i].id);
@@ -132,6 +134,7 @@ static int compare_id(const void *id, const void *candidate)
 static bool payload_fits(const page *p, MYSQL_ROW row, relmq__row *r)
 {
 	size_t bytes = row[COL_LENGTH] != NULL ? strtoull(row[COL_LENGTH], NULL, 10) : 0;
+
 	if (row[COL_LENGTH] == NULL) /* written with the table's constraints switched off */
 		(void) snprintf(r->item.reason, sizeof(r->item.reason), "payload is NULL");
 	else if (bytes > p->limits->message)
@@ -154,6 +157,7 @@ static relmq__row *make_row(const page *p, const relmq__candidate *c, MYSQL_ROW 
 	relmq__row *r = relmq__row_new();
 	if (r == NULL)
 		return NULL;
+
 	relmq__row_columns columns = {
 		.default_content_type = p->limits->default_content_type,
 		.created_us = strtoull(row[COL_CREATED], NULL, 10),
@@ -161,6 +165,7 @@ static relmq__row *make_row(const page *p, const relmq__candidate *c, MYSQL_ROW 
 	};
 	for (size_t i = 0, at = COL_MESSAGE; i < RELMQ__MESSAGE_COLUMN_COUNT; i++, at++)
 		*relmq__row_column(&columns, i) = (relmq__column){ row[at], row[at] != NULL ? len[at] : 0 };
+
 	r->id = c->id;
 	r->epoch = c->epoch;
 	r->key_hash = c->key_hash;
@@ -172,12 +177,14 @@ static relmq__row *make_row(const page *p, const relmq__candidate *c, MYSQL_ROW 
 	r->msg_hash = (uint32_t) strtoul(row[COL_MSG_HASH], NULL, 10);
 	r->retry_count = (uint32_t) strtoul(row[COL_RETRY], NULL, 10);
 	r->outcome = RELMQ__UNKNOWN;
+
 	if (relmq__envelope(&r->item, r->msg, &columns) && payload_fits(p, row, r))
 		return r;
 	if (r->item.reason[0] == '\0') {
 		relmq__row_free(r);
 		return NULL;
 	}
+
 	r->outcome = RELMQ__REFUSED;
 	r->item.permanent = true;
 	r->requests_copies =
@@ -205,27 +212,32 @@ static void accept_row(page *p, MYSQL_ROW row, const unsigned long *len)
 {
 	uint64_t id = strtoull(row[COL_ID], NULL, 10);
 	relmq__candidate *c = bsearch(&id, p->c, p->n, sizeof(*c), compare_id);
+
 	if (c == NULL || c->status != strtoul(row[COL_STATUS], NULL, 10))
 		return;
 	if (p->by_id && (p->full || p->cut > 0 || c->handed))
 		return;
+
 	relmq__row bare = { .id = id, .key_hash = c->key_hash, .status = status_of(c, row) };
 	bare.item.exchange = (amqp_bytes_t){ len[COL_EXCHANGE], row[COL_EXCHANGE] };
 	bare.item.routing_key = (amqp_bytes_t){ len[COL_RKEY], row[COL_RKEY] };
 	bare.destination = relmq__destination_hash(bare.item.exchange, bare.item.routing_key);
 	if (!c->follows && p->keeps(p->arg, &bare))
 		return;
+
 	c->large = left_out(p, row);
 	p->left_large = p->left_large || (c->large > 0 && !c->follows);
 	if (p->by_id && p->left_large && c->large == 0)
 		p->cut = (size_t) (c - p->c);
 	if (c->large > 0 || p->cut > 0 || !has_room(p, len[COL_PAYLOAD]))
 		return;
+
 	relmq__row *r = make_row(p, c, row, len);
 	if (r == NULL) {
 		p->nomem = true;
 		return;
 	}
+
 	r->destination = bare.destination;
 	c->handed = p->fn(p->arg, r, c->follows);
 	if (!c->handed) {
@@ -238,11 +250,13 @@ static void accept_row(page *p, MYSQL_ROW row, const unsigned long *len)
 static relmq_code read_page(relmq__db *db, relmq__buf *sql, page *p, size_t largest, relmq_error *err)
 {
 	MYSQL_RES *res;
+
 	RELMQ_FAIL_POINT("publisher.before_read");
 	build(sql, p->c, p->n, largest < p->limits->message ? largest : p->limits->message);
 	relmq_code code = relmq__db_stream(db, sql, &res, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
 		accept_row(p, row, mysql_fetch_lengths(res));
 	code = relmq__db_end(db, res, err);
@@ -278,6 +292,7 @@ static relmq_code read_large(relmq__db *db, relmq__buf *sql, page *p, relmq_erro
 		relmq__candidate *c = &p->c[i];
 		if (c->large == 0 || c->follows || (p->large && !has_room(p, c->large)))
 			continue;
+
 		page one = *p;
 		one.c = c;
 		one.n = 1;
@@ -285,6 +300,7 @@ static relmq_code read_large(relmq__db *db, relmq__buf *sql, page *p, relmq_erro
 		code = read_page(db, sql, &one, SIZE_MAX, err);
 		p->used += one.used;
 		p->large = p->large || one.used > 0;
+
 		if (!c->handed)
 			break; /* its destination's window is probably full: do not read more large payloads in vain */
 	}
@@ -297,17 +313,21 @@ relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate 
 	relmq_code code = RELMQ_OK;
 	page p = { .limits = limits, .by_id = s->by_id, .keeps = keeps, .fn = fn, .arg = arg };
 	size_t most = PAGE_ROWS; /* less after a cut, because the rest of a page is read again */
+
 	for (size_t at = 0; at < n && code == RELMQ_OK && !p.full && (at == 0 || p.used < limits->room); at += p.n) {
 		size_t fit = (limits->room - p.used) / limits->row + 1;
 		p.c = c + at;
 		p.n = n - at < most ? n - at : most;
 		p.n = page_length(p.c, p.n < fit ? p.n : fit);
+
 		code = read_small(s, db, &p, err);
+
 		p.n = p.cut > 0 ? p.cut : p.n;
 		most = 2 * (p.cut > 0 ? p.cut : most);
 		most = most < PAGE_ROWS ? most : PAGE_ROWS;
 		p.cut = 0;
 		p.left_large = false;
+
 		if (code == RELMQ_OK)
 			code = read_large(db, &s->sql, &p, err);
 	}

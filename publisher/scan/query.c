@@ -59,6 +59,7 @@ static void in_owned_shards(relmq__scan *s, const relmq__lease *lease)
 	const char *before = " AND shard IN (";
 	if (lease->held_count == RELMQ__SHARDS && s->asked == RELMQ__ALL_SHARDS)
 		return; /* a list of all shards would only split the index range in sixteen */
+
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
 		if (!is_asked(s, lease, i))
 			continue;
@@ -74,9 +75,11 @@ static void build_small(relmq__scan *s, const relmq__lease *lease)
 {
 	relmq__buf_reset(&s->sql);
 	leases(s, lease);
+
 	range(s, "status", s->by_key ? "IN (" RELMQ__SQL_PENDING "," RELMQ__SQL_FAILED ")" : "= " RELMQ__SQL_PENDING);
 	in_owned_shards(s, lease);
 	relmq__buf_addf(&s->sql, " LIMIT %d)", SMALL_ROWS);
+
 	range_of_due(s, "IN (" RELMQ__SQL_FAILED "," RELMQ__SQL_SCHEDULED ")");
 	in_owned_shards(s, lease);
 	relmq__buf_addf(&s->sql, " LIMIT %d)", RELMQ__DUE_LIMIT);
@@ -87,6 +90,7 @@ static void build_small(relmq__scan *s, const relmq__lease *lease)
 static void due(relmq__scan *s, const relmq__lease *lease, const char *status, const relmq__due_place *from)
 {
 	range_of_due(s, status);
+
 	if (from->at_us != 0 && s->asked == RELMQ__ALL_SHARDS) {
 		char at[64];
 		(void) snprintf(at, sizeof(at), "FROM_UNIXTIME(%llu.%06llu)",
@@ -94,6 +98,7 @@ static void due(relmq__scan *s, const relmq__lease *lease, const char *status, c
 		relmq__buf_addf(&s->sql, " AND (next_retry_at > %s OR (next_retry_at = %s AND id > %llu))", at, at,
 		    (unsigned long long) from->id);
 	}
+
 	in_owned_shards(s, lease);
 	relmq__buf_addf(&s->sql, " ORDER BY next_retry_at, id LIMIT %d)", RELMQ__DUE_LIMIT);
 }
@@ -117,12 +122,15 @@ static void leave_out(relmq__scan *s, unsigned shard)
 	const relmq__noted_keys *failed = &s->failed[shard];
 	const relmq__noted_keys *busy = &s->pass[shard].busy;
 	const char *before = " AND key_hash NOT IN (";
+
 	if (!s->by_key)
 		return;
+
 	for (size_t i = 0; failed->count <= RELMQ__KEYS_NOTED && i < failed->count; i++) {
 		relmq__buf_addf(&s->sql, "%s%lu", before, (unsigned long) failed->hashes[i]);
 		before = ",";
 	}
+
 	for (size_t i = 0; s->pass[shard].now && i < busy->count && i < RELMQ__KEYS_NOTED; i++) {
 		if (!relmq__idset_has(&s->keys, busy->hashes[i]))
 			s->freed |= 1U << shard; /* the key has become free, so the next scan starts at once */
@@ -130,6 +138,7 @@ static void leave_out(relmq__scan *s, unsigned shard)
 		before = ",";
 		s->waiting |= 1U << shard;
 	}
+
 	if (*before == ',')
 		relmq__buf_adds(&s->sql, ")");
 }
@@ -171,8 +180,10 @@ static void build_large(relmq__scan *s, const relmq__lease *lease, size_t want, 
 	/* Each shard's range is extended by the held and locked rows, which stand at its front and spread about evenly
 	 * over the shards. */
 	size_t behind = 2 * (relmq__destinations_held(&s->destinations) + s->locked) / lease->held_count;
+
 	relmq__buf_reset(&s->sql);
 	leases(s, lease);
+
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
 		if (!is_asked(s, lease, i))
 			continue;
@@ -180,19 +191,23 @@ static void build_large(relmq__scan *s, const relmq__lease *lease, size_t want, 
 			v->unread |= 1U << i;
 			continue;
 		}
+
 		size_t need = wanted_of(s, lease, i, want) + lease->shards[i].in_flight + s->followers.of_shard[i];
 		v->limit[i] = relmq__depth_limit(&s->depth, i, need) + behind;
+
 		range(s, RELMQ__SQL_PENDING, "= " RELMQ__SQL_PENDING);
 		relmq__buf_addf(&s->sql, " AND shard = %u", i);
 		s->pass[i].now = s->pass[i].next;
 		leave_out(s, i);
 		relmq__buf_addf(&s->sql, " ORDER BY id LIMIT %zu)", v->limit[i]);
 	}
+
 	if (s->by_key) {
 		range(s, RELMQ__SQL_FAILED, "= " RELMQ__SQL_FAILED);
 		in_owned_shards(s, lease);
 		relmq__buf_adds(&s->sql, ")");
 	}
+
 	due(s, lease, "= " RELMQ__SQL_FAILED, &s->due_failed);
 	due(s, lease, "= " RELMQ__SQL_SCHEDULED, &s->due_scheduled);
 }
@@ -207,6 +222,7 @@ static bool note(relmq__scan *s, const relmq__candidate *c)
 		s->found = found;
 		s->found_room = room;
 	}
+
 	s->found[s->found_count++] = *c;
 	return true;
 }
@@ -224,10 +240,12 @@ static bool note_row(relmq__scan *s, relmq__query_result *v, MYSQL_ROW row)
 {
 	unsigned kind = (unsigned) strtoul(row[3], NULL, 10);
 	uint64_t id = strtoull(row[0], NULL, 10);
+
 	if (kind == LEASE) {
 		v->epoch[id % RELMQ__SHARDS] = strtoull(row[2], NULL, 10);
 		return true;
 	}
+
 	relmq__candidate c = {
 		.id = id,
 		.key_hash = (uint32_t) strtoul(row[1], NULL, 10),
@@ -235,12 +253,14 @@ static bool note_row(relmq__scan *s, relmq__query_result *v, MYSQL_ROW row)
 		.due = kind >= DUE || kind == RELMQ__PENDING,
 	};
 	c.shard = (uint8_t) (c.key_hash % RELMQ__SHARDS); /* as the table's column `shard` is computed */
+
 	if (c.status == RELMQ__PENDING) {
 		v->read[c.shard]++;
 		v->reached[c.shard] = id > v->reached[c.shard] ? id : v->reached[c.shard];
 	}
 	if (kind >= DUE)
 		note_due(v, &c, strtoull(row[2], NULL, 10));
+
 	return note(s, &c);
 }
 
@@ -262,12 +282,14 @@ static bool is_range_cut(const relmq__query_result *v, unsigned shard)
 static bool may_overtake(const relmq__scan *s, const relmq__query_result *v, const relmq__candidate *c)
 {
 	const relmq__busy_filter *pass = &s->pass[c->shard];
+
 	if (!s->by_key || c->status != RELMQ__SCHEDULED)
 		return false;
 	if ((v->unread >> c->shard & 1U) != 0) /* the shard was draining, though a renewal may have ended that */
 		return true;
 	if (v->limit[c->shard] == 0)
 		return false;
+
 	return (is_range_cut(v, c->shard) && c->id > v->reached[c->shard]) ||
 	    is_noted(&s->failed[c->shard], c->key_hash) || (pass->now && is_noted(&pass->busy, c->key_hash));
 }
@@ -289,6 +311,7 @@ static relmq_code renew_if_due(relmq__scan *s, relmq__lease *lease, relmq__db *d
 static void keep_owned(relmq__scan *s, const relmq__lease *lease, const relmq__query_result *v)
 {
 	size_t kept = 0;
+
 	for (size_t i = 0; i < s->found_count; i++) {
 		relmq__candidate c = s->found[i];
 		const relmq__lease_shard *shard = &lease->shards[c.shard];
@@ -296,6 +319,7 @@ static void keep_owned(relmq__scan *s, const relmq__lease *lease, const relmq__q
 		if (shard->held && c.epoch == shard->epoch && !may_overtake(s, v, &c))
 			s->found[kept++] = c;
 	}
+
 	s->found_count = kept;
 }
 
@@ -303,9 +327,11 @@ static relmq_code read_found(relmq__scan *s, relmq__db *db, relmq__query_result 
 {
 	MYSQL_RES *res;
 	bool ok = !s->sql.failed;
+
 	s->found_count = 0;
 	if (!ok)
 		return relmq__fail_nomem(err);
+
 	relmq_code code = relmq__db_stream(db, &s->sql, &res, err);
 	if (code != RELMQ_OK)
 		return code;
@@ -329,6 +355,7 @@ static relmq_code read_found_and_new(relmq__scan *s, relmq__db *db, relmq__query
 	size_t found = relmq__multi_query_add(&s->multi, &s->sql, RELMQ__MULTI_ROWS);
 	relmq__scan_build_new_rows(s);
 	size_t newest = relmq__multi_query_add(&s->multi, &s->sql, RELMQ__MULTI_ROWS);
+
 	relmq_code code = relmq__multi_query_run(db, &s->multi, err);
 	s->found_count = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(s->multi.results[found].rows)) != NULL;)
@@ -361,6 +388,7 @@ relmq_code relmq__query(
 {
 	memset(v, 0, sizeof(*v));
 	s->new_rows = NULL;
+
 	if (!s->large) {
 		build_small(s, lease);
 		relmq_code code =
@@ -370,6 +398,7 @@ relmq_code relmq__query(
 		size_t due = v->due_failed + v->due_scheduled;
 		s->large = s->found_count - due >= SMALL_ROWS || due >= RELMQ__DUE_LIMIT;
 	}
+
 	if (s->large) {
 		memset(v, 0, sizeof(*v));
 		s->new_rows = NULL;
@@ -377,10 +406,12 @@ relmq_code relmq__query(
 		relmq_code code = read_found(s, db, v, err);
 		if (code != RELMQ_OK)
 			return code;
+
 		walk_on(s, v);
 		if (s->asked == RELMQ__ALL_SHARDS)
 			s->large = s->found_count > SMALL_ROWS / 2 || is_cut(v) || leaves_out(s);
 	}
+
 	relmq_code code = renew_if_due(s, lease, db, err);
 	keep_owned(s, lease, v);
 	remember_failed(s);
@@ -405,6 +436,7 @@ bool relmq__query_begin(relmq__scan *s, const relmq__lease *lease, uint32_t shar
 relmq_code relmq__query_probe(relmq__scan *s, relmq__db *db, int64_t ahead_ms, bool *any, relmq_error *err)
 {
 	int64_t status = -1;
+
 	bool by_ranges = ahead_ms > 0 || s->has_resting_rows;
 	relmq_code code = by_ranges
 	    ? relmq__db_number(db, -1, &status, err,
@@ -413,6 +445,7 @@ relmq_code relmq__query_probe(relmq__scan *s, relmq__db *db, int64_t ahead_ms, b
 	          " AND next_retry_at <= NOW(6) + INTERVAL %lld MICROSECOND LIMIT 1",
 	          s->due_index.name, (long long) ahead_ms * 1000)
 	    : relmq__db_number(db, -1, &status, err, "SELECT MIN(status) FROM message_outbox");
+
 	s->has_resting_rows = s->has_resting_rows || status > RELMQ__PENDING;
 	*any = status >= 0;
 	return code;

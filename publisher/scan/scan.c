@@ -43,18 +43,22 @@ enum { COL_ID, COL_KEY_HASH, COL_EXCHANGE, COL_ROUTING_KEY };
 static size_t build_page(relmq__scan *s)
 {
 	size_t count = 0;
+
 	relmq__buf_reset(&s->sql);
 	relmq__list_begin(&s->sql, "SELECT o.id, o.key_hash, o.exchange, o.routing_key FROM");
+
 	for (size_t i = 0; i < s->found_count && count < PAGE_ROWS; i++) {
 		relmq__candidate *c = &s->found[i];
 		if (c->id <= s->rechecked_id ||
 		    !relmq__idset_has(&s->destinations.held_paused, relmq__held_id(c->id, c->key_hash)))
 			continue;
+
 		relmq__list_number(&s->sql, c->id);
 		c->waits = true;
 		count++;
 		s->rechecked_id = c->id;
 	}
+
 	relmq__list_end(&s->sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
 	return count;
 }
@@ -63,7 +67,9 @@ static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *coun
 {
 	uint64_t held_ids[PAGE_ROWS];
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_ask(db, &s->sql, &res, err);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && *count < PAGE_ROWS && (row = mysql_fetch_row(res)) != NULL;) {
 		const unsigned long *len = mysql_fetch_lengths(res);
 		relmq__row bare = { .id = strtoull(row[COL_ID], NULL, 10) };
@@ -74,6 +80,7 @@ static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *coun
 			held_ids[(*count)++] = relmq__held_id(bare.id, (uint32_t) strtoul(row[COL_KEY_HASH], NULL, 10));
 	}
 	mysql_free_result(res);
+
 	if (*count > 0)
 		relmq__destinations_release(&s->destinations, held_ids, *count);
 	return code;
@@ -84,10 +91,13 @@ static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *coun
 static relmq_code recheck_held(relmq__scan *s, relmq__db *db, size_t *released, relmq_error *err)
 {
 	int64_t began_ms = relmq__now_ms();
+
 	if (s->destinations.held_paused.count == 0 || s->asked != RELMQ__ALL_SHARDS || began_ms < s->recheck_at_ms)
 		return RELMQ_OK;
+
 	size_t count = build_page(s);
 	relmq_code code = count > 0 ? release_redirected(s, db, released, err) : RELMQ_OK;
+
 	bool last = count < PAGE_ROWS;
 	int64_t now = relmq__now_ms();
 	if (last)
@@ -102,12 +112,14 @@ static relmq_code recheck_held(relmq__scan *s, relmq__db *db, size_t *released, 
 bool relmq__scan_init(relmq__scan *s, const relmq__publisher_settings *settings)
 {
 	memset(s, 0, sizeof(*s));
+
 	s->by_key = settings->ordering != RELMQ__ORDER_NONE;
 	s->window = (size_t) settings->window;
 	s->max_bytes = (size_t) settings->max_message_bytes;
 	s->default_content_type = settings->default_content_type;
 	s->row_bytes = 512;
 	s->ahead_bytes = (size_t) settings->window_bytes / AHEAD_PART;
+
 	return relmq__destinations_init(&s->destinations, settings) && relmq__idset_init(&s->ids, s->window * 4) &&
 	    relmq__idset_init(&s->keys, s->window * 4);
 }
@@ -131,6 +143,7 @@ void relmq__scan_free(relmq__scan *s)
 	for (size_t i = 0; i < RELMQ__FOLLOWERS_BUCKETS; i++)
 		while (s->followers.buckets[i].first != NULL)
 			forget_followers(s, s->followers.buckets[i].first->key_hash, 0);
+
 	relmq__idset_free(&s->ids);
 	relmq__idset_free(&s->keys);
 	relmq__destinations_free(&s->destinations);
@@ -151,6 +164,7 @@ static void adapt_pass(relmq__busy_filter *p, size_t went, bool blocked, int64_t
 			p->wait_ms = 0;
 		p->not_before_ms = now + p->wait_ms + query_ms * PASS_COST;
 	}
+
 	p->next = !p->now && blocked && p->busy.count > 0 && now >= p->not_before_ms;
 	p->now = false;
 }
@@ -167,13 +181,17 @@ static void adapt(relmq__scan *s, const relmq__lease *lease, const relmq__query_
 			.last_rank = v->last[i],
 			.needs_rows = s->ids.count - s->followers.expected < relmq__scan_enough(s) + s->locked,
 		};
+
 		if (v->limit[i] == 0)
 			continue;
+
 		if (!s->pass[i].now)
 			relmq__depth_adapt(&s->depth, i, &seen, now);
+
 		/* A chosen row that is newer than the shard's whole range may have overtaken its unread rows. */
 		bool blocked = seen.read >= seen.limit && (seen.needs_rows || v->newest_chosen > v->reached[i]);
 		adapt_pass(&s->pass[i], v->chosen[i] - v->ahead[i], blocked, s->query_us / 1000);
+
 		size_t before = s->yield[i] * 3 / 4;
 		s->yield[i] = v->chosen[i] > before ? v->chosen[i] : before;
 	}
@@ -211,6 +229,7 @@ static bool admit(relmq__scan *s, relmq__row *row, bool follows)
 static void note_to_take(relmq__rows_to_take *t, relmq__row *row, bool follows)
 {
 	assert(t->count < RELMQ__DUE_LIMIT);
+
 	t->rows[t->count++] = (relmq__row_to_take){
 		.row = follows ? NULL : row,
 		.id = row->id,
@@ -223,20 +242,24 @@ static void note_to_take(relmq__rows_to_take *t, relmq__row *row, bool follows)
 static bool give(void *arg, relmq__row *row, bool follows)
 {
 	hand_out *h = arg;
+
 	if (follows && !fits_ahead(h->scan, row))
 		return false;
 	if (!follows && !admit(h->scan, row, false))
 		return false;
+
 	row->recalls = h->scan->recalls;
 	h->scan->bytes += row->item.body.len;
 	h->scan->row_bytes = (h->scan->row_bytes * 15 + row->item.body.len) / 16 + 1;
 	if (row->to_take)
 		note_to_take(&h->scan->takes, row, follows);
+
 	if (follows) {
 		relmq__followers_add(&h->scan->followers, row);
 		h->ahead++;
 		return true;
 	}
+
 	h->handed++;
 	h->lease->shards[row->shard].in_flight++;
 	if (!row->to_take)
@@ -263,6 +286,7 @@ static relmq_code hand_out_chosen(
 	relmq_code code = RELMQ_OK;
 	size_t full = s->bytes + room;
 	size_t before;
+
 	do {
 		const relmq__payload_limits limits = { full - s->bytes, s->row_bytes, s->max_bytes,
 			s->default_content_type };
@@ -271,6 +295,7 @@ static relmq_code hand_out_chosen(
 		code = relmq__choose(c, want - h->handed, &chosen)
 		    ? relmq__scan_payloads(s, db, s->found, chosen, &limits, keeps, give, h, err)
 		    : relmq__fail_nomem(err);
+
 		relmq__row_choice_take_back(c, chosen);
 		close_gaps(s, chosen);
 	} while (
@@ -292,23 +317,29 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 	relmq__query_result v;
 	relmq__row_choice c;
 	hand_out h = { .scan = s, .lease = lease, .fn = fn, .arg = arg };
+
 	*moved = 0;
 	if (!relmq__query_begin(s, lease, shards))
 		return RELMQ_OK;
+
 	s->foreign = RELMQ__SHARDS - lease->held_count;
 	bound_followers(s);
+
 	int64_t began_us = relmq__now_us();
 	relmq_code code = relmq__query(s, db, lease, want, &v, err);
 	s->query_us = relmq__now_us() - began_us;
 	if (code != RELMQ_OK)
 		return code;
+
 	relmq__lease_note_scan(lease, v.epoch);
+
 	code = relmq__row_choice_begin(&c, s, lease, &v) ? recheck_held(s, db, moved, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_OK)
 		code = relmq__take_pass_locked(s, db, err);
 	if (code == RELMQ_OK)
 		code = hand_out_chosen(&h, db, &c, want, room, err);
 	relmq__row_choice_end(&c);
+
 	adapt(s, lease, &v);
 	s->moved = h.handed + h.ahead;
 	*moved += s->moved + h.held;
@@ -330,6 +361,7 @@ relmq_code relmq__scan_finish(relmq__scan *s, relmq__db *db, relmq__lease *lease
 {
 	if (code == RELMQ_OK && s->takes.count > 0)
 		code = relmq__take(s, db, err);
+
 	for (const relmq__row_to_take *t = s->takes.rows; t < s->takes.rows + s->takes.count; t++) {
 		if (t->row == NULL && !t->taken)
 			forget_followers(s, t->key_hash, t->id);
@@ -338,6 +370,7 @@ relmq_code relmq__scan_finish(relmq__scan *s, relmq__db *db, relmq__lease *lease
 		else if (t->row != NULL)
 			fn(arg, t->row);
 	}
+
 	s->takes.count = 0;
 	return code;
 }
@@ -348,6 +381,7 @@ relmq__row *relmq__scan_next_of_key(relmq__scan *s, relmq__lease *lease, const r
 {
 	relmq__lease_shard *shard = &lease->shards[row->shard];
 	relmq__row *next = relmq__followers_first(&s->followers, row->key_hash);
+
 	if (next == NULL || !shard->held || shard->draining ||
 	    relmq__lease_epoch(lease, next->shard, next->epoch) != shard->epoch)
 		return NULL;
@@ -355,8 +389,10 @@ relmq__row *relmq__scan_next_of_key(relmq__scan *s, relmq__lease *lease, const r
 	    ((next->destination != row->destination && !lease->without_broker) || next->outcome == RELMQ__REFUSED ||
 	        !relmq__destinations_trust(&s->destinations, next)))
 		return NULL;
+
 	if (!admit(s, next, true))
 		return NULL;
+
 	shard->in_flight++;
 	relmq__followers_send(&s->followers, next, pipelined);
 	return next;

@@ -86,13 +86,16 @@ void relmq__schedule_pause(
 	if (moved > 0 && moved <= want)
 		cost_ms = cost_us * COST_FACTOR * (int64_t) (want - moved) / (int64_t) want / 1000;
 	cost_ms = relmq__earlier(cost_ms, PAUSE_MAX_MS);
+
 	if (moved > 0 || ring >= RELMQ__RING_INSERT)
 		t->found_ms = t->scanned_ms;
 	int64_t pause_ms = relmq__earlier(POLL_MIN_MS + (t->scanned_ms - t->found_ms) / IDLE_PART, t->poll_max_ms);
+
 	if (sleep_ms == 0)
 		t->active_ms = t->scanned_ms;
 	if (moved > 0 && ring == moved * RELMQ__RING_INSERT) /* a row for each ring: more scans would find nothing */
 		sleep_ms = t->poll_max_ms;
+
 	t->insert_ms = t->scanned_ms + (moved < want / 2 ? longer(moved > 0 ? GATHER_MS : POLL_MIN_MS, cost_ms) : 0);
 	t->maybe_ms = moved < want / 2 ? longer(t->insert_ms, t->scanned_ms + pause_ms) : t->insert_ms;
 	t->silent_ms = moved < want / 2 ? longer(t->maybe_ms, t->scanned_ms + sleep_ms) : t->insert_ms;

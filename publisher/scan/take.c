@@ -49,8 +49,10 @@ relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq_error *e
 	int64_t now_ms = relmq__now_ms();
 	size_t locked = 0;
 	MYSQL_RES *res = NULL;
+
 	if (now_ms >= s->takes.locks_until_ms)
 		return RELMQ_OK;
+
 	relmq__buf_reset(&s->sql);
 	relmq__list_begin(&s->sql, "SELECT o.id FROM" RELMQ__DERIVED);
 	for (relmq__candidate *c = s->found; c < s->found + s->found_count; c++) {
@@ -60,8 +62,10 @@ relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq_error *e
 		locked++;
 		add_place(&s->sql, c->id, c->key_hash);
 	}
+
 	if (locked == 0 || now_ms < s->takes.not_before_ms)
 		return RELMQ_OK;
+
 	relmq__list_end(&s->sql, PLACE_COLUMNS, JOIN_LOCKING SKIP_LOCKED);
 	relmq_code code = relmq__db_ask(db, &s->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; locked--) {
@@ -71,6 +75,7 @@ relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq_error *e
 			c->due = true;
 	}
 	mysql_free_result(res);
+
 	if (locked > 0)
 		s->takes.locks_until_ms = now_ms + LOCKS_MS;
 	return code;
@@ -82,6 +87,7 @@ static relmq_code lock_unchanged(
     relmq__rows_to_take *t, relmq__db *db, relmq__buf *sql, size_t *count, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
+
 	relmq__buf_reset(sql);
 	relmq__list_begin(sql, "SELECT j.n FROM" RELMQ__DERIVED);
 	for (size_t i = 0; i < t->count; i++) {
@@ -93,6 +99,7 @@ static relmq_code lock_unchanged(
 	relmq__list_end(sql, PLACE_COLUMNS ", n INT, msg INT UNSIGNED, updated_us BIGINT UNSIGNED",
 	    JOIN_LOCKING " WHERE o.next_retry_at <= NOW(6)"
 	                 " AND CRC32(o.msg_id) = j.msg AND " RELMQ__UPDATED_US " = j.updated_us" SKIP_LOCKED);
+
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count)
 		t->rows[strtoul(row[0], NULL, 10)].taken = true;
@@ -114,6 +121,7 @@ static relmq_code make_pending(const relmq__rows_to_take *t, relmq__db *db, relm
 static relmq_code take_all(relmq__rows_to_take *t, relmq__db *db, relmq__buf *sql, relmq_error *err)
 {
 	size_t count = 0;
+
 	RELMQ_FAIL_POINT("publisher.before_take");
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
@@ -122,6 +130,7 @@ static relmq_code take_all(relmq__rows_to_take *t, relmq__db *db, relmq__buf *sq
 		code = make_pending(t, db, sql, err);
 	code = relmq__db_finish(db, code, err);
 	RELMQ_FAIL_POINT("publisher.taken");
+
 	for (size_t i = 0; code != RELMQ_OK && i < t->count; i++)
 		t->rows[i].taken = false;
 	if (count < t->count)
@@ -134,15 +143,18 @@ relmq_code relmq__take(relmq__scan *s, relmq__db *db, relmq_error *err)
 {
 	relmq__rows_to_take *t = &s->takes;
 	int64_t began_ms = relmq__now_ms();
+
 	relmq_code code = take_all(t, db, &s->sql, err);
 	if (code != RELMQ_EDB || db->mysql == NULL || relmq__db_is_outage(db->class)) {
 		t->failing = false;
 		return code;
 	}
+
 	if (!t->failing && db->class != RELMQ__DB_RETRY_TX)
 		LOG_WARN(
 		    "store", "due SCHEDULED rows are not sent, because they cannot be made PENDING: %s", err->text);
 	t->failing = t->failing || db->class != RELMQ__DB_RETRY_TX;
+
 	int64_t now_ms = relmq__now_ms();
 	t->not_before_ms = now_ms + PAUSE_MS + PAUSE_FACTOR * (now_ms - began_ms);
 	t->locks_until_ms = t->not_before_ms + LOCKS_MS;

@@ -71,8 +71,10 @@ relmq__destination *relmq__destination_watch(
     relmq__destinations *destinations, const relmq__row *row, relmq__extent extent)
 {
 	relmq__destination *d = relmq__destination_find(destinations, row, extent);
+
 	if (d != NULL && d->window.paused)
 		return d; /* a paused destination keeps its position in the relay's report */
+
 	if (d != NULL) {
 		TAILQ_REMOVE(&destinations->all, d, link);
 	} else if (destinations->count < RECORDS_MAX && (d = calloc(1, sizeof(*d))) != NULL) {
@@ -82,6 +84,7 @@ relmq__destination *relmq__destination_watch(
 	} else {
 		return NULL;
 	}
+
 	TAILQ_INSERT_HEAD(&destinations->all, d, link);
 	return d;
 }
@@ -113,8 +116,10 @@ static bool grow(relmq__destination *d)
 	uint64_t *held_ids = malloc(room * sizeof(*held_ids));
 	if (held_ids == NULL)
 		return false;
+
 	if (count > 0)
 		memcpy(held_ids, d->held_ids + d->first, count * sizeof(*held_ids));
+
 	free(d->held_ids);
 	d->held_ids = held_ids;
 	d->first = 0;
@@ -127,10 +132,12 @@ static bool grow(relmq__destination *d)
 void relmq__destination_hold(relmq__destinations *destinations, relmq__destination *d, const relmq__row *row)
 {
 	uint64_t held_id = relmq__held_id(row->id, row->key_hash);
+
 	if (relmq__destinations_is_held(destinations, held_id) ||
 	    (!d->window.paused && destinations->held_narrow.count >= HELD_NARROW_MAX) ||
 	    (d->end == d->room && !grow(d)) || !relmq__idset_add(held_by(destinations, d), held_id))
 		return;
+
 	if (row->status == RELMQ__SCHEDULED)
 		(void) relmq__idset_add(
 		    &destinations->held_scheduled, held_id); /* without memory, the row holds its key */
@@ -167,6 +174,7 @@ void relmq__destinations_release(relmq__destinations *destinations, const uint64
 		relmq__idset_remove(&destinations->held_paused, held_ids[i]);
 		relmq__idset_remove(&destinations->held_scheduled, held_ids[i]);
 	}
+
 	for (relmq__destination *d = TAILQ_FIRST(&destinations->all); d != NULL; d = TAILQ_NEXT(d, link)) {
 		size_t end = d->end;
 		d->end = d->first;
@@ -198,6 +206,7 @@ bool relmq__destinations_keep(relmq__destinations *destinations, const relmq__ro
 		relmq__destination *d = limiting_record(destinations, row, extent);
 		if (d == NULL)
 			continue;
+
 		relmq__destination_seen(destinations, d);
 		if (relmq__window_room(&d->window) == 0 || (follows && d->first < d->end)) {
 			relmq__destination_hold(destinations, d, row);
@@ -222,12 +231,15 @@ bool relmq__destinations_admit(relmq__destinations *destinations, relmq__row *ro
 {
 	if (relmq__destinations_keep(destinations, row, follows))
 		return false;
+
 	enter(row, limiting_record(destinations, row, RELMQ__EXCHANGE));
+
 	/* A destination that gets its own connection because of its exchange sends one row at a time, or it could fill
 	 * the exchange's window alone. */
 	relmq__destination *d = row->own_connection ? relmq__destination_watch(destinations, row, RELMQ__EXACT) : NULL;
 	if (d != NULL && d->window.narrow == 0)
 		d->window.narrow = 1;
+
 	enter(row, limiting_record(destinations, row, RELMQ__EXACT));
 	if (row->silent_probe || !has_answered(destinations, row))
 		row->group = relmq__exchange_hash(row->item.exchange);
@@ -257,13 +269,16 @@ static void release_due(relmq__destinations *destinations, relmq__destination *d
 {
 	size_t room = relmq__window_room(&d->window);
 	bool unseen = now - d->seen_ms >= CHECK_MS;
+
 	if (d->first == d->end && is_paused(d) && unseen && d->window.in_flight == 0) {
 		LOG_INFO("breaker", "%s is no longer paused: no row waits for it", d->text->name);
 		d->vacant = true;
 		destinations->paused--;
 	}
+
 	if (d->first == d->end || now < d->release_ms || (room == 0 && d->release == 1 && !unseen))
 		return;
+
 	release(destinations, d, room > d->release ? room : d->release);
 	d->release *= 2;
 	d->release_ms = now + RELEASE_MS;
@@ -284,13 +299,16 @@ void relmq__destinations_tick(relmq__destinations *destinations)
 {
 	int64_t now = relmq__now_ms();
 	size_t refusing = 0; /* records that only count refusals */
+
 	for (relmq__destination *d = TAILQ_FIRST(&destinations->all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
+
 		if (was_late_long_ago(destinations, d, now)) {
 			d->window.narrow = 0;
 			d->slow = false;
 		}
 		release_due(destinations, d, now);
+
 		bool used = is_paused(d) || d->window.narrow != 0 || d->window.in_flight > 0 || d->first < d->end;
 		if (!used && (d->window.refusals == 0 || ++refusing > RELMQ__PAUSED_MAX))
 			forget(destinations, d);
@@ -300,10 +318,12 @@ void relmq__destinations_tick(relmq__destinations *destinations)
 void relmq__destinations_json(const relmq__destinations *destinations, relmq__buf *out, size_t max)
 {
 	relmq__json_array(out, NULL);
+
 	for (const relmq__destination *d = TAILQ_LAST(&destinations->all, relmq__destination_list);
 	     d != NULL && max > 0; d = TAILQ_PREV(d, relmq__destination_list, link)) {
 		if (!is_paused(d))
 			continue;
+
 		relmq__json_object(out, NULL);
 		relmq__json_string(out, "exchange", d->text->exchange);
 		relmq__json_string(out, "routing_key", d->extent == RELMQ__EXACT ? d->text->routing_key : NULL);
@@ -314,5 +334,6 @@ void relmq__destinations_json(const relmq__destinations *destinations, relmq__bu
 		relmq__json_end_object(out);
 		max--;
 	}
+
 	relmq__json_end_array(out);
 }

@@ -29,11 +29,13 @@ static void note_late(relmq__destinations *destinations, const relmq__row *row, 
 	relmq__destination *d = relmq__destination_watch(destinations, row, extent);
 	if (d == NULL)
 		return;
+
 	if (d->window.narrow == 0)
 		shrink(d, 0);
 	if (cause || !d->slow)
 		d->late_ms = relmq__now_ms();
 	d->slow = d->slow || cause;
+
 	destinations->late_ms = relmq__now_ms();
 }
 
@@ -48,6 +50,7 @@ static void note_answer(const relmq__destinations *destinations, relmq__destinat
 	    d->window.narrow < (size_t) destinations->settings->window / RELMQ__SLOW_PART) {
 		d->window.narrow++;
 	}
+
 	d->release_ms = 0;
 }
 
@@ -90,6 +93,7 @@ static relmq__pause_rules rules_for(const relmq__publisher_settings *settings, r
 		.shorter_percent = JITTER_PERCENT,
 		.longer_percent = JITTER_PERCENT,
 	};
+
 	if (why == FORBIDDEN || why == SILENCE)
 		rules.after = extent == RELMQ__EXACT ? 1 : FORBIDDEN_KEYS;
 	if (why == FORBIDDEN)
@@ -108,12 +112,14 @@ static bool describe(relmq__destination *d, const relmq__item *item, trouble why
 	if (text == NULL)
 		return false;
 	d->text = text;
+
 	copy_name(text->exchange, sizeof(text->exchange), item->exchange);
 	copy_name(text->routing_key, sizeof(text->routing_key), item->routing_key);
 	int n = snprintf(text->name, sizeof(text->name), "exchange \"%s\"", text->exchange);
 	if (d->extent == RELMQ__EXACT)
 		(void) snprintf(
 		    text->name + n, sizeof(text->name) - (size_t) n, " routing key \"%s\"", text->routing_key);
+
 	(void) snprintf(text->reason, sizeof(text->reason), "%s",
 	    why >= OVERDUE ? "no answer: has its queue a leader?" : item->reason);
 	return true;
@@ -131,13 +137,16 @@ static bool note_trouble(
 		d = rules.after > 0 && destinations->paused < RELMQ__PAUSED_MAX
 		    ? relmq__destination_watch(destinations, row, extent)
 		    : NULL;
+
 	if (d == NULL || !describe(d, &row->item, why))
 		return true;
 	if (extent == RELMQ__EXCHANGE && why == FORBIDDEN && d->last_refused == row->destination && !was_paused)
 		return false; /* the same forbidden routing key counts once for its exchange */
+
 	d->last_refused = row->destination;
 	d->silent = why >= OVERDUE;
 	relmq__destination_seen(destinations, d);
+
 	if (relmq__window_refused(&d->window, &rules, back && row->probe) && !was_paused) {
 		d->paused_ms = relmq__now_ms();
 		relmq__destination_pause_changed(destinations, d);
@@ -147,6 +156,7 @@ static bool note_trouble(
 		    d->text->name, (unsigned long long) d->window.refusals, d->window.refusals == 1 ? "" : "s",
 		    d->text->reason, (long long) d->window.pause_ms);
 	}
+
 	bool charged = !was_paused && why != FORBIDDEN;
 	if (!charged && back && d->window.paused)
 		relmq__destination_hold(destinations, d, row);
@@ -157,11 +167,14 @@ static void resume(relmq__destinations *destinations, relmq__destination *d)
 {
 	bool was_paused = d->window.paused;
 	relmq__window_resume(&d->window);
+
 	if (!was_paused)
 		return;
+
 	if (!d->vacant)
 		LOG_INFO("breaker", "%s accepts messages again after %lld ms, %zu rows waited", d->text->name,
 		    (long long) (relmq__now_ms() - d->paused_ms), d->end - d->first);
+
 	relmq__destination_pause_changed(destinations, d);
 	d->release_ms = 0;
 }
@@ -185,14 +198,17 @@ typedef enum health { NOTHING, GOOD, BAD } health;
 static health health_shown_by(const relmq__row *row, relmq__extent extent)
 {
 	const relmq__item *item = &row->item;
+
 	if (row->outcome == RELMQ__CONFIRMED || row->unroutable == RELMQ__UNROUTABLE_SET_ASIDE)
 		return GOOD;
 	if (row->outcome == RELMQ__UNKNOWN)
 		return item->overdue && extent == RELMQ__EXACT ? BAD : NOTHING;
+
 	if (item->refusal == RELMQ__REFUSED_LOCAL)
 		return NOTHING;
 	if (item->refusal != RELMQ__REFUSED_CHANNEL)
 		return extent == RELMQ__EXCHANGE ? GOOD : BAD;
+
 	bool missing = item->code == AMQP_NOT_FOUND && extent == RELMQ__EXCHANGE;
 	return missing || item->code == AMQP_ACCESS_REFUSED ? BAD : NOTHING;
 }
@@ -200,14 +216,17 @@ static health health_shown_by(const relmq__row *row, relmq__extent extent)
 static bool note_outcome(relmq__destinations *destinations, relmq__row *row, relmq__extent extent)
 {
 	relmq__destination *d = relmq__destination_find(destinations, row, extent);
+
 	bool counted = d != NULL && row->counted[extent];
 	row->counted[extent] = false;
 	if (counted)
 		d->window.in_flight--;
 	if (counted && row->unsent)
 		note_unsent(destinations, d, row);
+
 	if ((counted || (d != NULL && extent == RELMQ__EXACT)) && relmq__is_answer(&row->item, row->outcome))
 		note_answer(destinations, d, row);
+
 	health found = health_shown_by(row, extent);
 	if (found == GOOD && d != NULL)
 		resume(destinations, d);
@@ -217,16 +236,20 @@ static bool note_outcome(relmq__destinations *destinations, relmq__row *row, rel
 bool relmq__destinations_outcome(relmq__destinations *destinations, relmq__row *row)
 {
 	size_t place = row->destination % RELMQ__DESTINATION_PLACES;
+
 	if (relmq__is_answer(&row->item, row->outcome))
 		destinations->answered[place] = row->destination;
 	if (row->item.refusal != RELMQ__REFUSED_LOCAL)
 		destinations->no_pipeline_until_ms[place] =
 		    relmq__now_ms() + RELMQ_FAIL_NUMBER("publisher.no_pipeline_ms", NO_PIPELINE_MS);
+
 	if (row->item.late)
 		relmq__destinations_late(destinations, row, RELMQ__NEWS_LATE);
+
 	bool had_turn = row->counted[RELMQ__EXCHANGE] && row->item.overdue;
 	bool charged = note_outcome(destinations, row, RELMQ__EXCHANGE);
 	charged = note_outcome(destinations, row, RELMQ__EXACT) && charged;
+
 	/* The overdue row queues up again for its exchange's window. With too many silent destinations to pause them
 	 * all, the oldest rows would otherwise keep that window for ever. */
 	if (had_turn && !relmq__destinations_is_paused(destinations, row))

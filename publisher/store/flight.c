@@ -90,13 +90,16 @@ static bool pipelines(const relmq__store *s)
 static bool fill_pipeline(relmq__store *s, const relmq__row *row)
 {
 	relmq__pipeline *p = row->pipeline;
+
 	if (p == NULL && (!pipelines(s) || (p = calloc(1, sizeof(*p))) == NULL))
 		return false;
+
 	for (relmq__row *next; p->count < RELMQ__PIPELINE_MAX && s->with_wire < s->scan.window + s->scan.slow &&
 	     (next = next_of_key(s, row, true)) != NULL;) {
 		relmq__pipeline_add(p, next);
 		relmq__store_hand_out(s, next);
 	}
+
 	if (p->count > 0)
 		return true;
 	free(p);
@@ -124,12 +127,15 @@ static bool lacks_pipeline(const relmq__store *s, const relmq__row *row, const r
 static void conclude(relmq__store *s, relmq__row *row)
 {
 	relmq__row *next = row->outcome == RELMQ__CONFIRMED ? next_of_key(s, row, false) : NULL;
+
 	if (next != NULL && lacks_pipeline(s, row, next))
 		relmq__relay_report_key_waited(&s->report, s->relay, next);
+
 	if (next != NULL)
 		relmq__store_hand_out(s, next);
 	else if (row->outcome != RELMQ__REFUSED)
 		relmq__scan_free_key(&s->scan, row);
+
 	settle_later(s, row);
 }
 
@@ -148,19 +154,24 @@ void relmq__store_sort_outcome(relmq__store *s, relmq__row *row)
 {
 	if (row->reordered && row->outcome == RELMQ__CONFIRMED)
 		relmq__relay_report_priority(&s->report, row);
+
 	relmq__unrouted_judge(&s->unrouted, row);
 	count_outcome(&s->relay->stats, row);
+
 	if (!relmq__destinations_outcome(&s->scan.destinations, row))
 		row->outcome = RELMQ__UNKNOWN; /* the row stays unchanged in the table */
+
 	row->back = true;
 	if (row->pipeline != NULL) {
 		row->pipeline->in_flight--;
 		row = relmq__pipeline_take(row->pipeline);
 	}
+
 	while (row != NULL && row->outcome == RELMQ__CONFIRMED && fill_pipeline(s, row)) {
 		relmq__settler_add(&s->settler, row);
 		row = row->pipeline != NULL ? relmq__pipeline_take(row->pipeline) : NULL;
 	}
+
 	if (row != NULL && row->outcome != RELMQ__CONFIRMED && row->pipeline != NULL)
 		end_pipeline(s, row);
 	if (row != NULL)
@@ -171,10 +182,12 @@ static void take_news(relmq__store *s, relmq__row **entry)
 {
 	relmq__row *row = *entry;
 	relmq__news news = (relmq__news) (entry - row->news);
+
 	if (news != RELMQ__NEWS_OUTCOME) {
 		relmq__destinations_late(&s->scan.destinations, row, news);
 		return;
 	}
+
 	s->with_wire--;
 	relmq__store_sort_outcome(s, row);
 }
@@ -183,12 +196,14 @@ void relmq__store_collect(relmq__store *s)
 {
 	void *news[256];
 	size_t n;
+
 	/* Read `recalls` before the queue: all news that the wire thread sent before that recall is then collected
 	 * below. */
 	s->scan.recalls = atomic_load(&s->relay->recalls);
 	while ((n = relmq__queue_pop_many(s->relay->to_store, news, sizeof(news) / sizeof(news[0]))) > 0)
 		for (size_t i = 0; i < n; i++)
 			take_news(s, news[i]);
+
 	s->scan.slow = atomic_load(&s->relay->slow_rows);
 	relmq__store_tell_wire(s);
 }
@@ -205,8 +220,10 @@ void relmq__store_tell_wire(relmq__store *s)
 void relmq__store_hand_out(void *arg, relmq__row *row)
 {
 	relmq__store *s = arg;
+
 	s->outstanding++;
 	s->relay->stats.read++;
+
 	if (row->requests_copies) {
 		row->next = s->requests;
 		s->requests = row;
@@ -218,11 +235,13 @@ void relmq__store_hand_out(void *arg, relmq__row *row)
 		relmq__store_sort_outcome(s, row);
 		return;
 	}
+
 	s->with_wire++;
 	RELMQ_FAIL_POINT("publisher.read");
 	/* The queue has room for all rows that may be in flight. */
 	if (!relmq__queue_put(s->relay->to_wire, row))
 		abort();
+
 	if (++s->unsignalled == TELL_ROWS)
 		relmq__store_tell_wire(s);
 }

@@ -36,12 +36,14 @@ size_t relmq__pipeline_overtaken(const relmq__row *first)
 {
 	char id[256], exchange[256], routing_key[256];
 	size_t count = 0;
+
 	for (const relmq__row *row = first; row != NULL; row = row->next) {
 		const relmq__row *later = row->next;
 		while (later != NULL && !may_pass(later, row))
 			later = later->next;
 		if (later == NULL)
 			continue;
+
 		count++;
 		LOG_WARN("order",
 		    "message \"%s\" to exchange \"%s\" routing key \"%s\" %s overtaken by row %llu of its key: %s",

@@ -36,12 +36,14 @@ static relmq_code skip_unsent(relmq__purge *p, relmq__db *db, bool *any, relmq_e
 {
 	int64_t first = 0;
 	relmq__buf *sql = &p->purger.sql;
+
 	relmq__buf_reset(sql);
 	for (unsigned shard = 0; shard < RELMQ__SHARDS; shard++)
 		relmq__buf_addf(sql,
 		    "%s(SELECT id FROM message_outbox FORCE INDEX (ready) WHERE status = " RELMQ__SQL_SENT
 		    " AND shard = %u AND id > %llu ORDER BY id LIMIT 1)",
 		    shard > 0 ? " UNION ALL " : "", shard, (unsigned long long) p->after);
+
 	relmq_code code = sql->failed ? relmq__fail_nomem(err)
 	                              : relmq__db_number(db, 0, &first, err, "SELECT MIN(id) FROM (%s) s", sql->data);
 	*any = first != 0;
@@ -54,10 +56,12 @@ static relmq_code read_page(
     const relmq__purge *p, relmq__db *db, long long retention_us, size_t limit, page *seen, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
+
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT id, " IS_OLD ", status = " RELMQ__SQL_SENT
 	    " FROM message_outbox FORCE INDEX (PRIMARY) WHERE id > %llu ORDER BY id LIMIT %zu",
 	    retention_us, (unsigned long long) p->after, limit);
+
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; seen->rows++) {
 		seen->last = strtoull(row[0], NULL, 10);
 		seen->sent += row[2][0] == '1';
@@ -76,6 +80,7 @@ static relmq_code purge_page(relmq__purge *p, relmq__db *db, long long retention
 	MYSQL_RES *res = NULL;
 	uint64_t ids[PAGE_ROWS], deleted = 0;
 	size_t count = 0;
+
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_askf(db, &res, err,
@@ -85,12 +90,14 @@ static relmq_code purge_page(relmq__purge *p, relmq__db *db, long long retention
 	for (MYSQL_ROW row; code == RELMQ_OK && count < PAGE_ROWS && (row = mysql_fetch_row(res)) != NULL;)
 		ids[count++] = strtoull(row[0], NULL, 10);
 	mysql_free_result(res);
+
 	if (count > 0) {
 		relmq__buf_reset(&p->purger.sql);
 		relmq__buf_adds(&p->purger.sql, "DELETE o FROM message_outbox o FORCE INDEX (PRIMARY) WHERE ");
 		relmq__settle_add_ids(&p->purger.sql, ids, count);
 		code = relmq__db_run(db, &p->purger.sql, &deleted, err);
 	}
+
 	code = relmq__db_finish(db, code, err);
 	if (code == RELMQ_OK)
 		p->purged += deleted;
@@ -103,17 +110,20 @@ static relmq_code step(relmq__purge *p, relmq__db *db, long long retention_us, b
 	page seen = { 0 };
 	int64_t began_ms = relmq__now_ms();
 	size_t limit = p->finds_old ? (size_t) PAGE_ROWS >> p->halvings : PROBE_ROWS;
+
 	*goes_on = true;
 	relmq_code code = p->finds_old ? RELMQ_OK : skip_unsent(p, db, goes_on, err);
 	if (code == RELMQ_OK && *goes_on)
 		code = read_page(p, db, retention_us, limit, &seen, err);
 	if (code == RELMQ_OK && seen.first_old != 0)
 		code = purge_page(p, db, retention_us, &seen, err);
+
 	int64_t took_ms = relmq__now_ms() - began_ms;
 	if (took_ms > PAGE_MS && p->halvings < HALVINGS_MAX)
 		p->halvings++;
 	else if (took_ms < PAGE_MS / 3 && p->halvings > 0 && p->finds_old)
 		p->halvings--;
+
 	*goes_on = code == RELMQ_OK && seen.rows == limit;
 	p->finds_old = *goes_on && seen.first_old != 0;
 	p->stride = *goes_on && !p->finds_old && p->stride < INT64_MAX / 2 ? 2 * p->stride + seen.sent : 0;
@@ -137,11 +147,14 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay 
 	const relmq__publisher_settings *s = &relay->settings->publisher;
 	int64_t began_ms = relmq__now_ms();
 	uint64_t confirmed = atomic_load(&relay->stats.confirmed);
+
 	if (p->finds_old)
 		p->owed = relmq__earlier(p->owed + (int64_t) (confirmed * 5 / 4 - p->confirmed * 5 / 4), OWED_MAX);
 	p->confirmed = confirmed;
+
 	if (!s->keep_sent || s->sent_retention_ms == 0 || (began_ms < p->next_ms && p->owed <= 0))
 		return RELMQ_OK;
+
 	relmq_code code = RELMQ_OK;
 	bool goes_on = true;
 	for (bool is_due = owns_a_shard(&relay->lease); is_due;
@@ -149,8 +162,10 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay 
 		code = step(p, db, s->sent_retention_ms * 1000, &goes_on, err);
 		p->owed = p->owed > -PAGE_ROWS ? p->owed : -PAGE_ROWS;
 	}
+
 	if (relmq__purger_tolerates(&p->purger, db, code, err, "store", "SENT rows are"))
 		code = RELMQ_OK;
+
 	if (code == RELMQ_OK && !goes_on)
 		p->next_ms = relmq__purge_next_round_ms(s->sent_retention_ms);
 	else

@@ -25,11 +25,14 @@ enum {
 void relmq__relay_report_priority(relmq__relay_reporter *r, const relmq__row *row)
 {
 	enum { LOG_MS = 60000 };
+
 	r->priority.at_ms = relmq__now_ms();
 	(void) relmq__bytes_text(row->msg->props.message_id, r->priority.msg_id, sizeof(r->priority.msg_id));
 	(void) relmq__bytes_text(row->item.routing_key, r->priority.routing_key, sizeof(r->priority.routing_key));
+
 	if (r->priority.rows++ > 0 && r->priority.at_ms - r->priority.logged_ms < LOG_MS)
 		return;
+
 	r->priority.logged_ms = r->priority.at_ms;
 	LOG_WARN("store",
 	    "message %s for %s has priority %u, so the broker may deliver its key out of order (%llu so far):"
@@ -52,14 +55,17 @@ void relmq__relay_report_key_waited(relmq__relay_reporter *r, const relmq__relay
 {
 	int64_t now_us = relmq__now_us(), now_ms = relmq__now_ms();
 	int64_t age_us = now_us + atomic_load(&relay->stats.clock_ahead_us) - (int64_t) row->created_us;
+
 	if (row->status != RELMQ__PENDING || age_us / 1000 < HOT_MS)
 		return;
+
 	if (now_ms - r->hot.last_ms >= HOT_MS) {
 		r->hot.key_hash = row->key_hash;
 		r->hot.since_ms = now_ms;
 		(void) relmq__bytes_text(
 		    relmq__msg_header_bytes(row->msg, "x-relmq-key"), r->hot.key, sizeof(r->hot.key));
 	}
+
 	if (row->key_hash == r->hot.key_hash)
 		r->hot.last_ms = now_ms;
 }
@@ -77,6 +83,7 @@ void relmq__relay_report_log(relmq__relay_reporter *r, const relmq__relay *relay
 	int64_t every_ms = relay->settings->publisher.stats_interval_ms;
 	if (every_ms == 0 || relmq__now_ms() - r->logged_ms < every_ms)
 		return;
+
 	relmq__buf text = { 0 };
 	relmq_publisher_stats stats;
 	relmq__stats_read(&relay->stats, &stats);
@@ -84,6 +91,7 @@ void relmq__relay_report_log(relmq__relay_reporter *r, const relmq__relay *relay
 	if (!text.failed)
 		LOG_INFO("stats", "%s", text.data);
 	relmq__buf_free(&text);
+
 	r->logged = stats;
 	r->logged_ms = relmq__now_ms();
 }
@@ -99,22 +107,27 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
     const relmq__destinations *destinations, const relmq__settler *settler, int64_t clock_us)
 {
 	relmq_publisher_stats before = r->told;
+
 	relmq__stats_read(&relay->stats, &r->told);
 	r->overtaken_us = r->told.overtaken != before.overtaken ? clock_us : r->overtaken_us;
+
 	relmq__json_object(text, NULL);
 	relmq__stats_json(relmq__json_name(text, "stats"), &before, &r->told);
 	relmq__destinations_json(destinations, relmq__json_name(text, "breakers"), PAUSED_TOLD);
 	relmq__settler_locked_json(settler, relmq__json_name(text, "locked"));
+
 	relmq__json_int(text, "overtaken_at_us", r->overtaken_us);
 	relmq__json_int(text, "at_us", clock_us);
 	relmq__json_int(text, "lease_ms", relay->lease.lease_ms);
 	relmq__json_string(text, "version", RELMQ_VERSION);
 	relmq__json_int(text, "additions", relmq__additions.count);
 	relmq__json_int(text, "log_dropped", relmq__log_dropped());
+
 	relmq__json_int(text, "keep_sent", relay->settings->publisher.keep_sent);
 	relmq__json_bool(text, RELMQ__READS_TABLES, true);
 	relmq__json_bool(text, RELMQ__RESENT_FROM, true);
 	relmq__json_bool(text, RELMQ__COPY_TO, true);
+
 	if (relay->settings->audit)
 		relmq__json_bool(text, "audit", true);
 	if (relay->lease.without_broker)
@@ -129,10 +142,12 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 		relmq__json_string(text, "awaits", relay->lease.awaited);
 	if (relay->lease.makes_way)
 		relmq__json_bool(text, "makes_way", true);
+
 	char *dropped = json_dumps(r->unrouted->dropped, JSON_COMPACT);
 	if (dropped != NULL)
 		relmq__json_raw(text, "dropped", dropped);
 	free(dropped);
+
 	if (r->priority.rows > 0)
 		write_priority(r, text, clock_us);
 	if (relmq__now_ms() - r->hot.last_ms < HOT_MS)
@@ -141,6 +156,7 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 		relmq__json_bool(text, "pipelined", true);
 	if (relay->settings->publisher.doorbell)
 		relmq__json_int(text, "doorbell", relmq__doorbell_works(&relay->doorbell));
+
 	relmq__json_end_object(text);
 }
 
@@ -150,11 +166,14 @@ relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *rela
 	int64_t oldest_us = -1;
 	int64_t clock_us = 0;
 	int64_t asked_us = relmq__now_us();
+
 	relmq_code code = relmq__backlog_measure(db, &oldest_us, &clock_us, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	/* The server read its clock at some time during the query; the middle is the best guess. */
 	int64_t middle_us = asked_us + (relmq__now_us() - asked_us) / 2;
+
 	relmq__relay_stats *s = &relay->stats;
 	atomic_store(&s->clock_ahead_us, clock_us - middle_us);
 	atomic_store(&s->oldest_ready_age_us, oldest_us);
@@ -162,6 +181,7 @@ relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *rela
 	atomic_store(&s->shards, relay->lease.held_count);
 	atomic_store(&s->relays, relay->lease.relays);
 	atomic_store(&s->breakers_open, destinations->paused);
+
 	relmq__buf text = { 0 };
 	write_text(r, &text, relay, destinations, settler, clock_us);
 	code = relmq__lease_write_report(&relay->lease, db, &text, err);

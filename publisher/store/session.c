@@ -29,6 +29,7 @@ void relmq__store_init_session(relmq__store *s)
 relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 {
 	relmq_code code = relmq__db_open(&s->db, &s->mysql, lock_wait_s(s->settings), err);
+
 	/* A row that was written with the constraints switched off still breaks them when the relay updates the row,
 	 * and would fail its whole batch for ever. (MySQL has no such switch for a session.) */
 	if (code == RELMQ_OK && s->db.is_mariadb)
@@ -39,15 +40,19 @@ relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 		relmq__db_close(&s->db); /* a conflict would otherwise keep a session that was never checked */
 		return code;
 	}
+
 	relmq__db_log_less(&s->db);
 	s->db.writable.may_lose = true; /* if the server loses a settlement or a take, the row is only sent again */
+
 	/* An outage ends when statements succeed again, not when the server accepts a connection. */
 	if (!s->outage.down)
 		LOG_INFO("store", "connected to database %s on %s", s->mysql.database, s->db.hosts.text);
+
 	s->relay->lease.next_tick_ms = 0;
 	if (s->lost)
 		s->settler.regained_ms = relmq__now_ms();
 	s->lost = false;
+
 	relmq__doorbell_move(&s->relay->doorbell, s->db.hosts.at);
 	return RELMQ_OK;
 }
@@ -57,11 +62,13 @@ void relmq__store_recover(relmq__store *s, const relmq_error *err)
 {
 	if (err->native == RELMQ__ER_NO_SUCH_INDEX && relmq__due_index_gone(&s->scan.due_index, &s->db))
 		return;
+
 	relmq__outage_failed(&s->outage, err);
 	if (s->db.class == RELMQ__DB_RETRY_TX && s->db.mysql != NULL) {
 		s->retry_at_ms = relmq__now_ms() + relmq__backoff_next_ms(&s->conflicts);
 		return;
 	}
+
 	s->retry_at_ms = s->outage.retry_at_ms;
 	s->lost = s->lost || relmq__db_is_outage(s->db.class);
 	relmq__contact_lost(RELMQ__WITH_DATABASE, err->text);

@@ -37,10 +37,12 @@ static int by_id(const void *a, const void *b)
 void relmq__settle_add_ids(relmq__buf *sql, const uint64_t *ids, size_t n)
 {
 	relmq__buf singles = { 0 };
+
 	relmq__buf_adds(sql, "(");
 	for (size_t first = 0, last; first < n; first = last + 1) {
 		for (last = first; last + 1 < n && ids[last + 1] == ids[last] + 1;)
 			last++;
+
 		if (last - first + 1 >= RUN_ROWS) {
 			RELMQ_FAIL_POINT("publisher.range");
 			relmq__buf_addf(sql, "o.id BETWEEN %llu AND %llu OR ", (unsigned long long) ids[first],
@@ -50,6 +52,7 @@ void relmq__settle_add_ids(relmq__buf *sql, const uint64_t *ids, size_t n)
 		for (size_t i = first; i <= last; i++)
 			relmq__buf_addf(&singles, ",%llu", (unsigned long long) ids[i]);
 	}
+
 	sql->failed = sql->failed || singles.failed;
 	relmq__buf_addf(sql, "o.id IN (%s))", singles.len > 0 ? singles.data + 1 : "");
 	relmq__buf_free(&singles);
@@ -61,6 +64,7 @@ void relmq__settle_add_ids(relmq__buf *sql, const uint64_t *ids, size_t n)
 static void add_fences(relmq__buf *sql, const relmq__lease *lease, relmq__row *const *rows, size_t n)
 {
 	uint32_t shards = 0;
+
 	relmq__buf_adds(sql, " AND CAST((o.id & 2147483647) << 32 | CRC32(o.msg_id) AS SIGNED) IN (-1");
 	for (size_t i = 0; i < n; i++) {
 		unsigned shard = rows[i]->shard;
@@ -69,6 +73,7 @@ static void add_fences(relmq__buf *sql, const relmq__lease *lease, relmq__row *c
 		if (relmq__lease_epoch(lease, shard, rows[i]->epoch) == lease->shards[shard].epoch)
 			relmq__buf_addf(sql, ",%llu", identity);
 	}
+
 	relmq__sql_addf(sql,
 	    ") AND (SELECT BIT_OR(1 << l.shard) FROM outbox_lease l FORCE INDEX (PRIMARY)"
 	    " WHERE l.owner = %s:text AND (FALSE",
@@ -88,6 +93,7 @@ relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, rel
 {
 	bool keep_sent = settings->publisher.keep_sent;
 	relmq__buf set_sent = { 0 };
+
 	/* A dropped event keeps a last_error, which tells `relmq trace` that no queue has it. */
 	relmq__buf_addf(&set_sent,
 	    " SET o.status = " RELMQ__SQL_SENT ", o.next_retry_at = %s, o.last_error = IF(o.id IN (0",
@@ -97,6 +103,7 @@ relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, rel
 			relmq__buf_addf(&set_sent, ",%llu", (unsigned long long) rows[i]->id);
 	relmq__buf_adds(&set_sent, "), '" RELMQ__DROPPED_ERROR "', NULL)");
 	const char *set = keep_sent && !set_sent.failed ? set_sent.data : "";
+
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, keep_sent ? "UPDATE" : "DELETE o FROM");
 	if (by_ranges) {
@@ -115,6 +122,7 @@ relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, rel
 		relmq__list_end(sql, ROW_COLUMNS, JOIN_ROW JOIN_LEASE);
 		relmq__sql_addf(sql, "%s WHERE l.owner = %s:text", set, lease->owner);
 	}
+
 	sql->failed = sql->failed || set_sent.failed;
 	relmq__buf_free(&set_sent);
 	return relmq__db_run(db, sql, settled, err);
@@ -135,11 +143,13 @@ static void add_refused(
     relmq__buf *list, const relmq__lease *lease, const relmq__row *row, const relmq__publisher_settings *settings)
 {
 	bool abandon = relmq__settle_abandons(row, settings);
+
 	name_row(list, lease, row);
 	relmq__list_number(list, row->status == RELMQ__SCHEDULED ? RELMQ__PENDING : row->status); /* it was taken */
 	relmq__list_number(list, row->retry_count);
 	relmq__list_number(list, abandon ? RELMQ__ABANDONED : RELMQ__FAILED);
 	relmq__list_number(list, abandon ? 0 : (uint64_t) delay_us(row, settings));
+
 	relmq__list_text(list, row->item.reason);
 	relmq__list_bytes(list, row->item.exchange.bytes, row->item.exchange.len);
 	relmq__list_bytes(list, row->item.routing_key.bytes, row->item.routing_key.len);
@@ -149,8 +159,10 @@ relmq_code relmq__settle_refused(relmq__db *db, const relmq__lease *lease, relmq
     size_t n, const relmq__publisher_settings *settings, uint64_t *settled, relmq_error *err)
 {
 	relmq__buf list = { 0 };
+
 	for (size_t i = 0; i < n; i++)
 		add_refused(&list, lease, rows[i], settings);
+
 	relmq__buf_reset(sql);
 	relmq__list_join(sql, "UPDATE", &list,
 	    ROW_COLUMNS ", was INT, tries INT UNSIGNED, becomes INT, delay BIGINT,"
@@ -159,12 +171,14 @@ relmq_code relmq__settle_refused(relmq__db *db, const relmq__lease *lease, relmq
 	    /* A row that an operator has retried, redirected or skipped since the read stays unchanged. */
 	    JOIN_ROW " AND o.status = j.was AND o.retry_count = j.tries"
 	             " AND o.exchange = UNHEX(j.exchange) AND o.routing_key = UNHEX(j.routing_key)" JOIN_LEASE);
+
 	relmq__sql_addf(sql,
 	    " SET o.status = j.becomes, o.retry_count = o.retry_count + 1, o.last_error = j.why,"
 	    " o.next_retry_at = CASE WHEN j.becomes = %d THEN NOW(6) + INTERVAL j.delay MICROSECOND END"
 	    " WHERE l.owner = %s:text",
 	    RELMQ__FAILED, lease->owner);
 	relmq__buf_free(&list);
+
 	return relmq__db_run(db, sql, settled, err);
 }
 
@@ -188,6 +202,7 @@ static relmq_code find_returned(
     relmq__db *db, const relmq__buf *sql, relmq__row *const *rows, size_t n, bool *returned, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
+
 	memset(returned, 0, n * sizeof(*returned));
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
@@ -215,12 +230,15 @@ relmq_code relmq__settle_find_locked(
 {
 	bool acquired[RELMQ__SETTLE_MAX];
 	assert(n <= RELMQ__SETTLE_MAX);
+
 	build_select(sql, rows, n, " FOR UPDATE SKIP LOCKED");
 	relmq_code code = find_returned(db, sql, rows, n, acquired, err);
 	if (code != RELMQ_OK)
 		return code;
+
 	build_select(sql, rows, n, ""); /* a plain read does not wait for locks either */
 	code = find_returned(db, sql, rows, n, locked, err);
+
 	for (size_t i = 0; code == RELMQ_OK && i < n; i++)
 		locked[i] = locked[i] && !acquired[i];
 	return code;

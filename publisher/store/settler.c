@@ -27,12 +27,14 @@ bool relmq__settler_init(relmq__settler *s, relmq__relay *relay, size_t room, re
     relmq__settled_fn set_aside, void *arg)
 {
 	memset(s, 0, sizeof(*s));
+
 	s->relay = relay;
 	s->settled = settled;
 	s->arg = arg;
 	s->set_aside = set_aside;
 	relmq__repeats_init(&s->failed, RELMQ_LOG_WARN, "store");
 	relmq__repeats_init(&s->abandoned, RELMQ_LOG_ERROR, "store");
+
 	for (int i = 0; i < RELMQ__LISTS; i++) {
 		relmq__settle_list *p = &s->lists[i];
 		p->confirmed = i % LOCKED == CONFIRMED;
@@ -52,6 +54,7 @@ void relmq__settler_free(relmq__settler *s)
 		free(p->rows);
 		*p = (relmq__settle_list){ 0 };
 	}
+
 	relmq__buf_free(&s->sql);
 	relmq__repeats_end(&s->failed);
 	relmq__repeats_end(&s->abandoned);
@@ -79,11 +82,13 @@ static relmq_code write_batch(relmq__settler *s, const relmq__settle_list *p, re
 {
 	const relmq__publisher_settings *settings = &s->relay->settings->publisher;
 	const relmq__lease *lease = &s->relay->lease;
+
 	if (p->confirmed) {
 		RELMQ_FAIL_POINT("publisher.acked");
 		return relmq__settle_confirmed(
 		    db, lease, &s->sql, p->rows, n, s->relay->settings, by_ranges, settled, err);
 	}
+
 	RELMQ_FAIL_POINT("publisher.refused");
 	return relmq__settle_refused(db, lease, &s->sql, p->rows, n, settings, settled, err);
 }
@@ -97,10 +102,13 @@ static void note_refused(relmq__settler *s, const relmq__row *row)
 	bool by_key = settings->ordering != RELMQ__ORDER_NONE;
 	char exchange[256], key[256], to[600];
 	unsigned attempt = (unsigned) row->retry_count + 1;
+
 	(void) snprintf(to, sizeof(to), "row %llu to exchange \"%s\" routing key \"%s\"", (unsigned long long) row->id,
 	    relmq__bytes_text(row->item.exchange, exchange, sizeof(exchange)),
 	    relmq__bytes_text(row->item.routing_key, key, sizeof(key)));
+
 	s->relay->stats.abandoned += abandoned;
+
 	relmq__context_log(row->msg, exchange[0] == '\0' ? key : NULL);
 	if (abandoned)
 		relmq__repeats_log(
@@ -125,12 +133,14 @@ static void drop_batch(relmq__settler *s, relmq__settle_list *p, size_t n, uint6
 {
 	if (p->confirmed)
 		RELMQ_FAIL_POINT("publisher.settled");
+
 	note_gone(s, n, settled);
 	for (size_t i = 0; i < n; i++) {
 		if (!p->confirmed)
 			note_refused(s, p->rows[i]);
 		s->settled(s->arg, p->rows[i]);
 	}
+
 	memmove(p->rows, p->rows + n, (p->count - n) * sizeof(*p->rows));
 	p->count -= n;
 	p->since_ms = relmq__now_ms();
@@ -145,10 +155,12 @@ static void set_aside(relmq__settler *s, relmq__settle_list *aside, relmq__row *
 	s->set_aside(s->arg, row);
 	row->locked = true;
 	relmq__msg_body_unload(row->msg);
+
 	if (aside->confirmed) {
 		relmq__msg_free(row->msg);
 		row->msg = NULL;
 	}
+
 	aside->rows[aside->count++] = row;
 }
 
@@ -159,6 +171,7 @@ static size_t pass_locked(relmq__settler *s, relmq__settle_list *p, size_t n, co
 	relmq__row *kept[BATCH_ROWS] = { NULL };
 	size_t free_count = 0;
 	size_t kept_count = 0;
+
 	for (size_t i = 0; i < n; i++) {
 		if (!locked[i])
 			p->rows[free_count++] = p->rows[i];
@@ -167,9 +180,11 @@ static size_t pass_locked(relmq__settler *s, relmq__settle_list *p, size_t n, co
 		else
 			kept[kept_count++] = p->rows[i];
 	}
+
 	memmove(p->rows + free_count, p->rows + n, (p->count - n) * sizeof(*p->rows));
 	p->count -= n - free_count - kept_count;
 	memcpy(p->rows + p->count - kept_count, kept, kept_count * sizeof(*kept));
+
 	if (free_count == 0 && kept_count > 0)
 		p->not_before_ms = relmq__now_ms() + AROUND_PAUSE_MS;
 	return free_count;
@@ -180,14 +195,17 @@ static relmq_code settle_around(relmq__settler *s, relmq__settle_list *p, relmq_
 {
 	bool locked[BATCH_ROWS];
 	uint64_t settled = 0;
+
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__settle_find_locked(db, &s->sql, p->rows, n, locked, err);
 	if (code != RELMQ_OK)
 		return relmq__db_give_up(db, code);
+
 	size_t free_count = pass_locked(s, p, n, locked);
 	if (free_count < n)
 		s->around_until_ms = relmq__now_ms() + AROUND_MS;
+
 	n = free_count;
 	if (n > 0)
 		code = write_batch(s, p, db, n, false, &settled, err);
@@ -203,6 +221,7 @@ void relmq__settler_locked_json(const relmq__settler *s, relmq__buf *out)
 	int64_t oldest_ms = now;
 	uint64_t id = 0;
 	size_t count = 0;
+
 	for (const relmq__settle_list *p = s->lists + LOCKED; p < s->lists + RELMQ__LISTS; p++) {
 		count += p->count;
 		for (size_t i = 0; i < p->count; i++)
@@ -211,6 +230,7 @@ void relmq__settler_locked_json(const relmq__settler *s, relmq__buf *out)
 				id = p->rows[i]->id;
 			}
 	}
+
 	relmq__json_object(out, NULL);
 	relmq__json_uint(out, "rows", count);
 	relmq__json_int(out, "oldest_ms", now - oldest_ms);
@@ -235,13 +255,16 @@ static relmq_code settle_batch(relmq__settler *s, relmq__settle_list *p, relmq__
 	size_t most = p->confirmed ? BATCH_ROWS : ENOUGH_ROWS; /* a refusal adds its reason to the statement */
 	size_t n = p->count < most ? p->count : most;
 	uint64_t settled = 0;
+
 	if (p->aside == NULL || relmq__now_ms() < s->around_until_ms || has_scheduled(p, n))
 		return settle_around(s, p, db, n, err);
+
 	relmq_code code = write_batch(s, p, db, n, true, &settled, &local);
 	if (code == RELMQ_OK) {
 		drop_batch(s, p, n, settled);
 		return code;
 	}
+
 	/* With a short lease the session may time out before the lock wait does, so any error may mean a lock. */
 	s->around_until_ms = relmq__now_ms() + AROUND_MS;
 	if (local.native == ER_LOCK_WAIT_TIMEOUT) {
@@ -262,6 +285,7 @@ static int64_t due_ms(const relmq__settler *s, const relmq__settle_list *p)
 	int64_t wait_ms = p->confirmed && held > 0
 	    ? RELMQ_FAIL_NUMBER("publisher.settle_ms", WAIT_MS) * RELMQ__SHARDS / held
 	    : WAIT_MS;
+
 	if (p->count == 0)
 		return INT64_MAX;
 	int64_t due = p->count >= ENOUGH_ROWS ? 0 : p->since_ms + wait_ms;
@@ -289,6 +313,7 @@ static bool batch_is_due(const relmq__settler *s, const relmq__settle_list *p, b
 static void leave_earlier_appends(relmq__settler *s, relmq__settle_list *p)
 {
 	size_t kept = 0;
+
 	for (size_t i = 0; i < p->count; i++) {
 		if (p->rows[i]->item.sent_ms < s->regained_ms)
 			s->settled(s->arg, p->rows[i]);
@@ -301,6 +326,7 @@ static void leave_earlier_appends(relmq__settler *s, relmq__settle_list *p)
 relmq_code relmq__settler_run(relmq__settler *s, relmq__db *db, bool last, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+
 	for (relmq__settle_list *p = s->lists; p < s->lists + RELMQ__LISTS; p++) {
 		if (p->confirmed && s->relay->lease.without_broker && batch_is_due(s, p, last))
 			leave_earlier_appends(s, p);

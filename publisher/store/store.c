@@ -51,10 +51,12 @@ static relmq_code scan(relmq__store *s, relmq_error *err)
 	int64_t sleep_ms = relmq__schedule_sleep_ms(&s->schedule, ring, relmq__now_ms());
 	uint32_t shards = early ? relmq__scan_freed_shards(&s->scan) : RELMQ__ALL_SHARDS;
 	relmq_code code = RELMQ_OK;
+
 	relmq__destinations_tick(&s->scan.destinations);
 	if (s->idle && !early && ring < RELMQ__RING_INSERT)
 		code = relmq__query_probe(&s->scan, &s->db, sleep_ms, &any, err);
 	int64_t cost_us = relmq__now_us() - began_us;
+
 	if (code == RELMQ_OK && any)
 		code = relmq__unrouted_refresh(&s->unrouted, &s->db, err);
 	if (code == RELMQ_OK && any) {
@@ -64,7 +66,9 @@ static relmq_code scan(relmq__store *s, relmq_error *err)
 		relmq__store_tell_wire(s); /* PENDING rows do not wait while SCHEDULED rows are taken */
 		code = relmq__scan_finish(&s->scan, &s->db, &s->relay->lease, code, relmq__store_hand_out, s, err);
 	}
+
 	relmq__store_tell_wire(s);
+
 	size_t came_back = relmq__queue_count(s->relay->to_store);
 	relmq__schedule_scanned(&s->schedule, &s->scan, s->with_wire, came_back, relmq__now_ms());
 	if (!early) {
@@ -80,10 +84,13 @@ static relmq_code follow_key_from(relmq__store *s, relmq_error *err)
 	const relmq__consumer_settings *c = &s->relay->settings->consumer;
 	int64_t any = 0;
 	relmq_code code = RELMQ_OK;
+
 	for (size_t i = 0; i < c->queue_count; i++)
 		any += c->queues[i].key_from != NULL && c->queues[i].key_from[0] != '\0';
+
 	if (any == 0 && s->relay->lease.without_broker)
 		code = relmq__db_number(&s->db, 0, &any, err, "SELECT COUNT(key_from) FROM relmq_layout");
+
 	s->scan.by_id = s->scan.by_key && any > 0;
 	return code == RELMQ_EDB && s->db.class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* it may lack addition 26 */
 }
@@ -91,14 +98,18 @@ static relmq_code follow_key_from(relmq__store *s, relmq_error *err)
 static relmq_code tick(relmq__store *s, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+
 	relmq__lease_note_broker(&s->relay->lease, atomic_load(&s->relay->wire_up));
 	bool due = relmq__now_ms() >= s->relay->lease.next_tick_ms;
+
 	s->relay->doorbell.unseen_renewals += due;
 	s->scan.has_resting_rows = s->scan.has_resting_rows && !due;
+
 	if (due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
 	if (due && (s->relay->lease.standby.has_decided || s->relay->lease.without_broker))
 		atomic_store(&s->relay->is_admitted, true);
+
 	if (code == RELMQ_OK && due)
 		code = relmq__relay_report_beat(&s->report, &s->db, s->settings->lease_ms / 3, err);
 	if (code == RELMQ_OK && due)
@@ -113,16 +124,19 @@ static relmq_code tick(relmq__store *s, relmq_error *err)
 static relmq_code work(relmq__store *s, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+
 	if (s->db.mysql == NULL)
 		code = relmq__store_open_session(s, err);
 	if (code == RELMQ_OK)
 		code = tick(s, err);
 	if (code == RELMQ_OK)
 		code = settle(s, err);
+
 	if (code == RELMQ_OK && relmq__now_ms() >= next_scan_ms(s))
 		code = scan(s, err);
 	if (code == RELMQ_OK)
 		code = relmq__store_write_copies(s, err);
+
 	if (code == RELMQ_OK && s->stop_by_ms == 0)
 		code = relmq__purge_tick(&s->purge, &s->db, s->relay, s->idle, err);
 	if (code == RELMQ_OK)
@@ -133,17 +147,21 @@ static relmq_code work(relmq__store *s, relmq_error *err)
 static void wait_for_work(relmq__store *s)
 {
 	int64_t now = relmq__now_ms();
+
 	int64_t wake = s->db.mysql != NULL ? next_scan_ms(s) : now;
 	if (wake == INT64_MAX)
 		wake = now + s->settings->poll_max_ms;
+
 	wake = relmq__earlier(wake, relmq__settler_due_ms(&s->settler));
 	wake = relmq__earlier(wake, s->relay->lease.next_tick_ms);
 	if (s->purge.next_ms > now)
 		wake = relmq__earlier(wake, s->purge.next_ms);
+
 	if (wake < s->retry_at_ms) /* work that has failed is still due */
 		wake = s->retry_at_ms;
 	if (s->stop_by_ms != 0)
 		wake = relmq__earlier(wake, s->stop_by_ms);
+
 	if (wake > now)
 		relmq__queue_wait(s->relay->to_store, (int) (wake - now));
 	else
@@ -155,10 +173,12 @@ static void wait_for_work(relmq__store *s)
 static bool init(relmq__store *s)
 {
 	relmq__store_init_session(s);
+
 	s->report = (relmq__relay_reporter){ .logged_ms = relmq__now_ms(), .unrouted = &s->unrouted };
 	s->unrouted.settings = s->relay->settings;
 	relmq__repeats_init(&s->unrouted.log, RELMQ_LOG_INFO, "store");
 	s->schedule = (relmq__schedule){ .poll_max_ms = s->settings->poll_max_ms, .found_ms = relmq__now_ms() };
+
 	return relmq__settler_init(&s->settler, s->relay, (size_t) s->settings->window * RELMQ__WINDOWS_MAX,
 	           relmq__store_on_settled, relmq__store_on_set_aside, s) &&
 	    relmq__scan_init(&s->scan, s->settings);
@@ -190,6 +210,7 @@ static relmq_code loop(relmq__store *s, relmq_error *err)
 		relmq__loop_turn();
 		relmq__store_collect(s);
 		show(s);
+
 		if (relmq__now_ms() >= s->retry_at_ms) {
 			relmq_code code = work(s, err);
 			if ((code == RELMQ_ESCHEMA || code == RELMQ_ECONFIG) && (err->flags & RELMQ_F_FATAL) != 0)
@@ -199,6 +220,7 @@ static relmq_code loop(relmq__store *s, relmq_error *err)
 			else
 				relmq__store_note_success(s);
 		}
+
 		wait_for_work(s);
 	}
 	return RELMQ_OK;
@@ -209,12 +231,14 @@ static relmq_code loop(relmq__store *s, relmq_error *err)
 static relmq_code settle_and_release(relmq__store *s, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+
 	if (s->db.mysql != NULL)
 		code = settle(s, err);
 	if (s->db.mysql != NULL && code == RELMQ_OK)
 		code = relmq__lease_release_all(&s->relay->lease, &s->db, err);
 	if (s->db.mysql != NULL && code == RELMQ_OK)
 		code = relmq__relay_report_beat(&s->report, &s->db, 0, err);
+
 	if (s->outstanding > 0)
 		return relmq__fail(err, RELMQ_ETIMEDOUT, 0,
 		    "%zu rows were not settled within shutdown_timeout; they go again under the "
@@ -237,19 +261,25 @@ relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
 		end_wire(r, wire);
 		return relmq__fail_nomem(err);
 	}
+
 	s->relay = r;
 	s->settings = &r->settings->publisher;
+
 	relmq_error ignored;
+
 	relmq__loop_begin("store");
 	relmq_code code = init(s) ? loop(s, err) : relmq__fail_nomem(err);
 	relmq__loop_end();
+
 	end_wire(r, wire);
 	relmq__store_collect(s); /* the wire thread has left wire_up false, so no follower is handed out */
 	relmq__store_leave_requests(s);
+
 	if (code == RELMQ_OK)
 		code = settle_and_release(s, err);
 	else if (code == RELMQ_ECONFIG) /* the relays of the outbox's broker and virtual host wait for the shards */
 		(void) settle_and_release(s, &ignored);
+
 	relmq__settler_free(&s->settler);
 	relmq__scan_free(&s->scan);
 	relmq__bindings_free(&s->unrouted.bindings);

@@ -15,14 +15,17 @@ relmq_code relmq__unrouted_refresh(relmq__unrouted *u, relmq__db *db, relmq_erro
 {
 	const relmq__unroutable_settings *key = &u->settings->publisher.unroutable;
 	relmq__bindings fresh;
+
 	if ((key->otherwise == RELMQ__UNROUTABLE_WAIT && key->event_count == 0) ||
 	    relmq__now_ms() - u->read_ms < BINDINGS_MS)
 		return RELMQ_OK;
+
 	relmq_code code = relmq__bindings_read(db, u->settings, &fresh, err);
 	if (code == RELMQ_OK && fresh.unreadable && !u->bindings.unreadable)
 		LOG_WARN("store",
 		    "relmq_binding cannot be read, so all events without a subscriber wait: run `relmq setup`, and check"
 		    " the account's rights");
+
 	relmq__bindings_free(&u->bindings);
 	u->bindings = fresh;
 	u->read_ms = code == RELMQ_OK ? relmq__now_ms() : 0;
@@ -46,10 +49,12 @@ static bool is_bound_by(const relmq__unrouted *u, const relmq__row *row, const c
 static void count_dropped(relmq__unrouted *u, const relmq__row *row)
 {
 	char exchange[256], key[256], name[512];
+
 	(void) snprintf(name, sizeof(name), "%s/%s", relmq__bytes_text(row->item.exchange, exchange, sizeof(exchange)),
 	    relmq__bytes_text(row->item.routing_key, key, sizeof(key)));
 	relmq__repeats_log(
 	    &u->log, "row %llu for %s has no subscriber, and is dropped", (unsigned long long) row->id, name);
+
 	u->dropped = u->dropped != NULL ? u->dropped : json_object();
 	bool fits = json_object_get(u->dropped, name) != NULL || json_object_size(u->dropped) < NAMED_MAX;
 	const char *as = fits && relmq__utf8_ok(name, strlen(name)) ? name : "others";
@@ -60,10 +65,12 @@ static void count_dropped(relmq__unrouted *u, const relmq__row *row)
 void relmq__unrouted_judge(relmq__unrouted *u, relmq__row *row)
 {
 	relmq__item *item = &row->item;
+
 	if (row->outcome != RELMQ__REFUSED || item->refusal != RELMQ__REFUSED_RETURNED || item->code != AMQP_NO_ROUTE ||
 	    item->exchange.len == 0 || u->read_ms == 0 || u->bindings.unreadable || is_bound_by(u, row, "CC") ||
 	    is_bound_by(u, row, "BCC"))
 		return;
+
 	row->unroutable =
 	    relmq__subscription_of(u->settings, &u->bindings, false, item->exchange, item->routing_key).then;
 	if (row->unroutable == RELMQ__UNROUTABLE_SET_ASIDE) {

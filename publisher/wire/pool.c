@@ -74,10 +74,12 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	relmq__link *l = arg;
 	relmq__pool *p = l->pool;
 	relmq__row *row = (relmq__row *) item;
+
 	if (outcome == RELMQ__CONFIRMED && p->outage.down && p->failures == 0)
 		relmq__outage_over(&p->outage);
 	if (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_NACK)
 		note_nack(l);
+
 	l->answers += relmq__is_answer(item, outcome);
 	row->fast = is_fast(l, item);
 	row->outcome = outcome;
@@ -89,6 +91,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 static bool prepare(relmq__pool *p, relmq__link *l)
 {
 	const relmq__publisher_settings *settings = &p->settings->publisher;
+
 	l->sender = (relmq__sender){
 		.max_count = (size_t) settings->window,
 		.max_bytes = (size_t) settings->window_bytes,
@@ -98,6 +101,7 @@ static bool prepare(relmq__pool *p, relmq__link *l)
 		.subject = "wire",
 		.has_breakers = true,
 	};
+
 	l->pool = relmq__sender_init(&l->sender) ? p : NULL;
 	if (l->pool == NULL)
 		relmq__sender_free(&l->sender);
@@ -132,6 +136,7 @@ static void begin_opening(relmq__pool *p, relmq__link *l)
 		if (relmq__thread_start(&p->opening.thread, "connector", open_main, p) == 0)
 			return;
 	}
+
 	p->opening.link = NULL;
 	p->failures++;
 	(void) relmq__fail_nomem(&p->opening.err);
@@ -141,14 +146,17 @@ static void begin_opening(relmq__pool *p, relmq__link *l)
 static void end_opening(relmq__pool *p)
 {
 	relmq__link *l = p->opening.link;
+
 	(void) pthread_join(p->opening.thread, NULL);
 	p->opening.link = NULL;
 	p->hosts = l->sender.conn.hosts;
+
 	if (p->opening.code != RELMQ_OK) {
 		p->failures++;
 		note_failure(p, &p->opening.err);
 		return;
 	}
+
 	/* After two connections in a row broke without a confirm, a new connection does not show that the outage is
 	 * over. */
 	if (l->sender.lost_connections < 2) {
@@ -156,6 +164,7 @@ static void end_opening(relmq__pool *p)
 		if (open_links(p) == 0)
 			LOG_INFO("wire", "connected to rabbitmq %s", p->hosts.text);
 	}
+
 	l->renews = false;
 	l->refused_ms = 0;
 	relmq__link_use_for(l, RELMQ__LINK_SPARE);
@@ -180,15 +189,19 @@ static void lose(relmq__link *l, const relmq_error *err)
 	uint64_t tag = 0;
 	const relmq__item *oldest = relmq__confirms_next(&l->sender.window, &tag);
 	bool silent_destination = l->use == RELMQ__LINK_OWN && oldest != NULL && oldest->overdue;
+
 	if (silent_destination && !((const relmq__row *) oldest)->silent_probe)
 		LOG_WARN("wire", "%s", err->text);
+
 	relmq__sender_lost(&l->sender);
 	relmq__link_use_for(l, RELMQ__LINK_CLOSED);
 	p->hosts = l->sender.conn.hosts; /* the next host: this node may be cut off from the others */
+
 	if (silent_destination) {
 		l->sender.lost_connections = 0; /* no outage; the log will say that the destination is paused */
 		return;
 	}
+
 	note_failure(p, err);
 	p->recall(p->arg);
 }
@@ -207,11 +220,14 @@ void relmq__link_give_up(relmq__link *l)
 static void retire_idle(relmq__link *l)
 {
 	relmq__pool *p = l->pool;
+
 	if (l->use == RELMQ__LINK_OWN || l->use == RELMQ__LINK_MIXED)
 		relmq__link_use_for(l, RELMQ__LINK_SPARE);
+
 	bool unneeded = l->use == RELMQ__LINK_SPARE && relmq__now_ms() - l->since_ms > SPARE_MS && open_links(p) > 1;
 	if (!unneeded && !l->renews)
 		return;
+
 	relmq__sender_close(&l->sender);
 	relmq__link_use_for(l, RELMQ__LINK_CLOSED);
 	if (l->renews) {
@@ -224,8 +240,10 @@ static void retire_idle(relmq__link *l)
 void relmq__pool_free(relmq__pool *p)
 {
 	bool graceful = true;
+
 	if (p->opening.link != NULL)
 		end_opening(p);
+
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
 		if (graceful && l->use != RELMQ__LINK_CLOSED && l->sender.window.count == 0) {
 			relmq__sender_close(&l->sender);
@@ -235,6 +253,7 @@ void relmq__pool_free(relmq__pool *p)
 			relmq__sender_free(&l->sender);
 		l->use = RELMQ__LINK_CLOSED;
 	}
+
 	p->up = false;
 }
 
@@ -243,19 +262,24 @@ void relmq__pool_free(relmq__pool *p)
 void relmq__pool_pump(relmq__pool *p)
 {
 	relmq_error err;
+
 	if (p->opening.link != NULL && atomic_load(&p->opening.done))
 		end_opening(p);
+
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
 		if (l->use == RELMQ__LINK_CLOSED)
 			continue;
+
 		unsigned searches = l->sender.searches;
 		if (relmq__sender_pump(&l->sender, &err) != RELMQ_OK)
 			lose(l, &err);
 		else if (l->sender.searches != searches)
 			p->recall(p->arg);
+
 		if (l->use != RELMQ__LINK_CLOSED && l->sender.window.count == 0)
 			retire_idle(l);
 	}
+
 	if (open_links(p) == 0)
 		(void) relmq__pool_grow(p);
 }
@@ -283,12 +307,14 @@ bool relmq__pool_wait(const relmq__pool *p, int fd, int64_t max_ms)
 	nfds_t count = 1;
 	int64_t ms = relmq__earlier(max_ms, p->opening.link != NULL ? OPENING_MS : IDLE_MS);
 	int64_t retry_ms = relmq__outage_wait_ms(&p->outage);
+
 	for (const relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
 		if (l->use == RELMQ__LINK_CLOSED)
 			continue;
 		fds[count++] = (struct pollfd){ .fd = relmq__conn_fd(&l->sender.conn), .events = POLLIN };
 		ms = relmq__earlier(ms, relmq__sender_sleep_ms(&l->sender));
 	}
+
 	(void) poll(fds, count, (int) (retry_ms > 0 ? relmq__earlier(ms, retry_ms) : ms));
 	return (fds[0].revents & POLLIN) != 0;
 }

@@ -38,6 +38,7 @@ static void dedicate(relmq__link *l, const relmq__row *row)
 static void make_room(relmq__pool *p, uint64_t group)
 {
 	relmq__link *oldest = NULL;
+
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
 		if (l->use != RELMQ__LINK_OWN || (group != 0 && l->group != group))
 			continue;
@@ -45,9 +46,11 @@ static void make_room(relmq__pool *p, uint64_t group)
 			relmq__link_give_up(l);
 			return;
 		}
+
 		if (oldest == NULL || l->since_ms < oldest->since_ms)
 			oldest = l;
 	}
+
 	if (oldest != NULL && relmq__now_ms() - oldest->since_ms >= TURN_MS)
 		oldest->yields = true;
 }
@@ -56,8 +59,10 @@ static void make_room(relmq__pool *p, uint64_t group)
 static relmq__link *spare_link(relmq__pool *p)
 {
 	relmq__link *spare = relmq__pool_find(p, RELMQ__LINK_SPARE);
+
 	if (spare != NULL || relmq__pool_grow(p))
 		return spare;
+
 	relmq__link *shared = relmq__pool_find(p, RELMQ__LINK_SHARED);
 	if (relmq__pool_find(p, RELMQ__LINK_OWN) != NULL)
 		make_room(p, 0);
@@ -98,6 +103,7 @@ relmq__link_verdict relmq__route_row(relmq__pool *p, const relmq__row *row, relm
 {
 	if (!row->own_connection)
 		return route_prompt(p, row, link);
+
 	size_t group_links = 0;
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
 		group_links += row->group != 0 && l->group == row->group;
@@ -106,17 +112,21 @@ relmq__link_verdict relmq__route_row(relmq__pool *p, const relmq__row *row, relm
 		*link = l;
 		return is_below_share(&l->sender) && takes(l, row) ? RELMQ__ROUTE_GO : RELMQ__ROUTE_UNSENT;
 	}
+
 	if (group_links >= GROUP_LINKS) {
 		make_room(p, row->group);
 		return RELMQ__ROUTE_NO_LINK;
 	}
+
 	*link = spare_link(p);
 	if (*link == NULL || !takes(*link, row))
 		return RELMQ__ROUTE_NO_LINK;
+
 	if (is_shared_next(p)) {
 		share(*link);
 		return RELMQ__ROUTE_NO_LINK;
 	}
+
 	dedicate(*link, row);
 	return RELMQ__ROUTE_GO;
 }
@@ -137,13 +147,16 @@ static size_t rows_for(const relmq__link *l, uint64_t destination)
 static void watch_shared(relmq__pool *p, relmq__link *l)
 {
 	uint64_t tag = 0;
+
 	if (relmq__sender_stalled_ms(&l->sender) < RELMQ__LATE_MS) {
 		if (rows_for(l, oldest_row(l)->destination) <= l->sender.window.count / 2)
 			return;
 		p->news(p->arg, oldest_row(l), RELMQ__NEWS_SLOW);
 	}
+
 	for (relmq__row *row; (row = relmq__confirms_next(&l->sender.window, &tag)) != NULL;)
 		p->news(p->arg, row, RELMQ__NEWS_LATE);
+
 	p->recall(p->arg);
 	relmq__link_use_for(l, RELMQ__LINK_MIXED);
 }
@@ -166,6 +179,7 @@ static void watch_own(relmq__pool *p, relmq__link *l)
 	char exchange[256], routing_key[256];
 	relmq__row *row = oldest_row(l);
 	int64_t stalled_ms = relmq__sender_stalled_ms(&l->sender);
+
 	if (stalled_ms >= GIVE_UP_MS && !l->named && !row->silent_probe)
 		LOG_WARN("wire",
 		    "exchange \"%s\" routing key \"%s\" gives no answer: has its queue a leader?"
@@ -173,8 +187,10 @@ static void watch_own(relmq__pool *p, relmq__link *l)
 		    relmq__bytes_text(row->item.exchange, exchange, sizeof(exchange)),
 		    relmq__bytes_text(row->item.routing_key, routing_key, sizeof(routing_key)));
 	l->named = l->named || stalled_ms >= GIVE_UP_MS;
+
 	if (relmq__now_ms() - l->told_ms < RELMQ__LATE_MS)
 		return;
+
 	l->told_ms = relmq__now_ms();
 	p->news(p->arg, row, stalled_ms >= SILENT_MS ? RELMQ__NEWS_SILENT : RELMQ__NEWS_SLOW);
 }
@@ -182,9 +198,11 @@ static void watch_own(relmq__pool *p, relmq__link *l)
 void relmq__routing_watch(relmq__pool *p)
 {
 	int64_t late_ms = RELMQ_FAIL_NUMBER("publisher.late_ms", RELMQ__LATE_MS);
+
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
 		if (l->use == RELMQ__LINK_CLOSED || relmq__sender_unconfirmed_ms(&l->sender) < late_ms)
 			continue;
+
 		if (l->use == RELMQ__LINK_SHARED)
 			watch_shared(p, l);
 		if (l->use == RELMQ__LINK_MIXED)

@@ -38,6 +38,7 @@ static void give_back(table_wire *w, relmq__row *row, relmq__outcome outcome)
 		RELMQ_FAIL_POINT("publisher.confirmed");
 	else if (row->pipeline != NULL)
 		row->pipeline->broken = true;
+
 	relmq__row_end_span(row, &w->relay->stats);
 	if (!relmq__queue_put(w->relay->to_store, &row->news[RELMQ__NEWS_OUTCOME])) /* the queue is never full */
 		abort();
@@ -47,12 +48,14 @@ static void give_back(table_wire *w, relmq__row *row, relmq__outcome outcome)
 static relmq__outcome outcome_of(relmq__row *row, const relmq__append_item *appended)
 {
 	relmq__item *item = &row->item;
+
 	if (appended->result == RELMQ__APPENDED)
 		return RELMQ__CONFIRMED;
 	if (appended->result == RELMQ__APPEND_HELD_BACK) {
 		item->sent_ms = 0;
 		return RELMQ__UNKNOWN;
 	}
+
 	item->permanent = appended->result == RELMQ__APPEND_TOO_BIG;
 	item->refusal = item->permanent ? RELMQ__REFUSED_LOCAL : RELMQ__REFUSED_RETURNED;
 	item->code = item->permanent ? 0 : AMQP_NO_ROUTE;
@@ -89,9 +92,11 @@ static void note_failure(table_wire *w, const relmq_error *err)
 static void open_if_due(table_wire *w)
 {
 	relmq_error err;
+
 	relmq__db_close_if_dropped(&w->db);
 	if (w->db.mysql != NULL || relmq__outage_wait_ms(&w->outage) > 0)
 		return;
+
 	if (relmq__db_open(&w->db, &w->mysql, LOCK_WAIT_S, &err) == RELMQ_OK)
 		set_up(w, true);
 	else
@@ -115,6 +120,7 @@ static int64_t limited_ms(const table_wire *w)
 static void gather(table_wire *w)
 {
 	size_t bytes = 0;
+
 	w->count = 0;
 	for (relmq__row *row; w->count < w->most && bytes < BATCH_BYTES && limited_ms(w) == 0 &&
 	     (row = relmq__queue_pop(w->relay->to_wire)) != NULL;) {
@@ -123,10 +129,12 @@ static void gather(table_wire *w)
 			relmq__queue_wake(w->relay->to_store);
 			continue;
 		}
+
 		(void) relmq__rate_take(&w->rate, relmq__now_us());
 		relmq__span_open(&row->span, row->msg);
 		row->item.sent_ms = relmq__now_ms();
 		bytes += row->item.body.len;
+
 		w->rows[w->count] = row;
 		w->items[w->count++] =
 		    (relmq__append_item){ row->msg, row->pipeline, .may_drop = row->item.not_mandatory };
@@ -147,13 +155,16 @@ static void append(table_wire *w)
 {
 	relmq_error err;
 	relmq__relay_stats *stats = &w->relay->stats;
+
 	stats->published += w->count;
 	atomic_store(&stats->in_flight, w->count);
+
 	bool done = relmq__append(&w->appender, w->items, w->count, &err) == RELMQ_OK;
 	if (done)
 		relmq__outage_over(&w->outage);
 	else
 		note_failure(w, &err);
+
 	size_next_batch(w, done);
 	atomic_store(&stats->in_flight, 0);
 	for (size_t i = 0; i < w->count; i++)
@@ -176,12 +187,14 @@ void *relmq__table_wire_main(void *relay)
 {
 	table_wire w = { .relay = relay, .outage = RELMQ__OUTAGE_INIT("wire", "message_deferred") };
 	const relmq__settings *settings = w.relay->settings;
+
 	w.mysql = relmq__lease_bound_session(settings, LOCK_WAIT_S);
 	/* The store thread checks relmq_broker before it takes a shard. */
 	w.appender = (relmq__appender){ .db = &w.db, .settings = settings, .checked = true };
 	w.outage.where = w.db.hosts.text;
 	w.most = RELMQ__APPEND_MAX;
 	w.rate.per_s = settings->publisher.rate_limit;
+
 	relmq__loop_begin("wire");
 	while (!atomic_load(&w.relay->wire_quit)) {
 		relmq__loop_turn();
@@ -191,10 +204,13 @@ void *relmq__table_wire_main(void *relay)
 			append(&w);
 		wait_for_work(&w);
 	}
+
 	relmq__loop_end();
+
 	relmq__db_close(&w.db);
 	set_up(&w, false);
 	gather(&w); /* without a session every row goes back */
+
 	relmq__appender_free(&w.appender);
 	mysql_thread_end();
 	return NULL;

@@ -39,14 +39,17 @@ static void tell(void *arg, relmq__row *row, relmq__news news)
 {
 	wire *w = arg;
 	size_t rows_max = (size_t) w->relay->settings->publisher.window * RELMQ__WINDOWS_MAX;
+
 	if (news != RELMQ__NEWS_OUTCOME && relmq__queue_count(w->relay->to_store) >= rows_max)
 		return;
+
 	if (row->outcome == RELMQ__CONFIRMED)
 		RELMQ_FAIL_POINT("publisher.confirmed");
 	else if (news == RELMQ__NEWS_OUTCOME && row->pipeline != NULL)
 		row->pipeline->broken = true;
 	if (news == RELMQ__NEWS_OUTCOME)
 		relmq__row_end_span(row, &w->relay->stats);
+
 	if (!relmq__queue_put(w->relay->to_store, &row->news[news]))
 		abort();
 	w->news = true;
@@ -76,6 +79,7 @@ static void tell_store(wire *w)
 	uint64_t published = 0;
 	size_t in_flight = 0, slow_rows = w->waiting_count, slow_bytes = w->waiting_bytes;
 	bool blocked = false;
+
 	for (const relmq__link *l = pool->links; l < pool->links + RELMQ__LINKS; l++) {
 		published += l->sender.sent;
 		if (l->use == RELMQ__LINK_CLOSED)
@@ -85,15 +89,18 @@ static void tell_store(wire *w)
 		slow_rows += l->use != RELMQ__LINK_SHARED ? l->sender.window.count : 0;
 		slow_bytes += l->use != RELMQ__LINK_SHARED ? l->sender.bytes : 0;
 	}
+
 	atomic_store(&r->stats.published, published);
 	atomic_store(&r->stats.in_flight, in_flight);
 	atomic_store(&r->slow_bytes, slow_bytes);
 	w->news |= atomic_exchange(&r->slow_rows, slow_rows) < slow_rows;
+
 	/* `blocked` and `broker_up` are set last: when either changes, the store thread writes all statistics into its
 	 * report. */
 	w->news |= atomic_exchange(&r->stats.blocked, blocked) != blocked;
 	w->news |= atomic_exchange(&r->stats.broker_up, pool->up) != pool->up;
 	atomic_store(&r->wire_up, pool->up);
+
 	if (w->news)
 		relmq__queue_wake(r->to_store);
 	w->news = false;
@@ -115,12 +122,15 @@ static void apply_keyed_priority(const relmq__publisher_settings *s, relmq__row 
 {
 	enum { NORMAL = 4 };
 	amqp_basic_properties_t *p = &row->msg->props;
+
 	if ((p->_flags & AMQP_BASIC_PRIORITY_FLAG) == 0 || relmq__msg_header(row->msg, "x-relmq-key") == NULL)
 		return;
+
 	if (s->keyed_priority == RELMQ__PRIORITY_DROP)
 		p->_flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
 	if (s->keyed_priority != RELMQ__PRIORITY_WARN || s->ordering == RELMQ__ORDER_NONE)
 		return;
+
 	int64_t version = RELMQ_FAIL_NUMBER("publisher.broker_version", relmq__conn_version(&link->sender.conn));
 	row->reordered = version >= 40300 ? p->priority != NORMAL : version >= 40000 && p->priority > NORMAL;
 }
@@ -130,15 +140,18 @@ static void apply_keyed_priority(const relmq__publisher_settings *s, relmq__row 
 static relmq__link_verdict offer(wire *w, relmq__row *row)
 {
 	relmq__link *link = NULL;
+
 	if (!w->pool.up || relmq__row_is_stale(w->relay, row)) {
 		give_back(w, row, false);
 		return RELMQ__ROUTE_GO;
 	}
+
 	int64_t wait_us = relmq__rate_wait_us(&w->rate, relmq__now_us());
 	if (wait_us > 0) {
 		w->limited_ms = wait_us / 1000 + 1;
 		return RELMQ__ROUTE_FULL;
 	}
+
 	relmq__link_verdict verdict = relmq__route_row(&w->pool, row, &link);
 	if (verdict == RELMQ__ROUTE_UNSENT || (verdict == RELMQ__ROUTE_GO && !keeps_order(row->pipeline, link))) {
 		give_back(w, row, verdict == RELMQ__ROUTE_UNSENT);
@@ -157,12 +170,14 @@ static void wait_for_link(wire *w, relmq__row *row)
 	size_t max_bytes = (size_t) w->relay->settings->publisher.window_bytes;
 	size_t rows = 0, bytes = 0;
 	bool twice = false;
+
 	for (size_t i = 0; i < w->waiting_count; i++) {
 		const relmq__row *other = w->waiting[i];
 		twice = twice || other->destination == row->destination;
 		rows += other->group == row->group;
 		bytes += other->group == row->group ? other->item.body.len : 0;
 	}
+
 	if (twice || w->waiting_count == WAITING_MAX || w->waiting_bytes >= max_bytes ||
 	    rows >= WAITING_MAX / GROUP_PART || bytes >= max_bytes / GROUP_PART) {
 		give_back(w, row, true);
@@ -183,12 +198,14 @@ static void move_to_back(wire *w, uint64_t served)
 {
 	relmq__row *last[WAITING_MAX];
 	size_t kept = 0, moved = 0;
+
 	for (size_t i = 0; i < w->waiting_count; i++) {
 		if (turn_of(w->waiting[i]) == served)
 			last[moved++] = w->waiting[i];
 		else
 			w->waiting[kept++] = w->waiting[i];
 	}
+
 	for (size_t i = 0; i < moved; i++)
 		w->waiting[kept + i] = last[i];
 }
@@ -197,18 +214,23 @@ static void offer_waiting(wire *w)
 {
 	size_t kept = 0;
 	uint64_t served = 0;
+
 	w->waiting_bytes = 0;
+
 	for (size_t i = 0; i < w->waiting_count; i++) {
 		uint64_t its_turn = turn_of(w->waiting[i]); /* after the offer, the store thread may own the row */
 		relmq__link_verdict verdict = offer(w, w->waiting[i]);
 		if (verdict == RELMQ__ROUTE_GO && served == 0)
 			served = its_turn;
+
 		if (verdict != RELMQ__ROUTE_FULL && verdict != RELMQ__ROUTE_NO_LINK)
 			continue;
 		w->waiting_bytes += w->waiting[i]->item.body.len;
 		w->waiting[kept++] = w->waiting[i];
 	}
+
 	w->waiting_count = kept;
+
 	if (served != 0)
 		move_to_back(w, served);
 }
@@ -220,6 +242,7 @@ static bool offer_burst(wire *w)
 		w->pending_at = 0;
 		w->pending_count = relmq__queue_pop_many(w->relay->to_wire, (void **) w->pending, BURST);
 	}
+
 	for (; w->pending_at < w->pending_count; w->pending_at++) {
 		relmq__link_verdict verdict = offer(w, w->pending[w->pending_at]);
 		if (verdict == RELMQ__ROUTE_FULL)
@@ -227,6 +250,7 @@ static bool offer_burst(wire *w)
 		if (verdict == RELMQ__ROUTE_NO_LINK)
 			wait_for_link(w, w->pending[w->pending_at]);
 	}
+
 	return relmq__queue_count(w->relay->to_wire) > 0;
 }
 
@@ -236,10 +260,13 @@ static bool turn(wire *w)
 {
 	relmq__loop_turn();
 	w->limited_ms = INT64_MAX;
+
 	relmq__pool_pump(&w->pool);
 	relmq__routing_watch(&w->pool);
 	tell_store(w);
+
 	offer_waiting(w);
+
 	relmq__link *shared = relmq__pool_find(&w->pool, RELMQ__LINK_SHARED);
 	if (shared != NULL)
 		relmq__sender_gather(&shared->sender, &w->burst);
@@ -255,7 +282,9 @@ void *relmq__wire_main(void *relay)
 	wire w = { .relay = relay,
 		.pool = { .settings = settings, .news = tell, .recall = recall, .arg = &w },
 		.rate.per_s = settings->publisher.rate_limit };
+
 	relmq__pool_init(&w.pool);
+
 	relmq__loop_begin("wire");
 	while (!atomic_load(&w.relay->wire_quit)) {
 		if (turn(&w))
@@ -264,7 +293,9 @@ void *relmq__wire_main(void *relay)
 		if (relmq__pool_wait(&w.pool, relmq__queue_fd(w.relay->to_wire), w.limited_ms))
 			relmq__queue_clear_wake(w.relay->to_wire);
 	}
+
 	relmq__loop_end();
+
 	relmq__pool_free(&w.pool);
 	offer_waiting(&w); /* without a connection every row is stale */
 	while (offer_burst(&w)) {
