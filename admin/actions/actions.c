@@ -64,18 +64,21 @@ static void add_name(relmq__buf *out, const char *label, const char *name)
 		relmq__buf_addf(out, ", %s \"%s\"", label, name);
 }
 
+static const char *noun_of(relmq__action_kind kind)
+{
+	if (kind <= RELMQ__ACT_DROP)
+		return "parked messages";
+	return relmq__action_is_on_waiting(kind) ? "waiting messages" : "rows";
+}
+
 static void describe(relmq__buf *out, const relmq__action *a)
 {
-	const char *noun = a->kind <= RELMQ__ACT_DROP ? "parked messages"
-	    : relmq__action_is_on_waiting(a->kind)    ? "waiting messages"
-	                                              : "rows";
-
 	if (relmq__action_is_on_queue(a->kind))
 		relmq__buf_adds(out, "all consumers of the queue");
 	else if (a->kind > RELMQ__ACT_SKIP)
 		relmq__buf_addf(out, "saga %s", a->saga_id != NULL ? a->saga_id : "");
 	else
-		relmq__buf_addf(out, "%s %s", a->item_count > 0 ? "chosen" : "all", noun);
+		relmq__buf_addf(out, "%s %s", a->item_count > 0 ? "chosen" : "all", noun_of(a->kind));
 
 	if (a->item_count == 0) {
 		relmq__buf_adds(out, a->group != 0 ? " with one reason" : "");
@@ -113,8 +116,10 @@ relmq_code relmq__action_begin(relmq__catalog *c, const relmq__settings *s, cons
 	run->record.total = a->seal != NULL ? strtoull(a->seal, NULL, 10) : 0;
 
 	relmq_code code = relmq__db_open_any(&run->db, &s->mysql, LOCK_WAIT_S, true, err);
-	if (code == RELMQ_OK && !relmq__record_begin(&run->record))
-		code = relmq__record_check(&run->record, err);
+	if (code == RELMQ_OK) {
+		if (!relmq__record_begin(&run->record))
+			code = relmq__record_check(&run->record, err);
+	}
 	*id = run->record.id;
 
 	if (code == RELMQ_OK && !run->record.repeated)

@@ -64,7 +64,9 @@ void relmq__actions_read_results(relmq__db *db, const relmq__settings *s, relmq_
 
 	relmq__finder finder;
 	relmq__where *page = calloc(PAGE_ROWS, sizeof(*page));
-	for (bool more = relmq__finder_open(&finder, db, s, &ignored) == RELMQ_OK && page != NULL; more;) {
+	relmq_code code = relmq__finder_open(&finder, db, s, &ignored);
+
+	for (bool more = code == RELMQ_OK && page != NULL; more;) {
 		more = false;
 		for (relmq__seen_action *a = actions; a < actions + count && relmq__now_ms() < deadline_ms; a++) {
 			if (a->state != RELMQ__ACTION_DONE || !relmq__action_sends(a->kind) || a->since.read_to < 0)

@@ -272,8 +272,8 @@ static void warn_of_released(relmq__db *db, const relmq__queue_row *row, const r
 {
 	relmq__reports reports;
 	relmq_error ignored;
-	if (relmq__reports_read(db, &reports, &ignored) == RELMQ_OK &&
-	    relmq__pause_progress_of(&reports, row).released != NULL)
+	relmq_code code = relmq__reports_read(db, &reports, &ignored);
+	if (code == RELMQ_OK && relmq__pause_progress_of(&reports, row).released != NULL)
 		warn(selection, "A consumer of 0.3.0 or earlier runs. It cannot be paused, and will go on.");
 	relmq__reports_free(&reports);
 }

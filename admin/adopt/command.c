@@ -70,7 +70,10 @@ static void undo(relmq__adoption *a)
 	bool staging = a->triggers[RELMQ__STAGE] != NULL, sending = a->triggers[RELMQ__SEND] != NULL;
 
 	/* An undo of an unfinished adoption would release the staged messages, which would overtake the old rows. */
-	if (staging && ((!sending && relmq__adopt_can_finish(a)) || has(a, "--print")))
+	bool can_finish = false;
+	if (staging && !sending)
+		can_finish = relmq__adopt_can_finish(a);
+	if (can_finish || (staging && has(a, "--print")))
 		relmq__adopt_refuse(a, "first finish the adoption of %s: `%s`", a->name, unfinished);
 	else if (has(a, "--print") && !sending && a->renamed == NULL)
 		relmq__adopt_refuse(a, "%s has no trigger of relmq that this account can see", a->name);
@@ -112,11 +115,14 @@ static void adopt(relmq__adoption *a)
 		relmq__adopt_say(a, "%s is adopted: its new rows become messages", a->name);
 	} else {
 		relmq__adopt_print_plan(a);
+
+		const char *advice = "add --yes to adopt the table";
+		if (t == RELMQ__SEND && *unfinished == '\0')
+			advice = "the table is adopted already";
+		else if (a->is_read)
+			advice = "the table is adopted already, and --yes replaces its mapping";
 		if (relmq__adopt_ok(a))
-			(void) printf("\nNothing was changed: %s.\n",
-			    t == RELMQ__SEND && *unfinished == '\0' ? "the table is adopted already"
-			        : a->is_read ? "the table is adopted already, and --yes replaces its mapping"
-			                     : "add --yes to adopt the table");
+			(void) printf("\nNothing was changed: %s.\n", advice);
 	}
 }
 
@@ -179,8 +185,12 @@ static void plan(relmq__adoption *a)
  * begun again. It deletes the adoption's record, so the next adoption could not tell. */
 static void plan_undo(relmq__adoption *a)
 {
-	a->begins_generation =
-	    (relmq__adopt_lost_triggers(a) && *relmq__adopt_unfinished(a) == '\0') || relmq__adopt_ids_began_again(a);
+	bool begins = false;
+	if (relmq__adopt_lost_triggers(a))
+		begins = *relmq__adopt_unfinished(a) == '\0';
+	if (!begins)
+		begins = relmq__adopt_ids_began_again(a);
+	a->begins_generation = begins;
 }
 
 static void check_triggers(relmq__adoption *a)
@@ -226,8 +236,10 @@ int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args)
 	if (has(&a, "--all-unsent") && has(&a, "--only-new"))
 		return relmq__program_misuse("adopt: --all-unsent excludes --only-new");
 
-	if (relmq__migrate_open(&a.db, &long_timeouts, &a.err) == RELMQ_OK &&
-	    relmq__schema_check(&a.db, &a.err) == RELMQ_OK)
+	relmq_code code = relmq__migrate_open(&a.db, &long_timeouts, &a.err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_check(&a.db, &a.err);
+	if (code == RELMQ_OK)
 		run(&a);
 
 	bool half = has(&a, "--yes") && a.triggers[RELMQ__STAGE] != NULL && a.triggers[RELMQ__SEND] == NULL;

@@ -85,15 +85,21 @@ void relmq__adopt_expression(relmq__adoption *a, const char *name, const char *t
 	mysql_free_result(res);
 }
 
+/* The trigger `mark` runs before the row has its AUTO_INCREMENT value, and before `send` reads the row. */
+static bool trigger_misreads(const relmq__adoption *a, const relmq__old_column *c)
+{
+	const char *sql = "";
+	if (c->counts_up)
+		sql = a->sets;
+	else if (c->sent_value != NULL)
+		sql = a->values;
+	return strstr(sql, c->sql) != NULL;
+}
+
 void relmq__adopt_try_expressions(relmq__adoption *a)
 {
-	/* The trigger `mark` runs before the row has its AUTO_INCREMENT value, and before `send` reads the row. */
 	for (const relmq__old_column *c = a->columns; a->marks_new && c < a->columns + a->column_count; c++)
-		if (!a->reads &&
-		    strstr(c->counts_up             ? a->sets
-		            : c->sent_value != NULL ? a->values
-		                                    : "",
-		        c->sql) != NULL)
+		if (!a->reads && trigger_misreads(a, c))
 			relmq__adopt_refuse(a, "a trigger would read a wrong %s: use `--by reading`", c->name);
 
 	if (strlen(relmq__adopt_command(a)) > COMMAND_MAX)

@@ -57,9 +57,13 @@ static bool fits_by_hand(relmq__role role, const relmq__old_column *c)
 
 static bool is_named(const char *name, const char *word)
 {
-	for (; *name != '\0'; name++)
-		if (*name != '_' && tolower((unsigned char) *name) != *word++)
+	for (; *name != '\0'; name++) {
+		if (*name == '_')
+			continue;
+		if (tolower((unsigned char) *name) != *word)
 			return false;
+		word++;
+	}
 	return *word == ' ' || *word == '\0';
 }
 

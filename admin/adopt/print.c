@@ -195,10 +195,21 @@ static void print_subscribers(relmq__adoption *a)
 		exchange = relmq__adopt_value(
 		    a, "SELECT %s FROM %s AS NEW LIMIT 1", a->roles[RELMQ__AS_EXCHANGE]->text, a->table);
 
-	if (exchange != NULL && *exchange != '\0' && relmq__adopt_ok(a) &&
-	    relmq__bindings_read(&a->db, a->settings, &bindings, &ignored) == RELMQ_OK)
+	if (exchange == NULL || *exchange == '\0' || !relmq__adopt_ok(a))
+		return;
+
+	if (relmq__bindings_read(&a->db, a->settings, &bindings, &ignored) == RELMQ_OK)
 		relmq__no_route_warn(stdout, a->settings, &bindings, exchange, key != NULL ? key : "#");
 	relmq__bindings_free(&bindings);
+}
+
+static const char *what_old_rows_become(const relmq__adoption *a)
+{
+	if (a->set_sent != NULL)
+		return "marked as sent";
+	if (a->reads)
+		return "DELETED from the table, as new rows are";
+	return "DELETED from the table; --only-new leaves them alone";
 }
 
 void relmq__adopt_print_plan(relmq__adoption *a)
@@ -211,10 +222,7 @@ void relmq__adopt_print_plan(relmq__adoption *a)
 		print_messages(a, counts[0][0] != '0');
 
 		(void) printf("\n- Each new row becomes a message%s.\n", a->marks_new ? ", and is marked as sent" : "");
-		SAY(a, "- %s old rows are unsent. They are taken over, and %s.", counts[0],
-		    a->set_sent != NULL ? "marked as sent"
-		        : a->reads      ? "DELETED from the table, as new rows are"
-		                        : "DELETED from the table; --only-new leaves them alone");
+		SAY(a, "- %s old rows are unsent. They are taken over, and %s.", counts[0], what_old_rows_become(a));
 		if (counts[1][0] != '0')
 			SAY(a, "- %s of them cannot be sent, and wait in relmq's outbox as ABANDONED.", counts[1]);
 

@@ -43,10 +43,20 @@ static bool has_word(const char *name, const char *words)
 static bool only_delays_retries(relmq__adoption *a, const relmq__old_column *c)
 {
 	const relmq__old_column *retries = a->roles[RELMQ__AS_RETRIES];
-	return !a->reads && c->time && has_word(c->name, "retry") &&
-	    !relmq__adopt_has_row(a,
-	        relmq__adopt_text(a, "%s > %s AND COALESCE(%s, 0) = 0", c->sql, relmq__adopt_now(a, c),
-	            retries != NULL ? retries->sql : "0"));
+	if (a->reads || !c->time || !has_word(c->name, "retry"))
+		return false;
+
+	return !relmq__adopt_has_row(a,
+	    relmq__adopt_text(a, "%s > %s AND COALESCE(%s, 0) = 0", c->sql, relmq__adopt_now(a, c),
+	        retries != NULL ? retries->sql : "0"));
+}
+
+/* The role of a column whose name says "sent". A time that cannot be NULL has none. */
+static relmq__role role_of_sent_column(const relmq__old_column *c, bool is_moment)
+{
+	if (!is_moment)
+		return RELMQ__AS_STATUS;
+	return c->nullable ? RELMQ__AS_SENT_AT : RELMQ__ROLES;
 }
 
 /* May the column say that a row is sent, failed or not yet due? *role is the role to propose, or RELMQ__ROLES for
@@ -69,10 +79,13 @@ static bool may_tell(relmq__adoption *a, const relmq__old_column *c, relmq__role
 	else if (has_word(c->name, DUE_WORDS))
 		*role = moment ? RELMQ__AS_DUE : RELMQ__ROLES;
 	else if (has_word(c->name, SENT_WORDS))
-		*role = !moment ? RELMQ__AS_STATUS : c->nullable ? RELMQ__AS_SENT_AT : RELMQ__ROLES;
+		*role = role_of_sent_column(c, moment);
 	else
 		return c->flag || strncmp(c->type, "enum", 4) == 0 || (c->time && c->nullable);
-	return *role != RELMQ__AS_DUE || !only_delays_retries(a, c);
+
+	if (*role == RELMQ__AS_DUE)
+		return !only_delays_retries(a, c);
+	return true;
 }
 
 static void propose(relmq__adoption *a, questions *q, const relmq__old_column *c, relmq__role role)
@@ -96,7 +109,11 @@ static void ask_without_sent_column(relmq__adoption *a)
 	if (a->roles[RELMQ__AS_STATUS] != NULL || a->roles[RELMQ__AS_SENT_AT] != NULL || a->by_hand[RELMQ__AS_STATUS] ||
 	    relmq__args_has(a->args, "--all-unsent") || relmq__args_has(a->args, "--only-new"))
 		return;
-	if (a->reads || (relmq__adopt_column(a, "aggregatetype") == NULL && relmq__adopt_has_row(a, "TRUE")))
+
+	bool needs_option = a->reads;
+	if (!needs_option && relmq__adopt_column(a, "aggregatetype") == NULL)
+		needs_option = relmq__adopt_has_row(a, "TRUE");
+	if (needs_option)
 		relmq__adopt_refuse(a,
 		    "no column of %s says which rows are sent: if the old job deletes them, add `--all-unsent`, which "
 		    "sends and DELETES every row; if it keeps its place elsewhere, use triggers with `--only-new`",
@@ -145,10 +162,14 @@ void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a)
 	for (role = 0; role < RELMQ__ROLES; role++)
 		q.filled[role] = a->roles[role] != NULL;
 
-	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
-		if (!c->ignored && !relmq__adopt_uses(a, c, RELMQ__AS_STATUS) && may_tell(a, c, &role) &&
-		    (role == RELMQ__AS_DUE || role == RELMQ__AS_HOLD || !relmq__adopt_uses(a, c, RELMQ__AS_ID)))
+	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++) {
+		if (c->ignored || relmq__adopt_uses(a, c, RELMQ__AS_STATUS))
+			continue;
+		if (!may_tell(a, c, &role))
+			continue;
+		if (role == RELMQ__AS_DUE || role == RELMQ__AS_HOLD || !relmq__adopt_uses(a, c, RELMQ__AS_ID))
 			propose(a, &q, c, role);
+	}
 
 	bool needs_reading = !a->reads && (q.filled[RELMQ__AS_DUE] || q.filled[RELMQ__AS_HOLD]);
 	const char *columns = relmq__adopt_keep(a, &q.columns), *options = relmq__adopt_keep(a, &q.options);
@@ -227,10 +248,15 @@ static void check_sent_at(relmq__adoption *a)
 	else if (has_placeholder(a, c))
 		but = "has a placeholder such as a zero date is never sent: write NULL, or the time of sending";
 
-	if (but != NULL)
+	if (but != NULL) {
 		name_hazard(
 		    a, true, relmq__adopt_text(a, "only NULL in %s means unsent, so a row that %s", c->name, but));
-	else if (gets_the_time(c) && relmq__adopt_has_row(a, relmq__adopt_text(a, "%s IS NOT NULL", c->sql)))
+		return;
+	}
+
+	if (!gets_the_time(c))
+		return;
+	if (relmq__adopt_has_row(a, relmq__adopt_text(a, "%s IS NOT NULL", c->sql)))
 		name_hazard(a, false,
 		    relmq__adopt_text(a,
 		        "only NULL in %s means unsent, so an old row that got its time by DEFAULT or ON UPDATE is never "
@@ -250,7 +276,13 @@ const relmq__old_column *relmq__adopt_changing_order(const relmq__adoption *a)
 static void check_order(relmq__adoption *a)
 {
 	const relmq__old_column *c = relmq__adopt_changing_order(a);
-	if (c != NULL && (a->reads || relmq__adopt_has_row(a, a->unsent)))
+	if (c == NULL)
+		return;
+
+	bool order_matters = a->reads;
+	if (!order_matters)
+		order_matters = relmq__adopt_has_row(a, a->unsent);
+	if (order_matters)
 		name_hazard(a, !a->by_hand[RELMQ__AS_ORDER],
 		    relmq__adopt_text(a,
 		        "%s has ON UPDATE, so an updated row goes after later rows of its key: name another "

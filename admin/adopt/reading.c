@@ -50,8 +50,9 @@ bool relmq__adopt_ids_began_again(relmq__adoption *a)
 static bool repeats_ids(relmq__adoption *a)
 {
 	const char *up_to = kept(a, "reused_up_to", true, "");
-	return *up_to != '\0' &&
-	    relmq__adopt_has_row(a, relmq__adopt_text(a, "%s AND %s <= %s", a->unsent, a->row_id->sql, up_to));
+	if (*up_to == '\0')
+		return false;
+	return relmq__adopt_has_row(a, relmq__adopt_text(a, "%s AND %s <= %s", a->unsent, a->row_id->sql, up_to));
 }
 
 void relmq__adopt_renew_ids(relmq__adoption *a)
@@ -111,10 +112,12 @@ static void watch_for_old_job(relmq__adoption *a)
 		began_ms = relmq__now_ms();
 		int64_t now_unsent = relmq__adopt_count(a, a->says_unsent);
 		int64_t now_sent = relmq__adopt_count(a, relmq__adopt_text(a, "NOT (%s)", a->says_unsent));
-		if (now_sent > sent || now_unsent < unsent ||
-		    (*first != '\0' &&
-		        !relmq__adopt_has_row(
-		            a, relmq__adopt_text(a, "%s AND %s = %s:text", a->unsent, digest, first))))
+
+		bool job_runs = now_sent > sent || now_unsent < unsent;
+		if (!job_runs && *first != '\0')
+			job_runs = !relmq__adopt_has_row(
+			    a, relmq__adopt_text(a, "%s AND %s = %s:text", a->unsent, digest, first));
+		if (job_runs)
 			relmq__adopt_refuse(a,
 			    "another job still sends rows of %s, which would go twice: stop it, and repeat the command",
 			    a->name);

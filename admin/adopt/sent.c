@@ -36,7 +36,9 @@ static const char *word_in(relmq__adoption *a, const char *text, const char *con
 static meaning meaning_of(relmq__adoption *a, const char *text)
 {
 	bool sent = word_in(a, text, sent_words) != NULL, unsent = word_in(a, text, unsent_words) != NULL;
-	return sent == unsent ? UNKNOWN : sent ? SENT : UNSENT;
+	if (sent == unsent)
+		return UNKNOWN;
+	return sent ? SENT : UNSENT;
 }
 
 static bool is_digits(const char *text)
@@ -153,7 +155,9 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;) {
 		meaning m = row[3] != NULL ? SENT : beside_sent(a, c, row[0]);
-		if (given == NULL && (m = guess(a, c, row[0], row[2][0] == '1')) == SENT)
+		if (given == NULL)
+			m = guess(a, c, row[0], row[2][0] == '1');
+		if (given == NULL && m == SENT)
 			relmq__buf_addf(list, "%s, ", literal(a, c, row[0]));
 		if (m == UNKNOWN || (given == NULL && mysql_num_rows(res) == STATUSES_MAX))
 			unknown = unknown != NULL ? unknown : relmq__adopt_text(a, "%s", row[0]);
@@ -169,13 +173,15 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 	}
 	mysql_free_result(res);
 
-	if (unknown != NULL)
+	if (unknown != NULL) {
+		const char *advice = "";
+		if (a->is_read)
+			advice = relmq__adopt_text(a, "; if it does not, `--unsent %s`", relmq__adopt_word(a, unknown));
+		else if (*words != '\0' && !c->number)
+			advice = relmq__adopt_text(a, "; if it does not, `--sent %s`", relmq__adopt_word(a, words + 1));
 		relmq__adopt_refuse(a, "cannot tell whether %s '%s' means sent: list the values that do in --sent%s",
-		    c->name, unknown,
-		    a->is_read ? relmq__adopt_text(a, "; if it does not, `--unsent %s`", relmq__adopt_word(a, unknown))
-		        : *words != '\0' && !c->number
-		        ? relmq__adopt_text(a, "; if it does not, `--sent %s`", relmq__adopt_word(a, words + 1))
-		        : "");
+		    c->name, unknown, advice);
+	}
 
 	return sent_status != NULL ? sent_status : guess_sent_status(a, c);
 }
@@ -190,24 +196,45 @@ const char *relmq__adopt_options_for_sent_at(relmq__adoption *a, const relmq__ol
 	return *values != '\0' ? relmq__adopt_text(a, "--sent %s", relmq__adopt_word(a, values)) : "--map status=";
 }
 
+/* Whether a row's status and its sent_at disagree. A guessed sent_at that no row has set does not count. */
+static bool sent_at_disagrees(relmq__adoption *a, const relmq__old_column *at)
+{
+	if (at == NULL)
+		return false;
+
+	bool is_used = a->by_hand[RELMQ__AS_SENT_AT];
+	if (!is_used)
+		is_used = relmq__adopt_has_row(a, relmq__adopt_text(a, "%s IS NOT NULL", at->sql));
+	if (!is_used)
+		return false;
+
+	return relmq__adopt_has_row(a, relmq__adopt_text(a, "%s <> (%s IS NULL)", a->says_unsent, at->sql));
+}
+
+/* Whether the column's type, default, comment or rows support the guess that 1 means sent. */
+static bool one_means_sent(relmq__adoption *a, const relmq__old_column *c)
+{
+	if (c->flag || strcmp(c->usual, "0") == 0 || commented(a, c->comment, "1") == SENT)
+		return true;
+	return relmq__adopt_has_row(a, relmq__adopt_text(a, "%s = 0", c->sql));
+}
+
 /* Refuses a guessed status for "sent" that the table contradicts or does not support. Names can mislead: PUBLISHED may
  * be a row's first state, and so may 1. */
 static void check_guess(relmq__adoption *a, const relmq__old_column *c, const char *sent_status, bool seen)
 {
 	const relmq__old_column *at = a->roles[RELMQ__AS_SENT_AT];
-	if (at != NULL &&
-	    (a->by_hand[RELMQ__AS_SENT_AT] ||
-	        relmq__adopt_has_row(a, relmq__adopt_text(a, "%s IS NOT NULL", at->sql))) &&
-	    relmq__adopt_has_row(a, relmq__adopt_text(a, "%s <> (%s IS NULL)", a->says_unsent, at->sql)))
+	if (sent_at_disagrees(a, at))
 		relmq__adopt_refuse(a,
 		    "%s and %s disagree on which rows are sent: if %s is right, add `%s`; otherwise "
 		    "list the sent statuses in --sent",
 		    c->name, at->name, at->name, relmq__adopt_options_for_sent_at(a, at));
 
-	if (strcmp(sent_status, "1") == 0 && (seen ? at == NULL : a->reads) && !c->flag && strcmp(c->usual, "0") != 0 &&
-	    commented(a, c->comment, "1") != SENT && !relmq__adopt_has_row(a, relmq__adopt_text(a, "%s = 0", c->sql)))
-		relmq__adopt_refuse(
-		    a, "cannot tell whether %s '1' means sent: list the values that do in --sent", c->name);
+	if (strcmp(sent_status, "1") == 0 && (seen ? at == NULL : a->reads)) {
+		if (!one_means_sent(a, c))
+			relmq__adopt_refuse(
+			    a, "cannot tell whether %s '1' means sent: list the values that do in --sent", c->name);
+	}
 
 	/* A guessed word is no safe sent status: the application may read the status into an enum that lacks it, or
 	 * use a word for "sent" that no row shows yet. */
@@ -312,7 +339,10 @@ const char *relmq__adopt_now(relmq__adoption *a, const relmq__old_column *c)
 
 	const char *now = relmq__adopt_text(
 	    a, "CONVERT_TZ(NOW(6), '+00:00', %s)", zone != NULL ? relmq__adopt_literal(a, zone) : "@@global.time_zone");
-	if (zone != NULL && relmq__adopt_number(a, "SELECT %s IS NULL", now) == 1)
+	if (zone == NULL)
+		return now;
+
+	if (relmq__adopt_number(a, "SELECT %s IS NULL", now) == 1)
 		relmq__adopt_refuse(
 		    a, "the server does not know the time zone %s: give an offset such as +01:00", zone);
 	return now;

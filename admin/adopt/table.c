@@ -13,8 +13,18 @@ static const char *next_name(relmq__adoption *a, const char **at)
 	relmq__buf name = { 0 };
 	const char *c = *at;
 	bool quoted = *c == '`';
-	for (c += quoted; *c != '\0' && (quoted ? *c != '`' || *++c == '`' : *c != '.'); c++)
+
+	for (c += quoted; *c != '\0'; c++) {
+		if (!quoted && *c == '.')
+			break;
+		if (quoted && *c == '`') {
+			c++;
+			if (*c != '`') /* two backticks stand for one */
+				break;
+		}
 		relmq__buf_add(&name, c, 1);
+	}
+
 	*at = c;
 	return relmq__adopt_keep(a, &name);
 }

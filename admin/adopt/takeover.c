@@ -106,7 +106,9 @@ static void change_staged(relmq__adoption *a, const char *rows, const char *head
 
 		relmq__list_end(&sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "message_outbox"));
 		relmq__buf_adds(&sql, tail);
-		if (count > 0 && relmq__db_run(&a->db, &sql, NULL, &a->err) == RELMQ_OK)
+		if (count == 0)
+			break;
+		if (relmq__db_run(&a->db, &sql, NULL, &a->err) == RELMQ_OK)
 			RELMQ_FAIL_POINT("adopt.released");
 	}
 	relmq__buf_free(&sql);
@@ -250,9 +252,12 @@ static void move_old_rows(relmq__adoption *a)
 		mark_staged(a, &b, unsent_rows);
 
 	for (bool more = b.left > 0, alone = false; more && relmq__adopt_ok(a);) {
-		if (!alone &&
-		    wait_for_others(a, rows, "old rows are unsent; waiting while an old relay sends them") == 0)
-			break;
+		if (!alone) {
+			int64_t unsent =
+			    wait_for_others(a, rows, "old rows are unsent; waiting while an old relay sends them");
+			if (unsent == 0)
+				break;
+		}
 
 		MYSQL_RES *res = relmq__adopt_ask(
 		    a, "SELECT %s FROM %s ORDER BY %s LIMIT %d", a->row_id->sql, rows, a->order, LISTED_ROWS);
@@ -279,8 +284,12 @@ static void create(relmq__adoption *a, relmq__trigger t)
 	relmq__adopt_run(a, "%s", relmq__trigger_create_sql(a, t));
 	if (relmq__adopt_ok(a))
 		a->triggers[t] = relmq__trigger_name(a, t);
-	if (a->db.mysql != NULL && mysql_select_db(a->db.mysql, a->db.settings->database) != 0 && relmq__adopt_ok(a))
-		(void) relmq__db_fail(&a->db, "USE", &a->err);
+
+	if (a->db.mysql != NULL) {
+		bool is_back = mysql_select_db(a->db.mysql, a->db.settings->database) == 0;
+		if (!is_back && relmq__adopt_ok(a))
+			(void) relmq__db_fail(&a->db, "USE", &a->err);
+	}
 	RELMQ_FAIL_POINT(t == RELMQ__CHANGE ? "adopt.watching" : "adopt.created");
 }
 

@@ -354,8 +354,12 @@ static bool advance_in_table(relmq__alerts *a, leases *taken, relmq_error *err)
 
 	relmq__db_close_if_dropped(&a->db);
 	for (int i = 0; i < TRIES; i++) {
-		if (a->db.mysql == NULL && relmq__db_open_any(&a->db, &a->mysql, LOCK_WAIT_S, true, err) != RELMQ_OK)
+		relmq_code rc = RELMQ_OK;
+		if (a->db.mysql == NULL)
+			rc = relmq__db_open_any(&a->db, &a->mysql, LOCK_WAIT_S, true, err);
+		if (rc != RELMQ_OK)
 			break;
+
 		if (transact(a, taken, err) == RELMQ_OK)
 			return true;
 		if (a->db.class != RELMQ__DB_RETRY_TX || relmq__db_met_lock(err))

@@ -28,7 +28,8 @@ static int send_to_all(const relmq__notifier *n, bool closing)
 			continue;
 
 		relmq__sending m = { to, &t, .count = 1 };
-		if (!relmq__notifier_send(n, &m, &err) || m.missed)
+		bool accepted = relmq__notifier_send(n, &m, &err);
+		if (!accepted || m.missed)
 			status = relmq__program_fail("%s did not accept the alert: %s; check it%s",
 			    relmq__recipient_key(to), err.text, to == RELMQ__TO_URL ? " and alerts.format" : "");
 		else if (closing)

@@ -95,12 +95,27 @@ static void compose_json(const relmq__alert *a, relmq__buf *out)
 
 /* --- Slack: an incoming webhook --------------------------------------------------------------- */
 
+/* NULL for a character that Slack takes as it is. */
+static const char *slack_entity(char c)
+{
+	switch (c) {
+	case '&':
+		return "&amp;";
+	case '<':
+		return "&lt;";
+	case '>':
+		return "&gt;";
+	default:
+		return NULL;
+	}
+}
+
 static void compose_slack(const relmq__alert *a, relmq__buf *out)
 {
 	char text[TEXT_SIZE];
 	relmq__buf plain = { 0 };
 	for (const char *c = chat_text(a, text); *c != '\0'; c++) {
-		const char *entity = *c == '&' ? "&amp;" : *c == '<' ? "&lt;" : *c == '>' ? "&gt;" : NULL;
+		const char *entity = slack_entity(*c);
 		relmq__buf_add(&plain, entity != NULL ? entity : c, entity != NULL ? strlen(entity) : 1);
 	}
 
@@ -118,6 +133,15 @@ static bool slack_accepted(const relmq__alert_answer *answer)
 }
 
 /* --- Teams: an Adaptive Card for the webhook of a workflow ------------------------------------- */
+
+static const char *teams_color(const char *line)
+{
+	if (strncmp(line, "RESOLVED", 8) == 0)
+		return "good";
+	if (strncmp(line, "PROBLEM", 7) == 0)
+		return "attention";
+	return "default";
+}
 
 static void compose_teams(const relmq__alert *a, relmq__buf *out)
 {
@@ -141,10 +165,7 @@ static void compose_teams(const relmq__alert *a, relmq__buf *out)
 		relmq__json_object(out, NULL);
 		relmq__json_string(out, "type", "TextRun");
 		relmq__json_string(out, "text", line);
-		relmq__json_string(out, "color",
-		    strncmp(line, "RESOLVED", 8) == 0      ? "good"
-		        : strncmp(line, "PROBLEM", 7) == 0 ? "attention"
-		                                           : "default");
+		relmq__json_string(out, "color", teams_color(line));
 		relmq__json_end_object(out);
 		relmq__json_end_array(out);
 		relmq__json_end_object(out);
@@ -209,7 +230,7 @@ static void compose_alertmanager(const relmq__alert *a, relmq__buf *out)
 {
 	const relmq__ticket *t = a->ticket;
 	int64_t until = relmq__ticket_until(t);
-	int64_t end = !a->closing ? a->now_ms + RELMQ__OPENING_LASTS_MS : until < a->now_ms ? until : a->now_ms;
+	int64_t end = a->closing ? relmq__earlier(until, a->now_ms) : a->now_ms + RELMQ__OPENING_LASTS_MS;
 
 	relmq__json_object(out, "labels");
 	relmq__json_string(out, "alertname", t->name);

@@ -67,8 +67,11 @@ static void feed(const relmq__notifier *n, relmq__child *child, const relmq__buf
 				close_pipe(&child->to);
 		}
 
-		if (fds[1].revents != 0 && read(child->from, output, sizeof(output)) == 0)
-			close_pipe(&child->from);
+		if (fds[1].revents != 0) {
+			ssize_t len = read(child->from, output, sizeof(output));
+			if (len == 0)
+				close_pipe(&child->from);
+		}
 	}
 }
 
@@ -169,7 +172,11 @@ static void add_reason(relmq__buf *out, const char *reason, const char *url)
 			len++;
 		bool hidden = len >= SECRET_WORD_MIN && memmem(url, strlen(url), at, len) != NULL;
 		len += len == 0;
-		relmq__buf_add(out, hidden ? "***" : iscntrl((unsigned char) *at) ? " " : at, hidden ? 3 : len);
+
+		if (hidden)
+			relmq__buf_add(out, "***", 3);
+		else
+			relmq__buf_add(out, iscntrl((unsigned char) *at) ? " " : at, len);
 		at += len;
 	}
 }
@@ -315,9 +322,11 @@ static relmq_code init_url(relmq__notifier *n, const relmq__alerts_settings *s, 
 		return relmq__fail(
 		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "alerts.url: not a valid address; check host and port");
 
-	if (s->ca_file[0] != '\0' && access(s->ca_file, R_OK) != 0)
-		return relmq__fail(
-		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "alerts.ca_file: cannot read: %s", strerror(errno));
+	if (s->ca_file[0] != '\0') {
+		if (access(s->ca_file, R_OK) != 0)
+			return relmq__fail(
+			    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "alerts.ca_file: cannot read: %s", strerror(errno));
+	}
 
 	n->service = relmq__alert_service_of(s->format, server);
 	return relmq__notifier_check(s, err);

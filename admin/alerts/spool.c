@@ -73,8 +73,11 @@ bool relmq__spool_init(relmq__spool *spool, const relmq__settings *s)
 static bool is_usable(const char *folder)
 {
 	struct stat facts;
-	if (stat(folder, &facts) != 0 || access(folder, W_OK) != 0)
+	if (stat(folder, &facts) != 0)
 		return false;
+	if (access(folder, W_OK) != 0)
+		return false;
+
 	errno = EPERM;
 	return facts.st_uid == geteuid() || facts.st_uid == 0;
 }
@@ -107,6 +110,17 @@ static void remove_file(relmq__spool *spool)
 	relmq__spool_close(spool);
 }
 
+/* Sets errno if it fails. */
+static bool lock_and_write(int fd, const relmq__buf *text)
+{
+	errno = ENOSPC; /* a short write sets no errno */
+	if (flock(fd, LOCK_EX | LOCK_NB) != 0)
+		return false;
+	if (write(fd, text->data, text->len) != (ssize_t) text->len)
+		return false;
+	return fsync(fd) == 0;
+}
+
 /* The new file is locked before it gets its name, so no other instance mistakes it for the file of a dead instance. */
 static bool write_file(relmq__spool *spool, const char *folder, const relmq__buf *text)
 {
@@ -119,9 +133,10 @@ static bool write_file(relmq__spool *spool, const char *folder, const relmq__buf
 	if (fd < 0)
 		return false;
 
-	errno = ENOSPC; /* a short write sets no errno */
-	if (flock(fd, LOCK_EX | LOCK_NB) != 0 || write(fd, text->data, text->len) != (ssize_t) text->len ||
-	    fsync(fd) != 0 || rename(draft, path) != 0) {
+	bool ok = lock_and_write(fd, text);
+	if (ok)
+		ok = rename(draft, path) == 0;
+	if (!ok) {
 		int error = errno;
 		(void) unlink(draft);
 		(void) close(fd);
@@ -155,9 +170,12 @@ void relmq__spool_save(relmq__spool *spool, const relmq__tickets *all)
 		remove_file(spool);
 
 	relmq__json_end_array(&text);
-	for (size_t i = 0; i < RELMQ__SPOOL_FOLDERS && !saved && !text.failed; i++)
-		saved = is_path(spool->folders[i]) && make_folder(spool->folders[i]) &&
-		    write_file(spool, spool->folders[i], &text);
+	for (size_t i = 0; i < RELMQ__SPOOL_FOLDERS && !saved && !text.failed; i++) {
+		if (!is_path(spool->folders[i]))
+			continue;
+		if (make_folder(spool->folders[i]))
+			saved = write_file(spool, spool->folders[i], &text);
+	}
 
 	if (!saved && !spool->warned)
 		LOG_WARN("alerts",
@@ -210,17 +228,29 @@ static bool read_file(int fd, const char *name, relmq__tickets *all)
 	return ok;
 }
 
-/* Takes over the tickets of a file that no instance has locked, and deletes the file. A link count of 0 means that the
- * file was replaced or adopted before the lock was granted. */
-static void adopt_file(relmq__spool *spool, int folder, const char *name, relmq__tickets *all)
+/* Locks a plain file of this user. A link count of 0 means that the file was replaced or adopted before the lock was
+ * granted. */
+static bool lock_for_adoption(int fd)
 {
 	struct stat facts;
+	if (flock(fd, LOCK_EX | LOCK_NB) != 0)
+		return false;
+	if (fstat(fd, &facts) != 0)
+		return false;
+	return S_ISREG(facts.st_mode) && facts.st_nlink > 0 && facts.st_uid == geteuid();
+}
+
+/* Takes over the tickets of a file that no instance has locked, and deletes the file. */
+static void adopt_file(relmq__spool *spool, int folder, const char *name, relmq__tickets *all)
+{
 	int fd = openat(folder, name, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0)
 		return;
 
-	if (flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &facts) == 0 && S_ISREG(facts.st_mode) &&
-	    facts.st_nlink > 0 && facts.st_uid == geteuid() && read_file(fd, name, all)) {
+	bool ok = lock_for_adoption(fd);
+	if (ok)
+		ok = read_file(fd, name, all);
+	if (ok) {
 		relmq__spool_save(spool, all);
 		(void) unlinkat(folder, name, 0);
 	}
@@ -230,7 +260,9 @@ static void adopt_file(relmq__spool *spool, int folder, const char *name, relmq_
 void relmq__spool_adopt(relmq__spool *spool, relmq__tickets *all)
 {
 	for (size_t i = 0; i < RELMQ__SPOOL_FOLDERS; i++) {
-		DIR *folder = is_usable(spool->folders[i]) ? opendir(spool->folders[i]) : NULL;
+		if (!is_usable(spool->folders[i]))
+			continue;
+		DIR *folder = opendir(spool->folders[i]);
 		if (folder == NULL)
 			continue;
 

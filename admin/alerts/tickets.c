@@ -98,10 +98,10 @@ static void note_yes(
 
 	relmq__buf shorter = { 0 }; /* half a command takes more rows than the whole */
 	relmq__proposal_command(&shorter, "relmq status");
-	relmq__ticket_text(t->command, sizeof(t->command),
-	    strlen(f->command) < sizeof(t->command) ? f->command
-	        : shorter.failed                    ? ""
-	                                            : shorter.data);
+	const char *command = f->command;
+	if (strlen(command) >= sizeof(t->command))
+		command = shorter.failed ? "" : shorter.data;
+	relmq__ticket_text(t->command, sizeof(t->command), command);
 	relmq__buf_free(&shorter);
 
 	if (t->opened == 0 && v->at - (f->has_lasted ? t->since : t->first_yes) >= s->after_ms) {
@@ -135,9 +135,15 @@ static void note_no(relmq__ticket *t, const relmq__observation *v, const relmq__
 static void delete_oldest_closed(relmq__tickets *all)
 {
 	size_t closed = 0;
-	for (size_t i = all->count; i-- > 0;)
-		if (all->items[i].closed != 0 && ++closed > RELMQ__CLOSED_TICKETS_MAX)
-			all->items[i].deleted = all->items[i].changed = true;
+	for (size_t i = all->count; i > 0; i--) {
+		relmq__ticket *t = &all->items[i - 1];
+		if (t->closed == 0)
+			continue;
+
+		closed++;
+		if (closed > RELMQ__CLOSED_TICKETS_MAX)
+			t->deleted = t->changed = true;
+	}
 }
 
 static void cut_back(relmq__ticket *t, int64_t *time, int64_t limit)
