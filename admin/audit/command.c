@@ -94,7 +94,10 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 	int64_t began_us = now != NULL ? now->clock_us : 0;
 	bool ends = false;
 
-	while (now != NULL && !ends && run_rounds(now, services, &round, &err) == RELMQ_OK) {
+	while (now != NULL && !ends) {
+		if (run_rounds(now, services, &round, &err) != RELMQ_OK)
+			break;
+
 		bool was_last = !round.behind && now->began_ms >= end_ms;
 		relmq__snapshot_free(now);
 		if (round.behind || end_ms == INT64_MAX)
@@ -106,9 +109,11 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 		ends = now != NULL && now->tables.known && (is_judged(now, began_us) || was_last);
 	}
 
-	int status = !ends ? relmq__program_fail("audit: %s", now != NULL ? err.text : "out of memory")
-	    : print_queues(now, began_us, &round) ? RELMQ__EXIT_OK
-	                                          : RELMQ__EXIT_FAILED;
+	int status;
+	if (ends)
+		status = print_queues(now, began_us, &round) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+	else
+		status = relmq__program_fail("audit: %s", now != NULL ? err.text : "out of memory");
 
 	relmq__snapshot_free(now);
 	return print_services(services, s->service_count) ? status : RELMQ__EXIT_FAILED;

@@ -7,7 +7,9 @@
 
 static int64_t waiting_in(const relmq__broker_queue *b)
 {
-	return b->state == RELMQ__QUEUE_MISSING ? 0 : b->state == RELMQ__QUEUE_COUNTED ? b->ready : INT32_MAX;
+	if (b->state == RELMQ__QUEUE_MISSING)
+		return 0;
+	return b->state == RELMQ__QUEUE_COUNTED ? b->ready : INT32_MAX;
 }
 
 /* Counts the messages that were parked in a span and should be in the parking queue, up to one more than it has. */
@@ -50,9 +52,13 @@ static relmq_code find_unrecorded(
 	if (code == RELMQ_OK && recorded > parked)
 		code = count_recorded(db, q, f->emptied_us, s->clock_us - RELMQ__AUDIT_LAG_US, &arrived, err);
 
-	f->unexplained = in_tiers > retrying ? 0
-	    : arrived > parked               ? parked
-	                                     : parked - relmq__earlier(recorded, parked);
+	if (in_tiers > retrying)
+		f->unexplained = 0;
+	else if (arrived > parked)
+		f->unexplained = parked;
+	else
+		f->unexplained = parked - relmq__earlier(recorded, parked);
+
 	f->has_reader = q->parking.consumers > 0;
 	f->lacks_parked = arrived > parked && !f->has_reader;
 	f->has_unrecorded = in_tiers > retrying || parked > recorded || f->has_reader;

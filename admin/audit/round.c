@@ -415,9 +415,14 @@ static relmq_code audit_queue(audit *a, relmq_error *err)
 		    " WHERE queue = %s:bytes AND state = %d LIMIT 1",
 		    a->q->name, RELMQ__SOUGHT_UNSURE);
 
-	const char *obstacle = explain(code, &failure) != RELMQ_OK ? failure.text
-	    : unsure == 0                                          ? a->to.watermark.obstacle
-	                                                           : why_unsure(a, unsure == 2);
+	const char *obstacle;
+	if (explain(code, &failure) != RELMQ_OK)
+		obstacle = failure.text;
+	else if (unsure == 0)
+		obstacle = a->to.watermark.obstacle;
+	else
+		obstacle = why_unsure(a, unsure == 2);
+
 	bool lacks_parked = code == RELMQ_OK && a->to.failed.lacks_parked;
 	if (lacks_parked && obstacle[0] == '\0')
 		obstacle = "parked messages are gone, and no table tells which: replay or drop those that"

@@ -82,8 +82,11 @@ relmq_code relmq__audit_list_service(relmq__db *db, const relmq__snapshot *s, co
 		    " FROM relmq_audit WHERE service = %s:bytes",
 		    GONE_S, from->service->name);
 
-	if (code == RELMQ_OK && (*out = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(**out))) == NULL)
-		code = relmq__fail_nomem(err);
+	if (code == RELMQ_OK) {
+		*out = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(**out));
+		if (*out == NULL)
+			code = relmq__fail_nomem(err);
+	}
 
 	for (MYSQL_ROW row; code == RELMQ_OK && *out != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__seen_queue *q = &(*out)[*count];

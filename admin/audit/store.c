@@ -279,10 +279,14 @@ relmq_code relmq__audit_note_parking(
  * alternate with a lasting one. A database that was not migrated lacks the column. */
 static relmq_code note_stall(relmq__db *db, const char *queue, const char *obstacle, relmq_error *err)
 {
-	const char *since = obstacle[0] == '\0' ? "NULL"
-	    : relmq__obstacle_is_harmless(obstacle)
-	    ? "stalled_at + INTERVAL TIMESTAMPDIFF(MICROSECOND, looked_at, NOW(6)) MICROSECOND"
-	    : "LEAST(COALESCE(stalled_at, NOW(6)), NOW(6))";
+	const char *since;
+	if (obstacle[0] == '\0')
+		since = "NULL";
+	else if (relmq__obstacle_is_harmless(obstacle))
+		since = "stalled_at + INTERVAL TIMESTAMPDIFF(MICROSECOND, looked_at, NOW(6)) MICROSECOND";
+	else
+		since = "LEAST(COALESCE(stalled_at, NOW(6)), NOW(6))";
+
 	relmq_code code =
 	    relmq__db_runf(db, NULL, err, "UPDATE relmq_audit SET stalled_at = %s" OF_QUEUE, since, queue);
 	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code;
@@ -357,7 +361,9 @@ relmq_code relmq__audit_acknowledge(
 	if (code != RELMQ_OK || !has)
 		return code;
 
-	if (mine && (code = relmq__audit_lock_services(db, &mine, err)) != RELMQ_OK)
+	if (mine)
+		code = relmq__audit_lock_services(db, &mine, err);
+	if (code != RELMQ_OK)
 		return code;
 	if (!mine)
 		return relmq__fail(err, RELMQ_ETIMEDOUT, 0, "the audit is busy: try again");

@@ -40,8 +40,9 @@ static void count_cancelled(relmq__erasure *e, const relmq__stored *m)
 	if (!relmq__erasure_note(e, &e->cancelled, relmq__stored_name(m->queue, m->id)) && m->id.len > 0)
 		return;
 
-	if (e->cancelled_count++ == SHOWN)
+	if (e->cancelled_count == SHOWN)
 		(void) printf("...\n");
+	e->cancelled_count++;
 	if (e->cancelled_count > SHOWN)
 		return;
 

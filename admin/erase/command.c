@@ -77,8 +77,10 @@ static relmq_code run_round(relmq__erasure *e, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__erase_find_sagas(e, err);
 
-	if (code == RELMQ_OK && e->changes && !relmq__record_begin(e->record))
-		code = relmq__record_check(e->record, err);
+	if (code == RELMQ_OK && e->changes) {
+		if (!relmq__record_begin(e->record))
+			code = relmq__record_check(e->record, err);
+	}
 	if (code == RELMQ_OK)
 		code = relmq__erase_cancel(e, err);
 	if (code == RELMQ_OK)

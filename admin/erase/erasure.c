@@ -236,6 +236,7 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 		return;
 
 	ladder.stop = &s.stop;
-	if (relmq__ladder_walk_run(&ladder, &walk, &err) != RELMQ_OK && e->unread.code == RELMQ_OK)
+	relmq_code code = relmq__ladder_walk_run(&ladder, &walk, &err);
+	if (code != RELMQ_OK && e->unread.code == RELMQ_OK)
 		e->unread = err;
 }

@@ -90,7 +90,8 @@ static relmq_code list(relmq__idle *idle, relmq__buf *sql, const char *obstacle,
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		state is = (state) relmq__field_number(row[STATE]);
-		if (count++ < RELMQ__LEFT_LINES)
+		count++;
+		if (count <= RELMQ__LEFT_LINES)
 			add_line(&idle->left, is, row, obstacle);
 		else
 			relmq__left_add(

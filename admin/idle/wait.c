@@ -88,7 +88,10 @@ static relmq_code open_database(relmq__idle *idle)
 	if (code == RELMQ_OK && idle->began_us == 0)
 		code = relmq__idle_read_old_probes(idle);
 
-	idle->trusts_locks = code == RELMQ_OK && has_broker(idle) && relmq__db_locks_show_liveness(&r->db);
+	idle->trusts_locks = false;
+	if (code == RELMQ_OK && has_broker(idle))
+		idle->trusts_locks = relmq__db_locks_show_liveness(&r->db);
+
 	return code == RELMQ_OK && idle->began_us == 0 ? read_clock(idle, &idle->began_us) : code;
 }
 
@@ -257,9 +260,9 @@ static int conclude(relmq__idle *idle, relmq_code code, bool is_idle)
 	bool is_stopped = atomic_load(idle->options->stop);
 	if (code != RELMQ_OK) {
 		(void) relmq__program_fail("run: %s", idle->servers.err.text);
-		return code == RELMQ_ECONFIG ? RELMQ__EXIT_USAGE
-		    : is_stopped             ? RELMQ__EXIT_STOPPED
-		                             : RELMQ__EXIT_FAILED;
+		if (code == RELMQ_ECONFIG)
+			return RELMQ__EXIT_USAGE;
+		return is_stopped ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED;
 	}
 
 	if (!is_idle) {
@@ -290,8 +293,13 @@ int relmq__idle_run(const relmq__settings *s, const relmq__idle_options *options
 		int64_t began_ms = relmq__now_ms();
 		if (code == RELMQ_OK)
 			code = look(&idle, &is_idle);
-		if (is_idle || (code != RELMQ_OK && !recover(&idle, code)))
+		if (is_idle)
 			break;
+		if (code != RELMQ_OK) {
+			bool may_pass = recover(&idle, code);
+			if (!may_pass)
+				break;
+		}
 
 		int64_t pause_ms = code != RELMQ_OK ? OUTAGE_MS : PAUSE_MS + relmq__now_ms() - began_ms;
 		lower(&pause_ms, end_ms - relmq__now_ms());

@@ -14,7 +14,9 @@
 static bool has_content(const char *path)
 {
 	struct stat facts;
-	return lstat(path, &facts) == 0 && (facts.st_size > 0 || !S_ISREG(facts.st_mode));
+	if (lstat(path, &facts) != 0)
+		return false;
+	return facts.st_size > 0 || !S_ISREG(facts.st_mode);
 }
 
 static int refuse_existing(const char *path)
@@ -35,10 +37,10 @@ int relmq__init_name_files(relmq__init *in)
 
 	const char *slash = strrchr(config, '/'), *name = slash != NULL ? slash + 1 : config, *dot = strrchr(name, '.');
 	bool usual = strcmp(name, "relmq.json") == 0;
-	int folder = (int) (name - config),
-	    stem = usual  ? folder
-	    : dot != NULL ? (int) (dot - config)
-	                  : (int) strlen(config);
+	int folder = (int) (name - config);
+	int stem = folder;
+	if (!usual)
+		stem = dot != NULL ? (int) (dot - config) : (int) strlen(config);
 
 	(void) snprintf(in->paths[RELMQ__INIT_CONFIG], PATH_MAX, "%s", config);
 	(void) snprintf(in->paths[RELMQ__INIT_SCHEMA], PATH_MAX, "%.*srelmq.schema.json", folder, config);
@@ -48,20 +50,35 @@ int relmq__init_name_files(relmq__init *in)
 	    usual ? "" : ".");
 
 	struct stat facts;
-	if (lstat(config, &facts) == 0 && !S_ISREG(facts.st_mode))
+	bool exists = lstat(config, &facts) == 0;
+	if (exists && !S_ISREG(facts.st_mode))
 		return relmq__program_fail("init: %s is no plain file; name one with --config", config);
-	return has_content(config) && !relmq__args_has(in->args, "--force") ? refuse_existing(config) : RELMQ__EXIT_OK;
+	if (!has_content(config))
+		return RELMQ__EXIT_OK;
+	return relmq__args_has(in->args, "--force") ? RELMQ__EXIT_OK : refuse_existing(config);
 }
 
 static bool has_same_text(const char *path, const relmq__buf *text)
 {
 	relmq__buf old = { 0 };
-	bool same = relmq__config_file_text(path, text->len, &old, NULL) == RELMQ_OK && old.len == text->len &&
-	    memcmp(old.data, text->data, old.len) == 0;
+	relmq_code code = relmq__config_file_text(path, text->len, &old, NULL);
+	bool same = code == RELMQ_OK && old.len == text->len && memcmp(old.data, text->data, old.len) == 0;
+
 	if (old.data != NULL)
 		explicit_bzero(old.data, old.cap);
 	relmq__buf_free(&old);
 	return same;
+}
+
+/* Sets errno if it fails. */
+static bool write_and_sync(int fd, const relmq__buf *text, mode_t mode)
+{
+	errno = ENOSPC; /* a short write sets no errno */
+	if (write(fd, text->data, text->len) != (ssize_t) text->len)
+		return false;
+	if (fchmod(fd, mode) != 0)
+		return false;
+	return fsync(fd) == 0;
 }
 
 /* Writes the file under a temporary name, and renames it. `shared` is the replaced configuration, if only its owner and
@@ -75,12 +92,16 @@ static bool write_whole(const char *path, const relmq__buf *text, mode_t mode, c
 	if (fd < 0)
 		return false;
 
-	if (shared != NULL && fchown(fd, (uid_t) -1, shared->st_gid) == 0)
-		mode = S_IRUSR | S_IWUSR | S_IRGRP;
+	if (shared != NULL) {
+		if (fchown(fd, (uid_t) -1, shared->st_gid) == 0)
+			mode = S_IRUSR | S_IWUSR | S_IRGRP;
+	}
 
-	errno = ENOSPC; /* a short write sets no errno */
-	bool ok = write(fd, text->data, text->len) == (ssize_t) text->len && fchmod(fd, mode) == 0 && fsync(fd) == 0;
-	ok = close(fd) == 0 && ok && rename(part, path) == 0;
+	bool ok = write_and_sync(fd, text, mode);
+	if (close(fd) != 0)
+		ok = false;
+	if (ok)
+		ok = rename(part, path) == 0;
 
 	int why = errno;
 	if (!ok)
@@ -89,26 +110,39 @@ static bool write_whole(const char *path, const relmq__buf *text, mode_t mode, c
 	return ok;
 }
 
+static bool has_other_text(const char *path, const relmq__buf *text)
+{
+	if (!has_content(path))
+		return false;
+	return !has_same_text(path, text);
+}
+
 int relmq__init_write_files(const relmq__init *in)
 {
 	struct stat old;
 	bool force = relmq__args_has(in->args, "--force");
 
-	bool shared = lstat(in->paths[RELMQ__INIT_CONFIG], &old) == 0 && old.st_gid != getegid() &&
-	    (old.st_mode & (S_IRGRP | S_IROTH)) == S_IRGRP;
+	bool exists = lstat(in->paths[RELMQ__INIT_CONFIG], &old) == 0;
+	bool shared = exists && old.st_gid != getegid() && (old.st_mode & (S_IRGRP | S_IROTH)) == S_IRGRP;
 
 	mode_t mask = umask(0);
 	(void) umask(mask);
 
-	for (relmq__init_file f = 0; f < RELMQ__INIT_SCHEMA && !force; f++)
-		if (in->contents[f].len > 0 && has_content(in->paths[f]) &&
-		    !has_same_text(in->paths[f], &in->contents[f]))
+	for (relmq__init_file f = 0; f < RELMQ__INIT_SCHEMA && !force; f++) {
+		if (in->contents[f].len == 0)
+			continue;
+		if (has_other_text(in->paths[f], &in->contents[f]))
 			return refuse_existing(in->paths[f]);
+	}
 
 	for (relmq__init_file f = 0; f < RELMQ__INIT_FILES; f++) {
 		bool secret = f < RELMQ__INIT_SCHEMA;
-		if (in->contents[f].len == 0 || (!force && f != RELMQ__INIT_CONFIG && has_content(in->paths[f])))
+		if (in->contents[f].len == 0)
 			continue;
+		if (!force && f != RELMQ__INIT_CONFIG) {
+			if (has_content(in->paths[f]))
+				continue;
+		}
 
 		if (!write_whole(in->paths[f], &in->contents[f], secret ? 0600 : 0644 & ~mask, shared ? &old : NULL))
 			return relmq__program_fail("init: cannot write %s: %s", in->paths[f], strerror(errno));

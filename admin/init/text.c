@@ -21,8 +21,11 @@ static void add_file(relmq__buf *b, const char *key, const relmq__init *in, relm
 static void add_path(relmq__buf *b, const char *key, const char *path)
 {
 	char whole[PATH_MAX];
-	if (path[0] != '\0')
-		relmq__json_string(b, key, path[0] != '/' && realpath(path, whole) != NULL ? whole : path);
+	if (path[0] == '\0')
+		return;
+
+	const char *resolved = path[0] != '/' ? realpath(path, whole) : NULL;
+	relmq__json_string(b, key, resolved != NULL ? resolved : path);
 }
 
 static void add_tls(relmq__buf *b, const relmq__tls_settings *t)
@@ -145,10 +148,13 @@ static bool print_into(relmq__buf *out, const relmq__buf *compact)
 	if (memory == NULL)
 		return false;
 
+	bool ok = true;
 	if (compact != NULL)
 		relmq__json_print(memory, compact->data, compact->len);
-	bool ok = compact != NULL || relmq__json_schema_print(memory);
-	ok = fclose(memory) == 0 && ok;
+	else
+		ok = relmq__json_schema_print(memory);
+	if (fclose(memory) != 0)
+		ok = false;
 
 	if (ok)
 		relmq__buf_add(out, text, len);
@@ -166,12 +172,17 @@ static bool add_password(relmq__buf *out, const char *password)
 bool relmq__init_compose(relmq__init *in)
 {
 	relmq__buf compact = { 0 };
-	bool ok = add_password(&in->contents[RELMQ__INIT_MYSQL_PASSWORD], in->s.mysql.password) &&
-	    add_password(&in->contents[RELMQ__INIT_RABBITMQ_PASSWORD], in->s.rabbitmq.password) &&
-	    print_into(&in->contents[RELMQ__INIT_SCHEMA], NULL);
+	bool ok = add_password(&in->contents[RELMQ__INIT_MYSQL_PASSWORD], in->s.mysql.password);
+	if (ok)
+		ok = add_password(&in->contents[RELMQ__INIT_RABBITMQ_PASSWORD], in->s.rabbitmq.password);
+	if (ok)
+		ok = print_into(&in->contents[RELMQ__INIT_SCHEMA], NULL);
 
 	add_config(&compact, in);
-	ok = ok && !compact.failed && print_into(&in->contents[RELMQ__INIT_CONFIG], &compact);
+	if (compact.failed)
+		ok = false;
+	if (ok)
+		ok = print_into(&in->contents[RELMQ__INIT_CONFIG], &compact);
 	relmq__buf_free(&compact);
 	return ok;
 }
