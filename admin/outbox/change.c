@@ -57,11 +57,12 @@ relmq__outbox_effect relmq__outbox_effect_on(relmq__action_kind kind, const char
 
 relmq__outbox_effect relmq__outbox_effect_on_named(relmq__db *db, relmq__action_kind kind, MYSQL_ROW row)
 {
-	if (kind == RELMQ__ACT_SKIP && strtoul(row[RELMQ__CHANGE_STATUS], NULL, 10) == RELMQ__PENDING &&
-	    !relmq__destination_is_paused(db, row[RELMQ__CHANGE_EXCHANGE], row[RELMQ__CHANGE_ROUTING_KEY]))
-		return (relmq__outbox_effect){ false,
-			"is pending, and no relay reports its destination as paused: only --all with"
-			" --routing-key skips it" };
+	if (kind == RELMQ__ACT_SKIP && strtoul(row[RELMQ__CHANGE_STATUS], NULL, 10) == RELMQ__PENDING) {
+		if (!relmq__destination_is_paused(db, row[RELMQ__CHANGE_EXCHANGE], row[RELMQ__CHANGE_ROUTING_KEY]))
+			return (relmq__outbox_effect){ false,
+				"is pending, and no relay reports its destination as paused: only --all with"
+				" --routing-key skips it" };
+	}
 	return relmq__outbox_effect_on(kind, row[RELMQ__CHANGE_STATUS]);
 }
 
@@ -110,7 +111,11 @@ static relmq_code record_rows(relmq__record *r, const relmq__buf *ids, relmq_err
 	mysql_free_result(res);
 	relmq__buf_free(&sql);
 
-	return code != RELMQ_OK || relmq__record_write(r) ? code : relmq__record_check(r, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (!relmq__record_write(r))
+		return relmq__record_check(r, err);
+	return RELMQ_OK;
 }
 
 static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq_error *err)

@@ -48,7 +48,10 @@ static void say_row(const job *j, MYSQL_ROW row, const unsigned long *lengths)
 	const char *status = row[RELMQ__CHANGE_STATUS];
 	relmq__table t = { stdout, .columns = redirects ? redirected : retried };
 
-	relmq__table_text(&t, redirects ? "would redirect" : j->kind == RELMQ__ACT_SKIP ? "would skip" : "would retry");
+	if (redirects)
+		relmq__table_text(&t, "would redirect");
+	else
+		relmq__table_text(&t, j->kind == RELMQ__ACT_SKIP ? "would skip" : "would retry");
 	relmq__table_text(&t, row[RELMQ__CHANGE_ID]);
 	relmq__table_bytes(&t, row[RELMQ__CHANGE_MSG_ID], lengths[RELMQ__CHANGE_MSG_ID]);
 	relmq__table_text(
@@ -259,11 +262,15 @@ int relmq__outbox_retry(relmq__db *db, const relmq__outbox_request *r)
 	c->action.to_exchange = r->to_queue != NULL ? "" : r->to_exchange;
 	c->action.to_routing_key = r->to_queue != NULL ? r->to_queue : r->to_routing_key;
 
-	if (redirects && relmq__bindings_read(db, r->settings, &j.bindings, &err) != RELMQ_OK)
-		j.err = err;
+	if (redirects) {
+		if (relmq__bindings_read(db, r->settings, &j.bindings, &err) != RELMQ_OK)
+			j.err = err;
+	}
 
-	int status = r->all ? RELMQ__EXIT_OK : take_named(&j);
-	if (r->all && relmq__outbox_each_to_change(db, j.kind, r->filter, take_row, &j, &err) != RELMQ_OK)
+	int status = RELMQ__EXIT_OK;
+	if (!r->all)
+		status = take_named(&j);
+	else if (relmq__outbox_each_to_change(db, j.kind, r->filter, take_row, &j, &err) != RELMQ_OK)
 		j.err = err;
 	flush(&j);
 	relmq__bindings_free(&j.bindings);

@@ -31,7 +31,8 @@ bool relmq__body_indent(relmq__buf *out, const char *bytes, size_t len)
 		return false;
 
 	relmq__json_print(file, bytes, len);
-	bool fits = fflush(file) == 0 && !ferror(file) && (size_t) ftell(file) < room - 1;
+	bool flushed = fflush(file) == 0;
+	bool fits = flushed && !ferror(file) && (size_t) ftell(file) < room - 1;
 	out->len += fits ? (size_t) ftell(file) - 1 : 0; /* without the last newline */
 
 	(void) fclose(file);

@@ -44,6 +44,15 @@ static uint16_t common_from(const comparison *c, size_t i, size_t j)
 	return c->common != NULL && i < c->rows && j < c->columns ? c->common[i * c->columns + j] : 0;
 }
 
+/* The number of common lines from (i, j) on. The cells below and to the right must be filled. */
+static uint16_t count_common(const comparison *c, size_t i, size_t j)
+{
+	const uint16_t down = common_from(c, i + 1, j), right = common_from(c, i, j + 1);
+	if (same(c, c->first + i, c->first + j))
+		return (uint16_t) (common_from(c, i + 1, j + 1) + 1);
+	return down > right ? down : right;
+}
+
 static void compare(comparison *c)
 {
 	while (same(c, c->first, c->first))
@@ -56,14 +65,12 @@ static void compare(comparison *c)
 
 	if (c->rows * c->columns <= CELLS_MAX)
 		c->common = calloc(c->rows * c->columns + 1, sizeof(*c->common));
+	if (c->common == NULL)
+		return;
 
-	for (size_t i = c->rows; c->common != NULL && i-- > 0;)
-		for (size_t j = c->columns; j-- > 0;) {
-			const uint16_t down = common_from(c, i + 1, j), right = common_from(c, i, j + 1);
-			c->common[i * c->columns + j] = same(c, c->first + i, c->first + j)
-			    ? (uint16_t) (common_from(c, i + 1, j + 1) + 1)
-			    : (down > right ? down : right);
-		}
+	for (size_t row = c->rows; row > 0; row--)
+		for (size_t column = c->columns; column > 0; column--)
+			c->common[(row - 1) * c->columns + column - 1] = count_common(c, row - 1, column - 1);
 }
 
 static void write_line(relmq__buf *out, const char *tag, const side *s, size_t i)
@@ -130,8 +137,10 @@ void relmq__page_difference(relmq__buf *out, const char *old, size_t old_len, co
 	comparison c = { 0 };
 	/* Compare the bodies as indented JSON, unless one is no JSON, or only white space differs, which indenting
 	 * would hide. */
-	if (!relmq__body_indent(&c.old.text, old, old_len) || !relmq__body_indent(&c.now.text, now, now_len) ||
-	    strcmp(c.old.text.data, c.now.text.data) == 0) {
+	bool are_json = relmq__body_indent(&c.old.text, old, old_len);
+	if (are_json)
+		are_json = relmq__body_indent(&c.now.text, now, now_len);
+	if (!are_json || strcmp(c.old.text.data, c.now.text.data) == 0) {
 		relmq__buf_reset(&c.old.text);
 		relmq__buf_reset(&c.now.text);
 		relmq__buf_add(&c.old.text, old_len > 0 ? old : "", old_len);

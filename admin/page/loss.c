@@ -14,12 +14,18 @@ static void end_with_form(
 	relmq__page_end(out);
 }
 
+/* The name of the queue, if any, follows the title. */
+static const char *title_of(const relmq__loss *loss)
+{
+	if (loss->last_id < 0)
+		return "Messages have not arrived at ";
+	return relmq__loss_is_of_queue(loss) ? "The broker has lost queue " : "The database has gone back";
+}
+
 void relmq__page_loss(
     relmq__buf *out, const relmq__settings *s, const relmq__loss *loss, const char *name, const char *token)
 {
-	const char *title = loss->last_id < 0 ? "Messages have not arrived at "
-	    : relmq__loss_is_of_queue(loss)   ? "The broker has lost queue "
-	                                      : "The database has gone back";
+	const char *title = title_of(loss);
 	const char *consequence =
 	    s->defaults >= RELMQ__DEFAULTS_0_6 ? "It gives the lost messages up, so send them again first. " : "";
 

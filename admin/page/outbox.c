@@ -86,7 +86,8 @@ static void write_row(relmq__buf *out, MYSQL_ROW row, const unsigned long *lengt
 bool relmq__page_outbox_row(void *page, MYSQL_ROW row, const unsigned long *lengths)
 {
 	relmq__page_outbox *p = page;
-	if (++p->seen <= p->offset)
+	p->seen++;
+	if (p->seen <= p->offset)
 		return true;
 	if (p->seen - p->offset > RELMQ__PAGE_ROWS)
 		return false;

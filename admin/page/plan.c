@@ -68,8 +68,11 @@ relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char 
 {
 	if (form != NULL)
 		p->form = *form;
-	if (text != NULL && (p->text = strdup(text)) == NULL)
-		return relmq__fail_nomem(err);
+	if (text != NULL) {
+		p->text = strdup(text);
+		if (p->text == NULL)
+			return relmq__fail_nomem(err);
+	}
 
 	relmq__form_parse(&p->form, p->text);
 	read_action(p);

@@ -88,8 +88,9 @@ static card card_at(const relmq__finding *from, const relmq__finding *end, const
 		if (!is_shown(&c, f))
 			continue;
 
-		if (c.count++ == 0)
+		if (c.count == 0)
 			c.first = f;
+		c.count++;
 		c.stands_still = c.stands_still || f->stands_still;
 		c.one_command = c.one_command && strcmp(f->command, c.first->command) == 0;
 		if (f->since_us > 0 && (c.since_us == 0 || f->since_us < c.since_us))
@@ -147,8 +148,9 @@ static void write_card(relmq__buf *out, const card *c, const relmq__snapshot *s)
 	for (const relmq__finding *f = c->first; f < c->end; f++) {
 		if (!is_shown(c, f))
 			continue;
-		if (written++ == UNFOLDED)
+		if (written == UNFOLDED)
 			begin_fold(out, c, f);
+		written++;
 
 		RELMQ__HTML(out, "<div class='one'><p>");
 		relmq__html_prose(out, f->sentence);

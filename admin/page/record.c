@@ -2,6 +2,16 @@
 #include "admin/page/acting.h"
 #include "admin/page/body.h"
 
+/* The page that lists what an action of this kind works on. */
+static const char *page_of(relmq__action_kind kind)
+{
+	if (relmq__action_is_on_waiting(kind))
+		return "waiting";
+	if (kind < RELMQ__ACT_RETRY)
+		return "parked";
+	return kind < RELMQ__ACT_SAGA_RETRY ? "outbox" : "sagas";
+}
+
 void relmq__page_what_is_left(relmq__buf *out, const relmq__seen_action *a)
 {
 	const bool of_queue = a->kind < RELMQ__ACT_RETRY;
@@ -16,10 +26,7 @@ void relmq__page_what_is_left(relmq__buf *out, const relmq__seen_action *a)
 		return;
 	}
 
-	RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?",
-	    relmq__action_is_on_waiting(a->kind) ? "waiting"
-	        : of_queue                       ? "parked"
-	                                         : (a->kind < RELMQ__ACT_SAGA_RETRY ? "outbox" : "sagas"));
+	RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?", page_of(a->kind));
 	relmq__html_parameter(out, "queue", of_queue && a->subject[0] != '\0' ? a->subject : NULL);
 	RELMQ__HTML(out, "'>See what is left</a></div>");
 }
@@ -46,6 +53,13 @@ static verdict verdict_of(const relmq__seen_action *a)
 	return a->since.succeeded >= (int64_t) a->done ? states[a->state] : (verdict){ "sent", "" };
 }
 
+static const char *success_words(relmq__action_kind kind)
+{
+	if (kind >= RELMQ__ACT_SAGA_RETRY)
+		return "ended";
+	return kind >= RELMQ__ACT_RETRY ? "left the outbox" : "took effect";
+}
+
 static void write_results(relmq__buf *out, const relmq__seen_action *a)
 {
 	const bool saga = a->kind >= RELMQ__ACT_SAGA_RETRY;
@@ -55,8 +69,7 @@ static void write_results(relmq__buf *out, const relmq__seen_action *a)
 		return;
 
 	RELMQ__HTML(out, "<p id='results'>Since then: %s %s, %s %s again", relmq__label_count(a->since.succeeded).text,
-	    saga ? "ended" : (a->kind >= RELMQ__ACT_RETRY ? "left the outbox" : "took effect"),
-	    relmq__label_count(a->since.failed).text, saga ? "stuck" : "failed");
+	    success_words(a->kind), relmq__label_count(a->since.failed).text, saga ? "stuck" : "failed");
 	if (open > 0)
 		RELMQ__HTML(out, ", %s not known yet. <a href='action?id=%s'>Look again</a></p>",
 		    relmq__label_count(open).text, relmq__label_number(a->id).text);
@@ -75,11 +88,10 @@ static relmq__label title_of(const relmq__seen_action *a, uint64_t count)
 
 static void write_title(relmq__buf *out, const relmq__seen_action *a)
 {
-	RELMQ__HTML(out, "%s%s%s", title_of(a, a->total > 0 ? a->total : a->done).text,
-	    a->subject[0] == '\0'
-	        ? ""
-	        : (a->kind < RELMQ__ACT_SAGA_RETRY || relmq__action_is_on_queue(a->kind) ? " of " : ": "),
-	    a->subject);
+	const char *separator = "";
+	if (a->subject[0] != '\0')
+		separator = a->kind < RELMQ__ACT_SAGA_RETRY || relmq__action_is_on_queue(a->kind) ? " of " : ": ";
+	RELMQ__HTML(out, "%s%s%s", title_of(a, a->total > 0 ? a->total : a->done).text, separator, a->subject);
 }
 
 static void write_next_step(relmq__buf *out, const relmq__seen_action *a, const char *stop_token)

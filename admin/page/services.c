@@ -111,9 +111,13 @@ static bool mark_queues(const json_t *send, const json_t *to, bool reached[RELMQ
 	if (at >= 0)
 		any = reached[at] = true;
 
-	for (size_t i = 0; (b = ITEM(to, "bindings", i)) != NULL; i++)
-		if (binds(b, send) && (at = relmq__summary_queue(to, TEXT(b, "queue"))) >= 0)
+	for (size_t i = 0; (b = ITEM(to, "bindings", i)) != NULL; i++) {
+		if (!binds(b, send))
+			continue;
+		at = relmq__summary_queue(to, TEXT(b, "queue"));
+		if (at >= 0)
 			any = reached[at] = true;
+	}
 	return any;
 }
 

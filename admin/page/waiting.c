@@ -56,12 +56,10 @@ static void write_facts(const relmq__page_waiting *p, const relmq__waiter *w)
 	if (!runs && w->state != RELMQ__DEFERRED_RETRYING)
 		RELMQ__HTML(p->out, " · waits for %s%s", relmq__waiter_awaits(&p->queue, w), w->holder);
 
-	if (w->at_us != 0)
-		RELMQ__HTML(p->out, " · %s %s",
-		    runs               ? "call open for"
-		        : w->in_ms > 0 ? "due in"
-		                       : "due for",
-		    span.text);
+	if (w->at_us != 0) {
+		const char *due = w->in_ms > 0 ? "due in" : "due for";
+		RELMQ__HTML(p->out, " · %s %s", runs ? "call open for" : due, span.text);
+	}
 
 	RELMQ__HTML(p->out, "</small>");
 }
@@ -69,7 +67,8 @@ static void write_facts(const relmq__page_waiting *p, const relmq__waiter *w)
 void relmq__page_waiter(void *page, const relmq__waiter *w)
 {
 	relmq__page_waiting *p = page;
-	if (p->count++ == 0)
+	p->count++;
+	if (p->count == 1)
 		begin_list(p);
 	if (p->count > RELMQ__PAGE_ROWS)
 		return;

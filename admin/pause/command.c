@@ -91,8 +91,11 @@ static void tell_of_sagas(job *j)
 	for (const relmq__saga_settings *saga = s->sagas; saga < s->sagas + s->saga_count; saga++) {
 		relmq__queue_row row;
 		relmq_error ignored;
-		if (!awaits(saga, j->queue) ||
-		    (relmq__pause_read(&j->db, saga->queue, &row, &ignored) == RELMQ_OK && row.pause.since_us != 0))
+		if (!awaits(saga, j->queue))
+			continue;
+
+		relmq_code code = relmq__pause_read(&j->db, saga->queue, &row, &ignored);
+		if (code == RELMQ_OK && row.pause.since_us != 0)
 			continue;
 
 		(void) printf(
@@ -162,8 +165,10 @@ static int look(job *j, int64_t *end_ms)
 {
 	relmq__reports reports;
 
-	if (relmq__pause_read(&j->db, j->queue, &j->row, &j->err) != RELMQ_OK ||
-	    relmq__reports_read(&j->db, &reports, &j->err) != RELMQ_OK)
+	relmq_code code = relmq__pause_read(&j->db, j->queue, &j->row, &j->err);
+	if (code == RELMQ_OK)
+		code = relmq__reports_read(&j->db, &reports, &j->err);
+	if (code != RELMQ_OK)
 		return relmq__program_fail(
 		    "queue pause: it is not known whether the consumers have stopped: %s", j->err.text);
 
@@ -188,11 +193,16 @@ static int look(job *j, int64_t *end_ms)
 static int wait_for_consumers(job *j, int64_t wait_ms)
 {
 	int64_t end_ms = relmq__now_ms() + wait_ms;
-	int status = RELMQ__EXIT_OK;
 	(void) fflush(stdout);
-	while (wait_ms > 0 && (status = look(j, &end_ms)) < 0)
+	if (wait_ms <= 0)
+		return RELMQ__EXIT_OK;
+
+	for (;;) {
+		int status = look(j, &end_ms);
+		if (status >= 0)
+			return status;
 		(void) poll(NULL, 0, LOOK_MS);
-	return status;
+	}
 }
 
 /* --- the commands ----------------------------------------------------------------------------- */
@@ -201,7 +211,8 @@ static int pause_queue(job *j, const relmq__args *a)
 {
 	bool was_paused = j->row.pause.since_us != 0;
 
-	if (!was_paused && change(j, RELMQ__ACT_PAUSE, a) != RELMQ_OK)
+	relmq_code code = was_paused ? RELMQ_OK : change(j, RELMQ__ACT_PAUSE, a);
+	if (code != RELMQ_OK)
 		return relmq__program_fail("queue pause: %s", j->err.text);
 
 	relmq__cell_put(stdout, "queue ", j->queue, "");
@@ -220,7 +231,8 @@ static int resume_queue(job *j, const relmq__args *a)
 {
 	bool was_paused = j->row.pause.since_us != 0;
 
-	if (was_paused && change(j, RELMQ__ACT_RESUME, a) != RELMQ_OK)
+	relmq_code code = was_paused ? change(j, RELMQ__ACT_RESUME, a) : RELMQ_OK;
+	if (code != RELMQ_OK)
 		return relmq__program_fail("queue resume: %s", j->err.text);
 
 	relmq__cell_put(stdout, "queue ", j->queue, "");
@@ -240,9 +252,12 @@ int relmq__admin_pause(const relmq__settings *s, const relmq__args *a)
 		return relmq__program_misuse("queue %s takes the name of one work queue", verb);
 
 	job j = { .settings = s, .queue = a->operands[0], .err = RELMQ_ERROR_INIT };
+	relmq_code code = relmq__db_open_any(&j.db, &s->mysql, LOCK_WAIT_S, true, &j.err);
+	if (code == RELMQ_OK)
+		code = find_row(&j, pauses);
+
 	int status;
-	if (relmq__db_open_any(&j.db, &s->mysql, LOCK_WAIT_S, true, &j.err) != RELMQ_OK ||
-	    find_row(&j, pauses) != RELMQ_OK)
+	if (code != RELMQ_OK)
 		status = relmq__program_fail("queue %s: %s", verb, j.err.text);
 	else
 		status = pauses ? pause_queue(&j, a) : resume_queue(&j, a);

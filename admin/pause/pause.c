@@ -67,12 +67,15 @@ relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const 
 			continue;
 
 		p.subscribed += r->subscribed;
-		if (is_released)
+		if (is_released) {
 			p.released = r;
-		else if (r->wants.stopped_for_us == row->pause.since_us)
+		} else if (r->wants.stopped_for_us == row->pause.since_us) {
 			p.stopped++;
-		else if (p.going++ == 0 || r->started_at_ms < p.first->started_at_ms)
-			p.first = r;
+		} else {
+			if (p.going == 0 || r->started_at_ms < p.first->started_at_ms)
+				p.first = r;
+			p.going++;
+		}
 	}
 	return p;
 }

@@ -83,12 +83,22 @@ static void add_name(relmq__buf *out, const char *name, bool as_pattern)
 	}
 }
 
+static const char *template_of(const char *kind)
+{
+	switch (kind[0]) {
+	case 'w':
+		return relmq__policy_work;
+	case 't':
+		return relmq__policy_tier;
+	default:
+		return relmq__policy_parked;
+	}
+}
+
 static json_t *load_file(const char *kind, const char *queue)
 {
 	relmq__buf text = { 0 };
-	const char *at = kind[0] == 'w' ? relmq__policy_work
-	    : kind[0] == 't'            ? relmq__policy_tier
-	                                : relmq__policy_parked;
+	const char *at = template_of(kind);
 
 	for (const char *placeholder; (placeholder = strstr(at, "@QUEUE")) != NULL;
 	     at = strchr(placeholder + 1, '@') + 1) {
