@@ -64,7 +64,10 @@ static relmq_code read_markers(relmq__db *db, relmq__seen_adoptions *out, relmq_
 /* Appends each NEW.`column` of a trigger's body, after a comma. */
 static void add_columns(relmq__buf *sql, const char *body)
 {
-	for (const char *end; body != NULL && (body = strstr(body, "NEW.`")) != NULL; body = end + 1) {
+	if (body == NULL)
+		return;
+
+	for (const char *end; (body = strstr(body, "NEW.`")) != NULL; body = end + 1) {
 		for (end = strchr(body + 5, '`'); end != NULL && end[1] == '`';)
 			end = strchr(end + 2, '`');
 		if (end == NULL)

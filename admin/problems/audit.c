@@ -34,9 +34,11 @@ static void take_row(const relmq__snapshot *s, relmq__seen_audit *a, MYSQL_ROW r
 	relmq__report_copy_text(a->obstacle, sizeof(a->obstacle), row[OBSTACLE]);
 	relmq__report_copy_text(a->examples, sizeof(a->examples), row[EXAMPLES] != NULL ? row[EXAMPLES] : "");
 
-	const char *why = !a->is_running                   ? no_round
-	    : row[OBSTACLE][0] == '\0' && a->until_us == 0 ? "the audit has only just begun"
-	                                                   : row[OBSTACLE];
+	const char *why = row[OBSTACLE];
+	if (!a->is_running)
+		why = no_round;
+	else if (why[0] == '\0' && a->until_us == 0)
+		why = "the audit has only just begun";
 	a->part.known = why[0] == '\0';
 	relmq__report_copy_text(a->part.why, sizeof(a->part.why), why);
 }
@@ -60,11 +62,11 @@ const relmq__seen_queue *relmq__own_or_remote_queue(const relmq__snapshot *s, si
 
 const relmq__seen_queue *relmq__next_audited(const relmq__snapshot *s, size_t *at)
 {
-	const relmq__seen_queue *q;
-	while ((q = relmq__own_or_remote_queue(s, (*at)++)) != NULL && q->audit.service[0] == '\0' &&
-	    !relmq__is_audited(s, q))
-		continue;
-	return q;
+	for (;;) {
+		const relmq__seen_queue *q = relmq__own_or_remote_queue(s, (*at)++);
+		if (q == NULL || q->audit.service[0] != '\0' || relmq__is_audited(s, q))
+			return q;
+	}
 }
 
 /* The obstacle of another service's queue may be that service's own sentence. */
@@ -133,7 +135,10 @@ void relmq__inspect_audit(relmq__db *db, relmq__snapshot *s)
 	MYSQL_RES *rows = NULL;
 	relmq__seen_queue *q;
 
-	bool is_read = db != NULL && read_rows(db, &rows, &err);
+	bool is_read = false;
+	if (db != NULL)
+		is_read = read_rows(db, &rows, &err);
+
 	s->audit_unreadable = relmq__reports_remedy(&err) != NULL;
 	if (s->audit_unreadable)
 		(void) relmq__fail(&err, RELMQ_ESCHEMA, 0, "%s", denied);

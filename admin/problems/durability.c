@@ -70,8 +70,11 @@ static bool is_off(value v)
 static bool is_in_cluster(reading *r)
 {
 	value provider = variable(r, "wsrep_provider");
-	return (!is(provider, "") && !is(provider, "none") && !is_off(variable(r, "wsrep_on"))) ||
-	    !is(variable(r, "group_replication_group_name"), "");
+	if (!is(provider, "") && !is(provider, "none")) {
+		if (!is_off(variable(r, "wsrep_on")))
+			return true;
+	}
+	return !is(variable(r, "group_replication_group_name"), "");
 }
 
 static void add(reading *r, const char *name, value v, const char *event, const char *effect, const char *remedy)
@@ -97,8 +100,12 @@ static void judge_commits(reading *r)
 	if (is(flush, "0") || is(flush, "2"))
 		add(r, "innodb_flush_log_at_trx_commit", flush, is(flush, "0") ? "any crash of the server" : OF_MACHINE,
 		    LOSES, "set it to 1");
-	if (!is(sync, "1") && !is(sync, "") && !is(flush, "3") && is_on(variable(r, "log_bin")) &&
-	    is(variable(r, "binlog_storage_engine"), ""))
+
+	if (is(sync, "1") || is(sync, "") || is(flush, "3"))
+		return;
+	if (!is_on(variable(r, "log_bin")))
+		return;
+	if (is(variable(r, "binlog_storage_engine"), ""))
 		add(r, "sync_binlog", sync, OF_MACHINE, LOSES, "set it to 1");
 }
 
@@ -112,11 +119,13 @@ static void judge_files(reading *r)
 
 	if (is_off(twice))
 		twice = (value){ "OFF" };
-	if ((is(twice, "OFF") || is(twice, "DETECT_ONLY")) && is(variable(r, "aurora_version"), ""))
-		add(r, "innodb_doublewrite", twice, "unless the storage writes pages atomically, " OF_MACHINE, DAMAGES,
-		    "set it to ON");
-	else if (is(twice, "fast"))
+	if (is(twice, "OFF") || is(twice, "DETECT_ONLY")) {
+		if (is(variable(r, "aurora_version"), ""))
+			add(r, "innodb_doublewrite", twice, "unless the storage writes pages atomically, " OF_MACHINE,
+			    DAMAGES, "set it to ON");
+	} else if (is(twice, "fast")) {
 		add(r, "innodb_doublewrite", twice, OF_MACHINE, DAMAGES, "set it to ON");
+	}
 
 	if (r->db->is_mariadb)
 		return;

@@ -49,8 +49,14 @@ static bool inspect_servers(relmq__snapshot *s, relmq__counting counting)
 relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting)
 {
 	relmq__snapshot *snapshot = relmq__snapshot_new(s);
-	if (snapshot != NULL && inspect_servers(snapshot, counting) && relmq__inspect_bindings(snapshot))
+	bool ok = snapshot != NULL;
+	if (ok)
+		ok = inspect_servers(snapshot, counting);
+	if (ok)
+		ok = relmq__inspect_bindings(snapshot);
+	if (ok)
 		return snapshot;
+
 	relmq__snapshot_free(snapshot);
 	return NULL;
 }

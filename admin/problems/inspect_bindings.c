@@ -75,8 +75,11 @@ static bool is_missing(search *f, const relmq__queue_binding *b, bool known, con
 {
 	if (relmq__without_broker(f->s))
 		return known && !b->recorded;
-	return known ? !relmq__management_binds(listed, b->exchange, b->routing_key)
-	             : b->postponed || lacks_exchange(f, b->exchange);
+	if (known)
+		return !relmq__management_binds(listed, b->exchange, b->routing_key);
+	if (b->postponed)
+		return true;
+	return lacks_exchange(f, b->exchange);
 }
 
 static void check_queue(search *f, relmq__seen_queue *q)
@@ -90,8 +93,14 @@ static void check_queue(search *f, relmq__seen_queue *q)
 
 	for (size_t i = 0; i < f->s->bindings.count; i++) {
 		const relmq__queue_binding *b = &f->s->bindings.all[i];
-		if (is_wanted(b, q) && is_missing(f, b, known, listed) && q->bindings.missing++ == 0)
+		if (!is_wanted(b, q))
+			continue;
+		if (!is_missing(f, b, known, listed))
+			continue;
+
+		if (q->bindings.missing == 0)
 			q->bindings.first = b;
+		q->bindings.missing++;
 	}
 
 	json_decref(listed);
@@ -103,8 +112,10 @@ bool relmq__inspect_bindings(relmq__snapshot *s)
 	relmq__seen_queue *q;
 	search f = { .s = s, .broker = s->settings->rabbitmq };
 
-	if (!s->all_bindings.known && relmq__bindings_read(NULL, s->settings, &s->bindings, &err) != RELMQ_OK)
-		return false;
+	if (!s->all_bindings.known) {
+		if (relmq__bindings_read(NULL, s->settings, &s->bindings, &err) != RELMQ_OK)
+			return false;
+	}
 
 	f.broker.send_timeout_ms = 2 * f.broker.connect_timeout_ms;
 	f.deadline_ms = relmq__now_ms() + f.broker.connect_timeout_ms;

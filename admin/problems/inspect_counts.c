@@ -33,11 +33,13 @@ const char **relmq__inspect_sift(relmq__db *db, const relmq__snapshot *s, const 
 	const relmq__seen_queue *q;
 	size_t count = s->queue_count + s->other_count;
 	const char **names = count >= SIFTED_LEAST ? calloc(count, sizeof(*names)) : NULL;
+	if (names == NULL)
+		return NULL;
 
-	for (size_t i = 0; names != NULL && (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
 		names[i] = strcmp(rows->column, "consumer") == 0 ? q->inbox : q->name;
 
-	if (names != NULL && relmq__sift(db, rows, names, count, &ignored) == RELMQ_OK)
+	if (relmq__sift(db, rows, names, count, &ignored) == RELMQ_OK)
 		return names;
 	free(names);
 	return NULL;

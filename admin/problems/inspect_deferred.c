@@ -258,8 +258,11 @@ static int first_rows_of_each(const relmq__snapshot *s)
 	int with_many = 0;
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
 		with_many += q->progress.deferred.count >= RELMQ__ROWS_SAMPLED;
+
 	int share = with_many > 0 ? FIRST_ROWS_ALL / with_many : FIRST_ROWS_MAX;
-	return share > FIRST_ROWS_MAX ? FIRST_ROWS_MAX : share > FIRST_ROWS_LEAST ? share : FIRST_ROWS_LEAST;
+	if (share > FIRST_ROWS_MAX)
+		return FIRST_ROWS_MAX;
+	return share > FIRST_ROWS_LEAST ? share : FIRST_ROWS_LEAST;
 }
 
 void relmq__inspect_deferred(relmq__db *db, relmq__snapshot *s)

@@ -63,9 +63,10 @@ static int64_t count_reports_again(const relmq__snapshot *s, const char *queue)
 	relmq_error ignored;
 	relmq__reports all = { 0 };
 
-	bool ok = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &ignored) == RELMQ_OK &&
-	    relmq__reports_read(&db, &all, &ignored) == RELMQ_OK;
-	int64_t count = ok ? count_reports(&all, queue) : INT64_MAX;
+	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &ignored);
+	if (code == RELMQ_OK)
+		code = relmq__reports_read(&db, &all, &ignored);
+	int64_t count = code == RELMQ_OK ? count_reports(&all, queue) : INT64_MAX;
 
 	relmq__reports_free(&all);
 	relmq__db_close(&db);

@@ -151,9 +151,9 @@ static void read_inbox(relmq__db *db, const relmq__snapshot *s, relmq__seen_queu
 static int64_t reported_at_ms(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
 	const relmq__queue_report *report = relmq__reports_find(&s->consumers, q->name);
-	return q->consumer != NULL || (report != NULL && report->live > 0) ? INT64_MAX
-	    : report != NULL                                               ? report->reported_at_ms
-	                                                                   : 0;
+	if (q->consumer != NULL || (report != NULL && report->live > 0))
+		return INT64_MAX;
+	return report != NULL ? report->reported_at_ms : 0;
 }
 
 /* During a rename, two queues have one name in the inbox. Its rows wait for the queue that is in use. */
@@ -175,6 +175,7 @@ relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_erro
 	read_clocks(db, s);
 	const char **with_rows =
 	    s->oldest_deferred_us != -1 ? relmq__inspect_sift(db, s, &relmq__any_deferred_row) : NULL;
+
 	for (size_t i = 0; code == RELMQ_OK && (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		if (q->progress.has_orphans)
 			code = read_deferred(db, q->name, &q->progress.orphans, err);

@@ -128,7 +128,10 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 	int64_t unnamed = leave_out_locked(&sql, &s->relays); /* locked rows with unknown ids may be the oldest */
 	relmq__buf_addf(&sql, " ORDER BY age DESC LIMIT %lld, 1", (long long) unnamed);
 
-	known = known && !sql.failed && relmq__db_number(db, -1, &age_us, &err, "%s", sql.data) == RELMQ_OK;
+	if (sql.failed)
+		known = false;
+	if (known)
+		known = relmq__db_number(db, -1, &age_us, &err, "%s", sql.data) == RELMQ_OK;
 	relmq__buf_free(&sql);
 	return known ? age_us : -1;
 }

@@ -54,8 +54,9 @@ relmq__latest *relmq__latest_new(relmq__db *db, const relmq__snapshot *snapshot)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(BUDGET_MS), &err);
 
-	const bool keeps_rows = snapshot->settings->publisher.keep_sent &&
-	    strcmp(relmq__index_to_force(db, RELMQ__INDEX_MSG_ID), "msg_id") == 0;
+	bool keeps_rows = false;
+	if (snapshot->settings->publisher.keep_sent)
+		keeps_rows = strcmp(relmq__index_to_force(db, RELMQ__INDEX_MSG_ID), "msg_id") == 0;
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BUDGET_MS);
 
 	for (size_t i = 0; all != NULL && i < snapshot->queue_count; i++) {

@@ -31,8 +31,10 @@ typedef struct client {
 static const json_t *find_listed(client *c, const char *queue)
 {
 	relmq_error ignored;
-	if (c->listed == NULL && relmq__management_ladder(&c->api, c->work_queue, &c->listed, &ignored) != RELMQ_OK)
-		return NULL;
+	if (c->listed == NULL) {
+		if (relmq__management_ladder(&c->api, c->work_queue, &c->listed, &ignored) != RELMQ_OK)
+			return NULL;
+	}
 	return relmq__management_find(c->listed, queue);
 }
 
@@ -136,7 +138,9 @@ static void check_ladder(client *c, const relmq__dlx_queue *ladder)
 	char name[RELMQ__QUEUE_NAME_SIZE];
 
 	relmq__ladder_parked_name(name, ladder->queue);
-	bool go_on = check_queue(c, ladder->queue, "work") && check_queue(c, name, "parked");
+	bool go_on = check_queue(c, ladder->queue, "work");
+	if (go_on)
+		go_on = check_queue(c, name, "parked");
 
 	for (size_t i = 0; go_on && ladder->retry == RELMQ__RETRY_LADDER && i < ladder->tier_count; i++) {
 		relmq__ladder_tier_name(name, ladder->queue, ladder->tiers[i]);
@@ -168,12 +172,17 @@ void relmq__policies_begin(
 	relmq__management_open(&api, &s->rabbitmq, deadline_ms);
 	const relmq__management_request own = { "policies", .vhost = s->rabbitmq.vhost };
 	const relmq__management_request operators = { "operator-policies", .vhost = s->rabbitmq.vhost };
-	if (relmq__management_list(&api, own, &v->cluster.policies, &err) != RELMQ_OK ||
-	    relmq__management_list(&api, operators, &v->cluster.operators, &err) != RELMQ_OK)
+	relmq_code code = relmq__management_list(&api, own, &v->cluster.policies, &err);
+	if (code == RELMQ_OK)
+		code = relmq__management_list(&api, operators, &v->cluster.operators, &err);
+	if (code != RELMQ_OK)
 		(void) snprintf(v->why, sizeof(v->why), "%s", err.text);
 
-	if (ladders >= LADDERS_MANY && relmq__management_ladder(&api, NULL, &v->queues, &err) != RELMQ_OK)
-		v->queues = NULL; /* the later requests about single queues report the failure */
+	if (ladders >= LADDERS_MANY) {
+		code = relmq__management_ladder(&api, NULL, &v->queues, &err);
+		if (code != RELMQ_OK)
+			v->queues = NULL; /* the later requests about single queues report the failure */
+	}
 
 	relmq__management_close(&api);
 }

@@ -2,6 +2,16 @@
  * has it, so nothing else shows that another queue has missed it. */
 #include "admin/problems/rule.h"
 
+/* The name of the binding's holder, if any, follows the text. */
+static const char *consequence_of(const relmq__snapshot *s, const relmq__queue_binding *b)
+{
+	if (b->holder[0] != '\0')
+		return "it gets no such events until all its consumers run with the new file: restart ";
+	if (relmq__without_broker(s) && !b->postponed)
+		return "it gets such events only from a relay whose own file has the binding";
+	return "it gets no such events, also when other queues do";
+}
+
 void relmq__find_binding_missing(relmq__evaluation *e)
 {
 	const relmq__snapshot *s = e->snapshot;
@@ -26,9 +36,6 @@ void relmq__find_binding_missing(relmq__evaluation *e)
 	if (q->bindings.missing > 1)
 		(void) snprintf(more, sizeof(more), ", and %zu more", q->bindings.missing - 1);
 	relmq__evaluation_yes(e, 0, "exchange %s with \"%s\"%s; %s%s%s", b->exchange, b->routing_key, more,
-	    b->holder[0] != '\0' ? "it gets no such events until all its consumers run with the new file: restart "
-	        : relmq__without_broker(s) && !b->postponed
-	        ? "it gets such events only from a relay whose own file has the binding"
-	        : "it gets no such events, also when other queues do",
-	    b->holder, q->consumer == NULL && !b->postponed ? "; set it up with its own configuration" : "");
+	    consequence_of(s, b), b->holder,
+	    q->consumer == NULL && !b->postponed ? "; set it up with its own configuration" : "");
 }

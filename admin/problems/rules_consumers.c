@@ -125,7 +125,10 @@ static bool both_last(const relmq__evaluation *e, const char *queue)
 {
 	const relmq__reports *all = &e->snapshot->consumers;
 	const relmq__queue_report *sum = relmq__reports_find(all, queue);
-	for (const relmq__process_report *own = NULL; sum != NULL && (own = relmq__next_consumer(e, own)) != NULL;) {
+	if (sum == NULL)
+		return false;
+
+	for (const relmq__process_report *own = NULL; (own = relmq__next_consumer(e, own)) != NULL;) {
 		if (sum->live == 0 && sum->reported_at_ms - own->report.started_at_ms >= e->limits->message_stuck_ms)
 			return true;
 		for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)

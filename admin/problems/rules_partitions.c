@@ -39,8 +39,11 @@ void relmq__find_partition_no_consumer(relmq__evaluation *e)
 	for (unsigned i = 0; i < q->partition_count; i++) {
 		const relmq__broker_queue *p = &q->partitions[i].queue;
 		(void) relmq__evaluation_knows_queue(e, p);
-		if (p->consumers == 0 && (p->ready > 0 || relmq__seen_partition_in_use(q, i)) && count++ == 0)
-			first = p;
+		if (p->consumers == 0 && (p->ready > 0 || relmq__seen_partition_in_use(q, i))) {
+			if (count == 0)
+				first = p;
+			count++;
+		}
 	}
 
 	if (first != NULL)

@@ -41,9 +41,13 @@ void relmq__find_cannot_check(relmq__evaluation *e)
 	if (!relmq__evaluation_knows(e, &s->tables))
 		return;
 
-	for (const relmq__finding *f = e->out->items; f < e->out->items + e->out->count; f++)
-		if (f->is_unread && f->hidden_by == NULL && !is_optional(s, f) && count++ == 0)
+	for (const relmq__finding *f = e->out->items; f < e->out->items + e->out->count; f++) {
+		if (!f->is_unread || f->hidden_by != NULL || is_optional(s, f))
+			continue;
+		if (count == 0)
 			first = f;
+		count++;
+	}
 	e->out->has_unread = first != NULL;
 
 	if (first == NULL || s->unread_since_us == 0 ||

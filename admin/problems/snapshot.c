@@ -177,7 +177,9 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 
 const char *relmq__seen_version(const relmq__seen_process *p)
 {
-	return p->version[0] != '\0' ? p->version : p->has_report ? "before 0.6.0" : "not known";
+	if (p->version[0] != '\0')
+		return p->version;
+	return p->has_report ? "before 0.6.0" : "not known";
 }
 
 size_t relmq__seen_alike(const relmq__snapshot *s, size_t first)
