@@ -40,7 +40,9 @@ int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 		code = relmq__tables_migrate(&db, s, target, relmq__index_choice_of(indexes), &err);
 	if (code == RELMQ_OK && indexes != NULL)
 		code = relmq__tables_set_indexes(&db, s, relmq__index_choice_of(indexes), &err);
-	if (code == RELMQ_OK && back && (code = relmq__migrate_forget(&db, RELMQ__SCHEMA_ONE_INDEX, &err)) == RELMQ_OK)
+	if (code == RELMQ_OK && back)
+		code = relmq__migrate_forget(&db, RELMQ__SCHEMA_ONE_INDEX, &err);
+	if (code == RELMQ_OK && back)
 		(void) printf("schema: back at %d\n", RELMQ__SCHEMA_BASE);
 
 	return relmq__tables_close(&db, "migrate", &s->mysql, code, &err);

@@ -190,7 +190,8 @@ static relmq_code purge(
 
 	for (uint64_t page = RELMQ__PAGE_ROWS; code == RELMQ_OK && page == RELMQ__PAGE_ROWS;) {
 		relmq__record_tick(&c.record);
-		if ((code = relmq__record_check(&c.record, err)) == RELMQ_OK)
+		code = relmq__record_check(&c.record, err);
+		if (code == RELMQ_OK)
 			code = relmq__db_runf(db, &page, err, "DELETE FROM %s LIMIT %d", rows, RELMQ__PAGE_ROWS);
 		c.record.done += code == RELMQ_OK ? page : 0;
 	}

@@ -27,7 +27,9 @@ typedef struct part {
 
 static int run_consumer(const relmq__settings *s)
 {
-	return relmq__relay_daemon_await_check() ? relmq__consumer_daemon_run(s) : RELMQ__EXIT_OK;
+	if (!relmq__relay_daemon_await_check())
+		return RELMQ__EXIT_OK;
+	return relmq__consumer_daemon_run(s);
 }
 
 static part parts[] = {

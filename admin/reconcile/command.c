@@ -137,7 +137,11 @@ static bool user_agrees(const run *r)
 
 	(void) fprintf(
 	    stderr, "%s: a side has less than half of its usual rows. Repair anyway? [y/N] ", r->result.check->name);
-	if (poll(&input, 1, ANSWER_MS) != 1 || read(STDIN_FILENO, answer, sizeof(answer) - 1) <= 0)
+
+	ssize_t len = 0;
+	if (poll(&input, 1, ANSWER_MS) == 1)
+		len = read(STDIN_FILENO, answer, sizeof(answer) - 1);
+	if (len <= 0)
 		(void) fputs("\n", stderr);
 	return strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0;
 }
@@ -147,8 +151,10 @@ static relmq_code repair(run *r, relmq_error *err)
 	const relmq__check_repair *statements = &r->result.check->repair;
 	bool writes = r->options->yes && r->result.outcome == RELMQ__CHECK_DIFFERS &&
 	    (statements->sql[0] != '\0' || statements->extra_sql[0] != '\0');
-	bool accepted = r->result.shrunk && (r->options->accept_shrunk || (writes && user_agrees(r)));
 
+	bool accepted = r->result.shrunk && r->options->accept_shrunk;
+	if (writes && r->result.shrunk && !accepted)
+		accepted = user_agrees(r);
 	if (writes && r->result.shrunk && !accepted)
 		return relmq__fail(err, RELMQ_EREFUSED, 0,
 		    "nothing was repaired, because a side has less than half of its usual rows;"
@@ -188,7 +194,10 @@ static void keep_history(run *r, const char *why)
 	relmq_error err;
 	relmq_code rc = RELMQ_OK;
 
-	if (r->db.mysql == NULL || mysql_ping(r->db.mysql) != 0) {
+	bool is_connected = false;
+	if (r->db.mysql != NULL)
+		is_connected = mysql_ping(r->db.mysql) == 0;
+	if (!is_connected) {
 		relmq__db_close(&r->db);
 		rc = open_session(r, &err);
 	}
@@ -212,10 +221,12 @@ static relmq_code print_json(const run *r, relmq_code rc, relmq_error *err)
 	relmq__json_object(&json, NULL);
 	relmq__json_string(&json, "name", r->result.check->name);
 	relmq__json_string(&json, "outcome", complete ? outcome : "failed");
-	if (complete && relmq__check_print_json(&r->result, r->options->limit, &json, err) != RELMQ_OK)
-		rc = err->code;
-	if (complete && r->options->repair)
-		relmq__repair_json(&r->repairs, &json);
+	if (complete) {
+		if (relmq__check_print_json(&r->result, r->options->limit, &json, err) != RELMQ_OK)
+			rc = err->code;
+		if (r->options->repair)
+			relmq__repair_json(&r->repairs, &json);
+	}
 	relmq__json_string(&json, "error", rc != RELMQ_OK ? err->text : NULL);
 	relmq__json_end_object(&json);
 
@@ -326,8 +337,11 @@ int relmq__admin_reconcile(const relmq__settings *s, const relmq__args *a)
 	(void) signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files is reported like a full disk */
 	const volatile sig_atomic_t *stop = relmq__program_catch_stop();
 
-	for (size_t i = 0; i < s->check_count && !*stop; i++)
-		if (is_chosen(a, s->checks[i].name) && !check_run(s, &s->checks[i], &options))
+	for (size_t i = 0; i < s->check_count && !*stop; i++) {
+		if (!is_chosen(a, s->checks[i].name))
+			continue;
+		if (!check_run(s, &s->checks[i], &options))
 			status = RELMQ__EXIT_FAILED;
+	}
 	return *stop ? RELMQ__EXIT_STOPPED : status;
 }

@@ -258,7 +258,11 @@ static relmq_code wait_grace(const relmq__check_result *run, relmq__supervision 
 {
 	int64_t end_ms = relmq__now_ms() + run->check->grace_ms;
 	relmq_code rc = RELMQ_OK;
-	for (int64_t left_ms; rc == RELMQ_OK && (left_ms = end_ms - relmq__now_ms()) > 0;) {
+	while (rc == RELMQ_OK) {
+		int64_t left_ms = end_ms - relmq__now_ms();
+		if (left_ms <= 0)
+			break;
+
 		(void) poll(NULL, 0, (int) relmq__earlier(left_ms, POLL_MS));
 		rc = relmq__supervision_tick(supervision, err, "differences: %" PRIu64 "; %s look in %" PRId64 " s",
 		    count_findings(run), run->looks == 1 ? "second" : "next", (left_ms + 999) / 1000);

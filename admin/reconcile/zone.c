@@ -26,7 +26,8 @@ static bool has_file(const char *zone)
 	if (file == NULL)
 		return false;
 
-	bool is_zone = fread(magic, sizeof(magic), 1, file) == 1 && memcmp(magic, "TZif", sizeof(magic)) == 0;
+	size_t count = fread(magic, sizeof(magic), 1, file);
+	bool is_zone = count == 1 && memcmp(magic, "TZif", sizeof(magic)) == 0;
 	(void) fclose(file);
 	return is_zone;
 }
@@ -39,10 +40,12 @@ relmq_code relmq__zone_enter(const char *zone, relmq_error *err)
 		(void) snprintf(
 		    rule, sizeof(rule), "<%.3s%.2s>%c%.5s", zone, zone + 4, zone[0] == '+' ? '-' : '+', zone + 1);
 		zone = rule;
-	} else if (strcmp(zone, "UTC") != 0 && !has_file(zone)) {
-		return relmq__fail(err, RELMQ_ECONFIG, 0,
-		    "time_zone: this machine knows no zone \"%s\"; write one like Asia/Shanghai or +08:00, or install tzdata",
-		    zone);
+	} else if (strcmp(zone, "UTC") != 0) {
+		if (!has_file(zone))
+			return relmq__fail(err, RELMQ_ECONFIG, 0,
+			    "time_zone: this machine knows no zone \"%s\"; write one like Asia/Shanghai or +08:00,"
+			    " or install tzdata",
+			    zone);
 	}
 
 	if (setenv("TZ", zone, 1) != 0)

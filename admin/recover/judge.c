@@ -65,11 +65,13 @@ static relmq__resend_verdict by_memory(
 static void ask_service(relmq__resender *r, relmq__receiver *receiver, unsigned *names)
 {
 	relmq_error failure = RELMQ_ERROR_INIT;
-	bool knows = receiver->to.answer.why[0] == '\0' &&
-	    relmq__subscriber_find(&receiver->to, r->places, r->pair_count, names, &failure) == RELMQ_OK;
+	bool knows = false;
+	if (receiver->to.answer.why[0] == '\0')
+		knows = relmq__subscriber_find(&receiver->to, r->places, r->pair_count, names, &failure) == RELMQ_OK;
 	if (!knows && receiver->to.answer.why[0] == '\0')
 		(void) snprintf(
 		    receiver->to.answer.why, sizeof(receiver->to.answer.why), "does not tell where its messages are");
+
 	for (size_t i = 0; i < r->pair_count; i++)
 		if (r->pairs[i].verdict == MISSING || r->pairs[i].verdict == EXPIRED)
 			r->pairs[i].verdict = knows ? by_place(r, &r->pairs[i], &r->places[i]) : UNANSWERED;

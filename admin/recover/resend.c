@@ -135,12 +135,13 @@ static relmq_code check_queue(const relmq__resender *r, relmq_error *err)
 	relmq__queue_info info;
 	relmq_error why = RELMQ_ERROR_INIT;
 
-	if (!r->all || r->queue == NULL || r->exchange == NULL || r->settings->broker == RELMQ__BROKER_NONE ||
-	    relmq__conn_open_any(&conn, &r->settings->rabbitmq, "relmq resend", &why) != RELMQ_OK)
+	if (!r->all || r->queue == NULL || r->exchange == NULL || r->settings->broker == RELMQ__BROKER_NONE)
+		return RELMQ_OK;
+	if (relmq__conn_open_any(&conn, &r->settings->rabbitmq, "relmq resend", &why) != RELMQ_OK)
 		return RELMQ_OK;
 
-	bool is_missing =
-	    relmq__queue_inspect(&conn, r->queue, &info, &why) != RELMQ_OK && why.native == AMQP_NOT_FOUND;
+	relmq_code code = relmq__queue_inspect(&conn, r->queue, &info, &why);
+	bool is_missing = code != RELMQ_OK && why.native == AMQP_NOT_FOUND;
 	relmq__conn_close(&conn, true);
 
 	if (!is_missing)
@@ -218,10 +219,14 @@ int relmq__admin_resend(const relmq__settings *settings, const relmq__args *a)
 	relmq__command_action_init(&action, RELMQ__ACT_RETRY, relmq__args_text(a, "--why"), a);
 	action.record.db = &r.db;
 
-	int status = run(&r, &err) == RELMQ_OK && conclude(&r, &err) == RELMQ_OK
-	    ? RELMQ__EXIT_OK
-	    : relmq__program_fail(
-	          "resend: %s%s", err.text, err.native == ER_NO_SUCH_TABLE ? "; run `relmq migrate` first" : "");
+	relmq_code code = run(&r, &err);
+	if (code == RELMQ_OK)
+		code = conclude(&r, &err);
+
+	int status = RELMQ__EXIT_OK;
+	if (code != RELMQ_OK)
+		status = relmq__program_fail(
+		    "resend: %s%s", err.text, err.native == ER_NO_SUCH_TABLE ? "; run `relmq migrate` first" : "");
 
 	status = relmq__command_action_end(&action, status, &err);
 	free_resender(&r);

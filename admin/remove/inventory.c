@@ -214,12 +214,11 @@ static relmq_code count(relmq__remover *r, relmq__inventory *inventory, const st
 	    (n == &inventory->deferred && inventory->sharer != NULL))
 		return RELMQ_OK;
 
+	const char *name = NULL;
+	if (of_queue)
+		name = n == &inventory->deferred ? inventory->inbox : inventory->queue;
 	(void) snprintf(sql, sizeof(sql), "%s%s", d->count, of_queue ? d->of_queue : "");
-	relmq_code code = relmq__remover_sql(r, sql,
-	    !of_queue                       ? NULL
-	        : n == &inventory->deferred ? inventory->inbox
-	                                    : inventory->queue,
-	    n);
+	relmq_code code = relmq__remover_sql(r, sql, name, n);
 
 	bool is_optional = n == &inventory->relays || n == &inventory->losses || n == &inventory->missing;
 	return is_optional && code == RELMQ_EDB && r->err.native == ER_TABLEACCESS_DENIED_ERROR ? RELMQ_OK : code;

@@ -32,8 +32,11 @@ static bool has_delivery(relmq__conn *c, long wait_us)
 	bool found = false;
 
 	relmq__conn_begin(c);
-	while (!found && amqp_simple_wait_frame_noblock(c->state, &frame, &wait) == AMQP_STATUS_OK)
+	while (!found) {
+		if (amqp_simple_wait_frame_noblock(c->state, &frame, &wait) != AMQP_STATUS_OK)
+			break;
 		found = frame.frame_type == AMQP_FRAME_METHOD && frame.payload.method.id == AMQP_BASIC_DELIVER_METHOD;
+	}
 	relmq__conn_end(c);
 	return found;
 }
@@ -48,7 +51,13 @@ relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue)
 	relmq_code code = relmq__queue_consume(&r->conn, queue, 1, &r->err);
 	for (int i = 0; code == RELMQ_OK && info.consumers == 0 && i < TRIES; i++) {
 		code = relmq__queue_inspect(&r->conn, queue, &info, &r->err);
-		if (code == RELMQ_OK && (info.ready > 0 || has_delivery(&r->conn, DELIVERY_US)))
+		if (code != RELMQ_OK)
+			return code;
+
+		bool has_message = info.ready > 0;
+		if (!has_message)
+			has_message = has_delivery(&r->conn, DELIVERY_US);
+		if (has_message)
 			return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 			    "a message has just reached %s: stop its writer, and try again", queue);
 	}
@@ -229,7 +238,11 @@ static relmq_code hand_over(relmq__remover *r, const relmq__inventory *inventory
 	    inventory->heir != NULL ? relmq__queue_rows_find(&r->rows, inventory->heir) : NULL;
 	const relmq__consumer_queue *entry =
 	    heir != NULL ? relmq__settings_consumed(r->settings, inventory->heir) : NULL;
-	const char *inbox = heir != NULL && heir->inbox[0] != '\0' ? heir->inbox : entry != NULL ? entry->name : NULL;
+	const char *inbox = NULL;
+	if (heir != NULL && heir->inbox[0] != '\0')
+		inbox = heir->inbox;
+	else if (entry != NULL)
+		inbox = entry->name;
 
 	relmq_code code = RELMQ_OK;
 	if (inbox != NULL)
@@ -307,8 +320,10 @@ relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *in
 	if (code == RELMQ_OK)
 		code = remove_policies(r, inventory->queue);
 
-	if (code == RELMQ_OK && r->changes && relmq__home_forget(&r->conn, inventory->queue, &r->err) != RELMQ_OK &&
-	    r->err.native != AMQP_ACCESS_REFUSED)
-		code = r->err.code;
+	if (code == RELMQ_OK && r->changes) {
+		bool is_forgotten = relmq__home_forget(&r->conn, inventory->queue, &r->err) == RELMQ_OK;
+		if (!is_forgotten && r->err.native != AMQP_ACCESS_REFUSED)
+			code = r->err.code;
+	}
 	return code == RELMQ_OK ? remove_rows(r, inventory) : code;
 }

@@ -103,6 +103,16 @@ static relmq_code check_target(
 	return code == RELMQ_OK ? check_queue(r, parking) : code;
 }
 
+/* What else can be done with the waiting messages, as the end of a sentence. */
+static const char *other_remedy(const relmq__inventory *inventory)
+{
+	if (inventory->waiting == inventory->deferred)
+		return "; --discard deletes them";
+	if (inventory->unsent > 0)
+		return "; delete scheduled rows of message_outbox that you no longer want";
+	return "";
+}
+
 static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const char *to)
 {
 	char parking[RELMQ__QUEUE_NAME_SIZE];
@@ -111,18 +121,17 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const ch
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to %s%s",
 		    (long long) inventory->waiting, inventory->queue,
-		    inventory->sharer != NULL ? inventory->sharer : "QUEUE",
-		    inventory->waiting == inventory->deferred ? "; --discard deletes them"
-		        : inventory->unsent > 0 ? "; delete scheduled rows of message_outbox that you no longer want"
-		                                : "");
+		    inventory->sharer != NULL ? inventory->sharer : "QUEUE", other_remedy(inventory));
 
 	relmq__ladder_parked_name(parking, to);
 	relmq_code code = check_target(r, inventory, to, parking);
 
 	/* The consumers of a shared name purge old ids again once this queue is unbound, so its old copies go first. */
-	if (code == RELMQ_OK && r->changes && inventory->sharer != NULL &&
-	    (code = move(r, inventory, to, parking)) == RELMQ_OK)
-		code = relmq__inventory_take(r, inventory);
+	if (code == RELMQ_OK && r->changes && inventory->sharer != NULL) {
+		code = move(r, inventory, to, parking);
+		if (code == RELMQ_OK)
+			code = relmq__inventory_take(r, inventory);
+	}
 
 	if (code == RELMQ_OK)
 		code = relmq__inventory_unbind(r, inventory);
@@ -183,8 +192,10 @@ static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *inv
 {
 	relmq__inventory stays = { .queue = relmq__renamed_to(r, inventory) };
 
-	if (lacking > 0 && stays.queue != NULL && relmq__inventory_take(r, &stays) != RELMQ_OK)
-		return r->err.code;
+	if (lacking > 0 && stays.queue != NULL) {
+		if (relmq__inventory_take(r, &stays) != RELMQ_OK)
+			return r->err.code;
+	}
 
 	lacking -= ready_in(inventory) + ready_in(&stays);
 	if (inventory->keeps_work || (inventory->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
@@ -218,14 +229,19 @@ static relmq_code check_dropped(relmq__remover *r, const relmq__inventory *inven
 	relmq_error ignored = RELMQ_ERROR_INIT; /* without these tables, no drop counts for both */
 	relmq__queue_info other = { 0 };
 	int64_t dropped = 0;
-	if (inventory->sharer == NULL || inventory->only_rows ||
-	    relmq__db_number(&r->db, 0, &dropped, &ignored,
-	        "SELECT COUNT(*) FROM message_failure WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_DROPPED
-	        " AND state_at > (SELECT MIN(GREATEST(a.recorded_at, b.recorded_at)) FROM relmq_binding a"
-	        " JOIN relmq_binding b USING (exchange, routing_key) WHERE a.queue = %s:bytes AND b.queue = %s:bytes)",
-	        inventory->queue, inventory->queue, inventory->sharer) != RELMQ_OK ||
-	    dropped == 0 || relmq__queue_inspect(&r->conn, inventory->sharer, &other, &ignored) != RELMQ_OK ||
-	    other.ready == 0)
+	if (inventory->sharer == NULL || inventory->only_rows)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_number(&r->db, 0, &dropped, &ignored,
+	    "SELECT COUNT(*) FROM message_failure WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_DROPPED
+	    " AND state_at > (SELECT MIN(GREATEST(a.recorded_at, b.recorded_at)) FROM relmq_binding a"
+	    " JOIN relmq_binding b USING (exchange, routing_key) WHERE a.queue = %s:bytes AND b.queue = %s:bytes)",
+	    inventory->queue, inventory->queue, inventory->sharer);
+	if (code != RELMQ_OK || dropped == 0)
+		return RELMQ_OK;
+
+	code = relmq__queue_inspect(&r->conn, inventory->sharer, &other, &ignored);
+	if (code != RELMQ_OK || other.ready == 0)
 		return RELMQ_OK;
 
 	return relmq__fail(&r->err, RELMQ_EINVAL, 0,

@@ -59,10 +59,14 @@ static bool may_be_foreign(relmq__remover *r, const relmq__inventory *inventory)
 {
 	relmq__dlx_queue one = { .queue = (char *) inventory->queue, .consumers = RELMQ__CONSUMERS_ONE }, all = one;
 	all.consumers = RELMQ__CONSUMERS_ALL;
-	for (size_t i = 0; i < inventory->member_count; i++)
-		if (strcmp(inventory->members[i].name, inventory->queue) == 0)
-			return !relmq__ladder_parks_itself(&r->conn, &one) &&
-			    !relmq__ladder_parks_itself(&r->conn, &all);
+
+	for (size_t i = 0; i < inventory->member_count; i++) {
+		if (strcmp(inventory->members[i].name, inventory->queue) != 0)
+			continue;
+		if (relmq__ladder_parks_itself(&r->conn, &one))
+			return false;
+		return !relmq__ladder_parks_itself(&r->conn, &all);
+	}
 	return false;
 }
 
@@ -74,7 +78,11 @@ static relmq_code visit_queue(relmq__remover *r, const char *queue, bool removes
 		.keeps_work = ladder != NULL && ladder->work_queue == RELMQ__QUEUE_FOREIGN };
 
 	relmq_code code = relmq__inventory_take(r, &inventory);
-	if (code == RELMQ_OK && ladder == NULL && may_be_foreign(r, &inventory)) {
+
+	bool stays = false;
+	if (code == RELMQ_OK && ladder == NULL)
+		stays = may_be_foreign(r, &inventory);
+	if (stays) {
 		if (removes)
 			(void) printf("queue %s stays, because another program may have declared it\n", queue);
 		inventory = (relmq__inventory){ .queue = queue, .keeps_work = true };

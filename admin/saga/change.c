@@ -80,7 +80,10 @@ relmq_code relmq__sagas_act(
 		return RELMQ_OK;
 
 	r->total = 1;
-	if (!relmq__record_add(r, &touched) || !relmq__record_write(r))
+	bool recorded = relmq__record_add(r, &touched);
+	if (recorded)
+		recorded = relmq__record_write(r);
+	if (!recorded)
 		return relmq__record_check(r, err);
 
 	relmq_code code = relmq__saga_operate(r->db, &order, out, err);
