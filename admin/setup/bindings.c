@@ -14,26 +14,41 @@ static bool has_type(relmq__setup *setup, const char *exchange, const char *want
 {
 	char type[RELMQ__EXCHANGE_TYPE_SIZE];
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (setup->api.broker != NULL && relmq__management_exchange_type(&setup->api, exchange, type, &err) == RELMQ_OK)
-		return strcmp(type, wanted) == 0;
+
+	if (setup->api.broker != NULL) {
+		relmq_code code = relmq__management_exchange_type(&setup->api, exchange, type, &err);
+		if (code == RELMQ_OK)
+			return strcmp(type, wanted) == 0;
+	}
+
 	if (relmq__exchange_is_reserved(exchange)) /* such as amq.direct */
 		return strcmp(strcmp(exchange, "amq.match") == 0 ? "headers" : exchange + strlen("amq."), wanted) == 0;
-	return !setup->dry_run && relmq__exchange_declare(&setup->conn, exchange, wanted, &err) == RELMQ_OK;
+
+	if (setup->dry_run)
+		return false;
+	return relmq__exchange_declare(&setup->conn, exchange, wanted, &err) == RELMQ_OK;
 }
 
 /* Only a warning, because such a binding works, and a released configuration may have one. */
 static void warn_of_ignored_key(relmq__setup *setup, const relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
-	if (b->routing_key[0] == '\0' || strcmp(b->routing_key, "#") == 0 || has_type(setup, b->exchange, "topic"))
+	if (b->routing_key[0] == '\0' || strcmp(b->routing_key, "#") == 0)
+		return;
+	if (has_type(setup, b->exchange, "topic"))
 		return;
 
-	bool is_fanout = has_type(setup, b->exchange, "fanout");
-	if (is_fanout || has_type(setup, b->exchange, "headers"))
-		(void) relmq__program_fail(
-		    "setup: warning: binding %s: a %s exchange ignores routing_key, so the queue gets "
-		    "all its events: use a topic exchange, or remove routing_key",
-		    relmq__binding_text(b, name), is_fanout ? "fanout" : "headers");
+	const char *type;
+	if (has_type(setup, b->exchange, "fanout"))
+		type = "fanout";
+	else if (has_type(setup, b->exchange, "headers"))
+		type = "headers";
+	else
+		return;
+
+	(void) relmq__program_fail("setup: warning: binding %s: a %s exchange ignores routing_key, so the queue gets "
+	                           "all its events: use a topic exchange, or remove routing_key",
+	    relmq__binding_text(b, name), type);
 }
 
 bool relmq__setup_check_bindings(relmq__setup *setup)
@@ -51,11 +66,13 @@ bool relmq__setup_check_bindings(relmq__setup *setup)
 
 		if (code != RELMQ_OK && relmq__exchange_is_reserved(b->exchange))
 			wrong = "RabbitMQ keeps names with \"amq.\" for itself: choose another exchange";
-		if (b->configured && strcmp(b->exchange, "amq.default") == 0)
+		if (b->configured && strcmp(b->exchange, "amq.default") == 0) {
 			wrong = "the default exchange takes no bindings: remove this one";
-		else if (b->configured && code == RELMQ_OK && relmq__key_is_pattern(b->routing_key) &&
-		    has_type(setup, b->exchange, "direct"))
-			wrong = "a direct exchange knows no patterns: give each routing_key a binding of its own";
+		} else if (b->configured && code == RELMQ_OK && relmq__key_is_pattern(b->routing_key)) {
+			if (has_type(setup, b->exchange, "direct"))
+				wrong =
+				    "a direct exchange knows no patterns: give each routing_key a binding of its own";
+		}
 
 		if (wrong != NULL) {
 			(void) relmq__program_fail(
@@ -105,8 +122,13 @@ static bool add_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 
 	if (relmq__exchange_inspect(&setup->conn, b->exchange, &err) == RELMQ_OK)
 		return true;
-	if (err.native != AMQP_NOT_FOUND ||
-	    (!setup->dry_run && relmq__exchange_declare(&setup->conn, b->exchange, "topic", &err) != RELMQ_OK))
+	if (err.native != AMQP_NOT_FOUND)
+		return relmq__setup_fail_amqp(setup, true, &err);
+
+	relmq_code code = RELMQ_OK;
+	if (!setup->dry_run)
+		code = relmq__exchange_declare(&setup->conn, b->exchange, "topic", &err);
+	if (code != RELMQ_OK)
 		return relmq__setup_fail_amqp(setup, true, &err);
 
 	relmq__setup_say(setup, true, "exchange", b->exchange, "created");
@@ -130,6 +152,17 @@ static bool find(relmq__setup *setup, const relmq__queue_binding *b, bool *exist
 	return true;
 }
 
+/* Is this the queue of another program, which has not declared it yet? */
+static bool lacks_foreign_queue(relmq__setup *setup, const char *queue)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (relmq__settings_dlx(setup->settings, queue)->work_queue != RELMQ__QUEUE_FOREIGN)
+		return false;
+
+	relmq_code code = relmq__queue_inspect(&setup->conn, queue, NULL, &err);
+	return code != RELMQ_OK && err.native == AMQP_NOT_FOUND;
+}
+
 /* A binding that RabbitMQ has already is not postponed, and gets no new guard: its consumers get its events anyway. */
 static bool add_binding(relmq__setup *setup, relmq__queue_binding *b)
 {
@@ -137,21 +170,26 @@ static bool add_binding(relmq__setup *setup, relmq__queue_binding *b)
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool exists = false, binds = !setup->dry_run;
 
-	if (relmq__settings_dlx(setup->settings, b->queue)->work_queue == RELMQ__QUEUE_FOREIGN &&
-	    relmq__queue_inspect(&setup->conn, b->queue, NULL, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND) {
+	if (lacks_foreign_queue(setup, b->queue)) {
 		relmq__setup_say(setup, false, "binding", relmq__binding_text(b, name), "missing, as its queue is");
 		return true;
 	}
 
-	if (!find(setup, b, &exists) ||
-	    (!b->recorded && !write_row(setup, b, !setup->binds_now && (!exists || b->guarded))))
+	if (!find(setup, b, &exists))
 		return false;
+	if (!b->recorded) {
+		bool guards = !setup->binds_now && (!exists || b->guarded);
+		if (!write_row(setup, b, guards))
+			return false;
+	}
 	binds = binds && b->holder[0] == '\0';
 
 	RELMQ_FAIL_POINT("setup.binding_recorded");
-	if (binds && !(exists && setup->api.broker != NULL) &&
-	    relmq__queue_bind(&setup->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
-		return relmq__setup_fail_amqp(setup, true, &err);
+	if (binds && !(exists && setup->api.broker != NULL)) {
+		relmq_code code = relmq__queue_bind(&setup->conn, b->queue, b->exchange, b->routing_key, &err);
+		if (code != RELMQ_OK)
+			return relmq__setup_fail_amqp(setup, true, &err);
+	}
 
 	if (!exists)
 		relmq__setup_say_binding(setup, b, "created");
@@ -163,9 +201,11 @@ static bool add_binding(relmq__setup *setup, relmq__queue_binding *b)
 static bool remove_binding(relmq__setup *setup, relmq__queue_binding *b)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (!setup->dry_run &&
-	    relmq__queue_unbind(&setup->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
-		return relmq__setup_fail_amqp(setup, true, &err);
+	if (!setup->dry_run) {
+		relmq_code code = relmq__queue_unbind(&setup->conn, b->queue, b->exchange, b->routing_key, &err);
+		if (code != RELMQ_OK)
+			return relmq__setup_fail_amqp(setup, true, &err);
+	}
 
 	RELMQ_FAIL_POINT("setup.unbound");
 	if (!write_row(setup, b, false))
@@ -196,11 +236,14 @@ static bool note_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 		if (has_rows(setup, before->queue) && strcmp(before->exchange, b->exchange) == 0)
 			return true;
 
-	if (!has_rows(setup, b->queue) || relmq__exchange_inspect(&setup->conn, b->exchange, &err) != RELMQ_OK)
+	if (!has_rows(setup, b->queue))
+		return true;
+	if (relmq__exchange_inspect(&setup->conn, b->exchange, &err) != RELMQ_OK)
 		return true;
 
-	while (**type != '\0' && !has_type(setup, b->exchange, *type))
-		type++;
+	for (; **type != '\0'; type++)
+		if (has_type(setup, b->exchange, *type))
+			break;
 
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
@@ -215,15 +258,23 @@ bool relmq__setup_bindings(relmq__setup *setup)
 
 	for (size_t i = 0; ok && i < setup->bindings.count; i++) {
 		any = any || all[i].configured;
-		ok = !is_wanted(setup, &all[i]) || (add_exchange(setup, &all[i]) && add_binding(setup, &all[i]));
+		if (!is_wanted(setup, &all[i]))
+			continue;
+
+		ok = add_exchange(setup, &all[i]);
+		if (ok)
+			ok = add_binding(setup, &all[i]);
 	}
 
 	for (size_t i = 0; ok && !setup->dry_run && i < setup->bindings.count; i++)
 		ok = note_exchange(setup, &all[i]);
 
-	for (size_t i = 0; ok && i < setup->bindings.count; i++)
-		if (has_rows(setup, all[i].queue) && relmq__setup_prunes(setup, &all[i]))
+	for (size_t i = 0; ok && i < setup->bindings.count; i++) {
+		if (!has_rows(setup, all[i].queue))
+			continue;
+		if (relmq__setup_prunes(setup, &all[i]))
 			ok = remove_binding(setup, &all[i]);
+	}
 
 	if (ok && any && setup->bindings.unreadable && !setup->dry_run)
 		(void) relmq__program_fail(

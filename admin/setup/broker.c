@@ -27,20 +27,24 @@ static bool read_list(relmq__setup *setup, const char *resource, json_t **list)
 	relmq_error err;
 	json_decref(*list);
 	relmq__management_request r = { .resource = resource, .vhost = setup->settings->rabbitmq.vhost };
-	return relmq__management_list(&setup->api, r, list, &err) == RELMQ_OK || relmq__setup_fail_api(setup, &err);
+	if (relmq__management_list(&setup->api, r, list, &err) != RELMQ_OK)
+		return relmq__setup_fail_api(setup, &err);
+	return true;
 }
 
 static bool read_ladder(relmq__setup *setup, const char *queue, json_t **queues)
 {
 	relmq_error err;
-	return relmq__management_ladder(&setup->api, queue, queues, &err) == RELMQ_OK ||
-	    relmq__setup_fail_api(setup, &err);
+	if (relmq__management_ladder(&setup->api, queue, queues, &err) != RELMQ_OK)
+		return relmq__setup_fail_api(setup, &err);
+	return true;
 }
 
 static bool read_policies(relmq__setup *setup)
 {
-	return read_list(setup, "policies", &setup->cluster.policies) &&
-	    read_list(setup, "operator-policies", &setup->cluster.operators);
+	if (!read_list(setup, "policies", &setup->cluster.policies))
+		return false;
+	return read_list(setup, "operator-policies", &setup->cluster.operators);
 }
 
 /* Raises q->partitions to the partitions that exist, which stay in use when their configured number falls. Refuses a
@@ -118,13 +122,19 @@ bool relmq__setup_connect(relmq__setup *setup)
 		return false;
 	follow_oldest_node(setup);
 
-	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++)
-		if (setup->ladders[i].work_queue == RELMQ__QUEUE_OWN && !find_partitions(setup, &setup->ladders[i]))
+	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++) {
+		if (setup->ladders[i].work_queue != RELMQ__QUEUE_OWN)
+			continue;
+		if (!find_partitions(setup, &setup->ladders[i]))
 			return false;
+	}
 
 	relmq__management_request r = { .resource = "nodes", .query = "columns=name&disable_stats=true" };
-	if (setup->cluster.nodes == 0 && relmq__management_list(&setup->api, r, &nodes, &err) == RELMQ_OK)
-		setup->cluster.nodes = json_array_size(nodes);
+	if (setup->cluster.nodes == 0) {
+		relmq_code code = relmq__management_list(&setup->api, r, &nodes, &err);
+		if (code == RELMQ_OK)
+			setup->cluster.nodes = json_array_size(nodes);
+	}
 	json_decref(nodes);
 	return true;
 }
@@ -168,7 +178,9 @@ bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, voi
 	bool ok = true;
 	for (size_t i = 0; ok && i < KINDS * setup->settings->dlx.queue_count; i++) {
 		relmq__policy p;
-		ok = make(setup, &setup->settings->dlx.queues[i / KINDS], kinds[i % KINDS], &p) && take(setup, &p, arg);
+		ok = make(setup, &setup->settings->dlx.queues[i / KINDS], kinds[i % KINDS], &p);
+		if (ok)
+			ok = take(setup, &p, arg);
 		relmq__policy_free(&p);
 	}
 	return ok;
@@ -183,7 +195,9 @@ static bool each_place_of(relmq__setup *setup, const relmq__dlx_queue *q, step *
 
 	for (size_t i = 0; ok && relmq__ladder_part_at(q, setup->cluster.version, i, &at.part); i++) {
 		at.listed = relmq__management_find(queues, at.part.name);
-		ok = make(setup, q, at.part.kind, &at.policy) && (take == NULL || take(setup, &at));
+		ok = make(setup, q, at.part.kind, &at.policy);
+		if (ok && take != NULL)
+			ok = take(setup, &at);
 		relmq__policy_free(&at.policy);
 	}
 
@@ -301,8 +315,13 @@ static bool set_policy(relmq__setup *setup, const relmq__policy *p, void *unused
 
 	(void) relmq__policy_changes(p, &changes);
 	bool differs = changes.len > 0 || changes.failed;
-	bool ok = !differs || setup->dry_run || relmq__management_ask(&setup->api, r, NULL, &err) == RELMQ_OK ||
-	    relmq__setup_fail_api(setup, &err);
+
+	bool ok = true;
+	if (differs && !setup->dry_run) {
+		relmq_code code = relmq__management_ask(&setup->api, r, NULL, &err);
+		if (code != RELMQ_OK)
+			ok = relmq__setup_fail_api(setup, &err);
+	}
 	if (ok && differs)
 		relmq__setup_say(
 		    setup, true, "policy", p->name, p->now != NULL && !changes.failed ? changes.data : "created");
@@ -328,8 +347,11 @@ static relmq_code declare(relmq__setup *setup, const relmq__dlx_queue *q, relmq_
 		if (err->native != AMQP_NOT_FOUND)
 			return code;
 
-		if (!part.foreign && !setup->dry_run && relmq__ladder_create_part(&setup->conn, &part, err) != RELMQ_OK)
-			return err->code;
+		if (!part.foreign && !setup->dry_run) {
+			code = relmq__ladder_create_part(&setup->conn, &part, err);
+			if (code != RELMQ_OK)
+				return err->code;
+		}
 		if (!part.foreign && strcmp(part.name, q->queue) == 0)
 			setup->is_made[q - setup->ladders] = true;
 
@@ -357,10 +379,21 @@ static bool each_ladder(relmq__setup *setup, bool declares)
  * are set again with the keys for clusters. */
 static bool verify(relmq__setup *setup)
 {
-	if (!setup->dry_run && setup->cluster.nodes == 0 &&
-	    !(each_place(setup, NULL) && read_policies(setup) && relmq__setup_each_policy(setup, set_policy, NULL)))
+	if (setup->dry_run)
+		return each_place(setup, relmq__setup_verify);
+
+	if (setup->cluster.nodes == 0) {
+		if (!each_place(setup, NULL))
+			return false;
+		if (!read_policies(setup))
+			return false;
+		if (!relmq__setup_each_policy(setup, set_policy, NULL))
+			return false;
+	}
+
+	if (!read_policies(setup))
 		return false;
-	return (setup->dry_run || read_policies(setup)) && each_place(setup, relmq__setup_verify);
+	return each_place(setup, relmq__setup_verify);
 }
 
 /* Prints a line for each work queue that exists; a foreign queue may not exist yet. */
@@ -375,12 +408,16 @@ static bool say_verified(relmq__setup *setup, const relmq__place *at)
 
 bool relmq__setup_broker(relmq__setup *setup)
 {
-	if (!each_ladder(setup, false) || !relmq__setup_check_bindings(setup))
+	if (!each_ladder(setup, false))
+		return false;
+	if (!relmq__setup_check_bindings(setup))
 		return false;
 	if (!has_api(setup))
 		return each_ladder(setup, true);
 
-	if (!each_place(setup, guard_queue) || !relmq__setup_each_policy(setup, guard_values, NULL))
+	if (!each_place(setup, guard_queue))
+		return false;
+	if (!relmq__setup_each_policy(setup, guard_values, NULL))
 		return false;
 	if (setup->faults > 0) {
 		(void) relmq__program_fail(
@@ -388,7 +425,14 @@ bool relmq__setup_broker(relmq__setup *setup)
 		return false;
 	}
 
-	if (!relmq__setup_each_policy(setup, set_policy, NULL) || !each_ladder(setup, true) || !verify(setup))
+	if (!relmq__setup_each_policy(setup, set_policy, NULL))
 		return false;
-	return setup->faults > 0 || setup->dry_run || each_place(setup, say_verified);
+	if (!each_ladder(setup, true))
+		return false;
+	if (!verify(setup))
+		return false;
+
+	if (setup->faults > 0 || setup->dry_run)
+		return true;
+	return each_place(setup, say_verified);
 }

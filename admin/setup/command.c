@@ -70,7 +70,9 @@ static void warn_of_unsafe_settings(relmq__db *db)
 {
 	relmq__unsafe_settings all;
 	relmq_error ignored = RELMQ_ERROR_INIT;
-	if (db->read_only || relmq__unsafe_settings_read(db, &all, &ignored) != RELMQ_OK)
+	if (db->read_only)
+		return;
+	if (relmq__unsafe_settings_read(db, &all, &ignored) != RELMQ_OK)
 		return;
 	for (const relmq__unsafe_setting *s = all.items; s < all.items + all.count; s++)
 		if (!s->is_acknowledged)
@@ -102,8 +104,10 @@ static int print_sql(const relmq__settings *s, bool from_nothing)
 	relmq_error err = RELMQ_ERROR_INIT;
 	if (!from_nothing)
 		return set_up_tables(s, false, true);
-	return relmq__tables_preview(NULL, s, true, &err) == RELMQ_OK ? RELMQ__EXIT_OK
-	                                                              : relmq__program_fail("setup: %s", err.text);
+
+	if (relmq__tables_preview(NULL, s, true, &err) != RELMQ_OK)
+		return relmq__program_fail("setup: %s", err.text);
+	return RELMQ__EXIT_OK;
 }
 
 static bool print_definitions(relmq__setup *setup, const char *version)
@@ -142,10 +146,14 @@ static bool set_up_without_broker(relmq__setup *setup)
 static bool read_rows(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (relmq__setup_session(setup, &err) == RELMQ_OK &&
-	    relmq__broker_row_read(&setup->db, &setup->choice, &err) == RELMQ_OK &&
-	    relmq__setup_read_rows(setup, &err) == RELMQ_OK)
+	relmq_code code = relmq__setup_session(setup, &err);
+	if (code == RELMQ_OK)
+		code = relmq__broker_row_read(&setup->db, &setup->choice, &err);
+	if (code == RELMQ_OK)
+		code = relmq__setup_read_rows(setup, &err);
+	if (code == RELMQ_OK)
 		return true;
+
 	(void) relmq__program_fail("setup: %s", err.text);
 	return false;
 }
@@ -153,9 +161,12 @@ static bool read_rows(relmq__setup *setup)
 static bool suits_open_sagas(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (relmq__setup_session(setup, &err) == RELMQ_OK &&
-	    relmq__sagas_fit(&setup->db, setup->settings, false, &err) == RELMQ_OK)
+	relmq_code code = relmq__setup_session(setup, &err);
+	if (code == RELMQ_OK)
+		code = relmq__sagas_fit(&setup->db, setup->settings, false, &err);
+	if (code == RELMQ_OK)
 		return true;
+
 	(void) relmq__program_fail("setup: %s", err.text);
 	return false;
 }
@@ -167,8 +178,42 @@ static bool begin_audit(relmq__setup *setup)
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && setup->settings->audit && !setup->dry_run && i < c->queue_count; i++)
 		code = relmq__audit_begin(&setup->db, c->queues[i].queue, c->queues[i].name, &err);
-	return code == RELMQ_OK ||
-	    relmq__tables_close(&setup->db, "setup", &setup->settings->mysql, code, &err) == RELMQ__EXIT_OK;
+	if (code == RELMQ_OK)
+		return true;
+
+	return relmq__tables_close(&setup->db, "setup", &setup->settings->mysql, code, &err) == RELMQ__EXIT_OK;
+}
+
+static bool check_and_connect(relmq__setup *setup)
+{
+	if (!read_rows(setup))
+		return false;
+	if (!relmq__setup_check_vhost(setup))
+		return false;
+	if (!begin_audit(setup))
+		return false;
+	return relmq__setup_connect(setup);
+}
+
+static bool set_up_queues(relmq__setup *setup)
+{
+	if (!relmq__setup_check_homes(setup))
+		return false;
+	if (!relmq__setup_note_late_queues(setup))
+		return false;
+	if (!relmq__setup_rows(setup, false))
+		return false;
+
+	if (!relmq__setup_broker(setup))
+		return false;
+
+	if (!relmq__setup_rows(setup, true))
+		return false;
+	if (!relmq__setup_record_homes(setup))
+		return false;
+	if (!relmq__setup_record_shared_names(setup))
+		return false;
+	return relmq__setup_bindings(setup);
 }
 
 static bool set_up(relmq__setup *setup, const relmq__args *a)
@@ -181,23 +226,29 @@ static bool set_up(relmq__setup *setup, const relmq__args *a)
 	if (!suits_open_sagas(setup))
 		return false;
 
-	if (s->broker == RELMQ__BROKER_NONE)
-		return begin_audit(setup) && set_up_without_broker(setup);
-	if (s->dlx.queue_count == 0 && !setup->moves_outbox)
-		return printf("broker: the configuration names no queue\n") > 0 && relmq__setup_record_vhost(setup);
+	if (s->broker == RELMQ__BROKER_NONE) {
+		if (!begin_audit(setup))
+			return false;
+		return set_up_without_broker(setup);
+	}
+	if (s->dlx.queue_count == 0 && !setup->moves_outbox) {
+		if (printf("broker: the configuration names no queue\n") <= 0)
+			return false;
+		return relmq__setup_record_vhost(setup);
+	}
 
-	if (!read_rows(setup) || !relmq__setup_check_vhost(setup) || !begin_audit(setup) ||
-	    !relmq__setup_connect(setup))
+	if (!check_and_connect(setup))
 		return false;
 	if (s->dlx.queue_count == 0)
 		return relmq__setup_vhost(setup);
 
-	if (!relmq__setup_check_homes(setup) || !relmq__setup_note_late_queues(setup) ||
-	    !relmq__setup_rows(setup, false) || !relmq__setup_broker(setup) || !relmq__setup_rows(setup, true) ||
-	    !relmq__setup_record_homes(setup) || !relmq__setup_record_shared_names(setup) ||
-	    !relmq__setup_bindings(setup))
+	if (!set_up_queues(setup))
 		return false;
-	if (setup->faults > 0 || !relmq__setup_vhost(setup) || !relmq__setup_tell_of_others(setup))
+	if (setup->faults > 0)
+		return false;
+	if (!relmq__setup_vhost(setup))
+		return false;
+	if (!relmq__setup_tell_of_others(setup))
 		return false;
 
 	if (s->rabbitmq.management_url[0] == '\0')
@@ -272,13 +323,15 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		.prune = relmq__args_has(a, "--prune"),
 		.binds_now = relmq__args_has(a, "--bind-now"),
 		.moves_outbox = relmq__args_has(a, "--move-outbox"),
-		.wish = relmq__args_has(a, "--take-queues") ? RELMQ__HOME_TAKE
-		    : relmq__args_has(a, "--share-queues")  ? RELMQ__HOME_SHARE
-		                                            : RELMQ__HOME_KEEP,
+		.wish = RELMQ__HOME_KEEP,
 		.homes = calloc(s->consumer.queue_count + 1, sizeof(relmq__home)),
 		.cluster.nodes = (size_t) relmq__args_number(a, "--nodes", 0) };
 	if (setup.homes == NULL)
 		return relmq__program_fail("setup: out of memory");
+	if (relmq__args_has(a, "--take-queues"))
+		setup.wish = RELMQ__HOME_TAKE;
+	else if (relmq__args_has(a, "--share-queues"))
+		setup.wish = RELMQ__HOME_SHARE;
 
 	bool ok = m == SET_UP ? set_up(&setup, a) : print_definitions(&setup, relmq__args_text(a, "--rabbitmq"));
 	relmq__setup_tell_of_names(&setup);

@@ -101,7 +101,8 @@ bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost)
 	}
 
 	relmq__json_array(&out, "policies");
-	out.failed = !relmq__setup_each_policy(setup, add_policy, &out) || out.failed;
+	if (!relmq__setup_each_policy(setup, add_policy, &out))
+		out.failed = true;
 	relmq__json_end_array(&out);
 
 	relmq__json_array(&out, "queues");
@@ -111,7 +112,8 @@ bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost)
 				add_queue(s->rabbitmq.vhost, &part, &out);
 	relmq__json_end_array(&out);
 
-	out.failed = relmq__bindings_read(NULL, s, &setup->bindings, NULL) != RELMQ_OK || out.failed;
+	if (relmq__bindings_read(NULL, s, &setup->bindings, NULL) != RELMQ_OK)
+		out.failed = true;
 	if (setup->bindings.count > 0) {
 		add_exchanges(s->rabbitmq.vhost, &setup->bindings, &out);
 		add_bindings(s->rabbitmq.vhost, &setup->bindings, &out);

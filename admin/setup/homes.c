@@ -50,7 +50,10 @@ bool relmq__setup_check_homes(relmq__setup *setup)
 
 	for (size_t i = 0; i < c->queue_count; i++) {
 		setup->homes[i].queue = c->queues[i].queue;
-		ok = (setup->wish != RELMQ__HOME_KEEP || look(setup, &setup->homes[i], &err)) && ok;
+		if (setup->wish != RELMQ__HOME_KEEP)
+			continue;
+		if (!look(setup, &setup->homes[i], &err))
+			ok = false;
 	}
 	return ok;
 }
@@ -68,9 +71,11 @@ static bool record(relmq__setup *setup, relmq__home *h)
 	if (keeps && (h->state == RELMQ__HOME_BESIDE || (h->used_before && (row == NULL || row->inbox[0] == '\0'))))
 		return true;
 
-	if (!setup->dry_run &&
-	    relmq__home_record(h, &setup->db, &setup->conn, setup->settings, setup->wish, &err) != RELMQ_OK)
-		return is_tolerable(setup, h->queue, &err);
+	if (!setup->dry_run) {
+		relmq_code code = relmq__home_record(h, &setup->db, &setup->conn, setup->settings, setup->wish, &err);
+		if (code != RELMQ_OK)
+			return is_tolerable(setup, h->queue, &err);
+	}
 
 	if (!keeps)
 		relmq__setup_say(setup, true, "queue", h->queue,

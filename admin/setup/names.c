@@ -94,9 +94,14 @@ bool relmq__setup_record_shared_names(relmq__setup *setup)
 
 	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
 		const char *other = setup->dry_run ? NULL : sharer_of(setup, q);
-		if (other != NULL && setup->is_made[relmq__settings_dlx(setup->settings, q->queue) - setup->ladders])
+		if (other == NULL)
+			continue;
+
+		if (setup->is_made[relmq__settings_dlx(setup->settings, q->queue) - setup->ladders])
 			code = relmq__setup_inherit_retention(setup, q, &err);
-		if (code == RELMQ_OK && other != NULL && (code = record_name(setup, other, q->name, &err)) == RELMQ_OK)
+		if (code == RELMQ_OK)
+			code = record_name(setup, other, q->name, &err);
+		if (code == RELMQ_OK)
 			code = record_name(setup, q->queue, q->name, &err);
 	}
 

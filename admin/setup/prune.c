@@ -121,9 +121,12 @@ static relmq_code review_guard(relmq__setup *setup, relmq__remover *r, const rel
 	    inventory.sharer != NULL || (has_broker && inventory.only_rows);
 	bool ends = !may_have_events && (has_broker ? inventory.consumers : inventory.relays) == 0;
 
-	if (code == RELMQ_OK && !setup->dry_run && (code = relmq__setup_session(setup, &r->err)) == RELMQ_OK)
-		code = relmq__binding_remove(
-		    &setup->db, b, ends ? RELMQ__GUARD_ENDS : staying_guard(setup, b, may_have_events), &r->err);
+	if (code == RELMQ_OK && !setup->dry_run)
+		code = relmq__setup_session(setup, &r->err);
+	if (code == RELMQ_OK && !setup->dry_run) {
+		relmq__guard guard = ends ? RELMQ__GUARD_ENDS : staying_guard(setup, b, may_have_events);
+		code = relmq__binding_remove(&setup->db, b, guard, &r->err);
+	}
 
 	if (code == RELMQ_OK && ends)
 		relmq__setup_say(

@@ -132,10 +132,12 @@ bool relmq__setup_fail_api(relmq__setup *setup, const relmq_error *err)
 	    setup->cluster.version / 10000, setup->cluster.version / 100 % 100);
 	add_word(&remedy, setup->settings->rabbitmq.user);
 
-	if (relmq__management_ask(&setup->api, (relmq__management_request){ .resource = "whoami" }, &me, &ignored) ==
-	    RELMQ_OK)
-		for (size_t i = 0; json_is_string(json_array_get(json_object_get(me, "tags"), i)); i++)
-			add_word(&remedy, json_string_value(json_array_get(json_object_get(me, "tags"), i)));
+	const relmq__management_request whoami = { .resource = "whoami" };
+	if (relmq__management_ask(&setup->api, whoami, &me, &ignored) == RELMQ_OK) {
+		const json_t *tags = json_object_get(me, "tags");
+		for (size_t i = 0; json_is_string(json_array_get(tags, i)); i++)
+			add_word(&remedy, json_string_value(json_array_get(tags, i)));
+	}
 	add_word(&remedy, "policymaker");
 
 	json_decref(me);

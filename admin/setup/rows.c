@@ -60,9 +60,12 @@ static relmq_code note_uncounted_loss(relmq__setup *setup, const char *queue, re
 	relmq_code code = relmq__db_number(&setup->db, 0, &is_counted, err,
 	    "SELECT 1 FROM relmq_layout WHERE counted_at IS NOT NULL AND ready = 0 AND queue = %s:bytes", queue);
 
-	if (code != RELMQ_OK || is_counted == 0 ||
-	    relmq__resend_count(setup->settings, queue, &lacking, &ignored) != RELMQ_OK || lacking == 0)
+	if (code != RELMQ_OK || is_counted == 0)
 		return code;
+
+	code = relmq__resend_count(setup->settings, queue, &lacking, &ignored);
+	if (code != RELMQ_OK || lacking == 0)
+		return RELMQ_OK;
 
 	code = relmq__loss_of_messages(&setup->db, queue, (unsigned) lacking, EVIDENCE RELMQ__PARKING_IS_INTACT, err);
 	return code == RELMQ_OK ? relmq__queue_clear_counts(&setup->db, queue, err) : code;
@@ -133,8 +136,13 @@ static relmq_code note_bindings(relmq__setup *setup, bool made, relmq_error *err
 	     code == RELMQ_OK && row < setup->rows.all + setup->rows.count; row++) {
 		bool consumed = relmq__settings_consumed(s, row->queue) != NULL;
 		bool is_new = relmq__settings_dlx(s, row->queue) != NULL && strcmp(row->vhost, s->rabbitmq.vhost) != 0;
-		if (made ? consumed && count(setup, row->queue) >= 0
-		         : (consumed || is_new) && subscribes(&setup->bindings, row->queue))
+
+		bool changes = false;
+		if (!made)
+			changes = (consumed || is_new) && subscribes(&setup->bindings, row->queue);
+		else if (consumed)
+			changes = count(setup, row->queue) >= 0;
+		if (changes)
 			code = relmq__queue_lacks_bindings(&setup->db, row->queue, !made, err);
 	}
 	return code;
@@ -184,7 +192,11 @@ bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq_er
 bool relmq__setup_rows(relmq__setup *setup, bool declared)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	return setup->dry_run || relmq__setup_rows_written(write_rows(setup, declared, &err), "the queues' rows", &err);
+	if (setup->dry_run)
+		return true;
+
+	relmq_code code = write_rows(setup, declared, &err);
+	return relmq__setup_rows_written(code, "the queues' rows", &err);
 }
 
 /* --- other services -------------------------------------------------------------------------- */
@@ -218,13 +230,19 @@ bool relmq__setup_tell_of_others(relmq__setup *setup)
 {
 	for (size_t i = 0; i < setup->rows.count; i++) {
 		const char *queue = setup->rows.all[i].queue;
-		if (relmq__settings_dlx(setup->settings, queue) == NULL && relmq__setup_owns_row(setup, queue) &&
-		    (has_no_broker_yet(setup) || subscribes(&setup->bindings, queue)) && count(setup, queue) == MISSING)
+		if (relmq__settings_dlx(setup->settings, queue) != NULL || !relmq__setup_owns_row(setup, queue))
+			continue;
+		if (!has_no_broker_yet(setup) && !subscribes(&setup->bindings, queue))
+			continue;
+
+		if (count(setup, queue) == MISSING)
 			(void) relmq__program_fail(
 			    "setup: warning: the broker lacks queue %s, which would miss its messages: "
 			    "run `relmq setup` with its configuration before a relay sends to RabbitMQ",
 			    queue);
 	}
 
-	return !has_no_broker_yet(setup) || setup->dry_run || tell_of_change(setup);
+	if (!has_no_broker_yet(setup) || setup->dry_run)
+		return true;
+	return tell_of_change(setup);
 }

@@ -211,9 +211,10 @@ static void add_account(relmq__buf *out, const relmq__mysql_settings *s)
 	relmq__mysql_settings anywhere = *s;
 	anywhere.database = none;
 
-	bool asked = relmq__db_open_any(&db, &anywhere, 1, false, NULL) == RELMQ_OK &&
-	    relmq__db_askf(&db, &res, NULL, "SELECT SUBSTRING_INDEX(CURRENT_USER(), '@', -1)") == RELMQ_OK;
-	MYSQL_ROW row = asked ? mysql_fetch_row(res) : NULL;
+	relmq_code code = relmq__db_open_any(&db, &anywhere, 1, false, NULL);
+	if (code == RELMQ_OK)
+		code = relmq__db_askf(&db, &res, NULL, "SELECT SUBSTRING_INDEX(CURRENT_USER(), '@', -1)");
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	relmq__sql_addf(out, "%s:name@%s:name", s->user, row != NULL && row[0] != NULL ? row[0] : "%");
 
 	mysql_free_result(res);

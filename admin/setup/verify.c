@@ -82,9 +82,9 @@ static void check_keys(const look *l)
 	relmq__in_force_compare(&l->force, &lines);
 	if (lines.failed)
 		fault(l, "out of memory");
-	for (char *at = lines.len > 0 ? lines.data : NULL; at != NULL && (at = strtok_r(at, "\n", &rest)) != NULL;
-	     at = rest)
-		fault(l, "%s", at);
+	char *line = lines.len > 0 ? strtok_r(lines.data, "\n", &rest) : NULL;
+	for (; line != NULL; line = strtok_r(NULL, "\n", &rest))
+		fault(l, "%s", line);
 
 	relmq__buf_free(&lines);
 }

@@ -159,7 +159,8 @@ static bool is_missing(relmq__setup *setup, const char *queue)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__queue_info info;
-	return relmq__queue_inspect(&setup->conn, queue, &info, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND;
+	relmq_code code = relmq__queue_inspect(&setup->conn, queue, &info, &err);
+	return code != RELMQ_OK && err.native == AMQP_NOT_FOUND;
 }
 
 bool relmq__setup_note_late_queues(relmq__setup *setup)
@@ -174,8 +175,9 @@ bool relmq__setup_note_late_queues(relmq__setup *setup)
 	bool follows = outbox.former[0] != '\0' && strcmp(outbox.name, setup->settings->rabbitmq.vhost) == 0;
 	for (size_t i = 0; follows && code == RELMQ_OK && i < setup->rows.count; i++) {
 		const relmq__queue_row *row = &setup->rows.all[i];
-		if (strcmp(row->vhost, outbox.former) == 0 &&
-		    relmq__settings_dlx(setup->settings, row->queue) != NULL && is_missing(setup, row->queue))
+		if (strcmp(row->vhost, outbox.former) != 0 || relmq__settings_dlx(setup->settings, row->queue) == NULL)
+			continue;
+		if (is_missing(setup, row->queue))
 			code = relmq__loss_of_late_move(&setup->db, row->queue, &err);
 	}
 
@@ -243,8 +245,13 @@ static bool complete_rows(relmq__setup *setup)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__queue_rows_free(&setup->rows);
 	relmq__bindings_free(&setup->bindings);
-	return report(relmq__setup_read_rows(setup, &err), &err) && relmq__setup_rows(setup, true) &&
-	    relmq__setup_bindings(setup);
+	relmq_code code = relmq__setup_read_rows(setup, &err);
+	if (!report(code, &err))
+		return false;
+
+	if (!relmq__setup_rows(setup, true))
+		return false;
+	return relmq__setup_bindings(setup);
 }
 
 bool relmq__setup_vhost(relmq__setup *setup)
@@ -268,5 +275,8 @@ bool relmq__setup_vhost(relmq__setup *setup)
 	if (code != RELMQ_OK)
 		return setup->moves_outbox ? report(code, &err)
 		                           : relmq__setup_rows_written(code, "the virtual hosts", &err);
-	return !moved || complete_rows(setup);
+
+	if (!moved)
+		return true;
+	return complete_rows(setup);
 }

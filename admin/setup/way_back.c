@@ -276,8 +276,10 @@ static relmq_code check_broker(relmq__setup *setup, relmq_error *err)
 
 	bool named = check_section(&with_broker.rabbitmq, &why) == RELMQ_OK;
 	relmq_code code = relmq__remover_open(&r);
-	if (code == RELMQ_OK &&
-	    (!named || relmq__conn_open_idle(&r.conn, &with_broker.rabbitmq, "relmq setup", &why) != RELMQ_OK)) {
+	bool is_connected = false;
+	if (code == RELMQ_OK && named)
+		is_connected = relmq__conn_open_idle(&r.conn, &with_broker.rabbitmq, "relmq setup", &why) == RELMQ_OK;
+	if (code == RELMQ_OK && !is_connected) {
 		relmq__conn_close(&r.conn, false);
 		if (setup->force)
 			(void) relmq__program_fail(
