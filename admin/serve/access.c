@@ -80,19 +80,30 @@ relmq_code relmq__access_check(const relmq__settings *s, relmq_error *err)
 	return code;
 }
 
+/* Returns 0, or the errno of the call that has failed. */
+static int bind_and_listen(int fd, const struct addrinfo *at)
+{
+	int on = 1;
+	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0)
+		return errno;
+	if (bind(fd, at->ai_addr, at->ai_addrlen) != 0)
+		return errno;
+	if (listen(fd, SOMAXCONN) != 0)
+		return errno;
+	return 0;
+}
+
 static relmq_code listen_at(const struct addrinfo *at, int *fd, char *where, relmq_error *err)
 {
 	join(as_text(at->ai_addr, at->ai_addrlen), where);
 
-	int on = 1;
 	*fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (*fd >= 0 && setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-	    bind(*fd, at->ai_addr, at->ai_addrlen) == 0 && listen(*fd, SOMAXCONN) == 0) {
+	int error = *fd >= 0 ? bind_and_listen(*fd, at) : errno;
+	if (error == 0) {
 		join(own_address(*fd), where);
 		return RELMQ_OK;
 	}
 
-	int error = errno;
 	if (*fd >= 0)
 		(void) close(*fd);
 	return relmq__fail(err, RELMQ_EINTERNAL, 0, "cannot listen on %s: %s; check serve.host and serve.port", where,
@@ -169,9 +180,11 @@ bool relmq__access_password(const relmq__serve_settings *s, const char *header, 
 	if (relmq__base64_read(&login, encoded, strlen(encoded)) && login.len > 0)
 		colon = memchr(login.data, ':', login.len);
 
-	bool right = colon != NULL &&
-	    matches_taken((relmq__part){ colon + 1, login.len - (size_t) (colon + 1 - login.data) },
-	        relmq__serve_password_now(s));
+	bool right = false;
+	if (colon != NULL) {
+		const relmq__part sent = { colon + 1, login.len - (size_t) (colon + 1 - login.data) };
+		right = matches_taken(sent, relmq__serve_password_now(s));
+	}
 	if (right)
 		(void) snprintf(user, RELMQ__USER_SIZE, "%.*s", (int) (colon - login.data), login.data);
 
@@ -183,8 +196,10 @@ bool relmq__access_secret(const relmq__serve_settings *s, const char *header)
 {
 	static const char scheme[] = "Bearer ";
 	const size_t skip = strlen(scheme);
-	return s->secret[0] != '\0' && header != NULL && strncasecmp(header, scheme, skip) == 0 &&
-	    matches_taken((relmq__part){ header + skip, strlen(header + skip) }, relmq__serve_secret_now(s));
+	if (s->secret[0] == '\0' || header == NULL || strncasecmp(header, scheme, skip) != 0)
+		return false;
+
+	return matches_taken((relmq__part){ header + skip, strlen(header + skip) }, relmq__serve_secret_now(s));
 }
 
 /* Browsers send Sec-Fetch-Site only over TLS and to loopback. Unlike in the Host header, the port counts here, because

@@ -89,7 +89,10 @@ static relmq_code answer_draft(
 
 	relmq__token token;
 	const bool asks_first = (edits && a->body == NULL) || (redirects && a->to_exchange == NULL);
-	if (!asks_first && (code = make_preview(routes, db, d, err)) == RELMQ_OK) {
+	if (!asks_first)
+		code = make_preview(routes, db, d, err);
+
+	if (!asks_first && code == RELMQ_OK) {
 		token = relmq__access_sign(routes->jobs.settings, r->user, d->signed_text.data);
 		page.preview = &d->preview;
 		page.plan = d->signed_text.data;
@@ -130,9 +133,12 @@ relmq_code relmq__route_preview(relmq__web_routes *routes, relmq__db *db, relmq_
 static const char *signed_field(const relmq__web_routes *routes, relmq__web_request *r, const char *name)
 {
 	const char *text = relmq__form_text(&r->form, name);
-	if (text != NULL &&
-	    relmq__access_signed(routes->jobs.settings, r->user, text, relmq__form_text(&r->form, "token")))
-		return text;
+	if (text != NULL) {
+		const char *token = relmq__form_text(&r->form, "token");
+		if (relmq__access_signed(routes->jobs.settings, r->user, text, token))
+			return text;
+	}
+
 	relmq__web_request_refuse(r, MHD_HTTP_FORBIDDEN,
 	    "the form's token is wrong, or is another person's: go back, and load the page again");
 	return NULL;

@@ -62,9 +62,11 @@ static void read_for_page(relmq__inspection *in, relmq__db *db)
 	relmq_error err = RELMQ_ERROR_INIT;
 	in->view.reasons = in->reasons = relmq__reasons_new(db, in->snapshot);
 
-	if (db->mysql != NULL &&
-	    relmq__minutes_read(db, in->snapshot, &in->series, &in->view.series_count, &err) != RELMQ_OK)
-		LOG_DEBUG("serve", "no charts: %s", err.text);
+	if (db->mysql != NULL) {
+		relmq_code code = relmq__minutes_read(db, in->snapshot, &in->series, &in->view.series_count, &err);
+		if (code != RELMQ_OK)
+			LOG_DEBUG("serve", "no charts: %s", err.text);
+	}
 	in->view.series = in->series;
 
 	if (db->mysql != NULL)
@@ -75,8 +77,11 @@ static void complete_view(relmq__inspection *in)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (!in->snapshot->tables.known ||
-	    relmq__db_open_any(&db, &in->view.settings->mysql, LOCK_WAIT_S, false, &err) != RELMQ_OK) {
+	if (!in->snapshot->tables.known) {
+		write_summary(in, NULL);
+		return;
+	}
+	if (relmq__db_open_any(&db, &in->view.settings->mysql, LOCK_WAIT_S, false, &err) != RELMQ_OK) {
 		write_summary(in, NULL);
 		return;
 	}
@@ -178,12 +183,16 @@ static relmq__inspection *inspect(relmq__inspector *in)
 	int64_t started_by_ms = in->rounds == 0 && !in->tells_contact ? relmq__now_ms() + START_MS : 0;
 	relmq__inspection *fresh = NULL;
 
-	do {
+	for (;;) {
 		relmq__loop_turn();
 		relmq__inspection_release(fresh);
 		fresh = new_inspection(in);
-	} while (fresh != NULL && relmq__now_ms() < started_by_ms && lacks_a_part(&fresh->findings) &&
-	    relmq__inspector_idle(in, relmq__now_ms() + START_STEP_MS));
+
+		if (fresh == NULL || relmq__now_ms() >= started_by_ms || !lacks_a_part(&fresh->findings))
+			break;
+		if (!relmq__inspector_idle(in, relmq__now_ms() + START_STEP_MS))
+			break;
+	}
 
 	if (fresh != NULL && in->tells_contact) {
 		note_contact(RELMQ__WITH_DATABASE, &fresh->snapshot->tables);
@@ -242,8 +251,11 @@ int relmq__inspector_start(relmq__inspector *in, const relmq__settings *s, bool 
 static bool await_change(relmq__inspector *in, int64_t until_ms)
 {
 	const struct timespec until = { until_ms / 1000, until_ms % 1000 * 1000000 };
+	bool changed = false;
+
 	relmq__loop_wait(until_ms - relmq__now_ms());
-	bool changed = !in->stopping && pthread_cond_timedwait(&in->changed, &in->lock, &until) == 0;
+	if (!in->stopping)
+		changed = pthread_cond_timedwait(&in->changed, &in->lock, &until) == 0;
 	relmq__loop_resume();
 	return changed;
 }
@@ -254,8 +266,10 @@ static bool await_next(relmq__inspector *in, int64_t until_ms)
 	if (!in->wanted)
 		(void) pthread_cond_broadcast(&in->changed);
 	in->wanted = true;
-	while (in->rounds == before && await_change(in, until_ms))
-		continue;
+
+	while (in->rounds == before)
+		if (!await_change(in, until_ms))
+			break;
 	return in->rounds != before;
 }
 
@@ -263,8 +277,10 @@ static relmq__inspection *get(relmq__inspector *in, bool for_page, int64_t max_a
 {
 	(void) pthread_mutex_lock(&in->lock);
 	int64_t now = relmq__now_ms();
-	bool fresh = (in->newest != NULL && now - in->ended_ms < max_age_ms) || await_next(in, now + wait_ms);
+	bool fresh = in->newest != NULL && now - in->ended_ms < max_age_ms;
 
+	if (!fresh)
+		fresh = await_next(in, now + wait_ms);
 	while (fresh && for_page && in->newest != NULL && !in->newest->has_page)
 		fresh = await_next(in, now + wait_ms);
 

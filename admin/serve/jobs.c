@@ -71,10 +71,13 @@ relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, re
 
 	relmq_code code = relmq__action_begin(all->catalog, all->settings, &job->plan.action, id, &job->run, err);
 	bool begun = code == RELMQ_OK && job->run != NULL;
-	if (begun)
+	bool is_running = false;
+	if (begun) {
 		LOG_INFO("serve", "action %llu: %s by %s", (unsigned long long) *id,
 		    relmq__action_names[job->plan.action.kind], job->who);
-	if (!begun || !runs_on(job)) {
+		is_running = runs_on(job);
+	}
+	if (!is_running) {
 		relmq__job_free(job);
 		job = NULL;
 	}

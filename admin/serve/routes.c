@@ -203,6 +203,23 @@ static relmq__page_search search_of(const relmq__web_request *r)
 	return text != NULL ? (relmq__page_search){ text, strlen(text), by_key } : (relmq__page_search){ .text = "" };
 }
 
+/* Adds what the other services and the broker know to the trace, and writes the page. */
+static relmq_code show_trace(relmq__web_routes *routes, relmq__web_request *r, const relmq__page_search *search,
+    relmq__trace *trace, relmq_error *err)
+{
+	const relmq__settings *s = routes->inspector->settings;
+	relmq_code code = await_slot(&routes->traces, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	relmq__trace_ask_services(trace, s, search->text, search->by_key);
+	relmq__trace_count_queues(trace, s);
+	relmq__page_trace(search, trace, NULL, &r->body);
+
+	(void) sem_post(&routes->traces);
+	return RELMQ_OK;
+}
+
 /* Holds no session while it waits for other services, which may be asking this one at the same moment. */
 static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, relmq_error *err)
 {
@@ -217,14 +234,10 @@ static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, r
 	code = relmq__trace_read(&trace, &db, s, search.text, search.by_key, err);
 	end_session(routes, &db);
 
-	if (code == RELMQ_OK && r->of_service) {
+	if (code == RELMQ_OK && r->of_service)
 		relmq__trace_json(&trace, true, &r->body);
-	} else if (code == RELMQ_OK && (code = await_slot(&routes->traces, err)) == RELMQ_OK) {
-		relmq__trace_ask_services(&trace, s, search.text, search.by_key);
-		relmq__trace_count_queues(&trace, s);
-		relmq__page_trace(&search, &trace, NULL, &r->body);
-		(void) sem_post(&routes->traces);
-	}
+	else if (code == RELMQ_OK)
+		code = show_trace(routes, r, &search, &trace, err);
 
 	relmq__trace_free(&trace);
 	return code;
@@ -234,12 +247,15 @@ static void answer_trace(relmq__web_routes *routes, relmq__web_request *r)
 {
 	const relmq__page_search search = search_of(r);
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq_code code = RELMQ_OK;
 
 	r->type = html;
 	if (search.len == 0) {
 		relmq__page_trace(&search, NULL, NULL, &r->body);
-	} else if ((code = read_trace(routes, r, &err)) != RELMQ_OK) {
+		return;
+	}
+
+	relmq_code code = read_trace(routes, r, &err);
+	if (code != RELMQ_OK) {
 		r->status = relmq__web_routes_status(code);
 		relmq__page_trace(&search, NULL, err.text, &r->body);
 	}
@@ -320,6 +336,24 @@ static relmq_code tell_queue(
 	return code;
 }
 
+/* Answers with the facts of one queue, or with the summary. Without an inspection, get_inspection() has refused. */
+static relmq_code tell_from_inspection(
+    relmq__web_routes *routes, relmq__web_request *r, bool of_queue, relmq_error *err)
+{
+	relmq__inspection *in = get_inspection(routes, r, false);
+	if (in == NULL)
+		return RELMQ_OK;
+
+	relmq_code code = RELMQ_OK;
+	if (of_queue)
+		code = tell_queue(routes, in->snapshot, r, err);
+	else
+		relmq__buf_add(&r->body, in->summary.data, in->summary.len);
+
+	relmq__inspection_release(in);
+	return code;
+}
+
 /* The routes for other services. They only read, and ask no other service. */
 static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 {
@@ -327,7 +361,6 @@ static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 	const bool of_queue = strcmp(route, "queue") == 0;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
-	relmq__inspection *in = NULL;
 
 	r->type = "application/json";
 	if (strcmp(route, "trace") == 0)
@@ -338,12 +371,9 @@ static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 		code = relmq__fail(&err, RELMQ_EINVAL, 0, "the field `name` must name a queue");
 	else if (of_queue && relmq__form_text(&r->form, "ids") != NULL)
 		code = with_session(routes, r, tell_ids, &err);
-	else if ((in = get_inspection(routes, r, false)) != NULL && of_queue)
-		code = tell_queue(routes, in->snapshot, r, &err);
-	else if (in != NULL)
-		relmq__buf_add(&r->body, in->summary.data, in->summary.len);
+	else
+		code = tell_from_inspection(routes, r, of_queue, &err);
 
-	relmq__inspection_release(in);
 	if (code != RELMQ_OK)
 		relmq__web_request_refuse(r, relmq__web_routes_status(code), err.text);
 }

@@ -213,9 +213,13 @@ static int serve(relmq__inspector *inspector, int (*start_others)(void), const s
 	if (code == RELMQ_OK && error == 0 && start_others != NULL)
 		error = start_others();
 
-	int status = code != RELMQ_OK ? relmq__program_fail("%s", err.text)
-	    : error != 0              ? no_thread(error)
-	                              : run_until_stop(inspector, alerts, &web, signals);
+	int status;
+	if (code != RELMQ_OK)
+		status = relmq__program_fail("%s", err.text);
+	else if (error != 0)
+		status = no_thread(error);
+	else
+		status = run_until_stop(inspector, alerts, &web, signals);
 
 	relmq__web_stop(&web);
 	relmq__inspector_stop(inspector);

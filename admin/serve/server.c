@@ -96,7 +96,11 @@ static bool logs_in(visit *v)
 	char *user = v->request.user;
 
 	bool right = relmq__access_password(s, login, user);
-	if (s->actions && login != NULL && !may_try(v, right))
+	bool admitted = true;
+	if (s->actions && login != NULL)
+		admitted = may_try(v, right);
+
+	if (!admitted)
 		return refuse(v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong passwords from your address: wait 5 s");
 	if (!right)
 		return refuse(v, MHD_HTTP_UNAUTHORIZED, "log in with any user name and the password of relmq serve");
@@ -271,7 +275,9 @@ static enum MHD_Result on_request(void *web, struct MHD_Connection *connection, 
 		return v->posted.failed ? MHD_NO : MHD_YES;
 	}
 
-	if ((*state = v = malloc(sizeof(*v))) == NULL)
+	v = malloc(sizeof(*v));
+	*state = v;
+	if (v == NULL)
 		return MHD_NO;
 	*v = (visit){ web, connection, .posted.max = RELMQ__FORM_BYTES + 1,
 		.request = { path, strcmp(method, "POST") == 0, .status = MHD_HTTP_OK, .type = plain_text,

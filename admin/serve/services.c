@@ -19,11 +19,13 @@ static bool audit(relmq__inspector *inspector, relmq__service_answer *summary, r
 	relmq__inspection *in = relmq__inspector_get(inspector, interval_ms, INSPECTION_WAIT_MS);
 	relmq__round round = { relmq__earlier(interval_ms, ROUND_MS),
 		in != NULL ? relmq__audit_patience_ms(in->snapshot) : 0, .service = summary };
-	bool ok = in == NULL || !in->snapshot->tables.known || in->snapshot->read_only ||
-	    relmq__audit_round(in->snapshot, &round, err) == RELMQ_OK;
+
+	relmq_code code = RELMQ_OK;
+	if (in != NULL && in->snapshot->tables.known && !in->snapshot->read_only)
+		code = relmq__audit_round(in->snapshot, &round, err);
 
 	relmq__inspection_release(in);
-	return ok;
+	return code == RELMQ_OK;
 }
 
 /* Only this thread writes `newest`, so it reads that without the lock. */
@@ -56,7 +58,9 @@ static void *ask(void *arg)
 			LOG_INFO("serve", "service %s answers again", fresh.service->name);
 		was_silent = fresh.json == NULL;
 
-		bool failed = s->audit && !audit(a->inspector, &fresh, &err);
+		bool failed = false;
+		if (s->audit)
+			failed = !audit(a->inspector, &fresh, &err);
 		if (failed && !audit_failed)
 			LOG_WARN(
 			    "serve", "the audit of service %s does not move on: %s", fresh.service->name, err.text);

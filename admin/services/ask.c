@@ -93,8 +93,12 @@ void relmq__services_ask(relmq__service_answer *all, size_t count, relmq__questi
 			(void) curl_multi_add_handle(multi, transfers[i].easy);
 
 	int left = 0;
-	while (!stopping && curl_multi_perform(multi, &left) == CURLM_OK && left > 0)
+	while (!stopping) {
+		CURLMcode result = curl_multi_perform(multi, &left);
+		if (result != CURLM_OK || left <= 0)
+			break;
 		(void) curl_multi_poll(multi, NULL, 0, POLL_MS, NULL);
+	}
 	for (const CURLMsg *done; (done = curl_multi_info_read(multi, &left)) != NULL;)
 		for (size_t i = 0; i < count; i++)
 			if (transfers[i].easy == done->easy_handle)

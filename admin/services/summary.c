@@ -32,7 +32,10 @@ static void add_problems(relmq__buf *out, const relmq__snapshot *s, const relmq_
 	relmq__json_array(out, "problems");
 	for (const relmq__finding *f = findings->items; f < findings->items + findings->count; f++) {
 		all_known = all_known && f->answer != RELMQ__NOT_KNOWN;
-		if (!relmq__finding_is_problem(f) || count++ >= RELMQ__ANSWER_PROBLEMS)
+		if (!relmq__finding_is_problem(f))
+			continue;
+		count++;
+		if (count > RELMQ__ANSWER_PROBLEMS)
 			continue;
 
 		relmq__json_object(out, NULL);
@@ -68,7 +71,10 @@ static void add_queues(relmq__buf *out, const relmq__snapshot *s)
 
 	relmq__json_array(out, "queues");
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
-		if (!relmq__is_consumed_here(q) || count++ >= RELMQ__ANSWER_QUEUES)
+		if (!relmq__is_consumed_here(q))
+			continue;
+		count++;
+		if (count > RELMQ__ANSWER_QUEUES)
 			continue;
 
 		relmq__json_object(out, NULL);
@@ -95,28 +101,37 @@ static void add_bindings(relmq__buf *out, const relmq__bindings *bindings)
 	relmq__json_end_array(out);
 }
 
+static relmq_code read_sends(relmq__db *db, MYSQL_RES **rows)
+{
+	relmq_error ignored;
+	relmq_code code = relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(STATEMENT_MS), &ignored);
+	if (code != RELMQ_OK)
+		return code;
+
+	return relmq__db_askf(db, rows, &ignored,
+	    "SELECT exchange, routing_key, SUM(unsent) FROM ((SELECT exchange, routing_key, 1 AS unsent"
+	    " FROM message_outbox FORCE INDEX (ready) WHERE status IN (%d, %d) LIMIT %d) UNION ALL"
+	    " (SELECT exchange, routing_key, 0 FROM message_outbox FORCE INDEX (PRIMARY) ORDER BY id DESC LIMIT %d))"
+	    " few GROUP BY exchange, routing_key ORDER BY 3 DESC, COUNT(*) DESC, 1, 2 LIMIT %d",
+	    RELMQ__PENDING, RELMQ__FAILED, ROWS, NEWEST_ROWS, RELMQ__ANSWER_SENDS);
+}
+
 /* The destinations of the rows that wait, and of the newest rows. */
 static void add_sends(relmq__buf *out, relmq__db *db)
 {
-	relmq_error ignored;
 	MYSQL_RES *rows = NULL;
-	int64_t unsent = 0;
+	bool is_read = false;
+	if (db != NULL)
+		is_read = read_sends(db, &rows) == RELMQ_OK;
 
-	bool is_read = db != NULL && relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(STATEMENT_MS), &ignored) == RELMQ_OK &&
-	    relmq__db_askf(db, &rows, &ignored,
-	        "SELECT exchange, routing_key, SUM(unsent) FROM ((SELECT exchange, routing_key, 1 AS unsent"
-	        " FROM message_outbox FORCE INDEX (ready) WHERE status IN (%d, %d) LIMIT %d) UNION ALL"
-	        " (SELECT exchange, routing_key, 0 FROM message_outbox FORCE INDEX (PRIMARY) ORDER BY id DESC LIMIT %d))"
-	        " few GROUP BY exchange, routing_key ORDER BY 3 DESC, COUNT(*) DESC, 1, 2 LIMIT %d",
-	        RELMQ__PENDING, RELMQ__FAILED, ROWS, NEWEST_ROWS, RELMQ__ANSWER_SENDS) == RELMQ_OK;
-
-	int64_t last = 0;
+	int64_t unsent = 0, last = 0;
 	relmq__json_array(out, "sends");
 	for (MYSQL_ROW row; is_read && (row = mysql_fetch_row(rows)) != NULL; unsent += last) {
 		relmq__json_object(out, NULL);
 		add_name(out, "exchange", row[0]);
 		add_name(out, "routing_key", row[1]);
-		relmq__json_int(out, "unsent", last = relmq__field_number(row[2]));
+		last = relmq__field_number(row[2]);
+		relmq__json_int(out, "unsent", last);
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);

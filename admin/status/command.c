@@ -160,7 +160,10 @@ int relmq__admin_status(const relmq__settings *s, const relmq__args *a)
 	if (evaluated && a->operand_count > 0)
 		relmq__findings_keep(&findings, a->operands, a->operand_count);
 
-	if (evaluated && print(&o, snapshot, &findings))
+	bool printed = false;
+	if (evaluated)
+		printed = print(&o, snapshot, &findings);
+	if (printed)
 		status = exit_status(&o, snapshot, &findings);
 	else
 		status = relmq__program_fail("status: out of memory");

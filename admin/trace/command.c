@@ -96,11 +96,15 @@ int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 		relmq__buf json = { 0 };
 		relmq__trace_ask_services(&t, s, r.what, r.by_key);
 		relmq__trace_count_queues(&t, s);
-		if (r.json)
+
+		bool printed = true;
+		if (r.json) {
 			relmq__trace_json(&t, false, &json);
-		else
+			printed = relmq__json_put(&json, stdout);
+		} else {
 			print_text(&t);
-		if ((r.json && !relmq__json_put(&json, stdout)) || t.failed)
+		}
+		if (!printed || t.failed)
 			code = relmq__fail_nomem(&err);
 	}
 

@@ -64,12 +64,17 @@ static const char *import_command(const relmq__traced *traced)
 static void offer_dropped(relmq__traced *traced)
 {
 	const char *command = traced->is_erased ? "" : import_command(traced);
-	relmq__trace_offer(traced, RELMQ__IS_DROPPED, "dropped",
-	    traced->is_erased ? "was erased, and no copy is kept"
-	        : command[0] != '\0'
-	        ? "was dropped; the record of actions has it"
-	        : "was dropped; only the file that relmq parked drop saved has it, and relmq parked import takes that file",
-	    command);
+
+	const char *what;
+	if (traced->is_erased)
+		what = "was erased, and no copy is kept";
+	else if (command[0] != '\0')
+		what = "was dropped; the record of actions has it";
+	else
+		what = "was dropped; only the file that relmq parked drop saved has it,"
+		       " and relmq parked import takes that file";
+
+	relmq__trace_offer(traced, RELMQ__IS_DROPPED, "dropped", what, command);
 }
 
 void relmq__trace_offer_recorded(relmq__traced *traced)

@@ -50,9 +50,13 @@ static const char *next_consumer(relmq__trace_search *s, const char *after)
  * that name. */
 static void find_consumers(relmq__trace_search *s)
 {
-	const char *name = s->consumers = "''";
-	for (int i = 0; (name = next_consumer(s, name)) != NULL && i < RELMQ__TRACE_CONSUMERS_MAX; i++)
+	s->consumers = "''";
+	const char *name = next_consumer(s, s->consumers);
+	for (int i = 0; name != NULL && i < RELMQ__TRACE_CONSUMERS_MAX; i++) {
 		s->consumers = relmq__trace_format(s->trace, "%s,%s", s->consumers, name);
+		name = next_consumer(s, name);
+	}
+
 	if (name != NULL)
 		relmq__trace_add_note(s->trace,
 		    relmq__trace_format(

@@ -43,11 +43,21 @@ static void add_sagas(relmq__trace_search *s, const char *what, bool by_key)
 	relmq__sagas_free(&found);
 }
 
+/* The other reasons why a message can be in no table, as the end of a sentence. */
+static const char *other_causes(const relmq__settings *s)
+{
+	const relmq__unroutable_settings *u = &s->publisher.unroutable;
+	if (s->broker == RELMQ__BROKER_NONE)
+		return ", or no queue wanted it";
+	if (u->otherwise == RELMQ__UNROUTABLE_DROP || u->event_count > 0)
+		return ", had no subscriber, or is in a queue or a handler";
+	return ", is in a queue or a handler, or another program took it";
+}
+
 static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key)
 {
 	relmq_error ignored;
 	relmq__retention shortest;
-	const relmq__unroutable_settings *u = &s->publisher.unroutable;
 	(void) !relmq__retention_read(db, s, "", &shortest, &ignored);
 
 	char kept[RELMQ__DURATION_SIZE];
@@ -56,11 +66,7 @@ static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s
 	relmq__duration_text(shortest.ms, kept);
 
 	if (!by_key)
-		place.text = relmq__trace_format(t, "is in no table: it was never committed%s%s",
-		    s->broker == RELMQ__BROKER_NONE ? ", or no queue wanted it"
-		        : u->otherwise == RELMQ__UNROUTABLE_DROP || u->event_count > 0
-		        ? ", had no subscriber, or is in a queue or a handler"
-		        : ", is in a queue or a handler, or another program took it",
+		place.text = relmq__trace_format(t, "is in no table: it was never committed%s%s", other_causes(s),
 		    shortest.ms > 0 ? relmq__trace_format(t, "; ids are forgotten after %s", kept) : "");
 
 	relmq__trace_add_place(t, &place);

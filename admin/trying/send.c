@@ -132,8 +132,11 @@ static int write_and_wait(relmq__wait *w, const relmq_msg *msg, const relmq__arg
 	bool waits = relmq__args_has(a, "--wait") || relmq__args_has(a, "--timeout");
 	int status = waits ? relmq__wait_for_message(w) : RELMQ__EXIT_OK;
 	relmq__json_end_object(&json);
-	if (w->json != NULL && !relmq__json_put(&json, stdout))
-		status = relmq__program_fail("send: the message is written, but memory ran out");
+	if (w->json != NULL) {
+		bool printed = relmq__json_put(&json, stdout);
+		if (!printed)
+			status = relmq__program_fail("send: the message is written, but memory ran out");
+	}
 
 	relmq__buf_free(&json);
 	w->id = NULL;

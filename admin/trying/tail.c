@@ -152,7 +152,9 @@ static int follow(tail *t, bool once)
 
 		if (code != RELMQ_OK && (once || code != RELMQ_EDB || t->db.class == RELMQ__DB_PERMANENT))
 			return relmq__program_fail("tail: %s", err.text);
-		if (once || fflush(stdout) != 0)
+		if (once)
+			break;
+		if (fflush(stdout) != 0)
 			break;
 
 		if (code != RELMQ_OK && !down)

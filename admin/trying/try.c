@@ -37,8 +37,12 @@ static int try_typed(try_job *r, relmq__typed_message *m, const relmq__args *a)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
 	int status = relmq__typed_message_build(m, a);
-	if (status == RELMQ__EXIT_OK && relmq__trial_run(r->trial, &m->msg, &end, &err) != RELMQ_OK)
-		return fail(&err);
+	if (status == RELMQ__EXIT_OK) {
+		relmq_code code = relmq__trial_run(r->trial, &m->msg, &end, &err);
+		if (code != RELMQ_OK)
+			return fail(&err);
+	}
+
 	r->ends[end]++;
 	return status;
 }
@@ -86,12 +90,18 @@ static int try_parked(try_job *r, const relmq__typed_message *body)
 	relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
 	int status = RELMQ__EXIT_OK;
 
-	if (read_parked(r, &record, &err) != RELMQ_OK)
+	relmq_code code = read_parked(r, &record, &err);
+	if (code != RELMQ_OK) {
 		status = relmq__program_fail(
 		    "try: cannot read the parked message %s of queue %s: %s", r->parked_id, r->queue, err.text);
-	else if ((edit.body != NULL && relmq__edit_line(&record, &edit, body->source, &err) != RELMQ_OK) ||
-	    relmq__trial_run_parked(r->trial, record.data, record.len, &end, &err) != RELMQ_OK)
-		status = fail(&err);
+	} else {
+		if (edit.body != NULL)
+			code = relmq__edit_line(&record, &edit, body->source, &err);
+		if (code == RELMQ_OK)
+			code = relmq__trial_run_parked(r->trial, record.data, record.len, &end, &err);
+		if (code != RELMQ_OK)
+			status = fail(&err);
+	}
 	r->ends[end]++;
 
 	relmq__buf_free(&record);
@@ -140,8 +150,9 @@ static int try_export(try_job *r, const relmq__typed_message *m)
 		if (!is_chosen(r, &e))
 			continue;
 
-		if (tried++ > 0)
+		if (tried > 0)
 			(void) putchar('\n');
+		tried++;
 
 		relmq_code code = relmq__trial_run_parked(r->trial, e.text, e.len, &end, &err);
 		if (code == RELMQ_EINVAL)
@@ -193,8 +204,8 @@ int relmq__admin_try(const relmq__settings *s, const relmq__args *a)
 	if (queue == NULL) /* program/mistyped.h adds a similar name */
 		return relmq__program_misuse("try: consumer.queues has no queue %s", r.queue);
 
-	int status =
-	    relmq__trial_open(&r.trial, s, queue, r.calls, &err) == RELMQ_OK ? try_messages(&r, a) : fail(&err);
+	relmq_code code = relmq__trial_open(&r.trial, s, queue, r.calls, &err);
+	int status = code == RELMQ_OK ? try_messages(&r, a) : fail(&err);
 	if (r.calls && r.parked_id != NULL && r.ends[RELMQ__TRIAL_DONE] > 0 &&
 	    relmq__handler_kind_is_external(queue->handler.kind))
 		(void) puts("note: the message stays parked, and its replay repeats this call with the same id");

@@ -267,9 +267,11 @@ static void add_json(relmq__buf *b, const look *l, outcome whole)
 static int conclude(look *l)
 {
 	bool is_unknown = is(l->legs[0].cause, "unknown");
-	outcome whole = count_of(l, FAILED) > 0 && !is_unknown ? FAILED
-	    : count_of(l, DONE) == l->count                    ? DONE
-	                                                       : WAITING;
+	outcome whole = WAITING;
+	if (count_of(l, FAILED) > 0 && !is_unknown)
+		whole = FAILED;
+	else if (count_of(l, DONE) == l->count)
+		whole = DONE;
 
 	if (l->wait->json != NULL)
 		add_json(l->wait->json, l, whole);

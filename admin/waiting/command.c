@@ -74,7 +74,14 @@ static void print_text(job *j, const relmq__waiter *w)
 	const char *cells[] = { j->queue.queue, w->id, relmq__deferred_state_names[w->state], attempts, due, w->key,
 		awaits, w->reason };
 	for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]); i++) {
-		size_t len = cells[i] == w->id ? w->id_len : cells[i] == w->key ? w->key_len : strlen(cells[i]);
+		size_t len;
+		if (cells[i] == w->id)
+			len = w->id_len;
+		else if (cells[i] == w->key)
+			len = w->key_len;
+		else
+			len = strlen(cells[i]);
+
 		if (j->shows)
 			print_field(names[i], cells[i], len);
 		else
@@ -98,7 +105,8 @@ static void take(void *arg, const relmq__waiter *w)
 		return;
 
 	relmq__buf_add(&j->chosen, &w->name, sizeof(w->name));
-	if (j->count++ >= SHOWN && changes)
+	j->count++;
+	if (changes && j->count > SHOWN)
 		return;
 
 	if (relmq__args_has(j->args, "--json"))
@@ -162,7 +170,11 @@ static relmq_code run_queue(job *j)
 	if (j->chosen.len == 0)
 		return RELMQ_OK;
 
-	return j->shows ? show(j, chosen[0]) : j->acts ? change(j, chosen, j->chosen.len / sizeof(*chosen)) : RELMQ_OK;
+	if (j->shows)
+		return show(j, chosen[0]);
+	if (j->acts)
+		return change(j, chosen, j->chosen.len / sizeof(*chosen));
+	return RELMQ_OK;
 }
 
 static relmq_code run_queues(job *j, const relmq__settings *s, relmq__db *db)
@@ -217,16 +229,23 @@ static int sum_up(job *j, relmq_code code)
 	return j->failed ? RELMQ__EXIT_FAILED : RELMQ__EXIT_OK;
 }
 
+/* RELMQ__ACT_KINDS: the subcommand changes nothing. */
+static relmq__action_kind kind_of(const char *verb)
+{
+	if (strcmp(verb, "park") == 0)
+		return RELMQ__ACT_PARK;
+	if (strcmp(verb, "retry") == 0)
+		return RELMQ__ACT_RETRY_NOW;
+	return RELMQ__ACT_KINDS;
+}
+
 int relmq__admin_waiting(const relmq__settings *s, const relmq__args *a)
 {
 	const char *verb = a->subcommand->name;
 	job j = { a,
 		{ a->operands, a->operand_count, relmq__args_text(a, "--key"),
 		    .reason = relmq__args_text(a, "--reason") },
-		.kind = strcmp(verb, "park") == 0 ? RELMQ__ACT_PARK
-		    : strcmp(verb, "retry") == 0  ? RELMQ__ACT_RETRY_NOW
-		                                  : RELMQ__ACT_KINDS,
-		.shows = strcmp(verb, "show") == 0, .acts = relmq__args_has(a, "--yes"),
+		.kind = kind_of(verb), .shows = strcmp(verb, "show") == 0, .acts = relmq__args_has(a, "--yes"),
 		.table = { stdout, .columns = columns } };
 
 	relmq__waiting_filter *f = &j.filter;

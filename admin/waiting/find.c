@@ -115,9 +115,13 @@ static const char *select_rows(
 static void build(
     relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, place p)
 {
-	const char *order = p == CALLS ? select_calls(sql, q->inbox, f)
-	    : p == TIERS               ? select_tiers(sql, q->queue, f)
-	                               : select_rows(sql, state, q->inbox, f, p == FIRST_ROWS);
+	const char *order;
+	if (p == CALLS)
+		order = select_calls(sql, q->inbox, f);
+	else if (p == TIERS)
+		order = select_tiers(sql, q->queue, f);
+	else
+		order = select_rows(sql, state, q->inbox, f, p == FIRST_ROWS);
 
 	relmq__sql_addf(sql, " HAVING (1 << st) & %u", f->states != 0 ? f->states : ~0U);
 	if (f->key != NULL)
@@ -176,7 +180,8 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 
 		relmq__buf_reset(&sql);
 		build(&sql, deferred.state, q, filter, p);
-		if ((code = relmq__db_stream(q->db, &sql, &res, err)) != RELMQ_OK)
+		code = relmq__db_stream(q->db, &sql, &res, err);
+		if (code != RELMQ_OK)
 			break;
 
 		for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
@@ -198,7 +203,9 @@ const char *relmq__waiter_awaits(const relmq__waiting_queue *q, const relmq__wai
 		return "message ";
 	if (w->state == RELMQ__DEFERRED_RETRYING)
 		return "its delay";
-	return q->paused ? "the end of the pause" : w->state == RELMQ__DEFERRED_SERVICE ? "the service" : "a consumer";
+	if (q->paused)
+		return "the end of the pause";
+	return w->state == RELMQ__DEFERRED_SERVICE ? "the service" : "a consumer";
 }
 
 /* A leased row is chosen all the same, and checked when it is changed. Otherwise each probe of a failing service would
