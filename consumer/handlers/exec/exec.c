@@ -73,7 +73,13 @@ static void charge_failure(program *p)
 	for (const relmq_delivery *d = TAILQ_FIRST(&protocol->calls->open); d != NULL; d = TAILQ_NEXT(d, call.link))
 		n += d->call.with == protocol && d->call.begun_at < seen;
 
-	end_child(p, n == 0 ? "; no message is charged" : n > 1 ? "; the messages in flight are tried apart" : "");
+	if (n == 0)
+		end_child(p, "; no message is charged");
+	else if (n > 1)
+		end_child(p, "; the messages in flight are tried apart");
+	else
+		end_child(p, "");
+
 	for (relmq_delivery *d = TAILQ_FIRST(&protocol->calls->open), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, call.link);
 		if (d->call.with != protocol)
@@ -118,7 +124,9 @@ static bool ensure_child(const exec_worker *w, program *p)
 	stop_if_only_retrying(p);
 
 	if (p->child.pid != 0) {
-		if (p->protocol.open > 0 || relmq__protocol_is_quiet(&p->protocol))
+		if (p->protocol.open > 0)
+			return true;
+		if (relmq__protocol_is_quiet(&p->protocol))
 			return true;
 		end_child(p, ", between two messages");
 		return false;
@@ -165,10 +173,16 @@ static void begin(void *own, relmq_delivery *d)
 static void advance(void *own)
 {
 	exec_worker *w = own;
-	for (program *p = w->programs; p < w->programs + w->calls->programs; p++)
-		if (p->protocol.open > 0 && !relmq__protocol_advance(&p->protocol))
+	for (program *p = w->programs; p < w->programs + w->calls->programs; p++) {
+		if (p->protocol.open == 0)
+			continue;
+		if (!relmq__protocol_advance(&p->protocol))
 			charge_failure(p);
-	for (relmq_delivery *d; w->calls->breaker->concurrency > 0 && (d = relmq__calls_overdue(w->calls)) != NULL;)
+	}
+
+	if (w->calls->breaker->concurrency == 0)
+		return;
+	for (relmq_delivery *d; (d = relmq__calls_overdue(w->calls)) != NULL;)
 		if (!relmq__protocol_abandon(d->call.with, d))
 			charge_failure(d->call.with);
 }

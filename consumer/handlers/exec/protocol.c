@@ -159,7 +159,8 @@ static bool take_lines(relmq__protocol *protocol)
 
 		*end = '\0';
 		size_t len = (size_t) (end - b->data) - start;
-		ok = first_of(b->data + start) == '\0' || take_answer(protocol, b->data + start, len);
+		if (first_of(b->data + start) != '\0')
+			ok = take_answer(protocol, b->data + start, len);
 		start += len + 1;
 		protocol->searched = start;
 	}
@@ -185,8 +186,10 @@ static bool read_output(relmq__protocol *protocol)
 		return fault(protocol, "wrote a line of more than %d MiB", LINE_MAX_BYTES >> 20);
 
 	ssize_t n = read(protocol->from, at, READ_BYTES);
+	if (n < 0 && (errno == EAGAIN || errno == EINTR))
+		return true;
 	if (n < 0)
-		return errno == EAGAIN || errno == EINTR || fault(protocol, "cannot be read from");
+		return fault(protocol, "cannot be read from");
 
 	protocol->silent = n == 0;
 	protocol->in.len += (size_t) n;
@@ -208,8 +211,9 @@ void relmq__protocol_begin(relmq__protocol *protocol, relmq_delivery *d)
 
 	d->call.with = protocol;
 	d->call.begun_at = protocol->made;
-	if (protocol->open++ == 0)
+	if (protocol->open == 0)
 		protocol->heard_ms = d->call.begun_ms; /* no answer was due until now */
+	protocol->open++;
 
 	relmq__delivery_json(&protocol->out, d);
 	if (protocol->calls->bodies != NULL)
@@ -271,14 +275,20 @@ static bool is_asked_for(relmq__protocol *protocol)
 
 bool relmq__protocol_is_quiet(relmq__protocol *protocol)
 {
-	return read_output(protocol) && is_asked_for(protocol);
+	if (!read_output(protocol))
+		return false;
+	return is_asked_for(protocol);
 }
 
 bool relmq__protocol_advance(relmq__protocol *protocol)
 {
 	write_input(protocol);
-	return relmq__protocol_is_quiet(protocol) &&
-	    (protocol->open == 0 || time_left_ms(protocol) > 0 || fault_late(protocol));
+	if (!relmq__protocol_is_quiet(protocol))
+		return false;
+
+	if (protocol->open > 0 && time_left_ms(protocol) <= 0)
+		return fault_late(protocol);
+	return true;
 }
 
 bool relmq__protocol_abandon(relmq__protocol *protocol, relmq_delivery *d)

@@ -241,13 +241,17 @@ static void add_own_attributes(writer *w, const relmq_delivery *d, const char *p
 {
 	const amqp_table_t *t = &d->msg->props.headers;
 	for (int i = 0; i < t->num_entries; i++) {
-		const char *name = relmq__cloudevent_name(&t->entries[i], prefix), *text;
+		const char *name = relmq__cloudevent_name(&t->entries[i], prefix);
 		if (name == NULL || !is_attribute(name, prefix))
 			continue;
 
-		if (t->entries[i].value.kind == AMQP_FIELD_KIND_TIMESTAMP)
+		if (t->entries[i].value.kind == AMQP_FIELD_KIND_TIMESTAMP) {
 			add_time(w, name, t->entries[i].value.value.u64, 0);
-		else if ((text = relmq_delivery_header(d, t->entries[i].key.bytes)) != NULL)
+			continue;
+		}
+
+		const char *text = relmq_delivery_header(d, t->entries[i].key.bytes);
+		if (text != NULL)
 			add_attribute(w, name, amqp_cstring_bytes(text));
 	}
 }

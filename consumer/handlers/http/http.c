@@ -186,7 +186,9 @@ static void on_done(void *arg, void *request, CURLcode result)
 	bool stale = turned || (!r->fresh && relmq__http_request_was_stale(r, result));
 	relmq__http_request_stop(r);
 
-	bool renewed = !stale && relmq__http_choose_other_credentials(r);
+	bool renewed = false;
+	if (!stale)
+		renewed = relmq__http_choose_other_credentials(r);
 	if ((!stale && !renewed) || (r->sent && relmq__calls_never_repeat(w->site.calls))) {
 		end(w, r, result);
 		return;
@@ -211,9 +213,13 @@ static bool has_room(void *own)
 static relmq__http_request *take_idle(http_worker *w)
 {
 	relmq__http_request *r = w->idle;
-	if (r != NULL)
+	if (r != NULL) {
 		w->idle = r->next;
-	else if ((r = relmq__http_request_new(&w->site, w->made)) != NULL)
+		return r;
+	}
+
+	r = relmq__http_request_new(&w->site, w->made);
+	if (r != NULL)
 		w->requests[w->made++] = r;
 	return r;
 }
@@ -333,9 +339,11 @@ static relmq_code read_settings(http_handler *h, relmq_error *err)
 	if (h->tls.enabled && !h->tls.verify)
 		LOG_WARN("http", "%s: tls.verify is false: the server's identity is not checked", h->server);
 
-	if (s->headers_file[0] != '\0' && relmq__http_headers_read(&h->headers, s->headers_file, &inner) != RELMQ_OK)
+	if (s->headers_file[0] == '\0')
+		return RELMQ_OK;
+	if (relmq__http_headers_read(&h->headers, s->headers_file, &inner) != RELMQ_OK)
 		return refuse("headers_file", inner.text, err);
-	if (s->headers_file[0] != '\0' && h->headers == NULL)
+	if (h->headers == NULL)
 		LOG_WARN("http", "%s: headers_file %s has no header: write its lines, or remove the key", h->server,
 		    s->headers_file);
 	return RELMQ_OK;

@@ -54,9 +54,11 @@ static void take_byte(relmq__http_members *m, char c)
 		m->escaped = c == '\\';
 	} else if (c == '{' || c == '[') {
 		m->depth++;
-	} else if ((c == '}' || c == ']') && --m->depth == 0) {
-		for (int i = 0; i < RELMQ__MEMBERS; i++)
-			m->of[i].unplaced = false;
+	} else if (c == '}' || c == ']') {
+		m->depth--;
+		if (m->depth == 0)
+			for (int i = 0; i < RELMQ__MEMBERS; i++)
+				m->of[i].unplaced = false;
 	}
 }
 

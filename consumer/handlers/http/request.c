@@ -45,7 +45,10 @@ static size_t on_read(char *out, size_t size, size_t n, void *arg)
 {
 	relmq__http_request *r = arg;
 	size_t left = r->delivery->msg->body.len - r->offset, part = size * n < left ? size * n : left;
-	if (part > 0 && !relmq__bodies_read(r->site->calls->bodies, r->delivery, r->offset, out, part))
+	if (part == 0)
+		return 0;
+
+	if (!relmq__bodies_read(r->site->calls->bodies, r->delivery, r->offset, out, part))
 		return CURL_READFUNC_ABORT;
 	r->offset += part;
 	return part;
@@ -281,8 +284,10 @@ static bool build_headers(relmq__http_request *r)
 	relmq__bodies *bodies = r->site->calls->bodies;
 	const char *source = r->site->calls->queue->handler.cloudevents_source;
 	bool fetches = source != NULL && source[0] != '\0' && r->delivery->body.place == RELMQ__BODY_IN_FILE;
-	ok = ok && (!fetches || relmq__bodies_fetch(bodies, r->delivery, NULL) == RELMQ_OK) &&
-	    relmq__http_headers_of(&r->headers, r->delivery, source);
+	if (ok && fetches)
+		ok = relmq__bodies_fetch(bodies, r->delivery, NULL) == RELMQ_OK;
+	if (ok)
+		ok = relmq__http_headers_of(&r->headers, r->delivery, source);
 	if (fetches)
 		relmq__bodies_store(bodies, r->delivery);
 	return ok;

@@ -164,7 +164,9 @@ static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **
 		relmq__saga_store_take(&g->store, s);
 	}
 
-	return relmq__saga_store_write(&g->store, &err) == RELMQ_OK ? RELMQ_DONE : failed(ds[0], &err);
+	if (relmq__saga_store_write(&g->store, &err) != RELMQ_OK)
+		return failed(ds[0], &err);
+	return RELMQ_DONE;
 }
 
 static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,

@@ -31,7 +31,9 @@ static bool refresh_types(batch *b, const step *s, bool at_once)
 	bool was_read_ahead =
 	    b->db->isolation.level != RELMQ__LEVEL_READ_COMMITTED && atomic_load(&st->types_until_ms) != 0;
 
-	if ((was_read_ahead && !at_once) || relmq__sql_statement_refresh_types(st, b->db, at_once, &err) == RELMQ_OK)
+	if (was_read_ahead && !at_once)
+		return true;
+	if (relmq__sql_statement_refresh_types(st, b->db, at_once, &err) == RELMQ_OK)
 		return true;
 	relmq__sql_step_fail_with(b, s, &err);
 	return false;
@@ -61,8 +63,10 @@ static bool render(batch *b, statement *st, size_t max)
 static bool refuse_value(batch *b, const step *s, const char *value, int len, const char *why)
 {
 	char name[RELMQ__STEP_NAME_SIZE];
-	if (b->n == 1 && !relmq__sql_batch_flush(b))
-		return false;
+	if (b->n == 1) {
+		if (!relmq__sql_batch_flush(b))
+			return false;
+	}
 
 	if (value != NULL)
 		relmq_delivery_reason(b->source.d, "%s: %.*s %s%s", relmq__sql_step_name(s, name), len, value, why,
@@ -92,17 +96,21 @@ static bool render_large(batch *b, const step *s)
 	statement *st = &s->set->all[s->index];
 	int64_t as_set_up = 0;
 
-	if (!st->reads_a_count && !relmq__sql_batch_flush(b))
-		return false;
-	if (!st->reads_a_count && relmq__db_number(b->db, 0, &as_set_up, &err, "%s", ask) != RELMQ_OK) {
-		relmq__sql_step_fail_with(b, s, &err);
-		return false;
+	if (!st->reads_a_count) {
+		if (!relmq__sql_batch_flush(b))
+			return false;
+		if (relmq__db_number(b->db, 0, &as_set_up, &err, "%s", ask) != RELMQ_OK) {
+			relmq__sql_step_fail_with(b, s, &err);
+			return false;
+		}
 	}
 
 	b->source.escaping = as_set_up != 0 ? b->db->mysql : NULL;
 	bool valid = render(b, st, 0);
 	b->source.escaping = NULL;
-	return valid || refuse(b, s);
+	if (!valid)
+		return refuse(b, s);
+	return true;
 }
 
 /* Reads the column types again before refusing a value: an ALTER TABLE may have changed the column. */
@@ -117,7 +125,9 @@ static bool render_or_refuse(batch *b, const step *s)
 			return refuse(b, s);
 	}
 
-	return !b->sql->failed || render_large(b, s);
+	if (b->sql->failed)
+		return render_large(b, s);
+	return true;
 }
 
 /* Adds the tuples of further messages or elements to the rendered INSERT, up to `same` in all. An invalid or too large
@@ -138,9 +148,13 @@ static void share(batch *b, step *s, size_t same)
 
 	for (size_t *tuples = t->repeats ? &s->elements : &s->messages; *tuples < same; ++*tuples) {
 		size_t len = b->sql->len;
-		if (t->repeats
-		        ? !relmq__sql_source_has_item(&b->source)
-		        : !relmq__sql_source_begin(&b->source, b->ds[s->message + s->messages], s->set->reads_json))
+		bool has_next;
+		if (t->repeats)
+			has_next = relmq__sql_source_has_item(&b->source);
+		else
+			has_next =
+			    relmq__sql_source_begin(&b->source, b->ds[s->message + s->messages], s->set->reads_json);
+		if (!has_next)
 			break;
 
 		relmq__buf_add(b->sql, ",", 1);
@@ -209,7 +223,9 @@ static bool add_elements(batch *b, step s, bool stepwise)
 		if (b->observer != NULL)
 			b->observer->rendered(st, s.index, &b->source);
 		b->skipped = b->skipped || st->may_end;
-		return wrong == NULL || refuse_value(b, &s, st->array.name, st->array.len, wrong);
+		if (wrong != NULL)
+			return refuse_value(b, &s, st->array.name, st->array.len, wrong);
+		return true;
 	}
 
 	if (s.set->reads_id)
@@ -244,7 +260,11 @@ static void add_clock_guard(batch *b, step s)
 		(void) snprintf(sql, sizeof(sql), "SET @relmq_until = UTC_TIMESTAMP(6) + INTERVAL %lld MICROSECOND",
 		    (long long) (b->until_ms - relmq__now_ms()) * 1000);
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, sql);
-	} else if (++b->since_clock_check >= b->stride) {
+		return;
+	}
+
+	b->since_clock_check++;
+	if (b->since_clock_check >= b->stride) {
 		b->since_clock_check = 0;
 		relmq__sql_step_add_own(
 		    b, s, RELMQ__STEP_CLOCK_GUARD, "SET @relmq_late = ~0 + (UTC_TIMESTAMP(6) > @relmq_until)");
@@ -294,10 +314,15 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 	if (set->reads_id) /* no server flags it as a change of the session */
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, "DO LAST_INSERT_ID(0)");
 
-	for (; s.index < set->count; s.index++)
-		if (set->all[s.index].text.repeats ? !add_elements(b, s, stepwise)
-		                                   : !add_statement(b, &s, same, stepwise))
+	for (; s.index < set->count; s.index++) {
+		bool added;
+		if (set->all[s.index].text.repeats)
+			added = add_elements(b, s, stepwise);
+		else
+			added = add_statement(b, &s, same, stepwise);
+		if (!added)
 			return;
+	}
 
 	if (!b->db->is_mariadb && set->count > 0 && !set->all[set->count - 1].counts_changes)
 		relmq__sql_step_add_own(
@@ -312,8 +337,11 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 
 	b->added += s.messages;
 	b->closed = b->closed || stepwise || set->may_use || is_full(b);
-	if (stepwise && guarded && relmq__sql_batch_flush(b) && set->trust == RELMQ__SQL_UNTRIED && !b->skipped)
-		set->trust = RELMQ__SQL_KEEPS;
+	if (stepwise && guarded) {
+		bool succeeded = relmq__sql_batch_flush(b);
+		if (succeeded && set->trust == RELMQ__SQL_UNTRIED && !b->skipped)
+			set->trust = RELMQ__SQL_KEEPS;
+	}
 }
 
 void relmq__sql_batch_begin(relmq__sql_batch *b)

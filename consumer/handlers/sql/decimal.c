@@ -122,8 +122,12 @@ size_t relmq__decimal_write_real(const relmq__decimal *d, bool single, char out[
 
 	(void) snprintf(back, sizeof(back), "%.*e", kept - 1, size);
 	const char *digit = d->digits;
-	for (const char *at = back; *at != 'e'; at++)
-		if (*at >= '0' && *at <= '9' && *at != *digit++)
+	for (const char *at = back; *at != 'e'; at++) {
+		if (*at < '0' || *at > '9')
+			continue;
+		if (*at != *digit)
 			return 0;
+		digit++;
+	}
 	return (size_t) n;
 }

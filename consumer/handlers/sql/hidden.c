@@ -61,7 +61,10 @@ static bool is_letter(char c)
 
 static bool has_word(const char *text, const char *word)
 {
-	for (const char *at = text; *word != '\0' && (at = strcasestr(at, word)) != NULL; at++)
+	if (*word == '\0')
+		return false;
+
+	for (const char *at = strcasestr(text, word); at != NULL; at = strcasestr(at + 1, word))
 		if ((at == text || !is_letter(at[-1])) && !is_letter(at[strlen(word)]))
 			return true;
 	return false;
@@ -148,7 +151,9 @@ static void advance(context *c, token t)
 static bool is_harmless_against(search *s, const char *sign, token other)
 {
 	bool orders = (*sign == '<' || *sign == '>') && strchr(sign + 1, '>') == NULL;
-	return orders || is_numeric(s, other);
+	if (orders)
+		return true;
+	return is_numeric(s, other);
 }
 
 static bool is_harmless(search *s, const context *before, token t, const char *end)
@@ -159,8 +164,11 @@ static bool is_harmless(search *s, const context *before, token t, const char *e
 
 	for (t = next(t, end); is_operator(t); t = next(t, end))
 		advance(&after, t);
-	if (after.sign[0] == '\0')
-		return is_among(t, "IS") || is_harmless_against(s, before->sign, before->operand);
+	if (after.sign[0] == '\0') {
+		if (is_among(t, "IS"))
+			return true;
+		return is_harmless_against(s, before->sign, before->operand);
+	}
 
 	while (relmq__sql_is(next(t, end), '.'))
 		t = next(next(t, end), end);
@@ -209,8 +217,12 @@ static finding find(search *s, token name, bool in_handler_only)
 /* A variable that no visible code reads counts as hidden: it must be meant for code that the account may not see. */
 static bool is_hidden(search *s, const relmq__sql_variable *v)
 {
-	if (v->is_executed && find(s, (token){ RELMQ__SQL_SYMBOL, "?", 1 }, true) != HARMLESS)
-		return true;
+	if (v->is_executed) {
+		finding as_placeholder = find(s, (token){ RELMQ__SQL_SYMBOL, "?", 1 }, true);
+		if (as_placeholder != HARMLESS)
+			return true;
+	}
+
 	finding found = v->name.len > 0 ? find(s, v->name, false) : ABSENT;
 	return found == MATCHED || (found == ABSENT && !v->is_read && !v->is_executed);
 }
@@ -255,9 +267,11 @@ relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq_erro
 	}
 	set->reads_id |= set->may_end; /* the account may be unable to read a procedure */
 
-	for (size_t k = 0; k < set->variables.len / sizeof(*vs) && s.code == RELMQ_OK; k++)
-		if (is_hidden(&s, &vs[k]) && s.code == RELMQ_OK)
+	for (size_t k = 0; k < set->variables.len / sizeof(*vs) && s.code == RELMQ_OK; k++) {
+		bool hidden = is_hidden(&s, &vs[k]);
+		if (hidden && s.code == RELMQ_OK)
 			set_hidden(set->all, set->count, vs[k].source);
+	}
 
 	free(s.units);
 	mysql_free_result(code);

@@ -245,7 +245,14 @@ static const char *convert_carriers(const relmq__sql_statement *s, const char *a
 		const relmq__sql_use *use = &s->uses[i];
 		if (s->types[i].family != RELMQ__FAMILY_TEXT && s->types[i].family != RELMQ__FAMILY_CHOICE)
 			continue;
-		relmq__buf_adds(out, use->from == at ? " CONCAT(COALESCE(" : use->to == at ? "))" : "");
+
+		const char *inserted = "";
+		if (use->from == at)
+			inserted = " CONCAT(COALESCE(";
+		else if (use->to == at)
+			inserted = "))";
+		relmq__buf_adds(out, inserted);
+
 		const char *next = use->from > at ? use->from : use->to;
 		end = next > at && next < end ? next : end;
 	}

@@ -76,10 +76,13 @@ void relmq__sql_step_add_own(batch *b, step s, relmq__sql_step_role r, const cha
 	s.role = r;
 	relmq__buf_reset(b->sql);
 	relmq__buf_adds(b->sql, sql);
-	relmq__sql_step_add(b, s,
-	    r == RELMQ__STEP_WARNINGS                                  ? RELMQ__MULTI_ROWS
-	        : r == RELMQ__STEP_OWN || r == RELMQ__STEP_CLOCK_GUARD ? RELMQ__MULTI_VARIABLES
-	                                                               : RELMQ__MULTI_PLAIN);
+
+	if (r == RELMQ__STEP_WARNINGS)
+		relmq__sql_step_add(b, s, RELMQ__MULTI_ROWS);
+	else if (r == RELMQ__STEP_OWN || r == RELMQ__STEP_CLOCK_GUARD)
+		relmq__sql_step_add(b, s, RELMQ__MULTI_VARIABLES);
+	else
+		relmq__sql_step_add(b, s, RELMQ__MULTI_PLAIN);
 }
 
 /* --- failures -------------------------------------------------------------------------------- */
@@ -192,8 +195,10 @@ static bool check_result(batch *b, size_t i)
 		b->observer->ran(
 		    &step_at(b, i)->set->all[step_at(b, i)->index], step_at(b, i)->element, &b->multi.results[i]);
 
-	if (b->multi.results[i].warnings > 0 && relmq__sql_step_checks_warnings(step_at(b, i)) && !check_warnings(b, i))
-		return false;
+	if (b->multi.results[i].warnings > 0 && relmq__sql_step_checks_warnings(step_at(b, i))) {
+		if (!check_warnings(b, i))
+			return false;
+	}
 
 	const step *s = step_at(b, i);
 	if (s->set->all[s->index].may_end && strcasestr(s->set->all[s->index].text.sql, "SET ROLE") != NULL)
@@ -229,19 +234,23 @@ bool relmq__sql_batch_flush(batch *b)
 		return false;
 	}
 
-	bool whole = b->steps.len == 0 || relmq__multi_query_run(b->db, &b->multi, &err) == RELMQ_OK;
+	bool whole = true;
+	if (b->steps.len > 0)
+		whole = relmq__multi_query_run(b->db, &b->multi, &err) == RELMQ_OK;
 	size_t done = b->multi.done;
 
 	if (b->opening != NULL)
 		relmq__opening_read(b->opening, &b->multi, &err);
 	b->opening = NULL;
 
-	for (size_t i = 0; i < done; i++)
+	for (size_t i = 0; i < done; i++) {
 		if (step_at(b, i)->role == RELMQ__STEP_SAVEPOINT && b->ds[0]->txn.cursor != NULL)
 			b->ds[0]->txn.cursor->unmarked = b->ds + step_at(b, i)->message;
-		else if (step_at(b, i)->role == RELMQ__STEP_EFFECT && step_at(b, i)->message != failed &&
-		    !check_result(b, i))
+		if (step_at(b, i)->role != RELMQ__STEP_EFFECT || step_at(b, i)->message == failed)
+			continue;
+		if (!check_result(b, i))
 			failed = step_at(b, i)->message;
+	}
 
 	if (!whole)
 		check_stop(b, step_at(b, done), step_at(b, done)->message == failed, &err);

@@ -116,10 +116,16 @@ static void read_name(type_query *a, const char *name, relmq__sql_type *type)
 	bool is_time = type->family == RELMQ__FAMILY_DATETIME || type->family == RELMQ__FAMILY_TIME;
 	bool is_real = type->family == RELMQ__FAMILY_FLOAT || type->family == RELMQ__FAMILY_DOUBLE;
 	const char *places = strchr(name, is_time ? '(' : ',');
-	type->places = places != NULL ? (int) strtol(places + 1, NULL, 10) : is_real ? -1 : 0;
+	if (places != NULL)
+		type->places = (int) strtol(places + 1, NULL, 10);
+	else
+		type->places = is_real ? -1 : 0;
 
-	if (type->family == RELMQ__FAMILY_CHOICE && (type->members = strdup(name)) == NULL)
-		a->code = relmq__fail_nomem(a->err);
+	if (type->family == RELMQ__FAMILY_CHOICE) {
+		type->members = strdup(name);
+		if (type->members == NULL)
+			a->code = relmq__fail_nomem(a->err);
+	}
 }
 
 /* --- questions -------------------------------------------------------------------------------- */
@@ -144,12 +150,17 @@ static void ask_column(type_query *a, const char *table, const char *column, int
 
 	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL;) {
 		bool visible = row[EXTRA] == NULL || strstr(row[EXTRA], "INVISIBLE") == NULL;
-		if (column != NULL ? strcasecmp(row[NAME], column) != 0 : !visible || position-- > 0)
+		bool is_wanted = column != NULL ? strcasecmp(row[NAME], column) == 0 : visible && position <= 0;
+		if (visible)
+			position--;
+		if (!is_wanted)
 			continue;
 
 		read_name(a, row[TYPE], type);
-		if (a->db->is_mariadb && strcmp(row[TYPE], "longtext") == 0 && is_checked_as_json(a, table, row[NAME]))
-			type->family = RELMQ__FAMILY_JSON;
+		if (a->db->is_mariadb && strcmp(row[TYPE], "longtext") == 0) {
+			if (is_checked_as_json(a, table, row[NAME]))
+				type->family = RELMQ__FAMILY_JSON;
+		}
 		return;
 	}
 }

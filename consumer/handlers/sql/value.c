@@ -112,6 +112,7 @@ static const char *read_header(relmq__sql_source *s, const relmq__sql_part *para
 		    s->text.data, s->text.len);
 		return *v->text == 'n' ? "is infinite or NaN, which SQL does not have" : NULL;
 	}
+
 	/* An array or a table is written as the JSON {"":VALUE}, and VALUE is cut out of that. */
 	amqp_table_entry_t entry = { .key = amqp_cstring_bytes(""), .value = *h };
 	relmq__table_to_json(&s->text, &(amqp_table_t){ 1, &entry });
