@@ -41,12 +41,16 @@ static relmq_code read_opts(relmq_consumer_opts *to, const relmq_consumer_opts *
 static relmq_code copy_texts(relmq_consumer *c, const relmq_consumer_opts *o, relmq_error *err)
 {
 	relmq__source ignored;
-	if (o->retry_tiers != NULL && (c->tiers = strdup(o->retry_tiers)) == NULL)
-		return relmq__fail_nomem(err);
+	if (o->retry_tiers != NULL) {
+		c->tiers = strdup(o->retry_tiers);
+		if (c->tiers == NULL)
+			return relmq__fail_nomem(err);
+	}
 
 	if (o->id_from == NULL)
 		return RELMQ_OK;
-	if ((c->id_from = strdup(o->id_from)) == NULL)
+	c->id_from = strdup(o->id_from);
+	if (c->id_from == NULL)
 		return relmq__fail_nomem(err);
 	return relmq__identity_parse(&ignored, c->id_from, err);
 }

@@ -79,8 +79,11 @@ static bool is_missing(relmq__conn *conn, const relmq__dlx_queue *q)
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq__queue_info info;
-	return q->work_queue != RELMQ__QUEUE_FOREIGN && relmq__queue_inspect(conn, q->queue, &info, &why) != RELMQ_OK &&
-	    why.native == AMQP_NOT_FOUND;
+	if (q->work_queue == RELMQ__QUEUE_FOREIGN)
+		return false;
+
+	relmq_code code = relmq__queue_inspect(conn, q->queue, &info, &why);
+	return code != RELMQ_OK && why.native == AMQP_NOT_FOUND;
 }
 
 /* AMQP can neither set nor show a policy. A queue that exists may be from `relmq setup`, so only a new one is worth a

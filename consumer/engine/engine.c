@@ -176,11 +176,15 @@ static bool start_threads(relmq__engine *e, threads *t)
 	relmq__thread_block_signals(&old);
 
 	bool ok = relmq__reporter_start(t->reporter);
-	if (e->settings->broker != RELMQ__BROKER_NONE)
-		ok = ok && start_failure_publisher(e, t) && start_router(e, t);
+	bool has_broker = e->settings->broker != RELMQ__BROKER_NONE;
+	if (ok && has_broker)
+		ok = start_failure_publisher(e, t);
+	if (ok && has_broker)
+		ok = start_router(e, t);
 	for (size_t i = 0; ok && i < e->mailboxes.worker_count; i++)
 		ok = start_worker(e, t, i);
-	ok = ok && start_scheduler(e, t); /* last, because the key scheduler needs the workers */
+	if (ok)
+		ok = start_scheduler(e, t); /* last, because the key scheduler needs the workers */
 
 	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
 	return ok;

@@ -134,8 +134,12 @@ static void lose(relmq__queue_router *r, const relmq_error *err)
 void relmq__forward_read_confirms(relmq__queue_router *r)
 {
 	relmq_error err;
-	if (relmq__sender_is_open(&r->sender) && relmq__sender_pump(&r->sender, &err) != RELMQ_OK)
-		lose(r, &err);
+	if (relmq__sender_is_open(&r->sender)) {
+		relmq_code code = relmq__sender_pump(&r->sender, &err);
+		if (code != RELMQ_OK)
+			lose(r, &err);
+	}
+
 	bool helps = r->sender.answered_ms > r->broker.retry_at_ms || TAILQ_EMPTY(&r->deliveries);
 	if (helps && relmq__sender_is_open(&r->sender)) /* an open connection alone does not end the outage */
 		relmq__outage_over(&r->broker);
@@ -147,17 +151,23 @@ void relmq__forward_read_confirms(relmq__queue_router *r)
 static bool is_ready(relmq__queue_router *r)
 {
 	relmq_error err;
-	if (!relmq__sender_is_open(&r->sender) && relmq__outage_wait_ms(&r->broker) == 0 &&
-	    relmq__sender_open(&r->sender, &r->env->settings->rabbitmq, "relmq-consumer router", &err) != RELMQ_OK)
-		lose(r, &err);
+	if (!relmq__sender_is_open(&r->sender) && relmq__outage_wait_ms(&r->broker) == 0) {
+		relmq_code code =
+		    relmq__sender_open(&r->sender, &r->env->settings->rabbitmq, "relmq-consumer router", &err);
+		if (code != RELMQ_OK)
+			lose(r, &err);
+	}
 	return relmq__sender_ready(&r->sender);
 }
 
 bool relmq__forward_send(relmq__queue_router *r, relmq__item *item)
 {
 	relmq_error err;
-	if (!is_ready(r) || !relmq__sender_takes(&r->sender, item))
+	if (!is_ready(r))
 		return false;
+	if (!relmq__sender_takes(&r->sender, item))
+		return false;
+
 	if (relmq__sender_publish(&r->sender, item, &err) != RELMQ_OK)
 		lose(r, &err);
 	return true;
@@ -223,20 +233,27 @@ static void send_all(relmq__queue_router *r)
 {
 	relmq__burst burst;
 	relmq_error err = RELMQ_ERROR_INIT;
-	bool more = true;
 
 	relmq__idset_clear(&r->busy_keys);
 	relmq__sender_gather(&r->sender, &burst);
 
-	for (relmq_delivery *d = TAILQ_FIRST(&r->deliveries), *next; d != NULL && more; d = next) {
+	for (relmq_delivery *d = TAILQ_FIRST(&r->deliveries), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (relmq__idset_has(&r->busy_keys, d->key.hash))
 			continue;
-		more = relmq__idset_add(&r->busy_keys, d->key.hash) &&
-		    (d->state != RELMQ__DELIVERY_FOR_PARTITION || try_to_send(r, d, &err));
+		if (!relmq__idset_add(&r->busy_keys, d->key.hash))
+			break;
+
+		if (d->state != RELMQ__DELIVERY_FOR_PARTITION)
+			continue;
+		if (!try_to_send(r, d, &err))
+			break;
 	}
 
-	if (err.code != RELMQ_OK || relmq__sender_flush(&r->sender, &err) != RELMQ_OK)
+	relmq_code code = err.code;
+	if (code == RELMQ_OK)
+		code = relmq__sender_flush(&r->sender, &err);
+	if (code != RELMQ_OK)
 		lose(r, &err);
 	else if (r->sender.window.count > 0)
 		RELMQ_FAIL_POINT("router.sent");
@@ -279,10 +296,15 @@ void relmq__forward_pass(relmq__queue_router *r, bool fresh)
 			reject(r, d); /* identity.c has set the reason */
 	}
 
-	if (TAILQ_EMPTY(&r->deliveries))
+	if (TAILQ_EMPTY(&r->deliveries)) {
 		for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 			relmq__window_resume(&r->windows[i]);
-	else if (steady && !gives_back && is_ready(r))
+		return;
+	}
+
+	if (!steady || gives_back)
+		return;
+	if (is_ready(r))
 		send_all(r);
 }
 

@@ -115,8 +115,10 @@ static relmq_code read_layouts(router *t, relmq_error *err)
 		(void) relmq__fail(&why, RELMQ_ESCHEMA, 0,
 		    "partitions need the table relmq_layout: run `relmq migrate`, and give the account rights to it");
 		relmq__resize_blocked(r, &why);
-		if (r->layout.count > 1 || relmq__layout_resizes(&r->layout))
-			code = (*err = why).code;
+		if (r->layout.count > 1 || relmq__layout_resizes(&r->layout)) {
+			*err = why;
+			code = why.code;
+		}
 	}
 	return code;
 }
@@ -146,8 +148,9 @@ static bool refresh_layouts(router *t)
 	if (t->db.mysql == NULL &&
 	    (atomic_load(&e->control->draining) || (!t->waiting && !relmq__session_pool_ready(e->sessions))))
 		return false;
-	if (relmq__outage_wait_ms(&t->trouble) > 0 ||
-	    !relmq__session_pool_open(e->sessions, &t->db, &t->slot, &t->outage, &t->waiting))
+	if (relmq__outage_wait_ms(&t->trouble) > 0)
+		return false;
+	if (!relmq__session_pool_open(e->sessions, &t->db, &t->slot, &t->outage, &t->waiting))
 		return false;
 
 	relmq_code code = read_layouts(t, &err);
@@ -255,7 +258,9 @@ static void turn(router *t)
 		due = needs_layout(r) || due;
 	}
 
-	bool fresh = due && refresh_layouts(t);
+	bool fresh = false;
+	if (due)
+		fresh = refresh_layouts(t);
 	EACH_ROUTE (t, r) {
 		relmq__forward_pass(r, fresh);
 	}

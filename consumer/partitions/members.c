@@ -120,7 +120,10 @@ static void agree(relmq__queue_router *r, const members *m)
 {
 	char line[RELMQ_REASON_SIZE] = "";
 	int64_t own = r->queue->settings->partitions;
-	r->agreed = m->other < 0 ? (unsigned) own : m->other == 0 ? 1 : 0;
+	if (m->other < 0)
+		r->agreed = (unsigned) own;
+	else
+		r->agreed = m->other == 0 ? 1 : 0;
 
 	if (m->other == 0 && (own > 1 || r->layout.count > 1))
 		(void) snprintf(line, sizeof(line),

@@ -90,8 +90,10 @@ static bool declare(relmq__queue_router *r, unsigned count)
 
 static void replace_missing(relmq__queue_router *r)
 {
-	if (r->layout.count > 1 && !declare(r, r->layout.count))
-		return;
+	if (r->layout.count > 1) {
+		if (!declare(r, r->layout.count))
+			return;
+	}
 
 	r->missing = false;
 	r->lost_ms = relmq__now_ms();
@@ -138,9 +140,11 @@ static void follow_refusals(relmq__queue_router *r, relmq__db *db)
 	r->taking = 0;
 	atomic_store(&r->queue->partitioning.refusing, now);
 
-	if (now != noted && relmq__now_ms() >= r->note_at_ms &&
-	    relmq__layout_set_refusing(db, r->name, now, &ignored) != RELMQ_OK)
-		r->note_at_ms = relmq__now_ms() + (db->class == RELMQ__DB_PERMANENT ? NOTE_AGAIN_MS : 0);
+	if (now != noted && relmq__now_ms() >= r->note_at_ms) {
+		relmq_code code = relmq__layout_set_refusing(db, r->name, now, &ignored);
+		if (code != RELMQ_OK)
+			r->note_at_ms = relmq__now_ms() + (db->class == RELMQ__DB_PERMANENT ? NOTE_AGAIN_MS : 0);
+	}
 
 	for (unsigned i = 0; i < r->layout.count; i++)
 		if ((now & relmq__partition_bit(i)) != 0)
@@ -203,7 +207,10 @@ relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *ch
 		follow_refusals(r, db);
 
 	bool differs = r->agreed != 0 && r->agreed != l->wanted;
-	if (differs && r->was_consumed && (r->agreed == 1 || r->agreed == l->count || declare(r, r->agreed))) {
+	bool begins = differs && r->was_consumed;
+	if (begins && r->agreed != 1 && r->agreed != l->count)
+		begins = declare(r, r->agreed);
+	if (begins) {
 		*changed = true;
 		return begin(r, db, err);
 	}

@@ -156,8 +156,12 @@ static void grow(relmq__breaker *b, const relmq__ended_call *call)
 {
 	if (b->concurrency == 0 || call->start.number <= b->shrunk_at)
 		return;
+
 	b->recovers = true;
-	b->window += b->window < b->threshold ? 1 : 1 / (b->window < GROWTH ? b->window : GROWTH);
+	if (b->window < b->threshold)
+		b->window += 1;
+	else
+		b->window += 1 / (b->window < GROWTH ? b->window : GROWTH);
 	if (b->window > (double) b->concurrency)
 		b->window = (double) b->concurrency;
 }
@@ -187,7 +191,11 @@ static void note_last_call(relmq__breaker *b, const relmq__ended_call *call, boo
  * lasts for twice as many good probes. Otherwise each good message behind them would wait for a failed call. */
 static void note_answer(relmq__breaker *b, const relmq__ended_call *call)
 {
-	bool stays_paused = b->gate.paused && call->start.is_probe && ++b->probes_answered < b->probes_needed;
+	bool stays_paused = false;
+	if (b->gate.paused && call->start.is_probe) {
+		b->probes_answered++;
+		stays_paused = b->probes_answered < b->probes_needed;
+	}
 
 	forget_failures(b);
 	b->gate.paused = stays_paused;
@@ -203,8 +211,9 @@ static void note_answer(relmq__breaker *b, const relmq__ended_call *call)
 
 static void count_first_failure(relmq__service_health *h, int64_t now_us)
 {
-	if (h->first_failures++ == 0)
+	if (h->first_failures == 0)
 		h->since_us = now_us;
+	h->first_failures++;
 }
 
 /* Sets the time of the next probe. The pause varies by a fifth, or the probes could keep missing a service that is up

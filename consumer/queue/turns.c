@@ -67,11 +67,17 @@ uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *
 static void count_transaction(relmq__turns *t, bool deadlock)
 {
 	if (deadlock && t->count >= t->span) {
-		t->span = t->span == 0 ? SPAN_MIN : t->span < SPAN_MAX ? 2 * t->span : SPAN_MAX;
+		if (t->span == 0)
+			t->span = SPAN_MIN;
+		else
+			t->span = t->span < SPAN_MAX ? 2 * t->span : SPAN_MAX;
 		t->count = 0;
-	} else if (!deadlock && ++t->count >= t->span + HALVE_AFTER) {
-		t->span = t->span > SPAN_MIN ? t->span / 2 : 0;
-		t->count = t->span;
+	} else if (!deadlock) {
+		t->count++;
+		if (t->count >= t->span + HALVE_AFTER) {
+			t->span = t->span > SPAN_MIN ? t->span / 2 : 0;
+			t->count = t->span;
+		}
 	}
 }
 

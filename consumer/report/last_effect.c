@@ -64,7 +64,8 @@ relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, r
 
 	bool lacks = false;
 	for (const relmq__effect *e = asked.items; h->beats > 0 && !lacks && e < asked.items + asked.count; e++)
-		lacks = (retention_ms == 0 || began_ms - e->at_ms < retention_ms / 2) && is_missing(db, e);
+		if (retention_ms == 0 || began_ms - e->at_ms < retention_ms / 2)
+			lacks = is_missing(db, e);
 
 	relmq_code code = relmq__heartbeat_write(h, db, interval_ms, lacks, err);
 	if (code != RELMQ_OK || h->beat_us == last_beat_us)

@@ -106,9 +106,10 @@ static relmq_code take_running_lock(relmq__db *db, relmq_error *err)
 static relmq_code follow_idle_lock(relmq__reporter *r, relmq_error *err)
 {
 	int64_t holder = 0;
+	relmq_code code = RELMQ_OK;
 
-	relmq_code code =
-	    r->is_new_session && relmq__db_locks_show_liveness(&r->db) ? take_running_lock(&r->db, err) : RELMQ_OK;
+	if (r->is_new_session && relmq__db_locks_show_liveness(&r->db))
+		code = take_running_lock(&r->db, err);
 	r->is_new_session = false;
 
 	if (code == RELMQ_OK)
@@ -179,10 +180,13 @@ void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
 	if (!atomic_load(&r->wants_session) || db->mysql == NULL || pthread_mutex_trylock(&r->turn) != 0)
 		return;
 
-	if (atomic_exchange(&r->wants_session, false) &&
-	    (write_rows(r, db, lifetime_of(r), &err) != RELMQ_OK || write_progress(r, db, false, &err) != RELMQ_OK) &&
-	    db->class == RELMQ__DB_PERMANENT)
-		log_once(r, &err);
+	if (atomic_exchange(&r->wants_session, false)) {
+		relmq_code code = write_rows(r, db, lifetime_of(r), &err);
+		if (code == RELMQ_OK)
+			code = write_progress(r, db, false, &err);
+		if (code != RELMQ_OK && db->class == RELMQ__DB_PERMANENT)
+			log_once(r, &err);
+	}
 	(void) pthread_mutex_unlock(&r->turn);
 }
 
@@ -199,6 +203,20 @@ static bool open_last_session(relmq__reporter *r)
 		relmq__queue_wait(r->wake, STOP_RETRY_MS);
 	}
 	return true;
+}
+
+static void write_last_rows(relmq__reporter *r)
+{
+	relmq_error ignored;
+	if (!open_last_session(r))
+		return;
+	if (relmq__db_begin(&r->db, &ignored) != RELMQ_OK)
+		return;
+
+	relmq_code code = write_rows(r, &r->db, 0, &ignored);
+	code = relmq__db_finish(&r->db, code, &ignored);
+	if (code == RELMQ_OK)
+		(void) !relmq__report_retire(&r->db, r->id, &ignored);
 }
 
 /* The last reports share one commit and expire at once. If they cannot be moved to the sums, another consumer does
@@ -220,9 +238,7 @@ void relmq__reporter_store_last(relmq__reporter *r)
 	if (!r->has_rows && (!has_counts || r->logged))
 		return;
 
-	if (open_last_session(r) && relmq__db_begin(&r->db, &ignored) == RELMQ_OK &&
-	    relmq__db_finish(&r->db, write_rows(r, &r->db, 0, &ignored), &ignored) == RELMQ_OK)
-		(void) !relmq__report_retire(&r->db, r->id, &ignored);
+	write_last_rows(r);
 	if (r->db.mysql != NULL)
 		(void) !write_progress(r, &r->db, true, &ignored);
 }

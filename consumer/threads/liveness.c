@@ -23,7 +23,9 @@ void relmq__liveness_prefix(char prefix[RELMQ__LOCK_NAME_SIZE], const char *proc
 static bool end_session(relmq__db *db, int64_t id)
 {
 	relmq_error ignored; /* the session may just have ended */
-	return id > 0 && relmq__db_runf(db, NULL, &ignored, "KILL %lld", (long long) id) == RELMQ_OK;
+	if (id <= 0)
+		return false;
+	return relmq__db_runf(db, NULL, &ignored, "KILL %lld", (long long) id) == RELMQ_OK;
 }
 
 /* First ends any session that holds the lock: the server may not have noticed that the worker's last session is
@@ -35,16 +37,18 @@ bool relmq__liveness_take(relmq__db *db, const char *process, unsigned worker)
 	int64_t holder = 0, taken = 0;
 
 	relmq__liveness_prefix(prefix, process);
-	if (!relmq__db_locks_show_liveness(db) ||
-	    relmq__db_number(db, 0, &holder, &ignored,
-	        "SELECT IS_USED_LOCK(CONCAT(%s:text, '.%u')), GET_LOCK(CONCAT(%s:text, '#', CONNECTION_ID()), 0)",
-	        prefix, worker, prefix) != RELMQ_OK)
+	if (!relmq__db_locks_show_liveness(db))
+		return false;
+
+	relmq_code code = relmq__db_number(db, 0, &holder, &ignored,
+	    "SELECT IS_USED_LOCK(CONCAT(%s:text, '.%u')), GET_LOCK(CONCAT(%s:text, '#', CONNECTION_ID()), 0)", prefix,
+	    worker, prefix);
+	if (code != RELMQ_OK)
 		return false;
 
 	(void) end_session(db, holder);
-	if (relmq__db_number(db, 0, &taken, &ignored, "SELECT GET_LOCK(CONCAT(%s:text, '.%u'), 1)", prefix, worker) !=
-	        RELMQ_OK ||
-	    taken != 1)
+	code = relmq__db_number(db, 0, &taken, &ignored, "SELECT GET_LOCK(CONCAT(%s:text, '.%u'), 1)", prefix, worker);
+	if (code != RELMQ_OK || taken != 1)
 		return false;
 
 	relmq__buf sql = { 0 };

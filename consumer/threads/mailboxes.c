@@ -66,8 +66,9 @@ bool relmq__mailboxes_open(
 
 void relmq__mailboxes_close(relmq__mailboxes *m)
 {
-	for (relmq_delivery *d; m->to_receiver != NULL && (d = relmq__queue_pop(m->to_receiver)) != NULL;)
-		relmq__mailboxes_free_delivery(m, d);
+	if (m->to_receiver != NULL)
+		for (relmq_delivery *d; (d = relmq__queue_pop(m->to_receiver)) != NULL;)
+			relmq__mailboxes_free_delivery(m, d);
 
 	relmq__queue_free(m->to_failure_publisher);
 	relmq__queue_free(m->to_scheduler);

@@ -84,9 +84,8 @@ void relmq__session_pool_note_outage(relmq__session_pool *pool, relmq__db *db, b
 	if (atomic_load(&pool->grace_until_ms) != 0)
 		return;
 
-	MYSQL_ROW row = relmq__db_askf(db, &rows, &ignored, "SHOW GLOBAL STATUS LIKE 'Uptime'") == RELMQ_OK
-	    ? mysql_fetch_row(rows)
-	    : NULL;
+	relmq_code code = relmq__db_askf(db, &rows, &ignored, "SHOW GLOBAL STATUS LIKE 'Uptime'");
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 
 	int64_t left_ms =
 	    row != NULL ? relmq__earlier(pool->lease_ms, RECONNECT_MS) - relmq__field_number(row[1]) * 1000 : 0;

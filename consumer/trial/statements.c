@@ -119,8 +119,11 @@ static void on_rendered(const relmq__sql_statement *s, size_t index, const relmq
 
 	if (!s->text.repeats || source.index == 0)
 		say_text(s->text.sql, index);
-	if (s->text.repeats && !say_element(&s->array, &source))
-		return;
+	if (s->text.repeats) {
+		bool is_shown = say_element(&s->array, &source);
+		if (!is_shown)
+			return;
+	}
 
 	for (const relmq__sql_part *p = s->text.parts; p < s->text.parts + s->text.count; p++) {
 		if (p->kind == RELMQ__SQL_TEXT)

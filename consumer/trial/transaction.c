@@ -18,9 +18,12 @@ enum { EMITS_SHOWN = 20, EMIT_BYTES = 4000 };
 static void prepare_for_emits(relmq__trial *t)
 {
 	relmq_error ignored;
-	if (relmq__db_number(&t->db, 0, &t->last_row, &ignored, "SELECT MAX(id) FROM message_outbox") != RELMQ_OK ||
-	    relmq__db_runf(&t->db, NULL, &ignored, "SET @relmq_until = UNIX_TIMESTAMP(NOW(6))") != RELMQ_OK ||
-	    relmq__db_runf(&t->db, NULL, &ignored, FREEZE) != RELMQ_OK)
+	relmq_code code = relmq__db_number(&t->db, 0, &t->last_row, &ignored, "SELECT MAX(id) FROM message_outbox");
+	if (code == RELMQ_OK)
+		code = relmq__db_runf(&t->db, NULL, &ignored, "SET @relmq_until = UNIX_TIMESTAMP(NOW(6))");
+	if (code == RELMQ_OK)
+		code = relmq__db_runf(&t->db, NULL, &ignored, FREEZE);
+	if (code != RELMQ_OK)
 		t->last_row = -1;
 }
 
@@ -42,9 +45,13 @@ relmq_code relmq__trial_begin(relmq__trial *t, relmq_error *err)
 static bool has_lasting_changes(relmq__db *db)
 {
 	relmq_error ignored;
-	return db->mysql != NULL && relmq__db_runf(db, NULL, &ignored, "SAVEPOINT relmq_trial") == RELMQ_OK &&
-	    relmq__db_runf(db, NULL, &ignored, "ROLLBACK TO relmq_trial") == RELMQ_OK &&
-	    mysql_warning_count(db->mysql) > 0;
+	if (db->mysql == NULL)
+		return false;
+
+	relmq_code code = relmq__db_runf(db, NULL, &ignored, "SAVEPOINT relmq_trial");
+	if (code == RELMQ_OK)
+		code = relmq__db_runf(db, NULL, &ignored, "ROLLBACK TO relmq_trial");
+	return code == RELMQ_OK && mysql_warning_count(db->mysql) > 0;
 }
 
 /* Looks for lasting changes first, because the restoring drops temporary tables, which gives the same warning. */

@@ -117,7 +117,8 @@ static relmq_verdict run_handler(relmq__trial *t, relmq_delivery *d)
 	                                                         : h->ops->run(h, d, &t->db, &scratch);
 	d->txn.steps = NULL;
 
-	if (!relmq__multi_query_take_back(&t->db) && verdict == RELMQ_DONE) {
+	bool is_taken_back = relmq__multi_query_take_back(&t->db);
+	if (!is_taken_back && verdict == RELMQ_DONE) {
 		relmq_delivery_reason(d, "a result that the handler did not read: %s", mysql_error(t->db.mysql));
 		verdict = RELMQ_RETRY;
 	}
@@ -215,7 +216,9 @@ static void compare_with_consumers(relmq__trial *t)
 
 	t->has_compared = true;
 	relmq__settings_fingerprint(t->queue.settings, own);
-	if (own[0] == '\0' || relmq__reports_read(&t->db, &all, &unread) != RELMQ_OK)
+	if (own[0] == '\0')
+		return;
+	if (relmq__reports_read(&t->db, &all, &unread) != RELMQ_OK)
 		return;
 
 	for (size_t i = 0; i < all.process_count; i++) {
@@ -279,8 +282,10 @@ static relmq_code run(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end,
 	if (d->saga.role == RELMQ__ROLE_STEP_UNDO)
 		relmq__trial_say("note: a consumer first asks whether the command of this undo had an effect");
 	relmq_code code = is_external ? relmq__trial_say_request(t, d, err) : RELMQ_OK;
-	if (code != RELMQ_OK || t->may_act || (!is_external && t->queue.handler != NULL))
-		return code == RELMQ_OK ? run_with_database(t, d, end, err) : code;
+	if (code != RELMQ_OK)
+		return code;
+	if (t->may_act || (!is_external && t->queue.handler != NULL))
+		return run_with_database(t, d, end, err);
 
 	*end = say_no_outcome(RELMQ__TRIAL_SHOWN,
 	    is_external ? "--call sends this request, and the handler then acts for real"
