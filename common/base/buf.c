@@ -44,7 +44,9 @@ void relmq__buf_trim(relmq__buf *b, size_t keep)
 
 const char *relmq__buf_text(const relmq__buf *b)
 {
-	return b->failed ? NULL : b->len > 0 ? b->data : "";
+	if (b->failed)
+		return NULL;
+	return b->len > 0 ? b->data : "";
 }
 
 char *relmq__buf_reserve(relmq__buf *b, size_t n)

@@ -56,9 +56,12 @@ static void parse(void)
 static void hold_while_exists(const char *path)
 {
 	int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
-	if (fd < 0 || write(fd, "x", 1) != 1)
+	if (fd < 0)
+		return;
+	if (write(fd, "x", 1) != 1)
 		return;
 	(void) close(fd);
+
 	int64_t end = relmq__now_ms() + HOLD_MAX_MS;
 	while (access(path, F_OK) == 0 && relmq__now_ms() < end)
 		(void) poll(NULL, 0, 5);

@@ -78,9 +78,10 @@ static void write_next_line(void)
 {
 	char line[LINE_BYTES];
 	size_t len = 0;
-	do
+	do {
 		line[len] = ring[(written + len - origin) % BUFFER_BYTES];
-	while (line[len++] != '\n' && len < sizeof(line) && written + len < added);
+		len++;
+	} while (line[len - 1] != '\n' && len < sizeof(line) && written + len < added);
 
 	(void) pthread_mutex_unlock(&lock);
 	bool is_taken = write_whole(line, len);
@@ -132,14 +133,17 @@ static void add_line(const char *line, size_t len)
 	for (size_t i = 0; i < len; i++)
 		ring[(added++ - origin) % BUFFER_BYTES] = line[i];
 
-	is_behind = is_behind || poll(&(struct pollfd){ .fd = STDERR_FILENO, .events = POLLOUT }, 1, 0) == 0;
+	if (!is_behind)
+		is_behind = poll(&(struct pollfd){ .fd = STDERR_FILENO, .events = POLLOUT }, 1, 0) == 0;
 	is_writing = true;
 	(void) pthread_cond_signal(&has_lines);
 
 	int64_t until_ms = relmq__now_ms() + WRITE_MS;
-	for (uint64_t end = added; written < end && !is_behind;)
-		if (!await_writer(until_ms) && written < end)
+	for (uint64_t end = added; written < end && !is_behind;) {
+		bool timed_out = !await_writer(until_ms);
+		if (timed_out && written < end)
 			is_behind = true;
+	}
 }
 
 void relmq__log_output(const char *line, size_t len)
@@ -176,9 +180,9 @@ void relmq__log_output_flush(void)
 {
 	int64_t end_ms = relmq__now_ms() + FLUSH_MS;
 	(void) pthread_mutex_lock(&lock);
-	while (is_writing && relmq__now_ms() < end_ms &&
-	    await_writer(relmq__earlier(relmq__now_ms() + FLUSH_STEP_MS, end_ms)))
-		continue;
+	while (is_writing && relmq__now_ms() < end_ms)
+		if (!await_writer(relmq__earlier(relmq__now_ms() + FLUSH_STEP_MS, end_ms)))
+			break;
 	(void) pthread_mutex_unlock(&lock);
 }
 

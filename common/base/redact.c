@@ -34,9 +34,10 @@ static bool is_letter(char c)
 
 static bool begins_with_hex(const char *text, size_t digits)
 {
-	while (digits > 0 && isxdigit((unsigned char) *text++))
-		digits--;
-	return digits == 0;
+	for (size_t i = 0; i < digits; i++)
+		if (!isxdigit((unsigned char) text[i]))
+			return false;
+	return true;
 }
 
 /* The length of the escape at the start of `text`, such as %2B, \u002b, \n or &#x2B;. 0: there is none. */
@@ -122,8 +123,13 @@ static noted *new_noted(const char *secrets)
 static noted *take_out(uint64_t source, uint64_t value)
 {
 	size_t count = 0;
-	for (noted **at = &all, *n; (n = *at) != NULL; at = &n->next) {
-		if (n->source == source && (n->value == value || ++count == VALUES)) {
+	for (noted **at = &all; *at != NULL; at = &(*at)->next) {
+		noted *n = *at;
+		if (n->source != source)
+			continue;
+
+		count++;
+		if (n->value == value || count == VALUES) {
 			*at = n->next;
 			return n;
 		}

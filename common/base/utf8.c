@@ -14,10 +14,13 @@ size_t relmq__utf8_width(const char *s, size_t n)
 	if (p[0] < 0x80)
 		return 1;
 
-	size_t width = p[0] >= 0xf0 && p[0] < 0xf8 ? 4
-	    : p[0] >= 0xe0 && p[0] < 0xf0          ? 3
-	    : p[0] >= 0xc0 && p[0] < 0xe0          ? 2
-	                                           : 0;
+	size_t width = 0;
+	if (p[0] >= 0xf0 && p[0] < 0xf8)
+		width = 4;
+	else if (p[0] >= 0xe0 && p[0] < 0xf0)
+		width = 3;
+	else if (p[0] >= 0xc0 && p[0] < 0xe0)
+		width = 2;
 	if (width == 0 || n < width)
 		return 0;
 

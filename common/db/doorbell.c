@@ -49,7 +49,9 @@ static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__
 	MARIADB_RPL *rpl = mariadb_rpl_init(mysql);
 	bool ok = rpl != NULL && mariadb_rpl_optionsv(rpl, MARIADB_RPL_FILENAME, end[0], strlen(end[0])) == 0 &&
 	    mariadb_rpl_optionsv(rpl, MARIADB_RPL_START, strtoul(end[1], NULL, 10)) == 0 &&
-	    mariadb_rpl_optionsv(rpl, MARIADB_RPL_SERVER_ID, reader_id) == 0 && mariadb_rpl_open(rpl) == 0;
+	    mariadb_rpl_optionsv(rpl, MARIADB_RPL_SERVER_ID, reader_id) == 0;
+	if (ok)
+		ok = mariadb_rpl_open(rpl) == 0;
 	mariadb_rpl_close(rpl);
 
 	while (ok) {
@@ -227,9 +229,12 @@ static bool on_event(void *arg, const unsigned char *event, size_t len)
 		r->worked = true;
 	}
 
-	if (((news & RELMQ__EVENT_INSERT) != 0 &&
-	        atomic_fetch_add(&r->bell->ring, RELMQ__RING_INSERT) < RELMQ__RING_INSERT) ||
-	    ((news & RELMQ__EVENT_MAYBE) != 0 && atomic_fetch_or(&r->bell->ring, RELMQ__RING_MAYBE) == 0))
+	bool wakes = false;
+	if ((news & RELMQ__EVENT_INSERT) != 0)
+		wakes = atomic_fetch_add(&r->bell->ring, RELMQ__RING_INSERT) < RELMQ__RING_INSERT;
+	if (!wakes && (news & RELMQ__EVENT_MAYBE) != 0)
+		wakes = atomic_fetch_or(&r->bell->ring, RELMQ__RING_MAYBE) == 0;
+	if (wakes)
 		relmq__queue_wake(r->bell->owner);
 
 	return r->bell->unseen_renewals < GIVE_UP;
@@ -247,13 +252,16 @@ static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
 	r->bell->unseen_renewals = UNTRUSTED_AFTER;
 	r->bell->socket = fcntl(db.mysql->net.fd, F_DUPFD_CLOEXEC, 0);
 
-	if (r->bell->socket < 0)
+	if (r->bell->socket < 0) {
 		(void) relmq__fail_nomem(err);
-	else if (r->session == r->bell->sessions && binlog_follow(&db, id, on_event, r, err) == RELMQ_OK)
-		(void) relmq__fail(err, RELMQ_EDB, 0,
-		    "the binary log of %.60s has not shown the relay's renewals: the reader has fallen behind, or"
-		    " binlog_do_db or binlog_ignore_db leaves out %.40s",
-		    db.hosts.text, mysql->database);
+	} else if (r->session == r->bell->sessions) {
+		relmq_code code = binlog_follow(&db, id, on_event, r, err);
+		if (code == RELMQ_OK)
+			(void) relmq__fail(err, RELMQ_EDB, 0,
+			    "the binary log of %.60s has not shown the relay's renewals: the reader has fallen behind, or"
+			    " binlog_do_db or binlog_ignore_db leaves out %.40s",
+			    db.hosts.text, mysql->database);
+	}
 
 	shut_reader_socket(r->bell);
 	relmq__queue_wake(r->bell->owner);

@@ -36,7 +36,10 @@ relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *las
 	unsigned before = mysql->server_status;
 	relmq__db_clear_tls_errors();
 	relmq__guest_hold(mysql);
-	MYSQL_RES *rows = mysql_query(mysql, "SHOW ERRORS LIMIT 1") == 0 ? mysql_store_result(mysql) : NULL;
+
+	MYSQL_RES *rows = NULL;
+	if (mysql_query(mysql, "SHOW ERRORS LIMIT 1") == 0)
+		rows = mysql_store_result(mysql);
 	if (mysql_errno(mysql) != 0) {
 		mysql->server_status &= before;
 		return relmq__guest_fail(subject, mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql), err);

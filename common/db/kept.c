@@ -134,7 +134,8 @@ static kept *statement_of(relmq__db *db, const char *sql)
 		if (entry->key == NULL && strcmp(entry->sql, sql) == 0 && strcmp(entry->database, database) == 0)
 			return entry;
 
-	if ((entry = add(db, NULL, NULL, close_statement)) == NULL)
+	entry = add(db, NULL, NULL, close_statement);
+	if (entry == NULL)
 		return NULL;
 
 	entry->state = mysql_stmt_init(db->mysql);

@@ -22,9 +22,13 @@ relmq_code relmq__db_cluster(relmq__db *db, relmq__primaries *cluster, relmq_err
 	    " OR Variable_name = 'wsrep_on' AND Value = 'ON' OR Variable_name = 'wsrep_provider' AND Value <> 'none'");
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
-		if (strncmp(row[0], "wsrep_", 6) != 0)
+		if (strncmp(row[0], "wsrep_", 6) != 0) {
 			*cluster = RELMQ__MULTI_PRIMARY;
-		else if (++galera == 2)
+			continue;
+		}
+
+		galera++;
+		if (galera == 2)
 			*cluster = RELMQ__GALERA;
 	}
 
@@ -114,8 +118,9 @@ void relmq__lock_release(relmq__db *db, const char *name)
 		    "DELETE FROM relmq_lock WHERE name = CAST(%s AS BINARY) AND owner = %s:bytes", name,
 		    relmq__renewer_owner(db->leases));
 
-	if ((code != RELMQ_OK && db->class != RELMQ__DB_PERMANENT) ||
-	    relmq__db_runf(db, NULL, NULL, "DO RELEASE_LOCK(%s)", name) != RELMQ_OK)
+	if (code == RELMQ_OK || db->class == RELMQ__DB_PERMANENT)
+		code = relmq__db_runf(db, NULL, NULL, "DO RELEASE_LOCK(%s)", name);
+	if (code != RELMQ_OK)
 		relmq__db_close(db);
 }
 
@@ -137,8 +142,11 @@ bool relmq__db_locks_show_liveness(relmq__db *db)
 {
 	relmq_error ignored;
 	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
+	relmq_code code = relmq__db_cluster(db, &cluster, &ignored);
+	if (code != RELMQ_OK || cluster != RELMQ__ONE_PRIMARY)
+		return false;
+
 	int64_t id = 0;
-	return relmq__db_cluster(db, &cluster, &ignored) == RELMQ_OK && cluster == RELMQ__ONE_PRIMARY &&
-	    relmq__db_number(db, 0, &id, &ignored, "SELECT 0 + CONNECTION_ID()") == RELMQ_OK &&
-	    id == (int64_t) mysql_thread_id(db->mysql);
+	code = relmq__db_number(db, 0, &id, &ignored, "SELECT 0 + CONNECTION_ID()");
+	return code == RELMQ_OK && id == (int64_t) mysql_thread_id(db->mysql);
 }

@@ -185,8 +185,11 @@ static relmq_code set_option(relmq__db *db, enum enum_mysql_set_option option, r
 {
 	relmq__db_announce_wait(db);
 	db->state.count = 0; /* the server counts mysql_set_server_option() like a SET */
-	bool failed = db->mysql == NULL || mysql_set_server_option(db->mysql, option) != 0;
+	bool failed = true;
+	if (db->mysql != NULL)
+		failed = mysql_set_server_option(db->mysql, option) != 0;
 	relmq__db_end_wait(db);
+
 	return failed ? relmq__db_fail(db, "switch multi-statements", err) : RELMQ_OK;
 }
 

@@ -34,7 +34,11 @@ int64_t relmq__purge_next_page_ms(int64_t began_ms, int factor)
 int64_t relmq__purge_next_round_ms(int64_t retention_ms)
 {
 	int64_t ms = retention_ms / ROUND_PARTS;
-	return relmq__now_ms() + (ms < ROUND_MIN_MS ? ROUND_MIN_MS : ms > ROUND_MAX_MS ? ROUND_MAX_MS : ms);
+	if (ms < ROUND_MIN_MS)
+		ms = ROUND_MIN_MS;
+	else if (ms > ROUND_MAX_MS)
+		ms = ROUND_MAX_MS;
+	return relmq__now_ms() + ms;
 }
 
 bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq_error *err,

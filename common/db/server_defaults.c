@@ -128,11 +128,11 @@ void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line
 	int64_t differs = 0;
 	relmq_error ignored; /* a lost session fails the caller's next statement too */
 
-	if (relmq__db_number(db, 0, &differs, &ignored,
-	        "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
-	        " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times",
-	        zone) == RELMQ_OK &&
-	    differs != 0) {
+	relmq_code code = relmq__db_number(db, 0, &differs, &ignored,
+	    "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
+	    " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times",
+	    zone);
+	if (code == RELMQ_OK && differs != 0) {
 		(void) snprintf(line, sizeof(line),
 		    "handlers run in UTC, but other sessions in the time zone %s, so NOW(), CURDATE() and the defaults of"
 		    " DATETIME columns differ; if a handler needs local time, begin it with SET time_zone",

@@ -228,8 +228,9 @@ static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *d
 	(void) snprintf(sql, sizeof(sql), "%s, SESSION autocommit = 1", relmq__db_settings_sql(db, settings));
 
 	relmq__db_announce_wait(db);
-	if (mysql_real_query(db->mysql, sql, (unsigned long) strlen(sql)) != 0 ||
-	    mysql_real_query(db->mysql, isolation, sizeof(isolation) - 1) != 0)
+	if (mysql_real_query(db->mysql, sql, (unsigned long) strlen(sql)) != 0)
+		return fail_last(db, doing, err);
+	if (mysql_real_query(db->mysql, isolation, sizeof(isolation) - 1) != 0)
 		return fail_last(db, doing, err);
 	return RELMQ_OK;
 }
@@ -239,10 +240,14 @@ static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *d
 static bool splits_reads(relmq__db *db)
 {
 	relmq__writable w = { 0 };
-	bool writable =
-	    mysql_query(db->mysql, "START TRANSACTION") == 0 && relmq__writable_ask(&w, db->mysql) == RELMQ__WRITABLE;
-	return writable && mysql_query(db->mysql, "ROLLBACK") == 0 &&
-	    relmq__writable_ask(&w, db->mysql) == RELMQ__READ_ONLY;
+	if (mysql_query(db->mysql, "START TRANSACTION") != 0)
+		return false;
+	if (relmq__writable_ask(&w, db->mysql) != RELMQ__WRITABLE)
+		return false;
+
+	if (mysql_query(db->mysql, "ROLLBACK") != 0)
+		return false;
+	return relmq__writable_ask(&w, db->mysql) == RELMQ__READ_ONLY;
 }
 
 /* relmq leaves a replica even if the account could write there. */
@@ -254,10 +259,13 @@ static relmq_code refuse_read_only(relmq__db *db, const char *doing, relmq_error
 	if (answer == RELMQ__NO_ANSWER)
 		return fail_last(db, doing, err);
 
-	if (answer == RELMQ__READ_ONLY && splits_reads(db))
+	if (answer == RELMQ__WRITABLE)
+		return RELMQ_OK;
+
+	if (splits_reads(db))
 		return fail_as(db, ER_NOT_SUPPORTED_YET, "HY000", doing,
 		    "a proxy sends reads to a replica: route all statements of this account to the primary", err);
-	return answer == RELMQ__WRITABLE ? RELMQ_OK : relmq__db_fail_read_only(db, doing, err);
+	return relmq__db_fail_read_only(db, doing, err);
 }
 
 static void pick_server(relmq__db *db, const relmq__mysql_settings *s)
@@ -403,7 +411,8 @@ static relmq_code try_each(relmq__db *db, const relmq__mysql_settings *s, unsign
 	relmq_code code = open_next(db, s, lock_wait_s, to_write, err);
 	while (code != RELMQ_OK) {
 		*read_only = *read_only || db->class == RELMQ__DB_FAIL_OVER;
-		if (--left == 0)
+		left--;
+		if (left == 0)
 			break;
 
 		LOG_WARN("database", "%s; trying the next server", err->text);
@@ -436,8 +445,9 @@ void relmq__db_log_less(relmq__db *db)
 {
 	static atomic_flag told = ATOMIC_FLAG_INIT;
 	relmq_error err;
-	if (!db->settings->minimal_row_images ||
-	    relmq__db_runf(db, NULL, &err, "SET SESSION binlog_row_image = MINIMAL") == RELMQ_OK)
+	if (!db->settings->minimal_row_images)
+		return;
+	if (relmq__db_runf(db, NULL, &err, "SET SESSION binlog_row_image = MINIMAL") == RELMQ_OK)
 		return;
 
 	/* A lost session is not reported here, because it fails the next statement too. */
@@ -476,8 +486,13 @@ void relmq__db_close_if_dropped(relmq__db *db)
 	db->used_ms = now_ms;
 	relmq__db_announce_wait(db);
 
-	if (db->writable.watched ? relmq__writable_ask(&db->writable, db->mysql) != RELMQ__WRITABLE
-	                         : mysql_ping(db->mysql) != 0) {
+	bool is_usable;
+	if (db->writable.watched)
+		is_usable = relmq__writable_ask(&db->writable, db->mysql) == RELMQ__WRITABLE;
+	else
+		is_usable = mysql_ping(db->mysql) == 0;
+
+	if (!is_usable) {
 		if (mysql_errno(db->mysql) == 0 || db->writable.cut_off) /* read-only or cut off, not merely gone */
 			(void) relmq__db_fail_read_only(db, "", NULL);
 		relmq__db_close(db);

@@ -60,7 +60,9 @@ relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_erro
 		db->state.count = 0;
 
 	relmq__db_announce_wait(db);
-	if (db->mysql == NULL || mysql_real_query(db->mysql, sql, (unsigned long) len) != 0)
+	if (db->mysql == NULL)
+		return relmq__db_fail_statement(db, sql, len, err);
+	if (mysql_real_query(db->mysql, sql, (unsigned long) len) != 0)
 		return relmq__db_fail_statement(db, sql, len, err);
 	return RELMQ_OK;
 }

@@ -75,9 +75,11 @@ static void add_blockers(relmq__db *db, const char *table, relmq__buf *out)
 	MYSQL_RES *res = NULL;
 	relmq_error err = RELMQ_ERROR_INIT;
 
-	if (table != NULL && find_holders(db, table, &res) == RELMQ_OK)
-		add_connections(out, res, " by ", " and ");
-	mysql_free_result(res);
+	if (table != NULL) {
+		if (find_holders(db, table, &res) == RELMQ_OK)
+			add_connections(out, res, " by ", " and ");
+		mysql_free_result(res);
+	}
 	if (out->len > 0)
 		return;
 
@@ -147,18 +149,19 @@ relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char 
 		return relmq__fail_nomem(err);
 
 	(void) snprintf(what, sizeof(what), "%.64s.%.64s", db->settings->database, table);
-	relmq_code code;
-	while ((code = try_once(db, sql, &failure)) != RELMQ_OK && was_in_use(&failure)) {
+	relmq_code code = try_once(db, sql, &failure);
+	while (code != RELMQ_OK && was_in_use(&failure)) {
 		relmq__db_log_blockers(db, what, table);
 		pause_for(RELMQ_FAIL_NUMBER("table_lock.pause_ms", pause_ms));
 		pause_ms = relmq__earlier(2 * pause_ms, LONGEST_PAUSE_MS);
 
-		if (relmq__now_ms() - began_ms < RELMQ_FAIL_NUMBER("table_lock.patience_ms", PATIENCE_MS))
-			continue;
-		(void) snprintf(failure.text, sizeof(failure.text),
-		    "%s has been in use for %s: repeat the command when that transaction has ended", what,
-		    relmq__age_of((relmq__now_ms() - began_ms) / 1000).text);
-		break;
+		if (relmq__now_ms() - began_ms >= RELMQ_FAIL_NUMBER("table_lock.patience_ms", PATIENCE_MS)) {
+			(void) snprintf(failure.text, sizeof(failure.text),
+			    "%s has been in use for %s: repeat the command when that transaction has ended", what,
+			    relmq__age_of((relmq__now_ms() - began_ms) / 1000).text);
+			break;
+		}
+		code = try_once(db, sql, &failure);
 	}
 
 	if (code != RELMQ_OK && err != NULL)

@@ -51,6 +51,17 @@ struct relmq__timeout {
 static pthread_mutex_t watches_lock = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(watches, relmq__timeout) watches;
 
+/* Kills the session of `db` through the connection `second`. */
+static void kill_session(const relmq__db *db, relmq__db *second, relmq_error *err)
+{
+	relmq_code code = relmq__db_runf(second, NULL, err, "KILL %lu", db->self.id);
+	if (code != RELMQ_OK && err->native == ER_KILL_DENIED_ERROR)
+		LOG_WARN("database",
+		    "session %lu on %s has timed out in a routine or trigger of another account, and may go on: KILL it,"
+		    " or grant relmq's account CONNECTION_ADMIN (MariaDB: CONNECTION ADMIN)",
+		    db->self.id, db->hosts.text);
+}
+
 /* Asks on a second session whether `db` runs a statement, and ends it if `kills`. A session is hidden from its own
  * account while it runs a routine or trigger of another. A commit is never ended: one that waits for a replica would
  * become visible without it. But a running routine is shown in a commit after each of its statements, so in a handler
@@ -78,13 +89,8 @@ static finding look_once(const relmq__db *db, bool in_handler, bool kills, int64
 		    " AND (command = 'Sleep' OR state REGEXP %s:text)))",
 		    (long long) db->self.server, db->self.id, in_handler ? "semi-sync" : "[Cc]ommit|semi-sync");
 
-	if (code == RELMQ_OK && running > 0 && kills &&
-	    relmq__db_runf(&second, NULL, &err, "KILL %lu", db->self.id) != RELMQ_OK &&
-	    err.native == ER_KILL_DENIED_ERROR)
-		LOG_WARN("database",
-		    "session %lu on %s has timed out in a routine or trigger of another account, and may go on: KILL it,"
-		    " or grant relmq's account CONNECTION_ADMIN (MariaDB: CONNECTION ADMIN)",
-		    db->self.id, db->hosts.text);
+	if (code == RELMQ_OK && running > 0 && kills)
+		kill_session(db, &second, &err);
 
 	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
 	if (code == RELMQ_OK && running < 0)
@@ -225,8 +231,9 @@ void relmq__timeout_end_running(const relmq__mysql_settings *s)
 		bool waits = w->since_ms != 0, in_handler = w->limit.ms > 0;
 		(void) pthread_mutex_unlock(&w->lock);
 
-		if (waits && in_handler && w->db->settings->database == s->database && w->db->self.id != 0 &&
-		    look(w->db, true, true, KILL_MS) == NO_ANSWER)
+		if (!waits || !in_handler || w->db->settings->database != s->database || w->db->self.id == 0)
+			continue;
+		if (look(w->db, true, true, KILL_MS) == NO_ANSWER)
 			break;
 	}
 	(void) pthread_mutex_unlock(&watches_lock);

@@ -138,7 +138,9 @@ bool relmq__db_connect(
 #else
 static void set_mode(MYSQL *mysql, const relmq__tls_settings *t)
 {
-	unsigned mode = !t->verify ? SSL_MODE_REQUIRED : t->any_name ? SSL_MODE_VERIFY_CA : SSL_MODE_VERIFY_IDENTITY;
+	unsigned mode = SSL_MODE_REQUIRED;
+	if (t->verify)
+		mode = t->any_name ? SSL_MODE_VERIFY_CA : SSL_MODE_VERIFY_IDENTITY;
 	if (t->enabled)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_MODE, &mode);
 }
@@ -155,7 +157,8 @@ static void *bound_main(void *arg)
 {
 	bound *b = arg;
 	struct pollfd over = { .fd = b->ends[0], .events = POLLIN };
-	if (poll(&over, 1, (int) b->ms) == 0 && b->mysql->net.fd > STDERR_FILENO) {
+	bool timed_out = poll(&over, 1, (int) b->ms) == 0;
+	if (timed_out && b->mysql->net.fd > STDERR_FILENO) {
 		b->fired = true;
 		(void) shutdown(b->mysql->net.fd, SHUT_RDWR);
 	}

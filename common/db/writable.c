@@ -12,7 +12,9 @@ enum { EVERY_MS = 1000, GROUP_EVERY_MS = 5000 };
 
 static MYSQL_RES *rows_of(MYSQL *mysql, const char *sql)
 {
-	return mysql_real_query(mysql, sql, (unsigned long) strlen(sql)) == 0 ? mysql_store_result(mysql) : NULL;
+	if (mysql_real_query(mysql, sql, (unsigned long) strlen(sql)) != 0)
+		return NULL;
+	return mysql_store_result(mysql);
 }
 
 static bool in_transaction(const MYSQL *mysql)
@@ -35,8 +37,9 @@ static bool ask_group(relmq__writable *w, MYSQL *mysql)
 		return true;
 
 	w->ask_group_at_ms = relmq__now_ms() + GROUP_EVERY_MS;
-	if (mysql_query(mysql, "SET SESSION group_replication_consistency = 'BEFORE'") != 0 ||
-	    mysql_send_query(mysql, nothing, sizeof(nothing) - 1) != 0)
+	if (mysql_query(mysql, "SET SESSION group_replication_consistency = 'BEFORE'") != 0)
+		return !is_lost(mysql);
+	if (mysql_send_query(mysql, nothing, sizeof(nothing) - 1) != 0)
 		return !is_lost(mysql);
 
 	w->cut_off = poll(&(struct pollfd){ .fd = mysql->net.fd, .events = POLLIN }, 1, (int) w->group_ms) == 0;
@@ -45,7 +48,9 @@ static bool ask_group(relmq__writable *w, MYSQL *mysql)
 	if (!mysql_read_query_result(mysql))
 		mysql_free_result(mysql_store_result(mysql));
 
-	return !is_lost(mysql) && mysql_query(mysql, "SET SESSION group_replication_consistency = DEFAULT") == 0;
+	if (is_lost(mysql))
+		return false;
+	return mysql_query(mysql, "SET SESSION group_replication_consistency = DEFAULT") == 0;
 }
 
 static bool has_group(MYSQL *mysql)
@@ -69,8 +74,10 @@ relmq__answer relmq__writable_ask(relmq__writable *w, MYSQL *mysql)
 	bool read_only = row != NULL && row[0] != NULL && row[0][0] != '0';
 	mysql_free_result(res);
 
-	if (!read_only && !ask_group(w, mysql))
-		return RELMQ__NO_ANSWER;
+	if (!read_only) {
+		if (!ask_group(w, mysql))
+			return RELMQ__NO_ANSWER;
+	}
 
 	mysql->insert_id = insert_id;
 	mysql->affected_rows = affected;
@@ -104,7 +111,8 @@ relmq__answer relmq__writable_begin(relmq__writable *w, MYSQL *mysql, int64_t gr
 		w->exempt = w->exempt || (row[0] != NULL && lifts_read_only(row[0]));
 	mysql_free_result(grants);
 
-	w->group_ms = group_ms > 0 && has_group(mysql) ? group_ms : 0;
+	if (group_ms > 0)
+		w->group_ms = has_group(mysql) ? group_ms : 0;
 	return relmq__writable_ask(w, mysql);
 }
 

@@ -85,8 +85,12 @@ enum { PROXY_VARIABLES = sizeof(proxy_variables) / sizeof(proxy_variables[0]) };
 /* The variable's value behind its scheme, or "". */
 static const char *proxy_of(const char *variable)
 {
-	const char *url = getenv(variable), *scheme_end = url != NULL ? strstr(url, "://") : NULL;
-	return scheme_end != NULL ? scheme_end + strlen("://") : url != NULL ? url : "";
+	const char *url = getenv(variable);
+	if (url == NULL)
+		return "";
+
+	const char *scheme_end = strstr(url, "://");
+	return scheme_end != NULL ? scheme_end + strlen("://") : url;
 }
 
 /* A proxy's error page may quote the request. */
@@ -249,9 +253,11 @@ int64_t relmq__http_retry_after_ms(const char *value)
 	enum { WAIT_MAX_S = 30 * 86400, YEAR_2001_S = 1000000000 };
 	char *end;
 	int64_t seconds = strtoll(value, &end, 10), ms = 0;
-	if (*end == '.' && value[0] != '-')
-		for (int64_t worth = 100; isdigit((unsigned char) *++end); worth /= 10)
+	if (*end == '.' && value[0] != '-') {
+		end++;
+		for (int64_t worth = 100; isdigit((unsigned char) *end); end++, worth /= 10)
 			ms += (*end - '0') * worth;
+	}
 
 	end += strspn(end, " \t");
 	bool is_number = end > value && (strchr(",;\r\n", end[*end == 's']) != NULL || strncmp(end, "sec", 3) == 0);

@@ -117,8 +117,8 @@ static size_t find_base(relmq__management *m)
 	long status = 0;
 	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
 	relmq__buf_addf(&url, "%.*s/whoami", (int) len, base);
-	bool is_prefix = !url.failed && perform(m, NULL, url.data, NULL, &body, &status) == CURLE_OK &&
-	    status != HTTP_OK && status != RELMQ__HTTP_UNAUTHORIZED;
+	CURLcode sent = url.failed ? CURLE_OUT_OF_MEMORY : perform(m, NULL, url.data, NULL, &body, &status);
+	bool is_prefix = sent == CURLE_OK && status != HTTP_OK && status != RELMQ__HTTP_UNAUTHORIZED;
 
 	relmq__buf_free(&url);
 	relmq__buf_free(&body);
@@ -152,7 +152,12 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__management_request
 		relmq__buf_addf(&url, "?%s", r.query);
 
 	char *put = json_dumps(r.put, JSON_COMPACT);
-	const char *method = r.deletes ? "DELETE" : (r.put != NULL ? "PUT" : NULL);
+	const char *method = NULL;
+	if (r.deletes)
+		method = "DELETE";
+	else if (r.put != NULL)
+		method = "PUT";
+
 	bool ready = !url.failed && (put != NULL || r.put == NULL);
 	CURLcode sent = ready ? perform(m, method, url.data, put, &body, &status) : CURLE_OUT_OF_MEMORY;
 	while (sent == CURLE_OK && status == RELMQ__HTTP_UNAUTHORIZED && relmq__login_next(&m->login))

@@ -59,8 +59,8 @@ static void read_pair(relmq__tls_files *t)
 void relmq__tls_files_update(relmq__tls_files *t)
 {
 	bool new_certificate = relmq__file_changed(&t->cert_file, t->settings->cert_file);
-	if (relmq__file_changed(&t->key_file, t->settings->key_file) || new_certificate ||
-	    (t->read_again_s != 0 && time(NULL) >= t->read_again_s))
+	bool new_key = relmq__file_changed(&t->key_file, t->settings->key_file);
+	if (new_key || new_certificate || (t->read_again_s != 0 && time(NULL) >= t->read_again_s))
 		read_pair(t);
 
 	if (relmq__is_invalid(t->former.validity, 0))
