@@ -67,7 +67,10 @@ static void visit_children(search *s, json_t *value, const char *name)
 static void visit(search *s, json_t *parent, const relmq__json_step *step, const char *name)
 {
 	size_t len = strlen(s->path);
-	if (s->visits++ < VISITS_MAX && add_step(s->path, step)) {
+	bool may_visit = s->visits < VISITS_MAX;
+	s->visits++;
+
+	if (may_visit && add_step(s->path, step)) {
 		offer(s, name);
 		visit_children(
 		    s, step->name != NULL ? json_object_get(parent, name) : json_array_get(parent, step->index), name);

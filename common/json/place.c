@@ -8,8 +8,10 @@
 /* Steps over a whole string, or else one byte. */
 static const char *step(const char *at, const char *end)
 {
-	if (*at++ != '"')
-		return at;
+	if (*at != '"')
+		return at + 1;
+
+	at++;
 	while (at < end && *at != '"')
 		at += *at == '\\' && at + 1 < end ? 2 : 1;
 	return at < end ? at + 1 : end;

@@ -274,7 +274,12 @@ static size_t put_utf8(char out[4], uint32_t point)
 		return 1;
 	}
 
-	size_t width = point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
+	size_t width = 4;
+	if (point < 0x800)
+		width = 2;
+	else if (point < 0x10000)
+		width = 3;
+
 	for (size_t i = width - 1; i > 0; i--) {
 		out[i] = (char) (0x80 | (point & 0x3f));
 		point >>= 6;

@@ -162,9 +162,13 @@ relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, re
 	if (code != RELMQ_OK)
 		return code;
 
-	contents found;
-	if (!all && (code = read_contents(db, &found, err)) == RELMQ_OK)
-		give_reasons(settings, &found, plan);
+	if (!all) {
+		contents found;
+		code = read_contents(db, &found, err);
+		if (code == RELMQ_OK)
+			give_reasons(settings, &found, plan);
+	}
+
 	if (code == RELMQ_OK)
 		code = alter(db, choice == RELMQ__INDEXES_NEEDED, plan, err);
 

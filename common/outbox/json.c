@@ -99,9 +99,13 @@ static void inherit_trace(relmq__buf *b, const relmq_msg *m, size_t total)
 {
 	for (int h = 0; h < RELMQ__CONTEXT_HEADERS; h++) {
 		const char *name = relmq__context_names[h], *value = relmq__outbox_traced(h);
-		if (value == NULL || has_header(m, h) || has_header(m, RELMQ__TRACEPARENT) ||
-		    (total += strlen(name) + strlen(value) + FIELD_EXTRA) > HEADERS_MAX)
+		if (value == NULL || has_header(m, h) || has_header(m, RELMQ__TRACEPARENT))
 			continue;
+
+		total += strlen(name) + strlen(value) + FIELD_EXTRA;
+		if (total > HEADERS_MAX)
+			continue;
+
 		relmq__buf_addf(b, "%s\"%s\":", b->len == 0 ? "{" : ",", name);
 		(void) add_json_ascii(b, value);
 	}

@@ -308,8 +308,11 @@ static relmq_code insert(relmq_outbox *ob, prepared *p, relmq_error *err)
 		relmq_code code = prepare(ob, p, err);
 		if (code != RELMQ_OK)
 			return code;
-		if (bind_all(ob, p) && mysql_stmt_execute(p->stmt) == 0)
-			return RELMQ_OK;
+
+		if (bind_all(ob, p)) {
+			if (mysql_stmt_execute(p->stmt) == 0)
+				return RELMQ_OK;
+		}
 
 		bool lost = only_statement_lost(ob, p);
 		code = fail_stmt(p, err);

@@ -258,11 +258,15 @@ bool relmq__args_parse(relmq__args *a, const relmq__program *program, int argc, 
 	int at = 1;
 
 	/* "-": operands come in their order, whatever POSIXLY_CORRECT says. ":": getopt_long() prints nothing. */
-	for (int result; at < argc && (result = getopt_long(argc, argv, "-:h", p.longs, NULL)) != -1; at = optind)
+	for (; at < argc; at = optind) {
+		int result = getopt_long(argc, argv, "-:h", p.longs, NULL);
+		if (result == -1)
+			break;
 		if (result == OPERAND)
 			take_operand(&p, optarg);
 		else
 			take_option(&p, result, argv[at]);
+	}
 
 	a->literal = at < argc;
 	for (at++; at < argc; at++)

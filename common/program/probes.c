@@ -32,9 +32,14 @@ static int listen_at(const struct addrinfo *at)
 {
 	int on = 1;
 	listener = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	bool ok = listener >= 0 && setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-	    bind(listener, at->ai_addr, at->ai_addrlen) == 0 && listen(listener, SOMAXCONN) == 0;
-	return ok ? 0 : errno;
+	if (listener < 0)
+		return errno;
+
+	if (setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0)
+		return errno;
+	if (bind(listener, at->ai_addr, at->ai_addrlen) != 0)
+		return errno;
+	return listen(listener, SOMAXCONN) == 0 ? 0 : errno;
 }
 
 int relmq__probes_listen(const relmq__probes_settings *s)
@@ -87,8 +92,11 @@ static bool asks_for(const client *c, const char *path)
 static void answer(const client *c, bool live, bool ready)
 {
 	const char *status = "404 Not Found";
-	if (asks_for(c, "/live") || asks_for(c, "/ready"))
-		status = (asks_for(c, "/live") ? live : ready) ? "200 OK" : "503 Service Unavailable";
+	if (asks_for(c, "/live") || asks_for(c, "/ready")) {
+		bool is_well = asks_for(c, "/live") ? live : ready;
+		status = is_well ? "200 OK" : "503 Service Unavailable";
+	}
+
 	char text[128];
 	int len = snprintf(text, sizeof(text), "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status);
 	(void) send(c->fd, text, (size_t) len, MSG_NOSIGNAL);

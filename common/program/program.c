@@ -171,8 +171,10 @@ int relmq__program_misuse(const char *fmt, ...)
 /* A program fails when its output could not be written. */
 static int finish(int status)
 {
-	if (fflush(stdout) == 0 && !ferror(stdout))
+	bool is_flushed = fflush(stdout) == 0;
+	if (is_flushed && !ferror(stdout))
 		return status;
+
 	(void) relmq__program_fail("cannot write to standard output");
 	return status != RELMQ__EXIT_OK ? status : RELMQ__EXIT_FAILED;
 }
@@ -225,7 +227,9 @@ static int parse(call *c, int argc, char **argv)
 	if (c->mode == RUN && program->commands != NULL && a->command == NULL)
 		return relmq__program_misuse("which command?");
 
-	c->config = named != NULL ? named : env != NULL && env[0] != '\0' ? env : NULL;
+	c->config = named;
+	if (named == NULL && env != NULL && env[0] != '\0')
+		c->config = env;
 	return RELMQ__EXIT_OK;
 }
 
@@ -235,10 +239,13 @@ static int parse(call *c, int argc, char **argv)
  * number, opened in the wrong direction so that using the descriptor still fails. */
 static void keep_standard_files(void)
 {
-	for (int fd = 0; fd <= 2; fd++)
-		if (fcntl(fd, F_GETFD) == -1 && errno == EBADF &&
-		    open("/dev/null", fd == 0 ? O_WRONLY : O_RDONLY) != fd)
+	for (int fd = 0; fd <= 2; fd++) {
+		int flags = fcntl(fd, F_GETFD);
+		if (flags != -1 || errno != EBADF)
+			continue;
+		if (open("/dev/null", fd == 0 ? O_WRONLY : O_RDONLY) != fd)
 			_exit(RELMQ__EXIT_FAILED);
+	}
 }
 
 static void warn_unverified(const char *name, const relmq__tls_settings *tls)

@@ -132,13 +132,18 @@ static void tell_status(const char *status)
 	char line[RELMQ__STATUS_SIZE] = "STATUS=";
 	size_t len = strlen(line);
 	relmq__log_escape(status, line + len, sizeof(line) - len);
-	if (strcmp(line, told.status) != 0 && tell(line))
+	if (strcmp(line, told.status) == 0)
+		return;
+
+	if (tell(line))
 		memcpy(told.status, line, sizeof(line));
 }
 
 static void enter(phase next, const char *text)
 {
-	if (told.phase != next && tell(text))
+	if (told.phase == next)
+		return;
+	if (tell(text))
 		told.phase = next;
 }
 
@@ -186,7 +191,9 @@ static int64_t grace_ms(void)
 static void feed_watchdog(void)
 {
 	int64_t now_ms = relmq__now_ms();
-	if (manager.watchdog_ms > 0 && now_ms - told.fed_ms >= manager.watchdog_ms / FEEDS && tell("WATCHDOG=1"))
+	if (manager.watchdog_ms <= 0 || now_ms - told.fed_ms < manager.watchdog_ms / FEEDS)
+		return;
+	if (tell("WATCHDOG=1"))
 		told.fed_ms = now_ms;
 }
 

@@ -172,8 +172,12 @@ static void add_bytes(relmq__buf *sql, const char *bytes, size_t len, bool is_te
 bool relmq__record_add(relmq__record *r, const relmq__touched *t)
 {
 	size_t bytes = 2 * (t->before_len + t->after_len);
-	if (!relmq__record_begin(r) || (r->rows.len + bytes > LIST_BYTES && !relmq__record_write(r)))
+	if (!relmq__record_begin(r))
 		return false;
+	if (r->rows.len + bytes > LIST_BYTES) {
+		if (!relmq__record_write(r))
+			return false;
+	}
 
 	if (r->failure.code == RELMQ_OK && bytes > LIST_BYTES)
 		r->failure.code = relmq__db_check_size(r->db, bytes + LIST_BYTES, &r->failure);
@@ -258,9 +262,10 @@ void relmq__record_end(relmq__record *r, relmq__action_state state, const char *
 
 	const relmq__mysql_settings *settings = r->db->settings;
 	relmq__db_close(r->db);
-	bool written = relmq__db_open_any(r->db, settings, 1, true, &err) == RELMQ_OK &&
-	    update_action(r, state, text, &err) == RELMQ_OK;
-	if (!written && r->failure.code == RELMQ_OK)
+	relmq_code code = relmq__db_open_any(r->db, settings, 1, true, &err);
+	if (code == RELMQ_OK)
+		code = update_action(r, state, text, &err);
+	if (code != RELMQ_OK && r->failure.code == RELMQ_OK)
 		r->failure = err;
 }
 

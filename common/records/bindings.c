@@ -225,12 +225,14 @@ relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, r
 relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guards, relmq_error *err)
 {
 	guards = guards && !b->needs_no_guard;
-	relmq_code code = guards
-	    ? relmq__db_runf(db, NULL, err,
-	          "INSERT INTO relmq_binding_guard (queue, exchange, routing_key, postponed)"
-	          " VALUES (%s:bytes, %s:bytes, %s:bytes, %d) ON DUPLICATE KEY UPDATE postponed = VALUES(postponed)",
-	          b->queue, b->exchange, b->routing_key, b->holder[0] != '\0' ? POSTPONED : NOT_POSTPONED)
-	    : run_on_row(db, "DELETE FROM relmq_binding_guard" OF_BINDING, b, ")", err);
+	relmq_code code;
+	if (guards)
+		code = relmq__db_runf(db, NULL, err,
+		    "INSERT INTO relmq_binding_guard (queue, exchange, routing_key, postponed)"
+		    " VALUES (%s:bytes, %s:bytes, %s:bytes, %d) ON DUPLICATE KEY UPDATE postponed = VALUES(postponed)",
+		    b->queue, b->exchange, b->routing_key, b->holder[0] != '\0' ? POSTPONED : NOT_POSTPONED);
+	else
+		code = run_on_row(db, "DELETE FROM relmq_binding_guard" OF_BINDING, b, ")", err);
 
 	bool denied = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT && !b->postponed;
 	if (denied || !guards)

@@ -157,8 +157,10 @@ static relmq_code compare(relmq__home *h, relmq__conn *c, const char *suffix, co
 
 	*held = value;
 	relmq_code code = offer(h, c, suffix, value, &same, err);
-	if (code == RELMQ_OK && !same && second[0] != '\0')
-		code = offer(h, c, suffix, *held = second, &same, err);
+	if (code == RELMQ_OK && !same && second[0] != '\0') {
+		*held = second;
+		code = offer(h, c, suffix, second, &same, err);
+	}
 
 	if (same)
 		h->other[0] = '\0';
@@ -258,9 +260,11 @@ relmq_code relmq__home_look(relmq__home *h, relmq__db *db, relmq__conn *c, const
 		code = relmq__home_ask(h, c, err);
 
 	bool moved = code == RELMQ_OK && h->state == RELMQ__HOME_MOVED;
-	if (moved && (ladder == NULL || ladder->work_queue != RELMQ__QUEUE_FOREIGN) &&
-	    relmq__queue_inspect(c, h->queue, &info, err) != RELMQ_OK && !relmq__queue_is_away(err))
-		code = err->code;
+	if (moved && (ladder == NULL || ladder->work_queue != RELMQ__QUEUE_FOREIGN)) {
+		relmq_code inspected = relmq__queue_inspect(c, h->queue, &info, err);
+		if (inspected != RELMQ_OK && !relmq__queue_is_away(err))
+			code = err->code;
+	}
 
 	if (code != RELMQ_OK)
 		h->state = was;

@@ -20,7 +20,9 @@ static const char select_all[] = "SELECT queue, epoch, partitions, wanted, highe
 static unsigned within(const char *text, unsigned least)
 {
 	long long n = strtoll(text, NULL, 10);
-	return n < least ? least : n > RELMQ__PARTITIONS_MAX ? RELMQ__PARTITIONS_MAX : (unsigned) n;
+	if (n < least)
+		return least;
+	return n > RELMQ__PARTITIONS_MAX ? RELMQ__PARTITIONS_MAX : (unsigned) n;
 }
 
 static void read_row(relmq__layout *l, MYSQL_ROW row)

@@ -41,7 +41,10 @@ static void add_part(old_queue *q, const char *name, bool is_work)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__queue_info info = { 0 };
-	if (q->is_counted && relmq__queue_inspect(&q->conn, name, &info, &err) != RELMQ_OK)
+	if (!q->is_counted)
+		return;
+
+	if (relmq__queue_inspect(&q->conn, name, &info, &err) != RELMQ_OK)
 		q->is_counted = !is_work && err.native == AMQP_NOT_FOUND;
 	q->messages += info.ready;
 	q->consumers += is_work ? info.consumers : 0;
@@ -135,9 +138,11 @@ relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const
 	if (code != RELMQ_OK || is_used)
 		return code;
 
-	*out = q.consumers > 0 ? RELMQ__MOVE_STRANGER : q.is_counted ? RELMQ__MOVE_DONE : RELMQ__MOVE_UNCOUNTED;
-	if (q.consumers > 0)
+	if (q.consumers > 0) {
+		*out = RELMQ__MOVE_STRANGER;
 		return RELMQ_OK;
+	}
+	*out = q.is_counted ? RELMQ__MOVE_DONE : RELMQ__MOVE_UNCOUNTED;
 
 	code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)

@@ -42,11 +42,14 @@ static relmq_code run_for_all(relmq__db *db, relmq__buf *sql, const char *const 
 	code = goes_on ? RELMQ_OK : code;
 
 	for (size_t i = 0, conflicts = 0; goes_on && i < count; i++) {
-		if (queues[i] == NULL ||
-		    run_short(db, NULL, err, "%.*s" OF_QUEUE, len, sql->data, queues[i]) == RELMQ_OK)
+		if (queues[i] == NULL)
 			continue;
+		if (run_short(db, NULL, err, "%.*s" OF_QUEUE, len, sql->data, queues[i]) == RELMQ_OK)
+			continue;
+
 		code = err->code;
-		goes_on = db->class == RELMQ__DB_RETRY_TX && ++conflicts < CONFLICTS_MAX;
+		conflicts++;
+		goes_on = db->class == RELMQ__DB_RETRY_TX && conflicts < CONFLICTS_MAX;
 	}
 
 	relmq__buf_free(sql);

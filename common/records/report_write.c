@@ -154,7 +154,9 @@ static relmq_code update_rows(
 		if (code == RELMQ_OK ? u.found == 0 : code != RELMQ_EDB || db->class != RELMQ__DB_RECONNECT)
 			continue;
 
-		bool only_existing = code == RELMQ_OK && u.found < u.named && find_missed(db, rows, &u);
+		bool only_existing = false;
+		if (code == RELMQ_OK && u.found < u.named)
+			only_existing = find_missed(db, rows, &u);
 		for (relmq__report_row *r = u.first; r < u.end; r++)
 			if (r->is_due && (r->exists || !only_existing))
 				r->written = r->sending;

@@ -162,8 +162,11 @@ amqp_bytes_t relmq__source_read(const relmq__source *id, relmq__msg *m, char why
 	if (!in_body || (compressed == NULL && relmq__json_check(body.bytes, body.len, syntax, sizeof(syntax))))
 		wrong = find(id, m, body, &found);
 
-	if (wrong == NULL && (value = relmq__msg_bytes(m, found.data, found.len)).bytes == NULL)
-		wrong = "does not fit into memory";
+	if (wrong == NULL) {
+		value = relmq__msg_bytes(m, found.data, found.len);
+		if (value.bytes == NULL)
+			wrong = "does not fit into memory";
+	}
 	if (wrong != NULL)
 		(void) snprintf(why, RELMQ__SOURCE_WHY_SIZE, "%s%s", wrong, compressed != NULL ? compressed : syntax);
 

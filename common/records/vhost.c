@@ -279,7 +279,12 @@ static void judge(
 	}
 
 	bool is_second = !rows->unreadable && (consumes || has_queue_in(rows, own));
-	v->fit = is_edited ? RELMQ__VHOST_EDITED : is_second ? RELMQ__VHOST_SECOND : RELMQ__VHOST_UNCLEAR;
+	if (is_edited)
+		v->fit = RELMQ__VHOST_EDITED;
+	else if (is_second)
+		v->fit = RELMQ__VHOST_SECOND;
+	else
+		v->fit = RELMQ__VHOST_UNCLEAR;
 }
 
 /* The presumed virtual host is the former one if the file's queues are recorded there. If they are consumed there while

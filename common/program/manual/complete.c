@@ -89,7 +89,12 @@ static void offer_words(const place *at, const char *word)
 {
 	const relmq__args *a = &at->args;
 	const relmq__command *last = a->last;
-	const relmq__command *next = last != NULL ? last->subcommands : a->early_misuse ? NULL : a->program->commands;
+	const relmq__command *next = NULL;
+	if (last != NULL)
+		next = last->subcommands;
+	else if (!a->early_misuse)
+		next = a->program->commands;
+
 	relmq__offer operands = last != NULL ? last->offer : RELMQ__OFFER_NOTHING;
 	bool options = !a->literal && (word[0] == '-' || (next == NULL && operands == RELMQ__OFFER_NOTHING));
 

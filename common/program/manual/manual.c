@@ -21,5 +21,9 @@ int relmq__manual_main(const relmq__program *p, int argc, char **argv)
 	else
 		return relmq__program_main(&built, argc, argv);
 
-	return ok && fflush(stdout) == 0 && !ferror(stdout) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+	if (!ok)
+		return RELMQ__EXIT_FAILED;
+	if (fflush(stdout) != 0)
+		return RELMQ__EXIT_FAILED;
+	return ferror(stdout) ? RELMQ__EXIT_FAILED : RELMQ__EXIT_OK;
 }
