@@ -68,15 +68,20 @@ static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, 
 	bool is_old = false;
 	const char *why = "message_outbox.msg_id keeps its default, which is no longer UUID()";
 	relmq_code code = relmq__default_id_is_old(db, &is_old, err);
-	if (code != RELMQ_OK || (is_old && (code = modify_default(db, s, err)) == RELMQ_OK))
+	if (code != RELMQ_OK)
 		return code;
 
-	if (is_old && err->native != ER_ALTER_OPERATION_NOT_SUPPORTED &&
-	    err->native != ER_ALTER_OPERATION_NOT_SUPPORTED_REASON)
-		return code;
-	if (is_old)
+	if (is_old) {
+		code = modify_default(db, s, err);
+		if (code == RELMQ_OK)
+			return RELMQ_OK;
+		if (err->native != ER_ALTER_OPERATION_NOT_SUPPORTED &&
+		    err->native != ER_ALTER_OPERATION_NOT_SUPPORTED_REASON)
+			return code;
 		why = "message_outbox.msg_id keeps the default UUID(), because this server would copy the large table:"
 		      " see common/schema/README.md for ids that rise with time";
+	}
+
 	if (note != NULL)
 		note(true, why);
 	return RELMQ_OK;

@@ -53,11 +53,14 @@ relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out
 	while (rc == RELMQ_OK && n > 0) {
 		char *at = relmq__buf_reserve(out, STEP_BYTES);
 		n = at != NULL ? read(fd, at, STEP_BYTES) : 0;
+		if (n > 0)
+			out->len += (size_t) n;
+
 		if (at == NULL)
 			rc = relmq__fail_nomem(err);
 		else if (n < 0)
 			rc = cannot_read(err, file, errno);
-		else if ((out->len += (size_t) n) > max)
+		else if (out->len > max)
 			rc = relmq__config_refuse(err, file, "is larger than %zu bytes", max);
 	}
 
@@ -106,13 +109,14 @@ relmq_code relmq__config_json(const char *file, const char *text, size_t len, js
 static json_t *words_json(const char *words)
 {
 	json_t *list = json_array();
-	while (list != NULL && *(words += strspn(words, ", ")) != '\0') {
+	words += strspn(words, ", ");
+	while (list != NULL && *words != '\0') {
 		size_t len = strcspn(words, ", ");
 		if (json_array_append_new(list, json_stringn_nocheck(words, len)) != 0) {
 			json_decref(list);
 			return NULL;
 		}
-		words += len;
+		words += len + strspn(words + len, ", ");
 	}
 	return list;
 }

@@ -56,7 +56,8 @@ static void show_list(const relmq__config_key *k, const char *base, unsigned dep
 
 	relmq__buf_adds(out, "[");
 	for (size_t i = 0; i < count; i++) {
-		relmq__buf_adds(out, i == 0 ? "" : one_per_line ? "," : ", ");
+		if (i > 0)
+			relmq__buf_adds(out, one_per_line ? "," : ", ");
 		if (one_per_line)
 			show_line(depth + 1, out);
 		show_value(k->sub, items + i * k->size, depth + 1, out);

@@ -41,7 +41,9 @@ static void allowed_duration(const relmq__config_key *k, relmq__buf *out)
 static void allowed_choice(const relmq__config_key *k, relmq__buf *out)
 {
 	for (size_t i = 0; k->choices[i] != NULL; i++) {
-		const char *lead = i == 0 ? "" : k->choices[i + 1] == NULL ? " or " : ", ";
+		const char *lead = "";
+		if (i > 0)
+			lead = k->choices[i + 1] == NULL ? " or " : ", ";
 		relmq__buf_addf(out, "%s\"%s\"", lead, k->choices[i]);
 	}
 }

@@ -24,8 +24,14 @@ relmq__validity relmq__token_validity(const char *password)
 	if (first == last)
 		return (relmq__validity){ 0 };
 
-	for (const char *at = first + 1; at < last; at++)
-		relmq__buf_add(&encoded, *at == '-' ? "+" : *at == '_' ? "/" : at, 1);
+	for (const char *at = first + 1; at < last; at++) {
+		if (*at == '-')
+			relmq__buf_add(&encoded, "+", 1);
+		else if (*at == '_')
+			relmq__buf_add(&encoded, "/", 1);
+		else
+			relmq__buf_add(&encoded, at, 1);
+	}
 	relmq__buf_add(&encoded, "===", (4 - encoded.len % 4) % 4);
 
 	json_t *claims = encoded.len > 0 && relmq__base64_read(&text, encoded.data, encoded.len)
@@ -43,8 +49,11 @@ relmq__validity relmq__token_validity(const char *password)
 
 static BIO *read_pem(const char *path, relmq__buf *text)
 {
-	bool ok = relmq__file_is_regular(path) && relmq__config_file_text(path, PEM_MAX, text, NULL) == RELMQ_OK;
-	return ok ? BIO_new_mem_buf(text->data, (int) text->len) : NULL;
+	if (!relmq__file_is_regular(path))
+		return NULL;
+	if (relmq__config_file_text(path, PEM_MAX, text, NULL) != RELMQ_OK)
+		return NULL;
+	return BIO_new_mem_buf(text->data, (int) text->len);
 }
 
 static int64_t seconds_of(const ASN1_TIME *time)

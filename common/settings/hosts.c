@@ -115,8 +115,12 @@ const char *relmq__uri_next(const char *uri)
 const char *relmq__uris_web_wrong(const char *uris, bool several)
 {
 	const char *wrong = web_wrong(uris, strcspn(uris, several ? " " : ""));
-	while (wrong == NULL && *(uris = relmq__uri_next(uris)) != '\0')
+	while (wrong == NULL) {
+		uris = relmq__uri_next(uris);
+		if (*uris == '\0')
+			break;
 		wrong = web_wrong(uris, strcspn(uris, " "));
+	}
 	return wrong;
 }
 

@@ -41,9 +41,13 @@ static bool copy_tiers(char ***to, size_t *count, char *const *from, size_t from
 	while (*count > 0)
 		free((*to)[--*count]);
 	free(*to);
+
 	*to = calloc(from_count, sizeof(**to));
-	while (*to != NULL && *count < from_count && ((*to)[*count] = strdup(from[*count])) != NULL)
-		++*count;
+	for (; *to != NULL && *count < from_count; ++*count) {
+		(*to)[*count] = strdup(from[*count]);
+		if ((*to)[*count] == NULL)
+			return false;
+	}
 	return *count == from_count;
 }
 
@@ -55,7 +59,10 @@ relmq__dlx_queue *relmq__settings_add_dlx(relmq__dlx_settings *x, const relmq__c
 	x->queues = all;
 
 	relmq__dlx_queue *d = memset(&all[x->queue_count++], 0, sizeof(*d));
-	if (relmq__config_default(relmq__dlx_queue_keys, d, NULL) != RELMQ_OK || (d->queue = strdup(q->queue)) == NULL)
+	if (relmq__config_default(relmq__dlx_queue_keys, d, NULL) != RELMQ_OK)
+		return NULL;
+	d->queue = strdup(q->queue);
+	if (d->queue == NULL)
 		return NULL;
 
 	d->retry = q->retry >= 0 ? q->retry : d->retry;

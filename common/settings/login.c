@@ -116,8 +116,14 @@ void relmq__login_rabbitmq(relmq__login *l, const relmq__rabbitmq_settings *s)
 static bool try_trimmed(relmq__login *l)
 {
 	static atomic_bool told;
-	if (l->trimmed != NULL || (l->trimmed = strdup(l->password)) == NULL || !relmq__config_trim(l->trimmed) ||
-	    l->trimmed[0] == '\0')
+	if (l->trimmed != NULL)
+		return false;
+
+	l->trimmed = strdup(l->password);
+	if (l->trimmed == NULL)
+		return false;
+	bool had_blanks = relmq__config_trim(l->trimmed);
+	if (!had_blanks || l->trimmed[0] == '\0')
 		return false;
 
 	if (!atomic_exchange(&told, true))

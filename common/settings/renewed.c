@@ -81,9 +81,12 @@ const char *relmq__secret_path(const char *file, const char *credential, char jo
 /* NULL: the file has no good secret now. */
 static char *read_again(const char *path, relmq__secret_check *check)
 {
+	if (!relmq__file_is_regular(path))
+		return NULL;
+
 	char *secret = NULL;
-	if (relmq__file_is_regular(path) && relmq__config_secret(&secret, path, NULL, "", "", NULL) == RELMQ_OK &&
-	    (check == NULL || check(secret)) && secret[0] != '\0')
+	relmq_code rc = relmq__config_secret(&secret, path, NULL, "", "", NULL);
+	if (rc == RELMQ_OK && (check == NULL || check(secret)) && secret[0] != '\0')
 		return secret;
 	relmq__secret_free(secret);
 	return NULL;
@@ -95,7 +98,11 @@ static renewed *find(uint64_t of, bool adds)
 	while (r != NULL && r->of != of)
 		r = r->next;
 
-	if (r == NULL && adds && (r = malloc(sizeof(*r))) != NULL) {
+	if (r != NULL || !adds)
+		return r;
+
+	r = malloc(sizeof(*r));
+	if (r != NULL) {
 		*r = (renewed){ .next = all, .of = of };
 		all = r;
 	}

@@ -87,9 +87,13 @@ relmq_code relmq__settings_parse(relmq__settings *s, const char *text, relmq_err
 
 static bool write_out(relmq__buf *text, FILE *out)
 {
-	bool ok = !text->failed && fwrite(text->data, 1, text->len, out) == text->len;
+	bool is_written = false;
+	if (!text->failed)
+		is_written = fwrite(text->data, 1, text->len, out) == text->len;
 	relmq__buf_free(text);
-	return fflush(out) == 0 && ok;
+
+	bool is_flushed = fflush(out) == 0;
+	return is_written && is_flushed;
 }
 
 bool relmq__settings_show(const relmq__settings *s, FILE *out)

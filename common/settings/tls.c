@@ -15,8 +15,11 @@ enum { PEM_MAX = 1 << 20 };
 static bool readable(const char *key, const char *path, relmq__buf *text, char *why)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (path == NULL || path[0] == '\0' || relmq__config_file_text(path, PEM_MAX, text, &err) == RELMQ_OK)
+	if (path == NULL || path[0] == '\0')
 		return true;
+	if (relmq__config_file_text(path, PEM_MAX, text, &err) == RELMQ_OK)
+		return true;
+
 	(void) snprintf(why, RELMQ__TLS_TEXT_SIZE, "%s: %s", key, err.text);
 	return false;
 }
@@ -34,8 +37,11 @@ static bool encrypted(const relmq__buf *key)
 static bool check_files(const relmq__tls_settings *t, relmq__buf *key, char *why)
 {
 	relmq__buf other = { 0 };
-	bool ok = readable("ca_file", t->ca_file, &other, why) && readable("cert_file", t->cert_file, &other, why) &&
-	    readable("key_file", t->key_file, key, why);
+	bool ok = readable("ca_file", t->ca_file, &other, why);
+	if (ok)
+		ok = readable("cert_file", t->cert_file, &other, why);
+	if (ok)
+		ok = readable("key_file", t->key_file, key, why);
 	relmq__buf_free(&other);
 
 	if (ok && encrypted(key)) {

@@ -73,10 +73,11 @@ relmq_code relmq__uri_decode(parts *p, const char *part, const char *s, size_t n
 	for (size_t i = 0; i < n; i++) {
 		if (s[i] == '%') {
 			*to = (char) decode_byte(s + i, n - i);
-			if (*to++ == '\0')
+			if (*to == '\0')
 				return relmq__uri_refuse(p, part,
 				    "% must be followed by two hex digits, not 00; "
 				    "write % itself as %25");
+			to++;
 			i += 2;
 		} else if (in_query || is_plain(s[i])) {
 			*to++ = s[i];
@@ -376,8 +377,12 @@ static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, r
 	};
 
 	relmq_code rc = parse(&p, uri);
-	if (rc == RELMQ_OK && p.path == NULL && (p.path = strdup("/")) == NULL)
-		rc = relmq__fail_nomem(err);
+	if (rc == RELMQ_OK && p.path == NULL) {
+		p.path = strdup("/");
+		if (p.path == NULL)
+			rc = relmq__fail_nomem(err);
+	}
+
 	if (rc == RELMQ_OK && !tls && relmq__uri_wants_tls(&p))
 		rc = relmq__uri_refuse(&p, "query", "is about TLS, which is amqps://");
 	if (rc == RELMQ_OK && tls && (p.tls_options & RELMQ__URI_PLAIN) != 0)
@@ -414,8 +419,11 @@ static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__
 	/* A host in a URL variable replaces a configured socket. In the C API (`to` is NULL) the socket wins, for
 	 * compatibility. */
 	bool replaces_socket = to != NULL && s->socket[0] != '\0' && (p.host != NULL || p.host_count > 0);
-	if (rc == RELMQ_OK && replaces_socket && p.socket == NULL && (p.socket = strdup("")) == NULL)
-		rc = relmq__fail_nomem(err);
+	if (rc == RELMQ_OK && replaces_socket && p.socket == NULL) {
+		p.socket = strdup("");
+		if (p.socket == NULL)
+			rc = relmq__fail_nomem(err);
+	}
 
 	if (rc == RELMQ_OK)
 		rc = take_tls(&p, &s->tls);

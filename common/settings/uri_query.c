@@ -120,10 +120,11 @@ static relmq_code parse_tls_option(relmq__uri_parts *p, const char *name, const 
 			return RELMQ_OK;
 		}
 
-	return rc != RELMQ_OK ? rc
-	                      : relmq__uri_refuse(p, shown,
-	                            strcmp(name, MECHANISM) == 0 ? "relmq logs in only with a password; remove it"
-	                                                         : "has a value that relmq does not know; try true");
+	if (rc != RELMQ_OK)
+		return rc;
+	if (strcmp(name, MECHANISM) == 0)
+		return relmq__uri_refuse(p, shown, "relmq logs in only with a password; remove it");
+	return relmq__uri_refuse(p, shown, "has a value that relmq does not know; try true");
 }
 
 /* A parameter after `password` may be the rest of the password, behind an & that was not encoded. So errors do not show

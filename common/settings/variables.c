@@ -154,7 +154,9 @@ static json_t *in_file(const relmq__sources *from, const char *path)
 static const char *origin(const relmq__sources *from, const variable *v)
 {
 	const char *name = from->variable[v - all];
-	return name != NULL ? name : in_file(from, v->path) != NULL ? from->file : NULL;
+	if (name != NULL)
+		return name;
+	return in_file(from, v->path) != NULL ? from->file : NULL;
 }
 
 static const char *text_at(const relmq__settings *s, const variable *v)
@@ -421,7 +423,11 @@ relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__so
 		rc = relmq__fail_nomem(err);
 	if (rc != RELMQ_OK) {
 		relmq__settings_free(s);
-	} else if ((rc = relmq__settings_complete(s, path, err)) == RELMQ_ECONFIG) {
+		return rc;
+	}
+
+	rc = relmq__settings_complete(s, path, err);
+	if (rc == RELMQ_ECONFIG) {
 		blame_variable(from, err);
 		blame_line(from, err);
 	}

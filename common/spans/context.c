@@ -64,8 +64,10 @@ void relmq__context_log(const relmq__msg *m, const char *queue)
 
 	const char *parent = relmq__context_of(m, RELMQ__TRACEPARENT);
 	amqp_bytes_t id = m->props.message_id;
-	if ((m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && id.len > 0 && id.len <= sizeof(about->id))
-		memcpy(about->id, id.bytes, about->id_len = id.len);
+	if ((m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && id.len > 0 && id.len <= sizeof(about->id)) {
+		about->id_len = id.len;
+		memcpy(about->id, id.bytes, id.len);
+	}
 	if (parent != NULL)
 		memcpy(about->trace_id, parent + RELMQ__TRACE_ID_AT, RELMQ__TRACE_ID_LEN);
 	(void) snprintf(about->queue, sizeof(about->queue), "%s", queue != NULL ? queue : "");

@@ -117,7 +117,12 @@ static CURLcode post(void)
 	    !RELMQ__HTTP_SET(x.easy, POSTFIELDS, x.request.data) || curl_multi_add_handle(x.multi, x.easy) != CURLM_OK)
 		return CURLE_OUT_OF_MEMORY;
 
-	for (int64_t began_ms = relmq__now_ms(); curl_multi_perform(x.multi, &running) == CURLM_OK && running > 0;) {
+	int64_t began_ms = relmq__now_ms();
+	for (;;) {
+		CURLMcode performed = curl_multi_perform(x.multi, &running);
+		if (performed != CURLM_OK || running <= 0)
+			break;
+
 		relmq__queue_clear_wake(x.batches);
 		int64_t wait_ms = left_ms(began_ms);
 		if (wait_ms <= 0)
@@ -226,22 +231,38 @@ static void *run(void *arg)
 			break;
 
 		int64_t wait_ms = x.batch != NULL ? relmq__outage_wait_ms(&x.outage) : x.flush_ms - relmq__now_ms();
-		if (wait_ms > 0)
+		if (wait_ms > 0) {
 			relmq__queue_wait(x.batches, (int) wait_ms);
-		else if (x.batch != NULL && !send_batch())
-			break;
+		} else if (x.batch != NULL) {
+			if (!send_batch())
+				break;
+		}
 	}
 	return arg;
 }
 
 static bool open_handles(void)
 {
-	return curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK && (x.multi = curl_multi_init()) != NULL &&
-	    (x.easy = relmq__http_new(&x.otel.tls)) != NULL && RELMQ__HTTP_SET(x.easy, URL, x.otel.url.data) &&
+	if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+		return false;
+
+	x.multi = curl_multi_init();
+	if (x.multi == NULL)
+		return false;
+
+	x.easy = relmq__http_new(&x.otel.tls);
+	if (x.easy == NULL)
+		return false;
+
+	bool has_options = RELMQ__HTTP_SET(x.easy, URL, x.otel.url.data) &&
 	    RELMQ__HTTP_SET(x.easy, HTTPHEADER, x.otel.headers) && RELMQ__HTTP_SET(x.easy, WRITEFUNCTION, on_answer) &&
 	    RELMQ__HTTP_SET(x.easy, TIMEOUT_MS, (long) x.otel.timeout_ms) && RELMQ__HTTP_SET(x.easy, KEYPASSWD, "") &&
-	    relmq__http_watch_retry_after(x.easy, &x.retry_after_ms) &&
-	    (x.batches = relmq__queue_new(RELMQ__BATCHES_MAX)) != NULL;
+	    relmq__http_watch_retry_after(x.easy, &x.retry_after_ms);
+	if (!has_options)
+		return false;
+
+	x.batches = relmq__queue_new(RELMQ__BATCHES_MAX);
+	return x.batches != NULL;
 }
 
 /* The exporter's thread blocks all signals, so that a signal interrupts the main thread. */

@@ -154,7 +154,9 @@ void relmq__span_encode(relmq__buf *out, const relmq__span_facts *f)
 /* The callers of hand_over(), has_room() and append() hold `lock`. */
 static void hand_over(void)
 {
-	if (filling != NULL && relmq__queue_push(atomic_load(&full), filling))
+	if (filling == NULL)
+		return;
+	if (relmq__queue_push(atomic_load(&full), filling))
 		filling = NULL;
 }
 
@@ -188,7 +190,11 @@ static void record(const relmq__span_facts *f, const relmq__buf *encoded)
 {
 	(void) pthread_mutex_lock(&lock);
 	recorded++;
-	without_room += !has_room() || !append(f, encoded);
+	bool is_kept = false;
+	if (has_room())
+		is_kept = append(f, encoded);
+	if (!is_kept)
+		without_room++;
 	(void) pthread_mutex_unlock(&lock);
 }
 
