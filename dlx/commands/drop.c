@@ -94,8 +94,9 @@ static void read_answer(const dropping *d, char *text, size_t size)
 {
 	struct pollfd fd = { .fd = STDIN_FILENO, .events = POLLIN };
 	text[0] = '\0';
-	while (!*d->mover.walk.stop && poll(&fd, 1, POLL_MS) <= 0)
-		;
+	while (!*d->mover.walk.stop)
+		if (poll(&fd, 1, POLL_MS) > 0)
+			break;
 
 	ssize_t n = *d->mover.walk.stop ? 0 : read(STDIN_FILENO, text, size - 1);
 	if (n <= 0)
@@ -141,7 +142,9 @@ static relmq_code check_file(dropping *d, bool ok, relmq_error *err)
 static relmq_code open_file(dropping *d, relmq_error *err)
 {
 	d->file = open(d->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	return check_file(d, d->file >= 0 && relmq__sync_folder(d->path), err);
+	if (d->file < 0)
+		return check_file(d, false, err);
+	return check_file(d, relmq__sync_folder(d->path), err);
 }
 
 /* Writes line by line, so that a kill or a full disk leaves whole lines, which can be imported. */
@@ -178,7 +181,11 @@ static relmq__decision drop_one(void *arg, relmq__msg *msg, const relmq__parked 
 
 	relmq__buf_trim(&d->line, LINE_KEPT);
 	relmq__parked_to_json(&d->line, msg, d->mover.walk.queue);
-	if (d->line.failed || check_file(d, write_line(d), NULL) != RELMQ_OK)
+	if (d->line.failed)
+		return RELMQ__ENOUGH;
+
+	bool is_written = write_line(d);
+	if (check_file(d, is_written, NULL) != RELMQ_OK)
 		return RELMQ__ENOUGH;
 
 	d->count--;

@@ -46,7 +46,10 @@ static relmq__decision write_one(void *arg, relmq__msg *msg, const relmq__parked
 	relmq__buf_trim(&e->line, LINE_KEPT);
 	relmq__parked_to_json(&e->line, msg, e->walk.queue);
 	e->nomem = e->line.failed;
-	if (!e->nomem && fwrite(e->line.data, 1, e->line.len, e->out) != e->line.len)
+	if (e->nomem)
+		return RELMQ__KEEP;
+
+	if (fwrite(e->line.data, 1, e->line.len, e->out) != e->line.len)
 		e->error = errno;
 	return RELMQ__KEEP;
 }

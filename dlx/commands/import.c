@@ -87,7 +87,8 @@ static uint64_t explain(const relmq__input *input, char why[RELMQ__SELECT_WHY_SI
 static relmq_code note_bad(importing *in, uint64_t line, const char *why)
 {
 	relmq__progress_line_clear(&in->progress);
-	if (in->bad++ < BAD_SHOWN)
+	in->bad++;
+	if (in->bad <= BAD_SHOWN)
 		(void) relmq__program_fail("line %llu: %s%s", (unsigned long long) line, why,
 		    in->input.cut ? " (the file ends in the middle of it)" : "");
 	return RELMQ_OK;
@@ -227,7 +228,8 @@ static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq_
 	if (code != RELMQ_OK)
 		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;
 
-	return ++in->unwritten == RELMQ__TAKE_MAX ? write_rows(in, err) : RELMQ_OK;
+	in->unwritten++;
+	return in->unwritten == RELMQ__TAKE_MAX ? write_rows(in, err) : RELMQ_OK;
 }
 
 static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_error *err)

@@ -43,9 +43,15 @@ static void close_pipe(relmq__input *input)
 
 static bool append(relmq__input *input, const char *bytes, size_t len)
 {
-	for (ssize_t n; len > 0; bytes += n, len -= (size_t) n, input->copied += n)
-		if ((n = pwrite(input->file, bytes, len, input->copied)) < 0)
+	while (len > 0) {
+		ssize_t n = pwrite(input->file, bytes, len, input->copied);
+		if (n < 0)
 			return false;
+
+		bytes += n;
+		len -= (size_t) n;
+		input->copied += n;
+	}
 	return true;
 }
 
@@ -61,11 +67,14 @@ static bool copy_more(relmq__input *input)
 		ssize_t n = read(input->pipe, part, sizeof(part));
 		if (n < 0 && (errno == EAGAIN || errno == EINTR))
 			continue;
-		if (n > 0 && append(input, part, (size_t) n))
-			return true;
 
-		if (n != 0)
-			(void) (n < 0 ? fail_read(input, &input->failure) : fail_copy(&input->failure));
+		if (n < 0) {
+			(void) fail_read(input, &input->failure);
+		} else if (n > 0) {
+			if (append(input, part, (size_t) n))
+				return true;
+			(void) fail_copy(&input->failure);
+		}
 		close_pipe(input);
 	}
 
@@ -91,7 +100,11 @@ static bool fill(relmq__input *input)
 
 static int read_byte(relmq__input *input)
 {
-	return input->at < input->part_len || fill(input) ? (unsigned char) input->part[input->at++] : EOF;
+	if (input->at >= input->part_len) {
+		if (!fill(input))
+			return EOF;
+	}
+	return (unsigned char) input->part[input->at++];
 }
 
 relmq_code relmq__input_open(relmq__input *input, const char *path, const volatile sig_atomic_t *stop, relmq_error *err)
@@ -120,8 +133,9 @@ relmq_code relmq__input_open(relmq__input *input, const char *path, const volati
 relmq_code relmq__input_rewind(relmq__input *input, relmq_error *err)
 {
 	char first[4];
-	while (input->copied < (off_t) sizeof(first) && copy_more(input)) {
-	}
+	while (input->copied < (off_t) sizeof(first))
+		if (!copy_more(input))
+			break;
 
 	ssize_t n = pread(input->file, first, sizeof(first), input->start);
 	if (n < 0)
@@ -170,7 +184,8 @@ static int skip(relmq__input *input)
 
 static int take(relmq__input *input)
 {
-	if (input->len++ < AT_ONCE_BYTES &&
+	input->len++;
+	if (input->len <= AT_ONCE_BYTES &&
 	    (input->text.len + 1 < input->text.cap || relmq__buf_reserve(&input->text, 1) != NULL))
 		input->text.data[input->text.len++] = (char) input->next;
 
@@ -192,8 +207,14 @@ static void take_plain(relmq__input *input)
 {
 	const char *from = input->part + input->at - 1, *at = from, *last = input->part + input->part_len - 1;
 	input->part[input->part_len] = '\0';
-	while ((at += *at == '\\' ? 0 : strcspn(at, "\"\\\n")) + 1 < last && *at == '\\' && at[1] >= ' ')
+	for (;;) {
+		if (*at != '\\')
+			at += strcspn(at, "\"\\\n");
+		bool is_escape = at + 1 < last && *at == '\\' && at[1] >= ' ';
+		if (!is_escape)
+			break;
 		at += 2;
+	}
 
 	size_t len = (size_t) ((at < last ? at : last) - from);
 	input->len += len;
@@ -203,7 +224,8 @@ static void take_plain(relmq__input *input)
 
 static void count_syntax(relmq__input *input)
 {
-	if (++input->syntax_len > SYNTAX_MAX_BYTES)
+	input->syntax_len++;
+	if (input->syntax_len > SYNTAX_MAX_BYTES)
 		give_up(input, "has more than 16 MiB of blanks, brackets or other text outside strings");
 }
 
@@ -231,7 +253,11 @@ static void take_object(relmq__input *input)
 	for (int64_t depth = 0; input->next != EOF;) {
 		int c = take(input);
 		count_syntax(input);
-		if ((c == '"' && !take_string(input)) || (c == '\n' && input->next == '{' && !value_due))
+		if (c == '"') {
+			if (!take_string(input))
+				break;
+		}
+		if (c == '\n' && input->next == '{' && !value_due)
 			break;
 
 		depth += (c == '{' || c == '[') - (c == '}' || c == ']');

@@ -85,8 +85,10 @@ static void print_end(listing *l)
 {
 	const relmq__walk *w = &l->walk;
 	FILE *out = l->spool.out;
-	if (l->by != NULL)
-		l->nomem = !relmq__summary_print(&l->groups, out, l->json) || l->nomem;
+	if (l->by != NULL) {
+		if (!relmq__summary_print(&l->groups, out, l->json))
+			l->nomem = true;
+	}
 
 	if (l->json)
 		return;

@@ -139,18 +139,26 @@ static void print_edit(const relmq__buf *what)
 	(void) printf("\n");
 }
 
-/* Whether the message is older than its queue's retention; without the database, than the configured retention. */
-static bool is_forgotten(replay_job *c, const relmq__parked *m)
+/* Reads how long the inbox keeps the ids of `c->queue`. Without a database, the configured time counts. */
+static void read_retention(replay_job *c)
 {
 	relmq__parked_rows *rows = &c->selected.rows;
 	relmq_error ignored;
+	c->kept.ms = rows->settings->consumer.inbox_retention_ms;
+	if (c->selected.no_database)
+		return;
 
+	relmq_code code = rows->db.mysql != NULL ? RELMQ_OK : relmq__parked_rows_open(rows, &ignored);
+	if (code == RELMQ_OK)
+		(void) !relmq__retention_read(&rows->db, rows->settings, c->queue, &c->kept, &ignored);
+}
+
+/* Whether the message is older than its queue's retention; without the database, than the configured retention. */
+static bool is_forgotten(replay_job *c, const relmq__parked *m)
+{
 	if (c->queue != c->mover.walk.queue) {
 		c->queue = c->mover.walk.queue;
-		c->kept.ms = rows->settings->consumer.inbox_retention_ms;
-		if (!c->selected.no_database &&
-		    (rows->db.mysql != NULL || relmq__parked_rows_open(rows, &ignored) == RELMQ_OK))
-			(void) !relmq__retention_read(&rows->db, rows->settings, c->queue, &c->kept, &ignored);
+		read_retention(c);
 	}
 
 	bool forgotten = c->kept.ms > 0 && m->age_s > c->kept.ms / 1000;

@@ -47,7 +47,11 @@ bool relmq__sync_folder(const char *path)
 {
 	char *copy = strdup(path);
 	int fd = copy != NULL ? open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-	bool ok = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
+	bool ok = false;
+	if (fd >= 0) {
+		int rc = fsync(fd);
+		ok = rc == 0 || errno == EINVAL;
+	}
 
 	int error = errno;
 	if (fd >= 0)
@@ -57,17 +61,26 @@ bool relmq__sync_folder(const char *path)
 	return ok;
 }
 
+/* Returns 0 or an errno. */
+static int sync_file(FILE *out)
+{
+	errno = EIO; /* an earlier failed write has left no errno */
+	if (ferror(out))
+		return errno;
+	if (fflush(out) != 0)
+		return errno;
+	return fsync(fileno(out)) == 0 ? 0 : errno;
+}
+
 relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq_error *err)
 {
-	int error = 0;
-	errno = EIO; /* an earlier failed write has left no errno */
+	int error = sync_file(f->out);
+	bool is_closed = fclose(f->out) == 0;
+	if (error == 0 && !is_closed)
+		error = errno;
 
-	if (ferror(f->out) || fflush(f->out) != 0 || fsync(fileno(f->out)) != 0)
-		error = errno;
-	if (fclose(f->out) != 0 && error == 0)
-		error = errno;
-	if (error == 0 && rename(f->temp_path, f->path) != 0)
-		error = errno;
+	if (error == 0)
+		error = rename(f->temp_path, f->path) == 0 ? 0 : errno;
 
 	if (error != 0)
 		(void) unlink(f->temp_path);

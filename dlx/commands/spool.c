@@ -48,7 +48,8 @@ static size_t write_now(relmq__printout *s, const char *bytes, size_t n)
 	if (s->now < 0)
 		return 0;
 	if (s->later != NULL) {
-		s->gone = poll(&fd, 1, 0) > 0 && (fd.revents & POLLERR) != 0;
+		int ready = poll(&fd, 1, 0);
+		s->gone = ready > 0 && (fd.revents & POLLERR) != 0;
 		return 0;
 	}
 
@@ -108,12 +109,18 @@ bool relmq__printout_is_over(const relmq__printout *s)
 static void hand_over(relmq__printout *s)
 {
 	char part[BUFFER];
-	size_t n;
-	if (fflush(s->later) != 0 || fseek(s->later, 0, SEEK_SET) != 0)
+	int rc = fflush(s->later);
+	if (rc == 0)
+		rc = fseek(s->later, 0, SEEK_SET);
+	if (rc != 0)
 		note_failure(s);
 
-	while (!relmq__printout_is_over(s) && (n = fread(part, 1, sizeof(part), s->later)) > 0)
+	while (!relmq__printout_is_over(s)) {
+		size_t n = fread(part, 1, sizeof(part), s->later);
+		if (n == 0)
+			break;
 		write_all(s, part, n);
+	}
 	if (ferror(s->later))
 		note_failure(s);
 

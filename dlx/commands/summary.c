@@ -125,7 +125,9 @@ void relmq__summary_free(relmq__summary *s)
 static int compare_counts(const void *a, const void *b)
 {
 	const relmq__group *x = *(relmq__group *const *) a, *y = *(relmq__group *const *) b;
-	return x->count != y->count ? (x->count < y->count ? 1 : -1) : strcmp(x->same, y->same);
+	if (x->count != y->count)
+		return x->count < y->count ? 1 : -1;
+	return strcmp(x->same, y->same);
 }
 
 static bool print_json(const relmq__summary *s, const relmq__group *g, FILE *out)

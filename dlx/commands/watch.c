@@ -210,7 +210,9 @@ static bool needs_walk(watch *w, place *p)
 	relmq_error err;
 	relmq__queue_info info;
 	char name[RELMQ__QUEUE_NAME_SIZE];
-	if (relmq__outage_wait_ms(&p->outage) > 0 || relmq__outage_wait_ms(&p->stranger) > 0 || !open_broker(w))
+	if (relmq__outage_wait_ms(&p->outage) > 0 || relmq__outage_wait_ms(&p->stranger) > 0)
+		return false;
+	if (!open_broker(w))
 		return false;
 
 	relmq__ladder_parked_name(name, p->queue);
@@ -249,6 +251,18 @@ static bool is_at_home(watch *w, place *p)
 
 /* --- the loop -------------------------------------------------------------------------------- */
 
+/* True: messages were moved. */
+static bool move_if_needed(watch *w, place *p, relmq_error *err)
+{
+	if (!needs_walk(w, p))
+		return false;
+	if (!open_database(w, err))
+		return false;
+	if (!is_at_home(w, p))
+		return false;
+	return move(w, p);
+}
+
 /* True: messages were moved, so the next turn follows at once. */
 static bool turn(watch *w, relmq_error *err)
 {
@@ -263,8 +277,8 @@ static bool turn(watch *w, relmq_error *err)
 		lost_database(w, err);
 
 	for (size_t i = 0; i < w->place_count && !*w->stop && w->db.mysql != NULL; i++)
-		if (needs_walk(w, &w->places[i]) && open_database(w, err) && is_at_home(w, &w->places[i]))
-			busy = move(w, &w->places[i]) || busy;
+		if (move_if_needed(w, &w->places[i], err))
+			busy = true;
 	return busy;
 }
 

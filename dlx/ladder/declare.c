@@ -213,7 +213,10 @@ static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part 
 		    "403 ACCESS_REFUSED for partition %.80s: give the account the rights configure and read, as "
 		    "provision.sh --config does",
 		    a->name);
-	if (differs && strcmp(a->name, q->queue) == 0 && has_other_consumers(c, q))
+
+	if (!differs || strcmp(a->name, q->queue) != 0)
+		return err->code;
+	if (has_other_consumers(c, q))
 		return REFUSE(all ? RELMQ_ECONFIG : err->code,
 		    "inequivalent arg x-single-active-consumer: queue %.50s %s \"consumers\": \"all\", or replace the "
 		    "queue with migrate-to-quorum.sh --consumers %s",
@@ -247,8 +250,10 @@ bool relmq__ladder_parks_itself(relmq__conn *c, const relmq__dlx_queue *q)
 	relmq__queue_info info;
 	(void) relmq__ladder_part_at(q, relmq__conn_version(c), work_at(q), &a);
 	unsigned with_target = (a.enough & (a.enough - 1)) | 1U << a.count; /* not the shortest argument list */
-	return relmq__queue_inspect(c, q->queue, &info, &ignored) == RELMQ_OK &&
-	    compare(c, &a, with_target, &ignored) == RELMQ_OK;
+
+	if (relmq__queue_inspect(c, q->queue, &info, &ignored) != RELMQ_OK)
+		return false;
+	return compare(c, &a, with_target, &ignored) == RELMQ_OK;
 }
 
 bool relmq__ladder_is_unlimited(relmq__conn *c, const char *queue)
@@ -315,8 +320,10 @@ relmq_code relmq__ladder_bind(relmq__conn *c, const relmq__settings *s, const re
 		if (entry->binding_count == 0 || strcmp(entry->queue, q->queue) != 0)
 			continue;
 
-		if (q->work_queue == RELMQ__QUEUE_FOREIGN && relmq__queue_inspect(c, q->queue, &info, err) != RELMQ_OK)
-			return err->native == AMQP_NOT_FOUND ? RELMQ_OK : err->code;
+		if (q->work_queue == RELMQ__QUEUE_FOREIGN) {
+			if (relmq__queue_inspect(c, q->queue, &info, err) != RELMQ_OK)
+				return err->native == AMQP_NOT_FOUND ? RELMQ_OK : err->code;
+		}
 		return relmq__queue_bind_all(c, entry, err);
 	}
 	return RELMQ_OK;

@@ -59,14 +59,17 @@ static void count_one(void *arg, const char *queue, const relmq__found *m)
 
 	if (b->group != 0 && b->group != m->group)
 		return;
-	if (b->count++ >= b->offset && b->entry_count < RELMQ__BROWSE_ENTRIES)
+	if (b->count >= b->offset && b->entry_count < RELMQ__BROWSE_ENTRIES)
 		set_entry(&b->entries[b->entry_count++], queue, m);
+	b->count++;
 }
 
 static int largest_first(const void *a, const void *b)
 {
 	const relmq__parked_group *x = a, *y = b;
-	return x->count != y->count ? (x->count < y->count ? 1 : -1) : strcmp(x->reason, y->reason);
+	if (x->count != y->count)
+		return x->count < y->count ? 1 : -1;
+	return strcmp(x->reason, y->reason);
 }
 
 relmq_code relmq__catalog_browse(relmq__catalog *c, relmq__db *db, relmq__browse *b, relmq_error *err)

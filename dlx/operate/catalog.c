@@ -105,6 +105,13 @@ static void add_condition(relmq__buf *sql, const char *before, const char *value
 	relmq__sql_addf(sql, "%s%s:bytes%s", before, value, after);
 }
 
+static const char *index_for(const relmq__search *s)
+{
+	if (s->handle_count > 0)
+		return "PRIMARY";
+	return s->msg_id != NULL ? "msg_id" : "replay";
+}
+
 /* Builds the search in message_parked. The index `replay` has the waiting rows together, in the order of their ids,
  * except for those with a replay_at. */
 static void select_rows(relmq__buf *sql, const relmq__search *s)
@@ -119,9 +126,7 @@ static void select_rows(relmq__buf *sql, const relmq__search *s)
 	relmq__buf_addf(sql,
 	    ", id, queue, OCTET_LENGTH(payload), attempts, COALESCE(FLOOR(UNIX_TIMESTAMP(published_at)), -1),"
 	    " " RELMQ__PARKED_BORN_US " FROM message_parked FORCE INDEX (%s) WHERE replayed_at IS NULL",
-	    s->handle_count > 0     ? "PRIMARY"
-	        : s->msg_id != NULL ? "msg_id"
-	                            : "replay");
+	    index_for(s));
 
 	for (size_t i = 0; i < s->handle_count; i++)
 		relmq__buf_addf(sql, "%s%llu%s", i == 0 ? " AND id IN (" : ",", (unsigned long long) s->handles[i],
@@ -241,7 +246,10 @@ static void copy_queue(run *r, cached_queue *s)
 	int64_t from_ms = relmq__now_ms();
 
 	relmq_code code = relmq__copy_make(&s->copy, &w, &err);
-	if (code != RELMQ_OK && err.native == RELMQ__PARKING_LIMITED && is_listed_unlimited(w.settings, r->queue)) {
+	bool is_unlimited = false;
+	if (code != RELMQ_OK && err.native == RELMQ__PARKING_LIMITED)
+		is_unlimited = is_listed_unlimited(w.settings, r->queue);
+	if (is_unlimited) {
 		w = careful;
 		w.limit = RELMQ__LIMIT_IGNORE;
 		code = relmq__copy_make(&s->copy, &w, &err);
@@ -308,9 +316,14 @@ void relmq__catalog_removed(relmq__catalog *c, relmq__db *db, const char *queue,
 {
 	relmq_error unread;
 	cached_queue *s = &c->cached[relmq__settings_dlx(c->settings, queue) - c->settings->dlx.queues];
+
 	(void) pthread_mutex_lock(&s->mutex);
-	if (s->last_touch != last_touch || s->copy.full || !relmq__copy_remove(&s->copy, handles, count) ||
-	    relmq__selection_last_touch(db, queue, &s->last_touch, &unread) != RELMQ_OK)
+	bool is_current = s->last_touch == last_touch && !s->copy.full;
+	if (is_current)
+		is_current = relmq__copy_remove(&s->copy, handles, count);
+	if (is_current)
+		is_current = relmq__selection_last_touch(db, queue, &s->last_touch, &unread) == RELMQ_OK;
+	if (!is_current)
 		s->good_until_ms = 0;
 	(void) pthread_mutex_unlock(&s->mutex);
 }

@@ -65,8 +65,12 @@ static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked 
 		.offset = c->bytes };
 
 	c->full = c->count == RELMQ__FOUND_MAX || c->bytes >= c->bytes_max;
-	if (c->full || (c->file == NULL && !open_file(c)))
+	if (c->full)
 		return RELMQ__ENOUGH;
+	if (c->file == NULL) {
+		if (!open_file(c))
+			return RELMQ__ENOUGH;
+	}
 
 	relmq__buf_trim(&c->item, ITEM_KEPT);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
@@ -77,8 +81,11 @@ static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked 
 	relmq__parked_headers_write(&c->json, msg);
 	add_json(c, &m.parts[RELMQ__FOUND_HEADERS]);
 
-	if (c->item.failed || fwrite(&m, sizeof(m), 1, c->file) != 1 ||
-	    fwrite(c->item.data, c->item.len, 1, c->file) != 1)
+	if (c->item.failed)
+		return RELMQ__ENOUGH;
+	if (fwrite(&m, sizeof(m), 1, c->file) != 1)
+		return RELMQ__ENOUGH;
+	if (fwrite(c->item.data, c->item.len, 1, c->file) != 1)
 		return RELMQ__ENOUGH;
 
 	c->count++;
@@ -104,7 +111,11 @@ relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq_error *e
 	w->arg = c;
 
 	relmq_code code = relmq__walk_run(w, err);
-	bool written = c->file == NULL ? w->seen == 0 : fflush(c->file) == 0 && !ferror(c->file);
+	bool written = w->seen == 0;
+	if (c->file != NULL) {
+		bool is_flushed = fflush(c->file) == 0;
+		written = is_flushed && !ferror(c->file);
+	}
 	if (written && !c->item.failed)
 		return code;
 
@@ -116,8 +127,10 @@ relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq_error *e
 relmq_code relmq__copy_each(
     relmq__queue_copy *c, void (*fn)(void *arg, const relmq__found *m), void *arg, relmq_error *err)
 {
-	if (c->file != NULL && fseek(c->file, 0, SEEK_SET) != 0)
-		return fail_file(err);
+	if (c->file != NULL) {
+		if (fseek(c->file, 0, SEEK_SET) != 0)
+			return fail_file(err);
+	}
 
 	for (uint64_t n = 0; n < c->count; n++) {
 		relmq__found m;
@@ -130,8 +143,10 @@ relmq_code relmq__copy_each(
 
 		relmq__buf_trim(&c->item, ITEM_KEPT);
 		char *at = relmq__buf_reserve(&c->item, len);
-		if (at == NULL || fread(at, len, 1, c->file) != 1)
-			return at == NULL ? relmq__fail_nomem(err) : fail_file(err);
+		if (at == NULL)
+			return relmq__fail_nomem(err);
+		if (fread(at, len, 1, c->file) != 1)
+			return fail_file(err);
 
 		for (int i = 0; i < RELMQ__FOUND_PARTS; at += m.parts[i++].len + 1)
 			m.parts[i].bytes = at;
@@ -152,8 +167,10 @@ static void remove_one(void *arg, const relmq__found *m)
 {
 	removal *r = arg;
 	const uint64_t none = 0;
-	if (r->left > 0 && relmq__idset_has(r->handles, m->handle) &&
-	    pwrite(r->fd, &none, sizeof(none), (off_t) (m->offset + offsetof(relmq__found, handle))) > 0)
+	if (r->left == 0 || !relmq__idset_has(r->handles, m->handle))
+		return;
+
+	if (pwrite(r->fd, &none, sizeof(none), (off_t) (m->offset + offsetof(relmq__found, handle))) > 0)
 		r->left--;
 }
 
@@ -162,9 +179,15 @@ bool relmq__copy_remove(relmq__queue_copy *c, const relmq__idset *handles, uint6
 	relmq_error unread;
 	if (count == 0 || c->file == NULL)
 		return count == 0;
+
 	removal r = { fileno(c->file), handles, count };
+	if (relmq__copy_each(c, remove_one, &r, &unread) != RELMQ_OK)
+		return false;
+
 	/* fflush() drops what the stream has read ahead, so the next reading sees the removals. */
-	return relmq__copy_each(c, remove_one, &r, &unread) == RELMQ_OK && fflush(c->file) == 0 && r.left == 0;
+	if (fflush(c->file) != 0)
+		return false;
+	return r.left == 0;
 }
 
 void relmq__copy_free(relmq__queue_copy *c)

@@ -332,9 +332,12 @@ static relmq_code edit_header(relmq__msg *m, const char *header, relmq__buf *wha
 	relmq__buf_adds(what, "header ");
 	if (old != NULL)
 		add_header(what, name, old);
-	relmq__buf_adds(what, text == NULL ? " taken off" : old != NULL ? " to " : "added ");
-	if (text != NULL)
+	if (text == NULL) {
+		relmq__buf_adds(what, " taken off");
+	} else {
+		relmq__buf_adds(what, old != NULL ? " to " : "added ");
 		add_header(what, name, &entry.value);
+	}
 	relmq__buf_adds(what, "; ");
 
 	return relmq__msg_edit_headers(m, names, 1, &entry, text != NULL) ? RELMQ_OK : relmq__fail_nomem(err);

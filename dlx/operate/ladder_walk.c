@@ -42,7 +42,11 @@ relmq_code relmq__ladder_walk_run(const relmq__waiting_queue *q, relmq__ladder_w
 {
 	char tiers[sizeof(q->tiers)], name[RELMQ__QUEUE_NAME_SIZE], *rest = memcpy(tiers, q->tiers, sizeof(tiers));
 	relmq_code code = RELMQ_OK;
-	for (const char *tier; code == RELMQ_OK && (tier = strsep(&rest, ",")) != NULL && tier[0] != '\0';) {
+	while (code == RELMQ_OK) {
+		const char *tier = strsep(&rest, ",");
+		if (tier == NULL || tier[0] == '\0')
+			break;
+
 		relmq__ladder_tier_name(name, q->queue, tier);
 		code = walk(q, s, name, err);
 	}

@@ -74,7 +74,11 @@ static bool record_whole(relmq__mover *m, const relmq__msg *msg)
 		t.after_len = msg->body.len;
 	}
 
-	return relmq__record_add(m->record, &t) && (drops(m) || relmq__record_write(m->record));
+	if (!relmq__record_add(m->record, &t))
+		return false;
+	if (drops(m))
+		return true;
+	return relmq__record_write(m->record);
 }
 
 static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *what)
@@ -100,8 +104,11 @@ static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *w
 		return RELMQ__KEEP;
 
 	enter_queue(m);
-	if (whole && !check_record(m, record_whole(m, msg)))
-		return RELMQ__ENOUGH;
+	if (whole) {
+		bool is_recorded = record_whole(m, msg);
+		if (!check_record(m, is_recorded))
+			return RELMQ__ENOUGH;
+	}
 
 	if (drops(m))
 		relmq__failure_updates_add(&m->failures, amqp_cstring_bytes(m->walk.queue), msg);
@@ -112,7 +119,10 @@ static relmq_code save(void *arg, relmq_error *err)
 {
 	relmq__mover *m = arg;
 	relmq_code code = m->save != NULL ? m->save(m->arg, err) : RELMQ_OK;
-	if (code == RELMQ_OK && !relmq__record_write(m->record))
+	if (code != RELMQ_OK)
+		return code;
+
+	if (!relmq__record_write(m->record))
 		code = relmq__record_check(m->record, err);
 	if (code == RELMQ_OK)
 		relmq__failure_updates_write(&m->failures);

@@ -172,7 +172,8 @@ relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const ch
 
 	for (MYSQL_ROW row; code == RELMQ_OK && rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__list_bytes(&t->ids, row[0], mysql_fetch_lengths(rows)[0]);
-		if (++count % BATCH == 0 || count == mysql_num_rows(rows))
+		count++;
+		if (count % BATCH == 0 || count == mysql_num_rows(rows))
 			code = note_moved(t, err);
 	}
 	mysql_free_result(rows);
@@ -231,7 +232,11 @@ static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *
 			relmq__msg_free(m);
 	}
 
-	if (code != RELMQ_OK || tag == 0 || (code = confirm(t, r, err)) != RELMQ_OK)
+	if (code != RELMQ_OK || tag == 0)
+		return code;
+
+	code = confirm(t, r, err);
+	if (code != RELMQ_OK)
 		return code;
 
 	relmq__conn_begin(c);

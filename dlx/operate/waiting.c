@@ -127,11 +127,15 @@ static relmq_code read_row(
 	    m->record != NULL ? " FOR UPDATE" : "");
 
 	*msg = NULL;
-	if (code != RELMQ_OK || (*row = mysql_fetch_row(*res)) == NULL)
+	if (code != RELMQ_OK)
 		return code;
+	*row = mysql_fetch_row(*res);
+	if (*row == NULL)
+		return RELMQ_OK;
 
 	const unsigned long *len = mysql_fetch_lengths(*res);
-	if ((*msg = relmq__msg_new()) == NULL || !relmq__msg_set_body(*msg, (*row)[PAYLOAD], len[PAYLOAD]))
+	*msg = relmq__msg_new();
+	if (*msg == NULL || !relmq__msg_set_body(*msg, (*row)[PAYLOAD], len[PAYLOAD]))
 		return relmq__fail_nomem(err);
 
 	if (!relmq__props_decode(*msg, (amqp_bytes_t){ len[PROPERTIES], (*row)[PROPERTIES] },
@@ -259,7 +263,9 @@ static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *w
 		m->failure.code = relmq__fail_nomem(&m->failure);
 	}
 
-	return m->failure.code != RELMQ_OK ? RELMQ__ENOUGH : m->parks ? RELMQ__DROP : RELMQ__REPLAY;
+	if (m->failure.code != RELMQ_OK)
+		return RELMQ__ENOUGH;
+	return m->parks ? RELMQ__DROP : RELMQ__REPLAY;
 }
 
 static relmq_code save(void *arg, relmq_error *err)
@@ -346,8 +352,10 @@ relmq_code relmq__waiting_change(
 	if (code == RELMQ_OK && !m.stop)
 		code = walk_tiers(&m, chosen + rows, count - rows, err);
 
-	if (code == RELMQ_OK && (code = m.failure.code) != RELMQ_OK)
+	if (code == RELMQ_OK && m.failure.code != RELMQ_OK) {
+		code = m.failure.code;
 		*err = m.failure;
+	}
 	if (m.parks && r->done > 0) /* afterwards each consumer drops a copy of these messages */
 		(void) poll(NULL, 0, RELMQ__PARKED_IDS_MS);
 

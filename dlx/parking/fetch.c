@@ -117,9 +117,10 @@ static relmq_code consume(relmq__holder *h, const char *queue, const char *name,
 {
 	amqp_connection_state_t state = h->conn.state;
 	relmq__conn_begin(&h->conn);
-	bool ok = amqp_basic_qos(state, RELMQ__CHANNEL, 0, (uint16_t) size, 0) != NULL &&
-	    amqp_basic_consume(state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_cstring_bytes(name), 0, 0, 0,
-	        amqp_empty_table) != NULL;
+	bool ok = amqp_basic_qos(state, RELMQ__CHANNEL, 0, (uint16_t) size, 0) != NULL;
+	if (ok)
+		ok = amqp_basic_consume(state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_cstring_bytes(name), 0,
+		         0, 0, amqp_empty_table) != NULL;
 	relmq__conn_end(&h->conn);
 	return ok ? RELMQ_OK : relmq__conn_fail_reply(&h->conn, amqp_get_rpc_reply(state), queue, err);
 }
@@ -229,7 +230,10 @@ static relmq_code fetch(relmq__parking *p, relmq__queue_info *info, relmq_error 
 	relmq_code code = begin_block(p, size, err);
 
 	bool is_full = fetcher(p)->blocks >= HOLDER_BLOCKS && p->fetched > p->acked;
-	if (code == RELMQ_OK && (is_full || relmq__conn_is_outdated(&fetcher(p)->conn)))
+	bool is_outdated = false;
+	if (code == RELMQ_OK && !is_full)
+		is_outdated = relmq__conn_is_outdated(&fetcher(p)->conn);
+	if (code == RELMQ_OK && (is_full || is_outdated))
 		code = relmq__holder_next(p, err);
 
 	(void) snprintf(name, sizeof(name), "relmq.%09u", fetcher(p)->blocks++);

@@ -93,8 +93,10 @@ static bool hold_piece(relmq__parking *p, const relmq__piece *piece)
 	relmq_error unread;
 	p->left = piece->count;
 
-	if (p->fetched > 0 && relmq__holder_next(p, &unread) != RELMQ_OK)
-		return false;
+	if (p->fetched > 0) {
+		if (relmq__holder_next(p, &unread) != RELMQ_OK)
+			return false;
+	}
 	fetcher(p)->place = piece->place;
 
 	uint64_t end = p->fetched + piece->count;
@@ -118,8 +120,9 @@ static void restore_order(relmq__parking *p, const relmq__order *order)
 {
 	relmq_error unread;
 	relmq__queue_info info;
-	bool ok = relmq__holder_first(p, &info, &unread) == RELMQ_OK &&
-	    relmq__holder_expect(p, info.ready, &unread) == RELMQ_OK;
+	bool ok = relmq__holder_first(p, &info, &unread) == RELMQ_OK;
+	if (ok)
+		ok = relmq__holder_expect(p, info.ready, &unread) == RELMQ_OK;
 
 	for (size_t i = 0; i < order->count && ok; i++)
 		ok = hold_piece(p, &order->pieces[i]);

@@ -110,16 +110,19 @@ static bool may_be_limited(const relmq__parking *p, const char *work_queue, relm
 	if (p->version < RELMQ_FAIL_NUMBER("dlx.limited_since", RELMQ__LIMITED_SINCE))
 		return false;
 
-	if (relmq__conn_open_any(&conn, &p->settings, "relmq-dlx", &unread) == RELMQ_OK &&
-	    relmq__ladder_is_unlimited(&conn, work_queue))
-		*limit = RELMQ__LIMIT_IGNORE;
+	if (relmq__conn_open_any(&conn, &p->settings, "relmq-dlx", &unread) == RELMQ_OK) {
+		if (relmq__ladder_is_unlimited(&conn, work_queue))
+			*limit = RELMQ__LIMIT_IGNORE;
+	}
 	relmq__conn_close(&conn, true);
 	return *limit != RELMQ__LIMIT_IGNORE;
 }
 
 static bool needs_renewal(const relmq__parking *p, const char *work_queue, relmq__limit *limit)
 {
-	return *limit == RELMQ__LIMIT_RENEW && p->max_redeliveries >= RENEW_AT && may_be_limited(p, work_queue, limit);
+	if (*limit != RELMQ__LIMIT_RENEW || p->max_redeliveries < RENEW_AT)
+		return false;
+	return may_be_limited(p, work_queue, limit);
 }
 
 relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *work_queue,
@@ -130,12 +133,14 @@ relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *
 		return code;
 
 	p->portion = portion;
-	if (*limit == RELMQ__LIMIT_REFUSE && p->there > 0 && may_be_limited(p, work_queue, limit))
-		code = relmq__fail_from(err, RELMQ_ECONFIG, 0, RELMQ_FROM_AMQP, RELMQ__PARKING_LIMITED,
-		    "it may have a delivery limit, and then looking deletes messages: set rabbitmq.management_url and "
-		    "run `relmq setup`, or use `relmq parked`");
-	else if (*limit == RELMQ__LIMIT_RENEW)
+	if (*limit == RELMQ__LIMIT_REFUSE && p->there > 0) {
+		if (may_be_limited(p, work_queue, limit))
+			code = relmq__fail_from(err, RELMQ_ECONFIG, 0, RELMQ_FROM_AMQP, RELMQ__PARKING_LIMITED,
+			    "it may have a delivery limit, and then looking deletes messages: set rabbitmq.management_url and "
+			    "run `relmq setup`, or use `relmq parked`");
+	} else if (*limit == RELMQ__LIMIT_RENEW) {
 		code = relmq__parking_fetch(p, err);
+	}
 
 	if (code != RELMQ_OK) {
 		relmq__parking_close(p);
@@ -153,8 +158,14 @@ void relmq__limit_close(relmq__parking *p, const char *work_queue, relmq__limit 
 {
 	relmq_error unread;
 	const relmq__rabbitmq_settings settings = p->settings;
-	bool due = !p->lost && p->fetched > p->acked && needs_renewal(p, work_queue, limit);
+	bool due = false;
+	if (!p->lost && p->fetched > p->acked)
+		due = needs_renewal(p, work_queue, limit);
+
 	relmq__parking_close(p);
-	if (due && relmq__parking_open(p, &settings, work_queue, &unread) == RELMQ_OK)
+	if (!due)
+		return;
+
+	if (relmq__parking_open(p, &settings, work_queue, &unread) == RELMQ_OK)
 		renew(p, limit);
 }

@@ -114,7 +114,8 @@ static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq_error *err
 	}
 
 	w->seen++;
-	r->more = ++r->decided < r->there;
+	r->decided++;
+	r->more = r->decided < r->there;
 	RELMQ_FAIL_POINT("dlx.decided");
 
 	switch (w->decide(w->arg, msg, &what)) {

@@ -194,7 +194,9 @@ const char *relmq_parked_routing_key(const relmq_parked *m)
 unsigned relmq_parked_attempts(const relmq_parked *m)
 {
 	int64_t n = m->what->attempts;
-	return n < 1 ? 1 : n > UINT_MAX ? UINT_MAX : (unsigned) n;
+	if (n < 1)
+		return 1;
+	return n > UINT_MAX ? UINT_MAX : (unsigned) n;
 }
 
 int64_t relmq_parked_age_s(const relmq_parked *m)

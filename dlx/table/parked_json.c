@@ -300,9 +300,11 @@ relmq__msg *relmq__parked_from_json(const char *line, size_t len, const char **q
 		return NULL;
 
 	json_t *root = json_loadb(line, len, JSON_REJECT_DUPLICATES, &where);
-	bool ok = json_is_object(root)
-	    ? read_line(m, root, queue, why, why_size)
-	    : refuse(why, why_size, "no JSON object:", root != NULL ? "another type" : where.text);
+	bool ok;
+	if (json_is_object(root))
+		ok = read_line(m, root, queue, why, why_size);
+	else
+		ok = refuse(why, why_size, "no JSON object:", root != NULL ? "another type" : where.text);
 	json_decref(root);
 
 	if (ok)

@@ -106,7 +106,9 @@ static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t
 	if (!relmq__resend_init(&r->out))
 		code = relmq__fail_nomem(err);
 
-	bool goes_on = code == RELMQ_OK && relmq__resend_check(r->settings, r->table->db, &why) == RELMQ_OK;
+	bool goes_on = false;
+	if (code == RELMQ_OK)
+		goes_on = relmq__resend_check(r->settings, r->table->db, &why) == RELMQ_OK;
 	while (!goes_on && count > 0)
 		relmq__msg_free(rows[--count].msg);
 
