@@ -63,7 +63,10 @@ list(APPEND relmq_library_sources
     consumer/receive/presence.c
     consumer/receive/redelivered.c
     consumer/receive/rotation.c
+    consumer/receive/sides.c
     consumer/receive/subscriptions.c
+    consumer/receive/unacked.c
+    consumer/receive/workers.c
     consumer/report/bottleneck.c
     consumer/report/last_effect.c
     consumer/report/notes.c
@@ -77,6 +80,7 @@ list(APPEND relmq_library_sources
     consumer/threads/mailboxes.c
     consumer/threads/session_pool.c
     consumer/transaction/done_cursor.c
+    consumer/transaction/ended.c
     consumer/transaction/finish.c
     consumer/transaction/handler_session.c
     consumer/transaction/opening.c
@@ -88,10 +92,12 @@ list(APPEND relmq_library_sources
     consumer/worker/agreement_vhost.c
     consumer/worker/alone.c
     consumer/worker/bindings.c
+    consumer/worker/checks.c
     consumer/worker/context.c
     consumer/worker/defer.c
     consumer/worker/failed_run.c
     consumer/worker/layout.c
+    consumer/worker/lists.c
     consumer/worker/loop.c
     consumer/worker/outcome.c
     consumer/worker/pace.c

@@ -6,12 +6,14 @@ enum { SAME = -1, NONE = 0, DONE = RELMQ_DONE, RETRY = RELMQ_RETRY, REJECT = REL
 static const struct {
 	const char *name;
 	int verdict;
+	relmq__broker_reply reply;
 	bool next[RELMQ__DELIVERY_STATE_COUNT];
 	bool final;
 } states[] = {
-#define TO(state)                          .next[RELMQ__DELIVERY_##state] = true,
-#define FINAL                              .final = true
-#define X(state, its_verdict, transitions) { .name = #state, .verdict = (its_verdict), transitions },
+#define TO(state) .next[RELMQ__DELIVERY_##state] = true,
+#define FINAL     .final = true
+#define X(state, its_verdict, its_reply, transitions) \
+	{ .name = #state, .verdict = (its_verdict), .reply = RELMQ__SEND_##its_reply, transitions },
 	RELMQ__DELIVERY_STATES(X)
 #undef X
 };
@@ -29,6 +31,11 @@ bool relmq__state_allows(relmq__delivery_state from, relmq__delivery_state to)
 bool relmq__state_is_final(relmq__delivery_state state)
 {
 	return states[state].final;
+}
+
+relmq__broker_reply relmq__state_reply(relmq__delivery_state state)
+{
+	return states[state].reply;
 }
 
 relmq_verdict relmq__state_verdict(relmq__delivery_state state, relmq_verdict before)

@@ -71,7 +71,7 @@ typedef struct relmq__work_queue {
 
 	/* Written by the workers. */
 	_Atomic int64_t paused_until_ms; /* the end of a pause that a C handler has asked for; 0: never */
-	atomic_int single_runs;          /* messages still to run without batches: see transaction/finish.c */
+	atomic_int single_runs;          /* messages still to run without batches: see transaction/ended.c */
 	_Atomic size_t batch_max;        /* the most messages in one transaction */
 	atomic_bool could_batch;         /* only defaults 0.6 make batch_max 1 */
 	relmq__turns turns;

@@ -1,4 +1,5 @@
-/* consumer/receive/handover.c - hands each delivery to a worker or the router, and acks or nacks it afterwards. */
+/* consumer/receive/handover.c - hands each new delivery on, and acks or nacks it when it is finished. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -8,7 +9,6 @@
 #include "records/sequence.h"
 
 enum {
-	TELL_UNACKED_MS = 250,
 	MANY_REDELIVERIES = 15, /* near the limit: a close adds one, and RabbitMQ 4 parks a message at 20 by default */
 	BACKLOG_PART = 8        /* a channel with an eighth of its prefetch in flight counts as having a backlog */
 };
@@ -39,25 +39,6 @@ static bool queue_of(const relmq__receiver *r, amqp_bytes_t consumer_tag, unsign
 	return end != tag && n < r->env->queue_count;
 }
 
-/* The slot of the delivery's key. NULL: the queue has `concurrency`, so all its deliveries go to its caller. */
-static relmq__key_slot *slot_of(relmq__receiver *r, const relmq_delivery *d)
-{
-	return r->env->queues[d->queue_index].concurrency == 0 ? &r->key_slots[d->key.hash % RELMQ__KEY_SLOTS] : NULL;
-}
-
-/* A key with deliveries in flight stays with its worker, to keep its order. Any other key goes to the least busy
- * worker, so that it does not wait behind a slow handler. */
-static relmq__worker *choose_worker(relmq__receiver *r, const relmq_delivery *d)
-{
-	const relmq__work_queue *q = &r->env->queues[d->queue_index];
-	relmq__key_slot *w = slot_of(r, d);
-	if (w == NULL)
-		return relmq__mailboxes_least_busy(r->env->mailboxes, q, d);
-	if (w->in_flight++ == 0)
-		w->worker = relmq__mailboxes_least_busy(r->env->mailboxes, q, d);
-	return w->worker;
-}
-
 /* Stops the consumer if a queue does not delay requeued messages: a failed message would come back at full speed. */
 static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 {
@@ -76,11 +57,15 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
  * reading a retry tier even raises the delivery count that a retry arrives with. */
 static bool has_order(const relmq__work_queue *q, const relmq_delivery *d)
 {
-	return q->settings->consumers != RELMQ__CONSUMERS_ALL && q->dlx->retry != RELMQ__RETRY_NATIVE &&
-	    d->attempt <= 1 &&
-	    (q->dlx->work_queue != RELMQ__QUEUE_FOREIGN || d->key.on_retry == RELMQ__WAITS_WITH_KEY) &&
-	    relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) == 0 && relmq__msg_header(d->msg, "x-death") == NULL &&
-	    relmq__msg_header(d->msg, "x-delay") == NULL;
+	if (q->settings->consumers == RELMQ__CONSUMERS_ALL || q->dlx->retry == RELMQ__RETRY_NATIVE)
+		return false;
+	if (q->dlx->work_queue == RELMQ__QUEUE_FOREIGN && d->key.on_retry != RELMQ__WAITS_WITH_KEY)
+		return false;
+
+	bool is_repeated = d->attempt > 1 || relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) != 0;
+	if (is_repeated)
+		return false;
+	return relmq__msg_header(d->msg, "x-death") == NULL && relmq__msg_header(d->msg, "x-delay") == NULL;
 }
 
 /* Notes whether the broker has changed the order of the key. A router cannot tell a duplicate, so it leaves a message
@@ -100,68 +85,6 @@ static void check_order(relmq__channel *c, const relmq__work_queue *q, relmq_del
 	d->broker.overtaken = relmq__channel_is_main(c)
 	    ? relmq__arrivals_add(&in->arrivals, last, d, in->prefetch, c->read_ms)
 	    : relmq__arrivals_add(&c->arrivals, last, d, c->prefetch, c->read_ms);
-}
-
-static void to_worker(relmq__receiver *r, relmq_delivery *d)
-{
-	relmq__worker *w = choose_worker(r, d);
-	r->env->stats->received++;      /* counted here, so that a routed message counts once */
-	relmq__sequence_remove(d->msg); /* the number differs between copies, and means nothing to a handler */
-	if (d->broker.path == RELMQ__QUEUE_TO_ROUTER)
-		d->broker.path = RELMQ__QUEUE_TO_WORKER;
-	w->needs_wake = true;
-	relmq__worker_put(w, d);
-}
-
-static void to_router_or_worker(relmq__receiver *r, relmq_delivery *d)
-{
-	relmq__queue_deliveries *in = &r->by_queue[d->queue_index];
-
-	in->out++;
-	if (!in->to_router || d->state == RELMQ__DELIVERY_REJECT) { /* a worker parks a message that lacks its key */
-		to_worker(r, d);
-		return;
-	}
-
-	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARTITION);
-	d->broker.path = RELMQ__QUEUE_TO_ROUTER;
-	r->router_needs_wake = true;
-	if (!relmq__queue_put(r->env->mailboxes->to_router, d)) /* has room for the main channel's deliveries */
-		abort();
-}
-
-static bool came_before(const relmq_delivery *a, const relmq_delivery *b)
-{
-	return a->broker.generation != b->broker.generation ? a->broker.generation < b->broker.generation
-	                                                    : a->broker.tag < b->broker.tag;
-}
-
-static void keep_recalled(relmq__queue_deliveries *in, relmq_delivery *d)
-{
-	relmq_delivery *before = TAILQ_LAST(&in->recalled, relmq__recalled);
-	while (before != NULL && came_before(d, before))
-		before = TAILQ_PREV(before, relmq__recalled, link);
-	if (before != NULL)
-		TAILQ_INSERT_AFTER(&in->recalled, before, d, link);
-	else
-		TAILQ_INSERT_HEAD(&in->recalled, d, link);
-}
-
-static void change_sides_if_due(relmq__receiver *r, size_t queue_index)
-{
-	relmq__queue_deliveries *in = &r->by_queue[queue_index];
-	relmq__partitioning *p = &r->env->queues[queue_index].partitioning;
-	if (in->out > 0 || !atomic_load(&p->recalled))
-		return;
-
-	atomic_store(&p->recalled, false);
-	in->to_router = !in->to_router;
-	atomic_store(&p->routes, in->to_router && atomic_load(&p->consumed));
-
-	for (relmq_delivery *d; (d = TAILQ_FIRST(&in->recalled)) != NULL;) {
-		TAILQ_REMOVE(&in->recalled, d, link);
-		to_router_or_worker(r, d);
-	}
 }
 
 static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index)
@@ -185,39 +108,18 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	q->unacked++;
 	r->changes++;
 	r->in_flight++;
-	if (c->in_flight++ > q->prefetch / BACKLOG_PART || d->broker.delivered != RELMQ__DELIVERED_ONCE)
+	if (c->in_flight > q->prefetch / BACKLOG_PART || d->broker.delivered != RELMQ__DELIVERED_ONCE)
 		c->backlog_ms = c->read_ms;
+	c->in_flight++;
 	c->often_redelivered += d->broker.delivered == RELMQ__DELIVERED_OFTEN;
 
 	if (d->broker.path == RELMQ__PARTITION_TO_WORKER) {
-		to_worker(r, d);
+		relmq__receiver_to_worker(r, d);
 		return;
 	}
 
-	relmq__queue_deliveries *in = &r->by_queue[queue_index];
 	r->presence.last_delivery_ms[queue_index] = relmq__now_ms();
-	if (in->to_router)
-		atomic_store(&q->partitioning.routes, true);
-
-	if (atomic_load(&q->partitioning.recalled))
-		keep_recalled(in, d);
-	else
-		to_router_or_worker(r, d);
-}
-
-/* Each worker is woken once for all deliveries that arrived together, so batches form by themselves. */
-void relmq__receiver_wake_workers(relmq__receiver *r)
-{
-	for (size_t i = 0; i < r->env->mailboxes->worker_count; i++) {
-		relmq__worker *w = &r->env->mailboxes->workers[i];
-		if (w->needs_wake)
-			relmq__queue_wake(w->in);
-		w->needs_wake = false;
-	}
-
-	if (r->router_needs_wake)
-		relmq__queue_wake(r->env->mailboxes->to_router);
-	r->router_needs_wake = false;
+	relmq__sides_give(r, d);
 }
 
 static relmq__delivered how_often(const relmq__msg *msg, bool redelivered)
@@ -228,14 +130,27 @@ static relmq__delivered how_often(const relmq__msg *msg, bool redelivered)
 	return often ? RELMQ__DELIVERED_OFTEN : RELMQ__DELIVERED_AGAIN;
 }
 
+/* Notes the tag, and finds the delivery's queue. False: the broker has sent what was not asked for. */
+static bool accept_tag(relmq__channel *c, amqp_bytes_t consumer_tag, uint64_t tag, unsigned *queue_index)
+{
+	if (!queue_of(c->receiver, consumer_tag, queue_index))
+		return false;
+	if (!relmq__acks_delivered(&c->acks, tag))
+		return false;
+	return c->in_flight < RELMQ__IN_FLIGHT_FACTOR * c->room;
+}
+
 static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, uint64_t tag, bool redelivered)
 {
 	relmq__channel *c = arg;
 	unsigned index;
 	relmq_delivery *d = relmq__delivery_new(msg);
-	if (d == NULL || !queue_of(c->receiver, consumer_tag, &index) || !relmq__acks_delivered(&c->acks, tag) ||
-	    c->in_flight >= RELMQ__IN_FLIGHT_FACTOR * c->room) {
-		relmq__channel_break(c, 0, "sent", d == NULL ? "more than memory holds" : "what was not asked for");
+	if (d == NULL) {
+		relmq__channel_break(c, 0, "sent", "more than memory holds");
+		return;
+	}
+	if (!accept_tag(c, consumer_tag, tag, &index)) {
+		relmq__channel_break(c, 0, "sent", "what was not asked for");
 		relmq__delivery_free(d);
 		return;
 	}
@@ -283,6 +198,23 @@ static void nack(relmq__channel *c, const relmq_delivery *d)
 		relmq__redelivered_note(&c->receiver->requeued, d);
 }
 
+/* The only place where a delivery gets its ack or nack. */
+static void answer_broker(relmq__channel *c, const relmq_delivery *d)
+{
+	assert(relmq__state_is_final(d->state));
+
+	switch (relmq__state_reply(d->state)) {
+	case RELMQ__SEND_ACK:
+		relmq__acks_done(&c->acks, d->broker.tag, relmq__now_ms());
+		break;
+	case RELMQ__SEND_NACK:
+		nack(c, d);
+		break;
+	case RELMQ__SEND_NOTHING:
+		break;
+	}
+}
+
 static void finish(relmq__channel *c, relmq_delivery *d)
 {
 	const relmq__receiver_env *e = c->receiver->env;
@@ -292,41 +224,38 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 	if (!current || d->state == RELMQ__DELIVERY_DROPPED)
 		c->receiver->by_queue[d->queue_index].unsteady_ms = relmq__now_ms();
 
+	assert(c->in_flight > 0);
 	e->queues[d->queue_index].unacked--;
 	c->receiver->in_flight--;
 	c->receiver->changes++;
-	if (--c->in_flight > e->queues[d->queue_index].prefetch / BACKLOG_PART)
+	c->in_flight--;
+	if (c->in_flight > e->queues[d->queue_index].prefetch / BACKLOG_PART)
 		c->backlog_ms = c->read_ms;
 	c->often_redelivered -= d->broker.delivered == RELMQ__DELIVERED_OFTEN;
 
-	if (current && (d->state == RELMQ__DELIVERY_REQUEUED || d->state == RELMQ__DELIVERY_DEAD_LETTERED))
-		nack(c, d);
-	else if (current && d->state != RELMQ__DELIVERY_DROPPED)
-		relmq__acks_done(&c->acks, d->broker.tag, relmq__now_ms());
+	/* Each opening of a channel counts its tags from 1. So the tag of an earlier one would ack another message. */
+	if (current)
+		answer_broker(c, d);
 	relmq__mailboxes_free_delivery(e->mailboxes, d);
+}
+
+static relmq__channel *channel_of(relmq__receiver *r, const relmq_delivery *d)
+{
+	if (d->broker.path == RELMQ__PARTITION_TO_WORKER)
+		return r->by_queue[d->queue_index].partitions[d->broker.partition];
+	return &r->main;
 }
 
 static void take_back(relmq__receiver *r, relmq_delivery *d)
 {
-	relmq__queue_deliveries *in = &r->by_queue[d->queue_index];
-	relmq__key_slot *slot = d->broker.path == RELMQ__QUEUE_TO_ROUTER ? NULL : slot_of(r, d);
+	unsigned queue_index = d->queue_index;
 
-	if (slot != NULL)
-		slot->in_flight--;
+	if (d->broker.path != RELMQ__QUEUE_TO_ROUTER)
+		relmq__receiver_from_worker(r, d);
 
-	if (d->state == RELMQ__DELIVERY_REJECT) { /* the router rejected the message; a worker records and parks it */
-		to_worker(r, d);
-		return;
-	}
-
-	in->out -= d->broker.path != RELMQ__PARTITION_TO_WORKER;
-	if (d->state == RELMQ__DELIVERY_QUEUED)
-		keep_recalled(in, d);
-	else
-		finish(
-		    d->broker.path == RELMQ__PARTITION_TO_WORKER ? in->partitions[d->broker.partition] : &r->main, d);
-
-	change_sides_if_due(r, (size_t) (in - r->by_queue));
+	if (relmq__sides_take_back(r, d))
+		finish(channel_of(r, d), d);
+	relmq__sides_change_if_due(r, queue_index);
 }
 
 void relmq__receiver_collect(relmq__receiver *r)
@@ -337,57 +266,4 @@ void relmq__receiver_collect(relmq__receiver *r)
 		for (size_t i = 0; i < n; i++)
 			take_back(r, items[i]);
 	relmq__receiver_wake_workers(r);
-}
-
-/* --- what is unacked ------------------------------------------------------------------------ */
-
-/* When the channel last had messages that were neither ready in the broker nor in the list `unacked`, or may have. */
-static int64_t unsteady_ms(const relmq__channel *c, int64_t now_ms)
-{
-	bool ends = atomic_load(&c->state->leaving) || atomic_load(&c->receiver->env->control->draining);
-	return c->conn.state != NULL && ends ? now_ms : c->steady_ms;
-}
-
-static relmq__report_unacked describe_unacked(
-    const relmq__receiver *r, const relmq__queue_deliveries *in, int64_t now_ms, bool is_idle)
-{
-	relmq__report_unacked unacked = { .at_ms = now_ms, .changes = r->changes, .is_idle = is_idle };
-	unacked.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(&r->main, now_ms));
-
-	for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
-		if (in->partitions[i] != NULL)
-			unacked.steady_ms =
-			    relmq__earlier(unacked.steady_ms, now_ms - unsteady_ms(in->partitions[i], now_ms));
-
-	for (const relmq_delivery *d = LIST_FIRST(&in->unacked); d != NULL; d = LIST_NEXT(d, broker.unacked)) {
-		if (d->broker.due_us <= 0)
-			continue;
-		if (unacked.oldest_us == 0 || d->broker.due_us < unacked.oldest_us)
-			unacked.oldest_us = d->broker.due_us;
-		if (!d->broker.has_priority && d->broker.path == RELMQ__PARTITION_TO_WORKER)
-			unacked.partitions_in_order |= UINT64_C(1) << d->broker.partition;
-		else if (!d->broker.has_priority)
-			unacked.in_order = true;
-	}
-
-	return unacked;
-}
-
-static bool has_finished_all(relmq__receiver *r)
-{
-	bool has = r->in_flight == 0 && !atomic_load(&r->env->control->draining);
-	for (size_t i = 0; has && i < r->channel_count; i++)
-		has = r->channels[i]->conn.state == NULL || relmq__channel_is_drained(r->channels[i]);
-	return has;
-}
-
-void relmq__receiver_tell_unacked(relmq__receiver *r)
-{
-	int64_t now_ms = relmq__now_ms();
-	if (now_ms < r->tell_unacked_at_ms)
-		return;
-	bool is_awaited = relmq__reporter_is_awaited(r->env->reporter), is_idle = is_awaited && has_finished_all(r);
-	r->tell_unacked_at_ms = now_ms + (is_awaited ? RELMQ__IDLE_REPORT_MS : TELL_UNACKED_MS);
-	for (size_t i = 0; i < r->env->queue_count; i++)
-		relmq__reporter_unacked(r->env->reporter, i, describe_unacked(r, &r->by_queue[i], now_ms, is_idle));
 }

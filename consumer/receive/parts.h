@@ -101,10 +101,10 @@ typedef struct relmq__channel {
 } relmq__channel;
 
 typedef struct relmq__queue_deliveries { /* the receiver's state for one work queue */
-	bool to_router;  /* the work queue's deliveries go to the router, not to workers: see handover.c */
-	size_t out;      /* the work queue's deliveries that the workers or the router have */
-	bool waits;      /* not subscribed for now: see relmq__work_queue_must_wait() */
-	size_t prefetch; /* in this generation of the main channel */
+	bool to_router;                  /* the work queue's deliveries go to the router, not to workers: see sides.c */
+	size_t out;                      /* the work queue's deliveries that the workers or the router have */
+	bool waits;                      /* not subscribed for now: see relmq__work_queue_must_wait() */
+	size_t prefetch;                 /* in this generation of the main channel */
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* on their way between workers and router */
 	relmq__arrivals arrivals;                             /* of the work queue's subscription on the main channel */
 	relmq__channel *partitions[RELMQ__PARTITIONS_MAX];    /* NULL: never subscribed */
@@ -202,21 +202,38 @@ bool relmq__subscriptions_tick(relmq__receiver *r);
 /** Notes a delivery from a partition. True: it is a marker, which the caller only frees. */
 bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d);
 
-/* --- handover.c ------------------------------------------------------------------------------ */
+/* --- workers.c -------------------------------------------------------------------------------- */
 
-/* The receiver hands new deliveries to the workers, and collects the finished ones.
- *
- * The deliveries that a work queue itself makes are all on one side: with the workers, or, if it has partitions, with
+/** Puts the delivery into a worker's mailbox, but does not wake the worker. */
+void relmq__receiver_to_worker(relmq__receiver *r, relmq_delivery *d);
+/** Call when a worker's delivery has come back. After the last one of a key, any worker may get that key. */
+void relmq__receiver_from_worker(relmq__receiver *r, const relmq_delivery *d);
+/** Wakes the workers, and the router, if they got deliveries since the last call. */
+void relmq__receiver_wake_workers(relmq__receiver *r);
+
+/* --- sides.c ---------------------------------------------------------------------------------- */
+
+/* The deliveries that a work queue itself makes are all on one side: with the workers, or, if it has partitions, with
  * the router. A side that finds the layout changed recalls them. They change sides, in the order of their arrival, when
  * the last one has come back or is finished. */
+
+/** Gives a new delivery of a work queue to the current side, or keeps it until the sides have changed. */
+void relmq__sides_give(relmq__receiver *r, relmq_delivery *d);
+/** Call for each delivery that comes back. True: it is finished. False: it goes to the other side, now or later. */
+bool relmq__sides_take_back(relmq__receiver *r, relmq_delivery *d);
+/** Call after a delivery of the queue has come back. */
+void relmq__sides_change_if_due(relmq__receiver *r, size_t queue_index);
+
+/* --- handover.c ------------------------------------------------------------------------------- */
 
 /** The callbacks for a channel's dispatcher. Their argument is the relmq__channel. */
 extern const relmq__events relmq__receiver_events;
 
-/** Wakes the workers, and the router, if they got deliveries since the last call. */
-void relmq__receiver_wake_workers(relmq__receiver *r);
 /** Frees the finished deliveries. By its final state, each gets an ack (sent later), a nack, or nothing. */
 void relmq__receiver_collect(relmq__receiver *r);
+
+/* --- unacked.c -------------------------------------------------------------------------------- */
+
 /** Call in each turn. A few times a second, tells the reporter about each queue's unfinished deliveries. */
 void relmq__receiver_tell_unacked(relmq__receiver *r);
 

@@ -1,6 +1,7 @@
 /* consumer/transaction/transaction.c - the transactions of a batch and of a single delivery: claims and handlers. */
 #include "consumer/transaction/transaction.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -108,7 +109,8 @@ static void enter_handler(relmq__transaction *t)
 /* A CALL can fail after its first result, so a handler that has left results unread may not know of the failure. */
 static relmq_verdict leave_handler(relmq__transaction *t, relmq_delivery *d, relmq_verdict verdict)
 {
-	if (!relmq__multi_query_take_back(t->db) && verdict == RELMQ_DONE) {
+	bool has_read_all = relmq__multi_query_take_back(t->db);
+	if (!has_read_all && verdict == RELMQ_DONE) {
 		relmq_delivery_reason(d, "a result that the handler did not read: %s", mysql_error(t->db->mysql));
 		verdict = RELMQ_RETRY;
 	}
@@ -172,7 +174,8 @@ static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t
 	for (size_t i = 0, all = *n; code == RELMQ_OK && i < all; i++) {
 		if (states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.has_shared_start) {
 			ds[i]->worker.isolated = true;
-			*n = i < *n ? i : *n;
+			if (i < *n)
+				*n = i;
 		}
 		if (i < *n && states[i] != RELMQ__INBOX_DONE)
 			fresh[(*fresh_count)++] = ds[i];
@@ -202,6 +205,13 @@ static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t
 	return verdict;
 }
 
+static bool must_commit_early(const relmq__transaction *t, int64_t end_ms)
+{
+	if (t->cursor.ended || t->db->state.changed) /* no further message may run in this transaction or session */
+		return true;
+	return relmq__now_ms() >= end_ms || atomic_load(t->draining);
+}
+
 /* Runs until a verdict is not DONE, the transaction has ended, batch_time is over, or the consumer stops. Then ends the
  * transaction; *done deliveries are committed. A `sql` handler marks its messages DONE itself. */
 static relmq_code run_claimed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
@@ -218,8 +228,8 @@ static relmq_code run_claimed(relmq__transaction *t, relmq_delivery **ds, size_t
 			break;
 
 		*done += ran;
-		if (*done == n || t->cursor.ended || t->db->state.changed || relmq__now_ms() >= end_ms ||
-		    atomic_load(t->draining))
+		assert(*done <= n);
+		if (*done == n || must_commit_early(t, end_ms))
 			return relmq__transaction_commit(t, ds, n, done, err);
 
 		if (t->queue->handler->ops->runs_user_code)
@@ -239,7 +249,6 @@ static size_t count_up_to(relmq_delivery **ds, size_t n, const relmq_delivery *s
 
 static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fresh, size_t n, relmq_error *err)
 {
-	const relmq__handler_ops *ops = t->queue->handler->ops;
 	relmq_code code = RELMQ_OK;
 	relmq__multi_query_begin(&t->multi);
 
@@ -253,8 +262,8 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 	if (code == RELMQ_OK)
 		code = prepare(t, fresh, n, err);
 
-	relmq__inbox_claims(
-	    t->db, &t->sql, fresh, n, t->cursor.txn_token, ops->runs_user_code && ops->run_batch != NULL);
+	/* A plain INSERT: one id that has a row fails it, so no handler runs for a duplicate. */
+	relmq__inbox_claims(t->db, &t->sql, fresh, n, t->cursor.txn_token, relmq__transaction_has_batch_function(t));
 	(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
 	return code == RELMQ_OK ? relmq__multi_query_run(t->db, &t->multi, err) : code;
 }
@@ -265,7 +274,8 @@ static relmq_code choose(
     relmq__transaction *t, relmq_delivery **ds, size_t *n, relmq_delivery **fresh, size_t *count, relmq_error *err)
 {
 	if (t->read_first_batches > 0 || ds[0]->may_crash) {
-		t->read_first_batches -= t->read_first_batches > 0;
+		if (t->read_first_batches > 0)
+			t->read_first_batches--;
 		return split_known(t, ds, n, fresh, count, err);
 	}
 	memcpy(fresh, ds, *n * sizeof(relmq_delivery *));
@@ -297,12 +307,17 @@ static relmq_code batch(
 		return batch(t, ds, n, fresh, ran, err);
 	}
 
-	code = code == RELMQ_OK ? run_claimed(t, fresh, count, &done, err) : relmq__db_give_up(t->db, code);
+	if (code == RELMQ_OK)
+		code = run_claimed(t, fresh, count, &done, err);
+	else
+		code = relmq__db_give_up(t->db, code);
 	if (code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT)
 		return code;
 	if (done == 0) /* a bad message, or an id that another session claimed: smaller batches find it */
 		return RELMQ_OK;
 
+	/* Only what the server has reported as committed gets an ack. */
+	assert(done <= count);
 	for (size_t i = 0; i < done; i++)
 		relmq__delivery_move(fresh[i], RELMQ__DELIVERY_COMMITTED);
 	*ran = done < count ? count_up_to(ds, n, fresh[done]) : n;
@@ -319,6 +334,7 @@ relmq_code relmq__transaction_batch(relmq__transaction *t, relmq_delivery **ds, 
 	relmq_code code = batch(t, ds, n, fresh, ran, err);
 	release(t, code, err);
 
+	assert(*ran <= n);
 	for (size_t i = 0; i < *ran; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_QUEUED) /* not claimed, because its id is DONE */
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_DUPLICATE);
@@ -368,8 +384,11 @@ static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relm
 static relmq_code claim_single(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
 {
 	relmq_code code = begin_and_claim(t, d, state, err);
-	if (code != RELMQ_OK || *state != RELMQ__INBOX_PROCESSING || d->may_crash || t->past.served)
+	if (code != RELMQ_OK || *state != RELMQ__INBOX_PROCESSING)
 		return code;
+	if (d->may_crash || t->past.served)
+		return RELMQ_OK;
+
 	code = relmq__db_runf(t->db, NULL, err, "ROLLBACK");
 	if (code == RELMQ_OK)
 		code = relmq__inbox_reset_starts(t->db, &t->sql, d, err);
@@ -426,8 +445,10 @@ static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdi
 
 	if (code == RELMQ_OK)
 		code = after_handler(t, verdict, err);
-	code = code == RELMQ_OK && verdict == RELMQ_DONE ? relmq__transaction_commit(t, ds, 1, &done, err)
-	                                                 : relmq__transaction_roll_back(t, ds, 1, &done, code, err);
+	if (code == RELMQ_OK && verdict == RELMQ_DONE)
+		code = relmq__transaction_commit(t, ds, 1, &done, err);
+	else
+		code = relmq__transaction_roll_back(t, ds, 1, &done, code, err);
 
 	if (verdict == RELMQ_DONE && done == 0 && code == RELMQ_OK) {
 		relmq_delivery_reason(d, "handler ended the transaction it was given");
@@ -440,6 +461,8 @@ static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdi
 		return RELMQ_OK;
 	}
 
+	/* An error of the database gives no verdict: the message runs again, and its claim tells whether it was
+	 * done. */
 	if (code == RELMQ_OK && verdict == RELMQ_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
 	else if (code == RELMQ_OK && d->handler.pause_ms == 0)
@@ -454,23 +477,32 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq_err
 	if (t->past.has_token)
 		relmq__transaction_name_repeat(t, d, "committed and was cut off");
 	RELMQ_FAIL_POINT("consumer.claimed");
+
+	relmq_verdict verdict = RELMQ_RETRY;
 	relmq_code code = before_handlers(t, &t->single, 1, err);
-	return end_single(t, code, code == RELMQ_OK ? call_handler(t, d) : RELMQ_RETRY, err);
+	if (code == RELMQ_OK)
+		verdict = call_handler(t, d);
+	return end_single(t, code, verdict, err);
 }
 
 static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
-
 	relmq_code code = claim_single(t, d, &state, err);
-	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)
-		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
-	else if (code == RELMQ_OK && state == RELMQ__INBOX_EXTERNAL)
-		d->not_before_ms = relmq__now_ms() + LEASE_CHECK_MS;
-	else if (code == RELMQ_OK)
-		return t->past.served ? finish_served(t, d, err) : run_single(t, d, err);
+	if (code != RELMQ_OK)
+		return relmq__db_give_up(t->db, code);
 
-	return relmq__db_give_up(t->db, code);
+	/* The handler runs only while this transaction holds the id's row. */
+	if (state == RELMQ__INBOX_DONE) {
+		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
+		return relmq__db_give_up(t->db, RELMQ_OK);
+	}
+	if (state == RELMQ__INBOX_EXTERNAL) {
+		d->not_before_ms = relmq__now_ms() + LEASE_CHECK_MS;
+		return relmq__db_give_up(t->db, RELMQ_OK);
+	}
+
+	return t->past.served ? finish_served(t, d, err) : run_single(t, d, err);
 }
 
 /* A redelivered message often has a row, or waits for a dead consumer's lock on it. The handler's time-out also
@@ -480,8 +512,9 @@ bool relmq__transaction_has_opening(const relmq__transaction *t, const relmq_del
 	int64_t limit_ms = relmq__handler_session_limit(t->queue, t->db->settings).ms;
 	if (limit_ms > 0 && limit_ms <= (t->db->lock_wait_s + 1) * INT64_C(1000))
 		return false;
-	return t->queue->handler->ops->sends_opening && !t->met_duplicate && !d->inbox.claims_first && !d->may_crash &&
-	    d->broker.delivered == RELMQ__DELIVERED_ONCE;
+
+	bool is_first_run = d->broker.delivered == RELMQ__DELIVERED_ONCE && !d->may_crash && !d->inbox.claims_first;
+	return t->queue->handler->ops->sends_opening && is_first_run && !t->met_duplicate;
 }
 
 /* No statement of the handler has run, so its verdict is void: a message that it refuses may be a duplicate. */
@@ -517,20 +550,28 @@ static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, rel
 		return end_single(t, code, verdict, err);
 	}
 
+	/* If the key may have a list, a later turn asks for it first. Running the message now could overtake that
+	 * list. */
 	code = undo_opening(t, d, err);
-	return code != RELMQ_OK || t->opening.checks_list ? code : claim_and_run(t, d, err);
+	if (code != RELMQ_OK || t->opening.checks_list)
+		return code;
+	return claim_and_run(t, d, err);
 }
 
 relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
+	assert(d->state == RELMQ__DELIVERY_QUEUED);
 	t->single = d;
 
 	relmq_code code = prepare(t, &t->single, 1, err);
 	if (code != RELMQ_OK)
 		code = relmq__db_give_up(t->db, code);
+	else if (relmq__transaction_has_opening(t, d))
+		code = run_with_opening(t, d, err);
 	else
-		code = relmq__transaction_has_opening(t, d) ? run_with_opening(t, d, err) : claim_and_run(t, d, err);
+		code = claim_and_run(t, d, err);
 
+	assert(d->state != RELMQ__DELIVERY_IN_TRANSACTION);
 	t->met_duplicate = d->state == RELMQ__DELIVERY_DUPLICATE;
 	release(t, code, err);
 	return code;

@@ -60,6 +60,35 @@ bool relmq__transaction_may_batch(const relmq__transaction *t);
 
 void relmq__transaction_free(relmq__transaction *t);
 
+/* --- ended.c ---------------------------------------------------------------------------------- */
+
+/* For finish.c: what to do if a handler has run its own COMMIT or ROLLBACK. Only a transaction with a token
+ * (done_cursor.h) needs any of this. */
+
+/* Messages that run without batches after a handler has ended a transaction, or changed its session. */
+enum { RELMQ__SINGLE_RUNS = 100 };
+
+/** Tells the log and the report that an effect of the delivery may be committed although its id is not DONE. */
+void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened);
+
+/** Call before the ROLLBACK. If the running message's token is gone, the handler has rolled back. Logs that the message
+ *  may take effect twice, because no row tells whether the handler has committed something since. */
+void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n);
+
+/** Call after the ROLLBACK. A token that has outlasted it shows how far the handler has committed by itself. Sets *done
+ *  to the number of deliveries before that token, whose ids are DONE, and removes the claims of the others. */
+RELMQ_CHECK relmq_code relmq__ended_keep_committed(
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err);
+
+/** Sets cursor.ended if a C handler has ended the transaction. A `sql` handler checks savepoints of its own. */
+RELMQ_CHECK relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq_error *err);
+
+/** Goes on towards the COMMIT after the handler has ended the transaction. `unmarked` of the `n` claimed deliveries
+ *  have run and are not DONE yet. *intact: each effect is committed or in the open transaction, and those rows are
+ *  locked. */
+RELMQ_CHECK relmq_code relmq__ended_resume(
+    relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq_error *err);
+
 /* --- finish.c --------------------------------------------------------------------------------- */
 
 /* For transaction.c: ends a transaction whose handlers have run, even if they committed or rolled back themselves. */
@@ -78,8 +107,10 @@ RELMQ_CHECK relmq_code relmq__transaction_commit(
 RELMQ_CHECK relmq_code relmq__transaction_roll_back(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq_error *err);
 
-/** Tells the log and the report that an effect of the delivery may be committed although its id is not DONE. */
-void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened);
+static inline bool relmq__transaction_has_batch_function(const relmq__transaction *t)
+{
+	return t->queue->handler->ops->runs_user_code && t->queue->handler->ops->run_batch != NULL;
+}
 
 static inline bool relmq__transaction_is_open(const relmq__transaction *t)
 {

@@ -16,17 +16,23 @@ enum {
 
 /* A worker announces its run before it looks for the other side's, and so does the worker that runs alone. So at least
  * one of the two sees the other. */
-bool relmq__alone_permits(relmq__worker_context *w)
+size_t relmq__alone_wait_for_other(relmq__worker_context *w)
 {
-	int64_t now_ms = relmq__now_ms(), before_ms = atomic_exchange(&w->self->run_began_ms, now_ms);
+	int64_t now_ms = relmq__now_ms();
+	int64_t before_ms = atomic_exchange(&w->self->run_began_ms, now_ms);
 	int64_t until_ms = atomic_load(&w->env->mailboxes->alone_until_ms);
-	bool is_code = w->transaction.queue->handler->ops->runs_user_code; /* which could crash beside that message */
-	if (until_ms == 0 || now_ms - (is_code ? atomic_load(&w->env->mailboxes->alone_timeout_ms) : 0) >= until_ms)
-		return true;
+	if (until_ms == 0)
+		return w->picked_count;
+
+	/* A C handler could crash beside that message, so it also waits for the time-out of that message's handler. */
+	bool is_code = w->transaction.queue->handler->ops->runs_user_code;
+	int64_t longer_ms = is_code ? atomic_load(&w->env->mailboxes->alone_timeout_ms) : 0;
+	if (now_ms - longer_ms >= until_ms)
+		return w->picked_count;
 
 	atomic_store(&w->self->run_began_ms, before_ms);
 	w->queue.queues[w->transaction.queue->index].not_before_ms = now_ms + POLL_MS;
-	return false;
+	return 0;
 }
 
 void relmq__alone_note_turn_end(relmq__worker_context *w)
@@ -47,7 +53,7 @@ static bool others_have_messages(const relmq__worker_context *w)
 /* After two restarts a whole prefetch has may_crash, which would take long one by one. So a message first gets a start
  * beside others, and runs alone only if an earlier process has left such a start unfinished. A start in a batch does
  * not count, so each crash leaves at most one message of each worker to run alone. */
-relmq_code relmq__alone_is_needed(relmq__worker_context *w, relmq_delivery *d, bool *needed, relmq_error *err)
+static relmq_code is_needed(relmq__worker_context *w, relmq_delivery *d, bool *needed, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	*needed = d->may_crash && d->inbox.starts == 0;
@@ -80,7 +86,8 @@ static bool others_run(const relmq__worker_context *w)
 	return false;
 }
 
-bool relmq__alone_begin(relmq__worker_context *w, relmq_delivery *d)
+/* Stops new runs, and waits for those of other workers. False: the delivery must wait for its turn. */
+static bool stop_others(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq__mailboxes *m = w->env->mailboxes;
 	int64_t none = 0, now_ms = relmq__now_ms(), rest_ms = atomic_load(&m->alone_from_ms) - now_ms;
@@ -103,6 +110,32 @@ bool relmq__alone_begin(relmq__worker_context *w, relmq_delivery *d)
 
 	atomic_store(&m->alone_until_ms, relmq__now_ms() + WAIT_MS);
 	return true;
+}
+
+/* A batch records its starts by itself, and an external handler's starts are counted with its claims. */
+size_t relmq__alone_begin_if_needed(relmq__worker_context *w)
+{
+	if (w->picked_count > 1 || relmq__handler_is_external(w->transaction.queue->handler))
+		return w->picked_count;
+
+	relmq_error err;
+	relmq_delivery *d = w->picked[0];
+	w->run.single_began_ms = relmq__now_ms();
+	relmq_code code = is_needed(w, d, &w->run.is_alone, &err);
+	if (code != RELMQ_OK) {
+		w->failures = 0;
+		relmq__worker_single_failed(w, d, code, &err);
+		return 0;
+	}
+
+	if (w->run.is_alone) {
+		bool has_turn = stop_others(w, d);
+		if (!has_turn) {
+			relmq__pace_give_back(w);
+			return 0;
+		}
+	}
+	return 1;
 }
 
 void relmq__alone_end(relmq__worker_context *w)

@@ -114,6 +114,14 @@ void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_
 	relmq__delivery_move(d, RELMQ__DELIVERY_RETRY); /* passed on later: that needs a session */
 }
 
+void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, relmq_code code, const relmq_error *err)
+{
+	if (code == RELMQ_EDB)
+		relmq__worker_db_failed(w, d, relmq__now_ms() - w->run.single_began_ms, err);
+	else
+		relmq__worker_charge_attempt(w, d, err->text);
+}
+
 /* A deadlock is mostly chance, so the same batch runs again a few times before it is halved. Locked claims are looked
  * for directly, because halving would wait for the same lock again and again. */
 void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err)

@@ -8,7 +8,7 @@
 #include "consumer/worker/worker.h"
 #include "outbox/parent.h"
 
-enum { IDLE_MS = 200, END_SILENT_MS = 1000 };
+enum { IDLE_MS = 200 };
 
 /* --- what is next ------------------------------------------------------------------------- */
 
@@ -88,36 +88,6 @@ static size_t pick(relmq__worker_context *w)
 	return w->picked_count;
 }
 
-static bool layout_admits(relmq__worker_context *w)
-{
-	relmq_error err;
-	bool may_run = false;
-	if (relmq__worker_check_layout(w->env, &w->db, w->picked, w->picked_count, &may_run, &err) != RELMQ_OK)
-		relmq__worker_recover(w, &err);
-	return may_run;
-}
-
-static bool fetch_bodies(relmq__worker_context *w)
-{
-	for (size_t i = 0; i < w->picked_count; i++) {
-		if (relmq__mailboxes_load_body(w->env->mailboxes, w->picked[i]))
-			continue;
-		relmq__outcomes_drop(&w->outcomes, w->picked[i]);
-		return false;
-	}
-	return true;
-}
-
-/* The dead consumer that had a redelivered message may have left a transaction open, which would lock the message's
- * id. */
-static void end_silent_sessions(relmq__worker_context *w)
-{
-	if (w->picked[0]->broker.delivered == RELMQ__DELIVERED_ONCE || relmq__now_ms() < w->end_silent_at_ms)
-		return;
-	relmq__liveness_end_silent(&w->db, w->external.process, w->env->settings->consumer.lease_ms);
-	w->end_silent_at_ms = relmq__now_ms() + END_SILENT_MS;
-}
-
 /* The first worker that can have a session purges and reads the clock for all. */
 static bool does_upkeep(const relmq__worker_context *w)
 {
@@ -140,16 +110,6 @@ static bool run_upkeep(relmq__worker_context *w)
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);
 	return false;
-}
-
-/* Runs what is picked, and notes the times from which the report estimates the gain of batches. */
-static void run_timed(relmq__worker_context *w, int64_t began_us)
-{
-	relmq__transaction *t = &w->transaction;
-	t->handler_us = 0;
-	relmq__worker_run(w);
-	if (t->queue->could_batch && t->handler_us > 0)
-		relmq__tally_single_run(t->tally, t->queue->index, relmq__now_us() - began_us, t->handler_us);
 }
 
 bool relmq__worker_run_next(relmq__worker_context *w)
@@ -177,9 +137,7 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 	int64_t began_us = relmq__now_us();
 	bool picked = pick(w) > 0;
 	if (picked)
-		end_silent_sessions(w);
-	if (picked && layout_admits(w) && fetch_bodies(w))
-		run_timed(w, began_us);
+		relmq__worker_run(w, began_us);
 
 	for (unsigned i = 0; w->self->is_caller && i < w->env->queue_count; i++)
 		if (has_calls_for(w, i))

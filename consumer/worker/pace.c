@@ -15,15 +15,16 @@ static relmq__pick_limits *limits_of(relmq__worker_context *w)
 /* A paused queue's deliveries are not dropped: if the pause ended before their channel closed, later ones would
  * overtake them. A queue counts as paused until its row is first read, because the key scheduler may bring messages
  * earlier. */
-bool relmq__pace_is_paused(relmq__worker_context *w)
+size_t relmq__pace_obey_pause(relmq__worker_context *w)
 {
 	if (atomic_load(&w->env->sessions->checked) && !atomic_load(&w->transaction.queue->agreed.paused))
-		return false;
+		return w->picked_count;
+
 	limits_of(w)->not_before_ms = relmq__now_ms() + PAUSED_MS;
-	return true;
+	return 0;
 }
 
-bool relmq__pace_permits(relmq__worker_context *w, size_t calls)
+static bool rate_permits(relmq__worker_context *w, size_t calls)
 {
 	relmq_error err;
 	relmq__work_queue *q = w->transaction.queue;
@@ -44,6 +45,16 @@ bool relmq__pace_permits(relmq__worker_context *w, size_t calls)
 	return wait_ms == 0;
 }
 
+size_t relmq__pace_obey_rate(relmq__worker_context *w)
+{
+	if (!rate_permits(w, w->picked_count))
+		return 0;
+
+	w->run.permitted = w->picked_count;
+	w->run.queued = w->queue.count;
+	return w->picked_count;
+}
+
 void relmq__pace_give_back(relmq__worker_context *w)
 {
 	relmq__work_queue *q = w->transaction.queue;
@@ -53,11 +64,18 @@ void relmq__pace_give_back(relmq__worker_context *w)
 
 /* Shrinks the next pick if a slow handler got to only a part of its batch, because the rest of the rate's permit is
  * lost. */
-void relmq__pace_adapt(relmq__worker_context *w, size_t permitted, size_t finished)
+void relmq__pace_adapt(relmq__worker_context *w)
 {
-	size_t *most = &limits_of(w)->most, burst = w->transaction.queue->rate.burst;
+	size_t burst = w->transaction.queue->rate.burst;
 	if (burst == 0 || w->self->is_caller)
 		return;
-	*most = finished < permitted ? finished : *most + *most / 8 + 1;
-	*most = *most == 0 ? 1 : *most > burst ? burst : *most;
+
+	size_t *most = &limits_of(w)->most;
+	size_t finished = w->run.queued > w->queue.count ? w->run.queued - w->queue.count : 0;
+	*most = finished < w->run.permitted ? finished : *most + *most / 8 + 1;
+
+	if (*most == 0)
+		*most = 1;
+	if (*most > burst)
+		*most = burst;
 }

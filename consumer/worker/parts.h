@@ -79,7 +79,7 @@ void relmq__outcomes_flush(relmq__outcomes *o);
 /* The private data of a worker thread, and its database session: opening the session, and recovering after a
  * failure. */
 
-typedef struct relmq__no_lists { /* the moment before the database last said that a queue has no lists: see run.c */
+typedef struct relmq__no_lists { /* the moment before the database said that a queue has no lists: see lists.c */
 	int64_t asked_ms;
 	uint64_t uncommitted; /* of the worker's outcomes */
 	unsigned version;     /* the queue's deferred_version */
@@ -94,6 +94,16 @@ typedef struct relmq__deferral_state { /* what a worker knows of one queue's lis
 	bool met_list;                 /* the keys of the last pick had lists, as the next ones then often do */
 	relmq__no_lists no_lists;
 } relmq__deferral_state;
+
+typedef struct relmq__run { /* what the checks of a pick leave for its run, and for the run's end */
+	relmq__no_lists question;
+	size_t permitted; /* deliveries that the queue's rate has let pass; 0: the pick did not get that far */
+	size_t queued;    /* deliveries in the worker queue at that moment */
+	bool has_start;   /* the queue's breaker has given `start`, and must get it back */
+	relmq__call_start start;
+	bool is_alone;           /* no other handler of the process runs meanwhile */
+	int64_t single_began_ms; /* of a delivery that runs in a transaction by itself */
+} relmq__run;
 
 typedef struct relmq__worker_context {
 	const relmq__worker_env *env;
@@ -116,11 +126,17 @@ typedef struct relmq__worker_context {
 	relmq__worker_queue queue; /* all deliveries of this worker */
 	relmq_delivery **picked;   /* the deliveries that run now or next */
 	size_t picked_count, batch_max;
+	relmq__run run;
 	relmq__deferral_state *deferrals; /* by index of the queue */
 	int64_t end_silent_at_ms;         /* the next search for the sessions of silent processes */
 	relmq__permit permit;             /* the last permit that a queue's rate gave */
 	relmq__upkeep upkeep;
 } relmq__worker_context;
+
+/** A check between a pick and its handler: see checks.c. It gets at least one delivery in w->picked, and returns how
+ *  many of them, from the front, go on. With 0 the run ends. The other deliveries stay in the worker queue for a later
+ *  turn, unless the check has passed them on. A check deals with its own errors. */
+typedef size_t relmq__check_fn(relmq__worker_context *w);
 
 /** Moves the deliveries from the worker's mailbox to its worker queue. */
 void relmq__worker_take_new(relmq__worker_context *w);
@@ -158,29 +174,13 @@ void relmq__worker_leave_to_row(relmq_delivery *d);
 /* Holds back the queue of the picked deliveries for a pause by hand or for its rate. That queue is then not picked for
  * a while, and other queues go on. */
 
-bool relmq__pace_is_paused(relmq__worker_context *w);
-/** Call right before the claim: does the queue's rate let `calls` calls begin now? */
-bool relmq__pace_permits(relmq__worker_context *w, size_t calls);
+relmq__check_fn relmq__pace_obey_pause;
+/** Takes a permit for the picked deliveries, so it comes shortly before the claim. */
+relmq__check_fn relmq__pace_obey_rate;
 /** Returns the rate's last permit, when no handler was called after all. */
 void relmq__pace_give_back(relmq__worker_context *w);
-/** Adapts the size of the next pick. Call after the run, with the number of deliveries that have left the worker. */
-void relmq__pace_adapt(relmq__worker_context *w, size_t permitted, size_t finished);
-
-/* --- alone.c --------------------------------------------------------------------------------- */
-
-/* A crash ends the handlers of all workers. So only a start that a message makes alone in the process counts towards
- * parking it. */
-
-/** Call before any handler runs. False: another worker runs a message alone, and the picked deliveries must wait. */
-bool relmq__alone_permits(relmq__worker_context *w);
-/** Call after each turn: the worker's run is over, unless calls are open or not yet settled. */
-void relmq__alone_note_turn_end(relmq__worker_context *w);
-/** Decides whether the delivery must run alone. If not, records its start beside others where that is needed. */
-RELMQ_CHECK relmq_code relmq__alone_is_needed(
-    relmq__worker_context *w, relmq_delivery *d, bool *needed, relmq_error *err);
-/** Stops new runs, and waits up to 5 s for those of other workers. False: the delivery must wait for its turn. */
-bool relmq__alone_begin(relmq__worker_context *w, relmq_delivery *d);
-void relmq__alone_end(relmq__worker_context *w);
+/** Call after a run that had a permit: adapts the size of the next pick. */
+void relmq__pace_adapt(relmq__worker_context *w);
 
 /* --- failed_run.c ----------------------------------------------------------------------------- */
 
@@ -194,13 +194,44 @@ void relmq__worker_charge_attempt(relmq__worker_context *w, relmq_delivery *d, c
 void relmq__worker_isolate(relmq__worker_context *w, relmq_delivery **ds, size_t n, const char *why);
 /** For a run of one delivery that the database ended: delays the delivery, so that others pass. */
 void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, const relmq_error *err);
+/** For a transaction of one delivery that ended with the error `code`: delays the delivery, or charges an attempt. */
+void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, relmq_code code, const relmq_error *err);
 /** For a batch that the database ended: it runs again, whole, in halves, or without its locked claims. */
 void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err);
 
+/* --- alone.c ---------------------------------------------------------------------------------- */
+
+/* A crash ends the handlers of all workers. So only a start that a message makes alone in the process counts towards
+ * parking it. */
+
+/** Holds the pick back while another worker runs a message alone. */
+relmq__check_fn relmq__alone_wait_for_other;
+/** If a single delivery must run alone, stops new runs, waits up to 5 s for those of other workers, and sets
+ *  run.is_alone. If not, records its start beside others where that is needed. Must be the last check, because only the
+ *  run calls relmq__alone_end(). */
+relmq__check_fn relmq__alone_begin_if_needed;
+void relmq__alone_end(relmq__worker_context *w);
+/** Call after each turn: the worker's run is over, unless calls are open or not yet settled. */
+void relmq__alone_note_turn_end(relmq__worker_context *w);
+
+/* --- lists.c ---------------------------------------------------------------------------------- */
+
+/** Call before the checks: notes the moment from which an answer "no lists" of this run would hold. */
+void relmq__lists_begin_run(relmq__worker_context *w);
+/** Appends each picked delivery whose key has a list to that list. The others move to the front of the pick. */
+relmq__check_fn relmq__lists_join;
+/** Call after the handler: keeps an answer "no lists" for the next single deliveries. */
+void relmq__lists_end_run(relmq__worker_context *w);
+
+/* --- checks.c --------------------------------------------------------------------------------- */
+
+/** Takes w->picked through all checks. Afterwards it has only the deliveries that go to their handler now. */
+void relmq__checks_cut_pick(relmq__worker_context *w);
+
 /* --- run_transaction.c ------------------------------------------------------------------------ */
 
-/** Runs the first `n` of w->picked in one transaction, if the queue's breaker lets them. A probe runs alone. */
-void relmq__worker_run_transaction(relmq__worker_context *w, size_t n);
+/** Runs w->picked in one transaction. */
+void relmq__worker_run_transaction(relmq__worker_context *w);
 
 /* --- run_external.c --------------------------------------------------------------------------- */
 
@@ -211,8 +242,9 @@ bool relmq__worker_settle_external(relmq__worker_context *w);
 
 /* --- run.c ----------------------------------------------------------------------------------- */
 
-/** Runs w->picked, whose bodies are in memory. Deliveries without a recorded outcome stay in the worker queue. */
-void relmq__worker_run(relmq__worker_context *w);
+/** Checks and runs w->picked, whose pick began at `began_us`. Deliveries without a recorded outcome stay in the worker
+ *  queue. */
+void relmq__worker_run(relmq__worker_context *w, int64_t began_us);
 
 /* --- loop.c ---------------------------------------------------------------------------------- */
 

@@ -1,4 +1,6 @@
 /* consumer/worker/run_transaction.c - runs admitted deliveries in a transaction, and acts on its result. */
+#include <assert.h>
+
 #include "base/clock.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/worker/parts.h"
@@ -17,7 +19,10 @@ static relmq__cost judge(relmq__worker_context *w, relmq_delivery *d, relmq__cal
 static void reset_starts(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq_error ignored; /* the next such run resets the starts again */
-	if (d->inbox.starts > 0 && relmq__inbox_reset_starts(&w->db, &w->transaction.sql, d, &ignored) == RELMQ_OK)
+	if (d->inbox.starts == 0)
+		return;
+
+	if (relmq__inbox_reset_starts(&w->db, &w->transaction.sql, d, &ignored) == RELMQ_OK)
 		d->inbox.starts = 0;
 }
 
@@ -49,8 +54,9 @@ static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t
 		int64_t until_ms = relmq__work_queue_pause(w->transaction.queue, d);
 		relmq__tally_pause(w->transaction.tally, d->queue_index, until_ms, d->reason);
 
-		bool counts =
-		    d->state == RELMQ__DELIVERY_QUEUED && judge(w, d, RELMQ__CALL_FAILED, 1) != RELMQ__COSTS_NOTHING;
+		bool counts = false;
+		if (d->state == RELMQ__DELIVERY_QUEUED)
+			counts = judge(w, d, RELMQ__CALL_FAILED, 1) != RELMQ__COSTS_NOTHING;
 		if (counts && n == 1)
 			relmq__delivery_answer(d, RELMQ_RETRY);
 		d->worker.isolated = d->worker.isolated || counts;
@@ -77,33 +83,29 @@ static relmq_code run_alone(relmq__worker_context *w, relmq_delivery *d, relmq_e
 static void run_single(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq_error err;
-	bool alone = false;
-	int64_t began_ms = relmq__now_ms();
-
-	relmq_code code = relmq__alone_is_needed(w, d, &alone, &err);
-	if (alone && !relmq__alone_begin(w, d)) {
-		relmq__pace_give_back(w);
-		return;
-	}
-
-	if (code == RELMQ_OK)
-		code = alone ? run_alone(w, d, &err) : relmq__transaction_single(&w->transaction, d, &err);
+	relmq_code code = w->run.is_alone ? run_alone(w, d, &err) : relmq__transaction_single(&w->transaction, d, &err);
 	if (d->state == RELMQ__DELIVERY_DUPLICATE)
 		relmq__pace_give_back(w);
 
 	bool failed = d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT;
 	w->failures = failed ? w->failures + 1 : 0;
-	if (code == RELMQ_OK && failed && d->handler.pause_ms == 0 &&
-	    judge(w, d, RELMQ__CALL_ANSWERED, 1) == RELMQ__COSTS_NOTHING && w->db.mysql != NULL)
-		reset_starts(w, d);
-
-	if (code == RELMQ_EDB)
-		relmq__worker_db_failed(w, d, relmq__now_ms() - began_ms, &err);
-	else if (code != RELMQ_OK)
-		relmq__worker_charge_attempt(w, d, err.text);
-	else if (w->db.mysql == NULL && failed) /* a later turn passes it on, with a new session */
+	if (code != RELMQ_OK) {
+		relmq__worker_single_failed(w, d, code, &err);
 		return;
-	else if (!pause_if_asked(w, &d, 1) && d->state != RELMQ__DELIVERY_QUEUED && relmq__worker_pass_on(w, d))
+	}
+
+	if (failed && d->handler.pause_ms == 0) {
+		relmq__cost cost = judge(w, d, RELMQ__CALL_ANSWERED, 1);
+		if (cost == RELMQ__COSTS_NOTHING && w->db.mysql != NULL)
+			reset_starts(w, d);
+	}
+	if (failed && w->db.mysql == NULL) /* a later turn passes it on, with a new session */
+		return;
+
+	bool paused = pause_if_asked(w, &d, 1);
+	if (paused || d->state == RELMQ__DELIVERY_QUEUED)
+		return;
+	if (relmq__worker_pass_on(w, d))
 		relmq__worker_succeeded(w);
 }
 
@@ -127,11 +129,15 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 	if (ran == n || (ran > 0 && relmq__now_ms() >= end_ms))
 		adapt_batch_size(w, ds[0]->queue_index, ran, n);
 
-	bool paused = code == RELMQ_OK && pause_if_asked(w, ds, n);
+	bool paused = false;
+	if (code == RELMQ_OK)
+		paused = pause_if_asked(w, ds, n);
 	for (size_t i = 0; i < ran; i++)
 		(void) relmq__worker_pass_on(w, ds[i]);
 
-	w->failures = ran > 0 ? 0 : w->failures;
+	if (ran > 0)
+		w->failures = 0;
+
 	if (ran > 0)
 		relmq__worker_succeeded(w);
 	else if (code == RELMQ_EDB)
@@ -142,24 +148,12 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 		relmq__worker_queue_halve(ds, n);
 }
 
-void relmq__worker_run_transaction(relmq__worker_context *w, size_t n)
+void relmq__worker_run_transaction(relmq__worker_context *w)
 {
-	relmq__call_start start;
-	relmq__breaker *breaker = &w->transaction.queue->breaker;
-	if (!relmq__breaker_begin(breaker, &w->picked[0]->history, relmq__now_us(), &start)) {
-		relmq__pace_give_back(w);
-		return;
-	}
+	assert(w->run.has_start);
 
-	for (size_t i = 0; i < n; i++) {
-		w->picked[i]->call.start = start;
-		w->picked[i]->call.failed = false;
-	}
-
-	if (n > 1 && !start.is_probe)
-		run_batch(w, w->picked, n);
+	if (w->picked_count > 1)
+		run_batch(w, w->picked, w->picked_count);
 	else
 		run_single(w, w->picked[0]);
-
-	relmq__breaker_release(breaker, &start);
 }

@@ -179,7 +179,7 @@ end:
 		:: d_step { trusted -> has_list = 0 }
 		:: look()
 		fi;
-		/* consumer/worker/run.c:join_lists; the list is locked, or has ended */
+		/* consumer/worker/lists.c:relmq__lists_join; the list is locked, or has ended */
 		d_step {
 			queue ? <m>;
 			if

@@ -137,7 +137,7 @@ end:
 			fi;
 			at++; savepoint = savepoint || !in_c; step = BEFORE
 		fi }
-	/* consumer/transaction/finish.c:resume. batch_time may end a batch after any message. */
+	/* consumer/transaction/ended.c:relmq__ended_resume. batch_time may end a batch after any message. */
 	:: d_step { step == RETURNED ->
 		if
 		:: open && !GONE || HAS_STAMP || open && first == last -> open = 1; step = COMMITTING
@@ -152,7 +152,7 @@ end:
 		commit();
 		printf("worker: commits and acks up to %d\n", at);
 		first = at + 1; step = IDLE }
-	/* consumer/transaction/finish.c:keep_committed */
+	/* consumer/transaction/ended.c:relmq__ended_keep_committed */
 	:: d_step { step == FAILED ->
 		roll_back();
 		at = N;

@@ -191,9 +191,9 @@ bit standby_has_lease;    /* a standby reads the row too */
 #define DONE_WITH (r == current -> FINISHED : NONE) /* an ack on a lost channel does nothing */
 #define IS_PLAIN (COUNT_OF(R.seen) == 1 || R.is_released || mutation == OWN_COUNT && r == 1)
 #define MAY_WORK (R.has_lease || R.is_released || mutation == OWN_COUNT && r == 1 || mutation == NO_LEASE && IS_PLAIN)
-/* Whether the earlier message e lets a later one of its key go to a worker, or to a partition. The code is stricter:
- * in consumer/receive/handover.c:change_sides_if_due all keys wait, and in consumer/partitions/forward.c:send_all a key
- * waits for the fence. */
+/* Whether the earlier message e lets a later one of its key go to a worker, or to a partition. The code is stricter: in
+ * consumer/receive/sides.c:relmq__sides_change_if_due all keys wait, and in consumer/partitions/forward.c:send_all a
+ * key waits for the fence. */
 #define IS_GONE(e) (R.state[e] == NONE || R.state[e] == FINISHED || R.state[e] == FENCED)
 #define LETS_WORK(e) (IS_GONE(e) || R.state[e] == WORKING)
 #define LETS_FORWARD(e) (IS_GONE(e) || R.state[e] == CONFIRMED && R.sent_in[e] == R.seen || \

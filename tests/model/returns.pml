@@ -117,7 +117,7 @@ end:
 	:: d_step { IS_STEADY && row > WANTED && (len(hand) <= WANTED || mutation == FALLS_AT_ONCE) ->
 		row = WANTED;
 		printf("the row falls to %d\n", row) }
-	/* consumer/worker/run.c:join_lists */
+	/* consumer/worker/lists.c:relmq__lists_join */
 	:: d_step { IS_FILLED && len(hand) > 0 ->
 		hand ? m;
 		if

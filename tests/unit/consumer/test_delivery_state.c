@@ -109,6 +109,49 @@ Test(delivery_state, the_architecture_page_draws_the_table)
 	}
 }
 
+/* Reads a row of the page's table, such as "| A, B | an ack |". Returns the set of its states. */
+static unsigned read_replies(char *row, relmq__broker_reply told[S(STATE_COUNT)])
+{
+	relmq__broker_reply reply = RELMQ__SEND_NOTHING;
+	if (strstr(row, "| an ack |") != NULL)
+		reply = RELMQ__SEND_ACK;
+	if (strstr(row, "| a nack |") != NULL)
+		reply = RELMQ__SEND_NACK;
+
+	unsigned named = 0;
+	for (char *rest, *word = strtok_r(row, "|, ", &rest); word != NULL; word = strtok_r(NULL, "|, ", &rest)) {
+		for (relmq__delivery_state s = 0; s < S(STATE_COUNT); s++) {
+			if (strcmp(word, relmq__state_name(s)) == 0) {
+				told[s] = reply;
+				named |= 1U << s;
+			}
+		}
+	}
+	return named;
+}
+
+Test(delivery_state, only_the_final_states_that_the_architecture_page_names_get_an_ack_or_nack)
+{
+	char line[512];
+	unsigned named = 0;
+	relmq__broker_reply told[S(STATE_COUNT)] = { RELMQ__SEND_NOTHING };
+
+	FILE *page = fopen(ARCHITECTURE_PAGE, "r");
+	cr_assert_not_null(page);
+	for (bool inside = false; fgets(line, sizeof(line), page) != NULL;) {
+		if (line[0] == '#')
+			inside = strcmp(line, "### The states of a delivery\n") == 0;
+		else if (inside && line[0] == '|')
+			named |= read_replies(line, told);
+	}
+	(void) fclose(page);
+
+	for (relmq__delivery_state s = 0; s < S(STATE_COUNT); s++) {
+		cr_expect_eq((named & 1U << s) != 0, relmq__state_is_final(s), "%s", relmq__state_name(s));
+		cr_expect_eq(relmq__state_reply(s), told[s], "%s", relmq__state_name(s));
+	}
+}
+
 Test(delivery_state, no_handler_runs_after_the_failure_publisher)
 {
 	cr_expect_not(leads_to(S(FOR_TIER), BIT(QUEUED) | BIT(COMMITTED)));

@@ -1,0 +1,138 @@
+/* consumer/transaction/ended.c - finds out what is left of a transaction that its handler has ended, and tells the
+ * operator. The token in message_inbox shows how far the handler got: see done_cursor.h. */
+#include <assert.h>
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "consumer/transaction/transaction.h"
+#include "records/reason.h"
+#include "spans/context.h"
+
+/* --- telling the operator --------------------------------------------------------------------- */
+
+/* Stops batches for a while: the handler will probably end a transaction again, which wastes all other claims of a
+ * batch. */
+static void note_end(relmq__transaction *t, const relmq_delivery *d, const char *how)
+{
+	relmq__tally_ended(t->tally, d, false);
+	atomic_store(&t->queue->single_runs, RELMQ__SINGLE_RUNS);
+	LOG_ABOUT(d->msg, d->queue,
+	    relmq__repeats_log(&t->queue->ended_log,
+	        "queue %s: the handler %s the transaction it was given (message %s), which can double an"
+	        " effect: remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, or what swallows a deadlock",
+	        d->queue, how, relmq_delivery_id(d)));
+}
+
+void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened)
+{
+	relmq__tally_ended(t->tally, d, true);
+	LOG_ABOUT(d->msg, d->queue,
+	    LOG_ERROR("worker", "queue %s: message %s may take effect twice, because the handler %s: check its effect",
+	        d->queue, relmq_delivery_id(d), what_happened));
+}
+
+/* Logs messages that failed but are committed: a `sql` handler checks results only after later messages have run. */
+static void name_committed_failures(relmq_delivery **ds, size_t done)
+{
+	for (size_t i = 0; i < done; i++)
+		if (ds[i]->worker.isolated)
+			LOG_ABOUT(ds[i]->msg, ds[i]->queue,
+			    LOG_ERROR("worker",
+			        "queue %s: message %s failed, but the handler has committed its effect: %s",
+			        ds[i]->queue, relmq_delivery_id(ds[i]), relmq__reason_logged(ds[i]->reason)));
+}
+
+/* --- the handler has failed ------------------------------------------------------------------- */
+
+void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n)
+{
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq_delivery **running = t->cursor.unmarked;
+	size_t first = 0, with_token = 0;
+	assert(t->cursor.txn_token != 0);
+
+	/* After a change of its session, a `sql` handler may have written DONE into a temporary table. */
+	bool anywhere = t->db->state.changed && !t->queue->handler->ops->runs_user_code;
+	relmq_code code = relmq__inbox_find_txn_token(t->db, &t->sql, anywhere ? ds : running, anywhere ? n : 1,
+	    t->cursor.txn_token, &first, &with_token, &ignored);
+	if (code != RELMQ_OK || with_token > 0)
+		return;
+
+	note_end(t, *running, "rolled back");
+	size_t count = relmq__transaction_has_batch_function(t) ? (size_t) (ds + n - running) : 1;
+	for (size_t i = 0; i < count; i++)
+		relmq__transaction_name_repeat(t, running[i], "rolled back, and may have committed afterwards");
+}
+
+relmq_code relmq__ended_keep_committed(
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
+{
+	size_t first = 0, with_token = 0;
+	relmq_code code =
+	    relmq__inbox_find_txn_token(t->db, &t->sql, ds, n, t->cursor.txn_token, &first, &with_token, err);
+	if (code != RELMQ_OK || with_token == 0)
+		return code;
+
+	note_end(t, ds[first], "ended");
+	name_committed_failures(ds, first);
+	for (size_t i = first; i < first + with_token; i++)
+		relmq__transaction_name_repeat(t, ds[i], "committed and then failed");
+
+	*done = first;
+	relmq__inbox_drop_token_claims(&t->sql, ds + first, n - first, t->cursor.txn_token);
+	return relmq__db_run(t->db, &t->sql, NULL, err);
+}
+
+/* --- the handler has succeeded ---------------------------------------------------------------- */
+
+relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq_error *err)
+{
+	if (!t->queue->handler->ops->runs_user_code || t->cursor.ended)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_runf(t->db, NULL, err, RELMQ__SAVEPOINT_RELEASE);
+	t->cursor.ended = code == RELMQ_EDB && err->native == ER_SP_DOES_NOT_EXIST;
+	return t->cursor.ended ? RELMQ_OK : code;
+}
+
+/* Claims the id again: the handler has rolled back, which removed the claim, and had its effect in a new
+ * transaction. */
+static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *claimed, relmq_error *err)
+{
+	relmq__inbox_state state = RELMQ__INBOX_NONE;
+	relmq__inbox_key key = relmq__inbox_key_of(d);
+	key.txn_token = t->cursor.txn_token;
+	key.past = &t->past;
+
+	relmq_code code = relmq__inbox_claim_one(t->db, &t->sql, key, &state, err);
+	*claimed = (state == RELMQ__INBOX_NONE || state == RELMQ__INBOX_PROCESSING) && !t->past.served;
+
+	/* An earlier run of this message will have rolled back too, and no row tells whether it committed
+	 * afterwards. */
+	bool may_have_run = d->broker.delivered != RELMQ__DELIVERED_ONCE || d->may_crash;
+	if (code == RELMQ_OK && *claimed && may_have_run)
+		relmq__transaction_name_repeat(t, d, "rolls back, and may have committed in a run that was cut off");
+	return code;
+}
+
+relmq_code relmq__ended_resume(relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq_error *err)
+{
+	size_t first = 0, with_token = 0;
+	relmq_delivery **ds = t->cursor.unmarked;
+	bool was_open = relmq__transaction_is_open(t);
+
+	RELMQ_FAIL_POINT("consumer.handler_ended");
+
+	relmq_code code = was_open ? RELMQ_OK : relmq__db_begin(t->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__inbox_find_txn_token(
+		    t->db, &t->sql, ds, unmarked, t->cursor.txn_token, &first, &with_token, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	*intact = with_token == unmarked;
+	note_end(t, ds[0], *intact ? "ended" : "rolled back");
+	if (!*intact && was_open && n == 1)
+		return claim_again(t, ds[0], intact, err);
+	return RELMQ_OK;
+}
