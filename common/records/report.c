@@ -86,15 +86,28 @@ static json_t *append(json_t *array, json_t *value)
 	return NULL;
 }
 
+/* Sets a member of `object` to `value`, and takes both. Returns the object; NULL: out of memory. */
+static json_t *set_member(json_t *object, const char *key, json_t *value)
+{
+	if (json_object_set_new(object, key, value) == 0)
+		return object;
+	json_decref(object);
+	return NULL;
+}
+
 static json_t *counts_json(const relmq__report_counts *c)
 {
 	json_t *buckets = json_array();
 	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++)
 		buckets = append(buckets, json_integer((json_int_t) c->latency.buckets[i]));
-	return json_pack("{sI sI sI sI sI sI sI so}", "done", (json_int_t) c->done, "retried", (json_int_t) c->retried,
-	    "parked", (json_int_t) c->parked, "duplicates", (json_int_t) c->duplicates, "ids_reused",
-	    (json_int_t) c->ids_reused, "keyless", (json_int_t) c->keyless, "latency_sum_us",
-	    (json_int_t) c->latency.sum_us, "latency_buckets", buckets);
+
+	json_t *counts = json_object();
+#define X(name) counts = set_member(counts, #name, json_integer((json_int_t) c->name));
+	RELMQ__REPORT_COUNTERS(X)
+#undef X
+
+	counts = set_member(counts, "latency_sum_us", json_integer((json_int_t) c->latency.sum_us));
+	return set_member(counts, "latency_buckets", buckets);
 }
 
 static json_t *bottleneck_json(const relmq__report_bottleneck *b)

@@ -11,11 +11,21 @@
 
 enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256, RELMQ__VERSION_SIZE = 32, RELMQ__BINDINGS_MAX = 256 };
 
-#define RELMQ__REPORT_COUNTERS(X) X(done) X(retried) X(parked) X(duplicates) X(ids_reused) X(keyless)
+/* The counters of a queue. One line here gives a counter its member in relmq__report_counts and in the consumer's
+ * tally, its member in the JSON, and its part in the sums. Released versions read the JSON by these names, so
+ * never rename a counter, and add a new one at the end. */
+#define RELMQ__REPORT_COUNTERS(X) \
+	X(done)                   \
+	X(retried)                \
+	X(parked)                 \
+	X(duplicates)             \
+	X(ids_reused)             \
+	X(keyless) /* those of `done` that no key has kept in order */
 
 typedef struct relmq__report_counts {
-	uint64_t done, retried, parked, duplicates, ids_reused;
-	uint64_t keyless;        /* those of `done` that no key has kept in order */
+#define X(name) uint64_t name;
+	RELMQ__REPORT_COUNTERS(X)
+#undef X
 	relmq_histogram latency; /* from commit, or from the due time, to the effect; first attempts only */
 } relmq__report_counts;
 

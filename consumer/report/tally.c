@@ -17,7 +17,9 @@ enum {
 };
 
 typedef struct queue_tally {
-	_Atomic uint64_t done, retried, parked, duplicates, ids_reused, keyless;
+#define X(name) _Atomic uint64_t name;
+	RELMQ__REPORT_COUNTERS(X)
+#undef X
 	relmq__histogram latency;
 	atomic_bool subscribed;
 	_Atomic int64_t resumed_us, backlog_at_ms;

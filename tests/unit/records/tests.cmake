@@ -1,1 +1,2 @@
 relmq_unit_test(envelope)
+relmq_unit_test(report)
