@@ -1,4 +1,4 @@
-"""The marks that give a case its tier. tests/runner/tiers.py reads them from the source, and CONTRIBUTING.md says what
+"""The marks that give a case its tier. tests/runner/tiers.py reads them from the source, and tests/TIERS.md says what
 a case of each tier may do."""
 
 

@@ -1,5 +1,5 @@
 /* support/tiers.h - the marks that give a case its tier, as in Test(suite, name, QUICK), and the deadline of its waits.
- * tests/runner/tiers.py reads the marks from the source. CONTRIBUTING.md says what a case of each tier may do. */
+ * tests/runner/tiers.py reads the marks from the source. tests/TIERS.md says what a case of each tier may do. */
 #ifndef RELMQ_TEST_TIERS_H
 #define RELMQ_TEST_TIERS_H
 
