@@ -33,6 +33,8 @@ publisher("ranges", "runs of confirmed rows beside a late commit, and an id that
           "LOST LATE STUCK BLOCKED", "REUSED REFUSAL CUT LOCKED", RELAYS=1, ROWS=4, KEYS=0b1000)
 
 publisher("delete_before_ack", "the row is deleted when it is sent", "LOST", without="DELETE_FIRST", FAULTS=1)
+publisher("ack_after_return", "the ack of a returned message counts as a confirm", "LOST", "REFUSAL", "RETURN_IGNORED",
+          FAULTS=1)
 publisher("settle_without_fence", "a relay without the lease still writes outcomes",
           "LATE", "SLEEP REFUSAL CUT", "NO_FENCE", ROWS=2, FAULTS=3)
 publisher("successor_before_confirm", "the next row of a key does not wait for the confirm", "LATE", "REFUSAL",
@@ -55,15 +57,21 @@ publisher("range_to_the_end_of_its_run", "a range includes the last row of its r
 
 # --- consumer.pml --------------------------------------------------------------------------------
 
-CONSUMERS = "CRASH CUT TWICE NO_CONFIRM SLEEP QUIT"
-ALL = "LOST LATE STUCK DOUBLED ENDLESS"
-NO_ORDER = "LOST STUCK DOUBLED ENDLESS"
+CONSUMERS = "CRASH CUT TWICE NO_CONFIRM SLEEP QUIT NO_CLAIM"
+ALL = "LOST LATE STUCK DOUBLED ENDLESS NEEDLESS"
+NO_ORDER = "LOST STUCK DOUBLED ENDLESS NEEDLESS"
 
 
 def consumer(name, about, promises=ALL, hazards=CONSUMERS, without=None, **size):
     add("consumer", name, about, promises, hazards, without,
         {"ROWS": 3, "CONSUMERS": 2, "KEYS": 0b0000, "MAX_ATTEMPTS": 2, "HOLD_KEY": 0, "KILLER": 0, "RETRIES": 0,
          "REPLAYS": 0, "FAULTS": 2, **size})
+
+
+def opening_without(rule: str, about: str, promise: str, hazards: str = "", **size: int) -> None:
+    name = "opening_" + rule.lower()
+    consumer(name, about, promise, hazards, rule, **size)
+    consumer(name + "_control", "... the same size and hazards hold with the rule", promise, hazards, **size)
 
 
 consumer("no_retries", "three messages of a key, two consumers")
@@ -97,6 +105,25 @@ consumer("removed_before_parked", "a held message leaves the table before parkin
          "UNPARKED", HOLD_KEY=1, RETRIES=2, FAULTS=1)
 consumer("copy_not_seen", "a parked message leaves the table although it has come back", "LOST", "", "COPY_UNSEEN",
          HOLD_KEY=1, RETRIES=2, REPLAYS=1, FAULTS=0)
+consumer("hold_ack_before_commit", "acked before the row in message_deferred has committed", "LOST", "CRASH",
+         "HOLD_ACK_FIRST", HOLD_KEY=1, RETRIES=1, FAULTS=1)
+consumer("removed_before_run", "a held message leaves the table when its handler begins", "LOST", "CRASH",
+         "REMOVED_FIRST", HOLD_KEY=1, ROWS=1, RETRIES=1, FAULTS=1)
+
+A_LIST = {"HOLD_KEY": 1, "RETRIES": 1, "FAULTS": 0}  # a message fails once, and so its key gets a list
+
+opening_without("RUNS_UNCLAIMED", "the handler's statements run although the claim has failed", "DOUBLED", "TWICE",
+                FAULTS=1)
+opening_without("HELD_RUNS_UNCLAIMED", "... for a message of the key scheduler", "DOUBLED", "CUT", HOLD_KEY=1, ROWS=2,
+                RETRIES=1, FAULTS=1)
+opening_without("VERDICT_COUNTS", "a failed opening costs an attempt", "NEEDLESS", HOLD_KEY=1, RETRIES=2, FAULTS=0)
+opening_without("FAILED_IS_DONE", "a failed opening is taken for a duplicate", "LOST", **A_LIST)
+opening_without("NO_GUARD", "the opening has no guard, and nobody else asks for the list", "LATE", **A_LIST)
+opening_without("GUARD_PASSED", "after a failed guard, the ordinary claim follows at once", "LATE", **A_LIST)
+opening_without("PLACE_LOST", "after a failed guard, the message is last in the worker queue", "LATE", **A_LIST)
+opening_without("ANSWER_OUTLASTS", 'the answer "no lists" outlasts a message that has failed', "LATE", **A_LIST)
+consumer("opening_unguarded_is_done", "a failed opening without a guard is taken for a duplicate", "LOST", "NO_CLAIM",
+         "FAILED_IS_DONE", FAULTS=1)
 
 # --- marks.pml -----------------------------------------------------------------------------------
 
@@ -125,15 +152,14 @@ marks("service_first", "it is written before the effect", "LOST", "CRASH COMMITS
 # --- external.pml ---------------------------------------------------------------------------------
 
 
-def external(name, about, promises="LOST STUCK ENDLESS", hazards="CRASH CUT TWICE SLEEP NO_ANSWER",
+def external(name, about, promises="LOST STUCK ENDLESS UNMARKED", hazards="CRASH CUT TWICE SLEEP NO_ANSWER",
              without=None, **size):
     add("external", name, about, promises, hazards, without,
         {"MAX_ATTEMPTS": 2, "KILLER": 0, "RETRIES": 1, "FAULTS": 4, **size})
 
 
 external("external", "exec and http: a claim with a lease, whatever happens")
-external("external_awake", "a worker that stays awake begins no finished message",
-         "LOST STUCK ENDLESS UNMARKED", "CRASH CUT TWICE NO_ANSWER")
+external("external_awake", "no lease runs out while its worker lives", hazards="CRASH CUT TWICE NO_ANSWER")
 external("external_copies", "copies alone make nothing run twice", "LOST STUCK ENDLESS UNMARKED DOUBLED", "TWICE")
 external("external_killer", "a message ends each process that runs it", KILLER=1, RETRIES=0, FAULTS=2)
 
@@ -141,6 +167,8 @@ external("live_claim_is_a_duplicate", "a message under a live claim is acked", "
 external("live_claim_is_taken", "a live claim is taken from its worker", "DOUBLED", "TWICE", "NO_LEASE")
 external("external_start_not_counted", "starts are not counted", "ENDLESS", "", "START_UNRECORDED", KILLER=1, FAULTS=0)
 external("external_ack_first", "acked before the handler has run", "LOST", "CRASH", "ACK_FIRST")
+external("external_done_without_fence", "a worker whose claim was taken over still writes DONE", "UNMARKED",
+         "SLEEP TWICE", "NO_FENCE")
 
 # --- calls.pml -----------------------------------------------------------------------------------
 

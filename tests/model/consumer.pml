@@ -5,6 +5,9 @@
  * Messages are handled one by one. A batch equals several steps with no other thread in between; a failed batch is
  * split, down to single messages.
  *
+ * A message on its first run may be claimed by the opening (consumer/transaction/opening.h), or in the ordinary way.
+ * The code chooses by the handler's kind, by settings and by what the last messages met; the model tries each choice.
+ *
  * README.md explains steps, hazards and the references to functions. */
 
 c_decl {
@@ -39,6 +42,7 @@ byte replays;             /* how often a person may replay */
 #define NO_CONFIRM 8      /* a confirm to the failure publisher is lost */
 #define SLEEP 16          /* a lease expires while the key scheduler sleeps */
 #define QUIT 32           /* replay is killed */
+#define NO_CLAIM 64       /* an opening fails for another reason than a list, a DONE id or a recorded start */
 #define MAY(hazard) ((hazards & hazard) && faults > 0)
 
 hidden byte promises;     /* the promises to check */
@@ -47,7 +51,8 @@ hidden byte promises;     /* the promises to check */
 #define STUCK 4
 #define DOUBLED 8
 #define ENDLESS 16
-hidden byte lost, late, stuck, doubled, endless;
+#define NEEDLESS 32
+hidden byte lost, late, stuck, doubled, endless, needless;
 
 #define ACK_FIRST 1       /* acked before COMMIT */
 #define CLAIM_APART 2     /* the inbox row has a transaction of its own */
@@ -61,6 +66,16 @@ hidden byte lost, late, stuck, doubled, endless;
 #define NO_LIST 10        /* RETRY holds its own message only */
 #define UNPARKED 11       /* a held message is removed before parking has confirmed */
 #define COPY_UNSEEN 12    /* a held message is removed although a replayed copy came */
+#define HOLD_ACK_FIRST 13 /* acked before its row in message_deferred has committed */
+#define REMOVED_FIRST 14  /* a held message is removed before its handler has committed */
+#define RUNS_UNCLAIMED 15 /* the handler's statements run although the opening's claim has failed */
+#define VERDICT_COUNTS 16 /* the RETRY after a failed opening counts */
+#define FAILED_IS_DONE 17 /* a failed opening is taken for a duplicate */
+#define NO_GUARD 18       /* the question about the list is left to an opening that has no guard */
+#define GUARD_PASSED 19   /* after a failed guard the message takes the ordinary claim at once */
+#define PLACE_LOST 20     /* after a failed guard the message goes to the end of the worker queue */
+#define ANSWER_OUTLASTS 21 /* the answer "no lists" is still used after a message that was not committed */
+#define HELD_RUNS_UNCLAIMED 22 /* as RUNS_UNCLAIMED, for a message of the key scheduler */
 
 /* --- the broker ------------------------------------------------------------------------------ */
 
@@ -91,10 +106,12 @@ chan worker_queue[2] = [4] of { byte, byte, byte }; /* not begun: message, attem
 chan failures[2] = [4] of { byte, byte, bit, bit };  /* message, attempt, to parking, channel gone */
 chan ended[2] = [4] of { byte, byte, bit };        /* to be acked: message, attempt, channel gone */
 
-mtype = { IDLE, CHECK_KEY, BEHIND, START, RUN, CLAIMED, FAILED, BEGIN, PARK, SETTLE };
+mtype = { IDLE, CHECK_KEY, BEHIND, GUARDED, START, RUN, CLAIMED, FAILED, BEGIN, PARK, SETTLE };
 mtype worker[2];
 byte at[2], attempt[2];                            /* the worker's message */
 bit again[2], gone[2];                             /* isolated; channel gone */
+bit first_run[2];                                  /* it is not redelivered, and no opening of it has failed */
+byte unheld[2];                                    /* how many messages, from this one on, share "no lists" */
 
 /* The key scheduler and its worker, which run a batch of one or two messages of a key. */
 #define IN(c, j) ((c) * 2 + (j))
@@ -112,6 +129,7 @@ mtype outcome[4];
 byte effects, reversed, repeated;                  /* bits */
 byte shown;                                        /* was parked: visible, and order is not promised */
 byte deaths;                                       /* by the killer */
+byte refusals[MOST];                               /* how often the handler has said RETRY */
 hidden byte n, m, x, y, p, q;                      /* scratch of a step */
 
 inline effect(i)
@@ -188,6 +206,7 @@ inline lose_channel(c)
 	:: m == 0 -> break
 	od;
 	gone[c] = worker[c] != IDLE;
+	unheld[c] = 0;
 	served = (served != c -> served : (open[1 - c] -> 1 - c : 2));
 	deliver()
 }
@@ -208,6 +227,7 @@ inline die(c)
 	at[c] = 0;
 	attempt[c] = 0;
 	again[c] = 0;
+	first_run[c] = 0;
 	if
 	:: there[IN(c, 0)] && time[batch_of[IN(c, 0)]] == LEASED -> time[batch_of[IN(c, 0)]] = DUE
 	:: else
@@ -238,12 +258,15 @@ inline finish(c)
 	rest(c)
 }
 
+/* consumer/worker/lists.c:is_known_unheld: a message that leaves uncommitted may have begun a list */
 inline rest(c)
 {
+	unheld[c] = (mutation == ANSWER_OUTLASTS && unheld[c] > 0 -> unheld[c] - 1 : 0);
 	worker[c] = IDLE;
 	at[c] = 0;
 	attempt[c] = 0;
 	again[c] = 0;
+	first_run[c] = 0;
 	gone[c] = 0
 }
 
@@ -278,12 +301,85 @@ inline hold(i, when, had)
 
 #define DONE(i) ((done & (1 << (i))) && mutation != NO_INBOX)
 
-/* consumer/transaction/transaction.c:run_single: effect and inbox row in one transaction */
+/* consumer/transaction/transaction.c:end_single: effect and inbox row in one transaction */
 inline commit(i)
 {
 	effect(i);
 	done = done | (1 << i);
 	starts[i] = 0
+}
+
+/* consumer/worker/outcome.c:relmq__outcomes_pass: after a commit, the next messages still share "no lists" */
+inline commit_and_finish(c)
+{
+	commit(at[c]);
+	n = (unheld[c] > 0 -> unheld[c] - 1 : 0);
+	finish(c);
+	unheld[c] = n
+}
+
+inline says_retry(i)
+{
+	retries--;
+	refusals[i]++
+}
+
+/* RETRY parks a message only if its handler has really failed in each attempt. */
+inline check_attempts(i)
+{
+	needless = refusals[i] < max_attempts;
+	assert(!needless || !(promises & NEEDLESS))
+}
+
+/* consumer/worker/lists.c:relmq__lists_end_run: if no key has a list, the messages that are in the worker now share
+ * that answer. */
+inline note_lists(c)
+{
+	unheld[c] = (len(list[0]) + len(list[1]) == 0 && !gone[c] -> 1 + len(worker_queue[c]) : 0)
+}
+
+/* --- the opening ----------------------------------------------------------------------------- */
+
+/* The opening's plain INSERT fails on any row of the id, also on one that only records starts. */
+#define HAS_ROW(i) (DONE(i) || starts[i] > 0)
+
+/* consumer/transaction/transaction.c:relmq__transaction_has_opening. After a guard, no other way is left. */
+#define OPENS(c) (worker[c] == GUARDED || worker[c] == START && first_run[c])
+#define SCHEDULER_OPENS(c) (scheduler[c] == START && !isolated[IN(c, now[c])])
+
+/* The message keeps its place in the worker queue, unless its channel is gone (consumer/worker/loop.c:drop_stale).
+ * There it counts as redelivered once, which has the same meaning as claims_first: no opening, and not isolated. */
+inline back_to_queue(c)
+{
+	printf("consumer %d: message %d goes back to the worker queue\n", c, at[c]);
+	if
+	:: !gone[c] ->
+		m = (mutation == PLACE_LOST -> 0 : len(worker_queue[c]));
+		worker_queue[c]!at[c],attempt[c],1;
+		do
+		:: m > 0 -> worker_queue[c]?x,y,p; worker_queue[c]!x,y,p; m--
+		:: m == 0 -> break
+		od
+	:: else
+	fi;
+	rest(c)
+}
+
+/* consumer/transaction/opening.c:relmq__opening_read, consumer/transaction/transaction.c:undo_opening: the transaction
+ * is rolled back, and the verdict is void. The worker does not look at which statement has failed. So if it has sent
+ * a guard, it asks for the list first (consumer/transaction/transaction.c:run_with_opening). */
+inline undo_opening(c, has_guard)
+{
+	first_run[c] = 0;
+	if
+	:: mutation == VERDICT_COUNTS -> worker[c] = FAILED
+	:: mutation == FAILED_IS_DONE -> finish(c)
+	:: else ->
+		if
+		:: has_guard && mutation != GUARD_PASSED -> back_to_queue(c)
+		:: else -> worker[c] = START
+		fi
+	fi
 }
 
 /* --- what a scheduler does ------------------------------------------------------------------- */
@@ -469,6 +565,7 @@ end:
 		at[c] = i;
 		attempt[c] = a;
 		again[c] = p > 1;
+		first_run[c] = p == 0;
 		worker[c] = (hold_key && mutation != NO_LIST -> CHECK_KEY : START);
 		printf("consumer %d: has message %d, attempt %d\n", c, i, a);
 		if
@@ -480,11 +577,16 @@ end:
 		stale = 0 }
 	/* consumer/admission/deferred.c:find_held, consumer/admission/deferred.c:leave_out_known */
 	:: d_step { worker[c] == CHECK_KEY ->
+		note_lists(c);
 		if
 		:: len(list[KEY(at[c])]) == 0 -> worker[c] = START
 		:: len(list[KEY(at[c])]) > 0 && !DONE(at[c]) -> worker[c] = BEHIND
 		:: len(list[KEY(at[c])]) > 0 && DONE(at[c]) -> finish(c)
 		fi }
+	/* consumer/worker/lists.c:relmq__lists_join, consumer/worker/lists.c:is_known_unheld */
+	:: d_step { worker[c] == CHECK_KEY && unheld[c] > 0 ->
+		printf("consumer %d: knows of no list for message %d\n", c, at[c]);
+		worker[c] = START }
 	/* consumer/admission/deferred.c:append: the list cannot end before this has committed
 	 * (consumer/admission/deferred.c:hold_lists) */
 	:: d_step { worker[c] == BEHIND ->
@@ -492,9 +594,56 @@ end:
 		:: len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED -> hold(at[c], NEVER, attempt[c] - 1); finish(c)
 		:: !(len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED) -> worker[c] = START
 		fi }
+
+	/* consumer/worker/lists.c:can_ask_in_opening, consumer/admission/deferred.c:relmq__deferred_build_guard. The
+	 * guard locks nothing and comes before the transaction, so a list may begin before the claim. */
+	:: d_step { worker[c] == CHECK_KEY && first_run[c] ->
+		note_lists(c);
+		if
+		:: len(list[KEY(at[c])]) == 0 || mutation == NO_GUARD -> worker[c] = GUARDED
+		:: !(len(list[KEY(at[c])]) == 0 || mutation == NO_GUARD) ->
+			printf("consumer %d: the guard of message %d fails\n", c, at[c]);
+			undo_opening(c, true)
+		fi }
+	/* consumer/transaction/opening.c:relmq__opening_add, consumer/handlers/sql/batch.c:relmq__sql_batch_begin,
+	 * consumer/handlers/sql/steps.c:relmq__sql_batch_flush. The claim locks the id, so it is one step with the
+	 * handler's statements and with the COMMIT or ROLLBACK. */
+	:: d_step { OPENS(c) && !HAS_ROW(at[c]) ->
+		printf("consumer %d: its opening claims message %d\n", c, at[c]);
+		if
+		:: at[c] == killer -> kill_by(c, killer)
+		:: else -> commit_and_finish(c)
+		fi }
+	:: d_step { OPENS(c) && !HAS_ROW(at[c]) && retries > 0 ->
+		says_retry(at[c]);
+		printf("consumer %d: its opening claims message %d, which says RETRY\n", c, at[c]);
+		first_run[c] = 0;
+		worker[c] = FAILED }
+	/* The server stops at the claim, and runs none of the handler's statements. */
+	:: d_step { OPENS(c) && HAS_ROW(at[c]) ->
+		printf("consumer %d: the opening of message %d meets a row\n", c, at[c]);
+		if
+		:: mutation == RUNS_UNCLAIMED -> commit_and_finish(c)
+		:: else -> undo_opening(c, (worker[c] == GUARDED))
+		fi }
+	/* The id has a row whose starts were reset, or the handler refuses the message before it sends anything. */
+	:: d_step { MAY(NO_CLAIM) && OPENS(c) ->
+		faults--;
+		printf("consumer %d: the opening of message %d fails\n", c, at[c]);
+		undo_opening(c, (worker[c] == GUARDED)) }
+	/* The claim waits too long for a lock, or the session is lost: without a guard too, a later turn runs the
+	 * message (consumer/transaction/transaction.c:undo_opening). It may still share "no lists" then. */
+	:: d_step { MAY(NO_CLAIM) && OPENS(c) && worker[c] == START ->
+		faults--;
+		printf("consumer %d: the database fails in the opening of message %d\n", c, at[c]);
+		n = unheld[c];
+		back_to_queue(c);
+		unheld[c] = n }
+
 	/* consumer/transaction/transaction.c:relmq__transaction_count_start,
 	 * consumer/transaction/transaction.c:claim_single */
 	:: d_step { worker[c] == START ->
+		first_run[c] = 0;
 		if
 		:: !again[c] -> starts[at[c]] = 0; worker[c] = RUN
 		:: again[c] && DONE(at[c]) -> finish(c)
@@ -505,28 +654,33 @@ end:
 			:: else -> worker[c] = RUN
 			fi
 		fi }
-	/* consumer/transaction/transaction.c:relmq__transaction_single. A worker that asks for a claimed id waits for
-	 * the claiming transaction. */
+	/* consumer/transaction/transaction.c:claim_and_run. A worker that asks for a claimed id waits for the claiming
+	 * transaction. */
 	:: d_step { worker[c] == RUN && at[c] != killer ->
 		if
 		:: DONE(at[c]) -> finish(c)
 		:: !DONE(at[c]) && mutation == CLAIM_APART -> done = done | (1 << at[c]); worker[c] = CLAIMED
-		:: !DONE(at[c]) && mutation != CLAIM_APART -> commit(at[c]); finish(c)
+		:: !DONE(at[c]) && mutation != CLAIM_APART -> commit_and_finish(c)
 		fi }
 	:: d_step { worker[c] == CLAIMED -> effect(at[c]); finish(c) }
 	:: d_step { worker[c] == RUN && at[c] == killer && !DONE(at[c]) -> kill_by(c, killer) }
 	:: d_step { worker[c] == RUN && retries > 0 && !DONE(at[c]) ->
-		retries--;
+		says_retry(at[c]);
 		printf("consumer %d: message %d says RETRY\n", c, at[c]);
 		worker[c] = FAILED }
 	/* consumer/worker/outcome.c:note_failure, consumer/queue/work_queue.c:relmq__work_queue_delay_ms,
 	 * consumer/admission/deferred.c:relmq__deferred_begin */
 	:: d_step { worker[c] == FAILED ->
 		if
-		:: attempt[c] >= max_attempts -> to_failures(c, 1)
+		:: attempt[c] >= max_attempts -> check_attempts(at[c]); to_failures(c, 1)
 		:: attempt[c] < max_attempts && !hold_key -> to_failures(c, 0)
 		:: attempt[c] < max_attempts && hold_key && (gone[c] || DONE(at[c])) -> finish(c)
-		:: attempt[c] < max_attempts && hold_key && !gone[c] && !DONE(at[c]) -> worker[c] = BEGIN
+		:: attempt[c] < max_attempts && hold_key && !gone[c] && !DONE(at[c]) ->
+			worker[c] = BEGIN;
+			if
+			:: mutation == HOLD_ACK_FIRST -> ended[c]!at[c],attempt[c],0; gone[c] = 1
+			:: else
+			fi
 		fi }
 	:: d_step { worker[c] == BEGIN -> hold(at[c], DUE, attempt[c]); finish(c) }
 
@@ -585,9 +739,26 @@ end:
 	/* consumer/held_keys/scheduler_scan.c:take_due */
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(0) -> take(c, 0) }
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(1) -> take(c, 1) }
+	/* consumer/transaction/transaction.c:run_with_opening. The opening of a held message has no guard
+	 * (consumer/admission/deferred.c:relmq__deferred_may_follow). Its RETRY, and its kill, end in the same state
+	 * as after the ordinary claim below. */
+	:: d_step { SCHEDULER_OPENS(c) && !HAS_ROW(CURRENT(c)) && CURRENT(c) != killer ->
+		printf("scheduler %d: its opening claims message %d\n", c, CURRENT(c));
+		commit(CURRENT(c));
+		goes_on(c, OVER) }
+	:: d_step { SCHEDULER_OPENS(c) && HAS_ROW(CURRENT(c)) ->
+		printf("scheduler %d: the opening of message %d meets a row\n", c, CURRENT(c));
+		if
+		:: mutation == HELD_RUNS_UNCLAIMED -> commit(CURRENT(c)); goes_on(c, OVER)
+		:: else -> starts[CURRENT(c)] = 0; scheduler[c] = RUN
+		fi }
 	/* consumer/transaction/transaction.c:relmq__transaction_count_start,
 	 * consumer/transaction/transaction.c:claim_single */
 	:: d_step { scheduler[c] == START ->
+		if
+		:: mutation == REMOVED_FIRST && there[IN(c, now[c])] -> remove(CURRENT(c))
+		:: else
+		fi;
 		if
 		:: !isolated[IN(c, now[c])] -> starts[CURRENT(c)] = 0; scheduler[c] = RUN
 		:: isolated[IN(c, now[c])] && DONE(CURRENT(c)) -> goes_on(c, OVER)
@@ -595,7 +766,7 @@ end:
 			record_start(CURRENT(c));
 			scheduler[c] = (starts[CURRENT(c)] > max_attempts -> PARK : RUN)
 		fi }
-	/* consumer/transaction/transaction.c:relmq__transaction_single */
+	/* consumer/transaction/transaction.c:claim_and_run */
 	:: d_step { scheduler[c] == RUN && CURRENT(c) != killer ->
 		if
 		:: !DONE(CURRENT(c)) -> commit(CURRENT(c))
@@ -608,10 +779,11 @@ end:
 		:: !DONE(CURRENT(c)) -> kill_by(c, killer)
 		fi }
 	:: d_step { scheduler[c] == RUN && retries > 0 && !DONE(CURRENT(c)) ->
-		retries--;
+		says_retry(CURRENT(c));
 		printf("scheduler %d: message %d says RETRY\n", c, CURRENT(c));
 		if
 		:: tries[CURRENT(c)] + 1 >= max_attempts ->
+			check_attempts(CURRENT(c));
 			scheduler[c] = PARK;
 			if
 			:: mutation == UNPARKED && there[IN(c, now[c])] -> remove(CURRENT(c))

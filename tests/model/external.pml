@@ -33,13 +33,14 @@ hidden byte promises;     /* the promises to check */
 #define STUCK 2           /* nothing waits for ever */
 #define DOUBLED 4         /* the handler has run once */
 #define ENDLESS 8         /* the message does not kill processes for ever */
-#define UNMARKED 16       /* no worker begins a message that is DONE */
+#define UNMARKED 16       /* no worker that has kept its lease begins a message that is DONE */
 hidden byte lost, stuck, doubled, endless, unmarked;
 
 #define LIVE_IS_DONE 1    /* a message under another's live claim is acked */
 #define NO_LEASE 2        /* a live claim is taken from its worker */
 #define START_UNRECORDED 3    /* starts are not counted */
 #define ACK_FIRST 4       /* acked before the handler has run */
+#define NO_FENCE 5        /* DONE is written whatever the claim's epoch and owner are */
 
 /* --- the broker, and message_inbox ----------------------------------------------------------- */
 
@@ -61,6 +62,7 @@ byte redeliveries[2];          /* how often the message was redelivered */
 bit gone[2];              /* the worker's channel is gone */
 byte under[2];            /* the epoch of its claim; 0: none */
 byte had[2];              /* the starts that the claim found */
+bit slept[2];             /* the lease of its claim has run out */
 
 byte runs, deaths;
 
@@ -72,7 +74,8 @@ inline finish(w)
 	redeliveries[w] = 0;
 	gone[w] = 0;
 	under[w] = 0;
-	had[w] = 0
+	had[w] = 0;
+	slept[w] = 0
 }
 
 #define MORE(n) ((n) < 2 -> (n) + 1 : 2)
@@ -113,6 +116,7 @@ inline claim(w)
 		lease = LIVE;
 		under[w] = epoch;
 		had[w] = starts;
+		slept[w] = 0;
 		worker[w] = CLAIMED;
 		printf("worker %d: claims the message, epoch %d, start %d\n", w, epoch, starts)
 	:: state == DONE -> printf("worker %d: the message is a duplicate\n", w); finish(w)
@@ -140,7 +144,7 @@ end:
 	:: d_step { worker[w] == CLAIMED && TOO_OFTEN(w) -> worker[w] = GIVEN_UP }
 	/* consumer/external/calls.c:relmq__calls_step */
 	:: d_step { worker[w] == CLAIMED && !TOO_OFTEN(w) && !killer ->
-		unmarked = state == DONE;
+		unmarked = state == DONE && !slept[w];
 		assert(!unmarked || !(promises & UNMARKED));
 		runs++;
 		worker[w] = RAN;
@@ -161,7 +165,11 @@ end:
 	 * for the new claim. */
 	:: d_step { worker[w] == RAN ->
 		if
-		:: OWNS(w) -> state = DONE; lease = FREE; printf("worker %d: marks the message\n", w); finish(w)
+		:: OWNS(w) || mutation == NO_FENCE ->
+			state = DONE;
+			lease = FREE;
+			printf("worker %d: marks the message\n", w);
+			finish(w)
 		:: !OWNS(w) && state == DONE -> finish(w)
 		:: else -> under[w] = 0; had[w] = 0; worker[w] = HAS; printf("worker %d: the claim was taken over\n", w)
 		fi }
@@ -196,6 +204,7 @@ end:
 	:: d_step { MAY(SLEEP) && lease == LIVE && owner == w + 1 ->
 		faults--;
 		lease = OVER;
+		slept[w] = 1;
 		printf("worker %d: sleeps, and its lease runs out\n", w) }
 	od
 }

@@ -57,6 +57,7 @@ hidden byte lost, late, stuck, blocked;
 #define ANY_MESSAGE 9     /* a range does not compare message ids */
 #define OVER_GAPS 10      /* a range runs from the first confirmed row to the last */
 #define WHOLE_RUN 11      /* a range includes the last row of its run */
+#define RETURN_IGNORED 12 /* the ack that follows a return counts as a confirm */
 
 /* --- the database ---------------------------------------------------------------------------- */
 
@@ -446,7 +447,8 @@ end:
 		:: else
 		fi;
 		i = 0 }
-	/* common/mq/sender.c:on_settled, publisher/wire/wire.c:tell, publisher/store/flight.c:sort_outcome */
+	/* common/mq/sender.c:on_settled, publisher/wire/wire.c:tell,
+	 * publisher/store/flight.c:relmq__store_sort_outcome */
 	:: d_step { !SCANNING(r) && nempty(answer[r]) ->
 		answer[r]?i,ack;
 		place[OF(r, i)] = (ack -> TO_DELETE : TO_FAIL);
@@ -569,10 +571,12 @@ proctype broker(byte r)
 end:
 	do
 	:: d_step { nempty(wire[r]) -> wire[r]?i; arrives(i); answer[r]!i,1; i = 0 }
+	/* A nack, or a return and then an ack. common/mq/sender.c:on_returned notes the return, which wins over the ack
+	 * (common/mq/sender.c:on_settled). */
 	:: d_step { MAY(REFUSAL) && nempty(wire[r]) ->
 		faults--;
 		wire[r]?i;
-		answer[r]!i,0;
+		answer[r]!i,(mutation == RETURN_IGNORED);
 		printf("  queue: refuses row %d\n", i);
 		i = 0 }
 	:: d_step { r == 0 && nempty(left) ->
