@@ -20,9 +20,13 @@ int relmq__relay_daemon_check(const relmq__settings *s)
 
 	relmq__mysql_settings mysql = relmq__lease_bound_session(s, LOCK_WAIT_S);
 	mysql.connect_timeout_ms = relmq__earlier(mysql.connect_timeout_ms, CHECK_MS);
-	bool is_known = s->defaults < RELMQ__DEFAULTS_0_6 || s->broker == RELMQ__BROKER_NONE ||
-	    (relmq__db_open(&db, &mysql, LOCK_WAIT_S, &err) == RELMQ_OK &&
-	        relmq__vhost_compare(&db, s, &v, &err) == RELMQ_OK);
+	relmq_code code = RELMQ_OK;
+	if (s->defaults >= RELMQ__DEFAULTS_0_6 && s->broker != RELMQ__BROKER_NONE) {
+		code = relmq__db_open(&db, &mysql, LOCK_WAIT_S, &err);
+		if (code == RELMQ_OK)
+			code = relmq__vhost_compare(&db, s, &v, &err);
+	}
+	bool is_known = code == RELMQ_OK;
 	relmq__db_close(&db);
 
 	if (is_known && relmq__vhost_check_relay(&v, s, &err) != RELMQ_OK) {

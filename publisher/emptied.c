@@ -27,7 +27,8 @@ static relmq_code is_emptied(relmq__emptied *e, relmq__db *db, bool *is, relmq_e
 		    (long long) created_s);
 
 	*is = code == RELMQ_OK && is_used != 0;
-	e->created_s = *is ? created_s : e->created_s;
+	if (*is)
+		e->created_s = created_s;
 	return code;
 }
 
@@ -58,7 +59,8 @@ relmq_code relmq__emptied_refill(relmq__emptied *e, relmq__db *db, relmq_error *
 	e->had_leases = e->had_leases || (leases > 0 && code == RELMQ_OK);
 
 	bool lacks_leases = e->had_leases && leases == 0;
-	if (code == RELMQ_OK && (lacks_leases || (e->had_broker && brokers == 0))) {
+	bool lacks_broker = e->had_broker && brokers == 0;
+	if (code == RELMQ_OK && (lacks_leases || lacks_broker)) {
 		if (due_ms == 0 || relmq__now_ms() < due_ms) {
 			e->refill_at_ms = due_ms != 0 ? due_ms : relmq__now_ms() + REFILL_AFTER_MS;
 			return RELMQ_OK;

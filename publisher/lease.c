@@ -244,6 +244,7 @@ static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, ui
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK && !l->without_broker)
 		code = choose_rabbitmq(l, db, &may_take, &changed, err);
+	/* Each change of the owner raises the epoch, so the former owner's settling finds no lease. */
 	if (code == RELMQ_OK && may_take)
 		code = relmq__db_runf(db, got, err,
 		    "UPDATE outbox_lease SET owner = %s:text, epoch = epoch + 1, expires_at = " UNTIL
@@ -277,7 +278,8 @@ static relmq_code drain(relmq__lease *l, relmq__db *db, unsigned share, relmq_er
 	unsigned over = l->held_count - share;
 	relmq_code code = RELMQ_OK;
 
-	for (unsigned i = RELMQ__SHARDS; i-- > 0 && code == RELMQ_OK;) {
+	for (unsigned left = RELMQ__SHARDS; left > 0 && code == RELMQ_OK; left--) {
+		unsigned i = left - 1;
 		relmq__lease_shard *s = &l->shards[i];
 		if (!s->held)
 			continue;
@@ -286,6 +288,7 @@ static relmq_code drain(relmq__lease *l, relmq__db *db, unsigned share, relmq_er
 		if (over > 0)
 			over--;
 
+		/* The next owner would send the rows in flight again, and could overtake them with later ones. */
 		if (!s->draining || s->in_flight > 0)
 			continue;
 		code = relmq__db_runf(db, NULL, err,

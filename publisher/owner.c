@@ -29,8 +29,9 @@ static uint32_t place(void)
 	if (fd < 0)
 		return random_digits();
 
-	bool known = read(fd, text, BOOT_ID_BYTES) == BOOT_ID_BYTES &&
-	    readlink("/proc/self/ns/pid", text + BOOT_ID_BYTES, sizeof(text) - BOOT_ID_BYTES) > 0;
+	bool known = read(fd, text, BOOT_ID_BYTES) == BOOT_ID_BYTES;
+	if (known)
+		known = readlink("/proc/self/ns/pid", text + BOOT_ID_BYTES, sizeof(text) - BOOT_ID_BYTES) > 0;
 	(void) close(fd);
 	return known ? (uint32_t) relmq__hash(text, sizeof(text)) : random_digits();
 }
@@ -53,6 +54,11 @@ bool relmq__owner_has_died(const char *own, const char *other)
 
 	char *other_place = NULL;
 	long pid = strtol(other + host_len, &other_place, 10);
-	return pid > 0 && pid <= INT_MAX && strlen(other_place) == strlen(own_place) &&
-	    strncmp(other_place, own_place, 1 + PLACE_DIGITS) == 0 && kill((pid_t) pid, 0) != 0 && errno == ESRCH;
+	if (pid <= 0 || pid > INT_MAX)
+		return false;
+	if (strlen(other_place) != strlen(own_place) || strncmp(other_place, own_place, 1 + PLACE_DIGITS) != 0)
+		return false;
+
+	bool answers = kill((pid_t) pid, 0) == 0;
+	return !answers && errno == ESRCH;
 }

@@ -68,9 +68,12 @@ static relmq_code record(relmq__db *db, const relmq__settings *s, relmq__vhost *
 	relmq_code code = relmq__vhost_write(db, v, s->rabbitmq.vhost, s->defaults >= RELMQ__DEFAULTS_0_6, err);
 	if (code == RELMQ_OK)
 		code = relmq__vhost_compare(db, s, v, err);
-	if (code == RELMQ_OK && v->fit == RELMQ__VHOST_FITS && was.name[0] != '\0' && strcmp(was.name, v->name) != 0)
+	if (code != RELMQ_OK)
+		return code;
+
+	if (v->fit == RELMQ__VHOST_FITS && was.name[0] != '\0' && strcmp(was.name, v->name) != 0)
 		LOG_WARN("lease", "the outbox has moved from the virtual host %s to %s", was.name, v->name);
-	return code == RELMQ_OK ? relmq__vhost_check_relay(v, s, err) : code;
+	return relmq__vhost_check_relay(v, s, err);
 }
 
 /* Records where the running relays send, so that it is still known while they restart. */
@@ -93,7 +96,8 @@ relmq_code relmq__standby_decide(
 
 	bool is_recorded = strcmp(v->record.name, s->rabbitmq.vhost) == 0 &&
 	    (v->record.is_pinned || s->defaults < RELMQ__DEFAULTS_0_6);
-	bool records = goes_on && v->record.is_readable && !v->without_broker && !is_recorded && !v->has_unknown_relay;
+	bool may_record = v->record.is_readable && !v->without_broker && !v->has_unknown_relay;
+	bool records = goes_on && may_record && !is_recorded;
 	if (code == RELMQ_OK && records && has_broker)
 		code = record(db, s, v, err);
 	if (code != RELMQ_OK)
@@ -102,7 +106,8 @@ relmq_code relmq__standby_decide(
 	b->has_decided = true;
 	b->has_record = v->record.is_readable;
 	b->awaits_broker = records && !has_broker;
-	goes_on = records && has_broker ? v->fit == RELMQ__VHOST_FITS : goes_on;
+	if (records && has_broker)
+		goes_on = v->fit == RELMQ__VHOST_FITS;
 	bool awaits_older = goes_on && v->has_unknown_relay && s->defaults >= RELMQ__DEFAULTS_0_6;
 
 	if (awaits_older && !b->awaits_older)

@@ -1,6 +1,7 @@
 /* mq/acks.c - tracks the state of each delivery tag, and finds the runs that one frame can ack. */
 #include "mq/acks.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -134,6 +135,7 @@ static bool next(relmq__acks *a, int64_t now_ms, bool all, uint64_t *tag, bool *
 	if (a->ready == 0)
 		return false;
 
+	/* An ack with `multiple` covers every lower tag, so it ends before the first delivery that is still open. */
 	*multiple = true;
 	if (run_from_first(a, tag)) {
 		a->since_ms = now_ms; /* a later run will probably cover the other done deliveries */
@@ -144,8 +146,10 @@ static bool next(relmq__acks *a, int64_t now_ms, bool all, uint64_t *tag, bool *
 		return false;
 
 	*multiple = false;
-	while (a->all[a->looked].state != READY) /* ends, because a->ready > 0 */
+	while (a->all[a->looked].state != READY) {
 		a->looked++;
+		assert(a->looked < a->end); /* a->ready > 0, and no READY tag lies before a->looked */
+	}
 
 	a->all[a->looked].state = GONE;
 	a->ready--;

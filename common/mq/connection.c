@@ -318,8 +318,11 @@ static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_ba
 	relmq__login_rabbitmq(&as, c->settings);
 	relmq_code code = open_as(c, name, &as, &why);
 
-	while (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED && relmq__login_next(&as) &&
-	    (may_fall_back || !as.is_older)) {
+	while (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED) {
+		if (!relmq__login_next(&as))
+			break;
+		if (as.is_older && !may_fall_back)
+			break;
 		c->hosts = picked;
 		code = open_as(c, name, &as, &why);
 	}

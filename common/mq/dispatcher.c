@@ -204,7 +204,8 @@ static relmq_code check_place(const relmq__dispatcher *d, const amqp_frame_t *f,
 		    "rabbitmq %.80s sent a frame on channel %u where it has no place", d->conn->hosts.text,
 		    (unsigned) f->channel);
 
-	if (d->pending != 0 && method && !of_connection && f->payload.method.id != AMQP_CHANNEL_CLOSE_METHOD)
+	bool ends_content = method && !of_connection && f->payload.method.id != AMQP_CHANNEL_CLOSE_METHOD;
+	if (d->pending != 0 && ends_content)
 		return relmq__fail(
 		    err, RELMQ_EBROKER, RELMQ_F_RETRY, "rabbitmq %.80s broke off a message", d->conn->hosts.text);
 	return RELMQ_OK;

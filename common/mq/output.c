@@ -233,10 +233,15 @@ relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error 
 			count_written(o, o->head_bytes, o->rest.len);
 		} else if (o->burst != NULL && o->burst->len > 0) {
 			status = send_burst(o->burst, conn);
-		} else if (o->head_bytes + part > o->room && !find_room(o, conn)) {
-			break;
-		} else if (!fits_burst(o, frame)) {
-			status = write_part(o, conn, part, frame);
+		} else {
+			bool has_room = o->head_bytes + part <= o->room;
+			if (!has_room)
+				has_room = find_room(o, conn);
+			if (!has_room)
+				break;
+
+			if (!fits_burst(o, frame)) /* otherwise the next turn adds it to the burst */
+				status = write_part(o, conn, part, frame);
 		}
 	}
 

@@ -58,7 +58,8 @@ static void log_in(const relmq__conn *c, trial *t)
 	int64_t began_ms = relmq__now_ms();
 	bool was_accepted = t->accepted;
 
-	t->accepted = relmq__conn_try_new_files(c, &err) == RELMQ_OK || relmq__conn_at_limit(&err);
+	relmq_code code = relmq__conn_try_new_files(c, &err);
+	t->accepted = code == RELMQ_OK || relmq__conn_at_limit(&err);
 	int64_t now_ms = relmq__now_ms();
 	t->until_ms = now_ms +
 	    (t->accepted ? ACCEPTED_MS : relmq__backoff_next_ms(&t->backoff) + SLOW_FACTOR * (now_ms - began_ms));
@@ -101,8 +102,10 @@ bool relmq__conn_is_outdated(relmq__conn *c)
 
 	if (relmq__now_ms() >= c->login.look_at_ms) {
 		uint64_t version = relmq__conn_read_files(c);
-		bool is_better = version != c->login.version && (version == c->login.better || is_accepted(c, version));
-		c->login.better = is_better ? version : 0;
+		if (version == c->login.version)
+			c->login.better = 0;
+		else if (version != c->login.better)
+			c->login.better = is_accepted(c, version) ? version : 0;
 	}
 	return c->login.better != 0;
 }

@@ -1,6 +1,7 @@
 /* mq/sender.c - matches acks, nacks, returns and closes to the items in flight. */
 #include "mq/sender.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -109,7 +110,8 @@ static void on_confirm(void *arg, uint64_t tag, bool multiple, bool ack)
 
 	if (relmq__output_busy(&s->output)) { /* the newest item is half written: ignore its confirm */
 		uint64_t newest = s->window.next - 1;
-		tag = tag == 0 && multiple ? newest - 1 : tag;
+		if (tag == 0 && multiple)
+			tag = newest - 1;
 		if (tag == 0 || tag >= newest)
 			return;
 	}
@@ -117,6 +119,13 @@ static void on_confirm(void *arg, uint64_t tag, bool multiple, bool ack)
 	relmq__confirms_settle(&s->window, tag, multiple, ack, on_settled, s);
 	if (s->window.base != oldest)
 		s->advanced_ms = relmq__now_ms();
+}
+
+static bool is_same_message(const relmq__item *item, const relmq__msg *msg)
+{
+	return relmq__bytes_equal(item->props->message_id, msg->props.message_id) &&
+	    relmq__bytes_equal(item->exchange, msg->exchange) &&
+	    relmq__bytes_equal(item->routing_key, msg->routing_key);
 }
 
 /* A return carries no tag: it is matched by id and destination, oldest first, which is
@@ -128,10 +137,7 @@ static void on_returned(void *arg, int code, amqp_bytes_t text, const relmq__msg
 	uint64_t tag = 0;
 
 	for (relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;) {
-		if (item->returned || item->not_mandatory ||
-		    !relmq__bytes_equal(item->props->message_id, msg->props.message_id) ||
-		    !relmq__bytes_equal(item->exchange, msg->exchange) ||
-		    !relmq__bytes_equal(item->routing_key, msg->routing_key))
+		if (item->returned || item->not_mandatory || !is_same_message(item, msg))
 			continue;
 
 		item->returned = true;
@@ -232,7 +238,8 @@ static bool is_crash(relmq__sender *s)
 	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
 	uint64_t id = relmq__hash(oldest->props->message_id.bytes, oldest->props->message_id.len);
 	bool failed_alone = (s->isolation & (ID_FAILED_ALONE | EXCHANGE_FAILED_ALONE)) != 0;
-	unsigned enough = s->window.count > 1 || failed_alone || s->has_own_timeout ? 3 : 6;
+	bool decides_sooner = s->window.count > 1 || failed_alone || s->has_own_timeout;
+	unsigned enough = decides_sooner ? 3 : 6;
 	bool closed_silently = s->closed_code == 0 && s->broke && !s->blocked;
 
 	if (s->closed_code != AMQP_INTERNAL_ERROR && !closed_silently) {
@@ -346,8 +353,9 @@ bool relmq__sender_is_open(const relmq__sender *s)
 
 bool relmq__sender_ready(const relmq__sender *s)
 {
-	if (s->conn.state == NULL || s->blocked || s->channel_dead || s->is_outdated ||
-	    relmq__output_busy(&s->output) || relmq__confirms_full(&s->window))
+	if (s->conn.state == NULL || s->channel_dead || s->is_outdated)
+		return false;
+	if (s->blocked || relmq__output_busy(&s->output) || relmq__confirms_full(&s->window))
 		return false;
 	if (s->isolation != 0 || s->has_own_timeout)
 		return s->window.count == 0;
@@ -458,8 +466,14 @@ relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__sender_check_overdue(s, err);
 
-	s->is_outdated = code == RELMQ_OK && !s->blocked && relmq__conn_is_outdated(&s->conn);
-	return s->is_outdated && s->window.count == 0 ? replace_connection(s, err) : code;
+	s->is_outdated = false;
+	if (code == RELMQ_OK && !s->blocked)
+		s->is_outdated = relmq__conn_is_outdated(&s->conn);
+
+	/* A connection with new credentials takes over only when no outcome would be lost with the old one. */
+	if (s->is_outdated && s->window.count == 0)
+		return replace_connection(s, err);
+	return code;
 }
 
 void relmq__sender_lost(relmq__sender *s)
@@ -468,11 +482,15 @@ void relmq__sender_lost(relmq__sender *s)
 	relmq__conn_close(&s->conn, false);
 	memset(&s->output, 0, sizeof(s->output));
 
-	s->lost_connections += s->window.count > 0;
-	if (s->window.count > 0 && is_crash(s))
-		find_cause(s);
-	else if (s->window.count > 0)
-		finish_in_flight(s);
+	/* The broker may or may not have the items in flight. Each gets an outcome, and none of them is CONFIRMED. */
+	if (s->window.count > 0) {
+		s->lost_connections++;
+		if (is_crash(s))
+			find_cause(s);
+		else
+			finish_in_flight(s);
+	}
+	assert(s->window.count == 0);
 
 	s->blocked = s->broke = s->channel_dead = false;
 }

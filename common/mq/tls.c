@@ -99,14 +99,15 @@ amqp_socket_t *relmq__tls_socket(
 	amqp_ssl_socket_set_verify_peer(socket, s->verify);
 	amqp_ssl_socket_set_verify_hostname(socket, 0);
 	SSL_CTX_set_app_data(ctx, verdict);
-	SSL_CTX_set_verify(ctx, s->verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE,
-	    s->any_name || !s->verify ? on_verify_any_name : on_verify);
+	if (s->verify)
+		SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, s->any_name ? on_verify_any_name : on_verify);
+	else
+		SSL_CTX_set_verify(ctx, SSL_VERIFY_NONE, on_verify_any_name);
 	SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
 	SSL_CTX_set_info_callback(ctx, on_progress);
 
-	if (SSL_CTX_set_min_proto_version(ctx, s->min_version == RELMQ__TLS_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION) !=
-	        1 ||
-	    !expect_host(ctx, host)) {
+	int min_version = s->min_version == RELMQ__TLS_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION;
+	if (SSL_CTX_set_min_proto_version(ctx, min_version) != 1 || !expect_host(ctx, host)) {
 		(void) relmq__fail_nomem(err);
 		return NULL;
 	}

@@ -23,7 +23,8 @@ static relmq_code refused(relmq__conn *c, const char *kind, const char *name, re
 		relmq__conn_begin(c);
 		(void) amqp_send_method(c->state, RELMQ__CHANNEL, AMQP_CHANNEL_CLOSE_OK_METHOD, &close_ok);
 		relmq__conn_end(c);
-		if (relmq__conn_reopen_channel(c, &again) != RELMQ_OK && err != NULL)
+		relmq_code reopened = relmq__conn_reopen_channel(c, &again);
+		if (reopened != RELMQ_OK && err != NULL)
 			*err = again;
 	}
 	return code;
@@ -72,8 +73,11 @@ relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t a
 {
 	relmq_error found = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__queue_declare(c, queue, args, err);
-	if (code == RELMQ_OK || err->native != AMQP_PRECONDITION_FAILED ||
-	    relmq__queue_inspect(c, queue, NULL, &found) == RELMQ_OK || found.native != AMQP_NOT_FOUND)
+	if (code == RELMQ_OK || err->native != AMQP_PRECONDITION_FAILED)
+		return code;
+
+	relmq_code inspected = relmq__queue_inspect(c, queue, NULL, &found);
+	if (inspected == RELMQ_OK || found.native != AMQP_NOT_FOUND)
 		return code;
 
 	const relmq_error refusal = *err;
@@ -129,7 +133,10 @@ relmq_code relmq__exchange_hold(
 
 	copy_held(amqp_get_rpc_reply(c->state), held);
 	relmq_code code = refused(c, "exchange", exchange, err);
-	if (err->native == AMQP_PRECONDITION_FAILED && relmq__exchange_inspect(c, exchange, NULL) != RELMQ_OK)
+	if (err->native != AMQP_PRECONDITION_FAILED)
+		return code;
+
+	if (relmq__exchange_inspect(c, exchange, NULL) != RELMQ_OK)
 		err->native = AMQP_RESOURCE_ERROR;
 	return code;
 }
@@ -168,10 +175,21 @@ relmq_code relmq__queue_unbind(
 
 bool relmq__key_is_pattern(const char *key)
 {
-	for (const char *at = key; (at = strpbrk(at, "*#")) != NULL; at++)
-		if ((at == key || at[-1] == '.') && (at[1] == '\0' || at[1] == '.'))
+	for (const char *at = key; (at = strpbrk(at, "*#")) != NULL; at++) {
+		bool begins_word = at == key || at[-1] == '.';
+		bool ends_word = at[1] == '\0' || at[1] == '.';
+		if (begins_word && ends_word)
 			return true;
+	}
 	return false;
+}
+
+/* The broker accepts a declaration of an existing exchange only with that exchange's type. */
+static bool exchange_is_direct(relmq__conn *c, const char *exchange, relmq_error *err)
+{
+	if (strcmp(exchange, "amq.direct") == 0)
+		return true;
+	return relmq__exchange_declare(c, exchange, "direct", err) == RELMQ_OK;
 }
 
 /* A pattern would never match on a direct exchange. AMQP cannot ask for an exchange's type, so the exchange is declared
@@ -183,9 +201,10 @@ relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q,
 	for (size_t i = 0; code == RELMQ_OK && i < q->binding_count; i++) {
 		const relmq__binding *b = &q->bindings[i];
 		code = relmq__exchange_inspect(c, b->exchange, err);
-		if (code == RELMQ_OK && relmq__key_is_pattern(b->routing_key) &&
-		    (strcmp(b->exchange, "amq.direct") == 0 ||
-		        relmq__exchange_declare(c, b->exchange, "direct", err) == RELMQ_OK))
+		bool is_direct = false;
+		if (code == RELMQ_OK && relmq__key_is_pattern(b->routing_key))
+			is_direct = exchange_is_direct(c, b->exchange, err);
+		if (is_direct)
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 			    "queue %.60s: the direct exchange %.60s knows no patterns: give each routing_key a binding of its own",
 			    q->queue, b->exchange);
@@ -203,10 +222,12 @@ static relmq_code consume_and_cancel(relmq__conn *c, const char *queue, const ch
 {
 	amqp_bytes_t name = amqp_cstring_bytes(tag);
 	relmq__conn_begin(c);
-	bool ok = amqp_basic_qos(c->state, RELMQ__CHANNEL, 0, 1, 0) != NULL &&
-	    amqp_basic_consume(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), name, 0, 0, 0, amqp_empty_table) !=
-	        NULL &&
-	    amqp_basic_cancel(c->state, RELMQ__CHANNEL, name) != NULL;
+	bool ok = amqp_basic_qos(c->state, RELMQ__CHANNEL, 0, 1, 0) != NULL;
+	if (ok)
+		ok = amqp_basic_consume(
+		         c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), name, 0, 0, 0, amqp_empty_table) != NULL;
+	if (ok)
+		ok = amqp_basic_cancel(c->state, RELMQ__CHANNEL, name) != NULL;
 	relmq__conn_end(c);
 
 	return ok ? RELMQ_OK : relmq__conn_fail_reply(c, amqp_get_rpc_reply(c->state), queue, err);

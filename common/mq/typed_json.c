@@ -262,8 +262,10 @@ static bool read_decimal(const reader *r, const json_t *in, amqp_decimal_t *out)
 {
 	const json_t *value = json_array_get(in, 0), *decimals = json_array_get(in, 1);
 	json_int_t n = json_integer_value(value), places = json_integer_value(decimals);
-	if (json_array_size(in) != 2 || !json_is_integer(value) || !json_is_integer(decimals) || n < 0 ||
-	    n > UINT32_MAX || places < 0 || places > UINT8_MAX)
+	bool is_pair = json_array_size(in) == 2 && json_is_integer(value) && json_is_integer(decimals);
+	bool digits_fit = n >= 0 && n <= UINT32_MAX;
+	bool places_fit = places >= 0 && places <= UINT8_MAX;
+	if (!is_pair || !digits_fit || !places_fit)
 		return refuse(r, "$decimal is [digits, how many of them behind the point]", "");
 	*out = (amqp_decimal_t){ .decimals = (uint8_t) places, .value = (uint32_t) n };
 	return true;

@@ -118,8 +118,11 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 		    relmq__payload_hash_read(row[HASH]) != ds[i]->inbox.payload_hash)
 			continue;
 
-		if (row[PARKED_IN] != NULL && (asked == NULL || strcmp(asked, row[PARKED_IN]) != 0))
-			is_complete = relmq__recorded_parking_is_complete(r, asked = row[PARKED_IN]);
+		/* A copy is dropped only while the failed message is known to exist, or both would be gone. */
+		if (row[PARKED_IN] != NULL && (asked == NULL || strcmp(asked, row[PARKED_IN]) != 0)) {
+			asked = row[PARKED_IN];
+			is_complete = relmq__recorded_parking_is_complete(r, asked);
+		}
 		if (row[PARKED_IN] == NULL || is_complete) {
 			drop(q, ds[i]);
 			any = true;
@@ -140,7 +143,8 @@ static bool drop_copies(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	for (size_t i = 0; i < n; i++) {
 		uint64_t hash = relmq__delivery_id_hash(ds[i]);
 		bool has_failed = ds[i]->attempt == 1 && atomic_load(slot_of(q, hash)) == hash;
-		if (!(ask_for_all || has_failed || may_be_parked(q, hash)) || !may_be_dropped(q, ds[i]))
+		bool may_be_copy = ask_for_all || has_failed || may_be_parked(q, hash);
+		if (!may_be_copy || !may_be_dropped(q, ds[i]))
 			continue;
 
 		/* The failed copy itself, as a retry or a replay, may have joined this delivery's row in
@@ -151,7 +155,8 @@ static bool drop_copies(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	}
 
 	bool any = drop_listed(r, q, ds, n, &ids, any_in_table, &doubtful);
-	any = drop_listed(r, q, ds, n, &doubtful, true, NULL) || any;
+	if (drop_listed(r, q, ds, n, &doubtful, true, NULL))
+		any = true;
 
 	relmq__buf_free(&doubtful);
 	relmq__buf_free(&ids);
@@ -162,8 +167,11 @@ bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 {
 	int64_t now_ms = relmq__now_ms();
 	bool is_due = now_ms >= atomic_load(&q->ask_failures_at_ms);
-	bool is_shared = atomic_load(&q->agreed.shares_name);
-	bool any = drop_copies(r, q, ds, n, is_due || is_shared || !update_parked_ids(r, q, ds[0]->queue, now_ms));
+	bool ask_for_all = is_due || atomic_load(&q->agreed.shares_name);
+	if (!ask_for_all)
+		ask_for_all = !update_parked_ids(r, q, ds[0]->queue, now_ms);
+
+	bool any = drop_copies(r, q, ds, n, ask_for_all);
 	if (is_due && !any)
 		atomic_store(&q->ask_failures_at_ms, now_ms + ASK_ANYWAY_MS);
 	return any;
@@ -172,5 +180,7 @@ bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 bool relmq__copies_drop_failed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *d, bool stays_in_list)
 {
 	remember(q, d);
-	return !stays_in_list && drop_copies(r, q, &d, 1, true);
+	if (stays_in_list)
+		return false;
+	return drop_copies(r, q, &d, 1, true);
 }

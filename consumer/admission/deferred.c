@@ -54,24 +54,31 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 	size_t len = d->msg->body.len;
 	char *copy = in_file ? malloc(len) : NULL;
 
-	const relmq__deferred_tries tries = { .attempts = tried ? d->attempt : d->attempt - 1,
-		.starts = delay_ms == if_leading && d->may_crash && !d->call.failed,
-		.reason = tried || (with_history && d->history.has_failed) ? d->reason : NULL,
-		.history = !with_history             ? NULL
-		    : leads || d->history.has_failed ? &history
-		                                     : &none };
+	relmq__deferred_tries tries = { .attempts = tried ? d->attempt : d->attempt - 1 };
+	tries.starts = delay_ms == if_leading && d->may_crash && !d->call.failed;
+	if (tried || (with_history && d->history.has_failed))
+		tries.reason = d->reason;
+	if (with_history)
+		tries.history = leads || d->history.has_failed ? &history : &none;
+
+	/* Only the first row of a list has a due time, so the key scheduler runs a key in order. */
+	int64_t due_in_ms = behind;
+	if (tried)
+		due_in_ms = delay_ms;
+	else if (leads)
+		due_in_ms = pause_ms > 0 ? pause_ms : 0;
 	const relmq__deferred_row row = { .consumer = d->consumer,
 		.key = relmq__delivery_list_key(d),
 		.id = relmq__delivery_id_bytes(d),
 		.body = { len, in_file ? copy : d->msg->body.bytes },
 		.props = &d->msg->props,
-		.due_in_ms = tried ? delay_ms
-		    : !leads       ? behind
-		    : pause_ms > 0 ? pause_ms
-		                   : 0,
+		.due_in_ms = due_in_ms,
 		.tries = &tries };
 
-	if (!in_file || (copy != NULL && relmq__bodies_read(deferred->bodies, d, 0, copy, len)))
+	bool has_body = !in_file;
+	if (copy != NULL)
+		has_body = relmq__bodies_read(deferred->bodies, d, 0, copy, len);
+	if (has_body)
 		relmq__deferred_table_add(&deferred->table, &row);
 	else
 		deferred->table.sql.failed = true;
@@ -242,7 +249,9 @@ static int by_key(const void *a, const void *b)
 	amqp_bytes_t y = relmq__delivery_list_key(*(relmq_delivery *const *) b);
 	size_t common = x.len < y.len ? x.len : y.len;
 	int order = memcmp(x.bytes, y.bytes, common);
-	return order != 0 ? order : x.len < y.len ? -1 : x.len > y.len;
+	if (order != 0)
+		return order;
+	return x.len < y.len ? -1 : x.len > y.len;
 }
 
 /* Asks in one round trip whether each key of the sorted deliveries has a row. `how` is the SELECT's locking clause, or
@@ -358,6 +367,7 @@ static relmq_code append(relmq__deferred *deferred, relmq_delivery **found, size
 		code = insert(deferred, found, count, behind, err);
 	code = relmq__db_finish(deferred->db, code, err);
 
+	/* DEFERRED gets an ack, so it comes only after the COMMIT of the rows. */
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		relmq__delivery_move(found[i], RELMQ__DELIVERY_DEFERRED);
 	return code;

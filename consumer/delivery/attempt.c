@@ -25,6 +25,7 @@ static void record(const relmq_delivery *d, relmq__delivery_state to)
 	const char *queue = relmq_delivery_queue(d), *routing_key = relmq_delivery_routing_key(d);
 	relmq__span_destination(destination, relmq_delivery_exchange(d), routing_key, queue);
 
+	bool has_failed = to == RELMQ__DELIVERY_RETRY || to == RELMQ__DELIVERY_REJECT;
 	relmq__span_facts process = { .traceparent = s->traceparent,
 		.tracestate = relmq__context_of(d->msg, RELMQ__TRACESTATE),
 		.id = s->traceparent + RELMQ__SPAN_ID_AT,
@@ -34,7 +35,7 @@ static void record(const relmq_delivery *d, relmq__delivery_state to)
 		.subject = queue,
 		.began_us = s->began_us,
 		.ended_us = relmq__now_us(),
-		.error = to == RELMQ__DELIVERY_RETRY || to == RELMQ__DELIVERY_REJECT ? outcomes[to] : NULL,
+		.error = has_failed ? outcomes[to] : NULL,
 		.attributes = { { "messaging.system", .text = relmq__spans_system() },
 		    { "messaging.operation.name", .text = "process" },
 		    { "messaging.operation.type", .text = "process" },

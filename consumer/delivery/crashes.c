@@ -21,8 +21,9 @@ bool relmq__crashes_note(relmq__crashes *c, uint64_t confirmed, int64_t now_ms)
 {
 	if (relmq__crashes_isolate(c) && confirmed != c->confirmed)
 		c->isolated_count++;
-	if (c->count++ == 0)
+	if (c->count == 0)
 		c->first_ms = now_ms;
+	c->count++;
 	c->confirmed = confirmed;
 	return c->isolated_count >= ISOLATED_MAX || (c->count >= TOTAL_MAX && now_ms - c->first_ms >= TOTAL_MS);
 }
@@ -30,5 +31,7 @@ bool relmq__crashes_note(relmq__crashes *c, uint64_t confirmed, int64_t now_ms)
 int64_t relmq__crashes_pause_ms(const relmq__crashes *c)
 {
 	int64_t pause_ms = ((int64_t) c->count - ISOLATE_AFTER) * PAUSE_MS;
-	return pause_ms < 0 ? 0 : pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS;
+	if (pause_ms < 0)
+		return 0;
+	return pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS;
 }

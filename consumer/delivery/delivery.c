@@ -109,10 +109,15 @@ relmq__deferred_history relmq__delivery_stored_history(const relmq_delivery *d)
 {
 	const relmq__failure_history *history = &d->history;
 	int64_t now_us = relmq__now_us() + 1; /* an age of 0 would mean NULL */
-	return (
-	    relmq__deferred_history){ .judged_ago_us = history->waits ? (uint64_t) (now_us - history->judged_us) : 0,
-		.failing_ago_us = history->failing_us != 0 ? (uint64_t) (now_us - history->failing_us) : 0,
-		.failures = history->has_failed ? history->strikes + 1 : 0 };
+	relmq__deferred_history stored = { 0 };
+
+	if (history->waits)
+		stored.judged_ago_us = (uint64_t) (now_us - history->judged_us);
+	if (history->failing_us != 0)
+		stored.failing_ago_us = (uint64_t) (now_us - history->failing_us);
+	if (history->has_failed)
+		stored.failures = history->strikes + 1;
+	return stored;
 }
 
 bool relmq__delivery_first_wait(relmq_delivery *d, relmq__delivery_wait wait)
@@ -170,5 +175,7 @@ int relmq__delivery_by_id(const void *a, const void *b)
 	amqp_bytes_t y = relmq__delivery_id_bytes(*(relmq_delivery *const *) b);
 	size_t common = x.len < y.len ? x.len : y.len;
 	int order = common > 0 ? memcmp(x.bytes, y.bytes, common) : 0;
-	return order != 0 ? order : x.len < y.len ? -1 : x.len > y.len;
+	if (order != 0)
+		return order;
+	return x.len < y.len ? -1 : x.len > y.len;
 }

@@ -162,7 +162,11 @@ relmq_verdict relmq_delivery_saga_reply(relmq_delivery *d, const char *reply)
 		return RELMQ_RETRY;
 	}
 
-	if (d->saga.role == RELMQ__ROLE_COMMAND && (d->saga.reply = strdup(reply)) == NULL) {
+	if (d->saga.role != RELMQ__ROLE_COMMAND)
+		return RELMQ_DONE;
+
+	d->saga.reply = strdup(reply);
+	if (d->saga.reply == NULL) {
 		relmq_delivery_reason(d, "reply: out of memory");
 		return RELMQ_RETRY;
 	}
@@ -171,7 +175,9 @@ relmq_verdict relmq_delivery_saga_reply(relmq_delivery *d, const char *reply)
 
 static int64_t within(int64_t ms, int64_t least, int64_t most)
 {
-	return ms < least ? least : ms > most ? most : ms;
+	if (ms < least)
+		return least;
+	return ms > most ? most : ms;
 }
 
 void relmq_delivery_retry_after(relmq_delivery *d, int64_t delay_ms)

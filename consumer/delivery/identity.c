@@ -92,10 +92,14 @@ static const char *take_event(relmq_delivery *d, const relmq__cloudevent *e, boo
 		return "is a CloudEvent that lacks id, source or type as text";
 
 	relmq__cloudevent_identity(e, &id);
-	bool ok = !id.failed && !e->id.failed && !e->source.failed && !e->type.failed &&
-	    (relmq__delivery_type_bytes(d).len > 0 || e->type.len > RELMQ__SOURCE_MAX ||
-	        set_property(d, type_of(d), &e->type)) &&
-	    (keeps_id || set_property(d, id_of(d), &id));
+	bool is_read = !e->id.failed && !e->source.failed && !e->type.failed;
+	bool ok = is_read && !id.failed;
+
+	bool takes_type = relmq__delivery_type_bytes(d).len == 0 && e->type.len <= RELMQ__SOURCE_MAX;
+	if (ok && takes_type)
+		ok = set_property(d, type_of(d), &e->type);
+	if (ok && !keeps_id)
+		ok = set_property(d, id_of(d), &id);
 	relmq__buf_free(&id);
 	return ok ? NULL : "does not fit into memory";
 }
@@ -141,9 +145,10 @@ void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d)
 	if (key->source == RELMQ__SOURCE_QUEUE && d->attempt == 1)
 		d->key.unordered = !d->key.whole_queue || (is_relayed && relmq__delivery_key_bytes(d).len == 0);
 
-	if (key->source == RELMQ__SOURCE_NONE || key->source == RELMQ__SOURCE_QUEUE ||
-	    relmq__delivery_key_bytes(d).len > 0 || relmq__delivery_id_bytes(d).len == 0 ||
-	    d->state != RELMQ__DELIVERY_QUEUED)
+	if (key->source == RELMQ__SOURCE_NONE || key->source == RELMQ__SOURCE_QUEUE)
+		return;
+	bool is_rejected = relmq__delivery_id_bytes(d).len == 0 || d->state != RELMQ__DELIVERY_QUEUED;
+	if (relmq__delivery_key_bytes(d).len > 0 || is_rejected)
 		return;
 
 	amqp_bytes_t value = relmq__source_read(key, d->msg, why);

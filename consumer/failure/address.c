@@ -71,9 +71,12 @@ bool relmq__failed_address(relmq_delivery *d, const relmq__dlx_queue *ladder, co
 	if (d->item.props == NULL && !readdress(d, ladder, sender))
 		return false;
 
-	for (size_t size; (size = relmq__props_size(&d->msg->props)) > room;)
-		if (!shrink_headers(d, size - room) || !readdress(d, ladder, sender))
+	for (size_t size; (size = relmq__props_size(&d->msg->props)) > room;) {
+		if (!shrink_headers(d, size - room))
 			break;
+		if (!readdress(d, ladder, sender))
+			break;
+	}
 
 	d->item.body = d->msg->body; /* the body may have been in a file since the last try */
 	return true;

@@ -2,6 +2,7 @@
  * ready. */
 #include "consumer/failure/failure_publisher.h"
 
+#include <assert.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -206,12 +207,14 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	destination *to = destination_of(p, d);
 	bool silent = outcome == RELMQ__UNKNOWN && item->overdue && item->silent;
 
+	assert(to->window.in_flight > 0);
 	to->window.in_flight--;
 	if (outcome != RELMQ__UNKNOWN)
 		note_answer(p, to);
 	else if (item->late)
 		to->window.narrow = 1;
 
+	/* Only a confirm lets the receiver ack the original. After any other outcome the message is sent again. */
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("consumer.forwarded");
 		note_forwarded(p, d);
@@ -270,8 +273,9 @@ static void drop_stale(failure_publisher *p)
 
 	for (relmq_delivery *d = TAILQ_FIRST(&p->waiting), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
-		if (!all && !(stopping && wait_ms(p, d) > 0) &&
-		    (d->row.key_batch != NULL || !relmq__delivery_channel_gone(d)))
+		bool would_delay_stop = all || (stopping && wait_ms(p, d) > 0);
+		bool is_redelivered = d->row.key_batch == NULL && relmq__delivery_channel_gone(d);
+		if (!would_delay_stop && !is_redelivered)
 			continue;
 
 		take_out(p, d);
@@ -310,10 +314,12 @@ static void park(failure_publisher *p, relmq_delivery *d)
 static relmq_code publish(failure_publisher *p, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
-	size_t n = p->count; /* each delivery at most once a turn: a refusal puts it back */
-
 	p->drains = false;
-	while (code == RELMQ_OK && n-- > 0 && !p->drains && relmq__sender_ready(&p->sender)) {
+
+	/* Each delivery is tried at most once a turn, because a refusal puts it back. */
+	for (size_t left = p->count; left > 0 && code == RELMQ_OK; left--) {
+		if (p->drains || !relmq__sender_ready(&p->sender))
+			break;
 		relmq_delivery *d = take(p);
 		if (d == NULL)
 			break; /* the other deliveries were dropped meanwhile */
@@ -368,7 +374,7 @@ static int64_t due_ms(const failure_publisher *p, int64_t max_ms)
 	TAILQ_FOREACH (d, &p->waiting, link) {
 		int64_t wait = wait_ms(p, d);
 		if (wait > 0 || has_room(p, d)) /* without room, the outcome of a message in flight wakes the thread */
-			max_ms = wait < max_ms ? wait : max_ms;
+			max_ms = relmq__earlier(wait, max_ms);
 		if (max_ms <= 0)
 			break;
 	}
@@ -390,7 +396,8 @@ static void wait_for_work(failure_publisher *p)
 	wait = due_ms(p, wait);
 
 	/* Only an event on the socket can make room in the sender's window, so do not spin. */
-	if (p->count > 0 && wait == 0 && (p->drains || !relmq__sender_ready(&p->sender)))
+	bool is_full = p->drains || !relmq__sender_ready(&p->sender);
+	if (p->count > 0 && wait == 0 && is_full)
 		wait = IDLE_MS;
 
 	(void) poll(fds, 2, wait < IDLE_MS ? (int) wait : IDLE_MS);

@@ -145,9 +145,11 @@ MYSQL_RES *relmq__recorded_waiting(
 	MYSQL_RES *rows = NULL;
 	int64_t began_ms = relmq__now_ms();
 
-	if (began_ms >= r->from_ms &&
-	    relmq__failure_read_waiting(r->db, consumer, queue, ids, any_in_table, &rows, &err) == RELMQ_EDB &&
-	    r->db->class != RELMQ__DB_PERMANENT)
+	if (began_ms < r->from_ms)
+		return NULL;
+
+	relmq_code code = relmq__failure_read_waiting(r->db, consumer, queue, ids, any_in_table, &rows, &err);
+	if (code == RELMQ_EDB && r->db->class != RELMQ__DB_PERMANENT)
 		note_error(r, began_ms, &err);
 	return rows;
 }
@@ -188,7 +190,9 @@ bool relmq__recorded_parking_is_complete(relmq__recorder *r, const char *queue)
 		code = relmq__queue_inspect(&conn, parking, &info, &ignored);
 	relmq__conn_close(&conn, code == RELMQ_OK);
 
-	return code == RELMQ_OK && info.ready > 0 &&
-	    relmq__failure_count_parked(r->db, queue, (int64_t) info.ready + 1, &recorded, &ignored) == RELMQ_OK &&
-	    recorded <= info.ready;
+	if (code != RELMQ_OK || info.ready == 0)
+		return false;
+
+	code = relmq__failure_count_parked(r->db, queue, (int64_t) info.ready + 1, &recorded, &ignored);
+	return code == RELMQ_OK && recorded <= info.ready;
 }

@@ -56,7 +56,12 @@ static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 bool relmq__unsendable_park(relmq__unsendable *u, const relmq__work_queue *q, relmq_delivery *d)
 {
 	bool by_queue = d->row.key_batch == NULL && q->parks;
-	if (!by_queue && !park_in_table(u, d)) {
+	bool is_parked = by_queue;
+	if (!by_queue)
+		is_parked = park_in_table(u, d);
+
+	/* A message that has no other place stays unacked. */
+	if (!is_parked) {
 		if (d->state == RELMQ__DELIVERY_UNSENDABLE) /* try a publish again next time */
 			relmq__delivery_move(
 			    d, d->verdict == RELMQ_REJECT ? RELMQ__DELIVERY_FOR_PARKING : RELMQ__DELIVERY_FOR_TIER);

@@ -119,16 +119,17 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 	if (row[ROW_REASON] != NULL)
 		relmq_delivery_reason(d, "%s", row[ROW_REASON]);
 
-	if (relmq__msg_set_body(msg, body.bytes, body.len) &&
-	    (relmq__props_decode(msg, column(row, len, ROW_PROPS), column(row, len, ROW_HEADERS)) ||
-	        reject_damaged(d, column(row, len, ROW_ID), column(row, len, ROW_KEY)))) {
-		d->row.overdue = attempts == 0 && !c->may_crash && d->history.failing_us == 0 &&
-		    is_overdue(msg, strtoll(row[ROW_AGE], NULL, 10));
-		return d;
+	bool ok = relmq__msg_set_body(msg, body.bytes, body.len);
+	if (ok && !relmq__props_decode(msg, column(row, len, ROW_PROPS), column(row, len, ROW_HEADERS)))
+		ok = reject_damaged(d, column(row, len, ROW_ID), column(row, len, ROW_KEY));
+	if (!ok) {
+		relmq__delivery_free(d);
+		return NULL;
 	}
 
-	relmq__delivery_free(d);
-	return NULL;
+	bool has_never_run = attempts == 0 && !c->may_crash && d->history.failing_us == 0;
+	d->row.overdue = has_never_run && is_overdue(msg, strtoll(row[ROW_AGE], NULL, 10));
+	return d;
 }
 
 /* Makes a delivery of each chosen row that no other session has locked or deleted. Checks each list's first row again:
@@ -148,6 +149,7 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__chosen_row *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
+		/* The due time is read again under the lock: another process may have leased the key meanwhile. */
 		if (c->first && row[ROW_DUE][0] != '1')
 			continue;
 		c->d = read_row(t, c, row, mysql_fetch_lengths(res));

@@ -132,7 +132,8 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 		size_t share = row[DUE_FAILED][0] == '0' ? c->bounds->rows / (size_t) mysql_num_rows(res) : 0;
 
 		if (row[DUE_WAITS][0] == '1' && !takes_waiting(c)) {
-			c->next->waits_before_us += c->next->waits_before_us == 0 ? RELMQ__BEFORE_ALL_ROWS_US : 0;
+			if (c->next->waits_before_us == 0)
+				c->next->waits_before_us = RELMQ__BEFORE_ALL_ROWS_US;
 			continue;
 		}
 		if (c->bounds->kind == RELMQ__TAKE_UNCALLED && (row[DUE_FAILED][0] != '0' || c->due_count == most))
@@ -140,14 +141,17 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 		if (c->due_count == most && position < c->due[most - 1].position) /* only the newest row is wanted */
 			continue;
 
-		c->due_count += c->due_count < most;
+		if (share > c->bounds->per_key)
+			share = c->bounds->per_key;
+		if (share == 0)
+			share = 1;
+
+		if (c->due_count < most)
+			c->due_count++;
 		due_row *d = &c->due[c->due_count - 1];
-		*d = (due_row){ .position = position,
-			.hash = relmq__hash(key.bytes, key.len),
-			.key = key,
-			.share = share == 0              ? 1
-			    : share < c->bounds->per_key ? share
-			                                 : c->bounds->per_key };
+		*d = (due_row){
+			.position = position, .hash = relmq__hash(key.bytes, key.len), .key = key, .share = share
+		};
 		d->list = list_of(c, key);
 	}
 
@@ -207,9 +211,13 @@ static relmq_code read_fronts(choosing *c, relmq_error *err)
 		MYSQL_ROW_OFFSET at = mysql_row_tell(c->fronts);
 		MYSQL_ROW row = mysql_fetch_row(c->fronts);
 		amqp_bytes_t key = { mysql_fetch_lengths(c->fronts)[FRONT_KEY], row[FRONT_KEY] };
-		d = d != NULL && has_key(d, key) ? d : list_of(c, key);
+		if (d == NULL || !has_key(d, key))
+			d = list_of(c, key);
+		if (d == NULL)
+			continue;
 
-		if (d == NULL || d->count++ > 0)
+		d->count++;
+		if (d->count > 1)
 			continue;
 		d->front = at;
 		d->first_position = strtoull(row[FRONT_POSITION], NULL, 10);
@@ -230,7 +238,9 @@ static void choose(choosing *c, const due_row *d)
 	for (size_t i = 0; i < d->count && i < d->share && c->count < c->bounds->rows; i++) {
 		MYSQL_ROW row = mysql_fetch_row(c->fronts);
 		size_t bytes = strtoul(row[FRONT_LENGTH], NULL, 10);
-		if ((i == 0 && row[FRONT_DUE][0] != '1') || (c->count > 0 && c->bytes + bytes > TAKE_BYTES))
+		if (i == 0 && row[FRONT_DUE][0] != '1')
+			return;
+		if (c->count > 0 && c->bytes + bytes > TAKE_BYTES)
 			return;
 
 		may_crash = may_crash || strcmp(row[FRONT_STARTS], "0") != 0;

@@ -57,7 +57,9 @@ static void add_select(relmq__buf *sql, size_t index, const relmq__next_due *due
 
 static int64_t wait_ms(int64_t at_us, int64_t now_us)
 {
-	return at_us == 0 ? INT64_MAX : at_us > now_us ? (at_us - now_us) / 1000 + 1 : 0;
+	if (at_us == 0)
+		return INT64_MAX;
+	return at_us > now_us ? (at_us - now_us) / 1000 + 1 : 0;
 }
 
 static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quick)
@@ -75,7 +77,11 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quic
 	}
 
 	bool may_be_more = n[NEW_US] == 0 && n[ROWS] == PAGE_ROWS;
-	int64_t passed_us = n[NEW_US] != 0 ? n[NEW_US] : may_be_more ? n[LAST_US] + 1 : n[NOW_US];
+	int64_t passed_us = n[NOW_US];
+	if (n[NEW_US] != 0)
+		passed_us = n[NEW_US];
+	else if (may_be_more)
+		passed_us = n[LAST_US] + 1;
 	passed_us = relmq__earlier(passed_us, n[NOW_US] - COMMIT_US);
 
 	due->new_us = n[NEW_US];
@@ -99,7 +105,8 @@ relmq_code relmq__deferred_keys_due(
 			continue;
 		due[i].new_ms = due[i].waiting_ms = INT64_MAX;
 		due[i].new_us = 0;
-		due[i].waits_before_us = keys->keeps_history ? due[i].waits_before_us : 0;
+		if (!keys->keeps_history)
+			due[i].waits_before_us = 0;
 		add_select(&keys->sql, i, &due[i], quick);
 	}
 

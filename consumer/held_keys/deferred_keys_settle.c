@@ -310,7 +310,8 @@ static relmq_code lock_or_set_aside(relmq__deferred_keys *keys, struct relmq__ke
 		move(next, list, locked);
 	if (code == RELMQ_OK && name_key_batch(keys, list, &acquired)) {
 		at = relmq__deferred_keys_select(keys, "SELECT j.n, TRUE FROM", false);
-		if ((code = relmq__multi_query_run(keys->db, &keys->multi, err)) == RELMQ_OK)
+		code = relmq__multi_query_run(keys->db, &keys->multi, err);
+		if (code == RELMQ_OK)
 			move(keys->multi.results[at].rows, list, locked);
 	}
 
@@ -331,6 +332,8 @@ relmq_code relmq__deferred_keys_settle(relmq__deferred_keys *keys, struct relmq_
 	relmq__multi_query_begin(&keys->multi);
 	relmq_code code = lock_or_set_aside(keys, list, locked, &found, err);
 	size_t first_update = keys->multi.count;
+
+	/* One COMMIT removes the finished rows and makes the next ones due, so no list is left without a due time. */
 
 	if (code == RELMQ_OK) {
 		remove_gone(keys, list, found);

@@ -53,8 +53,8 @@ static void take_lock(relmq__scheduler *scheduler)
 	keys->has_lock = relmq__liveness_take(&scheduler->db, process, RELMQ__AS_SCHEDULER);
 
 	keys->owner[0] = '\0';
-	if (relmq__schema_has(&scheduler->db, "message_deferred", "lease_lock", &has_column, &ignored) == RELMQ_OK &&
-	    has_column)
+	relmq_code code = relmq__schema_has(&scheduler->db, "message_deferred", "lease_lock", &has_column, &ignored);
+	if (code == RELMQ_OK && has_column)
 		(void) snprintf(keys->owner, sizeof(keys->owner), "%s%s.%d", keys->has_lock ? "" : "none.", prefix,
 		    RELMQ__AS_SCHEDULER);
 
@@ -93,8 +93,8 @@ static bool may_work(relmq__scheduler *scheduler)
 	if (!is_needed(scheduler) &&
 	    (relmq__now_ms() < scheduler->wake_at_ms || !relmq__session_pool_ready(e->sessions)))
 		return false;
-	if (e->without_broker && TAILQ_EMPTY(&scheduler->in_flight) && TAILQ_EMPTY(&scheduler->ended) &&
-	    !relmq__session_pool_ready(e->sessions))
+	bool has_batches = !TAILQ_EMPTY(&scheduler->in_flight) || !TAILQ_EMPTY(&scheduler->ended);
+	if (e->without_broker && !has_batches && !relmq__session_pool_ready(e->sessions))
 		return false; /* the receiver wakes this thread when the workers are ready */
 
 	if (!relmq__session_pool_open(
@@ -123,8 +123,8 @@ static void follow_queues(relmq__scheduler *scheduler)
 		scheduler->holds = scheduler->holds || has_deferred_keys(scheduler, i);
 		scheduler->keys.beside_older =
 		    scheduler->keys.beside_older || atomic_load(&scheduler->env->queues[i].agreed.renews_rows);
-		scheduler->leftovers =
-		    atomic_exchange(&scheduler->env->queues[i].has_deferred_keys, false) || scheduler->leftovers;
+		if (atomic_exchange(&scheduler->env->queues[i].has_deferred_keys, false))
+			scheduler->leftovers = true;
 	}
 }
 
@@ -139,8 +139,8 @@ static int64_t turn(relmq__scheduler *scheduler)
 	follow_clock(scheduler);
 	follow_queues(scheduler);
 
-	int64_t gather_ms =
-	    scheduler->work_at_ms - relmq__now_ms(); /* gather outcomes: one transaction serves many keys */
+	/* Outcomes are gathered, so that one transaction serves many keys. */
+	int64_t gather_ms = scheduler->work_at_ms - relmq__now_ms();
 	if (gather_ms > 0 && atomic_load(&scheduler->env->mailboxes->held_in_flight) > 0)
 		return gather_ms;
 
@@ -244,13 +244,16 @@ static void fini(relmq__scheduler *scheduler)
 			relmq__delivery_drop(batch->ds[i]);
 	TAILQ_CONCAT(&scheduler->ended, &scheduler->in_flight, link);
 
-	if (scheduler->db.mysql != NULL && relmq__scheduler_settle(scheduler, &err) != RELMQ_OK)
+	relmq_code code = RELMQ_OK;
+	if (scheduler->db.mysql != NULL)
+		code = relmq__scheduler_settle(scheduler, &err);
+	if (code != RELMQ_OK)
 		LOG_WARN("key scheduler", "%s; what waits is free when its lease is over", err.text);
 	TAILQ_CONCAT(&scheduler->ended, &scheduler->in_flight, link);
 
 	/* A lease that is left makes the next process search all held keys for its rows. */
-	if (scheduler->db.mysql != NULL && TAILQ_EMPTY(&scheduler->ended) && !scheduler->dead.runs &&
-	    !scheduler->dead.is_wanted)
+	bool leaves_rows = !TAILQ_EMPTY(&scheduler->ended) || scheduler->dead.runs || scheduler->dead.is_wanted;
+	if (scheduler->db.mysql != NULL && !leaves_rows)
 		(void) !relmq__deferred_keys_end_lease(&scheduler->keys, &err);
 	relmq__scheduler_free_batches(scheduler, &scheduler->ended);
 

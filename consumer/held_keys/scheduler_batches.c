@@ -1,4 +1,6 @@
 /* consumer/held_keys/scheduler_batches.c - hands key batches to the workers, renews their leases, and settles them. */
+#include <assert.h>
+
 #include "base/log.h"
 #include "consumer/held_keys/scheduler.h"
 
@@ -22,7 +24,9 @@ void relmq__scheduler_take_back(relmq__scheduler *scheduler)
 		if (d->call.defers_earlier && d->row.due_us >= *waits_before_us)
 			*waits_before_us = d->row.due_us + 1;
 
-		if (++batch->back == batch->count)
+		assert(batch->back < batch->count);
+		batch->back++;
+		if (batch->back == batch->count)
 			relmq__take_size_ran(
 			    &scheduler->sizes[d->queue_index], batch->count, relmq__now_ms() - batch->taken_ms);
 
@@ -83,13 +87,14 @@ void relmq__scheduler_hand_over(relmq__scheduler *scheduler, relmq__key_batch *b
 	const relmq__scheduler_env *e = scheduler->env;
 
 	for (size_t i = 0; i < batch->count; i++) {
-		relmq__identity_give(
-		    &e->queues[queue_index].identity, batch->ds[i]); /* an appended row may have no id */
+		/* An appended row may have no id. */
+		relmq__identity_give(&e->queues[queue_index].identity, batch->ds[i]);
 		relmq__work_queue_assign(&e->queues[queue_index], batch->ds[i]);
 	}
 
-	relmq__worker *w = relmq__mailboxes_least_busy(
-	    e->mailboxes, &e->queues[queue_index], batch->ds[0]); /* one worker for the whole key batch */
+	/* One worker gets the whole key batch, which keeps it in order. */
+	assert(batch->count > 0);
+	relmq__worker *w = relmq__mailboxes_least_busy(e->mailboxes, &e->queues[queue_index], batch->ds[0]);
 
 	TAILQ_INSERT_TAIL(&scheduler->in_flight, batch, link);
 	e->queues[queue_index].held_in_flight += batch->count;
@@ -194,8 +199,8 @@ relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err
 
 	relmq__record_key_batches(&scheduler->recorder, TAILQ_FIRST(&scheduler->ended));
 
-	bool again =
-	    TAILQ_FIRST(&scheduler->ended)->locked; /* a first retry may be quick: an append locks only briefly */
+	/* A first retry may be quick, because an append locks only briefly. */
+	bool again = TAILQ_FIRST(&scheduler->ended)->locked;
 	scheduler->locked_ms = again || !scheduler->env->without_broker
 	    ? relmq__earlier(2 * scheduler->locked_ms, LOCKED_MS)
 	    : ARRIVAL_MIN_MS;
@@ -218,8 +223,9 @@ relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err
 relmq_code relmq__scheduler_renew(relmq__scheduler *scheduler, relmq_error *err)
 {
 	int64_t now = relmq__now_ms();
-	if (TAILQ_EMPTY(&scheduler->in_flight) && TAILQ_EMPTY(&scheduler->ended) &&
-	    (scheduler->took_ms == 0 || now - scheduler->took_ms > IDLE_MS))
+	bool has_batches = !TAILQ_EMPTY(&scheduler->in_flight) || !TAILQ_EMPTY(&scheduler->ended);
+	bool took_lately = scheduler->took_ms != 0 && now - scheduler->took_ms <= IDLE_MS;
+	if (!has_batches && !took_lately)
 		return relmq__deferred_keys_end_lease(&scheduler->keys, err);
 
 	if (now < scheduler->renew_at_ms)

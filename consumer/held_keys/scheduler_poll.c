@@ -41,10 +41,12 @@ static void note_arrival(void *arg, const char *consumer, int64_t due_us)
 			continue;
 
 		due->rests = false;
-		if (due_us == 0 || due->waits_before_us != 0)
+		if (due_us == 0 || due->waits_before_us != 0) {
 			due->quiet_until_ms = 0;
-		else
-			due->new_us = due->arrived++ == 0 ? due_us : relmq__earlier(due->new_us, due_us);
+		} else {
+			due->new_us = due->arrived == 0 ? due_us : relmq__earlier(due->new_us, due_us);
+			due->arrived++;
+		}
 	}
 }
 
@@ -92,10 +94,14 @@ static relmq_code ask_queues(relmq__scheduler *scheduler, bool all, relmq_error 
 		bool asks = wanted && quiet_ms <= 0 && relmq__scheduler_bounds(scheduler, i).rows > 0;
 
 		due->consumer = asks ? scheduler->env->queues[i].consumer : NULL;
-		due->new_ms = quiet_ms > 0 ? quiet_ms : wanted ? scheduler->poll_ms : INT64_MAX;
 		due->waiting_ms = INT64_MAX;
-		due->rests = due->rests && quiet_ms > 0;
-		due->arrived = quiet_ms > 0 ? due->arrived : 0;
+		if (quiet_ms > 0) {
+			due->new_ms = quiet_ms;
+		} else {
+			due->new_ms = wanted ? scheduler->poll_ms : INT64_MAX;
+			due->rests = false;
+			due->arrived = 0;
+		}
 	}
 
 	return relmq__deferred_keys_due(
@@ -146,6 +152,9 @@ void relmq__scheduler_note_quiet(relmq__scheduler *scheduler, unsigned queue_ind
 		relmq__tally_nothing_waits(relmq__reporter_tally(scheduler->env->sessions->reporter), queue_index);
 
 	due->quiet_until_ms = is_quiet ? relmq__now_ms() + relmq__earlier(due_ms, QUIET_MAX_MS) : 0;
-	due->rests = scheduler->poll_is_full && scheduler->env->queue_count >= MANY_QUEUES && is_idle && has_no_work &&
-	    has_deferred_keys(scheduler, queue_index) && relmq__breaker_health(&q->breaker).failures == 0;
+	bool may_rest = scheduler->poll_is_full && scheduler->env->queue_count >= MANY_QUEUES;
+	due->rests = false;
+	if (may_rest && is_idle && has_no_work)
+		due->rests =
+		    has_deferred_keys(scheduler, queue_index) && relmq__breaker_health(&q->breaker).failures == 0;
 }

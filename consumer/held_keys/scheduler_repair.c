@@ -99,12 +99,13 @@ static relmq_code search_page(relmq__scheduler *scheduler, const relmq__idset *i
 		s->page.after_us = 0;
 
 	/* A page that could not be searched counts as a find, so that the pass is repeated. */
-	s->page.found =
-	    s->page.found || code != RELMQ_OK || is_locked_out(scheduler, s->queue) || scheduler->keys.in_grace;
+	if (code != RELMQ_OK || is_locked_out(scheduler, s->queue) || scheduler->keys.in_grace)
+		s->page.found = true;
 	if (s->page.found)
 		scheduler->due[s->queue].quiet_until_ms = 0;
 
-	s->queue += s->page.after_us == 0;
+	if (s->page.after_us == 0)
+		s->queue++;
 	return code;
 }
 

@@ -86,6 +86,7 @@ static relmq_code take(
 		TAILQ_REMOVE(&taken, batch, link);
 		rows += batch->count;
 		failed += batch->ds[0]->history.has_failed;
+		/* Without a committed lease another process could run the key at the same time. */
 		if (code == RELMQ_OK)
 			relmq__scheduler_hand_over(scheduler, batch, queue_index);
 		else
@@ -106,7 +107,9 @@ static relmq_code take_due(
 
 	relmq__take bounds = relmq__scheduler_bounds(scheduler, queue_index);
 	bounds.kind = kind;
-	if (bounds.rows > 0 && (*due_ms = pass_gate(scheduler, queue_index, &bounds)) != 0)
+	if (bounds.rows > 0)
+		*due_ms = pass_gate(scheduler, queue_index, &bounds);
+	if (*due_ms != 0)
 		return RELMQ_OK;
 
 	relmq_code code = bounds.rows > 0 ? take(scheduler, queue_index, &bounds, &keys, err) : RELMQ_OK;
@@ -132,7 +135,8 @@ static relmq_code take_both(relmq__scheduler *scheduler, unsigned queue_index, r
 	relmq_code code = RELMQ_OK;
 	bool waiting_first = due->waiting_ms == 0 && !due->waiting_was_first &&
 	    relmq__breaker_gate(&scheduler->env->queues[queue_index].breaker).waiting_room > 0;
-	due->waiting_was_first = due->consumer != NULL ? waiting_first : due->waiting_was_first;
+	if (due->consumer != NULL)
+		due->waiting_was_first = waiting_first;
 
 	if (!waiting_first)
 		code = take_due(scheduler, queue_index, RELMQ__TAKE_NEW, &due->new_ms, err);
@@ -159,7 +163,7 @@ relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, 
 		int64_t due_ms = relmq__earlier(scheduler->due[i].new_ms, scheduler->due[i].waiting_ms);
 		if (scheduler->due[i].consumer != NULL)
 			relmq__scheduler_note_quiet(scheduler, i, was_due, due_ms);
-		*wait_ms = due_ms < *wait_ms ? due_ms : *wait_ms;
+		*wait_ms = relmq__earlier(due_ms, *wait_ms);
 		leftovers = leftovers || (!has_deferred_keys(scheduler, i) && due_ms != INT64_MAX);
 	}
 

@@ -10,7 +10,9 @@ enum {
 
 static size_t clamp(size_t n, size_t least, size_t most)
 {
-	return n > most ? most : n < least ? least : n;
+	if (n > most)
+		return most;
+	return n < least ? least : n;
 }
 
 void relmq__take_size_init(relmq__take_size *t, size_t at_once, size_t prefetch)

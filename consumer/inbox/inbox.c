@@ -222,7 +222,9 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	}
 
 	if (row != NULL && *state == RELMQ__INBOX_PROCESSING) {
-		if ((key.skips_external && *row[EXTERNAL] == '1') || (key.past != NULL && *row[LEASED] == '1'))
+		bool is_skipped = key.skips_external && *row[EXTERNAL] == '1';
+		bool is_leased = key.past != NULL && *row[LEASED] == '1';
+		if (is_skipped || is_leased)
 			*state = RELMQ__INBOX_EXTERNAL;
 		if (key.past != NULL)
 			*key.past = (relmq__inbox_past){ .has_token = *row[HAS_TOKEN] == '1',
@@ -277,6 +279,7 @@ static relmq_code claim_known(
 {
 	unsigned starts;
 
+	/* A locking read sees the latest commit, also one that this transaction's snapshot lacks. */
 	relmq_code code = read_row(db, sql, key, " LOCK IN SHARE MODE", state, &starts, err);
 	if (code != RELMQ_OK || *state == RELMQ__INBOX_DONE || *state == RELMQ__INBOX_EXTERNAL)
 		return code;
@@ -285,7 +288,8 @@ static relmq_code claim_known(
 
 	if (key.past != NULL && key.past->external) {
 		code = relmq__service_lock(db, sql, key, &key.past->served, err);
-		key.txn_token = key.past->served ? 0 : key.txn_token;
+		if (key.past->served)
+			key.txn_token = 0;
 	}
 	return code == RELMQ_OK ? take_over(db, sql, key, err) : code;
 }

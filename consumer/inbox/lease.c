@@ -157,7 +157,9 @@ static int compare_id(const void *key, const void *element)
 static int64_t recheck_at_ms(const char *left)
 {
 	int64_t ms = left != NULL ? strtoll(left, NULL, 10) : 0;
-	return relmq__now_ms() + (ms < 0 ? GRACE_CHECK_MS : ms < RECHECK_MS ? ms + 1 : RECHECK_MS);
+	if (ms < 0)
+		return relmq__now_ms() + GRACE_CHECK_MS;
+	return relmq__now_ms() + relmq__earlier(ms + 1, RECHECK_MS);
 }
 
 /* For a claim that this worker took, an unchanged epoch shows that it was not taken over, even after a release. */
@@ -170,7 +172,9 @@ static relmq__claim read_claim(relmq_delivery *d, MYSQL_ROW row)
 	if (strtoul(row[1], NULL, 10) == RELMQ__INBOX_DONE)
 		return RELMQ__CLAIM_DONE;
 
-	if (d->inbox.epoch != 0 ? d->inbox.epoch != epoch : row[4][0] == '0') {
+	/* Each take-over raises the epoch. A delivery that has no epoch yet knows its claim by the owner. */
+	bool is_ours = d->inbox.epoch != 0 ? d->inbox.epoch == epoch : row[4][0] != '0';
+	if (!is_ours) {
 		d->not_before_ms = recheck_at_ms(row[5]);
 		return RELMQ__CLAIM_OTHERS;
 	}
@@ -206,7 +210,8 @@ static relmq_code take_fresh(relmq__claimer *c, relmq_delivery **sorted, size_t 
 {
 	*taken = false;
 	if (c->upsert_batches > 0 || sorted[0]->may_crash) {
-		c->upsert_batches -= c->upsert_batches > 0;
+		if (c->upsert_batches > 0)
+			c->upsert_batches--;
 		return RELMQ_OK;
 	}
 

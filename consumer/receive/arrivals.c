@@ -55,9 +55,12 @@ bool relmq__arrivals_add(
 	relmq__last_arrival now = { a, a->generation, d->key.order, a->count, relmq__sequence_of(d->msg), redeliveries,
 		d->broker.due_us };
 
-	bool is_behind = last->subscription == a && last->generation == a->generation && last->order == now.order &&
-	    (now.sequence != 0 ? relmq__sequence_precedes(now.sequence, last->sequence)
-	                       : redeliveries > last->redeliveries);
+	bool is_same_key = last->subscription == a && last->generation == a->generation && last->order == now.order;
+	bool is_behind = false;
+	if (is_same_key && now.sequence != 0)
+		is_behind = relmq__sequence_precedes(now.sequence, last->sequence);
+	else if (is_same_key)
+		is_behind = redeliveries > last->redeliveries;
 	bool is_copy = is_behind && has_delivered(a, id);
 
 	if (is_copy || now_ms - a->last_ms >= GAP_MS)

@@ -213,7 +213,9 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 	unsigned index;
 	relmq_code code = RELMQ_OK;
 
-	while (code == RELMQ_OK && relmq__presence_found(&r->presence, &index)) {
+	while (code == RELMQ_OK) {
+		if (!relmq__presence_found(&r->presence, &index))
+			break;
 		code = consume_queue(r, index, err);
 		if (code == RELMQ_OK)
 			LOG_INFO("receiver", "consuming queue %s, too", r->env->queues[index].settings->queue);
@@ -234,6 +236,7 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 static void end_generation(relmq__channel *c, bool graceful)
 {
 	const relmq__receiver_env *e = c->receiver->env;
+	/* From here on no delivery of this generation is acked or started, because the broker delivers it again. */
 	atomic_store(&c->state->generation, 0);
 	atomic_store(&c->state->leaving, false);
 
@@ -390,7 +393,12 @@ void relmq__channel_close(relmq__channel *c)
 	relmq_error err;
 	if (c->conn.state == NULL)
 		return;
-	if (relmq__channel_send_acks(c, true, &err) == RELMQ_OK && finish_acks(c, &err) == RELMQ_OK)
+
+	relmq_code code = relmq__channel_send_acks(c, true, &err);
+	if (code == RELMQ_OK)
+		code = finish_acks(c, &err);
+
+	if (code == RELMQ_OK)
 		end_generation(c, true);
 	else
 		relmq__channel_lost(c, &err);

@@ -36,7 +36,9 @@ bool relmq__channel_may_release(const relmq__channel *c)
 	bool others_have_it =
 	    !atomic_load(&q->agreed.beside_older) && (changed_ms == 0 || relmq__now_ms() - changed_ms >= RENEWED_MS);
 	bool fits = c->prefetch == agreed || (c->prefetch < agreed && !c->gets_returned);
-	return c->often_redelivered == 0 && ((others_have_it && fits) || is_idle(c));
+	if (c->often_redelivered > 0)
+		return false;
+	return (others_have_it && fits) || is_idle(c);
 }
 
 /* The channel's prefetch for the queue with this index; 0: the channel does not consume that queue. */
@@ -76,7 +78,9 @@ static void follow_agreement(relmq__channel *c)
  * repeat it; waiting for the calls would stop all of the channel's queues. Deliveries and acks need no valid token. */
 static void follow_credentials(relmq__channel *c)
 {
-	if (!is_idle(c) || !relmq__conn_is_outdated(&c->conn))
+	if (!is_idle(c))
+		return;
+	if (!relmq__conn_is_outdated(&c->conn))
 		return;
 	c->renews = c->was_silent = true;
 	relmq__channel_leave(c, 0);

@@ -95,9 +95,12 @@ static void serve_channels(relmq__receiver *r)
 	if (r->main.conn.state == NULL)
 		relmq__receiver_open_if_due(r);
 
-	for (size_t i = 0; i < r->channel_count; i++)
-		if (r->channels[i]->conn.state != NULL && turn(r->channels[i], &r->fds[i], &err) != RELMQ_OK)
+	for (size_t i = 0; i < r->channel_count; i++) {
+		if (r->channels[i]->conn.state == NULL)
+			continue;
+		if (turn(r->channels[i], &r->fds[i], &err) != RELMQ_OK)
 			relmq__channel_lost(r->channels[i], &err);
+	}
 
 	if (r->main.conn.state == NULL)
 		return;
@@ -225,8 +228,11 @@ static bool init(relmq__receiver *r, const relmq__receiver_env *e)
 		r->by_queue[i].to_router = e->queues[i].settings->partitions > 1;
 	}
 
-	return r->by_queue != NULL && relmq__presence_init(&r->presence, e->settings, e->queues, e->queue_count) &&
-	    r->last_arrivals != NULL && relmq__channel_add(r, &r->main, &e->mailboxes->main_channel);
+	if (r->by_queue == NULL || r->last_arrivals == NULL)
+		return false;
+	if (!relmq__presence_init(&r->presence, e->settings, e->queues, e->queue_count))
+		return false;
+	return relmq__channel_add(r, &r->main, &e->mailboxes->main_channel);
 }
 
 static void fini(relmq__receiver *r)

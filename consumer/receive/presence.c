@@ -50,7 +50,11 @@ static void check_arguments(relmq__work_queue *q, relmq__conn *c)
 		LOG_WARN(subject, "%s; what fails may be lost there, or not come back", err.text);
 
 	q->parks = relmq__ladder_parks_itself(c, q->dlx);
-	if (!(holds || all) || q->parks || !differs(relmq__ladder_compare_work(c, q->dlx, &err), &err))
+	if (q->parks || !(holds || all))
+		return;
+
+	code = relmq__ladder_compare_work(c, q->dlx, &err);
+	if (!differs(code, &err))
 		return;
 
 	LOG_WARN(subject, "%s; %s", err.text,
@@ -133,7 +137,10 @@ static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i,
 	else if (h->state == RELMQ__HOME_BESIDE)
 		LOG_WARN(subject, "queue %s is also consumed by another database: see `relmq status`", h->queue);
 
-	check->passed = code == RELMQ_OK || denied || ++check->failures == HOME_TRIES;
+	bool has_answer = code == RELMQ_OK || denied;
+	if (!has_answer)
+		check->failures++;
+	check->passed = has_answer || check->failures == HOME_TRIES;
 	return true;
 }
 
@@ -148,7 +155,9 @@ static relmq_code check_one(relmq__presence *p, relmq__conn *c, session *s, size
 	if (code != RELMQ_OK && !relmq__queue_is_away(err))
 		return code;
 
-	p->absent[i] = code != RELMQ_OK || !is_at_home(p, c, s, i, err);
+	p->absent[i] = true;
+	if (code == RELMQ_OK)
+		p->absent[i] = !is_at_home(p, c, s, i, err);
 	p->count += (size_t) p->absent[i] - (size_t) was_absent;
 	if (code != RELMQ_OK && !was_absent && p->queue_count > 1)
 		LOG_WARN(subject, "%s; the other queues are consumed meanwhile", err->text);

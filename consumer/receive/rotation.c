@@ -93,7 +93,8 @@ void relmq__rotation_tick(relmq__receiver *r)
 	if (t->most == 0 || all.first == NULL)
 		return;
 	size_t staying = all.open - all.leaving;
-	if (staying > t->most || (staying == t->most && all.next != NULL && relmq__now_ms() >= turn_ends_ms(all.first)))
+	bool turn_is_over = staying == t->most && all.next != NULL && relmq__now_ms() >= turn_ends_ms(all.first);
+	if (staying > t->most || turn_is_over)
 		relmq__channel_leave(all.first, r->env->settings->consumer.shutdown_timeout_ms);
 }
 

@@ -90,8 +90,9 @@ static bool open_if_due(relmq__channel *c)
 
 	if (relmq__now_ms() < c->gone_until_ms && (count == 1 || c->partition >= count))
 		return false;
-	if (first->conn.state == NULL || relmq__now_ms() < c->open_at_ms || !relmq__channel_may_open(c) ||
-	    !relmq__rotation_allow(c))
+	if (first->conn.state == NULL || relmq__now_ms() < c->open_at_ms)
+		return false;
+	if (!relmq__channel_may_open(c) || !relmq__rotation_allow(c))
 		return false;
 
 	if (!c->renews)
@@ -161,7 +162,9 @@ static bool open_one(relmq__receiver *r, unsigned queue_index, relmq__partition_
 			continue;
 		if (channels[i] == NULL)
 			channels[i] = add_channel(r, queue_index, i);
-		if (channels[i] != NULL && open_if_due(channels[i]))
+		if (channels[i] == NULL)
+			continue;
+		if (open_if_due(channels[i]))
 			return true;
 	}
 	return false;
@@ -180,12 +183,17 @@ bool relmq__subscriptions_tick(relmq__receiver *r)
 		bool stays_away = atomic_load(&r->env->queues[i].agreed.leaves) ||
 		    (r->presence.absent[i] && !r->presence.homes[i].passed);
 		relmq__partition_set closed = stays_away ? 0 : ~atomic_load(&p->subscribed);
-		if (open_one(r, i, atomic_load(&p->owned) & closed) || open_one(r, i, atomic_load(&p->backed) & closed))
+		if (open_one(r, i, atomic_load(&p->owned) & closed))
+			return true;
+		if (open_one(r, i, atomic_load(&p->backed) & closed))
 			return true;
 	}
 
-	if (r->partitions_outage.down && r->main.conn.state != NULL &&
-	    relmq__now_ms() - r->partitions_failed_ms >= STABLE_MS && relmq__now_ms() - r->main.opened_ms >= STABLE_MS)
+	if (!r->partitions_outage.down || r->main.conn.state == NULL)
+		return false;
+
+	int64_t now_ms = relmq__now_ms();
+	if (now_ms - r->partitions_failed_ms >= STABLE_MS && now_ms - r->main.opened_ms >= STABLE_MS)
 		relmq__outage_over(&r->partitions_outage);
 	return false;
 }

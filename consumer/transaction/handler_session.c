@@ -61,10 +61,11 @@ static relmq_code unless_refused(const relmq__db *db, relmq_code code)
 /* Runs and frees the multi-query. Passes over refused statements. */
 static relmq_code run_what_works(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
-	relmq_code code;
-	while ((code = relmq__multi_query_run(db, multi, err)) == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT &&
-	    multi->done < multi->count)
+	relmq_code code = relmq__multi_query_run(db, multi, err);
+	while (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT && multi->done < multi->count) {
 		multi->done++;
+		code = relmq__multi_query_run(db, multi, err);
+	}
 	relmq__multi_query_free(multi);
 	return code;
 }
@@ -140,14 +141,20 @@ relmq_code relmq__handler_session_begin(
 {
 	relmq_code code = relmq__db_hold_level(db, level, err);
 
-	if (code == RELMQ_OK && db->state.set_role[0] == '\0' && (code = track(db, err)) == RELMQ_OK)
+	bool is_new = db->state.set_role[0] == '\0';
+	if (code == RELMQ_OK && is_new)
+		code = track(db, err);
+	if (code == RELMQ_OK && is_new)
 		code = note_roles(db, err);
-	if (code == RELMQ_OK && db->is_mariadb && db->watch != NULL && limit.ms > 0)
+
+	bool server_limits = db->is_mariadb && db->watch != NULL && limit.ms > 0;
+	if (code == RELMQ_OK && server_limits)
 		code = limit_statements(db, limit.ms, err);
 	if (code == RELMQ_OK && is_code)
 		code = relmq__multi_query_lend(db, err);
-	if (code == RELMQ_OK && is_code && (db->state.count == 0 || db->writable.group_ms > 0))
-		code = count_changes(db, &db->state.count, err); /* the test of a replication group uses SET */
+	bool needs_count = db->state.count == 0 || db->writable.group_ms > 0; /* a replication group's test uses SET */
+	if (code == RELMQ_OK && is_code && needs_count)
+		code = count_changes(db, &db->state.count, err);
 
 	db->state.changed = false;
 	return code;
@@ -244,13 +251,16 @@ static bool prepare_at_once(relmq__db *db)
 	add_role_and_level(db, &multi);
 	relmq__handler_session_add_locks(db, &multi);
 
-	MYSQL_ROW row =
-	    relmq__multi_query_run(db, &multi, &ignored) == RELMQ_OK ? mysql_fetch_row(multi.results[init].rows) : NULL;
-	bool is_ready = row != NULL && row[0] != NULL && row[0][0] == '0' && multi.results[tracks].reports_change;
+	relmq_code code = relmq__multi_query_run(db, &multi, &ignored);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(multi.results[init].rows) : NULL;
+	bool lacks_init = row != NULL && row[0] != NULL && row[0][0] == '0';
+	bool is_ready = lacks_init && multi.results[tracks].reports_change;
 
 	relmq__multi_query_free(&multi);
 	relmq__buf_free(&sql);
-	return is_ready && relmq__multi_query_take_back(db);
+	if (!is_ready)
+		return false;
+	return relmq__multi_query_take_back(db);
 }
 
 /* A reset would close the statements that a C handler keeps by itself, and it undoes the server's init_connect. In both
@@ -267,16 +277,24 @@ static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *e
 	bool failed = mysql_reset_connection(db->mysql) != 0;
 	relmq__db_end_wait(db);
 
-	if (!failed && db->together.on && db->state.tracked && prepare_at_once(db))
-		return RELMQ_OK;
+	if (failed)
+		return RELMQ_EDB;
 
-	relmq_code code =
-	    failed ? RELMQ_EDB : unless_refused(db, relmq__db_number(db, 0, &has_init, err, "%s", ASK_FOR_INIT));
-	if (code != RELMQ_OK || has_init)
-		return code == RELMQ_OK ? reconnect(db, multi, err) : code;
+	if (db->together.on && db->state.tracked) {
+		if (prepare_at_once(db))
+			return RELMQ_OK;
+	}
+
+	relmq_code code = unless_refused(db, relmq__db_number(db, 0, &has_init, err, "%s", ASK_FOR_INIT));
+	if (code != RELMQ_OK)
+		return code;
+	if (has_init)
+		return reconnect(db, multi, err);
 
 	relmq__handler_session_add_locks(db, multi);
-	return track(db, err) != RELMQ_OK ? RELMQ_EDB : restore(db, multi, err);
+	if (track(db, err) != RELMQ_OK)
+		return RELMQ_EDB;
+	return restore(db, multi, err);
 }
 
 void relmq__handler_session_end(relmq__db *db, bool has_locks)
@@ -289,7 +307,8 @@ void relmq__handler_session_end(relmq__db *db, bool has_locks)
 
 	if (!db->state.changed && !has_locks)
 		relmq__handler_session_add_locks(db, &multi);
-	if ((db->state.changed ? reset(db, &multi, &ignored) : run_what_works(db, &multi, &ignored)) != RELMQ_OK)
+	relmq_code code = db->state.changed ? reset(db, &multi, &ignored) : run_what_works(db, &multi, &ignored);
+	if (code != RELMQ_OK)
 		relmq__db_close(db);
 
 	relmq__multi_query_free(&multi);
@@ -314,11 +333,13 @@ void relmq__handler_session_roll_back(relmq__db *db)
 	    " WHERE VARIABLE_VALUE IS NOT NULL AND LEFT(VARIABLE_NAME, 6) <> 'relmq_' LIMIT 1");
 
 	bool has_run = relmq__multi_query_run(db, &multi, &ignored) == RELMQ_OK;
-	if (!has_run)
+	if (has_run) {
+		db->state.changed = !multi.results[question].reports_variables ||
+		    multi.results[question].reports_change || mysql_num_rows(multi.results[variables].rows) > 0;
+	} else {
 		(void) relmq__db_give_up(db, RELMQ_OK);
-
-	db->state.changed = !has_run || !multi.results[question].reports_variables ||
-	    multi.results[question].reports_change || mysql_num_rows(multi.results[variables].rows) > 0;
+		db->state.changed = true;
+	}
 
 	relmq__multi_query_free(&multi);
 	relmq__handler_session_end(db, true);

@@ -163,6 +163,13 @@ static bool was_lost(relmq__db *db, const step *s, relmq_error *err)
 	return true;
 }
 
+static const char *word_of(relmq_verdict verdict)
+{
+	if (verdict == RELMQ_REJECT)
+		return "REJECT";
+	return verdict == RELMQ_RETRY ? "RETRY" : "no verdict,";
+}
+
 static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, relmq_error *err)
 {
 	char doing[80];
@@ -170,10 +177,8 @@ static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, re
 	if (db->mysql != NULL && mysql_errno(db->mysql) != 0)
 		(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);
 	else
-		(void) relmq__fail(err, RELMQ_EREFUSED, 0, "step %.60s: %s without a reason", s->name,
-		    verdict == RELMQ_REJECT      ? "REJECT"
-		        : verdict == RELMQ_RETRY ? "RETRY"
-		                                 : "no verdict,");
+		(void) relmq__fail(
+		    err, RELMQ_EREFUSED, 0, "step %.60s: %s without a reason", s->name, word_of(verdict));
 
 	err->code = RELMQ_EREFUSED;
 	err->flags = verdict == RELMQ_REJECT ? 0 : RELMQ_F_RETRY;
@@ -198,8 +203,11 @@ static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const s
 	bool may_be_ours = running->name != s->name || !in_transaction(db);
 
 	(void) give_up(db, code);
-	if (may_be_ours && delete_row(db, sql, running, &deleted, &ignored) == RELMQ_OK && deleted > 0)
-		note_end(s, true);
+	if (may_be_ours) {
+		relmq_code removed = delete_row(db, sql, running, &deleted, &ignored);
+		if (removed == RELMQ_OK && deleted > 0)
+			note_end(s, true);
+	}
 
 	if (in_transaction(db)) /* the step's function may have switched autocommit off */
 		(void) !relmq__db_runf(db, NULL, &ignored, deleted > 0 ? "COMMIT" : "ROLLBACK");
@@ -240,8 +248,10 @@ static relmq_code mark_running(
 	relmq_error why = RELMQ_ERROR_INIT;
 
 	relmq_code code = insert_row(db, sql, s, ours, err);
-	if (code != RELMQ_OK || !*ours || rename_row(db, sql, s, running, &found, &why) == RELMQ_OK)
+	if (code != RELMQ_OK || !*ours)
 		return code;
+	if (rename_row(db, sql, s, running, &found, &why) == RELMQ_OK)
+		return RELMQ_OK;
 
 	running->name = s->name;
 	if (why.native == ER_TABLEACCESS_DENIED_ERROR || why.native == ER_COLUMNACCESS_DENIED_ERROR)
@@ -264,12 +274,14 @@ static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 
 	if (!relmq__multi_query_take_back(db))
 		verdict = RELMQ_RETRY;
-	if (s->steps != NULL && relmq__timeout_end(db))
-		s->steps->exceeded = true;
+	if (s->steps != NULL)
+		s->steps->exceeded |= relmq__timeout_end(db);
 
-	relmq_code code = was_lost(db, s, err) ? RELMQ_EDB
-	    : verdict == RELMQ_DONE            ? RELMQ_OK
-	                                       : refuse(db, s, verdict, err);
+	relmq_code code = RELMQ_OK;
+	if (was_lost(db, s, err))
+		code = RELMQ_EDB;
+	else if (verdict != RELMQ_DONE)
+		code = refuse(db, s, verdict, err);
 
 	relmq_code restored =
 	    relmq__handler_session_restore(db, true, code == RELMQ_OK, code == RELMQ_OK ? err : &ignored);
@@ -308,22 +320,26 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 
 /* --- in a handler --------------------------------------------------------------------------- */
 
+static relmq_code begin_in_session(relmq__steps *s, relmq_error *err)
+{
+	relmq_code code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, err);
+	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
+}
+
 /* Begins a transaction on the session for steps. If the server has dropped that session as idle, the first statement
  * fails before anything has happened, and a new session takes over. */
 static relmq_code begin(relmq__steps *s, relmq_error *err)
 {
-	if (s->db.mysql != NULL && !in_transaction(&s->db) &&
-	    relmq__handler_session_begin(&s->db, true, s->limit, s->level, err) == RELMQ_OK &&
-	    relmq__db_begin(&s->db, err) == RELMQ_OK)
-		return RELMQ_OK;
+	if (s->db.mysql != NULL && !in_transaction(&s->db)) {
+		if (begin_in_session(s, err) == RELMQ_OK)
+			return RELMQ_OK;
+	}
 
 	relmq__db_close(&s->db);
 	s->db.hosts = s->beside->hosts;
 	relmq_code code = relmq__db_open(&s->db, s->beside->settings, LOCK_WAIT_S, err);
 
-	if (code == RELMQ_OK)
-		code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, err);
-	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
+	return code == RELMQ_OK ? begin_in_session(s, err) : code;
 }
 
 /* Runs a step without a row and a COMMIT. Skips a step that this delivery has taken before, so that a test also shows
@@ -428,7 +444,9 @@ static relmq_code take_on(MYSQL *mysql, const step *what, relmq_error *err)
 		return code;
 
 	relmq__db db = relmq__guest_session(mysql);
-	if (in_transaction(&db) && (code = relmq__guest_refresh(mysql, "step", &(unsigned){ 0 }, err)) != RELMQ_OK)
+	if (in_transaction(&db))
+		code = relmq__guest_refresh(mysql, "step", &(unsigned){ 0 }, err);
+	if (code != RELMQ_OK)
 		return code;
 
 	if (in_transaction(&db)) /* START TRANSACTION would commit the caller's work */

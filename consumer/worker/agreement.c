@@ -38,8 +38,10 @@ static void follow_pause(relmq__agreement_step *s)
 	else if (was_paused && !paused)
 		LOG_INFO("worker", "queue %s is resumed", q->settings->queue);
 
-	if (paused || was_paused || (p->resumed_us != 0 && s->a->round == 0))
-		relmq__breaker_resume(&q->breaker, relmq__now_us() - (paused || was_paused ? 0 : p->ended_ms * 1000));
+	if (paused || was_paused)
+		relmq__breaker_resume(&q->breaker, relmq__now_us());
+	else if (p->resumed_us != 0 && s->a->round == 0)
+		relmq__breaker_resume(&q->breaker, relmq__now_us() - p->ended_ms * 1000);
 
 	bool has_stopped = s->state->wants.stopped_for_us == p->since_us ||
 	    atomic_load(&q->unacked) + atomic_load(&q->held_in_flight) == 0;
@@ -106,7 +108,8 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->dlx, err);
 		s->change.inbox = s->q->consumer;
 	}
-	if (code == RELMQ_OK && s->q->without_broker && (a->round == 0 || !s->state->has_key_from))
+	bool may_lack_key_from = a->round == 0 || !s->state->has_key_from;
+	if (code == RELMQ_OK && s->q->without_broker && may_lack_key_from)
 		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_row_agree(s->db, s->q->settings->queue, &s->change, err);
@@ -196,17 +199,18 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	static const relmq__queue_row none;
 	const relmq__queue_row *row = relmq__queue_rows_find(rows, s->q->settings->queue);
 
-	bool is_own = !rows->unreadable &&
-	    (row == NULL || row->vhost[0] == '\0' || s->q->without_broker ||
-	        strcmp(row->vhost, s->a->settings->rabbitmq.vhost) == 0);
+	bool has_vhost = row != NULL && row->vhost[0] != '\0' && !s->q->without_broker;
+	bool is_elsewhere = has_vhost && strcmp(row->vhost, s->a->settings->rabbitmq.vhost) != 0;
+	bool is_own = !rows->unreadable && !is_elsewhere;
 	s->row = is_own && row != NULL ? row : &none;
 
 	if (!rows->unreadable) /* a pause must not end because the row became unreadable */
 		follow_pause(s);
 	s->health = relmq__breaker_health(&s->q->breaker);
 
-	if (s->a->round == 0 && relmq__agreement_check_name(s, err) != RELMQ_OK)
-		return err->code;
+	relmq_code code = s->a->round == 0 ? relmq__agreement_check_name(s, err) : RELMQ_OK;
+	if (code != RELMQ_OK)
+		return code;
 
 	relmq__agreement_find_shared_name(s, rows);
 	s->state->wants.note[0] = '\0';
@@ -226,7 +230,10 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 
 	relmq__reporter_wants(s->a->sessions->reporter, s->q->index, &s->state->wants);
 
-	relmq_code code = is_own ? write_row(s, err) : row != NULL ? relmq__agreement_move_row(s, row, err) : RELMQ_OK;
+	if (is_own)
+		code = write_row(s, err);
+	else if (row != NULL)
+		code = relmq__agreement_move_row(s, row, err);
 	if (code == RELMQ_OK && is_own)
 		code = follow_bindings(s, rows, err);
 	if (code == RELMQ_OK)
@@ -285,8 +292,8 @@ static relmq_code follow_broker(relmq__agreement *a, relmq__db *db, relmq_error 
 		atomic_store(&q->agreed.gets_appends, appends);
 	}
 
-	if (code == RELMQ_OK && row.chosen && !appends && a->settings->broker == RELMQ__BROKER_NONE &&
-	    !a->broker_logged) {
+	bool uses_rabbitmq = code == RELMQ_OK && row.chosen && !appends;
+	if (uses_rabbitmq && a->settings->broker == RELMQ__BROKER_NONE && !a->broker_logged) {
 		a->broker_logged = true;
 		LOG_WARN("worker",
 		    "this database's messages go through RabbitMQ, so this consumer gets only those that are left in"

@@ -24,13 +24,17 @@ static void keep_outage_clock(relmq__agreement_step *s)
 	if (s->row->failing_ms < s->state->failing_ms && !fails(&s->health))
 		relmq__tally_failure_over(relmq__reporter_tally(s->a->sessions->reporter), s->q->index);
 
+	bool has_failed_lately = s->health.reached_us != 0 && s->health.reached_us / 1000 >= s->a->last_ms;
 	if (succeeded && runs)
 		s->change.failing = RELMQ__TURN_OFF;
-	else if (!succeeded && !runs && s->health.reached_us / 1000 >= s->a->last_ms && s->health.reached_us != 0)
+	else if (!succeeded && !runs && has_failed_lately)
 		s->change.failing = RELMQ__TURN_ON;
 
 	bool starts = s->change.failing == RELMQ__TURN_ON && s->a->round >= s->a->write_from;
-	s->state->failing_ms = succeeded ? 0 : starts ? 1 : s->row->failing_ms;
+	if (succeeded)
+		s->state->failing_ms = 0;
+	else
+		s->state->failing_ms = starts ? 1 : s->row->failing_ms;
 }
 
 /* Counts the refused messages of all processes in the queue's row. Otherwise each restart in an outage could park two
@@ -38,8 +42,9 @@ static void keep_outage_clock(relmq__agreement_step *s)
 relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq_error *err)
 {
 	int64_t total = 0;
-	if (s->state->failing_ms == 0 || s->health.refused == 0 ||
-	    (s->health.refused == RELMQ__SEVERAL && s->health.new_refusals == 0))
+	if (s->state->failing_ms == 0 || s->health.refused == 0)
+		return RELMQ_OK;
+	if (s->health.refused == RELMQ__SEVERAL && s->health.new_refusals == 0)
 		return RELMQ_OK;
 
 	relmq_code code = relmq__queue_add_refusals(s->db, s->q->settings->queue, s->health.new_refusals, &total, err);
@@ -63,7 +68,8 @@ static void forget_old_failures(relmq__agreement_step *s)
 
 	relmq__breaker_forget(&s->q->breaker);
 	s->health.failures = s->health.first_failures = 0;
-	s->state->forgotten += s->state->forgotten < FORGET_DOUBLINGS;
+	if (s->state->forgotten < FORGET_DOUBLINGS)
+		s->state->forgotten++;
 }
 
 /* Steps down only after a failure at a time when another process could work: at the end of an outage, one process
@@ -78,8 +84,10 @@ static void decide_to_step_down(relmq__agreement_step *s)
 	if (!s->peers->can_work || s->state->peer_works_ms == 0)
 		s->state->peer_works_ms = s->peers->can_work ? now_ms : 0;
 
-	bool goes = fails(h) && s->peers->can_work && failed_ms > s->state->peer_works_ms &&
-	    now_ms - since_ms >= after_ms && atomic_load(&s->q->breaker.retry_after_until_ms) < failed_ms + after_ms;
+	bool fails_for_long = fails(h) && now_ms - since_ms >= after_ms;
+	bool peer_does_better = s->peers->can_work && failed_ms > s->state->peer_works_ms;
+	bool is_asked_to_wait = atomic_load(&s->q->breaker.retry_after_until_ms) >= failed_ms + after_ms;
+	bool goes = fails_for_long && peer_does_better && !is_asked_to_wait;
 	if (goes)
 		RELMQ__EXPLAIN(s, "its handler fails, so it has left the queue to the other consumers");
 	if (goes && !s->state->steps_down)

@@ -19,11 +19,10 @@ static int64_t has_rows(relmq__db *db, const char *table, const char *consumer)
 	int64_t found = 0;
 
 	relmq__sql_addf(&sql, "SELECT 1 FROM %s WHERE consumer = %s:bytes LIMIT 1", table, consumer);
-	if (sql.failed || relmq__db_number(db, 0, &found, &ignored, "%s", sql.data) != RELMQ_OK)
-		found = -1;
+	relmq_code code = sql.failed ? RELMQ_ENOMEM : relmq__db_number(db, 0, &found, &ignored, "%s", sql.data);
 
 	relmq__buf_free(&sql);
-	return found;
+	return code == RELMQ_OK ? found : -1;
 }
 
 /* Refuses an unsafe change of the queue's `name`. An older process does not report its name. But if it finishes
@@ -33,21 +32,25 @@ relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_err
 	const char *queue = s->q->settings->queue, *was = s->row->inbox;
 	bool renamed = was[0] != '\0' && strcmp(was, s->q->consumer) != 0;
 
-	if (s->peers->other_inbox || (s->peers->older_works && has_rows(s->db, "message_inbox", s->q->consumer) == 0))
+	bool peers_differ = s->peers->other_inbox;
+	if (!peers_differ && s->peers->older_works)
+		peers_differ = has_rows(s->db, "message_inbox", s->q->consumer) == 0;
+	if (peers_differ)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "queue %.60s: its running consumers have another \"name\", so a message could take effect twice: keep"
 		    " the name, or let the queue run empty and stop them all first",
 		    queue);
-	if (renamed && has_rows(s->db, "message_deferred", was) == 1)
+	if (!renamed)
+		return RELMQ_OK;
+
+	if (has_rows(s->db, "message_deferred", was) == 1)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "queue %.60s: messages wait in message_deferred under the name %.60s: keep that \"name\" until they"
 		    " are done, then stop all consumers and change it",
 		    queue, was);
 
-	if (renamed)
-		LOG_WARN("worker",
-		    "queue %s: its name changes from %s to %s, so copies of earlier messages would run again", queue,
-		    was, s->q->consumer);
+	LOG_WARN("worker", "queue %s: its name changes from %s to %s, so copies of earlier messages would run again",
+	    queue, was, s->q->consumer);
 	return RELMQ_OK;
 }
 
@@ -81,7 +84,10 @@ static bool may_fall_to(relmq__agreement_step *s, int64_t wanted)
 	relmq__agreed_queue *state = s->state;
 	bool fits = !s->peers->older && s->peers->unacked <= wanted && state->wants.unacked_count <= wanted;
 	bool has_looked = relmq__now_ms() - s->a->last_ms < STEADY_ROUNDS * s->a->round_ms;
-	state->small_rounds = fits && has_looked && all_is_subscribed(s) ? state->small_rounds + 1 : 0;
+	if (fits && has_looked && all_is_subscribed(s))
+		state->small_rounds++;
+	else
+		state->small_rounds = 0;
 	return state->steady_rounds >= STEADY_ROUNDS && state->small_rounds >= STEADY_ROUNDS;
 }
 
@@ -120,7 +126,8 @@ static void agree_on_held_keys(relmq__agreement_step *s)
 	if (value != atomic_load(&s->q->agreed.holds_keys))
 		s->state->steady_rounds = 0;
 
-	if (wanted != value && (wanted || s->a->round == 0 || s->state->steady_rounds >= STEADY_ROUNDS)) {
+	bool may_change = wanted || s->a->round == 0 || s->state->steady_rounds >= STEADY_ROUNDS;
+	if (wanted != value && may_change) {
 		value = wanted;
 		s->change.holds_keys = value ? RELMQ__TURN_ON : RELMQ__TURN_OFF;
 	}

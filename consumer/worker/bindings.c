@@ -28,10 +28,14 @@ void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__queue_rows 
 
 	(void) pthread_mutex_lock(&q->foreign.lock);
 	relmq__buf_reset(&q->foreign.names);
-	for (const relmq__queue_binding *b = all; b < all + bindings->count + bindings->removed; b++)
-		if (b->guarded && !b->configured && has_name(rows, b, q) &&
-		    (b->consumed || q->settings->binding_count > 0 || !(is_bound || b->postponed)))
+	for (const relmq__queue_binding *b = all; b < all + bindings->count + bindings->removed; b++) {
+		if (!b->guarded || b->configured || !has_name(rows, b, q))
+			continue;
+
+		bool has_no_binding_left = !is_bound && !b->postponed;
+		if (b->consumed || q->settings->binding_count > 0 || has_no_binding_left)
 			relmq__buf_addf(&q->foreign.names, "%s%c%s%c", b->exchange, '\0', b->routing_key, '\0');
+	}
 	atomic_store(&q->foreign.any, q->foreign.names.len > 0);
 	(void) pthread_mutex_unlock(&q->foreign.lock);
 }
@@ -90,7 +94,9 @@ static relmq_code make(relmq__db *db, const relmq__settings *s, const relmq__que
 	relmq__conn_close(&conn, true);
 
 	RELMQ_FAIL_POINT("consumer.bound");
-	if (code == RELMQ_OK && (code = relmq__binding_record(db, b, err)) == RELMQ_OK)
+	if (code == RELMQ_OK)
+		code = relmq__binding_record(db, b, err);
+	if (code == RELMQ_OK)
 		LOG_INFO("worker", "binding %s is in force: all consumers have it", relmq__binding_text(b, name));
 	return code;
 }
@@ -103,10 +109,12 @@ relmq_code relmq__own_bindings_complete(
 	bool may_make = !q->without_broker || atomic_load(&q->agreed.gets_appends);
 
 	for (const relmq__queue_binding *b = all->all; code == RELMQ_OK && b < all->all + all->count; b++) {
-		bool is_own = b->configured && strcmp(b->queue, q->settings->queue) == 0;
-		if (is_own && b->postponed && b->holder[0] == '\0' && may_make)
+		if (!b->configured || strcmp(b->queue, q->settings->queue) != 0)
+			continue;
+
+		if (b->postponed && b->holder[0] == '\0' && may_make)
 			code = make(db, s, b, err);
-		if (code == RELMQ_OK && is_own && b->guarded && !b->consumed)
+		if (code == RELMQ_OK && b->guarded && !b->consumed)
 			code = relmq__binding_consumed(db, b, err);
 	}
 

@@ -44,7 +44,8 @@ static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, rel
 	bool resizes = atomic_load(&q->partitioning.resizes);
 	unsigned version = atomic_load(&q->deferred_version);
 
-	if (now_ms >= known->until_ms || (known->rows == 0 && (resizes || version != known->version))) {
+	bool may_have_first_rows = known->rows == 0 && (resizes || version != known->version);
+	if (now_ms >= known->until_ms || may_have_first_rows) {
 		relmq_code code = relmq__deferred_count(&w->outcomes.deferred, q->consumer, max + 1, &known->rows, err);
 		if (code != RELMQ_OK && (code != RELMQ_EDB || w->db.class != RELMQ__DB_PERMANENT))
 			return code;
@@ -155,10 +156,12 @@ static bool choose_overdue(move *m)
 	if (m->q->rate.burst == 0 || !may_begin_lists(m->q))
 		return false;
 
-	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
-		if (d->queue_index == m->q->index && d->worker.taken_ms < before_ms && d->row.key_batch == NULL &&
-		    !relmq__delivery_is_leased(d))
+	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link)) {
+		if (d->queue_index != m->q->index || d->row.key_batch != NULL || relmq__delivery_is_leased(d))
+			continue;
+		if (d->worker.taken_ms < before_ms)
 			(void) relmq__idset_add(&m->keys, d->key.order);
+	}
 	return m->keys.count > 0;
 }
 
@@ -213,10 +216,16 @@ static bool choose_waiting(move *m)
 			d->history.judged_us = gate->defer_before_us;
 		}
 
-		any = any || (d->history.waits && (d->row.key_batch == NULL || !keeps_history));
-		if (d->history.waits && keeps_history && d->row.key_batch != NULL)
+		if (!d->history.waits)
+			continue;
+
+		if (keeps_history && d->row.key_batch != NULL) {
 			return_to_row(m, d, gate);
-		else if (d->history.waits && keeps_history && may_begin_lists(m->q))
+			continue;
+		}
+
+		any = true;
+		if (keeps_history && may_begin_lists(m->q))
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	}
 	return any;
@@ -228,8 +237,11 @@ static bool can_move(const move *m, relmq_delivery *d)
 {
 	if (relmq__delivery_id_bytes(d).len == 0 || relmq__delivery_stale(d, &m->w->env->control->draining))
 		return false;
-	return relmq__delivery_is_leased(d) ||
-	    (d->state == RELMQ__DELIVERY_QUEUED && relmq__mailboxes_load_body(m->w->env->mailboxes, d));
+	if (relmq__delivery_is_leased(d))
+		return true;
+	if (d->state != RELMQ__DELIVERY_QUEUED)
+		return false;
+	return relmq__mailboxes_load_body(m->w->env->mailboxes, d);
 }
 
 /* Lists in m->ds the deliveries of m->keys. A delivery that cannot move keeps the later ones of its key in the
@@ -240,14 +252,18 @@ static relmq_code gather(move *m, relmq_error *err)
 	relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all);
 
 	for (; d != NULL && m->count < MOVE_MAX && bytes < MOVE_BYTES; d = TAILQ_NEXT(d, link)) {
-		if (d->queue_index != m->q->index || d->row.key_batch != NULL || d->deferral.has_row ||
-		    !relmq__idset_has(&m->keys, d->key.order))
+		bool has_row = d->row.key_batch != NULL || d->deferral.has_row;
+		if (d->queue_index != m->q->index || has_row || !relmq__idset_has(&m->keys, d->key.order))
 			continue;
 
 		relmq_code code = relmq__deferred_prepare(&m->w->outcomes.deferred, d, err);
 		if (code != RELMQ_OK && code != RELMQ_ETOOBIG)
 			return code;
-		if (code != RELMQ_OK || !can_move(m, d)) {
+		/* If a delivery stays, so do the later ones of its key, which would otherwise overtake it. */
+		bool moves = false;
+		if (code == RELMQ_OK)
+			moves = can_move(m, d);
+		if (!moves) {
 			relmq__idset_remove(&m->keys, d->key.order);
 			continue;
 		}
@@ -338,9 +354,11 @@ static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 	relmq__deferral_state *known = &m->w->deferrals[m->q->index];
 	relmq_code code = RELMQ_OK;
 
-	known->often_redelivered = known->often_redelivered && choose_often_redelivered(m);
+	if (known->often_redelivered)
+		known->often_redelivered = choose_often_redelivered(m);
 	bool must_move = known->often_redelivered || choose_overdue(m);
-	known->has_waiting = known->has_waiting && choose_waiting(m);
+	if (known->has_waiting)
+		known->has_waiting = choose_waiting(m);
 
 	if (must_move) {
 		m->why = known->often_redelivered ? "the broker has delivered them many times"
@@ -368,7 +386,8 @@ static size_t try_queue(relmq__worker_context *w, relmq__work_queue *q, bool stu
 	move m = { .w = w, .q = q };
 
 	bool has_memory = relmq__idset_init(&m.keys, 0) && relmq__idset_init(&m.begun, 0);
-	if ((has_memory ? defer_queue(&m, stuck, &err) : relmq__fail_nomem(&err)) != RELMQ_OK) {
+	relmq_code code = has_memory ? defer_queue(&m, stuck, &err) : relmq__fail_nomem(&err);
+	if (code != RELMQ_OK) {
 		w->deferrals[q->index].defer_at_ms = relmq__now_ms() + BLOCKED_MS;
 		relmq__repeats_log(&q->defer_log, "queue %s: messages that cannot start stay in the prefetch: %s",
 		    q->settings->queue, err.text);
@@ -388,10 +407,15 @@ bool relmq__worker_defer(relmq__worker_context *w, bool stuck)
 	size_t moved = 0;
 	int64_t now_ms = relmq__now_ms();
 
-	for (size_t i = 0; i < w->env->queue_count && w->db.mysql != NULL; i++)
-		if (w->queue.queues[i].count > 0 && now_ms >= w->deferrals[i].defer_at_ms &&
-		    (w->deferrals[i].has_waiting || w->deferrals[i].often_redelivered ||
-		        w->env->queues[i].rate.burst > 0 || needs_room(w, &w->env->queues[i], stuck)))
-			moved += try_queue(w, &w->env->queues[i], stuck);
+	for (size_t i = 0; i < w->env->queue_count && w->db.mysql != NULL; i++) {
+		relmq__work_queue *q = &w->env->queues[i];
+		const relmq__deferral_state *known = &w->deferrals[i];
+		if (w->queue.queues[i].count == 0 || now_ms < known->defer_at_ms)
+			continue;
+
+		bool may_have_to_move = known->has_waiting || known->often_redelivered || q->rate.burst > 0;
+		if (may_have_to_move || needs_room(w, q, stuck))
+			moved += try_queue(w, q, stuck);
+	}
 	return moved > 0;
 }

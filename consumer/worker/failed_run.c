@@ -74,7 +74,8 @@ static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_e
 	if (!relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_LOCK))
 		return;
 
-	d->worker.db_failures += d->worker.db_failures == 0;
+	if (d->worker.db_failures == 0)
+		d->worker.db_failures = 1;
 	LOG_ABOUT(d->msg, d->queue,
 	    LOG_WARN("worker",
 	        "queue %s: message %s waits for a lock and is charged no attempt; if that lasts, look for an"
@@ -94,7 +95,8 @@ void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_
 	bool silent = w->transaction.queue->handler->ops->runs_user_code && w->db.class == RELMQ__DB_RECONNECT &&
 	    took_ms >= relmq__db_idle_ms(w->db.settings);
 
-	d->worker.conflicts += conflict && d->worker.conflicts < DOUBLINGS_MAX;
+	if (conflict && d->worker.conflicts < DOUBLINGS_MAX)
+		d->worker.conflicts++;
 	if (relmq__db_met_lock(err))
 		note_lock(w, d, err);
 	else if (d->worker.passed != w->passed && may_be_caused_by_message(w, err))
@@ -127,7 +129,10 @@ void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, re
 void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err)
 {
 	bool deadlock = w->db.class == RELMQ__DB_RETRY_TX && !relmq__db_met_lock(err);
-	if (relmq__db_met_lock(err) && relmq__external_find_locked(&w->external, ds, n, true))
+	bool claim_is_locked = false;
+	if (relmq__db_met_lock(err))
+		claim_is_locked = relmq__external_find_locked(&w->external, ds, n, true);
+	if (claim_is_locked)
 		return;
 	relmq__worker_recover(w, err);
 	if (!deadlock || w->conflicts > CONFLICTS_FEW)

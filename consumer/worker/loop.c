@@ -102,9 +102,12 @@ static bool run_upkeep(relmq__worker_context *w)
 {
 	relmq_error err;
 
-	if (relmq__agreement_tick(w->env->agreement, &w->db, &err) == RELMQ_OK &&
-	    (!does_upkeep(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK) &&
-	    (w->self->is_caller || relmq__worker_purge_keep_up(&w->upkeep.purge, &w->db, &err) == RELMQ_OK))
+	relmq_code code = relmq__agreement_tick(w->env->agreement, &w->db, &err);
+	if (code == RELMQ_OK && does_upkeep(w))
+		code = relmq__upkeep_tick(&w->upkeep, &w->db, &err);
+	if (code == RELMQ_OK && !w->self->is_caller)
+		code = relmq__worker_purge_keep_up(&w->upkeep.purge, &w->db, &err);
+	if (code == RELMQ_OK)
 		return true;
 
 	relmq__db_close(&w->db);
@@ -116,14 +119,18 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 {
 	drop_stale(w);
 
-	if (!relmq__worker_open_session(w) || relmq__outage_wait_ms(&w->work_outage) > 0)
+	if (!relmq__worker_open_session(w))
+		return false;
+	if (relmq__outage_wait_ms(&w->work_outage) > 0)
 		return false;
 
 	relmq__external_retry_locked(&w->external);
-	bool settles = relmq__external_unsettled(&w->external);
-	if (settles && (!relmq__worker_settle_external(w) || !w->self->is_caller))
-		return true;
-	if (settles) { /* ack now, so that the broker sends more while the next calls are claimed */
+	if (relmq__external_unsettled(&w->external)) {
+		bool is_settled = relmq__worker_settle_external(w);
+		if (!is_settled || !w->self->is_caller)
+			return true;
+
+		/* Ack now, so that the broker sends more while the next calls are claimed. */
 		relmq__outcomes_flush(&w->outcomes);
 		drop_stale(w); /* drops the rest of a key batch whose message has just failed */
 	}

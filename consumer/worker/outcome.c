@@ -1,4 +1,5 @@
 /* consumer/worker/outcome.c - chooses where a failed message waits, and wakes the next thread. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -33,12 +34,12 @@ static bool ack_can_wait(const relmq__outcomes *o, const relmq_delivery *d)
 
 static void give_back(relmq__outcomes *o, relmq_delivery *d)
 {
-	if (d->attempt > 1 && !d->failure.has_other_copy &&
-	    (d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE))
+	bool is_done = d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE;
+	if (is_done && d->attempt > 1 && !d->failure.has_other_copy)
 		relmq__failure_list_add(&o->recovered, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
 
-	if (d->state == RELMQ__DELIVERY_DROPPED &&
-	    d->row.key_batch == NULL) /* a held message only goes back to its list */
+	bool is_held = d->row.key_batch != NULL; /* such a message only goes back to its list */
+	if (d->state == RELMQ__DELIVERY_DROPPED && !is_held)
 		o->stats->dropped++;
 
 	o->effects = o->effects || d->state == RELMQ__DELIVERY_COMMITTED;
@@ -148,10 +149,13 @@ static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 	int64_t copies = 0;
 	amqp_bytes_t id = relmq__delivery_id_bytes(d);
 
-	if (id.len > 0 &&
-	    relmq__db_number(o->deferred.db, 0, &copies, &ignored,
-	        "SELECT copies FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes", d->consumer,
-	        (int) id.len, (const char *) id.bytes) == RELMQ_OK)
+	if (id.len == 0)
+		return;
+
+	relmq_code code = relmq__db_number(o->deferred.db, 0, &copies, &ignored,
+	    "SELECT copies FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes", d->consumer,
+	    (int) id.len, (const char *) id.bytes);
+	if (code == RELMQ_OK)
 		d->row.copies = (uint64_t) copies;
 }
 
@@ -212,18 +216,24 @@ static bool is_first_copy(relmq__outcomes *o, relmq_delivery *d)
 {
 	relmq_error ignored;
 	relmq__inbox_state state;
-	if (d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DROPPED ||
-	    relmq__recorded_failure(&o->recorder, d))
+	if (d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DROPPED)
 		return false;
+	if (relmq__recorded_failure(&o->recorder, d))
+		return false;
+	if (d->state != RELMQ__DELIVERY_DEFERRED)
+		return true;
 
-	return d->state != RELMQ__DELIVERY_DEFERRED ||
-	    (relmq__inbox_known(o->deferred.db, &o->deferred.sql, &d, 1, &state, &ignored) == RELMQ_OK &&
-	        state != RELMQ__INBOX_DONE);
+	relmq_code code = relmq__inbox_known(o->deferred.db, &o->deferred.sql, &d, 1, &state, &ignored);
+	return code == RELMQ_OK && state != RELMQ__INBOX_DONE;
 }
 
 relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
-	d->broker.overtaken = d->broker.overtaken && is_first_copy(o, d);
+	if (d->broker.overtaken)
+		d->broker.overtaken = is_first_copy(o, d);
+
+	/* A delivery leaves the worker only when its failure is recorded. Until then it holds back the rest of its
+	 * key. */
 	relmq_code code = relmq__state_is_final(d->state) ? RELMQ_OK : note_failure(o, d, err);
 	if (code != RELMQ_OK)
 		return code;
@@ -236,6 +246,8 @@ relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_err
 		return RELMQ_OK;
 	}
 
+	/* The original stays unacked until the failure publisher has a confirm for its copy. */
+	assert(d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT);
 	bool retries = d->state == RELMQ__DELIVERY_RETRY && d->worker.delay_ms > 0;
 	relmq__delivery_move(d, retries ? RELMQ__DELIVERY_FOR_TIER : RELMQ__DELIVERY_FOR_PARKING);
 	relmq__bodies_store(&o->mailboxes->bodies, d); /* it may wait long, if its retry tier is full or unreachable */

@@ -31,21 +31,29 @@ static void add(relmq__peers *p, const relmq__settings *s, const relmq__work_que
 
 	relmq__report_copy_text(vhost, sizeof(vhost), s->rabbitmq.vhost);
 	relmq__report_copy_text(inbox, sizeof(inbox), q->consumer);
-	if (!older && !w->without_broker && !q->without_broker && strcmp(w->vhost, vhost) != 0)
+	bool both_have_vhost = !older && !w->without_broker && !q->without_broker;
+	if (both_have_vhost && strcmp(w->vhost, vhost) != 0)
 		return;
 
 	bool alike = w->without_broker == q->without_broker; /* if not, the peer gets other messages */
-	int64_t prefetch = older ? implied_prefetch(&s->consumer, &r->bottleneck) : alike ? w->prefetch : 0;
+	int64_t prefetch = 0;
+	if (older)
+		prefetch = implied_prefetch(&s->consumer, &r->bottleneck);
+	else if (alike)
+		prefetch = w->prefetch;
 	bool subscribed = r->subscribed || r->partitions.subscribed != 0;
 
 	p->count++;
-	p->prefetch = prefetch > p->prefetch && prefetch <= UINT16_MAX ? prefetch : p->prefetch;
-	p->unacked = w->unacked_count > p->unacked ? w->unacked_count : p->unacked;
+	if (prefetch > p->prefetch && prefetch <= UINT16_MAX)
+		p->prefetch = prefetch;
+	if (w->unacked_count > p->unacked)
+		p->unacked = w->unacked_count;
 	p->subscribed |= r->partitions.subscribed;
 	p->holds_keys = p->holds_keys || w->holds_keys;
-	p->can_work =
-	    p->can_work || (!older && alike && subscribed && !w->failing); /* older ones charge attempts in outages */
-	p->other_inbox = p->other_inbox || (!older && subscribed && strcmp(w->inbox, inbox) != 0);
+	if (!older && subscribed) { /* older ones charge attempts in outages */
+		p->can_work = p->can_work || (alike && !w->failing);
+		p->other_inbox = p->other_inbox || strcmp(w->inbox, inbox) != 0;
+	}
 	p->older = p->older || older;
 	p->lacks_lease = p->lacks_lease || !w->records_retention; /* both came with 0.5.0 */
 	p->older_works = p->older_works || (older && r->recent.done > 0);

@@ -301,5 +301,7 @@ relmq_code relmq__worker_purge_tick(relmq__worker_purge *p, relmq__db *db, relmq
 {
 	int64_t now = relmq__now_ms();
 	relmq_code code = now >= p->look_ms ? look(p, db, err) : RELMQ_OK;
-	return code == RELMQ_OK && p->has_open && now >= p->page_ms ? purge_next(p, db, err) : code;
+	if (code == RELMQ_OK && p->has_open && now >= p->page_ms)
+		code = purge_next(p, db, err);
+	return code;
 }

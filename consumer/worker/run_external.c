@@ -31,10 +31,12 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 		relmq_delivery *d = e->settled[i];
 		if (d->deferral.has_row)
 			relmq__worker_leave_to_row(d);
-		if (d->state != RELMQ__DELIVERY_QUEUED)
-			all = pass_on_call(w, d) && all;
-		else if (d->history.waits)
+		if (d->state != RELMQ__DELIVERY_QUEUED) {
+			if (!pass_on_call(w, d))
+				all = false;
+		} else if (d->history.waits) {
 			relmq__worker_note_waiting(w, d->queue_index);
+		}
 	}
 
 	if (all)
@@ -51,7 +53,8 @@ static void during_call(void *arg)
 		return;
 
 	relmq__worker_take_new(w);
-	if (relmq__worker_defer(w, true) && relmq__external_unsettled(&w->external))
+	bool has_moved = relmq__worker_defer(w, true);
+	if (has_moved && relmq__external_unsettled(&w->external))
 		(void) relmq__worker_settle_external(w);
 	relmq__outcomes_flush(&w->outcomes);
 }

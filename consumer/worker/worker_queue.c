@@ -70,17 +70,24 @@ static bool is_isolated(const relmq_delivery *d)
 /* Can the delivery join the `n` that are picked already? */
 static bool fits(relmq__worker_queue *q, relmq_delivery **out, size_t n, const relmq_delivery *d, uint64_t id)
 {
-	return n == 0 ||
-	    (!is_isolated(d) && d->may_crash == out[0]->may_crash &&
-	        (d->worker.batch_limit == 0 || n < d->worker.batch_limit) && !relmq__idset_has(&q->ids, id));
+	if (n == 0)
+		return true;
+	if (is_isolated(d) || d->may_crash != out[0]->may_crash)
+		return false;
+	if (d->worker.batch_limit > 0 && n >= d->worker.batch_limit)
+		return false;
+	return !relmq__idset_has(&q->ids, id); /* one claim cannot stand for two deliveries */
 }
 
 static size_t pick_limit(const relmq__worker_queue *q, const relmq_delivery *first, size_t max)
 {
 	const relmq__pick_limits *limits = &q->queues[first->queue_index];
 	size_t least = limits->batch_size < max ? limits->batch_size : max;
-	least = limits->most > 0 && limits->most < least ? limits->most : least;
-	return first->worker.batch_limit > 0 && first->worker.batch_limit < least ? first->worker.batch_limit : least;
+	if (limits->most > 0 && limits->most < least)
+		least = limits->most;
+	if (first->worker.batch_limit > 0 && first->worker.batch_limit < least)
+		least = first->worker.batch_limit;
+	return least;
 }
 
 /* Whether the delivery, which is the first of its key, could start now. */
@@ -90,7 +97,8 @@ static bool may_start(relmq__worker_queue *q, const relmq_delivery *d, int64_t n
 	if (relmq__delivery_is_leased(d) || due_ms(q, d) > now_ms)
 		return false;
 	limits->wants_more = limits->batch_size == 0;
-	if (limits->busy && (d->worker.isolated || d->worker.in_small_group) && d->state == RELMQ__DELIVERY_QUEUED)
+	bool runs_apart = d->worker.isolated || d->worker.in_small_group;
+	if (limits->busy && runs_apart && d->state == RELMQ__DELIVERY_QUEUED)
 		limits->drains = true;
 	return !limits->wants_more && !limits->drains;
 }
@@ -141,7 +149,8 @@ static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery
 
 		bool goes = may_start(q, d, now_ms);
 		if (goes && !relmq__gate_passes(&limits->gate, &d->history) && is_for_handler(d)) {
-			probe = is_better_probe(d, probe) ? d : probe;
+			if (is_better_probe(d, probe))
+				probe = d;
 			goes = false;
 		}
 
@@ -194,8 +203,9 @@ void relmq__worker_queue_halve(relmq_delivery **ds, size_t n)
 
 	for (size_t i = 0; i < n; i++) {
 		ds[i]->worker.batch_limit = i < good && good < n ? good : n / 2;
-		ds[i]->worker.isolated =
-		    ds[i]->worker.isolated || n < 4 || (ds[i]->row.key_batch != NULL && ds[i]->attempt > 1);
+		bool has_failed_in_list = ds[i]->row.key_batch != NULL && ds[i]->attempt > 1;
+		if (n < 4 || has_failed_in_list)
+			ds[i]->worker.isolated = true;
 	}
 }
 

@@ -77,7 +77,8 @@ static void join(mover *m, const listed *rows, size_t count, bool locking)
 		relmq__list_row(&m->sql);
 		relmq__list_number(&m->sql, i);
 		relmq__list_bytes(&m->sql, rows[i].id, rows[i].id_len);
-		longest = rows[i].id_len > longest ? rows[i].id_len : longest;
+		if (rows[i].id_len > longest)
+			longest = rows[i].id_len;
 	}
 
 	(void) snprintf(columns, sizeof(columns), "n INT, id VARCHAR(%zu)", 2 * longest);
@@ -151,7 +152,8 @@ static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relm
 	join(m, rows, count, false);
 	if (m->adopted->set_sent != NULL)
 		relmq__buf_addf(&m->sql, " SET %s", m->adopted->set_sent);
-	if ((code = relmq__db_run(m->db, &m->sql, NULL, err)) != RELMQ_OK)
+	code = relmq__db_run(m->db, &m->sql, NULL, err);
+	if (code != RELMQ_OK)
 		return code;
 
 	RELMQ_FAIL_POINT("reader.marked");
@@ -198,7 +200,10 @@ static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error 
 		    "SELECT 1 FROM relmq_adoption WHERE id = %s FOR UPDATE SKIP LOCKED", m->adopted->id);
 	m->pass->taken = code == RELMQ_OK && ours == 0;
 
-	if (ours != 0 && (code = lock_rows(m, rows, *count, err)) == RELMQ_OK)
+	/* The copy in message_outbox and the mark in the adopted table commit together, so each row moves once. */
+	if (ours != 0)
+		code = lock_rows(m, rows, *count, err);
+	if (ours != 0 && code == RELMQ_OK)
 		chosen = choose(m, rows, count);
 	if (chosen > 0 && m->watches_ids)
 		code = watch_ids(m, rows, *count, &stops, err);
@@ -224,10 +229,11 @@ static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error 
  * row. */
 static bool may_be_one_row(const mover *m, const relmq_error *err)
 {
-	return m->db->mysql != NULL &&
-	    (err->code == RELMQ_EINVAL ||
-	        (err->code == RELMQ_EDB && m->db->class == RELMQ__DB_PERMANENT &&
-	            strncmp(err->sqlstate, "42", 2) != 0));
+	if (m->db->mysql == NULL)
+		return false;
+	if (err->code == RELMQ_EINVAL)
+		return true;
+	return err->code == RELMQ_EDB && m->db->class == RELMQ__DB_PERMANENT && strncmp(err->sqlstate, "42", 2) != 0;
 }
 
 /* Moves the rows in batches. A batch that the server refuses is halved until the bad row is found. */
@@ -331,12 +337,14 @@ relmq_code relmq__reader_move(
 {
 	mover m = { .stop = stop, .db = db, .adopted = adopted, .pass = out };
 	relmq_code code;
-	size_t held;
+	bool may_find_more;
 
 	do {
-		held = m.held_count;
+		size_t held = m.held_count;
 		code = list_and_move(&m, err);
-	} while (code == RELMQ_OK && out->more && out->moved < BATCH_ROWS && m.held_count > held);
+		may_find_more =
+		    out->more && m.held_count > held; /* the next list leaves out the keys that are now held */
+	} while (code == RELMQ_OK && may_find_more && out->moved < BATCH_ROWS);
 
 	relmq__buf_free(&m.sql);
 	return code;

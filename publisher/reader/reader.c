@@ -125,9 +125,12 @@ static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *
 	int64_t pause_ms = pause_after(r, &pass), now_ms = relmq__now_ms();
 	next->pass_ms = now_ms + pause_ms;
 
-	if (code != RELMQ_OK && (r->db.mysql == NULL || (code == RELMQ_EDB && relmq__db_is_outage(r->db.class))))
+	bool is_outage = r->db.mysql == NULL || (code == RELMQ_EDB && relmq__db_is_outage(r->db.class));
+	if (code != RELMQ_OK && is_outage)
 		return code;
-	if (pass.moved == 0 && (pass.taken || (is_conflict(r, code) && pass.oldest_row[0] == '\0')))
+
+	bool met_other_session = pass.taken || (is_conflict(r, code) && pass.oldest_row[0] == '\0');
+	if (pass.moved == 0 && met_other_session)
 		return RELMQ_OK;
 
 	if (code != RELMQ_OK && !is_conflict(r, code)) {

@@ -11,8 +11,11 @@ bool relmq__reader_ids_are_row_ids(const relmq__adopted *adopted)
 	size_t len = strlen(adopted->row_id);
 	bool any = false;
 
-	for (const char *at = adopted->message; end != NULL && (at = strstr(at, "NEW.`")) != NULL && at < end;
-	     at += len) {
+	if (end == NULL)
+		return false;
+
+	for (const char *at = strstr(adopted->message, "NEW.`"); at != NULL && at < end;
+	     at = strstr(at + len, "NEW.`")) {
 		if (strncmp(at, adopted->row_id, len) != 0)
 			return false;
 		any = true;
@@ -30,7 +33,8 @@ void relmq__taken_ids_add(relmq__taken_ids *ids, relmq__taken_row row)
 		return;
 
 	if (at == ids->count || ids->rows[at].id != row.id) {
-		ids->count += ids->count < RELMQ__HIGHEST_ROWS;
+		if (ids->count < RELMQ__HIGHEST_ROWS)
+			ids->count++;
 		memmove(&ids->rows[at + 1], &ids->rows[at], (ids->count - 1 - at) * sizeof(row));
 	}
 	ids->rows[at] = row;

@@ -121,7 +121,9 @@ bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 	bool ok = true;
 
 	*chosen = 0;
-	for (; ok && c->at < s->found_count && now < want && !has_enough(s); c->at++) {
+	for (; ok && c->at < s->found_count; c->at++) {
+		if (now >= want || has_enough(s))
+			break;
 		relmq__candidate row = s->found[c->at];
 		uint64_t held_id = relmq__held_id(row.id, row.key_hash);
 		bool waits = row.waits || relmq__destinations_is_held(&s->destinations, held_id);
@@ -130,7 +132,10 @@ bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 		bool open = row.due && !c->lease->shards[row.shard].draining && !relmq__idset_has(&s->ids, row.id);
 		open = open && (row.status != RELMQ__SCHEDULED || scheduled_left > 0);
 
-		if (open && !waits && (may_go(c, &row) || may_follow(c, &row))) {
+		bool is_chosen = false;
+		if (open && !waits)
+			is_chosen = may_go(c, &row) || may_follow(c, &row);
+		if (is_chosen) {
 			ok = take(c, &row);
 			now += !row.follows;
 			scheduled_left -= row.status == RELMQ__SCHEDULED;
@@ -139,11 +144,13 @@ bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 				now = want;
 		}
 
-		/* SCHEDULED rows hold no key, not even when they are due or taken. */
-		if (row.status == RELMQ__FAILED ||
-		    (waits && row.status == RELMQ__PENDING &&
-		        !relmq__idset_has(&s->destinations.held_scheduled, held_id)))
-			ok = ok && hold_key(c, row.key_hash);
+		/* A row that stays behind holds its key, so that no later row overtakes it. SCHEDULED rows hold no key,
+		 * not even when they are due or taken. */
+		bool holds_key = row.status == RELMQ__FAILED;
+		if (waits && row.status == RELMQ__PENDING)
+			holds_key = !relmq__idset_has(&s->destinations.held_scheduled, held_id);
+		if (ok && holds_key)
+			ok = hold_key(c, row.key_hash);
 	}
 	return ok;
 }

@@ -127,7 +127,7 @@ static int compare_id(const void *id, const void *candidate)
 {
 	uint64_t want = *(const uint64_t *) id;
 	uint64_t have = ((const relmq__candidate *) candidate)->id;
-	return want < have ? -1 : want > have ? 1 : 0;
+	return want < have ? -1 : want > have;
 }
 
 /* False: the payload cannot be sent, and item.reason says why. */
@@ -215,7 +215,8 @@ static void accept_row(page *p, MYSQL_ROW row, const unsigned long *len)
 
 	if (c == NULL || c->status != strtoul(row[COL_STATUS], NULL, 10))
 		return;
-	if (p->by_id && (p->full || p->cut > 0 || c->handed))
+	bool page_has_ended = p->full || p->cut > 0;
+	if (p->by_id && (page_has_ended || c->handed))
 		return;
 
 	relmq__row bare = { .id = id, .key_hash = c->key_hash, .status = status_of(c, row) };
@@ -290,7 +291,9 @@ static relmq_code read_large(relmq__db *db, relmq__buf *sql, page *p, relmq_erro
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < p->n && code == RELMQ_OK; i++) {
 		relmq__candidate *c = &p->c[i];
-		if (c->large == 0 || c->follows || (p->large && !has_room(p, c->large)))
+		if (c->large == 0 || c->follows)
+			continue;
+		if (p->large && !has_room(p, c->large))
 			continue;
 
 		page one = *p;
@@ -314,7 +317,9 @@ relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate 
 	page p = { .limits = limits, .by_id = s->by_id, .keeps = keeps, .fn = fn, .arg = arg };
 	size_t most = PAGE_ROWS; /* less after a cut, because the rest of a page is read again */
 
-	for (size_t at = 0; at < n && code == RELMQ_OK && !p.full && (at == 0 || p.used < limits->room); at += p.n) {
+	for (size_t at = 0; at < n && code == RELMQ_OK && !p.full; at += p.n) {
+		if (at > 0 && p.used >= limits->room)
+			break;
 		size_t fit = (limits->room - p.used) / limits->row + 1;
 		p.c = c + at;
 		p.n = n - at < most ? n - at : most;
@@ -322,9 +327,9 @@ relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate 
 
 		code = read_small(s, db, &p, err);
 
-		p.n = p.cut > 0 ? p.cut : p.n;
-		most = 2 * (p.cut > 0 ? p.cut : most);
-		most = most < PAGE_ROWS ? most : PAGE_ROWS;
+		if (p.cut > 0)
+			p.n = most = p.cut;
+		most = 2 * most < PAGE_ROWS ? 2 * most : PAGE_ROWS;
 		p.cut = 0;
 		p.left_large = false;
 

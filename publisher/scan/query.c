@@ -256,7 +256,8 @@ static bool note_row(relmq__scan *s, relmq__query_result *v, MYSQL_ROW row)
 
 	if (c.status == RELMQ__PENDING) {
 		v->read[c.shard]++;
-		v->reached[c.shard] = id > v->reached[c.shard] ? id : v->reached[c.shard];
+		if (id > v->reached[c.shard])
+			v->reached[c.shard] = id;
 	}
 	if (kind >= DUE)
 		note_due(v, &c, strtoull(row[2], NULL, 10));
@@ -290,8 +291,9 @@ static bool may_overtake(const relmq__scan *s, const relmq__query_result *v, con
 	if (v->limit[c->shard] == 0)
 		return false;
 
-	return (is_range_cut(v, c->shard) && c->id > v->reached[c->shard]) ||
-	    is_noted(&s->failed[c->shard], c->key_hash) || (pass->now && is_noted(&pass->busy, c->key_hash));
+	if (is_range_cut(v, c->shard) && c->id > v->reached[c->shard])
+		return true;
+	return is_noted(&s->failed[c->shard], c->key_hash) || (pass->now && is_noted(&pass->busy, c->key_hash));
 }
 
 /* A scan past millions of rows can use up the lease, and the wire thread sends nothing near the expiry. The tick stays
@@ -316,6 +318,7 @@ static void keep_owned(relmq__scan *s, const relmq__lease *lease, const relmq__q
 		relmq__candidate c = s->found[i];
 		const relmq__lease_shard *shard = &lease->shards[c.shard];
 		c.epoch = relmq__lease_epoch(lease, c.shard, v->epoch[c.shard]);
+		/* The epoch was read by the same statement as the row, so the shard was this relay's at that moment. */
 		if (shard->held && c.epoch == shard->epoch && !may_overtake(s, v, &c))
 			s->found[kept++] = c;
 	}

@@ -165,7 +165,8 @@ static void adapt_pass(relmq__busy_filter *p, size_t went, bool blocked, int64_t
 		p->not_before_ms = now + p->wait_ms + query_ms * PASS_COST;
 	}
 
-	p->next = !p->now && blocked && p->busy.count > 0 && now >= p->not_before_ms;
+	bool would_help = blocked && p->busy.count > 0;
+	p->next = !p->now && would_help && now >= p->not_before_ms;
 	p->now = false;
 }
 
@@ -262,6 +263,7 @@ static bool give(void *arg, relmq__row *row, bool follows)
 
 	h->handed++;
 	h->lease->shards[row->shard].in_flight++;
+	/* A SCHEDULED row can be cancelled until it is taken, so it is sent only after that. */
 	if (!row->to_take)
 		h->fn(h->arg, row);
 	return true;
@@ -285,21 +287,23 @@ static relmq_code hand_out_chosen(
 	int64_t end_ms = relmq__now_ms() + (query_ms > HOLDING_MS ? query_ms : HOLDING_MS);
 	relmq_code code = RELMQ_OK;
 	size_t full = s->bytes + room;
-	size_t before;
+	bool goes_on;
 
 	do {
 		const relmq__payload_limits limits = { full - s->bytes, s->row_bytes, s->max_bytes,
 			s->default_content_type };
 		size_t chosen = 0;
-		before = h->held;
-		code = relmq__choose(c, want - h->handed, &chosen)
-		    ? relmq__scan_payloads(s, db, s->found, chosen, &limits, keeps, give, h, err)
-		    : relmq__fail_nomem(err);
+		size_t before = h->held;
+		if (relmq__choose(c, want - h->handed, &chosen))
+			code = relmq__scan_payloads(s, db, s->found, chosen, &limits, keeps, give, h, err);
+		else
+			code = relmq__fail_nomem(err);
 
 		relmq__row_choice_take_back(c, chosen);
 		close_gaps(s, chosen);
-	} while (
-	    code == RELMQ_OK && h->held > before && h->handed < want && s->bytes < full && relmq__now_ms() < end_ms);
+		bool has_room = h->handed < want && s->bytes < full;
+		goes_on = h->held > before && has_room && relmq__now_ms() < end_ms;
+	} while (code == RELMQ_OK && goes_on);
 	return code;
 }
 
@@ -333,7 +337,8 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 
 	relmq__lease_note_scan(lease, v.epoch);
 
-	code = relmq__row_choice_begin(&c, s, lease, &v) ? recheck_held(s, db, moved, err) : relmq__fail_nomem(err);
+	bool has_memory = relmq__row_choice_begin(&c, s, lease, &v);
+	code = has_memory ? recheck_held(s, db, moved, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_OK)
 		code = relmq__take_pass_locked(s, db, err);
 	if (code == RELMQ_OK)
@@ -382,13 +387,20 @@ relmq__row *relmq__scan_next_of_key(relmq__scan *s, relmq__lease *lease, const r
 	relmq__lease_shard *shard = &lease->shards[row->shard];
 	relmq__row *next = relmq__followers_first(&s->followers, row->key_hash);
 
-	if (next == NULL || !shard->held || shard->draining ||
-	    relmq__lease_epoch(lease, next->shard, next->epoch) != shard->epoch)
+	if (next == NULL || !shard->held || shard->draining)
 		return NULL;
-	if (pipelined &&
-	    ((next->destination != row->destination && !lease->without_broker) || next->outcome == RELMQ__REFUSED ||
-	        !relmq__destinations_trust(&s->destinations, next)))
+
+	/* If another relay has owned the shard since the follower was read, it may have sent that row and later
+	 * ones. */
+	if (relmq__lease_epoch(lease, next->shard, next->epoch) != shard->epoch)
 		return NULL;
+
+	if (pipelined) {
+		bool keeps_order = next->destination == row->destination || lease->without_broker;
+		if (!keeps_order || next->outcome == RELMQ__REFUSED ||
+		    !relmq__destinations_trust(&s->destinations, next))
+			return NULL;
+	}
 
 	if (!admit(s, next, true))
 		return NULL;

@@ -96,12 +96,19 @@ void relmq__schedule_pause(
 	if (moved > 0 && ring == moved * RELMQ__RING_INSERT) /* a row for each ring: more scans would find nothing */
 		sleep_ms = t->poll_max_ms;
 
-	t->insert_ms = t->scanned_ms + (moved < want / 2 ? longer(moved > 0 ? GATHER_MS : POLL_MIN_MS, cost_ms) : 0);
-	t->maybe_ms = moved < want / 2 ? longer(t->insert_ms, t->scanned_ms + pause_ms) : t->insert_ms;
-	t->silent_ms = moved < want / 2 ? longer(t->maybe_ms, t->scanned_ms + sleep_ms) : t->insert_ms;
+	if (moved >= want / 2) { /* a backlog is scanned without a pause */
+		t->insert_ms = t->maybe_ms = t->silent_ms = t->scanned_ms;
+		return;
+	}
+
+	t->insert_ms = t->scanned_ms + longer(moved > 0 ? GATHER_MS : POLL_MIN_MS, cost_ms);
+	t->maybe_ms = longer(t->insert_ms, t->scanned_ms + pause_ms);
+	t->silent_ms = longer(t->maybe_ms, t->scanned_ms + sleep_ms);
 }
 
 int64_t relmq__schedule_due_ms(const relmq__schedule *t, unsigned ring)
 {
-	return ring >= RELMQ__RING_INSERT ? t->insert_ms : ring != 0 ? t->maybe_ms : t->silent_ms;
+	if (ring >= RELMQ__RING_INSERT)
+		return t->insert_ms;
+	return ring != 0 ? t->maybe_ms : t->silent_ms;
 }

@@ -131,6 +131,7 @@ static relmq_code take_all(relmq__rows_to_take *t, relmq__db *db, relmq__buf *sq
 	code = relmq__db_finish(db, code, err);
 	RELMQ_FAIL_POINT("publisher.taken");
 
+	/* Without a known COMMIT a row may still be SCHEDULED, and be cancelled. So it is not sent. */
 	for (size_t i = 0; code != RELMQ_OK && i < t->count; i++)
 		t->rows[i].taken = false;
 	if (count < t->count)

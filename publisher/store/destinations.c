@@ -77,12 +77,13 @@ relmq__destination *relmq__destination_watch(
 
 	if (d != NULL) {
 		TAILQ_REMOVE(&destinations->all, d, link);
-	} else if (destinations->count < RECORDS_MAX && (d = calloc(1, sizeof(*d))) != NULL) {
+	} else {
+		d = destinations->count < RECORDS_MAX ? calloc(1, sizeof(*d)) : NULL;
+		if (d == NULL)
+			return NULL;
 		*d = (relmq__destination){ .hash = hash_of(row, extent), .extent = extent };
 		LIST_INSERT_HEAD(&destinations->places[d->hash % RELMQ__DESTINATION_PLACES], d, place);
 		destinations->count++;
-	} else {
-		return NULL;
 	}
 
 	TAILQ_INSERT_HEAD(&destinations->all, d, link);
@@ -133,14 +134,18 @@ void relmq__destination_hold(relmq__destinations *destinations, relmq__destinati
 {
 	uint64_t held_id = relmq__held_id(row->id, row->key_hash);
 
-	if (relmq__destinations_is_held(destinations, held_id) ||
-	    (!d->window.paused && destinations->held_narrow.count >= HELD_NARROW_MAX) ||
-	    (d->end == d->room && !grow(d)) || !relmq__idset_add(held_by(destinations, d), held_id))
+	if (relmq__destinations_is_held(destinations, held_id))
+		return;
+	if (!d->window.paused && destinations->held_narrow.count >= HELD_NARROW_MAX)
 		return;
 
-	if (row->status == RELMQ__SCHEDULED)
-		(void) relmq__idset_add(
-		    &destinations->held_scheduled, held_id); /* without memory, the row holds its key */
+	if (d->end == d->room && !grow(d))
+		return;
+	if (!relmq__idset_add(held_by(destinations, d), held_id))
+		return;
+
+	if (row->status == RELMQ__SCHEDULED) /* without memory, the row holds its key */
+		(void) relmq__idset_add(&destinations->held_scheduled, held_id);
 	d->held_ids[d->end++] = held_id;
 	destinations->total_paused += d->window.paused;
 }
@@ -197,7 +202,9 @@ static relmq__destination *limiting_record(
     const relmq__destinations *destinations, const relmq__row *row, relmq__extent extent)
 {
 	relmq__destination *d = relmq__destination_find(destinations, row, extent);
-	return d == NULL || extent == RELMQ__EXACT || d->window.paused || !has_answered(destinations, row) ? d : NULL;
+	if (d == NULL || extent == RELMQ__EXACT || d->window.paused)
+		return d;
+	return has_answered(destinations, row) ? NULL : d;
 }
 
 bool relmq__destinations_keep(relmq__destinations *destinations, const relmq__row *row, bool follows)
@@ -270,13 +277,16 @@ static void release_due(relmq__destinations *destinations, relmq__destination *d
 	size_t room = relmq__window_room(&d->window);
 	bool unseen = now - d->seen_ms >= CHECK_MS;
 
-	if (d->first == d->end && is_paused(d) && unseen && d->window.in_flight == 0) {
+	bool has_rows = d->first != d->end || d->window.in_flight > 0;
+	if (!has_rows && is_paused(d) && unseen) {
 		LOG_INFO("breaker", "%s is no longer paused: no row waits for it", d->text->name);
 		d->vacant = true;
 		destinations->paused--;
 	}
 
-	if (d->first == d->end || now < d->release_ms || (room == 0 && d->release == 1 && !unseen))
+	if (d->first == d->end || now < d->release_ms)
+		return;
+	if (room == 0 && d->release == 1 && !unseen)
 		return;
 
 	release(destinations, d, room > d->release ? room : d->release);
@@ -309,8 +319,13 @@ void relmq__destinations_tick(relmq__destinations *destinations)
 		}
 		release_due(destinations, d, now);
 
-		bool used = is_paused(d) || d->window.narrow != 0 || d->window.in_flight > 0 || d->first < d->end;
-		if (!used && (d->window.refusals == 0 || ++refusing > RELMQ__PAUSED_MAX))
+		bool has_rows = d->window.in_flight > 0 || d->first < d->end;
+		if (is_paused(d) || d->window.narrow != 0 || has_rows)
+			continue;
+
+		if (d->window.refusals != 0)
+			refusing++;
+		if (d->window.refusals == 0 || refusing > RELMQ__PAUSED_MAX)
 			forget(destinations, d);
 	}
 }

@@ -140,7 +140,8 @@ static bool note_trouble(
 
 	if (d == NULL || !describe(d, &row->item, why))
 		return true;
-	if (extent == RELMQ__EXCHANGE && why == FORBIDDEN && d->last_refused == row->destination && !was_paused)
+	bool is_forbidden_again = why == FORBIDDEN && d->last_refused == row->destination;
+	if (extent == RELMQ__EXCHANGE && is_forbidden_again && !was_paused)
 		return false; /* the same forbidden routing key counts once for its exchange */
 
 	d->last_refused = row->destination;
@@ -224,7 +225,8 @@ static bool note_outcome(relmq__destinations *destinations, relmq__row *row, rel
 	if (counted && row->unsent)
 		note_unsent(destinations, d, row);
 
-	if ((counted || (d != NULL && extent == RELMQ__EXACT)) && relmq__is_answer(&row->item, row->outcome))
+	bool is_about_record = counted || (d != NULL && extent == RELMQ__EXACT);
+	if (is_about_record && relmq__is_answer(&row->item, row->outcome))
 		note_answer(destinations, d, row);
 
 	health found = health_shown_by(row, extent);

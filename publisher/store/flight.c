@@ -1,6 +1,7 @@
 /* publisher/store/flight.c - hands rows to the wire thread and takes their outcomes back, in the order of each key. */
 #include "publisher/store/flight.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/failpoint.h"
@@ -43,6 +44,7 @@ void relmq__store_on_settled(void *arg, relmq__row *row)
 	if (row->outcome == RELMQ__REFUSED)
 		relmq__scan_free_key(&s->scan, row);
 	relmq__scan_forget(&s->scan, &s->relay->lease, row);
+	assert(s->outstanding > 0);
 	s->outstanding--;
 	relmq__row_free(row);
 }
@@ -91,11 +93,15 @@ static bool fill_pipeline(relmq__store *s, const relmq__row *row)
 {
 	relmq__pipeline *p = row->pipeline;
 
-	if (p == NULL && (!pipelines(s) || (p = calloc(1, sizeof(*p))) == NULL))
+	if (p == NULL && pipelines(s))
+		p = calloc(1, sizeof(*p));
+	if (p == NULL)
 		return false;
 
-	for (relmq__row *next; p->count < RELMQ__PIPELINE_MAX && s->with_wire < s->scan.window + s->scan.slow &&
-	     (next = next_of_key(s, row, true)) != NULL;) {
+	while (p->count < RELMQ__PIPELINE_MAX && s->with_wire < s->scan.window + s->scan.slow) {
+		relmq__row *next = next_of_key(s, row, true);
+		if (next == NULL)
+			break;
 		relmq__pipeline_add(p, next);
 		relmq__store_hand_out(s, next);
 	}
@@ -109,6 +115,7 @@ static bool fill_pipeline(relmq__store *s, const relmq__row *row)
 /* A row whose outcome is unknown stays unchanged; the next scan finds it first among the rows of its key. */
 static void settle_later(relmq__store *s, relmq__row *row)
 {
+	/* After an unknown outcome the row stays as it is in the table, and a later scan finds it. */
 	if (row->outcome == RELMQ__UNKNOWN)
 		relmq__store_on_settled(s, row);
 	else
@@ -126,6 +133,7 @@ static bool lacks_pipeline(const relmq__store *s, const relmq__row *row, const r
  * if it was read ahead. After a refusal the key stays taken until FAILED or ABANDONED has committed. */
 static void conclude(relmq__store *s, relmq__row *row)
 {
+	/* Only a confirm lets the next row of the key go. A refused row keeps its key until it is settled. */
 	relmq__row *next = row->outcome == RELMQ__CONFIRMED ? next_of_key(s, row, false) : NULL;
 
 	if (next != NULL && lacks_pipeline(s, row, next))
@@ -167,7 +175,9 @@ void relmq__store_sort_outcome(relmq__store *s, relmq__row *row)
 		row = relmq__pipeline_take(row->pipeline);
 	}
 
-	while (row != NULL && row->outcome == RELMQ__CONFIRMED && fill_pipeline(s, row)) {
+	while (row != NULL && row->outcome == RELMQ__CONFIRMED) {
+		if (!fill_pipeline(s, row))
+			break;
 		relmq__settler_add(&s->settler, row);
 		row = row->pipeline != NULL ? relmq__pipeline_take(row->pipeline) : NULL;
 	}
@@ -188,6 +198,7 @@ static void take_news(relmq__store *s, relmq__row **entry)
 		return;
 	}
 
+	assert(s->with_wire > 0); /* the wire thread gives each row one outcome */
 	s->with_wire--;
 	relmq__store_sort_outcome(s, row);
 }
@@ -242,6 +253,7 @@ void relmq__store_hand_out(void *arg, relmq__row *row)
 	if (!relmq__queue_put(s->relay->to_wire, row))
 		abort();
 
-	if (++s->unsignalled == TELL_ROWS)
+	s->unsignalled++;
+	if (s->unsignalled == TELL_ROWS)
 		relmq__store_tell_wire(s);
 }

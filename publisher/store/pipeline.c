@@ -14,7 +14,9 @@ void relmq__pipeline_add(relmq__pipeline *p, relmq__row *row)
 relmq__row *relmq__pipeline_take(relmq__pipeline *p)
 {
 	relmq__row *row = p->first;
-	if (row == NULL || !row->back || (row->outcome != RELMQ__CONFIRMED && p->in_flight > 0))
+	if (row == NULL || !row->back)
+		return NULL;
+	if (row->outcome != RELMQ__CONFIRMED && p->in_flight > 0)
 		return NULL;
 	p->first = row->next;
 	p->count--;
@@ -45,13 +47,15 @@ size_t relmq__pipeline_overtaken(const relmq__row *first)
 			continue;
 
 		count++;
+		bool has_reason = row->item.reason[0] != '\0';
+		bool is_certain = later->outcome == RELMQ__CONFIRMED && has_reason;
 		LOG_WARN("order",
 		    "message \"%s\" to exchange \"%s\" routing key \"%s\" %s overtaken by row %llu of its key: %s",
 		    relmq__bytes_text(row->item.props->message_id, id, sizeof(id)),
 		    relmq__bytes_text(row->item.exchange, exchange, sizeof(exchange)),
 		    relmq__bytes_text(row->item.routing_key, routing_key, sizeof(routing_key)),
-		    later->outcome == RELMQ__CONFIRMED && row->item.reason[0] != '\0' ? "was" : "may have been",
-		    (unsigned long long) later->id, row->item.reason[0] != '\0' ? row->item.reason : "no confirm");
+		    is_certain ? "was" : "may have been", (unsigned long long) later->id,
+		    has_reason ? row->item.reason : "no confirm");
 	}
 	return count;
 }

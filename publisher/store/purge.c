@@ -47,7 +47,8 @@ static relmq_code skip_unsent(relmq__purge *p, relmq__db *db, bool *any, relmq_e
 	relmq_code code = sql->failed ? relmq__fail_nomem(err)
 	                              : relmq__db_number(db, 0, &first, err, "SELECT MIN(id) FROM (%s) s", sql->data);
 	*any = first != 0;
-	p->after = *any ? (uint64_t) first - 1 : p->after;
+	if (*any)
+		p->after = (uint64_t) first - 1;
 	return code;
 }
 
@@ -67,7 +68,8 @@ static relmq_code read_page(
 		seen->sent += row[2][0] == '1';
 		if (row[1][0] != '1' || row[2][0] != '1')
 			continue;
-		seen->first_old = seen->first_old != 0 ? seen->first_old : seen->last;
+		if (seen->first_old == 0)
+			seen->first_old = seen->last;
 		seen->last_old = seen->last;
 	}
 	mysql_free_result(res);
@@ -126,8 +128,11 @@ static relmq_code step(relmq__purge *p, relmq__db *db, long long retention_us, b
 
 	*goes_on = code == RELMQ_OK && seen.rows == limit;
 	p->finds_old = *goes_on && seen.first_old != 0;
-	p->stride = *goes_on && !p->finds_old && p->stride < INT64_MAX / 2 ? 2 * p->stride + seen.sent : 0;
-	p->after = *goes_on ? seen.last + (p->stride > 0 ? relmq__random_below(p->stride) : 0) : 0;
+	bool skips = *goes_on && !p->finds_old && p->stride < INT64_MAX / 2;
+	p->stride = skips ? 2 * p->stride + seen.sent : 0;
+	p->after = *goes_on ? seen.last : 0;
+	if (p->stride > 0)
+		p->after += relmq__random_below(p->stride);
 	p->owed = p->finds_old ? p->owed - (int64_t) seen.rows : 0;
 	return code;
 }
@@ -152,7 +157,9 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay 
 		p->owed = relmq__earlier(p->owed + (int64_t) (confirmed * 5 / 4 - p->confirmed * 5 / 4), OWED_MAX);
 	p->confirmed = confirmed;
 
-	if (!s->keep_sent || s->sent_retention_ms == 0 || (began_ms < p->next_ms && p->owed <= 0))
+	if (!s->keep_sent || s->sent_retention_ms == 0)
+		return RELMQ_OK;
+	if (began_ms < p->next_ms && p->owed <= 0)
 		return RELMQ_OK;
 
 	relmq_code code = RELMQ_OK;
@@ -160,7 +167,8 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay 
 	for (bool is_due = owns_a_shard(&relay->lease); is_due;
 	     is_due = p->owed > 0 && relmq__now_ms() - began_ms < TICK_MS) {
 		code = step(p, db, s->sent_retention_ms * 1000, &goes_on, err);
-		p->owed = p->owed > -PAGE_ROWS ? p->owed : -PAGE_ROWS;
+		if (p->owed < -PAGE_ROWS)
+			p->owed = -PAGE_ROWS;
 	}
 
 	if (relmq__purger_tolerates(&p->purger, db, code, err, "store", "SENT rows are"))

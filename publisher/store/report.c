@@ -30,7 +30,8 @@ void relmq__relay_report_priority(relmq__relay_reporter *r, const relmq__row *ro
 	(void) relmq__bytes_text(row->msg->props.message_id, r->priority.msg_id, sizeof(r->priority.msg_id));
 	(void) relmq__bytes_text(row->item.routing_key, r->priority.routing_key, sizeof(r->priority.routing_key));
 
-	if (r->priority.rows++ > 0 && r->priority.at_ms - r->priority.logged_ms < LOG_MS)
+	r->priority.rows++;
+	if (r->priority.rows > 1 && r->priority.at_ms - r->priority.logged_ms < LOG_MS)
 		return;
 
 	r->priority.logged_ms = r->priority.at_ms;
@@ -109,7 +110,8 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 	relmq_publisher_stats before = r->told;
 
 	relmq__stats_read(&relay->stats, &r->told);
-	r->overtaken_us = r->told.overtaken != before.overtaken ? clock_us : r->overtaken_us;
+	if (r->told.overtaken != before.overtaken)
+		r->overtaken_us = clock_us;
 
 	relmq__json_object(text, NULL);
 	relmq__stats_json(relmq__json_name(text, "stats"), &before, &r->told);

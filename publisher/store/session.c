@@ -60,7 +60,10 @@ relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 /* A failed statement loses no row. The session is replaced, unless only the transaction has to run again. */
 void relmq__store_recover(relmq__store *s, const relmq_error *err)
 {
-	if (err->native == RELMQ__ER_NO_SUCH_INDEX && relmq__due_index_gone(&s->scan.due_index, &s->db))
+	bool has_other_index = false;
+	if (err->native == RELMQ__ER_NO_SUCH_INDEX)
+		has_other_index = relmq__due_index_gone(&s->scan.due_index, &s->db);
+	if (has_other_index)
 		return;
 
 	relmq__outage_failed(&s->outage, err);

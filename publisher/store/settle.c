@@ -104,6 +104,7 @@ relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, rel
 	relmq__buf_adds(&set_sent, "), '" RELMQ__DROPPED_ERROR "', NULL)");
 	const char *set = keep_sent && !set_sent.failed ? set_sent.data : "";
 
+	/* The statement changes a row only while this relay's lease has the epoch under which the row was read. */
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, keep_sent ? "UPDATE" : "DELETE o FROM");
 	if (by_ranges) {

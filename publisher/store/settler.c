@@ -1,6 +1,7 @@
 /* publisher/store/settler.c - keeps lists of confirmed and refused rows, and a list of locked rows beside each. */
 #include "publisher/store/settler.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -83,6 +84,9 @@ static relmq_code write_batch(relmq__settler *s, const relmq__settle_list *p, re
 	const relmq__publisher_settings *settings = &s->relay->settings->publisher;
 	const relmq__lease *lease = &s->relay->lease;
 
+	/* A row leaves the outbox only after its confirm, and only a refusal costs it an attempt. */
+	for (size_t i = 0; i < n; i++)
+		assert(p->rows[i]->outcome == (p->confirmed ? RELMQ__CONFIRMED : RELMQ__REFUSED));
 	if (p->confirmed) {
 		RELMQ_FAIL_POINT("publisher.acked");
 		return relmq__settle_confirmed(
@@ -259,6 +263,8 @@ static relmq_code settle_batch(relmq__settler *s, relmq__settle_list *p, relmq__
 	if (p->aside == NULL || relmq__now_ms() < s->around_until_ms || has_scheduled(p, n))
 		return settle_around(s, p, db, n, err);
 
+	/* After a failure the rows stay in the list. Settling them twice is harmless, and a crash only sends them
+	 * again. */
 	relmq_code code = write_batch(s, p, db, n, true, &settled, &local);
 	if (code == RELMQ_OK) {
 		drop_batch(s, p, n, settled);

@@ -20,8 +20,9 @@
 /* A batch need not wait for more rows if none can come. */
 static relmq_code settle(relmq__store *s, relmq_error *err)
 {
-	bool last = s->with_wire == 0 &&
-	    (s->stop_by_ms != 0 || relmq__store_row_room(s) == 0 || relmq__store_byte_room(s) == 0);
+	bool last = false;
+	if (s->with_wire == 0)
+		last = s->stop_by_ms != 0 || relmq__store_row_room(s) == 0 || relmq__store_byte_room(s) == 0;
 	return relmq__settler_run(&s->settler, &s->db, last, err);
 }
 
@@ -34,8 +35,11 @@ static int64_t scan_due_ms(const relmq__store *s)
  * come free. */
 static int64_t next_scan_ms(const relmq__store *s)
 {
-	if (!relmq__store_may_hand_out(s) || (relmq__store_byte_room(s) == 0 && s->outstanding > 0) ||
-	    !relmq__schedule_wants_scan(&s->schedule, &s->scan, s->with_wire, relmq__now_ms()))
+	if (!relmq__store_may_hand_out(s))
+		return INT64_MAX;
+	if (relmq__store_byte_room(s) == 0 && s->outstanding > 0)
+		return INT64_MAX;
+	if (!relmq__schedule_wants_scan(&s->schedule, &s->scan, s->with_wire, relmq__now_ms()))
 		return INT64_MAX;
 	return relmq__scan_freed_shards(&s->scan) != 0 ? 0 : scan_due_ms(s);
 }

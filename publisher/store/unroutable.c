@@ -55,7 +55,8 @@ static void count_dropped(relmq__unrouted *u, const relmq__row *row)
 	relmq__repeats_log(
 	    &u->log, "row %llu for %s has no subscriber, and is dropped", (unsigned long long) row->id, name);
 
-	u->dropped = u->dropped != NULL ? u->dropped : json_object();
+	if (u->dropped == NULL)
+		u->dropped = json_object();
 	bool fits = json_object_get(u->dropped, name) != NULL || json_object_size(u->dropped) < NAMED_MAX;
 	const char *as = fits && relmq__utf8_ok(name, strlen(name)) ? name : "others";
 	(void) json_object_set_new(
@@ -66,9 +67,15 @@ void relmq__unrouted_judge(relmq__unrouted *u, relmq__row *row)
 {
 	relmq__item *item = &row->item;
 
-	if (row->outcome != RELMQ__REFUSED || item->refusal != RELMQ__REFUSED_RETURNED || item->code != AMQP_NO_ROUTE ||
-	    item->exchange.len == 0 || u->read_ms == 0 || u->bindings.unreadable || is_bound_by(u, row, "CC") ||
-	    is_bound_by(u, row, "BCC"))
+	bool is_returned = row->outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_RETURNED;
+	bool is_event = item->exchange.len > 0;
+	if (!is_returned || item->code != AMQP_NO_ROUTE || !is_event)
+		return;
+
+	/* An event is dropped or set aside only if the recorded bindings are known, and none of them wants it. */
+	if (u->read_ms == 0 || u->bindings.unreadable)
+		return;
+	if (is_bound_by(u, row, "CC") || is_bound_by(u, row, "BCC"))
 		return;
 
 	row->unroutable =

@@ -129,7 +129,11 @@ static void note_failure(relmq__pool *p, const relmq_error *err)
 
 static void begin_opening(relmq__pool *p, relmq__link *l)
 {
-	if (l->pool != NULL || prepare(p, l)) {
+	bool is_prepared = l->pool != NULL;
+	if (!is_prepared)
+		is_prepared = prepare(p, l);
+
+	if (is_prepared) {
 		l->sender.conn.hosts = p->hosts;
 		p->opening.link = l;
 		atomic_store(&p->opening.done, false);
@@ -297,7 +301,10 @@ void relmq__link_publish(relmq__link *l, relmq__row *row)
 void relmq__link_flush(relmq__link *l)
 {
 	relmq_error err;
-	if (l->use != RELMQ__LINK_CLOSED && relmq__sender_flush(&l->sender, &err) != RELMQ_OK)
+	if (l->use == RELMQ__LINK_CLOSED)
+		return;
+
+	if (relmq__sender_flush(&l->sender, &err) != RELMQ_OK)
 		lose(l, &err);
 }
 

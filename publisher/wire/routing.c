@@ -60,8 +60,10 @@ static relmq__link *spare_link(relmq__pool *p)
 {
 	relmq__link *spare = relmq__pool_find(p, RELMQ__LINK_SPARE);
 
-	if (spare != NULL || relmq__pool_grow(p))
+	if (spare != NULL)
 		return spare;
+	if (relmq__pool_grow(p))
+		return NULL;
 
 	relmq__link *shared = relmq__pool_find(p, RELMQ__LINK_SHARED);
 	if (relmq__pool_find(p, RELMQ__LINK_OWN) != NULL)
@@ -86,8 +88,11 @@ static bool is_shared_next(const relmq__pool *p)
 static relmq__link_verdict route_prompt(relmq__pool *p, const relmq__row *row, relmq__link **link)
 {
 	*link = relmq__pool_find(p, RELMQ__LINK_SHARED);
-	if (*link == NULL && (*link = spare_link(p)) != NULL)
-		share(*link);
+	if (*link == NULL) {
+		*link = spare_link(p);
+		if (*link != NULL)
+			share(*link);
+	}
 	if (*link == NULL && p->shared_wanted_ms == 0)
 		p->shared_wanted_ms = relmq__now_ms();
 	return *link != NULL && takes(*link, row) ? RELMQ__ROUTE_GO : RELMQ__ROUTE_FULL;

@@ -105,14 +105,17 @@ static void open_if_due(table_wire *w)
 
 static bool may_go(const table_wire *w, const relmq__row *row)
 {
-	return w->db.mysql != NULL && !relmq__row_is_stale(w->relay, row) &&
-	    (row->pipeline == NULL || !row->pipeline->broken);
+	if (w->db.mysql == NULL || relmq__row_is_stale(w->relay, row))
+		return false;
+	return row->pipeline == NULL || !row->pipeline->broken;
 }
 
 static int64_t limited_ms(const table_wire *w)
 {
 	int64_t wait_us = relmq__rate_wait_us(&w->rate, relmq__now_us());
-	return wait_us > 0 && w->db.mysql != NULL && !atomic_load(&w->relay->stop) ? wait_us / 1000 + 1 : 0;
+	if (wait_us <= 0 || w->db.mysql == NULL || atomic_load(&w->relay->stop))
+		return 0;
+	return wait_us / 1000 + 1;
 }
 
 /* Fills the next batch from the queue. A row that may not go is given back unsent, and the store thread chooses
@@ -122,8 +125,10 @@ static void gather(table_wire *w)
 	size_t bytes = 0;
 
 	w->count = 0;
-	for (relmq__row *row; w->count < w->most && bytes < BATCH_BYTES && limited_ms(w) == 0 &&
-	     (row = relmq__queue_pop(w->relay->to_wire)) != NULL;) {
+	while (w->count < w->most && bytes < BATCH_BYTES && limited_ms(w) == 0) {
+		relmq__row *row = relmq__queue_pop(w->relay->to_wire);
+		if (row == NULL)
+			break;
 		if (!may_go(w, row)) {
 			give_back(w, row, RELMQ__UNKNOWN);
 			relmq__queue_wake(w->relay->to_store);
@@ -167,6 +172,7 @@ static void append(table_wire *w)
 
 	size_next_batch(w, done);
 	atomic_store(&stats->in_flight, 0);
+	/* The COMMIT is the confirm. After an error it may or may not have happened, so the rows are sent again. */
 	for (size_t i = 0; i < w->count; i++)
 		give_back(w, w->rows[i], done ? outcome_of(w->rows[i], &w->items[i]) : RELMQ__UNKNOWN);
 	relmq__queue_wake(w->relay->to_store);

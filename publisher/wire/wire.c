@@ -141,6 +141,7 @@ static relmq__link_verdict offer(wire *w, relmq__row *row)
 {
 	relmq__link *link = NULL;
 
+	/* A stale row is not sent: its lease may be over, and the next owner may have sent later rows of its key. */
 	if (!w->pool.up || relmq__row_is_stale(w->relay, row)) {
 		give_back(w, row, false);
 		return RELMQ__ROUTE_GO;
@@ -178,8 +179,9 @@ static void wait_for_link(wire *w, relmq__row *row)
 		bytes += other->group == row->group ? other->item.body.len : 0;
 	}
 
-	if (twice || w->waiting_count == WAITING_MAX || w->waiting_bytes >= max_bytes ||
-	    rows >= WAITING_MAX / GROUP_PART || bytes >= max_bytes / GROUP_PART) {
+	bool is_full = w->waiting_count == WAITING_MAX || w->waiting_bytes >= max_bytes;
+	bool group_is_full = rows >= WAITING_MAX / GROUP_PART || bytes >= max_bytes / GROUP_PART;
+	if (twice || is_full || group_is_full) {
 		give_back(w, row, true);
 		return;
 	}
