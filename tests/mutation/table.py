@@ -10,9 +10,11 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import TypeVar
 
-from tests.mutation.operators import OPERATORS, Mutation, definitions, mutations
+from tests.mutation.operators import OPERATORS, Mutation, definitions, mutations, split
 
 VERBS = ("claim", "commit", "settle", "ack", "park")
+PRODUCT = ("admin", "common", "consumer", "dlx", "publisher")
+STATES = "consumer/delivery/state.h"
 T = TypeVar("T")
 
 
@@ -80,6 +82,36 @@ def candidates(root: Path) -> dict[str, Candidate]:
                 raise TableError(f"{file} has no function {min(missing)}")
             found |= {m.id: Candidate(m, verb, tests) for m in mutations(file, source) if m.function in functions}
     return found
+
+
+def decisive_code(root: Path) -> re.Pattern[str]:
+    """Matches code that claims an id, or after which a message leaves its queue or the outbox."""
+    answered = re.findall(r"X\((\w+), +\w+, +N?ACK,", (root / STATES).read_text())
+    if not answered:
+        raise TableError(f"{STATES} has no state with an ack")
+
+    return re.compile("|".join([
+        r"relmq__inbox_(claims|claim_one|begin_with)\(|relmq__opening_(add|read)\(|has_claimed",
+        rf"relmq__delivery_move\([^;]*RELMQ__DELIVERY_({'|'.join(answered)})\b",
+        r"relmq__acks_done\(|amqp_basic_(ack|nack|reject)\(",
+        r"(?<![=!]=) RELMQ__CONFIRMED\b",  # given as an outcome, and not only compared with one
+    ]))
+
+
+def unlisted(root: Path) -> list[str]:
+    """Each function of the product that has decisive code and is not in the table, as FILE:FUNCTION."""
+    verbs = tomllib.loads((root / "tests/mutation/code.toml").read_text()).values()
+    listed = {f"{row['file']}:{name}" for rows in verbs for row in rows for name in row["functions"].split()}
+
+    decisive, found = decisive_code(root), set()
+    for path in (path for folder in PRODUCT for path in (root / folder).rglob("*.c")):
+        source = path.read_text()
+        if not decisive.search(source):
+            continue
+        code = split(source)[0]
+        found |= {f"{path.relative_to(root)}:{name}" for name, (start, end) in definitions(source).items()
+                  if decisive.search(code, start, end)}
+    return sorted(found - listed)
 
 
 def harmless(root: Path) -> dict[str, str]:

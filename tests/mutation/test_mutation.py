@@ -79,6 +79,27 @@ class Tables(unittest.TestCase):
     def test_each_harmless_mutation_exists(self) -> None:
         self.assertEqual(table.harmless(ROOT).keys() - self.pool.keys(), set(), "remove these from harmless.toml")
 
+    def test_each_function_that_claims_or_leads_to_an_ack_is_listed(self) -> None:
+        self.assertEqual(table.unlisted(ROOT), [], "add these to code.toml, and run their mutations")
+
+    def test_a_function_that_is_missing_from_the_table_is_noticed(self) -> None:
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        write(root, {table.STATES: "X(KEPT, NONE, ACK, FINAL) X(SENT_BACK, RETRY, NACK, FINAL) X(OPEN, NONE, NOTHING,)",
+                     "tests/mutation/code.toml": '[[ack]]\nfile = "dlx/listed.c"\nfunctions = "settle"',
+                     "dlx/listed.c": function("relmq__acks_done(a, tag, now_ms);")})
+        for body, is_decisive in [
+            ("relmq__delivery_move(d, RELMQ__DELIVERY_KEPT);", True),
+            ("relmq__delivery_move(d, ok ? RELMQ__DELIVERY_OPEN : RELMQ__DELIVERY_SENT_BACK);", True),
+            ("relmq__delivery_move(d, RELMQ__DELIVERY_OPEN);", False),
+            ("r->outcome = RELMQ__CONFIRMED;", True),
+            ("return r->outcome == RELMQ__CONFIRMED;", False),
+            ("relmq__opening_add(d, db, multi, sql);", True),
+            ("return true; /* relmq__acks_done() comes later */", False),
+        ]:
+            write(root, {"consumer/new.c": function(body)})
+            with self.subTest(body):
+                self.assertEqual(table.unlisted(root), ["consumer/new.c:settle"] if is_decisive else [])
+
     def test_the_seed_alone_decides_and_the_verbs_take_turns(self) -> None:
         pool = list(self.pool.values())
         drawn = table.draw(pool, 1)
