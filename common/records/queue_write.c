@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/error.h"
 #include "base/utf8.h"
 #include "records/sift.h"
 
@@ -202,7 +203,9 @@ relmq_code relmq__queue_row_agree(relmq__db *db, const char *queue, const relmq_
 	if (change->inbox != NULL)
 		relmq__sql_addf(&set, ", inbox = %s:bytes", change->inbox);
 
-	if (set.len > 0 && !set.failed)
+	if (set.failed)
+		code = relmq__fail_nomem(err);
+	else if (set.len > 0)
 		code = run_short(db, NULL, err, UPDATE "%s" OF_QUEUE, set.data + strlen(", "), queue);
 	relmq__buf_free(&set);
 	return code;
