@@ -58,9 +58,11 @@ static void hold_while_exists(const char *path)
 	int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
 	if (fd < 0)
 		return;
-	if (write(fd, "x", 1) != 1)
-		return;
+
+	ssize_t written = write(fd, "x", 1);
 	(void) close(fd);
+	if (written != 1)
+		return;
 
 	int64_t end = relmq__now_ms() + HOLD_MAX_MS;
 	while (access(path, F_OK) == 0 && relmq__now_ms() < end)
