@@ -4,6 +4,7 @@
 #include "admin/admin.h"
 #include "base/error.h"
 #include "db/purger.h"
+#include "db/times.h"
 #include "outbox/status.h"
 #include "program/action.h"
 #include "program/program.h"
@@ -141,15 +142,14 @@ static relmq_code record_forgotten(relmq__db *db, const relmq__args *a, relmq__b
 {
 	int64_t until_us = 0;
 
-	relmq_code code = relmq__db_number(db, 0, &until_us, err,
-	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(processed_at)) FROM %s", rows->data);
+	relmq_code code = relmq__db_number(
+	    db, 0, &until_us, err, "SELECT " RELMQ__EPOCH_US("MAX(processed_at)") " FROM %s", rows->data);
 
 	for (size_t i = 0; code == RELMQ_OK && i < a->option_count; i++)
 		if (queue_of(&a->options[i]) != NULL)
 			code = relmq__queue_forget_ids(db, a->options[i].text, until_us, err);
 
-	relmq__buf_addf(rows, " AND processed_at <= TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND",
-	    (long long) until_us);
+	relmq__buf_addf(rows, " AND processed_at <= " RELMQ__TIME_AT("%lld"), (long long) until_us);
 	return code == RELMQ_OK && rows->failed ? relmq__fail_nomem(err) : code;
 }
 

@@ -10,6 +10,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "db/literal.h"
+#include "db/times.h"
 
 enum {
 	RENEWALS = 3,       /* renewals in a lease's time */
@@ -17,8 +18,6 @@ enum {
 	MARGIN = 10,        /* the wire thread stops a tenth of the lease before the lease expires */
 	SLACK_US = 1000000, /* tolerance for an expiry: NOW() is a statement's start, and clocks differ */
 };
-
-#define UNTIL "NOW(6) + INTERVAL %lld MICROSECOND"
 
 void relmq__lease_init(relmq__lease *l, int64_t lease_ms)
 {
@@ -102,13 +101,14 @@ static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
 	int64_t asked_ms = relmq__now_ms();
 
 	relmq_code code = relmq__db_runf(db, NULL, err,
-	    "INSERT INTO outbox_relay (owner, expires_at) VALUES (%s:text, " UNTIL ")"
-	    " ON DUPLICATE KEY UPDATE expires_at = " UNTIL,
+	    "INSERT INTO outbox_relay (owner, expires_at) VALUES (%s:text, " RELMQ__FROM_NOW ")"
+	    " ON DUPLICATE KEY UPDATE expires_at = " RELMQ__FROM_NOW,
 	    l->owner, own_us, own_us);
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
-		    "UPDATE outbox_lease SET expires_at = " UNTIL " WHERE owner = %s:text AND expires_at > NOW(6)", us,
-		    l->owner);
+		    "UPDATE outbox_lease SET expires_at = " RELMQ__FROM_NOW
+		    " WHERE owner = %s:text AND expires_at > NOW(6)",
+		    us, l->owner);
 
 	/* Counted from before the statement was sent, so never later than the expiry in the database. */
 	if (code == RELMQ_OK)
@@ -141,11 +141,12 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 
 /* The length of the lease of the relay `r` in microseconds, from its report. Older relays report only the time, which
  * is at most a third of a lease after a renewal. Without a report, this relay's own lease counts. */
-#define REPORTED(member) "CAST(JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$." member "') AS SIGNED)"
-#define ITS_LEASE                                     \
-	"LEAST(600000000, COALESCE(1000 * " REPORTED( \
-	    "lease_ms") ", GREATEST(%lld,"            \
-	                " COALESCE(2 * (UNIX_TIMESTAMP(r.expires_at) * 1000000 - " REPORTED("at_us") "), 0))))"
+#define REPORTED(member)  "CAST(JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$." member "') AS SIGNED)"
+#define REPORTED_LEASE_US "1000 * " REPORTED("lease_ms")
+#define GUESSED_LEASE_US  "2 * (" RELMQ__DECIMAL_US("r.expires_at") " - " REPORTED("at_us") ")"
+#define ITS_LEASE                                          \
+	"LEAST(600000000, COALESCE(" REPORTED_LEASE_US "," \
+	" GREATEST(%lld, COALESCE(" GUESSED_LEASE_US ", 0))))"
 
 /* An expiry that lies more than a lease ahead was written before the database's clock went back, or by another server
  * before a failover. It is cut to one lease from now: a live owner renews in that time, and a dead one's lease ends. */
@@ -158,14 +159,15 @@ static relmq_code cut_far_expiries(const relmq__lease *l, relmq__db *db, relmq_e
 	    " (SELECT 'outbox_lease' AS in_table, owner, expires_at FROM outbox_lease UNION"
 	    " SELECT 'outbox_relay', owner, expires_at FROM outbox_relay) e"
 	    " LEFT JOIN outbox_relay r ON r.owner = e.owner WHERE e.owner <> %s:text AND e.expires_at > NOW(6)) others"
-	    " WHERE expires_at > NOW(6) + INTERVAL us + %d MICROSECOND",
+	    " WHERE expires_at > " RELMQ__NOW_PLUS("us + %d"),
 	    (long long) l->lease_ms * 1000, l->owner, SLACK_US);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		long long us = strtoll(row[2], NULL, 10);
 		code = relmq__db_runf(db, NULL, err,
-		    "UPDATE %s SET expires_at = " UNTIL " WHERE owner = UNHEX(%s:text) AND expires_at > " UNTIL, row[0],
-		    us, row[1], us);
+		    "UPDATE %s SET expires_at = " RELMQ__FROM_NOW
+		    " WHERE owner = UNHEX(%s:text) AND expires_at > " RELMQ__FROM_NOW,
+		    row[0], us, row[1], us);
 	}
 
 	if (code == RELMQ_OK && mysql_num_rows(res) > 0)
@@ -247,7 +249,7 @@ static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, ui
 	/* Each change of the owner raises the epoch, so the former owner's settling finds no lease. */
 	if (code == RELMQ_OK && may_take)
 		code = relmq__db_runf(db, got, err,
-		    "UPDATE outbox_lease SET owner = %s:text, epoch = epoch + 1, expires_at = " UNTIL
+		    "UPDATE outbox_lease SET owner = %s:text, epoch = epoch + 1, expires_at = " RELMQ__FROM_NOW
 		    " WHERE (expires_at <= NOW(6) OR owner = '')%s ORDER BY shard LIMIT %u",
 		    l->owner, (long long) l->lease_ms * 1000, relmq__buf_text(&own_vhost), count);
 	relmq__buf_free(&own_vhost);

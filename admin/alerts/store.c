@@ -12,11 +12,11 @@
 #include "base/log_output.h"
 #include "db/literal.h"
 #include "db/purger.h"
+#include "db/times.h"
 #include "schema/schema.h"
 #include "json/write.h"
 
-#define MS_OF(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', " time ") DIV 1000"
-#define PAUSE_MS    MS_OF(RELMQ__WATCH_PAUSE_FROM) ", " MS_OF(RELMQ__WATCH_PAUSE_UNTIL)
+#define PAUSE_MS RELMQ__EPOCH_MS(RELMQ__WATCH_PAUSE_FROM) ", " RELMQ__EPOCH_MS(RELMQ__WATCH_PAUSE_UNTIL)
 
 typedef struct column {
 	const char *name;
@@ -55,8 +55,7 @@ static literal time_literal(int64_t ms)
 {
 	literal out = { "NULL" };
 	if (ms > 0)
-		(void) snprintf(out.sql, sizeof(out.sql),
-		    "(TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND)", (long long) ms * 1000);
+		(void) snprintf(out.sql, sizeof(out.sql), RELMQ__MOMENT, (long long) ms * 1000);
 	return out;
 }
 
@@ -89,8 +88,8 @@ __attribute__((format(printf, 4, 5))) static relmq_code select_tickets(
 	MYSQL_RES *res = NULL;
 
 	for (size_t i = 0; i < COLUMNS; i++)
-		relmq__buf_addf(&sql, columns[i].type == TIME ? "%s " MS_OF("%s") : "%s %s", i == 0 ? "SELECT" : ",",
-		    columns[i].name);
+		relmq__buf_addf(&sql, columns[i].type == TIME ? "%s " RELMQ__EPOCH_MS("%s") : "%s %s",
+		    i == 0 ? "SELECT" : ",", columns[i].name);
 	relmq__buf_adds(&sql, " FROM relmq_problem WHERE ");
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, condition);
 
@@ -110,7 +109,7 @@ __attribute__((format(printf, 4, 5))) static relmq_code select_tickets(
 
 relmq_code relmq__tickets_clock(relmq__db *db, int64_t *now, relmq_error *err)
 {
-	return relmq__db_number(db, 0, now, err, "SELECT " MS_OF("NOW(6)"));
+	return relmq__db_number(db, 0, now, err, "SELECT " RELMQ__EPOCH_MS("NOW(6)"));
 }
 
 relmq_code relmq__tickets_load(relmq__db *db, int64_t closed_from, relmq__tickets *out, relmq_error *err)
@@ -148,7 +147,8 @@ relmq_code relmq__watched_past(relmq__db *db, int64_t from, int64_t now, MYSQL_R
 	relmq_code rc = relmq__db_askf(db, out, err,
 	    "SELECT %s, IF(overdue_at > %s, %lld, %s)"
 	    " FROM relmq_watch WHERE id <> " RELMQ__WATCH_LOCK " AND overdue_at >= %s ORDER BY started_at",
-	    MS_OF("started_at"), time_literal(now).sql, (long long) now, MS_OF("last_at"), time_literal(from).sql);
+	    RELMQ__EPOCH_MS("started_at"), time_literal(now).sql, (long long) now, RELMQ__EPOCH_MS("last_at"),
+	    time_literal(from).sql);
 	return explain(rc, err);
 }
 

@@ -1,9 +1,8 @@
 /* admin/audit/failed.c - finds what the counts of a queue's retry tiers and parking queue prove about its messages. */
 #include "admin/audit/parts.h"
 #include "base/clock.h"
+#include "db/times.h"
 #include "records/failure_table.h"
-
-#define MOMENT RELMQ__SQL_MOMENT
 
 static int64_t waiting_in(const relmq__broker_queue *b)
 {
@@ -18,7 +17,7 @@ static relmq_code count_recorded(
 {
 	return relmq__db_number(db, 0, count, err,
 	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_failure f FORCE INDEX (state) WHERE queue = %s:bytes"
-	    " AND state = %d AND state_at > " MOMENT " AND %s < %lld"
+	    " AND state = %d AND state_at > " RELMQ__MOMENT " AND %s < %lld"
 	    " AND (SELECT 1 FROM message_parked p FORCE INDEX (msg_id)"
 	    " WHERE p.msg_id = f.msg_id AND p.queue = f.queue AND p.replayed_at IS NULL LIMIT 1) IS NULL"
 	    " AND NOT EXISTS (SELECT 1 FROM relmq_loss l WHERE l.queue = f.queue AND l.noticed_at > f.state_at"
@@ -42,7 +41,7 @@ static relmq_code find_unrecorded(
 	if (in_tiers > 0)
 		code = relmq__db_number(db, 0, &retrying, err,
 		    "SELECT COUNT(*) FROM (SELECT 1 FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
-		    " AND state IN (%d, %d, %d) AND state_at > " MOMENT " LIMIT %lld) few",
+		    " AND state IN (%d, %d, %d) AND state_at > " RELMQ__MOMENT " LIMIT %lld) few",
 		    q->name, RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_DONE,
 		    (long long) (s->clock_us - RELMQ__AUDIT_LAG_US), (long long) in_tiers);
 

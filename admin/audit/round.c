@@ -10,11 +10,9 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/lock.h"
+#include "db/times.h"
 #include "outbox/copy_request.h"
 #include "records/inbox.h"
-
-#define US     RELMQ__EPOCH_US
-#define MOMENT RELMQ__SQL_MOMENT
 
 enum { LOCK_WAIT_S = 2, PAGE = 1000, SPAN_ROWS = 20 * PAGE };
 enum { MSG_ID, WRITTEN, SENT, HAS_PRIORITY, MAY_VANISH, ROW_ID, EXCHANGE, ROUTING_KEY }; /* of both SELECTs */
@@ -66,7 +64,7 @@ static relmq_code read_subscriber(audit *a, relmq_error *err)
 		return relmq__subscriber_read_inbox(&a->to, &a->db, a->s->settings, a->s->clock_us, err);
 
 	relmq_code code = relmq__db_number(&a->db, 0, &a->to.failed.emptied_us, err,
-	    "SELECT " US("emptied_at") " FROM relmq_audit WHERE queue = %s:bytes", a->q->name);
+	    "SELECT " RELMQ__EPOCH_US("emptied_at") " FROM relmq_audit WHERE queue = %s:bytes", a->q->name);
 	if (code == RELMQ_OK)
 		code = relmq__subscriber_ask(&a->to, &a->db, err);
 
@@ -189,8 +187,9 @@ static relmq_code seek_again(audit *a, relmq__sought_state state, int64_t until_
 		MYSQL_RES *rows = NULL;
 		code = relmq__db_askf(&a->db, &rows, err,
 		    "SELECT msg_id, %s, %s, has_priority, may_vanish FROM message_sought FORCE INDEX (due)"
-		    " WHERE queue = %s:bytes AND state = %d AND due_at < " MOMENT " ORDER BY due_at LIMIT %d",
-		    US("written_at"), US("sent_at"), a->q->name, state, (long long) until_us, PAGE);
+		    " WHERE queue = %s:bytes AND state = %d AND due_at < " RELMQ__MOMENT " ORDER BY due_at LIMIT %d",
+		    RELMQ__EPOCH_US("written_at"), RELMQ__EPOCH_US("sent_at"), a->q->name, state, (long long) until_us,
+		    PAGE);
 
 		a->count = 0;
 		for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
@@ -207,9 +206,9 @@ static relmq_code seek_again(audit *a, relmq__sought_state state, int64_t until_
 static void add_span(relmq__buf *sql, relmq__cursor from, relmq__cursor end)
 {
 	relmq__buf_addf(sql,
-	    " FROM message_outbox o FORCE INDEX (due) WHERE status = " RELMQ__SQL_SENT " AND (next_retry_at > " MOMENT
-	    " OR next_retry_at = " MOMENT " AND id > %lld)"
-	    " AND (next_retry_at < " MOMENT " OR next_retry_at = " MOMENT " AND id <= %lld)",
+	    " FROM message_outbox o FORCE INDEX (due) WHERE status = " RELMQ__SQL_SENT
+	    " AND (next_retry_at > " RELMQ__MOMENT " OR next_retry_at = " RELMQ__MOMENT " AND id > %lld)"
+	    " AND (next_retry_at < " RELMQ__MOMENT " OR next_retry_at = " RELMQ__MOMENT " AND id <= %lld)",
 	    (long long) from.at_us, (long long) from.at_us, (long long) from.id, (long long) end.at_us,
 	    (long long) end.at_us, (long long) end.id);
 }
@@ -220,7 +219,7 @@ static relmq_code bound_span(audit *a, relmq__cursor *end, relmq_error *err)
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
 
-	relmq__buf_adds(&sql, "SELECT " US("next_retry_at") ", id");
+	relmq__buf_adds(&sql, "SELECT " RELMQ__EPOCH_US("next_retry_at") ", id");
 	add_span(&sql, a->cursor, *end);
 	relmq__buf_addf(&sql, " ORDER BY next_retry_at, id LIMIT %d, 1", SPAN_ROWS - 1);
 
@@ -240,8 +239,8 @@ static relmq_code read_span(audit *a, relmq__cursor end, MYSQL_RES **rows, relmq
 {
 	relmq__buf sql = { 0 };
 
-	relmq__buf_addf(&sql, "SELECT msg_id, %s, %s, %s, %s, id, exchange, routing_key", US("created_at"),
-	    US("next_retry_at"), RELMQ__HAS_PROPERTY("priority"), RELMQ__HAS_PROPERTY("expiration"));
+	relmq__buf_addf(&sql, "SELECT msg_id, %s, %s, %s, %s, id, exchange, routing_key", RELMQ__EPOCH_US("created_at"),
+	    RELMQ__EPOCH_US("next_retry_at"), RELMQ__HAS_PROPERTY("priority"), RELMQ__HAS_PROPERTY("expiration"));
 	add_span(&sql, a->cursor, end);
 
 	relmq__sql_addf(&sql, " AND (exchange = '' AND routing_key = %s:bytes", a->q->name);
@@ -299,9 +298,10 @@ static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
 static relmq_code stop_at_request(audit *a, int64_t *until_us, relmq_error *err)
 {
 	return relmq__db_number(&a->db, *until_us, until_us, err,
-	    "SELECT " US("next_retry_at") " FROM message_outbox o FORCE INDEX (due) WHERE " RELMQ__REQUESTS_COPIES(
-	        "o") " AND next_retry_at BETWEEN " MOMENT " AND " MOMENT " ORDER BY next_retry_at LIMIT 1",
-	    (long long) a->cursor.at_us, (long long) *until_us);
+	    "SELECT %s FROM message_outbox o FORCE INDEX (due) WHERE %s"
+	    " AND next_retry_at BETWEEN " RELMQ__MOMENT " AND " RELMQ__MOMENT " ORDER BY next_retry_at LIMIT 1",
+	    RELMQ__EPOCH_US("next_retry_at"), RELMQ__REQUESTS_COPIES("o"), (long long) a->cursor.at_us,
+	    (long long) *until_us);
 }
 
 static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)

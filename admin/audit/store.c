@@ -8,12 +8,12 @@
 #include "db/literal.h"
 #include "db/lock.h"
 #include "db/purger.h"
+#include "db/times.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
 #include "records/failure_table.h"
 #include "schema/migrate.h"
 
-#define MOMENT   RELMQ__SQL_MOMENT
 #define OF_QUEUE " WHERE queue = %s:bytes"
 
 enum { ROUND_WAIT_S = 20, EXAMPLES = 3, EMPTY_LAGS = 8, ROUNDS_APART_S = 60, PURGE_ROWS = 5000 };
@@ -68,8 +68,8 @@ static relmq_code follow_restore(relmq__db *db, const relmq__subscriber *to, rel
 {
 	uint64_t changed = 0;
 	relmq_code code = relmq__db_runf(db, &changed, err,
-	    "UPDATE relmq_audit SET began_at = LEAST(cursor_at, GREATEST(began_at, " MOMENT ")), cursor_at = began_at,"
-	    " cursor_id = 0, restored_us = %lld" OF_QUEUE " AND restored_us <> %lld",
+	    "UPDATE relmq_audit SET began_at = LEAST(cursor_at, GREATEST(began_at, " RELMQ__MOMENT ")),"
+	    " cursor_at = began_at, cursor_id = 0, restored_us = %lld" OF_QUEUE " AND restored_us <> %lld",
 	    (long long) to->forgotten_us, (long long) to->restored_us, to->queue, (long long) to->restored_us);
 	if (code != RELMQ_OK || changed == 0)
 		return code;
@@ -110,8 +110,8 @@ static relmq_code take_former_queues(relmq__db *db, const relmq__subscriber *to,
 	     code == RELMQ_OK && f < to->former.all + to->former.count; f++) {
 		int64_t is_left = 0;
 		code = relmq__db_number(db, 0, &is_left, err,
-		    "SELECT 1 FROM relmq_audit" OF_QUEUE " AND service = %s:bytes AND cursor_at < " MOMENT, f->queue,
-		    to->answer.service->name, (long long) f->until_us);
+		    "SELECT 1 FROM relmq_audit" OF_QUEUE " AND service = %s:bytes AND cursor_at < " RELMQ__MOMENT,
+		    f->queue, to->answer.service->name, (long long) f->until_us);
 
 		if (code == RELMQ_OK && is_left != 0)
 			code = relmq__audit_hand_over(db, f->queue, to->queue, err);
@@ -167,8 +167,8 @@ static void add_row(relmq__buf *sql, const char *queue, const relmq__sought *m, 
 	          " may_vanish) VALUES ");
 
 	relmq__sql_addf(sql,
-	    "(%s:bytes, %.*s:bytes, %d, GREATEST(NOW(6) + INTERVAL %lld MICROSECOND, " MOMENT "), " MOMENT ", " MOMENT
-	    ", %d, %d)",
+	    "(%s:bytes, %.*s:bytes, %d, GREATEST(" RELMQ__FROM_NOW ", " RELMQ__MOMENT "),"
+	    " " RELMQ__MOMENT ", " RELMQ__MOMENT ", %d, %d)",
 	    queue, (int) m->id_len, m->id, m->state, m->state == RELMQ__SOUGHT_MISSING ? 0 : grace_us,
 	    (long long) m->retry_us, (long long) m->written_us, (long long) m->sent_us, m->has_priority, m->may_vanish);
 }
@@ -208,7 +208,8 @@ relmq_code relmq__sought_store(
 		code = relmq__db_run(db, &insert, NULL, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
-		    "UPDATE relmq_audit SET unjudged = unjudged + %lld, cursor_id = %lld, cursor_at = " MOMENT OF_QUEUE,
+		    "UPDATE relmq_audit SET unjudged = unjudged + %lld, cursor_id = %lld,"
+		    " cursor_at = " RELMQ__MOMENT OF_QUEUE,
 		    (long long) page->unjudged, (long long) page->cursor.id, (long long) page->cursor.at_us, queue);
 
 	relmq__buf_free(&insert);
@@ -231,7 +232,7 @@ relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given
 
 	return relmq__db_runf(db, NULL, err,
 	    "DELETE FROM message_sought" OF_QUEUE " AND state = %d AND due_at = " RELMQ__SQL_NEVER
-	    " AND sent_at < " MOMENT " LIMIT %d",
+	    " AND sent_at < " RELMQ__MOMENT " LIMIT %d",
 	    queue, RELMQ__SOUGHT_PARKED, (long long) kept_us, PURGE_ROWS);
 }
 
@@ -249,7 +250,7 @@ relmq_code relmq__sought_add_failed(
 	    " FROM message_failure f FORCE INDEX (state) STRAIGHT_JOIN message_outbox o FORCE INDEX (msg_id)"
 	    " ON o.msg_id = f.msg_id AND o.id = (SELECT MAX(id) FROM message_outbox same FORCE INDEX (msg_id)"
 	    " WHERE same.msg_id = f.msg_id) AND o.status = " RELMQ__SQL_SENT " WHERE f.queue = %s:bytes"
-	    " AND f.state IN (%d, %d, %d) AND f.state_at >= " MOMENT " AND f.state_at < " MOMENT
+	    " AND f.state IN (%d, %d, %d) AND f.state_at >= " RELMQ__MOMENT " AND f.state_at < " RELMQ__MOMENT
 	    " AND (SELECT 1 FROM message_sought m WHERE m.queue = f.queue AND m.msg_id = f.msg_id) IS NULL",
 	    RELMQ__SOUGHT_PARKED, RELMQ__HAS_PROPERTY("priority"), RELMQ__HAS_PROPERTY("expiration"), queue,
 	    RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_REPLAYED, (long long) from_us,
@@ -265,7 +266,7 @@ relmq_code relmq__audit_note_parking(
 	long long before_us = watermark_us != 0 ? watermark_us - EMPTY_LAGS * RELMQ__AUDIT_LAG_US : 0;
 	relmq_code code = relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_audit SET empty_since = IF(%d, COALESCE(IF(looked_at > NOW(6) - INTERVAL %d SECOND,"
-	    " empty_since, NULL), NOW(6)), NULL), emptied_at = IF(empty_since < " MOMENT ", " MOMENT
+	    " empty_since, NULL), NOW(6)), NULL), emptied_at = IF(empty_since < " RELMQ__MOMENT ", " RELMQ__MOMENT
 	    ", IF(emptied_at > NOW(6), NULL, emptied_at))" OF_QUEUE,
 	    is_empty, ROUNDS_APART_S, before_us, before_us, queue);
 	if (code != RELMQ_OK)
@@ -283,7 +284,7 @@ static relmq_code note_stall(relmq__db *db, const char *queue, const char *obsta
 	if (obstacle[0] == '\0')
 		since = "NULL";
 	else if (relmq__obstacle_is_harmless(obstacle))
-		since = "stalled_at + INTERVAL TIMESTAMPDIFF(MICROSECOND, looked_at, NOW(6)) MICROSECOND";
+		since = "stalled_at + INTERVAL " RELMQ__AGE_US("looked_at") " MICROSECOND";
 	else
 		since = "LEAST(COALESCE(stalled_at, NOW(6)), NOW(6))";
 

@@ -3,6 +3,7 @@
 #include "admin/idle/parts.h"
 #include "base/cell.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "outbox/status.h"
 #include "records/adoption.h"
 #include "records/deferred_state.h"
@@ -58,8 +59,7 @@ static const struct {
 	[OPEN_SAGA] = { RELMQ__LEFT_WAITS, "saga", "at", "awaits an answer" },
 };
 
-#define TIME            RELMQ__TIME_AT("%lld")
-#define SECONDS_TO(due) "CEIL(TIMESTAMPDIFF(MICROSECOND, NOW(6), " due ") / 1000000)"
+#define SECONDS_TO(due) "CEIL(" RELMQ__UNTIL_US(due) " / 1000000)"
 
 static long long horizon_us(const relmq__idle *idle)
 {
@@ -113,7 +113,7 @@ static relmq_code read_outbox(relmq__idle *idle)
 	relmq__buf sql = { 0 };
 	relmq__sql_addf(&sql,
 	    "WITH paused AS (SELECT DISTINCT exchange, routing_key FROM message_outbox"
-	    " WHERE status = " RELMQ__SQL_FAILED " AND (updated_at >= " TIME
+	    " WHERE status = " RELMQ__SQL_FAILED " AND (updated_at >= " RELMQ__MOMENT
 	    " OR (SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)) > 1)),"
 	    " held AS (SELECT key_hash, MIN(id) AS id FROM message_outbox WHERE %d AND (status = " RELMQ__SQL_FAILED
 	    " OR status = " RELMQ__SQL_PENDING " AND (exchange, routing_key) IN (SELECT * FROM paused))"
@@ -122,8 +122,8 @@ static relmq_code read_outbox(relmq__idle *idle)
 
 	relmq__sql_addf(&sql,
 	    " SELECT CASE WHEN status = " RELMQ__SQL_ABANDONED " THEN %d"
-	    " WHEN status <> " RELMQ__SQL_PENDING " AND next_retry_at > " TIME " THEN IF(status = " RELMQ__SQL_FAILED
-	    ", %d, %d)"
+	    " WHEN status <> " RELMQ__SQL_PENDING " AND next_retry_at > " RELMQ__MOMENT
+	    " THEN IF(status = " RELMQ__SQL_FAILED ", %d, %d)"
 	    " WHEN held.id < o.id OR status <> " RELMQ__SQL_FAILED
 	    " AND (exchange, routing_key) IN (SELECT * FROM paused) THEN %d ELSE %d END,"
 	    " msg_id, CONCAT_WS(' ', NULLIF(exchange, ''), routing_key), last_error, " SECONDS_TO("next_retry_at"),
@@ -132,7 +132,7 @@ static relmq_code read_outbox(relmq__idle *idle)
 	relmq__sql_addf(&sql,
 	    " FROM message_outbox o FORCE INDEX (ready) LEFT JOIN held USING (key_hash)"
 	    " WHERE status <> " RELMQ__SQL_SENT " AND NOT (status = " RELMQ__SQL_SCHEDULED
-	    " AND type = '" RELMQ__SAGA_TIMEOUT_TYPE "' AND next_retry_at > " TIME ")",
+	    " AND type = '" RELMQ__SAGA_TIMEOUT_TYPE "' AND next_retry_at > " RELMQ__MOMENT ")",
 	    horizon_us(idle));
 
 	return list(idle, &sql, NULL, NULL);
@@ -145,7 +145,7 @@ static relmq_code read_adopted(relmq__idle *idle)
 	MYSQL_RES *tables = NULL;
 	relmq_code code = relmq__db_askf(&idle->servers.db, &tables, &idle->servers.err,
 	    "SELECT " RELMQ__ADOPTED_DATABASE ", name, row_id, unsent,"
-	    " IF(expected_at - INTERVAL 2 SECOND > " TIME ", last_error, NULL)"
+	    " IF(expected_at - INTERVAL 2 SECOND > " RELMQ__MOMENT ", last_error, NULL)"
 	    " FROM relmq_adoption WHERE NOT " RELMQ__ADOPTION_IS_COPY,
 	    (long long) idle->began_us);
 
@@ -196,12 +196,12 @@ relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue 
 
 	relmq__sql_addf(&sql, "SELECT CASE WHEN " RELMQ__SQL_DEFERRED_LEASED("f") " THEN %d", due);
 	relmq__sql_addf(&sql,
-	    " WHEN f.next_attempt_at > " TIME " AND (f.attempts > 0 OR f.judged_at IS NULL)"
+	    " WHEN f.next_attempt_at > " RELMQ__MOMENT " AND (f.attempts > 0 OR f.judged_at IS NULL)"
 	    " THEN IF(d.position <> f.position, %d, IF(f.attempts > 0, %d, %d))",
 	    horizon_us(idle), BEHIND_FAILED, RETRYING, DELAYED);
 	relmq__sql_addf(&sql,
-	    " WHEN f.judged_at IS NOT NULL AND COALESCE(f.failing_since, f.judged_at) <= " TIME
-	    " AND EXISTS (SELECT 1" IN_OUTAGE " AND consumer = %s:bytes AND next_attempt_at > " TIME ")"
+	    " WHEN f.judged_at IS NOT NULL AND COALESCE(f.failing_since, f.judged_at) <= " RELMQ__MOMENT
+	    " AND EXISTS (SELECT 1" IN_OUTAGE " AND consumer = %s:bytes AND next_attempt_at > " RELMQ__MOMENT ")"
 	    " THEN IF(d.position <> f.position, %d, IF(d.reason <> '', %d, %d)) ELSE %d END,",
 	    (long long) (idle->now_us - idle->options->within_ms * 1000), q->inbox, (long long) idle->old_probes_us,
 	    BEHIND_FAILED, NO_SERVICE, UNTRIED, due);
@@ -220,7 +220,7 @@ relmq_code relmq__idle_read_failures(relmq__idle *idle, const relmq__idle_queue 
 	relmq__buf retries = { 0 }, parkings = { 0 };
 
 	relmq__sql_addf(&retries,
-	    "SELECT IF(state_at > " TIME " OR %d, %d, %d), d.msg_id, queue, reason, " SECONDS_TO("state_at"),
+	    "SELECT IF(state_at > " RELMQ__MOMENT " OR %d, %d, %d), d.msg_id, queue, reason, " SECONDS_TO("state_at"),
 	    horizon_us(idle), q->obstacle != NULL, RETRYING, RETRY_DUE);
 	relmq__sql_addf(&retries,
 	    " FROM message_failure d" RELMQ__SQL_JOIN_INBOX " WHERE queue = %s:bytes"
@@ -233,7 +233,8 @@ relmq_code relmq__idle_read_failures(relmq__idle *idle, const relmq__idle_queue 
 
 	relmq__sql_addf(&parkings,
 	    "SELECT %d, msg_id, queue, reason, NULL FROM message_failure f WHERE queue = %s:bytes"
-	    " AND state = " RELMQ__SQL_FAILURE_PARKED " AND (%d OR failed_at >= " TIME ") AND NOT EXISTS (SELECT 1"
+	    " AND state = " RELMQ__SQL_FAILURE_PARKED " AND (%d OR failed_at >= " RELMQ__MOMENT
+	    ") AND NOT EXISTS (SELECT 1"
 	    " FROM message_parked p WHERE p.msg_id = f.msg_id AND p.queue = f.queue AND p.replayed_at IS NULL)",
 	    PARKED, q->name, *parked > 0, (long long) idle->began_us);
 	return list(idle, &parkings, NULL, parked);

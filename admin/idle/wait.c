@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "db/lock.h"
+#include "db/times.h"
 #include "program/program.h"
 #include "records/vhost.h"
 #include "schema/migrate.h"

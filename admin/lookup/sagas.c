@@ -7,6 +7,7 @@
 #include "admin/shell.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "db/times.h"
 
 enum { ID, NAME, STEP, KEY, REASON, STATE, OVERDUE, STARTED, STATE_AT, DUE, NOW, STEPS, HISTORY };
 

@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "db/list.h"
+#include "db/times.h"
 #include "outbox/copy_request.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
@@ -18,7 +19,6 @@
 #include "records/retired.h"
 #include "schema/migrate.h"
 
-#define US RELMQ__TIMESTAMP_US
 /* Joins the questions `q` to the rows `t` that have their ids. */
 #define FROM(table, index) "FROM q STRAIGHT_JOIN message_" table " t FORCE INDEX (" index ") ON t.msg_id = q.id"
 
@@ -88,7 +88,8 @@ static void add_required_tables(relmq__buf *sql)
 	    " WHEN lease_owner = '" RELMQ__INBOX_PREEMPTED "' THEN %d ELSE %d END, 0, %s, 0, %s, 0"
 	    " %s AND t.consumer = q.inbox",
 	    OF_INBOX, OF_START, RELMQ__IS_RUNNING, RELMQ__IS_STARTED, RELMQ__IS_REPLACED, RELMQ__IS_PREEMPTED,
-	    RELMQ__IS_DONE, US("processed_at"), US("COALESCE(lease_until, processed_at)"), FROM("inbox", "PRIMARY"));
+	    RELMQ__IS_DONE, RELMQ__TIMESTAMP_US("processed_at"),
+	    RELMQ__TIMESTAMP_US("COALESCE(lease_until, processed_at)"), FROM("inbox", "PRIMARY"));
 
 	relmq__buf_addf(sql, " UNION ALL SELECT n, %d, %d, 0, 0, 0, 0, 0 %s AND t.consumer = q.inbox", OF_DEFERRED,
 	    RELMQ__IS_DEFERRED, FROM("deferred", "msg_id"));
@@ -97,16 +98,18 @@ static void add_required_tables(relmq__buf *sql)
 	    " UNION ALL SELECT n, IF(replayed_at IS NULL, %d, %d), IF(replayed_at IS NULL, IF(replay_at IS NULL, %d, %d),"
 	    " %d), (%s + %s) DIV 2, %s, 0, 0, 0 %s AND t.queue = q.queue",
 	    OF_PARKED, OF_PAST, RELMQ__IS_PARKED_IN_TABLE, RELMQ__IS_TO_BE_REPLAYED, RELMQ__IS_REPLAYED,
-	    US("parked_at"), US("COALESCE(replayed_at, parked_at)"), US("replayed_at"), FROM("parked", "msg_id"));
+	    RELMQ__TIMESTAMP_US("parked_at"), RELMQ__TIMESTAMP_US("COALESCE(replayed_at, parked_at)"),
+	    RELMQ__TIMESTAMP_US("replayed_at"), FROM("parked", "msg_id"));
 }
 
-#define NOTICED_US "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', l.noticed_at)"
+#define NOTICED_US RELMQ__EPOCH_US("l.noticed_at")
 
 /* A parked message is lost with the first later loss of its parking queue, and gets the time of that loss. */
 static void add_failures(relmq__buf *sql, bool has_losses)
 {
-	static const char first_loss[] = "(SELECT MIN(" NOTICED_US ") FROM relmq_loss l WHERE l.queue = t.queue"
-	                                 " AND " RELMQ__SQL_TOOK_PARKED " AND " NOTICED_US " > " US("t.state_at") ")";
+	static const char first_loss[] =
+	    "(SELECT MIN(" NOTICED_US ") FROM relmq_loss l WHERE l.queue = t.queue"
+	    " AND " RELMQ__SQL_TOOK_PARKED " AND " NOTICED_US " > " RELMQ__TIMESTAMP_US("t.state_at") ")";
 	const char *lost_us = has_losses ? first_loss : "NULL";
 	relmq__buf_addf(sql,
 	    " UNION ALL SELECT n, %d, CASE state WHEN %d THEN IF(%s IS NULL, %d, %d) WHEN %d THEN %d WHEN %d THEN %d"
@@ -118,8 +121,9 @@ static void add_failures(relmq__buf *sql, bool has_losses)
 	relmq__buf_addf(sql,
 	    " IF(state IN (%d, %d), %s, %s), COALESCE(IF(state = %d, %s, NULL), %s), %s, 0, 0"
 	    " %s AND (t.consumer = q.inbox OR t.queue = q.queue)",
-	    RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_HELD, US("failed_at"), US("state_at"), RELMQ__FAILURE_PARKED,
-	    lost_us, US("state_at"), US("failed_at"), FROM("failure", "msg_id"));
+	    RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_HELD, RELMQ__TIMESTAMP_US("failed_at"),
+	    RELMQ__TIMESTAMP_US("state_at"), RELMQ__FAILURE_PARKED, lost_us, RELMQ__TIMESTAMP_US("state_at"),
+	    RELMQ__TIMESTAMP_US("failed_at"), FROM("failure", "msg_id"));
 }
 
 /* Finds drops, erasures and replays in message_action. No other table knows a message that the broker itself has
@@ -132,8 +136,8 @@ static void add_actions(relmq__buf *sql)
 	    " IF(a.kind IN ('replay', 'edit') AND LOCATE(' --to ', a.what) > 0, %s, 0) %s AND t.subject = q.queue"
 	    " STRAIGHT_JOIN message_action a FORCE INDEX (PRIMARY) ON a.id = t.action_id"
 	    " AND a.kind IN ('drop', '" RELMQ__ERASE_KIND "', 'replay', 'edit')",
-	    RELMQ__ACTION_DONE, OF_ACTION, OF_NOTHING, RELMQ__IS_REPLAYED, RELMQ__IS_DROPPED, US("t.created_at"),
-	    US("t.created_at"), FROM("action", "msg_id"));
+	    RELMQ__ACTION_DONE, OF_ACTION, OF_NOTHING, RELMQ__IS_REPLAYED, RELMQ__IS_DROPPED,
+	    RELMQ__TIMESTAMP_US("t.created_at"), RELMQ__TIMESTAMP_US("t.created_at"), FROM("action", "msg_id"));
 }
 
 /* Finds unsent rows of the outbox. A row for an exchange matches every queue, since it may reach any. One that waits

@@ -7,9 +7,6 @@
 #include "outbox/status.h"
 #include "records/queue_row.h"
 
-/* A TIMESTAMP in microseconds since 1970, in any time zone of the session. */
-#define RELMQ__TIMESTAMP_US(time) "CAST(UNIX_TIMESTAMP(" time ") * 1000000 AS SIGNED)"
-
 /* README.md says which state counts if several tables know a message. */
 typedef enum relmq__where_state {
 	RELMQ__IS_UNKNOWN,  /* in a queue or a handler, lost, forgotten, or known only to another database */

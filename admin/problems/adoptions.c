@@ -6,6 +6,7 @@
 #include "base/failpoint.h"
 #include "db/literal.h"
 #include "db/lock.h"
+#include "db/times.h"
 #include "outbox/status.h"
 #include "records/adoption.h"
 #include "records/check_row.h"
@@ -163,8 +164,7 @@ static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq
 	MYSQL_RES *res = NULL;
 
 	relmq_code code = relmq__db_askf(db, &res, err,
-	    "SELECT CONCAT(" RELMQ__ADOPTED_DATABASE ", '.', name), command, TIMESTAMPDIFF(MICROSECOND, '1970-01-01',"
-	    " IF(oldest_row IS NULL AND last_error IS NULL, LEAST(expected_at, NOW(6)), oldest_since)) AS since,"
+	    "SELECT CONCAT(" RELMQ__ADOPTED_DATABASE ", '.', name), command, %s AS since,"
 	    " IF(" RELMQ__ADOPTION_IS_COPY " OR left_in IS NOT NULL OR last_error IS NOT NULL AND oldest_row IS NULL,"
 	    " %d, %d),"
 	    " IF(" RELMQ__ADOPTION_IS_COPY
@@ -177,6 +177,7 @@ static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq
 	    " IF(expected_at < NOW(6) - INTERVAL 1 SECOND, 'no relay reads the table',"
 	    " CONCAT('the oldest unsent row, ', oldest_row, ', is locked by a transaction')) AS waits"
 	    " FROM relmq_adoption HAVING failure IS NOT NULL OR waits IS NOT NULL ORDER BY failure IS NULL, since",
+	    RELMQ__EPOCH_US("IF(oldest_row IS NULL AND last_error IS NULL, LEAST(expected_at, NOW(6)), oldest_since)"),
 	    RELMQ__ROWS_STOPPED, RELMQ__ROWS_WAIT);
 	if (code != RELMQ_OK)
 		return relmq__reports_remedy(err) != NULL ? RELMQ_OK : code;

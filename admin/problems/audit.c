@@ -5,8 +5,7 @@
 #include "admin/problems/parts.h"
 #include "admin/problems/rule.h"
 #include "base/error.h"
-
-#define US RELMQ__EPOCH_US
+#include "db/times.h"
 
 enum { QUEUE, BEGAN, UNTIL, LOOKED, OBSTACLE, MISSING, FIRST, LAST, EXAMPLES, UNJUDGED, SERVICE, STALLED };
 enum { STALE_MS = 60000, STALE_INTERVALS = 4 };
@@ -116,11 +115,14 @@ static bool take_remote_rows(relmq__snapshot *s, MYSQL_RES *rows)
 /* A database that was not migrated lacks stalled_at. */
 static bool read_rows(relmq__db *db, MYSQL_RES **rows, relmq_error *err)
 {
-	static const char columns[] =
-	    "queue, " US("began_at") ", " US("accounted_at") ", " US("looked_at") ", obstacle, missing, " US(
-	        "first_sent_at") ", " US("last_sent_at") ", examples, unjudged, service";
+	char columns[512];
+	(void) snprintf(columns, sizeof(columns),
+	    "queue, %s, %s, %s, obstacle, missing, %s, %s, examples, unjudged, service", RELMQ__EPOCH_US("began_at"),
+	    RELMQ__EPOCH_US("accounted_at"), RELMQ__EPOCH_US("looked_at"), RELMQ__EPOCH_US("first_sent_at"),
+	    RELMQ__EPOCH_US("last_sent_at"));
 
-	relmq_code code = relmq__db_askf(db, rows, err, "SELECT %s, %s FROM relmq_audit", columns, US("stalled_at"));
+	relmq_code code =
+	    relmq__db_askf(db, rows, err, "SELECT %s, %s FROM relmq_audit", columns, RELMQ__EPOCH_US("stalled_at"));
 	if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR) {
 		*err = (relmq_error) RELMQ_ERROR_INIT;
 		code = relmq__db_askf(db, rows, err, "SELECT %s, NULL FROM relmq_audit", columns);

@@ -6,8 +6,12 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "db/literal.h"
+#include "db/times.h"
 
 enum { TABLE_MS = 2000 /* after this time no further check is read */ };
+#define STARTED_US RELMQ__EPOCH_US("started_at")
+#define ENDED_US   RELMQ__EPOCH_US("ended_at")
+
 enum { OUTCOME, STARTED, ENDED, REASON, EXPECTED, FOUND, REPAIRED, SHRUNK, KINDS };
 
 const char *const relmq__seen_check_kinds[RELMQ__CHECK_KINDS] = { "missing", "different", "extra", "twice", "moving" };
@@ -24,8 +28,7 @@ static void add_runs(relmq__buf *sql, const char *select, const char *name, relm
 static void select_runs(relmq__buf *sql, const char *name)
 {
 	static const char columns[] =
-	    "outcome, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', started_at),"
-	    " TIMESTAMPDIFF(MICROSECOND, '1970-01-01', ended_at), error, expected_rows, found_rows, repaired,"
+	    "outcome, " STARTED_US ", " ENDED_US ", error, expected_rows, found_rows, repaired,"
 	    " 2 * expected_rows < usual_expected OR 2 * found_rows < usual_found,"
 	    " missing, different, extra, twice, moving, id";
 

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "outbox/backlog.h"
 #include "outbox/indexes.h"
 #include "records/failure_table.h"
@@ -163,8 +164,8 @@ static relmq__seen_messages *select_late(relmq__buf *sql, relmq__seen_queue *q, 
 {
 	relmq__sql_addf(sql,
 	    "SELECT consumer, " STATE_US ", msg_id, business_key, reason FROM message_failure f FORCE INDEX (state)"
-	    " WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_RETRYING
-	    " AND state_at < NOW(6) - INTERVAL %lld MICROSECOND ORDER BY state_at DESC LIMIT %d",
+	    " WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_RETRYING " AND state_at < " RELMQ__BEFORE_NOW
+	    " ORDER BY state_at DESC LIMIT %d",
 	    q->name, (long long) settings->alerts.message_stuck_ms * 1000, RELMQ__ROWS_SAMPLED);
 	return &q->late;
 }
@@ -270,7 +271,7 @@ static void read_for_each_queue(
 static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *err)
 {
 	static const char deferred[] =
-	    "SELECT TIMESTAMPDIFF(MICROSECOND, created_at, NOW(6)) FROM message_deferred ORDER BY position LIMIT 1";
+	    "SELECT " RELMQ__AGE_US("created_at") " FROM message_deferred ORDER BY position LIMIT 1";
 
 	relmq_code code = relmq__schema_check(db, err);
 	s->wrong_schema = code == RELMQ_ESCHEMA;

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/deferred_row.h"
 #include "schema/migrate.h"
 

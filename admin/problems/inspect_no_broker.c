@@ -1,6 +1,7 @@
 /* admin/problems/inspect_no_broker.c - finds out whether the outbox uses a broker. Without one, facts from the database
  * take the place of the broker's. */
 #include "admin/problems/parts.h"
+#include "db/times.h"
 #include "records/deferred_row.h"
 
 #define HAS_EXCHANGE RELMQ__SQL_DEFERRED_HAS_EXCHANGE("headers")

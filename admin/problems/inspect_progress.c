@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "db/times.h"
 #include "records/inbox.h"
 #include "records/loss.h"
 
@@ -91,12 +92,15 @@ relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error 
 
 /* --- since when work has waited ----------------------------------------------------- */
 
+#define FINISHED_US RELMQ__EPOCH_US("finished_at")
+#define WAITING_US  RELMQ__EPOCH_US("waiting_since")
+
 /* Reads each queue's clock of progress. A failure is ignored: the reports and the tables still show most
  * standstills. */
 static void read_clocks(relmq__db *db, relmq__snapshot *s)
 {
-	static const char sql[] = "SELECT queue, " RELMQ__EPOCH_US("finished_at") ", " RELMQ__EPOCH_US(
-	    "waiting_since") ", waiting_until > NOW(6) FROM relmq_layout";
+	static const char sql[] =
+	    "SELECT queue, " FINISHED_US ", " WAITING_US ", waiting_until > NOW(6) FROM relmq_layout";
 	relmq_error ignored;
 	MYSQL_RES *rows = NULL;
 
@@ -140,7 +144,7 @@ static void read_inbox(relmq__db *db, const relmq__snapshot *s, relmq__seen_queu
 
 	relmq_code code = relmq__db_number(db, 0, &done_us, &ignored,
 	    "SELECT %s FROM message_inbox IGNORE INDEX (PRIMARY) WHERE consumer = %s:bytes"
-	    " AND state = " RELMQ__SQL_INBOX_DONE " AND processed_at BETWEEN " RELMQ__SQL_MOMENT
+	    " AND state = " RELMQ__SQL_INBOX_DONE " AND processed_at BETWEEN " RELMQ__MOMENT
 	    " AND NOW(6) ORDER BY processed_at DESC LIMIT 1",
 	    RELMQ__EPOCH_US("processed_at"), q->inbox, (long long) since_us);
 

@@ -7,6 +7,7 @@
 
 #include "admin/problems/parts.h"
 #include "base/error.h"
+#include "db/times.h"
 
 enum { SLACK_US = 2000000 }; /* between two statements of one renewal, and between the clocks of a cluster */
 enum { IS_LEASE, OWNER, EXPIRES, CLOCK, REPORT };

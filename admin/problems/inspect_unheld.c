@@ -2,6 +2,7 @@
  * that no failed or locked row and no paused destination holds. Both read the first rows of each shard. */
 #include "admin/problems/parts.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
 
@@ -111,7 +112,7 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 	int64_t age_us = -1;
 	bool ordered = s->settings->publisher.ordering != RELMQ__ORDER_NONE;
 
-	relmq__buf_adds(&sql, "SELECT TIMESTAMPDIFF(MICROSECOND, " RELMQ__READY_SINCE ", NOW(6)) AS age FROM (");
+	relmq__buf_adds(&sql, "SELECT " RELMQ__AGE_US(RELMQ__READY_SINCE) " AS age FROM (");
 	add_pending(&sql, "MIN(id) AS id", ordered);
 	relmq__buf_addf(&sql,
 	    "(SELECT id FROM message_outbox FORCE INDEX (%s)"

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "db/times.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
 

@@ -1,6 +1,7 @@
 /* admin/problems/undelivered.c - finds alerts that a recipient has not accepted in time. */
 #include "admin/problems/parts.h"
 #include "admin/problems/rule.h"
+#include "db/times.h"
 
 /* Counts the alerts that are late for the recipient `to`, and finds when the oldest fell due. A recipient that this
  * configuration lacks (`is_set` is false) counts while another instance still tries to send there. Alerts about

@@ -6,12 +6,14 @@
 #include "db/literal.h"
 #include "db/lock.h"
 #include "db/purger.h"
+#include "db/times.h"
 
 /* The name of a check's lock. It hashes the database too, because named locks belong to the whole server, and a name
  * has at most 64 characters. */
 #define LOCK_NAME "CONCAT('relmq.check.', LEFT(SHA2(CONCAT(DATABASE(), '/', %s:text), 256), 40))"
-#define STARTED   "TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %" PRId64 " MICROSECOND"
-#define NEW_RUN   "INSERT INTO message_check SET name = %s:text, outcome = %d, ended_at = NOW(3), started_at = " STARTED
+#define NEW_RUN                                                                          \
+	"INSERT INTO message_check SET name = %s:text, outcome = %d, ended_at = NOW(3)," \
+	" started_at = " RELMQ__TIME_AT("%" PRId64)
 
 relmq_code relmq__check_lock(relmq__db *db, const char *name, bool *taken, relmq_error *err)
 {
@@ -35,9 +37,9 @@ relmq_code relmq__check_begin(relmq__db *db, relmq__check_result *run, int64_t *
 	MYSQL_RES *res = NULL;
 
 	relmq_code rc = relmq__db_askf(db, &res, err,
-	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', started_at) DIV 1000, usual_expected, usual_found"
+	    "SELECT %s, usual_expected, usual_found"
 	    " FROM message_check WHERE name = %s:text AND outcome <> %d ORDER BY id DESC LIMIT 1",
-	    run->check->name, RELMQ__CHECK_FAILED);
+	    RELMQ__EPOCH_MS("started_at"), run->check->name, RELMQ__CHECK_FAILED);
 	if (rc != RELMQ_OK)
 		return rc;
 
@@ -50,8 +52,7 @@ relmq_code relmq__check_begin(relmq__db *db, relmq__check_result *run, int64_t *
 	}
 	mysql_free_result(res);
 
-	return relmq__db_number(
-	    db, 0, &run->started_us, err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(3))");
+	return relmq__db_number(db, 0, &run->started_us, err, "SELECT " RELMQ__EPOCH_US("NOW(3)"));
 }
 
 relmq_code relmq__check_record(relmq__db *db, relmq__check_result *run, const relmq__buf *examples, relmq_error *err)

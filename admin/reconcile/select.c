@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "db/times.h"
 #include "settings/settings.h"
 #include "sql/checks.h"
 
@@ -88,7 +89,7 @@ static void add_value(relmq__buf *out, const function *f, char digits, int64_t a
 	}
 
 	if (f->is_utc)
-		relmq__buf_addf(out, "CAST(TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %" PRId64 " SECOND", at_s);
+		relmq__buf_addf(out, "CAST(" RELMQ__EPOCH " + INTERVAL %" PRId64 " SECOND", at_s);
 	else
 		relmq__buf_addf(out, "CAST(FROM_UNIXTIME(%" PRId64 ")", at_s);
 

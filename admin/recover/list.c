@@ -6,11 +6,11 @@
 #include "admin/recover/resend.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "outbox/copy_request.h"
 #include "outbox/edit.h"
 #include "records/routes.h"
 
-#define US        RELMQ__TIMESTAMP_US
 #define SENT_AT   "COALESCE(o.next_retry_at, o.updated_at)" /* with `audit`, the relay dates a sent row */
 #define IN_PAGE   " o.id > %lld AND o.id <= %lld"
 #define BY_NUMBER " FROM message_outbox o FORCE INDEX (PRIMARY)"
@@ -237,13 +237,13 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 	int64_t first = *after;
 
 	relmq_code code = relmq__db_askf(&r->db, &rows, err,
-	    "SELECT id, %s, msg_id, exchange, routing_key, %s, %s, TIMESTAMPDIFF(MICROSECOND, updated_at, NOW(6))"
-	    " > 1000 * NULLIF(JSON_UNQUOTE(JSON_EXTRACT(properties, '$.expiration')), 'null'),"
+	    "SELECT id, %s, msg_id, exchange, routing_key, %s, %s,"
+	    " %s > 1000 * NULLIF(JSON_UNQUOTE(JSON_EXTRACT(properties, '$.expiration')), 'null'),"
 	    " JSON_CONTAINS_PATH(headers, 'one', '$.CC', '$.BCC') AND JSON_EXTRACT(properties, '$." RELMQ__RESENT_FROM
 	    "') IS NULL,"
 	    " last_error IS NOT NULL" BY_NUMBER " WHERE" IN_PAGE " ORDER BY id LIMIT %d",
-	    relmq__buf_text(choice), US("created_at"), US(SENT_AT), (long long) first, (long long) end,
-	    RELMQ__RESEND_PAGE);
+	    relmq__buf_text(choice), RELMQ__TIMESTAMP_US("created_at"), RELMQ__TIMESTAMP_US(SENT_AT),
+	    RELMQ__AGE_US("updated_at"), (long long) first, (long long) end, RELMQ__RESEND_PAGE);
 
 	*after = end;
 	r->row_count = 0;

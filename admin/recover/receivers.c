@@ -6,6 +6,7 @@
 #include "admin/recover/resend.h"
 #include "admin/services/summary.h"
 #include "base/error.h"
+#include "db/times.h"
 
 /* Sets *out to a new receiver, or to NULL if the queue has one already or is not listed. */
 static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **out, relmq_error *err)

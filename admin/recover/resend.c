@@ -9,6 +9,7 @@
 #include "admin/recover/count.h"
 #include "base/cell.h"
 #include "base/error.h"
+#include "db/times.h"
 #include "mq/topology.h"
 #include "outbox/indexes.h"
 #include "program/action.h"

@@ -17,6 +17,7 @@
 #include "base/loops.h"
 #include "base/thread.h"
 #include "db/session.h"
+#include "db/times.h"
 #include "program/reload.h"
 
 /* --- one inspection -------------------------------------------------------------------------- */
@@ -27,8 +28,8 @@ enum { PAGE_MS = 600000, SLOW_MS = 1500 };
 /* Takes the start of each problem from its ticket if the snapshot cannot tell it, as for broker-down. */
 static relmq_code read_since(relmq__db *db, relmq__inspection *in, relmq_error *err)
 {
-	static const char sql[] = "SELECT name, subject, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', since)"
-	                          " FROM relmq_problem WHERE closed_at IS NULL";
+	static const char sql[] =
+	    "SELECT name, subject, " RELMQ__EPOCH_US("since") " FROM relmq_problem WHERE closed_at IS NULL";
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", sql);
 	if (code != RELMQ_OK)

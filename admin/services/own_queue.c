@@ -4,6 +4,7 @@
 
 #include "admin/problems/obstacles.h"
 #include "admin/services/subscriber.h"
+#include "db/times.h"
 #include "records/home.h"
 #include "records/loss.h"
 #include "records/retention.h"

@@ -7,9 +7,8 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "db/times.h"
 #include "json/write.h"
-
-#define NOW_US RELMQ__TIMESTAMP_US("NOW(6)")
 
 enum { ID_BYTES = 255, STATES = RELMQ__IS_DONE + 1 };
 enum { BINDING_US = 5000000 }; /* an answer dates a binding this much later, when set-up has surely made it */
@@ -92,7 +91,7 @@ relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq_err
 {
 	int64_t before_us = 0, began_us = relmq__now_us();
 	relmq__buf form = { 0 };
-	relmq_code code = relmq__db_number(db, 0, &before_us, err, "SELECT " NOW_US);
+	relmq_code code = relmq__db_number(db, 0, &before_us, err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
 	if (code != RELMQ_OK)
 		return code;
 
@@ -159,10 +158,10 @@ relmq_code relmq__subscriber_find(
 relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__subscriber *own, relmq_error *err)
 {
 	int64_t now_us = 0, restored_us = 0;
-	relmq_code code = relmq__db_number(db, 0, &restored_us, err,
-	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(noticed_at)) FROM relmq_loss WHERE queue = ''");
+	relmq_code code = relmq__db_number(
+	    db, 0, &restored_us, err, "SELECT " RELMQ__EPOCH_US("MAX(noticed_at)") " FROM relmq_loss WHERE queue = ''");
 	if (code == RELMQ_OK)
-		code = relmq__db_number(db, 0, &now_us, err, "SELECT " NOW_US);
+		code = relmq__db_number(db, 0, &now_us, err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
 
 	relmq__answer_begin(out);
 	relmq__json_int(out, "now_us", now_us);

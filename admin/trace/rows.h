@@ -8,7 +8,6 @@
 #include "admin/trace/search.h"
 #include "base/cell.h"
 
-#define US        RELMQ__TIMESTAMP_US
 #define TEXT(...) relmq__trace_format(traced->trace, __VA_ARGS__)
 
 enum {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admin/trace/rows.h"
+#include "db/times.h"
 #include "records/deferred_row.h"
 
 enum { D_KEY = 2, D_REASON, D_CREATED, D_NEXT, D_APPENDED, D_FIRST, D_STATE, D_HOLDS, D_OWN_LIST };
@@ -67,7 +68,7 @@ void relmq__trace_deferred(relmq__traced *traced)
 	    TEXT("SELECT d.consumer, '', d.business_key, d.reason, %s, %s, f.attempts = 0 AND %s, f.msg_id, %s, %s, %s"
 	         " FROM message_deferred d FORCE INDEX (msg_id)" RELMQ__SQL_JOIN_FIRST_ROW RELMQ__SQL_JOIN_INBOX
 	         " WHERE d.consumer IN (%s) AND d.msg_id = %s LIMIT %d",
-	        US("d.created_at"), US("COALESCE(d.next_attempt_at, NOW(6))"),
+	        RELMQ__TIMESTAMP_US("d.created_at"), RELMQ__TIMESTAMP_US("COALESCE(d.next_attempt_at, NOW(6))"),
 	        RELMQ__SQL_DEFERRED_HAS_EXCHANGE("f.headers"), sql->state, sql->holds_key, RELMQ__SQL_IN_OWN_LIST,
 	        traced->search->consumers, traced->literal, CONSUMERS_MAX + 1));
 }

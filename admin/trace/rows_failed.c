@@ -4,6 +4,7 @@
 #include "admin/shell.h"
 #include "admin/trace/rows.h"
 #include "db/lock.h"
+#include "db/times.h"
 #include "records/action_table.h"
 #include "records/erased.h"
 #include "records/failure_table.h"
@@ -40,7 +41,7 @@ void relmq__trace_actions(relmq__traced *traced)
 	        " (SELECT id, action_id, subject, created_at FROM message_action FORCE INDEX (msg_id) WHERE msg_id = %s"
 	        " ORDER BY id DESC LIMIT %d) t STRAIGHT_JOIN message_action a ON a.id = t.action_id ORDER BY t.id",
 	        RELMQ__ACTION_RUNNING, relmq__lock_is_free(traced->search->db, "a.run_lock", is_free),
-	        US("t.created_at"), traced->literal, ROWS_MAX));
+	        RELMQ__TIMESTAMP_US("t.created_at"), traced->literal, ROWS_MAX));
 }
 
 /* A dry run that parks the message again; "" if the record has no copy from the current row's queue. */
@@ -171,7 +172,8 @@ void relmq__trace_failures(relmq__traced *traced)
 	         " EXISTS (SELECT 1 FROM message_parked p FORCE INDEX (msg_id) WHERE p.msg_id = f.msg_id"
 	         " AND p.queue = f.queue AND parked_at <= state_at AND COALESCE(replayed_at, failed_at) >= failed_at)"
 	         " FROM message_failure f FORCE INDEX (msg_id) WHERE msg_id = %s LIMIT %d",
-	        US("failed_at"), US("first_failed_at"), US("state_at"), traced->literal, CONSUMERS_MAX));
+	        RELMQ__TIMESTAMP_US("failed_at"), RELMQ__TIMESTAMP_US("first_failed_at"),
+	        RELMQ__TIMESTAMP_US("state_at"), traced->literal, CONSUMERS_MAX));
 }
 
 /* --- message_parked ----------------------------------------------------------------------- */
@@ -208,6 +210,6 @@ void relmq__trace_parked(relmq__traced *traced)
 	relmq__trace_rows(traced, read_parked_row,
 	    TEXT("SELECT %s, queue, id, reason, %s, %s, %s FROM message_parked p FORCE INDEX (msg_id)"
 	         " WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
-	        traced->search->finder.has_failures ? consumer : "''", US("parked_at"), US("replay_at"),
-	        US("replayed_at"), traced->literal, ROWS_MAX));
+	        traced->search->finder.has_failures ? consumer : "''", RELMQ__TIMESTAMP_US("parked_at"),
+	        RELMQ__TIMESTAMP_US("replay_at"), RELMQ__TIMESTAMP_US("replayed_at"), traced->literal, ROWS_MAX));
 }

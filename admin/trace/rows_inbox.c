@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admin/trace/rows.h"
+#include "db/times.h"
 #include "records/inbox.h"
 
 enum { I_STATE = 2, I_OWNER, I_CREATED, I_PROCESSED, I_LEASE };
@@ -81,5 +82,6 @@ void relmq__trace_inbox(relmq__traced *traced)
 	relmq__trace_rows(traced, read_inbox_row,
 	    TEXT("SELECT consumer, '', state, lease_owner, %s, %s, %s FROM message_inbox FORCE INDEX (PRIMARY)"
 	         " WHERE consumer IN (%s) AND msg_id = %s",
-	        US("created_at"), US("processed_at"), US("lease_until"), traced->search->consumers, traced->literal));
+	        RELMQ__TIMESTAMP_US("created_at"), RELMQ__TIMESTAMP_US("processed_at"),
+	        RELMQ__TIMESTAMP_US("lease_until"), traced->search->consumers, traced->literal));
 }

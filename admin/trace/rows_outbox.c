@@ -3,6 +3,7 @@
 
 #include "admin/problems/no_route.h"
 #include "admin/trace/rows.h"
+#include "db/times.h"
 
 enum {
 	O_ROW = 2,
@@ -110,7 +111,8 @@ void relmq__trace_outbox(relmq__traced *traced)
 	    TEXT("SELECT '', '', id, msg_id, status, exchange, routing_key, business_key, retry_count, last_error,"
 	         " %s, %s, %s, %s"
 	         " FROM message_outbox o FORCE INDEX (%s) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
-	        US("created_at"), US("updated_at"), US("next_retry_at"),
+	        RELMQ__TIMESTAMP_US("created_at"), RELMQ__TIMESTAMP_US("updated_at"),
+	        RELMQ__TIMESTAMP_US("next_retry_at"),
 	        traced->search->few_keys ? RELMQ__HOLDER("TRUE") : RELMQ__HOLDER("FALSE"), traced->search->msg_id_index,
 	        traced->literal, ROWS_MAX));
 }

@@ -6,6 +6,7 @@
 
 #include "admin/trace/search.h"
 #include "base/error.h"
+#include "db/times.h"
 #include "mq/topology.h"
 #include "outbox/indexes.h"
 #include "records/ladder_names.h"

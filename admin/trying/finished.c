@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/idset.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/failure_table.h"
 #include "records/loss.h"
 #include "records/successes.h"
@@ -67,7 +68,7 @@ static void add_from(relmq__buf *sql, const source *s)
 
 static void add_range(relmq__buf *sql, const source *s, const char *before, int64_t from_us, int64_t to_us)
 {
-	relmq__buf_addf(sql, "%s%s BETWEEN " RELMQ__SQL_MOMENT " AND " RELMQ__SQL_MOMENT, before, time_column(s),
+	relmq__buf_addf(sql, "%s%s BETWEEN " RELMQ__MOMENT " AND " RELMQ__MOMENT, before, time_column(s),
 	    (long long) from_us, (long long) to_us);
 }
 
@@ -77,7 +78,7 @@ static relmq_code read_rows(const look *l, const char *isolation, MYSQL_RES **ou
 	const int64_t *open = (const int64_t *) (const void *) s->open.data;
 
 	relmq__buf sql = { 0 };
-	relmq__buf_addf(&sql, "SELECT msg_id, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', %s)%s", time_column(s),
+	relmq__buf_addf(&sql, "SELECT msg_id, " RELMQ__EPOCH_US("%s") "%s", time_column(s),
 	    s->failures ? ", state, attempt, business_key, reason" : "");
 	add_from(&sql, s);
 	add_range(&sql, s, " AND (", later(s->floor_us, s->looked_us - OVERLAP_US), l->now_us);

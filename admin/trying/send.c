@@ -8,6 +8,7 @@
 #include "admin/trying/wait.h"
 #include "base/cell.h"
 #include "base/error.h"
+#include "db/times.h"
 #include "mq/topology.h"
 #include "program/program.h"
 #include "json/write.h"
@@ -112,8 +113,7 @@ static int write_and_wait(relmq__wait *w, const relmq_msg *msg, const relmq__arg
 	relmq__buf json = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 
-	relmq_code code =
-	    relmq__db_number(w->db, 0, &w->written_us, &err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6))");
+	relmq_code code = relmq__db_number(w->db, 0, &w->written_us, &err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
 	if (code == RELMQ_OK)
 		code = write_message(w->db, msg, id, &err);
 	if (code != RELMQ_OK && id[0] != '\0')

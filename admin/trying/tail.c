@@ -10,6 +10,7 @@
 #include "base/cell.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "db/times.h"
 #include "program/program.h"
 #include "program/table.h"
 #include "schema/migrate.h"
@@ -100,7 +101,7 @@ static int by_time(const void *a, const void *b)
 
 static relmq_code read_clock(tail *t, int64_t *now_us, relmq_error *err)
 {
-	return relmq__db_number(&t->db, 0, now_us, err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6))");
+	return relmq__db_number(&t->db, 0, now_us, err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
 }
 
 static relmq_code look(tail *t, relmq_error *err)

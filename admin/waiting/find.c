@@ -5,6 +5,7 @@
 #include "admin/waiting/waiting.h"
 #include "base/error.h"
 #include "db/list.h"
+#include "db/times.h"
 #include "records/deferred_row.h"
 #include "records/failure_table.h"
 #include "schema/migrate.h"
@@ -13,7 +14,6 @@ enum { INBOX_ROWS = 20000 }; /* the newest rows of the inbox, among which open c
 enum { STATE, ID, KEY, REASON, HOLDER, ATTEMPTS, AT, FAILED, POSITION, BORN, FIRST, NOW };
 typedef enum place { CALLS, FIRST_ROWS, TIERS, LATER_ROWS, PLACES } place;
 
-#define US RELMQ__EPOCH_US
 #define JOIN(table, a, b) \
 	" LEFT JOIN message_" table " " a " ON " a ".consumer = " b ".consumer AND " a ".msg_id = " b ".msg_id"
 #define IS_OPEN    RELMQ__SQL_CALL_IS_OPEN
@@ -59,10 +59,9 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 {
 	relmq__sql_addf(sql,
 	    "SELECT %d AS st, i.msg_id AS id, COALESCE(m.business_key, '') AS k, COALESCE(m.reason, '') AS why, '',"
-	    " m.attempt, " US("i.processed_at") ", 0, 0, 0, 0, " US(
-	        "NOW(6)") " FROM (SELECT consumer, msg_id"
-	                  " FROM message_inbox%s WHERE consumer = %s:bytes",
-	    RELMQ__DEFERRED_RUNNING, f->id_count > 0 ? "" : " IGNORE INDEX (PRIMARY)", inbox);
+	    " m.attempt, %s, 0, 0, 0, 0, %s FROM (SELECT consumer, msg_id FROM message_inbox%s WHERE consumer = %s:bytes",
+	    RELMQ__DEFERRED_RUNNING, RELMQ__EPOCH_US("i.processed_at"), RELMQ__EPOCH_US("NOW(6)"),
+	    f->id_count > 0 ? "" : " IGNORE INDEX (PRIMARY)", inbox);
 	add_ids(sql, "msg_id", f);
 
 	relmq__sql_addf(sql,
@@ -80,7 +79,7 @@ static const char *select_tiers(relmq__buf *sql, const char *queue, const relmq_
 	    "SELECT %d AS st, m.msg_id AS id, m.business_key AS k, m.reason AS why, '', m.attempt, %s, 1, 0, 0, 0, %s"
 	    " FROM message_failure m%s WHERE m.queue = %s:bytes AND m.state = " RELMQ__SQL_FAILURE_RETRYING
 	    " AND m.state_at > NOW(6) AND d.position IS NULL AND " RELMQ__SQL_IS_NOT_DONE,
-	    RELMQ__DEFERRED_RETRYING, US("m.state_at"), US("NOW(6)"),
+	    RELMQ__DEFERRED_RETRYING, RELMQ__EPOCH_US("m.state_at"), RELMQ__EPOCH_US("NOW(6)"),
 	    JOIN("inbox", "i", "m") JOIN("deferred", "d", "m"), queue);
 	add_ids(sql, "m.msg_id", f);
 	return " ORDER BY m.failed_at, m.msg_id";
@@ -97,9 +96,9 @@ static const char *select_rows(
 	    " COALESCE(m.business_key, IF(LOCATE('x-relmq-key', d.headers), d.business_key, '')), d.business_key) AS k,"
 	    " COALESCE(d.reason, '') AS why,"
 	    " IF(f.position = d.position, '', f.msg_id), d.attempts, %s, %s, d.position, %s, f.position, %s",
-	    US("CASE WHEN " IS_OPEN " THEN i.processed_at WHEN f.position = d.position AND NOT (" IS_LEASED ")"
-	       " THEN d.next_attempt_at END"),
-	    HAS_FAILED, RELMQ__BORN_US("d.created_at"), US("NOW(6)"));
+	    RELMQ__EPOCH_US("CASE WHEN " IS_OPEN " THEN i.processed_at"
+	                    " WHEN f.position = d.position AND NOT (" IS_LEASED ") THEN d.next_attempt_at END"),
+	    HAS_FAILED, RELMQ__BORN_US("d.created_at"), RELMQ__EPOCH_US("NOW(6)"));
 
 	relmq__sql_addf(sql,
 	    " FROM message_deferred d FORCE INDEX (%s)" RELMQ__SQL_JOIN_FIRST_ROW RELMQ__SQL_JOIN_INBOX

@@ -3,12 +3,12 @@
 
 #include "db/list.h"
 #include "db/literal.h"
+#include "db/times.h"
 
 static void add_from(relmq__buf *sql, const relmq__expired *e)
 {
 	const relmq__expiring *t = e->rows;
-	relmq__sql_addf(sql,
-	    " FROM %s t FORCE INDEX (%s) WHERE %s%s:bytes AND %s < NOW(6) - INTERVAL %lld MICROSECOND%s", t->table,
+	relmq__sql_addf(sql, " FROM %s t FORCE INDEX (%s) WHERE %s%s:bytes AND %s < " RELMQ__BEFORE_NOW "%s", t->table,
 	    t->index, t->of_name, e->name, t->since, (long long) e->retention_ms * 1000, t->only);
 }
 

@@ -15,6 +15,7 @@
 #define RELMQ_DB_LIST_H
 
 #include "base/buf.h"
+#include "db/times.h"
 
 #define RELMQ__LIST_ID     "id BIGINT UNSIGNED"
 #define RELMQ__DERIVED     " (SELECT * FROM"
@@ -29,7 +30,7 @@ typedef struct relmq__row_name {
 	uint64_t id, born_us;
 } relmq__row_name;
 
-#define RELMQ__BORN_US(created) "CAST(UNIX_TIMESTAMP(" created ") * 1000000 AS UNSIGNED)"
+#define RELMQ__BORN_US(created) "CAST(" RELMQ__DECIMAL_US(created) " AS UNSIGNED)"
 #define RELMQ__LIST_NAMES       RELMQ__LIST_ID ", born_us BIGINT UNSIGNED"
 #define RELMQ__IS_BORN(created) RELMQ__BORN_US(created) " = j.born_us"
 

@@ -138,9 +138,6 @@ static inline int64_t relmq__field_number(const char *text)
 {
 	return text != NULL ? strtoll(text, NULL, 10) : 0;
 }
-/* Convert between a time and its microseconds since 1970. The time zone of relmq's sessions is UTC. */
-#define RELMQ__EPOCH_US(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " time ")"
-#define RELMQ__TIME_AT(us)    "TIMESTAMP '1970-01-01 00:00:00' + INTERVAL " us " MICROSECOND"
 /** Like relmq__db_ask(), but streams the rows (mysql_use_result). Read all rows, then call relmq__db_end(), which
  *  reports a connection that was lost meanwhile. */
 RELMQ_CHECK relmq_code relmq__db_stream(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq_error *err);

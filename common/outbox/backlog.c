@@ -3,16 +3,18 @@
 
 #include <stdlib.h>
 
+#include "db/times.h"
 #include "outbox/status.h"
+
+#define OVERDUE_US RELMQ__AGE_US("MIN(next_retry_at)")
 
 /* A PENDING row is ready from its creation, and the lowest id of a shard is the oldest. A FAILED, SCHEDULED or taken
  * row is ready from next_retry_at, so a taken row with a low id may stand before an older one. Each shard gets short
  * ranges, because MIN() with GROUP BY reads the whole backlog on both MySQL and MariaDB. */
 static void build(relmq__buf *sql)
 {
-	relmq__buf_adds(sql,
-	    "SELECT MAX(age), CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS UNSIGNED) FROM"
-	    " (SELECT TIMESTAMPDIFF(MICROSECOND, MIN(" RELMQ__READY_SINCE "), NOW(6)) AS age FROM (");
+	relmq__buf_addf(sql, "SELECT MAX(age), %s FROM (SELECT %s AS age FROM (", RELMQ__TIMESTAMP_US("NOW(6)"),
+	    RELMQ__AGE_US("MIN(" RELMQ__READY_SINCE ")"));
 
 	for (unsigned i = 0; i < 2 * RELMQ__SHARDS; i++)
 		relmq__buf_addf(sql,
@@ -22,10 +24,10 @@ static void build(relmq__buf *sql)
 
 	relmq__buf_adds(sql,
 	    ") AS oldest STRAIGHT_JOIN message_outbox o ON o.id = oldest.id"
-	    " UNION ALL SELECT TIMESTAMPDIFF(MICROSECOND, MIN(next_retry_at), NOW(6))"
-	    " FROM message_outbox WHERE status = " RELMQ__SQL_FAILED " AND next_retry_at <= NOW(6)"
-	    " UNION ALL SELECT TIMESTAMPDIFF(MICROSECOND, MIN(next_retry_at), NOW(6))"
-	    " FROM message_outbox WHERE status = " RELMQ__SQL_SCHEDULED " AND next_retry_at <= NOW(6)) AS ages");
+	    " UNION ALL SELECT " OVERDUE_US " FROM message_outbox"
+	    " WHERE status = " RELMQ__SQL_FAILED " AND next_retry_at <= NOW(6)"
+	    " UNION ALL SELECT " OVERDUE_US " FROM message_outbox"
+	    " WHERE status = " RELMQ__SQL_SCHEDULED " AND next_retry_at <= NOW(6)) AS ages");
 }
 
 relmq_code relmq__backlog_measure(relmq__db *db, int64_t *oldest_us, int64_t *clock_us, relmq_error *err)

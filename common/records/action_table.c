@@ -13,12 +13,12 @@
 #include "db/literal.h"
 #include "db/lock.h"
 #include "db/purger.h"
+#include "db/times.h"
 #include "schema/migrate.h"
 
 enum { NAME_BYTES = 255, TEXT_BYTES = 1023, LIST_BYTES = 256 << 10, TICK_MS = 1000 };
 
-#define US(column) "CAST(UNIX_TIMESTAMP(" column ") * 1000000 AS SIGNED)"
-#define HEADS      " FROM message_action FORCE INDEX (action_id) WHERE " RELMQ__SQL_IS_ACTION
+#define HEADS " FROM message_action FORCE INDEX (action_id) WHERE " RELMQ__SQL_IS_ACTION
 
 const char *const relmq__action_names[RELMQ__ACT_KINDS] = { "replay", "edit", "drop", "retry-now", "park", "retry",
 	"redirect", "skip", "saga-retry", "saga-skip", "saga-undo", "pause", "resume" };
@@ -310,7 +310,7 @@ relmq_code relmq__actions_read(
 	    "SELECT id, kind, IF(state = %d AND %s, %d, state), %s, %s, done, total, who, why, subject, what, result" HEADS
 	    " AND id <= %llu ORDER BY action_id DESC, id DESC LIMIT %zu",
 	    RELMQ__ACTION_RUNNING, relmq__lock_is_free(db, "run_lock", is_free), RELMQ__ACTION_CUT_SHORT,
-	    US("created_at"), US("seen_at"), (unsigned long long) last_id, room);
+	    RELMQ__TIMESTAMP_US("created_at"), RELMQ__TIMESTAMP_US("seen_at"), (unsigned long long) last_id, room);
 
 	relmq_code code = check_table(db, err);
 	bool cut_short = true;

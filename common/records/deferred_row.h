@@ -2,6 +2,8 @@
 #ifndef RELMQ_RECORDS_DEFERRED_ROW_H
 #define RELMQ_RECORDS_DEFERRED_ROW_H
 
+#include "db/times.h"
+
 /* The SQL condition that a key scheduler has leased the row with the alias `row`. next_attempt_at is then the end of
  * the lease, and no due time. */
 #define RELMQ__SQL_DEFERRED_LEASED(row) row ".starts > 0 AND " row ".next_attempt_at > NOW(6)"
@@ -9,7 +11,7 @@
 #define RELMQ__MAY_BE_TAKEN "next_attempt_at IS NULL OR next_attempt_at <= NOW(6)"
 
 /* The time that lies `age_us` back, or NULL for an age of 0. */
-#define RELMQ__SQL_AGO(age_us) "NOW(6) - INTERVAL NULLIF(" age_us ", 0) MICROSECOND"
+#define RELMQ__SQL_AGO(age_us) RELMQ__NOW_MINUS("NULLIF(" age_us ", 0)")
 
 /* Joins a list (db/list.h) whose column `id` has positions to the rows, which get the alias `d`. */
 #define RELMQ__JOIN_BY_POSITION " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.id"

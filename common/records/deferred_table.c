@@ -6,6 +6,7 @@
 #include <zlib.h>
 
 #include "db/literal.h"
+#include "db/times.h"
 #include "mq/encode.h"
 #include "records/deferred_row.h"
 
@@ -44,7 +45,7 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 	}
 
 	if (row->due_in_ms > 0)
-		relmq__buf_addf(sql, "NOW(6) + INTERVAL %lld MICROSECOND,", (long long) row->due_in_ms * 1000);
+		relmq__buf_addf(sql, RELMQ__FROM_NOW ",", (long long) row->due_in_ms * 1000);
 	else
 		relmq__buf_adds(sql, row->due_in_ms == 0 ? "NOW(6)," : "NULL,");
 

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "db/list.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/loss.h"
 
 enum { SHORT_MAX = 255, STATEMENT_BYTES = 256 << 10 };
@@ -23,8 +24,7 @@ enum { SHORT_MAX = 255, STATEMENT_BYTES = 256 << 10 };
 /* A key that is longer than its column, as a foreign publisher may send, is stored as empty. */
 static void add_failure(relmq__buf *sql, const relmq__failure *f, bool names_copy)
 {
-	relmq__sql_addf(sql,
-	    "(%s:bytes,%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,%d,NOW(6) + INTERVAL %lld MICROSECOND",
+	relmq__sql_addf(sql, "(%s:bytes,%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,%d," RELMQ__FROM_NOW,
 	    f->consumer, RELMQ__BYTES(f->id), f->queue, f->key.len <= SHORT_MAX ? (int) f->key.len : 0,
 	    (const char *) f->key.bytes, f->reason, f->reason, f->attempt, (int) f->state,
 	    (long long) f->delay_ms * 1000);

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "db/times.h"
 #include "records/loss.h"
 
 enum {
@@ -12,11 +13,13 @@ enum {
 	KEPT_DAYS = 30
 };
 
+#define BEAT_US RELMQ__EPOCH_US("beat_at")
+
 /* Gives the time of the newest heartbeat if the appended condition holds, or no row if the programs had stopped
  * cleanly, as for a planned move. Gives -1 until all heartbeats have expired: a process that still runs finds any loss
  * by itself. */
 #define SELECT_UNCLEAN                                                                                       \
-	"SELECT IF(expires_at > NOW(6), -1, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', beat_at))"              \
+	"SELECT IF(expires_at > NOW(6), -1, " BEAT_US ")"                                                    \
 	" FROM (SELECT MAX(beat_at) AS beat_at, MAX(expires_at) AS expires_at FROM relmq_process) AS newest" \
 	" WHERE expires_at >= beat_at AND "
 
@@ -99,7 +102,7 @@ static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us,
 
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_process (id, beats, beat_at, expires_at)"
-	    " VALUES (%s:text, 1, NOW(6), NOW(6) + INTERVAL NULLIF(%lld, 0) MICROSECOND)",
+	    " VALUES (%s:text, 1, NOW(6), " RELMQ__NOW_PLUS("NULLIF(%lld, 0)") ")",
 	    h->id, (long long) lifetime_us);
 }
 
@@ -112,7 +115,7 @@ static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, 
 	if (h->beats > 0 && !lacks_commit)
 		code = relmq__db_runf(db, &found, err,
 		    "UPDATE relmq_process SET beats = %lld, beat_at = NOW(6),"
-		    " expires_at = NOW(6) + INTERVAL NULLIF(%lld, 0) MICROSECOND WHERE id = %s:text AND beats >= %lld",
+		    " expires_at = " RELMQ__NOW_PLUS("NULLIF(%lld, 0)") " WHERE id = %s:text AND beats >= %lld",
 		    (long long) h->beats + 1, (long long) lifetime_us, h->id, (long long) h->beats);
 	if (code != RELMQ_OK)
 		return code;
@@ -137,7 +140,7 @@ static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, 
 	code =
 	    relmq__db_runf(db, NULL, err, "UPDATE relmq_process SET server = %s WHERE id = %s:text", server(db), h->id);
 	if (code == RELMQ_OK || lacks_column(code, err))
-		code = relmq__db_number(db, 0, &now_us, err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6))");
+		code = relmq__db_number(db, 0, &now_us, err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
 	h->beat_us = code == RELMQ_OK ? now_us : h->beat_us;
 	return code;
 }

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "db/list.h"
+#include "db/times.h"
 #include "mq/topology.h"
 #include "records/queue_write.h"
 #include "records/report_read.h"
@@ -35,7 +36,7 @@ static void add_columns(relmq__buf *sql, const relmq__db *db)
 	relmq__buf_addf(sql,
 	    "SELECT l.home, l.home_place, CONCAT(LEFT(DATABASE(), 40), '@', LEFT(@@hostname, 40), '.',"
 	    " LEFT(SHA2(CONCAT_WS(' ', q.vhost, DATABASE(), @@hostname, @@port, @@datadir, %s), 256), 8)),"
-	    " TIMESTAMPDIFF(MICROSECOND, '1970-01-01', c.last_at), c.is_live, j.i",
+	    " " RELMQ__EPOCH_US("c.last_at") ", c.is_live, j.i",
 	    db->is_mariadb
 	        ? "(SELECT variable_value FROM information_schema.global_variables WHERE variable_name = 'SERVER_UID')"
 	        : "@@server_uuid");

@@ -5,16 +5,19 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/times.h"
+
+#define CHANGED_AGO_US RELMQ__AGE_US("changed_at")
 
 enum { QUEUE, EPOCH, COUNT, WANTED, HIGHEST, DRAINED, AGE_MS, READ_ONLY };
 
 /* Also reads @@read_only: after a switchover a resize may begin on the new server at once, and the check of
  * db/writable.h, once a second, would come too late. The LEFT JOIN gives a row for that answer even if the table is
  * empty. */
-static const char select_all[] = "SELECT queue, epoch, partitions, wanted, highest, drained,"
-                                 " TIMESTAMPDIFF(MICROSECOND, changed_at, NOW(6)) DIV 1000,"
-                                 " CONCAT(@@read_only) NOT IN ('0', 'OFF') FROM (SELECT 1) one LEFT JOIN relmq_layout"
-                                 " ON " RELMQ__SQL_EVER_PARTITIONED;
+static const char select_all[] =
+    "SELECT queue, epoch, partitions, wanted, highest, drained, " CHANGED_AGO_US " DIV 1000,"
+    " CONCAT(@@read_only) NOT IN ('0', 'OFF') FROM (SELECT 1) one LEFT JOIN relmq_layout"
+    " ON " RELMQ__SQL_EVER_PARTITIONED;
 
 /* Clamps a number of partitions to the valid range, because a person may have edited the row. */
 static unsigned within(const char *text, unsigned least)

@@ -6,14 +6,17 @@
 
 #include "base/error.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/queue_write.h"
 #include "records/report.h"
 #include "schema/migrate.h"
 
 enum { QUEUE, LAST_ID, NOTICED_US, INTACT_AT, NOTICED_AT, MESSAGES, EVIDENCE };
 
+#define FIRST_NOTICED_US RELMQ__EPOCH_US("MIN(noticed_at)")
+
 /* The unacknowledged losses of each queue. The time span of a loss is rounded outwards to whole seconds. */
-static const char select_open[] = "SELECT queue, MAX(id), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MIN(noticed_at)),"
+static const char select_open[] = "SELECT queue, MAX(id), " FIRST_NOTICED_US ","
                                   " IF(COUNT(intact_at) = COUNT(*), LEFT(MIN(intact_at), 19), 'an unknown time'),"
                                   " LEFT(MAX(noticed_at) + INTERVAL 1 SECOND, 19), SUM(messages), MIN(evidence)"
                                   " FROM relmq_loss WHERE acknowledged_at IS NULL GROUP BY queue ORDER BY queue";
@@ -69,18 +72,17 @@ relmq_code relmq__loss_acknowledge(
 relmq_code relmq__loss_given_up(relmq__db *db, const char *queue, bool of_database, int64_t *until_us, relmq_error *err)
 {
 	return relmq__db_number(db, 0, until_us, err,
-	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(noticed_at)) FROM relmq_loss"
-	    " WHERE acknowledged_at IS NOT NULL AND (queue = %s:bytes OR queue = '' AND %d)",
-	    queue, of_database);
+	    "SELECT %s FROM relmq_loss WHERE acknowledged_at IS NOT NULL AND (queue = %s:bytes OR queue = '' AND %d)",
+	    RELMQ__EPOCH_US("MAX(noticed_at)"), queue, of_database);
 }
 
 relmq_code relmq__loss_of_commits(relmq__db *db, int64_t had_us, const char *evidence, relmq_error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_loss (intact_at, noticed_at, evidence)"
-	    " SELECT (SELECT MAX(beat_at) FROM relmq_process WHERE beat_at <= " RELMQ__SQL_MOMENT "), NOW(6), %s:text"
+	    " SELECT (SELECT MAX(beat_at) FROM relmq_process WHERE beat_at <= " RELMQ__MOMENT "), NOW(6), %s:text"
 	    " FROM (SELECT COUNT(*) AS n FROM relmq_loss WHERE queue = ''"
-	    " AND noticed_at > " RELMQ__SQL_MOMENT ") AS since WHERE n = 0",
+	    " AND noticed_at > " RELMQ__MOMENT ") AS since WHERE n = 0",
 	    (long long) had_us, evidence, (long long) had_us);
 }
 
@@ -118,7 +120,7 @@ relmq_code relmq__loss_of_count(
 	    "INSERT INTO relmq_loss (queue, intact_at, noticed_at, messages, evidence)"
 	    " SELECT queue, counted_at, NOW(6), ready + %d * COALESCE(in_ladder, 0), CONCAT(%s:text, %s:text)"
 	    " FROM relmq_layout"
-	    " WHERE counted_at <= IF(%lld < 0, counted_at, NOW(6) - INTERVAL %lld MICROSECOND) AND ready >= %d"
+	    " WHERE counted_at <= IF(%lld < 0, counted_at, " RELMQ__BEFORE_NOW ") AND ready >= %d"
 	    " AND queue = %s:bytes FOR UPDATE",
 	    with_ladder, evidence, with_ladder ? "" : RELMQ__PARKING_IS_INTACT, (long long) age_ms,
 	    (long long) age_ms * 1000, !with_ladder, queue);

@@ -7,8 +7,6 @@
 #include "db/session.h"
 #include "records/ladder_names.h"
 
-#define RELMQ__SQL_MOMENT "(TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND)"
-
 /* The end of `evidence` if only the work queue was lost, and SQL for a loss `l` that may have taken parked messages. */
 #define RELMQ__PARKING_IS_INTACT "; its parking queue was still there"
 #define RELMQ__SQL_TOOK_PARKED   "LOCATE('" RELMQ__PARKING_IS_INTACT "', l.evidence) = 0"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/times.h"
 
 enum {
 	QUEUE,
@@ -23,14 +24,17 @@ enum {
 	WHY
 };
 
+#define FAILING_FOR_MS "GREATEST(" RELMQ__AGE_US("failing_since") " DIV 1000, 1)"
+#define PAUSED_AT_US   "IF(" RELMQ__SQL_PAUSED ", GREATEST(" RELMQ__EPOCH_US("paused_at") ", 1), 0)"
+#define RESUMED_AT_US  RELMQ__EPOCH_US("resumed_at")
+#define PAUSED_FOR_MS  "GREATEST(" RELMQ__BETWEEN_US("paused_at", "COALESCE(resumed_at, NOW(6))") " DIV 1000, 0)"
+#define RESUMED_AGO_MS RELMQ__AGE_US("resumed_at") " DIV 1000"
+
 /* LEAST and GREATEST keep values in range: a person may have edited the row, or the clock may have gone back. */
 static const char select_all[] =
     "SELECT queue, vhost, tiers, inbox, LEAST(GREATEST(prefetch, 0), 65535), holds_keys,"
-    " GREATEST(TIMESTAMPDIFF(MICROSECOND, failing_since, NOW(6)) DIV 1000, 1), refusing,"
-    " IF(" RELMQ__SQL_PAUSED ", GREATEST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', paused_at), 1), 0),"
-    " TIMESTAMPDIFF(MICROSECOND, '1970-01-01', resumed_at),"
-    " GREATEST(TIMESTAMPDIFF(MICROSECOND, paused_at, COALESCE(resumed_at, NOW(6))) DIV 1000, 0),"
-    " TIMESTAMPDIFF(MICROSECOND, resumed_at, NOW(6)) DIV 1000, paused_by, paused_why FROM relmq_layout ORDER BY queue";
+    " " FAILING_FOR_MS ", refusing, " PAUSED_AT_US ", " RESUMED_AT_US ","
+    " " PAUSED_FOR_MS ", " RESUMED_AGO_MS ", paused_by, paused_why FROM relmq_layout ORDER BY queue";
 
 static const char *column(MYSQL_ROW row, int index)
 {

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "base/utf8.h"
+#include "db/times.h"
 #include "records/sift.h"
 
 enum { TEXT_BYTES = 255, CONFLICTS_MAX = 3 };
@@ -12,7 +13,6 @@ enum { TEXT_BYTES = 255, CONFLICTS_MAX = 3 };
 #define UPDATE    "UPDATE relmq_layout SET "
 #define OF_QUEUE  " WHERE queue = %s:bytes"
 #define OF_EPOCH  OF_QUEUE " AND epoch = %lld"
-#define EPOCH     "TIMESTAMP '1970-01-01 00:00:00'"
 #define NO_COUNTS "counted_at = NULL, ready = NULL, in_ladder = NULL"
 #define NO_CLOCKS "failing_since = NULL, waiting_since = NULL"
 
@@ -238,8 +238,8 @@ relmq_code relmq__queues_set_retention(
 	relmq__buf sql = { 0 };
 	relmq__buf_addf(&sql,
 	    UPDATE "inbox_retention_ms = %lld, retention_at = NOW(6), forgotten_until = LEAST(NOW(6), GREATEST("
-	           "COALESCE(forgotten_until, " EPOCH "), " EPOCH " + INTERVAL %lld MICROSECOND,"
-	           " COALESCE(NOW(6) - INTERVAL NULLIF(%lld, 0) MICROSECOND, " EPOCH ")))",
+	           "COALESCE(forgotten_until, " RELMQ__EPOCH "), " RELMQ__MOMENT ","
+	           " COALESCE(" RELMQ__NOW_MINUS("NULLIF(%lld, 0)") ", " RELMQ__EPOCH ")))",
 	    (long long) ms, (long long) forgotten_us, (long long) ms * 900);
 	return run_for_all(db, &sql, queues, count, err);
 }
@@ -247,8 +247,8 @@ relmq_code relmq__queues_set_retention(
 relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t until_us, relmq_error *err)
 {
 	return relmq__db_runf(db, NULL, err,
-	    UPDATE "forgotten_until = GREATEST(COALESCE(forgotten_until, " EPOCH "), " EPOCH
-	           " + INTERVAL %lld MICROSECOND)" OF_QUEUE,
+	    UPDATE "forgotten_until = GREATEST(COALESCE(forgotten_until, " RELMQ__EPOCH "),"
+	           " " RELMQ__MOMENT ")" OF_QUEUE,
 	    (long long) until_us, queue);
 }
 
@@ -261,7 +261,7 @@ relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime
 {
 	return run_short(db, NULL, err,
 	    UPDATE "waiting_since = LEAST(COALESCE(waiting_since, NOW(6)), NOW(6)),"
-	           " waiting_until = NOW(6) + INTERVAL %lld MICROSECOND" OF_QUEUE,
+	           " waiting_until = " RELMQ__FROM_NOW OF_QUEUE,
 	    (long long) lifetime_ms * 1000, queue);
 }
 

@@ -5,15 +5,16 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/times.h"
 
 enum { QUEUE, REPORT, REPORTED_AT_MS, LIVE, ID };
 
+#define REPORTED_MS RELMQ__EPOCH_MS("reported_at")
+
 /* One statement sees both tables at one moment, so it counts a row that moves to the sums exactly once. */
 static const char select_all[] =
-    "SELECT queue, report, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', reported_at) DIV 1000,"
-    " " RELMQ__REPORT_LIVE ", id FROM relmq_consumer UNION ALL"
-    " SELECT queue, report, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', reported_at) DIV 1000, NULL, NULL"
-    " FROM relmq_consumer_sum ORDER BY queue, id";
+    "SELECT queue, report, " REPORTED_MS ", " RELMQ__REPORT_LIVE ", id FROM relmq_consumer UNION ALL"
+    " SELECT queue, report, " REPORTED_MS ", NULL, NULL FROM relmq_consumer_sum ORDER BY queue, id";
 
 static size_t known_samples(const relmq__report *r)
 {

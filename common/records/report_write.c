@@ -12,6 +12,7 @@
 #include "base/failpoint.h"
 #include "base/log_output.h"
 #include "db/multi_query.h"
+#include "db/times.h"
 #include "records/erased.h"
 #include "schema/schema.h"
 
@@ -118,7 +119,7 @@ static relmq_code run_update(
 	}
 
 	relmq__sql_addf(&sql,
-	    " ELSE report END, reported_at = NOW(6), expires_at = NOW(6) + INTERVAL %lld MICROSECOND"
+	    " ELSE report END, reported_at = NOW(6), expires_at = " RELMQ__FROM_NOW
 	    " WHERE id = %s:bytes AND queue IN (%s)",
 	    (long long) lifetime_ms * 1000, rows->id, relmq__buf_text(&names));
 

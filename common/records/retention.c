@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/times.h"
 #include "records/inbox.h"
 #include "records/queue_write.h"
 #include "records/sift.h"
 
-#define US(utc)  "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " utc ")"
-#define NOW_US   US("UTC_TIMESTAMP(6)")
-#define UNTIL_US "COALESCE(" US("forgotten_until") ", 0)"
+#define NOW_US   RELMQ__EPOCH_US("UTC_TIMESTAMP(6)")
+#define UNTIL_US "COALESCE(" RELMQ__EPOCH_US("forgotten_until") ", 0)"
 #define SHORTEST "MIN(NULLIF(inbox_retention_ms, 0))"
 #define KEPT_MS  "IF(inbox_retention_ms = 0, 9223372036854775807, inbox_retention_ms)" /* INT64_MAX: for ever */
 /* SQL: all consumers of the queue record their retention. One that does not may purge by another retention. Its report
@@ -55,11 +55,11 @@ relmq_code relmq__retention_prove(
 		return RELMQ_OK;
 
 	relmq_code code = relmq__db_number(db, 0, &proven_us, err,
-	    "SELECT COALESCE((SELECT CAST(UNIX_TIMESTAMP(processed_at) * 1000000 AS SIGNED)"
-	    " FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes AND processed_at IS NOT NULL"
+	    "SELECT COALESCE((SELECT %s FROM message_inbox FORCE INDEX (processed_at)"
+	    " WHERE consumer = %s:bytes AND processed_at IS NOT NULL"
 	    " AND state = " RELMQ__SQL_INBOX_DONE " ORDER BY processed_at LIMIT 1),"
 	    " (SELECT 0 FROM relmq_layout WHERE queue = %s:bytes AND finished_at IS NULL), " NOW_US ")",
-	    inbox, queue);
+	    RELMQ__TIMESTAMP_US("processed_at"), inbox, queue);
 
 	r->forgotten_us = proven_us > r->forgotten_us ? proven_us : r->forgotten_us;
 	return code;

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "db/times.h"
+
 static relmq_code optional(relmq_code code, const relmq_error *err)
 {
 	bool is_lacking =
@@ -29,9 +31,9 @@ relmq_code relmq__retired_read(relmq__db *db, const char *queue, relmq__former_q
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT queue, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', retired_at) FROM relmq_retired"
+	    "SELECT queue, %s FROM relmq_retired"
 	    " WHERE %s:bytes IN (queue, renamed_to) AND queue <> renamed_to ORDER BY retired_at DESC",
-	    queue);
+	    RELMQ__EPOCH_US("retired_at"), queue);
 
 	out->count = 0;
 	out->own_until_us = 0;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "db/literal.h"
+#include "db/times.h"
 
 enum { FEW_ROWS = 100, MANY_ROWS = 10000 };
 
@@ -13,12 +14,12 @@ static relmq_code read_among(
 {
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_askf(db, &res, err,
-	    "SELECT i.msg_id, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', i.processed_at) FROM"
+	    "SELECT i.msg_id, %s FROM"
 	    " (SELECT consumer, msg_id FROM message_inbox IGNORE INDEX (PRIMARY) WHERE consumer = %s:bytes"
 	    " AND processed_at <= NOW(6) ORDER BY processed_at DESC LIMIT %d) k STRAIGHT_JOIN message_inbox i"
 	    " FORCE INDEX (PRIMARY) ON i.consumer = k.consumer AND i.msg_id = k.msg_id WHERE " RELMQ__SQL_SUCCEEDED
 	    " ORDER BY i.processed_at DESC, i.msg_id DESC LIMIT %zu",
-	    consumer, rows, max);
+	    RELMQ__EPOCH_US("i.processed_at"), consumer, rows, max);
 
 	*count = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count) {

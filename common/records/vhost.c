@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/times.h"
 #include "records/broker_row.h"
 #include "records/report_read.h"
 
@@ -25,8 +26,8 @@ relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_erro
 	enum { NAME, FORMER, PINNED, EPOCH, MOVED_US };
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT vhost, former_vhost, vhost_pinned, epoch, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', moved_at)"
-	    " FROM outbox_lease WHERE shard = 0");
+	    "SELECT vhost, former_vhost, vhost_pinned, epoch, %s FROM outbox_lease WHERE shard = 0",
+	    RELMQ__EPOCH_US("moved_at"));
 
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 	*out = (relmq__vhost_record){ .is_readable = row != NULL };
@@ -62,11 +63,11 @@ relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *
 	    record->is_readable ? ", vhost, former_vhost, vhost_pinned, moved_at, moved_epoch" : "");
 
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
-		relmq__buf_addf(&sql, "%s (%u, " RELMQ__EPOCH_US("NOW(6)") " DIV 1000", i > 0 ? "," : "", i);
+		relmq__buf_addf(&sql, "%s (%u, " RELMQ__EPOCH_MS("NOW(6)"), i > 0 ? "," : "", i);
 		if (record->is_readable)
 			relmq__sql_addf(&sql,
-			    ", NULLIF(%s:bytes, ''), NULLIF(%s:bytes, ''), %d, " RELMQ__TIME_AT(
-			        "NULLIF(%lld, 0)") ", %s",
+			    ", NULLIF(%s:bytes, ''), NULLIF(%s:bytes, ''), %d,"
+			    " " RELMQ__TIME_AT("NULLIF(%lld, 0)") ", %s",
 			    record->name, record->former, record->is_pinned, (long long) record->moved_us,
 			    record->moved_us != 0 ? "0" : "NULL");
 		relmq__buf_adds(&sql, ")");

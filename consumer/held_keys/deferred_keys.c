@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "db/list.h"
+#include "db/times.h"
 #include "mq/encode.h"
 
 enum {
@@ -43,12 +44,14 @@ typedef struct taking {
 enum { ROW_INDEX, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_AGE, ROW_PROPS, ROW_HEADERS, ROW_BODY };
 enum { ROW_BORN = ROW_BODY + 1, ROW_DUE, ROW_DUE_US, ROW_JUDGED_AGO, ROW_FAILING_AGO, ROW_STRIKES };
 
-#define AGO(time) "GREATEST(TIMESTAMPDIFF(MICROSECOND, " time ", NOW(6)), 0)"
-#define ROW_COLUMNS                                                                                       \
-	"SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason,"                           \
-	" TIMESTAMPDIFF(MICROSECOND, d.created_at, NOW(6)) DIV 1000, d.properties, d.headers, d.payload," \
+#define CREATED_AGO_MS RELMQ__AGE_US("d.created_at") " DIV 1000"
+#define JUDGED_AGO_US  "GREATEST(" RELMQ__AGE_US("d.judged_at") ", 0)"
+#define FAILING_AGO_US "GREATEST(" RELMQ__AGE_US("d.failing_since") ", 0)"
+#define ROW_COLUMNS                                                             \
+	"SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason," \
+	" " CREATED_AGO_MS ", d.properties, d.headers, d.payload,"              \
 	" " RELMQ__BORN_US("d.created_at") ", " RELMQ__MAY_BE_TAKEN ", " RELMQ__EPOCH_US("d.next_attempt_at")
-#define HISTORY_COLUMNS ", " AGO("d.judged_at") ", " AGO("d.failing_since") ", d.strikes"
+#define HISTORY_COLUMNS ", " JUDGED_AGO_US ", " FAILING_AGO_US ", d.strikes"
 
 static amqp_bytes_t column(MYSQL_ROW row, const unsigned long *len, int i)
 {

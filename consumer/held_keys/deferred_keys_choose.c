@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "consumer/held_keys/deferred_keys.h"
 #include "db/literal.h"
+#include "db/times.h"
 
 enum {
 	TAKE_BYTES = 8 << 20, /* of payloads in one take; the first row is taken whatever its size */

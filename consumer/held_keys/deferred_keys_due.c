@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "consumer/held_keys/deferred_keys.h"
+#include "db/times.h"
 #include "records/sift.h"
 
 enum {
@@ -19,9 +20,8 @@ enum {
 };
 enum { INDEX, NOW_US, FIRST_US, NEW_US, WAITING_US, LAST_US, ROWS, COLUMNS };
 
-#define US(time)     RELMQ__EPOCH_US(time)
 #define OF_CONSUMER  " FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
-#define FIRST_DUE_US US("MIN(next_attempt_at)")
+#define FIRST_DUE_US RELMQ__EPOCH_US("MIN(next_attempt_at)")
 
 /* `column` is not in the index. Otherwise MySQL would read the whole index of a table that seems to be empty. */
 static void add_page(relmq__buf *sql, const char *column, const char *consumer, int64_t from_us, int rows)
@@ -29,8 +29,7 @@ static void add_page(relmq__buf *sql, const char *column, const char *consumer, 
 	relmq__buf_addf(sql, " FROM (SELECT " RELMQ__ENDS_AT_RANGE " next_attempt_at AS t, %s", column);
 	relmq__sql_addf(
 	    sql, OF_CONSUMER " AND next_attempt_at >= " RELMQ__TIME_AT("%lld"), consumer, (long long) from_us);
-	relmq__buf_addf(sql,
-	    " AND next_attempt_at <= NOW(6) + INTERVAL %d MICROSECOND ORDER BY next_attempt_at LIMIT %d) s)",
+	relmq__buf_addf(sql, " AND next_attempt_at <= " RELMQ__NOW_PLUS("%d") " ORDER BY next_attempt_at LIMIT %d) s)",
 	    AHEAD_MS * 1000, rows);
 }
 
@@ -41,16 +40,18 @@ static bool reads_all(const relmq__next_due *due, bool quick)
 
 static void add_select(relmq__buf *sql, size_t index, const relmq__next_due *due, bool quick)
 {
-	relmq__buf_addf(sql, "%s(SELECT %zu, " US("NOW(6)") ", ", sql->len > 0 ? " UNION ALL " : "", index);
+	relmq__buf_addf(
+	    sql, "%s(SELECT %zu, " RELMQ__EPOCH_US("NOW(6)") ", ", sql->len > 0 ? " UNION ALL " : "", index);
 	if (due->waits_before_us != 0) {
 		relmq__sql_addf(sql, "(SELECT " FIRST_DUE_US OF_CONSUMER "), ", due->consumer);
-		relmq__buf_adds(sql, US("MIN(IF(judged_at IS NULL, t, NULL))") ", ");
-		relmq__buf_adds(sql, US("MIN(IF(judged_at IS NULL, NULL, t))") ", " US("MAX(t)") ", COUNT(*)");
+		relmq__buf_adds(sql, RELMQ__EPOCH_US("MIN(IF(judged_at IS NULL, t, NULL))") ", ");
+		relmq__buf_adds(sql,
+		    RELMQ__EPOCH_US("MIN(IF(judged_at IS NULL, NULL, t))") ", " RELMQ__EPOCH_US("MAX(t)") ", COUNT(*)");
 		add_page(sql, "judged_at", due->consumer, due->waits_before_us, PAGE_ROWS);
 	} else if (reads_all(due, quick)) {
 		relmq__sql_addf(sql, FIRST_DUE_US ", 0, 0, 0, 0" OF_CONSUMER ")", due->consumer);
 	} else {
-		relmq__buf_adds(sql, US("MIN(t)") ", 0, 0, 0, 0");
+		relmq__buf_adds(sql, RELMQ__EPOCH_US("MIN(t)") ", 0, 0, 0, 0");
 		add_page(sql, "attempts", due->consumer, due->empty_before_us, 1);
 	}
 }
@@ -130,7 +131,7 @@ relmq_code relmq__deferred_keys_sift_due(
 {
 	char soon[64];
 	relmq__sought_rows rows = relmq__any_deferred_row;
-	(void) snprintf(soon, sizeof(soon), "next_attempt_at <= NOW(6) + INTERVAL %d MICROSECOND", AHEAD_MS * 1000);
+	(void) snprintf(soon, sizeof(soon), "next_attempt_at <= " RELMQ__NOW_PLUS("%d"), AHEAD_MS * 1000);
 	rows.condition = soon;
 	return relmq__sift(keys->db, &rows, consumers, count, err);
 }
@@ -145,7 +146,7 @@ relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *keys, int64_t *posi
 	    "SELECT position, consumer, CASE WHEN next_attempt_at <= NOW(6) THEN %s"
 	    " WHEN next_attempt_at IS NOT NULL AND starts = 0 THEN 0 END"
 	    " FROM message_deferred FORCE INDEX (position) WHERE position > %lld ORDER BY position LIMIT %d",
-	    US("next_attempt_at"), (long long) *position, PAGE_ROWS);
+	    RELMQ__EPOCH_US("next_attempt_at"), (long long) *position, PAGE_ROWS);
 
 	*too_many = code == RELMQ_OK && mysql_num_rows(rows) == PAGE_ROWS;
 	for (MYSQL_ROW row; code == RELMQ_OK && !*too_many && (row = mysql_fetch_row(rows)) != NULL;) {

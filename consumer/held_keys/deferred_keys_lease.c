@@ -10,6 +10,7 @@
 #include "consumer/held_keys/deferred_keys.h"
 #include "consumer/threads/liveness.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/sift.h"
 
 enum {
@@ -17,8 +18,6 @@ enum {
 	ROW_LEASE_MS = 900000, /* consumers before 0.3.0 wait this long for the rows of a killed process */
 	LEASE_LEAST_MS = 10000 /* assumed for another consumer's lease, whose setting is not known */
 };
-
-#define IN_MICROSECONDS "NOW(6) + INTERVAL %lld MICROSECOND"
 
 long long relmq__deferred_keys_longest_lease_us(const relmq__deferred_keys *keys)
 {
@@ -43,7 +42,7 @@ relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq_err
 		return RELMQ_OK;
 
 	relmq_code code = relmq__db_runf(keys->db, NULL, err,
-	    "INSERT INTO relmq_lease (owner, expires_at) VALUES (%s:bytes, " IN_MICROSECONDS ")"
+	    "INSERT INTO relmq_lease (owner, expires_at) VALUES (%s:bytes, " RELMQ__FROM_NOW ")"
 	    " ON DUPLICATE KEY UPDATE expires_at = VALUES(expires_at)",
 	    keys->owner, (long long) keys->lease_ms * 1000);
 
@@ -74,7 +73,7 @@ relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq_er
 		    keys->db, NULL, err, "DELETE FROM relmq_lease WHERE expires_at < NOW(6) - INTERVAL 1 HOUR");
 	if (code == RELMQ_OK && any)
 		code = relmq__db_runf(keys->db, NULL, err,
-		    "UPDATE relmq_lease SET expires_at = " IN_MICROSECONDS " WHERE expires_at > " IN_MICROSECONDS,
+		    "UPDATE relmq_lease SET expires_at = " RELMQ__FROM_NOW " WHERE expires_at > " RELMQ__FROM_NOW,
 		    longest_us, longest_us);
 
 	return unless_refused(keys, code);
@@ -91,7 +90,7 @@ static bool is_long(const relmq__deferred_keys *keys)
 int64_t relmq__deferred_keys_set_lease(const relmq__deferred_keys *keys, int64_t taken_ms, relmq__buf *how)
 {
 	int64_t now_ms = relmq__now_ms(), ms = is_long(keys) ? ROW_LEASE_MS + 3 * (now_ms - taken_ms) : keys->lease_ms;
-	relmq__sql_addf(how, " SET d.next_attempt_at = " IN_MICROSECONDS, (long long) ms * 1000);
+	relmq__sql_addf(how, " SET d.next_attempt_at = " RELMQ__FROM_NOW, (long long) ms * 1000);
 	if (keys->owner[0] != '\0')
 		relmq__sql_addf(how, ", d.lease_lock = %s:bytes", keys->owner);
 	return now_ms + ms;
@@ -156,7 +155,7 @@ static void add_range(const relmq__deferred_keys *keys, const relmq__lease_searc
 	if (search->after_us != 0)
 		relmq__buf_addf(sql, " AND next_attempt_at > " RELMQ__TIME_AT("%lld"), (long long) search->after_us);
 	if (!search->reads_all)
-		relmq__buf_addf(sql, " AND next_attempt_at <= " IN_MICROSECONDS,
+		relmq__buf_addf(sql, " AND next_attempt_at <= " RELMQ__FROM_NOW,
 		    ROW_LEASE_MS * 1000LL + relmq__deferred_keys_longest_lease_us(keys));
 }
 

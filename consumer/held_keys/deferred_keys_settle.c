@@ -9,6 +9,7 @@
 #include "consumer/held_keys/deferred_keys.h"
 #include "db/list.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/inbox.h"
 
 typedef enum row_outcome {
@@ -133,12 +134,12 @@ static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_ba
 	    RELMQ__JOIN_BY_POSITION " AND " RELMQ__IS_BORN("d.created_at"));
 
 	relmq__buf_addf(&keys->sql,
-	    "%s, d.attempts = j.tries, d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why",
+	    "%s, d.attempts = j.tries, d.next_attempt_at = " RELMQ__NOW_PLUS("j.us") ", d.reason = j.why",
 	    set_unleased(keys));
 	if (keys->keeps_history)
-		relmq__buf_adds(&keys->sql,
-		    ", d.judged_at = " RELMQ__SQL_AGO("j.judged") ", d.failing_since = " RELMQ__SQL_AGO(
-		        "j.failing") ", d.strikes = NULLIF(j.failures, 0) - 1");
+		relmq__buf_addf(&keys->sql,
+		    ", d.judged_at = %s, d.failing_since = %s, d.strikes = NULLIF(j.failures, 0) - 1",
+		    RELMQ__SQL_AGO("j.judged"), RELMQ__SQL_AGO("j.failing"));
 	if (any_leaves)
 		relmq__buf_adds(&keys->sql,
 		    ", d.business_key = CASE WHEN j.goes = 0 THEN d.business_key WHEN d.business_key <> d.msg_id"
@@ -161,9 +162,8 @@ static void release_rows(relmq__deferred_keys *keys, const struct relmq__key_bat
 				    batch->ds[i]->row.keeps_turn ? (uint64_t) batch->ds[i]->row.due_us : 0);
 
 	relmq__buf_addf(&how,
-	    "%s, d.next_attempt_at = CASE WHEN j.n > 0 THEN " RELMQ__TIME_AT(
-	        "j.n") " WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END",
-	    set_unleased(keys));
+	    "%s, d.next_attempt_at = CASE WHEN j.n > 0 THEN %s WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END",
+	    set_unleased(keys), RELMQ__TIME_AT("j.n"));
 	relmq__deferred_keys_write(keys, "UPDATE", relmq__buf_text(&how));
 	relmq__buf_free(&how);
 }

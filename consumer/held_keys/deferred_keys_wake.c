@@ -6,6 +6,7 @@
 
 #include "consumer/held_keys/deferred_keys.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/inbox.h"
 
 enum { HEALTHY, STALLED, LEASED_TOO_FAR };
@@ -83,7 +84,7 @@ relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *keys, const char *con
 	char how[320]; /* checks each state again: a row may have been taken or settled meanwhile */
 	(void) snprintf(how, sizeof(how),
 	    " AND IF(j.n = %d, d.next_attempt_at IS NULL OR d.starts = 0, " LEASED ")"
-	    " SET d.next_attempt_at = NOW(6) + INTERVAL IF(j.n = %d, 0, %lld) MICROSECOND",
+	    " SET d.next_attempt_at = " RELMQ__NOW_PLUS("IF(j.n = %d, 0, %lld)"),
 	    STALLED, STALLED, relmq__deferred_keys_longest_lease_us(keys));
 	return relmq__deferred_keys_change(keys, how, err);
 }

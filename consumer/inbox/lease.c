@@ -14,13 +14,13 @@
 #include "consumer/inbox/payload_hash.h"
 #include "db/list.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "mq/fields.h"
 #include "records/inbox.h"
 
 #define OURS        "state = " RELMQ__SQL_INBOX_PROCESSING " AND epoch = %llu AND lease_owner LIKE %s:bytes"
 #define DONE        "i.state = " RELMQ__SQL_INBOX_DONE ", i.processed_at = NOW(6), i.lease_until = NULL"
 #define OWNERS_LOCK "SUBSTRING_INDEX(lease_owner, ':', -1)"
-#define UNTIL       "NOW(6) + INTERVAL %lld MICROSECOND"
 
 enum {
 	UPSERT_BATCHES = 100,
@@ -69,8 +69,8 @@ static void build_insert(relmq__claimer *c, relmq_delivery *const *sorted, size_
 
 	for (size_t i = 0; i < n; i++) {
 		relmq__inbox_add_row(b, i, relmq__inbox_key_of(sorted[i]));
-		relmq__sql_addf(b, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),1,1,%s:bytes," UNTIL ")", c->owner,
-		    (long long) c->lease_ms * 1000);
+		relmq__sql_addf(b, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),1,1,%s:bytes," RELMQ__FROM_NOW ")",
+		    c->owner, (long long) c->lease_ms * 1000);
 	}
 }
 
@@ -127,8 +127,8 @@ static void build_take(relmq__claimer *c, relmq_delivery *const *sorted, size_t 
 	    " processed_at = CASE WHEN %s THEN NOW(6) ELSE processed_at END,"
 	    " epoch = CASE WHEN %s THEN epoch + 1 ELSE epoch END,"
 	    " lease_owner = CASE WHEN %s THEN %s:bytes ELSE lease_owner END,"
-	    " lease_until = CASE WHEN %s THEN " UNTIL
-	    " ELSE LEAST(lease_until, NOW(6) + INTERVAL IF(processed_at > NOW(6), %lld, %lld) MICROSECOND) END",
+	    " lease_until = CASE WHEN %s THEN " RELMQ__FROM_NOW
+	    " ELSE LEAST(lease_until, " RELMQ__NOW_PLUS("IF(processed_at > NOW(6), %lld, %lld)") ") END",
 	    is_free, is_free, is_free, c->owner, is_free, lease_us, lease_us,
 	    c->lease_ms > RENEWED_MS ? lease_us : RENEWED_MS * 1000LL);
 
@@ -141,8 +141,7 @@ static void build_read(relmq__claimer *c, relmq_delivery *const *ds, size_t n)
 	relmq__buf_reset(b);
 	relmq__sql_addf(b,
 	    "SELECT msg_id, state, epoch, attempts, lease_owner LIKE %s:bytes,"
-	    " TIMESTAMPDIFF(MICROSECOND, NOW(6), lease_until) DIV 1000%s FROM message_inbox"
-	    " FORCE INDEX (PRIMARY)",
+	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000%s FROM message_inbox FORCE INDEX (PRIMARY)",
 	    c->any_owner, relmq__payload_hash_selected(c->db));
 	relmq__inbox_add_where_in(b, ds, n);
 }
@@ -345,8 +344,8 @@ static relmq_code change(
 relmq_code relmq__claim_renew(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
 	relmq__buf set = { 0 };
-	relmq__sql_addf(
-	    &set, "i.lease_until = " UNTIL ", i.lease_owner = %s:bytes", (long long) c->lease_ms * 1000, c->owner);
+	relmq__sql_addf(&set, "i.lease_until = " RELMQ__FROM_NOW ", i.lease_owner = %s:bytes",
+	    (long long) c->lease_ms * 1000, c->owner);
 	relmq_code code = change(c, ds, n, relmq__buf_text(&set), NULL, err);
 	relmq__buf_free(&set);
 	return code;

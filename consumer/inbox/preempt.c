@@ -8,6 +8,7 @@
 #include "consumer/inbox/payload_hash.h"
 #include "db/list.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "mq/fields.h"
 
 #define PREEMPTED "'" RELMQ__INBOX_PREEMPTED "'"
@@ -154,7 +155,7 @@ static relmq_code is_settled(
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
 	    "SELECT %s OR (lease_owner <> " PREEMPTED " AND"
-	    " UNIX_TIMESTAMP(COALESCE(lease_until, processed_at, created_at)) * 1000000 < %lld) FROM message_inbox",
+	    " " RELMQ__DECIMAL_US("COALESCE(lease_until, processed_at, created_at)") " < %lld) FROM message_inbox",
 	    IS_REPLACED, (long long) settled_us);
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, " FOR UPDATE");

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "consumer/partitions/route.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/report_read.h"
 
 enum { ID, REPORT, AGE_MS };
@@ -81,9 +82,9 @@ static relmq_code read_members(members *m, const relmq__queue_router *r, relmq__
 	relmq__report_copy_text(queue, sizeof(queue), r->name);
 
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT id, report, TIMESTAMPDIFF(MICROSECOND, reported_at, NOW(6)) DIV 1000 FROM relmq_consumer"
+	    "SELECT id, report, %s DIV 1000 FROM relmq_consumer"
 	    " WHERE " RELMQ__REPORT_LIVE " AND queue = %s:bytes ORDER BY id",
-	    queue);
+	    RELMQ__AGE_US("reported_at"), queue);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		if (!add_row(m, r, row, asked_ms))

@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "records/queue_write.h"
 
 enum {
@@ -59,8 +60,7 @@ static relmq_code plan_by_row(const relmq__call_rate *r, relmq__db *db, const ch
 	MYSQL_RES *rows = NULL;
 
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT COALESCE(next_call_us, 0), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) FROM relmq_layout"
-	    " WHERE queue = %s:bytes",
+	    "SELECT COALESCE(next_call_us, 0), " RELMQ__EPOCH_US("NOW(6)") " FROM relmq_layout WHERE queue = %s:bytes",
 	    queue);
 
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;

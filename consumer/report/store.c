@@ -7,6 +7,7 @@
 #include "consumer/report/reporter.h"
 #include "consumer/report/state.h"
 #include "db/lock.h"
+#include "db/times.h"
 #include "records/report_read.h"
 
 enum {
@@ -49,8 +50,7 @@ static void get_dated(void *arg, size_t index, relmq__report *out)
 static relmq_code read_clock(relmq__reporter *r, relmq__db *db, relmq_error *err)
 {
 	int64_t clock_ms = 0, asked_ms = relmq__now_ms();
-	relmq_code code =
-	    relmq__db_number(db, 0, &clock_ms, err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) DIV 1000");
+	relmq_code code = relmq__db_number(db, 0, &clock_ms, err, "SELECT " RELMQ__EPOCH_MS("NOW(6)"));
 	int64_t least_ms = clock_ms - relmq__now_ms();
 	if (code == RELMQ_OK && (r->ahead_ms < least_ms - 1 || r->ahead_ms > clock_ms - asked_ms + 1))
 		r->ahead_ms = least_ms;

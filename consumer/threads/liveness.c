@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "db/lock.h"
+#include "db/times.h"
 
 enum {
 	PROCESS_DIGITS = 12, /* of the process's UUID, from its random end, go into a lock's name */
@@ -71,11 +72,11 @@ void relmq__liveness_end_silent(relmq__db *db, const char *process, int64_t leas
 
 	relmq_code code = relmq__db_askf(db, &rows, &ignored,
 	    "SELECT DISTINCT p.id, p.host FROM (SELECT DISTINCT id FROM relmq_consumer WHERE id <> %s:text"
-	    " AND TIMESTAMPDIFF(MICROSECOND, reported_at, NOW(6)) >"
-	    " GREATEST(%d000, %lld000, TIMESTAMPDIFF(MICROSECOND, reported_at, expires_at) * 3 / 8)) c"
+	    " AND %s > GREATEST(%d000, %lld000, %s * 3 / 8)) c"
 	    " JOIN information_schema.PROCESSLIST p ON p.command = 'Sleep' AND p.time >= %d"
 	    " AND IS_USED_LOCK(CONCAT('" RELMQ__LOCK_PREFIX "', RIGHT(c.id, %d), '#', p.id)) = p.id",
-	    process, SILENT_MS, (long long) lease_ms * 2 / 3, IDLE_S, PROCESS_DIGITS);
+	    process, RELMQ__AGE_US("reported_at"), SILENT_MS, (long long) lease_ms * 2 / 3,
+	    RELMQ__BETWEEN_US("reported_at", "expires_at"), IDLE_S, PROCESS_DIGITS);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		if (end_session(db, strtoll(row[0], NULL, 10)))

@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "consumer/transaction/handler_session.h"
 #include "consumer/trial/parts.h"
+#include "db/times.h"
 
 enum { EMITS_SHOWN = 20, EMIT_BYTES = 4000 };
 
@@ -102,10 +103,9 @@ relmq_code relmq__trial_say_emits(relmq__trial *t, relmq_error *err)
 	}
 
 	relmq_code code = relmq__db_askf(&t->db, &res, err,
-	    "SELECT msg_id, exchange, routing_key, business_key, type,"
-	    " TIMESTAMPDIFF(MICROSECOND, NOW(6), next_retry_at) DIV 1000, headers, OCTET_LENGTH(payload),"
+	    "SELECT msg_id, exchange, routing_key, business_key, type, %s DIV 1000, headers, OCTET_LENGTH(payload),"
 	    " LEFT(payload, %d) FROM message_outbox WHERE id > %lld AND updated_at = NOW(6) ORDER BY id LIMIT %d",
-	    EMIT_BYTES, (long long) t->last_row, EMITS_SHOWN + 1);
+	    RELMQ__UNTIL_US("next_retry_at"), EMIT_BYTES, (long long) t->last_row, EMITS_SHOWN + 1);
 
 	MYSQL_ROW row;
 	for (int i = 0; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; i++)

@@ -1,6 +1,7 @@
 /* consumer/worker/upkeep.c - reads the database's clock and the layouts, and gives the purge its turns. */
 #include "base/clock.h"
 #include "consumer/worker/parts.h"
+#include "db/times.h"
 
 enum { CLOCK_MS = 10000 }; /* between two reads of the database's clock, which drifts less than 1 ms in that time */
 
@@ -21,8 +22,7 @@ static relmq_code read_clock(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	int64_t asked_us = relmq__now_us();
 
 	u->clock_ms = asked_us / 1000 + CLOCK_MS;
-	relmq_code code =
-	    relmq__db_number(db, 0, &clock_us, err, "SELECT CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS UNSIGNED)");
+	relmq_code code = relmq__db_number(db, 0, &clock_us, err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
 
 	/* The server read its clock between the query and the result, so take the middle. */
 	int64_t middle_us = asked_us + (relmq__now_us() - asked_us) / 2;

@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "db/times.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/operate/operate.h"
 #include "dlx/parking/walk.h"

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
+#include "db/times.h"
 #include "dlx/ladder/parked.h"
 #include "program/program.h"
 #include "records/ladder_names.h"
@@ -72,9 +73,8 @@ static relmq_code move(const relmq__failure_updates *m, relmq__db *db, relmq_err
 {
 	char began[64];
 	int64_t clock_us = 0;
-	relmq_code code =
-	    relmq__db_number(db, 0, &clock_us, err, "SELECT CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS SIGNED)");
-	(void) snprintf(began, sizeof(began), "FROM_UNIXTIME(%lld * 0.000001)",
+	relmq_code code = relmq__db_number(db, 0, &clock_us, err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
+	(void) snprintf(began, sizeof(began), RELMQ__TIMESTAMP_AT("%lld"),
 	    (long long) (clock_us - (relmq__now_us() - m->began_us)));
 	return code == RELMQ_OK ? relmq__failure_move(db, &m->list, m->state, began, err) : code;
 }

@@ -53,10 +53,10 @@ static void add_published(relmq__buf *sql, const relmq__msg *msg)
 		us = (int64_t) msg->props.timestamp * second_us;
 
 	if (us < second_us || us >= end_s * second_us)
-		relmq__buf_adds(sql, "NULL,");
-	else
-		relmq__buf_addf(
-		    sql, "FROM_UNIXTIME(%lld.%06lld),", (long long) (us / second_us), (long long) (us % second_us));
+		us = 0;
+
+	relmq__sql_time(sql, "", us);
+	relmq__buf_adds(sql, ",");
 }
 
 /* A message without an id gets no digest: two different messages may then be equal in every byte. */

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/outage.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "publisher/reader/parts.h"
 
 enum {
@@ -42,7 +43,7 @@ static relmq_code record(
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_adoption SET oldest_since = IF(IFNULL(oldest_row, IF(last_error IS NULL, NULL, '')) = %s:text,"
 	    " oldest_since, NOW(6)), oldest_row = NULLIF(%s:text, ''), last_error = NULLIF(%s:text, ''),"
-	    " expected_at = NOW(6) + INTERVAL %lld MICROSECOND WHERE id = %s",
+	    " expected_at = " RELMQ__FROM_NOW " WHERE id = %s",
 	    pass->oldest_row, pass->oldest_row, pass->refusal.text, (long long) (pause_ms + RECORD_MS) * 1000, id);
 }
 

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "db/list.h"
+#include "db/times.h"
 #include "outbox/copy_request.h"
 #include "publisher/scan/state.h"
 #include "records/envelope.h"
@@ -86,12 +87,11 @@ static size_t page_length(const relmq__candidate *c, size_t n)
 static void build_columns(relmq__buf *sql, size_t largest)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql,
-	    "SELECT o.id, o.retry_count, CAST(UNIX_TIMESTAMP(o.created_at) * 1000000 AS UNSIGNED), CRC32(o.msg_id),"
-	    " OCTET_LENGTH(o.payload),"
-	    " CASE WHEN o.status = " RELMQ__SQL_SCHEDULED " OR " RELMQ__IS_TAKEN
-	    " THEN CAST(UNIX_TIMESTAMP(o.next_retry_at) * 1000000 AS UNSIGNED) END,"
-	    " CASE WHEN o.status = " RELMQ__SQL_SCHEDULED " THEN " RELMQ__UPDATED_US " END, o.status");
+	relmq__buf_addf(sql,
+	    "SELECT o.id, o.retry_count, %s, CRC32(o.msg_id), OCTET_LENGTH(o.payload),"
+	    " CASE WHEN o.status = " RELMQ__SQL_SCHEDULED " OR %s THEN %s END,"
+	    " CASE WHEN o.status = " RELMQ__SQL_SCHEDULED " THEN " RELMQ__UPDATED_US " END, o.status",
+	    RELMQ__TIMESTAMP_US("o.created_at"), RELMQ__IS_TAKEN, RELMQ__TIMESTAMP_US("o.next_retry_at"));
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++)
 		add_column(sql, &relmq__message_columns[i], largest);
 }

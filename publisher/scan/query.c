@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "db/times.h"
 #include "outbox/status.h"
 #include "publisher/scan/state.h"
 
@@ -43,10 +44,9 @@ static void range(relmq__scan *s, const char *kind, const char *status)
 static void range_of_due(relmq__scan *s, const char *status)
 {
 	relmq__buf_addf(&s->sql,
-	    " UNION ALL (SELECT id, key_hash,"
-	    " CAST(UNIX_TIMESTAMP(next_retry_at) * 1000000 AS UNSIGNED), status + %d"
+	    " UNION ALL (SELECT id, key_hash, CAST(%s AS UNSIGNED), status + %d"
 	    " FROM message_outbox FORCE INDEX (%s) WHERE status %s AND next_retry_at <= NOW(6)",
-	    DUE, s->due_index.name, status);
+	    RELMQ__DECIMAL_US("next_retry_at"), DUE, s->due_index.name, status);
 }
 
 static bool is_asked(const relmq__scan *s, const relmq__lease *lease, unsigned shard)
@@ -92,11 +92,9 @@ static void due(relmq__scan *s, const relmq__lease *lease, const char *status, c
 	range_of_due(s, status);
 
 	if (from->at_us != 0 && s->asked == RELMQ__ALL_SHARDS) {
-		char at[64];
-		(void) snprintf(at, sizeof(at), "FROM_UNIXTIME(%llu.%06llu)",
-		    (unsigned long long) from->at_us / 1000000, (unsigned long long) from->at_us % 1000000);
-		relmq__buf_addf(&s->sql, " AND (next_retry_at > %s OR (next_retry_at = %s AND id > %llu))", at, at,
-		    (unsigned long long) from->id);
+		relmq__sql_time(&s->sql, " AND (next_retry_at > ", (int64_t) from->at_us);
+		relmq__sql_time(&s->sql, " OR (next_retry_at = ", (int64_t) from->at_us);
+		relmq__buf_addf(&s->sql, " AND id > %llu))", (unsigned long long) from->id);
 	}
 
 	in_owned_shards(s, lease);
@@ -445,7 +443,7 @@ relmq_code relmq__query_probe(relmq__scan *s, relmq__db *db, int64_t ahead_ms, b
 	    ? relmq__db_number(db, -1, &status, err,
 	          "SELECT status FROM message_outbox USE INDEX (%s) WHERE status = " RELMQ__SQL_PENDING
 	          " OR status IN (" RELMQ__SQL_FAILED "," RELMQ__SQL_SCHEDULED ")"
-	          " AND next_retry_at <= NOW(6) + INTERVAL %lld MICROSECOND LIMIT 1",
+	          " AND next_retry_at <= " RELMQ__FROM_NOW " LIMIT 1",
 	          s->due_index.name, (long long) ahead_ms * 1000)
 	    : relmq__db_number(db, -1, &status, err, "SELECT MIN(status) FROM message_outbox");
 

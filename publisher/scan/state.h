@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/idset.h"
 #include "db/multi_query.h"
+#include "db/times.h"
 #include "publisher/lease.h"
 #include "publisher/row.h"
 #include "publisher/scan/depth.h"
@@ -204,7 +205,7 @@ RELMQ_CHECK relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq
 /* --- take.c ---------------------------------------------------------------------------------- */
 
 /* Shows whether the outbox's row `o` has changed. */
-#define RELMQ__UPDATED_US "COALESCE(CAST(UNIX_TIMESTAMP(o.updated_at) * 1000000 AS UNSIGNED), 0)"
+#define RELMQ__UPDATED_US "COALESCE(CAST(" RELMQ__DECIMAL_US("o.updated_at") " AS UNSIGNED), 0)"
 
 /** Keeps the choice from the SCHEDULED rows that cannot be taken now. Asks the server only if a row was locked of late.
  *  scan->found must be sorted by id. */

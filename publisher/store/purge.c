@@ -11,10 +11,11 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "db/times.h"
 #include "outbox/status.h"
 #include "publisher/store/settle.h"
 
-#define IS_OLD "updated_at < NOW(6) - INTERVAL %lld MICROSECOND"
+#define IS_OLD "updated_at < " RELMQ__BEFORE_NOW
 
 enum {
 	PAGE_ROWS = 1000,

@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "base/failpoint.h"
 #include "db/list.h"
+#include "db/times.h"
 #include "outbox/status.h"
 
 /* The database can reuse ids: after TRUNCATE, a restored backup, or a failover to a replica that lagged. An outcome
@@ -175,9 +176,8 @@ relmq_code relmq__settle_refused(relmq__db *db, const relmq__lease *lease, relmq
 
 	relmq__sql_addf(sql,
 	    " SET o.status = j.becomes, o.retry_count = o.retry_count + 1, o.last_error = j.why,"
-	    " o.next_retry_at = CASE WHEN j.becomes = %d THEN NOW(6) + INTERVAL j.delay MICROSECOND END"
-	    " WHERE l.owner = %s:text",
-	    RELMQ__FAILED, lease->owner);
+	    " o.next_retry_at = CASE WHEN j.becomes = %d THEN %s END WHERE l.owner = %s:text",
+	    RELMQ__FAILED, RELMQ__NOW_PLUS("j.delay"), lease->owner);
 	relmq__buf_free(&list);
 
 	return relmq__db_run(db, sql, settled, err);

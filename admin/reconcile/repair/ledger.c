@@ -7,9 +7,8 @@
 #include "base/hash.h"
 #include "db/literal.h"
 #include "db/purger.h"
+#include "db/times.h"
 #include "records/retention.h"
-
-#define UTC_TIME "TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND"
 
 enum { BATCH = 500 }; /* rows of one statement */
 
@@ -29,9 +28,9 @@ relmq_code relmq__ledger_read(relmq__repairer *r, relmq__check_value key, relmq_
 
 	relmq__buf_reset(&r->sql);
 	relmq__sql_addf(&r->sql,
-	    "SELECT repair_id, original_id, earlier_ids, queue, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', written_at),"
-	    " closed_at FROM message_repair WHERE name = %s:text AND key_digest = ",
-	    r->result->check->name);
+	    "SELECT repair_id, original_id, earlier_ids, queue, %s, closed_at FROM message_repair"
+	    " WHERE name = %s:text AND key_digest = ",
+	    RELMQ__EPOCH_US("written_at"), r->result->check->name);
 	add_digest(&r->sql, key);
 	relmq__buf_adds(&r->sql, " FOR UPDATE");
 
@@ -78,7 +77,7 @@ static relmq_code mark_batch(relmq__repairer *r, size_t *count, relmq_error *err
 {
 	relmq__buf_reset(&r->sql);
 	relmq__sql_addf(&r->sql,
-	    "UPDATE message_repair FORCE INDEX (PRIMARY) SET seen_at = " UTC_TIME
+	    "UPDATE message_repair FORCE INDEX (PRIMARY) SET seen_at = " RELMQ__MOMENT
 	    " WHERE name = %s:text AND key_digest IN (",
 	    (long long) r->result->started_us, r->result->check->name);
 
@@ -109,7 +108,7 @@ static relmq_code close_unseen(relmq__repairer *r, relmq_error *err)
 	RELMQ_FAIL_POINT("repair.marked");
 	return relmq__db_in_pages(r->db, RELMQ__PAGES_ALL, err,
 	    "UPDATE message_repair SET closed_at = UTC_TIMESTAMP(6) WHERE name = %s:text AND closed_at IS NULL"
-	    " AND seen_at < " UTC_TIME,
+	    " AND seen_at < " RELMQ__MOMENT,
 	    r->result->check->name, (long long) r->result->started_us);
 }
 
@@ -140,6 +139,6 @@ relmq_code relmq__ledger_close(relmq__repairer *r, relmq_error *err)
 
 	retention_ms = kept.others_ms > retention_ms ? kept.others_ms : retention_ms;
 	return relmq__db_in_pages(r->db, RELMQ__PAGES_ALL, err,
-	    "DELETE FROM message_repair WHERE name = %s:text AND closed_at < " UTC_TIME, name,
+	    "DELETE FROM message_repair WHERE name = %s:text AND closed_at < " RELMQ__MOMENT, name,
 	    (long long) (r->result->started_us - retention_ms * 1000));
 }

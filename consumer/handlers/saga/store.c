@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "consumer/handlers/saga/parts.h"
 #include "db/list.h"
+#include "db/times.h"
 #include "outbox/saga_rows.h"
 #include "records/saga.h"
 
@@ -13,8 +14,6 @@ enum {
 };
 
 /* --- reading ------------------------------------------------------------------------------ */
-
-#define MICROSECONDS(time) " CAST(UNIX_TIMESTAMP(" time ") * 1000000 AS SIGNED),"
 
 enum {
 	INDEX,
@@ -36,7 +35,8 @@ enum {
 static void build_lock(relmq__saga_store *store)
 {
 	relmq__buf *sql = &store->sql;
-	relmq__buf_adds(sql, "SELECT j.n," MICROSECONDS("NOW(6)") MICROSECONDS("s.state_at") MICROSECONDS("s.due_at"));
+	relmq__buf_addf(sql, "SELECT j.n, %s, %s, %s,", RELMQ__TIMESTAMP_US("NOW(6)"),
+	    RELMQ__TIMESTAMP_US("s.state_at"), RELMQ__TIMESTAMP_US("s.due_at"));
 	relmq__buf_addf(sql,
 	    " s.state, s.step, s.timeout_id, s.plan, s.progress, s.history, s.business_key, s.type, s.content_type,"
 	    " IF(OCTET_LENGTH(s.payload) <= %d, s.payload, NULL)",
