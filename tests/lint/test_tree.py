@@ -48,6 +48,10 @@ CLEAN = {
                      relmq__fail(err, 1, 0, "the DELETE FROM '%s' didn't end", name);
                      snprintf(hint, size, "the relay's %s; did you mean `%s %s`?", a, b, c);
                      snprintf(member, size, "'%s'", value); /* not SQL */""",
+    "common/db/times.h": '#define AGE(time) "TIMESTAMPDIFF(MICROSECOND, " time ", NOW(6))"',
+    "dlx/times.c": '"NOW(6) - INTERVAL 1 DAY < t + INTERVAL 5 MICROSECOND"; "UNIX_TIMESTAMP(t) > 1";\n'
+                   '"FROM_UNIXTIME(1)"; /* "NOW(6) + INTERVAL 1 MICROSECOND" */',
+    "tests/times.c": '"NOW(6) + INTERVAL 1 MICROSECOND"',
     "admin/page/p.c": 'html(out, "<a href=\'%s\'>");',
 }
 MISTAKES = [
@@ -100,6 +104,13 @@ MISTAKES = [
     ("dlx/d.h", '#define LOCK \\\n "CONCAT(DATABASE(), \'/%s\')"', "d.h:2: text is pasted"),
     ("dlx/d.c", 'snprintf(b, n, "a = %s:bytes", a);', "snprintf() does not quote"),
     ("dlx/d.c", 'relmq__buf_addf(b, "WHERE " OWNED("a"), a);', "relmq__buf_addf() does not quote"),
+    ("dlx/d.c", '\n"TIMESTAMPDIFF(MICROSECOND, t, NOW(6))";', "d.c:2: a conversion of time is spelled out"),
+    ("dlx/d.c", '"TIMESTAMP \'1970-01-01 00:00:00\' + INTERVAL %lld MICROSECOND";', "write RELMQ__TIME_AT()"),
+    ("dlx/d.h", '#define US(t) "CAST(UNIX_TIMESTAMP(" t ") * 1000000 AS SIGNED)"', "write RELMQ__TIMESTAMP_US()"),
+    ("dlx/d.c", '"UNIX_TIMESTAMP(NOW(6)) * 1000000";', "write RELMQ__TIMESTAMP_US()"),
+    ("dlx/d.c", '"FROM_UNIXTIME(%lld.%06lld)";', "or relmq__sql_time()"),
+    ("dlx/d.c", '"t < NOW(6) - INTERVAL"\n" %lld MICROSECOND";', "or RELMQ__NOW_MINUS()"),
+    ("dlx/d.h", '#define US(t) "TIMESTAMPDIFF(MICROSECOND, 0, " t ")"', "write RELMQ__EPOCH_US()"),
     ("common/schema/TABLES.md", TABLES[:TABLES.index("| [`relmq_c")], "names no owner of relmq_c"),
     ("consumer/purge.c", "", "consumer/purge.c does not write relmq_a"),
     ("consumer/purge.c", 'relmq__purge("relmq_a"); relmq__purge("relmq_c");', "purge.c:1: writes relmq_c"),

@@ -17,7 +17,7 @@ from posixpath import basename, dirname, join, normpath, splitext
 
 sys.dont_write_bytecode = True
 from owners import TABLES_PAGE, check_owners, table_owners
-from quoting import check_quoting
+from quoting import SOURCES, check_quoting, texts
 
 Tree = dict[str, str]  # path -> text
 Findings = Iterator[str]
@@ -77,6 +77,16 @@ NAMES_RELEASED_TREE = "tests/released/"
 FOR_USERS = ("README.md", "CHANGELOG.md", "docs", "examples", "include", "monitoring", "rabbit-policies",
              "packaging/helm", "packaging/systemd")
 RELEASED_PATHS = "packaging/released_paths.txt"
+
+# A conversion of time, as SQL spells it -> what to write. Only common/db/times.h and relmq__sql_time() spell them out.
+CONVERSIONS = {
+    r"TIMESTAMPDIFF\( ?MICROSECOND": "RELMQ__EPOCH_US(), RELMQ__AGE_US(), RELMQ__UNTIL_US() or RELMQ__BETWEEN_US()",
+    r"TIMESTAMP '1970-01-01|'1970-01-01[ 0:]*' ?\+": "RELMQ__TIME_AT(), RELMQ__MOMENT or RELMQ__EPOCH",
+    r"UNIX_TIMESTAMP\((?!\))(?:[^()]|\([^()]*\))*\) ?\* ?(1000000|1e6)\b": "RELMQ__TIMESTAMP_US()",
+    r"FROM_UNIXTIME\( ?[^ ()]+( ?\* ?0\.000001| ?/ ?1000000|\.%06)": "RELMQ__TIMESTAMP_AT() or relmq__sql_time()",
+    r"NOW\(6\) ?[+-] ?INTERVAL (?:(?!INTERVAL).)* MICROSECOND": "RELMQ__NOW_PLUS() or RELMQ__NOW_MINUS()",
+}
+SPELLS_CONVERSIONS = ("common/db/times.h", "common/db/literal.c")
 
 
 def list_files(root: Path) -> list[str]:
@@ -291,11 +301,22 @@ def check_tables(tree: Tree) -> Findings:
             yield f"{path}:{number}: there is no table or view {name}"
 
 
+def check_times(tree: Tree) -> Findings:
+    """SQL in the product's C that converts between a time and microseconds without the shared macros."""
+    for path, source in tree.items():
+        if path.startswith(SOURCES) and path.endswith((".c", ".h")) and path not in SPELLS_CONVERSIONS:
+            # A macro's parameter between two literals would end the text, unless it is in capitals.
+            for each in texts(re.sub(r'(?<=" )[a-z_]+(?= ")', lambda name: name[0].upper(), source)):
+                for spelled, wanted in CONVERSIONS.items():
+                    if re.search(spelled, each.text, re.IGNORECASE):
+                        yield f"{path}:{each.line}: a conversion of time is spelled out: write {wanted}"
+
+
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
     "words": check_words, "headings": check_headings, "width": check_width, "kinds": check_kinds, "keys": check_keys,
     "includes": check_includes, "links": check_links, "paths": check_paths, "excerpts": check_excerpts,
     "released": check_released, "tables": check_tables, "owners": check_owners, "quoting": check_quoting,
-    "names": check_names,
+    "names": check_names, "times": check_times,
 }
 
 
