@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
+#include "mq/fields.h"
 #include "records/append.h"
 #include "support/env/testenv.h"
 
@@ -77,6 +78,27 @@ Test(append, another_payload_counts_only_in_the_same_queue, QUICK)
 	cr_expect_eq(rows("TRUE"), 3);
 	cr_expect_eq(rows("consumer = 'orders' AND msg_id = 'm' AND copies = 1"), 1);
 	cr_expect_eq(rows("consumer = 'audit' AND copies = 0"), 2);
+}
+
+static void append_to_key(const char *id)
+{
+	const amqp_table_entry_t key = relmq__entry_text("x-relmq-key", amqp_cstring_bytes("anna"));
+	add("orders", id, 1);
+	cr_assert(relmq__msg_edit_headers(items[0].msg, NULL, 0, &key, 1));
+	cr_assert_eq(append(), RELMQ_OK, "%s", err.text);
+}
+
+/* The key scheduler is about to lock a row that is in flight, so the append must not hold that row's lock. */
+Test(append, a_row_is_due_only_if_its_list_is_empty_or_ends_in_flight, QUICK)
+{
+	append_to_key("first");
+	append_to_key("behind a waiting row");
+	env_sql(&e, "UPDATE message_deferred SET starts = 1");
+	append_to_key("behind a row in flight");
+
+	cr_expect_eq(rows("msg_id = 'first' AND next_attempt_at IS NOT NULL"), 1);
+	cr_expect_eq(rows("msg_id = 'behind a waiting row' AND next_attempt_at IS NULL"), 1);
+	cr_expect_eq(rows("msg_id = 'behind a row in flight' AND next_attempt_at IS NOT NULL"), 1);
 }
 
 static int64_t selects_so_far(void)

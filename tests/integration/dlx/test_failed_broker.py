@@ -123,6 +123,16 @@ class Failures(Rows, Actions):
         self.stop(watch)
         self.assertEqual((self.statements.used_up(), self.take("orders.parked")), (True, []))
 
+    def test_watch_reports_a_broker_that_fails_during_a_move(self):
+        """The first connection only counts the parked messages. The second is that of the move."""
+        self.park("a", b"a")
+        self.broker.at("connection.open", cut, nth=2)
+        watch = self.start("relmq-dlx", "watch", config=CONFIG)
+        self.until_logged(watch, "moved to message_parked")
+        self.stop(watch)
+        self.assertRegex(watch.log(), "(?s)trying again with backoff.*rabbitmq is back")
+        self.assertEqual(self.waiting(), ["a"])
+
     def test_watch_marks_no_row_that_the_broker_has_not_confirmed(self):
         self.put("a", "b")
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")

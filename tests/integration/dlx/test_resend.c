@@ -1,4 +1,5 @@
-/* test_resend.c - a replay gives up a destination only after ten refusals in a row. Needs no broker. */
+/* test_resend.c - a replay gives up a destination only after ten refusals in a row, reports a refusal, and keeps its
+ * connection. */
 #include <criterion/criterion.h>
 
 #include "dlx/parking/resend.h"
@@ -22,14 +23,26 @@ static void on_meanwhile(void *arg)
 	(void) arg;
 }
 
-static void start(void)
+static void start_with(relmq__broker broker, const char *queue)
 {
-	env_open(&e);
-	e.settings.broker = RELMQ__BROKER_NONE;
-	to.routing_key = amqp_cstring_bytes("orders");
+	e.settings.broker = broker;
+	to.routing_key = amqp_cstring_bytes(queue);
 	resend = (relmq__resend){ .arrived = on_arrived, .meanwhile = on_meanwhile };
 	relmq__resend_through(&resend, &e.settings, &e.db);
 	cr_assert(relmq__resend_init(&resend));
+}
+
+static void start(void)
+{
+	env_open(&e);
+	start_with(RELMQ__BROKER_NONE, "orders");
+}
+
+static void start_with_rabbitmq(void)
+{
+	env_open(&e);
+	env_declare(&e, e.queue, NULL);
+	start_with(RELMQ__BROKER_RABBITMQ, e.queue);
 }
 
 static void stop(void)
@@ -39,6 +52,7 @@ static void stop(void)
 }
 
 TestSuite(resend, .init = start, .fini = stop, .timeout = 60);
+TestSuite(resend_rabbitmq, .init = start_with_rabbitmq, .fini = stop, .timeout = 60);
 
 static void replay(int count)
 {
@@ -63,4 +77,18 @@ Test(resend, a_message_that_arrives_ends_a_run_of_refusals, QUICK)
 	cr_expect_not(relmq__resend_is_dead(&resend, &to));
 	replay(1);
 	cr_expect(relmq__resend_is_dead(&resend, &to));
+}
+
+Test(resend, a_missing_queue_is_reported_with_the_code_of_a_broker, QUICK)
+{
+	replay(1);
+	cr_expect_eq(resend.refusal.code, RELMQ_EBROKER);
+	cr_expect_eq(resend.refusal.native, AMQP_NO_ROUTE, "%s", resend.refusal.text);
+}
+
+Test(resend_rabbitmq, the_connection_stays_open_for_the_next_portion, QUICK)
+{
+	replay(1);
+	cr_expect_eq(arrivals, 1);
+	cr_expect(relmq__sender_is_open(&resend.sender));
 }

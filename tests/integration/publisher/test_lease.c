@@ -57,6 +57,26 @@ Test(lease, a_release_leaves_the_other_relays_alone, GATE)
 	cr_expect_eq(outbox_owned(&e), 8);
 }
 
+/* All shards have the same owner and epoch, so only its number tells a shard from the others. */
+Test(lease, a_relay_releases_only_the_empty_shards_above_its_share, QUICK)
+{
+	enum { SHARE = RELMQ__SHARDS / 2, LAST = RELMQ__SHARDS - 1 };
+	tick();
+	cr_assert_eq(lease.held_count, RELMQ__SHARDS);
+
+	env_sql(&e, "INSERT INTO outbox_relay (owner, expires_at) VALUES ('live', NOW(6) + INTERVAL 1 MINUTE)");
+	lease.shards[LAST].in_flight = 1;
+	tick();
+	for (unsigned i = 0; i < SHARE; i++)
+		cr_expect(lease.shards[i].held && !lease.shards[i].draining, "shard %u", i);
+	cr_expect(lease.shards[LAST].held && lease.shards[LAST].draining);
+	cr_expect_eq(outbox_owned(&e), SHARE + 1);
+
+	lease.shards[LAST].in_flight = 0;
+	tick();
+	cr_expect_eq(outbox_owned(&e), SHARE);
+}
+
 /* Refuses the only row, as it was read under the lease. Returns whether the row has changed. */
 static bool refusal_counts(void)
 {

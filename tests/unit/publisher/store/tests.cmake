@@ -1,2 +1,3 @@
 relmq_unit_test(destinations_narrow)
 relmq_unit_test(destinations_paused)
+relmq_unit_test(unrouted)
