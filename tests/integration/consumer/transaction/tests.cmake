@@ -21,6 +21,8 @@ target_link_libraries(test_pay PRIVATE relmq_flags relmq::relmq PkgConfig::relmq
 target_compile_definitions(test_inbox_api PRIVATE PAY="$<TARGET_FILE:test_pay>")
 add_dependencies(test_inbox_api test_pay)
 relmq_integration_test(transaction_trips)
+relmq_integration_test(opening)
+target_link_libraries(test_opening PRIVATE ${CMAKE_DL_LIBS})
 relmq_integration_test(transaction_ends)
 relmq_integration_test(own_database consumer/testapp)
 relmq_integration_test(done_last)
