@@ -248,19 +248,22 @@ static void command_is(const char *saga, const char *state_and_lease)
 }
 
 /* For a `sql` handler. Returns the number of deliveries that it gets. */
+static relmq__consumer_queue queues[] = { { .queue = "undo", .name = "", .undoes = "do" },
+	{ .queue = "do", .name = "", .undoes = "" } };
+static relmq__work_queue undo_queue = { .settings = queues };
+static bool finished; /* the last admit() has finished a delivery */
+
 static size_t admit(void)
 {
 	static const relmq__handler_ops ops = { 0 };
 	static relmq__handler handler = { .ops = &ops };
-	static relmq__consumer_queue queues[] = { { .queue = "undo", .name = "", .undoes = "do" },
-		{ .queue = "do", .name = "", .undoes = "" } };
 	static relmq__settings settings = {
 		.consumer = { .queues = queues, .queue_count = 2, .inbox_retention_ms = SEVEN_DAYS_S * INT64_C(1000) }
 	};
-	static relmq__work_queue queue = { .settings = queues, .handler = &handler };
-	relmq__participant participant = { .settings = &settings.consumer, .queue = &queue };
-	bool finished;
+	relmq__participant participant = { .settings = &settings.consumer, .queue = &undo_queue };
 	size_t n = count;
+
+	undo_queue.handler = &handler;
 	participant.clock_ahead_us = env_number(&e, "SELECT UNIX_TIMESTAMP() * 1000000") - now_ms() * 1000;
 	OK(relmq__participant_admit(&participant, &db, &sql, ds, &n, &finished, &err));
 	return n;
@@ -320,7 +323,7 @@ Test(batches, an_undo_runs_if_a_procedure_or_an_earlier_service_has_committed_it
 	cr_expect(admit() == 2 && ds[0] == a && ds[1] == b && c->state == RELMQ__DELIVERY_COMMITTED);
 }
 
-Test(batches, an_undo_that_waits_or_is_refused_holds_back_only_its_key_and_claims_nothing)
+Test(batches, an_undo_that_waits_or_is_refused_holds_back_only_its_key_and_claims_nothing, QUICK)
 {
 	command_is("leased", "2, NOW(6) + INTERVAL 1 HOUR");
 	relmq_delivery *waits = add_undo("leased", NULL, NULL), *old = add_undo("old", "saga-command-us", "1");
@@ -331,6 +334,33 @@ Test(batches, an_undo_that_waits_or_is_refused_holds_back_only_its_key_and_claim
 	cr_expect(waits->state == RELMQ__DELIVERY_QUEUED && waits->not_before_ms > 0);
 	cr_expect(old->state == RELMQ__DELIVERY_REJECT && behind->state == RELMQ__DELIVERY_QUEUED); /* not overtaken */
 	expect_text("SELECT GROUP_CONCAT(msg_id, ' ', state) FROM message_inbox", "leased/order/stock 2");
+}
+
+Test(batches, the_copy_of_a_finished_undo_is_a_duplicate_and_is_answered_again, QUICK)
+{
+	const relmq_delivery *first = add_undo("a", NULL, NULL), *plain = add("plain", NULL);
+	cr_expect(admit() == 1 && ds[0] == plain && finished);
+	cr_expect_eq(first->state, RELMQ__DELIVERY_COMMITTED);
+
+	new_batch();
+	const relmq_delivery *copy = add_undo("a", NULL, NULL);
+	cr_expect(admit() == 0 && finished);
+	cr_expect_eq(copy->state, RELMQ__DELIVERY_DUPLICATE);
+	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE headers LIKE '%%\"undone\"%%'"), 2);
+}
+
+Test(batches, an_undo_that_cannot_be_answered_waits_and_is_reported, QUICK)
+{
+	int64_t began_ms = now_ms();
+	const relmq_delivery *undo = add_undo("a", NULL, NULL), *plain = add("plain", NULL);
+
+	atomic_store(&undo_queue.agreed.cannot_answer, true);
+	cr_expect(admit() == 1 && ds[0] == plain && !finished);
+	atomic_store(&undo_queue.agreed.cannot_answer, false);
+
+	cr_expect(undo->state == RELMQ__DELIVERY_QUEUED && undo->not_before_ms > began_ms); /* not acked */
+	cr_expect_gt(atomic_load(&undo_queue.holds_commands_until_ms), began_ms);
+	expect_text("SELECT COUNT(*) FROM message_outbox", "0");
 }
 
 Test(batches, a_row_that_has_changed_since_the_read_is_not_claimed)

@@ -276,3 +276,26 @@ Test(router, what_is_unconfirmed_at_the_end_is_not_acked, QUICK)
 	route.env = NULL;
 	expect_end("DROPPED DROPPED", "");
 }
+
+Test(router, the_confirm_of_a_probe_ends_the_pause_of_its_partition, QUICK)
+{
+	cr_assert(fake_confirm(&broker, expect_publish("a1", "kept kept"), false, false));
+	const fake_publish *probe = expect_publish("a1", "kept kept");
+	cr_expect_neq(relmq__forward_refusing(&route), 0);
+
+	cr_assert(fake_confirm(&broker, probe, false, true));
+	(void) expect_publish("a2", "ROUTED kept");
+	cr_expect_eq(relmq__forward_refusing(&route), 0);
+}
+
+Test(router, the_confirm_of_a_message_from_before_a_pause_does_not_end_it, QUICK)
+{
+	const fake_publish *early = expect_publish("a1", "kept kept");
+	relmq__window *w = &route.windows[TAILQ_FIRST(&route.deliveries)->route.partition];
+	w->paused = true;
+	w->until_ms = INT64_MAX;
+
+	cr_assert(fake_confirm(&broker, early, false, true));
+	EVENTUALLY(SOON_MS, strcmp(states_after_turn(), "ROUTED kept") == 0);
+	cr_expect_neq(relmq__forward_refusing(&route), 0);
+}

@@ -155,6 +155,35 @@ Test(deferred_keys, a_key_batch_changes_no_row_that_has_got_its_position_since, 
 	expect_rows("attempts = 0 AND starts = 1", "a0,b0,c0");
 }
 
+/* Otherwise the key scheduler would not poll a quiet queue for that row. */
+Test(deferred_keys, settling_tells_whether_it_has_made_a_row_due, QUICK)
+{
+	add_list("a", 2, 1);
+	expect_take(1, 1, "a ");
+	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
+	cr_expect(deferred.gave_due_times);
+
+	expect_take(1, 1, "a ");
+	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
+	cr_expect_not(deferred.gave_due_times);
+}
+
+/* A renewal rewrites the row with its payload. */
+Test(deferred_keys, a_long_lease_is_renewed_only_near_its_end, QUICK)
+{
+	deferred.has_lease = true;
+	add_list("a", 1, 1);
+	expect_take(1, 1, "a ");
+	env_sql(&e, "UPDATE message_deferred SET next_attempt_at = NOW(6) - INTERVAL 1 HOUR");
+
+	OK(relmq__deferred_keys_renew(&deferred, &taken, 0, &err));
+	expect_rows("next_attempt_at > NOW(6)", "");
+
+	TAILQ_FIRST(&taken)->leased_until_ms = now_ms();
+	OK(relmq__deferred_keys_renew(&deferred, &taken, 0, &err));
+	expect_rows("next_attempt_at > NOW(6)", "a0");
+}
+
 Test(deferred_keys, a_long_list_is_not_read_to_its_end, GATE)
 {
 	add_list("a", 10000, 1);

@@ -54,6 +54,37 @@ Test(worker_calls, a_verdict_is_void_once_another_worker_has_the_claim)
 	}
 }
 
+Test(worker_calls, the_claim_of_another_worker_is_read_again_only_after_a_pause, QUICK)
+{
+	worker_open(EXTERNAL_HANDLER, "");
+	add_to_inbox("a1", "state = 2, epoch = 1, processed_at = NOW(6), lease_until = NOW(6) + INTERVAL 1 HOUR");
+	const relmq_delivery *d = give("a1", "");
+
+	int64_t began_ms = now_ms();
+	(void) run_turns(1);
+	expect_now("kept", "");
+	cr_expect_gt(d->not_before_ms, began_ms);
+}
+
+/* As if the worker had the same event in a call for a second queue. */
+static void claim_a1_for_another_queue(void)
+{
+	env_sql(&e,
+	    "INSERT INTO message_inbox (consumer, msg_id, state, epoch, lease_owner, lease_until)"
+	    " SELECT 'other', msg_id, state, epoch, lease_owner, lease_until FROM message_inbox");
+}
+
+Test(worker_calls, a_failure_releases_no_claim_of_another_queue_on_the_same_id, QUICK)
+{
+	worker_open(EXTERNAL_HANDLER, "");
+	during_call = claim_a1_for_another_queue;
+	(void) give("a1", "retry");
+	expect_end("FOR_TIER", "effects=a1");
+
+	cr_expect_eq(env_number(&e, "SELECT lease_until IS NULL FROM message_inbox WHERE consumer = 'q'"), 1);
+	cr_expect_eq(env_number(&e, "SELECT lease_until IS NULL FROM message_inbox WHERE consumer = 'other'"), 0);
+}
+
 static void lock_a1(void)
 {
 	env_session(&e, &other);
@@ -157,4 +188,28 @@ Test(worker_calls, a_body_that_is_lost_during_its_call_gets_no_row, QUICK)
 	expect_end("DROPPED", "effects=a1");
 	cr_expect_neq(relmq__deferred_write(&worker.outcomes.deferred, &in_call, 1, &err), RELMQ_OK);
 	expect_now("DROPPED", "effects=a1");
+}
+
+static void move_key_a_to_a_list(void)
+{
+	give("a2", "")->broker.delivered = RELMQ__DELIVERED_OFTEN;
+	relmq__worker_take_new(&worker);
+	worker.deferrals[0].defer_at_ms = 0;
+	cr_assert(relmq__worker_defer(&worker, true));
+}
+
+Test(worker_calls, a_message_that_gets_a_row_during_its_call_is_left_to_that_row_unless_it_is_done, QUICK)
+{
+	worker_open(EXTERNAL_HANDLER, "");
+	for (const char *const *body = (const char *[]){ "retry", "reject", NULL }; *body != NULL; body++) {
+		worker_reset();
+		during_call = move_key_a_to_a_list;
+		(void) give("a1", *body);
+		expect_end("DEFERRED DEFERRED", "effects=a1 waiting=a1,a2");
+	}
+
+	worker_reset();
+	during_call = move_key_a_to_a_list;
+	(void) give("a1", "");
+	expect_end("done DEFERRED", "effects=a1 done=a1 waiting=a1,a2");
 }

@@ -97,6 +97,21 @@ Test(worker_errors, a_message_that_an_external_handler_has_claimed_waits_for_the
 	expect_end("done", "effects=a1 done=a1");
 }
 
+Test(worker_errors, a_deadlock_in_the_handler_delays_the_message_and_costs_no_attempt, QUICK)
+{
+	worker_open(C_HANDLER, "");
+	during_call = meet_deadlock;
+	relmq_delivery *d = give("a1", "reject once");
+	d->worker.isolated = true;
+
+	int64_t began_ms = now_ms();
+	(void) run_turns(1);
+	expect_now("kept", "");
+	cr_expect_gt(d->not_before_ms, began_ms);
+
+	expect_end("done", "effects=a1 done=a1");
+}
+
 static void pause_and_meet_deadlock(void)
 {
 	relmq_delivery_pause_queue(in_call, 1);

@@ -1,7 +1,10 @@
 /* test_worker_outcomes.c - in which state a worker passes a delivery on in rare cases: a lost channel or body, a
- * message that fits no list, a handler that ends its transaction, and a saga's message that is refused. */
+ * message that fits no list, a handler that ends its transaction, the copy of a failed message, and a saga's message
+ * that is refused. */
 #include <string.h>
 
+#include "consumer/admission/admission.h"
+#include "consumer/inbox/payload_hash.h"
 #include "records/repair.h"
 #include "records/saga.h"
 #include "support/consumer/testworker.h"
@@ -147,6 +150,24 @@ Test(worker_outcomes, a_handler_that_begins_anew_does_not_double_the_effect_of_a
 	expect_end("FOR_TIER", "done=a1");
 }
 
+static void switch_autocommit_off(void)
+{
+	cr_assert_eq(mysql_query(worker.db.mysql, "SET autocommit = 0"), 0);
+}
+
+Test(worker_outcomes, a_batch_commits_as_soon_as_a_handler_has_changed_the_session, QUICK)
+{
+	worker_open(C_HANDLER, "");
+	worker_reset();
+	during_call = switch_autocommit_off;
+	(void) give("a1", "");
+	(void) give("b1", "");
+	expect_end("done done", "effects=a1,b1 done=a1,b1");
+
+	/* A run that was rolled back would have used up a number. */
+	cr_expect_eq(env_number(&e, "SELECT MAX(seq) FROM effects"), 2);
+}
+
 static void fail_effects_with(int number)
 {
 	admin_sql(&e, "DROP TRIGGER IF EXISTS fails");
@@ -217,6 +238,55 @@ Test(worker_outcomes, a_refusal_of_the_inbox_costs_no_attempt)
 	expect_end("done done", "effects=a1,a2 done=a1,a2");
 }
 
+/* --- copies of failed messages -------------------------------------------------------------- */
+
+static relmq_delivery *give_a1(int64_t created_us)
+{
+	const amqp_table_entry_t created = { amqp_cstring_bytes("x-relmq-created-us"),
+		{ AMQP_FIELD_KIND_I64, { .i64 = created_us } } };
+	relmq_delivery *d = give("a1", "retry");
+
+	cr_assert(relmq__msg_edit_headers(d->msg, NULL, 0, &created, 1));
+	relmq__payload_hash_set(&worker.db, d);
+	return d;
+}
+
+/* Leaves a1 in a retry tier. Only message_failure knows that, as if a1 had failed in another process. */
+static void fail_a1_elsewhere(void)
+{
+	worker_open(C_HANDLER, "");
+	(void) give_a1(1);
+	expect_end("FOR_TIER", "");
+
+	for (size_t i = 0; i < RELMQ__FAILED_ID_SLOTS; i++)
+		atomic_store(&queue.failed_ids[i], 0);
+	atomic_store(&queue.ask_failures_at_ms, INT64_MAX);
+}
+
+static bool is_dropped(relmq_delivery *copy)
+{
+	return relmq__copies_drop(&worker.outcomes.recorder, &queue, &copy, 1);
+}
+
+Test(worker_outcomes, the_copy_of_a_message_that_failed_elsewhere_is_dropped_when_a_look_up_is_due, QUICK)
+{
+	fail_a1_elsewhere();
+	relmq_delivery *copy = give_a1(2);
+	cr_expect_not(is_dropped(copy));
+
+	atomic_store(&queue.ask_failures_at_ms, 0);
+	cr_expect(is_dropped(copy));
+	expect_end("FOR_TIER done", "");
+}
+
+Test(worker_outcomes, a_queue_that_shares_its_name_always_looks_for_a_failed_copy, QUICK)
+{
+	fail_a1_elsewhere();
+	atomic_store(&queue.agreed.shares_name, true);
+	cr_expect(is_dropped(give_a1(2)));
+	expect_end("FOR_TIER done", "");
+}
+
 /* --- sagas and repairs ---------------------------------------------------------------------- */
 
 Test(worker_outcomes, a_saga_message_that_the_inbox_may_have_purged_does_not_run)
@@ -270,4 +340,17 @@ Test(worker_outcomes, a_repair_whose_original_came_first_claims_no_earlier_repai
 	add_to_inbox("r1", "state = 1");
 	give_repair("r1", "r1111111-0000-7000-8000-000000000000");
 	expect_end("done", "done=r1");
+}
+
+Test(worker_outcomes, a_repeated_repair_with_a_newer_payload_is_a_duplicate_and_no_reuse_of_its_id, QUICK)
+{
+	worker_open(C_HANDLER, "");
+	give_repair("r1", "");
+	expect_end("done", "effects=" REPAIR " done=" REPAIR ",r1");
+
+	env_sql(&e, "UPDATE message_inbox SET payload_hash = 1 WHERE msg_id = '" REPAIR "'");
+	give_repair("r1", "");
+	expect_end("done done", "effects=" REPAIR " done=" REPAIR ",r1");
+	cr_expect_eq(atomic_load(&engine.stats.duplicates), 1);
+	cr_expect_eq(atomic_load(&engine.stats.ids_reused), 0);
 }
