@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "consumer/handlers/sql/batch.h"
+#include "consumer/transaction/done_cursor.h"
 #include "support/fakes/testgate.h"
 #include "support/handlers/testsql.h"
 
@@ -194,6 +196,17 @@ Test(sql_trips, no_warning_is_missed)
 	expect_blame(3, RELMQ_REJECT, "statement 1: the server changed a value");
 }
 
+Test(sql_trips, a_lack_of_memory_is_a_retry_and_no_fault_of_the_message, QUICK)
+{
+	like_messages(2, "1");
+	relmq__sql_batch batch = { .db = &db, .sql = &scratch, .ds = ds, .n = count, .steps.failed = true };
+
+	cr_expect_not(relmq__sql_batch_flush(&batch));
+	cr_expect_eq(relmq__sql_batch_end(&batch, &ran), RELMQ_RETRY);
+	cr_expect_str_eq(ds[0]->reason, "out of memory");
+	cr_expect_not(ds[0]->worker.isolated);
+}
+
 /* --- what stops the server ---------------------------------------------------------------------- */
 
 static void run_until(int64_t ms)
@@ -265,6 +278,30 @@ Test(sql_trips, a_procedure_commits_nothing_after_a_failed_check, GATE)
 	expect_blame(0, RELMQ_REJECT, "statement 2 changed no row");
 	run_sql("ROLLBACK");
 	cr_expect_eq(number("SELECT COUNT(*) FROM t"), 0);
+}
+
+/* Runs the batch with a DONE cursor, and returns the position at which that cursor ends. */
+static ptrdiff_t first_unmarked(void)
+{
+	relmq__done_cursor cursor = { .unmarked = ds };
+	ds[0]->txn.cursor = &cursor;
+	cr_assert_eq(run_anew(), RELMQ_DONE);
+	ds[0]->txn.cursor = NULL;
+
+	cr_assert_eq(ran, count);
+	return cursor.unmarked - ds;
+}
+
+/* The commit writes DONE and a saga's answers from the cursor on, so it must pass only messages that have both. */
+Test(sql_trips, the_done_cursor_moves_only_before_statements_that_may_commit, QUICK)
+{
+	use("UPDATE stock SET n = n - 1", "SELECT 1", NULL);
+	like_messages(3, "0");
+	cr_expect_eq(first_unmarked(), 0);
+
+	use_procedure_that_ends("COMMIT");
+	cr_assert_eq(run_anew(), RELMQ_DONE); /* shows that the procedure may run in batches */
+	cr_expect_eq(first_unmarked(), 2);
 }
 
 /* --- text stays text ---------------------------------------------------------------------------- */
