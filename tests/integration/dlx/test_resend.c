@@ -25,7 +25,7 @@ static void on_meanwhile(void *arg)
 
 static void start_with(relmq__broker broker, const char *queue)
 {
-	e.settings.broker = broker;
+	e.settings.broker = (int) broker;
 	to.routing_key = amqp_cstring_bytes(queue);
 	resend = (relmq__resend){ .arrived = on_arrived, .meanwhile = on_meanwhile };
 	relmq__resend_through(&resend, &e.settings, &e.db);

@@ -66,13 +66,13 @@ int mysql_real_query(MYSQL *mysql, const char *sql, unsigned long len) /* NOLINT
 
 /* --- the worker's part ---------------------------------------------------------------------- */
 
-static void use_statement(char *sql, relmq__changes changes)
+static void use_statement(const char *sql, relmq__changes changes)
 {
 	static relmq__statement statement;
 	const relmq__handler_settings s = { .statements = &statement, .statement_count = 1 };
 
 	relmq__handler_close(queue.handler);
-	statement = (relmq__statement){ .sql = sql, .changes = changes };
+	statement = (relmq__statement){ .sql = (char *) sql, .changes = (int) changes };
 	cr_assert_eq(relmq__handler_sql_open(&queue.handler, &s, &err), RELMQ_OK, "%s", err.text);
 }
 
