@@ -246,7 +246,7 @@ static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, ui
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK && !l->without_broker)
 		code = choose_rabbitmq(l, db, &may_take, &changed, err);
-	/* Each change of the owner raises the epoch, so the former owner's settling finds no lease. */
+	/* Taking a lease raises its epoch, so the former owner's settling finds no lease. */
 	if (code == RELMQ_OK && may_take)
 		code = relmq__db_runf(db, got, err,
 		    "UPDATE outbox_lease SET owner = %s:text, epoch = epoch + 1, expires_at = " RELMQ__FROM_NOW

@@ -32,7 +32,8 @@
 #define RELMQ__TIMESTAMP_US(time) "CAST(" RELMQ__DECIMAL_US(time) " AS SIGNED)"
 /* The same number before the cast, for SQL that needs another type. Its text may end in ".000000". */
 #define RELMQ__DECIMAL_US(time) "UNIX_TIMESTAMP(" time ") * 1000000"
-/* The time in the session's zone. For a value that C has, and 0 for NULL, see relmq__sql_time() in db/literal.h. */
+/* The time in the session's zone. `us` is multiplied, so a sum needs brackets. For a value that C has, and 0 for NULL,
+ * see relmq__sql_time() in db/literal.h. */
 #define RELMQ__TIMESTAMP_AT(us) "FROM_UNIXTIME(" us " * 0.000001)"
 
 /* --- lengths of time -------------------------------------------------------------------------- */

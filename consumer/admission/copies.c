@@ -118,7 +118,7 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 		    relmq__payload_hash_read(row[HASH]) != ds[i]->inbox.payload_hash)
 			continue;
 
-		/* A copy is dropped only while the failed message is known to exist, or both would be gone. */
+		/* Unless an operator has dropped the failed message, it must be known to exist, or both would be gone. */
 		if (row[PARKED_IN] != NULL && (asked == NULL || strcmp(asked, row[PARKED_IN]) != 0)) {
 			asked = row[PARKED_IN];
 			is_complete = relmq__recorded_parking_is_complete(r, asked);

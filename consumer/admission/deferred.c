@@ -61,7 +61,7 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 	if (with_history)
 		tries.history = leads || d->history.has_failed ? &history : &none;
 
-	/* Only the first row of a list has a due time, so the key scheduler runs a key in order. */
+	/* A row that is known to stand behind others gets no due time, so the key scheduler runs its key in order. */
 	int64_t due_in_ms = behind;
 	if (tried)
 		due_in_ms = delay_ms;

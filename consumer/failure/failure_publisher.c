@@ -214,7 +214,8 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	else if (item->late)
 		to->window.narrow = 1;
 
-	/* Only a confirm lets the receiver ack the original. After any other outcome the message is sent again. */
+	/* The receiver may ack the original only when its copy is safe. Without a confirm the message stays with this
+	 * thread, which sends it again, or gives it up as UNSENDABLE. */
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("consumer.forwarded");
 		note_forwarded(p, d);

@@ -198,7 +198,7 @@ static void nack(relmq__channel *c, const relmq_delivery *d)
 		relmq__redelivered_note(&c->receiver->requeued, d);
 }
 
-/* The only place where a delivery gets its ack or nack. */
+/* The only place where a user's message gets its ack or nack. subscriptions.c acks relmq's markers and probes. */
 static void answer_broker(relmq__channel *c, const relmq_delivery *d)
 {
 	assert(relmq__state_is_final(d->state));

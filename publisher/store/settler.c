@@ -84,7 +84,8 @@ static relmq_code write_batch(relmq__settler *s, const relmq__settle_list *p, re
 	const relmq__publisher_settings *settings = &s->relay->settings->publisher;
 	const relmq__lease *lease = &s->relay->lease;
 
-	/* A row leaves the outbox only after its confirm, and only a refusal costs it an attempt. */
+	/* A row leaves the outbox only as CONFIRMED, which an event that is dropped as unroutable also counts as. Only a
+	 * refusal costs a row an attempt. */
 	for (size_t i = 0; i < n; i++)
 		assert(p->rows[i]->outcome == (p->confirmed ? RELMQ__CONFIRMED : RELMQ__REFUSED));
 	if (p->confirmed) {
