@@ -22,4 +22,10 @@ bool relmq__digest(unsigned char out[RELMQ__DIGEST_SIZE], const relmq__part *par
 /** The first 8 bytes of the SHA-256 as a big-endian number, as the tables store it for a payload. 0: out of memory. */
 uint64_t relmq__payload_hash(const void *bytes, size_t len);
 
+/** The same hash, as the columns business_key_hash store it. 0 stands for NULL: the key is empty, or memory is out. */
+static inline uint64_t relmq__business_key_hash(const void *key, size_t len)
+{
+	return len > 0 ? relmq__payload_hash(key, len) : 0;
+}
+
 #endif

@@ -200,6 +200,12 @@ CREATE TABLE IF NOT EXISTS message_inbox (
 	processed_at TIMESTAMP(6) NULL DEFAULT (CASE WHEN state = 1 THEN CURRENT_TIMESTAMP(6) END),
 	-- Of the payload that claimed this id, so that a consumer notices an id that is used for another payload.
 	payload_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- With once_per: no handler has run, because the message with this id had done the same step for the entity.
+	duplicate_of VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- With once_per: what an external handler gets in place of msg_id as its idempotency key. NULL: msg_id.
+	idempotency_key VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- Lets `relmq trace --key` find finished messages. It has no index, which would slow down each claim.
+	business_key_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, msg_id),
 	-- The name comes first, because each consumer deletes its own rows after its own retention.
 	KEY processed_at (consumer, processed_at),
@@ -257,13 +263,21 @@ CREATE TABLE IF NOT EXISTS relmq_lease (
 	PRIMARY KEY (owner)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The steps that handlers have completed, so that each step runs once. The handler names the entity, which is the
--- message id by default.
+-- The steps that are done for an entity, so that each step runs once. A C handler names the entity, which is the
+-- message id by default. With a queue's once_per, the entity is a value in the message, and the step is its type.
 CREATE TABLE IF NOT EXISTS message_step (
 	consumer VARBINARY(1024) NOT NULL,
 	entity VARBINARY(1024) NOT NULL,
 	step VARBINARY(1024) NOT NULL,
 	created_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
+	-- With once_per: the message that has the step. The step is done once the inbox has this id as done, with this
+	-- payload. NULL: the row is not of once_per, and its step is done.
+	msg_id VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	payload_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- The idempotency key of an external handler's calls for this step. NULL: msg_id.
+	idempotency_key VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- As in message_inbox.
+	business_key_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, entity, step),
 	KEY created_at (consumer, created_at),
 	CONSTRAINT step_consumer_1_to_255_bytes CHECK (OCTET_LENGTH(consumer) BETWEEN 1 AND 255),
