@@ -134,6 +134,8 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 			remark(&r, RELMQ_LOG_ERROR, "id_from", "", err.text);
 		if (relmq__source_parse_key(&identity, q->key_from, &err) != RELMQ_OK)
 			remark(&r, RELMQ_LOG_ERROR, "key_from", "", err.text);
+		if (relmq__identity_parse_entity(&identity, q->once_per, &err) != RELMQ_OK)
+			remark(&r, RELMQ_LOG_ERROR, "once_per", "", err.text);
 
 		if (q->handler.kind != RELMQ__HANDLER_SQL)
 			continue;

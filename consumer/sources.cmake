@@ -40,10 +40,11 @@ list(APPEND relmq_library_sources
     consumer/held_keys/scheduler_scan.c
     consumer/held_keys/take_size.c
     consumer/inbox/done.c
+    consumer/inbox/hashes.c
     consumer/inbox/inbox.c
     consumer/inbox/keys.c
     consumer/inbox/lease.c
-    consumer/inbox/payload_hash.c
+    consumer/inbox/once_per.c
     consumer/inbox/preempt.c
     consumer/inbox/purge.c
     consumer/inbox/service.c
@@ -84,6 +85,7 @@ list(APPEND relmq_library_sources
     consumer/transaction/finish.c
     consumer/transaction/handler_session.c
     consumer/transaction/opening.c
+    consumer/transaction/past.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
     consumer/worker/agreement.c
@@ -99,6 +101,7 @@ list(APPEND relmq_library_sources
     consumer/worker/layout.c
     consumer/worker/lists.c
     consumer/worker/loop.c
+    consumer/worker/once_per.c
     consumer/worker/outcome.c
     consumer/worker/pace.c
     consumer/worker/peers.c

@@ -68,6 +68,17 @@ relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq_
 /** A line about the relay's ordering: a key that outruns it, or a queue for which "pipelined" is unsafe; or "". */
 relmq__bottleneck_text relmq__ordering_say(const relmq__snapshot *s, const relmq__seen_relay *relay);
 
+/* --- once_per.c ------------------------------------------------------------------------------ */
+
+/* Hints for `relmq status` and the page. Each is "" if there is nothing to say, or `q` is NULL. */
+
+/** How many messages once_per has dropped although their payloads differed, which may show a value that is too coarse. */
+relmq__bottleneck_text relmq__other_payloads_say(const relmq__snapshot *s, const relmq__queue_report *q);
+/** That the messages' own ids overrule the queue's id_from. */
+relmq__bottleneck_text relmq__unused_id_from_say(const relmq__snapshot *s, const relmq__queue_report *q);
+/** That the queue gets a saga's messages, to which its once_per does not apply. */
+relmq__bottleneck_text relmq__unused_once_per_say(const relmq__snapshot *s, const relmq__queue_report *q);
+
 /* --- failing.c ------------------------------------------------------------------------------- */
 
 /** A queue whose calls fail while no message is done. Whatever shows the problems shows these queues too, but they open

@@ -23,6 +23,7 @@ list(APPEND relmq_admin_sources
     admin/problems/latest.c
     admin/problems/locks.c
     admin/problems/no_route.c
+    admin/problems/once_per.c
     admin/problems/policies.c
     admin/problems/progress.c
     admin/problems/reasons.c

@@ -273,6 +273,17 @@ static void add_outcomes(const writer *w, const char *queue, const relmq__report
 	sample(w, LABELS("queue", queue, "outcome", "duplicate"), (int64_t) total->duplicates);
 }
 
+/* A queue gets these series with its first such message, so a queue without once_per has none. */
+static void add_once_per_drops(const writer *w, const char *queue, const relmq__report_counts *total)
+{
+	int64_t others = (int64_t) total->once_per_other_payloads;
+	if (total->once_per_drops == 0)
+		return;
+
+	sample(w, LABELS("queue", queue, "payload", "same"), (int64_t) total->once_per_drops - others);
+	sample(w, LABELS("queue", queue, "payload", "other"), others);
+}
+
 static void add_latency(writer *w, const char *queue, const relmq_histogram *h)
 {
 #define X(ms) ms,
@@ -309,6 +320,11 @@ static void add_consumers(writer *w, const relmq__snapshot *s)
 	for (size_t i = 0; i < s->queue_count; i++)
 		if (q[i].report != NULL)
 			add_outcomes(w, q[i].name, &q[i].report->sum.total);
+
+	family(w, "once_per_dropped_messages_total", "counter", "Duplicates whose step another message had done.");
+	for (size_t i = 0; i < s->queue_count; i++)
+		if (q[i].report != NULL)
+			add_once_per_drops(w, q[i].name, &q[i].report->sum.total);
 
 	family(w, "queue_bottleneck", "gauge", "1 if this cause holds the queue back, 0 if not.");
 	for (size_t i = 0; s->reports.known && i < s->queue_count; i++)

@@ -71,6 +71,7 @@ typedef struct relmq__db {
 	} kept;
 	/* Set by the session's owner. Zero after each opening, because the next server may have another schema. */
 	bool has_payload_hash;
+	bool has_key_hash; /* and so all columns of addition 32 */
 	int64_t ask_schema_at_ms;
 } relmq__db;
 

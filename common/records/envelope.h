@@ -8,6 +8,8 @@
 #include "mq/message.h"
 #include "outbox/columns.h"
 
+#define RELMQ__EDITED "x-relmq-edited" /* header: a list with one text for each edit, the latest last */
+
 /** Fills `msg`, and `item`, which borrows from `msg`. False: AMQP cannot carry the row, and item->reason says why (the
  *  row is refused for good), or memory ran out (the reason is empty). */
 bool relmq__envelope(relmq__item *item, relmq__msg *msg, const relmq__row_columns *columns);

@@ -62,6 +62,12 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 		sum->reuse = r->reuse;
 	if (r->ended.at_ms > sum->ended.at_ms)
 		sum->ended = r->ended;
+	if (r->other_payload.at_ms > sum->other_payload.at_ms)
+		sum->other_payload = r->other_payload;
+	if (r->id_from_unused.at_ms > sum->id_from_unused.at_ms)
+		sum->id_from_unused = r->id_from_unused;
+	if (r->once_per_unused.at_ms > sum->once_per_unused.at_ms)
+		sum->once_per_unused = r->once_per_unused;
 
 	for (size_t i = 0; i < RELMQ__REPORT_REPEATS; i++)
 		relmq__report_add_repeat(sum->repeats, &r->repeats[i]);
@@ -203,6 +209,9 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "broker_denial", json_string(r->sessions.broker_denial)) == 0 &&
 	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
 	    (!r->lists_bindings || json_object_set_new(all, "bindings", bindings_json(r)) == 0) &&
+	    json_object_set_new(all, "other_payload", incident_json(&r->other_payload)) == 0 &&
+	    json_object_set_new(all, "id_from_unused", incident_json(&r->id_from_unused)) == 0 &&
+	    json_object_set_new(all, "once_per_unused", incident_json(&r->once_per_unused)) == 0 &&
 	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
 
 	char *text = whole ? json_dumps(all, JSON_COMPACT) : NULL;
@@ -360,6 +369,9 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 		read_set(unacked, "partitions_in_order"), number(unacked, "changes"),
 		json_is_true(json_object_get(unacked, "idle")) };
 
+	read_incident(&r->other_payload, json_object_get(all, "other_payload"));
+	read_incident(&r->id_from_unused, json_object_get(all, "id_from_unused"));
+	read_incident(&r->once_per_unused, json_object_get(all, "once_per_unused"));
 	read_incident(&r->overtaken, json_object_get(all, "overtaken"));
 	read_bottleneck(&r->bottleneck, json_object_get(all, "bottleneck"));
 	read_partitions(&r->partitions, json_object_get(all, "partitions"));

@@ -14,13 +14,15 @@ enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256, RELMQ__VERSION_
 /* The counters of a queue. One line here gives a counter its member in relmq__report_counts and in the consumer's
  * tally, its member in the JSON, and its part in the sums. Released versions read the JSON by these names, so
  * never rename a counter, and add a new one at the end. */
-#define RELMQ__REPORT_COUNTERS(X) \
-	X(done)                   \
-	X(retried)                \
-	X(parked)                 \
-	X(duplicates)             \
-	X(ids_reused)             \
-	X(keyless) /* those of `done` that no key has kept in order */
+#define RELMQ__REPORT_COUNTERS(X)                                                                  \
+	X(done)                                                                                    \
+	X(retried)                                                                                 \
+	X(parked)                                                                                  \
+	X(duplicates)                                                                              \
+	X(ids_reused)                                                                              \
+	X(keyless)                 /* those of `done` that no key has kept in order */             \
+	X(once_per_drops)          /* those of `duplicates` whose step another message had done */ \
+	X(once_per_other_payloads) /* those of `once_per_drops` whose payload differed from that message's */
 
 typedef struct relmq__report_counts {
 #define X(name) uint64_t name;
@@ -41,6 +43,14 @@ typedef struct relmq__report_incident { /* the last message with some incident, 
 } relmq__report_incident;
 
 enum { RELMQ__REPORT_REPEATS = 8 };
+
+/* What the log and `relmq status` say of the incidents id_from_unused and once_per_unused. Each takes the id. */
+#define RELMQ__ID_FROM_UNUSED                                                                                            \
+	"id_from is not used for message %s, which has an id of its own, so a repeat under a new id takes effect again;" \
+	" for one effect for each value, set once_per"
+#define RELMQ__ONCE_PER_UNUSED                                                                                          \
+	"once_per does not apply to message %s, or to any command or undo of a saga; for one saga for each value, make" \
+	" that value the id of the message that starts it"
 
 typedef struct relmq__report_sessions {
 	int64_t lacking;                       /* threads whose database session the server has refused */
@@ -131,6 +141,9 @@ typedef struct relmq__report {
 	relmq__report_incident reuse;                          /* dropped, because another payload had used its id */
 	relmq__report_incident ended;                          /* a message whose handler ended the transaction */
 	relmq__report_incident repeats[RELMQ__REPORT_REPEATS]; /* messages that may take effect twice; newest first */
+	relmq__report_incident other_payload;                  /* dropped by once_per, although its payload differed */
+	relmq__report_incident id_from_unused;  /* the process's first message whose own id overruled id_from */
+	relmq__report_incident once_per_unused; /* its first command or undo of a saga, if the queue has once_per */
 	relmq__report_failure uncertain; /* the last message that is done, but may have had a wrong or partial effect */
 	relmq__report_sessions sessions;
 	relmq__report_bottleneck bottleneck;

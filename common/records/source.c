@@ -125,6 +125,8 @@ static const char *read_source(const relmq__source *id, const relmq__msg *m, amq
 			return read_header("x-relmq-routing-key", m, out);
 		relmq__buf_add(out, m->routing_key.bytes, m->routing_key.len);
 		return NULL;
+	case RELMQ__SOURCE_BUSINESS_KEY:
+		return read_header("x-relmq-key", m, out);
 	case RELMQ__SOURCE_RANDOM:
 		if (relmq__uuid7(uuid) != 0)
 			return "gets no bytes from the kernel";

@@ -1,4 +1,4 @@
-/* records/source.h - reads a message's id, type or key from where `id_from`, `type_from` or `key_from` says. Consumers
+/* records/source.h - reads a message's value from where `id_from`, `type_from`, `key_from` or `once_per` says. Consumers
  * and, without a broker, relays must find the same key. Knows no database and no connection. */
 #ifndef RELMQ_RECORDS_SOURCE_H
 #define RELMQ_RECORDS_SOURCE_H
@@ -22,7 +22,8 @@ typedef enum relmq__source_kind {
 	RELMQ__SOURCE_ROUTING_KEY,
 	RELMQ__SOURCE_RANDOM,
 	RELMQ__SOURCE_CLOUDEVENT,
-	RELMQ__SOURCE_QUEUE
+	RELMQ__SOURCE_QUEUE,
+	RELMQ__SOURCE_BUSINESS_KEY
 } relmq__source_kind;
 
 typedef struct relmq__source {

@@ -195,6 +195,7 @@ typedef struct relmq__consumer_queue {
 	char *name;     /* in message_inbox; never "" after loading */
 	char *id_from;  /* see consumer/delivery/identity.h; "": nowhere */
 	char *key_from; /* see consumer/delivery/identity.h; NULL or "": nowhere */
+	char *once_per; /* see consumer/delivery/identity.h; NULL or "": only a message's id makes a duplicate */
 	int64_t max_attempts;
 	int64_t handler_timeout_ms; /* for the answer to one message, or to one SQL statement */
 	int64_t outage_limit_ms;

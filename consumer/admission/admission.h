@@ -36,6 +36,8 @@ RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__participant *p, rel
 
 /** Is the message a repair that stands in for other messages? */
 bool relmq__is_repair(const relmq_delivery *d);
+/** Is the message a repair that stands in for the message with this id? */
+bool relmq__repair_replaces(const relmq_delivery *d, amqp_bytes_t id);
 
 /** Call outside a transaction, before each run of a QUEUED repair. It stays QUEUED if it may run. Otherwise it is
  *  DUPLICATE, or REJECT with a reason, and has claimed nothing. RELMQ_EDB: an outage or a conflict. */

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "consumer/admission/admission.h"
-#include "consumer/inbox/payload_hash.h"
+#include "consumer/inbox/hashes.h"
 #include "db/list.h"
 #include "spans/context.h"
 
@@ -115,7 +115,7 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 		/* During a rename both queues get the very same event, and a drop at one of them counts for both. */
 		bool is_dropped = row[IS_DROPPED][0] == '1';
 		if (row[CREATED_US] == NULL || is_other_copy(ds[i], strtoll(row[CREATED_US], NULL, 10)) == is_dropped ||
-		    relmq__payload_hash_read(row[HASH]) != ds[i]->inbox.payload_hash)
+		    relmq__hash_read(row[HASH]) != ds[i]->inbox.payload_hash)
 			continue;
 
 		/* Unless an operator has dropped the failed message, it must be known to exist, or both would be gone. */

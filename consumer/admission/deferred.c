@@ -8,8 +8,8 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "consumer/inbox/hashes.h"
 #include "consumer/inbox/inbox.h"
-#include "consumer/inbox/payload_hash.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
@@ -108,7 +108,7 @@ static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *
 		size_t i = strtoul(row[0], NULL, 10);
 		if (i >= n)
 			continue;
-		ds[i]->inbox.known_hash = relmq__payload_hash_read(row[1]);
+		ds[i]->inbox.known_hash = relmq__hash_read(row[1]);
 		ds[i]->broker.overtaken = false;
 	}
 	mysql_free_result(res);

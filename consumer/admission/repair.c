@@ -7,6 +7,7 @@
 #include "base/uuid.h"
 #include "consumer/admission/admission.h"
 #include "consumer/inbox/preempt.h"
+#include "mq/fields.h"
 #include "records/repair.h"
 #include "spans/context.h"
 
@@ -46,6 +47,18 @@ static bool read_replaced_ids(const relmq_delivery *d, replaced_ids *r)
 		if (r->ids[i].len == 0 || r->ids[i].len > RELMQ__REPAIR_ORIGINAL_MAX || is_own_id(d, r->ids[i]))
 			return false;
 	return r->settled_us > 0;
+}
+
+bool relmq__repair_replaces(const relmq_delivery *d, amqp_bytes_t id)
+{
+	replaced_ids r = { 0 };
+	if (!relmq__is_repair(d) || !read_replaced_ids(d, &r))
+		return false;
+
+	for (size_t i = 0; i < r.count; i++)
+		if (relmq__bytes_equal(r.ids[i], id))
+			return true;
+	return false;
 }
 
 /* Claims all ids in `r`, or none. */

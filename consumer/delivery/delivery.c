@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "consumer/delivery/emit.h"
 #include "mq/encoding.h"
+#include "mq/fields.h"
 #include "records/saga.h"
 #include "records/source.h"
 #include "spans/context.h"
@@ -127,6 +128,15 @@ bool relmq__delivery_first_wait(relmq_delivery *d, relmq__delivery_wait wait)
 	return is_first;
 }
 
+bool relmq__delivery_keep(relmq_delivery *d, amqp_bytes_t *to, amqp_bytes_t bytes)
+{
+	if (relmq__bytes_equal(*to, bytes))
+		return true;
+
+	*to = relmq__msg_bytes(d->msg, bytes.bytes, bytes.len);
+	return to->bytes != NULL;
+}
+
 bool relmq__delivery_channel_gone(const relmq_delivery *d)
 {
 	return d->broker.generation != atomic_load(&d->broker.channel->generation);
@@ -140,6 +150,11 @@ bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining)
 	if (d->row.key_batch != NULL)
 		return d->row.key_batch->broken;
 	return atomic_load(&d->broker.channel->leaving) || relmq__delivery_channel_gone(d);
+}
+
+amqp_bytes_t relmq__delivery_idempotency_key(const relmq_delivery *d)
+{
+	return d->inbox.idempotency_key.len > 0 ? d->inbox.idempotency_key : relmq__delivery_id_bytes(d);
 }
 
 amqp_bytes_t relmq__delivery_order_key(const relmq_delivery *d)

@@ -83,6 +83,23 @@ typedef enum relmq__delivery_wait { /* the waits that are logged once for a deli
 	RELMQ__WAIT_FOR_PARKING /* neither the broker nor message_parked takes the message */
 } relmq__delivery_wait;
 
+typedef enum relmq__step_state { /* what message_step says about a delivery's step: see inbox/once_per.h */
+	RELMQ__STEP_UNKNOWN,     /* it has no row, or nobody has looked */
+	RELMQ__STEP_UNFINISHED,  /* a message has begun it, and does not run now. The next claim replaces its row. */
+	RELMQ__STEP_IN_PROGRESS, /* a handler has another message for it */
+	RELMQ__STEP_DONE
+} relmq__step_state;
+
+typedef struct relmq__found_step {
+	relmq__step_state state;
+	/* The others are valid if the step is UNFINISHED or DONE. The bytes lie in the message's pool. */
+	amqp_bytes_t holder;          /* the id of the message that the row names; empty: it names none */
+	amqp_bytes_t idempotency_key; /* of an external handler's calls for the step; empty: there were none */
+	uint64_t born_us;             /* the row's created_at */
+	uint64_t payload_hash;        /* of the holder; 0: not known */
+	bool has_token;               /* the holder's handler has committed by itself, and was cut off */
+} relmq__found_step;
+
 /* The thread that has the delivery may read all members. Each group of members names who writes it. */
 struct relmq_delivery {
 	/* Owner: the thread that has the delivery. */
@@ -163,14 +180,24 @@ struct relmq_delivery {
 
 	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */
 	struct {
-		unsigned starts;       /* earlier starts of the message that the row has recorded */
-		bool claims_first;     /* its opening has failed, so the claim gets a round trip of its own */
-		bool has_shared_start; /* this worker has recorded that the message starts beside others */
-		bool locked;           /* another session had locked the row at the last check */
-		uint64_t epoch;        /* the claim's epoch while an external handler has the message; else 0 */
-		uint64_t payload_hash; /* see inbox/payload_hash.h; 0: not known */
-		uint64_t known_hash;   /* the payload hash of the earlier message with this id */
+		unsigned starts;              /* earlier starts of the message that the row has recorded */
+		bool claims_first;            /* its opening has failed, so the claim gets a round trip of its own */
+		bool has_shared_start;        /* this worker has recorded that the message starts beside others */
+		bool locked;                  /* another session had locked the row at the last check */
+		uint64_t epoch;               /* the claim's epoch while an external handler has the message; else 0 */
+		uint64_t payload_hash;        /* see inbox/hashes.h; 0: not known */
+		uint64_t known_hash;          /* the payload hash of the earlier message with this id */
+		uint64_t key_hash;            /* of the business key; 0: none, or not known */
+		amqp_bytes_t idempotency_key; /* what an external handler gets in place of the id; or empty */
 	} inbox;
+
+	/* Owner: the worker, through inbox/once_per.h. `entity` and `step` are set on arrival, and lie in `msg`. */
+	struct {
+		amqp_bytes_t entity, step; /* empty: once_per does not apply to the message */
+		uint64_t hash;             /* of both */
+		bool must_look;            /* the step may have a row, which is read before the next claim */
+		relmq__found_step found;
+	} once;
 
 	/* Owner: the worker, in external/ and the external handler. The members from `start` on are also set
 	 * for a handler in a transaction. */
@@ -265,6 +292,15 @@ static inline bool relmq__delivery_is_leased(const relmq_delivery *d)
 	return d->inbox.epoch != 0;
 }
 
+/** True if the queue's once_per applies to the message. */
+static inline bool relmq__delivery_has_step(const relmq_delivery *d)
+{
+	return d->once.entity.len > 0;
+}
+
+/** Sets *to to a copy of `bytes` in the message's pool, unless it has those bytes already. False: out of memory. */
+bool relmq__delivery_keep(relmq_delivery *d, amqp_bytes_t *to, amqp_bytes_t bytes);
+
 /** True if the channel of a delivery from the broker is gone, so that the delivery cannot be acked. */
 bool relmq__delivery_channel_gone(const relmq_delivery *d);
 /** True if the delivery must not be started: its channel is gone or is being left, the consumer is `draining`, or an
@@ -278,6 +314,8 @@ void relmq__attempt_move(relmq_delivery *d, relmq__delivery_state to);
 
 /** The id, 1..255 bytes, or empty when the message has none. */
 amqp_bytes_t relmq__delivery_id_bytes(const relmq_delivery *d);
+/** What an external handler gets as the id of its effect: the message's id, unless once_per has chosen another. */
+amqp_bytes_t relmq__delivery_idempotency_key(const relmq_delivery *d);
 amqp_bytes_t relmq__delivery_type_bytes(const relmq_delivery *d);
 amqp_bytes_t relmq__delivery_routing_key_bytes(const relmq_delivery *d);
 /** The business key, or empty when the message has none. */

@@ -1,11 +1,14 @@
-/* consumer/delivery/identity.c - fills in a missing id, type or key, from its source or from a CloudEvent. */
+/* consumer/delivery/identity.c - fills in a missing id, type or key, from its source or from a CloudEvent, and
+ * finds the entity and step for once_per. */
 #include "consumer/delivery/identity.h"
 
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hash.h"
 #include "consumer/delivery/cloudevent.h"
 #include "mq/fields.h"
+#include "records/step_row.h"
 
 relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_error *err)
 {
@@ -32,6 +35,24 @@ relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, rel
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "type_from must be header.NAME or payload.path.to[0].field, is \"%.100s\"", from);
+}
+
+relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq_error *err)
+{
+	relmq_error ignored;
+	if (from != NULL && strcmp(from, "business_key") == 0) {
+		*entity = (relmq__source){ .from = from, .source = RELMQ__SOURCE_BUSINESS_KEY };
+		return RELMQ_OK;
+	}
+
+	relmq_code code = relmq__source_parse_key(entity, from, &ignored);
+	if (code == RELMQ_OK && entity->source != RELMQ__SOURCE_QUEUE)
+		return RELMQ_OK;
+
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "once_per must be business_key, header.NAME, payload.path.to[0].field, correlation_id or routing_key, is "
+	    "\"%.100s\"",
+	    from);
 }
 
 typedef struct property {
@@ -159,4 +180,47 @@ void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d)
 
 	relmq_delivery_reason(d, "the message has no key, and key_from %s %s", key->from, why);
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+}
+
+static amqp_bytes_t step_of(const relmq_delivery *d)
+{
+	amqp_bytes_t type = relmq__delivery_type_bytes(d), routing_key = relmq__delivery_routing_key_bytes(d);
+	if (type.len > 0)
+		return type;
+
+	bool is_event = relmq_delivery_exchange(d)[0] != '\0' && routing_key.len > 0;
+	return is_event ? routing_key : amqp_cstring_bytes(RELMQ__STEP_WITHOUT_TYPE);
+}
+
+void relmq__identity_give_step(const relmq__source *entity, const relmq__source *type, relmq_delivery *d)
+{
+	char why[RELMQ__SOURCE_WHY_SIZE];
+	bool is_rejected = relmq__delivery_id_bytes(d).len == 0 || d->state != RELMQ__DELIVERY_QUEUED;
+	if (entity->source == RELMQ__SOURCE_NONE || is_rejected || d->saga.role != RELMQ__ROLE_NONE)
+		return;
+
+	amqp_bytes_t value = relmq__source_read(entity, d->msg, why);
+	if (value.len == 0) {
+		relmq_delivery_reason(d, "the message has no value for once_per: %s %s", entity->from, why);
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+		return;
+	}
+
+	if (!relmq__identity_give_type(type, d)) {
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+		return;
+	}
+
+	/* Only a header can make a routing key so long. */
+	amqp_bytes_t step = step_of(d);
+	if (step.len > RELMQ__SOURCE_MAX) {
+		relmq_delivery_reason(
+		    d, "the message has no step for once_per: its routing key has more than 255 bytes");
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+		return;
+	}
+
+	d->once.entity = value;
+	d->once.step = step;
+	d->once.hash = relmq__hash(value.bytes, value.len) ^ relmq__hash(step.bytes, step.len) >> 1;
 }

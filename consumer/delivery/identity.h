@@ -1,5 +1,5 @@
 /* consumer/delivery/identity.h - finds the id, the type and the key of a message that lacks them, as `id_from`,
- * `type_from` and `key_from` say. Each delivery of a message finds the same id, unless the id is "random". In retry
+ * `type_from` and `key_from` say, and the entity and step for `once_per`. Each delivery of a message finds the same id, unless the id is "random". In retry
  * tiers and in parking the values travel with the message. Knows no database and no connection. */
 #ifndef RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 #define RELMQ_CONSUMER_DELIVERY_IDENTITY_H
@@ -22,5 +22,12 @@ bool relmq__identity_give_type(const relmq__source *type, relmq_delivery *d);
 
 /** Sets the key of a delivery that has an id and no key. If none is found, the delivery moves to REJECT. */
 void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d);
+
+/** Parses `once_per`; NULL and "" name no source. RELMQ_ECONFIG. */
+RELMQ_CHECK relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq_error *err);
+
+/** Sets the entity and the step of a delivery that has its id, key and role. If either is not found, the delivery moves
+ *  to REJECT. A saga's command or undo gets none: the saga decides whether it runs, and awaits its answer. */
+void relmq__identity_give_step(const relmq__source *entity, const relmq__source *type, relmq_delivery *d);
 
 #endif

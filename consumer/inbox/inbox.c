@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "consumer/inbox/payload_hash.h"
+#include "consumer/inbox/hashes.h"
 #include "db/guest.h"
 #include "db/list.h"
 #include "db/literal.h"
@@ -36,7 +36,7 @@ static void note_state(relmq_delivery *const *ds, size_t n, relmq__inbox_state *
 		if (!has_id(ds[i], row[0], id_len))
 			continue;
 		states[i] = (relmq__inbox_state) strtoul(row[1], NULL, 10);
-		ds[i]->inbox.known_hash = relmq__payload_hash_read(row[2]);
+		ds[i]->inbox.known_hash = relmq__hash_read(row[2]);
 	}
 }
 
@@ -83,12 +83,14 @@ void relmq__inbox_claims(
 {
 	relmq_delivery **sorted = begin_sorted(sql, ds, n);
 	/* The columns' defaults make a row DONE as of now, which spares the server parsing two values of five. */
-	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s) VALUES ", relmq__payload_hash_column(db),
+	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s%s) VALUES ",
+	    relmq__payload_hash_column(db), relmq__key_hash_column(db),
 	    txn_token != 0 ? ", state, processed_at, lease_owner" : "");
 
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
 		relmq__payload_hash_add_value(db, sql, sorted[i]->inbox.payload_hash);
+		relmq__key_hash_add_value(db, sql, sorted[i]->inbox.key_hash);
 		if (txn_token != 0) {
 			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),");
 			relmq__inbox_add_txn_token(sql, together || sorted[i] == ds[0] ? txn_token : 0);
@@ -218,7 +220,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 		*state = (relmq__inbox_state) strtoul(row[STATE], NULL, 10);
 		*starts = (unsigned) strtoul(row[ATTEMPTS], NULL, 10);
 		if (key.known_hash != NULL)
-			*key.known_hash = relmq__payload_hash_read(row[HASH]);
+			*key.known_hash = relmq__hash_read(row[HASH]);
 	}
 
 	if (row != NULL && *state == RELMQ__INBOX_PROCESSING) {
@@ -253,6 +255,10 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 
 	if (db->has_payload_hash && key.payload_hash != 0)
 		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
+	if (db->has_key_hash && key.key_hash != 0)
+		relmq__buf_addf(sql, ", business_key_hash = %llu", (unsigned long long) key.key_hash);
+	if (db->has_key_hash)
+		relmq__buf_adds(sql, ", idempotency_key = NULL");
 	relmq__inbox_add_where(sql, key);
 
 	return relmq__db_run(db, sql, NULL, err);
@@ -261,11 +267,12 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key key)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at%s) VALUES ",
-	    relmq__payload_hash_column(db), key.txn_token != 0 ? ", lease_owner" : "");
+	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s%s, state, processed_at%s) VALUES ",
+	    relmq__payload_hash_column(db), relmq__key_hash_column(db), key.txn_token != 0 ? ", lease_owner" : "");
 
 	relmq__inbox_add_row(sql, 0, key);
 	relmq__payload_hash_add_value(db, sql, key.payload_hash);
+	relmq__key_hash_add_value(db, sql, key.key_hash);
 	relmq__buf_addf(sql, ",%d,NOW(6)%s", claimed_state(key), key.txn_token != 0 ? "," : "");
 	if (key.txn_token != 0)
 		relmq__inbox_add_txn_token(sql, key.txn_token);

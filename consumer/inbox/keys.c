@@ -8,8 +8,11 @@
 
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
 {
-	return (relmq__inbox_key){ d->consumer, relmq__delivery_id_bytes(d), d->inbox.payload_hash,
-		&d->inbox.known_hash, false, 0, NULL };
+	return (relmq__inbox_key){ .consumer = d->consumer,
+		.id = relmq__delivery_id_bytes(d),
+		.payload_hash = d->inbox.payload_hash,
+		.key_hash = d->inbox.key_hash,
+		.known_hash = &d->inbox.known_hash };
 }
 
 static void add_key(relmq__buf *sql, const char *before, relmq__inbox_key key, const char *between)

@@ -15,6 +15,7 @@ typedef struct relmq__inbox_key {
 	const char *consumer;
 	amqp_bytes_t id;
 	uint64_t payload_hash;   /* to be stored with DONE */
+	uint64_t key_hash;       /* of the business key */
 	uint64_t *known_hash;    /* gets the payload hash of an existing row; may be NULL */
 	bool skips_external;     /* relmq__inbox_claim_one() leaves an external handler's claim as it is */
 	uint64_t txn_token;      /* if not 0, the claim is PROCESSING and has this token */

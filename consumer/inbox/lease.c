@@ -10,8 +10,8 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/host.h"
+#include "consumer/inbox/hashes.h"
 #include "consumer/inbox/keys.h"
-#include "consumer/inbox/payload_hash.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "db/times.h"
@@ -62,13 +62,15 @@ static void build_insert(relmq__claimer *c, relmq_delivery *const *sorted, size_
 {
 	relmq__buf *b = &c->sql;
 	relmq__buf_reset(b);
-	relmq__buf_adds(b,
+	relmq__buf_addf(b,
 	    "INSERT INTO message_inbox"
-	    " (consumer, msg_id, state, processed_at, attempts, epoch, lease_owner, lease_until)"
-	    " VALUES ");
+	    " (consumer, msg_id%s, state, processed_at, attempts, epoch, lease_owner, lease_until)"
+	    " VALUES ",
+	    relmq__key_hash_column(c->db));
 
 	for (size_t i = 0; i < n; i++) {
 		relmq__inbox_add_row(b, i, relmq__inbox_key_of(sorted[i]));
+		relmq__key_hash_add_value(c->db, b, sorted[i]->inbox.key_hash);
 		relmq__sql_addf(b, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),1,1,%s:bytes," RELMQ__FROM_NOW ")",
 		    c->owner, (long long) c->lease_ms * 1000);
 	}
@@ -141,8 +143,8 @@ static void build_read(relmq__claimer *c, relmq_delivery *const *ds, size_t n)
 	relmq__buf_reset(b);
 	relmq__sql_addf(b,
 	    "SELECT msg_id, state, epoch, attempts, lease_owner LIKE %s:bytes,"
-	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000%s FROM message_inbox FORCE INDEX (PRIMARY)",
-	    c->any_owner, relmq__payload_hash_selected(c->db));
+	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000%s, %s FROM message_inbox FORCE INDEX (PRIMARY)",
+	    c->any_owner, relmq__payload_hash_selected(c->db), c->db->has_key_hash ? "idempotency_key" : "NULL");
 	relmq__inbox_add_where_in(b, ds, n);
 }
 
@@ -166,7 +168,7 @@ static relmq__claim read_claim(relmq_delivery *d, MYSQL_ROW row)
 {
 	uint64_t epoch = strtoull(row[2], NULL, 10);
 	unsigned attempts = (unsigned) strtoul(row[3], NULL, 10);
-	d->inbox.known_hash = relmq__payload_hash_read(row[6]);
+	d->inbox.known_hash = relmq__hash_read(row[6]);
 
 	if (strtoul(row[1], NULL, 10) == RELMQ__INBOX_DONE)
 		return RELMQ__CLAIM_DONE;
@@ -192,15 +194,21 @@ static relmq_code read_claims(
 	if (code != RELMQ_OK)
 		return code;
 
-	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		amqp_bytes_t id = { mysql_fetch_lengths(res)[0], row[0] };
 		relmq_delivery **at = bsearch(&id, sorted, n, sizeof(*sorted), compare_id);
-		if (at != NULL)
-			claims[at - sorted] = read_claim(*at, row);
+		if (at == NULL)
+			continue;
+		claims[at - sorted] = read_claim(*at, row);
+
+		/* A message keeps the key that once_per has given it, also if the queue no longer has once_per. */
+		amqp_bytes_t idempotency_key = { mysql_fetch_lengths(res)[7], row[7] };
+		if (!relmq__delivery_keep(*at, &(*at)->inbox.idempotency_key, idempotency_key))
+			code = relmq__fail_nomem(err);
 	}
 	mysql_free_result(res);
 
-	return RELMQ_OK;
+	return code;
 }
 
 /* Usually all ids are new, and one plain INSERT claims them. Known ids come in bursts, so after that INSERT has met
@@ -233,6 +241,8 @@ static relmq_code take(relmq__claimer *c, relmq_delivery **sorted, size_t n, rel
 		claims[i] = taken ? RELMQ__CLAIM_OURS : RELMQ__CLAIM_OTHERS;
 		sorted[i]->inbox.epoch = taken; /* the first epoch is 1 */
 		sorted[i]->inbox.starts = 0;
+		if (taken)
+			sorted[i]->inbox.idempotency_key = amqp_empty_bytes;
 	}
 	if (code != RELMQ_OK || taken)
 		return code;

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "consumer/inbox/payload_hash.h"
+#include "consumer/inbox/hashes.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "db/times.h"
@@ -60,7 +60,7 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 		relmq__preemption *p = ps[strtoul(row[0], NULL, 10)];
 		p->found = (relmq__id_history) strtoul(row[1], NULL, 10);
 		if (p->key.known_hash != NULL)
-			*p->key.known_hash = relmq__payload_hash_read(row[2]);
+			*p->key.known_hash = relmq__hash_read(row[2]);
 		p->has_effect = p->has_effect || (p->found == RELMQ__ID_BEGUN && *row[3] == '1');
 		if (p->found == RELMQ__ID_BEGUN && !p->has_effect && *row[4] == '1')
 			code = relmq__service_is_done(db, sql, p->key, &p->has_effect, err);

@@ -17,7 +17,14 @@ relmq_code relmq__work_queue_configure(
 	q->dlx = relmq__settings_dlx(s, entry->queue);
 	q->consumer = entry->name;
 	q->without_broker = s->broker == RELMQ__BROKER_NONE;
+
 	relmq_code code = relmq__source_parse_key(&q->key_from, entry->key_from, err);
+	if (code == RELMQ_OK)
+		code = relmq__identity_parse_entity(&q->once_per, entry->once_per, err);
+
+	bool has_type_from = entry->handler.kind == RELMQ__HANDLER_SQL && entry->handler.type_from != NULL;
+	if (code == RELMQ_OK && q->once_per.source != RELMQ__SOURCE_NONE && has_type_from)
+		code = relmq__identity_parse_type(&q->type_from, entry->handler.type_from, err);
 	return code == RELMQ_OK ? relmq__identity_parse(&q->identity, entry->id_from, err) : code;
 }
 
@@ -77,6 +84,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 	relmq__repeats_init(&q->defer_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->pause_log, RELMQ_LOG_WARN, "worker");
 	relmq__repeats_init(&q->ended_log, RELMQ_LOG_ERROR, "worker");
+	relmq__repeats_init(&q->once_log, RELMQ_LOG_INFO, "worker");
 }
 
 void relmq__work_queue_end(relmq__work_queue *q)
@@ -92,6 +100,7 @@ void relmq__work_queue_end(relmq__work_queue *q)
 	relmq__repeats_end(&q->defer_log);
 	relmq__repeats_end(&q->pause_log);
 	relmq__repeats_end(&q->ended_log);
+	relmq__repeats_end(&q->once_log);
 }
 
 void relmq__work_queue_tick_logs(relmq__work_queue *q)
@@ -103,6 +112,7 @@ void relmq__work_queue_tick_logs(relmq__work_queue *q)
 	relmq__repeats_tick(&q->defer_log);
 	relmq__repeats_tick(&q->pause_log);
 	relmq__repeats_tick(&q->ended_log);
+	relmq__repeats_tick(&q->once_log);
 }
 
 void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes)
@@ -157,6 +167,7 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 
 	d->saga.role = relmq__participant_role(d);
 	relmq__identity_give_key(&q->key_from, d);
+	relmq__identity_give_step(&q->once_per, &q->type_from, d);
 
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;

@@ -19,12 +19,13 @@ typedef struct relmq__work_queue {
 	const relmq__consumer_queue *settings;
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
-	relmq__source identity, key_from;
-	bool without_broker; /* all messages come from message_deferred */
-	unsigned index;      /* the queue's index among the consumer's queues */
-	size_t prefetch;     /* what this process wants; `agreed.prefetch` is in force */
-	size_t concurrency;  /* 0: the ordinary workers serve the queue */
-	size_t caller;       /* with `concurrency`: the index of the worker that gets all deliveries */
+	relmq__source identity, key_from, once_per;
+	relmq__source type_from; /* of a `sql` handler, if once_per needs the type before that handler runs */
+	bool without_broker;     /* all messages come from message_deferred */
+	unsigned index;          /* the queue's index among the consumer's queues */
+	size_t prefetch;         /* what this process wants; `agreed.prefetch` is in force */
+	size_t concurrency;      /* 0: the ordinary workers serve the queue */
+	size_t caller;           /* with `concurrency`: the index of the worker that gets all deliveries */
 
 	/* Written by worker/agreement*.c. */
 	struct {
@@ -83,12 +84,15 @@ typedef struct relmq__work_queue {
 	_Atomic uint64_t parked_ids[RELMQ__FAILED_ID_SLOTS]; /* a Bloom filter of the ids that are parked */
 	_Atomic int64_t parked_ids_until_ms;                 /* when that filter is out of date */
 	atomic_bool reads_parked_ids;                        /* a worker fills the filter */
+	atomic_int step_looks; /* picks whose steps are still looked up before their claim: see worker/once_per.c */
+	_Atomic int64_t compare_ids_at_ms; /* when to check that id_from is used; INT64_MAX: it is not, as logged */
+	atomic_bool has_met_saga;          /* it is logged that once_per does not apply to a saga's messages */
 
 	/* Written by several threads. */
 	_Atomic unsigned deferred_version; /* rises when a list may have begun that a worker does not know of */
 	atomic_bool has_deferred_keys; /* a worker has seen rows in message_deferred; the key scheduler clears this */
 	relmq__partitioning partitioning;
-	relmq__repeats retry_log, failure_log, parking_log, answer_log, pause_log, defer_log, ended_log;
+	relmq__repeats retry_log, failure_log, parking_log, answer_log, pause_log, defer_log, ended_log, once_log;
 } relmq__work_queue;
 
 /** Takes the rules from `entry`, which is one of s->consumer.queues and is borrowed. RELMQ_ECONFIG. */
@@ -107,8 +111,8 @@ void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes);
 /** True while this process must not subscribe to the work queue. */
 bool relmq__work_queue_must_wait(const relmq__work_queue *q);
 
-/** Sets the delivery's queue, its name in message_inbox, its role in a saga, its key and the rules for that.
- *  Moves a delivery to REJECT if key_from finds no key in it. */
+/** Sets the delivery's queue, its name in message_inbox, its role in a saga, its key and the rules for that,
+ *  and its step. Moves a delivery to REJECT if key_from or once_per finds no value in it. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d);
 /** The delay between RETRY and the next attempt; 0: there is no next attempt, and the message is parked. */
 int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_delivery *d);

@@ -25,6 +25,7 @@ typedef struct queue_tally {
 	_Atomic int64_t resumed_us, backlog_at_ms;
 	relmq__report_failure failure, uncertain; /* these and all later members are under queues_lock */
 	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
+	relmq__report_incident other_payload, id_from_unused, once_per_unused;
 	relmq__pauses pauses;
 	relmq__single_runs single_runs;
 	relmq__pressure waiting; /* messages wait because no more calls are allowed */
@@ -131,6 +132,16 @@ void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d, bool may_repea
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
+void relmq__tally_id_from_unused(relmq__tally *t, const relmq_delivery *d)
+{
+	note_incident(t, &t->queues[d->queue_index].id_from_unused, d);
+}
+
+void relmq__tally_once_per_unused(relmq__tally *t, const relmq_delivery *d)
+{
+	note_incident(t, &t->queues[d->queue_index].once_per_unused, d);
+}
+
 /* Counts the latency of first attempts. The report's histogram leaves out intended waits: of a replay, a SCHEDULED row
  * and a paused queue. relmq_consumer_stats.latency promises the time since the INSERT, and the attempt as a handler
  * sees it. */
@@ -201,6 +212,18 @@ static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d
 	note_incident(t, &q->reuse, d);
 }
 
+/* A producer that repeats a request mostly sends the same payload. Another payload may be another request. */
+static void count_once_per_drop(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
+{
+	uint64_t first_hash = d->once.found.payload_hash;
+	q->once_per_drops++;
+	if (first_hash == 0 || first_hash == d->inbox.payload_hash)
+		return;
+
+	q->once_per_other_payloads++;
+	note_incident(t, &q->other_payload, d);
+}
+
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 {
 	queue_tally *q = &t->queues[d->queue_index];
@@ -222,6 +245,8 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 	} else if (d->state == RELMQ__DELIVERY_DUPLICATE) {
 		q->duplicates++;
 		t->stats->duplicates++;
+		if (d->once.found.state == RELMQ__STEP_DONE)
+			count_once_per_drop(t, q, d);
 	} else if (d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) {
 		count_failure(t, q, d);
 	}
@@ -232,7 +257,7 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 
 uint64_t relmq__tally_done(relmq__tally *t, size_t queue)
 {
-	return atomic_load(&t->queues[queue].done);
+	return atomic_load(&t->queues[queue].done) + atomic_load(&t->queues[queue].once_per_drops);
 }
 
 /* --- workers and calls ----------------------------------------------------------------------- */
@@ -489,6 +514,9 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	out->uncertain = q->uncertain;
 	out->reuse = q->reuse;
 	out->ended = q->ended;
+	out->other_payload = q->other_payload;
+	out->id_from_unused = q->id_from_unused;
+	out->once_per_unused = q->once_per_unused;
 	memcpy(out->repeats, q->repeats, sizeof(out->repeats));
 
 	read_pause_and_calls(t, q, &out->bottleneck);

@@ -18,6 +18,10 @@ void relmq__tally_free(relmq__tally *t); /* NULL is a no-op */
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d);
 /** Notes that a handler has ended its transaction, and whether the effect may happen twice. `t` may be NULL. */
 void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d, bool may_repeat);
+/** Notes that the delivery's own id has overruled id_from. */
+void relmq__tally_id_from_unused(relmq__tally *t, const relmq_delivery *d);
+/** Notes that once_per does not apply to the delivery, which is a saga's. */
+void relmq__tally_once_per_unused(relmq__tally *t, const relmq_delivery *d);
 /** Notes a worker's oldest delivery of each queue. `first` is the head of the worker queue, or NULL. A delivery's time
  *  runs from when it became the oldest, so a long worker queue that moves does not look stuck. */
 void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery *first);
@@ -50,7 +54,7 @@ bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed);
 
 /** For how many queues a pause or a failure, as noted above, still lasts. */
 size_t relmq__tally_failing_queues(relmq__tally *t);
-/** How many messages of the queue have had their effect. */
+/** How many ids of the queue this process has made DONE: by their effects, or as duplicates by once_per. */
 uint64_t relmq__tally_done(relmq__tally *t, size_t queue);
 /** Has a worker ever had a delivery of the queue? */
 bool relmq__tally_had_work(relmq__tally *t, size_t queue);

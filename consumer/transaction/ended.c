@@ -80,6 +80,12 @@ relmq_code relmq__ended_keep_committed(
 
 	*done = first;
 	relmq__inbox_drop_token_claims(&t->sql, ds + first, n - first, t->cursor.txn_token);
+	code = relmq__db_run(t->db, &t->sql, NULL, err);
+	if (code != RELMQ_OK || !relmq__once_any_step(ds + first, n - first))
+		return code;
+
+	/* After a crash here, the steps' rows stay. They do not count as done, because their messages are not. */
+	relmq__once_build_unclaims(&t->sql, ds + first, n - first);
 	return relmq__db_run(t->db, &t->sql, NULL, err);
 }
 
@@ -95,7 +101,7 @@ relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq_error *err)
 	return t->cursor.ended ? RELMQ_OK : code;
 }
 
-/* Claims the id again: the handler has rolled back, which removed the claim, and had its effect in a new
+/* Claims the id and the step again: the handler has rolled back, which removed the claims, and had its effect in a new
  * transaction. */
 static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *claimed, relmq_error *err)
 {
@@ -105,7 +111,10 @@ static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *cl
 	key.past = &t->past;
 
 	relmq_code code = relmq__inbox_claim_one(t->db, &t->sql, key, &state, err);
-	*claimed = (state == RELMQ__INBOX_NONE || state == RELMQ__INBOX_PROCESSING) && !t->past.served;
+	bool has_id = state == RELMQ__INBOX_NONE || state == RELMQ__INBOX_PROCESSING;
+	if (code == RELMQ_OK && has_id)
+		code = relmq__transaction_claim_step(t, d, err);
+	*claimed = has_id && !t->met_step && !t->past.served;
 
 	/* An earlier run of this message will have rolled back too, and no row tells whether it committed
 	 * afterwards. */

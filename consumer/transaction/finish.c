@@ -97,11 +97,7 @@ static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, s
 
 	relmq__multi_query_reset(&t->multi);
 	relmq__done_cursor_add(m, &t->multi, &t->sql, m->unmarked, (size_t) (ds + done - m->unmarked), NULL);
-
-	if (m->txn_token != 0 && t->past.external) {
-		relmq__service_claim(&t->sql, relmq__inbox_key_of(ds[0]));
-		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
-	}
+	relmq__transaction_add_service_claims(t, ds[0]);
 
 	if (done < n && m->txn_token != 0)
 		relmq__inbox_drop_token_claims(&t->sql, ds + done, n - done, m->txn_token);
@@ -109,6 +105,11 @@ static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, s
 		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
 	if (done < n)
 		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
+
+	if (relmq__once_any_step(ds + done, n - done)) {
+		relmq__once_build_unclaims(&t->sql, ds + done, n - done);
+		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
+	}
 
 	relmq__multi_query_commit(&t->multi);
 	relmq__handler_session_add_locks(t->db, &t->multi);

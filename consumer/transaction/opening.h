@@ -4,6 +4,7 @@
  *     SELECT ...           fails if the message's key has a list; only if the worker asks for it
  *     START TRANSACTION
  *     INSERT ...           the claim, which fails if the id has a row
+ *     INSERT ...           with once_per: the claim of the step, which fails likewise
  *
  * The server stops at the first failure, so no statement of the handler runs without the claim. */
 #ifndef RELMQ_CONSUMER_TRANSACTION_OPENING_H
@@ -13,9 +14,11 @@
 #include "db/multi_query.h"
 
 typedef struct relmq__opening {
-	bool checks_list; /* set by the worker */
-	size_t count;     /* of statements */
-	bool has_claimed;
+	bool checks_list;  /* set by the worker */
+	size_t count;      /* of statements */
+	size_t steps_from; /* the position of the first statement behind the claim of the id */
+	bool has_claimed_id;
+	bool has_claimed;  /* all statements have succeeded */
 	bool saw_no_lists; /* with checks_list: no key of the queue had a list */
 	relmq_error error; /* why a statement failed; RELMQ_OK also if none was sent */
 } relmq__opening;

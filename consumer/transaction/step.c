@@ -14,11 +14,14 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "consumer/inbox/hashes.h"
 #include "consumer/transaction/handler_session.h"
 #include "db/client.h"
 #include "db/guest.h"
 #include "db/literal.h"
 #include "db/multi_query.h"
+#include "mq/fields.h"
+#include "schema/migrate.h"
 
 enum {
 	PART_MAX = 255,  /* bytes of each part of the key of message_step */
@@ -33,6 +36,7 @@ typedef struct step {
 	void *arg;
 	relmq__step_faults *faults;
 	relmq__steps *steps; /* NULL outside a handler */
+	uint64_t key_hash;   /* of the message's business key; 0: none */
 } step;
 
 static relmq_code check(const step *s, relmq_error *err)
@@ -65,7 +69,7 @@ static void add_key(relmq__buf *sql, const step *s, const char *const separators
 	relmq__sql_addf(sql, "%s%s:bytes%s", separators[2], s->name, separators[3]);
 }
 
-static const char *const as_values[] = { " VALUES (", ",", ",", ")" };
+static const char *const as_values[] = { " VALUES (", ",", ",", "" };
 static const char *const as_where[] = { " WHERE consumer = ", " AND entity = ", " AND step = ", "" };
 
 static relmq_code is_marked(relmq__db *db, relmq__buf *sql, const step *s, bool *marked, relmq_error *err)
@@ -91,8 +95,10 @@ static relmq_code insert_row(relmq__db *db, relmq__buf *sql, const step *s, bool
 	*ours = false;
 
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "INSERT IGNORE INTO message_step (consumer, entity, step)");
+	relmq__buf_addf(sql, "INSERT IGNORE INTO message_step (consumer, entity, step%s)", relmq__key_hash_column(db));
 	add_key(sql, s, as_values);
+	relmq__key_hash_add_value(db, sql, s->key_hash);
+	relmq__buf_adds(sql, ")");
 
 	relmq_code code = relmq__db_run(db, sql, &affected, err);
 	if (code == RELMQ_OK)
@@ -320,9 +326,21 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 
 /* --- in a handler --------------------------------------------------------------------------- */
 
+/* Asks once in a session, and only if the inbox has the column. message_step may be a view without it. */
+static relmq_code find_key_hash(relmq__steps *s, relmq_error *err)
+{
+	if (!s->beside->has_key_hash || s->db.ask_schema_at_ms != 0)
+		return RELMQ_OK;
+
+	s->db.ask_schema_at_ms = INT64_MAX;
+	return relmq__schema_has(&s->db, "message_step", "business_key_hash", &s->db.has_key_hash, err);
+}
+
 static relmq_code begin_in_session(relmq__steps *s, relmq_error *err)
 {
-	relmq_code code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, err);
+	relmq_code code = find_key_hash(s, err);
+	if (code == RELMQ_OK)
+		code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, err);
 	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
 }
 
@@ -396,6 +414,16 @@ static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 	return code;
 }
 
+/* The handler's own transaction has the row of once_per, so a step with the same row would wait for it for ever. */
+static relmq_code check_beside_once_per(const step *s, const relmq_delivery *d, relmq_error *err)
+{
+	if (!relmq__bytes_equal(s->entity, d->once.entity) || !relmq__bytes_are(d->once.step, s->name))
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "step %.60s: the queue's once_per has the same entity and step: rename the step, or remove once_per",
+	    s->name);
+}
+
 relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name, relmq_step_fn fn, void *arg)
 {
 	relmq__steps *s = d->txn.steps;
@@ -403,12 +431,14 @@ relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name
 	assert(s != NULL); /* the worker sets d->txn.steps while a handler runs */
 
 	const step what = { d->consumer, entity != NULL ? amqp_cstring_bytes(entity) : relmq__delivery_id_bytes(d),
-		name, fn, arg, &s->faults, s };
+		name, fn, arg, &s->faults, s, d->inbox.key_hash };
 	if (s->lost.code != RELMQ_OK) /* the handler ignored a step that the database broke off, and will run again */
 		return RELMQ_RETRY;
 
 	d->reason[0] = '\0';
 	relmq_code code = check(&what, &err);
+	if (code == RELMQ_OK)
+		code = check_beside_once_per(&what, d, &err);
 	if (code == RELMQ_OK)
 		code = take(s, &what, &err);
 	if (code == RELMQ_OK)
@@ -467,6 +497,6 @@ relmq_code relmq_step_on(MYSQL *mysql, const char *consumer, const char *entity,
 {
 	relmq_error failure = RELMQ_ERROR_INIT;
 	const step what = { consumer, entity != NULL ? amqp_cstring_bytes(entity) : amqp_empty_bytes, name, fn, arg,
-		&(relmq__step_faults){ 0 }, NULL };
+		&(relmq__step_faults){ 0 }, NULL, 0 };
 	return relmq__error_return(take_on(mysql, &what, &failure), &failure, err);
 }

@@ -11,7 +11,6 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
-#include "consumer/delivery/saga_answer.h"
 #include "spans/context.h"
 
 enum {
@@ -264,8 +263,15 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 
 	/* A plain INSERT: one id that has a row fails it, so no handler runs for a duplicate. */
 	relmq__inbox_claims(t->db, &t->sql, fresh, n, t->cursor.txn_token, relmq__transaction_has_batch_function(t));
-	(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
-	return code == RELMQ_OK ? relmq__multi_query_run(t->db, &t->multi, err) : code;
+	size_t claim = relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
+	relmq__once_add_claims(&t->multi, &t->sql, fresh, n);
+	if (code != RELMQ_OK)
+		return code;
+
+	code = relmq__multi_query_run(t->db, &t->multi, err);
+	if (code != RELMQ_OK && t->multi.done > claim)
+		t->met_step = relmq__once_met_row(err, fresh, n);
+	return code;
 }
 
 /* Lists in `fresh` the deliveries to claim. Known ids are rare, and come in bursts after a publisher's restart. Reading
@@ -301,6 +307,9 @@ static relmq_code batch(
 	}
 
 	code = begin_and_claim_all(t, fresh, count, err);
+	if (t->met_step)
+		return relmq__db_give_up(t->db, RELMQ_OK);
+
 	if (code != RELMQ_OK && !asked && met_known(t)) {
 		t->read_first_batches = READ_FIRST_BATCHES;
 		(void) relmq__db_give_up(t->db, RELMQ_OK);
@@ -399,7 +408,9 @@ static relmq_code claim_single(relmq__transaction *t, relmq_delivery *d, relmq__
  * awaits. */
 static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
-	relmq_code code = relmq__db_finish(t->db, relmq__participant_succeeded(t->db, &t->sql, &d, 1, err), err);
+	relmq__multi_query_reset(&t->multi);
+	relmq__done_cursor_add(&t->cursor, &t->multi, &t->sql, &d, 1, NULL);
+	relmq_code code = relmq__db_finish(t->db, relmq__multi_query_run(t->db, &t->multi, err), err);
 	if (code != RELMQ_OK)
 		return code;
 
@@ -502,6 +513,10 @@ static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_
 		return relmq__db_give_up(t->db, RELMQ_OK);
 	}
 
+	code = relmq__transaction_claim_step(t, d, err);
+	if (code != RELMQ_OK || t->met_step)
+		return relmq__db_give_up(t->db, code);
+
 	return t->past.served ? finish_served(t, d, err) : run_single(t, d, err);
 }
 
@@ -522,6 +537,8 @@ static relmq_code undo_opening(relmq__transaction *t, relmq_delivery *d, relmq_e
 {
 	relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);
 	d->inbox.claims_first = true;
+	if (t->opening.has_claimed_id)
+		t->met_step = relmq__once_met_row(&t->opening.error, &d, 1);
 	d->reason[0] = '\0';
 	d->handler.is_ignored = false;
 	if (d->traced.span.traceparent != NULL) /* a message that joins a list keeps the header that it came with */
@@ -553,7 +570,7 @@ static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, rel
 	/* If the key may have a list, a later turn asks for it first. Running the message now could overtake that
 	 * list. */
 	code = undo_opening(t, d, err);
-	if (code != RELMQ_OK || t->opening.checks_list)
+	if (code != RELMQ_OK || t->opening.checks_list || t->met_step)
 		return code;
 	return claim_and_run(t, d, err);
 }

@@ -4,6 +4,7 @@
 #define RELMQ_CONSUMER_TRANSACTION_TRANSACTION_H
 
 #include "consumer/inbox/inbox.h"
+#include "consumer/inbox/once_per.h"
 #include "consumer/queue/work_queue.h"
 #include "consumer/report/tally.h"
 #include "consumer/transaction/done_cursor.h"
@@ -23,6 +24,7 @@ typedef struct relmq__transaction {
 	relmq__done_cursor cursor;
 	relmq__opening opening;
 	bool met_duplicate;     /* the last single delivery was one, and duplicates come in bursts */
+	bool met_step;          /* the last claim met a row of once_per, and was rolled back; cleared by the worker */
 	relmq_delivery *single; /* the delivery that runs by itself, as a batch of one */
 	relmq__inbox_past past; /* what earlier runs of `single` have left in message_inbox */
 	int64_t batch_time_ms;
@@ -36,7 +38,7 @@ typedef struct relmq__transaction {
 /** Runs as many of `ds[0..n)` as fit into one transaction (all QUEUED, one queue, distinct ids, all with may_crash
  *  or none). The first `*ran` become COMMITTED or DUPLICATE; the others stay QUEUED.
  *
- * *ran == 0: something failed and all was rolled back; try smaller batches. RELMQ_EDB: an outage or a conflict. */
+ * *ran == 0: something failed and all was rolled back; try smaller batches, unless met_step is set. RELMQ_EDB: an outage or a conflict. */
 RELMQ_CHECK relmq_code relmq__transaction_batch(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err);
 
@@ -46,7 +48,7 @@ RELMQ_CHECK relmq_code relmq__transaction_count_start(relmq__transaction *t, rel
 
 /** Runs one QUEUED delivery in a transaction of its own. It becomes COMMITTED or DUPLICATE; or RETRY or REJECT, with a
  *  rollback and a reason. If the handler asks for a pause (pause_ms), it is QUEUED again after the rollback. Under an
- *  external handler's lease it stays QUEUED, and waits for not_before_ms.
+ *  external handler's lease it stays QUEUED, and waits for not_before_ms. It also stays QUEUED if met_step is set.
  *
  * After an error it is QUEUED. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
 RELMQ_CHECK relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
@@ -106,6 +108,16 @@ RELMQ_CHECK relmq_code relmq__transaction_commit(
  *  the handler had committed by itself, and whose ids are DONE. */
 RELMQ_CHECK relmq_code relmq__transaction_roll_back(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq_error *err);
+
+/* --- past.c ----------------------------------------------------------------------------------- */
+
+/* What a single delivery's transaction does about earlier runs of its step, after the claim of its id. */
+
+/** Claims the step of a single delivery whose id the open transaction has claimed. Sets met_step if the step has a row,
+ *  which is no error. Adds to t->past what another message has left of the step. */
+RELMQ_CHECK relmq_code relmq__transaction_claim_step(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
+/** Adds to t->multi the service's claims that make a late call of an earlier external handler a duplicate. */
+void relmq__transaction_add_service_claims(relmq__transaction *t, relmq_delivery *d);
 
 static inline bool relmq__transaction_has_batch_function(const relmq__transaction *t)
 {

@@ -52,6 +52,11 @@ RELMQ_CHECK relmq_code relmq__trial_check_statements(relmq__trial *t, relmq_deli
 /** Runs the `sql` handler, and prints each statement with its values and its result. */
 relmq_verdict relmq__trial_run_statements(relmq__trial *t, relmq_delivery *d, relmq__buf *scratch);
 
+/* --- once_per.c ------------------------------------------------------------------------------ */
+
+/** For a delivery with a step: names it, and sets `once.found`. If the step is done, prints that as the outcome. */
+RELMQ_CHECK relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error *err);
+
 /* --- call.c ---------------------------------------------------------------------------------- */
 
 /** Prints what an external handler would get. */

@@ -281,7 +281,19 @@ static relmq_code run(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end,
 
 	if (d->saga.role == RELMQ__ROLE_STEP_UNDO)
 		relmq__trial_say("note: a consumer first asks whether the command of this undo had an effect");
-	relmq_code code = is_external ? relmq__trial_say_request(t, d, err) : RELMQ_OK;
+
+	relmq_code code = relmq__delivery_has_step(d) ? relmq__trial_say_step(t, d, err) : RELMQ_OK;
+	if (code == RELMQ_OK && d->once.found.state == RELMQ__STEP_DONE) {
+		*end = RELMQ__TRIAL_SHOWN;
+		return RELMQ_OK;
+	}
+	if (code == RELMQ_OK && d->once.found.state == RELMQ__STEP_IN_PROGRESS && t->may_act) {
+		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN, "nothing has run, because --call could repeat the effect");
+		return RELMQ_OK;
+	}
+
+	if (code == RELMQ_OK && is_external)
+		code = relmq__trial_say_request(t, d, err);
 	if (code != RELMQ_OK)
 		return code;
 	if (t->may_act || (!is_external && t->queue.handler != NULL))

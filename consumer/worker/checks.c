@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "consumer/admission/admission.h"
-#include "consumer/inbox/payload_hash.h"
+#include "consumer/inbox/hashes.h"
 #include "consumer/worker/parts.h"
 
 enum { END_SILENT_MS = 1000 };
@@ -88,16 +88,16 @@ static size_t reject_without_id(relmq__worker_context *w)
 	return 0;
 }
 
-static size_t hash_payloads(relmq__worker_context *w)
+static size_t hash_messages(relmq__worker_context *w)
 {
 	relmq_error err;
-	if (relmq__payload_hash_find_column(&w->db, &err) != RELMQ_OK) {
+	if (relmq__hashes_find_columns(&w->db, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
 		return 0;
 	}
 
 	for (size_t i = 0; i < w->picked_count; i++)
-		relmq__payload_hash_set(&w->db, w->picked[i]);
+		relmq__hashes_set(&w->db, w->picked[i]);
 	return w->picked_count;
 }
 
@@ -225,8 +225,10 @@ static relmq__check_fn *const checks[] = {
 	reject_without_id,            /* `id_from` */
 	relmq__pace_obey_pause,       /* pauses by hand */
 	relmq__alone_wait_for_other,  /* crashes */
-	hash_payloads,                /* reused ids */
+	hash_messages,                /* reused ids, and the trace of a key */
 	drop_copies,                  /* copies of a failing message */
+	relmq__once_notice_unused,    /* `id_from` and `once_per` */
+	relmq__once_admit,            /* `once_per` */
 	admit_saga_messages,          /* sagas */
 	relmq__lists_join,            /* held keys */
 	admit_events,                 /* bindings */

@@ -3,6 +3,7 @@
 #include "base/contact.h"
 #include "base/log.h"
 #include "consumer/inbox/inbox.h"
+#include "consumer/inbox/once_per.h"
 #include "consumer/worker/parts.h"
 #include "records/saga_needs.h"
 #include "schema/migrate.h"
@@ -79,6 +80,13 @@ static void log_warning(const char *line)
 	LOG_WARN("worker", "%s", line);
 }
 
+static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue *q, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq_code code = q->once_per.source != RELMQ__SOURCE_NONE ? relmq__once_check(&w->db, &why) : RELMQ_OK;
+	return code == RELMQ_OK ? relmq__work_queue_check(q, &w->db, err) : relmq__work_queue_error(q, &why, err);
+}
+
 static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 {
 	bool keeps_history = false; /* the key scheduler checks that too, but may start later */
@@ -86,7 +94,7 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	atomic_store(&w->env->sessions->keeps_history, keeps_history);
 
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++) {
-		code = relmq__work_queue_check(&w->env->queues[i], &w->db, err);
+		code = check_queue(w, &w->env->queues[i], err);
 		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
 	}
 

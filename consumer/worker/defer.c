@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "consumer/inbox/payload_hash.h"
+#include "consumer/inbox/hashes.h"
 #include "consumer/worker/parts.h"
 
 enum {
@@ -269,7 +269,7 @@ static relmq_code gather(move *m, relmq_error *err)
 		}
 
 		if (!relmq__delivery_is_leased(d))
-			relmq__payload_hash_set(&m->w->db, d);
+			relmq__hashes_set(&m->w->db, d);
 		d->deferral.leads = !relmq__idset_has(&m->begun, d->key.order);
 		(void) relmq__idset_add(&m->begun, d->key.order);
 		bytes += d->msg->body.len;
@@ -295,7 +295,7 @@ static relmq_code move_keys(move *m, relmq_error *err)
 	relmq__worker_context *w = m->w;
 	bool may_run = false;
 
-	relmq_code code = relmq__payload_hash_find_column(&w->db, err);
+	relmq_code code = relmq__hashes_find_columns(&w->db, err);
 	if (code == RELMQ_OK)
 		code = gather(m, err);
 	if (code == RELMQ_OK && m->count > 0)

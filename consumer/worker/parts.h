@@ -223,6 +223,14 @@ relmq__check_fn relmq__lists_join;
 /** Call after the handler: keeps an answer "no lists" for the next single deliveries. */
 void relmq__lists_end_run(relmq__worker_context *w);
 
+/* --- once_per.c ------------------------------------------------------------------------------- */
+
+/** Tells the log and the report, once, of a message to which the queue's id_from or once_per does not apply. */
+relmq__check_fn relmq__once_notice_unused;
+/** Drops each picked delivery whose step is done, and cuts the pick before one whose step is in progress. A delivery
+ *  that it lets pass without a look fails its claim if the step has a row, and then comes here again. */
+relmq__check_fn relmq__once_admit;
+
 /* --- checks.c --------------------------------------------------------------------------------- */
 
 /** Takes w->picked through all checks. Afterwards it has only the deliveries that go to their handler now. */

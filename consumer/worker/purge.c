@@ -275,11 +275,11 @@ relmq_code relmq__worker_purge_keep_up(relmq__worker_purge *p, relmq__db *db, re
 {
 	relmq_code code = RELMQ_OK;
 	int64_t began_ms = relmq__now_ms(), took_ms = 0;
-	uint64_t effects = atomic_load(&p->env->stats->effects);
+	uint64_t finished = atomic_load(&p->env->stats->effects) + atomic_load(&p->env->stats->duplicates);
 
-	if (began_ms < p->late_ms || effects == p->effects || atomic_load(&p->env->control->draining))
+	if (began_ms < p->late_ms || finished == p->finished || atomic_load(&p->env->control->draining))
 		return code;
-	p->effects = effects;
+	p->finished = finished;
 
 	for (walk w; code == RELMQ_OK && took_ms < LATE_MS && next_in_turn(p, &p->next_late, true, &w);) {
 		code = purge_page(p, &w, LATE_MS, db, err);

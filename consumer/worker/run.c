@@ -35,6 +35,7 @@ void relmq__worker_run(relmq__worker_context *w, int64_t began_us)
 	relmq__transaction *t = &w->transaction;
 	t->queue = &w->env->queues[w->picked[0]->queue_index];
 	t->handler_us = 0;
+	t->met_step = false;
 	w->run = (relmq__run){ 0 };
 	relmq__lists_begin_run(w);
 

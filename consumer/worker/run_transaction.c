@@ -84,7 +84,7 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq_error err;
 	relmq_code code = w->run.is_alone ? run_alone(w, d, &err) : relmq__transaction_single(&w->transaction, d, &err);
-	if (d->state == RELMQ__DELIVERY_DUPLICATE)
+	if (d->state == RELMQ__DELIVERY_DUPLICATE || w->transaction.met_step)
 		relmq__pace_give_back(w);
 
 	bool failed = d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT;
@@ -126,6 +126,11 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 	int64_t end_ms = relmq__now_ms() + w->transaction.batch_time_ms;
 
 	relmq_code code = relmq__transaction_batch(&w->transaction, ds, n, &ran, &err);
+	if (w->transaction.met_step) { /* no handler has run, and the next pick looks the steps up */
+		relmq__pace_give_back(w);
+		return;
+	}
+
 	if (ran == n || (ran > 0 && relmq__now_ms() >= end_ms))
 		adapt_batch_size(w, ds[0]->queue_index, ran, n);
 

@@ -76,7 +76,10 @@ static bool fits(relmq__worker_queue *q, relmq_delivery **out, size_t n, const r
 		return false;
 	if (d->worker.batch_limit > 0 && n >= d->worker.batch_limit)
 		return false;
-	return !relmq__idset_has(&q->ids, id); /* one claim cannot stand for two deliveries */
+
+	/* One claim of an id or a step cannot stand for two deliveries. */
+	bool has_same_step = relmq__delivery_has_step(d) && relmq__idset_has(&q->ids, d->once.hash);
+	return !has_same_step && !relmq__idset_has(&q->ids, id);
 }
 
 static size_t pick_limit(const relmq__worker_queue *q, const relmq_delivery *first, size_t max)
@@ -169,6 +172,8 @@ static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery
 		/* If an id or key cannot be noted for lack of memory, the pick ends here, so that no delivery overtakes
 		 * another. */
 		if (goes && !relmq__idset_add(&q->ids, hash))
+			break;
+		if (goes && relmq__delivery_has_step(d) && !relmq__idset_add(&q->ids, d->once.hash))
 			break;
 		if ((!goes || d->key.one_per_batch) && !relmq__idset_add(&q->blocked_keys, blocked_by(d)))
 			break;

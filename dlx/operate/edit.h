@@ -6,10 +6,9 @@
 #include "base/buf.h"
 #include "mq/message.h"
 #include "records/action.h"
+#include "records/envelope.h"
 
 enum { RELMQ__EDIT_HEADERS_MAX = 32 };
-
-#define RELMQ__EDITED "x-relmq-edited" /* header: a list with one text for each edit, the latest last */
 
 typedef struct relmq__edit {
 	const relmq__action *action; /* who, why, the new body (NULL: it stays), and `forced` */

@@ -29,7 +29,7 @@ static void add_body(relmq__buf *out, amqp_bytes_t body)
 static void add_inbox(relmq__buf *out, const relmq_delivery *d)
 {
 	char name[RELMQ__INBOX_TEXT_SIZE], id[RELMQ__INBOX_TEXT_SIZE];
-	amqp_bytes_t raw = relmq__delivery_id_bytes(d);
+	amqp_bytes_t raw = relmq__delivery_idempotency_key(d);
 	if (!relmq__inbox_handler_name(name, d->consumer) || !relmq__inbox_handler_id(id, raw.bytes, raw.len)) {
 		out->failed = true;
 		return;

@@ -98,7 +98,7 @@ static void add_content_type(writer *w, const relmq_delivery *d)
 static void add_inbox(writer *w, const relmq_delivery *d)
 {
 	char name[RELMQ__INBOX_TEXT_SIZE], id[RELMQ__INBOX_TEXT_SIZE];
-	amqp_bytes_t raw = relmq__delivery_id_bytes(d);
+	amqp_bytes_t raw = relmq__delivery_idempotency_key(d);
 	w->ok =
 	    w->ok && relmq__inbox_handler_name(name, d->consumer) && relmq__inbox_handler_id(id, raw.bytes, raw.len);
 	if (!w->ok)
@@ -320,7 +320,7 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const c
 
 	/* Idempotency-Key is sent without the quotes of the IETF draft: Stripe and Adyen take a bare value, and some
 	 * services only a bare UUID. Receivers store the key, so its form must never change. */
-	add(&w, "Idempotency-Key", relmq__delivery_id_bytes(d));
+	add(&w, "Idempotency-Key", relmq__delivery_idempotency_key(d));
 	add(&w, "X-Relmq-Id", relmq__delivery_id_bytes(d));
 	add_inbox(&w, d);
 

@@ -132,7 +132,13 @@ void relmq__sql_step_fail_with(batch *b, const step *s, const relmq_error *err)
 	bool its_own = refused || relmq__db_met_lock(err) || relmq__db_took_too_long(err) || is_cut ||
 	    (err->code == RELMQ_EDB && err->flags == 0);
 
-	relmq_delivery_reason(b->ds[s->message], "%s: %s", relmq__sql_step_name(s, name), without_statement(err));
+	/* A UNIQUE key is often meant to stop a repeat, which then fails and fails again. */
+	relmq_delivery *d = b->ds[s->message];
+	bool may_be_repeat = err->code == RELMQ_EDB && err->native == ER_DUP_ENTRY && s->role == RELMQ__STEP_EFFECT &&
+	    !relmq__delivery_has_step(d) && d->saga.role == RELMQ__ROLE_NONE;
+	const char *advice = may_be_repeat ? "; to drop repeats, set once_per" : "";
+
+	relmq_delivery_reason(d, "%s: %s%s", relmq__sql_step_name(s, name), without_statement(err), advice);
 	relmq__sql_batch_fail(b, s->message, refused ? RELMQ_REJECT : RELMQ_RETRY,
 	    its_own && s->role == RELMQ__STEP_EFFECT && s->messages == 1);
 }

@@ -368,7 +368,7 @@ Test(batches, a_row_that_has_changed_since_the_read_is_not_claimed)
 	static const char *const changes[][2] = { { NULL, "1, NULL" }, { NULL, "2, NOW(6) + INTERVAL 1 HOUR" },
 		{ "2, NULL", "1, NULL" }, { "2, NULL", "2, NOW(6) + INTERVAL 1 HOUR" } };
 	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
-		relmq__preemption command = { { "do", amqp_cstring_bytes("a/order/stock"), 0, NULL, false, 0, NULL },
+		relmq__preemption command = { { .consumer = "do", .id = amqp_cstring_bytes("a/order/stock") },
 			.wanted = true };
 		relmq__preemption *all = &command;
 		env_sql(&e, "DELETE FROM message_inbox");

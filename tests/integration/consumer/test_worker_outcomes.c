@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "consumer/admission/admission.h"
-#include "consumer/inbox/payload_hash.h"
+#include "consumer/inbox/hashes.h"
 #include "records/repair.h"
 #include "records/saga.h"
 #include "support/consumer/testworker.h"
@@ -247,7 +247,7 @@ static relmq_delivery *give_a1(int64_t created_us)
 	relmq_delivery *d = give("a1", "retry");
 
 	cr_assert(relmq__msg_edit_headers(d->msg, NULL, 0, &created, 1));
-	relmq__payload_hash_set(&worker.db, d);
+	relmq__hashes_set(&worker.db, d);
 	return d;
 }
 

@@ -1,0 +1,382 @@
+/* consumer/inbox/once_per.c - the statements that claim, give back and look up the steps of once_per. */
+#include "consumer/inbox/once_per.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/uuid.h"
+#include "consumer/inbox/hashes.h"
+#include "consumer/inbox/keys.h"
+#include "db/list.h"
+#include "db/literal.h"
+#include "mq/fields.h"
+#include "records/envelope.h"
+#include "records/step_row.h"
+#include "schema/migrate.h"
+
+/* The statements change no row, but the server checks their columns and rights all the same. */
+relmq_code relmq__once_check(relmq__db *db, relmq_error *err)
+{
+	static const char *const probes[] = {
+		"SELECT business_key_hash FROM message_inbox LIMIT 0",
+		"SELECT business_key_hash FROM message_step FORCE INDEX (PRIMARY) LIMIT 0",
+		"INSERT INTO message_step (consumer, entity, step) SELECT '', '', '' FROM DUAL WHERE FALSE",
+		"DELETE FROM message_step WHERE FALSE",
+	};
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq_code code = RELMQ_OK;
+
+	for (size_t i = 0; i < sizeof(probes) / sizeof(probes[0]) && code == RELMQ_OK; i++)
+		code = relmq__db_runf(db, NULL, &why, "%s", probes[i]);
+
+	if (code == RELMQ_OK)
+		return RELMQ_OK;
+	if (code != RELMQ_EDB || db->class != RELMQ__DB_PERMANENT) {
+		*err = why;
+		return code;
+	}
+
+	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
+	    "once_per cannot use its tables (error %d): run `relmq migrate`, and grant the account SELECT, INSERT and"
+	    " DELETE on message_step",
+	    why.native);
+}
+
+/* --- lists of steps --------------------------------------------------------------------------- */
+
+/* The list `j` has a delivery's step, its id, and a number whose meaning depends on the statement. */
+static void list_step(relmq__buf *sql, const relmq_delivery *d, uint64_t number)
+{
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+
+	relmq__list_row(sql);
+	relmq__list_bytes(sql, d->once.entity.bytes, d->once.entity.len);
+	relmq__list_bytes(sql, d->once.step.bytes, d->once.step.len);
+	relmq__list_bytes(sql, id.bytes, id.len);
+	relmq__list_number(sql, number);
+}
+
+/* Ends the list, and joins it to the rows `s` of message_step. */
+static void join_steps(relmq__buf *sql, const char *consumer)
+{
+	relmq__list_end(sql, "entity VARCHAR(510), step VARCHAR(510), id VARCHAR(510), n BIGINT UNSIGNED",
+	    " STRAIGHT_JOIN message_step s FORCE INDEX (PRIMARY) ON s.entity = UNHEX(j.entity)");
+	relmq__sql_addf(sql, " AND s.step = UNHEX(j.step) AND s.consumer = %s:bytes", consumer);
+}
+
+/* Empties `sql`, and returns a copy of `ds` in the order of `compare`, to be freed. NULL: out of memory, and `sql`
+ * fails. Sessions that lock rows in one order cannot deadlock. */
+static relmq_delivery **begin_sorted(
+    relmq__buf *sql, relmq_delivery *const *ds, size_t n, int (*compare)(const void *, const void *))
+{
+	relmq_delivery **sorted = malloc(n * sizeof(relmq_delivery *));
+	relmq__buf_reset(sql);
+	if (sorted == NULL) {
+		sql->failed = true;
+		return NULL;
+	}
+
+	memcpy(sorted, ds, n * sizeof(relmq_delivery *));
+	qsort(sorted, n, sizeof(relmq_delivery *), compare);
+	return sorted;
+}
+
+/* Appends a comma, and the bytes or NULL if there are none. */
+static void add_optional(relmq__buf *sql, amqp_bytes_t value)
+{
+	relmq__buf_adds(sql, value.len > 0 ? "," : ",NULL");
+	if (value.len > 0)
+		relmq__sql_bytes(sql, value.bytes, value.len);
+}
+
+/* --- claiming --------------------------------------------------------------------------------- */
+
+bool relmq__once_any_step(relmq_delivery *const *ds, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (relmq__delivery_has_step(ds[i]))
+			return true;
+	return false;
+}
+
+static int by_step(const void *a, const void *b)
+{
+	const relmq_delivery *x = *(relmq_delivery *const *) a, *y = *(relmq_delivery *const *) b;
+	int order = relmq__bytes_compare(x->once.entity, y->once.entity);
+	return order != 0 ? order : relmq__bytes_compare(x->once.step, y->once.step);
+}
+
+/* Builds the DELETE of the unfinished rows that the deliveries have seen. Each claim writes a new row, so the time of a
+ * row tells whether another message has claimed the step since. That row stays, and fails the INSERT. False: no
+ * delivery has seen a row. */
+static bool build_replacement(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+{
+	bool any = false;
+	relmq__buf_reset(sql);
+	relmq__list_begin(sql, "DELETE s FROM");
+
+	for (size_t i = 0; i < n; i++) {
+		if (ds[i]->once.found.state != RELMQ__STEP_UNFINISHED)
+			continue;
+		list_step(sql, ds[i], ds[i]->once.found.born_us);
+		any = true;
+	}
+
+	join_steps(sql, ds[0]->consumer);
+	relmq__buf_adds(sql, " WHERE " RELMQ__BORN_US("s.created_at") " = j.n");
+	return any;
+}
+
+static void add_step_row(relmq__buf *sql, const relmq_delivery *d)
+{
+	relmq__sql_addf(sql, "(%s:bytes", d->consumer);
+	add_optional(sql, d->once.entity);
+	add_optional(sql, d->once.step);
+	add_optional(sql, relmq__delivery_id_bytes(d));
+	add_optional(sql, d->inbox.idempotency_key);
+	relmq__hash_add_value(sql, d->inbox.payload_hash);
+	relmq__hash_add_value(sql, d->inbox.key_hash);
+	relmq__buf_adds(sql, ")");
+}
+
+void relmq__once_add_claims(relmq__multi_query *multi, relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+{
+	if (!relmq__once_any_step(ds, n))
+		return;
+	if (build_replacement(sql, ds, n))
+		(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
+
+	relmq_delivery **sorted = begin_sorted(sql, ds, n, by_step);
+	relmq__buf_adds(sql,
+	    "INSERT INTO message_step (consumer, entity, step, msg_id, idempotency_key, payload_hash, business_key_hash)"
+	    " VALUES ");
+
+	for (size_t i = 0, rows = 0; sorted != NULL && i < n; i++) {
+		if (!relmq__delivery_has_step(sorted[i]))
+			continue;
+		relmq__buf_adds(sql, rows++ > 0 ? "," : "");
+		add_step_row(sql, sorted[i]);
+	}
+
+	free(sorted);
+	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
+}
+
+bool relmq__once_met_row(const relmq_error *failure, relmq_delivery *const *ds, size_t n)
+{
+	if (failure->code != RELMQ_EDB || failure->native != ER_DUP_ENTRY || !relmq__once_any_step(ds, n))
+		return false;
+
+	for (size_t i = 0; i < n; i++)
+		ds[i]->once.must_look = relmq__delivery_has_step(ds[i]);
+	return true;
+}
+
+amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d)
+{
+	return d->once.found.state == RELMQ__STEP_UNFINISHED ? d->once.found.idempotency_key : amqp_empty_bytes;
+}
+
+/* An edited message may have been called for another entity, whose next message takes that call's key. So for a step
+ * without earlier calls, it gets a new key. */
+bool relmq__once_choose_key(relmq_delivery *d)
+{
+	char uuid[RELMQ__UUID_SIZE];
+	amqp_bytes_t key = relmq__once_earlier_key(d);
+
+	bool is_edited = relmq__delivery_has_step(d) && relmq__msg_header(d->msg, RELMQ__EDITED) != NULL;
+	if (key.len == 0 && is_edited) {
+		if (relmq__uuid7(uuid) == 0)
+			key = relmq__msg_bytes(d->msg, uuid, strlen(uuid));
+	}
+
+	if (key.len == 0 || relmq__bytes_equal(key, relmq__delivery_idempotency_key(d)))
+		return false;
+	d->inbox.idempotency_key = key;
+	return true;
+}
+
+void relmq__once_build_key(relmq__buf *sql, relmq_delivery *d)
+{
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "UPDATE message_inbox SET idempotency_key = ");
+	relmq__sql_bytes(sql, d->inbox.idempotency_key.bytes, d->inbox.idempotency_key.len);
+	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
+}
+
+void relmq__once_build_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+{
+	relmq__buf_reset(sql);
+	relmq__list_begin(sql, "DELETE s FROM");
+	for (size_t i = 0; i < n; i++)
+		if (relmq__delivery_has_step(ds[i]))
+			list_step(sql, ds[i], ds[i]->inbox.epoch);
+
+	join_steps(sql, ds[0]->consumer);
+	relmq__buf_adds(sql,
+	    RELMQ__SQL_JOIN_STEPS_MESSAGE " WHERE s.msg_id = UNHEX(j.id)"
+	                                  " AND (i.state IS NULL OR i.state = " RELMQ__SQL_INBOX_PROCESSING
+	                                  " AND i.epoch = j.n)");
+}
+
+/* --- looking ---------------------------------------------------------------------------------- */
+
+/* The columns of a look. The holder is the message that the step's row names. */
+enum {
+	POSITION,
+	HOLDER,
+	BORN_US,
+	PAYLOAD_HASH,
+	IS_DONE,
+	KEY_OF_CALLS,
+	HOLDER_HAS_TOKEN,
+	HOLDER_IS_RECENT,
+	HOLDER_HAS_LEASE,
+	HOLDER_IS_LEASED,
+	OWN_IS_DONE,
+	OWN_IS_LEASED
+};
+
+/* A lease whose start lies in the future does not run: the clock has gone back. */
+#define LEASE_RUNS(row) "(NOW(6) BETWEEN " row "processed_at AND " row "lease_until) IS TRUE"
+
+static void build_look(const relmq__once_look *look, relmq_delivery *const *ds, size_t n)
+{
+	relmq__buf *sql = look->sql;
+
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "SELECT j.n, s.msg_id, " RELMQ__BORN_US("s.created_at") ", s.payload_hash, ");
+	relmq__buf_adds(sql, RELMQ__SQL_STEP_IS_DONE);
+	relmq__buf_adds(sql, ", IF(i." RELMQ__SQL_INBOX_WAS_EXTERNAL ", COALESCE(s.idempotency_key, s.msg_id), NULL)");
+	relmq__buf_adds(sql, ", i.lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%'");
+	relmq__buf_addf(sql, ", NOW(6) BETWEEN i.processed_at AND i.processed_at + INTERVAL %lld MICROSECOND",
+	    (long long) look->handler_timeout_ms * 1000);
+	relmq__buf_adds(sql, ", i.state = " RELMQ__SQL_INBOX_PROCESSING " AND i.lease_until IS NOT NULL");
+	relmq__buf_adds(sql, ", " LEASE_RUNS("i.") ", own.state = " RELMQ__SQL_INBOX_DONE ", " LEASE_RUNS("own."));
+
+	relmq__list_begin(sql, " FROM");
+	for (size_t i = 0; i < n; i++)
+		if (relmq__delivery_has_step(ds[i]))
+			list_step(sql, ds[i], i);
+
+	join_steps(sql, ds[0]->consumer);
+	relmq__buf_adds(sql, RELMQ__SQL_JOIN_STEPS_MESSAGE);
+	relmq__buf_adds(sql,
+	    " LEFT JOIN message_inbox own FORCE INDEX (PRIMARY) ON own.consumer = s.consumer"
+	    " AND own.msg_id = UNHEX(j.id)");
+}
+
+static bool is_true(const char *field)
+{
+	return field != NULL && field[0] == '1';
+}
+
+static relmq__step_state state_of(const relmq_delivery *d, MYSQL_ROW row, amqp_bytes_t holder)
+{
+	if (is_true(row[OWN_IS_DONE])) /* the claim of the id finds an ordinary duplicate */
+		return RELMQ__STEP_UNKNOWN;
+	if (relmq__bytes_equal(holder, relmq__delivery_id_bytes(d))) /* the claim of the id waits for any other copy */
+		return RELMQ__STEP_UNFINISHED;
+
+	if (is_true(row[IS_DONE]))
+		return is_true(row[OWN_IS_LEASED]) ? RELMQ__STEP_IN_PROGRESS : RELMQ__STEP_DONE;
+
+	bool may_still_run = is_true(row[HOLDER_HAS_TOKEN]) && is_true(row[HOLDER_IS_RECENT]);
+	return is_true(row[HOLDER_HAS_LEASE]) || may_still_run ? RELMQ__STEP_IN_PROGRESS : RELMQ__STEP_UNFINISHED;
+}
+
+/* Raises the epoch, so that a stalled worker of the holder cannot finish a step that another message has taken. */
+static relmq_code end_lease(const relmq__once_look *look, const char *consumer, amqp_bytes_t holder, relmq_error *err)
+{
+	relmq__buf_reset(look->sql);
+	relmq__buf_adds(look->sql, "UPDATE message_inbox SET epoch = epoch + 1, lease_until = NULL, lease_owner = ''");
+	relmq__inbox_add_where(look->sql, (relmq__inbox_key){ .consumer = consumer, .id = holder });
+	relmq__buf_adds(look->sql, " AND lease_until IS NOT NULL AND NOT " LEASE_RUNS(""));
+	return relmq__db_run(look->db, look->sql, NULL, err);
+}
+
+static relmq_code read_row(
+    const relmq__once_look *look, relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err)
+{
+	relmq__found_step *found = &d->once.found;
+	amqp_bytes_t holder = { lengths[HOLDER], row[HOLDER] };
+	amqp_bytes_t key = { lengths[KEY_OF_CALLS], row[KEY_OF_CALLS] };
+
+	found->state = state_of(d, row, holder);
+	if (found->state == RELMQ__STEP_IN_PROGRESS) {
+		bool has_run_out = is_true(row[HOLDER_HAS_LEASE]) && !is_true(row[HOLDER_IS_LEASED]);
+		return has_run_out && !look->keeps_leases ? end_lease(look, d->consumer, holder, err) : RELMQ_OK;
+	}
+	if (found->state == RELMQ__STEP_UNKNOWN)
+		return RELMQ_OK;
+
+	found->born_us = strtoull(row[BORN_US], NULL, 10);
+	found->payload_hash = relmq__hash_read(row[PAYLOAD_HASH]);
+	found->has_token = is_true(row[HOLDER_HAS_TOKEN]);
+
+	bool is_kept = relmq__delivery_keep(d, &found->holder, holder);
+	if (!is_kept || !relmq__delivery_keep(d, &found->idempotency_key, key))
+		return relmq__fail_nomem(err);
+	return RELMQ_OK;
+}
+
+relmq_code relmq__once_look_up(const relmq__once_look *look, relmq_delivery *const *ds, size_t n, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	for (size_t i = 0; i < n; i++)
+		ds[i]->once.found.state = RELMQ__STEP_UNKNOWN;
+
+	build_look(look, ds, n);
+	relmq_code code = relmq__db_ask(look->db, look->sql, &rows, err);
+
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		size_t position = strtoul(row[POSITION], NULL, 10);
+		assert(position < n);
+		code = read_row(look, ds[position], row, mysql_fetch_lengths(rows), err);
+	}
+
+	mysql_free_result(rows);
+	return code;
+}
+
+/* --- duplicates ------------------------------------------------------------------------------- */
+
+/* An assignment of an upsert that leaves a DONE row as it is. */
+#define UNLESS_DONE(column, value) column " = IF(state = " RELMQ__SQL_INBOX_DONE ", " column ", " value "), "
+
+relmq_code relmq__once_record_duplicates(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
+{
+	size_t rows = 0;
+	relmq_delivery **sorted = begin_sorted(sql, ds, n, relmq__delivery_by_id);
+	if (sorted == NULL)
+		return relmq__fail_nomem(err);
+
+	relmq__buf_adds(
+	    sql, "INSERT INTO message_inbox (consumer, msg_id, payload_hash, business_key_hash, duplicate_of) VALUES ");
+	for (size_t i = 0; i < n; i++) {
+		relmq_delivery *d = sorted[i];
+		if (d->once.found.state != RELMQ__STEP_DONE)
+			continue;
+
+		relmq__inbox_add_row(sql, rows++, relmq__inbox_key_of(d));
+		relmq__hash_add_value(sql, d->inbox.payload_hash);
+		relmq__hash_add_value(sql, d->inbox.key_hash);
+		relmq__buf_adds(sql, ",");
+		relmq__sql_bytes(sql, d->once.found.holder.bytes, d->once.found.holder.len);
+		relmq__buf_adds(sql, ")");
+	}
+	free(sorted);
+
+	/* A message that has failed or crashed may have a row. `state` changes last, because the others read it. */
+	relmq__buf_adds(sql, " ON DUPLICATE KEY UPDATE ");
+	relmq__buf_adds(sql, UNLESS_DONE("duplicate_of", "VALUES(duplicate_of)"));
+	relmq__buf_adds(sql, UNLESS_DONE("payload_hash", "VALUES(payload_hash)"));
+	relmq__buf_adds(sql, UNLESS_DONE("business_key_hash", "VALUES(business_key_hash)"));
+	relmq__buf_adds(sql, UNLESS_DONE("processed_at", "NOW(6)") UNLESS_DONE("lease_owner", "''"));
+	relmq__buf_adds(sql, "lease_until = NULL, state = " RELMQ__SQL_INBOX_DONE);
+
+	return rows > 0 ? relmq__db_run(db, sql, NULL, err) : RELMQ_OK;
+}

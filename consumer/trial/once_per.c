@@ -1,0 +1,61 @@
+/* consumer/trial/once_per.c - says what the queue's once_per would do with a message. Writes nothing. */
+#include "consumer/inbox/once_per.h"
+
+#include "base/hash.h"
+#include "consumer/trial/parts.h"
+
+static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq_error *err)
+{
+	relmq__db db;
+	relmq__buf sql = { 0 };
+	const relmq__once_look look = { .db = &db,
+		.sql = &sql,
+		.handler_timeout_ms = t->queue.settings->handler_timeout_ms,
+		.keeps_leases = true };
+
+	relmq_code code = relmq__db_open_any(&db, &t->settings->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
+	if (code == RELMQ_OK)
+		code = relmq__once_check(&db, err);
+	if (code == RELMQ_OK)
+		code = relmq__once_look_up(&look, &d, 1, err);
+
+	relmq__db_close(&db);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static void say_duplicate(const relmq_delivery *d)
+{
+	const relmq__found_step *found = &d->once.found;
+	bool has_other_payload = found->payload_hash != 0 &&
+	    found->payload_hash != relmq__payload_hash(d->msg->body.bytes, d->msg->body.len);
+
+	if (found->holder.len == 0)
+		relmq__trial_say("outcome: duplicate: message_step has this step, so no handler would run");
+	else
+		relmq__trial_say("outcome: duplicate: message %s has done this step%s, so no handler would run",
+		    (const char *) found->holder.bytes, has_other_payload ? ", with another payload" : "");
+}
+
+relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error *err)
+{
+	relmq__trial_say("once_per: entity %.*s, step %.*s", (int) d->once.entity.len,
+	    (const char *) d->once.entity.bytes, (int) d->once.step.len, (const char *) d->once.step.bytes);
+
+	/* A request can be shown without the database, but --call must not repeat an effect. */
+	relmq_code code = look_up(t, d, err);
+	if (code != RELMQ_OK && !t->may_act) {
+		relmq__trial_say("note: it is not known whether the step is done: %s", err->text);
+		return RELMQ_OK;
+	}
+	if (code != RELMQ_OK)
+		return code;
+
+	if (d->once.found.state == RELMQ__STEP_DONE)
+		say_duplicate(d);
+	else if (d->once.found.state == RELMQ__STEP_IN_PROGRESS)
+		relmq__trial_say("note: a handler has another message for this step, so a consumer would wait for it");
+	else if (relmq__handler_kind_is_external(t->queue.settings->handler.kind))
+		(void) relmq__once_choose_key(d);
+	return RELMQ_OK;
+}
