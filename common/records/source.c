@@ -93,6 +93,8 @@ static const char *read_payload(const relmq__source *id, amqp_bytes_t body, relm
 
 	if (v.kind == RELMQ__JSON_MISSING)
 		return "is missing";
+	if (v.kind == RELMQ__JSON_NULL)
+		return "is null";
 	if (v.kind == RELMQ__JSON_TWICE)
 		return "is there twice";
 

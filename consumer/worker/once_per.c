@@ -88,7 +88,7 @@ static void drop(relmq__worker_context *w, relmq_delivery *d)
 	relmq__work_queue *q = w->transaction.queue;
 	const relmq__found_step *found = &d->once.found;
 
-	RELMQ_FAIL_POINT("consumer.step_was_done");
+	RELMQ_FAIL_POINT("consumer.duplicate_recorded");
 	LOG_ABOUT(d->msg, d->queue,
 	    relmq__repeats_log(&q->once_log,
 	        "queue %s: message %s is a duplicate by once_per: %s%s has done the same step", d->queue,
@@ -125,6 +125,7 @@ static bool may_claim(const relmq__worker_context *w, relmq_delivery *d, size_t 
 	d->once.must_look = state != RELMQ__STEP_UNKNOWN; /* what was found holds for one claim only */
 
 	if (state == RELMQ__STEP_IN_PROGRESS) {
+		RELMQ_FAIL_POINT("consumer.step_in_progress");
 		d->not_before_ms = relmq__now_ms() + WAIT_MS;
 		return false;
 	}

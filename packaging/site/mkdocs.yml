@@ -24,6 +24,7 @@ nav:
       - guides/WRITING.md
       - guides/EVENTS.md
       - guides/HANDLERS.md
+      - guides/IDEMPOTENCY.md
       - guides/LANGUAGES.md
       - guides/TESTING.md
       - guides/AMQP_CLIENTS.md

@@ -111,7 +111,7 @@ class Stream:
         self.write([{"k": 1, "v": 1}, {"k": 2, "v": 1, "id": "x" * 256}, {"k": 3, "v": 1, "id": None},
                     {"k": 4, "v": 1, "id": "x" * 255}])
         daemon = self.start("relmq", "run")
-        for reason in "is missing", "has more than 255 bytes", "is neither text nor a number":
+        for reason in "is missing", "has more than 255 bytes", "is null":
             self.until(lambda: self.number("SELECT COUNT(*) FROM message_failure WHERE reason = %s",
                                            "the message has no key, and key_from payload.id " + reason))
         self.until(lambda: self.reported(lambda report: report["total"]["parked"]), 3)

@@ -68,7 +68,7 @@ static const struct {
 	{ "", "{}", BYTES("{\"id\":\"1\",\"source\":\"a\",\"type\":\"t\"}"), NULL, 0, "its queue no id_from" },
 	{ "payload.id", "{}", BYTES("{}"), NULL, 0, "payload.id is missing" },
 	{ "payload.id", "{}", BYTES("{\"id\":\"\"}"), NULL, 0, "payload.id is empty" },
-	{ "payload.id", "{}", BYTES("{\"id\":null}"), NULL, 0, "neither text nor a number" },
+	{ "payload.id", "{}", BYTES("{\"id\":null}"), NULL, 0, "is null" },
 	{ "payload.id", "{}", BYTES("{\"id\":{}}"), NULL, 0, "neither text nor a number" },
 	{ "payload.id", "{}", BYTES("{\"id\":1,\"id\":2}"), NULL, 0, "payload.id is there twice" },
 	{ "payload.id", "{}", BYTES("{\"id\":\"" LONGEST "6\"}"), NULL, 0, "more than 255 bytes" },

@@ -1,0 +1,163 @@
+"""No effect is doubled when once_per comes or goes, or the handler's kind changes, while a call's answer is lost."""
+
+import json
+import signal
+
+from tests.rig import gate
+
+from .orders import CALLS, DROPPED, EFFECTS, STORE, ByHttp, InPlugin, Orders, message
+
+PATIENT = {"max_attempts": 1000, "tiers": ["200ms"]}
+
+
+class Deploys(ByHttp, Orders):
+    def lose_answer(self, m, **keys):
+        """The service commits the message's call, and the consumer dies before it has recorded the answer."""
+        self.use(**PATIENT | keys)
+        consumer = self.consumer(fail="consumer.external_ran=kill")
+        self.write(m)
+        self.ends(consumer, -signal.SIGKILL)
+        self.assertEqual(self.sql(EFFECTS), f"42:placed:{m['id']}")
+
+    def finish(self, count, **keys):
+        self.use(**PATIENT | keys)
+        self.consumer()
+        self.until_done(count)
+
+    @gate
+    def test_the_key_is_added(self):
+        self.lose_answer(message("a", 42), once_per=None)
+        self.finish(1)
+        self.run_each(message("b", 42))
+        self.assertEqual((self.sql(EFFECTS), self.sql(CALLS)), ("42:placed:a", "a as a,a as a"))
+        self.assertEqual(self.sql(DROPPED), "b<a")
+
+    def test_the_key_is_added_beside_a_consumer_that_lacks_it(self):
+        self.use(**PATIENT, once_per=None)
+        self.lost_answers.add("a")
+        old = self.consumer()
+        self.write(message("a", 42))
+        self.until_sql(EFFECTS, "42:placed:a")
+
+        self.use(**PATIENT)
+        self.until_logged(self.consumer(), "consuming")
+        self.stop(old)
+        self.lost_answers.clear()
+        self.until_done(1)
+        self.run_each(message("b", 42))
+        self.assertEqual((self.sql(EFFECTS), self.sql(DROPPED)), ("42:placed:a", "b<a"))
+
+    @gate
+    def test_the_key_is_removed(self):
+        self.lose_answer(message("a", 42))
+        self.finish(1, once_per=None)
+        self.assertEqual((self.sql(EFFECTS), self.sql(CALLS)), ("42:placed:a", "a as a,a as a"))
+
+    def test_a_message_that_was_finished_without_the_key_counts_when_the_key_is_back(self):
+        self.lose_answer(message("a", 42))
+        self.use(once_per=None)
+        consumer = self.consumer()
+        self.until_done(1)
+        self.stop(consumer)
+
+        self.write(message("b", 42))
+        self.finish(2)
+        self.assertEqual(self.sql(DROPPED), "b<a")
+
+    def park_first(self, gate_name):
+        self.use()
+        consumer = self.consumer()
+        self.run_each(message("a", 42, gate=gate_name))
+        self.stop(consumer)
+
+    def test_a_second_message_keeps_the_key_of_the_first_when_once_per_is_removed(self):
+        self.park_first("missing")
+        self.lose_answer(message("b", 42))
+        self.finish(1, once_per=None)
+        self.assertEqual((self.sql(EFFECTS), self.sql(CALLS)), ("42:placed:b", "a as a,b as a,b as a"))
+
+    def test_a_sql_handler_takes_over_a_lost_answer(self):
+        self.lose_answer(message("a", 42))
+        self.finish(1, handler={"kind": "sql", "statements": [STORE]})
+        self.run_each(message("b", 42))
+        self.assertEqual((self.sql(EFFECTS), self.sql(DROPPED)), ("42:placed:a", "b<a"))
+
+    def take_over_with(self, **keys):
+        self.write(message("b", 42))
+        self.finish(1, **keys)
+        self.run_each(message("c", 42))
+        self.assertEqual(self.sql(DROPPED), "c<b")
+
+    def as_plugin(self):
+        self.payload = lambda m: InPlugin.payload(self, m)
+        return {"handler": InPlugin.handler(self), "once_per": "header.order"}
+
+    def test_a_sql_handler_does_not_repeat_what_the_service_has_done_for_another_message(self):
+        self.park_first("fails after commit")
+        self.take_over_with(handler={"kind": "sql", "statements": [STORE]})
+        self.assertEqual(self.sql(EFFECTS), "42:placed:a")
+
+    def test_a_c_handler_does_not_repeat_it_either(self):
+        self.park_first("fails after commit")
+        self.take_over_with(**self.as_plugin())
+        self.assertEqual(self.sql(EFFECTS), "42:placed:a")
+
+    def test_a_c_handler_does_the_step_of_a_failed_call_and_stops_a_late_one(self):
+        self.park_first("missing")
+        self.take_over_with(**self.as_plugin())
+        self.assertEqual(self.sql(EFFECTS), "42:placed:b")
+        self.assertEqual(self.sql("SELECT msg_id FROM message_inbox WHERE consumer = 'orders/relmq-handler'"), "a")
+
+
+class Stalls(ByHttp, Orders):
+    def test_a_stalled_consumer_cannot_finish_a_step_that_another_message_has_taken(self):
+        """The service answers both calls with `emit`, and only one of them may be sent."""
+        self.configure(consumer={"workers": 1, "prefetch": 1, "lease": "1s"})
+        self.use(consumers="all")
+        (stalls := self.folder / "stalls").touch()
+        self.consumer(fail=f"consumer.external_ran=hold:{stalls}")
+        self.write(message("a", 42))
+        self.until(stalls.read_bytes)
+
+        self.consumer()
+        self.run_each(message("b", 42))
+        stalls.unlink()
+        self.until_sql(DROPPED, "a<b")
+        self.assertEqual((self.sql(EFFECTS), self.sql(CALLS)), ("42:placed:a", "a as a,b as a"))
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+        self.until_sql("SELECT COUNT(*) FROM mails", 1)
+
+
+class Edits(ByHttp, Orders):
+    """A message for order 42 fails, and a person replays it for order 43. It keeps its id."""
+
+    def replay_for_43(self):
+        (self.folder / "body.json").write_text(json.dumps({"order": 43, "gate": "open"}))
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "--edit", "body.json", "a")
+        self.until_sql("SELECT state FROM message_inbox WHERE consumer = 'orders' AND msg_id = 'a'", 1)
+
+    def begin(self, **keys):
+        self.use(**keys)
+        self.consumer()
+        self.run_each(message("a", 42, gate="missing"))
+
+    def test_order_42_is_not_done_by_that(self):
+        self.begin()
+        self.replay_for_43()
+        self.run_each(message("b", 42), message("c", 43))
+        self.assertEqual((self.sql(EFFECTS), self.sql(DROPPED)), ("42:placed:b,43:placed:a", "c<a"))
+
+    def test_order_43_runs_although_its_id_has_been_the_key_of_order_42(self):
+        self.begin()
+        self.run_each(message("b", 42))
+        self.replay_for_43()
+        self.assertEqual(self.sql(EFFECTS), "42:placed:b,43:placed:a")
+
+    def test_an_edit_of_only_the_header_does_not_do_order_42_either(self):
+        self.begin(once_per="header.order")
+        self.sql("INSERT INTO gates VALUES ('missing')")
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "--header", "order=43", "a")
+        self.until_done(1)
+        self.run_each(message("b", 42))
+        self.assertEqual(self.sql(DROPPED), "NULL")
+        self.assertEqual(self.number("SELECT COUNT(*) FROM effects"), 2)

@@ -1,0 +1,150 @@
+"""Where once_per finds a message's entity and step, and what happens if it cannot."""
+
+import json
+
+from tests.integration.interceptor import Recorder, cost
+from tests.rig import ENV, gate, manage, quick
+
+from .orders import DROPPED, EFFECTS, STORE, Orders, message
+
+STEPS = "SELECT GROUP_CONCAT(entity, ':', step ORDER BY entity, step) FROM message_step"
+
+
+class Values(Orders):
+    @gate
+    def test_a_message_without_a_usable_value_is_parked_with_its_reason(self):
+        self.use()
+        self.consumer()
+        values = {"null": None, "empty": "", "object": {"id": 1}, "true": True, "long": "x" * 256, "longest": "x" * 255}
+        self.write(*(message(name, value) for name, value in values.items()),
+                   message("missing", 0) | {"body": {"gate": "open"}})
+
+        lead = "the message has no value for once_per: payload.order "
+        self.until(self.parked, {name: lead + reason for name, reason in {
+            "null": "is null", "empty": "is empty", "object": "is neither text nor a number",
+            "true": "is neither text nor a number", "long": "has more than 255 bytes", "missing": "is missing"}.items()})
+        self.until_sql("SELECT GROUP_CONCAT(msg_id) FROM effects", "longest")
+
+    def test_entities_are_compared_as_bytes(self):
+        self.use()
+        self.consumer()
+        self.run_each(*(message(f"m{n}", order) for n, order in enumerate(["tea", "Tea", "tea ", "t'é\\", "t'é\\"])))
+        self.assertEqual(self.sql(DROPPED), "m4<m3")
+
+    def test_the_business_key(self):
+        self.use(once_per="business_key")
+        self.consumer()
+        self.run_each(message("a", 1, key="k"), message("b", 2, key="k"), message("c", 3) | {"key": ""})
+        self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("k:placed", "b<a"))
+        self.assertEqual(self.parked(), {"c": "the message has no value for once_per: business_key is missing"})
+
+    def test_the_business_key_that_key_from_finds(self):
+        self.use(once_per="business_key", key_from="payload.order")
+        self.consumer()
+        self.run_each(message("a", 42) | {"key": ""}, message("b", 42) | {"key": ""})
+        self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:placed", "b<a"))
+
+    def test_the_first_of_several_paths(self):
+        self.use(once_per="payload.refund, payload.order")
+        self.consumer()
+        self.run_each(message("a", 42), message("b", 42, refund=7), message("c", 43, refund=7))
+        self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:placed,7:placed", "c<b"))
+
+    def test_the_step_is_the_type_that_type_from_finds(self):
+        self.use(handler={"kind": "sql", "type_from": "payload.what", "statements": [STORE]})
+        self.consumer()
+        self.run_each(*(message(name, 42, "", what=what) for name, what in zip("abc", ("placed", "cancelled", "placed"))),
+                      message("d", 42, ""))
+        self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:cancelled,42:placed", "c<a"))
+        self.assertEqual(self.parked(), {"d": "the message has no type, and payload.what is missing"})
+
+    def test_without_a_type_the_step_is_an_events_routing_key_also_in_a_replay(self):
+        self.use(bindings=[{"exchange": "shop", "routing_key": "order.*"}])
+        self.consumer()
+        for name, key, gate_name in (("a", "order.placed", "missing"), ("b", "order.paid", "open"),
+                                     ("c", "order.placed", "open"), ("d", "order.paid", "open")):
+            self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload) VALUES ('shop', %s, %s, %s)",
+                     key, name, json.dumps({"order": 42, "gate": gate_name}))
+            self.until(lambda name=name: self.has_ended(name))
+        self.run_each(message("e", 42, ""), message("f", 42, ""))
+
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes")
+        self.until_sql(DROPPED, "a<c,d<b,f<e")
+        self.assertEqual(self.sql(STEPS), "42:(no type),42:order.paid,42:order.placed")
+
+
+class ValuesWithoutBroker(Values):
+    servers = ("mysql",)
+
+
+class OtherPublishers(Orders):
+    def publish(self, order, **properties):
+        manage("POST", f"exchanges/{self.name}/amq.default/publish",
+               {"routing_key": "orders", "properties": properties, "payload_encoding": "string",
+                "payload": json.dumps({"order": order, "gate": "open"})})
+
+    def test_random_ids_get_one_effect_for_each_order(self):
+        self.use(id_from="random")
+        self.consumer()
+        for order in 1, 2, 1:
+            self.publish(order)
+        self.until_done(3)
+        self.assertEqual(self.sql("SELECT order_id FROM effects ORDER BY 1"), "1\n2")
+
+    def test_id_from_that_is_used_gets_no_hint(self):
+        self.use(once_per=None, id_from="payload.order")
+        consumer = self.consumer()
+        self.publish(1)
+        self.until(lambda: self.counted("done"), 1)
+        self.assertNotIn("once_per", self.status() + consumer.log())
+
+
+class Costs(Orders):
+    keys = {"batch_max": 1}
+
+    @quick
+    def test_a_message_takes_two_round_trips(self):
+        self.configure(consumer={"workers": 1})
+        self.use()
+        self.write(message("first", 0), *(message(f"m{n}", n) for n in range(40)))
+        proxy = self.enterContext(Recorder(self.config["mysql"]["port"]))
+        self.consumer(config={"mysql": {"port": proxy.port}})
+        self.until_done(41)
+
+        worker = next(link for link, text in proxy.sent[:] if "INSERT INTO effects" in text)
+        sent = [text for link, text in proxy.sent[:] if link is worker]
+        claims = [i for i, text in enumerate(sent) if "INSERT INTO effects" in text]
+        self.assertEqual(min(cost(sent[a:b]) for a, b in zip(claims, claims[1:])), (2, 6))
+
+
+class Start(Orders):
+    servers = ("mysql",)
+
+    def test_a_wrong_source_is_refused(self):
+        for source in "queue", "order_id", "random":
+            self.configure(consumer={"queues": self.queues(once_per=source)})
+            self.assertIn("once_per must be business_key, header.NAME", self.call("relmq-consumer", status=2))
+
+    def test_the_consumer_does_not_start_without_the_columns_or_the_rights(self):
+        advice = "run `relmq migrate`, and grant the account SELECT, INSERT and DELETE on message_step"
+        self.use()
+        self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
+        self.addCleanup(self.sql, f"DROP USER {self.name}")
+        self.sql(f"GRANT SELECT, INSERT, UPDATE ON {self.name}.* TO {self.name}")
+        self.assertIn(advice, self.call("relmq-consumer", config={"mysql": {"user": self.name}}, status=1))
+
+        self.forget_addition()
+        self.assertIn(advice, self.call("relmq-consumer", status=1))
+
+    def forget_addition(self):
+        self.sql("ALTER TABLE message_inbox DROP duplicate_of, DROP idempotency_key, DROP business_key_hash;"
+                 "ALTER TABLE message_step DROP msg_id, DROP payload_hash, DROP idempotency_key, DROP business_key_hash;"
+                 "DELETE FROM relmq_schema_addition WHERE version >= 32")
+
+    def test_a_queue_without_the_key_needs_no_addition(self):
+        self.use(once_per=None)
+        self.forget_addition()
+        self.consumer()
+        self.run_each(message("a", 42), message("b", 42))
+        self.assertEqual(self.sql(EFFECTS), "42:placed:a,42:placed:b")
+        self.assertEqual(self.number("SELECT COUNT(payload_hash) FROM message_inbox"), 2)
