@@ -8,6 +8,7 @@
 #include "db/times.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
+#include "schema/migrate.h"
 
 enum { BUDGET_MS = 500 };
 
@@ -55,6 +56,10 @@ relmq__latest *relmq__latest_new(relmq__db *db, const relmq__snapshot *snapshot)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(BUDGET_MS), &err);
 
+	bool marks_duplicates = false;
+	if (code == RELMQ_OK)
+		code = relmq__schema_has(db, "message_inbox", "duplicate_of", &marks_duplicates, &err);
+
 	bool keeps_rows = false;
 	if (snapshot->settings->publisher.keep_sent)
 		keeps_rows = strcmp(relmq__index_to_force(db, RELMQ__INDEX_MSG_ID), "msg_id") == 0;
@@ -65,8 +70,8 @@ relmq__latest *relmq__latest_new(relmq__db *db, const relmq__snapshot *snapshot)
 			code = relmq__fail(&err, RELMQ_EDB, 0, "reading message_inbox took too long");
 
 		if (code == RELMQ_OK)
-			code = relmq__successes_read(
-			    db, snapshot->queues[i].inbox, all[i].items, RELMQ__LATEST_MAX, &all[i].count, &err);
+			code = relmq__successes_read(db, snapshot->queues[i].inbox, marks_duplicates, all[i].items,
+			    RELMQ__LATEST_MAX, &all[i].count, &err);
 		if (!relmq__known_set(&all[i].part, code, &err) || all[i].count == 0)
 			continue;
 

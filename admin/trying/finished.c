@@ -86,8 +86,13 @@ static relmq_code read_rows(const look *l, const char *isolation, MYSQL_RES **ou
 		add_range(&sql, s, " OR ", later(s->floor_us, s->looked_us - again_us()), l->now_us - again_us());
 	for (size_t i = 0; i < s->open.len / sizeof(*open); i++)
 		add_range(&sql, s, " OR ", open[i], open[i]);
-	relmq__buf_addf(&sql, ")%s ORDER BY %s DESC LIMIT %d", s->failures ? "" : " AND " RELMQ__SQL_SUCCEEDED,
-	    time_column(s), RELMQ__FINISHED_MAX);
+	relmq__buf_adds(&sql, ")");
+
+	if (!s->failures)
+		relmq__buf_adds(&sql, " AND " RELMQ__SQL_SUCCEEDED);
+	if (!s->failures && s->marks_duplicates)
+		relmq__buf_adds(&sql, " AND " RELMQ__SQL_NOT_DUPLICATE);
+	relmq__buf_addf(&sql, " ORDER BY %s DESC LIMIT %d", time_column(s), RELMQ__FINISHED_MAX);
 
 	relmq_code code = relmq__db_runf(l->db, NULL, l->err, "SET SESSION TRANSACTION ISOLATION LEVEL %s", isolation);
 	if (code == RELMQ_OK)

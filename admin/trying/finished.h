@@ -22,8 +22,9 @@ typedef struct relmq__finished {
 typedef struct relmq__finished_source {
 	/* Set by the caller; the rest is zero at first. */
 	const char *queue, *consumer;
-	bool failures;    /* the source is message_failure; else message_inbox */
-	int64_t floor_us; /* older rows are ignored; rises when a look is cut at RELMQ__FINISHED_MAX */
+	bool failures;         /* the source is message_failure; else message_inbox */
+	bool marks_duplicates; /* message_inbox has the column duplicate_of; may change between looks */
+	int64_t floor_us;      /* older rows are ignored; rises when a look is cut at RELMQ__FINISHED_MAX */
 
 	int64_t looked_us;
 	relmq__buf found; /* the rows already reported that a later look can meet again */

@@ -115,7 +115,13 @@ static relmq_code look(tail *t, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = read_clock(t, &now_us, err);
 
+	/* Each look asks, because `relmq migrate` may add the column while the command runs. */
+	bool marks_duplicates = false;
+	if (code == RELMQ_OK)
+		code = relmq__schema_has(&t->db, "message_inbox", "duplicate_of", &marks_duplicates, err);
+
 	for (size_t i = 0; i < t->count && code == RELMQ_OK; i++) {
+		t->sources[i].marks_duplicates = marks_duplicates;
 		code = relmq__finished_look(&t->sources[i], &t->db, now_us, &found, &skipped, err);
 		if (skipped > 0)
 			print_skipped(t, &t->sources[i], skipped);

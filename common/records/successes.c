@@ -9,8 +9,8 @@
 
 enum { FEW_ROWS = 100, MANY_ROWS = 10000 };
 
-static relmq_code read_among(
-    relmq__db *db, const char *consumer, int rows, relmq__success *out, size_t max, size_t *count, relmq_error *err)
+static relmq_code read_among(relmq__db *db, const char *consumer, bool marks_duplicates, int rows, relmq__success *out,
+    size_t max, size_t *count, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_askf(db, &res, err,
@@ -18,8 +18,9 @@ static relmq_code read_among(
 	    " (SELECT consumer, msg_id FROM message_inbox IGNORE INDEX (PRIMARY) WHERE consumer = %s:bytes"
 	    " AND processed_at <= NOW(6) ORDER BY processed_at DESC LIMIT %d) k STRAIGHT_JOIN message_inbox i"
 	    " FORCE INDEX (PRIMARY) ON i.consumer = k.consumer AND i.msg_id = k.msg_id WHERE " RELMQ__SQL_SUCCEEDED
-	    " ORDER BY i.processed_at DESC, i.msg_id DESC LIMIT %zu",
-	    RELMQ__EPOCH_US("i.processed_at"), consumer, rows, max);
+	    "%s ORDER BY i.processed_at DESC, i.msg_id DESC LIMIT %zu",
+	    RELMQ__EPOCH_US("i.processed_at"), consumer, rows, marks_duplicates ? " AND " RELMQ__SQL_NOT_DUPLICATE : "",
+	    max);
 
 	*count = 0;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count) {
@@ -35,9 +36,11 @@ static relmq_code read_among(
 }
 
 /* Looks among a few of the newest rows, and then among many: the rows of open calls are among the newest too. */
-relmq_code relmq__successes_read(
-    relmq__db *db, const char *consumer, relmq__success *out, size_t max, size_t *count, relmq_error *err)
+relmq_code relmq__successes_read(relmq__db *db, const char *consumer, bool marks_duplicates, relmq__success *out,
+    size_t max, size_t *count, relmq_error *err)
 {
-	relmq_code code = read_among(db, consumer, FEW_ROWS, out, max, count, err);
-	return code == RELMQ_OK && *count < max ? read_among(db, consumer, MANY_ROWS, out, max, count, err) : code;
+	relmq_code code = read_among(db, consumer, marks_duplicates, FEW_ROWS, out, max, count, err);
+	if (code == RELMQ_OK && *count < max)
+		code = read_among(db, consumer, marks_duplicates, MANY_ROWS, out, max, count, err);
+	return code;
 }

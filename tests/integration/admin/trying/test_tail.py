@@ -36,6 +36,20 @@ class Following(Desk):
 
 
 class Outcomes(Following):
+    def test_a_message_that_once_per_has_dropped_is_no_success(self):
+        self.sql(DONE % "came-first")
+        self.sql("INSERT INTO message_inbox (consumer, msg_id, duplicate_of)"
+                 " VALUES ('orders', 'came-second', 'came-first'), ('orders', 'came-third', '')")
+        self.serve(cache="0s")
+
+        for shown in self.relmq("tail", "--once", "--since", "1h"), self.get("/queue?name=orders").text:
+            self.assertIn("came-first", shown)
+            self.assertNotRegex(shown, "came-second|came-third")
+
+        self.sql("ALTER TABLE message_inbox DROP COLUMN duplicate_of")  # as before a migration
+        self.assertIn("came-first", self.relmq("tail", "--once", "--since", "1h"))
+        self.until(lambda: "came-second" in self.get("/queue?name=orders").text)
+
     def test_it_shows_done_retry_and_parked_without_the_payload(self):
         self.follow()
         self.start("relmq", "run")
