@@ -29,6 +29,11 @@ static const struct {
 	    "state IN (" RELMQ__SQL_SAGA_DONE ", " RELMQ__SQL_SAGA_UNDONE ") AND name = " },
 };
 
+typedef struct selection {
+	relmq__buf rows; /* a table with its WHERE; empty: no rows */
+	int64_t count;   /* of the rows that were deleted, or would be */
+} selection;
+
 static relmq_code fail_in_use(const char *retention, relmq_error *err)
 {
 	return relmq__fail(err, RELMQ_EINVAL, 0,
@@ -175,12 +180,66 @@ static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char
 	return code;
 }
 
-/* Deletes as a recorded action. `rows` is `table` with its WHERE. */
+/* Chooses the old rows of message_step under a name of the inbox. An account that was set up to purge only the inbox
+ * may have no right to them. It gets a warning, and `steps` stays empty. */
+static relmq_code choose_steps(relmq__db *db, const char *name, int64_t age_s, selection *steps, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	MYSQL_RES *plan = NULL;
+
+	relmq__sql_addf(&steps->rows, "%s WHERE created_at < NOW(6) - INTERVAL %lld SECOND AND consumer = %s:bytes",
+	    "message_step", (long long) age_s, name);
+	if (steps->rows.failed)
+		return relmq__fail_nomem(err);
+
+	/* EXPLAIN needs the rights of its statement, and changes nothing. */
+	relmq_code code = relmq__db_askf(db, &plan, &why, "EXPLAIN DELETE FROM %s", steps->rows.data);
+	mysql_free_result(plan);
+	if (code == RELMQ_OK)
+		return RELMQ_OK;
+
+	relmq__buf_free(&steps->rows);
+	if (relmq__db_is_outage(db->class)) {
+		*err = why;
+		return code;
+	}
+
+	(void) relmq__program_fail("purge: warning: any rows of message_step with this name stay: %s", why.text);
+	return RELMQ_OK;
+}
+
+static relmq_code count_rows(relmq__db *db, selection *s, relmq_error *err)
+{
+	if (s->rows.len == 0)
+		return RELMQ_OK;
+	return relmq__db_number(db, 0, &s->count, err, "SELECT COUNT(*) FROM %s", s->rows.data);
+}
+
+/* Deletes in pages, and keeps the action's record alive. */
+static relmq_code delete_rows(relmq__command_action *c, selection *s, bool is_recorded, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+
+	for (uint64_t page = RELMQ__PAGE_ROWS; code == RELMQ_OK && page == RELMQ__PAGE_ROWS;) {
+		relmq__record_tick(&c->record);
+		code = relmq__record_check(&c->record, err);
+		if (code == RELMQ_OK)
+			code = relmq__db_runf(
+			    c->record.db, &page, err, "DELETE FROM %s LIMIT %d", s->rows.data, RELMQ__PAGE_ROWS);
+
+		if (code == RELMQ_OK)
+			s->count += (int64_t) page;
+		if (is_recorded)
+			c->record.done = (uint64_t) s->count;
+	}
+	return code;
+}
+
+/* Deletes as one recorded action, whose subject is `table`, and which counts only that table's rows. */
 static relmq_code purge(
-    relmq__db *db, const relmq__args *a, const char *table, const char *rows, int64_t *count, relmq_error *err)
+    relmq__db *db, const relmq__args *a, const char *table, selection *old, selection *steps, relmq_error *err)
 {
 	relmq__command_action c;
-	relmq_code code = RELMQ_OK;
 
 	relmq__command_action_init(&c, RELMQ__ACT_UNKNOWN, relmq__args_text(a, "--why"), a);
 	c.record.db = db;
@@ -188,15 +247,10 @@ static relmq_code purge(
 	c.record.subject = table;
 	(void) relmq__record_begin(&c.record);
 
-	for (uint64_t page = RELMQ__PAGE_ROWS; code == RELMQ_OK && page == RELMQ__PAGE_ROWS;) {
-		relmq__record_tick(&c.record);
-		code = relmq__record_check(&c.record, err);
-		if (code == RELMQ_OK)
-			code = relmq__db_runf(db, &page, err, "DELETE FROM %s LIMIT %d", rows, RELMQ__PAGE_ROWS);
-		c.record.done += code == RELMQ_OK ? page : 0;
-	}
+	relmq_code code = delete_rows(&c, old, true, err);
+	if (code == RELMQ_OK && steps->rows.len > 0)
+		code = delete_rows(&c, steps, false, err);
 
-	*count = (int64_t) c.record.done;
 	(void) relmq__command_action_end(&c, code == RELMQ_OK ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED, err);
 	return code;
 }
@@ -207,7 +261,7 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	while (k < SAGAS && strcmp(kinds[k].name, a->subcommand->name) != 0)
 		k++;
 
-	int64_t count = 0, age_ms = relmq__args_number(a, "--older-than", -1);
+	int64_t age_ms = relmq__args_number(a, "--older-than", -1);
 	if (age_ms < 0 || a->operand_count != (k >= IDS ? 1U : 0U))
 		return relmq__program_misuse(
 		    "purge %s needs %s--older-than", kinds[k].name, k >= IDS ? "one NAME and " : "");
@@ -219,35 +273,46 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 		return relmq__program_misuse("`relmq resend` does not read a handler's claims: leave out --queue");
 
 	relmq__db db;
-	relmq__buf rows = { 0 };
+	selection old = { 0 }, steps = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__mysql_settings long_timeouts = s->mysql;
 	const char *name = k >= IDS ? a->operands[0] : "";
 	bool yes = relmq__args_has(a, "--yes");
+	int64_t age_s = (age_ms + 999) / 1000;
 
-	relmq__sql_addf(&rows, "%s WHERE %s < NOW(6) - INTERVAL %lld SECOND AND %s", kinds[k].table, kinds[k].time,
-	    (long long) (age_ms + 999) / 1000, kinds[k].condition);
+	relmq__sql_addf(&old.rows, "%s WHERE %s < NOW(6) - INTERVAL %lld SECOND AND %s", kinds[k].table, kinds[k].time,
+	    (long long) age_s, kinds[k].condition);
 	if (k >= IDS)
-		relmq__sql_bytes(&rows, name, strlen(name));
+		relmq__sql_bytes(&old.rows, name, strlen(name));
 
 	relmq_code code = relmq__migrate_open(&db, &long_timeouts, &err);
 	if (code == RELMQ_OK)
-		code = rows.failed ? relmq__fail_nomem(&err) : check_unused(&db, s, k, name, &err);
+		code = old.rows.failed ? relmq__fail_nomem(&err) : check_unused(&db, s, k, name, &err);
 	if (code == RELMQ_OK)
 		code = check_queues(&db, a, &err);
+	if (code == RELMQ_OK && k == IDS && !is_of_handler(name))
+		code = choose_steps(&db, name, age_s, &steps, &err);
+
 	if (code == RELMQ_OK && has_queues && yes)
-		code = record_forgotten(&db, a, &rows, &err);
+		code = record_forgotten(&db, a, &old.rows, &err);
 	if (code == RELMQ_OK)
-		code = yes ? purge(&db, a, kinds[k].table, rows.data, &count, &err)
-		           : relmq__db_number(&db, 0, &count, &err, "SELECT COUNT(*) FROM %s", rows.data);
+		code = yes ? purge(&db, a, kinds[k].table, &old, &steps, &err) : count_rows(&db, &old, &err);
+	if (code == RELMQ_OK && !yes)
+		code = count_rows(&db, &steps, &err);
 
 	if (code == RELMQ_OK && k == IDS)
-		code = tell_of_resend(&db, a, name, count, &err);
+		code = tell_of_resend(&db, a, name, old.count, &err);
+
+	/* Scripts read the last line, or look for its words, so the line about steps comes before it and has others. */
+	if (code == RELMQ_OK && steps.count > 0)
+		(void) printf("the name's %lld old step(s) in message_step %s\n", (long long) steps.count,
+		    yes ? "are gone too" : "would go too");
 	if (code == RELMQ_OK)
-		(void) printf("%s %lld row(s) of %s%s\n", yes ? "deleted" : "would delete", (long long) count,
+		(void) printf("%s %lld row(s) of %s%s\n", yes ? "deleted" : "would delete", (long long) old.count,
 		    kinds[k].table, yes ? "" : "; this was a dry run: add --yes");
 
-	relmq__buf_free(&rows);
+	relmq__buf_free(&old.rows);
+	relmq__buf_free(&steps.rows);
 	relmq__db_close(&db);
 	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("purge: %s", err.text);
 }
