@@ -68,6 +68,18 @@ static void write_buttons(relmq__buf *out, const relmq__trace_place *place)
 	}
 }
 
+/* Links a duplicate to the message that came first. The link changes nothing, so a read-only page has it too. */
+static void write_first(relmq__buf *out, const relmq__trace_place *place)
+{
+	const char *first = place->duplicate_of;
+	if (first == NULL || first[0] == '\0' || strstr(first, "\\x") != NULL)
+		return;
+
+	RELMQ__HTML(out, "<p>The message that came first: ");
+	relmq__page_trace_link(out, first, strlen(first));
+	RELMQ__HTML(out, "</p>");
+}
+
 static void write_places(relmq__buf *out, const relmq__page_search *search, const relmq__trace *trace)
 {
 	const char *subject = search->by_key && trace->message_count == 0 ? "This" : "The message";
@@ -83,6 +95,7 @@ static void write_places(relmq__buf *out, const relmq__page_search *search, cons
 		relmq__html_prose(out, place->text);
 		RELMQ__HTML(out, "</p>");
 
+		write_first(out, place);
 		relmq__page_command(out, place->command);
 		write_buttons(out, place);
 		RELMQ__HTML(out, "</article>\n");

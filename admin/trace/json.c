@@ -37,6 +37,8 @@ static void add_place(relmq__buf *b, const relmq__trace_place *p, bool for_servi
 	if (for_service)
 		relmq__json_string(b, "queue", p->queue);
 	relmq__json_string(b, "saga", or_null(p->saga));
+	if (p->duplicate_of != NULL)
+		relmq__json_string(b, "duplicate_of", or_null(p->duplicate_of));
 	if (p->service != NULL)
 		relmq__json_string(b, "service", p->service);
 	relmq__json_end_object(b);

@@ -5,8 +5,22 @@
 #include "admin/audit/audit.h"
 #include "admin/trace/rows.h"
 
-/* Adds to the trace, for each consumer, the first offered place whose state is the one that relmq__where_find()
- * gives. */
+/* The first offer with the state that relmq__where_find() has given for the question; or NULL. A duplicate is done for
+ * that function, and its row of message_failure may say "done" too, so a duplicate's offer goes before the others. */
+static const struct offer *true_offer(const relmq__traced *traced, size_t question)
+{
+	const struct offer *found = NULL;
+
+	for (const struct offer *o = traced->offers; o < traced->offers + traced->offer_count; o++) {
+		if (o->question != question || o->state != traced->questions[question].state)
+			continue;
+		if (found == NULL || o->place.duplicate_of != NULL)
+			found = o;
+	}
+	return found;
+}
+
+/* Adds one of the offered places to the trace for each consumer. */
 static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
 {
 	relmq__trace_search *s = traced->search;
@@ -20,10 +34,8 @@ static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
 		s->code = relmq__where_find(&s->finder, traced->questions, traced->question_count, false, s->err);
 
 	for (size_t i = 0; i < traced->question_count; i++) {
-		const struct offer *o = traced->offers, *end = traced->offers + traced->offer_count;
-		while (o < end && (o->question != i || o->state != traced->questions[i].state))
-			o++;
-		if (o == end)
+		const struct offer *o = true_offer(traced, i);
+		if (o == NULL)
 			continue;
 
 		relmq__trace_add_place(traced->trace, &o->place);

@@ -51,8 +51,9 @@ void relmq__trace_offer(
 		    (relmq__where){ .queue = traced->queue, .inbox = traced->inbox };
 
 	const char *queue = relmq__trace_printable(traced->trace, queue_of(traced), strlen(queue_of(traced)));
-	traced->offers[traced->offer_count++] =
-	    (struct offer){ { traced->id, traced->consumer, state, what, command, "", NULL, queue }, is, i };
+	const relmq__trace_place offered = { traced->id, traced->consumer, state, what, command, "", NULL, queue,
+		traced->duplicate_of };
+	traced->offers[traced->offer_count++] = (struct offer){ offered, is, i };
 }
 
 void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *traced), const char *sql)
@@ -68,6 +69,7 @@ void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *tr
 		traced->inbox = named != NULL ? TEXT("%s", named) : traced->queue;
 		traced->consumer = relmq__trace_printable(traced->trace, traced->inbox, strlen(traced->inbox));
 		read_row(traced);
+		traced->duplicate_of = NULL;
 	}
 	mysql_free_result(res);
 }

@@ -23,6 +23,7 @@ typedef struct relmq__traced {
 	MYSQL_ROW row;                      /* the row that is being read */
 	const unsigned long *lengths;
 	const char *consumer, *inbox, *queue; /* of `row`: the consumer as shown, its name in the inbox, its queue */
+	const char *duplicate_of;             /* of `row`, for the place that it offers; or NULL */
 	bool sent;                            /* the outbox has a SENT row, and no consumer has a place yet */
 	struct {
 		const char *queue, *row;

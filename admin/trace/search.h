@@ -28,8 +28,9 @@ typedef struct relmq__trace_search {
 	const char *consumers; /* the consumers' names in the inbox, as a list for SQL's IN */
 	relmq__trace_id ids[RELMQ__TRACE_MESSAGES_MAX];
 	size_t id_count;
-	bool has_sought; /* message_sought can be read */
-	bool few_keys;   /* the trace is of one key, or of few messages */
+	bool has_sought;   /* message_sought can be read */
+	bool has_once_per; /* the columns of addition 32 can be read in message_inbox */
+	bool few_keys;     /* the trace is of one key, or of few messages */
 } relmq__trace_search;
 
 /** The result of a statement, to be freed; NULL after a failure. */

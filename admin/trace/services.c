@@ -47,7 +47,10 @@ static const char *command_for(relmq__trace *t, const relmq__trace_place *p)
 {
 	const char *id = word_of(t, p->msg_id, relmq__trace_operand);
 	const char *queue = word_of(t, p->queue, relmq__trace_word), *saga = word_of(t, p->saga, relmq__trace_word);
+	const char *first = p->duplicate_of != NULL ? word_of(t, p->duplicate_of, relmq__trace_operand) : "";
 
+	if (first[0] != '\0')
+		return relmq__trace_format(t, "relmq trace%s", first);
 	if (id[0] == '\0')
 		return RELMQ__TRACE_ASK_STATUS;
 	if (saga[0] != '\0')
@@ -93,6 +96,8 @@ static void add_place(relmq__trace *t, const json_t *item, const char *service)
 
 	if (strcmp(p.state, "unknown") == 0)
 		return;
+	if (strcmp(p.state, "duplicate") == 0)
+		p.duplicate_of = text_of(t, item, "duplicate_of");
 
 	for (const relmq__trace_place *o = t->places; o < t->places + t->place_count; o++) {
 		if (strcmp(o->msg_id, p.msg_id) != 0 || strcmp(o->saga, p.saga) != 0 ||

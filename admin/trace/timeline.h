@@ -28,10 +28,11 @@ typedef struct relmq__trace_place {
 	const char *msg_id, *consumer;
 	const char *state; /* one word: see monitoring/README.md#trace-states */
 	const char *text;
-	const char *command; /* for a shell; "": no command helps */
-	const char *saga;    /* the kind of saga whose id is `msg_id`; "": this is a message's place */
-	const char *service; /* that knows the place, and where `command` is to be run; NULL: this database */
-	const char *queue;   /* in which the message is parked or waits; NULL or "": not known */
+	const char *command;      /* for a shell; "": no command helps */
+	const char *saga;         /* the kind of saga whose id is `msg_id`; "": this is a message's place */
+	const char *service;      /* that knows the place, and where `command` is to be run; NULL: this database */
+	const char *queue;        /* in which the message is parked or waits; NULL or "": not known */
+	const char *duplicate_of; /* in the state "duplicate": the message that came first, or ""; otherwise NULL */
 } relmq__trace_place;
 
 typedef struct relmq__trace {

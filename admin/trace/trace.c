@@ -24,6 +24,9 @@ static relmq_code begin(relmq__trace_search *s)
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(s->db, "message_sought", "state", &s->has_sought, s->err);
 	if (code == RELMQ_OK)
+		code = relmq__schema_has(s->db, "message_inbox", "duplicate_of, idempotency_key, business_key_hash",
+		    &s->has_once_per, s->err);
+	if (code == RELMQ_OK)
 		code = relmq__deferred_sql_make(s->db, &s->deferred, s->err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(s->db, 0, &s->now_us, s->err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));

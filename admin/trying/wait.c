@@ -132,6 +132,10 @@ static leg leg_to(look *l, const char *queue, const char *consumer)
 		const relmq__trace_event *done = event_since(l, consumer, "done");
 		return (leg){ queue, DONE, done != NULL ? "done" : "a duplicate: this id was done before", "", "" };
 	}
+	if (p != NULL && p->duplicate_of != NULL) {
+		const char *first = p->duplicate_of[0] != '\0' ? p->duplicate_of : "an earlier message";
+		return (leg){ queue, DONE, TEXT("dropped as a duplicate of %s", first), p->command, "" };
+	}
 	if (p != NULL && (is(p->state, "preempted") || is(p->state, "replaced")))
 		return (leg){ queue, FAILED, p->text, p->command, "" };
 
@@ -147,6 +151,12 @@ static leg leg_to(look *l, const char *queue, const char *consumer)
 	return out;
 }
 
+static bool has_reached(const look *l, const char *consumer)
+{
+	return event_since(l, consumer, "done") != NULL || event_since(l, consumer, "duplicate") != NULL ||
+	    event_since(l, consumer, "failed") != NULL || event_since(l, consumer, "started") != NULL;
+}
+
 /* With RabbitMQ, a binding that relmq does not know may have taken the message to further queues. */
 static void find_legs(look *l)
 {
@@ -158,8 +168,7 @@ static void find_legs(look *l)
 
 	for (const relmq__route_queue *q = r->queues; q < r->queues + r->queue_count; q++) {
 		const char *consumer = printable(l, q->consumer);
-		if (q->chosen || event_since(l, consumer, "done") != NULL ||
-		    event_since(l, consumer, "failed") != NULL || event_since(l, consumer, "started") != NULL)
+		if (q->chosen || has_reached(l, consumer))
 			l->legs[l->count++] = leg_to(l, printable(l, q->queue), consumer);
 	}
 

@@ -1,2 +1,3 @@
 relmq_integration_test(trace)
 relmq_integration_test(trace_consumer)
+relmq_python_test(integration.trace_duplicates test_duplicates SERVERS)
