@@ -37,7 +37,7 @@ static const relmq__command commands[] = {
 	    "show problems, and the state of outbox, relays, queues and inbox; a PROBLEM, such as parked, means "
 	    "--problems for only that problem and the causes that hide it",
 	    .run = relmq__admin_status, .options = relmq__usage_status_options, .offer = RELMQ__OFFER_PROBLEM },
-	{ "trace", "[--json] ID | PREFIX/ | --key KEY",
+	{ "trace", "[--json] ID | PREFIX/ | --key KEY [--since DURATION]",
 	    "show what happened to a message; also where it is now, and the command that helps. Exit 1 when nothing "
 	    "is found",
 	    .run = relmq__admin_trace, .options = relmq__usage_trace_options },

@@ -15,7 +15,7 @@ static const char *tone_of(const char *word)
 	} tones[] = { { "done", "good" }, { "failed", "warn" }, { "refused", "warn" }, { "retrying", "warn" },
 		{ "held", "warn" }, { "holding", "warn" }, { "behind", "warn" }, { "paused", "warn" },
 		{ "parked", "warn" }, { "abandoned", "warn" }, { "lost", "warn" }, { "undoing", "warn" },
-		{ "stuck", "warn" }, { "service", "warn" } };
+		{ "stuck", "warn" }, { "service", "warn" }, { RELMQ__TRACE_STEP, "good" } };
 
 	for (size_t i = 0; i < sizeof(tones) / sizeof(tones[0]); i++)
 		if (strcmp(tones[i].word, word) == 0)

@@ -15,6 +15,7 @@ enum { LOCK_WAIT_S = 5 };
 typedef struct trace_options {
 	const char *what;
 	bool by_key, json;
+	int64_t since_ms; /* 0: not given */
 } trace_options;
 
 /* Returns an exit status. */
@@ -25,9 +26,12 @@ static int read_request(trace_options *r, const relmq__args *a)
 	for (size_t i = 0; i < a->option_count; i++)
 		count += strcmp(a->options[i].name, "--key") == 0;
 
-	*r = (trace_options){ key != NULL ? key : a->operands[0], key != NULL, relmq__args_has(a, "--json") };
+	*r = (trace_options){ key != NULL ? key : a->operands[0], key != NULL, relmq__args_has(a, "--json"),
+		relmq__args_number(a, "--since", 0) };
 	if (count != 1)
 		return relmq__program_misuse("trace takes one ID, one PREFIX/ or --key KEY");
+	if (r->since_ms > 0 && !r->by_key)
+		return relmq__program_misuse("trace: --since needs --key; an id is found at any age");
 	if (r->what[0] == '\0' || strlen(r->what) > RELMQ__TRACE_ID_MAX)
 		return relmq__program_misuse("trace: an id or key has 1 to %d bytes", RELMQ__TRACE_ID_MAX);
 	return RELMQ__EXIT_OK;
@@ -88,8 +92,10 @@ int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&db, &err);
-	if (code == RELMQ_OK)
-		code = relmq__trace_read(&t, &db, s, r.what, r.by_key, &err);
+	if (code == RELMQ_OK && r.by_key)
+		code = relmq__trace_read_key(&t, &db, s, r.what, r.since_ms, &err);
+	else if (code == RELMQ_OK)
+		code = relmq__trace_read(&t, &db, s, r.what, false, &err);
 	relmq__db_close(&db);
 
 	if (code == RELMQ_OK) {
@@ -108,7 +114,7 @@ int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 			code = relmq__fail_nomem(&err);
 	}
 
-	status = t.message_count + t.saga_count > 0 ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+	status = t.message_count + t.saga_count + t.step_count > 0 ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
 	relmq__trace_free(&t);
 	return code == RELMQ_OK ? status : relmq__program_fail("trace: %s", err.text);
 }

@@ -76,6 +76,7 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 	relmq__trace_parked(&traced);
 	relmq__trace_deferred(&traced);
 	relmq__trace_inbox(&traced);
+	relmq__trace_steps_of_id(s, id);
 	if (s->has_sought)
 		read_sought(&traced);
 	if (traced.acted_on != NULL)

@@ -70,5 +70,5 @@ void relmq__trace_deferred(relmq__traced *traced)
 	         " WHERE d.consumer IN (%s) AND d.msg_id = %s LIMIT %d",
 	        RELMQ__TIMESTAMP_US("d.created_at"), RELMQ__TIMESTAMP_US("COALESCE(d.next_attempt_at, NOW(6))"),
 	        RELMQ__SQL_DEFERRED_HAS_EXCHANGE("f.headers"), sql->state, sql->holds_key, RELMQ__SQL_IN_OWN_LIST,
-	        traced->search->consumers, traced->literal, CONSUMERS_MAX + 1));
+	        traced->search->consumers.list, traced->literal, CONSUMERS_MAX + 1));
 }

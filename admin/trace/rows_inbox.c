@@ -142,5 +142,5 @@ void relmq__trace_inbox(relmq__traced *traced)
 	    TEXT("SELECT consumer, '', state, lease_owner, %s, %s, %s, %s FROM message_inbox FORCE INDEX (PRIMARY)"
 	         " WHERE consumer IN (%s) AND msg_id = %s",
 	        RELMQ__TIMESTAMP_US("created_at"), RELMQ__TIMESTAMP_US("processed_at"),
-	        RELMQ__TIMESTAMP_US("lease_until"), of_once_per, traced->search->consumers, traced->literal));
+	        RELMQ__TIMESTAMP_US("lease_until"), of_once_per, traced->search->consumers.list, traced->literal));
 }

@@ -27,37 +27,65 @@ const char *relmq__trace_literal(relmq__trace *t, const char *bytes, size_t len)
 	return relmq__trace_take(t, &sql);
 }
 
-/* The next consumer's name after `after`, both as SQL literals; NULL: none. One query for each name, because SELECT
- * DISTINCT might read the whole index. */
-static const char *next_consumer(relmq__trace_search *s, const char *after)
+static const char *next_in_inbox(relmq__trace *t, const char *after)
 {
-	MYSQL_RES *res = relmq__trace_ask(s,
-	    relmq__trace_format(s->trace,
-	        "(SELECT consumer FROM message_inbox FORCE INDEX (PRIMARY) WHERE consumer > %s"
-	        " ORDER BY consumer LIMIT 1) UNION ALL"
-	        " (SELECT consumer FROM message_deferred FORCE INDEX (msg_id) WHERE consumer > %s"
-	        " ORDER BY consumer LIMIT 1) ORDER BY consumer LIMIT 1",
-	        after, after));
+	return relmq__trace_format(t,
+	    "(SELECT consumer FROM message_inbox FORCE INDEX (PRIMARY) WHERE consumer > %s"
+	    " ORDER BY consumer LIMIT 1) UNION ALL"
+	    " (SELECT consumer FROM message_deferred FORCE INDEX (msg_id) WHERE consumer > %s"
+	    " ORDER BY consumer LIMIT 1) ORDER BY consumer LIMIT 1",
+	    after, after);
+}
+
+static const char *next_in_steps(relmq__trace *t, const char *after)
+{
+	return relmq__trace_format(t,
+	    "SELECT consumer FROM message_step FORCE INDEX (PRIMARY) WHERE consumer > %s ORDER BY consumer LIMIT 1",
+	    after);
+}
+
+/* The name that the statement selects. Its `literal` is NULL if there is none. */
+static relmq__trace_name read_name(relmq__trace_search *s, const char *sql)
+{
+	relmq__trace_name name = { 0 };
+	MYSQL_RES *res = relmq__trace_ask(s, sql);
 
 	MYSQL_ROW row = res != NULL ? mysql_fetch_row(res) : NULL;
-	const char *name = row != NULL ? relmq__trace_literal(s->trace, row[0], mysql_fetch_lengths(res)[0]) : NULL;
+	if (row != NULL) {
+		size_t len = mysql_fetch_lengths(res)[0];
+		name.shown = relmq__trace_printable(s->trace, row[0], len);
+		name.literal = relmq__trace_literal(s->trace, row[0], len);
+	}
 
 	mysql_free_result(res);
 	return name;
 }
 
-/* Lists all consumers' names, which every search needs: the indexes of message_inbox and message_deferred begin with
- * that name. */
+/* `next` gives the statement for the first name after an SQL literal. One query for each name, because SELECT DISTINCT
+ * might read the whole index. False: there are more names than fit. */
+static bool list_names(
+    relmq__trace_search *s, const char *(*next)(relmq__trace *t, const char *after), relmq__trace_names *names)
+{
+	names->list = "''";
+	relmq__trace_name name = read_name(s, next(s->trace, "''"));
+
+	while (name.literal != NULL && names->count < RELMQ__TRACE_CONSUMERS_MAX) {
+		names->all[names->count++] = name;
+		names->list = relmq__trace_format(s->trace, "%s,%s", names->list, name.literal);
+		name = read_name(s, next(s->trace, name.literal));
+	}
+	return name.literal == NULL;
+}
+
+/* Lists all consumers' names, which every search needs: the indexes of message_inbox, message_deferred and message_step
+ * begin with that name. A program that calls relmq_step_on() may have steps and no ids. */
 static void find_consumers(relmq__trace_search *s)
 {
-	s->consumers = "''";
-	const char *name = next_consumer(s, s->consumers);
-	for (int i = 0; name != NULL && i < RELMQ__TRACE_CONSUMERS_MAX; i++) {
-		s->consumers = relmq__trace_format(s->trace, "%s,%s", s->consumers, name);
-		name = next_consumer(s, name);
-	}
+	bool has_all = list_names(s, next_in_inbox, &s->consumers);
+	if (s->has_steps)
+		has_all = list_names(s, next_in_steps, &s->step_consumers) && has_all;
 
-	if (name != NULL)
+	if (!has_all)
 		relmq__trace_add_note(s->trace,
 		    relmq__trace_format(
 		        s->trace, "only the first %d consumer names were searched", RELMQ__TRACE_CONSUMERS_MAX));
@@ -70,7 +98,7 @@ static int compare_ids(const void *a, const void *b)
 	return order != 0 ? order : (int) x->len - (int) y->len;
 }
 
-static void add_id(relmq__trace_search *s, const char *bytes, size_t len)
+void relmq__trace_add_id(relmq__trace_search *s, const char *bytes, size_t len)
 {
 	relmq__trace_id id = { .len = len };
 	if (len == 0 || len > RELMQ__TRACE_ID_MAX)
@@ -96,7 +124,7 @@ static void add_ids(relmq__trace_search *s, const char *table, const char *index
 		return;
 
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
-		add_id(s, row[0], mysql_fetch_lengths(res)[0]);
+		relmq__trace_add_id(s, row[0], mysql_fetch_lengths(res)[0]);
 	s->trace->more = s->trace->more || mysql_num_rows(res) == LIMIT;
 	mysql_free_result(res);
 }
@@ -114,7 +142,7 @@ static void find_by_prefix(relmq__trace_search *s, const char *stem, size_t len,
 	prefix[len]++;
 	const char *range =
 	    relmq__trace_format(t, "msg_id >= %s AND msg_id < %s", from, relmq__trace_literal(t, prefix, len + 1));
-	const char *ranges = relmq__trace_format(t, "consumer IN (%s) AND %s", s->consumers, range);
+	const char *ranges = relmq__trace_format(t, "consumer IN (%s) AND %s", s->consumers.list, range);
 
 	if (s->finder.has_failures)
 		add_ids(s, "message_failure", "msg_id", range);
@@ -145,7 +173,7 @@ static void find_by_key(relmq__trace_search *s, const char *what)
 
 	find_rows_of_key(s, key, RELMQ__FAILED, "ASC");
 	add_ids(s, "message_deferred", "PRIMARY",
-	    relmq__trace_format(t, "consumer IN (%s) AND business_key = %s", s->consumers, key));
+	    relmq__trace_format(t, "consumer IN (%s) AND business_key = %s", s->consumers.list, key));
 	if (s->finder.has_failures)
 		add_ids(s, "message_failure", "business_key",
 		    relmq__trace_format(t, "business_key = %s ORDER BY failed_at DESC", key));
@@ -155,6 +183,10 @@ static void find_by_key(relmq__trace_search *s, const char *what)
 	find_rows_of_key(s, key, RELMQ__PENDING, "ASC");
 	find_rows_of_key(s, key, RELMQ__SCHEDULED, "ASC");
 	find_rows_of_key(s, key, RELMQ__SENT, "DESC");
+
+	relmq__trace_steps_of_key(s, what);
+	if (s->has_once_per)
+		relmq__trace_find_in_history(s, what);
 }
 
 /* "ID/2" also stands for "ID/2.TAG": see outbox/parent.h. */
@@ -174,7 +206,7 @@ void relmq__trace_find(relmq__trace_search *s, const char *what, bool by_key)
 	} else if (what[len - 1] == '/') {
 		find_by_prefix(s, what, len - 1, '/');
 	} else {
-		add_id(s, what, len);
+		relmq__trace_add_id(s, what, len);
 		find_by_prefix(s, what, len, '/');
 		if (ends_in_number(what))
 			find_by_prefix(s, what, len, '.');

@@ -84,6 +84,8 @@ static void add_event(relmq__trace *t, const json_t *item, const char *service)
 		    strcmp(o->consumer, e.consumer) == 0 && o->service != service)
 			return;
 
+	if (strcmp(e.name, RELMQ__TRACE_STEP) == 0 || strcmp(e.name, RELMQ__TRACE_STEP_BEGUN) == 0)
+		t->step_count++;
 	relmq__trace_add_event(t, &e);
 }
 

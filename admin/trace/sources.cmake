@@ -1,5 +1,6 @@
 list(APPEND relmq_admin_sources
     admin/trace/command.c
+    admin/trace/history.c
     admin/trace/json.c
     admin/trace/message.c
     admin/trace/rows.c
@@ -10,5 +11,6 @@ list(APPEND relmq_admin_sources
     admin/trace/saga.c
     admin/trace/search.c
     admin/trace/services.c
+    admin/trace/steps.c
     admin/trace/timeline.c
     admin/trace/trace.c)

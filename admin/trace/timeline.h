@@ -11,11 +11,15 @@
 
 #define RELMQ__TRACE_ASK_STATUS "relmq status --problems" /* the command of a message that may lie in a queue */
 
+/* The names of the events for a step that is done, and for one that is not. */
+#define RELMQ__TRACE_STEP       "step"
+#define RELMQ__TRACE_STEP_BEGUN "begun"
+
 enum { RELMQ__TRACE_MESSAGES_MAX = 100, RELMQ__TRACE_TIME_SIZE = 32 };
 
 typedef struct relmq__trace_event {
-	int64_t at_us; /* since 1970, by the database's clock */
-	const char *msg_id;
+	int64_t at_us;        /* since 1970, by the database's clock */
+	const char *msg_id;   /* for a step that names no message: its entity */
 	const char *consumer; /* "": the outbox */
 	const char *name;     /* one word: "written", "failed", "done" ... */
 	const char *text;
@@ -38,12 +42,12 @@ typedef struct relmq__trace_place {
 typedef struct relmq__trace {
 	relmq__trace_event *events; /* oldest first */
 	size_t event_count;
-	relmq__trace_place *places; /* at least one: the state is "unknown" when nothing was found */
+	relmq__trace_place *places; /* at least one: the state is "unknown" without a message or saga */
 	size_t place_count;
 	const char **notes; /* sentences about what the trace could not see */
 	size_t note_count;
-	size_t message_count, saga_count; /* both 0: nothing was found */
-	bool more;                        /* more messages match than the trace has */
+	size_t message_count, saga_count, step_count; /* all 0: nothing was found */
+	bool more;                                    /* more messages match than the trace has */
 	bool in_broker;         /* the message may lie in a work queue: relmq__trace_count_queues() tells more */
 	bool failed;            /* out of memory */
 	relmq__layouts layouts; /* the queues' partitions; read only if `in_broker` */

@@ -15,6 +15,21 @@
 
 enum { FEW_MESSAGES = 20 };
 
+/* The database may lack the columns of once_per, and the account may have no right to message_step. */
+static relmq_code check_inbox_and_steps(relmq__trace_search *s)
+{
+	relmq_code code = relmq__schema_has(
+	    s->db, "message_inbox", "duplicate_of, idempotency_key, business_key_hash", &s->has_once_per, s->err);
+	if (code != RELMQ_OK)
+		return code;
+
+	const char *columns = relmq__trace_format(s->trace, "consumer, entity, step, created_at%s",
+	    s->has_once_per ? ", msg_id, payload_hash, idempotency_key, business_key_hash" : "");
+	if (s->trace->failed)
+		return relmq__fail_nomem(s->err);
+	return relmq__schema_has(s->db, "message_step", columns, &s->has_steps, s->err);
+}
+
 /* All tables are read in one snapshot, so a message that moves from one table to another is not missed. */
 static relmq_code begin(relmq__trace_search *s)
 {
@@ -24,8 +39,7 @@ static relmq_code begin(relmq__trace_search *s)
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(s->db, "message_sought", "state", &s->has_sought, s->err);
 	if (code == RELMQ_OK)
-		code = relmq__schema_has(s->db, "message_inbox", "duplicate_of, idempotency_key, business_key_hash",
-		    &s->has_once_per, s->err);
+		code = check_inbox_and_steps(s);
 	if (code == RELMQ_OK)
 		code = relmq__deferred_sql_make(s->db, &s->deferred, s->err);
 	if (code == RELMQ_OK)
@@ -65,14 +79,19 @@ static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s
 	(void) !relmq__retention_read(db, s, "", &shortest, &ignored);
 
 	char kept[RELMQ__DURATION_SIZE];
-	relmq__trace_place place = { relmq__trace_printable(t, what, strlen(what)), "", "unknown",
-		"is the key of no waiting or failed message", RELMQ__TRACE_ASK_STATUS, .saga = "" };
 	relmq__duration_text(shortest.ms, kept);
+	const char *forgotten = shortest.ms > 0 ? relmq__trace_format(t, "; ids are forgotten after %s", kept) : "";
 
-	if (!by_key)
-		place.text = relmq__trace_format(t, "is in no table: it was never committed%s%s", other_causes(s),
-		    shortest.ms > 0 ? relmq__trace_format(t, "; ids are forgotten after %s", kept) : "");
+	const char *text;
+	if (by_key)
+		text = "is the key of no waiting, failed or finished message that was found";
+	else if (t->step_count > 0)
+		text = "has only steps: it is no message's id, or that message is unfinished or forgotten";
+	else
+		text = relmq__trace_format(t, "is in no table: it was never committed%s", other_causes(s));
 
+	const relmq__trace_place place = { relmq__trace_printable(t, what, strlen(what)), "", "unknown",
+		relmq__trace_format(t, "%s%s", text, forgotten), RELMQ__TRACE_ASK_STATUS, .saga = "" };
 	relmq__trace_add_place(t, &place);
 	t->in_broker = true;
 }
@@ -83,8 +102,17 @@ static void add_notes(const relmq__trace_search *s, bool by_key)
 	if (!s->finder.has_failures)
 		relmq__trace_add_note(
 		    t, "failures are not known, because message_failure cannot be read: run `relmq migrate`");
-	if (by_key && !s->settings->publisher.keep_sent)
-		relmq__trace_add_note(t, "without publisher.keep_sent, a key finds only messages that wait or failed");
+	if (by_key && !s->has_once_per)
+		relmq__trace_add_note(t,
+		    "finished messages were not searched by their key, because message_inbox.business_key_hash"
+		    " cannot be read: run `relmq migrate`");
+	if (!s->has_steps)
+		relmq__trace_add_note(
+		    t, "steps were not searched, because message_step cannot be read: grant SELECT on it");
+
+	if (s->has_more_steps)
+		relmq__trace_add_note(
+		    t, relmq__trace_format(t, "only %zu steps are shown: trace one id or entity", t->step_count));
 	if (t->more)
 		relmq__trace_add_note(t,
 		    relmq__trace_format(
@@ -101,14 +129,14 @@ static void add_pauses(relmq__trace *t, const relmq__queue_rows *rows)
 			        relmq__trace_printable(t, q->queue, strlen(q->queue))));
 }
 
-relmq_code relmq__trace_read(
-    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq_error *err)
+static relmq_code read_trace(relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key,
+    int64_t since_ms, relmq_error *err)
 {
 	*t = (relmq__trace){ 0 };
 	if (what[0] == '\0' || strlen(what) > RELMQ__TRACE_ID_MAX)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "an id or key has 1 to %d bytes", RELMQ__TRACE_ID_MAX);
 
-	relmq__trace_search search = { .trace = t, .db = db, .settings = s, .err = err };
+	relmq__trace_search search = { .trace = t, .db = db, .settings = s, .err = err, .since_ms = since_ms };
 	search.code = begin(&search);
 	relmq__trace_find(&search, what, by_key);
 	search.few_keys = by_key || search.id_count <= FEW_MESSAGES;
@@ -130,6 +158,18 @@ relmq_code relmq__trace_read(
 	if (code == RELMQ_OK && t->in_broker)
 		code = relmq__layouts_read(db, &t->layouts, err);
 	return t->failed ? relmq__fail_nomem(err) : code;
+}
+
+relmq_code relmq__trace_read(
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq_error *err)
+{
+	return read_trace(t, db, s, what, by_key, 0, err);
+}
+
+relmq_code relmq__trace_read_key(
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *key, int64_t since_ms, relmq_error *err)
+{
+	return read_trace(t, db, s, key, true, since_ms, err);
 }
 
 /* Adds a note with the queue's ready messages: always for a work queue, and for the rest of its ladder only if there

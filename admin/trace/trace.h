@@ -1,5 +1,5 @@
-/* admin/trace/trace.h - reads the timeline of a message, for `relmq trace` and the page. A trace reads tables by
- * index only, reads no payload, and takes no message from the broker. */
+/* admin/trace/trace.h - reads the timeline of a message, for `relmq trace` and the page. A trace reads bounded
+ * ranges of indexes, reads no payload, and takes no message from the broker. */
 #ifndef RELMQ_ADMIN_TRACE_TRACE_H
 #define RELMQ_ADMIN_TRACE_TRACE_H
 
@@ -11,6 +11,10 @@
  *  with that prefix. Free `t` also after a failure. RELMQ_EINVAL: `what` does not have 1 to 255 bytes. */
 RELMQ_CHECK relmq_code relmq__trace_read(
     relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq_error *err);
+/** The same for a business key. The search for its finished messages and steps has a bound, but goes back at least
+ *  `since_ms`, however long that takes. relmq__trace_read() passes 0. */
+RELMQ_CHECK relmq_code relmq__trace_read_key(
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *key, int64_t since_ms, relmq_error *err);
 /** Optional. If `in_broker`, connects to the broker and adds a note with the ready messages of each work queue. */
 void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s);
 /** Optional, before relmq__trace_count_queues(). Adds what the configured services know, or a note for each that does

@@ -13,7 +13,11 @@ const relmq__option relmq__usage_status_options[] = {
 };
 
 const relmq__option relmq__usage_trace_options[] = {
-	{ "--key", "KEY", .help = "follow the messages of this key" },
+	{ "--key", "KEY", .help = "follow the messages and steps of this key" },
+	{ "--since", "DURATION",
+	    .help = "with --key, search finished messages at least this far back, such as 7d; by default, "
+	            "only the newest 200,000 rows",
+	    .takes = RELMQ__TAKES_DURATION, .min = 1 },
 	{ "--json", .help = "print JSON" },
 	{ 0 },
 };

@@ -224,7 +224,7 @@ Test(trace, an_unknown_id_shows_the_queues_and_takes_nothing)
 	env_sql(&e, "DROP TABLE message_failure");
 	run(1, "--key", "k");
 	EXPECT("run `relmq migrate --config /");
-	EXPECT("now: k is the key of no waiting or failed message");
+	EXPECT("now: k is the key of no waiting, failed or finished message");
 }
 
 Test(trace, ids_prefixes_and_keys_choose_their_messages, QUICK)
@@ -296,6 +296,9 @@ Test(trace, no_table_is_scanned)
 	env_sql(&e,
 	    "INSERT INTO message_parked (queue, msg_id, business_key, properties, headers, payload)"
 	    " SELECT 'q', msg_id, msg_id, '', '', '' FROM message_inbox");
+
+	/* A key reads the inbox up to a bound, which is larger than this table. */
+	cr_assert_eq(setenv("RELMQ_FAIL", "trace.bound_rows=500", 1), 0);
 	for (size_t i = 0; i < 3; i++) {
 		int64_t before = rows_read(&e);
 		run(0, questions[i], NULL);

@@ -1,3 +1,5 @@
 relmq_integration_test(trace)
 relmq_integration_test(trace_consumer)
 relmq_python_test(integration.trace_duplicates test_duplicates SERVERS)
+relmq_python_test(integration.trace_history test_history SERVERS)
+relmq_python_test(integration.trace_once_per test_once_per SERVERS LABELS needs:pika)
