@@ -45,6 +45,13 @@ usage: run.sh NAME [ARGS]
     --purge                   instead: how fast an idle consumer deletes expired ids
     --loaded                  instead: the purge of two queues at the top rate, with --workers N (2), --batch N (100)
     --seconds N               a turn ends after this time (5; 0: never)
+  once_per [OPTIONS] [MESSAGES]  relmq-consumer with and without once_per (20000 to 100000, by the case)
+    --case A,B                only these: single batch insert plugin http; and with and without the inbox's column
+                              business_key_hash: column_single column_insert
+    --rounds N                turns of each side (6)
+    --workers N               of relmq-consumer
+    --concurrency N           of the case http (500)
+    --seconds N               a turn ends after this time (5; 0: never)
   partitions [MESSAGES]       1, 2, 4 and 8 consumers share a queue whose handler takes 10 ms (500 for each)
     --kill                    instead: the longest delay of a message after kill -9
     --router                  instead: the router's rate, and rate and latency beside no partitions (30000)
@@ -140,6 +147,7 @@ main() {
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
 	single | partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit | until-idle) ;;
+	once_per) ;;
 	-h | --help | help)
 		usage
 		return 0

@@ -24,8 +24,6 @@ enum {
 };
 
 #define LAST_EFFECT "SELECT MAX(id) FROM bench_effect"
-#define UPDATE      "UPDATE bench_total SET total = total + 1 WHERE name = "
-#define HANDLER     "{\"kind\":\"sql\",\"statements\":[\"" UPDATE ":business_key\",\"" BENCH_STATEMENT "\"]}"
 
 /* Call when the program is warm. No transaction rolls back, so the last id counts the effects. */
 static void measure(bench *b, pid_t pid, const char *what, int64_t count, bench_tally *sum)
@@ -108,7 +106,7 @@ static void run_transaction(client *c, MYSQL *mysql, relmq__buf *sql)
 	end_statement(c, mysql, sql);
 	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id) VALUES ('" BENCH_QUEUE "', '%036lld')", n);
 	end_statement(c, mysql, sql);
-	relmq__buf_addf(sql, UPDATE "'%s'", key);
+	relmq__buf_addf(sql, BENCH_TOTALS_UPDATE "'%s'", key);
 	end_statement(c, mysql, sql);
 	relmq__buf_addf(sql, "INSERT INTO bench_effect (n, business_key, at) VALUES (%lld, '%s', NOW(6))", n, key);
 	send_all(mysql, sql);
@@ -168,7 +166,7 @@ int main(int argc, char **argv)
 	int64_t count = bench_operand(argc, argv, 1, COUNT_DEFAULT, COUNT_MAX);
 	bench_series relmq = { .name = "consumer", .turn = run_relmq, .arg = &count };
 	bench_open(&b);
-	b.handler = HANDLER;
+	b.handler = BENCH_TOTALS_HANDLER;
 	if (workers > 0)
 		b.settings.consumer.workers = workers;
 	if (with_spring)

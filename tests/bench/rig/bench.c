@@ -167,6 +167,8 @@ static void write_consumer(const bench *b, FILE *f)
 		(void) fprintf(f, "\"concurrency\":%lld,", (long long) b->concurrency);
 	if (b->partitions > 0)
 		(void) fprintf(f, "\"partitions\":%lld,", (long long) b->partitions);
+	if (b->once_per != NULL)
+		(void) fprintf(f, "\"once_per\":\"%s\",", b->once_per);
 	(void) fprintf(f, "%s\"handler\":%s}]}", b->tier != NULL ? "\"on_retry\":\"hold_key\"," : "",
 	    b->handler != NULL ? b->handler : "{\"kind\":\"sql\",\"statements\":[\"" BENCH_STATEMENT "\"]}");
 	if (b->tier != NULL)

@@ -18,6 +18,11 @@ void bench_check_effects(bench *b, int64_t count);
 /** Runs relmq-consumer from its start until bench_await_effects() returns, checks the effects, and adds to `sum`. */
 void bench_handle(bench *b, const char *what, int64_t count, int64_t seconds, bench_tally *sum);
 
+/* A handler that counts a message in its key's row of bench_total, and then inserts the effect. */
+#define BENCH_TOTALS_UPDATE "UPDATE bench_total SET total = total + 1 WHERE name = "
+#define BENCH_TOTALS_HANDLER \
+	"{\"kind\":\"sql\",\"statements\":[\"" BENCH_TOTALS_UPDATE ":business_key\",\"" BENCH_STATEMENT "\"]}"
+
 /** Makes bench_total anew, with a row for each key. */
 void bench_fresh_totals(bench *b);
 /** Ends the benchmark unless the totals add up to the number of effects. */
