@@ -200,6 +200,69 @@ calls_without("OVERLOAD_CHARGED", "an overload costs each call an attempt", "NEE
 calls_without("NEVER_ALONE", "messages that fail together are never run alone", "ENDLESS", "", POISON=0b011)
 calls_without("KILLER_IN_COMPANY", "a message that was started often is not run alone", "NEEDLESS", "", KILLER=0b001)
 
+# --- once_per.pml --------------------------------------------------------------------------------
+
+STEPS = "CRASH TWICE SLEEP NO_ANSWER REFUSAL FAILURE SLOW UNSTARTED"
+ROLLING = STEPS + " MIXED"
+HTTP, HTTP_PLAIN, HTTP_RELEASED, SQL, SQL_PLAIN = range(1, 6)  # the kinds of consumer; a plain one has no once_per
+
+
+def once_per(name, about, promises="LOST STUCK DOUBLED", hazards=STEPS, without=None, **size):
+    """FIRST is the kind of consumer at the start, and LATER the kind after a deploy."""
+    first = size.get("FIRST", HTTP)
+    add("once_per", "once_per_" + name, about, promises, hazards, without,
+        {"MESSAGES": 2, "FIRST": first, "LATER": first, "REPEATS_REFUSALS": 0, "REPLAYS": 1, "FAULTS": 3, **size})
+
+
+def once_per_without(rule, about, promise, hazards, suffix="", **size):
+    name = rule.lower() + suffix
+    once_per(name, about, promise, hazards, rule, **size)
+    once_per(name + "_control", "... the same size and hazards hold with the rule", promise, hazards, **size)
+
+
+once_per("calls", "two messages of a step, and a service that claims by the key")
+once_per("calls_large", "five faults", FAULTS=5)
+once_per("three", "three messages", MESSAGES=3, FAULTS=2)
+once_per("three_large", "three messages and three faults", MESSAGES=3)
+once_per("sql", "three messages, and a handler in a transaction", FIRST=SQL, MESSAGES=3)
+once_per("new_kind", "the handler changes between http and sql", hazards=ROLLING, LATER=SQL)
+once_per("new_kind_large", "... with three messages", hazards=ROLLING, LATER=SQL, MESSAGES=3)
+once_per("one_message", "once_per comes and goes during one message", hazards=ROLLING, LATER=HTTP_PLAIN, MESSAGES=1,
+         FAULTS=5)
+once_per("one_message_released", "... or 0.6.0 does", hazards=ROLLING, LATER=HTTP_RELEASED, MESSAGES=1, FAULTS=5)
+once_per("removed", "all consumers lose once_per at once", "LOST STUCK REPEATED", LATER=HTTP_PLAIN)
+once_per("beside_released", "0.6.0 runs beside once_per", "LOST STUCK", ROLLING, LATER=HTTP_RELEASED)
+
+once_per_without("KEY_IS_HASH", "the key is a hash of entity and step", "DOUBLED", "NO_ANSWER", MESSAGES=1,
+                 FIRST=HTTP_RELEASED, LATER=HTTP)
+once_per_without("OWN_KEY", "a message that takes a step over sends its own id", "DOUBLED", "NO_ANSWER")
+once_per_without("KEY_NOT_STORED", "only the step's row has a key that was taken over", "REPEATED", "FAILURE NO_ANSWER",
+                 LATER=HTTP_PLAIN)
+once_per_without("ANY_ROW_REPLACED", "the replacing DELETE does not compare the row's time", "DOUBLED", "FAILURE")
+once_per_without("CLAIMS_APART", "the step's row commits before the lease", "DOUBLED", "")
+once_per_without("CLAIMS_APART", "... or before the handler's transaction", "DOUBLED", "", "_sql", FIRST=SQL)
+once_per_without("LEASE_PASSED", "a message does not wait for the holder's lease", "DOUBLED", "")
+once_per_without("LEASE_NOT_ENDED", "a lease that has run out is not ended under a new epoch", "DOUBLED", "SLEEP")
+once_per_without("ROW_IS_DONE", "the step of a holder that has failed counts as done", "LOST", "FAILURE")
+once_per_without("HOLDER_AWAITED", "a message waits for a holder that is parked", "STUCK", "FAILURE")
+once_per_without("FAILURE_UNCLAIMS", "the row is deleted after any failure", "DOUBLED", "NO_ANSWER")
+once_per_without("ANY_REFUSAL_UNCLAIMS", "... or after the rejection of a later call", "DOUBLED", "SLOW REFUSAL")
+once_per_without("UNCLAIM_UNFENCED", "a worker whose claim was taken over still deletes the row", "DOUBLED",
+                 "TWICE SLEEP REFUSAL")
+once_per_without("ROW_KEPT", "the row stays after a rejected first call", "NEEDLESS", "REFUSAL UNSTARTED",
+                 REPEATS_REFUSALS=1)
+once_per_without("SERVICE_UNASKED", "a transaction does not ask the service under the step's key", "DOUBLED",
+                 "NO_ANSWER", LATER=SQL)
+
+once_per("limit_released", "0.6.0 sends the id of a message that has taken another key", "REPEATED",
+         "FAILURE NO_ANSWER", "LIMIT", LATER=HTTP_RELEASED)
+once_per("limit_added", "a message that was called without once_per takes another key", "REPEATED",
+         "FAILURE NO_ANSWER", "LIMIT", FIRST=HTTP_PLAIN, LATER=HTTP)
+once_per("limit_new_kind", "one deploy removes once_per and changes the handler to sql", "REPEATED",
+         "FAILURE NO_ANSWER", "LIMIT", LATER=SQL_PLAIN)
+once_per("limit_refusal", "the service repeats its rejection of a step's second call", "NEEDLESS", "FAILURE REFUSAL",
+         "LIMIT", REPEATS_REFUSALS=1)
+
 # --- returns.pml ---------------------------------------------------------------------------------
 
 
@@ -418,5 +481,5 @@ QUICK = {name for name, check in CHECKS.items() if check["without"]} | {
     "ranges", "one_relay", "two_relays", "no_retries", "ladder", "held_key", "killer", "external", "external_awake",
     "external_copies", "external_killer"} | {
     name for name in CHECKS
-    if name.startswith(("marks_", "calls_", "returns_", "partitions_", "broker_", "saga_"))
+    if name.startswith(("marks_", "calls_", "once_per_", "returns_", "partitions_", "broker_", "saga_"))
     and not name.endswith(("_two_faults", "_large", "_control"))}

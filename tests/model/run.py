@@ -21,7 +21,7 @@ from checks import CHECKS, QUICK  # noqa: E402
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 BUILD = os.environ.get("RELMQ_MODEL_DIR", os.path.join(ROOT, "build", "model"))
-MODELS = ("publisher", "consumer", "marks", "external", "calls", "returns", "partitions", "broker", "saga")
+MODELS = ("publisher", "consumer", "marks", "external", "calls", "once_per", "returns", "partitions", "broker", "saga")
 MEMORY_MB = 1500
 COMPILE = ["-w", "-O2", "-DSAFETY", "-DCOLLAPSE", "-DVECTORSZ=1024", f"-DMEMLIM={MEMORY_MB}"]
 
