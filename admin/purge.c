@@ -180,32 +180,24 @@ static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char
 	return code;
 }
 
-/* Chooses the old rows of message_step under a name of the inbox. An account that was set up to purge only the inbox
- * may have no right to them. It gets a warning, and `steps` stays empty. */
+/* Chooses the old rows that once_per has written to message_step under a name of the inbox. The steps of relmq/step.h
+ * stay, because a program may rely on them for ever. `steps` stays empty if the account cannot read such rows. */
 static relmq_code choose_steps(relmq__db *db, const char *name, int64_t age_s, selection *steps, relmq_error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
-	MYSQL_RES *plan = NULL;
-
-	relmq__sql_addf(&steps->rows, "%s WHERE created_at < NOW(6) - INTERVAL %lld SECOND AND consumer = %s:bytes",
-	    "message_step", (long long) age_s, name);
-	if (steps->rows.failed)
-		return relmq__fail_nomem(err);
-
-	/* EXPLAIN needs the rights of its statement, and changes nothing. */
-	relmq_code code = relmq__db_askf(db, &plan, &why, "EXPLAIN DELETE FROM %s", steps->rows.data);
-	mysql_free_result(plan);
-	if (code == RELMQ_OK)
-		return RELMQ_OK;
-
-	relmq__buf_free(&steps->rows);
-	if (relmq__db_is_outage(db->class)) {
-		*err = why;
+	bool is_readable = false;
+	int64_t any = 0;
+	relmq_code code = relmq__schema_has(db, "message_step", "msg_id", &is_readable, err);
+	if (code != RELMQ_OK || !is_readable)
 		return code;
-	}
 
-	(void) relmq__program_fail("purge: warning: any rows of message_step with this name stay: %s", why.text);
-	return RELMQ_OK;
+	relmq__sql_addf(&steps->rows,
+	    "%s WHERE created_at < NOW(6) - INTERVAL %lld SECOND AND consumer = %s:bytes AND msg_id IS NOT NULL",
+	    "message_step", (long long) age_s, name);
+	code = relmq__db_number(db, 0, &any, err, "SELECT 1 FROM %s LIMIT 1", relmq__buf_text(&steps->rows));
+
+	if (any == 0) /* so only a user of once_per needs the right to delete them */
+		relmq__buf_free(&steps->rows);
+	return code;
 }
 
 static relmq_code count_rows(relmq__db *db, selection *s, relmq_error *err)
@@ -305,7 +297,7 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 
 	/* Scripts read the last line, or look for its words, so the line about steps comes before it and has others. */
 	if (code == RELMQ_OK && steps.count > 0)
-		(void) printf("the name's %lld old step(s) in message_step %s\n", (long long) steps.count,
+		(void) printf("the name's %lld old step(s) of once_per %s\n", (long long) steps.count,
 		    yes ? "are gone too" : "would go too");
 	if (code == RELMQ_OK)
 		(void) printf("%s %lld row(s) of %s%s\n", yes ? "deleted" : "would delete", (long long) old.count,

@@ -9,9 +9,6 @@
 
 enum { CONSUMER, STEP, CREATED, MSG_ID, IS_DONE };
 
-/* Begins the name of a step while its function runs. Such a row is seen only if that function has committed it. */
-static const char running[] = "relmq running ";
-
 /* A key and an id may both lead to the same entity, so a row can be read twice. */
 static bool is_shown(const relmq__trace *t, const relmq__trace_event *e)
 {
@@ -30,7 +27,7 @@ static relmq__trace_event event_of(relmq__trace *t, const char *entity, MYSQL_RO
 	if (row[MSG_ID] != NULL)
 		e.msg_id = relmq__trace_printable(t, row[MSG_ID], lengths[MSG_ID]);
 
-	if (strncmp(step, running, strlen(running)) == 0) {
+	if (strncmp(step, RELMQ__STEP_RUNNING, strlen(RELMQ__STEP_RUNNING)) == 0) {
 		e.text =
 		    relmq__trace_format(t, "a step for %s is not done: its function has committed by itself", entity);
 	} else if (relmq__field_number(row[IS_DONE]) == 0) {

@@ -91,7 +91,7 @@ const relmq__option relmq__usage_purge_options[] = {
 const relmq__command relmq__usage_purge_commands[] = {
 	{ "sent", NULL, "the sent rows of the outbox, after publisher.keep_sent was turned off", .no_operands = true },
 	{ "unparked", NULL, "the rows of message_parked that were replayed", .no_operands = true },
-	{ "ids", "NAME", .help = "the ids and steps of a retired queue, or of a program that claims ids itself" },
+	{ "ids", "NAME", .help = "the inbox's ids of a retired queue, or of a program that claims ids itself" },
 	{ "sagas", "NAME", .help = "the ended sagas of a kind that the configuration no longer has" },
 	{ 0 },
 };

@@ -45,12 +45,12 @@ typedef struct relmq__report_incident { /* the last message with some incident, 
 enum { RELMQ__REPORT_REPEATS = 8 };
 
 /* What the log and `relmq status` say of the incidents id_from_unused and once_per_unused. Each takes the id. */
-#define RELMQ__ID_FROM_UNUSED                                                                                            \
-	"id_from is not used for message %s, which has an id of its own, so a repeat under a new id takes effect again;" \
-	" for one effect for each value, set once_per"
-#define RELMQ__ONCE_PER_UNUSED                                                                                          \
-	"once_per does not apply to message %s, or to any command or undo of a saga; for one saga for each value, make" \
-	" that value the id of the message that starts it"
+#define RELMQ__ID_FROM_UNUSED                                                                                     \
+	"id_from is not used for message %s, which has an id of its own, so a repeat under a new id takes effect" \
+	" again; for one effect for each value, set once_per"
+#define RELMQ__ONCE_PER_UNUSED                                                                                     \
+	"once_per does not apply to message %s, or to any command or undo of a saga; for one saga for each value," \
+	" make that value the id of the message that starts it"
 
 typedef struct relmq__report_sessions {
 	int64_t lacking;                       /* threads whose database session the server has refused */

@@ -1,5 +1,5 @@
-/* records/source.h - reads a message's value from where `id_from`, `type_from`, `key_from` or `once_per` says. Consumers
- * and, without a broker, relays must find the same key. Knows no database and no connection. */
+/* records/source.h - reads a message's value from where `id_from`, `type_from`, `key_from` or `once_per` says.
+ * Consumers and, without a broker, relays must find the same key. Knows no database and no connection. */
 #ifndef RELMQ_RECORDS_SOURCE_H
 #define RELMQ_RECORDS_SOURCE_H
 

@@ -279,6 +279,29 @@ static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 	relmq__buf_adds(sql, ")");
 }
 
+/* Reads the idempotency key that once_per has given the message, also if the queue no longer has once_per. */
+static relmq_code read_called_as(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	if (!db->has_key_hash)
+		return RELMQ_OK;
+
+	relmq__buf_reset(sql);
+	relmq__buf_addf(sql, "SELECT LEFT(idempotency_key, %zu) FROM message_inbox", sizeof(key.past->called_as));
+	relmq__inbox_add_where(sql, key);
+	relmq__buf_adds(sql, " LOCK IN SHARE MODE");
+
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	if (row != NULL && row[0] != NULL) {
+		key.past->called_as_len = mysql_fetch_lengths(res)[0];
+		memcpy(key.past->called_as, row[0], key.past->called_as_len);
+	}
+
+	mysql_free_result(res);
+	return code;
+}
+
 /* For an id that has a row already. The INSERT IGNORE has taken a shared lock on that row. The read takes a shared lock
  * too, so that two sessions that ask for the same id do not block each other. */
 static relmq_code claim_known(
@@ -294,7 +317,10 @@ static relmq_code claim_known(
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the inbox refused the message id");
 
 	if (key.past != NULL && key.past->external) {
-		code = relmq__service_lock(db, sql, key, &key.past->served, err);
+		code = read_called_as(db, sql, key, err);
+		if (code == RELMQ_OK)
+			code = relmq__service_lock(
+			    db, sql, relmq__inbox_key_of_calls(key, key.past), &key.past->served, err);
 		if (key.past->served)
 			key.txn_token = 0;
 	}

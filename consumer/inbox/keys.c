@@ -15,6 +15,13 @@ relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
 		.known_hash = &d->inbox.known_hash };
 }
 
+relmq__inbox_key relmq__inbox_key_of_calls(relmq__inbox_key key, const relmq__inbox_past *past)
+{
+	if (past->called_as_len > 0)
+		key.id = (amqp_bytes_t){ past->called_as_len, (char *) past->called_as };
+	return key;
+}
+
 static void add_key(relmq__buf *sql, const char *before, relmq__inbox_key key, const char *between)
 {
 	relmq__buf_adds(sql, before);

@@ -8,6 +8,8 @@ typedef struct relmq__inbox_past { /* what earlier runs have left of a message t
 	bool has_token;            /* a handler has committed, and was cut off before the id was DONE */
 	bool external;             /* an external handler has had the message */
 	bool served;               /* that handler's service has committed, so no handler may run again */
+	char called_as[UINT8_MAX]; /* with `external`: the idempotency key of its calls, unless that was its id */
+	size_t called_as_len;
 } relmq__inbox_past;
 
 /* The primary key of a row in message_inbox, borrowed, and what a claim of that row writes and reads. */
@@ -23,6 +25,8 @@ typedef struct relmq__inbox_key {
 } relmq__inbox_key;
 
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d);
+/** The key under which the service of an earlier external handler has claimed, if it has. Borrows from `past`. */
+relmq__inbox_key relmq__inbox_key_of_calls(relmq__inbox_key key, const relmq__inbox_past *past);
 
 /* Only for the files of this folder. */
 

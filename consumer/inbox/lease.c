@@ -410,6 +410,12 @@ relmq_code relmq__claim_finish(relmq__claimer *c, relmq_delivery *const *ds, siz
 	return code;
 }
 
+relmq_code relmq__claim_note_untouched(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err)
+{
+	return change(
+	    c, ds, n, "i.idempotency_key = COALESCE(i.idempotency_key, IF(i.epoch = 1, i.msg_id, NULL))", NULL, err);
+}
+
 relmq_code relmq__claim_release(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err)
 {
 	uint64_t released = 0;

@@ -181,16 +181,29 @@ amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d)
 
 /* An edited message may have been called for another entity, whose next message takes that call's key. So for a step
  * without earlier calls, it gets a new key. */
-bool relmq__once_choose_key(relmq_delivery *d)
+static amqp_bytes_t key_after_edit(relmq_delivery *d)
 {
 	char uuid[RELMQ__UUID_SIZE];
-	amqp_bytes_t key = relmq__once_earlier_key(d);
+	amqp_bytes_t earlier = relmq__once_earlier_key(d);
+	if (earlier.len > 0)
+		return earlier;
 
-	bool is_edited = relmq__delivery_has_step(d) && relmq__msg_header(d->msg, RELMQ__EDITED) != NULL;
-	if (key.len == 0 && is_edited) {
-		if (relmq__uuid7(uuid) == 0)
-			key = relmq__msg_bytes(d->msg, uuid, strlen(uuid));
-	}
+	bool has_uuid = relmq__uuid7(uuid) == 0;
+	return has_uuid ? relmq__msg_bytes(d->msg, uuid, strlen(uuid)) : amqp_empty_bytes;
+}
+
+bool relmq__once_choose_key(relmq_delivery *d)
+{
+	amqp_bytes_t key = amqp_empty_bytes;
+	if (!relmq__delivery_has_step(d))
+		return false;
+
+	/* A message that may have been called with its own id keeps it, or its own effect could repeat. */
+	bool may_have_used_id = d->inbox.epoch > 1 && d->inbox.idempotency_key.len == 0;
+	if (relmq__msg_header(d->msg, RELMQ__EDITED) != NULL)
+		key = key_after_edit(d);
+	else if (!may_have_used_id)
+		key = relmq__once_earlier_key(d);
 
 	if (key.len == 0 || relmq__bytes_equal(key, relmq__delivery_idempotency_key(d)))
 		return false;

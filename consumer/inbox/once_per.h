@@ -28,8 +28,8 @@ bool relmq__once_met_row(const relmq_error *failure, relmq_delivery *const *ds, 
 
 /** The idempotency key of earlier calls for the delivery's step, whose effect is not known; empty: there were none. */
 amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d);
-/** For an external handler, once the id is claimed: sets inbox.idempotency_key to the key of the step's earlier calls.
- *  True: that is a change, which relmq__once_build_key() must store. */
+/** For an external handler, once the id is claimed: sets inbox.idempotency_key, mostly to the key of the step's earlier
+ *  calls. True: that is a change, which relmq__once_build_key() must store. */
 bool relmq__once_choose_key(relmq_delivery *d);
 /** Builds the statement that stores inbox.idempotency_key in the message's row of message_inbox. */
 void relmq__once_build_key(relmq__buf *sql, relmq_delivery *d);
@@ -47,8 +47,8 @@ typedef struct relmq__once_look {
 	bool keeps_leases;          /* no lease counts as run out, so nothing is written */
 } relmq__once_look;
 
-/** Call outside a transaction. Sets `once.found` of each delivery, by one read that locks nothing. Ends a lease that has
- *  run out, if it keeps another message from its step. */
+/** Call outside a transaction. Sets `once.found` of each delivery, by one read that locks nothing. Ends a lease that
+ *  has run out, if it keeps another message from its step. */
 RELMQ_CHECK relmq_code relmq__once_look_up(
     const relmq__once_look *look, relmq_delivery *const *ds, size_t n, relmq_error *err);
 

@@ -4,13 +4,14 @@
 #include "mq/fields.h"
 
 /* The key of the service's claim for earlier calls of the delivery's step. Its id is empty if there were none, or if
- * they had the message's own id, which the claim of that id deals with. */
+ * they had the key of the message's own calls, which the claim of its id deals with. */
 static relmq__inbox_key key_of_earlier_calls(const relmq__transaction *t, relmq_delivery *d)
 {
 	relmq__inbox_key key = relmq__inbox_key_of(d);
 	amqp_bytes_t earlier = relmq__once_earlier_key(d);
 
-	key.id = relmq__bytes_equal(earlier, key.id) ? amqp_empty_bytes : earlier;
+	bool is_own = t->past.external && relmq__bytes_equal(earlier, relmq__inbox_key_of_calls(key, &t->past).id);
+	key.id = is_own ? amqp_empty_bytes : earlier;
 	key.txn_token = t->cursor.txn_token;
 	return key;
 }
@@ -45,7 +46,7 @@ void relmq__transaction_add_service_claims(relmq__transaction *t, relmq_delivery
 		return;
 
 	if (t->past.external) {
-		relmq__service_claim(&t->sql, relmq__inbox_key_of(d));
+		relmq__service_claim(&t->sql, relmq__inbox_key_of_calls(relmq__inbox_key_of(d), &t->past));
 		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
 	}
 

@@ -5,10 +5,7 @@
 
 #include "consumer/delivery/delivery.h"
 #include "db/session.h"
-
-/* Begins message_step.step while the step's function runs; a random number follows. So a function that commits by
- * itself does not mark its step as done. */
-#define RELMQ__STEP_RUNNING "relmq running "
+#include "records/step_row.h"
 
 typedef struct relmq__step_faults {
 	bool ended;      /* a step's function has ended its transaction */

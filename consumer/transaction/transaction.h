@@ -38,7 +38,8 @@ typedef struct relmq__transaction {
 /** Runs as many of `ds[0..n)` as fit into one transaction (all QUEUED, one queue, distinct ids, all with may_crash
  *  or none). The first `*ran` become COMMITTED or DUPLICATE; the others stay QUEUED.
  *
- * *ran == 0: something failed and all was rolled back; try smaller batches, unless met_step is set. RELMQ_EDB: an outage or a conflict. */
+ * *ran == 0: something failed and all was rolled back; try smaller batches, unless met_step is set.
+ * RELMQ_EDB: an outage or a conflict. */
 RELMQ_CHECK relmq_code relmq__transaction_batch(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err);
 

@@ -74,8 +74,8 @@ typedef relmq_verdict (*relmq_step_fn)(MYSQL *tx, void *arg);
  * @retval RELMQ_RETRY, RELMQ_REJECT nothing of the step is committed. The handler normally returns the same verdict.
  *     The reason is set: the step's own, or the database's error.
  * @note After a deadlock or an outage the worker ignores the handler's verdict and runs the message again, without
- *     counting an attempt. A name that cannot be stored gives RELMQ_REJECT. So does the entity and step that the queue's
- *     `once_per` has for this message, because the handler's own transaction holds that row.
+ *     counting an attempt. A name that cannot be stored gives RELMQ_REJECT. So do the entity and step that the
+ *     queue's `once_per` has for this message, because the handler's own transaction holds that row.
  */
 RELMQ_API RELMQ_CHECK relmq_verdict relmq_step(
     relmq_delivery *d, const char *entity, const char *step, relmq_step_fn fn, void *arg);

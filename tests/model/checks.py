@@ -230,6 +230,7 @@ once_per("new_kind_large", "... with three messages", hazards=ROLLING, LATER=SQL
 once_per("one_message", "once_per comes and goes during one message", hazards=ROLLING, LATER=HTTP_PLAIN, MESSAGES=1,
          FAULTS=5)
 once_per("one_message_released", "... or 0.6.0 does", hazards=ROLLING, LATER=HTTP_RELEASED, MESSAGES=1, FAULTS=5)
+once_per("added", "all consumers get once_per at once", "LOST STUCK REPEATED", FIRST=HTTP_PLAIN, LATER=HTTP)
 once_per("removed", "all consumers lose once_per at once", "LOST STUCK REPEATED", LATER=HTTP_PLAIN)
 once_per("beside_released", "0.6.0 runs beside once_per", "LOST STUCK", ROLLING, LATER=HTTP_RELEASED)
 
@@ -253,13 +254,15 @@ once_per_without("ROW_KEPT", "the row stays after a rejected first call", "NEEDL
                  REPEATS_REFUSALS=1)
 once_per_without("SERVICE_UNASKED", "a transaction does not ask the service under the step's key", "DOUBLED",
                  "NO_ANSWER", LATER=SQL)
+once_per_without("ID_GIVEN_UP", "a message that was called without once_per takes another key", "REPEATED",
+                 "FAILURE NO_ANSWER", FIRST=HTTP_PLAIN, LATER=HTTP)
+once_per_without("ID_KEPT", "a message whose first call was rejected takes no other key", "DOUBLED",
+                 "REFUSAL NO_ANSWER")
+once_per_without("STORED_KEY_UNASKED", "a transaction without once_per asks the service under the id", "REPEATED",
+                 "FAILURE NO_ANSWER", LATER=SQL_PLAIN)
 
 once_per("limit_released", "0.6.0 sends the id of a message that has taken another key", "REPEATED",
          "FAILURE NO_ANSWER", "LIMIT", LATER=HTTP_RELEASED)
-once_per("limit_added", "a message that was called without once_per takes another key", "REPEATED",
-         "FAILURE NO_ANSWER", "LIMIT", FIRST=HTTP_PLAIN, LATER=HTTP)
-once_per("limit_new_kind", "one deploy removes once_per and changes the handler to sql", "REPEATED",
-         "FAILURE NO_ANSWER", "LIMIT", LATER=SQL_PLAIN)
 once_per("limit_refusal", "the service repeats its rejection of a step's second call", "NEEDLESS", "FAILURE REFUSAL",
          "LIMIT", REPEATS_REFUSALS=1)
 

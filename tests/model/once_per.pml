@@ -64,7 +64,10 @@ hidden byte lost, stuck, doubled, repeated, needless;
 #define UNCLAIM_UNFENCED 12   /* the row is deleted whatever the holder's epoch is */
 #define ROW_KEPT 13       /* the row stays after a rejected first call */
 #define SERVICE_UNASKED 14    /* a transaction does not look for the service's claim under the step's key */
-#define LIMIT 15          /* no rule is left out: the check shows a known limit */
+#define ID_GIVEN_UP 15    /* a message that may have been called with its own id takes the step's key */
+#define ID_KEPT 16        /* a message keeps its id as the key, although its first claim has had no effect */
+#define STORED_KEY_UNASKED 17 /* a transaction asks the service under the id, and not under the stored key */
+#define LIMIT 18          /* no rule is left out: the check shows a known limit */
 
 /* --- the broker and the tables --------------------------------------------------------------- */
 
@@ -124,7 +127,8 @@ inline serve(k, m)
 
 /* --- a worker -------------------------------------------------------------------------------- */
 
-mtype = { IDLE, HAS, MUST_LOOK, LOOKED, FOUND_DONE, FOUND_OVER, HAS_ROW, LEASED, ANSWERED, UNCLAIMS, RELEASES, OPEN };
+mtype = { IDLE, HAS, MUST_LOOK, LOOKED, FOUND_DONE, FOUND_OVER, HAS_ROW, LEASED, ANSWERED, UNTOUCHED, UNCLAIMS,
+    RELEASES, OPEN };
 mtype worker[2] = IDLE;
 byte consumer_of[2];
 bit deployed;
@@ -135,6 +139,7 @@ bit replaces[2];          /* the look has found the step unfinished */
 bit same_row[2];          /* the step's row has the time that the look has read */
 byte earlier_key[2];      /* of the step's earlier calls, as the look has read it */
 bit same_epoch[2];        /* the message's row has the epoch of the worker's claim */
+bit first_claim[2];       /* the epoch of that claim is 1 */
 byte key[2];              /* that the worker sends, or whose claim the worker's transaction has locked */
 mtype = { SENT_BACK, RETRY, REJECT };
 mtype outcome[2];         /* of a call that has not succeeded */
@@ -148,7 +153,8 @@ mtype outcome[2];         /* of a call that has not succeeded */
 /* The locks of open transactions. A look takes no lock, and sees nothing of such a transaction. */
 #define LOCKS_ID(w, m) (worker[w] == OPEN && message[w] == m)
 #define LOCKS_STEP(w) (worker[w] == OPEN && HAS_ONCE_PER(w) && mutation != CLAIMS_APART)
-#define LOCKS_KEY(w, k) (worker[w] == OPEN && (key[w] == k || message[w] == k && was_external[message[w]]))
+#define CALLED_AS(m) (mutation == STORED_KEY_UNASKED -> m : EITHER(stored_key[m], m))
+#define LOCKS_KEY(w, k) (worker[w] == OPEN && (key[w] == k || CALLED_AS(message[w]) == k && was_external[message[w]]))
 #define ID_IS_LOCKED(m) (LOCKS_ID(0, m) || LOCKS_ID(1, m))
 #define STEP_IS_LOCKED (LOCKS_STEP(0) || LOCKS_STEP(1))
 #define KEY_IS_LOCKED(k) (LOCKS_KEY(0, k) || LOCKS_KEY(1, k))
@@ -182,6 +188,7 @@ inline start_again(w)
 	same_row[w] = 0;
 	earlier_key[w] = 0;
 	same_epoch[w] = 0;
+	first_claim[w] = 0;
 	key[w] = 0;
 	outcome[w] = 0
 }
@@ -263,13 +270,16 @@ inline roll_back_claim(w)
 	start_again(w)
 }
 
+#define KEEPS_ID(w) (was_external[M] && stored_key[M] == 0 && mutation != ID_GIVEN_UP)
+
 /* consumer/inbox/lease.c:read_claims, consumer/inbox/once_per.c:relmq__once_choose_key */
 inline choose_key(w)
 {
 	if
 	:: consumer_of[w] == CALLS_RELEASED -> key[w] = M
 	:: consumer_of[w] == CALLS && mutation == KEY_IS_HASH -> key[w] = HASH
-	:: consumer_of[w] == CALLS && mutation != KEY_IS_HASH && mutation != OWN_KEY && earlier_key[w] != 0 ->
+	:: consumer_of[w] == CALLS && mutation != KEY_IS_HASH && mutation != OWN_KEY && earlier_key[w] != 0 &&
+	    !KEEPS_ID(w) ->
 		key[w] = earlier_key[w];
 		if
 		:: key[w] != EITHER(stored_key[M], M) && mutation != KEY_NOT_STORED -> stored_key[M] = key[w]
@@ -293,6 +303,7 @@ inline take_lease(w)
 	state[M] = PROCESSING;
 	lease[M] = LIVE;
 	owner[M] = w + 1;
+	first_claim[w] = !was_external[M];
 	was_external[M] = 1;
 
 	same_epoch[w] = 1;
@@ -317,7 +328,7 @@ inline take_lease(w)
 inline end_call(w, how)
 {
 	outcome[w] = how;
-	worker[w] = (HAS_ONCE_PER(w) && (IS_UNTOUCHED(w) || mutation == FAILURE_UNCLAIMS) -> UNCLAIMS : RELEASES);
+	worker[w] = (HAS_ONCE_PER(w) && (IS_UNTOUCHED(w) || mutation == FAILURE_UNCLAIMS) -> UNTOUCHED : RELEASES);
 	earlier_key[w] = 0;
 	key[w] = 0
 }
@@ -347,9 +358,9 @@ inline recheck(w)
 
 /* --- a handler in a transaction -------------------------------------------------------------- */
 
-/* consumer/inbox/inbox.c:claim_known asks under the message's id, and
+/* consumer/inbox/inbox.c:claim_known asks under the key of the message's own calls, and
  * consumer/transaction/past.c:relmq__transaction_claim_step under the step's key. */
-#define WAS_SERVED(w) (was_external[M] && served[M] || served[key[w]])
+#define WAS_SERVED(w) (was_external[M] && served[CALLED_AS(M)] || served[key[w]])
 
 /* consumer/transaction/finish.c:relmq__transaction_commit, consumer/transaction/transaction.c:finish_served. What the
  * transaction has written shows only now: the step's row, consumer/inbox/inbox.c:take_over and
@@ -363,7 +374,7 @@ inline commit(w)
 		take_effect(M);
 		served[key[w]] = key[w] != 0
 	fi;
-	served[M] = served[M] || was_external[M];
+	served[CALLED_AS(M)] = served[CALLED_AS(M)] || was_external[M];
 
 	raise_epoch(M);
 	end_lease(M);
@@ -483,6 +494,13 @@ end:
 	:: d_step { MAY(NO_ANSWER) && worker[w] == ANSWERED && !ID_IS_LOCKED(M) && OWNS(w) -> faults--; mark_done(w) }
 	:: d_step { worker[w] == ANSWERED && !ID_IS_LOCKED(M) && !OWNS(w) -> recheck(w) }
 
+	/* consumer/inbox/lease.c:relmq__claim_note_untouched */
+	:: d_step { worker[w] == UNTOUCHED && !ID_IS_LOCKED(M) ->
+		if
+		:: OWNS(w) && first_claim[w] && mutation != ID_KEPT -> stored_key[M] = EITHER(stored_key[M], M)
+		:: else
+		fi;
+		worker[w] = UNCLAIMS }
 	/* consumer/external/settle.c:release_steps, consumer/inbox/once_per.c:relmq__once_build_unclaims */
 	:: d_step { worker[w] == UNCLAIMS && !ID_IS_LOCKED(M) && !STEP_IS_LOCKED ->
 		if

@@ -48,24 +48,25 @@ class Purge(Shop):
 
     def add_ids_and_steps(self):
         self.sql(f"INSERT INTO message_inbox (consumer, msg_id, processed_at) VALUES ('gone', 'm1', {OLD});"
-                 "INSERT INTO message_step (consumer, entity, step, created_at) WITH RECURSIVE d (n) AS"
+                 "INSERT INTO message_step (consumer, entity, step, msg_id, created_at) WITH RECURSIVE d (n) AS"
                  " (SELECT 0 UNION ALL SELECT n + 1 FROM d WHERE n < 49)"
-                 f" SELECT 'gone', a.n, b.n, {OLD} FROM d a, d b;"
-                 "INSERT INTO message_step (consumer, entity, step, created_at)"
-                 f" VALUES ('gone', 'new', 's', NOW(6)), ('orders', 'old', 's', {OLD})")
+                 f" SELECT 'gone', a.n, b.n, 'm', {OLD} FROM d a, d b;"
+                 "INSERT INTO message_step (consumer, entity, step, msg_id, created_at) VALUES"
+                 f" ('gone', 'new', 's', 'm', NOW(6)), ('orders', 'old', 's', 'm', {OLD}),"
+                 f" ('gone', 'of-a-program', 's', NULL, {OLD})")
 
     @quick
-    def test_old_steps_go_with_the_ids_of_their_name(self):
+    def test_old_steps_of_once_per_go_with_the_ids_of_their_name(self):
         self.add_ids_and_steps()
         purge = "purge", "ids", "gone", "--older-than", "1d"
 
-        self.assertIn("2500 old step(s) in message_step would go too", self.relmq(*purge))
-        self.assertEqual(self.count("message_step"), 2502)
+        self.assertIn("2500 old step(s) of once_per would go too", self.relmq(*purge))
+        self.assertEqual(self.count("message_step"), 2503)
 
         self.assertEqual(self.relmq(*purge, "--yes").splitlines(),
-                         ["the name's 2500 old step(s) in message_step are gone too",
+                         ["the name's 2500 old step(s) of once_per are gone too",
                           "deleted 1 row(s) of message_inbox"])
-        self.assertEqual(self.sql("SELECT entity FROM message_step ORDER BY 1").split(), ["new", "old"])
+        self.assertEqual(self.sql("SELECT entity FROM message_step ORDER BY 1").split(), ["new", "of-a-program", "old"])
         self.assertEqual(self.sql("SELECT subject, state, done FROM message_action"), "message_inbox 2 1")
 
     def test_ids_go_without_the_right_to_delete_steps(self):
@@ -75,19 +76,15 @@ class Purge(Shop):
         for table in set(self.sql("SHOW TABLES").split()) - {"message_step"}:
             self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {self.name}")
 
-        def purge(*words):
-            ended = self.capture("relmq", "purge", "ids", "gone", "--older-than", "1d", *words,
-                                 config={"mysql": {"user": self.name}})
-            self.assertIn("warning: any rows of message_step with this name stay", ended.stderr)
-            return ended.stdout
+        def purge():
+            return self.call("relmq", "purge", "ids", "gone", "--older-than", "1d", "--yes",
+                             config={"mysql": {"user": self.name}})
 
-        self.assertNotIn("step", purge())
-        self.assertEqual(purge("--yes"), "deleted 1 row(s) of message_inbox\n")
+        self.assertEqual(purge(), "deleted 1 row(s) of message_inbox\n")
 
-        self.sql(f"GRANT SELECT ON message_step TO {self.name}")
-        self.assertNotIn("step", purge())
-        self.assertEqual(purge("--yes"), "deleted 0 row(s) of message_inbox\n")
-        self.assertEqual(self.count("message_step"), 2502)
+        self.sql(f"GRANT SELECT ON message_step TO {self.name}; UPDATE message_step SET msg_id = NULL")
+        self.assertEqual(purge(), "deleted 0 row(s) of message_inbox\n")
+        self.assertEqual(self.count("message_step"), 2503)
 
     def test_replayed_rows_and_ended_sagas(self):
         for number, replayed_at in enumerate((OLD, "NOW(6)", "NULL")):

@@ -7,7 +7,7 @@ import http.server
 import json
 import sys
 
-from tests.rig import BUILD, ENV, SOURCE, Case, literal
+from tests.rig import BUILD, SOURCE, Case, literal
 
 from . import service
 
@@ -118,7 +118,8 @@ class InSqlBatches:
 
     def handler(self):
         store = {"sql": STORE, "changes": "required"}
-        return {"kind": "sql", "when": [{"type": step, "statements": ["DO 1", store]} for step in ("placed", "cancelled")]}
+        when = [{"type": step, "statements": ["DO 1", store]} for step in ("placed", "cancelled")]
+        return {"kind": "sql", "when": when}
 
 
 class InProcedure:
@@ -151,7 +152,8 @@ class ByHttp:
 
         class Service(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
-                body, msg_id = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.headers["X-Relmq-Id"]
+                body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+                msg_id = self.headers["X-Relmq-Id"]
                 if self.headers["Idempotency-Key"] != self.headers["X-Relmq-Inbox-Id"]:
                     raise AssertionError(f"two keys: {self.headers}")
                 verdict = service.serve(case.database, self.headers["X-Relmq-Inbox"], self.headers["X-Relmq-Inbox-Id"],
@@ -173,5 +175,5 @@ class ByHttp:
 class ByExec:
     def handler(self):
         self.env["PYTHONPATH"] = str(SOURCE)
-        self.env.update({name: value for name, value in ENV.items() if name.startswith("RELMQ_BINARY")})
-        return {"kind": "exec", "command": [sys.executable, "-B", "-m", service.__name__, json.dumps(self.database.login)]}
+        (login := self.folder / "login.json").write_text(json.dumps(self.database.login))
+        return {"kind": "exec", "command": [sys.executable, "-B", "-m", service.__name__, str(login)]}

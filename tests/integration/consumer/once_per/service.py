@@ -2,6 +2,7 @@
 
 import json
 import sys
+from pathlib import Path
 
 import pymysql
 
@@ -30,7 +31,7 @@ def serve(database, inbox, inbox_id, msg_id, step, body):
 
 
 def main():
-    database = Database(**json.loads(sys.argv[1]))
+    database = Database(**json.loads(Path(sys.argv[1]).read_text()))
     for m in map(json.loads, sys.stdin):
         verdict = serve(database, m["inbox"], m["inbox_id"], m["id"], m["type"], json.loads(m["body"]))
         print(json.dumps({"id": m["id"], "verdict": verdict} | (EMIT if verdict == "done" else {})), flush=True)

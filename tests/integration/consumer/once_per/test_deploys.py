@@ -76,6 +76,42 @@ class Deploys(ByHttp, Orders):
         self.finish(1, once_per=None)
         self.assertEqual((self.sql(EFFECTS), self.sql(CALLS)), ("42:placed:b", "a as a,b as a,b as a"))
 
+    def test_a_sql_handler_without_once_per_finds_the_claim_of_such_a_message(self):
+        self.park_first("missing")
+        self.lose_answer(message("b", 42))
+        self.finish(1, once_per=None, handler={"kind": "sql", "statements": [STORE]})
+        self.assertEqual(self.sql(EFFECTS), "42:placed:b")
+
+    def test_so_does_one_with_once_per_and_it_runs_the_message_if_there_is_none(self):
+        self.park_first("missing")
+        consumer = self.consumer()
+        self.run_each(message("b", 42, gate="missing"))
+        self.stop(consumer)
+
+        self.sql("INSERT INTO gates VALUES ('missing')")
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "b")
+        self.finish(1, handler={"kind": "sql", "statements": [STORE]})
+        self.assertEqual(self.sql(EFFECTS), "42:placed:b")
+
+    def test_a_message_that_was_called_before_the_key_came_keeps_its_id(self):
+        self.use(once_per=None)
+        consumer = self.consumer()
+        self.run_each(message("b", 42, gate="fails after commit"))
+        self.stop(consumer)
+
+        self.park_first("missing")
+        self.consumer()
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "b")
+        self.until_sql(CALLS, "b as b,a as a,b as b")
+        self.assertEqual(self.sql(EFFECTS), "42:placed:b")
+
+    def test_a_message_whose_first_call_was_rejected_takes_the_key_of_the_step(self):
+        self.park_first("rejects")
+        self.consumer()
+        self.run_each(message("b", 42, gate="fails after commit"))
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "a")
+        self.until_sql(CALLS, "a as a,b as b,a as b")
+
     def test_a_sql_handler_takes_over_a_lost_answer(self):
         self.lose_answer(message("a", 42))
         self.finish(1, handler={"kind": "sql", "statements": [STORE]})

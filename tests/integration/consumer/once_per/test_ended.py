@@ -53,7 +53,12 @@ class Ended(InPlugin, Orders):
         self.consumer()
         unfinished = ("SELECT COUNT(*) FROM message_step s LEFT JOIN message_inbox i USING (consumer, msg_id)"
                       " WHERE i.state IS NULL")
-        self.until(lambda: self.assertEqual(self.number(unfinished), 0) or self.number("SELECT COUNT(*) FROM effects"), 30)
+
+        def effects():
+            self.assertEqual(self.number(unfinished), 0)
+            return self.number("SELECT COUNT(*) FROM effects")
+
+        self.until(effects, 30)
 
     def test_a_step_with_the_name_of_the_type_is_refused(self):
         """With the argument "step", the plugin takes the step "lines" for the message's id."""
@@ -79,5 +84,6 @@ class Crash(InPlugin, Orders):
 
         self.consumer()
         self.until_done(60)
-        self.assertEqual(self.sql("SELECT COUNT(*), COUNT(DISTINCT order_id) FROM effects WHERE msg_id <> 'm20'"), "59 59")
+        self.assertEqual(self.sql("SELECT COUNT(*), COUNT(DISTINCT order_id) FROM effects WHERE msg_id <> 'm20'"),
+                         "59 59")
         self.assertEqual(self.sql(DROPPED), "NULL")

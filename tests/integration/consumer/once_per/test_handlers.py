@@ -59,7 +59,7 @@ class AnyHandler:
         return {"consumers": "all"} if "rabbitmq" in self.servers else {}
 
     def race(self):
-        """Holds "a" up in one process, and gives "b" to another. Returns the lock of the gate, and the first process."""
+        """Holds "a" up in one process, and gives "b" to another. Returns the gate's lock and the first process."""
         self.use(**self.for_two() | ({"concurrency": 1} if "concurrency" in self.keys else {}))
         self.configure(consumer={"workers": 1, "prefetch": 1, "lease": "2s"})
         lock = self.lock_gate()

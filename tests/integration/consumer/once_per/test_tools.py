@@ -25,8 +25,8 @@ class Status(Orders):
         self.write(message("c", 42, amount=7))  # a copy of a dropped message is an ordinary duplicate
         self.until(lambda: self.counted("duplicates"), 3)
         self.assertIn("2 dropped by once_per (1 with another payload)", self.status())
-        self.assertIn("duplicates: 1 of the 2 dropped messages had another payload than the one that came first, last c",
-                      self.status())
+        self.assertIn("duplicates: 1 of the 2 dropped messages had another payload than the one that came first,"
+                      " last c", self.status())
         self.assertNotIn("ids-reused", self.problems())
 
         self.serve()
@@ -62,8 +62,8 @@ class Status(Orders):
         self.assertNotIn("once_per", self.parked()["c"])
 
     def test_a_sagas_commands_run_and_status_says_why(self):
-        saga = {"name": "order", "queue": "saga.order", "steps": [{"name": "coupon", "command": "orders", "optional": True}]}
-        self.configure(sagas=[saga])
+        step = {"name": "coupon", "command": "orders", "optional": True}
+        self.configure(sagas=[{"name": "order", "queue": "saga.order", "steps": [step]}])
         self.use()
         consumer = self.consumer()
         for name in "s1", "s2":
@@ -101,7 +101,8 @@ class Recovery(Orders):
                  "found": {"sql": "SELECT 1, NULL"},
                  "repair": {"sql": write, "settle": "1m"}}
         self.sql("UPDATE message_inbox SET processed_at = processed_at - INTERVAL 1 HOUR")
-        said = self.call("relmq", "reconcile", "--repair", "--yes", "--accept-shrunk", config={"checks": [check]}, status=1)
+        said = self.call("relmq", "reconcile", "--repair", "--yes", "--accept-shrunk", config={"checks": [check]},
+                         status=1)
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_repair"), 1, said)
 
     def test_a_repair_runs_in_place_of_the_message_whose_effect_is_lost(self):

@@ -20,9 +20,9 @@ class Values(Orders):
                    message("missing", 0) | {"body": {"gate": "open"}})
 
         lead = "the message has no value for once_per: payload.order "
-        self.until(self.parked, {name: lead + reason for name, reason in {
-            "null": "is null", "empty": "is empty", "object": "is neither text nor a number",
-            "true": "is neither text nor a number", "long": "has more than 255 bytes", "missing": "is missing"}.items()})
+        reasons = {"null": "is null", "empty": "is empty", "object": "is neither text nor a number",
+                   "true": "is neither text nor a number", "long": "has more than 255 bytes", "missing": "is missing"}
+        self.until(self.parked, {name: lead + reason for name, reason in reasons.items()})
         self.until_sql("SELECT GROUP_CONCAT(msg_id) FROM effects", "longest")
 
     def test_entities_are_compared_as_bytes(self):
@@ -53,8 +53,8 @@ class Values(Orders):
     def test_the_step_is_the_type_that_type_from_finds(self):
         self.use(handler={"kind": "sql", "type_from": "payload.what", "statements": [STORE]})
         self.consumer()
-        self.run_each(*(message(name, 42, "", what=what) for name, what in zip("abc", ("placed", "cancelled", "placed"))),
-                      message("d", 42, ""))
+        self.run_each(message("a", 42, "", what="placed"), message("b", 42, "", what="cancelled"),
+                      message("c", 42, "", what="placed"), message("d", 42, ""))
         self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:cancelled,42:placed", "c<a"))
         self.assertEqual(self.parked(), {"d": "the message has no type, and payload.what is missing"})
 
@@ -138,7 +138,8 @@ class Start(Orders):
 
     def forget_addition(self):
         self.sql("ALTER TABLE message_inbox DROP duplicate_of, DROP idempotency_key, DROP business_key_hash;"
-                 "ALTER TABLE message_step DROP msg_id, DROP payload_hash, DROP idempotency_key, DROP business_key_hash;"
+                 "ALTER TABLE message_step DROP msg_id, DROP payload_hash, DROP idempotency_key,"
+                 " DROP business_key_hash;"
                  "DELETE FROM relmq_schema_addition WHERE version >= 32")
 
     def test_a_queue_without_the_key_needs_no_addition(self):
