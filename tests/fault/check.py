@@ -7,6 +7,7 @@ import sqlite3
 import check_calls
 
 SHOWN = 10  # examples of each kind
+MAY_BE_EARLY = "SELECT DISTINCT stream, seq FROM repeats WHERE has_other_key"
 
 # Each query finds messages of queue `orders`, as (stream, seq).
 ORDERS = {
@@ -17,12 +18,13 @@ ORDERS = {
     "unfounded": """
         SELECT e.stream, e.seq FROM effects e LEFT JOIN written w ON w.stream = e.stream AND w.seq = e.seq
         WHERE w.stream IS NULL""",
-    # Order is not promised for a message that was parked.
-    "out of order": """
+    # Order is not promised for a message that was parked. A request that was repeated under another key may take
+    # effect early, through that repeat. It must not take effect late.
+    "out of order": f"""
         SELECT stream, seq FROM (
-          SELECT stream, seq,
-              MAX(seq) OVER (PARTITION BY stream ORDER BY n ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS last
-          FROM effects WHERE says <> 'parks') AS e
+          SELECT stream, seq, MAX(IF(early.seq IS NULL, seq, 0))
+              OVER (PARTITION BY stream ORDER BY n ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS last
+          FROM effects LEFT JOIN ({MAY_BE_EARLY}) AS early USING (stream, seq) WHERE says <> 'parks') AS e
         WHERE seq < last""",
 }
 
@@ -81,7 +83,8 @@ def judge(database, store, calls, faults, removed=frozenset()):
     documents, again = check_documents(database, store)
     written = database.ask("SELECT stream, seq, says FROM written WHERE stream >= 1000")
     wrong, told = check_calls.judge(
-        {(stream, seq): "parks" if (stream, seq) in removed else says for stream, seq, says in written}, calls, faults)
+        {(stream, seq): "parks" if (stream, seq) in removed else says for stream, seq, says in written}, calls, faults,
+        set(database.ask(MAY_BE_EARLY)))
     for promise in ORDERS:
         wrong[promise] = orders[promise] + documents.get(promise, []) + wrong[promise]
     count = database.ask("SELECT COUNT(*), SUM(stream < 500), SUM(says = 'late'), SUM(says = 'parks') FROM written")[0]

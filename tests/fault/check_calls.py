@@ -3,6 +3,7 @@ only if it was open at a fault. All times are seconds of the machine's monotonic
 import collections
 import itertools
 import json
+from collections.abc import Set
 from typing import Any, NamedTuple
 
 CONCURRENCY = 500
@@ -44,16 +45,23 @@ class Log:
         return self.calls
 
 
-def out_of_order(written: dict[Message, str], runs: dict[Message, list[Call]]) -> list[Message]:
-    """A message must not begin before the one before it has had its effect. A parked message leaves the order."""
-    ordered = sorted(message for message in runs if written.get(message) != "parks")
-    return [later for earlier, later in itertools.pairwise(ordered)
-            if earlier[0] == later[0] and runs[later][0].begun < min(call.ended for call in runs[earlier])]
+def out_of_order(written: dict[Message, str], runs: dict[Message, list[Call]],
+                 may_be_early: Set[Message]) -> list[Message]:
+    """A message must not begin before the earlier ones of its stream have had their effect. A parked message leaves the
+    order. One that was repeated under another key may begin early, but the later ones must still wait for it."""
+    found = []
+    free_at: dict[int, float] = collections.defaultdict(float)  # the time of the last effect of the earlier messages
+    for message in sorted(message for message in runs if written.get(message) != "parks"):
+        stream = message[0]
+        if runs[message][0].begun < free_at[stream] and message not in may_be_early:
+            found.append(message)
+        free_at[stream] = max(free_at[stream], min(call.ended for call in runs[message]))
+    return found
 
 
 def explains(fault: Fault, call: Call) -> bool:
     """Was the call open, or not yet marked, at a fault that can lose its answer or its claim?"""
-    if fault["track"] == "database" or fault["target"] == f"{call.caller} to database":
+    if fault["track"] == "database" or fault["target"] in (f"{call.caller} to database", "service to database"):
         lasts_s = AFTERMATH_S
     elif fault["target"] == "service" or (fault["target"] == call.caller and fault["name"].startswith(HALTS)):
         lasts_s = SLACK_S
@@ -98,8 +106,8 @@ def most_open(calls: list[Call]) -> int:
     return max(itertools.accumulate(change for _, change in changes), default=0)
 
 
-def judge(written: dict[Message, str], calls: list[Call],
-          faults: list[Fault]) -> tuple[dict[str, list[Message]], dict[str, int]]:
+def judge(written: dict[Message, str], calls: list[Call], faults: list[Fault],
+          may_be_early: Set[Message] = frozenset()) -> tuple[dict[str, list[Message]], dict[str, int]]:
     """Each promise with the messages that broke it, and numbers that are only told."""
     runs: dict[Message, list[Call]] = collections.defaultdict(list)
     for call in sorted(calls, key=lambda call: call.begun):
@@ -109,7 +117,7 @@ def judge(written: dict[Message, str], calls: list[Call],
         "lost": sorted(written.keys() - runs.keys()),
         "doubled": sorted(message for message, each in runs.items() if len({call.id for call in each}) > 1),
         "unfounded": sorted(runs.keys() - written.keys()),
-        "out of order": out_of_order(written, runs),
+        "out of order": out_of_order(written, runs, may_be_early),
         "called again without a fault": without_a_fault(repeated, faults),
     }
     return wrong, {"to queue calls": len(written), "calls open at once, at most": most_open(calls),

@@ -181,6 +181,8 @@ def read_arguments():
                         help="also rolling deploys, restart loops, pauses and outages of the service (not with --saga)")
     parser.add_argument("--audit", action="store_true",
                         help="also priorities and losses; the audit must name exactly what is lost (not with --saga)")
+    parser.add_argument("--repeats", action="store_true",
+                        help="writers also repeat requests under new ids, and queues have once_per (not with --saga)")
     parser.add_argument("--doorbell", action="store_true", help="the binary log wakes the relays")
     parser.add_argument("--replica", action="store_true", help="a second database server, and planned switchovers")
     parser.add_argument("--rate", type=int, help="messages a second that are written (600; --saga: 100)")
@@ -220,6 +222,8 @@ def read_arguments():
         parser.error("the sagas' queues have no partitions: leave out --partitions")
     if args.saga and args.with_operations:
         parser.error("the sagas' run has no deploys: leave out --with-operations")
+    if args.saga and args.repeats:
+        parser.error("once_per does not apply to a saga's messages: leave out --repeats")
     if args.audit and (args.saga or args.no_broker or args.one_index):
         parser.error("--audit is not for --saga, --no-broker or --one-index")
     if args.restores and (not args.saga or args.no_broker or args.replica or args.doorbell):

@@ -11,12 +11,14 @@ import bystander
 import check
 import check_audit
 import check_calls
+import check_repeats
 from check_status import Progress
 from faults import RELAY_POINTS, Fault
 from partitions import COUNTS, Partitions
 from rig.servers import Failed
 from with_audit import Audit
 from with_operations import Operations
+from with_repeats import Repeats
 from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, close_killed_actions, ladders
 
 WRITERS = ("writer-c", "writer-python", "writer-php", "writer-calls")
@@ -114,6 +116,8 @@ class MessageWorld(World):
         self.called: set[check_calls.Message] = set()
         self.done = dict.fromkeys(self.QUEUES, 0)  # at the last sample
         self.backlog, self.recount_at = 0, 0.0
+        if args.repeats:
+            self.repeats = Repeats(self)
         self._prepare(ladders(self.QUEUES), args.audit)
         if args.one_index:
             self.tool("relmq", "migrate", "--to", "7", "--indexes", "needed")
@@ -150,7 +154,8 @@ class MessageWorld(World):
         }
         for name, command in writers.items():
             each = calls if name == "writer-calls" else (rate - calls) / (len(WRITERS) - 1)
-            self._run(name, [*command, name, str(each)], RELMQ_MYSQL_PORT=self._writer_port(name))
+            again = ["repeats"] if self.repeats and command[0] == PYTHON else []
+            self._run(name, [*command, name, str(each), *again], RELMQ_MYSQL_PORT=self._writer_port(name))
 
     def _start_daemons(self, partitioned, dlx):
         """Returns the names of each queue's consumers."""
@@ -166,7 +171,8 @@ class MessageWorld(World):
             self._run_daemon(f"relay-{i}", "relmq-publisher")
         shared = {"partitions": COUNTS[0]} if partitioned else {}
         for name, queue in queues.items():
-            self._run_daemon(name, "relmq-consumer", consumer={"queues": [queue | shared]}, dlx=dlx)
+            once = self.repeats.keys_of(name) if self.repeats else {}
+            self._run_daemon(name, "relmq-consumer", consumer={"queues": [queue | shared | once]}, dlx=dlx)
         return {queue: sorted(name for name in queues if name.startswith(queue)) for queue in self.QUEUES}
 
     def _start_service(self) -> str:
@@ -175,8 +181,11 @@ class MessageWorld(World):
         self.reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
         self.reserved.bind(("127.0.0.1", 0))
         port = self.reserved.getsockname()[1]
-        service = os.path.join(HERE, "application/service.py")
-        self._run("service", [PYTHON, service, str(port), self.folder])
+        command = [PYTHON, os.path.join(HERE, "application/service.py"), str(port), self.folder]
+        if self.repeats:
+            self._run("service", [*command, "claims"], RELMQ_MYSQL_PORT=self._writer_port("service"))
+        else:
+            self._run("service", command)
         return f"http://127.0.0.1:{port}"
 
     def _bystanders_message(self) -> bystander.Message:
@@ -186,7 +195,8 @@ class MessageWorld(World):
             f"UPDATE streams SET next_seq = next_seq + 1 WHERE stream = {stream}",
             f"INSERT INTO written (stream, seq, says, writer) VALUES ({stream}, @seq, '', 'bystander')",
             "INSERT INTO message_outbox (routing_key, business_key, payload)"
-            f" VALUES ('orders', 'stream-{stream}', JSON_OBJECT('stream', {stream}, 'seq', @seq))"], True)
+            f" VALUES ('orders', 'stream-{stream}',"
+            f" JSON_OBJECT('stream', {stream}, 'seq', @seq, 'request', CONCAT('{stream}:', @seq)))"], True)
 
     def reaching(self, point: str) -> list[str]:
         kinds = ["relay"] if point in RELAY_POINTS else ["calls", "documents"] if "external" in point else ["orders"]
@@ -281,4 +291,8 @@ class MessageWorld(World):
                    for name, program in self.programs.items() for begun, end in program.cut_short]
         wrong, numbers = check.judge(self.database, self.path("sink.db"), self.calls.read(), faults,
                                      self.audit.removed if self.audit else set())
+        if self.repeats:
+            wrong = check_repeats.judge(self.database, wrong)
+            wrong[check_repeats.REUSE] = check_repeats.reuse_alarms(self.observer.seen)
+            numbers |= check_repeats.numbers(self.database)
         return wrong, numbers | (self.audit.numbers if self.audit else {})

@@ -9,7 +9,9 @@ import tempfile
 import unittest
 
 import check
+import check_repeats
 import pymysql
+from check_status import Observation, Problem
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 NAME = "relmq_fault_check"
@@ -102,6 +104,85 @@ class Check(unittest.TestCase):
         self.database.ask("INSERT INTO mended VALUES (NOW())")
         self.database.ask("UPDATE effects SET n = 100, says = 'parks' WHERE seq = 1")
         self.assertEqual(self.found(), {})
+
+    def repeat(self, seq, has_other_key):
+        self.database.ask(f"INSERT INTO repeats VALUES ('again', 'orders', 7, {seq}, {has_other_key})")
+
+    def test_a_repeat_under_another_key_may_be_early(self):
+        self.repeat(3, has_other_key=True)
+        self.database.ask("UPDATE effects SET n = -1 WHERE seq = 3")
+        self.assertEqual(self.found(), {})
+
+    def test_a_repeat_under_the_same_key_must_not_be_early(self):
+        self.repeat(3, has_other_key=False)
+        self.database.ask("UPDATE effects SET n = -1 WHERE seq = 3")
+        self.assertEqual(self.found(), {"out of order": [(7, 1), (7, 2)]})
+
+    def test_a_repeat_under_another_key_must_not_be_late(self):
+        self.repeat(2, has_other_key=True)
+        self.database.ask("UPDATE effects SET n = 100 WHERE seq = 2")
+        self.assertEqual(self.found(), {"out of order": [(7, 2)]})
+
+
+class CheckRepeats(unittest.TestCase):
+    """Each test starts with a request that the service has claimed, and its dropped repeat, and damages that record."""
+
+    def setUp(self):
+        self.database = Database()
+        self.addCleanup(lambda: self.database.ask(f"DROP DATABASE {NAME}"))
+        for statement in (
+                "CREATE TABLE message_inbox"
+                " (consumer VARBINARY(20), msg_id VARBINARY(20), state INT, duplicate_of VARBINARY(20))",
+                "INSERT INTO message_inbox VALUES ('calls', 'first', 1, NULL), ('calls', 'again', 1, 'first')",
+                "INSERT INTO written VALUES (1000, 1, '', 'test'), (7, 1, '', 'test')",
+                "INSERT INTO repeats VALUES ('again', 'calls', 1000, 1, TRUE)",
+                "INSERT INTO claimed (stream, seq) VALUES (1000, 1)"):
+            self.database.ask(statement)
+
+    def found_after(self, *statements, **known):
+        for statement in statements:
+            self.database.ask(statement)
+        return {what: messages for what, messages in check_repeats.judge(self.database, known).items() if messages}
+
+    def test_nothing(self):
+        self.assertEqual(self.found_after(), {})
+        self.assertEqual(list(check_repeats.numbers(self.database).values()), [1, 1, 1, 1, 1])
+        self.assertEqual(list(check_repeats.ahead(self.database, ["calls"]).values()), [0])
+
+    def test_the_repeat_may_run_in_place_of_the_first(self):
+        self.assertEqual(self.found_after("UPDATE message_inbox SET duplicate_of = NULLIF('again', msg_id)"), {})
+        self.assertEqual(list(check_repeats.ahead(self.database, ["orders", "calls"]).values()), [0, 1])
+
+    def test_a_lost_claim_joins_the_other_findings(self):
+        self.assertEqual(self.found_after("DELETE FROM claimed", lost=[(7, 1)], unfounded=[(7, 2)]),
+                         {"lost": [(7, 1), (1000, 1)], "unfounded": [(7, 2)]})
+
+    def test_doubled(self):
+        self.assertEqual(self.found_after("INSERT INTO claimed (stream, seq) VALUES (1000, 1)"),
+                         {"doubled": [(1000, 1)]})
+
+    def test_a_repeat_that_is_not_done(self):
+        for change in "state = 0", "state = 1, msg_id = 'another'":
+            self.assertEqual(self.found_after(f"UPDATE message_inbox SET {change} WHERE msg_id = 'again'"),
+                             {check_repeats.NOT_DONE: [(1000, 1)]})
+
+    def test_both_messages_have_run(self):
+        self.assertEqual(self.found_after("UPDATE message_inbox SET duplicate_of = NULL"),
+                         {check_repeats.MISCOUNTED: [("calls", 1, 0)]})
+
+    def test_each_message_is_a_duplicate_of_the_other(self):
+        self.assertEqual(self.found_after("UPDATE message_inbox SET duplicate_of = 'again' WHERE msg_id = 'first'"),
+                         {check_repeats.WRONG_FIRST: [(1000, 1)], check_repeats.MISCOUNTED: [("calls", 1, 2)]})
+
+    def test_a_duplicate_of_a_message_that_has_not_run(self):
+        for change in "state = 0", "state = 1, consumer = 'orders'":
+            self.assertEqual(self.found_after(f"UPDATE message_inbox SET {change} WHERE msg_id = 'first'"),
+                             {check_repeats.WRONG_FIRST: [(1000, 1)]})
+
+    def test_status_must_never_call_an_id_reused(self):
+        seen = [Observation(0, {}, [Problem(name, queue, False)], 200)
+                for name, queue in (("ids-reused", "calls"), ("parked", "orders"))]
+        self.assertEqual(check_repeats.reuse_alarms(seen), ["calls"])
 
 
 if __name__ == "__main__":

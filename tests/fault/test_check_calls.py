@@ -24,8 +24,8 @@ class Check(unittest.TestCase):
         self.written = {(1000, seq): "" for seq in (1, 2, 3)}
         self.calls = [call(1, 100), call(2, 200), call(3, 300)]
 
-    def found(self, *faults):
-        wrong, self.numbers = judge(self.written, self.calls, list(faults))
+    def found(self, *faults, may_be_early=frozenset()):
+        wrong, self.numbers = judge(self.written, self.calls, list(faults), may_be_early)
         return {what: messages for what, messages in wrong.items() if messages}
 
     def test_nothing(self):
@@ -35,6 +35,24 @@ class Check(unittest.TestCase):
     def test_lost_and_unfounded(self):
         self.calls[1] = call(4, 400)
         self.assertEqual(self.found(), {"lost": [(1000, 2)], "unfounded": [(1000, 4)]})
+
+    def test_a_request_with_a_repeat_under_another_key_may_be_early(self):
+        self.calls[1] = call(2, 50)
+        self.assertEqual(self.found(), {"out of order": [(1000, 2)]})
+        self.assertEqual(self.found(may_be_early={(1000, 2)}), {})
+
+    def test_a_request_with_a_repeat_must_not_be_late(self):
+        self.calls[1] = call(2, 400)
+        self.assertEqual(self.found(may_be_early={(1000, 2)}), {"out of order": [(1000, 3)]})
+
+    def test_an_early_request_hides_no_overtaking_of_the_one_before_it(self):
+        self.calls = [call(2, 100), call(3, 200), call(1, 300)]
+        self.assertEqual(self.found(may_be_early={(1000, 2)}), {"out of order": [(1000, 3)]})
+
+    def test_a_service_that_claims_may_lose_its_database(self):
+        self.calls.append(call(3, 310))
+        self.assertEqual(self.found(fault(300, "cut:", "writer-c to database", "links")), {AGAIN: [(1000, 3)]})
+        self.assertEqual(self.found(fault(300, "cut:", "service to database", "links")), {})
 
     def test_doubled(self):
         self.calls.append(call(3, 310)._replace(id="another"))

@@ -25,7 +25,7 @@ class Audit:
         self.world = world
         self.consumers = consumers
         self.removals = 0
-        self.removed: dict[Message, tuple[str, str]] = {}  # with queue and id
+        self.removed: dict[Message, set[tuple[str, str]]] = {}  # with queue and id, also of each removed repeat
         self.at_most: collections.Counter[str] = collections.Counter()  # removed from each queue, and not yet resent
         self.numbers: dict[str, int] = {}
 
@@ -53,7 +53,7 @@ class Audit:
             for msg_id, body in take(world.broker, queue, REMOVED_MAX):
                 with contextlib.suppress(ValueError, TypeError, KeyError):  # a message of relmq's own
                     fields = json.loads(body)
-                    self.removed[fields["stream"], fields["seq"]] = queue, msg_id
+                    self.removed.setdefault((fields["stream"], fields["seq"]), set()).add((queue, msg_id))
                     self.at_most[queue] += 1
             self.removals += len(self.removed) > before
         finally:
@@ -73,9 +73,10 @@ class Audit:
 
     def unanswered(self) -> set[Message]:
         """The removed messages that are not DONE in the inbox. If a consumer is killed during a call, the call can have
-        its effect, but relmq cannot know that: it must name the message as lost."""
+        its effect, but relmq cannot know that: it must name the message as lost. Nor can it know that a removed
+        message was a repeat."""
         with self.world.database.session() as ask:
-            return {message for message, (queue, msg_id) in self.removed.items() if not ask(
+            return {message for message, copies in self.removed.items() for queue, msg_id in copies if not ask(
                 f"SELECT 1 FROM message_inbox WHERE consumer = '{queue}' AND msg_id = '{msg_id}' AND state = 1")}
 
     def judge(self, lost: set[Message], ended: float, tell: Callable[[str], None]) -> dict[str, list[Message]]:

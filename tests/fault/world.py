@@ -104,6 +104,7 @@ class World:
     partitions = None  # a partitions.Partitions
     operations = None  # a with_operations.Operations
     audit = None  # a with_audit.Audit
+    repeats = None  # a with_repeats.Repeats
 
     def __init__(self, args):
         self.folder = folder = args.folder
@@ -200,7 +201,7 @@ class World:
         for name, link in list(self.links.items()):
             if name.endswith(" to database") and link.has_port(port):
                 program = self.programs.get(name.removesuffix(" to database"))
-                return not name.startswith("writer"), (
+                return not name.startswith(("writer", "service")), (
                     link.is_slowed() or "database" in self.striking or bool(program and program.is_frozen))
         return False, True
 
@@ -311,6 +312,7 @@ class World:
         seen |= self.partitions.evidence() if self.partitions else {}
         seen |= self.operations.evidence() if self.operations else {}
         seen |= self.audit.evidence() if self.audit else {}
+        seen |= self.repeats.evidence() if self.repeats else {}
         if self.doorbell:
             relays = [name for name in self.programs if name.startswith("relay")]
             seen["times a relay began to follow the binary log"] = self.count_in_logs(relays, "the binary log wakes")

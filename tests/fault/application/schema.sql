@@ -29,6 +29,18 @@ CREATE TABLE effects (
   attempt INT NOT NULL
 );
 
+-- Every message that was committed to repeat a row of `written`, under a new id.
+CREATE TABLE repeats (
+  msg_id VARBINARY(255) PRIMARY KEY,
+  queue VARBINARY(20) NOT NULL,
+  stream INT NOT NULL,
+  seq BIGINT NOT NULL,
+  has_other_key BOOL NOT NULL
+);
+
+-- The effects of the service, if it claims. No constraint prevents a duplicate here either.
+CREATE TABLE claimed (n BIGINT AUTO_INCREMENT PRIMARY KEY, stream INT NOT NULL, seq BIGINT NOT NULL, KEY (stream, seq));
+
 -- When this table has a row, the messages that always failed succeed.
 CREATE TABLE mended (at TIMESTAMP);
 

@@ -1,10 +1,12 @@
 #!/usr/bin/python3
-"""service.py PORT FOLDER - the slow web service of queue `calls`.
+"""service.py PORT FOLDER [claims] - the slow web service of queue `calls`.
 
 A call has its effect just before its answer, also if the caller has gone by then. The effect is a line of
 calls.log, as check_calls.Call describes it. While the file `hold` exists, no call ends, and the file `held` has the
 number of open calls of each caller. When the file `mended` exists, the messages that always failed succeed. While
-the file `outage` exists, each call is answered at once with the status in it."""
+the file `outage` exists, each call is answered at once with the status in it.
+
+With `claims`, a call also has an effect in the database that RELMQ_MYSQL_* names, before its line is written."""
 import asyncio
 import collections
 import contextlib
@@ -15,7 +17,10 @@ import sys
 import time
 from pathlib import Path
 
+import claims
+
 SECONDS = (0.2, 0.8)  # that a call takes
+CLAIMS = "claims" in sys.argv[3:]
 
 open_calls: collections.Counter[str] = collections.Counter()
 may_end = asyncio.Event()
@@ -39,8 +44,10 @@ async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, log
     open_calls[caller] += 1
     await asyncio.sleep(random.uniform(*SECONDS))
     await may_end.wait()
-    open_calls[caller] -= 1
     status = status_of(headers)
+    if status == 200 and CLAIMS:
+        await asyncio.to_thread(claims.take_effect, headers, body)
+    open_calls[caller] -= 1
     if status == 200:
         effect = [body["stream"], body["seq"], headers["idempotency-key"], caller, begun, time.monotonic()]
         os.write(log, json.dumps(effect).encode() + b"\n")

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """sink.py FILE MENDED - the handler of queue `documents`, which records each message that it handles.
 
-All sink processes share one SQLite file. Every run is kept, so that duplicates can be counted. When the file MENDED
-exists, the messages that always failed succeed."""
+All sink processes share one SQLite file. Every run is kept, so that duplicates can be counted. A run has the id by
+which a handler would recognise it again. When the file MENDED exists, the messages that always failed succeed."""
 import json
 import os
 import sqlite3
@@ -32,7 +32,7 @@ while part := os.read(0, 1 << 20):
         store.executemany(
             "INSERT INTO runs (id, stream, seq, says)"
             " VALUES (?1, json_extract(?2, '$.stream'), json_extract(?2, '$.seq'), ?3)",
-            [(m["id"], m["body"], m["type"]) for m in done],
+            [(m["inbox_id"], m["body"], m["type"]) for m in done],
         )
     answers = [{"id": m["id"], "verdict": v, "reason": "not this time"} for m, v in zip(messages, verdicts)]
     sys.stdout.write("".join(json.dumps(answer) + "\n" for answer in answers))

@@ -85,7 +85,7 @@ static bool take_numbers(writer *w, int stream, int count, long long *first)
 
 static bool write_one(writer *w, int stream, long long seq)
 {
-	char sql[256], key[32], body[64];
+	char sql[256], key[32], body[128];
 	const char *word = choose_word();
 	relmq_error err;
 	relmq_msg m = RELMQ_MSG_INIT;
@@ -95,7 +95,8 @@ static bool write_one(writer *w, int stream, long long seq)
 	if (mysql_query(w->db, sql) != 0)
 		return false;
 	(void) snprintf(key, sizeof(key), "stream-%d", stream);
-	int n = snprintf(body, sizeof(body), "{\"stream\":%d,\"seq\":%lld}", stream, seq);
+	int n = snprintf(
+	    body, sizeof(body), "{\"stream\":%d,\"seq\":%lld,\"request\":\"%d:%lld\"}", stream, seq, stream, seq);
 	m.routing_key = stream < STREAMS / 2 ? "orders" : "documents";
 	m.business_key = key;
 	m.type = word;

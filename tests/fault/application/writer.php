@@ -36,7 +36,8 @@ function write(mysqli $db, string $name, float $per_second): int
     for ($seq = $first; $seq < $first + $count; $seq++) {
         $word = choose_word();
         array_push($rows, $stream, $seq, $word, $name);
-        array_push($messages, $queue, "stream-$stream", $word, json_encode(['stream' => $stream, 'seq' => $seq]));
+        $payload = json_encode(['stream' => $stream, 'seq' => $seq, 'request' => "$stream:$seq"]);
+        array_push($messages, $queue, "stream-$stream", $word, $payload);
     }
     $places = implode(', ', array_fill(0, $count, '(?, ?, ?, ?)'));
     $db->execute_query("INSERT INTO written (stream, seq, says, writer) VALUES $places", $rows);

@@ -9,7 +9,7 @@ import sys
 import time
 
 import pymysql
-from application.writer import ROLLED_BACK_ONE_IN, connect
+from application.session import ROLLED_BACK_ONE_IN, connect
 
 from saga.books import BALANCES, NO_CARRIER, STOCK
 

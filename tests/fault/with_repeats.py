@@ -1,0 +1,30 @@
+"""with_repeats.py - what --repeats adds to a fault run: queues with once_per, and the evidence that it had work to do.
+
+application/repeats.py writes the repeats, and check_repeats.py judges them."""
+import check_repeats
+from rig.servers import ERRORS
+from world import World
+
+ONCE_PER = "payload.request"
+SINGLE, BATCHED = "orders-1", "orders-2"  # the consumers whose `sql` handler runs in these ways
+DROPPED = "is a duplicate by once_per"  # in a consumer's log
+
+
+class Repeats:
+    def __init__(self, world: World) -> None:
+        self.world = world
+        self.ahead = dict.fromkeys([check_repeats.AHEAD], 0)  # as last counted
+
+    @staticmethod
+    def keys_of(consumer: str) -> dict[str, object]:
+        """What this consumer's queue gets. Where `defaults` takes the batches away, they come back at the run's end."""
+        return {"once_per": ONCE_PER} | ({"batch_max": 1} if consumer == SINGLE else {})
+
+    def evidence(self) -> dict[str, int]:
+        try:
+            self.ahead = check_repeats.ahead(self.world.database, self.world.QUEUES)
+        except ERRORS:
+            pass  # the database is away
+
+        return self.ahead | {f"lines about drops in the log of {name}": self.world.count_in_logs([name], DROPPED)
+                             for name in (SINGLE, BATCHED)}
