@@ -13,6 +13,7 @@ Pair = tuple[str, str]  # a queue and a message's id
 ONCE = "each message takes effect once, or was given up on purpose"
 GIVEN_UP = "nothing takes effect that was given up, or never subscribed to"
 NAMED = "no loss stays unnamed"
+ONCE_PER = "with once_per a request takes effect once, and only its repeats are dropped"
 RUNS = "each command runs as it stands"
 
 PLAIN_EVENTS = frozenset(EVENTS[::2])
@@ -32,6 +33,7 @@ class Fate(enum.Enum):
     PARKED = "was parked, and not replayed"
     LOST = "is lost"
     DONE = "has taken effect"
+    DUPLICATE = "was a duplicate by once_per"
     DROPPED = "was dropped"
     ACKNOWLEDGED = "was acknowledged as lost"
     ERASED = "was erased"
@@ -52,6 +54,7 @@ class Entry(NamedTuple):
     name: str  # on the broker
     bindings: frozenset[str]
     handles: frozenset[str]  # the events that the handler knows
+    once_per: bool = False
 
 
 class Sight(NamedTuple):
@@ -59,6 +62,7 @@ class Sight(NamedTuple):
     parked: set[Pair] = set()
     waiting: set[Pair] = set()  # for a retry, behind a key, or to be sent
     backlogs: set[str] = set()  # queues with messages that no consumer takes now; their ids are not read
+    duplicates: dict[Pair, str] = {}  # DONE in the inbox as duplicates by once_per, with the id in duplicate_of
 
 
 class Told(NamedTuple):
@@ -79,6 +83,8 @@ class Model:
         self.entries: dict[str, Entry] = {}  # of the deployed files, by queue
         self.bound: dict[str, frozenset[str]] = {}  # the events of each name that exists
         self.messages: dict[str, Message] = {}
+        self.requests: dict[str, str] = {}  # for each id; a request is named after its first message
+        self.holders: dict[tuple[str, str], str] = {}  # for a queue and a request: the id that ran under once_per
         self.fates: dict[Pair, Fate] = {}
         self.effects: collections.Counter[Pair] = collections.Counter()
         self.for_plain: collections.Counter[Pair] = collections.Counter()  # without an inbox, each writing counts
@@ -118,9 +124,11 @@ class Model:
             if message.target in events and (self.has_broker or OWNERS.get(queue_of(name)) == message.writer):
                 yield queue_of(name)
 
-    def write(self, id_: str, message: Message) -> None:
-        """An id that is written again is a duplicate, unless its message was dropped or is lost."""
+    def write(self, id_: str, message: Message, request: str = "") -> None:
+        """An id that is written again is a duplicate, unless its message was dropped or is lost. A new id that repeats
+        a `request` is owed like any other: it must take effect, or become a duplicate by once_per."""
         self.messages[id_] = message
+        self.requests.setdefault(id_, request or id_)
         for queue, names in collections.Counter(self._receivers(message)).items():
             pair = queue, id_
             if queue == PLAIN:
@@ -193,9 +201,32 @@ class Model:
         if target in EVENTS and target not in self.entries[queue].handles:
             raise Broken(GIVEN_UP, "an event took effect in a release that does not know it", [pair])
 
+    def _has_once_per(self, queue: str) -> bool:
+        return queue in self.entries and self.entries[queue].once_per
+
+    def _hold_request(self, pair: Pair) -> None:
+        """Only an effect under once_per counts. A message that failed, or ran without the key, stops no repeat."""
+        queue, id_ = pair
+        if not self._has_once_per(queue):
+            return
+
+        holder = self.holders.setdefault((queue, self.requests[id_]), id_)
+        if holder != id_:
+            raise Broken(ONCE_PER, "a request took effect under two ids", [pair, (queue, holder)])
+
+    def _expect_repeat(self, pair: Pair, duplicate_of: str) -> None:
+        queue, id_ = pair
+        holder = self.holders.get((queue, self.requests[id_]))
+        if not self._has_once_per(queue):
+            raise Broken(ONCE_PER, "a queue without once_per dropped a repeat", [pair])
+        if holder is None:
+            raise Broken(ONCE_PER, "a message was dropped as a repeat, but its request has no effect", [pair])
+        if holder == id_ or holder != duplicate_of:
+            raise Broken(ONCE_PER, "duplicate_of does not name the message that took effect in its place", [pair])
+
     def unseen(self, sight: Sight) -> list[Pair]:
         """The messages that are nowhere, although nothing has destroyed them."""
-        explained = sight.parked.union(sight.waiting, sight.effects, self.blows, self.optional)
+        explained = sight.parked.union(sight.waiting, sight.effects, sight.duplicates, self.blows, self.optional)
         return [*(pair for pair in self.pairs(Fate.OWED, Fate.PARKED)
                   if pair not in explained and pair[0] not in sight.backlogs), *(self.for_plain - sight.effects)]
 
@@ -203,11 +234,16 @@ class Model:
         """Takes in a world that has come to rest."""
         for pair in sight.effects - self.effects:
             self._expect_allowed(pair, sight.effects[pair])
+            self._hold_request(pair)
+        for pair in sight.duplicates.keys() - self.last.duplicates.keys():
+            self._expect_repeat(pair, sight.duplicates[pair])
         if unseen := self.unseen(sight):
             raise Broken(ONCE, "a message has vanished", unseen)
         for pair in self.pairs(*OPEN):
             if pair in sight.effects:
                 self.fates[pair] = Fate.DONE
+            elif pair in sight.duplicates:
+                self.fates[pair] = Fate.DUPLICATE
             elif pair in sight.parked or pair in sight.waiting:
                 self.fates[pair] = Fate.PARKED if pair in sight.parked else Fate.OWED
                 self.blows.pop(pair, None)

@@ -24,6 +24,7 @@ DUE_LISTS = """SELECT DISTINCT consumer FROM message_deferred WHERE (attempts = 
     AND position IN (SELECT MIN(position) FROM message_deferred GROUP BY consumer, business_key)"""
 FAILED_LISTS = """SELECT consumer, msg_id FROM message_deferred WHERE (consumer, business_key) IN
     (SELECT consumer, business_key FROM message_deferred WHERE attempts > 0)"""
+DUPLICATES = "SELECT consumer, msg_id, duplicate_of FROM message_inbox WHERE state = 1 AND duplicate_of IS NOT NULL"
 
 
 def reserve_port() -> socket.socket:
@@ -149,7 +150,7 @@ class Place:
                             f"an empty outbox at {service.name}")
         marker = f"marker-{next(self.markers)}"
         for name in consumed if self.has_broker else ():
-            self.channel.basic_publish("", name, json.dumps({"id": marker}), pika.BasicProperties(
+            self.channel.basic_publish("", name, json.dumps({"id": marker, "request": marker}), pika.BasicProperties(
                 message_id=marker, content_type="application/json"))
         for name in consumed:
             service, inbox = self.owner(name), self.owner(name).inbox_of(name)
@@ -160,7 +161,7 @@ class Place:
 
     def look(self, names: list[str], consumed: list[str]) -> Sight:
         """Reads the places in the order in which a message passes them."""
-        sight = Sight(collections.Counter(), set(), set(), set())
+        sight = Sight(collections.Counter(), set(), set(), set(), {})
         for service in self.services.values():
             inboxes = {service.inbox_of(name) for name in consumed}
             sight.waiting.update((queue_of(name), id_) for name, id_ in service.ask(
@@ -179,6 +180,8 @@ class Place:
             self.at_plain.update((PLAIN, id_) for id_ in self._take_all(PLAIN, auto_ack=True))
         sight.effects.update(self.at_plain)
         for service in self.services.values():
+            if service.programs.know_once_per:  # before the effects, so that each duplicate's holder is among them
+                sight.duplicates.update(((inbox, id_), first) for inbox, id_, first in service.ask(DUPLICATES))
             sight.effects.update(service.ask("SELECT queue, message FROM effects WHERE message NOT LIKE 'marker-%'"))
         return sight
 

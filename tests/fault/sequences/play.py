@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from sequences.model import NAMED, Broken, Entry, Fate, Message, Model, Pair, Told, queue_of
+from sequences.model import NAMED, ONCE_PER, Broken, Entry, Fate, Message, Model, Pair, Told, queue_of
 from sequences.place import Place
 from sequences.service import EXCHANGE, LAG_S, ROLES, Problem, Programs, Service, expect, poll
 from sequences.steps import EVENTS, OWNERS, PLAIN, Step
@@ -26,9 +26,10 @@ class Play:
     def __init__(self, place: Place, folder: Path, programs: Programs) -> None:
         self.place, self.programs, self.has_audit = place, programs, "audit" in place.traits
         self.model = Model(place.has_broker, self.has_audit)
+        self.begins_once_per = "once-per" in place.traits and programs.know_once_per
         self.commands: list[str] = []
         self.log = folder / "commands.log"
-        self.batches: dict[str, list[str]] = {}  # the ids of each writing step
+        self.batches: dict[str, dict[str, str]] = {}  # the ids of each writing step, with their requests
         self.previous: dict[str, dict[str, Entry]] = {}  # each service's release before the present one
         self.numbers = itertools.count(2)
         self.audited_from = 0.0  # the audit covers a new binding only after its lag
@@ -42,7 +43,7 @@ class Play:
         self.place.open(self.log.parent, self.programs, self.note)
         self.services = self.place.services
         for name, service in self.services.items():
-            self._set_up(service, {queue: Entry(queue, FIRST_EVENTS, FIRST_EVENTS)
+            self._set_up(service, {queue: Entry(queue, FIRST_EVENTS, FIRST_EVENTS, self.begins_once_per)
                                    for queue, owner in OWNERS.items() if owner == name}, prunes=False)
         for service in self.services.values():
             service.start(*ROLES)
@@ -135,7 +136,8 @@ class Play:
 
     # --- writers and handlers
 
-    def _insert(self, batch: str, ids: list[str], message: Message) -> bool:
+    def _insert(self, batch: str, requests: dict[str, str], message: Message) -> bool:
+        """`requests` has the request of each id."""
         writer, target, entries = self.services[message.writer], message.target, self.model.entries
         is_event = target in EVENTS
         if not (is_event or target in entries or target == PLAIN) or not (
@@ -144,25 +146,38 @@ class Play:
         self._await_coverage(writer)
         to = f"'{EXCHANGE * is_event}', '{entries[target].name if target in entries else target}', '{message.key}'"
         expiration = "JSON_OBJECT('expiration', 1)" if message.expires else "NULL"
-        rows = ", ".join(f"('{id_}', {to}, JSON_OBJECT('id', '{id_}'), {expiration})" for id_ in ids)
+        rows = ", ".join(f"('{id_}', {to}, JSON_OBJECT('id', '{id_}', 'request', '{request}'), {expiration})"
+                         for id_, request in requests.items())
         writer.change("INSERT INTO message_outbox (msg_id, exchange, routing_key, business_key, payload, properties)"
                       f" VALUES {rows}")
-        self.batches[batch] = ids
-        for id_ in ids:
-            self.model.write(id_, message)
+        self.batches[batch] = requests
+        for id_, request in requests.items():
+            self.model.write(id_, message, request)
         return True
 
     def write(self, batch: str, writer: str, target: str, key: str, count: str) -> bool:
         ids = [batch + letter for letter in "abc"[:int(count)]]
-        return batch not in self.batches and self._insert(batch, ids, Message(writer, target, key))
+        return batch not in self.batches and self._insert(batch, dict(zip(ids, ids)), Message(writer, target, key))
 
     def expire(self, batch: str, writer: str, queue: str, key: str) -> bool:
-        return batch not in self.batches and self._insert(batch, [batch], Message(writer, queue, key, expires=True))
+        message = Message(writer, queue, key, expires=True)
+        return batch not in self.batches and self._insert(batch, {batch: batch}, message)
+
+    def _message_of(self, batch: str) -> Message | None:
+        return self.model.messages[min(self.batches[batch])] if batch in self.batches else None
 
     def again(self, batch: str) -> bool:
-        ids = self.batches.get(batch)
-        message = self.model.messages[ids[0]] if ids else None
-        return bool(message and not message.expires and self._insert(batch, ids, message))
+        message = self._message_of(batch)
+        return bool(message and not message.expires and self._insert(batch, self.batches[batch], message))
+
+    def repeat(self, batch: str, earlier: str, key: str) -> bool:
+        """The repeat of a message that expires does not expire."""
+        message = self._message_of(earlier)
+        if message is None or batch in self.batches:
+            return False
+
+        requests = {batch + letter: request for letter, request in zip("abc", self.batches[earlier].values())}
+        return self._insert(batch, requests, message._replace(key=key, expires=False))
 
     def break_(self, queue: str, how: str) -> None:
         self.place.owner(queue).change(f"REPLACE INTO broken VALUES ('{queue}', '{how}')")
@@ -393,18 +408,25 @@ class Play:
 
     def _entry(self, queue: str) -> Entry:
         name = (self.model.names(queue) or [queue])[0]
-        return self.model.entries.get(queue) or Entry(name, FIRST_EVENTS, FIRST_EVENTS)
+        return self.model.entries.get(queue) or Entry(name, FIRST_EVENTS, FIRST_EVENTS, self.begins_once_per)
 
     def subscribe(self, queue: str, event: str) -> bool:
         """Also brings a removed queue back."""
-        name, bindings, handles = self._entry(queue)
-        return self._change(queue, Entry(name, bindings | {event}, handles | {event}))
+        entry = self._entry(queue)
+        return self._change(queue, entry._replace(bindings=entry.bindings | {event}, handles=entry.handles | {event}))
 
     def unsubscribe(self, queue: str, event: str) -> bool:
         """The handler goes on knowing the event, as the manual asks."""
         entry = self.model.entries.get(queue)
         return bool(entry and len(entry.bindings) > 1
                     and self._change(queue, entry._replace(bindings=entry.bindings - {event}), prunes=True))
+
+    def switch_once_per(self, queue: str) -> bool:
+        """Adds the key to the queue, or takes it away."""
+        entry = self.model.entries.get(queue)
+        if entry is None or not self.programs.know_once_per:
+            return False
+        return self._change(queue, entry._replace(once_per=not entry.once_per))
 
     def prune(self, name: str) -> None:
         self._set_up(self.services[name], self._release(name), prunes=True)
@@ -456,6 +478,12 @@ class Play:
             yield ("resend",)
         yield from ((verb, queue) for verb in ("retry", "replay") for queue in OWNERS)
 
+    def _expect_no_reuse(self) -> None:
+        """A repeat has another payload than its first message, but no id is ever written with two payloads."""
+        for _, problem in self._problems() if self.model.last.duplicates else ():
+            if problem.name == "ids-reused":
+                raise Broken(ONCE_PER, "status calls the id of a repeat reused", problem.sentence)
+
     def finish(self) -> None:
         """Mends all, and does what status and the manual say. Then nothing may be left."""
         self.note("# the end: everything is mended and repaired")
@@ -463,3 +491,4 @@ class Play:
             if not [step for step in self._repairs() if self.take(step)] or not self.model.unfinished():
                 break
         self.model.expect_finished()
+        self._expect_no_reuse()

@@ -44,6 +44,7 @@ class Result(NamedTuple):
     taken: Sequence  # the steps that did something, up to the one that failed
     commands: list[str]
     seconds: int
+    duplicates: int  # by once_per
     promise: str = ""  # that was broken
     how: str = ""
     detail: str = ""
@@ -69,7 +70,8 @@ def play(job: Job) -> Result:
     except Exception:  # a mistake in one sequence must not hide the results of the others
         end = {"error": traceback.format_exc()}
     place.close(keeps_data=job.keeps_data and bool(end))
-    return Result(job, job.sequence._replace(steps=tuple(taken)), it.commands, round(time.monotonic() - begun), **end)
+    return Result(job, job.sequence._replace(steps=tuple(taken)), it.commands, round(time.monotonic() - begun),
+                  len(it.model.last.duplicates), **end)
 
 
 class Players:
@@ -182,6 +184,7 @@ def run(args: argparse.Namespace) -> int:
         verbs = collections.Counter(step[0] for result in results for step in result.taken.steps)
         print(f"{verbs.total()} steps in {time.monotonic() - begun:.0f} s:",
               ", ".join(f"{verbs[verb]} {verb}" for verb in steps.OPERANDS), flush=True)
+        print(f"{sum(result.duplicates for result in results)} messages were duplicates by once_per", flush=True)
         failures = sorted((result for result in results if result.how), key=lambda result: len(result.taken.steps))
         for number, failure in enumerate(failures):
             is_first = all(earlier.how != failure.how for earlier in failures[:number])

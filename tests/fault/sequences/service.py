@@ -28,6 +28,11 @@ class Programs(NamedTuple):
     folder: str
     release: str  # empty: this tree's
 
+    @property
+    def know_once_per(self) -> bool:
+        """Releases up to 0.6.0 refuse the key."""
+        return not self.release
+
 
 class Problem(NamedTuple):
     name: str
@@ -104,6 +109,7 @@ class Service:
         keeps_name = entry.name != self.inbox_of(entry.name)
         return {"queue": entry.name, **({"name": queue} if keeps_name else {}), **self.common["queue"],
                 "max_attempts": 2, "tiers": [TIER], "on_error": "attempt",
+                **({"once_per": "payload.request"} if entry.once_per else {}),
                 "bindings": [{"exchange": EXCHANGE, "routing_key": event} for event in sorted(entry.bindings)],
                 "handler": {"kind": "sql", "statements": [{"sql": insert, "changes": "required"}]}}
 
@@ -120,7 +126,8 @@ class Service:
             "alerts": {"interval": "1s" if self.common["audit"] else "5s", "message_stuck": "5s"}}
         (self.folder / "relmq.json").write_text(json.dumps(config, indent=2))
         self.note(f"{self.name}: relmq.json has " + "; ".join(
-            " ".join((each["queue"], *[f"(name {each.get('name')})"] * ("name" in each), "bound to",
+            " ".join((each["queue"], *[f"(name {each.get('name')})"] * ("name" in each),
+                      *["with once_per"] * ("once_per" in each), "bound to",
                       ", ".join(binding["routing_key"] for binding in each["bindings"]))) for each in queues))
 
     # --- processes

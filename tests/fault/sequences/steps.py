@@ -9,7 +9,7 @@ SERVICES = ("shop", "stock")
 PLAIN = "plain"  # the queue of the AMQP client without an inbox
 EVENTS = ("order.placed", "order.paid", "order.cancelled")  # routing keys
 KEYS = ("anna", "ben", "carla")  # business keys
-TRAITS = ("broker", "audit", "hold-key", "prunes", "management")
+TRAITS = ("broker", "audit", "hold-key", "prunes", "management", "once-per")
 
 Step = tuple[str, ...]  # a verb and its operands
 
@@ -28,13 +28,14 @@ QUEUE = tuple(OWNERS)
 OPERANDS: dict[str, tuple[tuple[str, ...] | None, ...]] = {
     "write": (None, SERVICES, (*QUEUE, PLAIN, *EVENTS), KEYS, ("1", "2", "3")),
     "expire": (None, SERVICES, QUEUE, KEYS),
-    "again": (None,),
+    "again": (None,),  # a batch, under the same ids
+    "repeat": (None, None, KEYS),  # a new batch, with the requests of an earlier one under new ids
     "break": (QUEUE, ("retry", "reject")),
     "erase": (KEYS,),
     **dict.fromkeys(("subscribe", "unsubscribe"), (QUEUE, EVENTS)),
     **dict.fromkeys(("stop", "start", "prune", "rollback", "silence"), (SERVICES,)),
     **dict.fromkeys(("mend", "purge", "purge-parked", "delete", "park", "retry", "drop", "replay", "acknowledge",
-                     "rename", "retire", "remove"), (QUEUE,)),
+                     "rename", "retire", "remove", "switch-once-per"), (QUEUE,)),
     **dict.fromkeys(("new-broker", "resend", "follow"), ()),
 }
 
@@ -59,7 +60,9 @@ class Drawing:
         self.chance, self.traits = chance, traits
         self.favourite = chance.choice(QUEUE)
         self.writes: list[Step] = []
+        self.repeats: list[Step] = []
         themes = [self.traffic, self.loss, self.loss, self.failure, self.failure, self.binding, self.name, self.any]
+        themes += [self.setting] if "once-per" in traits else []
         self.themes = themes + chance.sample(themes, 2) * 4
 
     def one_of(self, *choices: list[Step]) -> list[Step]:
@@ -76,18 +79,30 @@ class Drawing:
         target = self.chance.choice(targets or (queue, queue, queue, EVENTS[0], EVENTS[0], EVENTS[0], *EVENTS[1:]))
         return [("write", self.writer(queue), target, self.chance.choice(KEYS), self.chance.choice("123"))]
 
+    def repeat(self, share: float) -> list[Step]:
+        """In a world that begins without once_per, a repeat is mostly a message like any other."""
+        return self.maybe(share if "once-per" in self.traits else share / 5, [("repeat",)])
+
     def completed(self, step: Step) -> Step:
-        """Names a new batch of messages. `again` and `erase` mostly mean the last batch."""
+        """Names a new batch of messages. `again`, `repeat` and `erase` mostly mean the last batch."""
         if step[0] in ("write", "expire"):
             self.writes.append((step[0], f"m{len(self.writes) + 1}", *step[1:]))
             return self.writes[-1]
-        if step[0] not in ("again", "erase"):
+        if step[0] not in ("again", "repeat", "erase"):
             return step
+
         writes = self.writes[-1:] * 2 * len(self.writes) + self.writes or [("write", "m1", "", "", KEYS[0])]
-        return step[0], self.chance.choice(writes)[1 if step[0] == "again" else 4]
+        _, batch, _, _, key, *_ = self.chance.choice(writes)
+        if step[0] == "erase":
+            return "erase", key
+        if step[0] == "again":
+            return "again", self.chance.choice([batch, *(each[1] for each in self.repeats if each[2] == batch)])
+
+        self.repeats.append(("repeat", f"r{len(self.repeats) + 1}", batch, self.chance.choice((key, *KEYS))))
+        return self.repeats[-1]
 
     def traffic(self, queue: str) -> list[Step]:
-        return self.one_of(self.write(queue), self.write(queue, PLAIN, *EVENTS), [("again",)])
+        return self.one_of(self.write(queue), self.write(queue, PLAIN, *EVENTS), [("again",)]) + self.repeat(0.5)
 
     def repair(self, queue: str) -> list[Step]:
         return self.one_of(*[[("follow",)]] * 3, *[[("acknowledge", queue)]] * 2, [("resend",)], [],
@@ -97,18 +112,19 @@ class Drawing:
         service = OWNERS[queue]
         expiring = self.maybe(0.15, [("expire", self.writer(queue), queue, self.chance.choice(KEYS))])
         blow = self.one_of(*[[("purge", queue)]] * 5, [("delete", queue)], [("new-broker",)])
-        return [("stop", service), *expiring, *self.write(queue), *self.maybe(0.25, self.any(queue)), *blow,
-                ("start", service), *self.maybe(0.25, self.any(queue)), *self.repair(queue)]
+        return [("stop", service), *expiring, *self.write(queue), *self.repeat(0.3),
+                *self.maybe(0.25, self.any(queue)), *blow, ("start", service), *self.repeat(0.4),
+                *self.maybe(0.25, self.any(queue)), *self.repair(queue), *self.repeat(0.3)]
 
     def failure(self, queue: str) -> list[Step]:
         how = self.chance.choice(("retry", "reject"))
-        steps = [("break", queue, how), *self.write(queue), *self.maybe(0.3, self.traffic(queue))]
+        steps = [("break", queue, how), *self.write(queue), *self.repeat(0.3), *self.maybe(0.3, self.traffic(queue))]
         if how == "retry":
             steps += self.one_of([("park", queue)], [("park", queue)], [("retry", queue)], [])
-        steps += self.maybe(0.9, [("mend", queue)]) + self.maybe(0.4, [("again",)])
+        steps += self.maybe(0.9, [("mend", queue)]) + self.maybe(0.4, [("again",)]) + self.repeat(0.5)
         steps += self.one_of(*[[("drop", queue)], [("replay", queue)]] * 2, [], [("erase",)], self.any(queue),
                              *[[("purge-parked", queue), *self.repair(queue)]] * 2)
-        return steps + self.one_of([], [], [("again",)], [("resend",)])
+        return steps + self.one_of([], [], [("again",)], [("resend",)]) + self.repeat(0.4)
 
     def binding(self, queue: str) -> list[Step]:
         service, event = OWNERS[queue], self.chance.choice(EVENTS[1:])
@@ -116,13 +132,21 @@ class Drawing:
         waits = self.chance.random() < 0.6
         return [("subscribe", queue, event), *[("stop", service)] * waits, *self.write(queue, event), *end,
                 *self.maybe(0.3, [("prune", service)]), *[("start", service)] * waits,
-                *self.maybe(0.3, self.write(queue, event)), *self.maybe(0.3, [("replay", queue)])]
+                *self.repeat(0.4), *self.maybe(0.3, self.write(queue, event)), *self.maybe(0.3, [("replay", queue)])]
 
     def name(self, queue: str) -> list[Step]:
         back, retire = [("rollback", OWNERS[queue])], [("retire", queue)]
         return [*self.one_of(*[[("rename", queue)]] * 3, [("remove", queue)]), *self.write(queue),
                 *self.maybe(0.3, self.any(queue)),
-                *self.one_of(back, back + retire, retire, retire + back, [("follow",)])]
+                *self.one_of(back, back + retire, retire, retire + back, [("follow",)]), *self.repeat(0.7)]
+
+    def setting(self, queue: str) -> list[Step]:
+        """A request and its repeats meet releases with and without once_per, perhaps while they are parked."""
+        switch = [("switch-once-per", queue)]
+        fails = self.chance.random() < 0.5
+        return [*[("break", queue, "reject")] * fails, *self.write(queue), *switch, ("repeat",),
+                *[("mend", queue)] * fails, *self.one_of(switch, [("rollback", OWNERS[queue])]), ("repeat",),
+                *[("replay", queue)] * fails]
 
     def any(self, queue: str) -> list[Step]:
         verb = self.chance.choice([verb for verb, operands in OPERANDS.items() if None not in operands])
@@ -137,7 +161,8 @@ class Drawing:
 def draw(seed: int, length: int, may_have_broker: bool = True) -> Sequence:
     """A world without the audit keeps its sent rows."""
     chance = random.Random(seed)
-    traits = frozenset(trait for trait, share in zip(TRAITS, (0.75, 0.75, 0.5, 0.5, 0.25)) if chance.random() < share)
+    shares = 0.75, 0.75, 0.5, 0.5, 0.25, 0.5
+    traits = frozenset(trait for trait, share in zip(TRAITS, shares) if chance.random() < share)
     if not may_have_broker or "broker" not in traits:
         traits -= {"broker", "management"}
     drawing, steps = Drawing(chance, traits), []

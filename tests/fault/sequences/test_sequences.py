@@ -4,12 +4,12 @@ import unittest
 from pathlib import Path
 
 from sequences import steps
-from sequences.model import GIVEN_UP, NAMED, ONCE, Broken, Entry, Message, Model, Sight, Told
+from sequences.model import GIVEN_UP, NAMED, ONCE, ONCE_PER, Broken, Entry, Message, Model, Sight, Told
 from sequences.play import Play
 from sequences.shorten import shorten
 
 PLACED, PAID = frozenset({"order.placed"}), frozenset({"order.placed", "order.paid"})
-M, IN_SHIP, AT_PLAIN = ("orders", "m"), ("ship", "m"), ("plain", "m")
+M, R, IN_SHIP, AT_PLAIN = ("orders", "m"), ("orders", "r"), ("ship", "m"), ("plain", "m")
 DIRECT, EVENT = Message("shop", "orders", "anna"), Message("shop", "order.placed", "anna")
 
 
@@ -136,6 +136,89 @@ class Fates(unittest.TestCase):
         self.lose(message=DIRECT._replace(expires=True))
         self.model.expect_named(Told())
         self.model.expect_finished()
+
+
+class Repeats(unittest.TestCase):
+    """Each test starts with the message m and its repeat r on their way to a queue with once_per."""
+
+    def setUp(self):
+        self.model = Model(has_broker=True, has_audit=True)
+        self.deploy(once_per=True)
+        self.model.write("m", DIRECT)
+        self.model.write("r", DIRECT._replace(key="ben"), "m")
+
+    def deploy(self, once_per, name="orders"):
+        self.model.deploy("shop", {"orders": Entry(name, PLACED, PLACED, once_per)}, prunes=False)
+
+    def see(self, *effects, parked=(), **duplicates):
+        self.model.see(Sight(collections.Counter(effects), set(parked),
+                             duplicates={("orders", id_): first for id_, first in duplicates.items()}))
+
+    def breaks(self, promise, words, *effects, **others):
+        with self.assertRaisesRegex(Broken, words) as caught:
+            self.see(*effects, **others)
+        self.assertEqual(caught.exception.promise, promise)
+
+    def test_either_message_may_take_effect_but_not_both(self):
+        self.see(R, m="r")
+        self.model.expect_finished()
+        self.setUp()
+        self.breaks(ONCE_PER, "under two ids: m in orders, r in orders", M, R)
+
+    def test_a_repeat_must_become_done(self):
+        self.breaks(ONCE, "vanished: r in orders", M)
+
+    def test_a_parked_or_dropped_message_stops_no_repeat(self):
+        self.breaks(ONCE_PER, "has no effect", parked=[M], r="m")
+        self.see(parked=[M, R])
+        self.model.drop([M])
+        self.model.replay("orders")
+        self.breaks(ONCE_PER, "has no effect", r="m")
+        self.see(R)
+        self.model.expect_finished()
+
+    def test_a_replay_after_the_repeat_has_no_effect(self):
+        self.see(R, parked=[M])
+        self.model.replay("orders")
+        self.breaks(ONCE_PER, "under two ids", R, M)
+        self.see(R, m="r")
+        self.model.expect_finished()
+
+    def test_another_request_is_no_repeat(self):
+        self.model.write("n", DIRECT)
+        self.breaks(ONCE_PER, "has no effect: n in orders", M, r="m", n="m")
+
+    def test_duplicate_of_names_the_message_that_took_effect(self):
+        self.breaks(ONCE_PER, "does not name", M, r="r")
+        self.breaks(ONCE_PER, "does not name", M, r="m", m="m")
+
+    def test_a_rename_keeps_the_requests(self):
+        self.see(M, parked=[R])
+        self.deploy(once_per=True, name="orders2")
+        self.model.replay("orders")
+        self.breaks(ONCE_PER, "under two ids", M, R)
+
+    def test_without_the_key_a_repeat_takes_effect(self):
+        self.see(M, parked=[R])
+        self.deploy(once_per=False)
+        self.model.replay("orders")
+        self.breaks(ONCE_PER, "without once_per", M, r="m")
+        self.see(M, R)
+
+    def test_the_key_does_not_know_what_ran_without_it(self):
+        self.deploy(once_per=False)
+        self.see(M, parked=[R])
+        self.deploy(once_per=True)
+        self.model.replay("orders")
+        self.breaks(ONCE_PER, "has no effect", M, r="m")
+        self.see(M, R)
+
+    def test_a_duplicate_stays_one_without_the_key(self):
+        self.see(M, r="m")
+        self.deploy(once_per=False)
+        self.model.write("r", DIRECT)
+        self.see(M, r="m")
+        self.breaks(GIVEN_UP, "was a duplicate", M, R, r="m")
 
 
 class Sequences(unittest.TestCase):
