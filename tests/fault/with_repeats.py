@@ -8,12 +8,15 @@ from world import World
 ONCE_PER = "payload.request"
 SINGLE, BATCHED = "orders-1", "orders-2"  # the consumers whose `sql` handler runs in these ways
 DROPPED = "is a duplicate by once_per"  # in a consumer's log
+FAIL_POINT = "consumer.step_was_done"  # a duplicate's id is DONE, and its message is not yet settled
 
 
 class Repeats:
     def __init__(self, world: World) -> None:
         self.world = world
         self.ahead = dict.fromkeys([check_repeats.AHEAD], 0)  # as last counted
+        if world.kills_at:
+            world.kills_at[FAIL_POINT] = 0
 
     @staticmethod
     def keys_of(consumer: str) -> dict[str, object]:
