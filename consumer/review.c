@@ -1,4 +1,4 @@
-/* consumer/review.c - parses each statement, `id_from` and `type_from` as the consumer does, and the checks. */
+/* consumer/review.c - parses each statement, each key that names a value in a message, and the checks. */
 #include "consumer/review.h"
 
 #include <stdio.h>
@@ -97,6 +97,20 @@ static void review_handler(const review *r, const relmq__handler_settings *h)
 		}
 }
 
+/* Several paths look like one value of several parts. Meant that way, they would drop messages that are no repeats. */
+static void review_once_per(const review *r)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__source entity = { 0 };
+
+	if (relmq__identity_parse_entity(&entity, r->queue->once_per, &err) != RELMQ_OK)
+		remark(r, RELMQ_LOG_ERROR, "once_per", "", err.text);
+	else if (entity.next != NULL)
+		remark(r, RELMQ_LOG_WARN, "once_per", "",
+		    "once_per takes only the first of its paths that a message has, and does not combine them;"
+		    " for a value of several parts, let the producer send it as one");
+}
+
 static void review_side(relmq__config_notes *notes, size_t index, const char *side, const char *sql)
 {
 	char path[RELMQ__CONFIG_PATH_SIZE], text[1024];
@@ -134,8 +148,7 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 			remark(&r, RELMQ_LOG_ERROR, "id_from", "", err.text);
 		if (relmq__source_parse_key(&identity, q->key_from, &err) != RELMQ_OK)
 			remark(&r, RELMQ_LOG_ERROR, "key_from", "", err.text);
-		if (relmq__identity_parse_entity(&identity, q->once_per, &err) != RELMQ_OK)
-			remark(&r, RELMQ_LOG_ERROR, "once_per", "", err.text);
+		review_once_per(&r);
 
 		if (q->handler.kind != RELMQ__HANDLER_SQL)
 			continue;
@@ -143,6 +156,11 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 			remark(&r, RELMQ_LOG_ERROR, "handler.type_from", "", err.text);
 		review_handler(&r, &q->handler);
 	}
+}
+
+void relmq__consumer_warn_of_keys(const relmq__consumer_queue *q)
+{
+	review_once_per(&(review){ .queue = q });
 }
 
 relmq_code relmq__consumer_prepare(const relmq__consumer_queue *q, relmq__db *db, relmq_error *err)

@@ -150,10 +150,12 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	{ "once_per", TEXT(consumer_queue, once_per), .fallback = "", .max = 1024,
 	    WHEN_SAFE(
 	        "in each updated process, after `relmq migrate`; it does not know the values of earlier messages"),
-	    .help = "Where to read the value, such as an order's number, for which each type of message takes effect "
-	            "only once, even under a new id: business_key, header.NAME, payload.path.to[0].field or several "
-	            "such paths with commas between, correlation_id or routing_key. A message that lacks the value is "
-	            "parked; empty: only a message with a known id is a duplicate" },
+	    .help =
+	        "Where to read the value, such as an order's number, for which each type of message takes effect "
+	        "only once, even under a new id: business_key, header.NAME, payload.path.to[0].field, "
+	        "correlation_id or routing_key. Of several paths with commas between, only the first that a message "
+	        "has counts. A message that lacks the value is parked; empty: only a message with a known id is a "
+	        "duplicate" },
 	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000, HARMLESS,
 	    .help = "Number of failed attempts after which a message is parked. For only one call, also set "
 	            "outage_limit to 0s" },

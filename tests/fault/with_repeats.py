@@ -8,7 +8,7 @@ from world import World
 ONCE_PER = "payload.request"
 SINGLE, BATCHED = "orders-1", "orders-2"  # the consumers whose `sql` handler runs in these ways
 DROPPED = "is a duplicate by once_per"  # in a consumer's log
-FAIL_POINT = "consumer.step_was_done"  # a duplicate's id is DONE, and its message is not yet settled
+FAIL_POINT = "consumer.duplicate_recorded"  # a duplicate's id is DONE, and its message is not yet settled
 
 
 class Repeats:

@@ -46,6 +46,7 @@ VALUES: dict[str, list[Any]] = {
     "consumer.spill_directory": ["@FOLDER@"],
     QUEUE + "name": ["orders.renamed"],
     QUEUE + "id_from": ["payload.n", "random", "cloudevent"],
+    QUEUE + "once_per": ["payload.n"],
     QUEUE + "key_from": ["payload.n", "routing_key"],
     QUEUE + "isolation": ["read committed", "server", "repeatable read", "serializable"],
     QUEUE + "batch_max": [0, 1, 20, 500],

@@ -46,7 +46,8 @@ class Values(Orders):
 
     def test_the_first_of_several_paths(self):
         self.use(once_per="payload.refund, payload.order")
-        self.consumer()
+        self.until_logged(self.consumer(), "once_per takes only the first of its paths that a message has")
+        self.assertIn("does not combine them", self.call("relmq", "setup"))
         self.run_each(message("a", 42), message("b", 42, refund=7), message("c", 43, refund=7))
         self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:placed,7:placed", "c<b"))
 
