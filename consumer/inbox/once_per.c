@@ -23,7 +23,7 @@ relmq_code relmq__once_check(relmq__db *db, relmq_error *err)
 		"SELECT business_key_hash FROM message_inbox LIMIT 0",
 		"SELECT business_key_hash FROM message_step FORCE INDEX (PRIMARY) LIMIT 0",
 		"INSERT INTO message_step (consumer, entity, step) SELECT '', '', '' FROM DUAL WHERE FALSE",
-		"DELETE FROM message_step WHERE FALSE",
+		"DELETE FROM message_step WHERE consumer = '' AND entity = '' AND step = ''",
 	};
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;

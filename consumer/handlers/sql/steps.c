@@ -134,9 +134,9 @@ void relmq__sql_step_fail_with(batch *b, const step *s, const relmq_error *err)
 
 	/* A UNIQUE key is often meant to stop a repeat, which then fails and fails again. */
 	relmq_delivery *d = b->ds[s->message];
-	bool may_be_repeat = err->code == RELMQ_EDB && err->native == ER_DUP_ENTRY && s->role == RELMQ__STEP_EFFECT &&
-	    !relmq__delivery_has_step(d) && d->saga.role == RELMQ__ROLE_NONE;
-	const char *advice = may_be_repeat ? "; to drop repeats, set once_per" : "";
+	bool has_met_key = err->code == RELMQ_EDB && err->native == ER_DUP_ENTRY && s->role == RELMQ__STEP_EFFECT;
+	bool lacks_once_per = !relmq__delivery_has_step(d) && d->saga.role == RELMQ__ROLE_NONE;
+	const char *advice = has_met_key && lacks_once_per ? "; to drop repeats, set once_per" : "";
 
 	relmq_delivery_reason(d, "%s: %s%s", relmq__sql_step_name(s, name), without_statement(err), advice);
 	relmq__sql_batch_fail(b, s->message, refused ? RELMQ_REJECT : RELMQ_RETRY,
