@@ -85,6 +85,7 @@ static void begin_answer(relmq__evaluation *e)
 {
 	e->stands_still = e->rule->stands_still;
 	e->loses_messages = e->release->loses_messages;
+	e->is_expected = (int) e->release->since <= e->snapshot->settings->defaults;
 	e->is_unread = e->has_lasted = false;
 	relmq__evaluation_advise(e, e->rule->command);
 }
@@ -185,8 +186,7 @@ static relmq__finding *make_place(relmq__evaluation *e, const relmq__finding *f)
  * outweighs that. */
 static bool sets_exit_status(const relmq__evaluation *e)
 {
-	bool is_expected = (int) e->release->since <= e->snapshot->settings->defaults;
-	return is_expected || e->stands_still || e->loses_messages;
+	return e->is_expected || e->stands_still || e->loses_messages;
 }
 
 static void record(relmq__evaluation *e, relmq__rule_answer answer, int64_t since_us, const char *sentence)

@@ -66,6 +66,7 @@ struct relmq__evaluation {
 	const char *subject; /* of the next answer; a rule about tables, relays, destinations or sagas sets it */
 	relmq__buf command;  /* of the next yes; starts as the command in the table */
 	bool stands_still, loses_messages; /* of the next yes; start as in the table */
+	bool is_expected;      /* the release of the file's defaults could give the next yes; starts as in the table */
 	bool only_standstills; /* set by a rule: a cause that leaves other messages moving does not explain its yes */
 	bool no_cause;         /* set by a rule: no cause explains its yes */
 	bool is_unread, has_lasted; /* of the next answer; see relmq__finding */

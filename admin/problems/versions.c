@@ -8,6 +8,8 @@
 #include "records/watch_row.h"
 #include "schema/migrate.h"
 
+enum { ADDITIONS_OF_0_6 = 31 };
+
 /* --- the inspection ----------------------------------------------------------------- */
 
 static void copy_member(char *to, size_t size, const json_t *report, const char *name)
@@ -154,6 +156,8 @@ void relmq__find_schema_behind(relmq__evaluation *e)
 		return;
 	}
 
+	if (applied >= ADDITIONS_OF_0_6) /* the newest defaults know no later addition */
+		e->is_expected = false;
 	if (s->differences.count > 0) /* `relmq migrate` would also create a lost table anew, without its rows */
 		relmq__evaluation_advise(e, "relmq status schema-differs");
 

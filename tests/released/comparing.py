@@ -9,7 +9,10 @@ from tests.rig import until
 
 # Members that differ from one call to the next. A trace's `now` has ages in its text.
 TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
-OWN_VERSION = r"^0\.version$"  # since 0.6.0, status names the version of the program that prints it
+# Since 0.6.0, status names the version of the program that prints it, and how many additions that program has.
+OWN_VERSION = r"^0\.(version|additions\.known)$"
+# A note of `relmq trace --key` that is no longer true.
+FINDS_NO_FINISHED = "without publisher.keep_sent, a key finds only messages that wait or failed"
 # For a row that no queue gets, the releases advise a retry that cannot help, a redirection or a skip. Today's texts
 # agree up to the broker's answer.
 NO_ROUTE, ON_ROWS = "312 NO_ROUTE", r"^relmq (setup && relmq )?outbox (retry|skip|show) "
@@ -65,6 +68,8 @@ class Comparing:
         """Each member of `old` is in `new`, with the same value unless its path matches `varying`."""
         have = leaves(new)
         for path, value in leaves(old).items():
+            if value == FINDS_NO_FINISHED:
+                continue
             self.assertTrue(path in have, f"{path}, which was {value!r}, is gone")
             if not re.search(varying, ".".join(map(str, path))):
                 today, then = without_advice(have[path]), without_advice(value)

@@ -3,12 +3,14 @@
 import http.server
 import signal
 
-from .old_and_new import NEW, OLD, OldAndNew, WithoutBroker
+from .old_and_new import NEW, OLD, OldAndNew
 
 
 class OncePer(OldAndNew):
     def prepare(self):
         super().prepare()
+        if "rabbitmq" not in self.servers:
+            self.without_broker()
         self.keys = keys = []
         case = self
 
@@ -53,5 +55,5 @@ class OncePer(OldAndNew):
         self.lose_answer(NEW, OLD)
 
 
-class OncePerWithoutBroker(WithoutBroker, OncePer):
-    pass
+class OncePerWithoutBroker(OncePer):
+    servers = ("mysql",)
