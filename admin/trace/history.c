@@ -38,6 +38,7 @@ typedef struct find_list { /* distinct values, newest first */
 typedef struct range { /* one consumer's rows in one table */
 	const table *table;
 	const relmq__trace_name *consumer;
+	const char *matches; /* the SQL condition for the rows that are sought */
 	find_list *finds;
 	int64_t reached_us; /* all rows after this time were read; INT64_MAX: no page was read yet */
 	int64_t rows_read;
@@ -47,7 +48,6 @@ typedef struct range { /* one consumer's rows in one table */
 
 typedef struct scan {
 	relmq__trace_search *search;
-	unsigned long long hash;
 	range ranges[2 * RELMQ__TRACE_CONSUMERS_MAX];
 	size_t range_count;
 	int64_t wanted_us; /* rows from this time on are read despite the bounds; INT64_MAX: none */
@@ -102,14 +102,13 @@ static const char *unread_rows(relmq__trace *t, const range *r)
 	return relmq__trace_format(t, "%s <= " RELMQ__MOMENT, rows, (long long) r->reached_us);
 }
 
-/* Reads the first `count` rows with the key's hash. The last page has counted them, so this statement ends within that
- * page. */
+/* Reads the first `count` rows that match. The last page has counted them, so this statement ends within that page. */
 static void read_finds(const scan *s, const range *r, const char *unread, int64_t count)
 {
 	MYSQL_RES *res = relmq__trace_ask(s->search,
 	    relmq__trace_format(s->search->trace,
-	        "SELECT %s, " RELMQ__EPOCH_US("%s") " %s AND business_key_hash = %llu ORDER BY %s DESC LIMIT %lld",
-	        r->table->value, r->table->time, unread, s->hash, r->table->time, (long long) count));
+	        "SELECT %s, " RELMQ__EPOCH_US("%s") " %s AND %s ORDER BY %s DESC LIMIT %lld", r->table->value,
+	        r->table->time, unread, r->matches, r->table->time, (long long) count));
 
 	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL;)
 		add_find(r->finds, row[0], mysql_fetch_lengths(res)[0], relmq__field_number(row[1]));
@@ -125,9 +124,9 @@ static void read_page(scan *s, range *r, int64_t limit)
 	MYSQL_RES *res = relmq__trace_ask(s->search,
 	    relmq__trace_format(t,
 	        "SELECT COUNT(*), SUM(matches), %s, %s FROM"
-	        " (SELECT %s AS at, business_key_hash = %llu AS matches %s ORDER BY %s DESC LIMIT %lld) page",
-	        RELMQ__EPOCH_US("MIN(at)"), RELMQ__EPOCH_US("MAX(at)"), r->table->time, s->hash, unread, r->table->time,
-	        (long long) limit));
+	        " (SELECT %s AS at, %s AS matches %s ORDER BY %s DESC LIMIT %lld) page",
+	        RELMQ__EPOCH_US("MIN(at)"), RELMQ__EPOCH_US("MAX(at)"), r->table->time, r->matches, unread,
+	        r->table->time, (long long) limit));
 
 	MYSQL_ROW row = res != NULL ? mysql_fetch_row(res) : NULL;
 	int64_t page[NEWEST + 1] = { 0 };
@@ -227,11 +226,25 @@ static void note_bound(const scan *s, const char *key)
 /* --- the search ------------------------------------------------------------------------------ */
 
 /* A service's own claims have no key. */
-static void add_ranges(scan *s, const table *from, const relmq__trace_names *names, find_list *finds)
+static void add_ranges(
+    scan *s, const table *from, const relmq__trace_names *names, const char *matches, find_list *finds)
 {
 	for (const relmq__trace_name *n = names->all; n < names->all + names->count; n++)
 		if (strstr(n->shown, RELMQ__INBOX_HANDLER) == NULL)
-			s->ranges[s->range_count++] = (range){ from, n, finds, .reached_us = INT64_MAX };
+			s->ranges[s->range_count++] = (range){ from, n, matches, finds, .reached_us = INT64_MAX };
+}
+
+/* Widens the condition to the messages that once_per has dropped for one of the search's ids from `first` on. */
+static const char *or_dropped_for(const relmq__trace_search *search, const char *condition, size_t first)
+{
+	relmq__trace *t = search->trace;
+	const char *holders = "NULL";
+	if (first == search->id_count)
+		return condition;
+
+	for (const relmq__trace_id *id = search->ids + first; id < search->ids + search->id_count; id++)
+		holders = relmq__trace_format(t, "%s,%s", holders, relmq__trace_literal(t, id->bytes, id->len));
+	return relmq__trace_format(t, "(%s OR duplicate_of IN (%s))", condition, holders);
 }
 
 static void add_to_trace(const scan *s, const char *key)
@@ -246,7 +259,7 @@ static void add_to_trace(const scan *s, const char *key)
 		s->search->has_more_steps = true;
 }
 
-void relmq__trace_find_in_history(relmq__trace_search *search, const char *key)
+void relmq__trace_find_in_history(relmq__trace_search *search, const char *key, size_t first_holder)
 {
 	scan *s = calloc(1, sizeof(*s));
 	if (s == NULL) {
@@ -255,15 +268,16 @@ void relmq__trace_find_in_history(relmq__trace_search *search, const char *key)
 	}
 
 	s->search = search;
-	s->hash = relmq__business_key_hash(key, strlen(key));
 	s->rows_left = RELMQ_FAIL_NUMBER("trace.bound_rows", BOUND_ROWS);
 	s->deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BOUND_MS);
 	s->wanted_us = INT64_MAX;
 	if (search->since_ms > 0)
 		s->wanted_us = search->now_us - relmq__earlier(search->since_ms, search->now_us / 1000) * 1000;
 
-	add_ranges(s, &inbox, &search->consumers, &s->ids);
-	add_ranges(s, &steps, &search->step_consumers, &s->entities);
+	unsigned long long hash = relmq__business_key_hash(key, strlen(key));
+	const char *has_key = relmq__trace_format(search->trace, "business_key_hash = %llu", hash);
+	add_ranges(s, &inbox, &search->consumers, or_dropped_for(search, has_key, first_holder), &s->ids);
+	add_ranges(s, &steps, &search->step_consumers, has_key, &s->entities);
 	if (s->range_count > 0)
 		read_pages(s);
 

@@ -115,8 +115,8 @@ static void add_notes(const relmq__trace_search *s, bool by_key)
 		    t, relmq__trace_format(t, "only %zu steps are shown: trace one id or entity", t->step_count));
 	if (t->more)
 		relmq__trace_add_note(t,
-		    relmq__trace_format(
-		        t, "only %zu messages are shown: trace one id, or a longer prefix", t->message_count));
+		    relmq__trace_format(t, "only %zu messages are shown: trace one id%s", t->message_count,
+		        by_key ? "" : ", or a longer prefix"));
 }
 
 /* No table says in which queue a message lies, so each paused queue gets a note. */

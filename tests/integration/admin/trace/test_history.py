@@ -75,7 +75,7 @@ class Finding(History):
 
         trace = self.trace("--key", "anna")
         self.assertEqual({place["msg_id"] for place in trace["now"]}, {"newest", *(f"m{n}" for n in range(99))})
-        self.assertEqual(trace["notes"], ["only 100 messages are shown: trace one id, or a longer prefix"])
+        self.assertEqual(trace["notes"], ["only 100 messages are shown: trace one id"])
 
     def test_the_steps_are_cut(self):
         self.sql(f"INSERT INTO message_step (consumer, entity, step) {NUMBERS}"

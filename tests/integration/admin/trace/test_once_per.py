@@ -38,7 +38,7 @@ class WithoutBroker(Tracing):
         self.assertEqual(self.states("--key", "anna"), {"first": "done", "second": "duplicate", "third": "done"})
         self.assertCountEqual(self.outcomes("--key", "anna"), [
             ("step", "first"), ("done", "first"), ("duplicate", "second"), ("step", "third"), ("done", "third")])
-        self.assertEqual(self.states("--key", "4711"), {"first": "done", "third": "done"})
+        self.assertEqual(self.states("--key", "4711"), {"first": "done", "second": "duplicate", "third": "done"})
 
         shown = [json.loads(line)["msg_id"] for line in self.relmq("tail", "--once", "--json").splitlines()]
         self.assertEqual(shown, ["first", "third"])
