@@ -77,7 +77,8 @@ static const relmq__command commands[] = {
 	{ "purge", "sent|unparked|ids|sagas ...", "delete old rows that no daemon purges", .run = relmq__admin_purge,
 	    .options = relmq__usage_purge_options, .subcommands = relmq__usage_purge_commands },
 	{ "erase", "--key KEY [OPTION]...",
-	    "remove a key's payloads, headers and error texts for good, and cancel its unfinished messages; ids stay",
+	    "remove a key's payloads, headers and error texts for good, and cancel its unfinished messages; ids and "
+	    "the values of once_per stay",
 	    .run = relmq__admin_erase, .options = relmq__usage_erase_options, .no_operands = true },
 	{ "uninstall", "[--yes]",
 	    "remove all queues, policies and tables of relmq, unless messages wait or programs run",

@@ -10,6 +10,8 @@
 #define RELMQ__REPAIR_H_EARLIER "x-relmq-repair-earlier"
 /* A time in microseconds since 1970: the check has seen the effect of every handler that ran before it. */
 #define RELMQ__REPAIR_H_SETTLED_US "x-relmq-repair-settled-us"
+/* Its own id, on a repair that has no original and none of the other headers. Its check is `repeatable`. */
+#define RELMQ__REPAIR_H_REPEATABLE "x-relmq-repair-repeatable"
 
 enum { RELMQ__REPAIR_EARLIER_MAX = 16, RELMQ__REPAIR_ORIGINAL_MAX = 255 /* bytes */ };
 

@@ -50,7 +50,7 @@ enum { RELMQ__REPORT_REPEATS = 8 };
 	" again; for one effect for each value, set once_per"
 #define RELMQ__ONCE_PER_UNUSED                                                                                     \
 	"once_per does not apply to message %s, or to any command or undo of a saga; for one saga for each value," \
-	" make that value the id of the message that starts it"
+	" set once_per on the saga's own queue"
 
 typedef struct relmq__report_sessions {
 	int64_t lacking;                       /* threads whose database session the server has refused */

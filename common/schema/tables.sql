@@ -204,6 +204,10 @@ CREATE TABLE IF NOT EXISTS message_inbox (
 	duplicate_of VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- With once_per: what an external handler gets in place of msg_id as its idempotency key. NULL: msg_id.
 	idempotency_key VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- With once_per and an external handler: hashes of the entity and step that the calls were for, and of the
+	-- text of once_per. They show whether a message has been changed since, or the configuration.
+	step_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	once_per_hash INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- Lets `relmq trace --key` find finished messages. It has no index, which would slow down each claim.
 	business_key_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, msg_id),
@@ -276,6 +280,8 @@ CREATE TABLE IF NOT EXISTS message_step (
 	payload_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- The idempotency key of an external handler's calls for this step. NULL: msg_id.
 	idempotency_key VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- The CRC32 of the text of once_per. After a change of that text, the same entity may be another thing.
+	once_per_hash INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- As in message_inbox.
 	business_key_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, entity, step),

@@ -189,12 +189,16 @@ struct relmq_delivery {
 		uint64_t known_hash;          /* the payload hash of the earlier message with this id */
 		uint64_t key_hash;            /* of the business key; 0: none, or not known */
 		amqp_bytes_t idempotency_key; /* what an external handler gets in place of the id; or empty */
+		uint64_t step_hash;     /* of the step that its external handler's calls were for; 0: they had none */
+		uint32_t once_per_hash; /* of the once_per that had found this step */
 	} inbox;
 
 	/* Owner: the worker, through inbox/once_per.h. `entity` and `step` are set on arrival, and lie in `msg`. */
 	struct {
 		amqp_bytes_t entity, step; /* empty: once_per does not apply to the message */
 		uint64_t hash;             /* of both */
+		uint32_t once_per_hash;    /* of the text of the queue's once_per */
+		bool keeps_key;            /* an earlier call of the message may have had its effect */
 		bool must_look;            /* the step may have a row, which is read before the next claim */
 		relmq__found_step found;
 	} once;
@@ -296,6 +300,12 @@ static inline bool relmq__delivery_is_leased(const relmq_delivery *d)
 static inline bool relmq__delivery_has_step(const relmq_delivery *d)
 {
 	return d->once.entity.len > 0;
+}
+
+/** For a delivery whose step was found done: whether its payload differs from that of the message that did it. */
+static inline bool relmq__delivery_has_other_payload(const relmq_delivery *d)
+{
+	return d->once.found.payload_hash != 0 && d->once.found.payload_hash != d->inbox.payload_hash;
 }
 
 /** Sets *to to a copy of `bytes` in the message's pool, unless it has those bytes already. False: out of memory. */

@@ -3,10 +3,12 @@
 #include "consumer/delivery/identity.h"
 
 #include <string.h>
+#include <zlib.h>
 
 #include "base/error.h"
 #include "base/hash.h"
 #include "consumer/delivery/cloudevent.h"
+#include "mq/encoding.h"
 #include "mq/fields.h"
 #include "records/step_row.h"
 
@@ -182,9 +184,32 @@ void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d)
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }
 
-static amqp_bytes_t step_of(const relmq_delivery *d)
+/* A CloudEvent that has a message_id has not got its type yet. Most bodies are none, and need not be parsed. */
+static amqp_bytes_t type_of_event(relmq_delivery *d)
+{
+	static const char member[] = "specversion";
+	const relmq__msg *m = d->msg;
+	relmq__cloudevent e = { 0 };
+	amqp_bytes_t type = amqp_empty_bytes;
+
+	bool may_be_in_body = relmq__encoding_of(m).len > 0 ||
+	    (m->body.len > 0 && memmem(m->body.bytes, m->body.len, member, strlen(member)) != NULL);
+	if (relmq__cloudevent_prefix(m) == NULL && !may_be_in_body)
+		return type;
+
+	bool is_event = relmq__cloudevent_read(&e, m);
+	if (is_event && e.type.len > 0)
+		type = relmq__msg_bytes(d->msg, e.type.data, e.type.len);
+
+	relmq__cloudevent_free(&e);
+	return type;
+}
+
+static amqp_bytes_t step_of(relmq_delivery *d)
 {
 	amqp_bytes_t type = relmq__delivery_type_bytes(d), routing_key = relmq__delivery_routing_key_bytes(d);
+	if (type.len == 0)
+		type = type_of_event(d);
 	if (type.len > 0)
 		return type;
 
@@ -192,13 +217,9 @@ static amqp_bytes_t step_of(const relmq_delivery *d)
 	return is_event ? routing_key : amqp_cstring_bytes(RELMQ__STEP_WITHOUT_TYPE);
 }
 
-void relmq__identity_give_step(const relmq__source *entity, const relmq__source *type, relmq_delivery *d)
+void relmq__identity_give_step(const relmq__source *entity, relmq_delivery *d)
 {
 	char why[RELMQ__SOURCE_WHY_SIZE];
-	bool is_rejected = relmq__delivery_id_bytes(d).len == 0 || d->state != RELMQ__DELIVERY_QUEUED;
-	if (entity->source == RELMQ__SOURCE_NONE || is_rejected || d->saga.role != RELMQ__ROLE_NONE)
-		return;
-
 	amqp_bytes_t value = relmq__source_read(entity, d->msg, why);
 	if (value.len == 0) {
 		relmq_delivery_reason(d, "the message has no value for once_per: %s %s", entity->from, why);
@@ -206,16 +227,9 @@ void relmq__identity_give_step(const relmq__source *entity, const relmq__source 
 		return;
 	}
 
-	if (!relmq__identity_give_type(type, d)) {
-		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-		return;
-	}
-
-	/* Only a header can make a routing key so long. */
 	amqp_bytes_t step = step_of(d);
 	if (step.len > RELMQ__SOURCE_MAX) {
-		relmq_delivery_reason(
-		    d, "the message has no step for once_per: its routing key has more than 255 bytes");
+		relmq_delivery_reason(d, "the message has no step for once_per: its type or routing key is too long");
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 		return;
 	}
@@ -223,4 +237,5 @@ void relmq__identity_give_step(const relmq__source *entity, const relmq__source 
 	d->once.entity = value;
 	d->once.step = step;
 	d->once.hash = relmq__hash(value.bytes, value.len) ^ relmq__hash(step.bytes, step.len) >> 1;
+	d->once.once_per_hash = (uint32_t) crc32_z(0, (const Bytef *) entity->from, strlen(entity->from));
 }

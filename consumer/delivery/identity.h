@@ -27,8 +27,8 @@ void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d);
 /** Parses `once_per`; NULL and "" name no source. RELMQ_ECONFIG. */
 RELMQ_CHECK relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq_error *err);
 
-/** Sets the entity and the step of a delivery that has its id, key and role. If either is not found, the delivery moves
- *  to REJECT. A saga's command or undo gets none: the saga decides whether it runs, and awaits its answer. */
-void relmq__identity_give_step(const relmq__source *entity, const relmq__source *type, relmq_delivery *d);
+/** Sets the entity and the step of a QUEUED delivery that has its key and its type. If either is not found, the
+ *  delivery moves to REJECT. */
+void relmq__identity_give_step(const relmq__source *entity, relmq_delivery *d);
 
 #endif

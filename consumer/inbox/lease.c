@@ -12,6 +12,7 @@
 #include "base/host.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/inbox/keys.h"
+#include "consumer/inbox/once_per.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "db/times.h"
@@ -61,16 +62,22 @@ void relmq__claimer_free(relmq__claimer *c)
 static void build_insert(relmq__claimer *c, relmq_delivery *const *sorted, size_t n)
 {
 	relmq__buf *b = &c->sql;
+	bool has_steps = relmq__once_any_step(sorted, n);
+
 	relmq__buf_reset(b);
 	relmq__buf_addf(b,
 	    "INSERT INTO message_inbox"
-	    " (consumer, msg_id%s, state, processed_at, attempts, epoch, lease_owner, lease_until)"
+	    " (consumer, msg_id%s%s, state, processed_at, attempts, epoch, lease_owner, lease_until)"
 	    " VALUES ",
-	    relmq__key_hash_column(c->db));
+	    relmq__key_hash_column(c->db), has_steps ? ", step_hash, once_per_hash" : "");
 
 	for (size_t i = 0; i < n; i++) {
 		relmq__inbox_add_row(b, i, relmq__inbox_key_of(sorted[i]));
 		relmq__key_hash_add_value(c->db, b, sorted[i]->inbox.key_hash);
+		if (has_steps) {
+			relmq__hash_add_value(b, relmq__once_step_hash(sorted[i]));
+			relmq__hash_add_value(b, sorted[i]->once.once_per_hash);
+		}
 		relmq__sql_addf(b, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),1,1,%s:bytes," RELMQ__FROM_NOW ")",
 		    c->owner, (long long) c->lease_ms * 1000);
 	}
@@ -144,7 +151,8 @@ static void build_read(relmq__claimer *c, relmq_delivery *const *ds, size_t n)
 	relmq__sql_addf(b,
 	    "SELECT msg_id, state, epoch, attempts, lease_owner LIKE %s:bytes,"
 	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000%s, %s FROM message_inbox FORCE INDEX (PRIMARY)",
-	    c->any_owner, relmq__payload_hash_selected(c->db), c->db->has_key_hash ? "idempotency_key" : "NULL");
+	    c->any_owner, relmq__payload_hash_selected(c->db),
+	    c->db->has_key_hash ? "idempotency_key, step_hash, once_per_hash" : "NULL, NULL, NULL");
 	relmq__inbox_add_where_in(b, ds, n);
 }
 
@@ -185,6 +193,17 @@ static relmq__claim read_claim(relmq_delivery *d, MYSQL_ROW row)
 	return RELMQ__CLAIM_OURS;
 }
 
+/* A message keeps the key that once_per has given it, also if the queue no longer has once_per. */
+static relmq_code read_earlier_calls(relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err)
+{
+	enum { KEY = 7, STEP_HASH, ONCE_PER_HASH };
+	d->inbox.step_hash = relmq__hash_read(row[STEP_HASH]);
+	d->inbox.once_per_hash = (uint32_t) relmq__hash_read(row[ONCE_PER_HASH]);
+
+	bool is_kept = relmq__delivery_keep(d, &d->inbox.idempotency_key, (amqp_bytes_t){ lengths[KEY], row[KEY] });
+	return is_kept ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
 static relmq_code read_claims(
     relmq__claimer *c, relmq_delivery **sorted, size_t n, relmq__claim *claims, relmq_error *err)
 {
@@ -200,11 +219,7 @@ static relmq_code read_claims(
 		if (at == NULL)
 			continue;
 		claims[at - sorted] = read_claim(*at, row);
-
-		/* A message keeps the key that once_per has given it, also if the queue no longer has once_per. */
-		amqp_bytes_t idempotency_key = { mysql_fetch_lengths(res)[7], row[7] };
-		if (!relmq__delivery_keep(*at, &(*at)->inbox.idempotency_key, idempotency_key))
-			code = relmq__fail_nomem(err);
+		code = read_earlier_calls(*at, row, mysql_fetch_lengths(res), err);
 	}
 	mysql_free_result(res);
 
@@ -241,8 +256,12 @@ static relmq_code take(relmq__claimer *c, relmq_delivery **sorted, size_t n, rel
 		claims[i] = taken ? RELMQ__CLAIM_OURS : RELMQ__CLAIM_OTHERS;
 		sorted[i]->inbox.epoch = taken; /* the first epoch is 1 */
 		sorted[i]->inbox.starts = 0;
-		if (taken)
-			sorted[i]->inbox.idempotency_key = amqp_empty_bytes;
+		if (!taken)
+			continue;
+
+		sorted[i]->inbox.idempotency_key = amqp_empty_bytes;
+		sorted[i]->inbox.step_hash = relmq__once_step_hash(sorted[i]);
+		sorted[i]->inbox.once_per_hash = sorted[i]->once.once_per_hash;
 	}
 	if (code != RELMQ_OK || taken)
 		return code;
@@ -412,8 +431,7 @@ relmq_code relmq__claim_finish(relmq__claimer *c, relmq_delivery *const *ds, siz
 
 relmq_code relmq__claim_note_untouched(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
-	return change(
-	    c, ds, n, "i.idempotency_key = COALESCE(i.idempotency_key, IF(i.epoch = 1, i.msg_id, NULL))", NULL, err);
+	return change(c, ds, n, "i.step_hash = NULL", NULL, err);
 }
 
 relmq_code relmq__claim_release(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err)

@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hash.h"
 #include "base/uuid.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/inbox/keys.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "mq/fields.h"
-#include "records/envelope.h"
 #include "records/step_row.h"
 #include "schema/migrate.h"
 
@@ -137,6 +137,7 @@ static void add_step_row(relmq__buf *sql, const relmq_delivery *d)
 	add_optional(sql, relmq__delivery_id_bytes(d));
 	add_optional(sql, d->inbox.idempotency_key);
 	relmq__hash_add_value(sql, d->inbox.payload_hash);
+	relmq__hash_add_value(sql, d->once.once_per_hash);
 	relmq__hash_add_value(sql, d->inbox.key_hash);
 	relmq__buf_adds(sql, ")");
 }
@@ -150,8 +151,8 @@ void relmq__once_add_claims(relmq__multi_query *multi, relmq__buf *sql, relmq_de
 
 	relmq_delivery **sorted = begin_sorted(sql, ds, n, by_step);
 	relmq__buf_adds(sql,
-	    "INSERT INTO message_step (consumer, entity, step, msg_id, idempotency_key, payload_hash, business_key_hash)"
-	    " VALUES ");
+	    "INSERT INTO message_step"
+	    " (consumer, entity, step, msg_id, idempotency_key, payload_hash, once_per_hash, business_key_hash) VALUES ");
 
 	for (size_t i = 0, rows = 0; sorted != NULL && i < n; i++) {
 		if (!relmq__delivery_has_step(sorted[i]))
@@ -179,43 +180,61 @@ amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d)
 	return d->once.found.state == RELMQ__STEP_UNFINISHED ? d->once.found.idempotency_key : amqp_empty_bytes;
 }
 
-/* An edited message may have been called for another entity, whose next message takes that call's key. So for a step
- * without earlier calls, it gets a new key. */
-static amqp_bytes_t key_after_edit(relmq_delivery *d)
+uint64_t relmq__once_step_hash(const relmq_delivery *d)
+{
+	const relmq__part parts[] = { { d->once.entity.bytes, d->once.entity.len },
+		{ d->once.step.bytes, d->once.step.len } };
+	unsigned char digest[RELMQ__DIGEST_SIZE];
+	uint64_t hash = 0;
+	if (!relmq__delivery_has_step(d) || !relmq__digest(digest, parts, 2))
+		return 0;
+
+	for (size_t i = 0; i < sizeof(hash); i++)
+		hash = hash << 8 | digest[i];
+	return hash;
+}
+
+static amqp_bytes_t new_key(relmq_delivery *d)
 {
 	char uuid[RELMQ__UUID_SIZE];
-	amqp_bytes_t earlier = relmq__once_earlier_key(d);
-	if (earlier.len > 0)
-		return earlier;
-
 	bool has_uuid = relmq__uuid7(uuid) == 0;
 	return has_uuid ? relmq__msg_bytes(d->msg, uuid, strlen(uuid)) : amqp_empty_bytes;
 }
 
 bool relmq__once_choose_key(relmq_delivery *d)
 {
-	amqp_bytes_t key = amqp_empty_bytes;
 	if (!relmq__delivery_has_step(d))
 		return false;
 
-	/* A message that may have been called with its own id keeps it, or its own effect could repeat. */
-	bool may_have_used_id = d->inbox.epoch > 1 && d->inbox.idempotency_key.len == 0;
-	if (relmq__msg_header(d->msg, RELMQ__EDITED) != NULL)
-		key = key_after_edit(d);
-	else if (!may_have_used_id)
-		key = relmq__once_earlier_key(d);
+	bool was_claimed = d->inbox.epoch > 1;
+	bool is_untouched = !was_claimed || (d->inbox.step_hash == 0 && d->inbox.once_per_hash != 0);
+	bool has_same_source = d->inbox.once_per_hash == d->once.once_per_hash;
+	bool has_same_step = has_same_source && d->inbox.step_hash == relmq__once_step_hash(d);
+	bool has_changed = !is_untouched && has_same_source && !has_same_step;
 
-	if (key.len == 0 || relmq__bytes_equal(key, relmq__delivery_idempotency_key(d)))
-		return false;
-	d->inbox.idempotency_key = key;
-	return true;
+	/* A message that may have had its effect keeps its key, or that effect could repeat. */
+	d->once.keeps_key = !is_untouched && !has_changed;
+	amqp_bytes_t key = d->once.keeps_key ? amqp_empty_bytes : relmq__once_earlier_key(d);
+
+	/* A message that was changed for another entity leaves its key to the next message of the former one. */
+	if (has_changed && key.len == 0)
+		key = new_key(d);
+
+	bool is_new = key.len > 0 && !relmq__bytes_equal(key, relmq__delivery_idempotency_key(d));
+	if (is_new)
+		d->inbox.idempotency_key = key;
+	return is_new || !has_same_step;
 }
 
 void relmq__once_build_key(relmq__buf *sql, relmq_delivery *d)
 {
+	amqp_bytes_t key = d->inbox.idempotency_key;
+
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "UPDATE message_inbox SET idempotency_key = ");
-	relmq__sql_bytes(sql, d->inbox.idempotency_key.bytes, d->inbox.idempotency_key.len);
+	relmq__buf_addf(sql, "UPDATE message_inbox SET step_hash = %llu, once_per_hash = %u",
+	    (unsigned long long) relmq__once_step_hash(d), d->once.once_per_hash);
+	if (key.len > 0)
+		relmq__sql_addf(sql, ", idempotency_key = %.*s:bytes", RELMQ__BYTES(key));
 	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
 }
 
@@ -242,6 +261,7 @@ enum {
 	HOLDER,
 	BORN_US,
 	PAYLOAD_HASH,
+	ONCE_PER_HASH,
 	IS_DONE,
 	KEY_OF_CALLS,
 	HOLDER_HAS_TOKEN,
@@ -260,7 +280,8 @@ static void build_look(const relmq__once_look *look, relmq_delivery *const *ds, 
 	relmq__buf *sql = look->sql;
 
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "SELECT j.n, s.msg_id, " RELMQ__BORN_US("s.created_at") ", s.payload_hash, ");
+	relmq__buf_adds(sql, "SELECT j.n, s.msg_id, " RELMQ__BORN_US("s.created_at") ", s.payload_hash,");
+	relmq__buf_adds(sql, " s.once_per_hash, ");
 	relmq__buf_adds(sql, RELMQ__SQL_STEP_IS_DONE);
 	relmq__buf_adds(sql, ", IF(i." RELMQ__SQL_INBOX_WAS_EXTERNAL ", COALESCE(s.idempotency_key, s.msg_id), NULL)");
 	relmq__buf_adds(sql, ", i.lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%'");
@@ -286,6 +307,15 @@ static bool is_true(const char *field)
 	return field != NULL && field[0] == '1';
 }
 
+/* A row that another once_per has written may be about another thing, such as order 42 and not refund 42. Only the
+ * same payload shows that it is not. */
+static bool is_about_other_thing(const relmq_delivery *d, MYSQL_ROW row)
+{
+	bool has_other_source =
+	    row[ONCE_PER_HASH] != NULL && relmq__hash_read(row[ONCE_PER_HASH]) != d->once.once_per_hash;
+	return has_other_source && relmq__hash_read(row[PAYLOAD_HASH]) != d->inbox.payload_hash;
+}
+
 static relmq__step_state state_of(const relmq_delivery *d, MYSQL_ROW row, amqp_bytes_t holder)
 {
 	if (is_true(row[OWN_IS_DONE])) /* the claim of the id finds an ordinary duplicate */
@@ -293,7 +323,7 @@ static relmq__step_state state_of(const relmq_delivery *d, MYSQL_ROW row, amqp_b
 	if (relmq__bytes_equal(holder, relmq__delivery_id_bytes(d))) /* the claim of the id waits for any other copy */
 		return RELMQ__STEP_UNFINISHED;
 
-	if (is_true(row[IS_DONE]))
+	if (is_true(row[IS_DONE]) && !is_about_other_thing(d, row))
 		return is_true(row[OWN_IS_LEASED]) ? RELMQ__STEP_IN_PROGRESS : RELMQ__STEP_DONE;
 
 	bool may_still_run = is_true(row[HOLDER_HAS_TOKEN]) && is_true(row[HOLDER_IS_RECENT]);
@@ -315,7 +345,7 @@ static relmq_code read_row(
 {
 	relmq__found_step *found = &d->once.found;
 	amqp_bytes_t holder = { lengths[HOLDER], row[HOLDER] };
-	amqp_bytes_t key = { lengths[KEY_OF_CALLS], row[KEY_OF_CALLS] };
+	amqp_bytes_t key = { is_about_other_thing(d, row) ? 0 : lengths[KEY_OF_CALLS], row[KEY_OF_CALLS] };
 
 	found->state = state_of(d, row, holder);
 	if (found->state == RELMQ__STEP_IN_PROGRESS) {
@@ -355,6 +385,17 @@ relmq_code relmq__once_look_up(const relmq__once_look *look, relmq_delivery *con
 }
 
 /* --- duplicates ------------------------------------------------------------------------------- */
+
+relmq_code relmq__once_was_dropped_for(
+    relmq__db *db, const char *consumer, amqp_bytes_t id, amqp_bytes_t holder, bool *was, relmq_error *err)
+{
+	int64_t found = 0;
+	relmq_code code = relmq__db_number(db, 0, &found, err,
+	    "SELECT 1 FROM message_inbox WHERE consumer = %s:bytes AND msg_id = %.*s:bytes AND duplicate_of = %.*s:bytes",
+	    consumer, RELMQ__BYTES(id), RELMQ__BYTES(holder));
+	*was = found != 0;
+	return code;
+}
 
 /* An assignment of an upsert that leaves a DONE row as it is. */
 #define UNLESS_DONE(column, value) column " = IF(state = " RELMQ__SQL_INBOX_DONE ", " column ", " value "), "

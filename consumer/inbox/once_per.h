@@ -26,12 +26,14 @@ void relmq__once_add_claims(relmq__multi_query *multi, relmq__buf *sql, relmq_de
  *  the deliveries must be looked up before their next claim. */
 bool relmq__once_met_row(const relmq_error *failure, relmq_delivery *const *ds, size_t n);
 
+/** The hash of the entity and the step, as message_inbox.step_hash stores it; 0: the delivery has no step. */
+uint64_t relmq__once_step_hash(const relmq_delivery *d);
 /** The idempotency key of earlier calls for the delivery's step, whose effect is not known; empty: there were none. */
 amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d);
 /** For an external handler, once the id is claimed: sets inbox.idempotency_key, mostly to the key of the step's earlier
- *  calls. True: that is a change, which relmq__once_build_key() must store. */
+ *  calls. True: the key or the step has changed, which relmq__once_build_key() must store. */
 bool relmq__once_choose_key(relmq_delivery *d);
-/** Builds the statement that stores inbox.idempotency_key in the message's row of message_inbox. */
+/** Builds the statement that stores the key and the step in the message's row of message_inbox. */
 void relmq__once_build_key(relmq__buf *sql, relmq_delivery *d);
 
 /** Builds the statement that deletes the steps' rows, for deliveries that have had no effect. Spares a row that another
@@ -55,5 +57,8 @@ RELMQ_CHECK relmq_code relmq__once_look_up(
 /** Call outside a transaction. Makes the id of each delivery DONE whose step was found done, as a duplicate. */
 RELMQ_CHECK relmq_code relmq__once_record_duplicates(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
+/** Has the message `id` been dropped because the message `holder` had done its step? */
+RELMQ_CHECK relmq_code relmq__once_was_dropped_for(
+    relmq__db *db, const char *consumer, amqp_bytes_t id, amqp_bytes_t holder, bool *was, relmq_error *err);
 
 #endif

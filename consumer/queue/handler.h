@@ -33,6 +33,9 @@ typedef struct relmq__handler_ops {
 	/** Before a transaction that may keep a snapshot: reads what the runs of these deliveries need for themselves. In
 	 *  the transaction, such a read could fix the snapshot before the handler waits for a lock. May be NULL. */
 	relmq_code (*read_ahead)(relmq__handler *h, relmq_delivery **ds, size_t n, relmq__db *db, relmq_error *err);
+	/** False if `run` would have no effect for this delivery, because it ignores or rejects such messages. Gives the
+	 *  delivery its type, as `run` does. Any thread may call it. May be NULL. */
+	bool (*has_work)(const relmq__handler *h, relmq_delivery *d);
 	void (*close)(relmq__handler *h);
 	/** `run` calls the application, which may commit steps or act outside the database. */
 	bool runs_user_code;

@@ -7,7 +7,10 @@
 #include "base/error.h"
 #include "consumer/delivery/saga_answer.h"
 #include "dlx/ladder/ladder.h"
+#include "mq/fields.h"
 #include "records/reason.h"
+#include "records/repair.h"
+#include "records/saga.h"
 #include "spans/context.h"
 
 relmq_code relmq__work_queue_configure(
@@ -21,10 +24,6 @@ relmq_code relmq__work_queue_configure(
 	relmq_code code = relmq__source_parse_key(&q->key_from, entry->key_from, err);
 	if (code == RELMQ_OK)
 		code = relmq__identity_parse_entity(&q->once_per, entry->once_per, err);
-
-	bool has_type_from = entry->handler.kind == RELMQ__HANDLER_SQL && entry->handler.type_from != NULL;
-	if (code == RELMQ_OK && q->once_per.source != RELMQ__SOURCE_NONE && has_type_from)
-		code = relmq__identity_parse_type(&q->type_from, entry->handler.type_from, err);
 	return code == RELMQ_OK ? relmq__identity_parse(&q->identity, entry->id_from, err) : code;
 }
 
@@ -157,6 +156,31 @@ static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_de
 	return keeps_row ? RELMQ__WAITS_IN_NEW_LIST : RELMQ__WAITS_IN_BROKER;
 }
 
+/* Whether the message is a repair whose check has declared that it may take effect again and again. */
+static bool is_repeatable_repair(const relmq_delivery *d)
+{
+	amqp_bytes_t id = relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_REPEATABLE);
+	return relmq__bytes_equal(id, relmq__delivery_id_bytes(d));
+}
+
+/* Whether once_per applies to the delivery. Of a saga's messages it applies only to the start: the coordinator needs
+ * each answer, and awaits one for each command and undo. A message for which the handler has nothing to do must not use
+ * up a step. May give the delivery its type. */
+static bool needs_step(const relmq__work_queue *q, relmq_delivery *d)
+{
+	const relmq__handler *h = q->handler;
+	bool is_rejected = relmq__delivery_id_bytes(d).len == 0 || d->state != RELMQ__DELIVERY_QUEUED;
+	if (q->once_per.source == RELMQ__SOURCE_NONE || is_rejected || is_repeatable_repair(d))
+		return false;
+
+	bool is_coordinator = q->settings->handler.kind == RELMQ__HANDLER_SAGA;
+	bool is_answer = is_coordinator && relmq__msg_header(d->msg, RELMQ__SAGA_H_ANSWER) != NULL;
+	if (is_answer || d->saga.role != RELMQ__ROLE_NONE)
+		return false;
+
+	return h == NULL || h->ops->has_work == NULL || h->ops->has_work(h, d);
+}
+
 /* Sets one_per_batch where a failure must stop the key: an external handler cannot undo the call of the next
  * message. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
@@ -167,7 +191,8 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 
 	d->saga.role = relmq__participant_role(d);
 	relmq__identity_give_key(&q->key_from, d);
-	relmq__identity_give_step(&q->once_per, &q->type_from, d);
+	if (needs_step(q, d))
+		relmq__identity_give_step(&q->once_per, d);
 
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;

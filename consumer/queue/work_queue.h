@@ -11,7 +11,7 @@
 #include "consumer/queue/rate.h"
 #include "consumer/queue/turns.h"
 
-enum { RELMQ__FAILED_ID_SLOTS = 1024 };
+enum { RELMQ__FAILED_ID_SLOTS = 1024, RELMQ__STEP_SLOTS = 1024 };
 
 typedef struct relmq__work_queue {
 	/* The rules, which do not change while threads run. */
@@ -20,12 +20,11 @@ typedef struct relmq__work_queue {
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
 	relmq__source identity, key_from, once_per;
-	relmq__source type_from; /* of a `sql` handler, if once_per needs the type before that handler runs */
-	bool without_broker;     /* all messages come from message_deferred */
-	unsigned index;          /* the queue's index among the consumer's queues */
-	size_t prefetch;         /* what this process wants; `agreed.prefetch` is in force */
-	size_t concurrency;      /* 0: the ordinary workers serve the queue */
-	size_t caller;           /* with `concurrency`: the index of the worker that gets all deliveries */
+	bool without_broker; /* all messages come from message_deferred */
+	unsigned index;      /* the queue's index among the consumer's queues */
+	size_t prefetch;     /* what this process wants; `agreed.prefetch` is in force */
+	size_t concurrency;  /* 0: the ordinary workers serve the queue */
+	size_t caller;       /* with `concurrency`: the index of the worker that gets all deliveries */
 
 	/* Written by worker/agreement*.c. */
 	struct {
@@ -84,6 +83,7 @@ typedef struct relmq__work_queue {
 	_Atomic uint64_t parked_ids[RELMQ__FAILED_ID_SLOTS]; /* a Bloom filter of the ids that are parked */
 	_Atomic int64_t parked_ids_until_ms;                 /* when that filter is out of date */
 	atomic_bool reads_parked_ids;                        /* a worker fills the filter */
+	_Atomic uint64_t open_steps[RELMQ__STEP_SLOTS]; /* hashes of steps that transactions of this process have */
 	atomic_int step_looks; /* picks whose steps are still looked up before their claim: see worker/once_per.c */
 	_Atomic int64_t compare_ids_at_ms; /* when to check that id_from is used; INT64_MAX: it is not, as logged */
 	atomic_bool has_met_saga;          /* it is logged that once_per does not apply to a saga's messages */

@@ -215,9 +215,8 @@ static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d
 /* A producer that repeats a request mostly sends the same payload. Another payload may be another request. */
 static void count_once_per_drop(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
 {
-	uint64_t first_hash = d->once.found.payload_hash;
 	q->once_per_drops++;
-	if (first_hash == 0 || first_hash == d->inbox.payload_hash)
+	if (!relmq__delivery_has_other_payload(d))
 		return;
 
 	q->once_per_other_payloads++;

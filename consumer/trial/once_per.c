@@ -12,6 +12,7 @@ static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq_error *err)
 		.sql = &sql,
 		.handler_timeout_ms = t->queue.settings->handler_timeout_ms,
 		.keeps_leases = true };
+	d->inbox.payload_hash = relmq__payload_hash(d->msg->body.bytes, d->msg->body.len);
 
 	relmq_code code = relmq__db_open_any(&db, &t->settings->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK)
@@ -27,14 +28,13 @@ static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq_error *err)
 static void say_duplicate(const relmq_delivery *d)
 {
 	const relmq__found_step *found = &d->once.found;
-	bool has_other_payload = found->payload_hash != 0 &&
-	    found->payload_hash != relmq__payload_hash(d->msg->body.bytes, d->msg->body.len);
 
 	if (found->holder.len == 0)
 		relmq__trial_say("outcome: duplicate: message_step has this step, so no handler would run");
 	else
 		relmq__trial_say("outcome: duplicate: message %s has done this step%s, so no handler would run",
-		    (const char *) found->holder.bytes, has_other_payload ? ", with another payload" : "");
+		    (const char *) found->holder.bytes,
+		    relmq__delivery_has_other_payload(d) ? ", with another payload" : "");
 }
 
 relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error *err)

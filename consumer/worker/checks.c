@@ -235,6 +235,7 @@ static relmq__check_fn *const checks[] = {
 	admit_repair,                 /* repairs */
 	avoid_locked_claims,          /* external handlers */
 	limit_batch,                  /* batches */
+	relmq__once_avoid_open_steps, /* `once_per` */
 	relmq__pace_obey_rate,        /* `rate` */
 	ask_breaker,                  /* outages */
 	relmq__alone_begin_if_needed, /* crashes */

@@ -9,6 +9,7 @@
 #include "consumer/worker/parts.h"
 #include "mq/fields.h"
 #include "records/envelope.h"
+#include "records/repair.h"
 #include "spans/context.h"
 
 enum {
@@ -47,18 +48,45 @@ static bool should_look(const relmq__worker_context *w)
 	return !failure_is_cheap && atomic_load(&w->transaction.queue->step_looks) > 0;
 }
 
-/* A repair is sent because the effect of the messages that it replaces is missing. So their rows do not stop it, and
- * it does not take their idempotency key, which the service would drop. */
-static void free_step_for_repair(relmq_delivery *d)
+/* Whether the repair stands in for the step's holder: that is its original or an earlier repair, or the message for
+ * which its original was dropped. A row without a holder was entered by hand, for any message. */
+static relmq_code repairs_holder(relmq__worker_context *w, const relmq_delivery *d, bool *repairs, relmq_error *err)
+{
+	amqp_bytes_t holder = d->once.found.holder;
+	amqp_bytes_t original = relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_ORIGINAL);
+
+	*repairs = holder.len == 0 || relmq__repair_replaces(d, holder);
+	if (*repairs || original.len == 0)
+		return RELMQ_OK;
+	return relmq__once_was_dropped_for(&w->db, d->consumer, original, holder, repairs, err);
+}
+
+/* A repair is sent because an effect is missing. So the row of a message that it stands in for does not stop it, and it
+ * does not take that message's idempotency key, which the service would drop. If another message has done the step,
+ * only a person can tell whether the check or the row is right. */
+static relmq_code judge_repair(relmq__worker_context *w, relmq_delivery *d, relmq_error *err)
 {
 	relmq__found_step *found = &d->once.found;
-	if (found->state != RELMQ__STEP_DONE && found->state != RELMQ__STEP_UNFINISHED)
-		return;
-	if (!relmq__repair_replaces(d, found->holder))
-		return;
+	bool repairs = false;
+	if (!relmq__is_repair(d) || found->state == RELMQ__STEP_UNKNOWN || found->state == RELMQ__STEP_IN_PROGRESS)
+		return RELMQ_OK;
 
-	found->state = RELMQ__STEP_UNFINISHED;
-	found->idempotency_key = amqp_empty_bytes;
+	relmq_code code = repairs_holder(w, d, &repairs, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	if (repairs) {
+		found->state = RELMQ__STEP_UNFINISHED;
+		found->idempotency_key = amqp_empty_bytes;
+	} else if (found->state == RELMQ__STEP_DONE) {
+		found->state = RELMQ__STEP_UNKNOWN;
+		relmq_delivery_reason(d,
+		    "the repair has not run, because by once_per message %s has done its step; if that effect is missing,"
+		    " delete the step's row in message_step, and replay the repair",
+		    (const char *) found->holder.bytes);
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+	}
+	return RELMQ_OK;
 }
 
 static relmq_code look_and_record(relmq__worker_context *w, relmq_error *err)
@@ -73,27 +101,42 @@ static relmq_code look_and_record(relmq__worker_context *w, relmq_error *err)
 		atomic_fetch_sub(&q->step_looks, 1);
 
 	relmq_code code = relmq__once_look_up(&look, w->picked, w->picked_count, err);
+	for (size_t i = 0; i < w->picked_count && code == RELMQ_OK; i++)
+		code = judge_repair(w, w->picked[i], err);
+
 	if (code != RELMQ_OK)
 		return code;
-
-	for (size_t i = 0; i < w->picked_count; i++)
-		free_step_for_repair(w->picked[i]);
 	return relmq__once_record_duplicates(&w->db, &w->transaction.sql, w->picked, w->picked_count, err);
 }
 
 /* --- what follows from it --------------------------------------------------------------------- */
 
+/* A message with another payload may have been no repeat, so each of those gets a line of its own. */
+static void log_drop(relmq__work_queue *q, const relmq_delivery *d)
+{
+	const relmq__found_step *found = &d->once.found;
+	const char *who = found->holder.len > 0 ? "message " : "an earlier handler";
+	const char *holder = found->holder.len > 0 ? found->holder.bytes : "";
+
+	if (relmq__delivery_has_other_payload(d))
+		LOG_ABOUT(d->msg, d->queue,
+		    LOG_WARN("worker",
+		        "queue %s: message %s is dropped by once_per, although its payload differs from that of message %s,"
+		        " which has done the same step; if it is no repeat, once_per needs a value that tells them apart",
+		        d->queue, relmq_delivery_id(d), holder));
+	else
+		LOG_ABOUT(d->msg, d->queue,
+		    relmq__repeats_log(&q->once_log,
+		        "queue %s: message %s is a duplicate by once_per: %s%s has done the same step", d->queue,
+		        relmq_delivery_id(d), who, holder));
+}
+
 static void drop(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq__work_queue *q = w->transaction.queue;
-	const relmq__found_step *found = &d->once.found;
 
 	RELMQ_FAIL_POINT("consumer.duplicate_recorded");
-	LOG_ABOUT(d->msg, d->queue,
-	    relmq__repeats_log(&q->once_log,
-	        "queue %s: message %s is a duplicate by once_per: %s%s has done the same step", d->queue,
-	        relmq_delivery_id(d), found->holder.len > 0 ? "message " : "an earlier handler",
-	        found->holder.len > 0 ? (const char *) found->holder.bytes : ""));
+	log_drop(q, d);
 
 	atomic_store(&q->step_looks, LOOKS_AFTER);
 	d->inbox.known_hash = 0; /* the message has an id of its own, so it reuses none */
@@ -124,6 +167,8 @@ static bool may_claim(const relmq__worker_context *w, relmq_delivery *d, size_t 
 	relmq__step_state state = d->once.found.state;
 	d->once.must_look = state != RELMQ__STEP_UNKNOWN; /* what was found holds for one claim only */
 
+	if (d->state == RELMQ__DELIVERY_REJECT) /* a later turn passes it on */
+		return false;
 	if (state == RELMQ__STEP_IN_PROGRESS) {
 		RELMQ_FAIL_POINT("consumer.step_in_progress");
 		d->not_before_ms = relmq__now_ms() + WAIT_MS;
@@ -163,6 +208,42 @@ size_t relmq__once_admit(relmq__worker_context *w)
 
 	bool runs_by_itself = passing > 0 && w->picked[0]->worker.isolated;
 	return runs_by_itself ? 1 : passing;
+}
+
+/* --- steps that another worker of this process has -------------------------------------------- */
+
+/* A claim waits for the transaction that has its step. A few repeats of one slow message would so hold up all workers.
+ * Within the process, the queue's slots let them wait without a claim. A step whose slot is taken by another one goes
+ * unnoted, and only the database keeps its messages apart. */
+size_t relmq__once_avoid_open_steps(relmq__worker_context *w)
+{
+	relmq__work_queue *q = w->transaction.queue;
+	if (q->once_per.source == RELMQ__SOURCE_NONE || is_external(w))
+		return w->picked_count;
+
+	for (size_t i = 0; i < w->picked_count; i++) {
+		relmq_delivery *d = w->picked[i];
+		uint64_t in_slot = 0, hash = d->once.hash;
+		if (!relmq__delivery_has_step(d) || w->run.open_step_count == RELMQ__RUN_STEPS_MAX)
+			continue;
+
+		bool is_noted =
+		    atomic_compare_exchange_strong(&q->open_steps[hash % RELMQ__STEP_SLOTS], &in_slot, hash);
+		if (is_noted) {
+			w->open_steps[w->run.open_step_count++] = hash;
+		} else if (in_slot == hash) {
+			d->once.must_look = true;
+			d->not_before_ms = relmq__now_ms() + WAIT_MS;
+			return i;
+		}
+	}
+	return w->picked_count;
+}
+
+void relmq__once_end_run(relmq__worker_context *w)
+{
+	for (size_t i = 0; i < w->run.open_step_count; i++)
+		atomic_store(&w->transaction.queue->open_steps[w->open_steps[i] % RELMQ__STEP_SLOTS], 0);
 }
 
 /* --- settings that do less than they seem to -------------------------------------------------- */

@@ -95,6 +95,8 @@ typedef struct relmq__deferral_state { /* what a worker knows of one queue's lis
 	relmq__no_lists no_lists;
 } relmq__deferral_state;
 
+enum { RELMQ__RUN_STEPS_MAX = 100 }; /* of a larger batch, only so many steps are noted for the other workers */
+
 typedef struct relmq__run { /* what the checks of a pick leave for its run, and for the run's end */
 	relmq__no_lists question;
 	size_t permitted; /* deliveries that the queue's rate has let pass; 0: the pick did not get that far */
@@ -103,6 +105,7 @@ typedef struct relmq__run { /* what the checks of a pick leave for its run, and 
 	relmq__call_start start;
 	bool is_alone;           /* no other handler of the process runs meanwhile */
 	int64_t single_began_ms; /* of a delivery that runs in a transaction by itself */
+	size_t open_step_count;  /* in the worker's open_steps */
 } relmq__run;
 
 typedef struct relmq__worker_context {
@@ -127,9 +130,10 @@ typedef struct relmq__worker_context {
 	relmq_delivery **picked;   /* the deliveries that run now or next */
 	size_t picked_count, batch_max;
 	relmq__run run;
-	relmq__deferral_state *deferrals; /* by index of the queue */
-	int64_t end_silent_at_ms;         /* the next search for the sessions of silent processes */
-	relmq__permit permit;             /* the last permit that a queue's rate gave */
+	uint64_t open_steps[RELMQ__RUN_STEPS_MAX]; /* the hashes that the run has put into its queue's slots */
+	relmq__deferral_state *deferrals;          /* by index of the queue */
+	int64_t end_silent_at_ms;                  /* the next search for the sessions of silent processes */
+	relmq__permit permit;                      /* the last permit that a queue's rate gave */
 	relmq__upkeep upkeep;
 } relmq__worker_context;
 
@@ -230,6 +234,10 @@ relmq__check_fn relmq__once_notice_unused;
 /** Drops each picked delivery whose step is done, and cuts the pick before one whose step is in progress. A delivery
  *  that it lets pass without a look fails its claim if the step has a row, and then comes here again. */
 relmq__check_fn relmq__once_admit;
+/** Cuts the pick before a delivery whose step another worker's transaction has, and notes the steps of the others. */
+relmq__check_fn relmq__once_avoid_open_steps;
+/** Call after the handler: the run's steps are free for the other workers. */
+void relmq__once_end_run(relmq__worker_context *w);
 
 /* --- checks.c --------------------------------------------------------------------------------- */
 

@@ -21,6 +21,7 @@ static void run_handler(relmq__worker_context *w)
 /* Gives back what the checks have taken, and keeps what the run has shown. */
 static void end_run(relmq__worker_context *w)
 {
+	relmq__once_end_run(w);
 	if (w->run.has_start)
 		relmq__breaker_release(&w->transaction.queue->breaker, &w->run.start);
 

@@ -84,6 +84,7 @@ mtype state[4] = NONE;
 mtype lease[4] = FREE;
 byte owner[4];            /* worker + 1; 0: none, or a dead worker */
 bit was_external[4];      /* the epoch is above 0 */
+bit is_untouched[4];      /* step_hash was cleared */
 bit is_duplicate[4];      /* duplicate_of is set */
 byte stored_key[4];
 
@@ -139,7 +140,7 @@ bit replaces[2];          /* the look has found the step unfinished */
 bit same_row[2];          /* the step's row has the time that the look has read */
 byte earlier_key[2];      /* of the step's earlier calls, as the look has read it */
 bit same_epoch[2];        /* the message's row has the epoch of the worker's claim */
-bit first_claim[2];       /* the epoch of that claim is 1 */
+bit keeps_key[2];         /* an earlier call of the message may have had its effect */
 byte key[2];              /* that the worker sends, or whose claim the worker's transaction has locked */
 mtype = { SENT_BACK, RETRY, REJECT };
 mtype outcome[2];         /* of a call that has not succeeded */
@@ -188,7 +189,7 @@ inline start_again(w)
 	same_row[w] = 0;
 	earlier_key[w] = 0;
 	same_epoch[w] = 0;
-	first_claim[w] = 0;
+	keeps_key[w] = 0;
 	key[w] = 0;
 	outcome[w] = 0
 }
@@ -270,7 +271,7 @@ inline roll_back_claim(w)
 	start_again(w)
 }
 
-#define KEEPS_ID(w) (was_external[M] && stored_key[M] == 0 && mutation != ID_GIVEN_UP)
+#define KEEPS_ID(w) (was_external[M] && !is_untouched[M] && mutation != ID_GIVEN_UP)
 
 /* consumer/inbox/lease.c:read_claims, consumer/inbox/once_per.c:relmq__once_choose_key */
 inline choose_key(w)
@@ -293,6 +294,8 @@ inline choose_key(w)
 inline take_lease(w)
 {
 	choose_key(w);
+	keeps_key[w] = HAS_ONCE_PER(w) && KEEPS_ID(w);
+	is_untouched[M] = is_untouched[M] && !HAS_ONCE_PER(w);
 	if
 	:: CLAIMS_STEP(w) && mutation != KEY_NOT_STORED -> write_row(M, stored_key[M])
 	:: CLAIMS_STEP(w) && mutation == KEY_NOT_STORED -> write_row(M, key[w]); row_key = (row_key == M -> 0 : row_key)
@@ -303,7 +306,6 @@ inline take_lease(w)
 	state[M] = PROCESSING;
 	lease[M] = LIVE;
 	owner[M] = w + 1;
-	first_claim[w] = !was_external[M];
 	was_external[M] = 1;
 
 	same_epoch[w] = 1;
@@ -322,13 +324,14 @@ inline take_lease(w)
 #define IS_REFUSED_AGAIN(w) (refused[key[w]] != 0 && !served[key[w]])
 
 /* consumer/external/settle.c:leaves_step_untouched */
-#define IS_FIRST_CLAIM(w) (earlier_key[w] == 0 || mutation == ANY_REFUSAL_UNCLAIMS)
+#define IS_FIRST_CLAIM(w) (earlier_key[w] == 0 && !keeps_key[w] || mutation == ANY_REFUSAL_UNCLAIMS)
 #define IS_UNTOUCHED(w) (IS_FIRST_CLAIM(w) && outcome[w] != RETRY && mutation != ROW_KEPT)
 
 inline end_call(w, how)
 {
 	outcome[w] = how;
 	worker[w] = (HAS_ONCE_PER(w) && (IS_UNTOUCHED(w) || mutation == FAILURE_UNCLAIMS) -> UNTOUCHED : RELEASES);
+	keeps_key[w] = 0;
 	earlier_key[w] = 0;
 	key[w] = 0
 }
@@ -497,7 +500,7 @@ end:
 	/* consumer/inbox/lease.c:relmq__claim_note_untouched */
 	:: d_step { worker[w] == UNTOUCHED && !ID_IS_LOCKED(M) ->
 		if
-		:: OWNS(w) && first_claim[w] && mutation != ID_KEPT -> stored_key[M] = EITHER(stored_key[M], M)
+		:: OWNS(w) && mutation != ID_KEPT -> is_untouched[M] = 1
 		:: else
 		fi;
 		worker[w] = UNCLAIMS }

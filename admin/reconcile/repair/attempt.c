@@ -219,6 +219,16 @@ static relmq_code check_other_repairs(attempt *a, relmq_error *err)
 	return code;
 }
 
+/* Only a queue with once_per needs the header, so an account that cannot change the row may still write the repair. */
+static relmq_code mark_repeatable(attempt *a, relmq_error *err)
+{
+	const relmq__outbox_header header = { RELMQ__REPAIR_H_REPEATABLE, .text = a->next.id };
+	relmq_code code = relmq__outbox_add_headers(a->r->db, a->outbox_row, &header, 1, err);
+
+	bool is_lost = code == RELMQ_EDB && a->r->db->class != RELMQ__DB_PERMANENT;
+	return is_lost ? code : RELMQ_OK;
+}
+
 static relmq_code name_original(attempt *a, relmq_error *err)
 {
 	const relmq__outbox_header headers[] = { { RELMQ__REPAIR_H_ID, .text = a->next.id },
@@ -226,7 +236,7 @@ static relmq_code name_original(attempt *a, relmq_error *err)
 		{ RELMQ__REPAIR_H_EARLIER, .text = a->next.earlier },
 		{ RELMQ__REPAIR_H_SETTLED_US, .number = a->r->settled_us } };
 	if (a->next.original[0] == '\0')
-		return RELMQ_OK;
+		return mark_repeatable(a, err);
 	return relmq__outbox_add_headers(a->r->db, a->outbox_row, headers, sizeof(headers) / sizeof(headers[0]), err);
 }
 

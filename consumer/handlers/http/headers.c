@@ -285,7 +285,7 @@ static void add_event(writer *w, const relmq_delivery *d, const char *source)
 
 	add_own_attributes(w, d, prefix != NULL ? prefix : "ce-");
 	add_attribute(w, "specversion", amqp_cstring_bytes("1.0"));
-	add_attribute(w, "id", relmq__delivery_id_bytes(d));
+	add_attribute(w, "id", relmq__delivery_idempotency_key(d));
 	add_attribute(w, "source", amqp_cstring_bytes(source));
 	add_attribute(w, "type", relmq__delivery_type_bytes(d));
 	add_attribute(w, "type", relmq__delivery_routing_key_bytes(d));

@@ -196,6 +196,17 @@ static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db,
 	return run_batch(base, d->txn.cursor != NULL ? d->txn.cursor->unmarked : &d, 1, &ran, db, scratch, 0);
 }
 
+/* Leaves the delivery's reason as it was: that of a waiting message tells how it has failed. */
+static bool has_work(const relmq__handler *h, relmq_delivery *d)
+{
+	char reason[sizeof(d->reason)];
+	memcpy(reason, d->reason, sizeof(reason));
+
+	const statements *s = find((const sql_handler *) h, d);
+	memcpy(d->reason, reason, sizeof(reason));
+	return s != NULL && s->count > 0;
+}
+
 const relmq__sql_set *relmq__handler_sql_choose(const relmq__handler *h, relmq_delivery *d)
 {
 	return find((const sql_handler *) h, d);
@@ -327,6 +338,7 @@ static sql_handler *new_handler(size_t sets)
 		.run_batch = run_batch,
 		.check = check,
 		.read_ahead = read_ahead,
+		.has_work = has_work,
 		.close = close_sql,
 		.sends_opening = true };
 	sql_handler *h = calloc(1, sizeof(*h));

@@ -149,11 +149,13 @@ class ByHttp:
     def handler(self):
         case = self
         self.lost_answers = set()  # the ids whose next call ends without an answer
+        self.event_ids = []  # the header ce-id of each call
 
         class Service(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
                 body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
                 msg_id = self.headers["X-Relmq-Id"]
+                case.event_ids.append(self.headers["ce-id"])
                 if self.headers["Idempotency-Key"] != self.headers["X-Relmq-Inbox-Id"]:
                     raise AssertionError(f"two keys: {self.headers}")
                 verdict = service.serve(case.database, self.headers["X-Relmq-Inbox"], self.headers["X-Relmq-Inbox-Id"],

@@ -64,6 +64,11 @@ class Deploys(ByHttp, Orders):
         self.finish(2)
         self.assertEqual(self.sql(DROPPED), "b<a")
 
+    def test_the_source_changes(self):
+        self.lose_answer(message("a", 42, number="A-42"))
+        self.finish(1, once_per="payload.number")
+        self.assertEqual((self.sql(EFFECTS), self.sql(CALLS)), ("42:placed:a", "a as a,a as a"))
+
     def park_first(self, gate_name):
         self.use()
         consumer = self.consumer()
@@ -105,6 +110,19 @@ class Deploys(ByHttp, Orders):
         self.until_sql(CALLS, "b as b,a as a,b as b")
         self.assertEqual(self.sql(EFFECTS), "42:placed:b")
 
+    def test_a_message_that_has_committed_does_not_take_the_key_of_such_a_message(self):
+        self.use(once_per=None)
+        consumer = self.consumer()
+        self.run_each(message("b", 42, gate="missing"))
+        self.stop(consumer)
+
+        self.park_first("fails after commit")
+        self.consumer()
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "b")
+        self.until_sql("SELECT COUNT(*) FROM calls", 3)
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "a")
+        self.until_sql(CALLS, "b as b,a as a,b as b,a as a")
+
     def test_a_message_whose_first_call_was_rejected_takes_the_key_of_the_step(self):
         self.park_first("rejects")
         self.consumer()
@@ -126,7 +144,7 @@ class Deploys(ByHttp, Orders):
 
     def as_plugin(self):
         self.payload = lambda m: InPlugin.payload(self, m)
-        return {"handler": InPlugin.handler(self), "once_per": "header.order"}
+        return {"handler": InPlugin.handler(self)}
 
     def test_a_sql_handler_does_not_repeat_what_the_service_has_done_for_another_message(self):
         self.park_first("fails after commit")
@@ -134,11 +152,13 @@ class Deploys(ByHttp, Orders):
         self.assertEqual(self.sql(EFFECTS), "42:placed:a")
 
     def test_a_c_handler_does_not_repeat_it_either(self):
+        self.once_per = InPlugin.once_per
         self.park_first("fails after commit")
         self.take_over_with(**self.as_plugin())
         self.assertEqual(self.sql(EFFECTS), "42:placed:a")
 
     def test_a_c_handler_does_the_step_of_a_failed_call_and_stops_a_late_one(self):
+        self.once_per = InPlugin.once_per
         self.park_first("missing")
         self.take_over_with(**self.as_plugin())
         self.assertEqual(self.sql(EFFECTS), "42:placed:b")
@@ -197,3 +217,42 @@ class Edits(ByHttp, Orders):
         self.run_each(message("b", 42))
         self.assertEqual(self.sql(DROPPED), "NULL")
         self.assertEqual(self.number("SELECT COUNT(*) FROM effects"), 2)
+
+    def test_an_edit_keeps_the_key_of_a_call_that_was_made_before_once_per_came(self):
+        self.use(once_per=None)
+        consumer = self.consumer()
+        self.run_each(message("a", 43, gate="fails after commit"))
+        self.stop(consumer)
+
+        self.use()
+        self.consumer()
+        self.replay_for_43()
+        self.assertEqual((self.sql(EFFECTS), self.sql(CALLS)), ("43:placed:a", "a as a,a as a"))
+
+    def send_anew_for_43(self):
+        self.call("relmq", "parked", "drop", "--queue", "orders", "--yes", "1", "a")
+        self.sql("DELETE FROM message_outbox WHERE msg_id = 'a'")
+        self.write(message("a", 43))
+        self.until_sql("SELECT state FROM message_inbox WHERE consumer = 'orders' AND msg_id = 'a'", 1)
+
+    def test_a_dropped_id_that_is_sent_anew_for_order_43_does_not_do_order_42(self):
+        self.begin()
+        self.send_anew_for_43()
+        self.run_each(message("b", 42))
+        self.assertEqual(self.sql(EFFECTS), "42:placed:b,43:placed:a")
+
+    def test_it_runs_although_that_id_has_been_the_key_of_order_42(self):
+        self.begin()
+        self.run_each(message("b", 42))
+        self.send_anew_for_43()
+        self.assertEqual(self.sql(EFFECTS), "42:placed:b,43:placed:a")
+
+
+class CloudEvents(ByHttp, Orders):
+    servers = ("mysql",)
+
+    def test_the_id_of_the_event_is_the_key_of_the_step(self):
+        self.use(handler=self.own_handler | {"cloudevents_source": "/shop"})
+        self.consumer()
+        self.run_each(message("a", 42, gate="missing"), message("b", 42))
+        self.assertEqual(self.event_ids, ["a", "a"])

@@ -62,9 +62,9 @@ class InSql(Guide):
 
     def test_earlier_orders_are_entered(self):
         self.use(COUPONS)
-        self.sql("INSERT INTO coupons VALUES (42)")
+        self.sql("INSERT INTO orders VALUES (41, 'cancelled'), (42, 'placed'); INSERT INTO coupons VALUES (42)")
         self.sql(*blocks(PAGE, "Add or remove the key"))
-        self.run_all(("a", "placed", 42), ("b", "placed", 43))
+        self.run_all(("a", "placed", 41), ("b", "placed", 42), ("c", "placed", 43))
         self.assertEqual(self.sql("SELECT * FROM coupons ORDER BY 1"), "42\n43")  # effects
 
     def test_the_state_machine(self):

@@ -28,11 +28,20 @@ class Status(Orders):
         self.assertIn("duplicates: 1 of the 2 dropped messages had another payload than the one that came first,"
                       " last c", self.status())
         self.assertNotIn("ids-reused", self.problems())
+        self.assertIn("message c is dropped by once_per, although its payload differs from that of message a",
+                      consumer.log())
 
         self.serve()
         series = 'once_per_dropped_messages_total{{queue="orders",payload="{}"}}'
         self.assertEqual([self.metrics()[series.format(payload)] for payload in ("same", "other")], [1, 1])
         self.assertRegex(self.get("/queue?name=orders").text, "Dropped by once_per</dt><dd>2<.*1 of the 2 dropped")
+
+    def test_the_trace_of_an_entity_has_the_dropped_messages(self):
+        self.use()
+        self.consumer()
+        self.run_each(message("a", 42), message("b", 42), message("c", 43), message("d", 43))
+        now = json.loads(self.capture("relmq", "trace", "--json", "--key", "42").stdout)["now"]
+        self.assertEqual({place["msg_id"] for place in now}, {"a", "b"})
 
     @quick
     def test_an_id_from_that_the_ids_overrule_is_named_once(self):
@@ -73,6 +82,21 @@ class Status(Orders):
         self.until(lambda: "sagas: once_per does not apply to message s" in self.status())
         self.assertEqual(consumer.log().count("once_per does not apply"), 1)
 
+    def test_a_sagas_own_queue_starts_one_saga_for_each_order_and_takes_all_answers(self):
+        steps = [{"name": name, "command": queue, "optional": True}
+                 for name, queue in (("coupon", "orders"), ("mail", "mails"))]
+        coordinator = {"queue": "saga.order", "once_per": "payload.order", "handler": {"kind": "saga"}}
+        self.configure(sagas=[{"name": "order", "queue": "saga.order", "steps": steps}],
+                       consumer={"queues": [*self.queues(once_per=None), coordinator]})
+        self.call("relmq", "setup")
+        for name, order in ("s1", 42), ("s2", 42), ("s3", 43):
+            self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload)"
+                     " VALUES ('saga.order', %s, 'anna', %s)", name, json.dumps({"order": order, "gate": "open"}))
+
+        self.call("relmq", "run", "--until-idle")
+        self.assertEqual(self.sql("SELECT order_id FROM effects ORDER BY 1; SELECT COUNT(*) FROM mails"), "42\n43\n2")
+        self.assertEqual(self.sql(DROPPED), "s2<s1")
+
 
 class Recovery(Orders):
     def test_the_audit_finds_no_loss_and_resend_sends_nothing(self):
@@ -93,13 +117,14 @@ class Recovery(Orders):
         self.assertEqual(self.sql(EFFECTS), "42:placed:a")
 
     def repair(self, original):
-        """Lets a check send order 42 again in place of `original`, because it does not find that order."""
+        """Lets a check send order 42 again in place of `original`, because it does not find that order. A check that
+        names no original is repeatable."""
         write = ("INSERT INTO message_outbox (msg_id, routing_key, type, payload)"
                  " VALUES (:repair_id, 'orders', 'placed', JSON_OBJECT('order', :key, 'gate', 'open'))")
         check = {"name": "coupons", "grace": "0s", "only": "missing",
-                 "expected": {"sql": f"SELECT 42, NULL, '{original}'"},
+                 "expected": {"sql": f"SELECT 42, NULL, '{original}'" if original else "SELECT 42, NULL"},
                  "found": {"sql": "SELECT 1, NULL"},
-                 "repair": {"sql": write, "settle": "1m"}}
+                 "repair": {"sql": write, "settle": "1m", "repeatable": not original}}
         self.sql("UPDATE message_inbox SET processed_at = processed_at - INTERVAL 1 HOUR")
         said = self.call("relmq", "reconcile", "--repair", "--yes", "--accept-shrunk", config={"checks": [check]},
                          status=1)
@@ -115,13 +140,38 @@ class Recovery(Orders):
         self.run_each(message("b", 42))
         self.assertEqual(self.sql(DROPPED), "b<" + self.sql("SELECT msg_id FROM effects"))
 
-    def test_the_repair_of_a_lost_message_is_a_duplicate_if_a_repeat_has_arrived(self):
+    def repairs_lost_effect(self, original):
+        self.use()
+        self.consumer()
+        self.run_each(message("a", 42), message("b", 42))
+        self.sql("DELETE FROM effects")
+        self.repair(original)
+        self.until_sql("SELECT COUNT(*) FROM effects", 1)
+
+    def test_a_repair_runs_if_its_original_is_a_dropped_repeat(self):
+        self.repairs_lost_effect("b")
+
+    def test_a_repeatable_repair_runs(self):
+        self.repairs_lost_effect(None)
+
+    def test_a_repair_runs_if_its_step_was_entered_by_hand(self):
+        self.use()
+        self.sql("INSERT INTO message_step (consumer, entity, step) VALUES ('orders', '42', 'placed')")
+        self.consumer()
+        self.repair("a")
+        self.until_sql("SELECT COUNT(*) FROM effects", 1)
+
+    def test_the_repair_of_a_lost_message_is_parked_if_a_repeat_has_done_the_step(self):
         self.use()
         self.consumer()
         self.run_each(message("b", 42))
         self.repair("a")
-        self.until(lambda: self.sql(DROPPED).endswith("<b"))
+        self.until(lambda: "by once_per message b has done its step" in str(self.parked()))
         self.assertEqual(self.sql(EFFECTS), "42:placed:b")
+
+        self.sql("DELETE FROM effects; DELETE FROM message_step")  # as the reason advises
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes")
+        self.until_sql("SELECT COUNT(*) FROM effects", 1)
 
 
 class RecoveryByHttp(ByHttp, Recovery):

@@ -47,9 +47,31 @@ class Values(Orders):
     def test_the_first_of_several_paths(self):
         self.use(once_per="payload.refund, payload.order")
         self.until_logged(self.consumer(), "once_per takes only the first of its paths that a message has")
-        self.assertIn("does not combine them", self.call("relmq", "setup"))
+        self.assertIn("does not combine them", self.call("relmq", "--check-config"))
         self.run_each(message("a", 42), message("b", 42, refund=7), message("c", 43, refund=7))
         self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:placed,7:placed", "c<b"))
+
+    def test_the_steps_of_a_former_source_stop_only_the_same_payload(self):
+        self.use()
+        consumer = self.consumer()
+        self.run_each(message("a", 42))
+        self.stop(consumer)
+
+        self.use(once_per="payload.refund, payload.order")
+        self.consumer()
+        self.run_each(message("b", 42), message("c", 99, refund=42), message("d", 98, refund=42))
+        self.assertEqual((self.sql(EFFECTS), self.sql(DROPPED)), ("42:placed:a,99:placed:c", "b<a,d<c"))
+
+    def test_a_message_that_the_handler_ignores_needs_no_value_and_takes_no_step(self):
+        when = [{"routing_key": "order.placed", "statements": [STORE]}, {"routing_key": "order.*", "statements": []}]
+        self.use(bindings=[{"exchange": "shop", "routing_key": "order.*"}], handler={"kind": "sql", "when": when})
+        self.consumer()
+        order = {"order": 42, "gate": "open"}
+        for name, key, body in ("ping", "order.ping", {}), ("seen", "order.seen", order), ("a", "order.placed", order):
+            self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, type, payload)"
+                     " VALUES ('shop', %s, %s, 'order', %s)", key, name, json.dumps(body))
+            self.until(lambda name=name: self.has_ended(name))
+        self.assertEqual((self.sql(EFFECTS), self.sql(STEPS), self.parked()), ("42:order:a", "42:order", {}))
 
     def test_the_step_is_the_type_that_type_from_finds(self):
         self.use(handler={"kind": "sql", "type_from": "payload.what", "statements": [STORE]})
@@ -79,10 +101,13 @@ class ValuesWithoutBroker(Values):
 
 
 class OtherPublishers(Orders):
-    def publish(self, order, **properties):
+    def publish(self, order):
+        self.publish_body({"order": order, "gate": "open"})
+
+    def publish_body(self, body, **properties):
         manage("POST", f"exchanges/{self.name}/amq.default/publish",
                {"routing_key": "orders", "properties": properties, "payload_encoding": "string",
-                "payload": json.dumps({"order": order, "gate": "open"})})
+                "payload": json.dumps(body)})
 
     def test_random_ids_get_one_effect_for_each_order(self):
         self.use(id_from="random")
@@ -91,6 +116,15 @@ class OtherPublishers(Orders):
             self.publish(order)
         self.until_done(3)
         self.assertEqual(self.sql("SELECT order_id FROM effects ORDER BY 1"), "1\n2")
+
+    def test_the_step_of_a_cloudevent_is_its_type_also_if_it_has_a_message_id(self):
+        self.use(once_per="payload.data.order", handler={"kind": "sql", "statements": ["DO 1"]})
+        self.consumer()
+        for name, step in ("a", "placed"), ("b", "cancelled"), ("c", "placed"):
+            event = {"specversion": "1.0", "id": name, "source": "/shop", "type": step, "data": {"order": 42}}
+            self.publish_body(event, message_id=name, content_type="application/cloudevents+json")
+            self.until(lambda name=name: self.has_ended(name))
+        self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:cancelled,42:placed", "c<a"))
 
     def test_id_from_that_is_used_gets_no_hint(self):
         self.use(once_per=None, id_from="payload.order")
@@ -117,6 +151,23 @@ class Costs(Orders):
         claims = [i for i, text in enumerate(sent) if "INSERT INTO effects" in text]
         self.assertEqual(min(cost(sent[a:b]) for a, b in zip(claims, claims[1:])), (2, 6))
 
+    def test_the_repeats_of_a_slow_message_hold_up_no_other_order(self):
+        self.configure(consumer={"workers": 4})
+        self.use()
+        self.consumer()
+        lock = self.lock_gate()
+        self.write(message("a", 42, gate="slow"))
+        self.until_running("INSERT INTO effects")
+
+        self.write(*(message(f"repeat-{n}", 42) for n in range(10)))
+        self.write(*(message(f"other-{n}", 100 + n) for n in range(10)))
+        self.until_sql("SELECT COUNT(*) FROM effects", 10)
+        self.assertEqual(self.number("SELECT COUNT(*) FROM effects WHERE order_id = 42"), 0)
+
+        lock.sql("COMMIT")
+        self.until_done(21)
+        self.assertEqual(self.sql("SELECT msg_id FROM effects WHERE order_id = 42"), "a")
+
 
 class Start(Orders):
     servers = ("mysql",)
@@ -138,9 +189,10 @@ class Start(Orders):
         self.assertIn(advice, self.call("relmq-consumer", status=1))
 
     def forget_addition(self):
-        self.sql("ALTER TABLE message_inbox DROP duplicate_of, DROP idempotency_key, DROP business_key_hash;"
+        self.sql("ALTER TABLE message_inbox DROP duplicate_of, DROP idempotency_key, DROP business_key_hash,"
+                 " DROP step_hash, DROP once_per_hash;"
                  "ALTER TABLE message_step DROP msg_id, DROP payload_hash, DROP idempotency_key,"
-                 " DROP business_key_hash;"
+                 " DROP business_key_hash, DROP once_per_hash;"
                  "DELETE FROM relmq_schema_addition WHERE version >= 32")
 
     def test_a_queue_without_the_key_needs_no_addition(self):
