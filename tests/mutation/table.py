@@ -25,10 +25,15 @@ class TableError(Exception):
 @dataclass(frozen=True)
 class Test:
     program: str  # ctest's name, without "unit." or "integration."
-    case: str
+    case: str  # in Python without "test_", and perhaps after "CLASS."
 
     def __str__(self) -> str:
         return f"{self.program}/{self.case}"
+
+    def python_suffix(self) -> str:
+        """How unittest's name for the case ends. Without a class, that fits each class that has such a case."""
+        *owner, name = self.case.split(".")
+        return ".".join(["", *owner, f"test_{name}"])
 
 
 @dataclass(frozen=True)
@@ -47,6 +52,7 @@ class Catalog:
         cmake, python = ("".join(p.read_text() for p in files if p.suffix == suffix) for suffix in (".cmake", ".py"))
         self.registered = set(re.findall(r"\w+", cmake))
         self.python_cases = set(re.findall(r"def test_(\w+)", python))
+        self.python_classes = set(re.findall(r"^class (\w+)", python, re.M))
 
     def cases(self, program: str, pattern: str) -> list[str]:
         if program not in self.registered:
@@ -54,7 +60,11 @@ class Catalog:
         if source := self.c_files.get(f"test_{program}.c"):
             names = re.findall(r"^(?:Test\(|ParameterizedTest\([^,]+,)\s*\w+,\s*(\w+)", source.read_text(), re.M)
             return [name for name in names if fnmatchcase(name, pattern)]
-        return [pattern] if pattern in self.python_cases else []
+
+        owner, dot, name = pattern.rpartition(".")
+        if dot and owner not in self.python_classes:
+            return []
+        return [pattern] if name in self.python_cases else []
 
     def find(self, names: Iterable[str]) -> tuple[Test, ...]:
         """The tests that these PROGRAM/CASE name, in order and each once."""

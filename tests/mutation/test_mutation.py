@@ -110,16 +110,17 @@ class Tables(unittest.TestCase):
         self.assertEqual(len({(c.verb, c.mutation.operator) for c in drawn[:20]}), 20)
 
     def test_a_name_that_is_gone_is_noticed(self) -> None:
-        row = '[[ack]]\nfile = "a.c"\nfunctions = "settle"\ntests = "acks/b* acks/* lists/grow"'
+        row = '[[ack]]\nfile = "a.c"\nfunctions = "settle"\ntests = "acks/b* acks/* lists/grow lists/Long.grow"'
         root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         write(root, {"a.c": function("return true;"), "tests/mutation/code.toml": row,
                      "tests/unit/tests.cmake": "test(acks) test(lists)",
                      "tests/unit/test_acks.c": "Test(s, a1)\nParameterizedTest(int *n, s, b1)\n",
-                     "tests/integration/test_lists.py": "def test_grow(self):"})
+                     "tests/integration/test_lists.py": "class Long:\n    def test_grow(self):"})
         (only,) = table.candidates(root).values()
-        self.assertEqual(list(map(str, only.tests)), ["acks/b1", "acks/a1", "lists/grow"])
+        self.assertEqual(list(map(str, only.tests)), ["acks/b1", "acks/a1", "lists/grow", "lists/Long.grow"])
+        self.assertEqual([test.python_suffix() for test in only.tests[2:]], [".test_grow", ".Long.test_grow"])
         for name, gone in [("a.c", "b.c"), ("settle", "set"), ("acks/b*", "acks/c*"), ("lists/grow", "lists/gro"),
-                           ("lists/grow", "rows/grow"), ("[ack]", "[nack]")]:
+                           ("lists/grow", "rows/grow"), ("Long.", "Short."), ("[ack]", "[nack]")]:
             write(root, {"tests/mutation/code.toml": row.replace(name, gone)})
             with self.subTest(gone), self.assertRaises(table.TableError) as raised:
                 table.candidates(root)

@@ -68,7 +68,7 @@ class Workspace:
     def is_slow(self, test: Test) -> bool:
         entry = self.entry_of(test)
         marked = [tier for case, tier in tiers.marks(entry, self.source).items()
-                  if case.endswith((f"/{test.case}", f".test_{test.case}"))]
+                  if case.endswith((f"/{test.case}", test.python_suffix()))]
         return "slow" in (marked or [tiers.tier_of(entry)])
 
     def make(self, target: str) -> None:
@@ -116,7 +116,7 @@ class Workspace:
             self.make("relmq_test_tools")
             # unittest would run a case that the command names, whatever -k says.
             command = [word for word in entry["command"][2:] if not re.search(r"\.[A-Z]\w*\.test_\w+$", word)]
-            command += ["-k", f"*.test_{test.case}"]
+            command += ["-k", "*" + test.python_suffix()]
         else:
             self.make(f"test_{test.program}")
             program = self.build / "tests" / ("unit" if is_unit else "integration") / f"test_{test.program}"
