@@ -11,7 +11,7 @@ UNIMPORTANT_CALL = (r"\b(?:LOG_\w+|RELMQ_FAIL_\w+|assert|abort|free|[mc]alloc|\w
                     r"|log_\w+|relmq_delivery_reason|relmq__(?:fail|tally|histogram|span|outage_over|loop"
                     r"|transaction_name_repeat|row_end_span)(?:_\w+)?)\(")
 UNIMPORTANT_STATEMENT = re.compile(
-    rf"(?:^|\)\s|\belse\s)\s*(?:\(void\) )?{UNIMPORTANT_CALL}|\bstats(?:\.|->)|_nomem\(|\bsnprintf\(\s*\S*reason"
+    rf"(?:^|[)}}]\s|\belse\s)\s*(?:\(void\) )?{UNIMPORTANT_CALL}|\bstats(?:\.|->)|_nomem\(|\bsnprintf\(\s*\S*reason"
     r"|\b(?:sql|singles|rows|line)(?:\.|->)failed\b|^\s*\*err = ")
 COMMENT_OR_TEXT = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*\'''', re.S)
 DEFINITION = re.compile(r"^#define (\w+)((?:.*\\\n)*.*)|^\w[^;{}(\n]*?(\w+)\([^;{}]*\)\n\{(\n(?:.*\n)*?)\}", re.M)

@@ -51,7 +51,8 @@ class Operators(unittest.TestCase):
     def test_logs_counts_errors_and_memory_are_left_out(self) -> None:
         for body in ['if (a && b)\n\t\tLOG_WARN("x",\n\t\t    "%d", a > b);', "r->stats.gone += a > b;", "free(r);",
                      "if (r == NULL)\n\t\treturn relmq__fail_nomem(err);", 'return relmq__fail(err, a == b, "x");',
-                     'return "a && b"; /* if (a == b) true */', 'RELMQ_FAIL_POINT("x");']:
+                     'return "a && b"; /* if (a == b) true */', 'RELMQ_FAIL_POINT("x");',
+                     "for (;;) {\n\t}\n\tfree(r);"]:
             with self.subTest(body):
                 self.assertEqual(changed(body), [])
 
