@@ -6,6 +6,7 @@ relmq_python_test(integration.once_per_calls test_handlers.Http test_handlers.Ht
 relmq_python_test(integration.once_per_no_broker test_handlers.SqlWithoutBroker test_handlers.SqlBatchesWithoutBroker
     test_handlers.PluginWithoutBroker test_handlers.HttpWithoutBroker test_handlers.ExecWithoutBroker SERVERS)
 relmq_python_test(integration.once_per_tools test_values test_tools test_guide.InSql SERVERS)
+relmq_python_test(integration.once_per_edges test_edges SERVERS)
 
 if(NOT RELMQ_SANITIZE) # these tests call the compiler without a sanitizer
   list(JOIN relmq_mysql_CFLAGS " " client_cflags)
