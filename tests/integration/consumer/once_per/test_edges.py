@@ -129,6 +129,7 @@ class Leases(ByHttp, Edges):
 
     def prepare(self):
         super().prepare()
+        self.configure(consumer={"lease": "2s"})  # after a server's start, no lease is ended for so long
         self.use()
         self.sql("INSERT INTO message_inbox (consumer, msg_id, state, processed_at, epoch, lease_owner, lease_until)"
                  " VALUES ('orders', 'a', 2, NOW(6) - INTERVAL 1 HOUR, 1, 'elsewhere', NOW(6) - INTERVAL 1 MINUTE)")
@@ -137,13 +138,14 @@ class Leases(ByHttp, Edges):
     def change_after_the_look(self, assignments):
         owner = self.session()
         owner.sql(f"BEGIN; UPDATE message_inbox SET {assignments} WHERE consumer = 'orders' AND msg_id = 'a'")
-        _, hold = self.held_consumer("step_in_progress")
+        proxy = self.proxy(Recorder)
+        self.consumer_behind(proxy)
         self.write(message("b", 42))
         self.until_running("UPDATE message_inbox SET epoch")
 
+        looks = count(LOOK, proxy.requests)
         owner.sql("COMMIT")
-        self.until(hold.read_bytes)
-        hold.unlink()
+        self.until(lambda: count(LOOK, proxy.requests) > looks)
 
     def test_a_lease_that_is_renewed_after_the_look_goes_on(self):
         self.change_after_the_look("lease_until = NOW(6) + INTERVAL 1 HOUR")
@@ -261,10 +263,10 @@ class AfterCalls(ByHttp, Edges):
 
     def test_a_c_handler_that_commits_and_fails_leaves_no_claim_of_the_service(self):
         """That claim would make the replay of "a" a duplicate, although no handler has done the step."""
+        self.once_per = InPlugin.once_per
         self.park(message("a", 42, gate="missing"))
         self.payload = lambda m: InPlugin.payload(self, m)
-        self.park(message("b", 42, gate="missing", before=["COMMIT"]), handler=InPlugin.handler(self),
-                  once_per="header.order")
+        self.park(message("b", 42, gate="missing", before=["COMMIT"]), handler=InPlugin.handler(self))
         self.assertEqual(self.sql("SELECT COUNT(*) FROM message_inbox WHERE consumer = 'orders/relmq-handler'"), "0")
 
     def test_a_repair_does_not_take_the_key_of_a_message_that_has_failed(self):
@@ -277,7 +279,7 @@ class AfterCalls(ByHttp, Edges):
     def test_a_rejection_frees_the_step_although_a_statement_fails(self):
         self.use()
         proxy = self.proxy(Statements)
-        proxy.at(r"COALESCE\(i.idempotency_key", error())
+        proxy.at("i.step_hash = NULL", error())
         self.consumer_behind(proxy)
         self.run_each(message("a", 42, gate="rejects"))
         self.assertTrue(proxy.used_up())
@@ -380,4 +382,4 @@ class Events(Orders):
 
     def test_a_routing_key_that_is_too_long_for_a_step_parks_the_event(self):
         self.publish("placed", {"x-relmq-attempt": 2, "x-relmq-exchange": "shop", "x-relmq-routing-key": "x" * 256})
-        self.until(self.parked, {"a": "the message has no step for once_per: its routing key has more than 255 bytes"})
+        self.until(self.parked, {"a": "the message has no step for once_per: its type or routing key is too long"})
