@@ -234,15 +234,15 @@ static void add_ranges(
 			s->ranges[s->range_count++] = (range){ from, n, matches, finds, .reached_us = INT64_MAX };
 }
 
-/* Widens the condition to the messages that once_per has dropped for one of the search's ids from `first` on. */
-static const char *or_dropped_for(const relmq__trace_search *search, const char *condition, size_t first)
+/* Widens the condition to the messages that once_per has dropped for one of the search's ids. */
+static const char *or_dropped_for(const relmq__trace_search *search, const char *condition)
 {
 	relmq__trace *t = search->trace;
 	const char *holders = "NULL";
-	if (first == search->id_count)
+	if (search->id_count == 0)
 		return condition;
 
-	for (const relmq__trace_id *id = search->ids + first; id < search->ids + search->id_count; id++)
+	for (const relmq__trace_id *id = search->ids; id < search->ids + search->id_count; id++)
 		holders = relmq__trace_format(t, "%s,%s", holders, relmq__trace_literal(t, id->bytes, id->len));
 	return relmq__trace_format(t, "(%s OR duplicate_of IN (%s))", condition, holders);
 }
@@ -259,7 +259,7 @@ static void add_to_trace(const scan *s, const char *key)
 		s->search->has_more_steps = true;
 }
 
-void relmq__trace_find_in_history(relmq__trace_search *search, const char *key, size_t first_holder)
+void relmq__trace_find_in_history(relmq__trace_search *search, const char *key)
 {
 	scan *s = calloc(1, sizeof(*s));
 	if (s == NULL) {
@@ -276,7 +276,7 @@ void relmq__trace_find_in_history(relmq__trace_search *search, const char *key, 
 
 	unsigned long long hash = relmq__business_key_hash(key, strlen(key));
 	const char *has_key = relmq__trace_format(search->trace, "business_key_hash = %llu", hash);
-	add_ranges(s, &inbox, &search->consumers, or_dropped_for(search, has_key, first_holder), &s->ids);
+	add_ranges(s, &inbox, &search->consumers, or_dropped_for(search, has_key), &s->ids);
 	add_ranges(s, &steps, &search->step_consumers, has_key, &s->entities);
 	if (s->range_count > 0)
 		read_pages(s);

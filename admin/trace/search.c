@@ -184,10 +184,9 @@ static void find_by_key(relmq__trace_search *s, const char *what)
 	find_rows_of_key(s, key, RELMQ__SCHEDULED, "ASC");
 	find_rows_of_key(s, key, RELMQ__SENT, "DESC");
 
-	size_t first_holder = s->id_count;
 	relmq__trace_steps_of_key(s, what);
 	if (s->has_once_per)
-		relmq__trace_find_in_history(s, what, first_holder);
+		relmq__trace_find_in_history(s, what);
 }
 
 /* "ID/2" also stands for "ID/2.TAG": see outbox/parent.h. */

@@ -70,9 +70,9 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id);
 /* --- history.c ------------------------------------------------------------------------------- */
 
 /** Adds the key's finished messages to `ids`, and the steps of its messages to the trace. Also adds the messages that
- *  once_per has dropped for one of `ids` from `first_holder` on. Adds a note if older rows were not searched. Needs
- *  `has_once_per` and the names. */
-void relmq__trace_find_in_history(relmq__trace_search *s, const char *key, size_t first_holder);
+ *  once_per has dropped for one of `ids`. Adds a note if older rows were not searched. Needs `has_once_per` and the
+ *  names. */
+void relmq__trace_find_in_history(relmq__trace_search *s, const char *key);
 
 /* --- steps.c --------------------------------------------------------------------------------- */
 
