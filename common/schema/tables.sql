@@ -208,6 +208,8 @@ CREATE TABLE IF NOT EXISTS message_inbox (
 	-- text of once_per. They show whether a message has been changed since, or the configuration.
 	step_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	once_per_hash INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- With once_per and an external handler: while it equals epoch, no call of the message has had an effect.
+	untouched_epoch BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- Lets `relmq trace --key` find finished messages. It has no index, which would slow down each claim.
 	business_key_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, msg_id),

@@ -36,8 +36,9 @@ RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__participant *p, rel
 
 /** Is the message a repair that stands in for other messages? */
 bool relmq__is_repair(const relmq_delivery *d);
-/** Is the message a repair that stands in for the message with this id? */
-bool relmq__repair_replaces(const relmq_delivery *d, amqp_bytes_t id);
+/** Call after the look for a delivery's step of once_per. No repair is a duplicate by its step: it finds that step
+ *  unfinished, or moves to REJECT with a reason. */
+void relmq__repair_judge_step(relmq_delivery *d);
 
 /** Call outside a transaction, before each run of a QUEUED repair. It stays QUEUED if it may run. Otherwise it is
  *  DUPLICATE, or REJECT with a reason, and has claimed nothing. RELMQ_EDB: an outage or a conflict. */

@@ -49,16 +49,39 @@ static bool read_replaced_ids(const relmq_delivery *d, replaced_ids *r)
 	return r->settled_us > 0;
 }
 
-bool relmq__repair_replaces(const relmq_delivery *d, amqp_bytes_t id)
+static bool replaces(const relmq_delivery *d, amqp_bytes_t id)
 {
 	replaced_ids r = { 0 };
-	if (!relmq__is_repair(d) || !read_replaced_ids(d, &r))
+	if (!read_replaced_ids(d, &r))
 		return false;
 
 	for (size_t i = 0; i < r.count; i++)
 		if (relmq__bytes_equal(r.ids[i], id))
 			return true;
 	return false;
+}
+
+/* A repair is sent because an effect is missing. So the row of a message that it stands in for does not stop it, and it
+ * does not take that message's idempotency key, which the service would drop. If the step was done otherwise, only a
+ * person can tell whether the check or the row is right. */
+void relmq__repair_judge_step(relmq_delivery *d)
+{
+	relmq__found_step *found = &d->once.found;
+	if (!relmq__is_repair(d) || found->state == RELMQ__STEP_UNKNOWN || found->state == RELMQ__STEP_IN_PROGRESS)
+		return;
+
+	if (replaces(d, found->holder)) {
+		found->state = RELMQ__STEP_UNFINISHED;
+		found->idempotency_key = amqp_empty_bytes;
+	} else if (found->state == RELMQ__STEP_DONE) {
+		found->state = RELMQ__STEP_UNKNOWN;
+		relmq_delivery_reason(d,
+		    "the repair has not run, because by once_per %s%s has done its step; if that effect is missing,"
+		    " delete the step's row in message_step, and replay the repair",
+		    found->holder.len > 0 ? "message " : "an earlier handler",
+		    found->holder.len > 0 ? (const char *) found->holder.bytes : "");
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+	}
 }
 
 /* Claims all ids in `r`, or none. */

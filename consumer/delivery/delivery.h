@@ -189,8 +189,9 @@ struct relmq_delivery {
 		uint64_t known_hash;          /* the payload hash of the earlier message with this id */
 		uint64_t key_hash;            /* of the business key; 0: none, or not known */
 		amqp_bytes_t idempotency_key; /* what an external handler gets in place of the id; or empty */
-		uint64_t step_hash;     /* of the step that its external handler's calls were for; 0: they had none */
-		uint32_t once_per_hash; /* of the once_per that had found this step */
+		uint64_t step_hash;       /* of the step that its external handler's calls were for; 0: they had none */
+		uint32_t once_per_hash;   /* of the once_per that had found this step */
+		uint64_t untouched_epoch; /* if just below `epoch`: no call has had an effect */
 	} inbox;
 
 	/* Owner: the worker, through inbox/once_per.h. `entity` and `step` are set on arrival, and lie in `msg`. */

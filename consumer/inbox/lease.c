@@ -152,7 +152,7 @@ static void build_read(relmq__claimer *c, relmq_delivery *const *ds, size_t n)
 	    "SELECT msg_id, state, epoch, attempts, lease_owner LIKE %s:bytes,"
 	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000%s, %s FROM message_inbox FORCE INDEX (PRIMARY)",
 	    c->any_owner, relmq__payload_hash_selected(c->db),
-	    c->db->has_key_hash ? "idempotency_key, step_hash, once_per_hash" : "NULL, NULL, NULL");
+	    c->db->has_key_hash ? RELMQ__ONCE_CALL_COLUMNS : "NULL, NULL, NULL, NULL");
 	relmq__inbox_add_where_in(b, ds, n);
 }
 
@@ -193,17 +193,6 @@ static relmq__claim read_claim(relmq_delivery *d, MYSQL_ROW row)
 	return RELMQ__CLAIM_OURS;
 }
 
-/* A message keeps the key that once_per has given it, also if the queue no longer has once_per. */
-static relmq_code read_earlier_calls(relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err)
-{
-	enum { KEY = 7, STEP_HASH, ONCE_PER_HASH };
-	d->inbox.step_hash = relmq__hash_read(row[STEP_HASH]);
-	d->inbox.once_per_hash = (uint32_t) relmq__hash_read(row[ONCE_PER_HASH]);
-
-	bool is_kept = relmq__delivery_keep(d, &d->inbox.idempotency_key, (amqp_bytes_t){ lengths[KEY], row[KEY] });
-	return is_kept ? RELMQ_OK : relmq__fail_nomem(err);
-}
-
 static relmq_code read_claims(
     relmq__claimer *c, relmq_delivery **sorted, size_t n, relmq__claim *claims, relmq_error *err)
 {
@@ -219,7 +208,7 @@ static relmq_code read_claims(
 		if (at == NULL)
 			continue;
 		claims[at - sorted] = read_claim(*at, row);
-		code = read_earlier_calls(*at, row, mysql_fetch_lengths(res), err);
+		code = relmq__once_read_calls(*at, row + 7, mysql_fetch_lengths(res) + 7, err);
 	}
 	mysql_free_result(res);
 
@@ -260,6 +249,7 @@ static relmq_code take(relmq__claimer *c, relmq_delivery **sorted, size_t n, rel
 			continue;
 
 		sorted[i]->inbox.idempotency_key = amqp_empty_bytes;
+		sorted[i]->inbox.untouched_epoch = 0;
 		sorted[i]->inbox.step_hash = relmq__once_step_hash(sorted[i]);
 		sorted[i]->inbox.once_per_hash = sorted[i]->once.once_per_hash;
 	}
@@ -431,7 +421,7 @@ relmq_code relmq__claim_finish(relmq__claimer *c, relmq_delivery *const *ds, siz
 
 relmq_code relmq__claim_note_untouched(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
-	return change(c, ds, n, "i.step_hash = NULL", NULL, err);
+	return change(c, ds, n, "i.untouched_epoch = i.epoch", NULL, err);
 }
 
 relmq_code relmq__claim_release(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err)

@@ -52,8 +52,8 @@ RELMQ_CHECK relmq_code relmq__claim_renew(relmq__claimer *c, relmq_delivery *con
 /** Marks the claims DONE. *all is false if some were marked before, or were taken over. */
 RELMQ_CHECK relmq_code relmq__claim_finish(
     relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err);
-/** For messages whose calls have certainly had no effect: clears their step_hash, so that once_per may give them
- *  another idempotency key. */
+/** For messages whose calls have certainly had no effect: records that, so that once_per may give them another
+ *  idempotency key. */
 RELMQ_CHECK relmq_code relmq__claim_note_untouched(
     relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err);
 /** Releases unfinished claims, so that any worker may take them at once. *all is false if some were released or taken

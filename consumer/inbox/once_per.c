@@ -201,19 +201,37 @@ static amqp_bytes_t new_key(relmq_delivery *d)
 	return has_uuid ? relmq__msg_bytes(d->msg, uuid, strlen(uuid)) : amqp_empty_bytes;
 }
 
+relmq_code relmq__once_read_calls(relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err)
+{
+	enum { KEY, STEP_HASH, SOURCE_HASH, UNTOUCHED_EPOCH };
+	d->inbox.step_hash = relmq__hash_read(row[STEP_HASH]);
+	d->inbox.once_per_hash = (uint32_t) relmq__hash_read(row[SOURCE_HASH]);
+	d->inbox.untouched_epoch = (uint64_t) relmq__field_number(row[UNTOUCHED_EPOCH]);
+
+	bool is_kept = relmq__delivery_keep(d, &d->inbox.idempotency_key, (amqp_bytes_t){ lengths[KEY], row[KEY] });
+	return is_kept ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+/* Each claim raises the epoch by one, also in a consumer without once_per. */
+static bool may_have_had_effect(const relmq_delivery *d)
+{
+	return d->inbox.epoch > d->inbox.untouched_epoch + 1;
+}
+
+bool relmq__once_has_changed(const relmq_delivery *d)
+{
+	bool has_same_source = d->inbox.once_per_hash == d->once.once_per_hash;
+	return may_have_had_effect(d) && has_same_source && d->inbox.step_hash != relmq__once_step_hash(d);
+}
+
 bool relmq__once_choose_key(relmq_delivery *d)
 {
 	if (!relmq__delivery_has_step(d))
 		return false;
 
-	bool was_claimed = d->inbox.epoch > 1;
-	bool is_untouched = !was_claimed || (d->inbox.step_hash == 0 && d->inbox.once_per_hash != 0);
-	bool has_same_source = d->inbox.once_per_hash == d->once.once_per_hash;
-	bool has_same_step = has_same_source && d->inbox.step_hash == relmq__once_step_hash(d);
-	bool has_changed = !is_untouched && has_same_source && !has_same_step;
-
 	/* A message that may have had its effect keeps its key, or that effect could repeat. */
-	d->once.keeps_key = !is_untouched && !has_changed;
+	bool has_changed = relmq__once_has_changed(d);
+	d->once.keeps_key = may_have_had_effect(d) && !has_changed;
 	amqp_bytes_t key = d->once.keeps_key ? amqp_empty_bytes : relmq__once_earlier_key(d);
 
 	/* A message that was changed for another entity leaves its key to the next message of the former one. */
@@ -223,7 +241,9 @@ bool relmq__once_choose_key(relmq_delivery *d)
 	bool is_new = key.len > 0 && !relmq__bytes_equal(key, relmq__delivery_idempotency_key(d));
 	if (is_new)
 		d->inbox.idempotency_key = key;
-	return is_new || !has_same_step;
+
+	bool has_same_source = d->inbox.once_per_hash == d->once.once_per_hash;
+	return is_new || !has_same_source || d->inbox.step_hash != relmq__once_step_hash(d);
 }
 
 void relmq__once_build_key(relmq__buf *sql, relmq_delivery *d)
@@ -330,11 +350,14 @@ static relmq__step_state state_of(const relmq_delivery *d, MYSQL_ROW row, amqp_b
 	return is_true(row[HOLDER_HAS_LEASE]) || may_still_run ? RELMQ__STEP_IN_PROGRESS : RELMQ__STEP_UNFINISHED;
 }
 
-/* Raises the epoch, so that a stalled worker of the holder cannot finish a step that another message has taken. */
+/* Raises the epoch, so that a stalled worker of the holder cannot finish a step that another message has taken. No call
+ * is made under the new epoch, so a holder that was untouched stays so. */
 static relmq_code end_lease(const relmq__once_look *look, const char *consumer, amqp_bytes_t holder, relmq_error *err)
 {
 	relmq__buf_reset(look->sql);
-	relmq__buf_adds(look->sql, "UPDATE message_inbox SET epoch = epoch + 1, lease_until = NULL, lease_owner = ''");
+	relmq__buf_adds(
+	    look->sql, "UPDATE message_inbox SET epoch = epoch + 1, untouched_epoch = untouched_epoch + 1,");
+	relmq__buf_adds(look->sql, " lease_until = NULL, lease_owner = ''");
 	relmq__inbox_add_where(look->sql, (relmq__inbox_key){ .consumer = consumer, .id = holder });
 	relmq__buf_adds(look->sql, " AND lease_until IS NOT NULL AND NOT " LEASE_RUNS(""));
 	return relmq__db_run(look->db, look->sql, NULL, err);
@@ -385,17 +408,6 @@ relmq_code relmq__once_look_up(const relmq__once_look *look, relmq_delivery *con
 }
 
 /* --- duplicates ------------------------------------------------------------------------------- */
-
-relmq_code relmq__once_was_dropped_for(
-    relmq__db *db, const char *consumer, amqp_bytes_t id, amqp_bytes_t holder, bool *was, relmq_error *err)
-{
-	int64_t found = 0;
-	relmq_code code = relmq__db_number(db, 0, &found, err,
-	    "SELECT 1 FROM message_inbox WHERE consumer = %s:bytes AND msg_id = %.*s:bytes AND duplicate_of = %.*s:bytes",
-	    consumer, RELMQ__BYTES(id), RELMQ__BYTES(holder));
-	*was = found != 0;
-	return code;
-}
 
 /* An assignment of an upsert that leaves a DONE row as it is. */
 #define UNLESS_DONE(column, value) column " = IF(state = " RELMQ__SQL_INBOX_DONE ", " column ", " value "), "

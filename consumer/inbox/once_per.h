@@ -30,6 +30,14 @@ bool relmq__once_met_row(const relmq_error *failure, relmq_delivery *const *ds, 
 uint64_t relmq__once_step_hash(const relmq_delivery *d);
 /** The idempotency key of earlier calls for the delivery's step, whose effect is not known; empty: there were none. */
 amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d);
+
+/** The columns of message_inbox that tell of a message's earlier calls. */
+#define RELMQ__ONCE_CALL_COLUMNS "idempotency_key, step_hash, once_per_hash, untouched_epoch"
+/** Reads these columns into `inbox`, also if the queue no longer has once_per. RELMQ_ENOMEM. */
+RELMQ_CHECK relmq_code relmq__once_read_calls(
+    relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err);
+/** Once the id is claimed: whether the message's earlier calls were for another step, and may have had an effect. */
+bool relmq__once_has_changed(const relmq_delivery *d);
 /** For an external handler, once the id is claimed: sets inbox.idempotency_key, mostly to the key of the step's earlier
  *  calls. True: the key or the step has changed, which relmq__once_build_key() must store. */
 bool relmq__once_choose_key(relmq_delivery *d);
@@ -57,8 +65,5 @@ RELMQ_CHECK relmq_code relmq__once_look_up(
 /** Call outside a transaction. Makes the id of each delivery DONE whose step was found done, as a duplicate. */
 RELMQ_CHECK relmq_code relmq__once_record_duplicates(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
-/** Has the message `id` been dropped because the message `holder` had done its step? */
-RELMQ_CHECK relmq_code relmq__once_was_dropped_for(
-    relmq__db *db, const char *consumer, amqp_bytes_t id, amqp_bytes_t holder, bool *was, relmq_error *err);
 
 #endif

@@ -2,7 +2,33 @@
 #include "consumer/inbox/once_per.h"
 
 #include "base/hash.h"
+#include "consumer/admission/admission.h"
+#include "consumer/inbox/keys.h"
 #include "consumer/trial/parts.h"
+
+/* Reads what a claim of the message would find, because a parked message has had calls. */
+static relmq_code read_own_calls(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "SELECT epoch + 1, " RELMQ__ONCE_CALL_COLUMNS " FROM message_inbox");
+	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
+
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	if (row != NULL) {
+		d->inbox.epoch = (uint64_t) relmq__field_number(row[0]);
+		code = relmq__once_read_calls(d, row + 1, mysql_fetch_lengths(res) + 1, err);
+	}
+
+	mysql_free_result(res);
+	return code;
+}
+
+static bool is_external(const relmq__trial *t)
+{
+	return relmq__handler_kind_is_external(t->queue.settings->handler.kind);
+}
 
 static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq_error *err)
 {
@@ -19,6 +45,8 @@ static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq_error *err)
 		code = relmq__once_check(&db, err);
 	if (code == RELMQ_OK)
 		code = relmq__once_look_up(&look, &d, 1, err);
+	if (code == RELMQ_OK && is_external(t))
+		code = read_own_calls(&db, &sql, d, err);
 
 	relmq__db_close(&db);
 	relmq__buf_free(&sql);
@@ -51,11 +79,21 @@ relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error
 	if (code != RELMQ_OK)
 		return code;
 
+	relmq__repair_judge_step(d);
 	if (d->once.found.state == RELMQ__STEP_DONE)
 		say_duplicate(d);
 	else if (d->once.found.state == RELMQ__STEP_IN_PROGRESS)
 		relmq__trial_say("note: a handler has another message for this step, so a consumer would wait for it");
-	else if (relmq__handler_kind_is_external(t->queue.settings->handler.kind))
+	else if (is_external(t))
 		(void) relmq__once_choose_key(d);
+
+	if (relmq__once_has_changed(d))
+		relmq__trial_say(
+		    "note: earlier calls of this message were for another step, so its replay gets a new key");
 	return RELMQ_OK;
+}
+
+bool relmq__trial_may_repeat_step(const relmq_delivery *d)
+{
+	return d->once.found.state == RELMQ__STEP_IN_PROGRESS || relmq__once_has_changed(d);
 }

@@ -54,8 +54,11 @@ relmq_verdict relmq__trial_run_statements(relmq__trial *t, relmq_delivery *d, re
 
 /* --- once_per.c ------------------------------------------------------------------------------ */
 
-/** For a delivery with a step: names it, and sets `once.found`. If the step is done, prints that as the outcome. */
+/** For a delivery with a step: names it, and sets `once.found`. If the step is done, prints that as the outcome. A
+ *  repair may move to REJECT. */
 RELMQ_CHECK relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error *err);
+/** After that: whether a consumer could repeat the effect of a call that is made now. */
+bool relmq__trial_may_repeat_step(const relmq_delivery *d);
 
 /* --- call.c ---------------------------------------------------------------------------------- */
 

@@ -287,7 +287,11 @@ static relmq_code run(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end,
 		*end = RELMQ__TRIAL_SHOWN;
 		return RELMQ_OK;
 	}
-	if (code == RELMQ_OK && d->once.found.state == RELMQ__STEP_IN_PROGRESS && t->may_act) {
+	if (code == RELMQ_OK && d->state == RELMQ__DELIVERY_REJECT) {
+		*end = say_outcome(t, d);
+		return RELMQ_OK;
+	}
+	if (code == RELMQ_OK && t->may_act && relmq__trial_may_repeat_step(d)) {
 		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN, "nothing has run, because --call could repeat the effect");
 		return RELMQ_OK;
 	}

@@ -9,7 +9,6 @@
 #include "consumer/worker/parts.h"
 #include "mq/fields.h"
 #include "records/envelope.h"
-#include "records/repair.h"
 #include "spans/context.h"
 
 enum {
@@ -48,47 +47,6 @@ static bool should_look(const relmq__worker_context *w)
 	return !failure_is_cheap && atomic_load(&w->transaction.queue->step_looks) > 0;
 }
 
-/* Whether the repair stands in for the step's holder: that is its original or an earlier repair, or the message for
- * which its original was dropped. A row without a holder was entered by hand, for any message. */
-static relmq_code repairs_holder(relmq__worker_context *w, const relmq_delivery *d, bool *repairs, relmq_error *err)
-{
-	amqp_bytes_t holder = d->once.found.holder;
-	amqp_bytes_t original = relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_ORIGINAL);
-
-	*repairs = holder.len == 0 || relmq__repair_replaces(d, holder);
-	if (*repairs || original.len == 0)
-		return RELMQ_OK;
-	return relmq__once_was_dropped_for(&w->db, d->consumer, original, holder, repairs, err);
-}
-
-/* A repair is sent because an effect is missing. So the row of a message that it stands in for does not stop it, and it
- * does not take that message's idempotency key, which the service would drop. If another message has done the step,
- * only a person can tell whether the check or the row is right. */
-static relmq_code judge_repair(relmq__worker_context *w, relmq_delivery *d, relmq_error *err)
-{
-	relmq__found_step *found = &d->once.found;
-	bool repairs = false;
-	if (!relmq__is_repair(d) || found->state == RELMQ__STEP_UNKNOWN || found->state == RELMQ__STEP_IN_PROGRESS)
-		return RELMQ_OK;
-
-	relmq_code code = repairs_holder(w, d, &repairs, err);
-	if (code != RELMQ_OK)
-		return code;
-
-	if (repairs) {
-		found->state = RELMQ__STEP_UNFINISHED;
-		found->idempotency_key = amqp_empty_bytes;
-	} else if (found->state == RELMQ__STEP_DONE) {
-		found->state = RELMQ__STEP_UNKNOWN;
-		relmq_delivery_reason(d,
-		    "the repair has not run, because by once_per message %s has done its step; if that effect is missing,"
-		    " delete the step's row in message_step, and replay the repair",
-		    (const char *) found->holder.bytes);
-		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-	}
-	return RELMQ_OK;
-}
-
 static relmq_code look_and_record(relmq__worker_context *w, relmq_error *err)
 {
 	relmq__work_queue *q = w->transaction.queue;
@@ -101,11 +59,11 @@ static relmq_code look_and_record(relmq__worker_context *w, relmq_error *err)
 		atomic_fetch_sub(&q->step_looks, 1);
 
 	relmq_code code = relmq__once_look_up(&look, w->picked, w->picked_count, err);
-	for (size_t i = 0; i < w->picked_count && code == RELMQ_OK; i++)
-		code = judge_repair(w, w->picked[i], err);
-
 	if (code != RELMQ_OK)
 		return code;
+
+	for (size_t i = 0; i < w->picked_count; i++)
+		relmq__repair_judge_step(w->picked[i]);
 	return relmq__once_record_duplicates(&w->db, &w->transaction.sql, w->picked, w->picked_count, err);
 }
 

@@ -84,7 +84,7 @@ mtype state[4] = NONE;
 mtype lease[4] = FREE;
 byte owner[4];            /* worker + 1; 0: none, or a dead worker */
 bit was_external[4];      /* the epoch is above 0 */
-bit is_untouched[4];      /* step_hash was cleared */
+bit is_untouched[4];      /* untouched_epoch equals the epoch */
 bit is_duplicate[4];      /* duplicate_of is set */
 byte stored_key[4];
 
@@ -295,7 +295,7 @@ inline take_lease(w)
 {
 	choose_key(w);
 	keeps_key[w] = HAS_ONCE_PER(w) && KEEPS_ID(w);
-	is_untouched[M] = is_untouched[M] && !HAS_ONCE_PER(w);
+	is_untouched[M] = 0;
 	if
 	:: CLAIMS_STEP(w) && mutation != KEY_NOT_STORED -> write_row(M, stored_key[M])
 	:: CLAIMS_STEP(w) && mutation == KEY_NOT_STORED -> write_row(M, key[w]); row_key = (row_key == M -> 0 : row_key)

@@ -219,14 +219,25 @@ static relmq_code check_other_repairs(attempt *a, relmq_error *err)
 	return code;
 }
 
-/* Only a queue with once_per needs the header, so an account that cannot change the row may still write the repair. */
+static bool uses_once_per(const relmq__settings *s)
+{
+	for (size_t i = 0; i < s->consumer.queue_count; i++) {
+		const char *once_per = s->consumer.queues[i].once_per;
+		if (once_per != NULL && once_per[0] != '\0')
+			return true;
+	}
+	return false;
+}
+
+/* Only a queue with once_per needs the header. Where none is known, an account that cannot change the row may still
+ * write the repair. */
 static relmq_code mark_repeatable(attempt *a, relmq_error *err)
 {
 	const relmq__outbox_header header = { RELMQ__REPAIR_H_REPEATABLE, .text = a->next.id };
 	relmq_code code = relmq__outbox_add_headers(a->r->db, a->outbox_row, &header, 1, err);
 
 	bool is_lost = code == RELMQ_EDB && a->r->db->class != RELMQ__DB_PERMANENT;
-	return is_lost ? code : RELMQ_OK;
+	return is_lost || uses_once_per(a->r->settings) ? code : RELMQ_OK;
 }
 
 static relmq_code name_original(attempt *a, relmq_error *err)

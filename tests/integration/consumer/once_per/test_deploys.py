@@ -130,6 +130,21 @@ class Deploys(ByHttp, Orders):
         self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "a")
         self.until_sql(CALLS, "a as a,b as b,a as b")
 
+    def test_it_keeps_its_id_if_a_consumer_without_the_key_has_called_it_since(self):
+        self.park_first("rejects")
+        (self.folder / "body.json").write_text(json.dumps({"order": 42, "gate": "fails after commit"}))
+        self.use(once_per=None)
+        consumer = self.consumer()
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "--edit", "body.json", "a")
+        self.until(lambda: self.sql(EFFECTS) == "42:placed:a" and "a" in self.parked())
+        self.stop(consumer)
+
+        self.use()
+        self.consumer()
+        self.run_each(message("b", 42, gate="missing"))
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "a")
+        self.until_sql(CALLS, "a as a,a as a,b as b,a as a")
+
     def test_a_sql_handler_takes_over_a_lost_answer(self):
         self.lose_answer(message("a", 42))
         self.finish(1, handler={"kind": "sql", "statements": [STORE]})

@@ -178,6 +178,13 @@ class Leases(ByHttp, Edges):
         hold.unlink()
         self.until_sql(CALLS, "b as b")
 
+    def test_a_holder_whose_lease_is_ended_stays_untouched(self):
+        self.sql("UPDATE message_inbox SET untouched_epoch = epoch")
+        self.consumer()
+        self.run_each(message("b", 42))
+        self.assertEqual(self.sql("SELECT epoch, untouched_epoch FROM message_inbox WHERE msg_id = 'a'"
+                                  " AND consumer = 'orders'"), "2 2")
+
     def test_try_ends_no_lease(self):
         said = self.call("relmq", "try", "orders", json.dumps({"order": 42, "gate": "open"}), "--type", "placed")
         self.assertIn("once_per: entity 42, step placed", said)
@@ -273,13 +280,13 @@ class AfterCalls(ByHttp, Edges):
         self.park(message("a", 42, gate="fails after commit"))
         self.sql("DELETE FROM effects; DELETE FROM message_parked; DELETE FROM message_failure")
         self.consumer()
-        test_tools.Recovery.repair(self, "a")
+        test_tools.Recovery.reconcile(self, "a")
         self.until_sql("SELECT COUNT(*) FROM effects", 1)
 
     def test_a_rejection_frees_the_step_although_a_statement_fails(self):
         self.use()
         proxy = self.proxy(Statements)
-        proxy.at("i.step_hash = NULL", error())
+        proxy.at("i.untouched_epoch = ", error())
         self.consumer_behind(proxy)
         self.run_each(message("a", 42, gate="rejects"))
         self.assertTrue(proxy.used_up())

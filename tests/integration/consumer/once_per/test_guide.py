@@ -67,6 +67,16 @@ class InSql(Guide):
         self.run_all(("a", "placed", 41), ("b", "placed", 42), ("c", "placed", 43))
         self.assertEqual(self.sql("SELECT * FROM coupons ORDER BY 1"), "42\n43")  # effects
 
+    def test_they_are_also_entered_after_a_change_of_the_text(self):
+        self.use(COUPONS)
+        self.sql("INSERT INTO orders VALUES (42, 'placed')")
+        self.run_all(("a", "placed", 42))
+
+        self.use(COUPONS | {"once_per": "payload.order_id, payload.order"})
+        self.sql(*blocks(PAGE, "Add or remove the key"))
+        self.run_all(("b", "placed", "42"))
+        self.assertEqual(self.sql("SELECT * FROM coupons"), "42")  # effects
+
     def test_the_state_machine(self):
         self.use(json.loads(*blocks(PAGE, "A state machine in SQL")))
         self.sql("INSERT INTO orders VALUES (1, 'placed'), (2, 'placed')")

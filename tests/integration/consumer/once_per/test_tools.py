@@ -37,9 +37,10 @@ class Status(Orders):
         self.assertRegex(self.get("/queue?name=orders").text, "Dropped by once_per</dt><dd>2<.*1 of the 2 dropped")
 
     def test_the_trace_of_an_entity_has_the_dropped_messages(self):
+        self.configure(publisher={"keep_sent": True})
         self.use()
         self.consumer()
-        self.run_each(message("a", 42), message("b", 42), message("c", 43), message("d", 43))
+        self.run_each(message("a", 42, key="42"), message("b", 42), message("c", 43), message("d", 43))
         now = json.loads(self.capture("relmq", "trace", "--json", "--key", "42").stdout)["now"]
         self.assertEqual({place["msg_id"] for place in now}, {"a", "b"})
 
@@ -116,7 +117,7 @@ class Recovery(Orders):
                          "3 3")
         self.assertEqual(self.sql(EFFECTS), "42:placed:a")
 
-    def repair(self, original):
+    def reconcile(self, original):
         """Lets a check send order 42 again in place of `original`, because it does not find that order. A check that
         names no original is repeatable."""
         write = ("INSERT INTO message_outbox (msg_id, routing_key, type, payload)"
@@ -126,8 +127,11 @@ class Recovery(Orders):
                  "found": {"sql": "SELECT 1, NULL"},
                  "repair": {"sql": write, "settle": "1m", "repeatable": not original}}
         self.sql("UPDATE message_inbox SET processed_at = processed_at - INTERVAL 1 HOUR")
-        said = self.call("relmq", "reconcile", "--repair", "--yes", "--accept-shrunk", config={"checks": [check]},
+        return self.call("relmq", "reconcile", "--repair", "--yes", "--accept-shrunk", config={"checks": [check]},
                          status=1)
+
+    def repair(self, original):
+        said = self.reconcile(original)
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_repair"), 1, said)
 
     def test_a_repair_runs_in_place_of_the_message_whose_effect_is_lost(self):
@@ -140,26 +144,40 @@ class Recovery(Orders):
         self.run_each(message("b", 42))
         self.assertEqual(self.sql(DROPPED), "b<" + self.sql("SELECT msg_id FROM effects"))
 
-    def repairs_lost_effect(self, original):
+    def test_a_repeatable_repair_runs(self):
+        self.use()
+        self.consumer()
+        self.run_each(message("a", 42))
+        self.sql("DELETE FROM effects")
+        self.repair(None)
+        self.until_sql("SELECT COUNT(*) FROM effects", 1)
+
+    def test_a_repeatable_repair_is_not_written_if_it_cannot_be_marked(self):
+        self.use()
+        self.sql("CREATE TRIGGER refuse BEFORE UPDATE ON message_outbox FOR EACH ROW SIGNAL SQLSTATE '45000'")
+        self.assertIn("1 not repaired: the statement failed", self.reconcile(None))
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_outbox"), 0)
+
+        self.use(once_per=None)
+        self.repair(None)
+
+    def test_the_repair_of_a_dropped_repeat_is_parked(self):
         self.use()
         self.consumer()
         self.run_each(message("a", 42), message("b", 42))
-        self.sql("DELETE FROM effects")
-        self.repair(original)
-        self.until_sql("SELECT COUNT(*) FROM effects", 1)
+        self.repair("b")
+        self.until(lambda: "by once_per message a has done its step" in str(self.parked()))
+        self.assertEqual(self.sql(EFFECTS), "42:placed:a")
 
-    def test_a_repair_runs_if_its_original_is_a_dropped_repeat(self):
-        self.repairs_lost_effect("b")
+        said = self.call("relmq", "try", "orders", "--parked", *self.parked(), status=4)
+        self.assertIn("outcome: parked: the repair has not run", said)
 
-    def test_a_repeatable_repair_runs(self):
-        self.repairs_lost_effect(None)
-
-    def test_a_repair_runs_if_its_step_was_entered_by_hand(self):
+    def test_a_repair_is_parked_if_its_step_was_entered_by_hand(self):
         self.use()
         self.sql("INSERT INTO message_step (consumer, entity, step) VALUES ('orders', '42', 'placed')")
         self.consumer()
         self.repair("a")
-        self.until_sql("SELECT COUNT(*) FROM effects", 1)
+        self.until(lambda: "by once_per an earlier handler has done its step" in str(self.parked()))
 
     def test_the_repair_of_a_lost_message_is_parked_if_a_repeat_has_done_the_step(self):
         self.use()
@@ -204,6 +222,17 @@ class Try(ByHttp, Orders):
             self.assertIn("outcome: duplicate: message a", self.attempt(42, *options))
         self.assertEqual(self.number("SELECT COUNT(*) FROM calls"), 2)
         self.assertIn("Idempotency-Key: b\n", self.attempt(43))
+
+    def test_a_parked_message_has_the_key_of_its_replay_and_is_not_called_for_another_order(self):
+        self.use()
+        self.consumer()
+        self.run_each(message("a", 42, gate="missing"), message("b", 42, gate="missing"))
+        self.assertIn("Idempotency-Key: a\n", self.call("relmq", "try", "orders", "--parked", "b"))
+
+        edited = json.dumps({"order": 43, "gate": "open"})
+        said = self.call("relmq", "try", "orders", edited, "--parked", "a", "--call", status=1)
+        self.assertRegex(said, "were for another step.*\n.*nothing has run")
+        self.assertEqual(self.number("SELECT COUNT(*) FROM calls"), 2)
 
     def test_a_request_is_shown_without_the_database(self):
         self.use()

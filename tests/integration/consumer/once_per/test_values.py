@@ -190,7 +190,7 @@ class Start(Orders):
 
     def forget_addition(self):
         self.sql("ALTER TABLE message_inbox DROP duplicate_of, DROP idempotency_key, DROP business_key_hash,"
-                 " DROP step_hash, DROP once_per_hash;"
+                 " DROP step_hash, DROP once_per_hash, DROP untouched_epoch;"
                  "ALTER TABLE message_step DROP msg_id, DROP payload_hash, DROP idempotency_key,"
                  " DROP business_key_hash, DROP once_per_hash;"
                  "DELETE FROM relmq_schema_addition WHERE version >= 32")
