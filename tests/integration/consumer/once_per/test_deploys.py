@@ -244,6 +244,20 @@ class Edits(ByHttp, Orders):
         self.replay_for_43()
         self.assertEqual((self.sql(EFFECTS), self.sql(CALLS)), ("43:placed:a", "a as a,a as a"))
 
+    def test_an_edit_after_a_call_with_once_per_does_not_keep_it(self):
+        self.use(once_per=None)
+        consumer = self.consumer()
+        self.run_each(message("a", 42, gate="missing"))
+        self.stop(consumer)
+
+        self.use()
+        self.consumer()
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "a")
+        self.until(lambda: self.sql(CALLS) == "a as a,a as a" and "a" in self.parked())
+        self.run_each(message("b", 42))
+        self.replay_for_43()
+        self.assertEqual(self.sql(EFFECTS), "42:placed:b,43:placed:a")
+
     def send_anew_for_43(self):
         self.call("relmq", "parked", "drop", "--queue", "orders", "--yes", "1", "a")
         self.sql("DELETE FROM message_outbox WHERE msg_id = 'a'")

@@ -300,6 +300,13 @@ class Calls(ByHttp, Edges):
         self.run_each(message("first", 41), message("a", 42, gate="missing"), message("b", 42), message("repeat", 41))
         self.assertEqual((self.sql(CALLS), self.sql(DROPPED)), ("first as first,a as a,b as a", "repeat<first"))
 
+    def test_a_message_that_has_taken_a_key_keeps_it_in_its_replay(self):
+        self.use()
+        self.consumer()
+        self.run_each(message("a", 42, gate="missing"), message("b", 42, gate="fails after commit"))
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "b")
+        self.until_sql(CALLS, "a as a,b as a,b as a")
+
     def test_the_looks_end_twenty_calls_after_a_duplicate(self):
         self.use()
         self.write_done_step(100, "first")
