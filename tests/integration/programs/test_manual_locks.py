@@ -63,6 +63,7 @@ class Defaults06(Case):
                        publisher={"lease": "10m"}, mysql={"read_timeout": "10m"})
         self.keep_session()
         self.sql("CREATE TABLE effects (n INT PRIMARY KEY); CREATE TABLE customers (id INT PRIMARY KEY, name TEXT);"
+                 "CREATE TABLE orders (id INT PRIMARY KEY); INSERT INTO orders VALUES (42);"
                  "INSERT INTO customers VALUES (1, 'anna'), (2, 'ben'); SET innodb_lock_wait_timeout = 1")
         self.call("relmq", "setup")
         self.numbers = itertools.count()
