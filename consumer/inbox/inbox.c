@@ -62,26 +62,10 @@ relmq_code relmq__inbox_known(
 	return RELMQ_OK;
 }
 
-/* Empties `sql`, and returns a copy of `ds` in the order of locking, to be freed. NULL: out of memory, and `sql`
- * fails. */
-static relmq_delivery **begin_sorted(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
-{
-	relmq_delivery **sorted = malloc(n * sizeof(relmq_delivery *));
-	relmq__buf_reset(sql);
-	if (sorted == NULL) {
-		sql->failed = true;
-		return NULL;
-	}
-
-	memcpy(sorted, ds, n * sizeof(relmq_delivery *));
-	qsort(sorted, n, sizeof(relmq_delivery *), relmq__delivery_by_id);
-	return sorted;
-}
-
 void relmq__inbox_claims(
     const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token, bool together)
 {
-	relmq_delivery **sorted = begin_sorted(sql, ds, n);
+	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, relmq__delivery_by_id);
 	/* The columns' defaults make a row DONE as of now, which spares the server parsing two values of five. */
 	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s%s) VALUES ",
 	    relmq__payload_hash_column(db), relmq__key_hash_column(db),
@@ -152,7 +136,7 @@ void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, 
 relmq_code relmq__inbox_add_shared_starts(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
-	relmq_delivery **sorted = begin_sorted(sql, ds, n);
+	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, relmq__delivery_by_id);
 
 	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, attempts) VALUES ");
 	for (size_t i = 0; sorted != NULL && i < n; i++) {

@@ -1,6 +1,7 @@
-/* consumer/inbox/keys.c - writes consumers' names, message ids and tokens as SQL literals. */
+/* consumer/inbox/keys.c - writes consumers' names, message ids and tokens as SQL literals, in the order of locking. */
 #include "consumer/inbox/keys.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "db/literal.h"
@@ -28,6 +29,21 @@ static void add_key(relmq__buf *sql, const char *before, relmq__inbox_key key, c
 	relmq__sql_bytes(sql, key.consumer, strlen(key.consumer));
 	relmq__buf_adds(sql, between);
 	relmq__sql_bytes(sql, key.id.bytes, key.id.len);
+}
+
+relmq_delivery **relmq__inbox_begin_sorted(
+    relmq__buf *sql, relmq_delivery *const *ds, size_t n, int (*compare)(const void *, const void *))
+{
+	relmq_delivery **sorted = malloc(n * sizeof(relmq_delivery *));
+	relmq__buf_reset(sql);
+	if (sorted == NULL) {
+		sql->failed = true;
+		return NULL;
+	}
+
+	memcpy(sorted, ds, n * sizeof(relmq_delivery *));
+	qsort(sorted, n, sizeof(relmq_delivery *), compare);
+	return sorted;
 }
 
 void relmq__inbox_add_row(relmq__buf *sql, size_t row, relmq__inbox_key key)

@@ -30,6 +30,10 @@ relmq__inbox_key relmq__inbox_key_of_calls(relmq__inbox_key key, const relmq__in
 
 /* Only for the files of this folder. */
 
+/** Empties `sql`, and returns a copy of `ds` in the order of `compare`, to be freed. NULL: out of memory, and `sql`
+ *  fails. Sessions that lock rows in one order cannot deadlock. */
+relmq_delivery **relmq__inbox_begin_sorted(
+    relmq__buf *sql, relmq_delivery *const *ds, size_t n, int (*compare)(const void *, const void *));
 /** Begins a row of an INSERT with the key's consumer and id. `row` is the number of rows before this one. */
 void relmq__inbox_add_row(relmq__buf *sql, size_t row, relmq__inbox_key key);
 /** Appends the WHERE clause that selects the key's row. */

@@ -66,23 +66,6 @@ static void join_steps(relmq__buf *sql, const char *consumer)
 	relmq__sql_addf(sql, " AND s.step = UNHEX(j.step) AND s.consumer = %s:bytes", consumer);
 }
 
-/* Empties `sql`, and returns a copy of `ds` in the order of `compare`, to be freed. NULL: out of memory, and `sql`
- * fails. Sessions that lock rows in one order cannot deadlock. */
-static relmq_delivery **begin_sorted(
-    relmq__buf *sql, relmq_delivery *const *ds, size_t n, int (*compare)(const void *, const void *))
-{
-	relmq_delivery **sorted = malloc(n * sizeof(relmq_delivery *));
-	relmq__buf_reset(sql);
-	if (sorted == NULL) {
-		sql->failed = true;
-		return NULL;
-	}
-
-	memcpy(sorted, ds, n * sizeof(relmq_delivery *));
-	qsort(sorted, n, sizeof(relmq_delivery *), compare);
-	return sorted;
-}
-
 /* Appends a comma, and the bytes or NULL if there are none. */
 static void add_optional(relmq__buf *sql, amqp_bytes_t value)
 {
@@ -149,7 +132,7 @@ void relmq__once_add_claims(relmq__multi_query *multi, relmq__buf *sql, relmq_de
 	if (build_replacement(sql, ds, n))
 		(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 
-	relmq_delivery **sorted = begin_sorted(sql, ds, n, by_step);
+	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, by_step);
 	relmq__buf_adds(sql,
 	    "INSERT INTO message_step"
 	    " (consumer, entity, step, msg_id, idempotency_key, payload_hash, once_per_hash, business_key_hash) VALUES ");
@@ -174,6 +157,8 @@ bool relmq__once_met_row(const relmq_error *failure, relmq_delivery *const *ds, 
 		ds[i]->once.must_look = relmq__delivery_has_step(ds[i]);
 	return true;
 }
+
+/* --- the idempotency key ---------------------------------------------------------------------- */
 
 amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d)
 {
@@ -210,6 +195,24 @@ relmq_code relmq__once_read_calls(relmq_delivery *d, MYSQL_ROW row, const unsign
 
 	bool is_kept = relmq__delivery_keep(d, &d->inbox.idempotency_key, (amqp_bytes_t){ lengths[KEY], row[KEY] });
 	return is_kept ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "SELECT epoch + 1, " RELMQ__ONCE_CALL_COLUMNS " FROM message_inbox");
+	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
+
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	if (row != NULL) {
+		d->inbox.epoch = (uint64_t) relmq__field_number(row[0]);
+		code = relmq__once_read_calls(d, row + 1, mysql_fetch_lengths(res) + 1, err);
+	}
+
+	mysql_free_result(res);
+	return code;
 }
 
 /* Each claim raises the epoch by one, also in a consumer without once_per. */
@@ -257,6 +260,8 @@ void relmq__once_build_key(relmq__buf *sql, relmq_delivery *d)
 		relmq__sql_addf(sql, ", idempotency_key = %.*s:bytes", RELMQ__BYTES(key));
 	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
 }
+
+/* --- giving back ------------------------------------------------------------------------------ */
 
 void relmq__once_build_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
@@ -416,7 +421,7 @@ relmq_code relmq__once_record_duplicates(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
 	size_t rows = 0;
-	relmq_delivery **sorted = begin_sorted(sql, ds, n, relmq__delivery_by_id);
+	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, relmq__delivery_by_id);
 	if (sorted == NULL)
 		return relmq__fail_nomem(err);
 

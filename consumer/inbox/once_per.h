@@ -26,6 +26,8 @@ void relmq__once_add_claims(relmq__multi_query *multi, relmq__buf *sql, relmq_de
  *  the deliveries must be looked up before their next claim. */
 bool relmq__once_met_row(const relmq_error *failure, relmq_delivery *const *ds, size_t n);
 
+/* --- the idempotency key ---------------------------------------------------------------------- */
+
 /** The hash of the entity and the step, as message_inbox.step_hash stores it; 0: the delivery has no step. */
 uint64_t relmq__once_step_hash(const relmq_delivery *d);
 /** The idempotency key of earlier calls for the delivery's step, whose effect is not known; empty: there were none. */
@@ -36,6 +38,8 @@ amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d);
 /** Reads these columns into `inbox`, also if the queue no longer has once_per. RELMQ_ENOMEM. */
 RELMQ_CHECK relmq_code relmq__once_read_calls(
     relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err);
+/** Sets `inbox` as a claim of the id would, but writes and locks nothing. */
+RELMQ_CHECK relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
 /** Once the id is claimed: whether the message's earlier calls were for another step, and may have had an effect. */
 bool relmq__once_has_changed(const relmq_delivery *d);
 /** For an external handler, once the id is claimed: sets inbox.idempotency_key, mostly to the key of the step's earlier
@@ -43,6 +47,8 @@ bool relmq__once_has_changed(const relmq_delivery *d);
 bool relmq__once_choose_key(relmq_delivery *d);
 /** Builds the statement that stores the key and the step in the message's row of message_inbox. */
 void relmq__once_build_key(relmq__buf *sql, relmq_delivery *d);
+
+/* --- giving back ------------------------------------------------------------------------------ */
 
 /** Builds the statement that deletes the steps' rows, for deliveries that have had no effect. Spares a row that another
  *  message has taken, and the row of a message that another worker has taken. */

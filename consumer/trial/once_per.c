@@ -3,27 +3,7 @@
 
 #include "base/hash.h"
 #include "consumer/admission/admission.h"
-#include "consumer/inbox/keys.h"
 #include "consumer/trial/parts.h"
-
-/* Reads what a claim of the message would find, because a parked message has had calls. */
-static relmq_code read_own_calls(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
-{
-	MYSQL_RES *res = NULL;
-	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "SELECT epoch + 1, " RELMQ__ONCE_CALL_COLUMNS " FROM message_inbox");
-	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
-
-	relmq_code code = relmq__db_ask(db, sql, &res, err);
-	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
-	if (row != NULL) {
-		d->inbox.epoch = (uint64_t) relmq__field_number(row[0]);
-		code = relmq__once_read_calls(d, row + 1, mysql_fetch_lengths(res) + 1, err);
-	}
-
-	mysql_free_result(res);
-	return code;
-}
 
 static bool is_external(const relmq__trial *t)
 {
@@ -46,7 +26,7 @@ static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__once_look_up(&look, &d, 1, err);
 	if (code == RELMQ_OK && is_external(t))
-		code = read_own_calls(&db, &sql, d, err);
+		code = relmq__once_preview_claim(&db, &sql, d, err);
 
 	relmq__db_close(&db);
 	relmq__buf_free(&sql);
