@@ -203,6 +203,7 @@ relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_deliv
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "SELECT epoch + 1, " RELMQ__ONCE_CALL_COLUMNS " FROM message_inbox");
 	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
+	relmq__buf_adds(sql, " AND state = " RELMQ__SQL_INBOX_PROCESSING);
 
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
@@ -221,7 +222,8 @@ static bool may_have_had_effect(const relmq_delivery *d)
 	return d->inbox.epoch > d->inbox.untouched_epoch + 1;
 }
 
-bool relmq__once_has_changed(const relmq_delivery *d)
+/* Whether the message's earlier calls were for another step, and may have had an effect. */
+static bool has_other_step(const relmq_delivery *d)
 {
 	bool has_same_source = d->inbox.once_per_hash == d->once.once_per_hash;
 	return may_have_had_effect(d) && has_same_source && d->inbox.step_hash != relmq__once_step_hash(d);
@@ -233,7 +235,7 @@ bool relmq__once_choose_key(relmq_delivery *d)
 		return false;
 
 	/* A message that may have had its effect keeps its key, or that effect could repeat. */
-	bool has_changed = relmq__once_has_changed(d);
+	bool has_changed = has_other_step(d);
 	d->once.keeps_key = may_have_had_effect(d) && !has_changed;
 	amqp_bytes_t key = d->once.keeps_key ? amqp_empty_bytes : relmq__once_earlier_key(d);
 

@@ -40,8 +40,6 @@ RELMQ_CHECK relmq_code relmq__once_read_calls(
     relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err);
 /** Sets `inbox` as a claim of the id would, but writes and locks nothing. */
 RELMQ_CHECK relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
-/** Once the id is claimed: whether the message's earlier calls were for another step, and may have had an effect. */
-bool relmq__once_has_changed(const relmq_delivery *d);
 /** For an external handler, once the id is claimed: sets inbox.idempotency_key, mostly to the key of the step's earlier
  *  calls. True: the key or the step has changed, which relmq__once_build_key() must store. */
 bool relmq__once_choose_key(relmq_delivery *d);

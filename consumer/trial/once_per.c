@@ -45,6 +45,24 @@ static void say_duplicate(const relmq_delivery *d)
 		    relmq__delivery_has_other_payload(d) ? ", with another payload" : "");
 }
 
+/* A trial stores nothing. So the replay of a message repeats the trial's key only if that message keeps its key. */
+static bool may_get_other_key(const relmq_delivery *d)
+{
+	bool was_claimed = d->inbox.epoch > 1;
+	return was_claimed && !d->once.keeps_key;
+}
+
+static void choose_key(const relmq__trial *t, relmq_delivery *d)
+{
+	(void) relmq__once_choose_key(d);
+
+	if (may_get_other_key(d))
+		relmq__trial_say(
+		    "note: a replay of this message may get another idempotency key; replay it to call the service");
+	else if (t->may_act)
+		relmq__trial_say("note: --call records no step, so a later message for this step runs too");
+}
+
 relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error *err)
 {
 	relmq__trial_say("once_per: entity %.*s, step %.*s", (int) d->once.entity.len,
@@ -64,16 +82,12 @@ relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error
 		say_duplicate(d);
 	else if (d->once.found.state == RELMQ__STEP_IN_PROGRESS)
 		relmq__trial_say("note: a handler has another message for this step, so a consumer would wait for it");
-	else if (is_external(t))
-		(void) relmq__once_choose_key(d);
-
-	if (relmq__once_has_changed(d))
-		relmq__trial_say(
-		    "note: earlier calls of this message were for another step, so its replay gets a new key");
+	else if (is_external(t) && d->state != RELMQ__DELIVERY_REJECT)
+		choose_key(t, d);
 	return RELMQ_OK;
 }
 
 bool relmq__trial_may_repeat_step(const relmq_delivery *d)
 {
-	return d->once.found.state == RELMQ__STEP_IN_PROGRESS || relmq__once_has_changed(d);
+	return d->once.found.state == RELMQ__STEP_IN_PROGRESS || may_get_other_key(d);
 }

@@ -231,8 +231,24 @@ class Try(ByHttp, Orders):
 
         edited = json.dumps({"order": 43, "gate": "open"})
         said = self.call("relmq", "try", "orders", edited, "--parked", "a", "--call", status=1)
-        self.assertRegex(said, "were for another step.*\n.*nothing has run")
+        self.assertRegex(said, "may get another idempotency key.*\n.*nothing has run")
         self.assertEqual(self.number("SELECT COUNT(*) FROM calls"), 2)
+
+    def test_a_parked_message_is_called_only_if_its_replay_keeps_the_key(self):
+        self.use()
+        self.consumer()
+        self.run_each(message("rejected", 42, gate="rejects"), message("failed", 43, gate="missing"))
+        self.sql("INSERT INTO gates VALUES ('missing')")
+
+        mended = json.dumps({"order": 42, "gate": "open"})
+        said = self.call("relmq", "try", "orders", mended, "--parked", "rejected", "--call", status=1)
+        self.assertIn("nothing has run", said)
+        self.assertIn("--call records no step", self.call("relmq", "try", "orders", "--parked", "failed", "--call"))
+
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "failed")
+        self.until_done(1)
+        self.assertEqual(self.sql(EFFECTS), "43:placed:failed")
+        self.assertNotIn("another idempotency key", self.attempt(44, "--id", "failed"))
 
     def test_a_request_is_shown_without_the_database(self):
         self.use()
