@@ -18,7 +18,7 @@ enum {
 	EXIT_MS = 1000,           /* time for the child to exit after closing its stdout */
 	STOP_MS = 2000,           /* time for the child to exit after its stdin was closed */
 	RESTART_RETRIES = 5,      /* answers "retry" without a "done", after which a child is restarted */
-	RESTART_PAUSE_MS = 60000, /* between two such restarts, which do not help in an outage */
+	RESTART_PAUSE_MS = 60000, /* after such a restart that has not helped */
 };
 
 typedef struct exec_handler {
@@ -106,7 +106,11 @@ static void stop_if_only_retrying(program *p)
 	char how[RELMQ__CHILD_END_SIZE];
 	const relmq__protocol *protocol = &p->protocol;
 	if (p->child.pid == 0 || protocol->retries < RESTART_RETRIES || protocol->open + protocol->abandoned > 0 ||
-	    protocol->calls->queue->defaults < RELMQ__DEFAULTS_0_6 || relmq__now_ms() < p->next_restart_ms)
+	    protocol->calls->queue->defaults < RELMQ__DEFAULTS_0_6)
+		return;
+
+	/* A child that has done no message shows that the last restart did not help, as in an outage. */
+	if (!protocol->has_done && relmq__now_ms() < p->next_restart_ms)
 		return;
 
 	LOG_INFO("handler", "queue %s: restarting pid %ld, which has answered \"retry\" %zu times without a \"done\"",

@@ -125,6 +125,7 @@ static bool take_answer(relmq__protocol *protocol, const char *line, size_t len)
 	} else if (d != NULL) {
 		relmq__answer_apply(d, answer);
 		protocol->retries = d->verdict == RELMQ_DONE ? 0 : protocol->retries + (d->verdict == RELMQ_RETRY);
+		protocol->has_done = protocol->has_done || d->verdict == RELMQ_DONE;
 		adapt_window(protocol, d);
 		end(protocol, d, RELMQ__CALL_ANSWERED);
 	} else if (protocol->abandoned > 0) {

@@ -24,6 +24,7 @@ typedef struct relmq__protocol {
 	size_t open;
 	size_t abandoned;     /* calls that timed out, and that the child may still answer */
 	size_t retries;       /* answers "retry" since the last "done" */
+	bool has_done;        /* this child has answered "done" */
 	uint64_t made, given; /* bytes of input prepared, and bytes written to the pipe */
 	uint64_t last_id;     /* the hash of the last answer's id */
 	int64_t heard_ms;     /* the child's last answer, or the start of a call while none was open */
