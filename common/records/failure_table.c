@@ -133,22 +133,22 @@ static void add_short_select(const relmq__db *db, relmq__buf *sql)
 }
 
 /* A retry that is a minute overdue may have been lost, so it no longer counts as waiting. */
-relmq_code relmq__failure_read_waiting(relmq__db *db, const char *consumer, const char *queue, const relmq__buf *ids,
-    bool any_in_table, MYSQL_RES **rows, relmq_error *err)
+relmq_code relmq__failure_read_waiting(
+    relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	add_short_select(db, &sql);
 	relmq__list_join(&sql,
-	    " j.n, f.copy_created_us, f.copy_hash, IF(j.in_table = 0 AND " ARRIVED ", f.queue, NULL), " IS_DROPPED
-	    " FROM",
+	    " j.n, f.copy_created_us, f.copy_hash, IF(j.in_table = 0 AND " ARRIVED ", f.queue, NULL), "
+	    "IF(" IS_DROPPED ", " RELMQ__TIMESTAMP_US("f.state_at") ", NULL), f.queue FROM",
 	    ids, "n INT, id VARCHAR(510), in_table INT",
 	    " STRAIGHT_JOIN message_failure f FORCE INDEX (PRIMARY) ON f.msg_id = UNHEX(j.id)");
 
 	relmq__sql_addf(&sql,
 	    " AND f.consumer = %s:bytes WHERE f.copy_failed_at = f.failed_at AND (f.state = " RELMQ__SQL_FAILURE_PARKED
 	    " OR f.state = " RELMQ__SQL_FAILURE_RETRYING " AND f.state_at > NOW(6) - INTERVAL 1 MINUTE"
-	    " OR " IS_DROPPED " AND f.queue <> %s:bytes)",
-	    consumer, queue);
+	    " OR " IS_DROPPED ")",
+	    consumer);
 	if (any_in_table) /* with RabbitMQ, a consumer may lack the right to read message_parked */
 		relmq__buf_adds(&sql, " AND (j.in_table = 0 OR " IS_DROPPED " OR " IN_TABLE ")");
 
@@ -176,9 +176,12 @@ relmq_code relmq__failure_read_parked(relmq__db *db, const char *queue, int most
 	relmq__buf sql = { 0 };
 	add_short_select(db, &sql);
 	relmq__sql_addf(&sql,
-	    " msg_id FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
-	    " AND state = " RELMQ__SQL_FAILURE_PARKED " LIMIT %d",
-	    queue, most);
+	    " NULL, " RELMQ__TIMESTAMP_US(
+	        "MAX(state_at)") " FROM message_failure FORCE INDEX (state)"
+	                         " WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_DROPPED
+	                         " UNION ALL (SELECT msg_id, NULL FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
+	                         " AND state = " RELMQ__SQL_FAILURE_PARKED " LIMIT %d)",
+	    queue, queue, most);
 
 	relmq_code code = relmq__db_ask(db, &sql, rows, err);
 	relmq__buf_free(&sql);

@@ -1,4 +1,5 @@
-/* consumer/admission/copies.c - drops a delivery if another copy of its message awaits a retry or is parked. */
+/* consumer/admission/copies.c - drops a delivery if another copy of its message awaits a retry or is parked, or
+ * was dropped after this one was written. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +15,7 @@ enum {
 	PARKED_IDS_MAX = 2000,
 	READ_EARLY_MS = 25 /* one worker renews the filter parked_ids while the others can still use it */
 };
-enum { NUMBER, CREATED_US, HASH, PARKED_IN, IS_DROPPED }; /* the columns of relmq__failure_read_waiting() */
+enum { NUMBER, CREATED_US, HASH, PARKED_IN, DROPPED_US, QUEUE }; /* the columns of relmq__failure_read_waiting() */
 
 static _Atomic uint64_t *slot_of(relmq__work_queue *q, uint64_t id_hash)
 {
@@ -48,14 +49,22 @@ static bool update_parked_ids(relmq__recorder *r, relmq__work_queue *q, const ch
 		return now_ms < until_ms;
 
 	uint64_t words[RELMQ__FAILED_ID_SLOTS] = { 0 };
+	size_t count = 0;
 	MYSQL_RES *rows = relmq__recorded_parked(r, queue, PARKED_IDS_MAX + 1);
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
+		if (row[0] == NULL) {
+			atomic_store(&q->last_drop_us, relmq__field_number(row[1]));
+			continue;
+		}
+
 		uint64_t hash = relmq__hash(row[0], mysql_fetch_lengths(rows)[0]);
 		words[hash % RELMQ__FAILED_ID_SLOTS] |= bits_of(hash);
+		count++;
 	}
 
+	/* A dropped id leaves the filter only now that last_drop_us covers its copies. */
 	for (size_t i = 0; rows != NULL && i < RELMQ__FAILED_ID_SLOTS; i++)
-		atomic_store(&q->parked_ids[i], mysql_num_rows(rows) > PARKED_IDS_MAX ? UINT64_MAX : words[i]);
+		atomic_store(&q->parked_ids[i], count > PARKED_IDS_MAX ? UINT64_MAX : words[i]);
 	mysql_free_result(rows);
 
 	atomic_store(&q->parked_ids_until_ms, now_ms + RELMQ__PARKED_IDS_MS);
@@ -77,6 +86,28 @@ static bool may_be_dropped(const relmq__work_queue *q, const relmq_delivery *d)
 static bool is_other_copy(const relmq_delivery *d, int64_t failed_created_us)
 {
 	return relmq__msg_header_int(d->msg, "x-relmq-created-us", 0) != failed_created_us;
+}
+
+/* Only a relay's message tells when it was written. One that was written after the drop is sent anew on purpose. */
+static bool was_written_before(const relmq_delivery *d, int64_t dropped_us)
+{
+	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
+	return created_us != 0 && created_us <= dropped_us;
+}
+
+/* Whether the failure in a row of relmq__failure_read_waiting() stands for the delivery too. */
+static bool is_covered_by(const relmq_delivery *d, MYSQL_ROW row)
+{
+	if (row[CREATED_US] == NULL || relmq__hash_read(row[HASH]) != d->inbox.payload_hash)
+		return false;
+
+	bool is_other = is_other_copy(d, relmq__field_number(row[CREATED_US]));
+	if (row[DROPPED_US] == NULL)
+		return is_other;
+
+	/* During a rename both queues get the very same event, and a drop at one of them counts for both. */
+	bool is_same_event = !is_other && strcmp(row[QUEUE], d->queue) != 0;
+	return is_same_event || was_written_before(d, relmq__field_number(row[DROPPED_US]));
 }
 
 static void drop(relmq__work_queue *q, relmq_delivery *d)
@@ -107,15 +138,11 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 {
 	const char *asked = NULL;
 	bool any = false, is_complete = false;
-	MYSQL_RES *rows =
-	    ids->len > 0 ? relmq__recorded_waiting(r, q->consumer, q->settings->queue, ids, any_in_table) : NULL;
+	MYSQL_RES *rows = ids->len > 0 ? relmq__recorded_waiting(r, q->consumer, ids, any_in_table) : NULL;
 
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t i = strtoul(row[NUMBER], NULL, 10) % n;
-		/* During a rename both queues get the very same event, and a drop at one of them counts for both. */
-		bool is_dropped = row[IS_DROPPED][0] == '1';
-		if (row[CREATED_US] == NULL || is_other_copy(ds[i], strtoll(row[CREATED_US], NULL, 10)) == is_dropped ||
-		    relmq__hash_read(row[HASH]) != ds[i]->inbox.payload_hash)
+		if (!is_covered_by(ds[i], row))
 			continue;
 
 		/* Unless an operator has dropped the failed message, it must be known to exist, or both would be gone. */
@@ -143,7 +170,8 @@ static bool drop_copies(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	for (size_t i = 0; i < n; i++) {
 		uint64_t hash = relmq__delivery_id_hash(ds[i]);
 		bool has_failed = ds[i]->attempt == 1 && atomic_load(slot_of(q, hash)) == hash;
-		bool may_be_copy = ask_for_all || has_failed || may_be_parked(q, hash);
+		bool may_be_copy = ask_for_all || has_failed || may_be_parked(q, hash) ||
+		    was_written_before(ds[i], atomic_load(&q->last_drop_us));
 		if (!may_be_copy || !may_be_dropped(q, ds[i]))
 			continue;
 

@@ -138,8 +138,7 @@ void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list)
 }
 
 /* A missing table or column is refused at once, and must not pause the writes. */
-MYSQL_RES *relmq__recorded_waiting(
-    relmq__recorder *r, const char *consumer, const char *queue, const relmq__buf *ids, bool any_in_table)
+MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, const relmq__buf *ids, bool any_in_table)
 {
 	relmq_error err;
 	MYSQL_RES *rows = NULL;
@@ -148,7 +147,7 @@ MYSQL_RES *relmq__recorded_waiting(
 	if (began_ms < r->from_ms)
 		return NULL;
 
-	relmq_code code = relmq__failure_read_waiting(r->db, consumer, queue, ids, any_in_table, &rows, &err);
+	relmq_code code = relmq__failure_read_waiting(r->db, consumer, ids, any_in_table, &rows, &err);
 	if (code == RELMQ_EDB && r->db->class != RELMQ__DB_PERMANENT)
 		note_error(r, began_ms, &err);
 	return rows;

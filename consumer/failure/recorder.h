@@ -29,8 +29,7 @@ void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first);
 /** Marks messages as done after a failure, and empties the list. */
 void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list);
 /** Like relmq__failure_read_waiting(). NULL: not known. */
-MYSQL_RES *relmq__recorded_waiting(
-    relmq__recorder *r, const char *consumer, const char *queue, const relmq__buf *ids, bool any_in_table);
+MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, const relmq__buf *ids, bool any_in_table);
 /** Like relmq__failure_read_parked(). NULL: not known. */
 MYSQL_RES *relmq__recorded_parked(relmq__recorder *r, const char *queue, int most);
 /** True only if the message is known to have failed before. */

@@ -82,7 +82,8 @@ typedef struct relmq__work_queue {
 	_Atomic int64_t ask_failures_at_ms;     /* when to look up all ids of a batch in message_failure */
 	_Atomic uint64_t parked_ids[RELMQ__FAILED_ID_SLOTS]; /* a Bloom filter of the ids that are parked */
 	_Atomic int64_t parked_ids_until_ms;                 /* when that filter is out of date */
-	atomic_bool reads_parked_ids;                        /* a worker fills the filter */
+	_Atomic int64_t last_drop_us; /* read with that filter: when a parked message was last dropped; or 0 */
+	atomic_bool reads_parked_ids; /* a worker fills the filter */
 	_Atomic uint64_t open_steps[RELMQ__STEP_SLOTS]; /* hashes of steps that transactions of this process have */
 	atomic_int step_looks; /* picks whose steps are still looked up before their claim: see worker/once_per.c */
 	_Atomic int64_t compare_ids_at_ms; /* when to check that id_from is used; INT64_MAX: it is not, as logged */
@@ -93,6 +94,7 @@ typedef struct relmq__work_queue {
 	atomic_bool has_deferred_keys; /* a worker has seen rows in message_deferred; the key scheduler clears this */
 	relmq__partitioning partitioning;
 	relmq__repeats retry_log, failure_log, parking_log, answer_log, pause_log, defer_log, ended_log, once_log;
+	relmq__repeats uncounted_log;
 } relmq__work_queue;
 
 /** Takes the rules from `entry`, which is one of s->consumer.queues and is borrowed. RELMQ_ECONFIG. */
