@@ -80,6 +80,7 @@ list(APPEND relmq_library_sources
     consumer/threads/liveness.c
     consumer/threads/mailboxes.c
     consumer/threads/session_pool.c
+    consumer/transaction/cause.c
     consumer/transaction/done_cursor.c
     consumer/transaction/ended.c
     consumer/transaction/finish.c
@@ -101,6 +102,7 @@ list(APPEND relmq_library_sources
     consumer/worker/layout.c
     consumer/worker/lists.c
     consumer/worker/loop.c
+    consumer/worker/on_park.c
     consumer/worker/once_per.c
     consumer/worker/outcome.c
     consumer/worker/pace.c

@@ -14,6 +14,7 @@ list(APPEND relmq_library_sources
     dlx/table/parked_json.c
     dlx/table/parked_rows.c
     dlx/table/parked_table.c
+    dlx/table/placeholder.c
     dlx/table/row_walk.c)
 set(relmq_parked_sources # of relmq-dlx and of relmq
     dlx/commands/commands.c

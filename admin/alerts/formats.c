@@ -39,8 +39,9 @@ static char *chat_text(const relmq__alert *a, char out[TEXT_SIZE])
 	for (const relmq__ticket *t = a->ticket; t <= a->ticket + a->more; t++) {
 		const relmq__alert one = { t,
 			.closing = relmq__ticket_next_told(t, RELMQ__TO_URL) == RELMQ__TOLD_CLOSED };
+		const char *command = one.closing ? "" : t->command;
 		(void) snprintf(out + len, TEXT_SIZE - len, "%.4000s%s%s\n", headline(&one, line),
-		    one.closing ? "" : "\nRun: ", one.closing ? "" : t->command);
+		    command[0] != '\0' ? "\nRun: " : "", command);
 		len += strlen(out + len);
 	}
 

@@ -97,15 +97,18 @@ static relmq_code erase_in_checks(relmq__erasure *e, relmq_error *err)
 
 #define MEMBER(path) "JSON_UNQUOTE(JSON_EXTRACT(report, '$." path "'))"
 
-/* A report has the queue's last failure, and the reason of a pause, which names no message. A running consumer keeps
- * the last failure erased: see records/report_write.c. `process` and `queue` are the columns of the table's key. */
+/* A report has the queue's last failure, its last fault of the database, and the reason of a pause, which names no
+ * message. A running consumer keeps the last failure erased: see records/report_write.c. It forgets the other two soon.
+ * `process` and `queue` are the columns of the table's key. */
 static relmq_code erase_in_reports(relmq__erasure *e, const char *table, const char *process, relmq_error *err)
 {
-	enum { PROCESS, QUEUE, FAILED_ID, FAILURE, PAUSE };
+	enum { PROCESS, QUEUE, FAILED_ID, FAILURE, PAUSE, FAULT_ID, FAULT };
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(&e->db, &rows, err,
-	    "SELECT %s, queue, %s, NULLIF(%s, " RELMQ__SQL_ERASED "), %s FROM %s WHERE JSON_VALID(report)", process,
-	    MEMBER("failure.msg_id"), MEMBER("failure.reason"), MEMBER("bottleneck.reason"), table);
+	    "SELECT %s, queue, %s, NULLIF(%s, " RELMQ__SQL_ERASED "), %s, %s, NULLIF(%s, " RELMQ__SQL_ERASED ")"
+	    " FROM %s WHERE JSON_VALID(report)",
+	    process, MEMBER("failure.msg_id"), MEMBER("failure.reason"), MEMBER("bottleneck.reason"),
+	    MEMBER("database_fault.msg_id"), MEMBER("database_fault.reason"), table);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		relmq__buf sql = { 0 };
@@ -113,12 +116,14 @@ static relmq_code erase_in_reports(relmq__erasure *e, const char *table, const c
 		if (failed)
 			relmq__erasure_note_reason(e, row[FAILURE]);
 		bool paused = row[PAUSE] != NULL && relmq__erasure_quotes(e, row[PAUSE]);
-		if (!failed && !paused)
+		bool met_fault = row[FAULT] != NULL && is_id(e, row[FAULT_ID]);
+		if (!failed && !paused && !met_fault)
 			continue;
 
 		relmq__sql_addf(&sql,
-		    "UPDATE %s SET report = JSON_REPLACE(report%s%s) WHERE %s = %s:bytes AND queue = %s:bytes", table,
+		    "UPDATE %s SET report = JSON_REPLACE(report%s%s%s) WHERE %s = %s:bytes AND queue = %s:bytes", table,
 		    failed ? ", '$.failure.reason', " RELMQ__SQL_ERASED : "",
+		    met_fault ? ", '$.database_fault.reason', " RELMQ__SQL_ERASED : "",
 		    paused ? ", '$.bottleneck.reason', " RELMQ__SQL_ERASED : "", process, row[PROCESS], row[QUEUE]);
 		code = change(e, RELMQ__IN_REPORT, &sql, err);
 	}

@@ -207,8 +207,10 @@ relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue 
 	    BEHIND_FAILED, NO_SERVICE, UNTRIED, due);
 
 	relmq__sql_addf(&sql, " d.msg_id, %s:bytes, d.reason, " SECONDS_TO("f.next_attempt_at"), q->name);
-	relmq__sql_addf(
-	    &sql, " FROM message_deferred d" RELMQ__SQL_JOIN_FIRST_ROW " WHERE d.consumer = %s:bytes", q->inbox);
+	relmq__sql_addf(&sql,
+	    " FROM message_deferred d" RELMQ__SQL_JOIN_FIRST_ROW " WHERE d.consumer = %s:bytes"
+	    " AND NOT " RELMQ__SQL_IS_PLACEHOLDER("d"),
+	    q->inbox);
 
 	return list(idle, &sql, q->obstacle, NULL);
 }

@@ -12,6 +12,7 @@
 #include "outbox/indexes.h"
 #include "outbox/status.h"
 #include "records/action_table.h"
+#include "records/deferred_row.h"
 #include "records/erased.h"
 #include "records/failure_table.h"
 #include "records/inbox.h"
@@ -91,8 +92,10 @@ static void add_required_tables(relmq__buf *sql)
 	    RELMQ__IS_DONE, RELMQ__TIMESTAMP_US("processed_at"),
 	    RELMQ__TIMESTAMP_US("COALESCE(lease_until, processed_at)"), FROM("inbox", "PRIMARY"));
 
-	relmq__buf_addf(sql, " UNION ALL SELECT n, %d, %d, 0, 0, 0, 0, 0 %s AND t.consumer = q.inbox", OF_DEFERRED,
-	    RELMQ__IS_DEFERRED, FROM("deferred", "msg_id"));
+	relmq__buf_addf(sql,
+	    " UNION ALL SELECT n, %d, %d, 0, 0, 0, 0, 0 %s AND t.consumer = q.inbox AND NOT " RELMQ__SQL_IS_PLACEHOLDER(
+	        "t"),
+	    OF_DEFERRED, RELMQ__IS_DEFERRED, FROM("deferred", "msg_id"));
 
 	relmq__buf_addf(sql,
 	    " UNION ALL SELECT n, IF(replayed_at IS NULL, %d, %d), IF(replayed_at IS NULL, IF(replay_at IS NULL, %d, %d),"

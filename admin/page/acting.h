@@ -33,6 +33,7 @@ typedef struct relmq__page_waiting {
 	const char *search; /* or NULL */
 	relmq__waiting_queue queue;
 	uint64_t count; /* of the queue's messages so far */
+	relmq__uncounted uncounted;
 	bool any;
 } relmq__page_waiting;
 

@@ -31,6 +31,7 @@ static bool write_remedy(relmq__buf *out, const relmq__finding *problem, const r
 	} remedies[] = {
 		{ "parked", "parked", "Replay or drop", .parameter = "queue" },
 		{ "keys-held", "waiting", "Retry or park", .parameter = "queue" },
+		{ "queue-paused", "waiting", "Retry or park", .parameter = "queue" },
 		{ "retrying", "waiting", "Retry or park", .parameter = "queue" },
 		{ "rows-failed", "outbox", "Repair the rows", .rows = &s->failed },
 		{ "rows-abandoned", "outbox", "Repair the rows", .rows = &s->abandoned },

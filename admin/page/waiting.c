@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "admin/page/acting.h"
+#include "program/proposal.h"
+#include "program/uncounted.h"
 
 void relmq__page_waiting_begin(relmq__page_waiting *p, const char *queue)
 {
@@ -67,6 +69,7 @@ static void write_facts(const relmq__page_waiting *p, const relmq__waiter *w)
 void relmq__page_waiter(void *page, const relmq__waiter *w)
 {
 	relmq__page_waiting *p = page;
+	relmq__uncounted_note(&p->uncounted, w);
 	p->count++;
 	if (p->count == 1)
 		begin_list(p);
@@ -88,6 +91,12 @@ void relmq__page_waiting_queue_end(relmq__page_waiting *p)
 		return;
 
 	RELMQ__HTML(p->out, "</ul>");
+	if (p->uncounted.any) {
+		relmq__uncounted_text advice = relmq__uncounted_say(p->queue.queue, p->uncounted.until_us);
+		relmq__proposal_copy(advice.text, sizeof(advice.text), advice.text);
+		RELMQ__HTML(p->out, "<p class='quiet'>Note: %s.</p>", advice.text);
+	}
+
 	if (p->count > RELMQ__PAGE_ROWS) {
 		RELMQ__HTML(p->out, "<p class='quiet'>There are more: search, or use this command.</p>");
 		relmq__page_propose(p->out, "relmq waiting list --limit 1000000 --queue", p->queue.queue);
@@ -103,6 +112,7 @@ void relmq__page_waiting_queue_end(relmq__page_waiting *p)
 
 	p->any = true;
 	p->count = 0;
+	p->uncounted = (relmq__uncounted){ 0 };
 }
 
 void relmq__page_waiting_end(const relmq__page_waiting *p)

@@ -302,7 +302,7 @@ static void find_stall(relmq__evaluation *e, const relmq__seen_queue *q)
 	bool is_wanted = relmq__is_audited(s, q) || (s->settings->audit && q->audit.service[0] != '\0');
 
 	if (!s->settings->audit)
-		relmq__evaluation_advise(e, "relmq status");
+		relmq__evaluation_advise(e, RELMQ__NO_COMMAND);
 
 	if (s->audit_unreadable) {
 		if (is_wanted)

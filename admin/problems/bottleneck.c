@@ -55,8 +55,8 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 		    relmq__config_decimal(q->sum.rate, rate));
 		break;
 	case RELMQ__CAUSE_PAUSE:
-		SAY("the handler has paused the queue (%s); the consumer goes on when a call succeeds;"
-		    " see its log, and `relmq waiting list`",
+		SAY("the handler has done no message, and has failed or asked for a pause (%s); the consumer tries again"
+		    " by itself, and `relmq waiting list` shows the messages",
 		    reason);
 		break;
 	case RELMQ__CAUSE_REFUSAL:

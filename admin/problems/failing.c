@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "admin/problems/rule.h"
+#include "program/uncounted.h"
 #include "json/write.h"
 
 /* failing_ms in the queue's row goes on when the queue moves to another process. */
@@ -12,23 +13,40 @@ int64_t relmq__seen_failing_ms(const relmq__seen_queue *q)
 	return q->row != NULL && q->row->failing_ms > for_ms ? q->row->failing_ms : for_ms;
 }
 
+int64_t relmq__seen_uncounted_until_us(const relmq__seen_queue *q)
+{
+	if (q == NULL || q->consumer == NULL || q->deferred.failing_us == 0)
+		return 0;
+	return relmq__seen_unpaused_us(q, q->deferred.failing_us) + q->consumer->outage_limit_ms * 1000;
+}
+
+bool relmq__seen_is_uncounted(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
+	int64_t until_us = relmq__seen_uncounted_until_us(q);
+	return q != NULL && q->deferred.in_outage && (until_us == 0 || until_us > s->clock_us);
+}
+
 /* A consumer reports a pause only after a failed call of its own. After a restart, only the tables show the outage. */
 bool relmq__failing_of(
     const relmq__snapshot *s, const relmq__findings *findings, const relmq__seen_queue *q, relmq__failing *out)
 {
 	if (!s->reports.known || q->report == NULL || q->report->live == 0 || relmq__seen_at_rest(q) ||
-	    relmq__findings_answer(findings, "queue-paused", q->name) == RELMQ__YES)
+	    relmq__findings_answer(findings, "queue-paused", q->name) == RELMQ__YES ||
+	    relmq__findings_answer(findings, "statement-fails", q->name) == RELMQ__YES)
 		return false;
 
 	const relmq__report_bottleneck *b = &q->report->sum.bottleneck;
 	if (b->cause >= RELMQ__CAUSE_PAUSE)
 		*out = (relmq__failing){ q->name, (q->report->reported_at_ms - relmq__seen_failing_ms(q)) * 1000,
-			b->reason[0] != '\0' ? b->reason : "no reason given" };
+			.reason = b->reason[0] != '\0' ? b->reason : "no reason given" };
 	else if (q->row != NULL && q->row->failing_ms > 0 && q->deferred.in_outage)
 		*out = (relmq__failing){ q->name, s->clock_us - q->row->failing_ms * 1000,
-			"messages wait for the handler's service; the list of waiting messages says why" };
+			.reason = "messages wait for the handler's service; the list of waiting messages says why" };
 	else
 		return false;
+
+	out->until_us = relmq__seen_uncounted_until_us(q);
+	out->is_uncounted = relmq__seen_is_uncounted(s, q);
 	return true;
 }
 
@@ -55,8 +73,14 @@ relmq__bottleneck_text relmq__failing_say(const relmq__failing *failing)
 	struct tm utc = { 0 };
 	time_t since = (time_t) (failing->since_us / 1000000);
 	(void) gmtime_r(&since, &utc);
-	(void) snprintf(
-	    t.text, sizeof(t.text), "failing since %02d:%02d UTC: %s", utc.tm_hour, utc.tm_min, failing->reason);
+
+	relmq__uncounted_text advice = { "" };
+	if (failing->is_uncounted)
+		advice = relmq__uncounted_say(failing->queue, failing->until_us);
+	relmq__proposal_copy(advice.text, sizeof(advice.text), advice.text);
+
+	(void) snprintf(t.text, sizeof(t.text), "failing since %02d:%02d UTC: %s%s%s", utc.tm_hour, utc.tm_min,
+	    failing->reason, failing->is_uncounted ? "; " : "", advice.text);
 	return t;
 }
 
@@ -70,6 +94,7 @@ void relmq__failing_json(const relmq__snapshot *s, const relmq__findings *findin
 		relmq__json_string(out, "queue", failing.queue);
 		relmq__json_time(out, "since", failing.since_us, 0);
 		relmq__json_string(out, "reason", failing.reason);
+		relmq__json_time(out, "attempts_count_from", failing.until_us, 0);
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);

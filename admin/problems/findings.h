@@ -56,7 +56,7 @@ const char *relmq__rule_name(size_t index);
 /* Puts into words what holds a queue back, for the rules, `relmq status` and the page. */
 
 typedef struct relmq__bottleneck_text {
-	char text[RELMQ_REASON_SIZE + 256]; /* may quote a handler: escape it before showing it */
+	char text[RELMQ_REASON_SIZE + 2048]; /* may quote a handler: escape it before showing it */
 } relmq__bottleneck_text;
 
 /** `lead`, then what holds the queue back, for how long, and what to do. "" if nothing does, or `q` is NULL. */
@@ -87,17 +87,19 @@ typedef struct relmq__failing {
 	const char *queue;
 	int64_t since_us;
 	const char *reason; /* may quote a handler: escape it before showing it */
+	int64_t until_us;   /* when outage_limit ends for its oldest message; 0: not known */
+	bool is_uncounted;  /* that time has not come, so the failures cost no attempts */
 } relmq__failing;
 
-/** False: the queue is not failing, or `findings` has that as the problem queue-paused. */
+/** False: the queue is not failing, or `findings` has that as the problem queue-paused or statement-fails. */
 bool relmq__failing_of(
     const relmq__snapshot *s, const relmq__findings *findings, const relmq__seen_queue *q, relmq__failing *out);
 /** The next failing queue; `*at` starts as 0. False after the last. */
 bool relmq__failing_next(const relmq__snapshot *s, const relmq__findings *findings, size_t *at, relmq__failing *out);
 size_t relmq__failing_count(const relmq__snapshot *s, const relmq__findings *findings);
-/** "failing since 14:02 UTC: " and the reason. */
+/** "failing since 14:02 UTC: ", the reason, and what becomes of the messages. */
 relmq__bottleneck_text relmq__failing_say(const relmq__failing *failing);
-/** Appends a member of a JSON object: "failing":[{queue, since, reason}]. */
+/** Appends a member of a JSON object: "failing":[{queue, since, reason, attempts_count_from}]. */
 void relmq__failing_json(const relmq__snapshot *s, const relmq__findings *findings, relmq__buf *out);
 
 #endif

@@ -48,15 +48,24 @@ typedef struct reading {
 
 /* --- the counts --------------------------------------------------------------------- */
 
-/* Runs r->sql, which selects a state, its count, and how many of those rows are in an outage. Adds the counts to
- * `n`. */
-static relmq_code read_states(reading *r, int64_t n[RELMQ__DEFERRED_STATES], bool *in_outage, relmq_error *err)
+/* The columns for read_states(). The format takes the SQL of the state, of outage_since and of failing_since. */
+#define STATE_COLUMNS "SELECT %s, COUNT(*), COUNT(%s), " RELMQ__EPOCH_US("MIN(%s)")
+
+enum { KINDS = RELMQ__DEFERRED_PLACEHOLDER + 1 }; /* of row: the states, and placeholders */
+
+/* Runs r->sql. Adds the count of each state to `n`, and notes in `out` whether rows are in an outage, and since when. */
+static relmq_code read_states(reading *r, int64_t n[KINDS], relmq__deferred_counts *out, relmq_error *err)
 {
+	enum { STATE, COUNT, IN_OUTAGE, FAILING_US };
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
-		n[(uint64_t) relmq__field_number(row[0]) % RELMQ__DEFERRED_STATES] += relmq__field_number(row[1]);
-		*in_outage = *in_outage || relmq__field_number(row[2]) > 0;
+		n[(uint64_t) relmq__field_number(row[STATE]) % KINDS] += relmq__field_number(row[COUNT]);
+		out->in_outage = out->in_outage || relmq__field_number(row[IN_OUTAGE]) > 0;
+
+		int64_t failing_us = relmq__field_number(row[FAILING_US]);
+		if (failing_us != 0 && (out->failing_us == 0 || failing_us < out->failing_us))
+			out->failing_us = failing_us;
 	}
 	mysql_free_result(res);
 	return code;
@@ -64,18 +73,17 @@ static relmq_code read_states(reading *r, int64_t n[RELMQ__DEFERRED_STATES], boo
 
 static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_error *err)
 {
-	int64_t n[RELMQ__DEFERRED_STATES] = { 0 };
+	int64_t n[KINDS] = { 0 };
 
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
-	    "SELECT %s, COUNT(*), COUNT(%s)"
-	    " FROM (SELECT MIN(position) AS position FROM message_deferred FORCE INDEX (due)"
-	    " WHERE consumer = %s GROUP BY business_key)" AS_FIRST_ROWS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " HAS_ITS_KEY
-	    "%s WHERE " RELMQ__SQL_IS_COUNTED " GROUP BY 1",
-	    r->counted.state, r->counted.outage_since, r->name.data, RELMQ__SQL_JOIN_INBOX);
+	    STATE_COLUMNS " FROM (SELECT MIN(position) AS position FROM message_deferred FORCE INDEX (due)"
+	                  " WHERE consumer = %s GROUP BY business_key)" AS_FIRST_ROWS " STRAIGHT_JOIN" ROWS_OF_KEY
+	                  "ON " HAS_ITS_KEY "%s WHERE " RELMQ__SQL_IS_COUNTED " GROUP BY 1",
+	    r->counted.state, r->counted.outage_since, r->counted.failing_since, r->name.data, RELMQ__SQL_JOIN_INBOX);
 
-	relmq_code code = read_states(r, n, &out->in_outage, err);
-	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++)
+	relmq_code code = read_states(r, n, out, err);
+	for (int state = 0; state < KINDS; state++)
 		out->of[state] = (relmq__amount){ .count = n[state] };
 	return code;
 }
@@ -107,9 +115,9 @@ static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq_er
 static void select_first_rows(reading *r, const char *range, const char *direction, int64_t limit)
 {
 	relmq__buf_addf(&r->sql,
-	    "SELECT %s, COUNT(*), COUNT(%s)"
-	    " FROM (" POSITIONS "%s ORDER BY next_attempt_at %s LIMIT %lld)" AS_FIRST_ROWS " GROUP BY 1",
-	    r->counted.first_state, r->counted.outage_since, r->name.data, range, direction, (long long) limit);
+	    STATE_COLUMNS " FROM (" POSITIONS "%s ORDER BY next_attempt_at %s LIMIT %lld)" AS_FIRST_ROWS " GROUP BY 1",
+	    r->counted.first_state, r->counted.outage_since, r->counted.failing_since, r->name.data, range, direction,
+	    (long long) limit);
 }
 
 /* Adds the `rows` of a range of first rows to the counts. Of a long range only the two ends are read, where consumers
@@ -117,7 +125,7 @@ static void select_first_rows(reading *r, const char *range, const char *directi
 static relmq_code count_first_rows(
     reading *r, const char *range, relmq__amount rows, relmq__deferred_counts *out, relmq_error *err)
 {
-	int64_t n[RELMQ__DEFERRED_STATES] = { 0 }, read = relmq__earlier(rows.count, r->first_rows);
+	int64_t n[KINDS] = { 0 }, read = relmq__earlier(rows.count, r->first_rows);
 	int commonest = RELMQ__DEFERRED_WAITING;
 
 	if (rows.count == 0)
@@ -128,8 +136,8 @@ static relmq_code count_first_rows(
 	relmq__buf_adds(&r->sql, " UNION ALL ");
 	select_first_rows(r, range, "DESC", read / 2);
 
-	relmq_code code = read_states(r, n, &out->in_outage, err);
-	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++) {
+	relmq_code code = read_states(r, n, out, err);
+	for (int state = 0; state < KINDS; state++) {
 		out->of[state].count += n[state];
 		commonest = n[state] > n[commonest] ? state : commonest;
 	}
@@ -164,6 +172,19 @@ static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int mo
 	return code;
 }
 
+static relmq_code count_behind_parked(reading *r, relmq__deferred_counts *out, int most, relmq_error *err)
+{
+	int64_t n = 0;
+	relmq_code code = relmq__db_number(r->db, 0, &n, err,
+	    "SELECT " COUNT_OF(
+	        "SELECT 1 FROM message_deferred f FORCE INDEX (due) STRAIGHT_JOIN" ROWS_OF_KEY "ON " BEHIND_IT
+	        " WHERE f.consumer = %s AND " RELMQ__SQL_IS_PLACEHOLDER("f") " LIMIT %d"),
+	    r->name.data, most);
+
+	out->behind_parked = (relmq__amount){ n, n >= most };
+	return code;
+}
+
 static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq_error *err)
 {
 	const bool is_short = q->progress.deferred.count < (has_time ? RELMQ__ROWS_SAMPLED : FEW_ROWS);
@@ -172,6 +193,9 @@ static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq_e
 	                           : count_by_index(r, &q->deferred, has_time ? ENTRIES_MAX : RELMQ__ROWS_SAMPLED, err);
 	if (code != RELMQ_OK && (relmq__db_took_too_long(err) || err->native == ER_TABLEACCESS_DENIED_ERROR))
 		code = count_by_index(r, &q->deferred, RELMQ__ROWS_SAMPLED, err);
+
+	if (code == RELMQ_OK && q->deferred.of[RELMQ__DEFERRED_PLACEHOLDER].count > 0)
+		code = count_behind_parked(r, &q->deferred, has_time ? HELD_MAX : RELMQ__ROWS_SAMPLED, err);
 	return code;
 }
 

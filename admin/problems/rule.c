@@ -44,7 +44,7 @@ void relmq__evaluation_trace(relmq__evaluation *e, const char *id, size_t len)
 	if (len > 0)
 		relmq__shell_operand(&e->command, id, len);
 	else
-		relmq__evaluation_advise(e, "relmq status");
+		relmq__evaluation_advise(e, RELMQ__NO_COMMAND);
 }
 
 void relmq__evaluation_advise_sql(relmq__evaluation *e, const char *sql)

@@ -6,7 +6,8 @@
 #include "base/cell.h"
 #include "program/proposal.h"
 
-#define RELMQ__MYSQL "mysql "
+#define RELMQ__MYSQL      "mysql "
+#define RELMQ__NO_COMMAND "" /* for a problem whose sentence has all that relmq knows */
 
 typedef enum relmq__scope {
 	RELMQ__OF_WHOLE,
@@ -31,7 +32,7 @@ typedef struct relmq__rule {
 	relmq__rule_fn *find; /* NULL: the answer is no */
 	bool stands_still;
 	const char *sentence; /* the subject replaces '@'; the details of a yes follow after a colon */
-	/* Must do no harm if it is run unread. The subject replaces '@' and the virtual host '^', each quoted.
+	/* Must do no harm if it is run unread, and show or do more than the sentence. The subject replaces '@' and the virtual host '^', each quoted.
 	 * A rule can append operands. After RELMQ__MYSQL stands a statement for the database's own client. */
 	const char *command;
 	/* Earlier rules whose yes hides this rule. Within one scope the subjects must be equal. NULL ends the list. */
@@ -96,7 +97,7 @@ void relmq__evaluation_advise(relmq__evaluation *e, const char *command);
 void relmq__evaluation_advise_sql(relmq__evaluation *e, const char *sql);
 /** Appends `text`, and then `word` as one word of a shell, to the command. */
 void relmq__evaluation_command(relmq__evaluation *e, const char *text, const char *word, size_t len);
-/** Appends an id as the operand of `relmq trace`. Without an id there is nothing to trace, and status is proposed. */
+/** Appends an id as the operand of `relmq trace`. Without an id there is nothing to trace, and no command. */
 void relmq__evaluation_trace(relmq__evaluation *e, const char *id, size_t len);
 /** The age of a time on the snapshot's clock; "0s" for a later time. */
 relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms);
@@ -134,12 +135,16 @@ relmq__rule_fn relmq__find_partition_no_consumer, relmq__find_partition_full, re
 /* rules_consumers.c */
 /** The live report about e->queue after `p`, which is NULL at first. NULL after the last. */
 const relmq__process_report *relmq__next_consumer(const relmq__evaluation *e, const relmq__process_report *p);
-relmq__rule_fn relmq__find_connections_lacking, relmq__find_effect_uncertain;
+relmq__rule_fn relmq__find_connections_lacking, relmq__find_effect_uncertain, relmq__find_statement_fails;
 relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find_transaction_ended,
     relmq__find_queue_paused, relmq__find_message_stuck, relmq__find_retrying, relmq__find_queue_growing,
     relmq__find_latency;
 /* failing.c: for how long the calls of a queue have failed, whose report names a pause. */
 int64_t relmq__seen_failing_ms(const relmq__seen_queue *q);
+/* failing.c: when outage_limit ends for the queue's message that has failed longest; 0: not known. `q` may be NULL. */
+int64_t relmq__seen_uncounted_until_us(const relmq__seen_queue *q);
+/* failing.c: whether that time has not come, so that failures of a paused or failing queue cost no attempts. */
+bool relmq__seen_is_uncounted(const relmq__snapshot *s, const relmq__seen_queue *q);
 /* rules_order.c */
 relmq__rule_fn relmq__find_out_of_order;
 /* rules_progress.c */

@@ -1,14 +1,17 @@
 /* admin/problems/rules.c - every problem that relmq knows. docs/TROUBLESHOOTING.md has an entry for each. */
 #include "admin/problems/rule.h"
 
-#define STANDS_STILL true
-#define MOVES        false
+#define STANDS_STILL   true
+#define MOVES          false
+
+#define LIST_CONSUMERS "rabbitmqctl list_consumers --vhost ^"
+#define LIST_QUEUES    "rabbitmqctl list_queues --vhost ^ name messages_ready messages_unacknowledged"
 
 #define RELAY_CAUSES \
 	"schema-differs", "database-read-only", "no-relay", "clock-behind", "relay-no-broker", "relay-blocked"
 #define QUEUE_CAUSES                                                                            \
 	"database-read-only", "broker-down", "queue-missing", "queue-no-leader", "no-consumer", \
-	    "partition-no-consumer", "queue-paused"
+	    "partition-no-consumer", "statement-fails", "queue-paused"
 
 const relmq__rule relmq__rules[] = {
 	{ "schema-differs", RELMQ__OF_TABLE, relmq__find_schema_differs, MOVES, "@ is not as relmq needs it",
@@ -20,9 +23,9 @@ const relmq__rule relmq__rules[] = {
 	{ "broker-down", RELMQ__OF_WHOLE, relmq__find_broker_down, STANDS_STILL, "The broker cannot be used",
 	    "rabbitmq-diagnostics status", { NULL } },
 	{ "broker-differs", RELMQ__OF_ANY_QUEUE, relmq__find_broker_differs, MOVES, "Not all agree on the broker",
-	    "relmq status", { NULL } },
+	    RELMQ__NO_COMMAND, { NULL } },
 	{ "vhost-differs", RELMQ__OF_WHOLE, relmq__find_vhost_differs, MOVES, "Not all agree on the virtual host",
-	    "relmq status", { NULL } },
+	    RELMQ__NO_COMMAND, { NULL } },
 	{ "database-went-back", RELMQ__OF_WHOLE, relmq__find_database_went_back, MOVES,
 	    "The database has gone back to an earlier state", "relmq resend", { NULL } },
 	{ "queue-lost", RELMQ__OF_DESTINATION, relmq__find_queue_lost, MOVES, "The broker has lost queue @",
@@ -47,7 +50,7 @@ const relmq__rule relmq__rules[] = {
 	{ "rows-abandoned", RELMQ__OF_DESTINATION, relmq__find_rows_abandoned, MOVES, "Rows for @ were abandoned",
 	    "relmq outbox retry --all --status abandoned", { NULL } },
 	{ "rows-overtaken", RELMQ__OF_RELAY, relmq__find_rows_overtaken, MOVES,
-	    "Relay @ has sent rows out of their key's order", "relmq status", { NULL } },
+	    "Relay @ has sent rows out of their key's order", RELMQ__NO_COMMAND, { NULL } },
 	{ "priority-overtakes", RELMQ__OF_RELAY, relmq__find_priority_overtakes, MOVES,
 	    "Relay @ has sent rows whose priority breaks their key's order", "relmq trace", { NULL } },
 	{ "rows-locked", RELMQ__OF_WHOLE, relmq__find_rows_locked, MOVES, "Sent rows are locked and cannot be cleared",
@@ -66,7 +69,7 @@ const relmq__rule relmq__rules[] = {
 	{ "binding-missing", RELMQ__OF_ANY_QUEUE, relmq__find_binding_missing, MOVES, "Queue @ lacks a binding",
 	    "relmq setup", { "queue-missing" } },
 	{ "queue-stranger", RELMQ__OF_QUEUE, relmq__find_queue_stranger, MOVES, "A stranger may take messages of @",
-	    "rabbitmqctl list_consumers --vhost ^", { NULL } },
+	    LIST_CONSUMERS, { NULL } },
 	{ "queue-no-leader", RELMQ__OF_QUEUE, relmq__find_queue_no_leader, STANDS_STILL, "A queue has no leader",
 	    "rabbitmq-queues quorum_status --vhost ^", { NULL } },
 	{ "sessions-lacking", RELMQ__OF_QUEUE, relmq__find_sessions_lacking, MOVES,
@@ -76,26 +79,27 @@ const relmq__rule relmq__rules[] = {
 	{ "no-consumer", RELMQ__OF_QUEUE, relmq__find_no_consumer, STANDS_STILL, "Queue @ has no consumer",
 	    "relmq-consumer", { "database-down", "database-read-only", "queue-missing", "sessions-lacking" } },
 	{ "partition-no-consumer", RELMQ__OF_QUEUE, relmq__find_partition_no_consumer, STANDS_STILL,
-	    "Partitions of @ have no consumer", "relmq status",
+	    "Partitions of @ have no consumer", LIST_CONSUMERS,
 	    { "database-read-only", "queue-missing", "queue-no-leader", "sessions-lacking", "connections-lacking",
 	        "no-consumer" } },
-	{ "queue-paused", RELMQ__OF_QUEUE, relmq__find_queue_paused, MOVES, "Queue @ is paused", "relmq status",
-	    { "broker-down", "queue-missing", "no-consumer" } },
+	{ "statement-fails", RELMQ__OF_QUEUE, relmq__find_statement_fails, MOVES,
+	    "The database refuses a statement of the handler of @", "relmq waiting list --queue @", { NULL } },
+	{ "queue-paused", RELMQ__OF_QUEUE, relmq__find_queue_paused, MOVES, "Messages of @ wait for their handler",
+	    "relmq waiting list --queue @", { "broker-down", "queue-missing", "no-consumer", "statement-fails" } },
 	{ "pause-ignored", RELMQ__OF_ANY_QUEUE, relmq__find_pause_ignored, MOVES,
 	    "A consumer of @ goes on, although the queue is paused by hand", "relmq queue pause @", { NULL } },
 	{ "message-stuck", RELMQ__OF_QUEUE, relmq__find_message_stuck, MOVES, "A message of @ is stuck", "relmq trace",
 	    { QUEUE_CAUSES } },
 	{ "partitions-differ", RELMQ__OF_QUEUE, relmq__find_partitions_differ, MOVES,
-	    "The consumers of @ disagree on its partitions", "relmq status", { NULL } },
+	    "The consumers of @ disagree on its partitions", LIST_CONSUMERS, { NULL } },
 	{ "resize-stuck", RELMQ__OF_QUEUE, relmq__find_resize_stuck, MOVES, "A resize or the router of @ is stuck",
-	    "relmq status", { QUEUE_CAUSES, "message-stuck" } },
-	{ "partition-full", RELMQ__OF_QUEUE, relmq__find_partition_full, MOVES, "A partition of @ is full",
-	    "relmq status", { QUEUE_CAUSES, "message-stuck", "resize-stuck" } },
+	    LIST_QUEUES, { QUEUE_CAUSES, "message-stuck" } },
+	{ "partition-full", RELMQ__OF_QUEUE, relmq__find_partition_full, MOVES, "A partition of @ is full", LIST_QUEUES,
+	    { QUEUE_CAUSES, "message-stuck", "resize-stuck" } },
 	{ "retrying", RELMQ__OF_QUEUE, relmq__find_retrying, MOVES, "Many messages of @ are retried",
 	    "relmq waiting list --queue @", { "queue-missing", "no-consumer" } },
 	{ "queue-growing", RELMQ__OF_QUEUE, relmq__find_queue_growing, MOVES,
-	    "Queue @ fills faster than its consumer works",
-	    "rabbitmqctl list_queues --vhost ^ name messages_ready messages_unacknowledged",
+	    "Queue @ fills faster than its consumer works", LIST_QUEUES,
 	    { QUEUE_CAUSES, "message-stuck", "resize-stuck" } },
 	{ "parked", RELMQ__OF_QUEUE, relmq__find_parked, MOVES, "Messages of @ are parked",
 	    "relmq parked list --by reason --queue @", { NULL } },
@@ -112,17 +116,18 @@ const relmq__rule relmq__rules[] = {
 	{ "stranded", RELMQ__OF_ANY_QUEUE, relmq__find_stranded, STANDS_STILL, "Messages of @ are stranded",
 	    "relmq queue retire @", { "database-read-only" } },
 	{ "standstill", RELMQ__OF_ANY_QUEUE, relmq__find_standstill, STANDS_STILL, "Queue @ stands still",
-	    "relmq status",
+	    "relmq waiting list --queue @",
 	    { QUEUE_CAUSES, "broker-differs", "stranded", "sessions-lacking", "message-stuck", "resize-stuck",
 	        "partition-full", "retrying", "keys-held" } },
-	{ "latency", RELMQ__OF_QUEUE, relmq__find_latency, MOVES, "Messages of @ take effect late", "relmq status",
+	{ "latency", RELMQ__OF_QUEUE, relmq__find_latency, MOVES, "Messages of @ take effect late",
+	    "relmq waiting list --queue @",
 	    { RELAY_CAUSES, "broker-down", "rows-old", "queue-missing", "queue-no-leader", "no-consumer",
-	        "partition-no-consumer", "queue-paused", "message-stuck", "resize-stuck", "partition-full", "retrying",
-	        "queue-growing", "keys-held", "standstill" } },
+	        "partition-no-consumer", "statement-fails", "queue-paused", "message-stuck", "resize-stuck",
+	        "partition-full", "retrying", "queue-growing", "keys-held", "standstill" } },
 	{ "saga-stuck", RELMQ__OF_SAGA, relmq__find_saga_stuck, MOVES, "Sagas of the kind @ are stuck",
 	    "relmq saga list --stuck", { NULL } },
 	{ "action-cut-short", RELMQ__OF_WHOLE, relmq__find_action_cut_short, MOVES, "An action was cut short",
-	    "relmq status", { NULL } },
+	    RELMQ__NO_COMMAND, { NULL } },
 	{ "check-differs", RELMQ__OF_CHECK, relmq__find_check_differs, MOVES, "The sides of check @ differ",
 	    "relmq reconcile @", { NULL } },
 	{ "check-late", RELMQ__OF_CHECK, relmq__find_check_late, MOVES, "Check @ is late", "relmq reconcile @",
@@ -139,14 +144,14 @@ const relmq__rule relmq__rules[] = {
 	{ "alert-undelivered", RELMQ__OF_WHOLE, relmq__find_alert_undelivered, MOVES, "Alerts do not arrive",
 	    "relmq test-alert", { "database-read-only" } },
 	{ "service-down", RELMQ__OF_SERVICE, relmq__find_service_down, MOVES, "Service @ cannot be asked",
-	    "relmq status service-down", { NULL } },
+	    RELMQ__NO_COMMAND, { NULL } },
 	{ "audit-stalled", RELMQ__OF_ANY_QUEUE, relmq__find_audit_stalled, MOVES,
 	    "The audit of @ cannot go on, so a loss would not be named", "relmq audit",
 	    { "schema-differs", "schema-behind", "database-read-only", "broker-down", "broker-differs", "queue-missing",
 	        "queue-stranger", "queue-no-leader", "no-consumer", "partition-no-consumer", "stranded",
 	        "standstill" } },
 	{ "cannot-check", RELMQ__OF_WHOLE, relmq__find_cannot_check, MOVES, "Some problems cannot be checked",
-	    "relmq status", { "schema-behind", "database-read-only", "queue-no-leader" } },
+	    RELMQ__NO_COMMAND, { "schema-behind", "database-read-only", "queue-no-leader" } },
 	{ .name = NULL },
 };
 
@@ -163,6 +168,7 @@ const relmq__rule_release relmq__newer_rules[] = {
 	{ "service-down", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
 	{ "audit-stalled", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
 	{ "cannot-check", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
+	{ "statement-fails", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
 	{ .name = NULL, .since = RELMQ__DEFAULTS_0_4 },
 };
 
@@ -181,7 +187,7 @@ const relmq__rule_variant relmq__rules_without_broker[] = {
 	{ .name = "partitions-differ" },
 	{ .name = "resize-stuck" },
 	{ .name = "partition-full" },
-	{ "queue-growing", .command = "relmq status" },
+	{ "queue-growing", .command = "relmq waiting list --queue @" },
 	{ .name = "policy-missing" },
 	{ .name = NULL },
 };

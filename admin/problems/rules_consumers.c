@@ -4,6 +4,7 @@
 #include "admin/problems/findings.h"
 #include "admin/problems/rule.h"
 #include "base/cell.h"
+#include "program/uncounted.h"
 
 const relmq__process_report *relmq__next_consumer(const relmq__evaluation *e, const relmq__process_report *p)
 {
@@ -182,10 +183,47 @@ void relmq__find_queue_paused(relmq__evaluation *e)
 
 	const relmq__report_bottleneck *b = &r->bottleneck;
 	int64_t for_ms = relmq__seen_failing_ms(e->queue);
-	if (b->cause == RELMQ__CAUSE_REFUSAL ||
-	    (b->cause == RELMQ__CAUSE_PAUSE && for_ms >= e->limits->message_stuck_ms))
-		relmq__evaluation_yes(e, (e->queue->report->reported_at_ms - for_ms) * 1000, "%s",
-		    relmq__bottleneck_say(e->snapshot, e->queue->report, "").text);
+	int64_t since_us = (e->queue->report->reported_at_ms - for_ms) * 1000;
+	bool has_lasted = b->cause == RELMQ__CAUSE_PAUSE && for_ms >= e->limits->message_stuck_ms;
+
+	if (has_lasted && relmq__seen_is_uncounted(e->snapshot, e->queue))
+		relmq__evaluation_yes(e, since_us, "for %s its calls have failed, and none has succeeded (%s); %s",
+		    relmq__age_of(for_ms / 1000).text, b->reason[0] != '\0' ? b->reason : "no reason given",
+		    relmq__uncounted_say(e->queue->name, relmq__seen_uncounted_until_us(e->queue)).text);
+	else if (has_lasted || b->cause == RELMQ__CAUSE_REFUSAL)
+		relmq__evaluation_yes(e, since_us, "%s", relmq__bottleneck_say(e->snapshot, e->queue->report, "").text);
+}
+
+/* The report keeps the fault for a while, so the problem ends when no message waits for it any more. Such a message has
+ * a row in message_deferred, or stays in its worker if that table cannot take it. */
+void relmq__find_statement_fails(relmq__evaluation *e)
+{
+	enum { STAYS_MS = 2000 };
+	const relmq__seen_queue *q = e->queue;
+	if (!relmq__evaluation_knows(e, &e->snapshot->reports) || q->report == NULL)
+		return;
+
+	const relmq__report_failure *last = &q->report->sum.database_fault;
+	if (last->at_ms == 0 || e->snapshot->clock_us / 1000 - last->at_ms >= RELMQ__DATABASE_FAULT_MS)
+		return;
+
+	bool waits = q->deferred.in_outage || q->report->sum.longest_ms >= STAYS_MS;
+	if (!waits) {
+		(void) relmq__evaluation_knows(e, &q->deferred.part);
+		return;
+	}
+
+	/* By then, earlier releases report one of the problems that this one hides. */
+	if (relmq__seen_failing_ms(q) >= e->limits->message_stuck_ms)
+		e->is_expected = true;
+
+	int64_t until_us = relmq__seen_uncounted_until_us(q);
+	bool counts = until_us != 0 && until_us <= e->snapshot->clock_us;
+	relmq__evaluation_yes(e, q->deferred.failing_us,
+	    "%s, last for message %s; correct the database or the handler, and the messages run by themselves; %s%s",
+	    last->reason, last->msg_id,
+	    counts ? "outage_limit is over, so each failure costs an attempt" : "no attempts are counted before ",
+	    counts ? "" : relmq__uncounted_end(until_us).text);
 }
 
 /* The broker does not count prefetched messages as ready, so only the reports show a backlog among them. */

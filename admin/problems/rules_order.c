@@ -29,7 +29,7 @@ static void check_unrecorded(relmq__evaluation *e)
 	if (in_tiers == 0)
 		return;
 
-	relmq__evaluation_advise(e, "relmq status");
+	relmq__evaluation_advise(e, RELMQ__NO_COMMAND);
 	relmq__evaluation_yes(e, 0,
 	    "%lld retries of an older consumer wait in a tier; later messages of their keys pass them until they are"
 	    " back",

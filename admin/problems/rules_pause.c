@@ -20,8 +20,9 @@ bool relmq__seen_at_rest(const relmq__seen_queue *q)
 
 bool relmq__pause_explains(const relmq__evaluation *e)
 {
-	static const char *const rules[] = { "no-consumer", "partition-no-consumer", "queue-paused", "message-stuck",
-		"resize-stuck", "partition-full", "queue-growing", "keys-held", "standstill", "latency" };
+	static const char *const rules[] = { "no-consumer", "partition-no-consumer", "statement-fails", "queue-paused",
+		"message-stuck", "resize-stuck", "partition-full", "queue-growing", "keys-held", "standstill",
+		"latency" };
 	bool listed = false;
 	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]) && !listed; i++)
 		listed = strcmp(e->rule->name, rules[i]) == 0;

@@ -178,7 +178,7 @@ void relmq__find_queue_lost(relmq__evaluation *e)
 
 		e->subject = l->queue;
 		bool resends = strstr(l->text, RELMQ__QUEUE_HAS_MOVED) == NULL || may_keep_sent_rows(e->snapshot);
-		relmq__evaluation_advise(e, resends ? e->rule->command : "relmq status");
+		relmq__evaluation_advise(e, resends ? e->rule->command : RELMQ__NO_COMMAND);
 		relmq__evaluation_yes(e, l->noticed_us, "%s; %s, and then run `relmq acknowledge --queue %s`", l->text,
 		    resends ? "send again what is missing"
 		            : "let a consumer with the old file finish what is left, write again what is missing",

@@ -105,7 +105,7 @@ void relmq__find_no_consumer(relmq__evaluation *e)
 
 	bool is_embedded = e->queue->consumer != NULL && e->queue->consumer->handler.kind == RELMQ__HANDLER_EMBEDDED;
 	if (is_embedded) /* relmq does not know the command that starts the service */
-		relmq__evaluation_advise(e, "relmq status");
+		relmq__evaluation_advise(e, RELMQ__NO_COMMAND);
 
 	if (q->state != RELMQ__QUEUE_COUNTED)
 		relmq__evaluation_not_known(e, q->why);
@@ -123,28 +123,65 @@ void relmq__find_no_consumer(relmq__evaluation *e)
 		    is_embedded ? "; start the service that embeds its handler" : "");
 }
 
+static bool parks_with_key(const relmq__seen_queue *q)
+{
+	return q->consumer != NULL && q->consumer->on_park == RELMQ__PARK_HOLD_KEY;
+}
+
+static void add_parked_places(const relmq__seen_queue *q, long long in_broker, relmq__buf *text)
+{
+	const relmq__seen_messages *table = &q->parked;
+	if (in_broker > 0 || table->count == 0)
+		relmq__buf_addf(text, "%lld in %s%s", in_broker, q->parking.name, table->count > 0 ? " and " : "");
+	if (table->count > 0)
+		relmq__buf_addf(text, "%s%lld in the table message_parked, such as %s (%s)",
+		    table->count >= RELMQ__ROWS_SAMPLED ? "at least " : "", (long long) table->count,
+		    table->msg_id.len > 0 ? table->msg_id.text : "one without an id", table->reason);
+}
+
+/* Says what waits behind the parked messages that hold their keys, and whether the keys of others have gone on. */
+static void add_held_keys(const relmq__seen_queue *q, long long parked, relmq__buf *text)
+{
+	const relmq__amount holding = q->deferred.of[RELMQ__DEFERRED_PLACEHOLDER], behind = q->deferred.behind_parked;
+	if (!q->deferred.part.known)
+		return;
+
+	if (holding.count > 0)
+		relmq__buf_addf(text,
+		    "; %s%lld key(s) are held until their messages are replayed or dropped, and %s%lld message(s) wait"
+		    " behind those",
+		    relmq__at_least(holding), (long long) holding.count, relmq__at_least(behind),
+		    (long long) behind.count);
+
+	if (parks_with_key(q) && parked > holding.count)
+		relmq__buf_addf(text,
+		    "; %lld of the parked messages hold no key in spite of on_park, so if they have one, later messages of"
+		    " that key have gone on: they may be too large for the table, or parked by an older consumer or by hand",
+		    parked - (long long) holding.count);
+}
+
+/* Where the order of a key depends on its parked message, the first one counts, whatever alerts.parked_messages says. */
 void relmq__find_parked(relmq__evaluation *e)
 {
 	const relmq__broker_queue *q = &e->queue->parking;
 	const relmq__seen_messages *table = &e->queue->parked;
-	long long ready = q->ready > 0 ? q->ready : 0;
+	long long ready = q->ready > 0 ? q->ready : 0, parked = ready + table->count;
 
-	if (ready + table->count < e->limits->parked_messages) {
-		if (q->state == RELMQ__QUEUE_UNKNOWN)
-			relmq__evaluation_unread(e, q->why);
-		else if (q->state == RELMQ__QUEUE_NO_LEADER)
-			relmq__evaluation_not_known(e, "the parking queue has no leader");
-		else if (relmq__evaluation_knows(e, &table->part) && q->consumers > 0)
-			relmq__evaluation_not_known(e, "a reader of the parking queue may hold messages");
-	} else if (table->count == 0) {
-		relmq__evaluation_yes(e, 0, "%lld in %s", ready, q->name);
-	} else {
-		char also[sizeof(q->name) + 32] = "";
-		if (ready > 0)
-			(void) snprintf(also, sizeof(also), "%lld in %s and ", ready, q->name);
-		relmq__evaluation_yes(e, table->since_us, "%s%s%lld in the table message_parked, such as %s (%s)", also,
-		    table->count >= RELMQ__ROWS_SAMPLED ? "at least " : "", (long long) table->count,
-		    table->msg_id.len > 0 ? table->msg_id.text : "one without an id", table->reason);
+	bool holds_keys = parks_with_key(e->queue) || e->queue->deferred.of[RELMQ__DEFERRED_PLACEHOLDER].count > 0;
+	if (parked >= e->limits->parked_messages || (holds_keys && parked > 0)) {
+		relmq__buf text = { 0 };
+		add_parked_places(e->queue, ready, &text);
+		add_held_keys(e->queue, parked, &text);
+
+		e->failed = e->failed || text.failed;
+		relmq__evaluation_yes(e, table->count > 0 ? table->since_us : 0, "%s", relmq__buf_text(&text));
+		relmq__buf_free(&text);
+	} else if (q->state == RELMQ__QUEUE_UNKNOWN) {
+		relmq__evaluation_unread(e, q->why);
+	} else if (q->state == RELMQ__QUEUE_NO_LEADER) {
+		relmq__evaluation_not_known(e, "the parking queue has no leader");
+	} else if (relmq__evaluation_knows(e, &table->part) && q->consumers > 0) {
+		relmq__evaluation_not_known(e, "a reader of the parking queue may hold messages");
 	}
 }
 

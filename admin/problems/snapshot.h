@@ -131,9 +131,11 @@ typedef struct relmq__amount {
 /** A queue's messages in message_deferred. */
 typedef struct relmq__deferred_counts {
 	relmq__known part;
-	relmq__amount of[RELMQ__DEFERRED_STATES];
-	bool in_outage; /* a message waits for the service, or probes it */
-	bool estimated; /* not all first rows were read, so some rows may be in another state */
+	relmq__amount of[RELMQ__DEFERRED_PLACEHOLDER + 1];
+	relmq__amount behind_parked; /* those of the held messages that wait behind a placeholder */
+	int64_t failing_us;          /* the earliest time from which outage_limit counts for a message; 0: none */
+	bool in_outage;              /* a message waits for the service, or probes it */
+	bool estimated;              /* not all first rows were read, so some rows may be in another state */
 } relmq__deferred_counts;
 
 typedef struct relmq__seen_progress {

@@ -156,10 +156,10 @@ void relmq__find_schema_behind(relmq__evaluation *e)
 		return;
 	}
 
-	if (applied >= ADDITIONS_OF_0_6) /* the newest defaults know no later addition */
+	if (applied >= ADDITIONS_OF_0_6 && s->settings->defaults < RELMQ__DEFAULTS_0_7) /* 0.6.0 saw nothing lacking */
 		e->is_expected = false;
 	if (s->differences.count > 0) /* `relmq migrate` would also create a lost table anew, without its rows */
-		relmq__evaluation_advise(e, "relmq status schema-differs");
+		relmq__evaluation_advise(e, RELMQ__NO_COMMAND);
 
 	if (applied + 1 == newest->additions)
 		(void) snprintf(missing, sizeof(missing), "addition %lld", applied + 1);

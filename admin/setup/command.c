@@ -259,7 +259,7 @@ static bool set_up(relmq__setup *setup, const relmq__args *a)
 /* A user who allows one attempt expects one call. An explicit "on_error": "outage" asks for more. */
 static void tell_of_repeats(const relmq__setup *setup, const relmq__consumer_queue *q)
 {
-	bool waits = q->outage_limit_ms > 0, errors_wait = q->on_error == RELMQ__ERROR_OUTAGE;
+	bool waits = q->outage_limit_ms > 0, errors_wait = q->on_error != RELMQ__ERROR_ATTEMPT;
 	bool is_external = relmq__handler_kind_is_external(q->handler.kind);
 	if (q->max_attempts != 1 || q->defaults < RELMQ__DEFAULTS_0_5 || (errors_wait && !q->on_error_unset))
 		return;
@@ -285,7 +285,7 @@ static void recommend_defaults(const relmq__settings *s)
 		relmq__buf_addf(&keys, "%s \"%s\", ", strchr(path, '.') + 1, value);
 
 	(void) relmq__program_fail(
-	    "setup: we recommend \"defaults\": \"0.6\", which would set %sa transaction for each message unless "
+	    "setup: we recommend \"defaults\": \"0.7\", which would set %sa transaction for each message unless "
 	    "its handler only inserts, and retries after HTTP 401, 403 and 404; \"0.4\" changes nothing, and "
 	    "ends this hint",
 	    keys.len > 0 && !keys.failed ? keys.data : "");

@@ -40,7 +40,9 @@ void relmq__status_print_problems(const relmq__findings *findings, const relmq__
 		(void) printf(
 		    "%s  %s%s%s", any ? "" : "problems\n", f->name, f->subject[0] != '\0' ? " " : "", f->subject);
 		print_since(f->since_us, s->clock_us);
-		(void) printf("\n    %s\n    $ %s\n", f->sentence, f->command);
+		(void) printf("\n    %s\n", f->sentence);
+		if (f->command[0] != '\0')
+			(void) printf("    $ %s\n", f->command);
 		any = true;
 	}
 

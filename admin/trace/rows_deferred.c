@@ -34,9 +34,14 @@ static void offer_first_row(relmq__traced *traced, relmq__deferred_state state)
 static void read_deferred_row(relmq__traced *traced)
 {
 	const relmq__deferred_state state = (relmq__deferred_state) number(traced, D_STATE);
-	const char *name = relmq__deferred_state_names[state], *key = text(traced, D_KEY),
-	           *first = text(traced, D_FIRST);
+	const char *key = text(traced, D_KEY), *first = text(traced, D_FIRST);
 
+	if (state == RELMQ__DEFERRED_PLACEHOLDER) { /* the message's row of message_parked says where it is */
+		event(traced, D_CREATED, "held", TEXT("holds its key %s until it is replayed or dropped", key));
+		return;
+	}
+
+	const char *name = relmq__deferred_state_names[state];
 	if (without_broker(traced) || number(traced, D_APPENDED) != 0)
 		event(traced, D_CREATED, "queued",
 		    strcmp(key, traced->id) != 0 ? TEXT("in message_deferred, with key %s", key)

@@ -7,7 +7,9 @@
 #include "base/error.h"
 #include "program/action.h"
 #include "program/program.h"
+#include "program/proposal.h"
 #include "program/table.h"
+#include "program/uncounted.h"
 #include "schema/migrate.h"
 #include "json/write.h"
 
@@ -24,9 +26,10 @@ typedef struct job {
 	relmq__action_kind kind; /* RELMQ__ACT_KINDS for list and show */
 	bool shows, acts, more, failed;
 	relmq__table table;
-	relmq__buf chosen;    /* relmq__chosen, of this queue */
-	relmq__idset found;   /* the handles that the ids of the matching messages would have in a tier */
-	uint64_t count, done; /* of all queues */
+	relmq__buf chosen;          /* relmq__chosen, of this queue */
+	relmq__idset found;         /* the handles that the ids of the matching messages would have in a tier */
+	relmq__uncounted uncounted; /* of this queue */
+	uint64_t count, done;       /* of all queues */
 	relmq_error err;
 } job;
 
@@ -47,6 +50,7 @@ static void print_json(job *j, const relmq__waiter *w)
 	relmq__json_idn(&b, "key", w->key, w->key_len);
 	relmq__json_id(&b, "holder", w->holder[0] != '\0' ? w->holder : NULL);
 	relmq__json_string(&b, "reason", w->reason);
+	relmq__json_time(&b, "attempts_count_from", w->counts_from_us, 0);
 	relmq__json_end_object(&b);
 
 	j->chosen.failed = !relmq__json_put(&b, stdout) || j->chosen.failed;
@@ -105,6 +109,7 @@ static void take(void *arg, const relmq__waiter *w)
 		return;
 
 	relmq__buf_add(&j->chosen, &w->name, sizeof(w->name));
+	relmq__uncounted_note(&j->uncounted, w);
 	j->count++;
 	if (changes && j->count > SHOWN)
 		return;
@@ -159,9 +164,24 @@ static relmq_code change(job *j, relmq__chosen *chosen, size_t count)
 	                                          : code;
 }
 
+/* Goes to stderr, because scripts read the table. */
+static void explain_uncounted(const job *j)
+{
+	bool is_for_person = !relmq__args_has(j->args, "--json") && !relmq__args_has(j->args, "--payload");
+	if (!j->uncounted.any || j->kind != RELMQ__ACT_KINDS || !is_for_person)
+		return;
+
+	relmq__uncounted_text advice = relmq__uncounted_say(j->queue.queue, j->uncounted.until_us);
+	relmq__proposal_copy(advice.text, sizeof(advice.text), advice.text);
+	(void) fflush(stdout);
+	relmq__cell_put(stderr, "note: queue ", j->queue.queue, ": ");
+	relmq__cell_put(stderr, "", advice.text, "\n");
+}
+
 static relmq_code run_queue(job *j)
 {
 	relmq__buf_reset(&j->chosen);
+	j->uncounted = (relmq__uncounted){ 0 };
 	relmq_code code = relmq__waiting_each(&j->queue, &j->filter, take, j, &j->err);
 	relmq__chosen *chosen = (void *) j->chosen.data;
 
@@ -170,6 +190,7 @@ static relmq_code run_queue(job *j)
 	if (j->chosen.len == 0)
 		return RELMQ_OK;
 
+	explain_uncounted(j);
 	if (j->shows)
 		return show(j, chosen[0]);
 	if (j->acts)

@@ -11,7 +11,23 @@
 #include "schema/migrate.h"
 
 enum { INBOX_ROWS = 20000 }; /* the newest rows of the inbox, among which open calls are sought */
-enum { STATE, ID, KEY, REASON, HOLDER, ATTEMPTS, AT, FAILED, POSITION, BORN, FIRST, NOW };
+enum {
+	STATE,
+	ID,
+	KEY,
+	REASON,
+	HOLDER,
+	ATTEMPTS,
+	AT,
+	FAILED,
+	POSITION,
+	BORN,
+	FIRST,
+	NOW,
+	FAILING,
+	IS_BEHIND_PARKED,
+	COLUMNS
+};
 typedef enum place { CALLS, FIRST_ROWS, TIERS, LATER_ROWS, PLACES } place;
 
 #define JOIN(table, a, b) \
@@ -34,7 +50,8 @@ bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t in
 
 	*q = (relmq__waiting_queue){ f->settings, f->db, name, inbox != NULL ? inbox : name,
 		.native = ladder != NULL && ladder->retry == RELMQ__RETRY_NATIVE,
-		.paused = row != NULL && row->pause.since_us != 0 };
+		.paused = row != NULL && row->pause.since_us != 0,
+		.resumed_us = row != NULL ? row->pause.resumed_us : 0 };
 
 	if (row != NULL && row->tiers[0] != '\0')
 		(void) snprintf(q->tiers, sizeof(q->tiers), "%s", row->tiers);
@@ -59,7 +76,7 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 {
 	relmq__sql_addf(sql,
 	    "SELECT %d AS st, i.msg_id AS id, COALESCE(m.business_key, '') AS k, COALESCE(m.reason, '') AS why, '',"
-	    " m.attempt, %s, 0, 0, 0, 0, %s FROM (SELECT consumer, msg_id FROM message_inbox%s WHERE consumer = %s:bytes",
+	    " m.attempt, %s, 0, 0, 0, 0, %s, 0, 0 FROM (SELECT consumer, msg_id FROM message_inbox%s WHERE consumer = %s:bytes",
 	    RELMQ__DEFERRED_RUNNING, RELMQ__EPOCH_US("i.processed_at"), RELMQ__EPOCH_US("NOW(6)"),
 	    f->id_count > 0 ? "" : " IGNORE INDEX (PRIMARY)", inbox);
 	add_ids(sql, "msg_id", f);
@@ -76,7 +93,7 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 static const char *select_tiers(relmq__buf *sql, const char *queue, const relmq__waiting_filter *f)
 {
 	relmq__sql_addf(sql,
-	    "SELECT %d AS st, m.msg_id AS id, m.business_key AS k, m.reason AS why, '', m.attempt, %s, 1, 0, 0, 0, %s"
+	    "SELECT %d AS st, m.msg_id AS id, m.business_key AS k, m.reason AS why, '', m.attempt, %s, 1, 0, 0, 0, %s, 0, 0"
 	    " FROM message_failure m%s WHERE m.queue = %s:bytes AND m.state = " RELMQ__SQL_FAILURE_RETRYING
 	    " AND m.state_at > NOW(6) AND d.position IS NULL AND " RELMQ__SQL_IS_NOT_DONE,
 	    RELMQ__DEFERRED_RETRYING, RELMQ__EPOCH_US("m.state_at"), RELMQ__EPOCH_US("NOW(6)"),
@@ -99,10 +116,13 @@ static const char *select_rows(
 	    RELMQ__EPOCH_US("CASE WHEN " IS_OPEN " THEN i.processed_at"
 	                    " WHEN f.position = d.position AND NOT (" IS_LEASED ") THEN d.next_attempt_at END"),
 	    HAS_FAILED, RELMQ__BORN_US("d.created_at"), RELMQ__EPOCH_US("NOW(6)"));
+	relmq__sql_addf(sql, ", %s, " RELMQ__SQL_IS_PLACEHOLDER("f"),
+	    RELMQ__EPOCH_US("IF(d.judged_at IS NULL, NULL, d.failing_since)"));
 
 	relmq__sql_addf(sql,
 	    " FROM message_deferred d FORCE INDEX (%s)" RELMQ__SQL_JOIN_FIRST_ROW RELMQ__SQL_JOIN_INBOX
-	    "%s WHERE d.consumer = %s:bytes AND d.next_attempt_at IS %s AND " RELMQ__SQL_IS_NOT_DONE,
+	    "%s WHERE d.consumer = %s:bytes AND d.next_attempt_at IS %s AND " RELMQ__SQL_IS_NOT_DONE
+	    " AND NOT " RELMQ__SQL_IS_PLACEHOLDER("d"),
 	    f->id_count > 0 ? "msg_id" : index, JOIN("failure", "m", "d"), inbox, first ? "NOT NULL" : "NULL");
 
 	add_ids(sql, "d.msg_id", f);
@@ -138,16 +158,27 @@ static void build(
 
 static relmq__waiter read_waiter(const relmq__waiting_queue *q, place p, MYSQL_ROW row, const unsigned long *len)
 {
-	int64_t n[NOW + 1];
-	for (int i = 0; i <= NOW; i++)
+	int64_t n[COLUMNS];
+	for (int i = 0; i < COLUMNS; i++)
 		n[i] = relmq__field_number(row[i]);
 
 	relmq__chosen name = { (uint64_t) n[POSITION], (uint64_t) n[FIRST], (uint64_t) n[BORN] };
 	if (p == TIERS && !q->native)
 		name = (relmq__chosen){ relmq__waiting_handle(row[ID], len[ID]), .size = UINT64_MAX };
 
-	return (relmq__waiter){ (relmq__deferred_state) n[STATE], name, row[ID], row[KEY], row[REASON], row[HOLDER],
-		len[ID], len[KEY], n[ATTEMPTS], n[AT], (n[AT] - n[NOW]) / 1000, n[FAILED] != 0 };
+	relmq__waiter w = { (relmq__deferred_state) n[STATE], name, row[ID], row[KEY], row[REASON], row[HOLDER],
+		len[ID], len[KEY], n[ATTEMPTS], n[AT], (n[AT] - n[NOW]) / 1000, n[FAILED] != 0,
+		.is_behind_parked = n[IS_BEHIND_PARKED] != 0 };
+
+	const relmq__consumer_queue *entry = relmq__settings_consumed(q->settings, q->queue);
+	if (entry != NULL && n[FAILING] != 0) {
+		int64_t since_us = n[FAILING] > q->resumed_us ? n[FAILING] : q->resumed_us;
+		w.counts_from_us = since_us + entry->outage_limit_ms * 1000;
+	}
+
+	bool has_failed_freely = w.failed && (w.state == RELMQ__DEFERRED_SERVICE || n[FAILING] != 0);
+	w.is_uncounted = has_failed_freely && (w.counts_from_us == 0 || w.counts_from_us > n[NOW]);
+	return w;
 }
 
 static bool may_have(place p, const relmq__waiting_queue *q, const relmq__waiting_filter *f)
@@ -199,12 +230,21 @@ const char *relmq__waiter_awaits(const relmq__waiting_queue *q, const relmq__wai
 	if (w->state == RELMQ__DEFERRED_RUNNING)
 		return "its handler";
 	if (w->holder[0] != '\0')
-		return "message ";
+		return w->is_behind_parked ? "parked message " : "message ";
 	if (w->state == RELMQ__DEFERRED_RETRYING)
 		return "its delay";
 	if (q->paused)
 		return "the end of the pause";
 	return w->state == RELMQ__DEFERRED_SERVICE ? "the service" : "a consumer";
+}
+
+void relmq__uncounted_note(relmq__uncounted *all, const relmq__waiter *w)
+{
+	if (!w->is_uncounted)
+		return;
+	all->any = true;
+	if (w->counts_from_us != 0 && (all->until_us == 0 || w->counts_from_us < all->until_us))
+		all->until_us = w->counts_from_us;
 }
 
 /* A leased row is chosen all the same, and checked when it is changed. Otherwise each probe of a failing service would
@@ -217,6 +257,8 @@ const char *relmq__waiter_refusal(const relmq__waiter *w, relmq__action_kind kin
 		return "is being handled";
 	if (kind == RELMQ__ACT_PARK)
 		return NULL;
+	if (w->is_behind_parked)
+		return "cannot pass the parked message of its key: replay or drop that one, ";
 	if (w->holder[0] != '\0')
 		return "cannot pass the first message of its key: retry or park that one, ";
 	return w->state == RELMQ__DEFERRED_WAITING ? "is due already" : NULL;

@@ -19,7 +19,15 @@ typedef struct relmq__waiter { /* the texts last until the function that got the
 	int64_t attempts;     /* that have failed */
 	int64_t at_us, in_ms; /* when it is due, or its call began: since 1970, and from now. at_us 0: no such time */
 	bool failed;
+	bool is_behind_parked;  /* `holder` is parked */
+	bool is_uncounted;      /* it has failed, and its failures cost no attempts for now */
+	int64_t counts_from_us; /* the end of its outage_limit, since 1970; 0: no such time is known */
 } relmq__waiter;
+
+typedef struct relmq__uncounted { /* for relmq__uncounted_say() about the messages of one queue; zero at first */
+	bool any;
+	int64_t until_us;
+} relmq__uncounted;
 
 typedef struct relmq__waiting_filter { /* zero and NULL mean any */
 	char *const *ids;
@@ -40,6 +48,8 @@ RELMQ_CHECK relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const 
     void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq_error *err);
 /** What the message waits for, in a few words. The id `w->holder` belongs behind them. */
 const char *relmq__waiter_awaits(const relmq__waiting_queue *q, const relmq__waiter *w);
+/** Takes the message into account, if its failures cost no attempts. */
+void relmq__uncounted_note(relmq__uncounted *all, const relmq__waiter *w);
 /** Why an action of this kind leaves the message out; NULL: it takes the message. */
 const char *relmq__waiter_refusal(const relmq__waiter *w, relmq__action_kind kind);
 

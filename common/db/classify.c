@@ -1,10 +1,12 @@
-/* db/classify.c - the table of error numbers, with the class of each. */
+/* db/classify.c - the tables of error numbers and SQLSTATEs, with the class and the cause of each. */
 #include "db/classify.h"
 
 #include <stddef.h>
+#include <string.h>
 
 /* Numbers from 2000 to 2999 come from the client library, the others from the server. A number that is not listed is
- * RELMQ__DB_PERMANENT. That includes 1153 (packet too large): the packet would be too large again. */
+ * RELMQ__DB_PERMANENT. That includes 1153 (packet too large) and 1038 (a row is too large for the sort buffer): the
+ * statement would meet the same limit again. */
 static const struct {
 	unsigned number;
 	relmq__db_class class;
@@ -42,7 +44,6 @@ static const struct {
 	{ 1026, RELMQ__DB_BACK_OFF },  /* error writing file                                  */
 	{ 1030, RELMQ__DB_BACK_OFF },  /* error from the storage engine: no space, mostly     */
 	{ 1037, RELMQ__DB_BACK_OFF },  /* out of memory                                       */
-	{ 1038, RELMQ__DB_BACK_OFF },  /* out of sort memory                                  */
 	{ 1040, RELMQ__DB_BACK_OFF },  /* too many connections                                */
 	{ 1041, RELMQ__DB_BACK_OFF },  /* out of resources                                    */
 	{ 1042, RELMQ__DB_BACK_OFF },  /* server cannot resolve the client's host name */
@@ -75,6 +76,82 @@ relmq__db_class relmq__db_classify(unsigned error_number)
 		if (known_errors[i].number == error_number)
 			return known_errors[i].class;
 	return RELMQ__DB_PERMANENT;
+}
+
+/* The errors whose SQLSTATE is the general HY000, or points to the wrong cause. */
+static const struct {
+	unsigned number;
+	relmq__db_cause cause;
+} causes_by_number[] = {
+	{ 1038, RELMQ__CAUSED_BY_MESSAGE },  /* a row is too large for the sort buffer */
+	{ 1118, RELMQ__CAUSED_BY_MESSAGE },  /* row size too large */
+	{ 1139, RELMQ__CAUSED_BY_MESSAGE },  /* invalid regular expression */
+	{ 1172, RELMQ__CAUSED_BY_MESSAGE },  /* SELECT .. INTO has found several rows */
+	{ 1260, RELMQ__CAUSED_BY_MESSAGE },  /* GROUP_CONCAT() was cut */
+	{ 1300, RELMQ__CAUSED_BY_MESSAGE },  /* invalid character string */
+	{ 1301, RELMQ__CAUSED_BY_MESSAGE },  /* a result is larger than max_allowed_packet */
+	{ 1366, RELMQ__CAUSED_BY_MESSAGE },  /* incorrect value for a column */
+	{ 1369, RELMQ__CAUSED_BY_MESSAGE },  /* a view's CHECK OPTION */
+	{ 1411, RELMQ__CAUSED_BY_MESSAGE },  /* incorrect value for a function */
+	{ 1525, RELMQ__CAUSED_BY_MESSAGE },  /* incorrect date or time */
+	{ 1644, RELMQ__CAUSED_BY_MESSAGE },  /* SIGNAL */
+	{ 3819, RELMQ__CAUSED_BY_MESSAGE },  /* CHECK constraint (MySQL) */
+	{ 3854, RELMQ__CAUSED_BY_MESSAGE },  /* a string cannot be converted (MySQL) */
+	{ 3988, RELMQ__CAUSED_BY_MESSAGE },  /* a parameter cannot be converted (MySQL) */
+	{ 4037, RELMQ__CAUSED_BY_MESSAGE },  /* a JSON text ends early (MariaDB) */
+	{ 4038, RELMQ__CAUSED_BY_MESSAGE },  /* a JSON text is invalid (MariaDB) */
+	{ 144, RELMQ__CAUSED_BY_DATABASE },  /* a table has crashed, and its repair has failed */
+	{ 145, RELMQ__CAUSED_BY_DATABASE },  /* a table has crashed */
+	{ 1036, RELMQ__CAUSED_BY_DATABASE }, /* a table is read-only */
+	{ 1052, RELMQ__CAUSED_BY_DATABASE }, /* a column's name is ambiguous */
+	{ 1194, RELMQ__CAUSED_BY_DATABASE }, /* a table has crashed */
+	{ 1241, RELMQ__CAUSED_BY_DATABASE }, /* an operand has the wrong number of columns */
+	{ 1288, RELMQ__CAUSED_BY_DATABASE }, /* a view is not updatable */
+	{ 1356, RELMQ__CAUSED_BY_DATABASE }, /* a view has lost a table, a column or a right */
+	{ 1364, RELMQ__CAUSED_BY_DATABASE }, /* a column has no default */
+	{ 1412, RELMQ__CAUSED_BY_DATABASE }, /* a table has changed during the transaction */
+	{ 1423, RELMQ__CAUSED_BY_DATABASE }, /* a column below a view has no default */
+	{ 1442, RELMQ__CAUSED_BY_DATABASE }, /* a trigger writes its own table */
+	{ 1449, RELMQ__CAUSED_BY_DATABASE }, /* a DEFINER does not exist */
+	{ 1471, RELMQ__CAUSED_BY_DATABASE }, /* a view is not insertable */
+	{ 1526, RELMQ__CAUSED_BY_DATABASE }, /* a table lacks the partition for a value */
+	{ 1812, RELMQ__CAUSED_BY_DATABASE }, /* a tablespace is missing */
+	{ 1814, RELMQ__CAUSED_BY_DATABASE }, /* a tablespace was discarded */
+	{ 1906, RELMQ__CAUSED_BY_DATABASE }, /* a value for a generated column (MariaDB) */
+	{ 3105, RELMQ__CAUSED_BY_DATABASE }, /* a value for a generated column (MySQL) */
+};
+
+/* The first entry that a SQLSTATE begins with counts. */
+static const struct {
+	const char *prefix;
+	relmq__db_cause cause;
+} causes_by_state[] = {
+	{ "01", RELMQ__CAUSED_BY_MESSAGE },     /* a warning that strict mode makes an error: a truncated value */
+	{ "02", RELMQ__CAUSED_BY_MESSAGE },     /* no row was found */
+	{ "20", RELMQ__CAUSED_BY_MESSAGE },     /* no branch of a CASE fits */
+	{ "21S01", RELMQ__CAUSED_BY_DATABASE }, /* the number of values differs from that of the columns */
+	{ "21", RELMQ__CAUSED_BY_MESSAGE },     /* a subquery has several rows */
+	{ "22", RELMQ__CAUSED_BY_MESSAGE },     /* a value is too long, out of range or invalid */
+	{ "23", RELMQ__CAUSED_BY_MESSAGE },     /* a unique key, a foreign key, NOT NULL or a CHECK */
+	{ "44", RELMQ__CAUSED_BY_MESSAGE },     /* a view's CHECK OPTION */
+	{ "28", RELMQ__CAUSED_BY_DATABASE },    /* access is denied */
+	{ "3D", RELMQ__CAUSED_BY_DATABASE },    /* no database */
+	{ "42", RELMQ__CAUSED_BY_DATABASE },    /* an unknown table, column or routine, or a denied command */
+};
+
+relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate)
+{
+	if (strncmp(sqlstate, "45", 2) == 0) /* a SIGNAL, which may have chosen any number */
+		return RELMQ__CAUSED_BY_MESSAGE;
+
+	for (size_t i = 0; i < sizeof(causes_by_number) / sizeof(causes_by_number[0]); i++)
+		if (causes_by_number[i].number == error_number)
+			return causes_by_number[i].cause;
+
+	for (size_t i = 0; i < sizeof(causes_by_state) / sizeof(causes_by_state[0]); i++)
+		if (strncmp(sqlstate, causes_by_state[i].prefix, strlen(causes_by_state[i].prefix)) == 0)
+			return causes_by_state[i].cause;
+	return RELMQ__CAUSED_BY_UNKNOWN;
 }
 
 bool relmq__db_took_too_long(const relmq_error *err)

@@ -35,6 +35,17 @@ typedef enum relmq__db_class {
 /** Error 4031 means "idle for too long" on MySQL and "no such trigger" on MariaDB. This function assumes MySQL;
  *  relmq__db_fail() knows the server. */
 relmq__db_class relmq__db_classify(unsigned error_number);
+
+/* Whose fault it is that a statement of a handler has failed. */
+typedef enum relmq__db_cause {
+	RELMQ__CAUSED_BY_UNKNOWN = 0,
+	RELMQ__CAUSED_BY_MESSAGE, /* its data: the same statement would succeed with other values */
+	RELMQ__CAUSED_BY_DATABASE /* the schema, the rights or the server: other values would fail too */
+} relmq__db_cause;
+
+/** For an error of the class RELMQ__DB_PERMANENT. `sqlstate` may be "". */
+relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate);
+
 /** The server ended a statement that took longer than the session, or the server's owner, allows. */
 bool relmq__db_took_too_long(const relmq_error *err);
 /** A statement gave up waiting for a lock of another session (or was told not to wait). A deadlock is not meant. */

@@ -13,4 +13,5 @@ list(APPEND relmq_library_sources
     common/program/signals.c
     common/program/sigpipe.c
     common/program/table.c
+    common/program/uncounted.c
     common/program/version.c)

@@ -10,6 +10,12 @@
 /* The SQL condition that a list's first row is neither leased nor waiting for a retry. */
 #define RELMQ__MAY_BE_TAKEN "next_attempt_at IS NULL OR next_attempt_at <= NOW(6)"
 
+/* A placeholder keeps the place of a parked message in its key's list, and names that message in parked_id. Its due
+ * time is this one, so that no consumer takes it, also none that does not know the column. The index `due` finds a
+ * queue's placeholders by that time. */
+#define RELMQ__SQL_NEVER_DUE           "TIMESTAMP '2038-01-17 00:00:00'"
+#define RELMQ__SQL_IS_PLACEHOLDER(row) row ".next_attempt_at <=> " RELMQ__SQL_NEVER_DUE
+
 /* The time that lies `age_us` back, or NULL for an age of 0. */
 #define RELMQ__SQL_AGO(age_us) RELMQ__NOW_MINUS("NULLIF(" age_us ", 0)")
 

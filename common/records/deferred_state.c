@@ -21,10 +21,12 @@ static void write_states(relmq__deferred_sql *out, const char *awaits_service)
 
 	/* A failure that has cost an attempt is followed by a retry's delay, also during an outage. */
 	(void) snprintf(out->first_state, sizeof(out->first_state),
-	    "CASE WHEN " IS_LEASED " THEN %d WHEN " IS_DELAYED " AND (f.attempts > 0 OR NOT (%s)) THEN %d"
-	    " WHEN %s THEN %d ELSE %d END",
-	    RELMQ__DEFERRED_RUNNING, awaits_service, RELMQ__DEFERRED_RETRYING, awaits_service, RELMQ__DEFERRED_SERVICE,
-	    RELMQ__DEFERRED_WAITING);
+	    "CASE WHEN " RELMQ__SQL_IS_PLACEHOLDER("f") " THEN %d"
+	                                                " WHEN " IS_LEASED " THEN %d WHEN " IS_DELAYED
+	                                                " AND (f.attempts > 0 OR NOT (%s)) THEN %d"
+	                                                " WHEN %s THEN %d ELSE %d END",
+	    RELMQ__DEFERRED_PLACEHOLDER, RELMQ__DEFERRED_RUNNING, awaits_service, RELMQ__DEFERRED_RETRYING,
+	    awaits_service, RELMQ__DEFERRED_SERVICE, RELMQ__DEFERRED_WAITING);
 
 	(void) snprintf(out->state, sizeof(out->state),
 	    "CASE WHEN " RELMQ__SQL_CALL_IS_OPEN " THEN %d WHEN d.position = f.position THEN %s"
@@ -39,6 +41,7 @@ relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, rel
 
 	out->outage_since =
 	    has_column ? "IF(f.judged_at IS NULL, NULL, COALESCE(f.failing_since, f.judged_at))" : "NULL";
+	out->failing_since = has_column ? "IF(f.judged_at IS NULL, NULL, f.failing_since)" : "NULL";
 	write_states(out, has_column ? "f.judged_at IS NOT NULL" : "FALSE");
 	return code;
 }

@@ -19,7 +19,9 @@ typedef enum relmq__deferred_state {
 #define X(constant, name, words) RELMQ__DEFERRED_##constant,
 	RELMQ__DEFERRED_STATE_LIST(X)
 #undef X
-	    RELMQ__DEFERRED_STATES
+	    RELMQ__DEFERRED_STATES,
+	/* Is none of the listed states: its message does not wait, but is parked, and is shown and counted as that. */
+	RELMQ__DEFERRED_PLACEHOLDER = RELMQ__DEFERRED_STATES
 } relmq__deferred_state;
 
 extern const char *const relmq__deferred_state_names[RELMQ__DEFERRED_STATES];
@@ -41,10 +43,11 @@ extern const char *const relmq__deferred_state_words[RELMQ__DEFERRED_STATES];
 #define RELMQ__SQL_IS_COUNTED "(" RELMQ__SQL_IS_NOT_DONE " OR (" RELMQ__SQL_DEFERRED_LEASED("f") ") IS NOT TRUE)"
 
 typedef struct relmq__deferred_sql { /* expressions that suit one database's schema */
-	char state[768];             /* the state of `d`; needs `f` and `i` */
-	char first_state[320];       /* the state of `f`, as far as that row alone tells */
+	char state[896];             /* the state of `d`; needs `f` and `i` */
+	char first_state[448];       /* the state of `f`, as far as that row alone tells */
 	char holds_key[160];         /* whether `f` has failed, waits for its service, or waits for a delay */
 	const char *outage_since;    /* since when `f` waits for its service, also while it is the probe; else NULL */
+	const char *failing_since;   /* since when outage_limit counts for `f`; else NULL */
 } relmq__deferred_sql;
 
 /** One round trip that reads no row. */

@@ -154,7 +154,7 @@ relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *c
 	relmq_code code = relmq__db_runf(db, &rows, err,
 	    "UPDATE message_deferred d FORCE INDEX (position) SET reason = IF(strikes IS NULL, reason, NULL),"
 	    " next_attempt_at = NOW(6), judged_at = NULL, strikes = NULL"
-	    " WHERE position = %llu AND next_attempt_at IS NOT NULL AND NOT (%s)",
+	    " WHERE position = %llu AND next_attempt_at <> " RELMQ__SQL_NEVER_DUE " AND NOT (%s)",
 	    (unsigned long long) position, RELMQ__SQL_DEFERRED_LEASED("d"));
 
 	*changed = rows > 0;
@@ -186,4 +186,37 @@ relmq_code relmq__deferred_table_resume_list(relmq__db *db, const char *consumer
 		return code;
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE message_deferred SET next_attempt_at = NOW(6) WHERE position = %lld", (long long) position);
+}
+
+relmq_code relmq__deferred_table_keep_place(relmq__db *db, uint64_t position, uint64_t parked_id, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err,
+	    "UPDATE message_deferred SET parked_id = %llu, next_attempt_at = " RELMQ__SQL_NEVER_DUE ","
+	    " attempts = GREATEST(attempts, 1), starts = 0, judged_at = NULL, failing_since = NULL, strikes = NULL"
+	    " WHERE position = %llu",
+	    (unsigned long long) parked_id, (unsigned long long) position);
+}
+
+relmq_code relmq__deferred_table_renew(relmq__db *db, uint64_t position, const relmq__msg *msg, relmq_error *err)
+{
+	relmq__deferred_table t = { 0 };
+	relmq__props_encode(&msg->props, &t.properties, &t.headers);
+	t.sql.failed = t.properties.failed || t.headers.failed;
+
+	relmq__buf_adds(&t.sql, "UPDATE message_deferred SET properties = ");
+	relmq__sql_bytes(&t.sql, t.properties.data, t.properties.len);
+	relmq__buf_adds(&t.sql, ", headers = ");
+	relmq__sql_bytes(&t.sql, t.headers.data, t.headers.len);
+	relmq__buf_adds(&t.sql, ", payload = ");
+	relmq__sql_bytes(&t.sql, msg->body.bytes, msg->body.len);
+	relmq__buf_addf(&t.sql,
+	    ", parked_id = NULL, attempts = 0, starts = 0, reason = NULL, judged_at = NULL, failing_since = NULL,"
+	    " strikes = NULL, next_attempt_at = IF(next_attempt_at IS NULL, NULL, NOW(6)) WHERE position = %llu",
+	    (unsigned long long) position);
+
+	relmq_code code = relmq__db_check_size(db, t.sql.len, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_run(db, &t.sql, NULL, err);
+	relmq__deferred_table_free(&t);
+	return code;
 }

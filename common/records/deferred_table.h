@@ -59,7 +59,7 @@ RELMQ_CHECK relmq_code relmq__deferred_table_clear(
 
 /* For `relmq waiting`. Each runs in the caller's transaction, which has locked the row at `position`. */
 
-/** Makes the row due as a new one, unless it is leased or waits behind another. */
+/** Makes the row due as a new one, unless it is leased, is a placeholder, or waits behind another. */
 RELMQ_CHECK relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *changed, relmq_error *err);
 /** Locks the first row of a list, so that no key scheduler takes the list. *leased: one has the list already. */
 RELMQ_CHECK relmq_code relmq__deferred_table_lock_list(
@@ -69,5 +69,15 @@ RELMQ_CHECK relmq_code relmq__deferred_table_delete(relmq__db *db, uint64_t posi
 /** Makes the list's first row due, if that row has no time. */
 RELMQ_CHECK relmq_code relmq__deferred_table_resume_list(
     relmq__db *db, const char *consumer, amqp_bytes_t key, relmq_error *err);
+
+/* For placeholders (deferred_row.h). Each runs in the caller's transaction, which has locked the list. */
+
+/** Makes the row at `position` the placeholder of the row `parked_id` of message_parked. */
+RELMQ_CHECK relmq_code relmq__deferred_table_keep_place(
+    relmq__db *db, uint64_t position, uint64_t parked_id, relmq_error *err);
+/** Gives the row at `position` the contents of `msg` and fresh attempts. Unless it waits behind another row, it is due
+ *  at once. */
+RELMQ_CHECK relmq_code relmq__deferred_table_renew(
+    relmq__db *db, uint64_t position, const relmq__msg *msg, relmq_error *err);
 
 #endif

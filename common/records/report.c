@@ -58,6 +58,8 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 		sum->failure = r->failure;
 	if (r->uncertain.at_ms > sum->uncertain.at_ms)
 		sum->uncertain = r->uncertain;
+	if (r->database_fault.at_ms > sum->database_fault.at_ms)
+		sum->database_fault = r->database_fault;
 	if (r->reuse.at_ms > sum->reuse.at_ms)
 		sum->reuse = r->reuse;
 	if (r->ended.at_ms > sum->ended.at_ms)
@@ -208,6 +210,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "broker_limit", json_string(r->sessions.broker_limit)) == 0 &&
 	    json_object_set_new(all, "broker_denial", json_string(r->sessions.broker_denial)) == 0 &&
 	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
+	    json_object_set_new(all, "database_fault", failure_json(&r->database_fault)) == 0 &&
 	    (!r->lists_bindings || json_object_set_new(all, "bindings", bindings_json(r)) == 0) &&
 	    json_object_set_new(all, "other_payload", incident_json(&r->other_payload)) == 0 &&
 	    json_object_set_new(all, "id_from_unused", incident_json(&r->id_from_unused)) == 0 &&
@@ -332,6 +335,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	read_counts(&r->recent, json_object_get(all, "recent"));
 	read_failure(&r->failure, json_object_get(all, "failure"));
 	read_failure(&r->uncertain, json_object_get(all, "uncertain"));
+	read_failure(&r->database_fault, json_object_get(all, "database_fault"));
 
 	while (r->ready_count < RELMQ__READY_SAMPLES && r->ready_count < json_array_size(ready)) {
 		const json_t *sample = json_array_get(ready, r->ready_count);

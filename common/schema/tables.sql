@@ -251,6 +251,9 @@ CREATE TABLE IF NOT EXISTS message_deferred (
 	failing_since DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- Failures since the last attempt while the service accepted other messages. NULL: there was none.
 	strikes INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- With on_park: the row only keeps the place of this row of message_parked, and next_attempt_at is in 2038.
+	-- NULL: the message is not parked.
+	parked_id BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, business_key, position),
 	UNIQUE KEY `position` (position),
 	-- A redelivered message gets no second row.
@@ -387,6 +390,9 @@ CREATE TABLE IF NOT EXISTS message_parked (
 	-- Covers the whole message, and is kept until the replay. So a copy that is redelivered after a crash before
 	-- the ack makes no second row.
 	digest VARBINARY(32) NULL,
+	-- With on_park: the position of the row of message_deferred that keeps this message's place in its key's list.
+	-- NULL: the message holds no key.
+	placeholder BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (id),
 	UNIQUE KEY digest (digest),
 	KEY replay (replayed_at, replay_at),

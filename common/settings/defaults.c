@@ -1,4 +1,6 @@
 /* settings/defaults.c - the values that the key `defaults` stands for. A released list never changes. */
+#include <string.h>
+
 #include "base/log.h"
 #include "settings/settings.h"
 
@@ -40,6 +42,7 @@ static bool may_repeat(const relmq__settings *s, const relmq__consumer_queue *q)
 }
 
 #define AT(S, member) offsetof(relmq__##S, member), offsetof(relmq__##S, member##_unset)
+/* The entries for one key stand together, in the order of their releases. The last one that applies counts. */
 static const recommendation list[] = {
 	{ "consumer.queues[].handler.missing", "reject", RELMQ__MISSING_REJECT, AT(consumer_queue, handler.missing),
 	    has_sql, RELMQ__DEFAULTS_0_5 },
@@ -47,6 +50,8 @@ static const recommendation list[] = {
 	    RELMQ__DEFAULTS_0_5 },
 	{ "consumer.queues[].on_error", "outage", RELMQ__ERROR_OUTAGE, AT(consumer_queue, on_error), may_repeat,
 	    RELMQ__DEFAULTS_0_5 },
+	{ "consumer.queues[].on_error", "by_cause", RELMQ__ERROR_BY_CAUSE, AT(consumer_queue, on_error), may_repeat,
+	    RELMQ__DEFAULTS_0_7 },
 	{ "consumer.queues[].isolation", "server", RELMQ__LEVEL_SERVER, AT(consumer_queue, isolation), is_any,
 	    RELMQ__DEFAULTS_0_6 },
 	{ "publisher.keyed_priority", "drop", RELMQ__PRIORITY_DROP, AT(settings, publisher.keyed_priority), NULL,
@@ -93,12 +98,24 @@ void relmq__settings_apply_defaults(relmq__settings *s)
 	}
 }
 
+/* Without `defaults`, the newest list is meant: that is the one to recommend. */
+static bool is_listed(const relmq__settings *s, const recommendation *r)
+{
+	return !relmq__settings_has_defaults(s) || r->since <= s->defaults;
+}
+
+static bool is_replaced(const relmq__settings *s, const recommendation *r)
+{
+	const recommendation *next = r + 1;
+	return next < list + COUNT && strcmp(next->path, r->path) == 0 && is_listed(s, next);
+}
+
 bool relmq__settings_next_default(const relmq__settings *s, size_t *at, const char **path, const char **value)
 {
 	bool found = false;
 	while (!found && *at < COUNT) {
 		const recommendation *r = &list[(*at)++];
-		if (relmq__settings_has_defaults(s) && r->since > s->defaults)
+		if (!is_listed(s, r) || is_replaced(s, r))
 			continue;
 
 		found = r->suits == NULL && is_open(r, s);
@@ -115,6 +132,6 @@ void relmq__settings_warn_without_defaults(const relmq__settings *s, const char 
 {
 	if (s->defaults_unset)
 		LOG_WARN(subject,
-		    "the configuration has no \"defaults\", so the less safe ones of 0.4 apply: put \"defaults\": \"0.6\" "
+		    "the configuration has no \"defaults\", so the less safe ones of 0.4 apply: put \"defaults\": \"0.7\" "
 		    "into the option config or its file; \"0.4\" changes nothing, and ends this warning");
 }

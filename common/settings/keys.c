@@ -6,12 +6,13 @@
 #include "settings/keys_rows.h"
 
 static const char *const brokers[] = { "rabbitmq", "none", NULL };
-static const char *const releases[] = { "0.4", "0.5", "0.6", NULL };
+const char *const relmq__defaults_names[] = { "0.4", "0.5", "0.6", "0.7", NULL };
 
 const relmq__config_key relmq__settings_keys[] = {
-	{ "defaults", CHOICE(settings, defaults), UNSET(settings, defaults), .fallback = "0.4", .choices = releases,
-	    .help = "The release whose recommended values apply to the keys that you leave out. 0.5, 0.6: as each "
-	            "key's description says, and 0.6 includes 0.5; 0.4: as in 0.4.0 and before" },
+	{ "defaults", CHOICE(settings, defaults), UNSET(settings, defaults), .fallback = "0.4",
+	    .choices = relmq__defaults_names,
+	    .help = "The release whose recommended values apply to the keys that you leave out. 0.5 to 0.7: as each "
+	            "key's description says, and each includes the one before; 0.4: as in 0.4.0 and before" },
 	{ "broker", CHOICE(settings, broker), .fallback = "rabbitmq", .choices = brokers,
 	    .help = "Where messages wait for their consumers. rabbitmq: in RabbitMQ; none: in the table "
 	            "message_deferred, and no program connects to RabbitMQ" },

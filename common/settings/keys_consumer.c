@@ -105,7 +105,7 @@ static const relmq__config_key binding_keys[] = {
 static const relmq__config_key binding_item = { .type = RELMQ__CONFIG_OBJECT, .sub = binding_keys };
 
 static const char *const retries[] = { "pass", "hold_key", NULL };
-static const char *const error_costs[] = { "attempt", "outage", NULL };
+static const char *const error_costs[] = { "attempt", "outage", "by_cause", NULL };
 static const char *const isolation_levels[] = { "read committed", "server", "repeatable read", "serializable", NULL };
 static const char *const consumer_counts[] = { "one", "all", NULL };
 
@@ -175,13 +175,16 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	            "the default, only a statement is cut, and not before mysql.read_timeout" },
 	{ "outage_limit", DURATION(consumer_queue, outage_limit_ms), .fallback = "6h", .min = 0, .max = 365 * DAY,
 	    HARMLESS,
-	    .help = "How long a message may wait for its handler's service, from its first failure on, before each "
-	            "failure costs an attempt; 0s: every failure counts" },
+	    .help = "How long a message may wait for its handler's service, or for a table or a lock that its "
+	            "handler needs, from its first failure on, before each failure costs an attempt; 0s: every "
+	            "failure counts, but a lock or an outage of the database only after 6h" },
 	{ "on_error", CHOICE(consumer_queue, on_error), UNSET(consumer_queue, on_error), .fallback = "attempt",
 	    .choices = error_costs, HARMLESS,
 	    .help = "What an ordinary RETRY costs, such as HTTP 500 or a SQL error. attempt: one of max_attempts; "
-	            "outage: nothing while other messages fail too, and the message keeps its key's order. "
-	            "With defaults 0.5: outage; with 0.6 only if max_attempts is above 1" },
+	            "outage: nothing while other messages fail too, and the message keeps its key's order; "
+	            "by_cause: as outage, but a SQL error about the message's data always costs an attempt, and one "
+	            "about the schema or the rights none before outage_limit. With defaults 0.7: by_cause, if "
+	            "max_attempts is above 1; 0.6 has outage instead, and 0.5 always has outage" },
 	{ "isolation", CHOICE(consumer_queue, isolation), UNSET(consumer_queue, isolation),
 	    .fallback = "read committed", .choices = isolation_levels, WHEN_SAFE("in each updated process"),
 	    .help = "sql, plugin: the isolation level of the handler's transaction. server: the level that a new "
@@ -206,6 +209,12 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    .help = "What happens to later messages with the same business key while one message waits for a "
 	            "retry. pass: they are handled first; hold_key: they wait, so the key stays in order (the "
 	            "queue needs a single active consumer). With defaults 0.5: hold_key, where the queue allows it" },
+	{ "on_park", CHOICE(consumer_queue, on_park), .fallback = "pass", .choices = retries,
+	    WHEN_SAFE("in each updated process, after `relmq migrate`; a key that is held stays so until its message "
+	              "is replayed or dropped"),
+	    .help = "What happens to later messages with the same business key while one message is parked. pass: "
+	            "they are handled; hold_key: they wait until it is replayed or dropped, so the key stays in "
+	            "order (needs on_retry hold_key; not for the queues of a saga)" },
 	{ "consumers", CHOICE(consumer_queue, consumers), .fallback = "one", .choices = consumer_counts,
 	    REFUSED("`relmq setup` explains how to declare the queue again"),
 	    .help = "How many processes receive the queue's messages at once. one: the others stand by, and each key "

@@ -1,4 +1,5 @@
-/* settings/sharing.c - checks `consumers` and `partitions` against the other keys, and copies them to the ladders. */
+/* settings/sharing.c - checks `consumers`, `partitions` and `on_park` against the other keys, and copies the first two
+ * to the ladders. */
 #include <string.h>
 
 #include "settings/config.h"
@@ -33,6 +34,36 @@ static const char *conflict(const relmq__consumer_queue *q, const relmq__dlx_que
 	return NULL;
 }
 
+static bool is_of_saga(const relmq__settings *s, const relmq__consumer_queue *q)
+{
+	bool is_used = q->handler.kind == RELMQ__HANDLER_SAGA || (q->undoes != NULL && q->undoes[0] != '\0');
+
+	for (const relmq__consumer_queue *other = s->consumer.queues;
+	     other < s->consumer.queues + s->consumer.queue_count; other++)
+		is_used = is_used || (other->undoes != NULL && strcmp(other->undoes, q->queue) == 0);
+
+	for (const relmq__saga_settings *saga = s->sagas; saga < s->sagas + s->saga_count; saga++) {
+		is_used = is_used || strcmp(saga->undo, q->queue) == 0;
+		for (const relmq__saga_step *step = saga->steps; step < saga->steps + saga->step_count; step++)
+			is_used = is_used || strcmp(step->command, q->queue) == 0 || strcmp(step->undo, q->queue) == 0;
+	}
+	return is_used;
+}
+
+/* Why a parked message of the queue cannot hold its key; NULL: it can. */
+static const char *obstacle_to_holding(const relmq__settings *s, const relmq__consumer_queue *q)
+{
+	if (is_of_saga(s, q))
+		return "a saga's undo or answer would wait behind a parked message: remove the key from a saga's queues";
+	if (q->consumers == RELMQ__CONSUMERS_ALL)
+		return "\"consumers\": \"all\" keeps no order that a parked message could hold: set \"partitions\" instead";
+	if (s->publisher.ordering == RELMQ__ORDER_NONE)
+		return "publisher.ordering \"none\" keeps no order that a parked message could hold: remove one of the two keys";
+	if (q->on_retry != RELMQ__RETRY_HOLD_KEY)
+		return "later messages would pass a message during its retries: also set \"on_retry\": \"hold_key\"";
+	return NULL;
+}
+
 relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq_error *err)
 {
 	relmq__settings_apply_defaults(s); /* here, because on_retry depends on `consumers` */
@@ -41,6 +72,10 @@ relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq_err
 		relmq__consumer_queue *q = &s->consumer.queues[i];
 		if (s->broker == RELMQ__BROKER_NONE) /* all processes share the keys of every queue anyway */
 			q->partitions = 1;
+
+		const char *obstacle = q->on_park == RELMQ__PARK_HOLD_KEY ? obstacle_to_holding(s, q) : NULL;
+		if (obstacle != NULL)
+			return relmq__config_refuse(err, file, "consumer.queues[%zu].on_park: %s", i, obstacle);
 
 		for (relmq__dlx_queue *d = s->dlx.queues; d < s->dlx.queues + s->dlx.queue_count; d++) {
 			if (q->partitions > 1 && relmq__partition_number(d->queue, q->queue) >= 0)

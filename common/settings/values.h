@@ -170,7 +170,9 @@ typedef struct relmq__saga_settings {
 
 typedef enum relmq__on_retry { RELMQ__RETRY_PASS = 0, RELMQ__RETRY_HOLD_KEY } relmq__on_retry;
 
-typedef enum relmq__on_error { RELMQ__ERROR_ATTEMPT = 0, RELMQ__ERROR_OUTAGE } relmq__on_error;
+typedef enum relmq__on_park { RELMQ__PARK_PASS = 0, RELMQ__PARK_HOLD_KEY } relmq__on_park;
+
+typedef enum relmq__on_error { RELMQ__ERROR_ATTEMPT = 0, RELMQ__ERROR_OUTAGE, RELMQ__ERROR_BY_CAUSE } relmq__on_error;
 
 typedef enum relmq__consumers { RELMQ__CONSUMERS_ONE = 0, RELMQ__CONSUMERS_ALL } relmq__consumers;
 
@@ -179,7 +181,14 @@ typedef struct relmq__binding {
 	char *routing_key; /* a topic pattern */
 } relmq__binding;
 
-typedef enum relmq__defaults { RELMQ__DEFAULTS_0_4 = 0, RELMQ__DEFAULTS_0_5, RELMQ__DEFAULTS_0_6 } relmq__defaults;
+typedef enum relmq__defaults {
+	RELMQ__DEFAULTS_0_4 = 0,
+	RELMQ__DEFAULTS_0_5,
+	RELMQ__DEFAULTS_0_6,
+	RELMQ__DEFAULTS_0_7
+} relmq__defaults;
+
+extern const char *const relmq__defaults_names[]; /* such as "0.7" */
 
 typedef enum relmq__isolation_level {
 	RELMQ__LEVEL_READ_COMMITTED = 0,
@@ -202,6 +211,7 @@ typedef struct relmq__consumer_queue {
 	int64_t concurrency; /* exec, http: the most calls at once; 0: not set */
 	int64_t rate;        /* calls in 1000 s at most, over all processes; 0: no limit */
 	int on_retry;        /* relmq__on_retry */
+	int on_park;         /* relmq__on_park */
 	int on_error;        /* relmq__on_error */
 	int isolation;       /* relmq__isolation_level */
 	bool on_retry_unset, on_error_unset, isolation_unset;

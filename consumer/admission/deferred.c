@@ -14,6 +14,7 @@
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/encode.h"
+#include "records/deferred_row.h"
 
 enum {
 	STATEMENT_BYTES = 1 << 20, /* of an INSERT; a longer one is no faster */
@@ -143,14 +144,16 @@ static relmq_code insert(
 	return code;
 }
 
-/* Rejects a message that message_deferred cannot take. Parking it makes the break in its key's order visible. */
-static void refuse(relmq_delivery *d, const char *why)
+void relmq__deferred_refuse(relmq_delivery *d, const char *why)
 {
 	char was[RELMQ__REASON_MAX / 2];
+	d->deferral.is_refused = true;
+
 	(void) strncpy(was, d->reason, sizeof(was) - 1);
 	was[sizeof(was) - 1] = '\0';
 	relmq_delivery_reason(d, "its key cannot be held: %s%s%s", why, was[0] != '\0' ? "; " : "", was);
-	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+	if (d->state != RELMQ__DELIVERY_REJECT)
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }
 
 relmq_code relmq__deferred_prepare(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
@@ -187,6 +190,15 @@ relmq_code relmq__deferred_count(
 	relmq__sql_bytes(&deferred->sql, consumer, strlen(consumer));
 	relmq__buf_addf(&deferred->sql, " LIMIT %lld%s", (long long) max, max > 1 ? ") d" : "");
 	return relmq__db_number(deferred->db, 0, rows, err, "%s", relmq__buf_text(&deferred->sql));
+}
+
+relmq_code relmq__deferred_count_lists(
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *lists, relmq_error *err)
+{
+	return relmq__db_number(deferred->db, 0, lists, err,
+	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
+	    " AND next_attempt_at < " RELMQ__SQL_NEVER_DUE " LIMIT %lld) d",
+	    consumer, (long long) max);
 }
 
 /* ~0 + TRUE overflows, which is an error in every sql_mode. */
@@ -338,7 +350,7 @@ static relmq_code prepare_first(relmq__deferred *deferred, relmq_delivery **ds, 
 		return code;
 
 	if (holds)
-		refuse(ds[0], err->text);
+		relmq__deferred_refuse(ds[0], err->text);
 
 	for (size_t i = 0; i < n && !holds; i++) {
 		if (ds[i]->state != RELMQ__DELIVERY_JOINING || by_key(&ds[0], &ds[i]) != 0)
@@ -494,17 +506,51 @@ relmq_code relmq__deferred_follow(
 
 /* --- beginning ------------------------------------------------------------------------------- */
 
+relmq_code relmq__deferred_prepare_to_hold(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
+{
+	if (relmq__delivery_order_key(d).len > RELMQ__DEFERRED_NAME_BYTES)
+		return relmq__fail(err, RELMQ_ETOOBIG, 0, "it is longer than 255 bytes");
+	return relmq__deferred_prepare(deferred, d, err);
+}
+
+relmq_code relmq__deferred_has_list(
+    relmq__deferred *deferred, const relmq_delivery *d, bool *has_list, relmq_error *err)
+{
+	amqp_bytes_t key = relmq__delivery_list_key(d);
+	int64_t found = 0;
+	relmq_code code = relmq__db_number(deferred->db, 0, &found, err,
+	    "SELECT 1 FROM message_deferred WHERE consumer = %s:bytes AND business_key = %.*s:bytes LIMIT 1",
+	    d->consumer, RELMQ__BYTES(key));
+	*has_list = found != 0;
+	return code;
+}
+
+relmq_code relmq__deferred_write_failed(
+    relmq__deferred *deferred, relmq_delivery *d, uint64_t *position, relmq_error *err)
+{
+	enum { ANY_DELAY_MS = 1 }; /* a row with a delay stores the attempt and its reason */
+	amqp_bytes_t id = relmq__delivery_id_bytes(d), key = relmq__delivery_list_key(d);
+	int64_t found = 0;
+
+	relmq_code code = insert(deferred, &d, 1, ANY_DELAY_MS, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_number(deferred->db, 0, &found, err,
+		    "SELECT position FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes"
+		    " AND business_key = %.*s:bytes AND copies = 0",
+		    d->consumer, RELMQ__BYTES(id), RELMQ__BYTES(key));
+
+	*position = (uint64_t) found;
+	return code;
+}
+
 /* The row gets a due time even if another consumer has just begun a list for the key. The key scheduler then clears
  * that time, and the row waits for its turn. */
 relmq_code relmq__deferred_begin(relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
-	relmq_code code = relmq__delivery_order_key(d).len > RELMQ__DEFERRED_NAME_BYTES
-	    ? relmq__fail(err, RELMQ_ETOOBIG, 0, "it is longer than 255 bytes")
-	    : relmq__deferred_prepare(deferred, d, err);
-
+	relmq_code code = relmq__deferred_prepare_to_hold(deferred, d, err);
 	if (code == RELMQ_ETOOBIG)
-		refuse(d, err->text);
+		relmq__deferred_refuse(d, err->text);
 	if (code != RELMQ_OK)
 		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;
 

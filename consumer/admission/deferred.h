@@ -46,6 +46,21 @@ RELMQ_CHECK relmq_code relmq__deferred_follow(
 RELMQ_CHECK relmq_code relmq__deferred_begin(
     relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq_error *err);
 
+/** As relmq__deferred_prepare(), for a message that is to hold its key. RELMQ_ETOOBIG also if the key is too long. */
+RELMQ_CHECK relmq_code relmq__deferred_prepare_to_hold(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err);
+/** Whether the delivery's key has a list. */
+RELMQ_CHECK relmq_code relmq__deferred_has_list(
+    relmq__deferred *deferred, const relmq_delivery *d, bool *has_list, relmq_error *err);
+/** In the caller's transaction: writes a prepared delivery that has failed to the end of its key's list, and reads the
+ *  position of its row; 0: the id had a row already, which only counts a copy. Changes no state. */
+RELMQ_CHECK relmq_code relmq__deferred_write_failed(
+    relmq__deferred *deferred, relmq_delivery *d, uint64_t *position, relmq_error *err);
+/** Rejects a message that message_deferred cannot take, with a reason that names the break in its key's order. */
+void relmq__deferred_refuse(relmq_delivery *d, const char *why);
+
+/** Counts the consumer's lists that no parked message holds, up to `max`. */
+RELMQ_CHECK relmq_code relmq__deferred_count_lists(
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *lists, relmq_error *err);
 /** Counts the consumer's rows in message_deferred, up to `max`. */
 RELMQ_CHECK relmq_code relmq__deferred_count(
     relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq_error *err);

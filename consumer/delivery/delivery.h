@@ -15,6 +15,7 @@
 #include "consumer/delivery/crashes.h"
 #include "consumer/delivery/failure_history.h"
 #include "consumer/delivery/state.h"
+#include "db/classify.h"
 #include "mq/message.h"
 #include "mq/sender.h"
 #include "records/deferred_table.h"
@@ -136,6 +137,7 @@ struct relmq_delivery {
 		bool is_ignored;          /* with DONE: the handler has no statements for the message's type */
 		int64_t retry_after_ms;   /* with RETRY: the least delay that the handler asks for */
 		int64_t pause_ms;         /* with RETRY: a C handler asks to pause the queue, and no attempt counts */
+		relmq__db_cause cause;    /* with RETRY: see transaction/cause.c */
 		relmq__buf headers_json;  /* owned: made when a C handler asks for it */
 	} handler;
 
@@ -144,6 +146,8 @@ struct relmq_delivery {
 		struct relmq__steps *steps;        /* see transaction/step.h */
 		struct relmq__done_cursor *cursor; /* see transaction/done_cursor.h */
 		struct relmq__opening *opening;    /* see transaction/opening.h; NULL: the id is claimed already */
+		int64_t
+		    voided_ms; /* when an error in the handler first made a run void, as a deadlock does; 0: never */
 	} txn;
 
 	/* Owner: the receiver, in receive/. Zero for a message from message_deferred. */
@@ -166,16 +170,17 @@ struct relmq_delivery {
 		int64_t epoch;      /* the layout's epoch at the last publish */
 	} route;
 
-	/* Owner: the key scheduler, in held_keys/. The row in message_deferred. The worker sets `keeps_turn`, and
-	 * reads `copies` from the table again. */
+	/* Owner: the key scheduler, in held_keys/. The row in message_deferred. The worker sets `keeps_turn` and
+	 * `parked_id`, and reads `copies` from the table again. */
 	struct {
 		relmq__key_batch *key_batch; /* NULL: the delivery came from the broker */
 		uint64_t position;
-		uint64_t born_us; /* the row's created_at, because another row may get the position: see db/list.h */
-		uint64_t copies;  /* copies of the message that the row had counted when it was taken */
-		int64_t due_us;   /* the row's due time before it was taken, since 1970 by the database's clock */
-		bool keeps_turn;  /* the row is given back with due_us, and not behind all other due rows */
-		bool overdue;     /* the message has outlasted its expiration, and was never started */
+		uint64_t born_us;   /* the row's created_at, because another row may get the position: see db/list.h */
+		uint64_t copies;    /* copies of the message that the row had counted when it was taken */
+		int64_t due_us;     /* the row's due time before it was taken, since 1970 by the database's clock */
+		uint64_t parked_id; /* not 0: the message is parked in this row of message_parked, and holds its key */
+		bool keeps_turn;    /* the row is given back with due_us, and not behind all other due rows */
+		bool overdue;       /* the message has outlasted its expiration, and was never started */
 	} row;
 
 	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */
@@ -238,6 +243,7 @@ struct relmq_delivery {
 	/* Owner: the worker, in worker/defer.c and admission/deferred.c. The way into message_deferred. */
 	struct {
 		bool prepared;    /* the message has the headers that a row in message_deferred needs */
+		bool is_refused;  /* the table cannot take the message, which is parked and holds no key */
 		bool awaits_list; /* the message could not join its key's list, and waits for the list's end */
 		bool leads;       /* the first of its key among the deliveries that move to message_deferred */
 		bool has_row;     /* the message was copied to message_deferred during its call */

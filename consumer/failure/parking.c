@@ -7,17 +7,15 @@
 
 relmq_code relmq__parking_insert(relmq__db *db, const relmq_delivery *d, relmq_error *err)
 {
-	relmq__parked_table table = { .db = db };
-	relmq_code code = relmq__parked_table_add(&table, d->msg, d->queue, err);
-	if (code == RELMQ_OK)
-		code = relmq__parked_table_write(&table, err);
-	relmq__parked_table_free(&table);
-	return code;
+	uint64_t id;
+	return relmq__parked_table_insert(db, d->msg, d->queue, 0, &id, err);
 }
 
 void relmq__parking_log(relmq__work_queue *q, const relmq_delivery *d)
 {
 	LOG_ABOUT(d->msg, d->queue,
-	    relmq__repeats_log(&q->parking_log, "queue %s: message %s is parked after attempt %u: %s", d->queue,
-	        relmq_delivery_id(d), d->attempt, relmq__reason_logged(d->reason)));
+	    relmq__repeats_log(&q->parking_log, "queue %s: message %s is parked after attempt %u%s: %s", d->queue,
+	        relmq_delivery_id(d), d->attempt,
+	        d->row.parked_id != 0 ? ", and holds its key until it is replayed or dropped" : "",
+	        relmq__reason_logged(d->reason)));
 }

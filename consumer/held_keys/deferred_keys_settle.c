@@ -13,10 +13,11 @@
 #include "records/inbox.h"
 
 typedef enum row_outcome {
-	RECORDED = 1, /* the inbox or message_parked has the message: delete the row */
-	SENT_ON = 2,  /* the broker has the message: delete the row */
-	LATER = 4,    /* after RETRY, or a failure that cost nothing: postpone the row */
-	UNTOUCHED = 8 /* the message was not begun: release the row */
+	RECORDED = 1,  /* the inbox or message_parked has the message: delete the row */
+	SENT_ON = 2,   /* the broker has the message: delete the row */
+	LATER = 4,     /* after RETRY, or a failure that cost nothing: postpone the row */
+	UNTOUCHED = 8, /* the message was not begun: release the row */
+	HOLDS = 16     /* the message is parked, and holds its key: make the row its placeholder */
 } row_outcome;
 
 typedef struct findings { /* what settling learns about the rows of message_deferred that it locks */
@@ -34,6 +35,8 @@ static row_outcome outcome_of(const relmq__deferred_keys *keys, const relmq_deli
 {
 	if (d->state == RELMQ__DELIVERY_DROPPED || d->state == RELMQ__DELIVERY_DEFERRED)
 		return d->state == RELMQ__DELIVERY_DROPPED ? UNTOUCHED : LATER;
+	if (d->row.parked_id != 0)
+		return HOLDS;
 	return d->state == RELMQ__DELIVERY_FORWARDED && !keys->without_broker ? SENT_ON : RECORDED;
 }
 
@@ -149,6 +152,31 @@ static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_ba
 	(void) relmq__multi_query_add(&keys->multi, &keys->sql, RELMQ__MULTI_PLAIN);
 }
 
+/* The row of message_parked whose id is j.n, if it still waits, and belongs to the row `d`. */
+#define ITS_PARKED_ROW \
+	"(SELECT p.id FROM message_parked p WHERE p.id = j.n AND p.placeholder = d.position AND p.replayed_at IS NULL)"
+
+/* Makes placeholders of the rows whose messages are parked and hold their keys. If the database has gone back and lost
+ * the parked message, the row is all that is left of it, and runs again. */
+static void keep_places(relmq__deferred_keys *keys, const struct relmq__key_batch_list *list)
+{
+	relmq__buf how = { 0 };
+
+	for (const relmq__key_batch *batch = TAILQ_FIRST(list); batch != NULL; batch = TAILQ_NEXT(batch, link))
+		for (size_t i = 0; i < batch->count; i++)
+			if (outcome_of(keys, batch->ds[i]) == HOLDS)
+				relmq__deferred_keys_name_taken(keys, batch->ds[i], batch->ds[i]->row.parked_id);
+
+	relmq__buf_addf(&how,
+	    "%s, d.parked_id = " ITS_PARKED_ROW ", d.attempts = GREATEST(d.attempts, 1),"
+	    " d.reason = COALESCE((SELECT reason FROM message_parked WHERE id = j.n), d.reason),"
+	    " d.judged_at = NULL, d.failing_since = NULL, d.strikes = NULL,"
+	    " d.next_attempt_at = IF(" ITS_PARKED_ROW " IS NULL, NOW(6), " RELMQ__SQL_NEVER_DUE ")",
+	    set_unleased(keys));
+	relmq__deferred_keys_write(keys, "UPDATE", relmq__buf_text(&how));
+	relmq__buf_free(&how);
+}
+
 /* Releases the key batches whose first message was not begun. That row is due at once, or keeps its earlier due
  * time. */
 static void release_rows(relmq__deferred_keys *keys, const struct relmq__key_batch_list *list)
@@ -168,15 +196,15 @@ static void release_rows(relmq__deferred_keys *keys, const struct relmq__key_bat
 	relmq__buf_free(&how);
 }
 
-/* Whether the row that is now the first of the key batch's list has got its due time, by a postponement or a
- * release. */
+/* Whether the row that is now the first of the key batch's list has got its due time, by a postponement, by a
+ * release, or as a placeholder. */
 static bool has_due_time(const relmq__deferred_keys *keys, const relmq__key_batch *batch)
 {
 	for (size_t i = 0; i < batch->count; i++) {
 		row_outcome outcome = outcome_of(keys, batch->ds[i]);
 		if (outcome == UNTOUCHED)
 			return i == 0 && batch->ds[0]->row.keeps_turn && batch->ds[0]->row.due_us != 0;
-		if (outcome == LATER && !leaves_key(batch->ds[i]))
+		if (outcome == HOLDS || (outcome == LATER && !leaves_key(batch->ds[i])))
 			return true;
 	}
 	return false;
@@ -339,6 +367,7 @@ relmq_code relmq__deferred_keys_settle(relmq__deferred_keys *keys, struct relmq_
 		remove_gone(keys, list, found);
 		first_update = keys->multi.count;
 		postpone_rows(keys, list);
+		keep_places(keys, list);
 		release_rows(keys, list);
 		make_next_rows_due(keys, list);
 		relmq__multi_query_commit(&keys->multi);

@@ -5,11 +5,13 @@
 #include <stdlib.h>
 
 #include "consumer/held_keys/deferred_keys.h"
+#include "db/list.h"
 #include "db/literal.h"
 #include "db/times.h"
+#include "dlx/table/placeholder.h"
 #include "records/inbox.h"
 
-enum { HEALTHY, STALLED, LEASED_TOO_FAR };
+enum { HEALTHY, STALLED, LEASED_TOO_FAR, PLACEHOLDER };
 enum { LIST_POSITION, LIST_KEY, LIST_STATE };
 
 #define LEASED RELMQ__SQL_DEFERRED_LEASED("d")
@@ -24,8 +26,8 @@ static void build_page(relmq__deferred_keys *keys, const char *consumer, size_t 
 	    " (d.attempts = 0 AND d.created_at > NOW(6) OR"
 	    " (SELECT i.state FROM message_inbox i WHERE i.consumer = d.consumer AND i.msg_id = d.msg_id)"
 	    " = " RELMQ__SQL_INBOX_DONE ")) THEN %d"
-	    " WHEN " LEASED " + INTERVAL %lld MICROSECOND",
-	    STALLED, relmq__deferred_keys_longest_lease_us(keys));
+	    " WHEN " RELMQ__SQL_IS_PLACEHOLDER("d") " THEN %d WHEN " LEASED " + INTERVAL %lld MICROSECOND",
+	    STALLED, PLACEHOLDER, relmq__deferred_keys_longest_lease_us(keys));
 
 	if (keys->may_lease) { /* a live process has leased its rows for a long time */
 		relmq__buf_adds(&keys->sql, " AND (SELECT 1 FROM relmq_lease WHERE owner = d.lease_lock AND NOT (");
@@ -48,7 +50,9 @@ static void build_page(relmq__deferred_keys *keys, const char *consumer, size_t 
 	    lists);
 }
 
-static relmq_code find_stalled(relmq__deferred_keys *keys, const char *consumer, size_t *left, relmq_error *err)
+/* Names the stalled lists' first rows for the next change, and lists the positions of placeholders in `placeholders`. */
+static relmq_code find_stalled(
+    relmq__deferred_keys *keys, const char *consumer, size_t *left, relmq__buf *placeholders, relmq_error *err)
 {
 	MYSQL_RES *lists;
 	build_page(keys, consumer, *left);
@@ -64,8 +68,12 @@ static relmq_code find_stalled(relmq__deferred_keys *keys, const char *consumer,
 
 	for (MYSQL_ROW row; (row = mysql_fetch_row(lists)) != NULL;) {
 		uint64_t state = strtoull(row[LIST_STATE], NULL, 10);
-		if (state != HEALTHY)
-			relmq__deferred_keys_name(keys, strtoull(row[LIST_POSITION], NULL, 10), state);
+		uint64_t position = strtoull(row[LIST_POSITION], NULL, 10);
+		if (state == PLACEHOLDER)
+			relmq__list_number(placeholders, position);
+		else if (state != HEALTHY)
+			relmq__deferred_keys_name(keys, position, state);
+
 		relmq__buf_reset(&keys->woken);
 		if (*left == 0)
 			relmq__buf_add(&keys->woken, row[LIST_KEY], mysql_fetch_lengths(lists)[LIST_KEY]);
@@ -75,16 +83,57 @@ static relmq_code find_stalled(relmq__deferred_keys *keys, const char *consumer,
 	return RELMQ_OK;
 }
 
-relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *keys, const char *consumer, size_t *lists, relmq_error *err)
+static relmq_code restart_stalled(relmq__deferred_keys *keys, relmq_error *err)
 {
-	relmq_code code = find_stalled(keys, consumer, lists, err);
-	if (code != RELMQ_OK)
-		return code;
-
 	char how[320]; /* checks each state again: a row may have been taken or settled meanwhile */
 	(void) snprintf(how, sizeof(how),
 	    " AND IF(j.n = %d, d.next_attempt_at IS NULL OR d.starts = 0, " LEASED ")"
 	    " SET d.next_attempt_at = " RELMQ__NOW_PLUS("IF(j.n = %d, 0, %lld)"),
 	    STALLED, STALLED, relmq__deferred_keys_longest_lease_us(keys));
 	return relmq__deferred_keys_change(keys, how, err);
+}
+
+/* A DELETE by hand, and a command of 0.6.0 or earlier, change only message_parked. If the parked message was dropped so,
+ * its key goes on. If it was replayed so, it runs in its place, and the copy that was sent is a duplicate. */
+static relmq_code follow_parked_rows(relmq__deferred_keys *keys, const relmq__buf *placeholders, relmq_error *err)
+{
+	enum { POSITION, PARKED_ID, IS_GONE };
+	MYSQL_RES *rows = NULL;
+
+	relmq__deferred_keys_begin(keys, "");
+	relmq__list_join(&keys->sql, "SELECT d.position, d.parked_id, p.id IS NULL FROM", placeholders, RELMQ__LIST_ID,
+	    RELMQ__JOIN_BY_POSITION " LEFT JOIN message_parked p ON p.id = d.parked_id AND p.placeholder = d.position"
+	                            " WHERE d.parked_id IS NOT NULL AND (p.id IS NULL OR p.replayed_at IS NOT NULL)");
+	relmq_code code = relmq__db_ask(keys->db, &keys->sql, &rows, err);
+	if (code == RELMQ_EDB &&
+	    keys->db->class == RELMQ__DB_PERMANENT) /* the queue may have lost on_park and its right */
+		return RELMQ_OK;
+
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		const relmq__placeholder p = { .position = strtoull(row[POSITION], NULL, 10),
+			.parked_id = strtoull(row[PARKED_ID], NULL, 10) };
+		if (row[IS_GONE][0] == '1')
+			code = relmq__placeholders_remove(keys->db, &p, 1, err);
+		else
+			code = relmq__db_runf(keys->db, NULL, err,
+			    "UPDATE message_deferred d SET parked_id = NULL, attempts = 0, reason = NULL,"
+			    " next_attempt_at = NOW(6) WHERE position = %llu AND parked_id = %llu",
+			    (unsigned long long) p.position, (unsigned long long) p.parked_id);
+	}
+
+	mysql_free_result(rows);
+	return code;
+}
+
+relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *keys, const char *consumer, size_t *lists, relmq_error *err)
+{
+	relmq__buf placeholders = { 0 };
+	relmq_code code = find_stalled(keys, consumer, lists, &placeholders, err);
+	if (code == RELMQ_OK)
+		code = restart_stalled(keys, err);
+	if (code == RELMQ_OK && placeholders.len > 0)
+		code = follow_parked_rows(keys, &placeholders, err);
+
+	relmq__buf_free(&placeholders);
+	return code;
 }

@@ -1,6 +1,7 @@
 /* consumer/held_keys/scheduler_repair.c - searches for rows that are leased in vain, and for stalled lists. There may
  * be millions of lists, so both searches go in pages, and due rows are taken between them. */
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "consumer/held_keys/scheduler.h"
 #include "records/sift.h"
 
@@ -171,6 +172,7 @@ relmq_code relmq__scheduler_wake(relmq__scheduler *scheduler, relmq_error *err)
 		return code;
 	if (lists > 0)
 		scheduler->wake_queue = 0;
-	scheduler->wake_at_ms = relmq__now_ms() + (lists == 0 ? WAKE_PAGE_MS : WAKE_MS);
+	scheduler->wake_at_ms =
+	    relmq__now_ms() + (lists == 0 ? WAKE_PAGE_MS : RELMQ_FAIL_NUMBER("scheduler.wake_ms", WAKE_MS));
 	return RELMQ_OK;
 }

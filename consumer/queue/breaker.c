@@ -11,7 +11,10 @@ enum {
 	OPEN_CALLS_MIN = 32, /* a window shrinks from at least this: fewer calls say little of the capacity */
 	GROWTH = 8,          /* above its threshold, the window grows by an eighth in a round */
 	STRIKES = 3, /* until a failure counts; with 1, a service that sheds load at random would cost attempts */
-	MESSAGE_PAUSE_MS = 400,  /* of a message that begins to wait; doubles with each strike */
+	MESSAGE_PAUSE_MS = 400, /* of a message that begins to wait; doubles with each strike */
+	EXCUSED_PAUSE_DIVISOR =
+	    10, /* an excused message gets no strikes, and pauses for this part of its wait so far */
+	EXCUSED_PAUSE_MAX_MS = 30000,
 	PROBE_PAUSE_US = 100000, /* before a probe; doubles with each failure in a row */
 	PROBE_PAUSE_MAX_US = 5000000,
 	RECOVERING = 4,         /* successes after that of a failed message, until one gives a strike */
@@ -26,6 +29,7 @@ static const struct kind {
 	bool overloads; /* more calls may harm the service, or take long: first failures pause and halve the window */
 	bool refuses;   /* mostly the message's fault, so the failure counts soon if few messages fail so */
 	bool denies;    /* the client's credentials may have expired */
+	bool excuses;   /* the cause is known, and is not the message, so the success of others proves nothing */
 } kinds[] = {
 	[RELMQ__CALL_FAILED] = { .reaches = true, .overloads = true },
 	[RELMQ__CALL_TIMED_OUT] = { .reaches = true, .overloads = true },
@@ -33,6 +37,7 @@ static const struct kind {
 	[RELMQ__CALL_UNAUTHORIZED] = { .reaches = true, .overloads = true, .refuses = true, .denies = true },
 	[RELMQ__CALL_FORBIDDEN] = { .reaches = true, .refuses = true, .denies = true },
 	[RELMQ__CALL_REFUSED] = { .reaches = true, .refuses = true },
+	[RELMQ__CALL_DATABASE_FAULT] = { .reaches = true, .excuses = true },
 	[RELMQ__CALL_UNSENT] = { .overloads = true },
 	[RELMQ__CALL_LOST] = { .overloads = true },
 	[RELMQ__CALL_DENIED] = { .overloads = true, .denies = true },
@@ -295,9 +300,27 @@ static bool note_refusal(relmq__breaker *b, uint64_t id_hash, bool is_first, int
 
 /* --- what a failure costs its message ----------------------------------------------------- */
 
+static int64_t limit_at_us(const relmq__breaker *b, const relmq__failure_history *history)
+{
+	return history->failing_us != 0 ? later(history->failing_us, b->resumed_us) + b->outage_limit_us : 0;
+}
+
 static bool exceeds_limit(const relmq__breaker *b, const relmq__failure_history *history, int64_t now_us)
 {
-	return history->failing_us != 0 && now_us - later(history->failing_us, b->resumed_us) >= b->outage_limit_us;
+	return history->failing_us != 0 && now_us >= limit_at_us(b, history);
+}
+
+/* The least time until a message runs again whose failure has cost nothing. The pause grows, because each success of
+ * another message lets waiting ones run, and their failures would take most of the workers' time. */
+static int64_t message_pause_ms(const relmq__ended_call *call, const relmq__failure_history *history, int64_t now_us)
+{
+	if (call->pause_us > 0)
+		return call->pause_us / 1000;
+	if (!kinds[call->end].excuses)
+		return (int64_t) MESSAGE_PAUSE_MS << history->strikes;
+
+	int64_t waited_ms = (now_us - history->failing_us) / 1000;
+	return later(MESSAGE_PAUSE_MS, relmq__earlier(waited_ms / EXCUSED_PAUSE_DIVISOR, EXCUSED_PAUSE_MAX_MS));
 }
 
 static relmq__cost blame(
@@ -305,18 +328,20 @@ static relmq__cost blame(
 {
 	const struct kind *kind = &kinds[call->end];
 	bool is_first = !history->has_failed;
-	bool is_strike = kind->reaches && !is_first && call->start.succeeded_us > history->judged_us;
+	bool follows_success = !is_first && call->start.succeeded_us > history->judged_us;
+	bool is_strike = kind->reaches && !kind->excuses && follows_success;
 	bool is_lone = kind->refuses && note_refusal(b, call->id_hash, history->failing_us == 0, now_us);
 
 	history->waits = history->has_failed = true;
 	history->strikes += is_strike;
-	history->judged_us = is_first || is_strike ? now_us : history->judged_us;
+	if (is_first || is_strike || kind->excuses)
+		history->judged_us = now_us;
 
 	if (!kind->reaches)
 		return RELMQ__COSTS_NOTHING;
 	history->failing_us = history->failing_us != 0 ? history->failing_us : now_us;
 
-	if (history->strikes >= STRIKES)
+	if (history->strikes >= STRIKES && !kind->excuses)
 		return RELMQ__COSTS_VERDICT;
 	if (is_lone) /* without a strike, the client's token may have expired */
 		return kind->denies && history->strikes == 0 ? RELMQ__COSTS_ATTEMPT : RELMQ__COSTS_VERDICT;
@@ -326,12 +351,13 @@ static relmq__cost blame(
 static relmq__judgement judge_failure(
     relmq__breaker *b, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
 {
-	relmq__judgement j = { .cost = RELMQ__COSTS_NOTHING };
+	relmq__judgement j = { .cost = RELMQ__COSTS_NOTHING, .is_repeated = history->has_failed };
 	bool was_new = !history->waits;
 
 	note_failure(b, call, !history->has_failed, now_us);
 	if (call->end != RELMQ__CALL_LOST)
 		j.cost = blame(b, call, history, now_us);
+	j.limit_at_us = limit_at_us(b, history);
 	j.exceeds_limit = exceeds_limit(b, history, now_us);
 
 	j.probe_at_us = b->gate.waiting_probe_at_us;
@@ -346,8 +372,7 @@ static relmq__judgement judge_failure(
 	}
 
 	if (j.cost == RELMQ__COSTS_NOTHING)
-		j.pause_ms =
-		    call->pause_us > 0 ? call->pause_us / 1000 : (int64_t) MESSAGE_PAUSE_MS << history->strikes;
+		j.pause_ms = message_pause_ms(call, history, now_us);
 	else if (b->outage_limit_us == 0) /* every failure counts, so the retry is an ordinary one */
 		*history = (relmq__failure_history){ 0 };
 	else

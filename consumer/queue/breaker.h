@@ -21,7 +21,9 @@ typedef enum relmq__call_end {
 	RELMQ__CALL_CRASHED,      /* a program died while it had only this message */
 	RELMQ__CALL_UNAUTHORIZED, /* HTTP 401 */
 	RELMQ__CALL_FORBIDDEN,    /* HTTP 403 */
-	RELMQ__CALL_REFUSED,      /* HTTP 404; or a plain error, with "on_error": "outage" */
+	RELMQ__CALL_REFUSED,      /* HTTP 404; or a plain error, unless "on_error" is "attempt" */
+	/* This one costs an attempt only after outage_limit, whatever other messages get. */
+	RELMQ__CALL_DATABASE_FAULT, /* the database refuses the handler's statement, whatever its values */
 	/* These three never cost the message an attempt. */
 	RELMQ__CALL_UNSENT, /* the service never had the message */
 	RELMQ__CALL_LOST,   /* the service ended while it had several messages; none of them begins to wait */
@@ -47,6 +49,8 @@ typedef struct relmq__judgement {
 	relmq__cost cost;
 	int64_t pause_ms;    /* with RELMQ__COSTS_NOTHING: the least time until the message runs again */
 	int64_t probe_at_us; /* after a failure: when a waiting message may be the next probe */
+	int64_t limit_at_us; /* after a failure: when outage_limit ends for the message; 0: its clock does not run */
+	bool is_repeated;    /* the message had failed before */
 	bool exceeds_limit;  /* the message has failed for longer than outage_limit */
 	bool fails_again;    /* the last finished call had failed too */
 	bool defers_earlier; /* the messages that arrived before this probe wait for the service too, uncalled */

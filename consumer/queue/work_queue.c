@@ -78,6 +78,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 
 	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->failure_log, RELMQ_LOG_INFO, "worker");
+	relmq__repeats_init(&q->uncounted_log, RELMQ_LOG_WARN, "worker");
 	relmq__repeats_init(&q->parking_log, RELMQ_LOG_WARN, "failure publisher");
 	relmq__repeats_init(&q->answer_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->defer_log, RELMQ_LOG_INFO, "worker");
@@ -94,6 +95,7 @@ void relmq__work_queue_end(relmq__work_queue *q)
 
 	relmq__repeats_end(&q->retry_log);
 	relmq__repeats_end(&q->failure_log);
+	relmq__repeats_end(&q->uncounted_log);
 	relmq__repeats_end(&q->parking_log);
 	relmq__repeats_end(&q->answer_log);
 	relmq__repeats_end(&q->defer_log);
@@ -106,6 +108,7 @@ void relmq__work_queue_tick_logs(relmq__work_queue *q)
 {
 	relmq__repeats_tick(&q->retry_log);
 	relmq__repeats_tick(&q->failure_log);
+	relmq__repeats_tick(&q->uncounted_log);
 	relmq__repeats_tick(&q->parking_log);
 	relmq__repeats_tick(&q->answer_log);
 	relmq__repeats_tick(&q->defer_log);

@@ -23,7 +23,8 @@ typedef struct queue_tally {
 	relmq__histogram latency;
 	atomic_bool subscribed;
 	_Atomic int64_t resumed_us, backlog_at_ms;
-	relmq__report_failure failure, uncertain; /* these and all later members are under queues_lock */
+	relmq__report_failure failure, uncertain,
+	    database_fault; /* these and all later members are under queues_lock */
 	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
 	relmq__report_incident other_payload, id_from_unused, once_per_unused;
 	relmq__pauses pauses;
@@ -378,6 +379,11 @@ void relmq__tally_failure(relmq__tally *t, size_t queue, int64_t probed_ms, bool
 	note_pause(t, queue, 0, probed_ms, refused, reason);
 }
 
+void relmq__tally_database_fault(relmq__tally *t, const relmq_delivery *d)
+{
+	note_reason(t, &t->queues[d->queue_index].database_fault, d, d->reason);
+}
+
 void relmq__tally_failure_over(relmq__tally *t, size_t queue)
 {
 	(void) pthread_mutex_lock(&t->queues_lock);
@@ -511,6 +517,9 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	out->overtaken = q->overtaken;
 	out->failure = q->failure;
 	out->uncertain = q->uncertain;
+	if (relmq__now_ms() - q->database_fault.at_ms >= RELMQ__DATABASE_FAULT_MS) /* its reason may quote a payload */
+		q->database_fault = (relmq__report_failure){ 0 };
+	out->database_fault = q->database_fault;
 	out->reuse = q->reuse;
 	out->ended = q->ended;
 	out->other_payload = q->other_payload;

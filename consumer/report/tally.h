@@ -45,6 +45,8 @@ void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, const c
 /** Notes a failure that the service may have caused. It shows as a pause until a message is done, or until soon after
  *  `probed_ms`. `refused`: the service refuses the caller. */
 void relmq__tally_failure(relmq__tally *t, size_t queue, int64_t probed_ms, bool refused, const char *reason);
+/** Notes that the database has refused the statement of the delivery's handler, through no fault of the message. */
+void relmq__tally_database_fault(relmq__tally *t, const relmq_delivery *d);
 /** Ends what relmq__tally_failure() has noted: the service works, and the message was at fault. */
 void relmq__tally_failure_over(relmq__tally *t, size_t queue);
 /** Notes that no message waits, so no probe will come. Another process may have done the failed ones. */

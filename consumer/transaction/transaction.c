@@ -80,6 +80,8 @@ static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, re
 		relmq__tally_ended(t->tally, *t->cursor.unmarked, false);
 	t->steps.faults = (relmq__step_faults){ 0 };
 
+	if (t->queue->handler->ops->runs_user_code && verdict != RELMQ_DONE && t->steps.lost.code == RELMQ_OK)
+		relmq__cause_recover_error(t->db);
 	if (relmq__transaction_lost(t, err))
 		return RELMQ_EDB;
 
@@ -125,6 +127,7 @@ static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
 	relmq__handler *h = t->queue->handler;
 
 	d->reason[0] = '\0';
+	d->handler.cause = RELMQ__CAUSED_BY_UNKNOWN;
 	relmq__attempts_begin(&d, 1);
 
 	int64_t began_us = relmq__now_us();
@@ -426,25 +429,6 @@ static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_
 	return RELMQ_OK;
 }
 
-/* Gives the delivery a reason if the failure of the session is the handler's doing, which each run would repeat: it
- * took too long, or left rows half read or an XA transaction open. */
-static bool blame_handler(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err)
-{
-	char limit[RELMQ__DURATION_SIZE];
-	relmq__duration_text(t->steps.limit.ms, limit);
-
-	if (t->steps.exceeded)
-		relmq_delivery_reason(
-		    d, "no answer within %s: raise handler_timeout, or make the handler faster", limit);
-	else if (relmq__db_took_too_long(err))
-		relmq_delivery_reason(d, "%s", err->text);
-	else if (err->native == CR_COMMANDS_OUT_OF_SYNC || err->native == ER_XAER_RMFAIL)
-		relmq_delivery_reason(d, "the handler left its session unusable: %s", err->text);
-	else
-		return false;
-	return true;
-}
-
 /* Ends the transaction after the handler's verdict. */
 static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdict verdict, relmq_error *err)
 {
@@ -454,8 +438,17 @@ static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdi
 	if (!relmq__transaction_may_batch(t))
 		atomic_fetch_sub(&t->queue->single_runs, 1);
 
-	if (code == RELMQ_OK)
+	bool has_run = code == RELMQ_OK;
+	if (has_run)
 		code = after_handler(t, verdict, err);
+
+	/* The rollback clears the session's error, so the cause is found first. */
+	bool is_void = has_run && code == RELMQ_EDB;
+	if (code == RELMQ_OK && verdict == RELMQ_RETRY)
+		relmq__cause_of_retry(t, d);
+	else
+		d->handler.cause = RELMQ__CAUSED_BY_UNKNOWN;
+
 	if (code == RELMQ_OK && verdict == RELMQ_DONE)
 		code = relmq__transaction_commit(t, ds, 1, &done, err);
 	else
@@ -466,7 +459,10 @@ static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdi
 		verdict = RELMQ_RETRY;
 	}
 
-	if (code == RELMQ_EDB && blame_handler(t, d, err)) {
+	bool becomes_retry = code == RELMQ_EDB && relmq__cause_is_handler(t, d, err);
+	if (is_void && !becomes_retry)
+		becomes_retry = relmq__cause_ends_void_runs(t, d, err);
+	if (becomes_retry) {
 		d->handler.pause_ms = 0;
 		relmq__delivery_answer(d, RELMQ_RETRY);
 		return RELMQ_OK;

@@ -63,6 +63,22 @@ bool relmq__transaction_may_batch(const relmq__transaction *t);
 
 void relmq__transaction_free(relmq__transaction *t);
 
+/* --- cause.c ---------------------------------------------------------------------------------- */
+
+/* For transaction.c: why a single delivery's handler has failed. */
+
+/** Call after a C handler has failed. Closing a prepared statement, as each destructor of C++ does, clears the error of
+ *  the connection. This function asks the server for that error, and puts it back. */
+void relmq__cause_recover_error(relmq__db *db);
+/** Sets handler.cause of a delivery whose handler has said RETRY. The cause is known only with "on_error": "by_cause". */
+void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d);
+/** True, with a reason, if the session's failure `err` is the handler's doing, which each run would repeat: it took too
+ *  long, or left rows half read or an XA transaction open. */
+bool relmq__cause_is_handler(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err);
+/** For a run that is void, because a statement of the handler has met a conflict or an outage. True, with a reason and
+ *  a cause: the run counts as a RETRY all the same, so that the message cannot wait for ever. */
+bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err);
+
 /* --- ended.c ---------------------------------------------------------------------------------- */
 
 /* For finish.c: what to do if a handler has run its own COMMIT or ROLLBACK. Only a transaction with a token

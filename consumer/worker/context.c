@@ -84,6 +84,8 @@ static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue 
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq_code code = q->once_per.source != RELMQ__SOURCE_NONE ? relmq__once_check(&w->db, &why) : RELMQ_OK;
+	if (code == RELMQ_OK && q->settings->on_park == RELMQ__PARK_HOLD_KEY)
+		code = relmq__on_park_check(&w->db, &why);
 	return code == RELMQ_OK ? relmq__work_queue_check(q, &w->db, err) : relmq__work_queue_error(q, &why, err);
 }
 

@@ -35,6 +35,16 @@ typedef struct move {
 
 /* --- the lists that exist -------------------------------------------------------------------- */
 
+/* Any number of rows can wait behind a parked message for weeks. They must not use up the room that other keys need, so
+ * such a queue's limit is on its other lists. */
+static relmq_code count_up_to(
+    relmq__worker_context *w, const relmq__work_queue *q, int64_t max, int64_t *count, relmq_error *err)
+{
+	if (q->settings->on_park == RELMQ__PARK_HOLD_KEY)
+		return relmq__deferred_count_lists(&w->outcomes.deferred, q->consumer, max, count, err);
+	return relmq__deferred_count(&w->outcomes.deferred, q->consumer, max, count, err);
+}
+
 /* Counts the queue's rows in message_deferred. A refusal is no error: an account that never held keys may lack the
  * right. */
 static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err)
@@ -46,7 +56,7 @@ static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, rel
 
 	bool may_have_first_rows = known->rows == 0 && (resizes || version != known->version);
 	if (now_ms >= known->until_ms || may_have_first_rows) {
-		relmq_code code = relmq__deferred_count(&w->outcomes.deferred, q->consumer, max + 1, &known->rows, err);
+		relmq_code code = count_up_to(w, q, max + 1, &known->rows, err);
 		if (code != RELMQ_OK && (code != RELMQ_EDB || w->db.class != RELMQ__DB_PERMANENT))
 			return code;
 		known->version = version;

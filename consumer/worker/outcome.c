@@ -162,13 +162,14 @@ static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 /* Decides where a message waits after RETRY. The state stays RETRY or REJECT if the failure publisher is needed. */
 static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
+	relmq__work_queue *q = &o->queues[d->queue_index];
 	RELMQ_FAIL_POINT("consumer.refused");
 
-	d->worker.delay_ms = relmq__work_queue_delay_ms(&o->queues[d->queue_index], d);
-	bool has_tiers = !o->queues[d->queue_index].without_broker;
+	d->worker.delay_ms = relmq__work_queue_delay_ms(q, d);
+	bool has_tiers = !q->without_broker;
 	bool waits = d->key.on_retry != RELMQ__WAITS_IN_BROKER && d->worker.delay_ms > 0;
 
-	if (relmq__copies_drop_failed(&o->recorder, &o->queues[d->queue_index], d, waits))
+	if (relmq__copies_drop_failed(&o->recorder, q, d, waits))
 		return RELMQ_OK;
 
 	if (d->row.key_batch != NULL && !waits)
@@ -183,11 +184,19 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 		relmq_code code = relmq__deferred_begin(&o->deferred, d, d->worker.delay_ms, err);
 		if (code != RELMQ_OK)
 			return code;
-		o->queues[d->queue_index].deferred_version++;
+		q->deferred_version++;
 		RELMQ_FAIL_POINT("consumer.deferred");
 	} else if (d->worker.delay_ms > 0 && is_native(o, d)) {
 		relmq_code code = requeue(o, d, err);
 		if (code != RELMQ_OK)
+			return code;
+	}
+
+	/* Decided before the answer to a saga, which takes an undo's role away. */
+	bool may_hold_key = is_given_up(d) && relmq__on_park_holds_key(q, d);
+	if (may_hold_key) {
+		relmq_code code = relmq__on_park_await_turn(o, d, err);
+		if (code != RELMQ_OK || relmq__state_is_final(d->state))
 			return code;
 	}
 
@@ -207,6 +216,12 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 
 	RELMQ_FAIL_POINT("consumer.failure_recorded");
 	log_retry(o, d);
+
+	if (may_hold_key && !d->deferral.is_refused) {
+		relmq_code code = relmq__on_park_hold(o, d, err);
+		if (code != RELMQ_OK)
+			return code;
+	}
 	return has_tiers || relmq__state_is_final(d->state) ? RELMQ_OK : park(o, d, err);
 }
 

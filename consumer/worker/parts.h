@@ -203,6 +203,20 @@ void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, re
 /** For a batch that the database ended: it runs again, whole, in halves, or without its locked claims. */
 void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err);
 
+/* --- on_park.c -------------------------------------------------------------------------------- */
+
+/* For outcome.c: "on_park": "hold_key". After RELMQ_EDB the delivery keeps its state; try again. */
+
+/** Checks at the start that the tables have addition 33, and the account its rights. RELMQ_ESCHEMA says what to do. */
+RELMQ_CHECK relmq_code relmq__on_park_check(relmq__db *db, relmq_error *err);
+/** For a delivery that is to be parked: whether it holds its key. */
+bool relmq__on_park_holds_key(const relmq__work_queue *q, const relmq_delivery *d);
+/** Call before the failure is recorded. A delivery from the broker can be rejected on arrival, while earlier messages
+ *  of its key still wait in a list. It then joins that list and becomes DEFERRED, and is rejected again in its turn. */
+RELMQ_CHECK relmq_code relmq__on_park_await_turn(relmq__outcomes *o, relmq_delivery *d, relmq_error *err);
+/** Parks the delivery, which gets a final state. If the tables cannot take it, it stays REJECT, and holds no key. */
+RELMQ_CHECK relmq_code relmq__on_park_hold(relmq__outcomes *o, relmq_delivery *d, relmq_error *err);
+
 /* --- alone.c ---------------------------------------------------------------------------------- */
 
 /* A crash ends the handlers of all workers. So only a start that a message makes alone in the process counts towards

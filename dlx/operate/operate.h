@@ -95,6 +95,7 @@ typedef struct relmq__waiting_queue { /* where the messages of a work queue wait
 	const char *queue, *inbox;
 	char tiers[1001];        /* their delays, with commas */
 	bool native, paused;     /* the work queue delays its retries itself; the queue is paused by hand */
+	int64_t resumed_us;      /* the end of its last pause by hand, since 1970; or 0 */
 	relmq__catalog *catalog; /* these two stop a change; each may be NULL */
 	const volatile sig_atomic_t *stop;
 } relmq__waiting_queue;

@@ -13,6 +13,7 @@
 #include "mq/encode.h"
 #include "mq/topology.h"
 #include "outbox/moved.h"
+#include "records/deferred_row.h"
 #include "records/deferred_table.h"
 #include "records/failure_table.h"
 #include "records/inbox.h"
@@ -148,10 +149,28 @@ static relmq_code move_rows(relmq__transfer *t, relmq__resend *r, const char *to
 	return code == RELMQ_OK ? relmq__deferred_table_remove(t->db, t->inbox, moved, *count, err) : code;
 }
 
+/* In the new queue, the later messages of such a key would run before the parked one. */
+static relmq_code refuse_placeholders(relmq__transfer *t, relmq_error *err)
+{
+	int64_t any = 0;
+	relmq_code code = relmq__db_number(t->db, 0, &any, err,
+	    "SELECT 1 FROM message_deferred d WHERE consumer = %s:bytes AND " RELMQ__SQL_IS_PLACEHOLDER("d") " LIMIT 1",
+	    t->inbox);
+	if (code != RELMQ_OK || any == 0)
+		return code;
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "parked messages hold their keys, whose order a move would break: first replay or drop them; see `relmq"
+	    " parked list`");
+}
+
 relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_error *err)
 {
 	relmq__resend r;
-	relmq_code code = open_resend(t, &r, false, err);
+	relmq_code code = refuse_placeholders(t, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	code = open_resend(t, &r, false, err);
 	for (size_t count = 1; code == RELMQ_OK && count > 0;)
 		code = move_rows(t, &r, to, &count, err);
 	relmq__resend_free(&r);

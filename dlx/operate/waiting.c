@@ -16,10 +16,12 @@
 #include "dlx/table/parked_json.h"
 #include "dlx/table/parked_table.h"
 #include "mq/encode.h"
+#include "mq/fields.h"
 #include "records/deferred_row.h"
 #include "records/deferred_table.h"
 #include "records/failure_table.h"
 #include "records/inbox.h"
+#include "records/source.h"
 
 enum { BATCH = 100, TRIES = 3 };
 enum { KEY, ID, ATTEMPTS, REASON, PROPERTIES, HEADERS, PAYLOAD, IS_OPEN };
@@ -95,11 +97,17 @@ static void meanwhile(void *arg)
 	    (q->catalog != NULL && relmq__catalog_is_stopped(q->catalog));
 }
 
-static relmq_code park(moving *m, relmq__msg *msg, int64_t attempts, const char *last, relmq_error *err)
+/* False: out of memory. */
+static bool address_to_parking(const moving *m, relmq__msg *msg, int64_t attempts, const char *last)
 {
 	char reason[RELMQ_REASON_SIZE];
 	(void) snprintf(reason, sizeof(reason), "parked by hand%s%s", last[0] != '\0' ? ": " : "", last);
-	if (!relmq__ladder_to_parking(msg, m->q->queue, (unsigned) attempts, reason))
+	return relmq__ladder_to_parking(msg, m->q->queue, (unsigned) attempts, reason);
+}
+
+static relmq_code park(moving *m, relmq__msg *msg, int64_t attempts, const char *last, relmq_error *err)
+{
+	if (!address_to_parking(m, msg, attempts, last))
 		return relmq__fail_nomem(err);
 	return relmq__parked_table_add(&m->table, msg, m->q->queue, err);
 }
@@ -113,7 +121,7 @@ static void copy_out(relmq__opened *out, const relmq__msg *msg)
 
 /* --- message_deferred ------------------------------------------------------------------------ */
 
-/* Reads and decodes a row. *msg is NULL if the row has gone or is damaged. The caller frees *res and *msg. The column
+/* Reads and decodes a row. *msg is NULL if the row has gone, is parked or is damaged. The caller frees *res and *msg. The column
  * IS_OPEN is 1 during a call, 0 if the message is done, and otherwise NULL. */
 static relmq_code read_row(
     const moving *m, const relmq__chosen *c, MYSQL_RES **res, MYSQL_ROW *row, relmq__msg **msg, relmq_error *err)
@@ -123,9 +131,9 @@ static relmq_code read_row(
 	    " (SELECT i.state <> " RELMQ__SQL_INBOX_DONE " FROM message_inbox i"
 	    " WHERE i.consumer = d.consumer AND i.msg_id = d.msg_id AND (i.state = " RELMQ__SQL_INBOX_DONE
 	    " OR i.lease_until > NOW(6)))"
-	    " FROM message_deferred d FORCE INDEX (position) WHERE position = %llu AND %s = %llu%s",
+	    " FROM message_deferred d FORCE INDEX (position) WHERE position = %llu AND %s = %llu AND NOT %s%s",
 	    (unsigned long long) c->handle, RELMQ__BORN_US("created_at"), (unsigned long long) c->born_us,
-	    m->record != NULL ? " FOR UPDATE" : "");
+	    RELMQ__SQL_IS_PLACEHOLDER("d"), m->record != NULL ? " FOR UPDATE" : "");
 
 	*msg = NULL;
 	if (code != RELMQ_OK)
@@ -153,6 +161,36 @@ typedef struct list { /* the list whose first row the transaction has locked */
 	bool leased;       /* or a row is in an open call: a replay would reverse the rows if later ones went first */
 } list;
 
+/* Asks whether the message will hold its key: its queue has "on_park": "hold_key", and it is first in that key's list. */
+static relmq_code will_hold_key(
+    const moving *m, const list *l, uint64_t position, const relmq__msg *msg, bool *holds, relmq_error *err)
+{
+	const relmq__consumer_queue *entry = relmq__settings_consumed(m->q->settings, m->q->queue);
+	bool is_list_of_key = relmq__bytes_are(l->name, RELMQ__WHOLE_QUEUE) ||
+	    relmq__bytes_equal(l->name, relmq__msg_header_bytes(msg, "x-relmq-key"));
+	int64_t first = 0;
+	relmq_code code = RELMQ_OK;
+
+	if (entry != NULL && entry->on_park == RELMQ__PARK_HOLD_KEY && is_list_of_key)
+		code = relmq__db_number(m->q->db, 0, &first, err,
+		    "SELECT MIN(position) FROM message_deferred WHERE consumer = %s:bytes AND business_key = %.*s:bytes",
+		    m->q->inbox, RELMQ__BYTES(l->name));
+
+	*holds = (uint64_t) first == position;
+	return code;
+}
+
+/* Parks the message, and leaves its row as its placeholder. */
+static relmq_code park_in_place(const moving *m, uint64_t position, MYSQL_ROW row, relmq__msg *msg, relmq_error *err)
+{
+	uint64_t parked_id = 0;
+	if (!address_to_parking(m, msg, relmq__field_number(row[ATTEMPTS]), row[REASON]))
+		return relmq__fail_nomem(err);
+
+	relmq_code code = relmq__parked_table_insert(m->q->db, msg, m->q->queue, position, &parked_id, err);
+	return code == RELMQ_OK ? relmq__deferred_table_keep_place(m->q->db, position, parked_id, err) : code;
+}
+
 static relmq_code park_row(
     moving *m, list *l, const relmq__chosen *c, MYSQL_ROW row, size_t key_len, relmq__msg *msg, relmq_error *err)
 {
@@ -167,10 +205,16 @@ static relmq_code park_row(
 	    memcmp(row[KEY], l->key, key_len) != 0)
 		return code;
 
+	bool holds = false;
+	code = will_hold_key(m, l, c->handle, msg, &holds, err);
+	if (code == RELMQ_OK && holds)
+		code = park_in_place(m, c->handle, row, msg, err);
+	else if (code == RELMQ_OK)
+		code = park(m, msg, relmq__field_number(row[ATTEMPTS]), row[REASON], err);
+
 	note(m, row[ID]);
-	code = park(m, msg, relmq__field_number(row[ATTEMPTS]), row[REASON], err);
 	relmq__failure_note(&m->failures, msg, RELMQ__FAILURE_PARKED, m->q->queue, m->q->inbox);
-	return code == RELMQ_OK ? relmq__deferred_table_delete(m->q->db, c->handle, err) : code;
+	return code == RELMQ_OK && !holds ? relmq__deferred_table_delete(m->q->db, c->handle, err) : code;
 }
 
 /* Retries or parks rows of one list, in the open transaction. */

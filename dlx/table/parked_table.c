@@ -69,13 +69,12 @@ static bool add_digest(relmq__parked_table *t, const relmq__msg *msg, const char
 		{ msg->body.bytes, msg->body.len } };
 
 	if ((msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) == 0) {
-		relmq__buf_adds(&t->row, "NULL)");
+		relmq__buf_adds(&t->row, "NULL");
 		return true;
 	}
 
 	bool ok = relmq__digest(digest, parts, sizeof(parts) / sizeof(parts[0]));
 	relmq__sql_bytes(&t->row, digest, sizeof(digest));
-	relmq__buf_adds(&t->row, ")");
 	return ok;
 }
 
@@ -113,7 +112,11 @@ static bool build_row(relmq__parked_table *t, const relmq__msg *msg, const char 
 	relmq__sql_bytes(row, msg->body.bytes, msg->body.len);
 	relmq__buf_adds(row, ",");
 
-	return add_digest(t, msg, queue) && !row->failed && !t->properties.failed && !t->headers.failed;
+	bool has_digest = add_digest(t, msg, queue);
+	if (t->placeholder != 0)
+		relmq__buf_addf(row, ",%llu", (unsigned long long) t->placeholder);
+	relmq__buf_adds(row, ")");
+	return has_digest && !row->failed && !t->properties.failed && !t->headers.failed;
 }
 
 relmq_code relmq__parked_table_add(relmq__parked_table *t, const relmq__msg *msg, const char *queue, relmq_error *err)
@@ -129,11 +132,13 @@ relmq_code relmq__parked_table_add(relmq__parked_table *t, const relmq__msg *msg
 	if (code != RELMQ_OK)
 		return code;
 
-	relmq__buf_adds(&t->sql,
-	    t->sql.len > 0 ? ","
-	                   : "INSERT INTO message_parked (queue, msg_id, business_key, type, reason,"
-	                     " attempts, exchange, routing_key, published_at, properties, headers,"
-	                     " payload, digest) VALUES ");
+	if (t->sql.len > 0)
+		relmq__buf_adds(&t->sql, ",");
+	else
+		relmq__buf_addf(&t->sql,
+		    "INSERT INTO message_parked (queue, msg_id, business_key, type, reason, attempts, exchange,"
+		    " routing_key, published_at, properties, headers, payload, digest%s) VALUES ",
+		    t->placeholder != 0 ? ", placeholder" : "");
 	relmq__buf_add(&t->sql, t->row.data, t->row.len);
 	return RELMQ_OK;
 }
@@ -142,9 +147,30 @@ relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq_error *err)
 {
 	if (t->sql.len == 0 && !t->sql.failed)
 		return RELMQ_OK;
-	relmq__buf_adds(&t->sql, " ON DUPLICATE KEY UPDATE parked_at = parked_at");
+
+	/* LAST_INSERT_ID(id) makes the server report the id of a row that is there already. */
+	relmq__buf_addf(&t->sql, " ON DUPLICATE KEY UPDATE %s",
+	    t->placeholder != 0 ? "id = LAST_INSERT_ID(id), placeholder = VALUES(placeholder)"
+	                        : "parked_at = parked_at");
 	relmq_code code = relmq__db_run(t->db, &t->sql, NULL, err);
 	relmq__buf_trim(&t->sql, 2 * STATEMENT_BYTES);
+	return code;
+}
+
+relmq_code relmq__parked_table_insert(
+    relmq__db *db, const relmq__msg *msg, const char *queue, uint64_t placeholder, uint64_t *id, relmq_error *err)
+{
+	relmq__parked_table t = { .db = db, .placeholder = placeholder };
+	relmq_code code = relmq__parked_table_add(&t, msg, queue, err);
+	if (code == RELMQ_OK)
+		code = relmq__parked_table_write(&t, err);
+	relmq__parked_table_free(&t);
+
+	/* A question, because the check that the server is writable may have followed the INSERT. */
+	int64_t inserted = 0;
+	if (code == RELMQ_OK && placeholder != 0)
+		code = relmq__db_number(db, 0, &inserted, err, "SELECT LAST_INSERT_ID()");
+	*id = (uint64_t) inserted;
 	return code;
 }
 

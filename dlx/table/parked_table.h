@@ -15,6 +15,7 @@ typedef struct relmq__parked_table {
 	relmq__db *db;
 	relmq__buf sql; /* the growing INSERT, or another statement between two INSERTs */
 	relmq__buf row, properties, headers;
+	uint64_t placeholder; /* only during relmq__parked_table_insert() */
 } relmq__parked_table;
 
 void relmq__parked_table_free(relmq__parked_table *t);
@@ -26,6 +27,11 @@ RELMQ_CHECK relmq_code relmq__parked_table_add(
     relmq__parked_table *t, const relmq__msg *msg, const char *queue, relmq_error *err);
 /** Commits the added messages. After a failure none of them may count as written. */
 RELMQ_CHECK relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq_error *err);
+
+/** Stores one message, like the two functions above. `placeholder` is the position of the row of message_deferred that
+ *  keeps the message's place, or 0. With a placeholder, *id becomes the id of the message's row. */
+RELMQ_CHECK relmq_code relmq__parked_table_insert(
+    relmq__db *db, const relmq__msg *msg, const char *queue, uint64_t placeholder, uint64_t *id, relmq_error *err);
 
 typedef struct relmq__parked_row {
 	relmq__row_name name;

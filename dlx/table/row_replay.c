@@ -17,6 +17,7 @@ static void on_arrived(void *arg, uint64_t index, const relmq__msg *msg)
 {
 	relmq__row_replay *r = arg;
 	(void) msg;
+	r->arrived_places[r->arrived_count] = r->placeholders[index];
 	r->arrived[r->arrived_count++] = r->sending[index].name; /* at most RELMQ__TAKE_MAX rows were leased */
 }
 
@@ -33,7 +34,9 @@ static void on_meanwhile(void *arg)
  * again when its lease ends. */
 static relmq_code mark_replayed(relmq__row_replay *r, relmq_error *err)
 {
-	relmq_code code = relmq__parked_table_replayed(r->table, r->arrived, r->arrived_count, err);
+	relmq_code code = relmq__placeholders_remove(r->table->db, r->arrived_places, r->arrived_count, err);
+	if (code == RELMQ_OK)
+		code = relmq__parked_table_replayed(r->table, r->arrived, r->arrived_count, err);
 	if (code != RELMQ_OK)
 		return code;
 	r->replayed += r->arrived_count;
@@ -72,18 +75,48 @@ static void warn_of_forgotten(const relmq__row_replay *r, const relmq__parked_ro
 		    forgotten);
 }
 
-/* Takes the messages. Fails only when the connection fails. */
+static relmq_code find_placeholders(relmq__row_replay *r, const relmq__parked_row *rows, size_t count, relmq_error *err)
+{
+	relmq__row_name names[RELMQ__TAKE_MAX];
+	for (size_t i = 0; i < count; i++)
+		names[i] = rows[i].name;
+	return relmq__placeholders_find(r->table->db, names, count, r->placeholders, err);
+}
+
+/* Takes the message. One that holds its key runs in its placeholder, unless a person has given it another queue. */
+static relmq_code replay(relmq__row_replay *r, const relmq__parked_row *row, size_t index, relmq_error *err)
+{
+	const relmq__address to = { amqp_empty_bytes, amqp_cstring_bytes(row->queue) };
+	relmq__placeholder *p = &r->placeholders[index];
+	relmq_code code = RELMQ_OK;
+	bool returns = false, done = false;
+
+	if (p->position != 0)
+		code = relmq__placeholder_is_of(r->table->db, r->settings, *p, row->queue, &returns, err);
+	if (code == RELMQ_OK && returns) {
+		code = relmq__placeholder_replay(r->table->db, *p, row->msg, row->queue, &done, err);
+		p->position = 0; /* the row is the message itself again, and must stay */
+	}
+	if (code == RELMQ_OK && !done)
+		return relmq__resend_one(&r->out, row->msg, index, &to, err);
+
+	if (code == RELMQ_OK)
+		on_arrived(r, index, row->msg);
+	relmq__msg_free(row->msg);
+	return code;
+}
+
+/* Takes the messages. After a failure, those that have not arrived are due again when their leases end. */
 static relmq_code send_rows(relmq__row_replay *r, const relmq__parked_row *rows, size_t count, relmq_error *err)
 {
 	relmq_error later;
-	relmq_code code = RELMQ_OK;
+	relmq_code code = find_placeholders(r, rows, count, err);
 	r->sending = rows;
 	r->sending_ms = relmq__now_ms();
 
 	for (size_t i = 0; i < count; i++) {
-		const relmq__address to = { amqp_empty_bytes, amqp_cstring_bytes(rows[i].queue) };
 		if (code == RELMQ_OK)
-			code = relmq__resend_one(&r->out, rows[i].msg, i, &to, err);
+			code = replay(r, &rows[i], i, err);
 		else
 			relmq__msg_free(rows[i].msg);
 	}

@@ -6,6 +6,7 @@
 #include "base/outage.h"
 #include "dlx/parking/resend.h"
 #include "dlx/table/parked_table.h"
+#include "dlx/table/placeholder.h"
 
 typedef struct relmq__row_replay {
 	/* set by the caller */
@@ -20,6 +21,8 @@ typedef struct relmq__row_replay {
 	const relmq__parked_row *sending;         /* the leased rows; the resend's tag is an index */
 	relmq__row_name arrived[RELMQ__TAKE_MAX]; /* rows that are confirmed and not yet marked */
 	size_t arrived_count;
+	relmq__placeholder placeholders[RELMQ__TAKE_MAX];   /* of the leased rows */
+	relmq__placeholder arrived_places[RELMQ__TAKE_MAX]; /* of the confirmed rows */
 	uint64_t replayed, logged;
 } relmq__row_replay;
 

@@ -1,6 +1,7 @@
 /* dlx/table/row_walk.c - reads the rows in portions, asks about each, and then claims and settles the chosen ones. */
 #include "dlx/table/row_walk.h"
 
+#include <poll.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -8,6 +9,8 @@
 #include "base/failpoint.h"
 #include "dlx/parking/resend.h"
 #include "dlx/table/parked_table.h"
+#include "dlx/table/placeholder.h"
+#include "records/ladder_names.h"
 
 enum { PORTION_BYTES = 8 << 20, SETTLE_MS = 1000 /* the longest time for which decisions are collected */ };
 
@@ -27,6 +30,8 @@ typedef struct run {
 	row_decision chosen[RELMQ__TAKE_MAX];
 	relmq__row_name chosen_names[RELMQ__TAKE_MAX], arrived[RELMQ__TAKE_MAX], drops[RELMQ__TAKE_MAX];
 	size_t chosen_count, arrived_count, drop_count;
+	/* The placeholders of the rows in the three lists above. */
+	relmq__placeholder placeholders[RELMQ__TAKE_MAX], arrived_places[RELMQ__TAKE_MAX], drop_places[RELMQ__TAKE_MAX];
 } run;
 
 static bool stopped(const run *r)
@@ -47,6 +52,7 @@ static relmq_code revive(const run *r, relmq_error *err)
 static void on_arrived(void *arg, uint64_t index, const relmq__msg *msg)
 {
 	run *r = arg;
+	r->arrived_places[r->arrived_count] = r->placeholders[index];
 	r->arrived[r->arrived_count++] = r->chosen_names[index];
 	r->walk->replayed++;
 	if (r->walk->arrived != NULL)
@@ -64,12 +70,70 @@ static void on_meanwhile(void *arg)
 
 /* --- settling --------------------------------------------------------------------------------- */
 
+/* Waits until the walk's rate allows a replay that does not pass the resend. False: the walk was stopped. */
+static bool await_rate(run *r)
+{
+	enum { STEP_MS = 10 };
+	while (!r->give_up && !relmq__rate_take(&r->resend.rate, relmq__now_us())) {
+		(void) poll(NULL, 0, STEP_MS);
+		on_meanwhile(r);
+	}
+	return !r->give_up;
+}
+
+/* Replays a message in its placeholder, if it holds its key and goes back to that queue. Sets *is_over unless the
+ * message must also be sent, as for the other queues of its first destination. */
+static relmq_code replay_in_place(run *r, size_t index, bool *is_over, relmq_error *err)
+{
+	const row_decision *c = &r->chosen[index];
+	relmq__placeholder *p = &r->placeholders[index];
+	relmq__db *db = r->from->db;
+	char queue[RELMQ__QUEUE_NAME_SIZE];
+
+	bool is_direct = c->to.exchange.len == 0;
+	bool returns = !is_direct && r->walk->to.kind == RELMQ__TO_ORIGIN;
+	relmq_code code = RELMQ_OK;
+	(void) snprintf(queue, sizeof(queue), "%.*s", RELMQ__BYTES(c->to.routing_key));
+	if (is_direct)
+		code = relmq__placeholder_is_of(db, r->from->settings, *p, queue, &returns, err);
+	if (code != RELMQ_OK || !returns)
+		return code;
+
+	*is_over = is_direct && !await_rate(r);
+	if (*is_over)
+		return RELMQ_OK;
+
+	bool done = false;
+	code = relmq__placeholder_replay(db, *p, c->msg, r->walk->queue, &done, err);
+	p->position = 0; /* the row is the message itself again, and must stay */
+
+	*is_over = code == RELMQ_OK && done && is_direct;
+	if (*is_over)
+		on_arrived(r, index, c->msg);
+	return code;
+}
+
+/* Takes the message. */
+static relmq_code replay(run *r, size_t index, relmq_error *err)
+{
+	const row_decision *c = &r->chosen[index];
+	bool is_over = false;
+	relmq_code code = r->placeholders[index].position != 0 ? replay_in_place(r, index, &is_over, err) : RELMQ_OK;
+	if (code == RELMQ_OK && !is_over)
+		return relmq__resend_one(&r->resend, c->msg, index, &c->to, err);
+
+	relmq__msg_free(c->msg);
+	return code;
+}
+
 /* Claims the chosen rows, sends those to be replayed, and lists those to be dropped. A row that another program has
  * taken since it was read counts as not seen. */
 static relmq_code claim_and_send(run *r, relmq_error *err)
 {
 	bool claimed[RELMQ__TAKE_MAX] = { false };
 	relmq_code code = revive(r, err);
+	if (code == RELMQ_OK)
+		code = relmq__placeholders_find(r->from->db, r->chosen_names, r->chosen_count, r->placeholders, err);
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_claim(&r->table, r->chosen_names, r->chosen_count, claimed, err);
 
@@ -79,9 +143,10 @@ static relmq_code claim_and_send(run *r, relmq_error *err)
 			r->walk->seen -= code == RELMQ_OK;
 			relmq__msg_free(c->msg);
 		} else if (c->msg == NULL) {
+			r->drop_places[r->drop_count] = r->placeholders[i];
 			r->drops[r->drop_count++] = r->chosen_names[i];
 		} else {
-			code = relmq__resend_one(&r->resend, c->msg, i, &c->to, err);
+			code = replay(r, i, err);
 		}
 	}
 
@@ -98,6 +163,8 @@ static relmq_code mark_replayed(run *r, relmq_code code, relmq_error *err)
 
 	relmq_error *why = code == RELMQ_OK ? err : &later;
 	relmq_code marked = r->arrived_count > 0 ? revive(r, why) : RELMQ_OK;
+	if (marked == RELMQ_OK)
+		marked = relmq__placeholders_remove(r->from->db, r->arrived_places, r->arrived_count, why);
 	if (marked == RELMQ_OK)
 		marked = relmq__parked_table_replayed(&r->table, r->arrived, r->arrived_count, why);
 	return code == RELMQ_OK ? marked : code;
@@ -116,6 +183,8 @@ static relmq_code settle(run *r, relmq_error *err)
 
 	code = w->save != NULL ? w->save(w->arg, err) : RELMQ_OK;
 	RELMQ_FAIL_POINT("dlx.saved");
+	if (code == RELMQ_OK)
+		code = relmq__placeholders_remove(r->from->db, r->drop_places, r->drop_count, err);
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_delete(&r->table, r->drops, r->drop_count, err);
 

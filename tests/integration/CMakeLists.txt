@@ -27,7 +27,8 @@ function(relmq_integration_test name)
       FAIL_REGULAR_EXPRESSION "${relmq_failing_output}")
 endfunction()
 
-foreach(part admin common consumer consumer/beside_application consumer/failure consumer/once_per
+foreach(part admin common consumer consumer/beside_application consumer/dead_letters consumer/failure
+    consumer/once_per
     consumer/partitions consumer/transaction credentials dlx examples
     handlers policies programs publisher publisher/store publisher/wire saga telemetry)
   include(${part}/tests.cmake)

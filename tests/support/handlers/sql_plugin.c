@@ -1,9 +1,11 @@
 /* sql_plugin.c - a plugin that runs each line of the body as a statement. With the argument "step" it does so in one
- * step of relmq/step.h. The line "crash" kills the process: the tests take an abort for a fault of relmq. */
+ * step of relmq/step.h. With "prepared" it prepares and closes each statement, and gives no reason for a failure.
+ * The line "crash" kills the process: the tests take an abort for a fault of relmq. */
 #include <relmq/plugin.h>
 #include <relmq/step.h>
 
 #include <signal.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +16,17 @@ static int open_plugin(const char *argument, void **state, relmq_error *err)
 	return *state == NULL;
 }
 
-static relmq_verdict run_lines(MYSQL *tx, void *delivery)
+static bool run_prepared(MYSQL *tx, const char *sql, size_t len)
+{
+	MYSQL_STMT *statement = mysql_stmt_init(tx);
+	bool ok =
+	    statement != NULL && mysql_stmt_prepare(statement, sql, len) == 0 && mysql_stmt_execute(statement) == 0;
+	if (statement != NULL)
+		(void) mysql_stmt_close(statement);
+	return ok;
+}
+
+static relmq_verdict run_body(MYSQL *tx, relmq_delivery *delivery, bool prepares)
 {
 	size_t size;
 	const char *body = relmq_delivery_body(delivery, &size);
@@ -23,7 +35,9 @@ static relmq_verdict run_lines(MYSQL *tx, void *delivery)
 		len = end != NULL ? (size_t) (end - body) - at : size - at;
 		if (len == strlen("crash") && memcmp(body + at, "crash", len) == 0)
 			(void) raise(SIGKILL);
-		if (mysql_real_query(tx, body + at, len) != 0) {
+		if (prepares && !run_prepared(tx, body + at, len))
+			return RELMQ_RETRY;
+		if (!prepares && mysql_real_query(tx, body + at, len) != 0) {
 			relmq_delivery_reason(delivery, "%s", mysql_error(tx));
 			return RELMQ_RETRY;
 		}
@@ -31,9 +45,16 @@ static relmq_verdict run_lines(MYSQL *tx, void *delivery)
 	return RELMQ_DONE;
 }
 
+static relmq_verdict run_lines(MYSQL *tx, void *delivery)
+{
+	return run_body(tx, delivery, false);
+}
+
 static relmq_verdict on_message(relmq_delivery *d, MYSQL *tx, void *argument)
 {
-	return strcmp(argument, "step") == 0 ? relmq_step(d, NULL, "lines", run_lines, d) : run_lines(tx, d);
+	if (strcmp(argument, "step") == 0)
+		return relmq_step(d, NULL, "lines", run_lines, d);
+	return run_body(tx, d, strcmp(argument, "prepared") == 0);
 }
 
 RELMQ_API const relmq_plugin *relmq_plugin_entry(void)

@@ -65,7 +65,7 @@ static void print_default(const relmq__config_key *k, const char *recommended)
 	if (recommended != NULL) {
 		const char *quote = relmq__config_is_bare(k) ? "" : "\"";
 		int len = (int) strcspn(recommended, ",;");
-		(void) printf("`%s%.*s%s` [with defaults 0.6](#defaults)", quote, len, recommended, quote);
+		(void) printf("`%s%.*s%s` [with defaults 0.7](#defaults)", quote, len, recommended, quote);
 	} else if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
 		(void) printf("required");
 	} else if (relmq__config_is_bare(k)) {

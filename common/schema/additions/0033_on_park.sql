@@ -1,0 +1,4 @@
+-- The queue's key on_park: a parked message and its placeholder name each other.
+ALTER TABLE message_deferred ADD COLUMN parked_id BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */;
+-- This column comes last, so a program that finds it can rely on the other.
+ALTER TABLE message_parked ADD COLUMN placeholder BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */;

@@ -1,0 +1,143 @@
+/* consumer/transaction/cause.c - finds the SQL error behind a handler's failure, and says whose fault it is.
+ * external/calls.c then decides what the failure costs. Needs the session as the handler has left it. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "consumer/transaction/transaction.h"
+
+/* In place of an outage_limit of 0s, with which a single deadlock would park a message that has had no effect. */
+enum { VOID_RUNS_MS = 6 * 60 * 60 * 1000 };
+
+/* --- the error of a C handler ------------------------------------------------------------------ */
+
+/* Copies the number and the text of the session's last error from the server into `error`. Returns the error's place
+ * among the server's conditions, from 1; 0: there is no error. */
+static unsigned read_first_error(relmq__db *db, NET *error)
+{
+	enum { LEVEL, NUMBER, TEXT };
+	relmq_error ignored; /* the caller looks at the session's own error */
+	MYSQL_RES *rows = NULL;
+	if (relmq__db_askf(db, &rows, &ignored, "SHOW WARNINGS") != RELMQ_OK)
+		return 0;
+
+	unsigned place = 1;
+	MYSQL_ROW row = mysql_fetch_row(rows);
+	for (; row != NULL && strcmp(row[LEVEL], "Error") != 0; place++)
+		row = mysql_fetch_row(rows);
+
+	bool is_found = row != NULL;
+	if (is_found) {
+		error->last_errno = (unsigned) relmq__field_number(row[NUMBER]);
+		(void) snprintf(error->last_error, sizeof(error->last_error), "%s", row[TEXT]);
+	}
+
+	mysql_free_result(rows);
+	return is_found ? place : 0;
+}
+
+/* Only GET DIAGNOSTICS shows a SQLSTATE, and only through a variable. */
+static void read_sqlstate(relmq__db *db, unsigned place, NET *error)
+{
+	relmq_error ignored; /* the error's number alone tells the cause in many cases */
+	MYSQL_RES *rows = NULL;
+
+	relmq_code code = relmq__db_runf(
+	    db, NULL, &ignored, "GET DIAGNOSTICS CONDITION %u @relmq_sqlstate = RETURNED_SQLSTATE", place);
+	if (code == RELMQ_OK)
+		code = relmq__db_askf(db, &rows, &ignored, "SELECT COALESCE(@relmq_sqlstate, 'HY000')");
+
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
+	(void) snprintf(error->sqlstate, sizeof(error->sqlstate), "%s", row != NULL ? row[0] : "HY000");
+	mysql_free_result(rows);
+}
+
+/* Closing a statement leaves no count of affected rows. With such a count, the handler's last statement has
+ * succeeded. */
+void relmq__cause_recover_error(relmq__db *db)
+{
+	if (mysql_errno(db->mysql) != 0 || mysql_affected_rows(db->mysql) != UINT64_MAX)
+		return;
+
+	NET error = db->mysql->net;
+	unsigned place = read_first_error(db, &error);
+	if (place > 0)
+		read_sqlstate(db, place, &error);
+
+	/* If the session was lost meanwhile, that is the error to act on. */
+	if (!relmq__db_is_outage(relmq__db_classify(mysql_errno(db->mysql))))
+		relmq__db_put_error_back(db->mysql, &error);
+}
+
+/* --- the cause --------------------------------------------------------------------------------- */
+
+/* The problem statement-fails shows the reason, which must name what the database lacks. */
+static void add_servers_words(MYSQL *mysql, relmq_delivery *d)
+{
+	char given[RELMQ_REASON_SIZE];
+	if (strstr(d->reason, mysql_error(mysql)) != NULL)
+		return;
+
+	memcpy(given, d->reason, sizeof(given));
+	relmq_delivery_reason(d, "error %u: %s; %s", mysql_errno(mysql), mysql_error(mysql), given);
+}
+
+/* A `sql` handler has set the cause itself, because it may have run further statements after the one that failed. */
+void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d)
+{
+	MYSQL *mysql = t->db->mysql;
+	if (t->queue->settings->on_error != RELMQ__ERROR_BY_CAUSE || d->handler.pause_ms > 0) {
+		d->handler.cause = RELMQ__CAUSED_BY_UNKNOWN;
+		return;
+	}
+	if (!t->queue->handler->ops->runs_user_code || mysql_errno(mysql) == 0)
+		return;
+
+	d->handler.cause = relmq__db_cause_of(mysql_errno(mysql), mysql_sqlstate(mysql));
+	if (d->handler.cause == RELMQ__CAUSED_BY_DATABASE)
+		add_servers_words(mysql, d);
+}
+
+bool relmq__cause_is_handler(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err)
+{
+	char limit[RELMQ__DURATION_SIZE];
+	relmq__duration_text(t->steps.limit.ms, limit);
+
+	if (t->steps.exceeded)
+		relmq_delivery_reason(
+		    d, "no answer within %s: raise handler_timeout, or make the handler faster", limit);
+	else if (relmq__db_took_too_long(err))
+		relmq_delivery_reason(d, "%s", err->text);
+	else if (err->native == CR_COMMANDS_OUT_OF_SYNC || err->native == ER_XAER_RMFAIL)
+		relmq_delivery_reason(d, "the handler left its session unusable: %s", err->text);
+	else
+		return false;
+	return true;
+}
+
+bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err)
+{
+	char limit[RELMQ__DURATION_SIZE];
+	int64_t outage_limit_ms = t->queue->settings->outage_limit_ms, now_ms = relmq__now_ms();
+
+	/* The server has taken the claim, so it may lack room only for this statement, as in a full table. The message
+	 * then waits like one whose table is missing: in message_deferred, where people see it and other keys pass it. */
+	bool lacks_room = t->db->class == RELMQ__DB_BACK_OFF && t->steps.lost.code == RELMQ_OK;
+	if (lacks_room && outage_limit_ms > 0) {
+		d->handler.cause = RELMQ__CAUSED_BY_DATABASE;
+		relmq_delivery_reason(d, "%s", err->text);
+		return true;
+	}
+
+	/* Any other error mostly passes, so the message just runs again, but not for ever. */
+	int64_t limit_ms = outage_limit_ms > 0 ? outage_limit_ms : VOID_RUNS_MS;
+	if (d->txn.voided_ms == 0)
+		d->txn.voided_ms = now_ms;
+	if (now_ms - d->txn.voided_ms < limit_ms)
+		return false;
+
+	relmq__duration_text(limit_ms, limit);
+	d->handler.cause = RELMQ__CAUSED_BY_MESSAGE;
+	relmq_delivery_reason(d, "for longer than %s (outage_limit): %s", limit, err->text);
+	return true;
+}
