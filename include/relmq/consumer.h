@@ -8,14 +8,14 @@
  * the worker skips the message.
  *
  * A worker runs waiting deliveries in batches, one transaction per batch. A failed batch is rolled back and halved
- * until the failing message has a transaction of its own: see relmq_batch_fn. With "defaults": "0.6" in the
+ * until the failing message has a transaction of its own: see relmq_batch_fn. With "defaults" 0.6 or later in the
  * configuration, which we recommend, only a queue with a batch function or a batch_max has batches, because they can
  * deadlock with the application's transactions.
  *
  * The worker answers the commands and undos of a saga. A command that is given up is answered instead of being parked:
  * see docs/guides/SAGAS.md.
  *
- * Put "defaults": "0.6" into the configuration. Without that key the consumer keeps the less safe behaviour of 0.4,
+ * Put "defaults": "0.7" into the configuration. Without that key the consumer keeps the less safe behaviour of 0.4,
  * where later messages of a key pass a failed one, and logs a warning: see docs/CONFIGURATION.md.
  *
  * In a configuration, give each queue of this program "handler": {"kind": "embedded"}. relmq's programs can then use
@@ -29,7 +29,7 @@
  *             relmq_consumer_opts o = RELMQ_CONSUMER_OPTS_INIT;
  *             o.amqp_uri = "amqp://app:secret@broker/";
  *             o.mysql_dsn = "mysql://app:secret@database/shop";
- *             o.config = "{\"defaults\":\"0.6\"}";
+ *             o.config = "{\"defaults\":\"0.7\"}";
  *             relmq_code code = relmq_consumer_open(&c, &o, err);
  *             if (code == RELMQ_OK)
  *                     code = relmq_consumer_handle(c, "orders", on_order, NULL, err); // once for each queue
@@ -97,7 +97,7 @@ typedef enum relmq_verdict {
  * Another thread keeps the broker connection alive meanwhile, but nothing keeps `tx` alive. The server closes `tx`
  * after a minute of silence (or two read time-outs, if that is longer), which counts as a failed attempt.
  *
- * With "defaults": "0.6", `tx` has the isolation level of a new session; otherwise READ COMMITTED. The queue's key
+ * With "defaults" 0.6 or later, `tx` has the isolation level of a new session; otherwise READ COMMITTED. The queue's key
  * `isolation` chooses another. In these points `tx`, and a step's connection, differ from a new session:
  * - time_zone is UTC, also for NOW(): relmq cannot see which zone the application's driver chooses.
  * - sql_mode is strict, and lacks modes such as ANSI_QUOTES, because relmq's own statements share the session.
@@ -145,7 +145,7 @@ typedef struct relmq_consumer_opts {
 	/** The database's address; required; copied: `mysql://user:pass@host:port/db`, or with TLS
 	 * `mysql://user:pass@host:port/db?tls=on&cacertfile=/ca.pem` */
 	const char *mysql_dsn;
-	unsigned workers;  /**< threads that run handlers; 0: 2, or 4 with the defaults 0.6 */
+	unsigned workers;  /**< threads that run handlers; 0: 2, or 4 from the defaults 0.6 on */
 	uint16_t prefetch; /**< unacked deliveries; 0: 2 * workers (2 if not given) * batch_max, at most 2000 */
 	/** The most messages in a transaction; 0: 100, or as "defaults" says. Set 1 if effects lie outside `tx`. */
 	unsigned batch_max;
@@ -156,7 +156,7 @@ typedef struct relmq_consumer_opts {
 	 * "correlation_id", or "random" (a redelivery repeats the effect). Copied. NULL: such messages are parked. */
 	const char *id_from;
 	/** All other settings, and other defaults for the members above: either the path of a configuration file or its
-	 * content, such as {"defaults":"0.6"}, but not both. With a configuration the addresses
+	 * content, such as {"defaults":"0.7"}, but not both. With a configuration the addresses
 	 * may be left out. The keys of a queue, except `handler`, apply to the handler that is registered for that
 	 * queue. Queues without a registered handler are not consumed. `relmq-consumer --help-config` lists the
 	 * keys. */

@@ -16,7 +16,7 @@
  *             relmq_dlx *x = NULL;
  *             relmq_dlx_opts o = RELMQ_DLX_OPTS_INIT;
  *             o.amqp_uri = "amqp://app:secret@broker/";
- *             o.config = "{\"defaults\":\"0.6\"}";
+ *             o.config = "{\"defaults\":\"0.7\"}";
  *             relmq_code code = relmq_dlx_open(&x, &o, err);
  *             if (code == RELMQ_OK)
  *                     code = relmq_dlx_each(x, "orders", decide, NULL, NULL, err);

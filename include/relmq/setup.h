@@ -12,12 +12,12 @@
  *             relmq_setup_opts o = RELMQ_SETUP_OPTS_INIT;
  *             o.mysql_dsn = "mysql://owner:secret@database/shop";
  *             o.amqp_uri = "amqp://owner:secret@broker/";
- *             o.config = "{\"defaults\":\"0.6\",\"dlx\":{\"queues\":[{\"queue\":\"orders\"}]}}";
+ *             o.config = "{\"defaults\":\"0.7\",\"dlx\":{\"queues\":[{\"queue\":\"orders\"}]}}";
  *             relmq_code code = relmq_migrate(&o, err);
  *             return code == RELMQ_OK ? relmq_declare(&o, err) : code;
  *     }
  *
- * Give setup, relay and consumer the same "defaults". We recommend "0.6": see docs/CONFIGURATION.md.
+ * Give setup, relay and consumer the same "defaults". We recommend "0.7": see docs/CONFIGURATION.md.
  *
  * One task is left: the broker's policies, which limit a queue's length and redeliveries. AMQP cannot set them. Run
  * `relmq setup` once with the same configuration and rabbitmq.management_url, or rabbit-policies/apply.sh. The log has

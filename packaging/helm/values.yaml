@@ -1,6 +1,6 @@
 # docs/guides/INSTALLING.md explains the chart. Database and broker are not part of it.
 
-# relmq.json, with the keys of docs/CONFIGURATION.md. Begin a new one with `defaults: "0.6"`.
+# relmq.json, with the keys of docs/CONFIGURATION.md. Begin a new one with `defaults: "0.7"`.
 config: {}
 
 # Secret variables, such as RELMQ_MYSQL_URL, RELMQ_RABBITMQ_URL and RELMQ_SERVE_PASSWORD. The chart makes a Secret of
