@@ -327,9 +327,9 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	read_refused_rows(db, s);
 
 	read_for_each_queue(db, s, "message_parked", &parked_rows, select_parked);
-	relmq__inspect_deferred(db, s);
 	if (!s->uses_lists)
 		read_for_each_queue(db, s, "message_deferred", &relmq__any_deferred_row, select_held);
+	relmq__inspect_deferred(db, s);
 
 	if (!relmq__without_broker(s)) {
 		relmq__inspect_layouts(db, s);

@@ -27,8 +27,10 @@ enum {
 #define AS_FIRST_ROWS    " s STRAIGHT_JOIN message_deferred f FORCE INDEX (position) ON f.position = s.position"
 #define POSITIONS        ROWS_OF("position")
 /* Those of a queue's first rows that hold their keys, as `f`. The rows that are due last are read first. */
-#define HOLDERS \
-	"(" POSITIONS "next_attempt_at IS NOT NULL ORDER BY next_attempt_at DESC LIMIT %d)" AS_FIRST_ROWS " AND %s"
+#define HOLDERS_IN(range) "(" POSITIONS range " ORDER BY next_attempt_at DESC LIMIT %d)" AS_FIRST_ROWS " AND %s"
+#define HOLDERS           HOLDERS_IN("next_attempt_at IS NOT NULL")
+#define UNPARKED_HOLDERS  HOLDERS_IN("next_attempt_at < " RELMQ__SQL_NEVER_DUE)
+/* The other rows of those keys, and since when a key is held. */
 #define ROWS_OF_KEY   " message_deferred d FORCE INDEX (PRIMARY) "
 #define HAS_ITS_KEY   "d.consumer = f.consumer AND d.business_key = f.business_key"
 #define BEHIND_IT     HAS_ITS_KEY " AND d.position > f.position"
@@ -53,7 +55,8 @@ typedef struct reading {
 
 enum { KINDS = RELMQ__DEFERRED_PLACEHOLDER + 1 }; /* of row: the states, and placeholders */
 
-/* Runs r->sql. Adds the count of each state to `n`, and notes in `out` whether rows are in an outage, and since when. */
+/* Runs r->sql. Adds the count of each state to `n`, and notes in `out` whether rows are in an outage, and since
+ * when. */
 static relmq_code read_states(reading *r, int64_t n[KINDS], relmq__deferred_counts *out, relmq_error *err)
 {
 	enum { STATE, COUNT, IN_OUTAGE, FAILING_US };
@@ -202,7 +205,7 @@ static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq_e
 /* --- single messages ---------------------------------------------------------------- */
 
 /* A key is held from the first failure of its first row, which may have waited long before that. A failed message in a
- * list of its own holds no key. */
+ * list of its own holds no key. A key that a parked message holds belongs to the problem `parked`. */
 static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *err)
 {
 	bool holds_keys =
@@ -211,7 +214,7 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
 	    "SELECT 1, " HELD_SINCE " AS since, f.msg_id, f.business_key, COALESCE(f.reason, 'not tried yet')"
-	    " FROM " HOLDERS " AND (f.attempts > 0 OR %s IS NOT NULL)"
+	    " FROM " UNPARKED_HOLDERS " AND (f.attempts > 0 OR %s IS NOT NULL)"
 	    " WHERE (%d AND NOT " RELMQ__SQL_IN_OWN_LIST ")"
 	    " OR (SELECT 1 FROM" ROWS_OF_KEY "WHERE " BEHIND_IT " LIMIT 1)"
 	    " ORDER BY since LIMIT 1",
@@ -270,9 +273,12 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 	relmq_code code = r->is_prepared ? RELMQ_OK : prepare(r, err);
 	if (code == RELMQ_OK)
 		code = count(r, q, spent_ms < RELMQ_FAIL_PATIENT(FULL_COUNTS_MS), err);
-	if (code != RELMQ_OK || !r->s->uses_lists)
+	/* With a broker, the queue's oldest row stands for the held keys, unless that may wait for a parked message. */
+	bool has_placeholders = q->deferred.of[RELMQ__DEFERRED_PLACEHOLDER].count > 0;
+	if (code != RELMQ_OK || (!r->s->uses_lists && !has_placeholders))
 		return code;
 
+	q->held = (relmq__seen_messages){ .part = q->held.part };
 	code = find_passed_retry(r, q, err);
 	return code == RELMQ_OK ? find_held_key(r, q, err) : code;
 }

@@ -32,8 +32,9 @@ typedef struct relmq__rule {
 	relmq__rule_fn *find; /* NULL: the answer is no */
 	bool stands_still;
 	const char *sentence; /* the subject replaces '@'; the details of a yes follow after a colon */
-	/* Must do no harm if it is run unread, and show or do more than the sentence. The subject replaces '@' and the virtual host '^', each quoted.
-	 * A rule can append operands. After RELMQ__MYSQL stands a statement for the database's own client. */
+	/* Must do no harm if it is run unread, and show or do more than the sentence. The subject replaces '@' and the
+	 * virtual host '^', each quoted. A rule can append operands. After RELMQ__MYSQL stands a statement for the
+	 * database's own client. */
 	const char *command;
 	/* Earlier rules whose yes hides this rule. Within one scope the subjects must be equal. NULL ends the list. */
 	const char *causes[24];
@@ -102,6 +103,7 @@ void relmq__evaluation_trace(relmq__evaluation *e, const char *id, size_t len);
 /** The age of a time on the snapshot's clock; "0s" for a later time. */
 relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms);
 
+#define RELMQ__LIST_WAITING  "relmq waiting list --queue @"
 #define RELMQ__SHOW_SESSIONS RELMQ__MYSQL "SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST"
 #define RELMQ__MORE_SESSIONS "raise the limit, or lower consumer.workers"
 

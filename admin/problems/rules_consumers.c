@@ -213,7 +213,7 @@ void relmq__find_statement_fails(relmq__evaluation *e)
 		return;
 	}
 
-	/* By then, earlier releases report one of the problems that this one hides. */
+	/* By then, a script for an earlier release expects the problem queue-paused, which this one hides. */
 	if (relmq__seen_failing_ms(q) >= e->limits->message_stuck_ms)
 		e->is_expected = true;
 

@@ -73,6 +73,9 @@ void relmq__find_standstill(relmq__evaluation *e)
 		return;
 	}
 
+	if (q->progress.deferred.count > 0)
+		relmq__evaluation_advise(e, RELMQ__LIST_WAITING);
+
 	relmq__buf text = { 0 };
 	relmq__buf_addf(&text, "work waits, and nothing has been finished for %s; the cause is unknown: ",
 	    relmq__age_of((s->clock_us - since_us) / 1000000).text);

@@ -140,7 +140,7 @@ static void add_parked_places(const relmq__seen_queue *q, long long in_broker, r
 }
 
 /* Says what waits behind the parked messages that hold their keys, and whether the keys of others have gone on. */
-static void add_held_keys(const relmq__seen_queue *q, long long parked, relmq__buf *text)
+static void add_held_keys(const relmq__seen_queue *q, long long in_broker, relmq__buf *text)
 {
 	const relmq__amount holding = q->deferred.of[RELMQ__DEFERRED_PLACEHOLDER], behind = q->deferred.behind_parked;
 	if (!q->deferred.part.known)
@@ -153,14 +153,16 @@ static void add_held_keys(const relmq__seen_queue *q, long long parked, relmq__b
 		    relmq__at_least(holding), (long long) holding.count, relmq__at_least(behind),
 		    (long long) behind.count);
 
-	if (parks_with_key(q) && parked > holding.count)
+	long long in_table = q->parked.count > holding.count ? q->parked.count - holding.count : 0;
+	if (parks_with_key(q) && in_broker + in_table > 0)
 		relmq__buf_addf(text,
 		    "; %lld of the parked messages hold no key in spite of on_park, so if they have one, later messages of"
 		    " that key have gone on: they may be too large for the table, or parked by an older consumer or by hand",
-		    parked - (long long) holding.count);
+		    in_broker + in_table);
 }
 
-/* Where the order of a key depends on its parked message, the first one counts, whatever alerts.parked_messages says. */
+/* Where the order of a key depends on its parked message, the first one counts, whatever alerts.parked_messages
+ * says. */
 void relmq__find_parked(relmq__evaluation *e)
 {
 	const relmq__broker_queue *q = &e->queue->parking;
@@ -171,7 +173,7 @@ void relmq__find_parked(relmq__evaluation *e)
 	if (parked >= e->limits->parked_messages || (holds_keys && parked > 0)) {
 		relmq__buf text = { 0 };
 		add_parked_places(e->queue, ready, &text);
-		add_held_keys(e->queue, parked, &text);
+		add_held_keys(e->queue, ready, &text);
 
 		e->failed = e->failed || text.failed;
 		relmq__evaluation_yes(e, table->count > 0 ? table->since_us : 0, "%s", relmq__buf_text(&text));

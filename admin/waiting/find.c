@@ -76,7 +76,8 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 {
 	relmq__sql_addf(sql,
 	    "SELECT %d AS st, i.msg_id AS id, COALESCE(m.business_key, '') AS k, COALESCE(m.reason, '') AS why, '',"
-	    " m.attempt, %s, 0, 0, 0, 0, %s, 0, 0 FROM (SELECT consumer, msg_id FROM message_inbox%s WHERE consumer = %s:bytes",
+	    " m.attempt, %s, 0, 0, 0, 0, %s, 0, 0"
+	    " FROM (SELECT consumer, msg_id FROM message_inbox%s WHERE consumer = %s:bytes",
 	    RELMQ__DEFERRED_RUNNING, RELMQ__EPOCH_US("i.processed_at"), RELMQ__EPOCH_US("NOW(6)"),
 	    f->id_count > 0 ? "" : " IGNORE INDEX (PRIMARY)", inbox);
 	add_ids(sql, "msg_id", f);

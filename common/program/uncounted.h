@@ -1,5 +1,5 @@
-/* program/uncounted.h - what the log, status, `relmq waiting` and the page all say about messages whose failures cost no
- * attempts. */
+/* program/uncounted.h - what the log, status, `relmq waiting` and the page all say about messages whose failures cost
+ * no attempts. */
 #ifndef RELMQ_PROGRAM_UNCOUNTED_H
 #define RELMQ_PROGRAM_UNCOUNTED_H
 

@@ -176,12 +176,13 @@ relmq_code relmq__failure_read_parked(relmq__db *db, const char *queue, int most
 	relmq__buf sql = { 0 };
 	add_short_select(db, &sql);
 	relmq__sql_addf(&sql,
-	    " NULL, " RELMQ__TIMESTAMP_US(
-	        "MAX(state_at)") " FROM message_failure FORCE INDEX (state)"
-	                         " WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_DROPPED
-	                         " UNION ALL (SELECT msg_id, NULL FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
-	                         " AND state = " RELMQ__SQL_FAILURE_PARKED " LIMIT %d)",
-	    queue, queue, most);
+	    " NULL, %s FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
+	    " AND state = " RELMQ__SQL_FAILURE_DROPPED,
+	    RELMQ__TIMESTAMP_US("MAX(state_at)"), queue);
+	relmq__sql_addf(&sql,
+	    " UNION ALL (SELECT msg_id, NULL FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
+	    " AND state = " RELMQ__SQL_FAILURE_PARKED " LIMIT %d)",
+	    queue, most);
 
 	relmq_code code = relmq__db_ask(db, &sql, rows, err);
 	relmq__buf_free(&sql);

@@ -72,14 +72,16 @@ RELMQ_CHECK relmq_code relmq__failures_delete(relmq__db *db, const char *queue, 
 /** Reads which copy has failed last, for each id in `ids` whose failed copy is parked, still awaits its retry, or was
  *  dropped. `ids` is a list (db/list.h) of a number, an id, and 1 if only a row of
  *  message_parked counts. Each result row has the number, created_us, payload_hash, the work queue if its parking queue
- *  should have the copy by now or else NULL, the time of its drop or else NULL, and its work queue. Waits at most a second for a locked table. */
+ *  should have the copy by now or else NULL, the time of its drop or else NULL, and its work queue. Waits at most a
+ *  second for a locked table. */
 RELMQ_CHECK relmq_code relmq__failure_read_waiting(
     relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq_error *err);
 /** Reads whether the message has a row, in any state. Waits at most a second for a locked table. */
 RELMQ_CHECK relmq_code relmq__failure_exists(
     relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq_error *err);
 /** Reads the ids of up to `most` parked messages of the queue, each with NULL. A further row has NULL, and the time at
- *  which a message of the queue was last dropped, in microseconds since 1970. Waits at most a second for a locked table. */
+ *  which a message of the queue was last dropped, in microseconds since 1970. Waits at most a second for a locked
+ *  table. */
 RELMQ_CHECK relmq_code relmq__failure_read_parked(
     relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq_error *err);
 /** Counts, up to `most`, the messages that should be in the queue's parking queue by now. */

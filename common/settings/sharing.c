@@ -58,7 +58,7 @@ static const char *obstacle_to_holding(const relmq__settings *s, const relmq__co
 	if (q->consumers == RELMQ__CONSUMERS_ALL)
 		return "\"consumers\": \"all\" keeps no order that a parked message could hold: set \"partitions\" instead";
 	if (s->publisher.ordering == RELMQ__ORDER_NONE)
-		return "publisher.ordering \"none\" keeps no order that a parked message could hold: remove one of the two keys";
+		return "publisher.ordering \"none\" keeps no order that a parked message could hold: remove one of them";
 	if (q->on_retry != RELMQ__RETRY_HOLD_KEY)
 		return "later messages would pass a message during its retries: also set \"on_retry\": \"hold_key\"";
 	return NULL;

@@ -68,7 +68,8 @@ RELMQ_CHECK relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *keys, i
     void (*fn)(void *arg, const char *consumer, int64_t due_us), void *arg, relmq_error *err);
 /** Makes stalled lists due: an operator deleted the first row, or the first row has had its effect because two
  *  consumers had it at once. Also cuts a lease that ends too far ahead, because the database's clock has gone back.
- *  Ends a placeholder whose parked message has gone. Reads up to *lists lists, and lowers that number. If it becomes 0, call again for the same consumer. */
+ *  Ends a placeholder whose parked message has gone. Reads up to *lists lists, and lowers that number. If it becomes 0,
+ *  call again for the same consumer. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_wake(
     relmq__deferred_keys *keys, const char *consumer, size_t *lists, relmq_error *err);
 

@@ -50,7 +50,8 @@ static void build_page(relmq__deferred_keys *keys, const char *consumer, size_t 
 	    lists);
 }
 
-/* Names the stalled lists' first rows for the next change, and lists the positions of placeholders in `placeholders`. */
+/* Names the stalled lists' first rows for the next change, and lists the positions of placeholders in
+ * `placeholders`. */
 static relmq_code find_stalled(
     relmq__deferred_keys *keys, const char *consumer, size_t *left, relmq__buf *placeholders, relmq_error *err)
 {
@@ -93,8 +94,8 @@ static relmq_code restart_stalled(relmq__deferred_keys *keys, relmq_error *err)
 	return relmq__deferred_keys_change(keys, how, err);
 }
 
-/* A DELETE by hand, and a command of 0.6.0 or earlier, change only message_parked. If the parked message was dropped so,
- * its key goes on. If it was replayed so, it runs in its place, and the copy that was sent is a duplicate. */
+/* A DELETE by hand, and a command of 0.6.0 or earlier, change only message_parked. If the parked message was dropped
+ * so, its key goes on. If it was replayed so, it runs in its place, and the copy that was sent is a duplicate. */
 static relmq_code follow_parked_rows(relmq__deferred_keys *keys, const relmq__buf *placeholders, relmq_error *err)
 {
 	enum { POSITION, PARKED_ID, IS_GONE };

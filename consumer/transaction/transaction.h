@@ -70,7 +70,8 @@ void relmq__transaction_free(relmq__transaction *t);
 /** Call after a C handler has failed. Closing a prepared statement, as each destructor of C++ does, clears the error of
  *  the connection. This function asks the server for that error, and puts it back. */
 void relmq__cause_recover_error(relmq__db *db);
-/** Sets handler.cause of a delivery whose handler has said RETRY. The cause is known only with "on_error": "by_cause". */
+/** Sets handler.cause of a delivery whose handler has said RETRY. The cause is known only with "on_error":
+ *  "by_cause". */
 void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d);
 /** True, with a reason, if the session's failure `err` is the handler's doing, which each run would repeat: it took too
  *  long, or left rows half read or an XA transaction open. */

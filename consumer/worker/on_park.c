@@ -9,17 +9,8 @@
 
 relmq_code relmq__on_park_check(relmq__db *db, relmq_error *err)
 {
-	static const char *const probes[] = {
-		"SELECT parked_id FROM message_deferred LIMIT 0",
-		"SELECT placeholder FROM message_parked LIMIT 0",
-		"INSERT INTO message_parked (queue, properties, headers, payload) SELECT '', '', '', '' FROM DUAL"
-		" WHERE FALSE ON DUPLICATE KEY UPDATE id = id",
-	};
 	relmq_error why = RELMQ_ERROR_INIT;
-	relmq_code code = RELMQ_OK;
-
-	for (size_t i = 0; i < sizeof(probes) / sizeof(probes[0]) && code == RELMQ_OK; i++)
-		code = relmq__db_runf(db, NULL, &why, "%s", probes[i]);
+	relmq_code code = relmq__parked_table_check_insert(db, &why);
 
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
 		return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,

@@ -121,8 +121,8 @@ static void copy_out(relmq__opened *out, const relmq__msg *msg)
 
 /* --- message_deferred ------------------------------------------------------------------------ */
 
-/* Reads and decodes a row. *msg is NULL if the row has gone, is parked or is damaged. The caller frees *res and *msg. The column
- * IS_OPEN is 1 during a call, 0 if the message is done, and otherwise NULL. */
+/* Reads and decodes a row. *msg is NULL if the row has gone, is parked or is damaged. The caller frees *res and *msg.
+ * The column IS_OPEN is 1 during a call, 0 if the message is done, and otherwise NULL. */
 static relmq_code read_row(
     const moving *m, const relmq__chosen *c, MYSQL_RES **res, MYSQL_ROW *row, relmq__msg **msg, relmq_error *err)
 {
@@ -161,7 +161,8 @@ typedef struct list { /* the list whose first row the transaction has locked */
 	bool leased;       /* or a row is in an open call: a replay would reverse the rows if later ones went first */
 } list;
 
-/* Asks whether the message will hold its key: its queue has "on_park": "hold_key", and it is first in that key's list. */
+/* Asks whether the message will hold its key: its queue has "on_park": "hold_key", and it is first in that key's
+ * list. */
 static relmq_code will_hold_key(
     const moving *m, const list *l, uint64_t position, const relmq__msg *msg, bool *holds, relmq_error *err)
 {

@@ -1,5 +1,5 @@
-/* dlx/table/placeholder.c - finds the placeholders of parked messages, and replaces or deletes one in a transaction that
- * has locked its list. */
+/* dlx/table/placeholder.c - finds the placeholders of parked messages, and replaces or deletes one in a transaction
+ * that has locked its list. */
 #include "dlx/table/placeholder.h"
 
 #include <poll.h>
@@ -24,10 +24,10 @@ static void build_search(relmq__buf *sql, const relmq__row_name *names, size_t c
 	relmq__list_begin(sql, "SELECT p.id, d.position, " RELMQ__SQL_DEFERRED_LEASED("f") ", p.msg_id FROM");
 	for (size_t i = 0; i < count; i++)
 		relmq__list_name(sql, names[i]);
-	relmq__list_end(sql, RELMQ__LIST_NAMES,
-	    RELMQ__JOIN_BY_ID("message_parked",
-	        "p") " STRAIGHT_JOIN message_deferred d FORCE INDEX (position)"
-	             " ON d.position = p.placeholder AND (d.parked_id <=> p.id OR d.created_at <= p.parked_at)" RELMQ__SQL_JOIN_FIRST_ROW);
+	relmq__list_end(sql, RELMQ__LIST_NAMES, RELMQ__JOIN_BY_ID("message_parked", "p"));
+	relmq__buf_adds(sql,
+	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = p.placeholder"
+	    " AND (d.parked_id <=> p.id OR d.created_at <= p.parked_at)" RELMQ__SQL_JOIN_FIRST_ROW);
 }
 
 /* Reads only message_parked, so that an account without a right to message_deferred can replay all other messages. */

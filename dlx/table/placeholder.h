@@ -14,8 +14,8 @@ typedef struct relmq__placeholder {
 	uint64_t parked_id; /* of the parked message's row */
 } relmq__placeholder;
 
-/** Sets found[i] for the row names[i] of message_parked. Waits up to 3 s while a consumer has one of the keys, as it has
- *  for a moment after it has parked the message.
+/** Sets found[i] for the row names[i] of message_parked. Waits up to 3 s while a consumer has one of the keys, as it
+ *  has for a moment after it has parked the message.
  *  @retval RELMQ_EDB native RELMQ__PARKING_BUSY: a consumer still has such a key */
 RELMQ_CHECK relmq_code relmq__placeholders_find(
     relmq__db *db, const relmq__row_name *names, size_t count, relmq__placeholder *found, relmq_error *err);

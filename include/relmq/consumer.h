@@ -68,7 +68,8 @@ typedef struct relmq_delivery relmq_delivery;
  * docs/guides/ORDER_AND_SCALE.md describes what happens to later messages of the same key during a retry.
  *
  * With "defaults" 0.5 or later, a RETRY costs no attempt while other messages fail too, because that may be an outage:
- * see the queue's key `on_error`. */
+ * see the queue's key `on_error`. With "defaults" 0.7, the last SQL error on `tx` decides if it can: bad data always
+ * costs an attempt, and a missing table or right none. The handler may close its statements before it returns. */
 typedef enum relmq_verdict {
 	RELMQ_DONE = 1,  /**< commit, then ack */
 	RELMQ_RETRY = 2, /**< roll back and try again after a delay; park once max_attempts is reached */
@@ -97,16 +98,15 @@ typedef enum relmq_verdict {
  * Another thread keeps the broker connection alive meanwhile, but nothing keeps `tx` alive. The server closes `tx`
  * after a minute of silence (or two read time-outs, if that is longer), which counts as a failed attempt.
  *
- * With "defaults" 0.6 or later, `tx` has the isolation level of a new session; otherwise READ COMMITTED. The queue's key
- * `isolation` chooses another. In these points `tx`, and a step's connection, differ from a new session:
- * - time_zone is UTC, also for NOW(): relmq cannot see which zone the application's driver chooses.
- * - sql_mode is strict, and lacks modes such as ANSI_QUOTES, because relmq's own statements share the session.
- * - Text is UTF-8, as after SET NAMES utf8mb4: character_set_client, character_set_connection, character_set_results
- *   and collation_connection.
- * - innodb_lock_wait_timeout and lock_wait_timeout are at most 10 s, so that one lock does not stop other keys.
- * - wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks.
- * - autocommit is on, session_track_* report changes of the session, and optimizer_switch lacks the hypergraph.
- * - mysql_affected_rows() counts changed rows, not found ones, because relmq's claims depend on that.
+ * With "defaults" 0.6 or later, `tx` has the isolation level of a new session; otherwise READ COMMITTED. The queue's
+ * key `isolation` chooses another. In these points `tx`, and a step's connection, differ from a new session: -
+ * time_zone is UTC, also for NOW(): relmq cannot see which zone the application's driver chooses. - sql_mode is strict,
+ * and lacks modes such as ANSI_QUOTES, because relmq's own statements share the session. - Text is UTF-8, as after SET
+ * NAMES utf8mb4: character_set_client, character_set_connection, character_set_results and collation_connection. -
+ * innodb_lock_wait_timeout and lock_wait_timeout are at most 10 s, so that one lock does not stop other keys. -
+ * wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks. - autocommit
+ * is on, session_track_* report changes of the session, and optimizer_switch lacks the hypergraph. -
+ * mysql_affected_rows() counts changed rows, not found ones, because relmq's claims depend on that.
  *
  * docs/guides/HANDLERS.md has the details.
  *

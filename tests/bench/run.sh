@@ -67,6 +67,8 @@ usage: run.sh NAME [ARGS]
   idle [SECONDS]              relmq-publisher with nothing to do (20 s)
     --doorbell                the same
     --busy N                  while another table gets N transactions a second
+  on_park [MESSAGES]          memory and other keys' latency with so many behind one parked message (100000)
+    --no-broker               without RabbitMQ
   until-idle [MESSAGES]       a whole run of relmq run --until-idle, with and without a broker (10)
     --rounds N                runs of each kind (20)
   backlog [ROWS]              is the end of a large outbox sent as fast as its start (10000000)
@@ -147,7 +149,7 @@ main() {
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
 	single | partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit | until-idle) ;;
-	once_per) ;;
+	once_per | on_park) ;;
 	-h | --help | help)
 		usage
 		return 0
@@ -169,6 +171,8 @@ main() {
 		[[ $name != outage && $name != binlog ]] || database_options log-bin=binlog binlog-format=ROW server-id=1
 		program=$root/tests/bench/direct/$name.py up=up-db
 		export PYTHONPATH=$root/tests/bench/peers
+	elif [[ $name == on_park ]]; then
+		program=$root/tests/bench/on_park.py
 	elif [[ " $* " == *' --doorbell '* ]]; then
 		database_options log-bin=binlog sync-binlog=0 server-id=1
 	elif [[ $name == inbox ]]; then

@@ -39,6 +39,7 @@ static const struct {
 	{ 1290, RELMQ__DB_FAIL_OVER }, /* read-only */
 	{ 1792, RELMQ__DB_FAIL_OVER },
 	{ 1836, RELMQ__DB_FAIL_OVER },
+	{ 1038, RELMQ__DB_PERMANENT }, /* a row is too large to sort */
 	{ 1044, RELMQ__DB_PERMANENT }, /* access denied to a database */
 	{ 1045, RELMQ__DB_PERMANENT }, /* wrong password */
 	{ 1049, RELMQ__DB_PERMANENT },
@@ -103,4 +104,19 @@ Test(db_classify, literals_are_hex)
 	relmq__sql_bytes(&b, "", 0);
 	cr_expect_str_eq(b.data, "X'61275c00',_utf8mb4 X'c3a9',X''");
 	relmq__buf_free(&b);
+}
+
+Test(db_classify, the_number_overrules_the_sqlstate_except_that_of_a_signal)
+{
+	cr_expect_eq(relmq__db_cause_of(1062, "23000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1052, "23000"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(1146, "42S02"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(1172, "42000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1242, "21000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1136, "21S01"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(3819, "HY000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1364, "HY000"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(1364, "45000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1105, "HY000"), RELMQ__CAUSED_BY_UNKNOWN);
+	cr_expect_eq(relmq__db_cause_of(1105, ""), RELMQ__CAUSED_BY_UNKNOWN);
 }

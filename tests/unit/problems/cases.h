@@ -19,6 +19,10 @@
 
 #define MYSQL_RUNS(sql) "mysql --no-defaults --host=127.0.0.1 --port=3306 --user=relmq --database=shop -e '" sql "'"
 
+#define LISTS_QUEUES    "rabbitmqctl list_queues --vhost / name messages_ready messages_unacknowledged"
+#define LISTS_CONSUMERS "rabbitmqctl list_consumers --vhost /"
+#define LISTS_WAITING   "relmq waiting list --queue orders"
+
 typedef enum flow { STANDS_STILL = 1, MOVES } flow;
 
 typedef struct expected {

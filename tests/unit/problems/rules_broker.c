@@ -11,7 +11,7 @@ static void changed(int64_t ms_ago)
 static void relay_cases(void)
 {
 	GIVEN(without_broker(), relay_reports("{'without_broker':false}"), changed(SECOND));
-	YES("relay relay-2 sends to RabbitMQ ... stop that relay", .command = "relmq status", .flow = MOVES);
+	YES("relay relay-2 sends to RabbitMQ ... stop that relay", .command = "", .flow = MOVES);
 	NO_IF(the.relays[1].shards = 0);
 	NO_IF(the.relay_report[0] = '\0');
 	NO_IF(s->choice.row.chosen = false);
@@ -106,7 +106,7 @@ RULE(vhost_differs, "")
 
 	GIVEN(TEXT(s->relays.vhost.name, "/"), TEXT(s->relays.vhost.former, "old"), s->rows.all = &left,
 	    s->rows.count = 1);
-	YES("has moved to /, but queue mail is still in old", .command = "relmq status");
+	YES("has moved to /, but queue mail is still in old", .command = "");
 	NO_IF(TEXT(s->relays.vhost.former, "older"));
 	NO_IF(without_broker());
 

@@ -113,8 +113,8 @@ RULE(queue_paused, "orders")
 {
 	not_known_without_a_report();
 	GIVEN(bottleneck(RELMQ__CAUSE_PAUSE, 5 * MINUTE));
-	YES("orders is paused: for 5m ... HTTP 503 ... goes on when", .command = "relmq status", .since_ms = 5 * MINUTE,
-	    .flow = STANDS_STILL);
+	YES("orders wait for their handler: for 5m ... HTTP 503 ... tries again", .command = LISTS_WAITING,
+	    .since_ms = 5 * MINUTE, .flow = STANDS_STILL);
 	YES_IF((r->bottleneck.reason[0] = '\0', q->row = NULL), "no reason given");
 	YES_IF((bottleneck(RELMQ__CAUSE_PAUSE, SECOND), the.row.failing_ms = HOUR), "HTTP 503", .since_ms = HOUR);
 	YES_IF((bottleneck(RELMQ__CAUSE_REFUSAL, SECOND)), "refused ... proxy ... headers_file", .flow = MOVES);
@@ -122,6 +122,30 @@ RULE(queue_paused, "orders")
 	NO_IF(bottleneck(RELMQ__CAUSE_OVERLOAD, HOUR));
 	NO_IF(paused_by_hand(SECOND));
 	HIDDEN_IF("broker-down", broker_down());
+
+	/* The clock is at 2027-01-15 08:00 UTC. */
+	GIVEN(bottleneck(RELMQ__CAUSE_PAUSE, HOUR), the.consumer.outage_limit_ms = 6 * HOUR,
+	    q->deferred.in_outage = true, q->deferred.failing_us = AGO_US(HOUR));
+	YES("HTTP 503 ... no attempts are counted ... from 2027-01-15 13:00 UTC ... `relmq waiting park --state service"
+	    " --queue orders`");
+	YES_IF((q->deferred.failing_us = 0), "no attempts are counted ... if the calls reach the service");
+	YES_IF((the.consumer.outage_limit_ms = HOUR), "HTTP 503 ... tries again");
+	HIDDEN_IF("statement-fails", r->database_fault.at_ms = AGO_MS(0));
+}
+
+RULE(statement_fails, "orders")
+{
+	GIVEN(r->database_fault = (relmq__report_failure){ AGO_MS(89 * SECOND), "m-1", "no table stock" },
+	    q->deferred.part.known = true, the.consumer.outage_limit_ms = 6 * HOUR, q->deferred.in_outage = true,
+	    q->deferred.failing_us = AGO_US(HOUR));
+	YES("no table stock, last for message m-1 ... no attempts are counted before 2027-01-15 13:00 UTC",
+	    .command = LISTS_WAITING, .since_ms = HOUR, .flow = MOVES);
+	YES_IF((the.consumer.outage_limit_ms = HOUR), "each failure costs an attempt");
+	YES_IF((q->deferred.in_outage = false, r->longest_ms = 2 * SECOND), "no table stock");
+	NO_IF(q->deferred.in_outage = false);
+	NO_IF(r->database_fault.at_ms = AGO_MS(90 * SECOND));
+	NO_IF(paused_by_hand(SECOND));
+	NOT_KNOWN_IF(UNREADABLE, q->deferred.in_outage = false, MISSING(q->deferred.part));
 }
 
 RULE(message_stuck, "orders")
@@ -183,7 +207,7 @@ RULE(queue_growing, "orders")
 	YES("from 500 to 1001",
 	    .command = "rabbitmqctl list_queues --vhost / name messages_ready messages_unacknowledged",
 	    .since_ms = 5 * MINUTE, .flow = MOVES);
-	YES_IF((without_broker()), "from 500 to 1001", .command = "relmq status");
+	YES_IF((without_broker()), "from 500 to 1001", .command = LISTS_WAITING);
 	NO_IF(COUNTED(500, 500, 600, 700, 800, 900, 1000));
 	NO_IF(COUNTED(500, 600, 600, 700, 800, 900, 1001));
 	NO_IF(COUNTED(500, 500, 600, 700, 800, 900, 1000), broker_down());
@@ -230,7 +254,7 @@ RULE(latency, "orders")
 	NO_IF(took(5 * SECOND, 100));
 
 	GIVEN(took(5 * SECOND + 1, 1), took(1, 19));
-	YES("1 of 20 in the last 5m took longer than 5s", .command = "relmq status", .flow = MOVES);
+	YES("1 of 20 in the last 5m took longer than 5s", .command = LISTS_QUEUES, .flow = MOVES);
 	YES_IF((took(1, 79)), "1 of 99");
 	YES_IF((limits->latency_ms = 3 * SECOND), "longer than 5s"); /* is rounded up to a bucket */
 	YES_IF((limits->latency_ms = MINUTE, took(HOUR, 1)), "1 of 21 ... longer than 1m");

@@ -26,7 +26,7 @@ static void tier_cases(void)
 
 	/* A consumer of 0.1.0 has recorded none of its retries. */
 	GIVEN(r->wants.holds_keys = true, the.tiers[0].ready = 1, the.tiers[1].ready = 3);
-	YES("4 retries of an older consumer wait in a tier", .command = "relmq status");
+	YES("4 retries of an older consumer wait in a tier", .command = "");
 	NO_IF(the.tiers[0].ready = the.tiers[1].ready = 0);
 	NO_IF(r->total.retried = 4);
 	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());

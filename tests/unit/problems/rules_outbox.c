@@ -82,7 +82,7 @@ static void overtaken(int64_t ms_ago)
 RULE(rows_overtaken, "relay-2")
 {
 	GIVEN(overtaken(5 * MINUTE - 1));
-	YES("relay-2 ... 7 so far ... 4m ago ... overtaken", .command = "relmq status", .flow = MOVES);
+	YES("relay-2 ... 7 so far ... 4m ago ... overtaken", .command = "", .flow = MOVES);
 	YES_IF((overtaken(-MINUTE)), "the last 0s ago");
 	NO_IF(overtaken(5 * MINUTE));
 	NO_IF(limits->window_ms = MINUTE);

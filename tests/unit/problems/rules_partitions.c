@@ -27,7 +27,7 @@ RULE(partition_no_consumer, "orders")
 	layout_cases();
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->layouts));
 	GIVEN(partitioned(), part(3)->consumers = 0);
-	YES("1 of 4 ... orders.p3 with 0 ready ... rights ... lost its leader", .command = "relmq status",
+	YES("1 of 4 ... orders.p3 with 0 ready ... rights ... lost its leader", .command = LISTS_CONSUMERS,
 	    .flow = STANDS_STILL);
 	YES_IF((part(1)->consumers = 0, part(1)->ready = 6), "2 of 4, such as orders.p1 with 6 ready");
 	NO_IF(part(3)->consumers = 1);
@@ -47,7 +47,7 @@ RULE(partition_full, "orders")
 	layout_cases();
 	NO_IF(read_only());
 	GIVEN(partitioned(), part(1)->ready = 9000);
-	YES("orders.p1 has 9000 ready ... a busy key", .command = "relmq status", .flow = MOVES);
+	YES("orders.p1 has 9000 ready ... a busy key", .command = LISTS_QUEUES, .flow = MOVES);
 	YES_IF((part(0)->ready = part(3)->ready = 9000, part(2)->ready = 9500), "p2 has 9500 ... more consumers");
 	NO_IF(part(1)->ready = 8999);
 	NO_IF(paused_by_hand(SECOND));
@@ -74,7 +74,7 @@ RULE(partitions_differ, "orders")
 
 	GIVEN(partitioned(), second_consumer(), other->wanted = 8);
 	YES("process 42 on app2 wants 8, and process 41 on app1 wants 4 ... the same key \"partitions\"",
-	    .command = "relmq status", .flow = MOVES);
+	    .command = LISTS_CONSUMERS, .flow = MOVES);
 	YES_IF((other->wanted = 0), "process 42 on app2 knows no partitions ... upgrade");
 	NO_IF(other->wanted = 4);
 	NO_IF(second->live = false);
@@ -96,8 +96,7 @@ RULE(resize_stuck, "orders")
 	NO_IF(read_only());
 	GIVEN(partitioned(), q->layout.wanted = 8, q->layout.age_ms = 5 * MINUTE, part(1)->ready = 9,
 	    part(2)->ready = 70);
-	YES("from 4 to 8 ... orders.p2 with 70 ready", .command = "relmq status", .since_ms = 5 * MINUTE,
-	    .flow = MOVES);
+	YES("from 4 to 8 ... orders.p2 with 70 ready", .command = LISTS_QUEUES, .since_ms = 5 * MINUTE, .flow = MOVES);
 	YES_IF((q->layout.drained = 1 << 2), "orders.p1 with 9 ready");
 	YES_IF((q->layout.drained = 6), "orders.p0 with 0 ready");
 	YES_IF((q->layout.drained = 15), "no consumer finishes it");

@@ -6,7 +6,7 @@
 static void backlog_cases(void)
 {
 	GIVEN(q->work.ready = 7, q->progress.waiting_us = AGO_US(HOUR), q->progress.finished_us = AGO_US(5 * MINUTE));
-	YES("orders stands still ... finished for 5m ... 7 ready; 1 consumer(s) report", .command = "relmq status",
+	YES("orders stands still ... finished for 5m ... 7 ready; 1 consumer(s) report", .command = LISTS_QUEUES,
 	    .since_ms = 5 * MINUTE, .flow = STANDS_STILL);
 	YES_IF((q->work.ready = 0, q->progress.seen_waiting = true), "none ready");
 	YES_IF((q->work.ready = 0, q->policies.unacknowledged = 2), "2 unacknowledged");
@@ -55,7 +55,8 @@ static void long_call_cases(void)
 	NO_IF(the.consumer.handler.kind = RELMQ__HANDLER_HTTP, the.consumer.handler_timeout_ms = HOUR);
 	YES_IF((the.consumer.handler_timeout_ms = HOUR), "m-1");
 	YES_IF((r->timeout_ms = HOUR, the.row.failing_ms = MINUTE), "m-1");
-	YES_IF((r->timeout_ms = HOUR, r->bottleneck.cause = RELMQ__CAUSE_PAUSE), "has paused the queue");
+	YES_IF((r->timeout_ms = HOUR, r->bottleneck.cause = RELMQ__CAUSE_PAUSE), "failed or asked for a pause");
+	YES_IF((q->progress.deferred.count = 1), "m-1", .command = LISTS_WAITING);
 	HIDDEN_IF("message-stuck", r->longest_ms = 5 * MINUTE);
 }
 

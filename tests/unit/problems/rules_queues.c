@@ -143,6 +143,14 @@ RULE(parked, "orders")
 	YES_IF((without_broker()), "m-1", .command = "relmq parked list --by reason --queue orders");
 	YES_IF((broker_down()), "m-1");
 	YES_IF((q->parked.count = 1000, q->parked.msg_id.len = 0), "at least 1000 ... one without an id");
+
+	GIVEN(parked_in_table(2), limits->parked_messages = 100, q->deferred.part.known = true,
+	    the.consumer.on_park = RELMQ__PARK_HOLD_KEY, q->deferred.of[RELMQ__DEFERRED_PLACEHOLDER].count = 2,
+	    q->deferred.behind_parked.count = 7);
+	YES("2 key(s) are held ... 7 message(s) wait behind");
+	YES_IF((q->consumer = NULL, q->deferred.behind_parked.cut = true), "at least 7 message(s) wait behind");
+	YES_IF((q->parking.ready = 1), "1 of the parked messages hold no key ... have gone on");
+	NO_IF(parked_in_table(0));
 }
 
 static void key_is_held(int64_t for_ms)

@@ -99,7 +99,7 @@ RULE(action_cut_short, "")
 	YES_IF((a->total = 80, s->cut_short.count = 3), "30 of 80 ... and 2 more");
 	YES_IF((a->kind = RELMQ__ACT_SKIP, a->subject[0] = '\0'), "(skip, outbox)", .command = "relmq outbox list");
 	YES_IF((a->kind = RELMQ__ACT_SAGA_RETRY), "saga-retry", .command = "relmq saga list");
-	YES_IF((a->kind = RELMQ__ACT_UNKNOWN, TEXT(a->kind_name, "archive")), "(archive, ", .command = "relmq status");
+	YES_IF((a->kind = RELMQ__ACT_UNKNOWN, TEXT(a->kind_name, "archive")), "(archive, ", .command = "");
 	NO_IF(s->cut_short.count = 0);
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->cut_short.part));
 }

@@ -51,7 +51,7 @@ RULE(schema_behind, "")
 	GIVEN(s->differences.additions = 16);
 	YES("lacks additions 17 to ... are off", .command = "relmq migrate", .flow = MOVES);
 	YES_IF((table_differs("message_inbox"), the.difference.gone = true, the.subject = ""), "additions 17 to",
-	    .command = "relmq status schema-differs");
+	    .command = "");
 	YES_IF((MISSING(s->processes.part)), "additions 17 to");
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->schema));
 	HIDDEN_IF("database-read-only", read_only());

@@ -14,7 +14,7 @@ static void lists_a_service(void)
 RULE(service_down, "stock")
 {
 	GIVEN(lists_a_service());
-	YES("stock ... does not answer within 5s", .command = "relmq status service-down", .flow = MOVES);
+	YES("stock ... does not answer within 5s", .command = "", .flow = MOVES);
 	YES_IF((TEXT(s->services[0].why, "answers HTTP 500: run `relmq uninstall` now")), "answers HTTP 500");
 	NO_IF(s->services[0].answers = RELMQ__SERVICE_ANSWERS);
 	NOT_KNOWN_IF("not answered yet", s->services[0].answers = RELMQ__SERVICE_UNASKED);
@@ -48,7 +48,7 @@ RULE(audit_stalled, "orders")
 	GIVEN(the.settings.audit = true, the.settings.publisher.sent_retention_ms = 10 * DAY, q->audit = stalled);
 	YES("orders ... messages are not found", .command = "relmq audit", .since_ms = 5 * MINUTE, .flow = MOVES);
 	YES_IF((q->parking.ready = 1), "messages are not found");
-	YES_IF((the.settings.audit = false), "not found", .command = "relmq status"); /* another configuration audits */
+	YES_IF((the.settings.audit = false), "not found", .command = ""); /* another configuration audits */
 	NO_IF(limits->message_stuck_ms = 6 * MINUTE);
 	NO_IF(q->audit.stalled_us = 0);
 	NOT_KNOWN_IF("by hand", TEXT(q->audit.obstacle, RELMQ__OBSTACLE_PAUSED));
@@ -78,8 +78,8 @@ RULE(cannot_check, "")
 	static char none[] = "";
 	GIVEN(s->unread_since_us = AGO_US(5 * MINUTE));
 	NO_IF(0);
-	YES_IF((MISSING(s->sagas.part)), "saga-stuck; " UNREADABLE, .command = "relmq status", .since_ms = 5 * MINUTE,
-	    .flow = MOVES);
+	YES_IF(
+	    (MISSING(s->sagas.part)), "saga-stuck; " UNREADABLE, .command = "", .since_ms = 5 * MINUTE, .flow = MOVES);
 	YES_IF((UNCOUNTED(q->parking)), "orders, and ... more");
 	YES_IF((q->bindings.expected = true, MISSING(q->bindings.part)), "binding-missing orders");
 	NO_IF(MISSING(s->sagas.part), limits->message_stuck_ms = 6 * MINUTE);

@@ -15,13 +15,12 @@ Test(findings, each_rule_has_cases)
 /* A new rule would fail the scripts of every release, unless relmq__newer_rules gives it later defaults. */
 Test(findings, each_release_keeps_its_number_of_rules)
 {
-	size_t all = 0, of[RELMQ__DEFAULTS_0_6 + 1] = { 0 };
+	size_t all = 0, of[RELMQ__DEFAULTS_0_7 + 1] = { 0 };
 	while (relmq__rule_name(all) != NULL)
 		all++;
 	for (const relmq__rule_release *rule = relmq__newer_rules; rule->name != NULL; rule++, all--) {
 		cr_expect(rule_has_cases(rule->name), "no rule is named %s", rule->name);
-		if (rule->since <= RELMQ__DEFAULTS_0_6)
-			of[rule->since]++;
+		of[rule->since]++;
 	}
 	cr_expect_eq(all, 51, "list a new rule in relmq__newer_rules, with the defaults of the next release");
 	cr_expect_eq(of[RELMQ__DEFAULTS_0_5], 3);
@@ -65,6 +64,36 @@ Test(findings, a_newer_problem_sets_the_exit_status_only_if_it_harms_messages)
 
 	GIVEN(let_a_relay_stand_by(), q->parking.ready = 3);
 	cr_expect(fails_with(RELMQ__DEFAULTS_0_4), "every release knows parked messages");
+}
+
+Test(findings, a_failing_statement_sets_the_exit_status_of_older_defaults_when_queue_paused_did)
+{
+	GIVEN(r->database_fault.at_ms = AGO_MS(0), q->deferred.in_outage = true);
+	cr_expect_not(fails_with(RELMQ__DEFAULTS_0_6));
+	cr_expect(fails_with(RELMQ__DEFAULTS_0_7));
+
+	the.row.failing_ms = limits->message_stuck_ms;
+	cr_expect(fails_with(RELMQ__DEFAULTS_0_6));
+}
+
+Test(findings, a_lacking_addition_of_0_7_sets_the_exit_status_only_with_its_defaults)
+{
+	GIVEN(s->differences.additions = 31);
+	cr_expect_not(fails_with(RELMQ__DEFAULTS_0_6));
+	cr_expect(fails_with(RELMQ__DEFAULTS_0_7));
+}
+
+static void expect_a_command_that_helps(void)
+{
+	relmq__findings all = apply_rules();
+	for (const relmq__finding *f = all.items; f < all.items + all.count; f++)
+		cr_expect_null(strstr(f->command, "relmq status"), "%s proposes what has just shown it", f->name);
+	relmq__findings_free(&all);
+}
+
+Test(findings, no_problem_proposes_status)
+{
+	visit_all_cases(expect_a_command_that_helps);
 }
 
 static void expect_only_no(void)

@@ -57,11 +57,22 @@ class Defaults(Case):
         self.shown(defaults="0.5")
         self.assertNotIn("isolation", self.origins)
 
+    def test_the_list_of_0_7_judges_errors_by_their_cause(self):
+        added = {"defaults": ("0.4", "0.7"), "consumer.queues[].on_error": ("attempt", "by_cause")}
+        self.assertEqual(self.changes(defaults="0.7"), self.changes(defaults="0.6") | added)
+
+        self.shown(defaults="0.7")
+        self.assertEqual([line for line in self.origins.splitlines() if "on_error" in line],
+                         ['consumer.queues[].on_error: "by_cause" from defaults 0.7'])
+        once = self.shown(defaults="0.7", consumer={"queues": [{"queue": "q", "max_attempts": 1, "handler": SQL}]})
+        self.assertEqual(once["consumer"]["queues"][0]["on_error"], "attempt")
+
     def test_each_key_names_its_value_in_its_help(self):
         lines = self.call("relmq", "--help-config").splitlines()
         told = {key.split()[0]: text.partition("With defaults 0.5: ")[2].replace(",", ";").split(";")[0]
                 for key, text in zip(lines, lines[1:]) if "With defaults 0.5" in text}
-        self.assertEqual(told, {path: value for path, (_, value) in LIST.items()})
+        self.assertEqual(told, {path: value for path, (_, value) in LIST.items() if "on_error" not in path})
+        self.assertRegex("\n".join(lines), r"on_error .*\n.*With defaults 0.7: by_cause, .* 0.5 always has outage")
 
     def test_a_key_or_a_variable_wins(self):
         queue = {"queue": "q", "on_retry": "pass", "on_error": "attempt", "handler": SQL | {"missing": "null"}}
@@ -85,7 +96,7 @@ class Defaults(Case):
         self.assertEqual(self.shown(), shown)
 
     def test_another_release_is_refused(self):
-        for value in 0.5, "0.7", "0.5.0", True:
+        for value in 0.5, "0.8", "0.5.0", True:
             self.assertRegex(self.call("relmq", "--check-config", config={"defaults": value}, status=2),
                              'defaults: must be .*"0.5"')
 
@@ -94,4 +105,4 @@ class Defaults(Case):
         self.assertEqual(set(leaves(json.loads(self.file.read_text()))) & set(LIST), set())
         for file in self.file, *SOURCE.glob("examples/*/*.json*"), SOURCE / "packaging/systemd/relmq.example.json":
             if '"consumer"' in (text := file.read_text()):
-                self.assertIn('"defaults": "0.6"', text, file)
+                self.assertIn('"defaults": "0.7"', text, file)

@@ -311,6 +311,43 @@ def stopped_and_killed(shop, person, _):
 
 
 class Actions(System):
+    def test_parked_messages_that_hold_their_keys(self):
+        """The second of each key's three messages names a gate that is missing."""
+        shop, browser = Shop(self), self.open_browser("page_held_keys")
+        self.sql("CREATE TABLE gates AS SELECT 'open' AS name; CREATE TABLE effects (seq SERIAL, msg_id VARCHAR(9))")
+        effect = {"sql": "INSERT INTO effects (msg_id) SELECT :msg_id FROM gates WHERE name = :payload.gate",
+                  "changes": "required"}
+        shop.sections["consumer"]["queues"][0] |= {"on_retry": "hold_key", "on_park": "hold_key",
+                                                   "handler": {"kind": "sql", "statements": [effect]}}
+        self.insert("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload)"
+                    " VALUES ('orders', %s, %s, JSON_OBJECT('gate', %s))",
+                    [(f"{key}{n}", key, f"of-{key}" if n == 2 else "open") for n in (1, 2, 3) for key in "abc"])
+        for name in "relmq-publisher", "relmq-consumer":
+            self.start(name, config=shop.sections)
+        self.until_sql("SELECT COUNT(*), COUNT(parked_id) FROM message_deferred", "6 3")
+        self.sql("INSERT INTO gates VALUES ('of-a'), ('of-c')")
+
+        person = Person(browser, "desktop")
+        person.log_in(shop.serve(), "anna")
+        self.assertIn("3 message(s) wait behind", " ".join(person.texts("#problems")))
+        person.press("Replay or drop")
+        person.tick("a2")
+        person.press("Replay", ".chosen")
+        person.confirm("Replay 1 message")
+
+        person.press("See what is left")
+        person.press("b2")
+        person.press("Edit and replay")
+        person.type("#text", '{"gate": "open"}')
+        person.press("Show the difference")
+        person.confirm("Edit and replay 1 message")
+
+        person.press("See what is left")
+        person.press("Drop all")
+        person.confirm("Drop 1 message")
+        self.until_sql("SELECT GROUP_CONCAT(msg_id ORDER BY LEFT(msg_id, 1), seq) FROM effects",
+                       "a1,a2,a3,b1,b2,b3,c1,c3")
+
     def test_each_action_on_each_screen(self):
         shop, browser = Shop(self), self.open_browser("page_actions")
         url = shop.serve()

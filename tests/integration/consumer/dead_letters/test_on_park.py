@@ -123,6 +123,15 @@ class Commands(Held):
         self.until_held("a")
         self.assertEqual(self.parked(), ["a.3"])
 
+    def test_a_command_leaves_a_key_alone_that_a_consumer_has(self):
+        self.stop(self.hold())
+        self.sql("UPDATE message_deferred SET parked_id = NULL, starts = 1, next_attempt_at = NOW() + INTERVAL 1 HOUR"
+                 " WHERE msg_id = 'a.3'")  # as after a kill between the worker's write and the key scheduler's
+        for command in ("replay", "--yes"), ("drop", "a.3", "--yes", "1"):
+            self.assertIn("a consumer has the key of message a.3",
+                          self.call("relmq", "parked", *command, fail="placeholder.wait_ms=50", status=1))
+        self.assertEqual(self.parked(), ["a.3"])
+
     def test_a_replay_by_sql(self):
         self.hold()
         self.sql("UPDATE message_parked SET replay_at = NOW(), payload = %s", json.dumps(change("a", 33)))
@@ -242,7 +251,8 @@ class Limits(Held):
         self.use()
         self.consumer()
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload)"
-                 " VALUES ('prices', 'a.1', 'a', CONCAT(%s, REPEAT(' ', %s)))", json.dumps(change("a", 1, "late")), size)
+                 " VALUES ('prices', 'a.1', 'a', CONCAT(%s, REPEAT(' ', %s)))",
+                 json.dumps(change("a", 1, "late")), size)
         self.write(change("a", 2))
 
         self.until(self.effects, {"a": [2]})
