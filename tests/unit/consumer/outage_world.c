@@ -22,7 +22,7 @@ typedef struct message {
 	double born, arrived, due, ended;
 	size_t calls;
 	unsigned attempts;
-	bool exists, parked, done;
+	bool exists, spared, parked, done;
 	relmq__failure_history history;
 	relmq__call_start start;
 	struct process *caller;
@@ -107,10 +107,10 @@ static bool meets_fault(const process *p)
 
 static void call(process *p, message *m, struct messages *from)
 {
-	static const double seconds[] = { [OK] = 0.05, [TIME_OUT] = 30, [SLOW_503] = 2 };
+	static const double seconds[] = { [OK] = 0.05, [TIME_OUT] = 30, [SLOW_503] = 2, [NO_TABLE] = 0.005 };
 	if (!relmq__breaker_begin(&p->breaker, &m->history, us(w.now), &m->start))
 		cr_assert_fail("the breaker refuses a message that its gate lets through");
-	bool is_dead = meets_fault(p);
+	bool is_dead = !m->spared && meets_fault(p);
 	TAILQ_REMOVE(from, m, link);
 	w.unacked -= from == &w.prefetched;
 	w.dead_calls += is_dead;
@@ -197,6 +197,30 @@ static void share_refusals(process *p)
 	relmq__breaker_share_refusals(&p->breaker, &health, w.refusals);
 }
 
+/* The key scheduler takes rows in the order of their due times. That matters only for the long pauses after a fault of
+ * the database, which would keep due messages out of the front. */
+static void wait_until_due(message *m)
+{
+	message *before = TAILQ_LAST(&w.waiting, messages);
+	while (before != NULL && before->answer == NO_TABLE && before->due > m->due)
+		before = TAILQ_PREV(before, messages, link);
+
+	if (before != NULL)
+		TAILQ_INSERT_AFTER(&w.waiting, before, m, link);
+	else
+		TAILQ_INSERT_HEAD(&w.waiting, m, link);
+}
+
+/* A retry that does not wait for the service is taken apart from those that do, and so is never behind them. */
+static void retry(message *m)
+{
+	m->due = w.now;
+	if (m->history.waits)
+		wait_until_due(m);
+	else
+		TAILQ_INSERT_HEAD(&w.waiting, m, link);
+}
+
 static void end_call(message *m)
 {
 	static const relmq__call_end ends[] = { [OK] = RELMQ__CALL_SUCCEEDED,
@@ -206,7 +230,9 @@ static void end_call(message *m)
 		[HTTP_404] = RELMQ__CALL_REFUSED,
 		[HTTP_500] = RELMQ__CALL_REFUSED,
 		[HTTP_503] = RELMQ__CALL_FAILED,
-		[SLOW_503] = RELMQ__CALL_FAILED };
+		[SLOW_503] = RELMQ__CALL_FAILED,
+		[BAD_DATA] = RELMQ__CALL_ANSWERED,
+		[NO_TABLE] = RELMQ__CALL_DATABASE_FAULT };
 	process *p = m->caller;
 	const relmq__ended_call ended = { m->start, ends[m->answer], (uint64_t) (m - w.all), 1, --p->open, 0 };
 	const relmq__judgement j = relmq__breaker_end(&p->breaker, &ended, &m->history, us(w.now));
@@ -216,14 +242,16 @@ static void end_call(message *m)
 		finish(m, false, false);
 		return;
 	}
-	share_refusals(p);
-	wake_at(p->breaker.gate.probe_at_us);
-	wake_at(j.probe_at_us);
+	if (ended.end > RELMQ__CALL_BAD_MESSAGE) {
+		share_refusals(p);
+		wake_at(p->breaker.gate.probe_at_us);
+		wake_at(j.probe_at_us);
+	}
 	if (j.defers_earlier && p == w.processes[w.active])
 		defer_earlier(m->start.began_us);
 	if (j.cost == RELMQ__COSTS_NOTHING) {
 		m->due = w.now + (double) j.pause_ms / 1000;
-		TAILQ_INSERT_TAIL(&w.waiting, m, link);
+		wait_until_due(m);
 		plan((event){ m->due, WAKE, NULL });
 	} else if (++m->attempts >= w.s.max_attempts || rejects) {
 		finish(m, true, j.exceeds_limit);
@@ -286,7 +314,7 @@ static void happen(event e)
 	if (e.what == ARRIVE && (e.m->before == NULL || e.m->before->done))
 		TAILQ_INSERT_TAIL(&w.broker, e.m, link);
 	if (e.what == RETRY)
-		TAILQ_INSERT_TAIL(&w.waiting, e.m, link);
+		retry(e.m);
 	if (e.what == RESTART)
 		restart();
 	if (e.what == END) {
@@ -319,6 +347,7 @@ static void add_flow(const flow *f)
 		message *m = &w.all[w.count++];
 		m->born = f->start + (double) i * (f->gap + 1e-7) + (f->gap > 0.1 ? between(0, 0.1) : 0);
 		m->bad = f->good_every > 0 && i % f->good_every == 0 ? OK : f->bad;
+		m->spared = f->spared;
 		m->before = f->keys > 0 && i >= f->keys ? m - f->keys : NULL;
 		if (m->before != NULL)
 			m->before->next = m;
@@ -331,16 +360,36 @@ static double most(double a, double b)
 	return a > b ? a : b;
 }
 
+static double least(double a, double b)
+{
+	return a < b ? a : b;
+}
+
+static void note_life(result *r, const message *m)
+{
+	double life = m->ended - m->born;
+	if (m->bad != OK) {
+		r->bad_life_least = least(r->bad_life_least, life);
+	} else {
+		r->good_life_least = least(r->good_life_least, life);
+		r->good_life = most(r->good_life, life);
+	}
+}
+
 static result sum_up(void)
 {
 	const fault *f = &w.s.fault;
 	double heals = f->period > 0 || f->chance > 0 || f->only_first ? 0 : f->until;
-	result r = { .dead_calls = w.dead_calls };
+	result r = { .dead_calls = w.dead_calls, .bad_life_least = INFINITY, .good_life_least = INFINITY };
 	for (const message *m = w.all; m < w.all + w.count; m++) {
 		double ended = m->done ? m->ended : INFINITY;
 		r.good_parked += m->bad == OK && m->parked;
 		if (m->bad == OK && !m->parked)
 			r.good_delay = most(r.good_delay, ended - most(m->born, heals));
+		if (m->bad == OK && m->spared)
+			r.spared_delay = most(r.spared_delay, ended - m->born);
+		if (m->parked)
+			note_life(&r, m);
 		if (m->bad != OK)
 			r.bad_life = most(r.bad_life, ended - m->born);
 		if (m->bad != OK && m->calls > r.bad_calls)

@@ -7,7 +7,19 @@
 
 #include <stddef.h>
 
-typedef enum answer { OK, REFUSED, TIME_OUT, HTTP_401, HTTP_404, HTTP_500, HTTP_503, SLOW_503 } answer;
+typedef enum answer {
+	OK,
+	REFUSED,
+	TIME_OUT,
+	HTTP_401,
+	HTTP_404,
+	HTTP_500,
+	HTTP_503,
+	SLOW_503,
+	/* SQL errors, with "on_error": "by_cause" */
+	BAD_DATA,
+	NO_TABLE
+} answer;
 
 typedef struct flow { /* `count` messages, `gap` seconds apart */
 	size_t count;
@@ -15,9 +27,10 @@ typedef struct flow { /* `count` messages, `gap` seconds apart */
 	answer bad;        /* what a healthy service answers */
 	size_t keys;       /* 0: each message has its own */
 	size_t good_every; /* every so manyth message is good all the same; 0: none */
+	int spared;        /* the messages are of a type that does not meet the fault */
 } flow;
 
-typedef struct fault { /* the service gives this answer to every message; times in seconds */
+typedef struct fault { /* the service gives this answer to every message that is not spared; times in seconds */
 	answer answer;
 	double from, until;
 	double period;  /* the fault returns after this time; 0: never */
@@ -40,6 +53,10 @@ typedef struct result {
 	size_t dead_calls; /* that met the fault */
 	double bad_life;   /* the longest time until a bad message was parked; infinite if one never is */
 	size_t bad_calls;  /* the most of one bad message */
+	double spared_delay;    /* the longest of a good message that is spared, from its arrival */
+	double bad_life_least;  /* the shortest time until a bad message was parked; infinite if none is */
+	double good_life_least; /* the same for a good message */
+	double good_life;       /* the longest time until a good message was parked */
 } result;
 
 /** Runs until no message is left, or for 48 hours. Asserts that each key keeps its order. */

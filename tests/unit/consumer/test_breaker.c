@@ -286,3 +286,47 @@ Test(breaker, a_call_that_did_not_reach_the_service_never_counts)
 		(void) end(m, RELMQ__CALL_SUCCEEDED);
 	}
 }
+
+/* --- a fault of the database ------------------------------------------------------------------ */
+
+Test(breaker, a_database_fault_gets_no_strike_and_costs_nothing_until_the_limit)
+{
+	message *m = begin();
+	relmq__judgement j = end(m, RELMQ__CALL_DATABASE_FAULT);
+	const int64_t limit_at_us = now_us + LIMIT_MS * INT64_C(1000);
+	cr_expect(j.cost == RELMQ__COSTS_NOTHING && !j.is_repeated);
+
+	for (int i = 0; i < 10; i++, now_us += 60 * SECOND) {
+		accept_one();
+		j = end(again(m), RELMQ__CALL_DATABASE_FAULT);
+		cr_assert(j.cost == RELMQ__COSTS_NOTHING && j.is_repeated && j.limit_at_us == limit_at_us);
+		cr_assert_eq(m->history.strikes, 0);
+	}
+
+	now_us = limit_at_us;
+	j = end(again(m), RELMQ__CALL_DATABASE_FAULT);
+	cr_expect(j.cost == RELMQ__COSTS_ATTEMPT && j.exceeds_limit);
+}
+
+Test(breaker, database_faults_neither_pause_the_queue_nor_shrink_its_window)
+{
+	const message new = { 0 };
+	cr_expect_eq(round_of(CALLS, RELMQ__CALL_DATABASE_FAULT), 0);
+	cr_expect(passes(&new));
+	cr_expect_eq(atomic_load(&breaker.allowed), CALLS);
+}
+
+Test(breaker, the_pause_after_a_database_fault_is_a_tenth_of_the_wait_within_bounds)
+{
+	message *m = begin();
+	cr_expect_eq(end(m, RELMQ__CALL_DATABASE_FAULT).pause_ms, 400);
+	now_us += 100 * SECOND;
+	cr_expect_eq(end(again(m), RELMQ__CALL_DATABASE_FAULT).pause_ms, 10000);
+	now_us += 1000 * SECOND;
+	cr_expect_eq(end(again(m), RELMQ__CALL_DATABASE_FAULT).pause_ms, 30000);
+}
+
+Test(breaker, with_a_limit_of_0_a_database_fault_counts)
+{
+	every_failure(RELMQ__CALL_DATABASE_FAULT);
+}

@@ -19,12 +19,13 @@ typedef struct bounds {
 	double good_parked, good_delay, dead_calls, bad_life, bad_calls;
 } bounds;
 
-static const char *const names[] = { "200", "refused", "time-out", "401", "404", "500", "503", "slow 503" };
+static const char *const names[] = { "200", "refused", "time-out", "401", "404", "500", "503", "slow 503", "bad data",
+	"no table" };
 
 TestSuite(outage_rule, .timeout = 300);
 
 /* `b.dead_calls` is for each consumer. A restart forgets the pause before the next probe, so it may add calls. */
-static void expect_once(const char *what, answer a, const scenario *s, bounds b)
+static result expect_once(const char *what, answer a, const scenario *s, bounds b)
 {
 	const char *given = getenv("RELMQ_SEED");
 	unsigned seed = (given != NULL ? (unsigned) strtoul(given, NULL, 10) : 0) * 8 + (unsigned) s->consumers;
@@ -43,14 +44,23 @@ static void expect_once(const char *what, answer a, const scenario *s, bounds b)
 	cr_expect(r.bad_life <= b.bad_life, "a bad message is parked late: %s", run);
 	cr_expect((double) r.bad_calls <= b.bad_calls * (double) s->consumers * restarts,
 	    "a bad message is called often: %s", run);
+	return r;
+}
+
+enum { RUNS = 5 };
+
+static scenario variant(scenario s, size_t run)
+{
+	s.consumers = 1 + run % 3;
+	s.restart = run < 3 ? 0 : 20;
+	return s;
 }
 
 static void expect(const char *what, answer a, scenario s, bounds b)
 {
-	for (size_t run = 0; run < 5; run++) {
-		s.consumers = 1 + run % 3;
-		s.restart = run < 3 ? 0 : 20;
-		expect_once(what, a, &s, b);
+	for (size_t run = 0; run < RUNS; run++) {
+		const scenario each = variant(s, run);
+		expect_once(what, a, &each, b);
 	}
 }
 
@@ -199,5 +209,132 @@ Test(outage_rule, the_messages_of_a_key_share_the_clock_of_the_limit)
 	EACH (a, HTTP_404, HTTP_503) {
 		scenario s = { .flows = { { .count = 20, .bad = *a, .keys = 1 } } };
 		expect("one key", *a, s, (bounds){ 0, 0, 0, 10 * HOUR, dead_calls(*a, 6 * HOUR, 0) });
+	}
+}
+
+/* --- the cause of a SQL error is known ---------------------------------------------------------- */
+
+#define ATTEMPTS 5
+#define TIERS    (5.0 + 30 + 300 + 300) /* from a message's first attempt to its last */
+#define REPAIR   36.0                   /* a message's longest pause, and then that of the probes */
+
+/* As expect(). Also, no bad message is parked before its tiers are over, and no spared one waits for long. */
+static void expect_by_cause(const char *what, answer a, scenario s, bounds b, double spared_delay)
+{
+	for (size_t run = 0; run < RUNS; run++) {
+		const scenario each = variant(s, run);
+		const result r = expect_once(what, a, &each, b);
+		cr_expect_geq(r.bad_life_least, TIERS, "a bad message is parked early: %s, run %zu: %.1f s", what, run,
+		    r.bad_life_least);
+		cr_expect_leq(r.spared_delay, spared_delay, "a message of another type is late: %s, run %zu: %.1f s",
+		    what, run, r.spared_delay);
+	}
+}
+
+/* No success tells these failures from an outage, so with a guess they would wait for outage_limit. */
+Test(outage_rule, bad_data_in_a_quiet_queue_is_parked_when_its_tiers_are_over)
+{
+	for (size_t count = 1; count <= 125; count *= 5) {
+		scenario s = { .flows = { { .count = count, .gap = 2, .bad = BAD_DATA } } };
+		expect_by_cause("quiet", BAD_DATA, s, (bounds){ 0, 0, 0, TIERS + 0.1, ATTEMPTS }, 0);
+	}
+
+	scenario one_key = { .flows = { { .count = 3, .bad = BAD_DATA, .keys = 1 } } };
+	expect_by_cause("one key", BAD_DATA, one_key, (bounds){ 0, 0, 0, 3 * TIERS + 0.1, ATTEMPTS }, 0);
+}
+
+Test(outage_rule, bad_data_does_not_pause_the_queue)
+{
+	scenario s = { .flows = { { .count = 300, .bad = BAD_DATA }, { .count = 700, .gap = 1 } } };
+	expect_by_cause("burst", BAD_DATA, s, (bounds){ 0, 0.3, 0, TIERS + 1, ATTEMPTS }, 0);
+}
+
+/* A plain error would count here after 6 s, because so few messages fail. */
+Test(outage_rule, a_missing_table_parks_nothing_if_only_one_key_waits)
+{
+	for (size_t count = 1; count <= 20; count *= 20) {
+		scenario s = { .flows = { { .count = count, .gap = 1, .keys = 1 } },
+			.fault = { .answer = NO_TABLE, .until = 5 * HOUR } };
+		expect("one key", NO_TABLE, s, (bounds){ 0, REPAIR, 60 + 5 * HOUR / 30, 0, 0 });
+	}
+}
+
+Test(outage_rule, a_missing_table_gets_few_calls_and_all_run_soon_after_its_repair)
+{
+	for (int length = 5; length < 3 * HOUR; length *= 40) {
+		scenario s = { .flows = { { .count = 1000, .gap = (length + 20) / 1000.0 } },
+			.fault = { .answer = NO_TABLE, .from = 10, .until = 10 + length } };
+		double delay = length < 10 ? 6 + 5 : REPAIR; /* 1000 messages take 5 s */
+		expect("steady", NO_TABLE, s, (bounds){ 0, delay, 1000 + dead_calls(NO_TABLE, length, 0), 0, 0 });
+	}
+}
+
+/* Each success lets the waiting messages run. A message gets about 55 calls while its pause grows to 30 s. */
+Test(outage_rule, a_table_that_only_one_type_needs_parks_nothing_and_delays_no_other_type)
+{
+	for (size_t concurrency = 1; concurrency <= 10; concurrency *= 10)
+		for (size_t count = 1; count <= 900; count *= 30) {
+			scenario s = { .flows = { { .count = count, .gap = 0.2 },
+				           { .count = 20000, .gap = 0.1, .spared = 1 } },
+				.fault = { .answer = NO_TABLE, .until = 30 * MINUTE },
+				.concurrency = concurrency };
+			double calls = (double) count * (60 + 30 * MINUTE / 30);
+			double backlog = (double) count * 0.1 / (double) concurrency; /* in turns with the other type */
+			expect_by_cause("one type", NO_TABLE, s, (bounds){ 0, REPAIR + backlog, calls, 0, 0 }, 1);
+		}
+}
+
+/* The first failure after the limit costs the first attempt. Without successes, each further one waits for a probe. */
+Test(outage_rule, after_the_limit_a_missing_table_costs_attempts)
+{
+	for (size_t others = 0; others <= 5000; others += 5000)
+		for (size_t run = 0; run < RUNS; run++) {
+			scenario s = { .flows = { { .count = 3, .gap = 1 },
+				           { .count = others, .gap = 1, .spared = 1 } },
+				.fault = { .answer = NO_TABLE, .until = 24 * HOUR },
+				.limit = HOUR };
+			s = variant(s, run);
+			const result r =
+			    expect_once("limit", NO_TABLE, &s, (bounds){ 3, 1, 3 * (65 + HOUR / 30), 0, 0 });
+
+			cr_expect_eq(r.good_parked, 3);
+			cr_expect_geq(r.good_life_least, HOUR + TIERS, "parked after %.0f s", r.good_life_least);
+			cr_expect_leq(r.good_life, HOUR + TIERS + 2 * REPAIR, "parked after %.0f s", r.good_life);
+		}
+}
+
+/* The database's answers to the bad data are no evidence against the messages that lack their table. */
+Test(outage_rule, bad_data_is_parked_in_time_while_another_type_lacks_its_table)
+{
+	scenario s = { .flows = { { .count = 50, .gap = 1 },
+		           { .count = 100, .gap = 10, .bad = BAD_DATA, .spared = 1 } },
+		.fault = { .answer = NO_TABLE, .until = HOUR } };
+	expect_by_cause(
+	    "two causes", NO_TABLE, s, (bounds){ 0, REPAIR, 50 * (60 + HOUR / 30), TIERS + 0.1, ATTEMPTS }, 0);
+}
+
+/* As when a C handler writes to the database, and then calls a service. While the queue is paused, each attempt of a
+ * bad message waits for a probe, and the other bad ones need probes too. */
+Test(outage_rule, bad_data_gives_no_strike_to_the_messages_of_an_outage)
+{
+	EACH (a, HTTP_503, HTTP_500, REFUSED) {
+		scenario s = { .flows = { { .count = 50, .gap = 1 },
+			           { .count = 100, .gap = 10, .start = 5, .bad = BAD_DATA, .spared = 1 } },
+			.fault = { .answer = *a, .until = HOUR } };
+		expect_by_cause("two causes", *a, s, (bounds){ 0, 20, ANY, TIERS + 2 * MINUTE, ATTEMPTS }, 0);
+	}
+}
+
+Test(outage_rule, bad_data_gets_all_its_attempts_after_an_outage_that_hid_it)
+{
+	EACH (a, NO_TABLE, HTTP_503) {
+		scenario s = { .flows = { { .count = 40, .gap = 1, .bad = BAD_DATA, .good_every = 4 } },
+			.fault = { .answer = *a, .until = HOUR } };
+		for (size_t run = 0; run < RUNS; run++) {
+			const scenario each = variant(s, run);
+			const bounds b = { 0, REPAIR, 40 + dead_calls(*a, HOUR, 0), HOUR + REPAIR + TIERS, ANY };
+			const result r = expect_once("hidden", *a, &each, b);
+			cr_expect_geq(r.bad_life_least, HOUR - 40 + TIERS, "parked after %.0f s", r.bad_life_least);
+		}
 	}
 }
