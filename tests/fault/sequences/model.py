@@ -3,6 +3,7 @@
 The model is told what people do, and where messages are seen. A queue stays the same one here when it is renamed."""
 import collections
 import enum
+import itertools
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
@@ -14,6 +15,7 @@ ONCE = "each message takes effect once, or was given up on purpose"
 GIVEN_UP = "nothing takes effect that was given up, or never subscribed to"
 NAMED = "no loss stays unnamed"
 ONCE_PER = "with once_per a request takes effect once, and only its repeats are dropped"
+ORDER = "with on_park a key keeps its order, and waits while its message is parked"
 RUNS = "each command runs as it stands"
 
 PLAIN_EVENTS = frozenset(EVENTS[::2])
@@ -58,7 +60,7 @@ class Entry(NamedTuple):
 
 
 class Sight(NamedTuple):
-    effects: collections.Counter[Pair]
+    effects: collections.Counter[Pair]  # those of one queue in the order in which they happened
     parked: set[Pair] = set()
     waiting: set[Pair] = set()  # for a retry, behind a key, or to be sent
     backlogs: set[str] = set()  # queues with messages that no consumer takes now; their ids are not read
@@ -78,8 +80,11 @@ def queue_of(name: str) -> str:
 
 
 class Model:
-    def __init__(self, has_broker: bool, has_audit: bool) -> None:
+    def __init__(self, has_broker: bool, has_audit: bool, parking_holds: bool = False,
+                 drops_late_copies: bool = True) -> None:
+        """`parking_holds`: all queues have "on_park": "hold_key"."""
         self.has_broker, self.has_audit = has_broker, has_audit
+        self.parking_holds, self.drops_late_copies = parking_holds, drops_late_copies
         self.entries: dict[str, Entry] = {}  # of the deployed files, by queue
         self.bound: dict[str, frozenset[str]] = {}  # the events of each name that exists
         self.messages: dict[str, Message] = {}
@@ -92,6 +97,10 @@ class Model:
         self.optional: set[Pair] = set()  # the manual promises neither an effect nor that a loss is named
         self.copies: set[Pair] = set()  # were written again, and the copy may still wait in a backlog
         self.twins: set[Pair] = set()  # events that went to both names of a renamed queue; each copy has its attempts
+        self.turns: dict[Pair, int] = {}  # of the open messages that are promised a place in the order of their key
+        self.next_turn = itertools.count()
+        self.is_parked_by_hand = False  # since the last sight
+        self.held: set[Pair] = set()  # were seen waiting behind a parked message
         self.last = Sight(collections.Counter())
 
     def pairs(self, *fates: Fate, queue: str = "") -> list[Pair]:
@@ -106,7 +115,11 @@ class Model:
     # --- deploys
 
     def deploy(self, service: str, entries: dict[str, Entry], prunes: bool) -> None:
-        """Only a prune removes a binding, and only a retirement removes a queue."""
+        """Only a prune removes a binding, and only a retirement removes a queue. The two names of a queue have no
+        order between them."""
+        for queue, entry in entries.items():
+            if self.names(queue) != [entry.name]:
+                self._end_turns_on_broker(queue)
         self.entries = {q: entry for q, entry in self.entries.items() if OWNERS[q] != service} | entries
         for entry in entries.values():
             self.bound[entry.name] = entry.bindings.union(() if prunes else self.bound.get(entry.name, ()))
@@ -138,16 +151,32 @@ class Model:
                 self.copies.add(pair)
             if names > 1:
                 self.twins.add(pair)
+            if pair not in self.fates or self.fates[pair] == Fate.DROPPED:
+                self._give_turn(pair)
             if self.fates.get(pair) in (None, Fate.LOST, Fate.DROPPED, Fate.ACKNOWLEDGED):
                 self.fates[pair] = Fate.OWED
                 self.blows.pop(pair, None)
             if message.expires:
                 self.optional.add(pair)
 
+    def _give_turn(self, pair: Pair) -> None:
+        """Steps do not overlap, so a queue gets the messages of all writers in the order of their writing. During a
+        rename, an event may go to either name."""
+        queue, id_ = pair
+        may_go_elsewhere = self.messages[id_].target in EVENTS and self.former_names(queue)
+        if self.parking_holds and not may_go_elsewhere and not self.messages[id_].expires:
+            self.turns[pair] = next(self.next_turn)
+
+    def _end_turns_on_broker(self, queue: str) -> None:
+        """A message that is parked or waits behind its key is in a table, and keeps its turn."""
+        in_tables = self.last.parked | self.last.waiting
+        self.turns = {pair: turn for pair, turn in self.turns.items() if pair[0] != queue or pair in in_tables}
+
     # --- accidents and operators
 
     def strike(self, queue: str, blow: str, writer: str = "") -> None:
-        """The next sight shows which messages have survived. The first blow counts."""
+        """The next sight shows which messages have survived. The first blow counts. What is sent again comes late."""
+        self._end_turns_on_broker(queue)
         for pair in self.pairs(*OPEN, queue=queue):
             if writer in ("", self.messages[pair[1]].writer):
                 self.blows.setdefault(pair, blow)
@@ -155,12 +184,19 @@ class Model:
     def replay(self, queue: str) -> None:
         self.fates |= dict.fromkeys(self.pairs(Fate.PARKED, queue=queue), Fate.OWED)
 
+    def park_by_hand(self) -> None:
+        """The command may have taken messages from behind the first of their key."""
+        self.is_parked_by_hand = True
+
     def drop(self, pairs: Iterable[Pair]) -> None:
+        """A drop also counts for the copies that were written before it."""
         for pair in pairs:
-            if pair in self.copies:
+            copy_may_run = pair in self.copies and not self.drops_late_copies
+            if copy_may_run:
                 self.optional.add(pair)
             if self.fates[pair] in OPEN:
-                self.fates[pair] = Fate.OWED if pair in self.copies else Fate.DROPPED
+                self.fates[pair] = Fate.OWED if copy_may_run else Fate.DROPPED
+            self.turns.pop(pair, None)
 
     def acknowledge(self, named: Iterable[Pair], doubtful: Iterable[Pair] = ()) -> None:
         """`doubtful` are lost messages of which the manual does not say whether the problem stands for them."""
@@ -224,6 +260,44 @@ class Model:
         if holder == id_ or holder != duplicate_of:
             raise Broken(ONCE_PER, "duplicate_of does not name the message that took effect in its place", [pair])
 
+    def _of_same_key(self, pair: Pair, others: Iterable[Pair]) -> list[Pair]:
+        key = self.messages[pair[1]].key
+        return [each for each in others if each != pair and each[0] == pair[0] and self.messages[each[1]].key == key]
+
+    def _earlier(self, pair: Pair, others: Iterable[Pair]) -> list[Pair]:
+        """Those of `others` whose turn is before that of `pair`."""
+        return [each for each in self._of_same_key(pair, others)
+                if pair in self.turns and each in self.turns and self.turns[each] < self.turns[pair]]
+
+    def _expect_order(self, effects: list[Pair], holders: list[Pair]) -> None:
+        """Call with the new effects, when the fates are up to date. `holders` were parked all the time. They also hold
+        back a message that has no turn."""
+        unfinished = self.pairs(Fate.OWED, Fate.PARKED)
+        for at, pair in enumerate(effects):
+            if found := self._of_same_key(pair, holders):
+                raise Broken(ORDER, "a message took effect while a parked one held its key", [pair, *found])
+            if found := self._earlier(pair, effects[at + 1:] + unfinished):
+                raise Broken(ORDER, "a message took effect before an earlier one of its key", [pair, *found])
+
+    def _expect_parked_in_turn(self, sight: Sight) -> None:
+        """A message that is parked by hand keeps its turn only if it surely was the first in its key's list."""
+        unfinished = self.pairs(Fate.OWED, Fate.PARKED)
+        without_turn = [pair for pair in unfinished if pair not in self.turns]
+        for pair in (sight.parked - self.last.parked) & self.turns.keys():
+            earlier = self._earlier(pair, unfinished)
+            if self.is_parked_by_hand and (earlier or self._of_same_key(pair, without_turn)):
+                del self.turns[pair]
+            elif earlier:
+                raise Broken(ORDER, "a message was parked before an earlier one of its key had ended", [pair, *earlier])
+
+    def _see_order(self, sight: Sight, holders: list[Pair]) -> None:
+        self._expect_order([pair for pair in sight.effects - self.effects if pair[0] != PLAIN], holders)
+        self.turns = {pair: turn for pair, turn in self.turns.items() if self.fates[pair] in (Fate.OWED, Fate.PARKED)}
+        self._expect_parked_in_turn(sight)
+        self.is_parked_by_hand = False
+        self.held.update(pair for pair in sight.waiting & self.turns.keys()
+                         if self._earlier(pair, self.pairs(Fate.PARKED)))
+
     def unseen(self, sight: Sight) -> list[Pair]:
         """The messages that are nowhere, although nothing has destroyed them."""
         explained = sight.parked.union(sight.waiting, sight.effects, sight.duplicates, self.blows, self.optional)
@@ -239,6 +313,7 @@ class Model:
             self._expect_repeat(pair, sight.duplicates[pair])
         if unseen := self.unseen(sight):
             raise Broken(ONCE, "a message has vanished", unseen)
+        holders = [pair for pair in self.pairs(Fate.PARKED) if pair in self.turns and pair in sight.parked]
         for pair in self.pairs(*OPEN):
             if pair in sight.effects:
                 self.fates[pair] = Fate.DONE
@@ -251,6 +326,8 @@ class Model:
                 self.fates[pair] = Fate.LOST
             elif self.fates[pair] == Fate.PARKED:
                 self.fates[pair] = Fate.OWED
+        if self.parking_holds:
+            self._see_order(sight, holders)
         self.optional.update(pair for pair in self.pairs(Fate.LOST) if not self._is_wanted(pair))
         self.copies = {pair for pair in self.copies if pair[0] in sight.backlogs}
         self.effects, self.last = sight.effects, sight

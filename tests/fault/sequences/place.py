@@ -24,6 +24,9 @@ DUE_LISTS = """SELECT DISTINCT consumer FROM message_deferred WHERE (attempts = 
     AND position IN (SELECT MIN(position) FROM message_deferred GROUP BY consumer, business_key)"""
 FAILED_LISTS = """SELECT consumer, msg_id FROM message_deferred WHERE (consumer, business_key) IN
     (SELECT consumer, business_key FROM message_deferred WHERE attempts > 0)"""
+EFFECTS = "SELECT queue, message FROM effects WHERE message NOT LIKE 'marker-%' ORDER BY id"
+FIRST_FAILED = """SELECT msg_id FROM message_deferred WHERE consumer = %s AND attempts > 0
+    AND position IN (SELECT MIN(position) FROM message_deferred GROUP BY consumer, business_key)"""
 DUPLICATES = "SELECT consumer, msg_id, duplicate_of FROM message_inbox WHERE state = 1 AND duplicate_of IS NOT NULL"
 
 
@@ -46,23 +49,29 @@ class Place:
         self.connection: pika.BlockingConnection | None = None
         self.ports = {service: reserve_port() for service in (*SERVICES, "no broker")}
 
-    def _keys(self, service: str) -> dict[str, Any]:
+    def _keys(self, service: str, programs: Programs) -> dict[str, Any]:
         ports = {name: reserved.getsockname()[1] for name, reserved in self.ports.items()}
         rabbitmq: dict[str, Any] = {"host": "127.0.0.1", "port": ports["no broker"]}
         if self.has_broker:
             rabbitmq |= {"port": int(self.stack.env["RELMQ_AMQP_PORT"]), "vhost": self.name, "connect_timeout": "30s"}
         if "management" in self.traits:
             rabbitmq["management_url"] = f"http://127.0.0.1:{self.stack.env['RELMQ_MGMT_PORT']}"
+        queue = {"on_retry": "hold_key" if "hold-key" in self.traits else "pass"}
+        if self.parking_holds(programs):
+            queue["on_park"] = "hold_key"
         return {"broker": "rabbitmq" if self.has_broker else "none", "rabbitmq": rabbitmq,
                 "audit": "audit" in self.traits, "serve": {"port": ports[service], "cache": "1s"},
                 "services": [{"name": other, "url": f"http://127.0.0.1:{ports[other]}", "timeout": "30s"}
                              for other in SERVICES if other != service],
-                "queue": {"on_retry": "hold_key" if "hold-key" in self.traits else "pass"}}
+                "queue": queue}
+
+    def parking_holds(self, programs: Programs) -> bool:
+        return "park-holds" in self.traits and programs.know_on_park
 
     def open(self, folder: Path, programs: Programs, note: Callable[[str], None]) -> None:
         for service in SERVICES:
             self.services[service] = Service(service, self.stack, f"relmq_{self.name}_{service}", folder, programs,
-                                             self._keys(service), note)
+                                             self._keys(service, programs), note)
         if self.has_broker:
             self.add_vhost()
 
@@ -182,8 +191,13 @@ class Place:
         for service in self.services.values():
             if service.programs.know_once_per:  # before the effects, so that each duplicate's holder is among them
                 sight.duplicates.update(((inbox, id_), first) for inbox, id_, first in service.ask(DUPLICATES))
-            sight.effects.update(service.ask("SELECT queue, message FROM effects WHERE message NOT LIKE 'marker-%'"))
+            sight.effects.update(service.ask(EFFECTS))
         return sight
+
+    def first_failed(self, name: str) -> list[str]:
+        """The ids of the failed messages that are first in their key's list."""
+        owner = self.owner(name)
+        return [id_ for (id_,) in owner.ask(FIRST_FAILED, owner.inbox_of(name))]
 
     def missing(self, service: Service) -> set[tuple[str, str]]:
         """The manual's list of what the audit names, as pairs of a queue's name and an id."""

@@ -25,7 +25,7 @@ FIRST_EVENTS = frozenset(EVENTS[:1])
 class Play:
     def __init__(self, place: Place, folder: Path, programs: Programs) -> None:
         self.place, self.programs, self.has_audit = place, programs, "audit" in place.traits
-        self.model = Model(place.has_broker, self.has_audit)
+        self.model = Model(place.has_broker, self.has_audit, place.parking_holds(programs), programs.drop_late_copies)
         self.begins_once_per = "once-per" in place.traits and programs.know_once_per
         self.commands: list[str] = []
         self.log = folder / "commands.log"
@@ -285,7 +285,15 @@ class Play:
         return True
 
     def park(self, queue: str) -> bool:
-        return self._operate(queue, self.model.last.waiting, "waiting park --all --yes")
+        if is_done := self._operate(queue, self.model.last.waiting, "waiting park --all --yes"):
+            self.model.park_by_hand()
+        return is_done
+
+    def park_first(self, queue: str) -> bool:
+        """Parks the messages that hold their keys while they wait for a retry."""
+        failed = self.place.first_failed(self.model.entries[queue].name) if queue in self.model.entries else []
+        pairs = {(queue, id_) for id_ in failed} - self.model.last.parked
+        return self._operate(queue, pairs, f"waiting park {' '.join(sorted(id_ for _, id_ in pairs))} --yes")
 
     def retry(self, queue: str) -> bool:
         return self._operate(queue, self.model.last.waiting, "waiting retry --all --yes")
@@ -373,6 +381,8 @@ class Play:
                 service.shell(command + " --yes", (0, 1))
             for queue in OWNERS if "parked replay" in command else ():
                 self.model.replay(queue)
+            if "waiting park" in command:
+                self.model.park_by_hand()
             self._find_retired()
             self._settle()
         return bool(proposals)

@@ -33,6 +33,16 @@ class Programs(NamedTuple):
         """Releases up to 0.6.0 refuse the key."""
         return not self.release
 
+    @property
+    def know_on_park(self) -> bool:
+        """Releases up to 0.6.0 refuse the key."""
+        return not self.release
+
+    @property
+    def drop_late_copies(self) -> bool:
+        """Releases up to 0.6.0 run a copy that they get after the drop of its message, whenever it was written."""
+        return not self.release
+
 
 class Problem(NamedTuple):
     name: str
@@ -107,8 +117,9 @@ class Service:
                   f" (SELECT * FROM broken WHERE queue = '{queue}' AND how = 'reject')"
                   " OR :payload.id::text LIKE 'marker-%'")
         keeps_name = entry.name != self.inbox_of(entry.name)
+        counts_errors = {"on_error": "attempt"} if self.programs.release else {}  # by_cause counts a SIGNAL too
         return {"queue": entry.name, **({"name": queue} if keeps_name else {}), **self.common["queue"],
-                "max_attempts": 2, "tiers": [TIER], "on_error": "attempt",
+                "max_attempts": 2, "tiers": [TIER], **counts_errors,
                 **({"once_per": "payload.request"} if entry.once_per else {}),
                 "bindings": [{"exchange": EXCHANGE, "routing_key": event} for event in sorted(entry.bindings)],
                 "handler": {"kind": "sql", "statements": [{"sql": insert, "changes": "required"}]}}
@@ -118,7 +129,7 @@ class Service:
         much of a run's processor time, and only the audit needs them often."""
         queues = [self._queue_keys(entry) for entry in entries.values()]
         config = {key: value for key, value in self.common.items() if key != "queue"} | {
-            "defaults": self.programs.release[:3] or "0.6",
+            "defaults": self.programs.release[:3] or "0.7",
             "mysql": {"host": "127.0.0.1", "port": self.database.port, "database": self.database.name},
             "publisher": {"keep_sent": True, "poll_max": "100ms", "retry_delays": ["500ms"], "max_attempts": 1000,
                           "unroutable": {"events": [{"exchange": EXCHANGE, "then": "drop"}]}},
@@ -127,7 +138,7 @@ class Service:
         (self.folder / "relmq.json").write_text(json.dumps(config, indent=2))
         self.note(f"{self.name}: relmq.json has " + "; ".join(
             " ".join((each["queue"], *[f"(name {each.get('name')})"] * ("name" in each),
-                      *["with once_per"] * ("once_per" in each), "bound to",
+                      *["with once_per"] * ("once_per" in each), *["with on_park"] * ("on_park" in each), "bound to",
                       ", ".join(binding["routing_key"] for binding in each["bindings"]))) for each in queues))
 
     # --- processes

@@ -9,7 +9,7 @@ SERVICES = ("shop", "stock")
 PLAIN = "plain"  # the queue of the AMQP client without an inbox
 EVENTS = ("order.placed", "order.paid", "order.cancelled")  # routing keys
 KEYS = ("anna", "ben", "carla")  # business keys
-TRAITS = ("broker", "audit", "hold-key", "prunes", "management", "once-per")
+TRAITS = ("broker", "audit", "hold-key", "prunes", "management", "once-per", "park-holds")
 
 Step = tuple[str, ...]  # a verb and its operands
 
@@ -34,8 +34,8 @@ OPERANDS: dict[str, tuple[tuple[str, ...] | None, ...]] = {
     "erase": (KEYS,),
     **dict.fromkeys(("subscribe", "unsubscribe"), (QUEUE, EVENTS)),
     **dict.fromkeys(("stop", "start", "prune", "rollback", "silence"), (SERVICES,)),
-    **dict.fromkeys(("mend", "purge", "purge-parked", "delete", "park", "retry", "drop", "replay", "acknowledge",
-                     "rename", "retire", "remove", "switch-once-per"), (QUEUE,)),
+    **dict.fromkeys(("mend", "purge", "purge-parked", "delete", "park", "park-first", "retry", "drop", "replay",
+                     "acknowledge", "rename", "retire", "remove", "switch-once-per"), (QUEUE,)),
     **dict.fromkeys(("new-broker", "resend", "follow"), ()),
 }
 
@@ -44,6 +44,8 @@ def parse(text: str) -> Sequence:
     world, *steps = [words for line in text.splitlines() if (words := tuple(line.partition("#")[0].split()))] or [("",)]
     if world[0] != "world" or not set(world[1:]) <= set(TRAITS):
         raise ValueError(f"the first line must be 'world', with any of: {' '.join(TRAITS)}")
+    if "park-holds" in world and "hold-key" not in world:
+        raise ValueError("a world with park-holds needs hold-key")
     for verb, *operands in steps:
         allowed = OPERANDS.get(verb)
         if allowed is None or len(operands) != len(allowed) or not all(
@@ -62,7 +64,9 @@ class Drawing:
         self.writes: list[Step] = []
         self.repeats: list[Step] = []
         themes = [self.traffic, self.loss, self.loss, self.failure, self.failure, self.binding, self.name, self.any]
+        themes += [self.late_copy]
         themes += [self.setting] if "once-per" in traits else []
+        themes += [self.order] * 3 if "park-holds" in traits else []
         self.themes = themes + chance.sample(themes, 2) * 4
 
     def one_of(self, *choices: list[Step]) -> list[Step]:
@@ -126,6 +130,27 @@ class Drawing:
                              *[[("purge-parked", queue), *self.repair(queue)]] * 2)
         return steps + self.one_of([], [], [("again",)], [("resend",)]) + self.repeat(0.4)
 
+    def order(self, queue: str) -> list[Step]:
+        """Messages of one key arrive behind a parked one, and something else may happen before it is released."""
+        key, how = self.chance.choice(KEYS), self.chance.choice(("retry", "reject"))
+
+        def write() -> list[Step]:
+            return [(*step[:3], key, step[4]) for step in self.write(queue, queue, queue, EVENTS[0])]
+
+        steps = [("break", queue, how), *write()]
+        if how == "retry":
+            steps += [(self.chance.choice(("retry", "park", "park-first")), queue)]
+        steps += self.maybe(0.3, self.one_of([("drop", queue)], [("replay", queue)]))
+        steps += [("mend", queue), *write(), *self.repeat(0.3)]
+        steps += self.one_of([], [], [("again",)], self.any(queue), self.name(queue), self.loss(queue))
+        return steps + self.one_of([("drop", queue)], [("replay", queue)]) + self.maybe(0.5, write())
+
+    def late_copy(self, queue: str) -> list[Step]:
+        """A parked message is written again, before or after its drop, while no consumer runs."""
+        service, steps = OWNERS[queue], [("again",), ("drop", queue)]
+        return [("break", queue, "reject"), *self.write(queue, queue, EVENTS[0]), ("mend", queue), ("stop", service),
+                *self.one_of(steps, steps, steps[::-1], steps + steps[:1]), ("start", service)]
+
     def binding(self, queue: str) -> list[Step]:
         service, event = OWNERS[queue], self.chance.choice(EVENTS[1:])
         end = self.one_of(*[[("rollback", service)]] * 2, [("unsubscribe", queue, event)], [])
@@ -161,10 +186,12 @@ class Drawing:
 def draw(seed: int, length: int, may_have_broker: bool = True) -> Sequence:
     """A world without the audit keeps its sent rows."""
     chance = random.Random(seed)
-    shares = 0.75, 0.75, 0.5, 0.5, 0.25, 0.5
+    shares = 0.75, 0.75, 0.5, 0.5, 0.25, 0.5, 0.4
     traits = frozenset(trait for trait, share in zip(TRAITS, shares) if chance.random() < share)
     if not may_have_broker or "broker" not in traits:
         traits -= {"broker", "management"}
+    if "park-holds" in traits:
+        traits |= {"hold-key"}
     drawing, steps = Drawing(chance, traits), []
     while len(steps) < length:
         steps += map(drawing.completed, drawing.theme())

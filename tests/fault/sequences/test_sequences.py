@@ -4,7 +4,7 @@ import unittest
 from pathlib import Path
 
 from sequences import steps
-from sequences.model import GIVEN_UP, NAMED, ONCE, ONCE_PER, Broken, Entry, Message, Model, Sight, Told
+from sequences.model import GIVEN_UP, NAMED, ONCE, ONCE_PER, ORDER, Broken, Entry, Message, Model, Sight, Told
 from sequences.play import Play
 from sequences.shorten import shorten
 
@@ -95,6 +95,23 @@ class Fates(unittest.TestCase):
         self.model.expect_finished()
         self.breaks(GIVEN_UP, "dropped", self.see, M)
         self.model.write("m", DIRECT)
+        self.see(M)
+
+    def test_a_drop_counts_for_a_copy_that_was_written_before_it(self):
+        self.park()
+        self.model.write("m", DIRECT)
+        self.see(parked=[M], backlogs=["orders"])
+        self.model.drop([M])
+        self.breaks(GIVEN_UP, "dropped", self.see, M)
+        self.model.write("m", DIRECT)
+        self.breaks(ONCE, "vanished", self.see)
+        self.see(M)
+
+    def test_a_release_may_run_a_copy_that_was_written_before_the_drop(self):
+        self.model.drops_late_copies = False
+        self.park()
+        self.model.write("m", DIRECT)
+        self.model.drop([M])
         self.see(M)
 
     def test_an_erased_message_never_takes_effect(self):
@@ -221,6 +238,99 @@ class Repeats(unittest.TestCase):
         self.breaks(GIVEN_UP, "was a duplicate", M, R, r="m")
 
 
+class HeldKeys(unittest.TestCase):
+    """Each test starts with the parked message a, and with b and c of the same key behind it. Letters are ids."""
+
+    def setUp(self):
+        self.model = Model(has_broker=True, has_audit=True, parking_holds=True)
+        self.deploy("orders")
+        self.write("abc")
+        self.see(parked="a", waiting="bc")
+
+    def deploy(self, name):
+        self.model.deploy("shop", {"orders": Entry(name, PLACED, PLACED)}, prunes=False)
+
+    def write(self, ids, key="anna"):
+        for id_ in ids:
+            self.model.write(id_, DIRECT._replace(key=key))
+
+    def see(self, effects="", parked="", waiting="", backlogs=()):
+        effects, parked, waiting = ([("orders", id_) for id_ in ids] for ids in (effects, parked, waiting))
+        self.model.see(Sight(collections.Counter(effects), set(parked), set(waiting), set(backlogs)))
+
+    def breaks(self, words, *effects, **places):
+        with self.assertRaisesRegex(Broken, words) as caught:
+            self.see(*effects, **places)
+        self.assertEqual(caught.exception.promise, ORDER)
+
+    def test_only_the_key_of_the_parked_message_waits(self):
+        self.write("x", key="ben")
+        self.see("x", parked="a", waiting="bc")
+        self.assertEqual(self.model.held, {("orders", "b"), ("orders", "c")})
+        self.breaks("held its key: a in orders, b in orders", "xb", parked="a", waiting="c")
+
+    def test_a_replay_runs_first_and_the_rest_in_order(self):
+        for effects in "bac", "acb":
+            self.model.replay("orders")
+            self.breaks("before an earlier one", effects)
+            self.setUp()
+        self.model.replay("orders")
+        self.see("abc")
+        self.model.expect_finished()
+
+    def test_a_replay_that_fails_again_holds_the_key_again(self):
+        self.model.replay("orders")
+        self.breaks("before an earlier one", "bc", parked="a")
+
+    def test_a_drop_lets_the_rest_go_on_in_order(self):
+        self.model.drop([("orders", "a")])
+        self.breaks("before an earlier one", "cb")
+        self.setUp()
+        self.model.drop([("orders", "a")])
+        self.see("b", parked="c")
+
+    def test_a_dropped_message_that_is_written_again_is_the_last(self):
+        self.model.drop([("orders", "a")])
+        self.write("a")
+        self.breaks("before an earlier one", "abc")
+
+    def test_only_an_operator_parks_a_message_out_of_its_turn(self):
+        self.breaks("was parked before", parked="ab", waiting="c")
+        self.setUp()
+        self.model.park_by_hand()
+        self.see(parked="ab", waiting="c")
+        self.model.replay("orders")
+        self.see("acb")
+
+    def test_a_message_that_was_lost_has_no_turn_but_is_held(self):
+        self.write("d")
+        self.see(parked="a", waiting="bc", backlogs=["orders"])
+        self.model.strike("orders", "purge")
+        self.write("e")
+        self.breaks("held its key", "d", parked="a", waiting="bce")
+        self.setUp()
+        self.write("d")
+        self.model.strike("orders", "purge")
+        self.write("e")
+        self.model.replay("orders")
+        self.see("abced")
+
+    def test_a_rename_ends_only_the_turns_of_the_backlog(self):
+        self.write("d")
+        self.see(parked="a", waiting="bc", backlogs=["orders"])
+        self.deploy("orders2")
+        self.write("e")
+        self.model.replay("orders")
+        self.see("a", waiting="bce", backlogs=["orders"])
+        self.assertEqual([id_ for _, id_ in self.model.turns], list("bce"))
+
+    def test_without_on_park_no_order_is_promised(self):
+        self.model = Model(has_broker=True, has_audit=True)
+        self.deploy("orders")
+        self.write("abc")
+        self.see("cb", parked="a")
+
+
 class Sequences(unittest.TestCase):
     DRAWN = [steps.draw(seed, 30) for seed in range(100)]
 
@@ -233,7 +343,8 @@ class Sequences(unittest.TestCase):
         self.assertEqual([verb for verb in steps.OPERANDS if not hasattr(Play, Play.method_of(verb))], [])
 
     def test_a_wrong_text_is_refused(self):
-        for text in "", "world moon", "world\nfinish", "world\npurge", "world\npurge shop", "world\nagain m'1":
+        for text in ("", "world moon", "world park-holds", "world\nfinish", "world\npurge", "world\npurge shop",
+                     "world\nagain m'1"):
             self.assertRaises(ValueError, steps.parse, text)
 
     def test_the_saved_sequences_can_be_read(self):
