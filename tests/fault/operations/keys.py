@@ -33,7 +33,7 @@ LEFT_OUT = {
 }
 # The values that a type does not give, or where most values would break the application itself.
 VALUES: dict[str, list[Any]] = {
-    "defaults": ["0.4", "0.5", "0.6"],
+    "defaults": ["0.4", "0.5", "0.6", "0.7"],
     "rabbitmq.server_name": ["localhost"],
     **{f"{server}.tls.min_version": ["1.3"] for server in SERVERS},
     "rabbitmq.heartbeat": ["2s", "12s"],
@@ -82,6 +82,7 @@ BESIDE: dict[str, dict[str, Any]] = {
        for server in SERVERS for key in ("verify", "any_name", "min_version")},
     "rabbitmq.server_name": {"rabbitmq.host": "localhost", "rabbitmq.tls": WITH_TLS},
     **{f"{HANDLER}tls.{key}": {QUEUE + "handler": HTTPS} for key in ("verify", "any_name", "min_version")},
+    QUEUE + "on_park": {QUEUE + "on_retry": "hold_key"},
     "dlx.queues[].retry": {"dlx.queues[].tiers": ["500ms"]},
     # The queue's own entry describes its ladder, and dlx.queues only that of the other queue.
     **{QUEUE + key: {"dlx.queues": [{"queue": "mails", "tiers": configs.TIERS}], QUEUE + "tiers": ["500ms"]}

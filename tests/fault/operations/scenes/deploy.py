@@ -85,10 +85,10 @@ def add_defaults(it: Installation) -> None:
     roll(it, config, config | {"defaults": "0.5"}, version)
 
 
-def change_defaults_and_back(it: Installation, handler: str) -> None:
-    """From 0.5 to 0.6 and back, each consumer with a backlog. In one scene of two, the programs of 0.5.0 run 0.5."""
-    old = configs.shop(keys.draw_queue(it.chance, (handler,), on_retry=None)) | {"defaults": "0.5"}
-    version = it.chance.choice(("", "0.5.0"))
+def change_defaults_and_back(it: Installation, handler: str, before: str, after: str) -> None:
+    """Each consumer has a backlog. In one scene of two, the older defaults run with the programs of their release."""
+    old = configs.shop(keys.draw_queue(it.chance, (handler,), on_retry=None)) | {"defaults": before}
+    version = it.chance.choice(("", f"{before}.0"))
     it.traffic.some_are_late = False
     it.notes.append(f"from {version or 'today'}")
     late: list[int] = []
@@ -100,7 +100,7 @@ def change_defaults_and_back(it: Installation, handler: str) -> None:
 
     it.start(old, version=version)
     add_backlog()
-    it.deploy(old | {"defaults": "0.6"}, add_backlog)
+    it.deploy(old | {"defaults": after}, add_backlog)
     it.deploy(old, add_backlog, version)
     for number in late:
         it.await_effects(range(number, number + 1))
@@ -153,8 +153,9 @@ SCENES = {
     "hold-keys": functools.partial(hold_keys, change={QUEUE + "on_retry": "hold_key"}),
     "defaults-added": add_defaults,
     "defaults-hold-keys": functools.partial(hold_keys, change={"defaults": "0.5"}),
-    **{f"defaults-0.6-and-back-{handler}": functools.partial(change_defaults_and_back, handler=handler)
-       for handler in ("sql", "call", "plugin", "http")},
+    **{f"defaults-{after}-and-back-{handler}":
+       functools.partial(change_defaults_and_back, handler=handler, before=before, after=after)
+       for before, after in (("0.5", "0.6"), ("0.6", "0.7")) for handler in ("sql", "call", "plugin", "http")},
     "inbox-renamed": rename_inbox,
     **{f"from-{version}": functools.partial(upgrade, version=version) for version in releases.COMMITS},
 }
