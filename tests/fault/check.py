@@ -18,21 +18,22 @@ ORDERS = {
     "unfounded": """
         SELECT e.stream, e.seq FROM effects e LEFT JOIN written w ON w.stream = e.stream AND w.seq = e.seq
         WHERE w.stream IS NULL""",
-    # Order is not promised for a message that was parked. A request that was repeated under another key may take
-    # effect early, through that repeat. It must not take effect late.
+    # Order is promised for a message that was parked only if it has held its key. A request that was repeated under
+    # another key may take effect early, through that repeat. It must not take effect late.
     "out of order": f"""
         SELECT stream, seq FROM (
           SELECT stream, seq, MAX(IF(early.seq IS NULL, seq, 0))
               OVER (PARTITION BY stream ORDER BY n ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS last
-          FROM effects LEFT JOIN ({MAY_BE_EARLY}) AS early USING (stream, seq) WHERE says <> 'parks') AS e
+          FROM effects LEFT JOIN ({MAY_BE_EARLY}) AS early USING (stream, seq)
+          WHERE says <> 'parks' OR {{parking_holds}}) AS e
         WHERE seq < last""",
 }
 
 
-def check_orders(database):
+def check_orders(database, parking_holds):
     """Each promise, and the messages that broke it."""
     database.ask("CREATE INDEX by_message ON effects (stream, seq)")
-    return {promise: list(database.ask(sql)) for promise, sql in ORDERS.items()}
+    return {promise: list(database.ask(sql.format(parking_holds=parking_holds))) for promise, sql in ORDERS.items()}
 
 
 def check_documents(database, store):
@@ -75,10 +76,10 @@ def without_effect(database, store, calls):
     return set(database.ask("SELECT stream, seq FROM written")) - done
 
 
-def judge(database, store, calls, faults, removed=frozenset()):
+def judge(database, store, calls, faults, removed=frozenset(), parking_holds=False):
     """{"what": [messages]} of everything that must be empty, and numbers that are only told. A message that was
-    `removed` from its queue leaves the order, as a parked one does."""
-    orders = check_orders(database)
+    `removed` from its queue leaves the order, as a parked one does. `parking_holds`: `orders` has on_park."""
+    orders = check_orders(database, parking_holds)
     orders["out of order"] = [message for message in orders["out of order"] if message not in removed]
     documents, again = check_documents(database, store)
     written = database.ask("SELECT stream, seq, says FROM written WHERE stream >= 1000")

@@ -172,7 +172,7 @@ def read_arguments():
     parser.add_argument("--no-broker", action="store_true", help='"broker": "none"; no RabbitMQ is started')
     parser.add_argument("--fail-points", action="store_true",
                         help="with --no-broker or --operations: a development build, which also dies at fail points")
-    parser.add_argument("--defaults", help="that key of today's programs, such as 0.6")
+    parser.add_argument("--defaults", help="that key of today's programs, such as 0.7")
     parser.add_argument("--one-index", action="store_true", help="drop the outbox's other indexes (not with --saga)")
     parser.add_argument("--pipelined", action="store_true", help="that ordering; a refusal may then change the order")
     parser.add_argument("--partitions", action="store_true",

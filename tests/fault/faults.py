@@ -86,12 +86,18 @@ PROGRAMS = [
 RELAY_POINTS = ("append.locked", "append.committed", "publisher.confirmed", "publisher.settled")
 CONSUMER_POINTS = ("consumer.taken", "consumer.committed", "consumer.external_ran", "consumer.held_recorded",
                    "consumer.settled")
+REPLAY_POINT = "placeholder.changed"  # where a replay may die, if parked messages hold their keys
 POINT_S = 6  # at most, for a program to reach its fail point
 
 
 def kill_at_fail_point(world, _target, seconds):
     """Restarts a program so that it kills itself at the point with the fewest kills. Returns that program."""
     point = min(world.kills_at, key=lambda point: (world.kills_at[point] > 0, world.tries_at[point]))
+    if point == REPLAY_POINT:
+        world.tries_at[point] += 1
+        world.kills_at[point] += world.replay_until_killed(f"{point}=kill")
+        return "replay"
+
     names = world.reaching(point)
     program = world.programs[names[world.tries_at[point] % len(names)]]
     world.tries_at[point] += 1

@@ -13,13 +13,13 @@ import check_audit
 import check_calls
 import check_repeats
 from check_status import Progress
-from faults import RELAY_POINTS, Fault
+from faults import RELAY_POINTS, REPLAY_POINT, Fault
 from partitions import COUNTS, Partitions
-from rig.servers import Failed
+from rig.servers import ERRORS
 from with_audit import Audit
 from with_operations import Operations
 from with_repeats import Repeats
-from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, close_killed_actions, ladders
+from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, close_killed_actions, has_defaults, ladders
 
 WRITERS = ("writer-c", "writer-python", "writer-php", "writer-calls")
 CALLS_A_SECOND = 300  # at most: the slow service must be able to catch up after a fault
@@ -35,6 +35,10 @@ ORDERS = {
         ],
     },
 }
+
+# The rows of the lists that a parked message holds, with its placeholder.
+HELD_ROWS = """SELECT COUNT(*) FROM message_deferred JOIN (SELECT DISTINCT consumer, business_key FROM message_deferred
+    WHERE parked_id IS NOT NULL) AS held USING (consumer, business_key)"""
 
 # The bystander has the streams below 0, in queue `orders`. The effects of the first streams also change its accounts.
 BYSTANDERS_STREAMS = range(-bystander.KEYS, 0)
@@ -77,8 +81,9 @@ def documents_done(store):
 def replay_some(world, _target, seconds):
     """Replays parked messages. The replay may be killed, or find the queue full."""
     try:
+        world.mend_some_orders()
         world.replay("--type", "parks", "--limit", "50", killed_after=seconds)
-    except Failed:
+    except ERRORS:
         pass
 
 
@@ -116,6 +121,11 @@ class MessageWorld(World):
         self.called: set[check_calls.Message] = set()
         self.done = dict.fromkeys(self.QUEUES, 0)  # at the last sample
         self.backlog, self.recount_at = 0, 0.0
+        # The checkers of the audit and of repeats expect that a key goes on after a message was parked.
+        self.parking_holds = has_defaults("0.7") and not args.audit and not args.repeats
+        self.most_held = 0  # rows at one time
+        if self.parking_holds and args.fail_points:
+            self.kills_at[REPLAY_POINT] = 0
         if args.repeats:
             self.repeats = Repeats(self)
         self._prepare(ladders(self.QUEUES), args.audit)
@@ -163,11 +173,12 @@ class MessageWorld(World):
         documents = {"queue": "documents", "max_attempts": 8, "handler_timeout": "5s",
                      "handler": {"kind": "exec", "command": sink}}
         url = self._start_service()
-        queues = {"orders-3": ORDERS} if partitioned else {}  # so that a consumer is neither owner nor backup
+        orders = ORDERS | ({"on_park": "hold_key"} if self.parking_holds else {})
+        queues = {"orders-3": orders} if partitioned else {}  # so that a consumer is neither owner nor backup
         for i in (1, 2):
             slow = {"queue": "calls", "concurrency": check_calls.CONCURRENCY, "on_retry": "hold_key", "max_attempts": 8,
                     "handler": {"kind": "http", "url": f"{url}/calls-{i}"}}
-            queues |= {f"calls-{i}": slow, f"orders-{i}": ORDERS, f"documents-{i}": documents}
+            queues |= {f"calls-{i}": slow, f"orders-{i}": orders, f"documents-{i}": documents}
             self._run_daemon(f"relay-{i}", "relmq-publisher")
         shared = {"partitions": COUNTS[0]} if partitioned else {}
         for name, queue in queues.items():
@@ -206,9 +217,40 @@ class MessageWorld(World):
         return (any(n for place, n in self.broker.queues().items() if place.endswith(".parked"))
                 or bool(self.database.ask("SELECT 1 FROM message_parked WHERE replayed_at IS NULL LIMIT 1")))
 
-    def replay(self, *which, killed_after=None):
+    def replay(self, *which, killed_after=None, fail_point=""):
+        if self.parking_holds and self.has_broker:  # a message that holds its key is parked in the table
+            which += ("--from", "both")
         with self.hands:
-            return self.tool("relmq-dlx", "replay", "--yes", *which, killed_after=killed_after)
+            return self.tool("relmq-dlx", "replay", "--yes", *which, killed_after=killed_after, fail_point=fail_point)
+
+    def replay_until_killed(self, fail_point: str) -> bool:
+        """False if the replay has ended before that point, as when no key is held."""
+        try:
+            return self.replay("--queue", "orders", fail_point=fail_point) is None
+        except ERRORS:
+            return False
+
+    def mend_some_orders(self) -> None:
+        """Mends every second parked order, so that its replay lets its key go on. The others are parked again. Without
+        that, a long run would end with nearly all keys held."""
+        if not self.parking_holds:
+            return
+        for (payload,) in self.database.ask("SELECT payload FROM message_parked WHERE queue = 'orders'"
+                                            " AND replayed_at IS NULL AND id MOD 2 = 0"):
+            order = json.loads(payload)
+            self.database.ask(f"INSERT IGNORE INTO mended_orders VALUES ({order['stream']}, {order['seq']})")
+
+    def held(self) -> int:
+        """The rows of message_deferred that are meant to wait for a replay."""
+        rows = self.database.ask(HELD_ROWS)[0][0] if self.parking_holds else 0
+        self.most_held = max(self.most_held, rows)
+        return rows
+
+    def evidence(self) -> dict[str, int]:
+        seen = super().evidence()
+        if self.parking_holds:
+            seen["rows in held keys at one time"] = self.most_held
+        return seen
 
     def mend(self):
         """From now on the messages that always failed succeed."""
@@ -227,8 +269,9 @@ class MessageWorld(World):
         return written, self.backlog, deferred
 
     def unfinished(self):
-        """Counts the unfinished messages by place. Parked messages count as finished."""
+        """Counts the unfinished messages by place. Parked messages count as finished, and so do those behind one."""
         _, rows, deferred = self.count()
+        deferred -= self.held()
         places = {"message_outbox": rows, "message_deferred": deferred, **self.broker.queues()}
         places |= self.partitions.unfinished() if self.partitions else {}
         return {place: n for place, n in places.items() if n and not place.endswith(".parked")}
@@ -245,8 +288,9 @@ class MessageWorld(World):
         return self.QUEUES[min(max(stream, 0) // 500, 2)]
 
     def progress(self) -> dict[str, Progress]:
-        """A message that is meant to be parked, or may have been removed, does not count as waiting."""
+        """A message does not count as waiting if it is meant to be parked, is held, or may have been removed."""
         due = {queue: -self.audit.at_most[queue] if self.audit else 0 for queue in self.QUEUES}
+        due["orders"] += self.database.ask("SELECT COUNT(*) FROM mended_orders")[0][0] - self.held()
         for stream, count in self.database.ask(
                 "SELECT MIN(stream), SUM(next_seq - 1) FROM streams GROUP BY stream DIV 500 UNION ALL"
                 " SELECT MIN(stream), -COUNT(*) FROM written WHERE says = 'parks' GROUP BY stream DIV 500"):
@@ -290,7 +334,7 @@ class MessageWorld(World):
         faults += [{"track": "programs", "name": check_calls.SECOND_SIGNAL, "target": name, "from": begun, "to": end}
                    for name, program in self.programs.items() for begun, end in program.cut_short]
         wrong, numbers = check.judge(self.database, self.path("sink.db"), self.calls.read(), faults,
-                                     self.audit.removed if self.audit else set())
+                                     self.audit.removed if self.audit else set(), self.parking_holds)
         if self.repeats:
             wrong = check_repeats.judge(self.database, wrong)
             wrong[check_repeats.REUSE] = check_repeats.reuse_alarms(self.observer.seen)

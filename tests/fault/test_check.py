@@ -63,8 +63,8 @@ class Check(unittest.TestCase):
         self.sink.execute("INSERT INTO runs (id, stream, seq) VALUES (?, ?, ?)", (message_id, stream, seq))
         self.sink.commit()
 
-    def found(self):
-        wrong, self.numbers = check.judge(self.database, self.store, [], [])
+    def found(self, parking_holds=False):
+        wrong, self.numbers = check.judge(self.database, self.store, [], [], parking_holds=parking_holds)
         return {what: messages for what, messages in wrong.items() if messages}
 
     def test_nothing(self):
@@ -104,6 +104,10 @@ class Check(unittest.TestCase):
         self.database.ask("INSERT INTO mended VALUES (NOW())")
         self.database.ask("UPDATE effects SET n = 100, says = 'parks' WHERE seq = 1")
         self.assertEqual(self.found(), {})
+
+    def test_a_parked_message_that_holds_its_key_stays_in_the_order(self):
+        self.database.ask("UPDATE effects SET n = 100, says = 'parks' WHERE seq = 1")
+        self.assertEqual(self.found(parking_holds=True), {"out of order": [(7, 1)]})
 
     def repeat(self, seq, has_other_key):
         self.database.ask(f"INSERT INTO repeats VALUES ('again', 'orders', 7, {seq}, {has_other_key})")

@@ -54,6 +54,12 @@ BROKER_FILES = {
 }
 
 
+def has_defaults(release: str) -> bool:
+    """Whether today's programs have the defaults of that release, or later ones."""
+    given, asked = ([int(part) for part in each.split(".")] for each in (SETTINGS.get("defaults", "0.4"), release))
+    return given >= asked
+
+
 def write_broker_files(stack: str) -> None:
     os.makedirs(os.path.join(stack, "broker", "conf.d"), exist_ok=True)
     for name, text in BROKER_FILES.items():
@@ -97,7 +103,8 @@ class World:
     judge(run)     ({promise: what broke it}, {label: a number that is only told})
     UNIT, CURVES, VERDICTS                          for the report
     QUEUES, TABLES, HANDLERS, PUBLISHERS, PERSON    the targets of faults, and an operator's actions
-    reaching(point)                                 for --fail-points: the programs that pass this one"""
+    reaching(point)                                 for --fail-points: the programs that pass this one
+    replay_until_killed(fail_point)                 for --fail-points, if `kills_at` has the point of the replay"""
 
     CALLS = ()  # faults that need calls to be open
     RESTORES = ()  # further faults of the database
@@ -132,7 +139,7 @@ class World:
         bystander.create_tables(self.database)
         self.bystander = bystander.Bystander(self._bystanders_database, folder, random.Random(f"{args.seed} bystander"),
                                              lambda: contextlib.nullcontext(self._bystanders_message()), self._describe)
-        self.bystander.accounts_at_once = 2 if SETTINGS.get("defaults", "") >= "0.6" else 1
+        self.bystander.accounts_at_once = 2 if has_defaults("0.6") else 1
         self.environment = {
             **{k: v for k, v in self.database.stack.env.items() if "ADMIN" not in k},
             "RELMQ_RABBITMQ_PASSWORD": self.database.stack.env["RELMQ_AMQP_PASSWORD"],
@@ -170,13 +177,16 @@ class World:
 
     def configure_for_the_end(self) -> None:
         """Some messages fail until their third attempt. With `defaults`, an error costs an attempt only while other
-        messages succeed, so the last of them would wait for outage_limit once the writers have stopped. The `sql`
-        handlers also get batches, or the backlog of a long run would take another half hour."""
+        messages succeed, so the last of them would wait for outage_limit once the writers have stopped. From 0.7 on,
+        a SIGNAL always costs one. The `sql` handlers also get batches, or the backlog of a long run would take another
+        half hour."""
         for name in self.consumer_names:
             with self.configuration(name) as config:
                 for queue in config["consumer"]["queues"] if "defaults" in config else ():
-                    queue["on_error"] = "attempt"
-                    if queue["handler"]["kind"] == "sql":
+                    is_sql = queue["handler"]["kind"] == "sql"
+                    if not is_sql or not has_defaults("0.7"):
+                        queue["on_error"] = "attempt"
+                    if is_sql:
                         queue["batch_max"] = 100
             self.programs[name].strike(signal.SIGTERM)
 
@@ -256,11 +266,12 @@ class World:
     def path(self, name):
         return os.path.join(self.folder, name)
 
-    def tool(self, program, *args, seconds=60, killed_after=None):
+    def tool(self, program, *args, seconds=60, killed_after=None, fail_point=""):
         """Runs one of relmq's tools as an operator does. Returns None if the tool was killed."""
+        fails = {"RELMQ_FAIL": fail_point} if fail_point else {}
         process = subprocess.Popen(
             [*DIE_WITH_ME, os.path.join(self.build, program), *args],
-            env={**os.environ, **self.environment, "RELMQ_CONFIG": self.person},
+            env={**os.environ, **self.environment, "RELMQ_CONFIG": self.person, **fails},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -275,6 +286,8 @@ class World:
                 raise Failed(f"{program} {' '.join(args)} did not end within {seconds} s: {output[-500:]}") from None
             return None
         self.said.write(f"{program} {' '.join(args)}: {process.returncode}: {output}\n")
+        if fail_point and process.returncode == -signal.SIGKILL:
+            return None
         if process.returncode != 0:
             raise Failed(f"{program} {' '.join(args)}: {output[-500:]}")
         return output

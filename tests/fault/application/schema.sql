@@ -44,12 +44,16 @@ CREATE TABLE claimed (n BIGINT AUTO_INCREMENT PRIMARY KEY, stream INT NOT NULL, 
 -- When this table has a row, the messages that always failed succeed.
 CREATE TABLE mended (at TIMESTAMP);
 
+-- Single messages of queue `orders` that no longer fail.
+CREATE TABLE mended_orders (stream INT NOT NULL, seq BIGINT NOT NULL, PRIMARY KEY (stream, seq));
+
 -- says: ''       done
 --       'late'   fails twice, then it is done
---       'parks'  fails until `mended` has a row
+--       'parks'  fails until `mended` has a row, or `mended_orders` has the message
 DELIMITER //
 CREATE TRIGGER effects_fail BEFORE INSERT ON effects FOR EACH ROW
-  IF (NEW.says = 'late' AND NEW.attempt < 3) OR (NEW.says = 'parks' AND NOT EXISTS (SELECT * FROM mended)) THEN
+  IF (NEW.says = 'late' AND NEW.attempt < 3) OR (NEW.says = 'parks' AND NOT EXISTS (SELECT * FROM mended)
+      AND NOT EXISTS (SELECT * FROM mended_orders WHERE stream = NEW.stream AND seq = NEW.seq)) THEN
     SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'not this time';
   END IF //
 DELIMITER ;
