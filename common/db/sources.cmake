@@ -7,6 +7,7 @@ list(APPEND relmq_library_sources
     common/db/expiry.c
     common/db/guest.c
     common/db/kept.c
+    common/db/last_error.c
     common/db/list.c
     common/db/literal.c
     common/db/lock.c

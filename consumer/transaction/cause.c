@@ -1,6 +1,5 @@
-/* consumer/transaction/cause.c - finds the SQL error behind a handler's failure, and says whose fault it is.
+/* consumer/transaction/cause.c - says whose fault the SQL error behind a handler's failure is.
  * external/calls.c then decides what the failure costs. Needs the session as the handler has left it. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -8,68 +7,6 @@
 
 /* In place of an outage_limit of 0s, with which a single deadlock would park a message that has had no effect. */
 enum { VOID_RUNS_MS = 6 * 60 * 60 * 1000 };
-
-/* --- the error of a C handler ------------------------------------------------------------------ */
-
-/* Copies the number and the text of the session's last error from the server into `error`. Returns the error's place
- * among the server's conditions, from 1; 0: there is no error. */
-static unsigned read_first_error(relmq__db *db, NET *error)
-{
-	enum { LEVEL, NUMBER, TEXT };
-	relmq_error ignored; /* the caller looks at the session's own error */
-	MYSQL_RES *rows = NULL;
-	if (relmq__db_askf(db, &rows, &ignored, "SHOW WARNINGS") != RELMQ_OK)
-		return 0;
-
-	unsigned place = 1;
-	MYSQL_ROW row = mysql_fetch_row(rows);
-	for (; row != NULL && strcmp(row[LEVEL], "Error") != 0; place++)
-		row = mysql_fetch_row(rows);
-
-	bool is_found = row != NULL;
-	if (is_found) {
-		error->last_errno = (unsigned) relmq__field_number(row[NUMBER]);
-		(void) snprintf(error->last_error, sizeof(error->last_error), "%s", row[TEXT]);
-	}
-
-	mysql_free_result(rows);
-	return is_found ? place : 0;
-}
-
-/* Only GET DIAGNOSTICS shows a SQLSTATE, and only through a variable. */
-static void read_sqlstate(relmq__db *db, unsigned place, NET *error)
-{
-	relmq_error ignored; /* the error's number alone tells the cause in many cases */
-	MYSQL_RES *rows = NULL;
-
-	relmq_code code = relmq__db_runf(
-	    db, NULL, &ignored, "GET DIAGNOSTICS CONDITION %u @relmq_sqlstate = RETURNED_SQLSTATE", place);
-	if (code == RELMQ_OK)
-		code = relmq__db_askf(db, &rows, &ignored, "SELECT COALESCE(@relmq_sqlstate, 'HY000')");
-
-	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
-	(void) snprintf(error->sqlstate, sizeof(error->sqlstate), "%s", row != NULL ? row[0] : "HY000");
-	mysql_free_result(rows);
-}
-
-/* Closing a statement leaves no count of affected rows. With such a count, the handler's last statement has
- * succeeded. */
-void relmq__cause_recover_error(relmq__db *db)
-{
-	if (mysql_errno(db->mysql) != 0 || mysql_affected_rows(db->mysql) != UINT64_MAX)
-		return;
-
-	NET error = db->mysql->net;
-	unsigned place = read_first_error(db, &error);
-	if (place > 0)
-		read_sqlstate(db, place, &error);
-
-	/* If the session was lost meanwhile, that is the error to act on. */
-	if (!relmq__db_is_outage(relmq__db_classify(mysql_errno(db->mysql))))
-		relmq__db_put_error_back(db->mysql, &error);
-}
-
-/* --- the cause --------------------------------------------------------------------------------- */
 
 /* The problem statement-fails shows the reason, which must name what the database lacks. */
 static void add_servers_words(MYSQL *mysql, relmq_delivery *d)
@@ -82,7 +19,8 @@ static void add_servers_words(MYSQL *mysql, relmq_delivery *d)
 	relmq_delivery_reason(d, "error %u: %s; %s", mysql_errno(mysql), mysql_error(mysql), given);
 }
 
-/* A `sql` handler has set the cause itself, because it may have run further statements after the one that failed. */
+/* A `sql` handler has set the cause itself, because it may have run further statements after the one that failed. So
+ * has a step that failed, because it has a session of its own. */
 void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d)
 {
 	MYSQL *mysql = t->db->mysql;

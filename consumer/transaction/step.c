@@ -18,6 +18,7 @@
 #include "consumer/transaction/handler_session.h"
 #include "db/client.h"
 #include "db/guest.h"
+#include "db/last_error.h"
 #include "db/literal.h"
 #include "db/multi_query.h"
 #include "mq/fields.h"
@@ -180,7 +181,11 @@ static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, re
 {
 	char doing[80];
 
-	if (db->mysql != NULL && mysql_errno(db->mysql) != 0)
+	bool has_sql_error = db->mysql != NULL && mysql_errno(db->mysql) != 0;
+	if (has_sql_error && s->steps != NULL)
+		s->steps->cause = relmq__db_cause_of(mysql_errno(db->mysql), mysql_sqlstate(db->mysql));
+
+	if (has_sql_error)
 		(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);
 	else
 		(void) relmq__fail(
@@ -282,6 +287,8 @@ static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 		verdict = RELMQ_RETRY;
 	if (s->steps != NULL)
 		s->steps->exceeded |= relmq__timeout_end(db);
+	if (verdict != RELMQ_DONE && db->mysql != NULL)
+		relmq__db_recover_error(db);
 
 	relmq_code code = RELMQ_OK;
 	if (was_lost(db, s, err))
@@ -436,11 +443,14 @@ relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name
 		return RELMQ_RETRY;
 
 	d->reason[0] = '\0';
+	s->cause = RELMQ__CAUSED_BY_UNKNOWN;
 	relmq_code code = check(&what, &err);
 	if (code == RELMQ_OK)
 		code = check_beside_once_per(&what, d, &err);
 	if (code == RELMQ_OK)
 		code = take(s, &what, &err);
+
+	d->handler.cause = s->cause;
 	if (code == RELMQ_OK)
 		return RELMQ_DONE;
 

@@ -11,6 +11,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "db/last_error.h"
 #include "spans/context.h"
 
 enum {
@@ -81,7 +82,7 @@ static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, re
 	t->steps.faults = (relmq__step_faults){ 0 };
 
 	if (t->queue->handler->ops->runs_user_code && verdict != RELMQ_DONE && t->steps.lost.code == RELMQ_OK)
-		relmq__cause_recover_error(t->db);
+		relmq__db_recover_error(t->db);
 	if (relmq__transaction_lost(t, err))
 		return RELMQ_EDB;
 

@@ -67,9 +67,6 @@ void relmq__transaction_free(relmq__transaction *t);
 
 /* For transaction.c: why a single delivery's handler has failed. */
 
-/** Call after a C handler has failed. Closing a prepared statement, as each destructor of C++ does, clears the error of
- *  the connection. This function asks the server for that error, and puts it back. */
-void relmq__cause_recover_error(relmq__db *db);
 /** Sets handler.cause of a delivery whose handler has said RETRY. The cause is known only with "on_error":
  *  "by_cause". */
 void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d);

@@ -13,6 +13,7 @@
 #include "consumer/transaction/handler_session.h"
 #include "consumer/transaction/step.h"
 #include "consumer/trial/parts.h"
+#include "db/last_error.h"
 #include "db/multi_query.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/ladder/parked.h"
@@ -127,6 +128,8 @@ static relmq_verdict run_handler(relmq__trial *t, relmq_delivery *d)
 		relmq_delivery_reason(d, "no answer within handler_timeout");
 		verdict = RELMQ_RETRY;
 	}
+	if (h->ops->runs_user_code && verdict != RELMQ_DONE && t->db.mysql != NULL)
+		relmq__db_recover_error(&t->db);
 
 	relmq__buf_free(&steps.sql);
 	relmq__buf_free(&scratch);

@@ -1,6 +1,7 @@
 /* sql_plugin.c - a plugin that runs each line of the body as a statement. With the argument "step" it does so in one
  * step of relmq/step.h. With "prepared" it prepares and closes each statement, and gives no reason for a failure.
- * The line "crash" kills the process: the tests take an abort for a fault of relmq. */
+ * "prepared step" combines the two. The line "crash" kills the process: the tests take an abort for a fault of
+ * relmq. */
 #include <relmq/plugin.h>
 #include <relmq/step.h>
 
@@ -50,10 +51,17 @@ static relmq_verdict run_lines(MYSQL *tx, void *delivery)
 	return run_body(tx, delivery, false);
 }
 
+static relmq_verdict run_prepared_lines(MYSQL *tx, void *delivery)
+{
+	return run_body(tx, delivery, true);
+}
+
 static relmq_verdict on_message(relmq_delivery *d, MYSQL *tx, void *argument)
 {
 	if (strcmp(argument, "step") == 0)
 		return relmq_step(d, NULL, "lines", run_lines, d);
+	if (strcmp(argument, "prepared step") == 0)
+		return relmq_step(d, NULL, "lines", run_prepared_lines, d);
 	return run_body(tx, d, strcmp(argument, "prepared") == 0);
 }
 
