@@ -219,7 +219,7 @@ static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq_error *err)
 /* Takes each message that has a row with the same id and payload out of the batch, and raises that row's `copies`. */
 static relmq_code join_copies(batch *b, relmq_error *err)
 {
-	relmq__buf positions = { 0 };
+	relmq__buf copies = { 0 };
 	MYSQL_RES *found;
 	size_t left = 0;
 	relmq_code code = lock_same_ids(b, &found, err);
@@ -230,11 +230,11 @@ static relmq_code join_copies(batch *b, relmq_error *err)
 		row *r = &b->rows[strtoul(same[0], NULL, 10) % b->count];
 		r->joined = strtoul(same[2], NULL, 10) == crc32_z(0, r->msg->body.bytes, r->msg->body.len);
 		if (r->joined)
-			relmq__list_number(&positions, strtoull(same[1], NULL, 10));
+			relmq__deferred_table_list_copy(&copies, strtoull(same[1], NULL, 10), r->msg);
 	}
 
-	relmq__deferred_table_join(&b->a->table, &b->a->multi, &positions);
-	relmq__buf_free(&positions);
+	relmq__deferred_table_join(&b->a->table, &b->a->multi, &copies);
+	relmq__buf_free(&copies);
 
 	for (const row *r = b->rows; r < b->rows + b->count; r++)
 		if (!r->joined)
@@ -316,7 +316,7 @@ static void add_row(batch *b, const row *r)
 	if (!note_destination(&noted) || (r->adds_key && !relmq__source_set_key(&noted, r->key)))
 		b->a->multi.sql.failed = true;
 	else if (b->way == ONE_BY_ONE)
-		relmq__deferred_table_add_or_join(t, &b->a->multi, &values);
+		relmq__deferred_table_add_or_join(t, &b->a->multi, &values, r->msg);
 	else
 		relmq__deferred_table_add(t, &values);
 	empty_amqp_pool(&noted.pool);
@@ -360,6 +360,13 @@ static relmq_code insert_and_commit(batch *b, relmq_error *err)
 static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
 {
 	relmq__appender *a = b->a;
+	if (b->way != ALL_NEW && !a->table.keeps_copy_time) {
+		relmq_code asked =
+		    relmq__schema_has(a->db, "message_deferred", "copy_created_us", &a->table.keeps_copy_time, err);
+		if (asked != RELMQ_OK)
+			return asked;
+	}
+
 	relmq__multi_query_begin(&a->multi);
 	relmq__buf_reset(&a->table.sql);
 	relmq__buf_adds(&a->table.sql, RELMQ__BROKER_ROW_SHARED);
@@ -409,7 +416,11 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 		relmq__routes_free(&routes);
 		relmq__multi_query_reset(&a->multi);
 
-		a->has_key_from = a->has_key_from && !(code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR);
+		if (code == RELMQ_EDB &&
+		    err->native == ER_BAD_FIELD_ERROR) { /* as after the restore of an older dump */
+			a->has_key_from = false;
+			a->table.keeps_copy_time = false;
+		}
 		if (code != RELMQ_OK)
 			(void) relmq__db_give_up(a->db, code);
 	} while (met_copy(&b, code, err) || relmq__db_again(a->db, code, &tries, CONFLICT_TRIES));

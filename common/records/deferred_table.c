@@ -8,6 +8,7 @@
 #include "db/literal.h"
 #include "db/times.h"
 #include "mq/encode.h"
+#include "mq/fields.h"
 #include "records/deferred_row.h"
 
 void relmq__deferred_table_free(relmq__deferred_table *t)
@@ -74,8 +75,18 @@ void relmq__deferred_table_or_join(relmq__deferred_table *t)
 	relmq__buf_adds(&t->sql, " ON DUPLICATE KEY UPDATE copies = copies + 1");
 }
 
+/* Follows the assignment to `copies`, and notes a copy that was written at `us`. */
+#define NOTE_COPY(us) ", copy_created_us = GREATEST(COALESCE(copy_created_us, 0), " us ")"
+
+/* A copy without a time may have been written after any drop. */
+static long long created_us(const relmq__msg *msg)
+{
+	int64_t us = relmq__msg_header_int(msg, "x-relmq-created-us", 0);
+	return us > 0 ? us : INT64_MAX;
+}
+
 void relmq__deferred_table_add_or_join(
-    relmq__deferred_table *t, relmq__multi_query *multi, const relmq__deferred_row *row)
+    relmq__deferred_table *t, relmq__multi_query *multi, const relmq__deferred_row *row, const relmq__msg *msg)
 {
 	relmq__buf *sql = &t->sql;
 	const char *id = row->id.bytes;
@@ -96,15 +107,39 @@ void relmq__deferred_table_add_or_join(
 	relmq__sql_addf(sql, "IF(@relmq_other, CONCAT(%.*s:bytes, %s:bytes), %.*s:bytes))",
 	    (int) (row->id.len < kept ? row->id.len : kept), id, suffix, (int) row->id.len, id);
 	relmq__deferred_table_or_join(t);
+	if (t->keeps_copy_time)
+		relmq__buf_addf(sql, NOTE_COPY("%lld"), created_us(msg));
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 }
 
-void relmq__deferred_table_join(relmq__deferred_table *t, relmq__multi_query *multi, const relmq__buf *positions)
+void relmq__deferred_table_list_copy(relmq__buf *copies, uint64_t position, const relmq__msg *msg)
 {
+	relmq__list_row(copies);
+	relmq__list_number(copies, position);
+	relmq__list_number(copies, (uint64_t) created_us(msg));
+}
+
+void relmq__deferred_table_join(relmq__deferred_table *t, relmq__multi_query *multi, const relmq__buf *copies)
+{
+	if (copies->len == 0 && !copies->failed)
+		return;
+
 	relmq__buf_reset(&t->sql);
-	relmq__list_join(
-	    &t->sql, "UPDATE", positions, RELMQ__LIST_ID, RELMQ__JOIN_BY_POSITION " SET d.copies = d.copies + 1");
+	relmq__list_join(&t->sql, "UPDATE", copies, RELMQ__LIST_ID ", us BIGINT",
+	    RELMQ__JOIN_BY_POSITION " SET d.copies = d.copies + 1");
+	if (t->keeps_copy_time)
+		relmq__buf_adds(&t->sql, NOTE_COPY("j.us"));
 	(void) relmq__multi_query_add(multi, &t->sql, RELMQ__MULTI_PLAIN);
+}
+
+int64_t relmq__deferred_table_last_copy_us(relmq__db *db, uint64_t position)
+{
+	relmq_error ignored; /* such as the missing column of a database that was not migrated */
+	int64_t us = 0;
+	relmq_code code = relmq__db_number(db, 0, &us, &ignored,
+	    "SELECT COALESCE(copy_created_us, 0) FROM message_deferred WHERE position = %llu",
+	    (unsigned long long) position);
+	return code == RELMQ_OK && us > 0 ? us : INT64_MAX;
 }
 
 relmq_code relmq__deferred_table_remove(

@@ -31,6 +31,7 @@ typedef struct relmq__deferred_row { /* borrows all that it points to */
 typedef struct relmq__deferred_table { /* zero at first */
 	relmq__buf sql;                /* the statement that is being built */
 	relmq__buf properties, headers;
+	bool keeps_copy_time; /* message_deferred is known to have the column copy_created_us */
 } relmq__deferred_table;
 
 void relmq__deferred_table_free(relmq__deferred_table *t);
@@ -42,12 +43,16 @@ void relmq__deferred_table_add(relmq__deferred_table *t, const relmq__deferred_r
  *  such a message as two affected rows. */
 void relmq__deferred_table_or_join(relmq__deferred_table *t);
 /** Adds statements to `multi` that insert the row, or raise `copies` of the row with the same id and payload. Another
- *  payload under the same id gets a row of its own, with a suffix to the id. */
+ *  payload under the same id gets a row of its own, with a suffix to the id. `row` is made of `msg`. */
 void relmq__deferred_table_add_or_join(
-    relmq__deferred_table *t, relmq__multi_query *multi, const relmq__deferred_row *row);
-/** Adds a statement to `multi` that raises `copies` of the rows at the `positions` (db/list.h). The transaction must
- *  have locked those rows. */
-void relmq__deferred_table_join(relmq__deferred_table *t, relmq__multi_query *multi, const relmq__buf *positions);
+    relmq__deferred_table *t, relmq__multi_query *multi, const relmq__deferred_row *row, const relmq__msg *msg);
+/** Adds `msg` to the list `copies`, as a copy of the row at `position`. */
+void relmq__deferred_table_list_copy(relmq__buf *copies, uint64_t position, const relmq__msg *msg);
+/** Adds a statement to `multi` that raises `copies` of the listed rows. The transaction must have locked those rows. */
+void relmq__deferred_table_join(relmq__deferred_table *t, relmq__multi_query *multi, const relmq__buf *copies);
+/** When the latest copy was written that the row at `position` has counted, by its x-relmq-created-us. INT64_MAX: that
+ *  is not known. */
+int64_t relmq__deferred_table_last_copy_us(relmq__db *db, uint64_t position);
 
 /** Deletes the consumer's `rows`, in one transaction; their positions ascend. The next row of each key's list becomes
  *  due. */

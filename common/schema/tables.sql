@@ -251,6 +251,8 @@ CREATE TABLE IF NOT EXISTS message_deferred (
 	failing_since DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- Failures since the last attempt while the service accepted other messages. NULL: there was none.
 	strikes INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- Without a broker: the latest x-relmq-created-us of the `copies`. NULL: there is none, or it is not known.
+	copy_created_us BIGINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- With on_park: the row only keeps the place of this row of message_parked, and next_attempt_at is in 2038.
 	-- NULL: the message is not parked.
 	parked_id BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,

@@ -8,6 +8,7 @@
 #include "consumer/admission/admission.h"
 #include "consumer/inbox/hashes.h"
 #include "db/list.h"
+#include "records/deferred_table.h"
 #include "spans/context.h"
 
 enum {
@@ -95,8 +96,14 @@ static bool was_written_before(const relmq_delivery *d, int64_t dropped_us)
 	return created_us != 0 && created_us <= dropped_us;
 }
 
+/* A row of message_deferred also stands for the copies that it has counted, and one of those may be sent anew. */
+static bool has_later_copy(relmq__db *db, const relmq_delivery *d, int64_t dropped_us)
+{
+	return d->row.copies > 0 && relmq__deferred_table_last_copy_us(db, d->row.position) > dropped_us;
+}
+
 /* Whether the failure in a row of relmq__failure_read_waiting() stands for the delivery too. */
-static bool is_covered_by(const relmq_delivery *d, MYSQL_ROW row)
+static bool is_covered_by(relmq__db *db, const relmq_delivery *d, MYSQL_ROW row)
 {
 	if (row[CREATED_US] == NULL || relmq__hash_read(row[HASH]) != d->inbox.payload_hash)
 		return false;
@@ -107,7 +114,10 @@ static bool is_covered_by(const relmq_delivery *d, MYSQL_ROW row)
 
 	/* During a rename both queues get the very same event, and a drop at one of them counts for both. */
 	bool is_same_event = !is_other && strcmp(row[QUEUE], d->queue) != 0;
-	return is_same_event || was_written_before(d, relmq__field_number(row[DROPPED_US]));
+	int64_t dropped_us = relmq__field_number(row[DROPPED_US]);
+	if (!is_same_event && !was_written_before(d, dropped_us))
+		return false;
+	return !has_later_copy(db, d, dropped_us);
 }
 
 static void drop(relmq__work_queue *q, relmq_delivery *d)
@@ -142,7 +152,7 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t i = strtoul(row[NUMBER], NULL, 10) % n;
-		if (!is_covered_by(ds[i], row))
+		if (!is_covered_by(r->db, ds[i], row))
 			continue;
 
 		/* Unless an operator has dropped the failed message, it must be known to exist, or both would be gone. */

@@ -4,8 +4,10 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/hash.h"
 #include "db/list.h"
 #include "db/literal.h"
+#include "db/times.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/operate/operate.h"
 #include "dlx/parking/resend.h"
@@ -55,16 +57,25 @@ static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *foun
 	    t->inbox, RELMQ__BYTES(id), name, claim);
 }
 
-/* Asks whether a person has dropped the new queue's own copy of the message, under the name that both queues share.
- * A message that was sent anew after the drop has another x-relmq-created-us. */
-static relmq_code find_drop(relmq__transfer *t, const relmq__msg *m, const char *to, int64_t *found, relmq_error *err)
+/* Asks whether a person has dropped the message: the new queue's own copy of it, under the name that both queues share,
+ * or any copy after `m` was written. A message that was sent anew after the drop has a later x-relmq-created-us. */
+static relmq_code find_drop(
+    relmq__transfer *t, const relmq__msg *m, const char *to, bool is_parked, int64_t *found, relmq_error *err)
 {
+	long long created_us = relmq__msg_header_int(m, "x-relmq-created-us", 0);
+	bool may_be_copy = created_us != 0 && !is_parked && relmq__msg_header(m, "x-relmq-replayed") == NULL;
+	if (!may_be_copy && !t->shares_inbox)
+		return RELMQ_OK;
+
 	relmq_code code = relmq__db_number(t->db, 0, found, err,
-	    "SELECT 1 FROM message_failure WHERE consumer = %s:bytes AND msg_id = %.*s:bytes AND queue = %s:bytes"
-	    " AND state = " RELMQ__SQL_FAILURE_DROPPED " AND copy_created_us = %lld",
-	    t->inbox, RELMQ__BYTES(m->props.message_id), to,
-	    (long long) relmq__msg_header_int(m, "x-relmq-created-us", 0));
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code; /* not migrated */
+	    "SELECT 1 FROM message_failure WHERE consumer = %s:bytes AND msg_id = %.*s:bytes"
+	    " AND state = " RELMQ__SQL_FAILURE_DROPPED " AND (%d AND queue = %s:bytes AND copy_created_us = %lld"
+	    " OR %d AND copy_hash = %llu AND " RELMQ__TIMESTAMP_US("state_at") " >= %lld)",
+	    t->inbox, RELMQ__BYTES(m->props.message_id), t->shares_inbox, to, created_us, may_be_copy,
+	    (unsigned long long) relmq__payload_hash(m->body.bytes, m->body.len), created_us);
+
+	/* A database that was not migrated knows no drops. Nor does an account that may not read them. */
+	return code == RELMQ_EDB && t->db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }
 
 /* Sends `m` to the queue `to`, unless it has had its effect or was dropped there, and takes `m`. A parked message is
@@ -74,8 +85,8 @@ static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, c
 	int64_t done = 0;
 	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
 	relmq_code code = has_id && !r->parks ? find_effect(t, m->props.message_id, &done, err) : RELMQ_OK;
-	if (code == RELMQ_OK && done == 0 && has_id && t->shares_inbox)
-		code = find_drop(t, m, to, &done, err);
+	if (code == RELMQ_OK && done == 0 && has_id)
+		code = find_drop(t, m, to, r->parks, &done, err);
 
 	if (code == RELMQ_OK && done == 0 && has_id)
 		relmq__list_bytes(&t->ids, m->props.message_id.bytes, m->props.message_id.len);

@@ -169,6 +169,9 @@ class InC(Prices):
     def test_each_error_of_a_closed_statement_has_its_cause(self):
         self.each_error_has_its_cause("prepared")
 
+    def test_each_error_of_a_step_has_its_cause(self):
+        self.each_error_has_its_cause("prepared step")
+
     def until_waiting_for(self, text):
         self.until(lambda: self.number("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE db = DATABASE()"
                                        " AND id <> CONNECTION_ID() AND LOCATE(%s, info)", text))
@@ -179,10 +182,9 @@ class InC(Prices):
         self.assertNotIn("twice", consumer.log())
         self.assertIsNone(self.problem("transaction-ended"))
 
-    @gate
-    def test_a_deadlock_of_a_closed_statement_costs_nothing(self):
+    def deadlock_costs_nothing(self, argument):
         self.sql(FAULTS)
-        self.use(handler=plugin("prepared"), max_attempts=1)
+        self.use(handler=plugin(argument), max_attempts=1)
         consumer = self.consumer()
 
         with self.session() as other:  # has changed more rows, so the server ends the handler's transaction
@@ -193,6 +195,13 @@ class InC(Prices):
             self.until_waiting_for("SET n = 3")
             other.sql("UPDATE things SET n = 1 WHERE id = 1; COMMIT")
         self.ends_without_harm(consumer)
+
+    @gate
+    def test_a_deadlock_of_a_closed_statement_costs_nothing(self):
+        self.deadlock_costs_nothing("prepared")
+
+    def test_a_deadlock_of_a_steps_closed_statement_costs_nothing(self):
+        self.deadlock_costs_nothing("prepared step")
 
     def test_a_lock_wait_of_a_closed_statement_costs_nothing(self):
         self.use(handler=plugin("prepared"), max_attempts=1, outage_limit="0s")
@@ -286,6 +295,32 @@ class Dropped(Prices):
 
         self.refund()  # is sent anew on purpose
         self.until(lambda: self.effects()["refund"], [2, 1])
+
+    def repeat_around_a_drop(self, before, after):
+        """The copies wait together. Without a broker, one row of message_deferred stands for all of them."""
+        self.use()
+        consumer = self.consumer()
+        self.refund()
+        self.until(self.parked, ["refund.1"])
+
+        self.stop(consumer)
+        for _ in range(before):
+            self.refund()
+        self.sql("INSERT INTO gates VALUES ('late')")
+        self.call("relmq", "parked", "drop", "refund.1", "--yes", "1")
+        for _ in range(after):
+            self.refund()
+
+        self.write(change("refund", 2))
+        self.consumer()
+
+    def test_several_copies_from_before_the_drop_are_dropped(self):
+        self.repeat_around_a_drop(before=3, after=0)
+        self.until(self.effects, {"refund": [2]})
+
+    def test_a_message_that_is_sent_anew_runs_in_spite_of_an_older_copy(self):
+        self.repeat_around_a_drop(before=2, after=1)
+        self.until(self.effects, {"refund": [1, 2]})
 
 
 class DroppedWithoutBroker(Dropped):
