@@ -17,11 +17,15 @@ static const struct {
 	    "The message goes back to its work queue with the new body. Its id stays, and the record keeps both bodies.",
 	    false },
 	[RELMQ__ACT_DROP] = { "Drop", "message", "parked",
-	    "Each message is deleted and never takes effect. The record keeps its body.", true },
+	    "Each message is deleted and never takes effect. If it holds its key, the later ones go on. The record keeps "
+	    "its body.",
+	    true },
 	[RELMQ__ACT_RETRY_NOW] = { "Retry", "message", "waiting",
 	    "Each message gets its next attempt now. If that fails, it counts like any other.", false },
 	[RELMQ__ACT_PARK] = { "Park", "message", "waiting",
-	    "Each message is parked, and the later ones of its key go on. You can then replay or drop it.", true },
+	    "Each message is parked, and the later ones of its key go on, unless the queue has on_park. You can then "
+	    "replay or drop it.",
+	    true },
 	[RELMQ__ACT_RETRY] = { "Retry", "row", "outbox", "A relay sends each row again at once.", false },
 	[RELMQ__ACT_REDIRECT] = { "Redirect", "row", "outbox", "A relay sends each row to the new destination.",
 	    false },

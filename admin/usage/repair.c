@@ -108,7 +108,8 @@ const relmq__command relmq__usage_waiting_commands[] = {
 	{ "show", "[OPTION]... ID", "show a waiting message with its payload", .options = waiting_show_options },
 	{ "retry", "[OPTION]... --all|WHICH", "run the next attempt now; a key keeps its order",
 	    .options = waiting_change_options, .filters = &waiting_filters },
-	{ "park", "[OPTION]... --all|WHICH", "cancel messages by parking them; the rest of their keys goes on",
+	{ "park", "[OPTION]... --all|WHICH",
+	    "cancel messages by parking them; without on_park, the rest of their keys goes on",
 	    .options = waiting_change_options, .filters = &waiting_filters },
 	{ 0 },
 };
