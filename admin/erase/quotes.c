@@ -150,7 +150,8 @@ static const char *find_quote(const relmq__erasure *e, const char *sentence)
 		const char *words;
 		bool after_id; /* otherwise the sentence names no message, and only the error text tells */
 	} leads[] = { { " (", true }, { ": ", true }, { " has not come back for its retry", true },
-		{ " at step ", true }, { "paused the queue (", false }, { "refused the consumer (", false } };
+		{ " at step ", true }, { "paused the queue (", false }, { "asked for a pause (", false },
+		{ "none has succeeded (", false }, { "refused the consumer (", false } };
 
 	for (const char *at = sentence + 1; at[-1] != '\0'; at++) {
 		for (size_t i = 0; i < sizeof(leads) / sizeof(leads[0]); i++) {

@@ -220,8 +220,8 @@ void relmq__find_statement_fails(relmq__evaluation *e)
 	int64_t until_us = relmq__seen_uncounted_until_us(q);
 	bool counts = until_us != 0 && until_us <= e->snapshot->clock_us;
 	relmq__evaluation_yes(e, q->deferred.failing_us,
-	    "%s, last for message %s; correct the database or the handler, and the messages run by themselves; %s%s",
-	    last->reason, last->msg_id,
+	    "last for message %s (%s); correct the database or the handler, and the messages run by themselves; %s%s",
+	    last->msg_id, last->reason,
 	    counts ? "outage_limit is over, so each failure costs an attempt" : "no attempts are counted before ",
 	    counts ? "" : relmq__uncounted_end(until_us).text);
 }

@@ -181,15 +181,23 @@ static void run_while_others_succeed(int turns)
 		relmq__worker_succeeded(&worker);
 }
 
-Test(worker_outcomes, a_full_table_costs_no_attempt_but_a_slow_statement_does)
+Test(worker_outcomes, a_full_table_lets_a_message_wait_in_the_table_and_costs_no_attempt)
 {
-	enum { TABLE_IS_FULL = 1114, TOOK_TOO_LONG = 3024 };
+	enum { TABLE_IS_FULL = 1114 };
 	worker_open(C_HANDLER, "");
 	fail_effects_with(TABLE_IS_FULL);
 	(void) give("a1", "");
 	run_while_others_succeed(15);
-	expect_now("kept", "");
+	expect_now("DEFERRED", "waiting=a1");
+	cr_expect_eq(env_number(&e, "SELECT attempts FROM message_deferred"), 0);
+}
+
+Test(worker_outcomes, a_slow_statement_costs_an_attempt)
+{
+	enum { TOOK_TOO_LONG = 3024 };
+	worker_open(C_HANDLER, "");
 	fail_effects_with(TOOK_TOO_LONG);
+	(void) give("a1", "");
 	run_while_others_succeed(15);
 	expect_now("FOR_TIER", "");
 }

@@ -72,6 +72,9 @@ class Tables(Customers):
             f"last 5s ago, a b: {text}": "last 5s ago, a b (erased)",
             f"1 has not come back for its retry ({text})": "1 (erased)",
             f"the handler has paused the queue ({text}); wait": "the handler has paused the queue (erased)",
+            f"has failed or asked for a pause ({text}); wait": "has failed or asked for a pause (erased)",
+            f"and none has succeeded ({text}); wait": "and none has succeeded (erased)",
+            f"last for message 1 ({text}); correct the database": "last for message 1 (erased)",
             "for 5s the handler has paused the queue (other); wait": None,
             "1 in the table message_parked, such as 21 (other)": None}
         for n, sentence in enumerate(sentences):

@@ -88,7 +88,7 @@ Test(bottlenecks, queue_paused)
 	configure("");
 	put_numbered(&e, e.queue, 1, 3, 3, "pause");
 	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, status_says("the handler has paused the queue (the table late is missing)"));
+	EVENTUALLY(SOON_MS, status_says("has failed or asked for a pause (the table late is missing)"));
 	cr_expect_eq(problem_answer(&e, "queue-paused", e.queue), NO, "%s", problem_output);
 	env_sql(&e, "UPDATE relmq_layout SET failing_since = NOW(6) - INTERVAL 10 MINUTE"); /* under another process */
 	problem_begins(&e, "queue-paused", e.queue);

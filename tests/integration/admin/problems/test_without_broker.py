@@ -166,7 +166,7 @@ class WithoutBroker(Tools):
         self.report(ready=list(range(2000, 9000, 1000)), bottleneck={"cause": "workers", "limit": 4, "for_ms": 60000})
         problem = self.problems()["queue-growing orders"]
         self.assertIn("consumer.workers is 4", problem["sentence"])
-        self.assertEqual(problem["command"], f"relmq status --config {self.file}")
+        self.assertEqual(problem["command"], f"relmq waiting list --queue orders --config {self.file}")
 
     def test_a_mistyped_destination_gets_the_command_that_helps(self):
         cases = {("", "ordres"): ('did you mean "orders"?', "^((?!skip|--to-).)*$"),
