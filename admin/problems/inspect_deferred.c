@@ -224,6 +224,21 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
 }
 
+/* Finds a placeholder whose parked message an older program, or a DELETE, has taken away. The problem `parked` no
+ * longer covers its key, and a consumer of 0.6.0 never frees that key. */
+static relmq_code find_left_placeholder(reading *r, relmq__seen_queue *q, relmq_error *err)
+{
+	relmq__buf_reset(&r->sql);
+	relmq__buf_addf(&r->sql,
+	    "SELECT 1, %s, f.msg_id, f.business_key,"
+	    " 'it is no longer parked, and only a consumer of 0.7.0 or later lets its key go on'"
+	    " FROM message_deferred f FORCE INDEX (due) WHERE f.consumer = %s AND %s"
+	    " AND (SELECT 1 FROM message_parked p WHERE p.id = f.parked_id AND p.replayed_at IS NULL) IS NULL LIMIT 1",
+	    RELMQ__EPOCH_US("f.created_at"), r->name.data, RELMQ__SQL_IS_PLACEHOLDER("f"));
+
+	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
+}
+
 /* Finds a message that failed before "hold_key" was set, and so has left its key's list. */
 static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_error *err)
 {
@@ -280,7 +295,11 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 
 	q->held = (relmq__seen_messages){ .part = q->held.part };
 	code = find_passed_retry(r, q, err);
-	return code == RELMQ_OK ? find_held_key(r, q, err) : code;
+	if (code == RELMQ_OK && has_placeholders)
+		code = find_left_placeholder(r, q, err);
+	if (code == RELMQ_OK && q->held.count == 0)
+		code = find_held_key(r, q, err);
+	return code;
 }
 
 static int first_rows_of_each(const relmq__snapshot *s)

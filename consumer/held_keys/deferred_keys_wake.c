@@ -95,14 +95,16 @@ static relmq_code restart_stalled(relmq__deferred_keys *keys, relmq_error *err)
 }
 
 /* A DELETE by hand, and a command of 0.6.0 or earlier, change only message_parked. If the parked message was dropped
- * so, its key goes on. If it was replayed so, it runs in its place, and the copy that was sent is a duplicate. */
+ * so, its key goes on. If it was replayed so, it runs in its place, and the copy that was sent is a duplicate. A
+ * placeholder that has counted a copy also runs, because that copy may have been sent anew after the drop. */
 static relmq_code follow_parked_rows(relmq__deferred_keys *keys, const relmq__buf *placeholders, relmq_error *err)
 {
 	enum { POSITION, PARKED_ID, IS_GONE };
 	MYSQL_RES *rows = NULL;
 
 	relmq__deferred_keys_begin(keys, "");
-	relmq__list_join(&keys->sql, "SELECT d.position, d.parked_id, p.id IS NULL FROM", placeholders, RELMQ__LIST_ID,
+	relmq__list_join(&keys->sql, "SELECT d.position, d.parked_id, p.id IS NULL AND d.copies = 0 FROM", placeholders,
+	    RELMQ__LIST_ID,
 	    RELMQ__JOIN_BY_POSITION " LEFT JOIN message_parked p ON p.id = d.parked_id AND p.placeholder = d.position"
 	                            " WHERE d.parked_id IS NOT NULL AND (p.id IS NULL OR p.replayed_at IS NOT NULL)");
 	relmq_code code = relmq__db_ask(keys->db, &keys->sql, &rows, err);

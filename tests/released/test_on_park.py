@@ -66,6 +66,22 @@ class OnPark(OldAndNew):
         self.new_consumer()
         self.until_sql(EFFECTS, "a1,a3")
 
+    def test_a_key_that_the_releases_drop_has_left_held_is_a_problem(self):
+        self.keeps_waiting()
+        self.call(OLD / "relmq", "parked", "drop", "a2", "--yes", "1")
+        self.sql("UPDATE message_deferred SET created_at = created_at - INTERVAL 1 DAY")
+        self.assertRegex(self.call(NEW / "relmq", "status", "--problems", status=1),
+                         "key a waits for message a2 .it is no longer parked")
+
+    def test_a_message_that_is_sent_anew_after_the_releases_drop_runs(self):
+        self.start(OLD / "relmq-consumer")
+        self.call(OLD / "relmq", "parked", "drop", "a2", "--yes", "1")
+        self.write("a2", "late")
+        self.until_sql("SELECT copies FROM message_deferred WHERE msg_id = 'a2'", 1)
+
+        self.new_consumer()
+        self.until_sql(EFFECTS, "a1,a2,a3")
+
 
 class OnParkWithoutBroker(OnPark):
     servers = ("mysql",)
