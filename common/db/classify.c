@@ -78,7 +78,8 @@ relmq__db_class relmq__db_classify(unsigned error_number)
 	return RELMQ__DB_PERMANENT;
 }
 
-/* The errors whose SQLSTATE is the general HY000, or points to the wrong cause. */
+/* The errors whose SQLSTATE is a general one, HY000 or 42000, or points to the wrong cause. A syntax error has no known
+ * cause: a value can give one too, such as "a@b" in a full-text search. */
 static const struct {
 	unsigned number;
 	relmq__db_cause cause;
@@ -103,18 +104,29 @@ static const struct {
 	{ 144, RELMQ__CAUSED_BY_DATABASE },  /* a table has crashed, and its repair has failed */
 	{ 145, RELMQ__CAUSED_BY_DATABASE },  /* a table has crashed */
 	{ 1036, RELMQ__CAUSED_BY_DATABASE }, /* a table is read-only */
+	{ 1044, RELMQ__CAUSED_BY_DATABASE }, /* access to a database is denied */
+	{ 1049, RELMQ__CAUSED_BY_DATABASE }, /* unknown database */
 	{ 1052, RELMQ__CAUSED_BY_DATABASE }, /* a column's name is ambiguous */
+	{ 1055, RELMQ__CAUSED_BY_DATABASE }, /* a column is not in GROUP BY */
+	{ 1142, RELMQ__CAUSED_BY_DATABASE }, /* a command is denied */
+	{ 1143, RELMQ__CAUSED_BY_DATABASE }, /* access to a column is denied */
+	{ 1176, RELMQ__CAUSED_BY_DATABASE }, /* unknown index */
 	{ 1194, RELMQ__CAUSED_BY_DATABASE }, /* a table has crashed */
+	{ 1227, RELMQ__CAUSED_BY_DATABASE }, /* a privilege is missing */
 	{ 1241, RELMQ__CAUSED_BY_DATABASE }, /* an operand has the wrong number of columns */
 	{ 1288, RELMQ__CAUSED_BY_DATABASE }, /* a view is not updatable */
+	{ 1305, RELMQ__CAUSED_BY_DATABASE }, /* unknown routine */
+	{ 1318, RELMQ__CAUSED_BY_DATABASE }, /* a routine has another number of arguments */
 	{ 1356, RELMQ__CAUSED_BY_DATABASE }, /* a view has lost a table, a column or a right */
 	{ 1364, RELMQ__CAUSED_BY_DATABASE }, /* a column has no default */
+	{ 1370, RELMQ__CAUSED_BY_DATABASE }, /* access to a routine is denied */
 	{ 1412, RELMQ__CAUSED_BY_DATABASE }, /* a table has changed during the transaction */
 	{ 1423, RELMQ__CAUSED_BY_DATABASE }, /* a column below a view has no default */
 	{ 1442, RELMQ__CAUSED_BY_DATABASE }, /* a trigger writes its own table */
 	{ 1449, RELMQ__CAUSED_BY_DATABASE }, /* a DEFINER does not exist */
 	{ 1471, RELMQ__CAUSED_BY_DATABASE }, /* a view is not insertable */
 	{ 1526, RELMQ__CAUSED_BY_DATABASE }, /* a table lacks the partition for a value */
+	{ 1630, RELMQ__CAUSED_BY_DATABASE }, /* unknown function */
 	{ 1812, RELMQ__CAUSED_BY_DATABASE }, /* a tablespace is missing */
 	{ 1814, RELMQ__CAUSED_BY_DATABASE }, /* a tablespace was discarded */
 	{ 1906, RELMQ__CAUSED_BY_DATABASE }, /* a value for a generated column (MariaDB) */
@@ -136,12 +148,17 @@ static const struct {
 	{ "44", RELMQ__CAUSED_BY_MESSAGE },     /* a view's CHECK OPTION */
 	{ "28", RELMQ__CAUSED_BY_DATABASE },    /* access is denied */
 	{ "3D", RELMQ__CAUSED_BY_DATABASE },    /* no database */
-	{ "42", RELMQ__CAUSED_BY_DATABASE },    /* an unknown table, column or routine, or a denied command */
+	{ "42S", RELMQ__CAUSED_BY_DATABASE },   /* an unknown table or column */
 };
+
+bool relmq__db_is_signal(const char *sqlstate)
+{
+	return strncmp(sqlstate, "45", 2) == 0;
+}
 
 relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate)
 {
-	if (strncmp(sqlstate, "45", 2) == 0) /* a SIGNAL, which may have chosen any number */
+	if (relmq__db_is_signal(sqlstate))
 		return RELMQ__CAUSED_BY_MESSAGE;
 
 	for (size_t i = 0; i < sizeof(causes_by_number) / sizeof(causes_by_number[0]); i++)

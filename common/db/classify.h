@@ -43,6 +43,8 @@ typedef enum relmq__db_cause {
 	RELMQ__CAUSED_BY_DATABASE /* the schema, the rights or the server: other values would fail too */
 } relmq__db_cause;
 
+/** The application's own SQL has raised the error, and may have given it any number. */
+bool relmq__db_is_signal(const char *sqlstate);
 /** For an error of the class RELMQ__DB_PERMANENT. `sqlstate` may be "". */
 relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate);
 

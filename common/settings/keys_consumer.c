@@ -175,9 +175,9 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	            "the default, only a statement is cut, and not before mysql.read_timeout" },
 	{ "outage_limit", DURATION(consumer_queue, outage_limit_ms), .fallback = "6h", .min = 0, .max = 365 * DAY,
 	    HARMLESS,
-	    .help = "How long a message may wait for its handler's service, or for a table or a lock that its "
-	            "handler needs, from its first failure on, before each failure costs an attempt; 0s: every "
-	            "failure counts, but a lock or an outage of the database only after 6h" },
+	    .help = "How long a message may wait for its handler's service, or for a table that its handler "
+	            "needs, from its first failure on, before each failure costs an attempt; 0s: every failure "
+	            "counts. Waiting for locks costs one attempt each time that it has lasted so long; with 0s, 6h" },
 	{ "on_error", CHOICE(consumer_queue, on_error), UNSET(consumer_queue, on_error), .fallback = "attempt",
 	    .choices = error_costs, HARMLESS,
 	    .help = "What an ordinary RETRY costs, such as HTTP 500 or a SQL error. attempt: one of max_attempts; "

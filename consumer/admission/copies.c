@@ -103,7 +103,7 @@ static bool has_later_copy(relmq__db *db, const relmq_delivery *d, int64_t dropp
 }
 
 /* Whether the failure in a row of relmq__failure_read_waiting() stands for the delivery too. */
-static bool is_covered_by(relmq__db *db, const relmq_delivery *d, MYSQL_ROW row)
+static bool is_covered_by(const relmq__recorder *r, const relmq_delivery *d, MYSQL_ROW row)
 {
 	if (row[CREATED_US] == NULL || relmq__hash_read(row[HASH]) != d->inbox.payload_hash)
 		return false;
@@ -117,7 +117,13 @@ static bool is_covered_by(relmq__db *db, const relmq_delivery *d, MYSQL_ROW row)
 	int64_t dropped_us = relmq__field_number(row[DROPPED_US]);
 	if (!is_same_event && !was_written_before(d, dropped_us))
 		return false;
-	return !has_later_copy(db, d, dropped_us);
+
+	/* A script for 0.6.0 may run a dropped message again by making its kept outbox row pending. */
+	bool is_same_row = !is_other && !is_same_event && d->row.copies == 0;
+	if (is_same_row && !r->drops_same_row)
+		return false;
+
+	return !has_later_copy(r->db, d, dropped_us);
 }
 
 static void drop(relmq__work_queue *q, relmq_delivery *d)
@@ -152,7 +158,7 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t i = strtoul(row[NUMBER], NULL, 10) % n;
-		if (!is_covered_by(r->db, ds[i], row))
+		if (!is_covered_by(r, ds[i], row))
 			continue;
 
 		/* Unless an operator has dropped the failed message, it must be known to exist, or both would be gone. */

@@ -96,7 +96,9 @@ static void join(const thread *t)
 
 static relmq__recorder recorder_of(relmq__engine *e)
 {
-	return (relmq__recorder){ .mysql = &e->settings->mysql, .error_logged = &e->recorder_error_logged };
+	return (relmq__recorder){ .mysql = &e->settings->mysql,
+		.error_logged = &e->recorder_error_logged,
+		.drops_same_row = e->settings->defaults >= RELMQ__DEFAULTS_0_7 };
 }
 
 static bool start_failure_publisher(relmq__engine *e, threads *t)

@@ -58,6 +58,13 @@ bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d,
 	char limit[RELMQ__DURATION_SIZE];
 	int64_t outage_limit_ms = t->queue->settings->outage_limit_ms, now_ms = relmq__now_ms();
 
+	/* A SIGNAL may have the number of a conflict or an outage by chance. */
+	if (t->queue->settings->on_error == RELMQ__ERROR_BY_CAUSE && relmq__db_is_signal(err->sqlstate)) {
+		d->handler.cause = RELMQ__CAUSED_BY_MESSAGE;
+		relmq_delivery_reason(d, "%s", err->text);
+		return true;
+	}
+
 	/* The server has taken the claim, so it may lack room only for this statement, as in a full table. The message
 	 * then waits like one whose table is missing: in message_deferred, where people see it and other keys pass it. */
 	bool lacks_room = t->db->class == RELMQ__DB_BACK_OFF && t->steps.lost.code == RELMQ_OK;

@@ -138,7 +138,7 @@ RULE(statement_fails, "orders")
 	GIVEN(r->database_fault = (relmq__report_failure){ AGO_MS(89 * SECOND), "m-1", "no table stock" },
 	    q->deferred.part.known = true, the.consumer.outage_limit_ms = 6 * HOUR, q->deferred.in_outage = true,
 	    q->deferred.failing_us = AGO_US(HOUR));
-	YES("no table stock, last for message m-1 ... no attempts are counted before 2027-01-15 13:00 UTC",
+	YES("last for message m-1 (no table stock) ... no attempts are counted before 2027-01-15 13:00 UTC",
 	    .command = LISTS_WAITING, .since_ms = HOUR, .flow = MOVES);
 	YES_IF((the.consumer.outage_limit_ms = HOUR), "each failure costs an attempt");
 	YES_IF((q->deferred.in_outage = false, r->longest_ms = 2 * SECOND), "no table stock");

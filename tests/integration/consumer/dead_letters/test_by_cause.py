@@ -12,6 +12,7 @@ from .prices import CHANGE, RETRYING, Prices, change, plugin, sql_handler
 FAULTS = """CREATE TABLE things (id INT PRIMARY KEY, name VARCHAR(3) NOT NULL DEFAULT '', n TINYINT CHECK (n >= 0));
     INSERT INTO things (id) VALUES (1), (2);
     CREATE PROCEDURE refuse() SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 1146, MESSAGE_TEXT = 'no stock';
+    CREATE PROCEDURE refuse_1205() SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 1205, MESSAGE_TEXT = 'no credit';
     CREATE PROCEDURE fake_deadlock() SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213, MESSAGE_TEXT = 'a deadlock';
     CREATE PROCEDURE fake_sort() SIGNAL SQLSTATE 'HY001' SET MYSQL_ERRNO = 1038, MESSAGE_TEXT = 'Out of sort memory';
     CREATE TABLE strict_things (id INT, needed INT NOT NULL)"""
@@ -25,6 +26,7 @@ OF_THE_MESSAGE = {
     "foreign-key": CHANGE + "VALUES ('a', 1, 'missing')",
     "several-rows": "UPDATE gates SET name = (SELECT id FROM things)",
     "signal": "CALL refuse()",
+    "signal-like-a-lock-wait": "CALL refuse_1205()",
     "sort": "CALL fake_sort()",
 }
 OF_THE_DATABASE = {
@@ -58,6 +60,15 @@ class Sql(Prices):
 
         self.until(self.effects, {"a": [4]})
         self.until(self.parked, ["a.1", "a.2", "a.3"])
+
+    def test_a_value_that_gives_a_syntax_error_is_not_blamed_on_the_database(self):
+        self.sql("CREATE TABLE people (name TEXT, FULLTEXT (name)); INSERT INTO people VALUES ('anna')")
+        self.use(handler=sql_handler("SELECT 1 FROM people WHERE MATCH (name) AGAINST (:payload.gate IN BOOLEAN MODE)"))
+        self.write(change("a", 1, "anna@example.org"))
+        self.consumer(fail="breaker.refusal_ms=1")
+
+        self.until(self.parked, ["a.1"])
+        self.assertIn("1064", self.listed("parked")["a.1"]["reason"])
 
     def lose_table(self, **keys):
         """Returns the consumer once it has failed twice for the lack of its table."""
@@ -313,6 +324,28 @@ class Dropped(Prices):
 
         self.write(change("refund", 2))
         self.consumer()
+
+    def send_the_dropped_row_again(self, defaults):
+        self.configure(defaults=defaults, publisher={"keep_sent": True})
+        self.use()
+        consumer = self.consumer()
+        self.refund()
+        self.until(self.parked, ["refund.1"])
+
+        self.stop(consumer)
+        self.sql("INSERT INTO gates VALUES ('late')")
+        self.call("relmq", "parked", "drop", "refund.1", "--yes", "1")
+        self.sql("UPDATE message_outbox SET status = 0")
+        self.write(change("refund", 2))
+        self.consumer()
+
+    def test_a_second_sending_of_the_dropped_row_is_dropped(self):
+        self.send_the_dropped_row_again("0.7")
+        self.until(self.effects, {"refund": [2]})
+
+    def test_a_second_sending_of_the_dropped_row_runs_with_older_defaults(self):
+        self.send_the_dropped_row_again("0.6")
+        self.until(self.effects, {"refund": [1, 2]})
 
     def test_several_copies_from_before_the_drop_are_dropped(self):
         self.repeat_around_a_drop(before=3, after=0)
