@@ -23,11 +23,11 @@ class Messages(Case):
         self.configure(consumer=QUEUES, publisher={"keyed_priority": "keep"})
         for words in [], ["--dry-run"]:
             line, = (each for each in self.capture("relmq", "setup", *words).stderr.splitlines() if "defaults" in each)
-            self.assertIn('"defaults": "0.6", which would set queues[].handler.missing "reject", queues[].on_retry '
-                          '"hold_key", queues[].on_error "outage", queues[].isolation "server", indexes "needed", '
+            self.assertIn('"defaults": "0.7", which would set queues[].handler.missing "reject", queues[].on_retry '
+                          '"hold_key", queues[].on_error "by_cause", queues[].isolation "server", indexes "needed", '
                           'unroutable.default', line)
         self.assertNotIn('"defaults"', self.call("relmq", "setup", "--print", "sql"))
-        for release in "0.4", "0.5", "0.6":
+        for release in "0.4", "0.5", "0.6", "0.7":
             self.assertNotIn("defaults", self.call("relmq", "setup", config={"defaults": release}))
 
     @quick

@@ -140,7 +140,8 @@ class Waiting:
         self.until_bottleneck_lasts(6000)
         self.assertEqual(len(self.service.calls), 2)
         self.assertRegex(self.call("relmq", "status", config=self.sections),
-                         r"\nqueue work is failing since \d\d:\d\d UTC: .*no whole answer within 1s.* job\.0\n")
+                         r"\nqueue work is failing since \d\d:\d\d UTC: .*no whole answer within 1s.*"
+                         r" job\.0; no attempts")
         self.service.cut()
         self.service.calls.clear()
         self.service.overlaps.clear()
