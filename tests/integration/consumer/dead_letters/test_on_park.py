@@ -246,7 +246,11 @@ class CommandsWithoutBroker(Commands):
 
 class Limits(Held):
     def test_a_message_that_the_table_cannot_take_is_parked_and_status_says_so(self):
-        size = self.number("SELECT @@max_allowed_packet") * 6 // 10
+        packet = 8 << 20  # RabbitMQ 4 takes no message of over 16 MiB
+        self.addCleanup(self.sql, "SET GLOBAL max_allowed_packet = %s", self.number("SELECT @@max_allowed_packet"))
+        self.sql("SET GLOBAL max_allowed_packet = %s", packet)
+
+        size = packet * 6 // 10
         self.configure(publisher={"max_message_bytes": 2 * size})
         self.use()
         self.consumer()
