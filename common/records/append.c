@@ -416,8 +416,8 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 		relmq__routes_free(&routes);
 		relmq__multi_query_reset(&a->multi);
 
-		if (code == RELMQ_EDB &&
-		    err->native == ER_BAD_FIELD_ERROR) { /* as after the restore of an older dump */
+		/* The restore of an older dump can take columns away. */
+		if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR) {
 			a->has_key_from = false;
 			a->table.keeps_copy_time = false;
 		}

@@ -58,11 +58,13 @@ static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *foun
 }
 
 /* Asks whether a person has dropped the message: the new queue's own copy of it, under the name that both queues share,
- * or any copy after `m` was written. A message that was sent anew after the drop has a later x-relmq-created-us. */
-static relmq_code find_drop(
-    relmq__transfer *t, const relmq__msg *m, const char *to, bool is_parked, int64_t *found, relmq_error *err)
+ * or any copy after `m` was written. A message that was sent anew after the drop has a later x-relmq-created-us.
+ * `last_copy_us` is that time for the copies which the row of `m` has counted, or 0. */
+static relmq_code find_drop(relmq__transfer *t, const relmq__msg *m, int64_t last_copy_us, const char *to,
+    bool is_parked, int64_t *found, relmq_error *err)
 {
 	long long created_us = relmq__msg_header_int(m, "x-relmq-created-us", 0);
+	long long written_us = last_copy_us > created_us ? last_copy_us : created_us;
 	bool may_be_copy = created_us != 0 && !is_parked && relmq__msg_header(m, "x-relmq-replayed") == NULL;
 	if (!may_be_copy && !t->shares_inbox)
 		return RELMQ_OK;
@@ -72,7 +74,7 @@ static relmq_code find_drop(
 	    " AND state = " RELMQ__SQL_FAILURE_DROPPED " AND (%d AND queue = %s:bytes AND copy_created_us = %lld"
 	    " OR %d AND copy_hash = %llu AND " RELMQ__TIMESTAMP_US("state_at") " >= %lld)",
 	    t->inbox, RELMQ__BYTES(m->props.message_id), t->shares_inbox, to, created_us, may_be_copy,
-	    (unsigned long long) relmq__payload_hash(m->body.bytes, m->body.len), created_us);
+	    (unsigned long long) relmq__payload_hash(m->body.bytes, m->body.len), written_us);
 
 	/* A database that was not migrated knows no drops. Nor does an account that may not read them. */
 	return code == RELMQ_EDB && t->db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
@@ -80,13 +82,14 @@ static relmq_code find_drop(
 
 /* Sends `m` to the queue `to`, unless it has had its effect or was dropped there, and takes `m`. A parked message is
  * sent whatever the inbox says: a person must see it. */
-static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, const char *to, relmq_error *err)
+static relmq_code send_on(
+    relmq__transfer *t, relmq__resend *r, relmq__msg *m, int64_t last_copy_us, const char *to, relmq_error *err)
 {
 	int64_t done = 0;
 	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
 	relmq_code code = has_id && !r->parks ? find_effect(t, m->props.message_id, &done, err) : RELMQ_OK;
 	if (code == RELMQ_OK && done == 0 && has_id)
-		code = find_drop(t, m, to, r->parks, &done, err);
+		code = find_drop(t, m, last_copy_us, to, r->parks, &done, err);
 
 	if (code == RELMQ_OK && done == 0 && has_id)
 		relmq__list_bytes(&t->ids, m->props.message_id.bytes, m->props.message_id.len);
@@ -117,17 +120,21 @@ static relmq_code confirm(relmq__transfer *t, relmq__resend *r, relmq_error *err
 
 /* --- from the tables ---------------------------------------------------------------- */
 
-enum { POSITION, PROPERTIES, HEADERS, PAYLOAD, BORN };
+enum { POSITION, PROPERTIES, HEADERS, PAYLOAD, COPIES, BORN };
 
 static relmq_code send_row(
     relmq__transfer *t, relmq__resend *r, MYSQL_ROW row, const unsigned long *len, const char *to, relmq_error *err)
 {
+	int64_t last_copy_us = 0;
+	if (relmq__field_number(row[COPIES]) > 0)
+		last_copy_us = relmq__deferred_table_last_copy_us(t->db, strtoull(row[POSITION], NULL, 10));
+
 	relmq__msg *m = relmq__msg_new();
 	if (m != NULL &&
 	    relmq__props_decode(
 	        m, (amqp_bytes_t){ len[PROPERTIES], row[PROPERTIES] }, (amqp_bytes_t){ len[HEADERS], row[HEADERS] }) &&
 	    relmq__msg_set_body(m, row[PAYLOAD], len[PAYLOAD]))
-		return send_on(t, r, m, to, err);
+		return send_on(t, r, m, last_copy_us, to, err);
 
 	relmq__msg_free(m);
 	return relmq__fail(err, RELMQ_EINVAL, 0,
@@ -142,7 +149,7 @@ static relmq_code move_rows(relmq__transfer *t, relmq__resend *r, const char *to
 	*count = 0;
 
 	relmq_code code = relmq__db_askf(t->db, &rows, err,
-	    "SELECT position, properties, headers, payload, " RELMQ__BORN_US(
+	    "SELECT position, properties, headers, payload, copies, " RELMQ__BORN_US(
 	        "created_at") " FROM message_deferred"
 	                      " FORCE INDEX (position) WHERE consumer = %s:bytes ORDER BY position LIMIT %d",
 	    t->inbox, BATCH);
@@ -257,7 +264,7 @@ static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *
 		if (code == RELMQ_OK && tag != before && !r->parks && !relmq__ladder_note_origin(m, to))
 			code = relmq__fail_nomem(err);
 		if (code == RELMQ_OK && tag != before)
-			code = send_on(t, r, m, to, err);
+			code = send_on(t, r, m, 0, to, err);
 		else
 			relmq__msg_free(m);
 	}

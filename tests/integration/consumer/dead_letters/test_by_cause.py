@@ -307,7 +307,7 @@ class Dropped(Prices):
         self.refund()  # is sent anew on purpose
         self.until(lambda: self.effects()["refund"], [2, 1])
 
-    def repeat_around_a_drop(self, before, after):
+    def repeat_around_a_drop(self, before, after, moves=False):
         """The copies wait together. Without a broker, one row of message_deferred stands for all of them."""
         self.use()
         consumer = self.consumer()
@@ -323,6 +323,9 @@ class Dropped(Prices):
             self.refund()
 
         self.write(change("refund", 2))
+        if moves:
+            self.use(queue="refunds")
+            self.call("relmq", "queue", "retire", "prices", "--to", "refunds", "--yes")
         self.consumer()
 
     def send_the_dropped_row_again(self, defaults):
@@ -353,6 +356,14 @@ class Dropped(Prices):
 
     def test_a_message_that_is_sent_anew_runs_in_spite_of_an_older_copy(self):
         self.repeat_around_a_drop(before=2, after=1)
+        self.until(self.effects, {"refund": [1, 2]})
+
+    def test_retire_moves_no_copy_from_before_the_drop(self):
+        self.repeat_around_a_drop(before=2, after=0, moves=True)
+        self.until(self.effects, {"refund": [2]})
+
+    def test_retire_moves_a_message_that_is_sent_anew(self):
+        self.repeat_around_a_drop(before=2, after=1, moves=True)
         self.until(self.effects, {"refund": [1, 2]})
 
 
