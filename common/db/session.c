@@ -200,20 +200,48 @@ static unsigned bound_lock_wait(const relmq__mysql_settings *s, unsigned wanted_
 	return lock_s > 0 ? lock_s : 1;
 }
 
+enum { SILENCE_SIZE = 48 };
+
+/* The server waits by one of three variables: for the next statement, for the rest of one, or for room to send rows. */
+static const char *silence_limits(const relmq__db *db, char sql[SILENCE_SIZE])
+{
+	if (db->limits_silence)
+		return "SESSION wait_timeout = 8, SESSION net_read_timeout = 8, SESSION net_write_timeout = 8";
+
+	(void) snprintf(
+	    sql, SILENCE_SIZE, "SESSION wait_timeout = %lld", (long long) relmq__db_idle_ms(db->settings) / 1000);
+	return sql;
+}
+
+relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq_error *err)
+{
+	char limits[SILENCE_SIZE];
+	if (on == db->limits_silence)
+		return RELMQ_OK;
+
+	db->limits_silence = on;
+	relmq_code code = relmq__db_runf(db, NULL, err, "SET %s%s", silence_limits(db, limits),
+	    on ? "" : ", SESSION net_read_timeout = DEFAULT, SESSION net_write_timeout = DEFAULT");
+
+	bool is_refused_by_proxy = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
+	return is_refused_by_proxy ? RELMQ_OK : code;
+}
+
 /* SET NAMES repeats the option of the handshake: a server may be set to ignore the client's character set.
  * The hypergraph optimizer of MySQL 9 scans tables in spite of FORCE INDEX, and so waits for other sessions' rows. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE])
 {
 	static const char own_mode[] = "'" RELMQ__DB_STRICT_MODES RELMQ__DB_ZERO_DATE_MODES "'";
 	bool has_hypergraph = !db->is_mariadb && mysql_get_server_version(db->mysql) >= 90000;
+	char limits[SILENCE_SIZE];
 
 	(void) snprintf(sql, RELMQ__DB_SETTINGS_SIZE,
 	    "SET NAMES utf8mb4, SESSION time_zone = '+00:00',"
 	    " SESSION sql_mode = %s,"
-	    " SESSION wait_timeout = %lld, SESSION innodb_lock_wait_timeout = %u,"
+	    " %s, SESSION innodb_lock_wait_timeout = %u,"
 	    " SESSION lock_wait_timeout = %u%s",
 	    db->server_defaults.sql_mode[0] != '\0' ? db->server_defaults.sql_mode : own_mode,
-	    (long long) relmq__db_idle_ms(db->settings) / 1000, db->lock_wait_s, db->lock_wait_s,
+	    silence_limits(db, limits), db->lock_wait_s, db->lock_wait_s,
 	    has_hypergraph ? ", SESSION optimizer_switch = 'hypergraph_optimizer=off'" : "");
 	return sql;
 }

@@ -32,6 +32,7 @@ typedef struct relmq__db {
 	bool read_only;        /* relmq__db_open_any() found no writable server */
 	relmq__db_class class; /* of the last failure on this session */
 	unsigned lock_wait_s;  /* the limit of lock waits that the session has now */
+	bool limits_silence;   /* see relmq__db_limit_silence() */
 	int64_t used_ms;       /* when the last statement was sent */
 	relmq__writable writable;
 	struct relmq__renewer *leases; /* of the locks that this session holds in a cluster (db/lock.h); or NULL */
@@ -105,6 +106,10 @@ void relmq__db_close(relmq__db *db);
 void relmq__db_close_if_dropped(relmq__db *db);
 /** The silence after which the server drops a session with these settings. */
 int64_t relmq__db_idle_ms(const relmq__mysql_settings *settings);
+/** While `on`, the server drops the session after 8 s of silence already. So the locks of a transaction do not outlast
+ *  a client that freezes or loses its network. Switch it off before the session may idle. Sends a statement only for a
+ *  change. */
+RELMQ_CHECK relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq_error *err);
 
 /** Call before using db->mysql directly, so that the wait for the server is not taken for a hang: see
  *  base/loops.h. Also clears the thread's OpenSSL errors: see db/tls.h. */
@@ -115,7 +120,7 @@ void relmq__db_end_wait(const relmq__db *db);
 	"STRICT_TRANS_TABLES,STRICT_ALL_TABLES," \
 	"ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION"
 #define RELMQ__DB_ZERO_DATE_MODES ",NO_ZERO_IN_DATE,NO_ZERO_DATE"
-enum { RELMQ__DB_SETTINGS_SIZE = 600 };
+enum { RELMQ__DB_SETTINGS_SIZE = 700 };
 /** Writes and returns the SET that gives a session relmq's settings, except autocommit and the isolation level. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE]);
 

@@ -73,9 +73,10 @@ static relmq_code run_what_works(relmq__db *db, relmq__multi_query *multi, relmq
 /* Makes the server flag each result whose statement has changed the session, also in a trigger or a function. The named
  * variables are also listed there, which tells them from the user variables of a SET.
  * lock_wait_timeout is left out: after relmq's own SET STATEMENT for a SELECT, MariaDB reports that variable with the
- * next SET of a handler. */
+ * next SET of a handler. A server that tracks transactions would flag the first write of each. */
 static const char tracking[] =
-    "SET session_track_state_change = 1, session_track_schema = 1, session_track_system_variables ="
+    "SET session_track_transaction_info = OFF, session_track_state_change = 1, session_track_schema = 1,"
+    " session_track_system_variables ="
     " 'session_track_state_change,autocommit,time_zone,timestamp,sql_mode,character_set_client,"
     "character_set_results,collation_connection,innodb_lock_wait_timeout" DEFAULTS(AS_NAME) "'";
 
@@ -99,6 +100,20 @@ static relmq_code note_roles(relmq__db *db, relmq_error *err)
 	(void) snprintf(db->state.set_role, sizeof(db->state.set_role), "%s", fits ? row[0] : "DO 0");
 
 	mysql_free_result(rows);
+	return unless_refused(db, code);
+}
+
+/* A worker that holds named locks of its own has chosen the statement already (threads/liveness.c). A cluster may
+ * refuse named locks altogether. */
+static relmq_code prepare_to_free_locks(relmq__db *db, relmq_error *err)
+{
+	static const char free_all[] = "DO RELEASE_ALL_LOCKS()";
+	if (db->state.renew_locks[0] != '\0')
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_runf(db, NULL, err, "%s", free_all);
+	if (code == RELMQ_OK)
+		memcpy(db->state.renew_locks, free_all, sizeof(free_all));
 	return unless_refused(db, code);
 }
 
@@ -146,6 +161,10 @@ relmq_code relmq__handler_session_begin(
 		code = track(db, err);
 	if (code == RELMQ_OK && is_new)
 		code = note_roles(db, err);
+	if (code == RELMQ_OK && is_new)
+		code = prepare_to_free_locks(db, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_limit_silence(db, !is_code, err);
 
 	bool server_limits = db->is_mariadb && db->watch != NULL && limit.ms > 0;
 	if (code == RELMQ_OK && server_limits)

@@ -21,7 +21,8 @@ relmq__isolation_level relmq__handler_session_level(const relmq__work_queue *q);
 bool relmq__handler_session_compare(const relmq__work_queue *q, relmq__db *db, void (*warn)(const char *line));
 
 /** From now on, db->state.changed tells whether the session was changed. Lends the session to code
- *  (db/multi_query.h), and holds the level (db/server_defaults.c). */
+ *  (db/multi_query.h), and holds the level (db/server_defaults.c). Only code may leave its transaction alone for long,
+ *  so any other handler's session gets the short limit of silence. */
 RELMQ_CHECK relmq_code relmq__handler_session_begin(
     relmq__db *db, bool is_code, relmq__time_limit limit, relmq__isolation_level level, relmq_error *err);
 /** If the session was changed, restores what relmq's own statements depend on. Leaves the transaction open, except

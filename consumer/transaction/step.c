@@ -409,9 +409,6 @@ static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 		code = begin(s, err);
 		if (code == RELMQ_OK)
 			code = run(&s->db, &s->sql, what, err);
-		if (s->beside->state.renew_locks[0] != '\0') /* the server has named locks */
-			(void) snprintf(
-			    s->db.state.renew_locks, sizeof(s->db.state.renew_locks), "DO RELEASE_ALL_LOCKS()");
 		relmq__handler_session_end(&s->db, false);
 		if (s->db.timed_out)
 			relmq__db_close(&s->db);

@@ -8,7 +8,10 @@
 #include "consumer/worker/worker.h"
 #include "outbox/parent.h"
 
-enum { IDLE_MS = 200 };
+enum {
+	IDLE_MS = 200,
+	QUIET_MS = 1000 /* without a statement, after which the session gets its long limit of silence back */
+};
 
 /* --- what is next ------------------------------------------------------------------------- */
 
@@ -102,7 +105,11 @@ static bool run_upkeep(relmq__worker_context *w)
 {
 	relmq_error err;
 
-	relmq_code code = relmq__agreement_tick(w->env->agreement, &w->db, &err);
+	relmq_code code = RELMQ_OK;
+	if (relmq__now_ms() - w->db.used_ms >= QUIET_MS)
+		code = relmq__db_limit_silence(&w->db, false, &err);
+	if (code == RELMQ_OK)
+		code = relmq__agreement_tick(w->env->agreement, &w->db, &err);
 	if (code == RELMQ_OK && does_upkeep(w))
 		code = relmq__upkeep_tick(&w->upkeep, &w->db, &err);
 	if (code == RELMQ_OK && !w->self->is_caller)

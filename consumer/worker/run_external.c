@@ -88,7 +88,9 @@ void relmq__worker_run_external(relmq__worker_context *w, relmq_delivery **ds, s
 	int64_t began_ms = relmq__now_ms();
 
 	w->external.claimer.in_grace = began_ms < atomic_load(&w->env->sessions->grace_until_ms);
-	relmq_code code = relmq__external_claim(&w->external, ds, n, &err);
+	relmq_code code = relmq__db_limit_silence(&w->db, false, &err); /* the session is silent during a call */
+	if (code == RELMQ_OK)
+		code = relmq__external_claim(&w->external, ds, n, &err);
 
 	if (code == RELMQ_OK)
 		run_claimed(w, ds, n);
