@@ -413,18 +413,67 @@ unsigned relmq__conn_version(const relmq__conn *c)
 	return (unsigned) version;
 }
 
+static bool is_method(const amqp_frame_t *f, amqp_channel_t channel, amqp_method_number_t method)
+{
+	return f->frame_type == AMQP_FRAME_METHOD && f->channel == channel && f->payload.method.id == method;
+}
+
+/* Each frame renews the time-out. Their number has a bound, because no delivery is acked meanwhile. */
+relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err)
+{
+	const amqp_channel_t channel = call->method == AMQP_CONNECTION_CLOSE_METHOD ? 0 : RELMQ__CHANNEL;
+
+	relmq__conn_begin(c);
+	int rc = amqp_send_method(c->state, channel, call->method, call->arguments);
+	relmq__conn_end(c);
+
+	while (rc == AMQP_STATUS_OK) {
+		amqp_frame_t f;
+		amqp_maybe_release_buffers(c->state);
+		relmq__conn_begin(c);
+		rc = amqp_simple_wait_frame_noblock(c->state, &f, amqp_get_rpc_timeout(c->state));
+		relmq__conn_end(c);
+		if (rc != AMQP_STATUS_OK)
+			break;
+
+		if (is_method(&f, channel, call->answer))
+			return RELMQ_OK;
+		if (is_method(&f, channel, AMQP_CHANNEL_CLOSE_METHOD) ||
+		    is_method(&f, 0, AMQP_CONNECTION_CLOSE_METHOD)) {
+			const amqp_rpc_reply_t reply = { .reply_type = AMQP_RESPONSE_SERVER_EXCEPTION,
+				.reply = f.payload.method };
+			return relmq__conn_fail_reply(c, reply, call->doing, err);
+		}
+
+		relmq_code code = call->on_frame != NULL ? call->on_frame(call->arg, &f, err) : RELMQ_OK;
+		if (code != RELMQ_OK)
+			return code;
+	}
+
+	return relmq__conn_fail_status(c, rc, call->doing, err);
+}
+
+static void send_close(relmq__conn *c)
+{
+	relmq_error ignored; /* the connection is destroyed anyway */
+	amqp_connection_close_t arguments = { .reply_code = AMQP_REPLY_SUCCESS,
+		.reply_text = amqp_cstring_bytes("200") };
+	const relmq__method_call call = { .doing = "connection.close",
+		.method = AMQP_CONNECTION_CLOSE_METHOD,
+		.arguments = &arguments,
+		.answer = AMQP_CONNECTION_CLOSE_OK_METHOD };
+	(void) !relmq__conn_call(c, &call, &ignored);
+}
+
 void relmq__conn_close(relmq__conn *c, bool graceful)
 {
 	if (c->state == NULL)
 		return;
 
-	if (!graceful)
+	if (graceful)
+		send_close(c);
+	else
 		relmq__hosts_leave(&c->hosts);
-	if (graceful) {
-		relmq__conn_begin(c);
-		(void) amqp_connection_close(c->state, AMQP_REPLY_SUCCESS);
-		relmq__conn_end(c);
-	}
 
 	if (c->watched)
 		relmq__watch_remove(&c->watch);

@@ -107,4 +107,18 @@ bool relmq__reply_closed_channel(amqp_rpc_reply_t reply);
 /** `bytes` as printable text for a message: cut to `size`, NUL-terminated; returns `out`. */
 const char *relmq__bytes_text(amqp_bytes_t bytes, char *out, size_t size);
 
+typedef relmq_code relmq__frame_fn(void *arg, const amqp_frame_t *frame, relmq_error *err);
+
+typedef struct relmq__method_call {
+	const char *doing; /* for an error's text */
+	amqp_method_number_t method, answer;
+	void *arguments;           /* rabbitmq-c's struct for `method` */
+	relmq__frame_fn *on_frame; /* gets each other frame that comes before the answer; NULL: those are dropped */
+	void *arg;
+} relmq__method_call;
+
+/** Sends a method, and waits for its answer. A connection that has a consumer must use this function: rabbitmq-c's own
+ *  calls keep all deliveries in memory that come before the answer, which can be the whole prefetch. */
+RELMQ_CHECK relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
+
 #endif

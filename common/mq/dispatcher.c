@@ -141,6 +141,7 @@ static relmq_code on_return(relmq__dispatcher *d, const amqp_basic_return_t *m, 
 
 static relmq_code on_deliver(relmq__dispatcher *d, const amqp_basic_deliver_t *m, relmq_error *err)
 {
+	d->deliveries++;
 	d->delivery_tag = m->delivery_tag;
 	d->redelivered = m->redelivered;
 	(void) relmq__bytes_text(m->consumer_tag, d->consumer_tag, sizeof(d->consumer_tag));
@@ -211,8 +212,9 @@ static relmq_code check_place(const relmq__dispatcher *d, const amqp_frame_t *f,
 	return RELMQ_OK;
 }
 
-static relmq_code on_frame(relmq__dispatcher *d, const amqp_frame_t *f, relmq_error *err)
+static relmq_code on_frame(void *dispatcher, const amqp_frame_t *f, relmq_error *err)
 {
+	relmq__dispatcher *d = dispatcher;
 	relmq_code code = check_place(d, f, err);
 	if (code != RELMQ_OK)
 		return code;
@@ -254,4 +256,11 @@ relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq_error *e
 
 	amqp_maybe_release_buffers(state);
 	return code;
+}
+
+relmq_code relmq__dispatch_call(relmq__dispatcher *d, relmq__method_call call, relmq_error *err)
+{
+	call.on_frame = on_frame;
+	call.arg = d;
+	return relmq__conn_call(d->conn, &call, err);
 }

@@ -1,7 +1,7 @@
 /* mq/dispatcher.h - reads the frames of a connection and turns them into events.
  *
  * rabbitmq-c's own readers (amqp_consume_message, amqp_read_message) wait without a time-out and fail on frames that
- * they do not expect. The dispatcher takes every frame as it comes and never waits. */
+ * they do not expect. The dispatcher takes every frame as it comes. */
 #ifndef RELMQ_MQ_DISPATCHER_H
 #define RELMQ_MQ_DISPATCHER_H
 
@@ -27,6 +27,7 @@ typedef struct relmq__dispatcher {
 	relmq__conn *conn;
 	const relmq__events *events;
 	void *arg;
+	uint64_t deliveries; /* that have begun to arrive, on all channels so far */
 	/* a message whose method frame has come and whose content is not complete */
 	amqp_method_number_t pending; /* 0: none */
 	relmq__msg *msg;
@@ -48,5 +49,7 @@ void relmq__dispatcher_reset(relmq__dispatcher *d);
  * that are due. RELMQ_EBROKER: the connection is lost, close it.
  */
 RELMQ_CHECK relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq_error *err);
+/** Like relmq__conn_call(). The frames that come before the answer become events, as in relmq__dispatch(). */
+RELMQ_CHECK relmq_code relmq__dispatch_call(relmq__dispatcher *d, relmq__method_call call, relmq_error *err);
 
 #endif

@@ -218,19 +218,22 @@ relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q,
 	return code;
 }
 
+/* Drops the deliveries that come meanwhile. The broker takes them back when the channel closes. */
 static relmq_code consume_and_cancel(relmq__conn *c, const char *queue, const char *tag, relmq_error *err)
 {
-	amqp_bytes_t name = amqp_cstring_bytes(tag);
-	relmq__conn_begin(c);
-	bool ok = amqp_basic_qos(c->state, RELMQ__CHANNEL, 0, 1, 0) != NULL;
-	if (ok)
-		ok = amqp_basic_consume(
-		         c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), name, 0, 0, 0, amqp_empty_table) != NULL;
-	if (ok)
-		ok = amqp_basic_cancel(c->state, RELMQ__CHANNEL, name) != NULL;
-	relmq__conn_end(c);
+	amqp_basic_qos_t qos = { .prefetch_count = 1 };
+	amqp_basic_consume_t consume = { .queue = amqp_cstring_bytes(queue), .consumer_tag = amqp_cstring_bytes(tag) };
+	amqp_basic_cancel_t cancel = { .consumer_tag = consume.consumer_tag };
+	const relmq__method_call calls[] = {
+		{ queue, AMQP_BASIC_QOS_METHOD, AMQP_BASIC_QOS_OK_METHOD, .arguments = &qos },
+		{ queue, AMQP_BASIC_CONSUME_METHOD, AMQP_BASIC_CONSUME_OK_METHOD, .arguments = &consume },
+		{ queue, AMQP_BASIC_CANCEL_METHOD, AMQP_BASIC_CANCEL_OK_METHOD, .arguments = &cancel },
+	};
 
-	return ok ? RELMQ_OK : relmq__conn_fail_reply(c, amqp_get_rpc_reply(c->state), queue, err);
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]) && code == RELMQ_OK; i++)
+		code = relmq__conn_call(c, &calls[i], err);
+	return code;
 }
 
 /* A channel has at most 32 commands in flight to a quorum queue. The channel keeps further acks back, and loses them

@@ -72,14 +72,24 @@ static amqp_table_t consume_arguments(const relmq__work_queue *q, amqp_table_ent
 	return (amqp_table_t){ long_timeout && !q->refuses_timeout, timeout };
 }
 
+/* The queues that are subscribed already go on delivering during a call. Their messages go to the workers at once, so
+ * that consumer.memory bounds them. */
+static relmq_code call(relmq__channel *c, relmq__method_call method, relmq_error *err)
+{
+	c->read_ms = relmq__now_ms();
+	relmq_code code = relmq__dispatch_call(&c->dispatcher, method, err);
+	relmq__receiver_wake_workers(c->receiver);
+	return code;
+}
+
 /* Sets the prefetch of each consumer that starts afterwards. Quorum queues refuse one for the whole channel
  * (global). */
-static relmq_code set_prefetch(relmq__conn *conn, size_t prefetch, relmq_error *err)
+static relmq_code set_prefetch(relmq__channel *c, size_t prefetch, relmq_error *err)
 {
-	relmq__conn_begin(conn);
-	bool ok = amqp_basic_qos(conn->state, RELMQ__CHANNEL, 0, (uint16_t) prefetch, 0) != NULL;
-	relmq__conn_end(conn);
-	return ok ? RELMQ_OK : relmq__conn_fail_reply(conn, amqp_get_rpc_reply(conn->state), "basic.qos", err);
+	amqp_basic_qos_t qos = { .prefetch_count = (uint16_t) prefetch };
+	const relmq__method_call method = { "basic.qos", AMQP_BASIC_QOS_METHOD, AMQP_BASIC_QOS_OK_METHOD,
+		.arguments = &qos };
+	return call(c, method, err);
 }
 
 /* Subscribes to the queue `name`, which is the work queue with this index or one of its partitions. */
@@ -90,20 +100,20 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, s
 	relmq__work_queue *q = &c->receiver->env->queues[index];
 	q->deferred_version++;
 
-	relmq_code code = set_prefetch(&c->conn, prefetch, err);
+	relmq_code code = set_prefetch(c, prefetch, err);
 	if (code != RELMQ_OK)
 		return code;
 
 	(void) snprintf(tag, sizeof(tag), "%u:%.210s", index, name);
-	relmq__conn_begin(&c->conn);
-	bool ok = amqp_basic_consume(c->conn.state, RELMQ__CHANNEL, amqp_cstring_bytes(name), amqp_cstring_bytes(tag),
-	              0, 0, 0, consume_arguments(q, &timeout)) != NULL;
-	relmq__conn_end(&c->conn);
-	if (ok)
-		return RELMQ_OK;
+	amqp_basic_consume_t arguments = { .queue = amqp_cstring_bytes(name),
+		.consumer_tag = amqp_cstring_bytes(tag),
+		.arguments = consume_arguments(q, &timeout) };
+	const relmq__method_call method = { "basic.consume", AMQP_BASIC_CONSUME_METHOD, AMQP_BASIC_CONSUME_OK_METHOD,
+		.arguments = &arguments };
 
-	code = relmq__conn_fail_reply(&c->conn, amqp_get_rpc_reply(c->conn.state), "basic.consume", err);
-	if (err->native == AMQP_PRECONDITION_FAILED) /* a classic queue refuses x-consumer-timeout */
+	code = call(c, method, err);
+	if (code != RELMQ_OK &&
+	    err->native == AMQP_PRECONDITION_FAILED) /* a classic queue refuses x-consumer-timeout */
 		q->refuses_timeout = true;
 	return code;
 }
@@ -118,12 +128,14 @@ static void note_consumed(relmq__receiver *r, size_t index, bool consumed)
 		relmq__queue_wake(e->mailboxes->to_router);
 }
 
+/* presence.c has checked the queue's ladder, before the channel had a consumer or on another connection. */
 static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error *err)
 {
 	const relmq__work_queue *q = &r->env->queues[index];
-	relmq_code code = relmq__ladder_check(&r->main.conn, q->dlx, err);
+	relmq_code code = RELMQ_OK;
+
 	r->by_queue[index].waits = relmq__work_queue_must_wait(q);
-	if (code == RELMQ_OK && !r->by_queue[index].waits)
+	if (!r->by_queue[index].waits)
 		code = consume(&r->main, index, q->settings->queue, r->by_queue[index].prefetch, err);
 
 	r->presence.last_delivery_ms[index] = relmq__now_ms();
@@ -341,8 +353,10 @@ bool relmq__channel_is_drained(relmq__channel *c)
 	relmq_error err;
 	if (c->is_broken || c->dispatcher.pending != 0 || atomic_load(&c->state->leaving))
 		return false;
-	if (set_prefetch(&c->conn, 1, &err) == RELMQ_OK)
-		return !relmq__conn_has_buffered(&c->conn);
+
+	uint64_t before = c->dispatcher.deliveries;
+	if (set_prefetch(c, 1, &err) == RELMQ_OK)
+		return c->dispatcher.deliveries == before && !c->is_broken && !relmq__conn_has_buffered(&c->conn);
 	relmq__channel_lost(c, &err);
 	return false;
 }

@@ -137,6 +137,14 @@ void relmq__mailboxes_finish(relmq__mailboxes *m, relmq_delivery *d)
 {
 	assert(relmq__state_is_final(d->state));
 	relmq__tally_count(m->tally, d);
+
+	/* The receiver may be waiting for the broker. Meanwhile the workers would move all waiting bodies from the file
+	 * into its mailbox. */
+	if (d->row.key_batch == NULL) {
+		relmq__bodies_forget(&m->bodies, d);
+		relmq__msg_body_unload(d->msg);
+	}
+
 	/* Both mailboxes have room for all deliveries that can be in flight. */
 	if (!(d->row.key_batch != NULL ? relmq__queue_push(m->to_scheduler, d) : relmq__queue_put(m->to_receiver, d)))
 		abort();
