@@ -111,6 +111,8 @@ const relmq__rule relmq__rules[] = {
 	    "The handler of @ ends its transaction, which can double or lose effects", "relmq trace", { NULL } },
 	{ "effect-uncertain", RELMQ__OF_QUEUE, relmq__find_effect_uncertain, MOVES,
 	    "A message of @ may have had a wrong or partial effect", "relmq trace", { NULL } },
+	{ "former-credentials", RELMQ__OF_QUEUE, relmq__find_former_credentials, MOVES,
+	    "The service of @ refuses its new credentials", "relmq trace", { NULL } },
 	{ "keys-held", RELMQ__OF_QUEUE, relmq__find_keys_held, MOVES, "A key of @ is held too long",
 	    RELMQ__LIST_WAITING, { QUEUE_CAUSES } },
 	{ "stranded", RELMQ__OF_ANY_QUEUE, relmq__find_stranded, STANDS_STILL, "Messages of @ are stranded",
@@ -167,6 +169,7 @@ const relmq__rule_release relmq__newer_rules[] = {
 	{ "audit-stalled", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
 	{ "cannot-check", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
 	{ "statement-fails", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
+	{ "former-credentials", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
 	{ .name = NULL, .since = RELMQ__DEFAULTS_0_4 },
 };
 

@@ -26,7 +26,7 @@ typedef struct queue_tally {
 	relmq__report_failure failure, uncertain,
 	    database_fault; /* these and all later members are under queues_lock */
 	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
-	relmq__report_incident other_payload, id_from_unused, once_per_unused;
+	relmq__report_incident other_payload, id_from_unused, once_per_unused, former_credentials;
 	relmq__pauses pauses;
 	relmq__single_runs single_runs;
 	relmq__pressure waiting; /* messages wait because no more calls are allowed */
@@ -384,6 +384,13 @@ void relmq__tally_database_fault(relmq__tally *t, const relmq_delivery *d)
 	note_reason(t, &t->queues[d->queue_index].database_fault, d, d->reason);
 }
 
+void relmq__tally_former_credentials(relmq__tally *t, const relmq_delivery *d)
+{
+	(void) pthread_mutex_lock(&t->queues_lock);
+	note_incident(t, &t->queues[d->queue_index].former_credentials, d);
+	(void) pthread_mutex_unlock(&t->queues_lock);
+}
+
 void relmq__tally_failure_over(relmq__tally *t, size_t queue)
 {
 	(void) pthread_mutex_lock(&t->queues_lock);
@@ -523,6 +530,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	out->reuse = q->reuse;
 	out->ended = q->ended;
 	out->other_payload = q->other_payload;
+	out->former_credentials = q->former_credentials;
 	out->id_from_unused = q->id_from_unused;
 	out->once_per_unused = q->once_per_unused;
 	memcpy(out->repeats, q->repeats, sizeof(out->repeats));

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/handlers/http/request.h"
 
@@ -38,27 +39,55 @@ void relmq__http_look_at_files(relmq__http_site *s)
 	s->looked_ms = relmq__now_ms();
 }
 
-/* The other credentials are newer ones, or else the former ones: a file may be half written, or be rewritten before the
- * service learns the key or trusts the issuer. The former ones go when they are refused, or the new ones work. */
-bool relmq__http_choose_other_credentials(relmq__http_request *r)
+/* The former credentials may be those of another account, such as a sandbox. So they serve only for a minute from the
+ * first call that they have saved, and people are told. */
+static void note_use_of_former(const relmq__http_request *r)
 {
 	relmq__http_site *s = r->site;
-	int status = r->answer.status;
+	int64_t never_used = 0,
+	        until_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("http.former_ms", RELMQ__FORMER_CREDENTIALS_MS);
 
-	if (r->files_version == relmq__http_files_version(s) &&
-	    (r->with_former ? refuses_login(status) : status / 100 == 2)) {
+	if (s->calls->tally != NULL)
+		relmq__tally_former_credentials(s->calls->tally, r->delivery);
+	if (atomic_compare_exchange_strong(s->former_until_ms, &never_used, until_ms))
+		LOG_WARN("http",
+		    "%s refuses the new headers_file or client certificate, so the former ones stay in use for a minute;"
+		    " correct the new ones, or the messages will wait",
+		    s->calls->outage.where);
+}
+
+static bool former_have_expired(const relmq__http_site *s)
+{
+	int64_t until_ms = atomic_load(s->former_until_ms);
+	return until_ms != 0 && relmq__now_ms() >= until_ms;
+}
+
+/* The former credentials go when they are refused, when their time is over, or when the new ones work. */
+static void judge_credentials(const relmq__http_request *r)
+{
+	relmq__http_site *s = r->site;
+	bool is_current = r->files_version == relmq__http_files_version(s);
+	bool new_work = is_current && !r->with_former && r->answer.status / 100 == 2;
+	bool former_fail = is_current && r->with_former && refuses_login(r->answer.status);
+
+	if (r->with_former && r->answer.status != 0 && !may_refuse_login(r))
+		note_use_of_former(r);
+
+	if (new_work || former_fail || former_have_expired(s)) {
 		relmq__headers_file_forget_former(&s->headers);
 		relmq__key_pair_free(&s->tls_files.former);
 	}
+	if (new_work && atomic_load(s->former_until_ms) != 0)
+		atomic_store(s->former_until_ms, 0);
+}
 
-	if (r->with_former && status / 100 == 2 && s->logged_version != r->files_version) {
-		s->logged_version = r->files_version;
-		LOG_WARN("http",
-		    "%s refuses the new headers_file or client certificate, so the former ones stay in use:"
-		    " correct that before they expire",
-		    s->calls->outage.where);
-	}
+/* The other credentials are newer ones, or else the former ones: a file may be half written, or be rewritten before the
+ * service learns the key or trusts the issuer. */
+bool relmq__http_choose_other_credentials(relmq__http_request *r)
+{
+	relmq__http_site *s = r->site;
 
+	judge_credentials(r);
 	if (!may_refuse_login(r) || r->repeated)
 		return false;
 
@@ -66,6 +95,18 @@ bool relmq__http_choose_other_credentials(relmq__http_request *r)
 	relmq__http_look_at_files(s);
 	r->with_former = r->files_version == relmq__http_files_version(s);
 	return !r->with_former || s->headers.former != NULL || s->tls_files.former.chain.len > 0;
+}
+
+bool relmq__http_blame_new_credentials(const relmq__http_request *r)
+{
+	if (r->answer.status == 0 || !may_refuse_login(r) || !former_have_expired(r->site))
+		return false;
+
+	relmq_delivery_reason(r->delivery,
+	    "HTTP %d: the service refuses the new headers_file or client certificate, and the former ones are"
+	    " no longer used",
+	    r->answer.status);
+	return true;
 }
 
 /* A service that accepts a certificate after its end means what it answers. That it ignores the end of an issuer in the

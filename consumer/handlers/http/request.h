@@ -17,12 +17,13 @@ typedef struct relmq__http_site { /* what the requests of a worker share */
 	relmq__headers_file headers;
 	int64_t looked_ms;              /* at those files */
 	_Atomic int64_t *ignored_end_s; /* of all workers: the end of a certificate that the service has not minded */
+	_Atomic int64_t
+	    *former_until_ms;           /* of all workers: when the former credentials expire; 0: they are not in use */
 	size_t connecting;              /* requests that run, and have sent nothing yet */
 	bool speaks_http1, needs_http2; /* the HTTP version that the service's answers have shown */
 	bool needs_decompression;       /* the service has answered in a compression that only libcurl knows */
 	bool emits;                     /* the service has sent `emit`, so a body behind a malformed header matters */
 	bool logged_unread;
-	unsigned logged_version; /* of the files whose refusal was last logged */
 	relmq__http_pool pool;
 } relmq__http_site;
 
@@ -85,6 +86,9 @@ static inline unsigned relmq__http_files_version(const relmq__http_site *s)
 void relmq__http_look_at_files(relmq__http_site *s);
 /** Call for each request that ends. True: other credentials may get another answer, and the next start uses them. */
 bool relmq__http_choose_other_credentials(relmq__http_request *r);
+/** Call for each call that ends. True: the answer is the refusal that the former credentials had overcome until their
+ *  time was over, so the message is not at fault. The delivery has that as its reason. */
+bool relmq__http_blame_new_credentials(const relmq__http_request *r);
 /** Call for each call that ends. True: the client certificate is out of date, and the request has ended as gateways
  *  then end it. The delivery has that as its reason. */
 bool relmq__http_blame_certificate(const relmq__http_request *r, CURLcode result);

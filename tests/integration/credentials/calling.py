@@ -8,11 +8,11 @@ from tests.rig import Case
 class Calling(Case):
     servers = ("mysql",)
 
-    def launch(self, handler, env=None, **keys):
+    def launch(self, handler, env=None, fail=None, **keys):
         self.configure(broker="none", serve={"cache": "0s"}, dlx={"queues": [{"queue": "work", "tiers": ["100ms"]}]},
                        consumer={"report_interval": "100ms", "queues": [{"queue": "work", "handler": handler} | keys]})
         self.call("relmq", "setup")
-        self.daemon = self.await_page(self.start("relmq", "run", env=env))
+        self.daemon = self.await_page(self.start("relmq", "run", env=env, fail=fail))
         self.written = 0
 
     def write(self, count, kind="order", headers="NULL"):

@@ -37,6 +37,28 @@ class Peers(Calling):
 
 
 class Renewed(Peers):
+    def test_the_former_key_serves_only_for_a_while_and_is_a_problem(self):
+        """With the defaults of this file, a 401 would park its message."""
+        def answer(request):
+            key = request.headers["X-Key"]
+            if key in known:
+                known[key] += 1
+            return 200 if key in known else 401, ""
+
+        known = {"sandbox": 0}
+        self.save("headers", "X-Key: sandbox")
+        self.launch({"kind": "http", "url": self.peer(answer), "headers_file": "headers"}, fail="http.former_ms=1")
+        self.save("headers", "X-Key: live")
+        self.write(1)
+        self.all_are_done()
+        self.until(lambda: "former-credentials work" in self.call("relmq", "status"))
+
+        self.write(20)
+        self.until(lambda: "the former ones are no longer used" in self.pause())
+        known["live"] = 0
+        self.all_are_done()
+        self.assertEqual(known, {"sandbox": 1, "live": 20})
+
     @quick
     def test_the_next_call_has_the_new_token_and_falls_back_while_that_is_unknown(self):
         def tokens_of_a_call(line):
