@@ -163,13 +163,16 @@ void relmq__consumer_warn_of_keys(const relmq__consumer_queue *q)
 	review_once_per(&(review){ .queue = q });
 }
 
-relmq_code relmq__consumer_prepare(const relmq__consumer_queue *q, relmq__db *db, relmq_error *err)
+relmq_code relmq__consumer_prepare(
+    const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line), relmq_error *err)
 {
 	relmq__handler *h = NULL;
 	review_handler(&(review){ .queue = q }, &q->handler);
 	relmq_code code = relmq__handler_sql_open(&h, &q->handler, err);
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK) {
+		relmq__handler_sql_warn(h, q, db, warn);
 		code = h->ops->check(h, db, err);
+	}
 	relmq__handler_close(h);
 	return code;
 }

@@ -134,6 +134,9 @@ static void tell_choices(const relmq__init *in)
 	if (!in->has_broker)
 		(void) puts(
 		    "  \"broker\": \"none\"          messages wait in the database; RabbitMQ can be added later");
+	if (in->has_local_time)
+		(void) puts(
+		    "  \"time_zone\": \"server\"     NOW() in a SQL handler is the server's local time, not UTC");
 	(void) puts(in->doorbell
 	        ? "  \"doorbell\": true          the binary log wakes the relay"
 	        : "  \"doorbell\": false         the relay polls; true needs log_bin and the replication rights");

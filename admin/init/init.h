@@ -20,6 +20,7 @@ typedef struct relmq__init {
 	const relmq__args *args;
 	relmq__settings s; /* the default settings, overridden by the URLs */
 	bool has_broker, doorbell;
+	bool has_local_time; /* the server gives new sessions another time zone than UTC */
 	const char *queue;
 	char paths[RELMQ__INIT_FILES][PATH_MAX];
 	relmq__buf contents[RELMQ__INIT_FILES]; /* empty: the file is not needed */
@@ -28,7 +29,7 @@ typedef struct relmq__init {
 /** Exit status 1: a server refuses, or a file is in the way; nothing is written then. */
 int relmq__admin_init(const relmq__settings *none, const relmq__args *a);
 
-/** servers.c: logs in, and sets `doorbell`. Returns an exit status. */
+/** servers.c: logs in, and sets `doorbell` and `has_local_time`. Returns an exit status. */
 int relmq__init_ask_servers(relmq__init *in);
 /** text.c: fills `contents`. False: out of memory. */
 bool relmq__init_compose(relmq__init *in);

@@ -1,4 +1,4 @@
-/* admin/init/servers.c - tries the logins, and finds out whether the doorbell can work. */
+/* admin/init/servers.c - tries the logins, and asks for the time zone and whether the doorbell can work. */
 #include "admin/init/init.h"
 #include "db/doorbell.h"
 #include "db/session.h"
@@ -14,10 +14,13 @@ int relmq__init_ask_servers(relmq__init *in)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__mysql_settings mysql = in->s.mysql;
+	mysql.handler_timeout_ms = mysql.read_timeout_ms; /* a handler's session reads the server's time zone */
 
-	if (relmq__db_open_any(&db, &in->s.mysql, 1, false, &err) != RELMQ_OK)
+	if (relmq__db_open_any(&db, &mysql, 1, false, &err) != RELMQ_OK)
 		return refuse(&err, err.native == ER_BAD_DB_ERROR ? "make it with CREATE DATABASE" : "correct the URL");
 
+	in->has_local_time = relmq__server_zone_differs(&db);
 	in->doorbell = relmq__doorbell_try(&db, &err) == RELMQ_OK;
 	relmq__db_close(&db);
 

@@ -131,6 +131,8 @@ static void add_config(relmq__buf *b, const relmq__init *in)
 	relmq__json_array(b, "queues");
 	relmq__json_object(b, NULL);
 	relmq__json_string(b, "queue", in->queue);
+	if (in->has_local_time)
+		relmq__json_string(b, "time_zone", "server");
 	add_handler(b, in->args);
 	relmq__json_end_object(b);
 	relmq__json_end_array(b);

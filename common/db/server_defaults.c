@@ -1,7 +1,10 @@
-/* db/server_defaults.c - reads a new session's variables, switches the isolation level, and names what differs. */
+/* db/server_defaults.c - reads a new session's variables, switches the isolation level and the time zone, and
+ * names what differs. */
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "base/error.h"
 #include "db/session.h"
 
 static const struct {
@@ -81,6 +84,62 @@ relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
 	return code;
 }
 
+/* --- the time zone ---------------------------------------------------------------------------- */
+
+bool relmq__zone_is_utc(const char *zone)
+{
+	return zone == NULL || strcasecmp(zone, "UTC") == 0;
+}
+
+/* The value of the variable time_zone for a queue's key; "" for UTC, whose name a server knows only from its tables. */
+static const char *zone_value(const relmq__db *db, const char *zone)
+{
+	if (relmq__zone_is_utc(zone))
+		return "";
+	return strcmp(zone, "server") == 0 ? db->server_defaults.time_zone : zone;
+}
+
+relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq_error *err)
+{
+	const char *value = zone_value(db, zone);
+	if (strcmp(value, db->time_zone) == 0)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_runf(db, NULL, err, "SET time_zone = %s:text", value[0] != '\0' ? value : "+00:00");
+	if (code == RELMQ_OK)
+		(void) snprintf(db->time_zone, sizeof(db->time_zone), "%s", value);
+	return code;
+}
+
+relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq_error *err)
+{
+	const char *value = zone_value(db, zone);
+	int64_t is_known = 0;
+	if (value[0] == '\0')
+		return RELMQ_OK;
+
+	relmq_code code =
+	    relmq__db_number(db, 0, &is_known, err, "SELECT CONVERT_TZ(NOW(), '+00:00', %s:text) IS NOT NULL", value);
+	if (code != RELMQ_OK || is_known)
+		return code;
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "time_zone: the server knows no zone \"%s\"; load its time zone tables, or write an offset such as +08:00",
+	    value);
+}
+
+/* A zone is compared at two times of the year, because London has UTC only in winter. */
+bool relmq__server_zone_differs(relmq__db *db)
+{
+	int64_t differs = 0;
+	relmq_error ignored; /* a lost session fails the caller's next statement too */
+
+	relmq_code code = relmq__db_number(db, 0, &differs, &ignored,
+	    "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
+	    " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times",
+	    db->server_defaults.time_zone);
+	return code == RELMQ_OK && differs != 0;
+}
+
 /* --- the isolation level ---------------------------------------------------------------------- */
 
 relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq_error *err)
@@ -105,7 +164,18 @@ static bool begins(const char *sql, size_t len, const char *words)
 /* Outside a transaction, a single SELECT reads the same rows at every level from READ COMMITTED up. */
 relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq_error *err)
 {
-	if (db->isolation.level == RELMQ__LEVEL_READ_COMMITTED || db->isolation.is_held || db->mysql == NULL)
+	if (db->isolation.is_held || db->mysql == NULL)
+		return RELMQ_OK;
+
+	if (db->time_zone[0] != '\0') {
+		db->isolation.is_held = true; /* or the SET would come back here */
+		relmq_code code = relmq__db_hold_zone(db, "UTC", err);
+		relmq__db_release_level(db);
+		if (code != RELMQ_OK)
+			return code;
+	}
+
+	if (db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
 		return RELMQ_OK;
 
 	bool is_select = (begins(sql, len, "SELECT ") || begins(sql, len, RELMQ__DB_MARIADB_SHORT_SELECT)) &&
@@ -120,22 +190,18 @@ relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, r
 
 /* --- warnings --------------------------------------------------------------------------------- */
 
-/* A zone is compared at two times of the year, because London has UTC only in winter. */
-void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line))
+void relmq__server_defaults_compare(relmq__db *db, bool in_utc, void (*warn)(const char *line))
 {
 	const char *zone = db->server_defaults.time_zone, *modes = db->server_defaults.lacking_modes;
 	char line[sizeof(db->server_defaults) + 200];
-	int64_t differs = 0;
-	relmq_error ignored; /* a lost session fails the caller's next statement too */
 
-	relmq_code code = relmq__db_number(db, 0, &differs, &ignored,
-	    "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
-	    " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times",
-	    zone);
-	if (code == RELMQ_OK && differs != 0) {
+	bool zone_differs = false;
+	if (in_utc)
+		zone_differs = relmq__server_zone_differs(db);
+	if (zone_differs) {
 		(void) snprintf(line, sizeof(line),
 		    "handlers run in UTC, but other sessions in the time zone %s, so NOW(), CURDATE() and the defaults of"
-		    " DATETIME columns differ; if a handler needs local time, begin it with SET time_zone",
+		    " DATETIME columns differ; if a handler needs local time, give its queue \"time_zone\": \"server\"",
 		    zone);
 		warn(line);
 	}

@@ -65,7 +65,8 @@ typedef struct relmq__db {
 		relmq__isolation_level level; /* in force; never RELMQ__LEVEL_SERVER */
 		bool is_held;                 /* for a handler's transaction */
 	} isolation;
-	struct { /* see db/kept.c */
+	char time_zone[65]; /* a handler's zone, held and restored with the level; "": the session is in UTC */
+	struct {            /* see db/kept.c */
 		struct relmq__kept *newest;
 		size_t statements;
 		struct relmq__db *outer; /* the session that the thread had lent before this one */
@@ -216,7 +217,7 @@ relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_erro
 /* --- server_defaults.c ----------------------------------------------------------------------- */
 
 /* What a new session of the application gets from the server: the isolation level, sql_mode and the time zone. A
- * handler's session follows the first two. docs/guides/HANDLERS.md lists what stays different. */
+ * handler's session can follow each. docs/guides/HANDLERS.md lists what stays different. */
 
 /** Fills db->server_defaults. Call before the first SET of a new session, so that init_connect counts too. */
 RELMQ_CHECK relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err);
@@ -224,8 +225,16 @@ RELMQ_CHECK relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *e
 /** Gives the session a handler's isolation level, until relmq__db_release_level(). Call outside a transaction. The
  *  level is the session's, so it also holds for a transaction that a procedure begins by itself. */
 RELMQ_CHECK relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq_error *err);
-/** Sends nothing: the session returns to READ COMMITTED only before a statement that needs it. So a worker that runs
- *  one message after another sets the level once. */
+/** Gives the session a queue's `time_zone`. Call after relmq__db_hold_level(); the zone is held as long. */
+RELMQ_CHECK relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq_error *err);
+/** @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the server does not know this value of a queue's `time_zone` */
+RELMQ_CHECK relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq_error *err);
+/** Whether a value of a queue's `time_zone` leaves the session as it is. */
+bool relmq__zone_is_utc(const char *zone);
+/** Whether new sessions get a time zone that differs from UTC, now or in half a year. False also after a failure. */
+bool relmq__server_zone_differs(relmq__db *db);
+/** Sends nothing: the session returns to READ COMMITTED and UTC only before a statement that needs it. So a worker that
+ *  runs one message after another sets the level once. */
 static inline void relmq__db_release_level(relmq__db *db)
 {
 	db->isolation.is_held = false;
@@ -233,9 +242,9 @@ static inline void relmq__db_release_level(relmq__db *db)
 /** For relmq__db_send(): returns to READ COMMITTED if `sql` needs that. */
 RELMQ_CHECK relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 
-/** For a handler's session: calls `warn` with one line for each setting under which a statement means something else in
- *  a handler than in the application. */
-void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line));
+/** Calls `warn` for the modes of the server that a handler does not get. With `in_utc`, for a handler without a
+ *  `time_zone`, also if the server has another zone. */
+void relmq__server_defaults_compare(relmq__db *db, bool in_utc, void (*warn)(const char *line));
 
 /* --- timeout.c ------------------------------------------------------------------------------- */
 

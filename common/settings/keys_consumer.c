@@ -189,6 +189,11 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    .fallback = "read committed", .choices = isolation_levels, WHEN_SAFE("in each updated process"),
 	    .help = "sql, plugin: the isolation level of the handler's transaction. server: the level that a new "
 	            "session gets. With defaults 0.6: server" },
+	{ "time_zone", TEXT(consumer_queue, time_zone), .fallback = "UTC", .min = 1, .max = 64,
+	    WHEN_SAFE("in each updated process"),
+	    .help =
+	        "sql, plugin: the handler's time zone, for NOW() and DATETIME columns. UTC; server: the zone that a "
+	        "new session gets; an offset such as +08:00; or a name such as Asia/Shanghai" },
 	{ "batch_max", INT(consumer_queue, batch_max), .fallback = "0", .min = 0, .max = 1000,
 	    WHEN_SAFE("in each updated process; see also prefetch"),
 	    .help =

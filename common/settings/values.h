@@ -214,6 +214,7 @@ typedef struct relmq__consumer_queue {
 	int on_park;         /* relmq__on_park */
 	int on_error;        /* relmq__on_error */
 	int isolation;       /* relmq__isolation_level */
+	char *time_zone;     /* NULL or "UTC", "server", or a value of the server's variable time_zone */
 	bool on_retry_unset, on_error_unset, isolation_unset;
 	int64_t batch_max;  /* 0: not set */
 	int consumers;      /* relmq__consumers */

@@ -386,9 +386,7 @@ void relmq__tally_database_fault(relmq__tally *t, const relmq_delivery *d)
 
 void relmq__tally_former_credentials(relmq__tally *t, const relmq_delivery *d)
 {
-	(void) pthread_mutex_lock(&t->queues_lock);
 	note_incident(t, &t->queues[d->queue_index].former_credentials, d);
-	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
 void relmq__tally_failure_over(relmq__tally *t, size_t queue)

@@ -29,11 +29,26 @@ relmq__isolation_level relmq__handler_session_level(const relmq__work_queue *q)
 	return runs_users_sql(q) ? (relmq__isolation_level) q->settings->isolation : RELMQ__LEVEL_READ_COMMITTED;
 }
 
-bool relmq__handler_session_compare(const relmq__work_queue *q, relmq__db *db, void (*warn)(const char *line))
+const char *relmq__handler_session_zone(const relmq__work_queue *q)
 {
-	if (runs_users_sql(q))
-		relmq__server_defaults_compare(db, warn);
-	return runs_users_sql(q);
+	return runs_users_sql(q) ? q->settings->time_zone : "UTC";
+}
+
+void relmq__handler_session_compare(
+    const relmq__work_queue *queues, size_t count, relmq__db *db, void (*warn)(const char *line))
+{
+	bool any = false, any_in_utc = false;
+
+	for (const relmq__work_queue *q = queues; q < queues + count; q++) {
+		if (!runs_users_sql(q))
+			continue;
+		any = true;
+		if (relmq__zone_is_utc(q->settings->time_zone))
+			any_in_utc = true;
+	}
+
+	if (any)
+		relmq__server_defaults_compare(db, any_in_utc, warn);
 }
 
 /* Before 0.5.0 only the read time-out bounded a statement, and nothing a function. So the default shortens neither. */
@@ -151,10 +166,12 @@ static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq_error *err)
 	return unless_refused(db, code);
 }
 
-relmq_code relmq__handler_session_begin(
-    relmq__db *db, bool is_code, relmq__time_limit limit, relmq__isolation_level level, relmq_error *err)
+relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit,
+    relmq__isolation_level level, const char *zone, relmq_error *err)
 {
 	relmq_code code = relmq__db_hold_level(db, level, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_hold_zone(db, zone, err);
 
 	bool is_new = db->state.set_role[0] == '\0';
 	if (code == RELMQ_OK && is_new)
@@ -183,6 +200,7 @@ static void build_settings(relmq__db *db, relmq__buf *sql)
 {
 	char settings[RELMQ__DB_SETTINGS_SIZE];
 	db->state.limit_ms = 0;
+	db->time_zone[0] = '\0';
 	relmq__buf_addf(sql, "%s" DEFAULTS(AS_ASSIGNMENT) ", %s = DEFAULT", relmq__db_settings_sql(db, settings),
 	    db->is_mariadb ? "max_statement_time" : "max_execution_time");
 }

@@ -17,14 +17,17 @@
 relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s);
 /** The isolation level of a queue's handler. A saga's coordinator touches only relmq's tables, and keeps theirs. */
 relmq__isolation_level relmq__handler_session_level(const relmq__work_queue *q);
-/** Warns of the server's settings that this queue's handler does not get. False: it is no `sql` or C handler. */
-bool relmq__handler_session_compare(const relmq__work_queue *q, relmq__db *db, void (*warn)(const char *line));
+/** The time zone of a queue's handler, for relmq__db_hold_zone(). */
+const char *relmq__handler_session_zone(const relmq__work_queue *q);
+/** Warns once of each setting of the server that a `sql` or C handler of these queues does not get. */
+void relmq__handler_session_compare(
+    const relmq__work_queue *queues, size_t count, relmq__db *db, void (*warn)(const char *line));
 
 /** From now on, db->state.changed tells whether the session was changed. Lends the session to code
- *  (db/multi_query.h), and holds the level (db/server_defaults.c). Only code may leave its transaction alone for long,
- *  so any other handler's session gets the short limit of silence. */
-RELMQ_CHECK relmq_code relmq__handler_session_begin(
-    relmq__db *db, bool is_code, relmq__time_limit limit, relmq__isolation_level level, relmq_error *err);
+ *  (db/multi_query.h), and holds level and zone (db/server_defaults.c). Only code may leave its transaction alone for
+ *  long, so any other handler's session gets the short limit of silence. */
+RELMQ_CHECK relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit,
+    relmq__isolation_level level, const char *zone, relmq_error *err);
 /** If the session was changed, restores what relmq's own statements depend on. Leaves the transaction open, except
  *  that `succeeded` frees locked tables, which commits. */
 RELMQ_CHECK relmq_code relmq__handler_session_restore(relmq__db *db, bool is_code, bool succeeded, relmq_error *err);

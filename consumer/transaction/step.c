@@ -347,7 +347,7 @@ static relmq_code begin_in_session(relmq__steps *s, relmq_error *err)
 {
 	relmq_code code = find_key_hash(s, err);
 	if (code == RELMQ_OK)
-		code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, err);
+		code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, s->zone, err);
 	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
 }
 

@@ -19,6 +19,7 @@ typedef struct relmq__steps {
 	bool running;
 	relmq__time_limit limit;      /* of the current handler, and of each of its steps */
 	relmq__isolation_level level; /* of the current handler, and of each of its steps */
+	const char *zone;             /* likewise */
 	bool exceeded;                /* the handler or a step has exceeded `limit` */
 	relmq__step_faults faults;    /* since the worker last read and cleared them */
 	relmq__db_cause cause;        /* of the SQL error with which the last step has failed */

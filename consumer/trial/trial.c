@@ -9,6 +9,7 @@
 #include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/handlers/factory.h"
+#include "consumer/handlers/sql/sql.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/transaction/handler_session.h"
 #include "consumer/transaction/step.h"
@@ -167,13 +168,16 @@ static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__
 	const relmq__handler *h = t->queue.handler;
 	bool lasts = false;
 
-	relmq_code code = relmq__work_queue_check(&t->queue, &t->db, err);
+	relmq_code code = relmq__db_check_zone(&t->db, relmq__handler_session_zone(&t->queue), err);
+	if (code == RELMQ_OK)
+		code = relmq__work_queue_check(&t->queue, &t->db, err);
 	if (code == RELMQ_OK && kind_of(t) == RELMQ__HANDLER_SQL)
 		code = relmq__trial_check_statements(t, d, &lasts, err);
 
 	if (code == RELMQ_OK)
 		code = relmq__handler_session_begin(&t->db, h->ops->runs_user_code,
-		    relmq__handler_session_limit(&t->queue, &t->mysql), relmq__handler_session_level(&t->queue), err);
+		    relmq__handler_session_limit(&t->queue, &t->mysql), relmq__handler_session_level(&t->queue),
+		    relmq__handler_session_zone(&t->queue), err);
 	if (code == RELMQ_OK && h->ops->read_ahead != NULL)
 		code = h->ops->read_ahead(t->queue.handler, &d, 1, &t->db, err);
 	if (code != RELMQ_OK)
@@ -251,7 +255,9 @@ static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__t
 	relmq_code code = relmq__db_open_any(&t->db, &t->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK && !t->has_compared) {
 		compare_with_consumers(t);
-		(void) relmq__handler_session_compare(&t->queue, &t->db, say_note);
+		relmq__handler_session_compare(&t->queue, 1, &t->db, say_note);
+		if (kind_of(t) == RELMQ__HANDLER_SQL)
+			relmq__handler_sql_warn(t->queue.handler, t->queue.settings, &t->db, say_note);
 	}
 
 	if (code == RELMQ_OK)

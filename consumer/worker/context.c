@@ -86,6 +86,8 @@ static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue 
 	relmq_code code = q->once_per.source != RELMQ__SOURCE_NONE ? relmq__once_check(&w->db, &why) : RELMQ_OK;
 	if (code == RELMQ_OK && q->settings->on_park == RELMQ__PARK_HOLD_KEY)
 		code = relmq__on_park_check(&w->db, &why);
+	if (code == RELMQ_OK)
+		code = relmq__db_check_zone(&w->db, relmq__handler_session_zone(q), &why);
 	return code == RELMQ_OK ? relmq__work_queue_check(q, &w->db, err) : relmq__work_queue_error(q, &why, err);
 }
 
@@ -100,9 +102,8 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
 	}
 
-	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
-		if (relmq__handler_session_compare(&w->env->queues[i], &w->db, log_warning))
-			break;
+	if (code == RELMQ_OK)
+		relmq__handler_session_compare(w->env->queues, w->env->queue_count, &w->db, log_warning);
 
 	if (code == RELMQ_OK)
 		code = relmq__sagas_fit(&w->db, w->env->settings, true, err);

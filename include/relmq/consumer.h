@@ -99,14 +99,18 @@ typedef enum relmq_verdict {
  * after a minute of silence (or two read time-outs, if that is longer), which counts as a failed attempt.
  *
  * With "defaults" 0.6 or later, `tx` has the isolation level of a new session; otherwise READ COMMITTED. The queue's
- * key `isolation` chooses another. In these points `tx`, and a step's connection, differ from a new session: -
- * time_zone is UTC, also for NOW(): relmq cannot see which zone the application's driver chooses. - sql_mode is strict,
- * and lacks modes such as ANSI_QUOTES, because relmq's own statements share the session. - Text is UTF-8, as after SET
- * NAMES utf8mb4: character_set_client, character_set_connection, character_set_results and collation_connection. -
- * innodb_lock_wait_timeout and lock_wait_timeout are at most 10 s, so that one lock does not stop other keys. -
- * wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks. - autocommit
- * is on, session_track_* report changes of the session, and optimizer_switch lacks the hypergraph. -
- * mysql_affected_rows() counts changed rows, not found ones, because relmq's claims depend on that.
+ * key `isolation` chooses another. In these points `tx`, and a step's connection, differ from a new session:
+ *
+ *   - time_zone is UTC, also for NOW(), unless the queue has the key `time_zone`. relmq cannot see which zone the
+ *     application's driver chooses.
+ *   - sql_mode is strict, and lacks modes such as ANSI_QUOTES, because relmq's own statements share the session.
+ *   - Text is UTF-8, as after SET NAMES utf8mb4: character_set_client, character_set_connection, character_set_results
+ *     and collation_connection.
+ *   - innodb_lock_wait_timeout and lock_wait_timeout are at most 10 s, so that one lock does not stop other keys.
+ *   - wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks. For a
+ *  `sql` handler, so do net_read_timeout and net_write_timeout. - autocommit is on, session_track_* report changes of
+ *  the session, and optimizer_switch lacks the hypergraph. - mysql_affected_rows() counts changed rows, not found ones,
+ *  because relmq's claims depend on that.
  *
  * docs/guides/HANDLERS.md has the details.
  *

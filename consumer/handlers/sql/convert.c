@@ -125,7 +125,12 @@ static const char *to_boolean(datum *v)
 static const char *write_instant(datum *v, const relmq__instant *t)
 {
 	size_t len = relmq__instant_write(t, v->room);
-	return len > 0 ? become(v, RELMQ__VALUE_TEXT, v->room, len) : "is a time outside the years 1 to 9999";
+	if (len == 0)
+		return "is a time outside the years 1 to 9999";
+
+	bool is_instant = t->has_zone && !t->day_only;
+	(void) snprintf(v->instant, sizeof(v->instant), "%.*s", is_instant ? (int) len : 0, v->room);
+	return become(v, RELMQ__VALUE_TEXT, v->room, len);
 }
 
 /* Converts a count since 1970 to a time. The count's unit has 10^`digits` microseconds. */
@@ -136,7 +141,8 @@ static const char *from_epoch(datum *v, int digits)
 		return no_number;
 
 	long places = d.scale + RELMQ__INSTANT_PLACES - digits, whole = d.count > 0 ? d.count + d.exponent + digits : 0;
-	relmq__instant t = { .places = places < RELMQ__INSTANT_PLACES ? (int) places : RELMQ__INSTANT_PLACES };
+	relmq__instant t = { .places = places < RELMQ__INSTANT_PLACES ? (int) places : RELMQ__INSTANT_PLACES,
+		.has_zone = true };
 	for (long i = 0; i < whole && t.us < INT64_MAX / 20; i++) /* a count that hits the bound is past 9999 */
 		t.us = t.us * 10 + (i < d.count ? d.digits[i] - '0' : 0);
 	t.us = d.negative ? -t.us : t.us;
@@ -158,9 +164,14 @@ static const char *to_instant(datum *v, int places, bool day_only)
 		return "is a number, not a time; name its unit with ::epoch_s or ::epoch_ms";
 	if (!relmq__instant_read(&t, v->text, v->len))
 		return no_time;
+	t.has_zone = t.has_zone || v->instant[0] != '\0'; /* a named type has removed the offset */
 
+	/* The queue's zone is known only to the server. So there, a date is a midnight in the value's own zone. */
+	if (day_only && v->is_for_zone)
+		t.us += t.offset_s * INT64_C(1000000);
 	if (day_only && t.us % DAY_US != 0)
-		return "has a time of day in UTC, which a date cannot hold; DATE() would cut it";
+		return v->is_for_zone ? "has a time of day, which a date cannot hold; DATE() would cut it"
+		                      : "has a time of day in UTC, which a date cannot hold; DATE() would cut it";
 
 	t.day_only = t.day_only || day_only;
 	t.places = places != ANY_PLACES && places < t.places ? places : t.places;

@@ -7,6 +7,7 @@
 #define RELMQ_CONSUMER_HANDLERS_SQL_CONVERT_H
 
 #include "consumer/handlers/sql/decimal.h"
+#include "consumer/handlers/sql/instant.h"
 #include "consumer/handlers/sql/use.h"
 
 typedef enum relmq__sql_value_kind {
@@ -26,6 +27,9 @@ typedef struct relmq__sql_datum {
 	size_t len;
 	char room[RELMQ__DECIMAL_SIZE];
 	relmq__buf *quoted; /* a buffer for text that becomes a JSON string */
+	bool is_for_zone;   /* set by the caller: the statement runs in another zone than UTC */
+	/* An instant in UTC that was written with a zone, or as a count since 1970; else "". The value stands for it. */
+	char instant[RELMQ__INSTANT_SIZE];
 } relmq__sql_datum;
 
 typedef enum relmq__sql_family {

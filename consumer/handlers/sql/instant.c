@@ -14,7 +14,7 @@ enum { TEXT_MAX = 127, MILLION = 1000000 };
 typedef struct reader {
 	const char *at;
 	int year, month, day, hour, minute, second, us, places, offset_s;
-	bool has_clock;
+	bool has_clock, has_zone;
 } reader;
 
 static bool take(reader *r, const char *text)
@@ -90,6 +90,7 @@ static bool take_zone(reader *r)
 	if (offset && take(r, ":") && !take_number(r, 2, 2, &seconds))
 		return false;
 	r->offset_s = (west ? -1 : 1) * (hours * 3600 + minutes * 60 + seconds);
+	r->has_zone = r->has_zone || utc || offset;
 
 	bool go_name = offset && r->at[0] == ' ' && r->at[1] != '\0' && strchr(DIGITS, r->at[1]) == NULL;
 	if (go_name || ((utc || offset) && r->at[0] == '['))
@@ -143,7 +144,7 @@ bool relmq__instant_read(relmq__instant *t, const char *text, size_t len)
 
 	struct tm day = { .tm_year = r.year - 1900, .tm_mon = r.month - 1, .tm_mday = r.day };
 	int64_t seconds = (int64_t) timegm(&day) + r.hour * 3600 + r.minute * 60 + r.second - r.offset_s;
-	*t = (relmq__instant){ seconds * MILLION + r.us, r.places, !r.has_clock };
+	*t = (relmq__instant){ seconds * MILLION + r.us, r.places, !r.has_clock, r.has_zone, r.offset_s };
 
 	/* A day that does not exist shows by timegm() having moved it into another month. */
 	return *r.at == '\0' && day.tm_mon == r.month - 1 && day.tm_mday == r.day && r.hour < 24 && r.minute < 60 &&

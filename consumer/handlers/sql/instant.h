@@ -7,8 +7,8 @@
  *   Wed May 06 07:08:09 UTC 2026                           Java's Date
  *   20260506070809, 2026/5/6 7:08                          the servers' own forms, with a year of four digits
  *
- * A time without an offset is in UTC. A zone's name without an offset is refused, because CST names several zones.
- */
+ * A time without an offset keeps its digits. A zone's name without an offset is refused, because CST names several
+ * zones.  */
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_INSTANT_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_INSTANT_H
 
@@ -22,6 +22,8 @@ typedef struct relmq__instant {
 	int64_t us;    /* since 1970; finer digits are cut */
 	int places;    /* digits behind the second's point, as written */
 	bool day_only; /* written without a time of day */
+	bool has_zone; /* written with an offset, or as UTC */
+	int offset_s;  /* of that zone, east of UTC */
 } relmq__instant;
 
 bool relmq__instant_read(relmq__instant *t, const char *text, size_t len);

@@ -4,6 +4,7 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/carry.c
     consumer/handlers/sql/convert.c
     consumer/handlers/sql/decimal.c
+    consumer/handlers/sql/harm.c
     consumer/handlers/sql/hidden.c
     consumer/handlers/sql/inserts.c
     consumer/handlers/sql/instant.c

@@ -21,6 +21,7 @@
 
 /* A check of the clock costs the server a statement. So it follows every eighth message while messages are quick. */
 enum { QUICK_US = 1000, QUICK_STRIDE = 8 };
+enum { NAME_SIZE = 120 }; /* of a statement, for people */
 
 typedef relmq__sql_set statements;
 
@@ -173,7 +174,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 		.until_ms = until_ms,
 		.stride = h->quick ? QUICK_STRIDE : 1,
 		.observer = h->observer,
-		.source.strict = h->strict };
+		.source = { .strict = h->strict, .has_zone = db->time_zone[0] != '\0' } };
 
 	relmq__sql_batch_begin(&b);
 	while (b.added < n && !b.closed) {
@@ -235,16 +236,40 @@ static relmq_code check_reached(const relmq__handler_case *all, size_t index, re
 }
 
 /* Names the statement so that a person can find it in the configuration. */
+static const char *name_statement(const sql_handler *h, const statements *s, size_t index, char name[NAME_SIZE])
+{
+	if (s->when == NULL)
+		(void) snprintf(name, NAME_SIZE, "statement %zu", index + 1);
+	else if (s->when->type[0] != '\0')
+		(void) snprintf(name, NAME_SIZE, "type \"%.60s\", statement %zu", s->when->type, index + 1);
+	else
+		(void) snprintf(name, NAME_SIZE, "when[%td], statement %zu", s - h->sets, index + 1);
+	return name;
+}
+
 static relmq_code fail_statement(
     const sql_handler *h, const statements *s, size_t index, const relmq_error *why, relmq_error *err)
 {
-	char where[80] = "";
-	if (s->when != NULL && s->when->type[0] != '\0')
-		(void) snprintf(where, sizeof(where), "type \"%.60s\", ", s->when->type);
-	else if (s->when != NULL)
-		(void) snprintf(where, sizeof(where), "when[%td], ", s - h->sets);
-	return relmq__fail_from(
-	    err, why->code, why->flags, why->origin, why->native, "%sstatement %zu: %s", where, index + 1, why->text);
+	char name[NAME_SIZE];
+	return relmq__fail_from(err, why->code, why->flags, why->origin, why->native, "%s: %s",
+	    name_statement(h, s, index, name), why->text);
+}
+
+void relmq__handler_sql_warn(
+    const relmq__handler *base, const relmq__consumer_queue *q, const relmq__db *db, void (*warn)(const char *line))
+{
+	const sql_handler *h = (const sql_handler *) base;
+	char name[NAME_SIZE], line[1024];
+
+	for (const statements *s = h->sets; s < h->sets + h->count; s++)
+		for (size_t i = 0; i < s->count; i++) {
+			const char *harm = relmq__sql_harm(&s->all[i], q, db);
+			if (harm == NULL)
+				continue;
+			(void) snprintf(
+			    line, sizeof(line), "queue %.80s: %s: %s", q->queue, name_statement(h, s, i, name), harm);
+			warn(line);
+		}
 }
 
 static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)

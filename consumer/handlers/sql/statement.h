@@ -60,6 +60,12 @@ RELMQ_CHECK relmq_code relmq__sql_types_ask(
     relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq_error *err);
 void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 
+/* --- harm.c ---------------------------------------------------------------------------------- */
+
+/** A warning, if the statement would do harm in the session that the queue `q` gets from the server of `db`; else NULL.
+ *  Sends nothing. */
+const char *relmq__sql_harm(const relmq__sql_statement *s, const relmq__consumer_queue *q, const relmq__db *db);
+
 /* --- inserts.c ------------------------------------------------------------------------------- */
 
 /* Tells whether statements only add rows. A batch of such statements locks no row that the application may be

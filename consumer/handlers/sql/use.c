@@ -410,6 +410,14 @@ bool relmq__sql_use_find(const relmq__sql_tokens *tokens, relmq__sql_place *plac
 	return !s.failed;
 }
 
+static bool is_inside_convert_tz(const relmq__sql_tokens *tokens, int i)
+{
+	for (int open = relmq__sql_at(tokens, i).parent; open != 0; open = relmq__sql_at(tokens, open).parent)
+		if (relmq__sql_among(tokens, open - 1, "CONVERT_TZ"))
+			return true;
+	return false;
+}
+
 relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 {
 	relmq__sql_tokens tokens;
@@ -423,6 +431,7 @@ relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 		while (i <= tokens.count && tokens.nodes[i].token.at != t->parts[part].text)
 			i++;
 		failed = !relmq__sql_use_find(&tokens, &(relmq__sql_place){ .value = { i, i } }, &uses[part]);
+		uses[part].is_converted = is_inside_convert_tz(&tokens, i);
 	}
 
 	free(tokens.nodes);

@@ -1,6 +1,8 @@
 /* consumer/handlers/sql/value.c - finds a parameter's value in the message, and writes the literal. */
 #include "consumer/handlers/sql/value.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/utf8.h"
@@ -53,6 +55,31 @@ static void add_bytes(relmq__buf *out, MYSQL *mysql, const char *bytes, size_t l
 	} else {
 		relmq__sql_bytes(out, bytes, len);
 	}
+}
+
+/* Writes an instant as the session's local time. CONVERT_TZ() leaves a time unchanged that no TIMESTAMP could hold, so
+ * such a time gets the offset that its month has in the nearest year that works. CONCAT() makes the result text, as any
+ * other time is. */
+static void add_local_time(relmq__buf *out, const char *utc)
+{
+	enum { FIRST_YEAR = 1971, LAST_YEAR = 2037 };
+	long year = strtol(utc, NULL, 10);
+	const char *point = strchr(utc, '.');
+	size_t places = point != NULL ? strlen(point + 1) : 0;
+
+	if (year >= FIRST_YEAR && year <= LAST_YEAR) {
+		relmq__sql_addf(
+		    out, "CONCAT(CONVERT_TZ(CAST(%s:text AS DATETIME(%zu)), '+00:00', @@time_zone))", utc, places);
+		return;
+	}
+
+	char near[RELMQ__INSTANT_SIZE];
+	(void) snprintf(
+	    near, sizeof(near), "%d%.4s15", year < FIRST_YEAR ? FIRST_YEAR : LAST_YEAR, utc + strlen("2026"));
+	relmq__sql_addf(out,
+	    "CONCAT(CAST(%s:text AS DATETIME(%zu))"
+	    " + INTERVAL TIMESTAMPDIFF(SECOND, %s:text, CONVERT_TZ(%s:text, '+00:00', @@time_zone)) SECOND)",
+	    utc, places, near, near);
 }
 
 static void add_literal(relmq__buf *out, MYSQL *mysql, const datum *v)
@@ -251,7 +278,7 @@ bool relmq__sql_source_nearest(
 void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *source)
 {
 	relmq__sql_source *s = source;
-	datum v = { .quoted = &s->quoted };
+	datum v = { .quoted = &s->quoted, .is_for_zone = s->has_zone && !s->uses[param - s->parts].is_converted };
 
 	relmq__buf_reset(&s->text);
 	const char *wrong = read_value(s, param, &v);
@@ -262,6 +289,10 @@ void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *sourc
 
 	if (s->text.failed || s->quoted.failed) {
 		out->failed = true;
+	} else if (wrong == NULL && v.is_for_zone && v.instant[0] != '\0') {
+		relmq__buf_adds(out, v.kind == RELMQ__VALUE_JSON ? "JSON_QUOTE(" : "(");
+		add_local_time(out, v.instant);
+		relmq__buf_adds(out, ")");
 	} else if (wrong == NULL) {
 		add_literal(out, s->escaping, &v);
 		if (v.kind == RELMQ__VALUE_NUMBER && param->kind != RELMQ__SQL_ATTEMPT &&

@@ -15,6 +15,7 @@
 typedef struct relmq__sql_source {
 	MYSQL *escaping; /* the session for which long values are escaped; NULL: they are sent as hex too */
 	bool strict;     /* a header or a path that the message does not have is a fault */
+	bool has_zone;   /* the session has the queue's time_zone, which is not UTC */
 
 	/* The statement being rendered: its parts, and for each part its use and type. */
 	const relmq__sql_part *parts;

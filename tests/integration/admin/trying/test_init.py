@@ -45,6 +45,13 @@ class Init(FirstFile):
         self.assertIs(self.made["publisher"]["doorbell"], False)
         self.assertIn("queue hello: ready", self.relmq("setup"))
 
+    def test_a_server_that_is_not_in_utc_gives_the_queue_its_zone(self):
+        self.addCleanup(self.sql, "SET GLOBAL time_zone = %s", self.sql("SELECT @@global.time_zone"))
+        for zone, key in ("+00:00", None), ("+08:00", "server"):
+            self.sql("SET GLOBAL time_zone = %s", zone)
+            self.init("--force", self.url())
+            self.assertEqual(self.made["consumer"]["queues"][0].get("time_zone"), key)
+
     def indexes(self):
         return set(self.sql("SELECT index_name FROM information_schema.statistics WHERE table_schema = DATABASE()"
                             " AND table_name = 'message_outbox'").splitlines()) - {"PRIMARY"}
