@@ -59,7 +59,14 @@ class FirstPage(Case):
         self.call("sh", "-c", build, env=paths, timeout=300)
         self.sql("CREATE TABLE stock (id SERIAL PRIMARY KEY, n INT); INSERT INTO stock (n) VALUES (5)")
         self.call("relmq", "setup")
+
+        password = self.folder / "mysql.password"
+        right = password.read_text()
+        password.write_text("wrong")
+        program = self.start("./a.out", env={"LD_LIBRARY_PATH": str(libdir)})
+        self.until_logged(program, "Access denied")
+        password.write_text(right)
+
         self.start("relmq-publisher")
-        self.start("./a.out", env={"LD_LIBRARY_PATH": str(libdir)})
         self.sql(block(PROGRAMS, "sql"))
         self.until_sql("SELECT n FROM stock", "4")  # the effects
