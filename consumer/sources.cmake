@@ -111,5 +111,6 @@ list(APPEND relmq_library_sources
     consumer/worker/run.c
     consumer/worker/run_external.c
     consumer/worker/run_transaction.c
+    consumer/worker/share.c
     consumer/worker/upkeep.c
     consumer/worker/worker_queue.c)

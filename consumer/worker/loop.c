@@ -87,7 +87,11 @@ static size_t pick(relmq__worker_context *w)
 			w->queue.queues[i].batch_size = batch_max;
 	}
 
-	w->picked_count = relmq__worker_queue_pick(&w->queue, w->picked, w->batch_max, relmq__now_ms());
+	/* A queue that must yield is not picked again at the same time, so the loop ends. */
+	int64_t now_ms = relmq__now_ms();
+	do
+		w->picked_count = relmq__worker_queue_pick(&w->queue, w->picked, w->batch_max, now_ms);
+	while (w->picked_count > 0 && !relmq__share_begin_run(w, w->picked[0]->queue_index));
 	return w->picked_count;
 }
 
@@ -150,8 +154,11 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 
 	int64_t began_us = relmq__now_us();
 	bool picked = pick(w) > 0;
-	if (picked)
+	if (picked) {
+		unsigned queue_index = w->picked[0]->queue_index;
 		relmq__worker_run(w, began_us);
+		relmq__share_end_run(w, queue_index, began_us);
+	}
 
 	for (unsigned i = 0; w->self->is_caller && i < w->env->queue_count; i++)
 		if (has_calls_for(w, i))
@@ -204,6 +211,7 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 	relmq__upkeep_init(&w->upkeep, w->env);
 	w->passed = 1; /* differs from the 0 of a delivery that never met a database failure */
 	w->deferrals = calloc(e->queue_count, sizeof(*w->deferrals));
+	w->shares = calloc(e->queue_count, sizeof(*w->shares));
 
 	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
 	for (size_t i = 0; i < e->queue_count && !self->is_caller; i++)
@@ -211,7 +219,8 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 			w->batch_max = e->queues[i].batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
 
-	bool ok = w->deferrals != NULL && relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
+	bool ok = w->deferrals != NULL && w->shares != NULL &&
+	    relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
 	for (size_t i = 0; ok && i < e->queue_count; i++)
 		w->queue.queues[i].most = e->queues[i].rate.burst;
 	return relmq__external_init(&w->external, e->queues, e->queue_count) && ok && w->picked != NULL;
@@ -223,6 +232,7 @@ void relmq__worker_free(relmq__worker_context *w)
 
 	free(w->picked);
 	free(w->deferrals);
+	free(w->shares);
 	relmq__worker_queue_free(&w->queue);
 	relmq__external_free(&w->external);
 	relmq__upkeep_free(&w->upkeep);

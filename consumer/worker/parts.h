@@ -108,6 +108,11 @@ typedef struct relmq__run { /* what the checks of a pick leave for its run, and 
 	size_t open_step_count;  /* in the worker's open_steps */
 } relmq__run;
 
+typedef struct relmq__worker_share { /* the worker's last run of one queue: see share.c */
+	int64_t took_ms, ended_ms;
+	bool is_counted; /* the current run is one of the queue's slow_runs */
+} relmq__worker_share;
+
 typedef struct relmq__worker_context {
 	const relmq__worker_env *env;
 	relmq__worker *self;
@@ -132,6 +137,7 @@ typedef struct relmq__worker_context {
 	relmq__run run;
 	uint64_t open_steps[RELMQ__RUN_STEPS_MAX]; /* the hashes that the run has put into its queue's slots */
 	relmq__deferral_state *deferrals;          /* by index of the queue */
+	relmq__worker_share *shares;               /* by index of the queue */
 	int64_t end_silent_at_ms;                  /* the next search for the sessions of silent processes */
 	relmq__permit permit;                      /* the last permit that a queue's rate gave */
 	relmq__upkeep upkeep;
@@ -269,6 +275,14 @@ void relmq__worker_run_transaction(relmq__worker_context *w);
 void relmq__worker_run_external(relmq__worker_context *w, relmq_delivery **ds, size_t n);
 /** Records the outcomes of calls that have ended, and passes their deliveries on. False: the database failed. */
 bool relmq__worker_settle_external(relmq__worker_context *w);
+
+/* --- share.c --------------------------------------------------------------------------------- */
+
+/** Call for a pick of this queue. False: the worker must stay free for a quicker queue, so it drops the pick. The
+ *  worker queue then leaves this queue out for a moment. */
+bool relmq__share_begin_run(relmq__worker_context *w, unsigned queue_index);
+/** Call after each run that relmq__share_begin_run() has allowed. */
+void relmq__share_end_run(relmq__worker_context *w, unsigned queue_index, int64_t began_us);
 
 /* --- run.c ----------------------------------------------------------------------------------- */
 

@@ -51,11 +51,18 @@ static bool is_for_handler(const relmq_delivery *d)
 	return relmq__state_is_pending(d->state) && relmq__delivery_id_bytes(d).len > 0;
 }
 
+static int64_t held_back_until_ms(const relmq__pick_limits *limits)
+{
+	int64_t until_ms = limits->paused_until_ms;
+	if (limits->not_before_ms > until_ms)
+		until_ms = limits->not_before_ms;
+	return limits->yields_until_ms > until_ms ? limits->yields_until_ms : until_ms;
+}
+
 static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
 {
 	const relmq__pick_limits *limits = &q->queues[d->queue_index];
-	int64_t paused =
-	    limits->paused_until_ms > limits->not_before_ms ? limits->paused_until_ms : limits->not_before_ms;
+	int64_t paused = held_back_until_ms(limits);
 	int64_t opens_us = relmq__gate_opens_us(&limits->gate, &d->history);
 	if (opens_us != RELMQ__AT_ONCE && is_for_handler(d) && opens_us / 1000 >= paused)
 		paused = opens_us / 1000 + 1;
@@ -137,7 +144,7 @@ static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery
 	relmq_delivery *probe = NULL;
 
 	limits->wants_more = limits->drains = false;
-	if (left == 0 || limits->paused_until_ms > now_ms || limits->not_before_ms > now_ms)
+	if (left == 0 || held_back_until_ms(limits) > now_ms)
 		return 0;
 
 	relmq__idset_clear(&q->blocked_keys);
@@ -186,16 +193,50 @@ static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery
 	return n;
 }
 
-/* The work queues take turns. If picks went by arrival, a message would wait for the whole prefetch of a slow queue. */
+/* Of the work queues that this pick has not tried, the one that has had the least time. */
+static size_t next_to_try(const relmq__worker_queue *q)
+{
+	size_t best = SIZE_MAX;
+	for (size_t n = 0; n < q->queue_count; n++) {
+		size_t i = (q->next_queue + n) % q->queue_count;
+		if (!q->queues[i].is_tried && (best == SIZE_MAX || q->queues[i].used_us < q->queues[best].used_us))
+			best = i;
+	}
+	return best;
+}
+
+/* The work queues share the worker by time. If picks went by arrival, a message would wait for the whole prefetch of a
+ * slow queue. If they went by turns, a quick queue would fall to the pace of a slow one. */
 size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, size_t max, int64_t now_ms)
 {
-	size_t n = 0;
 	q->picked_ms = now_ms;
-	for (size_t tried = 0; n == 0 && tried < q->queue_count; tried++) {
-		n = pick_of(q, q->next_queue, out, max, now_ms);
-		q->next_queue = (q->next_queue + 1) % q->queue_count;
+	for (relmq__pick_limits *limits = q->queues; limits < q->queues + q->queue_count; limits++) {
+		limits->is_tried = limits->count == 0;
+		if (limits->count == 0)
+			limits->wants_more = limits->drains = false;
 	}
-	return n;
+
+	for (size_t i = next_to_try(q); i != SIZE_MAX; i = next_to_try(q)) {
+		q->queues[i].is_tried = true;
+		size_t n = pick_of(q, i, out, max, now_ms);
+		if (n > 0) {
+			q->next_queue = (i + 1) % q->queue_count;
+			return n;
+		}
+	}
+	return 0;
+}
+
+/* A queue that was behind this one had nothing to run. It must not save that time up, so it is at most one pick
+ * behind. */
+void relmq__worker_queue_charge(relmq__worker_queue *q, unsigned queue_index, int64_t took_us)
+{
+	int64_t before_us = q->queues[queue_index].used_us;
+	for (size_t i = 0; i < q->queue_count; i++)
+		if (q->queues[i].used_us < before_us)
+			q->queues[i].used_us = before_us;
+
+	q->queues[queue_index].used_us += took_us;
 }
 
 /* Halving finds the bad message, so that one in a hundred costs a dozen transactions and not a hundred. A held message

@@ -11,11 +11,14 @@
 typedef struct relmq__pick_limits { /* what limits the picks of one work queue */
 	int64_t paused_until_ms;    /* the handler has paused the queue until then */
 	int64_t not_before_ms;      /* the rate or a pause by hand holds the queue back until then */
-	size_t most;                /* deliveries that the rate allows in one pick; 0: any number */
-	size_t count;               /* the work queue's deliveries in this worker queue */
-	size_t batch_size;          /* the most deliveries in one pick; may be 0 */
-	bool busy;                  /* calls of earlier picks have not finished */
-	relmq__gate gate;           /* as it was just before the last pick */
+	int64_t yields_until_ms;    /* the worker is kept free for a quicker queue until then: see share.c */
+	int64_t used_us;   /* the worker's time that the queue has had; only differences between queues count */
+	size_t most;       /* deliveries that the rate allows in one pick; 0: any number */
+	size_t count;      /* the work queue's deliveries in this worker queue */
+	size_t batch_size; /* the most deliveries in one pick; may be 0 */
+	bool busy;         /* calls of earlier picks have not finished */
+	relmq__gate gate;  /* as it was just before the last pick */
+	bool is_tried;     /* used only during a pick */
 	/* Set whenever a pick tries this work queue. */
 	bool wants_more; /* a delivery could have run if `batch_size` were larger */
 	bool drains;     /* a delivery that is isolated or in a small group waits for earlier picks */
@@ -26,7 +29,7 @@ typedef struct relmq__worker_queue {
 	size_t count;
 	relmq__pick_limits *queues; /* by work queue; the worker sets `batch_size`, `busy` and `gate` before a pick */
 	size_t queue_count;
-	size_t next_queue; /* the work queue that the next pick tries first */
+	size_t next_queue; /* of work queues with equal `used_us`, the next pick tries this one first */
 	int64_t picked_ms; /* the time of the last pick */
 	/* Used only during a pick. */
 	relmq__idset blocked_keys; /* keys of skipped deliveries, whose later deliveries must wait too */
@@ -43,8 +46,11 @@ void relmq__worker_queue_remove(relmq__worker_queue *q, relmq_delivery *d);
 /** Picks at most `max` deliveries from the front that can run now and together: one queue, no id twice, each key in
  *  order, an isolated one by itself, and bodies of a few MiB in all (a single one may be larger). Returns how many.
  *  They stay in the worker queue. A delivery that is in a call is not picked, and keeps its key waiting. The work
- *  queues take turns. If no delivery passes a queue's gate, one may be picked as the probe. */
+ *  queue that has had the least time comes first. If no delivery passes a queue's gate, one may be picked as the
+ *  probe. */
 size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, size_t max, int64_t now_ms);
+/** Counts the time that a pick of this work queue has taken. */
+void relmq__worker_queue_charge(relmq__worker_queue *q, unsigned queue_index, int64_t took_us);
 /** No delivery of this queue is picked before `until_ms`, including those that arrive later. */
 void relmq__worker_queue_pause(relmq__worker_queue *q, unsigned queue_index, int64_t until_ms);
 /** Call when these deliveries failed together. From now on they run in halves, or isolated if they are few or are held
