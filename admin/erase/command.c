@@ -76,6 +76,8 @@ static relmq_code run_round(relmq__erasure *e, relmq_error *err)
 		code = relmq__erase_find(e, err);
 	if (code == RELMQ_OK)
 		code = relmq__erase_find_sagas(e, err);
+	if (code == RELMQ_OK)
+		code = relmq__scope_check(e, err);
 
 	if (code == RELMQ_OK && e->changes) {
 		if (!relmq__record_begin(e->record))
@@ -141,7 +143,8 @@ static void print_counts(const relmq__erasure *e, const relmq__settings *s, bool
 		(void) printf(
 		    "%zu message(s) are in a handler now, and can be erased when it returns\n", e->running.count);
 	if (all + e->left == 0)
-		(void) printf("nothing was found of this key\n");
+		(void) printf(
+		    "nothing was found of this key%s\n", e->scope.queues.count > 0 ? " for the named queues" : "");
 
 	(void) printf("This command keeps ids and the key itself, and does not reach:\n%s%s",
 	    s->broker != RELMQ__BROKER_NONE ? in_broker : "", elsewhere);
@@ -177,13 +180,16 @@ int relmq__admin_erase(const relmq__settings *s, const relmq__args *a)
 	relmq__multi_query multi = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__erasure e = { relmq__args_text(a, "--key"), relmq__args_has(a, "--yes"), .record = &action.record };
-	relmq__idset *sets[] = { &e.saga_keys, &e.settled, &e.running, &e.ids, &e.reasons, &e.recorded, &e.cancelled };
+	relmq__idset *sets[] = { &e.saga_keys, &e.settled, &e.running, &e.ids, &e.reasons, &e.recorded, &e.cancelled,
+		&e.scope.queues, &e.scope.found };
 	size_t keys = 0, set_count = sizeof(sets) / sizeof(sets[0]);
 
 	for (size_t i = 0; i < a->option_count; i++)
 		keys += strcmp(a->options[i].name, "--key") == 0;
 	if (keys != 1)
 		return relmq__program_misuse("erase takes one --key");
+	if (relmq__args_has(a, "--queue") && relmq__args_has(a, "--all-queues"))
+		return relmq__program_misuse("erase takes --queue or --all-queues, not both");
 
 	(void) snprintf(
 	    subject, sizeof(subject), "key %016llx", (unsigned long long) relmq__hash(e.key, strlen(e.key)));
@@ -200,6 +206,8 @@ int relmq__admin_erase(const relmq__settings *s, const relmq__args *a)
 
 	relmq_code code = room ? begin(&e, s, &multi, &err) : relmq__fail_nomem(&err);
 	if (code == RELMQ_OK)
+		code = relmq__scope_read(&e, s, a, &err);
+	if (code == RELMQ_OK)
 		code = run_rounds(&e, &err);
 
 	print_counts(&e, s, code == RELMQ_OK);
@@ -207,6 +215,8 @@ int relmq__admin_erase(const relmq__settings *s, const relmq__args *a)
 
 	for (size_t i = 0; i < set_count; i++)
 		relmq__idset_free(sets[i]);
+	relmq__buf_free(&e.scope.sagas);
+	relmq__buf_free(&e.scope.found_names);
 	free(e.stored);
 	relmq__msg_free(e.pool);
 	mysql_free_result(e.sagas);

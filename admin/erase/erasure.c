@@ -47,6 +47,7 @@ void relmq__erasure_add(relmq__erasure *e, relmq__stored m)
 	m.queue = queue.bytes;
 	m.inbox = m.inbox != NULL ? inbox.bytes : NULL;
 	e->stored[e->count++] = m;
+	relmq__scope_note(e, m.queue);
 	if (m.id.len > 0)
 		(void) relmq__erasure_note(e, &e->ids, relmq__id_hash(m.id));
 }
@@ -230,7 +231,7 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 	relmq__waiting_queue ladder;
 	relmq_error err = RELMQ_ERROR_INIT;
 
-	if (e->finder.settings->broker == RELMQ__BROKER_NONE ||
+	if (e->finder.settings->broker == RELMQ__BROKER_NONE || !relmq__scope_has(e, queue->queue) ||
 	    (e->unread.code != RELMQ_OK && e->unread.origin != RELMQ_FROM_AMQP) ||
 	    !relmq__waiting_queue_of(&e->finder, queue->queue, 0, &ladder))
 		return;

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/idset.h"
 #include "db/list.h"
+#include "program/args.h"
 #include "records/action_table.h"
 #include "records/erased.h"
 #include "records/routes.h"
@@ -54,7 +55,14 @@ typedef struct relmq__erasure {
 	const volatile sig_atomic_t *stop;
 	relmq__finder finder;
 	relmq__routes routes;
-	bool has_key_from; /* a queue finds keys in the messages that have none */
+	bool has_key_from;              /* a queue finds keys in the messages that have none */
+	struct {                        /* see scope.c */
+		relmq__idset queues;    /* hashes of the queues whose messages are meant; empty: all */
+		relmq__buf sagas;       /* SQL: a condition for the rows of message_saga that are meant; empty: all */
+		bool needs_one_queue;   /* the user has not said which queues are meant */
+		relmq__idset found;     /* hashes of the queues in which the key occurs */
+		relmq__buf found_names; /* their names, for people */
+	} scope;
 
 	/* Of one round. The sets have hashes. */
 	relmq__msg *pool; /* only holds the texts of `stored` */
@@ -131,6 +139,18 @@ void relmq__erasure_list_ids(const relmq__erasure *e, size_t *at, relmq__buf *li
  *  becomes e->unread, so that the database is erased all the same. Does nothing without a broker. */
 void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
     bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg, bool in_tier));
+
+/* --- scope.c --------------------------------------------------------------------------------- */
+
+/** Takes --queue and --all-queues. Call when e->routes are read. */
+RELMQ_CHECK relmq_code relmq__scope_read(
+    relmq__erasure *e, const relmq__settings *s, const relmq__args *a, relmq_error *err);
+/** Whether the key's messages for this queue are meant. */
+bool relmq__scope_has(const relmq__erasure *e, const char *queue);
+/** Notes that the key occurs in this queue; "" is no queue. */
+void relmq__scope_note(relmq__erasure *e, const char *queue);
+/** @retval RELMQ_EINVAL the key occurs in several queues, and the user must say which are meant */
+RELMQ_CHECK relmq_code relmq__scope_check(const relmq__erasure *e, relmq_error *err);
 
 /* --- the steps ------------------------------------------------------------------------------- */
 

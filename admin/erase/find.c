@@ -89,6 +89,25 @@ static bool route(relmq__erasure *e, relmq__msg *msg, MYSQL_ROW row, const unsig
 	return covered;
 }
 
+/* Whether a queue that gets the routed row is meant. The routing key stands for a queue of another database. A row
+ * is one message about one thing, so it is erased for all its queues or for none. */
+static bool is_for_scope(relmq__erasure *e, const char *routing_key)
+{
+	bool is_meant = false, has_queue = false;
+
+	for (const relmq__route_queue *q = e->routes.queues; q < e->routes.queues + e->routes.queue_count; q++) {
+		if (!q->chosen)
+			continue;
+		has_queue = true;
+		is_meant = is_meant || relmq__scope_has(e, q->queue);
+		relmq__scope_note(e, q->queue);
+	}
+
+	if (!has_queue)
+		relmq__scope_note(e, routing_key);
+	return is_meant || relmq__scope_has(e, routing_key);
+}
+
 static void take_outbox_row(relmq__erasure *e, MYSQL_ROW row, const unsigned long *lengths, void *arg)
 {
 	relmq__msg *msg = new_message(e, amqp_empty_bytes);
@@ -99,6 +118,8 @@ static void take_outbox_row(relmq__erasure *e, MYSQL_ROW row, const unsigned lon
 
 	(void) arg;
 	relmq__msg_free(msg);
+	if (covered)
+		covered = is_for_scope(e, row[QUEUE]);
 
 	for (size_t i = 0; covered && m.is_live && i < e->routes.queue_count; i++) {
 		m.queue = e->routes.queues[i].queue;
@@ -136,6 +157,9 @@ static relmq_code find_in_outbox(relmq__erasure *e, relmq_error *err)
 static void take_deferred_row(relmq__erasure *e, MYSQL_ROW row, const unsigned long *lengths, void *arg)
 {
 	const relmq__route_queue *queue = queue_named(e, row[QUEUE], true);
+	if (!relmq__scope_has(e, queue != NULL ? queue->queue : row[QUEUE]))
+		return;
+
 	relmq__msg *msg = new_message(e, FIELD(PAYLOAD));
 	(void) arg;
 	if (msg == NULL)
@@ -187,6 +211,9 @@ enum { P_REASON = MORE, P_REPLAYED };
 static void take_parked_row(relmq__erasure *e, MYSQL_ROW row, const unsigned long *lengths, void *arg)
 {
 	char why[200];
+	if (!relmq__scope_has(e, row[QUEUE]))
+		return;
+
 	const relmq__route_queue *queue = queue_named(e, row[QUEUE], false);
 	relmq__msg *msg = new_message(e, FIELD(PAYLOAD));
 	json_t *properties = json_loadb(row[PROPERTIES], lengths[PROPERTIES], 0, NULL);
@@ -221,7 +248,7 @@ static void take_action_row(relmq__erasure *e, MYSQL_ROW row, const unsigned lon
 
 	if (msg == NULL && why[0] == '\0')
 		e->failure.code = relmq__fail_nomem(&e->failure);
-	if (msg != NULL && relmq__erasure_covers(e, msg, queue_named(e, queue, false)))
+	if (msg != NULL && relmq__scope_has(e, queue) && relmq__erasure_covers(e, msg, queue_named(e, queue, false)))
 		relmq__erasure_add(e, (relmq__stored){ RELMQ__IN_ACTION, name_of(row), FIELD(ID), .queue = queue });
 
 	relmq__msg_free(msg);
@@ -250,6 +277,9 @@ static relmq_code take_failures(
 	relmq_code code = relmq__db_ask(&e->db, sql, &rows, err);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		if (!relmq__scope_has(e, row[F_QUEUE]))
+			continue;
+
 		const unsigned long *lengths = mysql_fetch_lengths(rows);
 		int64_t state = relmq__field_number(row[F_STATE]);
 		bool is_live =

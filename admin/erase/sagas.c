@@ -15,15 +15,27 @@ enum { ID, NAME, IS_OVER, KEY };
 	"SELECT id, name, state IN (" RELMQ__SQL_SAGA_DONE ", " RELMQ__SQL_SAGA_UNDONE "), CONCAT(id, '/', name)" \
 	" FROM message_saga WHERE "
 
+/* A saga that this configuration lacks goes by its name, also for --queue. */
+static const char *queue_of_saga(const relmq__erasure *e, const char *name)
+{
+	const relmq__settings *s = e->finder.settings;
+	for (const relmq__saga_settings *saga = s->sagas; saga < s->sagas + s->saga_count; saga++)
+		if (strcmp(saga->name, name) == 0)
+			return saga->queue;
+	return name;
+}
+
 /* ID/NAME is the business key of a saga's answers and time-outs, so it is a key of that saga too. */
 relmq_code relmq__erase_find_sagas(relmq__erasure *e, relmq_error *err)
 {
 	const char *slash = strrchr(e->key, '/');
+	const char *is_meant = e->scope.sagas.len > 0 ? e->scope.sagas.data : "TRUE";
 
 	mysql_free_result(e->sagas);
 	relmq_code code = relmq__db_askf(&e->db, &e->sagas, err,
-	    SAGAS "business_key = %s:bytes UNION " SAGAS "id = %.*s:bytes AND name = %s:bytes", e->key,
-	    slash != NULL ? (int) (slash - e->key) : 0, e->key, slash != NULL ? slash + 1 : "");
+	    SAGAS "business_key = %s:bytes AND (%s) UNION " SAGAS "id = %.*s:bytes AND name = %s:bytes AND (%s)",
+	    e->key, is_meant, slash != NULL ? (int) (slash - e->key) : 0, e->key, slash != NULL ? slash + 1 : "",
+	    is_meant);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(e->sagas)) != NULL;) {
 		if (relmq__field_number(row[IS_OVER]) == 0)
@@ -31,6 +43,7 @@ relmq_code relmq__erase_find_sagas(relmq__erasure *e, relmq_error *err)
 			    "saga %s (%s) of this key is open: let it end, or see `relmq saga show%s`", row[ID],
 			    row[NAME], relmq__shell_last(row[ID]).text);
 
+		relmq__scope_note(e, queue_of_saga(e, row[NAME]));
 		(void) relmq__erasure_note(e, &e->saga_keys, relmq__hash(row[KEY], strlen(row[KEY])));
 		(void) relmq__erasure_note(e, &e->ids, relmq__hash(row[ID], strlen(row[ID])));
 	}

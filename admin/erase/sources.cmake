@@ -5,4 +5,5 @@ list(APPEND relmq_admin_sources
     admin/erase/find.c
     admin/erase/quotes.c
     admin/erase/remove.c
-    admin/erase/sagas.c)
+    admin/erase/sagas.c
+    admin/erase/scope.c)

@@ -183,6 +183,12 @@ const relmq__command relmq__usage_queue_commands[] = {
 const relmq__option relmq__usage_erase_options[] = {
 	{ "--key", "KEY", .help = "the business key, or the one that key_from finds; compared byte by byte", .min = 1,
 	    .max = RELMQ__NAME_ARG_MAX },
+	{ "--queue", "Q",
+	    .help = "only the key's messages for this queue, and the sagas that it starts; may be repeated",
+	    .offer = RELMQ__OFFER_QUEUE, .min = 1, .max = RELMQ__NAME_ARG_MAX },
+	{ "--all-queues", NULL,
+	    .help = "the key means the same in all queues; with defaults 0.7, a key that occurs in several "
+	            "needs this or --queue" },
 	RELMQ__YES_OPTION,
 	RELMQ__WHY_OPTION,
 	{ 0 },

@@ -29,6 +29,44 @@ class Tables(Customers):
             self.relmq("erase", f"--key={key}", "--yes")
             self.assertEqual(self.rows_left(), [*map(str, range(n + 1, len(keys))), "keyless"])
 
+    def customer_and_order(self):
+        """42 is a customer in `orders`, and somebody's order in `held`."""
+        for queue in "orders", "held":
+            for status in 0, 1:
+                self.write(f"{queue}.{status}", customer="42", queue=queue, status=status)
+            self.sql("INSERT INTO message_failure (consumer, msg_id, queue, business_key, state, reason)"
+                     " VALUES (%s, 'failed', %s, '42', 2, 'text');"
+                     "INSERT INTO message_parked (queue, msg_id, business_key, properties, headers, payload, reason)"
+                     " VALUES (%s, 'failed', '42', '{}', '{}', '', 'text');"
+                     "INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload)"
+                     " VALUES (%s, '42', 'waits', 'damaged', '', '')", *[queue] * 4)
+
+    def queues_left(self):
+        return [self.sql(f"SELECT GROUP_CONCAT(DISTINCT {column} ORDER BY 1) FROM {table}") for column, table in (
+            ("routing_key", "message_outbox"), ("queue", "message_parked"), ("consumer", "message_deferred"),
+            ("queue", "message_failure WHERE reason = 'text'"))]
+
+    @quick
+    def test_a_key_is_erased_only_in_the_named_queue(self):
+        self.customer_and_order()
+        self.relmq("erase", "--key", "42", "--queue", "orders", "--yes")
+        self.assertEqual(self.queues_left(), ["held"] * 4)
+        self.assertEqual(self.column("SELECT DISTINCT consumer FROM message_inbox"), ["orders"])
+
+    def test_with_defaults_0_7_a_key_of_several_queues_needs_a_choice(self):
+        self.configure(defaults="0.7")
+        self.customer_and_order()
+        self.assertRegex(self.erase("42", status=1),
+                         "--queue, or add --all-queues; it occurs in .*held.*nothing was changed")
+        self.relmq("erase", "--key", "42", "--queue", "held", "--all-queues", status=2)
+        self.assertEqual(self.queues_left(), ["held,orders"] * 4)
+
+        self.relmq("erase", "--key", "42", "--all-queues", "--yes")
+        self.assertEqual(self.rows_left(), [])
+
+        self.write("anna.1")
+        self.assertIn("erased 1 row(s)", self.erase())
+
     def test_no_other_row_is_locked_or_waited_for(self):
         """With and without a scan of the outbox, which lacks its optional indexes."""
         for queues in ({}, {"derived": {"key_from": "payload.who"}}):
