@@ -1,0 +1,133 @@
+"""A queue's time_zone: a DATETIME gets local time, and a TIMESTAMP keeps its instant."""
+
+import json
+
+from tests.integration.interceptor import Recorder
+from tests.rig import gate
+
+from .shop import KINDS, Shop
+
+STORE = "INSERT INTO times (n, local, instant) VALUES (:payload.n, :payload.at, :payload.at)"
+NOON = "2027-05-06T12:00:00.25Z"
+NOON_S = "1809604800.25"
+
+
+class TimeZone(Shop):
+    servers = ("mysql",)
+
+    def prepare(self):
+        super().prepare()
+        self.set_global("time_zone", "+08:00")
+        self.sql("CREATE TABLE times (n INT, local DATETIME(2), instant TIMESTAMP(2) NULL, day DATE, doc JSON)")
+
+    def run_with(self, *values, parked=0):
+        """Handles a message for each value of `at`."""
+        self.sql("DELETE FROM times; DELETE FROM message_inbox; DELETE FROM message_parked")
+        for n, at in enumerate(values):
+            self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('q', %s)",
+                     json.dumps({"n": n, "at": at}))
+
+        process = self.start("relmq", "run")
+        self.until_done(len(values) - parked)
+        self.until_count("SELECT COUNT(*) FROM message_parked", parked)
+        self.stop(process)
+
+    def column(self, expression):
+        return self.sql(f"SELECT {expression} FROM times ORDER BY n").splitlines()
+
+    @gate
+    def test_a_time_keeps_its_instant_however_it_is_written(self):
+        self.assertNotIn("time zone", self.use(STORE, time_zone="server"))
+        self.run_with(NOON, "2027-05-06T07:00:00.25-05:00", "2027-05-06 20:00:00.25")
+
+        self.assertEqual(self.column("CAST(local AS CHAR)"), ["2027-05-06 20:00:00.25"] * 3)
+        self.assertEqual(self.column("UNIX_TIMESTAMP(instant)"), [NOON_S] * 3)
+
+    def test_a_named_type_is_local_time_too(self):
+        self.use("SET @at = :payload.at::epoch_ms",
+                 "INSERT INTO times (n, local, instant, doc) VALUES (1, @at, :payload.at::epoch_ms, JSON_ARRAY(@at))",
+                 time_zone="-03:30")
+        self.run_with(1809604800250)
+
+        self.assertEqual(self.column("CAST(local AS CHAR)"), ["2027-05-06 08:30:00.25"])
+        self.assertEqual(self.column("UNIX_TIMESTAMP(instant)"), [NOON_S])
+        self.assertEqual(json.loads(self.column("doc")[0]), ["2027-05-06 08:30:00.250"])
+
+    def test_a_time_beyond_the_range_of_a_timestamp_is_converted(self):
+        self.use("INSERT INTO times (n, local) VALUES (:payload.n, :payload.at)", time_zone="server")
+        self.run_with("1960-02-29T20:00:00Z", "9000-12-31T20:00:00Z")
+        self.assertEqual(self.column("CAST(local AS CHAR)"), ["1960-03-01 04:00:00.00", "9001-01-01 04:00:00.00"])
+
+    def test_a_date_is_a_midnight_as_written(self):
+        self.use("INSERT INTO times (n, day) VALUES (:payload.n, :payload.at)", time_zone="server")
+        self.run_with("2027-05-06", "2027-05-06T00:00:00+08:00", "2027-05-06T00:00:00Z", "2027-05-05T16:00:00Z",
+                      parked=1)
+        self.assertEqual(self.column("day"), ["2027-05-06"] * 3)
+
+        self.use("INSERT INTO times (n, day) VALUES (:payload.n, DATE(:payload.at))", time_zone="server")
+        self.run_with("2027-05-05T16:00:00Z")
+        self.assertEqual(self.column("day"), ["2027-05-06"])
+
+    def test_a_comparison_finds_the_instant(self):
+        self.sql(f"CREATE TABLE due (at TIMESTAMP(2) PRIMARY KEY); INSERT INTO due VALUES (FROM_UNIXTIME({NOON_S}))")
+        self.use("INSERT INTO times (n) SELECT :payload.n FROM due WHERE at = :payload.at", time_zone="server")
+        self.run_with("2027-05-06T20:00:00.25Z", NOON)
+        self.assertEqual(self.column("n"), ["1"])
+
+    def test_a_handler_that_converts_by_itself_stays_right(self):
+        convert = "INSERT INTO times (instant) VALUES (CONVERT_TZ(:payload.at::datetime, '+00:00', @@time_zone))"
+        for statements, keys in (("SET time_zone = '+08:00'", convert), {}), ((convert,), {"time_zone": "server"}):
+            self.use(*statements, **keys)
+            self.run_with(NOON)
+            self.assertEqual(self.column("UNIX_TIMESTAMP(instant)"), [NOON_S])
+
+    def test_a_reminder_is_due_at_its_instant(self):
+        self.use("INSERT INTO message_outbox (routing_key, payload, next_retry_at, status)"
+                 " VALUES ('q', '', :payload.at, 4)", time_zone="server")
+        self.run_with("2037-05-06T12:00:00+02:00")
+        self.assertEqual(self.number("SELECT FLOOR(UNIX_TIMESTAMP(next_retry_at)) FROM message_outbox"), 2125216800)
+
+    def test_setup_and_try_warn_of_a_set(self):
+        for each in "time_zone = '+08:00'", "@a = 1, SESSION time_zone = 'SYSTEM'", "@@session.time_zone := '+08:00'":
+            for said in self.use("SET " + each, "DO 0"), self.call("relmq", "try", "q", "{}"):
+                self.assertRegex(said, 'queue q: statement 1: it sets time_zone.* the key "time_zone"')
+        self.assertNotIn("it sets", self.use("SET @time_zone = @@time_zone"))
+
+    def test_a_zone_that_the_server_lacks_stops_the_start(self):
+        self.assertIn('knows no zone "Mars/Tharsis"', self.use(STORE, time_zone="Mars/Tharsis"))
+        self.assertIn('knows no zone "Mars/Tharsis"', self.call("relmq-consumer", status=2))
+
+    def test_each_kind_of_handler_gets_the_zone_and_the_next_queue_does_not(self):
+        now = "INSERT INTO times (n, local) VALUES (:payload.n, '2000-01-01' + INTERVAL" \
+              " TIMESTAMPDIFF(HOUR, UTC_TIMESTAMP(), NOW()) HOUR)"
+        for kind in KINDS:
+            self.use(now, kind=kind, workers=1, time_zone="server")
+            self.sql("DELETE FROM times; DELETE FROM message_inbox")
+            local, = self.config["consumer"]["queues"]
+            self.configure(consumer={"queues": [local, {"queue": "utc", "handler": local["handler"]}]})
+            self.call("relmq", "setup")
+
+            process = self.start("relmq", "run")
+            for n in range(4):
+                self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES (%s, %s)",
+                         ("q", "utc")[n % 2], self.body(n))
+                self.until_done(n + 1)
+            self.stop(process)
+            self.assertEqual(self.column("HOUR(local)"), ["8", "0", "8", "0"], kind)
+            self.assertNotIn("changes its session", process.log())
+
+    def test_a_retry_waits_for_its_delay_and_not_for_the_offset(self):
+        self.use("INSERT INTO stops VALUES (IF(:attempt < 3, 'no number', 1))", time_zone="server", tiers=["100ms"],
+                 on_error="attempt")
+        self.run_with(NOON)
+        self.assertLess(self.number("SELECT ABS(TIMESTAMPDIFF(MINUTE, processed_at, NOW())) FROM message_inbox"), 10)
+
+    def test_a_backlog_needs_no_set_for_each_message(self):
+        self.use("DO :payload.n", workers=1, time_zone="server", batch_max=1)
+        self.write(*range(200))
+        self.relay()
+
+        proxy = self.enterContext(Recorder(self.config["mysql"]["port"]))
+        self.start("relmq-consumer", config={"mysql": {"port": proxy.port}})
+        self.until_done(200)
+        self.assertLess(len(proxy.positions("SET time_zone")), 50)
