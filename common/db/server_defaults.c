@@ -4,7 +4,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
+#include "base/hash.h"
 #include "db/session.h"
 
 static const struct {
@@ -82,6 +85,43 @@ relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
 
 	mysql_free_result(rows);
 	return code;
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+enum { COMPARE_MS = 10000 };
+
+static relmq_code hash_globals(relmq__db *db, uint64_t *hash, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT CONCAT_WS(';', @@global.time_zone, @@global.%s, @@global.sql_mode, @@global.init_connect,"
+	    " @@global.max_allowed_packet)",
+	    db->is_mariadb ? "tx_isolation" : "transaction_isolation");
+
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
+	if (row != NULL && row[0] != NULL)
+		*hash = relmq__hash(row[0], strlen(row[0]));
+	mysql_free_result(rows);
+
+	db->globals.compare_at_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("session.globals_ms", COMPARE_MS);
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* a proxy may refuse */
+}
+
+relmq_code relmq__server_defaults_note(relmq__db *db, relmq_error *err)
+{
+	return hash_globals(db, &db->globals.hash, err);
+}
+
+void relmq__db_close_if_outdated(relmq__db *db)
+{
+	relmq_error ignored; /* a lost session fails the owner's next statement too */
+	uint64_t hash = db->globals.hash;
+	if (db->mysql == NULL || db->globals.compare_at_ms == 0 || relmq__now_ms() < db->globals.compare_at_ms)
+		return;
+
+	if (hash_globals(db, &hash, &ignored) == RELMQ_OK && hash != db->globals.hash)
+		relmq__db_close(db);
 }
 
 /* --- the time zone ---------------------------------------------------------------------------- */

@@ -61,6 +61,10 @@ typedef struct relmq__db {
 		char lacking_modes[300]; /* those that a handler does not follow, each with a comma before it */
 		char time_zone[65];
 	} server_defaults;
+	struct { /* of the server's variables that a session takes only when it is new */
+		uint64_t hash;
+		int64_t compare_at_ms; /* 0: nobody has asked for that */
+	} globals;
 	struct {
 		relmq__isolation_level level; /* in force; never RELMQ__LEVEL_SERVER */
 		bool is_held;                 /* for a handler's transaction */
@@ -221,6 +225,12 @@ relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_erro
 
 /** Fills db->server_defaults. Call before the first SET of a new session, so that init_connect counts too. */
 RELMQ_CHECK relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err);
+
+/** Call for a new session that should follow a later SET GLOBAL: see relmq__db_close_if_outdated(). */
+RELMQ_CHECK relmq_code relmq__server_defaults_note(relmq__db *db, relmq_error *err);
+/** Call outside any transaction. Closes the session if a new one would get another time zone, isolation level, sql_mode
+ *  or max_allowed_packet. Asks the server at most every 10 s. */
+void relmq__db_close_if_outdated(relmq__db *db);
 
 /** Gives the session a handler's isolation level, until relmq__db_release_level(). Call outside a transaction. The
  *  level is the session's, so it also holds for a transaction that a procedure begins by itself. */

@@ -79,10 +79,11 @@ typedef struct relmq__work_queue {
 	int64_t locked_until_ms;       /* after a wait for a lock, no held message is taken until then */
 
 	/* Written by the workers. */
-	_Atomic int64_t paused_until_ms; /* the end of a pause that a C handler has asked for; 0: never */
-	atomic_int single_runs;          /* messages still to run without batches: see transaction/ended.c */
-	_Atomic size_t batch_max;        /* the most messages in one transaction */
-	atomic_bool could_batch;         /* only defaults 0.6 make batch_max 1 */
+	_Atomic int64_t paused_until_ms;   /* the end of a pause that a C handler has asked for; 0: never */
+	atomic_int single_runs;            /* messages still to run without batches: see transaction/ended.c */
+	_Atomic size_t batch_max;          /* the most messages in one transaction */
+	atomic_bool could_batch;           /* only defaults 0.6 make batch_max 1 */
+	_Atomic int64_t read_schema_at_ms; /* when the handler's knowledge of the schema is out of date */
 	relmq__turns turns;
 	relmq__queue_share share;
 	relmq__breaker breaker;

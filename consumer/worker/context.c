@@ -1,6 +1,7 @@
 /* consumer/worker/context.c - opens a worker's session, checks the schema, and backs off after failures. */
 #include "base/clock.h"
 #include "base/contact.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/inbox/once_per.h"
@@ -9,6 +10,11 @@
 #include "schema/migrate.h"
 
 enum { CALLER_LOCK_WAIT_S = 1 }; /* short: all open calls wait with the caller, and their leases run */
+enum {
+	SCHEMA_MS = 10000, /* between two readings of the triggers, routines and foreign keys that a handler meets */
+	SCHEMA_REST_FACTOR = 100, /* times the last reading's duration, in addition */
+	SCHEMA_MAX_MS = 60000
+};
 
 void relmq__worker_take_new(relmq__worker_context *w)
 {
@@ -91,6 +97,12 @@ static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue 
 	return code == RELMQ_OK ? relmq__work_queue_check(q, &w->db, err) : relmq__work_queue_error(q, &why, err);
 }
 
+static void put_off_schema(relmq__work_queue *q, int64_t took_ms)
+{
+	int64_t rest_ms = RELMQ_FAIL_NUMBER("worker.schema_ms", SCHEMA_MS + SCHEMA_REST_FACTOR * took_ms);
+	atomic_store(&q->read_schema_at_ms, relmq__now_ms() + relmq__earlier(rest_ms, SCHEMA_MAX_MS));
+}
+
 static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 {
 	bool keeps_history = false; /* the key scheduler checks that too, but may start later */
@@ -100,6 +112,7 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++) {
 		code = check_queue(w, &w->env->queues[i], err);
 		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
+		put_off_schema(&w->env->queues[i], 0);
 	}
 
 	if (code == RELMQ_OK)
@@ -110,6 +123,25 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__agreement_join(w->env->agreement, &w->db, err);
 	return code == RELMQ_OK ? relmq__worker_read_layouts(w->env, &w->db, err) : code;
+}
+
+/* Reads only for a queue that has messages, so an idle consumer costs the server nothing. */
+void relmq__worker_read_schemas(relmq__worker_context *w)
+{
+	relmq_error ignored; /* the handler keeps what it knew, and a lost session fails the next statement too */
+
+	for (relmq__work_queue *q = w->env->queues; q < w->env->queues + w->env->queue_count; q++) {
+		if (w->queue.queues[q->index].count == 0 || q->handler->ops->read_schema == NULL)
+			continue;
+
+		int64_t now_ms = relmq__now_ms(), due_ms = atomic_load(&q->read_schema_at_ms);
+		if (now_ms < due_ms || !atomic_compare_exchange_strong(&q->read_schema_at_ms, &due_ms, INT64_MAX))
+			continue;
+
+		if (q->handler->ops->read_schema(q->handler, &w->db, &ignored) == RELMQ_OK)
+			relmq__work_queue_size_batches(q, &w->env->settings->consumer);
+		put_off_schema(q, relmq__now_ms() - now_ms);
+	}
 }
 
 /* The first worker that has a session checks the handlers and reads the queues' rows. The receiver waits for that. */
@@ -140,6 +172,8 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 	}
 
 	relmq_code code = relmq__db_open(&w->db, &w->mysql, lock_wait_s, err);
+	if (code == RELMQ_OK && !w->self->is_caller)
+		code = relmq__server_defaults_note(&w->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_recheck(&w->db, atomic_load(&w->env->sessions->checked), err);
 	if (code == RELMQ_OK)
@@ -230,6 +264,10 @@ bool relmq__worker_open_session(relmq__worker_context *w)
 	else if (w->failovers !=
 	    atomic_load(&e->sessions->failovers)) /* an idle session would not notice the failover */
 		relmq__db_close(&w->db);
+
+	/* A caller's session holds the locks that keep its open calls from being repeated. */
+	if (w->queue.count > 0 && !w->self->is_caller && !relmq__external_unsettled(&w->external))
+		relmq__db_close_if_outdated(&w->db);
 
 	bool was_open = w->db.mysql != NULL;
 	if (!was_open) {

@@ -148,6 +148,7 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 
 	if (!run_upkeep(w))
 		return false;
+	relmq__worker_read_schemas(w);
 	read_gates(w);
 	if (relmq__worker_defer(w, false))
 		return true;

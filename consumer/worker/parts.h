@@ -162,6 +162,9 @@ void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err);
 /** Call after a transaction succeeded: ends the worker's back-off. */
 void relmq__worker_succeeded(relmq__worker_context *w);
 
+/** Lets each handler that has messages here read the schema again, if that is due. */
+void relmq__worker_read_schemas(relmq__worker_context *w);
+
 /* --- defer.c --------------------------------------------------------------------------------- */
 
 /* Moves deliveries that cannot start soon to message_deferred, whatever the queue's on_retry. */

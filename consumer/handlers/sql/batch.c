@@ -178,7 +178,7 @@ static bool is_last(const step *s)
 {
 	const statement *st = &s->set->all[s->index];
 	return s->index + 1 == s->set->count && st->counts_changes && !st->text.repeats && !s->set->may_end &&
-	    s->set->clear.len == 0;
+	    relmq__sql_set_needs(s->set)->clear.len == 0;
 }
 
 static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
@@ -228,7 +228,7 @@ static bool add_elements(batch *b, step s, bool stepwise)
 		return true;
 	}
 
-	if (s.set->reads_id)
+	if (relmq__sql_set_needs(s.set)->reads_id)
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, "SET @relmq_insert_id = LAST_INSERT_ID()");
 	while (relmq__sql_source_has_item(&b->source)) {
 		s.element = b->source.index;
@@ -236,7 +236,7 @@ static bool add_elements(batch *b, step s, bool stepwise)
 
 		if (!add_statement(b, &s, merges ? ELEMENTS_MERGED : 1, stepwise))
 			return false;
-		if (s.set->reads_id)
+		if (relmq__sql_set_needs(s.set)->reads_id)
 			relmq__sql_step_add_own(b, s, RELMQ__STEP_FLAG, "DO LAST_INSERT_ID(@relmq_insert_id)");
 
 		if (is_full(b) || b->multi.count >= STATEMENTS_UNSENT) {
@@ -311,7 +311,7 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 		add_clock_guard(b, s);
 	if (guarded)
 		add_done_and_savepoint(b, s);
-	if (set->reads_id) /* no server flags it as a change of the session */
+	if (relmq__sql_set_needs(set)->reads_id) /* no server flags it as a change of the session */
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, "DO LAST_INSERT_ID(0)");
 
 	for (; s.index < set->count; s.index++) {
@@ -327,9 +327,10 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 	if (!b->db->is_mariadb && set->count > 0 && !set->all[set->count - 1].counts_changes)
 		relmq__sql_step_add_own(
 		    b, s, RELMQ__STEP_FLAG, "DO 0"); /* MySQL may flag a change by a SELECT only in the next result */
-	if (set->clear.len > 0 || set->clear.failed) {
-		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, set->clear.failed ? "" : set->clear.data);
-		b->multi.sql.failed |= set->clear.failed;
+	const relmq__buf *clear = &relmq__sql_set_needs(set)->clear;
+	if (clear->len > 0 || clear->failed) {
+		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, clear->failed ? "" : clear->data);
+		b->multi.sql.failed |= clear->failed;
 	}
 
 	if (guarded)
@@ -361,7 +362,7 @@ void relmq__sql_batch_add(relmq__sql_batch *b, relmq__sql_set *set, size_t same)
 	else if (b->added > 0 && must_go_stepwise(b, set))
 		b->closed = true;
 	else
-		add_message(b, set, set->shared ? same : 1, must_go_stepwise(b, set));
+		add_message(b, set, relmq__sql_set_is_shared(set) ? same : 1, must_go_stepwise(b, set));
 }
 
 relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran)

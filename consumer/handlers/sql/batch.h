@@ -17,21 +17,41 @@ typedef enum relmq__sql_trust {
 	RELMQ__SQL_ENDS   /* the statements have ended a transaction */
 } relmq__sql_trust;
 
+/* What the statements need because of the code that they lead to: see hidden.h. It never changes. Workers may still
+ * read one that was replaced, so each lasts until the handler is closed. */
+typedef struct relmq__sql_needs {
+	bool reads_id;    /* some statement, routine or trigger may call LAST_INSERT_ID() */
+	relmq__buf clear; /* the SET that follows each message, and clears its user variables; or empty */
+	struct relmq__sql_needs *replaced;
+} relmq__sql_needs;
+
 /* The statements of one entry of `when`, or the handler's own. */
 typedef struct relmq__sql_set {
 	const relmq__handler_case *when; /* borrowed; NULL: for all other messages */
 	relmq__sql_statement *all;
 	size_t count;
 	bool reads_json; /* some statement reads the payload as JSON */
-	bool shared;     /* a single INSERT that can serve many messages */
+	bool shared;     /* a single INSERT that can serve many messages, unless a trigger assigns variables */
 	bool may_end;    /* some statement may end the transaction */
 	bool may_use;    /* some statement may select another database, which lacks the inbox */
-	bool reads_id;   /* some statement, routine or trigger may call LAST_INSERT_ID() */
 	bool stepwise;   /* one by one: no statement may run after a required change that is missing */
 	_Atomic relmq__sql_trust trust;
-	relmq__buf variables; /* the variables that hold a parameter's value: see carry.h */
-	relmq__buf clear;     /* the SET that follows each message, and clears its user variables; or empty */
+	relmq__buf variables;              /* the variables that hold a parameter's value: see carry.h */
+	relmq__sql_needs own;              /* by the statements' own text */
+	_Atomic(relmq__sql_needs *) found; /* by the last search of routines and triggers; NULL: there was none */
 } relmq__sql_set;
+
+static inline const relmq__sql_needs *relmq__sql_set_needs(const relmq__sql_set *set)
+{
+	const relmq__sql_needs *found = atomic_load(&set->found);
+	return found != NULL ? found : &set->own;
+}
+
+/** Whether one INSERT can serve many messages now. */
+static inline bool relmq__sql_set_is_shared(const relmq__sql_set *set)
+{
+	return set->shared && relmq__sql_set_needs(set)->clear.len == 0;
+}
 
 /* For `relmq try`. The statements of an observed batch go one by one. */
 typedef struct relmq__sql_observer {

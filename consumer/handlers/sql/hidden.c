@@ -227,12 +227,60 @@ static bool is_hidden(search *s, const relmq__sql_variable *v)
 	return found == MATCHED || (found == ABSENT && !v->is_read && !v->is_executed);
 }
 
-static void set_hidden(relmq__sql_statement *all, size_t count, const relmq__sql_part *source)
+static bool goes_to_hidden_variable(search *s, const relmq__sql_set *set, const relmq__sql_part *part)
 {
-	for (relmq__sql_statement *st = all; st < all + count; st++)
-		for (size_t i = 0; i < st->text.count; i++)
-			if (&st->text.parts[i] == source)
-				st->uses[i].is_hidden = true;
+	const relmq__sql_variable *vs = (const void *) set->variables.data;
+	for (size_t k = 0; k < set->variables.len / sizeof(*vs); k++) {
+		if (vs[k].source != part)
+			continue;
+		if (is_hidden(s, &vs[k]))
+			return true;
+	}
+	return false;
+}
+
+static void mark_hidden_uses(search *s, relmq__sql_set *set)
+{
+	for (relmq__sql_statement *st = set->all; st < set->all + set->count; st++)
+		for (size_t i = 0; i < st->text.count; i++) {
+			bool hidden = goes_to_hidden_variable(s, set, &st->text.parts[i]);
+			if (s->code == RELMQ_OK)
+				st->uses[i].is_hidden = hidden;
+		}
+}
+
+/* Replaces set->found, unless the code that the statements lead to needs the same as before. */
+static relmq_code renew_needs(const search *s, relmq__sql_set *set, relmq_error *err)
+{
+	relmq__sql_needs now = { .reads_id = set->may_end }; /* the account may be unable to read a procedure */
+	for (const unit *u = s->units; u < s->units + s->count; u++) {
+		if (!u->is_reached)
+			continue;
+		relmq__sql_add_assigned(&now.clear, u->text);
+		now.reads_id = now.reads_id || has_word(u->text, "LAST_INSERT_ID");
+	}
+
+	const relmq__sql_needs *before = relmq__sql_set_needs(set);
+	bool is_same = !now.clear.failed && now.reads_id == before->reads_id &&
+	    strcmp(relmq__buf_text(&now.clear), relmq__buf_text(&before->clear)) == 0;
+	relmq__sql_needs *kept = is_same || now.clear.failed ? NULL : malloc(sizeof(*kept));
+	if (kept == NULL) {
+		relmq__buf_free(&now.clear);
+		return is_same ? RELMQ_OK : relmq__fail_nomem(err);
+	}
+
+	*kept = now;
+	kept->replaced = atomic_exchange(&set->found, kept);
+	return RELMQ_OK;
+}
+
+void relmq__sql_hidden_free(relmq__sql_set *set)
+{
+	for (relmq__sql_needs *needs = set->found, *next; needs != NULL; needs = next) {
+		next = needs->replaced;
+		relmq__buf_free(&needs->clear);
+		free(needs);
+	}
 }
 
 static void add_units(search *s, const relmq__sql_statement *all, size_t count, MYSQL_RES *code)
@@ -247,7 +295,6 @@ static void add_units(search *s, const relmq__sql_statement *all, size_t count, 
 
 relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq_error *err)
 {
-	const relmq__sql_variable *vs = (const void *) set->variables.data;
 	search s = { .db = db, .err = err };
 	relmq__buf sql = { 0 };
 
@@ -260,18 +307,10 @@ relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq_erro
 	else
 		s.code = relmq__fail_nomem(err);
 
-	for (size_t i = 0; i < s.count; i++) {
-		if (i >= set->count && s.units[i].is_reached)
-			relmq__sql_add_assigned(&set->clear, s.units[i].text);
-		set->reads_id |= s.units[i].is_reached && has_word(s.units[i].text, "LAST_INSERT_ID");
-	}
-	set->reads_id |= set->may_end; /* the account may be unable to read a procedure */
-
-	for (size_t k = 0; k < set->variables.len / sizeof(*vs) && s.code == RELMQ_OK; k++) {
-		bool hidden = is_hidden(&s, &vs[k]);
-		if (hidden && s.code == RELMQ_OK)
-			set_hidden(set->all, set->count, vs[k].source);
-	}
+	if (s.code == RELMQ_OK)
+		s.code = renew_needs(&s, set, err);
+	if (s.code == RELMQ_OK)
+		mark_hidden_uses(&s, set);
 
 	free(s.units);
 	mysql_free_result(code);

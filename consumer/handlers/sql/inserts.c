@@ -109,9 +109,9 @@ static void add_hidden_triggers(relmq__buf *sql, const relmq__sql_statement *ins
 }
 
 relmq_code relmq__sql_inserts_find_locks(
-    relmq__db *db, const relmq__sql_statement *all, size_t count, atomic_bool *locks, relmq_error *err)
+    relmq__db *db, const relmq__sql_statement *all, size_t count, bool *locks, relmq_error *err)
 {
-	for (size_t i = 0; i < count && !atomic_load(locks); i++) {
+	for (size_t i = 0; i < count && !*locks; i++) {
 		relmq__buf sql = { 0 };
 		MYSQL_RES *rows = NULL;
 
@@ -124,7 +124,7 @@ relmq_code relmq__sql_inserts_find_locks(
 		if (code != RELMQ_OK && (code != RELMQ_EDB || db->class != RELMQ__DB_PERMANENT))
 			return code;
 
-		atomic_store(locks, rows == NULL || mysql_num_rows(rows) > 0); /* a refused search rules nothing out */
+		*locks = rows == NULL || mysql_num_rows(rows) > 0; /* a refused search rules nothing out */
 		mysql_free_result(rows);
 	}
 	return RELMQ_OK;

@@ -180,7 +180,8 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 	while (b.added < n && !b.closed) {
 		statements *s = find(h, ds[b.added]);
 		size_t same = 1;
-		while (s != NULL && s->shared && b.added + same < n && find(h, ds[b.added + same]) == s)
+		while (
+		    s != NULL && relmq__sql_set_is_shared(s) && b.added + same < n && find(h, ds[b.added + same]) == s)
 			same++;
 		relmq__sql_batch_add(&b, s, same);
 	}
@@ -272,6 +273,23 @@ void relmq__handler_sql_warn(
 		}
 }
 
+static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq_error *err)
+{
+	const sql_handler *h = (const sql_handler *) base;
+	relmq_code code = RELMQ_OK;
+	bool locks_rows = false;
+
+	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
+		code = relmq__sql_hidden_find(db, s, err);
+		if (code == RELMQ_OK && base->only_inserts)
+			code = relmq__sql_inserts_find_locks(db, s->all, s->count, &locks_rows, err);
+	}
+
+	if (code == RELMQ_OK)
+		atomic_store(&base->inserts_lock_rows, locks_rows);
+	return code;
+}
+
 static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
 {
 	const sql_handler *h = (const sql_handler *) base;
@@ -282,14 +300,7 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
 			if (check_statement(db, &h->sets[i].all[j].text, &why) != RELMQ_OK)
 				return fail_statement(h, &h->sets[i], j, &why, err);
 
-	relmq_code code = RELMQ_OK;
-	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
-		code = relmq__sql_hidden_find(db, s, err);
-		s->shared = s->shared && s->clear.len == 0;
-		if (code == RELMQ_OK && base->only_inserts)
-			code = relmq__sql_inserts_find_locks(db, s->all, s->count, &base->inserts_lock_rows, err);
-	}
-	return code;
+	return read_schema(base, db, err);
 }
 
 static void close_sql(relmq__handler *base)
@@ -301,7 +312,8 @@ static void close_sql(relmq__handler *base)
 			relmq__sql_statement_close(&h->sets[i].all[j]);
 		free(h->sets[i].all);
 		relmq__buf_free(&h->sets[i].variables);
-		relmq__buf_free(&h->sets[i].clear);
+		relmq__buf_free(&h->sets[i].own.clear);
+		relmq__sql_hidden_free(&h->sets[i]);
 	}
 
 	free(h->sets);
@@ -336,7 +348,7 @@ static relmq_code add_set(
 	for (; s->count < count; s->count++) {
 		if (relmq__sql_statement_open(&s->all[s->count], &given[s->count], &s->variables, &why) != RELMQ_OK)
 			break;
-		relmq__sql_add_assigned(&s->clear, s->all[s->count].text.sql);
+		relmq__sql_add_assigned(&s->own.clear, s->all[s->count].text.sql);
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
 		h->base.only_inserts = h->base.only_inserts && relmq__sql_is_plain_insert(&s->all[s->count].text);
 		s->may_end = s->may_end || s->all[s->count].may_end;
@@ -352,8 +364,8 @@ static relmq_code add_set(
 	h->base.calls_procedures = h->base.calls_procedures || s->may_end;
 	/* An INSERT with a required change is not shared: in its one count, an updated row (two) would hide an
 	 * unchanged one. */
-	s->shared = count == 1 && s->clear.len == 0 && s->all[0].text.tuple_to > 0 && !s->all[0].must_change &&
-	    !s->all[0].text.repeats && s->all[0].use_count == s->all[0].text.count;
+	s->shared = count == 1 && s->all[0].text.tuple_to > 0 && !s->all[0].must_change && !s->all[0].text.repeats &&
+	    s->all[0].use_count == s->all[0].text.count;
 	return check_counts(h, s, err);
 }
 
@@ -362,6 +374,7 @@ static sql_handler *new_handler(size_t sets)
 	static const relmq__handler_ops ops = { .run = run,
 		.run_batch = run_batch,
 		.check = check,
+		.read_schema = read_schema,
 		.read_ahead = read_ahead,
 		.has_work = has_work,
 		.close = close_sql,

@@ -79,6 +79,6 @@ bool relmq__sql_is_plain_insert(const relmq__sql_template *t);
  *  to a table that no earlier statement inserts into. Finds only what the account may see. Fails after an outage or a
  *  conflict. */
 RELMQ_CHECK relmq_code relmq__sql_inserts_find_locks(
-    relmq__db *db, const relmq__sql_statement *all, size_t count, atomic_bool *locks, relmq_error *err);
+    relmq__db *db, const relmq__sql_statement *all, size_t count, bool *locks, relmq_error *err);
 
 #endif

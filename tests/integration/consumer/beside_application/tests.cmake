@@ -1,4 +1,5 @@
 relmq_python_test(integration.beside_batches test_batches SERVERS)
+relmq_python_test(integration.beside_changes test_changes SERVERS)
 relmq_python_test(integration.beside_crashes test_crashes SERVERS)
 relmq_python_test(integration.beside_isolation test_isolation SERVERS)
 relmq_python_test(integration.beside_variables test_variables SERVERS)
