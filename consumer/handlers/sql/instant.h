@@ -8,7 +8,7 @@
  *   20260506070809, 2026/5/6 7:08                          the servers' own forms, with a year of four digits
  *
  * A time without an offset keeps its digits. A zone's name without an offset is refused, because CST names several
- * zones.  */
+ * zones. */
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_INSTANT_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_INSTANT_H
 
