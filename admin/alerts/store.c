@@ -13,6 +13,7 @@
 #include "db/literal.h"
 #include "db/purger.h"
 #include "db/times.h"
+#include "records/fallbacks.h"
 #include "schema/schema.h"
 #include "json/write.h"
 
@@ -226,10 +227,14 @@ static relmq_code save_report(relmq__db *db, const relmq__watched *span, relmq_e
 {
 	char host[256];
 	relmq__host_name(host, sizeof(host));
+	char *fallbacks = relmq__fallbacks_text();
+
 	relmq_code rc = relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_watch SET report = JSON_OBJECT('host', %s:text, 'pid', %d, 'version', %s:text, 'additions', %d,"
-	    " 'log_dropped', %lld) WHERE id = %s:text",
-	    host, (int) getpid(), RELMQ_VERSION, relmq__additions.count, (long long) relmq__log_dropped(), span->id);
+	    " 'log_dropped', %lld, 'fallbacks', JSON_EXTRACT(%s:text, '$')) WHERE id = %s:text",
+	    host, (int) getpid(), RELMQ_VERSION, relmq__additions.count, (long long) relmq__log_dropped(),
+	    fallbacks != NULL ? fallbacks : "[]", span->id);
+	free(fallbacks);
 	return rc == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : rc;
 }
 

@@ -19,6 +19,10 @@ static void write_group(relmq__buf *out, const relmq__seen_process *first, size_
 			RELMQ__HTML(out, " · process %d has dropped %s log lines", (int) p->pid,
 			    relmq__label_count(p->log_dropped).text);
 
+	for (const relmq__seen_process *p = first; p < first + count; p++)
+		for (size_t i = 0; i < p->fallbacks.count; i++)
+			RELMQ__HTML(out, " · process %d: %s", (int) p->pid, p->fallbacks.items[i].text);
+
 	RELMQ__HTML(out, "</p></li>\n");
 }
 

@@ -13,6 +13,7 @@ typedef enum relmq__scope {
 	RELMQ__OF_WHOLE,
 	RELMQ__OF_TABLE,
 	RELMQ__OF_SETTING,
+	RELMQ__OF_FALLBACK,
 	RELMQ__OF_RELAY,
 	RELMQ__OF_DESTINATION,
 	RELMQ__OF_QUEUE,
@@ -109,7 +110,7 @@ relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms);
 
 /* rules_servers.c */
 relmq__rule_fn relmq__find_schema_differs, relmq__find_database_down, relmq__find_database_read_only,
-    relmq__find_setting_unsafe, relmq__find_broker_down;
+    relmq__find_setting_unsafe, relmq__find_fallback, relmq__find_broker_down;
 /* versions.c */
 relmq__rule_fn relmq__find_schema_behind;
 /* rules_broker.c */

@@ -141,6 +141,8 @@ const relmq__rule relmq__rules[] = {
 	    { NULL } },
 	{ "schema-behind", RELMQ__OF_WHOLE, relmq__find_schema_behind, MOVES, "The schema is behind the programs",
 	    "relmq migrate", { "database-read-only" } },
+	{ "fallback", RELMQ__OF_FALLBACK, relmq__find_fallback, MOVES, "A process uses the fallback @",
+	    RELMQ__NO_COMMAND, { NULL } },
 	{ "alert-undelivered", RELMQ__OF_WHOLE, relmq__find_alert_undelivered, MOVES, "Alerts do not arrive",
 	    "relmq test-alert", { "database-read-only" } },
 	{ "service-down", RELMQ__OF_SERVICE, relmq__find_service_down, MOVES, "Service @ cannot be asked",
@@ -170,6 +172,7 @@ const relmq__rule_release relmq__newer_rules[] = {
 	{ "cannot-check", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
 	{ "statement-fails", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
 	{ "former-credentials", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
+	{ "fallback", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
 	{ .name = NULL, .since = RELMQ__DEFAULTS_0_4 },
 };
 

@@ -85,6 +85,24 @@ void relmq__find_setting_unsafe(relmq__evaluation *e)
 	}
 }
 
+/* The first process with a kind of fallback stands for the others, which `relmq status` lists. */
+void relmq__find_fallback(relmq__evaluation *e)
+{
+	const relmq__snapshot *s = e->snapshot;
+
+	for (const relmq__seen_process *p = s->processes.items; p < s->processes.items + s->processes.count; p++) {
+		for (const relmq__fallback *f = p->fallbacks.items; f < p->fallbacks.items + p->fallbacks.count; f++) {
+			e->subject = f->name;
+			if (f->is_problem)
+				relmq__evaluation_yes(
+				    e, 0, "%s (%s, process %lld on %s)", f->text, p->role, (long long) p->pid, p->host);
+		}
+	}
+
+	e->subject = "";
+	(void) relmq__evaluation_knows(e, &s->processes.part);
+}
+
 void relmq__find_broker_down(relmq__evaluation *e)
 {
 	if (!e->snapshot->broker.known)

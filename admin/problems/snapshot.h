@@ -12,6 +12,7 @@
 #include "admin/problems/locks.h"
 #include "admin/problems/policies.h"
 #include "admin/reconcile/result.h"
+#include "base/fallback.h"
 #include "records/action_table.h"
 #include "records/bindings.h"
 #include "records/broker_row.h"
@@ -68,6 +69,7 @@ typedef struct relmq__seen_process {
 	char host[RELMQ__REPORT_NAME_SIZE], version[RELMQ__VERSION_SIZE]; /* "": not reported */
 	int64_t pid, additions;                                           /* 0: not reported */
 	int64_t log_dropped;                                              /* lines, since the process started */
+	relmq__fallbacks fallbacks;
 } relmq__seen_process;
 
 /** The failed, or the abandoned, rows of one destination; or the rows of the keys whose first row goes there. */

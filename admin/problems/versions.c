@@ -1,10 +1,11 @@
 /* admin/problems/versions.c - lists the running processes with their versions, and finds a schema that is behind them.
- * The reports of relays, consumers and `relmq serve` all have "version", "additions" and "log_dropped". */
+ * The reports of relays, consumers and `relmq serve` all have "version", "additions", "log_dropped" and "fallbacks". */
 #include <relmq/version.h>
 
 #include "admin/problems/parts.h"
 #include "admin/problems/rule.h"
 #include "base/error.h"
+#include "records/fallbacks.h"
 #include "records/watch_row.h"
 #include "schema/migrate.h"
 
@@ -26,6 +27,7 @@ static relmq__seen_process from_json(const char *role, const json_t *report)
 		.log_dropped = json_integer_value(json_object_get(report, "log_dropped")) };
 	copy_member(p.host, sizeof(p.host), report, "host");
 	copy_member(p.version, sizeof(p.version), report, "version");
+	relmq__fallbacks_from_report(&p.fallbacks, report);
 	return p;
 }
 
@@ -46,7 +48,7 @@ static relmq__seen_process from_relay(const relmq__seen_relay *relay)
 static relmq__seen_process from_consumer(const relmq__report *r)
 {
 	relmq__seen_process p = { "consumer", .has_report = true, .pid = r->pid, .additions = r->additions,
-		.log_dropped = r->log_dropped };
+		.log_dropped = r->log_dropped, .fallbacks = r->fallbacks };
 	memcpy(p.host, r->host, sizeof(p.host));
 	memcpy(p.version, r->version, sizeof(p.version));
 	return p;

@@ -16,7 +16,9 @@
 #include "base/thread.h"
 #include "program/args.h"
 #include "program/program.h"
+#include "records/password_check.h"
 #include "records/queue_write.h"
+#include "settings/renewed.h"
 
 enum { TICK_MS = 100, LOCK_WAIT_S = 1, INSPECTION_WAIT_MS = 600000 };
 
@@ -120,6 +122,7 @@ static void write_counts(watcher *w, const relmq__snapshot *s)
 		LOG_INFO(
 		    "serve", "the counts of the queues are not kept, so a lost queue may go unnoticed: %s", err.text);
 	w->cannot_count = code != RELMQ_OK;
+	relmq__db_note_right(code, &err, "a lost queue may go unnoticed");
 	relmq__db_close(&db);
 }
 
@@ -140,9 +143,20 @@ static void audit(watcher *w, const relmq__snapshot *s)
 	w->cannot_audit = failed;
 }
 
+/* Each reading of a secret notes a file that is unusable, or ends that note. */
+static void check_secrets(const relmq__settings *s, int64_t *passwords_due_ms)
+{
+	relmq__passwords_check(s, passwords_due_ms);
+	relmq__secret_free(relmq__serve_password_now(&s->serve));
+	relmq__secret_free(relmq__serve_secret_now(&s->serve));
+	relmq__secret_free(relmq__alerts_secret_now(&s->alerts));
+	relmq__secret_free(relmq__alerts_url_now(&s->alerts));
+}
+
 static void *watch(void *arg)
 {
 	watcher *w = arg;
+	int64_t passwords_due_ms = 0;
 
 	relmq__loop_begin("watcher");
 	for (int64_t next_ms = 0; relmq__inspector_idle(w->inspector, next_ms);) {
@@ -153,6 +167,7 @@ static void *watch(void *arg)
 			continue;
 
 		relmq__alerts_note(w->alerts, in->snapshot);
+		check_secrets(w->inspector->settings, &passwords_due_ms);
 		write_minute(w, in->snapshot);
 		write_counts(w, in->snapshot);
 		audit(w, in->snapshot);

@@ -81,6 +81,18 @@ static void add_checks(relmq__buf *b, const relmq__snapshot *s)
 	relmq__json_end_array(b);
 }
 
+static void add_fallbacks(relmq__buf *b, const relmq__fallbacks *all)
+{
+	relmq__json_array(b, "fallbacks");
+	for (const relmq__fallback *f = all->items; f < all->items + all->count; f++) {
+		begin_item(b, "name", f->name);
+		relmq__json_string(b, "text", f->text);
+		relmq__json_int(b, "count", f->count);
+		relmq__json_end_object(b);
+	}
+	relmq__json_end_array(b);
+}
+
 static void add_versions(relmq__buf *b, const relmq__snapshot *s)
 {
 	relmq__json_string(b, "version", RELMQ_VERSION);
@@ -103,6 +115,7 @@ static void add_versions(relmq__buf *b, const relmq__snapshot *s)
 		relmq__json_string(b, "host", p->host[0] != '\0' ? p->host : NULL);
 		relmq__json_count(b, "pid", p->pid > 0 ? p->pid : RELMQ__UNCOUNTED);
 		relmq__json_int(b, "log_lines_dropped", p->log_dropped);
+		add_fallbacks(b, &p->fallbacks);
 		relmq__json_end_object(b);
 	}
 	relmq__json_end_array(b);

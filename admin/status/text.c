@@ -486,6 +486,16 @@ static void print_check(const relmq__seen_check *c)
 		line("repairs written", c->repaired);
 }
 
+static void print_fallbacks(const relmq__fallbacks *all)
+{
+	for (const relmq__fallback *f = all->items; f < all->items + all->count; f++) {
+		relmq__cell_put(stdout, "    fallback ", f->name, ": ");
+		relmq__cell_put(stdout, "", f->text, "");
+		print_amount((relmq__amount){ .count = f->count - 1 }, "more of this kind");
+		(void) printf("\n");
+	}
+}
+
 static void print_versions(const relmq__snapshot *s)
 {
 	(void) printf("versions\n");
@@ -503,6 +513,7 @@ static void print_versions(const relmq__snapshot *s)
 		}
 		print_amount((relmq__amount){ .count = p->log_dropped }, "log lines dropped");
 		(void) printf("\n");
+		print_fallbacks(&p->fallbacks);
 	}
 
 	if (s->schema.known && s->differences.additions >= 0 && s->differences.additions < relmq__additions.count) {

@@ -8,6 +8,7 @@ list(APPEND relmq_library_sources
     common/base/contact.c
     common/base/error.c
     common/base/failpoint.c
+    common/base/fallback.c
     common/base/hash.c
     common/base/histogram.c
     common/base/host.c

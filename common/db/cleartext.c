@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/fallback.h"
 #include "base/log.h"
 
 static atomic_bool has_warned;
@@ -94,12 +95,15 @@ bool relmq__cleartext_is_allowed(const relmq__mysql_settings *s, const char *hos
 	return by_socket || is_loopback(host) || requires_tls(&s->tls) || (is_tolerated(s) && has_warned);
 }
 
+#define IN_CLEARTEXT                                                                                         \
+	"%.80s gets the password of %.40s in cleartext and without TLS: set mysql.tls.enabled; defaults 0.6" \
+	" refuse such a login"
+
 bool relmq__cleartext_give_in(const MYSQL *mysql, const relmq__mysql_settings *s, const char *server)
 {
-	if (is_tolerated(s) && !atomic_exchange(&has_warned, true))
-		LOG_WARN("database",
-		    "%.80s gets the password of %.40s in cleartext and without TLS: set mysql.tls.enabled; defaults 0.6"
-		    " refuse such a login",
-		    server, s->user);
+	if (is_tolerated(s) && !atomic_exchange(&has_warned, true)) {
+		LOG_WARN("database", IN_CLEARTEXT, server, s->user);
+		(void) relmq__fallback_note(RELMQ__FALLBACK_CLEARTEXT, "", IN_CLEARTEXT, server, s->user);
+	}
 	return is_tolerated(s) || (s->tls.enabled && (mysql->server_capabilities & CLIENT_SSL) != 0);
 }

@@ -78,6 +78,7 @@ static relmq_code take_lease(relmq__db *db, const char *name, int64_t end_ms, bo
 			code = relmq__db_runf(db, NULL, err, "DO SLEEP(0.2)");
 	}
 
+	relmq__db_note_right(code, err, "locks hold only on one member of the cluster");
 	if (code != RELMQ_EDB || db->class != RELMQ__DB_PERMANENT)
 		return code;
 

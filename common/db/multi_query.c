@@ -234,6 +234,7 @@ static relmq_code switch_on(relmq__db *db, relmq_error *err)
 
 	db->hosts = hosts;
 	db->together.refused = code != RELMQ_OK || db->together.max_packet == 0;
+	relmq__db_note_feature(db->together.refused, "takes no multi-statements, so each statement costs a round trip");
 	if (db->together.refused)
 		LOG_INFO("database", "%s takes no multi-statements, so each statement costs a round trip: %s",
 		    db->hosts.text, why.text);

@@ -96,7 +96,7 @@ static relmq_code hash_globals(relmq__db *db, uint64_t *hash, relmq_error *err)
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SELECT CONCAT_WS(';', @@global.time_zone, @@global.%s, @@global.sql_mode, @@global.init_connect,"
-	    " @@global.max_allowed_packet)",
+	    " @@global.max_allowed_packet, @@global.foreign_key_checks, @@global.unique_checks)",
 	    db->is_mariadb ? "tx_isolation" : "transaction_isolation");
 
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
@@ -105,7 +105,10 @@ static relmq_code hash_globals(relmq__db *db, uint64_t *hash, relmq_error *err)
 	mysql_free_result(rows);
 
 	db->globals.compare_at_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("session.globals_ms", COMPARE_MS);
-	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* a proxy may refuse */
+
+	bool is_refused = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
+	relmq__db_note_feature(is_refused, "hides the global variables, so only a new session follows a SET GLOBAL");
+	return is_refused ? RELMQ_OK : code;
 }
 
 relmq_code relmq__server_defaults_note(relmq__db *db, relmq_error *err)

@@ -224,6 +224,8 @@ relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq_error *err)
 	    on ? "" : ", SESSION net_read_timeout = DEFAULT, SESSION net_write_timeout = DEFAULT");
 
 	bool is_refused_by_proxy = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
+	relmq__db_note_feature(
+	    is_refused_by_proxy, "refuses wait_timeout, so a frozen consumer keeps its locks longer");
 	return is_refused_by_proxy ? RELMQ_OK : code;
 }
 

@@ -218,6 +218,16 @@ relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, 
 /** Fails with RELMQ__DB_FAIL_OVER as if the server had refused a write: for a server that was found to be read-only. */
 relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err);
 
+/* --- refusal.c ------------------------------------------------------------------------------- */
+
+/* Both functions note a fallback (base/fallback.h), or end it. `effect` says what goes wrong meanwhile. It also tells
+ * the fallback from others, so give each place in the code a text of its own. */
+
+/** Call with the result of each statement that relmq goes on without if the account lacks the right. */
+void relmq__db_note_right(relmq_code code, const relmq_error *err, const char *effect);
+/** Call when a session has asked for a feature. `effect` follows the words "the server or a proxy". */
+void relmq__db_note_feature(bool is_refused, const char *effect);
+
 /* --- server_defaults.c ----------------------------------------------------------------------- */
 
 /* What a new session of the application gets from the server: the isolation level, sql_mode and the time zone. A
@@ -228,8 +238,8 @@ RELMQ_CHECK relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *e
 
 /** Call for a new session that should follow a later SET GLOBAL: see relmq__db_close_if_outdated(). */
 RELMQ_CHECK relmq_code relmq__server_defaults_note(relmq__db *db, relmq_error *err);
-/** Call outside any transaction. Closes the session if a new one would get another time zone, isolation level, sql_mode
- *  or max_allowed_packet. Asks the server at most every 10 s. */
+/** Call outside any transaction. Closes the session if a new one would get another time zone, isolation level,
+ *  sql_mode, max_allowed_packet, or checks of keys. Asks the server at most every 10 s. */
 void relmq__db_close_if_outdated(relmq__db *db);
 
 /** Gives the session a handler's isolation level, until relmq__db_release_level(). Call outside a transaction. The

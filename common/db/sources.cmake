@@ -12,6 +12,7 @@ list(APPEND relmq_library_sources
     common/db/literal.c
     common/db/lock.c
     common/db/purger.c
+    common/db/refusal.c
     common/db/renewer.c
     common/db/server_defaults.c
     common/db/session.c

@@ -43,7 +43,8 @@ static void read_pair(relmq__tls_files *t)
 
 	int64_t due_s = relmq__earlier(read.validity.from_s, t->pair.validity.until_s);
 	t->read_again_s = due_s > time(NULL) && !t->pair.is_invalid ? due_s : 0;
-	if (read.validity.until_s == 0 || t->read_again_s != 0) {
+	t->is_damaged = read.validity.until_s == 0;
+	if (t->is_damaged || t->read_again_s != 0) {
 		relmq__key_pair_free(&read);
 		return;
 	}
@@ -62,6 +63,9 @@ void relmq__tls_files_update(relmq__tls_files *t)
 	bool new_key = relmq__file_changed(&t->key_file, t->settings->key_file);
 	if (new_key || new_certificate || (t->read_again_s != 0 && time(NULL) >= t->read_again_s))
 		read_pair(t);
+	if (t->pair.chain.len > 0)
+		relmq__file_note_use(
+		    t->settings->cert_file, t->cert_file.is_gone || t->key_file.is_gone || t->is_damaged);
 
 	if (relmq__is_invalid(t->former.validity, 0))
 		relmq__key_pair_free(&t->former);

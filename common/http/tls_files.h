@@ -22,6 +22,7 @@ typedef struct relmq__tls_files {
 	relmq__key_pair pair;   /* none: libcurl reads the files itself */
 	relmq__key_pair former; /* the last that has worked, while it is valid and `pair` has not worked yet */
 	int64_t read_again_s;   /* when the certificate that waits in the file is due; 0: none waits */
+	bool is_damaged;        /* the files have no certificate with its key */
 	unsigned version;       /* how often the options have changed */
 	unsigned ca_version;
 } relmq__tls_files;

@@ -8,6 +8,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/fallback.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "mq/connection.h"
@@ -30,6 +31,8 @@ typedef struct trial {
 	int64_t until_ms; /* the result counts until then; INT64_MAX while a thread logs in */
 	relmq__backoff backoff;
 } trial;
+
+static const char fallback_key[] = "rabbitmq";
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static trial trials[TRIALS];
@@ -70,6 +73,14 @@ static void log_in(const relmq__conn *c, trial *t)
 		LOG_WARN("rabbitmq", "the new password or TLS file does not work yet, so the connections stay: %s",
 		    err.text);
 	t->logged = true;
+
+	if (t->accepted)
+		relmq__fallback_end(RELMQ__FALLBACK_FORMER_PASSWORD, fallback_key);
+	else
+		(void) relmq__fallback_note(RELMQ__FALLBACK_FORMER_PASSWORD, fallback_key,
+		    "rabbitmq: the new password or TLS file does not work, so the connections stay; correct that before the"
+		    " next start: %s",
+		    err.text);
 }
 
 static bool is_accepted(const relmq__conn *c, uint64_t version)
@@ -102,10 +113,12 @@ bool relmq__conn_is_outdated(relmq__conn *c)
 
 	if (relmq__now_ms() >= c->login.look_at_ms) {
 		uint64_t version = relmq__conn_read_files(c);
-		if (version == c->login.version)
+		if (version == c->login.version) { /* also if the former files were put back */
 			c->login.better = 0;
-		else if (version != c->login.better)
+			relmq__fallback_end(RELMQ__FALLBACK_FORMER_PASSWORD, fallback_key);
+		} else if (version != c->login.better) {
 			c->login.better = is_accepted(c, version) ? version : 0;
+		}
 	}
 	return c->login.better != 0;
 }

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/fallback.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "program/service.h"
@@ -179,6 +180,12 @@ static void *answer_signals(void *arg)
 		} else if (!r->stopping) {
 			apply(r, &fresh, remark);
 		}
+
+		if (remark[0] != '\0' && r->file != NULL)
+			(void) relmq__fallback_note(
+			    RELMQ__FALLBACK_FORMER_CONFIGURATION, "", "after a SIGHUP, %s", remark);
+		else
+			relmq__fallback_end(RELMQ__FALLBACK_FORMER_CONFIGURATION, "");
 
 		relmq__service_reloaded(remark);
 		relmq__settings_free(&fresh);

@@ -154,6 +154,7 @@ relmq_code relmq__heartbeat_write(
 
 	int64_t lifetime_ms = interval_ms > 0 ? interval_ms + 2 * (int64_t) GAP_MS : 0;
 	relmq_code code = beat(h, db, lifetime_ms * 1000, lacks_commit, &failure);
+	relmq__db_note_right(code, &failure, "a restore of the database would go unnoticed");
 	if (code == RELMQ_EDB && (db->class == RELMQ__DB_RECONNECT || db->class == RELMQ__DB_FAIL_OVER)) {
 		if (err != NULL)
 			*err = failure;

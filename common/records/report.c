@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "records/fallbacks.h"
 
 const char *const relmq__cause_names[] = { "none", "workers", "prefetch", "concurrency", "overload", "rate", "pause",
 	"refusal" };
@@ -203,6 +204,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "version", json_string(r->version)) == 0 &&
 	    json_object_set_new(all, "additions", json_integer(r->additions)) == 0 &&
 	    json_object_set_new(all, "log_dropped", json_integer(r->log_dropped)) == 0 &&
+	    json_object_set_new(all, "fallbacks", relmq__fallbacks_to_json(&r->fallbacks)) == 0 &&
 	    json_object_set_new(all, "hand", unacked_json(&r->unacked)) == 0 &&
 	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
 	    json_object_set_new(all, "backlog_until_ms", json_integer(r->backlog_until_ms)) == 0 &&
@@ -330,6 +332,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	read_text(r->version, sizeof(r->version), all, "version");
 	r->additions = number(all, "additions");
 	r->log_dropped = number(all, "log_dropped");
+	relmq__fallbacks_from_report(&r->fallbacks, all);
 	r->pid = number(all, "pid");
 	r->started_at_ms = number(all, "started_at_ms");
 	r->subscribed = json_is_true(json_object_get(all, "subscribed"));

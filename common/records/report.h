@@ -7,6 +7,7 @@
 
 #include <relmq/consumer.h>
 
+#include "base/fallback.h"
 #include "records/layout.h"
 
 enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256, RELMQ__VERSION_SIZE = 32, RELMQ__BINDINGS_MAX = 256 };
@@ -137,9 +138,10 @@ typedef struct relmq__report_unacked { /* the process's unacknowledged deliverie
 typedef struct relmq__report {
 	char host[RELMQ__REPORT_NAME_SIZE];
 	int64_t pid, started_at_ms;
-	char version[RELMQ__VERSION_SIZE]; /* "" before 0.6.0; report_write.c sets this member and the next two */
+	char version[RELMQ__VERSION_SIZE]; /* "" before 0.6.0; report_write.c sets this member and the next three */
 	int64_t additions;                 /* how many additions of the schema that version has */
 	int64_t log_dropped;               /* lines of the whole process's log */
+	relmq__fallbacks fallbacks;        /* of the whole process */
 	bool subscribed;
 	relmq__report_counts total;
 	relmq__report_counts recent; /* within alerts.window */

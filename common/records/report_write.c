@@ -85,6 +85,7 @@ static void add_case(relmq__buf *cases, const relmq__report_rows *rows, relmq__r
 	memcpy(rest.version, RELMQ_VERSION, sizeof(RELMQ_VERSION));
 	rest.additions = relmq__additions.count;
 	rest.log_dropped = relmq__log_dropped();
+	relmq__fallbacks_read(&rest.fallbacks);
 	relmq__report_counts_subtract(&rest.total, &row->summed);
 
 	uint32_t crc = (uint32_t) crc32_z(0, (const Bytef *) &rest, sizeof(rest));

@@ -8,11 +8,13 @@ list(APPEND relmq_library_sources
     common/records/deferred_table.c
     common/records/envelope.c
     common/records/failure_table.c
+    common/records/fallbacks.c
     common/records/heartbeat.c
     common/records/home.c
     common/records/inbox.c
     common/records/layout.c
     common/records/loss.c
+    common/records/password_check.c
     common/records/queue_move.c
     common/records/queue_row.c
     common/records/queue_write.c

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/fallback.h"
 #include "base/log.h"
 #include "base/redact.h"
 #include "settings/config.h"
@@ -15,6 +16,10 @@
 #include "settings/renewed.h"
 
 enum { PATH_SHOWN = 60 }; /* an error shows only this many last bytes of a path */
+
+#define FORMER_PASSWORD                                                                                         \
+	"%s: the server refuses the new password of %.80s, so the former one stays in use; correct the file or" \
+	" the account before the next start"
 
 void relmq__login_end(relmq__login *l)
 {
@@ -104,12 +109,16 @@ static void begin(relmq__login *l, const char *loaded, const char *file, const c
 void relmq__login_mysql(relmq__login *l, const relmq__mysql_settings *s)
 {
 	begin(l, s->password, s->password_file, s->credential);
+	l->section = "mysql";
+	l->user = or_empty(s->user);
 	relmq__login_note_mysql(s, l->password);
 }
 
 void relmq__login_rabbitmq(relmq__login *l, const relmq__rabbitmq_settings *s)
 {
 	begin(l, s->password, s->password_file, s->credential);
+	l->section = "rabbitmq";
+	l->user = or_empty(s->user);
 	relmq__login_note_rabbitmq(s, l->password);
 }
 
@@ -165,7 +174,31 @@ bool relmq__login_next(relmq__login *l)
 
 void relmq__login_note_success(const relmq__login *l)
 {
+	char account[RELMQ__FALLBACK_TEXT_SIZE];
+	(void) snprintf(account, sizeof(account), "%s %s", l->section, l->user);
 	relmq__secret_note_accepted(l->id, l->password);
+
+	if (!l->is_older) {
+		relmq__fallback_end(RELMQ__FALLBACK_FORMER_PASSWORD, account);
+		return;
+	}
+
+	if (relmq__fallback_note(RELMQ__FALLBACK_FORMER_PASSWORD, account, FORMER_PASSWORD, l->section, l->user))
+		LOG_WARN("secrets", FORMER_PASSWORD, l->section, l->user);
+}
+
+/* The white space is left out because a login tries that too. */
+bool relmq__login_has_worked(const relmq__login *l)
+{
+	char *accepted = relmq__secret_last_accepted(l->id), *trimmed = strdup(l->password);
+	const char *last = accepted != NULL ? accepted : l->loaded;
+	if (trimmed != NULL)
+		(void) relmq__config_trim(trimmed);
+
+	bool has_worked = strcmp(l->password, last) == 0 || (trimmed != NULL && strcmp(trimmed, last) == 0);
+	relmq__secret_free(accepted);
+	relmq__secret_free(trimmed);
+	return has_worked;
 }
 
 void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *section, relmq_error *err)

@@ -15,6 +15,8 @@ enum { RELMQ__PASSWORD_MAX = 64 << 10 };
 typedef struct relmq__login {
 	const char *password; /* the password to try */
 	const char *loaded;
+	const char *section; /* "mysql" or "rabbitmq" */
+	const char *user;
 	char *read;       /* the password that was read later; NULL: it is `loaded` */
 	char *trimmed;    /* NULL: `password` is as it was given */
 	bool is_older;    /* the file's present password was refused, and `password` is an older one */
@@ -27,7 +29,10 @@ void relmq__login_mysql(relmq__login *l, const relmq__mysql_settings *s);
 void relmq__login_rabbitmq(relmq__login *l, const relmq__rabbitmq_settings *s);
 /** Moves to the next password after a refused login. False: there is no other password. */
 bool relmq__login_next(relmq__login *l);
+/** Remembers the password, and notes or ends the fallback to an older one. */
 void relmq__login_note_success(const relmq__login *l);
+/** For a new login: is its password the last one that the server has accepted, or still that of the start? */
+bool relmq__login_has_worked(const relmq__login *l);
 /** Wipes and frees the passwords that the login has read. */
 void relmq__login_end(relmq__login *l);
 

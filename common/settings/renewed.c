@@ -8,12 +8,16 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "base/failpoint.h"
+#include "base/fallback.h"
 #include "base/hash.h"
+#include "base/log.h"
 #include "settings/config.h"
 
 enum {
 	FILE_MAX = 1 << 20,
-	SETTLED_S = 2 /* two writes within this time may leave the same time stamps */
+	SETTLED_S = 2, /* two writes within this time may leave the same time stamps */
+	FORMER_MS = 60000
 };
 
 static bool is_regular(const char *path, struct stat *facts)
@@ -27,11 +31,23 @@ bool relmq__file_is_regular(const char *path)
 	return is_regular(path, &facts);
 }
 
+/* A pipe or a device is read only once, by design. */
+static bool is_read_again(const char *path)
+{
+	struct stat facts;
+	if (path == NULL || path[0] == '\0')
+		return false;
+	return stat(path, &facts) != 0 || S_ISREG(facts.st_mode) || S_ISDIR(facts.st_mode);
+}
+
 bool relmq__file_changed(relmq__file_version *v, const char *path)
 {
 	struct stat st;
-	if (!is_regular(path, &st))
+	if (!is_regular(path, &st)) {
+		v->is_gone = is_read_again(path);
+		v->facts = 0;
 		return false;
+	}
 
 	const int64_t parts[] = { (int64_t) st.st_ino, st.st_size, st.st_ctim.tv_sec, st.st_ctim.tv_nsec };
 	uint64_t facts = relmq__hash(parts, sizeof(parts)), before = v->content;
@@ -42,11 +58,28 @@ bool relmq__file_changed(relmq__file_version *v, const char *path)
 	bool is_settled = llabs(time(NULL) - st.st_ctim.tv_sec) >= SETTLED_S;
 	bool is_read = relmq__config_file_text(path, FILE_MAX, &text, NULL) == RELMQ_OK;
 	v->facts = is_read && is_settled ? facts : 0;
-	if (is_read && text.len > 0)
+	v->is_gone = !is_read || text.len == 0;
+	if (!v->is_gone)
 		v->content = relmq__hash(text.data, text.len) | 1;
 
 	relmq__buf_wipe(&text);
 	return v->content != before;
+}
+
+#define UNUSABLE "%.200s is missing, empty or wrong, so the process has only its former content; correct the file"
+
+void relmq__file_note_use(const char *path, bool is_unusable)
+{
+	if (!is_unusable)
+		relmq__fallback_end(RELMQ__FALLBACK_UNUSABLE_FILE, path);
+	else if (relmq__fallback_note(RELMQ__FALLBACK_UNUSABLE_FILE, path, UNUSABLE, path))
+		LOG_WARN("secrets", UNUSABLE, path);
+}
+
+bool relmq__file_is_overdue(const char *path)
+{
+	int64_t lasted_ms = relmq__fallback_lasted_ms(RELMQ__FALLBACK_UNUSABLE_FILE, path);
+	return lasted_ms > 0 && lasted_ms >= RELMQ_FAIL_NUMBER("file.former_ms", FORMER_MS);
 }
 
 /* --- secrets ---------------------------------------------------------------------------------- */
@@ -120,6 +153,7 @@ char *relmq__secret_now(const char *loaded, const char *file, const char *creden
 	const char *path = relmq__secret_path(file, credential, joined);
 	char *secret = read_again(path, check);
 	uint64_t of = relmq__secret_id(loaded, path);
+	bool is_unusable = secret == NULL && is_read_again(path);
 
 	(void) pthread_mutex_lock(&lock);
 	renewed *r = find(of, secret != NULL && strcmp(secret, loaded) != 0);
@@ -129,8 +163,10 @@ char *relmq__secret_now(const char *loaded, const char *file, const char *creden
 	}
 	if (r != NULL || secret == NULL)
 		secret = strdup(r != NULL ? r->secret : loaded);
-
 	(void) pthread_mutex_unlock(&lock);
+
+	bool has_former = secret != NULL && secret[0] != '\0';
+	relmq__file_note_use(path, is_unusable && has_former);
 	return secret;
 }
 

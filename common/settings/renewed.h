@@ -1,8 +1,8 @@
 /* settings/renewed.h - files with a password, token, key or certificate, which are rewritten while a program runs.
  *
  * One rule holds for all of them: the next connection or call uses the new content. A file that is missing, empty or
- * wrong changes nothing, because it may be half written. Only a regular file is read again: at a pipe, a second reader
- * would wait for ever. Loaded settings never change. */
+ * wrong may be half written, so its former content stays in use, as a fallback. Only a regular file is read again: at a
+ * pipe, a second reader would wait for ever. Loaded settings never change. */
 #ifndef RELMQ_SETTINGS_RENEWED_H
 #define RELMQ_SETTINGS_RENEWED_H
 
@@ -13,12 +13,19 @@
 typedef struct relmq__file_version { /* all zero at first */
 	uint64_t content;            /* a hash; 0: the file has never been read */
 	uint64_t facts;              /* a hash of what stat() said before that reading; 0: read again */
+	bool is_gone;                /* the file is missing, empty or unreadable; never true of a pipe */
 } relmq__file_version;
 
 bool relmq__file_is_regular(const char *path);
 /** Updates `v`. True: the file has another content than at the last call. Mostly costs one stat(); nothing for a path
  *  that is NULL or "". */
 bool relmq__file_changed(relmq__file_version *v, const char *path);
+
+/** Call at each use of a file's content. Notes the fallback to the former content, or ends it. */
+void relmq__file_note_use(const char *path, bool is_unusable);
+/** Whether the former content has been in use for a minute. With defaults 0.7, that ends it where it could do harm: in
+ *  a handler's calls, which could reach the wrong account, and in the logins that `relmq serve` accepts. */
+bool relmq__file_is_overdue(const char *path);
 
 /** Returns the path of a secret: `file`, or that of a `credential` that is not NULL, which is written into `joined`. */
 const char *relmq__secret_path(const char *file, const char *credential, char joined[PATH_MAX]);
@@ -39,6 +46,7 @@ void relmq__secret_free(char *secret);
 
 /* --- secrets.c: relmq__secret_now() for each key. The results are noted in base/redact.h. ----- */
 
+/** These two also return NULL for a file that is overdue. */
 char *relmq__serve_password_now(const relmq__serve_settings *s);
 char *relmq__serve_secret_now(const relmq__serve_settings *s);
 char *relmq__service_secret_now(const relmq__service_settings *s);

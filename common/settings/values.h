@@ -315,7 +315,8 @@ typedef struct relmq__serve_settings {
 	const char *password_credential, *secret_credential; /* like mysql.credential */
 	int64_t timeout_ms, cache_ms, retention_ms, action_retention_ms;
 	bool actions;
-	char *user_header; /* "": the name comes from the login */
+	bool limits_former_secrets; /* with defaults 0.7: see relmq__file_is_overdue() */
+	char *user_header;          /* "": the name comes from the login */
 } relmq__serve_settings;
 
 enum { RELMQ__SERVICES_MAX = 16, RELMQ__SERVICE_NAME_MAX = 64 };

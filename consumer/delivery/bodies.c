@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/fallback.h"
 #include "base/log.h"
 #include "base/temp_file.h"
 
@@ -51,12 +52,13 @@ static bool transfer(int fd, char *bytes, size_t n, int64_t at, bool write)
 	return true;
 }
 
-/* Warns that the file for bodies cannot be used: once, until it works again. */
-static void warn_once(relmq__bodies *b)
+#define IN_MEMORY "large messages that wait stay in memory: no file for them in %s: %s"
+
+static void note_lack_of_file(const relmq__bodies *b)
 {
-	if (!atomic_exchange(&b->logged, true))
-		LOG_WARN("consumer", "large messages that wait stay in memory: no file for them in %s: %s",
-		    b->directory, strerror(errno));
+	const char *why = strerror(errno);
+	if (relmq__fallback_note(RELMQ__FALLBACK_BODIES_IN_MEMORY, b->directory, IN_MEMORY, b->directory, why))
+		LOG_WARN("consumer", IN_MEMORY, b->directory, why);
 }
 
 static int64_t take_room(relmq__bodies *b, int64_t n)
@@ -67,7 +69,7 @@ static int64_t take_room(relmq__bodies *b, int64_t n)
 	if (b->fd < 0)
 		b->fd = relmq__temp_open(b->directory);
 	if (b->fd < 0) {
-		warn_once(b);
+		note_lack_of_file(b);
 	} else {
 		at = b->end;
 		b->end += n;
@@ -110,13 +112,13 @@ void relmq__bodies_store(relmq__bodies *b, relmq_delivery *d)
 		return;
 
 	if (!transfer(b->fd, d->msg->body.bytes, (size_t) n, d->body.file_at, true)) {
-		warn_once(b);
+		note_lack_of_file(b);
 		give_room(b, d->body.file_at, n);
 		return;
 	}
 
 	relmq__msg_body_unload(d->msg);
-	atomic_store(&b->logged, false);
+	relmq__fallback_end(RELMQ__FALLBACK_BODIES_IN_MEMORY, b->directory);
 	d->body.place = RELMQ__BODY_IN_FILE;
 	atomic_fetch_sub(&b->held, n);
 }

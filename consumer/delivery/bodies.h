@@ -17,7 +17,6 @@ typedef struct relmq__bodies {
 	int64_t max_bytes;     /* bytes allowed in memory */
 	_Atomic int64_t held;  /* bytes in memory, of all deliveries */
 	const char *directory; /* borrowed; where the file for bodies is made */
-	atomic_bool logged;    /* a failure to write the file has been logged */
 	pthread_mutex_t lock;  /* guards the members below */
 	int fd;                /* of the file for bodies; -1: not needed yet */
 	int64_t end, live;     /* the offset for the next body; bytes in use */

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/fallback.h"
 #include "base/log.h"
 #include "mq/topology.h"
 #include "records/ladder_names.h"
@@ -32,6 +33,8 @@ static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_er
 	if (needs_session(r, began_ms))
 		r->lost.until_ms = now_ms + RELMQ_FAIL_NUMBER("recorder.rest_ms", REST_MAX_MS);
 
+	(void) relmq__fallback_note(RELMQ__FALLBACK_UNRECORDED_FAILURES, "",
+	    "relmq trace misses failures that cannot be recorded: %s", err->text);
 	if (!atomic_exchange(r->error_logged, true))
 		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s%s", err->text,
 		    class == RELMQ__DB_PERMANENT ? "; run relmq migrate, and check the account's rights" : "");
@@ -90,6 +93,8 @@ static relmq_code record(relmq__recorder *r, const relmq__failure *failures, siz
 	r->lost.count = 0;
 	if (code != RELMQ_OK)
 		pause_recording(r, began_ms, err);
+	else
+		relmq__fallback_end(RELMQ__FALLBACK_UNRECORDED_FAILURES, "");
 	return RELMQ_OK;
 }
 

@@ -71,7 +71,7 @@ typedef struct relmq__work_queue {
 	/* Written by the receiver. */
 	_Atomic size_t unacked; /* unfinished deliveries from the broker, or from the key scheduler without one */
 	bool refuses_timeout;   /* the queue refused x-consumer-timeout */
-	bool parks;             /* the broker's queue parks rejected messages itself; set before a delivery */
+	atomic_bool parks;      /* the broker's queue is known to park rejected messages itself */
 
 	/* Written by the key scheduler. */
 	_Atomic size_t held_in_flight; /* this queue's deliveries from message_deferred that are not settled */

@@ -105,11 +105,11 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, s
 		return code;
 
 	(void) snprintf(tag, sizeof(tag), "%u:%.210s", index, name);
-	amqp_basic_consume_t arguments = { .queue = amqp_cstring_bytes(name),
+	amqp_basic_consume_t request = { .queue = amqp_cstring_bytes(name),
 		.consumer_tag = amqp_cstring_bytes(tag),
 		.arguments = consume_arguments(q, &timeout) };
 	const relmq__method_call method = { "basic.consume", AMQP_BASIC_CONSUME_METHOD, AMQP_BASIC_CONSUME_OK_METHOD,
-		.arguments = &arguments };
+		.arguments = &request };
 
 	code = call(c, method, err);
 	if (code != RELMQ_OK &&
@@ -225,6 +225,7 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 	unsigned index;
 	relmq_code code = RELMQ_OK;
 
+	relmq__presence_review(&r->presence);
 	while (code == RELMQ_OK) {
 		if (!relmq__presence_found(&r->presence, &index))
 			break;

@@ -21,7 +21,9 @@
 typedef struct relmq__home_check {
 	relmq__home home;
 	unsigned failures;
-	bool passed; /* the check is over: this process will not be refused the queue later */
+	bool passed;     /* this process will not be refused the queue later */
+	bool is_guarded; /* the last check has recorded the home */
+	bool is_denied;  /* the last check has lacked a right or a column */
 } relmq__home_check;
 
 typedef struct relmq__presence {
@@ -34,7 +36,8 @@ typedef struct relmq__presence {
 	size_t count;             /* of the queues that are absent */
 	int64_t check_at_ms;
 	int64_t *last_delivery_ms; /* by queue: its last delivery, or when it was subscribed to */
-	bool checked;              /* the arguments of the queues were checked */
+	int64_t review_at_ms;      /* when the checks that have failed are repeated; 0: none has */
+	bool has_compared;         /* the arguments of the queues, at least once */
 } relmq__presence;
 
 bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__work_queue *queues, size_t count);
@@ -45,6 +48,8 @@ void relmq__presence_free(relmq__presence *p);
 RELMQ_CHECK relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, relmq_error *err);
 /** True if a missing queue exists now; sets *index. Asks the broker every few seconds while a queue is missing. */
 bool relmq__presence_found(relmq__presence *p, unsigned *index);
+/** Repeats the checks of consumed queues that have failed or lacked a right, every minute. */
+void relmq__presence_review(relmq__presence *p);
 /** True if a queue has been silent for `renew_after`. RabbitMQ can count messages as delivered that never arrive: 3.10
  *  after a queue is deleted and declared again at once, and any node whose member of a quorum queue has crashed. The
  *  receiver cannot tell that from an empty queue. Closing the connection frees the messages. */

@@ -3,12 +3,14 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/failpoint.h"
+#include "base/fallback.h"
 #include "base/log.h"
 #include "consumer/receive/parts.h"
 #include "dlx/ladder/ladder.h"
 #include "records/queue_write.h"
 
-enum { CHECK_MS = 2000, HOME_TRIES = 3, LOCK_WAIT_S = 1 };
+enum { CHECK_MS = 2000, REVIEW_MS = 60000, HOME_TRIES = 3, LOCK_WAIT_S = 1 };
 
 static const char subject[] = "receiver";
 
@@ -23,9 +25,22 @@ bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__w
 
 void relmq__presence_free(relmq__presence *p)
 {
+	for (size_t i = 0; i < p->queue_count; i++) {
+		const char *queue = p->queues[i].settings->queue;
+		relmq__fallback_end(RELMQ__FALLBACK_UNGUARDED_QUEUE, queue);
+		relmq__fallback_end(RELMQ__FALLBACK_LADDER_ARGUMENTS, queue);
+		relmq__fallback_end(RELMQ__FALLBACK_UNORDERED_QUEUE, queue);
+	}
+
 	free(p->homes);
 	free(p->absent);
 	free(p->last_delivery_ms);
+}
+
+static void review_later(relmq__presence *p)
+{
+	if (p->review_at_ms == 0)
+		p->review_at_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("presence.review_ms", REVIEW_MS);
 }
 
 /* --- arguments ------------------------------------------------------------------------------- */
@@ -35,9 +50,23 @@ static bool differs(relmq_code code, const relmq_error *err)
 	return code != RELMQ_OK && err->native == AMQP_PRECONDITION_FAILED;
 }
 
-/* A queue with other arguments than expected gets a warning, and is still consumed. The broker reveals a difference
- * only by refusing a declaration, and only to an account that may declare the queue. */
-static void check_arguments(relmq__work_queue *q, relmq__conn *c)
+/* Takes the result of a comparison. */
+static void note_difference(
+    relmq__fallback_kind kind, const relmq__work_queue *q, relmq_code code, const relmq_error *err, const char *effect)
+{
+	if (code == RELMQ_OK)
+		relmq__fallback_end(kind, q->settings->queue);
+	if (!differs(code, err))
+		return;
+
+	if (relmq__fallback_note(kind, q->settings->queue, "%s: %s", effect, err->text))
+		LOG_WARN(subject, "%s; %s", err->text, effect);
+}
+
+/* A queue with other arguments than expected is still consumed. The broker reveals a difference only by refusing a
+ * declaration, and only to an account that may declare the queue. False: the comparison is incomplete, and may differ
+ * another time. */
+static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relmq__conn *c)
 {
 	relmq_error err;
 	bool holds = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY;
@@ -45,36 +74,42 @@ static void check_arguments(relmq__work_queue *q, relmq__conn *c)
 
 	relmq_code code = relmq__ladder_compare_around(c, q->dlx, &err);
 	if (code != RELMQ_OK && err.native == AMQP_ACCESS_REFUSED)
-		return; /* the other declarations would be refused, too */
-	if (differs(code, &err))
-		LOG_WARN(subject, "%s; what fails may be lost there, or not come back", err.text);
+		return true; /* the other declarations would be refused, too */
+	note_difference(
+	    RELMQ__FALLBACK_LADDER_ARGUMENTS, q, code, &err, "what fails may be lost there, or not come back");
+	bool is_as_expected = code == RELMQ_OK;
 
-	q->parks = relmq__ladder_parks_itself(c, q->dlx);
-	if (q->parks || !(holds || all))
-		return;
+	bool parks = relmq__ladder_parks_itself(c, q->dlx);
+	atomic_store(&q->parks, parks);
+	code = parks || !(holds || all) ? RELMQ_OK : relmq__ladder_compare_work(c, q->dlx, &err);
 
-	code = relmq__ladder_compare_work(c, q->dlx, &err);
-	if (!differs(code, &err))
-		return;
-
-	LOG_WARN(subject, "%s; %s", err.text,
-	    all ? "with a single active consumer, one process works and the others stand by"
-	        : "on_retry \"hold_key\" keeps the order of a key only where the queue has a single active consumer");
+	if (!all)
+		note_difference(RELMQ__FALLBACK_UNORDERED_QUEUE, q, code, &err,
+		    "on_retry \"hold_key\" keeps the order of a key only where the queue has a single active consumer");
+	else if (differs(code, &err) && !p->has_compared)
+		LOG_WARN(
+		    subject, "%s; with a single active consumer, one process works and the others stand by", err.text);
+	return is_as_expected;
 }
 
+/* A queue gets other arguments only by being deleted, which ends its subscription. So each new connection compares
+ * again. A tier or a parking queue can be replaced unnoticed, so one that differs is also compared every minute. */
 static void check_all_arguments(relmq__presence *p)
 {
 	relmq_error err;
 	relmq__conn conn = { 0 };
-	if (p->checked)
-		return;
-
-	p->checked = true;
 	relmq_code code = relmq__conn_open(&conn, &p->settings->rabbitmq, "relmq-consumer check", &err);
 
-	for (size_t i = 0; i < p->queue_count && conn.state != NULL; i++)
-		if (!p->absent[i])
-			check_arguments(&p->queues[i], &conn);
+	for (size_t i = 0; i < p->queue_count; i++) {
+		atomic_store(&p->queues[i].parks, false); /* a wrong "true" would lose a message */
+		bool is_settled = p->absent[i];
+		if (!is_settled && conn.state != NULL)
+			is_settled = check_arguments(p, &p->queues[i], &conn);
+		if (!is_settled)
+			review_later(p);
+	}
+
+	p->has_compared = true;
 	relmq__conn_close(&conn, code == RELMQ_OK);
 }
 
@@ -107,23 +142,48 @@ static relmq_code take_home(const relmq__settings *s, relmq__home *h, relmq__db 
 	return code;
 }
 
-/* False: the queue is another database's, or may be, as `why` says. A check that fails refuses nothing, and is repeated
- * at the next connection. */
+static relmq_code check_home(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq_error *why)
+{
+	relmq__home_check *check = &p->homes[i];
+	check->home.queue = p->queues[i].settings->queue;
+
+	relmq_code code = open_once(s, &p->settings->mysql, why);
+	if (code == RELMQ_OK)
+		code = take_home(p->settings, &check->home, &s->db, c, why);
+	check->is_denied = code != RELMQ_OK && relmq__home_is_denied(&s->db, why);
+	check->is_guarded = code == RELMQ_OK && !relmq__home_refuses(&check->home, why);
+
+	if (code != RELMQ_OK)
+		relmq__db_close(&s->db);
+	return code;
+}
+
+#define UNGUARDED "queue %s is not guarded against other databases: %s"
+
+/* Call after a check of a queue that is consumed, whatever the check has found. */
+static void note_guard(relmq__presence *p, const relmq__home_check *check, const relmq_error *why)
+{
+	const char *queue = check->home.queue;
+	if (check->is_guarded) {
+		relmq__fallback_end(RELMQ__FALLBACK_UNGUARDED_QUEUE, queue);
+		return;
+	}
+
+	review_later(p);
+	if (relmq__fallback_note(RELMQ__FALLBACK_UNGUARDED_QUEUE, queue, UNGUARDED, queue, why->text))
+		LOG_INFO(subject, UNGUARDED, queue, why->text);
+}
+
+/* False: the queue is another database's, or may be, as `why` says. A check that fails refuses nothing. */
 static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq_error *why)
 {
 	relmq__home_check *check = &p->homes[i];
-	relmq__home *h = &check->home;
+	const relmq__home *h = &check->home;
 	if (check->passed)
 		return true;
 
 	const relmq__home_state was = h->state;
-	h->queue = p->queues[i].settings->queue;
-	relmq_code code = open_once(s, &p->settings->mysql, why);
-	if (code == RELMQ_OK)
-		code = take_home(p->settings, h, &s->db, c, why);
-	bool denied = code != RELMQ_OK && relmq__home_is_denied(&s->db, why);
-	if (code != RELMQ_OK)
-		relmq__db_close(&s->db);
+	relmq_code code = check_home(p, c, s, i, why);
 
 	if (relmq__home_refuses(h, why)) {
 		if (h->state != was)
@@ -132,16 +192,54 @@ static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i,
 		return false;
 	}
 
-	if (code != RELMQ_OK)
-		LOG_INFO(subject, "queue %s is not guarded against other databases: %s", h->queue, why->text);
-	else if (h->state == RELMQ__HOME_BESIDE)
+	note_guard(p, check, why);
+	if (code == RELMQ_OK && h->state == RELMQ__HOME_BESIDE)
 		LOG_WARN(subject, "queue %s is also consumed by another database: see `relmq status`", h->queue);
 
-	bool has_answer = code == RELMQ_OK || denied;
+	bool has_answer = code == RELMQ_OK || check->is_denied;
 	if (!has_answer)
 		check->failures++;
 	check->passed = has_answer || check->failures == HOME_TRIES;
 	return true;
+}
+
+/* A process that already consumes a queue is not refused here, because that could stop the right database. */
+static void review_homes(relmq__presence *p)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__conn conn = { 0 };
+	session s = { 0 };
+
+	for (size_t i = 0; i < p->queue_count; i++) {
+		if (p->absent[i] || p->homes[i].is_guarded)
+			continue;
+
+		relmq_code code = RELMQ_OK;
+		if (conn.state == NULL)
+			code = relmq__conn_open(&conn, &p->settings->rabbitmq, "relmq-consumer check", &why);
+		if (code != RELMQ_OK) {
+			review_later(p);
+			break;
+		}
+
+		(void) check_home(p, &conn, &s, i, &why);
+		note_guard(p, &p->homes[i], &why);
+		if (p->homes[i].is_guarded)
+			p->homes[i].passed = true;
+	}
+
+	relmq__db_close(&s.db);
+	relmq__conn_close(&conn, true);
+}
+
+void relmq__presence_review(relmq__presence *p)
+{
+	if (p->review_at_ms == 0 || relmq__now_ms() < p->review_at_ms)
+		return;
+
+	p->review_at_ms = 0;
+	review_homes(p);
+	check_all_arguments(p);
 }
 
 /* --- presence -------------------------------------------------------------------------------- */
@@ -212,7 +310,10 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 	relmq__db_close(&s.db);
 	relmq__conn_close(&conn, code == RELMQ_OK);
 
-	if (!found)
+	if (found)
+		p->review_at_ms =
+		    relmq__now_ms(); /* compares its arguments, once for all queues that appear together */
+	else
 		p->check_at_ms = relmq__now_ms() + relmq__jitter_ms(CHECK_MS);
 	return found;
 }

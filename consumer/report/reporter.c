@@ -105,6 +105,7 @@ relmq__reporter *relmq__reporter_new(
 		return NULL;
 	}
 
+	r->servers.broker = settings->broker;
 	relmq__rabbitmq_settings *broker = &r->servers.rabbitmq;
 	broker->connect_timeout_ms = relmq__earlier(broker->connect_timeout_ms, RELMQ__REPORTER_BROKER_MS);
 	broker->send_timeout_ms = relmq__earlier(broker->send_timeout_ms, RELMQ__REPORTER_BROKER_MS);

@@ -67,8 +67,9 @@ typedef struct relmq__reporter {
 	char id[RELMQ__UUID_SIZE];
 	relmq__db db;
 	relmq__conn conn;
-	int64_t step;        /* the step of the window that the newest entry of `totals_at` is for */
-	int64_t ready_at_ms; /* when the ready messages are counted next */
+	int64_t step;               /* the step of the window that the newest entry of `totals_at` is for */
+	int64_t ready_at_ms;        /* when the ready messages are counted next */
+	int64_t check_passwords_ms; /* see relmq__passwords_check() */
 	bool logged, has_rows, without_broker, is_new_session;
 	int64_t ahead_ms;        /* the database's clock minus the monotonic clock */
 	bool only_shared;        /* this turn writes only the reports of queues with partitions */

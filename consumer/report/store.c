@@ -8,6 +8,7 @@
 #include "consumer/report/state.h"
 #include "db/lock.h"
 #include "db/times.h"
+#include "records/password_check.h"
 #include "records/report_read.h"
 
 enum {
@@ -151,6 +152,8 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 
 	relmq_code code = open_session(r, &err);
 	atomic_store(&r->wants_session, code != RELMQ_OK);
+	if (code == RELMQ_OK)
+		relmq__passwords_check(&r->servers, &r->check_passwords_ms);
 	if (code == RELMQ_OK && !r->without_broker)
 		code = follow_idle_lock(r, &err);
 	if (code == RELMQ_OK)

@@ -99,7 +99,12 @@ static relmq_code track(relmq__db *db, relmq_error *err)
 {
 	relmq_code code = relmq__db_runf(db, NULL, err, "%s", tracking);
 	db->state.tracked = code == RELMQ_OK && (db->mysql->server_status & SERVER_SESSION_STATE_CHANGED) != 0;
-	return unless_refused(db, code);
+
+	code = unless_refused(db, code);
+	if (code == RELMQ_OK)
+		relmq__db_note_feature(!db->state.tracked,
+		    "hides session tracking, so a SET in a trigger or function can reach later messages");
+	return code;
 }
 
 /* Keeps the session's roles as SET ROLE takes them, because a reset leaves the roles as they are. */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -261,7 +262,10 @@ static relmq_code mark_running(
 	relmq_code code = insert_row(db, sql, s, ours, err);
 	if (code != RELMQ_OK || !*ours)
 		return code;
-	if (rename_row(db, sql, s, running, &found, &why) == RELMQ_OK)
+
+	code = rename_row(db, sql, s, running, &found, &why);
+	relmq__db_note_right(code, &why, "a step that commits by itself can be left half done");
+	if (code == RELMQ_OK)
 		return RELMQ_OK;
 
 	running->name = s->name;
@@ -333,13 +337,14 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 
 /* --- in a handler --------------------------------------------------------------------------- */
 
-/* Asks once in a session, and only if the inbox has the column. message_step may be a view without it. */
+/* Asks only if the inbox has the column. message_step may be a view without it, or get it in a later migration. */
 static relmq_code find_key_hash(relmq__steps *s, relmq_error *err)
 {
-	if (!s->beside->has_key_hash || s->db.ask_schema_at_ms != 0)
+	enum { ASK_AGAIN_MS = 60000 };
+	if (!s->beside->has_key_hash || s->db.has_key_hash || relmq__now_ms() < s->db.ask_schema_at_ms)
 		return RELMQ_OK;
 
-	s->db.ask_schema_at_ms = INT64_MAX;
+	s->db.ask_schema_at_ms = relmq__now_ms() + ASK_AGAIN_MS;
 	return relmq__schema_has(&s->db, "message_step", "business_key_hash", &s->db.has_key_hash, err);
 }
 

@@ -113,6 +113,7 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_row_agree(s->db, s->q->settings->queue, &s->change, err);
+	relmq__db_note_right(code, err, "a deploy can break the order of messages");
 
 	if (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)
 		return relmq__only_lost_session(s->db, code);
@@ -254,6 +255,7 @@ static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *er
 	a->peers_at = a->round + QUIET_ROUNDS;
 	relmq__liveness_end_silent(db, process, a->settings->consumer.lease_ms);
 	relmq_code code = relmq__peers_read(db, a->settings, process, a->queues, a->count, a->peers, err);
+	relmq__db_note_right(code, err, "other consumers are not known");
 
 	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {
 		atomic_store(&a->queues[i].agreed.beside_older, a->peers[i].older);

@@ -57,6 +57,7 @@ static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, rel
 	bool may_have_first_rows = known->rows == 0 && (resizes || version != known->version);
 	if (now_ms >= known->until_ms || may_have_first_rows) {
 		relmq_code code = count_up_to(w, q, max + 1, &known->rows, err);
+		relmq__db_note_right(code, err, "messages cannot wait in the database");
 		if (code != RELMQ_OK && (code != RELMQ_EDB || w->db.class != RELMQ__DB_PERMANENT))
 			return code;
 		known->version = version;

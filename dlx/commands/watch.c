@@ -36,7 +36,7 @@ typedef struct place {     /* a parking queue */
 	relmq__outage outage;
 	relmq__outage silence;  /* the outage in which the queue exists and does not answer */
 	relmq__outage stranger; /* the outage in which the queue is another database's */
-	relmq__home home;       /* home.queue is NULL after the check, or if the queue is not in consumer.queues */
+	relmq__home home;       /* home.queue is NULL if the queue is not in consumer.queues */
 	uint64_t stuck;         /* messages that stay in the queue, because they are too large for an INSERT */
 	int64_t again_ms;       /* when the queue is walked again, even if it seems to have no new message */
 } place;
@@ -76,6 +76,7 @@ static void lost_database(watch *w, const relmq_error *err)
 static bool open_database(watch *w, relmq_error *err)
 {
 	relmq__db_close_if_dropped(&w->db);
+	relmq__db_close_if_outdated(&w->db); /* a raised max_allowed_packet admits larger messages */
 	if (w->db.mysql != NULL)
 		return true;
 	if (relmq__outage_wait_ms(&w->database) > 0)
@@ -84,6 +85,8 @@ static bool open_database(watch *w, relmq_error *err)
 	relmq_code code = relmq__db_open(&w->db, &w->settings->mysql, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&w->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__server_defaults_note(&w->db, err);
 	if (code == RELMQ_OK) {
 		relmq__outage_over(&w->database);
 		relmq__contact_made(RELMQ__WITH_DATABASE);
@@ -237,15 +240,13 @@ static bool is_at_home(watch *w, place *p)
 	if (p->home.queue == NULL)
 		return true;
 
-	relmq_code code = relmq__home_look(&p->home, &w->db, &w->conn, w->settings, &err);
+	(void) !relmq__home_look(&p->home, &w->db, &w->conn, w->settings, &err);
 	if (relmq__home_refuses(&p->home, &err)) {
 		relmq__outage_failed(&p->stranger, &err);
 		return false;
 	}
 
 	relmq__outage_over(&p->stranger);
-	if (code == RELMQ_OK || relmq__home_is_denied(&w->db, &err))
-		p->home.queue = NULL;
 	return true;
 }
 

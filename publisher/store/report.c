@@ -14,6 +14,8 @@
 #include "outbox/copy_request.h"
 #include "outbox/edit.h"
 #include "records/adoption.h"
+#include "records/fallbacks.h"
+#include "records/password_check.h"
 #include "schema/schema.h"
 #include "json/write.h"
 
@@ -125,6 +127,11 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 	relmq__json_int(text, "additions", relmq__additions.count);
 	relmq__json_int(text, "log_dropped", relmq__log_dropped());
 
+	char *fallbacks = relmq__fallbacks_text();
+	if (fallbacks != NULL)
+		relmq__json_raw(text, "fallbacks", fallbacks);
+	free(fallbacks);
+
 	relmq__json_int(text, "keep_sent", relay->settings->publisher.keep_sent);
 	relmq__json_bool(text, RELMQ__READS_TABLES, true);
 	relmq__json_bool(text, RELMQ__RESENT_FROM, true);
@@ -183,6 +190,8 @@ relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *rela
 	atomic_store(&s->shards, relay->lease.held_count);
 	atomic_store(&s->relays, relay->lease.relays);
 	atomic_store(&s->breakers_open, destinations->paused);
+
+	relmq__passwords_check(relay->settings, &r->check_passwords_ms);
 
 	relmq__buf text = { 0 };
 	write_text(r, &text, relay, destinations, settler, clock_us);

@@ -13,6 +13,7 @@ typedef struct relmq__relay_reporter {
 	relmq_publisher_stats logged; /* the statistics at the last log line */
 	relmq_publisher_stats told;   /* the statistics at the last report in outbox_relay */
 	int64_t logged_ms;            /* the time of the last log line, or of the start */
+	int64_t check_passwords_ms;   /* see relmq__passwords_check() */
 	int64_t overtaken_us;         /* the database's clock at the last report of an overtaken row; 0: none */
 	struct {                      /* rows whose priority may have broken their key's order */
 		uint64_t rows;

@@ -94,10 +94,15 @@ static void open_if_due(table_wire *w)
 	relmq_error err;
 
 	relmq__db_close_if_dropped(&w->db);
+	relmq__db_close_if_outdated(&w->db); /* a raised max_allowed_packet admits larger messages */
 	if (w->db.mysql != NULL || relmq__outage_wait_ms(&w->outage) > 0)
 		return;
 
-	if (relmq__db_open(&w->db, &w->mysql, LOCK_WAIT_S, &err) == RELMQ_OK)
+	relmq_code code = relmq__db_open(&w->db, &w->mysql, LOCK_WAIT_S, &err);
+	if (code == RELMQ_OK)
+		code = relmq__server_defaults_note(&w->db, &err);
+
+	if (code == RELMQ_OK)
 		set_up(w, true);
 	else
 		note_failure(w, &err);

@@ -39,6 +39,23 @@ void relmq__http_look_at_files(relmq__http_site *s)
 	s->looked_ms = relmq__now_ms();
 }
 
+bool relmq__http_blame_files(const relmq__http_request *r)
+{
+	const relmq__http_site *s = r->site;
+	const char *const paths[] = { s->headers.path, s->tls != NULL ? s->tls->cert_file : NULL };
+	if (s->calls->queue->defaults < RELMQ__DEFAULTS_0_7)
+		return false;
+
+	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+		if (paths[i] == NULL || !relmq__file_is_overdue(paths[i]))
+			continue;
+		relmq_delivery_reason(r->delivery,
+		    "%.150s is missing, empty or wrong, and its former content is no longer used", paths[i]);
+		return true;
+	}
+	return false;
+}
+
 /* The former credentials may be those of another account, such as a sandbox. So they serve only for a minute from the
  * first call that they have saved, and people are told. */
 static void note_use_of_former(const relmq__http_request *r)

@@ -101,20 +101,19 @@ bool relmq__headers_file_init(relmq__headers_file *f, const char *path, const st
 	return lines == NULL;
 }
 
-void relmq__headers_file_update(relmq__headers_file *f)
+static void read_again(relmq__headers_file *f)
 {
 	struct curl_slist *lines = NULL;
 	relmq_error err;
-	if (!relmq__file_changed(&f->file, f->path))
-		return;
 
 	relmq_code code = relmq__http_headers_read(&lines, f->path, &err);
+	f->is_damaged = code != RELMQ_OK || lines == NULL;
 	if (code != RELMQ_OK)
 		LOG_WARN("http", "headers_file: %s; its former lines stay in use", err.text);
 	if (code == RELMQ_ENOMEM || (code != RELMQ_OK && err.origin == RELMQ_FROM_OS))
 		f->file = (relmq__file_version){ 0 }; /* the next look tries again */
 
-	if (code != RELMQ_OK || lines == NULL || are_equal(lines, f->lines)) {
+	if (f->is_damaged || are_equal(lines, f->lines)) {
 		relmq__http_headers_wipe(lines);
 		return;
 	}
@@ -126,6 +125,14 @@ void relmq__headers_file_update(relmq__headers_file *f)
 		relmq__http_headers_wipe(f->lines);
 	f->lines = lines;
 	f->version++;
+}
+
+void relmq__headers_file_update(relmq__headers_file *f)
+{
+	if (relmq__file_changed(&f->file, f->path))
+		read_again(f);
+	if (f->lines != NULL)
+		relmq__file_note_use(f->path, f->file.is_gone || f->is_damaged);
 }
 
 void relmq__headers_file_forget_former(relmq__headers_file *f)

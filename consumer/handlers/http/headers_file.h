@@ -19,6 +19,7 @@ typedef struct relmq__headers_file { /* as one worker knows it */
 	relmq__file_version file;
 	struct curl_slist *lines;
 	struct curl_slist *former; /* the last lines that have worked, until `lines` have worked too; or NULL */
+	bool is_damaged;           /* the file's content is not `lines`, because it is wrong or has no header */
 	unsigned version;          /* how often `lines` has changed */
 } relmq__headers_file;
 

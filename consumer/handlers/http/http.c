@@ -169,12 +169,17 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	return status == PROXY_UNAUTHORIZED ? RELMQ__CALL_DENIED : RELMQ__CALL_ANSWERED;
 }
 
-static void end(http_worker *w, relmq__http_request *r, CURLcode result)
+static void end_as(http_worker *w, relmq__http_request *r, relmq__call_end how)
 {
-	relmq__calls_end(w->site.calls, r->delivery, classify_end(w, r, result));
+	relmq__calls_end(w->site.calls, r->delivery, how);
 	relmq__http_answer_reset(&r->answer);
 	r->next = w->idle;
 	w->idle = r;
+}
+
+static void end(http_worker *w, relmq__http_request *r, CURLcode result)
+{
+	end_as(w, r, classify_end(w, r, result));
 }
 
 /* A request is repeated at once, one time for each reason: a stale connection, a refused HTTP/1.1, or credentials. */
@@ -245,7 +250,9 @@ static void begin(void *own, relmq_delivery *d)
 	r->repeated = r->with_former = r->sent_before = r->tries_http2 = false;
 
 	relmq__http_look_at_files(&w->site);
-	if (!relmq__http_request_start(r))
+	if (relmq__http_blame_files(r))
+		end_as(w, r, RELMQ__CALL_DENIED);
+	else if (!relmq__http_request_start(r))
 		end(w, r, CURLE_OUT_OF_MEMORY);
 }
 

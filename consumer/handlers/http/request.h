@@ -84,6 +84,9 @@ static inline unsigned relmq__http_files_version(const relmq__http_site *s)
 }
 /** Takes up what is new in headers_file and the TLS files. Call before a request. */
 void relmq__http_look_at_files(relmq__http_site *s);
+/** Call after that look. True: a file has been unusable for so long that the call must not be made. The delivery has
+ *  that as its reason. */
+bool relmq__http_blame_files(const relmq__http_request *r);
 /** Call for each request that ends. True: other credentials may get another answer, and the next start uses them. */
 bool relmq__http_choose_other_credentials(relmq__http_request *r);
 /** Call for each call that ends. True: the answer is the refusal that the former credentials had overcome until their

@@ -49,6 +49,7 @@ VALUES: dict[str, list[Any]] = {
     QUEUE + "once_per": ["payload.n"],
     QUEUE + "key_from": ["payload.n", "routing_key"],
     QUEUE + "isolation": ["read committed", "server", "repeatable read", "serializable"],
+    QUEUE + "time_zone": ["UTC", "server", "+08:00"],
     QUEUE + "batch_max": [0, 1, 20, 500],
     QUEUE + "max_attempts": [4, 20],
     QUEUE + "concurrency": [0, 5, 50, 400],

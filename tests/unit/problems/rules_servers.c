@@ -43,7 +43,7 @@ RULE(schema_differs, "")
 
 RULE(schema_behind, "")
 {
-	static relmq__seen_process newer = { "relay", true, "web-1", "9.0.0", 7, 900, 0 };
+	static relmq__seen_process newer = { "relay", true, "web-1", "9.0.0", 7, .additions = 900 };
 	NO_IF(s->differences.additions++);
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->processes.part));
 	NOT_KNOWN_IF("grant this account", s->differences.additions = -1);
@@ -73,6 +73,19 @@ RULE(setting_unsafe, "sync_binlog=0")
 	NO_IF(all->items[0].is_acknowledged = true);
 	NO_IF(TEXT(all->items[0].subject, "sync_binlog=100"));
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->durability.part));
+}
+
+RULE(fallback, "former-password")
+{
+	static relmq__seen_process relay;
+	relay = (relmq__seen_process){ "relay", true, "web-1", "0.7.0", 7,
+		.fallbacks = { { { "former-password", "mysql: it is refused", 1, true } }, 1 } };
+	NOT_KNOWN_IF(UNREADABLE, MISSING(s->processes.part));
+
+	GIVEN(s->processes.items = &relay, s->processes.count = 1);
+	YES("former-password: mysql: it is refused (relay, process 7 on web-1)", .command = "", .flow = MOVES);
+	NO_IF(the.subject = "unusable-file");
+	NO_IF(relay.fallbacks.items[0].is_problem = false);
 }
 
 RULE(database_down, "")

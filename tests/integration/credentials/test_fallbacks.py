@@ -1,0 +1,232 @@
+"""A running process goes on in another way than it should. Status shows that while it lasts."""
+
+import json
+import re
+import signal
+
+from tests.rig import Case
+from tests.rig.broker import ALL_RIGHTS, manage
+from tests.support import manual
+
+from .test_files import Peers, basic
+
+OFTEN = "fallback.check_ms=50,presence.review_ms=100"
+HANDLER = {"kind": "sql", "statements": ["DO :payload.n"]}
+
+
+def fallbacks(case):
+    """The sentences of the problem `fallback`, by kind."""
+    problems = json.loads(case.call("relmq", "status", "--json"))["problems"]
+    return {problem["subject"]: problem["sentence"] for problem in problems if problem["name"] == "fallback"}
+
+
+class Running(Case):
+    """The daemons have accounts and password files of their own, and status has the administrator's."""
+
+    def prepare(self):
+        self.configure(defaults="0.7", publisher={"lease": "1s"}, alerts={"interval": "1s"},
+                       consumer={"report_interval": "100ms", "queues": [{"queue": "work", "handler": HANDLER}]})
+        self.call("relmq", "setup")
+
+        self.sql(f"CREATE USER {self.name} IDENTIFIED BY 'first'")
+        self.addCleanup(self.sql, f"DROP USER {self.name}")
+        for table, in self.rows("SHOW TABLES"):
+            self.sql(f"GRANT ALL ON {self.name}.{table} TO {self.name}")
+        self.set_broker_password("first")
+        self.addCleanup(manage, "DELETE", f"users/{self.name}")
+        manage("PUT", f"permissions/{self.name}/{self.name}", ALL_RIGHTS)
+
+        self.own = {server: {"user": self.name, "password_file": server} for server in ("mysql", "rabbitmq")}
+        for server in self.own:
+            self.save(server, "first")
+
+    def save(self, name, line):
+        (self.folder / name).write_text(line + "\n")
+
+    def set_broker_password(self, password):
+        manage("PUT", f"users/{self.name}", {"password": password, "tags": ""})
+
+    def launch(self, *command):
+        env = {name: value for name, value in self.env.items() if not re.fullmatch("RELMQ_.*_(USER|PASSWORD)", name)}
+        self.env, everybodys = env, self.env
+        daemon = self.start(*command, config=self.own, fail=OFTEN)
+        self.env = everybodys
+        return daemon
+
+    def launch_consumer(self):
+        consumer = self.launch("relmq-consumer")
+        self.until_logged(consumer, "consuming")
+        return consumer
+
+    def shows(self, kind, words):
+        self.until(lambda: words in fallbacks(self).get(kind, ""))
+
+    def shows_none(self):
+        self.until(lambda: fallbacks(self), {})
+
+    def roles_with(self, kind):
+        processes = json.loads(self.call("relmq", "status", "--json"))["processes"]
+        return sorted(each["role"] for each in processes if kind in (f["name"] for f in each["fallbacks"]))
+
+    def test_each_daemon_tells_of_a_database_password_that_is_refused(self):
+        daemons = [self.launch(*command) for command in (["relmq-publisher"], ["relmq-consumer"], ["relmq", "serve"])]
+        self.until(lambda: len(json.loads(self.call("relmq", "status", "--json"))["processes"]), 3)
+        self.assertEqual(fallbacks(self), {})
+
+        self.save("mysql", "second")
+        self.until(lambda: self.roles_with("former-password"), ["consumer", "relay", "serve"])
+        self.shows("former-password", f"mysql: the server refuses the new password of {self.name}")
+        self.assertIn("    fallback former-password: mysql", self.call("relmq", "status"))
+        self.call("relmq", "status", "--problems", "fallback", status=1)
+
+        self.sql(f"ALTER USER {self.name} IDENTIFIED BY 'second'")
+        self.shows_none()
+        self.stop(*daemons)
+
+    def test_a_wrong_password_that_is_taken_back(self):
+        consumer = self.launch_consumer()
+        for server in "mysql", "rabbitmq":
+            self.save(server, "second")
+            self.shows("former-password", f"{server}: ")
+            self.save(server, "first")
+            self.shows_none()
+        self.stop(consumer)
+
+    def test_a_broker_password_that_the_broker_learns_later(self):
+        relay = self.launch("relmq-publisher")
+        self.until(lambda: "no-relay" not in self.call("relmq", "status") and "connected" in relay.log())
+        self.save("rabbitmq", "second")
+        self.shows("former-password", "rabbitmq: the new password or TLS file does not work")
+        self.set_broker_password("second")
+        self.shows_none()
+
+    def test_a_password_file_that_is_gone_or_empty(self):
+        self.launch_consumer()
+        for server, spoil in ("mysql", lambda file: file.unlink()), ("rabbitmq", lambda file: file.write_text("")):
+            spoil(self.folder / server)
+            self.shows("unusable-file", f"{server} is missing, empty or wrong")
+            self.save(server, "first")
+            self.shows_none()
+
+    def test_a_configuration_that_a_sighup_cannot_apply(self):
+        consumer = self.start("relmq-consumer")
+        self.until_logged(consumer, "consuming")
+        for workers, shown in (7, {"former-configuration"}), (4, set()):
+            self.configure(consumer={"workers": workers})
+            consumer.send_signal(signal.SIGHUP)
+            self.until(lambda: set(fallbacks(self)), shown)
+
+    def test_a_right_that_is_revoked_and_granted_again(self):
+        self.launch_consumer()
+        self.sql(f"REVOKE ALL ON {self.name}.relmq_process FROM {self.name}")
+        self.shows("missing-right", "a restore of the database would go unnoticed until you grant the right")
+        self.assertIn("relmq_process", fallbacks(self)["missing-right"])
+        self.sql(f"GRANT ALL ON {self.name}.relmq_process TO {self.name}")
+        self.shows_none()
+
+    def test_the_grants_of_the_manual_need_no_fallback(self):
+        relay, consumer = manual.section("docs/guides/PRODUCTION.md", "Grant by table").split("\n- ")[1:3]
+        for program, text, filled, count in (("relmq-publisher", relay, "message_outbox", 0),
+                                             ("relmq-consumer", consumer, "message_inbox", 1)):
+            self.sql(f"REVOKE ALL PRIVILEGES, GRANT OPTION FROM {self.name}")
+            for table in ["relmq_schema", *re.findall("`([a-z]+_[a-z_]+)`", text)]:
+                self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {self.name}.{table} TO {self.name}")
+
+            daemon = self.launch(program)
+            self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('work', %s)", '{"n": 1}')
+            self.until_sql(f"SELECT COUNT(*) FROM {filled}", count)
+            self.until_sql("SELECT COUNT(*) FROM relmq_process WHERE beats > 2 AND expires_at IS NOT NULL", 1)
+            self.assertEqual(fallbacks(self), {})
+            self.stop(daemon)
+
+    def test_a_queue_is_guarded_once_the_broker_allows_it(self):
+        def homes():
+            return [each for each in manage("GET", f"exchanges/{self.name}") if ".relmq-home" in each["name"]]
+
+        for exchange in homes():
+            manage("DELETE", f"exchanges/{self.name}/{exchange['name']}")
+        manage("PUT", f"permissions/{self.name}/{self.name}", ALL_RIGHTS | {"configure": "^(?!.*relmq-home)"})
+        self.launch_consumer()
+        self.shows("unguarded-queue", "queue work is not guarded against other databases")
+
+        manage("PUT", f"permissions/{self.name}/{self.name}", ALL_RIGHTS)
+        self.shows_none()
+        self.assertEqual(len(homes()), 2)
+
+    def test_a_work_queue_that_is_declared_anew_is_compared_again(self):
+        """Its consumer must also stop relying on the former queue's dead-letter target."""
+        self.launch_consumer()
+        manage("DELETE", f"queues/{self.name}/work")
+        self.until(lambda: "queue-missing" in self.call("relmq", "status"))
+        manage("PUT", f"queues/{self.name}/work", {"durable": True})
+        self.shows("unordered-queue", "single active consumer")
+
+        manage("DELETE", f"queues/{self.name}/work")
+        self.call("relmq", "setup")
+        self.shows_none()
+
+
+class Files(Peers):
+    """An unusable file's former content ends after a while, where it could do harm."""
+
+    SHORTLY = "file.former_ms=1"
+
+    def call_with_spoiled_headers(self, spoil, **sections):
+        self.seen = []
+        url = self.peer(lambda request: self.seen.append(request.headers["X-Key"]) or (200, ""))
+        self.save("headers", "X-Key: sandbox")
+        self.configure(**sections)
+        self.launch({"kind": "http", "url": url, "headers_file": "headers"}, fail=self.SHORTLY)
+        self.write(1)
+        self.all_are_done()
+
+        spoil(self.folder / "headers")
+        self.write(1)
+        self.until(lambda: "unusable-file" in self.kinds())
+        self.seen.clear()
+        self.write(5)
+
+    def kinds(self):
+        """A program that starts now needs another configuration, because it would refuse the file."""
+        queues = {"queues": [{"queue": "work", "handler": HANDLER}]}
+        status = json.loads(self.call("relmq", "status", "--json", config={"consumer": queues}))
+        self.sentences = "".join(problem["sentence"] for problem in status["problems"])
+        return [problem["subject"] for problem in status["problems"] if problem["name"] == "fallback"]
+
+    def expect_calls_to_wait(self, spoil):
+        self.call_with_spoiled_headers(spoil, defaults="0.7")
+        self.until(lambda: self.kinds() and "its former content is no longer used" in self.sentences)
+        self.save("headers", "X-Key: live")
+        self.all_are_done()
+        self.assertEqual(self.seen[-5:], ["live"] * 5)
+        self.until(self.kinds, [])
+
+    def test_calls_wait_for_a_mistyped_headers_file(self):
+        self.expect_calls_to_wait(lambda file: file.write_text("X-Key live\n"))
+
+    def test_calls_wait_for_an_empty_headers_file(self):
+        self.expect_calls_to_wait(lambda file: file.write_text(""))
+
+    def test_calls_wait_for_a_missing_headers_file(self):
+        self.expect_calls_to_wait(lambda file: file.unlink())
+
+    def test_calls_go_on_with_earlier_defaults(self):
+        self.call_with_spoiled_headers(lambda file: file.unlink(), defaults="0.6")
+        self.all_are_done()
+        self.assertEqual(set(self.seen), {"sandbox"})
+
+    def test_an_emptied_password_of_serve_is_revoked(self):
+        def status_with(login):
+            return self.get("/", Authorization=basic(login)).status
+
+        self.configure(defaults="0.7", broker="none")
+        self.call("relmq", "migrate")
+        self.save("password", "secret one")
+        self.serve(fail=self.SHORTLY, password_file="password")
+        self.assertEqual(status_with("a:secret one"), 200)
+
+        self.save("password", "")
+        self.until(lambda: status_with("a:secret one"), 401)
+        self.assertEqual(status_with("a:"), 401)
+        self.save("password", "secret two")
+        self.assertEqual(status_with("a:secret two"), 200)
