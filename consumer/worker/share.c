@@ -11,6 +11,7 @@ enum {
 	SLOW_US = 50000,     /* a shorter run holds nobody up for long */
 	QUICKER_BY = 4,      /* a neighbour counts if its runs are so many times shorter */
 	ACTIVE_MS = 2000,    /* after its last run, a queue still counts as having work */
+	ACTIVE_RUNS = 5,     /* and for so many of the slow queue's runs, for which its next message could wait */
 	DELIVERY_MS = 20,    /* from a worker's acks to the broker's next deliveries */
 	ASK_AGAIN_MS = 10,   /* for a worker that stays free */
 	WAITER_LASTS_MS = 50 /* a worker that has stopped asking no longer waits */
@@ -24,8 +25,10 @@ static bool is_quicker(const relmq__work_queue *other, const relmq__work_queue *
 
 static bool has_quicker_neighbour(const relmq__worker_env *e, const relmq__work_queue *slow, int64_t now_ms)
 {
+	int64_t active_ms = ACTIVE_MS + ACTIVE_RUNS * atomic_load(&slow->share.run_us) / 1000;
+
 	for (const relmq__work_queue *q = e->queues; q < e->queues + e->queue_count; q++)
-		if (is_quicker(q, slow) && now_ms < atomic_load(&q->share.ran_ms) + ACTIVE_MS)
+		if (is_quicker(q, slow) && now_ms < atomic_load(&q->share.ran_ms) + active_ms)
 			return true;
 	return false;
 }

@@ -58,6 +58,21 @@ class TimeZone(Shop):
         self.run_with("1960-02-29T20:00:00Z", "9000-12-31T20:00:00Z")
         self.assertEqual(self.column("CAST(local AS CHAR)"), ["1960-03-01 04:00:00.00", "9001-01-01 04:00:00.00"])
 
+    def test_a_named_zone_has_summer_time(self):
+        """The zone is an hour ahead of UTC, and two from April to October 2027."""
+        zone = self.number("INSERT INTO mysql.time_zone (Use_leap_seconds) VALUES ('N'); SELECT LAST_INSERT_ID()")
+        for table in "time_zone", "time_zone_name", "time_zone_transition", "time_zone_transition_type":
+            self.addCleanup(self.sql, f"DELETE FROM mysql.{table} WHERE Time_zone_id = {zone}")
+        self.sql(f"INSERT INTO mysql.time_zone_name VALUES ('Test/{self.name}', {zone});"
+                 f"INSERT INTO mysql.time_zone_transition_type VALUES ({zone}, 0, 3600, 0, 'W'),"
+                 f" ({zone}, 1, 7200, 1, 'S');"
+                 f"INSERT INTO mysql.time_zone_transition VALUES ({zone}, 1806537600, 1), ({zone}, 1822348800, 0)")
+
+        self.use(STORE, time_zone=f"Test/{self.name}")
+        self.run_with("2027-02-06T12:00:00Z", NOON)
+        self.assertEqual(self.column("CAST(local AS CHAR)"), ["2027-02-06 13:00:00.00", "2027-05-06 14:00:00.25"])
+        self.assertEqual(self.column("UNIX_TIMESTAMP(instant)"), ["1801915200.00", NOON_S])
+
     def test_a_date_is_a_midnight_as_written(self):
         self.use("INSERT INTO times (n, day) VALUES (:payload.n, :payload.at)", time_zone="server")
         self.run_with("2027-05-06", "2027-05-06T00:00:00+08:00", "2027-05-06T00:00:00Z", "2027-05-05T16:00:00Z",
