@@ -107,7 +107,8 @@ typedef enum relmq_verdict {
  *   - Text is UTF-8, as after SET NAMES utf8mb4: character_set_client, character_set_connection, character_set_results
  *     and collation_connection.
  *   - innodb_lock_wait_timeout and lock_wait_timeout are at most 10 s, so that one lock does not stop other keys.
- *   - wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks.
+ *   - wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks. For a
+ *     `sql` handler, so do net_read_timeout and net_write_timeout.
  *   - autocommit is on, session_track_* report changes of the session, and optimizer_switch lacks the hypergraph.
  *   - mysql_affected_rows() counts changed rows, not found ones, because relmq's claims depend on that.
  *
