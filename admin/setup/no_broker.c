@@ -8,6 +8,7 @@
 #include "base/failpoint.h"
 #include "program/program.h"
 #include "records/queue_write.h"
+#include "records/retention.h"
 
 /* Has the queue waiting messages under its inbox name, or a consumer's report? Then only a consumer's start may change
  * that name, because it checks what waits and who runs. */
@@ -40,6 +41,8 @@ static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const rel
 
 	if (!setup->dry_run && consumed != NULL)
 		code = relmq__setup_inherit_retention(setup, consumed, err);
+	if (!setup->dry_run && code == RELMQ_OK && named)
+		code = relmq__retention_end_name(&setup->db, setup->settings, queue, row->inbox, err);
 	if (!setup->dry_run && code == RELMQ_OK)
 		code = relmq__queue_row_add_named(&setup->db, queue, inbox, true, err);
 

@@ -98,3 +98,21 @@ relmq_code relmq__retentions_renew(
 	relmq__buf_free(&differs);
 	return code == RELMQ_OK ? relmq__queues_set_retention(db, queues, count, ms, 0, err) : code;
 }
+
+/* The ids stay under the former name, where the queue no longer finds them. Later, nobody can tell whose they were:
+ * another queue may have that name too, and `relmq purge ids` may delete them. */
+relmq_code relmq__retention_end_name(
+    relmq__db *db, const relmq__settings *s, const char *queue, const char *former, relmq_error *err)
+{
+	int64_t newest_us = 0;
+	if (s->defaults < RELMQ__DEFAULTS_0_7) /* scripts may rely on a resend of what was lost before the change */
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_number(db, 0, &newest_us, err,
+	    "SELECT %s FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes",
+	    RELMQ__TIMESTAMP_US("MAX(processed_at)"), former);
+	if (code != RELMQ_OK || newest_us == 0)
+		return code;
+
+	return relmq__queue_forget_ids(db, queue, newest_us, err);
+}

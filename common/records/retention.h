@@ -10,8 +10,8 @@ typedef struct relmq__retention {
 	int64_t ms;        /* the shortest retention; unless `recorded`, the configured one counts too. 0: for ever. */
 	int64_t others_ms; /* the longest retention of another queue; 0: none; INT64_MAX: for ever */
 	int64_t own_ms;    /* the retention in the queue's own row, with the same special values */
-	/* Since 1970. An id that was done earlier may be forgotten, or is in the last tenth of its retention. Unless
-	 * `recorded`, the true time may be later. */
+	/* Since 1970. An id that was done earlier may be forgotten, lie under a former name, or be in the last tenth of
+	 * its retention. Unless `recorded`, the true time may be later. */
 	int64_t forgotten_us;
 } relmq__retention;
 
@@ -31,5 +31,10 @@ RELMQ_CHECK relmq_code relmq__retention_record(relmq__db *db, const relmq__setti
  *  NULL. No queue may share its name in the inbox. */
 RELMQ_CHECK relmq_code relmq__retentions_renew(
     relmq__db *db, const relmq__settings *s, const char **queues, size_t count, relmq_error *err);
+
+/** Call before the queue's row gets another name than `former`. From defaults 0.7 on, all that was written until the
+ *  newest id under that name then counts as forgotten. */
+RELMQ_CHECK relmq_code relmq__retention_end_name(
+    relmq__db *db, const relmq__settings *s, const char *queue, const char *former, relmq_error *err);
 
 #endif

@@ -108,6 +108,11 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->dlx, err);
 		s->change.inbox = s->q->consumer;
 	}
+
+	bool renames = a->round == 0 && s->row->inbox[0] != '\0' && strcmp(s->row->inbox, s->q->consumer) != 0;
+	if (code == RELMQ_OK && renames)
+		code = relmq__retention_end_name(s->db, a->settings, s->q->settings->queue, s->row->inbox, err);
+
 	bool may_lack_key_from = a->round == 0 || !s->state->has_key_from;
 	if (code == RELMQ_OK && s->q->without_broker && may_lack_key_from)
 		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);

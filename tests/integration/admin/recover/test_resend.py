@@ -314,6 +314,69 @@ class Losses(Subscribers):
         self.assertIn("m1\n1 of 2 ", self.relmq("resend"))
 
 
+class EarlierNames(Subscribers):
+    """orders has done m1 under the name "before", and has the name "after" now. It has lost m2 since."""
+    defaults = "0.7"
+
+    def give_name(self, queue, name):
+        """Each queue has a file of its own, because one file cannot give two queues the same name."""
+        self.queues({"queue": queue, "name": name, "handler": NOTE})
+        self.consume_until(f"relmq_layout WHERE queue = '{queue}' AND inbox = '{name}'", 1)
+
+    def change_name(self):
+        self.give_name("orders", "before")
+        self.publish([1], "orders", "")
+        self.consume_until("got", 1)
+        self.give_name("orders", "after")
+        self.publish([2], "orders", "")
+        self.purge()
+
+    def only_the_loss_is_sent(self, *options):
+        self.assertRegex(self.relmq("resend", "--queue", "orders", "--yes", *options, status=1),
+                         "m2\n(.*\n)*1 are left alone: .*name in it has changed.*\nthe relay sends 1 ")
+        self.assertEqual(self.sql("SELECT msg_id FROM message_outbox WHERE status = 0"), "m2")
+
+    def test_another_queue_still_has_the_name(self):
+        self.give_name("mails", "before")
+        self.change_name()
+        self.only_the_loss_is_sent()
+
+    def test_another_queue_takes_the_name_later(self):
+        self.change_name()
+        self.give_name("mails", "before")
+        self.only_the_loss_is_sent()
+
+    def test_the_ids_are_purged_without_naming_the_queue(self):
+        self.change_name()
+        self.assertIn("deleted 1 row", self.relmq("purge", "ids", "before", "--older-than", "0s", "--yes"))
+        self.only_the_loss_is_sent()
+
+    def test_all_does_not_send_it_either(self):
+        self.change_name()
+        self.only_the_loss_is_sent("--all", "--since", "1h")
+
+    def test_setup_changes_the_name_without_a_broker(self):
+        self.sql("DELETE FROM relmq_layout; DELETE FROM relmq_broker")
+        self.without_broker()
+        self.relmq("setup")
+        self.publish([1], "orders", "")
+        self.consume_until("got", 1)
+        self.sql("DELETE FROM relmq_consumer")
+
+        self.queues({"queue": "orders", "name": "after", "handler": NOTE})
+        self.relmq("purge", "ids", "orders", "--older-than", "0s", "--yes")
+        self.publish([2], "orders", "")
+        self.sql("DELETE FROM message_deferred")
+        self.only_the_loss_is_sent()
+
+    def test_older_defaults_still_send_what_was_lost_before_the_change(self):
+        self.configure(defaults="0.6")
+        self.publish([0], "orders", "")
+        self.purge()
+        self.change_name()
+        self.assertIn("m0\nm2\n", self.relmq("resend", "--queue", "orders", "--yes"))
+
+
 class WithTheAudit(Subscribers):
     audits = True
 
