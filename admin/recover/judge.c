@@ -54,8 +54,13 @@ static relmq__resend_verdict by_memory(
 
 	if (is_given_up && !r->with_given_up)
 		return GIVEN_UP;
-	if (!r->all && (receiver == NULL || receiver->to.inbox == NULL || receiver->to.watermark.begins_anew))
+
+	bool has_inbox = receiver != NULL && receiver->to.inbox != NULL;
+	if (!r->all && (!has_inbox || receiver->to.watermark.begins_anew))
 		return NOT_COMPARED;
+	if (!has_inbox && relmq__receivers_unanswered(r) != NULL) /* the queue may be the silent service's */
+		return UNANSWERED;
+
 	if (row->created_us < forgotten_by(r, receiver))
 		return receiver != NULL && receiver->to.lacks_retention && !r->all ? NO_RETENTION : TOO_OLD;
 	return receiver == NULL && row->harms_a_queue ? WITHHELD : MISSING;
@@ -98,7 +103,7 @@ relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, rel
 	for (size_t i = 0; i < r->pair_count; i++)
 		r->pairs[i].verdict = by_place(r, &r->pairs[i], &r->places[i]);
 	if (code == RELMQ_OK && receiver != NULL && receiver->to.answer.service != NULL)
-		ask_service(r, receiver, names);
+		ask_service(r, receiver, r->all ? NULL : names);
 	else if (code == RELMQ_OK && !r->all)
 		code = relmq__where_renamed(&r->finder, r->places, r->pair_count, names, err);
 

@@ -88,7 +88,9 @@ static relmq_code add_service(relmq__resender *r, relmq__service_answer *summary
 /* A silent service fails the command, so the services are asked only if they may consume a message that is sent. */
 static bool needs_services(const relmq__resender *r)
 {
-	if (r->settings->broker == RELMQ__BROKER_NONE || r->all)
+	if (r->settings->broker == RELMQ__BROKER_NONE)
+		return false;
+	if (r->all && r->settings->defaults < RELMQ__DEFAULTS_0_7) /* scripts may run --all while a service is down */
 		return false;
 	return r->queue == NULL || r->receiver_count == 0 || r->why_exchange != NULL;
 }

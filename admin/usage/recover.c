@@ -20,7 +20,7 @@ const relmq__option relmq__usage_resend_options[] = {
 	    .max = RELMQ__NAME_ARG_MAX },
 	{ "--since", "DURATION", .help = "only messages that were sent in this time, such as 6h",
 	    .takes = RELMQ__TAKES_DURATION, .min = 1 },
-	{ "--all", .help = "do not ask the inbox, which is in another database; needs --since" },
+	{ "--all", .help = "also messages that are done, or whose inbox relmq cannot ask; needs --since" },
 	{ "--given-up",
 	    .help = "also those that relmq acknowledge has given up; before defaults 0.6, only --missing needs this" },
 	RELMQ__YES_OPTION,

@@ -256,6 +256,24 @@ class Faults(Pair):
         for line in "m3\n1 of 1 ", "1 are left alone: the inbox may have forgotten", "1 have taken effect under":
             self.assertIn(line, said)
 
+    def test_resend_all_goes_by_the_retention_of_the_other_service(self):
+        self.its["consumer"] |= {"inbox_retention": "2d", "parking_age": "0s"}
+        consumer = self.at_stock("relmq-consumer")
+        self.serve()
+        self.until_logged(consumer, "consuming")
+        self.stop(consumer)
+        self.publish([1, 2])
+        self.publish([3, 4], "shop", "order.placed")
+        self.sql("UPDATE message_outbox SET created_at = NOW() - INTERVAL 3 DAY WHERE msg_id IN ('m1', 'm3')")
+        everything = "resend", "--all", "--since", "1h"
+        self.assertIn("sends 4 ", self.relmq(*everything))
+
+        self.configure(defaults="0.7")
+        self.assertRegex(self.answered(*everything), r"\Am2\nm4\n(.*\n)*.*sends 2 ")
+
+        self.stop(self.its_serve)
+        self.assertRegex(self.relmq(*everything, "--yes", status=1), "4 are left alone: their service(.*\n)*.*sends 0 ")
+
     def test_resend_judges_an_event_for_each_queue_by_itself(self):
         """Both queues lack the events, but stock has done one under a former name."""
         self.configure(consumer={"queues": [{"queue": "orders", "handler": HANDLER,
