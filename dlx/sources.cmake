@@ -34,6 +34,7 @@ set(relmq_parked_sources # of relmq-dlx and of relmq
     dlx/commands/watch.c
     dlx/operate/edit.c
     dlx/operate/mover.c
+    dlx/operate/risk.c
     dlx/table/failure_updates.c
     dlx/table/row_replay.c)
 list(APPEND relmq_admin_sources

@@ -53,7 +53,9 @@ static const relmq__option replay_options[] = {
 	    .max = 1000000 },
 	{ "--verbose", .help = "name all messages, not only the first 100" },
 	{ "--edit", "FILE", .help = "for one ID: take the body from FILE", .offer = RELMQ__OFFER_FILE },
-	{ "--force", .help = "with --edit, also take a body that is empty, invalid or not compressed" },
+	{ "--force",
+	    .help = "with --edit, also take a body that is empty, invalid or not compressed; with defaults 0.7, also "
+	            "replay messages whose effect could be repeated or lost" },
 	{ "--header", "NAME=VALUE", .help = "for one ID: set a header; may be repeated" },
 	{ "--no-header", "NAME", .help = "for one ID: remove a header; may be repeated" },
 	RELMQ__WHY_OPTION,

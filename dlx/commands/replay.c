@@ -3,15 +3,16 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "base/cell.h"
 #include "base/clock.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
 #include "dlx/operate/mover.h"
+#include "dlx/operate/risk.h"
 #include "program/action.h"
 #include "program/table.h"
-#include "records/retention.h"
 
 enum { SAY_ROWS = 100 };
 
@@ -22,9 +23,12 @@ typedef struct replay_job {
 	relmq__edit edit;
 	relmq__buf body;
 	bool yes, verbose;
-	const char *queue; /* the work queue that `kept` is about */
-	relmq__retention kept;
-	int64_t exceeded_ms; /* the retention that the last message counted in `forgotten` has exceeded */
+	bool refuses_risks;
+	const char *queue; /* the work queue that `facts` are about */
+	relmq__risk_facts facts;
+	relmq_error unread;             /* why `facts` could not be read */
+	uint64_t at_risk[RELMQ__RISKS]; /* messages that stay parked for each risk */
+	int64_t exceeded_ms;            /* the retention that the last message counted in `forgotten` has exceeded */
 	uint64_t chosen;
 	uint64_t forgotten, nowhere; /* messages older than inbox_retention; those whose first destination is unknown */
 	relmq__progress_line progress;
@@ -85,7 +89,7 @@ static int take_edit(replay_job *c, const relmq__args *a)
 
 	if (c->mover.edit != NULL && a->operand_count != 1)
 		return relmq__program_misuse("an edit is for one message: name its id");
-	if (action->forced && e->source == NULL)
+	if (action->forced && e->source == NULL && !relmq__refuses_risks(c->selected.rows.settings))
 		return relmq__program_misuse("--force goes with --edit");
 	if (relmq__edit_check(e, &err) != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);
@@ -99,6 +103,7 @@ static int take_options(replay_job *c, const relmq__args *a)
 	const char *to = relmq__args_text(a, "--to"), *routing_key = relmq__args_text(a, "--routing-key");
 	c->yes = relmq__args_has(a, "--yes");
 	c->verbose = relmq__args_has(a, "--verbose");
+	c->refuses_risks = relmq__refuses_risks(c->selected.rows.settings) && !relmq__args_has(a, "--force");
 	c->mover.walk.rate = relmq__args_number(a, "--rate", 0);
 
 	if (to != NULL && !relmq__target_parse(target, to))
@@ -132,6 +137,23 @@ static void print_row(replay_job *c, const relmq__parked *m, const relmq__addres
 	(void) printf("%s\n", forgotten ? "  (older than inbox_retention)" : "");
 }
 
+static uint64_t count_at_risk(const replay_job *c)
+{
+	return c->at_risk[RELMQ__RISK_FORGOTTEN] + c->at_risk[RELMQ__RISK_SHARED_KEY];
+}
+
+/* Names a message that stays for its risk, so that a person can check its effect. */
+static void print_kept(replay_job *c, const relmq__parked *m)
+{
+	if (count_at_risk(c) > SAY_ROWS && !c->verbose)
+		return;
+
+	relmq__progress_line_clear(&c->progress);
+	(void) printf("stays parked  ");
+	relmq__cell_print_whole(stdout, m->id, strlen(m->id));
+	(void) printf("\n");
+}
+
 static void print_edit(const relmq__buf *what)
 {
 	(void) printf("  edited: ");
@@ -139,30 +161,38 @@ static void print_edit(const relmq__buf *what)
 	(void) printf("\n");
 }
 
-/* Reads how long the inbox keeps the ids of `c->queue`. Without a database, the configured time counts. */
-static void read_retention(replay_job *c)
+/* Reads the facts about the queues that the messages of the walk's work queue go to. The command works without a
+ * database too. */
+static relmq_code read_facts(replay_job *c, relmq_error *err)
 {
 	relmq__parked_rows *rows = &c->selected.rows;
+	const relmq__target *to = &c->mover.walk.to;
 	relmq_error ignored;
-	c->kept.ms = rows->settings->consumer.inbox_retention_ms;
-	if (c->selected.no_database)
-		return;
+	c->queue = c->mover.walk.queue;
 
-	relmq_code code = rows->db.mysql != NULL ? RELMQ_OK : relmq__parked_rows_open(rows, &ignored);
-	if (code == RELMQ_OK)
-		(void) !relmq__retention_read(&rows->db, rows->settings, c->queue, &c->kept, &ignored);
+	bool has_database = !c->selected.no_database;
+	if (has_database && rows->db.mysql == NULL)
+		has_database = relmq__parked_rows_open(rows, &ignored) == RELMQ_OK;
+
+	bool names_queue = to->kind == RELMQ__TO_EXCHANGE && to->exchange[0] == '\0' && to->routing_key != NULL;
+	bool reaches_others = to->kind != RELMQ__TO_WORK && !names_queue;
+	return relmq__risk_read(&c->facts, has_database ? &rows->db : NULL, rows->settings,
+	    names_queue ? to->routing_key : c->queue, reaches_others, err);
 }
 
-/* Whether the message is older than its queue's retention; without the database, than the configured retention. */
+static relmq__risk risk_of(const replay_job *c, const relmq__parked *m)
+{
+	int64_t written_s = m->age_s >= 0 ? (int64_t) time(NULL) - m->age_s : -1;
+	return relmq__risk_of(&c->facts, m->id, written_s);
+}
+
+/* Whether the message is older than the retention, which gets it a warning if it is replayed. */
 static bool is_forgotten(replay_job *c, const relmq__parked *m)
 {
-	if (c->queue != c->mover.walk.queue) {
-		c->queue = c->mover.walk.queue;
-		read_retention(c);
-	}
-
-	bool forgotten = c->kept.ms > 0 && m->age_s > c->kept.ms / 1000;
-	c->exceeded_ms = forgotten ? c->kept.ms : c->exceeded_ms;
+	int64_t kept_ms = c->facts.kept.ms;
+	bool forgotten = kept_ms > 0 && m->age_s > kept_ms / 1000;
+	if (forgotten)
+		c->exceeded_ms = kept_ms;
 	return forgotten;
 }
 
@@ -178,6 +208,18 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 
 	if (!relmq__target_address(&c->mover.walk.to, m, c->mover.walk.queue, &to)) {
 		c->nowhere++;
+		return RELMQ__KEEP;
+	}
+
+	if (c->queue != c->mover.walk.queue)
+		c->unread.code = read_facts(c, &c->unread);
+	if (c->refuses_risks && c->unread.code != RELMQ_OK)
+		return RELMQ__ENOUGH;
+
+	relmq__risk risk = c->refuses_risks ? risk_of(c, m) : RELMQ__RISK_NONE;
+	if (risk != RELMQ__RISK_NONE) {
+		c->at_risk[risk]++;
+		print_kept(c, m);
 		return RELMQ__KEEP;
 	}
 
@@ -229,6 +271,11 @@ static void print_sum(const replay_job *c)
 		(void) relmq__program_fail("%llu message(s) stay: where they were first published is not known; --to"
 		                           " queue:NAME takes them",
 		    (unsigned long long) c->nowhere);
+
+	for (relmq__risk risk = RELMQ__RISK_FORGOTTEN; risk < RELMQ__RISKS; risk++)
+		if (c->at_risk[risk] > 0)
+			(void) relmq__program_fail("%llu message(s) stay: %s; --force replays them",
+			    (unsigned long long) c->at_risk[risk], relmq__risk_text(risk));
 }
 
 static int finish(replay_job *c, relmq_code code, const relmq_error *err)
@@ -243,6 +290,11 @@ static int finish(replay_job *c, relmq_code code, const relmq_error *err)
 		return relmq__program_fail(
 		    "%s%s", err->text, w->refusals || w->seen == 0 ? "" : "; the rest stays parked: run it again");
 
+	if (c->refuses_risks && c->unread.code != RELMQ_OK)
+		return relmq__program_fail(
+		    "the rest stays parked, because the inbox cannot be asked: %s; --force replays anyway",
+		    c->unread.text);
+
 	bool all = w->seen == w->there && (!c->yes || w->replayed + w->refused == c->chosen);
 	if (*w->stop && !all) {
 		(void) relmq__program_fail("stopped; the rest stays parked");
@@ -250,7 +302,7 @@ static int finish(replay_job *c, relmq_code code, const relmq_error *err)
 	}
 
 	int missing = relmq__selector_tell_missing(&c->selected, w);
-	return c->nowhere > 0 ? RELMQ__EXIT_FAILED : missing;
+	return c->nowhere + count_at_risk(c) > 0 ? RELMQ__EXIT_FAILED : missing;
 }
 
 int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
@@ -276,6 +328,7 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 
 	status = relmq__command_action_end(&c.command, finish(&c, code, &err), &err);
 	relmq__mover_free(&c.mover);
+	relmq__risk_free(&c.facts);
 	relmq__buf_free(&c.body);
 	return status;
 }

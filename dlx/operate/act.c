@@ -2,17 +2,16 @@
  * first the rows and then the queue. */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/error.h"
 #include "base/log.h"
 #include "dlx/operate/catalog.h"
 #include "dlx/operate/mover.h"
+#include "dlx/operate/risk.h"
 #include "dlx/parking/decided.h"
 #include "dlx/parking/resend.h"
 #include "dlx/table/parked_json.h"
 #include "dlx/table/row_walk.h"
-#include "records/retention.h"
 
 static relmq__edit edit_of(const relmq__action *a)
 {
@@ -24,9 +23,9 @@ static relmq__edit edit_of(const relmq__action *a)
 typedef struct parked_search {
 	relmq__selection *selection;
 	const relmq__action *action;
-	int64_t forgotten_before_s; /* the inbox may have purged the ids of messages written earlier */
-	uint64_t forgotten;
-	relmq_error edit; /* why the edit cannot be made */
+	relmq__risk_facts facts;        /* empty for a drop */
+	uint64_t at_risk[RELMQ__RISKS]; /* counts the chosen messages */
+	relmq_error edit;               /* why the edit cannot be made */
 } parked_search;
 
 /* Tries the edit on a copy of the message, so that a preview refuses what the run would refuse. */
@@ -59,7 +58,7 @@ static void choose_one(void *arg, const char *queue, const relmq__found *m)
 	        m->parts[RELMQ__FOUND_ID].bytes, m->parts[RELMQ__FOUND_REASON].bytes))
 		return;
 
-	c->forgotten += m->written_s >= 0 && m->written_s < c->forgotten_before_s;
+	c->at_risk[relmq__risk_of(&c->facts, m->parts[RELMQ__FOUND_ID].bytes, m->written_s)]++;
 	if (c->action->kind == RELMQ__ACT_EDIT && c->selection->found.count == 1)
 		try_edit(c, m);
 }
@@ -75,16 +74,22 @@ static relmq_code check_broker(const relmq__catalog *catalog, relmq__db *db, rel
 	return code;
 }
 
+/* The page cannot overrule this refusal, because the effects must first be checked outside relmq. */
+static relmq_code check_risks(const parked_search *c, relmq_error *err)
+{
+	for (relmq__risk risk = RELMQ__RISK_FORGOTTEN; risk < RELMQ__RISKS; risk++)
+		if (c->at_risk[risk] > 0)
+			return relmq__fail(err, RELMQ_EINVAL, 0, "%llu message(s) need relmq parked replay --force: %s",
+			    (unsigned long long) c->at_risk[risk], relmq__risk_text(risk));
+	return RELMQ_OK;
+}
+
 relmq_code relmq__catalog_choose(
     relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
 {
-	relmq__retention kept = { 0 };
-	if (a->queue != NULL && a->kind != RELMQ__ACT_DROP)
-		(void) !relmq__retention_read(
-		    db, relmq__catalog_settings(catalog), a->queue, &kept, &(relmq_error){ 0 });
-
+	const relmq__settings *settings = relmq__catalog_settings(catalog);
 	bool edits = a->kind == RELMQ__ACT_EDIT;
-	parked_search c = { selection, a, .forgotten_before_s = kept.ms > 0 ? time(NULL) - kept.ms / 1000 : 0 };
+	parked_search c = { selection, a, .edit = RELMQ_ERROR_INIT };
 	relmq__search s = { a->queue, .handles = a->items, .handle_count = a->item_count, .whole = edits,
 		.found = choose_one, .arg = &c };
 	if (a->queue == NULL || (edits && (a->item_count != 1 || a->body == NULL)))
@@ -96,8 +101,14 @@ relmq_code relmq__catalog_choose(
 	}
 
 	relmq_code code = a->kind == RELMQ__ACT_DROP ? RELMQ_OK : check_broker(catalog, db, err);
+	if (code == RELMQ_OK && a->kind != RELMQ__ACT_DROP)
+		code = relmq__risk_read(&c.facts, db, settings, a->queue, false, err);
 	if (code == RELMQ_OK)
 		code = relmq__catalog_search(catalog, db, &s, err);
+	relmq__risk_free(&c.facts);
+
+	if (code == RELMQ_OK && relmq__refuses_risks(settings))
+		code = check_risks(&c, err);
 	if (code == RELMQ_OK && c.edit.code != RELMQ_OK)
 		return relmq__fail(err, c.edit.code, 0, "%s", c.edit.text);
 
@@ -109,11 +120,11 @@ relmq_code relmq__catalog_choose(
 
 	if (p != NULL && s.note[0] != '\0')
 		(void) snprintf(p->warning, sizeof(p->warning), "%.319s", s.note);
-	else if (p != NULL && c.forgotten > 0)
+	else if (p != NULL && c.at_risk[RELMQ__RISK_FORGOTTEN] > 0)
 		(void) snprintf(p->warning, sizeof(p->warning),
 		    "%llu message(s) are older than consumer.inbox_retention: the inbox may have forgotten that one had its"
 		    " effect, and then it has it again",
-		    (unsigned long long) c.forgotten);
+		    (unsigned long long) c.at_risk[RELMQ__RISK_FORGOTTEN]);
 	return code;
 }
 

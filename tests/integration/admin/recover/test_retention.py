@@ -209,3 +209,83 @@ class Retention(Shop):
         self.assertIn("older than consumer.inbox_retention", self.page("/preview?do=replay&all=1&queue=orders"))
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")
         self.until_logged(self.start("relmq-dlx", "watch"), "older than consumer.inbox_retention")
+
+
+class Replays(Shop):
+    """With defaults 0.7, a parked message stays if the inbox may have forgotten that a copy of it took effect."""
+    consume, keep = Retention.consume, Retention.keep
+
+    def setUp(self):
+        super().setUp()
+        self.configure(defaults="0.7")
+
+    def park(self, *days):
+        for age in days:
+            self.sql(f"INSERT INTO message_parked SET queue = 'orders', msg_id = 'm{age}',"
+                     f" payload = JSON_OBJECT('n', {age}),"
+                     " headers = JSON_OBJECT('x-relmq-exchange', 'events', 'x-relmq-routing-key', 'placed'),"
+                     f" properties = JSON_OBJECT('timestamp', UNIX_TIMESTAMP() - {age} * 86400),"
+                     f" published_at = {DAYS_AGO % age}")
+
+    def parked(self):
+        return self.sql("SELECT msg_id FROM message_parked WHERE replayed_at IS NULL ORDER BY id").split()
+
+    def test_a_message_beyond_the_retention_needs_force(self):
+        self.consume("2d")
+        self.park(1, 3)
+        said = self.relmq("parked", "replay", "--yes", status=1)
+        self.assertIn("stays parked  m3\n", said)
+        self.assertRegex(said, r"1 message\(s\) stay: the inbox may have forgotten .*--force replays them")
+        self.assertEqual(self.parked(), ["m3"])
+
+        self.relmq("parked", "replay", "--yes", "--force")
+        self.consume_until("effects", 2)
+
+    def test_without_the_database_the_configured_retention_counts(self):
+        self.keep("2d")
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload, created_at)"
+                 f" VALUES ('orders', 'm3', 'no JSON', {DAYS_AGO % 3})")
+        self.send([1])
+        self.consume_until("message_failure WHERE state = 2", 1)
+        no_database = {"mysql": {"database": self.name + "_missing"}}
+        self.until(lambda: "1 message(s) stay" in self.call("relmq-dlx", "replay", "--yes", config=no_database,
+                                                            status=(0, 1)))
+
+    def test_a_shorter_retention_of_the_past_counts(self):
+        self.consume("2d")
+        self.consume("30d")
+        self.park(1, 3)
+        self.refused("1 message(s) stay", "parked", "replay", "--yes")
+        self.assertEqual(self.parked(), ["m3"])
+
+    def test_a_change_of_the_name_counts(self):
+        self.consume("30d", name="before")
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
+        self.consume("30d", name="after")
+        self.park(1, 3)
+        self.refused("1 message(s) stay", "parked", "replay", "--yes")
+        self.assertEqual(self.parked(), ["m3"])
+
+    def test_the_queues_that_the_replay_reaches_count(self):
+        events = [{"exchange": "events", "routing_key": "#"}]
+        self.consume("2d", "mails", bindings=events)
+        self.consume("30d", bindings=events)
+        self.park(3)
+        for destination in "origin", "exchange:events", "queue:mails":
+            self.refused("1 message(s) stay", "parked", "replay", "--to", destination, "--yes")
+        self.relmq("parked", "replay", "--yes")
+
+    def test_nothing_is_replayed_while_the_inbox_cannot_be_asked(self):
+        self.consume("30d")
+        self.park(1)
+        with self.session() as other:
+            other.sql("LOCK TABLES message_inbox WRITE")
+            self.refused("the inbox cannot be asked", "parked", "replay", "--yes")
+        self.assertEqual(self.parked(), ["m1"])
+
+    def test_the_page_refuses_a_replay_but_no_drop(self):
+        self.consume("2d")
+        self.park(3)
+        self.serve_actions()
+        self.assertIn("relmq parked replay --force", self.page("/preview?do=replay&all=1&queue=orders"))
+        self.assertNotIn("--force", self.page("/preview?do=drop&all=1&queue=orders"))

@@ -277,6 +277,47 @@ class Edits(ByHttp, Orders):
         self.assertEqual(self.sql(EFFECTS), "42:placed:b,43:placed:a")
 
 
+class SharedKeys(ByHttp, Orders):
+    """a and c are parked. b has been called with the key of a, which the service would now take for a repeat."""
+
+    def begin(self, gate_of_b="open"):
+        self.configure(defaults="0.7")
+        self.use()
+        consumer = self.consumer()
+        self.run_each(message("a", 42, gate="missing", refund=1), message("b", 42, gate=gate_of_b, refund=2),
+                      message("c", 43, gate="missing", refund=3))
+        self.stop(consumer)
+        self.assertEqual(self.sql(CALLS), "a as a,b as a,c as c")
+
+    def replay(self, *words, status=0):
+        return self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", *words, status=status)
+
+    def test_a_replay_is_refused_after_once_per_has_changed(self):
+        self.begin()
+        self.use(once_per="payload.refund")
+        self.assertIn("1 message(s) stay: an earlier once_per", self.replay(status=1))
+        self.assertEqual(list(self.parked()), ["a"])
+
+        self.replay("--force")
+        self.assertEqual(self.parked(), {})
+
+    def test_an_edit_is_refused_after_once_per_is_removed(self):
+        self.begin()
+        self.use(once_per=None)
+        (self.folder / "body.json").write_text(json.dumps({"order": 44, "gate": "open"}))
+        self.assertIn("an earlier once_per", self.replay("--edit", "body.json", "a", status=1))
+
+    def test_both_messages_of_a_key_stay_after_the_handlers_kind_has_changed(self):
+        self.begin("missing")
+        self.use(handler={"kind": "sql", "statements": [STORE]})
+        self.replay(status=1)
+        self.assertEqual(sorted(self.parked()), ["a", "b"])
+
+    def test_the_same_once_per_needs_no_force(self):
+        self.begin()
+        self.replay()
+
+
 class CloudEvents(ByHttp, Orders):
     servers = ("mysql",)
 

@@ -1,0 +1,93 @@
+/* dlx/operate/risk.c - reads what a queue's inbox remembers, and which parked messages share an idempotency key. */
+#include "dlx/operate/risk.h"
+
+#include <assert.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/error.h"
+#include "base/hash.h"
+#include "records/failure_table.h"
+#include "records/inbox.h"
+
+/* once_per gives all calls for one step the same idempotency key. While the queue has that once_per and an external
+ * handler, the consumer gives a new key to a replay that is for another step. After a change, it keeps the old key.
+ * The subquery reads all ids of the queue, but only if a parked message was called under another once_per. */
+static relmq_code read_shared_keys(
+    relmq__idset *ids, relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err)
+{
+	bool chooses_keys = entry->once_per != NULL && relmq__handler_kind_is_external(entry->handler.kind);
+	MYSQL_RES *rows = NULL;
+
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT i.msg_id FROM message_failure f FORCE INDEX (state)"
+	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.consumer = f.consumer AND i.msg_id = f.msg_id"
+	    " WHERE f.queue = %s:bytes AND f.state IN (%d, %d, %d) AND i.state = " RELMQ__SQL_INBOX_PROCESSING
+	    " AND IF(i.once_per_hash <> CRC32(%s:bytes), i.idempotency_key IS NOT NULL OR i.msg_id IN"
+	    " (SELECT idempotency_key FROM message_inbox WHERE consumer = %s:bytes AND idempotency_key IS NOT NULL),"
+	    " FALSE)",
+	    entry->queue, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_REPLAYED, RELMQ__FAILURE_DROPPED,
+	    chooses_keys ? entry->once_per : "", entry->name);
+	if (code != RELMQ_OK)
+		return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+
+	bool has_room = relmq__idset_init(ids, (size_t) mysql_num_rows(rows));
+	for (MYSQL_ROW row; has_room && (row = mysql_fetch_row(rows)) != NULL;)
+		has_room = relmq__idset_add(ids, relmq__hash(row[0], strlen(row[0])));
+
+	mysql_free_result(rows);
+	return has_room ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s, const char *queue,
+    bool reaches_others, relmq_error *err)
+{
+	relmq__risk_free(facts);
+	facts->kept.ms = s->consumer.inbox_retention_ms;
+	if (db == NULL)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__retention_read(db, s, reaches_others ? "" : queue, &facts->kept, err);
+	if (!relmq__refuses_risks(s)) { /* the warning goes by the retention alone, and is no reason to fail */
+		facts->kept.forgotten_us = 0;
+		return RELMQ_OK;
+	}
+
+	const relmq__consumer_queue *entry = relmq__settings_consumed(s, queue);
+	if (code == RELMQ_OK && entry != NULL)
+		code = read_shared_keys(&facts->shared_keys, db, entry, err);
+	return code;
+}
+
+void relmq__risk_free(relmq__risk_facts *facts)
+{
+	relmq__idset_free(&facts->shared_keys);
+	*facts = (relmq__risk_facts){ 0 };
+}
+
+static bool may_be_forgotten(const relmq__retention *kept, int64_t written_s)
+{
+	if (written_s < 0)
+		return false;
+	if (written_s < (kept->forgotten_us + 999999) / 1000000)
+		return true;
+	return kept->ms > 0 && (int64_t) time(NULL) - written_s > kept->ms / 1000;
+}
+
+relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64_t written_s)
+{
+	if (facts->shared_keys.count > 0 && relmq__idset_has(&facts->shared_keys, relmq__hash(id, strlen(id))))
+		return RELMQ__RISK_SHARED_KEY;
+	return may_be_forgotten(&facts->kept, written_s) ? RELMQ__RISK_FORGOTTEN : RELMQ__RISK_NONE;
+}
+
+const char *relmq__risk_text(relmq__risk risk)
+{
+	assert(risk == RELMQ__RISK_FORGOTTEN || risk == RELMQ__RISK_SHARED_KEY);
+
+	if (risk == RELMQ__RISK_FORGOTTEN)
+		return "the inbox may have forgotten that they took effect (consumer.inbox_retention, or a changed"
+		       " \"name\"); check that the effects are missing";
+	return "an earlier once_per gave other messages the same idempotency key, so a replay may do nothing; send a"
+	       " missing effect under a new id";
+}
