@@ -111,6 +111,8 @@ void relmq__setup_review_guards(relmq__setup *setup);
 
 /* --- names.c --------------------------------------------------------------------------------- */
 
+/** Fails if a consumer of the file would refuse to change a queue's name. Needs the session. */
+RELMQ_CHECK relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err);
 /** Says which queues share a name in the inbox, and which seem to be renamed without keeping theirs. */
 void relmq__setup_tell_of_names(const relmq__setup *setup);
 /** With RabbitMQ a queue's first consumer records its name. But a shared name must be known also if a deploy is rolled

@@ -158,12 +158,15 @@ static bool read_rows(relmq__setup *setup)
 	return false;
 }
 
-static bool suits_open_sagas(relmq__setup *setup)
+/* Does the file suit the sagas and the parked messages that exist? */
+static bool suits_open_work(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
 		code = relmq__sagas_fit(&setup->db, setup->settings, false, &err);
+	if (code == RELMQ_OK)
+		code = relmq__setup_check_names(setup, &err);
 	if (code == RELMQ_OK)
 		return true;
 
@@ -223,7 +226,7 @@ static bool set_up(relmq__setup *setup, const relmq__args *a)
 		return false;
 	(void) fflush(stdout);
 
-	if (!suits_open_sagas(setup))
+	if (!suits_open_work(setup))
 		return false;
 
 	if (s->broker == RELMQ__BROKER_NONE) {

@@ -4,6 +4,7 @@
 
 #include "admin/setup/broker.h"
 #include "program/program.h"
+#include "records/name_change.h"
 #include "records/queue_write.h"
 #include "records/retention.h"
 
@@ -55,6 +56,29 @@ void relmq__setup_tell_of_names(const relmq__setup *setup)
 		else
 			warn_of_rename(setup, q);
 	}
+}
+
+/* Without a broker, setup may change a queue's name itself. Otherwise the consumer's start does, and this check lets a
+ * deploy fail before the old consumers are stopped. */
+relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err)
+{
+	const relmq__settings *s = setup->settings;
+	const relmq__consumer_settings *c = &s->consumer;
+	relmq__queue_rows rows;
+	relmq_code code = relmq__queue_rows_read(&setup->db, &rows, err);
+
+	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
+		const relmq__queue_row *row = relmq__queue_rows_find(&rows, q->queue);
+		if (row == NULL || row->inbox[0] == '\0' || strcmp(row->inbox, q->name) == 0)
+			continue;
+
+		bool has_vhost = row->vhost[0] != '\0' && s->broker != RELMQ__BROKER_NONE;
+		if (!has_vhost || strcmp(row->vhost, s->rabbitmq.vhost) == 0)
+			code = relmq__name_change_check(&setup->db, s, q, row->inbox, err);
+	}
+
+	relmq__queue_rows_free(&rows);
+	return code;
 }
 
 relmq_code relmq__setup_inherit_retention(relmq__setup *setup, const relmq__consumer_queue *q, relmq_error *err)

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "consumer/worker/agreement_parts.h"
 #include "db/literal.h"
+#include "records/name_change.h"
 
 enum { STEADY_ROUNDS = 5 }; /* rounds before an agreed value falls: whoever raised it may not have reported yet */
 
@@ -48,6 +49,10 @@ relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_err
 		    "queue %.60s: messages wait in message_deferred under the name %.60s: keep that \"name\" until they"
 		    " are done, then stop all consumers and change it",
 		    queue, was);
+
+	relmq_code code = relmq__name_change_check(s->db, s->a->settings, s->q->settings, was, err);
+	if (code != RELMQ_OK)
+		return code;
 
 	LOG_WARN("worker", "queue %s: its name changes from %s to %s, so copies of earlier messages would run again",
 	    queue, was, s->q->consumer);

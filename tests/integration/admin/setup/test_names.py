@@ -1,0 +1,92 @@
+"""With defaults 0.7, a queue keeps its `name` while a parked message or a saga needs its ids."""
+
+from tests.rig import Case, quick
+
+HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects VALUES (:payload.n)"]}
+
+
+def queue(name, /, **keys):
+    return {"queue": name, "handler": HANDLER} | keys
+
+
+def consumer(*queues):
+    return {"consumer": {"queues": list(queues)}}
+
+
+class Names(Case):
+    def prepare(self):
+        self.sql("CREATE TABLE effects (n INT)")
+        self.configure(defaults="0.7")
+        if "rabbitmq" not in self.servers:
+            self.without_broker()
+
+    def run_until(self, config, routing_key, payload, read):
+        self.call("relmq", "setup", config=config)
+        self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES (%s, %s)", routing_key, payload)
+        daemon = self.start("relmq", "run", config=config)
+        self.until(read)
+        self.stop(daemon)
+
+    def refused(self, config, text):
+        self.assertIn(text, self.call("relmq", "setup", config=config, status=1))
+        self.assertIn(text, self.call("relmq-consumer", config=config, status=2))
+
+    def accepted(self, config):
+        self.call("relmq", "setup", config=config)
+        self.until_logged(self.start("relmq-consumer", config=config), "consuming")
+        self.until_sql("SELECT COUNT(*) FROM relmq_layout WHERE inbox = 'new'", 1)
+
+
+class Parked(Names):
+    OLD, NEW = consumer(queue("orders")), consumer(queue("orders", name="new"))
+
+    def setUp(self):
+        super().setUp()
+        self.run_until(self.OLD, "orders", "no JSON", lambda: self.sql("SELECT 1 FROM message_failure"))
+        self.until(lambda: self.capture("relmq", "parked", "export", config=self.OLD).stdout)
+
+    def test_the_name_changes_when_nothing_is_parked(self):
+        self.refused(self.NEW, "a parked message could take effect twice")
+        self.call("relmq", "parked", "drop", "--queue", "orders", "--all", "--yes", "1", config=self.OLD)
+        self.accepted(self.NEW)
+
+    def test_older_defaults_refuse_nothing(self):
+        self.accepted(self.NEW | {"defaults": "0.6"})
+
+
+class ParkedWithoutBroker(Parked):
+    servers = ("mysql",)
+
+
+class SilentBroker(Names):
+    def test_the_name_stays_while_the_parked_messages_cannot_be_counted(self):
+        self.run_until(Parked.OLD, "orders", '{"n": 1}', lambda: self.sql("SELECT 1 FROM effects"))
+        said = self.call("relmq-consumer", config=Parked.NEW | {"rabbitmq": {"port": self.dead_port}}, status=1)
+        self.assertIn("cannot tell whether messages are parked", said)
+        self.assertEqual(self.sql("SELECT inbox FROM relmq_layout"), "orders")
+
+
+class Sagas(Names):
+    servers = ("mysql",)
+
+    @quick
+    def test_a_participant_that_cannot_see_the_sagas_keeps_both_names(self):
+        command, undo = queue("pay"), queue("refund", undoes="pay")
+        for effects, routing_key in enumerate(("pay", "refund"), 1):
+            self.run_until(consumer(command, undo), routing_key, '{"n": 1}',
+                           lambda: self.number("SELECT COUNT(*) FROM effects") == effects)
+        self.refused(consumer(command | {"name": "new"}, undo), "a saga's undo could be lost")
+        self.refused(consumer(command, undo | {"name": "new"}), "a saga's undo could be lost")
+
+    def test_the_queue_of_a_sagas_own_undo_keeps_its_name_until_the_saga_has_ended(self):
+        sagas = {"sagas": [{"name": "order", "queue": "order.saga", "undo": "cancel",
+                            "steps": [{"name": "pay", "command": "pay", "undo": "refund"}]}]}
+        self.call("relmq", "setup", config=consumer(queue("pay"), queue("refund", undoes="pay")))
+        self.run_until(sagas | consumer(queue("cancel")), "order.saga", "{}",
+                       lambda: self.sql("SELECT 1 FROM message_saga"))
+        self.run_until(sagas | consumer(queue("cancel")), "cancel", '{"n": 1}',
+                       lambda: self.sql("SELECT 1 FROM effects"))
+        renamed = sagas | consumer(queue("cancel", name="new"))
+        self.refused(renamed, "a message of an open saga could take effect twice")
+        self.sql("UPDATE message_saga SET state = 4, step = ''")
+        self.accepted(renamed)
