@@ -85,9 +85,13 @@ static bool awaits(const relmq__saga_settings *saga, const char *queue)
 	return found;
 }
 
+/* From defaults 0.7 on, the file's coordinator waits for a paused queue by itself. */
 static void tell_of_sagas(job *j)
 {
 	const relmq__settings *s = j->settings;
+	if (s->defaults >= RELMQ__DEFAULTS_0_7)
+		return;
+
 	for (const relmq__saga_settings *saga = s->sagas; saga < s->sagas + s->saga_count; saga++) {
 		relmq__queue_row row;
 		relmq_error ignored;

@@ -66,6 +66,8 @@ static const char *what_followed(relmq__trace *t, const json_t *entry)
 
 	if (json_is_true(json_object_get(entry, "ignored")))
 		return "; this answer was not awaited";
+	if (strcmp(sent, "time-out") == 0 && member(t, entry, "reason")[0] != '\0')
+		return "; the wait begins again";
 	if (strcmp(sent, "time-out") == 0)
 		return "; the time-out was itself late, so the wait begins again";
 

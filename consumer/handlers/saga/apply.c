@@ -90,15 +90,25 @@ static void cancel_timeout(relmq__saga *s)
 	s->due_us = 0;
 }
 
+/* The awaited step in the plan. For the saga's own undo, the plan itself has `undo` and `within_ms`. */
+static const json_t *awaited_plan(const relmq__saga *s)
+{
+	return s->at >= 0 ? relmq__saga_step_in(s->plan, s->at) : s->plan;
+}
+
+static int64_t within_us(const relmq__saga *s)
+{
+	return relmq__saga_number(awaited_plan(s), "within_ms") * 1000;
+}
+
 static void set_timeout(relmq__saga *s)
 {
-	const json_t *limits = s->at >= 0 ? relmq__saga_step_in(s->plan, s->at) : s->plan;
 	relmq__saga_event event = s->state == RELMQ__SAGA_RUNNING ? RELMQ__SAGA_ON_LATE : RELMQ__SAGA_ON_UNDO_LATE;
 
 	if (relmq__uuid7(s->timeout.id) != 0)
 		s->failed = true;
 	s->timeout_id = s->timeout.id;
-	s->due_us = s->now_us + relmq__saga_number(limits, "within_ms") * 1000;
+	s->due_us = s->now_us + within_us(s);
 
 	s->timeout.queue = relmq__saga_text(s->plan, "queue");
 	s->timeout.headers = json_pack("{ss}", RELMQ__SAGA_H_ANSWER, relmq__saga_event_name(event));
@@ -304,9 +314,22 @@ static bool tells_of_outage(const relmq__saga *s)
 	    s->now_us - s->due_us > relmq__saga_number(s->plan, "grace_ms") * 1000;
 }
 
+const char *relmq__saga_needed_queue(const relmq__saga *s)
+{
+	if (s->state == RELMQ__SAGA_UNDOING)
+		return relmq__saga_text(awaited_plan(s), "undo");
+	if (s->state == RELMQ__SAGA_RUNNING && !relmq__saga_flag(awaited_plan(s), "optional"))
+		return relmq__saga_text(awaited_plan(s), "command");
+	return "";
+}
+
+int64_t relmq__saga_waits_since_us(const relmq__saga *s)
+{
+	return s->due_us - within_us(s);
+}
+
 static void renew_timeout(relmq__saga *s)
 {
-	relmq__saga_set(s, s->progress, "renewals", json_integer(relmq__saga_number(s->progress, "renewals") + 1));
 	cancel_timeout(s);
 	set_timeout(s);
 	note_sent(s, "time-out", s->timeout.queue);
@@ -322,10 +345,16 @@ bool relmq__saga_apply(relmq__saga *s)
 	if (s->input.event == RELMQ__SAGA_ON_DONE)
 		note_done(s);
 
-	if (tells_of_outage(s) && relmq__saga_number(s->progress, "renewals") < RENEWALS_MAX)
+	int64_t renewals = relmq__saga_number(s->progress, "renewals");
+	if (s->input.was_paused) {
+		relmq__saga_set_text(s, last_entry(s), "reason", "the queue was paused by hand");
 		renew_timeout(s);
-	else
+	} else if (tells_of_outage(s) && renewals < RENEWALS_MAX) {
+		relmq__saga_set(s, s->progress, "renewals", json_integer(renewals + 1));
+		renew_timeout(s);
+	} else {
 		act(s, action);
+	}
 
 	relmq__saga_set_text(s, last_entry(s), "state", relmq__saga_state_name(s->state));
 	return action != RELMQ__SAGA_IGNORE;

@@ -11,6 +11,7 @@
 #include "base/log_json.h"
 #include "consumer/handlers/factory.h"
 #include "consumer/handlers/saga/parts.h"
+#include "records/queue_row.h"
 #include "settings/settings.h"
 #include "spans/context.h"
 
@@ -19,6 +20,7 @@ enum { GROUP_BYTES = 256 << 10 }; /* bounds the payloads of the messages in one 
 typedef struct coordinator {
 	relmq__handler base;
 	const relmq__saga_settings *kind;
+	bool heeds_pauses;
 } coordinator;
 
 /* The messages whose sagas are locked by one statement, and written by one multi-query. */
@@ -26,6 +28,7 @@ typedef struct group {
 	relmq__saga_input *inputs;
 	size_t count;
 	relmq__saga_store store;
+	relmq__queue_rows queues; /* read at the group's first time-out */
 } group;
 
 static int by_primary_key(const void *a, const void *b)
@@ -147,6 +150,23 @@ static relmq_verdict failed(relmq_delivery *d, const relmq_error *err)
 	return err->code == RELMQ_ETOOBIG ? RELMQ_REJECT : RELMQ_RETRY;
 }
 
+/* A participant cannot answer while its queue is paused by hand, so a time-out does not count if the wait has met a
+ * pause. Otherwise a pause would undo every saga that reaches the step. */
+static relmq_code note_pause(group *g, relmq__saga *s, relmq_error *err)
+{
+	if (!relmq__saga_is_timeout(s->input.event) || strcmp(s->input.message_id, s->timeout_id) != 0)
+		return RELMQ_OK;
+
+	relmq_code code = RELMQ_OK;
+	if (g->queues.all == NULL && !g->queues.unreadable)
+		code = relmq__queue_rows_read(g->store.db, &g->queues, err);
+
+	const relmq__queue_row *row = relmq__queue_rows_find(&g->queues, relmq__saga_needed_queue(s));
+	if (row != NULL)
+		s->input.was_paused = row->pause.since_us != 0 || row->pause.resumed_us > relmq__saga_waits_since_us(s);
+	return code;
+}
+
 /* The transitions run in the order of the messages, and several of one saga work on the same record in memory. */
 static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **ds)
 {
@@ -159,6 +179,10 @@ static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **
 
 	for (size_t i = 0; i < g->count; i++) {
 		relmq__saga *s = saga_with(g, &g->inputs[i]);
+		relmq_code code = c->heeds_pauses ? note_pause(g, s, &err) : RELMQ_OK;
+		if (code != RELMQ_OK)
+			return failed(ds[0], &err);
+
 		if (apply(c, s, ds[i]) != RELMQ_DONE)
 			return RELMQ_REJECT;
 		relmq__saga_store_take(&g->store, s);
@@ -188,6 +212,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 
 	*ran = g.count;
 	relmq__saga_store_free(&g.store);
+	relmq__queue_rows_free(&g.queues);
 	free(g.store.sagas);
 	free(g.inputs);
 	return verdict;
@@ -210,7 +235,8 @@ static void close_coordinator(relmq__handler *base)
 	free(base);
 }
 
-relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_settings *kind, relmq_error *err)
+relmq_code relmq__handler_saga_open(
+    relmq__handler **out, const relmq__saga_settings *kind, bool heeds_pauses, relmq_error *err)
 {
 	static const relmq__handler_ops ops = {
 		.run = run, .run_batch = run_batch, .check = check, .close = close_coordinator
@@ -220,7 +246,7 @@ relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_sett
 	if (c == NULL)
 		return relmq__fail_nomem(err);
 
-	*c = (coordinator){ .base = { .ops = &ops }, .kind = kind };
+	*c = (coordinator){ .base = { .ops = &ops }, .kind = kind, .heeds_pauses = heeds_pauses };
 	*out = &c->base;
 	return RELMQ_OK;
 }
@@ -228,7 +254,8 @@ relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_sett
 static relmq_code open_saga(
     relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
 {
-	return relmq__handler_saga_open(out, relmq__settings_saga(s, q->queue), err);
+	return relmq__handler_saga_open(
+	    out, relmq__settings_saga(s, q->queue), s->defaults >= RELMQ__DEFAULTS_0_7, err);
 }
 
 const relmq__handler_factory relmq__saga_factory = { .open = open_saga };

@@ -35,6 +35,7 @@ typedef struct relmq__saga_input {
 	const char *message_id, *step, *reply; /* NULL: none */
 	char reason[RELMQ__SAGA_REASON_MAX + 1];
 	bool unconfirmed; /* a skip that the participant is not asked to confirm */
+	bool was_paused;  /* a time-out, but the awaited queue was paused by hand during the wait */
 } relmq__saga_input;
 
 /* One saga in memory. It owns its JSON. Texts and bytes are borrowed from the deliveries, the locked rows or the
@@ -103,6 +104,10 @@ void relmq__saga_step_span_encode(const relmq__saga *s, relmq__buf *out);
 
 /* Carries out the actions of common/records/transitions.h in memory. No I/O. */
 
+/** The queue whose answer the saga cannot do without, borrowed; "" if it awaits none, or only an optional step's. */
+const char *relmq__saga_needed_queue(const relmq__saga *s);
+/** When the wait for the current time-out began, by the database's clock. */
+int64_t relmq__saga_waits_since_us(const relmq__saga *s);
 /** Applies s->input, once. False: the input was not awaited. The history still notes a participant's answer. Call
  *  relmq__saga_store_take() before the next call. */
 bool relmq__saga_apply(relmq__saga *s);

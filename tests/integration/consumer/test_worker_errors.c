@@ -175,7 +175,7 @@ Test(worker_errors, a_coordinator_that_cannot_read_its_saga_does_not_ack_an_answ
 	relmq_error err;
 	worker_open(C_HANDLER, "");
 	relmq__handler_close(queue.handler);
-	cr_assert_eq(relmq__handler_saga_open(&queue.handler, &kind, &err), RELMQ_OK);
+	cr_assert_eq(relmq__handler_saga_open(&queue.handler, &kind, true, &err), RELMQ_OK);
 	cr_assert(relmq__msg_edit_headers(give("s", "")->msg, saga_headers, 3, NULL, 0));
 	expect_end("done", "done=s answers=late"); /* the step's time-out waits in the outbox */
 
