@@ -123,6 +123,12 @@ bool relmq__setup_record_shared_names(relmq__setup *setup);
 RELMQ_CHECK relmq_code relmq__setup_inherit_retention(
     relmq__setup *setup, const relmq__consumer_queue *q, relmq_error *err);
 
+/* --- sagas.c --------------------------------------------------------------------------------- */
+
+/** Fails if a saga's retention is shorter than a participant's inbox_retention, as far as the file or the database
+ *  tells. Before defaults 0.7, only warns. Needs the session. */
+RELMQ_CHECK relmq_code relmq__setup_check_saga_retentions(relmq__setup *setup, relmq_error *err);
+
 /* --- no_broker.c and way_back.c: `err` is required, and the caller reports it ---------------- */
 
 /** The rest of the set-up after the tables, with "broker": "none": writes the rows of the queues and bindings. */

@@ -168,6 +168,8 @@ static bool suits_open_work(relmq__setup *setup)
 	if (code == RELMQ_OK)
 		code = relmq__setup_check_names(setup, &err);
 	if (code == RELMQ_OK)
+		code = relmq__setup_check_saga_retentions(setup, &err);
+	if (code == RELMQ_OK)
 		return true;
 
 	(void) relmq__program_fail("setup: %s", err.text);

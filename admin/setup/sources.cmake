@@ -9,6 +9,7 @@ list(APPEND relmq_admin_sources
     admin/setup/prune.c
     admin/setup/refusals.c
     admin/setup/rows.c
+    admin/setup/sagas.c
     admin/setup/say.c
     admin/setup/statements.c
     admin/setup/tables.c
