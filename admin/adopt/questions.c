@@ -290,10 +290,26 @@ static void check_order(relmq__adoption *a)
 		        c->name));
 }
 
+/* A row that is unsent again may be the same row, as after a restore, or a new one that has got an old row id. New ids
+ * double the first, and ids that are made of the row id can lose the second, so the user must choose. */
+static void ask_for_lasting_ids(relmq__adoption *a)
+{
+	if (is_adopted(a) || a->settings->defaults < RELMQ__DEFAULTS_0_7)
+		return;
+	if (strcmp(a->id, RELMQ__FRESH_ID) != 0 || a->by_hand[RELMQ__AS_ID])
+		return;
+
+	relmq__adopt_refuse(a,
+	    "no column of %s has a message id, so a row that is unsent again, as after a restore, would take effect "
+	    "twice: add `--map msg_id=%s`, or accept that with `--map msg_id=`",
+	    a->name, relmq__adopt_word(a, a->row_id->name));
+}
+
 void relmq__adopt_check_hazards(relmq__adoption *a)
 {
 	if (a->marks_new)
 		check_unique_keys(a);
 	check_sent_at(a);
 	check_order(a);
+	ask_for_lasting_ids(a);
 }

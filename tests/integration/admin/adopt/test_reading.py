@@ -34,6 +34,22 @@ class Reading(Events):
         self.assertIn("has yet to send 4 rows", self.adopt("t", "--undo", "--yes", status=1))
         self.assertEqual(self.rows(f"SELECT * FROM {self.name}.relmq_adoption"), [])
 
+    def test_defaults_0_7_ask_what_a_reset_row_means(self):
+        self.configure(defaults="0.7")
+        self.assertIn("add `--map msg_id=id`", self.adopt("t", *Q, *READING, "--yes", status=1))
+        self.assertIn("takes effect again", self.adopt("t", *Q, *READING, "--map", "msg_id="))
+        self.read("--map", "msg_id=id")
+        self.write(1)
+        self.expect(1)
+        self.sql("UPDATE t SET status = 0")
+        self.expect(1, 1)
+        self.assertEqual(len(set(self.outbox("msg_id"))), 1)
+
+    def test_an_adoption_with_new_ids_can_be_repeated_with_defaults_0_7(self):
+        for defaults in "0.6", "0.7":
+            self.configure(defaults=defaults)
+            self.adopt("t", *Q, *READING, "--yes")
+
     def test_kills_and_two_relays_lose_double_and_reorder_nothing(self):
         self.write(*range(1200))
         self.adopt("t", *Q, *READING, "--yes")
