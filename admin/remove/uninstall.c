@@ -8,6 +8,8 @@
 #include "dlx/ladder/ladder.h"
 #include "outbox/status.h"
 #include "program/program.h"
+#include "records/adoption.h"
+#include "records/check_row.h"
 #include "schema/compare.h"
 
 /* What feeds the outbox. The inventory has all that depends on the queues. */
@@ -21,6 +23,40 @@ static const struct {
 	  " OR INSTR(REPLACE(action_statement, '`', ''), CONCAT(' ', DATABASE(), '.message_outbox')))",
 	    "trigger(s) write to message_outbox: run relmq adopt --undo for each table, or drop them" },
 };
+
+#define HIDDEN_TRIGGERS                                                                                       \
+	"%s.%s is adopted by triggers that this account cannot see, and its INSERTs fail without the outbox:" \
+	" use an account with the right TRIGGER; if the triggers are gone, run relmq adopt --undo"
+
+/* The server hides triggers from an account without the right TRIGGER, but each adoption by triggers has a record.
+ * Visible triggers are judged by their text instead: in a copy of the database, they feed the original's outbox. */
+static relmq_code check_hidden_triggers(relmq__remover *r, int *found)
+{
+	MYSQL_RES *records = NULL;
+	relmq_code code = relmq__db_askf(&r->db, &records, &r->err, "%s",
+	    "SELECT JSON_UNQUOTE(" RELMQ__RECORD_DATABASE "), JSON_UNQUOTE(" RELMQ__RECORD_TABLE ")"
+	    " FROM message_check WHERE " RELMQ__IS_RECORD);
+	if (code == RELMQ_EDB && r->db.class == RELMQ__DB_PERMANENT) /* as after an uninstall that was interrupted */
+		return RELMQ_OK;
+
+	for (MYSQL_ROW table; code == RELMQ_OK && (table = mysql_fetch_row(records)) != NULL;) {
+		int64_t visible = 0;
+		code = relmq__db_number(
+		    &r->db, 0, &visible, &r->err, "SELECT COUNT(*) FROM " RELMQ__OUR_TRIGGERS, table[0], table[1]);
+		if (code != RELMQ_OK || visible > 0)
+			continue;
+
+		if (r->settings->defaults < RELMQ__DEFAULTS_0_7) {
+			(void) relmq__program_fail("uninstall: warning: " HIDDEN_TRIGGERS, table[0], table[1]);
+		} else {
+			(void) printf(HIDDEN_TRIGGERS "\n", table[0], table[1]);
+			(*found)++;
+		}
+	}
+
+	mysql_free_result(records);
+	return code;
+}
 
 static relmq_code check_tables(relmq__remover *r, int *found)
 {
@@ -50,6 +86,9 @@ static relmq_code check_tables(relmq__remover *r, int *found)
 			(void) printf("%lld %s\n", (long long) count, obstacles[i].what);
 		*found += count > 0;
 	}
+
+	if (code == RELMQ_OK)
+		code = check_hidden_triggers(r, found);
 	return code;
 }
 

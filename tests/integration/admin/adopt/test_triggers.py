@@ -1,6 +1,6 @@
 """An adoption by triggers, when the application does more than INSERT, and when a migration renames things."""
 
-from tests.rig import quick
+from tests.rig import ENV, quick
 
 from .adopting import Q, Events
 
@@ -82,3 +82,25 @@ class Triggers(Events):
         self.sql("INSERT INTO t (body) VALUES (2)")
         self.adopt("t", *Q, "--yes")
         self.expect(2)
+
+
+class Uninstall(Events):
+    def test_it_refuses_also_if_the_triggers_are_hidden_or_gone(self):
+        user = self.name
+        self.sql(f"CREATE USER {user} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
+        self.addCleanup(self.sql, f"DROP USER {user}")
+        self.sql(f"GRANT ALL ON {self.name}.* TO {user}")
+        blind, hidden = {"mysql": {"user": user}}, f"{self.app}.t is adopted by triggers that this account cannot see"
+        self.configure(defaults="0.7")
+        self.adopt("t", *Q, "--yes")
+
+        self.assertIn("trigger(s) write to message_outbox", self.call("relmq", "uninstall", "--yes", status=1))
+        self.assertIn(hidden, self.call("relmq", "uninstall", "--yes", config=blind, status=1))
+        self.assertIn(hidden, self.capture("relmq", "uninstall", config=blind | {"defaults": "0.6"}).stderr)
+        self.write(1)
+        self.expect(1)
+
+        self.sql(f"DROP TABLE t; DELETE FROM {self.name}.message_outbox")
+        self.assertIn(hidden, self.call("relmq", "uninstall", status=1))
+        self.adopt("t", "--undo", "--yes")
+        self.call("relmq", "uninstall", "--yes", config=blind)
