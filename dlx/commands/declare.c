@@ -22,6 +22,17 @@ static void say_declared(const relmq__dlx_queue *q)
 	    "%zu tier(s) and %s.parked are declared\n", q->retry == RELMQ__RETRY_NATIVE ? 0 : q->tier_count, q->queue);
 }
 
+/* The first wanted queue that has bindings, or NULL. */
+static const char *queue_with_bindings(const relmq__settings *s, const char *only)
+{
+	for (const relmq__dlx_queue *q = s->dlx.queues; q < s->dlx.queues + s->dlx.queue_count; q++) {
+		const relmq__consumer_queue *entry = relmq__settings_consumed(s, q->queue);
+		if (is_wanted(only, q) && entry != NULL && entry->binding_count > 0)
+			return q->queue;
+	}
+	return NULL;
+}
+
 int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 {
 	const char *only = relmq__args_text(a, "--queue");
@@ -36,6 +47,15 @@ int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 		    "without a broker there is nothing to declare; `relmq setup` makes the tables and bindings");
 		return RELMQ__EXIT_OK;
 	}
+
+	/* This command knows no database, so it cannot postpone a binding until all handlers know its events, nor record
+	 * it for the audit and `relmq resend`. */
+	const char *bound = queue_with_bindings(s, only);
+	if (bound != NULL && s->defaults >= RELMQ__DEFAULTS_0_7)
+		return relmq__program_fail(
+		    "queue %s has bindings, whose events could be lost unless they are recorded in the database: "
+		    "run `relmq setup` instead; nothing was changed",
+		    bound);
 
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq-dlx declare", &err);
 	for (size_t i = 0; i < s->dlx.queue_count && code == RELMQ_OK; i++)

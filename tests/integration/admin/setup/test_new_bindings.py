@@ -179,3 +179,17 @@ class WithoutBroker(NewBindings):
         self.configure(defaults="0.4")
         self.begin(self.service("ship"))
         self.assertTrue(self.events())
+
+
+class Declaring(Services):
+    def test_relmq_dlx_leaves_bindings_to_setup(self):
+        self.configure(defaults="0.7")
+        self.call("relmq", "setup", config=OLD)
+        self.assertIn("run `relmq setup", self.call("relmq-dlx", "declare", config=NEW, status=1))
+        self.assertEqual(self.bound(), ["order.placed"])
+        self.call("relmq-dlx", "declare", config=self.service("mail"))
+        self.call("relmq-dlx", "declare", config=NEW | {"defaults": "0.6"})
+        self.assertEqual(self.bound(), ["order.cancelled", "order.placed"])
+
+    def bound(self):
+        return sorted(each["routing_key"] for each in manage("GET", f"bindings/{self.name}/e/shop/q/ship"))
