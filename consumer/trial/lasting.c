@@ -1,4 +1,4 @@
-/* consumer/trial/lasting.c - finds out whether a statement may reach a table that no rollback restores. Knows no
+/* consumer/trial/lasting.c - finds out whether a statement may change something that no rollback restores. Knows no
  * grammar: a statement may reach whatever it names, and whatever their definitions name. */
 #include <ctype.h>
 #include <stdlib.h>
@@ -34,6 +34,7 @@ typedef struct reach {
 	relmq__idset names;
 	bool anything; /* the statement may reach any table, by SQL that cannot be read */
 	bool file;
+	bool server; /* the statement may set a global variable, or end a session */
 } reach;
 
 /* Hashes a name, ignoring case and quotes. */
@@ -51,15 +52,37 @@ static void add_name(reach *r, const char *name, size_t len)
 	r->anything = !relmq__idset_add(&r->names, hash_of(name, len)) || r->anything;
 }
 
+/* Is `t` the scope of a global variable, where a SET could assign it? `before` is the last token that was no blank. */
+static bool may_set_global(relmq__sql_token before, relmq__sql_token t)
+{
+	static const char *const scopes[] = { "GLOBAL", "PERSIST", "PERSIST_ONLY", "@@GLOBAL", "@@PERSIST",
+		"@@PERSIST_ONLY" };
+	if (!relmq__sql_is_word(before, "SET") && !relmq__sql_is(before, ','))
+		return false;
+
+	for (size_t i = 0; i < sizeof(scopes) / sizeof(scopes[0]); i++)
+		if (relmq__sql_is_word(t, scopes[i]))
+			return true;
+	return false;
+}
+
 static void add_names(reach *r, const char *sql)
 {
 	const char *end = sql + strlen(sql);
+	relmq__sql_token before = { 0 };
+
 	for (relmq__sql_token t = relmq__sql_next(sql, end); t.kind != RELMQ__SQL_END;
 	     t = relmq__sql_next(t.at + t.len, end)) {
 		if (t.kind == RELMQ__SQL_WORD || (t.kind == RELMQ__SQL_QUOTED && *t.at != '\''))
 			add_name(r, t.at, t.len);
 		r->anything = r->anything || relmq__sql_is_word(t, "EXECUTE") || t.kind == RELMQ__SQL_OPEN;
 		r->file = r->file || relmq__sql_is_word(t, "OUTFILE") || relmq__sql_is_word(t, "DUMPFILE");
+
+		bool kills = relmq__sql_is_word(t, "KILL") && !relmq__sql_is(before, '.');
+		if (kills || may_set_global(before, t))
+			r->server = true;
+		if (t.kind != RELMQ__SQL_BLANK)
+			before = t;
 	}
 }
 
@@ -110,8 +133,9 @@ static void name_table(const reach *r, MYSQL_RES *tables, bool by_name, relmq__b
 			    by_name ? "" : "runs SQL that cannot be read, and so ", row[SCHEMA], row[NAME], row[TEXT]);
 }
 
-relmq_code relmq__trial_find_lasting(relmq__db *db, const char *sql, relmq__buf *why, relmq_error *err)
+relmq_code relmq__trial_find_lasting(relmq__trial *t, const char *sql, relmq__buf *why, relmq_error *err)
 {
+	relmq__db *db = &t->db;
 	reach r = { 0 };
 	MYSQL_RES *tables = NULL;
 	if (!relmq__idset_init(&r.names, 0))
@@ -130,6 +154,8 @@ relmq_code relmq__trial_find_lasting(relmq__db *db, const char *sql, relmq__buf 
 		name_table(&r, tables, false, why);
 	if (r.file && why->len == 0)
 		relmq__buf_adds(why, "may write a file");
+	if (r.server && why->len == 0 && t->settings->defaults >= RELMQ__DEFAULTS_0_7)
+		relmq__buf_adds(why, "may set a global variable or end a session");
 
 	mysql_free_result(tables);
 	relmq__idset_free(&r.names);

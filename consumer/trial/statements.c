@@ -172,7 +172,7 @@ relmq_code relmq__trial_check_statements(relmq__trial *t, relmq_delivery *d, boo
 	*lasts = false;
 	for (size_t i = 0; set != NULL && i < set->count && code == RELMQ_OK; i++) {
 		relmq__buf_reset(&why);
-		code = relmq__trial_find_lasting(&t->db, set->all[i].text.sql, &why, err);
+		code = relmq__trial_find_lasting(t, set->all[i].text.sql, &why, err);
 		if (code == RELMQ_OK && why.len > 0)
 			relmq__trial_say("note: statement %zu %s, which no rollback undoes", i + 1, why.data);
 		*lasts = *lasts || why.len > 0;

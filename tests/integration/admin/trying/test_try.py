@@ -3,7 +3,7 @@
 import http.server
 import json
 
-from tests.rig import BUILD, SOURCE, quick
+from tests.rig import BUILD, ENV, SOURCE, quick
 
 from .desk import Desk, sql_queue
 
@@ -117,6 +117,21 @@ class Sql(Trial):
                       self.relmq("try", "--call", "orders", '{"id": 2}', status=4 if refuses else 0))
         self.assertEqual(self.sql("SELECT COUNT(*) FROM log UNION ALL SELECT COUNT(*) FROM front").splitlines(),
                          ["0" if refuses else "1", "0"])
+
+    def test_the_server_is_changed_only_when_asked(self):
+        self.configure(defaults="0.7")
+        other = self.session(user=self.config["mysql"]["user"], password=ENV["RELMQ_MYSQL_PASSWORD"])
+        other.sql(f"CREATE PROCEDURE end_it () KILL {other.number('SELECT CONNECTION_ID()')};"
+                  "CREATE PROCEDURE set_one () SET @a = 1, GLOBAL max_error_count = @@global.max_error_count;"
+                  "CREATE PROCEDURE set_two () SET @@global.max_error_count = @@global.max_error_count")
+        self.handle("UPDATE orders SET note = @@global.time_zone")
+        self.attempt("orders", "{}")
+        for statement in "CALL end_it()", "CALL set_one()", "CALL set_two()":
+            with self.subTest(statement):
+                self.configure(consumer={"queues": [sql_queue("orders", statement)]})
+                self.assertRegex(self.attempt("orders", "{}", status=1),
+                                 "may set a global variable or end a session.*\nno outcome: nothing has run")
+        self.assertEqual(other.sql("SELECT 1"), "1")
 
     def test_mistakes_are_named(self):
         self.handle(PLACE)
