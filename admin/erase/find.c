@@ -103,9 +103,11 @@ static bool is_for_scope(relmq__erasure *e, const char *routing_key)
 		relmq__scope_note(e, q->queue);
 	}
 
-	if (!has_queue)
-		relmq__scope_note(e, routing_key);
-	return is_meant || relmq__scope_has(e, routing_key);
+	if (has_queue)
+		return is_meant;
+
+	relmq__scope_note(e, routing_key);
+	return relmq__scope_has(e, routing_key);
 }
 
 static void take_outbox_row(relmq__erasure *e, MYSQL_ROW row, const unsigned long *lengths, void *arg)

@@ -53,6 +53,16 @@ class Tables(Customers):
         self.assertEqual(self.queues_left(), ["held"] * 4)
         self.assertEqual(self.column("SELECT DISTINCT consumer FROM message_inbox"), ["orders"])
 
+    def test_a_routing_key_is_not_taken_for_the_queue_of_that_name(self):
+        self.sql("INSERT INTO relmq_binding (queue, exchange, routing_key) VALUES ('held', 'shop', 'orders')")
+        self.write("order.1", customer="42", queue="orders")
+        self.sql("UPDATE message_outbox SET exchange = 'shop'")
+
+        self.relmq("erase", "--key", "42", "--queue", "orders", "--yes")
+        self.assertEqual(self.rows_left(), ["order.1"])
+        self.relmq("erase", "--key", "42", "--queue", "held", "--yes")
+        self.assertEqual(self.rows_left(), [])
+
     def test_with_defaults_0_7_a_key_of_several_queues_needs_a_choice(self):
         self.configure(defaults="0.7")
         self.customer_and_order()
