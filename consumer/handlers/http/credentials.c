@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "consumer/handlers/http/request.h"
 
@@ -64,9 +65,10 @@ static void note_use_of_former(const relmq__http_request *r)
 	int64_t never_used = 0,
 	        until_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("http.former_ms", RELMQ__FORMER_CREDENTIALS_MS);
 
+	atomic_store(&s->renewal->refusal, r->refusal);
 	if (s->calls->tally != NULL)
 		relmq__tally_former_credentials(s->calls->tally, r->delivery);
-	if (atomic_compare_exchange_strong(s->former_until_ms, &never_used, until_ms))
+	if (atomic_compare_exchange_strong(&s->renewal->former_until_ms, &never_used, until_ms))
 		LOG_WARN("http",
 		    "%s refuses the new headers_file or client certificate, so the former ones stay in use for a minute;"
 		    " correct the new ones, or the messages will wait",
@@ -75,8 +77,22 @@ static void note_use_of_former(const relmq__http_request *r)
 
 static bool former_have_expired(const relmq__http_site *s)
 {
-	int64_t until_ms = atomic_load(s->former_until_ms);
+	int64_t until_ms = atomic_load(&s->renewal->former_until_ms);
 	return until_ms != 0 && relmq__now_ms() >= until_ms;
+}
+
+/* Each worker reads the files by itself, so only the contents tell whether two have the same credentials. */
+static uint64_t hash_credentials(const relmq__http_site *s)
+{
+	const relmq__buf *chain = &s->tls_files.pair.chain;
+	const uint64_t contents[] = { s->headers.file.content, relmq__hash(chain->data, chain->len) };
+	return relmq__hash(contents, sizeof(contents));
+}
+
+static void forget_former(relmq__http_site *s)
+{
+	relmq__headers_file_forget_former(&s->headers);
+	relmq__key_pair_free(&s->tls_files.former);
 }
 
 /* The former credentials go when they are refused, when their time is over, or when the new ones work. */
@@ -90,12 +106,13 @@ static void judge_credentials(const relmq__http_request *r)
 	if (r->with_former && r->answer.status != 0 && !may_refuse_login(r))
 		note_use_of_former(r);
 
-	if (new_work || former_fail || former_have_expired(s)) {
-		relmq__headers_file_forget_former(&s->headers);
-		relmq__key_pair_free(&s->tls_files.former);
+	if (new_work || former_fail || former_have_expired(s))
+		forget_former(s);
+
+	if (new_work) {
+		atomic_store(&s->renewal->proven, hash_credentials(s));
+		atomic_store(&s->renewal->former_until_ms, 0);
 	}
-	if (new_work && atomic_load(s->former_until_ms) != 0)
-		atomic_store(s->former_until_ms, 0);
 }
 
 /* The other credentials are newer ones, or else the former ones: a file may be half written, or be rewritten before the
@@ -110,19 +127,25 @@ bool relmq__http_choose_other_credentials(relmq__http_request *r)
 
 	s->looked_ms = 0;
 	relmq__http_look_at_files(s);
+	if (atomic_load(&s->renewal->proven) == hash_credentials(s)) /* in another worker */
+		forget_former(s);
+
+	r->refusal = r->answer.status;
 	r->with_former = r->files_version == relmq__http_files_version(s);
 	return !r->with_former || s->headers.former != NULL || s->tls_files.former.chain.len > 0;
 }
 
 bool relmq__http_blame_new_credentials(const relmq__http_request *r)
 {
-	if (r->answer.status == 0 || !may_refuse_login(r) || !former_have_expired(r->site))
+	int status = r->answer.status;
+	bool is_refusal = refuses_login(status) || status == atomic_load(&r->site->renewal->refusal);
+	if (status == 0 || !is_refusal || !former_have_expired(r->site))
 		return false;
 
 	relmq_delivery_reason(r->delivery,
 	    "HTTP %d: the service refuses the new headers_file or client certificate, and the former ones are"
 	    " no longer used",
-	    r->answer.status);
+	    status);
 	return true;
 }
 

@@ -25,10 +25,11 @@ enum {
 typedef struct http_handler {
 	relmq__handler base; /* must be the first member */
 	const relmq__consumer_queue *queue;
-	relmq__tls_settings tls;                        /* its strings are borrowed from the settings */
-	struct curl_slist *headers;                     /* the lines of headers_file at the start */
-	relmq__tls_files tls_files;                     /* at the start */
-	_Atomic int64_t ignored_end_s, former_until_ms; /* see relmq__http_site */
+	relmq__tls_settings tls;       /* its strings are borrowed from the settings */
+	struct curl_slist *headers;    /* the lines of headers_file at the start */
+	relmq__tls_files tls_files;    /* at the start */
+	_Atomic int64_t ignored_end_s; /* see relmq__http_site */
+	relmq__http_renewal renewal;
 	char server[RELMQ__HTTP_SERVER_SIZE];
 } http_handler;
 
@@ -297,7 +298,7 @@ static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, 
 	w->site = (relmq__http_site){ .calls = calls,
 		.tls = h->tls.enabled ? &h->tls : NULL,
 		.ignored_end_s = &h->ignored_end_s,
-		.former_until_ms = &h->former_until_ms };
+		.renewal = &h->renewal };
 
 	if (!relmq__http_pool_init(&w->site.pool, most) || !relmq__tls_files_copy(&w->site.tls_files, &h->tls_files) ||
 	    !relmq__headers_file_init(&w->site.headers, h->queue->handler.headers_file, h->headers)) {

@@ -10,6 +10,12 @@
 #include "http/client.h"
 #include "http/tls_files.h"
 
+typedef struct relmq__http_renewal {     /* what all workers know of a change of credentials; zero at first */
+	_Atomic uint64_t proven;         /* a hash of the newest credentials that have worked */
+	_Atomic int64_t former_until_ms; /* when the former credentials expire; 0: they are not in use */
+	atomic_int refusal;              /* the status that the new ones got where the former ones worked */
+} relmq__http_renewal;
+
 typedef struct relmq__http_site { /* what the requests of a worker share */
 	relmq__calls *calls;
 	const relmq__tls_settings *tls; /* NULL for http:// */
@@ -17,8 +23,7 @@ typedef struct relmq__http_site { /* what the requests of a worker share */
 	relmq__headers_file headers;
 	int64_t looked_ms;              /* at those files */
 	_Atomic int64_t *ignored_end_s; /* of all workers: the end of a certificate that the service has not minded */
-	_Atomic int64_t
-	    *former_until_ms;           /* of all workers: when the former credentials expire; 0: they are not in use */
+	relmq__http_renewal *renewal;
 	size_t connecting;              /* requests that run, and have sent nothing yet */
 	bool speaks_http1, needs_http2; /* the HTTP version that the service's answers have shown */
 	bool needs_decompression;       /* the service has answered in a compression that only libcurl knows */
@@ -36,6 +41,7 @@ typedef struct relmq__http_request {
 	relmq_delivery *delivery;
 	bool fresh;       /* the request needs a new connection */
 	bool repeated;    /* the request was repeated with other credentials */
+	int refusal;      /* the status that caused that repetition */
 	bool with_former; /* send the former credentials */
 	bool sent_before; /* some bytes were sent on a connection that was lost */
 	bool tries_http2; /* offer HTTP/2, because the service has refused HTTP/1.1 */

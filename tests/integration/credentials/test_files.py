@@ -59,6 +59,41 @@ class Renewed(Peers):
         self.all_are_done()
         self.assertEqual(known, {"sandbox": 1, "live": 20})
 
+    def test_a_bad_message_never_gets_the_former_key_once_the_new_one_has_worked(self):
+        def answer(request):
+            keys.append(request.headers["X-Key"])
+            return 400 if is_bad and keys[-1] == "live" else 200, ""
+
+        keys, is_bad = [], False
+        self.save("headers", "X-Key: sandbox")
+        self.launch({"kind": "http", "url": self.peer(answer), "headers_file": "headers"})
+        self.write(20)  # each worker has used the former key
+        self.all_are_done()
+
+        self.save("headers", "X-Key: live")
+        self.write(1)
+        self.all_are_done()
+
+        keys, is_bad = [], True
+        self.write(20)
+        self.until_count("SELECT COUNT(*) FROM message_parked", 20)
+        self.assertEqual(set(keys), {"live"})
+
+    def test_a_bad_message_is_parked_after_the_time_of_the_former_key(self):
+        def answer(request):
+            return statuses[request.headers["X-Key"]], ""
+
+        statuses = {"sandbox": 200, "live": 401}
+        self.save("headers", "X-Key: sandbox")
+        self.launch({"kind": "http", "url": self.peer(answer), "headers_file": "headers"}, fail="http.former_ms=1")
+        self.save("headers", "X-Key: live")
+        self.write(1)
+        self.all_are_done()
+
+        statuses["live"] = 400
+        self.write(1)
+        self.until_count("SELECT COUNT(*) FROM message_parked", 1)
+
     @quick
     def test_the_next_call_has_the_new_token_and_falls_back_while_that_is_unknown(self):
         def tokens_of_a_call(line):
