@@ -183,6 +183,22 @@ bool relmq__server_zone_differs(relmq__db *db)
 	return code == RELMQ_OK && differs != 0;
 }
 
+bool relmq__db_zone_has_summer_time(relmq__db *db, const char *zone)
+{
+	const char *value = zone_value(db, zone);
+	int64_t offsets = 0;
+	relmq_error ignored; /* a lost session fails the caller's next statement too */
+	if (value[0] == '\0')
+		return false;
+
+	relmq_code code = relmq__db_number(db, 0, &offsets, &ignored,
+	    "SELECT COUNT(DISTINCT TIMESTAMPDIFF(MINUTE, t, CONVERT_TZ(t, '+00:00', %s:text)))"
+	    " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 4 MONTH"
+	    " UNION SELECT NOW() + INTERVAL 8 MONTH) times",
+	    value);
+	return code == RELMQ_OK && offsets > 1;
+}
+
 /* --- the isolation level ---------------------------------------------------------------------- */
 
 relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq_error *err)

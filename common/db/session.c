@@ -29,6 +29,12 @@ static void make_one_line(char *text)
 			*text = ' ';
 }
 
+static bool lacks_right(unsigned number)
+{
+	return number == ER_TABLEACCESS_DENIED_ERROR || number == ER_COLUMNACCESS_DENIED_ERROR ||
+	    number == ER_PROCACCESS_DENIED_ERROR;
+}
+
 static relmq_code fail_as(
     relmq__db *db, unsigned number, const char *state, const char *doing, const char *text, relmq_error *err)
 {
@@ -37,6 +43,8 @@ static relmq_code fail_as(
 		db->class = RELMQ__DB_PERMANENT; /* on MariaDB this number means "no such trigger" */
 	if (db->class == RELMQ__DB_FAIL_OVER)
 		relmq__hosts_leave(&db->hosts);
+	if (lacks_right(number) && db->denied_ms == 0)
+		db->denied_ms = relmq__now_ms();
 
 	unsigned flags = db->class == RELMQ__DB_PERMANENT ? 0 : RELMQ_F_RETRY | RELMQ_F_TX_LOST;
 	(void) relmq__fail_from(
@@ -200,13 +208,34 @@ static unsigned bound_lock_wait(const relmq__mysql_settings *s, unsigned wanted_
 	return lock_s > 0 ? lock_s : 1;
 }
 
+relmq_code relmq__db_limit_lock_waits(relmq__db *db, bool on, relmq_error *err)
+{
+	unsigned wait_s = on ? 1 : db->usual_lock_wait_s;
+	if (wait_s == db->lock_wait_s)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_runf(
+	    db, NULL, err, "SET SESSION innodb_lock_wait_timeout = %u, SESSION lock_wait_timeout = %u", wait_s, wait_s);
+	if (code == RELMQ_OK)
+		db->lock_wait_s = wait_s;
+	return code;
+}
+
 enum { SILENCE_SIZE = 48 };
+
+/* On MariaDB, each of these variables that is not 0 replaces wait_timeout inside a transaction. */
+#define IDLE_VARIABLES(X) \
+	X(idle_transaction_timeout) X(idle_write_transaction_timeout) X(idle_readonly_transaction_timeout)
+#define AS_SHORT(name)   ", SESSION " #name " = LEAST(@@global." #name ", 8)"
+#define AS_DEFAULT(name) ", SESSION " #name " = DEFAULT"
+#define SHORT_SILENCE    "SESSION wait_timeout = 8, SESSION net_read_timeout = 8, SESSION net_write_timeout = 8"
+#define USUAL_SILENCE    AS_DEFAULT(net_read_timeout) AS_DEFAULT(net_write_timeout)
 
 /* The server waits by one of three variables: for the next statement, for the rest of one, or for room to send rows. */
 static const char *silence_limits(const relmq__db *db, char sql[SILENCE_SIZE])
 {
 	if (db->limits_silence)
-		return "SESSION wait_timeout = 8, SESSION net_read_timeout = 8, SESSION net_write_timeout = 8";
+		return db->is_mariadb ? SHORT_SILENCE IDLE_VARIABLES(AS_SHORT) : SHORT_SILENCE;
 
 	(void) snprintf(
 	    sql, SILENCE_SIZE, "SESSION wait_timeout = %lld", (long long) relmq__db_idle_ms(db->settings) / 1000);
@@ -219,9 +248,9 @@ relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq_error *err)
 	if (on == db->limits_silence)
 		return RELMQ_OK;
 
+	const char *usual = db->is_mariadb ? USUAL_SILENCE IDLE_VARIABLES(AS_DEFAULT) : USUAL_SILENCE;
 	db->limits_silence = on;
-	relmq_code code = relmq__db_runf(db, NULL, err, "SET %s%s", silence_limits(db, limits),
-	    on ? "" : ", SESSION net_read_timeout = DEFAULT, SESSION net_write_timeout = DEFAULT");
+	relmq_code code = relmq__db_runf(db, NULL, err, "SET %s%s", silence_limits(db, limits), on ? "" : usual);
 
 	bool is_refused_by_proxy = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
 	relmq__db_note_feature(
@@ -254,7 +283,7 @@ static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *d
 	static const char isolation[] = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED";
 	char settings[RELMQ__DB_SETTINGS_SIZE], sql[RELMQ__DB_SETTINGS_SIZE + 32];
 
-	db->lock_wait_s = bound_lock_wait(db->settings, lock_wait_s);
+	db->lock_wait_s = db->usual_lock_wait_s = bound_lock_wait(db->settings, lock_wait_s);
 	(void) snprintf(sql, sizeof(sql), "%s, SESSION autocommit = 1", relmq__db_settings_sql(db, settings));
 
 	relmq__db_announce_wait(db);

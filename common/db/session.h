@@ -27,13 +27,15 @@
 typedef struct relmq__db {
 	MYSQL *mysql; /* NULL while closed */
 	const relmq__mysql_settings *settings;
-	relmq__hosts hosts;    /* zero at first; kept from one opening to the next */
-	bool is_mariadb;       /* the server, not the client library */
-	bool read_only;        /* relmq__db_open_any() found no writable server */
-	relmq__db_class class; /* of the last failure on this session */
-	unsigned lock_wait_s;  /* the limit of lock waits that the session has now */
-	bool limits_silence;   /* see relmq__db_limit_silence() */
-	int64_t used_ms;       /* when the last statement was sent */
+	relmq__hosts hosts;         /* zero at first; kept from one opening to the next */
+	bool is_mariadb;            /* the server, not the client library */
+	bool read_only;             /* relmq__db_open_any() found no writable server */
+	relmq__db_class class;      /* of the last failure on this session */
+	unsigned lock_wait_s;       /* the limit of lock waits that the session has now */
+	unsigned usual_lock_wait_s; /* the limit that the session was opened with */
+	int64_t denied_ms;          /* when a right was first missing since the database was chosen; 0: never */
+	bool limits_silence;        /* see relmq__db_limit_silence() */
+	int64_t used_ms;            /* when the last statement was sent */
 	relmq__writable writable;
 	struct relmq__renewer *leases; /* of the locks that this session holds in a cluster (db/lock.h); or NULL */
 	void (*end_leases)(struct relmq__renewer *leases); /* called when the session is closed */
@@ -115,6 +117,8 @@ int64_t relmq__db_idle_ms(const relmq__mysql_settings *settings);
  *  a client that freezes or loses its network. Switch it off before the session may idle. Sends a statement only for a
  *  change. */
 RELMQ_CHECK relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq_error *err);
+/** While `on`, the session waits only a second for a lock. Sends a statement only for a change. */
+RELMQ_CHECK relmq_code relmq__db_limit_lock_waits(relmq__db *db, bool on, relmq_error *err);
 
 /** Call before using db->mysql directly, so that the wait for the server is not taken for a hang: see
  *  base/loops.h. Also clears the thread's OpenSSL errors: see db/tls.h. */
@@ -125,7 +129,7 @@ void relmq__db_end_wait(const relmq__db *db);
 	"STRICT_TRANS_TABLES,STRICT_ALL_TABLES," \
 	"ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION"
 #define RELMQ__DB_ZERO_DATE_MODES ",NO_ZERO_IN_DATE,NO_ZERO_DATE"
-enum { RELMQ__DB_SETTINGS_SIZE = 700 };
+enum { RELMQ__DB_SETTINGS_SIZE = 1000 };
 /** Writes and returns the SET that gives a session relmq's settings, except autocommit and the isolation level. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE]);
 
@@ -253,6 +257,8 @@ RELMQ_CHECK relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, rel
 bool relmq__zone_is_utc(const char *zone);
 /** Whether new sessions get a time zone that differs from UTC, now or in half a year. False also after a failure. */
 bool relmq__server_zone_differs(relmq__db *db);
+/** Whether the offset of a queue's zone changes within the coming year. */
+bool relmq__db_zone_has_summer_time(relmq__db *db, const char *zone);
 /** Sends nothing: the session returns to READ COMMITTED and UTC only before a statement that needs it. So a worker that
  *  runs one message after another sets the level once. */
 static inline void relmq__db_release_level(relmq__db *db)

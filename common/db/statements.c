@@ -47,8 +47,26 @@ relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len
 	return relmq__db_fail_read_only(db, db->hosts.text, err);
 }
 
+/* An open session gets a GRANT for its whole database only when it chooses that database again. The delay leaves the
+ * refusal's diagnostics to those who read them. A failure here shows at the next statement. */
+static void take_new_rights(relmq__db *db)
+{
+	enum { DELAY_MS = 500 };
+	if (db->denied_ms == 0 || db->mysql == NULL || db->settings == NULL)
+		return;
+	if (relmq__now_ms() < db->denied_ms + DELAY_MS || (db->mysql->server_status & SERVER_STATUS_IN_TRANS) != 0)
+		return;
+
+	db->denied_ms = 0;
+	relmq__db_announce_wait(db);
+	(void) mysql_select_db(db->mysql, db->settings->database);
+	relmq__db_end_wait(db);
+}
+
 relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err)
 {
+	take_new_rights(db);
+
 	relmq_code code = relmq__db_restore_level(db, sql, len, err);
 	if (code == RELMQ_OK && db->mysql != NULL && relmq__writable_due(&db->writable, db->mysql))
 		code = relmq__db_confirm_writable(db, sql, len, err);

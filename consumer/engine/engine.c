@@ -23,6 +23,7 @@ typedef struct thread {
 typedef struct relmq__engine_threads {
 	relmq__reporter *reporter;
 	relmq__agreement *agreement;
+	relmq__slow_runs slow_runs;
 	thread failure_publisher, router, scheduler;
 	relmq__failure_publisher_env failure_publisher_env;
 	relmq__router_env router_env;
@@ -49,6 +50,8 @@ static bool open_parts(relmq__engine *e)
 	threads *t = e->threads = calloc(1, sizeof(*t) + m->worker_count * sizeof(t->workers[0]));
 	if (t == NULL)
 		return false;
+	(void) pthread_mutex_init(&t->slow_runs.lock, NULL);
+
 	t->reporter = relmq__reporter_new(e->settings, &e->stats, e->queue_count, m->worker_count);
 	if (t->reporter == NULL)
 		return false;
@@ -70,6 +73,7 @@ static void close_parts(relmq__engine *e)
 	if (e->threads != NULL) {
 		relmq__reporter_release(e->threads->reporter);
 		free(e->threads->agreement);
+		(void) pthread_mutex_destroy(&e->threads->slow_runs.lock);
 	}
 	free(e->threads);
 	e->threads = NULL;
@@ -149,6 +153,7 @@ static bool start_worker(relmq__engine *e, threads *t, size_t i)
 		.queue_count = e->queue_count,
 		.control = &e->control,
 		.mailboxes = &e->mailboxes,
+		.slow_runs = &t->slow_runs,
 		.sessions = &e->sessions,
 		.reporter = t->reporter,
 		.stats = &e->stats,

@@ -62,21 +62,37 @@ relmq_code relmq__inbox_known(
 	return RELMQ_OK;
 }
 
+/* A claim runs in its handler's time zone. If that has summer time, a local time of autumn stands for two instants.
+ * MariaDB still stores a plain NOW(6) as the right one, but not the column's default. MySQL needs the hint below. */
+static bool has_named_zone(const relmq__db *db)
+{
+	return db->time_zone[0] != '\0' && strchr("+-", db->time_zone[0]) == NULL;
+}
+
+static const char *utc_hint(const relmq__db *db)
+{
+	return has_named_zone(db) && !db->is_mariadb ? " /*+ SET_VAR(time_zone = '+00:00') */" : "";
+}
+
 void relmq__inbox_claims(
     const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token, bool together)
 {
 	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, relmq__delivery_by_id);
+
 	/* The columns' defaults make a row DONE as of now, which spares the server parsing two values of five. */
-	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s%s) VALUES ",
-	    relmq__payload_hash_column(db), relmq__key_hash_column(db),
-	    txn_token != 0 ? ", state, processed_at, lease_owner" : "");
+	bool names_time = txn_token != 0 || has_named_zone(db);
+	relmq__buf_addf(sql, "INSERT%s INTO message_inbox (consumer, msg_id%s%s%s%s) VALUES ", utc_hint(db),
+	    relmq__payload_hash_column(db), relmq__key_hash_column(db), names_time ? ", processed_at" : "",
+	    txn_token != 0 ? ", state, lease_owner" : "");
 
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
 		relmq__payload_hash_add_value(db, sql, sorted[i]->inbox.payload_hash);
 		relmq__key_hash_add_value(db, sql, sorted[i]->inbox.key_hash);
+		if (names_time)
+			relmq__buf_adds(sql, ",NOW(6)");
 		if (txn_token != 0) {
-			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),");
+			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",");
 			relmq__inbox_add_txn_token(sql, together || sorted[i] == ds[0] ? txn_token : 0);
 		}
 		relmq__buf_add(sql, ")", 1);
@@ -232,9 +248,9 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 {
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
-	    "UPDATE message_inbox SET state = %d, processed_at = NOW(6),"
+	    "UPDATE%s message_inbox SET state = %d, processed_at = NOW(6),"
 	    " epoch = epoch + (" RELMQ__SQL_INBOX_WAS_EXTERNAL "), lease_until = NULL, lease_owner = ",
-	    claimed_state(key));
+	    utc_hint(db), claimed_state(key));
 	relmq__inbox_add_txn_token(sql, key.txn_token);
 
 	if (db->has_payload_hash && key.payload_hash != 0)
@@ -251,8 +267,9 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key key)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s%s, state, processed_at%s) VALUES ",
-	    relmq__payload_hash_column(db), relmq__key_hash_column(db), key.txn_token != 0 ? ", lease_owner" : "");
+	relmq__buf_addf(sql, "INSERT%s IGNORE INTO message_inbox (consumer, msg_id%s%s, state, processed_at%s) VALUES ",
+	    utc_hint(db), relmq__payload_hash_column(db), relmq__key_hash_column(db),
+	    key.txn_token != 0 ? ", lease_owner" : "");
 
 	relmq__inbox_add_row(sql, 0, key);
 	relmq__payload_hash_add_value(db, sql, key.payload_hash);

@@ -74,7 +74,6 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 
 	relmq__breaker_init(&q->breaker, q->concurrency, q->settings->outage_limit_ms);
 	(void) pthread_mutex_init(&q->foreign.lock, NULL);
-	(void) pthread_mutex_init(&q->share.lock, NULL);
 	relmq__call_rate_init(&q->rate, q->settings->rate);
 
 	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
@@ -92,7 +91,6 @@ void relmq__work_queue_end(relmq__work_queue *q)
 {
 	relmq__breaker_free(&q->breaker);
 	(void) pthread_mutex_destroy(&q->foreign.lock);
-	(void) pthread_mutex_destroy(&q->share.lock);
 	relmq__buf_free(&q->foreign.names);
 
 	relmq__repeats_end(&q->retry_log);

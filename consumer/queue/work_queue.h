@@ -16,10 +16,7 @@ enum { RELMQ__FAILED_ID_SLOTS = 1024, RELMQ__STEP_SLOTS = 1024 };
 typedef struct relmq__queue_share { /* what the queue takes of the workers: see worker/share.c */
 	_Atomic int64_t run_us;     /* how long its longer runs have lately taken */
 	_Atomic int64_t ran_ms;     /* when its last run ended */
-	pthread_mutex_t lock;       /* guards the members below */
-	size_t slow_runs;           /* workers that are in a run which was expected to be slow */
-	unsigned waiter; /* the index of the worker that waits for such a run, if waits_until_ms has not passed */
-	int64_t waits_until_ms;
+	size_t slow_runs; /* workers in a run that was expected to be slow; under the lock of relmq__slow_runs */
 } relmq__queue_share;
 
 typedef struct relmq__work_queue {

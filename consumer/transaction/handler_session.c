@@ -272,7 +272,7 @@ static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq_erro
 {
 	const relmq__db old = *db;
 	relmq__db_close(db);
-	relmq_code code = relmq__db_open(db, old.settings, old.lock_wait_s, err);
+	relmq_code code = relmq__db_open(db, old.settings, old.usual_lock_wait_s, err);
 	db->globals = old.globals;
 	memcpy(db->state.renew_locks, old.state.renew_locks, sizeof(old.state.renew_locks));
 	relmq__handler_session_add_locks(db, multi);

@@ -43,8 +43,10 @@ static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, size_t n, 
 	t->steps.zone = relmq__handler_session_zone(t->queue);
 	t->steps.exceeded = false;
 
-	relmq_code code = relmq__handler_session_begin(
-	    t->db, h->ops->runs_user_code, t->steps.limit, t->steps.level, t->steps.zone, err);
+	relmq_code code = relmq__db_limit_lock_waits(t->db, t->waits_briefly, err);
+	if (code == RELMQ_OK)
+		code = relmq__handler_session_begin(
+		    t->db, h->ops->runs_user_code, t->steps.limit, t->steps.level, t->steps.zone, err);
 	if (code != RELMQ_OK || t->db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
 		return code;
 

@@ -25,6 +25,7 @@ typedef struct relmq__transaction {
 	relmq__opening opening;
 	bool met_duplicate;     /* the last single delivery was one, and duplicates come in bursts */
 	bool met_step;          /* the last claim met a row of once_per, and was rolled back; cleared by the worker */
+	bool waits_briefly;     /* set by the worker: a second for a lock; see worker/share.c */
 	relmq_delivery *single; /* the delivery that runs by itself, as a batch of one */
 	relmq__inbox_past past; /* what earlier runs of `single` have left in message_inbox */
 	int64_t batch_time_ms;

@@ -70,7 +70,9 @@ static bool may_be_caused_by_message(const relmq__worker_context *w, const relmq
  * many times, and those redeliveries must not count as crashes. */
 static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_error *err)
 {
-	relmq_error ignored; /* the next redelivery resets the starts again */
+	relmq_error ignored;                                          /* the next redelivery resets the starts again */
+	if (w->transaction.waits_briefly && d->worker.conflicts == 1) /* the next run tells whether the lock lasts */
+		return;
 	if (!relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_LOCK))
 		return;
 

@@ -109,8 +109,9 @@ typedef struct relmq__run { /* what the checks of a pick leave for its run, and 
 } relmq__run;
 
 typedef struct relmq__worker_share { /* the worker's last run of one queue: see share.c */
-	int64_t took_ms, ended_ms;
-	bool is_counted; /* the current run is one of the queue's slow_runs */
+	int64_t ended_ms;
+	int64_t owes_until_ms; /* the time until then belongs to other queues, if they have work */
+	bool is_counted;       /* the current run is one of the queue's slow_runs */
 } relmq__worker_share;
 
 typedef struct relmq__worker_context {
@@ -284,6 +285,8 @@ bool relmq__worker_settle_external(relmq__worker_context *w);
 /** Call for a pick of this queue. False: the worker must stay free for a quicker queue, so it drops the pick. The
  *  worker queue then leaves this queue out for a moment. */
 bool relmq__share_begin_run(relmq__worker_context *w, unsigned queue_index);
+/** Whether the run of w->picked must give up a lock after a second. Its message is then tried again. */
+bool relmq__share_waits_briefly(const relmq__worker_context *w);
 /** Call after each run that relmq__share_begin_run() has allowed. */
 void relmq__share_end_run(relmq__worker_context *w, unsigned queue_index, int64_t began_us);
 

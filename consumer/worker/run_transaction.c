@@ -156,6 +156,7 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 void relmq__worker_run_transaction(relmq__worker_context *w)
 {
 	assert(w->run.has_start);
+	w->transaction.waits_briefly = relmq__share_waits_briefly(w);
 
 	if (w->picked_count > 1)
 		run_batch(w, w->picked, w->picked_count);

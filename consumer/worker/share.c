@@ -1,18 +1,19 @@
-/* consumer/worker/share.c - keeps a slow queue from taking the workers away from a quicker one. A run cannot be
+/* consumer/worker/share.c - keeps slow queues from taking the workers away from a quicker one. A run cannot be
  * interrupted, so sharing a worker by time (worker_queue.c) is not enough. Before a slow run, a worker therefore asks:
  *
- * - Is the quicker queue behind, and only waiting for the broker's next deliveries? Then the worker waits for them, up
- *   to as long as its last slow run took.
- * - Do all other workers run the slow queue already? Then this one stays free, until one of them takes its place. */
+ * - Is the quicker queue behind, and only waiting for its next deliveries? Then the worker waits for them, until the
+ *   quicker queue has had as much time as the slow ones.
+ * - Are all other workers in slow runs already? Then this one stays free, until one of them takes its place.
+ *
+ * Queues that are about equally slow count as one, so a quick queue gets half of the time beside any number of them. */
 #include "base/clock.h"
 #include "consumer/worker/parts.h"
 
 enum {
 	SLOW_US = 50000,     /* a shorter run holds nobody up for long */
-	QUICKER_BY = 4,      /* a neighbour counts if its runs are so many times shorter */
-	ACTIVE_MS = 2000,    /* after its last run, a queue still counts as having work */
-	ACTIVE_RUNS = 5,     /* and for so many of the slow queue's runs, for which its next message could wait */
-	DELIVERY_MS = 20,    /* from a worker's acks to the broker's next deliveries */
+	QUICKER_BY = 4,      /* a neighbour is quicker if its runs are so many times shorter */
+	BRIEF_WAITS = 7,     /* of one message for a lock; its count of conflicts goes no higher */
+	DELIVERY_MS = 20,    /* from the end of a run to the next deliveries */
 	ASK_AGAIN_MS = 10,   /* for a worker that stays free */
 	WAITER_LASTS_MS = 50 /* a worker that has stopped asking no longer waits */
 };
@@ -23,14 +24,29 @@ static bool is_quicker(const relmq__work_queue *other, const relmq__work_queue *
 	    QUICKER_BY * atomic_load(&other->share.run_us) <= atomic_load(&slow->share.run_us);
 }
 
-static bool has_quicker_neighbour(const relmq__worker_env *e, const relmq__work_queue *slow, int64_t now_ms)
+/* Whether a quicker queue has messages, or has had a run since that time. */
+static bool quicker_has_work(const relmq__worker_env *e, const relmq__work_queue *slow, int64_t since_ms)
 {
-	int64_t active_ms = ACTIVE_MS + ACTIVE_RUNS * atomic_load(&slow->share.run_us) / 1000;
-
 	for (const relmq__work_queue *q = e->queues; q < e->queues + e->queue_count; q++)
-		if (is_quicker(q, slow) && now_ms < atomic_load(&q->share.ran_ms) + active_ms)
+		if (is_quicker(q, slow) && (atomic_load(&q->unacked) > 0 || atomic_load(&q->share.ran_ms) >= since_ms))
 			return true;
 	return false;
+}
+
+static bool shares_workers(const relmq__worker_context *w)
+{
+	return w->env->queue_count > 1 && !w->self->is_caller;
+}
+
+/* A run that may wait long for a lock leaves a worker also to a queue that has no work yet. */
+static bool must_leave_a_worker(const relmq__worker_context *w, const relmq__work_queue *slow, int64_t now_ms)
+{
+	const relmq__worker_env *e = w->env;
+	bool has_met_conflict = w->picked[0]->worker.conflicts > 0;
+	if (e->mailboxes->ordinary_count == 1 || e->settings->defaults < RELMQ__DEFAULTS_0_6)
+		return false;
+
+	return quicker_has_work(e, slow, has_met_conflict ? 0 : now_ms - DELIVERY_MS);
 }
 
 /* Until when the worker expects more deliveries of a quicker queue that is behind. 0: it expects none. */
@@ -46,30 +62,37 @@ static int64_t expects_until_ms(const relmq__worker_context *w, const relmq__wor
 			until_ms = its_ms;
 	}
 
-	const relmq__worker_share *own = &w->shares[slow->index];
-	return relmq__earlier(until_ms, own->ended_ms + own->took_ms);
+	return relmq__earlier(until_ms, w->shares[slow->index].owes_until_ms);
+}
+
+/* The workers that run this queue, or another that is no quicker. Call under the lock of slow_runs. */
+static size_t count_slow_runs(const relmq__worker_env *e, const relmq__work_queue *slow)
+{
+	size_t count = 0;
+	for (const relmq__work_queue *q = e->queues; q < e->queues + e->queue_count; q++)
+		if (!is_quicker(q, slow))
+			count += q->share.slow_runs;
+	return count;
 }
 
 /* Counts the worker among those that run the slow queue, unless it would be the last free one. The worker that has been
  * refused goes next. Otherwise the others would go on for ever, and its messages would never run. */
 static bool join_slow_runs(const relmq__worker_context *w, relmq__work_queue *slow, int64_t now_ms)
 {
-	const relmq__worker_env *e = w->env;
-	relmq__queue_share *share = &slow->share;
-	size_t workers = e->mailboxes->ordinary_count;
-	bool keeps_one_free =
-	    workers > 1 && e->settings->defaults >= RELMQ__DEFAULTS_0_6 && has_quicker_neighbour(e, slow, now_ms);
+	relmq__slow_runs *all = w->env->slow_runs;
+	size_t most = w->env->mailboxes->ordinary_count - 1;
+	bool leaves_a_worker = must_leave_a_worker(w, slow, now_ms);
 
-	(void) pthread_mutex_lock(&share->lock);
-	bool other_waits = share->waiter != w->self->index && now_ms < share->waits_until_ms;
-	bool may_run = !keeps_one_free || share->slow_runs + other_waits < workers - 1;
+	(void) pthread_mutex_lock(&all->lock);
+	bool other_waits = all->waiter != w->self->index && now_ms < all->waits_until_ms;
+	bool may_run = !leaves_a_worker || count_slow_runs(w->env, slow) + other_waits < most;
 	if (may_run)
-		share->slow_runs++;
+		slow->share.slow_runs++;
 	if (!other_waits) {
-		share->waiter = w->self->index;
-		share->waits_until_ms = may_run ? 0 : now_ms + WAITER_LASTS_MS;
+		all->waiter = w->self->index;
+		all->waits_until_ms = may_run ? 0 : now_ms + WAITER_LASTS_MS;
 	}
-	(void) pthread_mutex_unlock(&share->lock);
+	(void) pthread_mutex_unlock(&all->lock);
 
 	return may_run;
 }
@@ -77,7 +100,7 @@ static bool join_slow_runs(const relmq__worker_context *w, relmq__work_queue *sl
 bool relmq__share_begin_run(relmq__worker_context *w, unsigned queue_index)
 {
 	relmq__work_queue *q = &w->env->queues[queue_index];
-	if (w->env->queue_count == 1 || w->self->is_caller || atomic_load(&q->share.run_us) < SLOW_US)
+	if (!shares_workers(w) || atomic_load(&q->share.run_us) < SLOW_US)
 		return true;
 
 	int64_t now_ms = relmq__now_ms();
@@ -93,28 +116,60 @@ bool relmq__share_begin_run(relmq__worker_context *w, unsigned queue_index)
 	return w->shares[queue_index].is_counted;
 }
 
+/* When a table gets locked, its queue still counts as quick, so all workers come to wait there: a first wait is brief.
+ * So are the next ones while a quicker queue is busy, but not all, or a message might never get a busy row. A C
+ * handler or a procedure may have effects that a rollback does not undo, so its run is never cut short. */
+bool relmq__share_waits_briefly(const relmq__worker_context *w)
+{
+	const relmq__work_queue *q = w->transaction.queue;
+	unsigned waits = w->picked[0]->worker.conflicts;
+	bool is_plain_sql = q->settings->handler.kind == RELMQ__HANDLER_SQL && !q->handler->calls_procedures;
+	if (!shares_workers(w) || w->env->settings->defaults < RELMQ__DEFAULTS_0_6 || !is_plain_sql)
+		return false;
+
+	if (waits == 0)
+		return true;
+	return waits < BRIEF_WAITS && quicker_has_work(w->env, q, relmq__now_ms() - RELMQ__LOCK_WAIT_S * 1000);
+}
+
+/* The queues, this one included, that are about as slow as it is, and have deliveries in this worker. */
+static int64_t count_equals(const relmq__worker_context *w, const relmq__work_queue *slow)
+{
+	const relmq__worker_env *e = w->env;
+	int64_t count = 1;
+
+	for (const relmq__work_queue *q = e->queues; q < e->queues + e->queue_count; q++) {
+		bool is_equal = q != slow && !is_quicker(q, slow) && !is_quicker(slow, q);
+		if (is_equal && w->queue.queues[q->index].count > 0)
+			count++;
+	}
+	return count;
+}
+
 /* A queue's run_us follows a long run at once, and forgets it slowly: a queue that waits for locks has quick runs
  * too. */
 void relmq__share_end_run(relmq__worker_context *w, unsigned queue_index, int64_t began_us)
 {
-	relmq__queue_share *share = &w->env->queues[queue_index].share;
+	relmq__work_queue *q = &w->env->queues[queue_index];
 	relmq__worker_share *own = &w->shares[queue_index];
 	if (w->env->queue_count == 1)
 		return;
 
 	int64_t took_us = relmq__now_us() - began_us;
-	relmq__worker_queue_charge(&w->queue, queue_index, took_us);
-	own->took_ms = took_us / 1000;
+	int64_t faded_us = atomic_load(&q->share.run_us) * 3 / 4;
 	own->ended_ms = relmq__now_ms();
+	atomic_store(&q->share.run_us, took_us > faded_us ? took_us : faded_us);
+	atomic_store(&q->share.ran_ms, own->ended_ms);
 
-	int64_t faded_us = atomic_load(&share->run_us) * 3 / 4;
-	atomic_store(&share->run_us, took_us > faded_us ? took_us : faded_us);
-	atomic_store(&share->ran_ms, own->ended_ms);
+	/* The queue's next run is due when each of its equals has had one, and a quicker queue as much time as all. */
+	int64_t equals = took_us >= SLOW_US ? count_equals(w, q) : 1;
+	relmq__worker_queue_charge(&w->queue, queue_index, equals * took_us);
+	own->owes_until_ms = own->ended_ms + (2 * equals - 1) * took_us / 1000;
 
 	if (!own->is_counted)
 		return;
 	own->is_counted = false;
-	(void) pthread_mutex_lock(&share->lock);
-	share->slow_runs--;
-	(void) pthread_mutex_unlock(&share->lock);
+	(void) pthread_mutex_lock(&w->env->slow_runs->lock);
+	q->share.slow_runs--;
+	(void) pthread_mutex_unlock(&w->env->slow_runs->lock);
 }

@@ -7,6 +7,12 @@
 #include "consumer/threads/control.h"
 #include "consumer/worker/agreement.h"
 
+typedef struct relmq__slow_runs { /* of all queues and workers: see share.c */
+	pthread_mutex_t lock;
+	unsigned waiter; /* the index of the worker that waits for a slow run, if waits_until_ms has not passed */
+	int64_t waits_until_ms;
+} relmq__slow_runs;
+
 /* What a worker thread borrows until it ends. */
 typedef struct relmq__worker_env {
 	relmq__worker *self;
@@ -16,6 +22,7 @@ typedef struct relmq__worker_env {
 	relmq__control *control;
 	relmq__mailboxes *mailboxes;
 	relmq__session_pool *sessions;
+	relmq__slow_runs *slow_runs;
 	relmq__reporter *reporter;
 	relmq__totals *stats;
 	relmq__agreement *agreement;

@@ -128,7 +128,9 @@ static const char *write_instant(datum *v, const relmq__instant *t)
 	if (len == 0)
 		return "is a time outside the years 1 to 9999";
 
-	bool is_instant = t->has_zone && !t->day_only;
+	/* The first and the last day stand for "always" and "never", and another zone could move them out of range. */
+	bool is_at_edge = strncmp(v->room, "0001-01-01", 10) == 0 || strncmp(v->room, "9999-12-31", 10) == 0;
+	bool is_instant = t->has_zone && !t->day_only && !is_at_edge;
 	(void) snprintf(v->instant, sizeof(v->instant), "%.*s", is_instant ? (int) len : 0, v->room);
 	return become(v, RELMQ__VALUE_TEXT, v->room, len);
 }
@@ -176,6 +178,14 @@ static const char *to_instant(datum *v, int places, bool day_only)
 	t.day_only = t.day_only || day_only;
 	t.places = places != ANY_PLACES && places < t.places ? places : t.places;
 	return write_instant(v, &t);
+}
+
+/* A value that a DATE column would store must find that date again. */
+static const char *to_compared_date(datum *v)
+{
+	if (v->is_for_zone && to_instant(v, ANY_PLACES, true) == NULL)
+		return NULL;
+	return to_instant(v, ANY_PLACES, false);
 }
 
 static const char *to_clock(datum *v, int places)
@@ -299,8 +309,9 @@ static const char *to_type(datum *v, relmq__sql_role role, const relmq__sql_type
 	case RELMQ__FAMILY_YEAR:
 		return to_year(v);
 	case RELMQ__FAMILY_DATE:
+		return stored ? to_instant(v, places, true) : to_compared_date(v);
 	case RELMQ__FAMILY_DATETIME:
-		return to_instant(v, places, stored && type->family == RELMQ__FAMILY_DATE);
+		return to_instant(v, places, false);
 	case RELMQ__FAMILY_TIME:
 		return to_clock(v, places);
 	}

@@ -1,8 +1,11 @@
 /* consumer/handlers/sql/harm.c - finds statements that are valid, but do something in a handler's session that their
  * author hardly expects. Reads only their tokens, so it does not see into routines and triggers. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "consumer/handlers/sql/statement.h"
+
+/* --- the time zone ---------------------------------------------------------------------------- */
 
 /* Whether a SET assigns the session's time_zone, with any of its prefixes. SET STATEMENT of MariaDB counts too. */
 static bool sets_time_zone(const relmq__sql_tokens *s)
@@ -19,30 +22,124 @@ static bool sets_time_zone(const relmq__sql_tokens *s)
 	return false;
 }
 
-/* Whether a FROM belongs to a SELECT, and names rows that the server keeps. EXTRACT() and TRIM() have a FROM too. */
-static bool reads_stored_rows(const relmq__sql_tokens *s, int from)
+/* Only a parameter inside CONVERT_TZ() arrives in UTC. One that gets there by a variable or a derived table is local
+ * time already. */
+static bool converts_twice(const relmq__sql_tokens *s)
 {
-	int select = relmq__sql_seek(s, from, -1, "SELECT");
-	return relmq__sql_among(s, select, "SELECT") && !relmq__sql_among(s, from + 1, "DUAL JSON_TABLE (");
-}
-
-/* Above READ COMMITTED, InnoDB takes a shared lock on each row that a SELECT reads for another kind of statement. So it
- * does for the tables that an UPDATE or a DELETE only joins. An author who writes a locking clause means it. */
-static bool locks_what_it_reads(const relmq__sql_tokens *s, bool writes)
-{
-	bool reads = false;
-	if (!writes && !relmq__sql_among(s, 1, "SET DO"))
-		return false;
+	bool selects_parameter = false, converts_name = false;
 
 	for (int i = 1; i <= s->count; i++) {
-		if (relmq__sql_among(s, i, "FOR LOCK") && relmq__sql_among(s, i + 1, "UPDATE SHARE IN"))
-			return false;
-		if (relmq__sql_among(s, i, "FROM") && reads_stored_rows(s, i))
-			reads = true;
-		if (relmq__sql_among(s, i, "JOIN STRAIGHT_JOIN") && !relmq__sql_among(s, i + 1, "JSON_TABLE ("))
-			reads = true;
+		relmq__sql_node node = relmq__sql_at(s, i);
+		if (node.token.kind == RELMQ__SQL_PARAM && relmq__sql_among(s, i - 1, "SELECT ,") && node.parent != 0 &&
+		    relmq__sql_among(s, node.parent + 1, "SELECT"))
+			selects_parameter = true;
+
+		if (!relmq__sql_among(s, i, "CONVERT_TZ"))
+			continue;
+		relmq__sql_token first = relmq__sql_at(s, i + 2).token;
+		if (first.at[0] == '@')
+			return true;
+		if (first.kind != RELMQ__SQL_PARAM && !relmq__sql_among(s, i + 3, "("))
+			converts_name = true;
 	}
-	return reads;
+	return selects_parameter && converts_name;
+}
+
+/* A hint is a comment, so the text is searched, and not its tokens. */
+static bool schedules_in_local_time(
+    const relmq__sql_statement *statement, const relmq__consumer_queue *q, relmq__db *db)
+{
+	const char *sql = statement->text.sql;
+	if (!statement->counts_changes || strcasestr(sql, "next_retry_at") == NULL ||
+	    strcasestr(sql, "time_zone") != NULL)
+		return false;
+	return relmq__db_zone_has_summer_time(db, q->time_zone);
+}
+
+/* --- locks ------------------------------------------------------------------------------------ */
+
+/* Whether token `i` is the first of an item in a list of tables. */
+static bool begins_table(const relmq__sql_tokens *s, int i)
+{
+	int before = i - 1;
+	if (relmq__sql_among(s, i, "SELECT WITH VALUES TABLE LATERAL"))
+		return false;
+
+	if (relmq__sql_among(s, before, ","))
+		before = relmq__sql_seek(s, before, -1, "FROM UPDATE SELECT SET WHERE BY RETURNING");
+
+	if (relmq__sql_among(s, before, "("))
+		return begins_table(s, before);
+	if (relmq__sql_among(s, before, "FROM")) /* EXTRACT() and TRIM() have a FROM too */
+		return relmq__sql_among(s, relmq__sql_seek(s, before, -1, "SELECT DELETE"), "SELECT DELETE");
+	if (relmq__sql_among(s, before, "UPDATE TABLE"))
+		return !relmq__sql_among(s, before - 1, "KEY TEMPORARY");
+	return relmq__sql_among(s, before, "JOIN STRAIGHT_JOIN");
+}
+
+/* Whether a WITH defines the name at `i`, with or without a list of columns. */
+static bool is_defined_by_with(const relmq__sql_tokens *s, int i)
+{
+	relmq__sql_token name = relmq__sql_at(s, i).token;
+
+	for (int at = 2; at <= s->count; at++) {
+		relmq__sql_token t = relmq__sql_at(s, at).token;
+		int end = relmq__sql_among(s, at + 1, "(") ? relmq__sql_at(s, at + 1).other_end : at;
+		bool is_same = t.len == name.len && memcmp(t.at, name.at, t.len) == 0;
+		if (is_same && relmq__sql_among(s, end + 1, "AS") && relmq__sql_among(s, end + 2, "("))
+			return true;
+	}
+	return false;
+}
+
+/* Counts the tables whose rows the server keeps, except the target of an INSERT or a REPLACE. */
+static int count_tables(const relmq__sql_tokens *s)
+{
+	int count = 0;
+	for (int i = 1; i <= s->count; i++)
+		if (begins_table(s, i) && !relmq__sql_among(s, i, "( DUAL JSON_TABLE") && !is_defined_by_with(s, i))
+			count++;
+	return count;
+}
+
+static bool has_locking_clause(const relmq__sql_tokens *s)
+{
+	for (int i = 1; i <= s->count; i++)
+		if (relmq__sql_among(s, i, "FOR LOCK") && relmq__sql_among(s, i + 1, "UPDATE SHARE IN"))
+			return true;
+	return false;
+}
+
+static int find_verb(const relmq__sql_tokens *s)
+{
+	int first = 1;
+	if (relmq__sql_among(s, 1, "SET") && relmq__sql_among(s, 2, "STATEMENT"))
+		first = relmq__sql_seek(s, 1, 1, "FOR");
+	return relmq__sql_seek(s, first, 1, "SELECT INSERT REPLACE UPDATE DELETE SET DO CALL");
+}
+
+/* InnoDB takes a shared lock on each row that any statement but a SELECT only reads. An author who writes a locking
+ * clause means it. */
+static bool locks_what_it_reads(const relmq__sql_tokens *s)
+{
+	int verb = find_verb(s);
+	if (verb > s->count || relmq__sql_among(s, verb, "SELECT") || has_locking_clause(s))
+		return false;
+
+	int targets = relmq__sql_among(s, verb, "UPDATE DELETE");
+	return count_tables(s) > targets;
+}
+
+/* READ COMMITTED spares those locks only for INSERT .. SELECT, and for the subqueries in an UPDATE of one table. */
+static bool locks_at_every_level(const relmq__sql_tokens *s)
+{
+	int verb = find_verb(s);
+	if (relmq__sql_among(s, verb, "INSERT REPLACE"))
+		return relmq__sql_among(
+		    s, relmq__sql_seek(s, verb, 1, "SELECT ON VALUES VALUE SET"), "VALUES VALUE SET");
+	if (relmq__sql_among(s, verb, "UPDATE"))
+		return !relmq__sql_among(s, relmq__sql_seek(s, verb, 1, "SET , JOIN STRAIGHT_JOIN"), "SET");
+	return true;
 }
 
 /* A queue that names its level has been thought about. */
@@ -53,21 +150,49 @@ static bool inherits_locking_reads(const relmq__consumer_queue *q, const relmq__
 	    (level == RELMQ__LEVEL_REPEATABLE_READ || level == RELMQ__LEVEL_SERIALIZABLE);
 }
 
-const char *relmq__sql_harm(const relmq__sql_statement *statement, const relmq__consumer_queue *q, const relmq__db *db)
+/* --- the warnings ----------------------------------------------------------------------------- */
+
+static const char *harm_of_zone(
+    const relmq__sql_statement *statement, const relmq__sql_tokens *s, const relmq__consumer_queue *q, relmq__db *db)
 {
-	const char *harm = NULL;
+	if (relmq__zone_is_utc(q->time_zone) && sets_time_zone(s))
+		return "it sets time_zone, but parameters still arrive in UTC, so a TIMESTAMP column gets a wrong"
+		       " time unless CONVERT_TZ() corrects it; remove the SET, and give the queue the key"
+		       " \"time_zone\"";
+	if (relmq__zone_is_utc(q->time_zone))
+		return NULL;
+
+	if (converts_twice(s))
+		return "a time from the message is in the queue's time_zone already, so CONVERT_TZ() would convert it"
+		       " twice; remove the call, or write the parameter directly into it";
+	if (schedules_in_local_time(statement, q, db))
+		return "it sets next_retry_at in a zone with summer time, so it fails or is an hour off when the"
+		       " clocks change; run this statement in UTC: see docs/guides/HANDLERS.md#use-local-time";
+	return NULL;
+}
+
+static const char *harm_of_locks(const relmq__sql_tokens *s, const relmq__consumer_queue *q, const relmq__db *db)
+{
+	if (!inherits_locking_reads(q, db) || !locks_what_it_reads(s))
+		return NULL;
+
+	if (locks_at_every_level(s))
+		return "at any isolation level it locks all rows that it reads, so your application can wait or get"
+		       " deadlocks; read them first with SELECT .. INTO @name, or give the queue an \"isolation\" to"
+		       " accept those locks";
+	return "at the server's isolation level it locks all rows that it reads, so your application can wait or get"
+	       " deadlocks; give the queue \"isolation\": \"read committed\", or \"repeatable read\" if it needs"
+	       " those locks";
+}
+
+const char *relmq__sql_harm(const relmq__sql_statement *statement, const relmq__consumer_queue *q, relmq__db *db)
+{
 	relmq__sql_tokens s;
 	(void) relmq__sql_tokens_read(&s, &statement->text); /* without memory there are no tokens, and no warning */
 
-	if (relmq__zone_is_utc(q->time_zone) && sets_time_zone(&s))
-		harm =
-		    "it sets time_zone, but parameters still arrive in UTC, so a TIMESTAMP column gets a wrong time unless"
-		    " CONVERT_TZ() corrects it; remove the SET, and give the queue the key \"time_zone\"";
-	else if (inherits_locking_reads(q, db) && locks_what_it_reads(&s, statement->counts_changes))
-		harm =
-		    "at the server's isolation level it locks all rows that it reads, so your application can wait or get"
-		    " deadlocks; give the queue \"isolation\": \"read committed\", or \"repeatable read\" if it needs"
-		    " those locks";
+	const char *harm = harm_of_zone(statement, &s, q, db);
+	if (harm == NULL)
+		harm = harm_of_locks(&s, q, db);
 
 	free(s.nodes);
 	return harm;

@@ -257,7 +257,7 @@ static relmq_code fail_statement(
 }
 
 void relmq__handler_sql_warn(
-    const relmq__handler *base, const relmq__consumer_queue *q, const relmq__db *db, void (*warn)(const char *line))
+    const relmq__handler *base, const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line))
 {
 	const sql_handler *h = (const sql_handler *) base;
 	char name[NAME_SIZE], line[1024];

@@ -12,7 +12,7 @@ RELMQ_CHECK relmq_code relmq__handler_sql_open(
 /** For setup and `relmq try`: calls `warn` for each statement that would do harm in the session that the queue `q` gets
  *  from the server of `db`. Sends nothing. */
 void relmq__handler_sql_warn(
-    const relmq__handler *base, const relmq__consumer_queue *q, const relmq__db *db, void (*warn)(const char *line));
+    const relmq__handler *base, const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line));
 
 /* Lets `relmq try` watch the statements; defined in batch.h. */
 struct relmq__sql_observer;

@@ -62,9 +62,8 @@ void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 
 /* --- harm.c ---------------------------------------------------------------------------------- */
 
-/** A warning, if the statement would do harm in the session that the queue `q` gets from the server of `db`; else NULL.
- *  Sends nothing. */
-const char *relmq__sql_harm(const relmq__sql_statement *s, const relmq__consumer_queue *q, const relmq__db *db);
+/** A warning, if the statement would do harm in the session that queue `q` gets from the server of `db`; else NULL. */
+const char *relmq__sql_harm(const relmq__sql_statement *s, const relmq__consumer_queue *q, relmq__db *db);
 
 /* --- inserts.c ------------------------------------------------------------------------------- */
 

@@ -45,6 +45,12 @@ class Application(Shop):
         self.until_done(1)
         self.assertEqual(self.number("SELECT n FROM stock"), 11)
 
+    def test_a_longer_limit_of_the_server_for_transactions_does_not_win(self):
+        for name in "idle_transaction_timeout", "idle_write_transaction_timeout":
+            if self.has_variable(name):  # MySQL has neither
+                self.set_global(name, 600)
+        self.test_the_server_frees_the_locks_of_a_frozen_consumer()
+
     def test_a_session_that_idles_gets_its_minute_back(self):
         self.use("DO 0", workers=1)
         proxy = self.enterContext(Recorder(self.config["mysql"]["port"]))
@@ -84,21 +90,44 @@ class Application(Shop):
         self.use(STOP, workers=1)
         self.assertEqual(statements("CHARACTERISTICS"), statements("OFF"))
 
+    def locks_stops(self, statement, level):
+        with self.database.session() as session:
+            session.sql(f"SET SESSION TRANSACTION ISOLATION LEVEL {level}; BEGIN; {statement}")
+            is_locked = not self.sql("SELECT 1 FROM stops FOR UPDATE SKIP LOCKED")
+            session.sql("ROLLBACK")
+        return is_locked
+
+    def test_the_warning_of_locks_says_what_the_server_does(self):
+        self.sql("CREATE TABLE totals (n INT); INSERT INTO totals VALUES (7); CREATE PROCEDURE take(n INT) DO n")
+        total = "(SELECT SUM(passed) FROM stops)"
+        array = "JSON_TABLE('[0]', '$[*]' COLUMNS (i INT PATH '$')) j"
+
+        for statement in (f"UPDATE totals SET n = {total}", f"SET @n = {total}", f"CALL take({total})",
+                          f"INSERT INTO totals VALUES ({total})", f"DELETE FROM totals WHERE n > {total}",
+                          "UPDATE totals JOIN stops SET n = passed", "UPDATE totals, stops SET n = passed",
+                          "DELETE totals FROM totals, stops", "DELETE FROM totals USING totals, stops",
+                          f"INSERT INTO totals SELECT passed FROM {array}, stops",
+                          "INSERT INTO totals SELECT passed FROM (SELECT 1) one, stops",
+                          f"INSERT INTO totals SELECT 1 FROM ({array}, stops)",
+                          f"INSERT INTO totals SELECT i FROM {array}", "INSERT INTO totals SELECT 1 FROM DUAL",
+                          "INSERT INTO totals WITH one AS (SELECT 1 i) SELECT i FROM one", "DELETE FROM totals",
+                          "INSERT INTO totals VALUES (1), (2) ON DUPLICATE KEY UPDATE n = 1, n = 2",
+                          "SELECT 1 INTO @n FROM stops", "INSERT INTO totals SELECT EXTRACT(DAY FROM NOW())"):
+            said = self.use(statement)
+            self.assertEqual("locks all rows" in said, self.locks_stops(statement, "REPEATABLE READ"), statement)
+            if self.locks_stops(statement, "READ COMMITTED"):
+                self.assertIn("at any isolation level", said, statement)
+
     @gate
     def test_setup_and_try_name_a_write_that_locks_what_it_reads(self):
         said = 'queue q: statement 1: .* locks all rows that it reads.*"isolation": "read committed"'
         self.sql("CREATE TABLE totals (n INT)")
         total = "INSERT INTO totals SELECT SUM(passed) FROM stops"
 
-        for locks in (total, "UPDATE totals SET n = (SELECT MAX(passed) FROM stops)", "SET @n = (SELECT 1 FROM stops)",
-                      "UPDATE totals JOIN stops SET n = passed",
-                      "DELETE FROM totals WHERE n IN (SELECT passed FROM stops)"):
-            self.assertRegex(self.use(locks), said)
-            self.assertRegex(self.call("relmq", "try", "q", "{}"), said)
+        self.assertRegex(self.use(total), said)
+        self.assertRegex(self.call("relmq", "try", "q", "{}"), said)
 
-        for harmless in ("INSERT INTO totals SELECT 1 FROM DUAL", "DELETE FROM totals", "SELECT 1 INTO @n FROM stops",
-                         "INSERT INTO totals SELECT EXTRACT(DAY FROM NOW())", total + " FOR UPDATE"):
-            self.assertNotIn("locks", self.use(harmless))
+        self.assertNotIn("locks", self.use(total + " FOR UPDATE"))
         for level in "read committed", "repeatable read":
             self.assertNotIn("locks", self.use(total, isolation=level))
 
@@ -109,8 +138,8 @@ class Application(Shop):
 class Queues(Shop):
     """The queue `slow` has a backlog before the queue `quick` gets its messages."""
 
-    def two_queues(self, slow_statement):
-        statements = {"slow": slow_statement, "quick": "DO 0"}
+    def two_queues(self, slow_statement, **more):
+        statements = {"slow": slow_statement, "quick": "DO 0"} | more
         self.configure(consumer={"queues": [{"queue": name, "handler": {"kind": "sql", "statements": [statement]}}
                                             for name, statement in statements.items()]})
         self.call("relmq", "setup")
@@ -143,19 +172,55 @@ class Queues(Shop):
     def test_nor_does_one_with_few_keys(self):
         self.overtakes(keys=10)
 
-    def test_a_worker_stays_free_while_a_table_is_locked(self):
-        self.two_queues(f"{STOP} + SLEEP(0.1)")
+    def test_several_slow_queues_all_go_on_beside_a_quick_one(self):
+        names = "slow", "second", "third"
+        self.two_queues("DO SLEEP(0.5)", second="DO SLEEP(0.5)", third="DO SLEEP(0.1)")
+        for name in names:
+            self.send(name, 400, keys=400)
+        self.start("relmq-consumer")
+        self.until(lambda: all(map(self.done, names)))
+
+        self.send("quick", 1000, keys=1000)
+        self.until(lambda: self.done("quick"), 1000)
+        before = {name: self.done(name) for name in names}
+        self.assertLess(max(before.values()), 300)
+        self.until(lambda: all(self.done(name) > before[name] + 2 for name in names))
+
+    def test_a_rare_quick_message_costs_the_slow_queue_no_worker(self):
+        self.two_queues("DO SLEEP(IF(IS_FREE_LOCK(DATABASE()), 0.2, 20))")
         self.send("slow", 400, keys=400)
         self.start("relmq-consumer")
-        for n in range(20):  # the consumer learns which queue is the slower one
-            self.send("quick", 1, keys=1)
-            self.until(lambda: self.done("quick"), n + 1)
+        self.until(lambda: self.done("slow"))
 
+        self.send("quick", 1, keys=1)
+        self.until(lambda: self.done("quick"), 1)
+        self.session().sql("DO GET_LOCK(DATABASE(), 0)")
+        self.until_running("DO SLEEP", 4)
+
+    def test_beside_an_idle_queue_only_the_first_wait_for_a_lock_is_short(self):
+        self.two_queues("UPDATE stops SET passed = @@innodb_lock_wait_timeout")
+        consumer = self.start("relmq-consumer")
+        self.send("slow", 1, keys=1)
+        self.until_sql("SELECT passed FROM stops", 1)
+
+        long_waits = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE db = DATABASE()" \
+                     " AND info LIKE 'UPDATE stops%' AND time >= 3"
         with self.holding(STOP):
-            self.until_running(STOP[:12], 3)
-            self.send("quick", 200, keys=200)
-            self.until(lambda: self.done("quick"), 220)
-            self.until_running(STOP[:12], 3)
+            self.send("slow", 1, keys=1)
+            self.until_sql(long_waits, 1)
+        self.until_sql("SELECT passed FROM stops", 10)
+        self.assertNotIn("waits for a lock", consumer.log())
+
+    def test_the_quick_queue_goes_on_while_a_table_is_locked(self):
+        self.two_queues(STOP)
+        with self.holding(STOP):
+            self.send("slow", 400, keys=400)
+            self.start("relmq-consumer")
+            self.until_running(STOP[:12], 4)
+
+            self.send("quick", 1000, keys=1000)
+            self.until(lambda: self.done("quick"), 1000)
+        self.until(lambda: self.done("slow"), 400)
 
 
 class QueuesWithoutBroker(Queues):

@@ -58,17 +58,46 @@ class TimeZone(Shop):
         self.run_with("1960-02-29T20:00:00Z", "9000-12-31T20:00:00Z")
         self.assertEqual(self.column("CAST(local AS CHAR)"), ["1960-03-01 04:00:00.00", "9001-01-01 04:00:00.00"])
 
-    def test_a_named_zone_has_summer_time(self):
-        """The zone is an hour ahead of UTC, and two from April to October 2027."""
+    def new_zone(self, summer_from_s, summer_until_s):
+        """The zone is an hour ahead of UTC, and two in its one summer."""
         zone = self.number("INSERT INTO mysql.time_zone (Use_leap_seconds) VALUES ('N'); SELECT LAST_INSERT_ID()")
         for table in "time_zone", "time_zone_name", "time_zone_transition", "time_zone_transition_type":
             self.addCleanup(self.sql, f"DELETE FROM mysql.{table} WHERE Time_zone_id = {zone}")
         self.sql(f"INSERT INTO mysql.time_zone_name VALUES ('Test/{self.name}', {zone});"
                  f"INSERT INTO mysql.time_zone_transition_type VALUES ({zone}, 0, 3600, 0, 'W'),"
                  f" ({zone}, 1, 7200, 1, 'S');"
-                 f"INSERT INTO mysql.time_zone_transition VALUES ({zone}, 1806537600, 1), ({zone}, 1822348800, 0)")
+                 f"INSERT INTO mysql.time_zone_transition VALUES ({zone}, {summer_from_s}, 1),"
+                 f" ({zone}, {summer_until_s}, 0)")
+        return f"Test/{self.name}"
 
-        self.use(STORE, time_zone=f"Test/{self.name}")
+    def test_the_inbox_has_the_right_time_in_the_repeated_hour(self):
+        zone = self.new_zone(1000, self.number("SELECT UNIX_TIMESTAMP()") - 600)
+        self.sql("CREATE PROCEDURE nothing() DO 0")
+
+        for statement in "DO 0", "INSERT INTO stops VALUES (1)", "CALL nothing()":
+            for batch_max in 1, 10:
+                self.assertNotIn("WARN", self.use(statement, time_zone=zone, batch_max=batch_max, workers=1))
+                self.run_with(*range(5))
+                self.assertLess(self.number("SELECT MAX(UNIX_TIMESTAMP() - FLOOR(UNIX_TIMESTAMP(processed_at)))"
+                                            " FROM message_inbox"), 600, (statement, batch_max))
+
+    def test_a_reminder_across_a_change_of_the_clocks(self):
+        now_s = self.number("SELECT UNIX_TIMESTAMP()")
+        zone = self.new_zone(now_s + 1800, now_s + 200 * 86400)
+        remind = " INTO message_outbox (routing_key, payload, next_retry_at) VALUES ('q', '', NOW(6) + INTERVAL 2 HOUR)"
+        self.assertIn("sets next_retry_at in a zone with summer time", self.use("INSERT" + remind, time_zone=zone))
+        self.assertNotIn("summer time", self.use("INSERT" + remind, time_zone="+01:00"))
+
+        is_mariadb = "MariaDB" in self.sql("SELECT VERSION()")
+        insert = "SET STATEMENT time_zone = '+00:00' FOR INSERT" if is_mariadb else \
+            "INSERT /*+ SET_VAR(time_zone = '+00:00') */"
+        self.assertNotIn("summer time", self.use(insert + remind, time_zone=zone))
+        self.run_with(0)
+        due_s = self.number("SELECT FLOOR(UNIX_TIMESTAMP(next_retry_at)) FROM message_outbox")
+        self.assertAlmostEqual(due_s, now_s + 7200, delta=600)
+
+    def test_a_named_zone_has_summer_time(self):
+        self.use(STORE, time_zone=self.new_zone(1806537600, 1822348800))  # April to October 2027
         self.run_with("2027-02-06T12:00:00Z", NOON)
         self.assertEqual(self.column("CAST(local AS CHAR)"), ["2027-02-06 13:00:00.00", "2027-05-06 14:00:00.25"])
         self.assertEqual(self.column("UNIX_TIMESTAMP(instant)"), ["1801915200.00", NOON_S])
@@ -82,6 +111,28 @@ class TimeZone(Shop):
         self.use("INSERT INTO times (n, day) VALUES (:payload.n, DATE(:payload.at))", time_zone="server")
         self.run_with("2027-05-05T16:00:00Z")
         self.assertEqual(self.column("day"), ["2027-05-06"])
+
+    def test_a_date_is_found_by_the_value_that_has_stored_it(self):
+        self.use("INSERT INTO times (day) VALUES (:payload.at)",
+                 "UPDATE times SET n = :payload.n WHERE day = :payload.at", time_zone="server")
+        self.run_with("2027-05-06T00:00:00Z", "2027-05-07T00:00:00+08:00", "2027-05-08")
+        self.assertEqual(self.column("n"), ["0", "1", "2"])
+
+    def test_the_first_and_the_last_day_stay_as_they_are(self):
+        for zone in "+08:00", "-05:00":
+            self.use("INSERT INTO times (n, local) VALUES (:payload.n, :payload.at)", time_zone=zone)
+            self.run_with("0001-01-01T00:00:00Z", "9999-12-31T23:59:59Z")
+            self.assertEqual(self.column("CAST(local AS CHAR)"), ["0001-01-01 00:00:00.00", "9999-12-31 23:59:59.00"])
+
+    def test_setup_warns_of_a_time_that_would_be_converted_twice(self):
+        convert = "INSERT INTO times (instant) SELECT CONVERT_TZ({}, '+00:00', @@time_zone)"
+        for statements in (["SET @at = :payload.at::datetime", convert.format("@at")],
+                           [convert.format("m.at") + " FROM (SELECT :payload.at::datetime AS at) m"]):
+            self.assertIn("convert it twice", self.use(*statements, time_zone="server"))
+            self.assertNotIn("convert it twice", self.use(*statements))
+
+        for argument in ":payload.at::datetime", "UTC_TIMESTAMP()":
+            self.assertNotIn("convert it twice", self.use(convert.format(argument), time_zone="server"))
 
     def test_a_comparison_finds_the_instant(self):
         self.sql(f"CREATE TABLE due (at TIMESTAMP(2) PRIMARY KEY); INSERT INTO due VALUES (FROM_UNIXTIME({NOON_S}))")
