@@ -21,6 +21,10 @@ enum { PATH_SHOWN = 60 }; /* an error shows only this many last bytes of a path 
 	"%s: the server refuses the new password of %.80s, so the former one stays in use; correct the file or" \
 	" the account before the next start"
 
+#define NO_PASSWORD                                                                                             \
+	"%s: the server refuses both the new and the former password of %.80s, so only the open sessions work;" \
+	" correct the file, or correct the account and restart"
+
 void relmq__login_end(relmq__login *l)
 {
 	relmq__secret_free(l->read);
@@ -172,10 +176,24 @@ bool relmq__login_next(relmq__login *l)
 	return other;
 }
 
+static void name_account(const relmq__login *l, char account[RELMQ__FALLBACK_TEXT_SIZE])
+{
+	(void) snprintf(account, RELMQ__FALLBACK_TEXT_SIZE, "%s %s", l->section, l->user);
+}
+
+void relmq__login_note_refusal(const relmq__login *l)
+{
+	char account[RELMQ__FALLBACK_TEXT_SIZE];
+	name_account(l, account);
+
+	if (relmq__fallback_note(RELMQ__FALLBACK_FORMER_PASSWORD, account, NO_PASSWORD, l->section, l->user))
+		LOG_WARN("secrets", NO_PASSWORD, l->section, l->user);
+}
+
 void relmq__login_note_success(const relmq__login *l)
 {
 	char account[RELMQ__FALLBACK_TEXT_SIZE];
-	(void) snprintf(account, sizeof(account), "%s %s", l->section, l->user);
+	name_account(l, account);
 	relmq__secret_note_accepted(l->id, l->password);
 
 	if (!l->is_older) {

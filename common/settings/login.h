@@ -31,6 +31,8 @@ void relmq__login_rabbitmq(relmq__login *l, const relmq__rabbitmq_settings *s);
 bool relmq__login_next(relmq__login *l);
 /** Remembers the password, and notes or ends the fallback to an older one. */
 void relmq__login_note_success(const relmq__login *l);
+/** Notes the fallback of a process that has open sessions, but no password that works. */
+void relmq__login_note_refusal(const relmq__login *l);
 /** For a new login: is its password the last one that the server has accepted, or still that of the start? */
 bool relmq__login_has_worked(const relmq__login *l);
 /** Wipes and frees the passwords that the login has read. */

@@ -4,6 +4,7 @@ import json
 import re
 import signal
 
+from tests.integration.interceptor import Recorder
 from tests.rig import Case
 from tests.rig.broker import ALL_RIGHTS, manage
 from tests.support import manual
@@ -82,6 +83,39 @@ class Running(Case):
         self.sql(f"ALTER USER {self.name} IDENTIFIED BY 'second'")
         self.shows_none()
         self.stop(*daemons)
+
+    def test_a_mistyped_password_is_not_tried_until_the_account_is_locked(self):
+        proxy = self.enterContext(Recorder(self.config["mysql"]["port"]))
+        self.own["mysql"]["port"] = proxy.port
+        self.launch_consumer()
+
+        self.sql(f"ALTER USER {self.name} IDENTIFIED BY 'second'")
+        self.save("mysql", "secnod")
+        self.shows("former-password", "refuses both the new and the former password")
+
+        logins = len(proxy.links)
+        for _ in range(2):  # each change shows that a further check has run
+            self.save("rabbitmq", "")
+            self.shows("unusable-file", "rabbitmq")
+            self.save("rabbitmq", "first")
+            self.until(lambda: list(fallbacks(self)), ["former-password"])
+        self.assertEqual(len(proxy.links), logins)
+
+        self.save("mysql", "second")
+        self.shows_none()
+
+    def test_a_grant_for_the_whole_database_reaches_open_sessions(self):
+        self.sql(f"CREATE TABLE effects (n INT); GRANT INSERT ON effects TO {self.name}")
+        handler = {"kind": "sql", "statements": ["INSERT INTO effects VALUES (1)"]}
+        self.configure(consumer={"queues": [{"queue": "work", "handler": handler}]})
+        self.launch_consumer()
+        self.start("relmq-publisher")
+
+        self.sql(f"REVOKE INSERT ON effects FROM {self.name};"
+                 "INSERT INTO message_outbox (routing_key, payload) VALUES ('work', '')")
+        self.until(lambda: "command denied" in self.call("relmq", "status"))
+        self.sql(f"GRANT INSERT ON {self.name}.* TO {self.name}")
+        self.until_sql("SELECT COUNT(*) FROM effects", 1)
 
     def test_a_wrong_password_that_is_taken_back(self):
         consumer = self.launch_consumer()
