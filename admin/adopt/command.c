@@ -61,7 +61,8 @@ static void end_adoption(relmq__adoption *a)
 		relmq__adopt_await_outbox(a);
 
 	relmq__adopt_say(a, "%s is %s", a->name,
-	    a->gone ? "gone, and relmq has forgotten its adoption" : "not adopted: its new rows are the old relay's");
+	    a->gone ? "gone or hidden from this account, and relmq has forgotten its adoption"
+	            : "not adopted: its new rows are the old relay's");
 }
 
 static void undo(relmq__adoption *a)
@@ -212,6 +213,8 @@ static void run(relmq__adoption *a)
 
 	if (a->reads && !has(a, "--undo"))
 		relmq__adopt_check_reading(a);
+	else if (a->gone && a->has_record) /* without the record, `relmq uninstall` would not know of hidden triggers */
+		relmq__adopt_check_gone(a);
 	else if (!has(a, "--print") && !a->gone && concerns_triggers(a))
 		check_triggers(a);
 

@@ -154,11 +154,36 @@ static void try_unlocked(relmq__adoption *a, const char *sql)
 	relmq__adopt_run(a, "UNLOCK TABLES");
 }
 
+/* A statement that needs the right TRIGGER, and that cannot succeed. */
+static const char *impossible_trigger(relmq__adoption *a)
+{
+	return relmq__adopt_text(a,
+	    "CREATE TRIGGER %s.relmq_never AFTER INSERT ON %s FOR EACH ROW DO NEW.`relmq never`", a->schema, a->table);
+}
+
+#define MAY_BE_HIDDEN                                                                                           \
+	"the account %s cannot see whether %s and its triggers are gone: use an account with the right TRIGGER" \
+	" on %s.*"
+
+/* The server checks the right before it looks for the table, so any other error shows that the account has it. */
+void relmq__adopt_check_gone(relmq__adoption *a)
+{
+	relmq__adopt_run(a, "%s", impossible_trigger(a));
+	int error = a->err.native;
+	if (relmq__db_is_outage(a->db.class) || !relmq__adopt_ignore_error(a, error))
+		return;
+	if (error != ER_TABLEACCESS_DENIED_ERROR && error != ER_DBACCESS_DENIED_ERROR)
+		return;
+
+	if (a->settings->defaults >= RELMQ__DEFAULTS_0_7)
+		relmq__adopt_refuse(a, MAY_BE_HIDDEN, a->db.settings->user, a->name, a->schema);
+	else
+		relmq__adopt_say(a, "-- warning: " MAY_BE_HIDDEN, a->db.settings->user, a->name, a->schema);
+}
+
 void relmq__adopt_check_rights(relmq__adoption *a)
 {
-	try_unlocked(a,
-	    relmq__adopt_text(a, "CREATE TRIGGER %s.relmq_never AFTER INSERT ON %s FOR EACH ROW DO NEW.`relmq never`",
-	        a->schema, a->table));
+	try_unlocked(a, impossible_trigger(a));
 	explain(a, "TRIGGER", a->table);
 	if (relmq__adopt_ignore_error(a, ER_BINLOG_CREATE_ROUTINE_NEED_SUPER))
 		relmq__adopt_refuse(a,

@@ -100,6 +100,13 @@ class Uninstall(Events):
         self.write(1)
         self.expect(1)
 
+        undo, unseen = ("relmq", "adopt", f"{self.app}.t", "--undo"), "cannot see whether"
+        self.assertIn(unseen, self.call(*undo, "--yes", config=blind, status=1))
+        self.assertIn(unseen, self.call(*undo, config=blind | {"defaults": "0.6"}))
+        self.sql(f"GRANT SELECT ON {self.app}.* TO {user}; RENAME TABLE t TO away")  # the triggers follow
+        self.assertIn(unseen, self.call(*undo, "--yes", config=blind, status=1))
+        self.sql("RENAME TABLE away TO t")
+
         self.sql(f"DROP TABLE t; DELETE FROM {self.name}.message_outbox")
         self.assertIn(hidden, self.call("relmq", "uninstall", status=1))
         self.adopt("t", "--undo", "--yes")
