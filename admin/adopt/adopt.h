@@ -93,6 +93,7 @@ typedef struct relmq__adoption {
 	const char *renamed;  /* the table to which the triggers have moved; or NULL */
 	long long generation; /* how often the table's row ids have begun again */
 	bool begins_generation;
+	const char *other_ids_by; /* the command of a stored mapping that makes other message ids; or NULL */
 } relmq__adoption;
 
 #endif

@@ -125,6 +125,7 @@ static void print_risks(relmq__adoption *a)
 
 static void print_reading(relmq__adoption *a)
 {
+	const relmq__old_column *id = a->roles[RELMQ__AS_ID];
 	const relmq__old_column *sent_column =
 	    a->roles[a->roles[RELMQ__AS_STATUS] != NULL ? RELMQ__AS_STATUS : RELMQ__AS_SENT_AT];
 
@@ -133,6 +134,9 @@ static void print_reading(relmq__adoption *a)
 	    strcmp(a->id, RELMQ__FRESH_ID) == 0
 	        ? "Each message gets a new id, so a row that is set back to unsent takes effect again."
 	        : "A row that is set back to unsent goes again with its id, which an inbox takes for a duplicate.");
+	if (relmq__adopt_has_id(a) && id->nullable && id != &a->computed[RELMQ__AS_ID])
+		SAY(a, "- But a row whose %s is NULL or empty gets a new id each time, and takes effect again.",
+		    id->name);
 	if (a->begins_generation)
 		SAY(a,
 		    "- The row ids have begun again, so the message ids get a new prefix."

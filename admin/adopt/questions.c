@@ -294,15 +294,28 @@ static void check_order(relmq__adoption *a)
  * double the first, and ids that are made of the row id can lose the second, so the user must choose. */
 static void ask_for_lasting_ids(relmq__adoption *a)
 {
-	if (is_adopted(a) || a->settings->defaults < RELMQ__DEFAULTS_0_7)
+	if (!a->reads || a->by_hand[RELMQ__AS_ID] || a->settings->defaults < RELMQ__DEFAULTS_0_7)
 		return;
-	if (strcmp(a->id, RELMQ__FRESH_ID) != 0 || a->by_hand[RELMQ__AS_ID])
+	if (a->is_read && a->other_ids_by == NULL)
 		return;
 
-	relmq__adopt_refuse(a,
-	    "no column of %s has a message id, so a row that is unsent again, as after a restore, would take effect "
-	    "twice: add `--map msg_id=%s`, or accept that with `--map msg_id=`",
-	    a->name, relmq__adopt_word(a, a->row_id->name));
+	const char *row_id = relmq__adopt_word(a, a->row_id->name);
+	const relmq__old_column *id = a->roles[RELMQ__AS_ID];
+	if (a->is_read)
+		relmq__adopt_refuse(a,
+		    "this mapping would change the message ids of %s, so a row that is unsent again would take effect "
+		    "twice: add `--map msg_id`; the table was adopted by `%s`",
+		    a->name, a->other_ids_by);
+	else if (!relmq__adopt_has_id(a))
+		relmq__adopt_refuse(a,
+		    "no column of %s has a message id, so a row that is unsent again, as after a restore, would take effect "
+		    "twice: add `--map msg_id=%s`, or accept that with `--map msg_id=`",
+		    a->name, row_id);
+	else if (id->nullable)
+		relmq__adopt_refuse(a,
+		    "%s of %s can be NULL, and such a row would take effect twice if it is unsent again, as after a "
+		    "restore: make the column NOT NULL, add `--map msg_id=%s`, or accept that with `--map msg_id=%s`",
+		    id->name, a->name, row_id, relmq__adopt_word(a, id->name));
 }
 
 void relmq__adopt_check_hazards(relmq__adoption *a)

@@ -57,6 +57,9 @@ static bool repeats_ids(relmq__adoption *a)
 
 void relmq__adopt_renew_ids(relmq__adoption *a)
 {
+	if (a->is_read && *kept(a, "id", true, "") == '\0')
+		a->other_ids_by = kept(a, "command", false, "");
+
 	if (!repeats_ids(a))
 		return;
 

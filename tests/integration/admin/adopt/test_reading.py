@@ -44,6 +44,16 @@ class Reading(Events):
         self.sql("UPDATE t SET status = 0")
         self.expect(1, 1)
         self.assertEqual(len(set(self.outbox("msg_id"))), 1)
+        self.assertRegex(self.adopt("t", *Q, *READING, "--yes", status=1), "would change the message ids.*msg_id=id")
+        self.adopt("t", *Q, *READING, "--map", "msg_id=", "--yes")
+
+    def test_defaults_0_7_ask_about_an_id_that_can_be_null(self):
+        self.configure(defaults="0.7")
+        self.sql("ALTER TABLE t ADD msg_id CHAR(36) NULL UNIQUE")
+        self.assertIn("accept that with `--map msg_id=msg_id`", self.adopt("t", *Q, *READING, "--yes", status=1))
+        self.assertIn("whose msg_id is NULL or empty", self.adopt("t", *Q, *READING, "--map", "msg_id=msg_id"))
+        self.sql("ALTER TABLE t MODIFY msg_id CHAR(36) NOT NULL")
+        self.assertNotIn("takes effect again", self.adopt("t", *Q, *READING))
 
     def test_an_adoption_with_new_ids_can_be_repeated_with_defaults_0_7(self):
         for defaults in "0.6", "0.7":
