@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "admin/adopt/mapping.h"
+#include "admin/adopt/record.h"
 #include "admin/adopt/session.h"
 #include "admin/adopt/triggers.h"
 #include "base/clock.h"
@@ -24,7 +25,7 @@ bool relmq__adopt_is_read(relmq__adoption *a)
 
 /* Deletes the table's row of relmq_adoption. The DELETE waits for a relay's running batch, and no batch begins without
  * the row. */
-void relmq__adopt_stop_reading(relmq__adoption *a)
+static void delete_mapping(relmq__adoption *a)
 {
 	relmq__adopt_run(a, "DELETE %s", its_row(a));
 }
@@ -40,6 +41,22 @@ static const char *kept(relmq__adoption *a, const char *column, bool same_ids, c
 	    a, "SELECT %s %s AND INSTR(CAST(message AS BINARY), %s:bytes) = 1%s", column, its_row(a), ids, lock);
 	(void) relmq__adopt_ignore_error(a, ER_BAD_FIELD_ERROR);
 	return value;
+}
+
+/* The highest rows that relays have taken outlast an undo, because inboxes still know their message ids. Otherwise
+ * nobody would notice a TRUNCATE before the next adoption. */
+void relmq__adopt_stop_reading(relmq__adoption *a)
+{
+	relmq__adopt_run(a, "START TRANSACTION");
+	const char *highest = kept(a, "highest_taken", false, " FOR UPDATE");
+
+	if (*highest != '\0' && a->settings->defaults >= RELMQ__DEFAULTS_0_7) {
+		const char *id = kept(a, "SUBSTRING_INDEX(message, '" RELMQ__AFTER_MSG_ID "', 1)", false, "");
+		relmq__adopt_store_taken(a, id, highest);
+	}
+
+	delete_mapping(a);
+	a->err.code = relmq__db_finish(&a->db, a->err.code, &a->err);
 }
 
 bool relmq__adopt_ids_began_again(relmq__adoption *a)
@@ -173,11 +190,13 @@ void relmq__adopt_start_reading(relmq__adoption *a)
 
 	relmq__adopt_run(a, "START TRANSACTION");
 	const char *highest = kept(a, "highest_taken", true, " FOR UPDATE"), *up_to = kept(a, "reused_up_to", true, "");
+	if (*highest == '\0' && a->settings->defaults >= RELMQ__DEFAULTS_0_7)
+		highest = relmq__adopt_stored_taken(a, a->id);
 	const char *history = *highest == '\0' ? ""
 	                                       : relmq__adopt_text(a, ", highest_taken = %s:text, reused_up_to = %s",
 	                                             highest, *up_to != '\0' ? up_to : "NULL");
 
-	relmq__adopt_stop_reading(a);
+	delete_mapping(a);
 	relmq__adopt_run(a,
 	    "INSERT INTO relmq_adoption SET in_database = %s, name = %s:text, home = DATABASE(), known_tables = %s:text,"
 	    " expected_at = NOW(6) + INTERVAL 10 SECOND%s%s",

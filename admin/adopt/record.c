@@ -1,4 +1,4 @@
-/* admin/adopt/record.c - the rows in message_check that record an adoption, and each restart of its table's row ids. */
+/* admin/adopt/record.c - the rows in message_check that record an adoption, and what became of its row ids. */
 #include "admin/adopt/record.h"
 
 #include "admin/adopt/session.h"
@@ -42,4 +42,27 @@ const char *relmq__adopt_new_generation_sql(relmq__adoption *a)
 	    "INSERT INTO %s SET name = %s:text, outcome = " RELMQ__SQL_CHECK_NO_RUN ","
 	    " started_at = UTC_TIMESTAMP(), ended_at = UTC_TIMESTAMP(), examples = '[]'",
 	    a->records, generation_name(a));
+}
+
+static const char *taken_name(relmq__adoption *a, const char *id)
+{
+	return relmq__adopt_text(
+	    a, RELMQ__TAKEN_NAME "%s", relmq__adopt_digest(a, relmq__adopt_text(a, "%s%s", a->table, id)));
+}
+
+void relmq__adopt_store_taken(relmq__adoption *a, const char *id, const char *highest_taken)
+{
+	relmq__adopt_run(a, "DELETE FROM message_check WHERE name = %s:text", taken_name(a, id));
+	relmq__adopt_run(a,
+	    "INSERT INTO message_check SET name = %s:text, outcome = " RELMQ__SQL_CHECK_NO_RUN ","
+	    " started_at = UTC_TIMESTAMP(), ended_at = UTC_TIMESTAMP(), examples = %s:text",
+	    taken_name(a, id), highest_taken);
+}
+
+const char *relmq__adopt_stored_taken(relmq__adoption *a, const char *id)
+{
+	const char *from = relmq__adopt_text(a, "FROM message_check WHERE name = %s:text", taken_name(a, id));
+	if (relmq__adopt_count_if_allowed(a, from) == 0)
+		return "";
+	return relmq__adopt_value(a, "SELECT examples %s", from);
 }

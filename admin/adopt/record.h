@@ -13,5 +13,9 @@ void relmq__adopt_try_record(relmq__adoption *a);
 long long relmq__adopt_generations(relmq__adoption *a);
 /** The statement that records in message_check that the table's row ids have begun again. */
 const char *relmq__adopt_new_generation_sql(relmq__adoption *a);
+/** Keep relmq_adoption.highest_taken from an undo to the next adoption whose SQL for the message ids is `id` too.
+ *  "": nothing is stored. */
+void relmq__adopt_store_taken(relmq__adoption *a, const char *id, const char *highest_taken);
+const char *relmq__adopt_stored_taken(relmq__adoption *a, const char *id);
 
 #endif

@@ -1,4 +1,4 @@
-/* records/check_row.h - the special values in a row of message_check. Beside the runs of checks, the table has two
+/* records/check_row.h - the special values in a row of message_check. Beside the runs of checks, the table has three
  * kinds of row of `relmq adopt`, under names that no check can have. */
 #ifndef RELMQ_RECORDS_CHECK_ROW_H
 #define RELMQ_RECORDS_CHECK_ROW_H
@@ -27,5 +27,9 @@ typedef enum relmq__check_outcome {
 /* Begins the name of a row that says that an adopted table's row ids have begun again; a digest of the table's name
  * follows. The number of these rows goes into the ids of the table's messages. */
 #define RELMQ__GENERATION_NAME "relmq ids "
+
+/* Begins the name of a row that keeps relmq_adoption.highest_taken after an undo, in the column `examples`. A digest of
+ * the table's name and of the SQL for its message ids follows. */
+#define RELMQ__TAKEN_NAME "relmq taken "
 
 #endif

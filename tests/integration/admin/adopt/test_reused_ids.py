@@ -61,6 +61,17 @@ class Reading(Ids):
     def test_drop_and_create_and_more_new_rows(self):
         self.begins_again(self.recreate, range(11, 31))
 
+    def test_truncate_between_an_undo_and_a_new_adoption(self):
+        def change():
+            self.sql(f"UPDATE {self.name}.message_outbox SET status = 1")  # the undo waits until all is sent
+            self.adopt("t", "--undo", "--yes")
+            self.sql(f"UPDATE {self.name}.message_outbox SET status = 0")
+            self.truncate()
+            self.adopt("t", *Q, *READING, *BY_ID, "--yes")
+
+        self.configure(defaults="0.7")
+        self.begins_again(change, [11])
+
     def test_a_reset_counter(self):
         self.begins_again(self.reset_counter, [11])
 
