@@ -34,7 +34,7 @@ typedef struct reach {
 	relmq__idset names;
 	bool anything; /* the statement may reach any table, by SQL that cannot be read */
 	bool file;
-	bool server; /* the statement may set a global variable, or end a session */
+	const char *server; /* how the statement may change the server itself; or NULL */
 } reach;
 
 /* Hashes a name, ignoring case and quotes. */
@@ -52,18 +52,54 @@ static void add_name(reach *r, const char *name, size_t len)
 	r->anything = !relmq__idset_add(&r->names, hash_of(name, len)) || r->anything;
 }
 
-/* Is `t` the scope of a global variable, where a SET could assign it? `before` is the last token that was no blank. */
-static bool may_set_global(relmq__sql_token before, relmq__sql_token t)
+/* The first token after `t` that is no blank. */
+static relmq__sql_token after(relmq__sql_token t, const char *end)
+{
+	do
+		t = relmq__sql_next(t.at + t.len, end);
+	while (t.kind == RELMQ__SQL_BLANK);
+	return t;
+}
+
+static bool is_global_scope(relmq__sql_token t)
 {
 	static const char *const scopes[] = { "GLOBAL", "PERSIST", "PERSIST_ONLY", "@@GLOBAL", "@@PERSIST",
 		"@@PERSIST_ONLY" };
-	if (!relmq__sql_is_word(before, "SET") && !relmq__sql_is(before, ','))
-		return false;
-
 	for (size_t i = 0; i < sizeof(scopes) / sizeof(scopes[0]); i++)
 		if (relmq__sql_is_word(t, scopes[i]))
 			return true;
 	return false;
+}
+
+/* Does the assignment of a global variable follow `t`? A column may be named like a scope, but then no second name
+ * with an assignment follows it. */
+static bool sets_global(relmq__sql_token t, const char *end)
+{
+	if (!relmq__sql_is_word(t, "SET") && !relmq__sql_is(t, ','))
+		return false;
+
+	relmq__sql_token scope = after(t, end);
+	if (!is_global_scope(scope))
+		return false;
+
+	relmq__sql_token name = after(scope, end);
+	if (*scope.at == '@') /* passes the dot of @@global.name */
+		name = after(name, end);
+	if (name.kind != RELMQ__SQL_WORD && name.kind != RELMQ__SQL_QUOTED)
+		return false;
+	if (relmq__sql_is_word(name, "TRANSACTION"))
+		return true;
+
+	relmq__sql_token next = after(name, end); /* =, := or the dot of a name in two parts */
+	return next.kind == RELMQ__SQL_SYMBOL && strchr("=:.", *next.at) != NULL;
+}
+
+/* Does `t` begin a statement that takes its SQL from a value, and so may do anything? */
+static bool builds_sql(relmq__sql_token t, const char *end)
+{
+	if (relmq__sql_is_word(t, "EXECUTE"))
+		return relmq__sql_is_word(after(t, end), "IMMEDIATE");
+	return relmq__sql_is_word(t, "PREPARE") && relmq__sql_is_word(after(after(t, end), end), "FROM");
 }
 
 static void add_names(reach *r, const char *sql)
@@ -71,18 +107,18 @@ static void add_names(reach *r, const char *sql)
 	const char *end = sql + strlen(sql);
 	relmq__sql_token before = { 0 };
 
-	for (relmq__sql_token t = relmq__sql_next(sql, end); t.kind != RELMQ__SQL_END;
-	     t = relmq__sql_next(t.at + t.len, end)) {
+	for (relmq__sql_token t = relmq__sql_next(sql, end); t.kind != RELMQ__SQL_END; t = after(t, end)) {
 		if (t.kind == RELMQ__SQL_WORD || (t.kind == RELMQ__SQL_QUOTED && *t.at != '\''))
 			add_name(r, t.at, t.len);
 		r->anything = r->anything || relmq__sql_is_word(t, "EXECUTE") || t.kind == RELMQ__SQL_OPEN;
 		r->file = r->file || relmq__sql_is_word(t, "OUTFILE") || relmq__sql_is_word(t, "DUMPFILE");
 
 		bool kills = relmq__sql_is_word(t, "KILL") && !relmq__sql_is(before, '.');
-		if (kills || may_set_global(before, t))
-			r->server = true;
-		if (t.kind != RELMQ__SQL_BLANK)
-			before = t;
+		if (kills || sets_global(t, end))
+			r->server = "may set a global variable or end a session";
+		else if (builds_sql(t, end))
+			r->server = "builds SQL at run time, and so may set a global variable or end a session";
+		before = t;
 	}
 }
 
@@ -154,8 +190,8 @@ relmq_code relmq__trial_find_lasting(relmq__trial *t, const char *sql, relmq__bu
 		name_table(&r, tables, false, why);
 	if (r.file && why->len == 0)
 		relmq__buf_adds(why, "may write a file");
-	if (r.server && why->len == 0 && t->settings->defaults >= RELMQ__DEFAULTS_0_7)
-		relmq__buf_adds(why, "may set a global variable or end a session");
+	if (r.server != NULL && why->len == 0 && t->settings->defaults >= RELMQ__DEFAULTS_0_7)
+		relmq__buf_adds(why, r.server);
 
 	mysql_free_result(tables);
 	relmq__idset_free(&r.names);

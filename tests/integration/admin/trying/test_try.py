@@ -123,10 +123,18 @@ class Sql(Trial):
         other = self.session(user=self.config["mysql"]["user"], password=ENV["RELMQ_MYSQL_PASSWORD"])
         other.sql(f"CREATE PROCEDURE end_it () KILL {other.number('SELECT CONNECTION_ID()')};"
                   "CREATE PROCEDURE set_one () SET @a = 1, GLOBAL max_error_count = @@global.max_error_count;"
-                  "CREATE PROCEDURE set_two () SET @@global.max_error_count = @@global.max_error_count")
-        self.handle("UPDATE orders SET note = @@global.time_zone")
+                  "CREATE PROCEDURE set_two () SET @@global.max_error_count = @@global.max_error_count;"
+                  "CREATE PROCEDURE prepares () PREPARE s FROM @text;"
+                  "CREATE TABLE flags (n INT, global INT, persist INT)")
+        self.handle("UPDATE orders SET note = @@global.time_zone", "UPDATE flags SET persist = 1, global = 2",
+                    "INSERT INTO flags (n, global, persist) SELECT 1, @@global.port, global FROM flags")
         self.attempt("orders", "{}")
-        for statement in "CALL end_it()", "CALL set_one()", "CALL set_two()":
+
+        changing = ["CALL end_it()", "CALL set_one()", "CALL set_two()", "CALL prepares()"]
+        if "MariaDB" in other.sql("SELECT VERSION()"):
+            other.sql("CREATE PROCEDURE built () EXECUTE IMMEDIATE CONCAT('SET ', @text)")
+            changing.append("CALL built()")
+        for statement in changing:
             with self.subTest(statement):
                 self.configure(consumer={"queues": [sql_queue("orders", statement)]})
                 self.assertRegex(self.attempt("orders", "{}", status=1),
