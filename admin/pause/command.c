@@ -85,17 +85,35 @@ static bool awaits(const relmq__saga_settings *saga, const char *queue)
 	return found;
 }
 
-/* From defaults 0.7 on, the file's coordinator waits for a paused queue by itself. */
+/* From defaults 0.7 on, a coordinator waits for a paused queue by itself. One that runs may have older defaults than
+ * the file, or be of an older version. */
+static bool heeds_pauses(job *j, const relmq__saga_settings *saga)
+{
+	relmq__reports reports;
+	relmq_error ignored;
+	if (j->settings->defaults < RELMQ__DEFAULTS_0_7)
+		return false;
+
+	bool heeds = relmq__reports_read(&j->db, &reports, &ignored) == RELMQ_OK;
+	for (size_t i = 0; i < reports.process_count; i++) {
+		const relmq__process_report *p = &reports.processes[i];
+		if (p->live && strcmp(p->queue, saga->queue) == 0 && !p->report.heeds_pauses)
+			heeds = false;
+	}
+
+	relmq__reports_free(&reports);
+	return heeds;
+}
+
 static void tell_of_sagas(job *j)
 {
 	const relmq__settings *s = j->settings;
-	if (s->defaults >= RELMQ__DEFAULTS_0_7)
-		return;
-
 	for (const relmq__saga_settings *saga = s->sagas; saga < s->sagas + s->saga_count; saga++) {
 		relmq__queue_row row;
 		relmq_error ignored;
 		if (!awaits(saga, j->queue))
+			continue;
+		if (heeds_pauses(j, saga))
 			continue;
 
 		relmq_code code = relmq__pause_read(&j->db, saga->queue, &row, &ignored);

@@ -216,6 +216,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
 	    json_object_set_new(all, "database_fault", failure_json(&r->database_fault)) == 0 &&
 	    (!r->lists_bindings || json_object_set_new(all, "bindings", bindings_json(r)) == 0) &&
+	    (!r->heeds_pauses || json_object_set_new(all, "heeds_pauses", json_true()) == 0) &&
 	    json_object_set_new(all, "other_payload", incident_json(&r->other_payload)) == 0 &&
 	    json_object_set_new(all, "former_credentials", incident_json(&r->former_credentials)) == 0 &&
 	    json_object_set_new(all, "id_from_unused", incident_json(&r->id_from_unused)) == 0 &&
@@ -352,6 +353,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	for (size_t i = 0; i < RELMQ__BINDINGS_MAX && i < json_array_size(bindings); i++)
 		r->bindings[r->binding_count++] = (uint32_t) json_integer_value(json_array_get(bindings, i));
 
+	r->heeds_pauses = json_is_true(json_object_get(all, "heeds_pauses"));
 	r->timeout_ms = number(all, "timeout_ms");
 	r->batch_gain_percent = number(all, "batch_gain_percent");
 	r->rate = number(all, "rate_thousandths");

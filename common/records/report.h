@@ -169,6 +169,7 @@ typedef struct relmq__report {
 	int64_t backlog_until_ms; /* until this time, the process may have a backlog in its prefetch; 0: never */
 	int64_t timeout_ms;       /* of an external handler's call; else 0 */
 	int64_t rate;             /* the queue's setting `rate`, in thousandths */
+	bool heeds_pauses;        /* the process is a coordinator whose sagas wait for a queue that is paused by hand */
 	bool lists_bindings;      /* false: the process is of 0.4.0 or earlier */
 	size_t binding_count;
 	uint32_t bindings[RELMQ__BINDINGS_MAX]; /* of the process's file, as relmq__binding_checksum() */

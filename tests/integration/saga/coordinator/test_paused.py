@@ -22,6 +22,7 @@ class Paused(Sagas):
         self.configure(defaults=defaults)
         self.consumer(ORDER)
         self.until_handled(self.send(self.saga))
+        self.until_sql("SELECT COUNT(*) FROM relmq_consumer WHERE queue = 'order.saga' AND expires_at > NOW(6)", 1)
 
     def pause(self, queue):
         self.addCleanup(self.resume, queue)
@@ -59,3 +60,8 @@ class Paused(Sagas):
         self.begin("0.6")
         self.assertIn("the time-outs of saga order go on", self.pause("stock"))
         self.expires_to("UNDOING ship")
+
+    def test_the_running_coordinator_counts_and_not_only_the_file(self):
+        self.begin("0.6")
+        self.configure(defaults="0.7")
+        self.assertIn("the time-outs of saga order go on", self.pause("stock"))
