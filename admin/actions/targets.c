@@ -254,11 +254,10 @@ relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__
 	const relmq__chosen *chosen = (const void *) selection->chosen.data;
 	relmq__sagas found = { 0 };
 	relmq__saga_change change = { 0 };
-	(void) c;
 
 	relmq_code code = read_saga(r->db, r->action, &found, err);
 	if (code == RELMQ_OK && handle_of(&found.items[0]) == chosen->handle)
-		code = relmq__sagas_act(r, &found.items[0], true, &change, err);
+		code = relmq__sagas_act(relmq__catalog_settings(c), r, &found.items[0], true, &change, err);
 	relmq__sagas_free(&found);
 
 	if (code == RELMQ_OK && !change.changed)

@@ -44,7 +44,7 @@ static int check(const relmq__sagas_request *r, size_t ids)
 	return RELMQ__EXIT_OK;
 }
 
-static int read_request(relmq__sagas_request *r, const relmq__args *a)
+static int read_request(relmq__sagas_request *r, const relmq__settings *s, const relmq__args *a)
 {
 	*r = (relmq__sagas_request){
 		.verb = a->subcommand->name,
@@ -55,6 +55,7 @@ static int read_request(relmq__sagas_request *r, const relmq__args *a)
 		.json = relmq__args_has(a, "--json"),
 		.forced = relmq__args_has(a, "--force"),
 		.args = a,
+		.settings = s,
 	};
 
 	for (relmq__saga_event event = RELMQ__SAGA_ON_RETRY; event <= RELMQ__SAGA_ON_UNDO; event++)
@@ -110,7 +111,7 @@ int relmq__admin_saga(const relmq__settings *s, const relmq__args *a)
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
 
-	int status = read_request(&r, a);
+	int status = read_request(&r, s, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 

@@ -9,8 +9,10 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "consumer/handlers/saga/parts.h"
+#include "consumer/inbox/preempt.h"
 #include "db/list.h"
 #include "outbox/edit.h"
+#include "records/queue_row.h"
 
 /* The awaited step's command and undos that are still in the outbox. */
 typedef struct unsent {
@@ -21,26 +23,34 @@ typedef struct unsent {
 
 /* --- a skip without the participant ------------------------------------------------------- */
 
+/* The ids of the awaited undo and of its command. The saga's own undo has no command, and an id of a command's form. */
+typedef struct step_ids {
+	char command[RELMQ_ID_SIZE], undo[RELMQ_ID_SIZE + sizeof("/undo")];
+} step_ids;
+
+static step_ids awaited_ids(const relmq__saga *s)
+{
+	step_ids ids;
+	(void) snprintf(ids.command, sizeof(ids.command), "%s/%s/%s", s->id, s->name, relmq__saga_awaited(s));
+	(void) snprintf(ids.undo, sizeof(ids.undo), "%s%s", ids.command, s->at >= 0 ? "/undo" : "");
+	return ids;
+}
+
 /* Finds the awaited step's unsent rows. A row counts as refused when any row of its destination is, because the relay
- * soon pauses such a destination and then tries no further row. The id of the saga's own undo has the form of a
- * command's. */
+ * soon pauses such a destination and then tries no further row. */
 static relmq_code find_unsent(relmq__db *db, const relmq__saga *s, unsent *out, relmq_error *err)
 {
-	char undo[RELMQ_ID_SIZE];
+	const step_ids ids = awaited_ids(s);
 	MYSQL_RES *res = NULL;
-
-	(void) snprintf(
-	    undo, sizeof(undo), "%s/%s/%s%s", s->id, s->name, relmq__saga_awaited(s), s->at >= 0 ? "/undo" : "");
 
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT o.id, EXISTS (SELECT 1 FROM message_outbox f WHERE f.status IN (%d, %d) AND f.exchange = o.exchange"
 	    " AND f.routing_key = o.routing_key), o.msg_id FROM message_outbox o WHERE o.status <> %d"
-	    " AND o.msg_id IN (%.*s:bytes, %s:bytes)",
-	    RELMQ__FAILED, RELMQ__ABANDONED, RELMQ__SENT, (int) (strlen(undo) - (s->at >= 0 ? strlen("/undo") : 0)),
-	    undo, undo);
+	    " AND o.msg_id IN (%s:bytes, %s:bytes)",
+	    RELMQ__FAILED, RELMQ__ABANDONED, RELMQ__SENT, ids.command, ids.undo);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
-		bool refused = row[1][0] == '1', is_undo = strcmp(row[2], undo) == 0;
+		bool refused = row[1][0] == '1', is_undo = strcmp(row[2], ids.undo) == 0;
 		relmq__list_number(&out->rows, strtoull(row[0], NULL, 10));
 		out->command_refused |= refused && !is_undo;
 		out->undos_refused += refused && is_undo;
@@ -81,6 +91,44 @@ static relmq_code withdraw(relmq__db *db, const unsent *u, relmq_error *err)
 {
 	relmq__outbox_edit edit = { .kind = RELMQ__EDIT_WITHDRAW };
 	return u->rows.len > 0 ? relmq__outbox_edit_rows(db, edit, &u->rows, NULL, err) : RELMQ_OK;
+}
+
+/* Claims the id in the queue's inbox, if a consumer of the queue has used this database. */
+static relmq_code claim_id(
+    relmq__db *db, const relmq__queue_rows *rows, const char *queue, const char *id, relmq_error *err)
+{
+	const relmq__queue_row *row = relmq__queue_rows_find(rows, queue);
+	if (row == NULL || row->inbox[0] == '\0')
+		return RELMQ_OK;
+
+	relmq__buf sql = { 0 };
+	relmq__preemption claim = { .key = { .consumer = row->inbox, .id = amqp_cstring_bytes(id) }, .wanted = true };
+	relmq__preemption *claims[] = { &claim };
+
+	relmq_code code = relmq__preempt_read(db, &sql, claims, 1, err);
+	if (code == RELMQ_OK)
+		code = relmq__preempt_write(db, &sql, claims, 1, err);
+
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Claims the step's ids as the participant would when it confirms a skip. Otherwise a queued or replayed undo would
+ * repeat what the operator undoes by hand. A claimed undo no longer stops its command, so that is claimed too. */
+static relmq_code claim_step(relmq__db *db, const relmq__saga *s, relmq_error *err)
+{
+	const json_t *plan = s->at >= 0 ? relmq__saga_step_in(s->plan, s->at) : s->plan;
+	const step_ids ids = awaited_ids(s);
+	relmq__queue_rows rows = { 0 };
+
+	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+	if (code == RELMQ_OK)
+		code = claim_id(db, &rows, relmq__saga_text(plan, "command"), ids.command, err);
+	if (code == RELMQ_OK)
+		code = claim_id(db, &rows, relmq__saga_text(plan, "undo"), ids.undo, err);
+
+	relmq__queue_rows_free(&rows);
+	return code;
 }
 
 static bool awaits_undo(relmq__saga_state state)
@@ -132,6 +180,8 @@ relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, re
 	    (order->step == NULL || strcmp(order->step, relmq__saga_awaited(&saga)) == 0);
 	if (meant && order->event == RELMQ__SAGA_ON_SKIP)
 		code = prepare_skip(db, &saga, order->forced, out, err);
+	if (code == RELMQ_OK && saga.input.unconfirmed && order->claims_ids)
+		code = claim_step(db, &saga, err);
 
 	if (meant && code == RELMQ_OK) {
 		saga.input.step = relmq__saga_awaited(&saga);
