@@ -8,6 +8,8 @@
 #include "program/program.h"
 #include "records/retention.h"
 
+#define USUAL_KEPT_MS (INT64_C(30) * 24 * 3600 * 1000) /* the default of consumer.inbox_retention */
+
 /* How long the inbox keeps the queue's ids. INT64_MAX: for ever. 0: neither the file nor the database tells. */
 static relmq_code read_kept_ms(relmq__setup *setup, const char *queue, int64_t *kept_ms, relmq_error *err)
 {
@@ -36,6 +38,12 @@ static relmq_code check_retention(relmq__setup *setup, const relmq__saga_setting
 		relmq_code code = read_kept_ms(setup, step->command, &kept_ms, err);
 		if (code != RELMQ_OK)
 			return code;
+
+		if (kept_ms == 0 && saga->retention_ms < USUAL_KEPT_MS)
+			(void) relmq__program_fail(
+			    "setup: warning: saga %s: no consumer has recorded the inbox_retention of queue %.50s here; if "
+			    "it exceeds the saga's retention, a repeated start could undo a saga that is done",
+			    saga->name, step->command);
 		if (kept_ms > longest_ms) {
 			longest_ms = kept_ms;
 			longest_queue = step->command;

@@ -110,6 +110,8 @@ class Retention(Case):
         self.assertIn("warning: saga order: its retention", self.set_up("7d", pair("pay"), defaults="0.6"))
         for retention, queues in ("30d", pair("pay")), ("0s", pair("pay")), ("7d", pair("mail")[:1]):
             self.assertNotIn("its retention", self.set_up(retention, queues))
+        self.assertIn("no consumer has recorded the inbox_retention of queue pay", self.set_up("7d", []))
+        self.assertNotIn("inbox_retention", self.set_up("30d", []))
 
         self.start("relmq-consumer", config={"consumer": {"queues": pair("pay"), "inbox_retention": "0s"}})
         self.until_sql("SELECT inbox_retention_ms FROM relmq_layout WHERE queue = 'pay'", 0)
