@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "consumer/inbox/purge.h"
 #include "records/inbox.h"
+#include "records/retention.h"
 #include "records/transitions.h"
 
 enum {
@@ -199,6 +200,31 @@ static void adapt_page_size(relmq__worker_purge *p, int64_t took_ms, int64_t bou
 		p->page_rows = p->page_rows * 2 < PAGE_MAX ? p->page_rows * 2 : PAGE_MAX;
 }
 
+/* A saga's row must outlast its ids at the participants: see admin/setup/sagas.c. A participant may have raised its
+ * retention since the coordinator's setup. Sets *expires to false if one keeps its ids for ever. */
+static relmq_code outlast_participants(
+    const relmq__worker_purge *p, const walk *w, relmq__db *db, relmq__expired *rows, bool *expires, relmq_error *err)
+{
+	const relmq__settings *s = p->env->settings;
+	const relmq__saga_settings *saga = relmq__settings_saga(s, w->queue->settings->queue);
+
+	for (const relmq__saga_step *step = saga->steps; step < saga->steps + saga->step_count; step++) {
+		relmq__retention recorded;
+		if (step->undo[0] == '\0')
+			continue;
+
+		relmq_code code = relmq__retention_read(db, s, step->command, &recorded, err);
+		if (code != RELMQ_OK)
+			return code;
+
+		if (recorded.own_ms == INT64_MAX)
+			*expires = false;
+		else if (recorded.own_ms > rows->retention_ms)
+			rows->retention_ms = recorded.own_ms;
+	}
+	return RELMQ_OK;
+}
+
 /* Deletes one page, and closes the walk unless the page was full. Workers that do so at once skip each other's rows.
  * Whatever is skipped and stays, the next look finds. */
 static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t bound_ms, relmq__db *db, relmq_error *err)
@@ -208,8 +234,13 @@ static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t boun
 	relmq__expiry_page page = { .limit = p->page_rows, .after_us = atomic_load(&w->shared->after_us) };
 
 	relmq_code code = relmq__db_begin(db, err);
+	bool expires = describe(p, w, service, &rows);
+	bool asks_participants = w->kind->owner == OF_SAGA && p->env->settings->defaults >= RELMQ__DEFAULTS_0_7;
+	if (code == RELMQ_OK && expires && asks_participants)
+		code = outlast_participants(p, w, db, &rows, &expires, err);
+
 	int64_t began_ms = relmq__now_ms();
-	if (code == RELMQ_OK && describe(p, w, service, &rows))
+	if (code == RELMQ_OK && expires)
 		code = relmq__expiry_delete(db, &p->purger, &rows, &page, err);
 	if (page.found == page.limit)
 		adapt_page_size(p, relmq__now_ms() - began_ms, bound_ms);

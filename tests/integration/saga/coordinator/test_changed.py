@@ -116,3 +116,17 @@ class Retention(Case):
         self.start("relmq-consumer", config={"consumer": {"queues": pair("pay"), "inbox_retention": "0s"}})
         self.until_sql("SELECT inbox_retention_ms FROM relmq_layout WHERE queue = 'pay'", 0)
         self.assertIn('set "retention": "0s"', self.set_up("30d", [], status=1))
+
+    def test_the_coordinator_follows_a_participant_that_raises_its_retention(self):
+        self.without_broker()
+        self.set_up("7d", [])
+        self.start("relmq-consumer", config={"consumer": {"queues": pair("pay"), "inbox_retention": "20d"}})
+        self.until_sql("SELECT inbox_retention_ms DIV 86400000 FROM relmq_layout WHERE queue = 'pay'", 20)
+        for days in 10, 30:
+            self.sql("INSERT INTO message_saga (id, name, state, state_at, plan, progress, history, payload)"
+                     " VALUES (%s, 'order', 4, NOW() - INTERVAL %s DAY, '', '', '', '')", str(days), days)
+
+        config = shop([MAIL, step("pay")], []) | {"defaults": "0.7"}
+        config["sagas"][0]["retention"] = "7d"
+        self.start("relmq-consumer", config=config)
+        self.until_sql("SELECT id FROM message_saga", 10)
