@@ -158,7 +158,7 @@ static bool read_rows(relmq__setup *setup)
 	return false;
 }
 
-/* Does the file suit the sagas and the parked messages that exist? */
+/* Does the file suit the sagas and the messages that exist? */
 static bool suits_open_work(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;

@@ -74,7 +74,7 @@ relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err)
 
 		bool has_vhost = row->vhost[0] != '\0' && s->broker != RELMQ__BROKER_NONE;
 		if (!has_vhost || strcmp(row->vhost, s->rabbitmq.vhost) == 0)
-			code = relmq__name_change_check(&setup->db, s, q, row->inbox, err);
+			code = relmq__name_change_check(&setup->db, s, q, row, err);
 	}
 
 	relmq__queue_rows_free(&rows);

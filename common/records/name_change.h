@@ -3,14 +3,15 @@
 #ifndef RELMQ_RECORDS_NAME_CHANGE_H
 #define RELMQ_RECORDS_NAME_CHANGE_H
 
-#include "db/session.h"
+#include "records/queue_row.h"
 #include "settings/values.h"
 
-/** Checks that the queue may give up the name `was`. Before defaults 0.7, passes without any I/O. Otherwise it may
- *  connect to the broker, to count the parked messages. `err` is required.
- *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: a saga or a parked message needs the ids under the old name
+/** Checks that the queue may give up the name in its `row`. Before defaults 0.7, passes without any I/O. Otherwise it
+ *  may connect to the broker, to count the queue's messages. It does not see those that a consumer holds, nor the rows
+ *  of message_deferred. `err` is required.
+ *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: a saga or a message may need the ids under the old name
  *  @retval RELMQ_EINVAL with RELMQ_F_FATAL: the broker gives no answer, so a supervisor must try again */
-RELMQ_CHECK relmq_code relmq__name_change_check(
-    relmq__db *db, const relmq__settings *s, const relmq__consumer_queue *q, const char *was, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__name_change_check(relmq__db *db, const relmq__settings *s, const relmq__consumer_queue *q,
+    const relmq__queue_row *row, relmq_error *err);
 
 #endif

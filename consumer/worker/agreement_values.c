@@ -50,7 +50,7 @@ relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_err
 		    " are done, then stop all consumers and change it",
 		    queue, was);
 
-	relmq_code code = relmq__name_change_check(s->db, s->a->settings, s->q->settings, was, err);
+	relmq_code code = relmq__name_change_check(s->db, s->a->settings, s->q->settings, s->row, err);
 	if (code != RELMQ_OK)
 		return code;
 

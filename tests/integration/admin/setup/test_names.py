@@ -1,6 +1,6 @@
-"""With defaults 0.7, a queue keeps its `name` while a parked message or a saga needs its ids."""
+"""With defaults 0.7, a queue keeps its `name` while a message or a saga may need its ids."""
 
-from tests.rig import Case, quick
+from tests.rig import Case, manage, quick
 
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects VALUES (:payload.n)"]}
 
@@ -45,12 +45,20 @@ class Parked(Names):
         self.run_until(self.OLD, "orders", "no JSON", lambda: self.sql("SELECT 1 FROM message_failure"))
         self.until(lambda: self.capture("relmq", "parked", "export", config=self.OLD).stdout)
 
+    def finish_one(self):
+        self.run_until(self.OLD, "orders", '{"n": 1}', lambda: self.sql("SELECT 1 FROM effects"))
+
+    def test_a_name_without_ids_can_be_given_up(self):
+        self.accepted(self.NEW)
+
     def test_the_name_changes_when_nothing_is_parked(self):
+        self.finish_one()
         self.refused(self.NEW, "a parked message could take effect twice")
         self.call("relmq", "parked", "drop", "--queue", "orders", "--all", "--yes", "1", config=self.OLD)
         self.accepted(self.NEW)
 
     def test_older_defaults_refuse_nothing(self):
+        self.finish_one()
         self.accepted(self.NEW | {"defaults": "0.6"})
 
 
@@ -58,11 +66,44 @@ class ParkedWithoutBroker(Parked):
     servers = ("mysql",)
 
 
-class SilentBroker(Names):
-    def test_the_name_stays_while_the_parked_messages_cannot_be_counted(self):
-        self.run_until(Parked.OLD, "orders", '{"n": 1}', lambda: self.sql("SELECT 1 FROM effects"))
+class Copies(Names):
+    """The queue has done one message under its old name."""
+
+    def setUp(self):
+        super().setUp()
+        self.configure(publisher={"keep_sent": True})
+        self.run_until(Parked.OLD, "orders", '{"n": 1}', lambda: self.sql(
+            "SELECT 1 FROM effects JOIN message_outbox ON status = 1"))
+
+    def test_the_name_stays_until_a_resent_copy_is_dropped(self):
+        self.call("relmq", "resend", "--all", "--since", "1h", "--yes", config=Parked.OLD)
+        self.refused(Parked.NEW, "row 1 of the outbox could take effect twice")
+
+        relay = self.start("relmq-publisher", config=Parked.OLD)
+        self.until_sql("SELECT status FROM message_outbox", 1)
+        self.stop(relay)
+        self.refused(Parked.NEW, "a waiting message could take effect twice")
+
+        self.run_until(Parked.OLD, "orders", '{"n": 2}', lambda: self.sql("SELECT 1 FROM effects WHERE n = 2"))
+        self.accepted(Parked.NEW)
+        self.assertEqual(self.sql("SELECT n FROM effects ORDER BY n").split(), ["1", "2"])
+
+    def test_the_name_stays_while_a_retry_tier_has_a_message(self):
+        slow = {"dlx": {"queues": [{"queue": "orders", "tiers": ["1h"]}]}}
+        self.call("relmq", "setup", config=Parked.OLD | slow)
+        manage("POST", f"exchanges/{self.name}/amq.default/publish",
+               {"routing_key": "orders.retry.1h", "properties": {}, "payload": "{}", "payload_encoding": "string"})
+        self.refused(Parked.NEW, "a waiting message could take effect twice")
+
+    def test_only_an_abandoned_row_that_has_taken_effect_keeps_the_name(self):
+        self.sql("UPDATE message_outbox SET status = 3")
+        self.refused(Parked.NEW, "row 1 of the outbox could take effect twice")
+        self.sql("UPDATE message_outbox SET msg_id = 'another'")
+        self.accepted(Parked.NEW)
+
+    def test_the_name_stays_while_the_messages_cannot_be_counted(self):
         said = self.call("relmq-consumer", config=Parked.NEW | {"rabbitmq": {"port": self.dead_port}}, status=1)
-        self.assertIn("cannot tell whether messages are parked", said)
+        self.assertIn("cannot tell whether messages wait", said)
         self.assertEqual(self.sql("SELECT inbox FROM relmq_layout"), "orders")
 
 
