@@ -100,7 +100,11 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 {
 	relmq__agreement *a = s->a;
 	relmq_code code = RELMQ_OK;
-	if (a->round < a->write_from)
+
+	/* The start waits until a new name is recorded: otherwise `relmq resend` would seek ids under the old one. */
+	bool renames = a->round == 0 && s->row->inbox[0] != '\0' && strcmp(s->row->inbox, s->q->consumer) != 0;
+	bool must_write = renames && a->settings->defaults >= RELMQ__DEFAULTS_0_7;
+	if (a->round < a->write_from && !must_write)
 		return code;
 
 	if (a->round == 0 || s->row->inbox[0] == '\0') {
@@ -109,7 +113,6 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 		s->change.inbox = s->q->consumer;
 	}
 
-	bool renames = a->round == 0 && s->row->inbox[0] != '\0' && strcmp(s->row->inbox, s->q->consumer) != 0;
 	if (code == RELMQ_OK && renames)
 		code = relmq__retention_end_name(s->db, a->settings, s->q->settings->queue, s->row->inbox, err);
 
@@ -118,8 +121,10 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_row_agree(s->db, s->q->settings->queue, &s->change, err);
-	relmq__db_note_right(code, err, "a deploy can break the order of messages");
+	if (must_write)
+		return code;
 
+	relmq__db_note_right(code, err, "a deploy can break the order of messages");
 	if (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)
 		return relmq__only_lost_session(s->db, code);
 

@@ -106,6 +106,18 @@ class Copies(Names):
         self.assertIn("cannot tell whether messages wait", said)
         self.assertEqual(self.sql("SELECT inbox FROM relmq_layout"), "orders")
 
+    def test_the_consumer_starts_only_when_the_new_name_is_recorded(self):
+        self.sql("CREATE TRIGGER locked BEFORE UPDATE ON relmq_layout FOR EACH ROW"
+                 " SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1205, MESSAGE_TEXT = 'the row is locked'")
+        daemon = self.start("relmq-consumer", config=Parked.NEW)
+        self.until_logged(daemon, "the row is locked")
+        self.assertNotIn("consuming", daemon.log())
+
+        self.sql("DROP TRIGGER locked")
+        self.until_logged(daemon, "consuming")
+        self.assertEqual(self.sql("SELECT inbox, forgotten_until >= processed_at FROM relmq_layout, message_inbox"),
+                         "new 1")
+
 
 class Sagas(Names):
     servers = ("mysql",)
