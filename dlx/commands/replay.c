@@ -13,8 +13,14 @@
 #include "dlx/operate/risk.h"
 #include "program/action.h"
 #include "program/table.h"
+#include "records/ladder_names.h"
 
 enum { SAY_ROWS = 100 };
+
+typedef struct destination {
+	char queue[RELMQ__QUEUE_NAME_SIZE]; /* the queue that `facts` were read for; "": none yet */
+	relmq__risk_facts facts;
+} destination;
 
 typedef struct replay_job {
 	relmq__selector selected;
@@ -24,11 +30,11 @@ typedef struct replay_job {
 	relmq__buf body;
 	bool yes, verbose;
 	bool refuses_risks;
-	const char *queue; /* the work queue that `facts` are about */
-	relmq__risk_facts facts;
-	relmq_error unread;             /* why `facts` could not be read */
-	uint64_t at_risk[RELMQ__RISKS]; /* messages that stay parked for each risk */
-	int64_t exceeded_ms;            /* the retention that the last message counted in `forgotten` has exceeded */
+	bool has_database;               /* the configuration names one */
+	destination direct, by_exchange; /* with --to origin, messages of both kinds may alternate */
+	relmq_error unread;              /* why a destination's facts could not be read */
+	uint64_t at_risk[RELMQ__RISKS];  /* messages that stay parked for each risk */
+	int64_t exceeded_ms;             /* the retention that the last message counted in `forgotten` has exceeded */
 	uint64_t chosen;
 	uint64_t forgotten, nowhere; /* messages older than inbox_retention; those whose first destination is unknown */
 	relmq__progress_line progress;
@@ -139,7 +145,10 @@ static void print_row(replay_job *c, const relmq__parked *m, const relmq__addres
 
 static uint64_t count_at_risk(const replay_job *c)
 {
-	return c->at_risk[RELMQ__RISK_FORGOTTEN] + c->at_risk[RELMQ__RISK_SHARED_KEY];
+	uint64_t count = 0;
+	for (relmq__risk risk = RELMQ__RISK_FORGOTTEN; risk < RELMQ__RISKS; risk++)
+		count += c->at_risk[risk];
+	return count;
 }
 
 /* Names a message that stays for its risk, so that a person can check its effect. */
@@ -161,35 +170,53 @@ static void print_edit(const relmq__buf *what)
 	(void) printf("\n");
 }
 
-/* Reads the facts about the queues that the messages of the walk's work queue go to. The command works without a
- * database too. */
-static relmq_code read_facts(replay_job *c, relmq_error *err)
+/* Sets *db to NULL if the replay goes by the configuration alone. A database that is down may know of a changed name,
+ * so that is a failure while risks are refused. */
+static relmq_code open_database(replay_job *c, relmq__db **db, relmq_error *err)
 {
 	relmq__parked_rows *rows = &c->selected.rows;
-	const relmq__target *to = &c->mover.walk.to;
-	relmq_error ignored;
-	c->queue = c->mover.walk.queue;
+	bool is_needed = c->refuses_risks && c->has_database;
+	*db = NULL;
+	if (c->selected.no_database && !is_needed)
+		return RELMQ_OK;
 
-	bool has_database = !c->selected.no_database;
-	if (has_database && rows->db.mysql == NULL)
-		has_database = relmq__parked_rows_open(rows, &ignored) == RELMQ_OK;
-
-	bool names_queue = to->kind == RELMQ__TO_EXCHANGE && to->exchange[0] == '\0' && to->routing_key != NULL;
-	bool reaches_others = to->kind != RELMQ__TO_WORK && !names_queue;
-	return relmq__risk_read(&c->facts, has_database ? &rows->db : NULL, rows->settings,
-	    names_queue ? to->routing_key : c->queue, reaches_others, err);
+	relmq_code code = rows->db.mysql == NULL ? relmq__parked_rows_open(rows, err) : RELMQ_OK;
+	if (code == RELMQ_OK)
+		*db = &rows->db;
+	return is_needed ? code : RELMQ_OK;
 }
 
-static relmq__risk risk_of(const replay_job *c, const relmq__parked *m)
+/* The facts about the queues that get a replay to this address. A failure is left in c->unread. */
+static const relmq__risk_facts *facts_for(replay_job *c, const relmq__address *to)
+{
+	char queue[RELMQ__QUEUE_NAME_SIZE];
+	relmq__db *db;
+
+	bool is_direct = to->exchange.len == 0 && to->routing_key.len > 0;
+	destination *d = is_direct ? &c->direct : &c->by_exchange;
+	amqp_bytes_t name = is_direct ? to->routing_key : amqp_cstring_bytes(c->mover.walk.queue);
+	(void) snprintf(queue, sizeof(queue), "%.*s", RELMQ__BYTES(name));
+	if (strcmp(d->queue, queue) == 0)
+		return &d->facts;
+
+	memcpy(d->queue, queue, sizeof(queue));
+	c->unread.code = open_database(c, &db, &c->unread);
+	if (c->unread.code == RELMQ_OK)
+		c->unread.code =
+		    relmq__risk_read(&d->facts, db, c->selected.rows.settings, queue, !is_direct, &c->unread);
+	return &d->facts;
+}
+
+static relmq__risk risk_of(const replay_job *c, const relmq__risk_facts *facts, const relmq__parked *m)
 {
 	int64_t written_s = m->age_s >= 0 ? (int64_t) time(NULL) - m->age_s : -1;
-	return relmq__risk_of(&c->facts, m->id, written_s);
+	return relmq__risk_of(facts, m->id, written_s, c->mover.walk.parked_us);
 }
 
 /* Whether the message is older than the retention, which gets it a warning if it is replayed. */
-static bool is_forgotten(replay_job *c, const relmq__parked *m)
+static bool is_forgotten(replay_job *c, const relmq__risk_facts *facts, const relmq__parked *m)
 {
-	int64_t kept_ms = c->facts.kept.ms;
+	int64_t kept_ms = facts->kept.ms;
 	bool forgotten = kept_ms > 0 && m->age_s > kept_ms / 1000;
 	if (forgotten)
 		c->exceeded_ms = kept_ms;
@@ -211,19 +238,18 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 		return RELMQ__KEEP;
 	}
 
-	if (c->queue != c->mover.walk.queue)
-		c->unread.code = read_facts(c, &c->unread);
+	const relmq__risk_facts *facts = facts_for(c, &to);
 	if (c->refuses_risks && c->unread.code != RELMQ_OK)
 		return RELMQ__ENOUGH;
 
-	relmq__risk risk = c->refuses_risks ? risk_of(c, m) : RELMQ__RISK_NONE;
+	relmq__risk risk = c->refuses_risks ? risk_of(c, facts, m) : RELMQ__RISK_NONE;
 	if (risk != RELMQ__RISK_NONE) {
 		c->at_risk[risk]++;
 		print_kept(c, m);
 		return RELMQ__KEEP;
 	}
 
-	bool forgotten = is_forgotten(c, m);
+	bool forgotten = is_forgotten(c, facts, m);
 	c->forgotten += forgotten;
 	c->chosen++;
 	print_row(c, m, &to, forgotten);
@@ -318,6 +344,7 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	if (status != RELMQ__EXIT_OK)
 		return status;
 
+	c.has_database = !c.selected.no_database; /* the walk also sets no_database after a failure */
 	c.mover.dry = !c.yes;
 	c.selected.rows.changes = c.yes;
 	relmq__mover_init(&c.mover, s, &c.command.record, relmq__program_catch_stop());
@@ -328,7 +355,8 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 
 	status = relmq__command_action_end(&c.command, finish(&c, code, &err), &err);
 	relmq__mover_free(&c.mover);
-	relmq__risk_free(&c.facts);
+	relmq__risk_free(&c.direct.facts);
+	relmq__risk_free(&c.by_exchange.facts);
 	relmq__buf_free(&c.body);
 	return status;
 }

@@ -44,17 +44,24 @@ relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq
 {
 	relmq__risk_free(facts);
 	facts->kept.ms = s->consumer.inbox_retention_ms;
-	if (db == NULL)
-		return RELMQ_OK;
 
-	relmq_code code = relmq__retention_read(db, s, reaches_others ? "" : queue, &facts->kept, err);
+	relmq_code code = RELMQ_OK;
+	if (db != NULL)
+		code = relmq__retention_read(db, s, reaches_others ? "" : queue, &facts->kept, err);
+
 	if (!relmq__refuses_risks(s)) { /* the warning goes by the retention alone, and is no reason to fail */
 		facts->kept.forgotten_us = 0;
 		return RELMQ_OK;
 	}
 
+	/* The last tenth of the retention is the time that the replay has to reach a consumer. */
+	int64_t by_retention_us = (int64_t) time(NULL) * 1000000 - facts->kept.ms * 900;
+	if (facts->kept.ms > 0 && by_retention_us > facts->kept.forgotten_us)
+		facts->kept.forgotten_us = by_retention_us;
+	facts->reaches_services = reaches_others && s->service_count > 0 && s->broker != RELMQ__BROKER_NONE;
+
 	const relmq__consumer_queue *entry = relmq__settings_consumed(s, queue);
-	if (code == RELMQ_OK && entry != NULL)
+	if (code == RELMQ_OK && db != NULL && entry != NULL)
 		code = read_shared_keys(&facts->shared_keys, db, entry, err);
 	return code;
 }
@@ -74,20 +81,28 @@ static bool may_be_forgotten(const relmq__retention *kept, int64_t written_s)
 	return kept->ms > 0 && (int64_t) time(NULL) - written_s > kept->ms / 1000;
 }
 
-relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64_t written_s)
+relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64_t written_s, uint64_t parked_us)
 {
+	if (written_s < 0 && parked_us > 0)
+		written_s = (int64_t) (parked_us / 1000000);
+
 	if (facts->shared_keys.count > 0 && relmq__idset_has(&facts->shared_keys, relmq__hash(id, strlen(id))))
 		return RELMQ__RISK_SHARED_KEY;
-	return may_be_forgotten(&facts->kept, written_s) ? RELMQ__RISK_FORGOTTEN : RELMQ__RISK_NONE;
+	if (may_be_forgotten(&facts->kept, written_s))
+		return RELMQ__RISK_FORGOTTEN;
+	return facts->reaches_services ? RELMQ__RISK_UNASKED : RELMQ__RISK_NONE;
 }
 
 const char *relmq__risk_text(relmq__risk risk)
 {
-	assert(risk == RELMQ__RISK_FORGOTTEN || risk == RELMQ__RISK_SHARED_KEY);
+	assert(risk > RELMQ__RISK_NONE && risk < RELMQ__RISKS);
 
 	if (risk == RELMQ__RISK_FORGOTTEN)
-		return "the inbox may have forgotten that they took effect (consumer.inbox_retention, or a changed"
-		       " \"name\"); check that the effects are missing";
+		return "the inbox may have forgotten that they took effect (consumer.inbox_retention, a changed \"name\","
+		       " or a retired queue); check that the effects are missing";
+	if (risk == RELMQ__RISK_UNASKED)
+		return "their exchange may reach `services`, whose inboxes may have forgotten them; leave out --to, or check"
+		       " those services' inbox_retention and \"name\"";
 	return "an earlier once_per gave other messages the same idempotency key, so a replay may do nothing; send a"
 	       " missing effect under a new id";
 }

@@ -10,12 +10,14 @@ typedef enum relmq__risk {
 	RELMQ__RISK_NONE,
 	RELMQ__RISK_FORGOTTEN,  /* a copy may have had the effect, and the inbox would no longer know that */
 	RELMQ__RISK_SHARED_KEY, /* the service may take the replay for a repeat of another message */
+	RELMQ__RISK_UNASKED,    /* a copy may reach one of `services`, whose memory is not known */
 	RELMQ__RISKS
 } relmq__risk;
 
 typedef struct relmq__risk_facts { /* zero: nothing is read yet */
 	relmq__retention kept;
 	relmq__idset shared_keys; /* hashes of the ids with RELMQ__RISK_SHARED_KEY */
+	bool reaches_services;
 } relmq__risk_facts;
 
 /** Whether a replay with a risk is refused. Earlier releases only warned, and their scripts rely on that. */
@@ -31,8 +33,9 @@ RELMQ_CHECK relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db,
     const char *queue, bool reaches_others, relmq_error *err);
 void relmq__risk_free(relmq__risk_facts *facts);
 
-/** `written_s` is the message's time of writing, since 1970; -1: not known. Does no I/O. */
-relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64_t written_s);
+/** `written_s` is the message's time of writing, since 1970; -1: not known. Then `parked_us` counts, which is the time
+ *  of its row in message_parked; 0: it has none. Does no I/O. */
+relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64_t written_s, uint64_t parked_us);
 /** Says what may happen to some messages with this risk, and what to check. The text is static. */
 const char *relmq__risk_text(relmq__risk risk);
 

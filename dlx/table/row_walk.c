@@ -204,9 +204,10 @@ static void decide(run *r, const relmq__parked_row *row)
 
 	w->seen++;
 	w->row = row->name.id;
+	w->parked_us = row->name.born_us;
 	RELMQ_FAIL_POINT("dlx.decided");
 	relmq__decision decision = w->decide(w->arg, row->msg, &what);
-	w->row = 0;
+	w->row = w->parked_us = 0;
 
 	w->enough = decision == RELMQ__ENOUGH;
 	if (decision == RELMQ__REPLAY && relmq__target_address(&w->to, &what, w->queue, &c.to)) {

@@ -241,15 +241,35 @@ class Replays(Shop):
         self.relmq("parked", "replay", "--yes", "--force")
         self.consume_until("effects", 2)
 
-    def test_without_the_database_the_configured_retention_counts(self):
-        self.keep("2d")
+    def park_in_the_queue(self, hours):
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload, created_at)"
-                 f" VALUES ('orders', 'm3', 'no JSON', {DAYS_AGO % 3})")
+                 f" VALUES ('orders', 'old', 'no JSON', NOW() - INTERVAL {hours} HOUR)")
         self.send([1])
         self.consume_until("message_failure WHERE state = 2", 1)
-        no_database = {"mysql": {"database": self.name + "_missing"}}
-        self.until(lambda: "1 message(s) stay" in self.call("relmq-dlx", "replay", "--yes", config=no_database,
-                                                            status=(0, 1)))
+
+    def test_a_database_that_is_down_needs_force(self):
+        self.park_in_the_queue(0)
+        down = {"mysql": {"port": self.dead_port}}
+        replay = "relmq", "parked", "replay", "--from", "queue"
+        self.assertIn("the inbox cannot be asked", self.call(*replay, "--yes", config=down, status=1))
+        self.assertIn("1 of 1 ", self.call(*replay, config=down | {"defaults": "0.6"}))
+        self.assertIn("1 of 1 ", self.call(*replay, "--yes", "--force", config=down))
+
+    def test_without_a_recorded_retention_nine_tenths_of_the_configured_one_count(self):
+        self.keep("10d")
+        self.park_in_the_queue(228)
+        self.sql(OF_0_4_0)
+        self.refused("1 message(s) stay", "parked", "replay", "--yes")
+
+    def test_without_a_timestamp_the_time_of_parking_counts(self):
+        self.consume("2d")
+        for age in 1, 3:
+            self.sql(f"INSERT INTO message_parked SET queue = 'orders', msg_id = 'm{age}', payload = '{{}}',"
+                     f" properties = '{{}}', headers = '{{}}', parked_at = {DAYS_AGO % age}")
+        self.refused("1 message(s) stay", "parked", "replay", "--yes")
+        self.assertEqual(self.parked(), ["m3"])
+        self.serve_actions()
+        self.assertIn("relmq parked replay --force", self.page("/preview?do=replay&all=1&queue=orders"))
 
     def test_a_shorter_retention_of_the_past_counts(self):
         self.consume("2d")
@@ -274,6 +294,23 @@ class Replays(Shop):
         for destination in "origin", "exchange:events", "queue:mails":
             self.refused("1 message(s) stay", "parked", "replay", "--to", destination, "--yes")
         self.relmq("parked", "replay", "--yes")
+
+    def test_an_origin_that_is_a_queue_goes_by_that_queue_alone(self):
+        self.consume("2d", "mails")
+        self.consume("30d")
+        self.park(3, 4, 5)
+        self.sql("UPDATE message_parked SET headers = JSON_OBJECT('x-relmq-exchange', '',"
+                 " 'x-relmq-routing-key', 'orders') WHERE msg_id <> 'm4'")
+        self.refused("1 message(s) stay", "parked", "replay", "--to", "origin", "--yes")
+        self.assertEqual(self.parked(), ["m4"])
+
+    def test_an_exchange_that_may_reach_other_services_needs_force(self):
+        self.consume("30d", bindings=[{"exchange": "events", "routing_key": "#"}])
+        self.park(1)
+        self.configure(services=[{"name": "mails", "url": f"http://127.0.0.1:{self.dead_port}"}])
+        self.refused("may reach `services`", "parked", "replay", "--to", "origin", "--yes")
+        self.assertIn("1 of 1 ", self.relmq("parked", "replay"))
+        self.assertIn("1 of 1 ", self.relmq("parked", "replay", "--to", "origin", "--yes", "--force"))
 
     def test_nothing_is_replayed_while_the_inbox_cannot_be_asked(self):
         self.consume("30d")
