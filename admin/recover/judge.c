@@ -66,6 +66,30 @@ static relmq__resend_verdict by_memory(
 	return receiver == NULL && row->harms_a_queue ? WITHHELD : MISSING;
 }
 
+/* With --all, a row can go to a queue that relmq does not compare. If that queue was retired after the row was sent,
+ * then whoever has the queue's name now does not know what the retired queue has done. */
+static relmq_code leave_retired(relmq__resender *r, relmq_error *err)
+{
+	relmq__former_queues retired = { 0 };
+	const char *asked = NULL;
+
+	for (relmq__pair *p = r->pairs; p < r->pairs + r->pair_count; p++) {
+		const char *queue = r->places[p - r->pairs].queue;
+		if (p->verdict != MISSING || queue[0] == '\0')
+			continue;
+
+		if (asked == NULL || strcmp(asked, queue) != 0) {
+			relmq_code code = relmq__retired_read(&r->db, queue, &retired, err);
+			if (code != RELMQ_OK)
+				return code;
+			asked = queue;
+		}
+		if (p->row->sent_us <= retired.own_until_us)
+			p->verdict = TOO_OLD;
+	}
+	return RELMQ_OK;
+}
+
 /* A service's failure is no failure: the messages of its queue are left alone. */
 static void ask_service(relmq__resender *r, relmq__receiver *receiver, unsigned *names)
 {
@@ -118,5 +142,9 @@ relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, rel
 		if (names[i] > p->row->earlier_names)
 			p->row->earlier_names = names[i];
 	}
+
+	bool has_inbox = receiver != NULL && receiver->to.inbox != NULL;
+	if (code == RELMQ_OK && !has_inbox && r->settings->defaults >= RELMQ__DEFAULTS_0_7)
+		code = leave_retired(r, err);
 	return code;
 }

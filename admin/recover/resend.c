@@ -21,7 +21,7 @@ enum { LOCK_WAIT_S = 10 };
 /* The text before and after the name of the last queue with the verdict; without the latter, no queue is named. */
 static const char *const left_alone[VERDICTS][2] = {
 	[TOO_OLD] = { "are left alone: the inbox may have forgotten them (`relmq purge ids`, or consumer.inbox_retention",
-	    "), or the queue's name in it has changed; --since leaves old rows out" },
+	    "), or the queue's name in it has changed, or a queue was retired; --since leaves old rows out" },
 	[NO_RETENTION] = { "are left alone: no retention is recorded (consumer.inbox_retention",
 	    "); run this with that queue's configuration" },
 	[NOT_COMPARED] = { "were not compared: for a binding that relmq has not made, give --exchange and --queue; for a"

@@ -12,6 +12,7 @@
 #include "records/deferred_table.h"
 #include "records/failure_table.h"
 #include "records/loss.h"
+#include "records/retention.h"
 
 enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
 
@@ -277,6 +278,19 @@ static relmq_code check_postponed(relmq__remover *r, const relmq__inventory *inv
 	return code;
 }
 
+/* A heir with another name in the inbox does not know what this queue has done. That is recorded before any message
+ * moves, so that no replay or resend repeats an effect there. */
+static relmq_code tell_heir(relmq__remover *r, const relmq__inventory *inventory)
+{
+	const relmq__queue_row *heir =
+	    inventory->heir != NULL ? relmq__queue_rows_find(&r->rows, inventory->heir) : NULL;
+	if (!r->changes || heir == NULL || strcmp(heir->inbox, inventory->inbox) == 0)
+		return RELMQ_OK;
+
+	return relmq__retention_hand_over(
+	    &r->db, r->settings, inventory->queue, inventory->inbox, heir->queue, &r->err);
+}
+
 static relmq_code retire(relmq__remover *r, relmq__inventory *inventory, bool discards, bool trims)
 {
 	int64_t lacking = 0; /* counted first, so that a message which is sent meanwhile does not seem lost */
@@ -316,6 +330,8 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *inventory, bool di
 	if (code == RELMQ_OK)
 		code = warn_before_0_6(r, check_unaudited(r, inventory, lacking));
 
+	if (code == RELMQ_OK)
+		code = tell_heir(r, inventory);
 	if (code == RELMQ_OK && (inventory->waiting > 0 || (inventory->sharer != NULL && inventory->heir != NULL)))
 		code = discards && inventory->waiting == inventory->deferred ? discard(r, inventory)
 		                                                             : empty(r, inventory, inventory->heir);

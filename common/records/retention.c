@@ -9,6 +9,7 @@
 #include "db/times.h"
 #include "records/inbox.h"
 #include "records/queue_write.h"
+#include "records/retired.h"
 #include "records/sift.h"
 
 #define NOW_US   RELMQ__EPOCH_US("UTC_TIMESTAMP(6)")
@@ -22,7 +23,7 @@
 	" AND NOT EXISTS (SELECT 1 FROM relmq_consumer c WHERE c.queue = l.queue"                         \
 	" AND LOCATE('\"records_retention\":true', report) = 0)"
 
-relmq_code relmq__retention_read(
+static relmq_code read_recorded(
     relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq_error *err)
 {
 	enum { RECORDED, MS, OTHERS_MS, OWN_MS, FORGOTTEN_US, COLUMNS };
@@ -44,6 +45,20 @@ relmq_code relmq__retention_read(
 	if (!out->recorded && configured_ms > 0 && (out->ms == 0 || configured_ms < out->ms))
 		out->ms = configured_ms;
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+}
+
+/* A retired queue's forgotten_until has gone with its row, so the time of the retirement stands in for it. */
+relmq_code relmq__retention_read(
+    relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq_error *err)
+{
+	int64_t retired_us = 0;
+	relmq_code code = read_recorded(db, s, queue, out, err);
+	if (code == RELMQ_OK && s->defaults >= RELMQ__DEFAULTS_0_7)
+		code = relmq__retired_before_return(db, queue, &retired_us, err);
+
+	if (retired_us > out->forgotten_us)
+		out->forgotten_us = retired_us;
+	return code;
 }
 
 /* With an empty inbox, any id up to now may have been purged, unless the queue has never finished a message. */
@@ -69,7 +84,7 @@ relmq_code relmq__retention_prove(
 relmq_code relmq__retention_record(relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox,
     relmq__retention *out, relmq_error *err)
 {
-	relmq_code code = relmq__retention_read(db, s, queue, out, err);
+	relmq_code code = read_recorded(db, s, queue, out, err);
 	if (code == RELMQ_OK)
 		code = relmq__retention_prove(db, queue, inbox, out, err);
 	if (code == RELMQ_OK)
@@ -115,4 +130,18 @@ relmq_code relmq__retention_end_name(
 		return code;
 
 	return relmq__queue_forget_ids(db, queue, newest_us, err);
+}
+
+/* The inbox may have purged all ids of an idle queue, so what that queue had forgotten counts too. */
+relmq_code relmq__retention_hand_over(
+    relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox, const char *heir, relmq_error *err)
+{
+	relmq__retention kept;
+	if (s->defaults < RELMQ__DEFAULTS_0_7)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__retention_read(db, s, queue, &kept, err);
+	if (code == RELMQ_OK && kept.forgotten_us > 0)
+		code = relmq__queue_forget_ids(db, heir, kept.forgotten_us, err);
+	return code == RELMQ_OK ? relmq__retention_end_name(db, s, heir, inbox, err) : code;
 }

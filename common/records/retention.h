@@ -10,8 +10,8 @@ typedef struct relmq__retention {
 	int64_t ms;        /* the shortest retention; unless `recorded`, the configured one counts too. 0: for ever. */
 	int64_t others_ms; /* the longest retention of another queue; 0: none; INT64_MAX: for ever */
 	int64_t own_ms;    /* the retention in the queue's own row, with the same special values */
-	/* Since 1970. An id that was done earlier may be forgotten, lie under a former name, or be in the last tenth of
-	 * its retention. Unless `recorded`, the true time may be later. */
+	/* Since 1970. An id that was done earlier may be forgotten, lie under a former name, be from before the queue
+	 * was retired, or be in the last tenth of its retention. Unless `recorded`, the true time may be later. */
 	int64_t forgotten_us;
 } relmq__retention;
 
@@ -36,5 +36,9 @@ RELMQ_CHECK relmq_code relmq__retentions_renew(
  *  newest id under that name then counts as forgotten. */
 RELMQ_CHECK relmq_code relmq__retention_end_name(
     relmq__db *db, const relmq__settings *s, const char *queue, const char *former, relmq_error *err);
+/** Call before `heir` gets the messages of `queue`, unless it has that queue's name `inbox`. From defaults 0.7 on, that
+ *  counts as a change of the heir's name. Does nothing if the heir has no row in this database. */
+RELMQ_CHECK relmq_code relmq__retention_hand_over(
+    relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox, const char *heir, relmq_error *err);
 
 #endif

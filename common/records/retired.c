@@ -50,6 +50,15 @@ relmq_code relmq__retired_read(relmq__db *db, const char *queue, relmq__former_q
 	return optional(code, err);
 }
 
+relmq_code relmq__retired_before_return(relmq__db *db, const char *queue, int64_t *retired_us, relmq_error *err)
+{
+	relmq_code code = relmq__db_number(db, 0, retired_us, err,
+	    "SELECT %s FROM relmq_retired r JOIN relmq_layout l USING (queue)"
+	    " WHERE %s:bytes IN ('', queue) AND NOT (r.renamed_to <> '' AND r.inbox <=> l.inbox)",
+	    RELMQ__EPOCH_US("MAX(retired_at)"), queue);
+	return optional(code, err);
+}
+
 relmq_code relmq__retired_has_inbox(relmq__db *db, const char *inbox, bool *has, relmq_error *err)
 {
 	int64_t count = 0;

@@ -24,6 +24,10 @@ RELMQ_CHECK relmq_code relmq__retired_add(
 /** Reads the queues that were renamed to `queue`. */
 RELMQ_CHECK relmq_code relmq__retired_read(
     relmq__db *db, const char *queue, relmq__former_queues *out, relmq_error *err);
+/** When a queue that is set up again was retired, since 1970; with the queue "", the latest such time. 0: never, or the
+ *  queue was only renamed, and has its name in the inbox again. */
+RELMQ_CHECK relmq_code relmq__retired_before_return(
+    relmq__db *db, const char *queue, int64_t *retired_us, relmq_error *err);
 /** Whether this name in the inbox has ended with a queue that was neither renamed nor set up again. */
 RELMQ_CHECK relmq_code relmq__retired_has_inbox(relmq__db *db, const char *inbox, bool *has, relmq_error *err);
 

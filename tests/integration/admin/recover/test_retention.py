@@ -326,3 +326,62 @@ class Replays(Shop):
         self.serve_actions()
         self.assertIn("relmq parked replay --force", self.page("/preview?do=replay&all=1&queue=orders"))
         self.assertNotIn("--force", self.page("/preview?do=drop&all=1&queue=orders"))
+
+
+class Retired(Shop):
+    """With defaults 0.7, no command repeats what a retired queue has done. Here orders has done the event m1, and m2,
+    which was sent to it by name."""
+    EVENTS = [{"exchange": "events", "routing_key": "#"}]
+
+    def setUp(self):
+        super().setUp()
+        self.configure(defaults="0.7")
+        self.use("orders", bindings=self.EVENTS)
+        self.sql("""INSERT INTO message_outbox (exchange, routing_key, msg_id, payload)
+                    VALUES ('events', 'placed', 'm1', '{"n": 1}')""")
+        self.send([2])
+        self.consume_until("effects", 2)
+
+    def retire(self, *options):
+        self.use("sales", bindings=self.EVENTS if options else [])
+        self.relmq("queue", "retire", "orders", "--yes", *options)
+
+    def nothing_is_resent(self):
+        self.refused("are left alone", "resend", "--all", "--since", "1h", "--yes")
+        self.assertEqual(self.count("message_outbox WHERE status <> 1"), 0)
+
+    def park_a_copy(self, queue):
+        self.sql(f"INSERT INTO message_parked SET queue = '{queue}', msg_id = 'm2', payload = '{{}}', headers = '{{}}',"
+                 " properties = JSON_OBJECT('timestamp', UNIX_TIMESTAMP() - 60)")
+
+    def test_a_heir_with_another_name_gets_no_earlier_message(self):
+        self.park_a_copy("orders")
+        self.retire("--to", "sales")
+        self.refused("1 message(s) stay", "parked", "replay", "--yes")
+        self.nothing_is_resent()
+
+    def test_a_heir_with_the_same_name_still_knows_the_ids(self):
+        self.park_a_copy("orders")
+        self.use("sales", name="orders", bindings=self.EVENTS)
+        self.relmq("queue", "retire", "orders", "--to", "sales", "--yes")
+        self.assertIn("1 of 1 ", self.relmq("parked", "replay", "--yes"))
+
+    def test_a_queue_that_returns_under_another_name_gets_no_earlier_message(self):
+        self.retire()
+        self.use("orders", name="new", bindings=self.EVENTS)
+        self.nothing_is_resent()
+        self.park_a_copy("orders")
+        self.refused("1 message(s) stay", "parked", "replay", "--yes")
+
+    def test_a_queue_that_returns_after_a_purge_of_its_ids_gets_no_earlier_message(self):
+        self.retire()
+        self.relmq("purge", "ids", "orders", "--older-than", "0s", "--yes")
+        self.use("orders", bindings=self.EVENTS)
+        self.nothing_is_resent()
+
+    def test_older_defaults_resend_as_before(self):
+        self.configure(defaults="0.6")
+        self.retire()
+        self.use("orders", bindings=self.EVENTS)
+        self.relmq("resend", "--all", "--since", "1h", "--yes")
+        self.assertEqual(self.count("message_outbox WHERE status <> 1"), 2)
