@@ -20,7 +20,7 @@
 	X(MISSING_RIGHT, "missing-right", true, true)                \
 	X(UNGUARDED_QUEUE, "unguarded-queue", true, false)           \
 	X(LADDER_ARGUMENTS, "ladder-arguments", true, false)         \
-	X(UNORDERED_QUEUE, "unordered-queue", true, false)           \
+	X(UNORDERED_QUEUE, "unordered-queue", false, false)          \
 	X(BODIES_IN_MEMORY, "bodies-in-memory", true, true)          \
 	X(UNRECORDED_FAILURES, "unrecorded-failures", false, true)   \
 	X(REFUSED_FEATURE, "refused-feature", false, false)

@@ -193,11 +193,11 @@ class Running(Case):
         manage("DELETE", f"queues/{self.name}/work")
         self.until(lambda: "queue-missing" in self.call("relmq", "status"))
         manage("PUT", f"queues/{self.name}/work", {"durable": True})
-        self.shows("unordered-queue", "single active consumer")
+        self.until(lambda: self.roles_with("unordered-queue"), ["consumer"])
 
         manage("DELETE", f"queues/{self.name}/work")
         self.call("relmq", "setup")
-        self.shows_none()
+        self.until(lambda: self.roles_with("unordered-queue"), [])
 
 
 class Files(Peers):
