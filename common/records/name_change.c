@@ -65,71 +65,72 @@ static relmq_code add_ready(relmq__conn *conn, const char *queue, int64_t *count
 }
 
 /* Counts in the direction in which messages move, so that one which moves meanwhile is still seen. */
-static relmq_code count_ladder(
-    relmq__conn *conn, const relmq__queue_row *row, unsigned partitions, message_counts *counts, relmq_error *err)
+static relmq_code count_ladder(relmq__conn *conn, const char *queue, const char *tiers, unsigned partitions,
+    message_counts *counts, relmq_error *err)
 {
-	char name[RELMQ__QUEUE_NAME_SIZE], delays[sizeof(row->tiers)], *rest = NULL;
+	char name[RELMQ__QUEUE_NAME_SIZE], delays[sizeof(((relmq__queue_row *) NULL)->tiers)], *rest = NULL;
 	relmq_code code = RELMQ_OK;
-	memcpy(delays, row->tiers, sizeof(delays));
+	(void) snprintf(delays, sizeof(delays), "%s", tiers);
 
 	for (char *d = strtok_r(delays, ",", &rest); code == RELMQ_OK && d != NULL; d = strtok_r(NULL, ",", &rest)) {
-		relmq__ladder_tier_name(name, row->queue, d);
+		relmq__ladder_tier_name(name, queue, d);
 		code = add_ready(conn, name, &counts->waiting, err);
 	}
 
 	if (code == RELMQ_OK)
-		code = add_ready(conn, row->queue, &counts->waiting, err);
+		code = add_ready(conn, queue, &counts->waiting, err);
 
 	for (unsigned i = 0; code == RELMQ_OK && i < partitions; i++) {
-		relmq__partition_name(name, row->queue, i);
+		relmq__partition_name(name, queue, i);
 		code = add_ready(conn, name, &counts->waiting, err);
 	}
 
-	relmq__ladder_parked_name(name, row->queue);
+	relmq__ladder_parked_name(name, queue);
 	return code == RELMQ_OK ? add_ready(conn, name, &counts->parked, err) : code;
 }
 
-static relmq_code count_in_broker(
-    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, message_counts *counts, relmq_error *err)
+static relmq_code count_in_broker(relmq__db *db, const relmq__settings *s, const char *queue, const char *tiers,
+    message_counts *counts, relmq_error *err)
 {
 	relmq__conn conn = { 0 };
 	relmq_error cause = RELMQ_ERROR_INIT;
 	int64_t partitions = 0;
 
-	relmq_code code = relmq__db_number(
-	    db, 0, &partitions, err, "SELECT highest FROM relmq_layout WHERE queue = %s:bytes", row->queue);
+	relmq_code code =
+	    relmq__db_number(db, 0, &partitions, err, "SELECT highest FROM relmq_layout WHERE queue = %s:bytes", queue);
 	if (code != RELMQ_OK)
 		return code;
 
 	code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq name change", &cause);
 	if (code == RELMQ_OK)
-		code = count_ladder(&conn, row, (unsigned) partitions, counts, &cause);
+		code = count_ladder(&conn, queue, tiers, (unsigned) partitions, counts, &cause);
 	relmq__conn_close(&conn, true);
 
 	if (code == RELMQ_OK)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_EINVAL, RELMQ_F_FATAL,
-	    "queue %.40s keeps its old \"name\", because relmq cannot tell whether messages wait: %.100s", row->queue,
+	    "queue %.40s keeps its old \"name\", because relmq cannot tell whether messages wait: %.100s", queue,
 	    cause.text);
 }
 
 /* The broker does not show ids. So any message in it may be the copy of one that is done, or be meant for a step of
  * once_per that is done. */
-static relmq_code check_messages(relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, relmq_error *err)
+static relmq_code check_messages(
+    relmq__db *db, const relmq__settings *s, const char *queue, const char *tiers, relmq_error *err)
 {
 	message_counts counts = { 0 };
 	relmq_code code = relmq__db_number(db, 0, &counts.parked, err,
-	    "SELECT 1 FROM message_parked WHERE queue = %s:bytes AND replayed_at IS NULL LIMIT 1", row->queue);
+	    "SELECT 1 FROM message_parked WHERE queue = %s:bytes AND replayed_at IS NULL LIMIT 1", queue);
 	code = unless_denied(db, code);
 
 	if (code == RELMQ_OK && counts.parked == 0 && s->broker != RELMQ__BROKER_NONE)
-		code = count_in_broker(db, s, row, &counts, err);
+		code = count_in_broker(db, s, queue, tiers, &counts, err);
 
 	if (code == RELMQ_OK && counts.parked > 0)
-		return refuse(row->queue, "a parked message could take effect twice",
+		return refuse(queue, "a parked message could take effect twice",
 		    " until you have replayed or dropped all that `relmq parked list` shows", err);
 	if (code == RELMQ_OK && counts.waiting > 0)
-		return refuse(row->queue, "a waiting message could take effect twice",
+		return refuse(queue, "a waiting message could take effect twice",
 		    " until the queue and its retry tiers have run empty", err);
 	return code;
 }
@@ -184,5 +185,5 @@ relmq_code relmq__name_change_check(relmq__db *db, const relmq__settings *s, con
 		code = check_sagas(db, s, q, err);
 	if (code == RELMQ_OK)
 		code = check_outbox(db, row, err);
-	return code == RELMQ_OK ? check_messages(db, s, row, err) : code;
+	return code == RELMQ_OK ? check_messages(db, s, q->queue, row->tiers, err) : code;
 }

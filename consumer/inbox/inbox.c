@@ -80,20 +80,21 @@ void relmq__inbox_claims(
 	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, relmq__delivery_by_id);
 
 	/* The columns' defaults make a row DONE as of now, which spares the server parsing two values of five. */
-	bool names_time = txn_token != 0 || has_named_zone(db);
-	relmq__buf_addf(sql, "INSERT%s INTO message_inbox (consumer, msg_id%s%s%s%s) VALUES ", utc_hint(db),
-	    relmq__payload_hash_column(db), relmq__key_hash_column(db), names_time ? ", processed_at" : "",
-	    txn_token != 0 ? ", state, lease_owner" : "");
+	const char *columns = has_named_zone(db) ? ", processed_at" : "";
+	if (txn_token != 0)
+		columns = ", state, processed_at, lease_owner";
+	relmq__buf_addf(sql, "INSERT%s INTO message_inbox (consumer, msg_id%s%s%s) VALUES ", utc_hint(db),
+	    relmq__payload_hash_column(db), relmq__key_hash_column(db), columns);
 
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
 		relmq__payload_hash_add_value(db, sql, sorted[i]->inbox.payload_hash);
 		relmq__key_hash_add_value(db, sql, sorted[i]->inbox.key_hash);
-		if (names_time)
-			relmq__buf_adds(sql, ",NOW(6)");
 		if (txn_token != 0) {
-			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",");
+			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),");
 			relmq__inbox_add_txn_token(sql, together || sorted[i] == ds[0] ? txn_token : 0);
+		} else if (has_named_zone(db)) {
+			relmq__buf_adds(sql, ",NOW(6)");
 		}
 		relmq__buf_add(sql, ")", 1);
 	}

@@ -155,8 +155,9 @@ Test(transaction_trips, a_c_handler_finds_multi_statements_off)
 		(void) trips_once(&c_queue, n);
 	}
 	/* Nothing is switched for a queue of C handlers alone. Each message has its statement, a question after the
-	 * ignored error, and its DONE. The batch has one question about changes to the session. */
-	expect_trips(&c_queue, 2, 3 + 2 * 3 + 2 + 1);
+	 * ignored error, and its DONE. The batch has one question about changes to the session, and frees its named
+	 * locks. */
+	expect_trips(&c_queue, 2, 3 + 2 * 3 + 2 + 2);
 }
 
 static relmq_verdict do_nothing(relmq_delivery *d, MYSQL *tx, void *arg)
@@ -171,14 +172,14 @@ static relmq_verdict do_nothing_for_all(relmq_delivery *const *ds, size_t n, MYS
 }
 
 /* Each statement is a round trip: START TRANSACTION, the claim, SAVEPOINT, the question about changes to the session,
- * RELEASE, DONE and COMMIT. A worker also renews its named locks. */
-Test(transaction_trips, are_seven_around_a_c_function_or_batch_function, GATE)
+ * RELEASE, DONE, COMMIT, and the release of the handler's named locks. */
+Test(transaction_trips, are_eight_around_a_c_function_or_batch_function, GATE)
 {
 	relmq__handler_close(c_queue.handler);
 	cr_assert_eq(
 	    relmq__handler_callback_open(&c_queue.handler, do_nothing, do_nothing_for_all, NULL, NULL), RELMQ_OK);
-	expect_trips(&c_queue, 1, 7);
-	expect_trips(&c_queue, MOST, 7);
+	expect_trips(&c_queue, 1, 8);
+	expect_trips(&c_queue, MOST, 8);
 }
 
 Test(transaction_trips, are_the_same_for_a_procedure, GATE)
