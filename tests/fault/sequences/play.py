@@ -321,7 +321,7 @@ class Play:
             return False
         self.place.contents.clear()
         for service in self.services.values():
-            command = f"relmq erase --key {key} --yes"
+            command = f"relmq erase --key {key} --all-queues --yes"
             if service.shell(command, (0, 1))[0] != 0:  # the manual: run it again
                 service.shell(command)
         self.model.erase(key)
