@@ -240,5 +240,5 @@ class Memory(Shop):
         consumer = self.start("relmq-consumer")
         self.until_done(60)
         peak_kib = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{consumer.pid}/status").read_text())[1])
-        if "libasan" not in Path(f"/proc/{consumer.pid}/maps").read_text():  # which keeps freed memory
+        if not re.search("lib[at]san", Path(f"/proc/{consumer.pid}/maps").read_text()):  # sanitizers need much more
             self.assertLess(peak_kib >> 10, 130)
