@@ -112,6 +112,8 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++) {
 		code = check_queue(w, &w->env->queues[i], err);
 		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
+		if (code == RELMQ_OK)
+			relmq__share_check_rollback(w, &w->env->queues[i]);
 		put_off_schema(&w->env->queues[i], 0);
 	}
 
@@ -140,6 +142,7 @@ void relmq__worker_read_schemas(relmq__worker_context *w)
 
 		if (q->handler->ops->read_schema(q->handler, &w->db, &ignored) == RELMQ_OK)
 			relmq__work_queue_size_batches(q, &w->env->settings->consumer);
+		relmq__share_check_rollback(w, q);
 		put_off_schema(q, relmq__now_ms() - now_ms);
 	}
 }

@@ -285,6 +285,8 @@ bool relmq__worker_settle_external(relmq__worker_context *w);
 /** Call for a pick of this queue. False: the worker must stay free for a quicker queue, so it drops the pick. The
  *  worker queue then leaves this queue out for a moment. */
 bool relmq__share_begin_run(relmq__worker_context *w, unsigned queue_index);
+/** Call with each reading of the queue's schema. Sets share.may_wait_briefly. */
+void relmq__share_check_rollback(relmq__worker_context *w, relmq__work_queue *q);
 /** Whether the run of w->picked must give up a lock after a second. Its message is then tried again. */
 bool relmq__share_waits_briefly(const relmq__worker_context *w);
 /** Call after each run that relmq__share_begin_run() has allowed. */

@@ -116,15 +116,30 @@ bool relmq__share_begin_run(relmq__worker_context *w, unsigned queue_index)
 	return w->shares[queue_index].is_counted;
 }
 
+/* A brief wait for a lock ends in a rollback that a longer one might have spared. That must not repeat an effect, as it
+ * could for a C handler, a procedure, or a write to a table without transactions. A trigger may do that write, so any
+ * such table of the database counts. */
+void relmq__share_check_rollback(relmq__worker_context *w, relmq__work_queue *q)
+{
+	relmq_error ignored; /* the waits stay long, and a lost session fails the next statement too */
+	int64_t has_such_table = 0;
+	bool is_plain_sql = q->settings->handler.kind == RELMQ__HANDLER_SQL && !q->handler->calls_procedures;
+	if (w->env->queue_count == 1 || w->env->settings->defaults < RELMQ__DEFAULTS_0_6 || !is_plain_sql)
+		return;
+
+	relmq_code code = relmq__db_number(&w->db, 0, &has_such_table, &ignored,
+	    "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND ENGINE IN"
+	    " (SELECT ENGINE FROM information_schema.ENGINES WHERE TRANSACTIONS <> 'YES') LIMIT 1");
+	atomic_store(&q->share.may_wait_briefly, code == RELMQ_OK && has_such_table == 0);
+}
+
 /* When a table gets locked, its queue still counts as quick, so all workers come to wait there: a first wait is brief.
- * So are the next ones while a quicker queue is busy, but not all, or a message might never get a busy row. A C
- * handler or a procedure may have effects that a rollback does not undo, so its run is never cut short. */
+ * So are the next ones while a quicker queue is busy, but not all, or a message might never get a busy row. */
 bool relmq__share_waits_briefly(const relmq__worker_context *w)
 {
 	const relmq__work_queue *q = w->transaction.queue;
 	unsigned waits = w->picked[0]->worker.conflicts;
-	bool is_plain_sql = q->settings->handler.kind == RELMQ__HANDLER_SQL && !q->handler->calls_procedures;
-	if (!shares_workers(w) || w->env->settings->defaults < RELMQ__DEFAULTS_0_6 || !is_plain_sql)
+	if (!shares_workers(w) || !atomic_load(&q->share.may_wait_briefly))
 		return false;
 
 	if (waits == 0)

@@ -8,7 +8,7 @@
 #include "consumer/worker/agreement.h"
 
 typedef struct relmq__slow_runs { /* of all queues and workers: see share.c */
-	pthread_mutex_t lock;
+	pthread_mutex_t lock;     /* also guards each queue's share.slow_runs */
 	unsigned waiter; /* the index of the worker that waits for a slow run, if waits_until_ms has not passed */
 	int64_t waits_until_ms;
 } relmq__slow_runs;

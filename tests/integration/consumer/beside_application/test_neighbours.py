@@ -211,6 +211,14 @@ class Queues(Shop):
         self.until_sql("SELECT passed FROM stops", 10)
         self.assertNotIn("waits for a lock", consumer.log())
 
+    def test_no_wait_is_cut_short_where_a_rollback_would_leave_a_write(self):
+        self.sql("CREATE TABLE journal (n INT) ENGINE = MyISAM;"
+                 "CREATE TRIGGER journal BEFORE UPDATE ON stops FOR EACH ROW INSERT INTO journal VALUES (1)")
+        self.two_queues("UPDATE stops SET passed = @@innodb_lock_wait_timeout")
+        self.start("relmq-consumer")
+        self.send("slow", 1, keys=1)
+        self.until_sql("SELECT passed FROM stops", 10)
+
     def test_the_quick_queue_goes_on_while_a_table_is_locked(self):
         self.two_queues(STOP)
         with self.holding(STOP):
