@@ -13,11 +13,13 @@
 
 enum { RELMQ__FAILED_ID_SLOTS = 1024, RELMQ__STEP_SLOTS = 1024 };
 
-typedef struct relmq__queue_share {   /* what the queue takes of the workers: see worker/share.c */
-	_Atomic int64_t run_us;       /* how long its longer runs have lately taken */
-	_Atomic int64_t ran_ms;       /* when its last run ended */
-	atomic_bool may_wait_briefly; /* for a lock, because a rollback undoes all that the handler does */
-	size_t slow_runs;             /* workers in a run that is expected to be slow; see relmq__slow_runs */
+typedef struct relmq__queue_share {          /* what the queue takes of the workers: see worker/share.c */
+	_Atomic int64_t run_us;              /* how long its longer runs have lately taken */
+	_Atomic int64_t ran_ms;              /* when its last run ended */
+	atomic_bool may_wait_briefly;        /* for a lock, because a rollback undoes all that the handler does */
+	atomic_bool has_long_wait;           /* a worker tries whether a long wait gets the lock */
+	_Atomic int64_t long_waits_until_ms; /* such a wait has got it, so no wait is brief until then */
+	size_t slow_runs;                    /* workers in a run that is expected to be slow; see relmq__slow_runs */
 } relmq__queue_share;
 
 typedef struct relmq__work_queue {

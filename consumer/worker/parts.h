@@ -111,6 +111,7 @@ typedef struct relmq__run { /* what the checks of a pick leave for its run, and 
 typedef struct relmq__worker_share { /* the worker's last run of one queue: see share.c */
 	int64_t ended_ms;
 	int64_t owes_until_ms; /* the time until then belongs to other queues, if they have work */
+	bool tries_long_wait;  /* the current run has set the queue's has_long_wait */
 	bool is_counted;       /* the current run is one of the queue's slow_runs */
 } relmq__worker_share;
 
@@ -288,7 +289,7 @@ bool relmq__share_begin_run(relmq__worker_context *w, unsigned queue_index);
 /** Call with each reading of the queue's schema. Sets share.may_wait_briefly. */
 void relmq__share_check_rollback(relmq__worker_context *w, relmq__work_queue *q);
 /** Whether the run of w->picked must give up a lock after a second. Its message is then tried again. */
-bool relmq__share_waits_briefly(const relmq__worker_context *w);
+bool relmq__share_waits_briefly(relmq__worker_context *w);
 /** Call after each run that relmq__share_begin_run() has allowed. */
 void relmq__share_end_run(relmq__worker_context *w, unsigned queue_index, int64_t began_us);
 

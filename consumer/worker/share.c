@@ -10,12 +10,13 @@
 #include "consumer/worker/parts.h"
 
 enum {
-	SLOW_US = 50000,     /* a shorter run holds nobody up for long */
-	QUICKER_BY = 4,      /* a neighbour is quicker if its runs are so many times shorter */
-	BRIEF_WAITS = 7,     /* of one message for a lock; its count of conflicts goes no higher */
-	DELIVERY_MS = 20,    /* from the end of a run to the next deliveries */
-	ASK_AGAIN_MS = 10,   /* for a worker that stays free */
-	WAITER_LASTS_MS = 50 /* a worker that has stopped asking no longer waits */
+	SLOW_US = 50000,       /* a shorter run holds nobody up for long */
+	QUICKER_BY = 4,        /* a neighbour is quicker if its runs are so many times shorter */
+	BRIEF_MS = 1000,       /* a brief wait for a lock */
+	LONG_WAITS_MS = 60000, /* without brief waits, after a long one has got its lock */
+	DELIVERY_MS = 20,      /* from the end of a run to the next deliveries */
+	ASK_AGAIN_MS = 10,     /* for a worker that stays free */
+	WAITER_LASTS_MS = 50   /* a worker that has stopped asking no longer waits */
 };
 
 static bool is_quicker(const relmq__work_queue *other, const relmq__work_queue *slow)
@@ -133,18 +134,34 @@ void relmq__share_check_rollback(relmq__worker_context *w, relmq__work_queue *q)
 	atomic_store(&q->share.may_wait_briefly, code == RELMQ_OK && has_such_table == 0);
 }
 
-/* When a table gets locked, its queue still counts as quick, so all workers come to wait there: a first wait is brief.
- * So are the next ones while a quicker queue is busy, but not all, or a message might never get a busy row. */
-bool relmq__share_waits_briefly(const relmq__worker_context *w)
+/* When a table gets locked, its queue still counts as quick, so all workers come to wait there: their waits are brief.
+ * But a brief wait loses its place in the line for a busy row. So one worker at a time tries a message again with a
+ * long wait, and once such a wait has got its lock, all waits are long for a while. */
+bool relmq__share_waits_briefly(relmq__worker_context *w)
 {
-	const relmq__work_queue *q = w->transaction.queue;
-	unsigned waits = w->picked[0]->worker.conflicts;
+	relmq__work_queue *q = w->transaction.queue;
 	if (!shares_workers(w) || !atomic_load(&q->share.may_wait_briefly))
 		return false;
+	if (relmq__now_ms() < atomic_load(&q->share.long_waits_until_ms))
+		return false;
 
-	if (waits == 0)
-		return true;
-	return waits < BRIEF_WAITS && quicker_has_work(w->env, q, relmq__now_ms() - RELMQ__LOCK_WAIT_S * 1000);
+	if (w->picked[0]->worker.conflicts > 0)
+		w->shares[q->index].tries_long_wait = !atomic_exchange(&q->share.has_long_wait, true);
+	return !w->shares[q->index].tries_long_wait;
+}
+
+/* A run that was shorter than a brief wait says nothing about the lock. */
+static void judge_long_wait(relmq__worker_context *w, relmq__work_queue *q, int64_t took_ms)
+{
+	relmq__worker_share *own = &w->shares[q->index];
+	bool has_timed_out = took_ms >= w->db.lock_wait_s * INT64_C(1000);
+
+	if (!w->transaction.waits_briefly && took_ms >= BRIEF_MS)
+		atomic_store(&q->share.long_waits_until_ms, has_timed_out ? 0 : own->ended_ms + LONG_WAITS_MS);
+
+	if (own->tries_long_wait)
+		atomic_store(&q->share.has_long_wait, false);
+	own->tries_long_wait = false;
 }
 
 /* The queues, this one included, that are about as slow as it is, and have deliveries in this worker. */
@@ -175,6 +192,7 @@ void relmq__share_end_run(relmq__worker_context *w, unsigned queue_index, int64_
 	own->ended_ms = relmq__now_ms();
 	atomic_store(&q->share.run_us, took_us > faded_us ? took_us : faded_us);
 	atomic_store(&q->share.ran_ms, own->ended_ms);
+	judge_long_wait(w, q, took_us / 1000);
 
 	/* The queue's next run is due when each of its equals has had one, and a quicker queue as much time as all. */
 	int64_t equals = took_us >= SLOW_US ? count_equals(w, q) : 1;

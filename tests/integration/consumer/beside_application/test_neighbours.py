@@ -197,11 +197,12 @@ class Queues(Shop):
         self.session().sql("DO GET_LOCK(DATABASE(), 0)")
         self.until_running("DO SLEEP", 4)
 
-    def test_beside_an_idle_queue_only_the_first_wait_for_a_lock_is_short(self):
+    def test_waits_for_a_lock_are_short_until_a_long_one_has_got_its_lock(self):
         self.two_queues("UPDATE stops SET passed = @@innodb_lock_wait_timeout")
         consumer = self.start("relmq-consumer")
         self.send("slow", 1, keys=1)
         self.until_sql("SELECT passed FROM stops", 1)
+        self.send("quick", 1, keys=1)  # a busy neighbour must not keep the waits short
 
         long_waits = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE db = DATABASE()" \
                      " AND info LIKE 'UPDATE stops%' AND time >= 3"
@@ -210,6 +211,10 @@ class Queues(Shop):
             self.until_sql(long_waits, 1)
         self.until_sql("SELECT passed FROM stops", 10)
         self.assertNotIn("waits for a lock", consumer.log())
+
+        self.sql("UPDATE stops SET passed = 0")
+        self.send("slow", 1, keys=1)
+        self.until_sql("SELECT passed FROM stops", 10)
 
     def test_no_wait_is_cut_short_where_a_rollback_would_leave_a_write(self):
         self.sql("CREATE TABLE journal (n INT) ENGINE = MyISAM;"
