@@ -8,6 +8,7 @@ list(APPEND relmq_library_sources
     common/mq/message.c
     common/mq/number.c
     common/mq/output.c
+    common/mq/priority.c
     common/mq/renewal.c
     common/mq/sender.c
     common/mq/sender_overdue.c

@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "consumer/failure/parts.h"
 #include "dlx/ladder/ladder.h"
+#include "mq/priority.h"
 
 enum { REASON_LEAST = 200 }; /* bytes of the reason that are kept even if a header must go */
 
@@ -25,8 +26,10 @@ static bool expires_by_priority(const relmq__sender *sender)
 /* Gives the message the address and the headers for its next queue. */
 static bool readdress(relmq_delivery *d, const relmq__dlx_queue *ladder, const relmq__sender *sender)
 {
+	static atomic_bool priority_told;
 	if (!relmq__goes_to_parking(d) && expires_by_priority(sender))
-		d->msg->props._flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
+		relmq__msg_remove_priority(d->msg, &priority_told, d->queue,
+		    "on RabbitMQ 4.0 to 4.2, it would keep other retries in their tier");
 
 	bool ok = relmq__goes_to_parking(d)
 	    ? relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason)

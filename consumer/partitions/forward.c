@@ -6,6 +6,7 @@
 #include "base/failpoint.h"
 #include "consumer/partitions/route.h"
 #include "dlx/ladder/ladder.h"
+#include "mq/priority.h"
 
 enum {
 	WINDOW = 1000,
@@ -197,8 +198,11 @@ static bool address(relmq__queue_router *r, relmq_delivery *d, unsigned partitio
 	    !relmq__ladder_to_partition(m, r->name, partition))
 		return false;
 
+	static atomic_bool priority_told;
 	if (version >= 40000 && version < 40300)
-		m->props._flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
+		relmq__msg_remove_priority(
+		    m, &priority_told, r->name, "on RabbitMQ 4.0 to 4.2, it would break the order of a partition");
+
 	d->item = (relmq__item){ .exchange = m->exchange, .routing_key = m->routing_key, .props = &m->props };
 	d->route.partition = partition;
 	return true;

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/loops.h"
+#include "mq/priority.h"
 #include "publisher/context.h"
 #include "publisher/row.h"
 #include "publisher/wire/routing.h"
@@ -27,8 +28,9 @@ typedef struct wire {
 	/* Rows that wait for a connection of their own; at most one for each destination. */
 	relmq__row *waiting[WAITING_MAX];
 	size_t waiting_count, waiting_bytes;
-	relmq__burst burst; /* gathers the publishes on the shared connection */
-	bool news;          /* news is queued for the store thread, which has not been woken yet */
+	relmq__burst burst;        /* gathers the publishes on the shared connection */
+	bool news;                 /* news is queued for the store thread, which has not been woken yet */
+	atomic_bool priority_told; /* the log has said that a priority was removed */
 } wire;
 
 /* --- back to store ------------------------------------------------------------------- */
@@ -118,16 +120,18 @@ static bool keeps_order(relmq__pipeline *p, const relmq__link *link)
 
 /* A quorum queue treats a message without a priority like one with 4. RabbitMQ 3 ignores priorities there, 4.0 to 4.2
  * know only normal and higher ones, and later versions each level. */
-static void apply_keyed_priority(const relmq__publisher_settings *s, relmq__row *row, const relmq__link *link)
+static void apply_keyed_priority(wire *w, relmq__row *row, const relmq__link *link)
 {
 	enum { NORMAL = 4 };
+	const relmq__publisher_settings *s = &w->relay->settings->publisher;
 	amqp_basic_properties_t *p = &row->msg->props;
 
 	if ((p->_flags & AMQP_BASIC_PRIORITY_FLAG) == 0 || relmq__msg_header(row->msg, "x-relmq-key") == NULL)
 		return;
 
 	if (s->keyed_priority == RELMQ__PRIORITY_DROP)
-		p->_flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
+		relmq__msg_remove_priority(row->msg, &w->priority_told, "wire",
+		    "it has a business key, whose order a priority would break; publisher.keyed_priority \"keep\" sends it");
 	if (s->keyed_priority != RELMQ__PRIORITY_WARN || s->ordering == RELMQ__ORDER_NONE)
 		return;
 
@@ -159,7 +163,7 @@ static relmq__link_verdict offer(wire *w, relmq__row *row)
 	} else if (verdict == RELMQ__ROUTE_GO) {
 		(void) relmq__rate_take(&w->rate, relmq__now_us());
 		relmq__span_open(&row->span, row->msg);
-		apply_keyed_priority(&w->relay->settings->publisher, row, link);
+		apply_keyed_priority(w, row, link);
 		relmq__link_publish(link, row);
 		RELMQ_FAIL_POINT("publisher.sent");
 	}

@@ -210,6 +210,8 @@ Test(relay_problems, priority_overtakes)
 	expect_no("priority-overtakes");
 	cr_expect_eq(send_priorities("\"keyed_priority\":\"drop\",", "publisher.broker_version=40205"), 1);
 	expect_no("priority-overtakes");
+	cr_expect(proc_said(&relay, "the priority 3 of message low is removed"));
+	cr_expect_eq(proc_said_times(&relay, "is removed"), 1);
 }
 
 Test(relay_problems, destination_paused)
