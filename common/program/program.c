@@ -308,10 +308,55 @@ static const char *config_to_name(const call *c)
 	return is_usual && (env == NULL || strcmp(env, usual) == 0) ? NULL : c->config;
 }
 
-static int run(const call *c, const relmq__settings *s)
+/* Prints the errors among the remarks from the offset `first` on. True: there is none. */
+static bool tell_errors(const relmq__buf *remarks, size_t first)
+{
+	bool passes = true;
+
+	for (size_t at = first; at < remarks->len; at += strlen(remarks->data + at + 1) + 2) {
+		if ((relmq_log_level) remarks->data[at] != RELMQ_LOG_ERROR)
+			continue;
+		(void) relmq__program_fail("%s", remarks->data + at + 1);
+		passes = false;
+	}
+	return passes;
+}
+
+/* Makes the checks of --check-config before a command. Text that relmq cannot parse works nowhere, and is refused with
+ * any defaults. The rest may have worked with an earlier release, such as a file whose secrets only `relmq serve` gets,
+ * and is refused from defaults 0.7 on. */
+static bool passes_checks(call *c, const relmq__settings *s)
+{
+	relmq__buf *remarks = &c->from.notes.remarks;
+	size_t from_loading = remarks->len;
+	bool is_strict = s->defaults >= RELMQ__DEFAULTS_0_7;
+	relmq_error err = RELMQ_ERROR_INIT;
+
+	if (program->review != NULL)
+		program->review(s, &c->from.notes);
+	bool passes = tell_errors(remarks, is_strict ? 0 : from_loading);
+	remarks->len = from_loading; /* the command prints its own warnings about the handlers */
+
+	if (!passes || program->check == NULL)
+		return passes;
+
+	relmq_log_set(relmq__log_stderr, RELMQ_LOG_ERROR, NULL); /* this machine need not be able to run a consumer */
+	if (program->check(s, &err) == RELMQ_OK)
+		return true;
+
+	(void) relmq__program_fail("%s%s", is_strict ? "" : "warning: ", err.text);
+	return !is_strict;
+}
+
+static int run(call *c, const relmq__settings *s)
 {
 	if (!relmq__proposal_setup(config_to_name(c), c->from.variable, RELMQ__KEYS_MAX))
 		return relmq__program_fail("out of memory");
+
+	if (c->args.command != NULL && c->args.command->checks_config) {
+		if (!passes_checks(c, s))
+			return RELMQ__EXIT_USAGE;
+	}
 
 	relmq_log_set(relmq__log_stderr, (relmq_log_level) s->log.level, NULL);
 	if (lacks_config(c))

@@ -50,6 +50,7 @@ typedef struct relmq__command {
 	const relmq__filters *filters; /* or NULL */
 	bool no_operands;              /* the parser refuses any operand */
 	bool makes_config;             /* `run` gets no settings: no file and no variable is read */
+	bool checks_config;            /* the command does not run with a file that --check-config refuses */
 	bool daemon;                   /* the command runs until it is stopped */
 	const char *ends_with; /* the option with which a daemon ends by itself, and answers no probes; or NULL */
 	relmq__offer offer;    /* for the operands */
