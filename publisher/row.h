@@ -62,9 +62,10 @@ typedef struct relmq__row {
 	uint64_t group;            /* the exchange's hash while the destination has not answered; else 0 */
 	relmq__pipeline *pipeline; /* NULL: no other row of the key is in flight */
 	/* Set by the wire thread for the store thread: */
-	bool fast;      /* the answer shows that a slow destination has recovered */
-	bool reordered; /* the row's priority may break its key's order; the operator is told */
-	bool unsent;    /* the destination had its share in flight, or found no connection */
+	bool fast;        /* the answer shows that a slow destination has recovered */
+	bool reordered;   /* the row's priority may break its key's order; the operator is told */
+	int64_t delay_ms; /* not 0: the row counts as confirmed, because an exchange keeps it for so long */
+	bool unsent;      /* the destination had its share in flight, or found no connection */
 	/* Used by the store thread only: */
 	bool counted[RELMQ__EXTENTS]; /* the row counts as in flight in its destination's, or exchange's, window */
 	bool probe, back;             /* probe: sent to a paused destination; back: has its outcome */

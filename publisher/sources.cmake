@@ -21,6 +21,7 @@ list(APPEND relmq_library_sources
     publisher/standby.c
     publisher/stats.c
     publisher/store/copies.c
+    publisher/store/delayed.c
     publisher/store/destinations.c
     publisher/store/destinations_resize.c
     publisher/store/flight.c
@@ -32,6 +33,7 @@ list(APPEND relmq_library_sources
     publisher/store/settler.c
     publisher/store/store.c
     publisher/store/unroutable.c
+    publisher/wire/delays.c
     publisher/wire/pool.c
     publisher/wire/routing.c
     publisher/wire/table.c

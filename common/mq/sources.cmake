@@ -2,6 +2,7 @@ list(APPEND relmq_library_sources
     common/mq/acks.c
     common/mq/confirm.c
     common/mq/connection.c
+    common/mq/delayed.c
     common/mq/dispatcher.c
     common/mq/encode.c
     common/mq/encoding.c

@@ -87,23 +87,24 @@ relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t a
 	    reason != NULL ? reason : refusal.text);
 }
 
-static relmq_code declare_exchange(relmq__conn *c, const char *name, const char *type, bool passive, relmq_error *err)
+relmq_code relmq__exchange_declare_as(relmq__conn *c, const char *name, relmq__exchange_form form, relmq_error *err)
 {
 	relmq__conn_begin(c);
-	bool ok = amqp_exchange_declare(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(name), amqp_cstring_bytes(type),
-	              passive, 1, 0, 0, amqp_empty_table) != NULL;
+	bool ok =
+	    amqp_exchange_declare(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(name), amqp_cstring_bytes(form.type),
+	        form.passive, !form.transient, form.auto_delete, 0, amqp_empty_table) != NULL;
 	relmq__conn_end(c);
 	return ok ? RELMQ_OK : refused(c, "exchange", name, err);
 }
 
 relmq_code relmq__exchange_inspect(relmq__conn *c, const char *exchange, relmq_error *err)
 {
-	return declare_exchange(c, exchange, "topic", true, err);
+	return relmq__exchange_declare_as(c, exchange, (relmq__exchange_form){ "topic", .passive = true }, err);
 }
 
 relmq_code relmq__exchange_declare(relmq__conn *c, const char *exchange, const char *type, relmq_error *err)
 {
-	return declare_exchange(c, exchange, type, false, err);
+	return relmq__exchange_declare_as(c, exchange, (relmq__exchange_form){ .type = type }, err);
 }
 
 static void copy_held(amqp_rpc_reply_t reply, char held[RELMQ__HELD_SIZE])

@@ -32,6 +32,16 @@ RELMQ_CHECK relmq_code relmq__exchange_inspect(relmq__conn *c, const char *excha
 /** A durable exchange without arguments. @retval RELMQ_EBROKER native 406: it exists, and differs */
 RELMQ_CHECK relmq_code relmq__exchange_declare(
     relmq__conn *c, const char *exchange, const char *type, relmq_error *err);
+
+typedef struct relmq__exchange_form {
+	const char *type;
+	bool passive, transient, auto_delete;
+} relmq__exchange_form;
+
+/** The general form of the last two functions. */
+RELMQ_CHECK relmq_code relmq__exchange_declare_as(
+    relmq__conn *c, const char *name, relmq__exchange_form form, relmq_error *err);
+
 enum { RELMQ__HELD_SIZE = 256 };
 /** Declares an exchange that holds `value`, as its alternate exchange: that is the one argument which the broker
  *  compares. So to create it, the account must also read `exchange` and write `value`. `err` is required.

@@ -162,6 +162,8 @@ void relmq__store_sort_outcome(relmq__store *s, relmq__row *row)
 {
 	if (row->reordered && row->outcome == RELMQ__CONFIRMED)
 		relmq__relay_report_priority(&s->report, row);
+	if (row->delay_ms > 0 && row->outcome == RELMQ__CONFIRMED)
+		relmq__delayed_note(&s->report.delayed, row);
 
 	relmq__unrouted_judge(&s->unrouted, row);
 	count_outcome(&s->relay->stats, row);

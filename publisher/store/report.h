@@ -4,6 +4,7 @@
 #define RELMQ_PUBLISHER_STORE_REPORT_H
 
 #include "publisher/context.h"
+#include "publisher/store/delayed.h"
 #include "publisher/store/destinations.h"
 #include "publisher/store/settler.h"
 #include "publisher/store/unroutable.h"
@@ -25,6 +26,7 @@ typedef struct relmq__relay_reporter {
 		int64_t since_ms, last_ms; /* its first and its last confirm, with no long gap between */
 		char key[256];
 	} hot;
+	relmq__delayed delayed;
 	relmq__heartbeat heartbeat;
 	const relmq__unrouted *unrouted;
 } relmq__relay_reporter;

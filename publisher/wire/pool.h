@@ -9,6 +9,7 @@
 
 #include "base/outage.h"
 #include "publisher/row.h"
+#include "publisher/wire/delays.h"
 
 enum {
 	RELMQ__LINKS = 32,
@@ -51,6 +52,7 @@ typedef struct relmq__pool {
 	size_t failures;    /* openings in a row that failed */
 	relmq__hosts hosts; /* where the next connection is opened */
 	relmq__outage outage;
+	relmq__delays delays;
 	int64_t shared_wanted_ms; /* since when a row waits for a shared link; 0: none waits */
 	struct {
 		relmq__link *link; /* that is being opened; NULL: no thread is opening one */

@@ -1,0 +1,108 @@
+/* publisher/wire/delays.c - a message that the delayed-message plugin may have kept is never sent a second time.
+ *
+ * The question goes over a connection of its own, because each refusal closes the channel, and with it the confirms of
+ * the rows in flight. */
+#include "publisher/wire/delays.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+
+enum { ANSWER_LASTS_MS = 10000 };
+
+static relmq__delaying ask(const relmq__rabbitmq_settings *broker, const relmq__hosts *hosts, const char *exchange)
+{
+	relmq__conn conn = { .hosts = *hosts };
+	relmq_error err = RELMQ_ERROR_INIT;
+
+	if (relmq__conn_open(&conn, broker, "relmq-publisher, asking for an exchange's type", &err) != RELMQ_OK)
+		return RELMQ__DELAYING_NOT_KNOWN;
+
+	relmq__delaying delaying = relmq__exchange_delays(&conn, exchange);
+	relmq__conn_close(&conn, delaying != RELMQ__DELAYING_NOT_KNOWN && delaying != RELMQ__DELAYING_NO_PLUGIN);
+	return delaying;
+}
+
+/* The exchange's entry, or else the oldest one, emptied. */
+static struct relmq__delaying_answer *entry_for(relmq__delays *d, uint64_t exchange)
+{
+	struct relmq__delaying_answer *oldest = d->answers;
+
+	for (struct relmq__delaying_answer *a = d->answers; a < d->answers + RELMQ__DELAYING_EXCHANGES; a++) {
+		if (a->exchange == exchange)
+			return a;
+		if (a->asked_ms < oldest->asked_ms)
+			oldest = a;
+	}
+
+	*oldest = (struct relmq__delaying_answer){ .exchange = exchange };
+	return oldest;
+}
+
+static void tell_of_change(const char *exchange, relmq__delaying now)
+{
+	if (now == RELMQ__DELAYING_YES)
+		LOG_INFO("wire",
+		    "exchange %s delays messages with x-delay, so they count as sent although it returns them",
+		    exchange);
+	else if (now == RELMQ__DELAYING_NO_RIGHT)
+		LOG_WARN("wire",
+		    "exchange %s returns messages with x-delay, and this account may not configure it to find out its type:"
+		    " they count as sent, as for the delayed-message plugin; use next_retry_at to be sure",
+		    exchange);
+}
+
+static relmq__delaying find_out(
+    relmq__delays *d, const relmq__rabbitmq_settings *broker, const relmq__hosts *hosts, amqp_bytes_t exchange)
+{
+	struct relmq__delaying_answer *known = entry_for(d, relmq__exchange_hash(exchange));
+	int64_t lasts_ms = RELMQ_FAIL_NUMBER("publisher.delaying_lasts_ms", ANSWER_LASTS_MS);
+	char name[256];
+
+	if (known->asked_ms != 0 && relmq__now_ms() - known->asked_ms < lasts_ms)
+		return known->delaying;
+
+	(void) snprintf(name, sizeof(name), "%.*s", (int) exchange.len, (const char *) exchange.bytes);
+	relmq__delaying answer = ask(broker, hosts, name);
+	known->asked_ms = relmq__now_ms();
+
+	/* Without an answer, the earlier one is the best that is known. */
+	if (answer != RELMQ__DELAYING_NOT_KNOWN && answer != known->delaying) {
+		known->delaying = answer;
+		tell_of_change(name, answer);
+	}
+	return known->delaying;
+}
+
+void relmq__delays_judge(
+    relmq__delays *d, const relmq__rabbitmq_settings *broker, const relmq__hosts *hosts, relmq__row *row)
+{
+	relmq__item *item = &row->item;
+	row->delay_ms = 0;
+
+	bool is_returned = row->outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_RETURNED;
+	if (!is_returned || item->code != AMQP_NO_ROUTE || item->exchange.len == 0)
+		return;
+
+	int64_t delay_ms = relmq__msg_delay_ms(row->msg);
+	if (delay_ms == 0)
+		return;
+
+	switch (find_out(d, broker, hosts, item->exchange)) {
+	case RELMQ__DELAYING_NO_PLUGIN:
+		break;
+	case RELMQ__DELAYING_YES:
+	case RELMQ__DELAYING_NO_RIGHT:
+		row->outcome = RELMQ__CONFIRMED;
+		row->delay_ms = delay_ms;
+		break;
+	case RELMQ__DELAYING_OTHER_TYPE:
+	case RELMQ__DELAYING_NOT_KNOWN:
+		item->permanent = true;
+		(void) snprintf(item->reason, sizeof(item->reason),
+		    "set aside: 312 NO_ROUTE, but an exchange may have kept it for its x-delay");
+		break;
+	}
+}
