@@ -20,6 +20,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates
  && groupadd --gid 10472 relmq && useradd --uid 10472 --gid relmq --no-log-init --home-dir /var/tmp relmq
 COPY --from=build /usr/local/bin /usr/local/bin
 COPY --from=build /usr/local/share/relmq /usr/local/share/relmq
+COPY --from=build /usr/local/share/doc/relmq /usr/local/share/doc/relmq
 COPY packaging/relmq-probe /usr/local/bin/
 # A number, so that Kubernetes can tell that it is not root.
 USER 10472:10472

@@ -8,6 +8,11 @@ install(DIRECTORY include/relmq DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MA
 if(RELMQ_PROGRAMS)
   install(TARGETS ${relmq_programs})
   install(DIRECTORY monitoring rabbit-policies DESTINATION ${CMAKE_INSTALL_DATADIR}/relmq USE_SOURCE_PERMISSIONS)
+  # The pages that messages name; common/base/shipped.c finds them here.
+  install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/relmq)
+  foreach(folder common/schema examples/adoption)
+    install(FILES ${folder}/README.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/relmq/${folder})
+  endforeach()
 endif()
 
 set(relmq_cmake_dir ${CMAKE_INSTALL_LIBDIR}/cmake/relmq)

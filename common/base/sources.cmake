@@ -23,7 +23,14 @@ list(APPEND relmq_library_sources
     common/base/queue.c
     common/base/redact.c
     common/base/repeats.c
+    common/base/shipped.c
     common/base/temp_file.c
     common/base/thread.c
     common/base/utf8.c
     common/base/uuid.c)
+
+# Where cmake/RelmqInstall.cmake puts the scripts and the manual.
+include(GNUInstallDirs)
+file(RELATIVE_PATH relmq_data_from_bin "${CMAKE_INSTALL_FULL_BINDIR}" "${CMAKE_INSTALL_FULL_DATADIR}")
+set_property(SOURCE common/base/shipped.c APPEND PROPERTY COMPILE_DEFINITIONS
+    RELMQ__DATA_FOLDER="${CMAKE_INSTALL_FULL_DATADIR}" RELMQ__DATA_FROM_BIN="${relmq_data_from_bin}")

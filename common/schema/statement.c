@@ -2,6 +2,7 @@
 #include "schema/statement.h"
 
 #include "base/error.h"
+#include "base/shipped.h"
 #include "db/table_lock.h"
 
 #define TEXT(t) (t).len, (t).at /* for "%.*s" */
@@ -71,6 +72,7 @@ static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, 
 	if (code != RELMQ_OK)
 		return code;
 
+	char kept[600];
 	if (is_old) {
 		code = modify_default(db, s, err);
 		if (code == RELMQ_OK)
@@ -78,8 +80,11 @@ static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, 
 		if (err->native != ER_ALTER_OPERATION_NOT_SUPPORTED &&
 		    err->native != ER_ALTER_OPERATION_NOT_SUPPORTED_REASON)
 			return code;
-		why = "message_outbox.msg_id keeps the default UUID(), because this server would copy the large table:"
-		      " see common/schema/README.md for ids that rise with time";
+		(void) snprintf(kept, sizeof(kept),
+		    "message_outbox.msg_id keeps the default UUID(), because this server would copy the large table:"
+		    " see %s for ids that rise with time",
+		    relmq__shipped("common/schema/README.md").path);
+		why = kept;
 	}
 
 	if (note != NULL)

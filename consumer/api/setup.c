@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/opts.h"
+#include "base/shipped.h"
 #include "dlx/ladder/ladder.h"
 #include "outbox/indexes.h"
 #include "program/sigpipe.h"
@@ -96,8 +97,8 @@ static relmq_code declare_ladder(relmq__conn *conn, const relmq__dlx_queue *q, r
 	if (code == RELMQ_OK)
 		RELMQ_LOG(is_new ? RELMQ_LOG_WARN : RELMQ_LOG_INFO, "declare",
 		    "queue %s is %s, but the library neither sets nor verifies its policies: unless they are set, "
-		    "run `relmq setup` with rabbitmq.management_url, or rabbit-policies/apply.sh",
-		    q->queue, is_new ? "created" : "declared");
+		    "run `relmq setup` with rabbitmq.management_url, or %s",
+		    q->queue, is_new ? "created" : "declared", relmq__shipped("rabbit-policies/apply.sh").path);
 	return code;
 }
 

@@ -48,7 +48,8 @@ static void print_commands(const relmq__program *p)
 
 static void print_problems(const relmq__manual *m)
 {
-	(void) puts(".SH PROBLEMS\n\\fIdocs/TROUBLESHOOTING.md\\fR says what to do about each problem.");
+	(void) puts(
+	    ".SH PROBLEMS\nThe manual's page \\fIdocs/TROUBLESHOOTING.md\\fR says what to do about each problem.");
 	for (size_t i = 0; m->problem(i).name != NULL; i++) {
 		relmq__term problem = m->problem(i);
 		relmq__roff(".TP 20\n\\fB", problem.name, "\\fR\n");

@@ -167,7 +167,7 @@ static const char *harm_of_zone(
 		       " twice; remove the call, or write the parameter directly into it";
 	if (schedules_in_local_time(statement, q, db))
 		return "it sets next_retry_at in a zone with summer time, so it fails or is an hour off when the"
-		       " clocks change; run this statement in UTC: see docs/guides/HANDLERS.md#use-local-time";
+		       " clocks change; run this statement in UTC: see \"Use local time\" in the guide to handlers";
 	return NULL;
 }
 
