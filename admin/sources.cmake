@@ -4,7 +4,7 @@ list(APPEND relmq_admin_sources
     admin/purge.c
     admin/run.c
     admin/shell.c)
-foreach(folder adopt init setup policy pause remove recover erase outbox status problems alerts trace trying reconcile
-    saga lookup waiting audit services actions serve page idle usage)
+foreach(folder adopt init setup policy verify pause remove recover erase outbox status problems alerts trace trying
+    reconcile saga lookup waiting audit services actions serve page idle usage)
   include(admin/${folder}/sources.cmake)
 endforeach()

@@ -57,6 +57,12 @@ main() {
 	while IFS=$'\x1f' read -r state classic name pattern kind priority definition; do
 		if [[ $state == unchanged ]]; then
 			printf '%s: unchanged\n' "$name"
+		elif [[ $state == foreign ]]; then
+			printf '%s: not set, since the foreign queue has its own policy or dead-letter target\n' "$name"
+		elif [[ $state == unwanted ]]; then
+			printf '%s: %s: the foreign queue has its own policy or dead-letter target: %s\n' \
+				"$me" "$name" "remove this policy with rabbitmqctl clear_policy" >&2
+			skipped=1
 		elif [[ -n $classic ]]; then
 			printf '%s: %s: not set, since %s is a classic queue (migrate-to-quorum.sh)\n' "$me" "$name" "$classic" >&2
 			skipped=1

@@ -1,5 +1,5 @@
 /* admin/policy/in_force.c - works out the settings that a queue has from its policy, the operator's policy and its
- * arguments, and compares them with the wanted policy. `relmq setup` and the problem policy-missing share this. */
+ * arguments, and compares them with the wanted policy. */
 #include <stdio.h>
 #include <string.h>
 
@@ -47,6 +47,9 @@ static relmq__setting in_force(const relmq__in_force *f, const json_t *operators
 	relmq__setting s = { json_object_get(own_definition(f), key), "change the policy" };
 	(void) snprintf(name, sizeof(name), "x-%s", key);
 	merge(&s, json_object_get(operators, key), true, "change the operator policy");
+	if (f->without_arguments)
+		return s;
+
 	merge(&s, json_object_get(json_object_get(f->listed, "arguments"), name),
 	    strncmp(key, "dead-letter-", strlen("dead-letter-")) == 0, "declare the queue anew, without that argument");
 	return s;

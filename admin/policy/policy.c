@@ -192,13 +192,6 @@ void relmq__policy_free(relmq__policy *p)
 
 /* --- other policies --------------------------------------------------------------------------- */
 
-/* A queue that is down has the name of an Erlang module as its type. */
-bool relmq__policy_is_foreign_classic(const relmq__dlx_queue *q, const json_t *listed)
-{
-	return q->work_queue == RELMQ__QUEUE_FOREIGN && strcmp(relmq__member_text(listed, "name"), q->queue) == 0 &&
-	    strstr(relmq__member_text(listed, "type"), "classic") != NULL;
-}
-
 /* Appends "KEY OLD -> NEW" if the key differs. True: both objects have the key, with different values. */
 static bool add_change(relmq__buf *out, const char *key, const json_t *now, const json_t *wanted)
 {

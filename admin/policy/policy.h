@@ -1,4 +1,4 @@
-/* admin/policy/policy.h - the policies that a ladder should have, from the files of rabbit-policies/. Asks no server.
+/* admin/policy/policy.h - the policies that a ladder should have, from the files of rabbit-policies/.
  * rabbit-policies/lib has the same rules for the scripts, and a test compares the results. */
 #ifndef RELMQ_ADMIN_SETUP_POLICY_H
 #define RELMQ_ADMIN_SETUP_POLICY_H
@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "settings/values.h"
 
-enum { RELMQ__POLICY_PRIORITY = 100, RELMQ__RABBITMQ_3_12 = 31200 };
+enum { RELMQ__POLICY_PRIORITY = 100, RELMQ__RABBITMQ_3_12 = 31200, RELMQ__RABBITMQ_4_3 = 40300 };
 
 #define RELMQ__PATTERN_SIGNS "\\.^$|?*+()[]{}" /* in a pattern, each needs a backslash */
 
@@ -41,10 +41,6 @@ bool relmq__policy_key_exists(const json_t *key, unsigned version);
 int64_t relmq__policy_handler_ms(const relmq__settings *s);
 bool relmq__policy_holds_keys(const relmq__settings *s, const char *queue);
 
-/** Whether `listed`, a queue of the management API or NULL, is q's work queue, foreign and classic. Such a queue keeps
- *  its owner's policy: the broker applies no policy with a delivery-limit to it, even before RabbitMQ 3.12. */
-bool relmq__policy_is_foreign_classic(const relmq__dlx_queue *q, const json_t *listed);
-
 typedef enum relmq__fit { RELMQ__FITS_NOT, RELMQ__FITS_PERHAPS, RELMQ__FITS } relmq__fit;
 
 /** Does the policy apply to a quorum queue of this name? FITS_PERHAPS: the pattern uses syntax that only the broker can
@@ -55,6 +51,32 @@ long long relmq__policy_priority(const json_t *policy);
 /** Appends a value as JSON, or "not set". */
 void relmq__add_value(relmq__buf *out, const json_t *value);
 
+/* --- nodes.c --------------------------------------------------------------------------------- */
+
+struct relmq__management;
+
+/** Lowers c->version to that of the oldest node, as during a rolling upgrade, and sets c->nodes unless that is known.
+ *  Changes nothing if the account lacks the tag monitoring, or the management API gives no answer. */
+void relmq__cluster_read_nodes(relmq__cluster *c, struct relmq__management *api);
+/** If the number of nodes is not known, takes it from a listed quorum queue that has three or more members. */
+void relmq__cluster_count_members(relmq__cluster *c, const json_t *queue);
+
+/* --- foreign.c ------------------------------------------------------------------------------- */
+
+/** Who chooses a queue's settings. Only a foreign work queue can be left to its owner. */
+typedef enum relmq__queue_control {
+	RELMQ__RELMQ_CONTROLS,
+	RELMQ__OWNER_CLASSIC,      /* the broker applies no policy with a delivery-limit to a classic queue */
+	RELMQ__OWNER_DEAD_LETTERS, /* a quorum queue whose arguments name another target than the parking queue */
+	RELMQ__OWNER_POLICY        /* a quorum queue that is under another policy than relmq's */
+} relmq__queue_control;
+
+/** `listed` is any queue of q's ladder as the management API lists it, or NULL. */
+relmq__queue_control relmq__policy_control(const relmq__dlx_queue *q, const json_t *listed);
+/** Writes into the empty `out` what the foreign work queue lacks, if anything. `listed` is NULL without the management
+ *  API: AMQP shows no type. */
+void relmq__foreign_lacks(const relmq__dlx_queue *q, const json_t *listed, relmq__buf *out);
+
 /* --- in_force.c ------------------------------------------------------------------------------ */
 
 /** A queue that is under one of relmq's policies. Everything is borrowed. */
@@ -62,9 +84,10 @@ typedef struct relmq__in_force {
 	const relmq__cluster *cluster;
 	const relmq__policy *policy;
 	const char *queue;
-	const json_t *listed; /* the queue as the management API gives it, with its arguments; or NULL */
-	int64_t delay_ms;     /* of a retry tier; else 0 */
-	bool as_if_set;       /* assumes the wanted policy in place of the broker's */
+	const json_t *listed;   /* the queue as the management API gives it, with its arguments; or NULL */
+	int64_t delay_ms;       /* of a retry tier; else 0 */
+	bool as_if_set;         /* assumes the wanted policy in place of the broker's */
+	bool without_arguments; /* leaves the arguments out, which a foreign queue's owner has chosen */
 } relmq__in_force;
 
 typedef struct relmq__setting {

@@ -14,5 +14,7 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/policy_files.c CONTENT [[
 
 list(APPEND relmq_admin_sources
     ${PROJECT_BINARY_DIR}/policy_files.c
+    admin/policy/foreign.c
     admin/policy/in_force.c
+    admin/policy/nodes.c
     admin/policy/policy.c)

@@ -53,6 +53,8 @@ relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting 
 	if (ok)
 		ok = inspect_servers(snapshot, counting);
 	if (ok)
+		ok = relmq__inspect_routes(snapshot);
+	if (ok)
 		ok = relmq__inspect_bindings(snapshot);
 	if (ok)
 		return snapshot;

@@ -1,7 +1,8 @@
 /* admin/problems/inspect_bindings.c - looks for the bindings that the configuration names, and for those that other
  * services have set up. Without a broker a binding is its row. RabbitMQ shows bindings only in its management API;
- * AMQP can only tell that an exchange is missing. */
+ * AMQP can only tell that an exchange is missing. Also verifies that each exchange's type suits its bindings. */
 #include "admin/problems/parts.h"
+#include "admin/verify/verify.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "http/management.h"
@@ -13,6 +14,7 @@ typedef struct search {
 	relmq__management api; /* api.broker is NULL without management_url */
 	relmq__conn conn;      /* is opened when the API first gives no answer */
 	int64_t deadline_ms;
+	json_t *types; /* how each exchange that was asked about routes, by its name */
 } search;
 
 /* A binding that was removed from the configuration is no longer wanted, although its row stays until `relmq setup
@@ -82,6 +84,63 @@ static bool is_missing(search *f, const relmq__queue_binding *b, bool known, con
 	return lacks_exchange(f, b->exchange);
 }
 
+/* "" if that is not known. Over AMQP it asks only for a pattern, because an exchange that suits one refuses nothing. */
+static const char *type_of(search *f, const relmq__queue_binding *b)
+{
+	static relmq__declaring declaring;
+	relmq__exchange_kind kind = { .delays = false };
+	relmq_error err = RELMQ_ERROR_INIT;
+
+	const char *type = json_string_value(json_object_get(f->types, b->exchange));
+	if (type != NULL)
+		return type;
+
+	if (f->api.broker != NULL) {
+		type = relmq__exchange_kind_ask(&f->api, b->exchange, &kind, &err) == RELMQ_OK ? kind.routes_as : "";
+	} else if (relmq__key_is_pattern(b->routing_key) && relmq__may_declare(&declaring, f->s) &&
+	    f->conn.state != NULL && relmq__now_ms() <= f->deadline_ms) {
+		type = relmq__exchange_type_try(&f->conn, b->exchange);
+		if (type[0] == '\0')
+			relmq__declaring_pause(&declaring);
+	} else {
+		return relmq__exchange_type_try(NULL, b->exchange);
+	}
+
+	(void) json_object_set_new(f->types, b->exchange, json_string(type));
+	return relmq__member_text(f->types, b->exchange);
+}
+
+typedef struct verified_binding {
+	const relmq__settings *settings;
+	const relmq__queue_binding *binding;
+	relmq__seen_bindings *out;
+} verified_binding;
+
+/* A configuration of an earlier release may have a binding of which `relmq setup` only warns. */
+static void keep_flaw(void *arg, relmq__flaw kind, const char *text)
+{
+	const verified_binding *s = arg;
+	bool loses = kind == RELMQ__FLAW_OTHER;
+
+	if (!loses && s->settings->defaults < RELMQ__DEFAULTS_0_7)
+		return;
+	if (s->out->flaw_loses || (!loses && s->out->flaw[0] != '\0'))
+		return;
+
+	s->out->flaw_loses = loses;
+	(void) snprintf(s->out->flaw, sizeof(s->out->flaw), "exchange %.255s with \"%.255s\"; %.300s",
+	    s->binding->exchange, s->binding->routing_key, text);
+}
+
+static void verify_exchange(search *f, const relmq__queue_binding *b, relmq__seen_bindings *out)
+{
+	verified_binding about = { f->s->settings, b, out };
+	const relmq__verifier verifier = { f->s->settings, .found = keep_flaw, .arg = &about };
+
+	if (b->configured && b->routing_key[0] != '\0' && !relmq__without_broker(f->s))
+		relmq__verify_binding(&verifier, b->routing_key, type_of(f, b));
+}
+
 static void check_queue(search *f, relmq__seen_queue *q)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -95,8 +154,10 @@ static void check_queue(search *f, relmq__seen_queue *q)
 		const relmq__queue_binding *b = &f->s->bindings.all[i];
 		if (!is_wanted(b, q))
 			continue;
-		if (!is_missing(f, b, known, listed))
+		if (!is_missing(f, b, known, listed)) {
+			verify_exchange(f, b, &q->bindings);
 			continue;
+		}
 
 		if (q->bindings.missing == 0)
 			q->bindings.first = b;
@@ -117,6 +178,7 @@ bool relmq__inspect_bindings(relmq__snapshot *s)
 			return false;
 	}
 
+	f.types = json_object();
 	f.broker.send_timeout_ms = 2 * f.broker.connect_timeout_ms;
 	f.deadline_ms = relmq__now_ms() + f.broker.connect_timeout_ms;
 	if (s->bindings.count > 0 && !relmq__without_broker(s) && f.broker.management_url[0] != '\0')
@@ -132,5 +194,6 @@ bool relmq__inspect_bindings(relmq__snapshot *s)
 	if (f.api.broker != NULL)
 		relmq__management_close(&f.api);
 	relmq__conn_close(&f.conn, true);
+	json_decref(f.types);
 	return true;
 }

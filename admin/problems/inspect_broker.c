@@ -11,6 +11,7 @@
 #include "base/failpoint.h"
 #include "base/loops.h"
 #include "base/thread.h"
+#include "dlx/ladder/ladder.h"
 #include "mq/topology.h"
 
 enum { LEADER_WAIT_MS = 250 }; /* after this time RabbitMQ gives up on the leader and reports 0 */
@@ -109,6 +110,29 @@ static void each_ladder_queue(visit *v, relmq__snapshot *s, void (*ask)(visit *,
 	}
 }
 
+/* Without the management API, only a declaration shows a queue's type and arguments. */
+static void compare_arguments(visit *v, relmq__snapshot *s)
+{
+	static relmq__declaring declaring;
+
+	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		relmq_error err = RELMQ_ERROR_INIT;
+		if (!v->broker->known || relmq__now_ms() > v->deadline_ms || !relmq__may_declare(&declaring, s))
+			return;
+		if (q->ladder == NULL || q->work.state != RELMQ__QUEUE_COUNTED)
+			continue;
+		if (relmq__ladder_compare(&v->conn, q->ladder, &err) == RELMQ_OK)
+			continue;
+
+		if (err.native == AMQP_PRECONDITION_FAILED)
+			(void) snprintf(q->refused_declaration, sizeof(q->refused_declaration), "%s", err.text);
+		else if (err.native == AMQP_ACCESS_REFUSED)
+			relmq__declaring_pause(&declaring);
+		else if (err.code != RELMQ_ECONFIG && !relmq__queue_is_away(&err))
+			return; /* the connection may be lost */
+	}
+}
+
 typedef struct policy_job {
 	relmq__snapshot *s;
 	relmq__known broker; /* a copy, because counting the queues may change the snapshot's `broker` */
@@ -182,13 +206,15 @@ void relmq__inspect_broker(relmq__snapshot *s)
 	pthread_t thread;
 
 	begin(&v, s, true);
-	policy_job job = { s, s->broker, s->broker.known ? relmq__conn_version(&v.conn) : 0 };
+	s->broker_version = s->broker.known ? relmq__conn_version(&v.conn) : 0;
+	policy_job job = { s, s->broker, s->broker_version };
 	bool started = relmq__thread_start(&thread, "policies", run_policy_job, &job) == 0;
 
 	for (size_t i = 0; i < s->queue_count; i++)
 		count(&v, &s->queues[i].work);
 	each_ladder_queue(&v, s, count);
 	each_ladder_queue(&v, s, confirm_empty); /* last, because one queue without a leader can use up the time */
+	compare_arguments(&v, s);
 	relmq__conn_close(&v.conn, true);
 
 	relmq__loop_unwatched(true);

@@ -53,12 +53,13 @@ static void add_failing_since(relmq__buf *sql, const relmq__publisher_settings *
 
 static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq__seen_rows *out, relmq_error *err)
 {
-	enum { EXCHANGE, ROUTING_KEY, ROWS, SINCE, REASON };
+	enum { EXCHANGE, ROUTING_KEY, ROWS, SINCE, REASON, HAS_DELAY };
 	MYSQL_RES *res = NULL;
 
 	relmq_code code = relmq__db_askf(db, &res, err,
-	    "SELECT exchange, routing_key, COUNT(*), MIN(since), COALESCE(MAX(last_error), '') FROM"
-	    " (SELECT exchange, routing_key, %s AS since, last_error FROM message_outbox FORCE INDEX (%s)"
+	    "SELECT exchange, routing_key, COUNT(*), MIN(since), COALESCE(MAX(last_error), ''), MAX(has_delay) FROM"
+	    " (SELECT exchange, routing_key, %s AS since, last_error, " RELMQ__ROW_HAS_DELAY " AS has_delay"
+	    " FROM message_outbox FORCE INDEX (%s)"
 	    " WHERE status = %d ORDER BY next_retry_at LIMIT %d) AS sample"
 	    " GROUP BY exchange, routing_key ORDER BY 3 DESC, 1, 2",
 	    since, relmq__index_to_force(db, RELMQ__INDEX_DUE), status, RELMQ__ROWS_SAMPLED);
@@ -75,6 +76,7 @@ static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq_
 		d->rows = relmq__field_number(row[ROWS]);
 		d->since_us = relmq__field_number(row[SINCE]);
 		relmq__report_copy_text(d->reason, sizeof(d->reason), row[REASON]);
+		d->has_delay = relmq__field_number(row[HAS_DELAY]) > 0;
 		rows += d->rows;
 	}
 	out->capped = rows == RELMQ__ROWS_SAMPLED || mysql_num_rows(res) > out->count;

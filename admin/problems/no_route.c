@@ -169,10 +169,52 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 		give_up(n, command);
 }
 
+static relmq__route_state state_of(const relmq__no_route *n)
+{
+	return n->route != NULL ? n->route->state : RELMQ__ROUTE_NOT_KNOWN;
+}
+
+bool relmq__no_route_may_be_delivered(const relmq__no_route *n)
+{
+	bool is_returned_event = n->exchange[0] != '\0' && strstr(n->error, NO_ROUTE) != NULL;
+	if (!n->has_delay || !is_returned_event || n->settings->broker == RELMQ__BROKER_NONE)
+		return false;
+	return state_of(n) == RELMQ__ROUTE_NOT_KNOWN || n->route->delays;
+}
+
+static void explain_delayed(const relmq__no_route *n, relmq__buf *text)
+{
+	if (state_of(n) == RELMQ__ROUTE_BOUND)
+		relmq__buf_addf(text,
+		    "the delayed-message plugin returns a message with x-delay, and delivers it to queue \"%s\" all the "
+		    "same",
+		    n->route->name);
+	else
+		relmq__buf_adds(
+		    text, "the delayed-message plugin returns a message with x-delay, and may deliver it all the same");
+
+	if (state_of(n) == RELMQ__ROUTE_NOT_KNOWN)
+		relmq__buf_adds(text, " (rabbitmq.management_url shows whether the exchange is one of the plugin's)");
+	relmq__buf_adds(text,
+	    ": a retry would send it twice, so delete the rows of messages that have arrived; next_retry_at delays a "
+	    "message without the plugin");
+}
+
 void relmq__no_route_explain(const relmq__no_route *n, relmq__buf *text, relmq__buf *command)
 {
-	if (n->exchange[0] == '\0' && n->routing_key != NULL)
+	if (n->exchange[0] == '\0' && n->routing_key != NULL) {
 		explain_queue(n, n->routing_key, text, command);
-	else
+	} else if (relmq__no_route_may_be_delivered(n)) {
+		explain_delayed(n, text);
+	} else if (state_of(n) == RELMQ__ROUTE_BOUND && n->routing_key != NULL) {
+		relmq__buf_addf(text, "the broker's bindings now lead to queue \"%s\"", n->route->name);
+		add_retry(n, false, command);
+	} else if (state_of(n) == RELMQ__ROUTE_BY_CONTENT) {
+		relmq__buf_addf(text,
+		    "exchange \"%s\" has bindings, but does not route by the routing key: compare them with the headers "
+		    "of the rows",
+		    n->route->name);
+	} else {
 		explain_event(n, text, command);
+	}
 }

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "admin/problems/route.h"
 #include "base/buf.h"
 #include "records/bindings.h"
 #include "records/queue_row.h"
@@ -17,10 +18,14 @@ typedef struct relmq__no_route {
 	const char *error;                  /* the rows' last_error, or the reason of their pause */
 	const char *filters;                /* of `relmq outbox`, which select the rows; each after a blank */
 	bool abandoned;
+	bool has_delay;                   /* see RELMQ__ROW_HAS_DELAY */
+	const relmq__broker_route *route; /* NULL: the broker's bindings were not asked */
 } relmq__no_route;
 
 /** Does a row's last_error say that its destination does not exist? The table keeps only this text. */
 bool relmq__is_no_route(const char *last_error);
+/** Whether the rows may have been delivered, although the broker returned them. A retry would then double them. */
+bool relmq__no_route_may_be_delivered(const relmq__no_route *n);
 /** How many bytes of a last_error are worth showing before the explanation, which would repeat the rest. */
 int relmq__no_route_lead(const char *last_error);
 /** Appends what is wrong with the destination, in any bytes, and the command that helps, if one does. A command that

@@ -3,10 +3,12 @@
 #ifndef RELMQ_ADMIN_PROBLEMS_PARTS_H
 #define RELMQ_ADMIN_PROBLEMS_PARTS_H
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "admin/problems/snapshot.h"
+#include "base/clock.h"
 #include "records/sift.h"
 
 /** Limits each further statement on the server, which would otherwise continue after the client has given up. */
@@ -58,6 +60,27 @@ void relmq__inspect_further_queues(relmq__snapshot *s);
 bool relmq__inspect_partitions(relmq__snapshot *s);
 /** Call last, with and without a broker. False: out of memory. */
 bool relmq__inspect_bindings(relmq__snapshot *s);
+/** Call after the database's and the broker's part. False: out of memory. */
+bool relmq__inspect_routes(relmq__snapshot *s);
+
+/** Whether inspections repeat declarations of one kind, to compare what exists. Outlives an inspection. */
+typedef struct relmq__declaring {
+	_Atomic int64_t paused_until_ms;
+} relmq__declaring;
+
+/** The management API shows the same without a declaration. Before defaults 0.7, an inspection declared nothing. */
+static inline bool relmq__may_declare(const relmq__declaring *d, const relmq__snapshot *s)
+{
+	return s->settings->rabbitmq.management_url[0] == '\0' && s->settings->defaults >= RELMQ__DEFAULTS_0_7 &&
+	    relmq__now_ms() >= d->paused_until_ms;
+}
+
+/** For a refusal that will come again, because the broker logs each. */
+static inline void relmq__declaring_pause(relmq__declaring *d)
+{
+	enum { PAUSE_MS = 600000 };
+	d->paused_until_ms = relmq__now_ms() + PAUSE_MS;
+}
 
 /** Marks the part as known, or as not known for the reason in `err`. Returns part->known. */
 static inline bool relmq__known_set(relmq__known *part, relmq_code code, const relmq_error *err)

@@ -3,39 +3,70 @@
  * while the broker's metrics collector is off. The list, asked without statistics, has the policy always. */
 #include "admin/problems/policies.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/verify/verify.h"
 #include "base/clock.h"
-#include "http/management.h"
-#include "records/ladder_names.h"
+#include "base/shipped.h"
 
-#define COLUMNS "columns=name,type,policy,operator_policy,arguments"
+#define COLUMNS "columns=name,type,policy,operator_policy,arguments,members,online"
 
 enum { LADDERS_MANY = 20 };
 
 typedef struct client {
 	relmq__management api;
 	const relmq__policy_facts *facts;
-	const relmq__dlx_queue *ladder;
-	const char *work_queue;
-	int64_t delay_ms; /* of the retry tier that is being checked; else 0 */
-	json_t *listed;   /* the queues of the ladder, or all; NULL: not asked */
+	relmq__place at; /* the queue that is being verified */
+	json_t *listed;  /* the queues of the ladder, or all; NULL: not asked */
 	relmq__policy_check *out;
 } client;
 
-#define CONCLUDE(c, result, ...) \
-	((c)->out->state = (result), (void) snprintf((c)->out->text, sizeof((c)->out->text), __VA_ARGS__))
+/* A flaw of a policy outweighs what is not known. Of two results of one kind, the first stays. */
+__attribute__((format(printf, 3, 4))) static void conclude(client *c, relmq__policy_state state, const char *text, ...)
+{
+	relmq__policy_check *out = c->out;
+	va_list args;
+
+	if (state == RELMQ__POLICY_NOT_KNOWN)
+		out->is_verified = false;
+	if (out->state == state || out->state == RELMQ__POLICY_MISSING)
+		return;
+
+	out->state = state;
+	va_start(args, text);
+	(void) vsnprintf(out->text, sizeof(out->text), text, args);
+	va_end(args);
+}
+
+static void keep_flaw(void *arg, relmq__flaw kind, const char *text)
+{
+	client *c = arg;
+	unsigned version = c->facts->cluster.version;
+
+	if (kind == RELMQ__FLAW_POLICY)
+		conclude(c, RELMQ__POLICY_MISSING, "for queue %s on RabbitMQ %u.%u, %s", c->at.part.name,
+		    version / 10000, version / 100 % 100, text);
+	else if (kind == RELMQ__FLAW_OTHER && c->out->other_flaw[0] == '\0')
+		(void) snprintf(
+		    c->out->other_flaw, sizeof(c->out->other_flaw), "for queue %.256s, %.600s", c->at.part.name, text);
+}
 
 /* The queue's entry in the management API's list, or NULL. An entry without the member `policy` has no policy. */
-static const json_t *find_listed(client *c, const char *queue)
+static const json_t *find_listed(client *c)
 {
 	relmq_error ignored;
 	if (c->listed == NULL) {
-		if (relmq__management_ladder(&c->api, c->work_queue, &c->listed, &ignored) != RELMQ_OK)
+		if (relmq__management_ladder(&c->api, c->at.ladder->queue, &c->listed, &ignored) != RELMQ_OK)
 			return NULL;
 	}
-	return relmq__management_find(c->listed, queue);
+	return relmq__management_find(c->listed, c->at.part.name);
+}
+
+static bool is_work_queue(const relmq__place *at)
+{
+	return strcmp(at->part.name, at->ladder->queue) == 0;
 }
 
 static bool has_limit(const relmq__in_force *f, const char *key)
@@ -44,118 +75,130 @@ static bool has_limit(const relmq__in_force *f, const char *key)
 	return json_is_integer(value) && json_integer_value(value) >= 0;
 }
 
-/* A policy keeps its name when the broker is upgraded, although the new version may need other keys. */
-static void compare_settings(client *c, const char *queue, const char *kind, const json_t *entry)
+/* Call for a queue that is under relmq's policy. */
+static void note_length_limit(client *c)
 {
-	const relmq__policy_facts *v = c->facts;
-	relmq__policy policy;
-	relmq__buf lines = { .failed = !relmq__policy_make(v->settings, c->ladder, kind, &v->cluster, &policy) };
-	bool known = v->why[0] == '\0' && policy.now != NULL && !lines.failed;
-	const relmq__in_force in_force = { &v->cluster, &policy, queue, entry, c->delay_ms, false };
+	const relmq__in_force in_force = { &c->facts->cluster, &c->at.policy, c->at.part.name, .listed = c->at.listed };
 
-	if (known)
-		relmq__in_force_compare(&in_force, &lines);
-	if (known && queue == c->work_queue) {
-		c->out->limits_known = true;
-		c->out->has_limit = has_limit(&in_force, "max-length") || has_limit(&in_force, "max-length-bytes");
-	}
-
-	if (!known || lines.failed)
-		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN, "the settings of queue %s were not compared: %s", queue,
-		    v->why[0] != '\0' ? v->why : "its policy has just been set, or memory ran out");
-	else if (lines.len > 0)
-		CONCLUDE(c, RELMQ__POLICY_MISSING, "for queue %s on RabbitMQ %u.%u, %.*s", queue,
-		    v->cluster.version / 10000, v->cluster.version / 100 % 100, (int) strcspn(lines.data, "\n"),
-		    lines.data);
-
-	relmq__buf_free(&lines);
-	relmq__policy_free(&policy);
+	c->out->limits_known = true;
+	c->out->has_limit = has_limit(&in_force, "max-length") || has_limit(&in_force, "max-length-bytes");
 }
 
-static void evaluate(client *c, const char *queue, const char *kind, const json_t *root)
+static void verify_listed(client *c)
 {
-	char wanted[RELMQ__QUEUE_NAME_SIZE + 16];
+	const relmq__settings *s = c->facts->settings;
+	relmq__place *at = &c->at;
+	relmq__cluster cluster = c->facts->cluster;
+	relmq__cluster_count_members(&cluster, at->listed);
 
-	if (relmq__policy_is_foreign_classic(c->ladder, root))
+	/* Before defaults 0.7, a policy that lacks only the keys for clusters was no problem. */
+	relmq__cluster for_policy = cluster;
+	if (s->defaults < RELMQ__DEFAULTS_0_7)
+		for_policy.nodes = 0;
+
+	if (!relmq__policy_make(s, at->ladder, at->part.kind, &for_policy, &at->policy)) {
+		conclude(c, RELMQ__POLICY_NOT_KNOWN, "queue %s was not verified: out of memory", at->part.name);
+		relmq__policy_free(&at->policy);
 		return;
+	}
 
-	(void) snprintf(wanted, sizeof(wanted), "relmq.%s.%s", kind, c->work_queue);
-	bool named = json_object_get(root, "name") != NULL;
-	const json_t *entry = named && json_object_get(root, "policy") == NULL ? find_listed(c, queue) : root;
-	const json_t *policy = json_object_get(entry, "policy");
+	const relmq__verifier verifier = { s, &cluster, .found = keep_flaw, .arg = c };
+	relmq__verify_queue(&verifier, at);
 
-	if (!named)
-		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN, "rabbitmq.management_url does not answer like the management API");
-	else if (entry == NULL)
-		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN,
-		    "the management API shows no policy of queue %s: run rabbit-policies/verify.sh --config FILE",
-		    queue);
-	else if (json_string_length(policy) == 0)
-		CONCLUDE(c, RELMQ__POLICY_MISSING, "queue %s lacks the policy %s", queue, wanted);
-	else if (strcmp(json_string_value(policy), wanted) != 0)
-		CONCLUDE(c, RELMQ__POLICY_MISSING, "queue %s has the policy %s in place of %s", queue,
-		    json_string_value(policy), wanted);
+	bool has_own_policy = strcmp(relmq__member_text(at->listed, "policy"), at->policy.name) == 0;
+	if (has_own_policy && at->policy.now == NULL)
+		conclude(c, RELMQ__POLICY_NOT_KNOWN, "the settings of queue %s were not compared: %s", at->part.name,
+		    c->facts->why[0] != '\0' ? c->facts->why : "its policy has just been set or removed");
+	else if (has_own_policy && is_work_queue(at))
+		note_length_limit(c);
+
+	relmq__policy_free(&at->policy);
+}
+
+static void say_unlisted(client *c)
+{
+	conclude(c, RELMQ__POLICY_NOT_KNOWN, "the management API shows no policy of queue %s: %s tells",
+	    c->at.part.name, relmq__shipped("rabbit-policies/verify.sh").path);
+}
+
+/* Verifies the answer to a request about one queue. */
+static void verify_answer(client *c, const json_t *answer)
+{
+	if (json_object_get(answer, "name") == NULL) {
+		conclude(c, RELMQ__POLICY_NOT_KNOWN, "rabbitmq.management_url does not answer like the management API");
+		return;
+	}
+
+	bool is_classic = relmq__policy_control(c->at.ladder, answer) == RELMQ__OWNER_CLASSIC;
+	c->at.listed = json_object_get(answer, "policy") != NULL || is_classic ? answer : find_listed(c);
+	if (c->at.listed != NULL)
+		verify_listed(c);
 	else
-		compare_settings(c, queue, kind, entry);
+		say_unlisted(c);
 }
 
 /* False: asking about further queues is of no use. */
-static bool check_queue(client *c, const char *queue, const char *kind)
+static bool ask_and_verify(client *c)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	json_t *root = NULL;
-	bool counts = queue == c->work_queue; /* AMQP counts only the active consumer, and the ready messages */
-	const json_t *listed = counts ? NULL : relmq__management_find(c->listed, queue);
+	json_t *answer = NULL;
+	bool counts = is_work_queue(&c->at); /* AMQP counts only the active consumer, and the ready messages */
 
-	if (listed != NULL) {
-		evaluate(c, queue, kind, listed);
-		return c->out->state != RELMQ__POLICY_MISSING;
-	}
-
-	relmq__management_request r = { "queues", c->api.broker->vhost, queue,
+	relmq__management_request r = { "queues", c->api.broker->vhost, c->at.part.name,
 		.query = counts ? COLUMNS ",consumer_details,messages_unacknowledged" : COLUMNS };
-	relmq_code code = relmq__management_ask(&c->api, r, &root, &err);
+	relmq_code code = relmq__management_ask(&c->api, r, &answer, &err);
 	if (counts) {
-		c->out->subscribers = json_array_size(json_object_get(root, "consumer_details"));
-		c->out->unacknowledged = json_integer_value(json_object_get(root, "messages_unacknowledged"));
+		c->out->subscribers = json_array_size(json_object_get(answer, "consumer_details"));
+		c->out->unacknowledged = json_integer_value(json_object_get(answer, "messages_unacknowledged"));
 	}
 
 	if (code == RELMQ_OK)
-		evaluate(c, queue, kind, root);
+		verify_answer(c, answer);
 	else if (err.native == RELMQ__HTTP_UNAUTHORIZED)
-		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN,
+		conclude(c, RELMQ__POLICY_NOT_KNOWN,
 		    "the management API refuses user %s: check the password, and give the user the tag monitoring",
 		    c->api.broker->user);
 	else
-		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN, "%s", err.text);
+		conclude(c, RELMQ__POLICY_NOT_KNOWN, "%s", err.text);
 
-	json_decref(root);
-	return (code == RELMQ_OK || err.native == RELMQ__HTTP_NOT_FOUND) && c->out->state != RELMQ__POLICY_MISSING;
+	json_decref(answer);
+	return code == RELMQ_OK || err.native == RELMQ__HTTP_NOT_FOUND;
 }
 
-static void check_ladder(client *c, const relmq__dlx_queue *ladder)
+/* Verifies any queue of the ladder but the work queue. The partitions are many, so they always come from the list. A
+ * partition that is not in the list has not been declared yet. */
+static bool verify_further_queue(client *c)
 {
-	char name[RELMQ__QUEUE_NAME_SIZE];
+	bool is_partition = c->at.part.partition;
 
-	relmq__ladder_parked_name(name, ladder->queue);
-	bool go_on = check_queue(c, ladder->queue, "work");
-	if (go_on)
-		go_on = check_queue(c, name, "parked");
-
-	for (size_t i = 0; go_on && ladder->retry == RELMQ__RETRY_LADDER && i < ladder->tier_count; i++) {
-		relmq__ladder_tier_name(name, ladder->queue, ladder->tiers[i]);
-		c->delay_ms = relmq__duration_ms(ladder->tiers[i]);
-		go_on = check_queue(c, name, "tier");
+	c->at.listed = is_partition ? find_listed(c) : relmq__management_find(c->listed, c->at.part.name);
+	if (c->at.listed != NULL) {
+		verify_listed(c);
+		return true;
 	}
-	c->delay_ms = 0;
 
-	for (unsigned i = 0; go_on && ladder->partitions > 1 && i < ladder->partitions; i++) {
-		relmq__partition_name(name, ladder->queue, i);
-		if (find_listed(c, name) != NULL)
-			evaluate(c, name, "work", find_listed(c, name));
-		else if (c->listed == NULL)
-			evaluate(c, name, "work", NULL);
-		go_on = c->out->state == RELMQ__POLICY_APPLIED;
+	if (!is_partition)
+		return ask_and_verify(c);
+	if (c->listed == NULL)
+		say_unlisted(c);
+	return c->listed != NULL;
+}
+
+/* The work queue comes first: its flaw is the one to name, and its counts are needed even if the time runs out. */
+static void verify_ladder(client *c)
+{
+	relmq__place *at = &c->at;
+	unsigned version = c->facts->cluster.version;
+
+	for (size_t i = 0; relmq__ladder_part_at(at->ladder, version, i, &at->part); i++) {
+		if (is_work_queue(at))
+			break;
+	}
+	bool goes_on = ask_and_verify(c);
+
+	for (size_t i = 0; goes_on && relmq__ladder_part_at(at->ladder, version, i, &at->part); i++) {
+		if (!is_work_queue(at))
+			goes_on = verify_further_queue(c);
 	}
 }
 
@@ -175,8 +218,14 @@ void relmq__policies_begin(
 	relmq_code code = relmq__management_list(&api, own, &v->cluster.policies, &err);
 	if (code == RELMQ_OK)
 		code = relmq__management_list(&api, operators, &v->cluster.operators, &err);
-	if (code != RELMQ_OK)
+
+	if (code == RELMQ_OK) {
+		relmq__cluster_read_nodes(&v->cluster, &api);
+	} else {
 		(void) snprintf(v->why, sizeof(v->why), "%s", err.text);
+		json_decref(v->cluster.policies); /* without the operator's, they do not tell what is in force */
+		v->cluster.policies = NULL;
+	}
 
 	if (ladders >= LADDERS_MANY) {
 		code = relmq__management_ladder(&api, NULL, &v->queues, &err);
@@ -196,18 +245,17 @@ void relmq__policies_end(relmq__policy_facts *v)
 
 void relmq__policies_check(const relmq__policy_facts *v, const relmq__dlx_queue *ladder, relmq__policy_check *out)
 {
-	client c = { .facts = v, .ladder = ladder, .work_queue = ladder->queue, .out = out };
+	client c = { .facts = v, .at.ladder = ladder, .out = out };
 
-	*out = (relmq__policy_check){ .state = RELMQ__POLICY_APPLIED };
 	if (v->settings->rabbitmq.management_url[0] == '\0') {
-		CONCLUDE(&c, RELMQ__POLICY_NOT_KNOWN,
-		    "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
+		*out = (relmq__policy_check){ .text = "not checked: rabbitmq.management_url is not set" };
 		return;
 	}
 
+	*out = (relmq__policy_check){ .state = RELMQ__POLICY_APPLIED, .is_verified = true };
 	c.listed = json_incref(v->queues);
 	relmq__management_open(&c.api, &v->settings->rabbitmq, v->deadline_ms);
-	check_ladder(&c, ladder);
+	verify_ladder(&c);
 	relmq__management_close(&c.api);
 	json_decref(c.listed);
 }

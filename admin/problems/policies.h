@@ -1,9 +1,9 @@
-/* admin/problems/policies.h - asks RabbitMQ's management API whether relmq's policies apply to a ladder, with the
- * settings that `relmq setup` would give them on this broker. AMQP does not show policies. */
+/* admin/problems/policies.h - asks RabbitMQ's management API about a ladder's queues and their policies, and verifies
+ * them as `relmq setup` does. AMQP does not show policies. */
 #ifndef RELMQ_ADMIN_PROBLEMS_POLICIES_H
 #define RELMQ_ADMIN_PROBLEMS_POLICIES_H
 
-#include "admin/policy/policy.h"
+#include "admin/verify/flaw.h"
 
 typedef enum relmq__policy_state {
 	RELMQ__POLICY_NOT_KNOWN = 0,
@@ -13,10 +13,12 @@ typedef enum relmq__policy_state {
 
 typedef struct relmq__policy_check {
 	relmq__policy_state state;
-	int64_t unacknowledged;       /* of the work queue, some seconds ago; 0 if not known */
-	size_t subscribers;           /* of the work queue, with those that stand by; 0 if not known */
-	bool limits_known, has_limit; /* of the work queue's length, at which it refuses messages */
-	char text[900];               /* which queue lacks which policy or setting, or why that is not known */
+	int64_t unacknowledged;            /* of the work queue, some seconds ago; 0 if not known */
+	size_t subscribers;                /* of the work queue, with those that stand by; 0 if not known */
+	bool limits_known, has_limit;      /* of the work queue's length, at which it refuses messages */
+	char text[RELMQ__FLAW_SIZE];       /* which queue lacks which policy or setting, or why that is not known */
+	char other_flaw[RELMQ__FLAW_SIZE]; /* the first flaw that is not of a policy; or "" */
+	bool is_verified;                  /* each queue was verified, so there is no flaw but these */
 } relmq__policy_check;
 
 /** What the checks of one inspection share. */

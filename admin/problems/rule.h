@@ -122,12 +122,16 @@ relmq__rule_fn relmq__find_vhost_differs;
 /* rules_outbox.c */
 relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_makes_way,
     relmq__find_relay_blocked, relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned,
-    relmq__find_rows_locked, relmq__find_rows_overtaken, relmq__find_priority_overtakes, relmq__find_rows_old;
+    relmq__find_rows_locked, relmq__find_rows_overtaken, relmq__find_priority_overtakes, relmq__find_rows_old,
+    relmq__find_delayed_unbound;
 /* adoptions.c */
 relmq__rule_fn relmq__find_adoption_unfinished, relmq__find_adoption_broken, relmq__find_adoption_stalled;
 /* rules_queues.c */
 relmq__rule_fn relmq__find_queue_missing, relmq__find_queue_no_leader, relmq__find_no_consumer, relmq__find_parked,
-    relmq__find_keys_held, relmq__find_policy_missing;
+    relmq__find_keys_held;
+/* rules_setup.c */
+relmq__rule_fn relmq__find_policy_missing, relmq__find_queue_differs, relmq__find_exchange_differs,
+    relmq__find_broker_unfit;
 /* rules_homes.c */
 relmq__rule_fn relmq__find_queue_stranger;
 /* rules_bindings.c */

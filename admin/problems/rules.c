@@ -49,6 +49,8 @@ const relmq__rule relmq__rules[] = {
 	    "Rows for @ failed and hold back their keys", "relmq outbox list", { "destination-paused" } },
 	{ "rows-abandoned", RELMQ__OF_DESTINATION, relmq__find_rows_abandoned, MOVES, "Rows for @ were abandoned",
 	    "relmq outbox retry --all --status abandoned", { NULL } },
+	{ "delayed-unbound", RELMQ__OF_DESTINATION, relmq__find_delayed_unbound, MOVES,
+	    "Delayed messages for @ reach no queue", "rabbitmqctl list_bindings --vhost ^", { NULL } },
 	{ "rows-overtaken", RELMQ__OF_RELAY, relmq__find_rows_overtaken, MOVES,
 	    "Relay @ has sent rows out of their key's order", RELMQ__NO_COMMAND, { NULL } },
 	{ "priority-overtakes", RELMQ__OF_RELAY, relmq__find_priority_overtakes, MOVES,
@@ -134,6 +136,12 @@ const relmq__rule relmq__rules[] = {
 	    { "database-read-only" } },
 	{ "policy-missing", RELMQ__OF_QUEUE, relmq__find_policy_missing, MOVES, "A policy of @ is missing or wrong",
 	    "relmq setup", { "queue-missing" } },
+	{ "queue-differs", RELMQ__OF_QUEUE, relmq__find_queue_differs, MOVES, "Queue @ is not as relmq needs it",
+	    "relmq setup --dry-run", { "queue-missing", "queue-no-leader" } },
+	{ "exchange-differs", RELMQ__OF_QUEUE, relmq__find_exchange_differs, MOVES,
+	    "An exchange does not suit a binding of @", "relmq setup --dry-run", { NULL } },
+	{ "broker-unfit", RELMQ__OF_WHOLE, relmq__find_broker_unfit, MOVES, "The broker's version is not fit for relmq",
+	    "rabbitmqctl cluster_status", { NULL } },
 	{ "setting-unsafe", RELMQ__OF_SETTING, relmq__find_setting_unsafe, MOVES,
 	    "The database's setting @ breaks the guarantee",
 	    RELMQ__MYSQL "SELECT @@innodb_flush_log_at_trx_commit, @@sync_binlog, @@innodb_doublewrite,"
@@ -173,6 +181,10 @@ const relmq__rule_release relmq__newer_rules[] = {
 	{ "statement-fails", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
 	{ "former-credentials", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
 	{ "fallback", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
+	{ "queue-differs", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
+	{ "exchange-differs", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
+	{ "broker-unfit", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
+	{ "delayed-unbound", RELMQ__DEFAULTS_0_7, LOSES },
 	{ .name = NULL, .since = RELMQ__DEFAULTS_0_4 },
 };
 
@@ -195,6 +207,10 @@ const relmq__rule_variant relmq__rules_without_broker[] = {
 	{ "standstill", .command = RELMQ__LIST_WAITING },
 	{ "latency", .command = RELMQ__LIST_WAITING },
 	{ .name = "policy-missing" },
+	{ .name = "queue-differs" },
+	{ .name = "exchange-differs" },
+	{ .name = "broker-unfit" },
+	{ .name = "delayed-unbound" },
 	{ .name = NULL },
 };
 

@@ -4,6 +4,7 @@
 #include "admin/problems/no_route.h"
 #include "admin/problems/rule.h"
 #include "base/cell.h"
+#include "records/routes.h"
 
 enum { DESTINATION_SIZE = 512 };
 
@@ -102,6 +103,17 @@ static void add_held_up(const relmq__evaluation *e, const relmq__no_route *n, re
 		    (long long) example->holder);
 }
 
+static bool any_has_delay(const relmq__seen_rows *rows, const char *exchange, const char *routing_key)
+{
+	for (size_t i = 0; i < rows->count; i++) {
+		const relmq__seen_destination *d = &rows->items[i];
+		bool is_meant = routing_key == NULL || strcmp(d->routing_key.text, routing_key) == 0;
+		if (d->has_delay && is_meant && strcmp(d->exchange.text, exchange) == 0)
+			return true;
+	}
+	return false;
+}
+
 /* A NULL `routing_key` means the whole exchange. If the destination does not exist, the command that helps stands in
  * the sentence: scripts may run the problem's own command, which only lists the rows. */
 static void say_destination(
@@ -111,7 +123,12 @@ static void say_destination(
 	char subject[DESTINATION_SIZE];
 	relmq__buf text = { 0 }, filters = { 0 }, command = { 0 };
 	relmq__no_route n = { s->settings, &s->rows, &s->bindings, exchange, routing_key, details,
-		.abandoned = e->rule->find == relmq__find_rows_abandoned };
+		.abandoned = e->rule->find == relmq__find_rows_abandoned,
+		.route = relmq__snapshot_route(s, exchange, routing_key) };
+	n.has_delay = any_has_delay(n.abandoned ? &s->abandoned : &s->failed, exchange, routing_key);
+
+	if (n.abandoned && relmq__no_route_may_be_delivered(&n))
+		relmq__evaluation_advise(e, "relmq outbox list --status abandoned");
 
 	(void) snprintf(subject, sizeof(subject), "%s%s%s", exchange, exchange[0] != '\0' ? "/" : "",
 	    routing_key != NULL ? routing_key : "*");
@@ -194,6 +211,48 @@ void relmq__find_rows_failed(relmq__evaluation *e)
 void relmq__find_rows_abandoned(relmq__evaluation *e)
 {
 	find_rows(e, &e->snapshot->abandoned);
+}
+
+static void check_delayed(relmq__evaluation *e, const json_t *delayed)
+{
+	const relmq__snapshot *s = e->snapshot;
+	const char *exchange = json_string_value(json_object_get(delayed, "exchange"));
+	const char *routing_key = json_string_value(json_object_get(delayed, "routing_key"));
+	char subject[DESTINATION_SIZE];
+	if (exchange == NULL || routing_key == NULL)
+		return;
+
+	int64_t due_us = json_integer_value(json_object_get(delayed, "due_us"));
+	relmq__subscription wanted = relmq__subscription_of(
+	    s->settings, &s->bindings, false, amqp_cstring_bytes(exchange), amqp_cstring_bytes(routing_key));
+	if (s->clock_us - due_us >= e->limits->window_ms * 1000 || wanted.then == RELMQ__UNROUTABLE_DROP)
+		return;
+
+	(void) snprintf(subject, sizeof(subject), "%s/%s", exchange, routing_key);
+	e->subject = subject;
+
+	const relmq__broker_route *route = relmq__snapshot_route(s, exchange, routing_key);
+	if (route == NULL || route->state == RELMQ__ROUTE_NOT_KNOWN)
+		relmq__evaluation_not_known(e, "only rabbitmq.management_url shows whether a queue is bound");
+	else if (route->state == RELMQ__ROUTE_UNBOUND)
+		relmq__evaluation_yes(e, 0,
+		    "%lld with x-delay were sent, and no binding of the broker matches, so each is dropped when it is "
+		    "due: bind a queue; with next_retry_at in place of x-delay, such rows stay in the outbox",
+		    (long long) json_integer_value(json_object_get(delayed, "rows")));
+	e->subject = "";
+}
+
+void relmq__find_delayed_unbound(relmq__evaluation *e)
+{
+	const relmq__seen_relays *relays = &e->snapshot->relays;
+	if (!relmq__evaluation_knows(e, &relays->part))
+		return;
+
+	for (const relmq__seen_relay *r = relays->items; r < relays->items + relays->count; r++) {
+		const json_t *all = json_object_get(r->report, "delayed");
+		for (size_t i = 0; i < json_array_size(all); i++)
+			check_delayed(e, json_array_get(all, i));
+	}
 }
 
 /* A relay whose report lacks overtaken_at_us is of an older version, which lets no row overtake. */

@@ -206,16 +206,3 @@ void relmq__find_keys_held(relmq__evaluation *e)
 		    e, "a key is held, but consumer.queues does not name the consumer of this queue");
 	}
 }
-
-void relmq__find_policy_missing(relmq__evaluation *e)
-{
-	const relmq__policy_check *check = &e->queue->policies;
-
-	if (check->state == RELMQ__POLICY_MISSING)
-		relmq__evaluation_yes(e, 0, "%s", check->text);
-	else if (e->snapshot->settings->rabbitmq.management_url[0] == '\0')
-		relmq__evaluation_not_known(
-		    e, "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
-	else if (check->state == RELMQ__POLICY_NOT_KNOWN)
-		relmq__evaluation_unread(e, check->text);
-}

@@ -165,6 +165,7 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 	free(snapshot->processes.items);
 	free(snapshot->relays.items);
 	free(snapshot->failed.items);
+	free(snapshot->routes.items);
 	free(snapshot->holders.items);
 	free(snapshot->abandoned.items);
 	free(snapshot->queues);
@@ -219,4 +220,17 @@ relmq__layout_text relmq__seen_layout(const relmq__seen_queue *q)
 	else if (q->layout.count > 1)
 		(void) snprintf(t.text, sizeof(t.text), "%u partitions", q->layout.count);
 	return t;
+}
+
+const relmq__broker_route *relmq__snapshot_route(
+    const relmq__snapshot *s, const char *exchange, const char *routing_key)
+{
+	for (size_t i = 0; i < s->routes.count; i++) {
+		const relmq__seen_route *seen = &s->routes.items[i];
+		if (strcmp(seen->exchange.text, exchange) != 0 || seen->any_key != (routing_key == NULL))
+			continue;
+		if (seen->any_key || strcmp(seen->routing_key.text, routing_key) == 0)
+			return &seen->route;
+	}
+	return NULL;
 }

@@ -11,6 +11,7 @@
 #include "admin/problems/durability.h"
 #include "admin/problems/locks.h"
 #include "admin/problems/policies.h"
+#include "admin/problems/route.h"
 #include "admin/reconcile/result.h"
 #include "base/fallback.h"
 #include "records/action_table.h"
@@ -77,6 +78,7 @@ typedef struct relmq__seen_destination {
 	relmq__name exchange, routing_key;
 	int64_t rows, since_us;
 	char reason[320];
+	bool has_delay; /* one of the rows has an x-delay that the delayed-message plugin would obey */
 	/* Only for the snapshot's `holders`: */
 	bool failed;            /* the first rows are FAILED, and not PENDING */
 	int64_t keys;           /* not counting rows without a key */
@@ -89,6 +91,15 @@ typedef struct relmq__seen_rows {
 	size_t count;
 	bool capped; /* there may be more rows and destinations */
 } relmq__seen_rows;
+
+enum { RELMQ__ROUTES_MAX = 64 };
+
+/** A destination whose messages the broker has returned, and what the broker's bindings say of it. */
+typedef struct relmq__seen_route {
+	relmq__name exchange, routing_key;
+	bool any_key; /* stands for all routing keys of the exchange */
+	relmq__broker_route route;
+} relmq__seen_route;
 
 /** The rows that one table has for one queue, with the oldest as an example. */
 typedef struct relmq__seen_messages {
@@ -153,6 +164,8 @@ typedef struct relmq__seen_bindings {
 	relmq__known part; /* not known: more may be missing */
 	size_t missing;
 	const relmq__queue_binding *first; /* the first missing binding; or NULL */
+	char flaw[RELMQ__FLAW_SIZE];       /* of the first binding that its exchange's type does not suit; or "" */
+	bool flaw_loses;                   /* that binding matches no event */
 } relmq__seen_bindings;
 
 typedef struct relmq__seen_home {
@@ -203,6 +216,7 @@ typedef struct relmq__seen_queue {
 	relmq__seen_messages late;     /* message_failure: the next attempt is overdue */
 	relmq__seen_messages retrying; /* message_failure: waits in a tier; one with a key, if there is any */
 	relmq__policy_check policies;
+	char refused_declaration[320]; /* without the management API: how a queue's arguments differ; or "" */
 	relmq__seen_bindings bindings;
 	relmq__seen_home home;
 	relmq__seen_audit audit;             /* only if relmq__is_audited() */
@@ -327,7 +341,12 @@ typedef struct relmq__snapshot {
 	} choice;
 	bool uses_lists; /* messages wait in message_deferred: there is no broker, or lists of that time are left */
 
-	relmq__known broker; /* known: a connection was opened, or there is no broker */
+	relmq__known broker;     /* known: a connection was opened, or there is no broker */
+	unsigned broker_version; /* of the node that was asked, as relmq__conn_version() */
+	struct {
+		relmq__seen_route *items; /* only with the management API, and at most RELMQ__ROUTES_MAX */
+		size_t count;
+	} routes;
 	relmq__seen_queue *queues;
 	size_t queue_count;
 	relmq__seen_queue **others; /* queues that only the database names */
@@ -354,6 +373,11 @@ void relmq__snapshot_free(relmq__snapshot *snapshot);
 bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name, const relmq__queue_row *row);
 /** The configured queues, and then the others; NULL after the last. */
 relmq__seen_queue *relmq__snapshot_queue(const relmq__snapshot *s, size_t index);
+
+/** What the broker's bindings say of a destination; NULL: they were not asked. `routing_key` NULL: the whole
+ *  exchange. */
+const relmq__broker_route *relmq__snapshot_route(
+    const relmq__snapshot *s, const char *exchange, const char *routing_key);
 
 /** Without a broker, `work`, `ready` and `consumers` of each queue come from its lists and reports. */
 static inline bool relmq__without_broker(const relmq__snapshot *s)

@@ -18,6 +18,7 @@ list(APPEND relmq_admin_sources
     admin/problems/inspect_partitions.c
     admin/problems/inspect_progress.c
     admin/problems/inspect_relays.c
+    admin/problems/inspect_routes.c
     admin/problems/inspect_sagas.c
     admin/problems/inspect_unheld.c
     admin/problems/latest.c
@@ -27,6 +28,7 @@ list(APPEND relmq_admin_sources
     admin/problems/policies.c
     admin/problems/progress.c
     admin/problems/reasons.c
+    admin/problems/route.c
     admin/problems/rule.c
     admin/problems/rules.c
     admin/problems/rules_bindings.c
@@ -42,6 +44,7 @@ list(APPEND relmq_admin_sources
     admin/problems/rules_queues.c
     admin/problems/rules_sagas.c
     admin/problems/rules_servers.c
+    admin/problems/rules_setup.c
     admin/problems/rules_unknown.c
     admin/problems/rules_vhost.c
     admin/problems/snapshot.c

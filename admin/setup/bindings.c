@@ -9,81 +9,57 @@
 #include "base/failpoint.h"
 #include "program/program.h"
 
-/* AMQP does not tell the type of an exchange, but it accepts a second declaration only with the same type. */
-static bool has_type(relmq__setup *setup, const char *exchange, const char *wanted)
+/* How an exchange that exists routes. A dry run declares nothing, so without the management API it may not know. */
+static relmq__exchange_kind kind_of(relmq__setup *setup, const char *exchange)
 {
-	char type[RELMQ__EXCHANGE_TYPE_SIZE];
+	relmq__exchange_kind kind = { .delays = false };
 	relmq_error err = RELMQ_ERROR_INIT;
 
 	if (setup->api.broker != NULL) {
-		relmq_code code = relmq__management_exchange_type(&setup->api, exchange, type, &err);
-		if (code == RELMQ_OK)
-			return strcmp(type, wanted) == 0;
+		if (relmq__exchange_kind_ask(&setup->api, exchange, &kind, &err) == RELMQ_OK)
+			return kind;
 	}
 
-	if (relmq__exchange_is_reserved(exchange)) /* such as amq.direct */
-		return strcmp(strcmp(exchange, "amq.match") == 0 ? "headers" : exchange + strlen("amq."), wanted) == 0;
-
-	if (setup->dry_run)
-		return false;
-	return relmq__exchange_declare(&setup->conn, exchange, wanted, &err) == RELMQ_OK;
+	const char *type = relmq__exchange_type_try(setup->dry_run ? NULL : &setup->conn, exchange);
+	(void) snprintf(kind.routes_as, sizeof(kind.routes_as), "%s", type);
+	return kind;
 }
 
-/* Only a warning, because such a binding works, and a released configuration may have one. */
-static void warn_of_ignored_key(relmq__setup *setup, const relmq__queue_binding *b)
+static bool check_binding(relmq__setup *setup, const relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
-	if (b->routing_key[0] == '\0' || strcmp(b->routing_key, "#") == 0)
-		return;
-	if (has_type(setup, b->exchange, "topic"))
-		return;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__setup_verifier v;
 
-	const char *type;
-	if (has_type(setup, b->exchange, "fanout"))
-		type = "fanout";
-	else if (has_type(setup, b->exchange, "headers"))
-		type = "headers";
-	else
-		return;
+	relmq_code code = relmq__exchange_inspect(&setup->conn, b->exchange, &err);
+	if (code != RELMQ_OK && err.native != AMQP_NOT_FOUND)
+		return relmq__setup_fail_amqp(setup, true, &err);
 
-	(void) relmq__program_fail("setup: warning: binding %s: a %s exchange ignores routing_key, so the queue gets "
-	                           "all its events: use a topic exchange, or remove routing_key",
-	    relmq__binding_text(b, name), type);
+	int faults = setup->faults;
+	relmq__setup_verifier_init(&v, setup, "binding", relmq__binding_text(b, name));
+
+	if (strcmp(b->exchange, "amq.default") == 0)
+		relmq__verifier_found(
+		    &v.verifier, RELMQ__FLAW_OTHER, "the default exchange takes no bindings: remove this one");
+	else if (code != RELMQ_OK && relmq__exchange_is_reserved(b->exchange))
+		relmq__verifier_found(&v.verifier, RELMQ__FLAW_OTHER,
+		    "RabbitMQ keeps names with \"amq.\" for itself: choose another exchange");
+	else if (code == RELMQ_OK && b->routing_key[0] != '\0')
+		relmq__verify_binding(&v.verifier, b->routing_key, kind_of(setup, b->exchange).routes_as);
+
+	if (setup->faults > faults)
+		(void) relmq__program_fail("setup: the broker was not changed");
+	return setup->faults == faults;
 }
 
 bool relmq__setup_check_bindings(relmq__setup *setup)
 {
-	char name[RELMQ__BINDING_TEXT_SIZE];
-	relmq_error err = RELMQ_ERROR_INIT;
-
-	for (size_t i = 0; i < setup->bindings.count; i++) {
-		const relmq__queue_binding *b = &setup->bindings.all[i];
-		relmq_code code = b->configured ? relmq__exchange_inspect(&setup->conn, b->exchange, &err) : RELMQ_OK;
-		const char *wrong = NULL;
-
-		if (code != RELMQ_OK && err.native != AMQP_NOT_FOUND)
-			return relmq__setup_fail_amqp(setup, true, &err);
-
-		if (code != RELMQ_OK && relmq__exchange_is_reserved(b->exchange))
-			wrong = "RabbitMQ keeps names with \"amq.\" for itself: choose another exchange";
-		if (b->configured && strcmp(b->exchange, "amq.default") == 0) {
-			wrong = "the default exchange takes no bindings: remove this one";
-		} else if (b->configured && code == RELMQ_OK && relmq__key_is_pattern(b->routing_key)) {
-			if (has_type(setup, b->exchange, "direct"))
-				wrong =
-				    "a direct exchange knows no patterns: give each routing_key a binding of its own";
-		}
-
-		if (wrong != NULL) {
-			(void) relmq__program_fail(
-			    "setup: the broker was not changed: binding %s: %s", relmq__binding_text(b, name), wrong);
-			return false;
-		}
-
-		if (b->configured && code == RELMQ_OK)
-			warn_of_ignored_key(setup, b);
+	bool ok = true;
+	for (size_t i = 0; ok && i < setup->bindings.count; i++) {
+		if (setup->bindings.all[i].configured)
+			ok = check_binding(setup, &setup->bindings.all[i]);
 	}
-	return true;
+	return ok;
 }
 
 /* Are the queue's bindings recorded in relmq_binding for this virtual host? Not if the queue's row belongs to
@@ -224,12 +200,9 @@ static bool is_wanted(const relmq__setup *setup, const relmq__queue_binding *b)
 }
 
 /* Records the type of a binding's exchange for the audit and `relmq resend`, once for each exchange. Without the
- * management API, the type of a plugin's exchange, or of one with an alternate exchange as its argument,
- * stays unknown. */
+ * management API, the type of an exchange with an alternate exchange as its argument stays unknown. */
 static bool note_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 {
-	static const char *const types[] = { "topic", "direct", "fanout", "headers", "" };
-	const char *const *type = types;
 	relmq_error err = RELMQ_ERROR_INIT;
 
 	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
@@ -241,13 +214,13 @@ static bool note_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 	if (relmq__exchange_inspect(&setup->conn, b->exchange, &err) != RELMQ_OK)
 		return true;
 
-	for (; **type != '\0'; type++)
-		if (has_type(setup, b->exchange, *type))
-			break;
+	/* The audit cannot know when a delayed message should have arrived, nor how another plugin routes. */
+	const relmq__exchange_kind kind = kind_of(setup, b->exchange);
+	bool is_plugins = kind.delays || strncmp(kind.routes_as, "x-", 2) == 0;
 
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
-		code = relmq__audit_note_exchange(&setup->db, b->exchange, *type, &err);
+		code = relmq__audit_note_exchange(&setup->db, b->exchange, is_plugins ? "" : kind.routes_as, &err);
 	return relmq__setup_rows_written(code, "the exchanges' types", &err);
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/failpoint.h"
+#include "base/shipped.h"
 #include "program/program.h"
 #include "settings/settings.h"
 
@@ -78,27 +79,23 @@ static bool find_partitions(relmq__setup *setup, relmq__dlx_queue *q)
 	return ok;
 }
 
-/* During a rolling upgrade the oldest node's version counts: RabbitMQ 4 needs the delivery limit -1, which RabbitMQ 3
- * reads as 0. The nodes' versions are known only if the user has the tag monitoring and the broker keeps statistics. */
-static void follow_oldest_node(relmq__setup *setup)
+static bool find_control(relmq__setup *setup, size_t ladder)
 {
-	relmq_error ignored;
-	json_t *nodes = NULL;
+	const relmq__dlx_queue *q = &setup->ladders[ladder];
+	json_t *queues = NULL;
+
+	if (!read_ladder(setup, q->queue, &queues))
+		return false;
+	setup->controls[ladder] = relmq__policy_control(q, relmq__management_find(queues, q->queue));
+	json_decref(queues);
+	return true;
+}
+
+static void read_nodes(relmq__setup *setup)
+{
 	unsigned own = setup->cluster.version;
-	relmq__management_request r = { .resource = "nodes", .query = "columns=name,applications" };
-	if (relmq__management_list(&setup->api, r, &nodes, &ignored) != RELMQ_OK)
-		return;
 
-	for (size_t i = 0; i < json_array_size(nodes); i++) {
-		const json_t *rabbit =
-		    relmq__management_find(json_object_get(json_array_get(nodes, i), "applications"), "rabbit");
-		char *dot = NULL;
-		unsigned long major = strtoul(relmq__member_text(rabbit, "version"), &dot, 10);
-		if (*dot == '.' && major > 0 && major < setup->cluster.version / 10000)
-			setup->cluster.version = (unsigned) (major * 10000 + strtoul(dot + 1, NULL, 10) % 100 * 100);
-	}
-	json_decref(nodes);
-
+	relmq__cluster_read_nodes(&setup->cluster, &setup->api);
 	if (setup->cluster.version != own)
 		(void) relmq__program_fail(
 		    "setup: warning: a node still runs RabbitMQ %u.%u: run `relmq setup` again when all are upgraded",
@@ -108,7 +105,6 @@ static void follow_oldest_node(relmq__setup *setup)
 bool relmq__setup_connect(relmq__setup *setup)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	json_t *nodes = NULL;
 
 	if (relmq__conn_open_idle(&setup->conn, &setup->settings->rabbitmq, "relmq setup", &err) != RELMQ_OK)
 		return relmq__setup_fail_amqp(setup, false, &err);
@@ -120,23 +116,16 @@ bool relmq__setup_connect(relmq__setup *setup)
 	relmq__management_open(&setup->api, &setup->settings->rabbitmq, 0);
 	if (!read_policies(setup))
 		return false;
-	follow_oldest_node(setup);
+	read_nodes(setup);
 
-	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++) {
-		if (setup->ladders[i].work_queue != RELMQ__QUEUE_OWN)
-			continue;
-		if (!find_partitions(setup, &setup->ladders[i]))
-			return false;
+	bool ok = true;
+	for (size_t i = 0; ok && i < setup->settings->dlx.queue_count; i++) {
+		if (setup->ladders[i].work_queue == RELMQ__QUEUE_OWN)
+			ok = find_partitions(setup, &setup->ladders[i]);
+		else
+			ok = find_control(setup, i);
 	}
-
-	relmq__management_request r = { .resource = "nodes", .query = "columns=name&disable_stats=true" };
-	if (setup->cluster.nodes == 0) {
-		relmq_code code = relmq__management_list(&setup->api, r, &nodes, &err);
-		if (code == RELMQ_OK)
-			setup->cluster.nodes = json_array_size(nodes);
-	}
-	json_decref(nodes);
-	return true;
+	return ok;
 }
 
 void relmq__setup_close(relmq__setup *setup)
@@ -153,16 +142,6 @@ void relmq__setup_close(relmq__setup *setup)
 	relmq__db_close(&setup->db);
 }
 
-/* Infers the number of nodes if it is not known: listing them needs the tag monitoring, but a quorum queue with three
- * or more members shows a cluster of that size. */
-static void count_members(relmq__cluster *c, const json_t *queues)
-{
-	for (size_t i = 0; c->nodes == 0 && i < json_array_size(queues); i++) {
-		size_t members = json_array_size(json_object_get(json_array_get(queues, i), "members"));
-		c->nodes = members >= 3 ? members : 0;
-	}
-}
-
 static bool make(const relmq__setup *setup, const relmq__dlx_queue *q, const char *kind, relmq__policy *p)
 {
 	if (relmq__policy_make(setup->settings, q, kind, &setup->cluster, p))
@@ -171,12 +150,22 @@ static bool make(const relmq__setup *setup, const relmq__dlx_queue *q, const cha
 	return false;
 }
 
+/* Whether relmq's policy must stay away from a foreign queue. A classic queue gets it, since it applies only after a
+ * conversion. */
+static bool excludes_policy(const relmq__setup *setup, relmq__queue_control control)
+{
+	return control == RELMQ__OWNER_DEAD_LETTERS || (control == RELMQ__OWNER_POLICY && !setup->force);
+}
+
 /* A queue with native retry gets the tiers' policy too: tiers from an earlier configuration may still hold messages. */
 bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, void *arg)
 {
 	static const char *const kinds[KINDS] = { "work", "tier", "parked" };
 	bool ok = true;
 	for (size_t i = 0; ok && i < KINDS * setup->settings->dlx.queue_count; i++) {
+		if (i % KINDS == 0 && excludes_policy(setup, setup->controls[i / KINDS]))
+			continue;
+
 		relmq__policy p;
 		ok = make(setup, &setup->settings->dlx.queues[i / KINDS], kinds[i % KINDS], &p);
 		if (ok)
@@ -191,7 +180,9 @@ static bool each_place_of(relmq__setup *setup, const relmq__dlx_queue *q, step *
 	json_t *queues = NULL;
 	relmq__place at = { .ladder = q };
 	bool ok = read_ladder(setup, q->queue, &queues);
-	count_members(&setup->cluster, queues);
+
+	for (size_t i = 0; i < json_array_size(queues); i++)
+		relmq__cluster_count_members(&setup->cluster, json_array_get(queues, i));
 
 	for (size_t i = 0; ok && relmq__ladder_part_at(q, setup->cluster.version, i, &at.part); i++) {
 		at.listed = relmq__management_find(queues, at.part.name);
@@ -228,7 +219,7 @@ static void guard_other(relmq__setup *setup, const relmq__place *at, const json_
 	    relmq__policy_fits(other, at->part.name) == RELMQ__FITS;
 	json_int_t lead = relmq__policy_priority(other) - RELMQ__POLICY_PRIORITY;
 	if (other == at->policy.now || lead > 0 || (lead == 0 && at->policy.now != NULL))
-		return; /* relmq__setup_verify() reports a policy that hides relmq's */
+		return; /* relmq__verify_queue() reports a policy that hides relmq's */
 
 	json_object_foreach (json_object_get(other, "definition"), key, value) {
 		if (!json_equal(value, json_object_get(json_object_get(at->policy.wanted, "definition"), key)))
@@ -242,17 +233,41 @@ static void guard_other(relmq__setup *setup, const relmq__place *at, const json_
 	relmq__buf_free(&keys);
 }
 
+/* Reports the keys that a person has added to a policy of relmq's that is to be removed. */
+static void guard_removal(relmq__setup *setup, const relmq__policy *p)
+{
+	const json_t *known = json_object_get(p->file, "definition");
+	const char *key;
+	json_t *value;
+
+	json_object_foreach (json_object_get(p->now, "definition"), key, value) {
+		bool is_relmqs = json_object_get(json_object_get(known, key), "value") != NULL;
+		if (is_relmqs || strcmp(key, "consumer-timeout") == 0 || setup->force)
+			continue;
+
+		(void) relmq__program_fail(
+		    "setup: policy %s must go, because the foreign queue has its own policy or dead-letter target, "
+		    "but it has your key %s: move that to a policy of your own",
+		    p->name, key);
+		setup->faults++;
+	}
+}
+
 static bool guard_listed(relmq__setup *setup, const relmq__place *at)
 {
-	if (relmq__policy_is_foreign_classic(at->ladder, at->listed))
+	relmq__queue_control control = relmq__policy_control(at->ladder, at->listed);
+	if (control == RELMQ__OWNER_CLASSIC)
 		return true;
+	if (excludes_policy(setup, control)) {
+		guard_removal(setup, &at->policy);
+		return true;
+	}
 
 	bool other_type = at->listed != NULL && strcmp(relmq__member_text(at->listed, "type"), "quorum") != 0;
 	/* the policy would end a classic queue's mirroring */
 	if (other_type && setup->cluster.version < RELMQ__RABBITMQ_3_12) {
-		(void) relmq__program_fail(
-		    "setup: queue %s is no quorum queue: rabbit-policies/migrate-to-quorum.sh converts it",
-		    at->part.name);
+		(void) relmq__program_fail("setup: queue %s is no quorum queue: %s converts it", at->part.name,
+		    relmq__shipped("rabbit-policies/migrate-to-quorum.sh").path);
 		return false;
 	}
 
@@ -331,6 +346,35 @@ static bool set_policy(relmq__setup *setup, const relmq__policy *p, void *unused
 	return ok;
 }
 
+/* The policy is there if it was set before the owner declared the queue, or by relmq 0.6.0. */
+static bool remove_excluded_policy(relmq__setup *setup, const relmq__place *at)
+{
+	const relmq__management_request r = { "policies", setup->settings->rabbitmq.vhost, at->policy.name,
+		.deletes = true };
+	relmq_error err = RELMQ_ERROR_INIT;
+
+	if (at->policy.now == NULL || !excludes_policy(setup, relmq__policy_control(at->ladder, at->listed)))
+		return true;
+
+	relmq_code code = setup->dry_run ? RELMQ_OK : relmq__management_ask(&setup->api, r, NULL, &err);
+	if (code != RELMQ_OK && err.native != RELMQ__HTTP_NOT_FOUND)
+		return relmq__setup_fail_api(setup, &err);
+
+	relmq__setup_say(setup, true, "policy", at->policy.name,
+	    "removed, because the foreign queue has its own policy or dead-letter target");
+	return true;
+}
+
+static bool remove_excluded_policies(relmq__setup *setup)
+{
+	bool ok = true;
+	for (size_t i = 0; ok && i < setup->settings->dlx.queue_count; i++) {
+		if (excludes_policy(setup, setup->controls[i]))
+			ok = each_place_of(setup, &setup->ladders[i], remove_excluded_policy);
+	}
+	return ok;
+}
+
 /* --- queues ----------------------------------------------------------------------------------- */
 
 static relmq_code declare(relmq__setup *setup, const relmq__dlx_queue *q, relmq_error *err)
@@ -340,7 +384,7 @@ static relmq_code declare(relmq__setup *setup, const relmq__dlx_queue *q, relmq_
 	for (size_t i = 0; relmq__ladder_part_at(q, setup->cluster.version, i, &part); i++) {
 		relmq_code code = relmq__queue_inspect(&setup->conn, part.name, &info, err);
 		if (code == RELMQ_OK && part.foreign && !has_api(setup))
-			relmq__setup_say_classic(setup, q, NULL);
+			relmq__setup_say_foreign(setup, q, NULL);
 
 		if (code == RELMQ_OK)
 			continue;
@@ -375,12 +419,37 @@ static bool each_ladder(relmq__setup *setup, bool declares)
 
 /* --- all steps together ----------------------------------------------------------------------- */
 
+static bool verify_place(relmq__setup *setup, const relmq__place *at)
+{
+	relmq__setup_verifier v;
+	relmq__setup_verifier_init(&v, setup, "queue", at->part.name);
+
+	if (at->listed != NULL && at->part.foreign)
+		relmq__setup_say_foreign(setup, at->ladder, at->listed);
+
+	if (at->listed != NULL || setup->dry_run || at->part.foreign)
+		relmq__verify_queue(&v.verifier, at);
+	else
+		relmq__verifier_found(&v.verifier, RELMQ__FLAW_OTHER,
+		    "the management API does not list it: check that rabbitmq.management_url is this broker's");
+	return true;
+}
+
+/* Before defaults 0.7, a set-up without the management API did not fail for the broker's version. */
+static void verify_broker(relmq__setup *setup)
+{
+	relmq__setup_verifier v;
+	relmq__setup_verifier_init(&v, setup, "broker", setup->conn.hosts.text);
+	v.only_warns = !has_api(setup) && setup->settings->defaults < RELMQ__DEFAULTS_0_7;
+	relmq__verify_broker(&v.verifier);
+}
+
 /* Verifies the queues. If the number of nodes was unknown, the new queues' members may show a cluster, so the policies
  * are set again with the keys for clusters. */
 static bool verify(relmq__setup *setup)
 {
 	if (setup->dry_run)
-		return each_place(setup, relmq__setup_verify);
+		return each_place(setup, verify_place);
 
 	if (setup->cluster.nodes == 0) {
 		if (!each_place(setup, NULL))
@@ -393,7 +462,7 @@ static bool verify(relmq__setup *setup)
 
 	if (!read_policies(setup))
 		return false;
-	return each_place(setup, relmq__setup_verify);
+	return each_place(setup, verify_place);
 }
 
 /* Prints a line for each work queue that exists; a foreign queue may not exist yet. */
@@ -412,8 +481,10 @@ bool relmq__setup_broker(relmq__setup *setup)
 		return false;
 	if (!relmq__setup_check_bindings(setup))
 		return false;
-	if (!has_api(setup))
+	if (!has_api(setup)) {
+		verify_broker(setup);
 		return each_ladder(setup, true);
+	}
 
 	if (!each_place(setup, guard_queue))
 		return false;
@@ -427,8 +498,12 @@ bool relmq__setup_broker(relmq__setup *setup)
 
 	if (!relmq__setup_each_policy(setup, set_policy, NULL))
 		return false;
+	if (!remove_excluded_policies(setup))
+		return false;
 	if (!each_ladder(setup, true))
 		return false;
+
+	verify_broker(setup);
 	if (!verify(setup))
 		return false;
 

@@ -3,9 +3,7 @@
 #ifndef RELMQ_ADMIN_SETUP_BROKER_H
 #define RELMQ_ADMIN_SETUP_BROKER_H
 
-#include "admin/policy/policy.h"
-#include "dlx/ladder/ladder.h"
-#include "http/management.h"
+#include "admin/verify/verify.h"
 #include "records/bindings.h"
 #include "records/broker_row.h"
 #include "records/home.h"
@@ -21,6 +19,7 @@ typedef struct relmq__setup {
 	relmq__home_wish wish;
 	relmq__home *homes;                  /* for each entry of consumer.queues */
 	bool is_made[2 * RELMQ__QUEUES_MAX]; /* for each of `ladders`: this run has made the work queue in RabbitMQ */
+	relmq__queue_control controls[2 * RELMQ__QUEUES_MAX]; /* for each of `ladders`: who controls the work queue */
 	relmq__db db;
 	relmq__broker_row choice; /* `choice`, `rows` and `bindings` are as before any change */
 	relmq__queue_rows rows;
@@ -31,14 +30,6 @@ typedef struct relmq__setup {
 	int faults; /* problems that were reported; any makes the exit status 1 */
 } relmq__setup;
 
-/** One queue of a ladder. */
-typedef struct relmq__place {
-	const relmq__dlx_queue *ladder;
-	relmq__ladder_part part;
-	relmq__policy policy;
-	const json_t *listed; /* the queue as the management API lists it; NULL: not listed */
-} relmq__place;
-
 /** Connects to the broker, and reads its version. With `management_url` it also reads the policies, the partitions, and
  *  the number of nodes unless that is known. */
 bool relmq__setup_connect(relmq__setup *setup);
@@ -48,12 +39,9 @@ bool relmq__setup_broker(relmq__setup *setup);
 void relmq__setup_close(relmq__setup *setup);
 
 typedef bool relmq__policy_step(relmq__setup *setup, const relmq__policy *p, void *arg);
-/** Calls `take` for the three policies of each work queue. */
+/** Calls `take` for the three policies of each work queue, without the first for a queue that keeps its owner's. */
 bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, void *arg);
 
-/** Reports each setting that is in force for a queue and should not be. A dry run assumes that relmq's policy is
- *  set. */
-bool relmq__setup_verify(relmq__setup *setup, const relmq__place *at);
 /** Prints the policies and queues in RabbitMQ's import format; `with_vhost`: and the virtual host. */
 bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost);
 
@@ -148,7 +136,17 @@ bool relmq__setup_fail_api(relmq__setup *setup, const relmq_error *err);
 void relmq__setup_say(const relmq__setup *setup, bool change, const char *what, const char *name, const char *how);
 /** Says that a configured binding is postponed instead, if it has a holder. */
 void relmq__setup_say_binding(const relmq__setup *setup, const relmq__queue_binding *b, const char *how);
-/** Says what a foreign classic queue lacks. `listed` is NULL without the management API: AMQP shows no type. */
-void relmq__setup_say_classic(const relmq__setup *setup, const relmq__dlx_queue *q, const json_t *listed);
+/** Says what a foreign work queue lacks, if anything. `listed` is NULL without the management API. */
+void relmq__setup_say_foreign(const relmq__setup *setup, const relmq__dlx_queue *q, const json_t *listed);
+
+/** The state of a verifier that prints each flaw, and counts it in setup->faults unless it is a warning or a doubt. */
+typedef struct relmq__setup_verifier {
+	relmq__verifier verifier;
+	relmq__setup *setup;
+	const char *what, *name; /* the subject, such as "queue" and its name */
+	bool only_warns;
+} relmq__setup_verifier;
+
+void relmq__setup_verifier_init(relmq__setup_verifier *v, relmq__setup *setup, const char *what, const char *name);
 
 #endif

@@ -8,6 +8,7 @@
 #include "admin/setup/broker.h"
 #include "admin/setup/tables.h"
 #include "admin/shell.h"
+#include "base/shipped.h"
 #include "outbox/indexes.h"
 #include "program/program.h"
 #include "records/saga_needs.h"
@@ -131,7 +132,8 @@ static void print_script_call(const relmq__args *a)
 
 	(void) relmq__program_fail(
 	    "setup: policies were neither set nor verified: set rabbitmq.management_url, or run on a "
-	    "node of the broker: rabbit-policies/apply.sh --config %s",
+	    "node of the broker: %s --config %s",
+	    relmq__shell_quoted(relmq__shipped("rabbit-policies/apply.sh").path).text,
 	    file.len > 0 ? file.data : "FILE");
 	relmq__buf_free(&file);
 }

@@ -17,22 +17,33 @@ void relmq__setup_say(const relmq__setup *setup, bool change, const char *what, 
 	(void) fflush(stdout);
 }
 
-void relmq__setup_say_classic(const relmq__setup *setup, const relmq__dlx_queue *q, const json_t *listed)
+void relmq__setup_say_foreign(const relmq__setup *setup, const relmq__dlx_queue *q, const json_t *listed)
 {
-	char text[512];
-	const json_t *single = json_object_get(json_object_get(listed, "arguments"), "x-single-active-consumer");
+	relmq__buf lacks = { 0 };
 
-	(void) snprintf(text, sizeof(text),
-	    "%s a classic queue, it keeps its own policy and arguments, and lacks a quorum queue's replication, delivery "
-	    "limit and safe dead-lettering; relmq retries and parks, but not what the broker expires or drops%s%s",
-	    listed != NULL ? "as" : "if it is",
-	    json_is_false(json_object_get(listed, "durable"))
-	        ? "; it is not durable, so a restart of the broker loses its messages"
-	        : "",
-	    json_is_true(single) || q->consumers == RELMQ__CONSUMERS_ALL
-	        ? ""
-	        : "; without x-single-active-consumer, several consumers lose the order of a key");
-	relmq__setup_say(setup, false, "note: queue", q->queue, text);
+	relmq__foreign_lacks(q, listed, &lacks);
+	if (relmq__policy_control(q, listed) == RELMQ__OWNER_POLICY && !setup->force)
+		relmq__buf_adds(&lacks, "; --force sets relmq's policy, which hides any of a lower priority");
+
+	if (lacks.len > 0)
+		relmq__setup_say(setup, false, "note: queue", q->queue, lacks.data);
+	relmq__buf_free(&lacks);
+}
+
+static void say_flaw(void *arg, relmq__flaw kind, const char *text)
+{
+	relmq__setup_verifier *v = arg;
+	bool is_warning = kind == RELMQ__FLAW_WARNING || v->only_warns;
+
+	(void) relmq__program_fail("setup: %s%s %s: %s", is_warning ? "warning: " : "", v->what, v->name, text);
+	if (!is_warning && kind != RELMQ__FLAW_DOUBT)
+		v->setup->faults++;
+}
+
+void relmq__setup_verifier_init(relmq__setup_verifier *v, relmq__setup *setup, const char *what, const char *name)
+{
+	*v = (relmq__setup_verifier){ .setup = setup, .what = what, .name = name };
+	v->verifier = (relmq__verifier){ setup->settings, &setup->cluster, setup->dry_run, say_flaw, v };
 }
 
 void relmq__setup_say_binding(const relmq__setup *setup, const relmq__queue_binding *b, const char *how)

@@ -13,7 +13,6 @@ list(APPEND relmq_admin_sources
     admin/setup/say.c
     admin/setup/statements.c
     admin/setup/tables.c
-    admin/setup/verify.c
     admin/setup/vhost.c
     admin/setup/way_back.c
     common/http/management.c)

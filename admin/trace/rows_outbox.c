@@ -3,7 +3,9 @@
 
 #include "admin/problems/no_route.h"
 #include "admin/trace/rows.h"
+#include "base/clock.h"
 #include "db/times.h"
+#include "http/management.h"
 
 enum {
 	O_ROW = 2,
@@ -17,8 +19,11 @@ enum {
 	O_CREATED,
 	O_UPDATED,
 	O_NEXT,
-	O_HOLDER
+	O_HOLDER,
+	O_HAS_DELAY
 };
+
+enum { ROUTE_MS = 1000 }; /* for the requests about one row */
 
 static void place_behind(const relmq__traced *traced)
 {
@@ -33,6 +38,23 @@ static void place_behind(const relmq__traced *traced)
 		    trace_command(traced, holder[1], mysql_fetch_lengths(res)[1]));
 
 	mysql_free_result(res);
+}
+
+/* A trace of many keys asks the broker nothing. */
+static relmq__broker_route ask_route(const relmq__traced *traced)
+{
+	const relmq__settings *s = traced->search->settings;
+	relmq__broker_route route = { .state = RELMQ__ROUTE_NOT_KNOWN };
+	relmq__management api;
+
+	bool has_api = s->broker != RELMQ__BROKER_NONE && s->rabbitmq.management_url[0] != '\0';
+	if (!has_api || !traced->search->few_keys || traced->lengths[O_EXCHANGE] == 0)
+		return route;
+
+	relmq__management_open(&api, &s->rabbitmq, relmq__now_ms() + ROUTE_MS);
+	route = relmq__broker_route_ask(&api, traced->row[O_EXCHANGE], traced->row[O_ROUTING]);
+	relmq__management_close(&api);
+	return route;
 }
 
 /* Proposes a retry for a refused row. For an abandoned one that is a dry run: a person may have skipped the row on
@@ -53,8 +75,10 @@ static void place_refused_row(const relmq__traced *traced, const char *state, co
 
 	relmq__buf why = { 0 }, command = { 0 };
 	relmq__bindings bindings;
+	const relmq__broker_route route = ask_route(traced);
 	const relmq__no_route n = { s->settings, &s->finder.queues, &bindings, traced->row[O_EXCHANGE],
-		traced->row[O_ROUTING], traced->row[O_ERROR], filters, abandoned };
+		traced->row[O_ROUTING], traced->row[O_ERROR], filters, abandoned, number(traced, O_HAS_DELAY) > 0,
+		&route };
 	s->code = relmq__bindings_read(s->db, s->settings, &bindings, s->err);
 	relmq__no_route_explain(&n, &why, &command);
 	relmq__bindings_free(&bindings);
@@ -109,7 +133,7 @@ void relmq__trace_outbox(relmq__traced *traced)
 {
 	relmq__trace_rows(traced, read_outbox_row,
 	    TEXT("SELECT '', '', id, msg_id, status, exchange, routing_key, business_key, retry_count, last_error,"
-	         " %s, %s, %s, %s"
+	         " %s, %s, %s, %s, " RELMQ__ROW_HAS_DELAY
 	         " FROM message_outbox o FORCE INDEX (%s) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
 	        RELMQ__TIMESTAMP_US("created_at"), RELMQ__TIMESTAMP_US("updated_at"),
 	        RELMQ__TIMESTAMP_US("next_retry_at"),

@@ -147,7 +147,8 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__management_request
 	relmq__buf_addf(&url, "%.*s/api/%s", (int) m->base_len, m->broker->management_url, r.resource);
 	add_part(&url, r.vhost);
 	add_part(&url, r.name);
-	add_part(&url, r.below);
+	if (r.below != NULL)
+		relmq__buf_addf(&url, "/%s", r.below);
 	if (r.query != NULL)
 		relmq__buf_addf(&url, "?%s", r.query);
 

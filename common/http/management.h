@@ -31,7 +31,7 @@ typedef struct relmq__management_request {
 	const json_t *put;        /* NULL: GET */
 	bool deletes;
 	bool in_pages;     /* the answer is a list, and `query` has a page_size */
-	const char *below; /* a last part of the path, or NULL */
+	const char *below; /* the rest of the path, encoded already; or NULL */
 } relmq__management_request;
 
 /** Prepares the client. Sends nothing, and cannot fail. */

@@ -7,13 +7,11 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/shipped.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/fields.h"
 
-enum {
-	NATIVE_SINCE = 40301, /* 4.3.1 has delayed retries; errors ask for 4.3.3, as older ones can lose messages */
-	DELIVERY_LIMIT = 50   /* as in rabbit-policies/work.json */
-};
+enum { DELIVERY_LIMIT = 50 }; /* as in rabbit-policies/work.json */
 
 /* --- the queues of a ladder ------------------------------------------------------------------ */
 
@@ -146,24 +144,20 @@ bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t i
 typedef enum pass { EXISTING, ALL } pass;
 
 /* Declares the queue with each argument list that `enough` allows, because only a declaration shows whether the
- * arguments match. If all are refused, the first refusal is reported: it names an argument that no policy can
- * replace. */
+ * arguments match. The longest is the usual one, and comes first, since the broker logs each refusal. If all are
+ * refused, the refusal of the shortest is reported: it names an argument that no policy can replace. */
 static relmq_code compare(relmq__conn *c, part *a, unsigned enough, relmq_error *err)
 {
-	relmq_error first = RELMQ_ERROR_INIT;
-	for (int n = 1; n <= a->count; n++) {
+	relmq_code code = RELMQ_OK;
+	for (int n = a->count; n >= 1; n--) {
 		if ((enough & 1U << n) == 0)
 			continue;
 
-		relmq_code code = relmq__queue_declare(c, a->name, (amqp_table_t){ n, a->entries }, err);
+		code = relmq__queue_declare(c, a->name, (amqp_table_t){ n, a->entries }, err);
 		if (code == RELMQ_OK || err->native != AMQP_PRECONDITION_FAILED)
-			return code;
-		if (first.code == RELMQ_OK)
-			first = *err;
+			break;
 	}
-
-	*err = first;
-	return first.code;
+	return code;
 }
 
 /* A new quorum queue can accept a message before the broker has applied x-message-ttl. That message never expires, and
@@ -210,17 +204,18 @@ static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part 
 		return REFUSE(RELMQ_ECONFIG, RELMQ__NO_PARTITION, a->name);
 	if (a->partition && err->native == AMQP_ACCESS_REFUSED)
 		return REFUSE(err->code,
-		    "403 ACCESS_REFUSED for partition %.80s: give the account the rights configure and read, as "
-		    "provision.sh --config does",
-		    a->name);
+		    "403 ACCESS_REFUSED for partition %.50s: give the account the rights configure and read, as "
+		    "%s --config does",
+		    a->name, relmq__shipped("rabbit-policies/provision.sh").path);
 
 	if (!differs || strcmp(a->name, q->queue) != 0)
 		return err->code;
 	if (has_other_consumers(c, q))
 		return REFUSE(all ? RELMQ_ECONFIG : err->code,
-		    "inequivalent arg x-single-active-consumer: queue %.50s %s \"consumers\": \"all\", or replace the "
-		    "queue with migrate-to-quorum.sh --consumers %s",
-		    a->name, all ? "has it; set \"partitions\" in place of" : "lacks it; set", all ? "all" : "one");
+		    "inequivalent arg x-single-active-consumer: queue %.36s %s \"consumers\": \"all\", or replace the "
+		    "queue with %s --consumers %s",
+		    a->name, all ? "has it; set \"partitions\" in place of" : "lacks it; set",
+		    relmq__shipped("rabbit-policies/migrate-to-quorum.sh").path, all ? "all" : "one");
 #undef REFUSE
 	return err->code;
 }
@@ -270,7 +265,7 @@ bool relmq__ladder_is_unlimited(relmq__conn *c, const char *queue)
 /* Refuses retry "native" on a broker without it, which would redeliver a failed message at once, in an endless loop. */
 static relmq_code check_retry(const relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
 {
-	if (q->retry != RELMQ__RETRY_NATIVE || relmq__conn_version(c) >= NATIVE_SINCE)
+	if (q->retry != RELMQ__RETRY_NATIVE || relmq__conn_version(c) >= RELMQ__NATIVE_SINCE)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "queue %.100s: retry \"native\" needs RabbitMQ 4.3.3 or later, which %.60s is not: use "

@@ -14,6 +14,8 @@
 
 enum { RELMQ__PARTITION_LENGTH = 10000 }; /* ready messages in a partition; the rest stays in the work queue */
 enum { RELMQ__LIMITED_SINCE = 40000 };    /* from RabbitMQ 4.0.0 on, the default delivery limit is 20 */
+/* RabbitMQ 4.3.1 has delayed retries. Errors ask for 4.3.3, because earlier releases of 4.3 can lose messages. */
+enum { RELMQ__NATIVE_SINCE = 40301 };
 
 #define RELMQ__NO_PARTITION \
 	"queue %.100s is no partition, but is named like one: rename it or the work queue, or remove \"partitions\""

@@ -15,6 +15,11 @@ first("refused\u001f" + strangers($ladders[].queue)) // ($ladders[]
 		"delayed-retry-min": .native, "delayed-retry-max": .native}
 	end) as $native
 # A foreign classic queue keeps its own policy, because the broker applies none with a delivery-limit to it.
+# A foreign quorum queue would lose its own policy, or the routing key of its dead letters, so it gets none.
+| owners(.) as $owners | ("relmq.work." + .queue) as $work
 | wanted_policies(.queue; consumer_timeout + $limits + $native; if .foreign then .queue else null end)
+| if .policy.name != $work or ($owners | IN(null, "classic")) then .
+	elif any($policies[]; .name == $work) then .state = "unwanted"
+	else .state = "foreign" end
 | [.state, .classic // "", (.policy | .name, .pattern, ."apply-to", .priority, (.definition | tojson))]
 | map(tostring) | join("\u001f"))

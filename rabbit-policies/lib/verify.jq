@@ -140,6 +140,14 @@ def differs($spec; $ladder): .name as $name
 		end
 	| "\($name): \(.)";
 
+# The owner of a foreign queue chooses its arguments and members. relmq's policy is verified only where it belongs.
+def foreign_differs($ladder): policy("work"; $ladder.queue) as $spec | owners($ladder) as $owners
+	| if $owners == "dead letters" and any($policies[]; .name == $spec.name) then
+			"\(.name): policy: \($spec.name | tojson) changes the queue's own dead letters, must be removed"
+		elif $owners != null and ($owners != "policy" or all($policies[]; .name != $spec.name)) then empty
+		else .arguments = {} | .members = [range(3)] | differs($spec + {arguments: {}}; $ladder + {all: false})
+		end;
+
 def is_tier_of($queue): startswith($queue + ".retry.")
 	and (.[($queue | length):] | test("^\\.retry\\.[0-9]+(ms|s|m|h|d)$"));
 
@@ -149,7 +157,7 @@ def queue_differs($ladder): $ladder.queue as $queue
 		| .[] | "\(.): queue: missing (relmq-dlx declares it)"),
 	strangers($queue),
 	($queues[]
-		| if .name == $queue and $ladder.foreign and .type == "classic" then empty # its owner chooses its settings
+		| if .name == $queue and $ladder.foreign then foreign_differs($ladder)
 			elif .name == $queue then differs(policy("work"; $queue); $ladder), (cycle | "\($queue): \(.)")
 			elif .name == $queue + ".parked" then differs(policy("parked"; $queue); $ladder)
 			elif .name | is_tier_of($queue) then differs(policy("tier"; $queue); $ladder)

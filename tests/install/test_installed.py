@@ -1,10 +1,13 @@
 """Projects use an installation of this build, which was moved after `cmake --install`."""
 
+import json
 import re
 
-from tests.rig import BUILD
+from tests.rig import BUILD, SOURCE
 
 from .project import HERE, LIBRARY_NEEDS, PROGRAMS, VERSION, Project, doc
+
+SOURCES = "admin", "common", "consumer", "dlx", "publisher"
 
 
 class Installed(Project):
@@ -59,3 +62,17 @@ class Installed(Project):
         symbols = re.findall(r" \w (\S+)", self.tool("nm", "-g", "--defined-only", self.libdir / "librelmq.a"))
         self.assertIn("relmq_version", symbols)
         self.assertEqual([name for name in symbols if not name.startswith("relmq_")], [])
+
+    def test_each_file_that_a_message_names_is_installed(self):
+        sources = (path.read_text() for folder in SOURCES for path in (SOURCE / folder).rglob("*.c"))
+        names = {name for text in sources for name in re.findall(r'relmq__shipped\(\s*"([^"#]+)', text)}
+        self.assertIn("rabbit-policies/apply.sh", names)
+        for name in names:
+            self.assertTrue(any((self.prefix / "share" / top / name).is_file() for top in ("relmq", "doc/relmq")), name)
+
+    def test_a_message_names_the_installed_script(self):
+        closed = {"host": "127.0.0.1", "port": 1}
+        (self.folder / "relmq.json").write_text(json.dumps(
+            {"mysql": closed, "rabbitmq": closed, "dlx": {"queues": [{"queue": "orders"}]}}))
+        said = self.tool("sh", "-c", '"$0" status --json --config relmq.json || :', self.prefix / "bin/relmq")
+        self.assertIn(f"run {self.prefix.resolve()}/share/relmq/rabbit-policies/verify.sh", said)

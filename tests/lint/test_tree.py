@@ -81,6 +81,7 @@ MISTAKES = [
     ("packaging/released_paths.txt", "docs/0.md docs/1.md", "a release names docs/0.md docs/1.md"),
     ("packaging/released_paths.txt", "docs/1.md", "a release names docs/1.md"),
     ("packaging/released_paths.txt", "docs/0.md#gone", "a release names docs/0.md#gone"),
+    ("dlx/d.c", '\nsay("run rabbit-policies/apply.sh");', "d.c:2: a message names rabbit-policies/apply.sh"),
     ("docs/0.md", "See `consumer/gone/`.", "consumer/gone/ does not exist"),
     ("consumer/d.c", "/* See base/c.h. */", "base/c.h does not exist"),
     ("examples/languages/go/a.go", "\tsend()\n\n\tlock()\n", "README.md:1: no file of examples/languages/go/"),

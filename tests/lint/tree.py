@@ -51,7 +51,7 @@ LAYERS = ["include", "common/base", "common/json", "common/settings", "common/ht
           "consumer/inbox", "consumer/admission", "consumer/external", "consumer/transaction", "consumer/handlers",
           "consumer/worker", "consumer/held_keys", "consumer/partitions", "consumer/receive", "consumer/engine",
           "consumer/api", "consumer",
-          "admin/admin", "admin/shell", "admin/lookup", "admin/policy",
+          "admin/admin", "admin/shell", "admin/lookup", "admin/policy", "admin/verify",
           "admin/outbox", "admin/waiting", "admin/pause", "admin/reconcile", "admin/problems", "admin/services",
           "admin/audit", "admin/trace", "admin/saga", "admin/actions", "admin/alerts", "admin/status", "admin/page",
           "admin/serve", "admin/trying", "admin/recover",
@@ -312,11 +312,20 @@ def check_times(tree: Tree) -> Findings:
                         yield f"{path}:{each.line}: a conversion of time is spelled out: write {wanted}"
 
 
+def check_shipped(tree: Tree) -> Findings:
+    """A message that names a script or a page by its path in the source, which an installation does not have."""
+    for path, source in tree.items():
+        if path.startswith(SOURCES) and path.endswith((".c", ".h")) and not path.startswith("common/program/manual/"):
+            for each in texts(re.sub(r'(relmq__shipped\(\s*)"[^"]*"', r"\1", source)):
+                if named := re.search(r"[\w/.-]*\w\.(sh|md)\b", each.text):
+                    yield f"{path}:{each.line}: a message names {named[0]}: write relmq__shipped()"
+
+
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
     "words": check_words, "headings": check_headings, "width": check_width, "kinds": check_kinds, "keys": check_keys,
     "includes": check_includes, "links": check_links, "paths": check_paths, "excerpts": check_excerpts,
     "released": check_released, "tables": check_tables, "owners": check_owners, "quoting": check_quoting,
-    "names": check_names, "times": check_times,
+    "names": check_names, "times": check_times, "shipped": check_shipped,
 }
 
 

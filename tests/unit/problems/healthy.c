@@ -91,6 +91,7 @@ static void inspect_queue(relmq__seen_queue *queue, int64_t consumers)
 	queue->parked.part = queue->held.part = queue->late.part = queue->retrying.part = known;
 	queue->bindings.part = queue->home.part = queue->audit.part = known;
 	queue->policies.state = RELMQ__POLICY_APPLIED;
+	queue->policies.is_verified = true;
 }
 
 static void add_consumer(const char *host, int64_t pid)
@@ -114,6 +115,7 @@ void healthy(void)
 	s->all_queues = s->progress = s->all_losses = s->all_bindings = s->choice.part = s->remote.part = known;
 	s->relays.part = s->failed.part = s->abandoned.part = s->sagas.part = s->cut_short.part = known;
 	s->undelivered.part = s->processes.part = s->durability.part = known;
+	s->broker_version = 40306;
 	s->differences.additions = relmq__additions.count;
 	s->unfinished.part = s->broken.part = s->stalled.part = the.check.part = known;
 	s->choice.row = (relmq__broker_row){ .chosen = true, .broker = the.settings.broker };

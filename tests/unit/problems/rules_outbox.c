@@ -240,3 +240,32 @@ RULE(rows_old, "")
 	HIDDEN_IF("rows-failed", s->oldest_unheld_us = US(5 * MINUTE - 1));
 	HIDDEN_IF("no-relay", s->relays.count = 0);
 }
+
+static relmq__seen_route route_of_shop;
+
+static void bindings_say(relmq__route_state state)
+{
+	route_of_shop = (relmq__seen_route){ .exchange = { "shop", 4 }, .routing_key = { "paid", 4 } };
+	route_of_shop.route.state = state;
+	s->routes.items = &route_of_shop;
+	s->routes.count = 1;
+}
+
+static void delayed_until(int64_t ms_ago)
+{
+	relay_reports("{'delayed':[{'exchange':'shop','routing_key':'paid','rows':5,'due_us':%lld}]}",
+	    (long long) AGO_US(ms_ago));
+}
+
+RULE(delayed_unbound, "shop/paid")
+{
+	GIVEN(delayed_until(-HOUR));
+	YES_IF((bindings_say(RELMQ__ROUTE_UNBOUND)), "shop/paid reach no queue: 5 with x-delay ... next_retry_at",
+	    .command = "rabbitmqctl list_bindings --vhost /", .flow = MOVES);
+	YES_IF((bindings_say(RELMQ__ROUTE_UNBOUND), delayed_until(limits->window_ms - 1)), "5 with x-delay");
+	NO_IF(bindings_say(RELMQ__ROUTE_UNBOUND), delayed_until(limits->window_ms));
+	NO_IF(bindings_say(RELMQ__ROUTE_BOUND));
+	NO_IF(bindings_say(RELMQ__ROUTE_BY_CONTENT));
+	NOT_KNOWN_IF("management_url", 0);
+	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
+}

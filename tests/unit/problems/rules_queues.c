@@ -185,15 +185,3 @@ RULE(keys_held, "orders")
 	NOT_KNOWN_IF("consumer.queues does not name", q->consumer = NULL);
 	NO_IF(q->consumer = NULL, s->oldest_deferred_us--);
 }
-
-RULE(policy_missing, "orders")
-{
-	GIVEN(q->policies.state = RELMQ__POLICY_MISSING, TEXT(q->policies.text, "orders.parked has no policy"));
-	YES("orders.parked has no policy", .command = "relmq setup", .flow = MOVES);
-	NO_IF(q->policies.state = RELMQ__POLICY_APPLIED);
-	NO_IF(without_broker());
-	HIDDEN_IF("queue-missing", lacks(&q->parking));
-	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());
-	NOT_KNOWN_IF("set rabbitmq.management_url", q->policies.state = RELMQ__POLICY_NOT_KNOWN,
-	    the.settings.rabbitmq.management_url = "");
-}

@@ -45,11 +45,12 @@ class Scripts(Fresh):
             (quorum, (0, {"expires": 3600000}, "operator-policies"), ["", ".parked", ".retry.1s"]),
             (quorum, (0, {"message-ttl": 500}, "operator-policies", "^@.retry"), [".retry.1s"]),
             (quorum, (0, {"message-ttl": 5000}, "operator-policies", "^@.retry"), []),
-            ({"queue_type": "quorum"}, None, [""]),
-            (quorum | {"dead_letter_exchange": "", "dead_letter_routing_key": "elsewhere"}, None, [""]),
-            (quorum | {"delivery_limit": 5}, None, [""]),
+            (quorum, (101, {"max-length": 5}, "policies", "^@$"), [""]),  # --force has set relmq's policy
+            ({"queue_type": "quorum"}, None, []),
+            (quorum | {"dead_letter_exchange": "", "dead_letter_routing_key": "elsewhere"}, None, []),
+            (quorum | {"delivery_limit": 5}, None, []),
             (quorum | {"delivery_limit": 500, "overflow": "drop-head"}, None, []),
-            (quorum | {"message_ttl": 3600000}, None, [""])]
+            (quorum | {"message_ttl": 3600000}, None, [])]
         self.config["publisher"] = {"ordering": "pipelined"}
         self.config["dlx"]["queues"], expected, first = [], set(), self.queue
         for number, (arguments, policy, wrong) in enumerate(cases):

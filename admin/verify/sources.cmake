@@ -1,0 +1,5 @@
+list(APPEND relmq_admin_sources
+    admin/verify/broker.c
+    admin/verify/exchange.c
+    admin/verify/flaw.c
+    admin/verify/queue.c)
