@@ -13,6 +13,7 @@
 #include "outbox/indexes.h"
 #include "records/failure_table.h"
 #include "records/retention.h"
+#include "schema/migrate.h"
 
 #define CREATED_US RELMQ__EPOCH_US("created_at")
 #define UPDATED_US RELMQ__EPOCH_US("updated_at")
@@ -303,6 +304,19 @@ static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *ba
 	    (schema_differs ? s->differences.count > 0 : relmq__differences_foreign(&s->differences) != NULL);
 }
 
+static void read_server_settings(relmq__db *db, relmq__snapshot *s)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+
+	relmq_code code = relmq__server_verify(db, &err);
+	if (code == RELMQ_ESCHEMA)
+		(void) snprintf(s->durability.unfit, sizeof(s->durability.unfit), "%s", err.text);
+
+	if (code == RELMQ_OK || code == RELMQ_ESCHEMA)
+		code = relmq__unsafe_settings_read(db, &s->durability.unsafe, &err);
+	(void) relmq__known_set(&s->durability.part, code, &err);
+}
+
 static void read_parts(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -314,8 +328,7 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 		s->durability.part = s->relays.part = s->reports =
 		    (relmq__known){ .why = "no program can report to a read-only database" };
 	else
-		(void) relmq__known_set(
-		    &s->durability.part, relmq__unsafe_settings_read(db, &s->durability.unsafe, &err), &err);
+		read_server_settings(db, s);
 
 	(void) relmq__known_set(&s->all_queues, relmq__inspect_others(db, s, &err), &err);
 	relmq__seen_queue *q;

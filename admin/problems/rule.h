@@ -131,7 +131,7 @@ relmq__rule_fn relmq__find_queue_missing, relmq__find_queue_no_leader, relmq__fi
     relmq__find_keys_held;
 /* rules_setup.c */
 relmq__rule_fn relmq__find_policy_missing, relmq__find_queue_differs, relmq__find_exchange_differs,
-    relmq__find_broker_unfit;
+    relmq__find_broker_unfit, relmq__find_database_unfit;
 /* rules_homes.c */
 relmq__rule_fn relmq__find_queue_stranger;
 /* rules_bindings.c */

@@ -1,6 +1,6 @@
 /* admin/problems/rules_setup.c - the rules that find what `relmq setup` would refuse. admin/verify has the demands.
  *
- * A fact that was not read counts towards cannot-check once, through policy-missing or binding-missing. */
+ * A fact that was not read counts towards cannot-check once, through the older rule that needs it too. */
 #include "admin/problems/rule.h"
 #include "admin/verify/verify.h"
 #include "base/shipped.h"
@@ -72,4 +72,14 @@ void relmq__find_broker_unfit(relmq__evaluation *e)
 
 	if (relmq__evaluation_knows(e, &e->snapshot->broker))
 		relmq__verify_broker(&verifier);
+}
+
+void relmq__find_database_unfit(relmq__evaluation *e)
+{
+	const relmq__snapshot *s = e->snapshot;
+
+	if (s->durability.unfit[0] != '\0')
+		relmq__evaluation_yes(e, 0, "%s", s->durability.unfit);
+	else if (!s->durability.part.known)
+		relmq__evaluation_not_known(e, s->durability.part.why);
 }

@@ -295,6 +295,7 @@ typedef struct relmq__snapshot {
 	struct {
 		relmq__known part; /* not known on a read-only server, which takes no commits */
 		relmq__unsafe_settings unsafe;
+		char unfit[320]; /* why `relmq setup` would refuse this server; or "" */
 	} durability;
 	bool wrong_schema;
 	relmq__known schema; /* known: `differences` is valid */

@@ -35,11 +35,9 @@ static relmq_code fail_too_old(relmq__db *db, relmq_error *err)
 	return RELMQ_ESCHEMA;
 }
 
-/* One query. RELMQ_ESCHEMA with RELMQ_F_FATAL: the server is unsuitable, and the text says what to do.
- *
- * The relay's statements need JSON_TABLE and SKIP LOCKED. Also, relmq's sessions are READ COMMITTED, and such sessions
+/* The relay's statements need JSON_TABLE and SKIP LOCKED. Also, relmq's sessions are READ COMMITTED, and such sessions
  * may not write when the binary log holds statements (error 1665). */
-static relmq_code check_server(relmq__db *db, relmq_error *err)
+relmq_code relmq__server_verify(relmq__db *db, relmq_error *err)
 {
 	static const char sql[] = "SELECT @@log_bin AND @@binlog_format = 'STATEMENT'"
 	                          " FROM (SELECT n FROM JSON_TABLE('[1]', '$[*]' COLUMNS"
@@ -193,7 +191,7 @@ static relmq_code fix(const relmq__migrate_lock *lock, relmq__fix_note *note, re
 static relmq_code check_before_lock(relmq__db *db, relmq__fix_note *note, bool *differs, relmq_error *err)
 {
 	relmq__differences all = { 0 };
-	relmq_code code = check_server(db, err);
+	relmq_code code = relmq__server_verify(db, err);
 	if (code != RELMQ_OK)
 		return code;
 
@@ -259,7 +257,7 @@ relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_e
 	bool table_missing = false;
 	*would = (relmq__migrated){ .versions.to = RELMQ__SCHEMA_BASE, .additions.to = relmq__additions.count };
 
-	relmq_code code = check_server(db, err);
+	relmq_code code = relmq__server_verify(db, err);
 	if (code == RELMQ_OK)
 		code = read_version(db, &relmq__versions, &would->versions.from, &table_missing, err);
 	if (code == RELMQ_OK && would->versions.from > relmq__schema_newest())
@@ -337,7 +335,7 @@ relmq_code relmq__schema_recheck(relmq__db *db, bool has_passed, relmq_error *er
 {
 	int version = 0;
 	bool table_missing = false;
-	relmq_code code = check_server(db, err);
+	relmq_code code = relmq__server_verify(db, err);
 	if (code == RELMQ_OK)
 		code = read_version(db, &relmq__versions, &version, &table_missing, err);
 	if (code != RELMQ_OK || (version >= RELMQ__SCHEMA_BASE && version <= relmq__schema_newest()))

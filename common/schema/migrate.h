@@ -22,6 +22,10 @@ typedef struct relmq__migrated {
  *  session. `db` need not be initialized; close it also after a failure. */
 RELMQ_CHECK relmq_code relmq__migrate_open(relmq__db *db, relmq__mysql_settings *settings, relmq_error *err);
 
+/** Makes one query.
+ *  @retval RELMQ_ESCHEMA with RELMQ_F_FATAL: the server is unsuitable, and the text says what to do */
+RELMQ_CHECK relmq_code relmq__server_verify(relmq__db *db, relmq_error *err);
+
 /**
  * Fix the tables that exist, then apply the missing versions up to `target`, then the missing additions. Several
  * callers may run at once, and the next call finishes a migration that was cut short. Nothing is ever taken back.

@@ -54,3 +54,11 @@ RULE(broker_unfit, "")
 	NO_IF(0);
 	YES_IF((s->broker_version = 40209), "retry \"native\" of queue orders needs");
 }
+
+RULE(database_unfit, "")
+{
+	GIVEN(TEXT(s->durability.unfit, "has binlog_format = STATEMENT"));
+	YES("binlog_format = STATEMENT", .command = MYSQL_RUNS("SELECT VERSION(), @@GLOBAL.binlog_format"));
+	NO_IF(s->durability.unfit[0] = '\0');
+	NOT_KNOWN_IF(IS_READ_ONLY, s->durability.unfit[0] = '\0', read_only());
+}

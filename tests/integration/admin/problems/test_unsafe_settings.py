@@ -101,3 +101,10 @@ class UnsafeSettings(Shop):
             self.addCleanup(self.sql, "ALTER INSTANCE ENABLE INNODB REDO_LOG")
             self.sql("ALTER INSTANCE DISABLE INNODB REDO_LOG")
             self.assertEqual(list(self.unsafe()), [*expected, "Innodb_redo_log_enabled=OFF"])
+
+    def test_status_finds_a_binlog_format_that_setup_refuses(self):
+        self.restart("log-bin", "server-id = 1")
+        self.assertNotIn("database-unfit", self.problems())
+        self.sql("SET GLOBAL binlog_format = STATEMENT")
+        self.assertIn("binlog_format = STATEMENT", self.relmq("status", "database-unfit", status=1))
+        self.refused("binlog_format = STATEMENT", "setup")
