@@ -21,12 +21,6 @@ static bool sends_by_default(void)
 	return true;
 }
 
-/* Before 3.4, the library logs in at a server without TLS unless it verifies. */
-static bool requires_tls(const relmq__tls_settings *t)
-{
-	return t->enabled && t->verify;
-}
-
 /* The list lacks mysql_clear_password and dialog. Before 3.3 the library has no such option. */
 void relmq__cleartext_set(MYSQL *mysql, bool allowed)
 {
@@ -48,11 +42,6 @@ static bool sends_by_default(void)
 {
 	const char *value = getenv("LIBMYSQL_ENABLE_CLEARTEXT_PLUGIN");
 	return value != NULL && strchr("1Yy", value[0]) != NULL;
-}
-
-static bool requires_tls(const relmq__tls_settings *t)
-{
-	return t->enabled;
 }
 
 /* No option overrides the library's variable. With it, only a connection that must have TLS keeps the password safe. */
@@ -86,24 +75,24 @@ static bool is_loopback(const char *host)
 /* What worked before defaults 0.6 goes on with earlier defaults. */
 static bool is_tolerated(const relmq__mysql_settings *s)
 {
-	return !s->refuses_cleartext && !s->tls.enabled && sends_by_default();
+	return !s->refuses_cleartext && sends_by_default();
 }
 
 bool relmq__cleartext_is_allowed(const relmq__mysql_settings *s, const char *host)
 {
 	bool by_socket = s->socket != NULL && s->socket[0] != '\0';
-	return by_socket || is_loopback(host) || requires_tls(&s->tls) || (is_tolerated(s) && has_warned);
+	return by_socket || is_loopback(host) || s->tls.enabled || (is_tolerated(s) && has_warned);
 }
 
 #define IN_CLEARTEXT                                                                                         \
 	"%.80s gets the password of %.40s in cleartext and without TLS: set mysql.tls.enabled; defaults 0.6" \
 	" refuse such a login"
 
-bool relmq__cleartext_give_in(const MYSQL *mysql, const relmq__mysql_settings *s, const char *server)
+bool relmq__cleartext_give_in(const relmq__mysql_settings *s, const char *server)
 {
 	if (is_tolerated(s) && !atomic_exchange(&has_warned, true)) {
 		LOG_WARN("database", IN_CLEARTEXT, server, s->user);
 		(void) relmq__fallback_note(RELMQ__FALLBACK_CLEARTEXT, "", IN_CLEARTEXT, server, s->user);
 	}
-	return is_tolerated(s) || (s->tls.enabled && (mysql->server_capabilities & CLIENT_SSL) != 0);
+	return is_tolerated(s);
 }

@@ -386,17 +386,14 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_clear
 
 	if (bounded)
 		return fail_as(db, CR_SERVER_LOST, "HY000", doing, "no TLS handshake within connect_timeout", err);
+	if (relmq__db_lacks_tls(db->mysql, &s->tls))
+		return fail_as(db, CR_SSL_CONNECTION_ERROR, "HY000", doing,
+		    "the server does not offer TLS: turn it on there, or in the proxy before it", err);
 	if (!connected && !in_cleartext && relmq__cleartext_was_refused(db->mysql))
 		return fail_as(db, CR_AUTH_PLUGIN_CANNOT_LOAD, "HY000", doing,
-		    s->tls.enabled
-		        ? "the server asks for the password in cleartext, and does not offer TLS"
-		        : "the server asks for the password in cleartext: set mysql.tls.enabled, or use a socket",
-		    err);
+		    "the server asks for the password in cleartext: set mysql.tls.enabled, or use a socket", err);
 	if (!connected)
 		return fail_last(db, doing, err);
-
-	if (!relmq__db_tls_kept(db->mysql, &s->tls))
-		return fail_as(db, CR_SSL_CONNECTION_ERROR, "HY000", doing, "the server does not offer TLS", err);
 
 	db->is_mariadb = strstr(mysql_get_server_info(db->mysql), "MariaDB") != NULL;
 	return RELMQ_OK;
@@ -411,7 +408,7 @@ static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
 
 	while (code != RELMQ_OK && db->mysql != NULL) {
 		if (!in_cleartext && relmq__cleartext_was_refused(db->mysql) &&
-		    relmq__cleartext_give_in(db->mysql, db->settings, db->hosts.text))
+		    relmq__cleartext_give_in(db->settings, db->hosts.text))
 			in_cleartext = true;
 		else if (!is_refused(db->mysql) || !relmq__login_next(&login))
 			break;

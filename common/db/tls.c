@@ -6,6 +6,7 @@
 #include <openssl/err.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stddef.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -56,20 +57,52 @@ static bool connect_directly(
 }
 
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
+/* Since 3.4.2 a callback may judge the certificate. A program that was built with older headers may run with such a
+ * library, where the same byte of NET holds what the handshake has found wrong with the certificate. */
 #if MARIADB_PACKAGE_VERSION_ID >= 30402
-static _Thread_local const MYSQL *connecting;
+#define OPT_JUDGE             MARIADB_OPT_TLS_VERIFICATION_CALLBACK
+#define CERTIFICATE_FAULTS(m) ((m)->net.tls_verify_status)
+#else
+#define OPT_JUDGE             ((enum mysql_option) 7031)
+#define CERTIFICATE_FAULTS(m) (((unsigned char *) &(m)->net)[offsetof(NET, unused_1) + 1])
+#endif
+
+static _Thread_local MYSQL *connecting;
 
 /* The handshake has checked the chain; the library's own callback would check the name too. */
 static int refuse_bad_chain(void *tls, unsigned flags)
 {
 	(void) tls, (void) flags;
-	return connecting->net.tls_verify_status != 0;
+	return CERTIFICATE_FAULTS(connecting) != 0;
 }
-#endif
+
+/* The library's own callback would compare the certificate with the empty fingerprint of require_tls(). */
+static int accept_certificate(void *tls, unsigned flags)
+{
+	(void) tls, (void) flags;
+	CERTIFICATE_FAULTS(connecting) = 0;
+	return 0;
+}
+
+static void set_judge(MYSQL *mysql, int (*judge)(void *tls, unsigned flags))
+{
+	unsigned long version = mysql_get_client_version();
+	if (version < 30402 || version >= 100000) /* old releases report the server's version, 10.x */
+		return;
+
+	connecting = mysql;
+	(void) mysql_optionsv(mysql, OPT_JUDGE, judge);
+}
+
+/* Unless it verifies, MariaDB's library logs in at a server without TLS, and some of its plugins then send the password
+ * as it is. It refuses such a server if a fingerprint is set, and an empty one fits every certificate. */
+static void require_tls(MYSQL *mysql)
+{
+	(void) mysql_options(mysql, MARIADB_OPT_TLS_PEER_FP, "");
+}
 
 /* Makes MariaDB's library check the certificate's chain but not its name. The library has no such mode, so where the
- * following tricks do not work, the name stays checked. Before 3.4, an authority alone makes OpenSSL check the chain,
- * and an empty fingerprint keeps the password from a server without TLS. */
+ * following tricks do not work, the name stays checked. Before 3.4, an authority alone makes OpenSSL check the chain. */
 static void accept_any_name(MYSQL *mysql)
 {
 	const char *library = "";
@@ -78,12 +111,11 @@ static void accept_any_name(MYSQL *mysql)
 	if (strncmp(library, "OpenSSL", strlen("OpenSSL")) != 0)
 		return;
 
-	if (mysql_get_client_version() / 100 == 303 && mysql_options(mysql, MARIADB_OPT_TLS_PEER_FP, "") == 0)
+	if (mysql_get_client_version() / 100 == 303) {
+		require_tls(mysql);
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &off);
-#if MARIADB_PACKAGE_VERSION_ID >= 30402
-	connecting = mysql;
-	(void) mysql_optionsv(mysql, MARIADB_OPT_TLS_VERIFICATION_CALLBACK, refuse_bad_chain);
-#endif
+	}
+	set_judge(mysql, refuse_bad_chain);
 }
 
 static void set_mode(MYSQL *mysql, const relmq__tls_settings *t)
@@ -91,10 +123,16 @@ static void set_mode(MYSQL *mysql, const relmq__tls_settings *t)
 	my_bool on = 1;
 	my_bool verify = t->enabled && t->verify; /* on by default since 3.4, which breaks plain connections */
 	(void) mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
-	if (t->enabled)
-		(void) mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &on);
-	if (verify && t->any_name)
+	if (!t->enabled)
+		return;
+
+	(void) mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &on);
+	if (!verify) {
+		require_tls(mysql);
+		set_judge(mysql, accept_certificate);
+	} else if (t->any_name) {
 		accept_any_name(mysql);
+	}
 }
 
 /* Since 3.4 MariaDB's library accepts any certificate name at 127.0.0.1 and ::1, although a tunnel may end there. The
@@ -216,9 +254,10 @@ void relmq__db_set_tls(MYSQL *mysql, const relmq__tls_settings *t)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_KEY, t->key_file);
 }
 
-bool relmq__db_tls_kept(MYSQL *mysql, const relmq__tls_settings *t)
+/* The capabilities are those of the server's greeting, and 0 if none has come. */
+bool relmq__db_lacks_tls(const MYSQL *mysql, const relmq__tls_settings *t)
 {
-	return !t->enabled || mysql_get_ssl_cipher(mysql) != NULL;
+	return t->enabled && mysql->server_capabilities != 0 && (mysql->server_capabilities & CLIENT_SSL) == 0;
 }
 
 void relmq__db_clear_tls_errors(void)

@@ -1,8 +1,8 @@
 /* db/tls.h - TLS for a session. The client libraries do most of the work, and each has its own traps.
  *
- * MariaDB's library (3.3) sends plain text to a server without TLS, unless verification is on. Some versions check the
- * chain only when they were given authorities. So relmq gives authorities whenever `verify` is on, and checks the
- * cipher after connecting. Oracle's library refuses to verify without authorities, and obeys MYSQL_OPT_SSL_MODE. */
+ * With TLS enabled, a server that does not offer it gets no byte. Oracle's library obeys MYSQL_OPT_SSL_MODE for that,
+ * and MariaDB's needs a trick unless it verifies. Some versions of MariaDB's check the chain only when they were given
+ * authorities, and Oracle's refuses to verify without them. So relmq gives authorities whenever `verify` is on. */
 #ifndef RELMQ_DB_TLS_H
 #define RELMQ_DB_TLS_H
 
@@ -16,8 +16,8 @@ void relmq__db_set_tls(MYSQL *mysql, const relmq__tls_settings *t);
  *  `*bounded` is true when that time-out ended the attempt. */
 bool relmq__db_connect(
     MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded);
-/** Call after connecting. False: the settings ask for TLS, and the connection is not encrypted. */
-bool relmq__db_tls_kept(MYSQL *mysql, const relmq__tls_settings *t);
+/** Call after relmq__db_connect(), whatever its result. True: the settings ask for TLS, and the server offers none. */
+bool relmq__db_lacks_tls(const MYSQL *mysql, const relmq__tls_settings *t);
 /** Clears this thread's OpenSSL errors; call before using a connection after other code has run. A client library
  *  would take an error of a handler, libcurl or the application for its own, and end a healthy session. */
 void relmq__db_clear_tls_errors(void);

@@ -33,8 +33,10 @@ class Login(socketserver.BaseRequestHandler):
         self.request.settimeout(SOON_S)
         with contextlib.suppress(OSError, struct.error), contextlib.ExitStack() as closing:
             greeting = struct.pack("<I9sHBHHB10x13s", 1, b"s" * 8, flags & 0xffff, 45, 2, flags >> 16, 21, b"s" * 12)
-            self.send(b"\x0a8.4.0\0" + greeting + b"caching_sha2_password\0")
-            if encrypted := struct.unpack("<I", self.receive()[:4])[0] & CLIENT_SSL:
+            self.send(b"\x0a8.4.0\0" + greeting + self.server.greets + b"\0")
+            flags, = struct.unpack("<I", self.receive()[:4])
+            self.server.logins += 1
+            if encrypted := flags & CLIENT_SSL:
                 self.request = closing.enter_context(self.server.tls.wrap_socket(self.request, server_side=True))
                 self.receive()
             self.send(b"\xfe" + self.server.asks)
@@ -46,12 +48,15 @@ class Login(socketserver.BaseRequestHandler):
 class Cleartext(Case):
     servers = ()
 
-    def log_in(self, host, defaults, tls=None, offers_tls=False, asks=b"mysql_clear_password\0"):
-        """Returns how the server has got the password. self.said is the program's output."""
+    def log_in(self, host, defaults, tls=None, offers_tls=False, asks=b"mysql_clear_password\0",
+               greets=b"caching_sha2_password"):
+        """Returns how the server has got the password. self.said is the program's output, and self.logins says how
+        often the program has answered the greeting."""
         kind, address = ((socketserver.TCPServer, ("127.0.0.1", 0)) if host else
                          (socketserver.UnixStreamServer, str(self.folder / "socket")))
         server = self.enterContext(kind(address, Login))
         server.asks, server.got, server.tls = asks, set(), offers_tls and ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        server.greets, server.logins = greets, 0
         if offers_tls:
             server.tls.load_cert_chain(of_stack("good.pem"), of_stack("server.key"))
         threading.Thread(target=server.serve_forever, args=[0.01]).start()
@@ -60,6 +65,7 @@ class Cleartext(Case):
         self.said = self.call("relmq", "migrate", status=1, env={"RELMQ_MYSQL_PASSWORD": PASSWORD},
                               config={"defaults": defaults, "mysql": mysql | {"tls": tls or {}}})
         self.assertNotIn(PASSWORD, self.said)
+        self.logins = server.logins
         return server.got
 
     @quick
@@ -87,3 +93,13 @@ class Cleartext(Case):
         for tls in {"verify": False}, {"any_name": True, "ca_file": str(of_stack("ca.pem"))}:
             self.assertEqual(self.log_in(FAR, "0.6", tls | {"enabled": True}, offers_tls=True), {"with TLS"}, self.said)
             self.assertEqual(self.log_in(FAR, "0.5", tls | {"enabled": True}), set())
+
+    @quick
+    def test_a_server_without_tls_gets_no_login_of_any_kind(self):
+        for plugin in (b"mysql_native_password", b"caching_sha2_password", b"sha256_password", b"client_ed25519",
+                       b"mysql_clear_password", b"dialog"):
+            for host, greets in ("127.0.0.1", plugin), (FAR, b"mysql_native_password"):
+                self.log_in(host, "0.5", {"enabled": True, "verify": False}, greets=greets,
+                            asks=plugin + b"\0" + b"s" * 20 + b"\0")
+                self.assertEqual(self.logins, 0, (plugin, host))
+                self.assertIn("the server does not offer TLS", self.said)
