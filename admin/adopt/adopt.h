@@ -31,6 +31,7 @@ typedef enum relmq__role { /* what a column can be used for; begins with RELMQ__
 	RELMQ__AS_ORDER,
 	RELMQ__AS_DUE,
 	RELMQ__AS_HOLD,
+	RELMQ__AS_ONLY,
 	RELMQ__ROLES
 } relmq__role;
 
@@ -45,8 +46,9 @@ typedef struct relmq__old_column {
 	long length;
 	bool nullable, counts_up, number, binary, time, json, flag;
 	bool leads_index;
-	bool on_update; /* each UPDATE of the row sets the column to the current time */
-	bool ignored;   /* by --ignore, or replaced by --map */
+	bool on_update;     /* each UPDATE of the row sets the column to the current time */
+	bool ignored;       /* by --ignore, or replaced by --map */
+	bool means_nothing; /* by --ignore */
 } relmq__old_column;
 
 typedef struct relmq__adoption {
@@ -75,7 +77,8 @@ typedef struct relmq__adoption {
 	relmq__old_column computed[RELMQ__ROLES];     /* a role's expression, in the form of a column */
 	const char *constants[RELMQ__ROLES];          /* a role's fixed value, from an option; or NULL */
 	bool by_hand[RELMQ__ROLES];
-	const char *expressions, *sets;  /* a checksum of each expression, after a comma; the SQL of --set; or "" */
+	const char *expressions, *sets; /* a checksum of each expression, after a comma; the SQL of --set; or "" */
+	const char *is_ours; /* the SQL condition that relmq may send and mark a row: the role `only`, or TRUE */
 	const char *id, *key, *contents; /* the three parts of `values` */
 	const char *order;               /* of the old rows, for ORDER BY */
 	const char *values;              /* SQL for the values of RELMQ__MESSAGE_COLUMNS */

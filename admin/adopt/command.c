@@ -169,6 +169,7 @@ static void plan(relmq__adoption *a)
 		return;
 
 	relmq__adopt_refuse_frameworks(a);
+	relmq__adopt_ask_for_receiver(a);
 	if (!relmq__adopt_has_triggers(a))
 		relmq__adopt_refuse_doubtful_columns(a);
 

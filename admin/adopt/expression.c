@@ -88,12 +88,14 @@ void relmq__adopt_expression(relmq__adoption *a, const char *name, const char *t
 /* The trigger `mark` runs before the row has its AUTO_INCREMENT value, and before `send` reads the row. */
 static bool trigger_misreads(const relmq__adoption *a, const relmq__old_column *c)
 {
-	const char *sql = "";
+	const char *sql;
 	if (c->counts_up)
 		sql = a->sets;
 	else if (c->sent_value != NULL)
 		sql = a->values;
-	return strstr(sql, c->sql) != NULL;
+	else
+		return false;
+	return strstr(sql, c->sql) != NULL || strstr(a->is_ours, c->sql) != NULL;
 }
 
 void relmq__adopt_try_expressions(relmq__adoption *a)

@@ -32,6 +32,7 @@ static const struct {
 	        "seq sequence createdat createtime createdon occurredat occurredon timestamp publicationdate added" },
 	{ "due", "", "a column for a time, or of numbers" },
 	{ "hold", .usual = "" },
+	{ "only", "", "a condition, such as handler = 'broker'" },
 };
 
 const char *relmq__role_name(relmq__role role)
@@ -51,6 +52,8 @@ static bool fits_by_hand(relmq__role role, const relmq__old_column *c)
 {
 	if (role == RELMQ__AS_DUE)
 		return c->time || c->number;
+	if (role == RELMQ__AS_ONLY)
+		return c->number;
 	return fits(role, c) || (role == RELMQ__AS_HEADERS && *c->charset != '\0') ||
 	    (role == RELMQ__AS_SENT_AT && c->number && c->nullable);
 }
@@ -65,6 +68,27 @@ static bool is_named(const char *name, const char *word)
 		word++;
 	}
 	return *word == ' ' || *word == '\0';
+}
+
+bool relmq__adopt_suggests(const char *name, relmq__role role)
+{
+	for (const char *word = roles[role].usual; *word != '\0'; word += strcspn(word, " "), word += *word == ' ')
+		if (is_named(name, word))
+			return true;
+	return false;
+}
+
+bool relmq__adopt_has_word(const char *name, const char *words)
+{
+	for (const char *at = name; *at != '\0'; at++) {
+		if (at > name && isalpha((unsigned char) at[-1]) &&
+		    !(islower((unsigned char) at[-1]) && isupper((unsigned char) *at)))
+			continue;
+		for (const char *word = words; *word != '\0'; word += strcspn(word, " "), word += *word == ' ')
+			if (strncasecmp(at, word, strcspn(word, " ")) == 0)
+				return true;
+	}
+	return false;
 }
 
 static const relmq__old_column *guess(const relmq__adoption *a, relmq__role role)
@@ -90,7 +114,7 @@ static void map_by_hand(relmq__adoption *a, const char *pair)
 	if (role == RELMQ__ROLES || pair[len] != '=') {
 		relmq__adopt_refuse(a,
 		    "--map %s: write ROLE=COLUMN, where ROLE is one of " RELMQ__MESSAGE_COLUMNS
-		    ", aggregate_type, status, sent_at, retries, order, due, hold",
+		    ", aggregate_type, status, sent_at, retries, order, due, hold, only",
 		    pair);
 		return;
 	}
@@ -101,7 +125,10 @@ static void map_by_hand(relmq__adoption *a, const char *pair)
 		a->columns[c - a->columns].ignored = true;
 
 	c = relmq__adopt_column(a, text);
-	if (c == NULL && role != RELMQ__AS_STATUS && role != RELMQ__AS_SENT_AT && strpbrk(text, " (`'<=>") != NULL) {
+	bool is_expression = c == NULL && strpbrk(text, " (`'<=>") != NULL;
+	if (role == RELMQ__AS_ONLY) /* also a bare column, so that it is tried as expressions are */
+		is_expression = *text != '\0';
+	if (is_expression && role != RELMQ__AS_STATUS && role != RELMQ__AS_SENT_AT) {
 		relmq__adopt_expression(a, roles[role].name, text, &a->computed[role]);
 		c = &a->computed[role];
 	}
@@ -144,7 +171,7 @@ static void ignore(relmq__adoption *a, const char *name)
 {
 	relmq__old_column *c = relmq__adopt_column(a, name);
 	if (c != NULL)
-		c->ignored = true;
+		c->ignored = c->means_nothing = true;
 	else
 		relmq__adopt_refuse(a, "--ignore: %s has no column %s", a->name, name);
 }
@@ -174,6 +201,9 @@ static void choose(relmq__adoption *a)
 	for (size_t i = 0; i < a->args->option_count; i++)
 		if (strcmp(a->args->options[i].name, "--set") == 0)
 			set_by_hand(a, a->args->options[i].text);
+
+	if (r[RELMQ__AS_ONLY] != NULL)
+		a->is_ours = relmq__adopt_text(a, "(%s IS TRUE)", r[RELMQ__AS_ONLY]->sql);
 
 	fix(a, RELMQ__AS_EXCHANGE, queue != NULL ? "" : relmq__args_text(a->args, "--exchange"));
 	fix(a, RELMQ__AS_ROUTING_KEY, queue != NULL ? queue : relmq__args_text(a->args, "--routing-key"));
@@ -302,6 +332,7 @@ void relmq__adopt_write_values(relmq__adoption *a)
 void relmq__adopt_map(relmq__adoption *a)
 {
 	a->expressions = a->sets = "";
+	a->is_ours = "TRUE";
 	if (a->row_id == NULL)
 		relmq__adopt_refuse(
 		    a, "%s has no column that tells its rows apart: add a primary key of one column", a->name);
@@ -315,6 +346,11 @@ bool relmq__adopt_uses(const relmq__adoption *a, const relmq__old_column *c, rel
 		if (a->roles[r] == c || (r >= first && a->roles[r] != NULL && strstr(a->roles[r]->sql, c->sql) != NULL))
 			return true;
 	return c == a->row_id || c->sent_value != NULL;
+}
+
+const char *relmq__adopt_if_ours(relmq__adoption *a, const char *condition)
+{
+	return a->roles[RELMQ__AS_ONLY] != NULL ? relmq__adopt_text(a, "%s AND %s", condition, a->is_ours) : condition;
 }
 
 const char *relmq__adopt_state(relmq__adoption *a, const char *fault)

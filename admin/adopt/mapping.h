@@ -14,5 +14,11 @@ bool relmq__adopt_has_id(const relmq__adoption *a);
 void relmq__adopt_write_values(relmq__adoption *a);
 /** SQL for the outbox's status and last_error: PENDING if `fault` is NULL, else ABANDONED with that text. */
 const char *relmq__adopt_state(relmq__adoption *a, const char *fault);
+/** Narrows a SQL condition, which has no OR outside parentheses, to the rows that the role `only` chooses. */
+const char *relmq__adopt_if_ours(relmq__adoption *a, const char *condition);
+/** Whether a column of this name would be guessed for the role. */
+bool relmq__adopt_suggests(const char *name, relmq__role role);
+/** Whether a word of the name begins with one of `words`, which have blanks between them. */
+bool relmq__adopt_has_word(const char *name, const char *words);
 
 #endif

@@ -47,22 +47,13 @@ static void print_mapping(relmq__adoption *a)
 		print_role(a, "not sent", relmq__adopt_keep(a, &unused));
 }
 
-/* A FROM clause for the first rows in `order`. Only the ids are sorted: MySQL fails when a payload does not fit its
- * sort buffer. The LIMIT makes the server keep their order. */
-static const char *in_order(relmq__adoption *a, const char *condition, const char *order, long long limit)
-{
-	const char *ids = relmq__adopt_text(a, "SELECT %s AS id FROM %s AS ids WHERE %s ORDER BY %s LIMIT %lld",
-	    a->row_id->sql, a->table, condition, order, limit);
-	return relmq__adopt_text(a, "(%s) j\n  STRAIGHT_JOIN %s AS NEW FORCE INDEX (%s) ON %s = j.id",
-	    relmq__adopt_alias(a, ids, "ids"), a->table, a->row_id->index, a->row_id->sql);
-}
-
 /* An id that differs from itself is drawn anew each time, so the one that this SELECT gets would never be sent. */
 static void print_messages(relmq__adoption *a, bool unsent)
 {
 	enum { FAULT = RELMQ__AS_PAYLOAD + 1, ID_VARIES, FIRST_WIDTH = 8000, LATER_WIDTH = 100 };
 	MYSQL_RES *res = relmq__adopt_ask(a, "SELECT %s, %s, %s <> %s FROM %s", unsent ? a->old_values : a->values,
-	    a->fault, a->id, a->id, in_order(a, unsent ? a->unsent : "TRUE", unsent ? a->order : a->row_id->sql, 3));
+	    a->fault, a->id, a->id,
+	    relmq__adopt_in_order(a, unsent ? a->unsent : a->is_ours, unsent ? a->order : a->row_id->sql, 3));
 
 	int width = FIRST_WIDTH;
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL; width = LATER_WIDTH) {
@@ -216,6 +207,15 @@ static const char *what_old_rows_become(const relmq__adoption *a)
 	return "DELETED from the table; --only-new leaves them alone";
 }
 
+static void print_other_rows(relmq__adoption *a)
+{
+	if (a->roles[RELMQ__AS_ONLY] == NULL)
+		return;
+	SAY(a,
+	    "- But a row that does not meet `only` stays as it is, for the application. The table has %lld such rows.",
+	    (long long) relmq__adopt_count(a, relmq__adopt_text(a, "NOT %s", a->is_ours)));
+}
+
 void relmq__adopt_print_plan(relmq__adoption *a)
 {
 	MYSQL_RES *res =
@@ -226,6 +226,7 @@ void relmq__adopt_print_plan(relmq__adoption *a)
 		print_messages(a, counts[0][0] != '0');
 
 		(void) printf("\n- Each new row becomes a message%s.\n", a->marks_new ? ", and is marked as sent" : "");
+		print_other_rows(a);
 		SAY(a, "- %s old rows are unsent. They are taken over, and %s.", counts[0], what_old_rows_become(a));
 		if (counts[1][0] != '0')
 			SAY(a, "- %s of them cannot be sent, and wait in relmq's outbox as ABANDONED.", counts[1]);
@@ -278,8 +279,9 @@ void relmq__adopt_print_sql(relmq__adoption *a)
 
 	(void) printf("INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS ", status, last_error)\nSELECT\n  %s,\n"
 	              "  %s\nFROM %s;\n%s WHERE %s;\nCOMMIT;\n%s;\n",
-	    a->outbox, a->old_values, relmq__adopt_state(a, a->fault), in_order(a, a->unsent, a->order, INT64_MAX),
-	    relmq__adopt_settle_sql(a, ""), a->unsent, relmq__trigger_create_sql(a, RELMQ__SEND));
+	    a->outbox, a->old_values, relmq__adopt_state(a, a->fault),
+	    relmq__adopt_in_order(a, a->unsent, a->order, INT64_MAX), relmq__adopt_settle_sql(a, ""), a->unsent,
+	    relmq__trigger_create_sql(a, RELMQ__SEND));
 	if (a->marks_new)
 		(void) printf("%s;\n%s;\n", relmq__trigger_create_sql(a, RELMQ__CHANGE),
 		    relmq__trigger_create_sql(a, RELMQ__MARK));

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin/adopt/mapping.h"
+#include "admin/adopt/receivers.h"
 #include "admin/adopt/sent.h"
 #include "admin/adopt/session.h"
 #include "admin/adopt/table.h"
@@ -24,26 +25,12 @@ typedef struct questions {
 	bool filled[RELMQ__ROLES]; /* the role has a column, by the mapping or by a proposal */
 } questions;
 
-/* A word of the name begins with one of `words`. */
-static bool has_word(const char *name, const char *words)
-{
-	for (const char *at = name; *at != '\0'; at++) {
-		if (at > name && isalpha((unsigned char) at[-1]) &&
-		    !(islower((unsigned char) at[-1]) && isupper((unsigned char) *at)))
-			continue;
-		for (const char *word = words; *word != '\0'; word += strcspn(word, " "), word += *word == ' ')
-			if (strncasecmp(at, word, strcspn(word, " ")) == 0)
-				return true;
-	}
-	return false;
-}
-
 /* True for a time of the next retry that delays no first attempt. Triggers may ignore such a column, but not one that
  * holds back a row which was never tried. */
 static bool only_delays_retries(relmq__adoption *a, const relmq__old_column *c)
 {
 	const relmq__old_column *retries = a->roles[RELMQ__AS_RETRIES];
-	if (a->reads || !c->time || !has_word(c->name, "retry"))
+	if (a->reads || !c->time || !relmq__adopt_has_word(c->name, "retry"))
 		return false;
 
 	return !relmq__adopt_has_row(a,
@@ -63,22 +50,22 @@ static relmq__role role_of_sent_column(const relmq__old_column *c, bool is_momen
  * none. */
 static bool may_tell(relmq__adoption *a, const relmq__old_column *c, relmq__role *role)
 {
-	bool moment = c->time || (c->number && has_word(c->name, "at time date"));
+	bool moment = c->time || (c->number && relmq__adopt_has_word(c->name, "at time date"));
 	*role = RELMQ__ROLES;
 	if (c->json || c->length > 255)
 		return false;
 
-	if (!moment && has_word(c->name, STATE_WORDS))
+	if (!moment && relmq__adopt_has_word(c->name, STATE_WORDS))
 		*role = RELMQ__AS_STATUS;
-	else if (has_word(c->name, OTHER_WORDS))
+	else if (relmq__adopt_has_word(c->name, OTHER_WORDS))
 		return false;
-	else if (has_word(c->name, LOCK_WORDS " last"))
+	else if (relmq__adopt_has_word(c->name, LOCK_WORDS " last"))
 		return moment || c->flag;
-	else if (has_word(c->name, FAILED_WORDS))
+	else if (relmq__adopt_has_word(c->name, FAILED_WORDS))
 		*role = RELMQ__AS_HOLD;
-	else if (has_word(c->name, DUE_WORDS))
+	else if (relmq__adopt_has_word(c->name, DUE_WORDS))
 		*role = moment ? RELMQ__AS_DUE : RELMQ__ROLES;
-	else if (has_word(c->name, SENT_WORDS))
+	else if (relmq__adopt_has_word(c->name, SENT_WORDS))
 		*role = role_of_sent_column(c, moment);
 	else
 		return c->flag || strncmp(c->type, "enum", 4) == 0 || (c->time && c->nullable);
@@ -144,7 +131,8 @@ void relmq__adopt_refuse_frameworks(relmq__adoption *a)
 
 	bool adopted = is_adopted(a);
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-		bool doubtful = !a->by_hand[known[i].role];
+		bool chooses_rows = known[i].role == RELMQ__AS_HOLD && a->by_hand[RELMQ__AS_ONLY];
+		bool doubtful = !a->by_hand[known[i].role] && !chooses_rows;
 		for (size_t n = 0; n < 3; n++)
 			doubtful = doubtful && relmq__adopt_column(a, known[i].columns[n]) != NULL;
 		if (doubtful)
@@ -153,6 +141,20 @@ void relmq__adopt_refuse_frameworks(relmq__adoption *a)
 			    "options in examples/adoption/README.md, or give your own --map for %s",
 			    adopted ? "-- warning: " : "", a->name, known[i].name, relmq__role_name(known[i].role));
 	}
+}
+
+/* A command that worked with an earlier release must keep working, unless the rows show that its result is wrong. So
+ * without defaults 0.7 a mere hint only gets a warning. So does a table that is adopted already. */
+void relmq__adopt_ask_for_receiver(relmq__adoption *a)
+{
+	const relmq__receivers found = relmq__adopt_find_receivers(a);
+	if (found.question == NULL)
+		return;
+
+	if (!is_adopted(a) && (found.are_in_rows || a->settings->defaults >= RELMQ__DEFAULTS_0_7))
+		relmq__adopt_refuse(a, "%s", found.question);
+	else
+		relmq__adopt_say(a, "-- warning: %s", found.question);
 }
 
 void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a)
@@ -318,8 +320,19 @@ static void ask_for_lasting_ids(relmq__adoption *a)
 		    id->name, a->name, row_id, relmq__adopt_word(a, id->name));
 }
 
+/* A slip in the condition would leave every row unsent, and `relmq status` knows only of the rows that it chooses. */
+static void check_only(relmq__adoption *a)
+{
+	if (a->roles[RELMQ__AS_ONLY] == NULL || relmq__adopt_has_row(a, a->is_ours))
+		return;
+	if (relmq__adopt_has_row(a, "TRUE"))
+		name_hazard(
+		    a, false, "no row meets the condition of --map only, so nothing may ever be sent: check it");
+}
+
 void relmq__adopt_check_hazards(relmq__adoption *a)
 {
+	check_only(a);
 	if (a->marks_new)
 		check_unique_keys(a);
 	check_sent_at(a);

@@ -5,6 +5,8 @@
 #include "admin/adopt/adopt.h"
 
 void relmq__adopt_refuse_frameworks(relmq__adoption *a);
+/** Asks which rows are relmq's, if the table may have a row for each receiver of an event. */
+void relmq__adopt_ask_for_receiver(relmq__adoption *a);
 void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a);
 /** Names what would fail the application's writes, leave rows unsent, or reorder them. Needs the results of sent.c. */
 void relmq__adopt_check_hazards(relmq__adoption *a);

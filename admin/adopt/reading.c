@@ -127,11 +127,12 @@ static void watch_for_old_job(relmq__adoption *a)
 {
 	int64_t wait_ms = relmq__args_number(a->args, "--wait", RELMQ__ADOPT_WAIT_MS), sent = INT64_MAX, unsent = 0;
 	const char *digest = relmq__adopt_row_digest_sql(a), *first = "";
+	const char *is_sent = relmq__adopt_if_ours(a, relmq__adopt_text(a, "NOT (%s)", a->says_unsent));
 
 	for (int64_t end_ms = relmq__now_ms() + wait_ms, began_ms = 0; wait_ms > 0 && began_ms < end_ms;) {
 		began_ms = relmq__now_ms();
-		int64_t now_unsent = relmq__adopt_count(a, a->says_unsent);
-		int64_t now_sent = relmq__adopt_count(a, relmq__adopt_text(a, "NOT (%s)", a->says_unsent));
+		int64_t now_unsent = relmq__adopt_count(a, relmq__adopt_if_ours(a, a->says_unsent));
+		int64_t now_sent = relmq__adopt_count(a, is_sent);
 
 		bool job_runs = now_sent > sent || now_unsent < unsent;
 		if (!job_runs && *first != '\0')

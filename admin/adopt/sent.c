@@ -303,7 +303,7 @@ static void leave_unknown_statuses(relmq__adoption *a, const relmq__old_column *
 
 	const char *known =
 	    relmq__adopt_text(a, "(%s IS NULL OR %s IN (%sNULL))", c->sql, c->sql, relmq__adopt_keep(a, &list));
-	a->unknown = relmq__adopt_text(a, "%s AND %s IS NOT TRUE", a->says_unsent, known);
+	a->unknown = relmq__adopt_text(a, "%s AND %s IS NOT TRUE", relmq__adopt_if_ours(a, a->says_unsent), known);
 	a->unsent = relmq__adopt_text(a, "%s AND %s", a->unsent, known);
 }
 
@@ -388,7 +388,7 @@ void relmq__adopt_classify_statuses(relmq__adoption *a)
 		relmq__adopt_refuse(
 		    a, "--all-unsent: a column of %s says which rows are sent: leave the option out", a->name);
 
-	a->unsent = relmq__args_has(a->args, "--only-new") ? "FALSE" : a->says_unsent;
+	a->unsent = relmq__args_has(a->args, "--only-new") ? "FALSE" : relmq__adopt_if_ours(a, a->says_unsent);
 	if (a->reads && status != NULL)
 		leave_unknown_statuses(a, status);
 	leave_waiting_rows(a);

@@ -197,6 +197,16 @@ bool relmq__adopt_has_row(relmq__adoption *a, const char *condition)
 	return relmq__adopt_number(a, "SELECT 1 FROM %s AS NEW WHERE %s LIMIT 1", a->table, condition);
 }
 
+/* Only the ids are sorted: MySQL fails when a payload does not fit its sort buffer. The LIMIT makes the server keep
+ * their order. */
+const char *relmq__adopt_in_order(relmq__adoption *a, const char *condition, const char *order, long long limit)
+{
+	const char *ids = relmq__adopt_text(a, "SELECT %s AS id FROM %s AS ids WHERE %s ORDER BY %s LIMIT %lld",
+	    a->row_id->sql, a->table, condition, order, limit);
+	return relmq__adopt_text(a, "(%s) j\n  STRAIGHT_JOIN %s AS NEW FORCE INDEX (%s) ON %s = j.id",
+	    relmq__adopt_alias(a, ids, "ids"), a->table, a->row_id->index, a->row_id->sql);
+}
+
 int64_t relmq__adopt_count_if_allowed(relmq__adoption *a, const char *from)
 {
 	if (!relmq__adopt_ok(a))

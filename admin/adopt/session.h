@@ -36,6 +36,8 @@ const char *relmq__adopt_value(relmq__adoption *a, const char *fmt, ...) RELMQ__
 /** Count or find rows of the application's table that meet the condition. */
 int64_t relmq__adopt_count(relmq__adoption *a, const char *condition);
 bool relmq__adopt_has_row(relmq__adoption *a, const char *condition);
+/** A FROM clause for the first rows in `order` that meet the condition. */
+const char *relmq__adopt_in_order(relmq__adoption *a, const char *condition, const char *order, long long limit);
 /** Runs SELECT COUNT(*) with the FROM clause `from`. 0 if the table, or the right to it, is missing. */
 int64_t relmq__adopt_count_if_allowed(relmq__adoption *a, const char *from);
 /** Sleeps between two polls of a table: 200 ms, plus the time since `began_ms`, up to 10 s. */

@@ -5,6 +5,7 @@ list(APPEND relmq_admin_sources
     admin/adopt/print.c
     admin/adopt/questions.c
     admin/adopt/reading.c
+    admin/adopt/receivers.c
     admin/adopt/record.c
     admin/adopt/renamed.c
     admin/adopt/sent.c

@@ -24,7 +24,8 @@ enum {
 const char *relmq__trigger_name(relmq__adoption *a, relmq__trigger t)
 {
 	static const char *const kinds[RELMQ__TRIGGERS] = { "stage", "send", "change", "mark" };
-	const char *all = relmq__adopt_text(a, "%s%s%s%s", a->table, a->outbox, a->values, a->sets);
+	const char *all =
+	    relmq__adopt_text(a, "%s%s%s%s", a->table, a->outbox, a->values, relmq__adopt_if_ours(a, a->sets));
 	return relmq__adopt_text(a, "relmq_%s_%s", relmq__adopt_digest(a, all), kinds[t]);
 }
 
@@ -53,7 +54,8 @@ static const char *insert(relmq__adoption *a, const char *values, const char *st
 	return relmq__adopt_text(a,
 	    "INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS
 	    ", status, last_error, next_retry_at)\nSELECT\n  %s,\n  %s, %s\nFROM DUAL WHERE %s",
-	    a->beside_outbox ? "`message_outbox`" : a->outbox, values, state, due, is_original(a));
+	    a->beside_outbox ? "`message_outbox`" : a->outbox, values, state, due,
+	    relmq__adopt_if_ours(a, is_original(a)));
 }
 
 static const char *mark_body(relmq__adoption *a)
@@ -61,8 +63,8 @@ static const char *mark_body(relmq__adoption *a)
 	const char *body = "SET " INSERTED_AT " = CONCAT(NOW(6))";
 	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
 		if (c->sent_value != NULL)
-			body = relmq__adopt_text(a, "%s,\n  %s = IF(%s, %s, %s%s)", body, c->sql, is_original(a),
-			    c->sent_value, c->sql, c->number ? " + 0" : "");
+			body = relmq__adopt_text(a, "%s,\n  %s = IF(%s, %s, %s%s)", body, c->sql,
+			    relmq__adopt_if_ours(a, is_original(a)), c->sent_value, c->sql, c->number ? " + 0" : "");
 	return body;
 }
 

@@ -56,8 +56,8 @@ LAYERS = ["include", "common/base", "common/json", "common/settings", "common/ht
           "admin/audit", "admin/trace", "admin/saga", "admin/actions", "admin/alerts", "admin/status", "admin/page",
           "admin/serve", "admin/trying", "admin/recover",
           *(f"admin/adopt/{part}" for part in ("adopt", "session", "table", "expression", "mapping", "sent",
-                                               "questions", "record", "triggers", "renamed", "takeover", "reading",
-                                               "print")),
+                                               "receivers", "questions", "record", "triggers", "renamed", "takeover",
+                                               "reading", "print")),
           "admin/adopt", "admin/erase", "admin/remove", "admin/setup", "admin/init", "admin/usage", "admin",
           "examples", "tests"]
 # A program's parts are its own. These are the only headers of a program that another program may include.

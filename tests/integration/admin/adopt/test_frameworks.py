@@ -189,6 +189,29 @@ class Frameworks(Adopting):
                     {"payload": BODY, "headers": headers}, message_id="b", headers={"key": "7", "x-relmq-key": "7"})
         self.assertEqual(self.sql("SELECT published FROM message ORDER BY id"), "0\n1")
 
+    def test_namastack(self):
+        """namastack/namastack-outbox: outbox-tables.sql for MySQL, RabbitOutboxHandler.kt"""
+        self.create("outbox_record", "id VARCHAR(255) PRIMARY KEY, status VARCHAR(20) NOT NULL,"
+                    " record_key VARCHAR(255) NOT NULL, record_type VARCHAR(255) NOT NULL, payload LONGTEXT NOT NULL,"
+                    " context LONGTEXT, created_at TIMESTAMP NOT NULL, completed_at TIMESTAMP NULL,"
+                    " failure_count INT NOT NULL, failure_reason VARCHAR(1000), next_retry_at TIMESTAMP NOT NULL,"
+                    " partition_no INT NOT NULL, handler_id VARCHAR(1000) NOT NULL")
+        every_row = without(self.options, "only=")
+        self.assertIn("because handler_id has the name of a receiver", self.adopt(self.table, *every_row, status=1))
+
+        handler = ("io.namastack.outbox.rabbit.RabbitOutboxHandler#handle(java.lang.Object,"
+                   "io.namastack.outbox.handler.OutboxRecordMetadata)")
+        row = dict(status="NEW", record_key="k", record_type="shop.Paid", payload=BODY, created_at=PAST,
+                   next_retry_at=PAST, handler_id=handler)
+        self.insert(**row | dict(id="a", status="COMPLETED", completed_at=PAST))
+        self.insert(**row | dict(id="b", handler_id="shop.Mailer#on(shop.Paid)"))
+        self.assertIn(f"`--map only=\"handler_id = '{handler}'\"`", self.adopt(self.table, *every_row, status=1))
+
+        self.expect(dict(row, id="c"), "outbox-events", "k", BODY.encode(), message_id="c",
+                    content_type="application/json", headers={"__TypeId__": "shop.Paid", "x-relmq-key": "k"})
+        self.assertEqual(self.sql("SELECT id, status FROM outbox_record ORDER BY 1"),
+                         "a COMPLETED\nb NEW\nc COMPLETED")
+
     def test_spring_modulith(self):
         """spring-projects/spring-modulith: v2/schema-mysql.sql, RabbitEventExternalizerConfiguration.java"""
         self.create("EVENT_PUBLICATION", "ID VARCHAR(36) PRIMARY KEY, LISTENER_ID VARCHAR(512) NOT NULL,"
