@@ -464,6 +464,12 @@ int64_t relmq__seen_in_tiers(const relmq__seen_queue *q);
 /** Counts the queue's messages in all places, and appends a text such as "3 ready, 2 parked". */
 int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__buf *text);
 
+/* --- due.c ----------------------------------------------------------------------------------- */
+
+/** The messages that need a consumer now, in the broker and in the database; or RELMQ__UNCOUNTED. 0 while the queue is
+ *  paused by hand. */
+int64_t relmq__seen_due(const relmq__snapshot *s, const relmq__seen_queue *q);
+
 /* --- audit.c --------------------------------------------------------------------------------- */
 
 static inline bool relmq__is_consumed_here(const relmq__seen_queue *q)

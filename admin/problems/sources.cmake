@@ -3,6 +3,7 @@ list(APPEND relmq_admin_sources
     admin/problems/adoptions.c
     admin/problems/audit.c
     admin/problems/bottleneck.c
+    admin/problems/due.c
     admin/problems/durability.c
     admin/problems/failing.c
     admin/problems/findings.c

@@ -216,6 +216,22 @@ static void add_queues(writer *w, const relmq__snapshot *s)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_of_queue(s, &q[i]).parked);
 }
 
+/* The sum is for an autoscaler of relmq-consumer, so it leaves out the queues that another program consumes. */
+static void add_due(writer *w, const relmq__snapshot *s)
+{
+	int64_t sum = 0;
+	family(w, "queue_due_messages", "gauge", "Messages that need a consumer now, in the broker and the database.");
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		int64_t due = relmq__seen_due(s, q);
+		sample(w, LABELS("queue", q->name), due);
+		if (q->consumer != NULL && q->consumer->handler.kind != RELMQ__HANDLER_EMBEDDED)
+			sum = relmq__figures_add(sum, due);
+	}
+
+	family(w, "due_messages", "gauge", "The due messages of all queues that relmq-consumer takes.");
+	sample(w, NULL, sum);
+}
+
 static void add_states(const writer *w, const relmq__snapshot *s)
 {
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
@@ -408,6 +424,7 @@ void relmq__metrics_render(const relmq__view *view, relmq__buf *out)
 	add_tables(&w, view->snapshot);
 	add_relays(&w, &view->snapshot->relays);
 	add_queues(&w, view->snapshot);
+	add_due(&w, view->snapshot);
 	add_deferred(&w, view->snapshot);
 	add_partitions(&w, view->snapshot);
 	add_consumers(&w, view->snapshot);

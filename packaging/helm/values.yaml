@@ -31,6 +31,14 @@ relay:
 consumer:
   replicas: 2
 
+# Lets KEDA 2.14 or later scale the consumers by their due messages, up to consumer.replicas.
+autoscaling:
+  enabled: false
+  minReplicas: 0
+  messagesPerReplica: 100
+  pollingInterval: 10 # seconds; a message waits that long for the first consumer, and for its start
+  cooldownPeriod: 300 # seconds without a due message, before the last consumer stops
+
 # Alerts, metrics and the page.
 serve:
   replicas: 1

@@ -33,13 +33,22 @@ app.kubernetes.io/component: {{ last . }}
 {{- div (mul (regexFind "^[0-9]+" $timeout | atoi) $unit) 1000 | add 15 }}
 {{- end }}
 
+{{/* Not empty if the configuration has work for a consumer. */}}
+{{- define "relmq.consumes" -}}
+{{ if or (dig "consumer" "queues" list .Values.config) .Values.config.sagas }}yes{{ end }}
+{{- end }}
+
 {{/* serve answers only to the host names that it knows, so it gets those of its Service. */}}
 {{- define "relmq.config" -}}
 {{- $short := print (include "relmq.name" .) "-serve" }}
 {{- $long := print $short "." .Release.Namespace }}
 {{- $names := list $short $long (print $long ".svc") (print $long ".svc.cluster.local") }}
 {{- $serve := dict "names" (concat (dig "serve" "names" list .Values.config) $names) }}
-{{- mergeOverwrite (deepCopy .Values.config) (dict "serve" $serve) | toPrettyJson }}
+{{- $more := dict "serve" $serve }}
+{{- if and (.Values.autoscaling).enabled (not (.Values.autoscaling).minReplicas) }}
+{{- $_ := set $more "alerts" (dict "scaled_to_zero" true) }}
+{{- end }}
+{{- mergeOverwrite (deepCopy .Values.config) $more | toPrettyJson }}
 {{- end }}
 
 {{/* Takes the top context and the metadata. */}}

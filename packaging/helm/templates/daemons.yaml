@@ -28,7 +28,7 @@ pod:
 {{- include "relmq.inputs" (list . (dict "name" (include "relmq.name" .))) }}
 
 {{- $commands := dict "relay" "relmq-publisher" "serve" "relmq serve" "watch" "relmq-dlx watch" }}
-{{- if or (dig "consumer" "queues" list .Values.config) .Values.config.sagas }}
+{{- if include "relmq.consumes" . }}
 {{- $_ := set $commands "consumer" "relmq-consumer" }}
 {{- end }}
 {{- range $name, $command := $commands }}
@@ -42,7 +42,9 @@ metadata:
   name: {{ include "relmq.name" $ }}-{{ $name }}
   labels: {{- include "relmq.labels" (list $ $name) | nindent 4 }}
 spec:
+  {{- if not (and (eq $name "consumer") ($.Values.autoscaling).enabled) }} {{/* an upgrade would undo KEDA's choice */}}
   replicas: {{ $part.replicas }}
+  {{- end }}
   selector:
     matchLabels: {{- include "relmq.labels" (list $ $name) | nindent 6 }}
   template: {{- include "relmq.pod" (list $part (include "relmq.daemon" $part)) | nindent 4 }}

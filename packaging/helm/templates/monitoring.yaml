@@ -14,15 +14,18 @@ spec:
   ports: [{name: http, port: 9472, targetPort: http}]
   publishNotReadyAddresses: true # the page is needed most while a server is down
 
-{{- if .Values.monitoring.serviceMonitor }}
+{{- if or .Values.monitoring.serviceMonitor (.Values.autoscaling).enabled }}
 ---
-# serve takes any user name, but the operator reads it only from a Secret.
+# serve takes any user name, but the Prometheus Operator and KEDA read it only from a Secret.
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}-scrape
 data:
   user: {{ b64enc "prometheus" }}
+{{- end }}
+
+{{- if .Values.monitoring.serviceMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

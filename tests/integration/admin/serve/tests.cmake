@@ -1,6 +1,8 @@
 relmq_python_test(integration.serve_http test_http)
 relmq_python_test(integration.serve_guards test_guards.Guards)
 relmq_python_test(integration.serve_metrics test_metrics test_guards.OnTheStack SERVERS)
+relmq_python_test(integration.serve_scaling test_scaling SERVERS)
+relmq_python_test(integration.serve_scaling_chart test_scaling_chart LABELS needs:chart)
 relmq_python_test(integration.serve_services test_services.TwoServices test_services.Secret SERVERS)
 relmq_python_test(integration.serve_services_faults test_services.Faults test_services.BadAnswers SERVERS)
 add_test(NAME integration.serve_rules COMMAND promtool test rules rules.test.yml)

@@ -1,0 +1,182 @@
+"""The test plays an autoscaler: it runs a consumer only while the metric of due messages is above 0."""
+
+import http.server
+import signal
+import threading
+
+from tests.rig import ENV, SOON_S, Case, manage
+
+DUE = 'queue_due_messages{queue="work"}'
+DONE = "SELECT COUNT(*) FROM message_inbox WHERE state = 1"
+
+
+class Scaled(Case):
+    consumer = None
+
+    def begin(self, tier="1h", retry="ladder", **keys):
+        """The service gives the answer self.answer, as soon as self.gate is open."""
+        class Service(http.server.BaseHTTPRequestHandler):
+            def do_POST(request):
+                request.rfile.read(int(request.headers["Content-Length"]))
+                self.called.set()
+                self.gate.wait(SOON_S)
+                status, headers = self.answer
+                request.send_response_only(status)
+                for name, value in (headers | {"Content-Length": 0}).items():
+                    request.send_header(name, value)
+                request.end_headers()
+
+        self.answer, self.called, self.gate, self.written = (200, {}), threading.Event(), threading.Event(), 0
+        self.gate.set()
+        self.addCleanup(self.gate.set)
+        server = self.http_server(Service)
+        server.handle_error = lambda *_: None  # a killed consumer reads no answer
+        queue = {"queue": "work", "handler": {"kind": "http", "url": server.url}, "outage_limit": "0s"} | keys
+        self.configure(defaults="0.7", consumer={"report_interval": "100ms", "queues": [queue]},
+                       dlx={"queues": [{"queue": "work", "tiers": [tier], "retry": retry}]})
+        self.call("relmq", "setup")
+        self.start("relmq-publisher")
+        self.serve(cache="0s")
+        self.is_due(0)
+
+    def write(self, *keys):
+        for key in keys:
+            self.sql("INSERT INTO message_outbox (routing_key, business_key, payload) VALUES ('work', %s, '{}')", key)
+        self.written += len(keys)
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+
+    def is_due(self, count):
+        self.until(lambda: tuple(map(self.metrics().get, (DUE, "due_messages"))), (count, count))
+
+    def scale(self):
+        """Returns whether a consumer runs."""
+        due = self.metrics().get("due_messages")
+        if due != 0 and self.consumer is None:
+            self.consumer = self.start("relmq-consumer")
+            self.until_sql("SELECT COUNT(*) > 0 FROM relmq_consumer WHERE expires_at > NOW(6)", 1)
+        elif due == 0 and self.consumer is not None:
+            self.stop(self.consumer)
+            self.consumer = None
+        return self.consumer is not None
+
+    def scale_until(self, query, expected):
+        """Also waits until the consumer is gone again."""
+        self.until(lambda: (self.scale(), self.number(query)), (False, expected))
+
+    def all_get_done(self):
+        self.answer = 200, {}
+        self.scale_until(DONE, self.written)
+
+
+class Cases:
+    def test_a_retry_and_the_messages_behind_it(self):
+        self.begin()
+        self.answer = 500, {}
+        self.write("a", "a", "a")
+        self.is_due(3)
+        self.scale_until("SELECT COUNT(*) = 3 AND SUM(attempts) = 1 FROM message_deferred", 1)
+        self.is_due(0)
+
+        self.sql("UPDATE message_deferred SET next_attempt_at = NOW(6) WHERE attempts > 0")  # the hour has passed
+        self.is_due(1)
+        self.all_get_done()
+
+    def test_an_outage_keeps_a_consumer_unless_the_service_names_a_late_time(self):
+        self.begin(outage_limit="1d")
+        self.answer = 503, {}
+        self.write("a", "b", "c")
+        self.scale()
+        self.until_sql("SELECT COUNT(*) > 0 FROM message_deferred WHERE judged_at IS NOT NULL", 1)
+        self.stop(self.consumer)
+        self.consumer = None
+        self.is_due(3)
+
+        self.sql("UPDATE message_deferred SET next_attempt_at = NOW(6) + INTERVAL 1 HOUR")
+        self.is_due(3 - self.number("SELECT COUNT(*) FROM message_deferred"))
+        self.sql("UPDATE message_deferred SET next_attempt_at = NOW(6)")
+        self.all_get_done()
+
+    def test_an_open_call_also_after_a_kill(self):
+        self.begin(handler_timeout="10s")
+        self.gate.clear()
+        self.write("a")
+        self.scale()
+        self.until(self.called.is_set)
+        self.until(lambda: self.metrics().get('queue_ready_messages{queue="work"}'), 0)
+        self.is_due(1)
+
+        self.consumer.kill()
+        self.ends(self.consumer, -signal.SIGKILL)
+        self.consumer = None
+        self.is_due(1)
+        self.gate.set()
+        self.all_get_done()
+
+    def test_a_parked_message_that_holds_its_key_and_its_replay(self):
+        self.begin(on_park="hold_key")
+        self.answer = 400, {}
+        self.write("a", "a")
+        self.scale_until("SELECT COUNT(*) * (SELECT COUNT(*) FROM message_parked) FROM message_deferred", 2)
+        self.call("relmq", "parked", "replay", "--queue", "work", "--yes")
+        self.all_get_done()
+
+    def test_a_pause_by_hand(self):
+        self.begin()
+        self.call("relmq", "queue", "pause", "work")
+        self.write("a", "b")
+        self.is_due(0)
+        self.call("relmq", "queue", "resume", "work")
+        self.is_due(2)
+        self.all_get_done()
+
+    def test_no_sample_while_the_rows_cannot_be_counted(self):
+        self.begin()
+        self.sql("RENAME TABLE message_deferred TO away")
+        self.is_due(None)
+
+
+class WithBroker(Cases, Scaled):
+    def in_partitions(self):
+        return [self.metrics().get(f'partition_ready_messages{{queue="work",partition="{n}"}}', 0) for n in range(2)]
+
+    def test_partitions(self):
+        self.begin(partitions=2)
+        self.write(*"abcd")
+        self.all_get_done()
+        self.gate.clear()
+        self.called.clear()
+        self.write(*"abcd")
+        self.scale()
+        self.until(lambda: self.metrics().get('queue_ready_messages{queue="work"}'), 0)
+        self.until(lambda: self.called.is_set() and not any(self.in_partitions()))
+        self.until(lambda: self.metrics().get(DUE))  # all workers are in calls
+        self.consumer.kill()
+        self.until(lambda: sum(self.in_partitions()), 4)
+        self.is_due(4)
+
+    def test_a_retry_in_the_broker(self):
+        version = tuple(int(part) for part in manage("GET", "overview")["rabbitmq_version"].split(".")[:3])
+        self.configure(rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"})
+        self.begin("8s", "native" if version >= (4, 3, 3) else "ladder", on_retry="pass")
+        self.answer = 500, {}
+        self.write("a")
+        self.scale_until("SELECT COUNT(*) FROM message_failure", 1)
+        self.all_get_done()
+
+    def test_no_sample_without_the_broker(self):
+        self.begin()
+        self.configure(rabbitmq={"port": self.dead_port})
+        self.serve()
+        self.is_due(None)
+
+    def test_no_sample_without_the_queue(self):
+        self.begin()
+        manage("DELETE", f"queues/{self.name}/work")
+        self.is_due(None)
+
+
+class WithoutBroker(Cases, Scaled):
+    servers = ("mysql",)
+
+    def prepare(self):
+        self.without_broker()

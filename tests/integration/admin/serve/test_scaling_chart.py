@@ -1,0 +1,65 @@
+"""What the Helm chart makes for KEDA. No cluster is asked."""
+
+import json
+import unittest
+
+import yaml
+
+from tests.rig import SOURCE, run
+
+VALUES = {"common": {"image": "relmq"}, "secrets": {"RELMQ_SERVE_PASSWORD": "p"}, "consumer": {"replicas": 4},
+          "config": {"consumer": {"queues": [{"queue": "q"}]}, "alerts": {"after": "2m"}}}
+ON = {"autoscaling": {"enabled": True}}
+
+
+def helm(values, status=0):
+    # The first call fetches Helm, so only ctest limits the time.
+    return run(SOURCE / "tests/released/helm.sh", "template", "main", SOURCE / "packaging/helm", "--namespace", "shop",
+               "--values", "-", input=json.dumps(VALUES | values), timeout=None, status=status)
+
+
+def render(values):
+    return {(each["kind"], each["metadata"]["name"].removeprefix("main-relmq")): each
+            for each in yaml.safe_load_all(helm(values).stdout) if each}
+
+
+def config_of(objects):
+    return json.loads(objects["ConfigMap", ""]["data"]["relmq.json"])
+
+
+class Chart(unittest.TestCase):
+    def test_off_by_default(self):
+        for values in {}, {"autoscaling": None}:  # --reuse-values brings no defaults of a newer chart
+            objects = render(values)
+            self.assertFalse({"ScaledObject", "TriggerAuthentication"} & {kind for kind, _ in objects})
+            self.assertEqual(objects["Deployment", "-consumer"]["spec"]["replicas"], 4)
+            self.assertEqual(config_of(objects)["alerts"], {"after": "2m"})
+
+    def test_keda_scales_only_the_consumers_by_the_metric_of_serve(self):
+        objects = render(ON)
+        spec = objects["ScaledObject", "-consumer"]["spec"]
+        self.assertEqual((spec["scaleTargetRef"]["name"], spec["minReplicaCount"], spec["maxReplicaCount"],
+                          spec["fallback"]["replicas"]), ("main-relmq-consumer", 0, 4, 1))
+        self.assertEqual({name: each["spec"].get("replicas") for (kind, name), each in objects.items()
+                          if kind == "Deployment"}, {"-consumer": None, "-relay": 2, "-serve": 1})
+
+        trigger, = spec["triggers"]
+        port = objects["Service", "-serve"]["spec"]["ports"][0]["port"]
+        self.assertIn(trigger["metadata"]["url"],
+                      [f"http://{name}:{port}/metrics" for name in config_of(objects)["serve"]["names"]])
+        self.assertIn(f"| `{trigger['metadata']['valueLocation']}` |", (SOURCE / "monitoring/README.md").read_text())
+
+        self.assertEqual(trigger["authenticationRef"]["name"], "main-relmq-serve")
+        for secret in objects["TriggerAuthentication", "-serve"]["spec"]["secretTargetRef"]:
+            self.assertIn(secret["key"], objects["Secret", secret["name"].removeprefix("main-relmq")]["data"])
+
+    def test_idle_queues_need_no_consumer_only_with_a_minimum_of_zero(self):
+        self.assertEqual(config_of(render(ON))["alerts"], {"after": "2m", "scaled_to_zero": True})
+        self.assertEqual(config_of(render({"autoscaling": {"enabled": True, "minReplicas": 1}}))["alerts"],
+                         {"after": "2m"})
+
+    def test_mistakes_are_named(self):
+        for mistake, text in (({"serve": {"replicas": 0}}, "serve.replicas"), ({"config": {}}, "needs consumers"),
+                              ({"autoscaling": {"enabled": True, "minReplicas": 5}}, "minReplicas"),
+                              ({"autoscaling": {"maxReplicas": 5}}, "maxReplicas")):
+            self.assertIn(text, helm(ON | mistake, status=1).stderr)
