@@ -102,7 +102,7 @@ static void require_tls(MYSQL *mysql)
 }
 
 /* Makes MariaDB's library check the certificate's chain but not its name. The library has no such mode, so where the
- * following tricks do not work, the name stays checked. Before 3.4, an authority alone makes OpenSSL check the chain. */
+ * following tricks do not work, the name stays checked. Before 3.4, an authority alone has the chain checked. */
 static void accept_any_name(MYSQL *mysql)
 {
 	const char *library = "";
