@@ -1,8 +1,11 @@
-/* admin/shell.c - uses only options that the clients of MySQL and of MariaDB both have. */
+/* admin/shell.c - writes one command for the clients of both MySQL and MariaDB. An option that only one of them has
+ * begins with --loose-, so the other one warns and goes on. */
 #include "admin/shell.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+#include "settings/tls.h"
 
 static bool is_set(const char *value)
 {
@@ -33,6 +36,22 @@ static void add_program(relmq__buf *out, const relmq__mysql_settings *s)
 	}
 }
 
+/* Both clients would log in at a server without TLS. MariaDB's refuses that only if it checks the server's name. */
+static void add_tls(relmq__buf *out, const relmq__tls_settings *t)
+{
+	if (!t->verify)
+		relmq__buf_adds(out, " --loose-ssl-mode=REQUIRED");
+	else if (t->any_name)
+		relmq__buf_adds(out, " --loose-ssl-mode=VERIFY_CA");
+	else
+		relmq__buf_adds(out, " --loose-ssl-mode=VERIFY_IDENTITY --loose-ssl-verify-server-cert");
+
+	if (t->verify)
+		add(out, " --ssl-ca=", is_set(t->ca_file) ? t->ca_file : relmq__tls_system_file());
+	add(out, " --ssl-cert=", t->cert_file);
+	add(out, " --ssl-key=", t->key_file);
+}
+
 void relmq__shell_mysql(
     relmq__buf *out, const relmq__mysql_settings *s, const relmq__hosts *at, const char *options, const char *sql)
 {
@@ -49,11 +68,8 @@ void relmq__shell_mysql(
 		relmq__buf_addf(out, " --port=%lld", (long long) server.port);
 	}
 
-	if (s->tls.enabled) {
-		add(out, " --ssl-ca=", s->tls.ca_file);
-		add(out, " --ssl-cert=", s->tls.cert_file);
-		add(out, " --ssl-key=", s->tls.key_file);
-	}
+	if (s->tls.enabled)
+		add_tls(out, &s->tls);
 
 	add(out, " --user=", s->user);
 	add(out, " --database=", s->database);

@@ -1,5 +1,7 @@
 """TLS is required, and a proxy before the real database offers none. The proxy keeps each byte that it gets."""
 
+import json
+
 from tests.rig import ENV, Case, quick
 
 from ..interceptor import Interceptor, cut
@@ -77,6 +79,20 @@ class RequiredTls(Case):
         del self.config["mysql"]
         url = f"mysql://{ENV['RELMQ_MYSQL_USER']}@127.0.0.1:{self.proxy.port}/{self.name}?ssl-mode=REQUIRED"
         self.is_refused(env={"RELMQ_MYSQL_URL": url, "RELMQ_MYSQL_PORT": ""})
+
+    def test_a_proposed_command_requires_tls_too(self):
+        self.proxy.has_tls = True
+        self.without_broker()
+        self.configure(mysql={"host": "localhost", "tls": {"enabled": True, "ca_file": str(of_stack("ca.pem"))}})
+        self.call("relmq", "migrate")
+        self.sql("DROP TABLE message_inbox")
+        found = json.loads(self.capture("relmq", "status", "--problems", "--json", status=1).stdout)["problems"]
+        command, = (problem["command"] for problem in found if "mysql --no-defaults" in problem["command"])
+        self.assertIn("message_outbox", self.call("sh", "-c", command))
+
+        self.proxy.has_tls = False
+        self.assertIn("SSL is required", self.call("sh", "-c", command, status=1))
+        self.assertEqual(self.proxy.readable, b"")
 
     def test_running_programs_send_nothing_while_tls_is_gone(self):
         """They reconnect with a new password and have a former one. The handler's time-out needs a session for KILL."""
