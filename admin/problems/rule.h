@@ -163,6 +163,9 @@ relmq__rule_fn relmq__find_pause_ignored;
 bool relmq__seen_at_rest(const relmq__seen_queue *q);
 /** True: the rule would only find what a pause by hand is meant to do, so its answer is no. */
 bool relmq__pause_explains(const relmq__evaluation *e);
+/* rules_queues.c */
+/** True: an autoscaler may have stopped the consumers of the queue, because no message is due. */
+bool relmq__needs_no_consumer(const relmq__evaluation *e);
 /* audit.c */
 relmq__rule_fn relmq__find_messages_missing, relmq__find_audit_stalled;
 /* rules_unknown.c */

@@ -33,7 +33,7 @@ void relmq__find_partition_no_consumer(relmq__evaluation *e)
 	const relmq__seen_queue *q = e->queue;
 	const relmq__broker_queue *first = NULL;
 	unsigned count = 0;
-	if (!knows_layout(e))
+	if (!knows_layout(e) || relmq__needs_no_consumer(e))
 		return;
 
 	for (unsigned i = 0; i < q->partition_count; i++) {

@@ -88,6 +88,11 @@ void relmq__find_queue_no_leader(relmq__evaluation *e)
 	}
 }
 
+bool relmq__needs_no_consumer(const relmq__evaluation *e)
+{
+	return e->limits->scaled_to_zero && relmq__seen_due(e->snapshot, e->queue) == 0;
+}
+
 void relmq__find_no_consumer(relmq__evaluation *e)
 {
 	const relmq__broker_queue *q = &e->queue->work;
@@ -102,6 +107,8 @@ void relmq__find_no_consumer(relmq__evaluation *e)
 		return; /* a process that starts during a resize subscribes afterwards; see resize-stuck */
 	if (report != NULL && relmq__consumer_with(e, true) != NULL)
 		return; /* that consumer serves message_deferred; for messages in RabbitMQ, see broker-differs */
+	if (relmq__needs_no_consumer(e))
+		return;
 
 	bool is_embedded = e->queue->consumer != NULL && e->queue->consumer->handler.kind == RELMQ__HANDLER_EMBEDDED;
 	if (is_embedded) /* relmq does not know the command that starts the service */

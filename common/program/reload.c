@@ -55,6 +55,7 @@ static void copy_thresholds(relmq__alerts_settings *to, const relmq__alerts_sett
 	to->latency_percent = from->latency_percent;
 	to->growing_rises = from->growing_rises;
 	to->growing_messages = from->growing_messages;
+	to->scaled_to_zero = from->scaled_to_zero;
 }
 
 void relmq__reload_thresholds(relmq__alerts_settings *alerts)

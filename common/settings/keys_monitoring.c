@@ -76,6 +76,10 @@ const relmq__config_key relmq__alerts_keys[] = {
 	    .help = "queue-growing: how many times in a row the count must have risen" },
 	{ "growing_messages", INT(alerts_settings, growing_messages), .fallback = "1000", .min = 0, .max = 1000000000,
 	    .help = "queue-growing: the number of ready messages must exceed this" },
+	{ "scaled_to_zero", BOOL(alerts_settings, scaled_to_zero), .fallback = "false",
+	    .help =
+	        "no-consumer, partition-no-consumer: an autoscaler stops idle consumers, so these are problems only "
+	        "while messages are due" },
 	{ .key = NULL },
 };
 

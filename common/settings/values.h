@@ -301,6 +301,7 @@ typedef struct relmq__alerts_settings {
 	int64_t latency_ms, latency_messages, latency_percent;
 	int64_t growing_interval_ms, growing_rises, growing_messages;
 	int64_t parked_messages;
+	bool scaled_to_zero;
 } relmq__alerts_settings;
 
 typedef struct relmq__serve_settings {

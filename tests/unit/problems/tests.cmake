@@ -2,7 +2,8 @@
 set(rule_sources ${relmq_admin_sources})
 list(FILTER rule_sources INCLUDE REGEX "^admin/problems/rule")
 list(APPEND rule_sources admin/problems/actions.c admin/problems/adoptions.c admin/problems/audit.c
-    admin/problems/bottleneck.c admin/problems/failing.c admin/problems/versions.c admin/audit/watermark.c
+    admin/problems/bottleneck.c admin/problems/due.c admin/problems/failing.c admin/problems/versions.c
+    admin/audit/watermark.c
     admin/problems/findings.c admin/problems/inspect_checks.c admin/problems/no_route.c admin/problems/progress.c
     admin/problems/snapshot.c admin/problems/undelivered.c admin/pause/pause.c admin/lookup/sagas.c admin/shell.c
     admin/verify/broker.c admin/verify/flaw.c)

@@ -1,6 +1,7 @@
 """The test plays an autoscaler: it runs a consumer only while the metric of due messages is above 0."""
 
 import http.server
+import json
 import signal
 import threading
 
@@ -69,6 +70,18 @@ class Scaled(Case):
 
 
 class Cases:
+    def test_no_consumer_is_a_problem_only_while_messages_are_due(self):
+        def problems():
+            return [each["name"] for each in json.loads(self.get("/health").text)["problems"]]
+
+        self.configure(alerts={"scaled_to_zero": True})
+        self.begin(**{"partitions": 2} if "rabbitmq" in self.servers else {})
+        self.write("a")
+        self.until(problems, ["no-consumer"])
+        self.all_get_done()
+        self.until(problems, [])
+        self.assertEqual(self.metrics()["standstill"], 0)
+
     def test_a_retry_and_the_messages_behind_it(self):
         self.begin()
         self.answer = 500, {}
