@@ -10,6 +10,7 @@
 #include "admin/adopt/sent.h"
 #include "admin/adopt/session.h"
 #include "admin/adopt/table.h"
+#include "base/shipped.h"
 
 #define STATE_WORDS "status state phase stage"
 #define SENT_WORDS                                                                \
@@ -138,8 +139,9 @@ void relmq__adopt_refuse_frameworks(relmq__adoption *a)
 		if (doubtful)
 			(adopted ? relmq__adopt_say : relmq__adopt_refuse)(a,
 			    "%s%s looks like a table of %s, which sends other messages than this mapping would: take the "
-			    "options in examples/adoption/README.md, or give your own --map for %s",
-			    adopted ? "-- warning: " : "", a->name, known[i].name, relmq__role_name(known[i].role));
+			    "options in %s, or give your own --map for %s",
+			    adopted ? "-- warning: " : "", a->name, known[i].name,
+			    relmq__shipped("examples/adoption/README.md").path, relmq__role_name(known[i].role));
 	}
 }
 
@@ -182,8 +184,9 @@ void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a)
 	if (*columns != '\0')
 		relmq__adopt_refuse(a,
 		    "%s may say in %s that a row is sent, failed or not yet due%s%s; see what the old job does with "
-		    "each, and docs/guides/ADOPTING.md#check-the-mapping",
-		    a->name, columns, options, unknown);
+		    "each, and %s",
+		    a->name, columns, options, unknown,
+		    relmq__shipped("docs/guides/ADOPTING.md#check-the-mapping").path);
 
 	ask_without_sent_column(a);
 }
