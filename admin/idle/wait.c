@@ -106,6 +106,7 @@ static relmq_code open_servers(relmq__idle *idle)
 
 	code = relmq__db_runf(
 	    &r->db, NULL, &r->err, "DO IF(IS_FREE_LOCK(" RELMQ__IDLE_LOCK "), GET_LOCK(" RELMQ__IDLE_LOCK ", 0), 0)");
+	relmq__conn_renew_or_close(&r->conn);
 	if (code == RELMQ_OK && r->conn.state == NULL)
 		code = relmq__conn_open_idle(&r->conn, &idle->settings->rabbitmq, "relmq until-idle", &r->err);
 	return code;

@@ -137,8 +137,7 @@ static int64_t count_subscribers(job *j)
 	if (j->settings->broker == RELMQ__BROKER_NONE)
 		return 0;
 
-	if (relmq__conn_is_outdated(&j->conn))
-		relmq__conn_close(&j->conn, true);
+	relmq__conn_renew_or_close(&j->conn);
 	relmq_code code = j->conn.state != NULL
 	    ? RELMQ_OK
 	    : relmq__conn_open_idle(&j->conn, &j->settings->rabbitmq, "relmq queue pause", &j->err);

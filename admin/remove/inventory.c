@@ -267,6 +267,7 @@ relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *inventory)
 		    row->vhost);
 
 	relmq_code code = count_rows(r, inventory);
+	relmq__conn_renew_or_close(&r->conn);
 	if (code == RELMQ_OK && r->conn.state == NULL)
 		code = relmq__conn_open_idle(&r->conn, &r->settings->rabbitmq, "relmq removal", &r->err);
 	if (code == RELMQ_OK)

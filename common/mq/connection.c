@@ -16,7 +16,6 @@
 #include "base/loops.h"
 #include "base/redact.h"
 #include "mq/fields.h"
-#include "mq/tls.h"
 #include "settings/login.h"
 
 enum { LOGIN_BYTES = 1024 }; /* more than the login's frame takes without the password */
@@ -126,7 +125,9 @@ int relmq__conn_fd(const relmq__conn *c)
 
 bool relmq__conn_has_buffered(const relmq__conn *c)
 {
-	return amqp_frames_enqueued(c->state) || amqp_data_in_buffer(c->state);
+	if (amqp_frames_enqueued(c->state) || amqp_data_in_buffer(c->state))
+		return true;
+	return c->settings->tls.enabled && relmq__conn_fd(c) >= 0 && relmq__tls_has_input(&c->tls);
 }
 
 void relmq__conn_cork(const relmq__conn *c, bool on)
@@ -198,7 +199,7 @@ relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err)
 static relmq_code fail_connect(const relmq__conn *c, int status, relmq_error *err)
 {
 	char at[96];
-	const char *why = c->settings->tls.enabled ? relmq__tls_reason(status, c->tls_verdict) : NULL;
+	const char *why = c->settings->tls.enabled ? relmq__tls_reason(status, c->tls.verdict) : NULL;
 	if (why == NULL && status == AMQP_STATUS_SOCKET_ERROR) /* rabbitmq-c loses the cause */
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, status,
 		    "%s: cannot connect: refused or unreachable; does a broker listen there?",
@@ -217,8 +218,8 @@ static relmq_code connect_socket(relmq__conn *c, relmq_error *err)
 
 	if (s->tls.enabled) {
 		bool renamed = s->server_name != NULL && s->server_name[0] != '\0';
-		if (relmq__tls_socket(
-		        c->state, &s->tls, renamed ? s->server_name : c->hosts.name, &c->tls_verdict, err) == NULL)
+		if (relmq__tls_socket(c->state, &s->tls, renamed ? s->server_name : c->hosts.name, &c->tls, err) ==
+		    NULL)
 			return RELMQ_EBROKER;
 	} else if (amqp_tcp_socket_new(c->state) == NULL) {
 		return relmq__fail_nomem(err);
@@ -314,7 +315,7 @@ static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_ba
 	relmq__login as;
 	relmq__hosts picked = c->hosts;
 
-	uint64_t version = relmq__conn_read_files(c);
+	uint64_t version = relmq__conn_read_files(c, &c->login.tls_version);
 	relmq__login_rabbitmq(&as, c->settings);
 	relmq_code code = open_as(c, name, &as, &why);
 
@@ -330,8 +331,11 @@ static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_ba
 	c->login.version = as.is_older ? 0 : version;
 	c->login.better = 0;
 	c->login.token = relmq__token_validity(as.password);
-	if (code == RELMQ_OK)
+	c->login.token_user = relmq__token_user(as.password);
+	if (code == RELMQ_OK) {
+		c->login.frame_max = (size_t) amqp_get_frame_max(c->state);
 		relmq__login_note_success(&as);
+	}
 	relmq__login_end(&as);
 
 	if (code != RELMQ_OK && err != NULL) {
@@ -418,23 +422,37 @@ static bool is_method(const amqp_frame_t *f, amqp_channel_t channel, amqp_method
 	return f->frame_type == AMQP_FRAME_METHOD && f->channel == channel && f->payload.method.id == method;
 }
 
-/* Each frame renews the time-out. Their number has a bound, because no delivery is acked meanwhile. */
-relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err)
+/* rabbitmq-c closes the socket after some time-outs, and then frees its TLS session too. */
+int relmq__conn_read_frame(relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms)
 {
-	const amqp_channel_t channel = call->method == AMQP_CONNECTION_CLOSE_METHOD ? 0 : RELMQ__CHANNEL;
+	struct timeval wait = to_timeval(wait_ms);
+	int status;
 
-	relmq__conn_begin(c);
-	int rc = amqp_send_method(c->state, channel, call->method, call->arguments);
+	relmq__conn_begin(c); /* the read may send, and sends have no bound */
+	if (relmq__update_is_under_way(&c->update) && relmq__conn_fd(c) >= 0)
+		status = relmq__update_read_frame(c, frame, wait_ms);
+	else
+		status = amqp_simple_wait_frame_noblock(c->state, frame, &wait);
 	relmq__conn_end(c);
+	return status;
+}
 
-	while (rc == AMQP_STATUS_OK) {
+static amqp_channel_t channel_of(amqp_method_number_t method)
+{
+	return method >> 16 == AMQP_CONNECTION_CLOSE_METHOD >> 16 ? 0 : RELMQ__CHANNEL;
+}
+
+/* Each frame renews the time-out. Their number has a bound, because no delivery is acked meanwhile. */
+relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, relmq_error *err)
+{
+	const amqp_channel_t channel = channel_of(call->answer);
+
+	for (;;) {
 		amqp_frame_t f;
 		amqp_maybe_release_buffers(c->state);
-		relmq__conn_begin(c);
-		rc = amqp_simple_wait_frame_noblock(c->state, &f, amqp_get_rpc_timeout(c->state));
-		relmq__conn_end(c);
+		int rc = relmq__conn_read_frame(c, &f, c->settings->connect_timeout_ms);
 		if (rc != AMQP_STATUS_OK)
-			break;
+			return relmq__conn_fail_status(c, rc, call->doing, err);
 
 		if (is_method(&f, channel, call->answer))
 			return RELMQ_OK;
@@ -449,8 +467,17 @@ relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relm
 		if (code != RELMQ_OK)
 			return code;
 	}
+}
 
-	return relmq__conn_fail_status(c, rc, call->doing, err);
+relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err)
+{
+	relmq__conn_begin(c);
+	int rc = amqp_send_method(c->state, channel_of(call->method), call->method, call->arguments);
+	relmq__conn_end(c);
+
+	if (rc != AMQP_STATUS_OK)
+		return relmq__conn_fail_status(c, rc, call->doing, err);
+	return relmq__conn_await(c, call, err);
 }
 
 static void send_close(relmq__conn *c)
@@ -470,10 +497,13 @@ void relmq__conn_close(relmq__conn *c, bool graceful)
 	if (c->state == NULL)
 		return;
 
+	if (c->update.request.len > 0) /* the request must not follow connection.close */
+		relmq__update_end(&c->update);
 	if (graceful)
 		send_close(c);
 	else
 		relmq__hosts_leave(&c->hosts);
+	relmq__update_end(&c->update);
 
 	if (c->watched)
 		relmq__watch_remove(&c->watch);

@@ -10,6 +10,8 @@
 #include <relmq/error.h>
 
 #include "mq/amqp.h"
+#include "mq/secret_update.h"
+#include "mq/tls.h"
 #include "mq/watchdog.h"
 #include "settings/expiry.h"
 #include "settings/hosts.h"
@@ -24,16 +26,20 @@ typedef struct relmq__conn {
 	const relmq__rabbitmq_settings *settings;
 	relmq__hosts hosts; /* zero at first; kept from one opening to the next */
 	relmq__watch watch;
+	relmq__tls_session tls;
+	relmq__secret_update update;
 	bool watched;
 	bool may_idle;       /* agrees on no heartbeats */
-	int tls_verdict;     /* OpenSSL's X509_V_ERR code for a refused certificate, or 0 */
 	uint64_t generation; /* raised at every opening of the channel */
 	struct {             /* see renewal.c */
 		relmq__file_version files[RELMQ__LOGIN_FILES];
-		uint64_t version; /* of the files with which the connection has logged in; 0: an older password */
-		uint64_t better;  /* another version, which the broker accepts; 0: none */
+		uint64_t version;     /* of the files that the connection uses; 0: an older password */
+		uint64_t tls_version; /* of the TLS files among them */
+		uint64_t better;      /* another version, which the broker accepts; 0: none */
 		int64_t look_at_ms;
 		relmq__validity token;
+		uint64_t token_user; /* relmq__token_user() */
+		size_t frame_max;    /* as agreed with the broker */
 	} login;
 } relmq__conn;
 
@@ -62,14 +68,26 @@ unsigned relmq__conn_version(const relmq__conn *c);
  *  connection counts as lost. Idempotent. */
 void relmq__conn_close(relmq__conn *c, bool graceful);
 
-/** For the owner of a lasting connection, at any time. True: the password or a TLS file is new, so the owner should
- *  close the connection soon, and open it again. After a change, this first tests the files with a login of its own,
- *  and then blocks like relmq__conn_open(): files that do not work must end no working connection. */
-bool relmq__conn_is_outdated(relmq__conn *c);
+typedef relmq_code relmq__frame_fn(void *arg, const amqp_frame_t *frame, relmq_error *err);
+
+/** The owner of a lasting connection calls this often, or one of the next two functions. Gives the connection a new
+ *  token of its user, and waits for the broker's answer; `on_frame` is as in relmq__method_call. Other new credentials
+ *  make the connection outdated. After a change of a file, this first tests the files with a login of its own, and then
+ *  blocks like relmq__conn_open(): files that do not work must end no working connection.
+ *  RELMQ_EBROKER: the connection is lost, close it. */
+RELMQ_CHECK relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq_error *err);
+/** For a connection that only asks: closes it if it is outdated or lost. The owner then opens it again. */
+void relmq__conn_renew_or_close(relmq__conn *c);
+/** For a connection that publishes, which a broker with an alarm does not answer: only begins the update
+ *  (mq/secret_update.h). Without `may_update`, a new token too makes the connection outdated. */
+void relmq__conn_follow_files(relmq__conn *c, bool may_update);
+/** Whether those functions have found credentials that need a new connection: a password, a TLS file, or the token of
+ *  another user. The owner should close the connection soon, and open it again. */
+bool relmq__conn_is_outdated(const relmq__conn *c);
 /** Whether the broker may by now refuse whatever needs a right, because the login's token has expired. */
 bool relmq__conn_token_has_expired(const relmq__conn *c);
 /** For renewal.c and connection.c: the version of the files as they are now; and that login. */
-uint64_t relmq__conn_read_files(relmq__conn *c);
+uint64_t relmq__conn_read_files(relmq__conn *c, uint64_t *tls_version);
 RELMQ_CHECK relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq_error *err);
 
 int relmq__conn_fd(const relmq__conn *c); /* -1 while closed */
@@ -107,8 +125,6 @@ bool relmq__reply_closed_channel(amqp_rpc_reply_t reply);
 /** `bytes` as printable text for a message: cut to `size`, NUL-terminated; returns `out`. */
 const char *relmq__bytes_text(amqp_bytes_t bytes, char *out, size_t size);
 
-typedef relmq_code relmq__frame_fn(void *arg, const amqp_frame_t *frame, relmq_error *err);
-
 typedef struct relmq__method_call {
 	const char *doing; /* for an error's text */
 	amqp_method_number_t method, answer;
@@ -120,5 +136,9 @@ typedef struct relmq__method_call {
 /** Sends a method, and waits for its answer. A connection that has a consumer must use this function: rabbitmq-c's own
  *  calls keep all deliveries in memory that come before the answer, which can be the whole prefetch. */
 RELMQ_CHECK relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
+/** The second half of relmq__conn_call(): waits for `answer`. */
+RELMQ_CHECK relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
+/** Reads the next frame, and sends heartbeats that are due. Returns a status of rabbitmq-c. */
+int relmq__conn_read_frame(relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms);
 
 #endif

@@ -238,11 +238,7 @@ relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq_error *e
 
 	for (unsigned n = 1; n <= budget && code == RELMQ_OK; n++) {
 		amqp_frame_t frame;
-		struct timeval now = { 0, 0 };
-		relmq__conn_begin(d->conn); /* the read may send a heartbeat, and sends have no bound */
-		int rc = amqp_simple_wait_frame_noblock(state, &frame, &now);
-		relmq__conn_end(d->conn);
-
+		int rc = relmq__conn_read_frame(d->conn, &frame, 0);
 		if (rc == AMQP_STATUS_TIMEOUT)
 			break;
 		if (rc != AMQP_STATUS_OK)
@@ -263,4 +259,9 @@ relmq_code relmq__dispatch_call(relmq__dispatcher *d, relmq__method_call call, r
 	call.on_frame = on_frame;
 	call.arg = d;
 	return relmq__conn_call(d->conn, &call, err);
+}
+
+relmq_code relmq__dispatch_renew(relmq__dispatcher *d, relmq_error *err)
+{
+	return relmq__conn_renew(d->conn, on_frame, d, err);
 }

@@ -51,5 +51,7 @@ void relmq__dispatcher_reset(relmq__dispatcher *d);
 RELMQ_CHECK relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq_error *err);
 /** Like relmq__conn_call(). The frames that come before the answer become events, as in relmq__dispatch(). */
 RELMQ_CHECK relmq_code relmq__dispatch_call(relmq__dispatcher *d, relmq__method_call call, relmq_error *err);
+/** Like relmq__conn_renew(), with events as above. */
+RELMQ_CHECK relmq_code relmq__dispatch_renew(relmq__dispatcher *d, relmq_error *err);
 
 #endif

@@ -146,7 +146,7 @@ static int send_burst(relmq__burst *b, relmq__conn *conn)
 	return sent == len ? AMQP_STATUS_OK : AMQP_STATUS_SOCKET_ERROR;
 }
 
-/* With TLS no burst can be written, because rabbitmq-c keeps its TLS session private. A cork at least fills packets. */
+/* With TLS no burst can be written, because a burst goes straight to the socket. A cork at least fills packets. */
 void relmq__output_gather(relmq__output *o, const relmq__conn *conn, relmq__burst *burst)
 {
 	burst->len = 0;

@@ -1,8 +1,8 @@
-/* mq/renewal.c - tells when a connection should be replaced, because its password or TLS files are new.
+/* mq/renewal.c - makes a lasting connection follow its password and TLS files.
  *
- * When a connection's token has expired, RabbitMQ 4.3 closes it, and older brokers refuse what it asks for. AMQP's
- * connection.update-secret would avoid a new connection, but rabbitmq-c 0.15 and older cannot read its answer, and it
- * renews no certificate. */
+ * When a connection's token has expired, RabbitMQ from 4.2.6 on closes it, and older brokers refuse what it asks for.
+ * So a new token of the same user goes to the open connection. All other credentials need a new connection: the broker
+ * ignores a password in connection.update-secret, and closes the connection over a token that it refuses. */
 #include <pthread.h>
 #include <string.h>
 
@@ -12,14 +12,17 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "mq/connection.h"
+#include "settings/config.h"
+#include "settings/login.h"
 
 enum {
 	LOOK_MS = 250,      /* between two looks at a connection's files */
 	ACCEPTED_MS = 2000, /* how long a good login counts for other connections */
 	RETRY_FIRST_MS = 1000,
 	RETRY_MAX_MS = 30000,
-	SLOW_FACTOR = 10, /* a failed login is followed by a pause of this multiple of its time */
-	SKEW_S = 2,       /* the broker's clock may be so far ahead */
+	SLOW_FACTOR = 10,      /* a failed login is followed by a pause of this multiple of its time */
+	SKEW_S = 2,            /* the broker's clock may be so far ahead */
+	UPDATES_SINCE = 30800, /* the first RabbitMQ with connection.update-secret */
 	TRIALS = 16
 };
 
@@ -37,7 +40,7 @@ static const char fallback_key[] = "rabbitmq";
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static trial trials[TRIALS];
 
-uint64_t relmq__conn_read_files(relmq__conn *c)
+uint64_t relmq__conn_read_files(relmq__conn *c, uint64_t *tls_version)
 {
 	char joined[PATH_MAX];
 	const relmq__rabbitmq_settings *s = c->settings;
@@ -51,6 +54,7 @@ uint64_t relmq__conn_read_files(relmq__conn *c)
 	}
 
 	c->login.look_at_ms = relmq__now_ms() + LOOK_MS;
+	*tls_version = relmq__hash(parts + 1, sizeof(parts) - sizeof(parts[0]));
 	return relmq__hash(parts, sizeof(parts));
 }
 
@@ -106,21 +110,84 @@ static bool is_accepted(const relmq__conn *c, uint64_t version)
 	return t.accepted;
 }
 
-bool relmq__conn_is_outdated(relmq__conn *c)
+/* Begins to give the connection the token of the files' accepted version, if that needs no new connection. */
+static void update_token(relmq__conn *c)
 {
-	if (c->state == NULL)
-		return false;
+	relmq__login as;
+	uint64_t tls_version;
+	if (c->login.token.until_s == 0 || relmq__conn_version(c) < UPDATES_SINCE)
+		return;
 
-	if (relmq__now_ms() >= c->login.look_at_ms) {
-		uint64_t version = relmq__conn_read_files(c);
-		if (version == c->login.version) { /* also if the former files were put back */
-			c->login.better = 0;
-			relmq__fallback_end(RELMQ__FALLBACK_FORMER_PASSWORD, fallback_key);
-		} else if (version != c->login.better) {
-			c->login.better = is_accepted(c, version) ? version : 0;
-		}
+	relmq__login_rabbitmq(&as, c->settings);
+	char *token = strdup(as.password);
+	relmq__login_end(&as);
+
+	/* A token that was written after the trial is not tested yet. */
+	if (token == NULL || relmq__conn_read_files(c, &tls_version) != c->login.better) {
+		c->login.better = 0;
+		relmq__secret_free(token);
+		return;
 	}
-	return c->login.better != 0;
+
+	(void) relmq__config_trim(token);
+	bool fits = relmq__token_validity(token).until_s != 0 && relmq__token_user(token) == c->login.token_user;
+	bool has_begun = fits && relmq__update_begin(c, token);
+	relmq__secret_free(token);
+
+	/* With new TLS files the connection stays outdated, and takes new tokens until its owner can replace it. */
+	if (has_begun && tls_version == c->login.tls_version) {
+		c->login.version = c->login.better;
+		c->login.better = 0;
+	}
+}
+
+void relmq__conn_follow_files(relmq__conn *c, bool may_update)
+{
+	uint64_t tls_version;
+	if (c->state == NULL || relmq__update_is_under_way(&c->update) || relmq__now_ms() < c->login.look_at_ms)
+		return;
+
+	uint64_t version = relmq__conn_read_files(c, &tls_version);
+	if (version == c->login.version) { /* also if the former files were put back */
+		c->login.better = 0;
+		relmq__fallback_end(RELMQ__FALLBACK_FORMER_PASSWORD, fallback_key);
+		return;
+	}
+	if (version == c->login.better)
+		return;
+
+	c->login.better = is_accepted(c, version) ? version : 0;
+	if (c->login.better != 0 && may_update)
+		update_token(c);
+}
+
+relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq_error *err)
+{
+	relmq__conn_follow_files(c, true);
+	if (!relmq__update_is_under_way(&c->update))
+		return RELMQ_OK;
+
+	const relmq__method_call call = {
+		.doing = "renew the token", .answer = RELMQ__UPDATE_SECRET_OK, .on_frame = on_frame, .arg = arg
+	};
+	return relmq__conn_await(c, &call, err);
+}
+
+void relmq__conn_renew_or_close(relmq__conn *c)
+{
+	relmq_error err;
+
+	if (relmq__conn_renew(c, NULL, NULL, &err) != RELMQ_OK) {
+		LOG_WARN("rabbitmq", "%s; connecting again", err.text);
+		relmq__conn_close(c, false);
+	} else if (relmq__conn_is_outdated(c)) {
+		relmq__conn_close(c, true);
+	}
+}
+
+bool relmq__conn_is_outdated(const relmq__conn *c)
+{
+	return c->state != NULL && c->login.better != 0;
 }
 
 bool relmq__conn_token_has_expired(const relmq__conn *c)

@@ -448,15 +448,33 @@ static relmq_code reopen_channel(relmq__sender *s, relmq_error *err)
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
 		    "rabbitmq %.80s closed the channel: %d %s", s->conn.hosts.text, s->closed_code, s->closed_text);
 
-	if (relmq__output_busy(&s->output)) /* the broker would accept only the rest of the message, no channel.open */
+	/* After half a message, the broker would accept no channel.open. And rabbitmq-c, which opens the channel, must not
+	 * read during an update of the token. */
+	if (relmq__output_busy(&s->output) || relmq__update_is_under_way(&s->conn.update))
 		return replace_connection(s, err);
 
 	relmq_code code = relmq__conn_reopen_channel(&s->conn, err);
 	return code == RELMQ_OK ? start_confirms(s, err) : code;
 }
 
+/* True: the connection must be replaced. An expired token is not updated: a 403 for a message that was sent with it
+ * could come after the broker's answer, and would then be blamed on the message. */
+static bool follow_credentials(relmq__sender *s)
+{
+	relmq__conn *c = &s->conn;
+	relmq__conn_follow_files(c, !relmq__conn_token_has_expired(c));
+	if (!relmq__update_is_under_way(&c->update))
+		return relmq__conn_is_outdated(c);
+
+	int64_t asked_ms = c->update.began_ms > s->clock_from_ms ? c->update.began_ms : s->clock_from_ms;
+	return relmq__now_ms() - asked_ms > c->settings->connect_timeout_ms;
+}
+
 relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err)
 {
+	if (s->conn.update.request.len > 0) /* the read sends that request, which uses up room in the socket */
+		s->output.room = 0;
+
 	relmq_code code = note_break(s, relmq__dispatch(&s->dispatcher, PUMP_BUDGET, err), err);
 	if (s->channel_dead && (code == RELMQ_OK || relmq__output_busy(&s->output)))
 		code = reopen_channel(s, err);
@@ -468,7 +486,7 @@ relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err)
 
 	s->is_outdated = false;
 	if (code == RELMQ_OK && !s->blocked)
-		s->is_outdated = relmq__conn_is_outdated(&s->conn);
+		s->is_outdated = follow_credentials(s);
 
 	/* A connection with new credentials takes over only when no outcome would be lost with the old one. */
 	if (s->is_outdated && s->window.count == 0)

@@ -11,6 +11,7 @@ list(APPEND relmq_library_sources
     common/mq/output.c
     common/mq/priority.c
     common/mq/renewal.c
+    common/mq/secret_update.c
     common/mq/sender.c
     common/mq/sender_overdue.c
     common/mq/table.c

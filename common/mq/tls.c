@@ -27,9 +27,9 @@ static int no_passphrase(char *buf, int size, int writing, void *arg)
 static int on_verify(int ok, X509_STORE_CTX *store)
 {
 	SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
-	int *verdict = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
-	if (!ok && *verdict == 0)
-		*verdict = X509_STORE_CTX_get_error(store);
+	relmq__tls_session *session = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+	if (!ok && session->verdict == 0)
+		session->verdict = X509_STORE_CTX_get_error(store);
 	return ok;
 }
 
@@ -43,13 +43,16 @@ static int on_verify_any_name(int ok, X509_STORE_CTX *store)
 }
 
 /* Sets the server name (SNI) to the name that the certificate must have. rabbitmq-c sets the host to which it connects,
- * which may differ. */
+ * which may differ. Also notes the session, which no function of rabbitmq-c returns. */
 static void on_progress(const SSL *ssl, int where, int result)
 {
 	char *name = X509_VERIFY_PARAM_get0_host(SSL_CTX_get0_param(SSL_get_SSL_CTX(ssl)), 0);
+	relmq__tls_session *session = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
 	(void) result;
+
+	session->ssl = (SSL *) ssl;
 	if ((where & SSL_CB_HANDSHAKE_START) != 0 && name != NULL)
-		(void) SSL_set_tlsext_host_name((SSL *) ssl, name);
+		(void) SSL_set_tlsext_host_name(session->ssl, name);
 }
 
 static relmq_code fail_file(const char *key, const char *path, const char *host, relmq_error *err)
@@ -85,8 +88,8 @@ static bool expect_host(SSL_CTX *ctx, const char *host)
 	return X509_VERIFY_PARAM_set1_ip_asc(param, host) == 1 || X509_VERIFY_PARAM_set1_host(param, host, 0) == 1;
 }
 
-amqp_socket_t *relmq__tls_socket(
-    amqp_connection_state_t state, const relmq__tls_settings *s, const char *host, int *verdict, relmq_error *err)
+amqp_socket_t *relmq__tls_socket(amqp_connection_state_t state, const relmq__tls_settings *s, const char *host,
+    relmq__tls_session *session, relmq_error *err)
 {
 	amqp_socket_t *socket = amqp_ssl_socket_new(state);
 	if (socket == NULL) {
@@ -95,10 +98,10 @@ amqp_socket_t *relmq__tls_socket(
 	}
 
 	SSL_CTX *ctx = amqp_ssl_socket_get_context(socket);
-	*verdict = 0;
+	*session = (relmq__tls_session){ 0 };
 	amqp_ssl_socket_set_verify_peer(socket, s->verify);
 	amqp_ssl_socket_set_verify_hostname(socket, 0);
-	SSL_CTX_set_app_data(ctx, verdict);
+	SSL_CTX_set_app_data(ctx, session);
 	if (s->verify)
 		SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, s->any_name ? on_verify_any_name : on_verify);
 	else
@@ -138,6 +141,39 @@ const char *relmq__tls_reason(int status, int verdict)
 	if (ERR_GET_LIB(said) == ERR_LIB_SSL && ERR_GET_REASON(said) == SSL_R_WRONG_VERSION_NUMBER)
 		return "the server does not speak TLS on this port";
 	return openssl_text();
+}
+
+static int count_or_status(const SSL *ssl, int result)
+{
+	switch (SSL_get_error(ssl, result)) {
+	case SSL_ERROR_NONE:
+		return result;
+	case SSL_ERROR_WANT_READ:
+	case SSL_ERROR_WANT_WRITE:
+		return 0;
+	case SSL_ERROR_ZERO_RETURN:
+		return AMQP_STATUS_CONNECTION_CLOSED;
+	default:
+		return AMQP_STATUS_SSL_ERROR;
+	}
+}
+
+int relmq__tls_read(const relmq__tls_session *session, void *bytes, size_t len, bool peeks)
+{
+	ERR_clear_error();
+	int result = peeks ? SSL_peek(session->ssl, bytes, (int) len) : SSL_read(session->ssl, bytes, (int) len);
+	return count_or_status(session->ssl, result);
+}
+
+int relmq__tls_write(const relmq__tls_session *session, const void *bytes, size_t len)
+{
+	ERR_clear_error();
+	return count_or_status(session->ssl, SSL_write(session->ssl, bytes, (int) len));
+}
+
+bool relmq__tls_has_input(const relmq__tls_session *session)
+{
+	return SSL_pending(session->ssl) > 0;
 }
 
 void relmq__tls_clear_errors(void)

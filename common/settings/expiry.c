@@ -1,4 +1,4 @@
-/* settings/expiry.c - reads the claim `exp` of a token, and the dates of a certificate chain. */
+/* settings/expiry.c - reads the claims of a token, and the dates of a certificate chain. */
 #include "settings/expiry.h"
 
 #include <jansson.h>
@@ -10,19 +10,21 @@
 
 #include "base/base64.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "settings/config.h"
 #include "settings/renewed.h"
 
 enum { PEM_MAX = 1 << 20 };
 static const int64_t year_9999_s = 253402300799;
 
-/* A token is HEADER.CLAIMS.SIGNATURE, each in the base64 of URLs and without padding. */
-relmq__validity relmq__token_validity(const char *password)
+/* A token is HEADER.CLAIMS.SIGNATURE, each in the base64 of URLs and without padding. Returns a new
+ * object; NULL for another password. */
+static json_t *read_claims(const char *password)
 {
 	relmq__buf encoded = { 0 }, text = { 0 };
 	const char *first = strchr(password, '.'), *last = strrchr(password, '.');
 	if (first == last)
-		return (relmq__validity){ 0 };
+		return NULL;
 
 	for (const char *at = first + 1; at < last; at++) {
 		if (*at == '-')
@@ -37,11 +39,46 @@ relmq__validity relmq__token_validity(const char *password)
 	json_t *claims = encoded.len > 0 && relmq__base64_read(&text, encoded.data, encoded.len)
 	    ? json_loadb(text.data, text.len, JSON_DECODE_INT_AS_REAL, NULL)
 	    : NULL;
-	double until_s = json_number_value(json_object_get(claims, "exp"));
 
-	json_decref(claims);
 	relmq__buf_wipe(&encoded);
 	relmq__buf_wipe(&text);
+	return claims;
+}
+
+bool relmq__is_token(const char *password)
+{
+	static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.+/=";
+	if (password[strspn(password, alphabet)] != '\0')
+		return false;
+
+	json_t *claims = read_claims(password);
+	bool is_token = json_is_object(claims);
+	json_decref(claims);
+	return is_token;
+}
+
+uint64_t relmq__token_user(const char *password)
+{
+	static const char *const names[] = { "sub", "client_id", "user_name", "username", "preferred_username",
+		"email" };
+	uint64_t parts[sizeof(names) / sizeof(names[0])] = { 0 };
+	json_t *claims = read_claims(password);
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		const char *value = json_string_value(json_object_get(claims, names[i]));
+		if (value != NULL)
+			parts[i] = relmq__hash(value, strlen(value));
+	}
+
+	json_decref(claims);
+	return relmq__hash(parts, sizeof(parts));
+}
+
+relmq__validity relmq__token_validity(const char *password)
+{
+	json_t *claims = read_claims(password);
+	double until_s = json_number_value(json_object_get(claims, "exp"));
+	json_decref(claims);
 	return (relmq__validity){ .until_s = until_s > 0 && until_s < (double) year_9999_s ? (int64_t) until_s : 0 };
 }
 

@@ -12,6 +12,10 @@ typedef struct relmq__validity {
 
 /** For a password that is a JSON Web Token with `exp`, as OAuth 2 providers issue them. */
 relmq__validity relmq__token_validity(const char *password);
+/** A hash of the claims from which RabbitMQ usually takes the user's name. Equal for two tokens of one user. */
+uint64_t relmq__token_user(const char *password);
+/** Whether the password has the form of a JSON Web Token, with or without `exp`, and has no white space. */
+bool relmq__is_token(const char *password);
 /** Reads two regular PEM files into `chain` and `key`, which the caller wipes. Returns the time in which the first
  *  certificate and its issuers are valid. That is not known if a file is damaged, or the key does not fit. */
 relmq__validity relmq__certificate_read(

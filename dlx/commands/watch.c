@@ -103,8 +103,7 @@ static bool open_database(watch *w, relmq_error *err)
 static bool open_broker(watch *w)
 {
 	relmq_error err;
-	if (relmq__conn_is_outdated(&w->conn))
-		relmq__conn_close(&w->conn, true);
+	relmq__conn_renew_or_close(&w->conn);
 	if (w->conn.state != NULL)
 		return true;
 	if (relmq__outage_wait_ms(&w->rabbitmq) > 0)
@@ -300,6 +299,8 @@ static int run(watch *w)
 
 	while (!*w->stop) {
 		relmq__loop_turn();
+		relmq__conn_renew_or_close(&w->conn); /* also while no turn gets as far as the broker */
+
 		relmq_error err = RELMQ_ERROR_INIT;
 		if (turn(w, &err))
 			continue;

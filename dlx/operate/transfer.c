@@ -272,7 +272,10 @@ static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *
 	if (code != RELMQ_OK || tag == 0)
 		return code;
 
+	/* Until the ack, the prefetch lets no message of the next batch come, which the renewal would drop. */
 	code = confirm(t, r, err);
+	if (code == RELMQ_OK)
+		code = relmq__conn_renew(c, NULL, NULL, err);
 	if (code != RELMQ_OK)
 		return code;
 

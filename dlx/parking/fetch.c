@@ -96,6 +96,15 @@ relmq_code relmq__holder_expect(relmq__parking *p, uint32_t count, relmq_error *
 	return relmq__acks_init(&fetcher(p)->acks, (size_t) count + 1, 1) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
+/* The earlier holders need a new token too: the broker would close their connections, and requeue what they hold. */
+static relmq_code renew_holders(relmq__parking *p, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < p->holder_count && code == RELMQ_OK; i++)
+		code = relmq__dispatch_renew(&p->holders[i]->dispatcher, err);
+	return code;
+}
+
 /* --- a block -------------------------------------------------------------------------------- */
 
 /* Memory bounds a block. Blocks grow with the number of unacked messages, so that a connection needs few consumers:
@@ -230,10 +239,9 @@ static relmq_code fetch(relmq__parking *p, relmq__queue_info *info, relmq_error 
 	relmq_code code = begin_block(p, size, err);
 
 	bool is_full = fetcher(p)->blocks >= HOLDER_BLOCKS && p->fetched > p->acked;
-	bool is_outdated = false;
-	if (code == RELMQ_OK && !is_full)
-		is_outdated = relmq__conn_is_outdated(&fetcher(p)->conn);
-	if (code == RELMQ_OK && (is_full || is_outdated))
+	if (code == RELMQ_OK)
+		code = renew_holders(p, err);
+	if (code == RELMQ_OK && (is_full || relmq__conn_is_outdated(&fetcher(p)->conn)))
 		code = relmq__holder_next(p, err);
 
 	(void) snprintf(name, sizeof(name), "relmq.%09u", fetcher(p)->blocks++);
@@ -316,7 +324,7 @@ static relmq_code flush(relmq__parking *p, relmq__holder *h, bool all, relmq_err
 
 relmq_code relmq__parking_flush(relmq__parking *p, bool all, relmq_error *err)
 {
-	relmq_code code = RELMQ_OK;
+	relmq_code code = renew_holders(p, err);
 	for (size_t i = 0; i < p->holder_count && code == RELMQ_OK; i++)
 		code = flush(p, p->holders[i], all, err);
 	p->lost = p->lost || code != RELMQ_OK;
