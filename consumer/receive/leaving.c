@@ -74,8 +74,8 @@ static void follow_agreement(relmq__channel *c)
 
 /* --- credentials ----------------------------------------------------------------------------- */
 
-/* Only an idle channel takes new credentials. Closing a busy one would discard the outcome of a call that fails, and so
- * repeat it; waiting for the calls would stop all of the channel's queues. Deliveries and acks need no valid token. */
+/* Only an idle channel takes credentials that need a new connection. Closing a busy one would discard the outcome of a
+ * call that fails, and so repeat it; waiting for the calls would stop all of the channel's queues. */
 static void follow_credentials(relmq__channel *c)
 {
 	if (!is_idle(c))

@@ -32,6 +32,8 @@ static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *
 	if (needs_read(c, fd)) {
 		c->read_ms = relmq__now_ms();
 		code = relmq__dispatch(&c->dispatcher, FRAMES_PER_TURN, err);
+		if (code == RELMQ_OK)
+			code = relmq__dispatch_renew(&c->dispatcher, err);
 		relmq__receiver_collect(r);
 	}
 
