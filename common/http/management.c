@@ -10,8 +10,17 @@
 #include "base/failpoint.h"
 #include "base/loops.h"
 #include "base/redact.h"
+#include "settings/expiry.h"
 
-enum { ANSWER_MAX_BYTES = 16 << 20, HTTP_OK = 200, HTTP_REDIRECT = 300, HEADERS_TOO_LARGE = 431, PAGES_MAX = 1000 };
+enum {
+	ANSWER_MAX_BYTES = 16 << 20,
+	HTTP_OK = 200,
+	HTTP_REDIRECT = 300,
+	HTTP_BAD_REQUEST = 400,
+	HTTP_FORBIDDEN = 403,
+	HEADERS_TOO_LARGE = 431,
+	PAGES_MAX = 1000
+};
 
 void relmq__management_open(relmq__management *m, const relmq__rabbitmq_settings *broker, int64_t deadline_ms)
 {
@@ -41,8 +50,19 @@ static void add_part(relmq__buf *url, const char *part)
 		relmq__buf_addf(url, isalnum((unsigned char) *part) ? "%c" : "%%%02X", (unsigned char) *part);
 }
 
+static bool set_login(const relmq__management *m)
+{
+	const char *password = m->login.password;
+	bool is_bearer = !m->sends_basic && relmq__is_token(password);
+
+	return RELMQ__HTTP_SET(m->easy, HTTPAUTH, (long) (is_bearer ? CURLAUTH_BEARER : CURLAUTH_BASIC)) &&
+	    relmq__http_set_text(m->easy, CURLOPT_XOAUTH2_BEARER, is_bearer ? password : NULL) &&
+	    relmq__http_set_text(m->easy, CURLOPT_USERNAME, is_bearer ? NULL : m->broker->user) &&
+	    relmq__http_set_text(m->easy, CURLOPT_PASSWORD, is_bearer ? NULL : password);
+}
+
 /* The broker's password goes to the broker only, and through no proxy of the environment. */
-static CURLcode perform(
+static CURLcode perform_once(
     relmq__management *m, const char *method, const char *url, const char *put, relmq__buf *body, long *status)
 {
 	static char json[] = "Content-Type: application/json";
@@ -55,9 +75,7 @@ static CURLcode perform(
 
 	relmq__buf_reset(body);
 	bool ready = easy != NULL && RELMQ__HTTP_SET(easy, NOPROXY, "*") && RELMQ__HTTP_SET(easy, URL, url) &&
-	    relmq__http_set_text(easy, CURLOPT_USERNAME, m->broker->user) &&
-	    relmq__http_set_text(easy, CURLOPT_PASSWORD, m->login.password) &&
-	    RELMQ__HTTP_SET(easy, WRITEFUNCTION, on_body) && RELMQ__HTTP_SET(easy, WRITEDATA, body) &&
+	    set_login(m) && RELMQ__HTTP_SET(easy, WRITEFUNCTION, on_body) && RELMQ__HTTP_SET(easy, WRITEDATA, body) &&
 	    RELMQ__HTTP_SET(easy, TIMEOUT_MS, (long) left_ms) && RELMQ__HTTP_SET(easy, HTTPHEADER, &headers) &&
 	    relmq__http_set_text(easy, CURLOPT_CUSTOMREQUEST, method) &&
 	    (put != NULL ? RELMQ__HTTP_SET(easy, POSTFIELDS, put) : RELMQ__HTTP_SET(easy, HTTPGET, 1L));
@@ -66,6 +84,61 @@ static CURLcode perform(
 	CURLcode code = ready ? curl_easy_perform(easy) : CURLE_FAILED_INIT;
 	relmq__loop_resume();
 	return code == CURLE_OK ? curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, status) : code;
+}
+
+/* RabbitMQ refuses a login with 401. A proxy in front of it may refuse a scheme with one of the others. */
+static bool may_refuse_scheme(long status)
+{
+	return status == RELMQ__HTTP_UNAUTHORIZED || status == HTTP_BAD_REQUEST || status == HTTP_FORBIDDEN;
+}
+
+/* Tries a refused token by the other scheme too: a broker may take only Bearer, and a proxy only Basic. If that does
+ * not help, the first answer counts, because the second may only say that its scheme is off. */
+static CURLcode perform(
+    relmq__management *m, const char *method, const char *url, const char *put, relmq__buf *body, long *status)
+{
+	CURLcode sent = perform_once(m, method, url, put, body, status);
+	if (sent != CURLE_OK || !may_refuse_scheme(*status) || !relmq__is_token(m->login.password))
+		return sent;
+
+	long second_status = 0;
+	relmq__buf second_body = { .max = ANSWER_MAX_BYTES };
+	m->sends_basic = !m->sends_basic;
+	sent = perform_once(m, method, url, put, &second_body, &second_status);
+
+	if (sent != CURLE_OK || may_refuse_scheme(second_status) || second_status == HEADERS_TOO_LARGE) {
+		m->sends_basic = !m->sends_basic;
+		relmq__buf_free(&second_body);
+		return CURLE_OK;
+	}
+
+	relmq__buf_free(body);
+	*body = second_body;
+	*status = second_status;
+	return CURLE_OK;
+}
+
+/* Explains a 401 that no password or tag of an account would mend. False: the 401 is of another kind. */
+static bool explain_oauth(const relmq__management *m, const json_t *answer, relmq_error *err)
+{
+	char when[RELMQ__VALIDITY_SIZE];
+	relmq__validity token = relmq__token_validity(m->login.password);
+
+	if (relmq__is_invalid(token, 0))
+		(void) relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, RELMQ__HTTP_UNAUTHORIZED,
+		    "the management API refuses a token that %s: write a new one into rabbitmq.password_file",
+		    relmq__validity_text(token, when));
+	else if (relmq__is_token(m->login.password))
+		(void) relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, RELMQ__HTTP_UNAUTHORIZED,
+		    "the management API refuses the token (HTTP 401): it needs the scope tag:monitoring, and for setup"
+		    " tag:policymaker too");
+	else if (strstr(relmq__member_text(answer, "reason"), "basic auth disabled") != NULL)
+		(void) relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, RELMQ__HTTP_UNAUTHORIZED,
+		    "the management API takes no passwords (HTTP 401): put an OAuth 2 token into rabbitmq.password_file"
+		    " (docs/guides/CREDENTIALS.md)");
+	else
+		return false;
+	return true;
 }
 
 static relmq_code fail_unexpected(relmq_error *err)
@@ -125,14 +198,18 @@ static size_t find_base(relmq__management *m)
 	return is_prefix ? len : shorter;
 }
 
+static void restart_login(relmq__management *m)
+{
+	relmq__login_end(&m->login);
+	relmq__login_rabbitmq(&m->login, m->broker);
+}
+
 static void follow_password(relmq__management *m)
 {
 	char joined[PATH_MAX];
-	if (!relmq__file_changed(
-	        &m->password_file, relmq__secret_path(m->broker->password_file, m->broker->credential, joined)))
-		return;
-	relmq__login_end(&m->login);
-	relmq__login_rabbitmq(&m->login, m->broker);
+	const char *path = relmq__secret_path(m->broker->password_file, m->broker->credential, joined);
+	if (relmq__file_changed(&m->password_file, path))
+		restart_login(m);
 }
 
 relmq_code relmq__management_ask(relmq__management *m, relmq__management_request r, json_t **answer, relmq_error *err)
@@ -164,8 +241,14 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__management_request
 	while (sent == CURLE_OK && status == RELMQ__HTTP_UNAUTHORIZED && relmq__login_next(&m->login))
 		sent = perform(m, method, url.data, put, &body, &status);
 
+	/* A 401 may only mean that this request needs another tag, so the next one begins with the newest password. */
+	bool is_refused = sent == CURLE_OK && status == RELMQ__HTTP_UNAUTHORIZED;
+	if (is_refused)
+		restart_login(m);
+
 	json_t *root = json_loadb(body.data, body.len, 0, NULL);
-	relmq_code code = check_response(r, sent, (int) status, root, err);
+	m->about_oauth = is_refused && explain_oauth(m, root, err);
+	relmq_code code = m->about_oauth ? RELMQ_EBROKER : check_response(r, sent, (int) status, root, err);
 	if (answer != NULL)
 		*answer = code == RELMQ_OK ? json_incref(root) : NULL;
 

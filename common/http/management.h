@@ -1,5 +1,5 @@
 /* http/management.h - requests to RabbitMQ's management API at `management_url`, with the broker's account and TLS
- * files. One thread owns a client. */
+ * files. A password that is an OAuth 2 token goes as a Bearer token. One thread owns a client. */
 #ifndef RELMQ_HTTP_MANAGEMENT_H
 #define RELMQ_HTTP_MANAGEMENT_H
 
@@ -21,6 +21,8 @@ typedef struct relmq__management {
 	size_t base_len;     /* of the part of management_url before /api; 0: not known yet */
 	CURL *easy;
 	relmq__login login;
+	bool sends_basic; /* a token too goes by the scheme Basic, because only that has worked */
+	bool about_oauth; /* the last 401 concerns a token or the lack of one, and its error says what to do */
 	relmq__file_version password_file;
 } relmq__management;
 
