@@ -12,7 +12,7 @@ import threading
 
 METHODS = {(10, 40): "connection.open", (20, 10): "channel.open", (50, 10): "queue.declare", (60, 10): "basic.qos",
            (60, 20): "basic.consume", (60, 30): "basic.cancel", (60, 40): "basic.publish", (60, 80): "basic.ack",
-           (85, 10): "confirm.select"}
+           (10, 70): "connection.update-secret", (85, 10): "confirm.select"}
 
 
 class Link:
@@ -195,7 +195,8 @@ class Methods(Interceptor):
         for link.request in self._frames(stream):
             if link.request[0] == 1:  # a message's content goes where its method went
                 passes = self._passes(link, METHODS.get(struct.unpack(">HH", link.request[7:11])))
-            if passes and not link.deaf:
+            is_heartbeat = link.request[0] == 8
+            if (passes or is_heartbeat) and not link.deaf:
                 link.server.sendall(link.request)
 
 

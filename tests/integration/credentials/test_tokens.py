@@ -33,8 +33,8 @@ def encoded(data):
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
-def token(subject, expires, padding=0, key=KEY):
-    scope = [f"mq.{right}:*/*" for right in ("read", "write", "configure")] + ["mq.tag:administrator"]
+def token(subject, expires, padding=0, key=KEY, tags=("administrator",)):
+    scope = [f"mq.{right}:*/*" for right in ("read", "write", "configure")] + [f"mq.tag:{tag}" for tag in tags]
     claims = {"sub": subject, "client_id": subject, "aud": ["mq"], "exp": expires, "scope": scope, "pad": "x" * padding}
     signed = ".".join(encoded(json.dumps(part).encode()) for part in ({"alg": "HS256", "kid": "k"}, claims))
     return f"{signed}.{encoded(hmac.digest(key.encode(), signed.encode(), 'sha256'))}"
@@ -65,13 +65,13 @@ class Connected(Shop):
         return "".join(daemon.log() for daemon in self.daemons)
 
 
-class Tokens(Connected):
+class WithTokens(Connected):
     @classmethod
     def setUpClass(cls):
         cls.addClassCleanup(erlang, PLUGIN_OFF)
         erlang(PLUGIN_ON)
         # Such a broker closes a connection when its token expires. An older one only refuses what the connection asks.
-        cls.closes = tuple(map(int, re.findall(r"\d+", erlang("rabbit_misc:version().")))) >= (4, 3)
+        cls.closes = tuple(map(int, re.findall(r"\d+", erlang("rabbit_misc:version().")))) >= (4, 2, 6)
 
     def setUp(self):
         super().setUp()
@@ -99,7 +99,9 @@ class Tokens(Connected):
         thread.start()
         return self.renew("sidecar", life_s)
 
-    def test_each_connection_takes_a_new_token_before_any_refusal(self):
+
+class Tokens(WithTokens):
+    def test_each_connection_takes_another_users_token_before_any_refusal(self):
         self.start_all()
         self.all_work()
         self.renew("second")
@@ -153,7 +155,7 @@ class Tokens(Connected):
         self.until(lambda: not re.search("cannot retry|no-consumer", self.call("relmq", "status")))
         self.stop(consumer)
 
-    def test_a_long_call_outlasts_its_token_and_stops_no_other(self):
+    def test_a_long_call_outlasts_the_token_of_a_former_user_and_stops_no_other(self):
         service = Service("http")
         self.addCleanup(service.close)
         service.follow(lambda call: None if call.id == "1" else 200)
@@ -197,14 +199,7 @@ class Tokens(Connected):
         self.until_sql("SELECT COUNT(*) FROM message_failure", 300)
         self.stop_all()
         self.sidecar(6)
-        said = self.call("relmq", "parked", "replay", "--yes", "--rate", "20", status=int(self.closes))
-        if self.closes:
-            self.assertIn("credential expired; the rest stays parked: run it again", said)
-            said += self.call("relmq", "parked", "replay", "--yes")
-            # The last acknowledgements may be lost with the connection.
-            self.assertGreaterEqual(sum(map(int, re.findall(r"(\d+) of \d+ parked message\(s\) replayed", said))), 300)
-        else:
-            self.assertRegex(said, r"\b300 of 300 parked")
+        self.assertRegex(self.call("relmq", "parked", "replay", "--yes", "--rate", "20"), r"\b300 of 300 parked")
         self.assertRegex(self.call("relmq", "parked", "replay"), r"\b0 of 0 parked")
 
     def restart_broker(self, advanced_config):
@@ -213,8 +208,9 @@ class Tokens(Connected):
         erlang(PLUGIN_ON)
 
     def test_a_token_of_64_kib_works_with_the_settings_of_the_guide(self):
-        self.renew("long", padding=2200)
+        self.renew("long", padding=3200)
         if not self.closes:  # the newer management plugin takes this size
+            erlang("application:set_env(rabbit, initial_frame_max, 8192).")  # so that the login over AMQP works
             self.assertIn("max_header_value_length", self.call("relmq", "setup", status=1))
         self.renew("large", padding=next(n for n in range(48000, 50000) if len(token("large", 2**31, n)) >= 2**16))
         self.assertIn("initial_frame_max", self.call("relmq-dlx", "declare", status=1))
