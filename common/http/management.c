@@ -53,12 +53,13 @@ static void add_part(relmq__buf *url, const char *part)
 static bool set_login(const relmq__management *m)
 {
 	const char *password = m->login.password;
-	bool is_bearer = !m->sends_basic && relmq__is_token(password);
+	if (!m->sends_basic && relmq__is_token(password))
+		return RELMQ__HTTP_SET(m->easy, HTTPAUTH, (long) CURLAUTH_BEARER) &&
+		    relmq__http_set_text(m->easy, CURLOPT_XOAUTH2_BEARER, password);
 
-	return RELMQ__HTTP_SET(m->easy, HTTPAUTH, (long) (is_bearer ? CURLAUTH_BEARER : CURLAUTH_BASIC)) &&
-	    relmq__http_set_text(m->easy, CURLOPT_XOAUTH2_BEARER, is_bearer ? password : NULL) &&
-	    relmq__http_set_text(m->easy, CURLOPT_USERNAME, is_bearer ? NULL : m->broker->user) &&
-	    relmq__http_set_text(m->easy, CURLOPT_PASSWORD, is_bearer ? NULL : password);
+	return RELMQ__HTTP_SET(m->easy, HTTPAUTH, (long) CURLAUTH_BASIC) &&
+	    relmq__http_set_text(m->easy, CURLOPT_USERNAME, m->broker->user) &&
+	    relmq__http_set_text(m->easy, CURLOPT_PASSWORD, password);
 }
 
 /* The broker's password goes to the broker only, and through no proxy of the environment. */

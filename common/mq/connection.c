@@ -422,6 +422,17 @@ static bool is_method(const amqp_frame_t *f, amqp_channel_t channel, amqp_method
 	return f->frame_type == AMQP_FRAME_METHOD && f->channel == channel && f->payload.method.id == method;
 }
 
+static int read_during_update(relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms)
+{
+	int status = relmq__update_read_frame(&c->update, frame, wait_ms);
+	if (status == AMQP_STATUS_OK && is_method(frame, 0, RELMQ__UPDATE_SECRET_OK)) {
+		LOG_DEBUG("rabbitmq", "a connection to %.80s has its new token", c->hosts.text);
+		c->login.token = c->update.token;
+		relmq__update_end(&c->update);
+	}
+	return status;
+}
+
 /* rabbitmq-c closes the socket after some time-outs, and then frees its TLS session too. */
 int relmq__conn_read_frame(relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms)
 {
@@ -429,8 +440,8 @@ int relmq__conn_read_frame(relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms)
 	int status;
 
 	relmq__conn_begin(c); /* the read may send, and sends have no bound */
-	if (relmq__update_is_under_way(&c->update) && relmq__conn_fd(c) >= 0)
-		status = relmq__update_read_frame(c, frame, wait_ms);
+	if (relmq__update_is_in_flight(&c->update) && relmq__conn_fd(c) >= 0)
+		status = read_during_update(c, frame, wait_ms);
 	else
 		status = amqp_simple_wait_frame_noblock(c->state, frame, &wait);
 	relmq__conn_end(c);

@@ -131,7 +131,8 @@ static void update_token(relmq__conn *c)
 
 	(void) relmq__config_trim(token);
 	bool fits = relmq__token_validity(token).until_s != 0 && relmq__token_user(token) == c->login.token_user;
-	bool has_begun = fits && relmq__update_begin(c, token);
+	const relmq__tls_session *tls = c->settings->tls.enabled ? &c->tls : NULL;
+	bool has_begun = fits && relmq__update_begin(&c->update, c->state, tls, token, c->login.frame_max);
 	relmq__secret_free(token);
 
 	/* With new TLS files the connection stays outdated, and takes new tokens until its owner can replace it. */
@@ -144,7 +145,7 @@ static void update_token(relmq__conn *c)
 void relmq__conn_follow_files(relmq__conn *c, bool may_update)
 {
 	uint64_t tls_version;
-	if (c->state == NULL || relmq__update_is_under_way(&c->update) || relmq__now_ms() < c->login.look_at_ms)
+	if (c->state == NULL || relmq__update_is_in_flight(&c->update) || relmq__now_ms() < c->login.look_at_ms)
 		return;
 
 	uint64_t version = relmq__conn_read_files(c, &tls_version);
@@ -164,7 +165,7 @@ void relmq__conn_follow_files(relmq__conn *c, bool may_update)
 relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq_error *err)
 {
 	relmq__conn_follow_files(c, true);
-	if (!relmq__update_is_under_way(&c->update))
+	if (!relmq__update_is_in_flight(&c->update))
 		return RELMQ_OK;
 
 	const relmq__method_call call = {

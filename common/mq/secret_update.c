@@ -8,8 +8,6 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
-#include "base/log.h"
-#include "mq/connection.h"
 
 enum {
 	UPDATE_SECRET = 0x000A0046,
@@ -34,23 +32,23 @@ static int count_or_status(ssize_t result)
 	return errno == EAGAIN || errno == EINTR ? 0 : AMQP_STATUS_SOCKET_ERROR;
 }
 
-static int read_bytes(relmq__conn *c, void *bytes, size_t len, bool peeks)
+static int read_bytes(relmq__secret_update *u, void *bytes, size_t len, bool peeks)
 {
-	if (c->settings->tls.enabled)
-		return relmq__tls_read(&c->tls, bytes, len, peeks);
-	return count_or_status(recv(relmq__conn_fd(c), bytes, len, MSG_DONTWAIT | (peeks ? MSG_PEEK : 0)));
+	if (u->tls != NULL)
+		return relmq__tls_read(u->tls, bytes, len, peeks);
+	return count_or_status(recv(amqp_get_sockfd(u->state), bytes, len, MSG_DONTWAIT | (peeks ? MSG_PEEK : 0)));
 }
 
-static int write_bytes(relmq__conn *c, const void *bytes, size_t len)
+static int write_bytes(relmq__secret_update *u, const void *bytes, size_t len)
 {
-	if (c->settings->tls.enabled)
-		return relmq__tls_write(&c->tls, bytes, len);
-	return count_or_status(send(relmq__conn_fd(c), bytes, len, MSG_DONTWAIT | MSG_NOSIGNAL));
+	if (u->tls != NULL)
+		return relmq__tls_write(u->tls, bytes, len);
+	return count_or_status(send(amqp_get_sockfd(u->state), bytes, len, MSG_DONTWAIT | MSG_NOSIGNAL));
 }
 
-static bool is_ready(const relmq__conn *c, short event, int64_t wait_ms)
+static bool is_ready(const relmq__secret_update *u, short event, int64_t wait_ms)
 {
-	struct pollfd socket = { .fd = relmq__conn_fd(c), .events = event };
+	struct pollfd socket = { .fd = amqp_get_sockfd(u->state), .events = event };
 	return poll(&socket, 1, (int) wait_ms) == 1;
 }
 
@@ -64,10 +62,10 @@ static void add_number(relmq__buf *frame, size_t number, int bytes)
 	}
 }
 
-bool relmq__update_begin(relmq__conn *c, const char *token)
+bool relmq__update_begin(relmq__secret_update *u, amqp_connection_state_t state, const relmq__tls_session *tls,
+    const char *token, size_t frame_max)
 {
-	relmq__secret_update *u = &c->update;
-	assert(!relmq__update_is_under_way(u));
+	assert(!relmq__update_is_in_flight(u));
 
 	add_number(&u->request, AMQP_FRAME_METHOD, 1);
 	add_number(&u->request, 0, 2); /* the channel */
@@ -80,11 +78,13 @@ bool relmq__update_begin(relmq__conn *c, const char *token)
 	relmq__buf_adds(&u->request, reason);
 	add_number(&u->request, AMQP_FRAME_END, 1);
 
-	if (u->request.failed || u->request.len > c->login.frame_max) {
+	if (u->request.failed || u->request.len > frame_max) {
 		relmq__update_end(u);
 		return false;
 	}
 
+	u->state = state;
+	u->tls = tls;
 	u->token = relmq__token_validity(token);
 	u->began_ms = relmq__now_ms();
 	return true;
@@ -97,16 +97,14 @@ void relmq__update_end(relmq__secret_update *u)
 }
 
 /* A frame cannot be split, so a token that exceeds the socket's room may block; the watchdog bounds that wait. */
-static int send_request(relmq__conn *c)
+static int send_request(relmq__secret_update *u)
 {
-	relmq__secret_update *u = &c->update;
-
 	for (size_t sent = 0; sent < u->request.len;) {
-		int n = write_bytes(c, u->request.data + sent, u->request.len - sent);
+		int n = write_bytes(u, u->request.data + sent, u->request.len - sent);
 		if (n < 0)
 			return n;
 		if (n == 0)
-			(void) is_ready(c, POLLOUT, NAP_MS);
+			(void) is_ready(u, POLLOUT, NAP_MS);
 		sent += (size_t) n;
 	}
 
@@ -119,12 +117,11 @@ static int send_request(relmq__conn *c)
 
 /* Reads the start of a frame, and keeps it back while it may be the answer. Reads no byte of the next frame: a frame
  * whose first FRAME_HEAD bytes are the answer's also has the answer's length. Returns like read_bytes(). */
-static int read_head(relmq__conn *c, amqp_frame_t *frame)
+static int read_head(relmq__secret_update *u, amqp_frame_t *frame)
 {
-	relmq__secret_update *u = &c->update;
 	size_t wanted = u->head_len < FRAME_HEAD ? FRAME_HEAD : sizeof(answer);
 
-	int n = read_bytes(c, u->head + u->head_len, wanted - u->head_len, false);
+	int n = read_bytes(u, u->head + u->head_len, wanted - u->head_len, false);
 	if (n <= 0)
 		return n;
 	u->head_len += (size_t) n;
@@ -132,7 +129,7 @@ static int read_head(relmq__conn *c, amqp_frame_t *frame)
 	if (memcmp(u->head, answer, u->head_len) != 0) {
 		amqp_bytes_t head = { u->head_len, u->head };
 		u->head_len = 0;
-		return amqp_handle_input(c->state, head, frame);
+		return amqp_handle_input(u->state, head, frame);
 	}
 
 	if (u->head_len == sizeof(answer))
@@ -143,34 +140,34 @@ static int read_head(relmq__conn *c, amqp_frame_t *frame)
 
 /* Goes on with a frame that rabbitmq-c has begun. Only rabbitmq-c knows where that frame ends, so the bytes leave the
  * socket after it has said how many it takes. Returns like read_bytes(). */
-static int read_rest(relmq__conn *c, amqp_frame_t *frame)
+static int read_rest(relmq__secret_update *u, amqp_frame_t *frame)
 {
 	char bytes[PEEK_BYTES];
 
-	int n = read_bytes(c, bytes, sizeof(bytes), true);
+	int n = read_bytes(u, bytes, sizeof(bytes), true);
 	if (n <= 0)
 		return n;
 
-	int taken = amqp_handle_input(c->state, (amqp_bytes_t){ (size_t) n, bytes }, frame);
+	int taken = amqp_handle_input(u->state, (amqp_bytes_t){ (size_t) n, bytes }, frame);
 	if (taken <= 0)
 		return taken;
-	return read_bytes(c, bytes, (size_t) taken, false) == taken ? taken : AMQP_STATUS_SOCKET_ERROR;
+	return read_bytes(u, bytes, (size_t) taken, false) == taken ? taken : AMQP_STATUS_SOCKET_ERROR;
 }
 
 /* rabbitmq-c sends and expects heartbeats only in its own reads. During an alarm the answer can take hours. */
-static int keep_heartbeats(relmq__conn *c)
+static int keep_heartbeats(relmq__secret_update *u)
 {
 	const amqp_frame_t heartbeat = { .frame_type = AMQP_FRAME_HEARTBEAT };
-	int64_t every_ms = (int64_t) amqp_get_heartbeat(c->state) * 1000;
+	int64_t every_ms = (int64_t) amqp_get_heartbeat(u->state) * 1000;
 	int64_t now_ms = relmq__now_ms();
 
-	if (every_ms == 0 || now_ms - c->update.beat_ms < every_ms / 2)
+	if (every_ms == 0 || now_ms - u->beat_ms < every_ms / 2)
 		return AMQP_STATUS_OK;
-	if (now_ms - c->update.heard_ms > 2 * every_ms)
+	if (now_ms - u->heard_ms > 2 * every_ms)
 		return AMQP_STATUS_HEARTBEAT_TIMEOUT;
 
-	c->update.beat_ms = now_ms;
-	return amqp_send_frame(c->state, &heartbeat);
+	u->beat_ms = now_ms;
+	return amqp_send_frame(u->state, &heartbeat);
 }
 
 /* rabbitmq-c has not seen the frames arrive, and would take the broker for dead. Tuning restarts its clocks. */
@@ -181,54 +178,49 @@ static int restart_heartbeat_clocks(amqp_connection_state_t state)
 }
 
 /* Does not wait. AMQP_STATUS_TIMEOUT: no whole frame has come. */
-static int read_past_library(relmq__conn *c, amqp_frame_t *frame)
+static int read_past_library(relmq__secret_update *u, amqp_frame_t *frame)
 {
 	do {
-		bool is_between_frames = amqp_release_buffers_ok(c->state);
+		bool is_between_frames = amqp_release_buffers_ok(u->state);
 		frame->frame_type = 0;
 
-		int n = is_between_frames ? read_head(c, frame) : read_rest(c, frame);
+		int n = is_between_frames ? read_head(u, frame) : read_rest(u, frame);
 		if (n < 0)
 			return n;
 		if (n == 0) {
-			int status = keep_heartbeats(c);
+			int status = keep_heartbeats(u);
 			return status == AMQP_STATUS_OK ? AMQP_STATUS_TIMEOUT : status;
 		}
-		c->update.heard_ms = relmq__now_ms();
+		u->heard_ms = relmq__now_ms();
 	} while (frame->frame_type == 0);
 
-	if (frame->frame_type == AMQP_FRAME_METHOD && frame->payload.method.id == RELMQ__UPDATE_SECRET_OK) {
-		LOG_DEBUG("rabbitmq", "a connection to %.80s has its new token", c->hosts.text);
-		c->login.token = c->update.token;
-		relmq__update_end(&c->update);
-	}
-	return restart_heartbeat_clocks(c->state);
+	return restart_heartbeat_clocks(u->state);
 }
 
 /* The request leaves only while rabbitmq-c has no input in memory. Otherwise rabbitmq-c would read on to complete a
  * frame, and could meet the answer. */
-static int read_now(relmq__conn *c, amqp_frame_t *frame)
+static int read_now(relmq__secret_update *u, amqp_frame_t *frame)
 {
 	const struct timeval no_wait = { 0 };
-	bool library_has_input = amqp_frames_enqueued(c->state) || amqp_data_in_buffer(c->state);
+	bool library_has_input = amqp_frames_enqueued(u->state) || amqp_data_in_buffer(u->state);
 
-	if (c->update.request.len > 0 && !library_has_input && is_ready(c, POLLOUT, 0)) {
-		int status = send_request(c);
+	if (u->request.len > 0 && !library_has_input && is_ready(u, POLLOUT, 0)) {
+		int status = send_request(u);
 		if (status != AMQP_STATUS_OK)
 			return status;
 	}
 
-	if (c->update.request.len > 0 || library_has_input)
-		return amqp_simple_wait_frame_noblock(c->state, frame, &no_wait);
-	return read_past_library(c, frame);
+	if (u->request.len > 0 || library_has_input)
+		return amqp_simple_wait_frame_noblock(u->state, frame, &no_wait);
+	return read_past_library(u, frame);
 }
 
-int relmq__update_read_frame(relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms)
+int relmq__update_read_frame(relmq__secret_update *u, amqp_frame_t *frame, int64_t wait_ms)
 {
 	int64_t end_ms = relmq__now_ms() + wait_ms;
 
 	for (;;) {
-		int status = read_now(c, frame);
+		int status = read_now(u, frame);
 		/* A heartbeat is not returned, because it would renew the caller's time-out for ever. */
 		if (status == AMQP_STATUS_OK && frame->frame_type == AMQP_FRAME_HEARTBEAT)
 			continue;
@@ -236,6 +228,6 @@ int relmq__update_read_frame(relmq__conn *c, amqp_frame_t *frame, int64_t wait_m
 		int64_t left_ms = end_ms - relmq__now_ms();
 		if (status != AMQP_STATUS_TIMEOUT || left_ms <= 0)
 			return status;
-		(void) is_ready(c, POLLIN, relmq__earlier(left_ms, NAP_MS));
+		(void) is_ready(u, POLLIN, relmq__earlier(left_ms, NAP_MS));
 	}
 }

@@ -8,13 +8,16 @@
 
 #include "base/buf.h"
 #include "mq/amqp.h"
+#include "mq/tls.h"
 #include "settings/expiry.h"
 
 #define RELMQ__UPDATE_SECRET_OK ((amqp_method_number_t) 0x000A0047)
 
 enum { RELMQ__UPDATE_ANSWER_BYTES = 12 };
 
-typedef struct relmq__secret_update { /* all zero while no update is under way */
+typedef struct relmq__secret_update {  /* all zero while no update is in flight */
+	amqp_connection_state_t state; /* borrowed */
+	const relmq__tls_session *tls; /* borrowed; NULL without TLS */
 	int64_t began_ms;
 	relmq__validity token;                          /* of the new token */
 	relmq__buf request;                             /* the whole frame; empty once it is sent */
@@ -24,19 +27,18 @@ typedef struct relmq__secret_update { /* all zero while no update is under way *
 	unsigned char head[RELMQ__UPDATE_ANSWER_BYTES]; /* the start of a frame that may be the answer */
 } relmq__secret_update;
 
-struct relmq__conn;
-
-static inline bool relmq__update_is_under_way(const relmq__secret_update *u)
+static inline bool relmq__update_is_in_flight(const relmq__secret_update *u)
 {
 	return u->began_ms != 0;
 }
 
 /** Prepares the request, which leaves with one of the next reads. Until the answer, only relmq__update_read_frame() may
  *  read the connection, so no request of rabbitmq-c's own may be made. False: the token fits no frame, or no memory. */
-bool relmq__update_begin(struct relmq__conn *c, const char *token);
-/** In place of amqp_simple_wait_frame_noblock(), while an update is under way. The answer ends the update, and is
- *  returned as the method RELMQ__UPDATE_SECRET_OK. */
-int relmq__update_read_frame(struct relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms);
+bool relmq__update_begin(relmq__secret_update *u, amqp_connection_state_t state, const relmq__tls_session *tls,
+    const char *token, size_t frame_max);
+/** In place of amqp_simple_wait_frame_noblock(), while an update is in flight. Returns the answer as the method
+ *  RELMQ__UPDATE_SECRET_OK; the caller then ends the update. */
+int relmq__update_read_frame(relmq__secret_update *u, amqp_frame_t *frame, int64_t wait_ms);
 /** Wipes the request, and zeroes `u`. */
 void relmq__update_end(relmq__secret_update *u);
 

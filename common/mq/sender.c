@@ -450,7 +450,7 @@ static relmq_code reopen_channel(relmq__sender *s, relmq_error *err)
 
 	/* After half a message, the broker would accept no channel.open. And rabbitmq-c, which opens the channel, must not
 	 * read during an update of the token. */
-	if (relmq__output_busy(&s->output) || relmq__update_is_under_way(&s->conn.update))
+	if (relmq__output_busy(&s->output) || relmq__update_is_in_flight(&s->conn.update))
 		return replace_connection(s, err);
 
 	relmq_code code = relmq__conn_reopen_channel(&s->conn, err);
@@ -463,7 +463,7 @@ static bool follow_credentials(relmq__sender *s)
 {
 	relmq__conn *c = &s->conn;
 	relmq__conn_follow_files(c, !relmq__conn_token_has_expired(c));
-	if (!relmq__update_is_under_way(&c->update))
+	if (!relmq__update_is_in_flight(&c->update))
 		return relmq__conn_is_outdated(c);
 
 	int64_t asked_ms = c->update.began_ms > s->clock_from_ms ? c->update.began_ms : s->clock_from_ms;
