@@ -14,6 +14,7 @@ programs='consumer_life|indexes|migrate|outbox_writer|policies|reconcile|saga_co
 programs+='|quiet_faults|schema_differs|problem_probes|stalls|logins|sessions|dlx_parking|default_ids'
 programs+='|own_database|databases|inbox_api|actions_limit'
 programs+='|multi_query|sql_trips|transaction_trips|transaction_ends|batches|doorbell(_logs)?'
+programs+='|credentials_(tokens|token_updates|bearer)'
 programs+='|adopt(_steps|_full)?|admin_setup(_scripts)?|beside_(isolation|variables)|classic_queue'
 programs+="|$(grep -lE "$native" tests/integration/**/test_*.c | sed 's/.*\/test_//; s/\.c$//' | paste -s -d '|')"
 

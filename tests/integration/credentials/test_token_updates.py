@@ -3,7 +3,7 @@
 import time
 
 from tests.integration.handlers.calls.service import Service
-from tests.integration.interceptor import cut, intercept, method_frame
+from tests.integration.interceptor import after, cut, intercept, method_frame
 from tests.integration.programs.stalls.shop import PLUGIN
 from tests.rig import ENV, stack
 
@@ -185,6 +185,23 @@ class Updates(WithTokens):
         self.write(8)
         self.all_arrive()
         self.stay(before)
+
+    def test_a_slow_retire_outlasts_its_token(self):
+        relay = self.relay()
+        self.write(600)
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+        self.stop(relay)
+        del self.config["consumer"]
+        self.configure(dlx={"queues": [{"queue": "heir", "tiers": ["100ms"]}]})
+        self.call("relmq-dlx", "declare")
+
+        def a_second():
+            end = time.time() + 1
+            self.until(lambda: time.time() > end)
+
+        intercept(self, "rabbitmq").at("basic.ack", after(a_second), times=12)
+        self.sidecar(LIFE_S)
+        self.assertIn("moved 600 message(s)", self.call("relmq", "queue", "retire", "orders", "--to", "heir", "--yes"))
 
     def recovers_from(self, action):
         proxy = intercept(self, "rabbitmq")
