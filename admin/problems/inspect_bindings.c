@@ -39,7 +39,7 @@ static relmq_code list_bindings(search *f, const char *queue, json_t **listed, r
 		    err, RELMQ_ECONFIG, 0, "not checked: set rabbitmq.management_url, or run `relmq setup`");
 
 	relmq_code code = relmq__management_bindings(&f->api, queue, listed, err);
-	if (code != RELMQ_OK && err->native == RELMQ__HTTP_UNAUTHORIZED)
+	if (code != RELMQ_OK && err->native == RELMQ__HTTP_UNAUTHORIZED && !f->api.about_oauth)
 		return relmq__fail(err, code, 0,
 		    "the management API refuses user %s: check the password, and give the user the tag monitoring",
 		    f->broker.user);

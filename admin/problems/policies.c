@@ -154,7 +154,7 @@ static bool ask_and_verify(client *c)
 
 	if (code == RELMQ_OK)
 		verify_answer(c, answer);
-	else if (err.native == RELMQ__HTTP_UNAUTHORIZED)
+	else if (err.native == RELMQ__HTTP_UNAUTHORIZED && !c->api.about_oauth)
 		conclude(c, RELMQ__POLICY_NOT_KNOWN,
 		    "the management API refuses user %s: check the password, and give the user the tag monitoring",
 		    c->api.broker->user);

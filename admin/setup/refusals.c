@@ -123,7 +123,7 @@ bool relmq__setup_fail_api(relmq__setup *setup, const relmq_error *err)
 		relmq__buf_adds(&remedy,
 		    "; it must be the address of the broker's management page, such as http://HOST:15672, "
 		    "which needs the plugin rabbitmq_management");
-	if (err->native != RELMQ__HTTP_UNAUTHORIZED)
+	if (err->native != RELMQ__HTTP_UNAUTHORIZED || setup->api.about_oauth)
 		return fail(err, &remedy);
 
 	relmq__buf_addf(&remedy,

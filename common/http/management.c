@@ -10,6 +10,7 @@
 #include "base/failpoint.h"
 #include "base/loops.h"
 #include "base/redact.h"
+#include "base/shipped.h"
 #include "settings/expiry.h"
 
 enum {
@@ -136,7 +137,8 @@ static bool explain_oauth(const relmq__management *m, const json_t *answer, relm
 	else if (strstr(relmq__member_text(answer, "reason"), "basic auth disabled") != NULL)
 		(void) relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, RELMQ__HTTP_UNAUTHORIZED,
 		    "the management API takes no passwords (HTTP 401): put an OAuth 2 token into rabbitmq.password_file"
-		    " (docs/guides/CREDENTIALS.md)");
+		    " (%s)",
+		    relmq__shipped("docs/guides/CREDENTIALS.md").path);
 	else
 		return false;
 	return true;
@@ -164,7 +166,8 @@ static relmq_code check_response(
 	if (status == HEADERS_TOO_LARGE)
 		return relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, status,
 		    "rabbitmq.management_url answers HTTP 431, so the token is too long for it: raise its"
-		    " max_header_value_length (docs/guides/CREDENTIALS.md)");
+		    " max_header_value_length (%s)",
+		    relmq__shipped("docs/guides/CREDENTIALS.md").path);
 	if (status >= HTTP_REDIRECT)
 		return relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, status,
 		    "rabbitmq.management_url answers HTTP %d for %s%s%s%s%s", status, r.resource,
