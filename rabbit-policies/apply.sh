@@ -58,7 +58,7 @@ main() {
 		if [[ $state == unchanged ]]; then
 			printf '%s: unchanged\n' "$name"
 		elif [[ $state == foreign ]]; then
-			printf '%s: not set, since the foreign queue has its own policy or dead-letter target\n' "$name"
+			printf '%s: not set, since the foreign queue has its own policy, limit or dead-letter target\n' "$name"
 		elif [[ $state == unwanted ]]; then
 			printf '%s: %s: the foreign queue has its own policy or dead-letter target: %s\n' \
 				"$me" "$name" "remove this policy with rabbitmqctl clear_policy" >&2

@@ -1,8 +1,9 @@
 /* admin/policy/foreign.c - decides whether a foreign work queue comes under relmq's policy, and says what it lacks.
  *
  * The broker applies one policy to a queue, and merges it with the queue's arguments key by key. So relmq's policy
- * would hide the owner's, and would give the owner's dead-letter exchange the routing key of the parking queue. It is
- * set only where it takes nothing from the owner. rabbit-policies/lib/policy.jq has the same rule. */
+ * would hide the owner's, would give the owner's dead-letter exchange the routing key of the parking queue, and would
+ * make a full queue refuse its publishers. It is set only where it takes nothing from the owner.
+ * rabbit-policies/lib/policy.jq has the same rule. */
 #include <string.h>
 
 #include "admin/policy/policy.h"
@@ -18,6 +19,13 @@ static bool has_own_dead_letter_target(const relmq__dlx_queue *q, const json_t *
 	if (relmq__member_text(arguments, "x-dead-letter-exchange")[0] != '\0')
 		return true;
 	return json_is_string(routing_key) && strcmp(json_string_value(routing_key), parking) != 0;
+}
+
+static bool drops_when_full(const json_t *arguments)
+{
+	bool has_limit = json_object_get(arguments, "x-max-length") != NULL ||
+	    json_object_get(arguments, "x-max-length-bytes") != NULL;
+	return has_limit && strcmp(relmq__member_text(arguments, "x-overflow"), "reject-publish") != 0;
 }
 
 static bool is_own_policy(const relmq__dlx_queue *q, const char *policy)
@@ -40,11 +48,14 @@ relmq__queue_control relmq__policy_control(const relmq__dlx_queue *q, const json
 	if (strstr(type, "quorum") == NULL)
 		return RELMQ__RELMQ_CONTROLS;
 
-	if (has_own_dead_letter_target(q, json_object_get(listed, "arguments")))
+	const json_t *arguments = json_object_get(listed, "arguments");
+	if (has_own_dead_letter_target(q, arguments))
 		return RELMQ__OWNER_DEAD_LETTERS;
-	if (applied[0] != '\0' && !is_own_policy(q, applied))
+	if (is_own_policy(q, applied))
+		return RELMQ__RELMQ_CONTROLS;
+	if (applied[0] != '\0')
 		return RELMQ__OWNER_POLICY;
-	return RELMQ__RELMQ_CONTROLS;
+	return drops_when_full(arguments) ? RELMQ__OWNER_OVERFLOW : RELMQ__RELMQ_CONTROLS;
 }
 
 /* --- what the queue lacks --------------------------------------------------------------------- */
@@ -65,13 +76,13 @@ static void add_clause(relmq__buf *out, const char *clause)
 	relmq__buf_addf(out, "%s%s", out->len > 0 ? "; " : "", clause);
 }
 
-/* Under relmq's policy, these arguments still count. */
+/* These arguments count under any policy. */
 static void add_arguments(const json_t *arguments, relmq__buf *out)
 {
 	static const char *const effects[][2] = {
 		{ "x-expires", "its x-expires deletes it with its messages when it is unused" },
-		{ "x-message-ttl", "its x-message-ttl parks messages that have waited too long" },
-		{ "x-delivery-limit", "its x-delivery-limit can park a message sooner than relmq would" },
+		{ "x-message-ttl", "its x-message-ttl takes messages out that have waited too long" },
+		{ "x-delivery-limit", "its x-delivery-limit can take a message out sooner than relmq would" },
 		{ "x-consumer-timeout", "its x-consumer-timeout must outlast the slowest handler" },
 		{ "x-dead-letter-strategy", "its x-dead-letter-strategy decides whether a dead letter can be lost" },
 	};
@@ -104,10 +115,19 @@ void relmq__foreign_lacks(const relmq__dlx_queue *q, const json_t *listed, relmq
 		    "policy; %s, which is deleted unless that policy has a dead-letter exchange",
 		    relmq__member_text(listed, "policy"), unparked);
 		break;
+	case RELMQ__OWNER_OVERFLOW:
+		relmq__buf_addf(out,
+		    "as a quorum queue that drops messages when it is full, it keeps its arguments, and lacks relmq's "
+		    "policy; %s, which is deleted",
+		    unparked);
+		break;
 	case RELMQ__RELMQ_CONTROLS:
-		add_arguments(arguments, out);
+		if (drops_when_full(arguments))
+			add_clause(
+			    out, "under relmq's policy it refuses new messages when it is full, and drops no old ones");
 		break;
 	}
+	add_arguments(arguments, out);
 
 	bool has_one_consumer = json_is_true(json_object_get(arguments, "x-single-active-consumer"));
 	if (!has_one_consumer && q->consumers != RELMQ__CONSUMERS_ALL)

@@ -15,6 +15,9 @@ static const json_t *own_definition(const relmq__in_force *f)
  * may be some seconds old, so the patterns count too. */
 static const json_t *operator_definition(const relmq__in_force *f)
 {
+	if (f->without_operators)
+		return NULL;
+
 	const json_t *best =
 	    relmq__management_find(f->cluster->operators, relmq__member_text(f->listed, "operator_policy"));
 	if (best != NULL && relmq__policy_fits(best, f->queue) == RELMQ__FITS_NOT)

@@ -206,17 +206,23 @@ static bool add_change(relmq__buf *out, const char *key, const json_t *now, cons
 	return from != NULL && to != NULL;
 }
 
+bool relmq__policy_has_own_reach(const relmq__policy *p)
+{
+	const json_t *pattern = json_object_get(p->now, "pattern");
+	bool has_own_pattern = json_equal(pattern, json_object_get(p->file, "pattern")) ||
+	    json_equal(pattern, json_object_get(p->file, wide_pattern));
+	return has_own_pattern && relmq__policy_priority(p->now) == RELMQ__POLICY_PRIORITY;
+}
+
 bool relmq__policy_changes(const relmq__policy *p, relmq__buf *out)
 {
 	json_t *now = json_object_get(p->now, "definition"), *wanted = json_object_get(p->wanted, "definition"), *value;
 	const json_t *keys = json_object_get(p->file, "definition");
 	const char *key;
 
-	const json_t *pattern = json_object_get(p->now, "pattern");
-	bool chosen = add_change(out, "pattern", p->now, p->wanted) &&
-	    !json_equal(pattern, json_object_get(p->file, "pattern")) &&
-	    !json_equal(pattern, json_object_get(p->file, wide_pattern));
-	chosen = add_change(out, "priority", p->now, p->wanted) || chosen;
+	bool chosen = p->now != NULL && !relmq__policy_has_own_reach(p);
+	(void) add_change(out, "pattern", p->now, p->wanted);
+	(void) add_change(out, "priority", p->now, p->wanted);
 	(void) add_change(out, "apply-to", p->now, p->wanted);
 
 	json_object_foreach (wanted, key, value) {

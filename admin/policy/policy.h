@@ -32,6 +32,8 @@ typedef struct relmq__policy {
 bool relmq__policy_make(
     const relmq__settings *s, const relmq__dlx_queue *q, const char *kind, const relmq__cluster *c, relmq__policy *out);
 void relmq__policy_free(relmq__policy *p);
+/** Has p->now the priority, and one of the patterns, that relmq gives it? */
+bool relmq__policy_has_own_reach(const relmq__policy *p);
 /** Appends how p->wanted differs from p->now. True: p->wanted would replace a value that a person has chosen. */
 bool relmq__policy_changes(const relmq__policy *p, relmq__buf *out);
 
@@ -68,6 +70,7 @@ typedef enum relmq__queue_control {
 	RELMQ__RELMQ_CONTROLS,
 	RELMQ__OWNER_CLASSIC,      /* the broker applies no policy with a delivery-limit to a classic queue */
 	RELMQ__OWNER_DEAD_LETTERS, /* a quorum queue whose arguments name another target than the parking queue */
+	RELMQ__OWNER_OVERFLOW,     /* a quorum queue that drops its oldest messages when it is full */
 	RELMQ__OWNER_POLICY        /* a quorum queue that is under another policy than relmq's */
 } relmq__queue_control;
 
@@ -84,10 +87,10 @@ typedef struct relmq__in_force {
 	const relmq__cluster *cluster;
 	const relmq__policy *policy;
 	const char *queue;
-	const json_t *listed;   /* the queue as the management API gives it, with its arguments; or NULL */
-	int64_t delay_ms;       /* of a retry tier; else 0 */
-	bool as_if_set;         /* assumes the wanted policy in place of the broker's */
-	bool without_arguments; /* leaves the arguments out, which a foreign queue's owner has chosen */
+	const json_t *listed; /* the queue as the management API gives it, with its arguments; or NULL */
+	int64_t delay_ms;     /* of a retry tier; else 0 */
+	bool as_if_set;       /* assumes the wanted policy in place of the broker's */
+	bool without_arguments, without_operators; /* leave out what a foreign queue's owner or operator has chosen */
 } relmq__in_force;
 
 typedef struct relmq__setting {

@@ -198,6 +198,10 @@ static void explain_delayed(const relmq__no_route *n, relmq__buf *text)
 	relmq__buf_adds(text,
 	    ": a retry would send it twice, so delete the rows of messages that have arrived; next_retry_at delays a "
 	    "message without the plugin");
+
+	const char *advice = strstr(n->error, "; to find that out, ");
+	if (advice != NULL)
+		relmq__buf_addf(text, "; to count such rows as sent, %s", advice + strlen("; to find that out, "));
 }
 
 void relmq__no_route_explain(const relmq__no_route *n, relmq__buf *text, relmq__buf *command)

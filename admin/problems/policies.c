@@ -129,8 +129,10 @@ static void verify_answer(client *c, const json_t *answer)
 		return;
 	}
 
+	/* The statistics may be older than the policy, so only the list can show that relmq's is not in force. */
 	bool is_classic = relmq__policy_control(c->at.ladder, answer) == RELMQ__OWNER_CLASSIC;
-	c->at.listed = json_object_get(answer, "policy") != NULL || is_classic ? answer : find_listed(c);
+	bool has_own_policy = strncmp(relmq__member_text(answer, "policy"), "relmq.", strlen("relmq.")) == 0;
+	c->at.listed = has_own_policy || is_classic ? answer : find_listed(c);
 	if (c->at.listed != NULL)
 		verify_listed(c);
 	else
@@ -200,6 +202,10 @@ static void verify_ladder(client *c)
 		if (!is_work_queue(at))
 			goes_on = verify_further_queue(c);
 	}
+
+	const relmq__verifier verifier = { c->facts->settings, &c->facts->cluster, .found = keep_flaw, .arg = c };
+	(void) snprintf(at->part.name, sizeof(at->part.name), "%s", at->ladder->queue);
+	relmq__verify_partition_names(&verifier, at->ladder, c->listed);
 }
 
 void relmq__policies_begin(

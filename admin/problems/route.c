@@ -91,6 +91,21 @@ static void follow_bindings(search *s, const hop *at, const relmq__exchange_kind
 		add_hop(s, kind->alternate, delays);
 }
 
+/* An exchange's argument counts before its policy. */
+static relmq_code find_alternate_in_policy(search *s, relmq__exchange_kind *kind, relmq_error *err)
+{
+	const relmq__management_request r = { "policies", s->api->broker->vhost, .name = kind->policy };
+	json_t *policy = NULL;
+	if (kind->alternate[0] != '\0' || kind->policy[0] == '\0')
+		return RELMQ_OK;
+
+	relmq_code code = relmq__management_ask(s->api, r, &policy, err);
+	(void) snprintf(kind->alternate, sizeof(kind->alternate), "%s",
+	    relmq__member_text(json_object_get(policy, "definition"), "alternate-exchange"));
+	json_decref(policy);
+	return code;
+}
+
 static void visit(search *s, const hop *at)
 {
 	const relmq__management_request r = { "exchanges", s->api->broker->vhost, at->exchange,
@@ -100,6 +115,8 @@ static void visit(search *s, const hop *at)
 	json_t *bindings = NULL;
 
 	relmq_code code = relmq__exchange_kind_ask(s->api, at->exchange, &kind, &err);
+	if (code == RELMQ_OK)
+		code = find_alternate_in_policy(s, &kind, &err);
 	if (code == RELMQ_OK)
 		code = relmq__management_ask(s->api, r, &bindings, &err);
 

@@ -24,7 +24,7 @@ typedef struct relmq__broker_route {
 	char name[256]; /* for BOUND a queue that is reached, and for BY_CONTENT that exchange */
 } relmq__broker_route;
 
-/** Follows bindings between exchanges too, and an alternate exchange that is an argument. Makes at most 32 requests.
+/** Follows bindings between exchanges too, and alternate exchanges. Makes at most 48 requests.
  *  With `routing_key` NULL, any binding matches. */
 relmq__broker_route relmq__broker_route_ask(
     struct relmq__management *api, const char *exchange, const char *routing_key);

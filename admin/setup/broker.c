@@ -52,31 +52,23 @@ static bool read_policies(relmq__setup *setup)
  * user's queue that is named like a partition: it must not come under the work queue's policy. */
 static bool find_partitions(relmq__setup *setup, relmq__dlx_queue *q)
 {
-	char parked[RELMQ__QUEUE_NAME_SIZE];
 	json_t *queues = NULL;
-	const char *foreign_name = NULL;
-	bool ok = read_ladder(setup, q->queue, &queues);
+	relmq__setup_verifier v;
+	int faults = setup->faults;
 
-	relmq__ladder_parked_name(parked, q->queue);
+	if (!read_ladder(setup, q->queue, &queues))
+		return false;
+
 	for (size_t i = 0; i < json_array_size(queues); i++) {
-		const char *name = relmq__member_text(json_array_get(queues, i), "name");
-		const json_t *arguments = json_object_get(json_array_get(queues, i), "arguments");
-		int64_t number = relmq__partition_number(name, q->queue);
-		bool own = strcmp(relmq__member_text(arguments, "x-dead-letter-routing-key"), parked) == 0 &&
-		    json_integer_value(json_object_get(arguments, "x-max-length")) == RELMQ__PARTITION_LENGTH;
-		if (number >= 0 && !own)
-			foreign_name = name;
-		else if (number >= q->partitions && number < RELMQ__PARTITIONS_MAX)
+		int64_t number = relmq__listed_partition(q, json_array_get(queues, i));
+		if (number >= q->partitions && number < RELMQ__PARTITIONS_MAX)
 			q->partitions = number + 1;
 	}
 
-	if (foreign_name != NULL && q->partitions > 1) {
-		(void) relmq__program_fail("setup: " RELMQ__NO_PARTITION, foreign_name);
-		ok = false;
-	}
-
+	relmq__setup_verifier_init(&v, setup, "queue", q->queue);
+	relmq__verify_partition_names(&v.verifier, q, queues);
 	json_decref(queues);
-	return ok;
+	return setup->faults == faults;
 }
 
 static bool find_control(relmq__setup *setup, size_t ladder)
@@ -154,7 +146,9 @@ static bool make(const relmq__setup *setup, const relmq__dlx_queue *q, const cha
  * conversion. */
 static bool excludes_policy(const relmq__setup *setup, relmq__queue_control control)
 {
-	return control == RELMQ__OWNER_DEAD_LETTERS || (control == RELMQ__OWNER_POLICY && !setup->force);
+	if (control == RELMQ__OWNER_POLICY || control == RELMQ__OWNER_OVERFLOW)
+		return !setup->force;
+	return control == RELMQ__OWNER_DEAD_LETTERS;
 }
 
 /* A queue with native retry gets the tiers' policy too: tiers from an earlier configuration may still hold messages. */

@@ -22,8 +22,11 @@ void relmq__setup_say_foreign(const relmq__setup *setup, const relmq__dlx_queue 
 	relmq__buf lacks = { 0 };
 
 	relmq__foreign_lacks(q, listed, &lacks);
-	if (relmq__policy_control(q, listed) == RELMQ__OWNER_POLICY && !setup->force)
+	relmq__queue_control control = relmq__policy_control(q, listed);
+	if (control == RELMQ__OWNER_POLICY && !setup->force)
 		relmq__buf_adds(&lacks, "; --force sets relmq's policy, which hides any of a lower priority");
+	if (control == RELMQ__OWNER_OVERFLOW && !setup->force)
+		relmq__buf_adds(&lacks, "; --force sets relmq's policy, under which a full queue refuses new messages");
 
 	if (lacks.len > 0)
 		relmq__setup_say(setup, false, "note: queue", q->queue, lacks.data);

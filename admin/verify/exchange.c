@@ -23,6 +23,7 @@ relmq_code relmq__exchange_kind_ask(
 	(void) snprintf(out->routes_as, sizeof(out->routes_as), "%s", type);
 	(void) snprintf(
 	    out->alternate, sizeof(out->alternate), "%s", relmq__member_text(arguments, "alternate-exchange"));
+	(void) snprintf(out->policy, sizeof(out->policy), "%s", relmq__member_text(answer, "policy"));
 	json_decref(answer);
 
 	if (code == RELMQ_OK && out->routes_as[0] == '\0')

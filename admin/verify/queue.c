@@ -125,21 +125,46 @@ static void verify_operator_patterns(const subject *q)
 		(void) fits(q, json_array_get(operators, i));
 }
 
-/* A policy keeps its name when the broker is upgraded, although the new version may need other keys. */
-static void verify_settings(const subject *q)
+/* True: no setting differs. */
+static bool compare_settings(const subject *q, const relmq__in_force *force, relmq__flaw kind)
 {
 	relmq__buf lines = { 0 };
 	char *rest = NULL;
 
-	relmq__in_force_compare(&q->force, &lines);
+	relmq__in_force_compare(force, &lines);
 	if (lines.failed)
 		FOUND(q, OTHER, "its settings were not compared: out of memory");
 
-	char *line = lines.len > 0 ? strtok_r(lines.data, "\n", &rest) : NULL;
+	bool is_same = lines.len == 0;
+	char *line = is_same ? NULL : strtok_r(lines.data, "\n", &rest);
 	for (; line != NULL; line = strtok_r(NULL, "\n", &rest))
-		FOUND(q, POLICY, "%s", line);
+		relmq__verifier_found(q->verifier, kind, "%s", line);
 
 	relmq__buf_free(&lines);
+	return is_same;
+}
+
+/* A policy keeps its name when the broker is upgraded, although the new version may need other keys. What an operator
+ * policy changes for a foreign queue is for that queue's owner to judge. */
+static void verify_settings(const subject *q)
+{
+	relmq__in_force own = q->force;
+	own.without_operators = q->at->part.foreign;
+
+	bool is_same = compare_settings(q, &own, RELMQ__FLAW_POLICY);
+	if (is_same && q->at->part.foreign)
+		(void) compare_settings(q, &q->force, RELMQ__FLAW_WARNING);
+}
+
+/* A wider pattern puts other queues under the policy, and a lower priority lets other policies hide it. */
+static void verify_reach(const subject *q)
+{
+	const relmq__policy *own = &q->at->policy;
+	if (own->now != NULL && !q->verifier->as_if_set && !relmq__policy_has_own_reach(own))
+		FOUND(q, OTHER,
+		    "the policy %s has another pattern or priority than relmq gives it: `relmq setup` with --force restores "
+		    "them",
+		    own->name);
 }
 
 static void verify_consumer_timeout(const subject *q)
@@ -201,7 +226,8 @@ static const char *other_argument(const subject *q, int count)
 	/* Every supported broker refuses a declaration that differs in one of these. */
 	static const char *const compared[] = { "x-single-active-consumer", "x-message-ttl", "x-dead-letter-exchange",
 		"x-dead-letter-routing-key", "x-dead-letter-strategy", "x-overflow", "x-delivery-limit", "x-max-length",
-		"x-max-length-bytes", "x-expires" };
+		"x-max-length-bytes", "x-expires", "x-queue-leader-locator", "x-quorum-initial-group-size",
+		"x-max-in-memory-length", "x-max-in-memory-bytes" };
 	const amqp_table_entry_t *entries = q->at->part.entries;
 
 	for (size_t i = 0; i < sizeof(compared) / sizeof(compared[0]); i++) {
@@ -261,6 +287,7 @@ static const struct demand {
 } demands[] = {
 	{ UNDER_OWN_POLICY, verify_operator_patterns },
 	{ UNDER_OWN_POLICY, verify_settings },
+	{ UNDER_OWN_POLICY, verify_reach },
 	{ UNDER_OWN_POLICY, verify_consumer_timeout },
 	{ DECLARED_BY_RELMQ, verify_order },
 	{ DECLARED_BY_RELMQ, verify_arguments },

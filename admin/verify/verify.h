@@ -16,11 +16,15 @@ typedef struct relmq__place {
 	const json_t *listed; /* the queue as the management API lists it; NULL: not listed */
 } relmq__place;
 
-/** Verifies the broker's version. Its texts do not name their subject, nor do those of the next two functions. */
+/** Verifies the broker's version. No text of these functions names its subject. */
 void relmq__verify_broker(const relmq__verifier *v);
 /** Verifies a queue that is listed, or in a dry run one that is yet to be declared. Where the cluster's policies are
  *  not known, verifies only what does not depend on them. */
 void relmq__verify_queue(const relmq__verifier *v, const relmq__place *at);
+/** Verifies that among the `listed` queues, only partitions have the name of one of the work queue's partitions. */
+void relmq__verify_partition_names(const relmq__verifier *v, const relmq__dlx_queue *q, const json_t *listed);
+/** The number of a listed queue among the work queue's partitions; -1: it is none of them. */
+int64_t relmq__listed_partition(const relmq__dlx_queue *q, const json_t *queue);
 /** Verifies that an exchange which routes as `type` can serve a binding's routing key. The type "" passes. */
 void relmq__verify_binding(const relmq__verifier *v, const char *routing_key, const char *type);
 
@@ -30,6 +34,7 @@ typedef struct relmq__exchange_kind {
 	char routes_as[RELMQ__EXCHANGE_TYPE_SIZE]; /* "topic", "direct" and so on; "": not known */
 	bool delays;                               /* it is an exchange of the delayed-message plugin */
 	char alternate[256];                       /* its argument alternate-exchange, or "" */
+	char policy[256];                          /* the name of its policy, or "" */
 } relmq__exchange_kind;
 
 /** Asks the management API. `err` is required. */

@@ -2,22 +2,22 @@
  * refusals. */
 #include "mq/delayed.h"
 
-#include <stdio.h>
-#include <stdlib.h>
+#include <string.h>
 
 #include "mq/topology.h"
 
-static int64_t number_in(amqp_bytes_t bytes)
+/* 0 unless the bytes are digits, after an optional plus. */
+static double number_in(amqp_bytes_t bytes)
 {
-	char text[24];
-	char *end = NULL;
+	const char *text = bytes.bytes;
+	double number = 0;
 
-	if (bytes.len == 0 || bytes.len >= sizeof(text))
-		return 0;
-
-	(void) snprintf(text, sizeof(text), "%.*s", (int) bytes.len, (const char *) bytes.bytes);
-	int64_t number = strtoll(text, &end, 10);
-	return *end == '\0' ? number : 0;
+	for (size_t i = bytes.len > 0 && text[0] == '+'; i < bytes.len; i++) {
+		if (text[i] < '0' || text[i] > '9')
+			return 0;
+		number = 10 * number + (text[i] - '0');
+	}
+	return number;
 }
 
 /* The plugin takes an integer, a string of digits, or a fraction, which it rounds down. Erlang's timers end at 2^32. */
@@ -30,7 +30,7 @@ int64_t relmq__msg_delay_ms(const relmq__msg *m)
 		return 0;
 
 	if (header->kind == AMQP_FIELD_KIND_UTF8)
-		ms = (double) number_in(header->value.bytes);
+		ms = number_in(header->value.bytes);
 	else if (header->kind == AMQP_FIELD_KIND_F64)
 		ms = header->value.f64;
 	else
@@ -47,6 +47,11 @@ static int declare_as_delaying(relmq__conn *c, const char *exchange, bool transi
 	relmq_error err = RELMQ_ERROR_INIT;
 
 	if (relmq__exchange_declare_as(c, exchange, form, &err) == RELMQ_OK)
+		return 0;
+
+	/* The broker compares this argument last, so the type was right. Only the text tells that. If a later broker words
+	 * it differently, the exchange counts as one of another type, whose rows stay in the outbox. */
+	if (strstr(err.text, "PRECONDITION_FAILED - inequivalent arg 'alternate-exchange'") != NULL)
 		return 0;
 	return err.native > 0 ? err.native : -1;
 }

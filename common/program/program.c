@@ -322,9 +322,9 @@ static bool tell_errors(const relmq__buf *remarks, size_t first)
 	return passes;
 }
 
-/* Makes the checks of --check-config before a command. Text that relmq cannot parse works nowhere, and is refused with
- * any defaults. The rest may have worked with an earlier release, such as a file whose secrets only `relmq serve` gets,
- * and is refused from defaults 0.7 on. */
+/* Makes the checks of --check-config before a command. With a queue's text that cannot be parsed, no consumer starts,
+ * so that is refused with any defaults. The rest may have worked with an earlier release, such as a faulty entry of
+ * `checks`, or a file whose secrets only `relmq serve` gets. It is refused from defaults 0.7 on. */
 static bool passes_checks(call *c, const relmq__settings *s)
 {
 	relmq__buf *remarks = &c->from.notes.remarks;
@@ -332,8 +332,12 @@ static bool passes_checks(call *c, const relmq__settings *s)
 	bool is_strict = s->defaults >= RELMQ__DEFAULTS_0_7;
 	relmq_error err = RELMQ_ERROR_INIT;
 
+	relmq__settings reviewed = *s;
+	if (!is_strict)
+		reviewed.check_count = 0;
+
 	if (program->review != NULL)
-		program->review(s, &c->from.notes);
+		program->review(&reviewed, &c->from.notes);
 	bool passes = tell_errors(remarks, is_strict ? 0 : from_loading);
 	remarks->len = from_loading; /* the command prints its own warnings about the handlers */
 

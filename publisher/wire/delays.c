@@ -7,10 +7,9 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/failpoint.h"
 #include "base/log.h"
 
-enum { ANSWER_LASTS_MS = 10000 };
+enum { ANSWER_LASTS_MS = 10000, ASK_AGAIN_MS = 1000 /* while the broker has given no answer */ };
 
 static relmq__delaying ask(const relmq__rabbitmq_settings *broker, const relmq__hosts *hosts, const char *exchange)
 {
@@ -47,18 +46,13 @@ static void tell_of_change(const char *exchange, relmq__delaying now)
 		LOG_INFO("wire",
 		    "exchange %s delays messages with x-delay, so they count as sent although it returns them",
 		    exchange);
-	else if (now == RELMQ__DELAYING_NO_RIGHT)
-		LOG_WARN("wire",
-		    "exchange %s returns messages with x-delay, and this account may not configure it to find out its type:"
-		    " they count as sent, as for the delayed-message plugin; use next_retry_at to be sure",
-		    exchange);
 }
 
 static relmq__delaying find_out(
     relmq__delays *d, const relmq__rabbitmq_settings *broker, const relmq__hosts *hosts, amqp_bytes_t exchange)
 {
 	struct relmq__delaying_answer *known = entry_for(d, relmq__exchange_hash(exchange));
-	int64_t lasts_ms = RELMQ_FAIL_NUMBER("publisher.delaying_lasts_ms", ANSWER_LASTS_MS);
+	int64_t lasts_ms = known->delaying == RELMQ__DELAYING_NOT_KNOWN ? ASK_AGAIN_MS : ANSWER_LASTS_MS;
 	char name[256];
 
 	if (known->asked_ms != 0 && relmq__now_ms() - known->asked_ms < lasts_ms)
@@ -76,8 +70,15 @@ static relmq__delaying find_out(
 	return known->delaying;
 }
 
-void relmq__delays_judge(
-    relmq__delays *d, const relmq__rabbitmq_settings *broker, const relmq__hosts *hosts, relmq__row *row)
+/* The row stays in the table, so nothing is lost if the message was dropped after all. */
+static void set_aside(relmq__item *item, const char *advice)
+{
+	item->permanent = true;
+	(void) snprintf(item->reason, sizeof(item->reason),
+	    "set aside: 312 NO_ROUTE, but an exchange may have kept it for its x-delay%s", advice);
+}
+
+void relmq__delays_judge(relmq__delays *d, const relmq__settings *s, const relmq__hosts *hosts, relmq__row *row)
 {
 	relmq__item *item = &row->item;
 	row->delay_ms = 0;
@@ -90,19 +91,23 @@ void relmq__delays_judge(
 	if (delay_ms == 0)
 		return;
 
-	switch (find_out(d, broker, hosts, item->exchange)) {
+	switch (find_out(d, &s->rabbitmq, hosts, item->exchange)) {
 	case RELMQ__DELAYING_NO_PLUGIN:
 		break;
 	case RELMQ__DELAYING_YES:
-	case RELMQ__DELAYING_NO_RIGHT:
 		row->outcome = RELMQ__CONFIRMED;
 		row->delay_ms = delay_ms;
 		break;
 	case RELMQ__DELAYING_OTHER_TYPE:
+		/* Before defaults 0.7, such a row waited for a binding like any other. */
+		if (s->defaults >= RELMQ__DEFAULTS_0_7)
+			set_aside(item, "");
+		break;
+	case RELMQ__DELAYING_NO_RIGHT:
+		set_aside(item, "; to find that out, the relay's account needs the right configure on the exchange");
+		break;
 	case RELMQ__DELAYING_NOT_KNOWN:
-		item->permanent = true;
-		(void) snprintf(item->reason, sizeof(item->reason),
-		    "set aside: 312 NO_ROUTE, but an exchange may have kept it for its x-delay");
+		set_aside(item, "; to find that out, the relay needs one more connection to the broker");
 		break;
 	}
 }

@@ -19,8 +19,7 @@ typedef struct relmq__delays {
 
 /** Changes a row's outcome if it is such a return: to CONFIRMED if the exchange has kept the message, and to a
  *  permanent refusal if it may have. To ask the broker at `hosts`, it opens a connection, and so blocks like
- *  relmq__conn_open(), at most once in 10 s for each exchange. */
-void relmq__delays_judge(
-    relmq__delays *d, const relmq__rabbitmq_settings *broker, const relmq__hosts *hosts, relmq__row *row);
+ *  relmq__conn_open(), for each exchange once in 10 s, or each second until it has an answer. */
+void relmq__delays_judge(relmq__delays *d, const relmq__settings *s, const relmq__hosts *hosts, relmq__row *row);
 
 #endif

@@ -83,7 +83,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	l->answers += relmq__is_answer(item, outcome);
 	row->fast = is_fast(l, item);
 	row->outcome = outcome;
-	relmq__delays_judge(&p->delays, &p->settings->rabbitmq, &l->sender.conn.hosts, row);
+	relmq__delays_judge(&p->delays, p->settings, &l->sender.conn.hosts, row);
 	p->news(p->arg, row, RELMQ__NEWS_OUTCOME);
 }
 

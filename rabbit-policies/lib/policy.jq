@@ -24,15 +24,18 @@ def strangers($queue): select(has_partitions($queue))
 	| "\(.name): queue: is no partition of \($queue), but is named like one:"
 		+ " rename one of them, or remove \"partitions\"";
 
-# Who chooses the settings of a foreign work queue, as in admin/policy/foreign.c: "classic", "dead letters" or "policy"
-# if its owner does. Otherwise `owners` is null.
+# Who chooses the settings of a foreign work queue, as in admin/policy/foreign.c: "classic", "dead letters",
+# "policy" or "overflow" if its owner does. Otherwise `owners` is null.
 def owners_because($ladder): select($ladder.foreign and .name == $ladder.queue)
 	| if .type == "classic" then "classic"
 		elif .type != "quorum" then empty
 		elif arguments | (."x-dead-letter-exchange" // "") != ""
 			or (."x-dead-letter-routing-key" | IN(null, $ladder.queue + ".parked") | not) then "dead letters"
-		elif applied.name | IN(null, "relmq.work." + $ladder.queue) then empty
-		else "policy" end;
+		elif applied.name == "relmq.work." + $ladder.queue then empty
+		elif applied != null then "policy"
+		elif arguments | (has("x-max-length") or has("x-max-length-bytes")) and ."x-overflow" != "reject-publish"
+			then "overflow"
+		else empty end;
 def owners($ladder): first(find($ladder.queue) | owners_because($ladder)) // null;
 
 # One policy: name, pattern, apply_to, definition; arguments; forbidden (keys that must not be in force,

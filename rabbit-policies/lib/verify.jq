@@ -140,12 +140,14 @@ def differs($spec; $ladder): .name as $name
 		end
 	| "\($name): \(.)";
 
-# The owner of a foreign queue chooses its arguments and members. relmq's policy is verified only where it belongs.
+# The owner of a foreign queue chooses its arguments, members and operator policy. relmq's policy is verified only
+# where it belongs.
 def foreign_differs($ladder): policy("work"; $ladder.queue) as $spec | owners($ladder) as $owners
 	| if $owners == "dead letters" and any($policies[]; .name == $spec.name) then
 			"\(.name): policy: \($spec.name | tojson) changes the queue's own dead letters, must be removed"
 		elif $owners != null and ($owners != "policy" or all($policies[]; .name != $spec.name)) then empty
-		else .arguments = {} | .members = [range(3)] | differs($spec + {arguments: {}}; $ladder + {all: false})
+		else .arguments = {} | .members = [range(3)] | .effective_policy_definition = (applied.definition // {})
+			| differs($spec + {arguments: {}}; $ladder + {all: false})
 		end;
 
 def is_tier_of($queue): startswith($queue + ".retry.")

@@ -49,15 +49,18 @@ class Broker(Case):
         status = json.loads(self.capture("relmq", "status", "--json", status=(0, 1), **options).stdout)
         return {problem["name"]: problem for problem in status["problems"]}
 
-
-class WithoutThePlugin(Broker):
-    def test_a_returned_row_waits_for_its_binding_as_any_other(self):
+    def waits_for_its_binding(self):
         self.exchange("plain", "topic")
         self.write("plain", 50)
         self.start("relmq-publisher")
         self.until(lambda: self.number("SELECT MAX(retry_count) FROM message_outbox") > 1)
         self.bind("plain")
         self.until(self.arrived, ["50"])
+
+
+class WithoutThePlugin(Broker):
+    def test_a_returned_row_waits_for_its_binding_as_any_other(self):
+        self.waits_for_its_binding()
 
 
 class WithThePlugin(Broker):
@@ -70,7 +73,7 @@ class WithThePlugin(Broker):
         self.exchange("later", "x-delayed-message")
 
     def sends_each_once(self, exchange, **options):
-        delays = 50, 60, "70", 80.5, 0, -5
+        delays = 50, 60, "70".zfill(30), 80.5, 0, -5
         self.write(exchange, *delays)
         relay = self.start("relmq-publisher", **options)
         self.until_sql(STATES, "")
@@ -87,13 +90,38 @@ class WithThePlugin(Broker):
         self.bind("brief")
         self.sends_each_once("brief")
 
-    def test_also_by_an_account_that_may_only_write(self):
+    def test_also_to_an_exchange_with_an_alternate_exchange(self):
+        self.exchange("spare", "fanout")
+        self.exchange("twofold", "x-delayed-message",
+                      arguments={"x-delayed-type": "direct", "alternate-exchange": "spare"})
+        self.bind("twofold")
+        self.sends_each_once("twofold")
+
+    def test_an_account_that_cannot_find_out_keeps_the_row_and_is_told_why(self):
         self.bind("later")
         manage("PUT", f"users/{self.name}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": ""})
         self.addCleanup(manage, "DELETE", f"users/{self.name}")
         manage("PUT", f"permissions/{self.vhost}/{self.name}", ALL_RIGHTS | {"configure": "^$"})
-        relay = self.sends_each_once("later", config={"rabbitmq": {"user": self.name}})
-        self.assertIn("may not configure it", relay.log())
+        self.write("later", 50, 60)
+        self.start("relmq-publisher", config={"rabbitmq": {"user": self.name}})
+        self.until_sql(STATES, "3 2")
+        self.until(self.arrived, ["50", "60"])
+        self.assertIn("needs the right configure", self.problems()["rows-abandoned"]["sentence"])
+
+    def test_with_older_defaults_a_plain_exchange_still_waits_for_its_binding(self):
+        self.configure(defaults="0.6")
+        self.waits_for_its_binding()
+
+    def test_status_follows_an_alternate_exchange_of_a_policy(self):
+        self.exchange("plain", "topic")
+        self.write("plain", 50)
+        self.start("relmq-publisher")
+        self.until_sql(STATES, "3 1")
+        self.exchange("spare", "fanout")
+        self.bind("spare")
+        manage("PUT", f"policies/{self.vhost}/spare",
+               {"pattern": "^plain$", "apply-to": "exchanges", "definition": {"alternate-exchange": "spare"}})
+        self.assertIn("now lead to queue", self.problems()["rows-abandoned"]["sentence"])
 
     def test_status_names_delayed_messages_that_no_queue_will_get(self):
         self.write("later", 3600000)

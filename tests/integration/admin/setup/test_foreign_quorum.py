@@ -87,3 +87,21 @@ class ForeignQuorum(Neighbour):
         self.script("verify.sh", status=1)
         self.assertIn("removed", self.setup())
         self.until(lambda: "policy-missing" not in self.problems())
+
+    def test_with_a_length_limit_it_goes_on_taking_messages(self):
+        self.declare(self.queue, queue_type="quorum", max_length=1000)
+        self.works("drops messages when it is full")
+        self.assertIsNone(self.applied())
+        self.assertIn("it refuses new messages when it is full", self.setup("--force"))
+
+    def test_an_operator_policy_is_only_named(self):
+        self.declare(self.queue, queue_type="quorum")
+        self.policy(0, {"message-ttl": 3600000}, "operator-policies", f"^{self.queue}$")
+        self.refused(f"warning: queue {self.queue}: message-ttl is 3600000", status=0)
+        self.assertNotIn("policy-missing", self.problems())
+
+    def test_status_sees_a_new_policy_before_the_statistics_do(self):
+        self.declare(self.queue, queue_type="quorum")
+        self.until(lambda: "messages" in manage("GET", f"queues/{self.vhost}/{self.queue}"))
+        self.setup()
+        self.assertNotIn("policy-missing", self.problems())

@@ -60,6 +60,25 @@ class LaterChanges(Configured):
         self.without_api()
         self.both_find("queue-differs", "x-message-ttl")
 
+    def test_arguments_that_relmq_does_not_give(self):
+        for name, value in {"x-queue-leader-locator": "balanced", "x-quorum-initial-group-size": 1,
+                            "x-max-in-memory-length": 5, "x-max-in-memory-bytes": 5}.items():
+            with self.subTest(name):
+                self.declare_anew(f"{self.queue}.retry.1s", **{name: value})
+                self.both_find("queue-differs", name, "inequivalent arg")
+                self.declare_anew(f"{self.queue}.retry.1s", **{name: None})
+
+    def test_a_policy_with_another_priority(self):
+        name = f"relmq.work.{self.queue}"
+        self.put("policies", name, self.listed("policies")[name] | {"priority": 0})
+        self.both_find("queue-differs", "another pattern or priority", "priority 0 -> 100")
+
+    def test_a_queue_that_is_named_like_a_partition(self):
+        self.entry["partitions"] = 2
+        self.setup()
+        self.declare(f"{self.queue}.p7")
+        self.both_find("queue-differs", "is no partition")
+
     def test_a_classic_parking_queue(self):
         self.declare_anew(f"{self.queue}.parked", **{"x-queue-type": "classic", "x-delivery-limit": None})
         self.both_find("policy-missing", "classic queue", "x-queue-type")
@@ -130,6 +149,12 @@ class FaultyFiles(Configured):
         self.refusal_of_both()
         self.config["defaults"] = "0.6"
         self.refused("warning: ", "serve.", status=0)
+
+    def test_so_is_a_faulty_check(self):
+        self.configure(checks=[{"name": "c", "expected": {"sql": "SELECT 1"}, "found": {"sql": "DELETE FROM t"}}])
+        self.refusal_of_both()
+        self.config["defaults"] = "0.6"
+        self.setup()
 
     def test_this_machine_need_not_have_the_handlers_files(self):
         self.entry["handler"] = {"kind": "plugin", "path": "/nowhere/plugin.so"}

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 
 from tests.rig import ALL_RIGHTS, ENV, SOON_S, SOURCE, manage, stack, stack_command
 
@@ -41,8 +42,8 @@ class Scripts(Fresh):
             (quorum, (100, {"max-length": 5}), ["", ".parked", ".retry.1s"]),
             (quorum, (101, {"max-length": 5}, "policies", r"^(?=@)\w+\.parked"), [".parked"]),
             (quorum, (0, {"max-length": 5}, "operator-policies"), []),
-            (quorum, (0, {"delivery-limit": 2}, "operator-policies", "^@$"), [""]),
-            (quorum, (0, {"expires": 3600000}, "operator-policies"), ["", ".parked", ".retry.1s"]),
+            (quorum, (0, {"delivery-limit": 2}, "operator-policies", "^@$"), []),
+            (quorum, (0, {"expires": 3600000}, "operator-policies"), [".parked", ".retry.1s"]),
             (quorum, (0, {"message-ttl": 500}, "operator-policies", "^@.retry"), [".retry.1s"]),
             (quorum, (0, {"message-ttl": 5000}, "operator-policies", "^@.retry"), []),
             (quorum, (101, {"max-length": 5}, "policies", "^@$"), [""]),  # --force has set relmq's policy
@@ -61,7 +62,7 @@ class Scripts(Fresh):
                 self.policy(*policy[:3], *[pattern.replace("@", self.queue) for pattern in policy[3:]])
             expected |= {self.queue + tail for tail in wrong}
         self.refused(arguments=["--force"])
-        faults = [line for line in self.stderr.splitlines() if "hides your policy" not in line]
+        faults = [line for line in self.stderr.splitlines() if not re.search("hides your policy|warning", line)]
         self.assertEqual({line.split()[3][:-1] for line in faults}, expected)
         self.assertEqual({line.split(":")[0] for line in self.script("verify.sh", status=1).splitlines()}, expected)
 
