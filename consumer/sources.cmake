@@ -65,6 +65,7 @@ list(APPEND relmq_library_sources
     consumer/receive/redelivered.c
     consumer/receive/rotation.c
     consumer/receive/sides.c
+    consumer/receive/spread.c
     consumer/receive/subscriptions.c
     consumer/receive/unacked.c
     consumer/receive/workers.c

@@ -87,7 +87,8 @@ bool relmq__inventory_is_needed(const relmq__remover *r, const relmq__inventory 
 
 /* --- removal.c ----------------------------------------------------------------------- */
 
-/** Fails unless the queue's leader confirms that it has no message and no consumer. Stays subscribed. */
+/** Fails unless the queue's leader confirms that it has no message and no consumer. Stays subscribed until
+ *  the next call. */
 RELMQ_CHECK relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue);
 /** Removes the bindings that relmq has made, so that no more events come. May be repeated. */
 RELMQ_CHECK relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *inventory);

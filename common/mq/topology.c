@@ -5,8 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "mq/fields.h"
+
+static const char READER_TAG[] = "relmq.read"; /* of the consumer that relmq__queue_consume() starts */
 
 /* Turns the broker's last reply into an error. If the broker has closed the channel, opens the channel again. */
 static relmq_code refused(relmq__conn *c, const char *kind, const char *name, relmq_error *err)
@@ -237,6 +240,14 @@ static relmq_code consume_and_cancel(relmq__conn *c, const char *queue, const ch
 	return code;
 }
 
+void relmq__queue_await_acks(int64_t acked_ms)
+{
+	enum { ACKS_MS = 500 };
+	int64_t left_ms = acked_ms + ACKS_MS - relmq__now_ms();
+	if (left_ms > 0)
+		(void) poll(NULL, 0, (int) left_ms);
+}
+
 /* A channel has at most 32 commands in flight to a quorum queue. The channel keeps further acks back, and loses them
  * when it is closed. Starting and cancelling a consumer waits for the queue. After the first consumer the channel knows
  * that its commands are done; after the second, the acks that were kept back have arrived too. With an expired token, a
@@ -247,8 +258,7 @@ relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const cha
 	relmq_code code = RELMQ_OK;
 
 	if (relmq__conn_token_has_expired(c)) {
-		enum { ACKS_MS = 500 };
-		(void) poll(NULL, 0, ACKS_MS);
+		relmq__queue_await_acks(relmq__now_ms());
 		return RELMQ_OK;
 	}
 
@@ -259,12 +269,25 @@ relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const cha
 	return code;
 }
 
-relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq_error *err)
+/* The broker also answers if there is no such consumer. */
+relmq_code relmq__queue_cancel(relmq__conn *c, relmq_error *err)
 {
 	relmq__conn_begin(c);
+	bool ok = amqp_basic_cancel(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(READER_TAG)) != NULL;
+	relmq__conn_end(c);
+	return ok ? RELMQ_OK : relmq__conn_fail_reply(c, amqp_get_rpc_reply(c->state), "basic.cancel", err);
+}
+
+relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq_error *err)
+{
+	relmq_code code = relmq__queue_cancel(c, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	relmq__conn_begin(c);
 	if (amqp_basic_qos(c->state, RELMQ__CHANNEL, 0, prefetch, 0) != NULL)
-		(void) amqp_basic_consume(
-		    c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_empty_bytes, 0, 0, 0, amqp_empty_table);
+		(void) amqp_basic_consume(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue),
+		    amqp_cstring_bytes(READER_TAG), 0, 0, 0, amqp_empty_table);
 	amqp_rpc_reply_t reply = amqp_get_rpc_reply(c->state);
 	relmq__conn_end(c);
 	return reply.reply_type == AMQP_RESPONSE_NORMAL ? RELMQ_OK : relmq__conn_fail_reply(c, reply, queue, err);

@@ -65,8 +65,11 @@ bool relmq__key_is_pattern(const char *key);
  *  @retval RELMQ_ECONFIG a pattern is meant for a direct exchange */
 RELMQ_CHECK relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q, relmq_error *err);
 
-/** Subscribe, with acks, until the channel closes. Unlike basic.get, this works with a single active consumer. */
+/** Subscribes, with acks. Unlike basic.get, this works with a single active consumer. Ends the subscription of an
+ *  earlier call first, because the broker may limit the consumers of a channel. */
 RELMQ_CHECK relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq_error *err);
+/** Ends that subscription, if there is one. Its unacked messages go back when the channel closes. */
+RELMQ_CHECK relmq_code relmq__queue_cancel(relmq__conn *c, relmq_error *err);
 
 /** Rejects the messages that are ready now, so that the queue dead-letters them. Blocks for one answer of the broker
  *  for each message. */
@@ -76,5 +79,8 @@ RELMQ_CHECK relmq_code relmq__queue_reject_ready(relmq__conn *c, const char *que
  *  Prefetch is 1 afterwards. A message that comes meanwhile goes back when the channel closes; `tag` (up to 250 bytes)
  *  decides its place in the queue, because the broker takes messages back in the order of their consumers' tags. */
 RELMQ_CHECK relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const char *tag, relmq_error *err);
+/** Stands in for relmq__queue_finish_acks() on a channel that may start no consumer: blocks until half a second after
+ *  `acked_ms`, the time of the last ack. */
+void relmq__queue_await_acks(int64_t acked_ms);
 
 #endif

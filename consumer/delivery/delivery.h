@@ -40,9 +40,10 @@ typedef struct relmq__key_batch {
 } relmq__key_batch;
 
 typedef struct relmq__channel_state { /* one channel of the receiver, as other threads see it */
-	_Atomic uint64_t generation;  /* counts the channel's openings; 0: it is closed */
+	_Atomic uint64_t generation;  /* another number at each opening; 0: the channel is closed */
 	atomic_bool leaving;          /* workers finish what runs and drop what waits */
 	atomic_bool body_lost;        /* a body could not be read from its file: reopen the channel */
+	struct relmq__channel *owner; /* only for the receiver */
 } relmq__channel_state;
 
 typedef enum relmq__body_place {

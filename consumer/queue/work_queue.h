@@ -69,9 +69,10 @@ typedef struct relmq__work_queue {
 	} walks[7];
 
 	/* Written by the receiver. */
-	_Atomic size_t unacked; /* unfinished deliveries from the broker, or from the key scheduler without one */
-	bool refuses_timeout;   /* the queue refused x-consumer-timeout */
-	atomic_bool parks;      /* the broker's queue is known to park rejected messages itself */
+	_Atomic size_t unacked;       /* unfinished deliveries from the broker, or from the key scheduler without one */
+	bool refuses_timeout;         /* the queue refused x-consumer-timeout */
+	atomic_bool parks;            /* the broker's queue is known to park rejected messages itself */
+	relmq__channel_state channel; /* of a further channel that begins with this queue: see receive/spread.c */
 
 	/* Written by the key scheduler. */
 	_Atomic size_t held_in_flight; /* this queue's deliveries from message_deferred that are not settled */

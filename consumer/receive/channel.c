@@ -34,6 +34,10 @@ bool relmq__channel_add(relmq__receiver *r, relmq__channel *c, relmq__channel_st
 
 	c->receiver = r;
 	c->state = state;
+	state->owner = c;
+	c->queue_end = (unsigned) r->env->queue_count;
+	c->outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "rabbitmq");
+	c->outage.where = c->conn.hosts.text;
 	c->conn.settings = &r->env->settings->rabbitmq;
 	relmq__dispatcher_init(&c->dispatcher, &c->conn, r->events, c);
 
@@ -112,8 +116,9 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, s
 		.arguments = &request };
 
 	code = call(c, method, err);
-	if (code != RELMQ_OK &&
-	    err->native == AMQP_PRECONDITION_FAILED) /* a classic queue refuses x-consumer-timeout */
+	if (code == RELMQ_OK)
+		c->consumers++;
+	else if (err->native == AMQP_PRECONDITION_FAILED) /* a classic queue refuses x-consumer-timeout */
 		q->refuses_timeout = true;
 	return code;
 }
@@ -129,17 +134,19 @@ static void note_consumed(relmq__receiver *r, size_t index, bool consumed)
 }
 
 /* presence.c has checked the queue's ladder, before the channel had a consumer or on another connection. */
-static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error *err)
+static relmq_code consume_queue(relmq__channel *c, unsigned index, relmq_error *err)
 {
+	relmq__receiver *r = c->receiver;
 	const relmq__work_queue *q = &r->env->queues[index];
 	relmq_code code = RELMQ_OK;
 
 	r->by_queue[index].waits = relmq__work_queue_must_wait(q);
 	if (!r->by_queue[index].waits)
-		code = consume(&r->main, index, q->settings->queue, r->by_queue[index].prefetch, err);
+		code = consume(c, index, q->settings->queue, r->by_queue[index].prefetch, err);
 
 	r->presence.last_delivery_ms[index] = relmq__now_ms();
 	note_consumed(r, index, code == RELMQ_OK);
+	RELMQ_FAIL_POINT("receiver.subscribed");
 	return code;
 }
 
@@ -160,15 +167,16 @@ static relmq_code make_room(relmq__channel *c, size_t prefetch, size_t least, re
 	return ok ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-static relmq_code make_room_for_all(relmq__receiver *r, relmq_error *err)
+static relmq_code make_room_for_all(relmq__channel *c, relmq_error *err)
 {
+	relmq__receiver *r = c->receiver;
 	size_t sum = 0, least = UINT16_MAX;
-	for (size_t i = 0; i < r->env->queue_count; i++) {
+	for (size_t i = c->queue_index; i < c->queue_end; i++) {
 		size_t prefetch = r->by_queue[i].prefetch = atomic_load(&r->env->queues[i].agreed.prefetch);
 		sum += prefetch;
 		least = prefetch < least ? prefetch : least;
 	}
-	return make_room(&r->main, sum, least, err);
+	return make_room(c, sum, least, err);
 }
 
 static void begin_generation(relmq__channel *c)
@@ -178,23 +186,27 @@ static void begin_generation(relmq__channel *c)
 	c->opened_ms = c->backlog_ms = relmq__now_ms();
 	c->steady_ms = c->was_silent ? c->steady_ms : c->opened_ms;
 	c->is_broken = c->gets_returned = c->was_silent = false;
-	atomic_store(&c->state->generation, ++c->generation);
+	c->consumers = 0;
+	c->generation = ++c->receiver->generations;
+	atomic_store(&c->state->generation, c->generation);
 }
 
 /* All ladders are checked before the first consume, because a refusal closes the channel and cancels its deliveries. */
-static relmq_code open_all(relmq__receiver *r, relmq_error *err)
+static relmq_code open_all(relmq__channel *c, relmq_error *err)
 {
-	relmq_code code = open_connection(&r->main, "relmq-consumer receiver", err);
-	if (code == RELMQ_OK)
-		code = relmq__presence_check(&r->presence, &r->main.conn, err);
-	if (code == RELMQ_OK)
-		code = make_room_for_all(r, err);
+	relmq__presence *presence = &c->receiver->presence;
 
-	begin_generation(&r->main);
+	relmq_code code = open_connection(c, "relmq-consumer receiver", err);
+	if (code == RELMQ_OK)
+		code = relmq__presence_check(presence, &c->conn, c->queue_index, c->queue_end, err);
+	if (code == RELMQ_OK)
+		code = make_room_for_all(c, err);
 
-	for (unsigned i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
-		if (!r->presence.absent[i])
-			code = consume_queue(r, i, err);
+	begin_generation(c);
+
+	for (unsigned i = c->queue_index; i < c->queue_end && code == RELMQ_OK; i++)
+		if (!presence->absent[i])
+			code = consume_queue(c, i, err);
 	return code;
 }
 
@@ -220,31 +232,6 @@ relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
-{
-	unsigned index;
-	relmq_code code = RELMQ_OK;
-
-	relmq__presence_review(&r->presence);
-	while (code == RELMQ_OK) {
-		if (!relmq__presence_found(&r->presence, &index))
-			break;
-		code = consume_queue(r, index, err);
-		if (code == RELMQ_OK)
-			LOG_INFO("receiver", "consuming queue %s, too", r->env->queues[index].settings->queue);
-	}
-
-	for (index = 0; index < r->env->queue_count && code == RELMQ_OK; index++) {
-		if (!r->by_queue[index].waits || r->presence.absent[index])
-			continue;
-		r->presence.last_delivery_ms[index] = relmq__now_ms(); /* an unsubscribed queue is not silent */
-		if (!relmq__work_queue_must_wait(&r->env->queues[index]))
-			code = consume_queue(r, index, err);
-	}
-
-	return code;
-}
-
 /* Closes the connection. Ends the generation first, so that no thread still counts on an ack. */
 static void end_generation(relmq__channel *c, bool graceful)
 {
@@ -253,8 +240,8 @@ static void end_generation(relmq__channel *c, bool graceful)
 	atomic_store(&c->state->generation, 0);
 	atomic_store(&c->state->leaving, false);
 
-	if (relmq__channel_is_main(c)) {
-		for (size_t i = 0; i < e->queue_count; i++)
+	if (!c->is_partition) {
+		for (size_t i = c->queue_index; i < c->queue_end; i++)
 			note_consumed(c->receiver, i, false);
 	} else {
 		atomic_fetch_and(
@@ -299,11 +286,12 @@ void relmq__channel_lost(relmq__channel *c, const relmq_error *err)
 
 	if (err->code == RELMQ_ECONFIG) {
 		relmq__control_fail(r->env->control, err);
-	} else if (relmq__channel_is_main(c)) {
-		relmq__outage_failed(&r->outage, err);
-		relmq__contact_lost(RELMQ__WITH_BROKER, err->text);
-	} else {
+	} else if (c->is_partition) {
 		note_partition_lost(c, err);
+	} else {
+		relmq__outage_failed(&c->outage, err);
+		if (relmq__channel_is_main(c))
+			relmq__contact_lost(RELMQ__WITH_BROKER, err->text);
 	}
 
 	relmq__mailboxes_wake_all(r->env->mailboxes);
@@ -319,23 +307,45 @@ bool relmq__channel_may_open(const relmq__channel *c)
 	    c->in_flight + c->room <= RELMQ__IN_FLIGHT_FACTOR * c->room;
 }
 
-void relmq__receiver_open_if_due(relmq__receiver *r)
+/* Closes a channel of work queues that could not subscribe. The broker's limit of consumers is no outage. */
+static void fail_to_subscribe(relmq__channel *c, relmq_error *err)
 {
-	relmq_error err;
-	if (relmq__outage_wait_ms(&r->outage) > 0 || !relmq__channel_may_open(&r->main))
-		return;
-
-	if (open_all(r, &err) != RELMQ_OK) {
-		relmq__channel_lost(&r->main, &err);
+	if (!relmq__spread_note_refusal(c, err) || c->queue_end - c->queue_index <= c->consumers) {
+		relmq__channel_lost(c, err);
 		return;
 	}
 
-	r->main.opened_ms = relmq__now_ms();
-	relmq__contact_made(RELMQ__WITH_BROKER);
-	if (r->has_begun)
-		return; /* only a stable connection ends an outage: see end_outage_if_stable() in loop.c */
+	end_generation(c, false);
+	relmq__mailboxes_wake_all(c->receiver->env->mailboxes);
+	if (!relmq__spread_queues(c)) {
+		(void) relmq__fail_nomem(err);
+		relmq__channel_lost(c, err);
+	}
+}
 
-	r->has_begun = true;
+/* No handler starts before the channel has all its consumers. If the broker refused the last one, the channel would
+ * close, the outcome of a call that had failed meanwhile would be lost, and the call repeated. */
+static bool subscribe(relmq__channel *c)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__receiver *r = c->receiver;
+	const unsigned first = c->queue_index, end = c->queue_end;
+
+	for (unsigned i = first; i < end; i++)
+		r->by_queue[i].is_held = true;
+
+	relmq_code code = open_all(c, &err);
+	if (code != RELMQ_OK)
+		fail_to_subscribe(c, &err);
+
+	for (unsigned i = first; i < end; i++)
+		relmq__sides_release(r, i);
+	relmq__receiver_wake_workers(r);
+	return code == RELMQ_OK;
+}
+
+static void log_start(const relmq__receiver *r)
+{
 	LOG_INFO("receiver", "consuming %zu queue(s) on rabbitmq %s, prefetch %zu",
 	    r->env->queue_count - r->presence.count, r->main.conn.hosts.text,
 	    (size_t) relmq__settings_prefetch(&r->env->settings->consumer, 0));
@@ -345,6 +355,63 @@ void relmq__receiver_open_if_due(relmq__receiver *r)
 		if (q->concurrency > 0)
 			LOG_INFO("receiver", "queue %s has concurrency %zu and prefetch %zu", q->settings->queue,
 			    q->concurrency, r->by_queue[i].prefetch);
+	}
+}
+
+/* A further channel opens only while the main channel is open, and on its host, which is known to answer. */
+bool relmq__channel_open_if_due(relmq__channel *c)
+{
+	relmq__receiver *r = c->receiver;
+	bool is_main = relmq__channel_is_main(c);
+	if (!is_main && r->main.conn.state == NULL)
+		return false;
+	if (relmq__outage_wait_ms(&c->outage) > 0 || !relmq__channel_may_open(c))
+		return false;
+
+	if (!is_main && !c->renews)
+		c->conn.hosts = r->main.conn.hosts;
+	c->renews = false;
+	if (!subscribe(c))
+		return true;
+
+	/* Only a stable connection ends an outage: see end_outage_if_stable() in loop.c. */
+	c->opened_ms = relmq__now_ms();
+	relmq__contact_made(RELMQ__WITH_BROKER);
+	if (!r->has_begun)
+		log_start(r);
+	r->has_begun = true;
+	return true;
+}
+
+/* A closed channel subscribes to the queue when it opens. */
+static void consume_later(relmq__receiver *r, unsigned index)
+{
+	relmq_error err;
+	relmq__channel *c = relmq__spread_channel_of(r, index);
+	if (c->conn.state == NULL)
+		return;
+	if (consume_queue(c, index, &err) != RELMQ_OK)
+		fail_to_subscribe(c, &err);
+}
+
+void relmq__receiver_consume_found(relmq__receiver *r)
+{
+	unsigned index;
+
+	relmq__presence_review(&r->presence);
+	while (r->main.conn.state != NULL) {
+		if (!relmq__presence_found(&r->presence, &index))
+			break;
+		LOG_INFO("receiver", "consuming queue %s, too", r->env->queues[index].settings->queue);
+		consume_later(r, index);
+	}
+
+	for (index = 0; index < r->env->queue_count; index++) {
+		if (!r->by_queue[index].waits || r->presence.absent[index])
+			continue;
+		r->presence.last_delivery_ms[index] = relmq__now_ms(); /* an unsubscribed queue is not silent */
+		if (!relmq__work_queue_must_wait(&r->env->queues[index]))
+			consume_later(r, index);
 	}
 }
 
@@ -392,12 +459,17 @@ static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
 	if (!relmq__acks_unsure(&c->acks, relmq__now_ms()))
 		return RELMQ_OK;
 
-	if (!relmq__channel_is_main(c)) {
+	if (r->consumers_max != 0 && c->consumers >= r->consumers_max) { /* no room for the consumer that asks */
+		relmq__queue_await_acks(c->acks.told_ms);
+		return RELMQ_OK;
+	}
+
+	if (c->is_partition) {
 		name_partition(c, name);
 		return relmq__queue_finish_acks(&c->conn, name, LAST_TAG, err);
 	}
 
-	for (size_t i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
+	for (size_t i = c->queue_index; i < c->queue_end && code == RELMQ_OK; i++)
 		if (!r->presence.absent[i] && !r->by_queue[i].waits && relmq__now_ms() < end_ms)
 			code = relmq__queue_finish_acks(&c->conn, r->env->queues[i].settings->queue, LAST_TAG, err);
 	return code;
@@ -415,6 +487,8 @@ void relmq__channel_close(relmq__channel *c)
 
 	if (code == RELMQ_OK)
 		end_generation(c, true);
+	else if (relmq__spread_note_refusal(c, &err)) /* the broker has closed the connection already */
+		end_generation(c, false);
 	else
 		relmq__channel_lost(c, &err);
 }

@@ -82,9 +82,8 @@ static void check_order(relmq__channel *c, const relmq__work_queue *q, relmq_del
 		return;
 
 	relmq__last_arrival *last = &c->receiver->last_arrivals[d->key.order % RELMQ__KEY_SLOTS];
-	d->broker.overtaken = relmq__channel_is_main(c)
-	    ? relmq__arrivals_add(&in->arrivals, last, d, in->prefetch, c->read_ms)
-	    : relmq__arrivals_add(&c->arrivals, last, d, c->prefetch, c->read_ms);
+	d->broker.overtaken = c->is_partition ? relmq__arrivals_add(&c->arrivals, last, d, c->prefetch, c->read_ms)
+	                                      : relmq__arrivals_add(&in->arrivals, last, d, in->prefetch, c->read_ms);
 }
 
 static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index)
@@ -167,7 +166,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	/* An unwanted message gets no ack, so the broker takes it back when the channel closes. */
 	bool unwanted =
 	    atomic_load(&c->receiver->env->control->draining) || atomic_load(&c->state->leaving) || c->is_broken;
-	if (unwanted || (!relmq__channel_is_main(c) && relmq__subscription_delivered(c, d)))
+	if (unwanted || (c->is_partition && relmq__subscription_delivered(c, d)))
 		relmq__delivery_free(d);
 	else
 		hand_over(c, d, index);
@@ -239,13 +238,6 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 	relmq__mailboxes_free_delivery(e->mailboxes, d);
 }
 
-static relmq__channel *channel_of(relmq__receiver *r, const relmq_delivery *d)
-{
-	if (d->broker.path == RELMQ__PARTITION_TO_WORKER)
-		return r->by_queue[d->queue_index].partitions[d->broker.partition];
-	return &r->main;
-}
-
 static void take_back(relmq__receiver *r, relmq_delivery *d)
 {
 	unsigned queue_index = d->queue_index;
@@ -254,7 +246,7 @@ static void take_back(relmq__receiver *r, relmq_delivery *d)
 		relmq__receiver_from_worker(r, d);
 
 	if (relmq__sides_take_back(r, d))
-		finish(channel_of(r, d), d);
+		finish(d->broker.channel->owner, d);
 	relmq__sides_change_if_due(r, queue_index);
 }
 

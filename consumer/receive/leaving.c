@@ -45,7 +45,7 @@ bool relmq__channel_may_release(const relmq__channel *c)
 static size_t prefetch_of(const relmq__channel *c, size_t index)
 {
 	const relmq__receiver *r = c->receiver;
-	if (!relmq__channel_is_main(c))
+	if (c->is_partition)
 		return c->prefetch;
 	return r->presence.absent[index] || r->by_queue[index].waits ? 0 : r->by_queue[index].prefetch;
 }
@@ -53,16 +53,15 @@ static size_t prefetch_of(const relmq__channel *c, size_t index)
 static void follow_agreement(relmq__channel *c)
 {
 	const relmq__receiver_env *e = c->receiver->env;
-	bool is_main = relmq__channel_is_main(c);
 
-	for (size_t i = is_main ? 0 : c->queue_index, end = is_main ? e->queue_count : i + 1; i < end; i++) {
+	for (size_t i = c->queue_index; i < c->queue_end; i++) {
 		const relmq__work_queue *q = &e->queues[i];
 		size_t prefetch = prefetch_of(c, i), agreed = atomic_load(&q->agreed.prefetch);
 		bool renews = prefetch != agreed && is_idle(c);
 		if (prefetch == 0 || !(renews || atomic_load(&q->agreed.leaves)))
 			continue;
 
-		if (renews && is_main)
+		if (renews && !c->is_partition)
 			LOG_INFO("receiver", "queue %s: this process subscribes anew with prefetch %zu",
 			    q->settings->queue, agreed);
 

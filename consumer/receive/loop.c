@@ -17,7 +17,7 @@ enum {
 	STABLE_MS = 1000,      /* a channel that has stayed open so long ends an outage */
 };
 
-/* Most partitions are quiet, so their connections are read only on input, or now and then for the heartbeats. */
+/* Most other channels are quiet, so their connections are read only on input, or now and then for the heartbeats. */
 static bool needs_read(const relmq__channel *c, const struct pollfd *fd)
 {
 	return relmq__channel_is_main(c) || fd->revents != 0 || relmq__conn_has_buffered(&c->conn) ||
@@ -49,7 +49,7 @@ static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *
 		code = relmq__channel_send_acks(c, false, err);
 	}
 
-	return code == RELMQ_OK && relmq__channel_is_main(c) ? relmq__receiver_consume_found(r, err) : code;
+	return code;
 }
 
 static void wait_for_work(relmq__receiver *r, int timeout)
@@ -74,40 +74,62 @@ static void wait_for_work(relmq__receiver *r, int timeout)
 
 /* Reconnects if a queue has been silent for long, which costs nothing while no delivery is in flight. Perhaps only this
  * node of the broker is silent, so the receiver goes to the next host of the list. */
-static void renew_if_silent(relmq__receiver *r)
+static void renew_if_silent(relmq__channel *c)
 {
-	if (r->main.in_flight > 0 || !relmq__presence_silent(&r->presence))
+	if (c->in_flight > 0 || !relmq__presence_silent(&c->receiver->presence, c->queue_index, c->queue_end))
 		return;
-	r->main.was_silent = true;
-	relmq__channel_close(&r->main);
-	relmq__hosts_leave(&r->main.conn.hosts);
+	c->was_silent = c->renews = true;
+	relmq__channel_close(c);
+	relmq__hosts_leave(&c->conn.hosts);
 }
 
 /* A channel that breaks right after each opening must not be reopened at full speed. */
-static void end_outage_if_stable(relmq__receiver *r)
+static void end_outage_if_stable(relmq__channel *c)
 {
-	if (r->outage.down && relmq__now_ms() - r->main.opened_ms >= STABLE_MS)
-		relmq__outage_over(&r->outage);
+	if (c->outage.down && relmq__now_ms() - c->opened_ms >= STABLE_MS)
+		relmq__outage_over(&c->outage);
 }
 
-static void serve_channels(relmq__receiver *r)
+/* Tries to open one channel of work queues, because that blocks: the main channel, or else the one that has been due
+ * for the longest time. True: it has tried. */
+static bool open_one(relmq__receiver *r)
+{
+	relmq__channel *next = NULL;
+	if (r->main.conn.state == NULL)
+		return relmq__channel_open_if_due(&r->main);
+
+	for (size_t i = 1; i < r->channel_count; i++) {
+		relmq__channel *c = r->channels[i];
+		if (c->is_partition || c->conn.state != NULL || !relmq__channel_may_open(c))
+			continue;
+		if (next == NULL || c->outage.retry_at_ms < next->outage.retry_at_ms)
+			next = c;
+	}
+	return next != NULL && relmq__channel_open_if_due(next);
+}
+
+/* True: another channel may be waiting to be opened. */
+static bool serve_channels(relmq__receiver *r)
 {
 	relmq_error err;
-
-	if (r->main.conn.state == NULL)
-		relmq__receiver_open_if_due(r);
+	bool has_tried = open_one(r);
 
 	for (size_t i = 0; i < r->channel_count; i++) {
-		if (r->channels[i]->conn.state == NULL)
+		relmq__channel *c = r->channels[i];
+		if (c->conn.state == NULL)
 			continue;
-		if (turn(r->channels[i], &r->fds[i], &err) != RELMQ_OK)
-			relmq__channel_lost(r->channels[i], &err);
+
+		if (turn(c, &r->fds[i], &err) != RELMQ_OK) {
+			relmq__channel_lost(c, &err);
+		} else if (!c->is_partition) {
+			end_outage_if_stable(c);
+			renew_if_silent(c);
+		}
 	}
 
-	if (r->main.conn.state == NULL)
-		return;
-	end_outage_if_stable(r);
-	renew_if_silent(r);
+	if (r->main.conn.state != NULL)
+		relmq__receiver_consume_found(r);
+	return has_tried;
 }
 
 /* Without a broker, the key scheduler brings all messages, and the workers park them. So the process counts as
@@ -139,10 +161,10 @@ static bool serve(relmq__receiver *r)
 		return false;
 	}
 
-	serve_channels(r);
+	bool has_opened = serve_channels(r);
 	relmq__leaving_tick(r);
 	relmq__receiver_tell_unacked(r);
-	return relmq__subscriptions_tick(r);
+	return relmq__subscriptions_tick(r) || has_opened;
 }
 
 static void log_stats(relmq__receiver *r)
@@ -172,6 +194,22 @@ static void log_stats(relmq__receiver *r)
 static size_t all_in_flight(const relmq__receiver *r)
 {
 	return r->in_flight + atomic_load(&r->env->mailboxes->held_in_flight);
+}
+
+/* All acks are sent first, so that the channels' waits for their queues overlap. */
+static void close_channels(relmq__receiver *r)
+{
+	relmq_error err;
+
+	for (size_t i = 0; i < r->channel_count; i++) {
+		if (r->channels[i]->conn.state == NULL)
+			continue;
+		if (relmq__channel_send_acks(r->channels[i], true, &err) != RELMQ_OK)
+			relmq__channel_lost(r->channels[i], &err);
+	}
+
+	for (size_t i = 0; i < r->channel_count; i++)
+		relmq__channel_close(r->channels[i]);
 }
 
 static relmq_code loop(relmq__receiver *r, relmq_error *err)
@@ -207,8 +245,7 @@ static relmq_code loop(relmq__receiver *r, relmq_error *err)
 	}
 
 	relmq__reporter_stop(e->reporter); /* the last report is written while the channels close */
-	for (size_t i = 0; i < r->channel_count; i++)
-		relmq__channel_close(r->channels[i]);
+	close_channels(r);
 	return RELMQ_OK;
 }
 
@@ -218,8 +255,6 @@ static bool init(relmq__receiver *r, const relmq__receiver_env *e)
 	r->env = e;
 	r->events = &relmq__receiver_events;
 
-	r->outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "rabbitmq");
-	r->outage.where = r->main.conn.hosts.text;
 	r->partitions_outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "a partition");
 	r->main.room = e->mailboxes->capacity / RELMQ__IN_FLIGHT_FACTOR;
 

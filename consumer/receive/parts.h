@@ -43,9 +43,10 @@ typedef struct relmq__presence {
 bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__work_queue *queues, size_t count);
 void relmq__presence_free(relmq__presence *p);
 
-/** Call before consuming on the channel. RELMQ_EBROKER: an outage, or none of the queues can be consumed.
- *  RELMQ_ECONFIG: a queue belongs to another database. */
-RELMQ_CHECK relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, relmq_error *err);
+/** Call before consuming the queues from `first` to before `end` on the channel. RELMQ_EBROKER: an outage, or these
+ *  are all queues and none can be consumed. RELMQ_ECONFIG: a queue belongs to another database. */
+RELMQ_CHECK relmq_code relmq__presence_check(
+    relmq__presence *p, relmq__conn *c, size_t first, size_t end, relmq_error *err);
 /** True if a missing queue exists now; sets *index. Asks the broker every few seconds while a queue is missing. */
 bool relmq__presence_found(relmq__presence *p, unsigned *index);
 /** Repeats the checks of consumed queues that have failed or lacked a right, every minute. */
@@ -53,12 +54,13 @@ void relmq__presence_review(relmq__presence *p);
 /** True if a queue has been silent for `renew_after`. RabbitMQ can count messages as delivered that never arrive: 3.10
  *  after a queue is deleted and declared again at once, and any node whose member of a quorum queue has crashed. The
  *  receiver cannot tell that from an empty queue. Closing the connection frees the messages. */
-bool relmq__presence_silent(const relmq__presence *p);
+bool relmq__presence_silent(const relmq__presence *p, size_t first, size_t end);
 
 /* --- channel.c ------------------------------------------------------------------------------- */
 
 /* The private data of the receiver, and its AMQP channels: opening, consuming, acking, closing. The main channel
- * consumes all work queues. Each partition has a channel, and so a connection, of its own.
+ * consumes all work queues, unless the broker limits a channel's consumers: see spread.c. Each partition has a channel
+ * of its own. Each channel has a connection of its own.
  *
  * To stop, pause or release a partition, the receiver closes the channel. It never cancels its consumer, because after
  * a cancel the next consumer gets later messages first. */
@@ -78,11 +80,15 @@ typedef struct relmq__channel {
 	relmq__conn conn;
 	relmq__dispatcher dispatcher;
 	relmq__acks acks;
-	size_t prefetch;          /* of all consumers on the channel together */
-	size_t room;              /* the channel's highest prefetch so far, for which the mailboxes have room */
-	size_t in_flight;         /* deliveries that other threads have, of any generation */
-	size_t often_redelivered; /* deliveries near the delivery limit; while there is one, the channel stays */
-	uint64_t generation;      /* counts the channel's openings; `state` has a copy, or 0 while closed */
+	unsigned queue_index, queue_end; /* the channel consumes the work queues from the one to before the other */
+	bool is_partition;               /* it consumes only a partition of the queue `queue_index` */
+	unsigned consumers;              /* that this generation has started */
+	relmq__outage outage;            /* of a channel of work queues; the partitions share one */
+	size_t prefetch;                 /* of all consumers on the channel together */
+	size_t room;                     /* the channel's highest prefetch so far, for which the mailboxes have room */
+	size_t in_flight;                /* deliveries that other threads have, of any generation */
+	size_t often_redelivered;        /* deliveries near the delivery limit; while there is one, the channel stays */
+	uint64_t generation;             /* of the channel's last opening; `state` has a copy, or 0 while closed */
 	int64_t opened_ms;
 	int64_t steady_ms;   /* the last opening, except those that only renewed a silent subscription */
 	int64_t backlog_ms;  /* when the channel's deliveries last showed that more may wait in the broker */
@@ -93,9 +99,9 @@ typedef struct relmq__channel {
 	relmq_error broken;  /* why the channel cannot be used any more */
 	bool is_broken;
 	bool was_silent; /* the channel was closed only to be opened again, with no delivery in flight */
-	bool renews;     /* the receiver closed the connection on purpose, so a partition keeps its host */
+	bool renews;     /* the receiver closed the connection on purpose, so the channel keeps its host */
 	/* The members below are only for a partition's channel: see subscriptions.c. */
-	unsigned queue_index, partition;
+	unsigned partition;
 	int64_t first_ms, last_delivery_ms; /* the first delivery, or 0; the last delivery, or the opening */
 	int64_t open_at_ms;
 	int64_t turn_ms;       /* the last try to open that the broker's connection limit did not refuse */
@@ -109,9 +115,10 @@ typedef struct relmq__queue_deliveries { /* the receiver's state for one work qu
 	bool to_router;                  /* the work queue's deliveries go to the router, not to workers: see sides.c */
 	size_t out;                      /* the work queue's deliveries that the workers or the router have */
 	bool waits;                      /* not subscribed for now: see relmq__work_queue_must_wait() */
-	size_t prefetch;                 /* in this generation of the main channel */
+	bool is_held;                    /* deliveries wait in `recalled` until the channel has all its consumers */
+	size_t prefetch;                 /* in this generation of the queue's channel */
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* on their way between workers and router */
-	relmq__arrivals arrivals;                             /* of the work queue's subscription on the main channel */
+	relmq__arrivals arrivals;                             /* of the work queue's own subscription */
 	relmq__channel *partitions[RELMQ__PARTITIONS_MAX];    /* NULL: never subscribed */
 	LIST_HEAD(relmq__unacked, relmq_delivery) unacked;    /* all unfinished deliveries, also of partitions */
 	int64_t unsteady_ms;                                  /* when the queue last had to take deliveries back */
@@ -131,8 +138,10 @@ struct relmq__receiver {
 	relmq__channel **channels; /* all channels, `main` first */
 	struct pollfd *fds;        /* of the channels, and then of the receiver's mailbox */
 	size_t channel_count;
+	uint64_t generations;   /* counts the openings of all channels, because a queue can change its channel */
+	unsigned consumers_max; /* the broker's limit for one channel; 0: it has refused no consumer yet */
 	relmq__queue_deliveries *by_queue; /* by index of the queue */
-	relmq__outage outage, partitions_outage;
+	relmq__outage partitions_outage;
 	int64_t partitions_failed_ms;
 	int64_t had_session_ms; /* when a worker last had a database session */
 	int64_t cut_off_ms;     /* when a channel was last left for lack of the database */
@@ -156,17 +165,17 @@ static inline bool relmq__channel_is_main(const relmq__channel *c)
 	return c == &c->receiver->main;
 }
 
-/** Prepares a zeroed channel, and adds it to the receiver's list. False: out of memory. */
+/** Prepares a zeroed channel for all work queues, and adds it to the receiver's list. False: out of memory. */
 bool relmq__channel_add(relmq__receiver *r, relmq__channel *c, relmq__channel_state *state);
 /** Closes the connection without AMQP's closing handshake. */
 void relmq__channel_free(relmq__channel *c);
 
 /** False while the database is down, or too many deliveries of the channel's earlier generations are in flight. */
 bool relmq__channel_may_open(const relmq__channel *c);
-/** Opens the main channel and consumes, unless the receiver has to wait. */
-void relmq__receiver_open_if_due(relmq__receiver *r);
+/** Opens a channel of work queues and consumes, unless the channel has to wait. True: it has tried, which blocks. */
+bool relmq__channel_open_if_due(relmq__channel *c);
 /** Subscribes to the queues that were missing and exist now, and to those that no longer have to wait. */
-RELMQ_CHECK relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err);
+void relmq__receiver_consume_found(relmq__receiver *r);
 /** Opens a partition's channel, and consumes. */
 RELMQ_CHECK relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err);
 /** Sends the acks that are due, or `all` that are ready. */
@@ -179,6 +188,15 @@ void relmq__channel_break(relmq__channel *c, int code, const char *what, const c
 void relmq__channel_lost(relmq__channel *c, const relmq_error *err);
 /** Sends the last acks, and closes the connection. */
 void relmq__channel_close(relmq__channel *c);
+
+/* --- spread.c -------------------------------------------------------------------------------- */
+
+/** The channel of the work queue with this index. */
+relmq__channel *relmq__spread_channel_of(const relmq__receiver *r, unsigned index);
+/** Whether `err`, the failure of a basic.consume, shows the broker's limit of consumers. Notes that limit. */
+bool relmq__spread_note_refusal(relmq__channel *c, const relmq_error *err);
+/** Gives the work queues that are beyond the limit to new channels. Call while `c` is closed. False: out of memory. */
+bool relmq__spread_queues(relmq__channel *c);
 
 /* --- leaving.c ------------------------------------------------------------------------------- */
 
@@ -226,6 +244,8 @@ void relmq__receiver_wake_workers(relmq__receiver *r);
 void relmq__sides_give(relmq__receiver *r, relmq_delivery *d);
 /** Call for each delivery that comes back. True: it is finished. False: it goes to the other side, now or later. */
 bool relmq__sides_take_back(relmq__receiver *r, relmq_delivery *d);
+/** Ends `is_held`, and gives the deliveries that have waited to the current side. */
+void relmq__sides_release(relmq__receiver *r, size_t queue_index);
 /** Call after a delivery of the queue has come back. */
 void relmq__sides_change_if_due(relmq__receiver *r, size_t queue_index);
 

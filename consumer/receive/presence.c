@@ -94,13 +94,13 @@ static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relm
 
 /* A queue gets other arguments only by being deleted, which ends its subscription. So each new connection compares
  * again. A tier or a parking queue can be replaced unnoticed, so one that differs is also compared every minute. */
-static void check_all_arguments(relmq__presence *p)
+static void check_all_arguments(relmq__presence *p, size_t first, size_t end)
 {
 	relmq_error err;
 	relmq__conn conn = { 0 };
 	relmq_code code = relmq__conn_open(&conn, &p->settings->rabbitmq, "relmq-consumer check", &err);
 
-	for (size_t i = 0; i < p->queue_count; i++) {
+	for (size_t i = first; i < end; i++) {
 		atomic_store(&p->queues[i].parks, false); /* a wrong "true" would lose a message */
 		bool is_settled = p->absent[i];
 		if (!is_settled && conn.state != NULL)
@@ -239,7 +239,7 @@ void relmq__presence_review(relmq__presence *p)
 
 	p->review_at_ms = 0;
 	review_homes(p);
-	check_all_arguments(p);
+	check_all_arguments(p, 0, p->queue_count);
 }
 
 /* --- presence -------------------------------------------------------------------------------- */
@@ -262,13 +262,13 @@ static relmq_code check_one(relmq__presence *p, relmq__conn *c, session *s, size
 	return RELMQ_OK;
 }
 
-relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, relmq_error *err)
+relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, size_t first, size_t end, relmq_error *err)
 {
 	relmq_error missing = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
 	session s = { 0 };
 
-	for (size_t i = 0; i < p->queue_count && code == RELMQ_OK; i++) {
+	for (size_t i = first; i < end && code == RELMQ_OK; i++) {
 		code = check_one(p, c, &s, i, &missing);
 		if (code == RELMQ_OK && p->homes[i].home.state == RELMQ__HOME_OTHER)
 			code = missing.code;
@@ -280,12 +280,13 @@ relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, relmq_error
 		return code;
 	}
 
-	if (p->count == p->queue_count) {
+	/* A channel with only some of the queues stays open, because the missing ones are looked for only meanwhile. */
+	if (p->count == p->queue_count && end - first == p->queue_count) {
 		*err = missing;
 		return err->code = RELMQ_EBROKER;
 	}
 
-	check_all_arguments(p);
+	check_all_arguments(p, first, end);
 	return RELMQ_OK;
 }
 
@@ -320,10 +321,10 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 
 /* --- silence --------------------------------------------------------------------------------- */
 
-bool relmq__presence_silent(const relmq__presence *p)
+bool relmq__presence_silent(const relmq__presence *p, size_t first, size_t end)
 {
 	int64_t renew_after = p->settings->consumer.renew_after_ms;
-	for (size_t i = 0; i < p->queue_count && renew_after > 0; i++)
+	for (size_t i = first; i < end && renew_after > 0; i++)
 		if (!p->absent[i] && relmq__now_ms() - p->last_delivery_ms[i] >= renew_after)
 			return true;
 	return false;

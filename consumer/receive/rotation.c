@@ -13,7 +13,7 @@ enum {
 };
 
 typedef struct census {
-	size_t open, leaving;
+	size_t known, open, leaving;
 	relmq__channel *next;  /* the closed channel that has waited longest */
 	relmq__channel *first; /* the open channel that gives up its connection first */
 } census;
@@ -38,6 +38,10 @@ static census count(const relmq__receiver *r)
 
 	for (size_t i = 1; i < r->channel_count; i++) {
 		relmq__channel *c = r->channels[i];
+		if (!c->is_partition)
+			continue;
+		all.known++;
+
 		if (c->conn.state == NULL) {
 			if (waits(c) && (all.next == NULL || c->turn_ms < all.next->turn_ms))
 				all.next = c;
@@ -83,10 +87,12 @@ void relmq__rotation_tick(relmq__receiver *r)
 {
 	relmq__rotation *t = &r->rotation;
 	int64_t refused_ms = relmq__reporter_at_limit_ms(r->env->reporter);
-	if (r->channel_count == 1 || (t->most == 0 && refused_ms <= t->judged_ms))
+	if (t->most == 0 && refused_ms <= t->judged_ms)
 		return;
 
 	census all = count(r);
+	if (all.known == 0)
+		return;
 	follow_refusals(t, refused_ms, all.open);
 	t->next = all.open < t->most ? all.next : NULL;
 

@@ -49,7 +49,7 @@ void relmq__sides_give(relmq__receiver *r, relmq_delivery *d)
 	if (in->to_router)
 		atomic_store(&p->routes, true);
 
-	if (atomic_load(&p->recalled))
+	if (in->is_held || atomic_load(&p->recalled))
 		keep_recalled(in, d);
 	else
 		to_router_or_worker(r, d);
@@ -75,6 +75,22 @@ bool relmq__sides_take_back(relmq__receiver *r, relmq_delivery *d)
 	return !is_recalled;
 }
 
+static void give_kept(relmq__receiver *r, relmq__queue_deliveries *in)
+{
+	for (relmq_delivery *d; (d = TAILQ_FIRST(&in->recalled)) != NULL;) {
+		TAILQ_REMOVE(&in->recalled, d, link);
+		to_router_or_worker(r, d);
+	}
+}
+
+void relmq__sides_release(relmq__receiver *r, size_t queue_index)
+{
+	relmq__queue_deliveries *in = &r->by_queue[queue_index];
+	in->is_held = false;
+	if (!atomic_load(&r->env->queues[queue_index].partitioning.recalled))
+		give_kept(r, in);
+}
+
 /* The other side gets nothing while this side has a delivery, because a later message of its key could overtake it. */
 void relmq__sides_change_if_due(relmq__receiver *r, size_t queue_index)
 {
@@ -86,9 +102,5 @@ void relmq__sides_change_if_due(relmq__receiver *r, size_t queue_index)
 	atomic_store(&p->recalled, false);
 	in->to_router = !in->to_router;
 	atomic_store(&p->routes, in->to_router && atomic_load(&p->consumed));
-
-	for (relmq_delivery *d; (d = TAILQ_FIRST(&in->recalled)) != NULL;) {
-		TAILQ_REMOVE(&in->recalled, d, link);
-		to_router_or_worker(r, d);
-	}
+	give_kept(r, in);
 }

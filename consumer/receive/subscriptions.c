@@ -77,6 +77,8 @@ static relmq__channel *add_channel(relmq__receiver *r, unsigned queue_index, uns
 	}
 
 	c->queue_index = queue_index;
+	c->queue_end = queue_index + 1;
+	c->is_partition = true;
 	c->partition = partition;
 	return c;
 }
@@ -173,7 +175,7 @@ static bool open_one(relmq__receiver *r, unsigned queue_index, relmq__partition_
 bool relmq__subscriptions_tick(relmq__receiver *r)
 {
 	for (size_t i = 1; i < r->channel_count; i++)
-		if (r->channels[i]->conn.state != NULL)
+		if (r->channels[i]->is_partition && r->channels[i]->conn.state != NULL)
 			tick_open(r->channels[i]);
 
 	relmq__rotation_tick(r);

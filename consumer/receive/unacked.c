@@ -11,11 +11,12 @@ static int64_t unsteady_ms(const relmq__channel *c, int64_t now_ms)
 	return c->conn.state != NULL && ends ? now_ms : c->steady_ms;
 }
 
-static relmq__report_unacked describe_unacked(
-    const relmq__receiver *r, const relmq__queue_deliveries *in, int64_t now_ms, bool is_idle)
+static relmq__report_unacked describe_unacked(const relmq__receiver *r, unsigned index, int64_t now_ms, bool is_idle)
 {
+	const relmq__queue_deliveries *in = &r->by_queue[index];
+	const relmq__channel *c = relmq__spread_channel_of(r, index);
 	relmq__report_unacked unacked = { .at_ms = now_ms, .changes = r->changes, .is_idle = is_idle };
-	unacked.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(&r->main, now_ms));
+	unacked.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(c, now_ms));
 
 	for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 		if (in->partitions[i] != NULL)
@@ -62,6 +63,6 @@ void relmq__receiver_tell_unacked(relmq__receiver *r)
 		is_idle = has_finished_all(r);
 	r->tell_unacked_at_ms = now_ms + (is_awaited ? RELMQ__IDLE_REPORT_MS : TELL_UNACKED_MS);
 
-	for (size_t i = 0; i < r->env->queue_count; i++)
-		relmq__reporter_unacked(r->env->reporter, i, describe_unacked(r, &r->by_queue[i], now_ms, is_idle));
+	for (unsigned i = 0; i < r->env->queue_count; i++)
+		relmq__reporter_unacked(r->env->reporter, i, describe_unacked(r, i, now_ms, is_idle));
 }

@@ -285,6 +285,13 @@ static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *
 	return status == AMQP_STATUS_OK ? RELMQ_OK : relmq__conn_fail_status(c, status, from, err);
 }
 
+/* The consumer is cancelled first, because the broker may allow only one on a channel. */
+static relmq_code finish_acks(relmq__conn *c, const char *queue, relmq_error *err)
+{
+	relmq_code code = relmq__queue_cancel(c, err);
+	return code == RELMQ_OK ? relmq__queue_finish_acks(c, queue, "relmq.retire", err) : code;
+}
+
 relmq_code relmq__transfer_queue(relmq__transfer *t, const char *from, const char *to, bool parks, relmq_error *err)
 {
 	relmq__resend r;
@@ -304,7 +311,7 @@ relmq_code relmq__transfer_queue(relmq__transfer *t, const char *from, const cha
 	for (int64_t left = info.ready; code == RELMQ_OK && left > 0;)
 		code = move_batch(t, &c, &r, from, to, &left, err);
 	if (code == RELMQ_OK && info.ready > 0)
-		code = relmq__queue_finish_acks(&c, from, "relmq.retire", err);
+		code = finish_acks(&c, from, err);
 
 	relmq__conn_close(&c, true);
 	relmq__resend_free(&r);

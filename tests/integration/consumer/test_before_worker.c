@@ -35,7 +35,6 @@ static void open_receiver(void)
 		&engine.sessions, engine.sessions.reporter, &engine.stats };
 	receiver.env = &parts;
 	receiver.events = &relmq__receiver_events;
-	receiver.outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "rabbitmq");
 	receiver.by_queue = &of_queue;
 	receiver.last_arrivals = last_arrivals;
 	TAILQ_INIT(&of_queue.recalled);
@@ -108,7 +107,7 @@ Test(receiver, a_message_whose_ack_cannot_be_written_comes_again_as_a_duplicate,
 	relmq__receiver_collect(&receiver);
 	fail_writes(&channel->conn);
 	relmq__channel_close(channel);
-	cr_expect(receiver.outage.down);
+	cr_expect(channel->outage.down);
 	expect_back_in_queue(1);
 
 	receive_and_run_one();

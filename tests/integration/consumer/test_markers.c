@@ -28,6 +28,7 @@ static void open_partition(void)
 	cr_assert(relmq__channel_add(&receiver, &receiver.main, &engine.mailboxes.main_channel));
 
 	cr_assert(relmq__channel_add(&receiver, &partition, &queue.partitioning.all[0].channel));
+	partition.is_partition = true;
 	cr_assert(relmq__acks_init(&partition.acks, PREFETCH, 1));
 	cr_assert_eq(relmq__conn_open(&partition.conn, &worker_settings.rabbitmq, "test", &err), RELMQ_OK);
 	atomic_store(&queue.partitioning.owned, relmq__partition_bit(0));
