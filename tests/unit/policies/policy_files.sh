@@ -14,7 +14,9 @@ checked=0
 while IFS=$'\x1f' read -r file key proof whole; do
 	checked=$((checked + 1))
 	[[ $whole == true ]] || wrong "$file: $key: why, or what happens else, is missing"
-	grep -qrFw "Test(${proof%%/*}, ${proof#*/}" tests --include='*.c' || wrong "$file: $key: there is no test $proof"
+	grep -qrFw "Test(${proof%%/*}, ${proof#*/}" tests --include='*.c' ||
+		grep -qrFw "def test_${proof#*/}" tests --include="test_${proof%%/*}.py" ||
+		wrong "$file: $key: there is no test $proof"
 	grep -qF "\`${key#x-}\`" rabbit-policies/README.md || grep -qF "\`$key\`" rabbit-policies/README.md ||
 		wrong "$file: $key: README.md does not know it"
 done < <(jq -r '
