@@ -61,6 +61,7 @@ list(APPEND relmq_library_sources
     consumer/receive/handover.c
     consumer/receive/leaving.c
     consumer/receive/loop.c
+    consumer/receive/nodes.c
     consumer/receive/presence.c
     consumer/receive/redelivered.c
     consumer/receive/rotation.c
@@ -78,6 +79,7 @@ list(APPEND relmq_library_sources
     consumer/report/stats.c
     consumer/report/store.c
     consumer/report/tally.c
+    consumer/threads/left_node.c
     consumer/threads/liveness.c
     consumer/threads/mailboxes.c
     consumer/threads/session_pool.c

@@ -1,6 +1,7 @@
 list(APPEND relmq_library_sources
     dlx/ladder/declare.c
     dlx/ladder/ladder.c
+    dlx/ladder/majority.c
     dlx/ladder/parked.c
     dlx/parking/fetch.c
     dlx/parking/give_back.c

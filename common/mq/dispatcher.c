@@ -187,7 +187,9 @@ static relmq_code on_method(relmq__dispatcher *d, const amqp_frame_t *f, relmq_e
 	case AMQP_CONNECTION_CLOSE_METHOD:
 		return on_connection_close(d, decoded, err);
 	default:
-		return RELMQ_OK; /* answers to RPCs that are no longer waited for */
+		if (e->answered != NULL)
+			e->answered(d->arg, f->payload.method.id);
+		return RELMQ_OK;
 	}
 }
 

@@ -21,6 +21,8 @@ typedef struct relmq__events {
 	/** The broker closed the connection and close-ok has been sent; relmq__dispatch() fails next. */
 	void (*connection_closed)(void *arg, int code, amqp_bytes_t text);
 	void (*blocked)(void *arg, bool blocked, amqp_bytes_t reason);
+	/** The answer to a request for which the owner does not block. */
+	void (*answered)(void *arg, amqp_method_number_t method);
 } relmq__events;
 
 typedef struct relmq__dispatcher {

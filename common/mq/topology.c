@@ -293,6 +293,20 @@ relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t pref
 	return reply.reply_type == AMQP_RESPONSE_NORMAL ? RELMQ_OK : relmq__conn_fail_reply(c, reply, queue, err);
 }
 
+relmq_code relmq__queue_ask_leader(relmq__conn *c, const char *queue, int64_t within_ms, relmq_error *err)
+{
+	struct timeval usual = *amqp_get_rpc_timeout(c->state);
+	struct timeval bound = { .tv_sec = within_ms / 1000, .tv_usec = within_ms % 1000 * 1000 };
+	(void) amqp_set_rpc_timeout(c->state, &bound);
+
+	relmq__conn_begin(c);
+	amqp_rpc_reply_t reply = amqp_basic_get(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), 0);
+	relmq__conn_end(c);
+	(void) amqp_set_rpc_timeout(c->state, &usual);
+
+	return reply.reply_type == AMQP_RESPONSE_NORMAL ? RELMQ_OK : refused(c, "queue", queue, err);
+}
+
 /* Sets `behind` to the number of messages that were ready behind the rejected one. */
 static relmq_code reject_first(relmq__conn *c, const char *queue, uint32_t *behind, relmq_error *err)
 {

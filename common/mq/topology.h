@@ -75,6 +75,11 @@ RELMQ_CHECK relmq_code relmq__queue_cancel(relmq__conn *c, relmq_error *err);
  *  for each message. */
 RELMQ_CHECK relmq_code relmq__queue_reject_ready(relmq__conn *c, const char *queue, relmq_error *err);
 
+/** Has a quorum queue commit a command, by a basic.get. Call only for a queue that seems empty. If a message comes all
+ *  the same, or no answer within `within_ms`, close the connection next; the message then goes back to its place.
+ *  @retval RELMQ_EBROKER native 403 or 404: the channel is open again; 541 or a time-out: no leader with a majority */
+RELMQ_CHECK relmq_code relmq__queue_ask_leader(relmq__conn *c, const char *queue, int64_t within_ms, relmq_error *err);
+
 /** Wait until every message that was acked on this channel has left the queue. Blocks for six answers of the broker.
  *  Prefetch is 1 afterwards. A message that comes meanwhile goes back when the channel closes; `tag` (up to 250 bytes)
  *  decides its place in the queue, because the broker takes messages back in the order of their consumers' tags. */

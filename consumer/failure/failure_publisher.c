@@ -29,6 +29,8 @@ enum {
 	PROBE_MAX_MS = 10000,   /* the longest such wait, because all other messages wait meanwhile */
 	PROBE_PAUSE_FACTOR = 4, /* the pause between probes of a silent destination, in multiples of their waits */
 	CRASH_MS = 5000,        /* a connection that ends this long after a publish is not blamed on the message */
+	NACKS_MS = 10000,       /* of nacks without a confirm until the connection is replaced; doubles each time */
+	NACKS_MAX_MS = 300000,
 	IDLE_MS = 200
 };
 
@@ -53,8 +55,11 @@ typedef struct failure_publisher {
 	size_t destination_count;
 	struct relmq__waiting waiting; /* the deliveries that are not in flight, in order */
 	size_t count;
-	relmq_delivery *last_isolated; /* the last of the isolated deliveries at the front of `waiting` */
-	bool drains;                   /* the next delivery is isolated, and waits until nothing is in flight */
+	relmq_delivery *last_isolated;        /* the last of the isolated deliveries at the front of `waiting` */
+	bool drains;                          /* the next delivery is isolated, and waits until nothing is in flight */
+	int64_t nacked_from_ms, nacked_to_ms; /* the first and the last nack since a confirm; 0: none */
+	int64_t nacks_ms;                     /* a run of nacks this long replaces the connection */
+	int64_t followed_ms;                  /* see relmq__left_node_follow() */
 } failure_publisher;
 
 static void put_back(failure_publisher *p, relmq_delivery *d)
@@ -200,6 +205,18 @@ static void note_silence(failure_publisher *p, destination *to, const relmq_deli
 	to->window.until_ms = relmq__now_ms() + PROBE_PAUSE_FACTOR * all_ms;
 }
 
+static void note_nack_or_confirm(failure_publisher *p, const relmq__item *item, relmq__outcome outcome)
+{
+	if (outcome == RELMQ__CONFIRMED) {
+		p->nacked_from_ms = p->nacked_to_ms = 0;
+		p->nacks_ms = NACKS_MS;
+	} else if (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_NACK) {
+		p->nacked_to_ms = relmq__now_ms();
+		if (p->nacked_from_ms == 0)
+			p->nacked_from_ms = p->nacked_to_ms;
+	}
+}
+
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 {
 	failure_publisher *p = arg;
@@ -209,6 +226,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 
 	assert(to->window.in_flight > 0);
 	to->window.in_flight--;
+	note_nack_or_confirm(p, item, outcome);
 	if (outcome != RELMQ__UNKNOWN)
 		note_answer(p, to);
 	else if (item->late)
@@ -340,14 +358,32 @@ static relmq_code publish(failure_publisher *p, relmq_error *err)
 	return code;
 }
 
+/* A node that is cut off from its cluster either confirms nothing, which the sender notices, or nacks everything. A
+ * full queue nacks on every node, so each move without a confirm doubles the wait for the next. */
+static void replace_if_refusing(failure_publisher *p)
+{
+	if (p->nacked_to_ms - p->nacked_from_ms < p->nacks_ms || p->sender.window.count > 0)
+		return;
+
+	relmq__sender_close(&p->sender);
+	relmq__hosts_leave(&p->sender.conn.hosts);
+	p->nacked_from_ms = p->nacked_to_ms = 0;
+	p->nacks_ms = relmq__earlier(2 * p->nacks_ms, NACKS_MAX_MS);
+}
+
 static relmq_code turn(failure_publisher *p, relmq_error *err)
 {
+	relmq__left_node_follow(&p->env->mailboxes->left_node, &p->sender, &p->followed_ms);
+	replace_if_refusing(p);
+
 	if (!relmq__sender_is_open(&p->sender)) {
 		if (relmq__outage_wait_ms(&p->broker) > 0 || (p->count == 0 && atomic_load(&p->env->control->draining)))
 			return RELMQ_OK;
 
 		relmq_code code =
 		    relmq__sender_open(&p->sender, p->env->rabbitmq, "relmq-consumer failure publisher", err);
+		if (code == RELMQ_OK)
+			code = relmq__left_node_check(&p->env->mailboxes->left_node, &p->sender, err);
 		if (code != RELMQ_OK)
 			return code;
 		relmq__outage_over(&p->broker);
@@ -409,6 +445,7 @@ static bool init(failure_publisher *p, const relmq__failure_publisher_env *e)
 {
 	memset(p, 0, sizeof(*p));
 	p->env = e;
+	p->nacks_ms = NACKS_MS;
 	p->unsendable = (relmq__unsendable){ .mailboxes = e->mailboxes, .sessions = e->sessions };
 	p->broker = (relmq__outage) RELMQ__OUTAGE_INIT("failure publisher", "rabbitmq");
 	p->broker.where = p->sender.conn.hosts.text;

@@ -135,6 +135,7 @@ static void lose(relmq__queue_router *r, const relmq_error *err)
 void relmq__forward_read_confirms(relmq__queue_router *r)
 {
 	relmq_error err;
+	relmq__left_node_follow(&r->env->mailboxes->left_node, &r->sender, &r->followed_ms);
 	if (relmq__sender_is_open(&r->sender)) {
 		relmq_code code = relmq__sender_pump(&r->sender, &err);
 		if (code != RELMQ_OK)
@@ -155,6 +156,8 @@ static bool is_ready(relmq__queue_router *r)
 	if (!relmq__sender_is_open(&r->sender) && relmq__outage_wait_ms(&r->broker) == 0) {
 		relmq_code code =
 		    relmq__sender_open(&r->sender, &r->env->settings->rabbitmq, "relmq-consumer router", &err);
+		if (code == RELMQ_OK)
+			code = relmq__left_node_check(&r->env->mailboxes->left_node, &r->sender, &err);
 		if (code != RELMQ_OK)
 			lose(r, &err);
 	}

@@ -28,6 +28,7 @@ typedef struct relmq__queue_router {
 	relmq__window windows[RELMQ__PARTITIONS_MAX];
 	relmq_error send_error;             /* the last refusal or outage */
 	int64_t nacks_from_ms, nacks_to_ms; /* the start and the end of the last run of nacks */
+	int64_t followed_ms;                /* see relmq__left_node_follow() */
 	bool missing;                       /* a message was returned: its partition does not exist */
 	relmq__partition_set taking;        /* partitions that have confirmed a probe since the last turn */
 	/* Written by members.c. */

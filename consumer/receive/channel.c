@@ -187,6 +187,8 @@ static void begin_generation(relmq__channel *c)
 	c->steady_ms = c->was_silent ? c->steady_ms : c->opened_ms;
 	c->is_broken = c->gets_returned = c->was_silent = false;
 	c->consumers = 0;
+	c->node.heard_ms = c->opened_ms;
+	c->node.probed_ms = 0;
 	c->generation = ++c->receiver->generations;
 	atomic_store(&c->state->generation, c->generation);
 }
@@ -419,7 +421,7 @@ void relmq__receiver_consume_found(relmq__receiver *r)
 bool relmq__channel_is_drained(relmq__channel *c)
 {
 	relmq_error err;
-	if (c->is_broken || c->dispatcher.pending != 0 || atomic_load(&c->state->leaving))
+	if (c->is_broken || c->dispatcher.pending != 0 || c->node.probed_ms != 0 || atomic_load(&c->state->leaving))
 		return false;
 
 	uint64_t before = c->dispatcher.deliveries;

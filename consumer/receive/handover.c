@@ -18,7 +18,10 @@ enum {
 static void on_channel_closed(void *arg, int code, amqp_bytes_t text)
 {
 	char reason[128];
-	relmq__channel_break(arg, code, "closed the channel", relmq__bytes_text(text, reason, sizeof(reason)));
+	relmq__channel *c = arg;
+	if (code == AMQP_ACCESS_REFUSED && c->node.probed_ms != 0) /* the account has lost the right to probe */
+		c->receiver->majority.probe = RELMQ__PROBE_UNTRIED;
+	relmq__channel_break(c, code, "closed the channel", relmq__bytes_text(text, reason, sizeof(reason)));
 }
 
 static void on_cancelled(void *arg, amqp_bytes_t consumer_tag)
@@ -27,6 +30,12 @@ static void on_cancelled(void *arg, amqp_bytes_t consumer_tag)
 	relmq__channel_break(arg, AMQP_NOT_FOUND,
 	    "cancelled the consumer (queue deleted or moved, or consumer_timeout ran out)",
 	    relmq__bytes_text(consumer_tag, tag, sizeof(tag)));
+}
+
+static void on_answered(void *arg, amqp_method_number_t method)
+{
+	if (method == AMQP_EXCHANGE_DELETE_OK_METHOD)
+		relmq__nodes_heard(arg);
 }
 
 /* The receiver's consumer tags are "N:queue", where N is the index of the queue. */
@@ -176,6 +185,7 @@ const relmq__events relmq__receiver_events = {
 	.deliver = on_deliver,
 	.cancelled = on_cancelled,
 	.channel_closed = on_channel_closed,
+	.answered = on_answered,
 };
 
 /* --- finished deliveries -------------------------------------------------------------------- */

@@ -162,6 +162,7 @@ static bool serve(relmq__receiver *r)
 	}
 
 	bool has_opened = serve_channels(r);
+	relmq__nodes_tick(r);
 	relmq__leaving_tick(r);
 	relmq__receiver_tell_unacked(r);
 	return relmq__subscriptions_tick(r) || has_opened;
@@ -256,6 +257,7 @@ static bool init(relmq__receiver *r, const relmq__receiver_env *e)
 	r->events = &relmq__receiver_events;
 
 	r->partitions_outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "a partition");
+	r->majority = (relmq__majority){ .settings = e->settings, .queue = e->queues[0].settings->queue };
 	r->main.room = e->mailboxes->capacity / RELMQ__IN_FLIGHT_FACTOR;
 
 	r->last_arrivals = calloc(RELMQ__KEY_SLOTS, sizeof(*r->last_arrivals));

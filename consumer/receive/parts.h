@@ -7,6 +7,7 @@
 #include "consumer/receive/arrivals.h"
 #include "consumer/receive/receiver.h"
 #include "consumer/receive/redelivered.h"
+#include "dlx/ladder/majority.h"
 #include "mq/acks.h"
 #include "mq/connection.h"
 #include "mq/dispatcher.h"
@@ -98,8 +99,15 @@ typedef struct relmq__channel {
 	int64_t ack_at_ms;   /* when acks are sent even if no thread wakes the receiver */
 	relmq_error broken;  /* why the channel cannot be used any more */
 	bool is_broken;
-	bool was_silent; /* the channel was closed only to be opened again, with no delivery in flight */
-	bool renews;     /* the receiver closed the connection on purpose, so the channel keeps its host */
+	bool was_silent;             /* the channel was closed only to be opened again, with no delivery in flight */
+	bool renews;                 /* the receiver closed the connection on purpose, so the channel keeps its host */
+	struct {                     /* see nodes.c */
+		uint64_t deliveries; /* the dispatcher's count at the last look */
+		int64_t heard_ms;    /* the last sign of life, or the last test */
+		int64_t probed_ms;   /* when the probe was sent that has no answer yet; 0: none */
+		int64_t compared_ms;
+		bool needs_comparison;
+	} node;
 	/* The members below are only for a partition's channel: see subscriptions.c. */
 	unsigned partition;
 	int64_t first_ms, last_delivery_ms; /* the first delivery, or 0; the last delivery, or the opening */
@@ -154,6 +162,8 @@ struct relmq__receiver {
 	relmq__redelivered requeued;
 	relmq__presence presence;
 	relmq__rotation rotation;
+	relmq__majority majority;
+	int64_t test_nodes_at_ms;
 	relmq_consumer_stats logged; /* the counters in the last stats line */
 	int64_t changes;             /* see relmq__report_unacked */
 	int64_t tell_unacked_at_ms;  /* when the reporter is next told what is unacked */
@@ -208,6 +218,13 @@ void relmq__leaving_tick(relmq__receiver *r);
 void relmq__channel_leave(relmq__channel *c, int64_t within_ms);
 /** Whether the broker would keep the order of a partition's messages if its channel closed now. */
 bool relmq__channel_may_release(const relmq__channel *c);
+
+/* --- nodes.c --------------------------------------------------------------------------------- */
+
+/** Call in each turn. Tests the nodes of the silent channels, and closes the channels of a node that is cut off. */
+void relmq__nodes_tick(relmq__receiver *r);
+/** Notes a sign that the channel's node is in touch with its cluster. */
+void relmq__nodes_heard(relmq__channel *c);
 
 /* --- rotation.c ------------------------------------------------------------------------------ */
 

@@ -8,6 +8,7 @@
 #include "consumer/delivery/bodies.h"
 #include "consumer/queue/work_queue.h"
 #include "consumer/report/tally.h"
+#include "consumer/threads/left_node.h"
 
 /* A channel may have this many times its prefetch in flight, counting deliveries from before it was reopened. */
 enum { RELMQ__IN_FLIGHT_FACTOR = 2 };
@@ -38,6 +39,7 @@ typedef struct relmq__mailboxes { /* zero at first; each relmq__queue holds relm
 	_Atomic int64_t alone_timeout_ms; /* that message's handler_timeout, by which C handlers wait longer */
 	_Atomic int64_t alone_from_ms;    /* the earliest time for the next such message: see worker/alone.c */
 	relmq__channel_state main_channel;
+	relmq__left_node left_node;
 	relmq__bodies bodies;
 	relmq__tally *tally; /* counts the finished deliveries; set by the engine */
 } relmq__mailboxes;

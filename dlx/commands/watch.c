@@ -10,12 +10,14 @@
 #include "base/clock.h"
 #include "base/contact.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/outage.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
+#include "dlx/ladder/majority.h"
 #include "dlx/table/failure_updates.h"
 #include "dlx/table/parked_table.h"
 #include "dlx/table/row_replay.h"
@@ -44,9 +46,12 @@ typedef struct place {     /* a parking queue */
 typedef struct watch {
 	const relmq__settings *settings;
 	relmq__rabbitmq_settings counting; /* for `conn`, without heartbeats: no thread sends them during a walk */
+	relmq__settings same_host;         /* for walks and replays: while `conn` is open, names only its host */
 	const volatile sig_atomic_t *stop;
 	relmq__db db;
 	relmq__conn conn; /* for counting messages */
+	relmq__majority majority;
+	int64_t test_node_at_ms;
 	relmq__outage database, rabbitmq;
 	relmq__parked_table table;
 	relmq__buf failures; /* the messages of `table`, for message_failure */
@@ -127,6 +132,30 @@ static void lost_broker(watch *w, const relmq_error *err)
 	relmq__conn_close(&w->conn, false);
 }
 
+/* A node that is cut off from its cluster goes on answering, with a count of 0 or with an old one. */
+static void test_node(watch *w)
+{
+	relmq_error err;
+	if (w->conn.state == NULL || relmq__now_ms() < w->test_node_at_ms)
+		return;
+
+	if (relmq__majority_test(&w->majority, &w->conn, &err) != RELMQ_OK)
+		lost_broker(w, &err);
+	w->test_node_at_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("majority.ms", RELMQ__MAJORITY_MS);
+}
+
+/* Walks and replays open connections of their own. A host chosen at random could be the one that is cut off. */
+static void follow_host(watch *w)
+{
+	const relmq__rabbitmq_settings *all = &w->settings->rabbitmq;
+	w->same_host.rabbitmq = *all;
+	if (w->conn.state == NULL || all->host_count == 0)
+		return;
+
+	w->same_host.rabbitmq.hosts = &all->hosts[w->conn.hosts.at];
+	w->same_host.rabbitmq.host_count = 1;
+}
+
 /* --- into the table -------------------------------------------------------------------------- */
 
 static relmq__decision move_one(void *arg, relmq__msg *msg, const relmq__parked *what)
@@ -173,13 +202,14 @@ static relmq_code commit(void *arg, relmq_error *err)
 static bool move(watch *w, place *p)
 {
 	relmq_error err;
-	relmq__walk walk = { .settings = &w->settings->rabbitmq,
+	relmq__walk walk = { .settings = &w->same_host.rabbitmq,
 		.queue = p->queue,
 		.decide = move_one,
 		.save = commit,
 		.arg = w,
 		.stop = w->stop };
 
+	follow_host(w);
 	w->now = p;
 	w->kept = 0;
 	w->failure.code = RELMQ_OK;
@@ -270,6 +300,9 @@ static bool turn(watch *w, relmq_error *err)
 	if (!open_database(w, err))
 		return false;
 
+	test_node(w);
+	follow_host(w);
+
 	relmq_code code = has_broker(w) ? RELMQ_OK : relmq__resend_check(w->settings, &w->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__row_replay_run(&w->back, err);
@@ -323,13 +356,15 @@ static bool set_up(watch *w, const relmq__settings *s, const char *queue)
 	w->settings = s;
 	w->counting = s->rabbitmq;
 	w->counting.heartbeat_ms = 0;
+	w->same_host = *s;
 	w->table.db = &w->db;
 
 	w->database = (relmq__outage) RELMQ__OUTAGE_INIT(subject, "the database");
 	w->rabbitmq = (relmq__outage) RELMQ__OUTAGE_INIT(subject, "rabbitmq");
-	w->back = (relmq__row_replay){
-		.settings = s, .stop = w->stop, .table = &w->table, .outage = RELMQ__OUTAGE_INIT(subject, "replay")
-	};
+	w->back = (relmq__row_replay){ .settings = &w->same_host,
+		.stop = w->stop,
+		.table = &w->table,
+		.outage = RELMQ__OUTAGE_INIT(subject, "replay") };
 	w->database.where = w->db.hosts.text;
 	w->rabbitmq.where = w->conn.hosts.text;
 
@@ -344,6 +379,9 @@ static bool set_up(watch *w, const relmq__settings *s, const char *queue)
 			.stranger = RELMQ__OUTAGE_INIT(subject, name),
 			.home.queue = relmq__settings_consumed(s, name) != NULL ? name : NULL };
 	}
+
+	if (w->places != NULL && w->place_count > 0)
+		w->majority = (relmq__majority){ .settings = s, .queue = w->places[0].queue };
 	return w->places != NULL;
 }
 
