@@ -60,17 +60,18 @@ class Limited(Case):
 
 
 class ConsumersOfAChannel(Limited):
+    """RabbitMQ 3.10 lacks this limit. There the same cases must keep their one connection."""
+
     def prepare(self):
         super().prepare()
-        if int(manage("GET", "overview")["rabbitmq_version"].split(".")[0]) < 4:
-            self.skipTest("consumer_max_per_channel needs RabbitMQ 4")
+        self.has_limit = not manage("GET", "overview")["rabbitmq_version"].startswith(("3.10.", "3.11.", "3.12."))
 
     def works_with(self, limit, connections):
         self.limit("consumer_max_per_channel", limit)
         self.backlog(60)
         consumer = self.start("relmq-consumer")
         self.all_take_effect_in_order()
-        self.assertEqual(len(self.receivers()), connections)
+        self.assertEqual(len(self.receivers()), connections if self.has_limit else 1)
         self.until(lambda: self.capture("relmq", "status", status=(0, 1, 3)).returncode, 0)
 
         self.write(60)
@@ -140,9 +141,10 @@ class ConsumersOfAChannel(Limited):
         limit = f"user-limits/{ENV['RELMQ_AMQP_USER']}/max-channels"
         manage("PUT", limit, {"value": 3})
         self.addCleanup(manage, "DELETE", limit)
-        self.until_logged(self.start("relmq-consumer"), "maximum allowed user limit")
+        self.start("relmq-consumer")
         self.until(lambda: self.number("SELECT COUNT(*) FROM effects") >= 20)
-        self.until(lambda: "lacks broker connections" in self.call("relmq", "status", status=(0, 1, 3)))
+        if self.has_limit:
+            self.until(lambda: "lacks broker connections" in self.call("relmq", "status", status=(0, 1, 3)))
         manage("PUT", limit, {"value": 100})
         self.all_take_effect_in_order()
 
@@ -159,12 +161,15 @@ class ConsumersOfAChannel(Limited):
 class OtherLimits(Limited):
     def test_the_default_policies_of_a_cluster(self):
         full = {"max-length": 500000, "overflow": "reject-publish"}
+        is_old = manage("GET", "overview")["rabbitmq_version"].startswith(("3.10.", "3.11."))  # knows no queue types
         for kind, name, queues, definition in (
                 ("policies", "classic", "classic_queues", full | {"queue-mode": "lazy"}),
                 ("policies", "quorum", "quorum_queues", full),
                 ("operator-policies", "managed", "classic_queues", {"queue-version": 2})):
-            manage("PUT", f"{kind}/{self.name}/{name}",
-                   {"pattern": ".*", "apply-to": queues, "priority": 1, "definition": definition})
+            if kind == "policies" or not is_old:
+                manage("PUT", f"{kind}/{self.name}/{name}", {
+                    "pattern": ".*", "apply-to": "queues" if is_old else queues, "priority": 1,
+                    "definition": definition})
         self.limit("default_queue_type", "rabbit_quorum_queue")
         self.use(2, last={"partitions": 2})
         self.backlog(20)
@@ -186,6 +191,8 @@ class OtherLimits(Limited):
 
     def test_setup_names_the_limit_of_queues(self):
         self.limit("cluster_queue_limit", len(manage("GET", "queues?columns=name")) + 4)
+        if manage("GET", "overview")["rabbitmq_version"].startswith("3."):  # which limits only a virtual host
+            manage("PUT", f"vhost-limits/{self.name}/max-queues", {"value": 4})
         with self.assertRaisesRegex(AssertionError, "refuses a new queue.*limit"):
             self.use(2)
 

@@ -10,7 +10,6 @@ import sys
 import tempfile
 import threading
 import time
-import unittest
 from pathlib import Path
 
 from tests.rig import ENV, SOON_S, SOURCE, Case, manage, run
@@ -82,9 +81,8 @@ class Cluster(Case):
 
     @classmethod
     def setUpClass(cls):
-        if [int(part) for part in manage("GET", "overview")["rabbitmq_version"].split(".")[:2]] < [4, 2]:
-            raise unittest.SkipTest("needs RabbitMQ 4.2: with Mnesia, a node that was cut off does not come back")
-
+        version = [int(part) for part in manage("GET", "overview")["rabbitmq_version"].split(".")[:2]]
+        cls.has_mnesia = version < [4, 2]
         folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="relmq-cluster-")))
         cls.nodes = [Node(folder / str(n)) for n in range(3)]
         for node in cls.nodes:
@@ -149,6 +147,14 @@ class Cluster(Case):
         self.cut_at = time.monotonic()
 
     def heal(self):
+        if self.cut_at is None:
+            return
+        self.cut_at = None
+
+        if self.has_mnesia:  # Mnesia takes a node back only at its start
+            self.victim.stack("kill-broker")
+            self.victim.stack("start-broker")
+            self.victim.ctl("await_startup")
         others = ", ".join(f"'{node.name}'" for node in self.others)
         self.victim.ctl("eval", "[begin erlang:set_cookie(N, erlang:get_cookie()), net_adm:ping(N) end"
                                 f" || N <- [{others}]], ok.")
