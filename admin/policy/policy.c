@@ -129,7 +129,7 @@ static bool put(json_t *definition, const char *key, bool wanted, json_t *value)
 }
 
 /* Copies the keys of a policy's file that fit the broker's version and nodes. While the number of nodes is not known, a
- * key for clusters stays as it is. */
+ * key for clusters stays as it is. So does a key that has only an initial value, once it is set. */
 static bool put_file_keys(json_t *definition, json_t *keys, const relmq__cluster *c)
 {
 	const char *name;
@@ -138,6 +138,9 @@ static bool put_file_keys(json_t *definition, json_t *keys, const relmq__cluster
 
 	json_object_foreach (keys, name, key) {
 		json_t *value = json_object_get(key, "value");
+		if (value == NULL && json_object_get(definition, name) == NULL)
+			value = json_object_get(key, "initial");
+
 		size_t nodes = (size_t) json_integer_value(json_object_get(key, "nodes"));
 		if (value != NULL && (nodes == 0 || c->nodes != 0))
 			ok = put(definition, name, relmq__policy_key_exists(key, c->version) && nodes <= c->nodes,

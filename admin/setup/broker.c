@@ -235,7 +235,9 @@ static void guard_removal(relmq__setup *setup, const relmq__policy *p)
 	json_t *value;
 
 	json_object_foreach (json_object_get(p->now, "definition"), key, value) {
-		bool is_relmqs = json_object_get(json_object_get(known, key), "value") != NULL;
+		const json_t *about = json_object_get(known, key);
+		bool is_relmqs =
+		    json_object_get(about, "value") != NULL || json_equal(json_object_get(about, "initial"), value);
 		if (is_relmqs || strcmp(key, "consumer-timeout") == 0 || setup->force)
 			continue;
 

@@ -43,7 +43,7 @@ def owners($ladder): first(find($ladder.queue) | owners_because($ladder)) // nul
 # are there for the order of messages).
 #
 # A key with "since" is dropped on an older server, and must then not be in force at all; one with
-# "nodes" is dropped on fewer; one without a value is the operator's.
+# "nodes" is dropped on fewer; one without a value is the operator's, and may have an initial value.
 def policy($kind; $queue):
 	def here: .since == null or (.since | number) <= $have;
 	$kinds[{work: 0, tier: 1, parked: 2}[$kind]]
@@ -53,6 +53,7 @@ def policy($kind; $queue):
 		pattern: (if $kind == "work" and has_partitions($queue) then .pattern_with_partitions else .pattern end),
 		apply_to: (if $have >= ("3.12" | number) then "quorum_queues" else "queues" end),
 		definition: (.definition | map_values(select(here and (.nodes // 1) <= $nodes and has("value")) | .value)),
+		initial: (.definition | map_values(select(here and (.nodes // 1) <= $nodes and has("initial")) | .initial)),
 		arguments: (.arguments | map_values(.value)),
 		ordering: (.arguments | map_values(select(.for == "order")) | keys),
 		forbidden: ((.forbidden | map_values(.why)) + (.definition | map_values(select(here | not) | .else))),
@@ -67,8 +68,8 @@ def wanted_policies($queue; $chosen; $but):
 	| policy($kind; $queue) as $wanted
 	| (first($policies[] | select(.name == $wanted.name)) // {}) as $now
 	| ($now.definition // {}
-		| with_entries(select(.key | test("^(max-length|delayed-retry-|consumer-timeout)")))) as $kept
-	| ($wanted.definition + if $kind == "work" then $kept + $chosen else {} end
+		| with_entries(select(.key | test("^(max-length|delayed-retry-|consumer-(disconnected-)?timeout)")))) as $kept
+	| ($wanted.initial + $wanted.definition + if $kind == "work" then $kept + $chosen else {} end
 		| with_entries(select(.value != null))) as $definition
 	| {vhost: $vhost, name: $wanted.name, pattern: $wanted.pattern, "apply-to": $wanted.apply_to,
 		priority: 100, $definition} as $new
