@@ -37,7 +37,7 @@ static json_t *read_claims(const char *password)
 	relmq__buf_add(&encoded, "===", (4 - encoded.len % 4) % 4);
 
 	json_t *claims = encoded.len > 0 && relmq__base64_read(&text, encoded.data, encoded.len)
-	    ? json_loadb(text.data, text.len, JSON_DECODE_INT_AS_REAL, NULL)
+	    ? json_loadb(text.data, text.len, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, NULL)
 	    : NULL;
 
 	relmq__buf_wipe(&encoded);

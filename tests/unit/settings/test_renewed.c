@@ -39,6 +39,8 @@ Test(renewed, a_token_names_its_end)
 	static const char *const others[] = { "", "..", "a.b", "my.pass.word", "e30.e30.", "e30.eyJleHAiOjFlOTl9.x" };
 	char text[RELMQ__VALIDITY_SIZE];
 	relmq__validity v = relmq__token_validity("e30.eyJhIjoiPz8_Pj4-IiwiZXhwIjoxMDAwMDAwMDAwfQ.x");
+	cr_expect_eq(
+	    relmq__token_validity("e30.eyJhIjoiXHUwMDAwIiwiZXhwIjoxMDAwMDAwMDAwfQ.x").until_s, v.until_s); /* a NUL */
 	cr_expect(relmq__is_invalid(v, 0));
 	cr_expect_str_eq(relmq__validity_text(v, text), "expired at 2001-09-09 01:46:40 UTC");
 	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
