@@ -44,13 +44,19 @@ static void keep_flaw(void *arg, relmq__flaw kind, const char *text)
 {
 	client *c = arg;
 	unsigned version = c->facts->cluster.version;
+	char sentence[RELMQ__FLAW_SIZE];
+
+	if (strncmp(text, "it ", strlen("it ")) == 0)
+		(void) snprintf(
+		    sentence, sizeof(sentence), "queue %.256s %.600s", c->at.part.name, text + strlen("it "));
+	else
+		(void) snprintf(sentence, sizeof(sentence), "for queue %.256s on RabbitMQ %u.%u, %.580s",
+		    c->at.part.name, version / 10000, version / 100 % 100, text);
 
 	if (kind == RELMQ__FLAW_POLICY)
-		conclude(c, RELMQ__POLICY_MISSING, "for queue %s on RabbitMQ %u.%u, %s", c->at.part.name,
-		    version / 10000, version / 100 % 100, text);
+		conclude(c, RELMQ__POLICY_MISSING, "%s", sentence);
 	else if (kind == RELMQ__FLAW_OTHER && c->out->other_flaw[0] == '\0')
-		(void) snprintf(
-		    c->out->other_flaw, sizeof(c->out->other_flaw), "for queue %.256s, %.600s", c->at.part.name, text);
+		memcpy(c->out->other_flaw, sentence, sizeof(sentence));
 }
 
 /* The queue's entry in the management API's list, or NULL. An entry without the member `policy` has no policy. */

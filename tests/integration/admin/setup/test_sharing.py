@@ -142,14 +142,14 @@ class Declared(Shared):
         self.until(self.done, 40)
         self.assertNotIn("warn", consumers[0].log().lower())
         self.entry["consumers"] = "one"
-        self.assertIn("migrate-to-quorum.sh --consumers one", self.dlx("declare", status=1))
+        self.assertIn("rabbit-policies/migrate-to-quorum.sh --consumers one", self.dlx("declare", status=1))
 
     def test_all_on_a_queue_that_exists_names_the_ways_there(self):
         self.entry["partitions"] = 1
         self.setup()
         self.entry["consumers"] = "all"
         self.refused('set "partitions" in place of "consumers": "all", or replace the queue with '
-                     "migrate-to-quorum.sh --consumers all\n")
+                     "rabbit-policies/migrate-to-quorum.sh --consumers all\n")
         consumer = self.daemon("relmq-consumer")
         self.send([1])
         self.until(self.done, 1)
@@ -287,4 +287,4 @@ class Running(Shared):
         self.setup()
         self.entry |= {"partitions": 3, "consumers": "one"}
         self.daemon("relmq-consumer")
-        self.until_problem("resize-stuck", "migrate-to-quorum.sh --consumers one")
+        self.until_problem("resize-stuck", "rabbit-policies/migrate-to-quorum.sh --consumers one")
