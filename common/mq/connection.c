@@ -130,6 +130,18 @@ bool relmq__conn_has_buffered(const relmq__conn *c)
 	return c->settings->tls.enabled && relmq__conn_fd(c) >= 0 && relmq__tls_has_input(&c->tls);
 }
 
+int64_t relmq__conn_quiet_ms(const relmq__conn *c)
+{
+	struct tcp_info info;
+	socklen_t size = sizeof(info);
+
+	if (amqp_get_heartbeat(c->state) == 0)
+		return 0;
+	if (getsockopt(relmq__conn_fd(c), IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+		return 0;
+	return info.tcpi_last_data_recv;
+}
+
 void relmq__conn_cork(const relmq__conn *c, bool on)
 {
 	int value = on;

@@ -94,6 +94,10 @@ int relmq__conn_fd(const relmq__conn *c); /* -1 while closed */
 /** True when a wait for the fd would sleep on frames that are already in memory. */
 bool relmq__conn_has_buffered(const relmq__conn *c);
 
+/** For how long no byte has arrived, also no heartbeat, which rabbitmq-c does not pass on. 0 if that is not known, or
+ *  the connection has no heartbeats. */
+int64_t relmq__conn_quiet_ms(const relmq__conn *c);
+
 /** A corked connection sends only full packets; the rest leaves when the cork is taken off, or after 200 ms. Without a
  *  cork rabbitmq-c makes a packet of each message, which costs both sides more than the bytes do. */
 void relmq__conn_cork(const relmq__conn *c, bool on);

@@ -449,6 +449,8 @@ relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *er
 	return RELMQ_OK;
 }
 
+enum { USUAL_LIMIT = 10 }; /* of a channel's consumers, where a hosted broker has one */
+
 /* Waits until the queues have the last acks, or finished messages would be redelivered. After FINISH_MS no further
  * queue is asked. */
 static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
@@ -465,6 +467,10 @@ static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
 		relmq__queue_await_acks(c->acks.told_ms);
 		return RELMQ_OK;
 	}
+
+	/* A channel may be exactly at a limit that no refusal has shown. The consumer that asks would then close it. */
+	if (r->consumers_max == 0 && c->consumers >= USUAL_LIMIT)
+		relmq__queue_await_acks(c->acks.told_ms);
 
 	if (c->is_partition) {
 		name_partition(c, name);

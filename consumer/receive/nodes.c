@@ -8,7 +8,8 @@
 
 enum {
 	TICK_MS = 250,
-	ANSWER_MS = 15000 /* for the probe; a healthy node may first have to elect a leader with the others */
+	ANSWER_MS = 15000, /* for the probe; a healthy node may first have to elect a leader with the others */
+	CATCH_UP_MS = 5000 /* for the probe, once a network that had stalled carries data again */
 };
 
 /* How long a channel is silent before it is tested. */
@@ -25,10 +26,11 @@ static void leave_node(relmq__channel *c, const relmq_error *err)
 	relmq__channel_lost(c, err);
 }
 
-/* Only a leader with a majority delivers. */
+/* Only a leader with a majority delivers. A large message may take long to arrive, and a probe's answer would wait
+ * behind it. */
 static void note_deliveries(relmq__channel *c)
 {
-	if (c->dispatcher.deliveries == c->node.deliveries)
+	if (c->dispatcher.deliveries == c->node.deliveries && c->dispatcher.pending == 0)
 		return;
 	c->node.deliveries = c->dispatcher.deliveries;
 	relmq__nodes_heard(c);
@@ -45,18 +47,35 @@ static void send_probe(relmq__channel *c)
 	if (!relmq__majority_may_probe(&c->receiver->majority, &c->conn))
 		return;
 
+	c->node.reached_ms = 0;
 	if (relmq__majority_send_probe(&c->receiver->majority, &c->conn, &err) == RELMQ_OK)
 		c->node.probed_ms = relmq__now_ms();
 	else
 		relmq__channel_lost(c, &err);
 }
 
-/* An answer may wait in the socket while the receiver blocks elsewhere, so only time until the last read counts. */
+/* A node that is cut off still sends heartbeats. Without them the network has stalled, and rabbitmq.heartbeat says how
+ * long that may last. An answer may wait in the socket while the receiver blocks elsewhere, so only time until the last
+ * read counts. */
+static bool ignores_probe(relmq__channel *c)
+{
+	enum { MARGIN_MS = 100 }; /* the kernel's clock is coarse */
+	int64_t now_ms = relmq__now_ms();
+	if (c->node.probed_ms == 0)
+		return false;
+
+	if (c->node.reached_ms == 0 && now_ms - relmq__conn_quiet_ms(&c->conn) > c->node.probed_ms + MARGIN_MS)
+		c->node.reached_ms = now_ms;
+	if (c->node.reached_ms == 0 || c->read_ms - c->node.reached_ms < CATCH_UP_MS)
+		return false;
+	return c->read_ms - c->node.probed_ms >= RELMQ_FAIL_NUMBER("majority.answer_ms", ANSWER_MS);
+}
+
 static void probe(relmq__channel *c)
 {
 	relmq_error err;
 
-	if (c->node.probed_ms != 0 && c->read_ms - c->node.probed_ms >= ANSWER_MS) {
+	if (ignores_probe(c)) {
 		(void) relmq__majority_fail(&c->conn, &err);
 		leave_node(c, &err);
 	} else if (c->node.probed_ms == 0 && is_silent(c)) {

@@ -105,6 +105,7 @@ typedef struct relmq__channel {
 		uint64_t deliveries; /* the dispatcher's count at the last look */
 		int64_t heard_ms;    /* the last sign of life, or the last test */
 		int64_t probed_ms;   /* when the probe was sent that has no answer yet; 0: none */
+		int64_t reached_ms;  /* when data first came after that probe; 0: none has */
 		int64_t compared_ms;
 		bool needs_comparison;
 	} node;
