@@ -1,5 +1,6 @@
 {{- if (.Values.autoscaling).enabled }}
 {{- $name := include "relmq.name" . }}
+{{- /* The defaults of values.yaml are repeated below, because --reuse-values brings none of a newer chart. */}}
 {{- if not .Values.serve.replicas }}
 {{- fail "autoscaling reads a metric of serve: set serve.replicas to 1 or more" }}
 {{- end }}
@@ -29,8 +30,8 @@ spec:
   scaleTargetRef: {name: {{ $name }}-consumer}
   minReplicaCount: {{ int .Values.autoscaling.minReplicas }}
   maxReplicaCount: {{ int .Values.consumer.replicas }}
-  pollingInterval: {{ int .Values.autoscaling.pollingInterval }}
-  cooldownPeriod: {{ int .Values.autoscaling.cooldownPeriod }}
+  pollingInterval: {{ dig "pollingInterval" 10 .Values.autoscaling | int }}
+  cooldownPeriod: {{ dig "cooldownPeriod" 300 .Values.autoscaling | int }}
   fallback: # while serve is down or cannot count, messages may be due
     failureThreshold: 3
     replicas: {{ max 1 .Values.autoscaling.minReplicas }}
@@ -42,6 +43,6 @@ spec:
         url: http://{{ $name }}-serve.{{ .Release.Namespace }}.svc:9472/metrics
         format: prometheus
         valueLocation: relmq_due_messages
-        targetValue: {{ int .Values.autoscaling.messagesPerReplica | quote }}
+        targetValue: {{ dig "messagesPerReplica" 100 .Values.autoscaling | int | quote }}
         authMode: basic
 {{- end }}

@@ -53,6 +53,13 @@ class Chart(unittest.TestCase):
         for secret in objects["TriggerAuthentication", "-serve"]["spec"]["secretTargetRef"]:
             self.assertIn(secret["key"], objects["Secret", secret["name"].removeprefix("main-relmq")]["data"])
 
+    def test_values_of_an_earlier_chart_get_the_same_defaults(self):
+        lacking = dict.fromkeys(("minReplicas", "messagesPerReplica", "pollingInterval", "cooldownPeriod"))
+        self.assertEqual(render({"autoscaling": {"enabled": True} | lacking}), render(ON))
+
+        objects = render({"autoscaling": {"enabled": True, "cooldownPeriod": 0}})
+        self.assertEqual(objects["ScaledObject", "-consumer"]["spec"]["cooldownPeriod"], 0)
+
     def test_idle_queues_need_no_consumer_only_with_a_minimum_of_zero(self):
         self.assertEqual(config_of(render(ON))["alerts"], {"after": "2m", "scaled_to_zero": True})
         self.assertEqual(config_of(render({"autoscaling": {"enabled": True, "minReplicas": 1}}))["alerts"],
