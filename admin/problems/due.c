@@ -49,13 +49,22 @@ static int64_t due_rows(const relmq__snapshot *s, const relmq__seen_queue *q)
 
 	if (q->progress.deferred.due_us <= s->clock_us + PROBE_PAUSE_US)
 		count += of[RELMQ__DEFERRED_SERVICE].count;
-	return count;
+	return count == 0 && q->deferred.may_hide_work ? 1 : count;
 }
 
-int64_t relmq__seen_due(const relmq__snapshot *s, const relmq__seen_queue *q)
+/* Only a consumer makes a postponed binding, and until then the queue gets none of its events. */
+static bool has_postponed_binding(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
-	if (!s->all_queues.known)
-		return RELMQ__UNCOUNTED;
+	for (size_t i = 0; i < s->bindings.count; i++) {
+		const relmq__queue_binding *b = &s->bindings.all[i];
+		if (b->postponed && !b->dropped && strcmp(b->queue, q->name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static int64_t due_messages(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
 	if (relmq__seen_pause(q) != NULL)
 		return 0;
 
@@ -64,4 +73,13 @@ int64_t relmq__seen_due(const relmq__snapshot *s, const relmq__seen_queue *q)
 	if (!q->deferred.part.known || ready < 0 || delivered < 0)
 		return RELMQ__UNCOUNTED;
 	return ready + delivered + due_rows(s, q);
+}
+
+int64_t relmq__seen_due(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
+	if (!s->all_queues.known || !s->all_bindings.known)
+		return RELMQ__UNCOUNTED;
+
+	int64_t count = due_messages(s, q);
+	return count == 0 && has_postponed_binding(s, q) ? 1 : count;
 }

@@ -16,6 +16,7 @@ enum {
 	FIRST_ROWS_ALL = 20000,
 	FEW_ROWS = 100, /* a queue with fewer rows is counted row by row, however late it is */
 	HELD_MAX = 10000,
+	SEARCH_FACTOR = 10,   /* a search for one row reads this many times as many first rows as a count */
 	FULL_COUNTS_MS = 250, /* after this time the counts end at RELMQ__ROWS_SAMPLED */
 	ALL_MS = 2500         /* after this time no further queue is counted */
 };
@@ -26,6 +27,7 @@ enum {
 #define IS_LATER         "next_attempt_at > NOW(6)"
 #define AS_FIRST_ROWS    " s STRAIGHT_JOIN message_deferred f FORCE INDEX (position) ON f.position = s.position"
 #define POSITIONS        ROWS_OF("position")
+#define PLACEHOLDERS     POSITIONS "next_attempt_at = " RELMQ__SQL_NEVER_DUE
 /* Those of a queue's first rows that hold their keys, as `f`. The rows that are due last are read first. */
 #define HOLDERS_IN(range) "(" POSITIONS range " ORDER BY next_attempt_at DESC LIMIT %d)" AS_FIRST_ROWS " AND %s"
 #define HOLDERS           HOLDERS_IN("next_attempt_at IS NOT NULL")
@@ -202,6 +204,38 @@ static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq_e
 	return code;
 }
 
+/* --- leased rows -------------------------------------------------------------------- */
+
+/* A process has a row in relmq_lease before it takes a long lease, and a kill leaves that row. Short leases end within
+ * seconds, so their rows are due soon in any case. */
+static bool may_have_long_leases(reading *r)
+{
+	relmq_error ignored;
+	int64_t any = 0;
+	relmq_code code = relmq__db_number(r->db, 0, &any, &ignored, "SELECT 1 FROM relmq_lease LIMIT 1");
+	return code != RELMQ_OK || any != 0;
+}
+
+/* A leased row needs a consumer: its owner, or the next one if the owner was killed. The counts miss such a row if its
+ * message is done, or if it lies among many retries, because no index tells a lease from a retry's delay. */
+static relmq_code find_leased_row(reading *r, relmq__deferred_counts *out, bool has_time, relmq_error *err)
+{
+	if (out->of[RELMQ__DEFERRED_WAITING].count > 0 || out->of[RELMQ__DEFERRED_RUNNING].count > 0)
+		return RELMQ_OK;
+	if (out->estimated && !may_have_long_leases(r))
+		return RELMQ_OK;
+
+	int64_t found = 1;
+	int most = has_time ? r->first_rows * SEARCH_FACTOR : r->first_rows;
+	relmq_code code = relmq__db_number(r->db, 0, &found, err,
+	    "SELECT MAX(starts) > 0 OR COUNT(*) > %d FROM (" ROWS_OF("starts") IS_LATER
+	    " AND next_attempt_at < " RELMQ__SQL_NEVER_DUE " LIMIT %d) AS sample",
+	    most, r->name.data, most + 1);
+
+	out->may_hide_work = code != RELMQ_OK || found != 0;
+	return code != RELMQ_OK && relmq__db_took_too_long(err) ? RELMQ_OK : code;
+}
+
 /* --- single messages ---------------------------------------------------------------- */
 
 /* A key is held from the first failure of its first row, which may have waited long before that. A failed message in a
@@ -225,18 +259,29 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 }
 
 /* Finds a placeholder whose parked message an older program, or a DELETE, has taken away. The problem `parked` no
- * longer covers its key, and a consumer of 0.6.0 never frees that key. */
+ * longer covers its key, and a consumer of 0.6.0 never frees that key. A newer consumer does, so one is needed if
+ * there is such a placeholder, or if there are too many placeholders to compare. */
 static relmq_code find_left_placeholder(reading *r, relmq__seen_queue *q, relmq_error *err)
 {
+	int most = r->first_rows * SEARCH_FACTOR;
+	int64_t unread = 0;
+
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
 	    "SELECT 1, %s, f.msg_id, f.business_key,"
 	    " 'it is no longer parked, and only a consumer of 0.7.0 or later lets its key go on'"
-	    " FROM message_deferred f FORCE INDEX (due) WHERE f.consumer = %s AND %s"
-	    " AND (SELECT 1 FROM message_parked p WHERE p.id = f.parked_id AND p.replayed_at IS NULL) IS NULL LIMIT 1",
-	    RELMQ__EPOCH_US("f.created_at"), r->name.data, RELMQ__SQL_IS_PLACEHOLDER("f"));
+	    " FROM (" PLACEHOLDERS " LIMIT %d)" AS_FIRST_ROWS
+	    " WHERE (SELECT 1 FROM message_parked p WHERE p.id = f.parked_id AND p.placeholder = f.position"
+	    " AND p.replayed_at IS NULL) IS NULL LIMIT 1",
+	    RELMQ__EPOCH_US("f.created_at"), r->name.data, most);
 
-	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
+	relmq_code code = relmq__inspect_messages(r->db, &r->sql, &q->held, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_number(r->db, 0, &unread, err, PLACEHOLDERS " LIMIT 1 OFFSET %d", r->name.data, most);
+
+	if (q->held.count > 0 || unread != 0)
+		q->deferred.may_hide_work = true;
+	return code;
 }
 
 /* Finds a message that failed before "hold_key" was set, and so has left its key's list. */
@@ -285,9 +330,13 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 	if (r->name.failed)
 		return relmq__fail_nomem(err);
 
+	bool has_time = spent_ms < RELMQ_FAIL_PATIENT(FULL_COUNTS_MS);
 	relmq_code code = r->is_prepared ? RELMQ_OK : prepare(r, err);
 	if (code == RELMQ_OK)
-		code = count(r, q, spent_ms < RELMQ_FAIL_PATIENT(FULL_COUNTS_MS), err);
+		code = count(r, q, has_time, err);
+	if (code == RELMQ_OK)
+		code = find_leased_row(r, &q->deferred, has_time, err);
+
 	/* With a broker, the queue's oldest row stands for the held keys, unless that may wait for a parked message. */
 	bool has_placeholders = q->deferred.of[RELMQ__DEFERRED_PLACEHOLDER].count > 0;
 	if (code != RELMQ_OK || (!r->s->uses_lists && !has_placeholders))

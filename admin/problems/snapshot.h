@@ -149,6 +149,7 @@ typedef struct relmq__deferred_counts {
 	int64_t failing_us;          /* the earliest time from which outage_limit counts for a message; 0: none */
 	bool in_outage;              /* a message waits for the service, or probes it */
 	bool estimated;              /* not all first rows were read, so some rows may be in another state */
+	bool may_hide_work;          /* a row that is not counted as due needs a consumer, or that is not ruled out */
 } relmq__deferred_counts;
 
 typedef struct relmq__seen_progress {
@@ -467,7 +468,7 @@ int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q
 /* --- due.c ----------------------------------------------------------------------------------- */
 
 /** The messages that need a consumer now, in the broker and in the database; or RELMQ__UNCOUNTED. 0 while the queue is
- *  paused by hand. */
+ *  paused by hand. At least 1 if a consumer has other work, or may have. */
 int64_t relmq__seen_due(const relmq__snapshot *s, const relmq__seen_queue *q);
 
 /* --- audit.c --------------------------------------------------------------------------------- */
