@@ -168,6 +168,8 @@ static void plan(relmq__adoption *a)
 	if (!relmq__adopt_ok(a))
 		return;
 
+	const char *stored = a->is_read ? relmq__adopt_reading_command(a) : relmq__adopt_recorded_command(a);
+	relmq__adopt_refuse_dropped_only(a, stored);
 	relmq__adopt_refuse_frameworks(a);
 	relmq__adopt_ask_for_receiver(a);
 	if (!relmq__adopt_has_triggers(a))

@@ -132,7 +132,7 @@ void relmq__adopt_refuse_frameworks(relmq__adoption *a)
 
 	bool adopted = is_adopted(a);
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-		bool chooses_rows = known[i].role == RELMQ__AS_HOLD && a->by_hand[RELMQ__AS_ONLY];
+		bool chooses_rows = known[i].role == RELMQ__AS_HOLD && a->roles[RELMQ__AS_ONLY] != NULL;
 		bool doubtful = !a->by_hand[known[i].role] && !chooses_rows;
 		for (size_t n = 0; n < 3; n++)
 			doubtful = doubtful && relmq__adopt_column(a, known[i].columns[n]) != NULL;
@@ -143,6 +143,33 @@ void relmq__adopt_refuse_frameworks(relmq__adoption *a)
 			    adopted ? "-- warning: " : "", a->name, known[i].name,
 			    relmq__shipped("examples/adoption/README.md").path, relmq__role_name(known[i].role));
 	}
+}
+
+/* Whether the last `--map only` of a stored command has a condition. Each value of --map is in a shell's quotes. */
+static bool has_only(const char *command)
+{
+	static const char start[] = "'only=";
+	bool has_condition = false;
+
+	for (const char *at = command; (at = strstr(at, start)) != NULL;) {
+		at += strlen(start);
+		has_condition = strcmp(at, "'") != 0 && strncmp(at, "' ", 2) != 0;
+	}
+	return has_condition;
+}
+
+/* A repeated command replaces the mapping of a table that is read, or that has lost its triggers. Existing triggers
+ * refuse every other mapping anyway. */
+void relmq__adopt_refuse_dropped_only(relmq__adoption *a, const char *command)
+{
+	if (a->by_hand[RELMQ__AS_ONLY] || relmq__adopt_has_triggers(a))
+		return;
+
+	if (has_only(command))
+		relmq__adopt_refuse(a,
+		    "without --map only, relmq would also send and settle the rows of %s that it leaves alone now: repeat "
+		    "that option, or take all rows with `--map only=`; the table was adopted by `%s`",
+		    a->name, command);
 }
 
 /* A command that worked with an earlier release must keep working, unless the rows show that its result is wrong. So

@@ -12,5 +12,7 @@ void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a);
 void relmq__adopt_check_hazards(relmq__adoption *a);
 /** A column that orders the rows of a key, but changes with each UPDATE; or NULL. */
 const relmq__old_column *relmq__adopt_changing_order(const relmq__adoption *a);
+/** Refuses a repeated command that leaves out the `--map only` of the stored `command`, which may be "". */
+void relmq__adopt_refuse_dropped_only(relmq__adoption *a, const char *command);
 
 #endif

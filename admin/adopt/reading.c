@@ -59,6 +59,11 @@ void relmq__adopt_stop_reading(relmq__adoption *a)
 	a->err.code = relmq__db_finish(&a->db, a->err.code, &a->err);
 }
 
+const char *relmq__adopt_reading_command(relmq__adoption *a)
+{
+	return kept(a, "command", false, "");
+}
+
 bool relmq__adopt_ids_began_again(relmq__adoption *a)
 {
 	return *kept(a, "reused_up_to", false, "") != '\0';
@@ -75,7 +80,7 @@ static bool repeats_ids(relmq__adoption *a)
 void relmq__adopt_renew_ids(relmq__adoption *a)
 {
 	if (a->is_read && *kept(a, "id", true, "") == '\0')
-		a->other_ids_by = kept(a, "command", false, "");
+		a->other_ids_by = relmq__adopt_reading_command(a);
 
 	if (!repeats_ids(a))
 		return;

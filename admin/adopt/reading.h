@@ -5,6 +5,8 @@
 #include "admin/adopt/adopt.h"
 
 bool relmq__adopt_is_read(relmq__adoption *a);
+/** The command that stored the table's mapping; "" if the table is not read. */
+const char *relmq__adopt_reading_command(relmq__adoption *a);
 /** The table tells the order of each key's rows, or has no keys. */
 bool relmq__adopt_has_order(const relmq__adoption *a);
 /** Have the relays seen that the table gives its row ids again? */

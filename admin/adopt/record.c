@@ -18,6 +18,16 @@ const char *relmq__adopt_insert_record_sql(relmq__adoption *a)
 	    a->records, a->tag, a->name, a->schema_name, a->table_name, relmq__adopt_command(a));
 }
 
+const char *relmq__adopt_recorded_command(relmq__adoption *a)
+{
+	if (!a->has_record)
+		return "";
+	return relmq__adopt_value(a,
+	    "SELECT JSON_UNQUOTE(JSON_EXTRACT(" RELMQ__RECORD_FACTS
+	    ", '$[3]')) FROM message_check WHERE name = %s:text",
+	    a->tag);
+}
+
 void relmq__adopt_try_record(relmq__adoption *a)
 {
 	relmq__adopt_run(a, "DELETE FROM message_check WHERE FALSE");

@@ -7,6 +7,8 @@
 /** The statements that delete and insert the adoption's record in message_check. */
 const char *relmq__adopt_delete_record_sql(relmq__adoption *a);
 const char *relmq__adopt_insert_record_sql(relmq__adoption *a);
+/** The command in the adoption's record; "" if there is none. */
+const char *relmq__adopt_recorded_command(relmq__adoption *a);
 /** Fails if the account may not delete a record. Changes nothing. */
 void relmq__adopt_try_record(relmq__adoption *a);
 /** How often the adopted table's row ids have started again, as after a TRUNCATE. */

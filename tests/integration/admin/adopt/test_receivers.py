@@ -144,6 +144,24 @@ class Answers(Receivers):
         self.assertEqual((self.sent(), self.number("SELECT status FROM t WHERE id = 2")), ([1, 3, 5], 0))
         self.assertIn("with another mapping", self.adopt("t", *Q, "--map", "only=x = 'mail'", "--yes", status=1))
 
+    @quick
+    def test_a_repeated_command_must_not_forget_the_condition(self):
+        for way in (), (*READING, "--map", "msg_id=id"):
+            self.adopt("t", *Q, *ONLY, *way, "--yes")
+            if not way:
+                self.assertIn("with another mapping", self.adopt("t", *Q, "--yes", status=1))
+                self.sql("CREATE TABLE copy LIKE t; INSERT INTO copy SELECT * FROM t; DROP TABLE t;"
+                         "RENAME TABLE copy TO t")
+
+            self.assertIn("take all rows with `--map only=`", self.adopt("t", *Q, *way, "--yes", status=1))
+            self.assertEqual(self.sql("SELECT status FROM t WHERE x = 'mail'"), "0")
+            self.adopt("t", *Q, *way, "--map", "only=", "--yes")
+            self.adopt("t", *Q, *way, "--yes")
+
+            self.sql(f"DELETE FROM {self.name}.message_outbox")
+            self.adopt("t", "--undo", "--yes")
+            self.create("x VARCHAR(9)", [(1, "mq"), (1, "mail")])
+
     def test_a_script_for_a_dba(self):
         self.as_dba(self.adopt("t", *Q, *ONLY, "--print", "sql"))
         self.only_the_brokers_rows_go()
