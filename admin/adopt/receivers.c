@@ -12,70 +12,115 @@
 #include "admin/adopt/session.h"
 #include "base/error.h"
 
-#define CODE_WORDS     "handler listener subscriber consumer receiver observer"
-#define RECEIVER_WORDS CODE_WORDS " dest sink endpoint callback webhook transport"
+#define HANDLER_WORDS  "handler listener"
+#define CODE_WORDS     HANDLER_WORDS " subscriber consumer receiver observer processor projector"
+#define RECEIVER_WORDS CODE_WORDS " subscription projection executor bean dest sink endpoint callback webhook transport"
 /* Words that often mean something else, such as a sales channel. */
-#define VAGUE_WORDS "target recipient subscription channel processor projector projection executor bean"
-/* Words for where a row comes from, where it lies, and how its sending went. */
-#define ORDINARY_WORDS                                                                                        \
-	"creat updat modif source origin produc sender author user trace span correlat causation request "    \
-	"tenant partition shard bucket retr attempt tries count seq version priority error reason exception " \
-	"fail lock lease claim owner instance node time duration size hash status state phase stage sent "    \
-	"published processed"
+#define VAGUE_WORDS "target recipient channel"
+/* Words for how the sending of a row went. */
+#define PROGRESS_WORDS                                                                                            \
+	"retr attempt tries count error reason exception fail lock lease claim time duration status state phase " \
+	"stage sent published processed"
+/* Words for where a row comes from, and where it lies. */
+#define ORIGIN_WORDS                                                                                              \
+	"creat updat modif source origin produc sender author user trace span correlat causation request tenant " \
+	"shop company customer account partition shard bucket seq version priority owner instance node host size hash"
 #define BROKER_WORDS "rabbit amqp mq broker externaliz"
 
 enum {
 	SAMPLE_ROWS = 5000,
-	VALUES_MAX = 64, /* a column with more values in the sample tells no receivers apart */
+	GROUPINGS_MAX = 10,
 	VALUES_SHOWN = 5,
-	REPEATS_MAX = 3 /* more equal rows for each value are a constant payload, and not one event */
+	VALUES_MAX = 64,     /* more values are rather people or things, such as the subscribers of a newsletter */
+	EQUAL_ROWS_MAX = 32, /* more rows with equal contents have a constant payload, and are not one event */
+	REPEATS_MAX = 3,     /* likewise, for the equal rows that have the same value in a column */
+	RARE = 20            /* a value in fewer than one of so many split events is there by chance */
 };
 
-/* The fields of a row of the sample. */
-enum { EVENT, SAME_CONTENTS, FIRST_CANDIDATE };
+/* One way to tell which rows are of the same event. */
+typedef struct grouping {
+	bool by_id;     /* otherwise by contents, which can be equal by chance */
+	bool is_strict; /* the rows would also be sent to the same place, with the same type */
+} grouping;
 
+/* One row of the sample, as one grouping and one column see it. */
+typedef struct cell {
+	const char *event, *value; /* NULL counts as "" */
+	bool is_split;             /* its event has several values in the column, each in equally many rows */
+} cell;
+
+/* The newest rows. Each has a field for each grouping, and then one for each candidate. */
 typedef struct sample {
+	grouping groupings[GROUPINGS_MAX];
+	size_t grouping_count;
 	MYSQL_RES *result;
-	MYSQL_ROW *rows; /* with those of one event together */
+	cell *cells;
 	size_t count;
 } sample;
 
 /* What the sample shows of one column. */
 typedef struct seen {
-	const char *values[VALUES_MAX]; /* point into the sample; NULL counts as "" */
-	size_t value_count;
-	bool has_many;
-	size_t rows;
-	size_t split_events;            /* events that have several rows, which differ in the column */
-	size_t even_events, their_rows; /* those with exactly one row for each of their values */
+	const char *values[VALUES_MAX]; /* the first ones; they point into the sample */
+	size_t value_count, all_values;
+	bool splits;        /* rows of one event differ in the column */
+	bool splits_often;  /* in too many events for a coincidence */
+	bool splits_copies; /* often, and by a strict grouping */
 } seen;
-
-typedef enum strength { NO_SIGN, HINT, IN_ROWS } strength;
-
-typedef struct verdict {
-	strength strength;
-	const char *evidence; /* continues the column's name */
-} verdict;
 
 /* --- the sample --------------------------------------------------------------------- */
 
-static bool is_event_id(const relmq__adoption *a, const relmq__old_column *c)
+static bool ends_with_word(const char *text, const char *words)
 {
-	return c->index == NULL && (c == a->roles[RELMQ__AS_ID] || relmq__adopt_suggests(c->name, RELMQ__AS_ID));
+	size_t len = strlen(text);
+	for (const char *word = words; *word != '\0'; word += strcspn(word, " "), word += *word == ' ') {
+		size_t word_len = strcspn(word, " ");
+		if (len >= word_len && strncasecmp(text + len - word_len, word, word_len) == 0)
+			return true;
+	}
+	return false;
 }
 
-static bool can_hold_a_name(const relmq__old_column *c)
+/* True for event_id, eventUuid or domain_event_id. Another id, such as message_id, may be a row's own. */
+static bool is_event_id(const relmq__old_column *c)
 {
-	if (c->json || c->flag)
+	if (c->counts_up || relmq__adopt_has_word(c->name, "caus parent prev last"))
 		return false;
-	return *c->charset != '\0' || c->number || c->binary || strcmp(c->type, "uuid") == 0;
+	return ends_with_word(c->name, "event_id eventid event_uuid eventuuid event_guid eventguid event_ulid");
+}
+
+static bool is_id(const relmq__adoption *a, const relmq__old_column *c)
+{
+	if (is_event_id(c))
+		return true;
+	if (c == a->row_id)
+		return false;
+	return c == a->roles[RELMQ__AS_ID] || relmq__adopt_suggests(c->name, RELMQ__AS_ID) ||
+	    ends_with_word(c->name, "message_uuid msg_uuid");
+}
+
+static bool reads(const relmq__adoption *a, relmq__role role, const relmq__old_column *c)
+{
+	return a->roles[role] != NULL && strstr(a->roles[role]->sql, c->sql) != NULL;
+}
+
+/* Whether the user has said what the column means for a row's way. Copying it into the message says nothing of that. */
+static bool is_answered(const relmq__adoption *a, const relmq__old_column *c)
+{
+	return c->means_nothing || reads(a, RELMQ__AS_ONLY, c) || reads(a, RELMQ__AS_HOLD, c) ||
+	    reads(a, RELMQ__AS_EXCHANGE, c) || reads(a, RELMQ__AS_ROUTING_KEY, c);
 }
 
 static bool is_candidate(const relmq__adoption *a, const relmq__old_column *c)
 {
-	if (!can_hold_a_name(c) || c->means_nothing || c->index != NULL)
+	for (relmq__role role = RELMQ__AS_STATUS; role < RELMQ__ROLES; role++)
+		if (a->roles[role] == c)
+			return false;
+	if (c == a->roles[RELMQ__AS_PAYLOAD] || c->sent_value != NULL)
 		return false;
-	return !is_event_id(a, c) && !relmq__adopt_uses(a, c, RELMQ__AS_ID);
+	if (c->index != NULL || is_id(a, c) || is_answered(a, c))
+		return false;
+
+	return *c->charset != '\0' || c->json || c->number || c->binary || strcmp(c->type, "uuid") == 0;
 }
 
 /* SQL for checksums of the columns that a role reads, each after a comma. The role's own expression could fail on an
@@ -83,153 +128,194 @@ static bool is_candidate(const relmq__adoption *a, const relmq__old_column *c)
 static const char *checksums(relmq__adoption *a, relmq__role role)
 {
 	const char *sql = "";
-	for (const relmq__old_column *c = a->columns; a->roles[role] != NULL && c < a->columns + a->column_count; c++)
-		if (c != a->row_id && strstr(a->roles[role]->sql, c->sql) != NULL)
+	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
+		if (c != a->row_id && reads(a, role, c))
 			sql = relmq__adopt_text(a, "%s, CRC32(%s)", sql, c->sql);
 	return sql;
 }
 
-/* SQL for EVENT and SAME_CONTENTS. Each is equal for the rows of one event that go to the same place. */
-static const char *event_sql(relmq__adoption *a)
+/* Adds a grouping by `event`, and a strict one by `event` and `more`. Returns the SQL of their fields. */
+static const char *add_groupings(relmq__adoption *a, sample *s, bool by_id, const char *event, const char *more)
 {
-	const char *place =
-	    relmq__adopt_text(a, "%s%s", checksums(a, RELMQ__AS_EXCHANGE), checksums(a, RELMQ__AS_ROUTING_KEY));
-	const char *contents = relmq__adopt_text(a, "CONCAT_WS(',', 0%s%s%s)", checksums(a, RELMQ__AS_PAYLOAD),
-	    checksums(a, RELMQ__AS_KEY), checksums(a, RELMQ__AS_TYPE));
+	if (s->grouping_count == GROUPINGS_MAX)
+		return "";
 
-	const char *id = contents;
-	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
-		if (is_event_id(a, c))
-			id = relmq__adopt_text(a, "IF(OCTET_LENGTH(%s) > 0, SHA2(%s, 256), %s)", c->sql, c->sql, id);
-
-	return relmq__adopt_text(a, "CONCAT_WS(';', %s%s), CONCAT_WS(';', %s%s)", id, place, contents, place);
+	s->groupings[s->grouping_count++] = (grouping){ .by_id = by_id };
+	s->groupings[s->grouping_count++] = (grouping){ .by_id = by_id, .is_strict = true };
+	return relmq__adopt_text(a, "%s, CONCAT(%s, CONCAT_WS(',', ''%s)), ", event, event, more);
 }
 
-static MYSQL_RES *ask_for_newest(relmq__adoption *a)
+/* SQL for the fields of the groupings: by each id, and by contents. Rows with different event ids are never of one
+ * event. A row without an id gets NULL. */
+static const char *choose_groupings(relmq__adoption *a, sample *s)
+{
+	const char *place = relmq__adopt_text(a, "%s%s%s", checksums(a, RELMQ__AS_EXCHANGE),
+	    checksums(a, RELMQ__AS_ROUTING_KEY), checksums(a, RELMQ__AS_TYPE));
+	const char *contents =
+	    relmq__adopt_text(a, "%s%s", checksums(a, RELMQ__AS_PAYLOAD), checksums(a, RELMQ__AS_KEY));
+	const char *place_and_ids = place;
+
+	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++) {
+		if (is_event_id(c))
+			contents = relmq__adopt_text(a, "%s, CRC32(%s)", contents, c->sql);
+		else if (is_id(a, c))
+			place_and_ids = relmq__adopt_text(a, "%s, CRC32(%s)", place_and_ids, c->sql);
+	}
+
+	const char *sql =
+	    add_groupings(a, s, false, relmq__adopt_text(a, "CONCAT_WS(',', 0%s)", contents), place_and_ids);
+	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++) {
+		if (!is_id(a, c) || c->index != NULL)
+			continue;
+		const char *id = relmq__adopt_text(a, "IF(OCTET_LENGTH(%s) > 0, SHA2(%s, 256), NULL)", c->sql, c->sql);
+		sql = relmq__adopt_text(a, "%s%s", sql, add_groupings(a, s, true, id, place));
+	}
+	return sql;
+}
+
+/* False: there is no candidate, or the adoption has failed. The server does not group the rows, because MySQL fails
+ * when a payload does not fit its sort buffer. */
+static bool read_sample(relmq__adoption *a, sample *s)
 {
 	const char *values = "";
 	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
 		if (is_candidate(a, c))
-			values = relmq__adopt_text(a, "%s, LEFT(COALESCE(%s, ''), 500)", values,
+			values = relmq__adopt_text(a, "%s, LEFT(%s, 500)", values,
 			    c->binary ? relmq__adopt_text(a, "HEX(%s)", c->sql) : c->text);
 	if (*values == '\0')
-		return NULL;
+		return false;
 
 	const relmq__old_column *order = a->roles[RELMQ__AS_ORDER];
 	if (order == NULL || order == &a->computed[RELMQ__AS_ORDER])
 		order = a->row_id;
 
-	const char *newest_first = relmq__adopt_text(a, "%s DESC", order->sql);
-	return relmq__adopt_ask(a, "SELECT %s%s FROM %s", event_sql(a), values,
-	    relmq__adopt_in_order(a, a->is_ours, newest_first, SAMPLE_ROWS));
+	const char *newest =
+	    relmq__adopt_in_order(a, a->is_ours, relmq__adopt_text(a, "%s DESC", order->sql), SAMPLE_ROWS);
+	s->result = relmq__adopt_ask(a, "SELECT %s%s FROM %s", choose_groupings(a, s), values + 1, newest);
+	if (s->result == NULL)
+		return false;
+
+	s->count = mysql_num_rows(s->result);
+	s->cells = calloc(s->count + 1, sizeof(*s->cells));
+	if (s->cells == NULL)
+		(void) relmq__fail_nomem(&a->err);
+	return s->cells != NULL;
+}
+
+/* --- what the rows show ------------------------------------------------------------- */
+
+static int compare_values(const void *one, const void *other)
+{
+	return strcmp(((const cell *) one)->value, ((const cell *) other)->value);
 }
 
 static int compare_events(const void *one, const void *other)
 {
-	return strcmp((*(const MYSQL_ROW *) one)[EVENT], (*(const MYSQL_ROW *) other)[EVENT]);
+	return strcmp(((const cell *) one)->event, ((const cell *) other)->event);
 }
 
-/* The server does not sort, because MySQL fails when a payload does not fit its sort buffer. An id that no two rows
- * share may be a row's and not an event's, so the contents then take its place. */
-static void sort_by_event(sample *s)
+/* Returns how many cells from `first` on are equal to it. */
+static size_t count_equal(const cell *first, const cell *end, int (*compare)(const void *, const void *))
 {
-	qsort((void *) s->rows, s->count, sizeof(*s->rows), compare_events);
-	for (size_t i = 1; i < s->count; i++)
-		if (strcmp(s->rows[i - 1][EVENT], s->rows[i][EVENT]) == 0)
-			return;
-
-	for (size_t i = 0; i < s->count; i++)
-		s->rows[i][EVENT] = s->rows[i][SAME_CONTENTS];
-	qsort((void *) s->rows, s->count, sizeof(*s->rows), compare_events);
+	const cell *c = first + 1;
+	while (c < end && compare(first, c) == 0)
+		c++;
+	return (size_t) (c - first);
 }
 
-/* False: there is no candidate, or the adoption has failed. */
-static bool read_sample(relmq__adoption *a, sample *s)
+static void fill_cells(const sample *s, size_t event_field, size_t value_field)
 {
-	s->result = ask_for_newest(a);
-	if (s->result == NULL)
+	cell *c = s->cells;
+	mysql_data_seek(s->result, 0);
+	for (MYSQL_ROW row; (row = mysql_fetch_row(s->result)) != NULL; c++) {
+		c->event = row[event_field] != NULL ? row[event_field] : "";
+		c->value = row[value_field] != NULL ? row[value_field] : "";
+		c->is_split = false;
+	}
+}
+
+static bool is_split(cell *event, size_t rows, const grouping *g)
+{
+	if (*event->event == '\0' || (!g->by_id && rows > EQUAL_ROWS_MAX))
 		return false;
 
-	s->rows = (MYSQL_ROW *) calloc(mysql_num_rows(s->result) + 1, sizeof(*s->rows));
-	if (s->rows == NULL) {
-		(void) relmq__fail_nomem(&a->err);
-		return false;
-	}
-
-	for (MYSQL_ROW row; (row = mysql_fetch_row(s->result)) != NULL;)
-		s->rows[s->count++] = row;
-	sort_by_event(s);
-	return true;
+	qsort(event, rows, sizeof(*event), compare_values);
+	size_t repeats = count_equal(event, event + rows, compare_values);
+	for (size_t i = 0; i < rows; i += repeats)
+		if (count_equal(event + i, event + rows, compare_values) != repeats)
+			return false;
+	return repeats < rows && repeats <= REPEATS_MAX;
 }
 
-/* Returns the bit that stands for the value. */
-static uint64_t note_value(seen *s, const char *value)
+/* Looks for a value that behaves like a receiver: it comes back in the split events, and seldom has an event to itself.
+ * A shop or a host meets an equal payload now and then, but most of its rows stand alone. */
+static void look_for_splits(const sample *s, const grouping *g, seen *found)
 {
-	size_t i = 0;
-	while (i < s->value_count && strcmp(s->values[i], value) != 0)
-		i++;
+	cell *end = s->cells + s->count;
+	size_t split_events = 0, widest = 0, rows;
 
-	if (i == VALUES_MAX) {
-		s->has_many = true;
-		return 0;
+	qsort(s->cells, s->count, sizeof(*s->cells), compare_events);
+	for (cell *event = s->cells; event < end; event += rows) {
+		rows = count_equal(event, end, compare_events);
+		if (!is_split(event, rows, g))
+			continue;
+
+		split_events++;
+		if (rows > widest)
+			widest = rows;
+		for (size_t i = 0; i < rows; i++)
+			event[i].is_split = true;
 	}
-	if (i == s->value_count)
-		s->values[s->value_count++] = value;
-	return UINT64_C(1) << i;
+
+	qsort(s->cells, s->count, sizeof(*s->cells), compare_values);
+	for (const cell *value = s->cells; value < end; value += rows) {
+		rows = count_equal(value, end, compare_values);
+		size_t shared = 0;
+		for (size_t i = 0; i < rows; i++)
+			shared += value[i].is_split;
+
+		bool comes_back = shared > (found->all_values > VALUES_SHOWN ? 2 : 0) && RARE * shared >= split_events;
+		bool is_seldom_alone = 4 * shared >= 3 * rows;
+		if (!comes_back || !(g->by_id || is_seldom_alone))
+			continue;
+
+		found->splits = true;
+		found->splits_often |= shared > widest;
+		found->splits_copies |= shared > widest && g->is_strict;
+	}
 }
 
-static void note_event(seen *s, size_t rows, uint64_t value_bits)
+static seen look_at(const sample *s, size_t field)
 {
-	size_t values = (size_t) __builtin_popcountll(value_bits);
-	s->rows += rows;
-	if (values < 2 || rows > REPEATS_MAX * values)
-		return;
+	const cell *end = s->cells + s->count;
+	seen found = { 0 };
 
-	s->split_events++;
-	if (rows == values) {
-		s->even_events++;
-		s->their_rows += rows;
+	fill_cells(s, 0, field);
+	qsort(s->cells, s->count, sizeof(*s->cells), compare_values);
+	for (const cell *c = s->cells; c < end; c += count_equal(c, end, compare_values), found.all_values++)
+		if (found.value_count < VALUES_MAX)
+			found.values[found.value_count++] = c->value;
+
+	for (size_t g = 0; g < s->grouping_count; g++) {
+		fill_cells(s, g, field);
+		look_for_splits(s, &s->groupings[g], &found);
 	}
+	return found;
 }
 
-static seen look_at(const sample *newest, size_t field)
-{
-	seen s = { 0 };
-	const char *event = "";
-	size_t rows = 0;
-	uint64_t value_bits = 0;
+/* --- what names suggest ------------------------------------------------------------- */
 
-	for (size_t i = 0; i < newest->count; i++, rows++) {
-		MYSQL_ROW row = newest->rows[i];
-		if (strcmp(row[EVENT], event) != 0) {
-			note_event(&s, rows, value_bits);
-			event = row[EVENT];
-			rows = value_bits = 0;
-		}
-		value_bits |= note_value(&s, row[field] != NULL ? row[field] : "");
-	}
-
-	note_event(&s, rows, value_bits);
-	return s;
-}
-
-/* --- the evidence ------------------------------------------------------------------- */
-
-static bool ends_with_word(const char *text, const char *words)
-{
-	size_t len = strlen(text);
-	for (const char *word = words; *word != '\0'; word += strcspn(word, " "), word += *word == ' ') {
-		size_t word_len = strcspn(word, " ");
-		if (len > word_len && strncasecmp(text + len - word_len, word, word_len) == 0)
-			return true;
-	}
-	return false;
-}
-
+/* True for Mailer#send, but not for a route such as orders#create, or an address such as 2001:db8::a1. */
 static bool has_method_after(const char *value, const char *separator)
 {
 	const char *at = strstr(value, separator);
-	return at != NULL && at > value && strspn(at + strlen(separator), "abcdefghijklmnopqrstuvwxyz_") > 0;
+	if (at == NULL || !islower((unsigned char) at[strlen(separator)]))
+		return false;
+
+	for (; value < at; value++)
+		if (isupper((unsigned char) value[0]) && islower((unsigned char) value[1]))
+			return true;
+	return false;
 }
 
 /* True for a method, as in Mailer#send, Mailer::send or Mailer.send(Paid), and for a name such as MailHandler. The name
@@ -242,28 +328,27 @@ static bool names_code(const char *value)
 
 	if (has_method_after(value, "#") || has_method_after(value, "::"))
 		return true;
-	return ends_with_word(value, CODE_WORDS " processor publisher projector job");
+	return ends_with_word(value, CODE_WORDS " publisher job");
 }
 
+/* Most values must name code or a broker, because one of several event types may well be NewSubscriber. */
 static bool has_code(const seen *s)
 {
-	for (size_t i = 0; i < s->value_count && !s->has_many; i++)
+	size_t code = 0, others = 0;
+	for (size_t i = 0; i < s->value_count; i++) {
 		if (names_code(s->values[i]))
-			return true;
-	return false;
-}
-
-/* A receiver's name comes back in many rows. A table with one event has each name only once. */
-static bool has_few_values(const seen *s)
-{
-	return !s->has_many && (s->value_count <= VALUES_SHOWN || 2 * s->value_count <= s->rows);
+			code++;
+		else if (*s->values[i] != '\0' && !relmq__adopt_has_word(s->values[i], BROKER_WORDS))
+			others++;
+	}
+	return code > others;
 }
 
 /* Whether a unique key allows an event's id once for each value of the column. */
 static bool is_in_key_of_event(relmq__adoption *a, const relmq__old_column *c)
 {
 	for (const relmq__old_column *id = a->columns; id < a->columns + a->column_count; id++) {
-		if (!is_event_id(a, id))
+		if (!is_id(a, id))
 			continue;
 		int64_t found = relmq__adopt_number(a,
 		    "SELECT 1 FROM information_schema.STATISTICS WHERE %s AND NON_UNIQUE = 0"
@@ -275,49 +360,49 @@ static bool is_in_key_of_event(relmq__adoption *a, const relmq__old_column *c)
 	return false;
 }
 
-/* What in the column's definition points to receivers; or NULL. */
-static const char *sign_in_schema(relmq__adoption *a, const relmq__old_column *c)
+/* Whether the column's name or role explains why rows differ in it. */
+static bool is_ordinary(const relmq__adoption *a, const relmq__old_column *c)
 {
+	if (relmq__adopt_has_word(c->name, PROGRESS_WORDS))
+		return true;
+	if (relmq__adopt_has_word(c->name, HANDLER_WORDS))
+		return false;
+
+	for (relmq__role role = RELMQ__AS_KEY; role <= RELMQ__AS_AGGREGATE; role++)
+		if (role == RELMQ__AS_HEADERS ? a->roles[role] == c : reads(a, role, c))
+			return true;
+	return relmq__adopt_has_word(c->name, ORIGIN_WORDS);
+}
+
+/* What in the column's definition or values suggests receivers; or NULL. The text continues the column's name. */
+static const char *find_hint(relmq__adoption *a, const relmq__old_column *c, const seen *s)
+{
+	static const char by_name[] = "has the name of a receiver";
 	const char *other_table = strstr(c->constraints, " REFERENCES ");
 	bool is_an_entity = relmq__adopt_has_word(c->name, "id type key");
 
+	if (relmq__adopt_has_word(c->name, HANDLER_WORDS))
+		return by_name;
+	if (has_code(s))
+		return "names code";
+	if (s->all_values > VALUES_MAX || c->flag)
+		return NULL;
+
 	if (relmq__adopt_has_word(c->name, RECEIVER_WORDS) ||
-	    (relmq__adopt_has_word(c->name, "target") && !is_an_entity))
-		return "has the name of a receiver";
+	    (relmq__adopt_has_word(c->name, "target job") && !is_an_entity))
+		return by_name;
 	if (is_in_key_of_event(a, c))
 		return "shares a unique key with the event's id";
 	if (other_table != NULL && relmq__adopt_has_word(other_table, RECEIVER_WORDS))
 		return "refers to a table of receivers";
-	if (relmq__adopt_has_word(c->comment, CODE_WORDS " 处理器 监听 订阅 消费者 消费方 接收方"))
+	if (relmq__adopt_has_word(
+	        c->comment, HANDLER_WORDS " subscriber consumer receiver 处理器 监听 订阅 消费者 消费方 接收方"))
 		return "has a comment about a receiver";
+
+	bool has_few = s->all_values > 1 && s->all_values <= VALUES_SHOWN;
+	if (has_few && !c->number && relmq__adopt_has_word(c->name, VAGUE_WORDS))
+		return "has few values, and a name that can mean a receiver";
 	return NULL;
-}
-
-static verdict judge(relmq__adoption *a, const relmq__old_column *c, const seen *s)
-{
-	static const char splits[] = "differs between rows of the same event";
-	bool is_few = has_few_values(s), is_several = is_few && s->value_count > 1;
-
-	if (relmq__adopt_has_word(c->name, ORDINARY_WORDS)) {
-		bool is_the_rule = is_few && s->even_events > 1 && 2 * s->their_rows > s->rows;
-		return (verdict){ is_the_rule ? IN_ROWS : NO_SIGN, splits };
-	}
-
-	const char *sign = sign_in_schema(a, c);
-	if (sign == NULL && has_code(s))
-		sign = "names code";
-
-	if (s->split_events > 0 && (is_few || sign != NULL))
-		return (verdict){ IN_ROWS, splits };
-	if (s->has_many) /* such as the subscribers of a newsletter */
-		return (verdict){ NO_SIGN, NULL };
-
-	bool is_certain = is_several && (has_code(s) || relmq__adopt_has_word(c->name, "handler listener"));
-	if (sign != NULL)
-		return (verdict){ is_certain ? IN_ROWS : HINT, sign };
-	if (is_several && !c->number && relmq__adopt_has_word(c->name, VAGUE_WORDS))
-		return (verdict){ HINT, "has few values, and a name that can mean a receiver" };
-	return (verdict){ NO_SIGN, NULL };
 }
 
 /* --- the question ------------------------------------------------------------------- */
@@ -375,12 +460,13 @@ static const char *question(relmq__adoption *a, const relmq__old_column *c, cons
 	    a->name, c->name, evidence, list_values(a, s), condition, word);
 }
 
+/* The rows give a column up to two points. Names add or take one, so they cannot overrule what the rows show often. */
 relmq__receivers relmq__adopt_find_receivers(relmq__adoption *a)
 {
 	relmq__receivers found = { 0 };
 	sample newest = { 0 };
 	bool has_sample = read_sample(a, &newest);
-	size_t field = FIRST_CANDIDATE;
+	size_t field = newest.grouping_count;
 	int best = 0;
 
 	for (const relmq__old_column *c = a->columns; has_sample && c < a->columns + a->column_count; c++) {
@@ -388,17 +474,26 @@ relmq__receivers relmq__adopt_find_receivers(relmq__adoption *a)
 			continue;
 
 		const seen s = look_at(&newest, field++);
-		const verdict v = judge(a, c, &s);
+		const char *hint = NULL;
+		int points = s.splits + s.splits_copies;
+		if (is_ordinary(a, c)) {
+			points--;
+		} else {
+			hint = find_hint(a, c, &s);
+			points += hint != NULL;
+		}
 
-		/* Of two columns with equal evidence, one that looks like a receiver is the better question. */
-		int rank = 2 * (int) v.strength + (relmq__adopt_has_word(c->name, RECEIVER_WORDS) || has_code(&s));
-		if (v.strength == NO_SIGN || rank <= best)
+		bool are_in_rows = points >= 2 && s.splits_often;
+		int rank = points + are_in_rows;
+		if (rank <= best)
 			continue;
+
 		best = rank;
-		found = (relmq__receivers){ question(a, c, &s, v.evidence), v.strength == IN_ROWS };
+		found.question = question(a, c, &s, s.splits ? "differs between rows of the same event" : hint);
+		found.are_in_rows = are_in_rows;
 	}
 
-	free((void *) newest.rows);
+	free(newest.cells);
 	mysql_free_result(newest.result);
 	return found;
 }

@@ -9,7 +9,7 @@ typedef struct relmq__receivers {
 	bool are_in_rows;     /* the table has rows of several receivers now */
 } relmq__receivers;
 
-/** Judges the columns that the mapping does not use, by their definition and by the newest rows. */
+/** Judges the columns that neither choose nor route rows, by their definition and by the newest rows. */
 relmq__receivers relmq__adopt_find_receivers(relmq__adoption *a);
 
 #endif

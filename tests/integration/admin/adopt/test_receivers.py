@@ -61,7 +61,7 @@ class Question(Receivers):
         self.create("uuid CHAR(9), x CHAR(9)", [(1, "of-row-1", "a"), (1, "of-row-2", "b")])
         self.asks("x differs")
 
-    def test_an_ordinary_name_needs_the_same_sign_in_most_rows(self):
+    def test_an_ordinary_name_needs_several_events(self):
         self.create("owner CHAR(9)", [(n, owner) for n in range(3) for owner in ("billing", "mail")])
         self.asks("owner differs")
 
@@ -72,7 +72,8 @@ class Question(Receivers):
 
     @quick
     def test_an_empty_table(self):
-        for name in "handler_id", "LISTENER", "subscriberName", "consumer_group", "destination", "target_system":
+        for name in ("handler_id", "LISTENER", "subscriberName", "consumer_group", "destination", "target_system",
+                     "bean_name", "job_class", "subscription_id", "user_handler"):
             self.create(f"{name} VARCHAR(1000)")
             self.asks(f"{name} has the name of a receiver")
 
@@ -104,12 +105,69 @@ class Question(Receivers):
         self.create("subscriber_id INT", [(n, n) for n in range(100)])
         self.passes()
 
+    def test_payloads_that_are_equal_by_chance(self):
+        for name in "shop_id", "order_id", "x":
+            for index in "UNIQUE", "":
+                self.create(f"event_id CHAR(9) {index}, {name} INT", [(n // 2, f"e{n}", n % 2) for n in range(60)])
+                self.passes()
+            for values in 2, 20, 2000:
+                self.create(f"{name} INT", [(n, n % values) for n in range(1000)] + [("{}", 0), ("{}", 1)])
+                self.passes()
+
+        self.create("aggregate_id INT, x CHAR(9)", [(n % 25, n % 25, f"web{n % 3}") for n in range(30)])
+        self.passes()
+        self.create("x INT", [(n % 1499, n * n % 1009) for n in range(5000)])  # such as products and their buyers
+        self.passes()
+        self.create("type CHAR(9), version INT", [(n, *step) for n in range(30) for step in (("new", 1), ("paid", 2))])
+        self.passes()
+
+    def test_ordinary_values_that_look_like_code(self):
+        for values in (("2001:db8::a1", "fe80::b"), ("App\\Events\\OrderPaid", "App\\Events\\NewSubscriber"),
+                       ("Order", "PrintJob"), ("orders#create", "orders#update")):
+            self.create("x VARCHAR(80)", [(n, values[n % 2]) for n in range(30)])
+            self.passes()
+
+    def test_rows_outrank_an_ordinary_word_in_the_name(self):
+        rows = [(n, "RabbitHandler") for n in range(30)] + [(n, "MailHandler") for n in range(8)]
+        for defaults, names in ("0.7", ["source"]), ("0.6", ["request_handler", "handler_hash", "listener_source"]):
+            self.configure(defaults=defaults)
+            for name in names:
+                self.create(f"{name} CHAR(20)", rows)
+                self.asks(f"{name} differs")
+
+    def test_other_names_of_the_events_id(self):
+        for name in "event_uuid", "domain_event_id", "EventGuid":
+            self.create(f"{name} CHAR(9), x CHAR(9)", [(n, f"e{n // 2}", "ab"[n % 2]) for n in range(20)])
+            self.asks("x differs")
+            self.create(f"{name} CHAR(9), x CHAR(9), UNIQUE ({name}, x)")
+            self.asks("x shares a unique key")
+
+    def test_rows_of_many_shapes(self):
+        for column, values in ("x JSON", ('{"to": "a"}', '{"to": "b"}')), ("x BOOL", (0, 1)):
+            self.create(column, [(n, value) for n in range(30) for value in values])
+            self.asks("x differs")
+
+        self.create("x CHAR(9)", [(n, x) for n in range(100) for x in ("mq", f"h{n}")])
+        self.asks("x differs")
+        self.create("uuid CHAR(9), x CHAR(9)", [(n // 2, n, "ab"[n % 2]) for n in range(60)] + [(99, "same", "a")] * 2)
+        self.asks("x differs")
+        for name in "topic", "type":
+            self.create(f"{name} CHAR(9), x CHAR(9)", [(n, x * 2, x) for n in range(30) for x in "ab"])
+            self.assertIn(QUESTION + "x differs", self.adopt("t", "--exchange", "e", status=1))
+
+    def test_copying_the_column_into_the_message_is_no_answer(self):
+        self.create("event_id CHAR(9), handler CHAR(9)", [(n, n, x) for n in range(30) for x in ("mq", "mail")])
+        for pair in ("msg_id=CONCAT(event_id, '/', handler)", "headers=JSON_OBJECT('h', handler)", "type=handler",
+                     "business_key=handler", "aggregate_type=handler"):
+            self.asks("handler differs", "--map", pair)
+        self.passes(*READING, "--map", "msg_id=id", "--map", "hold=handler <> 'mq'")
+
     def test_older_defaults_stop_only_where_the_rows_show_a_wrong_result(self):
         self.configure(defaults="0.6")
-        self.create("handler CHAR(9)", [(1, "mq")])
+        self.create("handler CHAR(20)", [(1, "RabbitHandler"), (2, "MailHandler"), (2, "RabbitHandler")])
         self.assertIn(f"-- warning: {self.app}.t {QUESTION}", self.adopt("t", *Q))
-        self.write((2, "mail"))
-        self.asks("handler has the name")
+        self.create("x CHAR(9)", [(n, x) for n in range(3) for x in "ab"])
+        self.asks("x differs")
 
     def test_an_adopted_table_only_gets_a_warning(self):
         for way in (), (*READING, "--map", "msg_id=id"):
