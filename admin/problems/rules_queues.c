@@ -124,6 +124,9 @@ void relmq__find_no_consumer(relmq__evaluation *e)
 	else if (report != NULL && report->live > report->subscribed)
 		relmq__evaluation_yes(
 		    e, 0, "%lld ready; a consumer runs but has not subscribed, and its log says why", ready);
+	else if (ready == 0 && e->limits->scaled_to_zero && relmq__seen_due(e->snapshot, e->queue) > 0)
+		relmq__evaluation_yes(e, report != NULL ? report->reported_at_ms * 1000 : 0,
+		    "no message is ready, but a retry, a held key or a postponed binding needs a consumer");
 	else
 		relmq__evaluation_yes(e, report != NULL ? report->reported_at_ms * 1000 : 0, "%s%lld message%s ready%s",
 		    relmq__at_least(waiting), ready, ready == 1 ? " is" : "s are",
