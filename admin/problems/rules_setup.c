@@ -13,8 +13,7 @@ static bool has_api(const relmq__snapshot *s)
 static void say_unchecked(relmq__evaluation *e)
 {
 	char text[RELMQ__FLAW_SIZE];
-	(void) snprintf(text, sizeof(text),
-	    "not checked: set rabbitmq.management_url, or run %s on a node of the broker",
+	(void) snprintf(text, sizeof(text), "not checked: set rabbitmq.management_url, or run %s --config FILE",
 	    relmq__shipped("rabbit-policies/verify.sh").path);
 	relmq__evaluation_not_known(e, text);
 }
