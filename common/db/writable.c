@@ -87,14 +87,33 @@ relmq__answer relmq__writable_ask(relmq__writable *w, MYSQL *mysql)
 	return read_only ? RELMQ__READ_ONLY : RELMQ__WRITABLE;
 }
 
-/* SUPER, MariaDB's READ_ONLY ADMIN and MySQL's CONNECTION_ADMIN lift read_only. A wrong match costs only checks. */
-static bool lifts_read_only(const char *grant)
+/* CONNECTION_ADMIN is MySQL's right, and READ_ONLY ADMIN is MariaDB's. SUPER lifts nothing since MariaDB 10.11, where
+ * it only costs the checks. */
+static bool lifts_read_only(const char *right, size_t len)
 {
-	static const char *const rights[] = { "ALL PRIVILEGES", "SUPER", "ADMIN" };
-	const char *global = strstr(grant, " ON *.* ");
-	for (size_t i = 0; global != NULL && i < sizeof(rights) / sizeof(rights[0]); i++)
-		if (memmem(grant, (size_t) (global - grant), rights[i], strlen(rights[i])) != NULL)
+	static const char *const rights[] = { "ALL PRIVILEGES", "SUPER", "CONNECTION_ADMIN", "READ_ONLY ADMIN" };
+
+	for (size_t i = 0; i < sizeof(rights) / sizeof(rights[0]); i++)
+		if (len == strlen(rights[i]) && memcmp(right, rights[i], len) == 0)
 			return true;
+	return false;
+}
+
+/* Reads a row of SHOW GRANTS, such as "GRANT SELECT, SUPER ON *.* TO ...". */
+static bool grant_lifts_read_only(const char *grant)
+{
+	static const char verb[] = "GRANT ";
+	const char *end = strstr(grant, " ON *.* ");
+	if (end == NULL || strncmp(grant, verb, strlen(verb)) != 0)
+		return false;
+
+	for (const char *right = grant + strlen(verb); right < end;) {
+		const char *comma = memchr(right, ',', (size_t) (end - right));
+		const char *right_end = comma != NULL ? comma : end;
+		if (lifts_read_only(right, (size_t) (right_end - right)))
+			return true;
+		right = right_end + strspn(right_end, ", ");
+	}
 	return false;
 }
 
@@ -108,7 +127,7 @@ relmq__answer relmq__writable_begin(relmq__writable *w, MYSQL *mysql, int64_t gr
 
 	*w = (relmq__writable){ .watched = true, .exempt = grants == NULL };
 	for (MYSQL_ROW row; grants != NULL && (row = mysql_fetch_row(grants)) != NULL;)
-		w->exempt = w->exempt || (row[0] != NULL && lifts_read_only(row[0]));
+		w->exempt = w->exempt || (row[0] != NULL && grant_lifts_read_only(row[0]));
 	mysql_free_result(grants);
 
 	if (group_ms > 0)

@@ -183,6 +183,58 @@ Test(connections, a_database_that_turned_read_only_is_left_and_nothing_is_lost)
 		gate_stop(&doors[i]);
 }
 
+/* Returns whether a new session of `account` asks for read_only around its commits. Sets *writes if the account can
+ * write on a read-only server. */
+static bool is_exempt(const relmq__mysql_settings *account, bool *writes)
+{
+	relmq_error err;
+	relmq__db db = { 0 };
+	cr_assert_eq(relmq__db_open(&db, account, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
+	bool exempt = db.writable.exempt;
+
+	set_read_only(true);
+	*writes = mysql_query(db.mysql, "INSERT INTO written VALUES (1)") == 0;
+	set_read_only(false);
+
+	relmq__db_close(&db);
+	return exempt;
+}
+
+/* Tries each right that the server knows. SUPER always counts, because the servers differ in it. */
+Test(connections, only_a_right_that_lifts_read_only_costs_questions, GATE)
+{
+	char sql[300];
+	MYSQL_RES *rights = NULL;
+	relmq__mysql_settings account = e.settings.mysql;
+	int lifting = 0;
+
+	account.user = e.name;
+	account.password = (char *) "secret";
+	env_sql(&e, "CREATE TABLE written (n INT)");
+	cr_assert_eq(relmq__db_askf(&e.db, &rights, NULL, "SHOW PRIVILEGES"), RELMQ_OK);
+
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rights)) != NULL;) {
+		if (strcasecmp(row[0], "Proxy") == 0) /* no right on *.* */
+			continue;
+
+		(void) snprintf(sql, sizeof(sql), "CREATE USER '%s' IDENTIFIED BY 'secret'", e.name);
+		admin_sql(&e, sql);
+		(void) snprintf(sql, sizeof(sql), "GRANT INSERT, SELECT, %s ON *.* TO '%s'", row[0], e.name);
+		admin_sql(&e, sql);
+
+		bool writes = false;
+		bool exempt = is_exempt(&account, &writes);
+		cr_expect_eq(exempt, writes || strcasecmp(row[0], "Super") == 0, "%s", row[0]);
+		lifting += writes;
+
+		(void) snprintf(sql, sizeof(sql), "DROP USER '%s'", e.name);
+		admin_sql(&e, sql);
+	}
+
+	mysql_free_result(rights);
+	cr_expect_gt(lifting, 0);
+}
+
 /* SIGNAL makes the server return any error: some mean that the session must leave the server, and some do not. */
 Test(connections, a_session_says_when_to_leave_its_server)
 {
