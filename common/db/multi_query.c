@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "db/send_ahead.h"
 #include "db/tls.h"
 
 enum {
@@ -54,6 +55,12 @@ size_t relmq__multi_query_say(relmq__multi_query *multi, const char *sql)
 size_t relmq__multi_query_ask(relmq__multi_query *multi, const char *sql)
 {
 	return add(multi, sql, strlen(sql), RELMQ__MULTI_ROWS);
+}
+
+void relmq__multi_query_send_ahead(relmq__multi_query *multi)
+{
+	if (!multi->sql.failed)
+		multi->results[multi->count - 1].goes_ahead = true;
 }
 
 void relmq__multi_query_add_begin(relmq__multi_query *multi)
@@ -179,6 +186,73 @@ static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last
 	return code;
 }
 
+/* --- one round trip of several requests ------------------------------------------------------- */
+
+static bool is_lost(const relmq__db *db)
+{
+	return relmq__db_classify(mysql_errno(db->mysql)) == RELMQ__DB_RECONNECT;
+}
+
+static bool send_requests(relmq__db *db, const relmq__multi_query *multi, size_t last)
+{
+	bool is_sent = true;
+
+	relmq__send_ahead_begin(db);
+	for (const relmq__multi_query_result *r = multi->results + multi->done; is_sent && r <= multi->results + last;
+	     r++)
+		is_sent = relmq__send_ahead_add(db, multi->sql.data + r->from, r->to - r->from);
+	relmq__send_ahead_flush(db);
+
+	return is_sent;
+}
+
+/* Reads the results up to `last`, or up to the first failure. */
+static bool read_answers(relmq__db *db, relmq__multi_query *multi, size_t last)
+{
+	for (; multi->done <= last; multi->done++) {
+		relmq__multi_query_result *r = &multi->results[multi->done];
+		bool has_rows;
+		if (!relmq__send_ahead_await(db))
+			return false;
+		if (!read_result(db->mysql, r, &has_rows))
+			return false;
+		note_change(db, r, multi->sql.data + r->from);
+	}
+	return true;
+}
+
+/* Reads the answers behind a failed statement, which would be taken for those of the next statements. The connection
+ * keeps the failed statement's error, unless it is lost meanwhile. */
+static void drop_answers(relmq__db *db, size_t count)
+{
+	const NET failure = db->mysql->net;
+
+	for (; count > 0 && !is_lost(db); count--)
+		if (relmq__send_ahead_await(db))
+			mysql_free_result(mysql_store_result(db->mysql));
+
+	if (!is_lost(db))
+		relmq__db_put_error_back(db->mysql, &failure);
+}
+
+/* Sends each of the statements from multi->done to `last` as a request of its own, before it reads an answer. */
+static relmq_code run_requests(relmq__db *db, relmq__multi_query *multi, size_t last, relmq_error *err)
+{
+	const relmq__multi_query_result *first = &multi->results[multi->done];
+	relmq_code code = relmq__db_prepare_to_send(db, multi->sql.data + first->from, first->to - first->from, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	bool is_sent = send_requests(db, multi, last);
+	bool has_run = is_sent && read_answers(db, multi, last);
+	if (is_sent && !has_run)
+		drop_answers(db, last - multi->done);
+
+	relmq__send_ahead_end(db, is_lost(db));
+	relmq__db_end_wait(db);
+	return has_run ? RELMQ_OK : fail_next(db, multi, err);
+}
+
 /* --- multi-statements ------------------------------------------------------------------------- */
 
 static relmq_code set_option(relmq__db *db, enum enum_mysql_set_option option, relmq_error *err)
@@ -244,7 +318,7 @@ static relmq_code switch_on(relmq__db *db, relmq_error *err)
 relmq_code relmq__multi_query_lend(relmq__db *db, relmq_error *err)
 {
 	relmq_code code = db->together.on ? set_option(db, MYSQL_OPTION_MULTI_STATEMENTS_OFF, err) : RELMQ_OK;
-	db->together.lent = true;
+	db->together.lent = db->together.stays_off = true;
 	db->together.on = code != RELMQ_OK;
 	return code;
 }
@@ -306,9 +380,31 @@ static size_t last_of_text(const relmq__db *db, const relmq__multi_query *multi)
 	return last;
 }
 
+/* The position of the last statement that can be sent before the answer to the statement multi->done. The statements
+ * and their answers are short, so neither side waits for the other to read. */
+static size_t last_of_requests(const relmq__db *db, const relmq__multi_query *multi)
+{
+	const relmq__multi_query_result *r = multi->results;
+	size_t last = multi->done, room = relmq__multi_query_room(db);
+	if (db->together.on || !relmq__send_ahead_is_possible(db))
+		return last;
+
+	while (last + 1 < multi->count && r[last + 1].goes_ahead && r[last + 1].to - r[multi->done].from <= room)
+		last++;
+	return last;
+}
+
+static relmq_code run_round_trip(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+{
+	size_t last = last_of_requests(db, multi);
+	if (last > multi->done)
+		return run_requests(db, multi, last, err);
+	return run_text(db, multi, last_of_text(db, multi), err);
+}
+
 static bool is_worth_switching(const relmq__db *db, const relmq__multi_query *multi)
 {
-	return db->settings != NULL && !db->together.on && !db->together.refused &&
+	return db->settings != NULL && !db->together.on && !db->together.refused && !db->together.stays_off &&
 	    multi->count - multi->done >= (db->together.lent ? WORTH_SWITCHING : 2);
 }
 
@@ -325,7 +421,7 @@ relmq_code relmq__multi_query_run(relmq__db *db, relmq__multi_query *multi, relm
 	while (code == RELMQ_OK && multi->done < multi->count) {
 		code = relmq__db_check_size(db, multi->results[multi->done].to - multi->results[multi->done].from, err);
 		if (code == RELMQ_OK)
-			code = run_text(db, multi, last_of_text(db, multi), err);
+			code = run_round_trip(db, multi, err);
 	}
 
 	if (code == RELMQ_OK && guarded && !db->writable.may_lose)

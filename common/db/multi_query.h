@@ -11,7 +11,8 @@
  * outside a transaction must set `commits`.
  *
  * A session switches multi-statements on at its first multi-query. Where a server or proxy refuses that, and on an
- * application's connection, the statements go one by one with the same results. */
+ * application's connection, the statements go one by one with the same results. Only those that are marked by
+ * relmq__multi_query_send_ahead() may then share a round trip with the statement before. */
 #ifndef RELMQ_DB_MULTI_QUERY_H
 #define RELMQ_DB_MULTI_QUERY_H
 
@@ -34,6 +35,7 @@ typedef struct relmq__multi_query_result {
 	MYSQL_RES *rows;    /* for the kind RELMQ__MULTI_ROWS; the multi-query frees them */
 	relmq__multi_query_kind kind;
 	size_t from, to; /* the statement's text in `sql` */
+	bool goes_ahead; /* see relmq__multi_query_send_ahead() */
 } relmq__multi_query_result;
 
 /* A zeroed struct is ready for use. */
@@ -51,6 +53,10 @@ size_t relmq__multi_query_add(relmq__multi_query *multi, const relmq__buf *sql, 
 size_t relmq__multi_query_say(relmq__multi_query *multi, const char *sql);
 /** Like relmq__multi_query_add(), for a constant statement whose rows are wanted. */
 size_t relmq__multi_query_ask(relmq__multi_query *multi, const char *sql);
+/** Marks the last statement as one that does no harm if it runs after a failure of those before it, and then runs
+ *  again. So it need not wait for their answers where multi-statements are off: see db/send_ahead.h. A run still ends at
+ *  the first failure, and drops the later results. This statement and the one before must have one result each. */
+void relmq__multi_query_send_ahead(relmq__multi_query *multi);
 /** Appends START TRANSACTION. */
 void relmq__multi_query_add_begin(relmq__multi_query *multi);
 /** Resets the multi-query, and appends START TRANSACTION. */
@@ -72,9 +78,14 @@ size_t relmq__multi_query_room(const relmq__db *db);
 void relmq__multi_query_reset(relmq__multi_query *multi);
 void relmq__multi_query_free(relmq__multi_query *multi);
 
-/** Call before an application's code gets db->mysql: switches multi-statements off. Later multi-queries switch them on
- *  again only if that saves more round trips than the switching costs. */
+/** Call before an application's code gets db->mysql: switches multi-statements off, until
+ *  relmq__multi_query_end_lending(). */
 RELMQ_CHECK relmq_code relmq__multi_query_lend(relmq__db *db, relmq_error *err);
+/** Lets multi-queries switch multi-statements on again, if that saves more round trips than the switching costs. */
+static inline void relmq__multi_query_end_lending(relmq__db *db)
+{
+	db->together.stays_off = false;
+}
 /** Call after an application's code has had db->mysql: selects the configured database again, if the code has selected
  *  another. The session keeps the code's last error, unless the selection fails. First drops the results that the code
  *  has left unread; false: one of those was an error. */

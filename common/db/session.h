@@ -41,8 +41,10 @@ typedef struct relmq__db {
 	void (*end_leases)(struct relmq__renewer *leases); /* called when the session is closed */
 	struct {                                           /* multi-statements: see db/multi_query.h */
 		bool on, refused;
-		bool lent;         /* an application's code has had the connection */
-		size_t max_packet; /* 0: not asked yet */
+		bool lent;           /* an application's code has had the connection */
+		bool stays_off;      /* that code is about to get the connection, or will get it again */
+		bool has_sent_ahead; /* and got the answers: see db/send_ahead.h */
+		size_t max_packet;   /* 0: not asked yet */
 	} together;
 	struct { /* how another session finds this one; `id` is 0 behind a proxy that hides it */
 		unsigned long id;
@@ -55,6 +57,8 @@ typedef struct relmq__db {
 		bool changed;
 		int64_t count; /* the server's count of statements that change a session; 0: not known */
 		int64_t limit_ms, own_limit_ms; /* MariaDB's max_statement_time: as relmq set it; the account's own */
+		bool may_hold_locks;            /* a handler has run since the named locks were last freed */
+		int64_t freed_locks_ms;         /* when that was */
 		char set_role[256], renew_locks[256]; /* SQL that restores the role; the named locks; or "" */
 	} state;
 	struct { /* what the session had when it was new; read only for handlers: see db/server_defaults.c */
@@ -181,6 +185,8 @@ RELMQ_CHECK bool relmq__db_store(MYSQL *mysql, MYSQL_RES **rows);
 /** Like mysql_next_result(), but keeps the last result's count of rows. Without that count, a writer on this session
  *  would have to ask whether the transaction is still open (db/guest.c). */
 int relmq__db_next_result(MYSQL *mysql);
+/** Sends what must come before the statement, such as the question whether the server is still writable. */
+RELMQ_CHECK relmq_code relmq__db_prepare_to_send(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 /** Sends one or more statements, and waits for the first result. */
 RELMQ_CHECK relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 /** Asks the server whether it is still writable (db/writable.h), and rolls back if not. `sql` only names the statement

@@ -14,6 +14,7 @@ list(APPEND relmq_library_sources
     common/db/purger.c
     common/db/refusal.c
     common/db/renewer.c
+    common/db/send_ahead.c
     common/db/server_defaults.c
     common/db/session.c
     common/db/statements.c

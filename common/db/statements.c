@@ -63,7 +63,7 @@ static void take_new_rights(relmq__db *db)
 	relmq__db_end_wait(db);
 }
 
-relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+relmq_code relmq__db_prepare_to_send(relmq__db *db, const char *sql, size_t len, relmq_error *err)
 {
 	take_new_rights(db);
 
@@ -80,6 +80,15 @@ relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_erro
 	relmq__db_announce_wait(db);
 	if (db->mysql == NULL)
 		return relmq__db_fail_statement(db, sql, len, err);
+	return RELMQ_OK;
+}
+
+relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+{
+	relmq_code code = relmq__db_prepare_to_send(db, sql, len, err);
+	if (code != RELMQ_OK)
+		return code;
+
 	if (mysql_real_query(db->mysql, sql, (unsigned long) len) != 0)
 		return relmq__db_fail_statement(db, sql, len, err);
 	return RELMQ_OK;

@@ -102,6 +102,12 @@ void relmq__inbox_claims(
 	free(sorted);
 }
 
+void relmq__inbox_send_claim_ahead(relmq__multi_query *multi, uint64_t txn_token)
+{
+	if (txn_token != 0)
+		relmq__multi_query_send_ahead(multi);
+}
+
 relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n,
     uint64_t txn_token, size_t *first, size_t *count, relmq_error *err)
 {
@@ -351,8 +357,8 @@ relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, rel
 	*state = RELMQ__INBOX_NONE;
 
 	build_claim(db, sql, key);
-	relmq__multi_query_begin(multi);
 	size_t claim = relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
+	relmq__inbox_send_claim_ahead(multi, key.txn_token);
 
 	relmq_code code = relmq__multi_query_run(db, multi, err);
 	if (code == RELMQ_OK)

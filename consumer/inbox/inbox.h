@@ -31,6 +31,10 @@ RELMQ_CHECK relmq_code relmq__inbox_known(
  *  the row of ds[0] has the token, or all rows have it if the messages run `together`. */
 void relmq__inbox_claims(
     const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token, bool together);
+/** For a claim that `multi` has right behind the beginning of its transaction: sends it ahead, if it has a token.
+ *  Should the transaction fail to begin, such a claim is committed by itself. It is not DONE, so its message still
+ *  runs, and status names it as one that may take effect twice. */
+void relmq__inbox_send_claim_ahead(relmq__multi_query *multi, uint64_t txn_token);
 /** Counts the PROCESSING rows with this token, and finds the first such delivery. In a transaction, locks those
  *  rows. */
 RELMQ_CHECK relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n,
@@ -58,7 +62,7 @@ void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds,
 RELMQ_CHECK relmq_code relmq__inbox_claim_one(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
 
-/** Begins a transaction, and claims one id in the same round trip. */
+/** Runs `multi`, which begins a transaction, and claims one id in the same round trip. */
 RELMQ_CHECK relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, relmq__buf *sql,
     relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
 

@@ -55,6 +55,9 @@ struct relmq__handler {
 	atomic_bool changes_session; /* the handler has changed its session, and that was logged once */
 	/* Set by `check` if `only_inserts`: a trigger, a view or a foreign key may make them lock existing rows. */
 	atomic_bool inserts_lock_rows;
+	/* sql, set by `check`: the statements reach no stored code and only InnoDB tables. So they take no named lock, and
+	 * a rollback undoes all that they did. */
+	atomic_bool is_self_contained;
 	const sigset_t *signal_mask; /* borrowed: a worker's while the application's code runs; NULL outside a worker */
 };
 

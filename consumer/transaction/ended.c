@@ -93,7 +93,7 @@ relmq_code relmq__ended_keep_committed(
 
 relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq_error *err)
 {
-	if (!t->queue->handler->ops->runs_user_code || t->cursor.ended)
+	if (t->cursor.ended)
 		return RELMQ_OK;
 
 	relmq_code code = relmq__db_runf(t->db, NULL, err, RELMQ__SAVEPOINT_RELEASE);

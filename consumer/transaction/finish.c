@@ -26,10 +26,10 @@ bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err)
 
 /* Stops batches for a while if the handler has changed its session, because only the end of a transaction lets the
  * session be reset. A batch function has all its messages in one call, so it has no later message to protect. */
-static relmq_code restore_session(relmq__transaction *t, bool succeeded, relmq_error *err)
+static relmq_code restore_session(relmq__transaction *t, bool must_ask, bool succeeded, relmq_error *err)
 {
 	relmq__handler *h = t->queue->handler;
-	relmq_code code = relmq__handler_session_restore(t->db, h->ops->runs_user_code, succeeded, err);
+	relmq_code code = relmq__handler_session_restore(t->db, must_ask, succeeded, err);
 	if (code != RELMQ_OK || !t->db->state.changed || relmq__transaction_has_batch_function(t))
 		return code;
 
@@ -70,7 +70,7 @@ relmq_code relmq__transaction_roll_back(
 	relmq__db_class class = t->db->class;
 	*done = 0;
 
-	bool is_usable = restore_session(t, false, &why) == RELMQ_OK;
+	bool is_usable = restore_session(t, t->queue->handler->ops->runs_user_code, false, &why) == RELMQ_OK;
 	if (is_usable && code == RELMQ_OK && t->cursor.txn_token != 0)
 		relmq__ended_name_rolled_back(t, ds, n);
 	roll_back_and_reset(t, code);
@@ -89,6 +89,36 @@ relmq_code relmq__transaction_roll_back(
 }
 
 /* --- commit -------------------------------------------------------------------------------- */
+
+/* Finds out in one round trip whether a C handler has ended the transaction, or changed its session. A changed session
+ * can make either question fail, which is then asked again after the session is restored. */
+static relmq_code check_after_code(relmq__transaction *t, relmq_error *err)
+{
+	relmq__multi_query *multi = &t->multi;
+	bool must_ask = true, has_savepoint = false;
+
+	if (!t->cursor.ended && !t->db->state.changed) {
+		relmq__multi_query_reset(multi);
+		size_t release = relmq__multi_query_say(multi, RELMQ__SAVEPOINT_RELEASE);
+		size_t changes = relmq__handler_session_ask_for_changes(multi);
+
+		relmq_code code = relmq__multi_query_run(t->db, multi, err);
+		bool is_refused =
+		    code == RELMQ_EDB && (t->db->class == RELMQ__DB_PERMANENT || relmq__db_took_too_long(err));
+		if (code != RELMQ_OK && !is_refused)
+			return code;
+
+		has_savepoint = multi->done > release;
+		must_ask = code != RELMQ_OK;
+		if (code == RELMQ_OK)
+			relmq__handler_session_read_changes(t->db, multi->results[changes].rows);
+	}
+
+	relmq_code code = restore_session(t, must_ask, true, err);
+	if (code == RELMQ_OK && !has_savepoint)
+		code = relmq__ended_check_savepoint(t, err);
+	return code;
+}
 
 /* The deliveries from `done` on were not run, so they must not stay claimed. */
 static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done)
@@ -112,7 +142,10 @@ static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, s
 	}
 
 	relmq__multi_query_commit(&t->multi);
-	relmq__handler_session_add_locks(t->db, &t->multi);
+	if (atomic_load(&t->queue->handler->is_self_contained))
+		relmq__handler_session_add_locks_if_due(t->db, &t->multi);
+	else
+		relmq__handler_session_add_locks(t->db, &t->multi);
 }
 
 relmq_code relmq__transaction_commit(
@@ -121,9 +154,8 @@ relmq_code relmq__transaction_commit(
 	bool intact = true;
 	assert(*done <= n);
 
-	relmq_code code = restore_session(t, true, err);
-	if (code == RELMQ_OK)
-		code = relmq__ended_check_savepoint(t, err);
+	bool is_code = t->queue->handler->ops->runs_user_code;
+	relmq_code code = is_code ? check_after_code(t, err) : restore_session(t, false, true, err);
 
 	/* A message may have run in a session that an earlier message had changed. */
 	bool shared_session = *done > 1 && !relmq__transaction_has_batch_function(t);

@@ -6,6 +6,8 @@
 
 #include "base/clock.h"
 
+enum { FREE_LOCKS_MS = 100 }; /* between two releases of named locks, after handlers that should have taken none */
+
 /* The variables that relmq's statements depend on, besides those that it sets when it opens a session. */
 #define DEFAULTS(X)         \
 	X(sql_select_limit) \
@@ -138,16 +140,24 @@ static relmq_code prepare_to_free_locks(relmq__db *db, relmq_error *err)
 }
 
 /* Counts the statements of this session that can have changed it, also those of routines and triggers. */
+static const char ask_for_changes[] =
+    "SHOW SESSION STATUS WHERE Variable_name IN ('Com_set_option', 'Com_set_role', 'Com_prepare_sql',"
+    " 'Com_create_table', 'Com_create_temporary_table', 'Com_lock_tables', 'Com_xa_start', 'Com_ha_open')";
+
+static int64_t sum_changes(MYSQL_RES *rows)
+{
+	int64_t count = 0;
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
+		count += relmq__field_number(row[1]);
+	return count;
+}
+
 static relmq_code count_changes(relmq__db *db, int64_t *count, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SHOW SESSION STATUS WHERE Variable_name IN ('Com_set_option', 'Com_set_role', 'Com_prepare_sql',"
-	    " 'Com_create_table', 'Com_create_temporary_table', 'Com_lock_tables', 'Com_xa_start', 'Com_ha_open')");
+	relmq_code code = relmq__db_askf(db, &rows, err, "%s", ask_for_changes);
 
-	*count = 0;
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
-		*count += row[1] != NULL ? strtoll(row[1], NULL, 10) : 0;
+	*count = code == RELMQ_OK ? sum_changes(rows) : 0;
 	mysql_free_result(rows);
 	return code == RELMQ_EDB && relmq__db_took_too_long(err) ? RELMQ_OK : unless_refused(db, code);
 }
@@ -174,6 +184,8 @@ static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq_error *err)
 relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit,
     relmq__isolation_level level, const char *zone, relmq_error *err)
 {
+	relmq__multi_query_end_lending(db); /* a transaction that failed at its claim has not ended it */
+
 	relmq_code code = relmq__db_hold_level(db, level, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_hold_zone(db, zone, err);
@@ -238,14 +250,27 @@ static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq_error 
 	return code;
 }
 
-relmq_code relmq__handler_session_restore(relmq__db *db, bool is_code, bool succeeded, relmq_error *err)
+size_t relmq__handler_session_ask_for_changes(relmq__multi_query *multi)
+{
+	size_t at = relmq__multi_query_ask(multi, ask_for_changes);
+	relmq__multi_query_send_ahead(multi);
+	return at;
+}
+
+void relmq__handler_session_read_changes(relmq__db *db, MYSQL_RES *rows)
+{
+	db->state.changed |= rows == NULL || sum_changes(rows) != db->state.count;
+}
+
+relmq_code relmq__handler_session_restore(relmq__db *db, bool must_ask, bool succeeded, relmq_error *err)
 {
 	relmq__multi_query multi = { 0 };
 	int64_t before = db->state.count, count = before;
 	if (db->settings == NULL || db->mysql == NULL)
 		return RELMQ_OK;
 
-	relmq_code code = is_code && !db->state.changed ? count_changes(db, &count, err) : RELMQ_OK;
+	relmq__multi_query_end_lending(db);
+	relmq_code code = must_ask && !db->state.changed ? count_changes(db, &count, err) : RELMQ_OK;
 	db->state.changed |= count != before;
 	if (code != RELMQ_OK || !db->state.changed)
 		return code;
@@ -262,10 +287,33 @@ relmq_code relmq__handler_session_restore(relmq__db *db, bool is_code, bool succ
 	return run_what_works(db, &multi, err);
 }
 
-void relmq__handler_session_add_locks(const relmq__db *db, relmq__multi_query *multi)
+void relmq__handler_session_add_locks(relmq__db *db, relmq__multi_query *multi)
 {
-	if (db->state.renew_locks[0] != '\0')
-		(void) relmq__multi_query_say(multi, db->state.renew_locks);
+	db->state.may_hold_locks = false;
+	db->state.freed_locks_ms = relmq__now_ms();
+	if (db->state.renew_locks[0] == '\0')
+		return;
+
+	(void) relmq__multi_query_say(multi, db->state.renew_locks);
+	relmq__multi_query_send_ahead(multi);
+}
+
+void relmq__handler_session_add_locks_if_due(relmq__db *db, relmq__multi_query *multi)
+{
+	db->state.may_hold_locks = true;
+	if (relmq__now_ms() - db->state.freed_locks_ms >= FREE_LOCKS_MS)
+		relmq__handler_session_add_locks(db, multi);
+}
+
+/* Waits twice as long as a COMMIT does, so a busy worker needs no round trip for this. */
+relmq_code relmq__handler_session_free_overdue_locks(relmq__db *db, relmq_error *err)
+{
+	relmq__multi_query multi = { 0 };
+	if (!db->state.may_hold_locks || relmq__now_ms() - db->state.freed_locks_ms < 2 * FREE_LOCKS_MS)
+		return RELMQ_OK;
+
+	relmq__handler_session_add_locks(db, &multi);
+	return run_what_works(db, &multi, err);
 }
 
 static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq_error *err)

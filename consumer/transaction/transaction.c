@@ -27,8 +27,7 @@ static void take_turn(relmq__transaction *t)
 		t->turn = relmq__turns_take(&t->queue->turns, t->batch_time_ms + COMMIT_MS, t->draining);
 }
 
-/* Chooses the token, and prepares the session for the handler. Call before the transaction begins, whose first
- * multi-query is too short to switch multi-statements on again. */
+/* Chooses the token, and prepares the session for the handler. Call before the transaction begins. */
 static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_error *err)
 {
 	relmq__handler *h = t->queue->handler;
@@ -57,7 +56,19 @@ static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, size_t n, 
 	return code;
 }
 
-static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_error *err)
+/* Begins the transaction's first multi-query. The savepoint tells later whether a C handler has ended the
+ * transaction. */
+static void add_begin(relmq__transaction *t)
+{
+	relmq__multi_query_begin(&t->multi);
+	if (!t->queue->handler->ops->runs_user_code)
+		return;
+
+	(void) relmq__multi_query_say(&t->multi, RELMQ__SAVEPOINT_SET);
+	relmq__multi_query_send_ahead(&t->multi);
+}
+
+static void before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n)
 {
 	if (t->db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
 		take_turn(t);
@@ -70,8 +81,6 @@ static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, si
 		ds[i]->txn.steps = &t->steps;
 		ds[i]->txn.cursor = &t->cursor;
 	}
-	return t->queue->handler->ops->runs_user_code ? relmq__db_runf(t->db, NULL, err, RELMQ__SAVEPOINT_SET)
-	                                              : RELMQ_OK;
 }
 
 /* An error packet does not say whether a transaction is open. So if a C handler ignored an error, the server is
@@ -222,7 +231,9 @@ static bool must_commit_early(const relmq__transaction *t, int64_t end_ms)
  * transaction; *done deliveries are committed. A `sql` handler marks its messages DONE itself. */
 static relmq_code run_claimed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
 {
-	relmq_code code = before_handlers(t, ds, n, err);
+	before_handlers(t, ds, n);
+
+	relmq_code code = RELMQ_OK;
 	int64_t end_ms = relmq__now_ms() + t->batch_time_ms;
 
 	while (code == RELMQ_OK && !t->cursor.ended) {
@@ -256,7 +267,7 @@ static size_t count_up_to(relmq_delivery **ds, size_t n, const relmq_delivery *s
 static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fresh, size_t n, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
-	relmq__multi_query_begin(&t->multi);
+	add_begin(t);
 
 	if (fresh[0]->may_crash) {
 		code = relmq__inbox_add_shared_starts(t->db, &t->sql, fresh, n, err);
@@ -271,6 +282,8 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 	/* A plain INSERT: one id that has a row fails it, so no handler runs for a duplicate. */
 	relmq__inbox_claims(t->db, &t->sql, fresh, n, t->cursor.txn_token, relmq__transaction_has_batch_function(t));
 	size_t claim = relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
+	if (!fresh[0]->may_crash) /* else a DELETE comes first, whose deadlock would end the transaction */
+		relmq__inbox_send_claim_ahead(&t->multi, t->cursor.txn_token);
 	relmq__once_add_claims(&t->multi, &t->sql, fresh, n);
 	if (code != RELMQ_OK)
 		return code;
@@ -392,6 +405,8 @@ static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relm
 	relmq__inbox_key key = relmq__inbox_key_of(d);
 	key.txn_token = t->cursor.txn_token;
 	key.past = &t->past;
+
+	add_begin(t);
 	return relmq__inbox_begin_with(t->db, &t->multi, &t->sql, key, state, err);
 }
 
@@ -433,8 +448,8 @@ static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_
 	return RELMQ_OK;
 }
 
-/* Ends the transaction after the handler's verdict. */
-static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdict verdict, relmq_error *err)
+/* Ends the transaction after the handler's verdict. With `must_repeat`, that verdict is a RETRY that does not count. */
+static relmq_code end_single(relmq__transaction *t, relmq_verdict verdict, bool must_repeat, relmq_error *err)
 {
 	relmq_delivery **ds = &t->single, *d = t->single;
 	size_t done = 1;
@@ -442,12 +457,10 @@ static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdi
 	if (!relmq__transaction_may_batch(t))
 		atomic_fetch_sub(&t->queue->single_runs, 1);
 
-	bool has_run = code == RELMQ_OK;
-	if (has_run)
-		code = after_handler(t, verdict, err);
+	relmq_code code = after_handler(t, verdict, err);
 
 	/* The rollback clears the session's error, so the cause is found first. */
-	bool is_void = has_run && code == RELMQ_EDB;
+	bool is_void = code == RELMQ_EDB;
 	if (code == RELMQ_OK && verdict == RELMQ_RETRY)
 		relmq__cause_of_retry(t, d);
 	else
@@ -476,7 +489,7 @@ static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdi
 	 * done. */
 	if (code == RELMQ_OK && verdict == RELMQ_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
-	else if (code == RELMQ_OK && d->handler.pause_ms == 0)
+	else if (code == RELMQ_OK && d->handler.pause_ms == 0 && !must_repeat)
 		relmq__delivery_answer(d, verdict);
 	else
 		relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);
@@ -489,11 +502,9 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq_err
 		relmq__transaction_name_repeat(t, d, "committed and was cut off");
 	RELMQ_FAIL_POINT("consumer.claimed");
 
-	relmq_verdict verdict = RELMQ_RETRY;
-	relmq_code code = before_handlers(t, &t->single, 1, err);
-	if (code == RELMQ_OK)
-		verdict = call_handler(t, d);
-	return end_single(t, code, verdict, err);
+	before_handlers(t, &t->single, 1);
+	relmq_verdict verdict = call_handler(t, d);
+	return end_single(t, verdict, false, err);
 }
 
 static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
@@ -556,7 +567,7 @@ static relmq_code undo_opening(relmq__transaction *t, relmq_delivery *d, relmq_e
 static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
 	t->opening = (relmq__opening){ .checks_list = t->opening.checks_list };
-	relmq_code code = before_handlers(t, &t->single, 1, err);
+	before_handlers(t, &t->single, 1);
 
 	d->txn.opening = &t->opening;
 	relmq_verdict verdict = call_handler(t, d);
@@ -564,12 +575,12 @@ static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, rel
 
 	if (t->opening.has_claimed) {
 		RELMQ_FAIL_POINT("consumer.claimed");
-		return end_single(t, code, verdict, err);
+		return end_single(t, verdict, t->opening.has_missed_warning, err);
 	}
 
 	/* If the key may have a list, a later turn asks for it first. Running the message now could overtake that
 	 * list. */
-	code = undo_opening(t, d, err);
+	relmq_code code = undo_opening(t, d, err);
 	if (code != RELMQ_OK || t->opening.checks_list || t->met_step)
 		return code;
 	return claim_and_run(t, d, err);

@@ -109,8 +109,8 @@ static bool run_upkeep(relmq__worker_context *w)
 {
 	relmq_error err;
 
-	relmq_code code = RELMQ_OK;
-	if (relmq__now_ms() - w->db.used_ms >= QUIET_MS)
+	relmq_code code = relmq__handler_session_free_overdue_locks(&w->db, &err);
+	if (code == RELMQ_OK && relmq__now_ms() - w->db.used_ms >= QUIET_MS)
 		code = relmq__db_limit_silence(&w->db, false, &err);
 	if (code == RELMQ_OK)
 		code = relmq__agreement_tick(w->env->agreement, &w->db, &err);

@@ -181,6 +181,21 @@ static bool is_last(const step *s)
 	    relmq__sql_set_needs(s->set)->clear.len == 0;
 }
 
+/* Whether SHOW WARNINGS must follow the statement, because the next one wipes its warnings. Without it, a warning costs
+ * a rollback and a second run. A single message takes that risk only with a statement that has run and never warned, so
+ * that no queue runs its messages twice as a habit. */
+static bool shows_warnings(const batch *b, const step *s)
+{
+	const statement *st = &s->set->all[s->index];
+	int64_t warns_until_ms = atomic_load(&st->warns_until_ms);
+
+	if (!relmq__sql_step_checks_warnings(s))
+		return false;
+	if (b->n > 1 || is_last(s))
+		return relmq__now_ms() < warns_until_ms;
+	return !b->may_repeat || !atomic_load(&st->has_run) || warns_until_ms != 0;
+}
+
 static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 {
 	statement *st = &s->set->all[s->index];
@@ -200,8 +215,7 @@ static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 	if (stepwise)
 		return relmq__sql_batch_flush(b);
 
-	if (relmq__sql_step_checks_warnings(s) &&
-	    ((b->n == 1 && !is_last(s)) || relmq__now_ms() < atomic_load(&st->warns_until_ms)))
+	if (shows_warnings(b, s))
 		relmq__sql_step_add_own(b, *s, RELMQ__STEP_WARNINGS, "SHOW WARNINGS");
 	return true;
 }

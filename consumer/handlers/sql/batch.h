@@ -71,6 +71,7 @@ typedef struct relmq__sql_batch {
 	size_t stride;    /* messages between two checks of the clock */
 	relmq__sql_source source;
 	const relmq__sql_observer *observer; /* may be NULL */
+	bool may_repeat; /* a single message has its opening, and can run again without a trace of this run */
 
 	relmq__opening *opening;   /* not NULL while `multi` begins with the opening */
 	size_t added;              /* messages that are in the batch so far */

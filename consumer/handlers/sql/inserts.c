@@ -25,11 +25,16 @@ static relmq__sql_span find_target(const relmq__sql_tokens *s)
 	return relmq__sql_name(s, 2 + relmq__sql_among(s, 2, "INTO"));
 }
 
-static bool may_read_rows(const relmq__sql_tokens *s, int i)
+bool relmq__sql_is_unknown_call(const relmq__sql_tokens *s, int i)
 {
 	relmq__sql_token_kind kind = relmq__sql_at(s, i).token.kind;
 	bool is_call = (kind == RELMQ__SQL_WORD || kind == RELMQ__SQL_QUOTED) && relmq__sql_among(s, i + 1, "(");
-	return relmq__sql_among(s, i, "SELECT TABLE UPDATE") || (is_call && !relmq__sql_among(s, i, built_in));
+	return is_call && !relmq__sql_among(s, i, built_in);
+}
+
+static bool may_read_rows(const relmq__sql_tokens *s, int i)
+{
+	return relmq__sql_among(s, i, "SELECT TABLE UPDATE") || relmq__sql_is_unknown_call(s, i);
 }
 
 /* IGNORE is not plain, because the server locks each existing row that makes it skip a new one. */
@@ -48,16 +53,6 @@ bool relmq__sql_is_plain_insert(const relmq__sql_template *t)
 	return is_plain;
 }
 
-static void add_name(relmq__buf *sql, const relmq__sql_tokens *s, int i)
-{
-	char *name = relmq__sql_unquoted(s, i);
-	if (name != NULL)
-		relmq__sql_text(sql, name, strlen(name));
-	else
-		sql->failed = true;
-	free(name);
-}
-
 /* Appends the condition that the columns `schema` and `table` name the target of the INSERT. */
 static void add_is_target(relmq__buf *sql, const char *schema, const char *table, const relmq__sql_statement *insert)
 {
@@ -67,11 +62,11 @@ static void add_is_target(relmq__buf *sql, const char *schema, const char *table
 
 	relmq__buf_addf(sql, "(%s = ", schema);
 	if (name.first < name.last)
-		add_name(sql, &s, name.first);
+		relmq__sql_add_name(sql, &s, name.first);
 	else
 		relmq__buf_adds(sql, "DATABASE()");
 	relmq__buf_addf(sql, " AND %s = ", table);
-	add_name(sql, &s, name.last);
+	relmq__sql_add_name(sql, &s, name.last);
 	relmq__buf_adds(sql, ")");
 
 	free(s.nodes);
@@ -95,16 +90,23 @@ static void add_search(relmq__buf *sql, const relmq__sql_statement *all, size_t 
 	}
 }
 
-/* MySQL hides a table's triggers from an account without the right TRIGGER, so such a table may have one. */
-static void add_hidden_triggers(relmq__buf *sql, const relmq__sql_statement *insert)
+void relmq__sql_add_hides_triggers(relmq__buf *sql)
 {
 	relmq__buf_adds(sql,
-	    " UNION SELECT 1 FROM information_schema.TABLES t WHERE TABLE_NAME <> 'message_outbox' AND NOT EXISTS ("
+	    "TABLE_NAME <> 'message_outbox' AND NOT EXISTS ("
 	    "SELECT 1 FROM (SELECT GRANTEE, PRIVILEGE_TYPE, '%' AS s, '%' AS n FROM information_schema.USER_PRIVILEGES"
 	    " UNION SELECT GRANTEE, PRIVILEGE_TYPE, TABLE_SCHEMA, '%' FROM information_schema.SCHEMA_PRIVILEGES"
 	    " UNION SELECT GRANTEE, PRIVILEGE_TYPE, TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLE_PRIVILEGES"
 	    ") p WHERE PRIVILEGE_TYPE = 'TRIGGER' AND REPLACE(GRANTEE, '''', '') = CURRENT_USER()"
-	    " AND t.TABLE_SCHEMA LIKE CAST(s AS BINARY) AND t.TABLE_NAME LIKE CAST(n AS BINARY)) AND ");
+	    " AND t.TABLE_SCHEMA LIKE CAST(s AS BINARY) AND t.TABLE_NAME LIKE CAST(n AS BINARY))");
+}
+
+/* MySQL hides a table's triggers from an account without the right TRIGGER, so such a table may have one. */
+static void add_hidden_triggers(relmq__buf *sql, const relmq__sql_statement *insert)
+{
+	relmq__buf_adds(sql, " UNION SELECT 1 FROM information_schema.TABLES t WHERE ");
+	relmq__sql_add_hides_triggers(sql);
+	relmq__buf_adds(sql, " AND ");
 	add_is_target(sql, "TABLE_SCHEMA", "TABLE_NAME", insert);
 }
 

@@ -8,6 +8,7 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/hidden.c
     consumer/handlers/sql/inserts.c
     consumer/handlers/sql/instant.c
+    consumer/handlers/sql/self_contained.c
     consumer/handlers/sql/sql.c
     consumer/handlers/sql/statement.c
     consumer/handlers/sql/steps.c

@@ -174,6 +174,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 		.until_ms = until_ms,
 		.stride = h->quick ? QUICK_STRIDE : 1,
 		.observer = h->observer,
+		.may_repeat = ds[0]->txn.opening != NULL && atomic_load(&base->is_self_contained),
 		.source = { .strict = h->strict, .has_zone = db->time_zone[0] != '\0' } };
 
 	relmq__sql_batch_begin(&b);
@@ -277,17 +278,21 @@ static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq_error *
 {
 	const sql_handler *h = (const sql_handler *) base;
 	relmq_code code = RELMQ_OK;
-	bool locks_rows = false;
+	bool locks_rows = false, is_self_contained = !base->calls_procedures;
 
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
 		code = relmq__sql_hidden_find(db, s, err);
 		if (code == RELMQ_OK && base->only_inserts)
 			code = relmq__sql_inserts_find_locks(db, s->all, s->count, &locks_rows, err);
+		for (size_t i = 0; code == RELMQ_OK && i < s->count; i++)
+			code = relmq__sql_check_self_contained(db, &s->all[i], &is_self_contained, err);
 	}
+	if (code != RELMQ_OK)
+		return code;
 
-	if (code == RELMQ_OK)
-		atomic_store(&base->inserts_lock_rows, locks_rows);
-	return code;
+	atomic_store(&base->inserts_lock_rows, locks_rows);
+	atomic_store(&base->is_self_contained, is_self_contained);
+	return RELMQ_OK;
 }
 
 static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)

@@ -10,6 +10,7 @@
 
 #include "consumer/handlers/sql/array.h"
 #include "consumer/handlers/sql/convert.h"
+#include "consumer/handlers/sql/tokens.h"
 #include "consumer/handlers/sql/value.h"
 #include "db/multi_query.h"
 #include "db/session.h"
@@ -26,8 +27,10 @@ typedef struct relmq__sql_statement {
 	bool reads_a_count;   /* uses ROW_COUNT() or FOUND_ROWS(), so nothing may run right before it */
 	bool may_end;         /* the statement may end the transaction, as a CALL may */
 	relmq__multi_query_kind results;
-	_Atomic int64_t warns_until_ms; /* SHOW WARNINGS follows the statement until then */
-	atomic_uint *lacks;             /* for each part of the text: messages that lacked its path; see unseen.h */
+	_Atomic int64_t
+	    warns_until_ms; /* in a batch, SHOW WARNINGS follows the statement until then; 0: it never warned */
+	atomic_bool has_run;
+	atomic_uint *lacks; /* for each part of the text: messages that lacked its path; see unseen.h */
 	pthread_rwlock_t lock;
 	relmq__sql_type *types; /* under the lock: one for each use */
 	_Atomic int64_t types_until_ms;
@@ -79,5 +82,18 @@ bool relmq__sql_is_plain_insert(const relmq__sql_template *t);
  *  conflict. */
 RELMQ_CHECK relmq_code relmq__sql_inserts_find_locks(
     relmq__db *db, const relmq__sql_statement *all, size_t count, bool *locks, relmq_error *err);
+
+/** Whether token `i` is a name before a "(" that a plain INSERT may not have. It may be a stored function. */
+bool relmq__sql_is_unknown_call(const relmq__sql_tokens *s, int i);
+/** Appends the condition that MySQL shows the account no triggers of the table `t`, a row of
+ *  information_schema.TABLES. */
+void relmq__sql_add_hides_triggers(relmq__buf *sql);
+
+/* --- self_contained.c ------------------------------------------------------------------------ */
+
+/** Clears *is_self_contained unless the statement calls only built-in functions that take no named lock, and uses only
+ *  InnoDB tables without triggers. In doubt, clears it. Fails after an outage or a conflict. */
+RELMQ_CHECK relmq_code relmq__sql_check_self_contained(
+    relmq__db *db, const relmq__sql_statement *statement, bool *is_self_contained, relmq_error *err);
 
 #endif

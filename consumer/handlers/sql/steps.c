@@ -171,8 +171,8 @@ bool relmq__sql_step_checks_warnings(const step *s)
 	return st->takes_values && (s->index + 1 == s->set->count || !st[1].reads_a_count);
 }
 
-/* Each statement wipes the warnings of the one before. So if no SHOW WARNINGS followed in time, the batch must run
- * again. */
+/* Each statement wipes the warnings of the one before. So if no SHOW WARNINGS followed in time, the batch or the single
+ * message must run again. */
 static bool check_warnings(batch *b, size_t i)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -185,7 +185,11 @@ static bool check_warnings(batch *b, size_t i)
 		code = b->steps.failed ? relmq__fail_nomem(&err) : relmq__multi_query_run(b->db, &b->multi, &err);
 	}
 
-	bool shown = code == RELMQ_OK && i + 1 < b->multi.done && step_at(b, i + 1)->role == RELMQ__STEP_WARNINGS;
+	bool was_asked = code == RELMQ_OK && step_at(b, i + 1)->role == RELMQ__STEP_WARNINGS;
+	if (code == RELMQ_OK && !was_asked && b->may_repeat)
+		b->ds[0]->txn.opening->has_missed_warning = true;
+
+	bool shown = was_asked && i + 1 < b->multi.done;
 	MYSQL_RES *rows = shown ? b->multi.results[i + 1].rows : NULL;
 	if (rows != NULL)
 		code = read_warnings(rows, &err);
@@ -210,6 +214,7 @@ static bool check_result(batch *b, size_t i)
 	}
 
 	const step *s = step_at(b, i);
+	atomic_store(&s->set->all[s->index].has_run, true);
 	if (s->set->all[s->index].may_end && strcasestr(s->set->all[s->index].text.sql, "SET ROLE") != NULL)
 		b->db->state.changed = true; /* MySQL does not flag it, and allows it in no routine */
 

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "db/literal.h"
+
 /* The tokens that end an operand. All these words are reserved, so no column has such a name without quotes. */
 static const char borders[] =
     ", = <=> <> != < <= > >= := && || AND OR XOR NOT IS IN BETWEEN LIKE REGEXP RLIKE WHEN THEN"
@@ -171,4 +173,14 @@ char *relmq__sql_unquoted(const relmq__sql_tokens *s, int i)
 	for (size_t at = quotes; name != NULL && at + quotes < t.len; at += t.at[at] == '`' ? 2 : 1)
 		name[n++] = t.at[at];
 	return name;
+}
+
+void relmq__sql_add_name(relmq__buf *sql, const relmq__sql_tokens *s, int i)
+{
+	char *name = relmq__sql_unquoted(s, i);
+	if (name != NULL)
+		relmq__sql_text(sql, name, strlen(name));
+	else
+		sql->failed = true;
+	free(name);
 }

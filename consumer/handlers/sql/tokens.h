@@ -47,5 +47,7 @@ int relmq__sql_alias(const relmq__sql_tokens *s, int last);
 void relmq__sql_add_span(relmq__buf *out, const relmq__sql_tokens *s, relmq__sql_span span);
 /** A copy of the name at `i` without its back quotes. NULL: out of memory. */
 char *relmq__sql_unquoted(const relmq__sql_tokens *s, int i);
+/** Appends the name at `i` as a text literal. */
+void relmq__sql_add_name(relmq__buf *sql, const relmq__sql_tokens *s, int i);
 
 #endif

@@ -239,7 +239,89 @@ Test(multi_query, multi_statements_are_on_only_where_needed)
 	cr_expect(takes_two());
 	cr_assert_eq(relmq__multi_query_lend(&far, &err), RELMQ_OK);
 	cr_expect(!takes_two());
+	cr_expect_eq(run_nothing(50), 50);
+	cr_expect(!takes_two());
+	relmq__multi_query_end_lending(&far);
 	cr_expect_eq(run_nothing(3), 3);
 	cr_expect(!takes_two());
 	cr_expect_eq(run_nothing(50), 2);
+}
+
+/* --- sending ahead ------------------------------------------------------------------------------ */
+
+static void lend_far(void)
+{
+	far_settings.sends_ahead = true;
+	cr_assert_eq(relmq__multi_query_lend(&far, &err), RELMQ_OK);
+	relmq__multi_query_reset(&multi);
+}
+
+static size_t add_ahead(const char *sql)
+{
+	size_t at = add(sql, RELMQ__MULTI_ROWS);
+	relmq__multi_query_send_ahead(&multi);
+	return at;
+}
+
+Test(multi_query, marked_statements_share_a_round_trip_without_multi_statements, QUICK)
+{
+	lend_far();
+	size_t insert = add("INSERT INTO t (n) VALUES (1), (2)", RELMQ__MULTI_PLAIN);
+	size_t rows = add_ahead("SELECT n FROM t");
+	size_t warns = add_ahead("DO 1 / 0");
+	(void) add("DO 0", RELMQ__MULTI_PLAIN);
+
+	cr_expect_eq(run(&far, RELMQ_OK), 2);
+	cr_expect_eq(multi.results[insert].affected, 2);
+	cr_expect_eq(mysql_num_rows(multi.results[rows].rows), 2);
+	cr_expect_eq(multi.results[warns].warnings, 1);
+	cr_expect(!takes_two());
+}
+
+Test(multi_query, a_run_that_sends_ahead_ends_at_its_first_failure, QUICK)
+{
+	lend_far();
+	(void) add("DO 0", RELMQ__MULTI_PLAIN);
+	size_t fails = add_ahead("SELEC 1");
+	(void) add_ahead("SELECT 2");
+	(void) add_ahead("SELECT no_such_column");
+	(void) add("INSERT INTO t (n) VALUES (1)", RELMQ__MULTI_PLAIN);
+
+	cr_expect_eq(run(&far, RELMQ_EDB), 1);
+	cr_expect_eq(multi.done, fails);
+	cr_expect_eq(err.native, SYNTAX);
+	cr_expect_eq(mysql_errno(far.mysql), SYNTAX);
+	cr_expect_eq(far_number("SELECT 7 + COUNT(*) FROM t"), 7);
+}
+
+static int run_two_ahead(relmq_code expected)
+{
+	lend_far();
+	(void) add("DO 0", RELMQ__MULTI_PLAIN);
+	(void) add_ahead("SELECT 1");
+	return run(&far, expected);
+}
+
+Test(multi_query, nothing_is_sent_ahead_through_a_proxy_with_its_own_ids, QUICK)
+{
+	far.self.id = 0;
+	cr_expect_eq(run_two_ahead(RELMQ_OK), 2);
+}
+
+Test(multi_query, only_a_loss_at_the_first_try_stops_sending_ahead, QUICK)
+{
+	cr_expect_eq(run_two_ahead(RELMQ_OK), 1);
+	gate_misbehave(&proxy, GATE_CUT);
+	(void) run_two_ahead(RELMQ_EDB);
+	cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
+
+	open_far(GATE_FAIR);
+	cr_expect_eq(run_two_ahead(RELMQ_OK), 1);
+
+	open_far(GATE_FAIR);
+	gate_misbehave(&proxy, GATE_CUT);
+	(void) run_two_ahead(RELMQ_EDB);
+
+	open_far(GATE_FAIR);
+	cr_expect_eq(run_two_ahead(RELMQ_OK), 2);
 }

@@ -53,13 +53,13 @@ class Costs(Single):
         self.send(*((n, n, {"n": 1}) for n in range(40)))
         proxy = self.record()
         self.until_sql("SELECT n FROM totals", "40")
-        self.assertEqual(cost(self.cheapest(proxy)), (2, 7))
+        self.assertEqual(cost(self.cheapest(proxy)), (2, 5))
         self.send(("bad", "held", {"n": 0}))
         self.until_sql("SELECT COUNT(*) FROM message_deferred", "1")
         proxy.sent.clear()
         self.send(*((n, n, {"n": 1}) for n in range(40, 80)))
         self.until_sql("SELECT n FROM totals", "80")
-        self.assertEqual(cost(self.cheapest(proxy)), (2, 8), "beside a held key, each message asks for its own")
+        self.assertEqual(cost(self.cheapest(proxy)), (2, 6), "beside a held key, each message asks for its own")
 
     @gate
     def test_an_http_call(self):
@@ -81,7 +81,7 @@ class Costs(Single):
         self.send(*((n, n, {"n": 1, "lines": [*range(1, 11)]}) for n in range(40)))
         proxy = self.record()
         self.until_sql("SELECT COUNT(*), SUM(n) FROM effects", "400 2200")
-        self.assertEqual(cost(self.cheapest(proxy)), (2, 8))
+        self.assertEqual(cost(self.cheapest(proxy)), (2, 5))
         self.assertEqual(self.cheapest(proxy)[0].count("INSERT INTO effects"), 1)
 
     @gate
@@ -90,7 +90,7 @@ class Costs(Single):
         self.send(*((n, n, {"n": 1}) for n in range(20)))
         proxy = self.record()
         self.until_sql("SELECT n FROM totals", "20")
-        expected = (2, 10) if "MariaDB" in self.sql("SELECT VERSION()") else (4, 13)  # the reset itself is no statement
+        expected = (2, 9) if "MariaDB" in self.sql("SELECT VERSION()") else (4, 12)  # the reset itself is no statement
         self.assertEqual(cost(self.cheapest(proxy, having="2 DIV 3")), expected)
 
     @gate
@@ -105,6 +105,91 @@ class Costs(Single):
         self.send(*((n, n, {"n": n % 2}) for n in range(20)))
         self.until_sql("SELECT COUNT(*) FROM effects", "11")
         self.assertEqual(self.number("SELECT COUNT(id) FROM effects"), 0)
+
+
+class SelfContained(Single):
+    """A handler that reaches only InnoDB tables without triggers needs neither SHOW WARNINGS nor RELEASE_ALL_LOCKS()
+    for each message. These tests have the handlers that need them, and what happens when one begins to."""
+
+    LOCK = "GET_LOCK(DATABASE(), 0)"
+
+    def warm_up(self):
+        consumer = self.start("relmq-consumer")
+        self.send(*((f"w{n}", "k", {"n": 1, "text": "1"}) for n in range(3)))
+        self.until_sql("SELECT COUNT(*) FROM effects", "3")
+        return consumer
+
+    @gate
+    def test_the_first_truncated_value_is_refused(self):
+        self.use("UPDATE IGNORE totals SET n = n + CONCAT(:payload.text::text)", INSERT)
+        self.warm_up()
+        self.send(("cut", "k", {"n": 1, "text": "5 apples"}), ("last", "k", {"n": 1, "text": "1"}))
+
+        self.effects_are("w0,w1,w2,last")
+        self.assertEqual(self.number("SELECT n FROM totals"), 4)
+        self.until(lambda: "the server changed a value" in self.capture("relmq", "parked", "list").stdout)
+
+    @gate
+    def test_a_harmless_warning_repeats_one_message_and_costs_no_attempt(self):
+        self.use("INSERT IGNORE INTO totals VALUES (CRC32(:msg_id) >> 1 DIV :payload.n, 0)", INSERT, max_attempts=1)
+        self.warm_up()
+        self.sql("INSERT INTO totals VALUES (CRC32('a') >> 1, 0), (CRC32('b') >> 1, 0)")
+        self.send(("a", "k", {"n": 1}), ("b", "k", {"n": 1}))
+
+        self.until_sql("SELECT GROUP_CONCAT(seq, id ORDER BY seq) FROM effects WHERE seq > 3", "5a,6b")
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)
+
+    @gate
+    def test_a_warning_does_not_repeat_a_write_that_outlasts_a_rollback(self):
+        self.use("INSERT IGNORE INTO totals VALUES (CRC32(:msg_id) >> 1, 0)", "INSERT INTO runs (id) VALUES (:msg_id)",
+                 INSERT)
+        self.sql("ALTER TABLE runs ENGINE = MyISAM; INSERT INTO totals VALUES (CRC32('a') >> 1, 0)")
+        self.warm_up()
+        self.send(("a", "k", {"n": 1}))
+
+        self.effects_are("w0,w1,w2,a")
+        self.assertEqual(self.number("SELECT COUNT(*) FROM runs"), 4)
+
+    @gate
+    def test_each_commit_frees_the_locks_of_a_handler_that_may_take_one(self):
+        self.use(UPDATE, INSERT)
+        self.sql(f"CREATE TABLE watched (n INT); CREATE VIEW shown AS SELECT {self.LOCK} AS n;"
+                 f"CREATE TRIGGER locks BEFORE INSERT ON watched FOR EACH ROW SET NEW.n = {self.LOCK};"
+                 f"CREATE FUNCTION takes () RETURNS INT DETERMINISTIC RETURN {self.LOCK}")
+        database = self.sql("SELECT DATABASE()")
+        may_lock = [f"SELECT {self.LOCK}", "SELECT takes()", f"SELECT `{database}`.takes()",
+                    "INSERT INTO watched VALUES (1)", f"INSERT INTO {database}.`watched` (n) VALUES (1)",
+                    "SELECT 1 FROM totals t, shown s"]
+        cannot = [f"INSERT INTO {database}.runs (id) SELECT COUNT(*) FROM totals t WHERE t.id IN (1, 2)"]
+
+        for turn, statement in enumerate(may_lock + cannot, 1):
+            with self.subTest(statement), Recorder(self.config["mysql"]["port"]) as proxy:
+                queue = {**self.config["consumer"]["queues"][0], "batch_max": 1,
+                         "handler": {"kind": "sql", "statements": [statement, INSERT]}}
+                self.send(*((f"{turn}-{n}", "k", {"n": 1}) for n in range(30)))
+                consumer = self.start("relmq-consumer",
+                                      config={"mysql": {"port": proxy.port}, "consumer": {"queues": [queue]}})
+                self.until_sql("SELECT COUNT(*) FROM effects", str(30 * turn))
+                self.stop(consumer)
+                self.assertEqual(self.cheapest_commit(proxy), 2 if statement in may_lock else 1)
+
+    @staticmethod
+    def cheapest_commit(proxy):
+        worker = next(link for link, text in proxy.sent if CLAIM in text)
+        sent = [text for link, text in proxy.sent if link is worker]
+        return min(cost([after])[1] for text, after in zip(sent, sent[1:]) if CLAIM in text and "COMMIT" in after)
+
+    @gate
+    def test_the_lock_of_a_trigger_that_is_not_known_yet_is_freed(self):
+        """Only the last message of a burst takes the lock, and its COMMIT is too early to free it."""
+        self.use(UPDATE, INSERT)
+        self.warm_up()
+        self.sql("CREATE TRIGGER locks BEFORE INSERT ON effects FOR EACH ROW"
+                 f" SET NEW.n = IF(NEW.id = '4', 10 * {self.LOCK}, NEW.n)")
+        self.send(*((n, "k", {"n": 1}) for n in range(5)))
+
+        self.until_sql("SELECT SUM(n) FROM effects", "17")
+        self.until_sql("SELECT IS_FREE_LOCK(DATABASE())", "1")
 
 
 class Opening(Single):

@@ -65,6 +65,7 @@ static void open_transaction(void)
 	gate_set(&proxy, true);
 	far = e.settings.mysql;
 	far.port = proxy.port;
+	far.sends_ahead = true;
 	cr_assert_eq(relmq__db_open(&db, &far, 5, &err), RELMQ_OK, "%s", err.text);
 	open_sql_handler(&s);
 	cr_assert_eq(relmq__handler_callback_open(&c_queue.handler, try_two_statements, NULL, NULL, &err), RELMQ_OK);
@@ -155,9 +156,8 @@ Test(transaction_trips, a_c_handler_finds_multi_statements_off)
 		(void) trips_once(&c_queue, n);
 	}
 	/* Nothing is switched for a queue of C handlers alone. Each message has its statement, a question after the
-	 * ignored error, and its DONE. The batch has one question about changes to the session, and frees its named
-	 * locks. */
-	expect_trips(&c_queue, 2, 3 + 2 * 3 + 2 + 2);
+	 * ignored error, and its DONE. The batch has its claims, the questions about the session, and its COMMIT. */
+	expect_trips(&c_queue, 2, 2 * 3 + 3);
 }
 
 static relmq_verdict do_nothing(relmq_delivery *d, MYSQL *tx, void *arg)
@@ -171,13 +171,17 @@ static relmq_verdict do_nothing_for_all(relmq_delivery *const *ds, size_t n, MYS
 	return do_nothing(ds[n - 1], tx, arg);
 }
 
-/* Each statement is a round trip: START TRANSACTION, the claim, SAVEPOINT, the question about changes to the session,
- * RELEASE, DONE, COMMIT, and the release of the handler's named locks. */
-Test(transaction_trips, are_eight_around_a_c_function_or_batch_function, GATE)
+/* START TRANSACTION, SAVEPOINT and the claim; RELEASE and the question about changes to the session; DONE; COMMIT and
+ * the release of the handler's named locks. Before defaults 0.7, each of these is a round trip. */
+Test(transaction_trips, are_four_around_a_c_function_or_batch_function, GATE)
 {
 	relmq__handler_close(c_queue.handler);
 	cr_assert_eq(
 	    relmq__handler_callback_open(&c_queue.handler, do_nothing, do_nothing_for_all, NULL, NULL), RELMQ_OK);
+	expect_trips(&c_queue, 1, 4);
+	expect_trips(&c_queue, MOST, 4);
+
+	far.sends_ahead = false;
 	expect_trips(&c_queue, 1, 8);
 	expect_trips(&c_queue, MOST, 8);
 }
