@@ -91,23 +91,21 @@ void relmq__delays_judge(relmq__delays *d, const relmq__settings *s, const relmq
 	if (delay_ms == 0)
 		return;
 
-	switch (find_out(d, &s->rabbitmq, hosts, item->exchange)) {
-	case RELMQ__DELAYING_NO_PLUGIN:
-		break;
-	case RELMQ__DELAYING_YES:
+	relmq__delaying delaying = find_out(d, &s->rabbitmq, hosts, item->exchange);
+	if (delaying == RELMQ__DELAYING_YES) {
 		row->outcome = RELMQ__CONFIRMED;
 		row->delay_ms = delay_ms;
-		break;
-	case RELMQ__DELAYING_OTHER_TYPE:
-		/* Before defaults 0.7, such a row waited for a binding like any other. */
-		if (s->defaults >= RELMQ__DEFAULTS_0_7)
-			set_aside(item, "");
-		break;
-	case RELMQ__DELAYING_NO_RIGHT:
-		set_aside(item, "; to find that out, the relay's account needs the right configure on the exchange");
-		break;
-	case RELMQ__DELAYING_NOT_KNOWN:
-		set_aside(item, "; to find that out, the relay needs one more connection to the broker");
-		break;
+		return;
 	}
+
+	/* Before defaults 0.7, a row that is not known to be kept waits for a binding like any other. */
+	if (s->defaults < RELMQ__DEFAULTS_0_7)
+		return;
+
+	if (delaying == RELMQ__DELAYING_OTHER_TYPE)
+		set_aside(item, "");
+	else if (delaying == RELMQ__DELAYING_NO_RIGHT)
+		set_aside(item, "; to find that out, the relay's account needs the right configure on the exchange");
+	else if (delaying == RELMQ__DELAYING_NOT_KNOWN)
+		set_aside(item, "; to find that out, the relay needs one more connection to the broker");
 }

@@ -49,10 +49,10 @@ class Broker(Case):
         status = json.loads(self.capture("relmq", "status", "--json", status=(0, 1), **options).stdout)
         return {problem["name"]: problem for problem in status["problems"]}
 
-    def waits_for_its_binding(self):
+    def waits_for_its_binding(self, **options):
         self.exchange("plain", "topic")
         self.write("plain", 50)
-        self.start("relmq-publisher")
+        self.start("relmq-publisher", **options)
         self.until(lambda: self.number("SELECT MAX(retry_count) FROM message_outbox") > 1)
         self.bind("plain")
         self.until(self.arrived, ["50"])
@@ -97,13 +97,16 @@ class WithThePlugin(Broker):
         self.bind("twofold")
         self.sends_each_once("twofold")
 
-    def test_an_account_that_cannot_find_out_keeps_the_row_and_is_told_why(self):
-        self.bind("later")
+    def account_without_configure(self):
         manage("PUT", f"users/{self.name}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": ""})
         self.addCleanup(manage, "DELETE", f"users/{self.name}")
         manage("PUT", f"permissions/{self.vhost}/{self.name}", ALL_RIGHTS | {"configure": "^$"})
+        return {"rabbitmq": {"user": self.name}}
+
+    def test_an_account_that_cannot_find_out_keeps_the_row_and_is_told_why(self):
+        self.bind("later")
         self.write("later", 50, 60)
-        self.start("relmq-publisher", config={"rabbitmq": {"user": self.name}})
+        self.start("relmq-publisher", config=self.account_without_configure())
         self.until_sql(STATES, "3 2")
         self.until(self.arrived, ["50", "60"])
         self.assertIn("needs the right configure", self.problems()["rows-abandoned"]["sentence"])
@@ -111,6 +114,10 @@ class WithThePlugin(Broker):
     def test_with_older_defaults_a_plain_exchange_still_waits_for_its_binding(self):
         self.configure(defaults="0.6")
         self.waits_for_its_binding()
+
+    def test_also_with_an_account_that_cannot_find_out(self):
+        self.configure(defaults="0.6")
+        self.waits_for_its_binding(config=self.account_without_configure())
 
     def test_status_follows_an_alternate_exchange_of_a_policy(self):
         self.exchange("plain", "topic")
