@@ -96,10 +96,18 @@ static relmq_code is_needed(relmq__db *db, relmq__ddl_statement s, bool *needed,
 	relmq__ddl_element added;
 
 	*needed = true;
-	if (db != NULL && s.kind == RELMQ__DDL_DEFAULT)
+	if (db == NULL)
+		return RELMQ_OK;
+	if (s.kind == RELMQ__DDL_DEFAULT)
 		return relmq__default_id_is_old(db, needed, err);
-	if (db == NULL || s.kind != RELMQ__DDL_ALTER || !relmq__ddl_next_element(&s.body, &added) ||
-	    added.kind != RELMQ__DDL_COLUMN)
+
+	if (s.kind == RELMQ__DDL_COMMENT) {
+		relmq_code code = relmq__table_has_comment(db, s.table, &has, err);
+		*needed = !has;
+		return code;
+	}
+
+	if (s.kind != RELMQ__DDL_ALTER || !relmq__ddl_next_element(&s.body, &added) || added.kind != RELMQ__DDL_COLUMN)
 		return RELMQ_OK;
 
 	relmq_code code =

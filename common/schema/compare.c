@@ -260,7 +260,7 @@ static void compare_elements(visit *v)
 
 	for (const step *s = v->create; s < v->end; s = step_after(v, s)) {
 		relmq__ddl_text body = s->is.body;
-		bool defines = s->is.kind != RELMQ__DDL_ROWS && s->is.kind != RELMQ__DDL_DEFAULT;
+		bool defines = s->is.kind == RELMQ__DDL_TABLE || s->is.kind == RELMQ__DDL_ALTER;
 		for (relmq__ddl_element e; defines && relmq__ddl_next_element(&body, &e);) {
 			if (e.kind == RELMQ__DDL_COLUMN)
 				compare_column(v, s, &e);

@@ -143,6 +143,8 @@ relmq__ddl_statement relmq__ddl_statement_of(const char *sql, size_t len)
 	s.table = relmq__ddl_next(&rest);
 	if (s.kind == RELMQ__DDL_ALTER && accept(&rest, "ALTER"))
 		s.kind = RELMQ__DDL_DEFAULT;
+	if (s.kind == RELMQ__DDL_ALTER && accept(&rest, "COMMENT"))
+		s.kind = RELMQ__DDL_COMMENT;
 	if (s.kind == RELMQ__DDL_VIEW || s.kind == RELMQ__DDL_ROWS)
 		(void) skip_past(&rest, s.kind == RELMQ__DDL_VIEW ? "AS" : "VALUES");
 

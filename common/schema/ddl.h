@@ -28,6 +28,7 @@ typedef struct relmq__ddl_statement {
 		RELMQ__DDL_VIEW,
 		RELMQ__DDL_ALTER,
 		RELMQ__DDL_DEFAULT, /* ALTER COLUMN name SET DEFAULT value */
+		RELMQ__DDL_COMMENT, /* ALTER TABLE name COMMENT='text' */
 		RELMQ__DDL_ROWS
 	} kind;
 	relmq__ddl_text text, table;

@@ -5,8 +5,9 @@
  * So a version above RELMQ__SCHEMA_BASE is applied only by `relmq migrate --to VERSION`.
  *
  * ADDITIONS (common/schema/additions, counted in relmq_schema_addition). Older programs keep running beside them: an
- * addition is a new table or view, a nullable, invisible column, or a new default. Every `relmq migrate` applies them.
- * What a release did without an addition keeps working without it. A new feature calls relmq__schema_require().
+ * addition is a new table or view, a nullable, invisible column, a new default, or a table's comment. Every
+ * `relmq migrate` applies them. What a release did without an addition keeps working without it. A new feature calls
+ * relmq__schema_require().
  *
  * Every statement must be harmless when it runs again, also after later statements have run. */
 #ifndef RELMQ_SCHEMA_SCHEMA_H

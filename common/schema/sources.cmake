@@ -60,4 +60,5 @@ relmq_embed_migrations(relmq_schema_c additions relmq_schema_addition
     common/schema/additions/0030_retired.sql
     common/schema/additions/0031_outbox_vhost.sql
     common/schema/additions/0032_once_per.sql
-    common/schema/additions/0033_on_park.sql)
+    common/schema/additions/0033_on_park.sql
+    common/schema/additions/0034_merge_threshold.sql)

@@ -1,4 +1,4 @@
-/* schema/statement.c - sends a statement, and replaces the default of msg_id in a way that other programs can read. */
+/* schema/statement.c - sends a statement. A default of msg_id or a table's comment that the user has set stays. */
 #include "schema/statement.h"
 
 #include "base/error.h"
@@ -28,6 +28,20 @@ static relmq_code send_sql(
 		code = relmq__db_run_exclusive(db, table.text, relmq__buf_text(sql), err);
 	relmq__buf_free(sql);
 	return code;
+}
+
+static relmq_code send_unchanged(relmq__db *db, const relmq__ddl_statement *s, int64_t few_rows, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_add(&sql, s->text.at, (size_t) s->text.len);
+	return send_sql(db, s, &sql, few_rows, err);
+}
+
+/* Has the server refused an ALTER because it would have to copy or lock the table? */
+static bool needs_copy(const relmq_error *err)
+{
+	return err->native == ER_ALTER_OPERATION_NOT_SUPPORTED ||
+	    err->native == ER_ALTER_OPERATION_NOT_SUPPORTED_REASON;
 }
 
 /* --- the default of msg_id -------------------------------------------------------------------- */
@@ -77,8 +91,7 @@ static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, 
 		code = modify_default(db, s, err);
 		if (code == RELMQ_OK)
 			return RELMQ_OK;
-		if (err->native != ER_ALTER_OPERATION_NOT_SUPPORTED &&
-		    err->native != ER_ALTER_OPERATION_NOT_SUPPORTED_REASON)
+		if (!needs_copy(err))
 			return code;
 		(void) snprintf(kept, sizeof(kept),
 		    "message_outbox.msg_id keeps the default UUID(), because this server would copy the large table:"
@@ -92,19 +105,70 @@ static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, 
 	return RELMQ_OK;
 }
 
+/* --- a table's comment ------------------------------------------------------------------------ */
+
+/* `pattern` is for LIKE. */
+static relmq_code comment_matches(
+    relmq__db *db, relmq__ddl_text table, const char *pattern, bool *matches, relmq_error *err)
+{
+	int64_t answer = 0;
+	relmq_code code = relmq__db_number(db, 0, &answer, err,
+	    "SELECT table_comment LIKE %s:text FROM information_schema.tables"
+	    " WHERE table_schema = DATABASE() AND table_name = %.*s:text",
+	    pattern, TEXT(table));
+	*matches = answer != 0;
+	return code;
+}
+
+relmq_code relmq__table_has_comment(relmq__db *db, relmq__ddl_text table, bool *has, relmq_error *err)
+{
+	return comment_matches(db, table, "_%", has, err);
+}
+
+/* Says why a table goes without the comment, unless the comment that it has sets a threshold too. */
+static relmq_code note_no_threshold(
+    relmq__db *db, relmq__ddl_text table, const char *why, relmq__fix_note *note, relmq_error *err)
+{
+	bool has_threshold = false;
+	relmq_code code = comment_matches(db, table, "%MERGE_THRESHOLD=%", &has_threshold, err);
+	if (code != RELMQ_OK || has_threshold || note == NULL)
+		return code;
+
+	char line[600];
+	(void) snprintf(line, sizeof(line), "%.*s gets no MERGE_THRESHOLD, because %s: see %s for cheaper deletes",
+	    TEXT(table), why, relmq__shipped("common/schema/README.md").path);
+	note(true, line);
+	return RELMQ_OK;
+}
+
+/* The comment only saves time, so a table that cannot take it is no reason to fail. */
+static relmq_code add_comment(relmq__db *db, const relmq__ddl_statement *s, relmq__fix_note *note, relmq_error *err)
+{
+	bool has_comment = false;
+	relmq_code code = relmq__table_has_comment(db, s->table, &has_comment, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (has_comment)
+		return note_no_threshold(db, s->table, "it has a comment of your own", note, err);
+
+	code = send_unchanged(db, s, RELMQ__ANY_ROWS, err);
+	if (code != RELMQ_OK && needs_copy(err))
+		return note_no_threshold(db, s->table, "this server would copy the table", note, err);
+	return code;
+}
+
 /* --- any statement ---------------------------------------------------------------------------- */
 
 relmq_code relmq__statement_run(const relmq__migrate_lock *lock, const relmq__ddl_statement *s, int64_t few_rows,
     relmq__fix_note *note, relmq_error *err)
 {
-	relmq__buf sql = { 0 };
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
 	if (code != RELMQ_OK)
 		return code;
 
 	if (s->kind == RELMQ__DDL_DEFAULT)
 		return replace_default(lock->db, s, note, err);
-
-	relmq__buf_add(&sql, s->text.at, (size_t) s->text.len);
-	return send_sql(lock->db, s, &sql, few_rows, err);
+	if (s->kind == RELMQ__DDL_COMMENT)
+		return add_comment(lock->db, s, note, err);
+	return send_unchanged(lock->db, s, few_rows, err);
 }

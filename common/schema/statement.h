@@ -21,4 +21,7 @@ RELMQ_CHECK relmq_code relmq__statement_run(const relmq__migrate_lock *lock, con
  *  today's or the user's own, and no migration replaces it. */
 RELMQ_CHECK relmq_code relmq__default_id_is_old(relmq__db *db, bool *is_old, relmq_error *err);
 
+/** Has the table a comment? No migration replaces one. False if the table is yet to be made. */
+RELMQ_CHECK relmq_code relmq__table_has_comment(relmq__db *db, relmq__ddl_text table, bool *has, relmq_error *err);
+
 #endif

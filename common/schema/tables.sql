@@ -12,6 +12,10 @@
 -- A column that an addition has brought is INVISIBLE (MariaDB, and MySQL from 8.0.23). That keeps it out of SELECT *,
 -- and out of an INSERT without a list of columns, so SQL for earlier releases keeps working. In such a column, NULL
 -- means "not known" unless its comment says otherwise.
+--
+-- InnoDB reads MERGE_THRESHOLD from a table's comment. By default it tries to merge a page with its neighbour at every
+-- delete that leaves the page less than half full. The outbox and the inbox lose their rows in order, so that work is
+-- wasted: the page is about to become empty.
 
 -- --- Sending -----------------------------------------------------------------------------------------------------
 
@@ -71,7 +75,7 @@ CREATE TABLE IF NOT EXISTS message_outbox (
 	CONSTRAINT outbox_status_0_to_4 CHECK (status <= 4),
 	CONSTRAINT outbox_waiting_row_has_next_retry_at CHECK
 		(status NOT IN (2, 4) OR next_retry_at IS NOT NULL)
-) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin COMMENT='MERGE_THRESHOLD=1';
 
 -- A readable view of the outbox. A byte string that is not UTF-8 shows as 0x and hex digits. A payload that is not
 -- UTF-8 shows only its size.
@@ -220,7 +224,7 @@ CREATE TABLE IF NOT EXISTS message_inbox (
 	CONSTRAINT inbox_lease_owner_0_to_255_bytes CHECK (OCTET_LENGTH(lease_owner) <= 255),
 	CONSTRAINT inbox_state_1_or_2 CHECK (state IN (1, 2)),
 	CONSTRAINT inbox_done_row_has_processed_at CHECK (state <> 1 OR processed_at IS NOT NULL)
-) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin COMMENT='MERGE_THRESHOLD=1';
 
 -- Complete messages of held keys. The first message of a key waits for its delay, and the others follow in the order of
 -- position.

@@ -106,6 +106,30 @@ class NewTables(Schemas):
             self.assertEqual(self.schema(), whole)
         self.assertFalse(self.proxy.used_up(), "SET DEFAULT was sent")
 
+    def test_an_upgrade_lowers_the_merge_threshold_and_keeps_a_users_comment(self):
+        self.call("relmq", "setup")
+        innodb = "information_schema.innodb_" + ("sys_" if "MariaDB" in self.sql("SELECT VERSION()") else "")
+        state = ("SELECT table_comment FROM information_schema.tables"
+                 " WHERE table_schema = DATABASE() AND table_name = '{0}';"
+                 f"SELECT DISTINCT merge_threshold FROM {innodb}indexes JOIN {innodb}tables t USING (table_id)"
+                 " WHERE t.name = CONCAT(DATABASE(), '/{0}')").format
+        for plain, own in ("message_outbox", "message_inbox"), ("message_inbox", "message_outbox"):
+            old = (f"ALTER TABLE {plain} COMMENT '', FORCE; ALTER TABLE {own} COMMENT 'it''s ours', FORCE;"
+                   "DELETE FROM relmq_schema_addition WHERE version >= 34")
+            self.sql(old)
+            said = self.call("relmq", "setup")
+            self.assertEqual(re.findall(r"(\w+) gets no MERGE_THRESHOLD", said), [own])
+            self.assertEqual(self.sql(f"{state(plain)}; {state(own)}"), "MERGE_THRESHOLD=1\n1\nit's ours\n50")
+
+            self.sql(old)
+            self.sql(self.call("relmq", "setup", "--print", "sql"))
+            self.assertEqual(self.sql(f"{state(plain)}; {state(own)}"), "MERGE_THRESHOLD=1\n1\nit's ours\n50")
+
+        self.sql("ALTER TABLE message_outbox COMMENT 'MERGE_THRESHOLD=50';"
+                 "DELETE FROM relmq_schema_addition WHERE version >= 34")
+        self.assertNotIn("MERGE_THRESHOLD", self.call("relmq", "setup"))
+        self.assertEqual(self.sql(state("message_outbox")), "MERGE_THRESHOLD=50\n50")
+
     def test_an_upgrade_keeps_the_type_of_msg_id_and_copies_no_large_outbox(self):
         self.call("relmq", "setup")
         column = ("SELECT column_type, column_comment, column_default LIKE 'uuid()' FROM information_schema.columns"
