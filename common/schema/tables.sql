@@ -15,7 +15,8 @@
 --
 -- InnoDB reads MERGE_THRESHOLD from a table's comment. By default it tries to merge a page with its neighbour at every
 -- delete that leaves the page less than half full. The outbox and the inbox lose their rows in order, so that work is
--- wasted: the page is about to become empty.
+-- wasted: the page is about to become empty. The outbox still merges below 10 %, or each scheduled row between sent
+-- ones would keep a whole page.
 
 -- --- Sending -----------------------------------------------------------------------------------------------------
 
@@ -75,7 +76,7 @@ CREATE TABLE IF NOT EXISTS message_outbox (
 	CONSTRAINT outbox_status_0_to_4 CHECK (status <= 4),
 	CONSTRAINT outbox_waiting_row_has_next_retry_at CHECK
 		(status NOT IN (2, 4) OR next_retry_at IS NOT NULL)
-) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin COMMENT='MERGE_THRESHOLD=1';
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin COMMENT='MERGE_THRESHOLD=10';
 
 -- A readable view of the outbox. A byte string that is not UTF-8 shows as 0x and hex digits. A payload that is not
 -- UTF-8 shows only its size.

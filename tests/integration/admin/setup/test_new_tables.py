@@ -113,17 +113,18 @@ class NewTables(Schemas):
                  " WHERE table_schema = DATABASE() AND table_name = '{0}';"
                  f"SELECT DISTINCT merge_threshold FROM {innodb}indexes JOIN {innodb}tables t USING (table_id)"
                  " WHERE t.name = CONCAT(DATABASE(), '/{0}')").format
-        for plain, own in ("message_outbox", "message_inbox"), ("message_inbox", "message_outbox"):
+        for plain, percent, own in ("message_outbox", 10, "message_inbox"), ("message_inbox", 1, "message_outbox"):
+            expected = f"MERGE_THRESHOLD={percent}\n{percent}\nit's ours\n50"
             old = (f"ALTER TABLE {plain} COMMENT '', FORCE; ALTER TABLE {own} COMMENT 'it''s ours', FORCE;"
                    "DELETE FROM relmq_schema_addition WHERE version >= 34")
             self.sql(old)
             said = self.call("relmq", "setup")
             self.assertEqual(re.findall(r"(\w+) gets no MERGE_THRESHOLD", said), [own])
-            self.assertEqual(self.sql(f"{state(plain)}; {state(own)}"), "MERGE_THRESHOLD=1\n1\nit's ours\n50")
+            self.assertEqual(self.sql(f"{state(plain)}; {state(own)}"), expected)
 
             self.sql(old)
             self.sql(self.call("relmq", "setup", "--print", "sql"))
-            self.assertEqual(self.sql(f"{state(plain)}; {state(own)}"), "MERGE_THRESHOLD=1\n1\nit's ours\n50")
+            self.assertEqual(self.sql(f"{state(plain)}; {state(own)}"), expected)
 
         self.sql("ALTER TABLE message_outbox COMMENT 'MERGE_THRESHOLD=50';"
                  "DELETE FROM relmq_schema_addition WHERE version >= 34")
