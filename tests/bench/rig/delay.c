@@ -45,7 +45,8 @@ typedef struct end {
 struct bench_delay {
 	int listeners[BENCH_ROUTES];
 	int64_t ports[BENCH_ROUTES];
-	int64_t one_way_us, cpu_us;
+	_Atomic int64_t one_way_us;
+	int64_t cpu_us;
 	pthread_t thread;
 	atomic_bool stop;
 	_Atomic int64_t round_trips, pieces, held_us;
@@ -192,10 +193,15 @@ static void *main_of_thread(void *arg)
 	return NULL;
 }
 
+void bench_delay_change(bench_delay *d, int64_t round_trip_ms)
+{
+	d->one_way_us = round_trip_ms * 500;
+}
+
 bench_delay *bench_delay_open(const int64_t ports[BENCH_ROUTES], int64_t round_trip_ms)
 {
 	bench_delay *d = bench_alloc(1, sizeof(*d));
-	d->one_way_us = round_trip_ms * 500;
+	bench_delay_change(d, round_trip_ms);
 	for (int i = 0; i < BENCH_ROUTES; i++) {
 		d->ports[i] = ports[i];
 		d->listeners[i] = bench_listen();

@@ -16,6 +16,8 @@ typedef struct bench_delayed {
 
 /** Starts the proxy's thread. `ports` are the servers'. */
 bench_delay *bench_delay_open(const int64_t ports[BENCH_ROUTES], int64_t round_trip_ms);
+/** Holds bytes for another time from now on. */
+void bench_delay_change(bench_delay *d, int64_t round_trip_ms);
 int64_t bench_delay_port(const bench_delay *d, bench_route route);
 /** What has passed since the previous call. */
 bench_delayed bench_delay_take(bench_delay *d);
