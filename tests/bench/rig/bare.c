@@ -44,6 +44,7 @@ void bench_key(const bench *b, char key[16], uint64_t n)
 /* Confirms that may come out of order and for many at once: a byte a message. */
 typedef struct bare {
 	const bench *b;
+	const char *queue;
 	const bench_id *ids;
 	amqp_connection_state_t state;
 	unsigned char *settled;
@@ -72,7 +73,7 @@ static void publish_one(bare *p, uint64_t n)
 	headers[1].value.value.bytes = amqp_cstring_bytes(traceparent);
 	props.message_id = amqp_cstring_bytes(p->ids != NULL ? p->ids[n - 1].text : id);
 	props.headers = (amqp_table_t){ p->b->traced ? 2 : 1, headers };
-	int rc = amqp_basic_publish(p->state, RELMQ__CHANNEL, amqp_empty_bytes, amqp_cstring_bytes(BENCH_QUEUE), 1, 0,
+	int rc = amqp_basic_publish(p->state, RELMQ__CHANNEL, amqp_empty_bytes, amqp_cstring_bytes(p->queue), 1, 0,
 	    &props, (amqp_bytes_t){ p->size, p->body });
 	if (rc != AMQP_STATUS_OK)
 		bench_die("publish: %s", amqp_error_string2(rc));
@@ -116,11 +117,16 @@ void bench_publish(bench *b, int64_t count, size_t size)
 
 void bench_publish_as(bench *b, int64_t count, size_t size, const bench_id *ids)
 {
+	bench_publish_to(b, BENCH_QUEUE, count, size, ids);
+}
+
+void bench_publish_to(bench *b, const char *queue, int64_t count, size_t size, const bench_id *ids)
+{
 	relmq__conn conn;
 	uint64_t total = (uint64_t) count;
 	uint64_t window = (uint64_t) b->settings.publisher.window;
 	bench_connect(b, &conn, "bench bare publisher");
-	bare p = { .b = b, .ids = ids, .state = conn.state, .base = 1, .size = size };
+	bare p = { .b = b, .queue = queue, .ids = ids, .state = conn.state, .base = 1, .size = size };
 	p.settled = bench_alloc(total + 1, 1);
 	p.body = bench_alloc(size, 1);
 	memset(p.body, ' ', size);

@@ -87,6 +87,8 @@ typedef struct bench_id {
 } bench_id;
 /** The same with these message ids; NULL: new ones, of version 7. */
 void bench_publish_as(bench *b, int64_t count, size_t size, const bench_id *ids);
+/** The same to another queue. */
+void bench_publish_to(bench *b, const char *queue, int64_t count, size_t size, const bench_id *ids);
 
 /* --- time and cost --- */
 typedef struct bench_span {
