@@ -8,6 +8,10 @@
 #include "base/buf.h"
 #include "program/args.h"
 
+/* The `concurrency` of a queue with --url. With fewer calls, the consumer claims and marks in small batches, which cost
+ * the database more. With more, a service that opens a session for each call could use up MySQL's 151. */
+enum { RELMQ__INIT_CONCURRENCY = 100 };
+
 typedef enum relmq__init_file { /* in the order of writing: a configuration never names a file that is missing */
 	RELMQ__INIT_MYSQL_PASSWORD,
 	RELMQ__INIT_RABBITMQ_PASSWORD,

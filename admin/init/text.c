@@ -133,6 +133,8 @@ static void add_config(relmq__buf *b, const relmq__init *in)
 	relmq__json_string(b, "queue", in->queue);
 	if (in->has_local_time)
 		relmq__json_string(b, "time_zone", "server");
+	if (relmq__args_has(in->args, "--url"))
+		relmq__json_int(b, "concurrency", RELMQ__INIT_CONCURRENCY);
 	add_handler(b, in->args);
 	relmq__json_end_object(b);
 	relmq__json_end_array(b);
