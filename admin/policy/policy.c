@@ -1,6 +1,7 @@
 /* admin/policy/policy.c - fills in a policy's file, chooses its keys, and compares it with what the broker has. */
 #include "admin/policy/policy.h"
 
+#include <ctype.h>
 #include <regex.h>
 #include <stdlib.h>
 #include <string.h>
@@ -254,12 +255,66 @@ static relmq__fit match(const char *pattern, const char *name)
 	return fit;
 }
 
+/* False only if the pattern certainly has no "|" outside parentheses. Such a "|" would begin an alternative that need
+ * not start like the pattern. */
+static bool may_have_alternatives(const char *pattern)
+{
+	int depth = 0;
+
+	for (const char *at = pattern; *at != '\0'; at++) {
+		if (*at == '\\') {
+			if (!ispunct((unsigned char) *++at))
+				return true;
+		} else if (*at == '[') {
+			size_t len = strspn(at + 1, "0123456789-");
+			if (len == 0 || at[len + 1] != ']')
+				return true;
+		} else if (*at == '(') {
+			if (at[1] == '?')
+				return true;
+			depth++;
+		} else if (*at == ')') {
+			depth--;
+		} else if (*at == '|' && depth <= 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Whether the pattern demands another beginning than the name has. Each of relmq's policies is compared with each
+ * queue, and this test spares nearly all of those pairs the compilation of a regular expression. */
+static bool begins_otherwise(const char *pattern, const char *name)
+{
+	if (pattern[0] != '^')
+		return false;
+
+	for (const char *at = pattern + 1; *at != '\0'; at++, name++) {
+		if (*at == '\\' && ispunct((unsigned char) at[1]))
+			at++;
+		else if (strchr(RELMQ__PATTERN_SIGNS, *at) != NULL)
+			return false;
+
+		if (*at == *name)
+			continue;
+
+		const char *next = at + 1;
+		while ((*next & 0xc0) == 0x80) /* the rest of a character of several bytes */
+			next++;
+		bool is_optional = *next != '\0' && strchr("?*+{", *next) != NULL;
+		return !is_optional && !may_have_alternatives(pattern);
+	}
+	return false;
+}
+
 relmq__fit relmq__policy_fits(const json_t *policy, const char *queue)
 {
 	static const char *const not_for_quorum[] = { "ha-mode", "queue-mode", "queue-master-locator", "max-priority",
 		"max-age" };
 	const char *to = relmq__member_text(policy, "apply-to"), *pattern = relmq__member_text(policy, "pattern");
 
+	if (begins_otherwise(pattern, queue))
+		return RELMQ__FITS_NOT;
 	if (strcmp(to, "all") != 0 && strcmp(to, "queues") != 0 && strcmp(to, "quorum_queues") != 0)
 		return RELMQ__FITS_NOT;
 

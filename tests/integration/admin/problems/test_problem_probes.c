@@ -211,3 +211,33 @@ Test(problem_probes, another_policy_is_named)
 	cr_expect_not_null(strstr(check.text, "has the policy other in place of relmq.work."), "%s", check.text);
 	cr_expect_eq(env_ctl("clear_policy other"), 0);
 }
+
+/* In most of these pairs the name lacks the pattern's first characters, and the pattern fits all the same. */
+Test(problem_probes, a_pattern_is_not_judged_by_its_beginning_alone, QUICK)
+{
+	static const struct {
+		const char *pattern, *name;
+		relmq__fit fit;
+	} cases[] = {
+		{ "^a\\.retry\\.[0-9]+(ms|s)$", "a.retry.5s", RELMQ__FITS },
+		{ "^a\\.retry\\.[0-9]+(ms|s)$", "b.retry.5s", RELMQ__FITS_NOT },
+		{ "^ab$", "a", RELMQ__FITS_NOT },
+		{ "ab", "cab", RELMQ__FITS },
+		{ "^a.c", "abc", RELMQ__FITS },
+		{ "^ab?c", "ac", RELMQ__FITS },
+		{ "^a\\.*c", "ac", RELMQ__FITS },
+		{ "^ab{0,1}c", "ac", RELMQ__FITS },
+		{ "^ab|^c", "c", RELMQ__FITS },
+		{ "^a(b)|c", "c", RELMQ__FITS },
+		{ "^a[(]|c", "c", RELMQ__FITS },
+		{ "^a\\(|c", "c", RELMQ__FITS },
+		{ "^a\\Q(\\E|c", "c", RELMQ__FITS_PERHAPS },
+		{ "^a(?#()|c", "c", RELMQ__FITS_PERHAPS },
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		json_t *policy = json_pack("{ss ss}", "apply-to", "all", "pattern", cases[i].pattern);
+		cr_expect_eq(relmq__policy_fits(policy, cases[i].name), cases[i].fit, "%s", cases[i].pattern);
+		json_decref(policy);
+	}
+}
