@@ -13,8 +13,6 @@
 
 #define COLUMNS "columns=name,type,policy,operator_policy,arguments,members,online"
 
-enum { LADDERS_MANY = 20 };
-
 typedef struct client {
 	relmq__management api;
 	const relmq__policy_facts *facts;
@@ -239,7 +237,7 @@ void relmq__policies_begin(
 		v->cluster.policies = NULL;
 	}
 
-	if (ladders >= LADDERS_MANY) {
+	if (ladders >= RELMQ__LADDERS_MANY) {
 		code = relmq__management_ladder(&api, NULL, &v->queues, &err);
 		if (code != RELMQ_OK)
 			v->queues = NULL; /* the later requests about single queues report the failure */

@@ -1,4 +1,4 @@
-/* admin/setup/broker.c - sets the policies through the management API, and declares the queues through AMQP.
+/* admin/setup/broker.c - sets the policies through the management API, has the queues declared, and verifies both.
  *
  * All checks come before the first change. Policies come before queues, because the broker places a leader when its
  * queue is declared. Each change is one request that may be repeated, so the next run finishes one that was killed. */
@@ -41,6 +41,17 @@ static bool read_ladder(relmq__setup *setup, const char *queue, json_t **queues)
 	return true;
 }
 
+/* Like read_ladder(), for a step that goes through all ladders. If those are many, the first call lists all queues, and
+ * the later calls use that list. `*queues` is NULL before the step, and the caller frees it afterwards. */
+static bool read_next_ladder(relmq__setup *setup, const char *queue, json_t **queues)
+{
+	if (setup->settings->dlx.queue_count >= RELMQ__LADDERS_MANY)
+		return *queues != NULL || read_ladder(setup, NULL, queues);
+
+	json_decref(*queues);
+	return read_ladder(setup, queue, queues);
+}
+
 static bool read_policies(relmq__setup *setup)
 {
 	if (!read_list(setup, "policies", &setup->cluster.policies))
@@ -50,14 +61,10 @@ static bool read_policies(relmq__setup *setup)
 
 /* Raises q->partitions to the partitions that exist, which stay in use when their configured number falls. Refuses a
  * user's queue that is named like a partition: it must not come under the work queue's policy. */
-static bool find_partitions(relmq__setup *setup, relmq__dlx_queue *q)
+static bool find_partitions(relmq__setup *setup, relmq__dlx_queue *q, const json_t *queues)
 {
-	json_t *queues = NULL;
 	relmq__setup_verifier v;
 	int faults = setup->faults;
-
-	if (!read_ladder(setup, q->queue, &queues))
-		return false;
 
 	for (size_t i = 0; i < json_array_size(queues); i++) {
 		int64_t number = relmq__listed_partition(q, json_array_get(queues, i));
@@ -67,20 +74,25 @@ static bool find_partitions(relmq__setup *setup, relmq__dlx_queue *q)
 
 	relmq__setup_verifier_init(&v, setup, "queue", q->queue);
 	relmq__verify_partition_names(&v.verifier, q, queues);
-	json_decref(queues);
 	return setup->faults == faults;
 }
 
-static bool find_control(relmq__setup *setup, size_t ladder)
+static bool find_partitions_and_controls(relmq__setup *setup)
 {
-	const relmq__dlx_queue *q = &setup->ladders[ladder];
 	json_t *queues = NULL;
+	bool ok = true;
 
-	if (!read_ladder(setup, q->queue, &queues))
-		return false;
-	setup->controls[ladder] = relmq__policy_control(q, relmq__management_find(queues, q->queue));
+	for (size_t i = 0; ok && i < setup->settings->dlx.queue_count; i++) {
+		relmq__dlx_queue *q = &setup->ladders[i];
+		ok = read_next_ladder(setup, q->queue, &queues);
+		if (ok && q->work_queue == RELMQ__QUEUE_OWN)
+			ok = find_partitions(setup, q, queues);
+		else if (ok)
+			setup->controls[i] = relmq__policy_control(q, relmq__management_find(queues, q->queue));
+	}
+
 	json_decref(queues);
-	return true;
+	return ok;
 }
 
 static void read_nodes(relmq__setup *setup)
@@ -109,15 +121,7 @@ bool relmq__setup_connect(relmq__setup *setup)
 	if (!read_policies(setup))
 		return false;
 	read_nodes(setup);
-
-	bool ok = true;
-	for (size_t i = 0; ok && i < setup->settings->dlx.queue_count; i++) {
-		if (setup->ladders[i].work_queue == RELMQ__QUEUE_OWN)
-			ok = find_partitions(setup, &setup->ladders[i]);
-		else
-			ok = find_control(setup, i);
-	}
-	return ok;
+	return find_partitions_and_controls(setup);
 }
 
 void relmq__setup_close(relmq__setup *setup)
@@ -169,33 +173,34 @@ bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, voi
 	return ok;
 }
 
-static bool each_place_of(relmq__setup *setup, const relmq__dlx_queue *q, step *take)
+static bool each_place_of(relmq__setup *setup, const relmq__dlx_queue *q, json_t **queues, step *take)
 {
-	json_t *queues = NULL;
 	relmq__place at = { .ladder = q };
-	bool ok = read_ladder(setup, q->queue, &queues);
+	bool ok = read_next_ladder(setup, q->queue, queues);
 
-	for (size_t i = 0; i < json_array_size(queues); i++)
-		relmq__cluster_count_members(&setup->cluster, json_array_get(queues, i));
+	for (size_t i = 0; i < json_array_size(*queues); i++)
+		relmq__cluster_count_members(&setup->cluster, json_array_get(*queues, i));
 
 	for (size_t i = 0; ok && relmq__ladder_part_at(q, setup->cluster.version, i, &at.part); i++) {
-		at.listed = relmq__management_find(queues, at.part.name);
+		at.listed = relmq__management_find(*queues, at.part.name);
 		ok = make(setup, q, at.part.kind, &at.policy);
 		if (ok && take != NULL)
 			ok = take(setup, &at);
 		relmq__policy_free(&at.policy);
 	}
-
-	json_decref(queues);
 	return ok;
 }
 
 /* Calls `take` for each queue of each ladder. With NULL, only learns the number of nodes from the queues' members. */
 static bool each_place(relmq__setup *setup, step *take)
 {
+	json_t *queues = NULL;
 	bool ok = true;
+
 	for (size_t i = 0; ok && i < setup->settings->dlx.queue_count; i++)
-		ok = each_place_of(setup, &setup->settings->dlx.queues[i], take);
+		ok = each_place_of(setup, &setup->settings->dlx.queues[i], &queues, take);
+
+	json_decref(queues);
 	return ok;
 }
 
@@ -363,54 +368,16 @@ static bool remove_excluded_policy(relmq__setup *setup, const relmq__place *at)
 
 static bool remove_excluded_policies(relmq__setup *setup)
 {
+	json_t *queues = NULL;
 	bool ok = true;
+
 	for (size_t i = 0; ok && i < setup->settings->dlx.queue_count; i++) {
 		if (excludes_policy(setup, setup->controls[i]))
-			ok = each_place_of(setup, &setup->ladders[i], remove_excluded_policy);
+			ok = each_place_of(setup, &setup->ladders[i], &queues, remove_excluded_policy);
 	}
+
+	json_decref(queues);
 	return ok;
-}
-
-/* --- queues ----------------------------------------------------------------------------------- */
-
-static relmq_code declare(relmq__setup *setup, const relmq__dlx_queue *q, relmq_error *err)
-{
-	relmq__ladder_part part;
-	relmq__queue_info info;
-	for (size_t i = 0; relmq__ladder_part_at(q, setup->cluster.version, i, &part); i++) {
-		relmq_code code = relmq__queue_inspect(&setup->conn, part.name, &info, err);
-		if (code == RELMQ_OK && part.foreign && !has_api(setup))
-			relmq__setup_say_foreign(setup, q, NULL);
-
-		if (code == RELMQ_OK)
-			continue;
-		if (err->native != AMQP_NOT_FOUND)
-			return code;
-
-		if (!part.foreign && !setup->dry_run) {
-			code = relmq__ladder_create_part(&setup->conn, &part, err);
-			if (code != RELMQ_OK)
-				return err->code;
-		}
-		if (!part.foreign && strcmp(part.name, q->queue) == 0)
-			setup->is_made[q - setup->ladders] = true;
-
-		relmq__setup_say(setup, !part.foreign, "queue", part.name,
-		    part.foreign ? "missing; run `relmq setup` again when its own program has declared it" : "created");
-		RELMQ_FAIL_POINT("setup.queue_declared");
-	}
-	return RELMQ_OK;
-}
-
-static bool each_ladder(relmq__setup *setup, bool declares)
-{
-	relmq_error err = RELMQ_ERROR_INIT;
-	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++) {
-		const relmq__dlx_queue *q = &setup->settings->dlx.queues[i];
-		if ((declares ? declare(setup, q, &err) : relmq__ladder_compare(&setup->conn, q, &err)) != RELMQ_OK)
-			return relmq__setup_fail_amqp(setup, true, &err);
-	}
-	return true;
 }
 
 /* --- all steps together ----------------------------------------------------------------------- */
@@ -473,13 +440,13 @@ static bool say_verified(relmq__setup *setup, const relmq__place *at)
 
 bool relmq__setup_broker(relmq__setup *setup)
 {
-	if (!each_ladder(setup, false))
+	if (!relmq__setup_compare_ladders(setup))
 		return false;
 	if (!relmq__setup_check_bindings(setup))
 		return false;
 	if (!has_api(setup)) {
 		verify_broker(setup);
-		return each_ladder(setup, true);
+		return relmq__setup_declare_ladders(setup);
 	}
 
 	if (!each_place(setup, guard_queue))
@@ -496,7 +463,7 @@ bool relmq__setup_broker(relmq__setup *setup)
 		return false;
 	if (!remove_excluded_policies(setup))
 		return false;
-	if (!each_ladder(setup, true))
+	if (!relmq__setup_declare_ladders(setup))
 		return false;
 
 	verify_broker(setup);

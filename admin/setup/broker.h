@@ -45,6 +45,13 @@ bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, voi
 /** Prints the policies and queues in RabbitMQ's import format; `with_vhost`: and the virtual host. */
 bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost);
 
+/* --- ladders.c ------------------------------------------------------------------------------- */
+
+/** Changes nothing. False: a queue exists with other arguments. */
+bool relmq__setup_compare_ladders(relmq__setup *setup);
+/** Creates the queues that are missing. */
+bool relmq__setup_declare_ladders(relmq__setup *setup);
+
 /* --- rows.c ---------------------------------------------------------------------------------- */
 
 /** Opens setup->db, unless it is still open. */

@@ -4,6 +4,7 @@ list(APPEND relmq_admin_sources
     admin/setup/command.c
     admin/setup/definitions.c
     admin/setup/homes.c
+    admin/setup/ladders.c
     admin/setup/names.c
     admin/setup/no_broker.c
     admin/setup/prune.c

@@ -14,6 +14,8 @@
 
 enum { RELMQ__HTTP_UNAUTHORIZED = 401, RELMQ__HTTP_NOT_FOUND = 404 };
 enum { RELMQ__EXCHANGE_TYPE_SIZE = 64 };
+/* The broker reads all queues to list any. So from this many ladders on, one list of all queues is cheaper. */
+enum { RELMQ__LADDERS_MANY = 20 };
 
 typedef struct relmq__management {
 	const relmq__rabbitmq_settings *broker;
