@@ -90,7 +90,7 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 	int64_t wait_ms = (2 * RELMQ__AUDIT_LAG_US + RELMQ__AUDIT_GRACE_US(s)) / 1000 +
 	    2 * s->consumer.report_interval_ms + 2000 + (s->service_count > 0 ? 2 * s->serve.cache_ms : 0);
 	int64_t end_ms = INT64_MAX;
-	relmq__snapshot *now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
+	relmq__snapshot *now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING, NULL);
 	int64_t began_us = now != NULL ? now->clock_us : 0;
 	bool ends = false;
 
@@ -105,7 +105,7 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 
 		if (!round.behind)
 			(void) poll(NULL, 0, (int) (RELMQ__AUDIT_LAG_US / 5000));
-		now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
+		now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING, NULL);
 		ends = now != NULL && now->tables.known && (is_judged(now, began_us) || was_last);
 	}
 

@@ -1,4 +1,5 @@
-/* admin/problems/inspect.c - runs the broker's part in a thread while the caller's thread reads the database. */
+/* admin/problems/inspect.c - counts the broker's queues in a thread while the caller's thread reads the database.
+ * The costly checks follow, because only both parts together show which queues are idle. */
 #include <pthread.h>
 
 #include "admin/problems/parts.h"
@@ -23,7 +24,7 @@ static void *run_broker_step(void *snapshot)
 	return NULL;
 }
 
-static bool inspect_servers(relmq__snapshot *s, relmq__counting counting)
+static bool inspect_servers(relmq__snapshot *s, relmq__counting counting, const relmq__snapshot *before)
 {
 	if (relmq__without_broker(s)) {
 		relmq__inspect_database(s, counting);
@@ -43,15 +44,19 @@ static bool inspect_servers(relmq__snapshot *s, relmq__counting counting)
 	relmq__loop_unwatched(false);
 
 	count_consumers(s);
-	return relmq__inspect_partitions(s);
+	if (!relmq__inspect_partitions(s))
+		return false;
+
+	relmq__inspect_further(s, before);
+	return true;
 }
 
-relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting)
+relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting, const relmq__snapshot *before)
 {
 	relmq__snapshot *snapshot = relmq__snapshot_new(s);
 	bool ok = snapshot != NULL;
 	if (ok)
-		ok = inspect_servers(snapshot, counting);
+		ok = inspect_servers(snapshot, counting, before);
 	if (ok)
 		ok = relmq__inspect_routes(snapshot);
 	if (ok)

@@ -164,6 +164,8 @@ static void check_queue(search *f, relmq__seen_queue *q)
 		q->bindings.missing++;
 	}
 
+	if (relmq__now_ms() > f->deadline_ms)
+		q->is_half_checked = true;
 	json_decref(listed);
 }
 
@@ -185,7 +187,11 @@ bool relmq__inspect_bindings(relmq__snapshot *s)
 		relmq__management_open(&f.api, &s->settings->rabbitmq, f.deadline_ms);
 
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
-		q->bindings.expected = has_bindings(s, q);
+		bool expected = has_bindings(s, q);
+		if (q->rests && expected == q->bindings.expected)
+			continue;
+
+		q->bindings.expected = expected;
 		q->bindings.part = s->broker;
 		if (q->bindings.expected && s->broker.known)
 			check_queue(&f, q);

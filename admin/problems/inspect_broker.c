@@ -101,13 +101,11 @@ static void confirm_empty(visit *v, relmq__broker_queue *q)
 	set_uncounted(q, unanswered && broker_answers ? RELMQ__QUEUE_NO_LEADER : RELMQ__QUEUE_UNKNOWN, err.text);
 }
 
-static void each_ladder_queue(visit *v, relmq__snapshot *s, void (*ask)(visit *, relmq__broker_queue *))
+static void ask_ladder(visit *v, relmq__seen_queue *q, void (*ask)(visit *, relmq__broker_queue *))
 {
-	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
-		ask(v, &q->parking);
-		for (size_t i = 0; i < q->tier_count; i++)
-			ask(v, &q->tiers[i]);
-	}
+	ask(v, &q->parking);
+	for (size_t i = 0; i < q->tier_count; i++)
+		ask(v, &q->tiers[i]);
 }
 
 /* Without the management API, only a declaration shows a queue's type and arguments. */
@@ -117,19 +115,25 @@ static void compare_arguments(visit *v, relmq__snapshot *s)
 
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		relmq_error err = RELMQ_ERROR_INIT;
-		if (!v->broker->known || relmq__now_ms() > v->deadline_ms || !relmq__may_declare(&declaring, s))
+		if (!relmq__may_declare(&declaring, s))
 			return;
-		if (q->ladder == NULL || q->work.state != RELMQ__QUEUE_COUNTED)
+		if (q->rests || q->ladder == NULL || q->work.state != RELMQ__QUEUE_COUNTED)
+			continue;
+
+		q->is_half_checked = !v->broker->known || relmq__now_ms() > v->deadline_ms;
+		if (q->is_half_checked)
 			continue;
 		if (relmq__ladder_compare(&v->conn, q->ladder, &err) == RELMQ_OK)
 			continue;
 
-		if (err.native == AMQP_PRECONDITION_FAILED)
+		if (err.native == AMQP_PRECONDITION_FAILED) {
 			(void) snprintf(q->refused_declaration, sizeof(q->refused_declaration), "%s", err.text);
-		else if (err.native == AMQP_ACCESS_REFUSED)
+		} else if (err.native == AMQP_ACCESS_REFUSED) {
 			relmq__declaring_pause(&declaring);
-		else if (err.code != RELMQ_ECONFIG && !relmq__queue_is_away(&err))
-			return; /* the connection may be lost */
+		} else if (err.code != RELMQ_ECONFIG && !relmq__queue_is_away(&err)) {
+			q->is_half_checked = true;
+			v->deadline_ms = 0; /* the connection may be lost */
+		}
 	}
 }
 
@@ -145,10 +149,17 @@ static void check_policies(const policy_job *job)
 	bool is_up = job->broker.known;
 	int64_t deadline_ms = relmq__now_ms() + s->settings->rabbitmq.connect_timeout_ms;
 
+	size_t ladders = 0;
+	for (size_t i = 0; is_up && i < s->queue_count; i++)
+		ladders += !s->queues[i].rests;
+
 	relmq__policy_facts facts;
-	relmq__policies_begin(&facts, s->settings, job->version, is_up ? s->queue_count : 0, deadline_ms);
+	relmq__policies_begin(&facts, s->settings, job->version, ladders, deadline_ms);
 
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		if (q->rests)
+			continue;
+
 		if (q->ladder != NULL && is_up)
 			relmq__policies_check(&facts, q->ladder, &q->policies);
 		else
@@ -177,44 +188,76 @@ static void begin(visit *v, relmq__snapshot *s, bool connects)
 	v->deadline_ms = relmq__now_ms() + v->settings.connect_timeout_ms;
 }
 
-void relmq__inspect_further_queues(relmq__snapshot *s)
+void relmq__inspect_broker(relmq__snapshot *s)
 {
 	visit v;
 
-	begin(&v, s, s->broker.known);
+	begin(&v, s, true);
+	s->broker_version = s->broker.known ? relmq__conn_version(&v.conn) : 0;
 
-	relmq__seen_queue *q;
-	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++) {
-		for (unsigned i = 0; i < q->partition_count; i++)
-			count(&v, &q->partitions[i].queue);
-		if (n < s->queue_count)
-			continue;
-		count(&v, &q->work);
-		count(&v, &q->parking);
-		for (size_t i = 0; i < q->tier_count; i++)
-			count(&v, &q->tiers[i]);
-	}
+	for (size_t i = 0; i < s->queue_count; i++)
+		count(&v, &s->queues[i].work);
+	for (size_t i = 0; i < s->queue_count; i++)
+		ask_ladder(&v, &s->queues[i], count);
 
-	if (s->broker.known)
-		relmq__inspect_strangers(s, &v.conn, v.deadline_ms);
 	relmq__conn_close(&v.conn, true);
 }
 
-void relmq__inspect_broker(relmq__snapshot *s)
+static int64_t backlog(const relmq__seen_queue *q)
+{
+	int64_t sum = q->work.ready;
+	for (unsigned i = 0; i < q->partition_count && sum >= 0; i++) {
+		const relmq__broker_queue *p = &q->partitions[i].queue;
+		if (p->state != RELMQ__QUEUE_MISSING)
+			sum = p->ready >= 0 ? sum + p->ready : RELMQ__UNCOUNTED;
+	}
+	return sum;
+}
+
+/* Counts the queues that only the database names: partitions, and those outside the configuration. */
+static void count_further_queues(visit *v, relmq__snapshot *s)
+{
+	relmq__seen_queue *q;
+
+	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++) {
+		for (unsigned i = 0; i < q->partition_count; i++)
+			count(v, &q->partitions[i].queue);
+
+		if (n >= s->queue_count) {
+			count(v, &q->work);
+			ask_ladder(v, q, count);
+		}
+		q->ready = backlog(q);
+	}
+}
+
+/* Has a time limit of its own, because one queue without a leader can use that up. */
+static void check_ladders(visit *v, relmq__snapshot *s)
+{
+	v->deadline_ms = relmq__now_ms() + v->settings.connect_timeout_ms;
+
+	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		if (!q->rests)
+			ask_ladder(v, q, confirm_empty);
+	}
+	compare_arguments(v, s);
+}
+
+void relmq__inspect_further(relmq__snapshot *s, const relmq__snapshot *before)
 {
 	visit v;
 	pthread_t thread;
 
-	begin(&v, s, true);
-	s->broker_version = s->broker.known ? relmq__conn_version(&v.conn) : 0;
+	begin(&v, s, s->broker.known && s->queue_count + s->other_count > 0);
+	count_further_queues(&v, s);
+	relmq__turns_choose(s, before);
+
 	policy_job job = { s, s->broker, s->broker_version };
 	bool started = relmq__thread_start(&thread, "policies", run_policy_job, &job) == 0;
 
-	for (size_t i = 0; i < s->queue_count; i++)
-		count(&v, &s->queues[i].work);
-	each_ladder_queue(&v, s, count);
-	each_ladder_queue(&v, s, confirm_empty); /* last, because one queue without a leader can use up the time */
-	compare_arguments(&v, s);
+	if (s->broker.known)
+		relmq__inspect_strangers(s, &v.conn, v.deadline_ms);
+	check_ladders(&v, s);
 	relmq__conn_close(&v.conn, true);
 
 	relmq__loop_unwatched(true);

@@ -110,6 +110,8 @@ void relmq__inspect_strangers(relmq__snapshot *s, relmq__conn *c, int64_t deadli
 
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		relmq__home *h = &q->home.seen;
+		if (q->rests)
+			continue;
 		if (h->here[0] == '\0' || (h->name[0] == '\0' && (q->work.consumers <= 0 || h->has_consumer)))
 			continue;
 

@@ -1,4 +1,4 @@
-/* admin/problems/inspect_partitions.c - joins each queue's layout, its consumers' reports and the broker's counts. */
+/* admin/problems/inspect_partitions.c - finds each queue's partitions by its layout, and their holders by the reports. */
 #include "admin/problems/parts.h"
 #include "base/error.h"
 
@@ -68,32 +68,13 @@ static bool add_partitions(const relmq__snapshot *s, relmq__seen_queue *q)
 	return q->partitions != NULL;
 }
 
-static int64_t backlog(const relmq__seen_queue *q)
-{
-	int64_t sum = q->work.ready;
-	for (unsigned i = 0; i < q->partition_count && sum >= 0; i++) {
-		const relmq__broker_queue *p = &q->partitions[i].queue;
-		if (p->state != RELMQ__QUEUE_MISSING)
-			sum = p->ready >= 0 ? sum + p->ready : RELMQ__UNCOUNTED;
-	}
-	return sum;
-}
-
 bool relmq__inspect_partitions(relmq__snapshot *s)
 {
 	relmq__seen_queue *q;
-	bool any = s->other_count > 0;
 
 	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++) {
 		if (!add_partitions(s, q))
 			return false;
-		any = any || q->partition_count > 0 || q->consumer != NULL;
 	}
-
-	if (any)
-		relmq__inspect_further_queues(s);
-
-	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++)
-		q->ready = backlog(q);
 	return true;
 }

@@ -47,17 +47,21 @@ void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s);
 int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s);
 
 void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting);
+/** Counts the configured queues and their ladders. */
 void relmq__inspect_broker(relmq__snapshot *s);
 /** Without a broker, call after relmq__inspect_database(), in place of the parts that ask the broker. */
 void relmq__inspect_without_broker(relmq__snapshot *s);
 /** After the database's part and the counts of the work queues. No request starts after `deadline_ms`. */
 void relmq__inspect_strangers(relmq__snapshot *s, relmq__conn *c, int64_t deadline_ms);
-/** Counts the queues that only the database names: partitions, and those outside the configuration. Then looks
- *  for strangers. */
-void relmq__inspect_further_queues(relmq__snapshot *s);
 /** Call after relmq__inspect_database(), because only relmq_layout says which partitions there are. False: out of
  *  memory. */
 bool relmq__inspect_partitions(relmq__snapshot *s);
+/** Call when all queues are counted. Decides which of them rest, and gives those the results that `before` has. With
+ *  NULL, none rests. */
+void relmq__turns_choose(relmq__snapshot *s, const relmq__snapshot *before);
+/** Call after relmq__inspect_partitions(). Counts the queues that only the database names. Then makes the costly
+ *  checks: of strangers, leaders, arguments and policies. */
+void relmq__inspect_further(relmq__snapshot *s, const relmq__snapshot *before);
 /** Call last, with and without a broker. False: out of memory. */
 bool relmq__inspect_bindings(relmq__snapshot *s);
 /** Call after the database's and the broker's part. False: out of memory. */

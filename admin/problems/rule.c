@@ -119,7 +119,7 @@ static bool explains(const relmq__evaluation *e, const relmq__finding *cause, co
 	relmq__scope scope = scope_of(cause->name);
 	if (!cause->stands_still && (e->only_standstills || scope == RELMQ__OF_TABLE))
 		return false;
-	return cause->answer == RELMQ__YES && is_about(cause, e->rule->name, subject);
+	return is_about(cause, e->rule->name, subject);
 }
 
 static const char *listed_cause(const relmq__evaluation *e, const char *subject)
@@ -127,7 +127,7 @@ static const char *listed_cause(const relmq__evaluation *e, const char *subject)
 	for (const char *const *name = e->rule->causes; *name != NULL && !e->no_cause; name++) {
 		for (size_t i = 0; i < e->out->count; i++) {
 			const relmq__finding *f = &e->out->items[i];
-			if (strcmp(f->name, *name) == 0 && explains(e, f, subject))
+			if (f->answer == RELMQ__YES && strcmp(f->name, *name) == 0 && explains(e, f, subject))
 				return f->hidden_by != NULL ? f->hidden_by : f->name;
 		}
 	}

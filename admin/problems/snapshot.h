@@ -216,6 +216,11 @@ typedef struct relmq__seen_queue {
 	relmq__seen_messages held;     /* message_deferred: the key that is held longest; the count is 0 or 1 */
 	relmq__seen_messages late;     /* message_failure: the next attempt is overdue */
 	relmq__seen_messages retrying; /* message_failure: waits in a tier; one with a key, if there is any */
+	/* The queue is idle, and it is not its turn (turns.c). So `policies`, `bindings` and the broker's part of `home`
+	 * are those of an earlier inspection, and no empty queue of its ladder was asked whether it has a leader. */
+	bool rests;
+	bool
+	    is_half_checked; /* a check over AMQP has found no time or no connection, so the queue does not rest next */
 	relmq__policy_check policies;
 	char refused_declaration[320]; /* without the management API: how a queue's arguments differ; or "" */
 	relmq__seen_bindings bindings;
@@ -351,6 +356,7 @@ typedef struct relmq__snapshot {
 	} routes;
 	relmq__seen_queue *queues;
 	size_t queue_count;
+	size_t next_turn;           /* the index of the queue at which the next inspection's turns begin */
 	relmq__seen_queue **others; /* queues that only the database names */
 	size_t other_count;
 	struct { /* the queues of other services in relmq_audit; each has only `name` and `audit` */
@@ -507,7 +513,9 @@ typedef enum relmq__counting {
 } relmq__counting;
 
 /** Inspects database and broker side by side, on connections of its own. Blocks for their time-outs at most. No rule
- *  needs what `counting` adds. `s` must outlive the result. NULL: out of memory. */
-relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting);
+ *  needs what `counting` adds. `before` is the last snapshot of the same configuration, which spares idle queues the
+ *  costly checks; with NULL, all is checked. `s` must outlive the result. NULL: out of memory. */
+relmq__snapshot *relmq__snapshot_take(
+    const relmq__settings *s, relmq__counting counting, const relmq__snapshot *before);
 
 #endif

@@ -49,5 +49,6 @@ list(APPEND relmq_admin_sources
     admin/problems/rules_unknown.c
     admin/problems/rules_vhost.c
     admin/problems/snapshot.c
+    admin/problems/turns.c
     admin/problems/undelivered.c
     admin/problems/versions.c)

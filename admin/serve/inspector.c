@@ -2,6 +2,7 @@
  * holders. */
 #include "admin/serve/inspector.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -127,7 +128,9 @@ static relmq__inspection *new_inspection(relmq__inspector *inspector)
 	in->settings = *inspector->settings;
 	relmq__reload_thresholds(&in->settings.alerts);
 
-	in->snapshot = relmq__snapshot_take(&in->settings, RELMQ__COUNT_FOR_SERVE);
+	/* Only this thread replaces `newest`, so reading it needs no lock. */
+	const relmq__snapshot *before = inspector->newest != NULL ? inspector->newest->snapshot : NULL;
+	in->snapshot = relmq__snapshot_take(&in->settings, RELMQ__COUNT_FOR_SERVE, before);
 	if (in->snapshot == NULL || !find_problems(inspector, in->snapshot, &in->findings)) {
 		relmq__inspection_release(in);
 		return NULL;
@@ -202,6 +205,14 @@ static relmq__inspection *inspect(relmq__inspector *in)
 	return fresh;
 }
 
+/* An inspection frees many small blocks in several threads. glibc keeps their pages until it is asked for them. */
+static void return_free_memory(void)
+{
+#ifdef __GLIBC__
+	(void) malloc_trim(0);
+#endif
+}
+
 static void *inspect_on_demand(void *arg)
 {
 	relmq__inspector *in = arg;
@@ -219,6 +230,7 @@ static void *inspect_on_demand(void *arg)
 
 		(void) pthread_mutex_unlock(&in->lock);
 		relmq__inspection *fresh = inspect(in);
+		return_free_memory();
 		(void) pthread_mutex_lock(&in->lock);
 
 		relmq__inspection_release(in->newest);

@@ -153,7 +153,8 @@ int relmq__admin_status(const relmq__settings *s, const relmq__args *a)
 		return print_history(&o, s);
 
 	relmq__findings findings = { 0 };
-	relmq__snapshot *snapshot = relmq__snapshot_take(s, o.only_problems ? RELMQ__COUNT_NOTHING : RELMQ__COUNT_ALL);
+	relmq__snapshot *snapshot =
+	    relmq__snapshot_take(s, o.only_problems ? RELMQ__COUNT_NOTHING : RELMQ__COUNT_ALL, NULL);
 	if (snapshot != NULL && asks_services(&o, a))
 		relmq__inspect_services(snapshot);
 	bool evaluated = snapshot != NULL && relmq__findings_make(snapshot, &findings);

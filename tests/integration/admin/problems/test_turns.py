@@ -1,0 +1,98 @@
+"""`relmq serve` makes the costly checks of idle queues in turns. Here one queue has its turn in each inspection, and
+each request for the metrics is one inspection."""
+
+import re
+
+from tests.rig import ENV, Case, manage
+
+QUEUES = [f"q{n}" for n in range(5)]
+
+
+class Turns(Case):
+    def prepare(self):
+        handler = {"kind": "sql", "statements": ["INSERT INTO effects () VALUES ()"]}
+        queues = [{"queue": name, "tiers": ["1s"], "handler": handler,
+                   "bindings": [{"exchange": "events", "routing_key": name}]} for name in QUEUES]
+        self.sql("CREATE TABLE effects (id SERIAL)")
+        self.configure(defaults="0.7", alerts={"interval": "10m"},
+                       consumer={"queues": queues},
+                       rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"})
+        self.call("relmq", "setup")
+
+    def watch(self):
+        self.serve(fail="inspection.turns=1", cache="0s")
+        for _ in range(2):  # the first may be the inspection at the start
+            self.assertEqual(self.found("policy-missing"), set())
+
+    def found(self, problem):
+        return set(re.findall(f'(?m)^relmq_problem{{problem="{problem}",subject="(.*)"}} 1$', self.get("/metrics").text))
+
+    def set_overflow(self, value):
+        for name in QUEUES:
+            policy = manage("GET", path := f"policies/{self.name}/relmq.tier.{name}")
+            policy["definition"]["overflow"] = value
+            manage("PUT", path, policy)
+
+    def publish(self, queue):
+        manage("POST", f"exchanges/{self.name}/amq.default/publish",
+               {"routing_key": queue, "properties": {"message_id": queue}, "payload": "{}", "payload_encoding": "string"})
+
+    def after(self, found, steps):
+        """The queue whose turn comes so many inspections after that of the one that was found."""
+        self.assertEqual(len(found), 1)
+        return QUEUES[(QUEUES.index(*found) + steps) % len(QUEUES)]
+
+    def expect_one_more_each_time(self, problem):
+        seen = [self.found(problem) for _ in QUEUES]
+        self.assertEqual(seen, [{self.after(seen[0], n) for n in range(count + 1)} for count in range(len(QUEUES))])
+
+    def test_a_problem_is_found_within_a_round_and_stays_until_it_ends(self):
+        self.watch()
+        self.set_overflow("drop-head")
+        self.assertEqual(self.call("relmq", "status", "--problems", "policy-missing", status=1).count("overflow is"), 5)
+        self.expect_one_more_each_time("policy-missing")
+        self.set_overflow("reject-publish")
+        self.assertEqual(self.found("policy-missing"), set())
+
+    def test_a_missing_binding(self):
+        self.watch()
+        manage("DELETE", f"exchanges/{self.name}/events")
+        self.expect_one_more_each_time("binding-missing")
+
+    def test_other_arguments_without_the_management_api(self):
+        del self.config["rabbitmq"]["management_url"]
+        self.watch()
+        for name in QUEUES:
+            manage("DELETE", path := f"queues/{self.name}/{name}.retry.1s")
+            manage("PUT", path, {"durable": True})
+        self.expect_one_more_each_time("queue-differs")
+
+    def test_a_missing_queue_is_found_at_once(self):
+        self.watch()
+        for name in QUEUES:
+            manage("DELETE", f"queues/{self.name}/{name}.parked")
+        self.assertEqual(self.found("queue-missing"), set(QUEUES))
+
+    def test_a_queue_with_a_message_is_checked_at_once(self):
+        self.watch()
+        self.set_overflow("drop-head")
+        first = self.found("policy-missing")
+        self.publish(last := self.after(first, 4))
+        self.until(lambda: self.call("relmq", "status", "--json").count('"ready":1'))
+        self.assertEqual(self.found("policy-missing"), first | {self.after(first, 1), last})
+
+    def test_so_is_one_that_has_handled_a_message(self):
+        self.start("relmq-consumer", config={"consumer": {"report_interval": "2s"}})
+        self.until_sql("SELECT COUNT(*) FROM relmq_consumer WHERE JSON_CONTAINS(report, 'true', '$.subscribed')", 5)
+        self.watch()
+        self.set_overflow("drop-head")
+        first = self.found("policy-missing")
+        self.publish(last := self.after(first, 4))
+        self.until_sql("SELECT SUM(JSON_EXTRACT(report, '$.total.done')) > 0 FROM relmq_consumer", 1)
+        self.assertEqual(self.found("policy-missing"), first | {self.after(first, 1), last})
+
+    def test_older_defaults_check_all_each_time(self):
+        self.configure(defaults="0.6")
+        self.watch()
+        self.set_overflow("drop-head")
+        self.assertEqual(self.found("policy-missing"), set(QUEUES))
