@@ -8,6 +8,8 @@
 
 enum {
 	TICK_MS = 250,
+	TURNS = 4,         /* silent channels of one host that are tested in the time of patience_ms() */
+	DOUBT_MS = 1000,   /* a probe without an answer for this long has all channels of its host tested */
 	ANSWER_MS = 15000, /* for the probe; a healthy node may first have to elect a leader with the others */
 	CATCH_UP_MS = 5000 /* for the probe, once a network that had stalled carries data again */
 };
@@ -39,6 +41,28 @@ static void note_deliveries(relmq__channel *c)
 static bool is_silent(const relmq__channel *c)
 {
 	return relmq__now_ms() - c->node.heard_ms >= patience_ms();
+}
+
+/* The cluster commits each probe, and each partition has a connection. So the silent channels of one host take turns,
+ * the longest silent first. They cannot share one answer, because behind a load balancer their nodes may differ. */
+static bool has_turn(const relmq__channel *c)
+{
+	const relmq__receiver *r = c->receiver;
+	int64_t now_ms = relmq__now_ms();
+	unsigned ahead = 0;
+
+	for (size_t i = 0; i < r->channel_count; i++) {
+		const relmq__channel *other = r->channels[i];
+		if (other->conn.state == NULL || other->conn.hosts.at != c->conn.hosts.at)
+			continue;
+		if (other->node.probed_ms != 0 && now_ms - other->node.probed_ms >= DOUBT_MS)
+			return true;
+
+		bool had_turn = other->node.tested_ms != 0 && now_ms - other->node.tested_ms < patience_ms();
+		if (had_turn || other->node.heard_ms < c->node.heard_ms)
+			ahead++;
+	}
+	return ahead < TURNS || relmq__channel_is_main(c);
 }
 
 static void send_probe(relmq__channel *c)
@@ -78,9 +102,9 @@ static void probe(relmq__channel *c)
 	if (ignores_probe(c)) {
 		(void) relmq__majority_fail(&c->conn, &err);
 		leave_node(c, &err);
-	} else if (c->node.probed_ms == 0 && is_silent(c)) {
+	} else if (c->node.probed_ms == 0 && is_silent(c) && has_turn(c)) {
 		LOG_DEBUG("receiver", "testing the node %s, because a channel is silent", c->conn.hosts.text);
-		c->node.heard_ms = relmq__now_ms();
+		c->node.heard_ms = c->node.tested_ms = relmq__now_ms();
 		c->node.needs_comparison = true;
 		send_probe(c);
 	}

@@ -106,6 +106,7 @@ typedef struct relmq__channel {
 		int64_t heard_ms;    /* the last sign of life, or the last test */
 		int64_t probed_ms;   /* when the probe was sent that has no answer yet; 0: none */
 		int64_t reached_ms;  /* when data first came after that probe; 0: none has */
+		int64_t tested_ms;   /* when the channel last had its turn to be tested; 0: never */
 		int64_t compared_ms;
 		bool needs_comparison;
 	} node;

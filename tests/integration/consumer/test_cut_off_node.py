@@ -10,6 +10,7 @@ import sys
 import tempfile
 import threading
 import time
+from datetime import datetime
 from pathlib import Path
 
 from tests.rig import ENV, SOON_S, SOURCE, Case, manage, run
@@ -74,6 +75,22 @@ class Balancer(socketserver.ThreadingTCPServer):
         with contextlib.suppress(OSError):
             while data := (source := select.select(peers, [], [])[0][0]).recv(65536):
                 peers[source].sendall(data)
+
+
+class Turns(Case):
+    def test_idle_partitions_take_turns(self):
+        """In the time for which a channel may be silent, four partitions and the main channel are tested."""
+        queue = {"queue": "shared", "partitions": 12, "handler": {"kind": "sql", "statements": ["DO 1"]}}
+        self.configure(log={"level": "debug"}, consumer={"queues": [queue]})
+        self.call("relmq", "setup")
+        consumer = self.start("relmq-consumer", fail="majority.ms=1000")
+
+        def times():
+            return [datetime.fromisoformat(at) for at in re.findall(r"(?m)^(\S+) .*testing the node", consumer.log())]
+
+        self.until(lambda: len(times()) >= 20)
+        tested = times()
+        self.assertGreater(min(later - at for at, later in zip(tested, tested[5:])).total_seconds(), 0.9)
 
 
 class Cluster(Case):
@@ -214,6 +231,14 @@ class Cluster(Case):
         self.start_on_victim()
         self.cut_off()
         self.all_move()
+
+    def test_many_partitions_do_not_wait_for_their_turns(self):
+        self.config["consumer"]["queues"][1]["partitions"] = 32
+        self.set_up(leader=self.victim)
+        self.start_on_victim()
+        self.until(lambda: self.victim.connections().count("relmq-consumer partition"), 32)
+        self.cut_off()
+        self.within_a_minute("connections", lambda: LASTING & set(self.victim.connections()), set())
 
     def test_only_the_failure_publisher_is_on_that_node(self):
         self.set_up(leader=self.others[0])
