@@ -55,7 +55,9 @@ def turns(relays, rounds, steps):
         playing = [relay for relay in relays if done < (rounds or relay.rounds)]
         first = done % len(playing)
         due = [name for name in steps if rounds or not done or not STEPS[name].far]
-        yield from ((relay, due) for relay in playing[first:] + playing[:first] if due)
+        for relay in playing[first:] + playing[:first]:
+            if own := [name for name in due if STEPS[name].one_key or not relay.only_one_key]:
+                yield relay, own
 
 
 def save(run):

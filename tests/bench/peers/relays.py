@@ -24,6 +24,7 @@ class Relay:
     rounds = 1  # unless --rounds is given
     warm_ups = 0  # the backlogs that each new process gets, so that a JVM has compiled its code
     tables = 1
+    only_one_key = False  # it takes only the steps with one key
 
     def prepare(self):
         """Every turn has relmq's tables, because the consumer needs them."""
@@ -38,6 +39,9 @@ class Relay:
     def writers_delete(self, rows):
         """Their statement for a commit of this many rows, if the relay deletes nothing."""
         return ""
+
+    def delete_backlog(self) -> None:
+        """Runs while the relay sends the backlog, if the relay deletes nothing."""
 
     def rows_wait(self):
         names = (self.into.split()[0].replace("$table", str(table)) for table in range(self.tables))
@@ -56,6 +60,13 @@ class Relmq(Relay):
     def prepare(self) -> None:
         """As `relmq setup` creates a new outbox."""
         run(BUILD / "relmq", "migrate", "--to", "7", "--indexes", "needed")
+
+
+class RelmqPipelined(Relmq):
+    title, only_one_key, sizes = "relmq, pipelined", True, Sizes(50_000, 50_000, 30_000, 30_000)
+
+    def settings(self, one_key: bool) -> dict[str, dict[str, str]]:
+        return {"publisher": {"ordering": "pipelined"}}
 
 
 class RelmqTuned(Relmq):
@@ -85,8 +96,10 @@ class Debezium(Relay):
     into, row = "outbox", f"'$id', '{EXCHANGE}', 'key-$key', '$payload'"
 
     def prepare(self):
+        """The comment makes deletes cheaper, as in relmq's outbox."""
         sql("CREATE TABLE outbox (id CHAR(36) CHARACTER SET ascii COLLATE ascii_bin PRIMARY KEY,"
-            " aggregatetype VARCHAR(255) NOT NULL, aggregateid VARCHAR(255) NOT NULL, payload TEXT)")
+            " aggregatetype VARCHAR(255) NOT NULL, aggregateid VARCHAR(255) NOT NULL, payload TEXT)"
+            " COMMENT='MERGE_THRESHOLD=1'")
 
     def writers_delete(self, rows):
         """The cheapest form that we found. With IN (...), the writers lock each other's rows and deadlock."""
@@ -94,6 +107,10 @@ class Debezium(Relay):
             return "DELETE FROM outbox WHERE id = $ids"
         return ("DELETE outbox FROM JSON_TABLE('[$ids]', '$[*]' COLUMNS (id CHAR(36) COLLATE ascii_bin PATH '$')) sent"
                 " STRAIGHT_JOIN outbox FORCE INDEX (PRIMARY) ON outbox.id = sent.id")
+
+    def delete_backlog(self) -> None:
+        """The log has the rows, so one statement may delete them all before any is confirmed."""
+        sql("DELETE FROM outbox", "COMMIT")
 
     def drop_sent_rows(self):
         sql("TRUNCATE outbox")
@@ -133,6 +150,7 @@ class Namastack(Relay):
 
 RELAYS = {
     "relmq": Relmq(),
+    "pipelined": RelmqPipelined(),
     "tuned": RelmqTuned(),
     "debezium": Debezium(),
     "watermill": Watermill("watermill", 1, Sizes(2000, 1000, 400, 400)),

@@ -10,7 +10,7 @@ from pathlib import Path
 from statistics import median
 from xml.sax.saxutils import escape
 
-TUNED, DEBEZIUM = "relmq, tuned", "Debezium engine"
+PIPELINED, TUNED, DEBEZIUM = "relmq, pipelined", "relmq, tuned", "Debezium engine"
 
 
 def number(value):
@@ -44,10 +44,14 @@ ROWS = [
     ("slowest and fastest round", "backlog", "per_s", spread),
     ("CPU a message, relay and servers, us", "backlog", "total_us", middle),
     ("one key: messages a second", "one_key", "per_s", middle),
+    ("**Backlog, sent and deleted:** messages a second", "deleted", "per_s", middle),
+    ("slowest and fastest round", "deleted", "per_s", spread),
+    ("CPU a message, relay and servers, us", "deleted", "total_us", middle),
     ("**At 500/s:** median latency, ms", "steady", "median_ms", middle),
     ("p99, ms", "steady", "p99_ms", middle),
     ("CPU a message, relay and servers, us", "steady", "total_us", middle),
     ("**Servers 2 ms away:** backlog, messages a second", "far_backlog", "per_s", middle),
+    ("sent and deleted: messages a second", "far_deleted", "per_s", middle),
     ("one key: messages a second", "far_one_key", "per_s", middle),
     ("at 500/s: median latency, ms", "far_steady", "median_ms", middle),
     ("**Peak resident memory,** MiB", None, "peak_mib", middle),
@@ -67,14 +71,16 @@ PANELS = [
     ("Median latency at 500/s, ms", "steady", "median_ms"),
     ("Backlog, servers 2 ms away: messages a second", "far_backlog", "per_s"),
     ("Median latency at 500/s, servers 2 ms away, ms", "far_steady", "median_ms"),
+    ("Backlog, sent and deleted: messages a second", "deleted", "per_s"),
+    ("The same: CPU a message, relay and servers, us", "deleted", "total_us"),
     ("Backlog of one key: messages a second", "one_key", "per_s"),
     ("Peak resident memory, MiB", None, "peak_mib"),
 ]
-# Figures for which a relay does less than the others: the relay, the steps, the note.
+# Figures for which a relay does less than the others: the relays, the steps, the note.
 CAVEATS = [
-    (DEBEZIUM, ("backlog", "one_key", "far_backlog", "far_one_key"),
+    ((DEBEZIUM,), ("backlog", "one_key", "far_backlog", "far_one_key"),
      "The sent rows stay in the table. Every other relay deletes them in this time."),
-    (TUNED, ("one_key", "far_one_key"),
+    ((PIPELINED, TUNED), ("one_key", "far_one_key"),
      "With ordering: pipelined, which keeps a key's order only while the broker refuses no message."),
 ]
 PANEL_WIDTH, LABEL_WIDTH, BAR_WIDTH, LINE = 450, 140, 200, 20
@@ -89,7 +95,7 @@ def values(turns, step, name):
 
 def remarks(title, turns, step):
     if values(turns, step, "per_s"):
-        yield from (note for relay, steps, note in CAVEATS if relay == title and step in steps)
+        yield from (note for relays, steps, note in CAVEATS if title in relays and step in steps)
     for count, figures in enumerate((turn.get(step, {}) for turn in turns), 1):
         if "failed" in figures:
             yield f"{title}, round {count}, step {step} is left out ({figures['failed']})."

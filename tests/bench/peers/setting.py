@@ -104,8 +104,11 @@ class Setting(ExitStack):
     def depth(self):
         return self.broker.depth(QUEUE)
 
-    def await_clearing(self):
+    def await_empty(self) -> None:
         self.process.must_reach("sent rows are still in the table", lambda: not self.relay.rows_wait())
+
+    def await_clearing(self):
+        self.await_empty()
         await_purge()
 
     def judge(self, numbers, arrived, keys=KEYS):

@@ -20,11 +20,13 @@ STEPS = {
     "one_key": Step(lambda turn: turn.backlog(turn.sizes.one_key, keys=1), one_key=True),
     "hundreds": Step(lambda turn: turn.sustained(100)),
     "backlog": Step(lambda turn: turn.backlog(turn.sizes.backlog)),
+    "deleted": Step(lambda turn: turn.deleted_backlog(turn.sizes.backlog)),
     "singles": Step(lambda turn: turn.sustained(1)),
     "steady": Step(lambda turn: turn.steady(STEADY_S)),
     "kill": Step(lambda turn: turn.kill()),
     "far_one_key": Step(lambda turn: turn.backlog(turn.sizes.far_one_key, keys=1), far=True, one_key=True),
     "far_backlog": Step(lambda turn: turn.backlog(turn.sizes.far_backlog), far=True),
+    "far_deleted": Step(lambda turn: turn.deleted_backlog(turn.sizes.far_backlog), far=True),
     "far_steady": Step(lambda turn: turn.steady(FAR_STEADY_S), far=True),
 }
 
@@ -91,9 +93,12 @@ class Turn(Setting):
         with self.broker.queue(QUEUE):
             return {**figures, **step.measure(self), "peak_mib": self.process.peak_mib()}
 
-    def drain(self, writer, start, meter):
-        """The clock stops when the queue has all rows. The database's meter runs on until they are purged."""
+    def drain(self, writer, start, meter, until_empty=False):
+        """The clock stops when the queue has all rows, and with `until_empty` the table none. The database's meter runs
+        on until they are purged."""
         complete = self.process.works_until(self.depth, writer.count)
+        if complete and until_empty:
+            self.await_empty()
         seconds, cpu = time.time() - start, meter(writer.count)
         if complete:
             self.await_clearing()
@@ -113,6 +118,14 @@ class Turn(Setting):
         with Writer(self.relay, self.take(size), keys=keys) as writer:
             writer.await_end()
             return self.checked(writer, *self.drain(writer, time.time(), cpu_meter(self.process)), keys)
+
+    def deleted_backlog(self, size: int) -> dict[str, float]:
+        """A backlog whose rows must also leave the table, whoever deletes them."""
+        with Writer(self.relay, self.take(size)) as writer:
+            writer.await_end()
+            start, meter = time.time(), cpu_meter(self.process)
+            self.relay.delete_backlog()
+            return self.checked(writer, *self.drain(writer, start, meter, until_empty=True))
 
     def sustained(self, rows):
         """The writers go as fast as they can, but wait when the relay is too far behind."""
