@@ -433,19 +433,29 @@ bool relmq__channel_is_drained(relmq__channel *c)
 
 /* --- acks ------------------------------------------------------------------------------------ */
 
+/* Single acks come in bursts, when calls end out of order. A cork puts a burst into one packet. */
 relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *err)
 {
 	uint64_t tag;
-	bool multiple;
+	bool multiple, is_corked = false;
+	int rc = AMQP_STATUS_OK;
 
-	while (relmq__acks_next(&c->acks, relmq__now_ms(), all, &tag, &multiple)) {
+	while (rc == AMQP_STATUS_OK && relmq__acks_next(&c->acks, relmq__now_ms(), all, &tag, &multiple)) {
+		if (!multiple && !is_corked) {
+			relmq__conn_cork(&c->conn, true);
+			is_corked = true;
+		}
+
 		RELMQ_FAIL_POINT("consumer.before_ack");
 		relmq__conn_begin(&c->conn);
-		int rc = amqp_basic_ack(c->conn.state, RELMQ__CHANNEL, tag, multiple);
+		rc = amqp_basic_ack(c->conn.state, RELMQ__CHANNEL, tag, multiple);
 		relmq__conn_end(&c->conn);
-		if (rc != AMQP_STATUS_OK)
-			return relmq__conn_fail_status(&c->conn, rc, "basic.ack", err);
 	}
+
+	if (rc != AMQP_STATUS_OK)
+		return relmq__conn_fail_status(&c->conn, rc, "basic.ack", err);
+	if (is_corked)
+		relmq__conn_cork(&c->conn, false);
 	return RELMQ_OK;
 }
 

@@ -136,7 +136,7 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 		return false;
 
 	relmq__external_retry_locked(&w->external);
-	if (relmq__external_unsettled(&w->external)) {
+	if (relmq__external_must_settle(&w->external)) {
 		bool is_settled = relmq__worker_settle_external(w);
 		if (!is_settled || !w->self->is_caller)
 			return true;
@@ -164,7 +164,7 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 	for (unsigned i = 0; w->self->is_caller && i < w->env->queue_count; i++)
 		if (has_calls_for(w, i))
 			report_calls(w, i);
-	return picked || relmq__external_unsettled(&w->external);
+	return picked || relmq__external_must_settle(&w->external);
 }
 
 /* --- the thread ---------------------------------------------------------------------------- */

@@ -52,6 +52,12 @@ class Init(FirstFile):
             self.init("--force", self.url())
             self.assertEqual(self.made["consumer"]["queues"][0].get("time_zone"), key)
 
+    @quick
+    def test_only_a_service_gets_a_concurrency(self):
+        for handler, calls in (("--url", f"http://127.0.0.1:{self.dead_port}/"), 100), (("--sql", "DO 1"), None):
+            self.init("--force", "--offline", self.url(), "--queue", "q", *handler)
+            self.assertEqual(self.made["consumer"]["queues"][0].get("concurrency"), calls)
+
     def indexes(self):
         return set(self.sql("SELECT index_name FROM information_schema.statistics WHERE table_schema = DATABASE()"
                             " AND table_name = 'message_outbox'").splitlines()) - {"PRIMARY"}

@@ -27,6 +27,34 @@ class Http(Calls):
         self.assertEqual((self.service.most, len(self.service.calls)), (500, len(messages)))
         self.assertLessEqual(self.database_gate.most, 8)
 
+    def fill_the_window(self, fail=""):
+        self.put(messages := ids(range(200)))
+        self.use(100)
+        self.sections["defaults"] = "0.7"
+        self.launch(fail)
+        self.until_open(100)
+        return messages
+
+    @gate
+    def test_the_answers_of_a_full_window_share_their_commits(self):
+        messages = self.fill_the_window(fail="calls.gather_us=600000000")
+        for msg_id in (answered := self.service.open_ids()[:32]):
+            self.assertEqual(self.marked(), [])
+            self.service.release(msg_id)
+        self.until_open(100)
+        self.assertEqual(self.marked(), answered)
+        times = "SELECT COUNT(DISTINCT processed_at) FROM message_inbox WHERE consumer = %s AND msg_id IN %s"
+        for batch in answered, self.service.ids()[100:]:
+            self.assertEqual(self.column(times, self.inbox, batch), [1])
+        self.finish(messages)
+
+    def test_a_single_answer_of_a_full_window_is_marked(self):
+        messages = self.fill_the_window()
+        self.service.release(messages[0])
+        self.until(self.marked, messages[:1])
+        self.until_open(100)
+        self.finish(messages)
+
     def test_the_next_call_of_a_key_waits_for_the_commit(self):
         first, second = messages = ids([0], range(2))
         self.put(messages)
