@@ -1,6 +1,7 @@
 /* program/daemon.c - starts the log, service and reload threads; the last error becomes the last status line. */
 #include "program/daemon.h"
 
+#include <malloc.h>
 #include <signal.h>
 #include <string.h>
 
@@ -65,9 +66,21 @@ static int start_threads(bool has_probes)
 	return error;
 }
 
+/* By default, glibc raises the size from which it maps a block whenever a mapped block is freed. The buffers of the
+ * broker's connections and the arrays of an inspection then come from the heap, where they stay in memory, used or not.
+ * A library must leave this choice to its application, so only the daemons make it. */
+static void fix_malloc_threshold(void)
+{
+#ifdef M_MMAP_THRESHOLD
+	enum { MAPPED_FROM_BYTES = 128 << 10 };
+	(void) mallopt(M_MMAP_THRESHOLD, MAPPED_FROM_BYTES);
+#endif
+}
+
 void relmq__daemon_prepare(const relmq__program *p)
 {
 	program = p;
+	fix_malloc_threshold();
 	relmq__reload_block_signal();
 	relmq__service_prepare(p->name);
 	log_thread_error = relmq__log_output_start(tell_of_dropped_lines);
