@@ -1,13 +1,13 @@
 # Benchmarks: programs over the library's own objects, run by run.sh on servers of their own.
 add_library(relmq_bench OBJECT
     rig/bare.c rig/baseline.c rig/basics.c rig/bench.c rig/collector.c rig/cost.c rig/delay.c rig/effects.c
-    rig/listener.c rig/loopback.c rig/outbox.c rig/programs.c rig/service.c rig/tap.c rig/turns.c)
+    rig/listener.c rig/loopback.c rig/outbox.c rig/programs.c rig/service.c rig/tap.c rig/turns.c rig/yardstick.c)
 target_include_directories(relmq_bench PUBLIC
     ${PROJECT_SOURCE_DIR}/include ${PROJECT_SOURCE_DIR}/common ${PROJECT_SOURCE_DIR})
 target_compile_definitions(relmq_bench PUBLIC _GNU_SOURCE RELMQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 target_link_libraries(relmq_bench PUBLIC relmq_flags ${relmq_links})
 foreach(name relay consumer single held dlx latency idle backlog crowd migrate saga service spring inbox partitions
-    once_per)
+    once_per claiming)
   add_executable(bench-${name} ${name}.c $<TARGET_OBJECTS:relmq_objects>)
   target_link_libraries(bench-${name} PRIVATE relmq_bench)
 endforeach()

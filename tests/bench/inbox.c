@@ -236,6 +236,8 @@ static void compare(bench *b, job *j, const bench_plan *plan)
 
 static int purge(bench *b, job *j, int64_t pool_mib)
 {
+	static const char newest[] =
+	    "SELECT MAX(msg_id) IS NOT NULL FROM message_inbox WHERE consumer = '" BENCH_QUEUE "'";
 	bench_span span;
 	double mib = fill(b, j, '7');
 	shrink_pool(b, pool_mib);
@@ -243,9 +245,15 @@ static int purge(bench *b, job *j, int64_t pool_mib)
 	bench_fresh_queue(b, true);
 	bench_begin(b, &span, 0);
 	pid_t pid = bench_start(b, "relmq-consumer");
-	bench_pause_ms(TURN_S * 1000);
+	for (int waited = 0; waited < TURN_S * 1000 && bench_number(b, newest) != 0; waited += LOOK_MS)
+		bench_pause_ms(LOOK_MS);
 	bench_measure(b, &span, pid);
 	bench_stop(pid, "relmq-consumer");
+
+	int64_t stopped_us = bench_cpu_us(b->database);
+	bench_wait_quiet(b); /* InnoDB removes the deleted rows later */
+	span.cpu_us[1] += bench_cpu_us(b->database) - stopped_us;
+
 	double gone = (double) (j->rows - bench_count_done(b));
 	if (gone == 0)
 		bench_fail("relmq-consumer", "has purged nothing");

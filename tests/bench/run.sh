@@ -28,7 +28,7 @@ usage: run.sh NAME [ARGS]
     --exec                    also with examples/exec
     --baseline                also the one-transaction-a-message design
     --large                   instead: its memory while 300000 messages of 20 KB wait
-  single [OPTIONS] [MESSAGES]  one message a transaction, beside a bare client (20000)
+  single [OPTIONS] [MESSAGES]  one message a transaction, beside a bare client (9000)
     --workers N               of relmq-consumer, and the sessions of the others
     --spring                  also a Spring AMQP listener with an inbox
   service [OPTIONS] [MESSAGES]  relmq-consumer with an http service that takes 100 ms (50000)
@@ -40,6 +40,9 @@ usage: run.sh NAME [ARGS]
   spring [MESSAGES]           the same beside a Spring AMQP listener, with a kill -9, in about two minutes (64000)
     --concurrency N           calls at once, of each (500)
     --rounds N                turns of each (1)
+  claiming [OPTIONS] [MESSAGES]  relmq-consumer with an http service in Go that claims, updates and inserts (6000)
+    --concurrency N           of the queue (as relmq init chooses it; 0 leaves the key out)
+    --spring                  also a Spring AMQP listener with an inbox
   inbox [OPTIONS] [MESSAGES]  relmq-consumer with an inbox of four times the buffer pool, beside an empty one (20000)
     --pool MIB                the buffer pool, from 8 to 128 (32)
     --purge                   instead: how fast an idle consumer deletes expired ids
@@ -79,9 +82,9 @@ usage: run.sh NAME [ARGS]
   saga [SAGAS]                sagas of three steps beside the same messages without a coordinator (3000)
   reconcile [KEYS]            relmq reconcile beside sort and comm on the same files (10000000)
     --select                  also with two tables as sides
-  peers [NAME...]             relmq-publisher beside other outbox relays, in about 13 minutes
-                              (relmq tuned debezium watermill watermill16 namastack)
-    --rounds N                turns of each relay (relmq, tuned and debezium: 3; the others, and far servers: 1)
+  peers [NAME...]             relmq-publisher beside other outbox relays, in about 15 minutes
+                              (relmq pipelined tuned debezium watermill watermill16 namastack)
+    --rounds N                turns of each relay (relmq's three and debezium: 3; the others, and far servers: 1)
     --steps A,B               only these steps of a turn; `peers --help` lists them
     --scale X                 of rows and seconds (1)
     --append                  add the turns to those of the run before
@@ -97,14 +100,14 @@ usage: run.sh NAME [ARGS]
   audit [PART...]             what kept rows and the audit cost (cost purge memory)
     --messages N, --queues N, --rounds N, --rows N   other sizes than 100000, 1, 3 and ten million
 
-For relay, consumer, single, service, inbox, held, latency, saga and crowd:
+For relay, consumer, single, service, claiming, inbox, held, latency, saga and crowd:
   --against FOLDER            also the programs of another build, in turns with this build's
-  --rounds N                  turns of each program (2; service and latency: 1)
+  --rounds N                  turns of each program (2; service and latency: 1; claiming: 4)
   --delay MS                  also with both servers this far away, there and back; not for inbox
 
 Environment:
   RELMQ_BUILD_DIR   folder with the programs (default build/release)
-  RELMQ_DEFAULTS    the key "defaults" of all programs (0.6); with --against, give one that both builds know
+  RELMQ_DEFAULTS    the key "defaults" of all programs (0.7); with --against, give one that both builds know
   RELMQ_STACK_DIR   folder for the servers, wiped before and after (default .stack/bench);
                     while another benchmark uses it, the same name with .2, .3 and so on
 USAGE
@@ -149,7 +152,7 @@ main() {
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
 	single | partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit | until-idle) ;;
-	once_per | on_park) ;;
+	once_per | on_park | claiming) ;;
 	-h | --help | help)
 		usage
 		return 0
@@ -161,7 +164,7 @@ main() {
 	esac
 	shift
 	RELMQ_BUILD_DIR=$(cd -- "${RELMQ_BUILD_DIR:-$root/build/release}" && pwd)
-	export RELMQ_BUILD_DIR RELMQ_DEFAULTS=${RELMQ_DEFAULTS:-0.6}
+	export RELMQ_BUILD_DIR RELMQ_DEFAULTS=${RELMQ_DEFAULTS:-0.7}
 	program=$RELMQ_BUILD_DIR/tests/bench/bench-$name
 	if [[ $name == peers ]]; then
 		program=$root/tests/bench/peers/peers.py

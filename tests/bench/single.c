@@ -1,72 +1,32 @@
-/* single.c - measures relmq-consumer with "defaults": "0.6" and a handler of an UPDATE and an INSERT, so that each
- * message has a transaction of its own. The yardsticks have as many sessions as relmq has workers:
+/* single.c - measures relmq-consumer with a handler of an UPDATE and an INSERT, so that each message has a transaction
+ * of its own. The yardsticks have as many sessions as relmq has workers:
  * - a bare client without a broker, which sends the claim and the two statements one by one;
  * - the same client with everything but the COMMIT in one round trip;
- * - with --spring, a Spring AMQP listener with an inbox.
+ * - with --spring, a Spring AMQP listener with an inbox, which also takes the far turns.
  *
- * Each program warms up, and is then measured for three seconds or until it nears the last message. */
+ * A turn of relmq or Spring handles all its messages, and is measured from a fifth of them to nine tenths. A bare
+ * client warms up, and is then measured for two seconds. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
 #include "rig/effects.h"
-#include "rig/listener.h"
-#include "rig/turns.h"
+#include "rig/yardstick.h"
 
-enum {
-	COUNT_DEFAULT = 20000,
-	COUNT_MAX = 10000000,
-	LOOK_MS = 100,
-	WARM_S = 1,
-	TURN_S = 3,
-	SPRING_WARM_MESSAGES = 50000,
-	LOCK_WAIT_S = 10
-};
-
-#define LAST_EFFECT "SELECT MAX(id) FROM bench_effect"
-
-/* Call when the program is warm. No transaction rolls back, so the last id counts the effects. */
-static void measure(bench *b, pid_t pid, const char *what, int64_t count, bench_tally *sum)
-{
-	bench_span span;
-	int64_t from = bench_number(b, LAST_EFFECT);
-	bench_begin(b, &span, pid);
-	int64_t to = from;
-	for (int looks = 0; looks < TURN_S * 1000 / LOOK_MS && to < count - count / 10; looks++) {
-		bench_pause_ms(LOOK_MS);
-		to = bench_number(b, LAST_EFFECT);
-	}
-	bench_end(b, &span, pid, what, to - from);
-	bench_add(sum, &span);
-}
+enum { COUNT_DEFAULT = 9000, COUNT_MIN = 2000, COUNT_MAX = 10000000, WARM_S = 1, TURN_S = 2, LOCK_WAIT_S = 10 };
 
 static void run_relmq(bench *b, bench_series *s, bench_side side)
 {
-	int64_t count = *(const int64_t *) s->arg;
+	int64_t count = bench_turn_size(b, *(const int64_t *) s->arg);
 	bench_fresh_totals(b);
 	bench_refill(b, count, BENCH_BODY, NULL);
-	pid_t pid = bench_start(b, "relmq-consumer");
-	(void) bench_await_effects(b, pid, 0, 1, 0);
-	(void) bench_await_effects(b, pid, 0, count / 4, WARM_S);
-	measure(b, pid, s->name, count, &s->sides[side]);
-	bench_stop(pid, "relmq-consumer");
-	bench_check_effects(b, 1);
-	bench_check_totals(b);
-}
 
-/* A pool without autocommit spares each transaction two round trips. The prefetch is Spring's default. */
-static void run_spring(bench *b, int64_t count, bench_tally *sum)
-{
-	bench_fresh_totals(b);
-	bench_empty_tables(b);
-	bench_sql(b, "TRUNCATE TABLE bench_inbox");
-	bench_fresh_queue(b, false);
-	bench_publish(b, SPRING_WARM_MESSAGES + count, BENCH_BODY);
-	pid_t pid = bench_listener_start(b, "TransactionListener", b->settings.consumer.workers,
-	    "--spring.datasource.hikari.auto-commit=false", "--spring.rabbitmq.listener.simple.prefetch=250");
-	(void) bench_await_effects(b, pid, 0, SPRING_WARM_MESSAGES, 0);
-	measure(b, pid, "Spring with an inbox", SPRING_WARM_MESSAGES + count, sum);
-	bench_kill(pid);
+	pid_t pid = bench_start(b, "relmq-consumer");
+	bench_measure_effects(b, pid, "relmq-consumer", s->name, count, &s->sides[side]);
+	bench_finish_effects(b, pid, "relmq-consumer", count);
+	bench_stop(pid, "relmq-consumer");
+
+	bench_check_effects(b, count);
 	bench_check_totals(b);
 }
 
@@ -156,37 +116,47 @@ static void run_bare(bench *b, bool joins, bench_tally *sum)
 	bench_check_totals(b);
 }
 
+static void print_bare(const char *name, const char *ratio, const bench_tally *bare, const bench_series *relmq)
+{
+	bench_print_rate(name, bare);
+	bench_print("", ratio, 3, bench_median_ratio(&relmq->sides[BENCH_OWN], bare));
+}
+
 int main(int argc, char **argv)
 {
 	bench b;
-	bench_tally bare = { 0 }, joined = { 0 }, spring = { 0 };
+	bench_tally bare = { 0 }, joined = { 0 };
+	bench_yardstick spring = { 0 };
+
 	bench_plan plan = bench_read_plan(&argc, argv, BENCH_ROUNDS);
 	bool with_spring = bench_flag(&argc, argv, "--spring");
 	int64_t workers = bench_option(&argc, argv, "--workers", 0, BENCH_WORKERS_MAX);
 	int64_t count = bench_operand(argc, argv, 1, COUNT_DEFAULT, COUNT_MAX);
-	bench_series relmq = { .name = "consumer", .turn = run_relmq, .arg = &count };
+	if (count < COUNT_MIN)
+		bench_die("MESSAGES must be at least %d", COUNT_MIN);
+
 	bench_open(&b);
 	b.handler = BENCH_TOTALS_HANDLER;
 	if (workers > 0)
 		b.settings.consumer.workers = workers;
 	if (with_spring)
-		bench_listener_install(&b);
+		bench_yardstick_start(&b, &spring, &plan, b.settings.consumer.workers);
+
+	bench_series relmq = { .name = "consumer", .turn = run_relmq, .arg = &count };
 	for (int round = 0; round < plan.rounds; round++) {
-		if (plan.delay_ms == 0) {
-			run_bare(&b, true, &joined);
-			run_bare(&b, false, &bare);
-		}
+		run_bare(&b, true, &joined);
+		run_bare(&b, false, &bare);
 		bench_round(&b, &plan, &relmq);
-		if (with_spring)
-			run_spring(&b, count, &spring);
+		bench_yardstick_round(&b, &spring, count);
 	}
-	bench_close(&b);
+
 	bench_print_series(&relmq, "");
-	bench_print_yardstick("bare_per_s", &bare, "ratio", &relmq.sides[BENCH_OWN]);
-	bench_print_yardstick("joined_per_s", &joined, "joined_ratio", &relmq.sides[BENCH_OWN]);
-	bench_print_yardstick("spring_per_s", &spring, "spring_ratio", &relmq.sides[BENCH_OWN]);
+	print_bare("bare_per_s", "ratio", &bare, &relmq);
+	print_bare("joined_per_s", "joined_ratio", &joined, &relmq);
+	bench_yardstick_end(&spring, &relmq);
 	for (bench_side side = BENCH_OWN; side <= BENCH_OTHER && relmq.sides[side].turns > 0; side++)
 		bench_print(BENCH_PREFIXES[side], "rss_kib", 0, (double) relmq.sides[side].peak_kib);
 	bench_print_end();
+	bench_close(&b);
 	return 0;
 }

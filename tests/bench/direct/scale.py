@@ -9,13 +9,14 @@ import argparse
 import json
 import signal
 import statistics
+import subprocess
 import sys
 import time
 
 import parts
 from direct import rounded, say
 from messages import Failure
-from servers import BUILD, PATIENCE_S, Process, cpu_seconds, sql
+from servers import BUILD, PATIENCE_S, STACK, STACK_SCRIPT, Process, cpu_seconds, sql
 from systems import NUMBERS, SYSTEMS, Relmq, queue
 
 FLOW_S = 5
@@ -104,6 +105,8 @@ def main() -> None:
     names = ["fast", *(f"queue{n:03}" for n in range(1, options.queues))]
     queues = [queue(name=name) | {"on_retry": "hold_key"} for name in names]
     queues[0]["partitions"] = options.partitions
+    if options.broker == "rabbitmq":  # its start is no part of setup_s
+        subprocess.run([STACK_SCRIPT, "up", STACK], stdout=sys.stderr, check=True)
     start = time.monotonic()
     try:
         with SYSTEMS[options.broker](*queues) as system:

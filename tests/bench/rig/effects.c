@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 
-enum { LOOK_MS = 5, COUNT_AGAIN_MS = 50, STANDSTILL_MS = 60000 };
+enum { LOOK_MS = 5, MEASURING_LOOK_MS = 20, COUNT_AGAIN_MS = 50, STANDSTILL_MS = 60000 };
 
 #define COUNT_EFFECTS "SELECT COUNT(*) FROM bench_effect"
 
@@ -77,6 +77,44 @@ void bench_handle(bench *b, const char *what, int64_t count, int64_t seconds, be
 	bench_stop(pid, "relmq-consumer");
 	bench_check_effects(b, done);
 	bench_add(sum, &span);
+}
+
+/* Returns the number of effects when there are at least `count`. No transaction rolls back, so the last id counts
+ * them. */
+static int64_t await_last_id(bench *b, pid_t pid, const char *name, int64_t count)
+{
+	int64_t effects = 0;
+	int64_t moved_ms = relmq__now_ms();
+
+	while (effects < count) {
+		bench_pause_ms(MEASURING_LOOK_MS);
+		bench_check_alive(pid, name);
+
+		int64_t before = effects;
+		effects = bench_number(b, "SELECT MAX(id) FROM bench_effect");
+		if (effects > before)
+			moved_ms = relmq__now_ms();
+		if (relmq__now_ms() - moved_ms > STANDSTILL_MS)
+			bench_fail(name, "has had no new effect for a minute");
+	}
+	return effects;
+}
+
+void bench_measure_effects(bench *b, pid_t pid, const char *name, const char *what, int64_t count, bench_tally *sum)
+{
+	bench_span span;
+	int64_t from = await_last_id(b, pid, name, count / 5);
+	bench_begin(b, &span, pid);
+
+	int64_t to = await_last_id(b, pid, name, count - count / 10);
+	bench_end(b, &span, pid, what, to - from);
+	bench_add(sum, &span);
+}
+
+void bench_finish_effects(bench *b, pid_t pid, const char *name, int64_t count)
+{
+	(void) await_last_id(b, pid, name, count);
+	(void) bench_await_effects(b, pid, 0, count, 0);
 }
 
 void bench_fresh_totals(bench *b)

@@ -17,6 +17,11 @@ int64_t bench_await_effects(bench *b, pid_t consumer, pid_t relay, int64_t count
 void bench_check_effects(bench *b, int64_t count);
 /** Runs relmq-consumer from its start until bench_await_effects() returns, checks the effects, and adds to `sum`. */
 void bench_handle(bench *b, const char *what, int64_t count, int64_t seconds, bench_tally *sum);
+/** Measures a running program from a fifth of `count` effects to nine tenths, and adds that to `sum`. No transaction
+ *  of the program may roll back. `name` is that of its process, and `what` stands in the printed line. */
+void bench_measure_effects(bench *b, pid_t pid, const char *name, const char *what, int64_t count, bench_tally *sum);
+/** Waits until that program has had all `count` effects. */
+void bench_finish_effects(bench *b, pid_t pid, const char *name, int64_t count);
 
 /* A handler that counts a message in its key's row of bench_total, and then inserts the effect. */
 #define BENCH_TOTALS_UPDATE "UPDATE bench_total SET total = total + 1 WHERE name = "

@@ -2,10 +2,11 @@
 #include "turns.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "collector.h"
 
-enum { DELAY_MS_MAX = 1000 };
+enum { DELAY_MS_MAX = 1000, FAR_DIVISOR = 3 };
 
 const char *const BENCH_PREFIXES[BENCH_SIDES] = { "", "against_", "far_", "against_far_" };
 
@@ -50,6 +51,24 @@ void bench_round(bench *b, const bench_plan *plan, bench_series *s)
 	}
 	bench_collect(false);
 	change_side(b, plan, BENCH_OWN);
+}
+
+int64_t bench_turn_size(const bench *b, int64_t count)
+{
+	return b->far ? count / FAR_DIVISOR : count;
+}
+
+void bench_export_ports(const bench *b, bool far)
+{
+	const char *const names[BENCH_ROUTES] = { "RELMQ_MYSQL_PORT", "RELMQ_AMQP_PORT" };
+	const int64_t near_ports[BENCH_ROUTES] = { b->settings.mysql.port, b->settings.rabbitmq.port };
+	char text[24];
+
+	for (bench_route route = 0; route < BENCH_ROUTES; route++) {
+		int64_t port = far ? bench_delay_port(b->delay, route) : near_ports[route];
+		(void) snprintf(text, sizeof(text), "%lld", (long long) port);
+		(void) setenv(names[route], text, 1);
+	}
 }
 
 void bench_print(const char *prefix, const char *name, int decimals, double value)

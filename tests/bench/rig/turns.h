@@ -31,6 +31,11 @@ int64_t bench_rounds(int *argc, char **argv, int64_t otherwise);
 bench_plan bench_read_plan(int *argc, char **argv, int64_t rounds);
 /** One turn for each side of the plan. The order changes, because a turn inherits work from the turn before it. */
 void bench_round(bench *b, const bench_plan *plan, bench_series *s);
+/** The messages of a turn: `count` near to the servers, and fewer far from them, where each takes longer. */
+int64_t bench_turn_size(const bench *b, int64_t count);
+/** Leads the programs that start from now on, and that take the servers' ports from the environment, through the proxy
+ *  or past it. */
+void bench_export_ports(const bench *b, bool far);
 /** The median over the rounds of one rate relative to the other. */
 double bench_median_ratio(const bench_tally *t, const bench_tally *to);
 

@@ -18,7 +18,7 @@ public class TransactionListener {
         this.transaction = transaction;
     }
 
-    @RabbitListener(queues = "relmq.bench")
+    @RabbitListener(queues = "${RELMQ_BENCH_QUEUE:relmq.bench}")
     public void handle(Message message) {
         String id = message.getMessageProperties().getMessageId();
         String key = message.getMessageProperties().getHeader("x-relmq-key");
