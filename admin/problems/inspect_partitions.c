@@ -1,4 +1,4 @@
-/* admin/problems/inspect_partitions.c - finds each queue's partitions by its layout, and their holders by the reports. */
+/* admin/problems/inspect_partitions.c - finds each queue's partitions by its layout, and who holds them. */
 #include "admin/problems/parts.h"
 #include "base/error.h"
 

@@ -63,7 +63,8 @@ static bool has_sound_home(const relmq__seen_home *h)
 	return h->part.known && h->seen.state <= RELMQ__HOME_HERE && h->seen.other[0] == '\0' && h->strangers <= 0;
 }
 
-/* The counts of an empty ladder show that each of its queues had a leader. Without the management API, policies and bindings are never known. */
+/* The counts of an empty ladder show that each of its queues had a leader. Without the management API, policies and
+ * bindings are never known. */
 static bool was_in_order(const relmq__snapshot *before, const relmq__seen_queue *q)
 {
 	bool has_api = before->settings->rabbitmq.management_url[0] != '\0';

@@ -54,8 +54,8 @@ size_t relmq__multi_query_say(relmq__multi_query *multi, const char *sql);
 /** Like relmq__multi_query_add(), for a constant statement whose rows are wanted. */
 size_t relmq__multi_query_ask(relmq__multi_query *multi, const char *sql);
 /** Marks the last statement as one that does no harm if it runs after a failure of those before it, and then runs
- *  again. So it need not wait for their answers where multi-statements are off: see db/send_ahead.h. A run still ends at
- *  the first failure, and drops the later results. This statement and the one before must have one result each. */
+ *  again. So it need not wait for their answers where multi-statements are off: see db/send_ahead.h. A run still ends
+ *  at the first failure, and drops the later results. This statement and the one before must have one result each. */
 void relmq__multi_query_send_ahead(relmq__multi_query *multi);
 /** Appends START TRANSACTION. */
 void relmq__multi_query_add_begin(relmq__multi_query *multi);

@@ -25,7 +25,8 @@ class Turns(Case):
             self.assertEqual(self.found("policy-missing"), set())
 
     def found(self, problem):
-        return set(re.findall(f'(?m)^relmq_problem{{problem="{problem}",subject="(.*)"}} 1$', self.get("/metrics").text))
+        metrics = self.get("/metrics").text
+        return set(re.findall(f'(?m)^relmq_problem{{problem="{problem}",subject="(.*)"}} 1$', metrics))
 
     def set_overflow(self, value):
         for name in QUEUES:
@@ -34,8 +35,8 @@ class Turns(Case):
             manage("PUT", path, policy)
 
     def publish(self, queue):
-        manage("POST", f"exchanges/{self.name}/amq.default/publish",
-               {"routing_key": queue, "properties": {"message_id": queue}, "payload": "{}", "payload_encoding": "string"})
+        message = {"properties": {"message_id": queue}, "payload": "{}", "payload_encoding": "string"}
+        manage("POST", f"exchanges/{self.name}/amq.default/publish", message | {"routing_key": queue})
 
     def after(self, found, steps):
         """The queue whose turn comes so many inspections after that of the one that was found."""
