@@ -58,8 +58,9 @@ void relmq__add_value(relmq__buf *out, const json_t *value);
 struct relmq__management;
 
 /** Lowers c->version to that of the oldest node, as during a rolling upgrade, and sets c->nodes unless that is known.
- *  Changes nothing if the account lacks the tag monitoring, or the management API gives no answer. */
-void relmq__cluster_read_nodes(relmq__cluster *c, struct relmq__management *api);
+ *  Changes nothing if the account lacks the tag monitoring, or the management API gives no answer.
+ *  False: a request has failed. */
+bool relmq__cluster_read_nodes(relmq__cluster *c, struct relmq__management *api);
 /** If the number of nodes is not known, takes it from a listed quorum queue that has three or more members. */
 void relmq__cluster_count_members(relmq__cluster *c, const json_t *queue);
 

@@ -16,10 +16,12 @@ static void count_consumers(relmq__snapshot *s)
 	}
 }
 
-static void *run_broker_step(void *snapshot)
+static void *run_broker_step(void *arg)
 {
+	relmq__policy_job *policies = arg;
+
 	relmq__loop_begin("broker inspector");
-	relmq__inspect_broker(snapshot);
+	relmq__inspect_broker(policies->snapshot, policies);
 	relmq__loop_end();
 	return NULL;
 }
@@ -33,22 +35,24 @@ static bool inspect_servers(relmq__snapshot *s, relmq__counting counting, const 
 	}
 
 	pthread_t thread;
-	bool started = relmq__thread_start(&thread, "broker", run_broker_step, s) == 0;
+	relmq__policy_job policies = { .snapshot = s };
+	bool started = relmq__thread_start(&thread, "broker", run_broker_step, &policies) == 0;
 	relmq__inspect_database(s, counting);
 
 	relmq__loop_unwatched(true);
 	if (started)
 		(void) pthread_join(thread, NULL);
 	else
-		relmq__inspect_broker(s);
+		relmq__inspect_broker(s, &policies);
 	relmq__loop_unwatched(false);
 
 	count_consumers(s);
-	if (!relmq__inspect_partitions(s))
-		return false;
+	bool ok = relmq__inspect_partitions(s);
+	if (ok)
+		relmq__inspect_further(s, before, &policies);
 
-	relmq__inspect_further(s, before);
-	return true;
+	relmq__policies_end(&policies.facts);
+	return ok;
 }
 
 relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting, const relmq__snapshot *before)

@@ -132,13 +132,19 @@ static void keep_flaw(void *arg, relmq__flaw kind, const char *text)
 	    s->binding->exchange, s->binding->routing_key, text);
 }
 
-static void verify_exchange(search *f, const relmq__queue_binding *b, relmq__seen_bindings *out)
+static void verify_exchange(search *f, const relmq__queue_binding *b, relmq__seen_queue *q)
 {
-	verified_binding about = { f->s->settings, b, out };
+	verified_binding about = { f->s->settings, b, &q->bindings };
 	const relmq__verifier verifier = { f->s->settings, .found = keep_flaw, .arg = &about };
+	if (!b->configured || b->routing_key[0] == '\0' || relmq__without_broker(f->s))
+		return;
 
-	if (b->configured && b->routing_key[0] != '\0' && !relmq__without_broker(f->s))
-		relmq__verify_binding(&verifier, b->routing_key, type_of(f, b));
+	const char *type = type_of(f, b);
+	relmq__verify_binding(&verifier, b->routing_key, type);
+
+	bool needs_type = f->api.broker != NULL || relmq__key_is_pattern(b->routing_key);
+	if (needs_type && type[0] == '\0')
+		q->is_half_checked = true;
 }
 
 static void check_queue(search *f, relmq__seen_queue *q)
@@ -155,7 +161,7 @@ static void check_queue(search *f, relmq__seen_queue *q)
 		if (!is_wanted(b, q))
 			continue;
 		if (!is_missing(f, b, known, listed)) {
-			verify_exchange(f, b, &q->bindings);
+			verify_exchange(f, b, q);
 			continue;
 		}
 

@@ -4,13 +4,9 @@
  * slow. The time of the answer shows a slow leader. Only basic.get tells the first two apart, but a message that it
  * takes counts as delivered. So basic.get never goes to a work queue, where deliveries count towards parking, and goes
  * to a retry tier or parking queue only directly after a prompt count of 0. */
-#include <pthread.h>
-
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
-#include "base/loops.h"
-#include "base/thread.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/topology.h"
 
@@ -130,52 +126,12 @@ static void compare_arguments(visit *v, relmq__snapshot *s)
 			(void) snprintf(q->refused_declaration, sizeof(q->refused_declaration), "%s", err.text);
 		} else if (err.native == AMQP_ACCESS_REFUSED) {
 			relmq__declaring_pause(&declaring);
-		} else if (err.code != RELMQ_ECONFIG && !relmq__queue_is_away(&err)) {
+		} else if (err.code != RELMQ_ECONFIG) {
 			q->is_half_checked = true;
-			v->deadline_ms = 0; /* the connection may be lost */
+			if (!relmq__queue_is_away(&err))
+				v->deadline_ms = 0; /* the connection may be lost */
 		}
 	}
-}
-
-typedef struct policy_job {
-	relmq__snapshot *s;
-	relmq__known broker; /* a copy, because counting the queues may change the snapshot's `broker` */
-	unsigned version;
-} policy_job;
-
-static void check_policies(const policy_job *job)
-{
-	relmq__snapshot *s = job->s;
-	bool is_up = job->broker.known;
-	int64_t deadline_ms = relmq__now_ms() + s->settings->rabbitmq.connect_timeout_ms;
-
-	size_t ladders = 0;
-	for (size_t i = 0; is_up && i < s->queue_count; i++)
-		ladders += !s->queues[i].rests;
-
-	relmq__policy_facts facts;
-	relmq__policies_begin(&facts, s->settings, job->version, ladders, deadline_ms);
-
-	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
-		if (q->rests)
-			continue;
-
-		if (q->ladder != NULL && is_up)
-			relmq__policies_check(&facts, q->ladder, &q->policies);
-		else
-			(void) snprintf(q->policies.text, sizeof(q->policies.text), "%s",
-			    is_up ? "dlx.queues does not name the queue" : job->broker.why);
-	}
-
-	relmq__policies_end(&facts);
-}
-
-static void *run_policy_job(void *job)
-{
-	relmq__loop_begin("policy inspector");
-	check_policies(job);
-	relmq__loop_end();
-	return NULL;
 }
 
 /* Starts a visit. `connects` is false if the broker is known to be down, so that it is not waited for again. */
@@ -188,12 +144,13 @@ static void begin(visit *v, relmq__snapshot *s, bool connects)
 	v->deadline_ms = relmq__now_ms() + v->settings.connect_timeout_ms;
 }
 
-void relmq__inspect_broker(relmq__snapshot *s)
+void relmq__inspect_broker(relmq__snapshot *s, relmq__policy_job *policies)
 {
 	visit v;
 
 	begin(&v, s, true);
 	s->broker_version = s->broker.known ? relmq__conn_version(&v.conn) : 0;
+	relmq__inspect_policies_read(policies);
 
 	for (size_t i = 0; i < s->queue_count; i++)
 		count(&v, &s->queues[i].work);
@@ -201,6 +158,7 @@ void relmq__inspect_broker(relmq__snapshot *s)
 		ask_ladder(&v, &s->queues[i], count);
 
 	relmq__conn_close(&v.conn, true);
+	relmq__inspect_policies_await(policies);
 }
 
 static int64_t backlog(const relmq__seen_queue *q)
@@ -243,27 +201,23 @@ static void check_ladders(visit *v, relmq__snapshot *s)
 	compare_arguments(v, s);
 }
 
-void relmq__inspect_further(relmq__snapshot *s, const relmq__snapshot *before)
+/* The connection sends no heartbeats while this thread waits for the management API, so it is closed first. */
+void relmq__inspect_further(relmq__snapshot *s, const relmq__snapshot *before, relmq__policy_job *policies)
 {
 	visit v;
-	pthread_t thread;
 
 	begin(&v, s, s->broker.known && s->queue_count + s->other_count > 0);
 	count_further_queues(&v, s);
 	relmq__turns_choose(s, before);
+	relmq__inspect_policies_check(policies);
 
-	policy_job job = { s, s->broker, s->broker_version };
-	bool started = relmq__thread_start(&thread, "policies", run_policy_job, &job) == 0;
-
-	if (s->broker.known)
-		relmq__inspect_strangers(s, &v.conn, v.deadline_ms);
+	bool is_up = s->broker.known;
+	if (is_up)
+		relmq__inspect_queue_homes(s, &v.conn, v.deadline_ms);
 	check_ladders(&v, s);
 	relmq__conn_close(&v.conn, true);
 
-	relmq__loop_unwatched(true);
-	if (started)
-		(void) pthread_join(thread, NULL);
-	else
-		check_policies(&job);
-	relmq__loop_unwatched(false);
+	if (is_up)
+		relmq__inspect_strangers(s);
+	relmq__inspect_policies_await(policies);
 }

@@ -104,7 +104,7 @@ static json_t *list_consumers(const relmq__snapshot *s)
 
 /* Asks the broker for a queue's home only if the database has recorded one, or if the queue has consumers and none
  * reports here: the broker logs each question for a missing exchange as an error. */
-void relmq__inspect_strangers(relmq__snapshot *s, relmq__conn *c, int64_t deadline_ms)
+void relmq__inspect_queue_homes(relmq__snapshot *s, relmq__conn *c, int64_t deadline_ms)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 
@@ -122,7 +122,10 @@ void relmq__inspect_strangers(relmq__snapshot *s, relmq__conn *c, int64_t deadli
 		if (code != RELMQ_OK && err.native != AMQP_ACCESS_REFUSED)
 			deadline_ms = 0;
 	}
+}
 
+void relmq__inspect_strangers(relmq__snapshot *s)
+{
 	json_t *listed = list_consumers(s);
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
 		if (q->consumer != NULL && strcmp(q->home.seen.name, RELMQ__HOME_SHARED) != 0)

@@ -3,6 +3,8 @@
 #ifndef RELMQ_ADMIN_PROBLEMS_PARTS_H
 #define RELMQ_ADMIN_PROBLEMS_PARTS_H
 
+#include <pthread.h>
+
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,12 +49,32 @@ void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s);
 int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s);
 
 void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting);
-/** Counts the configured queues and their ladders. */
-void relmq__inspect_broker(relmq__snapshot *s);
+
+/* The management API's part of an inspection. At first only `snapshot` is set. End `facts` after the inspection. */
+typedef struct relmq__policy_job {
+	relmq__snapshot *snapshot;
+	relmq__known broker; /* a copy, because counting the queues may change the snapshot's `broker` */
+	relmq__policy_facts facts;
+	bool was_silent; /* reading the policies has used up its time, so the checks get no more */
+	void (*step)(struct relmq__policy_job *job);
+	pthread_t thread;
+	bool has_thread;
+} relmq__policy_job;
+
+/** Each of these two starts a step, which relmq__inspect_policies_await() must end. The first reads the policies, and
+ *  the second checks the queues that do not rest. */
+void relmq__inspect_policies_read(relmq__policy_job *job);
+void relmq__inspect_policies_check(relmq__policy_job *job);
+void relmq__inspect_policies_await(relmq__policy_job *job);
+
+/** Counts the configured queues and their ladders, and reads the policies. */
+void relmq__inspect_broker(relmq__snapshot *s, relmq__policy_job *policies);
 /** Without a broker, call after relmq__inspect_database(), in place of the parts that ask the broker. */
 void relmq__inspect_without_broker(relmq__snapshot *s);
 /** After the database's part and the counts of the work queues. No request starts after `deadline_ms`. */
-void relmq__inspect_strangers(relmq__snapshot *s, relmq__conn *c, int64_t deadline_ms);
+void relmq__inspect_queue_homes(relmq__snapshot *s, relmq__conn *c, int64_t deadline_ms);
+/** After relmq__inspect_queue_homes(). Asks the management API for the consumers. */
+void relmq__inspect_strangers(relmq__snapshot *s);
 /** Call after relmq__inspect_database(), because only relmq_layout says which partitions there are. False: out of
  *  memory. */
 bool relmq__inspect_partitions(relmq__snapshot *s);
@@ -61,7 +83,7 @@ bool relmq__inspect_partitions(relmq__snapshot *s);
 void relmq__turns_choose(relmq__snapshot *s, const relmq__snapshot *before);
 /** Call after relmq__inspect_partitions(). Counts the queues that only the database names. Then makes the costly
  *  checks: of strangers, leaders, arguments and policies. */
-void relmq__inspect_further(relmq__snapshot *s, const relmq__snapshot *before);
+void relmq__inspect_further(relmq__snapshot *s, const relmq__snapshot *before, relmq__policy_job *policies);
 /** Call last, with and without a broker. False: out of memory. */
 bool relmq__inspect_bindings(relmq__snapshot *s);
 /** Call after the database's and the broker's part. False: out of memory. */

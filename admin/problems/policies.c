@@ -213,13 +213,13 @@ static void verify_ladder(client *c)
 }
 
 void relmq__policies_begin(
-    relmq__policy_facts *v, const relmq__settings *s, unsigned version, size_t ladders, int64_t deadline_ms)
+    relmq__policy_facts *v, const relmq__settings *s, unsigned version, bool asks, int64_t deadline_ms)
 {
 	relmq__management api;
 	relmq_error err = RELMQ_ERROR_INIT;
 
 	*v = (relmq__policy_facts){ s, deadline_ms, .cluster.version = version };
-	if (ladders == 0 || s->rabbitmq.management_url[0] == '\0')
+	if (!asks || s->rabbitmq.management_url[0] == '\0')
 		return;
 
 	relmq__management_open(&api, &s->rabbitmq, deadline_ms);
@@ -230,19 +230,26 @@ void relmq__policies_begin(
 		code = relmq__management_list(&api, operators, &v->cluster.operators, &err);
 
 	if (code == RELMQ_OK) {
-		relmq__cluster_read_nodes(&v->cluster, &api);
+		v->lacks_nodes = !relmq__cluster_read_nodes(&v->cluster, &api);
 	} else {
 		(void) snprintf(v->why, sizeof(v->why), "%s", err.text);
 		json_decref(v->cluster.policies); /* without the operator's, they do not tell what is in force */
 		v->cluster.policies = NULL;
 	}
 
-	if (ladders >= RELMQ__LADDERS_MANY) {
-		code = relmq__management_ladder(&api, NULL, &v->queues, &err);
-		if (code != RELMQ_OK)
-			v->queues = NULL; /* the later requests about single queues report the failure */
-	}
+	relmq__management_close(&api);
+}
 
+void relmq__policies_list_queues(relmq__policy_facts *v, size_t ladders)
+{
+	relmq__management api;
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	if (ladders < RELMQ__LADDERS_MANY || v->settings->rabbitmq.management_url[0] == '\0')
+		return;
+
+	relmq__management_open(&api, &v->settings->rabbitmq, v->deadline_ms);
+	if (relmq__management_ladder(&api, NULL, &v->queues, &ignored) != RELMQ_OK)
+		v->queues = NULL; /* the later requests about single queues report the failure */
 	relmq__management_close(&api);
 }
 
@@ -262,7 +269,8 @@ void relmq__policies_check(const relmq__policy_facts *v, const relmq__dlx_queue 
 		return;
 	}
 
-	*out = (relmq__policy_check){ .state = RELMQ__POLICY_APPLIED, .is_verified = true };
+	*out =
+	    (relmq__policy_check){ .state = RELMQ__POLICY_APPLIED, .is_verified = true, .lacks_nodes = v->lacks_nodes };
 	c.listed = json_incref(v->queues);
 	relmq__management_open(&c.api, &v->settings->rabbitmq, v->deadline_ms);
 	verify_ladder(&c);

@@ -219,7 +219,7 @@ typedef struct relmq__seen_queue {
 	/* The queue is idle, and it is not its turn (turns.c). So `policies`, `bindings` and the broker's part of `home`
 	 * are those of an earlier inspection, and no empty queue of its ladder was asked whether it has a leader. */
 	bool rests;
-	/* A check has found no time or no connection, so the queue does not rest in the next inspection. */
+	/* A check has got no answer, so the queue does not rest in the next inspection. */
 	bool is_half_checked;
 	relmq__policy_check policies;
 	char refused_declaration[320]; /* without the management API: how a queue's arguments differ; or "" */

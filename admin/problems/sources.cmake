@@ -17,6 +17,7 @@ list(APPEND relmq_admin_sources
     admin/problems/inspect_homes.c
     admin/problems/inspect_no_broker.c
     admin/problems/inspect_partitions.c
+    admin/problems/inspect_policies.c
     admin/problems/inspect_progress.c
     admin/problems/inspect_relays.c
     admin/problems/inspect_routes.c

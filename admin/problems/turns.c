@@ -54,7 +54,7 @@ static bool is_idle(const relmq__snapshot *s, const relmq__seen_queue *q, const 
 static bool has_sound_policies(const relmq__seen_queue *q)
 {
 	const relmq__policy_check *p = &q->policies;
-	return p->state == RELMQ__POLICY_APPLIED && p->is_verified && p->other_flaw[0] == '\0' &&
+	return p->state == RELMQ__POLICY_APPLIED && p->is_verified && !p->lacks_nodes && p->other_flaw[0] == '\0' &&
 	    p->unacknowledged == 0;
 }
 

@@ -99,7 +99,7 @@ static void read_nodes(relmq__setup *setup)
 {
 	unsigned own = setup->cluster.version;
 
-	relmq__cluster_read_nodes(&setup->cluster, &setup->api);
+	(void) relmq__cluster_read_nodes(&setup->cluster, &setup->api);
 	if (setup->cluster.version != own)
 		(void) relmq__program_fail(
 		    "setup: warning: a node still runs RabbitMQ %u.%u: run `relmq setup` again when all are upgraded",

@@ -15,8 +15,15 @@ typedef struct job {
 	relmq__setup *setup;
 	atomic_size_t next; /* the first ladder that no connection has taken */
 	atomic_bool has_failed;
-	relmq_error err; /* of the connection that has set `has_failed` */
 } job;
+
+/* What one connection does of a job. */
+typedef struct share {
+	job *job;
+	pthread_t thread;
+	bool has_failed;
+	size_t ladder; /* the last one that it has taken */
+} share;
 
 bool relmq__setup_compare_ladders(relmq__setup *setup)
 {
@@ -61,50 +68,77 @@ static relmq_code declare(relmq__setup *setup, relmq__conn *conn, size_t ladder,
 	return RELMQ_OK;
 }
 
-static void take_ladders(job *j, relmq__conn *conn)
+static void take_ladders(share *s, relmq__conn *conn)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	job *j = s->job;
 
 	while (!atomic_load(&j->has_failed)) {
-		size_t ladder = atomic_fetch_add(&j->next, 1);
-		if (ladder >= j->setup->settings->dlx.queue_count)
+		s->ladder = atomic_fetch_add(&j->next, 1);
+		if (s->ladder >= j->setup->settings->dlx.queue_count)
 			return;
-		if (declare(j->setup, conn, ladder, &err) == RELMQ_OK)
-			continue;
 
-		if (!atomic_exchange(&j->has_failed, true))
-			j->err = err;
+		s->has_failed = declare(j->setup, conn, s->ladder, &ignored) != RELMQ_OK;
+		if (s->has_failed)
+			atomic_store(&j->has_failed, true);
 	}
 }
 
 /* A connection that the broker refuses, as at max-connections, leaves its share to the others. */
 static void *run_further_connection(void *arg)
 {
-	job *j = arg;
+	share *s = arg;
 	relmq_error ignored = RELMQ_ERROR_INIT;
 	relmq__conn conn = { 0 };
 
-	if (relmq__conn_open_idle(&conn, &j->setup->settings->rabbitmq, "relmq setup", &ignored) == RELMQ_OK)
-		take_ladders(j, &conn);
+	if (relmq__conn_open_idle(&conn, &s->job->setup->settings->rabbitmq, "relmq setup", &ignored) == RELMQ_OK)
+		take_ladders(s, &conn);
 	relmq__conn_close(&conn, true);
 	return NULL;
 }
 
-bool relmq__setup_declare_ladders(relmq__setup *setup)
+/* Stops at the first failure. Its cause may be the number of connections, as with max-channels, so the ladders that
+ * have failed get a second try on one new connection. */
+static relmq_code declare_side_by_side(job *j, relmq_error *err)
 {
-	job j = { .setup = setup };
-	pthread_t threads[CONNECTIONS_MAX - 1];
-	size_t started = 0;
+	relmq__setup *setup = j->setup;
+	share shares[CONNECTIONS_MAX] = { { .job = j } };
 
-	bool shares = !setup->dry_run && setup->settings->dlx.queue_count >= RELMQ__LADDERS_MANY;
-	for (; shares && started < CONNECTIONS_MAX - 1; started++) {
-		if (relmq__thread_start(&threads[started], "declare", run_further_connection, &j) != 0)
+	size_t count = 1;
+	for (; count < CONNECTIONS_MAX; count++) {
+		shares[count].job = j;
+		if (relmq__thread_start(&shares[count].thread, "declare", run_further_connection, &shares[count]) != 0)
 			break;
 	}
 
-	take_ladders(&j, &setup->conn);
-	for (size_t i = 0; i < started; i++)
-		(void) pthread_join(threads[i], NULL);
+	take_ladders(&shares[0], &setup->conn);
+	for (size_t i = 1; i < count; i++)
+		(void) pthread_join(shares[i].thread, NULL);
+	if (!atomic_load(&j->has_failed))
+		return RELMQ_OK;
 
-	return !atomic_load(&j.has_failed) || relmq__setup_fail_amqp(setup, true, &j.err);
+	relmq__conn_close(&setup->conn, true);
+	relmq_code code = relmq__conn_open_idle(&setup->conn, &setup->settings->rabbitmq, "relmq setup", err);
+	for (size_t i = 0; code == RELMQ_OK && i < count; i++) {
+		if (shares[i].has_failed)
+			code = declare(setup, &setup->conn, shares[i].ladder, err);
+	}
+	return code;
+}
+
+bool relmq__setup_declare_ladders(relmq__setup *setup)
+{
+	const relmq__settings *s = setup->settings;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = RELMQ_OK;
+	job j = { .setup = setup };
+
+	bool shares =
+	    s->defaults >= RELMQ__DEFAULTS_0_7 && !setup->dry_run && s->dlx.queue_count >= RELMQ__LADDERS_MANY;
+	if (shares)
+		code = declare_side_by_side(&j, &err);
+
+	for (size_t ladder = atomic_load(&j.next); code == RELMQ_OK && ladder < s->dlx.queue_count; ladder++)
+		code = declare(setup, &setup->conn, ladder, &err);
+	return code == RELMQ_OK || relmq__setup_fail_amqp(setup, true, &err);
 }

@@ -62,10 +62,8 @@ typedef struct relmq__work_queue {
 		relmq__buf names; /* the exchange and the routing key of each, both with a NUL */
 	} foreign;
 
-	struct relmq__expiry_walk {    /* the purge of each kind of row, which the workers share: see worker/purge.c */
-		atomic_bool is_open;   /* expired rows may be left */
-		atomic_bool has_range; /* a worker is deleting a range */
-		atomic_int lists_left; /* pages that are to be lists, before a range is tried again */
+	struct relmq__expiry_walk {  /* the purge of each kind of row, which the workers share: see worker/purge.c */
+		atomic_bool is_open; /* expired rows may be left */
 		_Atomic int64_t after_us; /* see relmq__expiry_page */
 		_Atomic uint64_t covered; /* the count of done messages for which rows have been deleted */
 	} walks[7];

@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/failpoint.h"
 #include "consumer/inbox/purge.h"
 #include "records/inbox.h"
 #include "records/retention.h"
@@ -14,7 +13,7 @@
 
 enum {
 	LOOK_QUEUES = 50, /* that one statement asks about */
-	PAGE_MIN = 100,   /* rows in a list, at least */
+	PAGE_MIN = 100,   /* rows in a page, at least */
 	PAGE_MAX = 500,   /* and at most; sized to take PAGE_MS, as the worker does nothing else meanwhile */
 	PAGE_MS = 10,
 	LATE_MS = 100,      /* in place of PAGE_MS for a late walk; also, a turn begins no page after this time */
@@ -22,19 +21,13 @@ enum {
 	BEHIND_MAX = 50000, /* messages; bounds what a walk owes */
 };
 
-enum {
-	RANGE_ROWS = 1000, /* they lie side by side, so they take only a few reads from disk */
-	RANGE_SLOW_MS = 250,
-	LISTS_AFTER_RANGE = 16, /* pages that are lists, after a range that has failed or was slow */
-};
-
 static const relmq__expiring failures = { "message_failure", "failed_at", "failed_at", "t.consumer = ", "msg_id", NULL,
-	.only = "" };
+	"" };
 static const relmq__expiring steps = { "message_step", "created_at", "created_at", "t.consumer = ", "entity", "step",
-	.only = "" };
-#define SAGAS(state)                                                                                       \
-	{                                                                                                  \
-		"message_saga", "state", "state_at", "t.state = " state " AND t.name = ", "id", .only = "" \
+	"" };
+#define SAGAS(state)                                                                                     \
+	{                                                                                                \
+		"message_saga", "state", "state_at", "t.state = " state " AND t.name = ", "id", NULL, "" \
 	}
 static const relmq__expiring done_sagas = SAGAS(RELMQ__SQL_SAGA_DONE), undone_sagas = SAGAS(RELMQ__SQL_SAGA_UNDONE);
 
@@ -232,22 +225,13 @@ static relmq_code outlast_participants(
 	return RELMQ_OK;
 }
 
-static size_t range_rows(void)
-{
-	return (size_t) RELMQ_FAIL_NUMBER("purge.range_rows", RANGE_ROWS);
-}
-
-static bool tries_range(const walk *w)
-{
-	return w->kind->rows->ids_may_rise && atomic_load(&w->shared->lists_left) <= 0;
-}
-
-/* Workers that delete lists at once skip each other's rows. */
-static relmq_code delete_list(
-    relmq__worker_purge *p, const walk *w, relmq__expiry_page *page, int64_t bound_ms, relmq__db *db, relmq_error *err)
+/* Deletes one page, and closes the walk unless the page was full. Workers that do so at once skip each other's rows.
+ * Whatever is skipped and stays, the next look finds. */
+static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t bound_ms, relmq__db *db, relmq_error *err)
 {
 	char service[RELMQ__INBOX_TEXT_SIZE];
 	relmq__expired rows;
+	relmq__expiry_page page = { .limit = p->page_rows, .after_us = atomic_load(&w->shared->after_us) };
 
 	relmq_code code = relmq__db_begin(db, err);
 	bool expires = describe(p, w, service, &rows);
@@ -256,54 +240,16 @@ static relmq_code delete_list(
 		code = outlast_participants(p, w, db, &rows, &expires, err);
 
 	int64_t began_ms = relmq__now_ms();
-	page->limit = p->page_rows;
 	if (code == RELMQ_OK && expires)
-		code = relmq__expiry_delete(db, &p->purger, &rows, page, err);
-	if (page->found == page->limit)
+		code = relmq__expiry_delete(db, &p->purger, &rows, &page, err);
+	if (page.found == page.limit)
 		adapt_page_size(p, relmq__now_ms() - began_ms, bound_ms);
 
-	if (atomic_load(&w->shared->lists_left) > 0)
-		atomic_fetch_sub(&w->shared->lists_left, 1);
-	return relmq__db_finish(db, code, err);
-}
-
-/* A range is slow if it passes many deleted rows that an open snapshot keeps. Lists do not meet those rows. */
-static relmq_code delete_range(
-    relmq__worker_purge *p, const walk *w, relmq__expiry_page *page, bool *is_done, relmq__db *db, relmq_error *err)
-{
-	char service[RELMQ__INBOX_TEXT_SIZE];
-	relmq__expired rows;
-	if (!describe(p, w, service, &rows))
-		return RELMQ_OK;
-
-	int64_t began_ms = relmq__now_ms();
-	page->limit = range_rows();
-	relmq_code code = relmq__expiry_delete_range(db, &p->purger, &rows, page, is_done, err);
-
-	if (!*is_done || relmq__now_ms() - began_ms > RELMQ_FAIL_PATIENT(RANGE_SLOW_MS))
-		atomic_store(&w->shared->lists_left, LISTS_AFTER_RANGE);
-	return code;
-}
-
-/* Deletes one page, and closes the walk unless the page was full. Whatever is skipped and stays, the next look finds.
- * Only one worker at a time deletes a range of a walk, because all would choose the same one. */
-static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t bound_ms, relmq__db *db, relmq_error *err)
-{
-	bool has_range = tries_range(w), is_done = false;
-	if (has_range && atomic_exchange(&w->shared->has_range, true))
-		return RELMQ_OK;
-
-	relmq__expiry_page page = { .after_us = atomic_load(&w->shared->after_us) };
-	relmq_code code = has_range ? delete_range(p, w, &page, &is_done, db, err) : RELMQ_OK;
-	if (code == RELMQ_OK && !is_done)
-		code = delete_list(p, w, &page, bound_ms, db, err);
-
+	code = relmq__db_finish(db, code, err);
 	if (code == RELMQ_OK && page.found == page.limit)
 		atomic_store(&w->shared->after_us, page.after_us);
 	else
 		atomic_store(&w->shared->is_open, false);
-	if (has_range)
-		atomic_store(&w->shared->has_range, false);
 
 	if (code == RELMQ_OK && w->kind->rows != &failures && w->kind->owner != OF_SAGA)
 		p->env->stats->purged += page.deleted;
@@ -317,27 +263,11 @@ static bool may_go_on(const walk *w)
 	    (w->kind->rows == &failures || !atomic_load(&w->queue->walks[0].is_open));
 }
 
-/* A walk owes five rows for each four messages that its queue has done. */
-static uint64_t messages_of_page(const relmq__worker_purge *p, const walk *w)
-{
-	return (tries_range(w) ? range_rows() : p->page_rows) * 4 / 5;
-}
-
-/* A page of the upkeep counts against what the walk owes, but not in advance. */
-static void count_page(const relmq__worker_purge *p, const walk *w)
-{
-	uint64_t covered = atomic_load(&w->shared->covered);
-	uint64_t next = covered + messages_of_page(p, w), done = done_count(p, w);
-	(void) atomic_compare_exchange_strong(&w->shared->covered, &covered, next < done ? next : done);
-}
-
-/* A walk is late when it owes a page. True: that page is the caller's to delete. */
+/* A walk owes five rows for each four messages that its queue has done, and is late when it owes a page. True: that
+ * page is the caller's to delete. */
 static bool take_late_page(const relmq__worker_purge *p, const walk *w)
 {
-	if (atomic_load(&w->shared->has_range))
-		return false;
-
-	uint64_t messages = messages_of_page(p, w);
+	uint64_t messages = p->page_rows * 4 / 5;
 	uint64_t covered = atomic_load(&w->shared->covered);
 	uint64_t done = done_count(p, w);
 	uint64_t next = done - covered > BEHIND_MAX + messages ? done - BEHIND_MAX : covered + messages;
@@ -363,8 +293,6 @@ static relmq_code purge_next(relmq__worker_purge *p, relmq__db *db, relmq_error 
 	int64_t began_ms = relmq__now_ms();
 
 	p->has_open = next_in_turn(p, &p->next_page, false, &w);
-	if (p->has_open && !atomic_load(&w.shared->has_range))
-		count_page(p, &w);
 	relmq_code code = p->has_open ? purge_page(p, &w, PAGE_MS, db, err) : RELMQ_OK;
 
 	p->page_ms =

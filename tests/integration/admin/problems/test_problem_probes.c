@@ -104,7 +104,8 @@ static bool check_says(
 	const relmq__dlx_queue ladder = { .queue = e.queue };
 	const relmq__settings settings = { .rabbitmq = *broker };
 	relmq__policy_facts facts;
-	relmq__policies_begin(&facts, &settings, 31000, ladders, relmq__now_ms() + ms);
+	relmq__policies_begin(&facts, &settings, 31000, true, relmq__now_ms() + ms);
+	relmq__policies_list_queues(&facts, ladders);
 	cr_assert_eq(facts.queues != NULL, ladders > 1);
 	relmq__policies_check(&facts, &ladder, &check);
 	relmq__policies_end(&facts);

@@ -1,7 +1,10 @@
 """`relmq serve` makes the costly checks of idle queues in turns. Here one queue has its turn in each inspection, and
 each request for the metrics is one inspection."""
 
+import http.client
+import http.server
 import re
+from contextlib import closing
 
 from tests.rig import ENV, Case, manage
 
@@ -59,6 +62,36 @@ class Turns(Case):
         self.watch()
         manage("DELETE", f"exchanges/{self.name}/events")
         self.expect_one_more_each_time("binding-missing")
+
+    def test_a_failed_request_does_not_let_a_queue_with_a_problem_rest(self):
+        failing = []
+
+        class Proxy(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                with closing(http.client.HTTPConnection("127.0.0.1", int(ENV["RELMQ_MGMT_PORT"]))) as broker:
+                    broker.request("GET", self.path, headers=dict(self.headers))
+                    answer = broker.getresponse()
+                    body = answer.read()
+                self.send_response_only(502 if any(part in self.path for part in failing) else answer.status)
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+        for queue in self.config["consumer"]["queues"]:
+            queue["bindings"] = [{"exchange": "direct", "routing_key": "order.*"}]
+        self.call("relmq", "setup")
+        manage("DELETE", path := f"exchanges/{self.name}/direct")
+        manage("PUT", path, {"type": "direct", "durable": True})
+        for name in QUEUES:
+            manage("POST", f"bindings/{self.name}/e/direct/q/{name}", {"routing_key": "order.*"})
+        self.configure(rabbitmq={"management_url": self.http_server(Proxy).url})
+        self.watch()
+
+        self.assertEqual(self.found("exchange-differs"), set(QUEUES))
+        failing.append("/api/exchanges/")
+        self.assertEqual(self.found("exchange-differs"), set())
+        failing.clear()
+        self.assertEqual(self.found("exchange-differs"), set(QUEUES))
 
     def test_other_arguments_without_the_management_api(self):
         del self.config["rabbitmq"]["management_url"]

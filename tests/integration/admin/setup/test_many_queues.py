@@ -1,6 +1,6 @@
 """From twenty ladders on, relmq setup lists all queues at once, and declares on several connections."""
 
-from tests.rig import manage
+from tests.rig import ENV, manage
 
 from .fresh import Fresh
 
@@ -11,7 +11,7 @@ class ManyQueues(Fresh):
     def setUp(self):
         super().setUp()
         self.ladders = [f"{self.queue}-{n}" for n in range(LADDERS)]
-        self.configure(dlx={"queues": [{"queue": name, "tiers": ["1s"]} for name in self.ladders]})
+        self.configure(defaults="0.7", dlx={"queues": [{"queue": name, "tiers": ["1s"]} for name in self.ladders]})
 
     def limit(self, what, value):
         manage("PUT", path := f"vhost-limits/{self.vhost}/{what}", {"value": value})
@@ -36,4 +36,10 @@ class ManyQueues(Fresh):
 
     def test_one_connection_is_enough(self):
         self.addCleanup(self.limit("max-connections", 1))
+        self.expect_all_made(self.setup())
+
+    def test_two_channels_are_enough(self):
+        user = self.config["rabbitmq"].get("user", ENV["RELMQ_AMQP_USER"])
+        manage("PUT", path := f"user-limits/{user}/max-channels", {"value": 2})
+        self.addCleanup(manage, "DELETE", path)
         self.expect_all_made(self.setup())

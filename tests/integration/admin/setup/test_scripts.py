@@ -122,7 +122,7 @@ class Scripts(Fresh):
         self.refused("(priority 101) hides")
 
     def test_the_policies_of_other_versions_and_of_clusters(self):
-        self.config["rabbitmq"] = {"port": 1}
+        self.config |= {"rabbitmq": {"port": 1}, "defaults": "0.7"}  # before 0.7, only the script has one key of 4.3
         for version, nodes in itertools.product(["3.10.8", "3.12.14", "3.13.7", "4.0.5", "4.3.6"], [1, 3]):
             self.configure_all_kinds(version == "4.3.6")
             if nodes == 3:
