@@ -1,14 +1,14 @@
 /* db/expiry.h - deletes one page of a table's oldest rows. Knows no table: the table's owner describes the rows.
  *
- * A page is named by a list of its keys, or by a range of the primary key. The list always works, and skips the rows
- * that other sessions have locked. The range costs about half as much, but works only where ids rise with time, and
- * where no row in it is locked. Both need READ COMMITTED, under which they lock no gap and keep no other row locked. */
+ * Rows are named by a list of their keys, which skips those that other sessions have locked. If the table takes ranges,
+ * most of a page is first tried as a range of times, which costs less. Both ways need READ COMMITTED, under which they
+ * lock no gap. */
 #ifndef RELMQ_DB_EXPIRY_H
 #define RELMQ_DB_EXPIRY_H
 
 #include "db/purger.h"
 
-/* Rows that expire, as pieces of SQL. The statements call the table `t`, except that of a range. */
+/* Rows that expire, as pieces of SQL. The statements call the table `t`. */
 typedef struct relmq__expiring {
 	const char *table;
 	const char *index;        /* finds the rows of one name */
@@ -16,7 +16,7 @@ typedef struct relmq__expiring {
 	const char *of_name;      /* a condition that lacks only its last value, the name whose rows are purged */
 	const char *id, *more_id; /* the rest of the primary key, up to 255 bytes each; `more_id` may be NULL */
 	const char *only;         /* a further condition, beginning with " AND"; or "" */
-	bool ids_may_rise;        /* a page may be a range. `index` then has `since`, and `more_id` is NULL */
+	bool takes_ranges;        /* `index` is sorted by `since`, and `only` seldom keeps a row */
 } relmq__expiring;
 
 /* Those of one name that have expired. */
@@ -35,12 +35,9 @@ typedef struct relmq__expiry_page {
 
 /** Appends a column to a SELECT, which an empty `sql` begins. The column is NULL if no row has expired. */
 void relmq__expiry_add_look(relmq__buf *sql, const relmq__expired *e);
-/** Locks and deletes one page, inside the caller's transaction. Uses the purger's buffers. */
+/** Locks and deletes one page, inside the caller's transaction, which must have written nothing yet. Uses the purger's
+ *  buffers. */
 RELMQ_CHECK relmq_code relmq__expiry_delete(
     relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq_error *err);
-/** Like relmq__expiry_delete(), as a range, and in a transaction of its own. If the page is no range, or another
- *  session has locked a row in that range, sets `*is_done` to false and changes nothing. */
-RELMQ_CHECK relmq_code relmq__expiry_delete_range(relmq__db *db, relmq__purger *p, const relmq__expired *e,
-    relmq__expiry_page *page, bool *is_done, relmq_error *err);
 
 #endif

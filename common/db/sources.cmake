@@ -5,7 +5,6 @@ list(APPEND relmq_library_sources
     common/db/client.c
     common/db/doorbell.c
     common/db/expiry.c
-    common/db/expiry_range.c
     common/db/guest.c
     common/db/kept.c
     common/db/last_error.c

@@ -7,7 +7,7 @@
 #define NO_LEASE " AND (state = " RELMQ__SQL_INBOX_DONE " OR lease_until IS NULL OR lease_until < NOW(6))"
 
 const relmq__expiring relmq__inbox_expiring_ids = { "message_inbox", "processed_at", "processed_at",
-	"consumer = ", "msg_id", NULL, NO_LEASE, .ids_may_rise = true };
+	"t.consumer = ", "msg_id", NULL, NO_LEASE, .takes_ranges = true };
 /* A batch's start (inbox.h) has no processed_at, so that column's index finds those few rows among all ids. */
 const relmq__expiring relmq__inbox_expiring_starts = { "message_inbox", "processed_at", "created_at",
-	"consumer = ", "msg_id", NULL, .only = " AND processed_at IS NULL" NO_LEASE };
+	"t.consumer = ", "msg_id", NULL, .only = " AND processed_at IS NULL" NO_LEASE };

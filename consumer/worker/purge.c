@@ -14,7 +14,7 @@
 enum {
 	LOOK_QUEUES = 50, /* that one statement asks about */
 	PAGE_MIN = 100,   /* rows in a page, at least */
-	PAGE_MAX = 500,   /* and at most; sized to take PAGE_MS, as the worker does nothing else meanwhile */
+	PAGE_MAX = 1000,  /* and at most; sized to take PAGE_MS, as the worker does nothing else meanwhile */
 	PAGE_MS = 10,
 	LATE_MS = 100,      /* in place of PAGE_MS for a late walk; also, a turn begins no page after this time */
 	RECOUNT_MS = 20,    /* between two checks for late walks */
@@ -22,12 +22,12 @@ enum {
 };
 
 static const relmq__expiring failures = { "message_failure", "failed_at", "failed_at", "t.consumer = ", "msg_id", NULL,
-	"" };
+	.only = "" };
 static const relmq__expiring steps = { "message_step", "created_at", "created_at", "t.consumer = ", "entity", "step",
-	"" };
-#define SAGAS(state)                                                                                     \
-	{                                                                                                \
-		"message_saga", "state", "state_at", "t.state = " state " AND t.name = ", "id", NULL, "" \
+	.only = "" };
+#define SAGAS(state)                                                                                       \
+	{                                                                                                  \
+		"message_saga", "state", "state_at", "t.state = " state " AND t.name = ", "id", .only = "" \
 	}
 static const relmq__expiring done_sagas = SAGAS(RELMQ__SQL_SAGA_DONE), undone_sagas = SAGAS(RELMQ__SQL_SAGA_UNDONE);
 
@@ -263,11 +263,24 @@ static bool may_go_on(const walk *w)
 	    (w->kind->rows == &failures || !atomic_load(&w->queue->walks[0].is_open));
 }
 
-/* A walk owes five rows for each four messages that its queue has done, and is late when it owes a page. True: that
- * page is the caller's to delete. */
+/* A walk owes five rows for each four messages that its queue has done. */
+static uint64_t messages_of_page(const relmq__worker_purge *p)
+{
+	return p->page_rows * 4 / 5;
+}
+
+/* A page of the upkeep counts against what the walk owes, but not in advance. */
+static void count_page(const relmq__worker_purge *p, const walk *w)
+{
+	uint64_t covered = atomic_load(&w->shared->covered);
+	uint64_t next = covered + messages_of_page(p), done = done_count(p, w);
+	(void) atomic_compare_exchange_strong(&w->shared->covered, &covered, next < done ? next : done);
+}
+
+/* A walk is late when it owes a page. True: that page is the caller's to delete. */
 static bool take_late_page(const relmq__worker_purge *p, const walk *w)
 {
-	uint64_t messages = p->page_rows * 4 / 5;
+	uint64_t messages = messages_of_page(p);
 	uint64_t covered = atomic_load(&w->shared->covered);
 	uint64_t done = done_count(p, w);
 	uint64_t next = done - covered > BEHIND_MAX + messages ? done - BEHIND_MAX : covered + messages;
@@ -293,6 +306,8 @@ static relmq_code purge_next(relmq__worker_purge *p, relmq__db *db, relmq_error 
 	int64_t began_ms = relmq__now_ms();
 
 	p->has_open = next_in_turn(p, &p->next_page, false, &w);
+	if (p->has_open)
+		count_page(p, &w);
 	relmq_code code = p->has_open ? purge_page(p, &w, PAGE_MS, db, err) : RELMQ_OK;
 
 	p->page_ms =
