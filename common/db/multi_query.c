@@ -245,10 +245,12 @@ static relmq_code run_requests(relmq__db *db, relmq__multi_query *multi, size_t 
 
 	bool is_sent = send_requests(db, multi, last);
 	bool has_run = is_sent && read_answers(db, multi, last);
-	if (is_sent && !has_run)
+	if (is_sent && !has_run) {
+		multi->ran_past_failure = multi->done < last;
 		drop_answers(db, last - multi->done);
+	}
 
-	relmq__send_ahead_end(db, is_lost(db));
+	relmq__send_ahead_end(db, is_lost(db), first < &multi->results[multi->done]);
 	relmq__db_end_wait(db);
 	return has_run ? RELMQ_OK : fail_next(db, multi, err);
 }
@@ -412,6 +414,7 @@ relmq_code relmq__multi_query_run(relmq__db *db, relmq__multi_query *multi, relm
 {
 	bool guarded = multi->commits && db->mysql != NULL && db->writable.exempt;
 	relmq_code code = multi->sql.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+	multi->ran_past_failure = false;
 
 	if (code == RELMQ_OK && is_worth_switching(db, multi))
 		code = switch_on(db, err);

@@ -45,6 +45,7 @@ typedef struct relmq__multi_query {
 	size_t count, capacity;
 	size_t done;  /* how many statements have succeeded; after a failure, the position of the failed one */
 	bool commits; /* the multi-query commits, so the run checks that the server is writable: see db/writable.h */
+	bool ran_past_failure; /* the last run had sent statements ahead, behind the one that failed */
 } relmq__multi_query;
 
 /** Appends one statement without a ";", and returns its position. A lack of memory, also in `sql`, fails the run. */

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-enum { REFUSED_MS = 3600000 }; /* a chance outage at a session's first try must not slow the process for good */
+enum { REFUSED_MS = 3600000 }; /* a chance outage that looks like dropped requests must not slow the process for good */
 
 static _Atomic int64_t refused_until_ms;
 
@@ -51,9 +51,10 @@ bool relmq__send_ahead_await(relmq__db *db)
 	return !mysql_read_query_result(db->mysql);
 }
 
-void relmq__send_ahead_end(relmq__db *db, bool is_lost)
+void relmq__send_ahead_end(relmq__db *db, bool is_lost, bool was_answered)
 {
-	if (db->together.has_sent_ahead)
+	bool has_dropped_some = is_lost && was_answered;
+	if (db->together.has_sent_ahead && !has_dropped_some)
 		return;
 
 	db->together.has_sent_ahead = !is_lost;

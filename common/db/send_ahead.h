@@ -21,7 +21,8 @@ RELMQ_CHECK bool relmq__send_ahead_add(relmq__db *db, const char *sql, size_t le
 void relmq__send_ahead_flush(relmq__db *db);
 /** Waits for the next statement's result, up to the session's read time-out. False: the connection has an error. */
 RELMQ_CHECK bool relmq__send_ahead_await(relmq__db *db);
-/** If the session was lost at its first try, no session of the process sends ahead for an hour. */
-void relmq__send_ahead_end(relmq__db *db, bool is_lost);
+/** If the session was lost at its first try, or after the first of these requests `was_answered`, no session of the
+ *  process sends ahead for an hour. */
+void relmq__send_ahead_end(relmq__db *db, bool is_lost, bool was_answered);
 
 #endif

@@ -33,7 +33,7 @@ void relmq__inbox_claims(
     const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token, bool together);
 /** For a claim that `multi` has right behind the beginning of its transaction: sends it ahead, if it has a token.
  *  Should the transaction fail to begin, such a claim is committed by itself. It is not DONE, so its message still
- *  runs, and status names it as one that may take effect twice. */
+ *  runs. The caller drops it, or status would name the message as one that may take effect twice. */
 void relmq__inbox_send_claim_ahead(relmq__multi_query *multi, uint64_t txn_token);
 /** Counts the PROCESSING rows with this token, and finds the first such delivery. In a transaction, locks those
  *  rows. */

@@ -68,6 +68,22 @@ static void add_begin(relmq__transaction *t)
 	relmq__multi_query_send_ahead(&t->multi);
 }
 
+/* Call after a failure before the claims. If they were sent ahead of a START TRANSACTION that has failed, they are
+ * committed, and would look like those of a handler that has committed. Returns `code`. */
+static relmq_code drop_early_claims(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_code code)
+{
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__db_class class = t->db->class;
+	if (code == RELMQ_OK || !t->multi.ran_past_failure || class == RELMQ__DB_RECONNECT)
+		return code;
+
+	relmq__inbox_drop_token_claims(&t->sql, ds, n, t->cursor.txn_token);
+	(void) !relmq__db_run(t->db, &t->sql, NULL, &ignored);
+	if (t->db->mysql != NULL && t->db->class != RELMQ__DB_RECONNECT)
+		t->db->class = class;
+	return code;
+}
+
 static void before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n)
 {
 	if (t->db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
@@ -289,6 +305,8 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 		return code;
 
 	code = relmq__multi_query_run(t->db, &t->multi, err);
+	if (t->multi.done < claim && !fresh[0]->may_crash)
+		return drop_early_claims(t, fresh, n, code);
 	if (code != RELMQ_OK && t->multi.done > claim)
 		t->met_step = relmq__once_met_row(err, fresh, n);
 	return code;
@@ -407,7 +425,9 @@ static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relm
 	key.past = &t->past;
 
 	add_begin(t);
-	return relmq__inbox_begin_with(t->db, &t->multi, &t->sql, key, state, err);
+	size_t claim = t->multi.count;
+	relmq_code code = relmq__inbox_begin_with(t->db, &t->multi, &t->sql, key, state, err);
+	return t->multi.done < claim ? drop_early_claims(t, &d, 1, code) : code;
 }
 
 /* Claims the id. For a fresh copy of a message, resets the recorded starts, and commits that before the handler can

@@ -93,7 +93,7 @@ static void add_search(relmq__buf *sql, const relmq__sql_statement *all, size_t 
 void relmq__sql_add_hides_triggers(relmq__buf *sql)
 {
 	relmq__buf_adds(sql,
-	    "TABLE_NAME <> 'message_outbox' AND NOT EXISTS ("
+	    "NOT EXISTS ("
 	    "SELECT 1 FROM (SELECT GRANTEE, PRIVILEGE_TYPE, '%' AS s, '%' AS n FROM information_schema.USER_PRIVILEGES"
 	    " UNION SELECT GRANTEE, PRIVILEGE_TYPE, TABLE_SCHEMA, '%' FROM information_schema.SCHEMA_PRIVILEGES"
 	    " UNION SELECT GRANTEE, PRIVILEGE_TYPE, TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLE_PRIVILEGES"
@@ -104,7 +104,8 @@ void relmq__sql_add_hides_triggers(relmq__buf *sql)
 /* MySQL hides a table's triggers from an account without the right TRIGGER, so such a table may have one. */
 static void add_hidden_triggers(relmq__buf *sql, const relmq__sql_statement *insert)
 {
-	relmq__buf_adds(sql, " UNION SELECT 1 FROM information_schema.TABLES t WHERE ");
+	relmq__buf_adds(
+	    sql, " UNION SELECT 1 FROM information_schema.TABLES t WHERE TABLE_NAME <> 'message_outbox' AND ");
 	relmq__sql_add_hides_triggers(sql);
 	relmq__buf_adds(sql, " AND ");
 	add_is_target(sql, "TABLE_SCHEMA", "TABLE_NAME", insert);

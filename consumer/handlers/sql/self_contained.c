@@ -14,6 +14,9 @@ static const char query_words[] =
     "SELECT FROM JOIN STRAIGHT_JOIN LATERAL ON USING WHERE HAVING BY AS SET UPDATE UNION ALL ANY SOME EXISTS DISTINCT"
     " INDEX KEY OVER COUNT SUM MIN MAX AVG GROUP_CONCAT JSON_ARRAYAGG JSON_OBJECTAGG ROW_NUMBER ROW_COUNT FIND_IN_SET";
 
+/* Built into MySQL only. Users of MariaDB write stored functions with these names. */
+static const char only_mysql[] = "UUID_TO_BIN BIN_TO_UUID";
+
 /* --- the statement's text --------------------------------------------------------------------- */
 
 /* Whether token `i` ends the name of the table that an INSERT or a REPLACE writes to. */
@@ -24,10 +27,12 @@ static bool is_target(const relmq__sql_tokens *s, int i)
 	return relmq__sql_among(s, before, "INSERT REPLACE IGNORE INTO");
 }
 
-static bool has_foreign_effect(const relmq__sql_tokens *s)
+static bool has_foreign_effect(const relmq__db *db, const relmq__sql_tokens *s)
 {
 	for (int i = 1; i <= s->count; i++) {
 		if (relmq__sql_among(s, i, "OUTFILE DUMPFILE"))
+			return true;
+		if (db->is_mariadb && relmq__sql_among(s, i, only_mysql))
 			return true;
 		if (relmq__sql_is_unknown_call(s, i) && !relmq__sql_among(s, i, query_words) && !is_target(s, i))
 			return true;
@@ -126,7 +131,7 @@ relmq_code relmq__sql_check_self_contained(
 		return relmq__fail_nomem(err);
 
 	relmq_code code = RELMQ_OK;
-	if (statement->may_end || has_foreign_effect(&s))
+	if (statement->may_end || has_foreign_effect(db, &s))
 		*is_self_contained = false;
 	if (*is_self_contained)
 		code = check_tables(db, &s, is_self_contained, err);

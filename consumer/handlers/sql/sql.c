@@ -30,7 +30,8 @@ typedef struct sql_handler {
 	statements *sets; /* the set for all other messages comes last */
 	size_t count;
 	bool strict, unbatched;
-	atomic_bool quick; /* the last batch took less than QUICK_US for each message */
+	bool may_be_self_contained; /* only from defaults 0.7 on, because a new trigger is not noticed at once */
+	atomic_bool quick;          /* the last batch took less than QUICK_US for each message */
 	relmq__source type_from;
 	const relmq__sql_observer *observer;
 } sql_handler;
@@ -278,13 +279,13 @@ static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq_error *
 {
 	const sql_handler *h = (const sql_handler *) base;
 	relmq_code code = RELMQ_OK;
-	bool locks_rows = false, is_self_contained = !base->calls_procedures;
+	bool locks_rows = false, is_self_contained = h->may_be_self_contained && !base->calls_procedures;
 
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
 		code = relmq__sql_hidden_find(db, s, err);
 		if (code == RELMQ_OK && base->only_inserts)
 			code = relmq__sql_inserts_find_locks(db, s->all, s->count, &locks_rows, err);
-		for (size_t i = 0; code == RELMQ_OK && i < s->count; i++)
+		for (size_t i = 0; code == RELMQ_OK && is_self_contained && i < s->count; i++)
 			code = relmq__sql_check_self_contained(db, &s->all[i], &is_self_contained, err);
 	}
 	if (code != RELMQ_OK)
@@ -428,8 +429,10 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 static relmq_code open_sql(
     relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
 {
-	(void) s;
-	return relmq__handler_sql_open(out, &q->handler, err);
+	relmq_code code = relmq__handler_sql_open(out, &q->handler, err);
+	if (code == RELMQ_OK)
+		((sql_handler *) *out)->may_be_self_contained = s->defaults >= RELMQ__DEFAULTS_0_7;
+	return code;
 }
 
 const relmq__handler_factory relmq__sql_factory = { .open = open_sql };

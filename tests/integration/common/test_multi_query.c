@@ -308,7 +308,20 @@ Test(multi_query, nothing_is_sent_ahead_through_a_proxy_with_its_own_ids, QUICK)
 	cr_expect_eq(run_two_ahead(RELMQ_OK), 2);
 }
 
-Test(multi_query, only_a_loss_at_the_first_try_stops_sending_ahead, QUICK)
+Test(multi_query, a_loss_between_two_answers_stops_sending_ahead, QUICK)
+{
+	cr_expect_eq(run_two_ahead(RELMQ_OK), 1);
+	lend_far();
+	(void) add("DO 0", RELMQ__MULTI_PLAIN);
+	(void) add_ahead("KILL CONNECTION_ID()");
+	(void) add_ahead("DO 0");
+	(void) run(&far, RELMQ_EDB);
+
+	open_far(GATE_FAIR);
+	cr_expect_eq(run_two_ahead(RELMQ_OK), 2);
+}
+
+Test(multi_query, a_loss_before_any_answer_stops_sending_ahead_only_at_the_first_try, QUICK)
 {
 	cr_expect_eq(run_two_ahead(RELMQ_OK), 1);
 	gate_misbehave(&proxy, GATE_CUT);

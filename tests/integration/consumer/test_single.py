@@ -5,7 +5,7 @@ import http.server
 import json
 
 from tests.integration.interceptor import Recorder, cost, cut, error, intercept
-from tests.rig import Case, gate, quick
+from tests.rig import BUILD, Case, gate, quick
 
 UPDATE = "UPDATE totals SET n = n + :payload.n"
 INSERT = "INSERT INTO effects (id, n) VALUES (:msg_id, :payload.n)"
@@ -20,7 +20,7 @@ class Single(Case):
                  "CREATE TABLE totals (id INT PRIMARY KEY, n INT); INSERT INTO totals VALUES (1, 0)")
         queue = {"queue": "orders", "tiers": ["1h"], "on_error": "attempt",
                  "handler": {"kind": "sql", "statements": statements}, **keys}
-        self.configure(defaults="0.6", consumer={"workers": 1, "queues": [queue]})
+        self.configure(defaults="0.7", consumer={"workers": 1, "queues": [queue]})
         self.call("relmq", "setup")
         self.start("relmq-publisher")
 
@@ -60,6 +60,14 @@ class Costs(Single):
         self.send(*((n, n, {"n": 1}) for n in range(40, 80)))
         self.until_sql("SELECT n FROM totals", "80")
         self.assertEqual(cost(self.cheapest(proxy)), (2, 6), "beside a held key, each message asks for its own")
+
+    def test_older_defaults_keep_seven_statements(self):
+        self.use(UPDATE, INSERT)
+        self.configure(defaults="0.6")
+        self.send(*((n, n, {"n": 1}) for n in range(40)))
+        proxy = self.record()
+        self.until_sql("SELECT n FROM totals", "40")
+        self.assertEqual(cost(self.cheapest(proxy)), (2, 7))
 
     @gate
     def test_an_http_call(self):
@@ -160,6 +168,9 @@ class SelfContained(Single):
         may_lock = [f"SELECT {self.LOCK}", "SELECT takes()", f"SELECT `{database}`.takes()",
                     "INSERT INTO watched VALUES (1)", f"INSERT INTO {database}.`watched` (n) VALUES (1)",
                     "SELECT 1 FROM totals t, shown s"]
+        if "MariaDB" in self.sql("SELECT VERSION()"):
+            self.sql(f"CREATE FUNCTION UUID_TO_BIN (id TEXT) RETURNS INT DETERMINISTIC RETURN {self.LOCK}")
+            may_lock.append("SELECT UUID_TO_BIN(UUID())")
         cannot = [f"INSERT INTO {database}.runs (id) SELECT COUNT(*) FROM totals t WHERE t.id IN (1, 2)"]
 
         for turn, statement in enumerate(may_lock + cannot, 1):
@@ -235,6 +246,26 @@ class Opening(Single):
             self.until_sql("SELECT n FROM totals", str(n))
             self.assertTrue(proxy.used_up())
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)
+
+    def test_a_c_handler_is_not_blamed_for_a_claim_behind_a_failed_beginning(self):
+        """The claim is sent before START TRANSACTION is answered, and so commits by itself."""
+        def fail_in_order(link):
+            link.server.sendall(b"\x02\0\0\0\x02?")  # COM_INIT_DB of a missing database
+
+        self.use(handler={"kind": "plugin", "path": str(BUILD / "tests/test_plugin.so")})
+        self.sql("DROP TABLE effects; CREATE TABLE effects (id VARBINARY(9), `key` BLOB, body BLOB, attempt INT)")
+        proxy = intercept(self, "mysql")
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload) VALUES"
+                 " ('orders', 'a', 'k', 'done')")
+        consumer = self.start("relmq-consumer")
+        self.until_sql("SELECT COUNT(*) FROM effects", 1)
+
+        proxy.at("^START TRANSACTION$", fail_in_order)
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload) VALUES"
+                 " ('orders', 'b', 'k', 'retry')")
+        self.until_sql("SELECT GROUP_CONCAT(msg_id) FROM message_deferred", "b")
+        self.assertTrue(proxy.used_up())
+        self.assertNotIn("twice", consumer.log())
 
     def test_a_locked_id_is_not_the_handlers_time_out(self):
         self.use(UPDATE, INSERT, max_attempts=1, handler_timeout="1s")

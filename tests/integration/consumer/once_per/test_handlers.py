@@ -62,6 +62,8 @@ class AnyHandler:
         """Holds "a" up in one process, and gives "b" to another. Returns the gate's lock and the first process."""
         self.use(**self.for_two() | ({"concurrency": 1} if "concurrency" in self.keys else {}))
         self.configure(consumer={"workers": 1, "prefetch": 1, "lease": "2s"})
+        # Beside another queue, "a" would give its step up after a second's wait, and "b" could take it.
+        self.config["consumer"]["queues"] = [q for q in self.config["consumer"]["queues"] if q["queue"] == "orders"]
         lock = self.lock_gate()
         first = self.consumer()
         self.write(message("a", 42, gate="slow"))
