@@ -82,7 +82,7 @@ static relmq_code delete_range(
 	if (code != RELMQ_OK && !met_lock)
 		return code;
 
-	/* A new transaction frees the rows that must stay. With innodb_rollback_on_timeout, a lock has ended the old one. */
+	/* A new transaction frees the rows that must stay. With innodb_rollback_on_timeout, the old one has ended. */
 	code = relmq__db_give_up(db, RELMQ_OK);
 	return code == RELMQ_OK ? relmq__db_begin(db, err) : code;
 }

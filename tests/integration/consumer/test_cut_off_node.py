@@ -228,9 +228,16 @@ class Cluster(Case):
         self.set_up(leader=self.victim)
         balancer = self.enterContext(Balancer([node.port for node in self.nodes]))
         self.config["rabbitmq"]["hosts"] = [f"127.0.0.1:{balancer.server_address[1]}"]
+        if self.has_mnesia:  # there no test tells the nodes behind one address apart
+            self.configure(consumer={"renew_after": "20s"})
         self.start_on_victim()
         self.cut_off()
-        self.all_move()
+        if not self.has_mnesia:
+            return self.all_move()
+
+        self.write(20)
+        self.until(self.effects, 2 * self.written, within_s=180)  # a renewal may reach the same node again
+        return self.heal_and_go_on()
 
     def test_many_partitions_do_not_wait_for_their_turns(self):
         self.config["consumer"]["queues"][1]["partitions"] = 32

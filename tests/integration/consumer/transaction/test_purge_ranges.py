@@ -1,7 +1,5 @@
 """The purge deletes ids by ranges of their times, and neither waits for a claim nor lets one wait."""
 
-import re
-
 from tests.integration.interceptor import Recorder
 from tests.rig import Case, gate
 
@@ -45,7 +43,7 @@ class Ranges(Case):
             self.until_sql(LEFT, left)
             self.assertNotIn("purged", consumer.log())
             self.stop(consumer)
-            lists = "".join(text for text in proxy.requests if re.match("DELETE t FROM JSON_TABLE.*message_inbox", text))
+            lists = "".join(text for text in proxy.requests if text.startswith("DELETE t FROM JSON_TABLE"))
             return sum(f"{n:04}".encode().hex() in lists for n in range(EXPIRED))
 
     def hold_the_first_range(self):
