@@ -62,8 +62,9 @@ typedef struct relmq__work_queue {
 		relmq__buf names; /* the exchange and the routing key of each, both with a NUL */
 	} foreign;
 
-	struct relmq__expiry_walk {  /* the purge of each kind of row, which the workers share: see worker/purge.c */
-		atomic_bool is_open; /* expired rows may be left */
+	struct relmq__expiry_walk {     /* the purge of each kind of row, which the workers share: see worker/purge.c */
+		atomic_bool is_open;    /* expired rows may be left */
+		atomic_int pages_begun; /* by workers that have not ended them */
 		_Atomic int64_t after_us; /* see relmq__expiry_page */
 		_Atomic uint64_t covered; /* the count of done messages for which rows have been deleted */
 	} walks[7];

@@ -15,10 +15,11 @@ enum {
 	LOOK_QUEUES = 50, /* that one statement asks about */
 	PAGE_MIN = 100,   /* rows in a page, at least */
 	PAGE_MAX = 1000,  /* and at most; sized to take PAGE_MS, as the worker does nothing else meanwhile */
-	PAGE_MS = 10,
-	LATE_MS = 100,      /* in place of PAGE_MS for a late walk; also, a turn begins no page after this time */
-	RECOUNT_MS = 20,    /* between two checks for late walks */
-	BEHIND_MAX = 50000, /* messages; bounds what a walk owes */
+	PAGE_MS = 30,
+	LATE_MS = 100,         /* in place of PAGE_MS for a late walk; also, a turn begins no page after this time */
+	RECOUNT_MS = 20,       /* between two checks for late walks */
+	BEHIND_MAX = 50000,    /* messages; bounds what a walk owes */
+	BEHIND_SHARED = 10000, /* messages; a walk that owes less is left to one worker at a time */
 };
 
 static const relmq__expiring failures = { "message_failure", "failed_at", "failed_at", "t.consumer = ", "msg_id", NULL,
@@ -233,6 +234,7 @@ static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t boun
 	relmq__expired rows;
 	relmq__expiry_page page = { .limit = p->page_rows, .after_us = atomic_load(&w->shared->after_us) };
 
+	atomic_fetch_add(&w->shared->pages_begun, 1);
 	relmq_code code = relmq__db_begin(db, err);
 	bool expires = describe(p, w, service, &rows);
 	bool asks_participants = w->kind->owner == OF_SAGA && p->env->settings->defaults >= RELMQ__DEFAULTS_0_7;
@@ -250,6 +252,7 @@ static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t boun
 		atomic_store(&w->shared->after_us, page.after_us);
 	else
 		atomic_store(&w->shared->is_open, false);
+	atomic_fetch_sub(&w->shared->pages_begun, 1);
 
 	if (code == RELMQ_OK && w->kind->rows != &failures && w->kind->owner != OF_SAGA)
 		p->env->stats->purged += page.deleted;
@@ -277,6 +280,13 @@ static void count_page(const relmq__worker_purge *p, const walk *w)
 	(void) atomic_compare_exchange_strong(&w->shared->covered, &covered, next < done ? next : done);
 }
 
+/* Workers that delete at once meet each other's locks, so their pages become lists, which cost more. */
+static bool is_left_to_another(const relmq__worker_purge *p, const walk *w)
+{
+	uint64_t covered = atomic_load(&w->shared->covered);
+	return atomic_load(&w->shared->pages_begun) > 0 && done_count(p, w) - covered < BEHIND_SHARED;
+}
+
 /* A walk is late when it owes a page. True: that page is the caller's to delete. */
 static bool take_late_page(const relmq__worker_purge *p, const walk *w)
 {
@@ -293,7 +303,9 @@ static bool next_in_turn(const relmq__worker_purge *p, size_t *next, bool only_l
 	for (size_t i = 0, count = walk_count(p); i < count; i++) {
 		*w = walk_at(p, *next);
 		*next = *next + 1 < count ? *next + 1 : 0;
-		if (may_go_on(w) && (!only_late || take_late_page(p, w)))
+		if (!may_go_on(w))
+			continue;
+		if (!only_late || (!is_left_to_another(p, w) && take_late_page(p, w)))
 			return true;
 	}
 	return false;
@@ -306,9 +318,11 @@ static relmq_code purge_next(relmq__worker_purge *p, relmq__db *db, relmq_error 
 	int64_t began_ms = relmq__now_ms();
 
 	p->has_open = next_in_turn(p, &p->next_page, false, &w);
-	if (p->has_open)
+	relmq_code code = RELMQ_OK;
+	if (p->has_open && !is_left_to_another(p, &w)) {
 		count_page(p, &w);
-	relmq_code code = p->has_open ? purge_page(p, &w, PAGE_MS, db, err) : RELMQ_OK;
+		code = purge_page(p, &w, PAGE_MS, db, err);
+	}
 
 	p->page_ms =
 	    relmq__purge_next_page_ms(began_ms, received == p->received ? RELMQ__PURGE_IDLE : RELMQ__PURGE_BUSY);
