@@ -44,7 +44,7 @@ static void read_settings(bench *b)
 	relmq__mysql_settings *m = &b->settings.mysql;
 	relmq__rabbitmq_settings *r = &b->settings.rabbitmq;
 	must(relmq__settings_default(&b->settings, &err), &err);
-	b->settings.defaults = read_defaults();
+	b->settings.defaults = (int) read_defaults();
 	relmq__settings_apply_defaults(&b->settings);
 
 	replace(&m->host, bench_variable("RELMQ_MYSQL_HOST"));
