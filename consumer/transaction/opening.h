@@ -20,9 +20,9 @@ typedef struct relmq__opening {
 	bool has_claimed_id;
 	bool has_claimed;  /* all statements have succeeded */
 	bool saw_no_lists; /* with checks_list: no key of the queue had a list */
-	bool
-	    has_missed_warning; /* set by the handler: a statement's warning went unread, so the message must run again */
-	relmq_error error;      /* why a statement failed; RELMQ_OK also if none was sent */
+	/* Set by the handler: a statement's warning went unread, so the message must run again. */
+	bool has_missed_warning;
+	relmq_error error; /* why a statement failed; RELMQ_OK also if none was sent */
 } relmq__opening;
 
 /** Adds the opening of `d` to an empty multi-query. */
