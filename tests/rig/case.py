@@ -143,6 +143,7 @@ class Case(Web, unittest.TestCase):
     def stop(self, *processes):
         """Sends SIGTERM to each process, and expects a clean end."""
         for process in processes:
+            process.await_signal_handling()
             process.terminate()
             self.ends(process)
 

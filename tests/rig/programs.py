@@ -1,8 +1,10 @@
 """Runs a program to its end, or in the background. Tests mostly do that through Case, which adds a configuration."""
 
 import os
+import re
 import signal
 import subprocess
+from pathlib import Path
 
 from tests.runner.second_try import SANITIZER_REPORT
 
@@ -66,6 +68,16 @@ class Process(subprocess.Popen):
         super().send_signal(sig)
         if sig == signal.SIGSTOP and self.returncode is None:
             until(lambda: os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT))
+
+    def await_signal_handling(self):
+        """Waits until the program catches or blocks SIGTERM, or has ended. Before that, SIGTERM would kill it."""
+        def is_ready():
+            if self.poll() is not None:
+                return True
+            masks = re.findall(r"(?m)^Sig(?:Cgt|Blk):\s(\w+)$", Path(f"/proc/{self.pid}/status").read_text())
+            return any(int(mask, 16) >> (signal.SIGTERM - 1) & 1 for mask in masks)
+
+        until(is_ready)
 
     def log(self):
         """All that the program has written so far."""
