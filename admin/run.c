@@ -67,7 +67,7 @@ static int start_parts(void)
 }
 
 /* `idle` is NULL without --until-idle. */
-static int run_all(const relmq__settings *s, const relmq__idle_options *idle)
+static int run_all(const relmq__settings *s, const relmq__idle_options *idle, bool calls_twice)
 {
 	bool consumes = relmq__consumer_daemon_has_work(s);
 	int parts_status = RELMQ__EXIT_OK;
@@ -82,6 +82,8 @@ static int run_all(const relmq__settings *s, const relmq__idle_options *idle)
 
 	relmq__exporter_start(s);
 	int status = consumes ? relmq__consumer_daemon_open(s) : RELMQ__EXIT_OK;
+	if (status == RELMQ__EXIT_OK && calls_twice)
+		status = relmq__consumer_daemon_call_twice();
 	if (status == RELMQ__EXIT_OK)
 		status = relmq__relay_daemon_check(s);
 	if (status == RELMQ__EXIT_OK)
@@ -97,6 +99,12 @@ static int run_all(const relmq__settings *s, const relmq__idle_options *idle)
 	/* The highest status wins. With --until-idle, that of a part counts only if the part has ended the run. */
 	if (idle != NULL ? atomic_load(&part_failed) : parts_status > status)
 		status = parts_status;
+
+	if (calls_twice && started > 0) {
+		int services_status = relmq__consumer_daemon_print_twice();
+		if (status == RELMQ__EXIT_OK)
+			status = services_status;
+	}
 
 	if (idle != NULL && parts_status == RELMQ__EXIT_FAILED) {
 		relmq__log_output_flush();
@@ -116,12 +124,14 @@ int relmq__admin_run(const relmq__settings *s, const relmq__args *a)
 
 	if (relmq__args_has(a, "--until-idle")) {
 		bounded = relmq__idle_settings(s, &idle);
-		return run_all(&bounded, &idle);
+		return run_all(&bounded, &idle, relmq__args_has(a, "--twice"));
 	}
 
 	if (relmq__args_has(a, "--timeout") || relmq__args_has(a, "--due-within"))
 		return relmq__program_misuse("run: --timeout and --due-within need --until-idle");
-	return run_all(s, NULL);
+	if (relmq__args_has(a, "--twice"))
+		return relmq__program_misuse("run: --twice is only for tests, and needs --until-idle");
+	return run_all(s, NULL, false);
 }
 
 void relmq__admin_stop(void)

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "consumer/engine/engine.h"
+#include "consumer/external/twice.h"
 #include "consumer/handlers/factory.h"
 #include "program/usage.h"
 
@@ -145,6 +146,39 @@ int relmq__consumer_daemon_open(const relmq__settings *s)
 	return exit_status(open_queues(&engine, s, &err), &err);
 }
 
+int relmq__consumer_daemon_call_twice(void)
+{
+	relmq_error err;
+
+	for (size_t i = 0; i < engine.queue_count; i++) {
+		relmq__work_queue *q = &engine.queues[i];
+		if (!relmq__handler_is_external(q->handler))
+			continue;
+
+		q->twice = relmq__twice_new(q->settings->queue);
+		if (q->twice == NULL)
+			return exit_status(relmq__fail_nomem(&err), &err);
+	}
+	return RELMQ__EXIT_OK;
+}
+
+int relmq__consumer_daemon_print_twice(void)
+{
+	relmq__twice_result result = RELMQ__TWICE_PASSED;
+	size_t repeated = 0;
+
+	for (size_t i = 0; i < engine.queue_count; i++) {
+		relmq__twice *twice = engine.queues[i].twice;
+		if (twice == NULL)
+			continue;
+		result = relmq__twice_worse(result, relmq__twice_print(twice));
+		repeated += relmq__twice_repeated(twice);
+	}
+
+	LOG_INFO("consumer", "--twice: messages that an http or exec handler has accepted twice: %zu", repeated);
+	return (int) result;
+}
+
 int relmq__consumer_daemon_run(const relmq__settings *s)
 {
 	relmq_error err;
@@ -163,7 +197,10 @@ void relmq__consumer_daemon_close(void)
 {
 	if (engine.threads != NULL)
 		_Exit(RELMQ__EXIT_FAILED);
-	for (size_t i = 0; i < engine.queue_count; i++)
+
+	for (size_t i = 0; i < engine.queue_count; i++) {
 		relmq__handler_close(engine.queues[i].handler);
+		relmq__twice_free(engine.queues[i].twice);
+	}
 	free(engine.queues);
 }

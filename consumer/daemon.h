@@ -12,6 +12,10 @@ RELMQ_CHECK relmq_code relmq__consumer_daemon_check(const relmq__settings *s, re
 bool relmq__consumer_daemon_has_work(const relmq__settings *s);
 /** Opens the handlers. `s` is borrowed until relmq__consumer_daemon_close(), which must follow even a failure. */
 int relmq__consumer_daemon_open(const relmq__settings *s);
+/** For `--twice`, after relmq__consumer_daemon_open(): repeats each successful call of an external handler. */
+int relmq__consumer_daemon_call_twice(void);
+/** After such a run: prints the faults of the services on stdout, and returns a relmq__twice_result. */
+int relmq__consumer_daemon_print_twice(void);
 /** Runs until the stop or a fatal error. The calling thread becomes the receiver. */
 int relmq__consumer_daemon_run(const relmq__settings *s);
 /** Asks the consumer to stop. May be called at any time. Async-signal-safe. */

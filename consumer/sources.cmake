@@ -21,6 +21,7 @@ list(APPEND relmq_library_sources
     consumer/external/calls.c
     consumer/external/external.c
     consumer/external/settle.c
+    consumer/external/twice.c
     consumer/failure/address.c
     consumer/failure/failure_publisher.c
     consumer/failure/parking.c

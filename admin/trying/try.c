@@ -193,6 +193,27 @@ static int try_messages(try_job *r, const relmq__args *a)
 	return r->ends[RELMQ__TRIAL_UNKNOWN] > 0 ? RELMQ__EXIT_FAILED : RELMQ__EXIT_OK;
 }
 
+static int try_twice(try_job *r, const relmq__args *a)
+{
+	relmq__twice *twice = relmq__twice_new(r->queue);
+	if (twice == NULL)
+		return relmq__program_fail("try: out of memory");
+
+	relmq__trial_call_twice(r->trial, twice);
+	int status = try_messages(r, a);
+
+	relmq__twice_result result = relmq__twice_print(twice);
+	if (status == RELMQ__EXIT_OK && result == RELMQ__TWICE_PASSED && relmq__twice_repeated(twice) > 0)
+		(void) puts("passed: the handler committed its claim, and accepted the repeated call; relmq cannot see"
+		            " your tables, so check that the effect is there only once");
+	relmq__twice_free(twice);
+
+	/* An unsafe answer is often a failure too, and is the more exact result. */
+	if (result == RELMQ__TWICE_UNSAFE || status == RELMQ__EXIT_OK)
+		return (int) result;
+	return status;
+}
+
 int relmq__admin_try(const relmq__settings *s, const relmq__args *a)
 {
 	try_job r = { s, a->operands[0], relmq__args_text(a, "--parked"), .calls = relmq__args_has(a, "--call") };
@@ -204,8 +225,21 @@ int relmq__admin_try(const relmq__settings *s, const relmq__args *a)
 	if (queue == NULL) /* program/mistyped.h adds a similar name */
 		return relmq__program_misuse("try: consumer.queues has no queue %s", r.queue);
 
+	bool calls_twice = relmq__args_has(a, "--twice");
+	if (calls_twice && !relmq__handler_kind_is_external(queue->handler.kind))
+		return relmq__program_misuse(
+		    "try: --twice is for an http or exec handler; for the handler of %s, relmq makes the claim itself",
+		    r.queue);
+	if (calls_twice && !r.calls)
+		return relmq__program_misuse("try: --twice needs --call, because the handler then acts for real");
+
 	relmq_code code = relmq__trial_open(&r.trial, s, queue, r.calls, &err);
-	int status = code == RELMQ_OK ? try_messages(&r, a) : fail(&err);
+	int status;
+	if (code != RELMQ_OK)
+		status = fail(&err);
+	else
+		status = calls_twice ? try_twice(&r, a) : try_messages(&r, a);
+
 	if (r.calls && r.parked_id != NULL && r.ends[RELMQ__TRIAL_DONE] > 0 &&
 	    relmq__handler_kind_is_external(queue->handler.kind))
 		(void) puts("note: the message stays parked, and its replay repeats this call with the same id");

@@ -12,6 +12,10 @@
 	    .max = RELMQ__NAME_ARG_MAX }, \
 	{ "--correlation-id", "ID", .help = "default: the message id", .max = RELMQ__NAME_ARG_MAX }, \
 	{ "--reply-to", "Q", .help = "the queue for an answer", .offer = RELMQ__OFFER_QUEUE, .max = RELMQ__NAME_ARG_MAX }
+
+#define TWICE_HELP \
+	"repeat each successful call of an http or exec handler, as after a crash, and check the handler's claim. " \
+	"Exit 7 when an answer could park or lose a message, and 8 when the handler has committed no claim"
 /* clang-format on */
 
 const relmq__option relmq__usage_run_options[] = {
@@ -24,6 +28,7 @@ const relmq__option relmq__usage_run_options[] = {
 	{ "--due-within", "DURATION",
 	    .help = "with --until-idle: also wait for retries and scheduled messages that are due so soon",
 	    .takes = RELMQ__TAKES_DURATION },
+	{ "--twice", .help = "with --until-idle: " TWICE_HELP },
 	{ 0 },
 };
 
@@ -45,6 +50,7 @@ const relmq__option relmq__usage_try_options[] = {
 	    .min = 1, .max = RELMQ__NAME_ARG_MAX },
 	{ "--call",
 	    .help = "also do what no rollback undoes: call an http, exec or plugin handler, or change a MyISAM table" },
+	{ "--twice", .help = "with --call: " TWICE_HELP },
 	MESSAGE_OPTIONS,
 	{ "--exchange", "X", .help = "try an event of this exchange", .max = RELMQ__NAME_ARG_MAX },
 	{ "--routing-key", "R", .help = "the event's routing key; default: QUEUE", .min = 1,

@@ -200,6 +200,11 @@ relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err)
 	return RELMQ_OK;
 }
 
+size_t relmq__emit_count(const relmq__emit *e)
+{
+	return e != NULL ? e->count : 0;
+}
+
 bool relmq__emit_has_unknown(const relmq__emit *e)
 {
 	return e != NULL && e->has_unknown;

@@ -29,11 +29,12 @@ typedef struct relmq__work_queue {
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
 	relmq__source identity, key_from, once_per;
-	bool without_broker; /* all messages come from message_deferred */
-	unsigned index;      /* the queue's index among the consumer's queues */
-	size_t prefetch;     /* what this process wants; `agreed.prefetch` is in force */
-	size_t concurrency;  /* 0: the ordinary workers serve the queue */
-	size_t caller;       /* with `concurrency`: the index of the worker that gets all deliveries */
+	bool without_broker;        /* all messages come from message_deferred */
+	unsigned index;             /* the queue's index among the consumer's queues */
+	size_t prefetch;            /* what this process wants; `agreed.prefetch` is in force */
+	size_t concurrency;         /* 0: the ordinary workers serve the queue */
+	struct relmq__twice *twice; /* only with `--twice`: see external/twice.h */
+	size_t caller;              /* with `concurrency`: the index of the worker that gets all deliveries */
 
 	/* Written by worker/agreement*.c. */
 	struct {

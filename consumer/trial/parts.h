@@ -68,4 +68,10 @@ RELMQ_CHECK relmq_code relmq__trial_say_request(const relmq__trial *t, relmq_del
 /** Makes one call. The delivery has no verdict if the service never had it; the log says why. */
 RELMQ_CHECK relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *err);
 
+/* --- twice.c --------------------------------------------------------------------------------- */
+
+/** Like relmq__trial_call(), but repeats a successful call, and says after each answer whether the service's claim is
+ *  committed. The delivery has the last call's verdict. */
+RELMQ_CHECK relmq_code relmq__trial_call_and_repeat(relmq__trial *t, relmq_delivery *d, relmq_error *err);
+
 #endif

@@ -5,4 +5,5 @@ list(APPEND relmq_admin_sources
     consumer/trial/print.c
     consumer/trial/statements.c
     consumer/trial/transaction.c
-    consumer/trial/trial.c)
+    consumer/trial/trial.c
+    consumer/trial/twice.c)

@@ -78,7 +78,8 @@ static relmq_code write_emits(relmq__trial *t, relmq_delivery *d, relmq_error *e
 
 static relmq_code run_external(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
 {
-	relmq_code code = relmq__trial_call(t, d, err);
+	relmq_code code =
+	    t->queue.twice != NULL ? relmq__trial_call_and_repeat(t, d, err) : relmq__trial_call(t, d, err);
 	if (code != RELMQ_OK)
 		return code;
 
@@ -266,8 +267,15 @@ static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__t
 		relmq__trial_say(
 		    "note: the inbox has this id as done, so a consumer would drop the message as a duplicate");
 
+	bool was_claimed = false;
+	if (code == RELMQ_OK && t->queue.twice != NULL)
+		code = relmq__twice_read_claim(&t->db, d, &was_claimed, err);
+
 	if (is_done && t->may_act)
 		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN, "nothing has run, because --call would repeat the effect");
+	else if (was_claimed)
+		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN,
+		    "nothing has run: the handler has claimed this message before, so --twice needs one with a new id");
 	else if (code == RELMQ_OK && relmq__handler_is_external(t->queue.handler))
 		code = run_external(t, d, end, err);
 	else if (code == RELMQ_OK)
@@ -389,6 +397,11 @@ relmq_code relmq__trial_open(
 		code = factory->check != NULL && !may_act ? factory->check(queue, &why)
 		                                          : factory->open(&t->queue.handler, s, queue, &why);
 	return code == RELMQ_OK ? code : relmq__work_queue_error(&t->queue, &why, err);
+}
+
+void relmq__trial_call_twice(relmq__trial *t, relmq__twice *twice)
+{
+	t->queue.twice = twice;
 }
 
 void relmq__trial_close(relmq__trial *t)

@@ -5,6 +5,7 @@
 
 #include <relmq/outbox.h>
 
+#include "consumer/external/twice.h"
 #include "db/session.h"
 
 typedef enum relmq__trial_end {
@@ -21,6 +22,9 @@ typedef struct relmq__trial relmq__trial;
 RELMQ_CHECK relmq_code relmq__trial_open(
     relmq__trial **out, const relmq__settings *s, const relmq__consumer_queue *queue, bool may_act, relmq_error *err);
 void relmq__trial_close(relmq__trial *t);
+/** For an external handler that may act: repeats a successful call, and lets `twice`, which is borrowed, judge the
+ *  answers. */
+void relmq__trial_call_twice(relmq__trial *t, relmq__twice *twice);
 
 /** Runs the message, in the form in which the relay would send it. */
 RELMQ_CHECK relmq_code relmq__trial_run(relmq__trial *t, const relmq_msg *msg, relmq__trial_end *end, relmq_error *err);

@@ -1,4 +1,5 @@
 relmq_python_test(integration.until_idle test_until_idle SERVERS)
+relmq_python_test(integration.twice test_twice SERVERS)
 relmq_python_test(integration.emptied_tables test_emptied_tables SERVERS)
 relmq_python_test(integration.testing_guide test_guide.WithPytest SERVERS LABELS needs:pytest)
 if(NOT RELMQ_SANITIZE) # the test's call of the compiler uses no sanitizer

@@ -1,0 +1,69 @@
+"""A service that claims each call, or makes the mistake that a message's member `fault` names. Run as a program, it is
+an `exec` handler."""
+
+import http.server
+import json
+import sys
+from pathlib import Path
+
+from tests.rig import Database
+
+CLAIM = "INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, %s) ON DUPLICATE KEY UPDATE attempts = attempts + 1"
+STATUS = {"done": 200, "retry": 500, "reject": 422, "down": 503}
+
+
+def serve(database, inbox, inbox_id, body):
+    """Returns the members of the answer. Each call leaves a row in `calls`."""
+    fault = body.get("fault")
+    database.sql("INSERT INTO calls (n) VALUES (%s)", body["n"])
+    is_first_call = database.number("SELECT COUNT(*) FROM calls WHERE n = %s", body["n"]) == 1
+    if fault == "rejects" or (fault == "fails once" and is_first_call):
+        return {"verdict": "reject" if fault == "rejects" else "retry", "reason": "not this one"}
+
+    with database.session(autocommit=False) as session:
+        is_new = fault == "no claim" or session.cursor().execute(CLAIM, (inbox, inbox_id)) == 1
+        if is_new and fault != "commits a failure":
+            session.sql("INSERT INTO effects (n) VALUES (%s)", body["n"])
+        session.commit()
+
+    if is_new and fault == "commits a failure":
+        return {"verdict": "retry", "reason": "out of stock"}
+    if is_new and fault == "loses the commit's answer":
+        return {"verdict": "down"}
+    if not is_new and fault == "refuses the copy":
+        return {"verdict": "reject", "reason": "duplicate key"}
+
+    answer = {"verdict": "done"}
+    if "next" in body and (is_new or fault != "forgets its answer"):
+        answer["emit"] = [{"routing_key": "next", "body": json.dumps({"n": body["next"]})}]
+    if is_new or fault != "forgets its answer":
+        answer["reply"] = "booked"
+    return answer
+
+
+class OverHttp(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        answer = serve(self.server.database, self.headers["X-Relmq-Inbox"], self.headers["X-Relmq-Inbox-Id"], body)
+        text = (answer.get("reason") or json.dumps(answer)).encode()
+        self.send_response(STATUS[answer["verdict"]])
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text)
+
+    def log_message(self, *_):
+        pass
+
+
+def main():
+    database = Database(**json.loads(Path(sys.argv[1]).read_text()))
+    for message in map(json.loads, sys.stdin):
+        answer = serve(database, message["inbox"], message["inbox_id"], json.loads(message["body"]))
+        print(json.dumps({"id": message["id"]} | answer), flush=True)
+
+
+if __name__ == "__main__":
+    main()
