@@ -1,10 +1,12 @@
 """The shops of examples/languages/, with their real frameworks, against racing writers, repeated calls and kill -9."""
 import contextlib
 import json
+import shutil
 import signal
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
 
 from examples.languages.run import tour
 from examples.languages.shops import HERE, Shop
@@ -13,6 +15,7 @@ from tests.languages.proxy import Proxy
 from tests.support.side_by_side import Staged, main
 
 GATE = "HEX(CRC32(CONCAT(DATABASE(), %s, %s)))"  # as in gate.sql
+LAST = 9999  # the price in the last message of an item
 
 
 class Language:
@@ -75,19 +78,20 @@ class Language:
 
     def call(self, item, **claim):
         """Calls the handler as a consumer would, with the item as the id. Returns the future status."""
-        headers = claim or {"X-Relmq-Inbox": "test", "X-Relmq-Inbox-Id": item}
+        headers = claim or {"X-Relmq-Inbox": "test", "X-Relmq-Inbox-Id": item, "X-Relmq-Key": quote(item)}
         return self.pool.submit(self.shop.post, "/messages/prices", json.dumps({"item": item, "cents": 1}).encode(),
                                 {"Content-Type": "application/json", **headers})
 
     def effects(self, *items):
         """The prices that each item's handlers saw. A last message of each key tells that no copy is still to come."""
         for item in items:
-            self.set_price(item, -1)
+            self.set_price(item, LAST)
         seen = []
         for item in items:
-            self.stage.wait_for(f"the last message of {item}", lambda: -1 in self.shop.prices("announcements", item))
+            self.stage.wait_for(f"the last message of {item}",
+                                lambda: LAST in self.shop.prices("announcements", item))
             history = self.shop.prices("price_history", item)
-            self.assertEqual((self.shop.prices("announcements", item), history[-1]), (history, -1))
+            self.assertEqual((self.shop.prices("announcements", item), history[-1]), (history, LAST))
             seen.append(history[:-1])
         return seen
 
@@ -211,11 +215,12 @@ class Sqlalchemy(Language, Staged):
     """Also has the controls: the same cases end wrong in a shop that lacks the lock or the claim."""
 
     @contextlib.contextmanager
-    def changed(self, old, new):
-        source = (self.folder / "shop.py").read_text()
-        self.assertIn(old, source)
-        (self.stage.folder / "changed").mkdir(exist_ok=True)
-        (self.stage.folder / "changed/shop.py").write_text(source.replace(old, new))
+    def changed(self, *changes):
+        copy = shutil.copytree(self.folder, self.stage.folder / "changed", dirs_exist_ok=True)
+        for name, old, new in changes:
+            source = (copy / name).read_text()
+            self.assertIn(old, source)
+            (copy / name).write_text(source.replace(old, new))
         self.stage.stop("shop")
         self.shop.open(self.stage.folder / "changed")
         yield
@@ -223,11 +228,11 @@ class Sqlalchemy(Language, Staged):
         self.shop.open()
 
     def test_without_the_lock_the_last_message_has_the_old_price(self):
-        with self.changed(", with_for_update=True", ""):
+        with self.changed(("shop.py", ", with_for_update=True", ""), ("relmq.py", "session.flush()", "")):
             self.assertEqual(self.overtaken(self.product("no lock")), (1, [1, 2]))
 
     def test_without_the_claim_a_kill_doubles_the_effect(self):
-        with self.changed("if claim(", "if True or claim("):
+        with self.changed(("relmq.py", "rowcount == 1", "rowcount > 0")):
             self.assertGreaterEqual(self.killed_consumer(self.product("no claim")).count(1), 2)
 
 

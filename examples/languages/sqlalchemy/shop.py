@@ -1,14 +1,15 @@
 """A shop with SQLAlchemy and Flask."""
-import json
 import os
 
 from flask import Flask, abort, request
-from sqlalchemy import URL, create_engine, text
+from sqlalchemy import URL, create_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
+
+from relmq import Message, Reject, handler, send
 
 app = Flask(__name__)
 engine = create_engine(URL.create("mysql+pymysql", os.environ["DB_USER"], os.environ["DB_PASSWORD"], "127.0.0.1",
-                                  int(os.environ["DB_PORT"]), os.environ["DB_NAME"]))
+                                  int(os.environ["DB_PORT"]), os.environ["DB_NAME"]), pool_pre_ping=True)
 
 
 class Base(DeclarativeBase):
@@ -28,30 +29,6 @@ class PriceHistory(Base):
     cents: Mapped[int]
 
 
-class RelmqBase(DeclarativeBase):
-    """Keeps relmq's table out of your metadata, so that create_all() does not make it."""
-
-
-class OutboxMessage(RelmqBase):
-    __tablename__ = "message_outbox"
-    id: Mapped[int] = mapped_column(primary_key=True)
-    routing_key: Mapped[str]
-    business_key: Mapped[str]
-    content_type: Mapped[str] = mapped_column(default="application/json")
-    payload: Mapped[bytes]
-
-
-def send(session: Session, queue: str, key: str, body: object) -> None:
-    session.add(OutboxMessage(routing_key=queue, business_key=key, payload=json.dumps(body).encode()))
-
-
-def claim(session: Session, inbox: str | None, message_id: str | None) -> bool:
-    """False if the message has taken effect before."""
-    insert = text("INSERT INTO message_inbox (consumer, msg_id) VALUES (:inbox, :id)"
-                  " ON DUPLICATE KEY UPDATE attempts = attempts + 1")
-    return session.connection().execute(insert, {"inbox": inbox, "id": message_id}).rowcount == 1
-
-
 @app.post("/prices")
 def set_price() -> tuple[str, int]:
     price = request.get_json()
@@ -59,15 +36,16 @@ def set_price() -> tuple[str, int]:
         # The lock comes before the message.
         product = session.get(Product, price["item"], with_for_update=True) or abort(404)
         product.cents = price["cents"]
-        send(session, "prices", price["item"], price)
+        send(session, "prices", product.item, price, type="price.changed")
     return "", 204
 
 
 @app.post("/messages/prices")
-def on_price() -> tuple[str, int]:
-    price = request.get_json()
-    with Session(engine) as session, session.begin():
-        if claim(session, request.headers.get("X-Relmq-Inbox"), request.headers.get("X-Relmq-Inbox-Id")):
-            session.add(PriceHistory(item=price["item"], cents=price["cents"]))
-            send(session, "announcements", price["item"], price)
-    return "", 204
+@handler(engine)
+def on_price(session: Session, message: Message) -> None:
+    match message.body:
+        case {"item": str(item), "cents": int(cents)} if cents > 0:
+            session.add(PriceHistory(item=item, cents=cents))
+            send(session, "announcements", message.key, message.body)
+        case _:
+            raise Reject("a price needs an item and cents above 0")

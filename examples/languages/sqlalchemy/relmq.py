@@ -1,0 +1,152 @@
+"""relmq for SQLAlchemy and Flask: send() writes a message, and @handler turns a function into a queue's route.
+
+Copy this file into your service."""
+import functools
+import json
+import logging
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import unquote
+
+from flask import Response, request
+from sqlalchemy import Connection, Engine, column, insert, table, text
+from sqlalchemy.exc import DBAPIError, SQLAlchemyError, StatementError
+from sqlalchemy.orm import Session
+
+# A value is NULL, out of range, malformed or too long, or fails a CHECK.
+BAD_DATA = {1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025}
+# The server is full or at a limit, is read-only or not ready, or has ended the session.
+UNAVAILABLE = {1021, 1114, 1226, 1047, 1290, 1792, 1836, 3032, 3100, 1053, 1927, 3169, 4031}
+
+CLAIM = text("INSERT INTO message_inbox (consumer, msg_id) VALUES (:inbox, :id)"
+             " ON DUPLICATE KEY UPDATE attempts = attempts + 1")
+
+
+@dataclass(frozen=True)
+class Message:
+    id: str
+    type: str
+    key: str
+    body: Any  # the decoded JSON
+
+
+class Reject(Exception):
+    """The data is bad. The answer is 422, and relmq parks the message with this reason."""
+
+
+class Unavailable(Exception):
+    """A service is down. The answer is 503, and the message waits."""
+
+
+Work = Callable[[Session, Message], None]
+
+
+def send(session: Session, queue: str, key: str, body: object, *, type: str = "", exchange: str = "",
+         id: str = "") -> None:
+    """Writes a message, which relmq sends if the session commits. To keep the order of a key, lock its row first.
+
+    With an exchange, `queue` is the routing key."""
+    if not session.in_transaction():
+        raise RuntimeError("send() needs a transaction: call it inside session.begin()")
+    _refuse_autocommit(session.connection())
+
+    row = {"exchange": exchange, "routing_key": queue, "business_key": key, "type": type,
+           "content_type": "application/json", "payload": json.dumps(body, allow_nan=False).encode()}
+    if id:
+        row["msg_id"] = id
+
+    session.flush()  # the session's delayed UPDATEs must take their locks before the message gets its place
+    session.connection().execute(insert(table("message_outbox", *map(column, row))), row)
+
+
+def handler(engine: Engine) -> Callable[[Work], Callable[[], Response]]:
+    """Makes a view in which the function takes effect once for each message. The function must not commit."""
+    def decorate(work: Work) -> Callable[[], Response]:
+        @functools.wraps(work)
+        def view() -> Response:
+            try:
+                _run_once(engine, work)
+            except Exception as error:
+                status, reason = _status_of(error), _reason_of(error)
+                logging.getLogger(__name__).error("message %r: %d: %s", _header("Id"), status, reason,
+                                                  exc_info=status == 500)
+                return Response(reason.encode(errors="replace"), status, mimetype="text/plain")
+            return Response(status=204)
+        return view
+    return decorate
+
+
+def _run_once(engine: Engine, work: Work) -> None:
+    """Claims the message, runs `work` unless the message is a copy, and commits. On an error it rolls back."""
+    claim = {"inbox": request.headers.get("X-Relmq-Inbox"), "id": request.headers.get("X-Relmq-Inbox-Id")}
+    if not all(claim.values()):
+        raise RuntimeError("the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id: let every proxy pass these headers")
+    payload = request.get_data()
+
+    try:
+        connection = engine.connect()
+    except SQLAlchemyError as error:
+        raise Unavailable(f"cannot connect to the database: {_reason_of(error)}") from error
+
+    with connection:
+        _refuse_autocommit(connection)
+        try:
+            with connection.begin():
+                if connection.execute(CLAIM, claim).rowcount == 1:
+                    _run_claimed(connection, work, _decode(payload))
+        except DBAPIError as error:
+            if _status_of(error) == 503:
+                connection.invalidate()  # its server may no longer be the primary
+            raise
+
+
+def _run_claimed(connection: Connection, work: Work, message: Message) -> None:
+    # A deadlock rolls back the claim. If `work` ignores that error, the release of the savepoint fails.
+    connection.execute(text("SAVEPOINT relmq_claim"))
+    # This session's commit only flushes, so `work` cannot commit the claim with half of the effect.
+    with Session(connection, join_transaction_mode="rollback_only") as session, session.begin():
+        work(session, message)
+    connection.execute(text("RELEASE SAVEPOINT relmq_claim"))
+
+
+def _refuse_autocommit(connection: Connection) -> None:
+    if connection.dialect.detect_autocommit_setting(connection.connection):
+        raise RuntimeError("relmq needs a transaction: use an engine without AUTOCOMMIT")
+
+
+def _header(name: str) -> str:
+    return unquote(request.headers.get(f"X-Relmq-{name}", ""))
+
+
+def _decode(payload: bytes) -> Message:
+    try:
+        return Message(_header("Id"), _header("Type"), _header("Key"), json.loads(payload))
+    except (ValueError, RecursionError) as error:
+        raise Reject(f"cannot decode the body: {error}") from error
+
+
+def _status_of(error: Exception) -> int:
+    if isinstance(error, Reject):
+        return 422
+    if isinstance(error, Unavailable):
+        return 503
+
+    if isinstance(error, DBAPIError) and error.orig and error.orig.args:
+        if error.connection_invalidated or error.orig.args[0] in UNAVAILABLE:
+            return 503
+        if error.orig.args[0] in BAD_DATA:
+            return 422
+    return 500
+
+
+def _reason_of(error: BaseException) -> str:
+    """The first line of the error, without the statement, its values and URLs, any of which may hold a secret."""
+    if isinstance(error, StatementError) and error.orig:
+        error = error.orig
+
+    line = str(error).partition("\n")[0]
+    if not isinstance(error, (Reject, Unavailable)):
+        line = f"{type(error).__name__}: {line}"
+    return re.sub(r"(://|\?\w+=)\S+", r"\1...", line)[:500]
