@@ -84,11 +84,11 @@ class Stage:
                                          None if body is None else json.dumps(body).encode(), headers, method=method)
         urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S).close()
 
-    def start(self, name: str, *command: str | Path) -> None:
-        """Starts a program in the scratch folder. Its output goes to NAME.log there."""
+    def start(self, name: str, *command: str | Path, env: dict[str, str] | None = None) -> None:
+        """Starts a program in the scratch folder, with the stage's variables or `env`. Its output goes to NAME.log."""
         with open(self.folder / f"{name}.log", "ab") as log:
-            self.programs[name] = subprocess.Popen([*DIE_WITH_ME, *map(str, command)], env=self.env, cwd=self.folder,
-                                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.programs[name] = subprocess.Popen([*DIE_WITH_ME, *map(str, command)], env=env or self.env,
+                                                   cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def stop(self, name: str, how: signal.Signals = signal.SIGTERM) -> None:
         self.programs[name].send_signal(how)
@@ -114,6 +114,10 @@ class Stage:
 
     def say(self, actor: str, text: str) -> None:
         print(f"{time.monotonic() - self.begun:7.2f} s  {actor:<13} {text}", flush=True)
+
+    def show_command(self, words: list[str], output: str) -> None:
+        lines = ["", f"$ {shlex.join(words)}", *output.splitlines(), ""]
+        print("\n".join(f"{'':11}{line}".rstrip() for line in lines), flush=True)
 
     def print_logs(self) -> None:
         for log in sorted(self.folder.glob("*.log")):
@@ -168,8 +172,7 @@ class Service:
 
     def show(self, program: str, *args: str, status: int = 0) -> None:
         """Prints a command of relmq and its output."""
-        lines = ["", f"$ {shlex.join([program, *args])}", *self.tool(program, *args, status=status).splitlines(), ""]
-        print("\n".join(f"{'':11}{line}".rstrip() for line in lines), flush=True)
+        self.stage.show_command([program, *args], self.tool(program, *args, status=status))
 
 
 @contextlib.contextmanager

@@ -1,0 +1,1 @@
+../../languages/sqlalchemy/relmq.py
