@@ -34,8 +34,14 @@ class FirstPage(Case):
                 self.start(*command[:-1])
             else:
                 self.call(*command)
-        self.sql(block(PROGRAMS, "sql"))
-        self.until_sql("SELECT order_id FROM shipments", "4711")  # the effects
+
+        self.sql(block(PROGRAMS, "sql") * 2)
+        self.until_sql("SELECT COUNT(duplicate_of) FROM message_inbox", "1")
+        self.assertEqual(self.rows("SELECT order_id FROM shipments"), [(4711,)])  # the effects
+
+        self.sql(block(PROGRAMS, "sql").replace("4711", '"no number"'))
+        [list_parked] = [command for command in commands(PROGRAMS) if "parked" in command]
+        self.until(lambda: "1 parked message" in self.call(*list_parked))
 
     def test_the_scripts_set_the_policies(self):
         def script(path, *arguments, status=0):
