@@ -18,6 +18,7 @@ nav:
       - TUTORIAL.md
   - Concepts:
       - CONCEPTS.md
+      - GLOSSARY.md
       - GUARANTEES.md
       - LIMITS.md
   - Guides:
@@ -41,11 +42,22 @@ nav:
       - guides/AUDIT.md
       - guides/BACKUPS.md
       - guides/CREDENTIALS.md
+      - guides/ERASING.md
       - guides/UPGRADING.md
   - Reference:
       - CONFIGURATION.md
       - TROUBLESHOOTING.md
+      - reference/OUTBOX.md
+      - reference/SQL_HANDLERS.md
       - SQL_VALUES.md
+      - reference/PROTOCOLS.md
+      - reference/IDS.md
+      - reference/FAILURE_RULES.md
+      - reference/PARKING.md
+      - reference/DATABASE.md
+      - reference/RIGHTS.md
+      - reference/SERVERS.md
+      - reference/SEPARATION.md
       - C_LIBRARY.md
       - PERFORMANCE.md
       - CHANGELOG.md

@@ -159,7 +159,7 @@ class Running(Case):
         self.shows_none()
 
     def test_the_grants_of_the_manual_need_no_fallback(self):
-        relay, consumer = manual.section("docs/guides/PRODUCTION.md", "Grant by table").split("\n- ")[1:3]
+        relay, consumer = manual.section("docs/reference/RIGHTS.md", "Grant by table").split("\n- ")[1:3]
         for program, text, filled, count in (("relmq-publisher", relay, "message_outbox", 0),
                                              ("relmq-consumer", consumer, "message_inbox", 1)):
             self.sql(f"REVOKE ALL PRIVILEGES, GRANT OPTION FROM {self.name}")

@@ -6,8 +6,8 @@ import re
 from tests.rig import ENV, Case, literal, quick, stack
 from tests.support import manual
 
-OWN_DATABASE = "docs/guides/PRODUCTION.md", "Give relmq its own database"
-MANY_TENANTS = "docs/guides/PRODUCTION.md", "Serve many tenants"
+OWN_DATABASE = "docs/reference/SEPARATION.md", "Give relmq its own database"
+MANY_TENANTS = "docs/reference/SEPARATION.md", "Serve many tenants"
 VIEWS = "examples/recipes/README.md", "Views for code that cannot name the database"
 PROCEDURE = "examples/recipes/README.md", "A procedure for many tenants"
 CLAIM = "docs/guides/HANDLERS.md", "Make an external effect happen once"

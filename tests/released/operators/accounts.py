@@ -106,7 +106,9 @@ def serve(uses: frozenset) -> Grants:
 
 
 def actions(uses: frozenset) -> Grants:
-    if since("0.4"):
+    if since("0.7"):
+        lines = statements("reference/RIGHTS.md", "Grant the rights for actions", "GRANT")
+    elif since("0.4"):
         lines = statements("guides/PRODUCTION.md", "Grant the rights for actions", "GRANT")
     else:
         lines = statements("monitoring/ACTIONS.md", "Turning actions on", "GRANT")

@@ -32,7 +32,7 @@ class Parked(test_parked.Cases, NoBroker, Actions):
         self.assertEqual((self.take(), self.parked()), ([], ["a"]))
 
     def test_the_rights_of_the_manual_are_enough(self):
-        grants = manual.section("docs/guides/PRODUCTION.md", "Grant the rights for actions")
+        grants = manual.section("docs/reference/RIGHTS.md", "Grant the rights for actions")
         config = self.account(*re.findall("GRANT (.*) TO", grants.replace("shop.", self.name + ".")))
         for _ in "the first replay", "and a copy of it":
             self.put("a")

@@ -52,7 +52,7 @@ class Shop:
     def create_accounts(self):
         """relmq serve gets only the rights that the manual names."""
         system, user = self.system, "relmq_serve"
-        grants = manual.section("docs/guides/PRODUCTION.md", "Grant the rights for actions")
+        grants = manual.section("docs/reference/RIGHTS.md", "Grant the rights for actions")
         system.sql(f"CREATE USER IF NOT EXISTS {user} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}';" +
                    "".join(re.findall("GRANT .*;", grants)).replace("shop.", system.name + "."))
         system.addCleanup(system.sql, f"DROP USER {user}")

@@ -109,7 +109,7 @@ class NoBroker(Shop):
     def account(self, role, usual):
         """Has `usual`, and what the manual adds for the role."""
         user = f"{role}_{self.name[-8:]}"
-        text = manual.section("docs/guides/PRODUCTION.md", "Grant by table without a broker")
+        text = manual.section("docs/reference/RIGHTS.md", "Grant by table without a broker")
         rows = re.findall(r"(?m)^\| ([^|]*) \| (`[^|]*) \| ([A-Z, ]+) \|$", text)
         grants = [(rights, table) for who, tables, rights in rows if role in who
                   for table in re.findall("`(.*?)`", tables)]

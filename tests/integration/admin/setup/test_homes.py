@@ -188,7 +188,7 @@ class Homes(Services):
 
     def test_grants_by_table_guard_the_queue_without_the_tables_that_are_only_read(self):
         self.make_staging()
-        user, grants = self.second_name, manual.section("docs/guides/PRODUCTION.md", "Grant by table")
+        user, grants = self.second_name, manual.section("docs/reference/RIGHTS.md", "Grant by table")
         tables = re.findall(r"`(\w+)`", re.search(r"(?s)- The consumer: (.*?)\.", grants)[1])
         self.sql(f"CREATE USER {user} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}'")
         self.addCleanup(self.sql, f"DROP USER {user}")

@@ -57,7 +57,9 @@ class Recipes(Desk):
 
     def test_only_a_scheduled_message_is_cancelled_or_moved(self):
         self.call("relmq", "migrate")
-        for block in manual.blocks("docs/guides/WRITING.md", "Cancel a scheduled message"):
+        cancel, = manual.blocks("docs/guides/WRITING.md", "Cancel a scheduled message")
+        postpone, cancel_by_row_id = manual.blocks("docs/reference/OUTBOX.md", "Change a scheduled message")
+        for block in cancel, postpone, cancel_by_row_id:
             for status, counted in (4, "1"), (0, "0"):
                 self.assertEqual(self.sql(
                     "DELETE FROM message_outbox;"

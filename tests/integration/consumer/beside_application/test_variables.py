@@ -36,7 +36,7 @@ class Variables(Shop):
             different = self.sql("SELECT name FROM seen a JOIN new_session b USING (name)"
                                  " WHERE NOT a.value <=> b.value").split()
             self.assertIn("wait_timeout", different)
-            for file in "docs/guides/HANDLERS.md", "include/relmq/consumer.h":
+            for file in "docs/reference/SQL_HANDLERS.md", "include/relmq/consumer.h":
                 text = (SOURCE / file).read_text()
                 self.assertEqual([name for name in different if name not in text and
                                   not (name.startswith("session_track_") and "session_track_*" in text)], [], file)
