@@ -1,6 +1,9 @@
 -- relmq's tables and views, as a new installation gets them: schema version 6 with all additions. The migrations beside
--- this file bring an older database to the same state, which a test checks. TABLES.md says who writes and purges each
+-- this file bring an older database to the same state, which a test checks. TABLES.md names the code that writes each
 -- table, and lists the special values.
+--
+-- tables_page.py makes the manual's page for DBAs from this file. It copies the comment above each table, which must
+-- have the parts "Written by:", "Size:" and "Deleted:". Write those comments for a reader who does not know the code.
 --
 -- Ids and keys are byte strings, so that no collation folds case, accents or trailing spaces. Where applications write
 -- them, their columns are wider than the allowed length: without strict mode a server cuts a value to the column's
@@ -20,8 +23,14 @@
 
 -- --- Sending -----------------------------------------------------------------------------------------------------
 
--- One row is one message to publish. Any client may INSERT here, inside the transaction of its business change. Only
--- routing_key and payload are required.
+-- The messages that wait to be published, one in each row. An application inserts here in the transaction of its own
+-- change. Only `routing_key` and `payload` are required.
+-- Written by: Applications, handlers and relmq's commands insert. The relay updates and deletes.
+-- Size: One row for each unsent or scheduled message, so the table is small but very busy. It grows while the relay or
+-- the broker is down. With `publisher.keep_sent` or the audit, it also keeps every sent row.
+-- Deleted: The relay deletes a row when the broker has confirmed its message, or a kept row after
+-- `publisher.sent_retention` (7 days by default). A row that the relay has abandoned stays until an operator retries or
+-- deletes it.
 CREATE TABLE IF NOT EXISTS message_outbox (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	-- The default is a UUID of version 7, which rises with time, so an inbox grows at one end.
@@ -78,8 +87,8 @@ CREATE TABLE IF NOT EXISTS message_outbox (
 		(status NOT IN (2, 4) OR next_retry_at IS NOT NULL)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin COMMENT='MERGE_THRESHOLD=10';
 
--- A readable view of the outbox. A byte string that is not UTF-8 shows as 0x and hex digits. A payload that is not
--- UTF-8 shows only its size.
+-- A view of the outbox for people to read. It shows byte strings as text, and the status by its name. A string that is
+-- not UTF-8 appears as 0x and hex digits, and such a payload only by its size.
 CREATE OR REPLACE SQL SECURITY INVOKER VIEW message_outbox_text AS
 SELECT
 	id,
@@ -111,7 +120,10 @@ SELECT
 	shard
 FROM message_outbox;
 
--- The live relays. A relay whose row has expired gets no shards.
+-- The running relays, which use this table to share the outbox among themselves.
+-- Written by: Each relay.
+-- Size: One row for each relay.
+-- Deleted: A relay deletes its row when it stops. Other relays delete the row of a dead relay after an hour.
 CREATE TABLE IF NOT EXISTS outbox_relay (
 	owner VARBINARY(1024) NOT NULL,
 	expires_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
@@ -122,7 +134,10 @@ CREATE TABLE IF NOT EXISTS outbox_relay (
 	CONSTRAINT relay_owner_1_to_255_bytes CHECK (OCTET_LENGTH(owner) BETWEEN 1 AND 255)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The relay that may send the rows of a shard, and until when.
+-- The outbox is divided into 16 shards. This table says which relay may send the rows of each shard, and until when.
+-- Written by: Relays, and `relmq setup`.
+-- Size: Always 16 rows.
+-- Deleted: Never.
 CREATE TABLE IF NOT EXISTS outbox_lease (
 	shard TINYINT UNSIGNED NOT NULL,
 	owner VARBINARY(1024) NOT NULL DEFAULT '',
@@ -151,8 +166,11 @@ INSERT IGNORE INTO outbox_lease (shard, expires_at) VALUES
 	(12, '2000-01-01 00:00:00'), (13, '2000-01-01 00:00:00'), (14, '2000-01-01 00:00:00'),
 	(15, '2000-01-01 00:00:00');
 
--- One row for each table that is adopted by reading. `relmq adopt` writes the columns down to known_tables, and relays
--- write the rest. The columns from row_id to unknown_status are SQL, in which NEW is the row.
+-- The application's own outbox tables that the relay reads (`relmq adopt`). The columns from `row_id` to
+-- `unknown_status` contain SQL that the relay runs, in which NEW is the application's row.
+-- Written by: `relmq adopt` writes the columns up to `known_tables`, and relays write the others.
+-- Size: One row for each such table.
+-- Deleted: `relmq adopt --undo` deletes a table's row.
 CREATE TABLE IF NOT EXISTS relmq_adoption (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT COMMENT 'new for each mapping',
 	in_database VARCHAR(64) NOT NULL COMMENT 'empty for the database of this row',
@@ -187,8 +205,12 @@ CREATE TABLE IF NOT EXISTS relmq_adoption (
 
 -- --- Consuming ---------------------------------------------------------------------------------------------------
 
--- The messages that a consumer has handled. The table has no other unique key, which would lock gaps and cause
--- deadlocks between consumers.
+-- The ids of the messages that each consumer has handled, by which it recognises a duplicate. Add no further unique
+-- key, because that would lock gaps and cause deadlocks between consumers.
+-- Written by: Consumers, and the HTTP services or programs that claim their messages here.
+-- Size: One row for each message that was handled within the retention. This is usually relmq's largest table.
+-- Deleted: Each consumer deletes the ids of its own queues after `consumer.inbox_retention` (30 days by default). The
+-- ids of a retired queue stay until you run `relmq purge ids`.
 CREATE TABLE IF NOT EXISTS message_inbox (
 	consumer VARBINARY(1024) NOT NULL,
 	msg_id VARBINARY(1024) NOT NULL,
@@ -227,8 +249,12 @@ CREATE TABLE IF NOT EXISTS message_inbox (
 	CONSTRAINT inbox_done_row_has_processed_at CHECK (state <> 1 OR processed_at IS NOT NULL)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin COMMENT='MERGE_THRESHOLD=1';
 
--- Complete messages of held keys. The first message of a key waits for its delay, and the others follow in the order of
--- position.
+-- Whole messages that wait in the database: for a retry, for a service that is down, or behind an earlier message of
+-- their business key. The messages of one key run in the order of `position`. Without a broker, every message passes
+-- through this table.
+-- Written by: Consumers, and the commands that retry, park or replay messages. Without a broker, also the relay.
+-- Size: Usually almost empty. It grows by whole messages, with their payloads, while handlers fail or fall behind.
+-- Deleted: The consumer deletes a row when its message is done or parked. No row is deleted because of its age.
 CREATE TABLE IF NOT EXISTS message_deferred (
 	position BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	consumer VARBINARY(1024) NOT NULL,
@@ -271,16 +297,25 @@ CREATE TABLE IF NOT EXISTS message_deferred (
 	CONSTRAINT deferred_msg_id_1_to_255_bytes CHECK (OCTET_LENGTH(msg_id) BETWEEN 1 AND 255)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each consumer process that may have rows of message_deferred in flight. Those rows name it in lease_lock,
--- and are free when this lease has run out.
+-- The consumer processes that are working on rows of `message_deferred`. Such a row names its process in `lease_lock`,
+-- and is free for other processes when the lease here has run out.
+-- Written by: Consumers.
+-- Size: At most one row for each consumer process.
+-- Deleted: A process deletes its row after an idle minute. Other consumers delete the row of a dead process after an
+-- hour.
 CREATE TABLE IF NOT EXISTS relmq_lease (
 	owner VARBINARY(64) NOT NULL,
 	expires_at DATETIME(6) NOT NULL COMMENT 'UTC',
 	PRIMARY KEY (owner)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The steps that are done for an entity, so that each step runs once. A C handler names the entity, which is the
--- message id by default. With a queue's once_per, the entity is a value in the message, and the step is its type.
+-- The work that must be done only once for an entity, such as an order. With a queue's `once_per`, the entity is a
+-- value in the message, and the step is the message's type. A C handler can also record steps, and names their entity
+-- itself.
+-- Written by: Consumers.
+-- Size: Empty unless you use `once_per` or steps. Then one row for each step that was done within the retention.
+-- Deleted: Each consumer deletes the rows of its own queues after `consumer.inbox_retention`. For a retired queue,
+-- `relmq purge ids` deletes the rows of `once_per`.
 CREATE TABLE IF NOT EXISTS message_step (
 	consumer VARBINARY(1024) NOT NULL,
 	entity VARBINARY(1024) NOT NULL,
@@ -303,7 +338,11 @@ CREATE TABLE IF NOT EXISTS message_step (
 	CONSTRAINT step_step_1_to_255_bytes CHECK (OCTET_LENGTH(step) BETWEEN 1 AND 255)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row is one saga. Only the coordinator and `relmq saga` write here.
+-- The state of each saga, with the message that has started it.
+-- Written by: The consumer that coordinates the saga, and `relmq saga`.
+-- Size: Empty unless you use sagas. Then one row for each saga that is open, or has ended within the retention.
+-- Deleted: The coordinating consumer deletes an ended saga after the saga's `retention` (30 days by default). If the
+-- configuration no longer has that kind of saga, run `relmq purge sagas`.
 CREATE TABLE IF NOT EXISTS message_saga (
 	-- The message id of the start, and the kind of saga.
 	id VARBINARY(150) NOT NULL,
@@ -338,8 +377,12 @@ CREATE TABLE IF NOT EXISTS message_saga (
 
 -- --- Failures and actions ----------------------------------------------------------------------------------------
 
--- The failures of a message at one consumer. A message in a retry tier or a parking queue can be found here without
--- taking it from the broker. Delivery never depends on this table, and a DONE row in message_inbox counts more.
+-- The first and the latest failure of each message that has failed at a consumer. By this table, relmq finds a message
+-- in a retry tier or a parking queue without taking it from the broker. Delivery never depends on the table, and a
+-- message that is DONE in `message_inbox` is done, whatever its row here says.
+-- Written by: Consumers, and the commands that park, replay or drop messages.
+-- Size: One row, without the payload, for each message that has failed within the retention.
+-- Deleted: Each consumer deletes the rows of its own queues `consumer.inbox_retention` after their last failure.
 CREATE TABLE IF NOT EXISTS message_failure (
 	consumer VARBINARY(255) NOT NULL,
 	msg_id VARBINARY(255) NOT NULL,
@@ -369,9 +412,13 @@ CREATE TABLE IF NOT EXISTS message_failure (
 	KEY failed_at (consumer, failed_at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Parked messages that `relmq parked watch` has taken from the broker, or that were parked without a broker. queue (the
--- work queue of the failure), msg_id, properties, headers and payload are the message. The columns between them repeat
--- parts of the message, for a WHERE.
+-- Whole parked messages, if they are not in a parking queue of the broker. The message itself is in `queue` (where it
+-- has failed), `msg_id`, `properties`, `headers` and `payload`. The columns between those repeat parts of the message,
+-- so that you can search by them.
+-- Written by: `relmq parked`, `relmq waiting park`, and consumers without a broker or with `on_park`. An operator may
+-- set `replay_at`.
+-- Size: One row, with the payload, for each parked or replayed message.
+-- Deleted: `relmq parked drop` deletes a row. The row of a replayed message stays until you run `relmq purge unparked`.
 CREATE TABLE IF NOT EXISTS message_parked (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	queue VARBINARY(1024) NOT NULL,
@@ -408,7 +455,8 @@ CREATE TABLE IF NOT EXISTS message_parked (
 	KEY business_key (business_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- A readable view, like message_outbox_text. replay_at can also be set through the view.
+-- A view of `message_parked` for people to read, like `message_outbox_text`. You can also set `replay_at` through the
+-- view.
 CREATE OR REPLACE SQL SECURITY INVOKER VIEW message_parked_text AS
 SELECT
 	id,
@@ -437,9 +485,13 @@ SELECT
 		THEN CONVERT(payload USING utf8mb4) END AS payload_text
 FROM message_parked;
 
--- The record of actions: what operators have changed, by a command or from the page. Delivery never depends on it.
--- An action is a row with action_id NULL, written before its first change. Each message that it touches is a further
--- row, with action_id, subject and msg_id.
+-- What operators have changed, by a command or on the web page. Each action has one row whose `action_id` is NULL, and
+-- one further row for each message that it has touched. Delivery never depends on this table.
+-- Written by: relmq's commands, and `relmq serve`.
+-- Size: One row for each action and for each touched message. The row of a dropped or edited message contains that
+-- whole message.
+-- Deleted: `relmq serve` deletes the rows after `serve.action_retention` (90 days by default). Without `relmq serve`,
+-- they stay.
 CREATE TABLE IF NOT EXISTS message_action (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	action_id BIGINT UNSIGNED NULL,
@@ -475,7 +527,10 @@ CREATE TABLE IF NOT EXISTS message_action (
 
 -- --- Queues ------------------------------------------------------------------------------------------------------
 
--- One row for each queue that was set up or consumed: its partitions, and what its consumers must agree on.
+-- What all consumers of a queue must agree on, such as its number of partitions, and whether it is paused.
+-- Written by: `relmq setup`, consumers, `relmq serve`, and commands such as `relmq queue pause`.
+-- Size: One row for each queue.
+-- Deleted: `relmq queue retire` deletes the queue's row.
 CREATE TABLE IF NOT EXISTS relmq_layout (
 	queue VARBINARY(255) NOT NULL,
 	epoch BIGINT NOT NULL DEFAULT 0 COMMENT 'rises when a resize ends',
@@ -534,7 +589,11 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The bindings that `relmq setup` has made. It removes no others. Without a broker, the relay routes by these rows.
+-- The bindings that `relmq setup` has made, so that it never removes anybody else's. Without a broker, the relay routes
+-- events by these rows.
+-- Written by: `relmq setup`, and consumers when they make a binding that setup has postponed.
+-- Size: One row for each binding.
+-- Deleted: `relmq setup --prune` and `relmq queue retire` delete the rows of the bindings that they remove.
 CREATE TABLE IF NOT EXISTS relmq_binding (
 	queue VARBINARY(255) NOT NULL,
 	exchange VARBINARY(255) NOT NULL,
@@ -545,8 +604,13 @@ CREATE TABLE IF NOT EXISTS relmq_binding (
 	PRIMARY KEY (queue, exchange, routing_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each binding that a set-up of 0.5.0 or later has added. A consumer whose file lacks such a binding parks
--- its events. A postponed binding has no row in relmq_binding yet, because relays of 0.4.0 route by every row there.
+-- The bindings that `relmq setup` has added since release 0.5.0. A consumer whose configuration lacks such a binding
+-- parks its events instead of handling them. A postponed binding has a row here but none yet in `relmq_binding`,
+-- because relays of 0.4.0 route by every row there.
+-- Written by: `relmq setup`, and consumers.
+-- Size: One row for each such binding.
+-- Deleted: `relmq setup --prune` deletes a row when the binding is gone and none of its events can be left.
+-- `relmq queue retire` deletes the queue's rows.
 CREATE TABLE IF NOT EXISTS relmq_binding_guard (
 	queue VARBINARY(255) NOT NULL,
 	exchange VARBINARY(255) NOT NULL,
@@ -556,7 +620,11 @@ CREATE TABLE IF NOT EXISTS relmq_binding_guard (
 	PRIMARY KEY (queue, exchange, routing_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each queue that was retired. The audit and `relmq resend` seek its messages at the queue renamed_to.
+-- The queues that were retired. If another queue has taken over the messages of such a queue, the audit and
+-- `relmq resend` look for them in the queue that `renamed_to` names.
+-- Written by: `relmq queue retire`.
+-- Size: One row for each retired queue.
+-- Deleted: Never.
 CREATE TABLE IF NOT EXISTS relmq_retired (
 	queue VARBINARY(255) NOT NULL,
 	inbox VARBINARY(255) NOT NULL COMMENT 'the name that the queue had in message_inbox',
@@ -565,7 +633,11 @@ CREATE TABLE IF NOT EXISTS relmq_retired (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row, which says where the outbox's messages go. Without the row they go to RabbitMQ, if a relay has ever run.
+-- Says whether the outbox's messages go to RabbitMQ, or stay in the database. Without a row, they go to RabbitMQ if a
+-- relay has ever run.
+-- Written by: `relmq setup`, and relays.
+-- Size: At most one row.
+-- Deleted: Never.
 CREATE TABLE IF NOT EXISTS relmq_broker (
 	id TINYINT UNSIGNED NOT NULL COMMENT 'always 1',
 	broker VARBINARY(16) NOT NULL COMMENT 'rabbitmq or none',
@@ -575,7 +647,11 @@ CREATE TABLE IF NOT EXISTS relmq_broker (
 
 -- --- Checks ------------------------------------------------------------------------------------------------------
 
--- One row for each run of a check, written by `relmq reconcile` when the comparison has ended.
+-- The result of each run of a check. `relmq adopt` also keeps a few records here.
+-- Written by: `relmq reconcile` when a comparison has ended, and adoptions.
+-- Size: One row for each run of a check.
+-- Deleted: Each run deletes the runs of its check that are older than `reconcile.retention` (90 days by default),
+-- except the newest one and the newest that did not fail. The runs of a check that is no longer configured stay.
 CREATE TABLE IF NOT EXISTS message_check (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	name VARCHAR(64) NOT NULL,
@@ -603,9 +679,12 @@ CREATE TABLE IF NOT EXISTS message_check (
 	KEY outcome (name, outcome, id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The latest repair of each key of a check, written in the transaction of the repair's outbox row. A repair keeps its
--- id until a run no longer finds the difference and sets closed_at. The next repair of the key then gets a new id, and
--- names the earlier ids, in case one of those messages is still on its way.
+-- The latest repair that a check has sent for each differing key, written in the transaction of the repair's row in the
+-- outbox. A repair keeps its id until a run no longer finds the difference, and sets `closed_at`. The next repair of
+-- that key gets a new id, and names the earlier ids, in case one of those messages is still on its way.
+-- Written by: `relmq reconcile`.
+-- Size: One row for each key that was repaired.
+-- Deleted: A run of the check deletes the rows that were closed more than `consumer.inbox_retention` ago.
 CREATE TABLE IF NOT EXISTS message_repair (
 	name VARCHAR(64) NOT NULL COMMENT 'of the check',
 	key_digest BINARY(32) NOT NULL,
@@ -622,7 +701,11 @@ CREATE TABLE IF NOT EXISTS message_repair (
 	KEY closed (name, closed_at, seen_at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each queue that is audited: how far the audit has come, and what it has found.
+-- How far the audit has come for each queue, and how many messages it misses there.
+-- Written by: The audit, in `relmq serve` or `relmq audit`, and `relmq acknowledge`.
+-- Size: One row for each audited queue.
+-- Deleted: `relmq queue retire` deletes the queue's row. The audit deletes the row of another service's queue when that
+-- service no longer has the queue, and nothing is missing.
 CREATE TABLE IF NOT EXISTS relmq_audit (
 	queue VARBINARY(255) NOT NULL,
 	inbox VARBINARY(255) NOT NULL COMMENT 'the name of the queue in message_inbox',
@@ -649,7 +732,11 @@ CREATE TABLE IF NOT EXISTS relmq_audit (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each sent message that the audit has passed, and whose end at this queue it has not seen.
+-- The sent messages that the audit has not yet seen finished at their queue, such as parked or missing ones.
+-- Written by: The audit, and `relmq acknowledge`.
+-- Size: Usually almost empty. One row, without the payload, for each such message and queue.
+-- Deleted: The audit deletes a row when it finds the message. If an operator has given the message up, the audit
+-- deletes its row once the outbox has no sent row that old.
 CREATE TABLE IF NOT EXISTS message_sought (
 	queue VARBINARY(255) NOT NULL,
 	msg_id VARBINARY(255) NOT NULL,
@@ -664,7 +751,10 @@ CREATE TABLE IF NOT EXISTS message_sought (
 	KEY msg_id (msg_id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each exchange that a binding names. The type decides which events the audit expects at a queue.
+-- The type of each exchange that a binding names. The type tells the audit which events to expect at a queue.
+-- Written by: `relmq setup`.
+-- Size: One row for each exchange.
+-- Deleted: Never.
 CREATE TABLE IF NOT EXISTS relmq_exchange (
 	exchange VARBINARY(255) NOT NULL,
 	type VARBINARY(64) NOT NULL COMMENT 'empty: relmq setup could not find it out',
@@ -673,7 +763,11 @@ CREATE TABLE IF NOT EXISTS relmq_exchange (
 
 -- --- Monitoring --------------------------------------------------------------------------------------------------
 
--- One row for each consumer process and queue.
+-- The report of each consumer process about each of its queues. `relmq status` reads the reports, and consumers use
+-- them to share the work.
+-- Written by: Each consumer, every `consumer.report_interval` (5 s by default).
+-- Size: One row for each process and queue.
+-- Deleted: Consumers add the counts of an ended process to `relmq_consumer_sum`, and delete its rows here.
 CREATE TABLE IF NOT EXISTS relmq_consumer (
 	id VARBINARY(36) NOT NULL COMMENT 'new at each start',
 	queue VARBINARY(255) NOT NULL,
@@ -683,7 +777,10 @@ CREATE TABLE IF NOT EXISTS relmq_consumer (
 	PRIMARY KEY (id, queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The counts of the deleted rows of relmq_consumer.
+-- The counts from the deleted rows of `relmq_consumer`, so that a queue's totals never fall.
+-- Written by: Consumers.
+-- Size: One row for each queue.
+-- Deleted: `relmq queue retire` deletes the queue's row.
 CREATE TABLE IF NOT EXISTS relmq_consumer_sum (
 	queue VARBINARY(255) NOT NULL,
 	report TEXT NOT NULL COMMENT 'JSON',
@@ -691,8 +788,13 @@ CREATE TABLE IF NOT EXISTS relmq_consumer_sum (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The heartbeats of relays and consumers. A dump loads its tables in the order of their names, so the rest of the dump
--- does not overwrite a row of relmq_loss that this table has led to.
+-- The heartbeats of relays and consumers, by which relmq notices that the database was restored from a backup. A dump
+-- loads its tables in the order of their names, so the rest of a dump cannot overwrite the row of `relmq_loss` that
+-- records the restore.
+-- Written by: Each relay and consumer.
+-- Size: One row for each start of a process.
+-- Deleted: A starting process deletes the rows of others: an hour after their clean stop, or else 30 days after their
+-- last heartbeat.
 CREATE TABLE IF NOT EXISTS relmq_process (
 	id VARBINARY(36) NOT NULL COMMENT 'new at each start',
 	beats BIGINT NOT NULL,
@@ -703,7 +805,11 @@ CREATE TABLE IF NOT EXISTS relmq_process (
 	PRIMARY KEY (id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row each time that the database has gone back (queue is empty), or that the broker has lost a queue.
+-- Each time that the database has gone back to an earlier state (`queue` is empty), or that the broker has lost a
+-- queue. The table also records the unsafe settings of the server that an operator has accepted.
+-- Written by: Relays, consumers, `relmq serve`, and commands such as `relmq restored` and `relmq acknowledge`.
+-- Size: One row for each such event.
+-- Deleted: Never.
 CREATE TABLE IF NOT EXISTS relmq_loss (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	queue VARBINARY(255) NOT NULL DEFAULT '',
@@ -720,7 +826,10 @@ CREATE TABLE IF NOT EXISTS relmq_loss (
 	PRIMARY KEY (id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One ticket for each occurrence of a problem, written by `relmq serve`.
+-- One ticket for each occurrence of a problem, with the state of its alerts.
+-- Written by: `relmq serve`.
+-- Size: One row for each problem that is open, or has ended within the retention.
+-- Deleted: `relmq serve` deletes a ticket `alerts.retention` after its end (30 days by default).
 CREATE TABLE IF NOT EXISTS relmq_problem (
 	id VARCHAR(36) NOT NULL,
 	name VARCHAR(64) NOT NULL,
@@ -749,7 +858,10 @@ CREATE TABLE IF NOT EXISTS relmq_problem (
 	KEY url_due (url_told)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each span of time in which an instance of `relmq serve` inspected without a break.
+-- The spans of time in which an instance of `relmq serve` has looked for problems without a break.
+-- Written by: `relmq serve`.
+-- Size: About one row for each start of `relmq serve`.
+-- Deleted: `relmq serve` deletes a row `alerts.retention` after the end of its span.
 CREATE TABLE IF NOT EXISTS relmq_watch (
 	id VARCHAR(36) NOT NULL,
 	started_at DATETIME(3) NOT NULL,
@@ -760,7 +872,11 @@ CREATE TABLE IF NOT EXISTS relmq_watch (
 	PRIMARY KEY (id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row a minute and queue, for the charts of `relmq serve`. The outbox has the empty name. NULL: not known.
+-- The numbers behind the charts of the web page. The rows of the outbox have an empty `queue`. NULL means that a number
+-- is not known.
+-- Written by: `relmq serve`.
+-- Size: One row a minute for each queue, and one for the outbox.
+-- Deleted: `relmq serve` deletes the rows after `serve.retention` (2 days by default).
 CREATE TABLE IF NOT EXISTS relmq_minute (
 	minute BIGINT NOT NULL COMMENT 'minutes since 1970, by the clock of the database',
 	queue VARBINARY(255) NOT NULL,
@@ -776,13 +892,20 @@ CREATE TABLE IF NOT EXISTS relmq_minute (
 
 -- --- The schema --------------------------------------------------------------------------------------------------
 
--- The additions, and the versions, that the database has. `relmq migrate` adds the row of each when it is complete.
+-- The additions that the database has. An addition is a change of the schema with which older programs can still run.
+-- Written by: `relmq setup` and `relmq migrate`, when an addition is complete.
+-- Size: One row for each addition.
+-- Deleted: Never.
 CREATE TABLE IF NOT EXISTS relmq_schema_addition (
 	version INT UNSIGNED NOT NULL,
 	applied_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
 	PRIMARY KEY (version)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
+-- The versions of the schema that the database has. A program refuses to run on a version that is too new for it.
+-- Written by: `relmq setup` and `relmq migrate`, when a version is complete.
+-- Size: One row for each version.
+-- Deleted: Never.
 CREATE TABLE IF NOT EXISTS relmq_schema (
 	version INT UNSIGNED NOT NULL,
 	applied_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),

@@ -1,4 +1,4 @@
-set(names completion)
+set(names completion tables_page)
 if(relmq_slower EQUAL 1) # hundreds of starts
   list(APPEND names pages)
 endif()
