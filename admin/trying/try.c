@@ -207,11 +207,7 @@ static int try_twice(try_job *r, const relmq__args *a)
 		(void) puts("passed: the handler committed its claim, and accepted the repeated call; relmq cannot see"
 		            " your tables, so check that the effect is there only once");
 	relmq__twice_free(twice);
-
-	/* An unsafe answer is often a failure too, and is the more exact result. */
-	if (result == RELMQ__TWICE_UNSAFE || status == RELMQ__EXIT_OK)
-		return (int) result;
-	return status;
+	return status != RELMQ__EXIT_OK ? status : (int) result;
 }
 
 int relmq__admin_try(const relmq__settings *s, const relmq__args *a)

@@ -15,7 +15,7 @@
 
 #define TWICE_HELP \
 	"repeat each successful call of an http or exec handler, as after a crash, and check the handler's claim. " \
-	"Exit 7 when an answer could park or lose a message, and 8 when the handler has committed no claim"
+	"If nothing else is wrong, exit 7 after an unsafe answer, and 8 when the handler has committed no claim"
 /* clang-format on */
 
 const relmq__option relmq__usage_run_options[] = {

@@ -219,11 +219,13 @@ struct relmq_delivery {
 		int64_t begun_ms;  /* by relmq__calls.now_ms */
 		int64_t took_us;
 		relmq__call_start start; /* began_us is 0 from the claim until the call begins */
-		bool is_answered;        /* the service has said that it did or did not do the work: see twice.h */
 		bool failed;             /* the call has failed at no cost, and the message waits for the service */
 		bool defers_earlier;     /* the call was a probe, and its failure makes all earlier messages wait */
 		bool exceeded_limit;     /* the message has failed for longer than outage_limit */
 		unsigned losses;         /* calls that were lost together with others */
+		int end;                 /* a relmq__call_end; like the next two, only for external/twice.h */
+		bool awaits_judgement;   /* the call has ended */
+		bool was_claimed;        /* the service's claim was committed before the call */
 	} call;
 
 	/* Owner: the worker, in queue/breaker.c. The key scheduler reads it from the message's row. */

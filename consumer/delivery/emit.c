@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/error.h"
+#include "base/hash.h"
 #include "outbox/json.h"
 #include "outbox/parent.h"
 
@@ -200,9 +201,21 @@ relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err)
 	return RELMQ_OK;
 }
 
-size_t relmq__emit_count(const relmq__emit *e)
+static uint64_t hash_of_text(const char *text)
 {
-	return e != NULL ? e->count : 0;
+	return text != NULL ? relmq__hash(text, strlen(text)) : relmq__hash("", 0);
+}
+
+uint64_t relmq__emit_hash_of_destinations(const relmq__emit *e)
+{
+	uint64_t sum = 0;
+	for (size_t i = 0; e != NULL && i < e->count; i++) {
+		const relmq_msg *m = &e->all[i].msg;
+		const uint64_t parts[] = { hash_of_text(m->exchange), hash_of_text(m->routing_key),
+			hash_of_text(m->type) };
+		sum += relmq__hash(parts, sizeof(parts));
+	}
+	return sum;
 }
 
 bool relmq__emit_has_unknown(const relmq__emit *e)

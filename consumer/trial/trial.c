@@ -267,13 +267,12 @@ static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__t
 		relmq__trial_say(
 		    "note: the inbox has this id as done, so a consumer would drop the message as a duplicate");
 
-	bool was_claimed = false;
 	if (code == RELMQ_OK && t->queue.twice != NULL)
-		code = relmq__twice_read_claim(&t->db, d, &was_claimed, err);
+		code = relmq__twice_look_before(&t->db, d, err);
 
 	if (is_done && t->may_act)
 		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN, "nothing has run, because --call would repeat the effect");
-	else if (was_claimed)
+	else if (d->call.was_claimed)
 		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN,
 		    "nothing has run: the handler has claimed this message before, so --twice needs one with a new id");
 	else if (code == RELMQ_OK && relmq__handler_is_external(t->queue.handler))

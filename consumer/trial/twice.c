@@ -7,7 +7,7 @@ static relmq_code call_and_judge(relmq__trial *t, relmq_delivery *d, relmq__twic
 {
 	*call = (relmq__twice_call){ 0 };
 	relmq_code code = relmq__trial_call(t, d, err);
-	if (code != RELMQ_OK || !d->call.is_answered)
+	if (code != RELMQ_OK)
 		return code;
 
 	/* The server may have dropped the session during a long call. Otherwise the claim is read at once, so that a
@@ -20,7 +20,7 @@ static relmq_code call_and_judge(relmq__trial *t, relmq_delivery *d, relmq__twic
 			code = relmq__twice_judge(t->queue.twice, &t->db, d, call, err);
 	}
 
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK && call->is_judged)
 		relmq__trial_say("claim: %s", call->has_claim ? "committed" : "not committed");
 	return code;
 }
@@ -35,9 +35,6 @@ relmq_code relmq__trial_call_and_repeat(relmq__trial *t, relmq_delivery *d, relm
 		return code;
 
 	relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);
-	relmq__delivery_begin_run(d);
-	d->traced.http_status = 0;
-
 	relmq__trial_say("second call, as if a crash had lost the first answer");
 	return call_and_judge(t, d, &call, err);
 }

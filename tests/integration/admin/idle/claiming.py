@@ -16,26 +16,30 @@ def serve(database, inbox, inbox_id, body):
     """Returns the members of the answer. Each call leaves a row in `calls`."""
     fault = body.get("fault")
     database.sql("INSERT INTO calls (n) VALUES (%s)", body["n"])
-    is_first_call = database.number("SELECT COUNT(*) FROM calls WHERE n = %s", body["n"]) == 1
-    if fault == "rejects" or (fault == "fails once" and is_first_call):
+    call = database.number("SELECT COUNT(*) FROM calls WHERE n = %s", body["n"])
+    if fault in ("rejects", f"fails at call {call}"):
         return {"verdict": "reject" if fault == "rejects" else "retry", "reason": "not this one"}
 
     with database.session(autocommit=False) as session:
         is_new = fault == "no claim" or session.cursor().execute(CLAIM, (inbox, inbox_id)) == 1
-        if is_new and fault != "commits a failure":
+        if is_new and fault not in ("commits a failure", "commits an outage"):
             session.sql("INSERT INTO effects (n) VALUES (%s)", body["n"])
         session.commit()
 
     if is_new and fault == "commits a failure":
         return {"verdict": "retry", "reason": "out of stock"}
-    if is_new and fault == "loses the commit's answer":
+    if is_new and fault == "commits an outage":
         return {"verdict": "down"}
     if not is_new and fault == "refuses the copy":
         return {"verdict": "reject", "reason": "duplicate key"}
+    if not is_new and fault == "crashes at the copy":
+        sys.exit("duplicate key")
 
     answer = {"verdict": "done"}
     if "next" in body and (is_new or fault != "forgets its answer"):
         answer["emit"] = [{"routing_key": "next", "body": json.dumps({"n": body["next"]})}]
+    if not is_new and fault == "changes its answer":
+        answer["emit"][0]["type"] = "other"
     if is_new or fault != "forgets its answer":
         answer["reply"] = "booked"
     return answer

@@ -74,14 +74,14 @@ class Run:
         self.send(3, fault="no claim")
 
         left = self.expect_effects(3, "--twice", status=7)
-        self.assertRegex(left, rf"\Aunsafe: .* fewer messages in emit, for message m 1; .*\n{UNCLAIMED}.*\n\Z")
+        self.assertRegex(left, rf"\Aunsafe: .* other messages in emit, for message m 1; .*\n{UNCLAIMED}.*\n\Z")
 
     def test_a_refused_copy_is_parked(self):
         self.open_service()
         self.send(1, fault="refuses the copy")
 
         left = self.expect_effects(1, "--twice", status=4)
-        self.assertRegex(left, r"\Aparked: .*\nunsafe: .* repeated call with a failure, .* m 1 \(.*duplicate key\)")
+        self.assertRegex(left, r"\Aparked: .*\nunsafe: .* not accept a repeated call, .* m 1 \(.*duplicate key\)")
 
     def test_a_claim_that_is_committed_with_a_failure_loses_the_effect(self):
         self.open_service()
@@ -93,7 +93,7 @@ class Run:
     def test_failures_without_a_claim_are_no_fault_and_keep_the_order(self):
         self.open_service(on_error="attempt", on_retry="hold_key", tiers=["100ms"])
         self.send(1, "anna")
-        self.send(2, "anna", fault="fails once")
+        self.send(2, "anna", fault="fails at call 1")
         self.send(3, "anna")
         self.send(4, "ben", fault="rejects")
 
@@ -101,12 +101,25 @@ class Run:
         self.assertEqual([n for n in self.column("calls") if n != 4], [1, 1, 2, 2, 2, 3, 3])
 
     def test_once_per(self):
-        self.open_service(once_per="payload.order")
-        for n in range(1, 7):
-            self.send(n, order=n % 2)
+        self.open_service(once_per="payload.order", rate=5)  # the rate would let another message come between
+        for n in range(1, 9):
+            self.send(n, f"key {n}", order=n % 2)
 
         self.assertEqual(self.expect_effects(2, "--twice"), "")
-        self.assertEqual(len(self.column("calls")), 4)
+        self.assertEqual(sorted(self.column("calls")), sorted(self.column("effects") * 2))
+
+    def test_a_repeated_call_may_fail_once(self):
+        self.open_service(on_error="attempt", tiers=["100ms"])
+        self.send(1, fault="fails at call 2")
+
+        self.assertEqual(self.expect_effects(1, "--twice", "--due-within=30s"), "")
+        self.assertEqual(self.column("calls"), [1, 1, 1])
+
+    def test_a_failure_is_not_blamed_for_the_claim_of_an_earlier_call(self):
+        self.open_service(on_error="attempt", tiers=["100ms"])
+        self.call("relmq", "try", "orders", '{"n": 1}', "--call", "--id", "m 1")
+        self.send(1, fault="fails at call 2")
+        self.assertEqual(self.expect_effects(1, "--twice", "--due-within=30s"), "")
 
     def test_a_saga_needs_the_reply_again(self):
         saga = {"name": "trip", "queue": "trip", "within": "1h",
@@ -125,10 +138,10 @@ class RunHttp(Run, Service):
         self.send(1, fault="no claim")
         self.assertEqual(self.expect_effects(1), "")
 
-    def test_a_503_after_the_commit_is_no_fault(self):
+    def test_a_claim_that_is_committed_with_a_503_loses_the_effect(self):
         self.open_service()
-        self.send(1, fault="loses the commit's answer")
-        self.assertEqual(self.expect_effects(1, "--twice", "--due-within=30s"), "")
+        self.send(1, fault="commits an outage")
+        self.assertRegex(self.expect_effects(0, "--twice", "--due-within=30s", status=7), "committed its claim.*503")
 
     def test_a_daemon_refuses_the_option(self):
         self.open_service()
@@ -142,6 +155,11 @@ class RunHttpAtOnceWithBroker(Run, Service):
 
 class RunExecWithBroker(Run, Program):
     servers = ("mysql", "rabbitmq")
+
+    def test_a_crash_at_the_repeated_call_is_named(self):
+        self.open_service()
+        self.send(1, fault="crashes at the copy")
+        self.assertRegex(self.expect_effects(1, "--twice", status=5), r"\nunsafe: .* not accept a repeated call, ")
 
 
 class Try:
@@ -162,9 +180,10 @@ class Try:
 
     def test_unsafe_answers(self):
         self.open_service()
-        self.assertIn("repeated call with a failure", self.twice(fault="refuses the copy", status=7)[-1])
-        self.assertIn("committed its claim, but", self.twice(fault="commits a failure", status=7)[-1])
-        self.assertIn("fewer messages in emit", self.twice(fault="forgets its answer", next=2, status=7)[-1])
+        self.assertIn("not accept a repeated call", self.twice(fault="refuses the copy", status=4)[-1])
+        self.assertIn("committed its claim, but", self.twice(fault="commits a failure", status=4)[-1])
+        self.assertIn("other messages in emit", self.twice(fault="changes its answer", next=2, status=7)[-1])
+        self.assertIn("other messages in emit", self.twice(fault="forgets its answer", next=2, status=7)[-1])
 
     def test_a_failed_call_is_not_repeated(self):
         self.open_service()
