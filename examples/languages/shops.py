@@ -3,6 +3,7 @@ import http.client
 import json
 import socket
 from pathlib import Path
+from typing import NamedTuple
 
 from examples.stage import INSTALLED, PATIENCE_S, ROOT, Service, Stage
 
@@ -22,6 +23,12 @@ COMMANDS = {
     "php": [*WITH_WORKERS, "env", "PHP_CLI_SERVER_WORKERS=8", "php", "-d", "display_errors=1",
             "-S", "127.0.0.1:{port}", "{source}/shop.php"],
 }
+
+
+class Answer(NamedTuple):
+    status: int
+    content_type: str
+    text: str
 
 
 class Shop(Service):
@@ -50,26 +57,25 @@ class Shop(Service):
         with socket.socket() as probe:
             return probe.connect_ex(("127.0.0.1", self.port)) == 0
 
-    def open(self, source: Path | None = None) -> None:
+    def open(self, source: Path | None = None, built: Path | None = None) -> None:
         """Starts the program `shop`, from the language's folder or from a changed copy."""
-        words = {"source": source or HERE / self.language, "built": BUILT / self.language, "port": self.port}
+        words = {"source": source or HERE / self.language, "built": built or BUILT / self.language,
+                 "port": self.port}
         self.stage.start("shop", *(word.format(**words) for word in COMMANDS[self.language]))
         self.stage.wait_for("the shop", self.listens)
 
-    def post(self, path: str, body: bytes, headers: dict[str, str]) -> int:
-        """Returns the status of the shop's answer."""
+    def post(self, path: str, body: bytes, headers: dict[str, str]) -> Answer:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
         try:
             connection.request("POST", path, body, headers)
             answer = connection.getresponse()
-            answer.read()
-            return answer.status
+            return Answer(answer.status, answer.getheader("Content-Type", ""), answer.read().decode(errors="replace"))
         finally:
             connection.close()
 
     def set_price(self, item: str, cents: int) -> int:
         return self.post("/prices", json.dumps({"item": item, "cents": cents}).encode(),
-                         {"Content-Type": "application/json"})
+                         {"Content-Type": "application/json"}).status
 
     def prices(self, table: str, item: str) -> list[int]:
         return [cents for cents, in self.sql(f"SELECT cents FROM {table} WHERE item = %s ORDER BY id", item)]

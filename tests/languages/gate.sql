@@ -15,3 +15,13 @@ BEGIN
 		DO RELEASE_LOCK(name);
 	END IF;
 END//
+
+-- The item "error N" fails with the server's error N, such as that of a read-only server.
+CREATE TRIGGER server_error BEFORE INSERT ON price_history FOR EACH ROW
+BEGIN
+	DECLARE number INT;
+	IF NEW.item LIKE 'error %' THEN
+		SET number = SUBSTRING(NEW.item, 7);
+		SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = number, MESSAGE_TEXT = 'the test makes this error';
+	END IF;
+END//

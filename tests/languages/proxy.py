@@ -22,7 +22,7 @@ class Call(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         try:
-            status = self.server.shop.post(self.path, body, dict(self.headers))
+            status, _, text = self.server.shop.post(self.path, body, dict(self.headers))
         except (OSError, http.client.HTTPException):
             return  # the connection ends without an answer, as the shop's did
         if status < 300:
@@ -33,8 +33,9 @@ class Call(http.server.BaseHTTPRequestHandler):
                 drop.wait(PATIENCE_S)
                 return
         self.send_response(status)
-        self.send_header("Content-Length", "0")
+        self.send_header("Content-Length", str(len(text.encode())))
         self.end_headers()
+        self.wfile.write(text.encode())
 
     def log_message(self, *_):
         pass

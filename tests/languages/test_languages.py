@@ -1,4 +1,4 @@
-"""The shops of examples/languages/, with their real frameworks, against racing writers, repeated calls and kill -9."""
+"""The shops of examples/languages/, with their real frameworks, against races, copies, kills, outages and bad data."""
 import contextlib
 import json
 import shutil
@@ -10,16 +10,20 @@ from urllib.parse import quote
 
 from examples.languages.run import tour
 from examples.languages.shops import HERE, Shop
-from examples.stage import BUILD, ROOT, STACK, open_stage, output_of
+from examples.stage import BUILD, INSTALL, INSTALLED, ROOT, STACK, open_stage, output_of
+from tests.languages.database_proxy import DatabaseProxy
 from tests.languages.proxy import Proxy
 from tests.support.side_by_side import Staged, main
 
 GATE = "HEX(CRC32(CONCAT(DATABASE(), %s, %s)))"  # as in gate.sql
 LAST = 9999  # the price in the last message of an item
+NO_PRICE = "a price needs an item and cents above 0"  # the reason of each shop's Reject
 
 
 class Language:
     """The cases of every shop. A subclass has the name of the shop's folder."""
+
+    careless = None  # the file of the shop that its namesake in careless/ replaces
 
     def __init_subclass__(cls):
         super().__init_subclass__()
@@ -34,6 +38,8 @@ class Language:
         [(account,)] = shop.sql("SELECT CURRENT_USER()")
         output_of(STACK, "sql", stage.servers, shop.config["mysql"]["database"],
                   text=(ROOT / "tests/languages/gate.sql").read_text().format(*account.split("@")))
+        cls.database = DatabaseProxy(stage, shop.config["mysql"]["port"])
+        stage.env["DB_PORT"] = str(cls.database.port)
         cls.proxy = Proxy(shop)
         shop.deliver_to(cls.proxy.server_port)
         shop.config["consumer"].update(lease="2s", workers=1)
@@ -76,11 +82,49 @@ class Language:
     def set_price(self, item, cents):
         self.assertLess(self.shop.set_price(item, cents), 300)
 
-    def call(self, item, **claim):
-        """Calls the handler as a consumer would, with the item as the id. Returns the future status."""
-        headers = claim or {"X-Relmq-Inbox": "test", "X-Relmq-Inbox-Id": item, "X-Relmq-Key": quote(item)}
-        return self.pool.submit(self.shop.post, "/messages/prices", json.dumps({"item": item, "cents": 1}).encode(),
-                                {"Content-Type": "application/json", **headers})
+    def answer(self, item, body=None, type="", path="/messages/prices", without=None):
+        """Calls the handler as a consumer would, with the item as the id and the key."""
+        headers = {"Content-Type": "application/json", "X-Relmq-Inbox": "test", "X-Relmq-Inbox-Id": quote(item),
+                   "X-Relmq-Id": quote(item), "X-Relmq-Key": quote(item), "X-Relmq-Type": quote(type, "+")}
+        headers.pop(without, None)
+        return self.shop.post(path, json.dumps({"item": item, "cents": 1}).encode() if body is None else body, headers)
+
+    def call(self, item, **options):
+        """Returns the future answer."""
+        return self.pool.submit(self.answer, item, **options)
+
+    def assert_fails(self, answer, status, reason):
+        """`reason` is a regular expression."""
+        self.assertEqual((answer.status, answer.content_type.partition(";")[0]), (status, "text/plain"), answer.text)
+        self.assertRegex(answer.text, reason)
+        self.assertRegex(answer.text, r"\A.{1,500}\n?\Z")
+        self.assertNotRegex(answer.text, "(?i)insert into")
+        self.assertNotIn(self.stage.env["DB_PASSWORD"], answer.text)
+
+    def assert_nothing_left(self, item):
+        """A locking read would wait for a transaction that is still open, so NOWAIT makes it fail."""
+        claims = "SELECT 1 FROM message_inbox WHERE consumer = 'test' AND msg_id = %s FOR UPDATE NOWAIT"
+        self.assertEqual(self.shop.sql(claims, quote(item)), [])
+        self.assertEqual(self.shop.prices("price_history", item), [])
+
+    def assert_recovers(self, item):
+        """Repeats the call as a consumer would. A pool may need some calls to find its dead connections."""
+        self.stage.wait_for("another answer than 503", lambda: self.answer(item).status != 503)
+        self.assertEqual(self.effects(item), [[1]])
+
+    def send(self, item, payload):
+        self.shop.sql("INSERT INTO message_outbox (msg_id, routing_key, business_key, content_type, payload)"
+                      " VALUES (%s, 'prices', %s, 'application/json', %s)", item, item, payload)
+
+    @contextlib.contextmanager
+    def other_shop(self, source, built=None):
+        self.stage.stop("shop")
+        self.stage.wait_for("the end of the shop", lambda: not self.shop.listens())
+        self.shop.open(source, built)
+        yield
+        self.stage.stop("shop")
+        self.stage.wait_for("the end of the shop", lambda: not self.shop.listens())
+        self.shop.open()
 
     def effects(self, *items):
         """The prices that each item's handlers saw. A last message of each key tells that no copy is still to come."""
@@ -169,7 +213,7 @@ class Language:
         with self.gate("announcements", item):
             first, _, second = self.two_calls(item)
             self.assertFalse(first.done() or second.done())
-        self.assertLess(max(first.result(), second.result()), 300)
+        self.assertEqual((first.result().status, second.result().status), (204, 204))
         self.assertEqual(self.effects(item), [[1]])
 
     def test_a_failed_call_leaves_the_message_to_the_next(self):
@@ -177,14 +221,164 @@ class Language:
         with self.gate("announcements", item):
             first, session, second = self.two_calls(item)
             self.shop.sql("KILL QUERY %s", session)
-            self.assertEqual(first.result(), 500)
-        self.assertLess(second.result(), 300)
+            self.assert_fails(first.result(), 500, "interrupted|makes this INSERT fail")
+        self.assertEqual(second.result().status, 204)
         self.assertEqual(self.effects(item), [[1]])
 
     def test_a_call_without_the_inbox_headers_fails(self):
         item = self.product("no headers")
-        self.assertGreaterEqual(self.call(item, **{"Idempotency-Key": item}).result(), 400)
+        for header in ("X-Relmq-Inbox", "X-Relmq-Inbox-Id"):
+            self.assert_fails(self.answer(item, without=header), 500, "lacks X-Relmq-Inbox")
         self.assertEqual(self.effects(item), [[]])
+
+    def test_a_copy_does_not_reach_the_function(self):
+        item = self.product("copy")
+        for body in (None, None, json.dumps({"item": item, "cents": -1}).encode(), b"not JSON"):
+            self.assertEqual(self.answer(item, body).status, 204)
+        self.assertEqual(self.effects(item), [[1]])
+
+    def test_a_large_message_is_handled(self):
+        """It is larger than what Express and Django accept by default."""
+        item = self.product("large")
+        body = json.dumps({"item": item, "cents": 1, "note": "x" * 3_000_000}).encode()
+        self.assertEqual(self.answer(item, body).status, 204)
+        self.assertEqual(self.effects(item), [[1]])
+
+    def test_bad_data_is_rejected_and_parked_with_its_reason(self):
+        cases = {
+            "text": (b"not\nJSON", "cannot decode the body"),
+            "empty": (b"", "cannot decode the body"),
+            "two-values": (b'{"item": "two-values", "cents": 1} {}', "cannot decode the body"),
+            "null": (b"null", f"cannot decode the body|{NO_PRICE}"),
+            "array": (b"[1]", f"cannot decode the body|{NO_PRICE}"),
+            "wrong-type": (b'{"item": "wrong-type", "cents": "many"}', f"cannot decode the body|{NO_PRICE}"),
+            "missing": (b'{"cents": 1}', NO_PRICE),
+            "negative": (b'{"item": "negative", "cents": -1}', NO_PRICE),
+            "long": (b'{"item": "%s", "cents": 1}' % (b"x" * 101), "Data too long for column 'item'"),
+        }
+        for item, (body, reason) in cases.items():
+            self.assert_fails(self.answer(item, body), 422, reason)
+            self.assert_nothing_left(item)
+            self.send(item, body)
+
+        def parked():
+            return self.shop.tool("relmq", "parked", "list", "--json")
+
+        self.stage.wait_for("the parked messages", lambda: parked().count("HTTP 422") >= len(cases))
+        for item, (_, reason) in cases.items():
+            self.assertRegex(self.shop.tool("relmq", "parked", "show", item), f"HTTP 422: .*({reason})")
+
+    def test_errors_of_the_server_have_their_status(self):
+        statuses = {
+            422: (1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025),
+            503: (1021, 1114, 1226, 1047, 1290, 1792, 1836, 3032, 3100, 1053, 1927, 3169, 4031),
+            500: (1062, 1452, 1644, 1205, 1213, 1146, 1054, 1142, 1364),  # keys, SIGNAL, locks, a broken table
+        }
+        for status, numbers in statuses.items():
+            for number in numbers:
+                with self.subTest(number):
+                    self.assert_fails(self.answer(f"error {number}"), status, r"\w")
+                    self.assertEqual(self.shop.sql("SELECT 1 FROM message_inbox WHERE msg_id = %s FOR UPDATE",
+                                                   quote(f"error {number}")), [])
+
+    def test_a_database_that_is_down(self):
+        """The consumer gets the same answer, shows its reason, and delivers the message later."""
+        item, waiting = self.product("down"), self.product("waiting")
+        with self.database.down():
+            self.assert_fails(self.answer(item), 503, r"\w")
+            self.assert_fails(self.answer(item), 503, "cannot connect to the database")
+            self.send(waiting, json.dumps({"item": waiting, "cents": 1}))
+            self.stage.wait_for("the reason", lambda: "HTTP 503: cannot connect to the database"
+                                in self.shop.tool("relmq", "waiting", "list", "--json"))
+        self.assert_recovers(item)
+        self.assertEqual(self.effects(waiting), [[1]])
+
+    def test_a_database_that_is_out_of_connections(self):
+        item = self.product("full")
+        with self.database.full():
+            self.assert_fails(self.answer(item), 503, r"\w")
+            self.assert_fails(self.answer(item), 503, "cannot connect to the database")
+        self.assert_recovers(item)
+
+    def test_a_database_that_goes_down_inside_the_transaction(self):
+        item = self.product("down inside")
+        with self.gate("announcements", item):
+            call = self.call(item)
+            self.session_at_gate()
+            with self.database.down():
+                self.assert_fails(call.result(), 503, r"\w")
+        self.assert_recovers(item)
+
+    def test_a_killed_session(self):
+        item = self.product("killed session")
+        with self.gate("announcements", item):
+            call = self.call(item)
+            self.shop.sql("KILL %s", self.session_at_gate())
+            self.assert_fails(call.result(), 503, r"\w")
+        self.assert_recovers(item)
+
+    def test_a_connection_that_is_lost_at_the_commit(self):
+        for moment, committed in (("before", []), ("after", [1])):
+            item = self.product(f"lost {moment} the commit")
+            self.database.at_commit = moment
+            self.assert_fails(self.answer(item), 503, r"\w")
+            self.assertEqual((self.database.at_commit, self.shop.prices("price_history", item)), (None, committed))
+            self.assert_recovers(item)
+
+    def test_a_careless_handler(self):
+        """All checks share one start of the careless service."""
+        folder = f"build/careless/{self.folder.name}"
+        shutil.rmtree(ROOT / folder, ignore_errors=True)
+        shutil.copytree(self.folder, ROOT / folder)
+        replaced = ROOT / folder / self.careless
+        shutil.copy(ROOT / "tests/languages/careless" / replaced.name, replaced)
+        output_of(INSTALL, ROOT / folder)
+
+        with self.without("publisher", signal.SIGTERM), self.other_shop(ROOT / folder, INSTALLED / folder):
+            for check in (name for name in dir(self) if name.startswith("check_")):
+                with self.subTest(check):
+                    getattr(self, check)()
+            self.shop.sql("DELETE FROM message_outbox WHERE routing_key = 'route'")
+
+    def assert_mistake_fails(self, mistake, status, reason, body=None):
+        self.assert_fails(self.answer(mistake, body, type=mistake), status, reason)
+        self.assert_nothing_left(mistake)
+
+    def check_an_exception_gives_its_first_line_without_secrets(self):
+        error = json.dumps("茶 at https://anna:secret@bank/pay or /pay?token=secret fails\n  at line 7").encode()
+        self.assert_mistake_fails("throws", 500, r"茶 at https://\.\.\. or /pay\?token=\.\.\. fails$", error)
+
+    def check_another_service_that_is_down(self):
+        self.assert_mistake_fails("needs a service", 503, "^the bank is down$")
+
+    def check_a_rollback_is_no_success(self):
+        self.assert_mistake_fails("rolls back", 500, r"\w")
+
+    def check_an_ignored_deadlock_commits_nothing(self):
+        """The server ends the smaller transaction, so the test's own changes many rows first."""
+        item = self.product("deadlock")
+        self.shop.sql("START TRANSACTION")
+        self.shop.sql("INSERT INTO products VALUES " + ", ".join(f"('weight {number}', 0)" for number in range(100)))
+        self.shop.sql("UPDATE products SET cents = 2 WHERE item = %s", item)
+        call = self.call(item, type="ignores an error")
+        self.session("LOWER(info) LIKE 'update%products%'")
+        self.shop.sql("SELECT 1 FROM message_inbox WHERE consumer = 'test' AND msg_id = %s FOR UPDATE", item)
+        self.shop.sql("ROLLBACK")
+
+        self.assert_fails(call.result(), 500, "relmq_claim")
+        self.assert_nothing_left(item)
+
+    def check_the_message_and_the_options_of_send(self):
+        item, type = "50% + 茶", "sends 100% +"
+        self.assertEqual(self.answer(item, '["🍵"]'.encode(), type).status, 204)
+        [(*columns, payload)] = self.shop.sql("SELECT msg_id, business_key, type, exchange, content_type, payload"
+                                              " FROM message_outbox WHERE routing_key = 'route'")
+        self.assertEqual([column.decode() for column in columns], [item, item, type, "events", "application/json"])
+        self.assertEqual(json.loads(payload), ["🍵"])
+
+    def check_send_outside_a_transaction(self):
+        self.assertEqual(self.answer("outside", path="/outside").status, 500)
+        self.assertEqual(self.shop.sql("SELECT 1 FROM message_outbox WHERE business_key = 'outside'"), [])
 
     def test_kill_of_the_consumer(self):
         self.assertEqual(self.killed_consumer(self.product("killed consumer")), [1, 2])
@@ -204,28 +398,32 @@ class Language:
 
 
 class Spring(Language, Staged):
-    pass
+    careless = "src/main/java/shop/Prices.java"
 
 
 class Django(Language, Staged):
-    pass
+    careless = "shop/views.py"
 
 
 class Sqlalchemy(Language, Staged):
     """Also has the controls: the same cases end wrong in a shop that lacks the lock or the claim."""
 
-    @contextlib.contextmanager
+    careless = "shop.py"
+
+    def check_a_commit_of_the_function_commits_nothing(self):
+        self.assert_mistake_fails("commits and throws", 500, "OSError")
+
+    def check_an_engine_with_autocommit_is_refused(self):
+        self.assert_fails(self.answer("autocommit", path="/autocommit"), 500, "without AUTOCOMMIT")
+        self.assert_nothing_left("autocommit")
+
     def changed(self, *changes):
         copy = shutil.copytree(self.folder, self.stage.folder / "changed", dirs_exist_ok=True)
         for name, old, new in changes:
             source = (copy / name).read_text()
             self.assertIn(old, source)
             (copy / name).write_text(source.replace(old, new))
-        self.stage.stop("shop")
-        self.shop.open(self.stage.folder / "changed")
-        yield
-        self.stage.stop("shop")
-        self.shop.open()
+        return self.other_shop(copy)
 
     def test_without_the_lock_the_last_message_has_the_old_price(self):
         with self.changed(("shop.py", ", with_for_update=True", ""), ("relmq.py", "session.flush()", "")):
@@ -237,15 +435,30 @@ class Sqlalchemy(Language, Staged):
 
 
 class Knex(Language, Staged):
-    pass
+    careless = "shop.ts"
+
+    def check_a_body_parser_in_front_is_refused(self):
+        self.assert_fails(self.answer("parsed", path="/parsed"), 500, "before express.json")
+        self.assert_nothing_left("parsed")
 
 
 class Go(Language, Staged):
-    pass
+    careless = "shop.go"
+
+    def check_send_outside_a_transaction(self):
+        """Send takes a *sql.Tx, so the compiler refuses such a call."""
 
 
 class Php(Language, Staged):
-    pass
+    careless = "shop.php"
+
+    def check_the_end_of_the_script_is_no_success(self):
+        self.assert_mistake_fails("exits", 500, "the script ended")
+        self.assertEqual(self.answer("memory", type="runs out of memory").status, 500)
+        self.assert_nothing_left("memory")
+
+    def check_a_failure_of_a_message_above_post_max_size(self):
+        self.assert_mistake_fails("needs a service", 503, "the bank is down", json.dumps("x" * 9_000_000).encode())
 
 
 if __name__ == "__main__":

@@ -15,14 +15,3 @@ class PriceHistory(models.Model):
 
     class Meta:
         db_table = "price_history"
-
-
-class OutboxMessage(models.Model):
-    routing_key = models.CharField(max_length=255)
-    business_key = models.CharField(max_length=255)
-    content_type = models.CharField(max_length=255, default="application/json")
-    payload = models.BinaryField()
-
-    class Meta:
-        db_table = "message_outbox"
-        managed = False  # the table is relmq's

@@ -20,5 +20,6 @@ DATABASES = {
         "NAME": os.environ.get("DB_NAME"),
         "USER": os.environ.get("DB_USER"),
         "PASSWORD": os.environ.get("DB_PASSWORD"),
+        "OPTIONS": {"connect_timeout": 5},
     }
 }

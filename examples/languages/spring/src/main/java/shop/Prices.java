@@ -3,6 +3,8 @@ package shop;
 import static org.springframework.http.HttpStatus.NOT_FOUND;
 
 import jakarta.persistence.EntityManager;
+import jakarta.servlet.http.HttpServletRequest;
+import org.springframework.http.ResponseEntity;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.web.bind.annotation.*;
 import org.springframework.web.server.ResponseStatusException;
@@ -13,12 +15,12 @@ public class Prices {
 
     private final Products products;
     private final EntityManager entities;
-    private final Messages messages;
+    private final Relmq relmq;
 
-    Prices(Products products, EntityManager entities, Messages messages) {
+    Prices(Products products, EntityManager entities, Relmq relmq) {
         this.products = products;
         this.entities = entities;
-        this.messages = messages;
+        this.relmq = relmq;
     }
 
     @PostMapping("/prices")
@@ -27,16 +29,19 @@ public class Prices {
         Product product = products.findLockedByItem(price.item()) // the lock comes before the message
             .orElseThrow(() -> new ResponseStatusException(NOT_FOUND));
         product.setCents(price.cents());
-        messages.send("prices", price.item(), price);
+        relmq.send("prices", price.item(), price, Relmq.SendOptions.ofType("price.changed"));
     }
 
     @PostMapping("/messages/prices")
-    @Transactional(rollbackFor = Exception.class)
-    public void onPrice(@RequestHeader("X-Relmq-Inbox") String inbox, @RequestHeader("X-Relmq-Inbox-Id") String id,
-                        @RequestBody Price price) {
-        if (messages.claim(inbox, id)) {
+    public ResponseEntity<String> onPrice(HttpServletRequest request) {
+        return relmq.handle(request, Price.class, message -> {
+            Price price = message.body();
+            if (price.item() == null || price.cents() <= 0) {
+                throw new Relmq.Reject("a price needs an item and cents above 0");
+            }
+
             entities.persist(new PriceHistory(price.item(), price.cents()));
-            messages.send("announcements", price.item(), price);
-        }
+            relmq.send("announcements", message.key(), price);
+        });
     }
 }

@@ -1,0 +1,117 @@
+// relmq for knex, mysql2 and Express: send() writes a message, and handler() turns a function into a queue's route.
+// Copy this file into your service.
+import { unescape } from "node:querystring";
+import { buffer } from "node:stream/consumers";
+import type { Request, RequestHandler } from "express";
+import type { Knex } from "knex";
+
+// A value is NULL, out of range, malformed or too long, or fails a CHECK.
+const BAD_DATA = [1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025];
+// The server is full or at a limit, is read-only or not ready, or has ended the session.
+const UNAVAILABLE = [1021, 1114, 1226, 1047, 1290, 1792, 1836, 3032, 3100, 1053, 1927, 3169, 4031];
+
+/** `body` is the decoded JSON. Nothing has checked its shape. */
+export type Message = { id: string; type: string; key: string; body: any };
+
+/** The data is bad. The answer is 422, and relmq parks the message with this reason. */
+export class Reject extends Error {}
+
+/** A service is down. The answer is 503, and the message waits. */
+export class Unavailable extends Error {}
+
+type Work = (trx: Knex.Transaction, message: Message) => Promise<unknown>;
+type DriverError = Error & { errno?: number; sqlMessage?: string; fatal?: boolean; code?: string };
+
+/**
+ * Writes a message, which relmq sends if `trx` commits. To keep the order of a key, lock its row first.
+ * With an exchange, `queue` is the routing key.
+ */
+export async function send(trx: Knex.Transaction, queue: string, key: string, body: unknown,
+                           { type = "", exchange = "", id = "" } = {}): Promise<void> {
+  if (!trx.isTransaction) throw new Error("send() needs a transaction: give it the trx of db.transaction()");
+
+  await trx("message_outbox").insert({
+    exchange, routing_key: queue, business_key: key, type, msg_id: id || trx.raw("DEFAULT"),
+    content_type: "application/json", payload: Buffer.from(JSON.stringify(body)),
+  });
+}
+
+/** Returns a route on which `work` takes effect once for each message. `work` must not commit or roll back. */
+export function handler(db: Knex, work: Work): RequestHandler {
+  return async (req, res) => {
+    try {
+      await runOnce(db, req, work);
+      res.sendStatus(204);
+    } catch (thrown) {
+      const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+      const status = statusOf(error), reason = reasonOf(error);
+      console.error("message %j: %d: %s", req.get("X-Relmq-Id"), status, status === 500 ? error.stack : reason);
+      res.status(status).type("text/plain").send(reason);
+    }
+  };
+}
+
+/** Claims the message, runs `work` unless the message is a copy, and commits. On an error it rolls back. */
+async function runOnce(db: Knex, req: Request, work: Work): Promise<void> {
+  const inbox = req.get("X-Relmq-Inbox"), id = req.get("X-Relmq-Inbox-Id");
+  if (!inbox || !id) {
+    throw new Error("the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id: let every proxy pass these headers");
+  }
+  // A parser in front would answer 413 to a large message, and so park it.
+  if (req.readableEnded) throw new Error("a body parser has read the request: add this route before express.json()");
+  const payload = await buffer(req);
+
+  await inGuardedTransaction(db, async (trx) => {
+    const [claim] = await trx.raw(`INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)
+      ON DUPLICATE KEY UPDATE attempts = attempts + 1`, [inbox, id]);
+    if (claim.affectedRows !== 1) return;
+
+    // A deadlock rolls back the claim. If `work` ignores that error, the release of the savepoint fails.
+    await trx.raw("SAVEPOINT relmq_claim");
+    await work(trx, decode(req, payload));
+    await trx.raw("RELEASE SAVEPOINT relmq_claim");
+  });
+}
+
+/** Turns autocommit off, because after a deadlock each statement would otherwise commit by itself. */
+async function inGuardedTransaction(db: Knex, work: (trx: Knex.Transaction) => Promise<void>): Promise<void> {
+  const connection = await db.client.acquireConnection().catch((error: DriverError) => {
+    throw new Unavailable(`cannot connect to the database: ${error.message || error.code}`);
+  });
+
+  try {
+    await db.raw("SET autocommit = 0").connection(connection);
+    await db.transaction(work, { connection, doNotRejectOnRollback: false });
+    await db.raw("SET autocommit = 1").connection(connection);
+  } catch (error) {
+    connection.destroy(); // its autocommit is off, and its server may no longer be the primary
+    throw error;
+  } finally {
+    await db.client.releaseConnection(connection);
+  }
+}
+
+function decode(req: Request, payload: Buffer): Message {
+  const header = (name: string) => unescape(req.get(`X-Relmq-${name}`) ?? "");
+  try {
+    const body = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(payload));
+    return { id: header("Id"), type: header("Type"), key: header("Key"), body };
+  } catch (error) {
+    throw new Reject(`cannot decode the body: ${error}`);
+  }
+}
+
+function statusOf(error: DriverError): number {
+  if (error instanceof Reject || BAD_DATA.includes(error.errno ?? 0)) return 422;
+  if (error instanceof Unavailable || error.fatal || UNAVAILABLE.includes(error.errno ?? 0)) return 503;
+  return 500;
+}
+
+/** The first line of the error, without the statement, its values and URLs, any of which may hold a secret. */
+function reasonOf(error: DriverError): string {
+  // knex begins the message of a driver's error with the statement.
+  if (error.fatal) return `lost the connection to the database: ${error.sqlMessage ?? error.code ?? "it is closed"}`;
+
+  const [line] = (error.sqlMessage || error.message || error.name).split("\n");
+  return line.replace(/(:\/\/|\?\w+=)\S+/g, "$1...").slice(0, 500);
+}

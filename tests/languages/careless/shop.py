@@ -1,0 +1,45 @@
+"""A service whose handler makes the mistake that the message's type names. See ../README.md."""
+import contextlib
+import os
+
+from flask import Flask
+from sqlalchemy import create_engine, text
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.orm import Session
+
+from relmq import Unavailable, handler, send
+
+app = Flask(__name__)
+engine = create_engine(os.path.expandvars("mysql+pymysql://$DB_USER:$DB_PASSWORD@127.0.0.1:$DB_PORT/$DB_NAME"))
+
+
+@app.post("/outside")
+def outside():
+    send(Session(engine), "route", "outside", 1)
+    return "", 204
+
+
+@app.post("/messages/prices")
+@handler(engine)
+def on_message(session, message):
+    if message.type == "ignores an error":
+        with contextlib.suppress(DBAPIError):
+            session.execute(text("UPDATE products SET cents = 1 WHERE item = :key"), {"key": message.key})
+    session.execute(text("INSERT INTO price_history (item, cents) VALUES (:key, 1)"), {"key": message.key})
+
+    match message.type:
+        case "throws":
+            raise OSError(message.body)
+        case "needs a service":
+            raise Unavailable("the bank is down")
+        case "rolls back":
+            session.rollback()
+        case "commits and throws":
+            session.commit()
+            raise OSError(message.body)
+        case "sends 100% +":
+            send(session, "route", message.key, message.body, type=message.type, exchange="events", id=message.id)
+
+
+app.post("/autocommit", endpoint="autocommit")(
+    handler(engine.execution_options(isolation_level="AUTOCOMMIT"))(on_message.__wrapped__))

@@ -1,0 +1,26 @@
+// A service whose handler makes the mistake that the message's type names. See ../README.md.
+import express from "express";
+import knex, { type Knex } from "knex";
+import { handler, send, Unavailable } from "./relmq.js";
+
+const { PORT, DB_PORT, DB_NAME, DB_USER, DB_PASSWORD } = process.env;
+const db = knex({
+  client: "mysql2",
+  connection: { host: "127.0.0.1", port: Number(DB_PORT), database: DB_NAME, user: DB_USER, password: DB_PASSWORD },
+});
+
+const onMessage = handler(db, async (trx, { id, type, key, body }) => {
+  if (type === "ignores an error") await trx("products").where({ item: key }).update({ cents: 1 }).catch(() => {});
+  await trx("price_history").insert({ item: key, cents: 1 });
+
+  if (type === "throws") throw body;
+  if (type === "needs a service") throw new Unavailable("the bank is down");
+  if (type === "rolls back") await trx.rollback();
+  if (type === "sends 100% +") await send(trx, "route", key, body, { type, exchange: "events", id });
+});
+
+express()
+  .post("/outside", async (_, res) => res.json(await send(db as Knex.Transaction, "route", "outside", 1)))
+  .post("/parsed", express.json(), onMessage)
+  .post("/messages/prices", onMessage)
+  .listen(Number(PORT), "127.0.0.1");
