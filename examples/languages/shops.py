@@ -21,7 +21,7 @@ COMMANDS = {
     "knex": ["node", "{built}/shop.js"],
     "go": ["{built}/main"],
     "php": [*WITH_WORKERS, "env", "PHP_CLI_SERVER_WORKERS=8", "php", "-d", "display_errors=1",
-            "-S", "127.0.0.1:{port}", "{source}/shop.php"],
+            "-d", "display_startup_errors=0", "-S", "127.0.0.1:{port}", "{source}/shop.php"],
 }
 
 

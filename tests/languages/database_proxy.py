@@ -59,15 +59,19 @@ class DatabaseProxy:
     def down(self):
         """Ends all connections, and refuses new ones."""
         self.close()
-        yield
-        self.open()
+        try:
+            yield
+        finally:
+            self.open()
 
     @contextlib.contextmanager
     def full(self):
         self.is_full = True
         self.cut_all()
-        yield
-        self.is_full = False
+        try:
+            yield
+        finally:
+            self.is_full = False
 
     def accept(self):
         with contextlib.suppress(OSError):

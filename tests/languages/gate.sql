@@ -20,8 +20,9 @@ END//
 CREATE TRIGGER server_error BEFORE INSERT ON price_history FOR EACH ROW
 BEGIN
 	DECLARE number INT;
+	DECLARE words VARCHAR(64) DEFAULT CONCAT('the test makes this error in session ', CONNECTION_ID());
 	IF NEW.item LIKE 'error %' THEN
 		SET number = SUBSTRING(NEW.item, 7);
-		SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = number, MESSAGE_TEXT = 'the test makes this error';
+		SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = number, MESSAGE_TEXT = words;
 	END IF;
 END//

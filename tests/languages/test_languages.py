@@ -1,15 +1,17 @@
 """The shops of examples/languages/, with their real frameworks, against races, copies, kills, outages and bad data."""
 import contextlib
 import json
+import re
 import shutil
 import signal
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 from urllib.parse import quote
 
 from examples.languages.run import tour
-from examples.languages.shops import HERE, Shop
+from examples.languages.shops import COMMANDS, HERE, Shop
 from examples.stage import BUILD, INSTALL, INSTALLED, ROOT, STACK, open_stage, output_of
 from tests.languages.database_proxy import DatabaseProxy
 from tests.languages.proxy import Proxy
@@ -24,6 +26,7 @@ class Language:
     """The cases of every shop. A subclass has the name of the shop's folder."""
 
     careless = None  # the file of the shop that its namesake in careless/ replaces
+    drops_connections = True  # whether the wrapper closes a connection to a read-only server
 
     def __init_subclass__(cls):
         super().__init_subclass__()
@@ -106,6 +109,15 @@ class Language:
         claims = "SELECT 1 FROM message_inbox WHERE consumer = 'test' AND msg_id = %s FOR UPDATE NOWAIT"
         self.assertEqual(self.shop.sql(claims, quote(item)), [])
         self.assertEqual(self.shop.prices("price_history", item), [])
+
+    def assert_unavailable(self, item, reason):
+        """Each call gets 503. When the pool has no dead connections left, the answer has this reason."""
+        def has_the_reason():
+            answer = self.answer(item)
+            self.assert_fails(answer, 503, r"\w")
+            return re.match(f"cannot connect to the database: .*({reason})", answer.text)
+
+        self.stage.wait_for(f"the reason {reason}", has_the_reason)
 
     def assert_recovers(self, item):
         """Repeats the call as a consumer would. A pool may need some calls to find its dead connections."""
@@ -281,12 +293,20 @@ class Language:
                     self.assertEqual(self.shop.sql("SELECT 1 FROM message_inbox WHERE msg_id = %s FOR UPDATE",
                                                    quote(f"error {number}")), [])
 
+    def test_a_read_only_server_loses_its_connection(self):
+        """After a failover, only a new connection leads to the new primary."""
+        answer = self.answer("error 1290")
+        self.assert_fails(answer, 503, r"in session \d+")
+        if self.drops_connections:
+            session = re.search(r"in session (\d+)", answer.text)[1]
+            query = "SELECT 1 FROM information_schema.processlist WHERE id = %s"
+            self.stage.wait_for("the end of the session", lambda: not self.shop.sql(query, session))
+
     def test_a_database_that_is_down(self):
         """The consumer gets the same answer, shows its reason, and delivers the message later."""
         item, waiting = self.product("down"), self.product("waiting")
         with self.database.down():
-            self.assert_fails(self.answer(item), 503, r"\w")
-            self.assert_fails(self.answer(item), 503, "cannot connect to the database")
+            self.assert_unavailable(item, "refused|REFUSED|Can't connect|Communications link failure")
             self.send(waiting, json.dumps({"item": waiting, "cents": 1}))
             self.stage.wait_for("the reason", lambda: "HTTP 503: cannot connect to the database"
                                 in self.shop.tool("relmq", "waiting", "list", "--json"))
@@ -296,8 +316,7 @@ class Language:
     def test_a_database_that_is_out_of_connections(self):
         item = self.product("full")
         with self.database.full():
-            self.assert_fails(self.answer(item), 503, r"\w")
-            self.assert_fails(self.answer(item), 503, "cannot connect to the database")
+            self.assert_unavailable(item, "Too many connections")
         self.assert_recovers(item)
 
     def test_a_database_that_goes_down_inside_the_transaction(self):
@@ -397,8 +416,22 @@ class Language:
         self.assertGreaterEqual(self.commits(after), 2)
 
 
+class TurnsAutocommitOff:
+    """For the wrappers whose driver leaves autocommit on during a transaction."""
+
+    mistakes = ("no mistake", "needs a service")
+
+    def check_other_requests_still_have_autocommit(self):
+        calls = 20 * self.mistakes  # enough to meet each connection of a pool, or each process of PHP
+        for number, mistake in enumerate(calls):
+            self.answer(f"before plain {number}", type=mistake)
+            self.answer("plain", path="/plain")
+        self.assertEqual(len(self.shop.prices("price_history", "plain")), len(calls))
+
+
 class Spring(Language, Staged):
     careless = "src/main/java/shop/Prices.java"
+    drops_connections = False
 
 
 class Django(Language, Staged):
@@ -434,7 +467,7 @@ class Sqlalchemy(Language, Staged):
             self.assertGreaterEqual(self.killed_consumer(self.product("no claim")).count(1), 2)
 
 
-class Knex(Language, Staged):
+class Knex(Language, TurnsAutocommitOff, Staged):
     careless = "shop.ts"
 
     def check_a_body_parser_in_front_is_refused(self):
@@ -442,15 +475,24 @@ class Knex(Language, Staged):
         self.assert_nothing_left("parsed")
 
 
-class Go(Language, Staged):
+class Go(Language, TurnsAutocommitOff, Staged):
     careless = "shop.go"
 
     def check_send_outside_a_transaction(self):
         """Send takes a *sql.Tx, so the compiler refuses such a call."""
 
 
-class Php(Language, Staged):
+class Php(Language, TurnsAutocommitOff, Staged):
     careless = "shop.php"
+    mistakes = (*TurnsAutocommitOff.mistakes, "exits")
+
+    def test_displayed_startup_errors_are_refused(self):
+        command = [word.replace("display_startup_errors=0", "display_startup_errors=1") for word in COMMANDS["php"]]
+        with contextlib.ExitStack() as changed:
+            with mock.patch.dict(COMMANDS, php=command):
+                changed.enter_context(self.other_shop(self.folder))
+            self.assert_fails(self.answer("startup"), 500, "set display_startup_errors=0")
+        self.assert_nothing_left("startup")
 
     def check_the_end_of_the_script_is_no_success(self):
         self.assert_mistake_fails("exits", 500, "the script ended")

@@ -56,18 +56,22 @@ function handle(callable $connect, callable $work): void
     // PHP would answer 200 after exit(), after any output, and with display_errors after a fatal error.
     http_response_code(500);
     header('Content-Type: text/plain; charset=utf-8');
-    ini_set('display_errors', '0');
+    $displayedErrors = ini_set('display_errors', '0');
     $reason = 'the script ended inside the handler: see the log of PHP';
     ob_start(function (string $output, int $phase) use (&$reason): string {
         return $phase & PHP_OUTPUT_HANDLER_FINAL ? $reason : '';
     });
 
     try {
+        // PHP's warning about a body above post_max_size would send the status 200 before this script starts.
+        if ($displayedErrors && filter_var(ini_get('display_startup_errors'), FILTER_VALIDATE_BOOL)) {
+            throw new LogicException('PHP could answer 200 to a failure: set display_startup_errors=0 in php.ini');
+        }
         runOnce($connect, $work);
         [$status, $reason] = [204, ''];
     } catch (Throwable $error) {
         [$status, $reason] = [statusOf($error), reasonOf($error)];
-        error_log("message " . ($_SERVER['HTTP_X_RELMQ_ID'] ?? '') . ": $status: $reason"
+        error_log('message ' . ($_SERVER['HTTP_X_RELMQ_ID'] ?? '') . ": $status: $reason"
             . " in {$error->getFile()}:{$error->getLine()}");
     }
 
@@ -90,10 +94,7 @@ function runOnce(callable $connect, callable $work): void
         throw new Unavailable("cannot connect to the database: {$error->getMessage()}");
     }
 
-    $db->setAttribute(PDO::ATTR_ERRMODE, PDO::ERRMODE_EXCEPTION);
-    $db->exec('SET autocommit = 0'); // after a deadlock, each statement would otherwise commit by itself
-    try {
-        $db->beginTransaction();
+    inGuardedTransaction($db, function () use ($db, $ids, $work): void {
         $claim = $db->prepare('INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)
                                ON DUPLICATE KEY UPDATE attempts = attempts + 1');
         $claim->execute($ids);
@@ -103,10 +104,27 @@ function runOnce(callable $connect, callable $work): void
             $work($db, decode());
             $db->exec('RELEASE SAVEPOINT relmq_claim');
         }
+    });
+}
+
+/** Turns autocommit off, because after a deadlock each statement would otherwise commit by itself. */
+function inGuardedTransaction(PDO $db, callable $work): void
+{
+    $restore = function () use (&$db): void {
+        [$connection, $db] = [$db, null]; // a second call does nothing
+        $connection?->exec('ROLLBACK');
+        $connection?->exec('SET autocommit = 1');
+    };
+    register_shutdown_function($restore); // exit() skips `finally`, and a persistent connection outlives the script
+
+    try {
+        $db->setAttribute(PDO::ATTR_ERRMODE, PDO::ERRMODE_EXCEPTION);
+        $db->exec('SET autocommit = 0');
+        $db->beginTransaction();
+        $work();
         $db->commit();
     } finally {
-        $db->exec('ROLLBACK'); // does nothing after the commit
-        $db->exec('SET autocommit = 1');
+        $restore();
     }
 }
 

@@ -35,5 +35,8 @@ func main() {
 		log.Fatal(err)
 	}
 	http.Handle("/messages/prices", Handler(db, onMessage))
+	http.HandleFunc("/plain", func(http.ResponseWriter, *http.Request) {
+		db.Exec("INSERT INTO price_history (item, cents) VALUES ('plain', 1)")
+	})
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil))
 }

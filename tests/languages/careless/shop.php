@@ -35,6 +35,8 @@ if ($_SERVER['REQUEST_URI'] === '/outside') {
     http_response_code(500);
     Relmq\send(connect(), 'route', 'outside', 1);
     http_response_code(204);
+} elseif ($_SERVER['REQUEST_URI'] === '/plain') {
+    connect()->exec("INSERT INTO price_history (item, cents) VALUES ('plain', 1)");
 } else {
     Relmq\handle(connect(...), onMessage(...));
 }

@@ -21,6 +21,7 @@ const onMessage = handler(db, async (trx, { id, type, key, body }) => {
 
 express()
   .post("/outside", async (_, res) => res.json(await send(db as Knex.Transaction, "route", "outside", 1)))
+  .post("/plain", async (_, res) => res.json(await db("price_history").insert({ item: "plain", cents: 1 })))
   .post("/parsed", express.json(), onMessage)
   .post("/messages/prices", onMessage)
   .listen(Number(PORT), "127.0.0.1");

@@ -16,8 +16,10 @@ from django.views.decorators.csrf import csrf_exempt
 
 # A value is NULL, out of range, malformed or too long, or fails a CHECK.
 BAD_DATA = {1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025}
-# The server is full or at a limit, is read-only or not ready, or has ended the session; or the connection is lost.
-UNAVAILABLE = {1021, 1114, 1226, 1047, 1290, 1792, 1836, 3032, 3100, 1053, 1927, 3169, 4031, 2006, 2013, 2026, 2055}
+# The server is full or at a limit, is read-only or not ready, or has ended the session.
+UNAVAILABLE = {1021, 1114, 1226, 1047, 1290, 1792, 1836, 3032, 3100, 1053, 1927, 3169, 4031}
+# The connection is lost, or so is the new one that Django opens after a failed rollback.
+UNAVAILABLE |= {2006, 2013, 2026, 2055, 1040, 1203, 2002, 2003, 2005}
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,6 @@ import jakarta.servlet.http.HttpServletRequest;
 import java.sql.SQLException;
 import java.util.*;
 import org.slf4j.LoggerFactory;
-import org.springframework.core.NestedExceptionUtils;
 import org.springframework.http.*;
 import org.springframework.jdbc.core.simple.JdbcClient;
 import org.springframework.stereotype.Component;
@@ -167,7 +166,12 @@ public class Relmq {
 
     /** The first line of the root cause, without the statement and URLs, which may hold a password or a token. */
     private static String reasonOf(Throwable error) {
-        Throwable cause = NestedExceptionUtils.getMostSpecificCause(error);
+        Throwable cause = error;
+        for (Throwable inner = error; inner != null; inner = inner.getCause()) {
+            // The driver's words tell more than the socket's error below them.
+            if (inner instanceof SQLException || !(cause instanceof SQLException)) cause = inner;
+        }
+
         String line = Objects.toString(cause.getMessage(), "").lines().findFirst().orElse("");
         if (!(cause instanceof Reject || cause instanceof Unavailable)) {
             line = cause.getClass().getSimpleName() + ": " + line;
