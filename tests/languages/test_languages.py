@@ -426,7 +426,8 @@ class TurnsAutocommitOff:
         for number, mistake in enumerate(calls):
             self.answer(f"before plain {number}", type=mistake)
             self.answer("plain", path="/plain")
-        self.assertEqual(len(self.shop.prices("price_history", "plain")), len(calls))
+            # The next call's BEGIN would commit a row that was left open, so look now.
+            self.assertEqual(len(self.shop.prices("price_history", "plain")), number + 1)
 
 
 class Spring(Language, Staged):
