@@ -15,6 +15,7 @@ from examples.languages.shops import COMMANDS, HERE, Shop
 from examples.stage import BUILD, INSTALL, INSTALLED, ROOT, STACK, open_stage, output_of
 from tests.languages.database_proxy import DatabaseProxy
 from tests.languages.proxy import Proxy
+from tests.languages.tutorial import Tutorial
 from tests.support.side_by_side import Staged, main
 
 GATE = "HEX(CRC32(CONCAT(DATABASE(), %s, %s)))"  # as in gate.sql
@@ -505,4 +506,4 @@ class Php(Language, TurnsAutocommitOff, Staged):
 
 
 if __name__ == "__main__":
-    sys.exit(main("languages", __doc__, Spring, Django, Sqlalchemy, Knex, Go, Php))
+    sys.exit(main("languages", __doc__, Spring, Django, Sqlalchemy, Knex, Go, Php, Tutorial))
