@@ -265,6 +265,7 @@ class Language:
             "null": (b"null", f"cannot decode the body|{NO_PRICE}"),
             "array": (b"[1]", f"cannot decode the body|{NO_PRICE}"),
             "wrong-type": (b'{"item": "wrong-type", "cents": "many"}', f"cannot decode the body|{NO_PRICE}"),
+            "fraction": (b'{"item": "fraction", "cents": 12.99}', f"cannot decode the body|{NO_PRICE}"),
             "missing": (b'{"cents": 1}', NO_PRICE),
             "negative": (b'{"item": "negative", "cents": -1}', NO_PRICE),
             "long": (b'{"item": "%s", "cents": 1}' % (b"x" * 101), "Data too long for column 'item'"),
@@ -365,8 +366,8 @@ class Language:
         self.assert_nothing_left(mistake)
 
     def check_an_exception_gives_its_first_line_without_secrets(self):
-        error = json.dumps("茶 at https://anna:secret@bank/pay or /pay?token=secret fails\n  at line 7").encode()
-        self.assert_mistake_fails("throws", 500, r"茶 at https://\.\.\. or /pay\?token=\.\.\. fails$", error)
+        error = json.dumps("茶 at https://anna:secret@bank/pay or /pay?api-key=secret fails\n  at line 7").encode()
+        self.assert_mistake_fails("throws", 500, r"茶 at https://\.\.\. or /pay\?api-key=\.\.\. fails$", error)
 
     def check_another_service_that_is_down(self):
         self.assert_mistake_fails("needs a service", 503, "^the bank is down$")
@@ -392,9 +393,17 @@ class Language:
         item, type = "50% + 茶", "sends 100% +"
         self.assertEqual(self.answer(item, '["🍵"]'.encode(), type).status, 204)
         [(*columns, payload)] = self.shop.sql("SELECT msg_id, business_key, type, exchange, content_type, payload"
-                                              " FROM message_outbox WHERE routing_key = 'route'")
+                                              " FROM message_outbox WHERE business_key = %s", item)
         self.assertEqual([column.decode() for column in columns], [item, item, type, "events", "application/json"])
         self.assertEqual(json.loads(payload), ["🍵"])
+
+    def sent(self, key):
+        query = "SELECT payload FROM message_outbox WHERE business_key = %s"
+        return [json.loads(payload) for payload, in self.shop.sql(query, key)]
+
+    def check_a_large_id_is_not_rounded(self):
+        self.assertEqual(self.answer("large id", b"[9007199254740993]", "sends 100% +").status, 204)
+        self.assertEqual(self.sent("large id"), [[9007199254740993]])
 
     def check_send_outside_a_transaction(self):
         self.assertEqual(self.answer("outside", path="/outside").status, 500)
@@ -431,22 +440,47 @@ class TurnsAutocommitOff:
             self.assertEqual(len(self.shop.prices("price_history", "plain")), number + 1)
 
 
+class InPython:
+    def check_a_returned_failure_is_no_success(self):
+        self.assert_mistake_fails("returns a failure", 500, "the function returned a")
+
+    def check_a_coroutine_that_has_not_run_is_no_success(self):
+        self.assert_fails(self.answer("async", path="/async"), 500, "returned a coroutine")
+        self.assert_nothing_left("async")
+
+
 class Spring(Language, Staged):
     careless = "src/main/java/shop/Prices.java"
     drops_connections = False
 
+    def check_null_leaves_an_option_out(self):
+        self.assertEqual(self.answer("null options", type="sends with null options").status, 204)
+        self.assertEqual(self.sent("null options"), [1])
 
-class Django(Language, Staged):
+
+class Django(Language, InPython, Staged):
     careless = "shop/views.py"
 
+    def check_a_database_without_autocommit_is_refused(self):
+        self.assert_fails(self.answer("no autocommit", path="/no-autocommit"), 500, "remove AUTOCOMMIT=False")
+        self.assert_nothing_left("no autocommit")
 
-class Sqlalchemy(Language, Staged):
+
+class Sqlalchemy(Language, InPython, Staged):
     """Also has the controls: the same cases end wrong in a shop that lacks the lock or the claim."""
 
     careless = "shop.py"
 
     def check_a_commit_of_the_function_commits_nothing(self):
         self.assert_mistake_fails("commits and throws", 500, "OSError")
+
+    def check_a_close_of_the_session_discards_nothing(self):
+        self.assertEqual(self.answer("closed", type="closes the session").status, 204)
+        self.assertEqual(self.shop.prices("price_history", "closed"), [1, 2])
+
+    def check_send_takes_a_scoped_session(self):
+        self.assertEqual(self.answer("scoped", path="/scoped").status, 204)
+        self.assertEqual(self.sent("scoped"), [1])
 
     def check_an_engine_with_autocommit_is_refused(self):
         self.assert_fails(self.answer("autocommit", path="/autocommit"), 500, "without AUTOCOMMIT")
@@ -471,6 +505,13 @@ class Sqlalchemy(Language, Staged):
 
 class Knex(Language, TurnsAutocommitOff, Staged):
     careless = "shop.ts"
+
+    def check_a_large_id_is_not_rounded(self):
+        self.assert_mistake_fails("sends 100% +", 422, "send it as a string", b"[9007199254740993]")
+
+    def check_send_refuses_what_it_would_change(self):
+        self.assert_mistake_fails("sends a promise", 500, "cannot write total as JSON")
+        self.assert_mistake_fails("sends without a key", 500, "got no key")
 
     def check_a_body_parser_in_front_is_refused(self):
         self.assert_fails(self.answer("parsed", path="/parsed"), 500, "before express.json")
@@ -500,6 +541,11 @@ class Php(Language, TurnsAutocommitOff, Staged):
         self.assert_mistake_fails("exits", 500, "the script ended")
         self.assertEqual(self.answer("memory", type="runs out of memory").status, 500)
         self.assert_nothing_left("memory")
+
+    def check_a_failure_stays_a_failure(self):
+        self.assert_mistake_fails("returns a failure", 500, "returned false")
+        self.assert_mistake_fails("exits with 200", 500, "the script ended")
+        self.assert_mistake_fails("sets 200 and throws", 500, "too late")
 
     def check_a_failure_of_a_message_above_post_max_size(self):
         self.assert_mistake_fails("needs a service", 503, "the bank is down", json.dumps("x" * 9_000_000).encode())

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -70,7 +71,7 @@ func Handler[T any](db *sql.DB, work func(*sql.Tx, Message[T]) error) http.Handl
 	return func(w http.ResponseWriter, r *http.Request) {
 		err := runOnce(db, r, func(tx *sql.Tx, payload []byte) error {
 			message := Message[T]{ID: relmqHeader(r, "Id"), Type: relmqHeader(r, "Type"), Key: relmqHeader(r, "Key")}
-			if err := json.Unmarshal(payload, &message.Body); err != nil {
+			if err := decodeBody(payload, &message.Body); err != nil {
 				return Reject("cannot decode the body: " + err.Error())
 			}
 			return work(tx, message)
@@ -84,6 +85,16 @@ func Handler[T any](db *sql.DB, work func(*sql.Tx, Message[T]) error) http.Handl
 		log.Printf("message %q: %d: %s", relmqHeader(r, "Id"), status, reason)
 		http.Error(w, reason, status)
 	}
+}
+
+// decodeBody gives an `any` a json.Number, because a float64 would round a large id.
+func decodeBody(payload []byte, body any) error {
+	if err := json.Unmarshal(payload, new(json.RawMessage)); err != nil {
+		return err // a Decoder would ignore what follows the first value
+	}
+	decoder := json.NewDecoder(bytes.NewReader(payload))
+	decoder.UseNumber()
+	return decoder.Decode(body)
 }
 
 func relmqHeader(r *http.Request, name string) string {
@@ -187,7 +198,7 @@ func statusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
-var urlInReason = regexp.MustCompile(`(://|\?\w+=)\S+`)
+var urlInReason = regexp.MustCompile(`(://|\?[^\s=]+=)\S+`)
 
 // reasonOf returns the first line of the error, without its URLs, which may hold a password or a token.
 func reasonOf(err error) string {

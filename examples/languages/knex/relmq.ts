@@ -29,11 +29,20 @@ type DriverError = Error & { errno?: number; sqlMessage?: string; fatal?: boolea
 export async function send(trx: Knex.Transaction, queue: string, key: string, body: unknown,
                            { type = "", exchange = "", id = "" } = {}): Promise<void> {
   if (!trx.isTransaction) throw new Error("send() needs a transaction: give it the trx of db.transaction()");
+  if (key === undefined) throw new TypeError('send() got no key: give "" if the order does not matter');
 
   await trx("message_outbox").insert({
     exchange, routing_key: queue, business_key: key, type, msg_id: id || trx.raw("DEFAULT"),
-    content_type: "application/json", payload: Buffer.from(JSON.stringify(body)),
+    content_type: "application/json", payload: Buffer.from(JSON.stringify(body, refuseLoss)),
   });
+}
+
+/** JSON.stringify() would write NaN as null, and a Promise, a Map or a Set as {}. */
+function refuseLoss(name: string, value: unknown): unknown {
+  const isLost = typeof value === "number" ? !Number.isFinite(value)
+                                           : [Promise, Map, Set].some((kind) => value instanceof kind);
+  if (isLost) throw new TypeError(`send() cannot write ${name || "the body"} as JSON: it is ${value}`);
+  return value;
 }
 
 /** Returns a route on which `work` takes effect once for each message. `work` must not commit or roll back. */
@@ -94,11 +103,19 @@ async function inGuardedTransaction(db: Knex, work: (trx: Knex.Transaction) => P
 function decode(req: Request, payload: Buffer): Message {
   const header = (name: string) => unescape(req.get(`X-Relmq-${name}`) ?? "");
   try {
-    const body = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(payload));
+    const body = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(payload), refuseRounding);
     return { id: header("Id"), type: header("Type"), key: header("Key"), body };
   } catch (error) {
     throw new Reject(`cannot decode the body: ${error}`);
   }
+}
+
+/** JSON.parse() rounds an integer above 2^53, so a 64-bit id would name another row. */
+function refuseRounding(name: string, value: unknown): unknown {
+  if (Number.isInteger(value) && !Number.isSafeInteger(value)) {
+    throw new RangeError(`the number in "${name}" is too large for JavaScript: send it as a string`);
+  }
+  return value;
 }
 
 function statusOf(error: DriverError): number {
@@ -113,5 +130,5 @@ function reasonOf(error: DriverError): string {
   if (error.fatal) return `lost the connection to the database: ${error.sqlMessage ?? error.code ?? "it is closed"}`;
 
   const [line] = (error.sqlMessage || error.message || error.name).split("\n");
-  return line.replace(/(:\/\/|\?\w+=)\S+/g, "$1...").slice(0, 500);
+  return line.replace(/(:\/\/|\?[^\s=]+=)\S+/g, "$1...").slice(0, 500);
 }

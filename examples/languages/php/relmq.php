@@ -5,7 +5,7 @@ declare(strict_types=1);
 
 namespace Relmq;
 
-use JsonException, LogicException, PDO, PDOException, RuntimeException, Throwable;
+use Generator, JsonException, LogicException, PDO, PDOException, RuntimeException, Throwable;
 
 // A value is NULL, out of range, malformed or too long, or fails a CHECK.
 const BAD_DATA = [1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025];
@@ -36,7 +36,8 @@ function send(PDO $db, string $queue, string $key, mixed $body, string $type = '
     }
 
     $row = ['exchange' => $exchange, 'routing_key' => $queue, 'business_key' => $key, 'type' => $type,
-            'content_type' => 'application/json', 'payload' => json_encode($body, JSON_THROW_ON_ERROR)];
+            'content_type' => 'application/json',
+            'payload' => json_encode($body, JSON_THROW_ON_ERROR | JSON_PRESERVE_ZERO_FRACTION)];
     if ($id !== '') {
         $row['msg_id'] = $id;
     }
@@ -54,7 +55,11 @@ function send(PDO $db, string $queue, string $key, mixed $body, string $type = '
 function handle(callable $connect, callable $work): void
 {
     // PHP would answer 200 after exit(), after any output, and with display_errors after a fatal error.
-    http_response_code(500);
+    $status = 500;
+    // The function or a framework may set a status too, so this one is set just before PHP sends the headers.
+    header_register_callback(function () use (&$status): void {
+        header("HTTP/1.1 $status relmq", true, $status);
+    });
     header('Content-Type: text/plain; charset=utf-8');
     $displayedErrors = ini_set('display_errors', '0');
     $reason = 'the script ended inside the handler: see the log of PHP';
@@ -75,7 +80,6 @@ function handle(callable $connect, callable $work): void
             . " in {$error->getFile()}:{$error->getLine()}");
     }
 
-    http_response_code($status);
     ob_end_flush();
 }
 
@@ -101,7 +105,10 @@ function runOnce(callable $connect, callable $work): void
         if ($claim->rowCount() === 1) {
             // A deadlock rolls back the claim. If $work ignores that error, the release of the savepoint fails.
             $db->exec('SAVEPOINT relmq_claim');
-            $work($db, decode());
+            $result = $work($db, decode());
+            if ($result instanceof Generator || $result === false) {
+                throw new LogicException('the function returned false or a generator: do the work in it, or throw');
+            }
             $db->exec('RELEASE SAVEPOINT relmq_claim');
         }
     });
@@ -132,7 +139,8 @@ function decode(): Message
 {
     $header = fn (string $name): string => rawurldecode($_SERVER["HTTP_X_RELMQ_$name"] ?? '');
     try {
-        $body = json_decode(file_get_contents('php://input'), true, flags: JSON_THROW_ON_ERROR);
+        $body = json_decode(file_get_contents('php://input'), true,
+                            flags: JSON_THROW_ON_ERROR | JSON_BIGINT_AS_STRING);
     } catch (JsonException $error) {
         throw new Reject("cannot decode the body: {$error->getMessage()}");
     }
@@ -156,5 +164,5 @@ function reasonOf(Throwable $error): string
     if (!$error instanceof Reject && !$error instanceof Unavailable) {
         $line = $error::class . ": $line";
     }
-    return substr(preg_replace('~(://|\?\w+=)\S+~', '$1...', $line), 0, 500);
+    return substr(preg_replace('~(://|\?[^\s=]+=)\S+~', '$1...', $line), 0, 500);
 }

@@ -13,7 +13,7 @@ from urllib.parse import unquote
 from flask import Response, request
 from sqlalchemy import Connection, Engine, column, insert, table, text
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError, StatementError
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import Session, scoped_session
 
 # A value is NULL, out of range, malformed or too long, or fails a CHECK.
 BAD_DATA = {1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025}
@@ -40,6 +40,11 @@ class Unavailable(Exception):
     """A service is down. The answer is 503, and the message waits."""
 
 
+class _HandlerSession(Session):
+    def close(self) -> None:
+        """Does nothing, because a close inside the function would discard its changes and keep the claim."""
+
+
 Work = Callable[[Session, Message], None]
 
 
@@ -48,6 +53,8 @@ def send(session: Session, queue: str, key: str, body: object, *, type: str = ""
     """Writes a message, which relmq sends if the session commits. To keep the order of a key, lock its row first.
 
     With an exchange, `queue` is the routing key."""
+    if isinstance(session, scoped_session):
+        session = session()
     if not session.in_transaction():
         raise RuntimeError("send() needs a transaction: call it inside session.begin()")
     _refuse_autocommit(session.connection())
@@ -106,14 +113,25 @@ def _run_claimed(connection: Connection, work: Work, message: Message) -> None:
     # A deadlock rolls back the claim. If `work` ignores that error, the release of the savepoint fails.
     connection.execute(text("SAVEPOINT relmq_claim"))
     # This session's commit only flushes, so `work` cannot commit the claim with half of the effect.
-    with Session(connection, join_transaction_mode="rollback_only") as session, session.begin():
-        work(session, message)
+    session = _HandlerSession(connection, join_transaction_mode="rollback_only")
+    try:
+        with session.begin():
+            _call(work, session, message)
+    finally:
+        Session.close(session)
     connection.execute(text("RELEASE SAVEPOINT relmq_claim"))
 
 
 def _refuse_autocommit(connection: Connection) -> None:
     if connection.dialect.detect_autocommit_setting(connection.connection):
         raise RuntimeError("relmq needs a transaction: use an engine without AUTOCOMMIT")
+
+
+def _call(work: Callable[..., object], *arguments: object) -> None:
+    """A coroutine or a generator has not run yet, and a returned response may stand for a failure."""
+    result = work(*arguments)
+    if result is not None:
+        raise TypeError(f"the function returned a {type(result).__name__}: use a plain def that returns None or raises")
 
 
 def _header(name: str) -> str:
@@ -149,4 +167,4 @@ def _reason_of(error: BaseException) -> str:
     line = str(error).partition("\n")[0]
     if not isinstance(error, (Reject, Unavailable)):
         line = f"{type(error).__name__}: {line}"
-    return re.sub(r"(://|\?\w+=)\S+", r"\1...", line)[:500]
+    return re.sub(r"(://|\?[^\s=]+=)\S+", r"\1...", line)[:500]

@@ -35,6 +35,8 @@ record Prices(Relmq relmq, JdbcClient jdbc, EntityManager entities, TransactionT
                 case "rolls back" -> inner.executeWithoutResult(status -> status.setRollbackOnly());
                 case "sends 100% +" -> relmq.send("route", message.key(), message.body(),
                     new Relmq.SendOptions(message.type(), "events", message.id()));
+                case "sends with null options" -> relmq.send("route", message.key(), 1,
+                    new Relmq.SendOptions("paid", null, null));
                 default -> {}
             }
         });

@@ -8,7 +8,7 @@ function connect(): PDO
     return new PDO($dsn, getenv('DB_USER'), getenv('DB_PASSWORD'), [PDO::ATTR_PERSISTENT => true]);
 }
 
-function onMessage(PDO $db, Relmq\Message $message): void
+function onMessage(PDO $db, Relmq\Message $message): mixed
 {
     echo "output, and a warning: $undefined";
     if ($message->type === 'ignores an error') {
@@ -19,11 +19,14 @@ function onMessage(PDO $db, Relmq\Message $message): void
     }
     $db->prepare('INSERT INTO price_history (item, cents) VALUES (?, 1)')->execute([$message->key]);
 
-    match ($message->type) {
+    return match ($message->type) {
         'throws' => throw new Error($message->body),
         'needs a service' => throw new Relmq\Unavailable('the bank is down'),
         'rolls back' => $db->rollBack(),
+        'returns a failure' => false,
         'exits' => exit(),
+        'exits with 200' => [http_response_code(200), exit()],
+        'sets 200 and throws' => [header('HTTP/1.1 200 OK'), throw new Error('too late')],
         'runs out of memory' => ini_set('memory_limit', '16M') && str_repeat('x', 1 << 25),
         'sends 100% +' => Relmq\send($db, 'route', $message->key, $message->body, $message->type, 'events',
             $message->id),

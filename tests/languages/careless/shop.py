@@ -5,12 +5,38 @@ import os
 from flask import Flask
 from sqlalchemy import create_engine, text
 from sqlalchemy.exc import DBAPIError
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, scoped_session, sessionmaker
 
 from relmq import Unavailable, handler, send
 
 app = Flask(__name__)
 engine = create_engine(os.path.expandvars("mysql+pymysql://$DB_USER:$DB_PASSWORD@127.0.0.1:$DB_PORT/$DB_NAME"))
+
+
+class Base(DeclarativeBase):
+    pass
+
+
+class PriceHistory(Base):
+    __tablename__ = "price_history"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    item: Mapped[str]
+    cents: Mapped[int]
+
+
+@app.post("/scoped")
+def scoped():
+    session = scoped_session(sessionmaker(engine))
+    with session.begin():
+        send(session, "route", "scoped", 1)
+    session.remove()
+    return "", 204
+
+
+@app.post("/async")
+@handler(engine)
+async def on_message_later(session, message):
+    pass
 
 
 @app.post("/outside")
@@ -34,6 +60,11 @@ def on_message(session, message):
             raise Unavailable("the bank is down")
         case "rolls back":
             session.rollback()
+        case "returns a failure":
+            return "the bank is down", 503
+        case "closes the session":
+            with session:
+                session.add(PriceHistory(item=message.key, cents=2))
         case "commits and throws":
             session.commit()
             raise OSError(message.body)

@@ -15,6 +15,8 @@ const onMessage = handler(db, async (trx, { id, type, key, body }) => {
 
   if (type === "throws") throw body;
   if (type === "needs a service") throw new Unavailable("the bank is down");
+  if (type === "sends a promise") await send(trx, "route", key, { total: Promise.resolve(1) });
+  if (type === "sends without a key") await send(trx, "route", body.missing, body);
   if (type === "rolls back") await trx.rollback();
   if (type === "sends 100% +") await send(trx, "route", key, body, { type, exchange: "events", id });
 });

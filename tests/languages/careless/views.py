@@ -1,5 +1,6 @@
 """A service whose handler makes the mistake that the message's type names. See ../README.md."""
 import contextlib
+from unittest import mock
 
 from django.db import DatabaseError, connection, transaction
 from django.http import HttpResponse
@@ -31,6 +32,8 @@ def on_message(message):
             raise OSError(message.body)
         case "needs a service":
             raise Unavailable("the bank is down")
+        case "returns a failure":
+            return HttpResponse(status=503)
         case "rolls back":  # Django marks the transaction, and would roll it back without an exception
             with contextlib.suppress(DatabaseError):
                 PriceHistory.objects.create(item=None, cents=1)
@@ -38,4 +41,17 @@ def on_message(message):
             send("route", message.key, message.body, type=message.type, exchange="events", id=message.id)
 
 
-urlpatterns = [path("outside", outside), path("messages/prices", on_message)]
+@handler
+async def on_message_later(message):
+    pass
+
+
+@csrf_exempt
+@transaction.non_atomic_requests
+def without_autocommit(request):
+    with mock.patch.dict(connection.settings_dict, AUTOCOMMIT=False):
+        return on_message(request)
+
+
+urlpatterns = [path("outside", outside), path("messages/prices", on_message), path("async", on_message_later),
+               path("no-autocommit", without_autocommit)]

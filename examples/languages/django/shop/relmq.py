@@ -80,6 +80,8 @@ def _run_once(request: HttpRequest, work: Callable[[Message], None]) -> None:
     claim = [request.headers.get("X-Relmq-Inbox"), request.headers.get("X-Relmq-Inbox-Id")]
     if not all(claim):
         raise RuntimeError("the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id: let every proxy pass these headers")
+    if not connection.settings_dict["AUTOCOMMIT"]:
+        raise RuntimeError("atomic() would not commit: remove AUTOCOMMIT=False from the database's settings")
     payload = request.read()  # request.body would refuse more than DATA_UPLOAD_MAX_MEMORY_SIZE
 
     try:
@@ -95,8 +97,15 @@ def _run_once(request: HttpRequest, work: Callable[[Message], None]) -> None:
 
         # If `work` ignores a database error, the server or Django may roll back the claim. Then the release fails.
         cursor.execute("SAVEPOINT relmq_claim")
-        work(_decode(request, payload))
+        _call(work, _decode(request, payload))
         cursor.execute("RELEASE SAVEPOINT relmq_claim")
+
+
+def _call(work: Callable[..., object], *arguments: object) -> None:
+    """A coroutine or a generator has not run yet, and a returned response may stand for a failure."""
+    result = work(*arguments)
+    if result is not None:
+        raise TypeError(f"the function returned a {type(result).__name__}: use a plain def that returns None or raises")
 
 
 def _header(request: HttpRequest, name: str) -> str:
@@ -124,4 +133,4 @@ def _reason_of(error: Exception) -> str:
     line = str(error).partition("\n")[0]
     if not isinstance(error, (Reject, Unavailable)):
         line = f"{type(error).__name__}: {line}"
-    return re.sub(r"(://|\?\w+=)\S+", r"\1...", line)[:500]
+    return re.sub(r"(://|\?[^\s=]+=)\S+", r"\1...", line)[:500]

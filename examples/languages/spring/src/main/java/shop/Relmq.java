@@ -19,6 +19,7 @@ import org.springframework.transaction.interceptor.TransactionAspectSupport;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
 import org.springframework.util.StringUtils;
 import tools.jackson.core.JacksonException;
+import tools.jackson.databind.DeserializationFeature;
 import tools.jackson.databind.ObjectMapper;
 import tools.jackson.databind.exc.InvalidDefinitionException;
 
@@ -35,6 +36,11 @@ public class Relmq {
 
     /** The optional columns of a message; "" leaves one out. With an exchange, the queue is the routing key. */
     public record SendOptions(String type, String exchange, String id) {
+        public SendOptions {
+            type = Objects.toString(type, "");
+            exchange = Objects.toString(exchange, "");
+        }
+
         public static SendOptions ofType(String type) { return new SendOptions(type, "", ""); }
     }
 
@@ -145,8 +151,9 @@ public class Relmq {
 
     private <T> T decode(byte[] payload, Class<T> bodyClass) {
         try {
-            return Optional.ofNullable(json.readValue(payload, bodyClass))
-                .orElseThrow(() -> new Reject("cannot decode the body: it is null"));
+            // By default Jackson would turn 12.99 into the int 12.
+            T body = json.readerFor(bodyClass).without(DeserializationFeature.ACCEPT_FLOAT_AS_INT).readValue(payload);
+            return Optional.ofNullable(body).orElseThrow(() -> new Reject("cannot decode the body: it is null"));
         } catch (InvalidDefinitionException error) {
             throw error; // the class is at fault, not the message
         } catch (JacksonException error) {
@@ -176,6 +183,6 @@ public class Relmq {
         if (!(cause instanceof Reject || cause instanceof Unavailable)) {
             line = cause.getClass().getSimpleName() + ": " + line;
         }
-        return "%.500s".formatted(line.replaceAll("(://|\\?\\w+=)\\S+", "$1..."));
+        return "%.500s".formatted(line.replaceAll("(://|\\?[^\\s=]+=)\\S+", "$1..."));
     }
 }
