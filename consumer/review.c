@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/fit.h"
 #include "consumer/delivery/identity.h"
 #include "consumer/handlers/sql/sql.h"
 #include "consumer/handlers/sql/statement.h"
@@ -20,7 +21,7 @@ static void remark(const review *r, relmq_log_level level, const char *key, cons
 {
 	char path[RELMQ__CONFIG_PATH_SIZE], text[1024];
 	(void) snprintf(path, sizeof(path), "consumer.queues[%zu].%.100s", r->index, key);
-	(void) snprintf(text, sizeof(text), "queue %.80s: %s%s", r->queue->queue, where, what);
+	(void) relmq__fit_text(text, sizeof(text), "queue %s: %s%s", r->queue->queue, where, what);
 	if (r->notes != NULL)
 		relmq__config_remark_at(r->notes, level, path, text);
 	else if (level == RELMQ_LOG_WARN)
@@ -89,8 +90,8 @@ static void review_handler(const review *r, const relmq__handler_settings *h)
 	for (size_t c = 0; c < h->when_count; c++)
 		for (size_t i = 0; i < h->when[c].statement_count; i++) {
 			(void) snprintf(key, sizeof(key), "handler.when[%zu].statements[%zu]", c, i);
-			(void) snprintf(
-			    where, sizeof(where), "type \"%.60s\", statement %zu: ", h->when[c].type, i + 1);
+			(void) relmq__fit_text(
+			    where, sizeof(where), "type \"%s\", statement %zu: ", h->when[c].type, i + 1);
 			if (h->when[c].type[0] == '\0')
 				(void) snprintf(where, sizeof(where), "when[%zu], statement %zu: ", c, i + 1);
 			review_statement(r, &h->when[c].statements[i], key, where);
@@ -118,7 +119,7 @@ static void review_side(relmq__config_notes *notes, size_t index, const char *si
 	if (sql[0] == '\0' || relmq__select_check(sql, &err) == RELMQ_OK)
 		return;
 	(void) snprintf(path, sizeof(path), "checks[%zu].%s.sql", index, side);
-	(void) snprintf(text, sizeof(text), "checks[%zu].%s.%s", index, side, err.text);
+	(void) relmq__fit_text(text, sizeof(text), "checks[%zu].%s.%s", index, side, err.text);
 	relmq__config_remark_at(notes, RELMQ_LOG_ERROR, path, text);
 }
 

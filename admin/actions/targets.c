@@ -9,6 +9,7 @@
 #include "admin/saga/command.h"
 #include "admin/waiting/waiting.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/hash.h"
 
 enum { NAME_BYTES_MAX = 255 };
@@ -152,12 +153,12 @@ static void offer_waiter(void *arg, const relmq__waiter *w)
 	const char *refusal = relmq__waiter_refusal(w, c->action->kind);
 	if (chosen && refusal != NULL && c->selection->preview != NULL &&
 	    (c->action->item_count > 0 || w->name.handle == 0))
-		(void) snprintf(c->selection->preview->warning, sizeof(c->selection->preview->warning),
-		    "Message %.100s %s%.100s.", w->id, refusal, w->holder);
+		(void) relmq__fit_text(c->selection->preview->warning, sizeof(c->selection->preview->warning),
+		    "Message %s %s%s.", w->id, refusal, w->holder);
 	if (!chosen || refusal != NULL)
 		return;
 
-	(void) snprintf(line, sizeof(line), "%s%s%.255s%s%.300s", relmq__deferred_state_names[w->state],
+	(void) relmq__fit_text(line, sizeof(line), "%s%s%s%s%s", relmq__deferred_state_names[w->state],
 	    w->key_len > 0 ? ", key " : "", w->key, w->reason[0] != '\0' ? ": " : "", w->reason);
 	(void) relmq__selection_offer(c->selection, w->name, w->id, line);
 }
@@ -237,8 +238,8 @@ relmq_code relmq__choose_saga(
 	relmq_code code = read_saga(db, a, &found, err);
 	if (code == RELMQ_OK) {
 		const relmq__seen_saga *s = &found.items[0];
-		(void) snprintf(line, sizeof(line), "%s at step %s%s%.300s", relmq__sagas_state_word(s->state), s->step,
-		    s->reason[0] != '\0' ? ": " : "", s->reason);
+		(void) relmq__fit_text(line, sizeof(line), "%s at step %s%s%s", relmq__sagas_state_word(s->state),
+		    s->step, s->reason[0] != '\0' ? ": " : "", s->reason);
 		(void) relmq__selection_offer(selection, (relmq__chosen){ .handle = handle_of(s) }, s->id, line);
 	}
 
@@ -292,10 +293,10 @@ relmq_code relmq__choose_queue(
 
 	const relmq__hand_pause *p = &row.pause;
 	if (p->since_us != 0)
-		(void) snprintf(
+		(void) relmq__fit_text(
 		    line, sizeof(line), "was paused by %s%s%s", p->who, p->why[0] != '\0' ? ": " : "", p->why);
 	if ((p->since_us != 0) == (a->kind == RELMQ__ACT_PAUSE))
-		return relmq__fail(err, RELMQ_EINVAL, 0, "there is nothing to do: the queue %.200s", line);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "there is nothing to do: the queue %s", line);
 
 	uint64_t handle = (uint64_t) (p->since_us != 0 ? p->since_us : p->resumed_us) | RELMQ__NO_ROW;
 	(void) relmq__selection_offer(selection, (relmq__chosen){ .handle = handle }, row.queue, line);

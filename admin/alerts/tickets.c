@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/log_json.h"
+#include "base/shorten.h"
 #include "program/proposal.h"
 #include "json/write.h"
 
@@ -94,7 +95,7 @@ static void note_yes(
 	t->last_yes = v->at;
 	t->first_no = t->last_no = 0;
 	t->stands_still = f->stands_still;
-	relmq__ticket_text(t->sentence, sizeof(t->sentence), f->sentence);
+	relmq__shorten(t->sentence, sizeof(t->sentence), f->sentence);
 
 	relmq__buf shorter = { 0 }; /* half a command takes more rows than the whole */
 	relmq__proposal_command(&shorter, "relmq status");

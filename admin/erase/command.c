@@ -112,7 +112,7 @@ static relmq_code check_complete(const relmq__erasure *e, relmq_error *err)
 {
 	if (e->unread.code != RELMQ_OK)
 		return relmq__fail(
-		    err, e->unread.code, 0, "parking queues or retry tiers are left out: %.180s", e->unread.text);
+		    err, e->unread.code, 0, "parking queues or retry tiers are left out: %s", e->unread.text);
 
 	if (e->left == 0 || !e->changes)
 		return RELMQ_OK;

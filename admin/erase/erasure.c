@@ -122,7 +122,7 @@ void relmq__erasure_check_saga(relmq__erasure *e, relmq__msg *msg)
 	if (id != NULL && relmq__msg_header(msg, RELMQ__SAGA_H_STEP) != NULL && !is_of_saga(e, msg) &&
 	    e->failure.code == RELMQ_OK)
 		e->failure.code = relmq__fail(&e->failure, RELMQ_EINVAL, 0,
-		    "saga %.100s of another database may be open, because one of its messages waits or is parked here:"
+		    "saga %s of another database may be open, because one of its messages waits or is parked here:"
 		    " let it end, or park and drop that message",
 		    id);
 }

@@ -70,6 +70,6 @@ relmq_code relmq__scope_check(const relmq__erasure *e, relmq_error *err)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_EINVAL, 0,
 	    "the key may mean different things in its queues: name each that you mean with --queue, or add --all-queues;"
-	    " it occurs in %.120s",
+	    " it occurs in %s",
 	    relmq__buf_text(&e->scope.found_names));
 }

@@ -4,6 +4,7 @@
 
 #include "admin/outbox/outbox.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "db/list.h"
 #include "db/literal.h"
 
@@ -201,7 +202,7 @@ relmq_code relmq__outbox_named(
 void relmq__outbox_name(const relmq__outbox_ref *ref, char *out, size_t size)
 {
 	if (ref->msg_id != NULL)
-		(void) snprintf(out, size, "row with msg_id %s", ref->msg_id);
+		(void) relmq__fit_text(out, size, "row with msg_id %s", ref->msg_id);
 	else
 		(void) snprintf(out, size, "row %llu", (unsigned long long) ref->id);
 }

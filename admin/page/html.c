@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/code_span.h"
 #include "base/utf8.h"
 #include "program/proposal.h"
 

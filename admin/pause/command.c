@@ -57,7 +57,7 @@ static relmq_code find_row(job *j, bool adds)
 
 	if (code == RELMQ_OK && vhost != NULL && j->row.vhost[0] != '\0' && strcmp(j->row.vhost, vhost) != 0)
 		return relmq__fail(&j->err, RELMQ_EINVAL, 0,
-		    "the row of %.100s belongs to the virtual host %.100s, and only that queue can be paused", j->queue,
+		    "the row of %s belongs to the virtual host %s, and only that queue can be paused", j->queue,
 		    j->row.vhost);
 	return code;
 }

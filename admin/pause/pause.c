@@ -15,8 +15,8 @@ static relmq_code fail_unknown(const relmq__queue_rows *rows, const char *queue,
 		relmq__nearest_offer(&near, rows->all[i].queue);
 	if (near.best != NULL)
 		return relmq__fail(
-		    err, RELMQ_EINVAL, 0, "relmq has no work queue %.100s; did you mean %.100s?", queue, near.best);
-	return relmq__fail(err, RELMQ_EINVAL, 0, "relmq has no work queue %.100s; `relmq status` lists them", queue);
+		    err, RELMQ_EINVAL, 0, "relmq has no work queue %s; did you mean %s?", queue, near.best);
+	return relmq__fail(err, RELMQ_EINVAL, 0, "relmq has no work queue %s; `relmq status` lists them", queue);
 }
 
 relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row *out, relmq_error *err)

@@ -4,6 +4,7 @@
 #include "admin/problems/rule.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "db/literal.h"
 #include "db/lock.h"
 #include "db/times.h"
@@ -120,8 +121,8 @@ static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptio
 		note(out, row,
 		    "they are gone, and new rows are not sent; adopt it again, or end the adoption with --undo", false);
 	else if (code == RELMQ_OK)
-		(void) snprintf(out->incomplete_reason, sizeof(out->incomplete_reason),
-		    "the trigger of %.200s is gone, or hidden from this account, which did not create it", row[TABLE]);
+		(void) relmq__fit_text(out->incomplete_reason, sizeof(out->incomplete_reason),
+		    "the trigger of %s is gone, or hidden from this account, which did not create it", row[TABLE]);
 
 	relmq__buf_free(&sql);
 	return code;

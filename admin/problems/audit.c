@@ -5,6 +5,7 @@
 #include "admin/problems/parts.h"
 #include "admin/problems/rule.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "db/times.h"
 
 enum { QUEUE, BEGAN, UNTIL, LOOKED, OBSTACLE, MISSING, FIRST, LAST, EXAMPLES, UNJUDGED, SERVICE, STALLED };
@@ -196,12 +197,12 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 		    (long long) a->unjudged);
 
 	if (a->missing > 0)
-		(void) snprintf(said.text, sizeof(said.text), "%lld missing, sent from %s to %s UTC, such as %s",
+		(void) relmq__fit_text(said.text, sizeof(said.text), "%lld missing, sent from %s to %s UTC, such as %s",
 		    (long long) a->missing, say_time(s, a->first_us).text, say_time(s, a->last_us).text, a->examples);
 	else if (a->until_us == 0)
-		(void) snprintf(said.text, sizeof(said.text), "not known: %s", a->part.why);
+		(void) relmq__fit_text(said.text, sizeof(said.text), "not known: %s", a->part.why);
 	else
-		(void) snprintf(said.text, sizeof(said.text),
+		(void) relmq__fit_text(said.text, sizeof(said.text),
 		    "all accounted for up to %s UTC, since %s, of what this database has sent%s%s%s",
 		    say_time(s, a->until_us).text, say_time(s, a->began_us).text, unjudged,
 		    a->part.known ? "" : "; after that not known: ", a->part.why);

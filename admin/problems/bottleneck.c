@@ -4,6 +4,7 @@
 
 #include "admin/problems/rule.h"
 #include "base/cell.h"
+#include "base/fit.h"
 #include "settings/key.h"
 
 static const char *remedy_for_workers(const relmq__snapshot *s, const char *queue)
@@ -26,7 +27,7 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 	const char *reason = b->reason[0] != '\0' ? b->reason : "no reason given";
 	long long limit = b->limit;
 	relmq__age_text(b->for_ms / 1000, age);
-#define SAY(words, ...) (void) snprintf(t.text, sizeof(t.text), "%sfor %s " words, lead, age, __VA_ARGS__)
+#define SAY(words, ...) (void) relmq__fit_text(t.text, sizeof(t.text), "%sfor %s " words, lead, age, __VA_ARGS__)
 	switch (b->cause) {
 	case RELMQ__CAUSE_NONE:
 		break;
@@ -114,11 +115,11 @@ relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq_
 	    : "they are older than key_from, or come from an outbox, which keeps an order only by business_key";
 
 	if (c->keyless > 0)
-		(void) snprintf(t.text, sizeof(t.text),
+		(void) relmq__fit_text(t.text, sizeof(t.text),
 		    "%llu of %llu messages came without a key, and may have changed places; %s",
 		    (unsigned long long) c->keyless, (unsigned long long) c->done, advice);
 	else if (is_set)
-		(void) snprintf(t.text, sizeof(t.text), "%s", what_defeats_key_from(s, q, entry));
+		(void) relmq__fit_text(t.text, sizeof(t.text), "%s", what_defeats_key_from(s, q, entry));
 	return t;
 }
 
@@ -147,8 +148,8 @@ relmq__bottleneck_text relmq__ordering_say(const relmq__snapshot *s, const relmq
 		return t;
 
 	relmq__age_text(for_ms / 1000, age);
-	size_t n = (size_t) snprintf(t.text, sizeof(t.text),
-	    "bottleneck: for %s the rows of key %.255s have waited for each other's confirms; ", age, key);
+	size_t n = relmq__fit_text(t.text, sizeof(t.text),
+	    "bottleneck: for %s the rows of key %s have waited for each other's confirms; ", age, key);
 	if (limited != NULL)
 		(void) snprintf(t.text + n, sizeof(t.text) - n, "choose finer keys: " CAN_REFUSE, limited);
 	else

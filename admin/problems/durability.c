@@ -162,5 +162,5 @@ relmq_code relmq__unsafe_setting_find(relmq__db *db, const char *subject, relmq_
 	if (code != RELMQ_OK)
 		return code;
 	return relmq__fail(err, RELMQ_EINVAL, 0,
-	    "the server has no unsafe setting %.80s: give NAME=VALUE as `relmq status` shows it now", subject);
+	    "the server has no unsafe setting %s: give NAME=VALUE as `relmq status` shows it now", subject);
 }

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "admin/problems/rule.h"
+#include "base/fit.h"
 #include "program/uncounted.h"
 #include "json/write.h"
 
@@ -79,7 +80,7 @@ relmq__bottleneck_text relmq__failing_say(const relmq__failing *failing)
 		advice = relmq__uncounted_say(failing->queue, failing->until_us);
 	relmq__proposal_copy(advice.text, sizeof(advice.text), advice.text);
 
-	(void) snprintf(t.text, sizeof(t.text), "failing since %02d:%02d UTC: %s%s%s", utc.tm_hour, utc.tm_min,
+	(void) relmq__fit_text(t.text, sizeof(t.text), "failing since %02d:%02d UTC: %s%s%s", utc.tm_hour, utc.tm_min,
 	    failing->reason, failing->is_uncounted ? "; " : "", advice.text);
 	return t;
 }

@@ -5,6 +5,7 @@
 #include "admin/verify/verify.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "http/management.h"
 #include "mq/topology.h"
 
@@ -128,8 +129,8 @@ static void keep_flaw(void *arg, relmq__flaw kind, const char *text)
 		return;
 
 	s->out->flaw_loses = loses;
-	(void) snprintf(s->out->flaw, sizeof(s->out->flaw), "exchange %.255s with \"%.255s\"; %.300s",
-	    s->binding->exchange, s->binding->routing_key, text);
+	(void) relmq__fit_text(s->out->flaw, sizeof(s->out->flaw), "exchange %s with \"%s\"; %s", s->binding->exchange,
+	    s->binding->routing_key, text);
 }
 
 static void verify_exchange(search *f, const relmq__queue_binding *b, relmq__seen_queue *q)

@@ -7,6 +7,7 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/topology.h"
 
@@ -23,7 +24,7 @@ static void set_uncounted(relmq__broker_queue *q, relmq__queue_state state, cons
 {
 	q->state = state;
 	q->ready = q->consumers = RELMQ__UNCOUNTED;
-	(void) snprintf(q->why, sizeof(q->why), "%s", why);
+	(void) relmq__fit_text(q->why, sizeof(q->why), "%s", why);
 }
 
 static bool reconnect(visit *v)
@@ -123,7 +124,7 @@ static void compare_arguments(visit *v, relmq__snapshot *s)
 			continue;
 
 		if (err.native == AMQP_PRECONDITION_FAILED) {
-			(void) snprintf(q->refused_declaration, sizeof(q->refused_declaration), "%s", err.text);
+			(void) relmq__fit_text(q->refused_declaration, sizeof(q->refused_declaration), "%s", err.text);
 		} else if (err.native == AMQP_ACCESS_REFUSED) {
 			relmq__declaring_pause(&declaring);
 		} else if (err.code != RELMQ_ECONFIG) {

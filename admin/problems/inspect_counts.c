@@ -8,6 +8,7 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "db/literal.h"
 #include "outbox/status.h"
 #include "records/inbox.h"
@@ -78,7 +79,7 @@ static MYSQL_RES *ask_before(relmq__db *db, const char *sql, int64_t deadline_ms
 		code = relmq__db_askf(db, &res, &err, "%s", sql);
 
 	if (code != RELMQ_OK && !relmq__db_took_too_long(&err) && counts->error[0] == '\0')
-		(void) snprintf(counts->error, sizeof(counts->error), "%s", err.text);
+		(void) relmq__fit_text(counts->error, sizeof(counts->error), "%s", err.text);
 	return res;
 }
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "db/literal.h"
 #include "db/times.h"
 #include "outbox/backlog.h"
@@ -310,7 +311,7 @@ static void read_server_settings(relmq__db *db, relmq__snapshot *s)
 
 	relmq_code code = relmq__server_verify(db, &err);
 	if (code == RELMQ_ESCHEMA)
-		(void) snprintf(s->durability.unfit, sizeof(s->durability.unfit), "%s", err.text);
+		(void) relmq__fit_text(s->durability.unfit, sizeof(s->durability.unfit), "%s", err.text);
 
 	if (code == RELMQ_OK || code == RELMQ_ESCHEMA)
 		code = relmq__unsafe_settings_read(db, &s->durability.unsafe, &err);

@@ -1,6 +1,7 @@
 /* admin/problems/inspect_no_broker.c - finds out whether the outbox uses a broker. Without one, facts from the database
  * take the place of the broker's. */
 #include "admin/problems/parts.h"
+#include "base/fit.h"
 #include "db/times.h"
 #include "records/deferred_row.h"
 
@@ -42,7 +43,7 @@ static void stand_in(const relmq__snapshot *s, relmq__seen_queue *q)
 
 	q->work.exists = true;
 	q->work.state = part->known ? RELMQ__QUEUE_COUNTED : RELMQ__QUEUE_UNKNOWN;
-	(void) snprintf(q->work.why, sizeof(q->work.why), "%s", part->why);
+	(void) relmq__fit_text(q->work.why, sizeof(q->work.why), "%s", part->why);
 
 	if (q->deferred.part.known)
 		q->ready = q->work.ready = q->deferred.of[RELMQ__DEFERRED_WAITING].count;

@@ -4,6 +4,7 @@
  * The second checks the queues, when it is known which of them rest. */
 #include "admin/problems/parts.h"
 #include "base/clock.h"
+#include "base/fit.h"
 #include "base/loops.h"
 #include "base/thread.h"
 
@@ -41,7 +42,7 @@ static void check_queues(relmq__policy_job *job)
 		if (q->ladder != NULL && is_up)
 			relmq__policies_check(&job->facts, q->ladder, &q->policies);
 		else
-			(void) snprintf(q->policies.text, sizeof(q->policies.text), "%s",
+			(void) relmq__fit_text(q->policies.text, sizeof(q->policies.text), "%s",
 			    is_up ? "dlx.queues does not name the queue" : job->broker.why);
 	}
 }

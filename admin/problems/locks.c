@@ -11,6 +11,7 @@
 
 #include "base/cell.h"
 #include "base/error.h"
+#include "base/fit.h"
 
 enum {
 	WAIT_MS = 300,
@@ -88,7 +89,7 @@ static void describe(MYSQL_ROW oldest, uint64_t count, relmq__lock_holder *out)
 	relmq__age age = relmq__age_of(oldest[COL_AGE] != NULL ? strtoll(oldest[COL_AGE], NULL, 10) : -1);
 
 	if (count > 1) {
-		(void) snprintf(out->text, sizeof(out->text),
+		(void) relmq__fit_text(out->text, sizeof(out->text),
 		    "%llu transactions may hold the lock; the oldest began %s ago on connection %llu (%s)",
 		    (unsigned long long) count, age.text, connection, account);
 	} else if (connection == 0) {
@@ -97,7 +98,7 @@ static void describe(MYSQL_ROW oldest, uint64_t count, relmq__lock_holder *out)
 		(void) snprintf(out->statement, sizeof(out->statement), "XA RECOVER");
 	} else {
 		out->connection = connection;
-		(void) snprintf(out->text, sizeof(out->text),
+		(void) relmq__fit_text(out->text, sizeof(out->text),
 		    "connection %llu (%s) holds the lock in a transaction that began %s ago; if its owner cannot end it,"
 		    " KILL %llu rolls its work back",
 		    connection, account, age.text, connection);
@@ -152,8 +153,9 @@ void relmq__lock_holder_find(relmq__db *db, uint64_t row_id, relmq__lock_holder 
 		return;
 
 	if (err.native == ER_SPECIFIC_ACCESS_DENIED_ERROR || err.native == ER_TABLEACCESS_DENIED_ERROR)
-		(void) snprintf(out->text, sizeof(out->text), "naming the lock's holder needs the right PROCESS%s",
+		(void) relmq__fit_text(out->text, sizeof(out->text),
+		    "naming the lock's holder needs the right PROCESS%s",
 		    db->is_mariadb ? "" : " and SELECT on performance_schema.data_lock_waits");
 	else
-		(void) snprintf(out->text, sizeof(out->text), "the lock's holder is not known: %.300s", err.text);
+		(void) relmq__fit_text(out->text, sizeof(out->text), "the lock's holder is not known: %s", err.text);
 }

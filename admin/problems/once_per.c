@@ -5,6 +5,7 @@
 
 #include "admin/problems/findings.h"
 #include "base/cell.h"
+#include "base/fit.h"
 
 static bool is_set(const char *key)
 {
@@ -30,7 +31,7 @@ relmq__bottleneck_text relmq__other_payloads_say(const relmq__snapshot *s, const
 		return t;
 
 	int64_t age_ms = s->clock_us / 1000 - q->sum.other_payload.at_ms;
-	(void) snprintf(t.text, sizeof(t.text),
+	(void) relmq__fit_text(t.text, sizeof(t.text),
 	    "%llu of the %llu dropped messages had another payload than the one that came first, last %s, %s ago;"
 	    " if they were no repeats, once_per needs a value that tells them apart",
 	    (unsigned long long) q->sum.total.once_per_other_payloads, (unsigned long long) q->sum.total.once_per_drops,

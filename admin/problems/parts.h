@@ -11,6 +11,7 @@
 
 #include "admin/problems/snapshot.h"
 #include "base/clock.h"
+#include "base/fit.h"
 #include "records/sift.h"
 
 /** Limits each further statement on the server, which would otherwise continue after the client has given up. */
@@ -112,7 +113,7 @@ static inline void relmq__declaring_pause(relmq__declaring *d)
 static inline bool relmq__known_set(relmq__known *part, relmq_code code, const relmq_error *err)
 {
 	part->known = code == RELMQ_OK;
-	(void) snprintf(part->why, sizeof(part->why), "%s", part->known ? "" : err->text);
+	(void) relmq__fit_text(part->why, sizeof(part->why), "%s", part->known ? "" : err->text);
 	return part->known;
 }
 

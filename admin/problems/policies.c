@@ -9,6 +9,7 @@
 
 #include "admin/verify/verify.h"
 #include "base/clock.h"
+#include "base/fit.h"
 #include "base/shipped.h"
 
 #define COLUMNS "columns=name,type,policy,operator_policy,arguments,members,online"
@@ -34,7 +35,7 @@ __attribute__((format(printf, 3, 4))) static void conclude(client *c, relmq__pol
 
 	out->state = state;
 	va_start(args, text);
-	(void) vsnprintf(out->text, sizeof(out->text), text, args);
+	(void) relmq__fit_vtext(out->text, sizeof(out->text), text, args);
 	va_end(args);
 }
 
@@ -45,10 +46,10 @@ static void keep_flaw(void *arg, relmq__flaw kind, const char *text)
 	char sentence[RELMQ__FLAW_SIZE];
 
 	if (strncmp(text, "it ", strlen("it ")) == 0)
-		(void) snprintf(
-		    sentence, sizeof(sentence), "queue %.256s %.600s", c->at.part.name, text + strlen("it "));
+		(void) relmq__fit_text(
+		    sentence, sizeof(sentence), "queue %s %s", c->at.part.name, text + strlen("it "));
 	else
-		(void) snprintf(sentence, sizeof(sentence), "for queue %.256s on RabbitMQ %u.%u, %.580s",
+		(void) relmq__fit_text(sentence, sizeof(sentence), "for queue %s on RabbitMQ %u.%u, %s",
 		    c->at.part.name, version / 10000, version / 100 % 100, text);
 
 	if (kind == RELMQ__FLAW_POLICY)
@@ -232,7 +233,7 @@ void relmq__policies_begin(
 	if (code == RELMQ_OK) {
 		v->lacks_nodes = !relmq__cluster_read_nodes(&v->cluster, &api);
 	} else {
-		(void) snprintf(v->why, sizeof(v->why), "%s", err.text);
+		(void) relmq__fit_text(v->why, sizeof(v->why), "%s", err.text);
 		json_decref(v->cluster.policies); /* without the operator's, they do not tell what is in force */
 		v->cluster.policies = NULL;
 	}

@@ -28,7 +28,7 @@ typedef struct relmq__policy_facts {
 	int64_t deadline_ms; /* of all requests, by relmq__now_ms() */
 	relmq__cluster cluster;
 	bool lacks_nodes; /* a request for the number of nodes has failed */
-	char why[320];    /* why the cluster's policies are not known; or "" */
+	char why[640];    /* why the cluster's policies are not known; or "" */
 	json_t *queues;   /* all queues of the virtual host; NULL: each check asks for its own ladder */
 } relmq__policy_facts;
 

@@ -238,7 +238,7 @@ void relmq__evaluation_yes(relmq__evaluation *e, int64_t since_us, const char *d
 
 	relmq__buf_add(&sentence, lead, (size_t) (placeholder - lead));
 	if (*placeholder == '@')
-		relmq__buf_addf(&sentence, "%.512s%s", e->subject, placeholder + 1);
+		relmq__buf_addf(&sentence, "%s%s", e->subject, placeholder + 1);
 	relmq__buf_addf(&sentence, ": %s", written ? rest : "");
 
 	e->failed = e->failed || !written || sentence.failed;

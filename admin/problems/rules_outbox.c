@@ -4,6 +4,7 @@
 #include "admin/problems/no_route.h"
 #include "admin/problems/rule.h"
 #include "base/cell.h"
+#include "base/fit.h"
 #include "records/routes.h"
 
 enum { DESTINATION_SIZE = 512 };
@@ -197,7 +198,7 @@ static void find_rows(relmq__evaluation *e, const relmq__seen_rows *rows)
 	for (size_t i = 0; i < rows->count; i++) {
 		const relmq__seen_destination *d = &rows->items[i];
 		char details[sizeof(d->reason) + 64];
-		(void) snprintf(details, sizeof(details), "%s%lld row%s%s%s", rows->capped ? "at least " : "",
+		(void) relmq__fit_text(details, sizeof(details), "%s%lld row%s%s%s", rows->capped ? "at least " : "",
 		    (long long) d->rows, d->rows == 1 ? "" : "s", d->reason[0] != '\0' ? ", " : "", d->reason);
 		say_destination(e, d->exchange.text, d->routing_key.text, d->since_us, details);
 	}

@@ -3,6 +3,7 @@
  * A fact that was not read counts towards cannot-check once, through the older rule that needs it too. */
 #include "admin/problems/rule.h"
 #include "admin/verify/verify.h"
+#include "base/fit.h"
 #include "base/shipped.h"
 
 static bool has_api(const relmq__snapshot *s)
@@ -13,7 +14,7 @@ static bool has_api(const relmq__snapshot *s)
 static void say_unchecked(relmq__evaluation *e)
 {
 	char text[RELMQ__FLAW_SIZE];
-	(void) snprintf(text, sizeof(text), "not checked: set rabbitmq.management_url, or run %s --config FILE",
+	(void) relmq__fit_text(text, sizeof(text), "not checked: set rabbitmq.management_url, or run %s --config FILE",
 	    relmq__shipped("rabbit-policies/verify.sh").path);
 	relmq__evaluation_not_known(e, text);
 }

@@ -34,7 +34,7 @@ enum {
 
 typedef struct relmq__known {
 	bool known;
-	char why[320]; /* one line, when the part is not known */
+	char why[640]; /* one line, when the part is not known */
 } relmq__known;
 
 typedef struct relmq__name {
@@ -120,7 +120,7 @@ typedef struct relmq__broker_queue {
 	char name[256];
 	relmq__queue_state state;
 	int64_t ready, consumers; /* or RELMQ__UNCOUNTED */
-	char why[320];            /* for RELMQ__QUEUE_UNKNOWN */
+	char why[640];            /* for RELMQ__QUEUE_UNKNOWN */
 	bool slow;                /* the counts are not known, because the leader was slow */
 	bool down;                /* the counts are not known, because the queue's node or process is down */
 	bool exists;              /* the broker has said that the queue exists, whatever `state` is */

@@ -284,8 +284,8 @@ static int refuse_name(const relmq__settings *s, const char *name)
 	relmq__buf names = { 0 };
 	for (size_t i = 0; i < s->check_count; i++)
 		relmq__buf_addf(&names, "%s%s", i > 0 ? ", " : "", s->checks[i].name);
-	int status = relmq__program_misuse("reconcile: no check is named \"%.80s\"; the configuration has %s", name,
-	    names.len > 0 ? names.data : "none");
+	int status = relmq__program_misuse(
+	    "reconcile: no check is named \"%s\"; the configuration has %s", name, names.len > 0 ? names.data : "none");
 	relmq__buf_free(&names);
 	return status;
 }

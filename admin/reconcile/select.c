@@ -167,7 +167,7 @@ static relmq_code read_warnings(MYSQL_RES *res, unsigned raised, relmq_error *er
 
 	if (kept < raised || raised == WARNINGS_MAX)
 		return relmq__fail(err, RELMQ_EDB, 0,
-		    "the server may have cut the result, because it keeps only %u warnings; remove their cause (%.80s)%s",
+		    "the server may have cut the result, because it keeps only %u warnings; remove their cause (%s)%s",
 		    kept, first, kept < WARNINGS_MAX ? ", or raise its max_error_count" : "");
 
 	LOG_WARN("reconcile", "the server warns about a SELECT: %s", first);

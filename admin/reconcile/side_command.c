@@ -146,7 +146,7 @@ static relmq_code run_child(reader *r, relmq_error *err)
 
 	if (rc == RELMQ_OK && (end.si_code != CLD_EXITED || end.si_status != 0))
 		return relmq__fail(err, RELMQ_EREFUSED, 0,
-		    "%.80s %s (rows until then: %" PRIu64 "); its stderr is in the log", r->command.argv[0], how,
+		    "%s %s (rows until then: %" PRIu64 "); its stderr is in the log", r->command.argv[0], how,
 		    atomic_load(&r->sink->rows));
 	return rc == RELMQ_OK ? take_line(r, r->text, r->len, err) : rc;
 }

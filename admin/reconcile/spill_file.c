@@ -14,7 +14,7 @@
 static relmq_code fail(const relmq__spill_file *t, const char *verb, int why, relmq_error *err)
 {
 	return relmq__fail_from(err, RELMQ_ENOMEM, 0, RELMQ_FROM_OS, why,
-	    "cannot %s a temporary file in %.80s: %s; set reconcile.spill_directory to a folder with free space", verb,
+	    "cannot %s a temporary file in %s: %s; set reconcile.spill_directory to a folder with free space", verb,
 	    t->directory, strerror(why));
 }
 

@@ -98,7 +98,7 @@ static relmq_code check_target(
 	if (code == RELMQ_OK && inventory->parked > 0 && relmq__queue_rows_find(&r->rows, to) == NULL &&
 	    relmq__settings_dlx(r->settings, to) == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-		    "%.50s is no queue of this database, so message_parked cannot move: run `relmq parked drop` with"
+		    "%s is no queue of this database, so message_parked cannot move: run `relmq parked drop` with"
 		    " the earlier configuration, and `relmq parked import --queue` at its service",
 		    to);
 	return code == RELMQ_OK ? check_queue(r, parking) : code;

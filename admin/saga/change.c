@@ -4,6 +4,7 @@
 
 #include "admin/saga/command.h"
 #include "base/cell.h"
+#include "base/fit.h"
 #include "program/program.h"
 #include "program/proposal.h"
 #include "json/write.h"
@@ -39,7 +40,7 @@ static const char *undo_of(const char *step, char room[UNDO_SIZE])
 {
 	if (step[0] == '\0' || strcmp(step, RELMQ__SAGA_OWN_UNDO) == 0)
 		return step[0] == '\0' ? "no undo" : "its own undo";
-	(void) snprintf(room, UNDO_SIZE, "the undo of step %s", step);
+	(void) relmq__fit_text(room, UNDO_SIZE, "the undo of step %s", step);
 	return room;
 }
 
@@ -48,7 +49,7 @@ static void print_text(const relmq__seen_saga *saga, const relmq__saga_change *c
 	char undo[UNDO_SIZE], line[512];
 	bool passed = change->passed[0] != '\0';
 
-	(void) snprintf(line, sizeof(line), "saga %s, id %s is now %s: %s", saga->name, saga->id,
+	(void) relmq__fit_text(line, sizeof(line), "saga %s, id %s is now %s: %s", saga->name, saga->id,
 	    relmq__saga_state_name(change->after), undo_of(passed ? change->passed : change->step, undo));
 	relmq__cell_print_whole(stdout, line, strlen(line));
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/fit.h"
 #include "base/redact.h"
 #include "program/proposal.h"
 #include "records/report.h"
@@ -108,7 +109,7 @@ static void explain_refusal(relmq__service_answer *a, long code, const char *bod
 		(void) snprintf(a->why, sizeof(a->why),
 		    "answers HTTP %ld: it is older than 0.5.0, or its url is not that of relmq serve", code);
 	else
-		(void) snprintf(a->why, sizeof(a->why), "answers HTTP %ld%s%.170s", code, line > 0 ? ": " : "",
+		(void) relmq__fit_text(a->why, sizeof(a->why), "answers HTTP %ld%s%s", code, line > 0 ? ": " : "",
 		    text.failed ? "" : relmq__buf_text(&text));
 
 	relmq__buf_free(&text);
@@ -137,7 +138,8 @@ void relmq__answer_read(relmq__service_answer *a, relmq__question question, long
 		(void) snprintf(
 		    a->why, sizeof(a->why), "answers with no JSON that relmq serve would write: check its url");
 	else
-		(void) snprintf(a->why, sizeof(a->why), "answers with JSON whose \"%s\" is missing or wrong", wrong);
+		(void) relmq__fit_text(
+		    a->why, sizeof(a->why), "answers with JSON whose \"%s\" is missing or wrong", wrong);
 
 	json_decref(json);
 }

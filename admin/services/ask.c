@@ -6,6 +6,7 @@
 
 #include "admin/services/answer.h"
 #include "base/clock.h"
+#include "base/fit.h"
 #include "http/client.h"
 #include "settings/renewed.h"
 
@@ -74,12 +75,12 @@ static void conclude(relmq__service_answer *a, relmq__question question, const t
 	else if (a->service->secret[0] == '\0')
 		(void) snprintf(a->why, sizeof(a->why), "is not asked: set its secret_file, or serve.secret_file");
 	else if (t->body.failed || t->headers.failed)
-		(void) snprintf(a->why, sizeof(a->why), "answers with more than %s: check its url",
+		(void) relmq__fit_text(a->why, sizeof(a->why), "answers with more than %s: check its url",
 		    t->body.failed ? "1 MiB" : "64 KiB of headers");
 	else if (t->result == CURLE_OPERATION_TIMEDOUT)
-		(void) snprintf(a->why, sizeof(a->why), "does not answer within %s", limit);
+		(void) relmq__fit_text(a->why, sizeof(a->why), "does not answer within %s", limit);
 	else
-		(void) snprintf(a->why, sizeof(a->why), "does not answer: %s",
+		(void) relmq__fit_text(a->why, sizeof(a->why), "does not answer: %s",
 		    stopping ? "relmq is stopping" : curl_easy_strerror(t->result));
 }
 
@@ -130,7 +131,7 @@ relmq__seen_service relmq__service_seen(const relmq__service_answer *a)
 	relmq__seen_service seen = { a->json != NULL ? RELMQ__SERVICE_ANSWERS : RELMQ__SERVICE_FAILS, "" };
 	if (a->service->secret[0] == '\0')
 		seen.answers = RELMQ__SERVICE_NO_SECRET;
-	(void) snprintf(seen.why, sizeof(seen.why), "%s", a->why);
+	(void) relmq__fit_text(seen.why, sizeof(seen.why), "%s", a->why);
 	return seen;
 }
 

@@ -6,6 +6,7 @@
 
 #include "admin/setup/broker.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "program/program.h"
 #include "records/queue_write.h"
 #include "records/retention.h"
@@ -46,7 +47,7 @@ static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const rel
 	if (!setup->dry_run && code == RELMQ_OK)
 		code = relmq__queue_row_add_named(&setup->db, queue, inbox, true, err);
 
-	(void) snprintf(how, sizeof(how), "its name is now %s", inbox);
+	(void) relmq__fit_text(how, sizeof(how), "its name is now %s", inbox);
 	if (code == RELMQ_OK)
 		relmq__setup_say(setup, true, "queue", queue, row == NULL ? "created" : how);
 	return code;

@@ -94,7 +94,7 @@ static relmq__guard staying_guard(relmq__setup *setup, const relmq__queue_bindin
 	if (maker != NULL)
 		(void) relmq__program_fail(
 		    "setup: warning: binding %s: consumers of 0.5.0 do not park the events that are "
-		    "left: stop pid %lld on %.40s, and prune again before one starts with this file",
+		    "left: stop pid %lld on %s, and prune again before one starts with this file",
 		    relmq__binding_text(b, name), (long long) maker->pid, maker->host);
 
 	bool is_shown = matters && maker == NULL;

@@ -3,6 +3,7 @@
 
 #include "admin/setup/broker.h"
 #include "admin/shell.h"
+#include "base/fit.h"
 #include "base/log.h"
 
 static void add_word(relmq__buf *out, const char *word)
@@ -15,8 +16,9 @@ static void add_word(relmq__buf *out, const char *word)
 static bool fail(const relmq_error *err, relmq__buf *remedy)
 {
 	(void) fflush(stdout); /* not relmq__program_fail(), which would cut a remedy for many queues */
-	char text[2 * sizeof(err->text)];
-	relmq__log_escape(err->text, text, sizeof(text));
+	char whole[RELMQ__FIT_WHOLE_SIZE], text[2 * sizeof(whole)];
+	(void) relmq__fit_text(whole, sizeof(whole), "%s", err->text);
+	relmq__log_escape(whole, text, sizeof(text));
 	(void) fprintf(stderr, "relmq: setup: %s%s\n", text, remedy->len > 0 ? remedy->data : "");
 	relmq__buf_free(remedy);
 	return false;

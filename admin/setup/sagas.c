@@ -41,7 +41,7 @@ static relmq_code check_retention(relmq__setup *setup, const relmq__saga_setting
 
 		if (kept_ms == 0 && saga->retention_ms < USUAL_KEPT_MS)
 			(void) relmq__program_fail(
-			    "setup: warning: saga %s: no consumer has recorded the inbox_retention of queue %.50s here; if "
+			    "setup: warning: saga %s: no consumer has recorded the inbox_retention of queue %s here; if "
 			    "it exceeds the saga's retention, a repeated start could undo a saga that is done",
 			    saga->name, step->command);
 		if (kept_ms > longest_ms) {
@@ -56,7 +56,7 @@ static relmq_code check_retention(relmq__setup *setup, const relmq__saga_setting
 	if (longest_ms < INT64_MAX)
 		relmq__duration_text(longest_ms, needed);
 	return relmq__fail(err, RELMQ_ECONFIG, 0,
-	    "saga %s: its retention ends before the inbox_retention of queue %.50s, so a repeated start could undo a "
+	    "saga %s: its retention ends before the inbox_retention of queue %s, so a repeated start could undo a "
 	    "saga that is done: set \"retention\": \"%s\"",
 	    saga->name, longest_queue, needed);
 }

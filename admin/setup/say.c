@@ -3,14 +3,15 @@
 
 #include "admin/problems/no_route.h"
 #include "admin/setup/broker.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "program/program.h"
 #include "program/proposal.h"
 
 void relmq__setup_say(const relmq__setup *setup, bool change, const char *what, const char *name, const char *how)
 {
-	char raw[1024], text[2048];
-	(void) snprintf(raw, sizeof(raw), "%s %s: %s", what, name, how);
+	char raw[2048], text[4096];
+	(void) relmq__fit_text(raw, sizeof(raw), "%s %s: %s", what, name, how);
 	relmq__proposal_copy(raw, sizeof(raw), raw);
 	relmq__log_escape(raw, text, sizeof(text));
 	(void) printf("%s%s\n", change && setup->dry_run ? "would change: " : "", text);
@@ -52,7 +53,7 @@ void relmq__setup_verifier_init(relmq__setup_verifier *v, relmq__setup *setup, c
 void relmq__setup_say_binding(const relmq__setup *setup, const relmq__queue_binding *b, const char *how)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE], why[sizeof(b->holder) + 140];
-	(void) snprintf(why, sizeof(why),
+	(void) relmq__fit_text(why, sizeof(why),
 	    "postponed, because the consumer %s lacks it; the queue gets these events when all its "
 	    "consumers run with this file",
 	    b->holder);

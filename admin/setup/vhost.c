@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "mq/topology.h"
 #include "program/program.h"
 #include "records/loss.h"
@@ -202,7 +203,7 @@ static relmq_code move_queue(
 	    ? relmq__queue_count_left(&setup->db, setup->settings, row, &left, err)
 	    : relmq__queue_move_here(&setup->db, setup->settings, row, outbox, &result, err);
 
-	(void) snprintf(name, sizeof(name), "%s of the virtual host %s", row->queue, row->vhost);
+	(void) relmq__fit_text(name, sizeof(name), "%s of the virtual host %s", row->queue, row->vhost);
 	(void) snprintf(
 	    preview, sizeof(preview), "its records move here, and %lld message(s) are left there", (long long) left);
 	if (left < 0)

@@ -92,7 +92,7 @@ static relmq_code check_binding(relmq__setup *setup, relmq__remover *r, const ch
 	if (code == RELMQ_OK && relmq__bindings_find(&setup->bindings, queue, exchange, key) == NULL &&
 	    relmq__bindings_find(&setup->bindings, queue, exchange, "#") == NULL)
 		return REFUSE(&r->err,
-		    "%.50s would miss events: add exchange \"%.50s\" with routing_key \"%.50s\" to its bindings, or give"
+		    "%s would miss events: add exchange \"%s\" with routing_key \"%s\" to its bindings, or give"
 		    " --force",
 		    queue, exchange, key);
 	return code;
@@ -171,7 +171,7 @@ static relmq_code check_subscriber(relmq__setup *setup, relmq__remover *r, const
 		return code;
 
 	return REFUSE(&r->err,
-	    "%.50s is no queue of this database, and would miss its events to exchange \"%.50s\":"
+	    "%s is no queue of this database, and would miss its events to exchange \"%s\":"
 	    " keep RabbitMQ, or give --force if it needs none",
 	    to, exchange);
 }
@@ -240,7 +240,7 @@ static relmq_code check_queue(relmq__setup *setup, relmq__remover *r, const char
 	bool elsewhere =
 	    row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, setup->settings->rabbitmq.vhost) != 0;
 	if (elsewhere && !setup->force)
-		return REFUSE(&r->err, "%.80s is in the virtual host %.80s: check rabbitmq.vhost, or retire that queue",
+		return REFUSE(&r->err, "%s is in the virtual host %s: check rabbitmq.vhost, or retire that queue",
 		    queue, row->vhost);
 
 	relmq_code code = r->conn.state != NULL && !elsewhere ? relmq__inventory_of_broker(r, &inventory) : RELMQ_OK;

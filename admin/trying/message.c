@@ -84,7 +84,7 @@ static int read_file(relmq__typed_message *m, const char *path, const char *comm
 	FILE *in = fopen(path, "re");
 	if (in == NULL)
 		return relmq__program_misuse(
-		    "%s: cannot open the file %.200s: %s; a payload that is no JSON object or array"
+		    "%s: cannot open the file %s: %s; a payload that is no JSON object or array"
 		    " goes behind --text",
 		    command, path, strerror(errno));
 

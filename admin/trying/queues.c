@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/nearest.h"
 
 /* Runs the multi-query's statements, but puts one without rows in the place of each that the server refuses, as for a
@@ -62,8 +63,8 @@ void relmq__known_queues_free(relmq__known_queues *k)
 
 const char *relmq__known_queues_hint(const relmq__known_queues *k, const char *typed)
 {
-	enum { NAMED_MAX = 5 };
-	static char hint[400];
+	enum { NAMED_MAX = 5, NAME_BYTES = 255 };
+	static char hint[(NAMED_MAX + 1) * (NAME_BYTES + sizeof(", "))];
 	const relmq__routes *r = &k->routes;
 	relmq__nearest near = { .word = typed };
 
@@ -72,9 +73,9 @@ const char *relmq__known_queues_hint(const relmq__known_queues *k, const char *t
 
 	hint[0] = '\0';
 	if (near.best != NULL)
-		(void) snprintf(hint, sizeof(hint), "; did you mean %s?", near.best);
+		(void) relmq__fit_text(hint, sizeof(hint), "; did you mean %s?", near.best);
 	for (size_t i = 0; near.best == NULL && i < r->queue_count && i <= NAMED_MAX; i++)
-		(void) snprintf(hint + strlen(hint), sizeof(hint) - strlen(hint), "%s%.60s",
+		(void) snprintf(hint + strlen(hint), sizeof(hint) - strlen(hint), "%s%s",
 		    i == 0 ? "; the queues are " : ", ", i < NAMED_MAX ? r->queues[i].queue : "...");
 	return hint;
 }

@@ -8,6 +8,7 @@
 #include "admin/trying/wait.h"
 #include "base/cell.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "db/times.h"
 #include "mq/topology.h"
 #include "program/program.h"
@@ -55,11 +56,11 @@ static int choose_queues(relmq__known_queues *k, const relmq__settings *s, const
 
 	const char *hint = m.exchange.len == 0 ? relmq__known_queues_hint(k, msg->routing_key) : "";
 	if (m.exchange.len == 0)
-		(void) snprintf(why, sizeof(why), "there is no queue %s", msg->routing_key);
+		(void) relmq__fit_text(why, sizeof(why), "there is no queue %s", msg->routing_key);
 	else if (s->broker == RELMQ__BROKER_NONE)
 		relmq__routes_explain(&k->routes, &m, why, sizeof(why));
 	else
-		(void) snprintf(why, sizeof(why), "there is no exchange %s", msg->exchange);
+		(void) relmq__fit_text(why, sizeof(why), "there is no exchange %s", msg->exchange);
 
 	if (code != RELMQ_OK)
 		(void) relmq__program_fail(

@@ -10,6 +10,7 @@
 #include "base/cell.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "db/times.h"
 #include "program/program.h"
 #include "program/table.h"
@@ -76,11 +77,11 @@ static void print_skipped(const tail *t, const relmq__finished_source *s, int64_
 {
 	char text[100];
 	relmq__buf b = { 0 };
-	int len = snprintf(text, sizeof(text), "about %lld %s, which came too fast", (long long) count,
+	size_t len = relmq__fit_text(text, sizeof(text), "about %lld %s, which came too fast", (long long) count,
 	    s->failures ? "failures" : "done messages");
 
 	if (!t->json) {
-		print_text(t, &(relmq__finished){ s->floor_us, s->queue, "skipped", text, .id_len = (size_t) len });
+		print_text(t, &(relmq__finished){ s->floor_us, s->queue, "skipped", text, .id_len = len });
 		return;
 	}
 

@@ -4,13 +4,15 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/fit.h"
+
 void relmq__verifier_found(const relmq__verifier *v, relmq__flaw kind, const char *format, ...)
 {
 	char text[RELMQ__FLAW_SIZE];
 	va_list args;
 
 	va_start(args, format);
-	(void) vsnprintf(text, sizeof(text), format, args);
+	(void) relmq__fit_vtext(text, sizeof(text), format, args);
 	va_end(args);
 
 	v->found(v->arg, kind, text);

@@ -207,7 +207,7 @@ static relmq_code run_queues(job *j, const relmq__settings *s, relmq__db *db)
 	if (code == RELMQ_OK && only != NULL)
 		code = relmq__waiting_queue_of(&finder, only, 0, &j->queue)
 		    ? run_queue(j)
-		    : relmq__fail(&j->err, RELMQ_EINVAL, 0, "there is no queue %.200s: see relmq status", only);
+		    : relmq__fail(&j->err, RELMQ_EINVAL, 0, "there is no queue %s: see relmq status", only);
 	for (size_t i = 0;
 	     code == RELMQ_OK && only == NULL && !j->more && relmq__waiting_queue_of(&finder, NULL, i, &j->queue); i++)
 		code = run_queue(j);

@@ -5,6 +5,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "base/fit.h"
+
 enum { UNTRIED, MADE, LOST };
 
 static atomic_int states[RELMQ__CONTACTS];
@@ -32,7 +34,7 @@ bool relmq__contact_reached_both(void)
 void relmq__contact_lost(relmq__contact with, const char *why)
 {
 	(void) pthread_mutex_lock(&lock);
-	(void) snprintf(reasons[with], sizeof(reasons[with]), "%s", why);
+	(void) relmq__fit_text(reasons[with], sizeof(reasons[with]), "%s", why);
 	(void) pthread_mutex_unlock(&lock);
 	states[with] = LOST;
 }
@@ -49,12 +51,12 @@ bool relmq__contact_describe(char *text, size_t size)
 		}
 		if (state == LOST) {
 			(void) pthread_mutex_lock(&lock);
-			(void) snprintf(text, size, "waiting for %s: %s", names[with], reasons[with]);
+			(void) relmq__fit_text(text, size, "waiting for %s: %s", names[with], reasons[with]);
 			(void) pthread_mutex_unlock(&lock);
 			return true;
 		}
 	}
 
-	(void) snprintf(text, size, "connected to the database%s", needs_no_broker ? "" : " and the broker");
+	(void) relmq__fit_text(text, size, "connected to the database%s", needs_no_broker ? "" : " and the broker");
 	return true;
 }

@@ -2,8 +2,9 @@
 #include "base/error.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
+
+#include "base/fit.h"
 
 const char *relmq_code_name(relmq_code code)
 {
@@ -44,7 +45,7 @@ static void fill(
 	err->flags = flags;
 	err->origin = origin;
 	err->native = native;
-	(void) vsnprintf(err->text, sizeof(err->text), fmt, args);
+	(void) relmq__fit_vtext(err->text, sizeof(err->text), fmt, args);
 }
 
 relmq_code relmq__fail(relmq_error *err, relmq_code code, unsigned flags, const char *fmt, ...)

@@ -6,7 +6,8 @@
 
 #include <relmq/error.h>
 
-/** Fill `err` (NULL is allowed) and return `code`, so that a caller can `return relmq__fail(...)`. */
+/** Fill `err` (NULL is allowed) and return `code`, so that a caller can `return relmq__fail(...)`. A text that is too
+ *  long is shortened as base/fit.h says, so give names whole, and put the advice last, after a colon or semicolon. */
 relmq_code relmq__fail(relmq_error *err, relmq_code code, unsigned flags, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 

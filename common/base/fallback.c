@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/hash.h"
 
 enum { SHOWN_MS = 120000 }; /* twice the longest time after which any fallback is tried again */
@@ -51,7 +52,7 @@ bool relmq__fallback_note(relmq__fallback_kind kind, const char *key, const char
 	entry noted = { .key = hash_of(key), .began_ms = relmq__now_ms(), .noted_ms = relmq__now_ms() };
 	va_list arguments;
 	va_start(arguments, format);
-	(void) vsnprintf(noted.text, sizeof(noted.text), format, arguments);
+	(void) relmq__fit_vtext(noted.text, sizeof(noted.text), format, arguments);
 	va_end(arguments);
 
 	(void) pthread_mutex_lock(&lock);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/fit.h"
 #include "base/log_json.h"
 #include "base/log_output.h"
 #include "base/utf8.h"
@@ -81,7 +82,7 @@ void relmq__log_write(relmq_log_level level, const char *subject, const char *fm
 	char line[LINE_MAX_BYTES];
 	va_list args;
 	va_start(args, fmt);
-	(void) vsnprintf(raw, sizeof(raw), fmt, args);
+	(void) relmq__fit_vtext(raw, sizeof(raw), fmt, args);
 	va_end(args);
 
 	relmq__log_escape(raw, line, sizeof(line));

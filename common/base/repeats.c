@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/fit.h"
 #include "base/log.h"
 
 typedef struct summary {
@@ -65,7 +66,7 @@ void relmq__repeats_log(relmq__repeats *r, const char *fmt, ...)
 	char text[RELMQ__REPEATS_TEXT_SIZE] = "";
 	va_list args;
 	va_start(args, fmt);
-	(void) vsnprintf(text, sizeof(text), fmt, args);
+	(void) relmq__fit_vtext(text, sizeof(text), fmt, args);
 	va_end(args);
 
 	(void) pthread_mutex_lock(&r->lock);

@@ -5,10 +5,12 @@ list(APPEND relmq_library_sources
     common/base/buf.c
     common/base/cell.c
     common/base/clock.c
+    common/base/code_span.c
     common/base/contact.c
     common/base/error.c
     common/base/failpoint.c
     common/base/fallback.c
+    common/base/fit.c
     common/base/hash.c
     common/base/histogram.c
     common/base/host.c
@@ -24,6 +26,7 @@ list(APPEND relmq_library_sources
     common/base/redact.c
     common/base/repeats.c
     common/base/shipped.c
+    common/base/shorten.c
     common/base/temp_file.c
     common/base/thread.c
     common/base/utf8.c

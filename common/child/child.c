@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/redact.h"
 #include "base/thread.h"
@@ -258,11 +259,11 @@ static void describe(const relmq__child *c, bool by_itself, char how[RELMQ__CHIL
 	int status = 0, refusal = 0;
 	pid_t got = waitpid(c->pid, &status, WNOHANG);
 	if (read(c->refusal, &refusal, sizeof(refusal)) == sizeof(refusal))
-		(void) snprintf(how, RELMQ__CHILD_END_SIZE, "cannot be executed: %s", strerror(refusal));
+		(void) relmq__fit_text(how, RELMQ__CHILD_END_SIZE, "cannot be executed: %s", strerror(refusal));
 	else if (!by_itself || got != c->pid)
 		(void) snprintf(how, RELMQ__CHILD_END_SIZE, RELMQ__CHILD_WAS_ENDED);
 	else if (WIFSIGNALED(status))
-		(void) snprintf(how, RELMQ__CHILD_END_SIZE, "died of signal %d (%s)", WTERMSIG(status),
+		(void) relmq__fit_text(how, RELMQ__CHILD_END_SIZE, "died of signal %d (%s)", WTERMSIG(status),
 		    strsignal(WTERMSIG(status)));
 	else
 		(void) snprintf(how, RELMQ__CHILD_END_SIZE, "ended with exit status %d", WEXITSTATUS(status));

@@ -84,8 +84,8 @@ bool relmq__cleartext_is_allowed(const relmq__mysql_settings *s, const char *hos
 	return by_socket || is_loopback(host) || s->tls.enabled || (is_tolerated(s) && has_warned);
 }
 
-#define IN_CLEARTEXT                                                                                         \
-	"%.80s gets the password of %.40s in cleartext and without TLS: set mysql.tls.enabled; defaults 0.6" \
+#define IN_CLEARTEXT                                                                                   \
+	"%s gets the password of %s in cleartext and without TLS: set mysql.tls.enabled; defaults 0.6" \
 	" refuse such a login"
 
 bool relmq__cleartext_give_in(const relmq__mysql_settings *s, const char *server)

@@ -11,6 +11,7 @@
 #include <sys/auxv.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/log.h"
 
 /* In this file a version is a number as mysql_get_client_version() returns it, such as 80402; 0 is unknown. */
@@ -129,8 +130,8 @@ static relmq_code refuse(const char *subject, unsigned long version, const char 
 	if (version != 0)
 		(void) name_of(version, used);
 	else /* a static client library whose symbols are hidden */
-		(void) snprintf(
-		    used, sizeof(used), "the client library inside %.36s", file[0] != '\0' ? name : "itself");
+		(void) relmq__fit_text(
+		    used, sizeof(used), "the client library inside %s", file[0] != '\0' ? name : "itself");
 
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "%s: the program uses %s, but relmq was built for %s: build both with the same library (see RELMQ_MYSQL)",

@@ -116,7 +116,7 @@ static relmq_code refuse_if_counted_as_replica(relmq__db *db, relmq_error *err)
 		return RELMQ_OK;
 
 	return relmq__fail(err, RELMQ_EDB, 0,
-	    "%.60s would count the doorbell as a replica, and purge logs that a stopped replica needs:"
+	    "%s would count the doorbell as a replica, and purge logs that a stopped replica needs:"
 	    " set slave_connections_needed_for_purge = 0, or leave publisher.doorbell off",
 	    db->hosts.text);
 }
@@ -127,7 +127,7 @@ static relmq_code read_from(
 	MYSQL_ROW end = mysql_num_fields(res) >= 2 ? mysql_fetch_row(res) : NULL;
 	if (end == NULL || end[0] == NULL || end[1] == NULL)
 		return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ER_NO_BINARY_LOGGING,
-		    "the binary log of %.80s is off: start the server with log_bin", db->hosts.text);
+		    "the binary log of %s is off: start the server with log_bin", db->hosts.text);
 
 	db->mysql->net.max_packet_size = EVENT_MAX;
 	if (read_events(db->mysql, end, reader_id, fn, arg))
@@ -146,7 +146,7 @@ static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_
 	MYSQL_RES *res = NULL;
 	if (!LIBRARY_READS_LOG)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
-		    "libmysqlclient %.20s cannot read the binary log: build relmq with 8.4 or with libmariadb",
+		    "libmysqlclient %s cannot read the binary log: build relmq with 8.4 or with libmariadb",
 		    mysql_get_client_info());
 
 	relmq_code code = set_reader_variables(db, err);
@@ -161,7 +161,7 @@ static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_
 	if (code == RELMQ_OK || err->native != ER_SPECIFIC_ACCESS_DENIED_ERROR)
 		return code;
 	return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ER_SPECIFIC_ACCESS_DENIED_ERROR,
-	    "%.40s may not read the binary log of %.80s: GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* to it",
+	    "%s may not read the binary log of %s: GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* to it",
 	    db->settings->user, db->hosts.text);
 }
 
@@ -258,8 +258,8 @@ static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
 		relmq_code code = binlog_follow(&db, id, on_event, r, err);
 		if (code == RELMQ_OK)
 			(void) relmq__fail(err, RELMQ_EDB, 0,
-			    "the binary log of %.60s has not shown the relay's renewals: the reader has fallen behind, or"
-			    " binlog_do_db or binlog_ignore_db leaves out %.40s",
+			    "the binary log of %s has not shown the relay's renewals: the reader has fallen behind, or"
+			    " binlog_do_db or binlog_ignore_db leaves out %s",
 			    db.hosts.text, mysql->database);
 	}
 

@@ -4,6 +4,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/fallback.h"
+#include "base/fit.h"
 #include "base/log.h"
 
 enum { PAGE_MIN_MS = 20, ROUND_MIN_MS = 100, ROUND_MAX_MS = 60000, ROUND_PARTS = 10, SOME_PAGES_MS = 200 };
@@ -46,7 +47,7 @@ bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code c
     const char *component, const char *subject)
 {
 	char effect[RELMQ__FALLBACK_TEXT_SIZE];
-	(void) snprintf(effect, sizeof(effect), "%s not purged", subject != NULL ? subject : "old failures are");
+	(void) relmq__fit_text(effect, sizeof(effect), "%s not purged", subject != NULL ? subject : "old failures are");
 	relmq__db_note_right(code, err, effect);
 
 	if (code != RELMQ_EDB || db->mysql == NULL || relmq__db_is_outage(db->class))

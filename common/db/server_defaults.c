@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/hash.h"
 #include "db/session.h"
 
@@ -258,7 +259,7 @@ void relmq__server_defaults_compare(relmq__db *db, bool in_utc, void (*warn)(con
 	if (in_utc)
 		zone_differs = relmq__server_zone_differs(db);
 	if (zone_differs) {
-		(void) snprintf(line, sizeof(line),
+		(void) relmq__fit_text(line, sizeof(line),
 		    "handlers run in UTC, but other sessions in the time zone %s, so NOW(), CURDATE() and the defaults of"
 		    " DATETIME columns differ; if a handler needs local time, give its queue \"time_zone\": \"server\"",
 		    zone);
@@ -266,7 +267,7 @@ void relmq__server_defaults_compare(relmq__db *db, bool in_utc, void (*warn)(con
 	}
 
 	if (modes[0] != '\0') {
-		(void) snprintf(line, sizeof(line),
+		(void) relmq__fit_text(line, sizeof(line),
 		    "handlers run without the server's sql_mode %s; put a statement that relies on it into a procedure",
 		    modes + 1);
 		warn(line);

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/redact.h"
@@ -47,12 +48,15 @@ static relmq_code fail_as(
 		db->denied_ms = relmq__now_ms();
 
 	unsigned flags = db->class == RELMQ__DB_PERMANENT ? 0 : RELMQ_F_RETRY | RELMQ_F_TX_LOST;
-	(void) relmq__fail_from(
-	    err, RELMQ_EDB, flags, RELMQ_FROM_MYSQL, (int) number, "%s: error %u: %s", doing, number, text);
-	if (err != NULL) {
-		(void) snprintf(err->sqlstate, sizeof(err->sqlstate), "%s", state);
-		make_one_line(err->text);
-	}
+	if (err == NULL)
+		return RELMQ_EDB;
+
+	char line[RELMQ__FIT_WHOLE_SIZE];
+	(void) relmq__fit_text(line, sizeof(line), "%s: error %u: %s", doing, number, text);
+	make_one_line(line);
+
+	(void) relmq__fail_from(err, RELMQ_EDB, flags, RELMQ_FROM_MYSQL, (int) number, "%s", line);
+	(void) snprintf(err->sqlstate, sizeof(err->sqlstate), "%s", state);
 	return RELMQ_EDB;
 }
 
@@ -83,7 +87,7 @@ relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err)
 
 	if (db->hosts.text[0] == '\0' || !relmq__db_is_outage(relmq__db_classify(number)))
 		return fail_last(db, doing, err);
-	(void) snprintf(at, sizeof(at), "%.64s: %.60s", db->hosts.text, doing);
+	(void) relmq__fit_text(at, sizeof(at), "%s: %s", db->hosts.text, doing);
 	return fail_last(db, at, err);
 }
 
@@ -349,7 +353,7 @@ static const char *describe(const relmq__db *db, const char *remark, char *doing
 {
 	const relmq__mysql_settings *s = db->settings;
 	bool named = s->tls.enabled && s->tls.verify && !s->tls.any_name;
-	(void) snprintf(doing, size, "connect to %.80s as %.40s%s%s%.40s%s", db->hosts.text, s->user, remark,
+	(void) relmq__fit_text(doing, size, "connect to %s as %s%s%s%s%s", db->hosts.text, s->user, remark,
 	    named ? " (TLS, certificate for " : "", named ? db->hosts.name : "", named ? ")" : "");
 	return doing;
 }
@@ -509,8 +513,8 @@ void relmq__db_log_less(relmq__db *db)
 	/* A lost session is not reported here, because it fails the next statement too. */
 	if (db->class == RELMQ__DB_PERMANENT && !atomic_flag_test_and_set(&told))
 		LOG_WARN("database",
-		    "mysql.minimal_row_images has no effect, because %.80s refuses it (error %d): GRANT %s ON *.* to "
-		    "%.40s, or remove the key",
+		    "mysql.minimal_row_images has no effect, because %s refuses it (error %d): GRANT %s ON *.* to "
+		    "%s, or remove the key",
 		    db->hosts.text, err.native, db->is_mariadb ? "BINLOG ADMIN" : "SESSION_VARIABLES_ADMIN",
 		    db->settings->user);
 }

@@ -14,6 +14,10 @@ static const char *summary(const char *sql, size_t len, char *out, size_t size)
 	size_t n = 0;
 	while (n < len && n + 1 < size && sql[n] != '\0' && strchr(plain, sql[n]) != NULL)
 		n++;
+
+	bool is_inside_word = n < len && n + 1 == size && sql[n] != ' ';
+	while (is_inside_word && n > 0 && sql[n - 1] != ' ')
+		n--;
 	while (n > 0 && sql[n - 1] == ' ')
 		n--;
 

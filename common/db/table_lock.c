@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/log.h"
 
 enum {
@@ -148,7 +149,7 @@ relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char 
 	if (sql == NULL)
 		return relmq__fail_nomem(err);
 
-	(void) snprintf(what, sizeof(what), "%.64s.%.64s", db->settings->database, table);
+	(void) relmq__fit_text(what, sizeof(what), "%s.%s", db->settings->database, table);
 	relmq_code code = try_once(db, sql, &failure);
 	while (code != RELMQ_OK && was_in_use(&failure)) {
 		relmq__db_log_blockers(db, what, table);
@@ -156,7 +157,7 @@ relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char 
 		pause_ms = relmq__earlier(2 * pause_ms, LONGEST_PAUSE_MS);
 
 		if (relmq__now_ms() - began_ms >= RELMQ_FAIL_NUMBER("table_lock.patience_ms", PATIENCE_MS)) {
-			(void) snprintf(failure.text, sizeof(failure.text),
+			(void) relmq__fit_text(failure.text, sizeof(failure.text),
 			    "%s has been in use for %s: repeat the command when that transaction has ended", what,
 			    relmq__age_of((relmq__now_ms() - began_ms) / 1000).text);
 			break;

@@ -13,6 +13,7 @@
 #include <relmq/version.h>
 
 #include "base/base64.h"
+#include "base/fit.h"
 #include "base/redact.h"
 
 /* --- secrets ---------------------------------------------------------------------------------- */
@@ -134,8 +135,8 @@ const char *relmq__http_failure(CURL *easy, CURLcode result, char out[RELMQ__HTT
 	char proxy[RELMQ__HTTP_SERVER_SIZE];
 	long status = relmq__http_proxy_refusal(easy);
 	if (status != 0)
-		(void) snprintf(out, RELMQ__HTTP_FAILURE_SIZE, "HTTP %ld from the proxy %.80s, which refuses CONNECT",
-		    status, relmq__http_proxy(proxy));
+		(void) relmq__fit_text(out, RELMQ__HTTP_FAILURE_SIZE,
+		    "HTTP %ld from the proxy %s, which refuses CONNECT", status, relmq__http_proxy(proxy));
 	else
 		(void) snprintf(out, RELMQ__HTTP_FAILURE_SIZE, "%s", curl_easy_strerror(result));
 	return out;

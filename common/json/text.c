@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/fit.h"
 #include "base/utf8.h"
 
 /* --- the check --------------------------------------------------------------------- */
@@ -259,9 +260,9 @@ bool relmq__json_check(const char *text, size_t len, char *why, size_t why_size)
 	for (size_t i = 0; i < byte; i++)
 		line += text[i] == '\n';
 	if (line > 1)
-		(void) snprintf(why, why_size, "%s (line %zu, byte %zu)", r.problem, line, byte);
+		(void) relmq__fit_text(why, why_size, "%s (line %zu, byte %zu)", r.problem, line, byte);
 	else
-		(void) snprintf(why, why_size, "%s (byte %zu)", r.problem, byte);
+		(void) relmq__fit_text(why, why_size, "%s (byte %zu)", r.problem, byte);
 	return false;
 }
 

@@ -12,6 +12,7 @@
 #include <relmq/version.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/redact.h"
@@ -41,7 +42,7 @@ const char *relmq__bytes_text(amqp_bytes_t bytes, char *out, size_t size)
 
 static const char *where(const relmq__conn *c, char *out, size_t size)
 {
-	(void) snprintf(out, size, "rabbitmq %.60s vhost %s", c->hosts.text, c->settings->vhost);
+	(void) relmq__fit_text(out, size, "rabbitmq %s vhost %s", c->hosts.text, c->settings->vhost);
 	return out;
 }
 
@@ -88,7 +89,7 @@ bool relmq__conn_at_limit(const relmq_error *err)
 relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, const char *doing, relmq_error *err)
 {
 	char at[96];
-	char text[160];
+	char text[256];
 	int code = 0;
 	amqp_bytes_t reason = amqp_empty_bytes;
 
@@ -288,11 +289,11 @@ static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *a
 		return relmq__conn_reopen_channel(c, err);
 	if (reply.reply_type == AMQP_RESPONSE_NORMAL)
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
-		    "rabbitmq %.80s wants frames of %d bytes: AMQP's least is %d", c->hosts.text,
+		    "rabbitmq %s wants frames of %d bytes: AMQP's least is %d", c->hosts.text,
 		    amqp_get_frame_max(c->state), AMQP_FRAME_MIN_SIZE);
 
 	char doing[192];
-	(void) snprintf(doing, sizeof(doing), "log in as %.60s%s", c->settings->user, as->remark);
+	(void) relmq__fit_text(doing, sizeof(doing), "log in as %s%s", c->settings->user, as->remark);
 	/* RabbitMQ hangs up without a word over a frame that is too large for it. */
 	if (reply.reply_type == AMQP_RESPONSE_LIBRARY_EXCEPTION && password_len + LOGIN_BYTES > AMQP_FRAME_MIN_SIZE)
 		(void) snprintf(doing, sizeof(doing),
@@ -438,7 +439,7 @@ static int read_during_update(relmq__conn *c, amqp_frame_t *frame, int64_t wait_
 {
 	int status = relmq__update_read_frame(&c->update, frame, wait_ms);
 	if (status == AMQP_STATUS_OK && is_method(frame, 0, RELMQ__UPDATE_SECRET_OK)) {
-		LOG_DEBUG("rabbitmq", "a connection to %.80s has its new token", c->hosts.text);
+		LOG_DEBUG("rabbitmq", "a connection to %s has its new token", c->hosts.text);
 		c->login.token = c->update.token;
 		relmq__update_end(&c->update);
 	}

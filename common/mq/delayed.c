@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/fit.h"
 #include "mq/topology.h"
 
 /* 0 unless the bytes are digits, after an optional plus. */
@@ -51,7 +52,9 @@ static int declare_as_delaying(relmq__conn *c, const char *exchange, bool transi
 
 	/* The broker compares this argument last, so the type was right. Only the text tells that. If a later broker words
 	 * it differently, the exchange counts as one of another type, whose rows stay in the outbox. */
-	if (strstr(err.text, "PRECONDITION_FAILED - inequivalent arg 'alternate-exchange'") != NULL)
+	char whole[RELMQ__FIT_WHOLE_SIZE];
+	(void) relmq__fit_text(whole, sizeof(whole), "%s", err.text);
+	if (strstr(whole, "PRECONDITION_FAILED - inequivalent arg 'alternate-exchange'") != NULL)
 		return 0;
 	return err.native > 0 ? err.native : -1;
 }

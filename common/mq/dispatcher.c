@@ -102,7 +102,7 @@ static void send_ok(relmq__dispatcher *d, amqp_channel_t channel, amqp_method_nu
 
 static relmq_code on_connection_close(relmq__dispatcher *d, const amqp_connection_close_t *m, relmq_error *err)
 {
-	char text[160];
+	char text[256];
 	int code = m->reply_code;
 	(void) relmq__bytes_text(m->reply_text, text, sizeof(text));
 	(void) relmq__redact(text);
@@ -114,7 +114,7 @@ static relmq_code on_connection_close(relmq__dispatcher *d, const amqp_connectio
 	if (d->events->connection_closed != NULL)
 		d->events->connection_closed(d->arg, code, amqp_cstring_bytes(text));
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, code,
-	    "rabbitmq %.80s closed the connection: %d %s", d->conn->hosts.text, code, text);
+	    "rabbitmq %s closed the connection: %d %s", d->conn->hosts.text, code, text);
 }
 
 static void on_channel_close(relmq__dispatcher *d, const amqp_channel_close_t *m)
@@ -204,13 +204,13 @@ static relmq_code check_place(const relmq__dispatcher *d, const amqp_frame_t *f,
 
 	if (f->channel != (of_connection ? 0 : RELMQ__CHANNEL))
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
-		    "rabbitmq %.80s sent a frame on channel %u where it has no place", d->conn->hosts.text,
+		    "rabbitmq %s sent a frame on channel %u where it has no place", d->conn->hosts.text,
 		    (unsigned) f->channel);
 
 	bool ends_content = method && !of_connection && f->payload.method.id != AMQP_CHANNEL_CLOSE_METHOD;
 	if (d->pending != 0 && ends_content)
 		return relmq__fail(
-		    err, RELMQ_EBROKER, RELMQ_F_RETRY, "rabbitmq %.80s broke off a message", d->conn->hosts.text);
+		    err, RELMQ_EBROKER, RELMQ_F_RETRY, "rabbitmq %s broke off a message", d->conn->hosts.text);
 	return RELMQ_OK;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/hash.h"
 #include "base/idset.h"
 #include "base/log.h"
@@ -133,7 +134,7 @@ static bool is_same_message(const relmq__item *item, const relmq__msg *msg)
 static void on_returned(void *arg, int code, amqp_bytes_t text, const relmq__msg *msg)
 {
 	relmq__sender *s = arg;
-	char reason[160];
+	char reason[256];
 	uint64_t tag = 0;
 
 	for (relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;) {
@@ -143,7 +144,7 @@ static void on_returned(void *arg, int code, amqp_bytes_t text, const relmq__msg
 		item->returned = true;
 		item->refusal = RELMQ__REFUSED_RETURNED;
 		item->code = code;
-		(void) snprintf(item->reason, sizeof(item->reason), "returned: %d %s", code,
+		(void) relmq__fit_text(item->reason, sizeof(item->reason), "returned: %d %s", code,
 		    relmq__bytes_text(text, reason, sizeof(reason)));
 		return;
 	}
@@ -155,7 +156,7 @@ static void on_returned(void *arg, int code, amqp_bytes_t text, const relmq__msg
 static void on_blocked(void *arg, bool blocked, amqp_bytes_t reason)
 {
 	relmq__sender *s = arg;
-	char text[128];
+	char text[256];
 	s->blocked = blocked;
 	s->clock_from_ms = relmq__now_ms();
 
@@ -204,8 +205,8 @@ static void find_cause(relmq__sender *s)
 		item->returned = true; /* so that finish_in_flight() reports a refusal */
 
 		if (item->code != 0)
-			(void) snprintf(item->reason, sizeof(item->reason), "channel closed: %d %.200s", item->code,
-			    s->closed_text);
+			(void) relmq__fit_text(
+			    item->reason, sizeof(item->reason), "channel closed: %d %s", item->code, s->closed_text);
 		else
 			(void) snprintf(item->reason, sizeof(item->reason),
 			    "the connection breaks each time this message is sent: see the broker's log");
@@ -441,12 +442,12 @@ static relmq_code reopen_channel(relmq__sender *s, relmq_error *err)
 	char when[RELMQ__VALIDITY_SIZE];
 	if (s->closed_code == AMQP_ACCESS_REFUSED && relmq__conn_token_has_expired(&s->conn))
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
-		    "rabbitmq %.80s refuses a connection with a token that %s: write a new one into rabbitmq.password_file",
+		    "rabbitmq %s refuses a connection with a token that %s: write a new one into rabbitmq.password_file",
 		    s->conn.hosts.text, relmq__validity_text(s->conn.login.token, when));
 
 	if (is_outage(s, s->closed_code))
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
-		    "rabbitmq %.80s closed the channel: %d %s", s->conn.hosts.text, s->closed_code, s->closed_text);
+		    "rabbitmq %s closed the channel: %d %s", s->conn.hosts.text, s->closed_code, s->closed_text);
 
 	/* After half a message, the broker would accept no channel.open. And rabbitmq-c, which opens the channel, must not
 	 * read during an update of the token. */

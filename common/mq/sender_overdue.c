@@ -30,10 +30,10 @@ static size_t mark_overdue(relmq__sender *s, int64_t limit_ms)
 static relmq_code fail_overdue(const relmq__sender *s, const relmq__item *oldest, int64_t limit_ms, const char *what,
     size_t late, relmq_error *err)
 {
-	char exchange[40];
-	char routing_key[48];
+	char exchange[256];
+	char routing_key[256];
 	return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
-	    "rabbitmq %.60s: %s %lld ms for exchange \"%s\" routing key \"%s\" (%zu in"
+	    "rabbitmq %s: %s %lld ms for exchange \"%s\" routing key \"%s\" (%zu in"
 	    " all)%s",
 	    s->conn.hosts.text, what, (long long) limit_ms,
 	    relmq__bytes_text(oldest->exchange, exchange, sizeof(exchange)),

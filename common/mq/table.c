@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/base64.h"
+#include "base/fit.h"
 #include "base/utf8.h"
 #include "mq/typed_json.h"
 #include "json/text.h"
@@ -26,7 +27,8 @@ bool relmq__table_from_json(relmq__msg *m, const char *text, size_t len, amqp_ta
 	json_t *root = json_loadb(changed ? kept.data : text, changed ? kept.len : len, JSON_REJECT_DUPLICATES, &where);
 	relmq__buf_free(&kept);
 	if (!json_is_object(root)) {
-		(void) snprintf(why, why_size, "not a JSON object: %s", root != NULL ? "other type" : where.text);
+		(void) relmq__fit_text(
+		    why, why_size, "not a JSON object: %s", root != NULL ? "other type" : where.text);
 		json_decref(root);
 		return false;
 	}

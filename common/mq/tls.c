@@ -58,7 +58,7 @@ static void on_progress(const SSL *ssl, int where, int result)
 static relmq_code fail_file(const char *key, const char *path, const char *host, relmq_error *err)
 {
 	return relmq__fail(
-	    err, RELMQ_EBROKER, RELMQ_F_RETRY, "rabbitmq %.80s: %s %.80s: %s", host, key, path, openssl_text());
+	    err, RELMQ_EBROKER, RELMQ_F_RETRY, "rabbitmq %s: %s %s: %s", host, key, path, openssl_text());
 }
 
 static relmq_code load_files(SSL_CTX *ctx, const relmq__tls_settings *s, const char *host, relmq_error *err)

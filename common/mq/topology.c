@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "mq/fields.h"
 
 static const char READER_TAG[] = "relmq.read"; /* of the consumer that relmq__queue_consume() starts */
@@ -83,11 +84,12 @@ relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t a
 	if (inspected == RELMQ_OK || found.native != AMQP_NOT_FOUND)
 		return code;
 
-	const relmq_error refusal = *err;
-	const char *reason = strstr(refusal.text, "406 ");
-	return relmq__fail_from(err, code, refusal.flags, RELMQ_FROM_AMQP, AMQP_RESOURCE_ERROR,
+	char refusal[RELMQ__FIT_WHOLE_SIZE];
+	(void) relmq__fit_text(refusal, sizeof(refusal), "%s", err->text);
+	const char *reason = strstr(refusal, "406 ");
+	return relmq__fail_from(err, code, err->flags, RELMQ_FROM_AMQP, AMQP_RESOURCE_ERROR,
 	    "the broker refuses a new queue: %s; at a limit, raise max-queues or use fewer tiers",
-	    reason != NULL ? reason : refusal.text);
+	    reason != NULL ? reason : refusal);
 }
 
 relmq_code relmq__exchange_declare_as(relmq__conn *c, const char *name, relmq__exchange_form form, relmq_error *err)
@@ -210,7 +212,7 @@ relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q,
 			is_direct = exchange_is_direct(c, b->exchange, err);
 		if (is_direct)
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-			    "queue %.60s: the direct exchange %.60s knows no patterns: give each routing_key a binding of its own",
+			    "queue %s: the direct exchange %s knows no patterns: give each routing_key a binding of its own",
 			    q->queue, b->exchange);
 
 		if (code != RELMQ_OK && err->native == AMQP_NOT_FOUND)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/fit.h"
 #include "base/utf8.h"
 #include "mq/encode.h"
 #include "mq/fields.h"
@@ -202,7 +203,7 @@ static bool read_value(const reader *r, const json_t *in, amqp_field_value_t *ou
 
 static bool refuse(const reader *r, const char *what, const char *name)
 {
-	(void) snprintf(r->why, r->why_size, "%s%.60s", what, name);
+	(void) relmq__fit_text(r->why, r->why_size, "%s%s", what, name);
 	return false;
 }
 
@@ -318,8 +319,8 @@ static bool read_members(const reader *r, const json_t *in, amqp_table_t *out, i
 	json_object_foreach ((json_t *) (uintptr_t) in, name, value) {
 		amqp_table_entry_t *e = &out->entries[out->num_entries];
 		if (strlen(name) > NAME_MAX_BYTES) { /* rabbitmq-c would cut the name silently */
-			(void) snprintf(r->why, r->why_size,
-			    r->plain ? "a name over 255 bytes: %.40s..." : "has a name of over 255 bytes: %.60s", name);
+			(void) relmq__fit_text(r->why, r->why_size,
+			    r->plain ? "a name over 255 bytes: %s" : "has a name of over 255 bytes: %s", name);
 			return false;
 		}
 

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/fit.h"
 #include "base/nearest.h"
 
 enum { OPERAND = 1, FIRST_ROW = 256 }; /* results of getopt_long() */
@@ -29,7 +30,7 @@ __attribute__((format(printf, 2, 3))) static void refuse(relmq__args *a, const c
 		return;
 	va_list args;
 	va_start(args, fmt);
-	(void) vsnprintf(a->misuse, sizeof(a->misuse), fmt, args);
+	(void) relmq__fit_vtext(a->misuse, sizeof(a->misuse), fmt, args);
 	va_end(args);
 	a->early_misuse = a->command == NULL;
 }
@@ -128,7 +129,7 @@ static void refuse_option(relmq__args *a, const char *word)
 		relmq__nearest_offer(&near, (*o)->name + strlen("--"));
 
 	if (near.best != NULL)
-		(void) snprintf(hint, sizeof(hint), "; did you mean --%s?", near.best);
+		(void) relmq__fit_text(hint, sizeof(hint), "; did you mean --%s?", near.best);
 	else if (a->command != NULL && dashes == 1)
 		(void) snprintf(hint, sizeof(hint), "; write -- before such an id");
 	refuse(a, "no such option%s: %s%s", a->command != NULL ? " here" : "", word, hint);

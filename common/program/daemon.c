@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/contact.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/log_output.h"
 #include "base/thread.h"
@@ -114,7 +115,7 @@ int relmq__daemon_start(const char *file, const relmq__settings *s, bool may_lis
 void relmq__daemon_note_error(const char *text)
 {
 	(void) pthread_mutex_lock(&error_lock);
-	(void) snprintf(last_error, sizeof(last_error), "%s", text);
+	(void) relmq__fit_text(last_error, sizeof(last_error), "%s", text);
 	(void) pthread_mutex_unlock(&error_lock);
 }
 
@@ -130,7 +131,7 @@ void relmq__daemon_exit(int status)
 
 	(void) pthread_mutex_lock(&error_lock);
 	if (status == RELMQ__EXIT_USAGE)
-		(void) snprintf(line, sizeof(line), "%s; correct this, then restart the service", last_error);
+		(void) relmq__fit_text(line, sizeof(line), "%s; correct this, then restart the service", last_error);
 	else if (status != RELMQ__EXIT_OK)
 		(void) snprintf(line, sizeof(line), "failed: %s", last_error);
 	(void) pthread_mutex_unlock(&error_lock);

@@ -16,6 +16,7 @@
 
 #include <relmq/version.h>
 
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/log_json.h"
 #include "base/log_output.h"
@@ -115,12 +116,11 @@ static void say(const char *fmt, va_list args, const char *tail)
 {
 	char raw[2048];
 	char text[4096];
-	(void) vsnprintf(raw, sizeof(raw), fmt, args);
+	(void) relmq__fit_vtext(raw, sizeof(raw), fmt, args);
 
 	if (mistyped.word != NULL && strstr(raw, mistyped.word) != NULL) {
-		size_t len = strlen(raw);
 		if (strstr(raw, mistyped.meant) == NULL || strstr(raw, "did you mean") == NULL)
-			(void) snprintf(raw + len, sizeof(raw) - len, "; did you mean %s?", mistyped.meant);
+			(void) relmq__fit_text(raw, sizeof(raw), "%s; did you mean %s?", raw, mistyped.meant);
 		mistyped.word = NULL;
 	}
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/code_span.h"
 #include "base/utf8.h"
 
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_."
@@ -74,16 +75,6 @@ relmq__quoted relmq__shell_last(const char *name)
 	return quoted_by(relmq__shell_operand, name);
 }
 
-/* The first of the bytes `stops` that stands outside quotes, or the end of the text. */
-static const char *find_unquoted(const char *c, const char *stops)
-{
-	for (bool quoted = false; *c != '\0' && (quoted || strchr(stops, *c) == NULL); c++) {
-		quoted = quoted != (*c == '\'');
-		c += !quoted && c[0] == '\\' && c[1] != '\0';
-	}
-	return c;
-}
-
 static bool begins(const char *text, const char *lead)
 {
 	return strncmp(text, lead, strlen(lead)) == 0;
@@ -133,21 +124,12 @@ const char *relmq__proposal_note(void)
 
 /* --- commands and sentences ------------------------------------------------------------------ */
 
-/* SQL has its names between backticks too, and a database or an account is often called relmq, or like a program. */
-static bool is_command(const char *text)
-{
-	size_t len = strcspn(text, " `");
-	bool is_daemon = (begins(text, "relmq-consumer") && len == strlen("relmq-consumer")) ||
-	    (begins(text, "relmq-publisher") && len == strlen("relmq-publisher"));
-	return begins(text, "relmq ") || begins(text, "relmq-dlx ") || (is_daemon && !begins(text + len, "`@"));
-}
-
 /* The option goes last, so that a reader sees the verb first; but it must stand before a bare "--". */
 static void add_command(relmq__buf *out, const char *c, const char *end)
 {
-	bool lacks = is_command(c);
+	bool lacks = relmq__code_is_command(c);
 	while (c < end) {
-		const char *next = find_unquoted(c + (*c == ' '), " `");
+		const char *next = relmq__code_find_unquoted(c + (*c == ' '), " `");
 		next += next == c;
 		relmq__buf_add(out, c, (size_t) (next - c));
 
@@ -167,22 +149,6 @@ void relmq__proposal_command(relmq__buf *out, const char *command)
 	add_command(out, command, command + strlen(command));
 }
 
-static bool opens(const char *text, const char *backtick)
-{
-	return backtick == text || backtick[-1] == ' ' || backtick[-1] == '(';
-}
-
-/* A backtick opens only at the beginning of a word, so that a single one in an id or a reason stays as it is. */
-const char *relmq__code_span(const char *text, const char **close)
-{
-	for (const char *open = text; (open = strchr(open, '`')) != NULL; open++) {
-		*close = is_command(open + 1) ? find_unquoted(open + 1, "`") : open + 1 + strcspn(open + 1, "`");
-		if (opens(text, open) && **close == '`' && !opens(text, *close))
-			return open;
-	}
-	return NULL;
-}
-
 static bool speaks_of_another(const char *clause)
 {
 	size_t len = strcspn(clause, ",;`");
@@ -194,7 +160,7 @@ void relmq__proposal_sentence(relmq__buf *out, const char *text)
 {
 	for (const char *open, *close; (open = relmq__code_span(text, &close)) != NULL; text = close + 1) {
 		relmq__buf_add(out, text, (size_t) (open - text));
-		if (is_command(open + 1) && speaks_of_another(close + 1)) {
+		if (relmq__code_is_command(open + 1) && speaks_of_another(close + 1)) {
 			relmq__buf_add(out, open + 1, (size_t) (close - open - 1));
 			continue;
 		}

@@ -42,7 +42,5 @@ void relmq__proposal_copy(char *to, size_t size, const char *text);
 void relmq__proposal_omit(relmq__buf *out, const char *text);
 /** The length of the text's longest beginning that has at most `max` bytes, and cuts no character and no command. */
 size_t relmq__proposal_cut(const char *text, size_t max);
-/** The backtick that opens the first piece of code in a text, and in `*close` its end; or NULL. */
-const char *relmq__code_span(const char *text, const char **close);
 
 #endif

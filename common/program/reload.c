@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/fallback.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "program/service.h"
@@ -176,7 +177,8 @@ static void *answer_signals(void *arg)
 
 		relmq__service_reloading();
 		if (read_again(r->file, &fresh, &err) != RELMQ_OK) {
-			(void) snprintf(remark, sizeof(remark), "the old configuration stays in force: %s", err.text);
+			(void) relmq__fit_text(
+			    remark, sizeof(remark), "the old configuration stays in force: %s", err.text);
 			relmq__log_write(RELMQ_LOG_ERROR, r->subject, "SIGHUP: %s", remark);
 		} else if (!r->stopping) {
 			apply(r, &fresh, remark);

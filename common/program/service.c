@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/contact.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/queue.h"
@@ -171,7 +172,7 @@ static void tell_running(const char *hung, int64_t ran_ms)
 	bool reloaded = reloads_ended == told.reloads;
 	bool tried = relmq__contact_describe(state, sizeof(state));
 	if (hung != NULL)
-		(void) snprintf(state, sizeof(state), "the thread \"%s\" hangs", hung);
+		(void) relmq__fit_text(state, sizeof(state), "the thread \"%s\" hangs", hung);
 
 	(void) pthread_mutex_lock(&remark_lock);
 	(void) snprintf(status, sizeof(status), "%s%s%s", state, reload_remark[0] != '\0' ? "; " : "", reload_remark);
@@ -271,7 +272,7 @@ void relmq__service_reloading(void)
 void relmq__service_reloaded(const char *remark)
 {
 	(void) pthread_mutex_lock(&remark_lock);
-	(void) snprintf(reload_remark, sizeof(reload_remark), "%s", remark);
+	(void) relmq__fit_text(reload_remark, sizeof(reload_remark), "%s", remark);
 	(void) pthread_mutex_unlock(&remark_lock);
 	reloads_ended++;
 	wake_thread();

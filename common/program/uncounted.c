@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/fit.h"
 #include "program/proposal.h"
 
 relmq__uncounted_text relmq__uncounted_end(int64_t until_us)
@@ -19,8 +20,8 @@ relmq__uncounted_text relmq__uncounted_end(int64_t until_us)
 relmq__uncounted_text relmq__uncounted_say(const char *queue, int64_t until_us)
 {
 	relmq__uncounted_text t;
-	(void) snprintf(t.text, sizeof(t.text),
-	    "no attempts are counted, because the failures look like an outage; they count from %.64s at the latest%s; if"
+	(void) relmq__fit_text(t.text, sizeof(t.text),
+	    "no attempts are counted, because the failures look like an outage; they count from %s at the latest%s; if"
 	    " the messages are at fault, park them with `relmq waiting park --state service --queue %s`",
 	    relmq__uncounted_end(until_us).text, until_us == 0 ? ", if the calls reach the service" : "",
 	    relmq__shell_quoted(queue).text);

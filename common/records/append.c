@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/hash.h"
 #include "base/idset.h"
 #include "base/uuid.h"
@@ -148,8 +149,8 @@ static relmq_code check_size(relmq__db *db, relmq__append_item *item, relmq_erro
 		return code;
 
 	item->result = RELMQ__APPEND_TOO_BIG;
-	(void) snprintf(item->reason, sizeof(item->reason),
-	    "a message of %zu bytes is too large for message_deferred: %.120s; raise that, or send a reference",
+	(void) relmq__fit_text(item->reason, sizeof(item->reason),
+	    "a message of %zu bytes is too large for message_deferred: %s; raise that, or send a reference",
 	    m->body.len, err->text);
 	return RELMQ_OK;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/fit.h"
 #include "mq/fields.h"
 #include "mq/table.h"
 #include "outbox/edit.h"
@@ -23,7 +24,7 @@ typedef struct draft {
 
 static bool refuse(const draft *d, const char *why, const char *name)
 {
-	(void) snprintf(d->item->reason, sizeof(d->item->reason), "%s%s", why, name);
+	(void) relmq__fit_text(d->item->reason, sizeof(d->item->reason), "%s%s", why, name);
 	return false;
 }
 

@@ -278,11 +278,11 @@ bool relmq__home_refuses(const relmq__home *h, relmq_error *why)
 {
 	if (h->state == RELMQ__HOME_MOVED)
 		(void) relmq__fail(why, RELMQ_ECONFIG, 0,
-		    "queue %.50s was last used from %.50s, and waits until its consumers report to this database or leave",
+		    "queue %s was last used from %s, and waits until its consumers report to this database or leave",
 		    h->queue, h->place);
 	else if (h->state == RELMQ__HOME_COPY || h->state == RELMQ__HOME_OTHER)
 		(void) relmq__fail(why, RELMQ_ECONFIG, RELMQ_F_FATAL,
-		    "queue %.40s is consumed by another database, %.50s: check rabbitmq.vhost, or to move it here, run"
+		    "queue %s is consumed by another database, %s: check rabbitmq.vhost, or to move it here, run"
 		    " `relmq setup --take-queues`",
 		    h->queue, h->other[0] != '\0' ? h->other : h->place);
 	else

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "db/literal.h"
 #include "db/times.h"
 #include "records/queue_write.h"
@@ -33,10 +34,10 @@ static void read_loss(relmq__loss *l, MYSQL_ROW row)
 	l->noticed_us = strtoll(column(row, NOTICED_US), NULL, 10);
 
 	if (!relmq__loss_is_of_queue(l))
-		(void) snprintf(l->text, sizeof(l->text), "commits between %s and %s UTC may be missing (%s)",
+		(void) relmq__fit_text(l->text, sizeof(l->text), "commits between %s and %s UTC may be missing (%s)",
 		    row[INTACT_AT], column(row, NOTICED_AT), row[EVIDENCE]);
 	else
-		(void) snprintf(l->text, sizeof(l->text),
+		(void) relmq__fit_text(l->text, sizeof(l->text),
 		    "%s message(s) waited at the last count, %s UTC, and more may have come until %s (%s)",
 		    row[MESSAGES], row[INTACT_AT], column(row, NOTICED_AT), row[EVIDENCE]);
 }

@@ -11,8 +11,8 @@
 
 static relmq_code refuse(const char *queue, const char *risk, const char *remedy, relmq_error *err)
 {
-	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "queue %.60s: under a new \"name\", %s: keep the old one%s", queue, risk, remedy);
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "queue %s: under a new \"name\", %s: keep the old one%s",
+	    queue, risk, remedy);
 }
 
 /* A consumer needs no right to the tables of sagas, of parked messages and of the outbox. */
@@ -109,8 +109,7 @@ static relmq_code count_in_broker(relmq__db *db, const relmq__settings *s, const
 	if (code == RELMQ_OK)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_EINVAL, RELMQ_F_FATAL,
-	    "queue %.40s keeps its old \"name\", because relmq cannot tell whether messages wait: %.100s", queue,
-	    cause.text);
+	    "queue %s keeps its old \"name\", because relmq cannot tell whether messages wait: %s", queue, cause.text);
 }
 
 /* The broker does not show ids. So any message in it may be the copy of one that is done, or be meant for a step of

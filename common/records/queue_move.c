@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "mq/topology.h"
 #include "records/loss.h"
 #include "records/queue_write.h"
@@ -92,8 +93,8 @@ static relmq_code write_move(
 		return code;
 
 	relmq__report_copy_text(old, sizeof(old), row->vhost);
-	(void) snprintf(evidence, sizeof(evidence), RELMQ__QUEUE_HAS_MOVED ", and they %s left in the virtual host %s",
-	    q->is_counted ? "were" : "may be", old);
+	(void) relmq__fit_text(evidence, sizeof(evidence),
+	    RELMQ__QUEUE_HAS_MOVED ", and they %s left in the virtual host %s", q->is_counted ? "were" : "may be", old);
 
 	if (!q->is_counted && last_count > 0)
 		code = relmq__loss_of_count(db, row->queue, true, -1, evidence, err);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/fit.h"
 #include "base/log_json.h"
 
 enum { CODE_DIGITS = 4 };
@@ -64,6 +65,6 @@ const char *relmq__reason_logged(const char *reason)
 
 	for (size_t i = 0; len == 0 && i < sizeof(kinds) / sizeof(kinds[0]); i++)
 		len = fitting(reason, kinds[i]);
-	(void) snprintf(logged, sizeof(logged), "%.*s%ssee relmq trace", (int) len, reason, len > 0 ? "; " : "");
+	(void) relmq__fit_text(logged, sizeof(logged), "%.*s%ssee relmq trace", (int) len, reason, len > 0 ? "; " : "");
 	return logged;
 }

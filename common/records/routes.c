@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/fit.h"
 #include "mq/connection.h"
 #include "mq/fields.h"
 #include "records/bindings.h"
@@ -202,7 +203,7 @@ size_t relmq__routes_choose(relmq__routes *r, const relmq__msg *msg)
 
 void relmq__routes_explain(const relmq__routes *r, const relmq__msg *msg, char *why, size_t size)
 {
-	char exchange[64], key[64];
+	char exchange[256], key[256];
 	bool known = false;
 	for (size_t i = 0; i < r->binding_count; i++)
 		known = known || relmq__bytes_equal(r->bindings[i].exchange, msg->exchange);
@@ -211,11 +212,12 @@ void relmq__routes_explain(const relmq__routes *r, const relmq__msg *msg, char *
 	(void) relmq__bytes_text(msg->routing_key, key, sizeof(key));
 
 	if (msg->exchange.len == 0)
-		(void) snprintf(why, size, "312 NO_ROUTE: there is no queue \"%s\" in consumer.queues", key);
+		(void) relmq__fit_text(why, size, "312 NO_ROUTE: there is no queue \"%s\" in consumer.queues", key);
 	else if (known)
-		(void) snprintf(why, size, "312 NO_ROUTE: no binding to exchange \"%s\" matches \"%s\"", exchange, key);
+		(void) relmq__fit_text(
+		    why, size, "312 NO_ROUTE: no binding to exchange \"%s\" matches \"%s\"", exchange, key);
 	else
-		(void) snprintf(why, size, "312 NO_ROUTE: no queue has a binding to exchange \"%s\"", exchange);
+		(void) relmq__fit_text(why, size, "312 NO_ROUTE: no queue has a binding to exchange \"%s\"", exchange);
 }
 
 /* A binding that is only postponed gives its queue no event, and may stay so after a rollback. An empty routing key

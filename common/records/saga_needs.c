@@ -159,7 +159,7 @@ static relmq_code judge(
 		for (const need *other = NULL; (other = next_need(all, other)) != NULL;)
 			*certain = *certain && !(same(other->queue, n->queue) && same(other->undoes, undoes));
 		return relmq__fail(why, RELMQ_ECONFIG, RELMQ_F_FATAL,
-		    "open sagas such as %s %.36s need %.40s to undo %.40s: keep both until they have ended, and give a"
+		    "open sagas such as %s %s need %s to undo %s: keep both until they have ended, and give a"
 		    " renamed step a new undo queue",
 		    n->kind, n->example, n->queue, n->undoes);
 	}
@@ -171,7 +171,7 @@ static relmq_code judge(
 	if (is_deserted(db, n, certain, why) != RELMQ_OK)
 		return why->code;
 	return relmq__fail(why, RELMQ_EINVAL, RELMQ_F_FATAL,
-	    "open sagas such as %s %.36s still need queue %.60s: keep it in consumer.queues, or its own consumer running,"
+	    "open sagas such as %s %s still need queue %s: keep it in consumer.queues, or its own consumer running,"
 	    " until they have ended",
 	    n->kind, n->example, n->queue);
 }

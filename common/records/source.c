@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/uuid.h"
 #include "mq/encoding.h"
 #include "mq/fields.h"
@@ -60,7 +61,7 @@ relmq_code relmq__source_parse_key(relmq__source *key, const char *from, relmq_e
 	else
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "key_from must be header.NAME, payload.path.to[0].field, correlation_id, routing_key or queue, is "
-		    "\"%.100s\"",
+		    "\"%s\"",
 		    from);
 	return RELMQ_OK;
 }
@@ -172,7 +173,8 @@ amqp_bytes_t relmq__source_read(const relmq__source *id, relmq__msg *m, char why
 			wrong = "does not fit into memory";
 	}
 	if (wrong != NULL)
-		(void) snprintf(why, RELMQ__SOURCE_WHY_SIZE, "%s%s", wrong, compressed != NULL ? compressed : syntax);
+		(void) relmq__fit_text(
+		    why, RELMQ__SOURCE_WHY_SIZE, "%s%s", wrong, compressed != NULL ? compressed : syntax);
 
 	relmq__buf_free(&decompressed);
 	relmq__buf_free(&found);

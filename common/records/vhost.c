@@ -359,7 +359,7 @@ relmq_code relmq__vhost_check_relay(const relmq__vhost *v, const relmq__settings
 	    (v->is_presumed && (v->fit == RELMQ__VHOST_EDITED || s->consumer.queue_count == 0)))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "the outbox sends to another virtual host, %.32s: run only relmq-consumer, " RELMQ__VHOST_REMEDY, v->name);
+	    "the outbox sends to another virtual host, %s: run only relmq-consumer, " RELMQ__VHOST_REMEDY, v->name);
 }
 
 /* A file of another virtual host is either a further consumer's, or a move that lacks --move-outbox. It is taken for
@@ -378,7 +378,7 @@ relmq_code relmq__vhost_check_sending(
 		return code;
 
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "nothing could be sent: the outbox has the virtual host %.32s, where no relay runs; to move it, add"
+	    "nothing could be sent: the outbox has the virtual host %s, where no relay runs; to move it, add"
 	    " --move-outbox; if this file only consumes, start that relay first",
 	    v->name);
 }
@@ -422,7 +422,7 @@ relmq_code relmq__vhost_check_answers(
 		    strcmp(v->record.former, s->rabbitmq.vhost) == 0 && relmq__queue_rows_find(rows, q->queue) != NULL;
 		if (answers(s, q) && !empties && !(v->is_presumed && is_in(rows, q->queue, v->name)))
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-			    "queue %.30s must answer, but the outbox has the virtual host %.30s: " RELMQ__VHOST_REMEDY,
+			    "queue %s must answer, but the outbox has the virtual host %s: " RELMQ__VHOST_REMEDY,
 			    q->queue, v->name);
 	}
 	return RELMQ_OK;

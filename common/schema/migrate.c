@@ -28,7 +28,7 @@ static relmq_code fail_too_old(relmq__db *db, relmq_error *err)
 
 	MYSQL_ROW row = mysql_fetch_row(res);
 	(void) relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
-	    "database server %.80s is too old (%.60s): relmq needs MySQL 8.0.16 or MariaDB 10.6, or "
+	    "database server %s is too old (%s): relmq needs MySQL 8.0.16 or MariaDB 10.6, or "
 	    "later",
 	    db->hosts.text, row != NULL && row[0] != NULL ? row[0] : "no version");
 	mysql_free_result(res);
@@ -58,7 +58,7 @@ relmq_code relmq__server_verify(relmq__db *db, relmq_error *err)
 		return code;
 
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
-	    "database server %.80s has binlog_format = STATEMENT, which refuses relmq's transactions: set "
+	    "database server %s has binlog_format = STATEMENT, which refuses relmq's transactions: set "
 	    "it to ROW or MIXED",
 	    db->hosts.text);
 }

@@ -2,6 +2,7 @@
 #include "schema/statement.h"
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/shipped.h"
 #include "db/table_lock.h"
 
@@ -93,7 +94,7 @@ static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, 
 			return RELMQ_OK;
 		if (!needs_copy(err))
 			return code;
-		(void) snprintf(kept, sizeof(kept),
+		(void) relmq__fit_text(kept, sizeof(kept),
 		    "message_outbox.msg_id keeps the default UUID(), because this server would copy the large table:"
 		    " see %s for ids that rise with time",
 		    relmq__shipped("common/schema/README.md").path);
@@ -135,8 +136,9 @@ static relmq_code note_no_threshold(
 		return code;
 
 	char line[600];
-	(void) snprintf(line, sizeof(line), "%.*s gets no MERGE_THRESHOLD, because %s: see %s for cheaper deletes",
-	    TEXT(table), why, relmq__shipped("common/schema/README.md").path);
+	(void) relmq__fit_text(line, sizeof(line),
+	    "%.*s gets no MERGE_THRESHOLD, because %s: see %s for cheaper deletes", TEXT(table), why,
+	    relmq__shipped("common/schema/README.md").path);
 	note(true, line);
 	return RELMQ_OK;
 }

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/utf8.h"
 #include "settings/config_inside.h"
 #include "json/text.h"
@@ -256,7 +257,7 @@ static relmq_code remark_reference(reader *r, const relmq__config_key *k, json_t
 		return RELMQ_OK;
 
 	bool has_variable = r->len > 0 && relmq__config_variable(r->path, name);
-	(void) snprintf(line, sizeof(line), "%s: relmq does not replace %s; %s%s", r->path, form,
+	(void) relmq__fit_text(line, sizeof(line), "%s: relmq does not replace %s; %s%s", r->path, form,
 	    has_variable ? "remove the key, and set the variable " : "write the value itself",
 	    has_variable ? name : "");
 

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/nearest.h"
 #include "base/utf8.h"
 #include "settings/config.h"
@@ -13,8 +14,6 @@
 #include "json/text.h"
 
 enum {
-	TEXT_SIZE = sizeof(((relmq_error *) 0)->text),
-	FILE_SHOWN = 70, /* bytes of a file's name that a message has room for */
 	VALUE_SHOWN = 40 /* bytes shown of a value or an unknown key */
 };
 
@@ -175,10 +174,10 @@ void relmq__config_unknown(const relmq__config_key *table, const char *key, relm
 
 void relmq__config_remark(relmq__config_notes *notes, relmq_log_level level, const char *fmt, ...)
 {
-	char text[TEXT_SIZE * 4];
+	char text[RELMQ__FIT_WHOLE_SIZE];
 	va_list args;
 	va_start(args, fmt);
-	(void) vsnprintf(text, sizeof(text), fmt, args);
+	(void) relmq__fit_vtext(text, sizeof(text), fmt, args);
 	va_end(args);
 	relmq__buf_addf(&notes->remarks, "%c%s%c", (int) level, text, '\0');
 }
@@ -229,25 +228,15 @@ static void make_line(char *text)
 
 relmq_code relmq__config_refuse(relmq_error *err, const char *file, const char *fmt, ...)
 {
-	char text[TEXT_SIZE * 4];
-	size_t len = strlen(file);
-	size_t skip = len > FILE_SHOWN ? len - FILE_SHOWN : 0;
-	while (skip > 0 && ((unsigned char) file[skip] & 0xc0) == 0x80)
-		skip++;
-
-	int lead = snprintf(text, TEXT_SIZE, "%s%s: ", skip > 0 ? "..." : "", file + skip);
+	char text[RELMQ__FIT_WHOLE_SIZE];
 	va_list args;
 	va_start(args, fmt);
-	(void) vsnprintf(text + lead, sizeof(text) - (size_t) lead, fmt, args);
+	(void) relmq__fit_vtext(text, sizeof(text), fmt, args);
 	va_end(args);
 
+	(void) relmq__fit_text(text, sizeof(text), "%s: %s", file, text);
 	make_line(text);
-	len = strlen(text);
-	if (len < TEXT_SIZE)
-		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s", text);
-
-	int cut = (int) relmq__utf8_cut(text, len, TEXT_SIZE - 4);
-	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%.*s...", cut, text);
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s", text);
 }
 
 bool relmq__config_trim(char *text)

@@ -113,7 +113,7 @@ relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file
 		const relmq__dlx_queue *d = &s->dlx.queues[i];
 		if (relmq__settings_dlx(s, d->queue) != d)
 			return relmq__config_refuse(
-			    err, file, "dlx.queues[%zu].queue: \"%.100s\" is there twice", i, d->queue);
+			    err, file, "dlx.queues[%zu].queue: \"%s\" is there twice", i, d->queue);
 		rc = check_ladder(s, d, "dlx", i, file, err);
 	}
 
@@ -152,7 +152,7 @@ relmq_code relmq__settings_check_retention(const relmq__settings *s, const char 
 		relmq__duration_text(retries_ms, retries);
 		relmq__duration_text(c->parking_age_ms, parking);
 		return relmq__config_refuse(err, file,
-		    "consumer.inbox_retention: %s is too short: a copy of a message of \"%.100s\" "
+		    "consumer.inbox_retention: %s is too short: a copy of a message of \"%s\" "
 		    "can live for %s of retries and %s of consumer.parking_age",
 		    kept, q->queue, retries, parking);
 	}

@@ -9,6 +9,7 @@
 
 #include "base/base64.h"
 #include "base/fallback.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/redact.h"
 #include "settings/config.h"
@@ -17,12 +18,12 @@
 
 enum { PATH_SHOWN = 60 }; /* an error shows only this many last bytes of a path */
 
-#define FORMER_PASSWORD                                                                                         \
-	"%s: the server refuses the new password of %.80s, so the former one stays in use; correct the file or" \
+#define FORMER_PASSWORD                                                                                      \
+	"%s: the server refuses the new password of %s, so the former one stays in use; correct the file or" \
 	" the account before the next start"
 
-#define NO_PASSWORD                                                                                             \
-	"%s: the server refuses both the new and the former password of %.80s, so only the open sessions work;" \
+#define NO_PASSWORD                                                                                          \
+	"%s: the server refuses both the new and the former password of %s, so only the open sessions work;" \
 	" correct the file, or correct the account and restart"
 
 void relmq__login_end(relmq__login *l)
@@ -91,10 +92,10 @@ static void begin(relmq__login *l, const char *loaded, const char *file, const c
 
 	relmq__validity token = relmq__token_validity(l->password);
 	if (relmq__is_invalid(token, 0))
-		(void) snprintf(
+		(void) relmq__fit_text(
 		    l->remark, sizeof(l->remark), " with a token that %s", relmq__validity_text(token, when));
 	else
-		(void) snprintf(l->remark, sizeof(l->remark), "%s", oddity(l->password));
+		(void) relmq__fit_text(l->remark, sizeof(l->remark), "%s", oddity(l->password));
 
 	if (l->password[0] != '\0')
 		return;
@@ -103,10 +104,10 @@ static void begin(relmq__login *l, const char *loaded, const char *file, const c
 	if (!relmq__file_is_regular(path))
 		(void) snprintf(l->remark, sizeof(l->remark), " without a password");
 	else if (path == joined)
-		(void) snprintf(
+		(void) relmq__fit_text(
 		    l->remark, sizeof(l->remark), " without a password (credential %s is empty)", credential);
 	else
-		(void) snprintf(l->remark, sizeof(l->remark), " without a password (%s%.*s is empty)",
+		(void) relmq__fit_text(l->remark, sizeof(l->remark), " without a password (%s%.*s is empty)",
 		    cut > 0 ? "..." : "", PATH_SHOWN, path + cut);
 }
 
@@ -231,7 +232,7 @@ void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *se
 		relmq__buf_addf(
 		    &text, "%s.tls.cert_file %s: renew it; %s", section, relmq__validity_text(v, when), err->text);
 	if (text.len > 0)
-		(void) snprintf(err->text, sizeof(err->text), "%s", text.data);
+		(void) relmq__fit_text(err->text, sizeof(err->text), "%s", text.data);
 
 	relmq__buf_free(&text);
 	relmq__buf_free(&chain);

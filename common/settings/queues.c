@@ -118,10 +118,10 @@ relmq_code relmq__settings_complete_queues(relmq__consumer_settings *c, const ch
 		for (size_t j = 0; rc == RELMQ_OK && j < i; j++) {
 			if (strcmp(c->queues[i].queue, c->queues[j].queue) == 0)
 				rc = relmq__config_refuse(err, file,
-				    "consumer.queues[%zu].queue: \"%.100s\" is there twice", i, c->queues[i].queue);
+				    "consumer.queues[%zu].queue: \"%s\" is there twice", i, c->queues[i].queue);
 			else if (strcmp(c->queues[i].name, c->queues[j].name) == 0)
 				rc = relmq__config_refuse(err, file,
-				    "consumer.queues[%zu].name: \"%.100s\" is also the name of "
+				    "consumer.queues[%zu].name: \"%s\" is also the name of "
 				    "consumer.queues[%zu]",
 				    i, c->queues[i].name, j);
 		}

@@ -66,7 +66,7 @@ bool relmq__file_changed(relmq__file_version *v, const char *path)
 	return v->content != before;
 }
 
-#define UNUSABLE "%.200s is missing, empty or wrong, so the process has only its former content; correct the file"
+#define UNUSABLE "%s is missing, empty or wrong, so the process has only its former content; correct the file"
 
 void relmq__file_note_use(const char *path, bool is_unusable)
 {

@@ -122,13 +122,13 @@ static relmq_code check_saga(const relmq__settings *s, size_t i, const char *fil
 	const relmq__saga_settings *saga = &s->sagas[i];
 	fault f = saga_fault(s, saga);
 	if (f.key != NULL)
-		return relmq__config_refuse(err, file, "sagas[%zu].%s: \"%.80s\" %s", i, f.key, f.value, f.why);
+		return relmq__config_refuse(err, file, "sagas[%zu].%s: \"%s\" %s", i, f.key, f.value, f.why);
 
 	for (size_t j = 0; j < saga->step_count; j++) {
 		f = step_fault(s, saga, &saga->steps[j]);
 		if (f.key != NULL)
 			return relmq__config_refuse(
-			    err, file, "sagas[%zu].steps[%zu].%s: \"%.80s\" %s", i, j, f.key, f.value, f.why);
+			    err, file, "sagas[%zu].steps[%zu].%s: \"%s\" %s", i, j, f.key, f.value, f.why);
 	}
 	return RELMQ_OK;
 }
@@ -161,7 +161,7 @@ relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, 
 		fault f = queue_fault(s, &s->consumer.queues[i]);
 		if (f.key != NULL)
 			return relmq__config_refuse(
-			    err, file, "consumer.queues[%zu].%s: \"%.80s\" %s", i, f.key, f.value, f.why);
+			    err, file, "consumer.queues[%zu].%s: \"%s\" %s", i, f.key, f.value, f.why);
 	}
 
 	for (size_t i = 0; rc == RELMQ_OK && i < s->saga_count; i++) {

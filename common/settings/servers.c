@@ -20,7 +20,7 @@ static relmq_code check_hosts(char *const *hosts, size_t count, const char *sect
 		const char *wrong = relmq__host_parse(hosts[i], name, &port);
 		if (wrong != NULL)
 			return relmq__config_refuse(
-			    err, file, "%s.hosts[%zu]: \"%.60s\" %s", section, i, shown(hosts[i]), wrong);
+			    err, file, "%s.hosts[%zu]: \"%s\" %s", section, i, shown(hosts[i]), wrong);
 	}
 	return RELMQ_OK;
 }
@@ -31,7 +31,7 @@ relmq_code relmq__settings_check_host(
 	const char *wrong = relmq__host_alone(host, port);
 	if (wrong == NULL)
 		return RELMQ_OK;
-	return relmq__config_refuse(err, file, "%s.host: \"%.60s\" %s", section, shown(host), wrong);
+	return relmq__config_refuse(err, file, "%s.host: \"%s\" %s", section, shown(host), wrong);
 }
 
 static relmq_code check_tls(const relmq__tls_settings *t, const char *section, const char *file, relmq_error *err)

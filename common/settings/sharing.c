@@ -80,7 +80,7 @@ relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq_err
 		for (relmq__dlx_queue *d = s->dlx.queues; d < s->dlx.queues + s->dlx.queue_count; d++) {
 			if (q->partitions > 1 && relmq__partition_number(d->queue, q->queue) >= 0)
 				return relmq__config_refuse(err, file,
-				    "consumer.queues[%zu].partitions: the work queue \"%.60s\" is named like one of "
+				    "consumer.queues[%zu].partitions: the work queue \"%s\" is named like one of "
 				    "them: rename a queue",
 				    i, d->queue);
 

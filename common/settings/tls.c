@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/fit.h"
 #include "settings/config.h"
 
 enum { PEM_MAX = 1 << 20 };
@@ -20,7 +21,7 @@ static bool readable(const char *key, const char *path, relmq__buf *text, char *
 	if (relmq__config_file_text(path, PEM_MAX, text, &err) == RELMQ_OK)
 		return true;
 
-	(void) snprintf(why, RELMQ__TLS_TEXT_SIZE, "%s: %s", key, err.text);
+	(void) relmq__fit_text(why, RELMQ__TLS_TEXT_SIZE, "%s: %s", key, err.text);
 	return false;
 }
 
@@ -45,8 +46,8 @@ static bool check_files(const relmq__tls_settings *t, relmq__buf *key, char *why
 	relmq__buf_free(&other);
 
 	if (ok && encrypted(key)) {
-		(void) snprintf(why, RELMQ__TLS_TEXT_SIZE,
-		    "key_file: %.200s: is encrypted, which is not supported; give a key without "
+		(void) relmq__fit_text(why, RELMQ__TLS_TEXT_SIZE,
+		    "key_file: %s: is encrypted, which is not supported; give a key without "
 		    "passphrase and mode 0600",
 		    t->key_file);
 		ok = false;
@@ -66,7 +67,7 @@ bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZ
 		return false;
 	}
 	if ((t->cert_file[0] != '\0') != (t->key_file[0] != '\0')) {
-		(void) snprintf(why, RELMQ__TLS_TEXT_SIZE,
+		(void) relmq__fit_text(why, RELMQ__TLS_TEXT_SIZE,
 		    "%s: is missing; cert_file and key_file "
 		    "belong together",
 		    t->key_file[0] == '\0' ? "key_file" : "cert_file");

@@ -140,7 +140,7 @@ static bool is_turned_on(void)
 
 	if (exporters[0] == '\0' || strcasestr(exporters, "otlp") != NULL)
 		return true;
-	LOG_WARN("spans", "OTEL_TRACES_EXPORTER is \"%.40s\", and relmq has only otlp: no spans are sent", exporters);
+	LOG_WARN("spans", "OTEL_TRACES_EXPORTER is \"%s\", and relmq has only otlp: no spans are sent", exporters);
 	return false;
 }
 
@@ -151,7 +151,7 @@ static bool is_protocol_usable(void)
 	if (protocol[0] == '\0' || strcasecmp(protocol, "http/protobuf") == 0)
 		return true;
 	bool is_json = strcasecmp(protocol, "http/json") == 0;
-	LOG_WARN("spans", "%s is \"%.40s\", and relmq speaks only http/protobuf: %s", variable, protocol,
+	LOG_WARN("spans", "%s is \"%s\", and relmq speaks only http/protobuf: %s", variable, protocol,
 	    is_json ? "sending that instead" : "no spans are sent; set that, with the collector's HTTP port (4318)");
 	return is_json;
 }

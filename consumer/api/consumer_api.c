@@ -237,7 +237,7 @@ static relmq_code add_queue(relmq_consumer *c, const char *queue, relmq_error *e
 	relmq_code code = find_queue(c, queue, &entry, err);
 	if (code == RELMQ_OK && has_handler(c, entry))
 		return relmq__fail(
-		    err, RELMQ_EINVAL, 0, "queue %.100s has a handler already, or another one has its name", queue);
+		    err, RELMQ_EINVAL, 0, "queue %s has a handler already, or another one has its name", queue);
 	if (code != RELMQ_OK)
 		return code;
 

@@ -26,7 +26,7 @@ relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_erro
 	else
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "id_from must be header.NAME, payload.path.to[0].field, correlation_id, cloudevent or random, is "
-		    "\"%.100s\"",
+		    "\"%s\"",
 		    from);
 	return RELMQ_OK;
 }
@@ -36,7 +36,7 @@ relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, rel
 	if (relmq__source_parse(type, from))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "type_from must be header.NAME or payload.path.to[0].field, is \"%.100s\"", from);
+	    "type_from must be header.NAME or payload.path.to[0].field, is \"%s\"", from);
 }
 
 relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq_error *err)
@@ -53,7 +53,7 @@ relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from,
 
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "once_per must be business_key, header.NAME, payload.path.to[0].field, correlation_id or routing_key, is "
-	    "\"%.100s\"",
+	    "\"%s\"",
 	    from);
 }
 

@@ -48,7 +48,7 @@ static bool readdress(relmq_delivery *d, const relmq__dlx_queue *ladder, const r
  * so. */
 static bool shrink_headers(relmq_delivery *d, size_t excess)
 {
-	char was[REASON_LEAST + 1], name[80];
+	char was[REASON_LEAST + 1], name[256];
 	size_t len = strlen(d->reason);
 
 	if (len >= excess + REASON_LEAST) {

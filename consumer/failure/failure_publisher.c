@@ -177,7 +177,7 @@ static void note_refusal(destination *to, const relmq_delivery *d)
 	const relmq__item *item = &d->item;
 	relmq_error err;
 	(void) relmq__fail_from(&err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, item->code,
-	    "%.*s refused message %.64s: %.80s", (int) item->routing_key.len, (const char *) item->routing_key.bytes,
+	    "%.*s refused message %s: %s", (int) item->routing_key.len, (const char *) item->routing_key.bytes,
 	    relmq_delivery_id(d), item->reason);
 	if (relmq__window_refused(&to->window, &pause_rules, relmq__window_wait_ms(&to->window) == 0))
 		relmq__outage_failed(&to->outage, &err);
@@ -197,7 +197,7 @@ static void note_silence(failure_publisher *p, destination *to, const relmq_deli
 		all_ms += p->destinations[i].timeout_ms;
 
 	(void) relmq__fail_from(&err, RELMQ_ETIMEDOUT, RELMQ_F_RETRY, RELMQ_FROM_AMQP, RELMQ_ETIMEDOUT,
-	    "%.*s gives no answer, message %.64s waits: has it a leader?", (int) item->routing_key.len,
+	    "%.*s gives no answer, message %s waits: has it a leader?", (int) item->routing_key.len,
 	    (const char *) item->routing_key.bytes, relmq_delivery_id(d));
 	relmq__outage_failed(&to->outage, &err);
 

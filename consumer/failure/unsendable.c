@@ -47,7 +47,7 @@ static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 	if (relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_PARKING))
 		LOG_ABOUT(d->msg, d->queue,
 		    LOG_WARN("failure publisher",
-		        "queue %s: message %s waits: neither the broker (%.120s) nor the table message_parked"
+		        "queue %s: message %s waits: neither the broker (%s) nor the table message_parked"
 		        " (%s) takes it; both are tried again",
 		        d->queue, relmq_delivery_id(d), d->item.reason, err.text));
 	return false;
@@ -71,7 +71,7 @@ bool relmq__unsendable_park(relmq__unsendable *u, const relmq__work_queue *q, re
 	}
 
 	LOG_ABOUT(d->msg, d->queue,
-	    LOG_WARN("failure publisher", "queue %s: message %s cannot be sent any more (%.120s): %s: %s", d->queue,
+	    LOG_WARN("failure publisher", "queue %s: message %s cannot be sent any more (%s): %s: %s", d->queue,
 	        relmq_delivery_id(d), d->item.reason,
 	        by_queue ? "its queue parks it, without the reason" : "it is parked in the table message_parked",
 	        relmq__reason_logged(d->reason)));

@@ -53,7 +53,7 @@ static void note_refusal(relmq__queue_router *r, const relmq_delivery *d)
 	if (!relmq__window_refused(w, &pause_rules, relmq__window_wait_ms(w) == 0))
 		return;
 
-	(void) relmq__fail(&r->send_error, RELMQ_EBROKER, RELMQ_F_RETRY, "partition %.200s.p%u takes no messages: %s",
+	(void) relmq__fail(&r->send_error, RELMQ_EBROKER, RELMQ_F_RETRY, "partition %s.p%u takes no messages: %s",
 	    r->name, d->route.partition,
 	    full ? "it is full or has no leader; see whether its consumer keeps up" : d->item.reason);
 	relmq__repeats_log(&r->log, "%s; they wait in the work queue", r->send_error.text);

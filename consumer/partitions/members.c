@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "consumer/partitions/route.h"
@@ -127,12 +128,12 @@ static void agree(relmq__queue_router *r, const members *m)
 		r->agreed = m->other == 0 ? 1 : 0;
 
 	if (m->other == 0 && (own > 1 || r->layout.count > 1))
-		(void) snprintf(line, sizeof(line),
+		(void) relmq__fit_text(line, sizeof(line),
 		    "queue %s works without partitions while process %s runs: upgrade that process, or let it read "
 		    "relmq_layout",
 		    r->name, m->wanted_by);
 	else if (m->other > 0)
-		(void) snprintf(line, sizeof(line),
+		(void) relmq__fit_text(line, sizeof(line),
 		    "queue %s keeps its layout until all its processes have the same \"partitions\": this one has %lld, "
 		    "process %s has %lld",
 		    r->name, (long long) own, m->wanted_by, (long long) m->other);

@@ -98,7 +98,7 @@ static void replace_missing(relmq__queue_router *r)
 	r->missing = false;
 	r->lost_ms = relmq__now_ms();
 	(void) relmq__fail(&r->loss, RELMQ_EBROKER, 0,
-	    "a partition of queue %.200s did not exist, and is declared again; if it held messages, they are lost: send"
+	    "a partition of queue %s did not exist, and is declared again; if it held messages, they are lost: send"
 	    " them again",
 	    r->name);
 	LOG_WARN(subject, "%s", r->loss.text);

@@ -237,7 +237,7 @@ int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d)
 relmq_code relmq__work_queue_error(const relmq__work_queue *q, const relmq_error *why, relmq_error *err)
 {
 	return relmq__fail_from(
-	    err, why->code, why->flags, why->origin, why->native, "queue %.80s: %s", q->settings->queue, why->text);
+	    err, why->code, why->flags, why->origin, why->native, "queue %s: %s", q->settings->queue, why->text);
 }
 
 relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq_error *err)

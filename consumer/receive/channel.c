@@ -52,7 +52,7 @@ void relmq__channel_break(relmq__channel *c, int code, const char *what, const c
 		return;
 	c->is_broken = true;
 	(void) relmq__fail_from(&c->broken, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, code,
-	    "rabbitmq %.80s %s: %d %s", c->conn.hosts.text, what, code, text);
+	    "rabbitmq %s %s: %d %s", c->conn.hosts.text, what, code, text);
 }
 
 static void name_partition(const relmq__channel *c, char name[RELMQ__QUEUE_NAME_SIZE])

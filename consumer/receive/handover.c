@@ -17,7 +17,7 @@ enum {
 
 static void on_channel_closed(void *arg, int code, amqp_bytes_t text)
 {
-	char reason[128];
+	char reason[256];
 	relmq__channel *c = arg;
 	if (code == AMQP_ACCESS_REFUSED && c->node.probed_ms != 0) /* the account has lost the right to probe */
 		c->receiver->majority.probe = RELMQ__PROBE_UNTRIED;
@@ -26,7 +26,7 @@ static void on_channel_closed(void *arg, int code, amqp_bytes_t text)
 
 static void on_cancelled(void *arg, amqp_bytes_t consumer_tag)
 {
-	char tag[128];
+	char tag[256];
 	relmq__channel_break(arg, AMQP_NOT_FOUND,
 	    "cancelled the consumer (queue deleted or moved, or consumer_timeout ran out)",
 	    relmq__bytes_text(consumer_tag, tag, sizeof(tag)));
@@ -56,7 +56,7 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 		return;
 
 	(void) relmq__fail(&err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "queue %.100s gives back at once what is to wait: retry \"native\" needs "
+	    "queue %s gives back at once what is to wait: retry \"native\" needs "
 	    "delayed-retry-type \"returned\" there, by `relmq-dlx declare` or by a policy",
 	    d->queue);
 	relmq__control_fail(r->env->control, &err);

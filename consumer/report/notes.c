@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/fit.h"
+#include "base/utf8.h"
 #include "consumer/report/reporter.h"
 #include "consumer/report/state.h"
 
@@ -9,6 +11,13 @@ static void report_now(relmq__reporter *r)
 {
 	atomic_store(&r->has_news, true);
 	relmq__queue_wake(r->wake);
+}
+
+/* A report has more room than an error's record, and must be UTF-8. */
+static void copy_error(char *to, size_t size, const relmq_error *err)
+{
+	size_t len = relmq__fit_text(to, size, "%s", err->text);
+	relmq__utf8_sanitize(to, len);
 }
 
 void relmq__reporter_worker_up(relmq__reporter *r, bool up)
@@ -32,7 +41,7 @@ void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err)
 	if (!relmq__conn_at_limit(err))
 		return;
 	(void) pthread_mutex_lock(&r->notes_lock);
-	relmq__report_copy_text(r->broker_limit, sizeof(r->broker_limit), err->text);
+	copy_error(r->broker_limit, sizeof(r->broker_limit), err);
 	atomic_store(&r->at_limit_ms, relmq__now_ms());
 	(void) pthread_mutex_unlock(&r->notes_lock);
 }
@@ -43,7 +52,7 @@ void relmq__reporter_sender_failed(relmq__reporter *r, const relmq_error *err)
 	if (err->origin != RELMQ_FROM_AMQP || err->native != AMQP_ACCESS_REFUSED)
 		return;
 	(void) pthread_mutex_lock(&r->notes_lock);
-	relmq__report_copy_text(r->broker_denial, sizeof(r->broker_denial), err->text);
+	copy_error(r->broker_denial, sizeof(r->broker_denial), err);
 	r->denied_ms = relmq__now_ms();
 	(void) pthread_mutex_unlock(&r->notes_lock);
 }
@@ -58,7 +67,7 @@ void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err)
 	if (!relmq__db_too_many_sessions(err))
 		return;
 	(void) pthread_mutex_lock(&r->notes_lock);
-	relmq__report_copy_text(r->refusal, sizeof(r->refusal), err->text);
+	copy_error(r->refusal, sizeof(r->refusal), err);
 	(void) pthread_mutex_unlock(&r->notes_lock);
 }
 

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/transaction/handler_session.h"
@@ -54,10 +55,10 @@ static relmq_code check(const step *s, relmq_error *err)
 
 	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
 		if (parts[i].len == 0 || parts[i].len > PART_MAX)
-			return relmq__fail(err, RELMQ_EINVAL, 0, "step %.60s: %s must have 1 to %d bytes, not %zu",
+			return relmq__fail(err, RELMQ_EINVAL, 0, "step %s: %s must have 1 to %d bytes, not %zu",
 			    s->name != NULL ? s->name : "", parts[i].what, PART_MAX, parts[i].len);
 	if (s->fn == NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "step %.60s: it has no function", s->name);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "step %s: it has no function", s->name);
 
 	return RELMQ_OK;
 }
@@ -110,7 +111,7 @@ static relmq_code insert_row(relmq__db *db, relmq__buf *sql, const step *s, bool
 
 	code = is_marked(db, sql, s, &there, err);
 	if (code == RELMQ_OK && !there)
-		return relmq__fail(err, RELMQ_EINTERNAL, 0, "step %.60s: message_step refused it", s->name);
+		return relmq__fail(err, RELMQ_EINTERNAL, 0, "step %s: message_step refused it", s->name);
 	return code;
 }
 
@@ -152,7 +153,7 @@ static relmq_code give_up(relmq__db *db, relmq_code code)
 
 static const char *title(const step *s, char *out, size_t size)
 {
-	(void) snprintf(out, size, "step %.60s", s->name);
+	(void) relmq__fit_text(out, size, "step %s", s->name);
 	return out;
 }
 
@@ -165,9 +166,9 @@ static bool was_lost(relmq__db *db, const step *s, relmq_error *err)
 		return relmq__db_lost_auto_increment(db, err);
 
 	(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);
-	size_t len = strlen(err->text);
 	if (err->native == ER_LOCK_WAIT_TIMEOUT)
-		(void) snprintf(err->text + len, sizeof(err->text) - len, " (does its own caller hold the row?)");
+		(void) relmq__fit_text(
+		    err->text, sizeof(err->text), "%s (does its own caller hold the row?)", err->text);
 	return true;
 }
 
@@ -189,8 +190,7 @@ static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, re
 	if (has_sql_error)
 		(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);
 	else
-		(void) relmq__fail(
-		    err, RELMQ_EREFUSED, 0, "step %.60s: %s without a reason", s->name, word_of(verdict));
+		(void) relmq__fail(err, RELMQ_EREFUSED, 0, "step %s: %s without a reason", s->name, word_of(verdict));
 
 	err->code = RELMQ_EREFUSED;
 	err->flags = verdict == RELMQ_REJECT ? 0 : RELMQ_F_RETRY;
@@ -248,7 +248,7 @@ static relmq_code mark_done(
 	if (found || was_open)
 		return found ? RELMQ_OK : insert_row(db, sql, s, ours, err);
 	return relmq__fail(
-	    err, RELMQ_EREFUSED, RELMQ_F_RETRY, "step %.60s: it ended the transaction it was given", s->name);
+	    err, RELMQ_EREFUSED, RELMQ_F_RETRY, "step %s: it ended the transaction it was given", s->name);
 }
 
 /* Inserts the step's row, and renames it to running->name. Without the right to UPDATE, the row keeps its true
@@ -403,7 +403,7 @@ static relmq_code run_in_test(relmq__steps *s, const step *what, relmq_error *er
 static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 {
 	if (s->running)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "step %.60s: it is called inside another step", what->name);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "step %s: it is called inside another step", what->name);
 
 	s->running = true;
 	relmq_code code;
@@ -429,8 +429,7 @@ static relmq_code check_beside_once_per(const step *s, const relmq_delivery *d, 
 	if (!relmq__bytes_equal(s->entity, d->once.entity) || !relmq__bytes_are(d->once.step, s->name))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_EINVAL, 0,
-	    "step %.60s: the queue's once_per has the same entity and step: rename the step, or remove once_per",
-	    s->name);
+	    "step %s: the queue's once_per has the same entity and step: rename the step, or remove once_per", s->name);
 }
 
 relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name, relmq_step_fn fn, void *arg)
@@ -493,7 +492,7 @@ static relmq_code take_on(MYSQL *mysql, const step *what, relmq_error *err)
 
 	if (in_transaction(&db)) /* START TRANSACTION would commit the caller's work */
 		return relmq__fail(err, RELMQ_EINVAL, 0,
-		    "step %.60s: a transaction is open on this connection; end it before", what->name);
+		    "step %s: a transaction is open on this connection; end it before", what->name);
 
 	code = relmq__db_begin(&db, err);
 	if (code == RELMQ_OK)

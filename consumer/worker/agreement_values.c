@@ -38,7 +38,7 @@ relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_err
 		peers_differ = has_rows(s->db, "message_inbox", s->q->consumer) == 0;
 	if (peers_differ)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-		    "queue %.60s: its running consumers have another \"name\", so a message could take effect twice: keep"
+		    "queue %s: its running consumers have another \"name\", so a message could take effect twice: keep"
 		    " the name, or let the queue run empty and stop them all first",
 		    queue);
 	if (!renamed)
@@ -46,7 +46,7 @@ relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_err
 
 	if (has_rows(s->db, "message_deferred", was) == 1)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-		    "queue %.60s: messages wait in message_deferred under the name %.60s: keep that \"name\" until they"
+		    "queue %s: messages wait in message_deferred under the name %s: keep that \"name\" until they"
 		    " are done, then stop all consumers and change it",
 		    queue, was);
 

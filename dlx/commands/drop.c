@@ -135,7 +135,7 @@ static relmq_code check_file(dropping *d, bool ok, relmq_error *err)
 	if (d->error == 0)
 		return RELMQ_OK;
 	return relmq__fail_from(
-	    err, RELMQ_EINVAL, 0, RELMQ_FROM_OS, d->error, "cannot write %.120s: %s", d->path, strerror(d->error));
+	    err, RELMQ_EINVAL, 0, RELMQ_FROM_OS, d->error, "cannot write %s: %s", d->path, strerror(d->error));
 }
 
 /* Only the owner may read the file, because messages may hold secrets. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/copies.h"
 #include "dlx/commands/input.h"
@@ -80,7 +81,7 @@ static uint64_t explain(const relmq__input *input, char why[RELMQ__SELECT_WHY_SI
 		return input->line;
 
 	if (relmq__json_explain(input->text.data, input->text.len, &e))
-		(void) snprintf(why, RELMQ__SELECT_WHY_SIZE, "%s", e.text);
+		(void) relmq__fit_text(why, RELMQ__SELECT_WHY_SIZE, "%s", e.text);
 	return input->line + (uint64_t) e.line - 1;
 }
 
@@ -133,8 +134,7 @@ static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq_err
 		if (code == RELMQ_OK && found)
 			code = read_record(in, fn, err);
 		if (in->bad > 0 && !count_bad)
-			code =
-			    relmq__fail(err, RELMQ_EINVAL, 0, "%.120s has changed during the import", in->input.name);
+			code = relmq__fail(err, RELMQ_EINVAL, 0, "%s has changed during the import", in->input.name);
 	}
 
 	if (code == RELMQ_OK && *in->stop)
@@ -165,7 +165,7 @@ static relmq_code check_input(importing *in, relmq_error *err)
 {
 	relmq_code code = read_file(in, count_line, true, err);
 	if (code == RELMQ_OK && in->bad > 0)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "%s%llu line(s) of %.100s are no good: nothing was imported",
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%s%llu line(s) of %s are no good: nothing was imported",
 		    in->bad == BAD_MAX ? "at least " : "", (unsigned long long) in->bad, in->input.name);
 
 	for (size_t i = 0; i < in->settings->dlx.queue_count && code == RELMQ_OK; i++) {
@@ -179,7 +179,7 @@ static relmq_code check_input(importing *in, relmq_error *err)
 			code = relmq__fail_nomem(err);
 		if (code == RELMQ_OK && !w.enough && (w.shared || w.seen < w.there))
 			code = relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
-			    "queue %.100s has another reader, so its messages are not known: "
+			    "queue %s has another reader, so its messages are not known: "
 			    "nothing was imported; try again",
 			    p->parked);
 	}
@@ -223,7 +223,7 @@ static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq_
 	relmq__msg_free(msg);
 
 	if (code == RELMQ_ETOOBIG && in->refusal.code == RELMQ_OK)
-		(void) relmq__fail(&in->refusal, code, 0, "line %llu is not imported: %.150s",
+		(void) relmq__fail(&in->refusal, code, 0, "line %llu is not imported: %s",
 		    (unsigned long long) in->input.line, err->text);
 	if (code != RELMQ_OK)
 		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;

@@ -25,13 +25,13 @@ enum {
 static relmq_code fail_read(const relmq__input *input, relmq_error *err)
 {
 	return relmq__fail_from(
-	    err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno, "cannot read %.120s: %s", input->name, strerror(errno));
+	    err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno, "cannot read %s: %s", input->name, strerror(errno));
 }
 
 static relmq_code fail_copy(relmq_error *err)
 {
 	return relmq__fail_from(err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno,
-	    "cannot copy the input to %.100s: %s; set TMPDIR, or name a file", relmq__temp_folder(), strerror(errno));
+	    "cannot copy the input to %s: %s; set TMPDIR, or name a file", relmq__temp_folder(), strerror(errno));
 }
 
 static void close_pipe(relmq__input *input)
@@ -143,7 +143,7 @@ relmq_code relmq__input_rewind(relmq__input *input, relmq_error *err)
 
 	const char *other = relmq__utf8_other_encoding(first, (size_t) n);
 	if (other != NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "%.120s is %s text: save it as UTF-8", input->name, other);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%s is %s text: save it as UTF-8", input->name, other);
 
 	input->offset = input->start;
 	input->at = input->part_len = 0;
@@ -352,7 +352,7 @@ relmq_code relmq__input_next(relmq__input *input, bool *found, relmq_error *err)
 		return err->code;
 	}
 	if (input->why_ended != NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "line %llu: %.100s %s: give a file that `export` has written",
+		return relmq__fail(err, RELMQ_EINVAL, 0, "line %llu: %s %s: give a file that `export` has written",
 		    (unsigned long long) input->line, input->name, input->why_ended);
 
 	*found = *found && !*input->stop;

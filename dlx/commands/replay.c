@@ -58,9 +58,9 @@ static int read_body(replay_job *c, const char *path)
 
 	int status = RELMQ__EXIT_OK;
 	if (too_large)
-		status = relmq__program_fail("%.120s is too large: a body has 512 MiB at most", path);
+		status = relmq__program_fail("%s is too large: a body has 512 MiB at most", path);
 	else if (f == NULL || ferror(f) || c->body.failed)
-		status = relmq__program_fail("cannot read %.120s: %s", path, strerror(c->body.failed ? ENOMEM : errno));
+		status = relmq__program_fail("cannot read %s: %s", path, strerror(c->body.failed ? ENOMEM : errno));
 
 	if (f != NULL)
 		(void) fclose(f);

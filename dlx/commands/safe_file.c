@@ -13,7 +13,7 @@
 static relmq_code fail(const relmq__safe_file *f, int error, relmq_error *err)
 {
 	return relmq__fail_from(
-	    err, RELMQ_EINVAL, 0, RELMQ_FROM_OS, error, "cannot write %.120s: %s", f->path, strerror(error));
+	    err, RELMQ_EINVAL, 0, RELMQ_FROM_OS, error, "cannot write %s: %s", f->path, strerror(error));
 }
 
 relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq_error *err)

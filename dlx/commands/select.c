@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/fit.h"
 #include "dlx/parking/resend.h"
 #include "program/program.h"
 #include "records/ladder_names.h"
@@ -14,7 +15,7 @@ void relmq__selector_wrong_queue(const relmq__settings *settings, const char *qu
 	const relmq__dlx_settings *d = &settings->dlx;
 	const size_t size = RELMQ__SELECT_WHY_SIZE, tail = sizeof(",  and 256 more");
 	size_t i = 0;
-	size_t n = (size_t) snprintf(why, size, "queue %.200s is not configured; known: ", queue);
+	size_t n = relmq__fit_text(why, size / 2, "queue %s is not configured; known: ", queue);
 	for (; i < d->queue_count && n + strlen(d->queues[i].queue) + tail < size; i++)
 		n += (size_t) snprintf(why + n, size - n, "%s%s", i > 0 ? ", " : "", d->queues[i].queue);
 
@@ -156,9 +157,9 @@ static relmq_code count_parked(relmq__walk *w, relmq_error *err)
 /* Returns the database's error, or RELMQ_OK if the command can go on without the database. */
 static relmq_code database_failed(relmq__selector *s, relmq_error *err)
 {
-	size_t len = strlen(err->text);
 	if (!s->rows.hurried && s->offers_from && s->taken == 0)
-		(void) snprintf(err->text + len, sizeof(err->text) - len, "; --from queue leaves out message_parked");
+		(void) relmq__fit_text(
+		    err->text, sizeof(err->text), "%s; --from queue leaves out message_parked", err->text);
 	if (!s->rows.hurried)
 		return err->code;
 

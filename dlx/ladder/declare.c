@@ -204,7 +204,7 @@ static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part 
 		return REFUSE(RELMQ_ECONFIG, RELMQ__NO_PARTITION, a->name);
 	if (a->partition && err->native == AMQP_ACCESS_REFUSED)
 		return REFUSE(err->code,
-		    "403 ACCESS_REFUSED for partition %.50s: give the account the rights configure and read, as "
+		    "403 ACCESS_REFUSED for partition %s: give the account the rights configure and read, as "
 		    "%s --config does",
 		    a->name, relmq__shipped("rabbit-policies/provision.sh").path);
 
@@ -212,7 +212,7 @@ static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part 
 		return err->code;
 	if (has_other_consumers(c, q))
 		return REFUSE(all ? RELMQ_ECONFIG : err->code,
-		    "inequivalent arg x-single-active-consumer: queue %.36s %s \"consumers\": \"all\", or replace the "
+		    "inequivalent arg x-single-active-consumer: queue %s %s \"consumers\": \"all\", or replace the "
 		    "queue with %s --consumers %s",
 		    a->name, all ? "has it; set \"partitions\" in place of" : "lacks it; set",
 		    relmq__shipped("rabbit-policies/migrate-to-quorum.sh").path, all ? "all" : "one");
@@ -268,7 +268,7 @@ static relmq_code check_retry(const relmq__conn *c, const relmq__dlx_queue *q, r
 	if (q->retry != RELMQ__RETRY_NATIVE || relmq__conn_version(c) >= RELMQ__NATIVE_SINCE)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "queue %.100s: retry \"native\" needs RabbitMQ 4.3.3 or later, which %.60s is not: use "
+	    "queue %s: retry \"native\" needs RabbitMQ 4.3.3 or later, which %s is not: use "
 	    "\"ladder\"",
 	    q->queue, c->hosts.text);
 }

@@ -18,7 +18,7 @@ enum { RELMQ__LIMITED_SINCE = 40000 };    /* from RabbitMQ 4.0.0 on, the default
 enum { RELMQ__NATIVE_SINCE = 40301 };
 
 #define RELMQ__NO_PARTITION \
-	"queue %.100s is no partition, but is named like one: rename it or the work queue, or remove \"partitions\""
+	"queue %s is no partition, but is named like one: rename it or the work queue, or remove \"partitions\""
 
 /** One queue of a ladder. Its arguments point into the struct and into the settings. */
 typedef struct relmq__ladder_part {

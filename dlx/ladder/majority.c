@@ -19,8 +19,7 @@ static const char connection_name[] = "relmq check of a node";
 relmq_code relmq__majority_fail(const relmq__conn *c, relmq_error *err)
 {
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, AMQP_STATUS_TIMEOUT,
-	    "rabbitmq %.80s seems to be cut off from its cluster: see `rabbitmqctl cluster_status` there",
-	    c->hosts.text);
+	    "rabbitmq %s seems to be cut off from its cluster: see `rabbitmqctl cluster_status` there", c->hosts.text);
 }
 
 /* Opens a connection to the host that comes `offset` places after that of `beside` in the list. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "dlx/operate/catalog.h"
 #include "dlx/operate/mover.h"
@@ -114,12 +115,12 @@ relmq_code relmq__catalog_choose(
 
 	relmq__preview *p = selection->preview;
 	if (code == RELMQ_OK && p == NULL && s.note[0] != '\0' && selection->found.count < selection->shown.count)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing was done; %.210s", s.note);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing was done; %s", s.note);
 	if (s.last_touch < selection->found.last_touch)
 		selection->found.last_touch = s.last_touch;
 
 	if (p != NULL && s.note[0] != '\0')
-		(void) snprintf(p->warning, sizeof(p->warning), "%.319s", s.note);
+		(void) relmq__fit_text(p->warning, sizeof(p->warning), "%s", s.note);
 	else if (p != NULL && c.at_risk[RELMQ__RISK_FORGOTTEN] > 0)
 		(void) snprintf(p->warning, sizeof(p->warning),
 		    "%llu message(s) are older than consumer.inbox_retention: the inbox may have forgotten that one had its"

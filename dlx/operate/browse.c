@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/utf8.h"
 #include "dlx/operate/catalog.h"
 #include "dlx/operate/edit.h"
@@ -91,7 +92,7 @@ relmq_code relmq__catalog_browse(relmq__catalog *c, relmq__db *db, relmq__browse
 		b->ungrouped -= t->groups[b->group_count].count;
 	}
 
-	(void) snprintf(b->note, sizeof(b->note), "%s", s.note);
+	(void) relmq__fit_text(b->note, sizeof(b->note), "%s", s.note);
 	if (s.note[0] == '\0' && s.age_ms >= OLD_MS)
 		(void) snprintf(b->note, sizeof(b->note),
 		    "a long parking queue is shown as it was %lld s ago, because it is slow to read",
@@ -127,7 +128,7 @@ relmq_code relmq__catalog_open(relmq__catalog *c, relmq__db *db, const char *que
 	relmq_code code = relmq__catalog_search(c, db, &s, err);
 	const char *absent = handle != 0 ? "the message is not parked any more" : "no parked message has this id";
 	if (code == RELMQ_OK && out->entry.handle == 0)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "%.230s", s.note[0] != '\0' ? s.note : absent);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", s.note[0] != '\0' ? s.note : absent);
 	bool failed = out->body.failed || out->properties.failed || out->headers.failed;
 	return failed ? relmq__fail_nomem(err) : code;
 }

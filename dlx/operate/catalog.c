@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "db/literal.h"
 #include "dlx/table/parked_table.h"
 #include "http/management.h"
@@ -83,7 +84,7 @@ static void add_note(const run *r, const char *text, const char *detail)
 {
 	relmq__search *s = r->search;
 	if (s->note[0] == '\0')
-		(void) snprintf(s->note, sizeof(s->note), "%.80s: %s%s", r->queue, text, detail);
+		(void) relmq__fit_text(s->note, sizeof(s->note), "%s: %s%s", r->queue, text, detail);
 }
 
 static bool names_handles(const relmq__search *s, bool of_rows)
@@ -336,7 +337,7 @@ relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search
 	s->text = s->text != NULL && s->text[0] != '\0' ? s->text : NULL;
 
 	if (s->queue != NULL && relmq__settings_dlx(c->settings, s->queue) == NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "queue %.100s is not configured", s->queue);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "queue %s is not configured", s->queue);
 
 	relmq_code code = names_handles(s, true) ? search_table(&r, err) : RELMQ_OK;
 	for (size_t i = 0; i < dlx->queue_count && code == RELMQ_OK && !r.no_broker && names_handles(s, false); i++) {

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/utf8.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/encoding.h"
@@ -117,7 +118,7 @@ static amqp_bytes_t body_trim(const relmq__msg *m, amqp_bytes_t file)
 
 static bool refuse(char why[RELMQ__BODY_WHY_SIZE], const char *what, const char *detail, const char *end)
 {
-	(void) snprintf(why, RELMQ__BODY_WHY_SIZE, "%s%s%s", what, detail, end);
+	(void) relmq__fit_text(why, RELMQ__BODY_WHY_SIZE, "%s%s%s", what, detail, end);
 	return false;
 }
 
@@ -190,7 +191,7 @@ relmq_code relmq__edit_check(const relmq__edit *e, relmq_error *err)
 		char name[256];
 		(void) split(e->headers[i], name);
 		if (name[0] == '\0' || relmq__ladder_rewrites(name) || strcmp(name, RELMQ__EDITED) == 0)
-			return relmq__fail(err, RELMQ_EINVAL, 0, "header \"%.100s\" is not a person's to change", name);
+			return relmq__fail(err, RELMQ_EINVAL, 0, "header \"%s\" is not a person's to change", name);
 	}
 	return RELMQ_OK;
 }
@@ -322,10 +323,10 @@ static relmq_code edit_header(relmq__msg *m, const char *header, relmq__buf *wha
 	amqp_table_entry_t entry = { .key = amqp_cstring_bytes(name) };
 
 	if (text == NULL && old == NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "it has no header \"%.100s\"", name);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "it has no header \"%s\"", name);
 	if (text != NULL && !convert(old, text, &entry.value))
 		return relmq__fail(err, RELMQ_EINVAL, 0,
-		    "header \"%.100s\" is no text, and cannot become \"%.60s\"; --no-header takes"
+		    "header \"%s\" is no text, and cannot become \"%s\"; --no-header takes"
 		    " it off",
 		    name, text);
 
@@ -379,7 +380,7 @@ relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *wh
 	if (code != RELMQ_OK)
 		return code;
 	if (what->len == before)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "%.120s is what the body is already", e->source);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%s is what the body is already", e->source);
 
 	relmq__buf_adds(what, a->why != NULL ? "why: " : "why was not said");
 	if (a->why != NULL)

@@ -34,8 +34,7 @@ static relmq_code walk(const relmq__waiting_queue *q, relmq__ladder_walk *s, con
 		return code;
 
 	return relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_AMQP, AMQP_RESOURCE_LOCKED,
-	    "another reader may hold messages of %.200s%s", tier != NULL ? tier : q->queue,
-	    tier != NULL ? "" : ".parked");
+	    "another reader may hold messages of %s%s", tier != NULL ? tier : q->queue, tier != NULL ? "" : ".parked");
 }
 
 relmq_code relmq__ladder_walk_run(const relmq__waiting_queue *q, relmq__ladder_walk *s, relmq_error *err)

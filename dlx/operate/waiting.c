@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "db/times.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/operate/operate.h"
@@ -101,7 +102,7 @@ static void meanwhile(void *arg)
 static bool address_to_parking(const moving *m, relmq__msg *msg, int64_t attempts, const char *last)
 {
 	char reason[RELMQ_REASON_SIZE];
-	(void) snprintf(reason, sizeof(reason), "parked by hand%s%s", last[0] != '\0' ? ": " : "", last);
+	(void) relmq__fit_text(reason, sizeof(reason), "parked by hand%s%s", last[0] != '\0' ? ": " : "", last);
 	return relmq__ladder_to_parking(msg, m->q->queue, (unsigned) attempts, reason);
 }
 

@@ -139,7 +139,7 @@ static relmq_code read_frames(relmq__parking *p, relmq__holder *h, relmq_error *
 	relmq_code code = relmq__dispatch(&h->dispatcher, FRAMES, err);
 	if (code == RELMQ_OK && p->failed)
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, p->closed_code,
-		    "the broker closed the session on %.100s: %d %.80s", p->queue, p->closed_code, p->closed_text);
+		    "the broker closed the session on %s: %d %s", p->queue, p->closed_code, p->closed_text);
 	return code;
 }
 
@@ -216,8 +216,8 @@ static relmq_code count_as_consumer(relmq__parking *p, relmq__queue_info *info, 
 			return code;
 
 		if (relmq__now_ms() > end_ms)
-			return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
-			    "the broker cannot count the messages of %.200s", p->queue);
+			return relmq__fail(
+			    err, RELMQ_EBROKER, RELMQ_F_RETRY, "the broker cannot count the messages of %s", p->queue);
 		(void) poll(NULL, 0, POLL_MS);
 	}
 }
@@ -342,7 +342,7 @@ static relmq_code fail_unanswered(relmq__parking *p, relmq_error *err)
 
 	LOG_DEBUG("dlx", "%s", err->text);
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, RELMQ__PARKING_UNANSWERED,
-	    "queue %.90s does not answer, so its messages are not known: see whether it has a leader "
+	    "queue %s does not answer, so its messages are not known: see whether it has a leader "
 	    "(rabbitmq-queues quorum_status)",
 	    p->queue);
 }
@@ -385,7 +385,7 @@ static relmq_code confirm_count(relmq__parking *p, relmq__queue_info *info, relm
 
 		if (relmq__now_ms() > end_ms)
 			return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, RELMQ__PARKING_BUSY,
-			    "queue %.90s has another reader, so its messages are not known: "
+			    "queue %s has another reader, so its messages are not known: "
 			    "try again when that reader is done",
 			    p->queue);
 

@@ -56,12 +56,12 @@ static void note_taken(relmq__resend *r, uint64_t target)
 static void note_refused(relmq__resend *r, const sent *s)
 {
 	size_t row = s->target % RELMQ__RESEND_ROWS;
-	char exchange[40], key[80];
+	char exchange[256], key[256];
 
 	r->refused++;
 	if (r->refusal.code == RELMQ_OK)
 		(void) relmq__fail_from(&r->refusal, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->item.code,
-		    "%s%s%s %s did not take it%s: %.100s%s", s->item.exchange.len > 0 ? "exchange " : "queue",
+		    "%s%s%s %s did not take it%s: %s%s", s->item.exchange.len > 0 ? "exchange " : "queue",
 		    relmq__bytes_text(s->item.exchange, exchange, sizeof(exchange)),
 		    s->item.exchange.len > 0 ? ", routing key" : "",
 		    relmq__bytes_text(s->item.routing_key, key, sizeof(key)), r->parks ? "" : " back", s->item.reason,

@@ -31,7 +31,7 @@ typedef struct relmq__parking {
 	uint64_t fetched, bytes, acked; /* totals of the session */
 	bool failed;                    /* the broker closed a channel, or exceeded the prefetch */
 	int closed_code;
-	char closed_text[96];
+	char closed_text[256];
 	bool shared;              /* another reader may hold messages that `there` leaves out */
 	bool lost;                /* the session can fetch no more */
 	bool fresh;               /* a message came for the first time, so all requeued ones are already fetched */

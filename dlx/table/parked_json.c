@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/fit.h"
 #include "dlx/ladder/parked.h"
 #include "mq/fields.h"
 #include "mq/typed_json.h"
@@ -140,15 +141,15 @@ void relmq__parked_to_json(relmq__buf *out, const relmq__msg *msg, const char *q
 static bool refuse(char *why, size_t why_size, const char *name, const char *what)
 {
 	char text[160];
-	(void) snprintf(text, sizeof(text), "%.60s %.90s", name, what);
-	(void) snprintf(why, why_size, "%s", text); /* `what` may be in `why` */
+	(void) relmq__fit_text(text, sizeof(text), "%s %s", name, what);
+	(void) relmq__fit_text(why, why_size, "%s", text); /* `what` may be in `why` */
 	return false;
 }
 
 static bool refuse_name(char *why, size_t why_size, const char *name, const char *what)
 {
 	bool upper = strpbrk(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL;
-	(void) snprintf(why, why_size, "%.60s %s%s", name, what, upper ? "; keys are in lower case" : "");
+	(void) relmq__fit_text(why, why_size, "%s %s%s", name, what, upper ? "; keys are in lower case" : "");
 	return false;
 }
 

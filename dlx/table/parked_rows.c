@@ -21,7 +21,7 @@ static relmq_code lock_queue(relmq__parked_rows *p, relmq_error *err)
 	if (code != RELMQ_OK || mine)
 		return code;
 	return relmq__fail_from(err, RELMQ_EDB, RELMQ_F_RETRY, RELMQ_FROM_MYSQL, RELMQ__PARKING_BUSY,
-	    "another action is at work on queue %.100s: try again when it has ended", p->locked);
+	    "another action is at work on queue %s: try again when it has ended", p->locked);
 }
 
 relmq_code relmq__parked_rows_open(relmq__parked_rows *p, relmq_error *err)
@@ -105,8 +105,8 @@ static relmq_code list_rows(
 	relmq_code code = relmq__db_stream(&p->db, &sql, &res, err);
 	relmq__buf_free(&sql);
 	if (code == RELMQ_EDB && err->native == ER_NO_SUCH_TABLE)
-		return relmq__fail(err, RELMQ_ESCHEMA, 0,
-		    "database %.100s has no table message_parked: run `relmq setup`", p->mysql.database);
+		return relmq__fail(err, RELMQ_ESCHEMA, 0, "database %s has no table message_parked: run `relmq setup`",
+		    p->mysql.database);
 	if (code != RELMQ_OK)
 		return code;
 

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/utf8.h"
@@ -255,8 +256,8 @@ static bool read_props(relmq__msg *m, MYSQL_ROW row, const unsigned long *len, c
 
 	bool ok = headers != NULL && relmq__parked_props_read(m, properties, headers, why, size);
 	if (headers == NULL)
-		(void) snprintf(
-		    why, size, "%s is no JSON: %.80s", properties != NULL ? "headers" : "properties", where.text);
+		(void) relmq__fit_text(
+		    why, size, "%s is no JSON: %s", properties != NULL ? "headers" : "properties", where.text);
 
 	json_decref(properties);
 	json_decref(headers);

@@ -66,7 +66,7 @@ static relmq_code search(relmq__db *db, const relmq__buf *sql, const relmq__row_
 
 		if (relmq__field_number(row[IS_LEASED]) != 0)
 			code = relmq__fail_from(err, RELMQ_EDB, RELMQ_F_RETRY, RELMQ_FROM_MYSQL, RELMQ__PARKING_BUSY,
-			    "a consumer has the key of message %.100s: try again, and first replace that consumer if it"
+			    "a consumer has the key of message %s: try again, and first replace that consumer if it"
 			    " was killed",
 			    row[MSG_ID] != NULL ? row[MSG_ID] : "");
 	}

@@ -1,6 +1,7 @@
 /* publisher/store/copies.c - has the requests for copies fulfilled that a scan has met. */
 #include "publisher/store/copies.h"
 
+#include "base/fit.h"
 #include "outbox/copy_request.h"
 #include "publisher/store/flight.h"
 
@@ -16,8 +17,8 @@ static void end_requests(relmq__store *s, const relmq_error *failure)
 
 		row->outcome = failure != NULL ? RELMQ__REFUSED : RELMQ__UNKNOWN;
 		if (failure != NULL)
-			(void) snprintf(row->item.reason, sizeof(row->item.reason),
-			    "the relay cannot copy it for relmq resend: %.150s", failure->text);
+			(void) relmq__fit_text(row->item.reason, sizeof(row->item.reason),
+			    "the relay cannot copy it for relmq resend: %s", failure->text);
 		relmq__store_sort_outcome(s, row);
 	}
 }

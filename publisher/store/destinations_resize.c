@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/log.h"
 
 enum {
@@ -120,7 +121,7 @@ static bool describe(relmq__destination *d, const relmq__item *item, trouble why
 		(void) snprintf(
 		    text->name + n, sizeof(text->name) - (size_t) n, " routing key \"%s\"", text->routing_key);
 
-	(void) snprintf(text->reason, sizeof(text->reason), "%s",
+	(void) relmq__fit_text(text->reason, sizeof(text->reason), "%s",
 	    why >= OVERDUE ? "no answer: has its queue a leader?" : item->reason);
 	return true;
 }

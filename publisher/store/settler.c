@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "publisher/store/settle.h"
 #include "spans/context.h"
@@ -108,8 +109,8 @@ static void note_refused(relmq__settler *s, const relmq__row *row)
 	char exchange[256], key[256], to[600];
 	unsigned attempt = (unsigned) row->retry_count + 1;
 
-	(void) snprintf(to, sizeof(to), "row %llu to exchange \"%s\" routing key \"%s\"", (unsigned long long) row->id,
-	    relmq__bytes_text(row->item.exchange, exchange, sizeof(exchange)),
+	(void) relmq__fit_text(to, sizeof(to), "row %llu to exchange \"%s\" routing key \"%s\"",
+	    (unsigned long long) row->id, relmq__bytes_text(row->item.exchange, exchange, sizeof(exchange)),
 	    relmq__bytes_text(row->item.routing_key, key, sizeof(key)));
 
 	s->relay->stats.abandoned += abandoned;

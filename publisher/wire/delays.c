@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/fit.h"
 #include "base/log.h"
 
 enum { ANSWER_LASTS_MS = 10000, ASK_AGAIN_MS = 1000 /* while the broker has given no answer */ };
@@ -74,7 +75,7 @@ static relmq__delaying find_out(
 static void set_aside(relmq__item *item, const char *advice)
 {
 	item->permanent = true;
-	(void) snprintf(item->reason, sizeof(item->reason),
+	(void) relmq__fit_text(item->reason, sizeof(item->reason),
 	    "set aside: 312 NO_ROUTE, but an exchange may have kept it for its x-delay%s", advice);
 }
 

@@ -23,6 +23,8 @@ Tree = dict[str, str]  # path -> text
 Findings = Iterator[str]
 
 MAX_COLUMNS = 120  # a tab counts as four here; clang-format is stricter with C code
+ERROR_WORDS_BYTES = 210  # of the 231 that a relmq_error holds
+CUTS_ITS_SENTENCES = ("consumer/external/", "consumer/handlers/exec/", "consumer/handlers/http/", "consumer/trial/")
 
 # Retired word -> the word to use. Only words without another use belong here.
 RETIRED = {
@@ -321,11 +323,27 @@ def check_shipped(tree: Tree) -> Findings:
                     yield f"{path}:{each.line}: a message names {named[0]}: write relmq__shipped()"
 
 
+def check_cuts(tree: Tree) -> Findings:
+    """A sentence in the product's C that can lose its end or the end of a name, without a sign of that."""
+    for path, source in tree.items():
+        if not path.startswith(SOURCES) or path.startswith(CUTS_ITS_SENTENCES) or not path.endswith((".c", ".h")):
+            continue
+        for each in texts(source):
+            if not re.search(r"[a-z]{2,} [a-z]{2,} [a-z]{2,}", each.text):
+                continue
+            if cut := re.search(r"%\.\d+s", each.text):
+                yield f"{path}:{each.line}: {cut[0]} cuts a name in a sentence: write %s"
+            elif each.function == "snprintf" and "%s" in each.text:
+                yield f"{path}:{each.line}: snprintf() cuts off the end of a sentence: write relmq__fit_text()"
+            elif each.function.startswith("relmq__fail") and len(each.text) > ERROR_WORDS_BYTES:
+                yield f"{path}:{each.line}: the sentence leaves no room for its values in a relmq_error: shorten it"
+
+
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
     "words": check_words, "headings": check_headings, "width": check_width, "kinds": check_kinds, "keys": check_keys,
     "includes": check_includes, "links": check_links, "paths": check_paths, "excerpts": check_excerpts,
     "released": check_released, "tables": check_tables, "owners": check_owners, "quoting": check_quoting,
-    "names": check_names, "times": check_times, "shipped": check_shipped,
+    "names": check_names, "times": check_times, "shipped": check_shipped, "cuts": check_cuts,
 }
 
 

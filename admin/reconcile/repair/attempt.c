@@ -190,7 +190,7 @@ static relmq_code check_original(attempt *a, relmq_error *err)
 	relmq_code code = relmq__retention_read(a->r->db, a->r->settings, a->next.queue, &kept, err);
 	if (code == RELMQ_OK && kept.ms > 0 && a->settings->settle_ms > kept.ms)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
-		    "repair.settle must not exceed the inbox_retention of queue %.60s, or a recent original would be forgotten",
+		    "repair.settle must not exceed the inbox_retention of queue %s, or a recent original would be forgotten",
 		    a->next.queue);
 
 	if (code == RELMQ_OK)

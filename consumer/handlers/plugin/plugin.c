@@ -122,8 +122,8 @@ static relmq_code check_file(const relmq__consumer_queue *q, relmq_error *err)
 {
 	if (access(q->handler.path, R_OK) == 0)
 		return RELMQ_OK;
-	return relmq__fail_from(err, RELMQ_ECONFIG, RELMQ_F_FATAL, RELMQ_FROM_OS, errno, "plugin %.150s: %s",
-	    q->handler.path, strerror(errno));
+	return relmq__fail_from(
+	    err, RELMQ_ECONFIG, RELMQ_F_FATAL, RELMQ_FROM_OS, errno, "plugin %s: %s", q->handler.path, strerror(errno));
 }
 
 static relmq_code open_plugin(

@@ -19,7 +19,7 @@ relmq_code relmq__sql_array_parse(relmq__sql_array *a, const char *for_each, rel
 	}
 
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "for_each must be payload, or a path such as payload.lines or payload.lines?, but is \"%.60s\"", for_each);
+	    "for_each must be payload, or a path such as payload.lines or payload.lines?, but is \"%s\"", for_each);
 }
 
 const char *relmq__sql_array_begin(relmq__sql_source *s, const relmq__sql_array *a, const relmq__sql_template *t)

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "consumer/delivery/delivery.h"
 #include "consumer/delivery/identity.h"
 #include "consumer/handlers/factory.h"
@@ -142,7 +143,7 @@ static statements *find(const sql_handler *h, relmq_delivery *d)
 	bool names_key = relmq_delivery_exchange(d)[0] != '\0';
 	for (s = h->sets; s < h->sets + h->count; s++)
 		names_key = names_key || (s->when != NULL && names_destination(s->when));
-	relmq_delivery_reason(d, "no statements for type \"%.255s\"%s%s", relmq_delivery_type(d),
+	relmq_delivery_reason(d, "no statements for type \"%s\"%s%s", relmq_delivery_type(d),
 	    names_key ? " with routing key " : "", names_key ? relmq_delivery_routing_key(d) : "");
 	return NULL;
 }
@@ -244,7 +245,7 @@ static const char *name_statement(const sql_handler *h, const statements *s, siz
 	if (s->when == NULL)
 		(void) snprintf(name, NAME_SIZE, "statement %zu", index + 1);
 	else if (s->when->type[0] != '\0')
-		(void) snprintf(name, NAME_SIZE, "type \"%.60s\", statement %zu", s->when->type, index + 1);
+		(void) relmq__fit_text(name, NAME_SIZE, "type \"%s\", statement %zu", s->when->type, index + 1);
 	else
 		(void) snprintf(name, NAME_SIZE, "when[%td], statement %zu", s - h->sets, index + 1);
 	return name;
@@ -269,8 +270,8 @@ void relmq__handler_sql_warn(
 			const char *harm = relmq__sql_harm(&s->all[i], q, db);
 			if (harm == NULL)
 				continue;
-			(void) snprintf(
-			    line, sizeof(line), "queue %.80s: %s: %s", q->queue, name_statement(h, s, i, name), harm);
+			(void) relmq__fit_text(
+			    line, sizeof(line), "queue %s: %s: %s", q->queue, name_statement(h, s, i, name), harm);
 			warn(line);
 		}
 }

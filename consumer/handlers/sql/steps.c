@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/utf8.h"
 #include "consumer/handlers/sql/batch.h"
 #include "consumer/transaction/done_cursor.h"
@@ -99,7 +100,7 @@ const char *relmq__sql_step_name(const step *s, char out[RELMQ__STEP_NAME_SIZE])
 	const relmq__sql_array *a = &s->set->all[s->index].array;
 	if (s->elements > 1)
 		(void) snprintf(last, sizeof(last), " to %zu", s->element + s->elements - 1);
-	(void) snprintf(out, RELMQ__STEP_NAME_SIZE, "statement %zu for %.*s[%zu%s]", s->index + 1,
+	(void) relmq__fit_text(out, RELMQ__STEP_NAME_SIZE, "statement %zu for %.*s[%zu%s]", s->index + 1,
 	    (int) relmq__utf8_cut(a->name, (size_t) a->len, PATH_SHOWN), a->name, s->element, last);
 	return out;
 }

@@ -12,6 +12,7 @@
 #include "base/array.h"
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/utf8.h"
 #include "sql/lexer.h"
 
 static const struct {
@@ -185,6 +186,13 @@ static bool is_executable_comment(relmq__sql_token t)
 	return t.kind == RELMQ__SQL_BLANK && (strncmp(t.at, "/*!", 3) == 0 || strncmp(t.at, "/*M!", 4) == 0);
 }
 
+/* How much of the SQL from `at` on an error quotes, to show the place. */
+static int excerpt_bytes(const char *at)
+{
+	enum { MOST = 40 };
+	return (int) relmq__utf8_cut(at, strnlen(at, MOST + 1), MOST);
+}
+
 /* Finds the end of the only statement: its ";" or the end of the text. */
 static relmq_code find_end(const char *sql, const char **end, relmq_error *err)
 {
@@ -197,17 +205,18 @@ static relmq_code find_end(const char *sql, const char **end, relmq_error *err)
 		at += t.len;
 
 		if (t.kind == RELMQ__SQL_OPEN)
-			return relmq__fail(
-			    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "a quote or comment does not end: %.40s", t.at);
+			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "a quote or comment does not end: %.*s",
+			    excerpt_bytes(t.at), t.at);
 		if (is_executable_comment(t))
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-			    "the server runs what is in this comment; write it without one: %.40s", t.at);
+			    "the server runs what is in this comment; write it without one: %.*s", excerpt_bytes(t.at),
+			    t.at);
 		if (t.kind == RELMQ__SQL_BLANK)
 			continue;
 
 		if (*end != NULL)
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-			    "only one statement in a text, but after ';' comes: %.40s", t.at);
+			    "only one statement in a text, but after ';' comes: %.*s", excerpt_bytes(t.at), t.at);
 		if (relmq__sql_is(t, ';'))
 			*end = t.at;
 		else if (first.kind == RELMQ__SQL_END)

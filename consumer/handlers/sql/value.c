@@ -240,8 +240,8 @@ bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads
 
 	const char *wrong = relmq__encoding_decompress(d->msg, &s->decompressed, &s->body);
 	if (wrong != NULL)
-		relmq_delivery_reason(d, "payload with content_encoding %.40s %s",
-		    (const char *) relmq__encoding_of(d->msg).bytes, wrong);
+		relmq_delivery_reason(
+		    d, "payload with content_encoding %s %s", (const char *) relmq__encoding_of(d->msg).bytes, wrong);
 	else if (!relmq__json_check(s->body.bytes, s->body.len, why, sizeof(why)))
 		relmq_delivery_reason(d, "payload is not JSON: %s", why);
 	else

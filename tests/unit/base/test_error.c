@@ -48,7 +48,8 @@ Test(error, the_record_is_filled_whole_and_terminated)
 	cr_expect_eq(err.origin, RELMQ_FROM_MYSQL);
 	cr_expect_eq(err.native, 1213);
 	cr_expect_str_empty(err.sqlstate);
-	cr_expect_eq(strlen(err.text), sizeof(err.text) - 1);
+	cr_expect_lt(strnlen(err.text, sizeof(err.text)), sizeof(err.text));
+	cr_expect_not_null(strstr(err.text, "x...x"));
 	cr_expect_eq(relmq__fail(NULL, RELMQ_EINVAL, 0, "no record"), RELMQ_EINVAL);
 	cr_expect_eq(relmq__fail_nomem(&err), RELMQ_ENOMEM);
 	cr_expect_eq(err.native, 0);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/code_span.h"
 #include "program/proposal.h"
 #include "support/tiers.h"
 #include "unit/problems/cases.h"

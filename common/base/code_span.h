@@ -1,0 +1,14 @@
+/* base/code_span.h - finds the code between backticks in a sentence for people. */
+#ifndef RELMQ_BASE_CODE_SPAN_H
+#define RELMQ_BASE_CODE_SPAN_H
+
+#include <stdbool.h>
+
+/** The backtick that opens the first piece of code in a text, and in `*close` its end; or NULL. */
+const char *relmq__code_span(const char *text, const char **close);
+/** Does the code begin with a call of one of relmq's programs? */
+bool relmq__code_is_command(const char *code);
+/** The first of the bytes `stops` that stands outside a shell's quotes, or the end of the text. */
+const char *relmq__code_find_unquoted(const char *code, const char *stops);
+
+#endif
