@@ -375,8 +375,7 @@ static relmq_code explain(relmq_code code, relmq_error *err)
 	if (code == RELMQ_EDB &&
 	    (err->native == RELMQ__ER_NO_SUCH_INDEX || err->native == ER_BAD_FIELD_ERROR ||
 	        relmq__reports_remedy(err) != NULL))
-		return relmq__fail(err, RELMQ_ESCHEMA, 0,
-		    "the audit lacks a table, an index or a right: run `relmq setup`, and check the account's rights");
+		return relmq__fail(err, RELMQ_ESCHEMA, 0, RELMQ__OBSTACLE_OWN_TABLES);
 	return code;
 }
 

@@ -74,10 +74,10 @@ static void omit_commands(relmq__seen_audit *a)
 {
 	relmq__buf text = { 0 };
 	bool is_why = strcmp(a->part.why, a->obstacle) == 0;
-	if (a->obstacle[0] == '\0')
+	if (a->obstacle[0] == '\0' || strcmp(a->obstacle, RELMQ__OBSTACLE_OWN_TABLES) == 0)
 		return;
 
-	relmq__proposal_omit(&text, a->obstacle);
+	relmq__proposal_omit(&text, a->obstacle, RELMQ__ASK_THAT_SERVICE);
 	relmq__report_copy_text(
 	    a->obstacle, sizeof(a->obstacle), text.failed ? "out of memory" : relmq__buf_text(&text));
 	if (is_why)

@@ -17,6 +17,10 @@
 /* Ends when the consumer's report is deleted. A consumer that hangs is then one that does not report. */
 #define RELMQ__OBSTACLE_SILENT "a consumer has stopped reporting, and may still have messages"
 
+/* Not harmless, and always about the database that audits, even in the row of another service's queue. */
+#define RELMQ__OBSTACLE_OWN_TABLES \
+	"the audit lacks a table, an index or a right: run `relmq setup`, and check the account's rights"
+
 static inline bool relmq__obstacle_is_harmless(const char *obstacle)
 {
 	static const char *const all[] = { RELMQ__OBSTACLE_PAUSED, RELMQ__OBSTACLE_SHARED, RELMQ__OBSTACLE_SUBSCRIBED,

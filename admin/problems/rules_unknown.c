@@ -9,7 +9,7 @@
 static void say_down(relmq__evaluation *e, const char *why)
 {
 	relmq__buf text = { 0 };
-	relmq__proposal_omit(&text, why);
+	relmq__proposal_omit(&text, why, RELMQ__ASK_THAT_SERVICE);
 	relmq__evaluation_yes(e, 0, "it %s", text.failed ? "fails" : relmq__buf_text(&text));
 	relmq__buf_free(&text);
 }

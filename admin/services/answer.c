@@ -103,7 +103,7 @@ static void explain_refusal(relmq__service_answer *a, long code, const char *bod
 	char said[sizeof(a->why) + 1];
 	relmq__buf text = { 0 };
 	(void) snprintf(said, sizeof(said), "%.*s", line, body);
-	relmq__proposal_omit(&text, relmq__redact(said));
+	relmq__proposal_omit(&text, relmq__redact(said), RELMQ__ASK_THAT_SERVICE);
 
 	if (code == 401 || code == 404)
 		(void) snprintf(a->why, sizeof(a->why),

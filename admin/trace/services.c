@@ -19,7 +19,8 @@ static const char *text_of(relmq__trace *t, const json_t *object, const char *na
 static const char *sentence_of(relmq__trace *t, const char *text)
 {
 	relmq__buf out = { 0 };
-	relmq__proposal_omit(&out, relmq__trace_printable(t, text, strlen(text)));
+	relmq__proposal_omit(
+	    &out, relmq__trace_printable(t, text, strlen(text)), "for what to do, run relmq trace at that service");
 	return relmq__trace_take(t, &out);
 }
 

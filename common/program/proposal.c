@@ -180,14 +180,86 @@ static void add_without_backticks(relmq__buf *out, const char *c, const char *en
 }
 
 /* A single name between backticks is a key of the configuration, or a table in an error of the database. */
-void relmq__proposal_omit(relmq__buf *out, const char *text)
+static bool is_name(const char *open, const char *close)
 {
-	for (const char *open, *close; (open = relmq__code_span(text, &close)) != NULL; text = close + 1) {
-		bool is_name = open + 1 + strspn(open + 1, NAME_BYTES) == close;
-		add_without_backticks(out, text, is_name ? close : open);
-		relmq__buf_adds(out, is_name ? "" : "[a command of that service]");
+	return open + 1 + strspn(open + 1, NAME_BYTES "-") == close && !relmq__code_is_command(open + 1);
+}
+
+/* The end of a command's words, if it has no operand and no option but --config. Otherwise NULL. */
+static const char *end_of_plain_command(const char *open, const char *close)
+{
+	static const char *const plain[] = { "relmq setup", "relmq migrate", "relmq status", "relmq serve",
+		"relmq audit", "relmq acknowledge", "relmq parked list", "relmq waiting list" };
+
+	for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++) {
+		if (!begins(open + 1, plain[i]))
+			continue;
+
+		const char *end = open + 1 + strlen(plain[i]);
+		const char *rest = end;
+		if (begins(end, " --config "))
+			rest = relmq__code_find_unquoted(end + strlen(" --config "), " `");
+		return rest == close ? end : NULL;
 	}
-	add_without_backticks(out, text, text + strlen(text));
+	return NULL;
+}
+
+/* A clause begins with its separator, which is "; ", ": " or the bracket before a piece of code. */
+static const char *end_of_clause(const char *clause)
+{
+	const char *close = NULL;
+	const char *open = relmq__code_span(clause, &close);
+	const char *c = clause;
+
+	for (; *c != '\0'; c++) {
+		if (c > clause && (begins(c, "; ") || begins(c, ": ") || begins(c, " (`")))
+			break;
+		if (c != open)
+			continue;
+		if (begins(clause, " (`") && close[1] == ')')
+			return close + 2;
+
+		c = close;
+		open = relmq__code_span(close + 1, &close);
+	}
+	return c;
+}
+
+/* False: the clause has code that cannot be passed on, and nothing was appended. */
+static bool add_clause(relmq__buf *out, const char *clause, const char *end)
+{
+	const char *open, *close;
+	for (const char *c = clause; (open = relmq__code_span(c, &close)) != NULL && open < end; c = close + 1)
+		if (!is_name(open, close) && end_of_plain_command(open, close) == NULL)
+			return false;
+
+	for (; (open = relmq__code_span(clause, &close)) != NULL && open < end; clause = close + 1) {
+		const char *command_end = end_of_plain_command(open, close);
+		add_without_backticks(out, clause, command_end != NULL ? command_end : close);
+		if (command_end != NULL)
+			relmq__buf_adds(out, " at that service");
+	}
+
+	add_without_backticks(out, clause, end);
+	return true;
+}
+
+void relmq__proposal_omit(relmq__buf *out, const char *text, const char *instead)
+{
+	const size_t begun = out->len;
+	bool has_left_out = false;
+
+	for (const char *clause = text; *clause != '\0';) {
+		const char *end = end_of_clause(clause);
+		if (out->len == begun && has_left_out)
+			clause += strspn(clause, ";: ");
+		if (clause < end && !add_clause(out, clause, end))
+			has_left_out = true;
+		clause = end;
+	}
+
+	if (has_left_out && instead != NULL)
+		relmq__buf_addf(out, "%s%s", out->len > begun ? "; " : "", instead);
 }
 
 size_t relmq__proposal_cut(const char *text, size_t max)

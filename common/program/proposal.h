@@ -38,8 +38,15 @@ void relmq__proposal_command(relmq__buf *out, const char *command);
 void relmq__proposal_sentence(relmq__buf *out, const char *text);
 /** The same into `size` bytes, which may be `text` itself. What does not fit is cut off, but never in a command. */
 void relmq__proposal_copy(char *to, size_t size, const char *text);
-/** Appends a sentence of another service, without its commands and backticks. */
-void relmq__proposal_omit(relmq__buf *out, const char *text);
+
+#define RELMQ__ASK_THAT_SERVICE "for what to do, run relmq status at that service"
+
+/** Appends a sentence of another service, without backticks, and without anything to paste: that service chooses the
+ *  text, and its commands name its own configuration. A few commands without arguments are only named, as in "run relmq
+ *  setup at that service". A clause with any other command is left out, and the sentence then ends with `instead`,
+ *  unless that is NULL. */
+void relmq__proposal_omit(relmq__buf *out, const char *text, const char *instead);
+
 /** The length of the text's longest beginning that has at most `max` bytes, and cuts no character and no command. */
 size_t relmq__proposal_cut(const char *text, size_t max);
 

@@ -52,10 +52,23 @@ Test(proposal, the_note_names_each_variable_that_chooses_a_server_once)
 	    "the commands reach this installation only with the same RELMQ_MYSQL_URL, RELMQ_RABBITMQ_VHOST");
 }
 
+static void omit(relmq__buf *out, const char *text)
+{
+	relmq__proposal_omit(out, text, "ask it");
+}
+
 Test(proposal, no_command_is_passed_on_or_cut)
 {
-	expect(relmq__proposal_omit, "run `rm -r x` in (`shop`.`t`) or `$(x)`, `y",
-	    "run [a command of that service] in (shop.t) or [a command of that service], y");
+	expect(omit, "run `rm -r x` or `$(x)`", "ask it");
+	expect(omit, "run `rm -r x; y`; table (`shop`.`t`) is `gone`, `y", "table (shop.t) is gone, y; ask it");
+	expect(omit, "3 are lost: give them up with `relmq acknowledge --queue 'a; `b' --config /x`; hurry",
+	    "3 are lost; hurry; ask it");
+	expect(omit, "rows wait (`relmq outbox list --key k`) too long", "rows wait too long; ask it");
+	expect(omit, "no table: run `relmq setup --config '/a b.json'`, and check the rights",
+	    "no table: run relmq setup at that service, and check the rights");
+	expect(omit, "no table: run `relmq setup --config /x --force`", "no table; ask it");
+	expect(omit, "no table: run `relmq setup && reboot`", "no table; ask it");
+
 	const char *text = "a (`relmq skip --all --key k`) b";
 	cr_expect_eq(relmq__proposal_cut(text, 21), 3);
 	cr_expect_eq(relmq__proposal_cut(text, 28), 3);
