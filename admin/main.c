@@ -43,7 +43,8 @@ static const relmq__command commands[] = {
 	    "is found",
 	    .run = relmq__admin_trace, .options = relmq__usage_trace_options },
 	{ "parked", "list|show|replay|drop|export|import|watch ...",
-	    "manage the messages that have failed for good, in the parking queues and in the table message_parked",
+	    "manage the dead letters: messages that have failed for good, and wait in a parking queue or in the "
+	    "table message_parked",
 	    .subcommands = RELMQ__PARKED_COMMANDS },
 	{ "waiting", "list|show|retry|park ...",
 	    "manage the messages that wait for a retry, behind a held key, for a service, or without a broker for "

@@ -40,6 +40,15 @@ static const relmq__term environment[] = {
 	{ 0 },
 };
 
+#define SEE_PARKED "relmq calls a dead letter a parked message: did you mean `relmq parked`?"
+
+static const relmq__term other_words[] = {
+	{ "dead", SEE_PARKED },
+	{ "dlq", SEE_PARKED },
+	{ "dlx", SEE_PARKED },
+	{ 0 },
+};
+
 static relmq__term problem(size_t index)
 {
 	return (relmq__term){ relmq__rules[index].name, relmq__rules[index].sentence };
@@ -58,7 +67,7 @@ static const char overview[] = /* at most 24 lines of 80 columns */
     "Watch    status             show the problems, and the state of every part\n"
     "         trace              show what happened to a message\n"
     "         reconcile, audit   compare two systems' data; find lost messages\n"
-    "Repair   parked             list, correct, replay or drop failed messages\n"
+    "Repair   parked             list, correct, replay or drop dead letters\n"
     "         waiting            list, retry or park messages that wait\n"
     "         outbox             list, retry or skip rows that were not sent\n"
     "         saga               list sagas, and move a stuck one on\n"
@@ -81,5 +90,6 @@ const relmq__manual relmq__usage_manual = {
 	    "in one process.",
 	.examples = examples,
 	.environment = environment,
+	.other_words = other_words,
 	.problem = problem,
 };

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/clock.h"
 #include "base/fit.h"
@@ -195,10 +196,26 @@ static void propose_among(
 	}
 }
 
+/* The hint for a word that other tools have for one of the program's commands; or NULL. */
+static const char *hint_for_other_word(const relmq__program *program, const char *word)
+{
+	const relmq__term *other = program->manual != NULL ? program->manual->other_words : NULL;
+	for (; other != NULL && other->name != NULL; other++)
+		if (strncasecmp(word, other->name, strlen(other->name)) == 0)
+			return other->help;
+	return NULL;
+}
+
 /* Refuses an unknown command, and names all that the user may have meant: a similar command, a subcommand without its
  * command, or a common option without its dashes. */
 static void refuse_command(relmq__args *a, const char *word)
 {
+	const char *known_as = hint_for_other_word(a->program, word);
+	if (known_as != NULL) {
+		refuse(a, "no such command: %s; %s", word, known_as);
+		return;
+	}
+
 	char hint[LIST_SIZE] = "";
 	propose_among(a, hint, "", a->program->commands, word);
 	for (const relmq__option *o = relmq__common_options; o->name != NULL; o++)

@@ -109,14 +109,16 @@ void relmq__help_name_daemons(const relmq__program *p, char out[RELMQ__DAEMON_NA
 	add_daemons(p->commands, "", out);
 }
 
-/* Prints the examples that begin with the program's and the command's name. */
+/* Prints the examples that begin with the program's and the command's name; or all, if `c` is NULL. */
 static void print_examples(const relmq__program *p, const relmq__command *c)
 {
-	char words[COLUMNS];
-	int len = snprintf(words, sizeof(words), "%s %s ", p->name, c->name);
+	char words[COLUMNS] = "";
+	if (c != NULL)
+		(void) snprintf(words, sizeof(words), "%s %s ", p->name, c->name);
+
 	(void) puts("\nexamples:");
 	for (const relmq__term *e = p->manual->examples; e->name != NULL; e++)
-		if (strncmp(e->name, words, (size_t) len) == 0)
+		if (strncmp(e->name, words, strlen(words)) == 0)
 			(void) printf("  %s\n      %s\n", e->name, e->help);
 }
 
@@ -135,7 +137,7 @@ void relmq__help_print(const relmq__args *a)
 
 	if (p->commands != NULL)
 		print_commands(a);
-	if (overview != NULL && only != NULL)
+	if (overview != NULL)
 		print_examples(p, a->command);
 
 	(void) printf("\noptions:\n");

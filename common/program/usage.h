@@ -68,6 +68,9 @@ typedef struct relmq__manual {          /* what the tables do not say */
 	const char *description;        /* a line break starts a paragraph */
 	const relmq__term *examples;    /* the name is a command line, which the help of its command shows too */
 	const relmq__term *environment; /* beyond what all programs read; or NULL */
+	/** What people call a command elsewhere; or NULL. An unknown command that begins with the name, in any case, is
+	 *  refused with the help as its hint. */
+	const relmq__term *other_words;
 	/** The problem at `index`; a NULL name ends them. '@' in the help stands for the subject. May be NULL. */
 	relmq__term (*problem)(size_t index);
 } relmq__manual;
