@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/crypto.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -168,15 +169,42 @@ int relmq__program_misuse(const char *fmt, ...)
 	return RELMQ__EXIT_USAGE;
 }
 
-/* A program fails when its output could not be written. */
+/* Is standard output a pipe or a socket whose reader has closed it, as `| head` does? The stream keeps no errno, so
+ * the descriptor is asked. */
+static bool has_reader_left(void)
+{
+	struct stat facts;
+	int rc = fstat(STDOUT_FILENO, &facts);
+	if (rc != 0 || !(S_ISFIFO(facts.st_mode) || S_ISSOCK(facts.st_mode)))
+		return false;
+
+	struct pollfd output = { .fd = STDOUT_FILENO };
+	int ready = poll(&output, 1, 0);
+	return ready > 0 && (output.revents & (POLLERR | POLLHUP)) != 0;
+}
+
+/* A program fails when its output could not be written, unless the reader wanted no more. In both cases the command
+ * has done all its work, because SIGPIPE is ignored. */
 static int finish(int status)
 {
-	bool is_flushed = fflush(stdout) == 0;
-	if (is_flushed && !ferror(stdout))
+	int flush_error = fflush(stdout) == 0 ? 0 : errno;
+	if (flush_error == 0 && !ferror(stdout))
+		return status;
+	if (has_reader_left())
 		return status;
 
-	(void) relmq__program_fail("cannot write to standard output");
+	if (flush_error != 0)
+		(void) relmq__program_fail("cannot write to standard output: %s", strerror(flush_error));
+	else
+		(void) relmq__program_fail("cannot write to standard output");
 	return status != RELMQ__EXIT_OK ? status : RELMQ__EXIT_FAILED;
+}
+
+/* The exit status after a function that fails both without memory and when it cannot write. finish() judges the
+ * second case. */
+static int status_of_printing(bool is_printed)
+{
+	return is_printed || ferror(stdout) ? RELMQ__EXIT_OK : relmq__program_fail("out of memory");
 }
 
 /* --- command line ---------------------------------------------------------------------------- */
@@ -405,8 +433,9 @@ static int check_config(const call *c, const relmq__settings *s)
 static int show_config(const call *c, const relmq__settings *s)
 {
 	struct stat out, other;
-	if (!relmq__settings_show(s, stdout))
-		return RELMQ__EXIT_FAILED;
+	bool is_printed = relmq__settings_show(s, stdout);
+	if (!is_printed)
+		return status_of_printing(false);
 
 	if (!isatty(STDERR_FILENO) && fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &other) == 0 &&
 	    out.st_dev == other.st_dev && out.st_ino == other.st_ino)
@@ -493,9 +522,9 @@ static int answer(call *c)
 	else if (c->mode == VERSION)
 		(void) printf("%s %s\n", program->name, relmq_version());
 	else if (c->mode == HELP_CONFIG)
-		return relmq__settings_reference(stdout) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+		return status_of_printing(relmq__settings_reference(stdout));
 	else if (c->mode == CONFIG_SCHEMA)
-		return relmq__json_schema_print(stdout) ? RELMQ__EXIT_OK : relmq__program_fail("out of memory");
+		return status_of_printing(relmq__json_schema_print(stdout));
 	else if (c->mode == RUN && c->args.command != NULL && c->args.command->makes_config)
 		return c->args.command->run(NULL, &c->args);
 	else

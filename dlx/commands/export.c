@@ -87,7 +87,9 @@ static int fail(const relmq_error *err, const char *more)
 	return err->code == RELMQ_ECLOSED ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED;
 }
 
-static int to_output(exporting *e)
+/* A reader that leaves early gets no error message. But a script may drop the messages after an export that ends with
+ * 0, so from defaults 0.7 on the exit status says that some were not written. */
+static int to_output(exporting *e, relmq__defaults defaults)
 {
 	relmq_error err;
 	if (!relmq__printout_open(&e->spool))
@@ -99,6 +101,8 @@ static int to_output(exporting *e)
 
 	if (code != RELMQ_OK && code != RELMQ_ECLOSED)
 		return fail(&err, "");
+	if (status == RELMQ__EXIT_OK && e->spool.gone && defaults >= RELMQ__DEFAULTS_0_7)
+		return RELMQ__EXIT_STOPPED;
 	return status != RELMQ__EXIT_OK ? status : relmq__selector_tell_missing(&e->selected, &e->walk);
 }
 
@@ -134,5 +138,5 @@ int relmq__dlx_export(const relmq__settings *s, const relmq__args *a)
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	e.path = relmq__args_text(a, "--save");
-	return e.path != NULL ? to_file(&e) : to_output(&e);
+	return e.path != NULL ? to_file(&e) : to_output(&e, (relmq__defaults) s->defaults);
 }

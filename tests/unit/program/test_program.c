@@ -344,7 +344,9 @@ Test(program, what_cannot_be_written_is_a_failure)
 		child c;
 		become(&tool, args[i], "/dev/full", &c);
 		cr_expect_eq(finish(&c), 1, "%s", args[i][0]);
-		cr_expect_str_eq(c.err_text, "tool: cannot write to standard output\n");
+		cr_expect(strcmp(c.err_text, "tool: cannot write to standard output: No space left on device\n") == 0 ||
+		        strcmp(c.err_text, "tool: cannot write to standard output\n") == 0,
+		    "%s", c.err_text);
 	}
 }
 
