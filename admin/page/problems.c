@@ -63,6 +63,49 @@ static bool write_remedy(relmq__buf *out, const relmq__finding *problem, const r
 	return false;
 }
 
+/* Whether the problem is about messages that the page "/waiting" lists. Without a broker, it lists the backlog too. */
+static bool is_about_waiting(const relmq__finding *problem, const relmq__snapshot *s)
+{
+	static const char *const always[] = { "keys-held", "queue-paused", "retrying", "statement-fails",
+		"message-stuck", "former-credentials" };
+	static const char *const without_broker[] = { "no-consumer", "queue-growing", "standstill", "latency" };
+
+	for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)
+		if (strcmp(problem->name, always[i]) == 0)
+			return true;
+	for (size_t i = 0; i < sizeof(without_broker) / sizeof(without_broker[0]); i++)
+		if (strcmp(problem->name, without_broker[i]) == 0)
+			return relmq__without_broker(s);
+	return false;
+}
+
+/* Links to the problem's messages. These pages only show, so they are there without serve.actions too. */
+static void write_messages(relmq__buf *out, const relmq__finding *problem, const relmq__snapshot *s)
+{
+	const bool is_configured = relmq__figures_queue(s, problem->subject) != NULL;
+	const bool are_parked = is_configured && strcmp(problem->name, "parked") == 0;
+	const bool are_waiting = is_configured && is_about_waiting(problem, s);
+	if (!are_parked && !are_waiting && problem->msg_id == NULL)
+		return;
+
+	RELMQ__HTML(out, "<p class='messages'>");
+	if (are_parked) {
+		RELMQ__HTML(out, "<a href='queue?");
+		relmq__html_parameter(out, "name", problem->subject);
+		RELMQ__HTML(out, "#parked'>Parked messages by reason</a>");
+	} else if (are_waiting) {
+		RELMQ__HTML(out, "<a href='waiting?");
+		relmq__html_parameter(out, "queue", problem->subject);
+		RELMQ__HTML(out, "'>Waiting messages</a>");
+	}
+
+	if (problem->msg_id != NULL) {
+		RELMQ__HTML(out, "%sTrace ", are_parked || are_waiting ? " · " : "");
+		relmq__page_trace_link(out, problem->msg_id, problem->msg_id_len);
+	}
+	RELMQ__HTML(out, "</p>");
+}
+
 /* The problems of one name, and what they have in common. */
 typedef struct card {
 	const relmq__finding *first, *end;
@@ -156,6 +199,7 @@ static void write_card(relmq__buf *out, const card *c, const relmq__snapshot *s)
 		RELMQ__HTML(out, "<div class='one'><p>");
 		relmq__html_prose(out, f->sentence);
 		RELMQ__HTML(out, "</p>");
+		write_messages(out, f, s);
 		if (!write_remedy(out, f, s) && (!c->one_command || c->count == 1))
 			relmq__page_command(out, f->command);
 		RELMQ__HTML(out, "</div>");
@@ -184,10 +228,16 @@ static void write_failing(relmq__buf *out, const relmq__view *view, const char *
 	for (size_t at = 0; relmq__failing_next(view->snapshot, view->findings, &at, &failing);) {
 		if (queue != NULL && strcmp(queue, failing.queue) != 0)
 			continue;
+
 		RELMQ__HTML(out,
 		    "<article class='card problem warn'><div class='head'><h3><span class='tone'>failing</span> %s</h3>"
-		    "<small>no ticket yet</small></div><div class='one'><p>Queue %s is %s</p></div></article>\n",
-		    failing.queue, failing.queue, relmq__failing_say(&failing).text);
+		    "<small>no ticket yet</small></div><div class='one'><p>Queue %s is ",
+		    failing.queue, failing.queue);
+		relmq__html_prose(out, relmq__failing_say(&failing).text);
+
+		RELMQ__HTML(out, "</p><p class='messages'><a href='waiting?");
+		relmq__html_parameter(out, "queue", failing.queue);
+		RELMQ__HTML(out, "'>Waiting messages</a></p></div></article>\n");
 	}
 }
 

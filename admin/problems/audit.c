@@ -211,9 +211,18 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 	return said;
 }
 
+static void name_first_missing(relmq__evaluation *e, const relmq__seen_audit *a)
+{
+	const char *end = a->missing > 1 ? strstr(a->examples, ", ") : NULL;
+	relmq__evaluation_example(e, a->examples, end != NULL ? (size_t) (end - a->examples) : strlen(a->examples));
+}
+
 static void find_missing(relmq__evaluation *e, const relmq__seen_queue *q)
 {
 	const char *service = q->audit.service;
+	if (q->audit.missing > 0)
+		name_first_missing(e, &q->audit);
+
 	if (q->audit.missing > 0)
 		relmq__evaluation_yes(e, 0,
 		    "%s%s%s%s; send them again, or give them up with `relmq acknowledge --queue %s`",

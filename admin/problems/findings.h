@@ -7,7 +7,8 @@
 
 typedef enum relmq__rule_answer { RELMQ__NOT_KNOWN = 0, RELMQ__NO, RELMQ__YES } relmq__rule_answer;
 
-/** The answer of one rule about one subject. The texts are printable UTF-8 in one line, and never NULL. */
+/** The answer of one rule about one subject. The texts are printable UTF-8 in one line, and never NULL; but see
+ *  `msg_id`. */
 typedef struct relmq__finding {
 	const char *name;
 	char *subject; /* such as a queue or a table; "": the installation, or any subject without a finding */
@@ -20,6 +21,8 @@ typedef struct relmq__finding {
 	int64_t since_us;      /* on the snapshot's clock; 0: not known */
 	char *sentence;        /* yes: what is wrong; not known: why */
 	char *command;         /* yes: the command that helps */
+	char *msg_id;          /* yes: a message that has the problem, as `msg_id_len` raw bytes; NULL: none is known */
+	size_t msg_id_len;
 } relmq__finding;
 
 typedef struct relmq__findings {

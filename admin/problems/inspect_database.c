@@ -55,12 +55,13 @@ static void add_failing_since(relmq__buf *sql, const relmq__publisher_settings *
 
 static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq__seen_rows *out, relmq_error *err)
 {
-	enum { EXCHANGE, ROUTING_KEY, ROWS, SINCE, REASON, HAS_DELAY };
+	enum { EXCHANGE, ROUTING_KEY, ROWS, SINCE, REASON, HAS_DELAY, MSG_ID };
 	MYSQL_RES *res = NULL;
 
 	relmq_code code = relmq__db_askf(db, &res, err,
-	    "SELECT exchange, routing_key, COUNT(*), MIN(since), COALESCE(MAX(last_error), ''), MAX(has_delay) FROM"
-	    " (SELECT exchange, routing_key, %s AS since, last_error, " RELMQ__ROW_HAS_DELAY " AS has_delay"
+	    "SELECT exchange, routing_key, COUNT(*), MIN(since), COALESCE(MAX(last_error), ''), MAX(has_delay),"
+	    " MIN(msg_id) FROM (SELECT exchange, routing_key, msg_id, %s AS since, last_error, " RELMQ__ROW_HAS_DELAY
+	    " AS has_delay"
 	    " FROM message_outbox FORCE INDEX (%s)"
 	    " WHERE status = %d ORDER BY next_retry_at LIMIT %d) AS sample"
 	    " GROUP BY exchange, routing_key ORDER BY 3 DESC, 1, 2",
@@ -75,6 +76,7 @@ static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq_
 		relmq__seen_destination *d = &out->items[out->count++];
 		relmq__field_name(&d->exchange, res, row, EXCHANGE);
 		relmq__field_name(&d->routing_key, res, row, ROUTING_KEY);
+		relmq__field_name(&d->msg_id, res, row, MSG_ID);
 		d->rows = relmq__field_number(row[ROWS]);
 		d->since_us = relmq__field_number(row[SINCE]);
 		relmq__report_copy_text(d->reason, sizeof(d->reason), row[REASON]);

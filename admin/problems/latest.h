@@ -1,5 +1,5 @@
-/* admin/problems/latest.h - the latest successes of each queue. They come from the inbox, so the consumers do nothing
- * for them, and they have no payload. message_failure and the outbox's sent rows add what they know. */
+/* admin/problems/latest.h - the latest successes of each queue. They come from the inbox, and have no payload. The
+ * consumers' reports add the key and the type, and message_failure and the outbox's sent rows what they know. */
 #ifndef RELMQ_ADMIN_PROBLEMS_LATEST_H
 #define RELMQ_ADMIN_PROBLEMS_LATEST_H
 

@@ -39,8 +39,15 @@ void relmq__evaluation_command(relmq__evaluation *e, const char *text, const cha
 	relmq__shell_word(&e->command, word, len);
 }
 
+void relmq__evaluation_example(relmq__evaluation *e, const char *id, size_t len)
+{
+	e->example.len = len < sizeof(e->example.text) ? len : 0;
+	memcpy(e->example.text, id, e->example.len);
+}
+
 void relmq__evaluation_trace(relmq__evaluation *e, const char *id, size_t len)
 {
+	relmq__evaluation_example(e, id, len);
 	if (len > 0)
 		relmq__shell_operand(&e->command, id, len);
 	else
@@ -87,6 +94,7 @@ static void begin_answer(relmq__evaluation *e)
 	e->loses_messages = e->release->loses_messages;
 	e->is_expected = (int) e->release->since <= e->snapshot->settings->defaults;
 	e->is_unread = e->has_lasted = false;
+	e->example.len = 0;
 	relmq__evaluation_advise(e, e->rule->command);
 }
 
@@ -150,6 +158,7 @@ static void free_texts(relmq__finding *f)
 	free(f->subject);
 	free(f->sentence);
 	free(f->command);
+	free(f->msg_id);
 }
 
 /* A rule's findings follow each other, so only the end of the list is searched. */
@@ -206,8 +215,16 @@ static void record(relmq__evaluation *e, relmq__rule_answer answer, int64_t sinc
 		    : proposal_copy(relmq__proposal_command, answer == RELMQ__YES ? e->command.data : ""),
 	};
 
+	bool has_example = answer == RELMQ__YES && e->example.len > 0;
+	if (has_example)
+		f.msg_id = malloc(e->example.len);
+	if (f.msg_id != NULL) {
+		memcpy(f.msg_id, e->example.text, e->example.len);
+		f.msg_id_len = e->example.len;
+	}
+
 	begin_answer(e);
-	if (f.subject == NULL || f.sentence == NULL || f.command == NULL) {
+	if (f.subject == NULL || f.sentence == NULL || f.command == NULL || (has_example && f.msg_id == NULL)) {
 		e->failed = true;
 		free_texts(&f);
 		return;

@@ -68,6 +68,7 @@ struct relmq__evaluation {
 	const relmq__seen_service *service; /* for RELMQ__OF_SERVICE */
 	const char *subject; /* of the next answer; a rule about tables, relays, destinations or sagas sets it */
 	relmq__buf command;  /* of the next yes; starts as the command in the table */
+	relmq__name example; /* of the next yes: the id of a message that has the problem; starts empty */
 	bool stands_still, loses_messages; /* of the next yes; start as in the table */
 	bool is_expected;      /* the release of the file's defaults could give the next yes; starts as in the table */
 	bool only_standstills; /* set by a rule: a cause that leaves other messages moving does not explain its yes */
@@ -99,7 +100,9 @@ void relmq__evaluation_advise(relmq__evaluation *e, const char *command);
 void relmq__evaluation_advise_sql(relmq__evaluation *e, const char *sql);
 /** Appends `text`, and then `word` as one word of a shell, to the command. */
 void relmq__evaluation_command(relmq__evaluation *e, const char *text, const char *word, size_t len);
-/** Appends an id as the operand of `relmq trace`. Without an id there is nothing to trace, and no command. */
+/** Names a message that has the problem of the next yes, to which the page then links. The id may be empty. */
+void relmq__evaluation_example(relmq__evaluation *e, const char *id, size_t len);
+/** Does that, and appends the id as the operand of `relmq trace`. Without an id there is nothing to trace, and no command. */
 void relmq__evaluation_trace(relmq__evaluation *e, const char *id, size_t len);
 /** The age of a time on the snapshot's clock; "0s" for a later time. */
 relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms);

@@ -235,6 +235,7 @@ void relmq__find_statement_fails(relmq__evaluation *e)
 
 	int64_t until_us = relmq__seen_uncounted_until_us(q);
 	bool counts = until_us != 0 && until_us <= e->snapshot->clock_us;
+	relmq__evaluation_example(e, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(e, q->deferred.failing_us,
 	    "last for message %s (%s); correct the database or the handler, and the messages run by themselves; %s%s",
 	    last->msg_id, last->reason,
@@ -298,6 +299,7 @@ void relmq__find_retrying(relmq__evaluation *e)
 		return;
 
 	relmq__duration_text(e->limits->window_ms, window);
+	relmq__evaluation_example(e, r->failure.msg_id, strlen(r->failure.msg_id));
 	relmq__evaluation_yes(e, 0, "%llu of %llu attempts in the last %s; the last failure was %s (%s)", retried, all,
 	    window, r->failure.msg_id, r->failure.reason);
 }

@@ -117,6 +117,20 @@ static bool any_has_delay(const relmq__seen_rows *rows, const char *exchange, co
 
 /* A NULL `routing_key` means the whole exchange. If the destination does not exist, the command that helps stands in
  * the sentence: scripts may run the problem's own command, which only lists the rows. */
+/* `routing_key` NULL: any. */
+static void name_a_row(
+    relmq__evaluation *e, const relmq__seen_rows *rows, const char *exchange, const char *routing_key)
+{
+	for (size_t i = 0; i < rows->count; i++) {
+		const relmq__seen_destination *d = &rows->items[i];
+		bool has_key = routing_key == NULL || strcmp(d->routing_key.text, routing_key) == 0;
+		if (has_key && strcmp(d->exchange.text, exchange) == 0) {
+			relmq__evaluation_example(e, d->msg_id.text, d->msg_id.len);
+			return;
+		}
+	}
+}
+
 static void say_destination(
     relmq__evaluation *e, const char *exchange, const char *routing_key, int64_t since_us, const char *details)
 {
@@ -127,6 +141,7 @@ static void say_destination(
 		.abandoned = e->rule->find == relmq__find_rows_abandoned,
 		.route = relmq__snapshot_route(s, exchange, routing_key) };
 	n.has_delay = any_has_delay(n.abandoned ? &s->abandoned : &s->failed, exchange, routing_key);
+	name_a_row(e, n.abandoned ? &s->abandoned : &s->failed, exchange, routing_key);
 
 	if (n.abandoned && relmq__no_route_may_be_delivered(&n))
 		relmq__evaluation_advise(e, "relmq outbox list --status abandoned");

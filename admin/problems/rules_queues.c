@@ -186,6 +186,8 @@ void relmq__find_parked(relmq__evaluation *e)
 		add_held_keys(e->queue, ready, &text);
 
 		e->failed = e->failed || text.failed;
+		if (table->count > 0)
+			relmq__evaluation_example(e, table->msg_id.text, table->msg_id.len);
 		relmq__evaluation_yes(e, table->count > 0 ? table->since_us : 0, "%s", relmq__buf_text(&text));
 		relmq__buf_free(&text);
 	} else if (q->state == RELMQ__QUEUE_UNKNOWN) {
@@ -206,6 +208,7 @@ void relmq__find_keys_held(relmq__evaluation *e)
 	if (held->count > 0 &&
 	    e->snapshot->clock_us - relmq__seen_unpaused_us(e->queue, held->since_us) >=
 	        e->limits->keys_held_ms * 1000) {
+		relmq__evaluation_example(e, held->msg_id.text, held->msg_id.len);
 		relmq__evaluation_yes(e, held->since_us, "key %s waits for message %s (%s)", held->key.text,
 		    held->msg_id.text, held->reason[0] != '\0' ? held->reason : "not tried yet");
 	} else if (e->snapshot->uses_lists) {

@@ -16,6 +16,7 @@ static void say_stuck(relmq__evaluation *e, const relmq__seen_kind *kind)
 		relmq__evaluation_command(e, " --saga ", kind->name, strlen(kind->name));
 	}
 
+	relmq__evaluation_example(e, oldest->id, strlen(oldest->id));
 	relmq__evaluation_yes(e, oldest->overdue ? oldest->due_us : oldest->state_us, "%s%lld, %s %s at step %s (%s)",
 	    capped ? "at least " : "", count, count == 1 ? "namely" : "such as", oldest->id, oldest->step,
 	    oldest->overdue ? RELMQ__SAGAS_OVERDUE_REASON : oldest->reason);

@@ -76,6 +76,7 @@ typedef struct relmq__seen_process {
 /** The failed, or the abandoned, rows of one destination; or the rows of the keys whose first row goes there. */
 typedef struct relmq__seen_destination {
 	relmq__name exchange, routing_key;
+	relmq__name msg_id; /* of one of the rows; empty in `holders` */
 	int64_t rows, since_us;
 	char reason[320];
 	bool has_delay; /* one of the rows has an x-delay that the delayed-message plugin would obey */

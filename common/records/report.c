@@ -47,9 +47,22 @@ void relmq__report_add_repeat(relmq__report_incident all[RELMQ__REPORT_REPEATS],
 	all[at] = *repeat;
 }
 
+/* Merges two lists. Each is sorted, newest first, and its unused entries are zero. */
+static void add_successes(relmq__report_success all[RELMQ__REPORT_SUCCESSES], const relmq__report_success *more)
+{
+	for (size_t at = 0; at < RELMQ__REPORT_SUCCESSES; at++) {
+		if (more->at_ms <= all[at].at_ms)
+			continue;
+
+		memmove(&all[at + 1], &all[at], (RELMQ__REPORT_SUCCESSES - at - 1) * sizeof(all[0]));
+		all[at] = *more++;
+	}
+}
+
 void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 {
 	relmq__report_counts_add(&sum->total, &r->total);
+	add_successes(sum->successes, r->successes);
 
 	if (r->backlog_until_ms > sum->backlog_until_ms)
 		sum->backlog_until_ms = r->backlog_until_ms;
@@ -146,6 +159,18 @@ static json_t *ended_json(const relmq__report *r)
 	    "{sI ss so}", "at_ms", (json_int_t) r->ended.at_ms, "msg_id", r->ended.msg_id, "repeats", repeats);
 }
 
+static json_t *successes_json(const relmq__report *r)
+{
+	json_t *all = json_array();
+	for (size_t i = 0; i < RELMQ__REPORT_SUCCESSES && r->successes[i].at_ms != 0; i++) {
+		const relmq__report_success *s = &r->successes[i];
+		all = append(all,
+		    json_pack("{sI ss ss ss}", "at_ms", (json_int_t) s->at_ms, "msg_id", s->msg_id, "key", s->key,
+		        "type", s->type));
+	}
+	return all;
+}
+
 static json_t *set_json(relmq__partition_set set)
 {
 	json_t *numbers = json_array();
@@ -221,6 +246,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "former_credentials", incident_json(&r->former_credentials)) == 0 &&
 	    json_object_set_new(all, "id_from_unused", incident_json(&r->id_from_unused)) == 0 &&
 	    json_object_set_new(all, "once_per_unused", incident_json(&r->once_per_unused)) == 0 &&
+	    json_object_set_new(all, "successes", successes_json(r)) == 0 &&
 	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
 
 	char *text = whole ? json_dumps(all, JSON_COMPACT) : NULL;
@@ -282,6 +308,19 @@ static void read_failure(relmq__report_failure *f, const json_t *object)
 	read_text(f->reason, sizeof(f->reason), object, "reason");
 }
 
+static void read_successes(relmq__report *r, const json_t *array)
+{
+	for (size_t i = 0; i < RELMQ__REPORT_SUCCESSES && i < json_array_size(array); i++) {
+		relmq__report_success *s = &r->successes[i];
+		const json_t *object = json_array_get(array, i);
+
+		s->at_ms = number(object, "at_ms");
+		read_text(s->msg_id, sizeof(s->msg_id), object, "msg_id");
+		read_text(s->key, sizeof(s->key), object, "key");
+		read_text(s->type, sizeof(s->type), object, "type");
+	}
+}
+
 static relmq__partition_set read_set(const json_t *object, const char *key)
 {
 	relmq__partition_set set = 0;
@@ -340,6 +379,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 
 	read_counts(&r->total, json_object_get(all, "total"));
 	read_counts(&r->recent, json_object_get(all, "recent"));
+	read_successes(r, json_object_get(all, "successes"));
 	read_failure(&r->failure, json_object_get(all, "failure"));
 	read_failure(&r->uncertain, json_object_get(all, "uncertain"));
 	read_failure(&r->database_fault, json_object_get(all, "database_fault"));

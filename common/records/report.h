@@ -43,7 +43,12 @@ typedef struct relmq__report_incident { /* the last message with some incident, 
 	char msg_id[RELMQ__REPORT_NAME_SIZE];
 } relmq__report_incident;
 
-enum { RELMQ__REPORT_REPEATS = 8 };
+enum { RELMQ__REPORT_REPEATS = 8, RELMQ__REPORT_SUCCESSES = 10 };
+
+typedef struct relmq__report_success { /* a message that is done, with what the inbox does not keep of it */
+	int64_t at_ms;
+	char msg_id[RELMQ__REPORT_NAME_SIZE], key[RELMQ__REPORT_NAME_SIZE], type[RELMQ__REPORT_NAME_SIZE];
+} relmq__report_success;
 
 /* A message that waits for a missing table runs at least every 30 s. So a report's database_fault that is older than
  * this has been mended. */
@@ -144,7 +149,8 @@ typedef struct relmq__report {
 	relmq__fallbacks fallbacks;        /* of the whole process */
 	bool subscribed;
 	relmq__report_counts total;
-	relmq__report_counts recent; /* within alerts.window */
+	relmq__report_counts recent;                              /* within alerts.window */
+	relmq__report_success successes[RELMQ__REPORT_SUCCESSES]; /* newest first; none before 0.7.0 */
 	relmq__report_failure failure;
 	relmq__report_incident reuse;                          /* dropped, because another payload had used its id */
 	relmq__report_incident ended;                          /* a message whose handler ended the transaction */
@@ -180,7 +186,7 @@ typedef struct relmq__report {
 void relmq__report_add_repeat(relmq__report_incident all[RELMQ__REPORT_REPEATS], const relmq__report_incident *repeat);
 void relmq__report_counts_add(relmq__report_counts *to, const relmq__report_counts *more);
 void relmq__report_counts_subtract(relmq__report_counts *from, const relmq__report_counts *earlier);
-/** Adds what outlives a process: its totals, and its last failure, incidents and backlog if those are newer. */
+/** Adds what outlives a process: its totals, and its last successes, failure, incidents and backlog if newer. */
 void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r);
 /** Copies any bytes as valid UTF-8, cut to `size`. */
 void relmq__report_copy_text(char *to, size_t size, const char *bytes);

@@ -47,6 +47,8 @@ static void get_dated(void *arg, size_t index, relmq__report *out)
 		*times[i] += *times[i] != 0 ? r->ahead_ms : 0;
 	for (size_t i = 0; i < RELMQ__REPORT_REPEATS && out->repeats[i].at_ms != 0; i++)
 		out->repeats[i].at_ms += r->ahead_ms;
+	for (size_t i = 0; i < RELMQ__REPORT_SUCCESSES && out->successes[i].at_ms != 0; i++)
+		out->successes[i].at_ms += r->ahead_ms;
 }
 
 /* The difference of the clocks stays while the reading agrees with it, so that an idle queue's report stays too. */

@@ -27,6 +27,8 @@ typedef struct queue_tally {
 	    database_fault; /* these and all later members are under queues_lock */
 	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
 	relmq__report_incident other_payload, id_from_unused, once_per_unused, former_credentials;
+	relmq__report_success successes[RELMQ__REPORT_SUCCESSES]; /* a ring; its texts may be any bytes */
+	size_t next_success;
 	relmq__pauses pauses;
 	relmq__single_runs single_runs;
 	relmq__pressure waiting; /* messages wait because no more calls are allowed */
@@ -175,6 +177,27 @@ static void note_reason(relmq__tally *t, relmq__report_failure *last, const relm
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
+static void copy_name(char to[RELMQ__REPORT_NAME_SIZE], const char *name)
+{
+	size_t len = strnlen(name, RELMQ__REPORT_NAME_SIZE - 1);
+	memcpy(to, name, len);
+	to[len] = '\0';
+}
+
+/* Runs for each message, so it only copies. read_successes() checks the texts of the few that are reported. */
+static void note_success(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
+{
+	(void) pthread_mutex_lock(&t->queues_lock);
+	relmq__report_success *s = &q->successes[q->next_success];
+	q->next_success = (q->next_success + 1) % RELMQ__REPORT_SUCCESSES;
+
+	s->at_ms = relmq__now_ms();
+	copy_name(s->msg_id, relmq_delivery_id(d));
+	copy_name(s->key, relmq_delivery_key(d));
+	copy_name(s->type, relmq_delivery_type(d));
+	(void) pthread_mutex_unlock(&t->queues_lock);
+}
+
 static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
 {
 	note_reason(t, &q->failure, d, d->reason);
@@ -241,6 +264,7 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 		q->keyless += d->key.unordered;
 		t->stats->effects++;
 		count_latency(t, q, d);
+		note_success(t, q, d);
 		relmq__last_effect_note(&t->last_effect, d);
 	} else if (d->state == RELMQ__DELIVERY_DUPLICATE) {
 		q->duplicates++;
@@ -502,6 +526,28 @@ relmq__last_effect *relmq__tally_last_effect(relmq__tally *t)
 	return &t->last_effect;
 }
 
+/* JSON writes a control character as six bytes, so thirty names of those could overflow the report's column. */
+static void copy_plain_name(char to[RELMQ__REPORT_NAME_SIZE], const char *name)
+{
+	relmq__report_copy_text(to, RELMQ__REPORT_NAME_SIZE, name);
+	for (char *c = to; *c != '\0'; c++)
+		if ((unsigned char) *c < ' ')
+			*c = '?';
+}
+
+static void read_successes(const queue_tally *q, relmq__report_success out[RELMQ__REPORT_SUCCESSES])
+{
+	for (size_t i = 0; i < RELMQ__REPORT_SUCCESSES; i++) {
+		size_t slot = (q->next_success + RELMQ__REPORT_SUCCESSES - 1 - i) % RELMQ__REPORT_SUCCESSES;
+		const relmq__report_success *s = &q->successes[slot];
+
+		out[i].at_ms = s->at_ms;
+		copy_plain_name(out[i].msg_id, s->msg_id);
+		copy_plain_name(out[i].key, s->key);
+		copy_plain_name(out[i].type, s->type);
+	}
+}
+
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 {
 	queue_tally *q = &t->queues[queue];
@@ -519,6 +565,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	if (!has_deliveries)
 		relmq__pressure_set(&q->for_rate, false, relmq__now_ms());
 
+	read_successes(q, out->successes);
 	out->overtaken = q->overtaken;
 	out->failure = q->failure;
 	out->uncertain = q->uncertain;
