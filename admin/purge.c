@@ -306,5 +306,9 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	relmq__buf_free(&old.rows);
 	relmq__buf_free(&steps.rows);
 	relmq__db_close(&db);
-	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("purge: %s", err.text);
+	if (code == RELMQ_OK)
+		return RELMQ__EXIT_OK;
+
+	bool lacks_table = err.origin == RELMQ_FROM_MYSQL && err.native == ER_NO_SUCH_TABLE;
+	return relmq__program_fail("purge: %s%s", err.text, lacks_table ? "; run `relmq migrate` first" : "");
 }

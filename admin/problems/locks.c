@@ -125,7 +125,7 @@ static relmq_code watch_waiter(relmq__db *db, int64_t waiter_id, relmq__lock_hol
 			return RELMQ_OK;
 	}
 
-	return relmq__fail(err, RELMQ_ETIMEDOUT, 0, "the server showed none, so the lock may have just ended");
+	return relmq__fail(err, RELMQ_ETIMEDOUT, 0, "the server shows no holder, so the lock may have just ended");
 }
 
 void relmq__lock_holder_find(relmq__db *db, uint64_t row_id, relmq__lock_holder *out)

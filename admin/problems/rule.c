@@ -242,6 +242,19 @@ static void record(relmq__evaluation *e, relmq__rule_answer answer, int64_t sinc
 		free_texts(&f);
 }
 
+/* An error that ends with ": run `COMMAND`" loses that end if the problem proposes the same command. */
+static void drop_repeated_command(char *details, const char *command)
+{
+	static const char lead[] = ": run `";
+	size_t len = strlen(details), ending_len = strlen(lead) + strlen(command) + strlen("`");
+	if (len <= ending_len || details[len - 1] != '`')
+		return;
+
+	char *ending = details + len - ending_len;
+	if (strncmp(ending, lead, strlen(lead)) == 0 && strncmp(ending + strlen(lead), command, strlen(command)) == 0)
+		*ending = '\0';
+}
+
 void relmq__evaluation_yes(relmq__evaluation *e, int64_t since_us, const char *details, ...)
 {
 	const char *lead = e->rule->sentence, *placeholder = lead + strcspn(lead, "@");
@@ -252,6 +265,9 @@ void relmq__evaluation_yes(relmq__evaluation *e, int64_t since_us, const char *d
 	va_start(args, details);
 	bool written = vasprintf(&rest, details, args) >= 0;
 	va_end(args);
+
+	if (written && e->command.len > 0)
+		drop_repeated_command(rest, e->command.data);
 
 	relmq__buf_add(&sentence, lead, (size_t) (placeholder - lead));
 	if (*placeholder == '@')

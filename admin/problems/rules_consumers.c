@@ -100,7 +100,8 @@ void relmq__find_transaction_ended(relmq__evaluation *e)
 	add_repeats(e, &repeats);
 	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(e, 0,
-	    "last %s ago, in the batch of %s; remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, or what swallows "
+	    "the last time was %s ago, in the batch of message %s; remove the handler's COMMIT, ROLLBACK, "
+	    "START TRANSACTION or DDL, or what swallows "
 	    "its deadlocks, and restart the consumer%s",
 	    relmq__evaluation_ago(e, last->at_ms).text, last->msg_id, repeats.len > 0 ? repeats.data : "");
 
@@ -169,8 +170,8 @@ void relmq__find_effect_uncertain(relmq__evaluation *e)
 		return;
 
 	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
-	relmq__evaluation_yes(
-	    e, 0, "last %s ago, %s: %s", relmq__evaluation_ago(e, last->at_ms).text, last->msg_id, last->reason);
+	relmq__evaluation_yes(e, 0, "the last was %s ago, message %s: %s", relmq__evaluation_ago(e, last->at_ms).text,
+	    last->msg_id, last->reason);
 }
 
 void relmq__find_former_credentials(relmq__evaluation *e)
@@ -300,8 +301,8 @@ void relmq__find_retrying(relmq__evaluation *e)
 
 	relmq__duration_text(e->limits->window_ms, window);
 	relmq__evaluation_example(e, r->failure.msg_id, strlen(r->failure.msg_id));
-	relmq__evaluation_yes(e, 0, "%llu of %llu attempts in the last %s; the last failure was %s (%s)", retried, all,
-	    window, r->failure.msg_id, r->failure.reason);
+	relmq__evaluation_yes(e, 0, "%llu of %llu attempts have failed in the last %s; the last failure was %s (%s)",
+	    retried, all, window, r->failure.msg_id, r->failure.reason);
 }
 
 void relmq__find_queue_growing(relmq__evaluation *e)

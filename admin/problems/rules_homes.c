@@ -10,13 +10,14 @@ void relmq__find_queue_stranger(relmq__evaluation *e)
 	if (q->consumer == NULL)
 		(void) relmq__evaluation_knows(e, &e->snapshot->broker);
 	else if (h->state == RELMQ__HOME_OTHER || h->state == RELMQ__HOME_BESIDE)
-		relmq__evaluation_yes(e, 0, "the queue belongs to the database %s, and this is %s", h->other, h->here);
+		relmq__evaluation_yes(
+		    e, 0, "the queue belongs to the database %s, and this database is %s", h->other, h->here);
 	else if (h->other[0] != '\0')
 		relmq__evaluation_yes(
-		    e, 0, "the database %s has consumed the queue too, and this is %s", h->other, h->here);
+		    e, 0, "the database %s has consumed the queue too, and this database is %s", h->other, h->here);
 	else if (h->state == RELMQ__HOME_MOVED && h->renamed)
 		relmq__evaluation_yes(e, 0,
-		    "the queue was last consumed by the database %s, and this is %s, whose consumers may be waiting",
+		    "the queue was last consumed by the database %s, and this database is %s, whose consumers may be waiting",
 		    h->place, h->here);
 	else if (q->home.strangers > 0)
 		relmq__evaluation_yes(e, 0, "%lld of its consumers report%s to another database, or to none%s%s",

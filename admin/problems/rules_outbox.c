@@ -252,7 +252,8 @@ static void check_delayed(relmq__evaluation *e, const json_t *delayed)
 		relmq__evaluation_not_known(e, "only rabbitmq.management_url shows whether a queue is bound");
 	else if (route->state == RELMQ__ROUTE_UNBOUND)
 		relmq__evaluation_yes(e, 0,
-		    "%lld with x-delay were sent, and no binding of the broker matches, so each is dropped when it is "
+		    "%lld row(s) with x-delay were sent, and no binding of the broker matches, so each is dropped"
+		    " when it is "
 		    "due: bind a queue; with next_retry_at in place of x-delay, such rows stay in the outbox",
 		    (long long) json_integer_value(json_object_get(delayed, "rows")));
 	e->subject = "";
@@ -307,7 +308,8 @@ void relmq__find_priority_overtakes(relmq__evaluation *e)
 		e->subject = r->owner.text;
 		relmq__evaluation_trace(e, id, strlen(id));
 		relmq__evaluation_yes(e, 0,
-		    "%lld so far, the last %s for %s; set publisher.keyed_priority to drop for the order, or to keep",
+		    "%lld so far, the last %s for %s; to keep the order, set publisher.keyed_priority to \"drop\"; "
+		    "to accept this, set it to \"keep\"",
 		    (long long) relmq__seen_relay_number(r, "priority", "rows"), id, routing_key);
 	}
 }

@@ -105,7 +105,8 @@ static void check_unreported(relmq__evaluation *e)
 	(void) relmq__evaluation_knows_queue(e, &q->work);
 	if (subscribers > reporting)
 		relmq__evaluation_yes(e, 0,
-		    "the broker has %lld and only %lld report; one of 0.1.0 or another program can run a key out of order: "
+		    "the broker counts %lld consumer(s), and only %lld report; a consumer of 0.1.0 or another program can run "
+		    "a key out of order: "
 		    "upgrade or stop it",
 		    subscribers, reporting);
 }
@@ -147,7 +148,8 @@ static void say_late_resize(relmq__evaluation *e)
 
 	if (longest == NULL)
 		relmq__evaluation_yes(e, since_us,
-		    "from %u to %u; no consumer finishes it: read their logs, or restart them", l->count, l->wanted);
+		    "from %u to %u partitions; no consumer finishes it: read the consumers' logs, or restart them",
+		    l->count, l->wanted);
 	else
 		relmq__evaluation_yes(e, since_us,
 		    "from %u to %u; new messages wait until the partitions are empty, such as %s with %lld ready; if that "

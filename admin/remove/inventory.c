@@ -186,8 +186,9 @@ static const struct dependent {
 	{ IN(relays), COUNT("outbox_relay WHERE expires_at > NOW(6)"), NULL, "relay(s) run", "stop them" },
 	{ IN(consumers), COUNT("relmq_consumer WHERE " RELMQ__REPORT_LIVE), " AND queue = ", "consumer(s) run",
 	    "stop them" },
-	{ IN(unsent), COUNT("message_outbox WHERE status <> " RELMQ__SQL_SENT), " AND exchange = '' AND routing_key = ",
-	    "row(s) of message_outbox are not sent", "see `relmq outbox list`" },
+	{ IN(unsent), COUNT("message_outbox WHERE status <> " RELMQ__SQL_SENT),
+	    " AND exchange = '' AND routing_key = ", "row(s) of message_outbox are not sent",
+	    "see `relmq outbox list --status pending,failed,abandoned,scheduled`" },
 	{ IN(deferred), COUNT("message_deferred"), " WHERE consumer = ", "message(s) wait in message_deferred",
 	    "see `relmq waiting list`" },
 	{ IN(parked), COUNT("message_parked WHERE replayed_at IS NULL"),
@@ -292,6 +293,8 @@ void relmq__inventory_print(const relmq__inventory *inventory)
 			continue;
 		if (inventory->queue != NULL)
 			relmq__cell_put(stdout, "queue ", inventory->queue, ": ");
+		else if (d->of_queue != NULL) /* the lines of the queues follow, and count the same things */
+			(void) fputs("in all: ", stdout);
 		relmq__proposal_copy(remedy, sizeof(remedy), d->remedy);
 		(void) printf("%lld %s: %s\n", (long long) n, d->what, remedy);
 	}

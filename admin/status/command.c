@@ -78,6 +78,14 @@ static bool fails_by_problem(const options *o, const relmq__findings *findings)
 	return o->only_problems && relmq__findings_set_exit_status(findings);
 }
 
+/* Has the reader of the error just read its cause, in the problem database-down? */
+static bool has_shown_cause(const options *o, const relmq__snapshot *s, const relmq__findings *findings)
+{
+	if (o->json || s->wrong_schema || !relmq__program_has_one_output())
+		return false;
+	return relmq__findings_answer(findings, "database-down", "") == RELMQ__YES;
+}
+
 /* Without --problems or a name, only a failure of the database and --max-age give the status 1. */
 static int exit_status(const options *o, const relmq__snapshot *s, const relmq__findings *findings)
 {
@@ -87,6 +95,9 @@ static int exit_status(const options *o, const relmq__snapshot *s, const relmq__
 	if (s->tables_differ)
 		return relmq__program_fail("status: %s is not as relmq needs it: see `relmq status --problems`",
 		    s->differences.items[0].table);
+	if (!s->tables.known && has_shown_cause(o, s, findings))
+		return relmq__program_fail(
+		    "status: the database's part is missing; the problem database-down says why");
 	if (!s->tables.known)
 		return relmq__program_fail("status: %s", s->tables.why);
 	if (s->counts.error[0] != '\0')

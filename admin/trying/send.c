@@ -121,7 +121,7 @@ static int write_and_wait(relmq__wait *w, const relmq_msg *msg, const relmq__arg
 		return relmq__program_fail("send: the message may be written: %s; repeat with --id %s", err.text, id);
 	if (code != RELMQ_OK)
 		return relmq__program_fail("send: nothing was written: %s%s", err.text,
-		    err.native == ER_NO_SUCH_TABLE ? "; run relmq setup" : "");
+		    err.native == ER_NO_SUCH_TABLE ? "; run `relmq setup`" : "");
 
 	w->id = id;
 	w->json = relmq__args_has(a, "--json") ? &json : NULL;

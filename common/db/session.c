@@ -74,7 +74,12 @@ static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 
 	char text[MYSQL_ERRMSG_SIZE];
 	(void) snprintf(text, sizeof(text), "%s", mysql_error(db->mysql));
-	return fail_as(db, number, mysql_sqlstate(db->mysql), doing, relmq__redact(text), err);
+	(void) relmq__redact(text);
+
+	/* The client library explains these only by the number of an errno. */
+	if (number == CR_CONNECTION_ERROR || number == CR_CONN_HOST_ERROR)
+		(void) relmq__fit_text(text, sizeof(text), "%s; check that the database listens there", text);
+	return fail_as(db, number, mysql_sqlstate(db->mysql), doing, text, err);
 }
 
 /* An error that means an outage names the server. */

@@ -109,7 +109,11 @@ relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, 
 		    "%s: %s: unexpected answer", where(c, at, sizeof(at)), doing);
 	}
 
-	(void) relmq__bytes_text(reason, text, sizeof(text));
+	/* A caller may append a clause, so the broker's full stop goes. The dots of a text that it has cut stay. */
+	size_t len = strlen(relmq__bytes_text(reason, text, sizeof(text)));
+	if (len > 1 && text[len - 1] == '.' && text[len - 2] != '.')
+		text[len - 1] = '\0';
+
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, native_of(code, reason),
 	    "%s: %s: %d %s", where(c, at, sizeof(at)), doing, code, relmq__redact(text));
 }
@@ -215,7 +219,7 @@ static relmq_code fail_connect(const relmq__conn *c, int status, relmq_error *er
 	const char *why = c->settings->tls.enabled ? relmq__tls_reason(status, c->tls.verdict) : NULL;
 	if (why == NULL && status == AMQP_STATUS_SOCKET_ERROR) /* rabbitmq-c loses the cause */
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, status,
-		    "%s: cannot connect: refused or unreachable; does a broker listen there?",
+		    "%s: cannot connect: refused or unreachable; check that a broker listens there",
 		    where(c, at, sizeof(at)));
 
 	if (why == NULL)

@@ -169,6 +169,14 @@ int relmq__program_misuse(const char *fmt, ...)
 	return RELMQ__EXIT_USAGE;
 }
 
+bool relmq__program_has_one_output(void)
+{
+	struct stat out, other;
+	if (fstat(STDOUT_FILENO, &out) != 0 || fstat(STDERR_FILENO, &other) != 0)
+		return false;
+	return out.st_dev == other.st_dev && out.st_ino == other.st_ino;
+}
+
 /* Is standard output a pipe or a socket whose reader has closed it, as `| head` does? The stream keeps no errno, so
  * the descriptor is asked. */
 static bool has_reader_left(void)
@@ -432,13 +440,11 @@ static int check_config(const call *c, const relmq__settings *s)
  * left out, so that the script can parse the JSON. */
 static int show_config(const call *c, const relmq__settings *s)
 {
-	struct stat out, other;
 	bool is_printed = relmq__settings_show(s, stdout);
 	if (!is_printed)
 		return status_of_printing(false);
 
-	if (!isatty(STDERR_FILENO) && fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &other) == 0 &&
-	    out.st_dev == other.st_dev && out.st_ino == other.st_ino)
+	if (!isatty(STDERR_FILENO) && relmq__program_has_one_output())
 		return RELMQ__EXIT_OK;
 
 	relmq__variables_show(s, &c->from, stderr);

@@ -23,5 +23,7 @@ RELMQ_CHECK relmq_code relmq__program_warn_before_0_6(
     const relmq__settings *s, const char *command, relmq_code code, const relmq_error *err);
 /** Like relmq__program_fail(), for bad usage, with a hint at --help; returns RELMQ__EXIT_USAGE. */
 int relmq__program_misuse(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/** Do standard output and standard error go to the same terminal, pipe or file? */
+bool relmq__program_has_one_output(void);
 
 #endif

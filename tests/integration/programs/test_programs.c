@@ -76,7 +76,7 @@ Test(programs, a_command_without_its_server_fails, QUICK)
 		env_expect_line(&e, one_shots[i].name, one_shots[i].args, FAILED, where);
 	char *said;
 	cr_expect_eq(env_run(&e, &said, "relmq", (char *[]){ (char *) "status", NULL }), FAILED);
-	cr_expect_eq(times_in(said, "relmq: status: connect to 127.0.0.1:"), 1, "%s", said);
+	cr_expect_eq(times_in(said, ": connect to 127.0.0.1:"), 1, "%s", said);
 	cr_expect_eq(times_in(said, "  database-down\n") + times_in(said, "  broker-down\n"), 2, "%s", said);
 	free(said);
 }

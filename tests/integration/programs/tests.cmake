@@ -8,6 +8,8 @@ set_tests_properties(integration.readme PROPERTIES
 include(${CMAKE_CURRENT_LIST_DIR}/service/tests.cmake)
 include(${CMAKE_CURRENT_LIST_DIR}/stalls/tests.cmake)
 relmq_python_test(integration.first_message test_first_message SERVERS)
+relmq_python_test(integration.help_examples test_examples SERVERS)
+relmq_python_test(integration.messages test_messages SERVERS)
 relmq_python_test(integration.invariants test_invariants SERVERS)
 relmq_python_test(integration.defaults test_defaults SERVERS)
 relmq_python_test(integration.attempts test_attempts SERVERS TIMEOUT 1200)

@@ -116,6 +116,12 @@ class Help(unittest.TestCase):
                              ("parked repaly", ["parked replay"])]:
             self.assertEqual(re.findall("`relmq (.*?)`", ask("relmq", *words.split(), status=2).stderr), meant)
 
+    def test_the_words_for_a_dead_letter_lead_to_parked(self):
+        for words in "dlq", "DLQ list", "dlq --help", "dead-letter", "dead-letters", "deadletter", "help dead letter":
+            self.assertIn("did you mean `relmq parked`?", ask("relmq", *words.split(), status=2).stderr)
+        for words in ["--help"], ["parked", "--help"]:
+            self.assertIn("dead letter", ask("relmq", *words).stdout)
+
 
 class Pages(unittest.TestCase):
     def render(self, *words):

@@ -136,8 +136,8 @@ RULE(queue_stranger, "orders")
 	GIVEN(TEXT(q->home.seen.here, "staging@db2.2"), TEXT(q->home.seen.other, "shop@db1.1"));
 	YES("the database shop@db1.1 has consumed the queue too", .command = "rabbitmqctl list_consumers --vhost /",
 	    .flow = MOVES);
-	YES_IF(
-	    (q->home.seen.state = RELMQ__HOME_OTHER), "belongs to the database shop@db1.1, and this is staging@db2.2");
+	YES_IF((q->home.seen.state = RELMQ__HOME_OTHER),
+	    "belongs to the database shop@db1.1, and this database is staging@db2.2");
 	YES_IF((q->home.seen.state = RELMQ__HOME_BESIDE), "belongs to the database shop@db1.1");
 	NO_IF(q->home.seen.other[0] = '\0', q->home.seen.state = RELMQ__HOME_MOVED);
 

@@ -190,8 +190,8 @@ RULE(retrying, "orders")
 {
 	not_known_without_a_report();
 	GIVEN(attempts(10, 89, 0), r->failure = (relmq__report_failure){ AGO_MS(SECOND), "m-1", "deadlock" });
-	YES("10 of 99 attempts in the last 5m ... m-1 (deadlock)", .command = "relmq waiting list --queue orders",
-	    .flow = MOVES);
+	YES("10 of 99 attempts have failed in the last 5m ... m-1 (deadlock)",
+	    .command = "relmq waiting list --queue orders", .flow = MOVES);
 	NO_IF(attempts(9, 0, 0));
 	NO_IF(attempts(10, 90, 0)); /* 10 % must be exceeded */
 	NO_IF(attempts(10, 89, 1));

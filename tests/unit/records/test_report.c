@@ -98,3 +98,23 @@ Test(report, the_struct_has_no_counter_outside_the_list)
 
 	cr_assert_eq(sizeof(relmq__report_counts), listed, "add the new counter to RELMQ__REPORT_COUNTERS");
 }
+
+Test(report, the_sum_has_the_newest_successes_of_all_processes)
+{
+	static relmq__report one, other, sum;
+	for (int i = 0; i < RELMQ__REPORT_SUCCESSES; i++)
+		one.successes[i] = (relmq__report_success){ 100 - 2 * i, "m", "anna", "placed" };
+	other.successes[0] = (relmq__report_success){ 99, "n", "ben", "paid" };
+	other.successes[1] = (relmq__report_success){ 1, "old", "", "" };
+
+	char *json = relmq__report_to_json(&other);
+	cr_assert(relmq__report_from_json(&other, json));
+	free(json);
+	relmq__report_add_lasting(&sum, &other);
+	relmq__report_add_lasting(&sum, &one);
+
+	cr_expect_eq(sum.successes[0].at_ms, 100);
+	cr_expect_str_eq(sum.successes[1].key, "ben");
+	cr_expect_str_eq(sum.successes[1].type, "paid");
+	cr_expect_eq(sum.successes[RELMQ__REPORT_SUCCESSES - 1].at_ms, 84);
+}

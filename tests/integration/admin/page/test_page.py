@@ -1,6 +1,7 @@
 """The page of `relmq serve` in Chromium. The screenshots stay in the build's folder `page`."""
 
 import json
+import re
 import math
 import time
 
@@ -270,6 +271,62 @@ def servers_down(system, browser):
     assert browser.texts(".problem .tone") == ["database-down", "broker-down"]
     assert set(browser.texts("figure b")) == {"–"}
     assert "Not known" in browser.texts("#parked")[0]
+
+
+class Messages(System):
+    """A read-only page, and an outbox that keeps no sent rows."""
+
+    def prepare(self):
+        self.browser = self.open_browser("page_messages")
+        consumer = queues("orders")
+        consumer["queues"][0] |= {"on_retry": "hold_key", "tiers": ["1h"]}
+        self.configure(consumer=consumer, publisher={"max_attempts": 1}, alerts={"keys_held": "1s"})
+        self.call("relmq", "migrate")
+        self.call("relmq-dlx", "declare")
+        self.daemons = self.start("relmq-publisher"), self.start("relmq-consumer")
+        self.url = self.page({})
+
+    def follow(self, problem, link):
+        self.browser.open(self.url)
+        path = f"//article[.//h3/span = '{problem}']//p[@class = 'messages']/a[{link}]"
+        self.browser.open(self.browser.driver.find_element("xpath", path).get_attribute("href"))
+
+    def test_problems_link_to_their_messages_and_successes_show_key_and_type(self):
+        browser = self.browser
+        self.insert("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, payload)"
+                    " VALUES ('orders', %s, %s, %s, '{\"answer\": {\"verdict\": \"done\"}}')",
+                    [(f"order-{n}", f"<u>anna{n}", f"<u>placed{n}") for n in range(30)])
+        send(self, "orders", "order-parked", "ben", verdict="reject", reason="the address has no postcode")
+        send(self, "orders", ODD_ID, "carl", verdict="retry", reason="the warehouse is closed")
+        send(self, "ordres", "mistyped")
+        reload_until(browser, self.url, ".problem .tone", ["rows-abandoned", "parked", "keys-held"])
+
+        def successes_with_facts():
+            browser.open(self.url + "queue?name=orders")
+            return sum(bool(re.match(r"order-(\d+)type <u>placed\1 · key <u>anna\1 ", entry))
+                       for entry in browser.texts("#successes li"))
+
+        until(successes_with_facts, 10)
+        browser.check("queue")
+        browser.open(self.url)
+        browser.check("overview")
+
+        self.follow("rows-abandoned", 1)
+        self.assertEqual(browser.texts("#now h3"), ["abandoned"])
+        self.follow("parked", 1)
+        browser.follow("#parked a")
+        self.assertIn("order-parked", browser.texts("h1")[0])
+        self.follow("keys-held", 1)
+        self.assertIn(ODD_ID, browser.texts("main li a"))
+        self.follow("keys-held", 2)
+        self.assertIn("the warehouse is closed", browser.texts("#timeline")[0])
+
+        # A success that no report has yet, as there always is in a busy queue, does not take the place of the others.
+        self.stop(*self.daemons)
+        self.sql("INSERT INTO message_inbox (consumer, msg_id, state, processed_at) SELECT 'orders', 'newer', 1,"
+                 " MAX(processed_at) + INTERVAL 1 MICROSECOND FROM message_inbox WHERE state = 1")
+        self.assertEqual(successes_with_facts(), 10)
+        browser.check_requests()
 
 
 class Page(System):

@@ -278,7 +278,7 @@ class Running(Shared):
         unseen = self.daemon("relmq-consumer")
         self.until_logged(unseen, "consuming")
         self.config["mysql"]["database"], self.entry["partitions"] = self.schema, 3
-        self.until_problem("partitions-differ", "the broker has 2 and only 1 report")
+        self.until_problem("partitions-differ", "the broker counts 2 consumer(s), and only 1 report")
         self.stop(unseen)
         self.until_no_problem("partitions-differ")
 
