@@ -100,7 +100,7 @@ static void write_messages(relmq__buf *out, const relmq__finding *problem, const
 	}
 
 	if (problem->msg_id != NULL) {
-		RELMQ__HTML(out, "%sTrace ", are_parked || are_waiting ? " · " : "");
+		RELMQ__HTML(out, "%sTrace: ", are_parked || are_waiting ? " · " : "");
 		relmq__page_trace_link(out, problem->msg_id, problem->msg_id_len);
 	}
 	RELMQ__HTML(out, "</p>");

@@ -14,7 +14,8 @@ static bool has_api(const relmq__snapshot *s)
 static void say_unchecked(relmq__evaluation *e)
 {
 	char text[RELMQ__FLAW_SIZE];
-	(void) relmq__fit_text(text, sizeof(text), "not checked: set rabbitmq.management_url, or run %s --config FILE",
+	(void) relmq__fit_text(text, sizeof(text),
+	    "not checked: set rabbitmq.management_url, or run %s with this configuration on a node of the broker",
 	    relmq__shipped("rabbit-policies/verify.sh").path);
 	relmq__evaluation_not_known(e, text);
 }

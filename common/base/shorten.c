@@ -2,7 +2,6 @@
 #include "base/shorten.h"
 
 #include <stdbool.h>
-#include <stdint.h>
 #include <string.h>
 
 #include "base/code_span.h"
@@ -11,7 +10,7 @@
 enum {
 	GAP_BYTES = sizeof(RELMQ__GAP) - 1,
 	LEAST_ROOM = 16, /* less room holds only the start of the text */
-	NAME_BYTES = 64  /* a longer name loses its middle */
+	NAME_BYTES = 64  /* a name keeps at least so many, unless the room is very small */
 };
 
 /* A word is shown as its first `head` bytes. If these are not all, a gap and its last `tail` bytes follow. */
@@ -95,6 +94,22 @@ static const char *last_clauses(const char *text, size_t room, size_t name_bytes
 	return "";
 }
 
+/* The most bytes that each name may keep so that the text fits into `room`; or the least, if it does not fit even so. */
+static size_t room_for_names(const char *text, size_t room)
+{
+	size_t least = room / 2 < NAME_BYTES ? room / 2 : NAME_BYTES;
+	size_t most = room;
+
+	while (least < most) {
+		size_t middle = most - (most - least) / 2;
+		if (shown_bytes_of_text(text, middle) <= room)
+			least = middle;
+		else
+			most = middle - 1;
+	}
+	return least;
+}
+
 void relmq__shorten(char *to, size_t size, const char *text)
 {
 	if (size == 0)
@@ -106,14 +121,7 @@ void relmq__shorten(char *to, size_t size, const char *text)
 		return;
 	}
 
-	size_t name_bytes = room / 2 > NAME_BYTES ? room / 2 : NAME_BYTES;
-
-	/* Names lose no more than is needed. */
-	if (strlen(text) <= room)
-		name_bytes = SIZE_MAX;
-	else if (shown_bytes_of_text(text, name_bytes) > room)
-		name_bytes = room / 2 < NAME_BYTES ? room / 2 : NAME_BYTES;
-
+	size_t name_bytes = room_for_names(text, room);
 	if (shown_bytes_of_text(text, name_bytes) <= room) {
 		*put_words(to, room, text, name_bytes) = '\0';
 		return;

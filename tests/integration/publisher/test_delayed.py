@@ -134,7 +134,7 @@ class WithThePlugin(Broker):
         self.write("later", 3600000)
         self.start("relmq-publisher")
         problem = self.until(lambda: self.problems().get("delayed-unbound"))
-        self.assertIn("later/due reach no queue: 1 with x-delay", problem["sentence"])
+        self.assertIn("later/due reach no queue: 1 row(s) with x-delay", problem["sentence"])
         self.bind("later")
         self.assertEqual(self.problems(), {})
 

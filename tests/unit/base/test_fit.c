@@ -41,7 +41,8 @@ Test(shorten, leaves_out_whole_words_before_the_advice)
 	expect_shortened(50, text, "the queue orders has a ... run `relmq setup`");
 	expect_shortened(30, text, "the queue orders has a ...");
 	expect_shortened(30, "now run `relmq queue retire orders --yes` once", "now run ...");
-	expect_shortened(41, "cannot read /srv/shop/releases/current/relmq.json", "cannot read /srv/s.../relmq.json");
+	expect_shortened(
+	    41, "cannot read /srv/shop/releases/current/relmq.json", "cannot read /srv/shop...rrent/relmq.json");
 	expect_shortened(4, "ab\xc3\xa4", "ab");
 }
 

@@ -84,7 +84,7 @@ RULE(transaction_ended, "orders")
 	YES("20h ago ... m-1 ... COMMIT ... restart the consumer", .command = "relmq trace m-1", .flow = MOVES);
 	YES_IF((repeated(2)), "may have run twice: twice-0 (0s ago), twice-1 (3m ago)");
 	YES_IF((repeated(8)), "twice-7 ... others in the log");
-	YES_IF((r->ended.at_ms = AGO_MS(-MINUTE)), "last 0s ago");
+	YES_IF((r->ended.at_ms = AGO_MS(-MINUTE)), "last time was 0s ago");
 	YES_IF((second_consumer()), "m-1");
 	NO_IF(second_consumer(), TEXT(p->queue, "mail"));
 	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
@@ -99,9 +99,9 @@ RULE(effect_uncertain, "orders")
 {
 	NO_IF(s->consumers.process_count = 0);
 	GIVEN(r->uncertain = (relmq__report_failure){ AGO_MS(HOUR - 1), "m-1", "an unknown member" });
-	YES("59m ago, m-1: an unknown member", .command = "relmq trace m-1", .flow = MOVES);
+	YES("59m ago, message m-1: an unknown member", .command = "relmq trace m-1", .flow = MOVES);
 	YES_IF((consumer_ended(MINUTE)), "m-1");
-	YES_IF((r->uncertain.at_ms = AGO_MS(-MINUTE)), "last 0s ago");
+	YES_IF((r->uncertain.at_ms = AGO_MS(-MINUTE)), "last was 0s ago");
 	NO_IF(r->uncertain.at_ms = AGO_MS(HOUR));
 	NO_IF(r->uncertain.at_ms = 0);
 	NOT_KNOWN_IF(IS_READ_ONLY, read_only());

@@ -260,9 +260,10 @@ static void delayed_until(int64_t ms_ago)
 RULE(delayed_unbound, "shop/paid")
 {
 	GIVEN(delayed_until(-HOUR));
-	YES_IF((bindings_say(RELMQ__ROUTE_UNBOUND)), "shop/paid reach no queue: 5 with x-delay ... next_retry_at",
+	YES_IF((bindings_say(RELMQ__ROUTE_UNBOUND)),
+	    "shop/paid reach no queue: 5 row(s) with x-delay ... next_retry_at",
 	    .command = "rabbitmqctl list_bindings --vhost /", .flow = MOVES);
-	YES_IF((bindings_say(RELMQ__ROUTE_UNBOUND), delayed_until(limits->window_ms - 1)), "5 with x-delay");
+	YES_IF((bindings_say(RELMQ__ROUTE_UNBOUND), delayed_until(limits->window_ms - 1)), "5 row(s) with x-delay");
 	NO_IF(bindings_say(RELMQ__ROUTE_UNBOUND), delayed_until(limits->window_ms));
 	NO_IF(bindings_say(RELMQ__ROUTE_BOUND));
 	NO_IF(bindings_say(RELMQ__ROUTE_BY_CONTENT));

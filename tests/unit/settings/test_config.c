@@ -271,7 +271,7 @@ Test(config, a_syntax_error_quotes_nothing, .fini = scratch_remove)
 	cr_expect_null(strstr(err.text, "hunter2"), "%s", err.text);
 }
 
-Test(config, what_does_not_fit_the_record_is_cut_at_its_end, .fini = scratch_remove)
+Test(config, long_words_lose_their_middle_in_the_record, .fini = scratch_remove)
 {
 	relmq_error err;
 	char file[300];
@@ -280,10 +280,10 @@ Test(config, what_does_not_fit_the_record_is_cut_at_its_end, .fini = scratch_rem
 	file[sizeof(file) - 1] = '\0';
 	(void) relmq__config_refuse(&err, file, "key: %0300d", 1);
 	cr_expect_eq(err.code, RELMQ_ECONFIG);
-	cr_expect_eq(strncmp(err.text, "...ffff", 7), 0);
+	cr_expect_not_null(strstr(err.text, "f...f"), "%s", err.text);
 	cr_expect_not_null(strstr(err.text, "/end.jso: key: 000"), "%s", err.text);
-	cr_expect_eq(strlen(err.text), sizeof(err.text) - 1);
-	cr_expect_str_eq(err.text + strlen(err.text) - 4, "0...");
+	cr_expect_not_null(strstr(err.text, "0...0"), "%s", err.text);
+	cr_expect_str_eq(err.text + strlen(err.text) - 4, "0001");
 	cr_expect_eq(relmq__config_refuse(NULL, "f", "x"), RELMQ_ECONFIG);
 }
 
