@@ -26,6 +26,7 @@ static word word_at(const char *at, size_t name_bytes)
 	const char *close = NULL;
 	const char *code = at + (at[0] == '(');
 	bool is_code = code[0] == '`' && relmq__code_span(code, &close) == code;
+	is_code = is_code && memchr(code, ' ', (size_t) (close - code)) != NULL; /* or else it is a name */
 
 	const char *end = is_code ? close : at;
 	end += strcspn(end, " ");

@@ -8,7 +8,7 @@
 
 /** Copies `text` into the `size` bytes at `to`, which is another buffer. If the text is too long, its very long names
  *  lose their middle. If that is not enough, it loses the words before its last clauses, which have the advice. No
- *  character is cut, and code between backticks stays whole or is left out. */
+ *  character is cut, and a command between backticks stays whole or is left out. */
 void relmq__shorten(char *to, size_t size, const char *text);
 
 #endif

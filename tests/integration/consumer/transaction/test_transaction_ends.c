@@ -31,7 +31,7 @@ static bool status_says(const char *text)
 
 static bool is_reported(void)
 {
-	return status_says("remove its COMMIT");
+	return status_says("remove the handler's COMMIT");
 }
 
 static void expect_none_lost(proc *p, int parked_count, const char *line)
