@@ -3,7 +3,6 @@
  * A fact that was not read counts towards cannot-check once, through the older rule that needs it too. */
 #include "admin/problems/rule.h"
 #include "admin/verify/verify.h"
-#include "base/fit.h"
 #include "base/shipped.h"
 
 static bool has_api(const relmq__snapshot *s)
@@ -13,11 +12,13 @@ static bool has_api(const relmq__snapshot *s)
 
 static void say_unchecked(relmq__evaluation *e)
 {
-	char text[RELMQ__FLAW_SIZE];
-	(void) relmq__fit_text(text, sizeof(text),
-	    "not checked: set rabbitmq.management_url, or run %s with this configuration on a node of the broker",
-	    relmq__shipped("rabbit-policies/verify.sh").path);
-	relmq__evaluation_not_known(e, text);
+	relmq__buf text = { 0 };
+	relmq__buf_adds(&text, "not checked: set rabbitmq.management_url, or run ");
+	relmq__proposal_script(&text, relmq__shipped("rabbit-policies/verify.sh").path);
+
+	e->failed = e->failed || text.failed;
+	relmq__evaluation_not_known(e, relmq__buf_text(&text));
+	relmq__buf_free(&text);
 }
 
 void relmq__find_policy_missing(relmq__evaluation *e)

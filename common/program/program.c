@@ -390,6 +390,7 @@ static bool passes_checks(call *c, const relmq__settings *s)
 
 static int run(call *c, const relmq__settings *s)
 {
+	relmq__proposal_set_usual_file(program->default_config);
 	if (!relmq__proposal_setup(config_to_name(c), c->from.variable, RELMQ__KEYS_MAX))
 		return relmq__program_fail("out of memory");
 

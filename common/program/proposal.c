@@ -12,6 +12,7 @@
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_."
 
 static relmq__buf config_option, note; /* written only by relmq__proposal_setup() */
+static const char *usual_file;
 
 /* --- words ----------------------------------------------------------------------------------- */
 
@@ -115,6 +116,22 @@ bool relmq__proposal_setup(const char *file, const char *const *variables, size_
 	}
 
 	return !config_option.failed && !note.failed;
+}
+
+void relmq__proposal_set_usual_file(const char *file)
+{
+	usual_file = file;
+}
+
+void relmq__proposal_script(relmq__buf *out, const char *path)
+{
+	relmq__shell_word(out, path, strlen(path));
+	if (config_option.len > 0) {
+		relmq__buf_add(out, config_option.data, config_option.len);
+	} else if (usual_file != NULL) {
+		relmq__buf_adds(out, " --config ");
+		relmq__shell_word(out, usual_file, strlen(usual_file));
+	}
 }
 
 const char *relmq__proposal_note(void)

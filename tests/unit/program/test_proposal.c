@@ -52,6 +52,16 @@ Test(proposal, the_note_names_each_variable_that_chooses_a_server_once)
 	    "the commands reach this installation only with the same RELMQ_MYSQL_URL, RELMQ_RABBITMQ_VHOST");
 }
 
+Test(proposal, a_script_gets_even_the_usual_configuration)
+{
+	relmq__proposal_set_usual_file("/etc/relmq/relmq.json");
+	cr_assert(relmq__proposal_setup(NULL, NULL, 0));
+	expect(relmq__proposal_script, "verify.sh", "verify.sh --config /etc/relmq/relmq.json");
+
+	cr_assert(relmq__proposal_setup("/c", NULL, 0));
+	expect(relmq__proposal_script, "/a b/verify.sh", "'/a b/verify.sh' --config /c");
+}
+
 static void omit(relmq__buf *out, const char *text)
 {
 	relmq__proposal_omit(out, text, "ask it");
