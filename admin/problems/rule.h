@@ -102,7 +102,8 @@ void relmq__evaluation_advise_sql(relmq__evaluation *e, const char *sql);
 void relmq__evaluation_command(relmq__evaluation *e, const char *text, const char *word, size_t len);
 /** Names a message that has the problem of the next yes, to which the page then links. The id may be empty. */
 void relmq__evaluation_example(relmq__evaluation *e, const char *id, size_t len);
-/** Does that, and appends the id as the operand of `relmq trace`. Without an id there is nothing to trace, and no command. */
+/** Does that, and appends the id as the operand of `relmq trace`. Without an id there is nothing to trace, and no
+ *  command. */
 void relmq__evaluation_trace(relmq__evaluation *e, const char *id, size_t len);
 /** The age of a time on the snapshot's clock; "0s" for a later time. */
 relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms);

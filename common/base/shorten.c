@@ -95,7 +95,7 @@ static const char *last_clauses(const char *text, size_t room, size_t name_bytes
 	return "";
 }
 
-/* The most bytes that each name may keep so that the text fits into `room`; or the least, if it does not fit even so. */
+/* The most bytes that each name may keep so that the text fits into `room`; the least, if it never fits. */
 static size_t room_for_names(const char *text, size_t room)
 {
 	size_t least = room / 2 < NAME_BYTES ? room / 2 : NAME_BYTES;

@@ -46,7 +46,8 @@ CLEAN = {
     "dlx/good.c": """relmq__sql_addf(b, "WHERE a = %s:text AND b LIKE 'x%%s' AND c = '" NAME(x, "'") "' %s", a, more);
                      relmq__db_runf(db, NULL, err, "DO " OWNED("a") ", '%d'", a, 1);
                      relmq__fail(err, 1, 0, "the DELETE FROM '%s' didn't end", name);
-                     snprintf(hint, size, "the relay's %s; did you mean `%s %s`?", a, b, c);
+                     snprintf(hint, size, "the relay's %s; try `%s %s`", a, b, c);
+                     relmq__fit_text(hint, size, "there is no queue %s", a);
                      snprintf(member, size, "'%s'", value); /* not SQL */""",
     "common/db/times.h": '#define AGE(time) "TIMESTAMPDIFF(MICROSECOND, " time ", NOW(6))"',
     "dlx/times.c": '"NOW(6) - INTERVAL 1 DAY < t + INTERVAL 5 MICROSECOND"; "UNIX_TIMESTAMP(t) > 1";\n'

@@ -27,3 +27,13 @@ class Page(services.Pair):
         browser.check("services")
         browser.open(f"http://127.0.0.1:{self.port}/trace?id=m1")
         browser.check("services-trace")
+
+    def test_the_advice_of_another_service_is_a_sentence_with_nothing_to_paste(self):
+        self.at_stock("relmq-publisher")
+        self.stock.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES ('stray', 'nowhere', '')")
+        self.serve()
+        advice = "add it to consumer.queues and run relmq setup at that service, or set up the service that consumes it"
+        self.until(lambda: advice in self.get("/").text)
+
+        (line,) = [line for line in self.relmq("trace", "stray").splitlines() if advice in line]
+        self.assertNotRegex(line, r"`|--config|\[")
