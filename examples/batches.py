@@ -1,6 +1,6 @@
 """batches.py - the loop of an exec handler that takes all waiting messages at once.
 
-See docs/guides/HANDLERS.md."""
+See docs/reference/SQL_HANDLERS.md."""
 import json
 import os
 import sys

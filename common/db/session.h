@@ -241,7 +241,7 @@ void relmq__db_note_feature(bool is_refused, const char *effect);
 /* --- server_defaults.c ----------------------------------------------------------------------- */
 
 /* What a new session of the application gets from the server: the isolation level, sql_mode and the time zone. A
- * handler's session can follow each. docs/guides/HANDLERS.md lists what stays different. */
+ * handler's session can follow each. docs/reference/SQL_HANDLERS.md lists what stays different. */
 
 /** Fills db->server_defaults. Call before the first SET of a new session, so that init_connect counts too. */
 RELMQ_CHECK relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err);

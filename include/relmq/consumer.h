@@ -112,7 +112,7 @@ typedef enum relmq_verdict {
  *   - autocommit is on, session_track_* report changes of the session, and optimizer_switch lacks the hypergraph.
  *   - mysql_affected_rows() counts changed rows, not found ones, because relmq's claims depend on that.
  *
- * docs/guides/HANDLERS.md has the details.
+ * docs/reference/SQL_HANDLERS.md has the details.
  *
  * A change to the session, such as a SET or a temporary table, is undone after the message, and ends its batch.
  * To keep a prepared statement for later messages, use relmq_session_prepare().
