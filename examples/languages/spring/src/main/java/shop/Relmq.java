@@ -113,8 +113,9 @@ public class Relmq {
 
         TransactionStatus transaction = begin();
         try {
-            int rows = jdbc.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)"
-                + " ON DUPLICATE KEY UPDATE attempts = attempts + 1").params(inbox, id).update();
+            int rows = jdbc.sql("""
+                INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)
+                ON DUPLICATE KEY UPDATE attempts = attempts + 1""").params(inbox, id).update();
             if (rows == 1) {
                 // A deadlock rolls back the claim. If work ignores that error, the release of the savepoint fails.
                 jdbc.sql("SAVEPOINT relmq_claim").update();
