@@ -24,7 +24,7 @@ int64_t relmq__seen_uncounted_until_us(const relmq__seen_queue *q)
 bool relmq__seen_is_uncounted(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
 	int64_t until_us = relmq__seen_uncounted_until_us(q);
-	return q != NULL && q->deferred.in_outage && (until_us == 0 || until_us > s->clock_us);
+	return q != NULL && q->deferred.waits_at_no_cost && (until_us == 0 || until_us > s->clock_us);
 }
 
 /* A consumer reports a pause only after a failed call of its own. After a restart, only the tables show the outage. */

@@ -65,8 +65,14 @@ static relmq_code read_states(reading *r, int64_t n[KINDS], relmq__deferred_coun
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
-		n[(uint64_t) relmq__field_number(row[STATE]) % KINDS] += relmq__field_number(row[COUNT]);
-		out->in_outage = out->in_outage || relmq__field_number(row[IN_OUTAGE]) > 0;
+		uint64_t state = (uint64_t) relmq__field_number(row[STATE]) % KINDS;
+		n[state] += relmq__field_number(row[COUNT]);
+
+		if (relmq__field_number(row[IN_OUTAGE]) > 0) {
+			out->in_outage = true;
+			if (state != RELMQ__DEFERRED_RETRYING && state != RELMQ__DEFERRED_HELD)
+				out->waits_at_no_cost = true;
+		}
 
 		int64_t failing_us = relmq__field_number(row[FAILING_US]);
 		if (failing_us != 0 && (out->failing_us == 0 || failing_us < out->failing_us))

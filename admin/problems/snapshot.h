@@ -149,6 +149,7 @@ typedef struct relmq__deferred_counts {
 	relmq__amount behind_parked; /* those of the held messages that wait behind a placeholder */
 	int64_t failing_us;          /* the earliest time from which outage_limit counts for a message; 0: none */
 	bool in_outage;              /* a message waits for the service, or probes it */
+	bool waits_at_no_cost;       /* one of those does not merely wait for the retry after a counted attempt */
 	bool estimated;              /* not all first rows were read, so some rows may be in another state */
 	bool may_hide_work;          /* a row that is not counted as due needs a consumer, or that is not ruled out */
 } relmq__deferred_counts;

@@ -177,7 +177,8 @@ static relmq__waiter read_waiter(const relmq__waiting_queue *q, place p, MYSQL_R
 		w.counts_from_us = since_us + entry->outage_limit_ms * 1000;
 	}
 
-	bool has_failed_freely = w.failed && (w.state == RELMQ__DEFERRED_SERVICE || n[FAILING] != 0);
+	bool is_in_outage = w.state == RELMQ__DEFERRED_SERVICE || n[FAILING] != 0;
+	bool has_failed_freely = w.failed && is_in_outage && w.state != RELMQ__DEFERRED_RETRYING;
 	w.is_uncounted = has_failed_freely && (w.counts_from_us == 0 || w.counts_from_us > n[NOW]);
 	return w;
 }

@@ -279,6 +279,11 @@ static void note_failure(relmq__breaker *b, const relmq__ended_call *call, bool 
 		shrink(b, call);
 }
 
+static bool are_few_refused(const relmq__breaker *b)
+{
+	return b->health.refused < RELMQ__SEVERAL && b->shared_refusals + b->health.new_refusals < RELMQ__SEVERAL;
+}
+
 /* True: the service has refused for some seconds, but too few different messages to be at fault itself. */
 static bool note_refusal(relmq__breaker *b, uint64_t id_hash, bool is_first, int64_t now_us)
 {
@@ -294,8 +299,7 @@ static bool note_refusal(relmq__breaker *b, uint64_t id_hash, bool is_first, int
 	}
 
 	int64_t limit_us = RELMQ_FAIL_NUMBER("breaker.refusal_ms", REFUSAL_LIMIT_MS) * INT64_C(1000);
-	return h->refused < RELMQ__SEVERAL && b->shared_refusals + h->new_refusals < RELMQ__SEVERAL &&
-	    now_us - b->refused_us >= relmq__earlier(limit_us, b->outage_limit_us);
+	return are_few_refused(b) && now_us - b->refused_us >= relmq__earlier(limit_us, b->outage_limit_us);
 }
 
 /* --- what a failure costs its message ----------------------------------------------------- */
@@ -359,6 +363,7 @@ static relmq__judgement judge_failure(
 		j.cost = blame(b, call, history, now_us);
 	j.limit_at_us = limit_at_us(b, history);
 	j.exceeds_limit = exceeds_limit(b, history, now_us);
+	j.may_count_soon = history->strikes > 0 || (kinds[call->end].refuses && are_few_refused(b));
 
 	j.probe_at_us = b->gate.waiting_probe_at_us;
 	j.fails_again = b->health.failures > 1;

@@ -51,6 +51,7 @@ typedef struct relmq__judgement {
 	int64_t probe_at_us; /* after a failure: when a waiting message may be the next probe */
 	int64_t limit_at_us; /* after a failure: when outage_limit ends for the message; 0: its clock does not run */
 	bool is_repeated;    /* the message had failed before */
+	bool may_count_soon; /* the message has a strike, or too few others fail to suggest an outage */
 	bool exceeds_limit;  /* the message has failed for longer than outage_limit */
 	bool fails_again;    /* the last finished call had failed too */
 	bool defers_earlier; /* the messages that arrived before this probe wait for the service too, uncalled */

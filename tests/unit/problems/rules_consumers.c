@@ -125,7 +125,7 @@ RULE(queue_paused, "orders")
 
 	/* The clock is at 2027-01-15 08:00 UTC. */
 	GIVEN(bottleneck(RELMQ__CAUSE_PAUSE, HOUR), the.consumer.outage_limit_ms = 6 * HOUR,
-	    q->deferred.in_outage = true, q->deferred.failing_us = AGO_US(HOUR));
+	    q->deferred.in_outage = q->deferred.waits_at_no_cost = true, q->deferred.failing_us = AGO_US(HOUR));
 	YES("HTTP 503 ... no attempts are counted ... from 2027-01-15 13:00 UTC ... `relmq waiting park --state service"
 	    " --queue orders`");
 	YES_IF((q->deferred.failing_us = 0), "no attempts are counted ... if the calls reach the service");

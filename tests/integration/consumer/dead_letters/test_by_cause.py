@@ -251,6 +251,16 @@ class External(Prices):
         park = shlex.split(re.search(said, problem["sentence"])[1])
         self.until(lambda: self.call(*park, "--yes", status=(0, 1)) and self.parked(), ["a.1", "b.1", "c.1"])
 
+    def test_one_answer_500_is_not_explained_as_an_outage(self):
+        self.configure(alerts={"message_stuck": "1s"})
+        self.use(handler=self.service(500), tiers=["1h"])
+        self.write(change("a", 1, "missing"))
+        consumer = self.consumer()
+
+        self.until(lambda: self.listed("waiting").get("a.1", {}).get("state"), "retrying")
+        said = consumer.log() + self.call("relmq", "status", status=(0, 1)) + self.call("relmq", "waiting", "list")
+        self.assertNotIn("no attempts are counted", said)
+
     def test_the_line_of_a_failing_queue_explains_it_before_the_problem(self):
         self.use(handler=self.service(500))
         self.write(*(change(key, 1, "missing") for key in "abc"))
