@@ -3,13 +3,14 @@
 
 #include "admin/idle/parts.h"
 #include "base/cell.h"
+#include "base/fit.h"
 
 void relmq__left_add(relmq__left *left, relmq__left_kind kind, const char *fmt, ...)
 {
 	char line[2048];
 	va_list args;
 	va_start(args, fmt);
-	(void) vsnprintf(line, sizeof(line), fmt, args);
+	(void) relmq__fit_vtext(line, sizeof(line), fmt, args);
 	va_end(args);
 	relmq__buf_add(&left->lines[kind], line, strlen(line) + 1);
 }

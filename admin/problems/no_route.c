@@ -66,8 +66,10 @@ void relmq__no_route_warn(
 	    s, bindings, true, amqp_cstring_bytes(exchange), (amqp_bytes_t){ text.len, text.data });
 
 	relmq__buf_reset(&text);
-	relmq__buf_addf(&text, "note: events for exchange \"%s\" and \"%s\" that no binding matches %s", exchange,
-	    pattern, fates[found.then]);
+	relmq__buf_addf(&text, "note: events for exchange \"%s\"", exchange);
+	if (strcmp(pattern, "#") != 0)
+		relmq__buf_addf(&text, " with the routing key \"%s\"", pattern);
+	relmq__buf_addf(&text, " that no binding matches %s", fates[found.then]);
 	if (found.then != RELMQ__UNROUTABLE_DROP)
 		add_line(&text, exchange, pattern, found);
 

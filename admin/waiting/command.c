@@ -260,14 +260,30 @@ static relmq__action_kind kind_of(const char *verb)
 	return RELMQ__ACT_KINDS;
 }
 
+/* The table is printed row by row, so the width of its first column comes from the configuration. */
+static int width_of_queue_names(const relmq__settings *s)
+{
+	size_t width = (size_t) columns[0].width;
+	for (size_t i = 0; i < s->dlx.queue_count; i++) {
+		size_t len = strlen(s->dlx.queues[i].queue);
+		if (len > width)
+			width = len;
+	}
+	return (int) width;
+}
+
 int relmq__admin_waiting(const relmq__settings *s, const relmq__args *a)
 {
+	relmq__table_column fitted[sizeof(columns) / sizeof(columns[0])];
+	memcpy(fitted, columns, sizeof(columns));
+	fitted[0].width = width_of_queue_names(s);
+
 	const char *verb = a->subcommand->name;
 	job j = { a,
 		{ a->operands, a->operand_count, relmq__args_text(a, "--key"),
 		    .reason = relmq__args_text(a, "--reason") },
 		.kind = kind_of(verb), .shows = strcmp(verb, "show") == 0, .acts = relmq__args_has(a, "--yes"),
-		.table = { stdout, .columns = columns } };
+		.table = { stdout, .columns = fitted } };
 
 	relmq__waiting_filter *f = &j.filter;
 	f->states = relmq__args_has(a, "--state") ? 1U << relmq__args_number(a, "--state", 0) : 0;

@@ -57,7 +57,7 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 
 	(void) relmq__fail(&err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "queue %s gives back at once what is to wait: retry \"native\" needs "
-	    "delayed-retry-type \"returned\" there, by `relmq-dlx declare` or by a policy",
+	    "delayed-retry-type \"returned\" there, by `relmq setup` or by a policy",
 	    d->queue);
 	relmq__control_fail(r->env->control, &err);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "consumer/api/local_delivery.h"
 #include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
@@ -85,7 +86,7 @@ static relmq_code run_external(relmq__trial *t, relmq_delivery *d, relmq__trial_
 
 	if (d->verdict == 0) {
 		char why[RELMQ_REASON_SIZE + 80];
-		(void) snprintf(why, sizeof(why),
+		(void) relmq__fit_text(why, sizeof(why),
 		    "the handler never had the message, so a consumer would wait for it%s%s",
 		    d->reason[0] != '\0' ? ": " : "", d->reason);
 		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN, why);

@@ -156,7 +156,7 @@ def is_tier_of($queue): startswith($queue + ".retry.")
 def queue_differs($ladder): $ladder.queue as $queue
 	| ([$queue, $queue + ".parked", "\($queue).retry.\($ladder.tiers[]?)",
 			"\($queue).p\(range($ladder.partitions | select(. > 1)))"] - ($queues | map(.name))
-		| .[] | "\(.): queue: missing (relmq-dlx declares it)"),
+		| .[] | "\(.): queue: missing (relmq setup declares it)"),
 	strangers($queue),
 	($queues[]
 		| if .name == $queue and $ladder.foreign then foreign_differs($ladder)

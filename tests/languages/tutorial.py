@@ -154,7 +154,7 @@ class Tutorial(unittest.TestCase):
 
         said = reader.paste(replay)
         self.assertRegex(said, r"order-2 +order.paid +2 .* HTTP 500: LookupError: no campaign for FR")
-        self.assertRegex(said, r"(?m)^coupons\.events .* order-2 ")
+        self.assertRegex(said, r"(?m)^QUEUE {11}ID .*\ncoupons\.events  \w.* order-2 ")
         self.assertIn("1 of 1 parked message(s) replayed", said)
         reader.await_rows("SELECT percent, is_valid FROM shop_coupons.coupons WHERE order_id = 2", "15\t0")
 

@@ -24,7 +24,6 @@ Findings = Iterator[str]
 
 MAX_COLUMNS = 120  # a tab counts as four here; clang-format is stricter with C code
 ERROR_WORDS_BYTES = 210  # of the 231 that a relmq_error holds
-CUTS_ITS_SENTENCES = ("consumer/external/", "consumer/handlers/exec/", "consumer/handlers/http/", "consumer/trial/")
 
 # Retired word -> the word to use. Only words without another use belong here.
 RETIRED = {
@@ -326,7 +325,7 @@ def check_shipped(tree: Tree) -> Findings:
 def check_cuts(tree: Tree) -> Findings:
     """A sentence in the product's C that can lose its end or the end of a name, without a sign of that."""
     for path, source in tree.items():
-        if not path.startswith(SOURCES) or path.startswith(CUTS_ITS_SENTENCES) or not path.endswith((".c", ".h")):
+        if not path.startswith(SOURCES) or not path.endswith((".c", ".h")):
             continue
         for each in texts(source):
             if not re.search(r"[a-z]{2,} [a-z]{2,} [a-z]{2,}", each.text):

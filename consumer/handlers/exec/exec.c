@@ -56,8 +56,8 @@ static void end_child(program *p, const char *then)
 		    strcmp(how, RELMQ__CHILD_WAS_ENDED) == 0 ? "closed its output" : how);
 
 	int kind = (int) relmq__hash(protocol->fault, strlen(protocol->fault));
-	relmq__calls_pause(protocol->calls, kind, "queue %.60s: the handler %.*s%s", protocol->calls->queue->queue,
-	    shown, protocol->fault, then);
+	relmq__calls_pause(protocol->calls, kind, "queue %s: the handler %.*s%s", protocol->calls->queue->queue, shown,
+	    protocol->fault, then);
 }
 
 /* Ends the open calls of a failed child. If it had read one unanswered message, or a part of it, that message may be

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/fit.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/redact.h"
@@ -54,7 +55,7 @@ static bool fault(relmq__protocol *protocol, const char *fmt, ...)
 {
 	va_list args;
 	va_start(args, fmt);
-	(void) vsnprintf(protocol->fault, sizeof(protocol->fault), fmt, args);
+	(void) relmq__fit_vtext(protocol->fault, sizeof(protocol->fault), fmt, args);
 	va_end(args);
 	return false;
 }
@@ -262,7 +263,7 @@ static bool fault_late(relmq__protocol *protocol)
 {
 	char what[100];
 	bool half = protocol->in.len > 0;
-	(void) snprintf(what, sizeof(what), "gave no answer within %lld ms%s",
+	(void) relmq__fit_text(what, sizeof(what), "gave no answer within %lld ms%s",
 	    (long long) protocol->calls->queue->handler_timeout_ms, half ? ", but the beginning of one" : "");
 	return half ? fault_quoting(protocol, what, protocol->in.data, protocol->in.len) : fault(protocol, "%s", what);
 }

@@ -50,8 +50,8 @@ bool relmq__http_blame_files(const relmq__http_request *r)
 	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
 		if (paths[i] == NULL || !relmq__file_is_overdue(paths[i]))
 			continue;
-		relmq_delivery_reason(r->delivery,
-		    "%.150s is missing, empty or wrong, and its former content is no longer used", paths[i]);
+		relmq_delivery_reason(
+		    r->delivery, "%s is missing, empty or wrong, and its former content is no longer used", paths[i]);
 		return true;
 	}
 	return false;

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/redact.h"
 #include "consumer/handlers/factory.h"
@@ -86,17 +87,17 @@ static relmq__call_end found_no_server(const http_worker *w, const relmq__http_r
 		(void) snprintf(why, sizeof(why),
 		    "the server hangs up after the TLS handshake: is handler.tls.cert_file what it wants?");
 	else if (r->asked_proxy)
-		(void) snprintf(
-		    why, sizeof(why), "through the proxy %.40s: %.90s", relmq__http_proxy(proxy), text_of(r, result));
+		(void) relmq__fit_text(
+		    why, sizeof(why), "through the proxy %s: %s", relmq__http_proxy(proxy), text_of(r, result));
 	else
-		(void) snprintf(why, sizeof(why), "%.130s", text_of(r, result));
+		(void) relmq__fit_text(why, sizeof(why), "%s", text_of(r, result));
 
 	if ((refusal == FORBIDDEN || refusal == PROXY_UNAUTHORIZED) && !r->sent_before) {
 		relmq_delivery_reason(r->delivery, "%s", why);
 		return RELMQ__CALL_DENIED;
 	}
 
-	relmq__calls_pause(w->site.calls, (int) result, "%.90s: %.130s", h->server, why);
+	relmq__calls_pause(w->site.calls, (int) result, "%s: %s", h->server, why);
 	return r->sent_before ? RELMQ__CALL_LOST : RELMQ__CALL_UNSENT;
 }
 
@@ -325,7 +326,7 @@ static void close_http(relmq__handler *base)
 
 static relmq_code refuse(const char *key, const char *why, relmq_error *err)
 {
-	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "handler.%s: %.150s", key, why);
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "handler.%s: %s", key, why);
 }
 
 static relmq_code read_settings(http_handler *h, relmq_error *err)

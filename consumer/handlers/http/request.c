@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/fit.h"
 #include "consumer/handlers/http/headers.h"
 
 enum {
@@ -202,7 +203,7 @@ static bool check_header_lengths(relmq__http_request *r)
 	if (curl->version_num < FIRST_WITH_FAULT || curl->version_num >= FIRST_MENDED)
 		return true;
 
-	(void) snprintf(
+	(void) relmq__fit_text(
 	    r->text, sizeof(r->text), "libcurl %s sends no header of over 300 KiB; 8.22 does", curl->version);
 	return false;
 }

@@ -269,7 +269,7 @@ Test(policies, wrong_queues)
 	cr_assert_not_null(amqp_queue_declare(
 	    e.mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(tier(&e, "1s")), 0, 1, 0, 0, amqp_empty_table));
 	cr_assert_eq(script("verify.sh", "%s", e.queue), 1, "%s", output);
-	expect("%s.parked: queue: missing (relmq-dlx declares it)", e.queue);
+	expect("%s.parked: queue: missing (relmq setup declares it)", e.queue);
 	expect("%s: x-single-active-consumer: not given, must be true", e.queue);
 	expect("its order is lost, also with on_retry hold_key");
 	expect("%s.retry.200ms: x-message-ttl: not given, must be 200", e.queue);

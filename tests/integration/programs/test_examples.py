@@ -94,6 +94,11 @@ class Examples(Orders):
         server.status, server.accepted = status, []
         return server
 
+    def service_without_claim(self):
+        service = self.service(200)
+        self.set_up(consumer={"queues": [{"queue": "orders", "handler": {"kind": "http", "url": service.url}}]})
+        return service
+
     def write(self, name, n):
         (self.folder / name).write_text(json.dumps({"n": n}))
 
@@ -179,6 +184,13 @@ class Examples(Orders):
         self.run_example()
         self.assertEqual(self.effects(), ["17"])
 
+    @example("relmq run --until-idle --twice")
+    def test_run_twice(self):
+        service = self.service_without_claim()
+        self.send("order-17", 17)
+        self.assertIn("unclaimed: ", self.run_example(status=8))
+        self.assertEqual(service.accepted, [{"n": 17}] * 2)
+
     @example("relmq serve --config relmq.json")
     def test_serve(self):
         self.set_up()
@@ -247,6 +259,13 @@ class Examples(Orders):
         self.write("fixed.json", 4711)
         self.assertIn("4711", self.run_example())
         self.assertEqual((self.effects(), self.parked()), ([], ["order-17"]))
+
+    @example("relmq try orders order.json --call --twice")
+    def test_try_twice(self):
+        service = self.service_without_claim()
+        self.write("order.json", 17)
+        self.assertIn("claim: not committed", self.run_example(status=8))
+        self.assertEqual(service.accepted, [{"n": 17}] * 2)
 
     @example("relmq send --wait orders order.json")
     def test_send(self):
