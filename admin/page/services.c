@@ -55,7 +55,7 @@ static void write_problems(relmq__buf *out, const relmq__service_answer *a)
 	for (size_t i = 0; (problem = ITEM(a->json, "problems", i)) != NULL; i++) {
 		relmq__buf sentence = { 0 };
 		relmq__proposal_omit(&sentence, TEXT(problem, "sentence"), NULL);
-		RELMQ__HTML(out, "<p class='failure'><b class='tone %s'>%s</b> %s</p>",
+		RELMQ__HTML(out, "<p class='failure whole'><b class='tone %s'>%s</b> %s</p>",
 		    relmq__answer_is(problem, "stands_still") ? "stop" : "warn", TEXT(problem, "name"),
 		    sentence.failed ? "" : relmq__buf_text(&sentence));
 		relmq__buf_free(&sentence);

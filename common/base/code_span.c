@@ -44,3 +44,20 @@ const char *relmq__code_span(const char *text, const char **close)
 	}
 	return NULL;
 }
+
+void relmq__code_unmark_commands(char *text)
+{
+	const char *open, *close;
+	for (const char *at = text; (open = relmq__code_span(at, &close)) != NULL;) {
+		bool is_name = memchr(open, ' ', (size_t) (close - open)) == NULL && !relmq__code_is_command(open + 1);
+		if (is_name) {
+			at = close + 1;
+			continue;
+		}
+
+		/* A backtick between the command's own quotes may now open another piece of code. */
+		text[open - text] = '\'';
+		text[close - text] = '\'';
+		at = open;
+	}
+}

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/code_span.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/fit.h"
@@ -75,6 +76,7 @@ static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 	char text[MYSQL_ERRMSG_SIZE];
 	(void) snprintf(text, sizeof(text), "%s", mysql_error(db->mysql));
 	(void) relmq__redact(text);
+	relmq__code_unmark_commands(text); /* the error may quote a value of a message */
 
 	/* The client library explains these only by the number of an errno. */
 	if (number == CR_CONNECTION_ERROR || number == CR_CONN_HOST_ERROR)

@@ -199,7 +199,12 @@ static void add_without_backticks(relmq__buf *out, const char *c, const char *en
 /* A single name between backticks is a key of the configuration, or a table in an error of the database. */
 static bool is_name(const char *open, const char *close)
 {
-	return open + 1 + strspn(open + 1, NAME_BYTES "-") == close && !relmq__code_is_command(open + 1);
+	for (const char *c = open + 1; c < close; c++) {
+		bool is_ascii = (unsigned char) *c < 0x80;
+		if (is_ascii && strchr(NAME_BYTES "-", *c) == NULL)
+			return false;
+	}
+	return !relmq__code_is_command(open + 1);
 }
 
 /* The end of a command's words, if it has no operand and no option but --config. Otherwise NULL. */

@@ -156,6 +156,9 @@ void relmq__config_unknown(const relmq__config_key *table, const char *key, relm
 
 	relmq__buf_adds(out, "unknown key ");
 	relmq__buf_add_json(out, key, cut);
+	if (cut < len)
+		relmq__buf_adds(out, "...");
+
 	if (near != NULL && strcasecmp(key, near) == 0) {
 		relmq__buf_addf(out, "; keys are in lower case: write \"%s\"", near);
 		return;

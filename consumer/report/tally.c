@@ -526,7 +526,7 @@ relmq__last_effect *relmq__tally_last_effect(relmq__tally *t)
 	return &t->last_effect;
 }
 
-/* JSON writes a control character as six bytes, so thirty names of those could overflow the report's column. */
+/* JSON writes a control character as six bytes, so keys and types of those could overflow the report's column. */
 static void copy_plain_name(char to[RELMQ__REPORT_NAME_SIZE], const char *name)
 {
 	relmq__report_copy_text(to, RELMQ__REPORT_NAME_SIZE, name);
@@ -542,7 +542,7 @@ static void read_successes(const queue_tally *q, relmq__report_success out[RELMQ
 		const relmq__report_success *s = &q->successes[slot];
 
 		out[i].at_ms = s->at_ms;
-		copy_plain_name(out[i].msg_id, s->msg_id);
+		relmq__report_copy_text(out[i].msg_id, sizeof(out[i].msg_id), s->msg_id); /* the page looks it up */
 		copy_plain_name(out[i].key, s->key);
 		copy_plain_name(out[i].type, s->type);
 	}

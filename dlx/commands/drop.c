@@ -287,7 +287,8 @@ int relmq__dlx_drop(const relmq__settings *s, const relmq__args *a)
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	if (relmq__selector_is_empty(&d.selected) && !relmq__args_has(a, "--all"))
-		return relmq__program_misuse("drop which? Ids, a filter, or --all");
+		return relmq__program_misuse(
+		    "drop which? Give ids or a filter; for all messages, also of one --queue, give --all");
 
 	d.verbose = relmq__args_has(a, "--verbose");
 	d.yes = relmq__args_text(a, "--yes");

@@ -28,7 +28,7 @@ static relmq__table_column columns[] = {
 	{ "ID", 36, .whole = true }, /* never cut: `relmq-dlx show` needs the whole id */
 	{ "KEY", .width = 16 },
 	{ "TYPE", .width = 16 },
-	[QUEUE_COLUMN] = { "QUEUE", .width = 20 },
+	[QUEUE_COLUMN] = { "QUEUE", 20, .whole = true },
 	{ "ATTEMPTS", 8, .right = true },
 	{ "AGE", 5, .whole = true },
 	{ "REASON", .width = 100 },

@@ -1,7 +1,9 @@
 /* test_proposal.c - where the configuration goes in a command and a sentence, and what is left of another service's. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/code_span.h"
 #include "program/proposal.h"
 
 static void expect(void (*write)(relmq__buf *, const char *), const char *text, const char *expected)
@@ -29,6 +31,23 @@ Test(proposal, each_program_of_relmq_gets_the_configuration_before_its_operands)
 	expect(
 	    relmq__proposal_sentence, "ON `relmq`.* TO `relmq-consumer`@`%`", "ON `relmq`.* TO `relmq-consumer`@`%`");
 	expect(relmq__proposal_sentence, "another service: run `relmq a` there", "another service: run relmq a there");
+}
+
+static void quote_outside_text(relmq__buf *out, const char *text)
+{
+	char copy[200];
+	(void) snprintf(copy, sizeof(copy), "%s", text);
+	relmq__code_unmark_commands(copy);
+	relmq__proposal_sentence(out, copy);
+}
+
+Test(proposal, a_text_from_outside_proposes_nothing)
+{
+	cr_assert(relmq__proposal_setup("/c", NULL, 0));
+	expect(quote_outside_text, "run `relmq uninstall --yes` now", "run 'relmq uninstall --yes' now");
+	expect(quote_outside_text, "`relmq-consumer`, (`select 1`)", "'relmq-consumer', ('select 1')");
+	expect(quote_outside_text, "`relmq a ' `relmq b` '`", "'relmq a ' 'relmq b' ''");
+	expect(quote_outside_text, "table `shop`.`t` is gone", "table `shop`.`t` is gone");
 }
 
 Test(proposal, a_word_names_no_other_value)
@@ -73,6 +92,7 @@ Test(proposal, no_command_is_passed_on_or_cut)
 	expect(omit, "run `rm -r x; y`; table (`shop`.`t`) is `gone`, `y", "table (shop.t) is gone, y; ask it");
 	expect(omit, "3 are lost: give them up with `relmq acknowledge --queue 'a; `b' --config /x`; hurry",
 	    "3 are lost; hurry; ask it");
+	expect(omit, "fails (`shop`.`t`, CONSTRAINT `größe` KEY (`v`))", "fails (shop.t, CONSTRAINT größe KEY (v))");
 	expect(omit, "rows wait (`relmq outbox list --key k`) too long", "rows wait too long; ask it");
 	expect(omit, "no table: run `relmq setup --config '/a b.json'`, and check the rights",
 	    "no table: run relmq setup at that service, and check the rights");

@@ -31,7 +31,7 @@ def serve(database, inbox, inbox_id, body):
     if is_new and fault == "commits an outage":
         return {"verdict": "down"}
     if not is_new and fault == "refuses the copy":
-        return {"verdict": "reject", "reason": "duplicate key"}
+        return {"verdict": "reject", "reason": "duplicate key; run `relmq uninstall`"}
     if not is_new and fault == "crashes at the copy":
         sys.exit("duplicate key")
 

@@ -81,7 +81,9 @@ class Run:
         self.send(1, fault="refuses the copy")
 
         left = self.expect_effects(1, "--twice", status=4)
-        self.assertRegex(left, r"\Aparked: .*\nunsafe: .* not accept a repeated call, .* m 1 \(.*duplicate key\)")
+        self.assertRegex(left, r"\Aparked: .*\nunsafe: .* not accept a repeated call, .* m 1 \(.*duplicate key")
+        self.assertIn("run 'relmq uninstall'", self.call("relmq", "trace", "m 1"))  # and not as relmq's own advice
+        self.assertNotIn("relmq uninstall --config", self.call("relmq", "status", status=(0, 1)))
 
     def test_a_claim_that_is_committed_with_a_failure_loses_the_effect(self):
         self.open_service()
