@@ -23,14 +23,14 @@
 
 -- --- Sending -----------------------------------------------------------------------------------------------------
 
--- The messages that wait to be published, one in each row. An application inserts here in the transaction of its own
--- change. Only `routing_key` and `payload` are required.
+-- The messages that wait to be published, one in each row. An application inserts a row in the same transaction as the
+-- change that the message announces. Only `routing_key` and `payload` are required.
 -- Written by: Applications, handlers and relmq's commands insert. The relay updates and deletes.
 -- Size: One row for each unsent or scheduled message, so the table is small but very busy. It grows while the relay or
 -- the broker is down. With `publisher.keep_sent` or the audit, it also keeps every sent row.
--- Deleted: The relay deletes a row when the broker has confirmed its message, or a kept row after
--- `publisher.sent_retention` (7 days by default). A row that the relay has abandoned stays until an operator retries or
--- deletes it.
+-- Deleted: The relay deletes a row when the broker has confirmed its message. If it keeps sent rows, it deletes them
+-- after `publisher.sent_retention` (7 days by default). A row that the relay has given up sending (status 3, ABANDONED)
+-- stays until an operator retries or deletes it.
 CREATE TABLE IF NOT EXISTS message_outbox (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	-- The default is a UUID of version 7, which rises with time, so an inbox grows at one end.
@@ -134,7 +134,8 @@ CREATE TABLE IF NOT EXISTS outbox_relay (
 	CONSTRAINT relay_owner_1_to_255_bytes CHECK (OCTET_LENGTH(owner) BETWEEN 1 AND 255)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The outbox is divided into 16 shards. This table says which relay may send the rows of each shard, and until when.
+-- The outbox's rows are divided into 16 groups, the shards, so that several relays can share the work. This table says
+-- which relay may send the rows of each shard, and until when.
 -- Written by: Relays, and `relmq setup`.
 -- Size: Always 16 rows.
 -- Deleted: Never.
@@ -166,10 +167,11 @@ INSERT IGNORE INTO outbox_lease (shard, expires_at) VALUES
 	(12, '2000-01-01 00:00:00'), (13, '2000-01-01 00:00:00'), (14, '2000-01-01 00:00:00'),
 	(15, '2000-01-01 00:00:00');
 
--- The application's own outbox tables that the relay reads (`relmq adopt`). The columns from `row_id` to
--- `unknown_status` contain SQL that the relay runs, in which NEW is the application's row.
+-- The list of the application's own outbox tables that the relay reads. `relmq adopt` adds a table to the list. The
+-- columns from `row_id` to `unknown_status` contain SQL that the relay runs. In that SQL, NEW stands for a row of the
+-- application's table.
 -- Written by: `relmq adopt` writes the columns up to `known_tables`, and relays write the others.
--- Size: One row for each such table.
+-- Size: One row for each application table that the relay reads.
 -- Deleted: `relmq adopt --undo` deletes a table's row.
 CREATE TABLE IF NOT EXISTS relmq_adoption (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT COMMENT 'new for each mapping',
@@ -205,12 +207,14 @@ CREATE TABLE IF NOT EXISTS relmq_adoption (
 
 -- --- Consuming ---------------------------------------------------------------------------------------------------
 
--- The ids of the messages that each consumer has handled, by which it recognises a duplicate. Add no further unique
--- key, because that would lock gaps and cause deadlocks between consumers.
--- Written by: Consumers, and the HTTP services or programs that claim their messages here.
--- Size: One row for each message that was handled within the retention. This is usually relmq's largest table.
+-- The ids of the messages that each consumer has handled, by which it recognises a duplicate. Do not add another unique
+-- index to this table, because that would lock gaps and cause deadlocks between consumers.
+-- Written by: Consumers, and the HTTP services or programs that record here, in their own transactions, which messages
+-- they have handled.
+-- Size: One row for each message that was handled within `consumer.inbox_retention`. This is usually relmq's largest
+-- table.
 -- Deleted: Each consumer deletes the ids of its own queues after `consumer.inbox_retention` (30 days by default). The
--- ids of a retired queue stay until you run `relmq purge ids`.
+-- ids of a queue that was removed with `relmq queue retire` stay until you run `relmq purge ids`.
 CREATE TABLE IF NOT EXISTS message_inbox (
 	consumer VARBINARY(1024) NOT NULL,
 	msg_id VARBINARY(1024) NOT NULL,
@@ -297,8 +301,9 @@ CREATE TABLE IF NOT EXISTS message_deferred (
 	CONSTRAINT deferred_msg_id_1_to_255_bytes CHECK (OCTET_LENGTH(msg_id) BETWEEN 1 AND 255)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The consumer processes that are working on rows of `message_deferred`. Such a row names its process in `lease_lock`,
--- and is free for other processes when the lease here has run out.
+-- The consumer processes that are working on rows of `message_deferred`. Each process has a lease here, which it keeps
+-- renewing. A row of `message_deferred` names the process that works on it in its column `lease_lock`. Other processes
+-- may take that row over when the named process's lease has run out.
 -- Written by: Consumers.
 -- Size: At most one row for each consumer process.
 -- Deleted: A process deletes its row after an idle minute. Other consumers delete the row of a dead process after an
@@ -309,13 +314,14 @@ CREATE TABLE IF NOT EXISTS relmq_lease (
 	PRIMARY KEY (owner)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The work that must be done only once for an entity, such as an order. With a queue's `once_per`, the entity is a
--- value in the message, and the step is the message's type. A C handler can also record steps, and names their entity
--- itself.
+-- The steps that have been done for an entity, such as an order, so that no step is done twice. If a queue has the
+-- setting `once_per`, the entity is the value in the message that this setting names, and the step is the message's
+-- type. A C handler can also record steps here, and then chooses the entity and the step's name itself.
 -- Written by: Consumers.
--- Size: Empty unless you use `once_per` or steps. Then one row for each step that was done within the retention.
--- Deleted: Each consumer deletes the rows of its own queues after `consumer.inbox_retention`. For a retired queue,
--- `relmq purge ids` deletes the rows of `once_per`.
+-- Size: Empty unless you use `once_per`, or steps in a C handler. Then one row for each step that was done within
+-- `consumer.inbox_retention`.
+-- Deleted: Each consumer deletes the rows of its own queues after `consumer.inbox_retention`. For a queue that was
+-- removed with `relmq queue retire`, `relmq purge ids` deletes the rows that `once_per` has written.
 CREATE TABLE IF NOT EXISTS message_step (
 	consumer VARBINARY(1024) NOT NULL,
 	entity VARBINARY(1024) NOT NULL,
@@ -340,9 +346,9 @@ CREATE TABLE IF NOT EXISTS message_step (
 
 -- The state of each saga, with the message that has started it.
 -- Written by: The consumer that coordinates the saga, and `relmq saga`.
--- Size: Empty unless you use sagas. Then one row for each saga that is open, or has ended within the retention.
+-- Size: Empty unless you use sagas. Then one row for each saga that is open, or has ended within its `retention`.
 -- Deleted: The coordinating consumer deletes an ended saga after the saga's `retention` (30 days by default). If the
--- configuration no longer has that kind of saga, run `relmq purge sagas`.
+-- configuration no longer has that kind of saga, its rows stay until you run `relmq purge sagas`.
 CREATE TABLE IF NOT EXISTS message_saga (
 	-- The message id of the start, and the kind of saga.
 	id VARBINARY(150) NOT NULL,
@@ -377,11 +383,12 @@ CREATE TABLE IF NOT EXISTS message_saga (
 
 -- --- Failures and actions ----------------------------------------------------------------------------------------
 
--- The first and the latest failure of each message that has failed at a consumer. By this table, relmq finds a message
--- in a retry tier or a parking queue without taking it from the broker. Delivery never depends on the table, and a
--- message that is DONE in `message_inbox` is done, whatever its row here says.
+-- The first and the latest failure of each message that has failed at a consumer. This table tells relmq which failed
+-- messages wait in RabbitMQ, for a retry or as parked messages, so that relmq need not read those queues to find one.
+-- Delivery never depends on the table, and a message that is DONE in `message_inbox` is done, whatever its row here
+-- says.
 -- Written by: Consumers, and the commands that park, replay or drop messages.
--- Size: One row, without the payload, for each message that has failed within the retention.
+-- Size: One row, without the payload, for each message that has failed within `consumer.inbox_retention`.
 -- Deleted: Each consumer deletes the rows of its own queues `consumer.inbox_retention` after their last failure.
 CREATE TABLE IF NOT EXISTS message_failure (
 	consumer VARBINARY(255) NOT NULL,
@@ -412,11 +419,11 @@ CREATE TABLE IF NOT EXISTS message_failure (
 	KEY failed_at (consumer, failed_at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Whole parked messages, if they are not in a parking queue of the broker. The message itself is in `queue` (where it
--- has failed), `msg_id`, `properties`, `headers` and `payload`. The columns between those repeat parts of the message,
--- so that you can search by them.
--- Written by: `relmq parked`, `relmq waiting park`, and consumers without a broker or with `on_park`. An operator may
--- set `replay_at`.
+-- Whole parked messages, if they are not in a parking queue of the broker. The columns `msg_id`, `properties`,
+-- `headers` and `payload` contain the message itself, and `queue` says where it has failed. The columns that stand
+-- between those repeat parts of the message, so that you can search by them.
+-- Written by: `relmq parked`, `relmq waiting park`, and consumers that run without a broker or have a queue with
+-- `on_park`. An operator may set `replay_at` to have a message replayed.
 -- Size: One row, with the payload, for each parked or replayed message.
 -- Deleted: `relmq parked drop` deletes a row. The row of a replayed message stays until you run `relmq purge unparked`.
 CREATE TABLE IF NOT EXISTS message_parked (
@@ -455,8 +462,8 @@ CREATE TABLE IF NOT EXISTS message_parked (
 	KEY business_key (business_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- A view of `message_parked` for people to read, like `message_outbox_text`. You can also set `replay_at` through the
--- view.
+-- A view of `message_parked` for people to read, which shows byte strings as text. To have a message replayed, you can
+-- also set `replay_at` through the view.
 CREATE OR REPLACE SQL SECURITY INVOKER VIEW message_parked_text AS
 SELECT
 	id,
@@ -485,8 +492,9 @@ SELECT
 		THEN CONVERT(payload USING utf8mb4) END AS payload_text
 FROM message_parked;
 
--- What operators have changed, by a command or on the web page. Each action has one row whose `action_id` is NULL, and
--- one further row for each message that it has touched. Delivery never depends on this table.
+-- A log of operators' actions, such as replaying or dropping messages, by a command or on the web page. Each action has
+-- one row whose `action_id` is NULL, and one further row for each message that it has touched. Delivery never depends
+-- on this table.
 -- Written by: relmq's commands, and `relmq serve`.
 -- Size: One row for each action and for each touched message. The row of a dropped or edited message contains that
 -- whole message.
@@ -589,9 +597,10 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The bindings that `relmq setup` has made, so that it never removes anybody else's. Without a broker, the relay routes
--- events by these rows.
--- Written by: `relmq setup`, and consumers when they make a binding that setup has postponed.
+-- The bindings of queues to exchanges that `relmq setup` has made. Setup removes only these, and never a binding that
+-- somebody else has made. Without a broker, the relay routes events by these rows.
+-- Written by: `relmq setup`, and consumers. They make and record a binding that setup has postponed until all consumers
+-- of its queue have it in their configuration.
 -- Size: One row for each binding.
 -- Deleted: `relmq setup --prune` and `relmq queue retire` delete the rows of the bindings that they remove.
 CREATE TABLE IF NOT EXISTS relmq_binding (
@@ -605,12 +614,13 @@ CREATE TABLE IF NOT EXISTS relmq_binding (
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- The bindings that `relmq setup` has added since release 0.5.0. A consumer whose configuration lacks such a binding
--- parks its events instead of handling them. A postponed binding has a row here but none yet in `relmq_binding`,
--- because relays of 0.4.0 route by every row there.
+-- parks the binding's events, because its handler may not know them. Setup postpones a new binding while such a
+-- consumer runs. A postponed binding has a row here but none yet in `relmq_binding`, because a relay of release 0.4.0
+-- would route events by that row at once.
 -- Written by: `relmq setup`, and consumers.
--- Size: One row for each such binding.
--- Deleted: `relmq setup --prune` deletes a row when the binding is gone and none of its events can be left.
--- `relmq queue retire` deletes the queue's rows.
+-- Size: One row for each binding that setup has added since release 0.5.0.
+-- Deleted: `relmq setup --prune` deletes a row when the binding has been removed, and none of its events can still be
+-- waiting. `relmq queue retire` deletes the queue's rows.
 CREATE TABLE IF NOT EXISTS relmq_binding_guard (
 	queue VARBINARY(255) NOT NULL,
 	exchange VARBINARY(255) NOT NULL,
@@ -620,8 +630,8 @@ CREATE TABLE IF NOT EXISTS relmq_binding_guard (
 	PRIMARY KEY (queue, exchange, routing_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The queues that were retired. If another queue has taken over the messages of such a queue, the audit and
--- `relmq resend` look for them in the queue that `renamed_to` names.
+-- The queues that `relmq queue retire` has removed. If another queue has taken over the messages of such a queue, the
+-- audit and `relmq resend` look for those messages in the queue that `renamed_to` names.
 -- Written by: `relmq queue retire`.
 -- Size: One row for each retired queue.
 -- Deleted: Never.
@@ -633,8 +643,8 @@ CREATE TABLE IF NOT EXISTS relmq_retired (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Says whether the outbox's messages go to RabbitMQ, or stay in the database. Without a row, they go to RabbitMQ if a
--- relay has ever run.
+-- Says whether the outbox's messages go to RabbitMQ, or stay in the database. If the table is empty and a relay has
+-- ever run on this database, relmq assumes RabbitMQ.
 -- Written by: `relmq setup`, and relays.
 -- Size: At most one row.
 -- Deleted: Never.
@@ -647,11 +657,13 @@ CREATE TABLE IF NOT EXISTS relmq_broker (
 
 -- --- Checks ------------------------------------------------------------------------------------------------------
 
--- The result of each run of a check. `relmq adopt` also keeps a few records here.
--- Written by: `relmq reconcile` when a comparison has ended, and adoptions.
+-- The result of each run of a check. `relmq adopt` also keeps a few rows here, which record the application tables that
+-- it has adopted.
+-- Written by: `relmq reconcile` when a check's run has ended, and `relmq adopt`.
 -- Size: One row for each run of a check.
--- Deleted: Each run deletes the runs of its check that are older than `reconcile.retention` (90 days by default),
--- except the newest one and the newest that did not fail. The runs of a check that is no longer configured stay.
+-- Deleted: Each run of a check deletes that check's rows that are older than `reconcile.retention` (90 days by
+-- default). It keeps the row of the newest run, and that of the newest run that did not fail. The rows of a check that
+-- is no longer configured stay.
 CREATE TABLE IF NOT EXISTS message_check (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	name VARCHAR(64) NOT NULL,
@@ -679,12 +691,15 @@ CREATE TABLE IF NOT EXISTS message_check (
 	KEY outcome (name, outcome, id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The latest repair that a check has sent for each differing key, written in the transaction of the repair's row in the
--- outbox. A repair keeps its id until a run no longer finds the difference, and sets `closed_at`. The next repair of
--- that key gets a new id, and names the earlier ids, in case one of those messages is still on its way.
+-- When a check finds that two lists differ at a key, it can send a repair, which is a message that corrects the
+-- difference. This table has the latest repair for each such key. The row commits together with the repair's row in the
+-- outbox. If the repair is sent again, it has the same message id, so that it takes effect only once. When a run of the
+-- check no longer finds the difference, it sets `closed_at`. A later repair of that key gets a new message id, and
+-- carries the ids of the earlier repairs (`earlier_ids`) in a header. The consumer records those ids in the inbox, so
+-- that it skips an earlier repair that arrives late.
 -- Written by: `relmq reconcile`.
 -- Size: One row for each key that was repaired.
--- Deleted: A run of the check deletes the rows that were closed more than `consumer.inbox_retention` ago.
+-- Deleted: A run of the check deletes the rows whose `closed_at` is more than `consumer.inbox_retention` ago.
 CREATE TABLE IF NOT EXISTS message_repair (
 	name VARCHAR(64) NOT NULL COMMENT 'of the check',
 	key_digest BINARY(32) NOT NULL,
@@ -701,7 +716,8 @@ CREATE TABLE IF NOT EXISTS message_repair (
 	KEY closed (name, closed_at, seen_at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- How far the audit has come for each queue, and how many messages it misses there.
+-- The progress of the audit, which checks that each sent message has reached its consumer. A row says up to which time
+-- the audit has checked a queue's messages, and how many of them are missing.
 -- Written by: The audit, in `relmq serve` or `relmq audit`, and `relmq acknowledge`.
 -- Size: One row for each audited queue.
 -- Deleted: `relmq queue retire` deletes the queue's row. The audit deletes the row of another service's queue when that
@@ -732,11 +748,13 @@ CREATE TABLE IF NOT EXISTS relmq_audit (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The sent messages that the audit has not yet seen finished at their queue, such as parked or missing ones.
+-- The sent messages that the audit is still looking for, because their consumer has not finished them. They include
+-- parked and missing messages.
 -- Written by: The audit, and `relmq acknowledge`.
--- Size: Usually almost empty. One row, without the payload, for each such message and queue.
--- Deleted: The audit deletes a row when it finds the message. If an operator has given the message up, the audit
--- deletes its row once the outbox has no sent row that old.
+-- Size: Usually almost empty. One row, without the payload, for each message that the audit still looks for, and each
+-- queue that should get it.
+-- Deleted: The audit deletes a row when it finds the message. If an operator has accepted the message's loss with
+-- `relmq acknowledge`, the audit deletes its row once the outbox no longer keeps sent rows of that age.
 CREATE TABLE IF NOT EXISTS message_sought (
 	queue VARBINARY(255) NOT NULL,
 	msg_id VARBINARY(255) NOT NULL,
@@ -763,8 +781,8 @@ CREATE TABLE IF NOT EXISTS relmq_exchange (
 
 -- --- Monitoring --------------------------------------------------------------------------------------------------
 
--- The report of each consumer process about each of its queues. `relmq status` reads the reports, and consumers use
--- them to share the work.
+-- What each consumer process reports about each of its queues, such as its state and its counts of messages.
+-- `relmq status` reads the reports, and consumers use them to share the work.
 -- Written by: Each consumer, every `consumer.report_interval` (5 s by default).
 -- Size: One row for each process and queue.
 -- Deleted: Consumers add the counts of an ended process to `relmq_consumer_sum`, and delete its rows here.
@@ -777,7 +795,8 @@ CREATE TABLE IF NOT EXISTS relmq_consumer (
 	PRIMARY KEY (id, queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The counts from the deleted rows of `relmq_consumer`, so that a queue's totals never fall.
+-- The message counts of consumer processes that have ended, summed for each queue. They keep a queue's totals from
+-- falling when the rows of those processes are deleted from `relmq_consumer`.
 -- Written by: Consumers.
 -- Size: One row for each queue.
 -- Deleted: `relmq queue retire` deletes the queue's row.
@@ -788,13 +807,13 @@ CREATE TABLE IF NOT EXISTS relmq_consumer_sum (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The heartbeats of relays and consumers, by which relmq notices that the database was restored from a backup. A dump
--- loads its tables in the order of their names, so the rest of a dump cannot overwrite the row of `relmq_loss` that
--- records the restore.
+-- The heartbeats of relays and consumers, by which relmq notices that the database was restored from a backup. A
+-- process that notices a restore records it in `relmq_loss`. A dump loads its tables in the order of their names, so it
+-- has loaded `relmq_loss` before this table, and cannot overwrite that record afterwards.
 -- Written by: Each relay and consumer.
 -- Size: One row for each start of a process.
--- Deleted: A starting process deletes the rows of others: an hour after their clean stop, or else 30 days after their
--- last heartbeat.
+-- Deleted: When a process starts, it deletes the rows of processes that stopped cleanly over an hour ago, and of those
+-- whose last heartbeat is over 30 days old.
 CREATE TABLE IF NOT EXISTS relmq_process (
 	id VARBINARY(36) NOT NULL COMMENT 'new at each start',
 	beats BIGINT NOT NULL,
@@ -805,10 +824,11 @@ CREATE TABLE IF NOT EXISTS relmq_process (
 	PRIMARY KEY (id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Each time that the database has gone back to an earlier state (`queue` is empty), or that the broker has lost a
--- queue. The table also records the unsafe settings of the server that an operator has accepted.
+-- The events in which messages or their effects may have been lost. Either the database has gone back to an earlier
+-- state, as in a restore, or the broker has lost a queue. In the first case, the column `queue` is empty. The table
+-- also records the unsafe settings of the server that an operator has accepted.
 -- Written by: Relays, consumers, `relmq serve`, and commands such as `relmq restored` and `relmq acknowledge`.
--- Size: One row for each such event.
+-- Size: One row for each loss, and for each accepted setting.
 -- Deleted: Never.
 CREATE TABLE IF NOT EXISTS relmq_loss (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
@@ -826,10 +846,11 @@ CREATE TABLE IF NOT EXISTS relmq_loss (
 	PRIMARY KEY (id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One ticket for each occurrence of a problem, with the state of its alerts.
+-- The problems that `relmq serve` has found, such as a queue without a consumer. Each occurrence of a problem is one
+-- row, called a ticket, which also says whether its alerts have been delivered.
 -- Written by: `relmq serve`.
--- Size: One row for each problem that is open, or has ended within the retention.
--- Deleted: `relmq serve` deletes a ticket `alerts.retention` after its end (30 days by default).
+-- Size: One row for each problem that is open, or has ended within `alerts.retention`.
+-- Deleted: `relmq serve` deletes a row when its problem has been over for `alerts.retention` (30 days by default).
 CREATE TABLE IF NOT EXISTS relmq_problem (
 	id VARCHAR(36) NOT NULL,
 	name VARCHAR(64) NOT NULL,
@@ -858,10 +879,11 @@ CREATE TABLE IF NOT EXISTS relmq_problem (
 	KEY url_due (url_told)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The spans of time in which an instance of `relmq serve` has looked for problems without a break.
+-- The periods in which an instance of `relmq serve` was running and looking for problems. In a gap between these
+-- periods, a problem may have gone unnoticed.
 -- Written by: `relmq serve`.
 -- Size: About one row for each start of `relmq serve`.
--- Deleted: `relmq serve` deletes a row `alerts.retention` after the end of its span.
+-- Deleted: `relmq serve` deletes a row when its period has been over for `alerts.retention`.
 CREATE TABLE IF NOT EXISTS relmq_watch (
 	id VARCHAR(36) NOT NULL,
 	started_at DATETIME(3) NOT NULL,
@@ -872,8 +894,8 @@ CREATE TABLE IF NOT EXISTS relmq_watch (
 	PRIMARY KEY (id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The numbers behind the charts of the web page. The rows of the outbox have an empty `queue`. NULL means that a number
--- is not known.
+-- The numbers behind the charts of the web page. A row with an empty `queue` has the numbers of the outbox. NULL means
+-- that a number is not known.
 -- Written by: `relmq serve`.
 -- Size: One row a minute for each queue, and one for the outbox.
 -- Deleted: `relmq serve` deletes the rows after `serve.retention` (2 days by default).
@@ -892,7 +914,8 @@ CREATE TABLE IF NOT EXISTS relmq_minute (
 
 -- --- The schema --------------------------------------------------------------------------------------------------
 
--- The additions that the database has. An addition is a change of the schema with which older programs can still run.
+-- The additions that have been applied to this database. An addition is a migration of relmq's tables after which older
+-- releases of relmq can still run.
 -- Written by: `relmq setup` and `relmq migrate`, when an addition is complete.
 -- Size: One row for each addition.
 -- Deleted: Never.
@@ -902,7 +925,8 @@ CREATE TABLE IF NOT EXISTS relmq_schema_addition (
 	PRIMARY KEY (version)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The versions of the schema that the database has. A program refuses to run on a version that is too new for it.
+-- The versions of relmq's schema that have been applied to this database. A program refuses to run on a version that is
+-- too new for it.
 -- Written by: `relmq setup` and `relmq migrate`, when a version is complete.
 -- Size: One row for each version.
 -- Deleted: Never.
