@@ -28,9 +28,9 @@
 -- Written by: Applications, handlers and relmq's commands insert. The relay updates and deletes.
 -- Size: One row for each unsent or scheduled message, so the table is small but very busy. It grows while the relay or
 -- the broker is down. With `publisher.keep_sent` or the audit, it also keeps every sent row.
--- Deleted: The relay deletes a row when the broker has confirmed its message. If it keeps sent rows, it deletes them
--- after `publisher.sent_retention` (7 days by default). A row that the relay has given up sending (status 3, ABANDONED)
--- stays until an operator retries or deletes it.
+-- Deleted: The relay deletes a row when the broker has confirmed its message. If the relay is set to keep sent rows, it
+-- deletes them after `publisher.sent_retention` (7 days by default). A row that the relay has given up sending (status
+-- 3, ABANDONED) stays until an operator retries or deletes it.
 CREATE TABLE IF NOT EXISTS message_outbox (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	-- The default is a UUID of version 7, which rises with time, so an inbox grows at one end.
@@ -88,7 +88,7 @@ CREATE TABLE IF NOT EXISTS message_outbox (
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin COMMENT='MERGE_THRESHOLD=10';
 
 -- A view of the outbox for people to read. It shows byte strings as text, and the status by its name. A string that is
--- not UTF-8 appears as 0x and hex digits, and such a payload only by its size.
+-- not UTF-8 appears as 0x and hex digits. For a payload that is not UTF-8, the view shows only the size.
 CREATE OR REPLACE SQL SECURITY INVOKER VIEW message_outbox_text AS
 SELECT
 	id,
@@ -207,10 +207,10 @@ CREATE TABLE IF NOT EXISTS relmq_adoption (
 
 -- --- Consuming ---------------------------------------------------------------------------------------------------
 
--- The ids of the messages that each consumer has handled, by which it recognises a duplicate. Do not add another unique
--- index to this table, because that would lock gaps and cause deadlocks between consumers.
--- Written by: Consumers, and the HTTP services or programs that record here, in their own transactions, which messages
--- they have handled.
+-- The ids of the messages that each consumer has handled. A consumer recognises a duplicate by finding its id here. Do
+-- not add another unique index to this table, because that would lock gaps and cause deadlocks between consumers.
+-- Written by: Consumers. An HTTP service or a program that acts as a handler may also record its handled messages here,
+-- in its own transactions.
 -- Size: One row for each message that was handled within `consumer.inbox_retention`. This is usually relmq's largest
 -- table.
 -- Deleted: Each consumer deletes the ids of its own queues after `consumer.inbox_retention` (30 days by default). The
@@ -302,8 +302,8 @@ CREATE TABLE IF NOT EXISTS message_deferred (
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- The consumer processes that are working on rows of `message_deferred`. Each process has a lease here, which it keeps
--- renewing. A row of `message_deferred` names the process that works on it in its column `lease_lock`. Other processes
--- may take that row over when the named process's lease has run out.
+-- renewing. In `message_deferred`, the column `lease_lock` names the process that works on a row. Other processes may
+-- take that row over when the named process's lease has run out.
 -- Written by: Consumers.
 -- Size: At most one row for each consumer process.
 -- Deleted: A process deletes its row after an idle minute. Other consumers delete the row of a dead process after an
@@ -314,9 +314,10 @@ CREATE TABLE IF NOT EXISTS relmq_lease (
 	PRIMARY KEY (owner)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The steps that have been done for an entity, such as an order, so that no step is done twice. If a queue has the
--- setting `once_per`, the entity is the value in the message that this setting names, and the step is the message's
--- type. A C handler can also record steps here, and then chooses the entity and the step's name itself.
+-- Each row records that a step, such as shipping, has been done for an entity, such as order 4711, so that the step is
+-- not done twice. A queue's setting `once_per` names a value in each message, such as the order's number. That value is
+-- then the entity, and the message's type is the step. A C handler can also record steps here, and then chooses the
+-- entity and the step's name itself.
 -- Written by: Consumers.
 -- Size: Empty unless you use `once_per`, or steps in a C handler. Then one row for each step that was done within
 -- `consumer.inbox_retention`.
@@ -383,10 +384,10 @@ CREATE TABLE IF NOT EXISTS message_saga (
 
 -- --- Failures and actions ----------------------------------------------------------------------------------------
 
--- The first and the latest failure of each message that has failed at a consumer. This table tells relmq which failed
--- messages wait in RabbitMQ, for a retry or as parked messages, so that relmq need not read those queues to find one.
--- Delivery never depends on the table, and a message that is DONE in `message_inbox` is done, whatever its row here
--- says.
+-- The first and the latest failure of each message that has failed at a consumer. A failed message may wait in a
+-- RabbitMQ queue, for a retry or because it is parked. With this table, relmq can find such a message without reading
+-- those queues. Delivery never depends on the table. A message that is DONE in `message_inbox` is done, even if its row
+-- here says that it has failed.
 -- Written by: Consumers, and the commands that park, replay or drop messages.
 -- Size: One row, without the payload, for each message that has failed within `consumer.inbox_retention`.
 -- Deleted: Each consumer deletes the rows of its own queues `consumer.inbox_retention` after their last failure.
@@ -419,9 +420,9 @@ CREATE TABLE IF NOT EXISTS message_failure (
 	KEY failed_at (consumer, failed_at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Whole parked messages, if they are not in a parking queue of the broker. The columns `msg_id`, `properties`,
--- `headers` and `payload` contain the message itself, and `queue` says where it has failed. The columns that stand
--- between those repeat parts of the message, so that you can search by them.
+-- The parked messages that are kept in the database, and not in a parking queue of the broker. The columns `msg_id`,
+-- `properties`, `headers` and `payload` contain the message itself, and `queue` says where it has failed. Columns such
+-- as `business_key` and `type` repeat parts of the message, so that you can search by them.
 -- Written by: `relmq parked`, `relmq waiting park`, and consumers that run without a broker or have a queue with
 -- `on_park`. An operator may set `replay_at` to have a message replayed.
 -- Size: One row, with the payload, for each parked or replayed message.
@@ -599,8 +600,8 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 
 -- The bindings of queues to exchanges that `relmq setup` has made. Setup removes only these, and never a binding that
 -- somebody else has made. Without a broker, the relay routes events by these rows.
--- Written by: `relmq setup`, and consumers. They make and record a binding that setup has postponed until all consumers
--- of its queue have it in their configuration.
+-- Written by: `relmq setup`, and consumers. Setup postpones a new binding while a running consumer of the queue lacks
+-- it in its configuration. Once all consumers have the binding, they make it and record it here.
 -- Size: One row for each binding.
 -- Deleted: `relmq setup --prune` and `relmq queue retire` delete the rows of the bindings that they remove.
 CREATE TABLE IF NOT EXISTS relmq_binding (
@@ -613,10 +614,10 @@ CREATE TABLE IF NOT EXISTS relmq_binding (
 	PRIMARY KEY (queue, exchange, routing_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The bindings that `relmq setup` has added since release 0.5.0. A consumer whose configuration lacks such a binding
--- parks the binding's events, because its handler may not know them. Setup postpones a new binding while such a
--- consumer runs. A postponed binding has a row here but none yet in `relmq_binding`, because a relay of release 0.4.0
--- would route events by that row at once.
+-- The bindings that `relmq setup` has added since release 0.5.0. The table protects a consumer whose configuration
+-- lacks one of these bindings, because its handler may not know the binding's events. Such a consumer parks those
+-- events, and setup postpones a new binding while such a consumer runs. A postponed binding has a row only here. It
+-- must not be in `relmq_binding` yet, because a relay of release 0.4.0 uses every binding in that table at once.
 -- Written by: `relmq setup`, and consumers.
 -- Size: One row for each binding that setup has added since release 0.5.0.
 -- Deleted: `relmq setup --prune` deletes a row when the binding has been removed, and none of its events can still be
@@ -630,8 +631,8 @@ CREATE TABLE IF NOT EXISTS relmq_binding_guard (
 	PRIMARY KEY (queue, exchange, routing_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The queues that `relmq queue retire` has removed. If another queue has taken over the messages of such a queue, the
--- audit and `relmq resend` look for those messages in the queue that `renamed_to` names.
+-- The queues that `relmq queue retire` has removed. If another queue has taken over a retired queue's messages,
+-- `renamed_to` names that other queue. The audit and `relmq resend` then look for the messages there.
 -- Written by: `relmq queue retire`.
 -- Size: One row for each retired queue.
 -- Deleted: Never.
@@ -643,8 +644,8 @@ CREATE TABLE IF NOT EXISTS relmq_retired (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Says whether the outbox's messages go to RabbitMQ, or stay in the database. If the table is empty and a relay has
--- ever run on this database, relmq assumes RabbitMQ.
+-- Says whether the outbox's messages go to RabbitMQ, or stay in the database. If the table is empty although a relay
+-- has already run on this database, relmq assumes that the messages go to RabbitMQ.
 -- Written by: `relmq setup`, and relays.
 -- Size: At most one row.
 -- Deleted: Never.
@@ -691,12 +692,13 @@ CREATE TABLE IF NOT EXISTS message_check (
 	KEY outcome (name, outcome, id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- When a check finds that two lists differ at a key, it can send a repair, which is a message that corrects the
--- difference. This table has the latest repair for each such key. The row commits together with the repair's row in the
--- outbox. If the repair is sent again, it has the same message id, so that it takes effect only once. When a run of the
--- check no longer finds the difference, it sets `closed_at`. A later repair of that key gets a new message id, and
--- carries the ids of the earlier repairs (`earlier_ids`) in a header. The consumer records those ids in the inbox, so
--- that it skips an earlier repair that arrives late.
+-- A check compares two lists whose entries have a key, such as an order's number. When the lists differ for a key, the
+-- check can send a repair, which is a message that corrects the difference. This table has one row for each such key,
+-- with its latest repair. That row commits together with the repair's row in the outbox. If the repair is sent again,
+-- it has the same message id, so that it takes effect only once. When a run of the check no longer finds the
+-- difference, it sets `closed_at`. If the lists differ for that key again later, the new repair gets a new message id,
+-- and carries the ids of the earlier repairs (`earlier_ids`) in a header. The consumer records those ids in the inbox,
+-- so that it skips an earlier repair that arrives late.
 -- Written by: `relmq reconcile`.
 -- Size: One row for each key that was repaired.
 -- Deleted: A run of the check deletes the rows whose `closed_at` is more than `consumer.inbox_retention` ago.
@@ -720,8 +722,8 @@ CREATE TABLE IF NOT EXISTS message_repair (
 -- the audit has checked a queue's messages, and how many of them are missing.
 -- Written by: The audit, in `relmq serve` or `relmq audit`, and `relmq acknowledge`.
 -- Size: One row for each audited queue.
--- Deleted: `relmq queue retire` deletes the queue's row. The audit deletes the row of another service's queue when that
--- service no longer has the queue, and nothing is missing.
+-- Deleted: `relmq queue retire` deletes the queue's row. If the queue belongs to another service, the audit deletes the
+-- row when that service no longer has the queue, and none of the queue's messages is missing.
 CREATE TABLE IF NOT EXISTS relmq_audit (
 	queue VARBINARY(255) NOT NULL,
 	inbox VARBINARY(255) NOT NULL COMMENT 'the name of the queue in message_inbox',
@@ -751,10 +753,10 @@ CREATE TABLE IF NOT EXISTS relmq_audit (
 -- The sent messages that the audit is still looking for, because their consumer has not finished them. They include
 -- parked and missing messages.
 -- Written by: The audit, and `relmq acknowledge`.
--- Size: Usually almost empty. One row, without the payload, for each message that the audit still looks for, and each
--- queue that should get it.
+-- Size: Usually almost empty. A message that the audit still looks for has one row for each queue that should get it.
+-- The rows have no payload.
 -- Deleted: The audit deletes a row when it finds the message. If an operator has accepted the message's loss with
--- `relmq acknowledge`, the audit deletes its row once the outbox no longer keeps sent rows of that age.
+-- `relmq acknowledge`, the row stays until the message is older than the time for which the outbox keeps sent rows.
 CREATE TABLE IF NOT EXISTS message_sought (
 	queue VARBINARY(255) NOT NULL,
 	msg_id VARBINARY(255) NOT NULL,
@@ -808,8 +810,9 @@ CREATE TABLE IF NOT EXISTS relmq_consumer_sum (
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- The heartbeats of relays and consumers, by which relmq notices that the database was restored from a backup. A
--- process that notices a restore records it in `relmq_loss`. A dump loads its tables in the order of their names, so it
--- has loaded `relmq_loss` before this table, and cannot overwrite that record afterwards.
+-- process that notices a restore records it in `relmq_loss`. The restore cannot overwrite that record, even if it is
+-- still running: a dump loads its tables in the order of their names, so `relmq_loss` is already loaded when the old
+-- heartbeats appear in this table.
 -- Written by: Each relay and consumer.
 -- Size: One row for each start of a process.
 -- Deleted: When a process starts, it deletes the rows of processes that stopped cleanly over an hour ago, and of those
@@ -824,9 +827,9 @@ CREATE TABLE IF NOT EXISTS relmq_process (
 	PRIMARY KEY (id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The events in which messages or their effects may have been lost. Either the database has gone back to an earlier
--- state, as in a restore, or the broker has lost a queue. In the first case, the column `queue` is empty. The table
--- also records the unsafe settings of the server that an operator has accepted.
+-- The incidents in which messages or their effects may have been lost. Either the database has gone back to an earlier
+-- state, as in a restore, or the broker has lost a queue. In the first case, the column `queue` is empty. If an
+-- operator accepts an unsafe setting of the database server, that is recorded here too.
 -- Written by: Relays, consumers, `relmq serve`, and commands such as `relmq restored` and `relmq acknowledge`.
 -- Size: One row for each loss, and for each accepted setting.
 -- Deleted: Never.
@@ -914,8 +917,8 @@ CREATE TABLE IF NOT EXISTS relmq_minute (
 
 -- --- The schema --------------------------------------------------------------------------------------------------
 
--- The additions that have been applied to this database. An addition is a migration of relmq's tables after which older
--- releases of relmq can still run.
+-- The additions that have been applied to this database. An addition is a backward-compatible migration of relmq's
+-- tables: older releases of relmq can still run after it.
 -- Written by: `relmq setup` and `relmq migrate`, when an addition is complete.
 -- Size: One row for each addition.
 -- Deleted: Never.
