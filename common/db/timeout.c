@@ -58,7 +58,8 @@ static void kill_session(const relmq__db *db, relmq__db *second, relmq_error *er
 	if (code != RELMQ_OK && err->native == ER_KILL_DENIED_ERROR)
 		LOG_WARN("database",
 		    "session %lu on %s has timed out in a routine or trigger of another account, and may go on: KILL it,"
-		    " or grant relmq's account CONNECTION_ADMIN (MariaDB: CONNECTION ADMIN)",
+		    " and give routines SQL SECURITY INVOKER; CONNECTION_ADMIN (MariaDB: CONNECTION ADMIN) would let relmq"
+		    " kill it, but on MySQL also write to a read-only server",
 		    db->self.id, db->hosts.text);
 }
 
