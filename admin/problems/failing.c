@@ -70,7 +70,7 @@ size_t relmq__failing_count(const relmq__snapshot *s, const relmq__findings *fin
 
 relmq__bottleneck_text relmq__failing_say(const relmq__failing *failing)
 {
-	relmq__bottleneck_text t;
+	relmq__bottleneck_text t = { "" };
 	struct tm utc = { 0 };
 	time_t since = (time_t) (failing->since_us / 1000000);
 	(void) gmtime_r(&since, &utc);

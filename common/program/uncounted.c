@@ -19,7 +19,7 @@ relmq__uncounted_text relmq__uncounted_end(int64_t until_us)
 
 relmq__uncounted_text relmq__uncounted_say(const char *queue, int64_t until_us)
 {
-	relmq__uncounted_text t;
+	relmq__uncounted_text t = { "" };
 	(void) relmq__fit_text(t.text, sizeof(t.text),
 	    "no attempts are counted, because the failures look like an outage; they count from %s at the latest%s; if"
 	    " the messages are at fault, park them with `relmq waiting park --state service --queue %s`",
