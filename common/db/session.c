@@ -76,7 +76,8 @@ static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 	char text[MYSQL_ERRMSG_SIZE];
 	(void) snprintf(text, sizeof(text), "%s", mysql_error(db->mysql));
 	(void) relmq__redact(text);
-	relmq__code_unmark_commands(text); /* the error may quote a value of a message */
+	if (db->settings != NULL && db->settings->unmarks_commands)
+		relmq__code_unmark_commands(text); /* the error may quote a value of a message */
 
 	/* The client library explains these only by the number of an errno. */
 	if (number == CR_CONNECTION_ERROR || number == CR_CONN_HOST_ERROR)

@@ -81,6 +81,7 @@ void relmq__settings_apply_defaults(relmq__settings *s)
 
 	s->mysql.follows_sql_mode = s->mysql.refuses_cleartext = s->defaults >= RELMQ__DEFAULTS_0_6;
 	s->mysql.sends_ahead = s->defaults >= RELMQ__DEFAULTS_0_7;
+	s->mysql.unmarks_commands = s->defaults >= RELMQ__DEFAULTS_0_7;
 	s->serve.limits_former_secrets = s->defaults >= RELMQ__DEFAULTS_0_7;
 	if (s->consumer.workers_unset && s->defaults >= RELMQ__DEFAULTS_0_6)
 		s->consumer.workers = WORKERS_0_6;

@@ -39,6 +39,7 @@ typedef struct relmq__mysql_settings {
 	bool follows_sql_mode;   /* no key: with defaults 0.6; see db/server_defaults.c */
 	bool refuses_cleartext;  /* no key: with defaults 0.6; see db/cleartext.h */
 	bool sends_ahead;        /* no key: with defaults 0.7; see db/send_ahead.h */
+	bool unmarks_commands;   /* no key: with defaults 0.7, in the server's errors; see base/code_span.h */
 	relmq__tls_settings tls;
 } relmq__mysql_settings;
 

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/code_span.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/handlers/exec/protocol.h"
 
@@ -29,7 +28,6 @@ static void set_reason(relmq_delivery *d, const json_t *reason)
 	const char *text = json_is_string(reason) ? json_string_value(reason) : dumped;
 	if (text != NULL)
 		relmq_delivery_reason(d, "%s", text);
-	relmq__code_unmark_commands(d->reason);
 	free(dumped);
 }
 

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/code_span.h"
 #include "base/utf8.h"
 #include "consumer/delivery/saga_answer.h"
 #include "http/client.h"
@@ -163,7 +162,6 @@ static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answ
 
 	relmq__delivery_answer(d, verdict);
 	copy_trimmed(&a->body, text, sizeof(text));
-	relmq__code_unmark_commands(text);
 
 	if (a->status >= 300 && a->status <= 399)
 		relmq_delivery_reason(d, "HTTP %d: redirects are not followed, and this one leads to %s", a->status,

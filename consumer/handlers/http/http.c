@@ -157,6 +157,7 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	}
 
 	relmq__http_answer_apply(&r->answer, r->delivery);
+	relmq__calls_unmark_reason(w->site.calls, r->delivery);
 	note_body(w, r);
 	note_large_headers(r, result);
 
