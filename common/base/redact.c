@@ -235,3 +235,29 @@ char *relmq__redact(char *text)
 	*out = '\0';
 	return text;
 }
+
+static bool begins_with_port(const char *text)
+{
+	size_t digits = strspn(text, "0123456789");
+	return digits > 0 && text[digits] == '/';
+}
+
+void relmq__redact_url_passwords(char *text)
+{
+	for (char *user = text; (user = strstr(user, "://")) != NULL;) {
+		user += strlen("://");
+		char *end = user + strcspn(user, " ");
+
+		/* People do not escape their passwords, so only the URL's last @ is sure to stand after the password. */
+		char *at = memrchr(user, '@', (size_t) (end - user));
+		char *colon = at != NULL ? memchr(user, ':', (size_t) (at - user)) : NULL;
+		if (colon == NULL || begins_with_port(colon + 1))
+			continue;
+
+		char *password = colon + 1;
+		size_t len = (size_t) (at - password);
+		size_t stars = len < strlen("***") ? len : strlen("***");
+		memset(password, '*', stars);
+		memmove(password + stars, at, strlen(at) + 1);
+	}
+}

@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/log_json.h"
 #include "base/log_output.h"
+#include "base/redact.h"
 #include "program/args.h"
 #include "program/daemon.h"
 #include "program/mistyped.h"
@@ -125,6 +126,7 @@ static void say(const char *fmt, va_list args, const char *tail)
 		mistyped.word = NULL;
 	}
 
+	relmq__redact_url_passwords(raw);
 	relmq__proposal_copy(raw, sizeof(raw), raw);
 	relmq__log_escape(raw, text, sizeof(text));
 

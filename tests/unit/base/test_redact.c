@@ -56,3 +56,24 @@ Test(redact, cuts_what_it_has_not_searched)
 	memset(text, 'x', sizeof(text) - 1);
 	cr_expect_eq(strlen(redacted(text)), RELMQ__REDACTED_MAX);
 }
+
+Test(redact, hides_the_passwords_of_urls_that_nobody_has_noted)
+{
+	static const struct {
+		const char *text, *shown;
+	} cases[] = {
+		{ "not amqp://u:secret@h:5672/v; try again", "not amqp://u:***@h:5672/v; try again" },
+		{ "mysql://u:a@b/c:d@h/db and amqp://:pw@h", "mysql://u:***@h/db and amqp://:**@h" },
+		{ "mysql://u:1234@h", "mysql://u:***@h" },
+		{ "mysql://u:@h mysql://u@h:3306/db", "mysql://u:@h mysql://u@h:3306/db" },
+		{ "http://h:8080/users/a@b says: no", "http://h:8080/users/a@b says: no" },
+		{ "http://h:8080 denies root@h, ://", "http://h:8080 denies root@h, ://" },
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		char text[80];
+		(void) snprintf(text, sizeof(text), "%s", cases[i].text);
+		relmq__redact_url_passwords(text);
+		cr_expect_str_eq(text, cases[i].shown);
+	}
+}

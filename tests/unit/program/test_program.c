@@ -228,6 +228,8 @@ static const struct {
 	{ { "go", "otu" }, 2, "", "tool: go takes in or out, not otu; did you mean `tool go out`? (" },
 	{ { "echo", "-yes" }, 2, "", "tool: no such option here: -yes; did you mean --yes? (" },
 	{ { "nope" }, 2, "", "tool: no such command: nope (--help tells more)\n" },
+	{ { "amqp://u:s3cret@h/v" }, 2, "", "tool: no such command: amqp://u:***@h/v (" },
+	{ { "echo", "--config", "mysql://u:s3cret@h/d" }, 2, "", "tool: mysql://u:***@h/d: cannot read" },
 	{ { "--nope", "echo" }, 2, "", "tool: no such option: --nope (--help tells more)\n" },
 	{ { "echo", "--config" }, 2, "", "tool: --config needs a file (--help tells more)\n" },
 	{ { "echo", "--config=" }, 2, "", "tool: --config needs a file (--help tells more)\n" },
