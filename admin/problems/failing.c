@@ -95,7 +95,7 @@ void relmq__failing_json(const relmq__snapshot *s, const relmq__findings *findin
 		relmq__json_string(out, "queue", failing.queue);
 		relmq__json_time(out, "since", failing.since_us, 0);
 		relmq__json_string(out, "reason", failing.reason);
-		relmq__json_time(out, "attempts_count_from", failing.until_us, 0);
+		relmq__json_time(out, "attempts_count_from", failing.is_uncounted ? failing.until_us : 0, 0);
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);

@@ -50,7 +50,7 @@ static void print_json(job *j, const relmq__waiter *w)
 	relmq__json_idn(&b, "key", w->key, w->key_len);
 	relmq__json_id(&b, "holder", w->holder[0] != '\0' ? w->holder : NULL);
 	relmq__json_string(&b, "reason", w->reason);
-	relmq__json_time(&b, "attempts_count_from", w->counts_from_us, 0);
+	relmq__json_time(&b, "attempts_count_from", w->is_uncounted ? w->counts_from_us : 0, 0);
 	relmq__json_end_object(&b);
 
 	j->chosen.failed = !relmq__json_put(&b, stdout) || j->chosen.failed;

@@ -260,6 +260,8 @@ class External(Prices):
         self.until(lambda: self.listed("waiting").get("a.1", {}).get("state"), "retrying")
         said = consumer.log() + self.call("relmq", "status", status=(0, 1)) + self.call("relmq", "waiting", "list")
         self.assertNotIn("no attempts are counted", said)
+        for entry in *self.status()["failing"], self.listed("waiting")["a.1"]:
+            self.assertIsNone(entry["attempts_count_from"])
 
     def test_the_line_of_a_failing_queue_explains_it_before_the_problem(self):
         self.use(handler=self.service(500))
