@@ -1,15 +1,25 @@
 """A service that claims each call, or makes the mistake that a message's member `fault` names. Run as a program, it is
 an `exec` handler."""
 
+import contextlib
 import http.server
 import json
 import sys
 from pathlib import Path
 
+import pymysql
+
 from tests.rig import Database
 
 CLAIM = "INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, %s) ON DUPLICATE KEY UPDATE attempts = attempts + 1"
 STATUS = {"done": 200, "retry": 500, "reject": 422, "down": 503}
+
+
+def end_other_sessions(database):
+    others = "SELECT id FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID()"
+    for number, in database.rows(others):
+        with contextlib.suppress(pymysql.OperationalError):  # it has ended by itself
+            database.sql(f"KILL {number}")
 
 
 def serve(database, inbox, inbox_id, body):
@@ -26,6 +36,8 @@ def serve(database, inbox, inbox_id, body):
             session.sql("INSERT INTO effects (n) VALUES (%s)", body["n"])
         session.commit()
 
+    if is_new and fault == "ends the consumer's sessions":
+        end_other_sessions(database)
     if is_new and fault == "commits a failure":
         return {"verdict": "retry", "reason": "out of stock"}
     if is_new and fault == "commits an outage":

@@ -85,6 +85,33 @@ class Run:
         self.assertIn("run 'relmq uninstall'", self.call("relmq", "trace", "m 1"))  # and not as relmq's own advice
         self.assertNotIn("relmq uninstall --config", self.call("relmq", "status", status=(0, 1)))
 
+    def test_older_defaults_keep_the_backticks_of_a_reason(self):
+        self.configure(defaults="0.6")
+        self.open_service()
+        self.send(1, fault="refuses the copy")
+
+        self.expect_effects(1, "--twice", status=4)
+        self.assertIn("m 1", self.call("relmq", "parked", "list", "--reason", "`relmq uninstall`"))
+
+    def test_a_body_that_waits_in_the_file_is_repeated_too(self):
+        self.configure(consumer={"memory": 0})
+        self.open_service()
+        self.send(1, "anna", padding="x" * 5000)
+        self.send(2, "anna", padding="x" * 5000, fault="no claim")
+        self.send(3, "anna", padding="x" * 5000)
+
+        self.assertRegex(self.expect_effects(4, "--twice", status=8), rf"\A{UNCLAIMED}, for message m 2; ")
+        self.assertEqual(self.column("calls"), [1, 1, 2, 2, 3, 3])
+
+    def test_a_call_is_judged_and_repeated_after_the_consumer_has_lost_its_session(self):
+        self.open_service()
+        self.send(1, "anna", fault="ends the consumer's sessions")
+        self.send(2, "anna")
+
+        self.assertEqual(self.expect_effects(2, "--twice"), "")
+        self.assertEqual(self.column("effects"), [1, 2])
+        self.assertGreaterEqual(self.column("calls").count(1), 2)
+
     def test_a_claim_that_is_committed_with_a_failure_loses_the_effect(self):
         self.open_service()
         self.send(1, fault="commits a failure")
