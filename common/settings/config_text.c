@@ -112,6 +112,14 @@ void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SI
 		return;
 	}
 
+	/* An address that stands at the wrong key may have a password or a token in it. */
+	const char *string = json_string_value(value);
+	if (string != NULL && (strstr(string, "://") != NULL || strchr(string, '@') != NULL)) {
+		(void) snprintf(
+		    out, RELMQ__CONFIG_SHOWN_SIZE, "a text that is not shown, because it may hold a secret");
+		return;
+	}
+
 	char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));
 	const char *full = text != NULL ? text : "another";
 	size_t len = strlen(full);

@@ -304,6 +304,12 @@ static const struct {
 	    "mysql.tls: not over mysql.socket, which never leaves this machine" },
 	{ "{\"mysql\":{\"password\":\"pwsecret\"}}",
 	    "mysql.password: a secret does not belong here; see the key mysql.password_file" },
+	{ "{\"mysql\":\"mysql://anna:pwsecret@h/shop\"}",
+	    "mysql: must be an object, is a text that is not shown, because it may hold a secret" },
+	{ "{\"mysql\":\"anna:pwsecret@tcp(h)/shop\"}",
+	    "mysql: must be an object, is a text that is not shown, because it may hold a secret" },
+	{ "{\"alerts\":\"https://h/pwsecret\"}",
+	    "alerts: must be an object, is a text that is not shown, because it may hold a secret" },
 	{ "{\"mysqll\":{}}",
 	    "unknown key \"mysqll\"; did you mean \"mysql\"? Allowed here: defaults, broker, audit, mysql, "
 	    "rabbitmq, publisher, consumer, sagas, checks, reconcile, dlx, alerts, serve, services, probes, log" },
