@@ -161,7 +161,9 @@ static void on_blocked(void *arg, bool blocked, amqp_bytes_t reason)
 	s->clock_from_ms = relmq__now_ms();
 
 	if (blocked)
-		LOG_WARN(s->subject, "rabbitmq blocks publishers (%s): waiting, nothing is charged",
+		LOG_WARN(s->subject,
+		    "rabbitmq blocks publishers (%s): messages wait, and lose no attempt;"
+		    " free memory or disk space on the broker",
 		    relmq__bytes_text(reason, text, sizeof(text)));
 	else
 		LOG_INFO(s->subject, "rabbitmq accepts messages again");

@@ -462,7 +462,8 @@ relmq_code relmq__uri_configure(relmq__settings *s, const char *file, const char
 {
 	memset(s, 0, sizeof(*s));
 	if (file != NULL && text != NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "opts: config_file and config: one of the two");
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "opts: config_file and config are both set; give one of the two");
 
 	relmq_error failure = RELMQ_ERROR_INIT;
 	relmq_code rc =

@@ -71,7 +71,7 @@ static relmq_code claim(relmq_inbox *in, const void *id, size_t id_len, relmq_er
 {
 	relmq__inbox_state state;
 	if (in == NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "inbox: it is NULL");
+		return relmq__fail(err, RELMQ_EINVAL, 0, "inbox: `in` is NULL");
 
 	relmq_code code = check_id(id, id_len, err);
 	if (code == RELMQ_OK)

@@ -248,7 +248,10 @@ static void fini(relmq__scheduler *scheduler)
 	if (scheduler->db.mysql != NULL)
 		code = relmq__scheduler_settle(scheduler, &err);
 	if (code != RELMQ_OK)
-		LOG_WARN("key scheduler", "%s; what waits is free when its lease is over", err.text);
+		LOG_WARN("key scheduler",
+		    "%s; this process stops with a lease on messages in message_deferred, and another consumer"
+		    " takes them when that lease is over",
+		    err.text);
 	TAILQ_CONCAT(&scheduler->ended, &scheduler->in_flight, link);
 
 	/* A lease that is left makes the next process search all held keys for its rows. */

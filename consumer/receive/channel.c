@@ -51,8 +51,12 @@ void relmq__channel_break(relmq__channel *c, int code, const char *what, const c
 	if (c->is_broken)
 		return;
 	c->is_broken = true;
-	(void) relmq__fail_from(&c->broken, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, code,
-	    "rabbitmq %s %s: %d %s", c->conn.hosts.text, what, code, text);
+
+	char number[16] = "";
+	if (code != 0)
+		(void) snprintf(number, sizeof(number), "%d ", code);
+	(void) relmq__fail_from(&c->broken, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, code, "rabbitmq %s %s: %s%s",
+	    c->conn.hosts.text, what, number, text);
 }
 
 static void name_partition(const relmq__channel *c, char name[RELMQ__QUEUE_NAME_SIZE])

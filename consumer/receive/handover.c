@@ -154,11 +154,12 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	unsigned index;
 	relmq_delivery *d = relmq__delivery_new(msg);
 	if (d == NULL) {
-		relmq__channel_break(c, 0, "sent", "more than memory holds");
+		relmq__channel_break(c, 0, "sent a message that the consumer cannot take", "out of memory");
 		return;
 	}
 	if (!accept_tag(c, consumer_tag, tag, &index)) {
-		relmq__channel_break(c, 0, "sent", "what was not asked for");
+		relmq__channel_break(
+		    c, 0, "sent what was not asked for", "a message with an unknown tag, or far beyond the prefetch");
 		relmq__delivery_free(d);
 		return;
 	}

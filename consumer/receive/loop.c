@@ -38,7 +38,8 @@ static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *
 	}
 
 	if (atomic_exchange(&c->state->body_lost, false))
-		relmq__channel_break(c, 0, "has to repeat", "a message could not be read from its file");
+		relmq__channel_break(c, 0, "has to deliver the unacknowledged messages again",
+		    "a message could not be read from its file");
 	if (code == RELMQ_OK && c->is_broken) {
 		*err = c->broken;
 		code = RELMQ_EBROKER;

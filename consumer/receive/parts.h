@@ -194,7 +194,7 @@ RELMQ_CHECK relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_er
 RELMQ_CHECK relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *err);
 /** One round trip, whose answer follows all deliveries that the queues have given to the channel. True: none came. */
 bool relmq__channel_is_drained(relmq__channel *c);
-/** Notes that the channel cannot be used any more. The first reason is kept. */
+/** Notes that the channel cannot be used any more. The first reason is kept. `code` is 0 if there is none. */
 void relmq__channel_break(relmq__channel *c, int code, const char *what, const char *text);
 /** Closes the connection after a failure, and ends its generation. */
 void relmq__channel_lost(relmq__channel *c, const relmq_error *err);

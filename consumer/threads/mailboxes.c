@@ -183,7 +183,7 @@ bool relmq__mailboxes_load_body(relmq__mailboxes *m, relmq_delivery *d)
 	if (relmq__bodies_fetch(&m->bodies, d, &err) == RELMQ_OK)
 		return true;
 
-	LOG_ERROR("consumer", "%s; it is asked for again", err.text);
+	LOG_ERROR("consumer", "%s; the message will be delivered again", err.text);
 	relmq__channel_state *c = d->row.key_batch == NULL ? d->broker.channel : &m->main_channel;
 	atomic_store(&c->generation, 0); /* drops the channel's later messages, which would overtake */
 	atomic_store(&c->body_lost, true);

@@ -139,7 +139,7 @@ static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *
 		pass.oldest_row[0] = '\0'; /* the failure is the whole table's, not one row's */
 	} else if (next->newest_is_unknown && pass.refusal.code == RELMQ_OK) {
 		(void) relmq__fail(&pass.refusal, RELMQ_ECONFIG, 0,
-		    "the newest row has an unknown status; add it to --sent or --unsent");
+		    "the newest row has an unknown status; add it to --sent or --unsent of `relmq adopt`");
 	}
 
 	bool failed = pass.refusal.code != RELMQ_OK;

@@ -153,7 +153,7 @@ static bool note_trouble(
 		d->paused_ms = relmq__now_ms();
 		relmq__destination_pause_changed(destinations, d);
 		LOG_WARN("breaker",
-		    "%s is paused after %llu refusal%s (%s): its rows wait and are charged nothing, one tries again in"
+		    "%s is paused after %llu refusal%s (%s): its rows wait and lose no attempt; one is tried again in"
 		    " %lld ms",
 		    d->text->name, (unsigned long long) d->window.refusals, d->window.refusals == 1 ? "" : "s",
 		    d->text->reason, (long long) d->window.pause_ms);

@@ -188,7 +188,7 @@ static void watch_own(relmq__pool *p, relmq__link *l)
 	if (stalled_ms >= GIVE_UP_MS && !l->named && !row->silent_probe)
 		LOG_WARN("wire",
 		    "exchange \"%s\" routing key \"%s\" gives no answer: has its queue a leader?"
-		    " Its rows wait and are charged nothing",
+		    " Its rows wait and lose no attempt",
 		    relmq__bytes_text(row->item.exchange, exchange, sizeof(exchange)),
 		    relmq__bytes_text(row->item.routing_key, routing_key, sizeof(routing_key)));
 	l->named = l->named || stalled_ms >= GIVE_UP_MS;

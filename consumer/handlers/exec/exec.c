@@ -74,9 +74,9 @@ static void charge_failure(program *p)
 		n += d->call.with == protocol && d->call.begun_at < seen;
 
 	if (n == 0)
-		end_child(p, "; no message is charged");
+		end_child(p, "; no message loses an attempt");
 	else if (n > 1)
-		end_child(p, "; the messages in flight are tried apart");
+		end_child(p, "; the messages in flight are tried again separately");
 	else
 		end_child(p, "");
 

@@ -113,7 +113,7 @@ Test(exec_handler, a_child_that_exits_before_reading_costs_no_attempt)
 	consumer_config(&e, &(setup){ .queue = "\"max_attempts\":1", .handler = handler });
 	put_numbered(&e, e.queue, 1, 20, 5, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, proc_said(&p, "the handler ended with exit status 4; no message is charged"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "the handler ended with exit status 4; no message loses an attempt"));
 	EVENTUALLY(SOON_MS, proc_said(&p, "] closed"));
 	cr_assert_eq(inbox_done(&e), 0);
 	FILE *f = fopen(gate, "w");

@@ -202,7 +202,7 @@ static void refuses_when_full(void)
 		put_numbered(&e, e.queue, n, 1, 1, NULL);
 	outbox_fill(&e, e.queue, STUFFED, ROWS - STUFFED, ROWS);
 	proc relay = relay_start(&e, NULL);
-	EVENTUALLY(SOON_MS, proc_said(&relay, "its rows wait and are charged nothing"));
+	EVENTUALLY(SOON_MS, proc_said(&relay, "its rows wait and lose no attempt"));
 	cr_assert_gt(outbox_rows(&e), 0);
 	for (int64_t end = now_ms() + (int64_t) 30000 * RELMQ_TEST_SLOWER; got.count < ROWS && now_ms() < end;
 	     pause_ms(10))
