@@ -315,9 +315,9 @@ CREATE TABLE IF NOT EXISTS relmq_lease (
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- Each row records that a step, such as shipping, has been done for an entity, such as order 4711, so that the step is
--- not done twice. A queue's setting `once_per` names a value in each message, such as the order's number. That value is
--- then the entity, and the message's type is the step. A C handler can also record steps here, and then chooses the
--- entity and the step's name itself.
+-- not done twice. A queue's setting `once_per` names a value in each message, such as the order's number. For such a
+-- queue, the column `entity` has that value, and `step` has the message's type. A C handler can also record steps here,
+-- and then chooses the entity and the step's name itself.
 -- Written by: Consumers.
 -- Size: Empty unless you use `once_per`, or steps in a C handler. Then one row for each step that was done within
 -- `consumer.inbox_retention`.
@@ -614,10 +614,11 @@ CREATE TABLE IF NOT EXISTS relmq_binding (
 	PRIMARY KEY (queue, exchange, routing_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The bindings that `relmq setup` has added since release 0.5.0. The table protects a consumer whose configuration
--- lacks one of these bindings, because its handler may not know the binding's events. Such a consumer parks those
--- events, and setup postpones a new binding while such a consumer runs. A postponed binding has a row only here. It
--- must not be in `relmq_binding` yet, because a relay of release 0.4.0 uses every binding in that table at once.
+-- The bindings that `relmq setup` has added since release 0.5.0. A consumer whose configuration lacks one of these
+-- bindings may have a handler that does not know the binding's events. So that consumer parks those events instead of
+-- handling them. While such a consumer runs, setup also postpones a new binding. A postponed binding has a row here,
+-- but none in `relmq_binding` yet, because a relay of release 0.4.0 would begin to route events by that row
+-- immediately.
 -- Written by: `relmq setup`, and consumers.
 -- Size: One row for each binding that setup has added since release 0.5.0.
 -- Deleted: `relmq setup --prune` deletes a row when the binding has been removed, and none of its events can still be
@@ -644,8 +645,8 @@ CREATE TABLE IF NOT EXISTS relmq_retired (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Says whether the outbox's messages go to RabbitMQ, or stay in the database. If the table is empty although a relay
--- has already run on this database, relmq assumes that the messages go to RabbitMQ.
+-- Says whether the outbox's messages go to RabbitMQ, or stay in the database. The table may be empty. If a relay has
+-- ever run on this database, an empty table means RabbitMQ.
 -- Written by: `relmq setup`, and relays.
 -- Size: At most one row.
 -- Deleted: Never.
@@ -695,10 +696,10 @@ CREATE TABLE IF NOT EXISTS message_check (
 -- A check compares two lists whose entries have a key, such as an order's number. When the lists differ for a key, the
 -- check can send a repair, which is a message that corrects the difference. This table has one row for each such key,
 -- with its latest repair. That row commits together with the repair's row in the outbox. If the repair is sent again,
--- it has the same message id, so that it takes effect only once. When a run of the check no longer finds the
--- difference, it sets `closed_at`. If the lists differ for that key again later, the new repair gets a new message id,
--- and carries the ids of the earlier repairs (`earlier_ids`) in a header. The consumer records those ids in the inbox,
--- so that it skips an earlier repair that arrives late.
+-- it keeps its message id, so that it takes effect only once. (A `repeatable` repair gets a new id after the time
+-- `settle`.) When a run of the check no longer finds the difference, it sets `closed_at`. If the lists differ for that
+-- key again later, the new repair gets a new message id, and carries the ids of the earlier repairs (`earlier_ids`) in
+-- a header. The consumer records those ids in the inbox, so that it skips an earlier repair that arrives late.
 -- Written by: `relmq reconcile`.
 -- Size: One row for each key that was repaired.
 -- Deleted: A run of the check deletes the rows whose `closed_at` is more than `consumer.inbox_retention` ago.
@@ -810,9 +811,9 @@ CREATE TABLE IF NOT EXISTS relmq_consumer_sum (
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- The heartbeats of relays and consumers, by which relmq notices that the database was restored from a backup. A
--- process that notices a restore records it in `relmq_loss`. The restore cannot overwrite that record, even if it is
--- still running: a dump loads its tables in the order of their names, so `relmq_loss` is already loaded when the old
--- heartbeats appear in this table.
+-- process that notices a restore records it in `relmq_loss`. That record survives even if the dump is still being
+-- loaded. A dump loads its tables in the order of their names, so it has finished with `relmq_loss` before the old
+-- heartbeats appear in `relmq_process`.
 -- Written by: Each relay and consumer.
 -- Size: One row for each start of a process.
 -- Deleted: When a process starts, it deletes the rows of processes that stopped cleanly over an hour ago, and of those
