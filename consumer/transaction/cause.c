@@ -83,6 +83,6 @@ bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d,
 
 	relmq__duration_text(limit_ms, limit);
 	d->handler.cause = RELMQ__CAUSED_BY_MESSAGE;
-	relmq_delivery_reason(d, "for longer than %s (outage_limit): %s", limit, err->text);
+	relmq_delivery_reason(d, "has failed for longer than %s (outage_limit): %s", limit, err->text);
 	return true;
 }
