@@ -598,7 +598,7 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The bindings of queues to exchanges that `relmq setup` has made. Setup removes only these, and never a binding that
+-- The bindings that `relmq setup` has made from exchanges to queues. Setup removes only these, and never a binding that
 -- somebody else has made. Without a broker, the relay routes events by these rows.
 -- Written by: `relmq setup`, and consumers. Setup postpones a new binding while a running consumer of the queue lacks
 -- it in its configuration. Once all consumers have the binding, they make it and record it here.
