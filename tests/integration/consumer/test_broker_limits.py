@@ -2,7 +2,7 @@
 
 import json
 
-from tests.rig import ENV, Case, manage, stack
+from tests.rig import ALL_RIGHTS, ENV, Case, manage, stack
 
 STORE = "INSERT INTO effects (q, n) VALUES (:payload.q, :payload.n)"
 RETRY = r"""while read -r m; do echo called >>$0; echo "$m" | sed 's/,"key".*/,"verdict":"retry"}/'; done"""
@@ -23,6 +23,13 @@ class Limited(Case):
         stack("ctl", "eval", f"application:set_env(rabbit, {key}, {value}).")
         self.addCleanup(stack, "ctl", "eval", f"case {before} of {{ok, V}} -> application:set_env(rabbit, {key}, V);"
                                               f" _ -> application:unset_env(rabbit, {key}) end.")
+
+    def use_own_user(self):
+        """A limit on the shared user would also count the channels that the broker still tracks from other tests."""
+        manage("PUT", f"users/{self.name}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": "administrator"})
+        self.addCleanup(manage, "DELETE", f"users/{self.name}")
+        manage("PUT", f"permissions/{self.name}/{self.name}", ALL_RIGHTS)
+        self.configure(rabbitmq={"user": self.name})
 
     def use(self, count, last=None, **keys):
         self.queues = [f"q{i}" for i in range(count)]
@@ -138,9 +145,9 @@ class ConsumersOfAChannel(Limited):
         self.use(3)
         self.limit("consumer_max_per_channel", 1)
         self.stop(self.backlog(10))
-        limit = f"user-limits/{ENV['RELMQ_AMQP_USER']}/max-channels"
+        self.use_own_user()
+        limit = f"user-limits/{self.name}/max-channels"
         manage("PUT", limit, {"value": 3})
-        self.addCleanup(manage, "DELETE", limit)
         self.start("relmq-consumer")
         self.until(lambda: self.number("SELECT COUNT(*) FROM effects") >= 20)
         if self.has_limit:

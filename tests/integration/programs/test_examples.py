@@ -371,14 +371,16 @@ class Examples(Orders):
         self.assertEqual((self.effects(), self.parked()), (["17"], []))
 
     def fail_at_service(self):
-        """Leaves order-17 waiting for its retry after HTTP 500, and order-18 behind it. The service is back then."""
+        """Leaves order-17 waiting for its retry after HTTP 500, and order-18 behind it.
+
+        Until the failure has cost an attempt, the consumer would call the service again by itself."""
         service = self.service(500)
         handler = {"kind": "http", "url": service.url}
         self.set_up(consumer={"queues": [{"queue": "orders", "handler": handler, "tiers": ["1h"]}]})
         self.start("relmq", "run")
         self.send("order-17", 17, key="anna")
         self.send("order-18", 18, key="anna")
-        self.until(lambda: re.search("(?s)order-17 .*500.*order-18 ", self.call("relmq", "waiting", "list")))
+        self.until(lambda: re.search("(?s)order-17 +retrying .*500.*order-18 ", self.call("relmq", "waiting", "list")))
         return service
 
     @example("relmq waiting retry --reason 500 --yes")
