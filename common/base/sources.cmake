@@ -32,8 +32,15 @@ list(APPEND relmq_library_sources
     common/base/utf8.c
     common/base/uuid.c)
 
-# Where cmake/RelmqInstall.cmake puts the scripts and the manual.
-include(GNUInstallDirs)
-file(RELATIVE_PATH relmq_data_from_bin "${CMAKE_INSTALL_FULL_BINDIR}" "${CMAKE_INSTALL_FULL_DATADIR}")
+# Where cmake/RelmqInstall.cmake puts the scripts and the manual. A relmq that installs nothing must not include
+# GNUInstallDirs, which would choose the folders of the project that embeds it.
+if(RELMQ_INSTALL)
+  include(GNUInstallDirs)
+  set(relmq_data_folder "${CMAKE_INSTALL_FULL_DATADIR}")
+  file(RELATIVE_PATH relmq_data_from_bin "${CMAKE_INSTALL_FULL_BINDIR}" "${relmq_data_folder}")
+else()
+  set(relmq_data_folder "${CMAKE_INSTALL_PREFIX}/share")
+  set(relmq_data_from_bin ../share)
+endif()
 set_property(SOURCE common/base/shipped.c APPEND PROPERTY COMPILE_DEFINITIONS
-    RELMQ__DATA_FOLDER="${CMAKE_INSTALL_FULL_DATADIR}" RELMQ__DATA_FROM_BIN="${relmq_data_from_bin}")
+    RELMQ__DATA_FOLDER="${relmq_data_folder}" RELMQ__DATA_FROM_BIN="${relmq_data_from_bin}")
