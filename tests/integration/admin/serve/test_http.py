@@ -58,6 +58,9 @@ class Http(Case):
         self.assertEqual([problem["name"] for problem in health["problems"]], ["database-down", "broker-down"])
 
     def test_what_is_not_known_has_no_sample(self):
+        # Without a handler and a binding, the file alone would show that nothing is due and no exchange differs.
+        self.configure(consumer={"queues": [{"queue": "orders", "handler": {"kind": "sql", "statements": ["DO 1"]},
+                                             "bindings": [{"exchange": "shop", "routing_key": "order.placed"}]}]})
         self.serve()
         self.call("promtool", "check", "metrics", input=self.get("/metrics").text)
         self.assertEqual({series: value for series, value in self.metrics().items()
