@@ -8,10 +8,11 @@ install(DIRECTORY include/relmq DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MA
 if(RELMQ_PROGRAMS)
   install(TARGETS ${relmq_programs})
   install(DIRECTORY monitoring rabbit-policies DESTINATION ${CMAKE_INSTALL_DATADIR}/relmq USE_SOURCE_PERMISSIONS)
-  # The pages that messages name; common/base/shipped.c finds them here.
-  install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/relmq)
+  # The pages that messages name; common/base/shipped.c finds them here. A copy of relmq inside another project may
+  # have left them out.
+  install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/relmq OPTIONAL)
   foreach(folder common/schema examples/adoption)
-    install(FILES ${folder}/README.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/relmq/${folder})
+    install(FILES ${folder}/README.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/relmq/${folder} OPTIONAL)
   endforeach()
 endif()
 
