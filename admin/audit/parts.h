@@ -42,6 +42,7 @@ typedef struct relmq__sought { /* a row of message_sought */
 	size_t id_len;
 	relmq__sought_state state;
 	int64_t written_us, sent_us;
+	int64_t due_us; /* only as read: the time that the last search has set for this one; 0 for a new message */
 	bool has_priority;
 	bool may_vanish;  /* has an expiration, or went through an exchange whose rule is not known */
 	int64_t retry_us; /* only to write RELMQ__SOUGHT_RETRYING: when the retry is overdue */

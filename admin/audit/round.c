@@ -15,7 +15,7 @@
 #include "records/inbox.h"
 
 enum { LOCK_WAIT_S = 2, PAGE = 1000, SPAN_ROWS = 20 * PAGE };
-enum { MSG_ID, WRITTEN, SENT, HAS_PRIORITY, MAY_VANISH, ROW_ID, EXCHANGE, ROUTING_KEY }; /* of both SELECTs */
+enum { MSG_ID, WRITTEN, SENT, HAS_PRIORITY, MAY_VANISH, DUE, ROW_ID, EXCHANGE, ROUTING_KEY }; /* of both SELECTs */
 
 typedef struct audit {
 	const relmq__snapshot *s;
@@ -104,6 +104,15 @@ static relmq__sought_state state_at(const audit *a, const relmq__where *place, i
 	}
 }
 
+/* Whether the last search has not found the message either, and no table has had news of it since. A message that was
+ * parked and replayed between two searches is absent at both, but it may still wait in the queue. */
+static bool is_absent_again(const audit *a, const relmq__sought *m, const relmq__where *place)
+{
+	int64_t stored_us = m->due_us - RELMQ__AUDIT_GRACE_US(a->s->settings);
+	int64_t searched_us = stored_us - RELMQ__AUDIT_LAG_US;
+	return m->state == RELMQ__SOUGHT_ABSENT && place->at_us < searched_us;
+}
+
 /* Gives a message its next state, by what the tables say of it. False: it is not found, and cannot be judged. */
 static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 {
@@ -129,13 +138,13 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 		m->state = place->state == RELMQ__IS_UNKNOWN ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_RETRYING;
 	} else if (!relmq__where_is_seen_since(place, m->sent_us, a->lost_us)) {
 		m->state = RELMQ__SOUGHT_NO_MORE; /* was given up with that loss */
-	} else if (m->written_us < a->to.forgotten_us || (m->may_vanish && m->state == RELMQ__SOUGHT_ABSENT)) {
+	} else if (m->written_us < a->to.forgotten_us || (m->may_vanish && is_absent_again(a, m, place))) {
 		m->state = RELMQ__SOUGHT_NO_MORE;
 		return false;
 	} else if (a->may_be_parked || (m->has_priority && !a->to.watermark.none_ready)) {
 		m->state = RELMQ__SOUGHT_UNSURE;
 	} else {
-		m->state = m->state == RELMQ__SOUGHT_ABSENT ? RELMQ__SOUGHT_MISSING : RELMQ__SOUGHT_ABSENT;
+		m->state = is_absent_again(a, m, place) ? RELMQ__SOUGHT_MISSING : RELMQ__SOUGHT_ABSENT;
 	}
 	return true;
 }
@@ -144,9 +153,18 @@ static void take_row(audit *a, MYSQL_ROW row, const unsigned long *lengths, relm
 {
 	a->places[a->count] =
 	    (relmq__where){ .id = row[MSG_ID], .id_len = lengths[MSG_ID], .queue = a->q->name, .inbox = a->q->inbox };
-	a->messages[a->count++] =
-	    (relmq__sought){ row[MSG_ID], lengths[MSG_ID], state, relmq__field_number(row[WRITTEN]),
-		    relmq__field_number(row[SENT]), row[HAS_PRIORITY][0] == '1', row[MAY_VANISH][0] == '1', 0 };
+
+	a->messages[a->count] = (relmq__sought){
+		.id = row[MSG_ID],
+		.id_len = lengths[MSG_ID],
+		.state = state,
+		.written_us = relmq__field_number(row[WRITTEN]),
+		.sent_us = relmq__field_number(row[SENT]),
+		.due_us = relmq__field_number(row[DUE]),
+		.has_priority = row[HAS_PRIORITY][0] == '1',
+		.may_vanish = row[MAY_VANISH][0] == '1',
+	};
+	a->count++;
 }
 
 static relmq_code seek(audit *a, bool are_new, relmq_error *err)
@@ -186,10 +204,10 @@ static relmq_code seek_again(audit *a, relmq__sought_state state, int64_t until_
 	do {
 		MYSQL_RES *rows = NULL;
 		code = relmq__db_askf(&a->db, &rows, err,
-		    "SELECT msg_id, %s, %s, has_priority, may_vanish FROM message_sought FORCE INDEX (due)"
+		    "SELECT msg_id, %s, %s, has_priority, may_vanish, %s FROM message_sought FORCE INDEX (due)"
 		    " WHERE queue = %s:bytes AND state = %d AND due_at < " RELMQ__MOMENT " ORDER BY due_at LIMIT %d",
-		    RELMQ__EPOCH_US("written_at"), RELMQ__EPOCH_US("sent_at"), a->q->name, state, (long long) until_us,
-		    PAGE);
+		    RELMQ__EPOCH_US("written_at"), RELMQ__EPOCH_US("sent_at"), RELMQ__EPOCH_US("due_at"), a->q->name,
+		    state, (long long) until_us, PAGE);
 
 		a->count = 0;
 		for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
@@ -239,8 +257,9 @@ static relmq_code read_span(audit *a, relmq__cursor end, MYSQL_RES **rows, relmq
 {
 	relmq__buf sql = { 0 };
 
-	relmq__buf_addf(&sql, "SELECT msg_id, %s, %s, %s, %s, id, exchange, routing_key", RELMQ__EPOCH_US("created_at"),
-	    RELMQ__EPOCH_US("next_retry_at"), RELMQ__HAS_PROPERTY("priority"), RELMQ__HAS_PROPERTY("expiration"));
+	relmq__buf_addf(&sql, "SELECT msg_id, %s, %s, %s, %s, 0, id, exchange, routing_key",
+	    RELMQ__EPOCH_US("created_at"), RELMQ__EPOCH_US("next_retry_at"), RELMQ__HAS_PROPERTY("priority"),
+	    RELMQ__HAS_PROPERTY("expiration"));
 	add_span(&sql, a->cursor, end);
 
 	relmq__sql_addf(&sql, " AND (exchange = '' AND routing_key = %s:bytes", a->q->name);

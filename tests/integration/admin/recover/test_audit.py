@@ -356,6 +356,43 @@ class NoFalseAlarm(Audited):
         self.until(lambda: self.status_of("orders")["parked"], 3)
         self.assertEqual(self.sql("SELECT n FROM effects"), "5")
 
+    def test_a_message_that_is_replayed_again_between_two_searches(self):
+        """Both searches find m1 in no table, because it waits in the queue behind a message that is blocked."""
+        self.watch_for_alarms()
+        waits = "DO GET_LOCK(CONCAT(DATABASE(), :payload.n), 100), RELEASE_LOCK(CONCAT(DATABASE(), :payload.n))"
+        self.configure(consumer={"prefetch": 1})
+        self.queues({"queue": "orders", "max_attempts": 1,
+                     "handler": HANDLER | {"statements": [waits, *HANDLER["statements"]]}})
+        self.start("relmq-publisher")
+        self.start("relmq-consumer")
+        self.until(lambda: self.capture("relmq", "audit", status=(0, 1), fail=QUICK).returncode == 0)
+        blocker = self.enterContext(self.database.session())
+        blocker.sql("DO GET_LOCK(CONCAT(DATABASE(), 2), 0), GET_LOCK(CONCAT(DATABASE(), 3), 0)")
+        self.write([1], body="no JSON")
+        self.until_sent()
+        self.until(lambda: self.status_of("orders")["parked"], 1)
+
+        self.until_sql("SELECT NOW(6) > next_retry_at + INTERVAL 1 SECOND FROM message_outbox", 1)
+        self.write([2])
+        self.until_sent()
+        self.relmq("parked", "replay", "--yes")
+        first_search = self.serve_actions(fail=QUICK)
+        self.until_sql("SELECT state FROM message_sought WHERE msg_id = 'm1' AND due_at < NOW(6)", 3)
+        self.stop(first_search)
+
+        self.write([3])
+        self.until_sent()
+        blocker.sql("DO RELEASE_LOCK(CONCAT(DATABASE(), 2))")
+        self.until(lambda: self.status_of("orders")["parked"], 1)
+        self.relmq("parked", "replay", "--yes")
+        due = self.sql("SELECT due_at FROM message_sought WHERE msg_id = 'm1'")
+        self.serve_actions(fail=QUICK)
+        self.until_sql(f"SELECT due_at > '{due}' FROM message_sought WHERE msg_id = 'm1'", 1)
+        self.assertEqual(self.sql(MISSING), "")
+
+        blocker.sql("DO RELEASE_LOCK(CONCAT(DATABASE(), 3))")
+        self.until_sql("SELECT msg_id, state FROM message_sought", "m1 0")
+
     def test_a_replay_to_another_queue(self):
         self.watch_for_alarms()
         manage("PUT", f"queues/{self.name}/elsewhere", {"durable": True})
