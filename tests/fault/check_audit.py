@@ -11,10 +11,14 @@ Message = TypeVar("Message", bound=Hashable)
 
 
 def keep_names(database: Database) -> None:
-    """From now on the table `named` has each message that the audit has ever called missing, however briefly."""
-    database.ask("CREATE TABLE named (n SERIAL, msg_id VARBINARY(255), at DOUBLE, KEY (msg_id))")
+    """From now on the table `named` has each message that the audit has ever called missing, however briefly. It also
+    keeps what message_failure said of the message at that time, which explains a false alarm."""
+    failure = ("SELECT CONCAT('state ', state, ' at ', state_at, ', failure ', failures, ' at ', failed_at)"
+               " FROM message_failure WHERE msg_id = NEW.msg_id LIMIT 1")
+    database.ask("CREATE TABLE named (n SERIAL, msg_id VARBINARY(255), at DOUBLE, failure TEXT, KEY (msg_id))")
     database.ask("CREATE TRIGGER keep_name AFTER INSERT ON message_sought FOR EACH ROW"
-                 " INSERT INTO named (msg_id, at) SELECT NEW.msg_id, UNIX_TIMESTAMP(NOW(6)) FROM DUAL"
+                 " INSERT INTO named (msg_id, at, failure)"
+                 f" SELECT NEW.msg_id, UNIX_TIMESTAMP(NOW(6)), ({failure}) FROM DUAL"
                  " WHERE NEW.state = 4 AND NOT EXISTS (SELECT 1 FROM named WHERE msg_id = NEW.msg_id)")
 
 

@@ -16,6 +16,7 @@ from world import World
 
 REMOVALS = "removals of messages from a queue"
 REMOVED_MAX = 300  # at once
+EXPLAINED_MAX = 20  # false alarms
 RESEND_S = 900  # it compares every sent row, and there may be a million
 
 
@@ -71,6 +72,14 @@ class Audit:
             "SELECT payload, at FROM named n STRAIGHT_JOIN message_outbox o ON o.msg_id = n.msg_id")
         return {(body["stream"], body["seq"]): at for body, at in ((json.loads(text), at) for text, at in rows)}
 
+    def explain(self, false_alarms: list[Message], tell: Callable[[str], None]) -> None:
+        for stream, seq in false_alarms[:EXPLAINED_MAX]:
+            for msg_id, at, failure in self.world.database.ask(
+                    "SELECT n.msg_id, FROM_UNIXTIME(at), failure"
+                    " FROM named n STRAIGHT_JOIN message_outbox o ON o.msg_id = n.msg_id"
+                    f" WHERE JSON_VALUE(CAST(payload AS CHAR), '$.request') = '{stream}:{seq}'"):
+                tell(f"the audit named {msg_id.decode()} at {at}; message_failure then had: {failure}")
+
     def unanswered(self) -> set[Message]:
         """The removed messages that are not DONE in the inbox. If a consumer is killed during a call, the call can have
         its effect, but relmq cannot know that: it must name the message as lost. Nor can it know that a removed
@@ -94,6 +103,7 @@ class Audit:
                         "seconds from the queues' rest to the last naming":
                             round(max([turn, *named.values()]) - turn)}
         wrong: dict[str, list] = check_audit.judge(lost, named, turn)
+        self.explain(wrong[check_audit.WRONGLY_NAMED], tell)
         wrong["lost, and not removed by the run"] = sorted(lost - self.removed.keys())
         wrong["queues that the audit has not finished"] = [queue.decode() for queue, in behind]
         if lost:
