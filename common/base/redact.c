@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/buf.h"
 #include "base/hash.h"
@@ -236,22 +237,51 @@ char *relmq__redact(char *text)
 	return text;
 }
 
-static bool begins_with_port(const char *text)
+/* --- URLs that nobody has noted --------------------------------------------------------------- */
+
+/* Whether the text after a URL's first colon may be a port, and not a password that begins with digits. Only an HTTP
+ * URL commonly has an @ in its path, so for any other scheme that @ ends a password. */
+static bool begins_with_port(const char *text, bool is_http)
 {
 	size_t digits = strspn(text, "0123456789");
-	return digits > 0 && text[digits] == '/';
+	bool has_at = text[strcspn(text, "@ ")] == '@';
+	if (digits == 0 || is_letter(text[digits]))
+		return false;
+	return !has_at || (is_http && text[digits] == '/');
+}
+
+/* The @ after a password, or NULL if the text after a URL's first colon is no password. People do not escape their
+ * passwords, so one may have blanks, and only the last @ of a word is sure to stand after it. */
+static char *password_end(char *password, bool is_http)
+{
+	if (password[0] == ' ' || begins_with_port(password, is_http))
+		return NULL;
+
+	char *first_at = strchr(password, '@');
+	const char *next_url = strstr(password, "://");
+	bool is_in_first_word = password + strcspn(password, "@ ") == first_at;
+	if (first_at == NULL || (!is_in_first_word && next_url != NULL && next_url < first_at))
+		return NULL;
+
+	return memrchr(first_at, '@', strcspn(first_at, " "));
+}
+
+static bool has_scheme(const char *text, const char *scheme_end, const char *scheme)
+{
+	size_t len = strlen(scheme);
+	return (size_t) (scheme_end - text) >= len && strncasecmp(scheme_end - len, scheme, len) == 0;
 }
 
 void relmq__redact_url_passwords(char *text)
 {
 	for (char *user = text; (user = strstr(user, "://")) != NULL;) {
+		bool is_http = has_scheme(text, user, "http") || has_scheme(text, user, "https");
 		user += strlen("://");
-		char *end = user + strcspn(user, " ");
 
-		/* People do not escape their passwords, so only the URL's last @ is sure to stand after the password. */
-		char *at = memrchr(user, '@', (size_t) (end - user));
-		char *colon = at != NULL ? memchr(user, ':', (size_t) (at - user)) : NULL;
-		if (colon == NULL || begins_with_port(colon + 1))
+		char *colon = user + strcspn(user, ": ");
+		bool is_ipv6 = user[0] == '[';
+		char *at = *colon == ':' && !is_ipv6 ? password_end(colon + 1, is_http) : NULL;
+		if (at == NULL)
 			continue;
 
 		char *password = colon + 1;
