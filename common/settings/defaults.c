@@ -86,8 +86,10 @@ void relmq__settings_apply_defaults(relmq__settings *s)
 	if (s->consumer.workers_unset && s->defaults >= RELMQ__DEFAULTS_0_6)
 		s->consumer.workers = WORKERS_0_6;
 
-	for (size_t i = 0; i < s->reconcile.server_count; i++)
+	for (size_t i = 0; i < s->reconcile.server_count; i++) {
 		s->reconcile.servers[i].mysql.refuses_cleartext = s->mysql.refuses_cleartext;
+		s->reconcile.servers[i].mysql.unmarks_commands = s->mysql.unmarks_commands;
+	}
 	for (size_t i = 0; i < s->consumer.queue_count; i++)
 		s->consumer.queues[i].defaults = s->defaults;
 
