@@ -108,8 +108,7 @@ static relmq__sought_state state_at(const audit *a, const relmq__where *place, i
  * parked and replayed between two searches is absent at both, but it may still wait in the queue. */
 static bool is_absent_again(const audit *a, const relmq__sought *m, const relmq__where *place)
 {
-	int64_t stored_us = m->due_us - RELMQ__AUDIT_GRACE_US(a->s->settings);
-	int64_t searched_us = stored_us - RELMQ__AUDIT_LAG_US;
+	int64_t searched_us = m->due_us - RELMQ__AUDIT_GRACE_US(a->s->settings);
 	return m->state == RELMQ__SOUGHT_ABSENT && place->at_us < searched_us;
 }
 
@@ -130,12 +129,16 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 	else if (place->state == RELMQ__IS_REPLAYED)
 		m->may_vanish = false;
 
+	bool was_parked = m->state == RELMQ__SOUGHT_PARKED && place->state != RELMQ__IS_PARKED;
+	bool may_be_on_its_way = place->at_us + RELMQ__AUDIT_LAG_US > a->to.watermark.at_us;
+
 	if (found != RELMQ__SOUGHT_ABSENT) {
 		m->state = found;
 		m->retry_us = place->state == RELMQ__IS_RETRYING ? overdue_us : 0;
-	} else if (m->state == RELMQ__SOUGHT_PARKED && place->state != RELMQ__IS_PARKED) {
-		/* The message is on its way back, or its row of message_failure was purged for its age. */
-		m->state = place->state == RELMQ__IS_UNKNOWN ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_RETRYING;
+	} else if (was_parked && place->state == RELMQ__IS_UNKNOWN) {
+		m->state = RELMQ__SOUGHT_NO_MORE; /* its row of message_failure was purged for its age */
+	} else if (was_parked && may_be_on_its_way) {
+		m->state = RELMQ__SOUGHT_RETRYING;
 	} else if (!relmq__where_is_seen_since(place, m->sent_us, a->lost_us)) {
 		m->state = RELMQ__SOUGHT_NO_MORE; /* was given up with that loss */
 	} else if (m->written_us < a->to.forgotten_us || (m->may_vanish && is_absent_again(a, m, place))) {
@@ -375,14 +378,18 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__sought_purge(&a->db, a->q->name, &a->has_given_up, err);
 
-	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && a->to.watermark.at_us != 0 && s >= RELMQ__SOUGHT_PARKED;
-	     s--)
+	bool has_watermark = a->to.watermark.at_us != 0;
+	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && has_watermark && s > RELMQ__SOUGHT_PARKED; s--)
 		code = seek_again(a, (relmq__sought_state) s, a->to.watermark.at_us, err);
 
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = stop_at_request(a, &until_us, err);
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = seek_new(a, until_us, err);
+
+	/* seek_new() adds failed messages as parked without seeking them, and one of them may be lost already. */
+	if (code == RELMQ_OK && has_watermark)
+		code = seek_again(a, RELMQ__SOUGHT_PARKED, a->to.watermark.at_us, err);
 
 	return code == RELMQ_OK ? seek_again(a, RELMQ__SOUGHT_MISSING, a->s->clock_us, err) : code;
 }

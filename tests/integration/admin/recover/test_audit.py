@@ -189,6 +189,18 @@ class Losses(Audited):
         self.until_count("effects", 2)
         self.until_count("message_sought", 0)
 
+    def test_the_command_never_accounts_for_a_replayed_message_that_is_lost(self):
+        self.send([1], body="no JSON")
+        self.consume_until("message_failure WHERE state = 2", 1)
+        self.until(lambda: self.status_of("orders")["parked"], 1)
+        self.relmq("parked", "replay", "--yes")
+        self.until(lambda: self.status_of("orders")["ready"], 1)
+        self.purge()
+
+        self.start("relmq-consumer")
+        self.until_sql("SELECT NOW(6) > state_at + INTERVAL 2 SECOND FROM message_failure", 1)
+        self.until(lambda: "orders: 1 missing" in self.audit(1))  # no run may end with 0
+
     def test_a_message_that_is_held_parked_replayed_and_lost(self):
         """The cursor passes the message while it is held. The page gives it up."""
         self.queues({"queue": "orders", "on_retry": "hold_key", "tiers": ["1h"]})
