@@ -237,7 +237,7 @@ char *relmq__redact(char *text)
 	return text;
 }
 
-/* --- URLs that nobody has noted --------------------------------------------------------------- */
+/* --- addresses that nobody has noted ---------------------------------------------------------- */
 
 /* Whether the text after a URL's first colon may be a port, and not a password that begins with digits. Only an HTTP
  * URL commonly has an @ in its path, so for any other scheme that @ ends a password. */
@@ -272,7 +272,17 @@ static bool has_scheme(const char *text, const char *scheme_end, const char *sch
 	return (size_t) (scheme_end - text) >= len && strncasecmp(scheme_end - len, scheme, len) == 0;
 }
 
-void relmq__redact_url_passwords(char *text)
+/* The text never grows, so a short password gets fewer asterisks. */
+static void hide(char *password, const char *end)
+{
+	size_t len = (size_t) (end - password);
+	size_t stars = len < strlen("***") ? len : strlen("***");
+	memset(password, '*', stars);
+	memmove(password + stars, end, strlen(end) + 1);
+}
+
+/* As in amqp://user:password@host. */
+static void hide_after_users(char *text)
 {
 	for (char *user = text; (user = strstr(user, "://")) != NULL;) {
 		bool is_http = has_scheme(text, user, "http") || has_scheme(text, user, "https");
@@ -281,13 +291,40 @@ void relmq__redact_url_passwords(char *text)
 		char *colon = user + strcspn(user, ": ");
 		bool is_ipv6 = user[0] == '[';
 		char *at = *colon == ':' && !is_ipv6 ? password_end(colon + 1, is_http) : NULL;
-		if (at == NULL)
-			continue;
-
-		char *password = colon + 1;
-		size_t len = (size_t) (at - password);
-		size_t stars = len < strlen("***") ? len : strlen("***");
-		memset(password, '*', stars);
-		memmove(password + stars, at, strlen(at) + 1);
+		if (at != NULL)
+			hide(colon + 1, at);
 	}
+}
+
+/* As in user:password@tcp(host)/database, the form of Go's driver. */
+static void hide_before_tcp(char *text)
+{
+	char *at = strstr(text, "@tcp(");
+	if (at == NULL)
+		return;
+
+	char *blank = memrchr(text, ' ', (size_t) (at - text));
+	char *user = blank != NULL ? blank + 1 : text;
+	char *colon = memchr(user, ':', (size_t) (at - user));
+	if (colon != NULL)
+		hide(colon + 1, at);
+}
+
+/* As in JDBC's ?user=u&password=p and in .NET's Uid=u;Pwd=p. */
+static void hide_parameters(char *text, const char *name)
+{
+	for (char *at = text; (at = strcasestr(at, name)) != NULL;) {
+		bool is_parameter = at > text && strchr("?&;", at[-1]) != NULL;
+		at += strlen(name);
+		if (is_parameter)
+			hide(at, at + strcspn(at, "&;\" "));
+	}
+}
+
+void relmq__redact_url_passwords(char *text)
+{
+	hide_after_users(text);
+	hide_before_tcp(text);
+	hide_parameters(text, "password=");
+	hide_parameters(text, "pwd=");
 }

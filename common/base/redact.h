@@ -16,8 +16,8 @@ void relmq__redact_note_url(const char *source, const char *url);
 /** Replaces each noted secret in `text` by "***", and returns `text`. Also finds any 12 letters and digits in a row of
  *  a secret, so that a secret may be cut, wrapped, or escaped for JSON, HTML or a URL. */
 char *relmq__redact(char *text);
-/** Replaces the password of each URL in `text` by asterisks, for a URL that nobody has noted: a person may have typed
- *  it where relmq expects a command, a name or a file. */
+/** Replaces the password of each URL or connection string in `text` by asterisks, even if nobody has noted it: a
+ *  person may have typed it where relmq expects a command, a name or a file. */
 void relmq__redact_url_passwords(char *text);
 
 #endif

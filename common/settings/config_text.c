@@ -101,6 +101,12 @@ void relmq__config_allowed(const relmq__config_key *k, relmq__buf *out)
 
 /* --- the given value ---------------------------------------------------------------- */
 
+/* An address that stands in the wrong place may have a password or a token in it. */
+static bool may_hold_secret(const char *text)
+{
+	return strstr(text, "://") != NULL || strchr(text, '@') != NULL;
+}
+
 void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SIZE])
 {
 	if (json_is_object(value)) {
@@ -112,9 +118,7 @@ void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SI
 		return;
 	}
 
-	/* An address that stands at the wrong key may have a password or a token in it. */
-	const char *string = json_string_value(value);
-	if (string != NULL && (strstr(string, "://") != NULL || strchr(string, '@') != NULL)) {
+	if (json_is_string(value) && may_hold_secret(json_string_value(value))) {
 		(void) snprintf(
 		    out, RELMQ__CONFIG_SHOWN_SIZE, "a text that is not shown, because it may hold a secret");
 		return;
@@ -162,10 +166,13 @@ void relmq__config_unknown(const relmq__config_key *table, const char *key, relm
 	size_t cut = relmq__utf8_cut(key, len, VALUE_SHOWN);
 	const char *near = nearest(table, key);
 
-	relmq__buf_adds(out, "unknown key ");
-	relmq__buf_add_json(out, key, cut);
-	if (cut < len)
-		relmq__buf_adds(out, "...");
+	if (may_hold_secret(key)) {
+		relmq__buf_adds(out, "unknown key, which is not shown because it may hold a secret");
+	} else {
+		relmq__buf_adds(out, "unknown key ");
+		relmq__buf_add_json(out, key, cut);
+		relmq__buf_adds(out, cut < len ? "..." : "");
+	}
 
 	if (near != NULL && strcasecmp(key, near) == 0) {
 		relmq__buf_addf(out, "; keys are in lower case: write \"%s\"", near);

@@ -310,6 +310,8 @@ static const struct {
 	    "mysql: must be an object, is a text that is not shown, because it may hold a secret" },
 	{ "{\"alerts\":\"https://h/pwsecret\"}",
 	    "alerts: must be an object, is a text that is not shown, because it may hold a secret" },
+	{ "{\"log\":{\"amqp://anna:pwsecret@h\":1}}",
+	    "log: unknown key, which is not shown because it may hold a secret; allowed here: level, format" },
 	{ "{\"mysqll\":{}}",
 	    "unknown key \"mysqll\"; did you mean \"mysql\"? Allowed here: defaults, broker, audit, mysql, "
 	    "rabbitmq, publisher, consumer, sagas, checks, reconcile, dlx, alerts, serve, services, probes, log" },
