@@ -5,6 +5,7 @@ handler, the log of the http service, and the broker's management API."""
 import sqlite3
 
 import check_calls
+from rig.servers import Database
 
 SHOWN = 10  # examples of each kind
 MAY_BE_EARLY = "SELECT DISTINCT stream, seq FROM repeats WHERE has_other_key"
@@ -18,22 +19,32 @@ ORDERS = {
     "unfounded": """
         SELECT e.stream, e.seq FROM effects e LEFT JOIN written w ON w.stream = e.stream AND w.seq = e.seq
         WHERE w.stream IS NULL""",
-    # Order is promised for a message that was parked only if it has held its key. A request that was repeated under
-    # another key may take effect early, through that repeat. It must not take effect late.
-    "out of order": f"""
-        SELECT stream, seq FROM (
-          SELECT stream, seq, MAX(IF(early.seq IS NULL, seq, 0))
-              OVER (PARTITION BY stream ORDER BY n ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS last
-          FROM effects LEFT JOIN ({MAY_BE_EARLY}) AS early USING (stream, seq)
-          WHERE says <> 'parks' OR {{parking_holds}}) AS e
-        WHERE seq < last""",
 }
+
+
+def out_of_order(database: Database, parking_holds: bool) -> list[check_calls.Message]:
+    """Order is promised for a message that was parked only if it has held its key. A request that was repeated under
+    another key may take effect early, through that repeat. It must not take effect late.
+
+    This is no query, because MySQL's time for a running MAX() grows with the square of a stream's length."""
+    may_be_early = set(database.ask(MAY_BE_EARLY))
+    effects = database.ask(f"SELECT stream, seq FROM effects WHERE says <> 'parks' OR {parking_holds} ORDER BY n")
+
+    highest: dict[int, int] = {}
+    late = []
+    for stream, seq in effects:
+        if seq < highest.get(stream, 0):
+            late.append((stream, seq))
+        elif (stream, seq) not in may_be_early:
+            highest[stream] = seq
+    return late
 
 
 def check_orders(database, parking_holds):
     """Each promise, and the messages that broke it."""
     database.ask("CREATE INDEX by_message ON effects (stream, seq)")
-    return {promise: list(database.ask(sql.format(parking_holds=parking_holds))) for promise, sql in ORDERS.items()}
+    found = {promise: list(database.ask(sql)) for promise, sql in ORDERS.items()}
+    return found | {"out of order": out_of_order(database, parking_holds)}
 
 
 def check_documents(database, store):
@@ -86,7 +97,7 @@ def judge(database, store, calls, faults, removed=frozenset(), parking_holds=Fal
     wrong, told = check_calls.judge(
         {(stream, seq): "parks" if (stream, seq) in removed else says for stream, seq, says in written}, calls, faults,
         set(database.ask(MAY_BE_EARLY)))
-    for promise in ORDERS:
+    for promise in orders:
         wrong[promise] = orders[promise] + documents.get(promise, []) + wrong[promise]
     count = database.ask("SELECT COUNT(*), SUM(stream < 500), SUM(says = 'late'), SUM(says = 'parks') FROM written")[0]
     numbers = {

@@ -66,7 +66,8 @@ def numbers(database: Database) -> dict[str, int]:
 
 
 def ahead(database: Database, queues: Iterable[str]) -> dict[str, int]:
-    """How often a repeat has won the race in each queue."""
-    counts = dict(database.ask(
-        f"SELECT r.queue, COUNT(*) FROM {WITH_INBOX} WHERE i.state = 1 AND i.duplicate_of IS NULL GROUP BY r.queue"))
+    """How often a repeat has won the race in each queue. The join begins with the repeats, because reading the whole
+    inbox of a long run takes over a minute under load."""
+    counts = dict(database.ask(f"SELECT STRAIGHT_JOIN r.queue, COUNT(*) FROM {WITH_INBOX}"
+                               " WHERE i.state = 1 AND i.duplicate_of IS NULL GROUP BY r.queue"))
     return {f"{AHEAD}, in {queue}": counts.get(queue.encode(), 0) for queue in queues}

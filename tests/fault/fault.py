@@ -26,6 +26,7 @@ from saga.shop import SagaWorld
 from world import PATIENCE_S, SETTINGS, wipe_servers
 
 OVERTIME_S = 300
+JUDGING_S = 900  # for one query of a checker, which may read millions of rows
 JOBS = min(2 * len(os.sched_getaffinity(0)), 12)
 # The kinds of run that take an option; "" is the run with faults, which alone takes all others.
 MODES = {**dict.fromkeys(("operations", "scenes", "list"), ("--operations",)),
@@ -132,6 +133,7 @@ class Run:
 def judge(run):
     world = run.world
     wait_until(lambda: world.database.ask("SELECT 1"), 60, "the database")
+    world.database.patience_s = JUDGING_S
     world.broker.await_all()
     world.bystander.stop()
     evidence, missing = world.evidence(), run.missing()

@@ -85,6 +85,7 @@ class Database:
         self.stack = stack
         self.name = name
         self.ports = [self.port]  # of all servers
+        self.patience_s = 60  # for the answer to a statement
 
     @property
     def port(self):
@@ -99,7 +100,7 @@ class Database:
             database=self.name,
             charset="utf8mb4",
             autocommit=True,
-            **{"connect_timeout": 5, "read_timeout": 60, "write_timeout": 60, **options},
+            **{"connect_timeout": 5, "read_timeout": self.patience_s, "write_timeout": 60, **options},
         )
 
     @contextlib.contextmanager
