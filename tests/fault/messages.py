@@ -150,7 +150,7 @@ class MessageWorld(World):
         self.person = self._configure("person", dlx=dlx, **api if audits else {})
         self.tool("relmq", "migrate")
         if audits:
-            Audit.prepare(self)
+            Audit.prepare(self, self.QUEUES)
         self.declare()
         self._serve()
 

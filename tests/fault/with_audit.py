@@ -6,7 +6,7 @@ import collections
 import contextlib
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 import check_audit
 from check_calls import Message
@@ -31,10 +31,17 @@ class Audit:
         self.numbers: dict[str, int] = {}
 
     @staticmethod
-    def prepare(world: World) -> None:
-        """The order of `documents` is not checked, so a fifth of its messages get a priority in place of their key."""
+    def prepare(world: World, queues: Iterable[str]) -> None:
         world.tool("relmq", "setup")
         check_audit.keep_names(world.database)
+
+        # Set-up begins the audit of the queues in `consumer.queues`, and the tools' file has none. The audit would then
+        # begin with its first round, which a fault can delay until after the first removal.
+        for queue in queues:
+            world.database.ask("INSERT INTO relmq_audit (queue, inbox, began_at, cursor_at)"
+                               f" VALUES ('{queue}', '{queue}', NOW(6), NOW(6))")
+
+        # The order of `documents` is not checked, so a fifth of its messages get a priority in place of their key.
         world.database.ask("CREATE TRIGGER give_priority BEFORE INSERT ON message_outbox FOR EACH ROW"
                            " IF NEW.routing_key = 'documents' AND CRC32(NEW.payload) % 5 = 0 THEN"
                            " SET NEW.business_key = '',"
