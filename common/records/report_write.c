@@ -67,8 +67,8 @@ static relmq_code insert_missing(relmq__db *db, const relmq__report_rows *rows, 
 		if (!r->is_due || r->exists)
 			continue;
 		r->summed = r->written;
-		relmq__sql_addf(
-		    &sql, "%s(%s:bytes, %s:bytes, '{}', NOW(6), NOW(6))", sql.len > 0 ? "," : head, rows->id, r->queue);
+		relmq__sql_addf(&sql, "%s(%s:bytes, %s:bytes, " RELMQ__SQL_NO_REPORT ", NOW(6), NOW(6))",
+		    sql.len > 0 ? "," : head, rows->id, r->queue);
 	}
 
 	relmq_code code = sql.len > 0 || sql.failed ? relmq__db_run(db, &sql, NULL, err) : RELMQ_OK;

@@ -25,6 +25,10 @@ class Retention(Shop):
     def resent(self, *arguments):
         return [line for line in self.relmq("resend", *arguments).splitlines() if line.startswith("m")]
 
+    def add_consumer(self, report):
+        self.sql("INSERT INTO relmq_consumer"
+                 f" SET id = UUID(), queue = 'orders', report = '{report}', reported_at = NOW(), expires_at = NOW()")
+
     def test_another_service_keeps_ids_for_less_or_more_time(self):
         self.consume("4d")
         self.were_sent([1, 2, 5])
@@ -57,8 +61,8 @@ class Retention(Shop):
         self.consume("30d")
         self.keep("30d", "shop")
         self.were_sent([1, 3])
-        self.sql("UPDATE relmq_layout SET finished_at = NOW(); INSERT INTO relmq_consumer"
-                 " SET id = UUID(), queue = 'orders', report = '{}', reported_at = NOW(), expires_at = NOW()")
+        self.sql("UPDATE relmq_layout SET finished_at = NOW()")
+        self.add_consumer('{"host":"older","pid":1}')
         self.configure(defaults="0.6")
         self.assertIn("2 are left alone: no retention is recorded (consumer.inbox_retention of queue orders)",
                       self.relmq("resend", "--yes", status=1))
@@ -75,6 +79,15 @@ class Retention(Shop):
         self.assertEqual(self.resent(), ["m1", "m3"])
         self.consume("30d")  # the first record cannot vouch for the time before the oldest id
         self.assertEqual(self.resent(), ["m1"])
+
+    def test_a_consumer_that_has_not_reported_yet_is_not_taken_for_an_older_one(self):
+        self.consume("30d")
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'orders', msg_id = 'oldest', processed_at = {DAYS_AGO % 2}")
+        self.add_consumer("{}")
+
+        self.consume("30d")
+        self.were_sent([1, 3])
+        self.assertEqual(self.resent(), ["m1", "m3"])
 
     def rename(self):
         """The inbox's oldest id is younger than m3, and only the old queue's row tells that m5 is too old."""
