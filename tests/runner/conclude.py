@@ -100,7 +100,7 @@ def conclude(build: Path, ctest_status: int) -> bool:
         unstable, failed = [], failures
     # ctest may have ended before all entries had run. And no failure may go unread beside an unstable case.
     is_whole = (ctest_status == (CTEST_HAS_FAILURES if failures else 0) and bool(ctest_log.LAST_ENTRY.search(log))
-                and f" {len({each.entry for each in failures})} tests failed out of " in log)
+                and ctest_log.count_failed_entries(log) == len({each.entry for each in failures}))
     if not entries:
         print("--- FAILED the run: no test has run; check the arguments")
     elif not is_whole:

@@ -11,6 +11,7 @@ LINE_OF_ENTRY = re.compile(r"(\d+): (.*)")
 CTESTS_OWN = re.compile(r"Test timeout computed to be: ")  # the last line before an entry's own output
 END_OF_ENTRY = re.compile(r" *(?:\d+/\d+)? Test +#(\d+): (\S+) \.*[ *]*(.*?) *[\d.]+ sec")
 LAST_ENTRY = re.compile(r"^ *(\d+)/\1 Test +#", re.MULTILINE)
+CTESTS_SUM = re.compile(r"^\d+% tests passed(?:, (\d+) tests failed)? out of ", re.MULTILINE)  # CMake 4 omits a zero
 
 # Criterion cuts a long message without its line end, so the next mark need not begin a line.
 C_MARK = re.compile(r"\[(RUN |PASS|FAIL|SKIP)\] (\w+)::(\w+)")
@@ -110,3 +111,9 @@ def read(log: str) -> list[Entry]:
         elif end := END_OF_ENTRY.fullmatch(line):
             entries.append(read_entry(end[2], end[3], output.pop(end[1], [])))
     return entries
+
+
+def count_failed_entries(log: str) -> int | None:
+    """The number in ctest's own sum, or None if ctest ended before it had written one."""
+    found = CTESTS_SUM.search(log)
+    return int(found[1] or 0) if found else None
