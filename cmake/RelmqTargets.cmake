@@ -1,7 +1,7 @@
 # The flags that all targets share, and the rule that turns migrations into C.
 
 # These variables hold for relmq's folders only, whatever a host has chosen for its own.
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_UNITY_BUILD OFF) # static names have no prefix, so two files may use the same one

@@ -13,10 +13,10 @@
 #include "db/times.h"
 
 enum {
-	RENEWALS = 3,       /* renewals in a lease's time */
-	PATIENCE = 2,       /* a relay keeps its shards without a broker for 1/2 of a lease */
-	MARGIN = 10,        /* the wire thread stops a tenth of the lease before the lease expires */
-	SLACK_US = 1000000, /* tolerance for an expiry: NOW() is a statement's start, and clocks differ */
+	RENEWALS = 3,         /* renewals in a lease's time */
+	PATIENCE = 2,         /* a relay keeps its shards without a broker for 1/2 of a lease */
+	MARGIN = 10,          /* the wire thread stops a tenth of the lease before the lease expires */
+	SLACK_US = 1'000'000, /* tolerance for an expiry: NOW() is a statement's start, and clocks differ */
 };
 
 void relmq__lease_init(relmq__lease *l, int64_t lease_ms)

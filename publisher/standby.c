@@ -8,7 +8,7 @@
 
 enum { RESTART_LEASES = 3 }; /* how long the outbox's own relay may take to start */
 
-#define LONGEST_MOVE_US (INT64_C(24) * 3600 * 1000000) /* from the new file's setup to the old relay's end */
+#define LONGEST_MOVE_US (INT64_C(24) * 3600 * 1'000'000) /* from the new file's setup to the old relay's end */
 
 /* What a relay of another virtual host expects of the outbox's own relay. */
 typedef enum expectation { IS_REPLACED, MAY_RESTART, WILL_RESTART } expectation;

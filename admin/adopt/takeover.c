@@ -18,9 +18,9 @@
 #include "outbox/status.h"
 
 enum {
-	BATCH_ROWS = 250,     /* old rows that one transaction moves */
-	LISTED_ROWS = 200000, /* row ids that are listed in memory at once */
-	SPARE_IDS = 1000000,  /* extra ids to skip: for concurrent INSERTs, and for rows written before the lock */
+	BATCH_ROWS = 250,      /* old rows that one transaction moves */
+	LISTED_ROWS = 200000,  /* row ids that are listed in memory at once */
+	SPARE_IDS = 1'000'000, /* extra ids to skip: for concurrent INSERTs, and for rows written before the lock */
 	CONFLICTS_MAX = 5
 };
 

@@ -412,7 +412,7 @@ static void wait_for_work(relmq__alerts *a)
 	bool finished[RELMQ__RECIPIENTS];
 
 	(void) pthread_mutex_lock(&a->lock);
-	const struct timespec resume = { a->resume_at_ms / 1000, a->resume_at_ms % 1000 * 1000000 };
+	const struct timespec resume = { a->resume_at_ms / 1000, a->resume_at_ms % 1000 * 1'000'000 };
 	for (int timed_out = 0; !a->has_work && timed_out == 0;)
 		timed_out = a->resume_at_ms != 0 ? pthread_cond_timedwait(&a->wake, &a->lock, &resume)
 		                                 : pthread_cond_wait(&a->wake, &a->lock);

@@ -327,7 +327,7 @@ int64_t relmq__calendar_ms(void)
 {
 	struct timespec now;
 	(void) clock_gettime(CLOCK_REALTIME, &now);
-	return (int64_t) now.tv_sec * 1000 + now.tv_nsec / 1000000;
+	return (int64_t) now.tv_sec * 1000 + now.tv_nsec / 1'000'000;
 }
 
 char *relmq__ticket_time(int64_t ms, char out[RELMQ__TICKET_TIME_SIZE])

@@ -7,8 +7,8 @@
 #include "base/uuid.h"
 
 enum { RELMQ__CLOSED_TICKETS_MAX = 2000, RELMQ__TICKET_TIME_SIZE = 32 };
-enum { RELMQ__OPENING_LASTS_MS = 86400000 }; /* how long Alertmanager shows an opening that is not repeated */
-enum { RELMQ__CLOCK_SLACK_MS = 2000 };       /* how far the instances' readings of the database's clock may differ */
+enum { RELMQ__OPENING_LASTS_MS = 86'400'000 }; /* how long Alertmanager shows an opening that is not repeated */
+enum { RELMQ__CLOCK_SLACK_MS = 2000 };         /* how far the instances' readings of the database's clock may differ */
 
 typedef enum relmq__recipient { RELMQ__TO_COMMAND, RELMQ__TO_URL, RELMQ__RECIPIENTS } relmq__recipient;
 

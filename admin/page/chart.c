@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { DAY_MINUTES = 1440, MINUTE_US = 60000000, HEIGHT = 100, LAST = RELMQ__CHART_MINUTES - 1 };
+enum { DAY_MINUTES = 1440, MINUTE_US = 60'000'000, HEIGHT = 100, LAST = RELMQ__CHART_MINUTES - 1 };
 
 const relmq__time_series *relmq__chart_series(const relmq__view *view, const char *queue)
 {

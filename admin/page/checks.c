@@ -8,7 +8,7 @@ static void write_head(relmq__buf *out, const relmq__seen_check *c)
 	if (c->compared)
 		RELMQ__HTML(out, "<span class='%s' title='%s UTC'>%s %s ago</span>", c->differs ? "tone warn" : "",
 		    relmq__label_time(c->ended_us).text, c->differs ? "differed" : "no findings",
-		    relmq__label_span(c->age_us / 1000000 * 1000).text);
+		    relmq__label_span(c->age_us / 1'000'000 * 1000).text);
 	else if (c->part.known)
 		RELMQ__HTML(out, "no result yet");
 	if (c->late)

@@ -152,7 +152,7 @@ relmq__label relmq__label_span(int64_t ms)
 relmq__label relmq__label_time(int64_t unix_us)
 {
 	relmq__label label;
-	const time_t seconds = (time_t) (unix_us / 1000000);
+	const time_t seconds = (time_t) (unix_us / 1'000'000);
 	struct tm utc;
 	if (unix_us < 0 || gmtime_r(&seconds, &utc) == NULL ||
 	    strftime(label.text, sizeof(label.text), "%Y-%m-%d %H:%M:%S", &utc) == 0)

@@ -58,7 +58,7 @@ void relmq__page_inspected(relmq__buf *out, const relmq__view *view)
 void relmq__page_ago(relmq__buf *out, int64_t at_us, int64_t clock_us)
 {
 	RELMQ__HTML(out, "<time title='%s UTC'>%s ago</time>", relmq__label_time(at_us).text,
-	    relmq__label_span(clock_us > at_us ? (clock_us - at_us) / 1000000 * 1000 : 0).text);
+	    relmq__label_span(clock_us > at_us ? (clock_us - at_us) / 1'000'000 * 1000 : 0).text);
 }
 
 static void write_range(relmq__buf *out, const relmq__range *range, const char *queue, bool chosen)

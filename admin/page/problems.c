@@ -166,7 +166,7 @@ static void write_head(relmq__buf *out, const card *c, const relmq__snapshot *s)
 	if (c->stands_still)
 		RELMQ__HTML(out, "stops messages%s", c->since_us > 0 ? " · " : "");
 	if (c->since_us > 0) {
-		int64_t seconds = clock_us > c->since_us ? (clock_us - c->since_us) / 1000000 : 0;
+		int64_t seconds = clock_us > c->since_us ? (clock_us - c->since_us) / 1'000'000 : 0;
 		RELMQ__HTML(out, "<span title='%s UTC'>began %s ago</span>", relmq__label_time(c->since_us).text,
 		    relmq__label_span(seconds * 1000).text);
 	}

@@ -5,7 +5,7 @@
 #include "admin/page/acting.h"
 #include "admin/trace/trace.h"
 
-static const int64_t day_us = 86400000000;
+static const int64_t day_us = 86'400'000'000;
 
 /* The tone of an event's name or a place's state. */
 static const char *tone_of(const char *word)

@@ -10,7 +10,7 @@
 #include "http/management.h"
 #include "settings/settings.h"
 
-enum { HOUR_MS = 3600000, TIMEOUT_MAX_MS = 24 * 24 * HOUR_MS };
+enum { HOUR_MS = 3'600'000, TIMEOUT_MAX_MS = 24 * 24 * HOUR_MS };
 
 static const char wide_pattern[] = "pattern_with_partitions";
 

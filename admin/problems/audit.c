@@ -175,10 +175,10 @@ typedef struct moment {
 /* A time in UTC, with its date unless that is the snapshot's. */
 static moment say_time(const relmq__snapshot *s, int64_t at_us)
 {
-	const int64_t day_us = INT64_C(86400000000);
+	const int64_t day_us = INT64_C(86'400'000'000);
 	moment m;
 	struct tm utc;
-	time_t at = (time_t) (at_us / 1000000);
+	time_t at = (time_t) (at_us / 1'000'000);
 	(void) strftime(
 	    m.text, sizeof(m.text), at_us / day_us == s->clock_us / day_us ? "%T" : "%F %T", gmtime_r(&at, &utc));
 	return m;

@@ -5,7 +5,7 @@
 #include "admin/problems/snapshot.h"
 
 /* Between two probes of a service, no row is due for a few seconds. The consumer is needed in that time too. */
-enum { PROBE_PAUSE_US = 10000000 };
+enum { PROBE_PAUSE_US = 10'000'000 };
 
 /* Only a free worker renews the count in a report. While all are in long calls, other members show work. */
 static int64_t in_process(const relmq__report *r)

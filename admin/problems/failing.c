@@ -72,7 +72,7 @@ relmq__bottleneck_text relmq__failing_say(const relmq__failing *failing)
 {
 	relmq__bottleneck_text t = { "" };
 	struct tm utc = { 0 };
-	time_t since = (time_t) (failing->since_us / 1000000);
+	time_t since = (time_t) (failing->since_us / 1'000'000);
 	(void) gmtime_r(&since, &utc);
 
 	relmq__uncounted_text advice = { "" };

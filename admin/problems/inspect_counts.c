@@ -15,7 +15,7 @@
 
 enum { BUDGET_MS = 500, SAGAS_MS = 250 /* the sagas' share of BUDGET_MS */, SAMPLED_MANY = 100 * RELMQ__ROWS_SAMPLED };
 enum { SHORT_HISTORY = 20000 /* rows, which are counted in about 10 ms */, NEWEST_IDS = 100 };
-enum { COUNTABLE_HISTORY = 2000000 /* rows; no server counts more within the budget */ };
+enum { COUNTABLE_HISTORY = 2'000'000 /* rows; no server counts more within the budget */ };
 enum { SIFTED_LEAST = 4 /* queues */ };
 
 #define IS_PROCESSING "state = " RELMQ__SQL_INBOX_PROCESSING

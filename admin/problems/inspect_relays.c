@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "db/times.h"
 
-enum { SLACK_US = 2000000 }; /* between two statements of one renewal, and between the clocks of a cluster */
+enum { SLACK_US = 2'000'000 }; /* between two statements of one renewal, and between the clocks of a cluster */
 enum { IS_LEASE, OWNER, EXPIRES, CLOCK, REPORT };
 
 #define TIMES RELMQ__EPOCH_US("expires_at") ", " RELMQ__EPOCH_US("NOW(6)")

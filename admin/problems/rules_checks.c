@@ -15,7 +15,7 @@ static void say_differs(relmq__evaluation *e, const relmq__seen_check *c)
 			    (long long) c->keys[kind], relmq__seen_check_kinds[kind]);
 
 	relmq__evaluation_yes(e, c->differs_since_us, "%s, as of %s ago%s%s%s", counts,
-	    relmq__age_of(c->age_us / 1000000).text, c->shrunk ? "; " SHRUNK : "",
+	    relmq__age_of(c->age_us / 1'000'000).text, c->shrunk ? "; " SHRUNK : "",
 	    c->repaired > 0 ? "; repairs were written, and no run has confirmed them yet" : "",
 	    c->failed ? "; the last run failed" : "");
 }
@@ -49,7 +49,7 @@ void relmq__find_check_late(relmq__evaluation *e)
 	relmq__duration_text(c->settings->every_ms, every);
 	if (c->compared)
 		relmq__evaluation_yes(e, c->deadline_us, "a result is due every %s, and the newest is %s old%s", every,
-		    relmq__age_of(c->age_us / 1000000).text, failure);
+		    relmq__age_of(c->age_us / 1'000'000).text, failure);
 	else
 		relmq__evaluation_yes(e, 0, "a result is due every %s, and there is none yet%s", every, failure);
 }

@@ -34,7 +34,7 @@ void relmq__find_clock_behind(relmq__evaluation *e)
 	relmq__evaluation_yes(e, 0,
 	    "rows wait, and the leases of %lld of %d shards, which no relay renews, end only in %s",
 	    (long long) s->relays.unrenewed_shards, RELMQ__SHARDS,
-	    relmq__age_of(s->relays.unrenewed_us / 1000000).text);
+	    relmq__age_of(s->relays.unrenewed_us / 1'000'000).text);
 }
 
 static void find_relays_with(relmq__evaluation *e, const char *gauge, int64_t bad)
@@ -284,7 +284,7 @@ void relmq__find_rows_overtaken(relmq__evaluation *e)
 		if (at_us <= 0 || s->clock_us - at_us >= e->limits->window_ms * 1000)
 			continue;
 
-		relmq__age age = relmq__age_of(s->clock_us > at_us ? (s->clock_us - at_us) / 1000000 : 0);
+		relmq__age age = relmq__age_of(s->clock_us > at_us ? (s->clock_us - at_us) / 1'000'000 : 0);
 		e->subject = r->owner.text;
 		relmq__evaluation_yes(e, 0, "%lld so far, the last %s ago; its log names each message as \"overtaken\"",
 		    (long long) relmq__seen_relay_number(r, "stats", "overtaken"), age.text);
@@ -352,5 +352,5 @@ void relmq__find_rows_old(relmq__evaluation *e)
 	int64_t age_us = e->only_standstills ? s->oldest_unheld_us : oldest_us;
 	relmq__evaluation_yes(e, s->clock_us - age_us, "the oldest %shas been ready for %s",
 	    e->only_standstills ? "that no failed row, locked row or paused destination holds " : "",
-	    relmq__age_of(age_us / 1000000).text);
+	    relmq__age_of(age_us / 1'000'000).text);
 }

@@ -78,7 +78,7 @@ void relmq__find_standstill(relmq__evaluation *e)
 
 	relmq__buf text = { 0 };
 	relmq__buf_addf(&text, "work waits, and nothing has been finished for %s; the cause is unknown: ",
-	    relmq__age_of((s->clock_us - since_us) / 1000000).text);
+	    relmq__age_of((s->clock_us - since_us) / 1'000'000).text);
 	add_observations(e, &text);
 	say(e, since_us, &text);
 	relmq__buf_free(&text);

@@ -124,7 +124,7 @@ relmq__snapshot *relmq__snapshot_new(const relmq__settings *s)
 	snapshot->settings = s;
 	snapshot->uses_lists = relmq__without_broker(snapshot);
 	snapshot->began_ms = relmq__now_ms();
-	snapshot->clock_us = (int64_t) now.tv_sec * 1000000 + now.tv_nsec / 1000;
+	snapshot->clock_us = (int64_t) now.tv_sec * 1'000'000 + now.tv_nsec / 1000;
 	snapshot->oldest_ready_us = snapshot->oldest_deferred_us = snapshot->oldest_unheld_us = -1;
 	snapshot->relays.free_shards = U;
 	snapshot->counts = (relmq__counts){ { U, U, U, U, U }, U, { U, U }, U, U, { U, U }, .error = "" };

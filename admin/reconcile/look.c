@@ -90,7 +90,7 @@ static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq_error *err)
 static relmq_code agree(side sides[SIDES], relmq__normal_form *values, relmq_error *err)
 {
 	bool by_offset = sides[EXPECTED].select.lacks_zone || sides[FOUND].select.lacks_zone;
-	int64_t at_s = sides->run->started_us / 1000000;
+	int64_t at_s = sides->run->started_us / 1'000'000;
 	int numbers = sides->run->check->numbers;
 	relmq__normal_form keys = { .numbers = (numbers & RELMQ__NUMBER_KEYS) != 0,
 		.offset_s = relmq__zone_offset_s(at_s) };

@@ -234,7 +234,7 @@ static relmq_code set_session(relmq__sql_side *q, const relmq__check_result *run
 	    q->db.is_mariadb ? "max_statement_time" : "max_execution_time",
 	    q->db.is_mariadb ? limit_ms / 1000 : limit_ms, UINT64_MAX, 16 << 20);
 	if (rc == RELMQ_OK)
-		rc = stop_clock(q, run->started_us / 1000000, err);
+		rc = stop_clock(q, run->started_us / 1'000'000, err);
 	if (rc == RELMQ_OK)
 		rc = keep_warnings(&q->db, err);
 	if (rc == RELMQ_OK)

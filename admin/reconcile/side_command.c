@@ -37,7 +37,7 @@ static void write_variables(char v[VARIABLES][VARIABLE_SIZE], const relmq__check
 {
 	char now[32], offset[RELMQ__ZONE_OFFSET_SIZE];
 	struct tm wall;
-	time_t at = (time_t) (run->started_us / 1000000);
+	time_t at = (time_t) (run->started_us / 1'000'000);
 
 	(void) strftime(now, sizeof(now), "%FT%T", localtime_r(&at, &wall));
 	relmq__zone_offset_text(wall.tm_gmtoff, offset);

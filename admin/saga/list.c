@@ -105,7 +105,7 @@ static void print_table(const relmq__sagas *sagas)
 		relmq__table_text(&t, saga->id);
 		relmq__table_text(&t, saga->name);
 		relmq__table_text(&t, relmq__saga_state_name(saga->state));
-		relmq__table_age(&t, (saga->now_us - saga->state_us) / 1000000);
+		relmq__table_age(&t, (saga->now_us - saga->state_us) / 1'000'000);
 		relmq__table_text(&t, saga->step);
 		relmq__table_text(&t, saga->overdue ? RELMQ__SAGAS_OVERDUE_REASON : saga->reason);
 	}

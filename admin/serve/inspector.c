@@ -263,7 +263,7 @@ int relmq__inspector_start(relmq__inspector *in, const relmq__settings *s, bool 
 /* Waits for the inspector's condition variable. False: `until_ms` has come, or the inspector is stopping. */
 static bool await_change(relmq__inspector *in, int64_t until_ms)
 {
-	const struct timespec until = { until_ms / 1000, until_ms % 1000 * 1000000 };
+	const struct timespec until = { until_ms / 1000, until_ms % 1000 * 1'000'000 };
 	bool changed = false;
 
 	relmq__loop_wait(until_ms - relmq__now_ms());

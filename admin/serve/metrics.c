@@ -63,7 +63,7 @@ static void sample_seconds(const writer *w, const char *const *labels, int64_t u
 	if (us < 0)
 		return;
 	add_series(w, labels);
-	relmq__buf_addf(w->out, " %lld.%06lld\n", (long long) us / 1000000, (long long) us % 1000000);
+	relmq__buf_addf(w->out, " %lld.%06lld\n", (long long) us / 1'000'000, (long long) us % 1'000'000);
 }
 
 static void sample_answer(const writer *w, const char *const *labels, relmq__rule_answer answer)

@@ -12,7 +12,9 @@
 #include "json/write.h"
 
 enum { VALUES_MAX = 50000, NAME_BYTES = 255, TEXT_BYTES = 16384 };
-static const int64_t number_max = INT64_C(100000000000000000); /* as a time, the year 5138: no sum of a few overflows */
+
+/* As a time, this is the year 5138. No sum of a few such numbers overflows. */
+static const int64_t number_max = INT64_C(100'000'000'000'000'000);
 
 typedef struct member {
 	const char *name;

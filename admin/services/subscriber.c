@@ -11,7 +11,7 @@
 #include "json/write.h"
 
 enum { ID_BYTES = 255, STATES = RELMQ__IS_DONE + 1 };
-enum { BINDING_US = 5000000 }; /* an answer dates a binding this much later, when set-up has surely made it */
+enum { BINDING_US = 5'000'000 }; /* an answer dates a binding this much later, when set-up has surely made it */
 
 static const char *const states[STATES] = { [RELMQ__IS_UNKNOWN] = "unknown",
 	[RELMQ__IS_STARTED] = "started",

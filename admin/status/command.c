@@ -67,7 +67,7 @@ static int check_age(const options *o, const relmq__snapshot *s)
 	char limit[RELMQ__DURATION_SIZE];
 	relmq__duration_text(o->max_age_ms, limit);
 	return relmq__program_fail("status: a row has been ready for %lld s, longer than --max-age %s",
-	    (long long) s->oldest_ready_us / 1000000, limit);
+	    (long long) s->oldest_ready_us / 1'000'000, limit);
 }
 
 /* A script that names a problem knows it, whatever its file's defaults are. */

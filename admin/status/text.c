@@ -20,10 +20,10 @@ static void print_since(int64_t since_us, int64_t clock_us)
 {
 	char when[32];
 	struct tm utc;
-	time_t seconds = (time_t) (since_us / 1000000);
+	time_t seconds = (time_t) (since_us / 1'000'000);
 	if (since_us <= 0 || gmtime_r(&seconds, &utc) == NULL || strftime(when, sizeof(when), "%F %T", &utc) == 0)
 		return;
-	int64_t age_s = clock_us > since_us ? (clock_us - since_us) / 1000000 : 0;
+	int64_t age_s = clock_us > since_us ? (clock_us - since_us) / 1'000'000 : 0;
 	(void) printf(", since %s UTC (%s)", when, relmq__age_of(age_s).text);
 }
 
@@ -475,7 +475,7 @@ static void print_check(const relmq__seen_check *c)
 	}
 
 	(void) printf(
-	    "  %s %s ago\n", c->differs ? "differed" : "no findings", relmq__age_of(c->age_us / 1000000).text);
+	    "  %s %s ago\n", c->differs ? "differed" : "no findings", relmq__age_of(c->age_us / 1'000'000).text);
 	line("rows expected", c->expected_rows);
 	line("rows found", c->found_rows);
 

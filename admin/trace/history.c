@@ -210,7 +210,7 @@ static void note_bound(const scan *s, const char *key)
 		return;
 
 	reached_us = relmq__earlier(reached_us, s->search->now_us);
-	int64_t age_s = (s->search->now_us - reached_us) / 1000000;
+	int64_t age_s = (s->search->now_us - reached_us) / 1'000'000;
 
 	char at[RELMQ__TRACE_TIME_SIZE], further[RELMQ__DURATION_SIZE];
 	relmq__trace_time(reached_us, at);

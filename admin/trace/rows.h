@@ -76,7 +76,7 @@ static inline bool is_future(const relmq__traced *traced, int column)
 static inline const char *when(const relmq__traced *traced, int column)
 {
 	char span[RELMQ__AGE_SIZE];
-	relmq__age_text(llabs(number(traced, column) - traced->search->now_us) / 1000000, span);
+	relmq__age_text(llabs(number(traced, column) - traced->search->now_us) / 1'000'000, span);
 	return is_future(traced, column) ? TEXT("in %s", span) : TEXT("%s ago", span);
 }
 

@@ -81,7 +81,7 @@ static const char *what_followed(relmq__trace *t, const json_t *entry)
 static const char *distance(relmq__trace *t, const relmq__seen_saga *saga, int64_t at_us)
 {
 	char span[RELMQ__AGE_SIZE];
-	relmq__age_text(llabs(at_us - saga->now_us) / 1000000, span);
+	relmq__age_text(llabs(at_us - saga->now_us) / 1'000'000, span);
 	return TEXT("%s", span);
 }
 

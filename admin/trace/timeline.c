@@ -98,7 +98,7 @@ static const char *sentence(relmq__trace *t, const char *text)
 
 void relmq__trace_time(int64_t at_us, char out[RELMQ__TRACE_TIME_SIZE])
 {
-	time_t seconds = (time_t) (at_us / 1000000);
+	time_t seconds = (time_t) (at_us / 1'000'000);
 	struct tm utc = { 0 };
 	(void) gmtime_r(&seconds, &utc);
 	size_t len = strftime(out, RELMQ__TRACE_TIME_SIZE, "%Y-%m-%d %H:%M:%S", &utc);

@@ -15,8 +15,8 @@
 #include "records/successes.h"
 
 enum {
-	OVERLAP_US = 500000, /* looks overlap by this much, for a statement that runs during one */
-	AGAIN_US = 15000000, /* each range is read again after this time, which exceeds a worker's lock wait */
+	OVERLAP_US = 500000,   /* looks overlap by this much, for a statement that runs during one */
+	AGAIN_US = 15'000'000, /* each range is read again after this time, which exceeds a worker's lock wait */
 	OPEN_MAX = 1000
 };
 enum { ID, AT, STATE, ATTEMPT, KEY, REASON };

@@ -14,7 +14,7 @@ static const relmq__option filter_options[] = {
 	{ "--exchange", "X", .help = "only rows for this exchange" },
 	{ "--routing-key", "R", .help = "only rows with this routing key" },
 	{ "--limit", "N", .help = "at most N rows; default for list: 100", .takes = RELMQ__TAKES_NUMBER, .min = 1,
-	    .max = 1000000 },
+	    .max = 1'000'000 },
 	{ 0 },
 };
 
@@ -85,7 +85,7 @@ static const relmq__filters waiting_filters = {
 static const relmq__option waiting_list_options[] = {
 	{ "--json", .help = "print one JSON object a line" },
 	{ "--limit", "N", .help = "at most N messages; default: 100", .takes = RELMQ__TAKES_NUMBER, .min = 1,
-	    .max = 1000000 },
+	    .max = 1'000'000 },
 	{ 0 },
 };
 

@@ -6,7 +6,7 @@
 #include "base/shipped.h"
 #include "mq/fields.h"
 
-enum { NODE_TIMEOUT_MS = 1800000 };
+enum { NODE_TIMEOUT_MS = 1'800'000 };
 
 typedef struct subject {
 	const relmq__verifier *verifier;

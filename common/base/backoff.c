@@ -49,8 +49,8 @@ int64_t relmq__rest_ms(int64_t took_ms, int64_t factor)
 	return relmq__earlier(took_ms * factor, REST_MAX_MS);
 }
 
-#define SECOND_NS   INT64_C(1000000000)
-#define CATCH_UP_NS INT64_C(20000000)
+#define SECOND_NS   INT64_C(1'000'000'000)
+#define CATCH_UP_NS INT64_C(20'000'000)
 
 bool relmq__rate_take(relmq__rate *r, int64_t now_us)
 {

@@ -11,7 +11,7 @@ int64_t relmq__now_us(void)
 {
 	struct timespec now;
 	(void) clock_gettime(CLOCK_MONOTONIC, &now);
-	return (int64_t) now.tv_sec * 1000000 + now.tv_nsec / 1000;
+	return (int64_t) now.tv_sec * 1'000'000 + now.tv_nsec / 1000;
 }
 
 int64_t relmq__now_ms(void)
@@ -38,7 +38,7 @@ typedef struct unit {
 	int64_t ms;
 } unit;
 
-static const unit units[] = { { "d", 86400000 }, { "h", 3600000 }, { "m", 60000 }, { "s", 1000 }, { "ms", 1 } };
+static const unit units[] = { { "d", 86'400'000 }, { "h", 3'600'000 }, { "m", 60000 }, { "s", 1000 }, { "ms", 1 } };
 enum { UNIT_COUNT = sizeof(units) / sizeof(units[0]) };
 
 int64_t relmq__duration_ms(const char *text)

@@ -100,7 +100,7 @@ void relmq__log_stderr(relmq_log_level level, const char *subject, const char *t
 	(void) clock_gettime(CLOCK_REALTIME, &now);
 	(void) gmtime_r(&now.tv_sec, &utc);
 	size_t seconds = strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%S", &utc);
-	(void) snprintf(stamp + seconds, sizeof(stamp) - seconds, ".%03ldZ", now.tv_nsec / 1000000);
+	(void) snprintf(stamp + seconds, sizeof(stamp) - seconds, ".%03ldZ", now.tv_nsec / 1'000'000);
 
 	if (relmq__log_is_json()) {
 		relmq__log_json_line(stamp, relmq__log_level_name(level), subject, text);

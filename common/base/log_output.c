@@ -118,7 +118,7 @@ static void *write_lines(void *arg)
 
 static bool await_writer(int64_t until_ms)
 {
-	const struct timespec until = { until_ms / 1000, until_ms % 1000 * 1000000 };
+	const struct timespec until = { until_ms / 1000, until_ms % 1000 * 1'000'000 };
 	return pthread_cond_timedwait(&has_written, &lock, &until) == 0;
 }
 

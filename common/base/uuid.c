@@ -13,9 +13,9 @@ int relmq__uuid7(char out[RELMQ__UUID_SIZE])
 	if (clock_gettime(CLOCK_REALTIME, &now) != 0 || getrandom(b, sizeof(b), 0) != sizeof(b))
 		return -1;
 
-	uint64_t ms = (uint64_t) now.tv_sec * 1000 + (uint64_t) now.tv_nsec / 1000000;
+	uint64_t ms = (uint64_t) now.tv_sec * 1000 + (uint64_t) now.tv_nsec / 1'000'000;
 	/* rand_a carries the fraction of the millisecond, so that ids of one writer sort. */
-	unsigned fraction = (unsigned) ((uint64_t) (now.tv_nsec % 1000000) * 4096 / 1000000);
+	unsigned fraction = (unsigned) ((uint64_t) (now.tv_nsec % 1'000'000) * 4096 / 1'000'000);
 	for (int i = 0; i < 6; i++)
 		b[i] = (uint8_t) (ms >> (40 - 8 * i));
 	b[6] = (uint8_t) (0x70 | (fraction >> 8));

@@ -45,11 +45,14 @@ void relmq__sql_json(relmq__buf *b, const char *before, const json_t *value)
 
 void relmq__sql_time(relmq__buf *b, const char *before, int64_t us)
 {
+	long long seconds = us / 1'000'000;
+	long long fraction = us % 1'000'000;
+
 	relmq__buf_adds(b, before);
 	if (us == 0)
 		relmq__buf_adds(b, "NULL");
 	else
-		relmq__buf_addf(b, "FROM_UNIXTIME(%lld.%06lld)", (long long) us / 1000000, (long long) us % 1000000);
+		relmq__buf_addf(b, "FROM_UNIXTIME(%lld.%06lld)", seconds, fraction);
 }
 
 /* Plain text stays readable in the server's logs, and also serves where the grammar takes no hex, as in XA START. */

@@ -9,7 +9,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-enum { REFUSED_MS = 3600000 }; /* a chance outage that looks like dropped requests must not slow the process for good */
+/* A chance outage that looks like dropped requests must not slow the process for good. */
+enum { REFUSED_MS = 3'600'000 };
 
 static _Atomic int64_t refused_until_ms;
 

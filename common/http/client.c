@@ -251,7 +251,7 @@ static time_t read_date(const char *value)
 /* Beyond the standard, services send a fraction, the unit, the header twice in one line, or seconds since 1970. */
 int64_t relmq__http_retry_after_ms(const char *value)
 {
-	enum { WAIT_MAX_S = 30 * 86400, YEAR_2001_S = 1000000000 };
+	enum { WAIT_MAX_S = 30 * 86400, YEAR_2001_S = 1'000'000'000 };
 	char *end;
 	int64_t seconds = strtoll(value, &end, 10), ms = 0;
 	if (*end == '.' && value[0] != '-') {

@@ -108,7 +108,7 @@ void relmq__json_time(relmq__buf *b, const char *name, int64_t at_us, int decima
 {
 	char text[32];
 	struct tm utc;
-	time_t seconds = (time_t) (at_us / 1000000);
+	time_t seconds = (time_t) (at_us / 1'000'000);
 	if (at_us <= 0 || gmtime_r(&seconds, &utc) == NULL ||
 	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &utc) == 0) {
 		relmq__json_null(b, name);
@@ -117,7 +117,7 @@ void relmq__json_time(relmq__buf *b, const char *name, int64_t at_us, int decima
 
 	relmq__buf_addf(relmq__json_name(b, name), "\"%s", text);
 	if (decimals > 0)
-		relmq__buf_addf(b, ".%0*lld", decimals, (long long) (at_us % 1000000 / power_of_ten(6 - decimals)));
+		relmq__buf_addf(b, ".%0*lld", decimals, (long long) (at_us % 1'000'000 / power_of_ten(6 - decimals)));
 	relmq__buf_adds(b, "Z\"");
 }
 

@@ -286,7 +286,7 @@ static relmq_code check_size(const relmq_outbox *ob, relmq_error *err)
 static relmq_code check_delay(const relmq_outbox *ob, int64_t longest_us, relmq_error *err)
 {
 	enum { SHORT_S = 86400 };
-	int64_t too_late = 0, delay_s = longest_us / 1000000 + 1;
+	int64_t too_late = 0, delay_s = longest_us / 1'000'000 + 1;
 	if (longest_us == 0 || (delay_s <= SHORT_S && time(NULL) < INT32_MAX - 2 * SHORT_S))
 		return RELMQ_OK;
 

@@ -10,7 +10,7 @@
 relmq__uncounted_text relmq__uncounted_end(int64_t until_us)
 {
 	relmq__uncounted_text t = { "the end of outage_limit" };
-	time_t until_s = (time_t) (until_us / 1000000);
+	time_t until_s = (time_t) (until_us / 1'000'000);
 	struct tm utc;
 	if (until_us != 0 && gmtime_r(&until_s, &utc) != NULL)
 		(void) strftime(t.text, sizeof(t.text), "%Y-%m-%d %H:%M UTC (outage_limit)", &utc);

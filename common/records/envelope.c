@@ -14,7 +14,7 @@
 
 enum { SHORTSTR_MAX = 255, PRIORITY_MAX = 255 };
 
-#define EXPIRATION_MAX_MS INT64_C(315360000000) /* ten years: RabbitMQ's bound */
+#define EXPIRATION_MAX_MS INT64_C(315'360'000'000) /* ten years: RabbitMQ's bound */
 
 typedef struct draft {
 	relmq__item *item;
@@ -250,7 +250,7 @@ bool relmq__envelope(relmq__item *item, relmq__msg *m, const relmq__row_columns 
 	m->routing_key = relmq__msg_bytes(m, c->routing_key.data, c->routing_key.len);
 	p->_flags = AMQP_BASIC_DELIVERY_MODE_FLAG | AMQP_BASIC_TIMESTAMP_FLAG;
 	p->delivery_mode = AMQP_DELIVERY_PERSISTENT;
-	p->timestamp = c->created_us / 1000000;
+	p->timestamp = c->created_us / 1'000'000;
 
 	item->reason[0] = '\0';
 	item->not_mandatory = false;

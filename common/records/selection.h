@@ -15,7 +15,7 @@
 
 #define RELMQ__NO_ROW (UINT64_C(1) << 63) /* set in a handle that is no row id */
 
-enum { RELMQ__SELECTION_MAX = 1000000 }; /* messages of one action */
+enum { RELMQ__SELECTION_MAX = 1'000'000 }; /* messages of one action */
 
 typedef struct relmq__chosen {
 	uint64_t handle, size;

@@ -9,9 +9,9 @@
 #include "schema/statement.h"
 
 enum {
-	IDLE_S = 60,            /* longest idle time of the session between two statements */
-	LOCK_WAIT_S = 10,       /* longest wait of a statement that is no DDL */
-	ALTER_MAX_MS = 86400000 /* an index of a large table is built in one statement */
+	IDLE_S = 60,              /* longest idle time of the session between two statements */
+	LOCK_WAIT_S = 10,         /* longest wait of a statement that is no DDL */
+	ALTER_MAX_MS = 86'400'000 /* an index of a large table is built in one statement */
 };
 
 /* --- the server's features ------------------------------------------------------------------- */

@@ -457,7 +457,7 @@ static void free_value(const relmq__config_key *k, char *base)
 	case RELMQ__CONFIG_SECRET:
 		if (*text != NULL)
 			explicit_bzero(*text, strlen(*text));
-		__attribute__((fallthrough));
+		[[fallthrough]];
 	case RELMQ__CONFIG_STRING:
 	case RELMQ__CONFIG_PATH:
 	case RELMQ__CONFIG_DURATION_TEXT:

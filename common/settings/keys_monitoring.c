@@ -52,19 +52,19 @@ const relmq__config_key relmq__alerts_keys[] = {
 	{ "ids_reused", DURATION(alerts_settings, ids_reused_ms), .fallback = "1d", .min = 0, .max = 30 * DAY,
 	    .help = "ids-reused: how long the problem is reported after a message was dropped because its id was "
 	            "reused; 0s: never report it" },
-	{ "parked_messages", INT(alerts_settings, parked_messages), .fallback = "1", .min = 1, .max = 1000000,
+	{ "parked_messages", INT(alerts_settings, parked_messages), .fallback = "1", .min = 1, .max = 1'000'000,
 	    .help = "parked: minimum number of parked messages of a queue" },
 	{ "window", DURATION(alerts_settings, window_ms), .fallback = "5m", .min = 100, .max = 60 * MINUTE,
 	    .help = "retrying, latency: the period over which recent messages are counted. Consumers read this "
 	            "key too" },
-	{ "retrying_messages", INT(alerts_settings, retrying_messages), .fallback = "10", .min = 1, .max = 1000000000,
-	    .help = "retrying: minimum number of retries in the window" },
+	{ "retrying_messages", INT(alerts_settings, retrying_messages), .fallback = "10", .min = 1,
+	    .max = 1'000'000'000, .help = "retrying: minimum number of retries in the window" },
 	{ "retrying_percent", INT(alerts_settings, retrying_percent), .fallback = "10", .min = 0, .max = 100,
 	    .help = "retrying: retries must exceed this percentage of all attempts" },
 	{ "latency", DURATION(alerts_settings, latency_ms), .fallback = "5s", .min = 1, .max = DAY,
 	    .help = "latency: a message counts as slow when it takes longer than this from the commit in the "
 	            "outbox to the handler's effect. Above 1m, the problem is never reported" },
-	{ "latency_messages", INT(alerts_settings, latency_messages), .fallback = "20", .min = 1, .max = 1000000000,
+	{ "latency_messages", INT(alerts_settings, latency_messages), .fallback = "20", .min = 1, .max = 1'000'000'000,
 	    .help = "latency: minimum number of messages in the window" },
 	{ "latency_percent", INT(alerts_settings, latency_percent), .fallback = "1", .min = 0, .max = 100,
 	    .help = "latency: slow messages must exceed this percentage of all messages" },
@@ -74,8 +74,8 @@ const relmq__config_key relmq__alerts_keys[] = {
 	            "this key too" },
 	{ "growing_rises", INT(alerts_settings, growing_rises), .fallback = "5", .min = 1, .max = 9,
 	    .help = "queue-growing: how many times in a row the count must have risen" },
-	{ "growing_messages", INT(alerts_settings, growing_messages), .fallback = "1000", .min = 0, .max = 1000000000,
-	    .help = "queue-growing: the number of ready messages must exceed this" },
+	{ "growing_messages", INT(alerts_settings, growing_messages), .fallback = "1000", .min = 0,
+	    .max = 1'000'000'000, .help = "queue-growing: the number of ready messages must exceed this" },
 	{ "scaled_to_zero", BOOL(alerts_settings, scaled_to_zero), .fallback = "false",
 	    .help =
 	        "no-consumer, partition-no-consumer: an autoscaler stops idle consumers, so these are problems only "

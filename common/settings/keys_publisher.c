@@ -82,7 +82,7 @@ const relmq__config_key relmq__publisher_keys[] = {
 	    .help = "Keep confirmed rows as SENT instead of deleting them" },
 	{ "sent_retention", DURATION(publisher_settings, sent_retention_ms), .fallback = "7d", .min = 0,
 	    .max = 3650 * DAY, .help = "How long SENT rows are kept; 0s: forever" },
-	{ "rate_limit", INT(publisher_settings, rate_limit), .fallback = "0", .min = 0, .max = 1000000,
+	{ "rate_limit", INT(publisher_settings, rate_limit), .fallback = "0", .min = 0, .max = 1'000'000,
 	    .help = "Maximum number of messages per second that this relay sends; 0: no limit" },
 	{ "breaker_after", INT(publisher_settings, breaker_after), .fallback = "10", .min = 0, .max = 100000,
 	    .help = "Circuit breaker: number of consecutive refusals after which the relay pauses a destination "

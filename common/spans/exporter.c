@@ -298,8 +298,8 @@ void relmq__exporter_stop(void)
 	relmq__queue_wake(x.batches);
 
 	(void) clock_gettime(CLOCK_REALTIME, &by);
-	by.tv_nsec += (long) (STOP_MS + JOIN_MS) * 1000000;
-	by = (struct timespec){ by.tv_sec + by.tv_nsec / 1000000000, by.tv_nsec % 1000000000 };
+	by.tv_nsec += (long) (STOP_MS + JOIN_MS) * 1'000'000;
+	by = (struct timespec){ by.tv_sec + by.tv_nsec / 1'000'000'000, by.tv_nsec % 1'000'000'000 };
 	if (pthread_timedjoin_np(x.thread, NULL, &by) != 0)
 		(void) pthread_detach(x.thread);
 

@@ -16,11 +16,11 @@
 #include "spans/context.h"
 
 enum {
-	HELD_MS = 30000,         /* how long a held command is reported: a busy worker looks at it again late */
-	RECHECK_MS = 500,        /* between two checks of the lease that an undo waits for */
-	MARGIN_PARTS = 10,       /* a message counts as old a tenth of inbox_retention early, ... */
-	MARGIN_MAX_MS = 3600000, /* ... but at most an hour early */
-	TRIES = 3                /* to read and claim, while other sessions change the rows */
+	HELD_MS = 30000,           /* how long a held command is reported: a busy worker looks at it again late */
+	RECHECK_MS = 500,          /* between two checks of the lease that an undo waits for */
+	MARGIN_PARTS = 10,         /* a message counts as old a tenth of inbox_retention early, ... */
+	MARGIN_MAX_MS = 3'600'000, /* ... but at most an hour early */
+	TRIES = 3                  /* to read and claim, while other sessions change the rows */
 };
 
 typedef enum decision {

@@ -28,7 +28,7 @@ static bool fill(relmq__msg *out, const relmq_msg *m, const relmq__buf *headers,
 		with_id.message_id = made;
 
 	relmq__row_columns columns = relmq__outbox_values(&with_id, headers, properties);
-	columns.created_us = (uint64_t) time(NULL) * 1000000;
+	columns.created_us = (uint64_t) time(NULL) * 1'000'000;
 	columns.default_content_type = default_content_type;
 	if (relmq__envelope(&item, out, &columns))
 		return true;

@@ -36,7 +36,7 @@ relmq_delivery *relmq__delivery_new(relmq__msg *msg)
 	int64_t attempt = relmq__msg_header_int(msg, "x-relmq-attempt", 1);
 	restore_encoding(msg);
 	d->msg = msg;
-	d->attempt = attempt >= 1 && attempt <= 1000000 ? (unsigned) attempt : 1;
+	d->attempt = attempt >= 1 && attempt <= 1'000'000 ? (unsigned) attempt : 1;
 	return d;
 }
 

@@ -15,7 +15,7 @@
 enum {
 	EXPIRATION_LEAST_MS = 200,
 	STRIKES_MAX = 3,
-	ATTEMPTS_MAX = 1000000 /* bounds `attempts`, which an operator may have set to anything */
+	ATTEMPTS_MAX = 1'000'000 /* bounds `attempts`, which an operator may have set to anything */
 };
 
 void relmq__deferred_keys_free(relmq__deferred_keys *keys)

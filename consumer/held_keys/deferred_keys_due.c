@@ -15,8 +15,8 @@
 
 enum {
 	PAGE_ROWS = 500,
-	AHEAD_MS = 1000,    /* how far a poll reads ahead, if it does not read all */
-	COMMIT_US = 1000000 /* a new row is expected to be committed this long after its due time at the latest */
+	AHEAD_MS = 1000,      /* how far a poll reads ahead, if it does not read all */
+	COMMIT_US = 1'000'000 /* a new row is expected to be committed this long after its due time at the latest */
 };
 enum { INDEX, NOW_US, FIRST_US, NEW_US, WAITING_US, LAST_US, ROWS, COLUMNS };
 

@@ -13,7 +13,7 @@ enum {
 	SESSION_RETRY_MS = 100, /* between tries to open a session, which another thread may have released */
 	GATHER_MS = 20,         /* between two turns at message_deferred, while workers still have held messages */
 	ADDITIONS_MS = 60000,   /* between two checks of the schema */
-	STEP_US = 1000000       /* if the database's clock goes back by more, leases may end too late */
+	STEP_US = 1'000'000     /* if the database's clock goes back by more, leases may end too late */
 };
 
 /* A conflict is tried again after a moment, and is not logged. */

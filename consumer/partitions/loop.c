@@ -13,10 +13,10 @@
 
 enum {
 	IDLE_MS = 250,
-	LOSS_MS = 3600000, /* how long the report tells of a deleted partition */
-	BUSY_MS = 20,      /* between turns while messages wait, or a resize runs */
-	REPORT_MS = 50,    /* between two updates of the report */
-	STOP_MS = 2000     /* at a stop, the wait for the last confirms */
+	LOSS_MS = 3'600'000, /* how long the report tells of a deleted partition */
+	BUSY_MS = 20,        /* between turns while messages wait, or a resize runs */
+	REPORT_MS = 50,      /* between two updates of the report */
+	STOP_MS = 2000       /* at a stop, the wait for the last confirms */
 };
 
 typedef struct router {

@@ -16,13 +16,13 @@ enum {
 	    10, /* an excused message gets no strikes, and pauses for this part of its wait so far */
 	EXCUSED_PAUSE_MAX_MS = 30000,
 	PROBE_PAUSE_US = 100000, /* before a probe; doubles with each failure in a row */
-	PROBE_PAUSE_MAX_US = 5000000,
+	PROBE_PAUSE_MAX_US = 5'000'000,
 	RECOVERING = 4,         /* successes after that of a failed message, until one gives a strike */
 	PROBES_MAX = 32,        /* that are needed to end a pause */
 	TIMED_OUT_FACTOR = 10,  /* a waiting message's probe that timed out is followed by this multiple of its time */
 	REFUSAL_LIMIT_MS = 6000 /* in place of outage_limit, while only one or two messages are refused */
 };
-static const int64_t timed_out_pause_max_us = INT64_C(3600) * 1000000;
+static const int64_t timed_out_pause_max_us = INT64_C(3600) * 1'000'000;
 
 static const struct kind {
 	bool reaches;   /* the service had the message, so the failure can count */

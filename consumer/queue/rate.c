@@ -11,7 +11,7 @@
 #include "records/queue_write.h"
 
 enum {
-	SECOND_US = 1000000,
+	SECOND_US = 1'000'000,
 	BURSTS = 20,         /* bursts of calls in a second, at most: each costs a commit */
 	CATCH_UP_US = 25000, /* a permit that is at most this late delays no later permit */
 	DELAY_US = 25000,    /* the time allowed for the claim, between a permit and its calls */

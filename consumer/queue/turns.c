@@ -36,7 +36,7 @@ static void lock_turns(void)
 static void wait_a_little(void)
 {
 	int64_t until_ms = relmq__now_ms() + POLL_MS;
-	struct timespec until = { until_ms / 1000, until_ms % 1000 * 1000000 };
+	struct timespec until = { until_ms / 1000, until_ms % 1000 * 1'000'000 };
 	(void) pthread_cond_timedwait(&given_back, &lock, &until);
 }
 

@@ -36,7 +36,7 @@ static size_t prefetch_for(const relmq__work_queue *q, const relmq__consumer_set
 	const relmq__consumer_queue *entry = q->settings;
 	int64_t prefetch = relmq__settings_prefetch(s, (int64_t) q->concurrency);
 	bool has_long_calls = q->concurrency > 0 && entry->handler_timeout_ms > RATE_PREFETCH_MS;
-	int64_t soon = entry->rate * (has_long_calls ? entry->handler_timeout_ms : RATE_PREFETCH_MS) / 1000000;
+	int64_t soon = entry->rate * (has_long_calls ? entry->handler_timeout_ms : RATE_PREFETCH_MS) / 1'000'000;
 	return (size_t) (entry->rate > 0 ? relmq__earlier(prefetch, 2 + soon / entry->partitions) : prefetch);
 }
 

@@ -5,8 +5,8 @@
 
 enum {
 	CREDIT_MAX_MS = 2000,
-	RECENT_US = 10000000, /* of runs, after which the earlier ones count half */
-	UNSHARED_PERCENT = 5, /* of the time outside the handler: what each message still costs in a batch */
+	RECENT_US = 10'000'000, /* of runs, after which the earlier ones count half */
+	UNSHARED_PERCENT = 5,   /* of the time outside the handler: what each message still costs in a batch */
 	GAIN_MIN_PERCENT = 50,
 	PROBE_MS = 10000 /* pauses less far apart count as one; longer than a try to connect */
 };

@@ -105,7 +105,7 @@ static bool stop_others(relmq__worker_context *w, relmq_delivery *d)
 	atomic_store(&m->alone_timeout_ms, w->transaction.queue->settings->handler_timeout_ms);
 	relmq__loop_wait(WAIT_MS + POLL_MS);
 	while (others_run(w) && relmq__now_ms() < now_ms + WAIT_MS && !atomic_load(&w->env->control->draining))
-		(void) nanosleep(&(struct timespec){ 0, 1000000 }, NULL);
+		(void) nanosleep(&(struct timespec){ 0, 1'000'000 }, NULL);
 	relmq__loop_resume();
 
 	atomic_store(&m->alone_until_ms, relmq__now_ms() + WAIT_MS);

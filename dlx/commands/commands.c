@@ -50,7 +50,7 @@ static const relmq__option replay_options[] = {
 	    .offer = RELMQ__OFFER_CHOICE, .choices = "origin queue: exchange:" },
 	{ "--routing-key", "K", .help = "with --to exchange:X, replace the routing key" },
 	{ "--rate", "N", .help = "send at most N messages a second", .takes = RELMQ__TAKES_NUMBER, .min = 1,
-	    .max = 1000000 },
+	    .max = 1'000'000 },
 	{ "--verbose", .help = "name all messages, not only the first 100" },
 	{ "--edit", "FILE", .help = "for one ID: take the body from FILE", .offer = RELMQ__OFFER_FILE },
 	{ "--force",

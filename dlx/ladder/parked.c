@@ -79,7 +79,7 @@ static void read_origin(const relmq__msg *msg, const amqp_array_t *deaths, relmq
 static int64_t age_of(const relmq__msg *msg)
 {
 	int64_t now_s = (int64_t) time(NULL);
-	int64_t created_s = relmq__msg_header_int(msg, "x-relmq-created-us", -1000000) / 1000000;
+	int64_t created_s = relmq__msg_header_int(msg, "x-relmq-created-us", -1'000'000) / 1'000'000;
 	if (created_s < 0 && (msg->props._flags & AMQP_BASIC_TIMESTAMP_FLAG) != 0)
 		created_s = (int64_t) msg->props.timestamp;
 	if (created_s < 0)

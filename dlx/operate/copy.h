@@ -9,7 +9,7 @@
 #include "base/idset.h"
 #include "dlx/parking/walk.h"
 
-enum { RELMQ__FOUND_MAX = 1000000 /* messages read of a queue, or of the table */, RELMQ__FOUND_BODY_MAX = 1 << 20 };
+enum { RELMQ__FOUND_MAX = 1'000'000 /* messages read of a queue, or of the table */, RELMQ__FOUND_BODY_MAX = 1 << 20 };
 
 typedef enum relmq__found_part { /* a search for text covers the parts from ID to BODY */
 	RELMQ__FOUND_ID,

@@ -55,7 +55,7 @@ relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq
 	}
 
 	/* The last tenth of the retention is the time that the replay has to reach a consumer. */
-	int64_t by_retention_us = (int64_t) time(NULL) * 1000000 - facts->kept.ms * 900;
+	int64_t by_retention_us = (int64_t) time(NULL) * 1'000'000 - facts->kept.ms * 900;
 	if (facts->kept.ms > 0 && by_retention_us > facts->kept.forgotten_us)
 		facts->kept.forgotten_us = by_retention_us;
 	facts->reaches_services = reaches_others && s->service_count > 0 && s->broker != RELMQ__BROKER_NONE;
@@ -76,7 +76,7 @@ static bool may_be_forgotten(const relmq__retention *kept, int64_t written_s)
 {
 	if (written_s < 0)
 		return false;
-	if (written_s < (kept->forgotten_us + 999999) / 1000000)
+	if (written_s < (kept->forgotten_us + 999999) / 1'000'000)
 		return true;
 	return kept->ms > 0 && (int64_t) time(NULL) - written_s > kept->ms / 1000;
 }
@@ -84,7 +84,7 @@ static bool may_be_forgotten(const relmq__retention *kept, int64_t written_s)
 relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64_t written_s, uint64_t parked_us)
 {
 	if (written_s < 0 && parked_us > 0)
-		written_s = (int64_t) (parked_us / 1000000);
+		written_s = (int64_t) (parked_us / 1'000'000);
 
 	if (facts->shared_keys.count > 0 && relmq__idset_has(&facts->shared_keys, relmq__hash(id, strlen(id))))
 		return RELMQ__RISK_SHARED_KEY;

@@ -1,4 +1,4 @@
-/* service.cpp - the service of service.c, in C++17. It places an order every 50 ms, and issues one coupon for each. */
+/* service.cpp - the service of service.c, in C++. It places an order every 50 ms, and issues one coupon for each. */
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>

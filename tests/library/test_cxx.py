@@ -55,7 +55,7 @@ class Gcc(ServiceCase):
         sources = [*examples(SOURCE / "include/relmq/relmq.hpp"), *examples(MANUAL, "cpp")]
         self.assertGreaterEqual(len(sources), 2)
         (self.folder / "examples.cpp").write_text("\n".join(sources))
-        for standard in ("17", "20"):
+        for standard in ("17", "20", "2b"):  # Debian 12's clang knows C++23 only as 2b
             self.compile(f"-std=c++{standard}", "-O2", "-c", "examples.cpp")
         self.assertIn("needs C++17", self.compile("-std=c++14", "-E", "-o", "out", "examples.cpp", status=1))
 

@@ -118,7 +118,7 @@ def check_words(tree: Tree) -> Findings:
     """Retired words, also inside identifiers and file names, and ids of cases that the tree does not hold."""
     retired = re.compile(r"\b(%s)\b" % "|".join(RETIRED))
     separator = re.compile(r"[_\d-]+|(?<=[a-z])(?=[A-Z])")
-    case_id = re.compile(r"(?<![\w%\\])(?!C11)[CDKOP][0-3]\d\b")  # C11 is the language
+    case_id = re.compile(r"(?<![\w%\\])(?!C11|C23)[CDKOP][0-3]\d\b")  # C11 and C23 are the language
     for path, number, line in lines(tree, QUOTES_MISTAKES):
         text = f"{basename(path)} {line}" if number == 1 else line
         if found := retired.search(separator.sub(" ", text).lower()):

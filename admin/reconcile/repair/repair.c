@@ -85,7 +85,7 @@ static relmq_code set_zone(relmq__repairer *r, relmq_error *err)
 	if (code != RELMQ_EDB || err->native != ER_UNKNOWN_TIME_ZONE)
 		return code;
 
-	relmq__zone_offset_text(relmq__zone_offset_s(r->result->started_us / 1000000), offset);
+	relmq__zone_offset_text(relmq__zone_offset_s(r->result->started_us / 1'000'000), offset);
 	return relmq__db_runf(r->db, NULL, err, "SET time_zone = %s:text", offset);
 }
 

@@ -218,7 +218,7 @@ static void add_time(writer *w, const char *name, uint64_t seconds, uint64_t us)
 		return;
 
 	size_t len = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &parts);
-	(void) snprintf(text + len, sizeof(text) - len, ".%06uZ", (unsigned) (us % 1000000));
+	(void) snprintf(text + len, sizeof(text) - len, ".%06uZ", (unsigned) (us % 1'000'000));
 	add_attribute(w, name, amqp_cstring_bytes(text));
 }
 
@@ -295,7 +295,7 @@ static void add_event(writer *w, const relmq_delivery *d, const char *source)
 		return;
 
 	uint64_t created_us = (uint64_t) relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
-	add_time(w, "time", created_us / 1000000, created_us);
+	add_time(w, "time", created_us / 1'000'000, created_us);
 	add_attribute(w, "subject", relmq__delivery_key_bytes(d));
 	add_attribute(w, "partitionkey", relmq__delivery_key_bytes(d));
 }

@@ -9,7 +9,7 @@
 #include "consumer/handlers/sql/instant.h"
 #include "json/text.h"
 
-#define DAY_US INT64_C(86400000000)
+#define DAY_US INT64_C(86'400'000'000)
 
 enum { ANY_PLACES = -1, SECOND_DIGITS = 6, MILLISECOND_DIGITS = 3 };
 
@@ -170,7 +170,7 @@ static const char *to_instant(datum *v, int places, bool day_only)
 
 	/* The queue's zone is known only to the server. So there, a date is a midnight in the value's own zone. */
 	if (day_only && v->is_for_zone)
-		t.us += t.offset_s * INT64_C(1000000);
+		t.us += t.offset_s * INT64_C(1'000'000);
 	if (day_only && t.us % DAY_US != 0)
 		return v->is_for_zone ? "has a time of day, which a date cannot hold; DATE() would cut it"
 		                      : "has a time of day in UTC, which a date cannot hold; DATE() would cut it";

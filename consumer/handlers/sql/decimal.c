@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { EXPONENT_MAX = 100000000 }; /* of a parsed exponent: far beyond any column, and far from an overflow */
+enum { EXPONENT_MAX = 100'000'000 }; /* of a parsed exponent: far beyond any column, and far from an overflow */
 
 static bool is_digit(const char *at, const char *end)
 {

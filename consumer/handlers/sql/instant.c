@@ -7,7 +7,7 @@
 
 #define DIGITS "0123456789"
 
-enum { TEXT_MAX = 127, MILLION = 1000000 };
+enum { TEXT_MAX = 127, MILLION = 1'000'000 };
 
 /* The text and the fields read so far. Each take function advances `at` over its part, and returns whether it is
  * there. */
