@@ -1,13 +1,11 @@
 """downloads.py - what some examples need beyond Debian's packages, installed once into the user's cache folder."""
 import fcntl
-import hashlib
 import os
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
-from examples.stage import DIE_WITH_ME, ROOT, Failed
+from examples.stage import DIE_WITH_ME, INSTALL, INSTALLED, ROOT, Failed
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").resolve() / "relmq/examples"
 DOWNLOAD_S = 1800  # the longest wait for one download
@@ -36,15 +34,9 @@ def install_once(what: str, folder: Path, *commands: list[str | Path]) -> None:
 
 def python_for(example: Path) -> dict[str, str]:
     """The variables under which `python3` has the packages of EXAMPLE/requirements.txt."""
-    pins = example / "requirements.txt"
-    digest = hashlib.sha256(pins.read_bytes() + sys.version.encode()).hexdigest()[:8]
-    venv = CACHE / f"venv-{example.name}-{digest}"
-    install_once("Python packages", venv,
-                 [sys.executable, "-m", "venv", "--without-pip", venv],
-                 [sys.executable, "-m", "pip", "--python", venv / "bin/python3", "install", "--quiet", "--no-compile",
-                  "--only-binary", ":all:", "--requirement", pins])
-    return {"PATH": f"{venv}/bin:{os.environ['PATH']}", "PYTHONPATH": str(ROOT),
-            "PYTHONPYCACHEPREFIX": str(venv / "bytecode")}
+    download("the libraries", INSTALL, example)
+    venv = INSTALLED / example.relative_to(ROOT) / "venv"
+    return {"PATH": f"{venv}/bin:{os.environ['PATH']}", "PYTHONPATH": str(ROOT), "PYTHONDONTWRITEBYTECODE": "1"}
 
 
 def mongod() -> Path:

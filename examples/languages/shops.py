@@ -12,13 +12,13 @@ BUILT = INSTALLED / "examples/languages"
 # The workers of PHP's server would outlive it. Here the death of the first shell kills the whole process group.
 WITH_WORKERS = ["setsid", "sh", "-c", '"$@" & wait', "sh", "setpriv", "--pdeathsig", "TERM",
                 "sh", "-c", 'trap "kill -9 0" TERM; "$@" & wait', "sh"]
-PYTHON = ["env", "PYTHONPATH={source}:{built}/libraries", "/usr/bin/python3", "-B", "-S", "-m"]
+PYTHON = ["env", "PYTHONPATH={source}", "{built}/venv/bin/python3", "-B", "-m"]
 COMMANDS = {
     "spring": ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
                "{built}:{source}/src/main/resources:{built}/libraries/*", "shop.Shop"],
     "django": [*PYTHON, "django", "runserver", "--settings=shop.settings", "--noreload", "127.0.0.1:{port}"],
     "sqlalchemy": [*PYTHON, "flask", "--app=shop", "run", "--port={port}"],
-    "knex": ["node", "{built}/shop.js"],
+    "knex": ["node", "{built}/shop.ts"],
     "go": ["{built}/main"],
     "php": [*WITH_WORKERS, "env", "PHP_CLI_SERVER_WORKERS=8", "php", "-d", "display_errors=1",
             "-d", "display_startup_errors=0", "-S", "127.0.0.1:{port}", "{source}/shop.php"],

@@ -16,6 +16,7 @@ FILES = ("tokenizer.json", "onnx/model.onnx")
 CHUNK_TOKENS = 126  # 128 with the marks for start and end
 OVERLAP_TOKENS = 24
 CHUNKS_PER_CALL = 64  # bounds the memory of one call
+WORD = re.compile(r"\S{1,100}")  # a passage has whole words, so the limit bounds its length
 
 
 class Chunk(NamedTuple):
@@ -26,9 +27,12 @@ class Chunk(NamedTuple):
 class Model:
     def __init__(self) -> None:
         words, weights = (huggingface_hub.hf_hub_download(NAME, file, local_files_only=True) for file in FILES)
-        self.tokenizer = tokenizers.Tokenizer.from_file(words)
-        self.tokenizer.no_truncation()
-        self.tokenizer.no_padding()
+        tokenizer = tokenizers.Tokenizer.from_file(words)
+        tokenizer.truncation = None
+        tokenizer.padding = None
+        self.tokenizer = tokenizer.compile()
+        self.opening, self.closing = self.tokenizer.encode("").ids
+
         onnxruntime.disable_telemetry_events()
         options = onnxruntime.SessionOptions()
         options.intra_op_num_threads = 1  # for more cores, raise consumer.workers
@@ -38,12 +42,11 @@ class Model:
         """One chunk for each paragraph, or several that overlap if the paragraph is long."""
         chunks = []
         for paragraph in re.split(r"\n\s*\n", text):
-            encoded = self.tokenizer.encode(paragraph)
-            (opening, *tokens, closing), spans = encoded.ids, encoded.offsets[1:-1]
+            tokens, spans = self._tokens_of(paragraph)
             for start in range(0, len(tokens), CHUNK_TOKENS - OVERLAP_TOKENS):
                 end = min(start + CHUNK_TOKENS, len(tokens))
                 passage = paragraph[spans[start][0]:spans[end - 1][1]]
-                chunks.append(Chunk(passage, [opening, *tokens[start:end], closing]))
+                chunks.append(Chunk(passage, [self.opening, *tokens[start:end], self.closing]))
                 if end == len(tokens):
                     break
         return chunks
@@ -52,6 +55,15 @@ class Model:
         """A vector of length 1 for each chunk, so that a dot product is the cosine."""
         return [vector for start in range(0, len(chunks), CHUNKS_PER_CALL)
                 for vector in self._call(chunks[start:start + CHUNKS_PER_CALL])]
+
+    def _tokens_of(self, paragraph: str) -> tuple[list[int], list[tuple[int, int]]]:
+        """The tokens, and for each of them the place of its word. The tokenizer tells no places."""
+        tokens, spans = [], []
+        for word in WORD.finditer(paragraph):
+            for token in self.tokenizer.encode(word[0], add_special_tokens=False).ids:
+                tokens.append(token)
+                spans.append(word.span())
+        return tokens, spans
 
     def _call(self, chunks: list[Chunk]) -> Any:
         ids = numpy.zeros((len(chunks), max(len(chunk.tokens) for chunk in chunks)), numpy.int64)

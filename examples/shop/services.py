@@ -14,7 +14,7 @@ HERE = ROOT / "examples/shop"
 BUILT = INSTALLED / "examples/shop"
 COMMANDS = {
     "orders": [f"{BUILT}/orders/main"],
-    "coupons": ["/usr/bin/python3", "-B", "-S", "-m", "flask", "--app=coupons", "run"],
+    "coupons": [f"{BUILT}/coupons/venv/bin/python3", "-B", "-m", "flask", "--app=coupons", "run"],
 }
 
 
@@ -91,7 +91,7 @@ class ShopService:
     def start_application(self) -> None:
         env = self.env | {"PORT": str(self.port), "FLASK_RUN_PORT": str(self.port),
                           "DB_PORT": self.stage.env["RELMQ_MYSQL_PORT"], "DB_PASSWORD": self.app_password,
-                          "PYTHONPATH": f"{HERE / self.name}:{BUILT / self.name}/libraries"}
+                          "PYTHONPATH": str(HERE / self.name)}
         self.stage.start(self.name, *COMMANDS[self.name], env=env)
         self.stage.wait_for(f"the service {self.name}", self.listens)
 

@@ -11,6 +11,13 @@ HERE = Path(__file__).parent
 BUILT = INSTALLED / "tests/migrators"
 
 
+def jdbc_url(version, port, database):
+    """MariaDB's driver verifies the server's certificate by default, and it knows no authority for a private server."""
+    if "MariaDB" in version:
+        return f"jdbc:mariadb://127.0.0.1:{port}/{database}?sslMode=disable"
+    return f"jdbc:mysql://127.0.0.1:{port}/{database}"
+
+
 class Application(Case):
     """A database with relmq's tables and an application's.
 
@@ -33,7 +40,7 @@ class Application(Case):
         self.create(*APPLICATION)
         self.url = "mysql://{RELMQ_MYSQL_USER}:{RELMQ_MYSQL_PASSWORD}@127.0.0.1:{RELMQ_MYSQL_PORT}/".format(**self.env)
         self.url += self.name
-        self.env |= {"DATABASE_URL": self.url, "PYTHONPATH": str(BUILT / "python/libraries")}
+        self.env["DATABASE_URL"] = self.url
         (self.folder / "node_modules").symlink_to(BUILT / "node_modules")
 
     def create(self, *tables):

@@ -2,10 +2,10 @@
 import json
 import re
 
-from .application import BUILT, HERE, Application
+from .application import BUILT, HERE, Application, jdbc_url
 from .guide import APPLICATION, block, names_in
 
-PYTHON = ["/usr/bin/python3", "-B"]
+PYTHON = [BUILT / "python/venv/bin/python3", "-B"]
 
 
 class Filtered:
@@ -65,13 +65,12 @@ class LiquibaseDiff(Filtered, Application):
     def drops(self, filtered):
         reference = f"{self.name}_{'filtered' if filtered else 'plain'}"
         self.create_database(reference)
-        driver = "mariadb" if "MariaDB" in self.sql("SELECT VERSION()") else "mysql"
-        server = f"jdbc:{driver}://127.0.0.1:{self.env['RELMQ_MYSQL_PORT']}"
+        version, port = self.sql("SELECT VERSION()"), self.env["RELMQ_MYSQL_PORT"]
         user, password = self.env["RELMQ_MYSQL_USER"], self.env["RELMQ_MYSQL_PASSWORD"]
-        self.write("liquibase.properties", f"""url={server}/{self.name}
+        self.write("liquibase.properties", f"""url={jdbc_url(version, port, self.name)}
 username={user}
 password={password}
-referenceUrl={server}/{reference}
+referenceUrl={jdbc_url(version, port, reference)}
 referenceUsername={user}
 referencePassword={password}
 {block("Filters", "properties") * filtered}""")

@@ -13,7 +13,7 @@ from tests.support import manual
 from tests.support.side_by_side import main
 
 from . import orms
-from .application import BUILT
+from .application import BUILT, jdbc_url
 from .rails import Rails
 
 RELEASES = {"first": "d681088", "second": "b3bc83a"}
@@ -75,11 +75,10 @@ class Tool:
         return output_of(BUILD / "relmq", "--config", folder.with_suffix(".json"), *arguments, env=self.env)
 
     def java(self, folders):
-        driver = "mariadb" if "MariaDB" in sql("SELECT VERSION()") else "mysql"
-        server = f"jdbc:{driver}://127.0.0.1:{self.env['RELMQ_MYSQL_PORT']}"
+        version, port = sql("SELECT VERSION()"), self.env["RELMQ_MYSQL_PORT"]
+        targets = [word for folder in folders for word in (jdbc_url(version, port, folder.name), folder)]
         output_of("java", "-XX:TieredStopAtLevel=1", "-Dliquibase.analytics.enabled=false", "-cp",
-                  f"{BUILT}:{BUILT}/libraries/*", "Migrate", type(self).__name__.lower(),
-                  *[word for folder in folders for word in (f"{server}/{folder.name}", folder)], env=self.env)
+                  f"{BUILT}:{BUILT}/libraries/*", "Migrate", type(self).__name__.lower(), *targets, env=self.env)
 
     def test_migrate_has_nothing_left_to_do(self):
         model, empty = self.database("model"), self.database("empty")

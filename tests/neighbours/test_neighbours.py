@@ -12,7 +12,7 @@ from tests.support.side_by_side import Staged, main
 
 HERE = ROOT / "tests/neighbours"
 BUILT = INSTALLED / "tests/neighbours"
-PYTHON = ["env", f"PYTHONPATH={BUILT}/python/libraries", "/usr/bin/python3", "-S"]
+PYTHON = [BUILT / "python/venv/bin/python3"]
 GUIDE = ROOT / "docs/guides/AMQP_CLIENTS.md"
 FRAMEWORKS = ROOT / "examples/languages/clients/README.md"
 # A page is a file and the headings of some of its sections.

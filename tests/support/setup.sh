@@ -22,7 +22,7 @@ declare -A group=(
 	[python]='python3 python3-pymysql python3-cryptography' # the last lets PyMySQL log in to Oracle's MySQL
 	# servers that do not wait for the disk; the releases, from the history; the time zones of checks; HTTP/2
 	[test]='libcriterion-dev libeatmydata1 git tzdata procps nghttp2-server'
-	[examples]='python3-pika python3-pip ca-certificates'
+	[examples]='python3-pika ca-certificates'
 	[package]='build-essential debhelper lintian git python3 doxygen mkdocs python3-pygments'
 	[docs]='doxygen mkdocs python3-pygments'
 	[lint]='clang-format clang-tidy cppcheck shellcheck pyflakes3 mypy git python3 mkdocs' # the last for its types

@@ -176,14 +176,14 @@ func inGuardedTransaction(ctx context.Context, db *sql.DB, work func(*sql.Tx) er
 }
 
 func statusOf(err error) int {
-	var server *mysql.MySQLError
+	server, isFromServer := errors.AsType[*mysql.MySQLError](err)
 	switch {
 	case errors.As(err, new(Reject)):
 		return http.StatusUnprocessableEntity
 	case errors.As(err, new(Unavailable)), errors.As(err, new(*net.OpError)),
 		errors.Is(err, driver.ErrBadConn), errors.Is(err, mysql.ErrInvalidConn):
 		return http.StatusServiceUnavailable
-	case !errors.As(err, &server):
+	case !isFromServer:
 		return http.StatusInternalServerError
 	}
 

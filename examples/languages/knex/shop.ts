@@ -1,7 +1,7 @@
 // A shop with knex and Express.
 import express from "express";
 import knex from "knex";
-import { handler, Reject, send } from "./relmq.js";
+import { handler, Reject, send } from "./relmq.ts";
 
 const { PORT, DB_PORT, DB_NAME, DB_USER, DB_PASSWORD } = process.env;
 const db = knex({

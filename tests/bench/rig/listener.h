@@ -1,4 +1,4 @@
-/* listener.h - installs and starts the Spring AMQP listeners of peers/spring. Needs Java 17 and Maven. */
+/* listener.h - installs and starts the Spring AMQP listeners of peers/spring. Needs Java 25 and Maven. */
 #ifndef RELMQ_BENCH_LISTENER_H
 #define RELMQ_BENCH_LISTENER_H
 

@@ -1,7 +1,7 @@
 // A service whose handler makes the mistake that the message's type names. See ../README.md.
 import express from "express";
 import knex, { type Knex } from "knex";
-import { handler, send, Unavailable } from "./relmq.js";
+import { handler, send, Unavailable } from "./relmq.ts";
 
 const { PORT, DB_PORT, DB_NAME, DB_USER, DB_PASSWORD } = process.env;
 const db = knex({

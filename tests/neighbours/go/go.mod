@@ -1,5 +1,5 @@
 module neighbour
 
-go 1.19
+go 1.27.0
 
-require github.com/rabbitmq/amqp091-go v1.10.0
+require github.com/rabbitmq/amqp091-go v1.17.0

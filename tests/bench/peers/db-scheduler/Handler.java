@@ -38,7 +38,7 @@ public class Handler {
     public static void main(String[] arguments) throws Exception {
         var pool = new HikariDataSource();
         pool.setJdbcUrl("jdbc:mariadb://127.0.0.1:" + System.getenv("RELMQ_MYSQL_PORT")
-                + "/relmq?allowPublicKeyRetrieval=true");
+                + "/relmq?allowPublicKeyRetrieval=true&sslMode=disable");
         pool.setUsername(System.getenv("RELMQ_MYSQL_USER"));
         pool.setPassword(System.getenv("RELMQ_MYSQL_PASSWORD"));
         pool.setMaximumPoolSize(THREADS);
@@ -48,7 +48,7 @@ public class Handler {
                 .threads(THREADS).pollingInterval(Duration.ofMillis(250));
         try (var session = pool.getConnection()) {
             if (session.getMetaData().getDatabaseProductVersion().contains("MariaDB")) {
-                builder.pollUsingFetchAndLockOnExecute(2.0, 6.0);
+                builder.pollUsingFetch(2.0, 6.0);
             } else {
                 builder.pollUsingLockAndFetch(2.0, 6.0);
             }

@@ -141,7 +141,7 @@ public class Relmq {
     private void rollBack(TransactionStatus transaction, Throwable cause) {
         try {
             transactions.rollback(transaction);
-        } catch (RuntimeException error) {
+        } catch (RuntimeException _) {
             throw new Unavailable("lost the connection to the database: " + reasonOf(cause));
         }
     }
