@@ -13,6 +13,7 @@ from pathlib import Path
 
 SETUP = Path(__file__).resolve().parents[1] / "support/setup.sh"
 OPTIONAL = {"micromamba"}  # CMake leaves out the tests that need a missing one
+BUILD_TOOLS = {"cc", "cmake"}  # the tests start those of the build, which may be newer than Debian's
 
 
 @dataclass
@@ -57,6 +58,11 @@ def plain(path: str) -> str:
     return re.sub(r"^/(?=s?bin/|lib(64)?/)", "/usr/", os.path.normpath(path))
 
 
+def as_in_debian(program: str) -> str:
+    name = os.path.basename(program)
+    return f"/usr/bin/{name}" if name in BUILD_TOOLS else program
+
+
 def is_there(program: str, files: set[str]) -> bool:
     """A name such as awk belongs to no package: it is there if one of its alternatives is."""
     if program in files or not os.path.islink(program):
@@ -74,7 +80,7 @@ def package_of(program: str) -> str:
 
 
 def main(log: str, *needs: str) -> int:
-    started = {plain(line) for line in Path(log).read_text(errors="replace").splitlines()}
+    started = {as_in_debian(plain(line)) for line in Path(log).read_text(errors="replace").splitlines()}
     if not started:
         print(f"{log} names no program: the tests ran without the library that notes them")
         return 1
