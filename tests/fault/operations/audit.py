@@ -18,6 +18,7 @@ IN_TABLES = """
         FROM message_deferred GROUP BY 1
     UNION ALL SELECT SUBSTRING_INDEX(queue, '.', 1), 1, COUNT(*) FROM message_parked
         WHERE replayed_at IS NULL GROUP BY 1
+    UNION ALL SELECT queue, 1, COUNT(*) FROM counted GROUP BY 1
     UNION ALL SELECT queue, 1, COUNT(*) FROM effects JOIN written USING (n) GROUP BY 1"""
 
 

@@ -21,6 +21,10 @@ def sql(*statements: str) -> Config:
     return {"kind": "sql", "statements": list(statements)}
 
 
+def only_count(queue_name: str) -> Config:
+    return sql(f"INSERT INTO counted (queue) VALUES ('{queue_name}')")
+
+
 def call(procedure: str) -> Config:
     return sql(f"CALL {procedure}{VALUES}")
 

@@ -21,6 +21,9 @@ CREATE TABLE effects (
 -- What the participants of sagas have done (1) and undone (-1).
 CREATE TABLE steps (id INT AUTO_INCREMENT PRIMARY KEY, n INT NOT NULL, step VARCHAR(10) NOT NULL, sign INT NOT NULL);
 
+-- One row for each message of a queue that has no other effect. Without it, such a queue would seem to stand still.
+CREATE TABLE counted (id INT AUTO_INCREMENT PRIMARY KEY, queue VARCHAR(20) NOT NULL);
+
 CREATE TABLE mended (id INT PRIMARY KEY);
 
 -- An effect takes `ms`. A message that says 'late' fails twice, and one that says 'fails' until `mended` has a row.

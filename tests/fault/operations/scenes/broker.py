@@ -194,7 +194,7 @@ def two_services(it: Installation) -> None:
     """Two services share the database, and get RabbitMQ one deploy after the other. The second one's queue gets its
     messages through an exchange, to which the first one's is bound too, so no message would be refused."""
     binding = {"bindings": [{"exchange": "shop", "routing_key": "orders"}]}
-    ignores = configs.queue(configs.sql("DO 1"), "news", **binding)
+    ignores = configs.queue(configs.only_count("news"), "news", **binding)
     first, second = configs.of_queues(ignores), configs.shop(configs.queue(**binding))
     it.start(second | NONE, consumers=1)
     relay, consumer, serve = it.shop.processes

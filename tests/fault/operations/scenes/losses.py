@@ -91,7 +91,7 @@ def unbound(it: Installation) -> None:
     """A binding is missing for a moment. Another queue gets the events, so the relay sees no error."""
     bindings = [{"exchange": "shop", "routing_key": "#"}]
     start(it, keys.draw_queue(it.chance, bindings=bindings),
-          configs.queue(configs.sql("DO 1"), "copies", bindings=bindings))
+          configs.queue(configs.only_count("copies"), "copies", bindings=bindings))
     it.database.ask("CREATE TRIGGER as_event BEFORE INSERT ON message_outbox FOR EACH ROW"
                     " SET NEW.exchange = IF(NEW.routing_key = 'orders', 'shop', '')")
     it.last(3)

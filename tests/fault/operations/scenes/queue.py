@@ -109,7 +109,8 @@ def bind(it: Installation, setup_first: bool, version: str = "") -> None:
     def config(handler: configs.Config, *routing_keys: str) -> configs.Config:
         return configs.shop(configs.queue(), *(
             configs.queue(its_handler, name, bindings=[{"exchange": "shop", "routing_key": key} for key in its_keys])
-            for name, its_handler, its_keys in (("ship", handler, routing_keys), ("news", configs.sql("DO 1"), ["#"]))))
+            for name, its_handler, its_keys in (("ship", handler, routing_keys),
+                                                ("news", configs.only_count("news"), ["#"]))))
 
     def step(name: str) -> list[str]:
         return [f"INSERT INTO steps (n, step, sign) VALUES (:payload.n, '{name}', :payload.sign)"]
