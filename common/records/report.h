@@ -12,9 +12,6 @@
 
 enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256, RELMQ__VERSION_SIZE = 32, RELMQ__BINDINGS_MAX = 256 };
 
-/* SQL: the report in a new row of relmq_consumer, until its process has written the first real one. */
-#define RELMQ__SQL_NO_REPORT "'{}'"
-
 /* The counters of a queue. One line here gives a counter its member in relmq__report_counts and in the consumer's
  * tally, its member in the JSON, and its part in the sums. Released versions read the JSON by these names, so
  * never rename a counter, and add a new one at the end. */

@@ -16,6 +16,10 @@
 #include "records/erased.h"
 #include "schema/schema.h"
 
+/* SQL: the report in a new row, until the process has written a real one. Without this member, the process would count
+ * as one before 0.5.0, which may purge ids without recording its retention. */
+#define FIRST_REPORT "'{\"records_retention\":true}'"
+
 enum { ID, QUEUE, REPORT, REPORTED_AT };
 enum { UPDATE_BYTES = 256 << 10, WRITE_TRIES = 2 };
 
@@ -67,7 +71,7 @@ static relmq_code insert_missing(relmq__db *db, const relmq__report_rows *rows, 
 		if (!r->is_due || r->exists)
 			continue;
 		r->summed = r->written;
-		relmq__sql_addf(&sql, "%s(%s:bytes, %s:bytes, " RELMQ__SQL_NO_REPORT ", NOW(6), NOW(6))",
+		relmq__sql_addf(&sql, "%s(%s:bytes, %s:bytes, " FIRST_REPORT ", NOW(6), NOW(6))",
 		    sql.len > 0 ? "," : head, rows->id, r->queue);
 	}
 

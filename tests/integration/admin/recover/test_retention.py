@@ -62,7 +62,7 @@ class Retention(Shop):
         self.keep("30d", "shop")
         self.were_sent([1, 3])
         self.sql("UPDATE relmq_layout SET finished_at = NOW()")
-        self.add_consumer('{"host":"older","pid":1}')
+        self.add_consumer("{}")  # as 0.2.0 to 0.4.0 begin
         self.configure(defaults="0.6")
         self.assertIn("2 are left alone: no retention is recorded (consumer.inbox_retention of queue orders)",
                       self.relmq("resend", "--yes", status=1))
@@ -81,9 +81,13 @@ class Retention(Shop):
         self.assertEqual(self.resent(), ["m1"])
 
     def test_a_consumer_that_has_not_reported_yet_is_not_taken_for_an_older_one(self):
+        self.sql("CREATE TABLE first_reports (report TEXT)")
+        self.sql("CREATE TRIGGER note_first AFTER INSERT ON relmq_consumer FOR EACH ROW"
+                 " INSERT INTO first_reports VALUES (NEW.report)")
         self.consume("30d")
+        self.until(lambda: self.count("first_reports") > 0)
         self.sql(f"INSERT INTO message_inbox SET consumer = 'orders', msg_id = 'oldest', processed_at = {DAYS_AGO % 2}")
-        self.add_consumer("{}")
+        self.add_consumer(self.sql("SELECT report FROM first_reports LIMIT 1"))
 
         self.consume("30d")
         self.were_sent([1, 3])
