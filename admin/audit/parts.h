@@ -69,6 +69,9 @@ RELMQ_CHECK relmq_code relmq__sought_purge(relmq__db *db, const char *queue, boo
  *  may have passed such a message while it was safe in message_deferred. */
 RELMQ_CHECK relmq_code relmq__sought_add_failed(
     relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
+/** Puts the messages that were replayed in this span before all parked ones, so that this round seeks them again. */
+RELMQ_CHECK relmq_code relmq__sought_note_replays(
+    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
 /** Notes this round's count of the parking queue, and reads relmq__failed.emptied_us. */
 RELMQ_CHECK relmq_code relmq__audit_note_parking(
     relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq_error *err);

@@ -326,6 +326,15 @@ static relmq_code stop_at_request(audit *a, int64_t *until_us, relmq_error *err)
 	    (long long) *until_us);
 }
 
+/* Takes up what message_failure tells of the time between the cursor and `until_us`. */
+static relmq_code follow_failures(audit *a, int64_t until_us, relmq_error *err)
+{
+	relmq_code code = relmq__sought_add_failed(&a->db, a->q->name, a->cursor.at_us, until_us, err);
+	if (code == RELMQ_OK)
+		code = relmq__sought_note_replays(&a->db, a->q->name, a->cursor.at_us, until_us, err);
+	return code;
+}
+
 static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)
 {
 	relmq__cursor end = a->cursor;
@@ -335,7 +344,7 @@ static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)
 			end = (relmq__cursor){ until_us, 0 };
 			code = bound_span(a, &end, err);
 			if (code == RELMQ_OK && !relmq__without_broker(a->s) && !is_remote(a))
-				code = relmq__sought_add_failed(&a->db, a->q->name, a->cursor.at_us, end.at_us, err);
+				code = follow_failures(a, end.at_us, err);
 		}
 
 		if (code == RELMQ_OK)
@@ -387,7 +396,7 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = seek_new(a, until_us, err);
 
-	/* seek_new() adds failed messages as parked without seeking them, and one of them may be lost already. */
+	/* seek_new() marks failed messages as parked without seeking them, and one of them may be lost already. */
 	if (code == RELMQ_OK && has_watermark)
 		code = seek_again(a, RELMQ__SOUGHT_PARKED, a->to.watermark.at_us, err);
 

@@ -257,6 +257,26 @@ relmq_code relmq__sought_add_failed(
 	    (long long) until_us);
 }
 
+relmq_code relmq__sought_note_replays(
+    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err)
+{
+	uint64_t changed = 0;
+	relmq_code code;
+	do
+		code = relmq__db_runf(db, &changed, err,
+		    "UPDATE (SELECT DISTINCT s.queue, s.msg_id FROM message_failure f FORCE INDEX (state)"
+		    " STRAIGHT_JOIN message_sought s FORCE INDEX (PRIMARY) ON s.queue = f.queue AND s.msg_id = f.msg_id"
+		    " WHERE f.queue = %s:bytes AND f.state = %d"
+		    " AND f.state_at >= " RELMQ__MOMENT " AND f.state_at < " RELMQ__MOMENT " AND s.state <= %d"
+		    " AND s.due_at > " RELMQ__EPOCH " AND s.due_at < " RELMQ__SQL_NEVER " LIMIT %d) replayed"
+		    " STRAIGHT_JOIN message_sought m ON m.queue = replayed.queue AND m.msg_id = replayed.msg_id"
+		    " SET m.state = %d, m.due_at = " RELMQ__EPOCH,
+		    queue, RELMQ__FAILURE_REPLAYED, (long long) from_us, (long long) until_us, RELMQ__SOUGHT_RETRYING,
+		    RELMQ__PAGE_ROWS, RELMQ__SOUGHT_PARKED);
+	while (code == RELMQ_OK && changed == RELMQ__PAGE_ROWS);
+	return code;
+}
+
 /* A program that reads the parked messages hides them for a moment. So the queue must be empty in each round of a
  * longer time, and the watermark must have passed that time: a message is recorded as parked while it is still in
  * hand. */

@@ -16,7 +16,7 @@ FILES = ("tokenizer.json", "onnx/model.onnx")
 CHUNK_TOKENS = 126  # 128 with the marks for start and end
 OVERLAP_TOKENS = 24
 CHUNKS_PER_CALL = 64  # bounds the memory of one call
-WORD = re.compile(r"\S{1,100}")  # a passage has whole words, so the limit bounds its length
+WORD = re.compile(r"\S{1,100}")  # a passage ends between two of these, so the limit bounds its length
 
 
 class Chunk(NamedTuple):

@@ -201,6 +201,25 @@ class Losses(Audited):
         self.until_sql("SELECT NOW(6) > state_at + INTERVAL 2 SECOND FROM message_failure", 1)
         self.until(lambda: "orders: 1 missing" in self.audit(1))  # no run may end with 0
 
+    def test_a_replayed_message_is_sought_before_its_next_search_is_due(self):
+        """The audit has last seen m1 in a retry tier, and m2 behind many parked messages."""
+        self.send([1, 2], body="no JSON")
+        self.consume_until("message_failure WHERE state = 2", 2)
+        self.until(lambda: self.status_of("orders")["parked"], 2)
+        consumer = self.start("relmq-consumer")
+        self.audit(0)
+        self.until_count("message_sought", 2)
+        self.stop(consumer)
+        self.sql("UPDATE message_sought SET state = (msg_id = 'm1'), due_at = due_at + INTERVAL 1 HOUR")
+
+        self.relmq("parked", "replay", "--yes")
+        self.until(lambda: self.status_of("orders")["ready"], 2)
+        self.purge()
+
+        self.start("relmq-consumer")
+        self.until_sql("SELECT NOW(6) > MAX(state_at) + INTERVAL 2 SECOND FROM message_failure", 1)
+        self.until(lambda: "orders: 2 missing" in self.audit(1))  # no run may end with 0
+
     def test_a_message_that_is_held_parked_replayed_and_lost(self):
         """The cursor passes the message while it is held. The page gives it up."""
         self.queues({"queue": "orders", "on_retry": "hold_key", "tiers": ["1h"]})
