@@ -53,6 +53,7 @@ class UnsafeSettings(Shop):
         self.assertNotIn("acknowledged: ", self.relmq("status"))
 
     def test_it_fails_a_deploy_only_from_defaults_0_6_on(self):
+        self.use("orders", on_retry="pass")  # with hold_key, the newer defaults would need another policy
         self.set_global(FLUSH, 2)
         self.start("relmq", "run")
         self.until(lambda: list(self.problems()), ["setting-unsafe"])
