@@ -10,10 +10,13 @@ from tests.rig import ENV, Case
 STORE = {"kind": "sql", "statements": ["INSERT INTO effects (id) VALUES (:msg_id)"]}
 QUICK_TESTS = "majority.ms=200,majority.answer_ms=200"
 HEARTBEAT = bytes([8, 0, 0, 0, 0, 0, 0, 0xCE])
+BASIC_CONSUME = bytes([0, 60, 0, 20])
 
 
 class Network(socketserver.ThreadingTCPServer):
-    """Passes the broker's bytes only while `flows` is set, and clears that after `stalls_after` of them."""
+    """Passes the broker's bytes only while `flows` is set, and clears that after `stalls_after` of them.
+
+    `heartbeats` counts those that the consuming connection has sent."""
 
     daemon_threads = True
 
@@ -36,9 +39,11 @@ class Network(socketserver.ThreadingTCPServer):
                     request.sendall(data)
 
     def upwards(self, client, broker):
+        consumes = False
         with contextlib.suppress(OSError):
             while data := client.recv(16384):
-                self.heartbeats += data == HEARTBEAT
+                consumes = consumes or BASIC_CONSUME in data
+                self.heartbeats += consumes and data == HEARTBEAT
                 broker.sendall(data)
             broker.shutdown(socket.SHUT_RDWR)
 
@@ -62,10 +67,11 @@ class SlowNetwork(Case):
         self.sql(f"INSERT INTO message_outbox (routing_key, msg_id, payload) VALUES ('q', 'm', REPEAT('x', {size}))")
 
     def outlasts_the_stall(self):
-        """Each of the two connections sends a heartbeat every 5 s, so three take longer than a probe may."""
+        """A heartbeat comes 10 s after the last probe, which is longer than a probe may take. After 10 s more, the
+        consumer would rightly end the connection."""
         self.until(lambda: not self.network.flows.is_set())
         before = self.network.heartbeats
-        self.until(lambda: self.network.heartbeats >= before + 3)
+        self.until(lambda: self.network.heartbeats > before)
         self.network.flows.set()
         self.until_sql("SELECT id FROM effects", "m")
         self.assertNotIn("cut off", self.consumer.log())
