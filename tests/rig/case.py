@@ -173,6 +173,17 @@ class Case(Web, unittest.TestCase):
         self.addCleanup(server.sql, f"DROP DATABASE {quoted}")
         return server.using(name)
 
+    def allow_tables_without_transactions(self):
+        """With GTIDs, which MySQL 9.7 has by default, a transaction may not write to such a table. This changes the
+        server, so a quick case must not call it."""
+        if not self.sql("SHOW VARIABLES WHERE variable_name = 'gtid_mode' AND value = 'ON'"):
+            return
+
+        self.addCleanup(self.sql, "SET GLOBAL enforce_gtid_consistency = ON; SET GLOBAL gtid_mode = ON_PERMISSIVE;"
+                                  "SET GLOBAL gtid_mode = ON")
+        self.sql("SET GLOBAL gtid_mode = ON_PERMISSIVE; SET GLOBAL gtid_mode = OFF_PERMISSIVE;"
+                 "SET GLOBAL enforce_gtid_consistency = OFF")
+
     # Waiting: see waiting.py
 
     def until(self, read, *expected, **options):

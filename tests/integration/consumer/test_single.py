@@ -149,6 +149,7 @@ class SelfContained(Single):
 
     @gate
     def test_a_warning_does_not_repeat_a_write_that_outlasts_a_rollback(self):
+        self.allow_tables_without_transactions()
         self.use("INSERT IGNORE INTO totals VALUES (CRC32(:msg_id) >> 1, 0)", "INSERT INTO runs (id) VALUES (:msg_id)",
                  INSERT)
         self.sql("ALTER TABLE runs ENGINE = MyISAM; INSERT INTO totals VALUES (CRC32('a') >> 1, 0)")

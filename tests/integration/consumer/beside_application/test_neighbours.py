@@ -217,6 +217,7 @@ class Queues(Shop):
         self.until_sql("SELECT passed FROM stops", 10)
 
     def test_no_wait_is_cut_short_where_a_rollback_would_leave_a_write(self):
+        self.allow_tables_without_transactions()
         self.sql("CREATE TABLE journal (n INT) ENGINE = MyISAM;"
                  "CREATE TRIGGER journal BEFORE UPDATE ON stops FOR EACH ROW INSERT INTO journal VALUES (1)")
         self.two_queues("UPDATE stops SET passed = @@innodb_lock_wait_timeout")
