@@ -123,8 +123,9 @@ class Calls(Relayed):
         return "".join(each["sentence"] for each in self.status()["problems"] if each["name"] == "out-of-order")
 
     def reports(self):
-        rows = self.column("SELECT report FROM relmq_consumer WHERE queue = 'work' AND report <> '{}' ORDER BY id")
-        return [json.loads(row) for row in rows]
+        """Leaves out the new row of a process that has not reported yet."""
+        rows = self.column("SELECT report FROM relmq_consumer WHERE queue = 'work' ORDER BY id")
+        return [report for report in map(json.loads, rows) if "subscribed" in report]
 
     def subscribed(self):
         return [report["subscribed"] for report in self.reports()]
