@@ -257,23 +257,45 @@ relmq_code relmq__sought_add_failed(
 	    (long long) until_us);
 }
 
+static relmq_code put_first(relmq__db *db, const char *queue, MYSQL_RES *ids, uint64_t *changed, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+
+	relmq__list_begin(&sql, "UPDATE");
+	for (MYSQL_ROW row; (row = mysql_fetch_row(ids)) != NULL;)
+		relmq__list_bytes(&sql, row[0], mysql_fetch_lengths(ids)[0]);
+	relmq__list_end(&sql, "id VARCHAR(512)", " STRAIGHT_JOIN message_sought m FORCE INDEX (PRIMARY)");
+	relmq__sql_addf(&sql,
+	    " ON m.queue = %s:bytes AND m.msg_id = UNHEX(j.id) SET m.state = %d, m.due_at = " RELMQ__EPOCH, queue,
+	    RELMQ__SOUGHT_PARKED);
+
+	relmq_code code = relmq__db_run(db, &sql, changed, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Reads the ids first, because an UPDATE with this join would lock the consumers' rows of message_failure. */
 relmq_code relmq__sought_note_replays(
     relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err)
 {
-	uint64_t changed = 0;
+	uint64_t changed;
 	relmq_code code;
-	do
-		code = relmq__db_runf(db, &changed, err,
-		    "UPDATE (SELECT DISTINCT s.queue, s.msg_id FROM message_failure f FORCE INDEX (state)"
-		    " STRAIGHT_JOIN message_sought s FORCE INDEX (PRIMARY) ON s.queue = f.queue AND s.msg_id = f.msg_id"
+	do {
+		MYSQL_RES *ids = NULL;
+		code = relmq__db_askf(db, &ids, err,
+		    "SELECT DISTINCT m.msg_id FROM message_failure f FORCE INDEX (state)"
+		    " STRAIGHT_JOIN message_sought m FORCE INDEX (PRIMARY) ON m.queue = f.queue AND m.msg_id = f.msg_id"
 		    " WHERE f.queue = %s:bytes AND f.state = %d"
-		    " AND f.state_at >= " RELMQ__MOMENT " AND f.state_at < " RELMQ__MOMENT " AND s.state <= %d"
-		    " AND s.due_at > " RELMQ__EPOCH " AND s.due_at < " RELMQ__SQL_NEVER " LIMIT %d) replayed"
-		    " STRAIGHT_JOIN message_sought m ON m.queue = replayed.queue AND m.msg_id = replayed.msg_id"
-		    " SET m.state = %d, m.due_at = " RELMQ__EPOCH,
+		    " AND f.state_at >= " RELMQ__MOMENT " AND f.state_at < " RELMQ__MOMENT " AND m.state <= %d"
+		    " AND m.due_at > " RELMQ__EPOCH " AND m.due_at < " RELMQ__SQL_NEVER " LIMIT %d",
 		    queue, RELMQ__FAILURE_REPLAYED, (long long) from_us, (long long) until_us, RELMQ__SOUGHT_RETRYING,
-		    RELMQ__PAGE_ROWS, RELMQ__SOUGHT_PARKED);
-	while (code == RELMQ_OK && changed == RELMQ__PAGE_ROWS);
+		    RELMQ__PAGE_ROWS);
+
+		changed = 0;
+		if (code == RELMQ_OK && mysql_num_rows(ids) > 0)
+			code = put_first(db, queue, ids, &changed, err);
+		mysql_free_result(ids);
+	} while (code == RELMQ_OK && changed == RELMQ__PAGE_ROWS);
 	return code;
 }
 

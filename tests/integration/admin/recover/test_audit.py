@@ -218,7 +218,9 @@ class Losses(Audited):
 
         self.start("relmq-consumer")
         self.until_sql("SELECT NOW(6) > MAX(state_at) + INTERVAL 2 SECOND FROM message_failure", 1)
-        self.until(lambda: "orders: 2 missing" in self.audit(1))  # no run may end with 0
+        with self.session() as consumers:  # the audit must not wait for their locks
+            consumers.sql("BEGIN; UPDATE message_failure SET state = 3")
+            self.until(lambda: "orders: 2 missing" in self.audit(1))  # no run may end with 0
 
     def test_a_message_that_is_held_parked_replayed_and_lost(self):
         """The cursor passes the message while it is held. The page gives it up."""
