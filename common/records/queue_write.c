@@ -13,6 +13,7 @@ enum { TEXT_BYTES = 255, CONFLICTS_MAX = 3 };
 #define UPDATE    "UPDATE relmq_layout SET "
 #define OF_QUEUE  " WHERE queue = %s:bytes"
 #define OF_EPOCH  OF_QUEUE " AND epoch = %lld"
+#define FINISHED  "finished_at = NOW(6), waiting_since = NULL"
 #define NO_COUNTS "counted_at = NULL, ready = NULL, in_ladder = NULL"
 #define NO_CLOCKS "failing_since = NULL, waiting_since = NULL"
 
@@ -252,9 +253,16 @@ relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t unt
 	    (long long) until_us, queue);
 }
 
-relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq_error *err)
+/* A consumer that records its retention also moves retention_at. Otherwise its first message after an outage would look
+ * like the work of a consumer that does not. If such a consumer has really worked, the old time stays as the proof. */
+relmq_code relmq__queue_finished(relmq__db *db, const char *queue, bool records_retention, relmq_error *err)
 {
-	return run_short(db, NULL, err, UPDATE "finished_at = NOW(6), waiting_since = NULL" OF_QUEUE, queue);
+	if (!records_retention)
+		return run_short(db, NULL, err, UPDATE FINISHED OF_QUEUE, queue);
+
+	return run_short(db, NULL, err,
+	    UPDATE "retention_at = IF(" RELMQ__SQL_FINISHED_UNRECORDED ", retention_at, NOW(6)), " FINISHED OF_QUEUE,
+	    queue);
 }
 
 relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime_ms, relmq_error *err)

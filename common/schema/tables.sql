@@ -579,7 +579,8 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 	-- With the key `rate`: when any process may begin the next call, in microseconds since 1970.
 	next_call_us BIGINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- How long the inbox remembers ids (0: for ever), for programs that lack the consumers' configuration. An id
-	-- that was done before forgotten_until may have been purged. retention_at: when a consumer last wrote both.
+	-- that was done before forgotten_until may have been purged. retention_at: when a consumer that writes both
+	-- last wrote them, or finished a message.
 	inbox_retention_ms BIGINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	forgotten_until DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	retention_at DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,

@@ -93,6 +93,32 @@ class Retention(Shop):
         self.were_sent([1, 3])
         self.assertEqual(self.resent(), ["m1", "m3"])
 
+    def finish_after_an_hour(self, finished_at):
+        """The consumer finishes a message before it records its retention again, as it may after an outage of the
+        database. Returns what a resend then takes of the rows of one and three days."""
+        self.keep("30d")
+        consumer = self.start("relmq-consumer", fail="agreement.round_ms=3600000")
+        self.until_logged(consumer, "consuming")
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'orders', msg_id = 'oldest', processed_at = {DAYS_AGO % 2}")
+        self.sql(f"UPDATE relmq_layout SET retention_at = NOW() - INTERVAL 1 HOUR, finished_at = {finished_at}")
+        self.send([100])
+        self.until_count("relmq_layout WHERE finished_at > NOW() - INTERVAL 10 MINUTE", 1)
+        self.stop(consumer)
+
+        self.consume("30d")
+        self.sql("DELETE FROM message_outbox")
+        self.were_sent([1, 3])
+        return self.resent()
+
+    def test_a_consumer_is_not_taken_for_an_older_one_after_an_outage(self):
+        self.assertEqual(self.finish_after_an_hour("NOW() - INTERVAL 1 HOUR"), ["m1", "m3"])
+
+    def test_a_consumer_is_not_taken_for_an_older_one_at_its_first_message(self):
+        self.assertEqual(self.finish_after_an_hour("NULL"), ["m1", "m3"])
+
+    def test_a_consumer_does_not_hide_that_an_older_one_has_worked_in_its_absence(self):
+        self.assertEqual(self.finish_after_an_hour("NOW() - INTERVAL 30 MINUTE"), ["m1"])
+
     def rename(self):
         """The inbox's oldest id is younger than m3, and only the old queue's row tells that m5 is too old."""
         self.consume("4d")
