@@ -69,8 +69,9 @@ RELMQ_CHECK relmq_code relmq__sought_purge(relmq__db *db, const char *queue, boo
  *  may have passed such a message while it was safe in message_deferred. */
 RELMQ_CHECK relmq_code relmq__sought_add_failed(
     relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
-/** Puts the messages that were replayed in this span before all parked ones, so that this round seeks them again. */
-RELMQ_CHECK relmq_code relmq__sought_note_replays(
+/** Makes the messages due that have moved in this span since they were last seen: those that were parked after a retry,
+ *  and those that were replayed. They get the state RELMQ__SOUGHT_RETRYING until they are sought. */
+RELMQ_CHECK relmq_code relmq__sought_note_moves(
     relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
 /** Notes this round's count of the parking queue, and reads relmq__failed.emptied_us. */
 RELMQ_CHECK relmq_code relmq__audit_note_parking(

@@ -331,7 +331,7 @@ static relmq_code follow_failures(audit *a, int64_t until_us, relmq_error *err)
 {
 	relmq_code code = relmq__sought_add_failed(&a->db, a->q->name, a->cursor.at_us, until_us, err);
 	if (code == RELMQ_OK)
-		code = relmq__sought_note_replays(&a->db, a->q->name, a->cursor.at_us, until_us, err);
+		code = relmq__sought_note_moves(&a->db, a->q->name, a->cursor.at_us, until_us, err);
 	return code;
 }
 
@@ -396,7 +396,9 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = seek_new(a, until_us, err);
 
-	/* seek_new() marks failed messages as parked without seeking them, and one of them may be lost already. */
+	/* seek_new() makes failed messages due without seeking them, and one of them may be lost already. */
+	if (code == RELMQ_OK && has_watermark)
+		code = seek_again(a, RELMQ__SOUGHT_RETRYING, a->to.watermark.at_us, err);
 	if (code == RELMQ_OK && has_watermark)
 		code = seek_again(a, RELMQ__SOUGHT_PARKED, a->to.watermark.at_us, err);
 

@@ -257,7 +257,8 @@ relmq_code relmq__sought_add_failed(
 	    (long long) until_us);
 }
 
-static relmq_code put_first(relmq__db *db, const char *queue, MYSQL_RES *ids, uint64_t *changed, relmq_error *err)
+/* A round seeks all due rows in the state "retrying", whereas it seeks only a page of the parked ones. */
+static relmq_code make_due(relmq__db *db, const char *queue, MYSQL_RES *ids, uint64_t *changed, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 
@@ -267,7 +268,7 @@ static relmq_code put_first(relmq__db *db, const char *queue, MYSQL_RES *ids, ui
 	relmq__list_end(&sql, "id VARCHAR(512)", " STRAIGHT_JOIN message_sought m FORCE INDEX (PRIMARY)");
 	relmq__sql_addf(&sql,
 	    " ON m.queue = %s:bytes AND m.msg_id = UNHEX(j.id) SET m.state = %d, m.due_at = " RELMQ__EPOCH, queue,
-	    RELMQ__SOUGHT_PARKED);
+	    RELMQ__SOUGHT_RETRYING);
 
 	relmq_code code = relmq__db_run(db, &sql, changed, err);
 	relmq__buf_free(&sql);
@@ -275,7 +276,7 @@ static relmq_code put_first(relmq__db *db, const char *queue, MYSQL_RES *ids, ui
 }
 
 /* Reads the ids first, because an UPDATE with this join would lock the consumers' rows of message_failure. */
-relmq_code relmq__sought_note_replays(
+relmq_code relmq__sought_note_moves(
     relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err)
 {
 	uint64_t changed;
@@ -285,15 +286,16 @@ relmq_code relmq__sought_note_replays(
 		code = relmq__db_askf(db, &ids, err,
 		    "SELECT DISTINCT m.msg_id FROM message_failure f FORCE INDEX (state)"
 		    " STRAIGHT_JOIN message_sought m FORCE INDEX (PRIMARY) ON m.queue = f.queue AND m.msg_id = f.msg_id"
-		    " WHERE f.queue = %s:bytes AND f.state = %d"
-		    " AND f.state_at >= " RELMQ__MOMENT " AND f.state_at < " RELMQ__MOMENT " AND m.state <= %d"
+		    " WHERE f.queue = %s:bytes AND f.state IN (%d, %d)"
+		    " AND f.state_at >= " RELMQ__MOMENT " AND f.state_at < " RELMQ__MOMENT
+		    " AND (m.state = %d OR m.state = %d AND f.state = %d)"
 		    " AND m.due_at > " RELMQ__EPOCH " AND m.due_at < " RELMQ__SQL_NEVER " LIMIT %d",
-		    queue, RELMQ__FAILURE_REPLAYED, (long long) from_us, (long long) until_us, RELMQ__SOUGHT_RETRYING,
-		    RELMQ__PAGE_ROWS);
+		    queue, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_REPLAYED, (long long) from_us, (long long) until_us,
+		    RELMQ__SOUGHT_RETRYING, RELMQ__SOUGHT_PARKED, RELMQ__FAILURE_REPLAYED, RELMQ__PAGE_ROWS);
 
 		changed = 0;
 		if (code == RELMQ_OK && mysql_num_rows(ids) > 0)
-			code = put_first(db, queue, ids, &changed, err);
+			code = make_due(db, queue, ids, &changed, err);
 		mysql_free_result(ids);
 	} while (code == RELMQ_OK && changed == RELMQ__PAGE_ROWS);
 	return code;

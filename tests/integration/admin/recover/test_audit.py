@@ -222,6 +222,40 @@ class Losses(Audited):
             consumers.sql("BEGIN; UPDATE message_failure SET state = 3")
             self.until(lambda: "orders: 2 missing" in self.audit(1))  # no run may end with 0
 
+    def park_after_a_retry(self):
+        """The audit sees m1 in a retry tier, and would seek it again only after an hour. Then m1 is parked."""
+        self.configure(alerts={"message_stuck": "1h"})
+        self.queues({"queue": "orders", "tiers": ["1h"], "max_attempts": 2, "on_retry": "pass"})
+        self.run_all()
+        self.sql("INSERT INTO effects (n) VALUES (1)")
+        self.write([1])
+        self.until_count("message_sought WHERE state = 1", 1)
+
+        with self.foreign_program() as broker:  # ends the wait in the tier
+            channel = broker.channel()
+            channel.confirm_delivery()
+            delivery, properties, body = next(channel.consume("orders.retry.1h", inactivity_timeout=SOON_S))
+            channel.basic_publish("", "orders", body, properties)
+            channel.basic_ack(delivery.delivery_tag)
+        self.until(lambda: self.status_of("orders")["parked"], 1)
+
+    def test_a_message_that_is_parked_after_a_retry_and_purged(self):
+        self.park_after_a_retry()
+        self.purge("orders.parked")
+        self.until_sql(MISSING, "m1")
+
+    def test_a_message_that_is_parked_after_a_retry_replayed_by_sql_and_lost(self):
+        self.park_after_a_retry()
+        self.start("relmq", "parked", "watch")
+        self.until_count("message_parked", 1)
+        self.stop(self.consumer)
+        self.sql("UPDATE message_parked SET replay_at = NOW()")
+        self.until(lambda: self.status_of("orders")["ready"], 1)
+        self.purge()
+
+        self.start("relmq-consumer")
+        self.until_sql(MISSING, "m1")
+
     def test_a_message_that_is_held_parked_replayed_and_lost(self):
         """The cursor passes the message while it is held. The page gives it up."""
         self.queues({"queue": "orders", "on_retry": "hold_key", "tiers": ["1h"]})
