@@ -254,15 +254,15 @@ relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t unt
 }
 
 /* A consumer that records its retention also moves retention_at. Otherwise its first message after an outage would look
- * like the work of a consumer that does not. If such a consumer has really worked, the old time stays as the proof. */
+ * like the work of a consumer that does not. If another kind of consumer has finished a message since retention_at,
+ * that time stays, so that retention.c can still detect a consumer before 0.5.0. */
 relmq_code relmq__queue_finished(relmq__db *db, const char *queue, bool records_retention, relmq_error *err)
 {
 	if (!records_retention)
 		return run_short(db, NULL, err, UPDATE FINISHED OF_QUEUE, queue);
 
 	return run_short(db, NULL, err,
-	    UPDATE "retention_at = IF(" RELMQ__SQL_FINISHED_UNRECORDED ", retention_at, NOW(6)), " FINISHED OF_QUEUE,
-	    queue);
+	    UPDATE "retention_at = IF(finished_at > retention_at, retention_at, NOW(6)), " FINISHED OF_QUEUE, queue);
 }
 
 relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime_ms, relmq_error *err)

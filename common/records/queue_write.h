@@ -75,9 +75,6 @@ RELMQ_CHECK relmq_code relmq__queue_move_next_call(
 RELMQ_CHECK relmq_code relmq__queues_set_retention(
     relmq__db *db, const char *const *queues, size_t count, int64_t ms, int64_t forgotten_us, relmq_error *err);
 
-/* SQL: the last message was finished by a consumer that does not record its retention, such as one before 0.5.0. */
-#define RELMQ__SQL_FINISHED_UNRECORDED "(finished_at > retention_at + INTERVAL 5 MINUTE) IS TRUE"
-
 /* Set the queue's clock of progress. _finished(): a message was finished, and `records_retention` says whether this
  * process records its retention. _waits(): work waits, which counts as known for `lifetime_ms`. _idle(): this process
  * sees no work, which stops the clock unless another process has seen work. It changes the array. */

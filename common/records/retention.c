@@ -18,9 +18,9 @@
 #define KEPT_MS  "IF(inbox_retention_ms = 0, 9223372036854775807, inbox_retention_ms)" /* INT64_MAX: for ever */
 /* SQL: all consumers of the queue record their retention. One that does not may purge by another retention. Its report
  * reveals that consumer, or after a clean stop, a message that was finished long after the last recording. */
-#define IS_RECORDED                                                                   \
-	"inbox_retention_ms IS NOT NULL AND NOT (" RELMQ__SQL_FINISHED_UNRECORDED ")" \
-	" AND NOT EXISTS (SELECT 1 FROM relmq_consumer c WHERE c.queue = l.queue"     \
+#define IS_RECORDED                                                                                       \
+	"inbox_retention_ms IS NOT NULL AND (finished_at > retention_at + INTERVAL 5 MINUTE) IS NOT TRUE" \
+	" AND NOT EXISTS (SELECT 1 FROM relmq_consumer c WHERE c.queue = l.queue"                         \
 	" AND LOCATE('\"records_retention\":true', report) = 0)"
 
 static relmq_code read_recorded(

@@ -153,6 +153,7 @@ static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_
 	if (code == RELMQ_OK || refused) {
 		s->state->record_at_ms = s->a->began_ms + RECORD_ROUNDS * s->a->round_ms;
 		s->state->wants.records_retention = !refused;
+		relmq__reporter_wants(s->a->sessions->reporter, s->q->index, &s->state->wants);
 	}
 
 	int64_t least_ms = code != RELMQ_OK && found.own_ms > found.others_ms ? found.own_ms : found.others_ms;

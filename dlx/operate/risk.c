@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "records/failure_table.h"
 #include "records/inbox.h"
+#include "records/queue_row.h"
 
 /* once_per gives all calls for one step the same idempotency key. While the queue has that once_per and an external
  * handler, the consumer gives a new key to a replay that is for another step. After a change, it keeps the old key.
@@ -39,20 +40,51 @@ static relmq_code read_shared_keys(
 	return has_room ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
+/* The configured retention says nothing of a queue that is not in consumer.queues. So if that queue's consumers have
+ * recorded none, its inbox is trusted only back to its oldest id. The queue "" stands for all queues. */
+static relmq_code prove_other_queues(
+    relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s, const char *queue, relmq_error *err)
+{
+	relmq__queue_rows rows;
+	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+
+	for (size_t i = 0; code == RELMQ_OK && i < rows.count; i++) {
+		const relmq__queue_row *row = &rows.all[i];
+		bool is_reached = queue[0] == '\0' || strcmp(row->queue, queue) == 0;
+		if (!is_reached || relmq__settings_consumed(s, row->queue) != NULL)
+			continue;
+
+		relmq__retention kept;
+		const char *inbox = row->inbox[0] != '\0' ? row->inbox : row->queue;
+		code = relmq__retention_read(db, s, row->queue, &kept, err);
+		if (code == RELMQ_OK)
+			code = relmq__retention_prove(db, row->queue, inbox, &kept, err);
+		if (kept.forgotten_us > facts->kept.forgotten_us)
+			facts->kept.forgotten_us = kept.forgotten_us;
+	}
+
+	relmq__queue_rows_free(&rows);
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+}
+
 relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s, const char *queue,
     bool reaches_others, relmq_error *err)
 {
 	relmq__risk_free(facts);
 	facts->kept.ms = s->consumer.inbox_retention_ms;
 
+	const char *reached = reaches_others ? "" : queue;
 	relmq_code code = RELMQ_OK;
 	if (db != NULL)
-		code = relmq__retention_read(db, s, reaches_others ? "" : queue, &facts->kept, err);
+		code = relmq__retention_read(db, s, reached, &facts->kept, err);
 
 	if (!relmq__refuses_risks(s)) { /* the warning goes by the retention alone, and is no reason to fail */
 		facts->kept.forgotten_us = 0;
 		return RELMQ_OK;
 	}
+
+	if (code == RELMQ_OK && db != NULL && !facts->kept.recorded)
+		code = prove_other_queues(facts, db, s, reached, err);
 
 	/* The last tenth of the retention is the time that the replay has to reach a consumer. */
 	int64_t by_retention_us = (int64_t) time(NULL) * 1'000'000 - facts->kept.ms * 900;

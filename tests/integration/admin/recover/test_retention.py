@@ -117,7 +117,13 @@ class Retention(Shop):
         self.assertEqual(self.finish_after_an_hour("NULL"), ["m1", "m3"])
 
     def test_a_consumer_does_not_hide_that_an_older_one_has_worked_in_its_absence(self):
-        self.assertEqual(self.finish_after_an_hour("NOW() - INTERVAL 30 MINUTE"), ["m1"])
+        self.assertEqual(self.finish_after_an_hour("NOW() - INTERVAL 59 MINUTE"), ["m1"])
+
+    def test_a_consumer_notes_its_progress_at_once_if_the_retention_has_no_columns(self):
+        self.sql("ALTER TABLE relmq_layout DROP inbox_retention_ms, DROP forgotten_until, DROP retention_at")
+        self.send([1])
+        self.start("relmq-consumer", fail="agreement.round_ms=3600000")
+        self.until_count("relmq_layout WHERE finished_at IS NOT NULL", 1)
 
     def rename(self):
         """The inbox's oldest id is younger than m3, and only the old queue's row tells that m5 is too old."""
@@ -303,6 +309,22 @@ class Replays(Shop):
         self.park_in_the_queue(228)
         self.sql(OF_0_4_0)
         self.refused("1 message(s) stay", "parked", "replay", "--yes")
+
+    def test_without_a_recorded_retention_another_services_queue_is_trusted_back_to_its_oldest_id(self):
+        self.consume("30d")
+        self.keep("30d", "shop")
+        self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["1h"]}]})
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'orders', msg_id = 'oldest', processed_at = {DAYS_AGO % 2}")
+        self.park(1, 3)
+        self.sql(OF_0_4_0)
+        replay = "parked", "replay", "--queue", "orders", "--yes"
+        self.refused("1 message(s) stay: the inbox may have forgotten", *replay)
+        self.assertEqual(self.parked(), ["m3"])
+        self.refused("1 message(s) stay: the inbox may have forgotten", *replay, "--to", "origin")
+
+        self.keep("30d")  # the configuration of the queue's own service gives the retention
+        self.relmq(*replay)
+        self.assertEqual(self.parked(), [])
 
     def test_without_a_timestamp_the_time_of_parking_counts(self):
         self.consume("2d")
