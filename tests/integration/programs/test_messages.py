@@ -25,13 +25,14 @@ def closed_pipe():
 class Texts(Orders):
     @quick
     def test_an_error_keeps_the_longest_names_and_its_advice(self):
-        vhost = "订单-" * 36
+        """The names are ASCII, because RabbitMQ 4.3.6 crashes when it shortens a refusal that has other characters."""
+        vhost = "orders-" * 36
         said = self.call("relmq", "parked", "list", config={"rabbitmq": {"vhost": vhost}}, status=1)
         self.assertIn(f"vhost {vhost}: log in as ", said)
         self.assertIn("530 NOT_ALLOWED", said)
 
         self.set_up()
-        queue = "订单." * 28
+        queue = "orders." * 28
         config = {"consumer": {"queues": [{"queue": queue, "handler": HANDLER}]}}
         said = self.call("relmq", "parked", "list", config=config, status=1)
         self.assertRegex(said, f"queue {queue}.parked does not exist in vhost {self.name}: run `relmq setup .*`\n")
