@@ -139,6 +139,9 @@ class Examples(Orders):
 
     @example("relmq adopt shop.outbox --queue orders")
     def test_adopt(self):
+        trust = "log_bin_trust_function_creators"  # MySQL has a binary log by default, and the account lacks SUPER
+        self.addCleanup(self.sql, f"SET GLOBAL {trust} = {self.number(f'SELECT @@{trust}')}")
+        self.sql(f"SET GLOBAL {trust} = 1")
         self.set_up()
         self.sql("CREATE TABLE outbox (id SERIAL PRIMARY KEY, payload JSON NOT NULL, sent_at DATETIME NULL);"
                  " INSERT INTO outbox (payload) VALUES ('{\"n\": 4711}')")
