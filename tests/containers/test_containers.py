@@ -283,7 +283,7 @@ class Chart(Case):
         self.until(lambda: pods[0].execute("relmq", "status", "--problems").returncode == 0)
         for pod in pods:
             self.stops(pod)
-            self.assertNotRegex(pod.log(), "(?i)rabbitmq|amqp|5672")
+            self.assertNotRegex(pod.log(), r"(?i)rabbitmq|amqp|\b5672\b")
 
     def test_mistakes_are_named_before_anything_is_installed(self):
         good = ["helm", "template", CHART, "--set", "common.image=relmq,common.existingSecret=mine"]

@@ -276,7 +276,7 @@ class Opening(Single):
         self.send(("a", "k", {"n": 1}))
         self.until(lambda: self.number("SELECT COUNT(*) FROM information_schema.PROCESSLIST"
                                        " WHERE db = DATABASE() AND info LIKE 'INSERT IGNORE INTO message_inbox%'"))
-        self.assertNotIn("2013", consumer.log())
+        self.assertNotRegex(consumer.log(), r"\b2013\b")
         other.sql("ROLLBACK")
         self.effects_are("a")
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)

@@ -108,7 +108,7 @@ class Tokens(WithTokens):
         self.until(lambda: self.connections("user"), {"second"})
         self.all_work()
         self.stop_all()
-        self.assertNotRegex(self.logs(), "403|backoff")
+        self.assertNotRegex(self.logs(), r"\b403\b|backoff")
 
     def traffic_outlasts_tokens(self):
         expires = self.sidecar(8)

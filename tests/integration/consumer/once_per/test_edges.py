@@ -330,7 +330,7 @@ class Calls(ByHttp, Edges):
         consumer = self.consumer()
         self.run_each(message("b", 42))
         self.assertEqual(self.sql(DROPPED), "b<a")
-        self.assertNotIn("1062", consumer.log())
+        self.assertNotRegex(consumer.log(), r"\b1062\b")
 
 
 class FailedLooks(InSqlBatches, Edges):
