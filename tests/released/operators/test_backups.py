@@ -27,7 +27,7 @@ class Backups(Shop):
     def back_up(self):
         line, = lines(PAGE, "What to back up", "mysqldump")
         _, *words = shlex.split(line.replace("shop", self.name))
-        return stack("dump", *words).stdout
+        return stack("dump", "--loose-set-gtid-purged=OFF", *words).stdout  # as today's page says for GTIDs
 
     def restore(self, backup):
         self.sql(f"DROP DATABASE {self.name}; CREATE DATABASE {self.name}")
