@@ -42,7 +42,8 @@ typedef struct relmq__sought { /* a row of message_sought */
 	size_t id_len;
 	relmq__sought_state state;
 	int64_t written_us, sent_us;
-	int64_t due_us; /* only as read: the time that the last search has set for this one; 0 for a new message */
+	int64_t
+	    due_us; /* only as read: the time that the last search has set for this one; 0: it is new, or has moved */
 	bool has_priority;
 	bool may_vanish;  /* has an expiration, or went through an exchange whose rule is not known */
 	int64_t retry_us; /* only to write RELMQ__SOUGHT_RETRYING: when the retry is overdue */
@@ -66,17 +67,18 @@ RELMQ_CHECK relmq_code relmq__sought_store(
 /** Deletes some given-up messages of the queue that are older than every sent row, and tells whether it had any. */
 RELMQ_CHECK relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given_up, relmq_error *err);
 /** Adds the sent messages whose state in message_failure is of this span, and leaves them with the broker. The cursor
- *  may have passed such a message while it was safe in message_deferred. */
+ *  may have passed such a message while it was safe in message_deferred. They are due at once. */
 RELMQ_CHECK relmq_code relmq__sought_add_failed(
     relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
 /** Makes the messages due that have moved in this span since they were last seen: those that were parked after a retry,
- *  and those that were replayed. They get the state RELMQ__SOUGHT_RETRYING until they are sought. */
+ *  and those that were replayed. They get the state RELMQ__SOUGHT_PARKED until they are sought. */
 RELMQ_CHECK relmq_code relmq__sought_note_moves(
     relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
 /** Notes this round's count of the parking queue, and reads relmq__failed.emptied_us. */
 RELMQ_CHECK relmq_code relmq__audit_note_parking(
     relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq_error *err);
-/** Sums the queue's rows of message_sought up in relmq_audit. Unless `moves_on`, accounted_at stays. */
+/** Sums the queue's rows of message_sought up in relmq_audit. Unless `moves_on`, accounted_at stays. It also stays
+ *  while a message has moved and has not been sought since, because the cursor has passed that move already. */
 RELMQ_CHECK relmq_code relmq__audit_sum_up(
     relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq_error *err);
 

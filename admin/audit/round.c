@@ -35,7 +35,7 @@ typedef struct audit {
 	/* The page that is sought. */
 	relmq__sought messages[PAGE];
 	relmq__where places[PAGE];
-	size_t count, changed; /* changed: those with a new state */
+	size_t count, changed; /* changed: those that are new, have moved, or get a new state */
 } audit;
 
 static bool is_remote(const audit *a)
@@ -180,7 +180,7 @@ static relmq_code seek(audit *a, bool are_new, relmq_error *err)
 	for (size_t i = 0; code == RELMQ_OK && i < a->count; i++) {
 		relmq__sought_state before = a->messages[i].state;
 		unjudged += !judge(a, &a->messages[i], &a->places[i]);
-		a->changed += a->messages[i].state != before;
+		a->changed += a->messages[i].state != before || a->messages[i].due_us == 0;
 	}
 	if (code != RELMQ_OK)
 		return code;
@@ -398,8 +398,6 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 
 	/* seek_new() makes failed messages due without seeking them, and one of them may be lost already. */
 	if (code == RELMQ_OK && has_watermark)
-		code = seek_again(a, RELMQ__SOUGHT_RETRYING, a->to.watermark.at_us, err);
-	if (code == RELMQ_OK && has_watermark)
 		code = seek_again(a, RELMQ__SOUGHT_PARKED, a->to.watermark.at_us, err);
 
 	return code == RELMQ_OK ? seek_again(a, RELMQ__SOUGHT_MISSING, a->s->clock_us, err) : code;
@@ -474,7 +472,7 @@ static relmq_code audit_queues(audit *a, relmq_error *err)
 	relmq__service_answer *service = a->round->service;
 	relmq__seen_queue *remote = NULL;
 	size_t count = service == NULL ? a->s->queue_count + a->s->other_count : 0;
-	int64_t end_ms = relmq__now_ms() + a->round->budget_ms;
+	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("audit.round_ms", a->round->budget_ms);
 
 	relmq_code code = relmq__finder_open(&a->finder, &a->db, a->s->settings, err);
 

@@ -15,6 +15,8 @@
 #include "schema/migrate.h"
 
 #define OF_QUEUE " WHERE queue = %s:bytes"
+/* The due_at of a message that has moved, and has not been sought since. Its state is RELMQ__SOUGHT_PARKED. */
+#define UNSOUGHT RELMQ__EPOCH
 
 enum { ROUND_WAIT_S = 20, EXAMPLES = 3, EMPTY_LAGS = 8, ROUNDS_APART_S = 60, PURGE_ROWS = 5000 };
 
@@ -246,7 +248,7 @@ relmq_code relmq__sought_add_failed(
 
 	return relmq__db_in_pages(db, RELMQ__PAGES_ALL, err,
 	    "INSERT INTO message_sought (queue, msg_id, state, due_at, written_at, sent_at, has_priority, may_vanish)"
-	    " SELECT f.queue, f.msg_id, %d, f.state_at, o.created_at, o.updated_at, %s, %s"
+	    " SELECT f.queue, f.msg_id, %d, " UNSOUGHT ", o.created_at, o.updated_at, %s, %s"
 	    " FROM message_failure f FORCE INDEX (state) STRAIGHT_JOIN message_outbox o FORCE INDEX (msg_id)"
 	    " ON o.msg_id = f.msg_id AND o.id = (SELECT MAX(id) FROM message_outbox same FORCE INDEX (msg_id)"
 	    " WHERE same.msg_id = f.msg_id) AND o.status = " RELMQ__SQL_SENT " WHERE f.queue = %s:bytes"
@@ -257,7 +259,6 @@ relmq_code relmq__sought_add_failed(
 	    (long long) until_us);
 }
 
-/* A round seeks all due rows in the state "retrying", whereas it seeks only a page of the parked ones. */
 static relmq_code make_due(relmq__db *db, const char *queue, MYSQL_RES *ids, uint64_t *changed, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
@@ -267,8 +268,8 @@ static relmq_code make_due(relmq__db *db, const char *queue, MYSQL_RES *ids, uin
 		relmq__list_bytes(&sql, row[0], mysql_fetch_lengths(ids)[0]);
 	relmq__list_end(&sql, "id VARCHAR(512)", " STRAIGHT_JOIN message_sought m FORCE INDEX (PRIMARY)");
 	relmq__sql_addf(&sql,
-	    " ON m.queue = %s:bytes AND m.msg_id = UNHEX(j.id) SET m.state = %d, m.due_at = " RELMQ__EPOCH, queue,
-	    RELMQ__SOUGHT_RETRYING);
+	    " ON m.queue = %s:bytes AND m.msg_id = UNHEX(j.id) SET m.state = %d, m.due_at = " UNSOUGHT, queue,
+	    RELMQ__SOUGHT_PARKED);
 
 	relmq_code code = relmq__db_run(db, &sql, changed, err);
 	relmq__buf_free(&sql);
@@ -289,7 +290,7 @@ relmq_code relmq__sought_note_moves(
 		    " WHERE f.queue = %s:bytes AND f.state IN (%d, %d)"
 		    " AND f.state_at >= " RELMQ__MOMENT " AND f.state_at < " RELMQ__MOMENT
 		    " AND (m.state = %d OR m.state = %d AND f.state = %d)"
-		    " AND m.due_at > " RELMQ__EPOCH " AND m.due_at < " RELMQ__SQL_NEVER " LIMIT %d",
+		    " AND m.due_at > " UNSOUGHT " AND m.due_at < " RELMQ__SQL_NEVER " LIMIT %d",
 		    queue, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_REPLAYED, (long long) from_us, (long long) until_us,
 		    RELMQ__SOUGHT_RETRYING, RELMQ__SOUGHT_PARKED, RELMQ__FAILURE_REPLAYED, RELMQ__PAGE_ROWS);
 
@@ -340,7 +341,13 @@ static relmq_code note_stall(relmq__db *db, const char *queue, const char *obsta
 relmq_code relmq__audit_sum_up(
     relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq_error *err)
 {
+	int64_t has_unsought = 0;
 	relmq_code code = note_stall(db, queue, obstacle, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_number(db, 0, &has_unsought, err,
+		    "SELECT 1 FROM message_sought FORCE INDEX (due)" OF_QUEUE " AND state = %d AND due_at = " UNSOUGHT
+		    " LIMIT 1",
+		    queue, RELMQ__SOUGHT_PARKED);
 	if (code != RELMQ_OK)
 		return code;
 
@@ -355,7 +362,7 @@ relmq_code relmq__audit_sum_up(
 	    " accounted_at = IF(%d, IF(cursor_at > began_at, LEAST(cursor_at, COALESCE(o.first, cursor_at)), NULL),"
 	    " accounted_at)" OF_QUEUE,
 	    queue, RELMQ__SOUGHT_MISSING, queue, RELMQ__SOUGHT_MISSING, EXAMPLES, queue, RELMQ__SOUGHT_UNSURE,
-	    RELMQ__SOUGHT_ABSENT, moves_on, queue);
+	    RELMQ__SOUGHT_ABSENT, moves_on && has_unsought == 0, queue);
 	if (code != RELMQ_OK)
 		return code;
 

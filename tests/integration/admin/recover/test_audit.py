@@ -222,6 +222,38 @@ class Losses(Audited):
             consumers.sql("BEGIN; UPDATE message_failure SET state = 3")
             self.until(lambda: "orders: 2 missing" in self.audit(1))  # no run may end with 0
 
+    def test_nothing_counts_as_accounted_for_until_all_replayed_messages_are_sought(self):
+        """Each round has time for one page, and three pages of other messages were replayed with m1, and are done."""
+        self.send([1], body="no JSON")
+        self.consume_until("message_failure WHERE state = 2", 1)
+        self.until(lambda: self.status_of("orders")["parked"], 1)
+        consumer = self.start("relmq-consumer")
+        self.audit(0)
+        self.until_count("message_sought", 1)
+        self.stop(consumer)
+
+        self.relmq("parked", "replay", "--yes")
+        self.until(lambda: self.status_of("orders")["ready"], 1)
+        self.purge()
+
+        done = ", ".join(f"('orders', 'a{n}', NOW())" for n in range(3000))
+        self.sql(f"INSERT INTO message_inbox (consumer, msg_id, processed_at) VALUES {done}")
+        copied = {"message_sought": "queue, state, due_at, written_at, sent_at, has_priority, may_vanish",
+                  "message_failure": "consumer, queue, state, state_at"}
+        for table, columns in copied.items():
+            self.sql(f"INSERT INTO {table} (msg_id, {columns}) SELECT id, {columns}"
+                     f" FROM {table}, (SELECT msg_id AS id FROM message_inbox WHERE msg_id <> 'm1') others")
+
+        self.start("relmq-consumer")
+        self.until_sql("SELECT NOW(6) > MAX(state_at) + INTERVAL 2 SECOND FROM message_failure", 1)
+        self.sql("CREATE TABLE states_when_accounted (state INT)")
+        self.sql("CREATE TRIGGER accounted AFTER UPDATE ON relmq_audit FOR EACH ROW INSERT INTO states_when_accounted"
+                 " SELECT m.state FROM message_sought m JOIN message_failure f USING (msg_id)"
+                 " WHERE msg_id = 'm1' AND NEW.accounted_at > f.state_at")
+
+        self.until(lambda: "orders: 1 missing" in self.relmq("audit", status=1, fail=f"{QUICK},audit.round_ms=0"))
+        self.assertEqual(self.count("states_when_accounted WHERE state <> 4"), 0)
+
     def park_after_a_retry(self):
         """The audit sees m1 in a retry tier, and would seek it again only after an hour. Then m1 is parked."""
         self.configure(alerts={"message_stuck": "1h"})
