@@ -7,6 +7,7 @@
 
 #include "base/cell.h"
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
 #include "dlx/operate/mover.h"
@@ -15,11 +16,15 @@
 #include "program/table.h"
 #include "records/ladder_names.h"
 
-enum { SAY_ROWS = 100 };
+enum {
+	SAY_ROWS = 100,
+	FACTS_MS = 5000 /* older facts about an inbox are read again, because a slow replay may take hours */
+};
 
 typedef struct destination {
 	char queue[RELMQ__QUEUE_NAME_SIZE]; /* the queue that `facts` were read for; "": none yet */
 	relmq__risk_facts facts;
+	int64_t read_ms;
 } destination;
 
 typedef struct replay_job {
@@ -35,6 +40,7 @@ typedef struct replay_job {
 	relmq_error unread;              /* why a destination's facts could not be read */
 	uint64_t at_risk[RELMQ__RISKS];  /* messages that stay parked for each risk */
 	int64_t exceeded_ms;             /* the retention that the last message counted in `forgotten` has exceeded */
+	char unrecorded[RELMQ__QUEUE_NAME_SIZE]; /* a queue for whose unknown retention a message stays; "": none */
 	uint64_t chosen;
 	uint64_t forgotten, nowhere; /* messages older than inbox_retention; those whose first destination is unknown */
 	relmq__progress_line progress;
@@ -196,7 +202,10 @@ static const relmq__risk_facts *facts_for(replay_job *c, const relmq__address *t
 	destination *d = is_direct ? &c->direct : &c->by_exchange;
 	amqp_bytes_t name = is_direct ? to->routing_key : amqp_cstring_bytes(c->mover.walk.queue);
 	(void) snprintf(queue, sizeof(queue), "%.*s", RELMQ__BYTES(name));
-	if (strcmp(d->queue, queue) == 0)
+
+	bool is_outdated =
+	    c->refuses_risks && relmq__now_ms() - d->read_ms >= RELMQ_FAIL_NUMBER("replay.facts_ms", FACTS_MS);
+	if (strcmp(d->queue, queue) == 0 && !is_outdated)
 		return &d->facts;
 
 	memcpy(d->queue, queue, sizeof(queue));
@@ -204,6 +213,7 @@ static const relmq__risk_facts *facts_for(replay_job *c, const relmq__address *t
 	if (c->unread.code == RELMQ_OK)
 		c->unread.code =
 		    relmq__risk_read(&d->facts, db, c->selected.rows.settings, queue, !is_direct, &c->unread);
+	d->read_ms = relmq__now_ms();
 	return &d->facts;
 }
 
@@ -243,6 +253,8 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 		return RELMQ__ENOUGH;
 
 	relmq__risk risk = c->refuses_risks ? risk_of(c, facts, m) : RELMQ__RISK_NONE;
+	if (risk == RELMQ__RISK_FORGOTTEN && facts->unrecorded[0] != '\0')
+		memcpy(c->unrecorded, facts->unrecorded, sizeof(c->unrecorded));
 	if (risk != RELMQ__RISK_NONE) {
 		c->at_risk[risk]++;
 		print_kept(c, m);
@@ -302,6 +314,12 @@ static void print_sum(const replay_job *c)
 		if (c->at_risk[risk] > 0)
 			(void) relmq__program_fail("%llu message(s) stay: %s; --force replays them",
 			    (unsigned long long) c->at_risk[risk], relmq__risk_text(risk));
+
+	if (c->unrecorded[0] != '\0')
+		(void) relmq__program_fail(
+		    "the retention of queue %s is not recorded, or may not be read, so only its oldest id tells what its inbox"
+		    " remembers: run this with that queue's configuration, or retire the queue if it is no longer used",
+		    c->unrecorded);
 }
 
 static int finish(replay_job *c, relmq_code code, const relmq_error *err)

@@ -2,6 +2,7 @@
 #include "dlx/operate/risk.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -40,31 +41,63 @@ static relmq_code read_shared_keys(
 	return has_room ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
+/* Finds the name in the inbox of a queue whose row has none, because a consumer before 0.4.0 does not record it there.
+ * Leaves `inbox` empty if no message is done under that name, as with a consumer that does not use this database. */
+static relmq_code find_inbox(relmq__db *db, const char *queue, char inbox[RELMQ__QUEUE_NAME_SIZE], relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT consumer FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = COALESCE("
+	    "(SELECT consumer FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes LIMIT 1), %s:bytes)"
+	    " AND processed_at IS NOT NULL AND state = " RELMQ__SQL_INBOX_DONE " LIMIT 1",
+	    queue, queue);
+
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
+	(void) snprintf(inbox, RELMQ__QUEUE_NAME_SIZE, "%s", row != NULL ? row[0] : "");
+	mysql_free_result(rows);
+	return code;
+}
+
 /* The configured retention says nothing of a queue that is not in consumer.queues. So if that queue's consumers have
- * recorded none, its inbox is trusted only back to its oldest id. The queue "" stands for all queues. */
-static relmq_code prove_other_queues(
-    relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s, const char *queue, relmq_error *err)
+ * recorded none, its inbox is trusted only back to its oldest id. */
+static relmq_code prove_queue(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
+    const relmq__queue_rows *rows, const char *queue, relmq_error *err)
+{
+	if (relmq__settings_consumed(s, queue) != NULL)
+		return RELMQ_OK;
+
+	char found[RELMQ__QUEUE_NAME_SIZE];
+	const relmq__queue_row *row = relmq__queue_rows_find(rows, queue);
+	bool is_named = row != NULL && row->inbox[0] != '\0';
+	relmq_code code = is_named ? RELMQ_OK : find_inbox(db, queue, found, err);
+	const char *inbox = is_named ? row->inbox : found;
+
+	relmq__retention kept = { 0 };
+	if (code == RELMQ_OK && inbox[0] != '\0')
+		code = relmq__retention_read(db, s, queue, &kept, err);
+	if (code == RELMQ_OK && inbox[0] != '\0')
+		code = relmq__retention_prove(db, queue, inbox, &kept, err);
+
+	if (!kept.recorded && kept.forgotten_us > facts->kept.forgotten_us) {
+		facts->kept.forgotten_us = kept.forgotten_us;
+		(void) snprintf(facts->unrecorded, sizeof(facts->unrecorded), "%s", queue);
+	}
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+}
+
+static relmq_code prove_reached_queues(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
+    const char *queue, bool reaches_others, relmq_error *err)
 {
 	relmq__queue_rows rows;
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+	if (code == RELMQ_OK)
+		code = prove_queue(facts, db, s, &rows, queue, err);
 
-	for (size_t i = 0; code == RELMQ_OK && i < rows.count; i++) {
-		const relmq__queue_row *row = &rows.all[i];
-		bool is_reached = queue[0] == '\0' || strcmp(row->queue, queue) == 0;
-		if (!is_reached || relmq__settings_consumed(s, row->queue) != NULL)
-			continue;
-
-		relmq__retention kept;
-		const char *inbox = row->inbox[0] != '\0' ? row->inbox : row->queue;
-		code = relmq__retention_read(db, s, row->queue, &kept, err);
-		if (code == RELMQ_OK)
-			code = relmq__retention_prove(db, row->queue, inbox, &kept, err);
-		if (kept.forgotten_us > facts->kept.forgotten_us)
-			facts->kept.forgotten_us = kept.forgotten_us;
-	}
+	for (size_t i = 0; code == RELMQ_OK && reaches_others && i < rows.count; i++)
+		code = prove_queue(facts, db, s, &rows, rows.all[i].queue, err);
 
 	relmq__queue_rows_free(&rows);
-	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+	return code;
 }
 
 relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s, const char *queue,
@@ -73,10 +106,9 @@ relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq
 	relmq__risk_free(facts);
 	facts->kept.ms = s->consumer.inbox_retention_ms;
 
-	const char *reached = reaches_others ? "" : queue;
 	relmq_code code = RELMQ_OK;
 	if (db != NULL)
-		code = relmq__retention_read(db, s, reached, &facts->kept, err);
+		code = relmq__retention_read(db, s, reaches_others ? "" : queue, &facts->kept, err);
 
 	if (!relmq__refuses_risks(s)) { /* the warning goes by the retention alone, and is no reason to fail */
 		facts->kept.forgotten_us = 0;
@@ -84,12 +116,14 @@ relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq
 	}
 
 	if (code == RELMQ_OK && db != NULL && !facts->kept.recorded)
-		code = prove_other_queues(facts, db, s, reached, err);
+		code = prove_reached_queues(facts, db, s, queue, reaches_others, err);
 
 	/* The last tenth of the retention is the time that the replay has to reach a consumer. */
 	int64_t by_retention_us = (int64_t) time(NULL) * 1'000'000 - facts->kept.ms * 900;
-	if (facts->kept.ms > 0 && by_retention_us > facts->kept.forgotten_us)
+	if (facts->kept.ms > 0 && by_retention_us > facts->kept.forgotten_us) {
 		facts->kept.forgotten_us = by_retention_us;
+		facts->unrecorded[0] = '\0';
+	}
 	facts->reaches_services = reaches_others && s->service_count > 0 && s->broker != RELMQ__BROKER_NONE;
 
 	const relmq__consumer_queue *entry = relmq__settings_consumed(s, queue);

@@ -4,6 +4,7 @@
 #define RELMQ_DLX_OPERATE_RISK_H
 
 #include "base/idset.h"
+#include "records/ladder_names.h"
 #include "records/retention.h"
 
 typedef enum relmq__risk {
@@ -18,6 +19,7 @@ typedef struct relmq__risk_facts { /* zero: nothing is read yet */
 	relmq__retention kept;
 	relmq__idset shared_keys; /* hashes of the ids with RELMQ__RISK_SHARED_KEY */
 	bool reaches_services;
+	char unrecorded[RELMQ__QUEUE_NAME_SIZE]; /* the queue whose oldest id gives kept.forgotten_us; "": none */
 } relmq__risk_facts;
 
 /** Whether a replay with a risk is refused. Earlier releases only warned, and their scripts rely on that. */

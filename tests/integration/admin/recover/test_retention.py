@@ -326,6 +326,49 @@ class Replays(Shop):
         self.relmq(*replay)
         self.assertEqual(self.parked(), [])
 
+    def replay_as_another_service(self, *arguments):
+        """Returns what the command says. The inbox has one id, which is two days old."""
+        self.keep("30d", "shop")
+        self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["1h"]}]})
+        self.park(1, 3)
+        return self.relmq("parked", "replay", "--queue", "orders", "--yes", *arguments, status=(0, 1))
+
+    def test_a_queue_without_a_row_is_trusted_back_to_its_oldest_id(self):
+        self.sql("DELETE FROM relmq_layout")
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'orders', msg_id = 'oldest', processed_at = {DAYS_AGO % 2}")
+        self.assertIn("the retention of queue orders is not recorded", self.replay_as_another_service())
+        self.assertEqual(self.parked(), ["m3"])
+
+    def test_a_queue_that_this_database_does_not_know_is_not_in_doubt(self):
+        self.sql("DELETE FROM relmq_layout")
+        self.replay_as_another_service()
+        self.assertEqual(self.parked(), [])
+
+    def test_the_name_of_a_consumer_before_0_4_0_is_taken_from_its_failures(self):
+        self.keep("30d", name="billing")
+        self.park_in_the_queue(0)
+        self.until_count("message_inbox WHERE msg_id = 'm1'", 1)
+        self.sql(f"UPDATE message_inbox SET processed_at = {DAYS_AGO % 2} WHERE msg_id = 'm1'")
+        self.sql(f"{OF_0_4_0}, retention_at = NULL, inbox = NULL, finished_at = NULL")
+        self.replay_as_another_service("--from", "table")
+        self.assertEqual(self.parked(), ["m3"])
+
+    def test_a_refusal_names_the_unused_queue_that_causes_it(self):
+        self.consume("30d", bindings=[{"exchange": "events", "routing_key": "#"}])
+        self.sql("INSERT INTO relmq_layout SET queue = 'unused', inbox = 'unused', changed_at = NOW(),"
+                 f" finished_at = {DAYS_AGO % 400}")
+        self.park(1)
+        self.refused("the retention of queue unused is not recorded", "parked", "replay", "--to", "origin", "--yes")
+
+    def test_a_long_replay_learns_of_a_shorter_retention(self):
+        """The trigger records the retention when m1 has been replayed."""
+        self.consume("30d")
+        self.park(1, 3)
+        self.sql("CREATE TRIGGER shorten AFTER UPDATE ON message_parked FOR EACH ROW"
+                 " UPDATE relmq_layout SET inbox_retention_ms = 2 * 86400000")
+        self.relmq("parked", "replay", "--yes", "--rate", "1", status=1, fail="replay.facts_ms=0")
+        self.assertEqual(self.parked(), ["m3"])
+
     def test_without_a_timestamp_the_time_of_parking_counts(self):
         self.consume("2d")
         for age in 1, 3:
