@@ -90,11 +90,11 @@ spawn_epmd() {
 }
 
 spawn_broker() {
-	local settings start_args=-noinput
+	local settings
 	mapfile -t settings < <(broker_env)
 	if [[ ${RELMQ_STACK_DLX_RESTART:-yes} == no ]]; then
 		cp -- "$here/stack/dlx_restart.erl" "$broker"
-		start_args+=" -run file eval $broker/dlx_restart.erl"
+		settings+=("ERL_AFLAGS=-run file eval $broker/dlx_restart.erl") # these flags come before the node's boot
 	fi
 	spawn_epmd
 	: >"$log/broker.out"
@@ -109,7 +109,7 @@ spawn_broker() {
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}" \
 		"RABBITMQ_SCHEDULER_BIND_TYPE=u" \
 		"RABBITMQ_ALLOW_INPUT=1" \
-		"RABBITMQ_SERVER_START_ARGS=$start_args" \
+		"RABBITMQ_SERVER_START_ARGS=-noinput" \
 		"$rabbit_bin/rabbitmq-server"
 }
 
