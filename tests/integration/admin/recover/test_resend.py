@@ -496,7 +496,8 @@ class WithTheAudit(Subscribers):
             rounds.sql("SELECT GET_LOCK(LEFT(CONCAT('relmq.audit.', SHA2(DATABASE(), 256)), 64), 40)")
             self.purge("mails.parked")
             self.park([3], 1)
-        self.assertIn("parked messages are gone", self.problem("audit-stalled")["sentence"])
+        # The management API may still count m3 as unacknowledged, and the problem then names that obstacle first.
+        self.until(lambda: "parked messages are gone" in self.problem("audit-stalled")["sentence"])
         self.relmq("parked", "drop", "m3", "--yes", "1", "--save", str(self.folder / "dropped"))
         self.until_sql(MISSING, "m1\nm2")
         self.until(lambda: "audit-stalled" not in self.problems())
