@@ -23,6 +23,16 @@
 	" AND NOT EXISTS (SELECT 1 FROM relmq_consumer c WHERE c.queue = l.queue"                         \
 	" AND LOCATE('\"records_retention\":true', report) = 0)"
 
+/* SQL that takes a queue: its name in the inbox, as one of its failures has it; NULL: it has no failure. */
+#define NAME_IN_FAILURES "(SELECT consumer FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes LIMIT 1)"
+/* SQL: when the oldest id under a name in the inbox was done; NULL: the inbox has none. */
+#define DONE_US RELMQ__TIMESTAMP_US("processed_at")
+#define OLDEST_US(name)                                                                            \
+	"(SELECT " DONE_US " FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = " name \
+	" AND processed_at IS NOT NULL AND state = " RELMQ__SQL_INBOX_DONE " ORDER BY processed_at LIMIT 1)"
+#define OLDEST_OF_NAME_US    OLDEST_US("%s:bytes")
+#define OLDEST_OF_UNNAMED_US OLDEST_US("COALESCE(" NAME_IN_FAILURES ", %s:bytes)")
+
 static relmq_code read_recorded(
     relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq_error *err)
 {
@@ -70,14 +80,21 @@ relmq_code relmq__retention_prove(
 		return RELMQ_OK;
 
 	relmq_code code = relmq__db_number(db, 0, &proven_us, err,
-	    "SELECT COALESCE((SELECT %s FROM message_inbox FORCE INDEX (processed_at)"
-	    " WHERE consumer = %s:bytes AND processed_at IS NOT NULL"
-	    " AND state = " RELMQ__SQL_INBOX_DONE " ORDER BY processed_at LIMIT 1),"
+	    "SELECT COALESCE(" OLDEST_OF_NAME_US ","
 	    " (SELECT 0 FROM relmq_layout WHERE queue = %s:bytes AND finished_at IS NULL), " NOW_US ")",
-	    RELMQ__TIMESTAMP_US("processed_at"), inbox, queue);
+	    inbox, queue);
 
 	r->forgotten_us = proven_us > r->forgotten_us ? proven_us : r->forgotten_us;
 	return code;
+}
+
+/* A failure has the name, and shows that a consumer has worked. Without a failure or an id, nothing shows that the
+ * queue's consumers use this database at all. */
+relmq_code relmq__retention_prove_unnamed(relmq__db *db, const char *queue, int64_t *forgotten_us, relmq_error *err)
+{
+	return relmq__db_number(db, 0, forgotten_us, err,
+	    "SELECT COALESCE(" OLDEST_OF_UNNAMED_US ", IF(" NAME_IN_FAILURES " IS NULL, 0, " NOW_US "))", queue, queue,
+	    queue);
 }
 
 /* Reads before it writes, so that forgotten_until covers what the previous retention may have purged up to now. */

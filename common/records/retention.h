@@ -23,6 +23,9 @@ RELMQ_CHECK relmq_code relmq__retention_read(
  *  `inbox`, because every release purges the oldest first. */
 RELMQ_CHECK relmq_code relmq__retention_prove(
     relmq__db *db, const char *queue, const char *inbox, relmq__retention *r, relmq_error *err);
+/** Finds that time for a queue whose name in the inbox is not recorded, as with a consumer before 0.4.0. */
+RELMQ_CHECK relmq_code relmq__retention_prove_unnamed(
+    relmq__db *db, const char *queue, int64_t *forgotten_us, relmq_error *err);
 /** For a consumer, before its first purge and then once a minute: records the retention of `s`. `out` gets what was
  *  recorded before. */
 RELMQ_CHECK relmq_code relmq__retention_record(relmq__db *db, const relmq__settings *s, const char *queue,

@@ -188,33 +188,11 @@ static relmq_code check_broker(relmq__selector *s, relmq_error *differs, relmq_e
 	return settings->broker == RELMQ__BROKER_NONE || s->use == RELMQ__TO_SEND ? code : RELMQ_OK;
 }
 
-/* A replayed row may fail again, and be in the parking queue before the walk gets there. So that queue is counted
- * first. Beside another reader the count would be too low, so it is not used. The walks report any failure. */
-static void count_before_replays(relmq__selector *s, relmq__walk *w)
-{
-	relmq__parking parking;
-	relmq_error unread;
-	bool has_rows = false;
-
-	if (relmq__parked_rows_any(&s->rows, w->queue, &has_rows, &unread) != RELMQ_OK || !has_rows)
-		return;
-	if (relmq__parking_open(&parking, w->settings, w->queue, &unread) != RELMQ_OK)
-		return;
-
-	w->is_counted = !parking.shared;
-	w->counted = parking.there;
-	relmq__parking_close(&parking);
-}
-
 static relmq_code walk_rows(relmq__selector *s, relmq__walk *w, relmq_error *err)
 {
 	uint64_t unseen = w->there - w->seen;
-	w->is_counted = false;
 	if (!s->from_table || s->no_database || *w->stop)
 		return RELMQ_OK;
-
-	if (s->use == RELMQ__TO_SEND && s->rows.changes && s->from_queue && !w->enough)
-		count_before_replays(s, w);
 
 	relmq_code code = relmq__parked_rows_walk(&s->rows, w, err);
 	if (code == RELMQ_OK || !s->rows.hurried)

@@ -41,23 +41,6 @@ static relmq_code read_shared_keys(
 	return has_room ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-/* Finds the name in the inbox of a queue whose row has none, because a consumer before 0.4.0 does not record it there.
- * Leaves `inbox` empty if no message is done under that name, as with a consumer that does not use this database. */
-static relmq_code find_inbox(relmq__db *db, const char *queue, char inbox[RELMQ__QUEUE_NAME_SIZE], relmq_error *err)
-{
-	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT consumer FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = COALESCE("
-	    "(SELECT consumer FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes LIMIT 1), %s:bytes)"
-	    " AND processed_at IS NOT NULL AND state = " RELMQ__SQL_INBOX_DONE " LIMIT 1",
-	    queue, queue);
-
-	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
-	(void) snprintf(inbox, RELMQ__QUEUE_NAME_SIZE, "%s", row != NULL ? row[0] : "");
-	mysql_free_result(rows);
-	return code;
-}
-
 /* The configured retention says nothing of a queue that is not in consumer.queues. So if that queue's consumers have
  * recorded none, its inbox is trusted only back to its oldest id. */
 static relmq_code prove_queue(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
@@ -66,25 +49,25 @@ static relmq_code prove_queue(relmq__risk_facts *facts, relmq__db *db, const rel
 	if (relmq__settings_consumed(s, queue) != NULL)
 		return RELMQ_OK;
 
-	char found[RELMQ__QUEUE_NAME_SIZE];
-	const relmq__queue_row *row = relmq__queue_rows_find(rows, queue);
-	bool is_named = row != NULL && row->inbox[0] != '\0';
-	relmq_code code = is_named ? RELMQ_OK : find_inbox(db, queue, found, err);
-	const char *inbox = is_named ? row->inbox : found;
-
 	relmq__retention kept = { 0 };
-	if (code == RELMQ_OK && inbox[0] != '\0')
+	relmq_code code;
+	const relmq__queue_row *row = relmq__queue_rows_find(rows, queue);
+	if (row == NULL || row->inbox[0] == '\0') {
+		code = relmq__retention_prove_unnamed(db, queue, &kept.forgotten_us, err);
+	} else {
 		code = relmq__retention_read(db, s, queue, &kept, err);
-	if (code == RELMQ_OK && inbox[0] != '\0')
-		code = relmq__retention_prove(db, queue, inbox, &kept, err);
+		if (code == RELMQ_OK)
+			code = relmq__retention_prove(db, queue, row->inbox, &kept, err);
+	}
 
-	if (!kept.recorded && kept.forgotten_us > facts->kept.forgotten_us) {
-		facts->kept.forgotten_us = kept.forgotten_us;
+	if (!kept.recorded && kept.forgotten_us > facts->unrecorded_us) {
+		facts->unrecorded_us = kept.forgotten_us;
 		(void) snprintf(facts->unrecorded, sizeof(facts->unrecorded), "%s", queue);
 	}
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }
 
+/* facts->kept.recorded tells only of the queues that have a row, so `queue` is checked in any case. */
 static relmq_code prove_reached_queues(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
     const char *queue, bool reaches_others, relmq_error *err)
 {
@@ -93,7 +76,8 @@ static relmq_code prove_reached_queues(relmq__risk_facts *facts, relmq__db *db, 
 	if (code == RELMQ_OK)
 		code = prove_queue(facts, db, s, &rows, queue, err);
 
-	for (size_t i = 0; code == RELMQ_OK && reaches_others && i < rows.count; i++)
+	bool checks_all = reaches_others && !facts->kept.recorded;
+	for (size_t i = 0; code == RELMQ_OK && checks_all && i < rows.count; i++)
 		code = prove_queue(facts, db, s, &rows, rows.all[i].queue, err);
 
 	relmq__queue_rows_free(&rows);
@@ -115,15 +99,13 @@ relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq
 		return RELMQ_OK;
 	}
 
-	if (code == RELMQ_OK && db != NULL && !facts->kept.recorded)
+	if (code == RELMQ_OK && db != NULL)
 		code = prove_reached_queues(facts, db, s, queue, reaches_others, err);
 
 	/* The last tenth of the retention is the time that the replay has to reach a consumer. */
 	int64_t by_retention_us = (int64_t) time(NULL) * 1'000'000 - facts->kept.ms * 900;
-	if (facts->kept.ms > 0 && by_retention_us > facts->kept.forgotten_us) {
+	if (facts->kept.ms > 0 && by_retention_us > facts->kept.forgotten_us)
 		facts->kept.forgotten_us = by_retention_us;
-		facts->unrecorded[0] = '\0';
-	}
 	facts->reaches_services = reaches_others && s->service_count > 0 && s->broker != RELMQ__BROKER_NONE;
 
 	const relmq__consumer_queue *entry = relmq__settings_consumed(s, queue);
@@ -138,11 +120,17 @@ void relmq__risk_free(relmq__risk_facts *facts)
 	*facts = (relmq__risk_facts){ 0 };
 }
 
+/* A message's time has whole seconds, so one from the same second counts as earlier. */
+static bool is_written_before(int64_t written_s, int64_t at_us)
+{
+	return written_s >= 0 && written_s < (at_us + 999'999) / 1'000'000;
+}
+
 static bool may_be_forgotten(const relmq__retention *kept, int64_t written_s)
 {
 	if (written_s < 0)
 		return false;
-	if (written_s < (kept->forgotten_us + 999999) / 1'000'000)
+	if (is_written_before(written_s, kept->forgotten_us))
 		return true;
 	return kept->ms > 0 && (int64_t) time(NULL) - written_s > kept->ms / 1000;
 }
@@ -156,6 +144,8 @@ relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64
 		return RELMQ__RISK_SHARED_KEY;
 	if (may_be_forgotten(&facts->kept, written_s))
 		return RELMQ__RISK_FORGOTTEN;
+	if (is_written_before(written_s, facts->unrecorded_us))
+		return RELMQ__RISK_UNRECORDED;
 	return facts->reaches_services ? RELMQ__RISK_UNASKED : RELMQ__RISK_NONE;
 }
 
@@ -166,6 +156,9 @@ const char *relmq__risk_text(relmq__risk risk)
 	if (risk == RELMQ__RISK_FORGOTTEN)
 		return "the inbox may have forgotten that they took effect (consumer.inbox_retention, a changed \"name\","
 		       " or a retired queue); check that the effects are missing";
+	if (risk == RELMQ__RISK_UNRECORDED)
+		return "they are older than the oldest id of a queue whose retention is not recorded or not readable; use a"
+		       " configuration with it in consumer.queues, or retire it if it is unused";
 	if (risk == RELMQ__RISK_UNASKED)
 		return "their exchange may reach `services`, whose inboxes may have forgotten them; leave out --to, or check"
 		       " those services' inbox_retention and \"name\"";

@@ -10,6 +10,7 @@
 typedef enum relmq__risk {
 	RELMQ__RISK_NONE,
 	RELMQ__RISK_FORGOTTEN,  /* a copy may have had the effect, and the inbox would no longer know that */
+	RELMQ__RISK_UNRECORDED, /* the same cannot be ruled out, because a queue has no recorded retention */
 	RELMQ__RISK_SHARED_KEY, /* the service may take the replay for a repeat of another message */
 	RELMQ__RISK_UNASKED,    /* a copy may reach one of `services`, whose memory is not known */
 	RELMQ__RISKS
@@ -19,7 +20,10 @@ typedef struct relmq__risk_facts { /* zero: nothing is read yet */
 	relmq__retention kept;
 	relmq__idset shared_keys; /* hashes of the ids with RELMQ__RISK_SHARED_KEY */
 	bool reaches_services;
-	char unrecorded[RELMQ__QUEUE_NAME_SIZE]; /* the queue whose oldest id gives kept.forgotten_us; "": none */
+	/* Of the reached queues without a recorded retention: the latest time before which one may have forgotten ids,
+	 * and that queue. */
+	int64_t unrecorded_us;
+	char unrecorded[RELMQ__QUEUE_NAME_SIZE];
 } relmq__risk_facts;
 
 /** Whether a replay with a risk is refused. Earlier releases only warned, and their scripts rely on that. */

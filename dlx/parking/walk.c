@@ -226,9 +226,7 @@ static relmq_code session(run *r, relmq_error *err)
 
 	int64_t from_ms = relmq__now_ms();
 	if (r->first) {
-		bool has_grown = r->walk->is_counted && r->parking.there > r->walk->counted;
-		r->there = has_grown ? r->walk->counted : r->parking.there;
-		r->more = !has_grown || r->there > 0;
+		r->there = r->parking.there;
 		r->walk->there += r->there;
 		r->walk->shared = r->walk->shared || r->parking.shared;
 	}

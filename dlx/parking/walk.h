@@ -43,8 +43,6 @@ typedef struct relmq__walk {
 	const char *tier;   /* NULL, or a retry tier to read instead, with LIMIT_IGNORE; a replay keeps its counters */
 	uint64_t row;       /* during decide(): the id of the message's row in message_parked; 0: it is in the queue */
 	uint64_t parked_us; /* during decide(): that row's parked_at, since 1970; 0: the message is in the queue */
-	bool is_counted;    /* the caller has counted the queue earlier, so later messages are left alone */
-	uint64_t counted;   /* with `is_counted`: how many messages the queue had then */
 	/* Results so far. They are never cleared, so several walks add up. */
 	uint64_t there, seen, replayed, dropped;
 	uint64_t refused; /* by the destination; these messages stay parked */

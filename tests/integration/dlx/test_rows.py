@@ -47,21 +47,6 @@ class Beside(Rows, Parking):
     def parked(self, *words, config=CONFIG, **options):
         return self.call("relmq", "parked", *words, config=config, **options)
 
-    def test_a_row_that_fails_again_during_the_replay_stays_parked(self):
-        gate = self.folder / "gate"
-        for sent in [b"row", b"queued"], [b"row"]:  # the parking queue is empty when the second replay begins
-            gate.touch()
-            replay = self.start("relmq", "parked", "replay", "--yes", config=CONFIG, fail=f"dlx.decided=hold:{gate}")
-            self.until(lambda: gate.stat().st_size)
-            self.park("row", b"failed again")
-            gate.unlink()
-
-            self.ends(replay)
-            self.assertIn(f"{len(sent)} of {len(sent)} parked message(s) replayed", replay.log())
-            self.assertEqual((self.take(), self.ids("list", "--json")), (sent, ["row"]))
-            manage("DELETE", f"queues/{self.name}/orders.parked/contents")
-            self.put("row")
-
     def test_relmq_parked_takes_both_unasked(self):
         self.assertRegex(self.parked("list"), r"2 parked message\(s\), 1 of them in the table")
         for words in ("list", "--json"), ("export",), ("show", "--json", "--key", "k"):

@@ -1,5 +1,10 @@
 """A queue's own retention counts, whichever service's configuration a command runs with."""
 
+import json
+import re
+
+from tests.rig import manage
+
 from .shop import Shop
 
 DAYS_AGO = "NOW() - INTERVAL %d DAY"
@@ -318,17 +323,19 @@ class Replays(Shop):
         self.park(1, 3)
         self.sql(OF_0_4_0)
         replay = "parked", "replay", "--queue", "orders", "--yes"
-        self.refused("1 message(s) stay: the inbox may have forgotten", *replay)
+        self.refused("1 message(s) stay because of queue orders: they are older than the oldest id", *replay)
         self.assertEqual(self.parked(), ["m3"])
-        self.refused("1 message(s) stay: the inbox may have forgotten", *replay, "--to", "origin")
+        self.refused("1 message(s) stay because of queue orders", *replay, "--to", "origin")
+        self.serve_actions()
+        self.assertIn("or retire it if it is unused", self.page("/preview?do=replay&all=1&queue=orders"))
 
         self.keep("30d")  # the configuration of the queue's own service gives the retention
         self.relmq(*replay)
         self.assertEqual(self.parked(), [])
 
     def replay_as_another_service(self, *arguments):
-        """Returns what the command says. The inbox has one id, which is two days old."""
-        self.keep("30d", "shop")
+        """Parks m1 and m3, and returns what their replay says."""
+        self.consume("30d", "shop", bindings=[{"exchange": "events", "routing_key": "#"}])
         self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["1h"]}]})
         self.park(1, 3)
         return self.relmq("parked", "replay", "--queue", "orders", "--yes", *arguments, status=(0, 1))
@@ -336,8 +343,15 @@ class Replays(Shop):
     def test_a_queue_without_a_row_is_trusted_back_to_its_oldest_id(self):
         self.sql("DELETE FROM relmq_layout")
         self.sql(f"INSERT INTO message_inbox SET consumer = 'orders', msg_id = 'oldest', processed_at = {DAYS_AGO % 2}")
-        self.assertIn("the retention of queue orders is not recorded", self.replay_as_another_service())
+        self.assertIn("stay because of queue orders", self.replay_as_another_service("--to", "origin"))
+        self.refused("stay because of queue orders", "parked", "replay", "--yes")
         self.assertEqual(self.parked(), ["m3"])
+
+    def test_an_empty_inbox_is_not_trusted_if_a_consumer_before_0_4_0_has_worked(self):
+        self.sql("DELETE FROM relmq_layout")
+        self.sql("INSERT INTO message_failure SET consumer = 'billing', queue = 'orders', msg_id = 'm1', state = 2")
+        self.replay_as_another_service()
+        self.assertEqual(self.parked(), ["m1", "m3"])
 
     def test_a_queue_that_this_database_does_not_know_is_not_in_doubt(self):
         self.sql("DELETE FROM relmq_layout")
@@ -358,7 +372,7 @@ class Replays(Shop):
         self.sql("INSERT INTO relmq_layout SET queue = 'unused', inbox = 'unused', changed_at = NOW(),"
                  f" finished_at = {DAYS_AGO % 400}")
         self.park(1)
-        self.refused("the retention of queue unused is not recorded", "parked", "replay", "--to", "origin", "--yes")
+        self.refused("stay because of queue unused", "parked", "replay", "--to", "origin", "--yes")
 
     def test_a_long_replay_learns_of_a_shorter_retention(self):
         """The trigger records the retention when m1 has been replayed."""
@@ -368,6 +382,60 @@ class Replays(Shop):
                  " UPDATE relmq_layout SET inbox_retention_ms = 2 * 86400000")
         self.relmq("parked", "replay", "--yes", "--rate", "1", status=1, fail="replay.facts_ms=0")
         self.assertEqual(self.parked(), ["m3"])
+
+    def replay_while(self, event, *arguments):
+        """Calls `event` while a replay waits before its first decision, and returns what the replay says."""
+        gate = self.folder / "gate"
+        gate.touch()
+        replay = self.start("relmq", "parked", "replay", "--yes", *arguments, fail=f"dlx.decided=hold:{gate}")
+        self.until(lambda: gate.stat().st_size)
+        event()
+        gate.unlink()
+
+        self.ends(replay)
+        return replay.log()
+
+    def put(self, queue, n, **properties):
+        """Puts the message that park(n) makes into the queue's parking queue."""
+        manage("POST", f"exchanges/{self.name}/amq.default/publish", {
+            "routing_key": f"{queue}.parked", "properties": {"message_id": f"m{n}"} | properties,
+            "payload": json.dumps({"n": n}), "payload_encoding": "string"})
+
+    def test_a_replay_from_the_queue_outlasts_its_database_session(self):
+        def end_session():  # relmq tests a session that has been idle for 2 s
+            idle = "SELECT id FROM information_schema.processlist WHERE db = DATABASE() AND time > 2"
+            self.sql(f"KILL {self.until(lambda: self.sql(idle))}")
+
+        self.consume("30d")
+        self.put("orders", 1)
+        self.assertIn("1 of 1 ", self.replay_while(end_session))
+
+    def test_a_row_that_fails_again_during_the_replay_stays_parked(self):
+        self.consume("30d")
+        self.park(1)
+        self.put("orders", 2)
+        said = self.replay_while(lambda: self.put("orders", 1, priority=9))  # overtakes m2 from RabbitMQ 4 on
+        self.assertEqual(re.findall(r"^replay +(\S+)", said, re.MULTILINE), ["m1", "m2"])
+        self.assertIn("1 message(s) stay: this command has replayed them already", said)
+
+    def test_a_message_that_fails_in_the_queue_to_which_it_is_replayed_stays_parked(self):
+        self.consume("30d", "mails")
+        self.configure(dlx={"queues": [{"queue": queue, "tiers": ["1h"]} for queue in ("orders", "mails")]})
+        self.put("orders", 1)
+        self.assertIn("1 of 2 ", self.replay_while(lambda: self.put("mails", 1), "--to", "queue:mails"))
+
+    def test_an_event_is_replayed_in_each_queue_in_which_it_has_failed(self):
+        self.consume("30d", "mails")
+        self.configure(dlx={"queues": [{"queue": queue, "tiers": ["1h"]} for queue in ("orders", "mails")]})
+        self.park(1)
+        self.put("mails", 1)
+        self.assertIn("2 of 2 ", self.relmq("parked", "replay", "--yes"))
+
+    def test_with_older_defaults_a_second_parked_copy_is_replayed(self):
+        self.configure(defaults="0.6")
+        self.park(1)
+        self.put("orders", 1)
+        self.assertIn("2 of 2 ", self.relmq("parked", "replay", "--yes"))
 
     def test_without_a_timestamp_the_time_of_parking_counts(self):
         self.consume("2d")
