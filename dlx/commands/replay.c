@@ -8,7 +8,6 @@
 #include "base/cell.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
-#include "base/hash.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
 #include "dlx/operate/mover.h"
@@ -36,15 +35,12 @@ typedef struct replay_job {
 	relmq__buf body;
 	bool yes, verbose;
 	bool refuses_risks;
-	bool sends_once;   /* with older defaults, a script may rely on the replay of a second parked copy */
-	bool has_database; /* the configuration names one */
+	bool has_database;               /* the configuration names one */
 	destination direct, by_exchange; /* with --to origin, messages of both kinds may alternate */
 	relmq_error unread;              /* why a destination's facts could not be read */
 	uint64_t at_risk[RELMQ__RISKS];  /* messages that stay parked for each risk */
 	int64_t exceeded_ms;             /* the retention that the last message counted in `forgotten` has exceeded */
 	char unrecorded[RELMQ__QUEUE_NAME_SIZE]; /* the queue of the last RELMQ__RISK_UNRECORDED */
-	relmq__idset sent;                       /* the hashes of replays that a later walk of this command may meet */
-	uint64_t parked_again;                   /* messages that stay because they are in `sent` */
 	uint64_t chosen;
 	uint64_t forgotten, nowhere; /* messages older than inbox_retention; those whose first destination is unknown */
 	relmq__progress_line progress;
@@ -238,44 +234,13 @@ static bool is_forgotten(replay_job *c, const relmq__risk_facts *facts, const re
 	return forgotten;
 }
 
-static uint64_t hash_in_queue(amqp_bytes_t queue, const relmq__parked *m, const relmq__msg *msg)
-{
-	const uint64_t parts[] = { relmq__hash(queue.bytes, queue.len), relmq__hash(m->id, strlen(m->id)),
-		relmq__hash(msg->body.bytes, msg->body.len) };
-	return relmq__hash(parts, sizeof(parts));
-}
-
-/* A walk ends with the messages that were parked at its start. But a replay that fails at once may be met by a later
- * walk: that of the parking queue after the table, or that of the queue to which it was sent. Without memory for the
- * note, such a message is replayed again, which costs it an attempt and no more. */
-static void note_sent(replay_job *c, const relmq__msg *msg, const relmq__parked *m, const relmq__address *to)
-{
-	const relmq__walk *w = &c->mover.walk;
-	amqp_bytes_t queue = to->exchange.len == 0 ? to->routing_key : amqp_cstring_bytes(w->queue);
-	bool is_own_queue = queue.len == strlen(w->queue) && memcmp(queue.bytes, w->queue, queue.len) == 0;
-
-	if (c->sends_once && m->id[0] != '\0' && (w->row != 0 || !is_own_queue))
-		(void) relmq__idset_add(&c->sent, hash_in_queue(queue, m, msg));
-}
-
-static bool is_parked_again(const replay_job *c, const relmq__msg *msg, const relmq__parked *m)
-{
-	const relmq__walk *w = &c->mover.walk;
-	if (c->sent.count == 0 || w->row != 0)
-		return false;
-	return relmq__idset_has(&c->sent, hash_in_queue(amqp_cstring_bytes(w->queue), m, msg));
-}
-
 static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	replay_job *c = arg;
 	relmq__address to;
+	(void) msg;
 	if (relmq__selector_is_over(&c->selected))
 		return RELMQ__ENOUGH;
-	if (is_parked_again(c, msg, m)) {
-		c->parked_again++;
-		return RELMQ__KEEP;
-	}
 	if (!relmq__selector_takes(&c->selected, m))
 		return RELMQ__KEEP;
 
@@ -300,7 +265,6 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 	bool forgotten = is_forgotten(c, facts, m);
 	c->forgotten += forgotten;
 	c->chosen++;
-	note_sent(c, msg, m, &to);
 	print_row(c, m, &to, forgotten);
 	return RELMQ__REPLAY;
 }
@@ -338,7 +302,8 @@ static void tell_of_risk(const replay_job *c, relmq__risk risk)
 
 	if (risk == RELMQ__RISK_UNRECORDED)
 		(void) relmq__program_fail(
-		    "%llu message(s) stay because of queue %s: %s; --force replays them", count, c->unrecorded, text);
+		    "%llu message(s) stay because of queue %s: %s; if nobody uses that queue, retire it; --force replays them",
+		    count, c->unrecorded, text);
 	else
 		(void) relmq__program_fail("%llu message(s) stay: %s; --force replays them", count, text);
 }
@@ -361,12 +326,6 @@ static void print_sum(const replay_job *c)
 		                           " queue:NAME takes them",
 		    (unsigned long long) c->nowhere);
 
-	if (c->parked_again > 0)
-		(void) relmq__program_fail(
-		    "warning: %llu message(s) stay: this command has replayed them already, so they"
-		    " have probably failed again; see `relmq parked list`",
-		    (unsigned long long) c->parked_again);
-
 	for (relmq__risk risk = RELMQ__RISK_FORGOTTEN; risk < RELMQ__RISKS; risk++)
 		tell_of_risk(c, risk);
 }
@@ -379,14 +338,16 @@ static int finish(replay_job *c, relmq_code code, const relmq_error *err)
 
 	if (code == RELMQ_OK || w->seen > 0)
 		print_sum(c);
+
+	/* This failure comes first, because the broker may have given up during the wait for the database. */
+	if (c->refuses_risks && c->unread.code != RELMQ_OK)
+		return relmq__program_fail(
+		    "the rest stays parked, because the inbox cannot be asked: %s; run it again when"
+		    " the database answers; --force replays without that check",
+		    c->unread.text);
 	if (code != RELMQ_OK)
 		return relmq__program_fail(
 		    "%s%s", err->text, w->refusals || w->seen == 0 ? "" : "; the rest stays parked: run it again");
-
-	if (c->refuses_risks && c->unread.code != RELMQ_OK)
-		return relmq__program_fail(
-		    "the rest stays parked, because the inbox cannot be asked: %s; run it again, or add --force",
-		    c->unread.text);
 
 	bool all = w->seen == w->there && (!c->yes || w->replayed + w->refused == c->chosen);
 	if (*w->stop && !all) {
@@ -412,7 +373,6 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 		return status;
 
 	c.has_database = !c.selected.no_database; /* the walk also sets no_database after a failure */
-	c.sends_once = c.yes && s->defaults >= RELMQ__DEFAULTS_0_7 && relmq__idset_init(&c.sent, 0);
 	c.mover.dry = !c.yes;
 	c.selected.rows.changes = c.yes;
 	relmq__mover_init(&c.mover, s, &c.command.record, relmq__program_catch_stop());
@@ -425,7 +385,6 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	relmq__mover_free(&c.mover);
 	relmq__risk_free(&c.direct.facts);
 	relmq__risk_free(&c.by_exchange.facts);
-	relmq__idset_free(&c.sent);
 	relmq__buf_free(&c.body);
 	return status;
 }

@@ -157,8 +157,8 @@ const char *relmq__risk_text(relmq__risk risk)
 		return "the inbox may have forgotten that they took effect (consumer.inbox_retention, a changed \"name\","
 		       " or a retired queue); check that the effects are missing";
 	if (risk == RELMQ__RISK_UNRECORDED)
-		return "they are older than the oldest id of a queue whose retention is not recorded or not readable; use a"
-		       " configuration with it in consumer.queues, or retire it if it is unused";
+		return "the queue's retention is not recorded or not readable, and they are older than its inbox's oldest id;"
+		       " use the configuration and account of that queue's consumers";
 	if (risk == RELMQ__RISK_UNASKED)
 		return "their exchange may reach `services`, whose inboxes may have forgotten them; leave out --to, or check"
 		       " those services' inbox_retention and \"name\"";

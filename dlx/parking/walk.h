@@ -1,9 +1,10 @@
 /* dlx/parking/walk.h - goes once through the parked messages of a queue, and asks a function whether to keep, replay
  * or drop each. Every command that reads parked messages is such a walk. One thread. Knows no database.
  *
- * A walk covers only the messages that were parked at its start, so a message that fails again does not circle. Kept
- * messages keep their place. After a crash a message is parked, or at the place where it was sent or saved, or
- * (before the ack) in both places under one id. No message is lost.
+ * A walk takes as many messages as were parked at its start, so a message that fails again does not circle for ever. It
+ * is met again only if it has a priority, which lets it overtake from RabbitMQ 4 on. Kept messages keep their place.
+ * After a crash a message is parked, or at the place where it was sent or saved, or (before the ack) in both places
+ * under one id. No message is lost.
  *
  * A walk may take hours. The broker closes a channel that holds messages too long (consumer_timeout), so the walk
  * gives its messages back every few minutes and then continues. */

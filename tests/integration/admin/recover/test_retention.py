@@ -1,9 +1,6 @@
 """A queue's own retention counts, whichever service's configuration a command runs with."""
 
-import json
-import re
-
-from tests.rig import manage
+from tests.rig import stack
 
 from .shop import Shop
 
@@ -323,11 +320,11 @@ class Replays(Shop):
         self.park(1, 3)
         self.sql(OF_0_4_0)
         replay = "parked", "replay", "--queue", "orders", "--yes"
-        self.refused("1 message(s) stay because of queue orders: they are older than the oldest id", *replay)
+        self.refused("1 message(s) stay because of queue orders: the queue's retention is not recorded", *replay)
         self.assertEqual(self.parked(), ["m3"])
         self.refused("1 message(s) stay because of queue orders", *replay, "--to", "origin")
         self.serve_actions()
-        self.assertIn("or retire it if it is unused", self.page("/preview?do=replay&all=1&queue=orders"))
+        self.assertIn("account of that queue", self.page("/preview?do=replay&all=1&queue=orders"))
 
         self.keep("30d")  # the configuration of the queue's own service gives the retention
         self.relmq(*replay)
@@ -383,59 +380,37 @@ class Replays(Shop):
         self.relmq("parked", "replay", "--yes", "--rate", "1", status=1, fail="replay.facts_ms=0")
         self.assertEqual(self.parked(), ["m3"])
 
-    def replay_while(self, event, *arguments):
-        """Calls `event` while a replay waits before its first decision, and returns what the replay says."""
+    def test_a_replay_from_the_queue_outlasts_its_database_session(self):
+        self.park_in_the_queue(0)
         gate = self.folder / "gate"
         gate.touch()
-        replay = self.start("relmq", "parked", "replay", "--yes", *arguments, fail=f"dlx.decided=hold:{gate}")
+        replay = self.start("relmq", "parked", "replay", "--yes", fail=f"dlx.decided=hold:{gate}")
         self.until(lambda: gate.stat().st_size)
-        event()
+
+        idle = "SELECT id FROM information_schema.processlist WHERE db = DATABASE() AND time > 2"
+        self.sql(f"KILL {self.until(lambda: self.sql(idle))}")  # relmq tests a session that has been idle for 2 s
         gate.unlink()
 
         self.ends(replay)
-        return replay.log()
+        self.assertIn("1 of 1 ", replay.log())
 
-    def put(self, queue, n, **properties):
-        """Puts the message that park(n) makes into the queue's parking queue."""
-        manage("POST", f"exchanges/{self.name}/amq.default/publish", {
-            "routing_key": f"{queue}.parked", "properties": {"message_id": f"m{n}"} | properties,
-            "payload": json.dumps({"n": n}), "payload_encoding": "string"})
-
-    def test_a_replay_from_the_queue_outlasts_its_database_session(self):
-        def end_session():  # relmq tests a session that has been idle for 2 s
-            idle = "SELECT id FROM information_schema.processlist WHERE db = DATABASE() AND time > 2"
-            self.sql(f"KILL {self.until(lambda: self.sql(idle))}")
-
+    def test_a_locked_table_is_named_although_the_broker_has_closed_the_connection_meanwhile(self):
         self.consume("30d")
-        self.put("orders", 1)
-        self.assertIn("1 of 1 ", self.replay_while(end_session))
+        self.park(1, 3)
+        self.relmq("parked", "export", "--save", self.folder / "saved")
+        self.sql("DELETE FROM message_parked")
+        self.relmq("parked", "import", "--yes", self.folder / "saved")
+        gate = self.folder / "gate"
+        gate.touch()
+        replay = self.start("relmq", "parked", "replay", "--yes", fail=f"replay.facts_ms=0,dlx.decided=hold:{gate}@2")
+        self.until(lambda: gate.stat().st_size)
 
-    def test_a_row_that_fails_again_during_the_replay_stays_parked(self):
-        self.consume("30d")
-        self.park(1)
-        self.put("orders", 2)
-        said = self.replay_while(lambda: self.put("orders", 1, priority=9))  # overtakes m2 from RabbitMQ 4 on
-        self.assertEqual(re.findall(r"^replay +(\S+)", said, re.MULTILINE), ["m1", "m2"])
-        self.assertIn("1 message(s) stay: this command has replayed them already", said)
-
-    def test_a_message_that_fails_in_the_queue_to_which_it_is_replayed_stays_parked(self):
-        self.consume("30d", "mails")
-        self.configure(dlx={"queues": [{"queue": queue, "tiers": ["1h"]} for queue in ("orders", "mails")]})
-        self.put("orders", 1)
-        self.assertIn("1 of 2 ", self.replay_while(lambda: self.put("mails", 1), "--to", "queue:mails"))
-
-    def test_an_event_is_replayed_in_each_queue_in_which_it_has_failed(self):
-        self.consume("30d", "mails")
-        self.configure(dlx={"queues": [{"queue": queue, "tiers": ["1h"]} for queue in ("orders", "mails")]})
-        self.park(1)
-        self.put("mails", 1)
-        self.assertIn("2 of 2 ", self.relmq("parked", "replay", "--yes"))
-
-    def test_with_older_defaults_a_second_parked_copy_is_replayed(self):
-        self.configure(defaults="0.6")
-        self.park(1)
-        self.put("orders", 1)
-        self.assertIn("2 of 2 ", self.relmq("parked", "replay", "--yes"))
+        stack("ctl", "close_all_connections", "-p", self.name, "test")
+        with self.session() as other:
+            other.sql("LOCK TABLES relmq_layout WRITE")
+            gate.unlink()
+            self.ends(replay, 1)
+        self.assertIn("the inbox cannot be asked", replay.log())
 
     def test_without_a_timestamp_the_time_of_parking_counts(self):
         self.consume("2d")
