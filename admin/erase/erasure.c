@@ -135,10 +135,12 @@ void relmq__erasure_note_reason(relmq__erasure *e, const char *reason)
 
 bool relmq__erasure_quotes(const relmq__erasure *e, const char *text)
 {
-	for (size_t len = strnlen(text, QUOTED_BYTES); len > 0; len--)
-		if ((len == QUOTED_BYTES || text[len] == '\0' || text[len] == ')') &&
-		    relmq__idset_has(&e->reasons, relmq__hash(text, len)))
+	for (size_t len = strnlen(text, QUOTED_BYTES); len > 0; len--) {
+		/* A sentence has the reason in brackets, and a pause has ", last for message ID" behind it. */
+		bool may_end = len == QUOTED_BYTES || text[len] == '\0' || text[len] == ')' || text[len] == ',';
+		if (may_end && relmq__idset_has(&e->reasons, relmq__hash(text, len)))
 			return true;
+	}
 	return false;
 }
 

@@ -98,7 +98,7 @@ static relmq_code erase_in_checks(relmq__erasure *e, relmq_error *err)
 #define MEMBER(path) "JSON_UNQUOTE(JSON_EXTRACT(report, '$." path "'))"
 
 /* A report has the queue's last failure, its last fault of the database, and the reason of a pause, which names no
- * message. A running consumer keeps the last failure erased: see records/report_write.c. It forgets the other two soon.
+ * message. A running consumer keeps all three erased: see records/report_write.c.
  * `process` and `queue` are the columns of the table's key. */
 static relmq_code erase_in_reports(relmq__erasure *e, const char *table, const char *process, relmq_error *err)
 {

@@ -25,16 +25,38 @@ enum { UPDATE_BYTES = 256 << 10, WRITE_TRIES = 2 };
 
 /* --- a report ------------------------------------------------------------------------------- */
 
-/* Appends SQL for the report. If `relmq erase` has replaced the last failure's reason in the row, that stays so. */
-static void add_value(relmq__buf *sql, const char *json, const relmq__report_failure *last)
+/* Appends an argument of JSON_MERGE_PATCH() that erases a member's reason, if the row has that reason erased. With a
+ * `msg_id`, the row's member must also be about that message. */
+static void add_erasure(relmq__buf *sql, const char *member, const char *msg_id)
 {
-	if (last->reason[0] == '\0')
+	relmq__buf_adds(sql, ", IF(JSON_CONTAINS(report, JSON_OBJECT('reason', " RELMQ__SQL_ERASED);
+	if (msg_id != NULL)
+		relmq__sql_addf(sql, ", 'msg_id', %s:text", msg_id);
+	relmq__sql_addf(sql, "), CONCAT('$.', %s:text)), JSON_OBJECT(%s:text, JSON_OBJECT('reason', %s)), '{}')",
+	    member, member, RELMQ__SQL_ERASED);
+}
+
+/* Appends SQL for the report. A reason that `relmq erase` has replaced in the row stays erased, although this process
+ * still knows it. A pause names no message, so its reason stays erased only while it `is_same_pause`. */
+static void add_value(relmq__buf *sql, const char *json, const relmq__report *r, bool is_same_pause)
+{
+	bool has_failure = r->failure.reason[0] != '\0';
+	bool has_fault = r->database_fault.reason[0] != '\0';
+	bool has_pause = r->bottleneck.reason[0] != '\0' && is_same_pause;
+	if (!has_failure && !has_fault && !has_pause) {
 		relmq__sql_addf(sql, "%s:text", json);
-	else
-		relmq__sql_addf(sql,
-		    "IF(JSON_VALID(report) AND JSON_CONTAINS(report, JSON_OBJECT('msg_id', %s:text, 'reason', %s),"
-		    " '$.failure'), JSON_REPLACE(%s:text, '$.failure.reason', %s), %s:text)",
-		    last->msg_id, RELMQ__SQL_ERASED, json, RELMQ__SQL_ERASED, json);
+		return;
+	}
+
+	relmq__sql_addf(sql, "IF(JSON_VALID(report) AND LOCATE(JSON_QUOTE(%s), report), JSON_MERGE_PATCH(%s:text",
+	    RELMQ__SQL_ERASED, json);
+	if (has_failure)
+		add_erasure(sql, "failure", r->failure.msg_id);
+	if (has_fault)
+		add_erasure(sql, "database_fault", r->database_fault.msg_id);
+	if (has_pause)
+		add_erasure(sql, "bottleneck", NULL);
+	relmq__sql_addf(sql, "), %s:text)", json);
 }
 
 static relmq_code read_rows(relmq__db *db, const relmq__report_rows *rows, relmq_error *err)
@@ -99,8 +121,12 @@ static void add_case(relmq__buf *cases, const relmq__report_rows *rows, relmq__r
 	char *json = relmq__report_to_json(&rest);
 	row->report_crc = crc;
 	row->text_crc = json != NULL ? (uint32_t) crc32_z(0, (const Bytef *) json, strlen(json)) : 0;
+
+	uint32_t pause_crc =
+	    (uint32_t) crc32_z(0, (const Bytef *) rest.bottleneck.reason, strlen(rest.bottleneck.reason));
 	relmq__sql_addf(cases, " WHEN %s:bytes THEN ", row->queue);
-	add_value(cases, json, &rest.failure);
+	add_value(cases, json, &rest, pause_crc == row->pause_crc);
+	row->pause_crc = pause_crc;
 	free(json);
 }
 

@@ -14,6 +14,7 @@ typedef struct relmq__report_row { /* what a process knows of its row in relmq_c
 	relmq__report_counts summed;   /* the part of `written` that is in relmq_consumer_sum already */
 	relmq__report_counts sending;  /* the totals of the current write */
 	uint32_t report_crc, text_crc; /* of the last report that was turned into JSON, and of that JSON */
+	uint32_t pause_crc;            /* of the reason of that report's pause */
 	bool is_due;                   /* set by the caller: the row is to be written */
 	bool exists, has_text;         /* at the last read: the row was there; it had that JSON */
 } relmq__report_row;
