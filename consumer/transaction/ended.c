@@ -75,8 +75,11 @@ relmq_code relmq__ended_keep_committed(
 
 	note_end(t, ds[first], "ended");
 	name_committed_failures(ds, first);
-	for (size_t i = first; i < first + with_token; i++)
+	for (size_t i = first; i < first + with_token; i++) {
 		relmq__transaction_name_repeat(t, ds[i], "committed and then failed");
+		/* Whatever the error was, it must cost an attempt: each further run may commit the effect again. */
+		ds[i]->handler.cause = RELMQ__CAUSED_BY_MESSAGE;
+	}
 
 	*done = first;
 	relmq__inbox_drop_token_claims(&t->sql, ds + first, n - first, t->cursor.txn_token);

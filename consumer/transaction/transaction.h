@@ -94,7 +94,8 @@ void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery 
 void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n);
 
 /** Call after the ROLLBACK. A token that has outlasted it shows how far the handler has committed by itself. Sets *done
- *  to the number of deliveries before that token, whose ids are DONE, and removes the claims of the others. */
+ *  to the number of deliveries before that token, whose ids are DONE, and removes the claims of the others. The
+ *  failure of a delivery that has the token is blamed on its message. */
 RELMQ_CHECK relmq_code relmq__ended_keep_committed(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err);
 
