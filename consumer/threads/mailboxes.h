@@ -22,6 +22,7 @@ typedef struct relmq__worker { /* a worker thread, as other threads see it */
 	_Atomic int64_t turn_ms;      /* when the worker's turn began; 0: the worker is idle */
 	_Atomic int64_t run_began_ms; /* when the worker last began a handler; 0: none runs */
 	atomic_bool lacks_session;    /* the worker got no session at its last try, or has released its session */
+	atomic_bool lacks_second;     /* the worker waits for a second session, for its steps */
 } relmq__worker;
 
 typedef struct relmq__mailboxes { /* zero at first; each relmq__queue holds relmq_delivery * */

@@ -152,12 +152,21 @@ static void set_waiting(relmq__session_pool *pool, bool *waiting, bool now)
 	*waiting = now;
 }
 
+static bool some_worker_can_work(const relmq__session_pool *pool)
+{
+	size_t half_served = 0;
+	for (size_t i = 0; i < pool->worker_count; i++)
+		half_served +=
+		    !atomic_load(&pool->workers[i].lacks_session) && atomic_load(&pool->workers[i].lacks_second);
+	return atomic_load(&pool->workers_up) > half_served;
+}
+
 bool relmq__session_pool_open(
     relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, relmq__outage *outage, bool *waiting)
 {
 	relmq_error err;
 
-	if (db->mysql != NULL && atomic_load(&pool->workers_up) == 0 &&
+	if (db->mysql != NULL && !some_worker_can_work(pool) &&
 	    relmq__session_should_release(slot, pool, true, relmq__now_ms()))
 		relmq__db_close(db);
 	relmq__db_close_if_dropped(db);

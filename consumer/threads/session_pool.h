@@ -71,7 +71,8 @@ bool relmq__session_pool_ready(const relmq__session_pool *pool);
 bool relmq__session_pool_at_limit(
     relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, bool has_work, const relmq_error *err);
 /** For the key scheduler and the router: opens the thread's session if that is due. The thread releases its session on
- *  request only if no worker has one left. `*waiting` starts as false. Returns false if there is no session now. */
+ *  request only if no worker has all the sessions that it needs. `*waiting` starts as false. Returns false if there is
+ *  no session now. */
 bool relmq__session_pool_open(
     relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, relmq__outage *outage, bool *waiting);
 

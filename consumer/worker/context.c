@@ -191,9 +191,8 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 /* To the reporter, a missing session for steps counts like a worker without a session. */
 static void set_lacks_second(relmq__worker_context *w, bool lacks)
 {
-	if (w->lacks_second != lacks)
+	if (atomic_exchange(&w->self->lacks_second, lacks) != lacks)
 		relmq__reporter_worker_up(w->env->reporter, !lacks);
-	w->lacks_second = lacks;
 }
 
 /* Two workers that have one session each would refuse each other's steps for ever. So a worker whose step was once
@@ -204,8 +203,9 @@ static void open_for_steps(relmq__worker_context *w)
 	const relmq__worker_env *e = w->env;
 	relmq__db *second = &w->transaction.steps.db;
 
-	set_lacks_second(w, w->needs_two && second->mysql == NULL && w->queue.count > 0);
-	if (!w->lacks_second || relmq__session_wait_ms(&w->second_slot, e->sessions, true, relmq__now_ms()) > 0)
+	bool lacks = w->needs_two && second->mysql == NULL && w->queue.count > 0;
+	set_lacks_second(w, lacks);
+	if (!lacks || relmq__session_wait_ms(&w->second_slot, e->sessions, true, relmq__now_ms()) > 0)
 		return;
 
 	second->hosts = w->db.hosts;

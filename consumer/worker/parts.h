@@ -129,7 +129,7 @@ typedef struct relmq__worker_context {
 	unsigned recoveries, failovers;        /* the session pool's counts, at the last try to open a session */
 	bool up;
 	bool inbox_seen;
-	bool needs_two, lacks_second; /* a step was once refused its session; the worker now waits for that session */
+	bool needs_two; /* a step was once refused its session */
 	unsigned conflicts;
 	unsigned failures;         /* failures in a row of messages that ran by themselves */
 	uint64_t passed;           /* counts the transactions that succeeded */
