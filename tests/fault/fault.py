@@ -137,8 +137,7 @@ def judge(run):
     world.broker.await_all()
     world.bystander.stop()
     evidence, missing = world.evidence(), run.missing()
-    if "defaults" in SETTINGS:
-        world.configure_for_the_end()
+    world.configure_for_the_end()
     seen = world.finish(run.tell)
     run.done.set()
     run.sampler.join()
@@ -174,7 +173,8 @@ def read_arguments():
     parser.add_argument("--no-broker", action="store_true", help='"broker": "none"; no RabbitMQ is started')
     parser.add_argument("--fail-points", action="store_true",
                         help="with --no-broker or --operations: a development build, which also dies at fail points")
-    parser.add_argument("--defaults", help="that key of today's programs, such as 0.7")
+    parser.add_argument("--batches", action="store_true",
+                        help="one consumer of `orders` runs many messages in a transaction (not with --saga)")
     parser.add_argument("--one-index", action="store_true", help="drop the outbox's other indexes (not with --saga)")
     parser.add_argument("--pipelined", action="store_true", help="that ordering; a refusal may then change the order")
     parser.add_argument("--partitions", action="store_true",
@@ -220,6 +220,8 @@ def read_arguments():
             parser.error(f"--{name.replace('_', '-')} {why}")
     if args.saga and args.one_index:
         parser.error("sagas need all indexes: leave out --one-index")
+    if args.saga and args.batches:
+        parser.error("the sagas' run has no queue `orders` with a `sql` handler: leave out --batches")
     if args.saga and args.partitions:
         parser.error("the sagas' queues have no partitions: leave out --partitions")
     if args.saga and args.with_operations:
@@ -279,8 +281,6 @@ def main():
         SETTINGS["publisher"]["ordering"] = "pipelined"
     if args.audit:
         SETTINGS["audit"] = True
-    if args.defaults:
-        SETTINGS["defaults"] = args.defaults
     if args.doorbell:
         SETTINGS["publisher"]["doorbell"] = True
     kind = RestoredWorld if args.restores else SagaWorld if args.saga else MessageWorld

@@ -18,15 +18,14 @@ from partitions import COUNTS, Partitions
 from rig.servers import ERRORS
 from with_audit import Audit
 from with_operations import Operations
-from with_repeats import Repeats
-from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, close_killed_actions, has_defaults, ladders
+from with_repeats import ONCE_PER, Repeats
+from world import BATCHES, HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, close_killed_actions, ladders
 
 WRITERS = ("writer-c", "writer-python", "writer-php", "writer-calls")
 CALLS_A_SECOND = 300  # at most: the slow service must be able to catch up after a fault
 HOLD_S = 8  # at most: other faults may keep the calls from coming
 ORDERS = {
     "queue": "orders",
-    "on_retry": "hold_key",
     "max_attempts": 8,
     "handler": {
         "kind": "sql",
@@ -122,7 +121,7 @@ class MessageWorld(World):
         self.done = dict.fromkeys(self.QUEUES, 0)  # at the last sample
         self.backlog, self.recount_at = 0, 0.0
         # The checkers of the audit and of repeats expect that a key goes on after a message was parked.
-        self.parking_holds = has_defaults("0.7") and not args.audit and not args.repeats
+        self.parking_holds = not args.audit and not args.repeats
         self.most_held = 0  # rows at one time
         if self.parking_holds and args.fail_points:
             self.kills_at[REPLAY_POINT] = 0
@@ -132,7 +131,7 @@ class MessageWorld(World):
         if args.one_index:
             self.tool("relmq", "migrate", "--to", "7", "--indexes", "needed")
         self._start_writers(args.rate)
-        consumers = self._start_daemons(args.partitions, ladders(self.QUEUES))
+        consumers = self._start_daemons(args.partitions, args.batches, ladders(self.QUEUES))
         if args.partitions:
             self.partitions = Partitions(self, consumers)
         if args.with_operations:
@@ -167,7 +166,7 @@ class MessageWorld(World):
             again = ["repeats"] if self.repeats and command[0] == PYTHON else []
             self._run(name, [*command, name, str(each), *again], RELMQ_MYSQL_PORT=self._writer_port(name))
 
-    def _start_daemons(self, partitioned, dlx):
+    def _start_daemons(self, partitioned, batches, dlx):
         """Returns the names of each queue's consumers."""
         sink = [PYTHON, os.path.join(HERE, "application/sink.py"), self.path("sink.db"), self.path("mended")]
         documents = {"queue": "documents", "max_attempts": 8, "handler_timeout": "5s",
@@ -176,13 +175,15 @@ class MessageWorld(World):
         orders = ORDERS | ({"on_park": "hold_key"} if self.parking_holds else {})
         queues = {"orders-3": orders} if partitioned else {}  # so that a consumer is neither owner nor backup
         for i in (1, 2):
-            slow = {"queue": "calls", "concurrency": check_calls.CONCURRENCY, "on_retry": "hold_key", "max_attempts": 8,
+            slow = {"queue": "calls", "concurrency": check_calls.CONCURRENCY, "max_attempts": 8,
                     "handler": {"kind": "http", "url": f"{url}/calls-{i}"}}
             queues |= {f"calls-{i}": slow, f"orders-{i}": orders, f"documents-{i}": documents}
             self._run_daemon(f"relay-{i}", "relmq-publisher")
+        if batches:
+            queues["orders-2"] = orders | BATCHES
         shared = {"partitions": COUNTS[0]} if partitioned else {}
+        once = {"once_per": ONCE_PER} if self.repeats else {}
         for name, queue in queues.items():
-            once = self.repeats.keys_of(name) if self.repeats else {}
             self._run_daemon(name, "relmq-consumer", consumer={"queues": [queue | shared | once]}, dlx=dlx)
         return {queue: sorted(name for name in queues if name.startswith(queue)) for queue in self.QUEUES}
 

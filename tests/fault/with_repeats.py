@@ -6,7 +6,7 @@ from rig.servers import ERRORS
 from world import World
 
 ONCE_PER = "payload.request"
-SINGLE, BATCHED = "orders-1", "orders-2"  # the consumers whose `sql` handler runs in these ways
+CONSUMERS = "orders-1", "orders-2"  # with --batches, the second runs its `sql` handler in another way
 DROPPED = "is a duplicate by once_per"  # in a consumer's log
 FAIL_POINT = "consumer.duplicate_recorded"  # a duplicate's id is DONE, and its message is not yet settled
 
@@ -18,11 +18,6 @@ class Repeats:
         if world.kills_at:
             world.kills_at[FAIL_POINT] = 0
 
-    @staticmethod
-    def keys_of(consumer: str) -> dict[str, object]:
-        """What this consumer's queue gets. Where `defaults` takes the batches away, they come back at the run's end."""
-        return {"once_per": ONCE_PER} | ({"batch_max": 1} if consumer == SINGLE else {})
-
     def evidence(self) -> dict[str, int]:
         try:
             self.ahead = check_repeats.ahead(self.world.database, self.world.QUEUES)
@@ -30,4 +25,4 @@ class Repeats:
             pass  # the database is away
 
         return self.ahead | {f"lines about drops in the log of {name}": self.world.count_in_logs([name], DROPPED)
-                             for name in (SINGLE, BATCHED)}
+                             for name in CONSUMERS}

@@ -31,9 +31,11 @@ COUNTS_LAG_S = 4  # a message can be in a queue for so long before it is counted
 THRESHOLD_S = 5  # of the rules of status
 STANDSTILL_S = 30  # that status may take to report one: several faults in a row can each stay below a threshold
 TABLES_FOR_BROKER = ("message_deferred", "message_parked", "relmq_broker", "relmq_binding")  # in its place
+BATCHES = {"batch_max": 100}  # of a queue
 
 # Timeouts are a few seconds, so that the faults reach them.
 SETTINGS = {
+    "defaults": "0.7",
     "publisher": {
         "lease": "3s",
         "confirm_timeout": "8s",
@@ -52,12 +54,6 @@ BROKER_FILES = {
     "advanced.config": "[{rabbit, [{dead_letter_worker_publisher_confirm_timeout, 5000},"
                        " {quorum_tick_interval, 1000}]}].\n",
 }
-
-
-def has_defaults(release: str) -> bool:
-    """Whether today's programs have the defaults of that release, or later ones."""
-    given, asked = ([int(part) for part in each.split(".")] for each in (SETTINGS.get("defaults", "0.4"), release))
-    return given >= asked
 
 
 def write_broker_files(stack: str) -> None:
@@ -139,7 +135,7 @@ class World:
         bystander.create_tables(self.database)
         self.bystander = bystander.Bystander(self._bystanders_database, folder, random.Random(f"{args.seed} bystander"),
                                              lambda: contextlib.nullcontext(self._bystanders_message()), self._describe)
-        self.bystander.accounts_at_once = 2 if has_defaults("0.6") else 1
+        self.bystander.accounts_at_once = 1 if args.batches else 2  # a batch may deadlock with two
         self.environment = {
             **{k: v for k, v in self.database.stack.env.items() if "ADMIN" not in k},
             "RELMQ_RABBITMQ_PASSWORD": self.database.stack.env["RELMQ_AMQP_PASSWORD"],
@@ -170,24 +166,19 @@ class World:
         config = self._configure(name, **sections)
         if build not in ("", self.build):  # the releases that take part are older than the key
             with self.configuration(name) as old:
-                old.pop("defaults", None)
+                del old["defaults"]
         self.consumer_names += [name] if program == "relmq-consumer" else []
         clock = os.path.join(self.build, "tests/fault/moved_clock.so")
         self._run(name, [os.path.join(build or self.build, program)], clock, RELMQ_CONFIG=config)
 
     def configure_for_the_end(self) -> None:
-        """Some messages fail until their third attempt. With `defaults`, an error costs an attempt only while other
-        messages succeed, so the last of them would wait for outage_limit once the writers have stopped. From 0.7 on,
-        a SIGNAL always costs one. The `sql` handlers also get batches, or the backlog of a long run would take another
-        half hour."""
+        """Some messages fail until their third attempt. An external handler's failure costs an attempt only while other
+        messages succeed, so the last of them would wait for outage_limit once the writers have stopped. The `sql`
+        handlers get batches, or the backlog of a long run would take another half hour."""
         for name in self.consumer_names:
             with self.configuration(name) as config:
                 for queue in config["consumer"]["queues"] if "defaults" in config else ():
-                    is_sql = queue["handler"]["kind"] == "sql"
-                    if not is_sql or not has_defaults("0.7"):
-                        queue["on_error"] = "attempt"
-                    if is_sql:
-                        queue["batch_max"] = 100
+                    queue |= BATCHES if queue["handler"]["kind"] == "sql" else {"on_error": "attempt"}
             self.programs[name].strike(signal.SIGTERM)
 
     def _serve(self) -> None:

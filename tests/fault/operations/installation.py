@@ -20,6 +20,8 @@ from rig.servers import Broker, Failed, NoBroker, Stack, wait_until
 STANDSTILL_S = 3 * configs.THRESHOLD_S  # that status may take to report one
 STRANDED_S = STANDSTILL_S + 10  # without any progress, when nothing is broken any more
 COUNTS_LAG_S = 3  # a message can be in a queue for so long before the broker counts it
+LATE_S = 30  # for the next late message, which a scene may have lost or stranded on purpose
+STILL_LATE = "written WHERE says = 'late' AND n NOT IN (SELECT n FROM effects)"
 REST_S = 300
 SHOWN = 3  # of the bystander's cases of one finding
 
@@ -125,11 +127,13 @@ class Installation:
             wait_until(lambda: self.count("message_outbox WHERE status = 0") == 0, 120, "an empty outbox")
 
     def expect_effects(self, numbers: range, seconds: float) -> None:
-        """Some process could handle these messages, so relmq must not keep them waiting for longer."""
+        """Some process could handle these messages, so relmq must not keep them waiting for longer. That does not
+        apply to a key that a late message holds."""
         deadline = Deadline(time.monotonic(), seconds)
         query = (f"SELECT COUNT(*), COUNT(IF(n >= {numbers.start}, 1, NULL)) FROM written WHERE n < {numbers.stop}"
                  f" AND queue = (SELECT queue FROM written WHERE n = {numbers.start})"
-                 " AND n NOT IN (SELECT n FROM effects)")
+                 " AND n NOT IN (SELECT n FROM effects)"
+                 f" AND business_key NOT IN (SELECT business_key FROM {STILL_LATE})")
         with self.database.session() as ask:
             while True:
                 asked_at = time.monotonic()
@@ -156,8 +160,19 @@ class Installation:
 
     # --- the end
 
+    def _let_late_messages_finish(self) -> None:
+        """A failure of unknown cause costs an attempt only while other messages succeed. So the traffic goes on for the
+        last late messages, which would otherwise wait for outage_limit."""
+        self.traffic.some_are_late = False
+        waiting, moved_at = self.count(STILL_LATE), time.monotonic()
+        while waiting and self.traffic.thread.is_alive() and time.monotonic() < moved_at + LATE_S:
+            self.last(0.5)
+            if (now := self.count(STILL_LATE)) != waiting:
+                waiting, moved_at = now, time.monotonic()
+
     def come_to_rest(self) -> audit.Facts:
         """Stops the traffic, and waits until nothing waits, or nothing moves any more."""
+        self._let_late_messages_finish()
         self.traffic.stop()
         deadline, since = time.monotonic() + REST_S, self.observer.next()
         while time.monotonic() < deadline:

@@ -83,7 +83,6 @@ BESIDE: dict[str, dict[str, Any]] = {
        for server in SERVERS for key in ("verify", "any_name", "min_version")},
     "rabbitmq.server_name": {"rabbitmq.host": "localhost", "rabbitmq.tls": WITH_TLS},
     **{f"{HANDLER}tls.{key}": {QUEUE + "handler": HTTPS} for key in ("verify", "any_name", "min_version")},
-    QUEUE + "on_park": {QUEUE + "on_retry": "hold_key"},
     "dlx.queues[].retry": {"dlx.queues[].tiers": ["500ms"]},
     # The queue's own entry describes its ladder, and dlx.queues only that of the other queue.
     **{QUEUE + key: {"dlx.queues": [{"queue": "mails", "tiers": configs.TIERS}], QUEUE + "tiers": ["500ms"]}
@@ -133,7 +132,7 @@ def other_values(key: Key, config: Config) -> list[Any]:
 def draw_queue(chance: random.Random, handlers: tuple[str, ...] = tuple(configs.HANDLERS), **keys: object) -> Config:
     """A queue as a team might have it. A key with its default is left out, so that older releases take the queue."""
     handler = chance.choice(handlers)
-    drawn = {"on_retry": chance.choice((None, "hold_key")), "partitions": chance.choice((None, None, 3)),
+    drawn = {"on_retry": chance.choice((None, None, "pass")), "partitions": chance.choice((None, None, 3)),
              "concurrency": chance.choice((None, 10)) if handler in configs.EXTERNAL else None}
     return configs.queue(handler, **{key: value for key, value in (drawn | keys).items() if value})
 

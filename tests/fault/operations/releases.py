@@ -22,6 +22,14 @@ def build(version: str, has_fail_points: bool = False) -> str:
     return str(folder / "build")
 
 
+def with_defaults_of(version: str, config: Config) -> Config:
+    """The configuration with the defaults that this release recommends; "" is today. The key came with 0.5.0."""
+    if not version:
+        return config
+    others = {key: value for key, value in config.items() if key != "defaults"}
+    return others | {"defaults": version[:3]} if version >= "0.5.0" else others
+
+
 def remove_monitoring(config: Config) -> None:
     """0.1.0 has no keys for it."""
     del config["alerts"], config["serve"], config["consumer"]["report_interval"], config["rabbitmq"]["management_url"]

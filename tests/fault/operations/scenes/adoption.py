@@ -15,7 +15,7 @@ EXPRESSIONS = ("--map", "msg_id=JSON_VALUE(envelope, '$.id')", "--map", "payload
 
 def adopt(it: Installation, by: str, *options: str) -> None:
     if by == "reading" and not options:
-        options = "--map", "msg_id="  # new ids, which defaults 0.7 make only when asked
+        options = "--map", "msg_id="  # new ids, which relmq makes only when asked
     it.shop.tool("relmq", "adopt", f"{it.database.name}.events", "--by", by, "--wait", "0s", "--yes", *options)
 
 

@@ -18,9 +18,9 @@ CHANGED = "publisher.broker_changed"
 NAMED_S = 30  # for status to name a disagreement
 
 
-def of_queue(handler: str, on_retry: str) -> Config:
+def of_queue(handler: str = "sql", **keys: object) -> Config:
     calls = {"concurrency": 10} if handler == "http" else {}
-    return configs.shop(configs.queue(handler, on_retry=on_retry, max_attempts=1000, **calls))
+    return configs.shop(configs.queue(handler, max_attempts=1000, **calls, **keys))
 
 
 def broker_is(it: Installation, name: str) -> bool:
@@ -63,7 +63,7 @@ def change_over(it: Installation) -> Process:
 def add(it: Installation, handler: str, on_retry: str) -> None:
     """At the change, some keys have seconds of work in their lists, and others wait for a retry. Their next messages
     go through RabbitMQ. An old consumer and the old relay are restarted after that."""
-    config = of_queue(handler, on_retry)
+    config = of_queue(handler, on_retry=on_retry)
     it.start(config | NONE)
     relay, first, second, serve = it.shop.processes
     write_to_each(it, FAILING_KEYS, 1, says="fails")
@@ -104,7 +104,7 @@ def expect_named(it: Installation) -> None:
 
 def forgotten_key(it: Installation) -> None:
     """The outbox uses RabbitMQ, and processes start with a file that still has the key."""
-    config = of_queue("sql", "pass")
+    config = of_queue()
     it.start(config)
     it.shop.config = config | NONE
     stranger = it.shop.start("consumer")
@@ -121,7 +121,7 @@ def forgotten_key(it: Installation) -> None:
 
 def missing_key(it: Installation) -> None:
     """The outbox uses no broker, and a consumer starts with a file that lacks the key."""
-    config = of_queue("sql", "pass")
+    config = of_queue()
     it.start(config | NONE)
     it.shop.set_up(config)
     stranger = it.shop.start("consumer")
@@ -150,7 +150,7 @@ def await_leaving(it: Installation, config: Config) -> None:
 
 def leave(it: Installation) -> None:
     """The relays stop, the consumers empty the broker, and setup changes over. The outbox fills meanwhile."""
-    config = of_queue(it.chance.choice(("sql", "http")), it.chance.choice(("pass", "hold_key")))
+    config = of_queue(it.chance.choice(("sql", "http")), on_retry=it.chance.choice(("pass", "hold_key")))
     it.start(config, consumers=1)
     relay, consumer, serve = it.shop.processes
     expect_refusal(it, config, "a relay runs")
@@ -171,7 +171,7 @@ def leave(it: Installation) -> None:
 def leave_with_frozen_relay(it: Installation) -> None:
     """A relay with RabbitMQ sleeps through the way back. When it wakes, it sends without a broker, until setup
     has prepared RabbitMQ again."""
-    config = of_queue("sql", "pass")
+    config = of_queue()
     it.start(config)
     sleeper = it.shop.of_role("relay")[0].program
     it.traffic.write(200)
@@ -220,7 +220,7 @@ def two_services(it: Installation) -> None:
 
 def staging(it: Installation) -> None:
     """Staging has a database of its own, but this virtual host. It tries to start while the consumers restart."""
-    config = of_queue("sql", "pass")
+    config = of_queue()
     it.start(config)
     other = Deployment(it.shop.stack, it.database.name + "_staging", it.vhost, os.path.join(it.shop.folder, "staging"),
                        it.shop.build)

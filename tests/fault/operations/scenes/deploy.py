@@ -15,10 +15,8 @@ LONG_TIER = {"dlx.queues[].tiers": ["15s"]}  # a retry waits through a whole dep
 
 def roll(it: Installation, old: Config, new: Config, version: str) -> None:
     """Each consumer is replaced while it has a backlog. One deploy in four is rolled back halfway."""
-    late: list[range] = []
-
     def add_backlog() -> None:
-        late.append(it.traffic.write(3, says="late"))
+        it.traffic.write(3, says="late")
         it.traffic.write(30 if "sagas" in old else 200, ms=20)
         it.await_sent()
 
@@ -35,9 +33,6 @@ def roll(it: Installation, old: Config, new: Config, version: str) -> None:
         if version == "0.1.0":  # its consumers write no reports, so status cannot tell them from strangers
             it.true_alarms.add("queue-stranger")
         it.deploy(old, pause, version, only=it.deploy(new, pause, only=it.shop.processes[:2]))
-    if not it.traffic.some_are_late:  # with errors as outages, a late message gets its attempts only between successes
-        for numbers in late:
-            it.await_effects(numbers)
 
 
 def can_begin_with(it: Installation, config: Config) -> bool:
@@ -48,11 +43,10 @@ def can_begin_with(it: Installation, config: Config) -> bool:
 
 
 def change_key(it: Installation, key: keys.Key) -> None:
-    """In one deploy of three, the old programs are those of a release. relmq may refuse the change."""
+    """In one deploy of three, the old programs and their defaults are those of a release. relmq may refuse the
+    change."""
     if key.path.startswith(keys.HANDLER + "tls."):
         it.service.use_tls(it.shop.stack.env["RELMQ_TLS_DIR"])
-    if key.path in (QUEUE + "on_error", "defaults"):  # the last late messages would wait for a success for ever
-        it.traffic.some_are_late = False
     for old, new in keys.draw_changes(key, it.chance):
         if can_begin_with(it, old) and it.shop.accepts(old) and it.shop.accepts(new):
             break
@@ -60,7 +54,9 @@ def change_key(it: Installation, key: keys.Key) -> None:
         raise Failed(f"relmq accepts no drawn change of {key.path}: give the key a line in VALUES of keys.py")
     version = it.chance.choice([each for each in releases.COMMITS
                                 if it.has_broker or each not in releases.NEED_A_BROKER])
-    version = version if it.chance.randrange(3) == 0 and it.shop.accepts(old, version) else ""
+    if it.chance.randrange(3) > 0 or not it.shop.accepts(releases.with_defaults_of(version, old), version):
+        version = ""
+    old = releases.with_defaults_of(version, old)
     before, after = (json.dumps(configs.value_of(config, key.path, "default"))[:40] for config in (old, new))
     it.notes.append(f"{before} to {after}" + f", from {version}" * bool(version))
     try:
@@ -72,29 +68,30 @@ def change_key(it: Installation, key: keys.Key) -> None:
 
 
 def upgrade(it: Installation, version: str) -> None:
-    config = next(config for config in (configs.shop(keys.draw_queue(it.chance)) for _ in range(100))
-                  if it.shop.accepts(config, version))
+    """The file stays as it is."""
+    def draw() -> Config:
+        queue = keys.draw_queue(it.chance, on_retry=it.chance.choice((None, "hold_key")))
+        return releases.with_defaults_of(version, configs.shop(queue))
+
+    config = next(config for config in (draw() for _ in range(100)) if it.shop.accepts(config, version))
     roll(it, config, config, version)
 
 
 def add_defaults(it: Installation) -> None:
     """In one deploy of two, the key comes together with the upgrade from 0.4.0."""
     config, version = configs.shop(keys.draw_queue(it.chance, on_retry=None)), it.chance.choice(("", "0.4.0"))
-    it.traffic.some_are_late = False
     it.notes.append(f"from {version or 'today'}")
-    roll(it, config, config | {"defaults": "0.5"}, version)
+    roll(it, releases.with_defaults_of("0.4.0", config), config, version)
 
 
 def change_defaults_and_back(it: Installation, handler: str, before: str, after: str) -> None:
     """Each consumer has a backlog. In one scene of two, the older defaults run with the programs of their release."""
     old = configs.shop(keys.draw_queue(it.chance, (handler,), on_retry=None)) | {"defaults": before}
     version = it.chance.choice(("", f"{before}.0"))
-    it.traffic.some_are_late = False
     it.notes.append(f"from {version or 'today'}")
-    late: list[int] = []
 
     def add_backlog() -> None:
-        late.extend(it.traffic.write(3, says="late"))
+        it.traffic.write(3, says="late")
         it.traffic.write(200, ms=20)
         it.await_sent()
 
@@ -102,13 +99,11 @@ def change_defaults_and_back(it: Installation, handler: str, before: str, after:
     add_backlog()
     it.deploy(old | {"defaults": after}, add_backlog)
     it.deploy(old, add_backlog, version)
-    for number in late:
-        it.await_effects(range(number, number + 1))
 
 
 def change_concurrency(it: Installation, before: int, after: int, partitions: int) -> None:
     """The prefetch follows `concurrency`, and the backlog is longer than the lower prefetch."""
-    config = configs.shop(configs.queue("http", on_retry="hold_key", partitions=partitions, concurrency=before))
+    config = configs.shop(configs.queue("http", partitions=partitions, concurrency=before))
     it.traffic.keys = 20
     it.start(config, consumers=3)
     it.traffic.write(4000, ms=100)
@@ -116,15 +111,15 @@ def change_concurrency(it: Installation, before: int, after: int, partitions: in
     it.deploy(configs.changed(config, {QUEUE + "concurrency": after}), lambda: it.last(1))
 
 
-def hold_keys(it: Installation, change: Config) -> None:
+def hold_keys(it: Installation, before: Config) -> None:
     """Retries wait in a tier when `hold_key` arrives. Later messages wait for them, or status says that they do not."""
     config = configs.changed(configs.shop(configs.queue()), LONG_TIER)
     it.traffic.some_are_late = False
-    it.start(config)
+    it.start(configs.changed(config, before))
     retries = {key: it.traffic.write(1, key=key, says="fails")[0] for key in "abcdefghijklmnopqrst"}
     wait_until(lambda: len(retries) == (it.broker.queues(it.vhost)["orders.retry.15s"] if it.has_broker
                                         else it.count("message_deferred WHERE attempts > 0")), 60, "the retries")
-    it.deploy(configs.changed(config, change), lambda: None)
+    it.deploy(config, lambda: None)
     followers = {key: it.traffic.write(1, key=key)[0] for key in retries}
     it.await_effects(it.traffic.write(1))
     it.database.ask("INSERT INTO mended VALUES (1)")
@@ -136,7 +131,7 @@ def hold_keys(it: Installation, change: Config) -> None:
 
 def rename_inbox(it: Installation) -> None:
     """The queue's `name` changes while keys are held under the old one."""
-    config = configs.shop(configs.queue(on_retry="hold_key", max_attempts=1000))
+    config = configs.shop(configs.queue(max_attempts=1000))
     it.start(config)
     it.traffic.write(20, key="held", says="fails")
     wait_until(lambda: it.count("message_deferred") >= 20, 60, "the held messages")
@@ -150,9 +145,9 @@ def rename_inbox(it: Installation) -> None:
 SCENES = {
     "concurrency-falls": functools.partial(change_concurrency, before=400, after=20, partitions=2),
     "concurrency-rises": functools.partial(change_concurrency, before=20, after=400, partitions=6),
-    "hold-keys": functools.partial(hold_keys, change={QUEUE + "on_retry": "hold_key"}),
+    "hold-keys": functools.partial(hold_keys, before={QUEUE + "on_retry": "pass"}),
     "defaults-added": add_defaults,
-    "defaults-hold-keys": functools.partial(hold_keys, change={"defaults": "0.5"}),
+    "defaults-hold-keys": functools.partial(hold_keys, before={"defaults": "0.4"}),
     **{f"defaults-{after}-and-back-{handler}":
        functools.partial(change_defaults_and_back, handler=handler, before=before, after=after)
        for before, after in (("0.5", "0.6"), ("0.6", "0.7")) for handler in ("sql", "call", "plugin", "http")},

@@ -23,7 +23,7 @@ def traffic(it: Installation) -> None:
 def for_minutes(it: Installation, minutes: int) -> None:
     """The same again and again, with calls and with partitions. A problem of two inspections would open a ticket."""
     config = configs.changed(
-        configs.shop(configs.queue("http", concurrency=10, on_retry="hold_key"),
+        configs.shop(configs.queue("http", concurrency=10),
                      configs.queue(name="sales", partitions=2)),
         {"alerts.latency": "1m", "alerts.message_stuck": "15s", "alerts.keys_held": "15s", "alerts.rows_old": "15s",
          "alerts.interval": "2s", "alerts.after": "2s"})

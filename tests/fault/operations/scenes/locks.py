@@ -21,9 +21,7 @@ REMINDER = "message_outbox WHERE msg_id = 'reminder-17'"
 
 
 def start(it: Installation, version: str, orders: Config, consumers: int = 2) -> Config:
-    """With the defaults that the release recommends. Under those, the last late messages would wait for ever."""
-    config = configs.changed(configs.shop(orders),
-                             {"defaults": "0.5" if version == "0.5.0" else "0.7", "alerts.latency": "30s"})
+    config = releases.with_defaults_of(version, configs.changed(configs.shop(orders), {"alerts.latency": "30s"}))
     it.traffic.some_are_late = False
     it.start(config, consumers, version)
     return config

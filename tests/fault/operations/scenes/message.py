@@ -8,7 +8,7 @@ from operations import configs, keys
 from operations.installation import Installation
 from rig.servers import Failed, wait_until
 
-PREFETCH = 40
+PREFETCH, WORKERS = 40, 2
 OTHERS_S = 20  # for the messages of other keys, on a busy machine
 REDEEM = "DELETE FROM coupons WHERE code = @code"
 
@@ -115,7 +115,7 @@ def start_with_backlog(it: Installation, handler: configs.Config, ms: int) -> ra
     it.shop.stop(*it.consumers)
     numbers = it.traffic.write(200, ms=ms)
     it.await_sent()
-    it.shop.config = configs.shop(configs.queue(handler), batch_time="10s")
+    it.shop.config = configs.shop(configs.queue(handler, batch_max=100), batch_time="10s", workers=WORKERS)
     it.shop.start("consumer")
     return numbers
 
@@ -124,7 +124,7 @@ def handler_commits(it: Installation, handler: configs.Config) -> None:
     """A handler commits by itself, and the consumer is killed once. Each worker may repeat one message."""
     it.await_effects(start_with_backlog(it, handler, 100), at_least=20)
     it.consumers[0].restart(signal.SIGKILL)
-    it.accepted["doubled"] = 2
+    it.accepted["doubled"] = WORKERS
 
 
 def procedure_begins_anew(it: Installation) -> None:
@@ -156,7 +156,7 @@ def slow_statement(it: Installation) -> None:
 
 def priority(it: Installation, choice: str = "warn") -> None:
     """Keyed messages with a priority come behind a backlog. They keep their place, or status names them."""
-    config = configs.shop(configs.queue(on_retry="hold_key"))
+    config = configs.shop(configs.queue())
     it.start(configs.changed(config, {"publisher.keyed_priority": choice}), consumers=1)
     it.shop.stop(*it.consumers)
     it.traffic.write(200)
@@ -207,8 +207,8 @@ def number_meets_text_in_procedure(it: Installation) -> None:
 
 
 def no_subscriber(it: Installation, then: str) -> None:
-    """Events that nobody subscribes to hold up the keys of orders, until a deploy adds publisher.unroutable. From then
-    on orders must flow, also when a relay is killed among such events."""
+    """Events that nobody subscribes to wait, and hold up the keys of orders, until a deploy changes
+    publisher.unroutable. From then on orders must flow, also when a relay is killed among such events."""
     def views() -> None:
         rows = ", ".join(f"('shop', 'views', 'orders.{key}', '{{}}')" for key in range(it.traffic.keys))
         it.database.ask(f"INSERT INTO message_outbox (exchange, routing_key, business_key, payload) VALUES {rows}")
@@ -219,7 +219,7 @@ def no_subscriber(it: Installation, then: str) -> None:
     config = configs.shop(configs.queue(bindings=[{"exchange": "shop", "routing_key": "order.paid"}]))
     rule = it.chance.choice(({"default": then}, {"events": [{"exchange": "shop", "routing_key": "*", "then": then}]}))
     it.all_is_well = False  # the orders that have waited took effect late
-    it.start(config)
+    it.start(configs.changed(config, {"publisher.unroutable.default": "wait"}))
     views()
     await_problem("destination-paused")
     it.deploy(configs.changed(config, {"publisher.unroutable": rule}), lambda: None)

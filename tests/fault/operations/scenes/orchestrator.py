@@ -73,7 +73,7 @@ def lose(it: Installation, role: str, link: str, fault: Callable[[Link, bool], N
 
 def kill_with_open_calls(it: Installation) -> None:
     """The database can tell that the process is dead, so its keys need not wait for the lease."""
-    it.start(configs.shop(configs.queue("http", on_retry="hold_key", concurrency=20), lease="20s"))
+    it.start(configs.shop(configs.queue("http", concurrency=20), lease="20s"))
     it.service.behave(service.HANGS)
     numbers = it.traffic.write(100)
     wait_until(lambda: it.service.open_calls >= 20, 60, "the open calls")  # the standby may run a held key

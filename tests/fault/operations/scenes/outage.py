@@ -10,8 +10,8 @@ BAD_MESSAGES = 60
 TAKE_OVER_S = 22  # a process steps down after 10 s; the rest is for a time-out, the backlog and a busy machine
 
 
-def draw_queue(it: Installation, **more: object) -> configs.Config:
-    return keys.draw_queue(it.chance, ("http",), handler_timeout="2s", **more)
+def draw_queue(it: Installation) -> configs.Config:
+    return keys.draw_queue(it.chance, ("http",), handler_timeout="2s")
 
 
 def start(it: Installation) -> None:
@@ -56,15 +56,6 @@ def bad_message(it: Installation) -> None:
     it.service.behave(service.WORKS)
 
 
-def plain_errors(it: Installation) -> None:
-    """The service answers 500 for far longer than the retries last."""
-    it.traffic.some_are_late = False  # the last of them would wait for a success when the traffic has ended
-    it.start(configs.shop(draw_queue(it, on_error="outage")))
-    it.service.behave("500")
-    it.last(configs.HOUR_S)
-    it.service.behave(service.WORKS)
-
-
 def many_bad_messages(it: Installation) -> None:
     """More than a prefetch of messages get a real 404. The good ones behind them go on, and get them parked."""
     it.start(configs.shop(draw_queue(it), prefetch=20))
@@ -77,12 +68,12 @@ def many_bad_messages(it: Installation) -> None:
 
 def an_hour(it: Installation) -> None:
     """A gateway answers 503 for a real hour, and every setting has its default. Late effects are a problem then."""
-    queues = [configs.queue("http"), configs.queue("http", "sales", on_retry="hold_key", concurrency=50),
+    queues = [configs.queue("http"), configs.queue("http", "sales", concurrency=50),
               configs.queue(name="mails")]
     it.traffic.rates = {"orders": 2, "sales": 2, "mails": 2}
     it.traffic.some_are_late = it.all_is_well = False
     it.standstill_s = 330
-    it.start({"rabbitmq": {}, "publisher": {}, "consumer": {"queues": queues}, "serve": {"port": 0}})
+    it.start({"defaults": "0.7", "rabbitmq": {}, "publisher": {}, "consumer": {"queues": queues}, "serve": {"port": 0}})
     it.service.behave("503")
     it.last(3600)
     it.notes.append(f"{it.count('message_deferred')} deferred, {it.count('message_failure')} charged")
@@ -96,6 +87,6 @@ SCENES = {
     "503-at-night": at_night,
     "bad-message": bad_message,
     "many-bad-messages": many_bad_messages,
-    "plain-errors": plain_errors,
+    "plain-errors": functools.partial(for_all, behaviour="500"),
     "an-hour": an_hour,
 }

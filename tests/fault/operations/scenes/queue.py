@@ -5,7 +5,7 @@ import json
 import math
 
 import check_status
-from operations import configs, keys, service
+from operations import configs, keys, releases, service
 from operations.deployment import Refused
 from operations.installation import Installation
 from operations.scenes.deploy import LONG_TIER
@@ -23,11 +23,11 @@ def add(it: Installation) -> None:
 
 def rename(it: Installation) -> None:
     """Keys of the old queue are still held. Nobody can run their messages, so status must name them."""
-    it.start(configs.shop(configs.queue(on_retry="hold_key", max_attempts=1000)))
+    it.start(configs.shop(configs.queue(max_attempts=1000)))
     it.traffic.write(20, key="held", says="fails")
     wait_until(lambda: it.count("message_deferred") >= 20, 60, "the held messages")
     it.traffic.rates["sales"] = it.traffic.rates.pop("orders")
-    it.deploy(configs.shop(configs.queue(name="sales", on_retry="hold_key")), lambda: None)
+    it.deploy(configs.shop(configs.queue(name="sales")), lambda: None)
     it.database.ask("INSERT INTO mended VALUES (1)")
     it.accepted["stranded"] = math.inf
 
@@ -126,10 +126,7 @@ def bind(it: Installation, setup_first: bool, version: str = "") -> None:
     old = config(configs.sql(*step("ship")), "order.placed")
     new = config(configs.sql(*step("ship")) | {"when": [{"routing_key": "*.cancelled", "statements": step("cancel")}]},
                  "order.placed", "order.cancelled")
-    it.traffic.some_are_late = False  # with defaults, the last late messages would wait for a success for ever
-    postpones = {"defaults": "0.5"}
-    it.start(old if version else old | postpones, version=version)
-    old, new = old | postpones, new | postpones
+    it.start(releases.with_defaults_of(version, old), version=version)
     it.deploy(new, send, sets_up=setup_first)
     if not setup_first:
         it.shop.set_up(new)
@@ -157,8 +154,8 @@ def change_step(it: Installation, renamed: bool) -> None:
     database. The hasty ways are refused, the manual's way works, and the twenty can still be undone."""
     def config(steps: list[configs.Config], queues: list[configs.Config]) -> configs.Config:
         whole = configs.changed(configs.coordinator("10m"), {"sagas[].steps": steps})
-        for section, more in configs.of_queues(*queues).items():
-            whole[section] |= {"queues": whole[section]["queues"] + more["queues"]} if "queues" in more else {}
+        for section in "consumer", "dlx":
+            whole[section]["queues"] += configs.of_queues(*queues)[section]["queues"]
         return whole
 
     pay, ship = configs.coordinator("10m")["sagas"][0]["steps"]

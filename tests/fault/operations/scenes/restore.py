@@ -161,7 +161,7 @@ def retention(it: Installation) -> None:
         it.database.ask("DELETE FROM message_failure")
         it.shop.start("consumer")
         wait_until(lambda: it.count("message_inbox") == 0, 120, "the purge")
-    said = it.shop.tool("relmq", "resend", config=configs.of_queues(configs.queue(name="other")))
+        said = it.shop.tool("relmq", "resend", config=configs.of_queues(configs.queue(name="other")))
     if "are left alone" not in said or "--yes sends" in said:
         it.report("failed steps", ["resend does not say that it has left rows alone"])
     it.last(3)

@@ -20,7 +20,7 @@ def start_both(it: Installation) -> Deployment:
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     handler = configs.sql(configs.INSERT.replace("effects", f"{it.database.name}.effects"))
-    other.set_up(configs.changed(configs.of_queues(configs.queue(handler, on_retry="hold_key")),
+    other.set_up(configs.changed(configs.of_queues(configs.queue(handler)),
                                  {"serve.port": port, "serve.secret_file": str(secret)}))
     for role in "serve", "relay", "consumer", "consumer":
         other.start(role)

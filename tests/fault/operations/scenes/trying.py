@@ -23,7 +23,7 @@ def before_replay(it: Installation) -> None:
 
 def send_and_tail(it: Installation) -> None:
     """`send --wait` ends only after the effect, also around a kill of a consumer, and `tail` has each effect once."""
-    it.start(configs.shop(configs.queue(on_retry="hold_key")))
+    it.start(configs.shop(configs.queue()))
     for says in "", "late", "":
         with it.traffic.pause:
             n = it.traffic.count
