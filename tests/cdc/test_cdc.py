@@ -122,13 +122,10 @@ class Shop(Case):
 
 class Readers(Shop):
     def test_a_new_installation_from_setup_to_uninstall(self):
-        self.configure(defaults="0.5", consumer={"queues": [
-            {"queue": "orders", "max_attempts": 2, "on_error": "attempt", "handler": HANDLER}]})
         with self.step("setup"):
             self.call("relmq", "setup")
-        for defaults in "0.5", "0.6":
-            with self.step(f"traffic with defaults {defaults}"):
-                self.traffic(defaults=defaults)
+        with self.step("traffic"):
+            self.traffic()
         with self.step("sent rows are kept, and purged"):
             self.call("relmq", "setup", config={"publisher": {"keep_sent": True}})
             self.traffic(publisher={"keep_sent": True})
@@ -160,19 +157,20 @@ class Readers(Shop):
     def test_without_a_broker(self):
         self.without_broker()
         with self.step("setup and traffic"):
-            self.call("relmq", "setup", config={"defaults": "0.6"})
-            self.traffic(defaults="0.6", consumer={"queues": [
-                {"queue": "orders", "max_attempts": 1, "handler": HANDLER}]})
+            self.call("relmq", "setup")
+            self.traffic(consumer={"queues": [{"queue": "orders", "max_attempts": 1, "handler": HANDLER}]})
         self.expect_all_rows()
 
     def test_an_upgrade_from_a_release_before_addition_9(self):
         self.programs = programs_of("0.2.0")
+        del self.config["defaults"]  # that release has no such key
         with self.step("0.2.0"):
             self.call("relmq", "migrate")
             self.call("relmq-dlx", "declare")
             self.traffic()
         self.assertEqual(self.number("SELECT MAX(version) FROM relmq_schema_addition"), 8)
         self.programs = BUILD
+        self.configure(defaults=self.defaults)
         with self.step("setup"):
             self.call("relmq", "setup")
         with self.step("migrate --to 7"):
@@ -193,11 +191,12 @@ class WhatStopsThem(Shop):
 
     def test_the_programs_of_0_5_0(self):
         self.programs = programs_of("0.5.0")
+        self.configure(defaults="0.5")
         self.call("relmq", "setup")
         self.assertRegex("\n".join(self.statements_logged()), KILLS_MAXWELL)
         if MAXWELL:
             self.assertRegex(self.last_words("maxwell"), KILLS_MAXWELL)
         self.assertEqual(self.last_words("debezium"), "")
-        self.traffic(defaults="0.5", consumer={"queues": [
+        self.traffic(consumer={"queues": [
             {"queue": "orders", "max_attempts": 2, "on_error": "attempt", "handler": HANDLER}]})
         self.assertRegex(self.last_words("debezium"), LACKS_VALUES)

@@ -76,7 +76,6 @@ class Build(Case):
 class Service(Case):
     def check_effects(self):
         self.sql("CREATE TABLE effects (id SERIAL PRIMARY KEY)")
-        self.configure(defaults="0.6")
         service = self.start(built() / "service", env={"LD_PRELOAD": ""})  # CI preloads a library that needs glibc
         self.until_logged(service, "the service is set up")
         self.sql("INSERT INTO message_outbox (routing_key, business_key, payload) VALUES "

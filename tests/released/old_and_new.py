@@ -29,6 +29,8 @@ class OldAndNew(Comparing, Case):
     """The programs' account has only the rights that the release asks for. migrate() and set_up() use the owner's.
     A program that links the shared library gets today's."""
 
+    defaults = None  # a release knows no later defaults than its own
+
     def prepare(self) -> None:
         password = secrets.token_hex(16)
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY '{password}';"

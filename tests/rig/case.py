@@ -37,6 +37,7 @@ class Case(Web, unittest.TestCase):
     """
 
     servers = ("mysql", "rabbitmq")  # a server that is left out is down: its section names self.dead_port
+    defaults = "0.7"  # that key of the configuration; None leaves it out, as a file of an older release may have to
     shared = False  # True: the tests of the class share folder, database, virtual host and what prepare() makes
     programs = BUILD  # the folder of the commands whose names begin with "relmq"
     maxDiff = None
@@ -72,6 +73,8 @@ class Case(Web, unittest.TestCase):
         self.dead.bind(("127.0.0.1", 0))
         self.dead_port = self.dead.getsockname()[1]
         self.config = {name: {"host": "127.0.0.1", "port": self.dead_port} for name in ("mysql", "rabbitmq")}
+        if self.defaults:
+            self.config["defaults"] = self.defaults
         if self.servers:
             self.env["RELMQ_STACK_DIR"] = str(stack_folder())
         if "mysql" in self.servers:

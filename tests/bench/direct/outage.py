@@ -41,7 +41,7 @@ def without_outage(broker: str, rows: int, keys: int) -> dict[str, float]:
 
 def drain(broker: str, rows: int, keys: int) -> dict[str, float]:
     """The handler's table is missing until each key's first message has failed. New messages come during the drain."""
-    with SYSTEMS[broker](queue() | {"on_error": "outage"}) as system:
+    with SYSTEMS[broker](queue()) as system:
         start(system, "relmq-publisher")
         consumer = start(system, "relmq-consumer")
         parts.flow(system, NEW_RATE, 1)

@@ -103,7 +103,7 @@ def main() -> None:
         parser.add_argument(f"--{name}", type=int, default=default, metavar="N", help=f"{what} ({default})")
     options = parser.parse_args()
     names = ["fast", *(f"queue{n:03}" for n in range(1, options.queues))]
-    queues = [queue(name=name) | {"on_retry": "hold_key"} for name in names]
+    queues = [queue(name=name) for name in names]
     queues[0]["partitions"] = options.partitions
     if options.broker == "rabbitmq":  # its start is no part of setup_s
         subprocess.run([STACK_SCRIPT, "up", STACK], stdout=sys.stderr, check=True)

@@ -29,7 +29,7 @@ static void stop_thread(void)
 
 static void begin(void)
 {
-	worker_open(C_HANDLER, "");
+	worker_open(C_HANDLER, ON_RETRY_PASS ",");
 }
 
 static void end(void)

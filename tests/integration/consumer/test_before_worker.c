@@ -120,6 +120,7 @@ Test(receiver, a_message_whose_ack_cannot_be_written_comes_again_as_a_duplicate,
 Test(receiver, a_message_whose_nack_cannot_be_written_is_not_acked, QUICK)
 {
 	worker_settings.dlx.queues[0].retry = RELMQ__RETRY_NATIVE;
+	atomic_store(&queue.agreed.holds_keys, false); /* or the retry would wait in the table */
 	publish("a1", "retry");
 	receive_and_run_one();
 	fail_writes(&channel->conn);

@@ -15,7 +15,7 @@ class Limited(Case):
     def prepare(self):
         self.sql("CREATE TABLE effects (id SERIAL, q VARCHAR(20), n INT)")
         self.written = 0
-        self.configure(defaults="0.7", rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"})
+        self.configure(rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"})
 
     def limit(self, key, value):
         """Sets a key of rabbitmq.conf for new connections."""

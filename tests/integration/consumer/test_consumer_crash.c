@@ -79,8 +79,8 @@ ParameterizedTest(blow *b, consumer_crash, killed_around_commit)
 /* One by one they would be so slow that the next restart finds them again, until the broker parks them. */
 Test(consumer_crash, messages_that_only_waited_at_a_crash_run_in_batches, GATE)
 {
-	consumer_open(
-	    &e, &(setup){ .consumer = "\"workers\":1,\"batch_max\":10,\"prefetch\":100", .keeps_order = true });
+	consumer_open(&e,
+	    &(setup){ .consumer = "\"workers\":1,\"prefetch\":100", .queue = "\"batch_max\":10", .keeps_order = true });
 	put_numbered(&e, e.queue, 1, 100, 7, NULL);
 	proc p;
 	for (int i = 0; i < 4; i++) {
@@ -168,14 +168,14 @@ static void killed_on_the_ladder(const char *fail, const char *order, const char
 
 Test(consumer_crash, killed_before_the_ladder, QUICK)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
+	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = ON_RETRY_PASS });
 	killed_on_the_ladder("consumer.refused=kill", "retry", tier(&e, "1h"), 0);
 	expect_copies(tier(&e, "1h"), 1, 2, "told to retry");
 }
 
 Test(consumer_crash, killed_between_the_ladder_and_the_ack, QUICK)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
+	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = ON_RETRY_PASS });
 	killed_on_the_ladder("consumer.forwarded=kill", "retry", tier(&e, "1h"), 1);
 	expect_copies(tier(&e, "1h"), 2, 2, "told to retry");
 }
@@ -237,7 +237,7 @@ static void kills_its_process(int in_batches)
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 }
 
-static const setup mortal = { .consumer = "\"workers\":1", .queue = "\"max_attempts\":3" };
+static const setup mortal = { .consumer = "\"workers\":1", .queue = "\"max_attempts\":3," IN_BATCHES };
 
 Test(consumer_crash, message_that_kills_its_process, QUICK)
 {

@@ -27,6 +27,7 @@ static void start_with(
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	consumer_config(&e, &(setup){ .queue = keys });
+	o.config = NULL;
 	o.config_file = e.config;
 	o.retry_tiers = tiers;
 	cr_assert_eq(relmq_consumer_open(&consumer, &o, &err), RELMQ_OK, "%s", err.text);
@@ -95,12 +96,12 @@ static void reads_the_same_in_a_retry_and_a_replay(const char *keys)
 
 Test(consumer_handlers, reads_through_a_retry_tier, QUICK)
 {
-	reads_the_same_in_a_retry_and_a_replay(NULL);
+	reads_the_same_in_a_retry_and_a_replay(ON_RETRY_PASS);
 }
 
 Test(consumer_handlers, reads_through_a_held_key)
 {
-	reads_the_same_in_a_retry_and_a_replay("\"on_retry\":\"hold_key\"");
+	reads_the_same_in_a_retry_and_a_replay(NULL);
 }
 
 /* --- a delay ------------------------------------------------------------------------------- */
@@ -109,23 +110,22 @@ Test(consumer_handlers, reads_through_a_held_key)
 static relmq_verdict ask_for_delay(relmq_delivery *d, MYSQL *tx, void *arg)
 {
 	size_t len;
-	(void) tx;
 	(void) arg;
 	relmq_delivery_retry_after(d, strtoll(relmq_delivery_body(d, &len), NULL, 10));
-	return RELMQ_RETRY;
+	return retry_bad_message(tx);
 }
 
-static void put_delay(const char *ms)
+static void put_delay(const char *ms, const char *key)
 {
-	put(&e, e.queue, &(note){ .id = ms, .key = ms, .body = amqp_cstring_bytes(ms) }, 1);
+	put(&e, e.queue, &(note){ .id = ms, .key = key, .body = amqp_cstring_bytes(ms) }, 1);
 }
 
 Test(consumer_handlers, a_delay_chooses_the_tier)
 {
 	relmq_consumer_stats stats = RELMQ_CONSUMER_STATS_INIT;
-	put_delay("-1");
-	put_delay("1001");
-	put_delay("9223372036854775807");
+	put_delay("-1", NULL);
+	put_delay("1001", NULL);
+	put_delay("9223372036854775807", NULL);
 	start("200ms,1s,1h", "\"max_attempts\":2", ask_for_delay, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 2 && env_ready(&e, parked(&e)) == 1);
 	EVENTUALLY(SOON_MS, (relmq_consumer_stats_get(consumer, &stats), stats.retried == 3)); /* no retry is lost */
@@ -139,9 +139,9 @@ Test(consumer_handlers, a_delay_chooses_the_tier)
 
 Test(consumer_handlers, a_held_key_waits_for_the_delay_itself, QUICK)
 {
-	put_delay("7200000");
-	put_delay("9223372036854775807");
-	start("200ms", "\"on_retry\":\"hold_key\"", ask_for_delay, NULL);
+	put_delay("7200000", "a");
+	put_delay("9223372036854775807", "b");
+	start("200ms", NULL, ask_for_delay, NULL);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_deferred") == 2);
 	char *hours = env_text(&e,
 	    "SELECT GROUP_CONCAT(ROUND(TIMESTAMPDIFF(MINUTE, NOW(6), next_attempt_at) / 60) ORDER BY next_attempt_at)"
@@ -175,7 +175,7 @@ static relmq_verdict call_service_together(relmq_delivery *const *ds, size_t n, 
 	return verdict;
 }
 
-/* Each of the two workers can begin once in a pause. */
+/* Each of the four workers can begin once in a pause. */
 static void pauses(int count, const char *keys, relmq_batch_fn batch)
 {
 	int64_t from_ms = now_ms();
@@ -183,7 +183,7 @@ static void pauses(int count, const char *keys, relmq_batch_fn batch)
 	start("200ms", keys, call_service, batch);
 	EVENTUALLY(SOON_MS, refusals >= 5);
 	int seen = refusals;
-	cr_expect_leq(seen, 2 * ((now_ms() - from_ms) / PAUSE_MS + 1));
+	cr_expect_leq(seen, 4 * ((now_ms() - from_ms) / PAUSE_MS + 1));
 	cr_expect_eq(effects(&e), 0);
 	is_down = false;
 	EVENTUALLY(SOON_MS, effects(&e) == count);
@@ -201,7 +201,7 @@ Test(consumer_handlers, a_pause_costs_no_attempt)
 
 Test(consumer_handlers, a_pause_keeps_the_order_of_a_batch)
 {
-	pauses(40, "\"max_attempts\":1,\"on_retry\":\"hold_key\"", NULL);
+	pauses(40, "\"max_attempts\":1," IN_BATCHES, NULL);
 }
 
 Test(consumer_handlers, a_batch_function_pauses)

@@ -126,7 +126,7 @@ Test(neighbours, a_tier_that_gives_no_answer, .timeout = 180)
 	consumer_consumes(&consumer);
 	(void) snprintf(name, sizeof(name), "%s.parked", other);
 	env_silence(tier(&e, "200ms"), true);
-	put_numbered(&e, e.queue, 1, 4, 3, "until:2");
+	put_numbered(&e, e.queue, 1, 4, NO_KEY, "until:2");
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "message m-000004 failed"));
 	put_numbered(&e, other, 101, COUNT, 50, "reject");
 	EVENTUALLY(ONCE_MS, env_ready(&e, name) >= COUNT);

@@ -61,12 +61,12 @@ Test(consumer_api, numbers_before_while_and_after_it_runs, QUICK)
 {
 	app a = { 0 };
 	relmq_consumer_opts o = options();
-	o.config = "{\"consumer\":{\"stats_interval\":\"20ms\"}}";
+	o.config = "{" DEFAULTS ",\"consumer\":{\"stats_interval\":\"20ms\"}}";
 	open_consumer(o, &a);
 	cr_expect_eq(stats().received + stats().workers_up + stats().broker_up, 0);
 	relmq_log_set(count_lines, RELMQ_LOG_INFO, NULL);
 	begin();
-	EVENTUALLY(SOON_MS, stats().broker_up == 1 && stats().ladder_up == 1 && stats().workers_up == 2);
+	EVENTUALLY(SOON_MS, stats().broker_up == 1 && stats().ladder_up == 1 && stats().workers_up == 4);
 	put_numbered(&e, e.queue, 1, 20, 4, NULL);
 	put(&e, e.queue, &(note){ .id = "bad", .type = amqp_cstring_bytes("bad") }, 1);
 	put(&e, e.queue, &(note){ .id = "again", .type = amqp_cstring_bytes("again") }, 1);
@@ -140,7 +140,6 @@ Test(consumer_api, an_outage_shows_as_a_failing_queue)
 {
 	app a = { 0 };
 	relmq_consumer_opts o = options();
-	o.config = "{\"defaults\":\"0.6\"}";
 	is_down = true;
 	put_numbered(&e, e.queue, 1, 10, 10, NULL);
 	cr_assert_eq(relmq_consumer_open(&consumer, &o, NULL), RELMQ_OK);

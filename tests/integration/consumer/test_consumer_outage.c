@@ -50,8 +50,8 @@ static void strike(const char *command)
 static void run_through(bool killed)
 {
 	consumer_open(&e,
-	    &(setup){ .consumer = "\"workers\":3,\"batch_max\":20,\"prefetch\":100",
-	        .queue = "\"max_attempts\":1",
+	    &(setup){ .consumer = "\"workers\":3,\"prefetch\":100",
+	        .queue = "\"max_attempts\":1,\"batch_max\":20",
 	        .keeps_order = true });
 	put_numbered(&e, e.queue, 1, MESSAGES, KEYS, "sleep:8");
 	proc p = consumer_start(&e, NULL);
@@ -162,7 +162,7 @@ Test(consumer_outage, a_table_that_is_full)
 /* --- peers that say nothing ---------------------------------------------------------------- */
 
 /* Only the consumer connects through the proxy. */
-static void open_behind_door(int64_t *port)
+static void open_behind_door_with(int64_t *port, const char *queue_keys)
 {
 	consumer_open(&e, &(setup){ 0 });
 	gate_start(&door, *port);
@@ -171,9 +171,13 @@ static void open_behind_door(int64_t *port)
 	e.settings.rabbitmq.heartbeat_ms = 1000;
 	e.settings.rabbitmq.connect_timeout_ms = e.settings.mysql.connect_timeout_ms = 1000;
 	e.settings.mysql.read_timeout_ms = 2000;
-	consumer_config(
-	    &e, &(setup){ .consumer = "\"workers\":1,\"report_interval\":\"1m\"", .queue = "\"max_attempts\":1" });
+	consumer_config(&e, &(setup){ .consumer = "\"workers\":1,\"report_interval\":\"1m\"", .queue = queue_keys });
 	*port = door.server;
+}
+
+static void open_behind_door(int64_t *port)
+{
+	open_behind_door_with(port, "\"max_attempts\":1");
 }
 
 Test(consumer_outage, a_start_without_the_broker_is_logged_when_it_comes)
@@ -191,14 +195,14 @@ Test(consumer_outage, a_start_without_the_broker_is_logged_when_it_comes)
 /* COMMIT succeeds, but its answer is lost. The transaction runs again, and its claim finds the id DONE. */
 Test(consumer_outage, a_commit_without_an_answer)
 {
-	open_behind_door(&e.settings.mysql.port);
+	open_behind_door_with(&e.settings.mysql.port, ON_RETRY_PASS ",\"max_attempts\":1");
 	env_sql(&e, "DROP TABLE relmq_consumer"); /* the reporter leaves after one try */
 	gate_misbehave(&door, GATE_STRIP_TLS);
 	hold commit = hold_at(&e, "consumer.before_commit", 1);
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
 	consumer = consumer_start(&e, commit.fail);
 	EVENTUALLY(SOON_MS, hold_reached(&commit));
-	/* The key scheduler has finished its scan, so the remaining session is the worker's. */
+	/* With "pass", the key scheduler leaves after its scan, so the remaining session is the worker's. */
 	EVENTUALLY(SOON_MS, atomic_load(&door.callers) == 3 && atomic_load(&door.inside) == 1);
 	int64_t begun = effects_begun(&e);
 	gate_misbehave(&door, GATE_CUT_COMMIT);
@@ -263,7 +267,7 @@ Test(consumer_outage, parked_and_waiting_messages_survive_the_broker)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
 	put_numbered(&e, e.queue, 1, 20, 5, "reject");
-	put_numbered(&e, e.queue, 21, 20, 5, "retry");
+	put_numbered(&e, e.queue, 21, 20, NO_KEY, "retry");
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 20 && env_ready(&e, tier(&e, "1h")) == 20);
 	consumer_stop(&p);

@@ -300,17 +300,19 @@ static void swap_ports(void)
 
 static void configure(void)
 {
-	char queue[64], consumer[128], handler[1024] = PLUGIN;
+	char queue[128], consumer[128], handler[1024] = PLUGIN;
 	holds = seed % 4 != 0;
 	external = seed % 3 == 0;
 	spilled = seed % 2 == 0;
 	if (external)
 		exec_handler(&e, handler, sizeof(handler), "");
-	(void) snprintf(
-	    queue, sizeof(queue), "\"on_retry\":\"%s\",\"max_attempts\":%d", holds ? "hold_key" : "pass", MAX_ATTEMPTS);
-	(void) snprintf(consumer, sizeof(consumer),
-	    "\"workers\":%u,\"lease\":\"1s\",\"batch_max\":%u,\"prefetch\":20%s", 1 + draw(OF_SEED, 0, 0, 3),
-	    1 + draw(OF_SEED, 0, 1, 12), spilled ? ",\"memory\":0" : "");
+
+	/* Without ON_ERROR_ATTEMPT, the last failures of an external handler would wait for a success that never comes. */
+	unsigned batch_max = seed % 5 == 1 ? 1 : 1 + draw(OF_SEED, 0, 1, 12);
+	(void) snprintf(queue, sizeof(queue), "%s%s\"max_attempts\":%d,\"batch_max\":%u",
+	    holds ? "" : ON_RETRY_PASS ",", external ? ON_ERROR_ATTEMPT "," : "", MAX_ATTEMPTS, batch_max);
+	(void) snprintf(consumer, sizeof(consumer), "\"workers\":%u,\"lease\":\"1s\",\"prefetch\":20%s",
+	    1 + draw(OF_SEED, 0, 0, 3), spilled ? ",\"memory\":0" : "");
 	swap_ports();
 	consumer_config(&e, &(setup){ .queue = queue, .consumer = consumer, .handler = handler });
 	swap_ports();

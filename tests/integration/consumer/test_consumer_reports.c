@@ -94,12 +94,12 @@ static void count_outcomes(const char *on_retry)
 
 Test(reports, each_outcome_is_counted, QUICK)
 {
-	count_outcomes("");
+	count_outcomes(ON_RETRY_PASS ",");
 }
 
 Test(reports, outcomes_of_held_keys_are_counted)
 {
-	count_outcomes("\"on_retry\":\"hold_key\",");
+	count_outcomes("");
 }
 
 Test(reports, a_stop_adds_the_last_counts_and_deletes_the_row)

@@ -120,8 +120,8 @@ class Cluster(Case):
         self.config["rabbitmq"] = {"hosts": [f"127.0.0.1:{node.port}" for node in self.nodes], "user": "relmq",
                                    "vhost": self.name}
         handler = {"kind": "sql", "statements": ["DO SLEEP(0.002)", STORE]}
-        self.configure(defaults="0.7", consumer={"queues": [{"queue": "plain", "handler": handler},
-                                                            {"queue": "shared", "partitions": 2, "handler": handler}]})
+        self.configure(consumer={"queues": [{"queue": "plain", "handler": handler},
+                                            {"queue": "shared", "partitions": 2, "handler": handler}]})
 
     def allow(self, configure):
         self.victim.ctl("set_permissions", "-p", self.name, "relmq", configure, ".*", ".*")

@@ -24,7 +24,7 @@ static void on_account(const char *before, const char *after)
 
 static void begin(void)
 {
-	worker_open(C_HANDLER, "");
+	worker_open(C_HANDLER, ON_RETRY_PASS ",");
 	queue.parks = false;
 	fake_start(&broker);
 }

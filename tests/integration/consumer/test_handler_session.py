@@ -135,7 +135,9 @@ class HandlerSession(Case):
 
     def test_a_statement_within_its_time_out_is_no_standstill(self):
         self.configure(alerts={"message_stuck": "1s"}, consumer={"report_interval": "200ms"})
-        self.use(UNTIL_AN_EFFECT, handler_timeout="1h")
+        self.use("DO GET_LOCK(DATABASE(), 3600)", handler_timeout="1h")
+        gate = self.session()
+        gate.sql("DO GET_LOCK(DATABASE(), 0)")
         self.write(1)
         process = self.start("relmq", "run")
         self.until_sql("SELECT MAX(JSON_EXTRACT(report, '$.longest_ms') + 0) > 2000 FROM relmq_consumer", 1)
@@ -143,7 +145,7 @@ class HandlerSession(Case):
             self.serve()
             health = self.get("/health")
         finally:
-            self.sql("INSERT INTO effects (n) VALUES (0)")
+            gate.sql("DO RELEASE_LOCK(DATABASE())")
         self.assertEqual(health.status, 200, health.text)
         self.stop(process)
 

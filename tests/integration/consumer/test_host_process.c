@@ -92,10 +92,10 @@ static relmq_fate keep(const relmq_parked *m, void *arg)
 static void run_commands(const relmq_consumer_opts *o)
 {
 	relmq_dlx *dlx;
-	cr_assert_eq(
-	    relmq_migrate(&(relmq_setup_opts){ sizeof(relmq_setup_opts), .mysql_dsn = o->mysql_dsn }, &err), RELMQ_OK);
-	cr_assert_eq(
-	    relmq_dlx_open(&dlx, &(relmq_dlx_opts){ sizeof(relmq_dlx_opts), .amqp_uri = o->amqp_uri }, &err), RELMQ_OK);
+	const relmq_setup_opts tables = { sizeof(tables), .config = o->config, .mysql_dsn = o->mysql_dsn };
+	const relmq_dlx_opts parking = { sizeof(parking), .config = o->config, .amqp_uri = o->amqp_uri };
+	cr_assert_eq(relmq_migrate(&tables, &err), RELMQ_OK);
+	cr_assert_eq(relmq_dlx_open(&dlx, &parking, &err), RELMQ_OK);
 	cr_assert_eq(relmq_dlx_each(dlx, e.queue, keep, NULL, NULL, &err), RELMQ_OK, "%s", err.text);
 	relmq_dlx_close(dlx);
 }
@@ -109,7 +109,7 @@ static void run_service(void (*on_sigpipe)(int))
 	sigset_t mask;
 	int sockets = inherited_sockets();
 	relmq_consumer_opts o = options();
-	const relmq_publisher_opts relaying = { sizeof(relaying), NULL, NULL, o.amqp_uri, o.mysql_dsn };
+	const relmq_publisher_opts relaying = { sizeof(relaying), NULL, o.config, o.amqp_uri, o.mysql_dsn };
 	err = untouched;
 	env_sql(&e, "INSERT INTO message_outbox (routing_key, payload) VALUES ('%s', '')", e.queue);
 	(void) signal(SIGPIPE, on_sigpipe);

@@ -26,7 +26,7 @@ class Stream:
         if not self.sql("SHOW TABLES LIKE 'effects'"):
             self.sql(TABLES)
         queue = {"queue": "changes", "key_from": key_from, "handler": {"kind": "sql", "statements": statements}}
-        self.configure(defaults="0.6", consumer={"workers": 4, "report_interval": "200ms", "queues": [queue | keys]})
+        self.configure(consumer={"workers": 4, "report_interval": "200ms", "queues": [queue | keys]})
         self.call("relmq", "setup")
 
     def write(self, bodies, key=""):

@@ -233,8 +233,8 @@ class OnlyMysql(Lists):
     @quick
     def test_one_event_reaches_each_queue_once_and_each_keeps_its_own_order(self):
         bound = {"bindings": [{"exchange": "shop", "routing_key": "order.*"}], "max_attempts": 1000}
-        self.use(queue("plain", **bound), queue("holds", True, on_retry="hold_key", **bound),
-                 queue("passes", True, **bound))
+        self.use(queue("plain", **bound), queue("holds", True, **bound),
+                 queue("passes", True, on_retry="pass", **bound))
         self.sql("INSERT INTO allowed (n) VALUES (1), (3)")
         process = self.start("relmq", "run")
         self.write([1, 2, 3], to="order.paid", exchange="shop")

@@ -23,6 +23,7 @@ static void open_empty(void)
 	env_sql(&e, "DROP DATABASE %s", e.name);
 	env_sql(&e, "CREATE DATABASE %s", e.name);
 	env_sql(&e, "USE %s", e.name);
+	o.config = options().config;
 	o.amqp_uri = options().amqp_uri;
 	o.mysql_dsn = options().mysql_dsn;
 }
@@ -99,13 +100,14 @@ Test(setup, from_nothing_to_an_effect_without_a_broker)
 	relmq_dlx *parking;
 	relmq_dlx_counts counts = RELMQ_DLX_COUNTS_INIT;
 	relmq_consumer_opts embedded = RELMQ_CONSUMER_OPTS_INIT;
-	const char *none = "{\"broker\":\"none\"}";
+	const char *none = "{" DEFAULTS ",\"broker\":\"none\"}";
 	const relmq_publisher_opts sends = { sizeof(sends), .config = none, .amqp_uri = o.amqp_uri,
 		.mysql_dsn = o.mysql_dsn };
 	const relmq_dlx_opts tidies = { sizeof(tidies), .config = none, .amqp_uri = o.amqp_uri,
 		.mysql_dsn = o.mysql_dsn };
 	(void) snprintf(config, sizeof(config),
-	    "{\"broker\":\"none\",\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]},\"consumer\":{\"queues\":"
+	    "{" DEFAULTS
+	    ",\"broker\":\"none\",\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]},\"consumer\":{\"queues\":"
 	    "[{\"queue\":\"%s\",\"bindings\":[{\"exchange\":\"shop\"}],"
 	    "\"handler\":{\"kind\":\"sql\",\"statements\":[\"DO 0\"]}}]}}",
 	    e.queue, e.queue);

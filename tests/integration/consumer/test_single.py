@@ -20,7 +20,7 @@ class Single(Case):
                  "CREATE TABLE totals (id INT PRIMARY KEY, n INT); INSERT INTO totals VALUES (1, 0)")
         queue = {"queue": "orders", "tiers": ["1h"], "on_error": "attempt",
                  "handler": {"kind": "sql", "statements": statements}, **keys}
-        self.configure(defaults="0.7", consumer={"workers": 1, "queues": [queue]})
+        self.configure(consumer={"workers": 1, "queues": [queue]})
         self.call("relmq", "setup")
         self.start("relmq-publisher")
 
@@ -287,8 +287,8 @@ class Workers(Case):
 
     @quick
     def test_defaults_give_four_unless_the_key_is_set(self):
-        for defaults, keys, env, workers in [("0.5", {}, {}, 2), ("0.6", {}, {}, 4), ("0.6", {"workers": 2}, {}, 2),
-                                             ("0.6", {}, {"RELMQ_CONSUMER_WORKERS": "2"}, 2)]:
+        for defaults, keys, env, workers in [("0.5", {}, {}, 2), ("0.7", {}, {}, 4), ("0.7", {"workers": 2}, {}, 2),
+                                             ("0.7", {}, {"RELMQ_CONSUMER_WORKERS": "2"}, 2)]:
             queues = [{"queue": "orders", "handler": {"kind": "sql", "statements": [UPDATE]}}]
             shown = self.capture("relmq-consumer", "--show-config", env=env,
                                  config={"defaults": defaults, "consumer": {"queues": queues, **keys}})

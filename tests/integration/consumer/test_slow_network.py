@@ -51,7 +51,7 @@ class Network(socketserver.ThreadingTCPServer):
 class SlowNetwork(Case):
     def prepare(self):
         self.sql("CREATE TABLE effects (id VARBINARY(40))")
-        self.configure(defaults="0.7", consumer={"queues": [{"queue": "q", "handler": STORE}]})
+        self.configure(consumer={"queues": [{"queue": "q", "handler": STORE}]})
         self.call("relmq", "setup")
         self.start("relmq-publisher")
 

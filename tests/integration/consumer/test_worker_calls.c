@@ -41,7 +41,7 @@ Test(worker_calls, a_rejected_message_that_another_worker_has_finished_is_not_pa
 
 Test(worker_calls, a_verdict_is_void_once_another_worker_has_the_claim)
 {
-	worker_open(EXTERNAL_HANDLER, HOLD_KEY);
+	worker_open(EXTERNAL_HANDLER, "");
 	for (const char *const *body = (const char *[]){ "reject once", "", NULL }; *body != NULL; body++) {
 		worker_reset();
 		during_call = take_a1_over;
@@ -76,10 +76,10 @@ static void claim_a1_for_another_queue(void)
 
 Test(worker_calls, a_failure_releases_no_claim_of_another_queue_on_the_same_id, QUICK)
 {
-	worker_open(EXTERNAL_HANDLER, "");
+	worker_open(EXTERNAL_HANDLER, ON_ERROR_ATTEMPT ",");
 	during_call = claim_a1_for_another_queue;
 	(void) give("a1", "retry");
-	expect_end("FOR_TIER", "effects=a1");
+	expect_end("DEFERRED", "effects=a1 waiting=a1");
 
 	cr_expect_eq(env_number(&e, "SELECT lease_until IS NULL FROM message_inbox WHERE consumer = 'q'"), 1);
 	cr_expect_eq(env_number(&e, "SELECT lease_until IS NULL FROM message_inbox WHERE consumer = 'other'"), 0);
@@ -139,7 +139,7 @@ Test(worker_calls, a_handler_that_cannot_be_set_up_costs_an_attempt)
 	attach_fails = true;
 	const relmq_delivery *d = give("a1", "");
 	give("b1", "")->attempt = (unsigned) queue.settings->max_attempts;
-	expect_end("FOR_TIER FOR_PARKING", "");
+	expect_end("DEFERRED FOR_PARKING", "waiting=a1");
 	expect_reason(d, "cannot be set up");
 }
 
@@ -182,7 +182,7 @@ static void lose_body_in_call(void)
 Test(worker_calls, a_body_that_is_lost_during_its_call_gets_no_row, QUICK)
 {
 	relmq_error err;
-	worker_open(EXTERNAL_HANDLER, HOLD_KEY);
+	worker_open(EXTERNAL_HANDLER, "");
 	during_call = lose_body_in_call;
 	in_call = give("a1", large("retry"));
 	expect_end("DROPPED", "effects=a1");

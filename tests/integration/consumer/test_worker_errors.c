@@ -48,7 +48,7 @@ Test(worker_errors, without_a_broker_an_undo_that_cannot_be_parked_is_answered_o
 
 Test(worker_errors, a_call_whose_retry_cannot_be_recorded_delays_no_other_ack, QUICK)
 {
-	worker_open(EXTERNAL_HANDLER, HOLD_KEY);
+	worker_open(EXTERNAL_HANDLER, ON_ERROR_ATTEMPT ",");
 	create_trigger("refuses BEFORE INSERT ON message_deferred " REFUSE);
 	(void) give("a1", "retry");
 	(void) give("b1", "");
@@ -60,7 +60,7 @@ Test(worker_errors, a_call_whose_retry_cannot_be_recorded_delays_no_other_ack, Q
 
 Test(worker_errors, a_command_too_large_for_its_list_is_acked_only_with_its_answer)
 {
-	worker_open(C_HANDLER, HOLD_KEY);
+	worker_open(C_HANDLER, "");
 	add_to_list("s1", "", true);
 	worker.db.together.max_packet = LARGE_BYTES;
 	create_trigger("refuses BEFORE INSERT ON message_outbox " REFUSE);
@@ -162,7 +162,7 @@ Test(worker_errors, a_handler_that_begins_anew_commits_unless_a_service_has, QUI
 	worker_reset();
 	during_call = commit_in_a_service;
 	(void) give("a1", "begin anew");
-	expect_end("FOR_TIER", "");
+	expect_end("DEFERRED", "waiting=a1");
 }
 
 Test(worker_errors, a_coordinator_that_cannot_read_its_saga_does_not_ack_an_answer)
@@ -176,16 +176,18 @@ Test(worker_errors, a_coordinator_that_cannot_read_its_saga_does_not_ack_an_answ
 	worker_open(C_HANDLER, "");
 	relmq__handler_close(queue.handler);
 	cr_assert_eq(relmq__handler_saga_open(&queue.handler, &kind, true, &err), RELMQ_OK);
+	worker.external.queues[0].calls.handler = queue.handler;
 	cr_assert(relmq__msg_edit_headers(give("s", "")->msg, saga_headers, 3, NULL, 0));
 	expect_end("done", "done=s answers=late"); /* the step's time-out waits in the outbox */
 
 	env_sql(&e, "ALTER TABLE message_saga RENAME COLUMN timeout_id TO away");
 	const relmq_delivery *d = give_with("s1", "", failed);
-	expect_end("done FOR_TIER", "done=s answers=late");
+	expect_end("done DEFERRED", "done=s waiting=s1 answers=late");
 	expect_reason(d, "timeout_id");
 	env_sql(&e, "ALTER TABLE message_saga RENAME COLUMN away TO timeout_id");
+	env_sql(&e, "DELETE FROM message_deferred"); /* the test plays the key scheduler too */
 	give_with("s1", "", failed)->attempt = 2;
-	expect_end("done FOR_TIER done", "done=s,s1 answers=undo-late");
+	expect_end("done DEFERRED done", "done=s,s1 answers=undo-late");
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */
@@ -203,7 +205,7 @@ Test(worker_errors, a_step_whose_row_is_ignored_does_not_count_as_taken)
 	env_sql(&e, "INSERT INTO message_step (consumer, entity, step) VALUES ('q', 'z1', 'only')");
 	create_trigger("renames BEFORE INSERT ON message_step FOR EACH ROW SET NEW.entity = 'z1'");
 	const relmq_delivery *d = give("a1", "step");
-	expect_end("FOR_TIER", "");
+	expect_end("DEFERRED", "waiting=a1");
 	expect_reason(d, "message_step refused it");
 }
 
@@ -250,7 +252,7 @@ Test(worker_errors, a_call_whose_outgoing_messages_have_no_outbox_is_not_acked)
 	in_call = give("a1", "");
 	run_to_end();
 	env_sql(&e, "RENAME TABLE away TO message_outbox");
-	expect_now("FOR_TIER", "effects=a1");
+	expect_now("DEFERRED", "effects=a1 waiting=a1");
 	expect_reason(in_call, "its outgoing messages cannot be written");
 }
 

@@ -94,7 +94,7 @@ Test(worker_exec, a_message_too_large_for_a_line_fails_alone)
 	((relmq__protocol *) first->call.with)->out.max = LARGE_BYTES;
 	const relmq_delivery *d = give("b1", large(""));
 	(void) give("c1", "");
-	expect_end("done FOR_TIER done", "done=a1,c1");
+	expect_end("done DEFERRED done", "done=a1,c1 waiting=b1");
 	expect_reason(d, "too large for one line of JSON");
 }
 

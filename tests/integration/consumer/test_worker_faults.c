@@ -41,7 +41,7 @@ static int fail_query(MYSQL *mysql, const char *sql, unsigned long len)
 	static const char *const names[] = { "lost request", "lost answer", "deadlock", "refusal" };
 	(void) snprintf(plan.text, sizeof(plan.text), "%s of %.*s", names[plan.fault], (int) len, sql);
 	if (plan.fault == REFUSAL)
-		return say(mysql, "SIGNAL SQLSTATE '45000'");
+		return say(mysql, "SIGNAL SQLSTATE 'HY000'");
 	if (plan.fault == DEADLOCK)
 		return say(mysql, "ROLLBACK") || say(mysql, "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213");
 	if (plan.fault == LOST_ANSWER && send_query(mysql, sql, len) == 0) {
@@ -155,7 +155,7 @@ Test(worker_faults, a_handler_that_commits_and_fails, QUICK)
 	worker_open(C_HANDLER, "");
 	while (next_round()) {
 		(void) give("a1", "commit, retry");
-		EXPECT(ends_as("FOR_TIER", "effects=a1") || ends_as("FOR_TIER", "effects=a1,a1"));
+		EXPECT(ends_as("DEFERRED", "effects=a1 waiting=a1") || ends_as("DEFERRED", "effects=a1,a1 waiting=a1"));
 	}
 }
 
@@ -180,7 +180,7 @@ Test(worker_faults, a_step)
 
 Test(worker_faults, native_retry_after_a_recorded_start)
 {
-	worker_open(C_HANDLER, "");
+	worker_open(C_HANDLER, ON_RETRY_PASS ",");
 	worker_settings.dlx.queues[0].retry = RELMQ__RETRY_NATIVE;
 	while (next_round()) {
 		give("a1", "retry")->may_crash = true;
@@ -190,7 +190,7 @@ Test(worker_faults, native_retry_after_a_recorded_start)
 
 Test(worker_faults, native_retry_updates_the_inbox_only_after_a_recorded_start, QUICK)
 {
-	worker_open(C_HANDLER, "");
+	worker_open(C_HANDLER, ON_RETRY_PASS ",");
 	worker_settings.dlx.queues[0].retry = RELMQ__RETRY_NATIVE;
 
 	(void) give("a1", "retry");
@@ -207,7 +207,7 @@ Test(worker_faults, native_retry_updates_the_inbox_only_after_a_recorded_start, 
 
 Test(worker_faults, a_retry_that_holds_its_key)
 {
-	worker_open(C_HANDLER, HOLD_KEY);
+	worker_open(C_HANDLER, "");
 	while (next_round()) {
 		give("a1", "retry")->worker.isolated = true;
 		(void) give("a2", "");
@@ -217,7 +217,7 @@ Test(worker_faults, a_retry_that_holds_its_key)
 
 Test(worker_faults, messages_that_join_a_list)
 {
-	worker_open(SQL_HANDLER, HOLD_KEY);
+	worker_open(SQL_HANDLER, "");
 	while (next_round()) {
 		add_to_inbox("a0", "state = 1");
 		add_to_list("a1", "", true);
@@ -258,8 +258,9 @@ static void reopen(relmq__db *db)
 	cr_assert_eq(relmq__db_open(db, &worker_settings.mysql, 1, &err), RELMQ_OK, "%s", err.text);
 }
 
-/* Plays the key scheduler. Its leases end at once, so a take can follow one whose answer was lost. */
-static void run_list(relmq__deferred_keys *lists)
+/* Plays the key scheduler. Its leases end at once, so a take can follow one whose answer was lost.
+ * True: the worker gave a message back, as it does behind a parked one, so the list must be taken again. */
+static bool run_list(relmq__deferred_keys *lists)
 {
 	static const relmq__take bounds = { 3, 1, 3, RELMQ__TAKE_NEW };
 	struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken), locked = TAILQ_HEAD_INITIALIZER(locked);
@@ -279,14 +280,18 @@ static void run_list(relmq__deferred_keys *lists)
 		relmq__worker_put(worker.self, s->ds[i]);
 	}
 	run_to_end();
-	for (size_t i = 0; i < s->count; i++)
+	bool gave_back = false;
+	for (size_t i = 0; i < s->count; i++) {
 		EXPECT(relmq__queue_pop(engine.mailboxes.to_scheduler) == s->ds[i]);
+		gave_back = gave_back || s->ds[i]->state == RELMQ__DELIVERY_DROPPED;
+	}
 	if (relmq__deferred_keys_settle(lists, &taken, &locked, &err) != RELMQ_OK) {
 		reopen(lists->db);
 		EXPECT(relmq__deferred_keys_settle(lists, &taken, &locked, &err) == RELMQ_OK);
 	}
 	EXPECT(TAILQ_EMPTY(&locked));
 	forget_batches(&taken);
+	return gave_back;
 }
 
 Test(worker_faults, a_list_without_a_broker)
@@ -300,7 +305,8 @@ Test(worker_faults, a_list_without_a_broker)
 		add_to_list("a1", "reject", true);
 		add_to_list("a2", "", false);
 		add_to_list("a3", "retry", false);
-		run_list(&keys);
+		for (int takes = 1; run_list(&keys); takes++)
+			EXPECT(takes < 3);
 		EXPECT(ends_as("", "effects=a2 done=a2 waiting=a3 parked=a1") &&
 		    env_number(&e, "SELECT attempts FROM message_deferred WHERE next_attempt_at IS NOT NULL") == 1);
 	}
@@ -345,7 +351,7 @@ Test(worker_faults, a_repair_and_its_late_original)
 
 Test(worker_faults, calls_with_each_verdict)
 {
-	worker_open(EXTERNAL_HANDLER, "");
+	worker_open(EXTERNAL_HANDLER, ON_ERROR_ATTEMPT ",");
 	while (next_round()) {
 		add_to_inbox("e1", "state = 1");
 		(void) give("a1", "emit");
@@ -353,13 +359,14 @@ Test(worker_faults, calls_with_each_verdict)
 		(void) give("c1", "retry");
 		(void) give("d1", "reject");
 		(void) give("e1", "");
-		EXPECT(ends_as("done done FOR_TIER FOR_PARKING done", "effects=a1,b1,c1,d1 done=a1,b1,e1 sent=out"));
+		EXPECT(ends_as(
+		    "done done DEFERRED FOR_PARKING done", "effects=a1,b1,c1,d1 done=a1,b1,e1 waiting=c1 sent=out"));
 	}
 }
 
 Test(worker_faults, a_call_whose_retry_holds_its_key, QUICK)
 {
-	worker_open(EXTERNAL_HANDLER, HOLD_KEY);
+	worker_open(EXTERNAL_HANDLER, ON_ERROR_ATTEMPT ",");
 	while (next_round()) {
 		(void) give("a1", "retry");
 		(void) give("a2", "");

@@ -21,7 +21,7 @@ static void end_channel(void)
 
 Test(worker_outcomes, a_retry_whose_channel_is_gone_begins_no_list, QUICK)
 {
-	worker_open(C_HANDLER, HOLD_KEY);
+	worker_open(C_HANDLER, "");
 	during_call = end_channel;
 	(void) give("a1", "retry");
 	expect_end("DROPPED", "");
@@ -56,7 +56,7 @@ Test(worker_outcomes, a_lost_body_is_not_acked_and_not_overtaken)
 
 Test(worker_outcomes, a_retry_that_another_consumer_has_finished_begins_no_list, QUICK)
 {
-	worker_open(C_HANDLER, HOLD_KEY);
+	worker_open(C_HANDLER, "");
 	add_to_inbox("a1", "state = 1");
 	relmq__delivery_move(give("a1", ""), RELMQ__DELIVERY_RETRY);
 	(void) give("a2", "");
@@ -65,7 +65,7 @@ Test(worker_outcomes, a_retry_that_another_consumer_has_finished_begins_no_list,
 
 Test(worker_outcomes, a_message_too_large_for_its_held_key_is_parked)
 {
-	worker_open(C_HANDLER, HOLD_KEY);
+	worker_open(C_HANDLER, "");
 	add_to_list("a1", "", true);
 	worker.db.together.max_packet = LARGE_BYTES;
 	const relmq_delivery *d = give("a2", large(""));
@@ -76,7 +76,7 @@ Test(worker_outcomes, a_message_too_large_for_its_held_key_is_parked)
 
 Test(worker_outcomes, without_hold_key_it_waits_for_the_end_of_the_list)
 {
-	worker_open(C_HANDLER, "");
+	worker_open(C_HANDLER, ON_RETRY_PASS ",");
 	worker_reset();
 	add_to_list("a1", "", true);
 	add_to_list("c1", "", true);
@@ -133,7 +133,7 @@ Test(worker_outcomes, done_after_a_rollback_is_a_failure)
 {
 	worker_open(C_HANDLER, "");
 	const relmq_delivery *d = give("a1", "rollback");
-	expect_end("FOR_TIER", "");
+	expect_end("DEFERRED", "waiting=a1");
 	expect_reason(d, "ended the transaction");
 }
 
@@ -147,7 +147,7 @@ Test(worker_outcomes, a_handler_that_begins_anew_does_not_double_the_effect_of_a
 	worker_open(C_HANDLER, "");
 	during_call = finish_a1_after_the_rollback;
 	(void) give("a1", "begin anew");
-	expect_end("FOR_TIER", "done=a1");
+	expect_end("DEFERRED", "done=a1 waiting=a1");
 }
 
 static void switch_autocommit_off(void)
@@ -192,14 +192,15 @@ Test(worker_outcomes, a_full_table_lets_a_message_wait_in_the_table_and_costs_no
 	cr_expect_eq(env_number(&e, "SELECT attempts FROM message_deferred"), 0);
 }
 
-Test(worker_outcomes, a_slow_statement_costs_an_attempt)
+Test(worker_outcomes, with_on_error_attempt_a_slow_statement_costs_one)
 {
 	enum { TOOK_TOO_LONG = 3024 };
-	worker_open(C_HANDLER, "");
+	worker_open(C_HANDLER, ON_ERROR_ATTEMPT ",");
 	fail_effects_with(TOOK_TOO_LONG);
 	(void) give("a1", "");
 	run_while_others_succeed(15);
-	expect_now("FOR_TIER", "");
+	expect_now("DEFERRED", "waiting=a1");
+	cr_expect_eq(env_number(&e, "SELECT attempts FROM message_deferred"), 1);
 }
 
 Test(worker_outcomes, a_start_that_waits_for_a_lock_counts_as_no_crash)
@@ -220,7 +221,7 @@ Test(worker_outcomes, a_message_whose_claim_the_inbox_ignores_is_not_acked)
 	add_to_inbox("z1", "state = 1");
 	create_trigger("renames BEFORE INSERT ON message_inbox FOR EACH ROW SET NEW.msg_id = 'z1'");
 	const relmq_delivery *d = give("a1", "");
-	expect_end("FOR_TIER", "done=z1");
+	expect_end("DEFERRED", "done=z1 waiting=a1");
 	expect_reason(d, "the inbox refused");
 }
 
@@ -229,7 +230,7 @@ Test(worker_outcomes, a_step_that_commits_is_marked_only_if_it_succeeds)
 	worker_open(C_HANDLER, "");
 	give("a1", "step commits")->worker.isolated = true;
 	(void) give("b1", "step commits, retry");
-	expect_end("done FOR_TIER", "effects=a1,step,step done=a1");
+	expect_end("done DEFERRED", "effects=a1,step,step done=a1 waiting=b1");
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_step WHERE entity = 'a1'"), 1);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_step WHERE entity = 'b1'"), 0);
 }
@@ -262,7 +263,7 @@ static relmq_delivery *give_a1(int64_t created_us)
 /* Leaves a1 in a retry tier. Only message_failure knows that, as if a1 had failed in another process. */
 static void fail_a1_elsewhere(void)
 {
-	worker_open(C_HANDLER, "");
+	worker_open(C_HANDLER, ON_RETRY_PASS ",");
 	(void) give_a1(1);
 	expect_end("FOR_TIER", "");
 

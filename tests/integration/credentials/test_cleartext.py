@@ -48,8 +48,7 @@ class Login(socketserver.BaseRequestHandler):
 class Cleartext(Case):
     servers = ()
 
-    def log_in(self, host, defaults, tls=None, offers_tls=False, asks=b"mysql_clear_password\0",
-               greets=b"caching_sha2_password"):
+    def log_in(self, host, tls=None, offers_tls=False, asks=b"mysql_clear_password\0", greets=b"caching_sha2_password"):
         """Returns how the server has got the password. self.said is the program's output, and self.logins says how
         often the program has answered the greeting."""
         kind, address = ((socketserver.TCPServer, ("127.0.0.1", 0)) if host else
@@ -63,43 +62,44 @@ class Cleartext(Case):
         self.addCleanup(server.shutdown)
         mysql = {"host": host, "port": server.server_address[1]} if host else {"socket": address}
         self.said = self.call("relmq", "migrate", status=1, env={"RELMQ_MYSQL_PASSWORD": PASSWORD},
-                              config={"defaults": defaults, "mysql": mysql | {"tls": tls or {}}})
+                              config={"mysql": mysql | {"tls": tls or {}}})
         self.assertNotIn(PASSWORD, self.said)
         self.logins = server.logins
         return server.got
 
     @quick
-    def test_defaults_0_6_refuse_it_over_a_network(self):
+    def test_it_is_refused_over_a_network(self):
         for variables in {}, {"LIBMYSQL_ENABLE_CLEARTEXT_PLUGIN": "1"}:
             self.env |= variables
-            self.assertEqual(self.log_in(FAR, "0.6"), set())
+            self.assertEqual(self.log_in(FAR), set())
             self.assertIn("cleartext: set mysql.tls.enabled", self.said)
-            self.assertEqual(self.log_in(FAR, "0.6", asks=b"dialog\0\x05Password: "), set())
+            self.assertEqual(self.log_in(FAR, asks=b"dialog\0\x05Password: "), set())
 
     @quick
     def test_earlier_defaults_warn(self):
         self.env["LIBMYSQL_ENABLE_CLEARTEXT_PLUGIN"] = "1"  # without it, Oracle's library has never sent it
-        self.assertEqual(self.log_in(FAR, "0.5"), {"readable"})
+        self.configure(defaults="0.5")
+        self.assertEqual(self.log_in(FAR), {"readable"})
         self.assertEqual(self.said.count("in cleartext and without TLS"), 1)
 
     @quick
     def test_a_socket_and_loopback_are_allowed(self):
         for host in None, "127.0.0.1", "localhost":
-            self.assertEqual(self.log_in(host, "0.6"), {"readable"})
+            self.assertEqual(self.log_in(host), {"readable"})
             self.assertNotIn("cleartext", self.said)
 
     @quick
     def test_tls_counts_only_if_the_server_has_it(self):
         for tls in {"verify": False}, {"any_name": True, "ca_file": str(of_stack("ca.pem"))}:
-            self.assertEqual(self.log_in(FAR, "0.6", tls | {"enabled": True}, offers_tls=True), {"with TLS"}, self.said)
-            self.assertEqual(self.log_in(FAR, "0.5", tls | {"enabled": True}), set())
+            self.assertEqual(self.log_in(FAR, tls | {"enabled": True}, offers_tls=True), {"with TLS"}, self.said)
+            self.assertEqual(self.log_in(FAR, tls | {"enabled": True}), set())
 
     @quick
     def test_a_server_without_tls_gets_no_login_of_any_kind(self):
         for plugin in (b"mysql_native_password", b"caching_sha2_password", b"sha256_password", b"client_ed25519",
                        b"mysql_clear_password", b"dialog"):
             for host, greets in ("127.0.0.1", plugin), (FAR, b"mysql_native_password"):
-                self.log_in(host, "0.5", {"enabled": True, "verify": False}, greets=greets,
+                self.log_in(host, {"enabled": True, "verify": False}, greets=greets,
                             asks=plugin + b"\0" + b"s" * 20 + b"\0")
                 self.assertEqual(self.logins, 0, (plugin, host))
                 self.assertIn("the server does not offer TLS", self.said)

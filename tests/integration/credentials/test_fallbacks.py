@@ -25,7 +25,7 @@ class Running(Case):
     """The daemons have accounts and password files of their own, and status has the administrator's."""
 
     def prepare(self):
-        self.configure(defaults="0.7", publisher={"lease": "1s"}, alerts={"interval": "1s"},
+        self.configure(publisher={"lease": "1s"}, alerts={"interval": "1s"},
                        consumer={"report_interval": "100ms", "queues": [{"queue": "work", "handler": HANDLER}]})
         self.call("relmq", "setup")
 
@@ -228,7 +228,7 @@ class Files(Peers):
         return [problem["subject"] for problem in status["problems"] if problem["name"] == "fallback"]
 
     def expect_calls_to_wait(self, spoil):
-        self.call_with_spoiled_headers(spoil, defaults="0.7")
+        self.call_with_spoiled_headers(spoil)
         self.until(lambda: self.kinds() and "its former content is no longer used" in self.sentences)
         self.save("headers", "X-Key: live")
         self.all_are_done()
@@ -253,7 +253,7 @@ class Files(Peers):
         def status_with(login):
             return self.get("/", Authorization=basic(login)).status
 
-        self.configure(defaults="0.7", broker="none")
+        self.configure(broker="none")
         self.call("relmq", "migrate")
         self.save("password", "secret one")
         self.serve(fail=self.SHORTLY, password_file="password")

@@ -38,7 +38,6 @@ class Peers(Calling):
 
 class Renewed(Peers):
     def test_the_former_key_serves_only_for_a_while_and_is_a_problem(self):
-        """With the defaults of this file, a 401 would park its message."""
         def answer(request):
             key = request.headers["X-Key"]
             if key in known:

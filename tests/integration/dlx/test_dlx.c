@@ -221,17 +221,17 @@ static amqp_table_entry_t created_ago(int64_t seconds)
 }
 
 /* The inbox would not recognise such messages as duplicates. */
-Test(dlx, replay_warns_of_messages_older_than_the_inbox_remembers)
+Test(dlx, replay_refuses_messages_older_than_the_inbox_remembers)
 {
 	const amqp_table_entry_t old = created_ago(7200), young = created_ago(60);
 	consumer_open(&e, &(setup){ .consumer = "\"inbox_retention\":\"1h\",\"parking_age\":\"30m\"" });
 	put(&e, parked(&e), (note[]){ { .id = "old", .header = &old }, { .id = "young", .header = &young } }, 2);
-	RUN(0, "replay");
-	cr_assert(printed("warning: 1 message(s) older than consumer.inbox_retention (1h)"), "%s", output);
+	RUN(1, "replay");
+	cr_assert(printed("stays parked  old\n") && printed("the inbox may have forgotten"), "%s", output);
 	RUN(0, "replay", "--yes", "young");
 	cr_assert_not(printed("warning"), "%s", output);
-	RUN(0, "replay", "--yes", "old");
-	cr_assert(printed("(older than inbox_retention)\n") && printed("warning: 1 message(s)"), "%s", output);
+	RUN(1, "replay", "--yes", "old");
+	RUN(0, "replay", "--yes", "--force", "old");
 	take_work(2);
 }
 

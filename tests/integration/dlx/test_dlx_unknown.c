@@ -60,6 +60,7 @@ static relmq_code walk_by_library(relmq_parked_fn fn, relmq_error *err)
 	const relmq__rabbitmq_settings *r = &e.settings.rabbitmq;
 	(void) snprintf(
 	    uri, sizeof(uri), "amqp://%s:%s@%s:%lld/%%2F", r->user, r->password, r->host, (long long) r->port);
+	o.config = "{" DEFAULTS "}";
 	o.amqp_uri = uri;
 	cr_assert_eq(relmq_dlx_open(&parking, &o, err), RELMQ_OK, "%s", err->text);
 	relmq_code code = relmq_dlx_each(parking, e.queue, fn, NULL, NULL, err);

@@ -67,7 +67,6 @@ class Edits(Parking):
                     self.assertRegex(self.edit(file, status=1), f"body .*{why}.*--force")
                 self.edit(list(files)[-1], "--force")
                 self.assertEqual(self.take(), [list(files)[-1]])
-        self.dlx("replay", "--force", "order", status=2)
 
     def test_taken(self):
         ends_in_newline = zlib.compress(next(body for n in range(9999)

@@ -330,7 +330,7 @@ Test(ladder, the_broker_parks_what_kills_every_consumer)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"300ms\"" });
 	ctl("set_policy --apply-to queues test.%s '^%s$' '{\"delivery-limit\":2}'", e.name, e.queue);
-	put(&e, e.queue, &(note){ .id = "deadly", .key = "k", .order = "until:2" }, 1);
+	put(&e, e.queue, &(note){ .id = "deadly", .order = "until:2" }, 1);
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "message deadly failed (attempt 1)"));
 	consumer_stop(&consumer);
@@ -386,9 +386,9 @@ Test(ladder, what_closes_the_channel_is_found_among_many)
 	const note big = { .id = "big", .order = "retry", .body = { SIZE, body } };
 	consumer_open(
 	    &e, &(setup){ .tiers = "\"1h\"", .consumer = "\"workers\":1,\"prefetch\":1000", .logs_each = true });
-	put_numbered(&e, e.queue, 1, 50, 50, "retry");
+	put_numbered(&e, e.queue, 1, 50, NO_KEY, "retry");
 	put(&e, e.queue, &big, 1);
-	put_numbered(&e, e.queue, 51, COUNT - 50, 50, "retry");
+	put_numbered(&e, e.queue, 51, COUNT - 50, NO_KEY, "retry");
 	free(body);
 	hold first = hold_at(&e, "consumer.forwarded", 1);
 	env_message_limit(100000);
@@ -471,7 +471,7 @@ Test(ladder, native_retry_lets_a_later_message_pass)
 	    &(setup){ .tiers = "\"1h\"",
 	        .ladder = native.ladder,
 	        .handler = handler,
-	        .queue = "\"on_error\":\"outage\",\"outage_limit\":\"1s\",\"on_retry\":\"pass\",\"max_attempts\":3" });
+	        .queue = "\"outage_limit\":\"1s\"," ON_RETRY_PASS ",\"max_attempts\":3" });
 	RUN(0, "declare");
 	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = "retry" }, 1);
 	put(&e, e.queue, &(note){ .id = "later", .key = "k" }, 1);

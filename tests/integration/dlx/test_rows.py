@@ -69,7 +69,7 @@ class Beside(Rows, Parking):
         self.assertRegex(self.parked("list", config=config), r"(?s)rows .* left out: .*\n1 parked message")
         self.assertIn("--from queue", self.parked("replay", "--yes", config=config, status=1))
         self.assertEqual(self.take(), [])
-        self.parked("replay", "--yes", "--from", "queue", config=config)
+        self.parked("replay", "--yes", "--from", "queue", "--force", config=config)
         self.assertEqual(self.take(), [b"queued"])
 
     def test_relmq_parked_watch_is_a_daemon(self):
@@ -85,7 +85,7 @@ class Beside(Rows, Parking):
             config = CONFIG | {"mysql": mysql}
             self.assertRegex(self.call("relmq-dlx", "list", config=config),
                              r"(?s)rows .* left out: .*\n1 parked message")
-            self.assertNotIn("warning", self.call("relmq-dlx", "replay", config=config))
+            self.assertNotIn("warning", self.call("relmq-dlx", "replay", "--force", config=config))
             self.call("relmq-dlx", "list", "--from", "both", config=config, status=1)
 
     @quick

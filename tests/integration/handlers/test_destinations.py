@@ -62,8 +62,9 @@ class Destinations(Case):
                     "exec": {"kind": "exec", "command": ["/usr/bin/python3", "-S", "-c", PROGRAM]},
                     "sql": {"kind": "sql",
                             "when": [{"routing_key": "*.cancelled", "statements": [gate, *insert("c")]}]}}
-        ways = {"tier": {}, "held": {"on_retry": "hold_key"}, "part": {"partitions": 2}}
-        queues = [{"queue": kind + way, "handler": handler, "bindings": BINDINGS, "max_attempts": 2} | keys
+        ways = {"tier": {"on_retry": "pass"}, "held": {}, "part": {"partitions": 2}}
+        twice = {"max_attempts": 2, "on_error": "attempt"}
+        queues = [{"queue": kind + way, "handler": handler, "bindings": BINDINGS} | twice | keys
                   for kind, handler in handlers.items() for way, keys in ways.items()
                   if way != "part" or "rabbitmq" in self.servers]
         self.run_queues(*queues, {"queue": "next", "handler": {"kind": "sql", "statements": insert("next")}})

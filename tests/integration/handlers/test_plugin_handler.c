@@ -79,7 +79,7 @@ static const struct {
 	{ "{}", "reject", RELMQ_REJECT, 0, "told to reject" },
 	{ "{\"x-test-verdict\":\"reject\"}", "hello", RELMQ_REJECT, 0, "told to reject" },
 	{ "{\"x-test-verdict\":\"none\"}", "hello", RELMQ_RETRY, 0, "handler returned no verdict" },
-	{ "{\"x-test-verdict\":\"error\"}", "hello", RELMQ_RETRY, 0, "(1054) " },
+	{ "{\"x-test-verdict\":\"error\"}", "hello", RELMQ_RETRY, 0, "(1242) " },
 	{ "{\"x-test-verdict\":\"commit\"}", "hello", RELMQ_DONE, 1, "" },
 	{ "{\"x-test-verdict\":\"sleep:1\"}", "hello", RELMQ_DONE, 1, "" },
 	{ "{\"x-test-verdict\":\"until:3\"}", "hello", RELMQ_RETRY, 0, "told to until:3" },

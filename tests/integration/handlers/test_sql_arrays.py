@@ -26,7 +26,7 @@ class Orders(Case):
     def set_up(self, *statements, queue=None, **keys):
         handler = {"kind": "sql", "statements": statements} | keys
         entry = {"queue": "q", "handler": handler, "max_attempts": 2, "on_error": "attempt"} | (queue or {})
-        self.configure(defaults="0.6", dlx={"queues": [{"queue": "q", "tiers": ["100ms"]}]},
+        self.configure(dlx={"queues": [{"queue": "q", "tiers": ["100ms"]}]},
                        consumer={"queues": [entry]})
         return self.call("relmq", "setup")
 

@@ -12,7 +12,7 @@ class Orders(Case):
         self.env["PATH"] = f"{BUILD}:{ENV['PATH']}"
         self.sql("CREATE TABLE effects (id SERIAL PRIMARY KEY, n INT)")
         self.configure(
-            defaults="0.7", rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"},
+            rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"},
             consumer={"report_interval": "200ms",
                       "queues": [{"queue": "orders", "handler": HANDLER, "max_attempts": 1}]})
 

@@ -1,4 +1,4 @@
-"""Which failures cost an attempt with defaults 0.6, and how often a queue with one attempt calls its handler."""
+"""Which failures cost an attempt, and how often a queue with one attempt calls its handler."""
 
 import collections
 import http.server
@@ -56,7 +56,7 @@ class Service(Case):
         self.http = {"kind": "http", "url": self.http_server(Answer).url}
         self.addCleanup(over.set)
 
-    def set_up(self, *queues, defaults="0.6"):
+    def set_up(self, *queues, defaults=Case.defaults):
         """The queues are named q0, q1 and so on. Returns what setup says."""
         self.queues = [f"q{n}" for n in range(len(queues))]
         self.configure(defaults=defaults, consumer={"queues": [
@@ -160,7 +160,7 @@ class Attempts(Service):
         self.until_sql(f"SELECT ({DONE}) + ({PARKED})", 2)
 
     def test_a_program_that_only_retries_is_restarted(self):
-        self.run_a_program_that_only_retries("0.6")
+        self.run_a_program_that_only_retries(self.defaults)
         self.assertEqual(self.number(PARKED), 0)
 
     def test_with_earlier_defaults_a_program_that_only_retries_stays(self):
@@ -192,16 +192,17 @@ class Commands(Service):
     @quick
     def test_try_shows_what_a_refusal_costs(self):
         self.set_up({})
-        for defaults, outcome in ("0.6", "retry in 100ms"), ("0.5", "parked"):
+        for defaults, outcome in (self.defaults, "retry in 100ms"), ("0.5", "parked"):
             said = self.call("relmq", "try", "--call", "q0", "--text", "404", config={"defaults": defaults}, status=4)
             self.assertIn(f"outcome: {outcome}: HTTP 404", said)
 
     @quick
     def test_setup_and_the_configuration_say_what_one_attempt_means(self):
         one = {"max_attempts": 1}
-        for defaults, first, warnings, notes in ("0.6", "attempt", 0, 1), ("0.5", "outage", 1, 2):
+        for defaults, first, warnings, notes in (self.defaults, "attempt", 0, 1), ("0.5", "outage", 1, 2):
             said = self.set_up(one, one | {"outage_limit": "0s"}, one | {"on_error": "outage"}, {}, defaults=defaults)
             self.assertEqual((said.count("max_attempts is 1"), said.count("stops that")), (warnings, notes), said)
             self.assertRegex(said, 'queue q0: .*"outage_limit": "0s"')
             shown = json.loads(self.capture("relmq", "--show-config").stdout)["consumer"]["queues"]
-            self.assertEqual([queue["on_error"] for queue in shown], [first, first, "outage", "outage"])
+            self.assertEqual([queue["on_error"] for queue in shown],
+                             [first, first, "outage", "outage" if defaults == "0.5" else "by_cause"])

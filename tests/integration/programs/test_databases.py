@@ -113,4 +113,5 @@ class Databases(Case):
             self.until(lambda: tenant_database.sql("SELECT order_id FROM shipments"
                                                    " WHERE placed_at = '2026-03-01 10:00:00' ORDER BY 1").split(),
                        [str(number) for tenant, number in messages if tenant == name])
-        self.until_sql("SELECT COUNT(*) FROM message_failure WHERE reason LIKE '%unknown tenant%'", len(unknown))
+        self.until_sql("SELECT SUM(reason LIKE '%unknown tenant%'), SUM(reason LIKE '%is missing%')"
+                       " FROM message_failure", f"{len(unknown) - 1} 1")

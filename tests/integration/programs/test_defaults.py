@@ -20,6 +20,7 @@ DONE = "import json, sys\nfor line in sys.stdin:\n" \
 
 class Messages(Case):
     def test_setup_tells_a_file_without_it_what_would_change(self):
+        del self.config["defaults"]
         self.configure(consumer=QUEUES, publisher={"keyed_priority": "keep"})
         for words in [], ["--dry-run"]:
             line, = (each for each in self.capture("relmq", "setup", *words).stderr.splitlines() if "defaults" in each)
@@ -34,7 +35,7 @@ class Messages(Case):
     def test_a_queue_without_further_keys_writes_no_null_and_keeps_its_order(self):
         self.sql("CREATE TABLE allowed (n INT PRIMARY KEY); INSERT INTO allowed VALUES (2), (3);"
                  "CREATE TABLE effects (id SERIAL PRIMARY KEY, n INT, FOREIGN KEY (n) REFERENCES allowed (n))")
-        self.configure(defaults="0.5", consumer=QUEUES)
+        self.configure(consumer=QUEUES)
         self.call("relmq", "setup")
         daemon = self.start("relmq", "run")
         self.assertIn("is missing", self.call("relmq", "send", "--wait", "orders", '{"m": 1}', status=4))
@@ -121,10 +122,10 @@ class RowImages(Case):
                  f"INSERT INTO counters VALUES (1, 0, REPEAT('x', {BODY}));"
                  "CREATE TABLE outbox (id SERIAL PRIMARY KEY, payload BLOB, sent_at TIMESTAMP NULL, KEY (sent_at))")
         handler = {"kind": "sql", "statements": [f"UPDATE {self.name}_shop.counters SET n = n + 1"]}
-        daemon = self.begin("lean", handler, minimal=True, defaults="0.5", publisher={"doorbell": True})
+        daemon = self.begin("lean", handler, minimal=True, publisher={"doorbell": True})
         self.until_logged(daemon, doorbell.lack_of_library() or doorbell.WORKS)
-        self.call("relmq", "adopt", f"{self.name}_shop.outbox", "--by", "reading", "--queue", "orders", "--wait", "0s",
-                  "--yes")
+        self.call("relmq", "adopt", f"{self.name}_shop.outbox", "--by", "reading", "--map", "msg_id=id",
+                  "--queue", "orders", "--wait", "0s", "--yes")
         shop.sql(f"INSERT INTO outbox (payload) VALUES (REPEAT('x', {BODY}))")
         self.assertEqual(self.bodies_logged(), {"counters": 2, "outbox": 2})
         self.stop(daemon)

@@ -131,8 +131,7 @@ class Examples(Orders):
 
     @example("relmq migrate --indexes needed")
     def test_migrate(self):
-        self.configure(defaults="0.4")
-        self.call("relmq", "migrate")
+        self.call("relmq", "migrate", "--indexes", "all")
         before = self.outbox_indexes()
         self.run_example()
         self.assertLess(self.outbox_indexes(), before)

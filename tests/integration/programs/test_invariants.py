@@ -74,7 +74,7 @@ class Statements(Case):
         """Returns the proxy through which the relay and the consumer reach the database."""
         self.sql("CREATE TABLE effects (n INT); CREATE TABLE allowed (n INT PRIMARY KEY);"
                  "CREATE PROCEDURE take_effect(n INT) INSERT INTO effects VALUES (n)")
-        self.configure(defaults="0.6", consumer={"workers": 1, "queues": [
+        self.configure(consumer={"workers": 1, "queues": [
             {"queue": "plain", "once_per": "payload.n", "handler": {"kind": "sql", "statements": [INSERT]}},
             {"queue": "procedure", "handler": {"kind": "sql", "statements": ["CALL take_effect(:payload.n)"]}},
             {"queue": "held", "tiers": ["1h"], "on_error": "attempt",

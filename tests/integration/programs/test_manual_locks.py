@@ -51,15 +51,14 @@ class Elsewhere(Case):
             self.assertFalse(manual_sql.only_reads(found) or manual_sql.only_adds_messages(found), text)
 
 
-class Defaults06(Case):
+class NeededIndexes(Case):
     servers = ("mysql",)
     shared = True
-    keys = {"defaults": "0.6"}
 
     def prepare(self):
         self.without_broker()
         # A lock wait of the relay would last a quarter of this lease, and so outlast the test's deadline.
-        self.configure(**self.keys, consumer={"queues": [{"queue": "orders", "handler": HANDLER}]},
+        self.configure(consumer={"queues": [{"queue": "orders", "handler": HANDLER}]},
                        publisher={"lease": "10m"}, mysql={"read_timeout": "10m"})
         self.keep_session()
         self.sql("CREATE TABLE effects (n INT PRIMARY KEY); CREATE TABLE customers (id INT PRIMARY KEY, name TEXT);"
@@ -155,9 +154,7 @@ class Defaults06(Case):
             user.sql("ROLLBACK")
 
 
-class Defaults05(Defaults06):
-    keys = {"defaults": "0.5"}
-
-
-class AllIndexes(Defaults06):
-    keys = {}
+class AllIndexes(NeededIndexes):
+    def prepare(self):
+        self.call("relmq", "migrate", "--indexes", "all")
+        super().prepare()

@@ -86,6 +86,7 @@ Test(programs, a_command_without_its_server_fails, QUICK)
 static void expect_patience(const char *name, const char *what)
 {
 	enum { ATTEMPTS = 5, LINES = 4 };
+	cr_assert_eq(setenv("RELMQ_CONSUMER_WORKERS", "1", 1), 0); /* the other thread is the key scheduler */
 	daemon_ = env_start(&e, name, NULL, NULL);
 	EVENTUALLY(SOON_MS, atomic_load(&door.refused) >= ATTEMPTS);
 	char *said = proc_log(&daemon_);

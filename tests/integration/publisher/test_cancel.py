@@ -18,7 +18,7 @@ class Scheduling(Case):
 
     def prepare(self):
         # A lock wait of the relay would last a quarter of this lease, and so outlast the test's deadline.
-        self.configure(defaults="0.6", publisher={"keep_sent": True, "lease": "10m"}, mysql={"read_timeout": "10m"})
+        self.configure(publisher={"keep_sent": True, "lease": "10m"}, mysql={"read_timeout": "10m"})
         if "rabbitmq" in self.servers:
             manage("PUT", f"queues/{self.name}/orders", {"durable": True})
             self.call("relmq", "migrate")

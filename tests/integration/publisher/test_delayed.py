@@ -23,7 +23,7 @@ class Broker(Case):
     def prepare(self):
         self.vhost = self.name
         self.call("relmq", "migrate")
-        self.configure(defaults="0.7", publisher={"retry_delays": ["50ms"], "unroutable": {"default": "wait"}},
+        self.configure(publisher={"retry_delays": ["50ms"], "unroutable": {"default": "wait"}},
                        rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"})
         manage("PUT", f"queues/{self.vhost}/reminders", {"durable": True})
 

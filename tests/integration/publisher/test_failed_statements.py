@@ -186,7 +186,7 @@ class Relay(Case):
                  " payload TEXT NOT NULL, sent_at DATETIME(6))")
         self.addCleanup(self.sql, "DELETE FROM relmq_adoption; DROP TABLE events")
         self.call("relmq", "adopt", f"{self.name}.events", "--by", "reading", "--queue", "orders", "--wait", "200ms",
-                  "--yes", config={"consumer": QUEUES})
+                  "--map", "msg_id=id", "--yes", config={"consumer": QUEUES})
         self.sql(f"INSERT INTO events (biz_id, payload) VALUES {rows}")
 
     def test_an_adopted_row_is_marked_only_together_with_its_copy(self):

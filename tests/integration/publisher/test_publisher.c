@@ -47,7 +47,7 @@ Test(publisher, the_message_says_what_the_row_said)
 	expect_text(p->expiration, "60000");
 	expect_text(msg->body, "{\"a\":1}");
 	cr_expect_eq(p->delivery_mode, AMQP_DELIVERY_PERSISTENT);
-	cr_expect_eq(p->priority, 3);
+	cr_expect_not(p->_flags & AMQP_BASIC_PRIORITY_FLAG, "it would overtake the earlier messages of its key");
 	cr_expect_eq(p->timestamp, 1767323045);
 	expect_text(relmq__msg_header_bytes(msg, "x-relmq-key"), "k-1");
 	expect_text(relmq__msg_header_bytes(msg, "traceparent"), "00-ab-cd-01");

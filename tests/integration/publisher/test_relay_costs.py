@@ -24,8 +24,7 @@ class WithBroker(Case):
     def prepare(self):
         if "rabbitmq" not in self.servers:
             self.without_broker()
-        self.configure(defaults="0.6",
-                       consumer={"queues": [{"queue": "orders", "handler": {"kind": "sql", "statements": ["DO 1"]}}]})
+        self.configure(consumer={"queues": [{"queue": "orders", "handler": {"kind": "sql", "statements": ["DO 1"]}}]})
         self.call("relmq", "setup")
         self.proxy = self.enterContext(Recorder(self.config["mysql"]["port"], ignored=TIMED))
 

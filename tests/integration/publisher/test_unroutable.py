@@ -47,6 +47,7 @@ class WithRabbitMQ(Case):
 
     def test_views_hold_up_payments_and_the_tools_lead_out(self):
         """Ten views fail and pause their destination, so the other ten hold their keys while they are pending."""
+        self.unroutable()
         self.write("order.viewed", "order.paid")
         daemon = self.start("relmq", "run")
         self.until(lambda: "destination-paused" in self.problems())
@@ -165,7 +166,7 @@ class WithRabbitMQ(Case):
         self.until_sql("SELECT COUNT(*) FROM relmq_consumer", 1)
         more = [{"exchange": "shop", "routing_key": f"order.{name}"} for name in ("viewed", "liked")]
         newer = {"consumer": {"queues": [BILLING | {"bindings": BILLING["bindings"] + more}]}}
-        self.assertIn("postponed", self.call("relmq", "setup", config=newer | {"defaults": "0.5"}))
+        self.assertIn("postponed", self.call("relmq", "setup", config=newer))
         self.unroutable(drop="order.viewed")
         self.write("order.viewed", "order.paid", "order.liked", customers=1)
         self.start("relmq-publisher")
@@ -179,7 +180,7 @@ class WithRabbitMQ(Case):
                  " payload TEXT, sent_at DATETIME NULL)")
         self.sql("INSERT INTO events (routing_key, business_key, payload)"
                  """ VALUES ('order.viewed', 'anna', '{}'), ('order.paid', 'anna', '{"n": 1}')""")
-        adopt = "relmq", "adopt", f"{self.name}.events", "--exchange", "shop", "--by", "reading"
+        adopt = "relmq", "adopt", f"{self.name}.events", "--exchange", "shop", "--by", "reading", "--map", "msg_id=id"
         self.assertEqual(self.line_in(self.call(*adopt))["exchange"], "shop")
         self.call(*adopt, "--yes")
         self.start("relmq", "run")
@@ -187,7 +188,8 @@ class WithRabbitMQ(Case):
         self.until_sql(STATES, "")
 
     def test_commands_say_beforehand_that_events_lose_their_subscriber(self):
-        self.assertEqual(self.line_in(self.told), {"exchange": "shop", "routing_key": "#", "then": "set_aside"})
+        self.assertEqual(self.line_in(self.told), {"exchange": "shop", "routing_key": "#", "then": "drop"})
+        self.unroutable()
         line = {"exchange": "shop", "routing_key": "order.paid", "then": "set_aside"}
         unbound, mail = BILLING | {"bindings": []}, BILLING | {"queue": "mail"}
         for queues, *command in ([unbound], "setup", "--prune", "--dry-run"), ([], "queue", "retire", "billing"):

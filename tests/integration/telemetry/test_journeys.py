@@ -9,7 +9,7 @@ from tests.rig import SOURCE, literal, quick
 from .watching import ROOT, Watched
 
 CONTEXT = {"tracestate": "rojo=00f067, congo=t61", "baggage": "user=Ann%20Lee;kind=test"}
-NOTE = {"kind": "sql", "statements": ["INSERT INTO seen VALUES (:header.traceparent, :header.baggage, :payload)"]}
+NOTE = {"kind": "sql", "statements": ["INSERT INTO seen VALUES (:header.traceparent, :header.baggage?, :payload)"]}
 SHIPPING = {"kind": "exec",
             "command": ["/usr/bin/python3", str(SOURCE / "tests/integration/saga/coordinator/shipping.py")]}
 
@@ -27,7 +27,8 @@ class Journeys(Watched):
         return f"00-{self.trace}-{span.id}-01"
 
     def test_one_trace_leads_through_a_failed_attempt_to_the_service_and_on(self):
-        config = self.declare({"queue": "orders", "handler": self.http()}, {"queue": "mails", "handler": NOTE})
+        config = self.declare({"queue": "orders", "on_error": "attempt", "handler": self.http()},
+                              {"queue": "mails", "handler": NOTE})
         self.service.answers.put((500, {}, b"no card 4111"))
         self.service.answers.put((200, {"Content-Type": "application/json"}, b'{"emit":[{"routing_key":"mails"}]}'))
         self.send(self.saga, {"traceparent": self.traceparent} | CONTEXT, "orders", "'card 4111'")

@@ -26,6 +26,7 @@ class Corrected(NamedTuple):
 class Recorded(Case):
     """One run of a procedure. `programs` is the release's folder in the first run, and today's in the second."""
 
+    defaults = None  # each procedure sets those of its release
     programs = OLD
     is_release = True
 

@@ -29,10 +29,17 @@ void close_env(void)
 relmq_consumer_opts options(void)
 {
 	relmq_consumer_opts o = RELMQ_CONSUMER_OPTS_INIT;
+	o.config = "{" DEFAULTS "}";
 	o.amqp_uri = amqp_uri;
 	o.mysql_dsn = mysql_dsn;
 	o.retry_tiers = "200ms";
 	return o;
+}
+
+relmq_verdict retry_bad_message(MYSQL *tx)
+{
+	(void) mysql_query(tx, "SIGNAL SQLSTATE '45000'");
+	return RELMQ_RETRY;
 }
 
 relmq_verdict write_effect(relmq_delivery *d, MYSQL *tx, void *arg)
@@ -51,7 +58,7 @@ relmq_verdict write_effect(relmq_delivery *d, MYSQL *tx, void *arg)
 	if (atomic_fetch_add(&a->calls, 1) + 1 == a->stop_after)
 		relmq_consumer_stop(consumer);
 	if (strcmp(relmq_delivery_type(d), "again") == 0 && relmq_delivery_attempt(d) == 1)
-		return RELMQ_RETRY;
+		return retry_bad_message(tx);
 	return strcmp(relmq_delivery_type(d), "bad") == 0 ? RELMQ_REJECT : RELMQ_DONE;
 }
 

@@ -20,6 +20,8 @@ void open_env(void);
 void close_env(void);
 
 relmq_consumer_opts options(void);
+/** RETRY after a SQL error by which relmq knows that the message is at fault, so that it costs an attempt. */
+relmq_verdict retry_bad_message(MYSQL *tx);
 /** Says what the message's type wants: "bad" is rejected, "again" retried once. `arg` is an app. */
 relmq_verdict write_effect(relmq_delivery *d, MYSQL *tx, void *arg);
 void open_consumer(relmq_consumer_opts o, app *a);

@@ -233,8 +233,9 @@ void put_numbered(env *e, const char *queue, int first, int count, int keys, con
 	for (int i = 0; i < count; i++) {
 		letter *l = &letters[i];
 		(void) snprintf(l->id, sizeof(l->id), "m-%06d", first + i);
-		(void) snprintf(l->key, sizeof(l->key), "k-%d", (first + i) % keys);
-		write_letter(l, queue, &(note){ .id = l->id, .key = l->key, .order = order });
+		if (keys != NO_KEY)
+			(void) snprintf(l->key, sizeof(l->key), "k-%d", (first + i) % keys);
+		write_letter(l, queue, &(note){ .id = l->id, .key = keys != NO_KEY ? l->key : NULL, .order = order });
 	}
 	send_all(e, letters, (size_t) count);
 	free(letters);

@@ -8,7 +8,7 @@
 #include "support/env/testenv.h"
 
 #define PLUGIN      "{\"kind\":\"plugin\",\"path\":\"" RELMQ_BINARY_DIR "/tests/test_plugin.so\"}"
-#define PLUGIN_LATE /* writes to the table `late`, which is not there at first */      \
+#define PLUGIN_LATE /* writes to the table `late`, which the test creates */           \
 	"{\"kind\":\"plugin\",\"path\":\"" RELMQ_BINARY_DIR "/tests/test_plugin.so\"," \
 	"\"argument\":\"late\"}"
 
@@ -63,6 +63,8 @@ typedef struct note {
 
 /** Publish with confirms, on one connection, in this order. */
 void put(env *e, const char *queue, const note *notes, size_t count);
+/** For `keys`. Only a message without a key waits for its retry in a tier; any other holds its key in the table. */
+enum { NO_KEY = 0 };
 /** Messages FIRST to FIRST + COUNT - 1, all with this order (or NULL). */
 void put_numbered(env *e, const char *queue, int first, int count, int keys, const char *order);
 

@@ -75,7 +75,9 @@ static relmq_verdict verdict_of(const relmq_delivery *d)
 static relmq_verdict take_step(MYSQL *tx, void *d)
 {
 	bool ok = write_effect(tx, "step") && (says(d, "step") || control(tx, "COMMIT"));
-	return ok && !says(d, "step commits, retry") ? RELMQ_DONE : RELMQ_RETRY;
+	if (ok && says(d, "step commits, retry"))
+		ok = control(tx, "SIGNAL SQLSTATE '45000'");
+	return ok ? RELMQ_DONE : RELMQ_RETRY;
 }
 
 static relmq_verdict in_transaction(relmq_delivery *d, MYSQL *tx, void *arg)
@@ -90,7 +92,13 @@ static relmq_verdict in_transaction(relmq_delivery *d, MYSQL *tx, void *arg)
 		ok = control(tx, "START TRANSACTION") && write_effect(tx, relmq_delivery_id(d));
 	if (ok && (says(d, "step") || says(d, "step commits") || says(d, "step commits, retry")))
 		return relmq_step(d, NULL, "only", take_step, d);
-	return ok ? verdict_of(d) : RELMQ_RETRY;
+	if (!ok)
+		return RELMQ_RETRY;
+
+	relmq_verdict verdict = verdict_of(d);
+	if (verdict == RELMQ_RETRY && mysql_errno(tx) == 0) /* the message is at fault */
+		(void) control(tx, "SIGNAL SQLSTATE '45000'");
+	return verdict;
 }
 
 static relmq_code attach(relmq__handler *h, relmq__calls *c, void **own, relmq_error *why)
@@ -185,7 +193,7 @@ void worker_open(handler_kind kind, const char *keys)
 	env_open(&e);
 	env_sql(&e, "CREATE TABLE effects (seq SERIAL PRIMARY KEY, id VARBINARY(255))");
 	env_config(&e,
-	    "\"consumer\":{\"workers\":1,\"queues\":[{\"queue\":\"q\",\"undoes\":\"commands\",%s%s},"
+	    "\"consumer\":{\"workers\":1,\"queues\":[{\"queue\":\"q\",\"undoes\":\"commands\",\"batch_max\":100,%s%s},"
 	    "{\"queue\":\"commands\",%s}]}",
 	    keys, handler, handler);
 	OK(relmq__settings_load(&worker_settings, e.config, &err));

@@ -13,11 +13,10 @@
 #include "consumer/worker/parts.h"
 #include "support/env/testenv.h"
 
-#define HOLD_KEY "\"on_retry\":\"hold_key\","
-#define REPAIR   "r0000000-0000-7000-8000-000000000000"
+#define REPAIR "r0000000-0000-7000-8000-000000000000"
 
 /* Each handler writes the id into the table `effects`. The first two then obey the message's body:
- *   retry, reject  that verdict
+ *   retry, reject  that verdict. Before a retry, the C handler has a SQL error that blames the message
  *   reject once    REJECT at the test's first call, and DONE afterwards
  *   commit         C only: COMMIT, then DONE; "commit, retry" says RETRY
  *   rollback       C only: ROLLBACK, then DONE; "begin anew" writes the id again in a new transaction
@@ -36,7 +35,8 @@ extern relmq__worker_context worker;
 extern void (*during_call)(void); /* runs once, in the next call of a C or external handler */
 extern bool attach_fails;         /* the external handler cannot be set up */
 
-/** `keys` are further keys of the queue, each followed by a comma. */
+/** The queue has batches, so deliveries that are given together run together. `keys` are further keys of the queue,
+ *  each followed by a comma. */
 void worker_open(handler_kind kind, const char *keys);
 /** A TestSuite's .fini. */
 void worker_close(void);

@@ -18,12 +18,19 @@
 #include "settings/settings.h"
 #include "support/tiers.h"
 
+/* The first member of a configuration that a test gives to the library as text. */
+#define DEFAULTS "\"defaults\":\"0.7\""
+/* Keys of a queue, each for a test that is about what the key does. */
+#define IN_BATCHES       "\"batch_max\":100"        /* a transaction has several messages */
+#define ON_RETRY_PASS    "\"on_retry\":\"pass\""    /* a retry with a key waits in a tier, and is overtaken */
+#define ON_ERROR_ATTEMPT "\"on_error\":\"attempt\"" /* a failure of unknown cause costs an attempt at once */
+
 typedef struct env {
 	char name[64];            /* unique: the database, and the prefix of queues */
 	char queue[96];           /* NAME.q */
 	char dir[128];            /* scratch: configuration, logs */
 	char config[256];         /* path of the configuration file */
-	relmq__settings settings; /* only mysql and rabbitmq are meant to be used */
+	relmq__settings settings; /* only defaults, mysql and rabbitmq are meant to be used */
 	relmq__db db;             /* on the test's own database */
 	relmq__conn mq;           /* a channel for the test itself */
 } env;
@@ -32,7 +39,7 @@ typedef struct env {
 void env_open(env *e);
 void env_close(env *e);
 
-/** Write the configuration file. Host, port, user, frame_max and time-outs of the servers are
+/** Write the configuration file. The key `defaults`, and host, port, user, frame_max and time-outs of the servers are
  *  those of `settings`, which a test may change before; `sections` is JSON text that follows mysql and rabbitmq,
  *  e.g. "\"publisher\":{\"lease\":\"2s\"}". printf-like. */
 void env_config(env *e, const char *sections, ...) __attribute__((format(printf, 2, 3)));

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -49,6 +50,12 @@ static void admit(gate *g, gate_state *s)
 		(void) close(server);
 		return;
 	}
+
+	/* As in any real proxy. Otherwise each answer to statements that were sent together waits 40 ms for an ACK. */
+	const int on = 1;
+	(void) setsockopt(caller, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+	(void) setsockopt(server, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+
 	atomic_fetch_add(&g->callers, 1);
 	s->fresh[pair] = true;
 	s->fds[1 + 2 * pair].fd = caller;
@@ -94,7 +101,7 @@ static bool pass_request(gate *g, int from, int to, bool *answered)
 	size_t kept = (size_t) n < room ? (size_t) n : room;
 	memcpy(g->heard + g->heard_len, bytes, kept);
 	g->heard_len += kept;
-	if (atomic_load(&g->fault) == GATE_CUT_COMMIT && n >= 6 && memcmp(bytes + n - 6, "COMMIT", 6) == 0)
+	if (atomic_load(&g->fault) == GATE_CUT_COMMIT && memmem(bytes, (size_t) n, "COMMIT", 6) != NULL)
 		atomic_store(&g->fault, GATE_CUT);
 	if (atomic_load(&g->fault) == GATE_OLD)
 		make_old(bytes, (size_t) n);

@@ -7,7 +7,8 @@
  *
  * The header x-test-verdict says what to do, and without it the body, if it is one of these
  * words:
- *   retry, reject    that verdict, after the row was written: it must be rolled back
+ *   retry, reject    that verdict, after the row was written: it must be rolled back. Before a retry comes a SIGNAL,
+ *                    by which relmq knows that the message is at fault, so each retry costs an attempt
  *   none             0, which is no verdict; the row was written, too
  *   until:N          retry while the attempt is below N, then done
  *   sleep:MS         write the row, wait, done
@@ -17,7 +18,7 @@
  *   ddl              a DROP TABLE that fails, and commits all the same
  *   kill             end the session it was given
  *   pause            pause the queue for 100 ms while the table `late` is missing, then done
- *   error            a statement that fails, then retry with its text
+ *   error            a statement that fails for its data, then retry with its text
  * Anything else: write the row, done. */
 #include <relmq/plugin.h>
 
@@ -113,7 +114,7 @@ static relmq_verdict obey(const char *order, relmq_delivery *d, MYSQL *tx)
 	if (strcmp(order, "kill") == 0)
 		return mysql_query(tx, "KILL CONNECTION_ID()") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "error") == 0)
-		return mysql_query(tx, "SELECT no_such_column") != 0 ? fail(d, tx) : RELMQ_DONE;
+		return mysql_query(tx, "SET @one = (SELECT 1 UNION SELECT 2)") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "pause") == 0 && mysql_query(tx, "DO (SELECT 1 FROM late)") != 0) {
 		relmq_delivery_reason(d, "the table late is missing");
 		relmq_delivery_pause_queue(d, 100);
@@ -126,7 +127,10 @@ static relmq_verdict obey(const char *order, relmq_delivery *d, MYSQL *tx)
 		return RELMQ_DONE;
 	}
 	bool early = strncmp(order, "until:", 6) == 0 && relmq_delivery_attempt(d) < strtoul(order + 6, NULL, 10);
-	if (early || strcmp(order, "retry") == 0 || strcmp(order, "reject") == 0) {
+	bool is_bad = early || strcmp(order, "retry") == 0;
+	if (is_bad)
+		(void) mysql_query(tx, "SIGNAL SQLSTATE '45000'");
+	if (is_bad || strcmp(order, "reject") == 0) {
 		relmq_delivery_reason(d, "told to %s", order);
 		return strcmp(order, "reject") == 0 ? RELMQ_REJECT : RELMQ_RETRY;
 	}

@@ -9,6 +9,8 @@
 /* For the section "publisher". A relay that loses its lease to another relay sends rows twice. STEADY_LEASE outlasts
  * the stalls of a busy machine, and a slower build always has it. */
 #define STEADY_LEASE "\"lease\":\"8s\""
+/* A key of `publisher`, for a test of rows that are tried again until their binding exists. */
+#define UNROUTABLE_WAITS "\"unroutable\":{\"default\":\"wait\"}"
 #if RELMQ_TEST_SLOWER > 1
 #define SHORT_LEASE STEADY_LEASE
 #else

@@ -96,7 +96,8 @@ class Record(Actions):
                     self.sql("RENAME TABLE message_action TO away")
                     self.addCleanup(self.sql, "RENAME TABLE away TO message_action")
                 self.in_queue("a", "b")
-                for words in (["replay", "--yes", "a"], ["drop", "--yes", "1", "--save", self.folder / f"w{n}", "b"]):
+                for words in (["replay", "--yes", "--force", "a"],  # without a database, the inbox cannot be asked
+                              ["drop", "--yes", "1", "--save", self.folder / f"w{n}", "b"]):
                     said = self.call("relmq-dlx", *words, config=config)
                     self.assertEqual((said.count("warning"), said.count(NOTHING)), (1, 1), said)
                 self.assertEqual((self.take(), self.take("orders.parked")), ([b"{}"], []))

@@ -10,6 +10,7 @@ from tests.rig import KILLED, SOON_S, Case, stack
 
 Q = ("--queue", "q")
 READING = ("--by", "reading")
+NEW_IDS = ("--map", "msg_id=")  # to be read, a table without message ids needs this or another choice
 COLUMNS = ("msg_id", "business_key", "exchange", "routing_key", "type", "content_type", "headers", "payload", "status",
            "last_error")
 

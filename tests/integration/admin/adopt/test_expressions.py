@@ -4,7 +4,7 @@ import json
 import re
 import shlex
 
-from .adopting import Q, READING, Adopting
+from .adopting import NEW_IDS, Q, READING, Adopting
 
 OPTIONS = (*Q, "--map", "payload=JSON_UNQUOTE(JSON_EXTRACT(doc, '$.body'))", "--map", "msg_id=CONCAT('id-', `id`)",
            "--map", "business_key=JSON_VALUE(DOC, '$.key') -- doc",
@@ -142,10 +142,10 @@ class Expressions(Adopting):
         self.assertEqual(shown, {"msg_id": "id-1", "business_key": "k", "routing_key": "q", "payload": "x" * 500,
                                  "content_type": "text/plain"})
         self.assertEqual(headers, {"n": 1})
-        self.assertRegex(self.adopt("t", *Q, *READING, "--map", "payload=doc"), "msg_id +.not known yet")
+        self.assertRegex(self.adopt("t", *Q, *READING, *NEW_IDS, "--map", "payload=doc"), "msg_id +.not known yet")
 
     def test_a_table_that_is_adopted_already_gets_a_warning_and_no_refusal(self):
-        for table, how in ("u", ()), ("v", READING):
+        for table, how in ("u", ()), ("v", READING + NEW_IDS):
             self.sql(f"CREATE TABLE {table} (Id SERIAL, Content TEXT, StatusName INT DEFAULT 0)")
             options = *Q, *how, "--map", "status=StatusName", "--yes"
             self.adopt(table, *options)

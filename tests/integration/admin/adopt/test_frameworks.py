@@ -35,7 +35,6 @@ class Frameworks(Adopting):
 
     def prepare(self):
         super().prepare()
-        self.configure(defaults="0.7")
         manage("PUT", f"queues/{self.name}/jobs", {"durable": True})
         self.addCleanup(self.stop, self.relay())
 

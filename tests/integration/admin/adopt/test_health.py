@@ -4,7 +4,7 @@ import json
 
 from tests.rig import ENV
 
-from .adopting import Q, READING, Events
+from .adopting import NEW_IDS, Q, READING, Events
 
 
 class Health(Events):
@@ -55,7 +55,7 @@ class Health(Events):
         self.answers(200, "adoption-unfinished")
 
     def test_a_relay_that_may_not_mark_rows(self):
-        self.adopt("t", *Q, *READING, "--yes")
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
         self.watch()
         user = self.name[-14:]
         self.sql(f"CREATE USER {user} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
@@ -72,7 +72,7 @@ class Health(Events):
 
     def test_a_new_status_of_old_rows_and_of_new_ones(self):
         self.write(1, 2)
-        self.adopt("t", *Q, *READING, "--yes")
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
         self.watch()
         self.relay("reader.search_ms=1")
         self.until(lambda: not self.rows("SELECT 1 FROM t WHERE status = 0"))
@@ -84,7 +84,7 @@ class Health(Events):
     def test_a_refused_row_and_a_missing_relay_count_when_they_have_lasted(self):
         self.sql("ALTER TABLE t ADD CONSTRAINT never CHECK (status = 0 OR payload <> '6')")
         self.write(6)
-        self.adopt("t", *Q, *READING, "--yes")
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
         self.watch()
         relay = self.relay()
         self.answers(200, "adoption-stalled", "never")

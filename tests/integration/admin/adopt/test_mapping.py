@@ -62,7 +62,8 @@ class Mapping(Adopting):
                 ("status VARCHAR(9), completed DATETIME", "('COMPLETED', NOW()), ('PUBLISHED', NULL)",
                  ["--map sent_at=completed --sent COMPLETED"]),
                 ("run_at DATETIME, failed_at DATETIME", "('2037-01-01', NULL), (NULL, NOW()), (NULL, NULL)",
-                 ["--map due=run_at --map hold=failed_at --by reading", "--all-unsent", "--time-zone +00:00"]))):
+                 ["--map due=run_at --map hold=failed_at --by reading", "--all-unsent", "--time-zone +00:00",
+                  "--map msg_id=id"]))):
             self.sql(f"CREATE TABLE t{n} ({columns}); INSERT INTO t{n} VALUES {rows};"
                      f" ALTER TABLE t{n} ADD id SERIAL, ADD payload TEXT")
             options = list(Q)
@@ -145,21 +146,20 @@ class Mapping(Adopting):
         self.refused("error", "even", *Q)
 
     def is_hazard(self, what, table, *options):
-        """Only a new adoption with defaults 0.6 is refused. Any other gets a warning."""
-        self.configure(defaults="0.6")
+        """A new adoption is refused. One that older defaults have allowed gets a warning when it is repeated."""
         self.refused(what, table, *Q, *options)
-        for defaults in "0.5", "0.6":
+        for defaults in "0.5", self.defaults:
             self.configure(defaults=defaults)
             self.assertRegex(self.adopt(table, *Q, *options, "--yes"), f"warning: .*{what}")
 
     def test_hazard_of_a_unique_key_with_a_marked_column(self):
-        for n, key in enumerate(("job, status", "job, sent_at", "job, owner", "job, status", "status, id", "owner")):
-            self.sql(f"CREATE TABLE t{n} (id SERIAL, payload TEXT, job INT, status INT DEFAULT 0, sent_at DATETIME,"
+        for n, key in enumerate(("ref, status", "ref, sent_at", "ref, owner", "ref, status", "status, id", "owner")):
+            self.sql(f"CREATE TABLE t{n} (id SERIAL, payload TEXT, ref INT, status INT DEFAULT 0, sent_at DATETIME,"
                      f" owner INT, UNIQUE KEY once ({key}))")
         self.is_hazard("unique key once", "t0")
         self.is_hazard("unique key once", "t1")
         self.is_hazard("unique key once", "t2", "--set", "owner=0")
-        self.assertIn("unique key once", self.adopt("t3", *Q, *READING))
+        self.assertIn("unique key once", self.adopt("t3", *Q, *READING, "--map", "msg_id=id"))
         self.adopt("t3", *Q, "--no-mark", "--yes")
         self.assertNotIn("unique key", self.adopt("t4", *Q) + self.adopt("t5", *Q, "--set", "owner=NULL"))
 
@@ -190,7 +190,6 @@ class Mapping(Adopting):
         self.assertEqual(self.outbox("payload"), [b"unsent", b"new"])
 
     def test_hazard_of_an_order_that_an_update_changes(self):
-        self.configure(defaults="0.6")
         self.sql("CREATE TABLE t (id CHAR(9) PRIMARY KEY, biz_id INT, payload TEXT, status INT DEFAULT 0,"
                  " created_at DATETIME(6) DEFAULT NOW(6) ON UPDATE NOW(6))")
         self.assertNotRegex(self.adopt("t", *Q), "ON UPDATE|Recommended")

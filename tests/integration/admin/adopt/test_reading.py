@@ -4,12 +4,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.rig import ENV, KILLED, SOON_S, quick
 
-from .adopting import Q, READING, Events
+from .adopting import NEW_IDS, Q, READING, Events
 
 
 class Reading(Events):
-    def read(self, *options, table="t", fail=""):
-        self.adopt(table, *Q, *READING, *options, "--yes")
+    def read(self, *options, table="t", ids=NEW_IDS, fail=""):
+        self.adopt(table, *Q, *READING, *ids, *options, "--yes")
         return self.relay(fail)
 
     def stalled(self, text):
@@ -18,8 +18,8 @@ class Reading(Events):
     def test_the_committed_row_is_sent_and_a_reset_row_again(self):
         self.relay()
         self.assertIn("Recommended: stop the old job and add --by reading", self.adopt("t", *Q))
-        self.assertIn("ADD INDEX (`status`)", self.adopt("t", *Q, *READING))
-        self.adopt("t", *Q, *READING, "--yes")
+        self.assertIn("ADD INDEX (`status`)", self.adopt("t", *Q, *READING, *NEW_IDS))
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
         app = self.app_session(autocommit=False)
         app.sql("INSERT INTO t (biz_id) VALUES ('slow')")
         self.write(1, 2)
@@ -34,11 +34,10 @@ class Reading(Events):
         self.assertIn("has yet to send 4 rows", self.adopt("t", "--undo", "--yes", status=1))
         self.assertEqual(self.rows(f"SELECT * FROM {self.name}.relmq_adoption"), [])
 
-    def test_defaults_0_7_ask_what_a_reset_row_means(self):
-        self.configure(defaults="0.7")
+    def test_it_asks_what_a_reset_row_means(self):
         self.assertIn("add `--map msg_id=id`", self.adopt("t", *Q, *READING, "--yes", status=1))
         self.assertIn("takes effect again", self.adopt("t", *Q, *READING, "--map", "msg_id="))
-        self.read("--map", "msg_id=id")
+        self.read(ids=("--map", "msg_id=id"))
         self.write(1)
         self.expect(1)
         self.sql("UPDATE t SET status = 0")
@@ -47,22 +46,20 @@ class Reading(Events):
         self.assertRegex(self.adopt("t", *Q, *READING, "--yes", status=1), "would change the message ids.*msg_id=id")
         self.adopt("t", *Q, *READING, "--map", "msg_id=", "--yes")
 
-    def test_defaults_0_7_ask_about_an_id_that_can_be_null(self):
-        self.configure(defaults="0.7")
+    def test_it_asks_about_an_id_that_can_be_null(self):
         self.sql("ALTER TABLE t ADD msg_id CHAR(36) NULL UNIQUE")
         self.assertIn("accept that with `--map msg_id=msg_id`", self.adopt("t", *Q, *READING, "--yes", status=1))
         self.assertIn("whose msg_id is NULL or empty", self.adopt("t", *Q, *READING, "--map", "msg_id=msg_id"))
         self.sql("ALTER TABLE t MODIFY msg_id CHAR(36) NOT NULL")
         self.assertNotIn("takes effect again", self.adopt("t", *Q, *READING))
 
-    def test_an_adoption_with_new_ids_can_be_repeated_with_defaults_0_7(self):
-        for defaults in "0.6", "0.7":
-            self.configure(defaults=defaults)
-            self.adopt("t", *Q, *READING, "--yes")
+    def test_an_adoption_with_new_ids_can_be_repeated_without_the_option(self):
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
+        self.adopt("t", *Q, *READING, "--yes")
 
     def test_kills_and_two_relays_lose_double_and_reorder_nothing(self):
         self.write(*range(1200))
-        self.adopt("t", *Q, *READING, "--yes")
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
         for point in ("copied", "marked", "moved"):
             self.assertEqual(self.relay(f"reader.{point}=kill").wait(SOON_S), KILLED)
         self.expect(*range(500))
@@ -120,7 +117,7 @@ class Reading(Events):
             self.sql(f"CREATE TABLE u{n} (id SERIAL, payload TEXT, status {column})")
             self.sql(f"INSERT INTO u{n} (payload, status) VALUES (0, '{sent}')")
             self.assertIn(f"whether status '{later}' means sent", self.adopt(f"u{n}", *Q, *READING, "--yes", status=1))
-            options = *Q, *READING, "--sent", f"{sent},{later}"
+            options = *Q, *READING, *NEW_IDS, "--sent", f"{sent},{later}"
             self.assertIn("any other status stays", self.adopt(f"u{n}", *options))
             self.adopt(f"u{n}", *options, "--yes")
             self.sql(f"INSERT INTO u{n} (payload, status) VALUES (0, '{later}'), (1, '{new}')")
@@ -162,7 +159,7 @@ class Reading(Events):
         self.until(self.problems, {})
 
     def test_rows_that_were_swapped_away_are_named(self):
-        self.adopt("t", *Q, *READING, "--yes")
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
         self.write(1)
         self.swap()
         self.write(2)
@@ -170,21 +167,22 @@ class Reading(Events):
         self.sql("INSERT INTO another (status) VALUES (0)")
         self.relay("reader.search_ms=1")
         self.stalled("left in away")
-        self.adopt("away", *Q, *READING, "--yes")
+        self.adopt("away", *Q, *READING, *NEW_IDS, "--yes")
         self.expect(2, 1)
         self.until(lambda: not self.problems())
 
     def test_an_old_job_an_old_relay_and_no_relay_are_noticed(self):
         self.write(1)
-        process = self.begin("t", *Q, *READING, "--yes", "--wait", "1h")
+        options = *Q, *READING, *NEW_IDS, "--yes"
+        process = self.begin("t", *options, "--wait", "1h")
         while "watching" not in (line := process.stdout.readline()):
             self.assertTrue(line)
         self.sql("UPDATE t SET status = 1")
         self.assertIn("another job still sends", self.end(process, 1))
         self.sql(f"INSERT INTO {self.name}.outbox_relay SET owner = 'old', expires_at = '2037-01-01', report = '{{}}'")
-        self.assertIn("relay old is too old", self.adopt("t", *Q, *READING, "--yes", status=1))
+        self.assertIn("relay old is too old", self.adopt("t", *options, status=1))
         self.sql(f"DELETE FROM {self.name}.outbox_relay")
-        self.assertIn("no relay runs", self.adopt("t", *Q, *READING, "--yes", "--wait", "1ms"))
+        self.assertIn("no relay runs", self.adopt("t", *options, "--wait", "1ms"))
         self.sql(f"UPDATE {self.name}.relmq_adoption SET expected_at = expected_at - INTERVAL 1 HOUR")
         self.stalled("no relay reads")
 
@@ -213,7 +211,7 @@ class Reading(Events):
         for n, hours in enumerate((8, 10, 8)):
             self.sql(f"INSERT INTO u VALUES (X'ff0{9 - n}', 1, {n}, NOW(6), UTC_TIMESTAMP() + INTERVAL {hours} HOUR,"
                      " NULL)")
-        self.read(*options, table="u")
+        self.read(*options, table="u", ids=())
         self.expect(0, 2)
         self.assertEqual(self.one("SELECT ROUND(MAX(TIMESTAMPDIFF(MINUTE, UTC_TIMESTAMP(), sent_at)) / 60) FROM u"), 9)
 
@@ -225,7 +223,7 @@ class Reading(Events):
             self.sql("INSERT INTO u VALUES (%s, JSON_ARRAY(REPEAT('x', 600000)), NOW(6), 0)", id.decode())
         self.assertRegex(self.adopt("u", *Q), "(?s)é9.*é8.*é7")
         script = self.adopt("u", *Q, "--print", "sql")
-        self.assertEqual(self.read(table="u", fail="reader.moved=kill").wait(SOON_S), KILLED)
+        self.assertEqual(self.read(table="u", ids=(), fail="reader.moved=kill").wait(SOON_S), KILLED)
         self.assertEqual(self.outbox("msg_id"), ids[:6])
         self.as_dba(script)
         self.assertEqual(self.outbox("msg_id"), ids)

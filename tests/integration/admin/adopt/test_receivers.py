@@ -15,7 +15,6 @@ ONLY = ("--map", "only=x = 'mq'")
 class Receivers(Adopting):
     def prepare(self):
         super().prepare()
-        self.configure(defaults="0.7")
 
     def create(self, columns, rows=()):
         """Each row has a payload, and then a value for each of the columns."""

@@ -3,7 +3,7 @@ outbox."""
 
 from tests.rig import KILLED, SOON_S
 
-from .adopting import Q, READING, Events
+from .adopting import NEW_IDS, Q, READING, Events
 
 BY_ID = ("--map", "msg_id=id")
 AGAIN = "are given again"
@@ -69,7 +69,6 @@ class Reading(Ids):
             self.truncate()
             self.adopt("t", *Q, *READING, *BY_ID, "--yes")
 
-        self.configure(defaults="0.7")
         self.begins_again(change, [11])
 
     def test_a_reset_counter(self):
@@ -152,7 +151,7 @@ class Reading(Ids):
         self.assertIn(AGAIN, self.said)
 
     def test_ids_that_are_fresh_or_have_a_checksum_go_on(self):
-        for options in (), ("--map", "msg_id=CONCAT(id, '-', CRC32(payload))"):
+        for options in NEW_IDS, ("--map", "msg_id=CONCAT(id, '-', CRC32(payload))"):
             self.sql(f"DELETE FROM {self.name}.message_outbox; TRUNCATE t")
             relay = self.send(1, 2, options=options)
             self.truncate()
@@ -202,8 +201,7 @@ class Reading(Ids):
 
 
 class Triggers(Ids):
-    def test_with_defaults_no_new_row_repeats_an_id(self):
-        self.configure(defaults="0.6")
+    def test_no_new_row_repeats_an_id(self):
         self.write(1)
         self.adopt("t", *Q, "--yes")
         self.assertEqual(self.ids(), ["1"])  # an earlier adoption may have sent this row
@@ -212,12 +210,12 @@ class Triggers(Ids):
             self.write(11 + n)
         self.assertEqual(len(set(self.ids())), 3)
         self.assertRegex(self.ids()[1], r"^1/\d+$")
-        del self.config["defaults"]
         self.assertIn("is adopted", self.adopt("t", *Q, "--yes"))
 
-    def test_triggers_from_before_the_defaults_keep_their_ids_until_they_are_renewed(self):
+    def test_triggers_of_older_defaults_keep_their_ids_until_they_are_renewed(self):
+        self.configure(defaults="0.5")
         self.adopt("t", *Q, "--yes")
-        self.configure(defaults="0.6")
+        self.configure(defaults=self.defaults)
         self.assertIn("looks like a duplicate", self.adopt("t", *Q))
         self.adopt("t", *Q, "--yes")
         self.write(1)

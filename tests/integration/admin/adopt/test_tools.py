@@ -5,7 +5,7 @@ from pymysql.constants import ER
 
 from tests.rig import ENV, SOON_S, stack
 
-from .adopting import Q, READING, Events
+from .adopting import NEW_IDS, Q, READING, Events
 
 
 class Tools(Events):
@@ -33,8 +33,8 @@ class Tools(Events):
         self.assertEqual(self.rows(f"SELECT payload FROM {home}.message_outbox"), [(b"2",)])
 
     def test_the_relay_of_a_copy_never_reads_the_original(self):
-        self.adopt("t", *Q, *READING, "--yes")
-        self.adopt_beside_the_outbox(*READING)
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
+        self.adopt_beside_the_outbox(*READING, *NEW_IDS)
         home = self.copy_of(self.name)
         for n, table in enumerate(("t", f"{self.name}.near", f"{home}.near")):
             self.sql(f"INSERT INTO {table} (payload) VALUES ({n})")
@@ -46,7 +46,7 @@ class Tools(Events):
     def test_pt_online_schema_change_under_a_writer(self):
         count = 2000
         self.write(*range(count))
-        self.adopt("t", *Q, *READING, "--yes")
+        self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
         self.relay("reader.swapped_ms=1")
         account = self.folder / "my.cnf"
         account.write_text(f"[client]\nuser={ENV['RELMQ_MYSQL_ADMIN_USER']}\n"

@@ -12,11 +12,11 @@ class Triggers(Events):
         self.adopt("t", *Q, "--yes")
 
     def test_with_a_checksum_a_reused_row_id_gives_a_new_id_unless_the_message_is_the_same(self):
-        for table, options in ("u", ()), ("v", ("--no-mark",)):
+        for table, options, said in ("u", (), "ends with a checksum"), ("v", ("--no-mark",), "see --map msg_id"):
             self.sql(f"CREATE TABLE {table} LIKE t")
-            self.assertIn("see --map msg_id", self.adopt(table, *Q, *options))
+            self.assertIn(said, self.adopt(table, *Q, *options))
             options += "--map", "msg_id=CONCAT('events/', id, '-', CRC32(payload))"  # as in the manual
-            self.assertNotIn("see --map msg_id", self.adopt(table, *Q, *options))
+            self.assertNotIn(said, self.adopt(table, *Q, *options))
             self.adopt(table, *Q, *options, "--yes")
             for payload in 1, 2, 1:
                 self.sql(f"TRUNCATE {table}; INSERT INTO {table} (payload) VALUES ({payload})")
@@ -55,7 +55,7 @@ class Triggers(Events):
         self.write(3)
         self.sql("INSERT INTO away (payload) VALUES (0)")
         self.expect(1, 2, 3)
-        self.assertEqual(self.outbox("msg_id"), [f"{self.app}.t/{id}".encode() for id in ("1", "2/1", "2/2")])
+        self.assertRegex(b" ".join(self.outbox("msg_id")).decode().replace(f"{self.app}.t/", ""), r"^1 2/1 2/2/\d+$")
         self.assertEqual(self.problems(), {})
 
     def test_the_script_mends_a_swap_too(self):
@@ -71,7 +71,7 @@ class Triggers(Events):
         self.sql("CREATE TABLE t LIKE away")
         self.adopt("t", *Q, "--yes")
         self.write(2)
-        self.assertEqual(self.outbox("msg_id")[1], f"{self.app}.t/2/1".encode())
+        self.assertRegex(self.outbox("msg_id")[1].decode(), rf"^{self.app}\.t/2/1/\d+$")
 
     @quick
     def test_a_renamed_column_is_a_problem(self):
@@ -91,7 +91,6 @@ class Uninstall(Events):
         self.addCleanup(self.sql, f"DROP USER {user}")
         self.sql(f"GRANT ALL ON {self.name}.* TO {user}")
         blind, hidden = {"mysql": {"user": user}}, f"{self.app}.t is adopted by triggers that this account cannot see"
-        self.configure(defaults="0.7")
         self.adopt("t", *Q, "--yes")
 
         self.assertIn("trigger(s) write to message_outbox", self.call("relmq", "uninstall", "--yes", status=1))

@@ -21,7 +21,9 @@ for line in sys.stdin:
     print(json.dumps(answer | {"reply" if verdict == "done" else "reason": "about " + body["secret"]}), flush=True)
 """
 HANDLER = {"kind": "exec", "command": [sys.executable, "-c", PROGRAM]}
-QUEUES = {"orders": {}, "held": {"on_retry": "hold_key"}}
+# A retry waits for an hour, in a tier if there is a broker; or it holds its key, and waits for the handler's service.
+IN_TIER = {"on_error": "attempt", "on_retry": "pass"}
+QUEUES = {"orders": IN_TIER, "held": {}}
 
 
 def secret(customer):
@@ -49,8 +51,8 @@ class Customers(Case):
     def relmq(self, *words, **options):
         return self.call("relmq", *words, **options)
 
-    def erase(self, key="anna", **options):
-        return self.relmq("erase", "--key", key, "--yes", **options)
+    def erase(self, key="anna", *words, **options):
+        return self.relmq("erase", "--key", key, "--yes", *words, **options)
 
     def write(self, msg_id, then="done", queue="orders", customer=None, **columns):
         """By default the id's first word is the customer, and the business key."""

@@ -6,7 +6,7 @@ import time
 
 from tests.rig import manage
 
-from .customers import Customers, secret
+from .customers import IN_TIER, Customers, secret
 
 LATER = "2037-01-01 00:00:00"
 UNFINISHED = ["abandoned", "failed", "held1", "held2", "parked", "pending", "retry", "scheduled", "table"]
@@ -21,7 +21,7 @@ class Erase:
                                                               + secret("anna") + "', 4)) UNION SELECT 'bert', 'b'"},
                                 "found": {"sql": "SELECT 'anna', '' UNION SELECT 'bert', ''"}}],
                        alerts={"after": "0s", "interval": "200ms", "keys_held": "1s"})
-        self.set_up()
+        self.set_up(held={"on_error": "attempt"})  # so that each failure is recorded
         relay, consumer = self.start("relmq-publisher"), self.start("relmq-consumer")
         for who in ("bert", "anna"):
             self.write(f"{who}.done")
@@ -57,14 +57,14 @@ class Erase:
         self.assertEqual(self.places_of("anna"),
                          places | ({"orders.parked", "orders.retry.1h"} if self.has_broker else set()))
         before, berts = sorted(self.contents()), self.data_of("bert")
-        dry = self.relmq("erase", "--key", "anna")
+        dry = self.relmq("erase", "--key", "anna", "--all-queues")
         self.assertEqual(sorted(self.contents()), before)
         self.assertEqual(sorted(re.findall(r"would cancel +\w+ +anna\.(\w+)", dry)), UNFINISHED)
         for text in ("dry run", "9 unfinished message(s) would be cancelled", "logs", "backups", "again last"):
             self.assertIn(text, dry)
         self.assertEqual("work queue" in dry, self.has_broker)
         files = set(self.folder.iterdir())
-        said = self.relmq("erase", "--key", "anna", "--yes", "--why", "request 7")
+        said = self.relmq("erase", "--key", "anna", "--all-queues", "--yes", "--why", "request 7")
         self.assertEqual(re.findall("(?m)^erased (.*)", said), re.findall("(?m)^would erase (.*)", dry))
         self.assertEqual((self.data_of("anna"), self.data_of("bert")), ([], berts))
         self.assertEqual(set(self.folder.iterdir()), files)
@@ -75,7 +75,7 @@ class Erase:
                          [f"anna.{name}" for name in UNFINISHED])
         for msg_id in ("anna.parked", "anna.dropped", "anna.pending"):
             self.assertRegex(self.relmq("trace", msg_id), "(?s)erase by .*was erased")
-        self.assertIn("nothing was found", self.erase())
+        self.assertIn("nothing was found", self.erase("anna", "--all-queues"))
 
         # Late copies are duplicates, and the key's next messages wait for nothing.
         (self.folder / "handled").unlink()
@@ -92,12 +92,12 @@ class Erase:
         self.fill()
         berts = self.data_of("bert")
         for point in ("action.begun", "action.recorded", "erase.claimed"):
-            self.erase(fail=f"{point}=kill", status=-9)
+            self.erase("anna", "--all-queues", fail=f"{point}=kill", status=-9)
         self.until(lambda: "action-cut-short" in self.problems())
         self.erase("nobody")
         self.assertIn("action-cut-short", self.problems())
         kills = 0
-        while self.capture("relmq", "erase", "--key", "anna", "--yes", status=(0, -9),
+        while self.capture("relmq", "erase", "--key", "anna", "--all-queues", "--yes", status=(0, -9),
                            fail="erase.changed=kill").returncode != 0:
             kills += 1
             self.assertLess(kills, 20)
@@ -106,6 +106,13 @@ class Erase:
         self.assertEqual(self.column("SELECT msg_id FROM message_inbox WHERE lease_owner = 'preempted' ORDER BY 1"),
                          [f"anna.{name}" for name in UNFINISHED])
         self.assertNotIn("action-cut-short", self.problems())
+
+    def until_reported(self):
+        """Waits for a report of the queue `held` that the consumer has begun after this call."""
+        reported = "SELECT reported_at FROM relmq_consumer WHERE queue = 'held'"
+        for _ in range(2):
+            last = self.sql(reported)
+            self.until(lambda last=last: self.sql(reported) != last)
 
     def test_running_programs_do_not_bring_an_error_text_back(self):
         self.configure(alerts={"after": "0s", "interval": "200ms", "keys_held": "1s"})
@@ -116,18 +123,31 @@ class Erase:
         self.until(lambda: "erased" in self.erase(status=(0, 1)))
         self.until_sql("SELECT COUNT(*) FROM relmq_problem WHERE name = 'keys-held' AND closed_at IS NULL", 0)
         self.erase()
-        reported = "SELECT reported_at FROM relmq_consumer WHERE queue = 'held'"
-        for _ in range(2):
-            last = self.sql(reported)
-            self.until(lambda last=last: self.sql(reported) != last)
+        self.until_reported()
         self.assertEqual(self.data_of("anna"), [])
         self.write("bert.1", "retry", "held")
         self.until(lambda: "relmq_consumer" in self.places_of("bert"))
         self.stop(daemon)
         self.assertEqual(self.data_of("anna"), [])
 
+    def test_nor_the_text_of_a_fault_of_the_database(self):
+        self.sql("CREATE PROCEDURE note (text VARCHAR(40))"
+                 " SIGNAL SQLSTATE '42S02' SET MYSQL_ERRNO = 1146, MESSAGE_TEXT = text")
+        self.set_up(held={"handler": {"kind": "sql", "statements": ["CALL note(:payload.secret)"]}})
+        daemon = self.start("relmq", "run")
+        self.write("anna.1", queue="held")
+        self.until_sql(f"SELECT JSON_EXTRACT(report, '$.database_fault') LIKE '%{secret('anna')}%'"
+                       " FROM relmq_consumer WHERE queue = 'held'", 1)
+        self.until(lambda: "1 unfinished message(s) are cancelled" in self.erase(status=(0, 1)))
+        self.until_reported()
+        self.erase()
+        self.until_reported()
+        self.assertEqual(self.data_of("anna"), [])
+        self.stop(daemon)
+        self.assertEqual(self.data_of("anna"), [])
+
     def test_a_message_in_a_handler_is_left_and_named(self):
-        self.set_up()
+        self.set_up(held={"on_error": "attempt"})  # so that the message runs again only on the operator's word
         daemon = self.start("relmq", "run")
         self.write("anna.1", "retry", "held")
         self.write("anna.2", status=3)
@@ -135,19 +155,19 @@ class Erase:
         self.sql("UPDATE message_deferred SET payload = REPLACE(payload, 'retry', 'hang')")
         self.until(lambda: "1 message(s) retried" in self.relmq("waiting", "retry", "--all", "--yes", status=(0, 1)))
         self.until(self.handled, ["anna.1", "anna.1"])
-        self.assertIn("1 message(s) are in a handler now", self.relmq("erase", "--key", "anna"))
-        said = self.erase(status=1)
+        self.assertIn("1 message(s) are in a handler now", self.relmq("erase", "--key", "anna", "--all-queues"))
+        said = self.erase("anna", "--all-queues", status=1)
         self.assertRegex(said, r"(?s)cancelled +orders +anna.2\n.*a consumer has messages of the key.*run this again")
         self.assertNotIn("anna.1", said)
         self.assertEqual(self.sql("SELECT state FROM message_action WHERE kind = 'erase'"), "3")
         (self.folder / "fail").touch()
         self.until(self.parked, ["anna.1"])
         self.stop(daemon)
-        self.erase()
+        self.erase("anna", "--all-queues")
         self.assertEqual(self.data_of("anna"), [])
 
     def test_keys_from_the_payload_and_the_list_of_a_whole_queue(self):
-        self.set_up(derived={"key_from": "payload.who"}, line={"key_from": "queue", "on_retry": "hold_key"})
+        self.set_up(derived={"key_from": "payload.who"}, line={"key_from": "queue"})
         daemon = self.start("relmq", "run")
         for who in ("anna", "bert"):
             self.write(f"{who}.done", queue="derived", business_key="")
@@ -162,7 +182,7 @@ class Erase:
         self.until(lambda: len(self.parked()), 2)
         self.stop(daemon)
         others = len(self.data_of("bert")), self.data_of("carl")
-        self.erase(fail="erase.page_rows=2")
+        self.erase("anna", "--all-queues", fail="erase.page_rows=2")
         self.assertEqual((self.data_of("anna"), (len(self.data_of("bert")), self.data_of("carl"))), ([], others))
         self.assertEqual(self.sql("SELECT msg_id FROM message_deferred WHERE next_attempt_at <= NOW(6)"), "bert.behind")
         daemon = self.start("relmq", "run")
@@ -172,7 +192,7 @@ class Erase:
     def test_each_copy_of_an_event_goes_if_one_queue_finds_the_key_in_it(self):
         bindings = [{"exchange": "events", "routing_key": "#"}]
         self.configure(publisher={"keep_sent": False})
-        self.set_up(derived={"key_from": "payload.who", "bindings": bindings}, plain={"bindings": bindings})
+        self.set_up(derived={"key_from": "payload.who", "bindings": bindings}, plain={"bindings": bindings} | IN_TIER)
         daemon = self.start("relmq", "run")
         for who in ("bert", "anna"):
             for then in ("reject", "retry"):
@@ -181,7 +201,7 @@ class Erase:
         self.until(lambda: len(self.parked()), 4)
         self.stop(daemon)
         berts = self.data_of("bert")
-        self.assertIn("4 unfinished message(s) are cancelled", self.erase())
+        self.assertIn("4 unfinished message(s) are cancelled", self.erase("anna", "--all-queues"))
         self.assertEqual((self.data_of("anna"), self.data_of("bert")), ([], berts))
 
     def test_a_message_with_the_same_id_in_another_queue_is_not_cancelled(self):
@@ -217,7 +237,7 @@ class Erase:
         self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE status = 0", 0)
         self.stop(daemon)
         berts = self.data_of("bert")
-        self.assertIn("erased 3 finished saga(s)", self.erase())
+        self.assertIn("erased 3 finished saga(s)", self.erase("anna", "--all-queues"))
         self.assertEqual((self.data_of("anna"), self.data_of("bert")), ([], berts))
         self.assertIn("erased", self.relmq("saga", "show", "anna.undone"))
 

@@ -63,8 +63,7 @@ class Tables(Customers):
         self.relmq("erase", "--key", "42", "--queue", "held", "--yes")
         self.assertEqual(self.rows_left(), [])
 
-    def test_with_defaults_0_7_a_key_of_several_queues_needs_a_choice(self):
-        self.configure(defaults="0.7")
+    def test_a_key_of_several_queues_needs_a_choice(self):
         self.customer_and_order()
         self.assertRegex(self.erase("42", status=1),
                          "--queue, or add --all-queues; it occurs in .*held.*nothing was changed")

@@ -16,7 +16,6 @@ def queue(*statements, name="orders", **keys):
 class Suite(Case):
     def prepare(self):
         self.sql("CREATE TABLE effects (id SERIAL PRIMARY KEY, n INT)")
-        self.configure(defaults="0.6")
         if "rabbitmq" not in self.servers:
             self.without_broker()
 

@@ -18,7 +18,6 @@ class Service(Suite):
     def prepare(self):
         super().prepare()
         self.sql("CREATE TABLE calls (id SERIAL PRIMARY KEY, n INT)")
-        self.configure(defaults="0.7")
 
     def handler(self):
         server = self.http_server(claiming.OverHttp)

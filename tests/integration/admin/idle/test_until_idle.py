@@ -165,7 +165,8 @@ class WithoutBroker(Both, Suite):
     def test_an_adopted_table(self):
         self.set_up()
         self.sql("CREATE TABLE events (id SERIAL PRIMARY KEY, payload TEXT, sent_at DATETIME)")
-        self.call("relmq", "adopt", f"{self.name}.events", "--by", "reading", "--queue", "orders", "--yes")
+        self.call("relmq", "adopt", f"{self.name}.events", "--by", "reading", "--map", "msg_id=id", "--queue", "orders",
+                  "--yes")
         self.sql("INSERT INTO events (payload) VALUES (%s)", '{"n": 1}')
         self.expect_effects(1)
 

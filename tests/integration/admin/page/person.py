@@ -43,7 +43,7 @@ class Shop:
         (system.folder / "password").write_text(PASSWORD)
         self.sections = {
             "consumer": {"queues": [{"queue": name, "handler": HANDLER} for name in ("orders", "mail")] + [
-                {"queue": "stock.count", "handler": RETRIES, "on_retry": "hold_key", "tiers": ["1h"]}]},
+                {"queue": "stock.count", "handler": RETRIES, "on_error": "attempt", "tiers": ["1h"]}]},
             "sagas": [{"name": "order", "queue": "order.saga",
                        "steps": [{"name": "stock", "command": "stock.reserve", "undo": "stock.release"}]}]}
         system.shell(self.sections, "relmq migrate && relmq-dlx declare")

@@ -279,7 +279,7 @@ class Messages(System):
     def prepare(self):
         self.browser = self.open_browser("page_messages")
         consumer = queues("orders")
-        consumer["queues"][0] |= {"on_retry": "hold_key", "tiers": ["1h"]}
+        consumer["queues"][0] |= {"on_error": "attempt", "tiers": ["1h"]}
         self.configure(consumer=consumer, publisher={"max_attempts": 1}, alerts={"keys_held": "1s"})
         self.call("relmq", "migrate")
         self.call("relmq-dlx", "declare")

@@ -45,13 +45,7 @@ static inline answer problem_answer(env *on, const char *name, const char *subje
 	json_t *all = json_loads(problem_output, 0, NULL);
 	cr_assert_not_null(all, "%s", problem_output);
 	json_t *problems = json_object_get(all, "problems");
-
-	/* A fault may leave a fallback behind for a minute, which sets the exit status only with defaults 0.7. */
-	size_t count = json_array_size(problems);
-	if (on->settings.defaults < RELMQ__DEFAULTS_0_7 && problem_listed(problems, "fallback", NULL))
-		count--;
-	problem_entry[0] = '\0';
-	cr_assert_eq(status, count > 0, "exit status %d: %s", status, problem_output);
+	cr_assert_eq(status, json_array_size(problems) > 0, "exit status %d: %s", status, problem_output);
 
 	answer found = YES;
 	if (!problem_listed(problems, name, subject))

@@ -8,7 +8,7 @@ static proc consumer;
 static void configure(const char *alerts)
 {
 	env_config(&e,
-	    "\"consumer\":{\"report_interval\":\"100ms\",\"batch_max\":1,\"prefetch\":20,"
+	    "\"consumer\":{\"report_interval\":\"100ms\",\"prefetch\":20,"
 	    "\"queues\":[{\"queue\":\"%s\",\"handler\":" PLUGIN "}]},"
 	    "\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"1h\"]}]},\"alerts\":{%s}",
 	    e.queue, e.queue, alerts);
@@ -54,11 +54,11 @@ Test(bottlenecks, busy_workers_are_named_in_a_problem_and_are_none_themselves)
 {
 	configure("\"growing_interval\":\"200ms\",\"latency_messages\":1000");
 	start_on_late_messages(900, 900);
-	EVENTUALLY(SOON_MS, status_says("messages have waited for a worker, and consumer.workers is 2; raise it"));
+	EVENTUALLY(SOON_MS, status_says("messages have waited for a worker, and consumer.workers is 4; raise it"));
 	cr_expect(status_says("no problems found"));
 	configure("\"latency_messages\":1");
 	problem_begins(&e, "latency", e.queue);
-	problem_says("consumer.workers is 2");
+	problem_says("consumer.workers is 4");
 }
 
 static void expect_no_bottleneck_until(int done)

@@ -61,7 +61,7 @@ class History(Case):
     def rows_read(self):
         return sum(int(value) for _, value in self.rows("SHOW GLOBAL STATUS LIKE 'Handler_read%'"))
 
-    def expect_few_reads(self, commands=([], ["--problems"], ["--json"]), **sections):
+    def expect_few_reads(self, **sections):
         self.set_up(**sections)
         self.keep_records(10_000)
         self.keep(HISTORY)
@@ -70,7 +70,7 @@ class History(Case):
         for look in range(1, LOOKS + 1):
             for path in "/metrics", "/health", "/":
                 self.get(path)
-            for options in commands:
+            for options in [], ["--problems"], ["--json"]:
                 self.call("relmq", "status", *options, status=(0, 1))
             self.until(lambda look=look: time.monotonic() - began > 5 * look)
         read, took = self.rows_read() - before, time.monotonic() - began
@@ -79,18 +79,17 @@ class History(Case):
         self.assertLess(read, HISTORY)
 
     def test_monitoring_reads_less_than_the_history_has(self):
-        """With earlier defaults, only a status that shows the counts reads the history."""
-        self.expect_few_reads(commands=[["--problems"]])
+        self.expect_few_reads()
 
-    def test_the_same_with_defaults_and_the_audit(self):
-        self.expect_few_reads(defaults="0.6", audit=True)
+    def test_the_same_with_the_audit(self):
+        self.expect_few_reads(audit=True)
 
     def test_the_same_without_a_broker(self):
         self.without_broker()
-        self.expect_few_reads(defaults="0.6")
+        self.expect_few_reads()
 
     def test_a_count_that_is_not_exact_says_so(self):
-        self.set_up(defaults="0.6")
+        self.set_up()
         self.serve(cache="0s")
         self.keep(9999)
         self.sql("INSERT INTO message_inbox (consumer, msg_id, state) VALUES ('orders', 'begun', 2)")

@@ -170,7 +170,6 @@ Test(problems, without_reports_the_only_problem_is_the_schema)
 	env_sql(&e, "DROP TABLE relmq_consumer, message_failure");
 	env_sql(&e, "DELETE FROM relmq_schema_addition WHERE version > 1");
 	consumer = consumer_start(&e, NULL);
-	cr_assert_eq(setenv("RELMQ_DEFAULTS", "0.6", 1), 0); /* schema-behind fails no script with earlier defaults */
 	problem_ends(&e, "no-consumer", e.queue);
 	expect_answer("retrying", NOT_KNOWN);
 	problem_says("relmq migrate");
@@ -376,13 +375,13 @@ Test(problems, message_stuck)
 	relmq__db_close(&locker);
 	problem_ends(&e, "message-stuck", e.queue);
 
-	put_numbered(&e, e.queue, 2, 1, 1, "retry");
+	put_numbered(&e, e.queue, 2, 1, NO_KEY, "retry");
 	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) > 0);
 	problem_ends(&e, "message-stuck", e.queue);
 	env_sql(&e, "UPDATE message_failure SET state_at = NOW(6) - INTERVAL 1 MINUTE WHERE msg_id = 'm-000002'");
 	problem_begins(&e, "message-stuck", e.queue);
 	problem_says("m-000002 has not come back");
-	put_numbered(&e, e.queue, 2, 1, 1, NULL);
+	put_numbered(&e, e.queue, 2, 1, NO_KEY, NULL);
 	problem_ends(&e, "message-stuck", e.queue);
 }
 
@@ -398,10 +397,10 @@ Test(problems, a_retry_that_waits_in_the_prefetch_is_not_stuck)
 	    "\"consumer\":{\"report_interval\":\"100ms\",\"queues\":[{\"queue\":\"%s\",\"rate\":0.001,"
 	    "\"handler\":" PLUGIN "}]},\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"1h\"]}]}",
 	    e.queue, e.queue);
-	put_numbered(&e, e.queue, 1, 1, 1, "retry");
+	put_numbered(&e, e.queue, 1, 1, NO_KEY, "retry");
 	consumer = consumer_start(&e, LAST_REPORT);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_failure") == 1);
-	put_numbered(&e, e.queue, 1, 1, 1, NULL); /* in place of the copy in the tier */
+	put_numbered(&e, e.queue, 1, 1, NO_KEY, NULL); /* in place of the copy in the tier */
 	env_sql(&e, "UPDATE message_failure SET state_at = NOW(6) - INTERVAL 1 HOUR");
 	await_report("JSON_EXTRACT(report, '$.backlog_until_ms') > JSON_EXTRACT(report, '$.failure.at_ms') + 5400");
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
@@ -428,7 +427,7 @@ Test(problems, retrying)
 	problem_begins(&e, "retrying", e.queue);
 	problem_says("10 of 10 attempts");
 	expect_status(NULL, 0, "last 5m: 0 done, 10 retried, 0 parked");
-	put_numbered(&e, e.queue, 11, 10, 10, NULL);
+	put_numbered(&e, e.queue, 11, 10, NO_KEY, NULL);
 	problem_ends(&e, "retrying", e.queue);
 }
 

@@ -128,7 +128,7 @@ Test(quiet_faults, sessions_lacking)
 	problem_says("SELECT @@max_connections, @@max_user_connections;");
 	problem_says("max_user_connections");
 	EVENTUALLY(SOON_MS,
-	    problem_answer(&e, "sessions-lacking", e.queue) == YES && strstr(problem_entry, "needs 2 more") != NULL);
+	    problem_answer(&e, "sessions-lacking", e.queue) == YES && strstr(problem_entry, "needs 3 more") != NULL);
 	cr_expect_neq(problem_answer(&e, "no-consumer", NULL), YES);
 	on_account("ALTER USER", "WITH MAX_USER_CONNECTIONS 0");
 	problem_ends(&e, "sessions-lacking", e.queue);

@@ -197,18 +197,19 @@ static int send_priorities(const char *publisher, const char *fail)
 
 Test(relay_problems, priority_overtakes)
 {
+	static const char warn[] = "\"keyed_priority\":\"warn\",";
 	env_declare(&e, e.queue, NULL);
-	cr_expect_eq(send_priorities("", "publisher.broker_version=31300"), 4);
+	cr_expect_eq(send_priorities(warn, "publisher.broker_version=31300"), 4);
 	expect_no("priority-overtakes");
-	cr_expect_eq(send_priorities("", "publisher.broker_version=40205"), 4);
+	cr_expect_eq(send_priorities(warn, "publisher.broker_version=40205"), 4);
 	problem_begins(&e, "priority-overtakes", NULL);
 	problem_says("1 so far, the last high for");
-	cr_expect_eq(send_priorities("", "publisher.broker_version=40301"), 4);
+	cr_expect_eq(send_priorities(warn, "publisher.broker_version=40301"), 4);
 	problem_begins(&e, "priority-overtakes", NULL);
 	problem_says("2 so far");
 	cr_expect_eq(send_priorities("\"keyed_priority\":\"keep\",", "publisher.broker_version=40205"), 4);
 	expect_no("priority-overtakes");
-	cr_expect_eq(send_priorities("\"keyed_priority\":\"drop\",", "publisher.broker_version=40205"), 1);
+	cr_expect_eq(send_priorities("", "publisher.broker_version=40205"), 1);
 	expect_no("priority-overtakes");
 	cr_expect(proc_said(&relay, "the priority 3 of message low is removed"));
 	cr_expect_eq(proc_said_times(&relay, "is removed"), 1);

@@ -17,7 +17,7 @@ class Turns(Case):
         queues = [{"queue": name, "tiers": ["1s"], "handler": handler,
                    "bindings": [{"exchange": "events", "routing_key": name}]} for name in QUEUES]
         self.sql("CREATE TABLE effects (id SERIAL)")
-        self.configure(defaults="0.7", alerts={"interval": "10m"},
+        self.configure(alerts={"interval": "10m"},
                        consumer={"queues": queues},
                        rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"})
         self.call("relmq", "setup")

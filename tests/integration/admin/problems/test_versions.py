@@ -61,13 +61,13 @@ class Versions(Case):
     @quick
     def test_missing_additions_are_a_problem_until_its_command_has_run(self):
         self.sql("DELETE FROM relmq_schema_addition WHERE version > 16; ALTER TABLE relmq_watch DROP report")
-        for defaults, fails in ("0.5", 0), ("0.6", 1):
+        for defaults, fails in ("0.5", 0), (self.defaults, 1):
             self.assertIn(f"lacks additions 17 to {self.additions},",
                           self.call("relmq", "status", "--problems", config={"defaults": defaults}, status=fails))
         status = self.status()
         self.assertEqual(status["additions"], {"applied": 16, "known": self.additions})
         self.call(*status["problems"][0]["command"].split())
-        self.call("relmq", "status", "--problems", config={"defaults": "0.6"})
+        self.call("relmq", "status", "--problems")
 
     def test_serve_opens_the_ticket_without_the_column_for_its_version(self):
         self.sql("DELETE FROM relmq_schema_addition WHERE version > 24; ALTER TABLE relmq_watch DROP report")

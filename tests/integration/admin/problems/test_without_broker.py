@@ -169,6 +169,7 @@ class WithoutBroker(Tools):
         self.assertEqual(problem["command"], f"relmq waiting list --queue orders --config {self.file}")
 
     def test_a_mistyped_destination_gets_the_command_that_helps(self):
+        self.configure(publisher={"unroutable": {"default": "wait"}})  # otherwise no event without a queue stays FAILED
         cases = {("", "ordres"): ('did you mean "orders"?', "^((?!skip|--to-).)*$"),
                  ("", "mail"): ('knows no queue "mail": add it to consumer.queues', "^((?!skip|--to-).)*$"),
                  ("shpo", "order.paid"): ('no queue is bound to exchange "shpo"', "outbox skip --all"),

@@ -418,8 +418,8 @@ class NoFalseAlarm(Audited):
         self.sql("CREATE TABLE work (queue VARCHAR(20), n INT, attempt INT, PRIMARY KEY (queue, n),"
                  " CHECK (n MOD 10 <> 0 OR attempt > 2))")
         works = {"kind": "sql", "statements": ["INSERT INTO work VALUES (:queue, :payload.n, :attempt)"]}
-        keys = {"orders": {}, "held": {"on_retry": "hold_key"}, "split": {"partitions": 3}, "all": {"consumers": "all"},
-                "exec": {"handler": {"kind": "exec", "command": [sys.executable, "-c", EXEC]}}}
+        keys = {"orders": {"on_retry": "pass"}, "held": {}, "split": {"partitions": 3}, "all": {"consumers": "all"},
+                "exec": {"on_error": "attempt", "handler": {"kind": "exec", "command": [sys.executable, "-c", EXEC]}}}
         self.configure(consumer={"prefetch": 10}, alerts={"message_stuck": "1m"})
         self.queues(*({"queue": name, "handler": works, "tiers": ["1s"], "rate": 40} | its
                       for name, its in keys.items()))

@@ -198,7 +198,6 @@ class Losses(Shop):
         self.write(range(3))
         self.sql("UPDATE message_outbox SET status = 1, routing_key = 'retired';"
                  "INSERT INTO message_inbox (consumer, msg_id, state) VALUES ('retired', 'm0', 1), ('its', 'm1', 1)")
-        self.configure(defaults="0.6")
         self.assertRegex(self.relmq("resend", "--yes", status=1),
                          "0 of 1 .*\n1 were not compared.*\n1 have taken effect under a name.*\nthe relay sends 0 ")
 
@@ -214,7 +213,6 @@ class Losses(Shop):
         self.refused("needs --since", "resend", "--all")
         self.assertIn("sends 2499", self.relmq("resend", "--all", "--since", "1h"))
         self.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES ('earlier-name', 'm9')")
-        self.configure(defaults="0.6")
         self.assertIn("6 message(s) may be lost and are not sent again", self.relmq("resend", "--yes", status=1))
         self.assertEqual(self.sql("SELECT COUNT(*), SUM(id MOD 2) FROM message_outbox WHERE status = 0").split(),
                          ["1246", "0"])

@@ -54,8 +54,9 @@ class NoBroker(Shop):
             self.sql(f"CREATE TABLE by_{way} (id BIGINT AUTO_INCREMENT PRIMARY KEY, payload JSON NOT NULL,"
                      f" sent_at DATETIME(6)); {insert % first}")
             adopt = ("adopt", f"{self.name}.by_{way}", "--by", way)
-            self.relmq(*adopt, "--queue", "orders")
-            self.relmq(*adopt, "--queue", "orders", "--wait", "200ms", "--yes")
+            ids = ("--map", "msg_id=id") if way == "reading" else ()
+            self.relmq(*adopt, *ids, "--queue", "orders")
+            self.relmq(*adopt, *ids, "--queue", "orders", "--wait", "200ms", "--yes")
             self.sql(insert % (first + 1))
             self.until(lambda: sorted(self.effects()) == list(range(1, first + 2)))
             self.relmq(*adopt, "--undo", "--yes")

@@ -43,7 +43,8 @@ class Removing(Shop):
         self.assertEqual(self.sql("SELECT n FROM effects WHERE n <> 100 ORDER BY id").split(),
                          [str(n) for n in range(1, 64)])
         self.until(lambda: self.problems().keys() - {"latency"}, {"parked"})
-        self.call("relmq-dlx", "replay", "--yes")
+        self.refused("may have forgotten", "parked", "replay", "--yes")  # sales lacks the ids of orders
+        self.relmq("parked", "replay", "--yes", "--force")
         self.until_count("message_failure WHERE queue = 'sales' AND msg_id = 'm101'", 1)
 
     @quick
@@ -100,7 +101,8 @@ class Removing(Shop):
         self.refused("trigger", "uninstall", "--yes")
         self.sql("DROP TRIGGER writes")
         self.sql("CREATE TABLE events (id SERIAL, payload TEXT, sent BOOL)")
-        self.relmq("adopt", f"{self.name}.events", "--by", "reading", "--queue", "sales", "--wait", "0s", "--yes")
+        self.relmq("adopt", f"{self.name}.events", "--by", "reading", "--map", "msg_id=id", "--queue", "sales",
+                   "--wait", "0s", "--yes")
         self.refused("adopted by reading", "uninstall", "--yes")
         self.sql("DROP TABLE events")
         self.relmq("adopt", f"{self.name}.events", "--undo", "--yes")

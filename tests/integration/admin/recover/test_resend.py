@@ -13,11 +13,10 @@ NOTE = {"kind": "sql", "statements": ["INSERT INTO got VALUES (:queue, :payload.
 class Subscribers(Audited):
     """The queues orders and mails subscribe to the same events. A number in `got` makes its message fail there."""
     audits = False
-    defaults = "0.6"
 
     def setUp(self):
         (Audited if self.audits else Shop).setUp(self)
-        self.configure(defaults=self.defaults, publisher={"unroutable": {"default": "wait"}})
+        self.configure(publisher={"unroutable": {"default": "wait"}})
         self.sql("CREATE TABLE got (queue VARCHAR(20), n INT, exchange VARCHAR(20), routing_key VARBINARY(255),"
                  " PRIMARY KEY (queue, n))")
         self.subscribe("orders", "mails")
@@ -147,7 +146,7 @@ class Events(Subscribers):
         self.relay_all()
         self.purge("mails")
         self.assertIn("sends 1 ", self.relmq("resend", "--queue", "mails", "--yes"))
-        self.relmq("erase", "--key", "anna", "--yes")
+        self.relmq("erase", "--key", "anna", "--all-queues", "--yes")
         self.assertEqual(self.count("message_outbox"), 0)
 
     def test_a_guess_at_an_exchange_sends_nothing(self):
@@ -316,7 +315,6 @@ class Losses(Subscribers):
 
 class EarlierNames(Subscribers):
     """orders has done m1 under the name "before", and has the name "after" now. It has lost m2 since."""
-    defaults = "0.7"
 
     def give_name(self, queue, name):
         """Each queue has a file of its own, because one file cannot give two queues the same name."""

@@ -65,7 +65,6 @@ class Retention(Shop):
         self.were_sent([1, 3])
         self.sql("UPDATE relmq_layout SET finished_at = NOW()")
         self.add_consumer("{}")  # as 0.2.0 to 0.4.0 begin
-        self.configure(defaults="0.6")
         self.assertIn("2 are left alone: no retention is recorded (consumer.inbox_retention of queue orders)",
                       self.relmq("resend", "--yes", status=1))
         self.assertEqual(self.count("message_outbox WHERE status = 0"), 0)
@@ -249,7 +248,8 @@ class Retention(Shop):
                          "deleted 1 row(s) of message_inbox")
         self.assertEqual(self.resent(), ["m1", "m3"])
 
-    def test_a_replay_warns_by_the_queues_retention(self):
+    def test_with_older_defaults_a_replay_warns_by_the_queues_retention(self):
+        self.configure(defaults="0.6")
         self.consume("2d")
         self.keep("30d")
         self.sql("INSERT INTO message_parked SET queue = 'orders', msg_id = 'a', payload = '', headers = '{}',"
@@ -263,12 +263,11 @@ class Retention(Shop):
 
 
 class Replays(Shop):
-    """With defaults 0.7, a parked message stays if the inbox may have forgotten that a copy of it took effect."""
+    """A parked message stays if the inbox may have forgotten that a copy of it took effect."""
     consume, keep = Retention.consume, Retention.keep
 
     def setUp(self):
         super().setUp()
-        self.configure(defaults="0.7")
 
     def park(self, *days):
         for age in days:
@@ -480,13 +479,12 @@ class Replays(Shop):
 
 
 class Retired(Shop):
-    """With defaults 0.7, no command repeats what a retired queue has done. Here orders has done the event m1, and m2,
+    """No command repeats what a retired queue has done. Here orders has done the event m1, and m2,
     which was sent to it by name."""
     EVENTS = [{"exchange": "events", "routing_key": "#"}]
 
     def setUp(self):
         super().setUp()
-        self.configure(defaults="0.7")
         self.use("orders", bindings=self.EVENTS)
         self.sql("""INSERT INTO message_outbox (exchange, routing_key, msg_id, payload)
                     VALUES ('events', 'placed', 'm1', '{"n": 1}')""")

@@ -59,11 +59,12 @@ class Uncertain(Shop):
         self.assertRegex(self.handle(1), "m1: .*malformed header")
 
     def test_two_queues_with_one_name(self):
+        """With "pass", no message waits in message_deferred, where the other queue's handler would run it."""
         services, files, consumers = {}, {}, {}
         for queue in "billing", "mail":
             services[queue] = Service("http")
             self.addCleanup(services[queue].close)
-            entry = {"queue": queue, "name": "app", "handler": services[queue].handler()}
+            entry = {"queue": queue, "name": "app", "on_retry": "pass", "handler": services[queue].handler()}
             files[queue] = {"consumer": {"queues": [entry]}}
             said = self.call("relmq", "setup", config=files[queue])
             self.assertEqual('queue billing has the same "name", app' in said, queue == "mail", said)

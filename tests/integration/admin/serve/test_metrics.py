@@ -66,7 +66,7 @@ class Metrics(Case):
         self.until(lambda: expected.items() <= counters().items())
         self.until(lambda: [value for name, value in counters().items() if "relay_confirmed" in name] == [4])
         for path in "/queue?name=" + urllib.parse.quote(QUEUE), "/trace?id=bad":
-            self.until(lambda: "cannot be null" in self.get(path).text)  # the reason
+            self.until(lambda: "is missing" in self.get(path).text)  # the reason
             self.assertNotIn("private-payload", self.get(path).text)
         self.assertEqual(self.get("/trace?id=" + "a" * 256).status, 400)
         with ThreadPoolExecutor(8) as pool:

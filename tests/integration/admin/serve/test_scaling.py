@@ -33,7 +33,7 @@ class Scaled(Case):
         server = self.http_server(Service)
         server.handle_error = lambda *_: None  # a killed consumer reads no answer
         queue = {"queue": "work", "handler": {"kind": "http", "url": server.url}, "outage_limit": "0s"} | keys
-        self.configure(defaults="0.7", consumer={"report_interval": "100ms", "queues": [queue]},
+        self.configure(consumer={"report_interval": "100ms", "queues": [queue]},
                        dlx={"queues": [{"queue": "work", "tiers": [tier], "retry": retry}]})
         self.call("relmq", "setup")
         self.start("relmq-publisher")

@@ -266,9 +266,6 @@ class Faults(Pair):
         self.publish([3, 4], "shop", "order.placed")
         self.sql("UPDATE message_outbox SET created_at = NOW() - INTERVAL 3 DAY WHERE msg_id IN ('m1', 'm3')")
         everything = "resend", "--all", "--since", "1h"
-        self.assertIn("sends 4 ", self.relmq(*everything))
-
-        self.configure(defaults="0.7")
         self.assertRegex(self.answered(*everything), r"\Am2\nm4\n(.*\n)*.*sends 2 ")
 
         self.stop(self.its_serve)

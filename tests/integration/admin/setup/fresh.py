@@ -24,7 +24,7 @@ class Fresh(Case):
         self.schema = self.name if self.one_database else self.new_database()
         self.database = self.database.using(self.schema)
         self.configure(mysql={"database": self.schema}, rabbitmq={"user": self.user, "management_url": self.api},
-                       dlx={"queues": [{"queue": self.queue, "tiers": ["1s"]}]}, defaults="0.4")  # no hint on stderr
+                       dlx={"queues": [{"queue": self.queue, "tiers": ["1s"]}]})
 
     def new_database(self):
         """Returns its name."""

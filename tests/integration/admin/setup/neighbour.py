@@ -17,7 +17,7 @@ class Neighbour(Fresh):
         self.entry = {"queue": self.queue, "work_queue": "foreign", "tiers": ["100ms"], "max_attempts": 2,
                       "on_error": "attempt", "handler": PLUGIN}
         del self.config["dlx"]
-        self.configure(defaults="0.6", consumer={"queues": [self.entry]})
+        self.configure(consumer={"queues": [self.entry]})
         self.dead_letters = f"dead-{self.queue}"
         self.declare(self.dead_letters)
 

@@ -197,7 +197,6 @@ class Homes(Services):
         self.staging["mysql"]["user"] = user
         self.assertIn("is not guarded", (old := self.consumer(self.staging | {"defaults": "0.5"})).log())
         self.stop(old)
-        self.staging["defaults"] = "0.6"
         self.assertIn(REFUSED, self.call("relmq-consumer", config=self.staging, status=2))
         self.pretend_upgrade(self.second)
         self.assertIn("also consumed by another database", self.consumer(self.staging).log())

@@ -11,7 +11,7 @@ class ManyQueues(Fresh):
     def setUp(self):
         super().setUp()
         self.ladders = [f"{self.queue}-{n}" for n in range(LADDERS)]
-        self.configure(defaults="0.7", dlx={"queues": [{"queue": name, "tiers": ["1s"]} for name in self.ladders]})
+        self.configure(dlx={"queues": [{"queue": name, "tiers": ["1s"]} for name in self.ladders]})
 
     def limit(self, what, value):
         manage("PUT", path := f"vhost-limits/{self.vhost}/{what}", {"value": value})

@@ -1,4 +1,4 @@
-"""With defaults 0.7, a queue keeps its `name` while a message or a saga may need its ids."""
+"""A queue keeps its `name` while a message or a saga may need its ids."""
 
 from tests.rig import Case, manage, quick
 
@@ -16,7 +16,6 @@ def consumer(*queues):
 class Names(Case):
     def prepare(self):
         self.sql("CREATE TABLE effects (n INT)")
-        self.configure(defaults="0.7")
         if "rabbitmq" not in self.servers:
             self.without_broker()
 

@@ -17,7 +17,6 @@ class NewBindings(Services):
         if "rabbitmq" not in self.servers:
             self.without_broker()
         self.env["RELMQ_FAIL"] = "agreement.round_ms=100"
-        self.configure(defaults="0.5")
         self.configure(consumer={"report_interval": "5s"})  # a consumer whose report has expired postpones nothing
         self.call("relmq", "setup", config=self.service("all", "#"))  # so that no event waits in the outbox
 
@@ -183,7 +182,6 @@ class WithoutBroker(NewBindings):
 
 class Declaring(Services):
     def test_relmq_dlx_leaves_bindings_to_setup(self):
-        self.configure(defaults="0.7")
         self.call("relmq", "setup", config=OLD)
         self.assertIn("run `relmq setup", self.call("relmq-dlx", "declare", config=NEW, status=1))
         self.assertEqual(self.bound(), ["order.placed"])

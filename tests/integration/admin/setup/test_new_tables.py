@@ -60,13 +60,11 @@ class NewTables(Schemas):
         lean = "migrate --to 7 --indexes needed"
         self.expect_like_migrations("migrate --to 7", {}, "migrate --to 7")
         self.expect_like_migrations(lean, {}, lean)
-        self.expect_like_migrations("setup", {"audit": True, "publisher": {"keep_sent": True}}, "setup")
         for keys in {}, {"publisher": {"keep_sent": True}}, {"audit": True}, SAGAS:
             with self.subTest(keys):
-                self.expect_like_migrations("setup", {"defaults": "0.6"} | keys, lean, "setup")
+                self.expect_like_migrations("setup", keys, lean, "setup")
 
     def test_after_an_interruption_the_next_setup_finishes_them(self):
-        self.configure(defaults="0.6")
         self.call("relmq", "setup")
         whole = self.schema()
         statements = len(whole) + 2  # one for each table and view, one for the shards, and two records
@@ -96,6 +94,7 @@ class NewTables(Schemas):
         self.assertEqual(self.schema(), whole)
 
     def test_an_upgrade_sends_no_statement_that_ends_maxwell(self):
+        self.call("relmq", "migrate")  # with all indexes, as a dropped outbox comes back
         self.call("relmq", "setup")
         whole = self.schema()
         self.proxy.at("SET DEFAULT", lambda _: True)
@@ -144,4 +143,4 @@ class NewTables(Schemas):
         copies = "MariaDB" not in self.sql("SELECT VERSION()")
         self.assertEqual("keeps the default UUID()" in self.call("relmq", "migrate"), copies)
         self.assertEqual(self.sql(column), f"varbinary(2000) it's {copies:d}")
-        self.assertEqual(self.call("relmq", "migrate"), "schema: already at 6\n")
+        self.assertEqual(self.call("relmq", "migrate"), "schema: already at 7\n")

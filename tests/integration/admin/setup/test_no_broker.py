@@ -40,7 +40,7 @@ class NoBroker(Fresh):
         self.assertEqual(self.sql("SHOW TABLES"), "")
         self.assertEqual(self.setup().splitlines()[:-2], plan.replace("would change: ", "").splitlines())
         self.assertEqual(self.stored(), ["none", "billing bills", "mail mail", "billing shop ", "billing shop order.*"])
-        self.assertEqual((self.setup(), self.stderr), ("schema: already at 6\nqueue billing: ready, without a broker\n"
+        self.assertEqual((self.setup(), self.stderr), ("schema: already at 7\nqueue billing: ready, without a broker\n"
                                                        "queue mail: ready, without a broker\n", ""))
         self.refused("needs a broker", arguments=["--print", "definitions"], status=2)
 

@@ -7,10 +7,6 @@ GUARDS = "SELECT routing_key FROM relmq_binding_guard ORDER BY 1"
 
 
 class Pruning(Deploys):
-    def prepare(self):
-        super().prepare()
-        self.configure(defaults="0.6")
-
     def roll_back(self, old=OLD, new=NEW):
         """Twenty cancellations wait, with the numbers 0 to 19. Returns what the last setup has said."""
         self.deploy(old)

@@ -13,7 +13,7 @@ class Renaming(Deploys):
         self.assertNotIn("rename", self.deploy(self.release("mail", "order.placed", "order.paid")))
         self.assertRegex(self.deploy(self.release("sales", "order.placed"), "--dry-run"),
                          'queue sales has the bindings of orders, .* set "name": "orders"')
-        self.assertNotIn("warning: queue", self.deploy(NEW))
+        self.assertNotRegex(self.deploy(NEW), "warning: queue .*name")
         self.assertNotIn("rename", self.deploy(self.release("mail", "order.placed", "order.paid")))
 
     def test_a_rollback(self):
@@ -55,7 +55,6 @@ class Renaming(Deploys):
         self.assertEqual(self.sql("SELECT n FROM effects WHERE n NOT IN (3, 4) ORDER BY id").split(), list("0125"))
 
     def test_the_old_handler_gets_no_event_of_a_binding_that_came_with_the_rename(self):
-        self.configure(defaults="0.6")
         self.deploy(OLD)
         self.deploy(self.release("sales", "order.placed", "order.cancelled", name="orders"))
         self.send(5, "order.cancelled")
@@ -94,14 +93,12 @@ class Renaming(Deploys):
         self.send(1)
         if "rabbitmq" in self.servers:
             retire = "relmq", "queue", "retire", "sales", "--to", "orders"
-            self.assertRegex(self.call(*retire), "warning: .* let it run empty")
-            self.assertIn("let it run empty", self.call(*retire, "--yes", config={"defaults": "0.6"}, status=1))
+            self.assertIn("let it run empty", self.call(*retire, "--yes", status=1))
         self.consume_until(lambda: 1 in self.effects(), True)
         self.retire("sales", "--to", "orders")
         self.assertEqual(self.effects(), [1])
 
     def test_no_queue_is_retired_before_the_next_one_is_bound(self):
-        self.configure(defaults="0.5")
         self.deploy(OLD)
         self.deploy(self.release("sales", name="orders"))
         self.sql("INSERT INTO relmq_binding_guard VALUES ('sales', 'shop', 'order.*', 1, 0)")
@@ -197,7 +194,6 @@ class Audited(Deploys):
         self.lose_after_the_move(self.release("sales", "order.placed"), [])
 
     def test_a_loss_that_the_audit_has_not_reached_keeps_the_old_queue(self):
-        self.configure(defaults="0.6")
         self.send(2, "orders", "")
         self.purge("orders")
         self.send(1, "orders", "")
@@ -253,7 +249,6 @@ class WithoutBroker(Renaming):
         self.assertEqual(self.number(WAITING), 10)
 
     def test_a_new_binding_waits_for_the_consumers_of_the_old_queue(self):
-        self.configure(defaults="0.5")
         self.deploy(OLD)
         old = self.consumer()
         said = self.deploy(self.release("sales", "order.placed", "order.cancelled", name="orders"))

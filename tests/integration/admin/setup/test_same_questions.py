@@ -16,7 +16,7 @@ class Configured(Fresh):
         del self.config["dlx"]
         self.entry = {"queue": self.queue, "tiers": ["1s"], "handler": dict(HANDLER),
                       "bindings": [{"exchange": self.queue, "routing_key": "order.*"}]}
-        self.configure(defaults="0.7", consumer={"queues": [self.entry]})
+        self.configure(consumer={"queues": [self.entry]})
 
 
 class LaterChanges(Configured):

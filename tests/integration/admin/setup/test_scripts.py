@@ -18,8 +18,8 @@ class Scripts(Fresh):
             {"queue": name, "tiers": ["3s"], "retry": "native"} for name in names[3:]]
         self.config["consumer"] = {"queues": [
             {"queue": names[0], "handler": EXEC, "handler_timeout": "20s", "concurrency": 150, "consumers": "all"},
-            {"queue": names[1], "handler": EXEC, "partitions": 2},
-            {"queue": names[2], "handler": {"kind": "sql", "statements": ["DO 1"]}, "on_retry": "hold_key"}]}
+            {"queue": names[1], "handler": EXEC, "partitions": 2, "on_retry": "pass"},
+            {"queue": names[2], "handler": {"kind": "sql", "statements": ["DO 1"]}}]}
 
     def test_the_scripts_find_nothing_to_do(self):
         self.configure_all_kinds(self.native)
@@ -122,7 +122,7 @@ class Scripts(Fresh):
         self.refused("(priority 101) hides")
 
     def test_the_policies_of_other_versions_and_of_clusters(self):
-        self.config |= {"rabbitmq": {"port": 1}, "defaults": "0.7"}  # before 0.7, only the script has one key of 4.3
+        self.config |= {"rabbitmq": {"port": 1}}
         for version, nodes in itertools.product(["3.10.8", "3.12.14", "3.13.7", "4.0.5", "4.3.6"], [1, 3]):
             self.configure_all_kinds(version == "4.3.6")
             if nodes == 3:

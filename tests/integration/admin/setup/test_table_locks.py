@@ -18,7 +18,6 @@ class TableLocks(Case):
 
     def prepare(self):
         self.without_broker()
-        self.configure(defaults="0.6")
         self.call("relmq", "setup")
 
     def account(self, grant):

@@ -13,15 +13,14 @@ FAST = "agreement.round_ms=200"
 
 class SecondRelay(TwoHosts):
     @quick
-    def test_with_defaults_0_6_it_refuses_even_if_it_starts_first(self):
-        self.configure(defaults="0.6")
+    def test_it_refuses_even_if_it_starts_first(self):
         self.call("relmq", "setup")
         for command in ["relmq", "run"], ["relmq-publisher"]:
             self.assertRegex(self.call(*command, config=self.second, status=2), f"{self.name}:.*--move-outbox")
         self.assertEqual(self.sql("SELECT queue FROM relmq_layout; SELECT SUM(epoch) FROM outbox_lease"), "mail\n0")
 
     def test_the_setup_of_a_file_without_queues_records_too(self):
-        self.configure(defaults="0.6", **NO_QUEUES)
+        self.configure(**NO_QUEUES)
         self.call("relmq", "setup", config={"rabbitmq": {"vhost": "/"}}, env={"RELMQ_RABBITMQ_PASSWORD": ""})
         self.call("relmq", "setup")
         self.call("relmq", "setup", config=self.second)
@@ -29,7 +28,6 @@ class SecondRelay(TwoHosts):
         self.assertEqual(self.sql(RECORD), self.name)
 
     def test_the_consumer_of_run_waits_for_the_refusal_if_the_database_is_late(self):
-        self.configure(defaults="0.6")
         self.call("relmq", "setup")
         self.addCleanup(self.sql, f"DROP USER IF EXISTS {self.name}")
         wrong = self.start("relmq", "run", config=self.second | {"mysql": {"user": self.name}})
@@ -50,6 +48,7 @@ class SecondRelay(TwoHosts):
         return right
 
     def test_it_stands_by_also_while_the_right_one_is_down(self):
+        self.configure(defaults="0.5")
         self.call("relmq", "setup")
         self.assertIn("the outbox sends to it", self.call("relmq", "setup", config=self.second))
         self.sql("UPDATE relmq_layout SET changed_at = changed_at - INTERVAL 25 HOUR")
@@ -65,6 +64,7 @@ class SecondRelay(TwoHosts):
         self.assertNotIn("vhost-differs", self.problems())
 
     def test_it_waits_if_it_starts_first(self):
+        self.configure(defaults="0.5")
         self.configure(publisher={"lease": "10s"})
         self.call("relmq", "setup")
         self.add_wrong_queue()
@@ -74,6 +74,7 @@ class SecondRelay(TwoHosts):
         self.until_effects(40)
 
     def test_a_copy_of_the_file_waits_for_a_restart_and_after_its_own_outage(self):
+        self.configure(defaults="0.5")
         self.call("relmq", "setup")
         self.add_wrong_queue()
         right = self.beside(self.edited)
@@ -87,6 +88,7 @@ class SecondRelay(TwoHosts):
         self.until_effects(120)
 
     def test_it_stands_by_while_the_right_one_lacks_its_broker(self):
+        self.configure(defaults="0.5")
         self.call("relmq", "setup")
         self.add_wrong_queue()
         self.stop(self.beside(self.edited))
@@ -97,6 +99,7 @@ class SecondRelay(TwoHosts):
         self.until_effects(120)
 
     def test_it_stands_by_without_the_addition(self):
+        self.configure(defaults="0.5")
         self.call("relmq", "setup")
         self.sql("ALTER TABLE outbox_lease DROP vhost, DROP former_vhost, DROP vhost_pinned, DROP moved_at,"
                  " DROP moved_epoch; DELETE FROM relmq_schema_addition WHERE version = 31")
@@ -109,7 +112,7 @@ class SecondRelay(TwoHosts):
         self.addCleanup(self.sql, f"DROP USER {self.name}")
         for table in "relmq_schema", "message_outbox", "outbox_lease", "outbox_relay":
             self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {self.name}")
-        self.configure(defaults="0.6", mysql={"user": self.name})
+        self.configure(mysql={"user": self.name})
         self.until_logged(self.start("relmq-publisher", config={"rabbitmq": {"vhost": "misspelt"}}), "owns 16")
         self.start("relmq-publisher")
         self.until_sql(RECORD, self.name)
@@ -118,7 +121,7 @@ class SecondRelay(TwoHosts):
 
 class Answers(TwoHosts):
     def test_setup_and_the_consumer_refuse(self):
-        self.configure(defaults="0.6", audit=True)
+        self.configure(audit=True)
         self.call("relmq", "setup")
         reply = {"kind": "sql",
                  "statements": ["INSERT INTO message_outbox (routing_key, payload) SELECT :reply_to, ''"]}
@@ -130,7 +133,6 @@ class Answers(TwoHosts):
         self.assertEqual(self.sql("SELECT queue FROM relmq_layout UNION SELECT queue FROM relmq_audit"), "mail")
 
     def test_a_command_for_a_file_without_undoes_waits_for_a_consumer_that_can_answer(self):
-        self.configure(defaults="0.6")
         self.call("relmq", "setup")
         self.call("relmq", "setup", config=self.second)
         orders = self.start_saga()
@@ -161,6 +163,7 @@ class Answers(TwoHosts):
         self.until_effects(1)
 
     def test_a_command_waits_although_the_queues_have_the_same_names(self):
+        self.configure(defaults="0.5")
         self.configure(consumer={"queues": [queue("events"), queue("refund", undoes="events")]})
         self.call("relmq", "setup")
         self.start("relmq", "run")
@@ -198,7 +201,7 @@ class Move(TwoHosts):
 
     def test_on_purpose(self):
         bound = queue("mail", bindings=[{"exchange": "shop", "routing_key": "#"}], partitions=2)
-        old = self.begin(defaults="0.6", audit=True, consumer={"queues": [bound]})
+        old = self.begin(audit=True, consumer={"queues": [bound]})
         self.call("relmq", "setup", config=self.edited)
         self.assertIn("would change", self.call("relmq", "setup", "--move-outbox", "--dry-run", config=self.edited))
         self.assertEqual(self.sql(f"{RECORD} UNION {ROWS}"), self.name)
@@ -213,6 +216,7 @@ class Move(TwoHosts):
         self.assertEqual(self.sql(f"{LOSSES}; {ROWS}"), "")
 
     def test_an_old_relay_with_earlier_defaults_does_not_move_back(self):
+        self.configure(defaults="0.5")
         old = self.begin()
         self.assertIn("still in use", self.call("relmq", "setup", "--move-outbox", config=self.edited))
         self.write()
@@ -226,12 +230,14 @@ class Move(TwoHosts):
         self.works_there(120)
 
     def test_by_editing_the_file(self):
+        self.configure(defaults="0.5")
         self.stop(self.begin(consumer={"queues": [queue("mail"), queue("recall", undoes="mail")]}))
         self.call("relmq", "setup", config=self.edited)
         self.start("relmq", "run", config=self.edited)
         self.works_there(80)
 
     def test_by_a_rolling_deploy(self):
+        self.configure(defaults="0.5")
         old = self.begin()
         self.call("relmq", "setup", config=self.edited)
         self.until_logged(self.start("relmq", "run", config=self.edited), "stands by")
@@ -239,7 +245,7 @@ class Move(TwoHosts):
         self.works_there(80)
 
     def leave_messages(self, audit=True):
-        self.configure(defaults="0.6", audit=audit)
+        self.configure(audit=audit)
         self.call("relmq", "setup")
         relay = self.start("relmq-publisher")
         self.write(7)
@@ -292,7 +298,7 @@ class Move(TwoHosts):
         self.assertEqual(self.sql(LOSSES), "")
 
     def test_by_way_of_no_broker(self):
-        self.stop(self.begin(defaults="0.6"))
+        self.stop(self.begin())
         self.call("relmq", "setup", config={"broker": "none"})
         self.sql("UPDATE outbox_lease SET vhost = %s, vhost_pinned = 1", self.name)  # as a setup of 0.5.0 leaves it
         self.call("relmq", "setup", config=self.edited)
@@ -300,12 +306,12 @@ class Move(TwoHosts):
         self.works_there(80)
 
     def test_the_setup_of_a_consumer_that_moves_alone_leaves_the_outbox(self):
-        self.stop(self.begin())
+        self.begin()
         self.call("relmq", "setup", config=self.edited)
         self.assertEqual(self.sql(RECORD), self.name)
 
     def test_a_namesake_keeps_its_row_while_its_consumer_is_down(self):
-        self.call("relmq", "setup", config={"defaults": "0.6"} | NO_QUEUES)
+        self.call("relmq", "setup", config=NO_QUEUES)
         self.call("relmq", "setup", config=self.edited)
         self.call("relmq", "queue", "pause", "mail", config=self.edited)
         self.call("relmq", "setup")
@@ -324,7 +330,7 @@ class Move(TwoHosts):
     def test_a_bound_queue_that_follows_late_has_lost_events(self):
         early, late = ({"consumer": {"queues": [queue(name, bindings=[{"exchange": "shop", "routing_key": "#"}])]}}
                        for name in ("early", "late"))
-        self.configure(defaults="0.6", audit=True)
+        self.configure(audit=True)
         for keys in early, late:
             self.call("relmq", "setup", config=keys)
         self.stop(self.begin())
@@ -340,6 +346,7 @@ class Move(TwoHosts):
         self.until_effects(41)
 
     def test_a_second_file_in_the_former_virtual_host_does_not_take_the_outbox_back(self):
+        self.configure(defaults="0.5")
         stays = {"consumer": {"queues": [queue("events")]}}
         self.call("relmq", "setup", config=stays)
         self.stop(self.begin())
@@ -442,9 +449,10 @@ class MoveAndRename(TwoHosts):
         self.until_effects(80)
 
     def test_without_a_record_such_a_service_waits_and_status_fails_if_it_takes_the_outbox(self):
+        self.configure(defaults="0.5")
         self.call("relmq", "setup")
         self.call("relmq", "setup", config=self.second)
-        self.stop(self.begin(defaults="0.5"))
+        self.stop(self.begin())
         self.sql("UPDATE outbox_lease SET vhost = NULL")  # as relays of 0.5.0 leave it
         self.until_logged(self.start("relmq", "run", config=self.second), "stands by")
 
@@ -452,8 +460,8 @@ class MoveAndRename(TwoHosts):
         self.start("relmq", "run")
         self.until(lambda: "gets no messages" in self.call("relmq", "status", "--problems", status=(0, 1)))
 
-    def test_with_defaults_0_6_a_setup_after_which_nothing_is_sent_fails(self):
-        self.stop(self.begin(defaults="0.6"))
+    def test_a_setup_after_which_nothing_is_sent_fails(self):
+        self.stop(self.begin())
         for config in self.second, self.second, self.edited, self.edited | NO_QUEUES:
             self.assertRegex(self.call("relmq", "setup", config=config, status=1), "nothing could be.*--move-outbox")
         self.assertEqual(manage("GET", f"queues/{self.other}"), [])
@@ -463,8 +471,8 @@ class MoveAndRename(TwoHosts):
         self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('events', '{}')")
         self.until_effects(41)
 
-    def test_with_defaults_0_6_a_known_consumer_of_another_virtual_host_passes_setup(self):
-        old = self.begin(defaults="0.6")
+    def test_a_known_consumer_of_another_virtual_host_passes_setup(self):
+        old = self.begin()
         self.call("relmq", "setup", config=self.second)
         self.stop(old)
         self.call("relmq", "setup", config=self.second)

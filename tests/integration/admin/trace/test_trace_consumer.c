@@ -44,7 +44,7 @@ Test(trace_consumer, a_message_is_found_in_its_tier_and_done_counts_more, QUICK)
 {
 	const note notes[] = { { .id = "fine" }, { .id = "second", .order = "until:2" },
 		{ .id = "never", .key = "k", .order = "retry" } };
-	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1h\"" });
+	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1h\"", .queue = ON_RETRY_PASS });
 	env_sql(&e,
 	    "INSERT INTO message_failure (consumer, msg_id, queue, state, failed_at)"
 	    " VALUES ('%s', 'old', 'q', 2, NOW() - INTERVAL 1 YEAR)",

@@ -137,8 +137,10 @@ class InitWithBroker(FirstFile):
 class Mistakes(Desk):
     def test_a_path_that_no_message_has_had_gets_one_warning(self):
         self.sql("CREATE TABLE t (a INT, b INT, c INT, d INT, e INT)")
-        self.set_up(sql_queue("orders", "INSERT INTO t VALUES (:payload.orderId::integer, :payload.coupon,"
-                                        " :payload.line1, :payload.line2, :payload.gift)"))
+        queue = sql_queue("orders", "INSERT INTO t VALUES (:payload.orderId::integer, :payload.coupon,"
+                                    " :payload.line1, :payload.line2, :payload.gift)")
+        queue["handler"]["missing"] = "null"
+        self.set_up(queue)
         run = self.start("relmq", "run")
         self.relmq("send", "--wait", "orders", '{"order_id": 1, "line1": 1, "gift": null}')
         self.assertIn("queue orders: no message has had :payload.orderId::integer, so it is NULL;"

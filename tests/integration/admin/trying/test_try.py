@@ -7,7 +7,7 @@ from tests.rig import BUILD, ENV, SOURCE, quick
 
 from .desk import Desk, sql_queue
 
-PLACE = "INSERT INTO orders (id, note) VALUES (:payload.id, :payload.note)"
+PLACE = "INSERT INTO orders (id, note) VALUES (:payload.id, :payload.note?)"
 EMIT = "INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES (CONCAT(:msg_id, '/mail'), 'mail', :payload)"
 
 
@@ -37,7 +37,7 @@ class Sql(Trial):
         payload = '{"id": "2", "note": "it\'s \\u001b"}'
         self.assertEqual(self.attempt("orders", payload, "--id", "m", "--header", "by=é").splitlines(), [
             "message m, for the sql handler of queue orders",
-            f"statement 1: {PLACE}", "    :payload.id = 2", "    :payload.note = 'it''s \\x1b'", "    changed 1 row",
+            f"statement 1: {PLACE}", "    :payload.id = 2", "    :payload.note? = 'it''s \\x1b'", "    changed 1 row",
             f"statement 2: {update}", "    :header.by = 'é'", "    :payload.id = 2", "    changed 2 rows",
             "statement 3: SELECT 1", "    ran",
             f"statement 4: {EMIT}", "    :msg_id = 'm'", "    :payload = '%s'" % payload.replace("'", "''"),
@@ -58,19 +58,18 @@ class Sql(Trial):
         self.handle("DO :payload.orderId, :payload.city, :payload.lines[1].prise, :payload.firstname, :payload.none,"
                     " :header.tenat")
         out = self.attempt("orders", "--header", "tenant=a", json.dumps({
-            "order_id": 1, "to": {"city": "x"}, "lines": [{"price": 1}, {"price": 2}], "first name": 1, "none": None}))
-        lacks = " = NULL  <- the payload has no such path; the nearest is :payload"
+            "order_id": 1, "to": {"city": "x"}, "lines": [{"price": 1}, {"price": 2}], "first name": 1, "none": None}),
+            status=4)
+        lacks = " is missing  <- the payload has no such path; the nearest is :payload"
         self.assertEqual(out.splitlines()[2:8], [
             f"    :payload.orderId{lacks}.order_id", f"    :payload.city{lacks}.to.city",
             f"    :payload.lines[1].prise{lacks}.lines[1].price", f'    :payload.firstname{lacks}."first name"',
             "    :payload.none = NULL",
-            "    :header.tenat = NULL  <- the message has no such header; the nearest is :header.tenant"])
+            "    :header.tenat is missing  <- the message has no such header; the nearest is :header.tenant"])
 
     def test_failures_have_the_outcome_that_a_consumer_gives(self):
         required = {"sql": "DELETE FROM orders WHERE note = 'new'", "changes": "required"}
-        queue = sql_queue("orders", PLACE, required, EMIT)
-        queue["handler"]["missing"] = "reject"
-        self.set_up(queue)
+        self.set_up(sql_queue("orders", PLACE.replace("?", ""), required, EMIT))
         for payload, text in [
                 ('{"id": 1, "note": ""}', "outcome: retry in 1s: statement 1: error 1062"),
                 ('{"id": 2, "note": ""}', "changed 0 rows\noutcome: parked: statement 2 changed no row"),
@@ -119,7 +118,6 @@ class Sql(Trial):
                          ["0" if refuses else "1", "0"])
 
     def test_the_server_is_changed_only_when_asked(self):
-        self.configure(defaults="0.7")
         other = self.session(user=self.config["mysql"]["user"], password=ENV["RELMQ_MYSQL_PASSWORD"])
         other.sql(f"CREATE PROCEDURE end_it () KILL {other.number('SELECT CONNECTION_ID()')};"
                   "CREATE PROCEDURE set_one () SET @a = 1, GLOBAL max_error_count = @@global.max_error_count;"

@@ -22,9 +22,13 @@ class Commands:
         self.put(messages)
         self.launch(QUICK)
 
+    def fail_into_tier(self, messages, **keys):
+        """Without a broker, each message waits in a list of its own."""
+        self.begin(messages, lambda _: 500, on_retry="pass", on_error="attempt", **keys)
+
     def hold(self):
         """Both keys wait behind their first message."""
-        self.begin([A0, A1, A2, B0, B1], lambda _: 500, on_retry="hold_key")
+        self.begin([A0, A1, A2, B0, B1], lambda _: 500, on_error="attempt")
         self.until(self.states, {A0: "retrying", A1: "held", A2: "held", B0: "retrying", B1: "held"})
         self.service.follow(done)
 
@@ -135,7 +139,7 @@ class Commands:
         self.until(self.marked, [B0])
 
     def test_a_retry_by_hand_does_not_make_a_key_held(self):
-        self.begin([A0], lambda _: 503)
+        self.begin([A0], lambda _: 503, on_retry="pass")
         self.until(lambda: self.column("SELECT msg_id FROM message_deferred WHERE strikes IS NOT NULL"), [A0])
         self.stop(self.process)
         self.assertIn("1 message(s) retried", self.waiting("retry", A0, "--yes"))
@@ -148,7 +152,7 @@ class Commands:
 
     def test_retries_that_hold_no_key(self):
         """With a broker, they wait in a retry tier."""
-        self.begin([A0, A1, B0], lambda _: 500)
+        self.fail_into_tier([A0, A1, B0])
         self.until(self.states, dict.fromkeys((A0, A1, B0), "retrying"))
         self.until_in_tier(3)
         self.assertEqual(sorted(self.states("--key", "k0001")), [A0, A1])
@@ -178,7 +182,7 @@ class WithBroker(Commands, Calls):
         self.until(self.states, {})
 
     def test_the_other_messages_of_a_tier_come_back_by_themselves(self):
-        self.begin([A0, A1, B0], lambda _: 500, tier="15s")
+        self.fail_into_tier([A0, A1, B0], tier="15s")
         self.until_in_tier(3)
         self.service.follow(done)
         self.waiting("park", A1, "--yes")
@@ -187,7 +191,7 @@ class WithBroker(Commands, Calls):
 
     @quick
     def test_a_kill_loses_no_message_of_a_tier(self):
-        self.begin([A0, B0], lambda _: 500)
+        self.fail_into_tier([A0, B0])
         self.until_in_tier(2)
         self.service.follow(done)
         for verb, msg_id, point in ("park", A0, "dlx.saved"), ("retry", B0, "dlx.decided"):
@@ -199,7 +203,7 @@ class WithBroker(Commands, Calls):
         self.assertEqual(self.parked(), [A0])
 
     def test_parking_takes_each_copy_out_of_a_tier(self):
-        self.begin([A0, B0], lambda _: 500)
+        self.fail_into_tier([A0, B0])
         self.until_in_tier(2)
         self.waiting("retry", A0, "--yes", fail="dlx.replayed=kill", status=-9)
         self.until_in_tier(3)
@@ -208,7 +212,7 @@ class WithBroker(Commands, Calls):
         self.assertEqual(self.sql("SELECT msg_id, attempts FROM message_parked ORDER BY 2"), f"{A0} 1\n{A0} 2")
 
     def test_a_server_that_is_down_gives_only_its_error(self):
-        self.begin([A0], lambda _: 500)
+        self.fail_into_tier([A0])
         self.until(self.states, {A0: "retrying"})
         for server in "mysql", "rabbitmq":
             said = self.call("relmq", "waiting", "park", A0, "--yes", status=1,
@@ -217,7 +221,7 @@ class WithBroker(Commands, Calls):
 
     def test_native_retries_are_only_listed(self):
         """The list reads message_failure, whose rows are the same as for a tier. So an older broker will do."""
-        self.begin([A0], lambda _: 500)
+        self.fail_into_tier([A0])
         self.until(self.states, {A0: "retrying"})
         self.sections["dlx"] = {"queues": [{"queue": "work", "tiers": ["1h"], "retry": "native"}]}
         self.assertRegex(self.waiting("list"), rf"{A0} +retrying +1 +in \d+m +k0001 +its delay +HTTP 500")

@@ -104,7 +104,6 @@ class WithoutBroker(States):
     def setUp(self):
         super().setUp()
         self.without_broker()
-        self.configure(defaults="0.6")
 
     def test_with_earlier_defaults_an_outage_counts_as_ready(self):
         self.configure(defaults="0.5")

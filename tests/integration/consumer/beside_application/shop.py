@@ -1,4 +1,4 @@
-"""A queue with defaults 0.6, whose statements run in any kind of handler that has a transaction."""
+"""A queue whose statements run in any kind of handler that has a transaction."""
 
 import json
 
@@ -15,7 +15,7 @@ class Shop(Case):
     def prepare(self):
         if "rabbitmq" not in self.servers:
             self.without_broker()
-        self.configure(defaults="0.6", consumer={"lease": "1s"})
+        self.configure(consumer={"lease": "1s"})
         self.sql("CREATE TABLE stops (passed INT); INSERT INTO stops VALUES (0)")
 
     def use(self, *statements, kind="sql", workers=2, **keys):

@@ -6,8 +6,8 @@ from .shop import STOP, Shop
 
 
 class Crashes(Shop):
-    def only_the_bad_message_is_parked(self, max_attempts, uncounted=3):
-        self.use("DO SLEEP(0.2)", kind="plugin", workers=8, max_attempts=max_attempts)
+    def only_the_bad_message_is_parked(self, max_attempts, uncounted=3, **keys):
+        self.use("DO SLEEP(0.2)", kind="plugin", workers=8, max_attempts=max_attempts, **keys)
         self.write(*range(3))
         self.sql("INSERT INTO message_outbox (msg_id, routing_key, business_key, payload)"
                  " VALUES ('bad', 'q', 'bad', 'DO SLEEP(0.05)\ncrash')")
@@ -31,8 +31,7 @@ class Crashes(Shop):
         self.only_the_bad_message_is_parked(5)
 
     def test_batches(self):
-        self.configure(defaults="0.5")
-        self.only_the_bad_message_is_parked(2, uncounted=4)
+        self.only_the_bad_message_is_parked(2, uncounted=4, batch_max=100)
 
 
 class CrashesWithoutBroker(Crashes):

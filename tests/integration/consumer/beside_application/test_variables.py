@@ -43,7 +43,8 @@ class Variables(Shop):
 
     def test_a_handler_follows_the_sql_mode_and_stays_strict(self):
         self.set_global("sql_mode", "PIPES_AS_CONCAT,ANSI_QUOTES")
-        for defaults, joined, named in ("0.6", "21", "ANSI_QUOTES;"), ("0.5", "1", "ANSI_QUOTES,PIPES_AS_CONCAT;"):
+        for defaults, joined, named in ((self.defaults, "21", "ANSI_QUOTES;"),
+                                        ("0.5", "1", "ANSI_QUOTES,PIPES_AS_CONCAT;")):
             self.configure(defaults=defaults)
             for kind in KINDS:
                 self.assertIn(named, self.use("INSERT INTO seen VALUES (2 || :payload.n, @@sql_mode)", kind=kind))

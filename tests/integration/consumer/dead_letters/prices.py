@@ -40,7 +40,7 @@ class Prices(Case):
         self.sql(TABLES)
         if "rabbitmq" not in self.servers:
             self.without_broker()
-        self.configure(defaults="0.7", consumer={"report_interval": "200ms"}, publisher={"poll_max": "20ms"})
+        self.configure(consumer={"report_interval": "200ms"}, publisher={"poll_max": "20ms"})
 
     def handler(self):
         return sql_handler(REJECTING)

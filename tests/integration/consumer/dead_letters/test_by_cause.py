@@ -128,10 +128,9 @@ class Sql(Prices):
 
     def test_a_full_table_is_named_and_waits_until_outage_limit(self):
         self.allow_tables_without_transactions()
-        self.configure(defaults="0.4")
         self.sql("SET max_heap_table_size = 16384; CREATE TABLE small (pad CHAR(255)) ENGINE=MEMORY")
         many = "INSERT INTO small SELECT 'x' FROM information_schema.COLLATIONS a, information_schema.COLLATIONS b"
-        self.use(handler=sql_handler(many), outage_limit="5s")
+        self.use(handler=sql_handler(many), outage_limit="5s", on_error="attempt")  # also with that value
         self.write(change("a", 1))
         self.consumer()
 

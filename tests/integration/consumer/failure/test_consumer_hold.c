@@ -229,7 +229,7 @@ Test(consumer_hold, person_at_work_in_the_table)
 Test(consumer_hold, external_handler_gets_one_of_a_key_at_a_time)
 {
 	char begun[64] = "";
-	exec_open(&e, "\"workers\":1", HOLDS ",\"max_attempts\":2", "");
+	exec_open(&e, "\"workers\":1", ON_ERROR_ATTEMPT ",\"max_attempts\":2", "");
 	PUT("retry", "", "retry", "", "");
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, inbox_done(&e) == 3 && waiting() == 0);
@@ -258,7 +258,7 @@ Test(consumer_hold, queue_that_holds_no_longer)
 	cr_assert_eq(env_run(&e, &output, "relmq", args), 0, "%s", output);
 	cr_assert_not_null(strstr(output, "\"deferred\":{\"messages\":3,\"keys\":1,\"oldest_age_s\":"), "%s", output);
 	free(output);
-	consumer_config(&e, &(setup){ .tiers = "\"1s\"" });
+	consumer_config(&e, &(setup){ .tiers = "\"1s\"", .queue = ON_RETRY_PASS });
 	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
 	make_due("m-000001");
 	p = consumer_start(&e, NULL);
@@ -369,7 +369,7 @@ Test(consumer_hold, message_that_kills_its_process, GATE)
 	int ends = 0;
 	consumer_open(&e,
 	    &(setup){ .tiers = "\"200ms\"",
-	        .queue = HOLDS ",\"max_attempts\":2",
+	        .queue = "\"max_attempts\":2," IN_BATCHES,
 	        .consumer = "\"workers\":1,\"lease\":\"8s\"" });
 	PUT("until:2", "", "abort", "", "");
 	proc p = consumer_start(&e, NULL);
@@ -448,8 +448,8 @@ Test(consumer_hold, two_consumers_and_one_dies)
 	enum { MESSAGES = 600, KEYS = 11 };
 	consumer_open(&e,
 	    &(setup){ .tiers = "\"200ms\"",
-	        .queue = HOLDS,
-	        .consumer = "\"workers\":2,\"lease\":\"1s\",\"batch_max\":10",
+	        .queue = "\"batch_max\":10",
+	        .consumer = "\"workers\":2,\"lease\":\"1s\"",
 	        .keeps_order = true });
 	proc first = consumer_start(&e, NULL);
 	consumer_consumes(&first);

@@ -49,7 +49,9 @@ Test(consumer_retry, parked_after_its_attempts_and_replayed, QUICK)
 	char *output;
 	consumer_open(
 	    &e, &(setup){ .tiers = "\"200ms\",\"300ms\"", .queue = "\"max_attempts\":3", .handler = PLUGIN_LATE });
-	put(&e, e.queue, &(note){ .id = "early", .key = "k" }, 1);
+	env_sql(&e,
+	    "CREATE TABLE late (id BLOB, `key` BLOB, body BLOB, attempt INT, CONSTRAINT never CHECK (attempt < 0))");
+	put(&e, e.queue, &(note){ .id = "early" }, 1);
 	int64_t from = now_ms();
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
@@ -60,7 +62,7 @@ Test(consumer_retry, parked_after_its_attempts_and_replayed, QUICK)
 	cr_assert_eq(consumer_total(&p, "retried"), 2);
 	cr_assert_eq(consumer_total(&p, "parked"), 1);
 
-	env_sql(&e, "CREATE TABLE late LIKE effects");
+	env_sql(&e, "ALTER TABLE late DROP CONSTRAINT never");
 	p = consumer_start(&e, NULL);
 	cr_assert_eq(dlx(&e, &output, "replay", NULL), 0);
 	cr_assert_not_null(strstr(output, "1 of 1 parked message(s) would be replayed"));
@@ -120,7 +122,7 @@ ParameterizedTestParameters(consumer_retry, verdicts_park)
 	static refusal refusals[] = {
 		{ "reject", "told to reject", 1, 0 }, /* at once */
 		{ "none", "handler returned no verdict", 2, 1 },
-		{ "error", "(1054) ", 2, 1 },
+		{ "error", "(1242) ", 2, 1 },
 	};
 	return cr_make_param_array(refusal, refusals, sizeof(refusals) / sizeof(refusals[0]));
 }
@@ -140,11 +142,11 @@ ParameterizedTest(refusal *r, consumer_retry, verdicts_park)
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 }
 
-/* The statement was valid when the consumer started, and is not any more. */
+/* The statement was valid when the consumer started, and is not any more. By default, the message would wait. */
 Test(consumer_retry, wrong_statement_parks_with_the_databases_words)
 {
 	consumer_open(&e,
-	    &(setup){ .queue = "\"max_attempts\":2",
+	    &(setup){ .queue = "\"max_attempts\":2," ON_ERROR_ATTEMPT,
 	        .handler = "{\"kind\":\"sql\",\"statements\":"
 	                   "[\"INSERT INTO effects (id, attempt) VALUES (:msg_id, 1)\"]}" });
 	proc p = consumer_start(&e, NULL);
@@ -175,7 +177,8 @@ Test(consumer_retry, handler_that_lets_its_transaction_idle)
 
 Test(consumer_retry, bad_ones_in_a_batch_cost_the_others_nothing, GATE)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"200ms\"", .consumer = "\"workers\":1", .queue = "\"max_attempts\":2" });
+	consumer_open(&e,
+	    &(setup){ .tiers = "\"200ms\"", .consumer = "\"workers\":1", .queue = "\"max_attempts\":2," IN_BATCHES });
 	put_numbered(&e, e.queue, 1, 20, 5, NULL);
 	put(&e, e.queue, &(note){ .id = "refused", .order = "reject" }, 1);
 	put_numbered(&e, e.queue, 21, 20, 5, NULL);
@@ -353,8 +356,8 @@ Test(consumer_retry, missing_ladder_holds_the_failed_ones_only)
 	consumer_consumes(&p);
 	env_delete_queue(&e, tier(&e, "300ms"));
 	env_delete_queue(&e, parked(&e));
-	put_numbered(&e, e.queue, 1001, 5, 5, "retry");
-	put_numbered(&e, e.queue, 2001, 5, 5, "reject");
+	put_numbered(&e, e.queue, 1001, 5, NO_KEY, "retry");
+	put_numbered(&e, e.queue, 2001, 5, NO_KEY, "reject");
 	put_numbered(&e, e.queue, 1, 100, 10, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 100);
 	EVENTUALLY(SOON_MS, proc_said(&p, "refused message"));
@@ -388,7 +391,7 @@ Test(consumer_retry, full_ladder_holds_the_failed_ones_only)
 	/* The tier must be over its limit beforehand, because it accepts all messages of one burst. */
 	for (int i = 0; i < STUFFED; i++)
 		put_numbered(&e, tier(&e, "200ms"), 5001 + i, 1, 1, NULL);
-	put_numbered(&e, e.queue, 1001, 30, 5, "retry");
+	put_numbered(&e, e.queue, 1001, 30, NO_KEY, "retry");
 	put_numbered(&e, e.queue, 1, 100, 10, NULL);
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 100);

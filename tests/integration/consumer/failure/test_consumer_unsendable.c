@@ -67,7 +67,7 @@ Test(too_large, a_held_key_goes_on, GATE)
 
 Test(too_large, a_plain_queue_keeps_the_message_until_the_table_has_it, GATE)
 {
-	consumer_open(&e, &(setup){ 0 });
+	consumer_open(&e, &(setup){ .queue = ON_RETRY_PASS });
 	make_queue_plain();
 	env_sql(&e, "RENAME TABLE message_parked TO away");
 	start_with_a_large_message();
@@ -115,12 +115,12 @@ Test(crashes, the_messages_that_cause_them_are_parked_and_no_other)
 	consumer_open(&e, &(setup){ .consumer = "\"workers\":1" });
 	make_queue_plain();
 	put(&e, e.queue, (note[]){ { .id = "crash", .order = "retry" }, { .id = "cut", .order = "retry" } }, 2);
-	put_numbered(&e, e.queue, 1, others, others, "until:2");
+	put_numbered(&e, e.queue, 1, others, NO_KEY, "until:2");
 	install_faulty_plugin();
 	consumer = consumer_start(&e, NULL);
 	while (in_table("crash") + in_table("cut") < 2) {
 		cr_assert_lt(others, 100, "they are tried for ever");
-		put_numbered(&e, e.queue, ++others, 1, 1, "until:2");
+		put_numbered(&e, e.queue, ++others, 1, NO_KEY, "until:2");
 		EVENTUALLY(SOON_MS, effects(&e) == others);
 	}
 	consumer_stop(&consumer);

@@ -41,8 +41,8 @@ class Parked(Desk):
         self.send_again(ids)
         self.assertEqual(self.effects(), [])
 
-    def replay_and_drop(self):
-        self.relmq("parked", "replay", *IDS[:5], "--yes")
+    def replay_and_drop(self, *options):
+        self.relmq("parked", "replay", *IDS[:5], "--yes", *options)
         self.until(self.effects, IDS[:5])
         self.relmq("parked", "drop", "--all", "--yes", "5", "--save", "rest.jsonl")
         self.assertEqual(self.sql("SELECT state, COUNT(*) FROM message_failure WHERE msg_id >= 'm5' GROUP BY 1"), "5 5")
@@ -54,7 +54,7 @@ class Parked(Desk):
         self.start("relmq-publisher")
         self.consumer = self.start("relmq-consumer")
         self.write(IDS)
-        self.until(lambda: self.relmq("waiting", "list", "--json").count('"state":"retrying"'), 1 if keys else 10)
+        self.until(lambda: self.relmq("waiting", "list", "--json").count('"state":"retrying"'), 10 if keys else 1)
         self.until(lambda: len(self.relmq("waiting", "list", "--json").splitlines()), 10)
         self.until(lambda: self.relmq("waiting", "park", "--all", "--yes", status=(0, 1))
                    and self.number("SELECT COUNT(*) FROM message_parked"), 10)
@@ -66,20 +66,20 @@ class Parked(Desk):
 
 class WithoutBroker(Parked):
     def test_messages_behind_a_held_key(self):
-        self.park_waiting(on_retry="hold_key")
+        self.park_waiting()
         self.assertEqual([event["event"] for event in json.loads(self.relmq("trace", "m1", "--json"))["events"]
                           if event["event"] in ("failed", "parked")], ["parked"])
         self.copies_are_dropped()
         self.replay_and_drop()
 
     def test_retries_that_another_process_has_tried(self):
-        self.park_waiting()
+        self.park_waiting(on_retry="pass")
         self.restart_consumer()
         self.copies_are_dropped()
         self.replay_and_drop()
 
     def test_imported_messages_that_no_table_knows(self):
-        self.park_waiting(on_retry="hold_key")
+        self.park_waiting()
         self.relmq("parked", "drop", "--all", "--yes", "10", "--save", "all.jsonl")
         self.sql("DELETE FROM message_failure")
         self.relmq("parked", "import", "all.jsonl", "--yes")
@@ -89,9 +89,9 @@ class WithoutBroker(Parked):
         self.replay_and_drop()
 
     def test_messages_of_a_retired_queue(self):
-        self.park_waiting("job", "heir", on_retry="hold_key")
+        self.park_waiting("job", "heir")
         self.stop(self.consumer)
-        self.use("heir", on_retry="hold_key")
+        self.use("heir")
         self.until(lambda: "moved 10" in self.relmq("queue", "retire", "job", "--to", "heir", "--yes", status=(0, 1)))
         self.queue = "heir"
         self.start("relmq-consumer")
@@ -99,7 +99,7 @@ class WithoutBroker(Parked):
         self.replay_and_drop()
 
     def test_more_parked_messages_than_a_consumer_lists(self):
-        self.park_waiting(on_retry="hold_key")
+        self.park_waiting()
         self.sql("INSERT INTO message_failure (consumer, msg_id, queue, state, state_at) VALUES " +
                  ",".join(f"('job', 'a{n}', 'job', 2, NOW() - INTERVAL 1 HOUR)" for n in range(2100)))
         self.restart_consumer()
@@ -128,10 +128,10 @@ class WithBroker(WithoutBroker):
         self.start("relmq-publisher")
         self.start("relmq-consumer")
         self.copies_are_dropped()
-        self.replay_and_drop()
+        self.replay_and_drop("--force")  # they claim to be older than the inbox
 
     def test_rows_in_the_table_do_not_make_the_parking_queue_look_purged(self):
-        self.park_waiting(on_retry="hold_key")
+        self.park_waiting()
         self.use(on_retry="hold_key", max_attempts=1)
         self.restart_consumer()
         self.write(["m10"])

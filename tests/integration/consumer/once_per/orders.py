@@ -38,7 +38,7 @@ class Orders(Case):
         self.sql(TABLES)
         if "rabbitmq" not in self.servers:
             self.without_broker()
-        self.configure(defaults="0.6", consumer={"report_interval": "200ms"}, publisher={"poll_max": "20ms"})
+        self.configure(consumer={"report_interval": "200ms"}, publisher={"poll_max": "20ms"})
         self.own_handler = self.handler()
 
     def handler(self):

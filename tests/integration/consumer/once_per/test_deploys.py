@@ -281,7 +281,6 @@ class SharedKeys(ByHttp, Orders):
     """a and c are parked. b has been called with the key of a, which the service would now take for a repeat."""
 
     def begin(self, gate_of_b="open"):
-        self.configure(defaults="0.7")
         self.use()
         consumer = self.consumer()
         self.run_each(message("a", 42, gate="missing", refund=1), message("b", 42, gate=gate_of_b, refund=2),

@@ -263,7 +263,7 @@ class AfterCalls(ByHttp, Edges):
         proxy.at(r"SELECT LEFT\(idempotency_key", error(), times=2)
 
         self.consumer_behind(proxy)
-        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "b")
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "--force", "b")
         self.until_done(1)
         self.assertEqual((self.sql(CALLS), self.sql(EFFECTS)), ("a as a,b as a", "42:placed:b"))
         self.assertTrue(proxy.used_up())

@@ -22,7 +22,7 @@ class Guide(Case):
 
     def use(self, queue):
         self.without_broker()
-        self.configure(defaults="0.6", consumer={"queues": [queue]})
+        self.configure(consumer={"queues": [queue]})
         self.call("relmq", "setup")
         self.queue = queue["queue"]
 

@@ -149,7 +149,7 @@ class Costs(Orders):
         worker = next(link for link, text in proxy.sent[:] if "INSERT INTO effects" in text)
         sent = [text for link, text in proxy.sent[:] if link is worker]
         claims = [i for i, text in enumerate(sent) if "INSERT INTO effects" in text]
-        self.assertEqual(min(cost(sent[a:b]) for a, b in zip(claims, claims[1:])), (2, 6))
+        self.assertEqual(min(cost(sent[a:b]) for a, b in zip(claims, claims[1:])), (2, 5))
 
     def test_the_repeats_of_a_slow_message_hold_up_no_other_order(self):
         self.configure(consumer={"workers": 4})

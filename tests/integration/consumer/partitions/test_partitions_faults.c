@@ -308,12 +308,13 @@ Test(faults, only_partitions_cost_a_session_and_it_comes_back)
 	proc p = start(0, NULL);
 	put_numbered(&e, e.queue, 0, 10, 2, NULL);
 	all_done(10);
-	EVENTUALLY(SOON_MS, reports(&p, "owned") == 0 && sessions() == 3); /* two workers and the reporter */
+	/* Four workers, the key scheduler and the reporter. */
+	EVENTUALLY(SOON_MS, reports(&p, "owned") == 0 && sessions() == 6);
 	consumer_stop(&p);
 	p = start_with_all(2, NULL);
-	EVENTUALLY(SOON_MS, sessions() == 4);
+	EVENTUALLY(SOON_MS, sessions() == 7);
 	put_numbered(&e, e.queue, 10, 500, 2, NULL);
-	for (int i = 0; i < 4; i++) {
+	for (int i = 0; i < 7; i++) {
 		id = env_text(&e,
 		    "SELECT MIN(id) FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID()"
 		    " AND command <> 'Killed' HAVING COUNT(*) > 0");

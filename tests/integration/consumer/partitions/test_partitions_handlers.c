@@ -85,13 +85,13 @@ Test(handlers, http_with_concurrency)
 
 Test(handlers, held_keys_stay_in_order)
 {
-	base.queue = "\"on_retry\":\"hold_key\",";
 	flow_through_a_resize("until:2");
 	all_done(3 * STEP);
 }
 
 Test(handlers, retries_come_back_through_the_work_queue)
 {
+	base.queue = ON_RETRY_PASS ",";
 	flow_through_a_resize("until:3");
 	effects_are(&e, 0, 3 * STEP);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM effects WHERE attempt = 3"), STEP);
@@ -103,6 +103,7 @@ Test(handlers, attempts_count_on_across_a_resize_and_a_replay_is_routed)
 	base.tiers = "\"1s\"";
 	consumer_config(&e, &base);
 	declare();
+	base.queue = ON_RETRY_PASS ",";
 	proc p = start_with_all(2, NULL);
 	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = "retry" }, 1);
 	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1s")) == 1);
@@ -132,6 +133,7 @@ Test(handlers, native_retry_where_the_broker_has_it)
 	env_delete_queue(&e, e.queue);
 	consumer_config(&e, &base);
 	declare();
+	base.queue = ON_RETRY_PASS ",";
 	proc p = start(0, NULL);
 	put(&e, e.queue, &(note){ .id = "bad", .order = "retry" }, 1);
 	EVENTUALLY(SOON_MS, proc_said(&p, "failed (attempt 1)"));

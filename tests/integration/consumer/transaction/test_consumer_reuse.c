@@ -75,13 +75,13 @@ static void reuse_an_id(void)
 
 Test(reuse, in_batches, QUICK)
 {
-	consumer_open(&e, &(setup){ .consumer = ONE_WORKER });
+	consumer_open(&e, &(setup){ .consumer = ONE_WORKER, .queue = IN_BATCHES });
 	reuse_an_id();
 }
 
 Test(reuse, one_by_one, GATE)
 {
-	consumer_open(&e, &(setup){ .consumer = ONE_WORKER ",\"batch_max\":1" });
+	consumer_open(&e, &(setup){ .consumer = ONE_WORKER });
 	reuse_an_id();
 }
 

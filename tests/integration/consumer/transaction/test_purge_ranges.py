@@ -19,8 +19,8 @@ class Ranges(Case):
     def prepare(self):
         self.without_broker()
         handler = {"kind": "sql", "statements": ["DO 1"]}
-        self.configure(defaults="0.7", consumer={"inbox_retention": "1h", "parking_age": "0s",
-                                                 "queues": [{"queue": "orders", "handler": handler}]})
+        self.configure(consumer={"inbox_retention": "1h", "parking_age": "0s",
+                                 "queues": [{"queue": "orders", "handler": handler}]})
         self.call("relmq", "setup")
         self.remember(f"{n:04}" for n in range(EXPIRED))
 

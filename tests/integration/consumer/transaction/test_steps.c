@@ -266,6 +266,7 @@ static void consume(relmq_handler_fn handler, relmq_batch_fn batch)
 	    amqp, sizeof(amqp), "amqp://%s:%s@%s:%lld/%%2F", r->user, r->password, r->host, (long long) r->port);
 	(void) snprintf(mysql, sizeof(mysql), "mysql://%s:%s@%s:%lld/%s", m->user, m->password, m->host,
 	    (long long) m->port, e.name);
+	o.config = "{" DEFAULTS "}";
 	o.amqp_uri = amqp;
 	o.mysql_dsn = mysql;
 	o.workers = 1;
@@ -464,7 +465,7 @@ Test(steps_example, goes_on_with_the_step_that_was_refused)
 {
 	open_example(0);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "200ms")) == 1); /* sold out */
+	EVENTUALLY(SOON_MS, proc_said(&p, "sold out"));
 	env_sql(&e, "UPDATE stock SET pieces = 5");
 	expect_each_step_once(4);
 	consumer_stop(&p);

@@ -83,6 +83,14 @@ Test(transaction_ends, a_procedure_commits_and_fails, GATE)
 	expect_none_lost(&p, 1, "the handler committed and then failed");
 }
 
+/* A missing table costs no attempt otherwise, and the effect would be repeated every few seconds until outage_limit. */
+Test(transaction_ends, a_fault_of_the_database_after_a_commit_costs_an_attempt, GATE)
+{
+	proc p = start_procedure("INSERT INTO effects (id) VALUES (m); COMMIT; INSERT INTO missing VALUES (1)");
+	expect_none_lost(&p, 1, "the handler committed and then failed");
+	cr_expect_eq(effects_of(&e, BAD), 2, "doubled more often than max_attempts allows");
+}
+
 Test(transaction_ends, a_procedure_fails_in_a_transaction_of_its_own, GATE)
 {
 	proc p = start_procedure("START TRANSACTION; " FAILS);
@@ -123,4 +131,5 @@ Test(transaction_ends, a_plugin_fails_in_ddl, GATE)
 	put_numbered(&e, e.queue, 41, MESSAGES - 40, 7, NULL);
 	proc p = consumer_start(&e, NULL);
 	expect_none_lost(&p, 1, "the handler committed and then failed");
+	cr_expect_eq(effects_of(&e, BAD), 2, "doubled more often than max_attempts allows");
 }

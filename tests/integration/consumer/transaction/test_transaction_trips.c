@@ -223,7 +223,7 @@ Test(sql_workers, a_failing_statement_is_found_without_halving)
 {
 	consumer_open(&e,
 	    &(setup){ .consumer = "\"workers\":1,\"batch_time\":\"1m\"",
-	        .queue = "\"max_attempts\":1",
+	        .queue = "\"max_attempts\":1," IN_BATCHES,
 	        .handler =
 	            "{\"kind\":\"sql\",\"statements\":[\"" ADD_EFFECT "\",\"INSERT INTO seen VALUES (:msg_id)\"]}" });
 	env_sql(&e, "CREATE TABLE seen (id VARBINARY(99) PRIMARY KEY)");
@@ -243,7 +243,7 @@ Test(sql_workers, a_batch_is_not_halved_while_every_message_fails)
 {
 	consumer_open(&e,
 	    &(setup){ .consumer = "\"workers\":1,\"batch_time\":\"1m\"",
-	        .queue = "\"max_attempts\":1",
+	        .queue = "\"max_attempts\":1," IN_BATCHES,
 	        .handler = "{\"kind\":\"sql\",\"statements\":[\"INSERT INTO seen VALUES (LEFT(:msg_id, 1))\"]}" });
 	env_sql(&e, "CREATE TABLE seen (id VARBINARY(99) PRIMARY KEY)");
 	env_sql(&e, "INSERT INTO seen VALUES ('m')");
@@ -260,6 +260,7 @@ Test(sql_workers, a_slow_handler_wastes_few_claims)
 {
 	consumer_open(&e,
 	    &(setup){ .consumer = "\"workers\":1,\"batch_time\":\"20ms\"",
+	        .queue = IN_BATCHES,
 	        .handler = "{\"kind\":\"sql\",\"statements\":[\"" ADD_EFFECT "\",\"DO SLEEP(0.005)\"]}" });
 	put_numbered(&e, e.queue, 1, 200, 7, NULL);
 	int64_t before = server_count("Handler_delete");
@@ -274,7 +275,8 @@ Test(sql_workers, a_slow_handler_wastes_few_claims)
 Test(sql_workers, a_stop_ends_a_batch_of_slow_statements)
 {
 	consumer_open(&e,
-	    &(setup){ .consumer = "\"workers\":1,\"batch_time\":\"1m\",\"batch_max\":1000",
+	    &(setup){ .consumer = "\"workers\":1,\"batch_time\":\"1m\"",
+	        .queue = "\"batch_max\":1000",
 	        .handler = "{\"kind\":\"sql\",\"statements\":[\"" ADD_EFFECT "\",\"SELECT SLEEP(0.1)\"]}" });
 	put_numbered(&e, e.queue, 1, 1000, 7, NULL);
 	proc p = consumer_start(&e, NULL);
@@ -290,7 +292,8 @@ Test(sql_workers, shared_rows_cause_few_deadlocks)
 {
 	enum { MESSAGES = 3000, BATCHES = MESSAGES / 20 };
 	consumer_open(&e,
-	    &(setup){ .consumer = "\"workers\":2,\"batch_max\":20",
+	    &(setup){ .consumer = "\"workers\":2",
+	        .queue = "\"batch_max\":20",
 	        .handler = "{\"kind\":\"sql\",\"statements\":[\"" ADD_EFFECT "\",\"SET @item = CRC32(:msg_id) % 10\","
 	                   "\"UPDATE stock SET n = n + 1 WHERE item = @item\"]}" });
 	env_sql(&e, "CREATE TABLE stock (item INT PRIMARY KEY, n INT DEFAULT 0)");

@@ -30,7 +30,6 @@ class Http(Calls):
     def fill_the_window(self, fail=""):
         self.put(messages := ids(range(200)))
         self.use(100)
-        self.sections["defaults"] = "0.7"
         self.launch(fail)
         self.until_open(100)
         return messages
@@ -103,7 +102,7 @@ class Http(Calls):
         self.put(messages)
         self.service.follow(lambda call: 500 if call.id.endswith("1") and call.attempt == 1 else
                             None if call.id.endswith("1") else 200)
-        self.use(20, on_retry="hold_key")
+        self.use(20, on_error="attempt")
         self.launch()
         self.until(self.service.open_ids, ids(range(20), [1]))  # also the retries are open at once
         self.assertEqual(self.marked(), ids(range(20)))

@@ -20,6 +20,10 @@ def with_header(message: Message, name: str, value: object) -> Message:
 
 
 class Disorder(Calls):
+    def prepare(self) -> None:
+        self.configure(publisher={"keyed_priority": "keep"})  # for the message that overtakes by its priority
+        super().prepare()
+
     def setUp(self) -> None:
         super().setUp()
         self.sql("DELETE FROM relmq_consumer_sum")
@@ -121,7 +125,7 @@ class Disorder(Calls):
 
     def test_a_handler_does_not_see_the_number(self) -> None:
         self.sql("CREATE TABLE seen (business_key TEXT, number TEXT)")
-        insert = f"INSERT INTO seen VALUES (:header.x-relmq-key, :header.{SEQUENCE})"
+        insert = f"INSERT INTO seen VALUES (:header.x-relmq-key, :header.{SEQUENCE}?)"
         queue = {"queue": "work", "handler": {"kind": "sql", "statements": [insert]}}
         consumer = self.consumer({"consumer": {"queues": [queue]}, "dlx": self.dlx})
         self.put(["a.0"])

@@ -70,14 +70,14 @@ class Http(Parking):
         bad, good = ids([0]), ids(range(1, 20))
         self.put(bad)
         self.service.follow(lambda call: status if len(self.service.calls) == 1 else None if call.id in bad else 200)
-        self.use(concurrency, {"workers": 4})
+        self.use(concurrency, max_attempts=2)
         self.launch("breaker.refusal_ms=2000")
         self.until(lambda: len(self.service.calls), 2)
         self.put(good)
         self.until(self.marked)
         self.service.follow(lambda call: status if call.id in bad else 200)
         self.finish_but(bad + good, bad)
-        self.assertEqual({call.attempt for call in self.service.calls}, {1})
+        self.assertEqual({call.attempt for call in self.service.calls}, {1, 2})
 
     def test_one_403_among_successes_is_parked(self):
         self.one_refused_message_is_parked(10, 403)

@@ -25,7 +25,7 @@ class Outage(Calls):
         self.costs_nothing(lambda _: 503, None)
 
     def test_404(self):
-        self.costs_nothing(lambda _: 404, 10, on_retry="hold_key")
+        self.costs_nothing(lambda _: 404, 10)
 
     def test_a_program_that_ends_with_each_message(self):
         def fail(call):
@@ -42,11 +42,11 @@ class Outage(Calls):
     def test_a_lone_404_is_parked(self):
         self.put(["a.0", "a.1"])
         self.service.follow(lambda call: 404 if call.id == "a.0" else 200)
-        self.use(None)
+        self.use(None, max_attempts=2)
         self.launch("breaker.refusal_ms=500")
         self.until_parked(1)
         self.finish(["a.1"])
-        self.assertEqual({call.attempt for call in self.service.calls}, {1})
+        self.assertEqual({call.attempt for call in self.service.calls}, {1, 2})
 
     def test_the_row_of_the_queue_has_the_start_of_an_outage(self):
         def runs():
@@ -128,7 +128,7 @@ class SteppingDown(Calls):
         messages = ids(range(4), range(2))
         self.put(messages)
         self.service.follow(lambda call: 500 if call.id in messages[:2] and call.attempt == 1 else None)
-        self.use(10, {"lease": "10m"}, on_retry="hold_key")
+        self.use(10, {"lease": "10m"}, on_error="attempt")
         self.launch()
         self.until_open(4)
         self.kill_process()
@@ -142,7 +142,7 @@ class SteppingDown(Calls):
                            " UNION ALL SELECT COALESCE(lease_lock, '') FROM message_deferred WHERE starts > 0) l")
         self.put(messages := ids([0]))
         self.service.follow(lambda call: 500 if call.attempt == 1 else None)
-        self.use(10, {"lease": "3s"}, on_retry="hold_key")
+        self.use(10, {"lease": "3s"}, on_error="attempt")
         with Statements(self.database_gate.to) as proxy:
             self.database_gate.to = proxy.port
             self.launch()
@@ -165,11 +165,11 @@ class Blocked(Calls):
         """Each wait for a claim that the test has locked ends so. The programs' short waits for each other do not."""
         return self.number("SELECT `count` FROM information_schema.innodb_metrics WHERE name = 'lock_timeouts'")
 
-    def hang(self, concurrency, fail="", size=2, **consumer):
+    def hang(self, concurrency, fail="", size=2, keys=None, **consumer):
         self.put(self.slow, size=size)
         self.put(self.others)
         self.service.follow(lambda call: None if call.id == self.slow[0] else 200)
-        self.use(concurrency, {"prefetch": 16} | consumer)
+        self.use(concurrency, {"prefetch": 16} | consumer, **keys or {})
         self.launch(QUICK + fail)
 
     def pass_and_finish(self):
@@ -198,7 +198,7 @@ class Blocked(Calls):
         self.pass_and_finish()
 
     def test_a_retry_is_still_passed(self):
-        self.hang(4)
+        self.hang(4, keys={"on_retry": "pass", "on_error": "attempt"})
         self.until(self.marked, sorted(self.others))
         self.service.follow(lambda call: 500 if call.id == self.slow[0] and call.attempt == 1 else 200)
         self.until(self.marked, sorted(self.slow + self.others))

@@ -172,6 +172,9 @@ class Pause(Paused):
     def test_the_command_tells_of_time_outs_that_go_on(self):
         steps = [{"name": "pay", "command": "work", "undo": "work.undo"}]
         self.sections = {"sagas": [{"name": "order", "queue": "next", "steps": steps}], "dlx": self.dlx}
+        self.assertNotIn("time-outs", self.relmq("queue", "pause", "work"))  # the saga waits for the pause's end
+
+        self.sections["defaults"] = "0.6"
         self.assertIn("to prevent that: relmq queue pause next", self.relmq("queue", "pause", "work"))
         self.relmq("queue", "pause", "next")
         self.assertNotIn("time-outs", self.relmq("queue", "pause", "work"))

@@ -62,7 +62,7 @@ class Rate(Rated):
         self.finish(messages)
 
     def test_three_processes_share_it_and_retries_count(self):
-        self.use(5, {"prefetch": 5}, rate=30, partitions=3, on_retry="hold_key")
+        self.use(5, {"prefetch": 5}, rate=30, partitions=3, on_error="attempt")
         self.service.follow(self.timed(lambda call: 500 if call.attempt == 1 else 200))
         self.run_at(30, ids(range(20), range(2)), processes=3)
         self.assertEqual(len(self.times), 80)  # two calls each

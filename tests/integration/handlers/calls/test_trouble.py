@@ -48,12 +48,12 @@ class Trouble(Calls):
         self.put(messages)
         self.use(None, {"batch_max": 1, "prefetch": 200})
         self.launch()
-        self.until_open(2)
+        self.until_open(4)
         for msg_id in self.service.open_ids():
             self.service.release(msg_id)
-        self.until_said("workers", "consumer.workers is 2; set the queue's concurrency")
+        self.until_said("workers", "consumer.workers is 4; set the queue's concurrency")
         self.finish(messages)
-        self.assertEqual(self.service.most, 2)
+        self.assertEqual(self.service.most, 4)
 
     def test_an_overloaded_service_gets_fewer_calls_and_costs_few_attempts(self):
         messages = ids(range(200))

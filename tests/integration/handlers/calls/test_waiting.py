@@ -120,7 +120,7 @@ class Waiting:
 
     def test_restarts_in_an_outage_of_404s_park_only_two_messages(self):
         self.service.follow(lambda _: 404)
-        self.use(None)
+        self.use(None, max_attempts=1)
         for count, msg_id in enumerate(messages := ids(range(3)), 1):
             self.launch(QUICK + ",breaker.refusal_ms=1500")
             self.put([msg_id])
@@ -168,12 +168,12 @@ class Waiting:
     def use_sql(self, **keys):
         self.sql("CREATE TABLE effects (id TINYINT AUTO_INCREMENT PRIMARY KEY, msg_id VARCHAR(20))")
         self.addCleanup(self.sql, "DROP TABLE effects")
-        self.use(None, on_error="outage", **keys)
+        self.use(None, **keys)
         self.sections["consumer"]["queues"][0]["handler"] = {
             "kind": "sql", "statements": ["INSERT INTO effects (msg_id) VALUES (:msg_id)"]}
 
     def test_with_on_error_outage_messages_wait_in_order_for_a_table_without_ids(self):
-        self.use_sql(max_attempts=1)
+        self.use_sql(on_error="outage", max_attempts=1)
         self.sql("INSERT INTO effects VALUES (127, 'last')")
         self.put(messages := ids(range(10), range(20)))
         self.launch(QUICK + ",breaker.refusal_ms=1000")
@@ -185,10 +185,10 @@ class Waiting:
         effects = self.column("SELECT msg_id FROM effects WHERE id > 127 ORDER BY id")
         self.assertEqual((sorted(effects, key=lambda msg_id: msg_id[:5]), self.parked()), (sorted(messages), []))
 
-    def test_with_on_error_outage_a_lone_error_still_uses_its_attempts(self):
+    def test_a_lone_error_still_uses_its_attempts(self):
         self.service.follow(lambda call: 500 if call.key == "bad" else 200)
         self.put(["bad.0"])
-        self.use(None, on_error="outage", max_attempts=2)
+        self.use(None, max_attempts=2)
         self.launch(QUICK + ",breaker.refusal_ms=500")
         self.until(self.parked, ["bad.0"])
         self.assertEqual({call.attempt for call in self.service.calls}, {1, 2})
@@ -216,7 +216,7 @@ class Waiting:
 
     def test_open_calls_renew_no_row_with_a_payload(self):
         updates = self.count_updates()
-        self.use(10, {"lease": "6s"}, on_retry="hold_key")
+        self.use(10, {"lease": "6s"}, on_error="attempt")
         processes = [self.launch(QUICK), self.launch(QUICK)]
         self.open_from_table(messages := ids(range(4)))
         before = updates()
@@ -230,7 +230,7 @@ class Waiting:
         self.stop(process)
 
     def test_no_call_begins_again_after_the_database_was_away_for_longer_than_a_lease(self):
-        self.use(2, {"lease": "6s"}, on_retry="hold_key")
+        self.use(2, {"lease": "6s"}, on_error="attempt")
         processes = [self.launch(QUICK), self.launch(QUICK)]
         self.open_from_table(messages := ids(range(2)))
         self.database_gate.shut = True
@@ -244,7 +244,7 @@ class Waiting:
         self.finish(messages)
 
     def test_the_rows_of_a_frozen_consumer_are_free_after_its_lease(self):
-        self.use(2, {"lease": "1s"}, on_retry="hold_key")
+        self.use(2, {"lease": "1s"}, on_error="attempt")
         frozen = self.launch(QUICK)
         self.open_from_table(messages := ids(range(2)))
         frozen.send_signal(signal.SIGSTOP)

@@ -28,14 +28,15 @@ class FewSessions(Shop):
         self.all_arrive()
         self.until_logged(consumer, "of 4 workers have one")
         self.assertIn("max_user_connections", consumer.log())
-        self.until_sql("SELECT JSON_EXTRACT(report, '$.sessions.lacking') FROM relmq_consumer", "2")
+        self.until_sql("SELECT JSON_EXTRACT(report, '$.sessions.lacking') FROM relmq_consumer", "3")
         self.assertEqual(consumer.log().count("too few sessions"), 1)
         self.limit(0)
-        self.until(lambda: len(self.sessions(self.user)) == 5)  # with the reporter
+        self.until(lambda: len(self.sessions(self.user)) == 6)  # with the reporter and the key scheduler
         self.stop_all()
 
     def test_workers_that_lose_their_sessions_keep_their_keys(self):
-        self.configure(consumer={"batch_max": 5, "prefetch": 100})
+        self.handle(PLUGIN, batch_max=5)
+        self.configure(consumer={"prefetch": 100})
         self.limited_consumer(9)
         self.write(200, body="sleep:10")
         self.until(lambda: self.number("SELECT COUNT(*) FROM effects"))
@@ -45,7 +46,6 @@ class FewSessions(Shop):
         self.stop_all()
 
     def test_one_session_for_workers_and_held_keys(self):
-        self.handle(PLUGIN, on_retry="hold_key")
         self.configure(consumer={"workers": 2})
         self.limited_consumer(1)
         self.write(2, body="until:2")

@@ -89,6 +89,9 @@ class LeasesAhead(Shop):
     def test_shards(self):
         """Shards of a dead relay of this release and of an older one, of one that left no row, and released ones. A
         fifth relay has a long lease, which is its right."""
+        first = self.start("relmq-publisher")  # records the virtual host
+        self.until_logged(first, "owns 16 of")
+        self.stop(first)
         at_us = f"CAST(UNIX_TIMESTAMP({AHEAD}) * 1000000 - 500000 AS SIGNED)"
         self.sql(f"UPDATE outbox_lease SET expires_at = {AHEAD},"
                  " owner = IF(shard = 15, 'patient', ELT(1 + shard % 4, 'new', 'o''ld', 'unlisted', ''));"

@@ -347,6 +347,7 @@ static void bind_kind(const char *kind)
 Test(real, a_row_whose_binding_is_missing_arrives_late_and_is_told)
 {
 	enum { ROWS = RELMQ__PIPELINE_MAX + 200 };
+	configure("," UNROUTABLE_WAITS);
 	env_declare(&e, e.queue, NULL);
 	outbox_fill(&e, e.queue, 0, ROWS, 1);
 	env_sql(&e,

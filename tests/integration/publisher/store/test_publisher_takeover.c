@@ -128,7 +128,7 @@ static void begin(unsigned seed, bool gently)
 	env_config(&e,
 	    "\"publisher\":{\"lease\":\"%dms\",\"window\":%d,\"retry_delays\":[\"50ms\"],"
 	    "\"max_attempts\":1000,\"breaker_after\":%d,\"breaker_pause\":\"50ms\","
-	    "\"breaker_pause_max\":\"100ms\"}",
+	    "\"breaker_pause_max\":\"100ms\"," UNROUTABLE_WAITS "}",
 	    gently ? GENTLE_LEASE_MS : LEASE_MS, WINDOW, seed % 2 == 0 ? 0 : 3);
 	for (int i = 0; i < RELAYS; i++)
 		relays[i].p = relay_start(&e, NULL);

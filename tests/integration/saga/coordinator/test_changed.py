@@ -126,7 +126,7 @@ class Retention(Case):
             self.sql("INSERT INTO message_saga (id, name, state, state_at, plan, progress, history, payload)"
                      " VALUES (%s, 'order', 4, NOW() - INTERVAL %s DAY, '', '', '', '')", str(days), days)
 
-        config = shop([MAIL, step("pay")], []) | {"defaults": "0.7"}
+        config = shop([MAIL, step("pay")], [])
         config["sagas"][0]["retention"] = "7d"
         self.start("relmq-consumer", config=config)
         self.until_sql("SELECT id FROM message_saga", 10)

@@ -1,4 +1,4 @@
-"""With defaults 0.7, no message of a step runs after a forced skip, if the participant has the same database."""
+"""No message of a step runs after a forced skip, if the participant has the same database."""
 
 from tests.rig import Case
 

@@ -1,4 +1,4 @@
-"""With defaults 0.7, a saga does not time out for a queue that is paused by hand."""
+"""A saga does not time out for a queue that is paused by hand."""
 
 from tests.rig import quick
 
@@ -63,5 +63,5 @@ class Paused(Sagas):
 
     def test_the_running_coordinator_counts_and_not_only_the_file(self):
         self.begin("0.6")
-        self.configure(defaults="0.7")
+        self.configure(defaults=self.defaults)
         self.assertIn("the time-outs of saga order go on", self.pause("stock"))

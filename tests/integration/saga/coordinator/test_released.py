@@ -11,6 +11,8 @@ from .test_way_out import TENANT, config
 
 
 class Released(test_way_out.Shop):
+    defaults = None  # 0.2.0 has no such key
+
     def released(self):
         return patch.object(self, "programs", Path(ENV["RELEASED_DIR"], "build"))
 

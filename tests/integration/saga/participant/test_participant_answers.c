@@ -82,24 +82,24 @@ static void only_the_last_attempt_is_answered(kind k, setup s)
 
 Test(answers, with_a_ladder, GATE)
 {
-	only_the_last_attempt_is_answered(OTHER, (setup){ 0 });
+	only_the_last_attempt_is_answered(OTHER, (setup){ .queue = "\"max_attempts\":2," ON_RETRY_PASS });
 }
 
 Test(answers, with_native_retry_where_the_broker_has_it, GATE)
 {
-	only_the_last_attempt_is_answered(EXEC, (setup){ .ladder = "\"retry\":\"native\"" });
+	only_the_last_attempt_is_answered(EXEC,
+	    (setup){
+	        .queue = "\"max_attempts\":2," ON_ERROR_ATTEMPT "," ON_RETRY_PASS, .ladder = "\"retry\":\"native\"" });
 }
-
-static const setup holding = { .queue = "\"max_attempts\":2,\"on_retry\":\"hold_key\"" };
 
 Test(answers, plugin_with_a_held_key, GATE)
 {
-	only_the_last_attempt_is_answered(OTHER, holding);
+	only_the_last_attempt_is_answered(OTHER, (setup){ 0 });
 }
 
 Test(answers, exec_with_a_held_key, GATE)
 {
-	only_the_last_attempt_is_answered(EXEC, holding);
+	only_the_last_attempt_is_answered(EXEC, (setup){ .queue = "\"max_attempts\":2," ON_ERROR_ATTEMPT });
 }
 
 SQL_AND_EXEC(answers, a_command_waits_while_its_answer_cannot_be_written)

@@ -181,7 +181,7 @@ Test(undo, only_the_undo_of_the_saga_itself_needs_no_undoes)
 Test(undo, commands_race_their_undos_in_batches)
 {
 	enum { SAGAS = 200 };
-	rig_open(SQL, (setup){ .consumer = "\"workers\":4,\"batch_max\":10" });
+	rig_open(SQL, (setup){ .consumer = "\"workers\":4", .queue = "\"batch_max\":10" });
 	start(NULL);
 	env_sql(&e, "START TRANSACTION");
 	for (int i = 0; i < 2 * SAGAS; i++) {

@@ -11,7 +11,7 @@ from tests.rig import BUILD, literal
 
 from . import sink
 
-KINDS = ("sql", "held", "plugin", "exec", "http")
+KINDS = ("sql", "passing", "plugin", "exec", "http")
 
 
 class Service(http.server.BaseHTTPRequestHandler):
@@ -24,11 +24,11 @@ class Service(http.server.BaseHTTPRequestHandler):
 
 def queues(port):
     handlers = {kind: {"kind": "sql", "statements": [f"INSERT INTO by_{kind} (body) VALUES (:payload)"]}
-                for kind in ("sql", "held")}
+                for kind in ("sql", "passing")}
     handlers["plugin"] = {"kind": "plugin", "path": str(BUILD / "tests/test_plugin.so"), "argument": "by_plugin"}
     handlers["exec"] = {"kind": "exec", "command": ["/usr/bin/python3", sink.__file__]}
     handlers["http"] = {"kind": "http", "url": f"http://127.0.0.1:{port}/"}
-    more = {"held": {"on_retry": "hold_key"}}
+    more = {"passing": {"on_retry": "pass"}}  # a retry goes through a tier, and not through the table
     return [{"queue": kind, "max_attempts": 2, "handler": handler} | more.get(kind, {})
             for kind, handler in handlers.items()]
 
@@ -73,12 +73,13 @@ class Claims(Relayed):
 
     def park(self, put):
         (self.folder / "broken").touch()
-        self.sql("RENAME TABLE " + ",".join(f"by_{kind} TO no_{kind}" for kind in KINDS[:3]))
+        self.sql("".join(f"CREATE TRIGGER no_{kind} BEFORE INSERT ON by_{kind} FOR EACH ROW SIGNAL SQLSTATE '45000';"
+                         for kind in KINDS[:3]))
         try:
             msg_id = put()
             self.until_all("message_failure", msg_id, 2)
         finally:
-            self.sql("RENAME TABLE " + ",".join(f"no_{kind} TO by_{kind}" for kind in KINDS[:3]))
+            self.sql("".join(f"DROP TRIGGER no_{kind};" for kind in KINDS[:3]))
             (self.folder / "broken").unlink()
         return msg_id
 

@@ -9,6 +9,8 @@ from .points import Points, announce, service
 
 
 class Released(Points):
+    defaults = None  # 0.1.0 has no such key
+
     def test_the_consumer_absorbs_a_repeated_repair_and_runs_a_late_original(self):
         self.orders(2)
         self.repair(new=2)
