@@ -133,11 +133,16 @@ void relmq__erasure_note_reason(relmq__erasure *e, const char *reason)
 		(void) relmq__erasure_note(e, &e->reasons, relmq__hash(reason, strnlen(reason, QUOTED_BYTES)));
 }
 
+/* A sentence has the reason in brackets, and a pause has ", last for message ID" behind it. */
+static bool may_follow_reason(char c)
+{
+	return c == '\0' || c == ')' || c == ',';
+}
+
 bool relmq__erasure_quotes(const relmq__erasure *e, const char *text)
 {
 	for (size_t len = strnlen(text, QUOTED_BYTES); len > 0; len--) {
-		/* A sentence has the reason in brackets, and a pause has ", last for message ID" behind it. */
-		bool may_end = len == QUOTED_BYTES || text[len] == '\0' || text[len] == ')' || text[len] == ',';
+		bool may_end = len == QUOTED_BYTES || may_follow_reason(text[len]);
 		if (may_end && relmq__idset_has(&e->reasons, relmq__hash(text, len)))
 			return true;
 	}
