@@ -9,7 +9,7 @@ import shlex
 from tests.integration.admin.recover.shop import Shop
 from tests.rig import BUILD, ENV
 
-QUEUE, ID = "-the shop's $orders", "-it's $HOME `x`"
+QUEUE, ID = "-the shop's $(no orders)", "-it's $HOME `x`"
 NO_ROUTE = ("INSERT INTO message_outbox (routing_key, msg_id, headers, payload, status, next_retry_at, last_error)"
             " VALUES (%s, %s, %s, '', 2, NOW() + INTERVAL 1 HOUR, '312 NO_ROUTE')")
 
