@@ -45,7 +45,7 @@ static const relmq__command commands[] = {
 	{ "parked", "list|show|replay|drop|export|import|watch ...",
 	    "manage the dead letters: messages that have failed for good, and wait in a parking queue or in the "
 	    "table message_parked",
-	    .subcommands = RELMQ__PARKED_COMMANDS },
+	    .subcommands = relmq__parked_commands },
 	{ "waiting", "list|show|retry|park ...",
 	    "manage the messages that wait for a retry, behind a held key, for a service, or without a broker for "
 	    "their turn",

@@ -25,11 +25,6 @@ int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 	relmq__mysql_settings long_timeouts = s->mysql;
 	const char *to = relmq__args_text(a, "--to"), *indexes = relmq__args_text(a, "--indexes");
 	int target = RELMQ__SCHEMA_BASE;
-	bool back = relmq__args_has(a, "--back");
-
-	if (back && (to != NULL || indexes != NULL))
-		return relmq__program_misuse("migrate: --back takes neither --to nor --indexes");
-	indexes = back ? "all" : indexes;
 
 	int status = to != NULL ? read_target(to, &target) : RELMQ__EXIT_OK;
 	if (status != RELMQ__EXIT_OK)
@@ -40,10 +35,6 @@ int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 		code = relmq__tables_migrate(&db, s, target, relmq__index_choice_of(indexes), &err);
 	if (code == RELMQ_OK && indexes != NULL)
 		code = relmq__tables_set_indexes(&db, s, relmq__index_choice_of(indexes), &err);
-	if (code == RELMQ_OK && back)
-		code = relmq__migrate_forget(&db, RELMQ__SCHEMA_ONE_INDEX, &err);
-	if (code == RELMQ_OK && back)
-		(void) printf("schema: back at %d\n", RELMQ__SCHEMA_BASE);
 
 	return relmq__tables_close(&db, "migrate", &s->mysql, code, &err);
 }

@@ -51,7 +51,7 @@ static relmq_code check_sent(relmq__db *db, const relmq__settings *s, relmq_erro
 		return code;
 	return relmq__fail(err, RELMQ_EINVAL, 0, "%s: shorten publisher.sent_retention, or turn keep_sent off",
 	    s->publisher.keep_sent ? "these rows are in use, and a daemon purges them"
-	                           : "a running relay keeps these rows, or is older than 0.5.0 and does not say");
+	                           : "a running relay keeps these rows, or has not reported yet");
 }
 
 /* A queue whose name in the inbox is `inbox` also needs the claims of its handler's service. */
@@ -105,7 +105,7 @@ static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, 
 
 	relmq__queue_rows rows;
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
-	if (code == RELMQ_OK && rows.unreadable)
+	if (rows.unreadable)
 		code = relmq__fail(err, RELMQ_EINVAL, 0,
 		    "cannot read relmq_layout, which tells what is in use: run `relmq migrate`, or grant SELECT on it");
 	if (code == RELMQ_OK)

@@ -36,6 +36,4 @@ relmq_program(relmq-consumer relmq::consumer consumer/main.c consumer/daemon.c $
     ${relmq_exporter})
 target_link_libraries(relmq-consumer PRIVATE PkgConfig::relmq_curl)
 
-relmq_program(relmq-dlx relmq::dlx ${relmq_dlx_sources})
-
 include(common/program/manual/sources.cmake)

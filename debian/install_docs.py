@@ -38,17 +38,6 @@ def copy_pages(manual: Path, data: Path) -> None:
         os.renames(page, manual / page.relative_to(data))
 
 
-def write_moved_pages(manual: Path) -> None:
-    """Released programs and headers name pages that have moved since. Each gets a page that links to its successor."""
-    paths = Path("packaging/released_paths.txt")  # the first release has none, and is packaged with this script too
-    for line in paths.read_text("utf-8").splitlines() if paths.exists() else ():
-        if moved := re.fullmatch(r"([^#\s]+)#?(\S*) (\S+)", line):
-            page, title = manual / moved[1], (moved[2] or "moved").capitalize()
-            link = os.path.relpath(manual / moved[3], page.parent)
-            page.parent.mkdir(parents=True, exist_ok=True)
-            page.write_text(f"# {title}\n\nThis page has moved to [{moved[3]}]({link}).\n", "utf-8")
-
-
 def without_link(text: str, target: str) -> str:
     """Text that says where a file of the source is. The site uses it too."""
     if target.startswith("include/"):
@@ -69,7 +58,6 @@ def relink(manual: Path, data: Path, page: Path, link: re.Match[str]) -> str:
 def main(share: Path) -> None:
     manual, data = share / "doc/relmq", share / "relmq"
     copy_pages(manual, data)
-    write_moved_pages(manual)
     for page in manual.rglob("*.md"):
         page.write_text(LINK.sub(partial(relink, manual, data, page), page.read_text("utf-8")), "utf-8")
 

@@ -17,10 +17,9 @@ list(APPEND relmq_library_sources
     dlx/table/parked_table.c
     dlx/table/placeholder.c
     dlx/table/row_walk.c)
-set(relmq_parked_sources # of relmq-dlx and of relmq
+list(APPEND relmq_admin_sources
     dlx/commands/commands.c
     dlx/commands/copies.c
-    dlx/commands/declare.c
     dlx/commands/drop.c
     dlx/commands/export.c
     dlx/commands/import.c
@@ -37,9 +36,7 @@ set(relmq_parked_sources # of relmq-dlx and of relmq
     dlx/operate/mover.c
     dlx/operate/risk.c
     dlx/table/failure_updates.c
-    dlx/table/row_replay.c)
-list(APPEND relmq_admin_sources
-    ${relmq_parked_sources}
+    dlx/table/row_replay.c
     dlx/operate/act.c
     dlx/operate/browse.c
     dlx/operate/catalog.c
@@ -47,4 +44,3 @@ list(APPEND relmq_admin_sources
     dlx/operate/ladder_walk.c
     dlx/operate/transfer.c
     dlx/operate/waiting.c)
-list(APPEND relmq_dlx_sources ${relmq_parked_sources} dlx/main.c)

@@ -14,7 +14,7 @@ usage() {
 	cat <<'USAGE'
 usage: ./dev release [--source-only] TAG
 
-Checks the version of a tag such as v0.7.0. Then writes the source archive, the Debian packages built from that
+Checks the version of a tag such as v0.8.0. Then writes the source archive, the Debian packages built from that
 archive, and SHA256SUMS into build/relmq-VERSION. Uploads and signs nothing.
 
   --source-only  leave the packages out

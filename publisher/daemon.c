@@ -15,13 +15,13 @@ static relmq__relay relay;
 int relmq__relay_daemon_check(const relmq__settings *s)
 {
 	relmq__db db = { 0 };
-	relmq__vhost v = { 0 };
+	relmq__vhost v = { .fits = true };
 	relmq_error err = RELMQ_ERROR_INIT;
 
 	relmq__mysql_settings mysql = relmq__lease_bound_session(s, LOCK_WAIT_S);
 	mysql.connect_timeout_ms = relmq__earlier(mysql.connect_timeout_ms, CHECK_MS);
 	relmq_code code = RELMQ_OK;
-	if (s->defaults >= RELMQ__DEFAULTS_0_6 && s->broker != RELMQ__BROKER_NONE) {
+	if (s->broker != RELMQ__BROKER_NONE) {
 		code = relmq__db_open(&db, &mysql, LOCK_WAIT_S, &err);
 		if (code == RELMQ_OK)
 			code = relmq__vhost_compare(&db, s, &v, &err);
@@ -29,7 +29,7 @@ int relmq__relay_daemon_check(const relmq__settings *s)
 	bool is_known = code == RELMQ_OK;
 	relmq__db_close(&db);
 
-	if (is_known && relmq__vhost_check_relay(&v, s, &err) != RELMQ_OK) {
+	if (is_known && relmq__vhost_check_relay(&v, &err) != RELMQ_OK) {
 		LOG_ERROR("relay", "%s", err.text);
 		return RELMQ__EXIT_USAGE;
 	}

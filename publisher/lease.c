@@ -88,16 +88,11 @@ static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
 	return RELMQ_OK;
 }
 
-static bool wants_no_shard(const relmq__lease *l)
-{
-	return l->makes_way || l->standby.awaits_older || l->standby.outbox[0] != '\0';
-}
-
-/* A relay that wants no shard lets its own row expire, so that relays of every version share the shards without it. */
+/* A relay that makes way lets its own row expire, so that the other relays share the shards without it. */
 static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	long long us = (long long) l->lease_ms * 1000;
-	long long own_us = wants_no_shard(l) ? 0 : us;
+	long long own_us = l->makes_way ? 0 : us;
 	int64_t asked_ms = relmq__now_ms();
 
 	relmq_code code = relmq__db_runf(db, NULL, err,
@@ -139,14 +134,9 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 	return code;
 }
 
-/* The length of the lease of the relay `r` in microseconds, from its report. Older relays report only the time, which
- * is at most a third of a lease after a renewal. Without a report, this relay's own lease counts. */
-#define REPORTED(member)  "CAST(JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$." member "') AS SIGNED)"
-#define REPORTED_LEASE_US "1000 * " REPORTED("lease_ms")
-#define GUESSED_LEASE_US  "2 * (" RELMQ__DECIMAL_US("r.expires_at") " - " REPORTED("at_us") ")"
-#define ITS_LEASE                                          \
-	"LEAST(600000000, COALESCE(" REPORTED_LEASE_US "," \
-	" GREATEST(%lld, COALESCE(" GUESSED_LEASE_US ", 0))))"
+/* The length of the lease of the relay `r` in microseconds, from its report. Without a report, this relay's own lease counts. */
+#define REPORTED(member) "CAST(JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$." member "') AS SIGNED)"
+#define ITS_LEASE        "LEAST(600000000, COALESCE(1000 * " REPORTED("lease_ms") ", %lld))"
 
 /* An expiry that lies more than a lease ahead was written before the database's clock went back, or by another server
  * before a failover. It is cut to one lease from now: a live owner renews in that time, and a dead one's lease ends. */
@@ -201,7 +191,7 @@ static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, re
 	mysql_free_result(res);
 
 	l->relays = live > 0 ? live : 1;
-	*share = wants_no_shard(l) ? 0 : RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
+	*share = l->makes_way ? 0 : RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
 	return code;
 }
 
@@ -240,7 +230,7 @@ static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, ui
 {
 	bool may_take = true, changed = false;
 	relmq__buf own_vhost = { 0 };
-	if (l->standby.has_record)
+	if (!l->without_broker)
 		relmq__sql_addf(&own_vhost, " AND (vhost IS NULL OR vhost = %s:bytes)", l->vhost);
 
 	relmq_code code = relmq__db_begin(db, err);
@@ -309,7 +299,7 @@ static void tell_of_wait(relmq__lease *l)
 	char lease[RELMQ__DURATION_SIZE];
 	bool told = l->waiting;
 	l->waiting = l->held_count == 0;
-	if (!l->waiting || told || wants_no_shard(l))
+	if (!l->waiting || told || l->makes_way)
 		return;
 
 	relmq__duration_text(l->lease_ms, lease);
@@ -331,7 +321,7 @@ void relmq__lease_note_broker(relmq__lease *l, bool up)
 		l->next_tick_ms = l->emptied.refill_at_ms;
 	if (up || l->no_broker_since_ms == 0)
 		l->no_broker_since_ms = up ? 0 : relmq__now_ms();
-	if (up && l->standby.awaits_broker)
+	if (up && l->must_record_vhost)
 		l->next_tick_ms = 0;
 }
 
@@ -360,20 +350,32 @@ static relmq_code decide_on_making_way(relmq__lease *l, relmq__db *db, relmq_err
 	return RELMQ_OK;
 }
 
+/* RELMQ_ECONFIG: the outbox has another virtual host, and the relay must end. Only a relay that has reached its virtual
+ * host records it, so that a misspelt name leaves no trace. */
 static relmq_code follow_vhost(relmq__lease *l, relmq__db *db, const relmq__settings *s, relmq_error *err)
 {
 	relmq__vhost v;
-	unsigned ignored;
-
 	relmq_code code = relmq__vhost_compare(db, s, &v, err);
-	if (code == RELMQ_OK && v.fit != RELMQ__VHOST_FITS) /* so that no dead relay of this machine counts as live */
-		code = fair_share(l, db, &ignored, err);
-	if (code == RELMQ_OK)
-		code = relmq__standby_decide(&l->standby, db, s, &v, l->no_broker_since_ms == 0, err);
 
-	if (code == RELMQ_OK && v.record.is_readable)
+	bool is_recorded = v.record.name[0] != '\0' && v.record.is_pinned;
+	bool records = code == RELMQ_OK && v.fits && v.record.has_row && !v.without_broker && !is_recorded;
+	bool has_broker = l->no_broker_since_ms == 0;
+	if (records && has_broker) {
+		code = relmq__vhost_write(db, &v, s->rabbitmq.vhost, err);
+		if (code == RELMQ_OK) /* of two relays that write at once, one finds the other's record now */
+			code = relmq__vhost_compare(db, s, &v, err);
+	}
+
+	if (code == RELMQ_OK)
+		code = relmq__vhost_check_relay(&v, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	l->has_compared_vhost = true;
+	l->must_record_vhost = records && !has_broker;
+	if (v.record.has_row)
 		l->emptied.vhost = v.record;
-	return code;
+	return RELMQ_OK;
 }
 
 /* Only the first check may write relmq_broker. A later one would record RabbitMQ if the table had just been emptied. */
@@ -382,7 +384,7 @@ static relmq_code follow_none(relmq__lease *l, relmq__db *db, relmq_error *err)
 	int64_t is_none = 0;
 	relmq_code code =
 	    l->emptied.had_broker ? relmq__db_number(db, 1, &is_none, err, RELMQ__BROKER_ROW_SHARED) : RELMQ_OK;
-	if (code == RELMQ_OK ? is_none == 0 : db->class == RELMQ__DB_PERMANENT)
+	if (code == RELMQ_OK && is_none == 0)
 		code = relmq__broker_row_require_none(db, err);
 	l->emptied.had_broker = l->emptied.had_broker || code == RELMQ_OK;
 	return code;
@@ -425,7 +427,7 @@ relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 
 	tell_of_wait(l);
 	/* With too few or too many shards the relay checks more often, so that a takeover is not late. */
-	int64_t pause = l->lease_ms / (l->held_count == share && !l->standby.awaits_older ? RENEWALS : 4 * RENEWALS);
+	int64_t pause = l->lease_ms / (l->held_count == share ? RENEWALS : 4 * RENEWALS);
 	l->next_tick_ms = relmq__now_ms() + pause;
 	return code;
 }

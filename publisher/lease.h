@@ -12,7 +12,6 @@
 #include "db/session.h"
 #include "publisher/emptied.h"
 #include "publisher/owner.h"
-#include "publisher/standby.h"
 #include "records/broker_row.h"
 #include "settings/settings.h"
 
@@ -32,7 +31,8 @@ typedef struct relmq__lease {
 	const char *vhost;                 /* NULL: the configuration has no broker */
 	char awaited[RELMQ__AWAITED_SIZE]; /* the queues for which the change to RabbitMQ waits */
 	bool turns;                        /* the relay must begin anew, with `without_broker` inverted */
-	relmq__standby standby;
+	bool has_compared_vhost;
+	bool must_record_vhost; /* the relay sends nothing until it has reached its virtual host, and recorded it */
 	relmq__emptied emptied;
 	relmq__lease_shard shards[RELMQ__SHARDS];
 	unsigned held_count;

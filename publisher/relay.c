@@ -145,7 +145,6 @@ relmq_code relmq_publisher_run(relmq_publisher *p, relmq_error *err)
 {
 	if (atomic_exchange(&p->ran, true))
 		return relmq__fail(err, RELMQ_ECLOSED, 0, "the relay has run: open another");
-	relmq__settings_warn_without_defaults(&p->settings, "relay");
 	relmq_error failure = RELMQ_ERROR_INIT;
 	return relmq__error_return(relmq__relay_run(&p->relay, &p->settings, &failure), &failure, err);
 }

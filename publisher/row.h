@@ -49,7 +49,6 @@ typedef struct relmq__row {
 	uint8_t shard;
 	uint8_t status; /* as the scan read it; but SCHEDULED also for a row that a relay has taken, which is PENDING */
 	bool to_take;   /* the table still said SCHEDULED at the read: see scan/take.c */
-	bool requests_copies; /* the row is not to be published: see outbox/copy_request.h */
 	relmq__outcome outcome;
 	uint64_t destination;  /* relmq__destination_hash() */
 	relmq__open_span span; /* open from the publish to its outcome */
@@ -63,7 +62,6 @@ typedef struct relmq__row {
 	relmq__pipeline *pipeline; /* NULL: no other row of the key is in flight */
 	/* Set by the wire thread for the store thread: */
 	bool fast;        /* the answer shows that a slow destination has recovered */
-	bool reordered;   /* the row's priority may break its key's order; the operator is told */
 	int64_t delay_ms; /* not 0: the row counts as confirmed, because an exchange keeps it for so long */
 	bool unsent;      /* the destination had its share in flight, or found no connection */
 	/* Used by the store thread only: */

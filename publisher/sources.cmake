@@ -18,9 +18,7 @@ list(APPEND relmq_library_sources
     publisher/scan/schedule.c
     publisher/scan/take.c
     publisher/spans.c
-    publisher/standby.c
     publisher/stats.c
-    publisher/store/copies.c
     publisher/store/delayed.c
     publisher/store/destinations.c
     publisher/store/destinations_resize.c

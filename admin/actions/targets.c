@@ -252,13 +252,14 @@ relmq_code relmq__choose_saga(
 
 relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
 {
+	(void) c;
 	const relmq__chosen *chosen = (const void *) selection->chosen.data;
 	relmq__sagas found = { 0 };
 	relmq__saga_change change = { 0 };
 
 	relmq_code code = read_saga(r->db, r->action, &found, err);
 	if (code == RELMQ_OK && handle_of(&found.items[0]) == chosen->handle)
-		code = relmq__sagas_act(relmq__catalog_settings(c), r, &found.items[0], true, &change, err);
+		code = relmq__sagas_act(r, &found.items[0], true, &change, err);
 	relmq__sagas_free(&found);
 
 	if (code == RELMQ_OK && !change.changed)
@@ -267,16 +268,6 @@ relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__
 }
 
 /* --- a queue ---------------------------------------------------------------------------------- */
-
-static void warn_of_released(relmq__db *db, const relmq__queue_row *row, const relmq__selection *selection)
-{
-	relmq__reports reports;
-	relmq_error ignored;
-	relmq_code code = relmq__reports_read(db, &reports, &ignored);
-	if (code == RELMQ_OK && relmq__pause_progress_of(&reports, row).released != NULL)
-		warn(selection, "A consumer of 0.3.0 or earlier runs. It cannot be paused, and will go on.");
-	relmq__reports_free(&reports);
-}
 
 /* Offers the queue to the selection. Its handle changes with each pause and resume, so an old preview cannot end a
  * later pause. */
@@ -300,8 +291,6 @@ relmq_code relmq__choose_queue(
 
 	uint64_t handle = (uint64_t) (p->since_us != 0 ? p->since_us : p->resumed_us) | RELMQ__NO_ROW;
 	(void) relmq__selection_offer(selection, (relmq__chosen){ .handle = handle }, row.queue, line);
-	if (a->kind == RELMQ__ACT_PAUSE)
-		warn_of_released(db, &row, selection);
 	return RELMQ_OK;
 }
 

@@ -141,15 +141,14 @@ static void read_state(relmq__adoption *a)
 		relmq__adopt_refuse(a, "there is no table %s, or the account has no right to it", a->args->operands[0]);
 }
 
-/* A trigger cannot notice that row ids begin again, as after TRUNCATE, so with defaults 0.6 such ids get a checksum.
+/* A trigger cannot notice that row ids begin again, as after TRUNCATE, so such ids get a checksum.
  * Rows that stay unmarked may be taken over again, and then need the same ids. Existing triggers keep their ids. */
 static void add_checksum_to_ids(relmq__adoption *a)
 {
 	relmq__trigger t = a->triggers[RELMQ__SEND] != NULL ? RELMQ__SEND : RELMQ__STAGE;
 	if (relmq__adopt_has_id(a) || !a->marks_new)
 		return;
-	a->id_has_checksum = a->triggers[t] != NULL ? strcmp(a->triggers[t], relmq__trigger_name(a, t)) != 0
-	                                            : a->settings->defaults >= RELMQ__DEFAULTS_0_6;
+	a->id_has_checksum = a->triggers[t] == NULL || strcmp(a->triggers[t], relmq__trigger_name(a, t)) != 0;
 	relmq__adopt_write_values(a);
 }
 

@@ -172,15 +172,14 @@ void relmq__adopt_refuse_dropped_only(relmq__adoption *a, const char *command)
 		    a->name, command);
 }
 
-/* A command that worked with an earlier release must keep working, unless the rows show that its result is wrong. So
- * without defaults 0.7 a mere hint only gets a warning. So does a table that is adopted already. */
+/* A table that is adopted already only gets a warning. */
 void relmq__adopt_ask_for_receiver(relmq__adoption *a)
 {
 	const relmq__receivers found = relmq__adopt_find_receivers(a);
 	if (found.question == NULL)
 		return;
 
-	if (!is_adopted(a) && (found.are_in_rows || a->settings->defaults >= RELMQ__DEFAULTS_0_7))
+	if (!is_adopted(a))
 		relmq__adopt_refuse(a, "%s", found.question);
 	else
 		relmq__adopt_say(a, "-- warning: %s", found.question);
@@ -220,11 +219,10 @@ void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a)
 
 /* --- hazards ---------------------------------------------------------------------------------- */
 
-/* A command that worked with an earlier release must keep working, so only a new adoption with defaults 0.6 is
- * refused. The warning is a comment, because --print writes SQL. */
+/* Only a new adoption is refused. The warning is a comment, because --print writes SQL. */
 static void name_hazard(relmq__adoption *a, bool may_refuse, const char *text)
 {
-	if (may_refuse && !is_adopted(a) && a->settings->defaults >= RELMQ__DEFAULTS_0_6)
+	if (may_refuse && !is_adopted(a))
 		relmq__adopt_refuse(a, "%s", text);
 	else
 		relmq__adopt_say(a, "-- warning: %s", text);
@@ -326,7 +324,7 @@ static void check_order(relmq__adoption *a)
  * double the first, and ids that are made of the row id can lose the second, so the user must choose. */
 static void ask_for_lasting_ids(relmq__adoption *a)
 {
-	if (!a->reads || a->by_hand[RELMQ__AS_ID] || a->settings->defaults < RELMQ__DEFAULTS_0_7)
+	if (!a->reads || a->by_hand[RELMQ__AS_ID])
 		return;
 	if (a->is_read && a->other_ids_by == NULL)
 		return;

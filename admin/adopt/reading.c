@@ -50,7 +50,7 @@ void relmq__adopt_stop_reading(relmq__adoption *a)
 	relmq__adopt_run(a, "START TRANSACTION");
 	const char *highest = kept(a, "highest_taken", false, " FOR UPDATE");
 
-	if (*highest != '\0' && a->settings->defaults >= RELMQ__DEFAULTS_0_7) {
+	if (*highest != '\0') {
 		const char *id = kept(a, "SUBSTRING_INDEX(message, '" RELMQ__AFTER_MSG_ID "', 1)", false, "");
 		relmq__adopt_store_taken(a, id, highest);
 	}
@@ -196,7 +196,7 @@ void relmq__adopt_start_reading(relmq__adoption *a)
 
 	relmq__adopt_run(a, "START TRANSACTION");
 	const char *highest = kept(a, "highest_taken", true, " FOR UPDATE"), *up_to = kept(a, "reused_up_to", true, "");
-	if (*highest == '\0' && a->settings->defaults >= RELMQ__DEFAULTS_0_7)
+	if (*highest == '\0')
 		highest = relmq__adopt_stored_taken(a, a->id);
 	const char *history = *highest == '\0' ? ""
 	                                       : relmq__adopt_text(a, ", highest_taken = %s:text, reused_up_to = %s",

@@ -490,7 +490,6 @@ relmq__receivers relmq__adopt_find_receivers(relmq__adoption *a)
 
 		best = rank;
 		found.question = question(a, c, &s, s.splits ? "differs between rows of the same event" : hint);
-		found.are_in_rows = are_in_rows;
 	}
 
 	free(newest.cells);

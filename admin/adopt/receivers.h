@@ -6,7 +6,6 @@
 
 typedef struct relmq__receivers {
 	const char *question; /* names the column, the evidence and the answers; NULL: there is no such column */
-	bool are_in_rows;     /* the table has rows of several receivers now */
 } relmq__receivers;
 
 /** Judges the columns that neither choose nor route rows, by their definition and by the newest rows. */

@@ -177,10 +177,7 @@ void relmq__adopt_check_gone(relmq__adoption *a)
 	if (error != ER_TABLEACCESS_DENIED_ERROR && error != ER_DBACCESS_DENIED_ERROR)
 		return;
 
-	if (a->settings->defaults >= RELMQ__DEFAULTS_0_7)
-		relmq__adopt_refuse(a, MAY_BE_HIDDEN, a->db.settings->user, a->name, a->schema);
-	else
-		relmq__adopt_say(a, "-- warning: " MAY_BE_HIDDEN, a->db.settings->user, a->name, a->schema);
+	relmq__adopt_refuse(a, MAY_BE_HIDDEN, a->db.settings->user, a->name, a->schema);
 }
 
 void relmq__adopt_check_rights(relmq__adoption *a)

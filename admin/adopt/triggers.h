@@ -15,7 +15,7 @@ const char *relmq__adopt_row_digest_sql(relmq__adoption *a);
 /** Fails if the account could not create the triggers, or could not run them. Does not lock the old table. */
 void relmq__adopt_check_rights(relmq__adoption *a);
 /** For a table that seems gone: refuses if the table, or its triggers under another table's name, may only be hidden
- *  from the account. Before defaults 0.7, only warns. */
+ *  from the account. */
 void relmq__adopt_check_gone(relmq__adoption *a);
 /** Fails if the account cannot insert into the outbox, or cannot mark or delete the table's rows. */
 void relmq__adopt_check_writes(relmq__adoption *a);

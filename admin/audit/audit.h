@@ -17,7 +17,7 @@ typedef enum relmq__sought_state {
 } relmq__sought_state;
 
 /* SQL about a row `m` of message_sought: a person has given up the message, as far as it was sent until m.sent_at. Such
- * a row has the state of a parked message, and is never due. So programs of 0.5.0 neither seek nor resend it. */
+ * a row has the state of a parked message, and is never due. */
 #define RELMQ__SQL_NEVER    "TIMESTAMP '9999-01-01 00:00:00'"
 #define RELMQ__SQL_GIVEN_UP "m.state = 0 AND m.due_at = " RELMQ__SQL_NEVER
 

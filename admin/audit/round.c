@@ -11,7 +11,6 @@
 #include "base/error.h"
 #include "db/lock.h"
 #include "db/times.h"
-#include "outbox/copy_request.h"
 #include "records/inbox.h"
 
 enum { LOCK_WAIT_S = 2, PAGE = 1000, SPAN_ROWS = 20 * PAGE };
@@ -315,17 +314,6 @@ static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
 	return code;
 }
 
-/* Moves `until_us` back to the first sent row that is PENDING for a while, because it waits to be copied. The cursor
- * would otherwise pass that row. */
-static relmq_code stop_at_request(audit *a, int64_t *until_us, relmq_error *err)
-{
-	return relmq__db_number(&a->db, *until_us, until_us, err,
-	    "SELECT %s FROM message_outbox o FORCE INDEX (due) WHERE %s"
-	    " AND next_retry_at BETWEEN " RELMQ__MOMENT " AND " RELMQ__MOMENT " ORDER BY next_retry_at LIMIT 1",
-	    RELMQ__EPOCH_US("next_retry_at"), RELMQ__REQUESTS_COPIES("o"), (long long) a->cursor.at_us,
-	    (long long) *until_us);
-}
-
 /* Takes up what message_failure tells of the time between the cursor and `until_us`. */
 static relmq_code follow_failures(audit *a, int64_t until_us, relmq_error *err)
 {
@@ -392,8 +380,6 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 		code = seek_again(a, (relmq__sought_state) s, a->to.watermark.at_us, err);
 
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
-		code = stop_at_request(a, &until_us, err);
-	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = seek_new(a, until_us, err);
 
 	/* seek_new() makes failed messages due without seeking them, and one of them may be lost already. */
@@ -435,9 +421,8 @@ static relmq_code audit_queue(audit *a, relmq_error *err)
 	relmq_code code = read_subscriber(a, &failure);
 	if (code == RELMQ_OK)
 		code = relmq__cursor_open(&a->db, a->s->settings, &a->to, &a->cursor, &failure);
-	if (code == RELMQ_OK && !(a->finder.has_failures && a->finder.has_actions && a->finder.has_losses))
-		code = relmq__fail(&failure, RELMQ_ESCHEMA, 0,
-		    "message_failure, message_action or relmq_loss cannot be read: check the account's rights");
+	if (code == RELMQ_OK)
+		code = relmq__finder_require_all(&a->finder, &failure);
 
 	if (code == RELMQ_OK)
 		code = seek_all(a, &failure);

@@ -322,7 +322,7 @@ relmq_code relmq__audit_note_parking(
 }
 
 /* Call before looked_at moves. A harmless obstacle stops the time and does not reset it, because on a busy queue it may
- * alternate with a lasting one. A database that was not migrated lacks the column. */
+ * alternate with a lasting one. */
 static relmq_code note_stall(relmq__db *db, const char *queue, const char *obstacle, relmq_error *err)
 {
 	const char *since;
@@ -333,9 +333,7 @@ static relmq_code note_stall(relmq__db *db, const char *queue, const char *obsta
 	else
 		since = "LEAST(COALESCE(stalled_at, NOW(6)), NOW(6))";
 
-	relmq_code code =
-	    relmq__db_runf(db, NULL, err, "UPDATE relmq_audit SET stalled_at = %s" OF_QUEUE, since, queue);
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code;
+	return relmq__db_runf(db, NULL, err, "UPDATE relmq_audit SET stalled_at = %s" OF_QUEUE, since, queue);
 }
 
 relmq_code relmq__audit_sum_up(

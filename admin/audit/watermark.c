@@ -26,9 +26,9 @@ static const char *add_unacked(all_unacked *all, const relmq__process_report *p)
 	bool is_busy = r->wants.unacked_count > 0 || r->longest_ms > 0 || r->unacked.oldest_us != 0;
 
 	if (r->wants.prefetch == 0)
-		return "a consumer is of 0.3.0 or earlier, or has only just started";
+		return "a consumer has only just started";
 	if (r->unacked.at_ms == 0 && is_busy)
-		return "a consumer is older than 0.5.0, so the queue is audited only while it is idle";
+		return "a consumer has not yet reported which messages it has";
 	if (steady_ms * 1000 < RELMQ__AUDIT_LAG_US)
 		return RELMQ__OBSTACLE_SUBSCRIBED;
 	if (r->unacked.oldest_us > at_us + RELMQ__AUDIT_LAG_US)
@@ -104,7 +104,7 @@ static const char *find_gap(const relmq__snapshot *s, const relmq__seen_queue *q
 {
 	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++)
 		if (r->report != NULL && !json_is_true(json_object_get(r->report, "audit")))
-			return "a relay does not keep its sent rows: run all relays with 0.5.0 or later, and with \"audit\"";
+			return "a relay does not keep its sent rows: run all relays with \"audit\"";
 
 	for (size_t i = 0; i < s->consumers.process_count; i++) {
 		const relmq__process_report *p = &s->consumers.processes[i];

@@ -31,11 +31,8 @@ static const char elsewhere[] = "  the databases of other services: run this for
 /* The routes borrow from `multi`. */
 static relmq_code read_routes(relmq__erasure *e, const relmq__settings *s, relmq__multi_query *multi, relmq_error *err)
 {
-	bool has_column = false;
-	relmq_code code = relmq__schema_has(&e->db, "relmq_layout", "key_from", &has_column, err);
-	size_t at = relmq__routes_ask(multi, has_column);
-	if (code == RELMQ_OK)
-		code = relmq__multi_query_run(&e->db, multi, err);
+	size_t at = relmq__routes_ask(multi);
+	relmq_code code = relmq__multi_query_run(&e->db, multi, err);
 	if (code == RELMQ_OK && !relmq__routes_read(&e->routes, s, multi, at))
 		return relmq__fail_nomem(err);
 
@@ -52,7 +49,7 @@ static relmq_code begin(relmq__erasure *e, const relmq__settings *s, relmq__mult
 
 	relmq_code code = relmq__db_open_any(&e->db, &s->mysql, LOCK_WAIT_S, e->changes, err);
 	if (code == RELMQ_OK)
-		code = relmq__schema_require(&e->db, "message_sought", "state", err);
+		code = relmq__schema_check(&e->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__broker_row_read(&e->db, &outbox, err);
 	if (code == RELMQ_OK && s->broker == RELMQ__BROKER_NONE && outbox.chosen && outbox.broker != RELMQ__BROKER_NONE)

@@ -48,7 +48,7 @@ relmq_code relmq__scope_read(relmq__erasure *e, const relmq__settings *s, const 
 			add_named(e, s, option->text);
 
 	bool has_chosen = relmq__args_has(a, "--queue") || relmq__args_has(a, "--all-queues");
-	e->scope.needs_one_queue = !has_chosen && s->defaults >= RELMQ__DEFAULTS_0_7;
+	e->scope.needs_one_queue = !has_chosen;
 	return e->scope.sagas.failed ? relmq__fail_nomem(err) : relmq__erasure_tick(e, err);
 }
 

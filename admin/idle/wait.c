@@ -81,8 +81,6 @@ static relmq_code open_database(relmq__idle *idle)
 		code = refill(idle);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&r->db, &r->err);
-	if (code == RELMQ_OK)
-		code = relmq__schema_require(&r->db, "message_deferred", "judged_at", &r->err);
 	if (code == RELMQ_OK && !has_broker(idle))
 		code = relmq__broker_row_require_none(&r->db, &r->err);
 
@@ -253,8 +251,7 @@ static void note_unconfirmed(relmq__idle *idle)
 	}
 
 	if (!is_explained && idle->left.is_unconfirmed)
-		relmq__left_add(&idle->left, RELMQ__LEFT_DUE,
-		    "a consumer has not reported that it is idle; only those of relmq 0.6 or later do");
+		relmq__left_add(&idle->left, RELMQ__LEFT_DUE, "a consumer has not reported that it is idle");
 }
 
 static int conclude(relmq__idle *idle, relmq_code code, bool is_idle)

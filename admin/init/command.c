@@ -130,7 +130,6 @@ static int compose_and_check(relmq__init *in)
 static void tell_choices(const relmq__init *in)
 {
 	(void) puts("\nchosen:");
-	(void) puts("  \"defaults\": \"0.7\"         the recommended values; `relmq --show-config` lists them");
 	if (!in->has_broker)
 		(void) puts(
 		    "  \"broker\": \"none\"          messages wait in the database; RabbitMQ can be added later");

@@ -116,7 +116,6 @@ static void add_config(relmq__buf *b, const relmq__init *in)
 {
 	relmq__json_object(b, NULL);
 	add_file(b, "$schema", in, RELMQ__INIT_SCHEMA);
-	relmq__json_string(b, "defaults", "0.7");
 	relmq__json_string(b, "broker", in->has_broker ? "rabbitmq" : "none");
 
 	add_mysql(b, in);

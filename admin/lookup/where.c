@@ -8,7 +8,6 @@
 #include "base/error.h"
 #include "db/list.h"
 #include "db/times.h"
-#include "outbox/copy_request.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
 #include "records/action_table.h"
@@ -36,7 +35,18 @@ relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__sett
 		code = relmq__schema_has(db, "message_action", "run_lock", &f->has_actions, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(db, "relmq_loss", "noticed_at", &f->has_losses, err);
-	return code == RELMQ_OK ? relmq__queue_rows_read(db, &f->queues, err) : code;
+	if (code == RELMQ_OK)
+		code = relmq__queue_rows_read(db, &f->queues, err);
+	return f->queues.unreadable ? RELMQ_OK : code;
+}
+
+relmq_code relmq__finder_require_all(const relmq__finder *f, relmq_error *err)
+{
+	if (f->has_failures && f->has_actions && f->has_losses && !f->queues.unreadable)
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_ESCHEMA, 0,
+	    "message_failure, message_action, relmq_loss or relmq_layout cannot be read: run `relmq setup`, and check"
+	    " the account's rights");
 }
 
 void relmq__finder_free(relmq__finder *f)
@@ -55,8 +65,8 @@ const char *relmq__finder_inbox(const relmq__finder *f, const char *queue)
 	return configured != NULL ? configured->name : NULL;
 }
 
-/* Begins the statement with the table `q` of the wanted ids, queues and names in the inbox. A consumer before 0.4.0
- * does not record that name in relmq_layout, so message_failure is searched for the name too. */
+/* Begins the statement with the table `q` of the wanted ids, queues and names in the inbox. Consumers before 0.4.0
+ * did not record that name in relmq_layout, so message_failure is searched for the name too. */
 static void add_questions(relmq__buf *sql, const relmq__finder *f, const relmq__where *all, size_t count)
 {
 	relmq__buf_addf(sql,
@@ -143,8 +153,7 @@ static void add_actions(relmq__buf *sql)
 	    RELMQ__TIMESTAMP_US("t.created_at"), RELMQ__TIMESTAMP_US("t.created_at"), FROM("action", "msg_id"));
 }
 
-/* Finds unsent rows of the outbox. A row for an exchange matches every queue, since it may reach any. One that waits
- * to be copied matches only the queues of its copies. */
+/* Finds unsent rows of the outbox. A row for an exchange matches every queue, since it may reach any. */
 static void add_outbox(relmq__buf *sql, const char *index)
 {
 	relmq__buf_addf(sql,
@@ -154,9 +163,8 @@ static void add_outbox(relmq__buf *sql, const char *index)
 	    OF_ABANDONED, OF_UNSENT, RELMQ__IS_ABANDONED, RELMQ__IS_REFUSED, RELMQ__IS_UNSENT);
 
 	relmq__buf_addf(sql, FROM("outbox", "%s"), index);
-	relmq__buf_adds(sql, " AND status <> " RELMQ__SQL_SENT " AND (q.queue = '' OR ");
-	relmq__buf_addf(sql, "IF(%s, %s, q.queue = routing_key OR exchange <> ''))", RELMQ__REQUESTS_COPIES("t"),
-	    RELMQ__REQUESTS_COPY_FOR("t", "q.queue"));
+	relmq__buf_adds(
+	    sql, " AND status <> " RELMQ__SQL_SENT " AND (q.queue = '' OR q.queue = routing_key OR exchange <> '')");
 }
 
 static void take_row(relmq__where *all, MYSQL_ROW row)

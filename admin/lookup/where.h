@@ -67,6 +67,8 @@ typedef struct relmq__finder {
 
 /** Borrows `db` and `s`. Free `f` also after a failure. */
 RELMQ_CHECK relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__settings *s, relmq_error *err);
+/** For a command that acts on what it finds. RELMQ_ESCHEMA: a table that the finder has left out cannot be read. */
+RELMQ_CHECK relmq_code relmq__finder_require_all(const relmq__finder *f, relmq_error *err);
 void relmq__finder_free(relmq__finder *f);
 /** The queue's name in the inbox, from its row in relmq_layout or else from the configuration; NULL: in neither. */
 const char *relmq__finder_inbox(const relmq__finder *f, const char *queue);

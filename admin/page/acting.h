@@ -68,8 +68,7 @@ relmq__label relmq__page_action_title(relmq__action_kind kind, uint64_t count);
 /* loss.c */
 /** The form that acknowledges a loss. `token` is the signature of `name`, which the form sends back. A
  *  `last_id` below 0 stands for messages that the audit misses. */
-void relmq__page_loss(
-    relmq__buf *out, const relmq__settings *s, const relmq__loss *loss, const char *name, const char *token);
+void relmq__page_loss(relmq__buf *out, const relmq__loss *loss, const char *name, const char *token);
 /** The form that acknowledges a setting. `token` is the signature of its subject, which the form sends back. */
 void relmq__page_setting(relmq__buf *out, const relmq__unsafe_setting *setting, const char *token);
 

@@ -22,18 +22,16 @@ static const char *title_of(const relmq__loss *loss)
 	return relmq__loss_is_of_queue(loss) ? "The broker has lost queue " : "The database has gone back";
 }
 
-void relmq__page_loss(
-    relmq__buf *out, const relmq__settings *s, const relmq__loss *loss, const char *name, const char *token)
+void relmq__page_loss(relmq__buf *out, const relmq__loss *loss, const char *name, const char *token)
 {
 	const char *title = title_of(loss);
-	const char *consequence =
-	    s->defaults >= RELMQ__DEFAULTS_0_6 ? "It gives the lost messages up, so send them again first. " : "";
 
 	relmq__page_begin(out, "Acknowledge a loss");
 	RELMQ__HTML(out,
 	    "<h1>Acknowledge a loss</h1><article class='card warn'><h3>%s%s</h3><p class='sentence'>%s</p>"
-	    "<p>Acknowledging ends the problem, and brings nothing back. %sThis command finds the missing messages:</p>",
-	    title, loss->queue, loss->text, consequence);
+	    "<p>Acknowledging ends the problem, and brings nothing back. It gives the lost messages up, so send them "
+	    "again first. This command finds the missing messages:</p>",
+	    title, loss->queue, loss->text);
 
 	if (relmq__loss_is_of_queue(loss))
 		relmq__page_propose(

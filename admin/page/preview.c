@@ -39,7 +39,7 @@ static const struct {
 	    "The saga stops, and undoes all its steps, the last one first.", true },
 	[RELMQ__ACT_PAUSE] = { "Pause", "queue", "queue",
 	    "All consumers finish what runs, and start nothing until the queue is resumed. Messages keep their "
-	    "order and their attempts. Sagas wait too if their coordinator has this database and defaults 0.7. "
+	    "order and their attempts. Sagas wait too if their coordinator has this database. "
 	    "The time-outs of other sagas go on, unless the saga's own queue is paused.",
 	    false },
 	[RELMQ__ACT_RESUME] = { "Resume", "queue", "queue", "The consumers go on within seconds.", false },

@@ -77,58 +77,9 @@ static relmq_code change(job *j, relmq__action_kind kind, const relmq__args *a)
 
 /* --- what a pause does not stop --------------------------------------------------------------- */
 
-static bool awaits(const relmq__saga_settings *saga, const char *queue)
-{
-	bool found = strcmp(saga->undo, queue) == 0;
-	for (size_t i = 0; i < saga->step_count && !found; i++)
-		found = strcmp(saga->steps[i].command, queue) == 0 || strcmp(saga->steps[i].undo, queue) == 0;
-	return found;
-}
-
-/* From defaults 0.7 on, a coordinator waits for a paused queue by itself. One that runs may have older defaults than
- * the file, or be of an older version. */
-static bool heeds_pauses(job *j, const relmq__saga_settings *saga)
-{
-	relmq__reports reports;
-	relmq_error ignored;
-	if (j->settings->defaults < RELMQ__DEFAULTS_0_7)
-		return false;
-
-	bool heeds = relmq__reports_read(&j->db, &reports, &ignored) == RELMQ_OK;
-	for (size_t i = 0; i < reports.process_count; i++) {
-		const relmq__process_report *p = &reports.processes[i];
-		if (p->live && strcmp(p->queue, saga->queue) == 0 && !p->report.heeds_pauses)
-			heeds = false;
-	}
-
-	relmq__reports_free(&reports);
-	return heeds;
-}
-
-static void tell_of_sagas(job *j)
-{
-	const relmq__settings *s = j->settings;
-	for (const relmq__saga_settings *saga = s->sagas; saga < s->sagas + s->saga_count; saga++) {
-		relmq__queue_row row;
-		relmq_error ignored;
-		if (!awaits(saga, j->queue))
-			continue;
-		if (heeds_pauses(j, saga))
-			continue;
-
-		relmq_code code = relmq__pause_read(&j->db, saga->queue, &row, &ignored);
-		if (code == RELMQ_OK && row.pause.since_us != 0)
-			continue;
-
-		(void) printf(
-		    "the time-outs of saga %s go on, so sagas that wait for this queue will be undone", saga->name);
-		print_command("; to prevent that", "pause", saga->queue);
-	}
-}
-
 /* --- waiting ---------------------------------------------------------------------------------- */
 
-/* Asks the broker for the queue's consumers, because a consumer of 0.1.0, or another program, writes no report. -1: not
+/* Asks the broker for the queue's consumers, because another program writes no report. -1: not
  * known. */
 static int64_t count_subscribers(job *j)
 {
@@ -151,13 +102,7 @@ static int64_t count_subscribers(job *j)
 
 static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscribers)
 {
-	const relmq__report *r = p->released != NULL ? p->released : p->first;
-
-	if (p->released != NULL)
-		return relmq__program_fail(
-		    "queue pause: process %lld on %s is of 0.3.0 or earlier and cannot be paused, so it goes on with %s:"
-		    " upgrade or stop it",
-		    (long long) r->pid, r->host, j->queue);
+	const relmq__report *r = p->first;
 	if (p->going > 0)
 		return relmq__program_fail(
 		    "queue pause: %zu consumer(s) have not stopped yet, such as process %lld on %s%s%s; the pause holds:"
@@ -165,9 +110,8 @@ static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscr
 		    p->going, (long long) r->pid, r->host, r->longest_ms > 0 ? ", which has message " : "",
 		    r->longest_id);
 	if (subscribers > 0)
-		return relmq__program_fail(
-		    "queue pause: %s still has a consumer that writes no report; one of 0.1.0 or another program"
-		    " cannot be paused: stop it",
+		return relmq__program_fail("queue pause: %s still has a consumer that writes no report; another program"
+		                           " cannot be paused: stop it",
 		    j->queue);
 
 	if (subscribers < 0)
@@ -195,7 +139,7 @@ static int look(job *j, int64_t *end_ms)
 
 	relmq__pause_progress p = relmq__pause_progress_of(&reports, &j->row);
 	bool resumed = j->row.pause.since_us == 0;
-	int64_t subscribers = p.going == 0 && p.released == NULL ? count_subscribers(j) : 0;
+	int64_t subscribers = p.going == 0 ? count_subscribers(j) : 0;
 
 	if (subscribers > 0 && p.subscribed == 0)
 		*end_ms = relmq__earlier(*end_ms, relmq__now_ms() + RELMQ_FAIL_NUMBER("pause.silent_ms", SILENT_MS));
@@ -244,7 +188,6 @@ static int pause_queue(job *j, const relmq__args *a)
 	}
 	print_command(was_paused ? "; to end that" : " is paused by hand; to end that", "resume", j->queue);
 
-	tell_of_sagas(j);
 	return wait_for_consumers(j, relmq__args_number(a, "--wait", WAIT_MS));
 }
 

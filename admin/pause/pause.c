@@ -25,7 +25,7 @@ relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row 
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
 	const relmq__queue_row *row = relmq__queue_rows_find(&rows, queue);
 
-	if (code == RELMQ_OK && rows.unreadable)
+	if (rows.unreadable)
 		code = relmq__fail(err, RELMQ_ESCHEMA, 0,
 		    "a pause is kept in relmq_layout: run `relmq migrate`, and give the account rights to that table");
 	else if (code == RELMQ_OK && row == NULL)
@@ -60,16 +60,14 @@ relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const 
 	relmq__pause_progress p = { 0 };
 	for (size_t i = 0; i < all->process_count; i++) {
 		const relmq__report *r = &all->processes[i].report;
-		bool is_released = r->wants.prefetch == 0;
-		bool is_elsewhere = !is_released && !r->wants.without_broker && row->vhost[0] != '\0' &&
+		bool has_just_started = r->wants.prefetch == 0;
+		bool is_elsewhere = !has_just_started && !r->wants.without_broker && row->vhost[0] != '\0' &&
 		    strcmp(r->wants.vhost, row->vhost) != 0;
 		if (!all->processes[i].live || strcmp(all->processes[i].queue, row->queue) != 0 || is_elsewhere)
 			continue;
 
 		p.subscribed += r->subscribed;
-		if (is_released) {
-			p.released = r;
-		} else if (r->wants.stopped_for_us == row->pause.since_us) {
+		if (r->wants.stopped_for_us == row->pause.since_us) {
 			p.stopped++;
 		} else {
 			if (p.going == 0 || r->started_at_ms < p.first->started_at_ms)

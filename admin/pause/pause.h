@@ -15,10 +15,9 @@ RELMQ_CHECK relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq
 RELMQ_CHECK relmq_code relmq__pause_switch(relmq__record *r, relmq_error *err);
 
 typedef struct relmq__pause_progress { /* how far a queue's consumers obey its pause; borrows the reports */
-	size_t stopped, going;         /* `going`: not stopped yet, although able to pause */
+	size_t stopped, going;         /* `going`: not stopped yet */
 	size_t subscribed;             /* processes that are subscribed, in whichever state */
 	const relmq__report *first;    /* the process that started first among those `going` */
-	const relmq__report *released; /* a process of 0.3.0 or earlier, which cannot pause; or NULL */
 } relmq__pause_progress;
 
 relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const relmq__queue_row *row);

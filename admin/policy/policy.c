@@ -130,9 +130,8 @@ static bool put(json_t *definition, const char *key, bool wanted, json_t *value)
 }
 
 /* Copies the keys of a policy's file that fit the broker's version and nodes. While the number of nodes is not known, a
- * key for clusters stays as it is. So does a key that has only an initial value, once it is set. Defaults before 0.7
- * get no initial values, which change when a message is delivered again. */
-static bool put_file_keys(json_t *definition, json_t *keys, const relmq__settings *s, const relmq__cluster *c)
+ * key for clusters stays as it is. So does a key that has only an initial value, once it is set. */
+static bool put_file_keys(json_t *definition, json_t *keys, const relmq__cluster *c)
 {
 	const char *name;
 	json_t *key;
@@ -140,7 +139,7 @@ static bool put_file_keys(json_t *definition, json_t *keys, const relmq__setting
 
 	json_object_foreach (keys, name, key) {
 		json_t *value = json_object_get(key, "value");
-		if (value == NULL && json_object_get(definition, name) == NULL && s->defaults >= RELMQ__DEFAULTS_0_7)
+		if (value == NULL && json_object_get(definition, name) == NULL)
 			value = json_object_get(key, "initial");
 
 		size_t nodes = (size_t) json_integer_value(json_object_get(key, "nodes"));
@@ -185,7 +184,7 @@ bool relmq__policy_make(
 	    c->version >= RELMQ__RABBITMQ_3_12 ? "quorum_queues" : "queues", "priority", RELMQ__POLICY_PRIORITY,
 	    "definition", definition);
 
-	return out->wanted != NULL && put_file_keys(definition, json_object_get(out->file, "definition"), s, c) &&
+	return out->wanted != NULL && put_file_keys(definition, json_object_get(out->file, "definition"), c) &&
 	    (!work || put_configured_keys(definition, s, q, c->version));
 }
 

@@ -28,7 +28,7 @@ static void take_row(const relmq__snapshot *s, relmq__seen_audit *a, MYSQL_ROW r
 		.is_running = s->clock_us - relmq__field_number(row[LOOKED]) <= stale_us };
 
 	int64_t stalled_us = relmq__field_number(row[STALLED]);
-	if (stalled_us != 0 && row[OBSTACLE][0] != '\0') /* a round of 0.5.0 moves only accounted_at */
+	if (stalled_us != 0 && row[OBSTACLE][0] != '\0')
 		a->stalled_us = stalled_us > a->until_us ? stalled_us : a->until_us;
 
 	relmq__report_copy_text(a->obstacle, sizeof(a->obstacle), row[OBSTACLE]);

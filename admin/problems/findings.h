@@ -15,7 +15,6 @@ typedef struct relmq__finding {
 	relmq__rule_answer answer;
 	const char *hidden_by; /* the name of the problem that explains this yes or not known, or NULL */
 	bool stands_still;     /* yes, and messages do not move, by this problem or one that it hides */
-	bool sets_exit_status; /* yes, and the file's defaults know the problem, or it stops or loses messages */
 	bool is_unread;        /* not known, because a server did not give a fact that was asked for */
 	bool has_lasted;       /* yes, and the ticket's wait counts from `since_us` */
 	int64_t since_us;      /* on the snapshot's clock; 0: not known */

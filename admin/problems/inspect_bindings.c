@@ -117,14 +117,11 @@ typedef struct verified_binding {
 	relmq__seen_bindings *out;
 } verified_binding;
 
-/* A configuration of an earlier release may have a binding of which `relmq setup` only warns. */
 static void keep_flaw(void *arg, relmq__flaw kind, const char *text)
 {
 	const verified_binding *s = arg;
 	bool loses = kind == RELMQ__FLAW_OTHER;
 
-	if (!loses && s->settings->defaults < RELMQ__DEFAULTS_0_7)
-		return;
 	if (s->out->flaw_loses || (!loses && s->out->flaw[0] != '\0'))
 		return;
 

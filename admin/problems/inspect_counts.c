@@ -1,8 +1,7 @@
 /* admin/problems/inspect_counts.c - counts whole tables, as far as half a second allows.
  *
  * Sent rows and finished ids are kept for days, and monitoring asks every few seconds. So only a short history is
- * counted, and the size of a long one comes from InnoDB's statistics. Before defaults 0.6, `relmq status` replaces an
- * estimate by a count if time is left, because scripts for earlier releases expect exact numbers. */
+ * counted, and the size of a long one comes from InnoDB's statistics. */
 #include <strings.h>
 
 #include "admin/problems/parts.h"
@@ -15,7 +14,6 @@
 
 enum { BUDGET_MS = 500, SAGAS_MS = 250 /* the sagas' share of BUDGET_MS */, SAMPLED_MANY = 100 * RELMQ__ROWS_SAMPLED };
 enum { SHORT_HISTORY = 20000 /* rows, which are counted in about 10 ms */, NEWEST_IDS = 100 };
-enum { COUNTABLE_HISTORY = 2'000'000 /* rows; no server counts more within the budget */ };
 enum { SIFTED_LEAST = 4 /* queues */ };
 
 #define IS_PROCESSING "state = " RELMQ__SQL_INBOX_PROCESSING
@@ -220,28 +218,6 @@ static void count_inbox(relmq__db *db, relmq__snapshot *s, int64_t deadline_ms)
 	s->counts.inbox_is_estimated = h.is_estimated;
 }
 
-static void replace_estimates(relmq__db *db, relmq__counts *counts, int64_t deadline_ms)
-{
-	int64_t sent = RELMQ__UNCOUNTED;
-
-	if (counts->sent_is_estimated && counts->outbox[RELMQ__SENT] <= COUNTABLE_HISTORY)
-		count_before(db, OUTBOX_ROWS RELMQ__SQL_SENT, deadline_ms, &sent, counts);
-	if (sent != RELMQ__UNCOUNTED) {
-		counts->outbox[RELMQ__SENT] = sent;
-		counts->sent_is_estimated = false;
-	}
-
-	int64_t ids[2] = { RELMQ__UNCOUNTED, RELMQ__UNCOUNTED };
-	if (counts->inbox_is_estimated && counts->inbox[0] <= COUNTABLE_HISTORY)
-		count_before(db, "SELECT SUM(NOT " IS_PROCESSING "), SUM(" IS_PROCESSING ") FROM message_inbox",
-		    deadline_ms, ids, counts);
-	if (ids[0] != RELMQ__UNCOUNTED) {
-		counts->inbox[0] = ids[0];
-		counts->inbox[1] = ids[1];
-		counts->inbox_is_estimated = false;
-	}
-}
-
 /* --- the whole ---------------------------------------------------------------------- */
 
 static void count_sagas(relmq__db *db, relmq__snapshot *s, relmq__saga_state state, int64_t deadline_ms)
@@ -319,6 +295,4 @@ void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s, relmq__counting co
 		return;
 
 	count_inbox(db, s, deadline_ms);
-	if (s->settings->defaults < RELMQ__DEFAULTS_0_6)
-		replace_estimates(db, counts, deadline_ms);
 }

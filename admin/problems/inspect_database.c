@@ -279,7 +279,7 @@ static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *er
 	static const char deferred[] =
 	    "SELECT " RELMQ__AGE_US("created_at") " FROM message_deferred ORDER BY position LIMIT 1";
 
-	relmq_code code = relmq__schema_check(db, err);
+	relmq_code code = relmq__schema_check_version(db, false, err);
 	s->wrong_schema = code == RELMQ_ESCHEMA;
 	if (code == RELMQ_OK)
 		code = relmq__backlog_measure(db, &s->oldest_ready_us, &s->clock_us, err);
@@ -340,7 +340,8 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 
 	(void) relmq__known_set(&s->progress, relmq__inspect_progress(db, s, &err), &err);
 	(void) relmq__known_set(&s->all_losses, relmq__losses_read(db, &s->losses, &err), &err);
-	(void) relmq__known_set(&s->all_bindings, relmq__bindings_read(db, s->settings, &s->bindings, &err), &err);
+	relmq_code code = relmq__bindings_read(db, s->settings, &s->bindings, &err);
+	(void) relmq__known_set(&s->all_bindings, s->bindings.unreadable ? RELMQ_OK : code, &err);
 	relmq__inspect_choice(db, s);
 	read_refused_rows(db, s);
 

@@ -45,7 +45,6 @@ typedef struct reading {
 	bool is_prepared;  /* the next three members are set */
 	bool has_failures; /* message_failure can be read */
 	relmq__deferred_sql deferred;
-	relmq__deferred_sql counted;      /* the states as they are counted: see prepare() */
 	int first_rows_share, first_rows; /* how many first rows are read for a long queue, and for this one */
 	relmq__buf name, sql;
 } reading;
@@ -91,7 +90,8 @@ static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_
 	    STATE_COLUMNS " FROM (SELECT MIN(position) AS position FROM message_deferred FORCE INDEX (due)"
 	                  " WHERE consumer = %s GROUP BY business_key)" AS_FIRST_ROWS " STRAIGHT_JOIN" ROWS_OF_KEY
 	                  "ON " HAS_ITS_KEY "%s WHERE " RELMQ__SQL_IS_COUNTED " GROUP BY 1",
-	    r->counted.state, r->counted.outage_since, r->counted.failing_since, r->name.data, RELMQ__SQL_JOIN_INBOX);
+	    r->deferred.state, r->deferred.outage_since, r->deferred.failing_since, r->name.data,
+	    RELMQ__SQL_JOIN_INBOX);
 
 	relmq_code code = read_states(r, n, out, err);
 	for (int state = 0; state < KINDS; state++)
@@ -113,7 +113,7 @@ static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq_er
 	relmq__buf_addf(&r->sql, ", " COUNT_OF(POSITIONS "next_attempt_at IS NULL LIMIT %d"), name, most);
 	relmq__buf_addf(&r->sql,
 	    ", " COUNT_OF("SELECT 1 FROM " HOLDERS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " BEHIND_IT " LIMIT %d"), name,
-	    r->first_rows, r->counted.holds_key, most < HELD_MAX ? most : HELD_MAX);
+	    r->first_rows, r->deferred.holds_key, most < HELD_MAX ? most : HELD_MAX);
 
 	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
@@ -127,8 +127,8 @@ static void select_first_rows(reading *r, const char *range, const char *directi
 {
 	relmq__buf_addf(&r->sql,
 	    STATE_COLUMNS " FROM (" POSITIONS "%s ORDER BY next_attempt_at %s LIMIT %lld)" AS_FIRST_ROWS " GROUP BY 1",
-	    r->counted.first_state, r->counted.outage_since, r->counted.failing_since, r->name.data, range, direction,
-	    (long long) limit);
+	    r->deferred.first_state, r->deferred.outage_since, r->deferred.failing_since, r->name.data, range,
+	    direction, (long long) limit);
 }
 
 /* Adds the `rows` of a range of first rows to the counts. Of a long range only the two ends are read, where consumers
@@ -264,8 +264,8 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
 }
 
-/* Finds a placeholder whose parked message an older program, or a DELETE, has taken away. The problem `parked` no
- * longer covers its key, and a consumer of 0.6.0 never frees that key. A newer consumer does, so one is needed if
+/* Finds a placeholder whose parked message a DELETE has taken away. The problem `parked` no longer covers its key. A
+ * consumer frees that key, so one is needed if
  * there is such a placeholder, or if there are too many placeholders to compare. */
 static relmq_code find_left_placeholder(reading *r, relmq__seen_queue *q, relmq_error *err)
 {
@@ -275,7 +275,7 @@ static relmq_code find_left_placeholder(reading *r, relmq__seen_queue *q, relmq_
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
 	    "SELECT 1, %s, f.msg_id, f.business_key,"
-	    " 'it is no longer parked, and only a consumer of 0.7.0 or later lets its key go on'"
+	    " 'it is no longer parked, and only a consumer lets its key go on'"
 	    " FROM (" PLACEHOLDERS " LIMIT %d)" AS_FIRST_ROWS
 	    " WHERE (SELECT 1 FROM message_parked p WHERE p.id = f.parked_id AND p.placeholder = f.position"
 	    " AND p.replayed_at IS NULL) IS NULL LIMIT 1",
@@ -307,14 +307,9 @@ static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_erro
 
 /* --- all queues --------------------------------------------------------------------- */
 
-/* Without a broker, 0.5.0 counted a message that waits for its service as ready. A script for that release may wait
- * until none is ready, and must not take an outage for an empty queue. */
 static relmq_code prepare(reading *r, relmq_error *err)
 {
 	relmq_code code = relmq__deferred_sql_make(r->db, &r->deferred, err);
-	r->counted = r->deferred;
-	if (r->s->uses_lists && r->s->settings->defaults < RELMQ__DEFAULTS_0_6)
-		relmq__deferred_sql_ignore_service(&r->counted);
 
 	if (code == RELMQ_OK && r->s->uses_lists)
 		code = relmq__schema_has(r->db, "message_failure", "state", &r->has_failures, err);

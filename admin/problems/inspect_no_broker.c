@@ -18,7 +18,7 @@ static relmq_code read_choice(relmq__db *db, relmq__snapshot *s, int64_t *left, 
 {
 	relmq_code code = relmq__broker_row_read(db, &s->choice.row, err);
 	if (code != RELMQ_OK || !s->choice.row.chosen)
-		return code;
+		return s->choice.row.unreadable ? RELMQ_OK : code;
 	code = relmq__db_number(
 	    db, 0, &s->choice.changed_us, err, "SELECT " RELMQ__EPOCH_US("changed_at") " FROM relmq_broker");
 	return code == RELMQ_OK ? relmq__db_number(db, 0, left, err, "%s", select_left) : code;

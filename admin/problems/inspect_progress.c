@@ -70,6 +70,8 @@ static relmq_code add_from_table(relmq__db *db, relmq__snapshot *s, const char *
 relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error *err)
 {
 	relmq_code code = relmq__queue_rows_read(db, &s->rows, err);
+	if (s->rows.unreadable)
+		code = RELMQ_OK;
 
 	for (const relmq__queue_row *row = s->rows.all; code == RELMQ_OK && row < s->rows.all + s->rows.count; row++) {
 		code = add_other(s, row->queue, err);
@@ -133,7 +135,7 @@ static relmq_code read_deferred(relmq__db *db, const char *inbox, relmq__seen_de
 	    inbox);
 }
 
-/* Looks in the inbox for the queue's last success: consumers before 0.4.0 keep no clock of progress, and any report is
+/* Looks in the inbox for the queue's last success, because any report is
  * seconds old. The search may read all recent rows of other queues, so it runs only when a standstill is near. */
 static void read_inbox(relmq__db *db, const relmq__snapshot *s, relmq__seen_queue *q)
 {

@@ -36,27 +36,18 @@ static void note_relay(
 {
 	relmq__seen_relays *out = &s->relays;
 	json_t *report = text != NULL ? json_loads(text, 0, NULL) : NULL;
-	const char *outbox = json_string_value(json_object_get(report, "stands_by_for"));
 
-	if (outbox != NULL || json_is_true(json_object_get(report, "makes_way")) ||
-	    json_is_true(json_object_get(report, "awaits_older"))) /* these write their row as expired */
+	if (json_is_true(json_object_get(report, "makes_way"))) /* such a relay writes its row as expired */
 		expires_us = json_integer_value(json_object_get(report, "at_us")) +
 		    json_integer_value(json_object_get(report, "lease_ms")) * 1000;
 
 	bool is_live = expires_us > clock_us && !expires_too_late(s, report, expires_us, clock_us);
-	if (is_live && outbox == NULL) {
+	if (is_live) {
 		out->items[out->count++] = (relmq__seen_relay){ .owner = *owner, .report = report };
 		return;
 	}
 
-	if (is_live) {
-		out->standby.owner = *owner;
-		relmq__report_copy_text(out->standby.outbox, sizeof(out->standby.outbox), outbox);
-		relmq__report_copy_text(out->standby.vhost, sizeof(out->standby.vhost),
-		    json_string_value(json_object_get(report, "vhost")));
-	}
-
-	if (outbox == NULL && expires_us > out->expired_us)
+	if (expires_us > out->expired_us)
 		out->expired_us = expires_us;
 	json_decref(report);
 }
@@ -107,5 +98,10 @@ relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq_error 
 
 	if (released_us > out->expired_us)
 		out->expired_us = 0;
-	return out->items != NULL ? relmq__vhost_read(db, &out->vhost, err) : relmq__fail_nomem(err);
+	if (out->items == NULL)
+		return relmq__fail_nomem(err);
+
+	code = relmq__vhost_read(db, &out->vhost, err);
+	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK
+	                                                              : code; /* status works on any schema */
 }

@@ -95,11 +95,10 @@ typedef struct relmq__declaring {
 	_Atomic int64_t paused_until_ms;
 } relmq__declaring;
 
-/** The management API shows the same without a declaration. Before defaults 0.7, an inspection declared nothing. */
+/** The management API shows the same without a declaration. */
 static inline bool relmq__may_declare(const relmq__declaring *d, const relmq__snapshot *s)
 {
-	return s->settings->rabbitmq.management_url[0] == '\0' && s->settings->defaults >= RELMQ__DEFAULTS_0_7 &&
-	    relmq__now_ms() >= d->paused_until_ms;
+	return s->settings->rabbitmq.management_url[0] == '\0' && relmq__now_ms() >= d->paused_until_ms;
 }
 
 /** For a refusal that will come again, because the broker logs each. */

@@ -96,12 +96,7 @@ static void verify_listed(client *c)
 	relmq__cluster cluster = c->facts->cluster;
 	relmq__cluster_count_members(&cluster, at->listed);
 
-	/* Before defaults 0.7, a policy that lacks only the keys for clusters was no problem. */
-	relmq__cluster for_policy = cluster;
-	if (s->defaults < RELMQ__DEFAULTS_0_7)
-		for_policy.nodes = 0;
-
-	if (!relmq__policy_make(s, at->ladder, at->part.kind, &for_policy, &at->policy)) {
+	if (!relmq__policy_make(s, at->ladder, at->part.kind, &cluster, &at->policy)) {
 		conclude(c, RELMQ__POLICY_NOT_KNOWN, "queue %s was not verified: out of memory", at->part.name);
 		relmq__policy_free(&at->policy);
 		return;

@@ -91,8 +91,6 @@ relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms)
 static void begin_answer(relmq__evaluation *e)
 {
 	e->stands_still = e->rule->stands_still;
-	e->loses_messages = e->release->loses_messages;
-	e->is_expected = (int) e->release->since <= e->snapshot->settings->defaults;
 	e->is_unread = e->has_lasted = false;
 	e->example.len = 0;
 	relmq__evaluation_advise(e, e->rule->command);
@@ -191,13 +189,6 @@ static relmq__finding *make_place(relmq__evaluation *e, const relmq__finding *f)
 	return &items[e->out->count++];
 }
 
-/* A script that was written for an earlier release does not expect a newer problem to fail it. Only harm to messages
- * outweighs that. */
-static bool sets_exit_status(const relmq__evaluation *e)
-{
-	return e->is_expected || e->stands_still || e->loses_messages;
-}
-
 static void record(relmq__evaluation *e, relmq__rule_answer answer, int64_t since_us, const char *sentence)
 {
 	relmq__finding f = {
@@ -205,7 +196,6 @@ static void record(relmq__evaluation *e, relmq__rule_answer answer, int64_t sinc
 		.subject = printable_copy(e->subject),
 		.answer = answer,
 		.stands_still = answer == RELMQ__YES && e->stands_still,
-		.sets_exit_status = answer == RELMQ__YES && sets_exit_status(e),
 		.is_unread = e->is_unread,
 		.has_lasted = e->has_lasted,
 		.since_us = since_us,
@@ -386,14 +376,6 @@ static relmq__rule variant_of(const relmq__rule *rule, const relmq__snapshot *s)
 	return variant;
 }
 
-static const relmq__rule_release *release_of(const relmq__rule *rule)
-{
-	const relmq__rule_release *release = relmq__newer_rules;
-	while (release->name != NULL && strcmp(release->name, rule->name) != 0)
-		release++;
-	return release;
-}
-
 bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 {
 	relmq__evaluation e = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
@@ -403,7 +385,6 @@ bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 
 	for (const relmq__rule *rule = relmq__rules; rule->name != NULL; rule++) {
 		variant = variant_of(rule, snapshot);
-		e.release = release_of(rule);
 		apply_to_scope(&e);
 	}
 
@@ -451,11 +432,10 @@ bool relmq__finding_is_problem(const relmq__finding *finding)
 	return finding->answer == RELMQ__YES && finding->hidden_by == NULL;
 }
 
-/* A hidden yes counts too, because the cause that hides it may be newer than the file's defaults. */
 bool relmq__findings_set_exit_status(const relmq__findings *findings)
 {
 	for (size_t i = 0; i < findings->count; i++)
-		if (findings->items[i].sets_exit_status)
+		if (findings->items[i].answer == RELMQ__YES)
 			return true;
 	return false;
 }

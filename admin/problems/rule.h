@@ -50,32 +50,20 @@ typedef struct relmq__rule_variant {
 
 extern const relmq__rule_variant relmq__rules_without_broker[]; /* a NULL name ends the table */
 
-/** A rule that came after 0.4.0. With earlier defaults, its yes sets the exit status only if messages stand still or
- *  are lost. */
-typedef struct relmq__rule_release {
-	const char *name;
-	relmq__defaults since; /* the first defaults whose release has the rule */
-	bool loses_messages;
-} relmq__rule_release;
-
-extern const relmq__rule_release relmq__newer_rules[]; /* a NULL name ends the table, and stands for all other rules */
-
 struct relmq__evaluation {
 	const relmq__snapshot *snapshot;
 	const relmq__alerts_settings *limits;
 	const relmq__seen_queue *queue;     /* for RELMQ__OF_QUEUE */
 	const relmq__seen_check *check;     /* for RELMQ__OF_CHECK */
 	const relmq__seen_service *service; /* for RELMQ__OF_SERVICE */
-	const char *subject; /* of the next answer; a rule about tables, relays, destinations or sagas sets it */
-	relmq__buf command;  /* of the next yes; starts as the command in the table */
-	relmq__name example; /* of the next yes: the id of a message that has the problem; starts empty */
-	bool stands_still, loses_messages; /* of the next yes; start as in the table */
-	bool is_expected;      /* the release of the file's defaults could give the next yes; starts as in the table */
+	const char *subject;   /* of the next answer; a rule about tables, relays, destinations or sagas sets it */
+	relmq__buf command;    /* of the next yes; starts as the command in the table */
+	relmq__name example;   /* of the next yes: the id of a message that has the problem; starts empty */
+	bool stands_still;     /* of the next yes; starts as in the table */
 	bool only_standstills; /* set by a rule: a cause that leaves other messages moving does not explain its yes */
 	bool no_cause;         /* set by a rule: no cause explains its yes */
 	bool is_unread, has_lasted; /* of the next answer; see relmq__finding */
 	const relmq__rule *rule;
-	const relmq__rule_release *release;
 	relmq__findings *out;
 	bool failed;
 };
@@ -126,8 +114,7 @@ relmq__rule_fn relmq__find_vhost_differs;
 /* rules_outbox.c */
 relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_makes_way,
     relmq__find_relay_blocked, relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned,
-    relmq__find_rows_locked, relmq__find_rows_overtaken, relmq__find_priority_overtakes, relmq__find_rows_old,
-    relmq__find_delayed_unbound;
+    relmq__find_rows_locked, relmq__find_rows_overtaken, relmq__find_rows_old, relmq__find_delayed_unbound;
 /* adoptions.c */
 relmq__rule_fn relmq__find_adoption_unfinished, relmq__find_adoption_broken, relmq__find_adoption_stalled;
 /* rules_queues.c */

@@ -55,8 +55,6 @@ const relmq__rule relmq__rules[] = {
 	    "Delayed messages for @ reach no queue", "rabbitmqctl list_bindings --vhost ^", { NULL } },
 	{ "rows-overtaken", RELMQ__OF_RELAY, relmq__find_rows_overtaken, MOVES,
 	    "Relay @ has sent rows out of their key's order", RELMQ__NO_COMMAND, { NULL } },
-	{ "priority-overtakes", RELMQ__OF_RELAY, relmq__find_priority_overtakes, MOVES,
-	    "Relay @ has sent rows whose priority breaks their key's order", "relmq trace", { NULL } },
 	{ "rows-locked", RELMQ__OF_WHOLE, relmq__find_rows_locked, MOVES, "Sent rows are locked and cannot be cleared",
 	    RELMQ__MYSQL "SHOW PROCESSLIST", { NULL } },
 	{ "rows-old", RELMQ__OF_WHOLE, relmq__find_rows_old, STANDS_STILL, "Rows wait too long in the outbox",
@@ -165,30 +163,6 @@ const relmq__rule relmq__rules[] = {
 	{ "cannot-check", RELMQ__OF_WHOLE, relmq__find_cannot_check, MOVES, "Some problems cannot be checked",
 	    RELMQ__NO_COMMAND, { "schema-behind", "database-read-only", "queue-no-leader" } },
 	{ .name = NULL },
-};
-
-#define LOSES         true
-#define LOSES_NOTHING false
-
-const relmq__rule_release relmq__newer_rules[] = {
-	{ "messages-missing", RELMQ__DEFAULTS_0_5, LOSES },
-	{ "queue-stranger", RELMQ__DEFAULTS_0_5, LOSES },
-	{ "alert-undelivered", RELMQ__DEFAULTS_0_5, LOSES_NOTHING },
-	{ "vhost-differs", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
-	{ "setting-unsafe", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
-	{ "schema-behind", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
-	{ "service-down", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
-	{ "audit-stalled", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
-	{ "cannot-check", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
-	{ "statement-fails", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
-	{ "former-credentials", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
-	{ "fallback", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
-	{ "queue-differs", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
-	{ "exchange-differs", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
-	{ "database-unfit", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
-	{ "broker-unfit", RELMQ__DEFAULTS_0_7, LOSES_NOTHING },
-	{ "delayed-unbound", RELMQ__DEFAULTS_0_7, LOSES },
-	{ .name = NULL, .since = RELMQ__DEFAULTS_0_4 },
 };
 
 #define NO_WAY_TO_QUEUES "Relay @ has no database session for the queues"

@@ -126,29 +126,6 @@ static void check_left_in_broker(relmq__evaluation *e)
 	    left, left == 1 ? "" : "s", q->name, left == 1 ? "s" : "", (long long) p->report.pid, p->report.host);
 }
 
-/* Consumers of 0.3.0 and earlier take messages from message_deferred only with "hold_key". */
-static void check_left_in_lists(relmq__evaluation *e)
-{
-	const relmq__seen_queue *q = e->queue;
-	int64_t due_us = q->progress.deferred.due_us;
-
-	if (!e->snapshot->uses_lists || !relmq__evaluation_knows(e, &q->deferred.part) ||
-	    q->deferred.of[RELMQ__DEFERRED_RUNNING].count > 0 || due_us == 0 || is_recent(e, due_us))
-		return;
-
-	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(e, p)) != NULL;)
-		if (p->report.wants.prefetch > 0)
-			return;
-
-	if (!relmq__evaluation_knows_queue(e, &q->work) || q->work.consumers <= 0)
-		return;
-
-	e->stands_still = true;
-	relmq__evaluation_yes(e, due_us,
-	    "messages of %s wait in message_deferred, and its consumers are too old to take them; upgrade one",
-	    q->name);
-}
-
 static void check_consumers(relmq__evaluation *e)
 {
 	const relmq__snapshot *s = e->snapshot;
@@ -182,7 +159,6 @@ void relmq__find_broker_differs(relmq__evaluation *e)
 		check_configuration(e);
 	} else if (relmq__evaluation_knows(e, &s->reports)) {
 		check_left_in_broker(e);
-		check_left_in_lists(e);
 		check_consumers(e);
 	}
 }

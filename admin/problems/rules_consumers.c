@@ -230,10 +230,6 @@ void relmq__find_statement_fails(relmq__evaluation *e)
 		return;
 	}
 
-	/* By then, a script for an earlier release expects the problem queue-paused, which this one hides. */
-	if (relmq__seen_failing_ms(q) >= e->limits->message_stuck_ms)
-		e->is_expected = true;
-
 	int64_t until_us = relmq__seen_uncounted_until_us(q);
 	bool counts = until_us != 0 && until_us <= e->snapshot->clock_us;
 	relmq__evaluation_example(e, last->msg_id, strlen(last->msg_id));

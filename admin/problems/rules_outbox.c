@@ -291,29 +291,6 @@ void relmq__find_rows_overtaken(relmq__evaluation *e)
 	}
 }
 
-void relmq__find_priority_overtakes(relmq__evaluation *e)
-{
-	const relmq__snapshot *s = e->snapshot;
-	if (!relmq__evaluation_knows(e, &s->relays.part))
-		return;
-
-	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++) {
-		const json_t *last = json_object_get(r->report, "priority");
-		const char *id = json_string_value(json_object_get(last, "msg_id"));
-		const char *routing_key = json_string_value(json_object_get(last, "routing_key"));
-		if (id == NULL || routing_key == NULL ||
-		    s->clock_us - relmq__seen_relay_number(r, "priority", "at_us") >= e->limits->window_ms * 1000)
-			continue;
-
-		e->subject = r->owner.text;
-		relmq__evaluation_trace(e, id, strlen(id));
-		relmq__evaluation_yes(e, 0,
-		    "%lld so far, the last %s for %s; to keep the order, set publisher.keyed_priority to \"drop\"; "
-		    "to accept this, set it to \"keep\"",
-		    (long long) relmq__seen_relay_number(r, "priority", "rows"), id, routing_key);
-	}
-}
-
 void relmq__find_rows_locked(relmq__evaluation *e)
 {
 	const relmq__snapshot *s = e->snapshot;

@@ -91,7 +91,7 @@ static const char *number_of(const relmq__report *r, char text[32])
 	return r->partitions.wanted > 0 ? text : "knows no partitions";
 }
 
-/* Finds subscribers that write no report: a consumer of 0.1.0, or another program. */
+/* Finds subscribers that write no report, and so are another program's. */
 static void check_unreported(relmq__evaluation *e)
 {
 	const relmq__seen_queue *q = e->queue;
@@ -105,9 +105,7 @@ static void check_unreported(relmq__evaluation *e)
 	(void) relmq__evaluation_knows_queue(e, &q->work);
 	if (subscribers > reporting)
 		relmq__evaluation_yes(e, 0,
-		    "the broker counts %lld consumer(s), and only %lld report; a consumer of 0.1.0 or another program can run "
-		    "a key out of order: "
-		    "upgrade or stop it",
+		    "the broker counts %lld consumer(s), and only %lld report; another program can run a key out of order: stop it",
 		    subscribers, reporting);
 }
 

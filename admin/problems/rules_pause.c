@@ -50,17 +50,13 @@ void relmq__find_pause_ignored(relmq__evaluation *e)
 	const relmq__hand_pause *pause = &q->row->pause;
 	relmq__pause_progress p = relmq__pause_progress_of(&e->snapshot->consumers, q->row);
 
-	if (p.released != NULL)
+	if (p.going > 0 && is_late(e, p.first))
 		relmq__evaluation_yes(e, pause->since_us,
-		    "process %lld on %s is of 0.3.0 or earlier, and cannot be paused; upgrade or stop it",
-		    (long long) p.released->pid, p.released->host);
-	else if (p.going > 0 && is_late(e, p.first))
-		relmq__evaluation_yes(e, pause->since_us,
-		    "process %lld on %s has not stopped%s%s; its handlers are busy, or it cannot read relmq_layout",
+		    "process %lld on %s has not stopped%s%s; its handlers are busy, or it has lost the database",
 		    (long long) p.first->pid, p.first->host, p.first->longest_ms > 0 ? ", and has " : "",
 		    p.first->longest_id);
 	else if (!relmq__without_broker(e->snapshot) && p.subscribed == 0 && pause->lasted_ms >= follow_ms() &&
 	    relmq__evaluation_knows_queue(e, &q->work) && q->work.consumers > 0)
-		relmq__evaluation_yes(e, pause->since_us,
-		    "it writes no report, so it is of 0.1.0 or another program, and cannot be paused; stop it");
+		relmq__evaluation_yes(
+		    e, pause->since_us, "it writes no report, so it is another program, and cannot be paused; stop it");
 }

@@ -54,7 +54,6 @@ void relmq__find_exchange_differs(relmq__evaluation *e)
 	const relmq__seen_bindings *bindings = &e->queue->bindings;
 
 	if (bindings->flaw[0] != '\0') {
-		e->loses_messages = bindings->flaw_loses;
 		relmq__evaluation_yes(e, 0, "%s", bindings->flaw);
 	} else if (bindings->expected && !bindings->part.known) {
 		relmq__evaluation_not_known(e, bindings->part.why);

@@ -3,19 +3,6 @@
 
 #include "admin/problems/rule.h"
 
-static void check_older(relmq__evaluation *e, const relmq__seen_relay *r, const char *outbox)
-{
-	const char *vhost = relmq__vhost_of_process(&e->snapshot->consumers, r->owner.text);
-	bool is_older = json_object_get(r->report, "vhost") == NULL;
-	if (r->shards == 0 || !is_older || vhost == NULL || strcmp(vhost, outbox) == 0)
-		return;
-
-	e->loses_messages = true;
-	relmq__evaluation_yes(e, 0,
-	    "relay %s is too old to stand by, and its process has the virtual host %s instead of %s; stop it",
-	    r->owner.text, vhost, outbox);
-}
-
 static void check_consumers(relmq__evaluation *e)
 {
 	const relmq__reports *all = &e->snapshot->consumers;
@@ -43,7 +30,6 @@ static void check_left_consumers(relmq__evaluation *e, const relmq__vhost_record
 	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++) {
 		if (!p->live || !is_left(outbox, p->report.wants.vhost))
 			continue;
-		e->loses_messages = true;
 		relmq__evaluation_yes(e, 0,
 		    "the outbox has moved to %s, but queue %s is still in %s, and its consumer gets no messages from this"
 		    " database; let it empty the queue, and move its file too; relmq setup --move-outbox with that file"
@@ -72,15 +58,8 @@ void relmq__find_vhost_differs(relmq__evaluation *e)
 	if (!relmq__evaluation_knows(e, &relays->part) || s->choice.row.broker == RELMQ__BROKER_NONE)
 		return;
 
-	for (size_t i = 0; relays->vhost.name[0] != '\0' && i < relays->count; i++)
-		check_older(e, &relays->items[i], relays->vhost.name);
 	check_consumers(e);
 	check_left_consumers(e, &relays->vhost);
-
-	if (relays->standby.outbox[0] != '\0')
-		relmq__evaluation_yes(e, 0,
-		    "relay %s stands by, because the outbox sends to %s, and its file has %s; " RELMQ__VHOST_REMEDY,
-		    relays->standby.owner.text, relays->standby.outbox, relays->standby.vhost);
 
 	check_queues(e, &relays->vhost);
 }

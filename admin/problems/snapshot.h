@@ -57,10 +57,6 @@ typedef struct relmq__seen_relays {
 	int64_t unrenewed_us;     /* until the last unrenewed lease expires */
 	int64_t expired_us;       /* when the row of the last relay expired, or will; 0: that relay stopped cleanly */
 	relmq__vhost_record vhost;
-	struct { /* a live relay of another virtual host, which is not among `items` */
-		relmq__name owner;
-		char vhost[RELMQ__VHOST_SIZE], outbox[RELMQ__VHOST_SIZE]; /* "": there is no such relay */
-	} standby;
 } relmq__seen_relays;
 
 /** A live process in one role. `relmq run` has all three. */

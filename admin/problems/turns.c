@@ -106,10 +106,9 @@ static size_t count_turns(const relmq__snapshot *s, const relmq__snapshot *befor
 	return due > least ? due : least;
 }
 
-/* Before defaults 0.7, each inspection found every problem. */
 void relmq__turns_choose(relmq__snapshot *s, const relmq__snapshot *before)
 {
-	if (before == NULL || s->queue_count == 0 || s->settings->defaults < RELMQ__DEFAULTS_0_7)
+	if (before == NULL || s->queue_count == 0)
 		return;
 
 	size_t turns = count_turns(s, before);

@@ -9,8 +9,6 @@
 #include "records/watch_row.h"
 #include "schema/migrate.h"
 
-enum { ADDITIONS_OF_0_6 = 31 };
-
 /* --- the inspection ----------------------------------------------------------------- */
 
 static void copy_member(char *to, size_t size, const json_t *report, const char *name)
@@ -158,8 +156,6 @@ void relmq__find_schema_behind(relmq__evaluation *e)
 		return;
 	}
 
-	if (applied >= ADDITIONS_OF_0_6 && s->settings->defaults < RELMQ__DEFAULTS_0_7) /* 0.6.0 saw nothing lacking */
-		e->is_expected = false;
 	if (s->differences.count > 0) /* `relmq migrate` would also create a lost table anew, without its rows */
 		relmq__evaluation_advise(e, RELMQ__NO_COMMAND);
 
@@ -170,9 +166,10 @@ void relmq__find_schema_behind(relmq__evaluation *e)
 		    missing, sizeof(missing), "additions %lld to %lld", applied + 1, (long long) newest->additions);
 
 	if (newest == &own)
-		relmq__evaluation_yes(e, 0, "it lacks %s, so features of relmq %s are off", missing, own.version);
+		relmq__evaluation_yes(
+		    e, 0, "it lacks %s, so relays and consumers of relmq %s do not start", missing, own.version);
 	else
 		relmq__evaluation_yes(e, 0,
-		    "it lacks %s, so features of relmq %s are off (%s, process %lld on %s); migrate with that version",
-		    missing, newest->version, newest->role, (long long) newest->pid, newest->host);
+		    "it lacks %s, which relmq %s needs (%s, process %lld on %s); migrate with that version", missing,
+		    newest->version, newest->role, (long long) newest->pid, newest->host);
 }

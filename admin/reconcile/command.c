@@ -42,18 +42,10 @@ typedef struct run {
 
 static relmq_code open_session(run *r, relmq_error *err)
 {
-	bool has_table = false;
-
 	relmq_code rc = relmq__db_open_any(&r->db, &r->settings->mysql, LOCK_WAIT_S, true, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__schema_check(&r->db, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__schema_has(&r->db, "message_check", "id", &has_table, err);
-
-	if (rc != RELMQ_OK || has_table)
-		return rc;
-	return relmq__fail(err, RELMQ_ESCHEMA, 0,
-	    "the table message_check is missing, or this account may not read it: run relmq migrate");
+	return rc == RELMQ_OK ? relmq__schema_require(&r->db, "message_check", "id", err) : rc;
 }
 
 /* Whether a check is due is decided under its lock, so that the timers of two machines make one run. */

@@ -14,23 +14,6 @@ bool relmq__may_claim(const relmq__receiver *receiver, const relmq__sent_row *ro
 	return receiver->first_id_us == 0 || receiver->first_id_us >= row->created_us;
 }
 
-/* A queue that has done or parked the event drops a copy. One that lacks it is repaired by the copy. */
-static bool is_harmed_by_copy(const relmq__pair *p, const relmq__where *place)
-{
-	switch (p->verdict) {
-	case TOO_OLD:
-	case NO_RETENTION:
-	case UNANSWERED:
-	case RENAMED:
-	case REDIRECTED:
-		return true;
-	case ARRIVED:
-		return place->state == RELMQ__IS_DROPPED;
-	default:
-		return false;
-	}
-}
-
 /* A queue with a `name` of its own may have changed it. That queue may have got the event through a binding that is
  * gone, or was made by hand. */
 static bool may_have_got(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row)
@@ -57,8 +40,6 @@ static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *receiver, re
 	relmq_code code = relmq__pairs_judge(r, receiver, err);
 	for (size_t i = 0; code == RELMQ_OK && i < r->pair_count; i++) {
 		relmq__sent_row *row = r->pairs[i].row;
-		if (relmq__exchange_reaches(r, receiver, row) && is_harmed_by_copy(&r->pairs[i], &r->places[i]))
-			row->harms_a_queue = true;
 		if (r->pairs[i].verdict == RENAMED && may_have_got(r, receiver, row) && relmq__may_claim(receiver, row))
 			row->claimants++;
 	}
@@ -97,13 +78,9 @@ relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *err)
 	relmq_code code = relmq__receivers_add_others(r, err);
 	for (size_t i = 0; code == RELMQ_OK && i < r->receiver_count; i++)
 		code = ask_receiver(r, &r->receivers[i], err);
-	if (code == RELMQ_OK && r->has_index && !r->finder.queues.unreadable)
+	if (code == RELMQ_OK && r->has_index)
 		code = count_namesakes(r, err);
 
-	/* A service that does not list its queues may have any subscriber. */
-	bool knows_all = relmq__receivers_unanswered(r) == NULL;
-	for (size_t i = 0; !knows_all && i < r->row_count; i++)
-		r->rows[i].harms_a_queue = true;
 	return code;
 }
 

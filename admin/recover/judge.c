@@ -144,7 +144,7 @@ relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, rel
 	}
 
 	bool has_inbox = receiver != NULL && receiver->to.inbox != NULL;
-	if (code == RELMQ_OK && !has_inbox && r->settings->defaults >= RELMQ__DEFAULTS_0_7)
+	if (code == RELMQ_OK && !has_inbox)
 		code = leave_retired(r, err);
 	return code;
 }

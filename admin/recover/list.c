@@ -7,7 +7,6 @@
 #include "base/error.h"
 #include "db/literal.h"
 #include "db/times.h"
-#include "outbox/copy_request.h"
 #include "outbox/edit.h"
 #include "records/routes.h"
 
@@ -25,7 +24,7 @@ enum { NOTE_ROW, NOTE_QUEUE, NOTE_STATE, NOTE_GIVEN_UP, NOTE_SHARES_ID };
 /* Appends the SQL condition for the rows that the options choose, except by their routing key. */
 static void add_choice(relmq__buf *sql, const relmq__resender *r)
 {
-	relmq__buf_adds(sql, "(o.status = " RELMQ__SQL_SENT " OR " RELMQ__REQUESTS_COPIES("o") ")");
+	relmq__buf_adds(sql, "o.status = " RELMQ__SQL_SENT);
 	if (r->exchange != NULL)
 		relmq__sql_addf(sql, " AND exchange = %s:bytes", r->exchange);
 	if (r->since_ms > 0)
@@ -44,32 +43,12 @@ static bool is_bound_to(const relmq__receiver *receiver, const char *exchange, b
 	return false;
 }
 
-/* Before defaults 0.6, the exchange decides what no recorded binding tells. But --routing-key for a queue that is bound
- * only by hand is the operator's word. */
-static void leave_to_exchange(relmq__resender *r)
-{
-	const relmq__receiver *receiver = &r->receivers[0];
-	bool is_certain = false;
-	if (!is_bound_to(receiver, r->exchange, &is_certain))
-		r->lacks_binding = r->routing_key == NULL;
-	else if (r->routing_key != NULL)
-		r->lacks_binding = relmq__subscriber_expects(&receiver->to, r->exchange,
-		                       amqp_cstring_bytes(r->routing_key), INT64_MAX) == NULL;
-
-	if (r->lacks_binding)
-		r->why_exchange = "relmq has made no binding that sends these events to the queue";
-}
-
 /* A copy passes no exchange, so relmq must know that the exchange would have routed the event to the queue. If the
  * queue is bound by hand, only the operator can say so. */
 static relmq_code check_binding(relmq__resender *r, const relmq__buf *choice, relmq_error *err)
 {
 	if (r->exchange == NULL || r->queue == NULL)
 		return RELMQ_OK;
-	if (relmq__resends_as_0_5(r->settings)) {
-		leave_to_exchange(r);
-		return RELMQ_OK;
-	}
 
 	bool is_certain = false;
 	if (r->routing_key != NULL || is_bound_to(&r->receivers[0], r->exchange, &is_certain))
@@ -108,7 +87,7 @@ static reach reach_of(const relmq__resender *r, const relmq__receiver *receiver,
 		return relmq__exchange_reaches(r, receiver, row) ? FOR_QUEUE : NOT_FOR_QUEUE;
 
 	bool is_certain = false, is_asked = r->exchange != NULL;
-	if (r->lacks_binding || !is_bound_to(receiver, row->exchange, &is_certain))
+	if (!is_bound_to(receiver, row->exchange, &is_certain))
 		return is_asked ? FOR_QUEUE : NOT_FOR_QUEUE;
 
 	int64_t sent_us = is_asked ? INT64_MAX : row->sent_us;
@@ -137,11 +116,8 @@ static void take_notes(
  * id, which a message for another queue may have too. */
 static void pair_with(relmq__resender *r, const relmq__receiver *receiver, MYSQL_RES *notes)
 {
-	MYSQL_ROW note = NULL;
-	if (notes != NULL) {
-		mysql_data_seek(notes, 0);
-		note = mysql_fetch_row(notes);
-	}
+	mysql_data_seek(notes, 0);
+	MYSQL_ROW note = mysql_fetch_row(notes);
 
 	r->pair_count = 0;
 	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
@@ -156,9 +132,6 @@ static void pair_with(relmq__resender *r, const relmq__receiver *receiver, MYSQL
 			r->pairs[r->pair_count++] = p;
 		else if (its == NOT_KNOWN && !r->only_missing)
 			r->counts[NOT_COMPARED]++;
-		else if (its == NOT_FOR_QUEUE && r->exchange != NULL && r->queue != NULL &&
-		    relmq__resends_as_0_5(r->settings))
-			r->counts[NOT_BOUND]++; /* 0.5.0 has sent these too */
 	}
 }
 
@@ -185,13 +158,11 @@ static relmq_code judge_and_send(relmq__resender *r, relmq__receiver *receiver, 
 static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
 {
 	MYSQL_RES *notes = NULL;
-	relmq_code code = RELMQ_OK;
-	if (r->has_audit)
-		code = relmq__db_askf(&r->db, &notes, err,
-		    "SELECT o.id, m.queue, m.state, " RELMQ__SQL_GIVEN_UP " AND " SENT_AT " <= m.sent_at, %s" BY_NUMBER
-		    " STRAIGHT_JOIN message_sought m FORCE INDEX (msg_id) ON m.msg_id = o.msg_id WHERE" IN_PAGE
-		    " ORDER BY o.id",
-		    r->has_index ? SHARES_ID : "TRUE", (long long) after, (long long) last);
+	relmq_code code = relmq__db_askf(&r->db, &notes, err,
+	    "SELECT o.id, m.queue, m.state, " RELMQ__SQL_GIVEN_UP " AND " SENT_AT " <= m.sent_at, %s" BY_NUMBER
+	    " STRAIGHT_JOIN message_sought m FORCE INDEX (msg_id) ON m.msg_id = o.msg_id WHERE" IN_PAGE
+	    " ORDER BY o.id",
+	    r->has_index ? SHARES_ID : "TRUE", (long long) after, (long long) last);
 
 	for (relmq__receiver *receiver = r->receivers; code == RELMQ_OK && receiver < r->receivers + r->receiver_count;
 	     receiver++) {
@@ -219,11 +190,8 @@ static bool has_claiming_pair(const relmq__resender *r)
 
 static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
 {
-	bool asks_first = r->why_exchange != NULL;
-	relmq_code code = asks_first ? relmq__ask_all_queues(r, err) : RELMQ_OK;
-	if (code == RELMQ_OK)
-		code = list_chosen(r, after, last, err);
-	if (code == RELMQ_OK && !asks_first && has_claiming_pair(r))
+	relmq_code code = list_chosen(r, after, last, err);
+	if (code == RELMQ_OK && has_claiming_pair(r))
 		code = relmq__ask_all_queues(r, err);
 
 	relmq__count_claims(r);
@@ -264,7 +232,6 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 				.was_dropped = relmq__field_number(row[WAS_DROPPED]) > 0 };
 	}
 
-	r->has_rows = r->has_rows || r->row_count > 0;
 	if (code == RELMQ_OK && r->row_count > 0)
 		code = list_page(r, first, *after, err);
 
@@ -277,8 +244,7 @@ static relmq_code count_without_row(relmq__resender *r, relmq_error *err)
 {
 	int64_t count = 0;
 
-	if (!r->has_audit || !r->has_index || r->all || r->exchange != NULL || r->routing_key != NULL ||
-	    r->since_ms > 0)
+	if (!r->has_index || r->all || r->exchange != NULL || r->routing_key != NULL || r->since_ms > 0)
 		return RELMQ_OK;
 
 	relmq_code code = relmq__db_number(&r->db, 0, &count, err,

@@ -153,7 +153,7 @@ static int acknowledge_losses(const relmq__settings *s, const relmq__args *a)
 		(void) printf("acknowledged: %lld message(s) that the audit has not found\n", (long long) given_up);
 	else if (code == RELMQ_OK && count == 0)
 		(void) printf("there is no loss to acknowledge\n");
-	if (code == RELMQ_OK && (count > 0 || given_up > 0) && s->defaults >= RELMQ__DEFAULTS_0_6)
+	if (code == RELMQ_OK && (count > 0 || given_up > 0))
 		(void) puts(
 		    "this gives up the lost messages that were not sent again: relmq resend leaves them out, unless"
 		    " you add --given-up");

@@ -45,9 +45,9 @@ static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *er
 		    "SELECT %s FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes",
 		    RELMQ__TIMESTAMP_US("MIN(processed_at)"), receiver->to.inbox);
 
-	if (code == RELMQ_OK && r->has_audit)
+	if (code == RELMQ_OK)
 		code = relmq__subscriber_read_bindings(&receiver->to, &r->db, r->settings, &r->bindings, err);
-	if (code == RELMQ_OK && r->finder.has_losses)
+	if (code == RELMQ_OK)
 		code = relmq__subscriber_given_up(
 		    &receiver->to, &r->db, receiver->to.inbox != NULL, &receiver->given_up_us, err);
 	return code;
@@ -90,9 +90,7 @@ static bool needs_services(const relmq__resender *r)
 {
 	if (r->settings->broker == RELMQ__BROKER_NONE)
 		return false;
-	if (r->all && r->settings->defaults < RELMQ__DEFAULTS_0_7) /* scripts may run --all while a service is down */
-		return false;
-	return r->queue == NULL || r->receiver_count == 0 || r->why_exchange != NULL;
+	return r->queue == NULL || r->receiver_count == 0;
 }
 
 /* The first source that names a queue counts: a queue that has moved to a service may have left its row here. */
@@ -135,13 +133,11 @@ relmq_code relmq__receivers_add_others(relmq__resender *r, relmq_error *err)
 
 const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r)
 {
-	bool reaches_all = r->why_exchange != NULL;
-
 	for (const relmq__receiver *receiver = r->receivers; receiver < r->receivers + r->receiver_count; receiver++)
-		if (receiver->to.answer.why[0] != '\0' && (receiver->is_chosen || reaches_all))
+		if (receiver->to.answer.why[0] != '\0' && receiver->is_chosen)
 			return &receiver->to.answer;
 
-	if (r->queue != NULL && r->receivers[0].to.inbox != NULL && !reaches_all)
+	if (r->queue != NULL && r->receivers[0].to.inbox != NULL)
 		return NULL;
 	for (const relmq__service_answer *a = r->services; a < r->services + r->service_count; a++)
 		if (a->why[0] != '\0')

@@ -33,7 +33,6 @@ static const char *const left_alone[VERDICTS][2] = {
 	[DONE_BEFORE_RENAMING] = { "have taken effect under a name that no queue has now, so --all would repeat their"
 	                           " effects" },
 	[WITHHELD] = { "are left alone: their exchange would reach a queue that has dropped, given up or forgotten them" },
-	[OLD_RELAY] = { "are left alone: an older relay runs, which cannot send them to one queue; upgrade the relays" },
 	[NO_RIGHT] = { "are left alone: to send an event to one queue, the account needs INSERT on message_outbox" },
 	[NO_ROW] = { "that the audit names are no longer in the outbox (publisher.sent_retention)" },
 	[EXPIRED] = { "are left alone: their expiration has passed; `relmq parked list` shows those that the broker has"
@@ -41,8 +40,6 @@ static const char *const left_alone[VERDICTS][2] = {
 	[REDIRECTED] = { "are left alone: they may have been replayed to another queue" },
 	[GIVEN_UP] = { "are left alone: `relmq acknowledge` has given them up; --given-up sends them too" },
 	[UNSENT] = { "are in the outbox again, and wait for the relay" },
-	[NOT_BOUND] = { "are left alone: they match no binding that relmq has made for the queue; for a binding that you"
-	                " have made by hand, give its pattern with --routing-key" },
 };
 
 static void print_name(const char *before, const char *name)
@@ -54,7 +51,7 @@ static void print_name(const char *before, const char *name)
 static void print_counts(const relmq__resender *r)
 {
 	const unsigned long long *n = r->counts;
-	unsigned long long missing = n[MISSING] + n[OLD_RELAY] + n[NO_RIGHT] + n[WITHHELD];
+	unsigned long long missing = n[MISSING] + n[NO_RIGHT] + n[WITHHELD];
 
 	if (!r->all)
 		(void) printf("%llu of %llu sent message(s) have not taken effect\n", missing, missing + n[ARRIVED]);
@@ -72,9 +69,7 @@ static void print_counts(const relmq__resender *r)
 		(void) printf(
 		    "%llu go through their exchange, to every queue that is bound now\n", r->through_exchange);
 	if (r->through_exchange + n[WITHHELD] > 0)
-		(void) puts(r->why_exchange != NULL
-		        ? r->why_exchange
-		        : "to send events to one queue alone, name each subscriber with --queue");
+		(void) puts("to send events to one queue alone, name each subscriber with --queue");
 	if (r->has_events && r->queue == NULL && !r->all && r->settings->broker != RELMQ__BROKER_NONE)
 		(void) printf(
 		    "events are compared only for the bindings that relmq has made, here and in `services`; any other"
@@ -106,10 +101,7 @@ static relmq_code conclude(const relmq__resender *r, relmq_error *err)
 		undone += v < EXPIRED ? r->counts[v] : 0;
 	}
 
-	/* 0.5.0 also counted the rows that it could not compare. */
-	bool counts_rows = relmq__resends_as_0_5(r->settings) && r->queue == NULL;
-	bool has_match = pairs > 0 || (counts_rows && r->has_rows);
-	if (!has_match && silent == NULL && !r->only_missing)
+	if (pairs == 0 && silent == NULL && !r->only_missing)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "no sent row matches, so nothing is known: %s",
 		    r->settings->publisher.keep_sent ? "check the options, and publisher.sent_retention"
 		                                     : "the relay keeps such rows only with publisher.keep_sent");
@@ -121,11 +113,8 @@ static relmq_code conclude(const relmq__resender *r, relmq_error *err)
 	if (undone == 0 || !r->changes)
 		return RELMQ_OK;
 
-	relmq_code code = relmq__fail(
+	return relmq__fail(
 	    err, RELMQ_EINVAL, 0, "%llu message(s) may be lost and are not sent again: see the reasons above", undone);
-	if (r->only_missing) /* came with 0.6.0, so no earlier script has it */
-		return code;
-	return relmq__program_warn_before_0_6(r->settings, "resend", code, err);
 }
 
 /* With --all and --exchange, nothing else checks the queue's name. The relay would retry a copy for a missing queue,
@@ -157,13 +146,9 @@ static relmq_code run(relmq__resender *r, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__finder_open(&r->finder, &r->db, r->settings, err);
 	if (code == RELMQ_OK)
-		code = relmq__schema_has(&r->db, "message_sought", "state", &r->has_audit, err);
-
-	if (code == RELMQ_OK && !r->all &&
-	    !(r->finder.has_failures && r->finder.has_losses && (r->has_audit || !r->only_missing)))
-		return relmq__fail(err, RELMQ_ESCHEMA, 0,
-		    "message_failure, message_sought or relmq_loss cannot be read: run `relmq migrate` first, and check the"
-		    " account's rights");
+		code = relmq__finder_require_all(&r->finder, err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_require(&r->db, "message_sought", "state", err);
 
 	if (code == RELMQ_OK)
 		code = relmq__index_exists(&r->db, RELMQ__INDEX_MSG_ID, &r->has_index, err);
@@ -206,8 +191,6 @@ int relmq__admin_resend(const relmq__settings *settings, const relmq__args *a)
 		relmq__args_text(a, "--routing-key"), relmq__args_number(a, "--since", 0), relmq__args_has(a, "--all"),
 		relmq__args_has(a, "--missing"), relmq__args_has(a, "--given-up"), relmq__args_has(a, "--yes"),
 		.record = &action.record };
-	if (relmq__resends_as_0_5(settings) && !r.only_missing)
-		r.with_given_up = true;
 
 	if (r.all && r.since_ms == 0)
 		return relmq__program_misuse(

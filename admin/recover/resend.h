@@ -18,7 +18,6 @@ typedef enum relmq__resend_verdict {
 	UNANSWERED,
 	RENAMED,
 	WITHHELD,
-	OLD_RELAY,
 	NO_RIGHT,
 	NO_ROW,
 	/* The message is not sent, and need not be. */
@@ -27,7 +26,6 @@ typedef enum relmq__resend_verdict {
 	REDIRECTED,
 	GIVEN_UP,
 	UNSENT,
-	NOT_BOUND,
 	ARRIVED,
 	/* The message is sent again. */
 	MISSING,
@@ -52,7 +50,6 @@ typedef struct relmq__sent_row {
 	/* Results. */
 	bool has_receiver;
 	bool harms_a_queue;     /* the event must not reach one of its receivers again */
-	bool is_resent;         /* through its exchange, for an earlier receiver */
 	unsigned earlier_names; /* of queues, under which the inbox has the id */
 	unsigned claimants; /* the queues that lack the id under their present names, and may have had such a name */
 	unsigned claiming_pairs; /* of chosen claimants; they are counted when the page ends */
@@ -66,13 +63,6 @@ typedef struct relmq__pair {
 	relmq__resend_verdict verdict;
 } relmq__pair;
 
-typedef enum relmq__copy_way { /* how a message gets a new row for one queue */
-	COPY_BY_COMMAND,
-	COPY_BY_RELAY, /* outbox/copy_request.h */
-	NO_COPY_WITHOUT_RIGHT,
-	NO_COPY_WITH_OLD_RELAY
-} relmq__copy_way;
-
 typedef struct relmq__resender {
 	const relmq__settings *settings;
 	const char *queue, *exchange, *routing_key; /* options; NULL: any */
@@ -83,7 +73,6 @@ typedef struct relmq__resender {
 	relmq__record *record;
 	relmq__finder finder;
 	int64_t now_us;
-	bool has_audit; /* the tables of addition 24 can be read */
 	bool has_index; /* the outbox has the index msg_id */
 
 	/* receivers.c */
@@ -102,24 +91,14 @@ typedef struct relmq__resender {
 	relmq__idset listed; /* hashes of the queue and id of each missing message */
 
 	/* send.c */
-	relmq__copy_way way;
-	const char *why_exchange; /* not NULL: events pass their exchange again, for this reason */
-	bool lacks_binding;       /* no recorded binding tells whether the chosen events reach r->queue */
-	bool copies;              /* an event has got a new row, so later messages get one too, and keep their order */
-	size_t copy_rows;         /* in one statement */
+	bool may_insert;  /* the account may write copies */
+	bool copies;      /* an event has got a new row, so later messages get one too, and keep their order */
+	size_t copy_rows; /* in one statement */
 
 	unsigned long long counts[VERDICTS], through_exchange;
-	bool has_rows;               /* the options, apart from --queue, have chosen a row */
 	bool has_events;             /* an event was compared */
 	const char *cause[VERDICTS]; /* the last queue that has had the verdict; or NULL */
 } relmq__resender;
-
-/** Whether the file's defaults are those of a release whose `relmq resend` scripts may rely on: it sent what was given
- *  up, needed no INSERT, sent events through their exchange, and did not fail for what it left alone. */
-static inline bool relmq__resends_as_0_5(const relmq__settings *s)
-{
-	return s->defaults < RELMQ__DEFAULTS_0_6;
-}
 
 /** With --all and no --queue, an event is for subscribers that relmq does not know, so it goes through its exchange. */
 static inline bool relmq__goes_through_exchange(const relmq__resender *r, const relmq__sent_row *row)
@@ -149,12 +128,12 @@ RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *r
 bool relmq__may_claim(const relmq__receiver *receiver, const relmq__sent_row *row);
 /** Gives the page's claiming pairs their verdicts in r->counts. If there are any, ask all queues first. */
 void relmq__count_claims(relmq__resender *r);
-/** Sets `harms_a_queue` and `claimants` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
+/** Sets `claimants` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
 RELMQ_CHECK relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *err);
 
 /* --- send.c ---------------------------------------------------------------------------------- */
 
-/** Sets r->way, and r->why_exchange if no copy can be written. */
+/** Sets r->may_insert. */
 RELMQ_CHECK relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err);
 /** Counts the verdicts of r->pairs, prints the first missing ids, and with --yes gives those messages to the relay. */
 RELMQ_CHECK relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *receiver, relmq_error *err);

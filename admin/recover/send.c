@@ -1,7 +1,7 @@
 /* admin/recover/send.c - gives missing messages to the relay, each for its one queue.
  *
- * A row that names only that queue is made PENDING. Any other message gets a new row for the queue, from this command
- * or from the relay. Each statement commits by itself, so the command may be repeated after a kill. */
+ * A row that names only that queue is made PENDING. Any other message gets a new row for the queue.
+ * Each statement commits by itself, so the command may be repeated after a kill. */
 #include <string.h>
 
 #include "admin/recover/resend.h"
@@ -10,83 +10,31 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "db/list.h"
-#include "outbox/copy_request.h"
 #include "outbox/edit.h"
 
 enum { IDS_SHOWN = 10, COPY_MS = 20 };
 
-/* A relay's report has a member for each of these properties that the relay knows. */
-static relmq_code relays_know(relmq__resender *r, const char *property, bool *all_know, relmq_error *err)
+/* The right is tried with no rows, so that its lack does not stop the messages that need no new row. A dry run does not
+ * try, because it may be on a read-only server. */
+relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
 {
-	int64_t older = 0;
-	relmq_code code = relmq__db_number(&r->db, 0, &older, err,
-	    "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)"
-	    " AND NOT JSON_CONTAINS_PATH(report, 'one', CONCAT('$.', %s:text))",
-	    property);
-	*all_know = older == 0;
-	return code;
-}
-
-/* The right is tried with no rows, so that its lack does not stop the messages that need no new row. A dry run needs
- * the answer only if events may pass their exchange, and may be on a read-only server. */
-static relmq_code try_insert(relmq__resender *r, bool *may_insert, relmq_error *err)
-{
-	*may_insert = true;
-	if (!r->changes && !relmq__resends_as_0_5(r->settings))
+	r->copy_rows = 1;
+	r->may_insert = true;
+	if (!r->changes)
 		return RELMQ_OK;
 
 	relmq_code code = relmq__outbox_copy_rows(&r->db, &(relmq__buf){ 0 }, "none", NULL, err);
-	*may_insert = code != RELMQ_EDB || err->native != ER_TABLEACCESS_DENIED_ERROR;
-	bool has_session = r->db.mysql != NULL;
-	return !*may_insert || (!r->changes && has_session) ? RELMQ_OK : code;
-}
-
-relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
-{
-	bool may_insert = false, relays_follow = false;
-	relmq_code code = try_insert(r, &may_insert, err);
-	if (code == RELMQ_OK)
-		code = relays_know(r, may_insert ? RELMQ__RESENT_FROM : RELMQ__COPY_TO, &relays_follow, err);
-	r->copy_rows = 1;
-
-	if (!may_insert && !relmq__resends_as_0_5(r->settings))
-		r->way = NO_COPY_WITHOUT_RIGHT;
-	else if (!relays_follow)
-		r->way = NO_COPY_WITH_OLD_RELAY;
-	else
-		r->way = may_insert ? COPY_BY_COMMAND : COPY_BY_RELAY;
-
-	if (r->way == NO_COPY_WITH_OLD_RELAY && relmq__resends_as_0_5(r->settings))
-		r->why_exchange = "to send them to one queue alone, upgrade the relays";
-	return code;
-}
-
-/* As in 0.5.0, only an event that the operator or the audit has named passes its exchange. */
-static bool passes_exchange(const relmq__resender *r, const relmq__pair *p)
-{
-	return r->why_exchange != NULL && p->row->exchange[0] != '\0' && (r->exchange != NULL || p->is_named);
+	r->may_insert = code != RELMQ_EDB || err->native != ER_TABLEACCESS_DENIED_ERROR;
+	return r->may_insert ? code : RELMQ_OK;
 }
 
 static bool needs_copy(relmq__resender *r, const relmq__receiver *receiver, const relmq__pair *p)
 {
-	if (receiver == NULL || passes_exchange(r, p))
+	if (receiver == NULL)
 		return false;
 
 	bool names_queue = p->row->exchange[0] == '\0' && strcmp(p->row->routing_key.bytes, receiver->to.queue) == 0;
-	bool may_reach_others = r->all || (r->way == NO_COPY_WITH_OLD_RELAY && relmq__resends_as_0_5(r->settings));
-	return r->copies || !names_queue || (p->row->has_cc && !may_reach_others);
-}
-
-/* The verdict on a missing message: MISSING, or what prevents that it is sent. */
-static relmq__resend_verdict judge_way(const relmq__resender *r, const relmq__pair *p, bool is_copy)
-{
-	if (passes_exchange(r, p) && p->row->harms_a_queue)
-		return WITHHELD;
-	if (is_copy && r->way == NO_COPY_WITHOUT_RIGHT)
-		return NO_RIGHT;
-	if (is_copy && r->way == NO_COPY_WITH_OLD_RELAY)
-		return OLD_RELAY;
-	return MISSING;
+	return r->copies || !names_queue || (p->row->has_cc && !r->all);
 }
 
 /* Several rows can have one id: an earlier copy, or a message that was written twice. The first of them is sent. */
@@ -112,7 +60,7 @@ static void note_missing(relmq__resender *r, relmq__receiver *receiver, const re
 
 	if (receiver != NULL)
 		receiver->missing++;
-	if (receiver == NULL || row->is_resent)
+	else
 		r->through_exchange += row->exchange[0] != '\0';
 }
 
@@ -129,13 +77,9 @@ static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, 
 	(void) relmq__record_write(r->record);
 	int64_t began_ms = relmq__now_ms();
 	relmq_code code = relmq__record_check(r->record, err);
-	if (code == RELMQ_OK && queue == NULL) /* the row itself goes to all its queues, in place of copies for some */
-		code = relmq__copies_withdraw(&r->db, ids, err);
 	if (code == RELMQ_OK && queue == NULL)
 		code = relmq__outbox_edit_rows(
 		    &r->db, (relmq__outbox_edit){ .kind = RELMQ__EDIT_RESEND }, ids, &changed, err);
-	else if (code == RELMQ_OK && r->way == COPY_BY_RELAY)
-		code = relmq__copies_request(&r->db, ids, queue, &changed, err);
 	else if (code == RELMQ_OK)
 		code = relmq__outbox_copy_rows(&r->db, ids, queue, &changed, err);
 
@@ -183,8 +127,6 @@ static relmq_code take_pair(relmq__resender *r, relmq__receiver *receiver, size_
 {
 	const relmq__pair *p = &r->pairs[i];
 	relmq__resend_verdict v = p->verdict;
-	if (v == MISSING && p->row->is_resent)
-		v = UNSENT;
 
 	bool is_copy = needs_copy(r, receiver, p);
 	if (v == MISSING) {
@@ -192,13 +134,13 @@ static relmq_code take_pair(relmq__resender *r, relmq__receiver *receiver, size_
 		relmq_code code = list_once(r, &r->places[i], &is_new, err);
 		if (code != RELMQ_OK || !is_new)
 			return code;
-		v = judge_way(r, p, is_copy);
+		if (is_copy && !r->may_insert)
+			v = NO_RIGHT;
 	}
 
 	if (is_copy && (v == MISSING || v == UNSENT))
 		r->copies = true;
 	if (v == MISSING) {
-		p->row->is_resent = passes_exchange(r, p);
 		note_missing(r, receiver, p->row);
 		relmq__list_number(is_copy ? &b->to_copy : &b->in_place, (uint64_t) p->row->id);
 		b->copies += is_copy;

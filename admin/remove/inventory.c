@@ -16,6 +16,13 @@
 
 enum { LOCK_WAIT_S = 10 };
 
+/* Uninstalling works on any schema, and on what is left of one. */
+static relmq_code unless_missing(const relmq__remover *r, relmq_code code)
+{
+	bool is_missing = r->err.native == ER_NO_SUCH_TABLE || r->err.native == ER_BAD_FIELD_ERROR;
+	return code == RELMQ_EDB && is_missing ? RELMQ_OK : code;
+}
+
 relmq_code relmq__remover_open(relmq__remover *r)
 {
 	const relmq__settings *s = r->settings;
@@ -26,16 +33,16 @@ relmq_code relmq__remover_open(relmq__remover *r)
 
 	relmq_code code = relmq__db_open_any(&r->db, &s->mysql, LOCK_WAIT_S, true, &r->err);
 	if (code == RELMQ_OK)
-		code = relmq__queue_rows_read(&r->db, &r->rows, &r->err);
+		code = unless_missing(r, relmq__queue_rows_read(&r->db, &r->rows, &r->err));
 	if (code == RELMQ_OK)
-		code = relmq__bindings_read(&r->db, s, &r->bindings, &r->err);
+		code = unless_missing(r, relmq__bindings_read(&r->db, s, &r->bindings, &r->err));
 	if (code == RELMQ_OK)
-		code = relmq__broker_row_read(&r->db, &r->choice, &r->err);
+		code = unless_missing(r, relmq__broker_row_read(&r->db, &r->choice, &r->err));
 
 	if (code == RELMQ_OK && s->broker == RELMQ__BROKER_NONE && r->choice.chosen && r->choice.broker != s->broker)
 		/* the outbox uses RabbitMQ, whose queues may hold messages */
 		return relmq__broker_row_differs(&r->err);
-	return code == RELMQ_OK ? relmq__layouts_read(&r->db, &r->layouts, &r->err) : code;
+	return code == RELMQ_OK ? unless_missing(r, relmq__layouts_read(&r->db, &r->layouts, &r->err)) : code;
 }
 
 void relmq__remover_free(relmq__remover *r)
@@ -307,10 +314,8 @@ void relmq__inventory_print(const relmq__inventory *inventory)
 	}
 }
 
-bool relmq__inventory_is_needed(const relmq__remover *r, const relmq__inventory *inventory)
+bool relmq__inventory_is_needed(const relmq__inventory *inventory)
 {
-	bool has_loss = inventory->losses + inventory->missing > 0;
-	if (has_loss && r->settings->defaults >= RELMQ__DEFAULTS_0_6)
-		return true;
-	return inventory->consumers + inventory->sagas > 0 || inventory->saga[0] != '\0';
+	return inventory->losses + inventory->missing + inventory->consumers + inventory->sagas > 0 ||
+	    inventory->saga[0] != '\0';
 }

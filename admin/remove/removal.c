@@ -209,8 +209,6 @@ static relmq_code hold_appends(relmq__remover *r, const relmq__inventory *invent
 	int64_t deferred = 0;
 
 	relmq_code code = relmq__broker_row_lock(&r->db, &r->choice, &r->err);
-	if (code == RELMQ_OK && r->choice.unreadable)
-		return r->err.code;
 
 	if (code == RELMQ_OK && inventory->sharer == NULL)
 		code = relmq__remover_sql(

@@ -81,9 +81,8 @@ RELMQ_CHECK relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory
 RELMQ_CHECK relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *inventory);
 /** Prints a line for each thing that depends on the queue. */
 void relmq__inventory_print(const relmq__inventory *inventory);
-/** Does anything depend on the queue that no move of its messages can end? An open loss counts from
- *  defaults 0.6 on. */
-bool relmq__inventory_is_needed(const relmq__remover *r, const relmq__inventory *inventory);
+/** Does anything depend on the queue that no move of its messages can end? */
+bool relmq__inventory_is_needed(const relmq__inventory *inventory);
 
 /* --- removal.c ----------------------------------------------------------------------- */
 

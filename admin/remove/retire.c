@@ -16,11 +16,6 @@
 
 enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
 
-static relmq_code warn_before_0_6(relmq__remover *r, relmq_code code)
-{
-	return relmq__program_warn_before_0_6(r->settings, "queue retire", code, &r->err);
-}
-
 /* Moves all waiting messages to `to`, the oldest of a key first. r->conn is closed first, because the move needs two
  * connections of its own, and the broker may limit their number. */
 static relmq_code move(relmq__remover *r, const relmq__inventory *inventory, const char *to, const char *parking)
@@ -202,23 +197,16 @@ static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *inv
 	if (inventory->keeps_work || (inventory->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
 		lacking = 0;
 
-	/* Before defaults 0.6 the queue is removed in spite of missing messages, and the audit's finding with it. */
-	if (lacking < inventory->missing)
-		lacking = inventory->missing;
 	if (lacking <= 0)
 		return RELMQ_OK;
 
 	static const char evidence[] = "relmq queue retire has not found them" RELMQ__PARKING_IS_INTACT;
 	relmq_code code = RELMQ_OK;
-	if (r->changes && inventory->losses == 0)
+	if (r->changes)
 		code = relmq__loss_of_messages(&r->db, inventory->queue, (unsigned) lacking, evidence, &r->err);
 	if (code != RELMQ_OK)
 		return code;
 
-	if (r->settings->defaults < RELMQ__DEFAULTS_0_6)
-		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-		    "%lld sent message(s) of %s are lost, and stay a problem until you acknowledge that",
-		    (long long) lacking, inventory->queue);
 	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 	    "%lld sent message(s) of %s are lost: `relmq resend` sends them again%s", (long long) lacking,
 	    inventory->queue, r->changes ? "; see `relmq status`" : "");
@@ -250,32 +238,16 @@ static relmq_code check_dropped(relmq__remover *r, const relmq__inventory *inven
 	    inventory->queue);
 }
 
-static bool is_bound(const relmq__bindings *bindings, const char *queue, const char *exchange)
-{
-	for (const relmq__queue_binding *b = bindings->all; b < bindings->all + bindings->count; b++)
-		if (b->recorded && strcmp(b->queue, queue) == 0 && strcmp(b->exchange, exchange) == 0)
-			return true;
-	return false;
-}
-
-/* The events of an exchange would reach neither queue. If the removed queue has no recorded binding to that exchange,
- * it gets those events only if it was bound by hand. */
+/* The events of an exchange would reach neither queue. */
 static relmq_code check_postponed(relmq__remover *r, const relmq__inventory *inventory)
 {
 	const char *next = inventory->heir != NULL ? inventory->heir : inventory->sharer;
 	const relmq__bindings *bindings = &r->bindings;
-	relmq_code code = RELMQ_OK;
-	for (size_t i = 0; code == RELMQ_OK && next != NULL && i < bindings->count; i++) {
-		const relmq__queue_binding *b = &bindings->all[i];
-		if (!b->postponed || strcmp(b->queue, next) != 0)
-			continue;
-
-		code = relmq__fail(
-		    &r->err, RELMQ_EINVAL, 0, "a binding of %s is still postponed: start its consumers first", next);
-		if (!is_bound(bindings, inventory->queue, b->exchange))
-			code = warn_before_0_6(r, code);
-	}
-	return code;
+	for (size_t i = 0; next != NULL && i < bindings->count; i++)
+		if (bindings->all[i].postponed && strcmp(bindings->all[i].queue, next) == 0)
+			return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+			    "a binding of %s is still postponed: start its consumers first", next);
+	return RELMQ_OK;
 }
 
 /* A heir with another name in the inbox does not know what this queue has done. That is recorded before any message
@@ -297,14 +269,14 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *inventory, bool di
 	relmq_code code = RELMQ_OK;
 
 	if (r->settings->audit && !trims)
-		code = warn_before_0_6(r, relmq__resend_count(r->settings, inventory->queue, &lacking, &r->err));
+		code = relmq__resend_count(r->settings, inventory->queue, &lacking, &r->err);
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, inventory);
 	if (code != RELMQ_OK)
 		return code;
 
 	relmq__inventory_print(inventory);
-	if (trims ? inventory->consumers > 0 : relmq__inventory_is_needed(r, inventory))
+	if (trims ? inventory->consumers > 0 : relmq__inventory_is_needed(inventory))
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "%s %s: deal with the lines above, and try again",
 		    inventory->queue, inventory->consumers > 0 ? "or its ladder has a consumer" : "is still needed");
 	if (!is_known(r, inventory))
@@ -320,15 +292,11 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *inventory, bool di
 		    "queue is removed, run `relmq resend` there, to replace any that are lost",
 		    inventory->queue);
 
-	if (inventory->losses > 0)
-		code = warn_before_0_6(
-		    r, relmq__fail(&r->err, RELMQ_EINVAL, 0, "a loss of %s is still open", inventory->queue));
+	code = check_postponed(r, inventory);
 	if (code == RELMQ_OK)
-		code = check_postponed(r, inventory);
+		code = check_dropped(r, inventory);
 	if (code == RELMQ_OK)
-		code = warn_before_0_6(r, check_dropped(r, inventory));
-	if (code == RELMQ_OK)
-		code = warn_before_0_6(r, check_unaudited(r, inventory, lacking));
+		code = check_unaudited(r, inventory, lacking);
 
 	if (code == RELMQ_OK)
 		code = tell_heir(r, inventory);

@@ -46,12 +46,8 @@ static relmq_code check_hidden_triggers(relmq__remover *r, int *found)
 		if (code != RELMQ_OK || visible > 0)
 			continue;
 
-		if (r->settings->defaults < RELMQ__DEFAULTS_0_7) {
-			(void) relmq__program_fail("uninstall: warning: " HIDDEN_TRIGGERS, table[0], table[1]);
-		} else {
-			(void) printf(HIDDEN_TRIGGERS "\n", table[0], table[1]);
-			(*found)++;
-		}
+		(void) printf(HIDDEN_TRIGGERS "\n", table[0], table[1]);
+		(*found)++;
 	}
 
 	mysql_free_result(records);
@@ -72,12 +68,7 @@ static relmq_code check_tables(relmq__remover *r, int *found)
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, &all);
 	relmq__inventory_print(&all);
-	*found += all.waiting + all.relays > 0 || relmq__inventory_is_needed(r, &all);
-
-	if (all.losses + all.missing > 0 && r->settings->defaults < RELMQ__DEFAULTS_0_6)
-		(void) relmq__program_fail(
-		    "uninstall: warning: lost messages cannot be sent again once the outbox is gone;"
-		    " with \"defaults\": \"0.6\" the command refuses while a loss is open");
+	*found += all.waiting + all.relays > 0 || relmq__inventory_is_needed(&all);
 
 	for (size_t i = 0; code == RELMQ_OK && i < sizeof(obstacles) / sizeof(obstacles[0]); i++) {
 		int64_t count = 0;
@@ -131,7 +122,7 @@ static relmq_code visit_queue(relmq__remover *r, const char *queue, bool removes
 		return code;
 
 	relmq__inventory_print(&inventory);
-	*found += inventory.waiting > 0 || relmq__inventory_is_needed(r, &inventory);
+	*found += inventory.waiting > 0 || relmq__inventory_is_needed(&inventory);
 	return removes && *found == 0 ? relmq__inventory_remove(r, &inventory) : RELMQ_OK;
 }
 

@@ -69,13 +69,12 @@ relmq__saga_order relmq__sagas_order(const relmq__action *a)
 		.forced = a->forced };
 }
 
-relmq_code relmq__sagas_act(const relmq__settings *s, relmq__record *r, const relmq__seen_saga *saga, bool as_seen,
-    relmq__saga_change *out, relmq_error *err)
+relmq_code relmq__sagas_act(
+    relmq__record *r, const relmq__seen_saga *saga, bool as_seen, relmq__saga_change *out, relmq_error *err)
 {
 	relmq__saga_order order = relmq__sagas_order(r->action);
 	const relmq__touched touched = { saga->id, .msg_id_len = strlen(saga->id) };
 
-	order.claims_ids = s->defaults >= RELMQ__DEFAULTS_0_7; /* that needs rights on message_inbox */
 	order.step = as_seen && order.event != RELMQ__SAGA_ON_UNDO ? saga->step : NULL;
 	*out = (relmq__saga_change){ .found = true, .before = saga->state };
 	if (!relmq__saga_order_applies(&order, saga->state))
@@ -98,7 +97,7 @@ static int change_saga(
 {
 	relmq__saga_change change;
 
-	if (relmq__sagas_act(r->settings, record, saga, false, &change, err) != RELMQ_OK)
+	if (relmq__sagas_act(record, saga, false, &change, err) != RELMQ_OK)
 		return relmq__program_fail("saga %s: %s; look at `relmq saga show%s` before you repeat the command",
 		    r->verb, err->text, relmq__shell_last(saga->id).text);
 

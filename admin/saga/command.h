@@ -30,8 +30,8 @@ int relmq__sagas_change(relmq__db *db, const relmq__sagas *found, const relmq__s
 relmq__saga_order relmq__sagas_order(const relmq__action *a);
 /** For the command and the page: records the action, and applies it. `saga` is the row as it was read; with `as_seen`,
  *  a retry or a skip is only for the step that was awaited then. Returns as relmq__saga_operate() does. */
-RELMQ_CHECK relmq_code relmq__sagas_act(const relmq__settings *s, relmq__record *r, const relmq__seen_saga *saga,
-    bool as_seen, relmq__saga_change *out, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__sagas_act(
+    relmq__record *r, const relmq__seen_saga *saga, bool as_seen, relmq__saga_change *out, relmq_error *err);
 
 /** Writes a JSON member; NULL and "" become null. */
 void relmq__sagas_json_text(relmq__buf *out, const char *name, const char *text);

@@ -288,8 +288,8 @@ relmq_code relmq__route_loss(relmq__web_routes *routes, relmq__db *db, relmq__we
 
 	const relmq__label name = name_of(&loss);
 	if (code == RELMQ_OK)
-		relmq__page_loss(&r->body, routes->jobs.settings, &loss, name.text,
-		    relmq__access_sign(routes->jobs.settings, r->user, name.text).text);
+		relmq__page_loss(
+		    &r->body, &loss, name.text, relmq__access_sign(routes->jobs.settings, r->user, name.text).text);
 	return code;
 }
 

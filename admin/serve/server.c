@@ -114,7 +114,7 @@ static bool logs_in(visit *v)
 	return true;
 }
 
-/* A wrong secret gets 403, because 401 is what a release before 0.5.0 answers. */
+/* A wrong secret gets 403, because 401 asks for the page's password. */
 static bool is_service(visit *v, const char *method)
 {
 	const relmq__serve_settings *s = &v->web->settings->serve;

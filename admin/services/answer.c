@@ -95,7 +95,7 @@ static json_t *parse(const char *body, size_t len)
 	return values <= VALUES_MAX ? json_loadb(body, len, JSON_REJECT_DUPLICATES, NULL) : NULL;
 }
 
-/* relmq refuses with one line of text. A release before 0.5.0 lacks the routes, or wants its page's password. */
+/* relmq refuses with one line of text. */
 static void explain_refusal(relmq__service_answer *a, long code, const char *body, size_t len)
 {
 	int line = 0;
@@ -108,8 +108,7 @@ static void explain_refusal(relmq__service_answer *a, long code, const char *bod
 	relmq__proposal_omit(&text, relmq__redact(said), RELMQ__ASK_THAT_SERVICE);
 
 	if (code == 401 || code == 404)
-		(void) snprintf(a->why, sizeof(a->why),
-		    "answers HTTP %ld: it is older than 0.5.0, or its url is not that of relmq serve", code);
+		(void) snprintf(a->why, sizeof(a->why), "answers HTTP %ld: its url is not that of relmq serve", code);
 	else
 		(void) relmq__fit_text(a->why, sizeof(a->why), "answers HTTP %ld%s%s", code, line > 0 ? ": " : "",
 		    text.failed ? "" : relmq__buf_text(&text));

@@ -66,11 +66,10 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 	to->restored_us = relmq__answer_number(json, "restored_us");
 
 	to->failed.has_unrecorded = relmq__answer_is(json, "has_unrecorded");
-	to->failed.has_reader = relmq__answer_is(json, "parking_reader"); /* 0.5.0 lacks this member and the next two */
+	to->failed.has_reader = relmq__answer_is(json, "parking_reader");
 	to->failed.lacks_parked = relmq__answer_is(json, "parking_lacks");
 	to->failed.unexplained = relmq__answer_number(json, "parking_unexplained");
 	to->failed.is_empty = relmq__answer_is(json, "parking_empty");
-	to->redirected_us = relmq__answer_number(json, "redirected_us") + to->ahead_us;
 
 	int64_t retired_us = relmq__earlier(relmq__answer_number(json, "retired_us"), now_us);
 	to->former = (relmq__former_queues){ .own_until_us = retired_us > 0 ? retired_us + to->ahead_us : 0 };
@@ -109,8 +108,8 @@ static bool take_place(relmq__where *w, const json_t *item, const relmq__subscri
 {
 	w->at_us = relmq__answer_number(item, "at_us") + at->ahead_us;
 	w->is_redirected = relmq__answer_is(item, "redirected");
+	/* 0.7.0 gives a redirected message the state "dropped". */
 	const char *state = w->is_redirected ? states[RELMQ__IS_REPLAYED] : relmq__answer_text(item, "state");
-	w->is_redirected = w->is_redirected || w->at_us <= at->redirected_us;
 
 	for (w->state = 0; (int) w->state < STATES; w->state++)
 		if (states[w->state] != NULL && strcmp(states[w->state], state) == 0)
@@ -178,8 +177,8 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	relmq__json_bool(out, "parking_lacks", own->failed.lacks_parked);
 	relmq__json_int(out, "parking_unexplained", own->failed.unexplained);
 	relmq__json_bool(out, "parking_empty", own->failed.is_empty);
-	relmq__json_int(out, "redirected_us", 0);                     /* 0.5.0 demands the member */
-	relmq__json_int(out, "retired_us", own->former.own_until_us); /* 0.5.0 lacks this member and the next */
+	relmq__json_int(out, "redirected_us", 0); /* 0.7.0 demands the member */
+	relmq__json_int(out, "retired_us", own->former.own_until_us);
 
 	relmq__json_array(out, "former_queues");
 	for (size_t i = 0; i < own->former.count; i++) {
@@ -230,9 +229,8 @@ static bool read_ids(asked_ids *to, const char *text, const char *queue, const c
 relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const char *queue, const char *inbox,
     const char *ids, bool with_renamed, relmq_error *err)
 {
-	if (!(f->has_failures && f->has_actions && f->has_losses))
-		return relmq__fail(err, RELMQ_ESCHEMA, 0,
-		    "message_failure, message_action or relmq_loss cannot be read: check the account's rights");
+	if (relmq__finder_require_all(f, err) != RELMQ_OK)
+		return RELMQ_ESCHEMA;
 
 	asked_ids *asked = calloc(1, sizeof(*asked));
 	if (asked == NULL)
@@ -250,8 +248,7 @@ relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const 
 	for (size_t i = 0; i < asked->count; i++) {
 		relmq__json_object(out, NULL);
 		bool is_redirected = asked->all[i].is_redirected && asked->all[i].state == RELMQ__IS_REPLAYED;
-		/* For 0.5.0, which knows no member "redirected", the queue has dropped such a message. */
-		relmq__json_string(out, "state", states[is_redirected ? RELMQ__IS_DROPPED : asked->all[i].state]);
+		relmq__json_string(out, "state", states[asked->all[i].state]);
 		relmq__json_bool(out, "redirected", is_redirected);
 		relmq__json_int(out, "at_us", asked->all[i].at_us);
 		relmq__json_bool(out, "renamed", asked->earlier_names[i] > 0);

@@ -47,7 +47,6 @@ typedef struct relmq__subscriber { /* borrows its texts from a snapshot, or from
 	relmq__service_answer answer; /* answer.service is NULL for a queue of this database */
 	int64_t ahead_us;             /* this database's clock is ahead of the service's by at most so much */
 	int64_t restored_us; /* by its own clock, when the service last noticed that its database went back; 0: never */
-	int64_t redirected_us; /* of 0.5.0: what was replayed until this time may have gone to another queue */
 } relmq__subscriber;
 
 /* --- own_queue.c: `to` has `queue` and `inbox` ----------------------------------------------- */

@@ -47,7 +47,7 @@ static void add_problems(relmq__buf *out, const relmq__snapshot *s, const relmq_
 	relmq__json_end_array(out);
 
 	relmq__json_uint(out, "problem_count", count);
-	relmq__json_uint(out, "failing_count", relmq__failing_count(s, findings)); /* 0.5.0 lacks this member */
+	relmq__json_uint(out, "failing_count", relmq__failing_count(s, findings));
 	relmq__json_bool(out, "all_known", all_known);
 }
 

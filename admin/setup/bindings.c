@@ -66,7 +66,7 @@ bool relmq__setup_check_bindings(relmq__setup *setup)
  * another. */
 static bool has_rows(const relmq__setup *setup, const char *queue)
 {
-	return !setup->bindings.unreadable && relmq__setup_owns_row(setup, queue);
+	return relmq__setup_owns_row(setup, queue);
 }
 
 /* Adds a configured binding's rows, and deletes the row of any other. */
@@ -227,10 +227,9 @@ static bool note_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 bool relmq__setup_bindings(relmq__setup *setup)
 {
 	relmq__queue_binding *all = setup->bindings.all;
-	bool ok = true, any = false;
+	bool ok = true;
 
 	for (size_t i = 0; ok && i < setup->bindings.count; i++) {
-		any = any || all[i].configured;
 		if (!is_wanted(setup, &all[i]))
 			continue;
 
@@ -249,9 +248,5 @@ bool relmq__setup_bindings(relmq__setup *setup)
 			ok = remove_binding(setup, &all[i]);
 	}
 
-	if (ok && any && setup->bindings.unreadable && !setup->dry_run)
-		(void) relmq__program_fail(
-		    "setup: warning: this account may not read relmq_binding, so --prune and the "
-		    "status of other services do not know the bindings");
 	return ok;
 }

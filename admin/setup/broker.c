@@ -398,12 +398,10 @@ static bool verify_place(relmq__setup *setup, const relmq__place *at)
 	return true;
 }
 
-/* Before defaults 0.7, a set-up without the management API did not fail for the broker's version. */
 static void verify_broker(relmq__setup *setup)
 {
 	relmq__setup_verifier v;
 	relmq__setup_verifier_init(&v, setup, "broker", setup->conn.hosts.text);
-	v.only_warns = !has_api(setup) && setup->settings->defaults < RELMQ__DEFAULTS_0_7;
 	relmq__verify_broker(&v.verifier);
 }
 

@@ -58,6 +58,9 @@ bool relmq__setup_declare_ladders(relmq__setup *setup);
 RELMQ_CHECK relmq_code relmq__setup_session(relmq__setup *setup, relmq_error *err);
 /** Reads the queues' rows and the bindings. */
 RELMQ_CHECK relmq_code relmq__setup_read_rows(relmq__setup *setup, relmq_error *err);
+/** A dry run has not migrated the database. So for it, a missing table or column is no failure. */
+RELMQ_CHECK relmq_code relmq__setup_unless_unmigrated(
+    const relmq__setup *setup, relmq_code code, const relmq_error *err);
 /** False: the queue's row is that of another virtual host. */
 bool relmq__setup_owns_row(const relmq__setup *setup, const char *queue);
 /** Call before the queues are `declared`, to record those that the broker has lost, and afterwards, to give each queue
@@ -121,7 +124,7 @@ RELMQ_CHECK relmq_code relmq__setup_inherit_retention(
 /* --- sagas.c --------------------------------------------------------------------------------- */
 
 /** Fails if a saga's retention is shorter than a participant's inbox_retention, as far as the file or the database
- *  tells. Before defaults 0.7, only warns. Needs the session. */
+ *  tells. Needs the session. */
 RELMQ_CHECK relmq_code relmq__setup_check_saga_retentions(relmq__setup *setup, relmq_error *err);
 
 /* --- no_broker.c and way_back.c: `err` is required, and the caller reports it ---------------- */
@@ -151,7 +154,6 @@ typedef struct relmq__setup_verifier {
 	relmq__verifier verifier;
 	relmq__setup *setup;
 	const char *what, *name; /* the subject, such as "queue" and its name */
-	bool only_warns;
 } relmq__setup_verifier;
 
 void relmq__setup_verifier_init(relmq__setup_verifier *v, relmq__setup *setup, const char *what, const char *name);

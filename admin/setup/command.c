@@ -12,6 +12,7 @@
 #include "outbox/indexes.h"
 #include "program/program.h"
 #include "records/saga_needs.h"
+#include "records/upgrade.h"
 
 enum { RABBITMQ_OLDEST = 31000 };
 
@@ -89,6 +90,8 @@ static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 
 	relmq_code code = changes ? relmq__migrate_open(&db, &long_timeouts, &err)
 	                          : relmq__db_open_any(&db, &s->mysql, 10, false, &err);
+	if (code == RELMQ_OK && !as_sql)
+		code = relmq__upgrade_check_setup(&db, s, &err);
 	if (code == RELMQ_OK)
 		code = changes ? relmq__tables_set_up(&db, s, &err) : relmq__tables_preview(&db, s, as_sql, &err);
 
@@ -150,7 +153,8 @@ static bool read_rows(relmq__setup *setup)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
-		code = relmq__broker_row_read(&setup->db, &setup->choice, &err);
+		code = relmq__setup_unless_unmigrated(
+		    setup, relmq__broker_row_read(&setup->db, &setup->choice, &err), &err);
 	if (code == RELMQ_OK)
 		code = relmq__setup_read_rows(setup, &err);
 	if (code == RELMQ_OK)
@@ -263,40 +267,14 @@ static bool set_up(relmq__setup *setup, const relmq__args *a)
 	return true;
 }
 
-/* A user who allows one attempt expects one call. An explicit "on_error": "outage" asks for more. */
+/* A user who allows one attempt expects one call. A file that sets "on_error": "by_cause" asks for more. */
 static void tell_of_repeats(const relmq__setup *setup, const relmq__consumer_queue *q)
 {
-	bool waits = q->outage_limit_ms > 0, errors_wait = q->on_error != RELMQ__ERROR_ATTEMPT;
-	bool is_external = relmq__handler_kind_is_external(q->handler.kind);
-	if (q->max_attempts != 1 || q->defaults < RELMQ__DEFAULTS_0_5 || (errors_wait && !q->on_error_unset))
-		return;
-
-	if (errors_wait && waits)
-		(void) relmq__program_fail(
-		    "setup: warning: queue %s: max_attempts is 1, but the handler runs again after an error, which "
-		    "may be an outage: set \"on_error\": \"attempt\", or \"defaults\": \"0.6\"",
-		    q->queue);
-
-	if (is_external && (waits || q->defaults < RELMQ__DEFAULTS_0_6))
+	bool expects_one_call = q->max_attempts == 1 && q->on_error == RELMQ__ERROR_ATTEMPT;
+	if (expects_one_call && q->outage_limit_ms > 0 && relmq__handler_kind_is_external(q->handler.kind))
 		relmq__setup_say(setup, false, "note: queue", q->queue,
-		    waits ? "even one attempt repeats its call after a time-out, a crash of the service, or HTTP "
-		            "401, 403, 404, 429 or 502 to 504; \"outage_limit\": \"0s\" with defaults 0.6 stops that"
-		          : "a call can be repeated after a crash of the service; \"defaults\": \"0.6\" stops that");
-}
-
-static void recommend_defaults(const relmq__settings *s)
-{
-	relmq__buf keys = { 0 };
-	const char *path, *value;
-	for (size_t at = 0; relmq__settings_next_default(s, &at, &path, &value);)
-		relmq__buf_addf(&keys, "%s \"%s\", ", strchr(path, '.') + 1, value);
-
-	(void) relmq__program_fail(
-	    "setup: we recommend \"defaults\": \"0.7\", which would set %sa transaction for each message unless "
-	    "its handler only inserts, and retries after HTTP 401, 403 and 404; \"0.4\" changes nothing, and "
-	    "ends this hint",
-	    keys.len > 0 && !keys.failed ? keys.data : "");
-	relmq__buf_free(&keys);
+		    "even one attempt repeats its call after a time-out, a crash of the service, or HTTP 401, 403, 404,"
+		    " 429 or 502 to 504; \"outage_limit\": \"0s\" stops that");
 }
 
 int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
@@ -354,7 +332,5 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 
 	if (ok && m == SET_UP && !setup.dry_run)
 		relmq__setup_statements(s);
-	if (ok && m == SET_UP && s->defaults_unset)
-		recommend_defaults(s);
 	return ok ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
 }

@@ -13,8 +13,8 @@ static void warn(const char *queue, const char *what, const char *detail)
 	(void) relmq__program_fail("setup: warning: queue %s %s%s", queue, what, detail);
 }
 
-/* A missing right to record the queue's home is only a warning, unless --take-queues or --share-queues was given: an
- * account that was made for an earlier version must still be able to run `relmq setup`. */
+/* A missing right to record the queue's home is only a warning, unless --take-queues or --share-queues was given: that
+ * right on the broker is optional. */
 static bool is_tolerable(relmq__setup *setup, const char *queue, const relmq_error *err)
 {
 	if (!relmq__home_is_denied(&setup->db, err) || setup->wish != RELMQ__HOME_KEEP)

@@ -133,8 +133,7 @@ bool relmq__setup_declare_ladders(relmq__setup *setup)
 	relmq_code code = RELMQ_OK;
 	job j = { .setup = setup };
 
-	bool shares =
-	    s->defaults >= RELMQ__DEFAULTS_0_7 && !setup->dry_run && s->dlx.queue_count >= RELMQ__LADDERS_MANY;
+	bool shares = !setup->dry_run && s->dlx.queue_count >= RELMQ__LADDERS_MANY;
 	if (shares)
 		code = declare_side_by_side(&j, &err);
 

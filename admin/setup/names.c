@@ -65,7 +65,7 @@ relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err)
 	const relmq__settings *s = setup->settings;
 	const relmq__consumer_settings *c = &s->consumer;
 	relmq__queue_rows rows;
-	relmq_code code = relmq__queue_rows_read(&setup->db, &rows, err);
+	relmq_code code = relmq__setup_unless_unmigrated(setup, relmq__queue_rows_read(&setup->db, &rows, err), err);
 
 	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
 		const relmq__queue_row *row = relmq__queue_rows_find(&rows, q->queue);

@@ -43,7 +43,7 @@ static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const rel
 	if (!setup->dry_run && consumed != NULL)
 		code = relmq__setup_inherit_retention(setup, consumed, err);
 	if (!setup->dry_run && code == RELMQ_OK && named)
-		code = relmq__retention_end_name(&setup->db, setup->settings, queue, row->inbox, err);
+		code = relmq__retention_end_name(&setup->db, queue, row->inbox, err);
 	if (!setup->dry_run && code == RELMQ_OK)
 		code = relmq__queue_row_add_named(&setup->db, queue, inbox, true, err);
 
@@ -102,8 +102,7 @@ static relmq_code change(relmq__setup *setup, relmq_error *err)
 {
 	relmq_code code = setup->dry_run ? relmq__broker_row_read(&setup->db, &setup->choice, err)
 	                                 : relmq__broker_row_lock(&setup->db, &setup->choice, err);
-	if (code == RELMQ_OK && setup->choice.unreadable && !setup->dry_run)
-		return err->code;
+	code = relmq__setup_unless_unmigrated(setup, code, err);
 
 	if (code == RELMQ_OK)
 		code = relmq__setup_read_rows(setup, err);
@@ -139,8 +138,8 @@ relmq_code relmq__setup_without_broker(relmq__setup *setup, relmq_error *err)
 
 	if (code == RELMQ_OK && !setup->dry_run)
 		code = relmq__broker_row_offer(&setup->db, RELMQ__BROKER_NONE, &setup->choice, err);
-	if (code != RELMQ_OK || setup->choice.unreadable)
-		return err->code;
+	if (code != RELMQ_OK)
+		return code;
 
 	code = relmq__db_begin(&setup->db, err);
 	code = relmq__db_finish(&setup->db, code == RELMQ_OK ? change(setup, err) : code, err);

@@ -20,10 +20,18 @@ relmq_code relmq__setup_session(relmq__setup *setup, relmq_error *err)
 	    : relmq__db_open_any(&setup->db, &setup->settings->mysql, RELMQ__SETUP_LOCK_WAIT_S, !setup->dry_run, err);
 }
 
+relmq_code relmq__setup_unless_unmigrated(const relmq__setup *setup, relmq_code code, const relmq_error *err)
+{
+	bool is_missing = code == RELMQ_EDB && (err->native == ER_NO_SUCH_TABLE || err->native == ER_BAD_FIELD_ERROR);
+	return setup->dry_run && is_missing ? RELMQ_OK : code;
+}
+
 relmq_code relmq__setup_read_rows(relmq__setup *setup, relmq_error *err)
 {
 	relmq_code code = relmq__queue_rows_read(&setup->db, &setup->rows, err);
-	return code == RELMQ_OK ? relmq__bindings_read(&setup->db, setup->settings, &setup->bindings, err) : code;
+	if (relmq__setup_unless_unmigrated(setup, code, err) == RELMQ_OK)
+		code = relmq__bindings_read(&setup->db, setup->settings, &setup->bindings, err);
+	return relmq__setup_unless_unmigrated(setup, code, err);
 }
 
 static bool has_no_broker_yet(const relmq__setup *setup)
@@ -178,15 +186,11 @@ static relmq_code write_rows(relmq__setup *setup, bool declared, relmq_error *er
 	return code == RELMQ_OK && declared ? print_losses(&setup->db, err) : code;
 }
 
-/* A missing right is only a warning: accounts that could set up the broker before relmq kept these rows must still be
- * able to. */
 bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq_error *err)
 {
-	bool denied = code == RELMQ_ESCHEMA || (code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR);
 	if (code != RELMQ_OK)
-		(void) relmq__program_fail(
-		    "setup: %s%s were not written: %s", denied ? "warning: " : "", what, err->text);
-	return code == RELMQ_OK || denied;
+		(void) relmq__program_fail("setup: %s were not written: %s", what, err->text);
+	return code == RELMQ_OK;
 }
 
 bool relmq__setup_rows(relmq__setup *setup, bool declared)

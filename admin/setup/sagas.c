@@ -70,9 +70,7 @@ relmq_code relmq__setup_check_saga_retentions(relmq__setup *setup, relmq_error *
 			continue;
 
 		relmq_code code = check_retention(setup, saga, err);
-		if (code == RELMQ_ECONFIG && s->defaults < RELMQ__DEFAULTS_0_7)
-			(void) relmq__program_fail("setup: warning: %s", err->text);
-		else if (code != RELMQ_OK)
+		if (code != RELMQ_OK)
 			return code;
 	}
 	return RELMQ_OK;

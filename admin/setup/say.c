@@ -37,7 +37,7 @@ void relmq__setup_say_foreign(const relmq__setup *setup, const relmq__dlx_queue 
 static void say_flaw(void *arg, relmq__flaw kind, const char *text)
 {
 	relmq__setup_verifier *v = arg;
-	bool is_warning = kind == RELMQ__FLAW_WARNING || v->only_warns;
+	bool is_warning = kind == RELMQ__FLAW_WARNING;
 
 	(void) relmq__program_fail("setup: %s%s %s: %s", is_warning ? "warning: " : "", v->what, v->name, text);
 	if (!is_warning && kind != RELMQ__FLAW_DOUBT)
@@ -60,12 +60,6 @@ void relmq__setup_say_binding(const relmq__setup *setup, const relmq__queue_bind
 
 	bool waits = b->configured && b->holder[0] != '\0' && !setup->binds_now;
 	relmq__setup_say(setup, true, "binding", relmq__binding_text(b, name), waits ? why : how);
-
-	if (b->configured && b->has_other_reader && !waits && !setup->binds_now)
-		(void) relmq__program_fail(
-		    "setup: warning: binding %s: a running consumer lacks it in its file, and "
-		    "gets these events at once; with \"defaults\": \"0.6\" they wait for its restart",
-		    name);
 
 	const relmq__queue_binding *first = setup->bindings.all;
 	while (first < b && strcmp(first->exchange, b->exchange) != 0)

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "outbox/indexes.h"
 #include "program/program.h"
+#include "schema/create.h"
 #include "schema/fix.h"
 
 /* Prints the line whole, without relmq__program_fail(): it may end with an SQL statement, which must not be cut. */
@@ -61,21 +62,14 @@ relmq_code relmq__tables_set_indexes(
 	return code;
 }
 
-static bool drops_indexes(const relmq__settings *s, const relmq__migrated *would)
-{
-	return s->publisher.indexes == RELMQ__INDEXES_NEEDED && would->versions.from == 0;
-}
-
 /* A new outbox is created with the right indexes. Some are left to drop only if the tables were there without the
  * record of their migrations, as after a kill. */
 relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq_error *err)
 {
 	relmq__migrated would;
-	if (s->publisher.indexes == RELMQ__INDEXES_ALL)
-		return relmq__tables_migrate(db, s, RELMQ__SCHEMA_BASE, RELMQ__INDEXES_ALL, err);
 
 	relmq_code code = relmq__migrate_preview(db, &would, err);
-	bool drops = drops_indexes(s, &would);
+	bool drops = would.versions.from == 0;
 	if (code == RELMQ_OK)
 		code = relmq__tables_migrate(
 		    db, s, drops ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE, RELMQ__INDEXES_NEEDED, err);
@@ -96,8 +90,6 @@ static relmq_code is_needed(relmq__db *db, relmq__ddl_statement s, bool *needed,
 	relmq__ddl_element added;
 
 	*needed = true;
-	if (db == NULL)
-		return RELMQ_OK;
 	if (s.kind == RELMQ__DDL_DEFAULT)
 		return relmq__default_id_is_old(db, needed, err);
 
@@ -176,22 +168,46 @@ static relmq_code add_repairs(relmq__db *db, bool as_sql, relmq__buf *sql, relmq
 	return code;
 }
 
+static void add_new_database(const relmq__settings *s, relmq__buf *sql)
+{
+	char keys[RELMQ__OUTBOX_KEYS_SIZE];
+	relmq__indexes_of_new_outbox(s, RELMQ__INDEXES_NEEDED, keys);
+	relmq__schema_add_script(sql, keys);
+	relmq__buf_adds(sql, "\n");
+	relmq__migrate_add_records(sql);
+}
+
+static relmq_code add_migrations(
+    relmq__db *db, bool as_sql, relmq__migrated *would, relmq__buf *sql, relmq_error *left, relmq_error *err)
+{
+	relmq_code code = add_repairs(db, as_sql, sql, left, err);
+	if (code == RELMQ_OK)
+		code = relmq__migrate_preview(db, would, err);
+	if (code == RELMQ_OK)
+		code = add_series(db, &relmq__versions, would->versions, sql, err);
+	if (code == RELMQ_OK)
+		code = add_series(db, &relmq__additions, would->additions, sql, err);
+
+	if (would->versions.from == 0)
+		relmq__buf_adds(sql, RELMQ__SQL_MARK_AS_NEW ";\n");
+	return code;
+}
+
 relmq_code relmq__tables_preview(relmq__db *db, const relmq__settings *s, bool as_sql, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_error left = RELMQ_ERROR_INIT;
-	relmq__migrated would = { { 0, RELMQ__SCHEMA_BASE }, { 0, relmq__additions.count } };
+	relmq__migrated would = { { 0, RELMQ__SCHEMA_ONE_INDEX }, { 0, relmq__additions.count } };
+	bool is_new = true;
 
-	relmq_code code = db != NULL ? add_repairs(db, as_sql, &sql, &left, err) : RELMQ_OK;
+	relmq_code code = db != NULL ? relmq__server_verify(db, err) : RELMQ_OK;
 	if (code == RELMQ_OK && db != NULL)
-		code = relmq__migrate_preview(db, &would, err);
-	if (!as_sql && drops_indexes(s, &would))
-		would.versions.to = RELMQ__SCHEMA_ONE_INDEX;
+		code = relmq__schema_is_absent(db, &is_new, err);
 
-	if (code == RELMQ_OK)
-		code = add_series(db, &relmq__versions, would.versions, &sql, err);
-	if (code == RELMQ_OK)
-		code = add_series(db, &relmq__additions, would.additions, &sql, err);
+	if (code == RELMQ_OK && is_new)
+		add_new_database(s, &sql);
+	else if (code == RELMQ_OK)
+		code = add_migrations(db, as_sql, &would, &sql, &left, err);
 	if (code == RELMQ_OK && sql.failed)
 		code = relmq__fail_nomem(err);
 

@@ -2,7 +2,7 @@
 #ifndef RELMQ_ADMIN_SETUP_TABLES_H
 #define RELMQ_ADMIN_SETUP_TABLES_H
 
-#include "schema/migrate.h"
+#include "outbox/indexes.h"
 
 /** Migrates, and prints what has changed. `choice` is for an outbox that is created now. */
 RELMQ_CHECK relmq_code relmq__tables_migrate(
@@ -10,10 +10,10 @@ RELMQ_CHECK relmq_code relmq__tables_migrate(
 /** Adds and drops the outbox's optional indexes, and prints why. */
 RELMQ_CHECK relmq_code relmq__tables_set_indexes(
     relmq__db *db, const relmq__settings *s, relmq__index_choice choice, relmq_error *err);
-/** Migrates, and applies publisher.indexes. An index is dropped only in a database that had no tables of relmq. */
+/** Migrates, and adds the indexes that are needed. An index is dropped only in a database that had no tables of relmq. */
 RELMQ_CHECK relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq_error *err);
 /** Changes nothing. Prints what a migration would change, or with `as_sql` its statements. A NULL `db` stands for an
- *  empty database. The statements keep all indexes.
+ *  empty database. That gets the final tables, and no ALTER.
  *  @retval RELMQ_ESCHEMA a table is foreign, or differs in a way that no statement fixes */
 RELMQ_CHECK relmq_code relmq__tables_preview(relmq__db *db, const relmq__settings *s, bool as_sql, relmq_error *err);
 /** Closes the session and returns the exit status. Reports a failure, and for a missing right the GRANT. */

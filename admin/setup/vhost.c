@@ -23,18 +23,16 @@ static bool report(relmq_code code, const relmq_error *err)
 	return code == RELMQ_OK;
 }
 
-static relmq_code check_move(relmq__setup *setup, const relmq__vhost *v, relmq_error *err)
+static relmq_code check_move(const relmq__vhost *v, relmq_error *err)
 {
-	relmq__other_relays others;
 	if (v->without_broker)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the outbox uses no broker yet: leave out --move-outbox");
+	return RELMQ_OK;
+}
 
-	relmq_code code = relmq__vhost_other_relays(&setup->db, setup->settings->rabbitmq.vhost, &others, err);
-	if (code == RELMQ_OK && others.older > 0)
-		return relmq__fail(err, RELMQ_EINVAL, 0,
-		    "%u relay(s) of 0.5.0 or earlier run, which would not notice the move: stop or upgrade them",
-		    others.older);
-	return code;
+static relmq_code compare(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
+{
+	return relmq__setup_unless_unmigrated(setup, relmq__vhost_compare(&setup->db, setup->settings, v, err), err);
 }
 
 static relmq_code check_file(relmq__setup *setup, const relmq__vhost *v, relmq_error *err)
@@ -50,9 +48,9 @@ bool relmq__setup_check_vhost(relmq__setup *setup)
 	relmq__vhost v;
 	relmq_error err = RELMQ_ERROR_INIT;
 
-	relmq_code code = relmq__vhost_compare(&setup->db, setup->settings, &v, &err);
+	relmq_code code = compare(setup, &v, &err);
 	if (code == RELMQ_OK)
-		code = setup->moves_outbox ? check_move(setup, &v, &err) : check_file(setup, &v, &err);
+		code = setup->moves_outbox ? check_move(&v, &err) : check_file(setup, &v, &err);
 
 	if (code == RELMQ_OK && !setup->dry_run && v.record.former[0] != '\0') /* before this file adds queues there */
 		(void) !relmq__vhost_forget_former(&setup->db, &err);
@@ -72,19 +70,17 @@ static bool names_broker(const relmq__settings *s)
 static relmq_code record_first(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
 {
 	const relmq__settings *s = setup->settings;
-	if (setup->dry_run || !v->record.is_readable)
+	bool is_first = v->record.name[0] == '\0' && !v->record.has_run && !v->without_broker;
+	if (setup->dry_run || !is_first || !v->fits || !names_broker(s))
 		return RELMQ_OK;
-	if (names_broker(s) && v->is_presumed && v->fit == RELMQ__VHOST_FITS && !v->record.has_run &&
-	    s->defaults >= RELMQ__DEFAULTS_0_6)
-		return relmq__vhost_write(&setup->db, v, s->rabbitmq.vhost, true, err);
-	return v->is_seen ? relmq__vhost_write(&setup->db, v, v->name, false, err) : RELMQ_OK;
+	return relmq__vhost_write(&setup->db, v, s->rabbitmq.vhost, err);
 }
 
 bool relmq__setup_record_vhost(relmq__setup *setup)
 {
 	relmq__vhost v;
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq_code code = relmq__vhost_compare(&setup->db, setup->settings, &v, &err);
+	relmq_code code = compare(setup, &v, &err);
 
 	/* This file has no queues, so a virtual host that it names can only be meant for a relay. */
 	const relmq__queue_rows no_rows = { 0 };
@@ -119,12 +115,10 @@ static relmq_code move_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error 
 {
 	const char *own = setup->settings->rabbitmq.vhost;
 
-	memcpy(v->leaves, v->name, sizeof(v->leaves));
-	(void) snprintf(v->name, sizeof(v->name), "%s", own);
-
-	relmq_code code = setup->dry_run ? RELMQ_OK : relmq__vhost_write(&setup->db, v, own, true, err);
+	relmq_code code = setup->dry_run ? RELMQ_OK : relmq__vhost_write(&setup->db, v, own, err);
 	RELMQ_FAIL_POINT("setup.outbox_moved");
-	if (code == RELMQ_OK)
+	(void) snprintf(v->name, sizeof(v->name), "%s", own);
+	if (code == RELMQ_OK && !setup->dry_run)
 		code = relmq__vhost_read(&setup->db, &v->record, err);
 	if (code != RELMQ_OK)
 		return code;
@@ -132,7 +126,7 @@ static relmq_code move_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error 
 	if (!setup->dry_run && strcmp(v->record.name, own) != 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a relay has just recorded its virtual host: run this again");
 
-	relmq__setup_say(setup, v->fit != RELMQ__VHOST_FITS, "virtual host", own, "the outbox sends to it");
+	relmq__setup_say(setup, !v->fits, "virtual host", own, "the outbox sends to it");
 	return setup->dry_run ? RELMQ_OK : await_old_relays(setup, err);
 }
 
@@ -143,12 +137,7 @@ static relmq_code place_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error
 	if (setup->moves_outbox)
 		return move_outbox(setup, v, err);
 
-	bool relay_may_move = !v->record.is_pinned && setup->settings->defaults < RELMQ__DEFAULTS_0_6;
-	if (v->fit != RELMQ__VHOST_FITS && relay_may_move)
-		relmq__setup_say(setup, false, "note: virtual host", v->name,
-		    "the outbox sends to it, also what this file's handlers write; a relay with this file may move the"
-		    " outbox once the programs there have stopped; with \"defaults\": \"0.6\" only --move-outbox does");
-	else if (v->fit != RELMQ__VHOST_FITS)
+	if (!v->fits)
 		relmq__setup_say(setup, false, "note: virtual host", v->name,
 		    "the outbox sends to it, also what this file's handlers write; for a relay, " RELMQ__VHOST_REMEDY);
 	return record_first(setup, v, err);
@@ -263,7 +252,7 @@ bool relmq__setup_vhost(relmq__setup *setup)
 
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
-		code = relmq__vhost_compare(&setup->db, setup->settings, &v, &err);
+		code = compare(setup, &v, &err);
 	if (code != RELMQ_OK || v.without_broker)
 		return report(code, &err);
 
@@ -274,8 +263,7 @@ bool relmq__setup_vhost(relmq__setup *setup)
 		code = relmq__vhost_forget_former(&setup->db, &err);
 
 	if (code != RELMQ_OK)
-		return setup->moves_outbox ? report(code, &err)
-		                           : relmq__setup_rows_written(code, "the virtual hosts", &err);
+		return report(code, &err);
 
 	if (!moved)
 		return true;

@@ -18,17 +18,13 @@
 #define REFUSE(err, ...) relmq__fail(err, RELMQ_EINVAL, 0, "relmq cannot leave RabbitMQ yet: " __VA_ARGS__)
 #define REPORTED(member) "JSON_EXTRACT(IF(JSON_VALID(report), report, NULL), '$." member "')"
 
-/* A relay that stands by still counts for one lease after its row has expired. */
-#define STANDBY_US "IF(" REPORTED("stands_by_for") " IS NULL, 0, " REPORTED("lease_ms") " * 1000)"
-#define LIVE_AFTER RELMQ__NOW_MINUS(STANDBY_US)
-
-/* Refuses while a relay with RabbitMQ is live, stands by or holds a lease, and then ends all leases. A relay that makes
+/* Refuses while a relay with RabbitMQ is live or holds a lease, and then ends all leases. A relay that makes
  * way is not counted, but it holds no lease either. */
 static relmq_code end_relays(relmq__setup *setup, relmq_error *err)
 {
 	int64_t relays = 0;
 	relmq_code code = relmq__db_number(&setup->db, 0, &relays, err,
-	    "SELECT COUNT(*) FROM (SELECT owner FROM outbox_relay WHERE expires_at > " LIVE_AFTER
+	    "SELECT COUNT(*) FROM (SELECT owner FROM outbox_relay WHERE expires_at > NOW(6)"
 	    " UNION SELECT owner FROM outbox_lease WHERE expires_at > NOW(6) AND owner <> '') live"
 	    " LEFT JOIN outbox_relay r ON r.owner = live.owner"
 	    " WHERE " REPORTED("without_broker") " IS NULL");

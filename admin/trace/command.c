@@ -91,7 +91,7 @@ int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)
-		code = relmq__schema_check(&db, &err);
+		code = relmq__schema_check_version(&db, false, &err);
 	if (code == RELMQ_OK && r.by_key)
 		code = relmq__trace_read_key(&t, &db, s, r.what, r.since_ms, &err);
 	else if (code == RELMQ_OK)

@@ -79,7 +79,8 @@ static void place_refused_row(const relmq__traced *traced, const char *state, co
 	const relmq__no_route n = { s->settings, &s->finder.queues, &bindings, traced->row[O_EXCHANGE],
 		traced->row[O_ROUTING], traced->row[O_ERROR], filters, abandoned, number(traced, O_HAS_DELAY) > 0,
 		&route };
-	s->code = relmq__bindings_read(s->db, s->settings, &bindings, s->err);
+	relmq_code code = relmq__bindings_read(s->db, s->settings, &bindings, s->err);
+	s->code = bindings.unreadable ? RELMQ_OK : code;
 	relmq__no_route_explain(&n, &why, &command);
 	relmq__bindings_free(&bindings);
 

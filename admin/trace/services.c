@@ -43,7 +43,7 @@ static const char *word_of(
 }
 
 /* The command for a place at which the service sees something to do. Where the state does not say what, or the queue is
- * not known, as in an answer of 0.5.0, a trace at that service proposes the repair. */
+ * not known, a trace at that service proposes the repair. */
 static const char *command_for(relmq__trace *t, const relmq__trace_place *p)
 {
 	const char *id = word_of(t, p->msg_id, relmq__trace_operand);

@@ -157,6 +157,8 @@ static relmq_code read_trace(relmq__trace *t, relmq__db *db, const relmq__settin
 	relmq_code code = relmq__db_finish(db, RELMQ_OK, err);
 	if (code == RELMQ_OK && t->in_broker)
 		code = relmq__layouts_read(db, &t->layouts, err);
+	if (t->layouts.unreadable)
+		code = RELMQ_OK;
 	return t->failed ? relmq__fail_nomem(err) : code;
 }
 

@@ -40,7 +40,7 @@ static relmq_code run_what_may_run(
 relmq_code relmq__known_queues_read(relmq__known_queues *k, relmq__db *db, const relmq__settings *s, relmq_error *err)
 {
 	*k = (relmq__known_queues){ 0 };
-	size_t at = relmq__routes_ask(&k->multi, false);
+	size_t at = relmq__routes_ask(&k->multi);
 	relmq_code code = relmq__multi_query_run(db, &k->multi, err);
 
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT) {

@@ -39,8 +39,7 @@ const relmq__option relmq__usage_setup_options[] = {
 };
 
 const relmq__option relmq__usage_migrate_options[] = {
-	{ "--to", "VERSION", .help = "also apply schema versions that older programs do not accept" },
-	{ "--back", .help = "restore all indexes, and go back from schema version 7 to 6, which 0.1.0 accepts" },
+	{ "--to", "VERSION", .help = "7: also rebuild the index of an outbox that has schema version 6" },
 	{ "--indexes", "WHICH", .help = "needed: drop the outbox's indexes that nothing needs; all: restore them",
 	    .offer = RELMQ__OFFER_CHOICE, .choices = "needed all", .takes = RELMQ__TAKES_CHOICE },
 	{ 0 },

@@ -187,7 +187,7 @@ const relmq__option relmq__usage_erase_options[] = {
 	    .help = "only the key's messages for this queue, and the sagas that it starts; may be repeated",
 	    .offer = RELMQ__OFFER_QUEUE, .min = 1, .max = RELMQ__NAME_ARG_MAX },
 	{ "--all-queues", NULL,
-	    .help = "the key means the same in all queues; with defaults 0.7, a key that occurs in several "
+	    .help = "the key means the same in all queues; a key that occurs in several "
 	            "needs this or --queue" },
 	RELMQ__YES_OPTION,
 	RELMQ__WHY_OPTION,

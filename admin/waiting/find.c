@@ -199,9 +199,7 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 {
 	relmq__buf sql = { 0 };
 	relmq__deferred_sql deferred;
-	relmq_code code = relmq__schema_require(q->db, "message_deferred", "strikes", err);
-	if (code == RELMQ_OK)
-		code = relmq__deferred_sql_make(q->db, &deferred, err);
+	relmq_code code = relmq__deferred_sql_make(q->db, &deferred, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_begin_snapshot(q->db, true, err);
 

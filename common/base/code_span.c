@@ -24,7 +24,7 @@ bool relmq__code_is_command(const char *code)
 	size_t len = strcspn(code, " `");
 	bool is_daemon = (begins(code, "relmq-consumer") && len == strlen("relmq-consumer")) ||
 	    (begins(code, "relmq-publisher") && len == strlen("relmq-publisher"));
-	return begins(code, "relmq ") || begins(code, "relmq-dlx ") || (is_daemon && !begins(code + len, "`@"));
+	return begins(code, "relmq ") || (is_daemon && !begins(code + len, "`@"));
 }
 
 static bool opens(const char *text, const char *backtick)

@@ -16,7 +16,6 @@
 	X(FORMER_PASSWORD, "former-password", true, true)            \
 	X(UNUSABLE_FILE, "unusable-file", true, true)                \
 	X(FORMER_CONFIGURATION, "former-configuration", true, false) \
-	X(CLEARTEXT, "cleartext", true, false)                       \
 	X(MISSING_RIGHT, "missing-right", true, true)                \
 	X(UNGUARDED_QUEUE, "unguarded-queue", true, false)           \
 	X(LADDER_ARGUMENTS, "ladder-arguments", true, false)         \

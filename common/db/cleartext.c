@@ -3,23 +3,12 @@
 
 #include <arpa/inet.h>
 #include <errmsg.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-#include "base/fallback.h"
-#include "base/log.h"
-
-static atomic_bool has_warned;
-
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
 enum { PLUGIN_NOT_ALLOWED = 5010 };
-
-static bool sends_by_default(void)
-{
-	return true;
-}
 
 /* The list lacks mysql_clear_password and dialog. Before 3.3 the library has no such option. */
 void relmq__cleartext_set(MYSQL *mysql, bool allowed)
@@ -72,27 +61,8 @@ static bool is_loopback(const char *host)
 	return inet_pton(AF_INET6, host, &v6) == 1 ? IN6_IS_ADDR_LOOPBACK(&v6) : strcasecmp(host, "localhost") == 0;
 }
 
-/* What worked before defaults 0.6 goes on with earlier defaults. */
-static bool is_tolerated(const relmq__mysql_settings *s)
-{
-	return !s->refuses_cleartext && sends_by_default();
-}
-
 bool relmq__cleartext_is_allowed(const relmq__mysql_settings *s, const char *host)
 {
 	bool by_socket = s->socket != NULL && s->socket[0] != '\0';
-	return by_socket || is_loopback(host) || s->tls.enabled || (is_tolerated(s) && has_warned);
-}
-
-#define IN_CLEARTEXT                                                                                   \
-	"%s gets the password of %s in cleartext and without TLS: set mysql.tls.enabled; defaults 0.6" \
-	" refuse such a login"
-
-bool relmq__cleartext_give_in(const relmq__mysql_settings *s, const char *server)
-{
-	if (is_tolerated(s) && !atomic_exchange(&has_warned, true)) {
-		LOG_WARN("database", IN_CLEARTEXT, server, s->user);
-		(void) relmq__fallback_note(RELMQ__FALLBACK_CLEARTEXT, "", IN_CLEARTEXT, server, s->user);
-	}
-	return is_tolerated(s);
+	return by_socket || is_loopback(host) || s->tls.enabled;
 }

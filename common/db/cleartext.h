@@ -13,7 +13,5 @@ bool relmq__cleartext_is_allowed(const relmq__mysql_settings *s, const char *hos
 void relmq__cleartext_set(MYSQL *mysql, bool allowed);
 /** Whether a login that allowed no cleartext has failed for that reason. */
 bool relmq__cleartext_was_refused(MYSQL *mysql);
-/** After such a failure. True: log in again, and allow it. Warns once that others can read the password. */
-bool relmq__cleartext_give_in(const relmq__mysql_settings *s, const char *server);
 
 #endif

@@ -1,4 +1,4 @@
-/* db/lock.c - takes a named lock and, in a cluster, its lease. Programs up to 0.4.0 take only the named lock. */
+/* db/lock.c - takes a named lock and, in a cluster, its lease. */
 #include "db/lock.h"
 
 #include <stdio.h>
@@ -56,8 +56,7 @@ static relmq_code try_lease(relmq__db *db, const char *name, bool *mine, relmq_e
 	return code;
 }
 
-/* Waits for the lease until `end_ms`. If relmq_lock is missing or may not be changed, warns and sets *mine: the
- * caller's named lock is then the only lock. */
+/* Waits for the lease until `end_ms`. */
 static relmq_code take_lease(relmq__db *db, const char *name, int64_t end_ms, bool *mine, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
@@ -78,15 +77,12 @@ static relmq_code take_lease(relmq__db *db, const char *name, int64_t end_ms, bo
 			code = relmq__db_runf(db, NULL, err, "DO SLEEP(0.2)");
 	}
 
-	relmq__db_note_right(code, err, "locks hold only on one member of the cluster");
-	if (code != RELMQ_EDB || db->class != RELMQ__DB_PERMANENT)
+	if (code != RELMQ_EDB || !relmq__db_is_refusal((unsigned) err->native))
 		return code;
-
-	LOG_WARN("database",
-	    "a lock holds only on this member of the cluster; run relmq migrate, and grant the rights on relmq_lock: %s",
-	    err->text);
-	*mine = true;
-	return RELMQ_OK;
+	return relmq__fail(err, RELMQ_ESCHEMA, 0,
+	    "a lock in a cluster needs the table relmq_lock (error %d): run `relmq setup`, and grant the account SELECT,"
+	    " INSERT, UPDATE and DELETE on it",
+	    err->native);
 }
 
 relmq_code relmq__lock_take(relmq__db *db, const char *name, int wait_s, bool *mine, relmq_error *err)

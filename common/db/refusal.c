@@ -1,6 +1,27 @@
-/* db/refusal.c - notes what relmq does without, because the server refuses a statement that it can spare. */
+/* db/refusal.c - counts the statements that the server refuses, and notes what relmq does without if it can spare one. */
+#include <stdatomic.h>
+
 #include "base/fallback.h"
 #include "db/session.h"
+
+static _Atomic uint64_t refusals;
+
+bool relmq__db_is_refusal(unsigned number)
+{
+	return number == ER_NO_SUCH_TABLE || number == ER_BAD_FIELD_ERROR || number == ER_TABLEACCESS_DENIED_ERROR ||
+	    number == ER_COLUMNACCESS_DENIED_ERROR;
+}
+
+uint64_t relmq__db_refusals(void)
+{
+	return atomic_load(&refusals);
+}
+
+void relmq__db_count_refusal(unsigned number)
+{
+	if (relmq__db_is_refusal(number))
+		atomic_fetch_add(&refusals, 1);
+}
 
 void relmq__db_note_right(relmq_code code, const relmq_error *err, const char *effect)
 {

@@ -16,7 +16,7 @@ static _Atomic int64_t refused_until_ms;
 
 bool relmq__send_ahead_is_possible(const relmq__db *db)
 {
-	if (db->mysql == NULL || db->settings == NULL || !db->settings->sends_ahead)
+	if (db->mysql == NULL || db->settings == NULL)
 		return false;
 	return db->self.id != 0 && relmq__now_ms() >= atomic_load(&refused_until_ms);
 }

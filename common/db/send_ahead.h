@@ -2,8 +2,8 @@
  * multi-statements must stay off, because an application's code gets the connection. Only db/multi_query.c uses this.
  *
  * Both servers answer such requests in order, and run each of them even if an earlier one has failed. A proxy that
- * reads the protocol may drop the connection instead, or leave a request unanswered. So a session sends ahead only with
- * defaults 0.7, and only if its connection id shows that it talks to the server itself.
+ * reads the protocol may drop the connection instead, or leave a request unanswered. So a session sends ahead only if
+ * its connection id shows that it talks to the server itself.
  *
  *     relmq__send_ahead_begin()    relmq__send_ahead_add() ...    relmq__send_ahead_flush()
  *     relmq__send_ahead_await(), and read the result ...          relmq__send_ahead_end() */

@@ -50,13 +50,9 @@ static void follow_modes(relmq__db *db, const char *sql_mode)
 	static const char strict[] = "'" RELMQ__DB_STRICT_MODES, followed[] = FOLLOWED_MODES RELMQ__DB_ZERO_DATE_MODES;
 	char *literal = db->server_defaults.sql_mode;
 	_Static_assert(sizeof(strict) + sizeof(followed) < sizeof(db->server_defaults.sql_mode), "room for all modes");
-	static const char all[] = UNFOLLOWED_MODES "," FOLLOWED_MODES;
-	_Static_assert(sizeof(all) < sizeof(db->server_defaults.lacking_modes), "room for all modes");
+	_Static_assert(sizeof(UNFOLLOWED_MODES) < sizeof(db->server_defaults.lacking_modes), "room for all modes");
 
-	select_modes(
-	    db->server_defaults.lacking_modes, sql_mode, db->settings->follows_sql_mode ? UNFOLLOWED_MODES : all);
-	if (!db->settings->follows_sql_mode)
-		return;
+	select_modes(db->server_defaults.lacking_modes, sql_mode, UNFOLLOWED_MODES);
 
 	select_modes(mempcpy(literal, strict, strlen(strict)), sql_mode, followed);
 	memcpy(literal + strlen(literal), "'", sizeof("'"));

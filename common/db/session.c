@@ -47,6 +47,7 @@ static relmq_code fail_as(
 		relmq__hosts_leave(&db->hosts);
 	if (lacks_right(number) && db->denied_ms == 0)
 		db->denied_ms = relmq__now_ms();
+	relmq__db_count_refusal(number);
 
 	unsigned flags = db->class == RELMQ__DB_PERMANENT ? 0 : RELMQ_F_RETRY | RELMQ_F_TX_LOST;
 	if (err == NULL)
@@ -76,8 +77,7 @@ static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 	char text[MYSQL_ERRMSG_SIZE];
 	(void) snprintf(text, sizeof(text), "%s", mysql_error(db->mysql));
 	(void) relmq__redact(text);
-	if (db->settings != NULL && db->settings->unmarks_commands)
-		relmq__code_unmark_commands(text); /* the error may quote a value of a message */
+	relmq__code_unmark_commands(text); /* the error may quote a value of a message */
 
 	/* The client library explains these only by the number of an errno. */
 	if (number == CR_CONNECTION_ERROR || number == CR_CONN_HOST_ERROR)
@@ -418,12 +418,7 @@ static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
 	bool in_cleartext = relmq__cleartext_is_allowed(db->settings, db->hosts.name);
 	relmq_code code = log_in(db, &login, in_cleartext, err);
 
-	while (code != RELMQ_OK && db->mysql != NULL) {
-		if (!in_cleartext && relmq__cleartext_was_refused(db->mysql) &&
-		    relmq__cleartext_give_in(db->settings, db->hosts.text))
-			in_cleartext = true;
-		else if (!is_refused(db->mysql) || !relmq__login_next(&login))
-			break;
+	while (code != RELMQ_OK && is_refused(db->mysql) && relmq__login_next(&login)) {
 		relmq__db_close(db);
 		db->class = RELMQ__DB_OK;
 		code = log_in(db, &login, in_cleartext, err);

@@ -81,10 +81,6 @@ typedef struct relmq__db {
 		size_t statements;
 		struct relmq__db *outer; /* the session that the thread had lent before this one */
 	} kept;
-	/* Set by the session's owner. Zero after each opening, because the next server may have another schema. */
-	bool has_payload_hash;
-	bool has_key_hash; /* and so all columns of addition 32 */
-	int64_t ask_schema_at_ms;
 } relmq__db;
 
 /** Connects and sets the session up. On failure the session is closed, db->class is set, and `err` has one line with
@@ -233,7 +229,12 @@ relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_erro
 /* Both functions note a fallback (base/fallback.h), or end it. `effect` says what goes wrong meanwhile. It also tells
  * the fallback from others, so give each place in the code a text of its own. */
 
-/** Call with the result of each statement that relmq goes on without if the account lacks the right. */
+/** Whether the error means that a table or a column is missing, or that the account has no right to it. */
+bool relmq__db_is_refusal(unsigned number);
+/** How many statements of this process have failed with such an error. For any thread. */
+uint64_t relmq__db_refusals(void);
+void relmq__db_count_refusal(unsigned number);
+/** Call with the result of each statement that an optional feature goes on without if the account lacks the right. */
 void relmq__db_note_right(relmq_code code, const relmq_error *err, const char *effect);
 /** Call when a session has asked for a feature. `effect` follows the words "the server or a proxy". */
 void relmq__db_note_feature(bool is_refused, const char *effect);

@@ -9,8 +9,7 @@
 #include "db/session.h"
 #include "outbox/status.h"
 
-/* The property of a row that relmq__outbox_copy_rows() has written: the first exchange and routing key, in hex digits.
- * A relay before 0.6.0 abandons such a row. With a header, it would send the event without its routing key. */
+/* The property of a row that relmq__outbox_copy_rows() has written: the first exchange and routing key, in hex digits. */
 #define RELMQ__RESENT_FROM "resent_from"
 
 typedef enum relmq__edit_kind {

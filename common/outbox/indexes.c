@@ -67,7 +67,7 @@ static void give_reasons(const relmq__settings *s, const contents *c, relmq__ind
 {
 	const char **due = &plan[RELMQ__INDEX_DUE].reason, **msg_id = &plan[RELMQ__INDEX_MSG_ID].reason;
 	if (c->version < RELMQ__SCHEMA_ONE_INDEX)
-		*due = "relays of relmq 0.1.0 need it; when no program of that version is left, add --to 7";
+		*due = "schema version 6 needs it; --to 7 rebuilds the index ready, which then replaces it";
 	if (c->scheduled > RELMQ__FEW_SCHEDULED)
 		*due = "many rows are SCHEDULED";
 	if (s->audit)
@@ -79,22 +79,26 @@ static void give_reasons(const relmq__settings *s, const contents *c, relmq__ind
 }
 
 /* The keys stand in the order that the ALTERs of an upgrade leave, because that order breaks ties in the optimizer. */
+void relmq__indexes_of_new_outbox(
+    const relmq__settings *settings, relmq__index_choice choice, char keys[RELMQ__OUTBOX_KEYS_SIZE])
+{
+	relmq__index_plan plan[RELMQ__INDEXES] = { 0 };
+	give_reasons(settings, &(contents){ .version = RELMQ__SCHEMA_ONE_INDEX }, plan);
+
+	bool all = choice == RELMQ__INDEXES_ALL;
+	bool has_due = all || plan[RELMQ__INDEX_DUE].reason != NULL;
+	bool has_msg_id = all || plan[RELMQ__INDEX_MSG_ID].reason != NULL;
+	(void) snprintf(keys, RELMQ__OUTBOX_KEYS_SIZE, "%s%sKEY ready (status, shard, id, key_hash, next_retry_at)%s",
+	    has_due && !settings->audit ? "KEY due (status, next_retry_at), " : "",
+	    has_msg_id ? "KEY msg_id (msg_id), " : "", settings->audit ? ", " AUDITS_DUE : "");
+}
+
 relmq_code relmq__migrate_with_indexes(relmq__db *db, const relmq__settings *settings, int target,
     relmq__index_choice choice, relmq__fix_note *note, relmq__migrated *done, relmq_error *err)
 {
-	char keys[256];
-	relmq__index_plan plan[RELMQ__INDEXES] = { 0 };
-	bool all = choice == RELMQ__INDEXES_ALL, long_ready = target >= RELMQ__SCHEMA_ONE_INDEX;
-	give_reasons(settings, &(contents){ .version = target }, plan);
-
-	(void) snprintf(keys, sizeof(keys), "%s%s%s%s%s", long_ready ? "" : ", KEY ready (status, shard, id, key_hash)",
-	    !settings->audit && (all || plan[RELMQ__INDEX_DUE].reason != NULL) ? ", KEY due (status, next_retry_at)"
-	                                                                       : "",
-	    all || plan[RELMQ__INDEX_MSG_ID].reason != NULL ? ", KEY msg_id (msg_id)" : "",
-	    long_ready ? ", KEY ready (status, shard, id, key_hash, next_retry_at)" : "",
-	    settings->audit ? ", " AUDITS_DUE : "");
-
-	return relmq__migrate_to(db, target, keys + strlen(", "), note, done, err);
+	char keys[RELMQ__OUTBOX_KEYS_SIZE];
+	relmq__indexes_of_new_outbox(settings, choice, keys);
+	return relmq__migrate_to(db, target, keys, note, done, err);
 }
 
 static relmq_code alter(relmq__db *db, bool drops, relmq__index_plan *plan, relmq_error *err)
@@ -147,7 +151,7 @@ relmq_code relmq__index_widen_due(relmq__db *db, bool *changed, relmq_error *err
 
 relmq__index_choice relmq__index_choice_of(const char *name)
 {
-	return name == NULL || strcmp(name, "all") == 0 ? RELMQ__INDEXES_ALL : RELMQ__INDEXES_NEEDED;
+	return name != NULL && strcmp(name, "all") == 0 ? RELMQ__INDEXES_ALL : RELMQ__INDEXES_NEEDED;
 }
 
 relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, relmq__index_choice choice,

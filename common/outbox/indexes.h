@@ -11,6 +11,13 @@ typedef enum relmq__index {
 	RELMQ__INDEXES
 } relmq__index;
 
+typedef enum relmq__index_choice {
+	RELMQ__INDEXES_ALL,
+	RELMQ__INDEXES_NEEDED,
+	RELMQ__INDEXES_AT_LEAST_NEEDED /* adds the needed indexes, and drops none */
+} relmq__index_choice;
+
+enum { RELMQ__OUTBOX_KEYS_SIZE = 256 };
 enum { RELMQ__FEW_SCHEDULED = 1000 }; /* up to so many SCHEDULED rows, scans cost less than the index `due` */
 
 const char *relmq__index_name(relmq__index index);
@@ -34,13 +41,16 @@ typedef struct relmq__index_plan {
  *  needed if the settings, the rows or the schema's version call for it. */
 RELMQ_CHECK relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, relmq__index_choice choice,
     relmq__index_plan plan[RELMQ__INDEXES], relmq_error *err);
-/** Migrates as relmq__migrate_to() does. If that creates the outbox, it has at once the indexes that
- *  relmq__indexes_set() and, with `audit`, relmq__index_widen_due() would give it. */
+/** Writes the secondary keys of a new outbox: those that relmq__indexes_set() and, with `audit`,
+ *  relmq__index_widen_due() would give it. */
+void relmq__indexes_of_new_outbox(
+    const relmq__settings *settings, relmq__index_choice choice, char keys[RELMQ__OUTBOX_KEYS_SIZE]);
+/** Migrates as relmq__migrate_to() does. If that creates the outbox, it has those keys at once. */
 RELMQ_CHECK relmq_code relmq__migrate_with_indexes(relmq__db *db, const relmq__settings *settings, int target,
     relmq__index_choice choice, relmq__fix_note *note, relmq__migrated *done, relmq_error *err);
 /** For the audit: makes sure that the index `due` exists, and ends with the destination. */
 RELMQ_CHECK relmq_code relmq__index_widen_due(relmq__db *db, bool *changed, relmq_error *err);
-/** The choice for a name: "all", also for NULL; for any other name "needed". */
+/** The choice for a name: "all"; for any other name, and for NULL, "needed". */
 relmq__index_choice relmq__index_choice_of(const char *name);
 
 #endif

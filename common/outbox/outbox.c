@@ -47,7 +47,6 @@ typedef struct prepared {
 	unsigned long connection;              /* mysql_thread_id() that `stmt` was made on */
 	char database[4 * IDENTIFIER_MAX + 1]; /* the connection's current database at that time */
 	size_t rows;
-	bool has_warned;
 } prepared;
 
 struct relmq_outbox {
@@ -195,8 +194,7 @@ static relmq_code prepare_new(const relmq_outbox *ob, prepared *p, bool in_utc, 
 	return code;
 }
 
-/* A prepared statement belongs to one connection, and keeps the database that was current when it was made. Where the
- * new database has no outbox for this account, the old statement stays: programs made for 0.5.0 may rely on it. */
+/* A prepared statement belongs to one connection, and keeps the database that was current when it was made. */
 static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
 {
 	const char *database = ob->db->db != NULL ? ob->db->db : "";
@@ -206,22 +204,9 @@ static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
 
 	prepared fresh = { .connection = mysql_thread_id(ob->db), .rows = ob->count };
 	(void) snprintf(fresh.database, sizeof(fresh.database), "%s", database);
-	if (!is_usable)
-		forget_statement(p);
+	forget_statement(p);
 
 	relmq_code code = prepare_new(ob, &fresh, p == &ob->delayed, err);
-	if (is_usable && code == RELMQ_EDB &&
-	    (mysql_errno(ob->db) == ER_NO_SUCH_TABLE || mysql_errno(ob->db) == ER_TABLEACCESS_DENIED_ERROR)) {
-		if (!p->has_warned)
-			LOG_WARN(subject,
-			    "database %s has no usable %s, so messages still go to that of %s: if you want that, name the "
-			    "database in the writer's table",
-			    fresh.database, ob->table, p->database);
-		p->has_warned = true;
-		return RELMQ_OK;
-	}
-
-	forget_statement(p);
 	*p = fresh;
 	return code;
 }

@@ -1,7 +1,6 @@
 list(APPEND relmq_library_sources
     common/outbox/backlog.c
     common/outbox/columns.c
-    common/outbox/copy_request.c
     common/outbox/edit.c
     common/outbox/indexes.c
     common/outbox/json.c

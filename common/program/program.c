@@ -151,17 +151,6 @@ int relmq__program_fail(const char *fmt, ...)
 	return RELMQ__EXIT_FAILED;
 }
 
-relmq_code relmq__program_warn_before_0_6(
-    const relmq__settings *s, const char *command, relmq_code code, const relmq_error *err)
-{
-	if (code == RELMQ_OK || s->defaults >= RELMQ__DEFAULTS_0_6)
-		return code;
-
-	(void) relmq__program_fail(
-	    "%s: warning: %s; with \"defaults\": \"0.6\" the command fails here", command, err->text);
-	return RELMQ_OK;
-}
-
 int relmq__program_misuse(const char *fmt, ...)
 {
 	va_list args;
@@ -346,12 +335,12 @@ static const char *config_to_name(const call *c)
 	return is_usual && (env == NULL || strcmp(env, usual) == 0) ? NULL : c->config;
 }
 
-/* Prints the errors among the remarks from the offset `first` on. True: there is none. */
-static bool tell_errors(const relmq__buf *remarks, size_t first)
+/* Prints the errors among the remarks. True: there is none. */
+static bool tell_errors(const relmq__buf *remarks)
 {
 	bool passes = true;
 
-	for (size_t at = first; at < remarks->len; at += strlen(remarks->data + at + 1) + 2) {
+	for (size_t at = 0; at < remarks->len; at += strlen(remarks->data + at + 1) + 2) {
 		if ((relmq_log_level) remarks->data[at] != RELMQ_LOG_ERROR)
 			continue;
 		(void) relmq__program_fail("%s", remarks->data + at + 1);
@@ -360,23 +349,16 @@ static bool tell_errors(const relmq__buf *remarks, size_t first)
 	return passes;
 }
 
-/* Makes the checks of --check-config before a command. With a queue's text that cannot be parsed, no consumer starts,
- * so that is refused with any defaults. The rest may have worked with an earlier release, such as a faulty entry of
- * `checks`, or a file whose secrets only `relmq serve` gets. It is refused from defaults 0.7 on. */
+/* Makes the checks of --check-config before a command. */
 static bool passes_checks(call *c, const relmq__settings *s)
 {
 	relmq__buf *remarks = &c->from.notes.remarks;
 	size_t from_loading = remarks->len;
-	bool is_strict = s->defaults >= RELMQ__DEFAULTS_0_7;
 	relmq_error err = RELMQ_ERROR_INIT;
 
-	relmq__settings reviewed = *s;
-	if (!is_strict)
-		reviewed.check_count = 0;
-
 	if (program->review != NULL)
-		program->review(&reviewed, &c->from.notes);
-	bool passes = tell_errors(remarks, is_strict ? 0 : from_loading);
+		program->review(s, &c->from.notes);
+	bool passes = tell_errors(remarks);
 	remarks->len = from_loading; /* the command prints its own warnings about the handlers */
 
 	if (!passes || program->check == NULL)
@@ -386,8 +368,8 @@ static bool passes_checks(call *c, const relmq__settings *s)
 	if (program->check(s, &err) == RELMQ_OK)
 		return true;
 
-	(void) relmq__program_fail("%s%s", is_strict ? "" : "warning: ", err.text);
-	return !is_strict;
+	(void) relmq__program_fail("%s", err.text);
+	return false;
 }
 
 static int run(call *c, const relmq__settings *s)

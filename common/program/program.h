@@ -17,10 +17,6 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv);
 
 /** For a command: "NAME: text" as one line on stderr; returns RELMQ__EXIT_FAILED. */
 int relmq__program_fail(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-/** For a failure that 0.5.0 did not have. With defaults before 0.6, prints `err` as a warning of `command`, and returns
- *  RELMQ_OK. Otherwise returns `code`. */
-RELMQ_CHECK relmq_code relmq__program_warn_before_0_6(
-    const relmq__settings *s, const char *command, relmq_code code, const relmq_error *err);
 /** Like relmq__program_fail(), for bad usage, with a hint at --help; returns RELMQ__EXIT_USAGE. */
 int relmq__program_misuse(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /** Do standard output and standard error go to the same terminal, pipe or file? */

@@ -361,19 +361,13 @@ static relmq_code insert_and_commit(batch *b, relmq_error *err)
 static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
 {
 	relmq__appender *a = b->a;
-	if (b->way != ALL_NEW && !a->table.keeps_copy_time) {
-		relmq_code asked =
-		    relmq__schema_has(a->db, "message_deferred", "copy_created_us", &a->table.keeps_copy_time, err);
-		if (asked != RELMQ_OK)
-			return asked;
-	}
 
 	relmq__multi_query_begin(&a->multi);
 	relmq__buf_reset(&a->table.sql);
 	relmq__buf_adds(&a->table.sql, RELMQ__BROKER_ROW_SHARED);
 
 	size_t broker_at = relmq__multi_query_add(&a->multi, &a->table.sql, RELMQ__MULTI_ROWS);
-	size_t routes_at = relmq__routes_ask(&a->multi, a->has_key_from);
+	size_t routes_at = relmq__routes_ask(&a->multi);
 
 	relmq_code code = relmq__multi_query_run(a->db, &a->multi, err);
 	if (code != RELMQ_OK)
@@ -405,8 +399,6 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 	unsigned tries = 0;
 
 	relmq_code code = a->checked ? RELMQ_OK : relmq__broker_row_require_none(a->db, err);
-	if (code == RELMQ_OK && !a->has_key_from)
-		code = relmq__schema_has(a->db, "relmq_layout", "key_from", &a->has_key_from, err);
 	if (code != RELMQ_OK)
 		return code;
 	a->checked = true;
@@ -417,11 +409,6 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 		relmq__routes_free(&routes);
 		relmq__multi_query_reset(&a->multi);
 
-		/* The restore of an older dump can take columns away. */
-		if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR) {
-			a->has_key_from = false;
-			a->table.keeps_copy_time = false;
-		}
 		if (code != RELMQ_OK)
 			(void) relmq__db_give_up(a->db, code);
 	} while (met_copy(&b, code, err) || relmq__db_again(a->db, code, &tries, CONFLICT_TRIES));

@@ -28,8 +28,7 @@ typedef struct relmq__append_item {
 typedef struct relmq__appender { /* set `db` and `settings`, and zero the rest */
 	relmq__db *db;
 	const relmq__settings *settings;
-	bool checked;      /* relmq_broker has been checked to say "none" */
-	bool has_key_from; /* relmq_layout has been seen with that column */
+	bool checked; /* relmq_broker has been checked to say "none" */
 	relmq__multi_query multi;
 	relmq__deferred_table table;
 } relmq__appender;

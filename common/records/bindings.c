@@ -9,11 +9,10 @@
 #include "db/literal.h"
 #include "records/report_read.h"
 
-#define SELECT_RECORDED "SELECT queue, exchange, routing_key, NULL, NULL FROM relmq_binding"
-#define OF_BINDING      " WHERE (queue, exchange, routing_key) ="
+#define OF_BINDING " WHERE (queue, exchange, routing_key) ="
 
-/* The values of relmq_binding_guard.postponed. Consumers of 0.5.0 ignore a guard with 0 that has no binding. */
-enum { NOT_POSTPONED, POSTPONED, REMOVED };
+/* The values of relmq_binding_guard.postponed. Earlier releases also wrote 2, which means the same as 0. */
+enum { NOT_POSTPONED, POSTPONED };
 
 static relmq__queue_binding named(const char *queue, const char *exchange, const char *routing_key)
 {
@@ -126,27 +125,13 @@ static bool lacks(const relmq__process_report *p, const relmq__settings *s, cons
 	        strcmp(w->vhost, s->rabbitmq.vhost) == 0);
 }
 
-/* For a file without `defaults`, 0.4.0 made a binding at once, and 0.5.0 and 0.6.0 guarded it. A database that has a
- * guard was set up by one of the later releases, or with `defaults`, and so keeps their way. */
-static bool uses_guards(const relmq__settings *s, const relmq__bindings *all)
-{
-	for (size_t i = 0; i < all->count + all->removed; i++)
-		if (all->all[i].guarded)
-			return true;
-	return relmq__settings_has_defaults(s);
-}
-
-/* Reads the reports only if a binding has no row. If the account may not read them, a postponed binding stays so.
- * A file without any binding for the queue may never get one, since 0.4.0 needed bindings only in the file of setup or
- * relay. So only with `defaults` does such a consumer hold a binding up. */
+/* Reads the reports only if a binding has no row. If the account may not read them, a postponed binding stays so. */
 static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__bindings *all, relmq_error *err)
 {
 	relmq__reports r = { 0 };
 	relmq_code code = RELMQ_OK;
-	bool has_guards = uses_guards(s, all);
 
 	for (relmq__queue_binding *b = all->all; b < all->all + all->count; b++) {
-		b->needs_no_guard = !has_guards;
 		if (!b->recorded && code == RELMQ_OK && r.processes == NULL)
 			code = relmq__reports_read(db, &r, err);
 		if (code != RELMQ_OK && b->postponed)
@@ -154,18 +139,9 @@ static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__b
 
 		for (size_t i = 0; !b->recorded && i < r.process_count; i++) {
 			const relmq__report *its = &r.processes[i].report;
-			if (!lacks(&r.processes[i], s, b))
-				continue;
-
-			bool is_bare = its->lists_bindings && its->binding_count == 0;
-			if (b->needs_no_guard || (is_bare && !b->postponed && !relmq__settings_has_defaults(s))) {
-				b->has_other_reader = true;
-				continue;
-			}
-
-			b->holder_is_older = !its->lists_bindings;
-			(void) snprintf(b->holder, sizeof(b->holder), "pid %lld on %.40s%s", (long long) its->pid,
-			    its->host, b->holder_is_older ? " (older than 0.5.0)" : "");
+			if (lacks(&r.processes[i], s, b))
+				(void) snprintf(
+				    b->holder, sizeof(b->holder), "pid %lld on %.40s", (long long) its->pid, its->host);
 		}
 	}
 
@@ -175,12 +151,11 @@ static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__b
 
 relmq_code relmq__bindings_read(relmq__db *db, const relmq__settings *s, relmq__bindings *out, relmq_error *err)
 {
-	static const char sql[] = SELECT_RECORDED
+	static const char sql[] =
+	    "SELECT queue, exchange, routing_key, NULL, NULL FROM relmq_binding"
 	    " UNION ALL SELECT queue, exchange, routing_key, postponed, consumed FROM relmq_binding_guard";
 	MYSQL_RES *rows = NULL;
 	relmq_code code = db != NULL ? relmq__db_askf(db, &rows, err, "%s", sql) : RELMQ_OK;
-	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
-		code = relmq__db_askf(db, &rows, err, SELECT_RECORDED);
 
 	*out = (relmq__bindings){ .unreadable = db == NULL || (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT) };
 	if (code != RELMQ_OK && !out->unreadable)
@@ -190,7 +165,7 @@ relmq_code relmq__bindings_read(relmq__db *db, const relmq__settings *s, relmq__
 	mysql_free_result(rows);
 	if (!joined)
 		return relmq__fail_nomem(err);
-	return out->unreadable ? RELMQ_OK : find_holders(db, s, out, err);
+	return out->unreadable ? code : find_holders(db, s, out, err);
 }
 
 const relmq__queue_binding *relmq__bindings_find(
@@ -224,7 +199,6 @@ relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, r
 
 relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guards, relmq_error *err)
 {
-	guards = guards && !b->needs_no_guard;
 	relmq_code code;
 	if (guards)
 		code = relmq__db_runf(db, NULL, err,
@@ -234,10 +208,9 @@ relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guard
 	else
 		code = run_on_row(db, "DELETE FROM relmq_binding_guard" OF_BINDING, b, ")", err);
 
-	bool denied = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT && !b->postponed;
-	if (denied || !guards)
+	if (!guards)
 		b->holder[0] = '\0';
-	return (denied || code == RELMQ_OK) && b->holder[0] == '\0' ? relmq__binding_record(db, b, err) : code;
+	return code == RELMQ_OK && b->holder[0] == '\0' ? relmq__binding_record(db, b, err) : code;
 }
 
 relmq_code relmq__binding_consumed(relmq__db *db, const relmq__queue_binding *b, relmq_error *err)
@@ -245,13 +218,11 @@ relmq_code relmq__binding_consumed(relmq__db *db, const relmq__queue_binding *b,
 	return run_on_row(db, "UPDATE relmq_binding_guard SET consumed = 1" OF_BINDING, b, ")", err);
 }
 
-/* The guard is changed first, so that consumers of 0.5.0 never read the tables without it. */
+/* The guard is changed first, so that a kill in between leaves no guard that would make the binding again. */
 relmq_code relmq__binding_remove(relmq__db *db, const relmq__queue_binding *b, relmq__guard guard, relmq_error *err)
 {
-	char update[128];
-	(void) snprintf(update, sizeof(update), "UPDATE relmq_binding_guard SET postponed = %d" OF_BINDING,
-	    guard == RELMQ__GUARD_STAYS ? NOT_POSTPONED : REMOVED);
-	const char *change = guard == RELMQ__GUARD_ENDS ? "DELETE FROM relmq_binding_guard" OF_BINDING : update;
+	const char *change = guard == RELMQ__GUARD_ENDS ? "DELETE FROM relmq_binding_guard" OF_BINDING
+	                                                : "UPDATE relmq_binding_guard SET postponed = 0" OF_BINDING;
 	relmq_code code = b->guarded ? run_on_row(db, change, b, ")", err) : RELMQ_OK;
 	return code == RELMQ_OK && b->recorded ? run_on_row(db, "DELETE FROM relmq_binding" OF_BINDING, b, ")", err)
 	                                       : code;
@@ -265,12 +236,11 @@ relmq_code relmq__guards_hand_over(relmq__db *db, const char *queue, const char 
 
 relmq_code relmq__bindings_backdate(relmq__db *db, const char *queue, const char *renamed_to, relmq_error *err)
 {
-	relmq_code code = relmq__db_runf(db, NULL, err,
+	return relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_binding b JOIN relmq_binding former USING (exchange, routing_key)"
 	    " SET b.recorded_at = LEAST(b.recorded_at, former.recorded_at)"
 	    " WHERE former.queue = %s:bytes AND b.queue = %s:bytes",
 	    queue, renamed_to);
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code; /* before addition 24 */
 }
 
 relmq_code relmq__guards_delete(relmq__db *db, const char *queue, relmq_error *err)

@@ -14,9 +14,6 @@ typedef struct relmq__queue_binding {
 	bool configured, recorded;
 	bool dropped; /* recorded or postponed, but removed from its queue's entry in consumer.queues */
 	bool guarded, postponed, consumed; /* it has a row in relmq_binding_guard, and that row's columns */
-	bool holder_is_older;              /* `holder` is of 0.4.0 or earlier, and so reports no bindings */
-	bool needs_no_guard;               /* neither the file nor the database asks for guards, as in 0.4.0 */
-	bool has_other_reader;             /* if not recorded: a live consumer lacks it, but is no `holder` */
 	char holder[100];                  /* if not recorded: a live consumer of the queue that lacks it; or "" */
 } relmq__queue_binding;
 
@@ -28,7 +25,7 @@ typedef struct relmq__bindings {
 	bool unreadable; /* the table is missing, or the account may not read it */
 } relmq__bindings;
 
-/** Takes no lock. With an unreadable table or a NULL `db`, only the configured bindings are
+/** Takes no lock. With a NULL `db`, and after the failure of an unreadable table, only the configured bindings are
  *  listed. Free `out` also after a failure. */
 RELMQ_CHECK relmq_code relmq__bindings_read(
     relmq__db *db, const relmq__settings *s, relmq__bindings *out, relmq_error *err);
@@ -46,8 +43,7 @@ RELMQ_CHECK relmq_code relmq__binding_consumed(relmq__db *db, const relmq__queue
 
 typedef enum relmq__guard { /* what becomes of the guard of a removed binding */
 	RELMQ__GUARD_ENDS,
-	RELMQ__GUARD_STAYS,
-	RELMQ__GUARD_STAYS_FOR_0_5 /* consumers of 0.5.0 heed it too, but one whose file has the binding makes it again */
+	RELMQ__GUARD_STAYS
 } relmq__guard;
 
 /** Changes the binding's guard, if it has one, and deletes its row, if it is recorded. May be repeated. */

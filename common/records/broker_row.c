@@ -23,7 +23,7 @@ static relmq_code ask(relmq__db *db, const char *sql, relmq__broker_row *out, re
 	relmq_code code = relmq__db_number(db, -1, &is_none, err, "%s", sql);
 	*out = (relmq__broker_row){ .unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT };
 	if (code != RELMQ_OK)
-		return out->unreadable ? RELMQ_OK : code;
+		return code;
 
 	out->chosen = is_none >= 0;
 	out->broker = is_none == 1 ? RELMQ__BROKER_NONE : RELMQ__BROKER_RABBITMQ;
@@ -37,22 +37,17 @@ relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_e
 	    err);
 }
 
-/* If the account may not write the row, the table counts as unreadable, and no broker is chosen. */
 relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err)
 {
 	relmq_code code = ask(db, RELMQ__BROKER_ROW_SHARED, out, err);
-	if (code != RELMQ_OK || out->chosen || out->unreadable)
+	if (code != RELMQ_OK || out->chosen)
 		return code;
 
 	code = relmq__db_runf(db, NULL, err,
 	    "INSERT IGNORE INTO relmq_broker (id, broker, changed_at) SELECT 1, IF(" HAS_RUN
 	    ", 'rabbitmq', %s:text), NOW(6)",
 	    name_of(broker));
-	if (code == RELMQ_OK)
-		return ask(db, RELMQ__BROKER_ROW_SHARED, out, err);
-
-	out->unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
-	return out->unreadable ? RELMQ_OK : code;
+	return code == RELMQ_OK ? ask(db, RELMQ__BROKER_ROW_SHARED, out, err) : code;
 }
 
 relmq_code relmq__broker_row_refill(relmq__db *db, relmq_error *err)
@@ -74,17 +69,14 @@ relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq_error *err)
 	    name_of(broker));
 }
 
-#define SELECT_AWAITED(or_else)                                                                            \
-	"SELECT queue FROM relmq_layout JOIN relmq_broker ON broker = 'none' WHERE NOT vhost <=> %s:bytes" \
-	" OR counted_at IS NULL" or_else " ORDER BY queue LIMIT 10"
-
 relmq_code relmq__broker_row_awaited(relmq__db *db, const char *vhost, char out[RELMQ__AWAITED_SIZE], relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	char names[2 * RELMQ__AWAITED_SIZE] = "";
-	relmq_code code = relmq__db_askf(db, &rows, err, SELECT_AWAITED(" OR lacks_bindings"), vhost);
-	if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR)
-		code = relmq__db_askf(db, &rows, err, SELECT_AWAITED(""), vhost);
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT queue FROM relmq_layout JOIN relmq_broker ON broker = 'none' WHERE NOT vhost <=> %s:bytes"
+	    " OR counted_at IS NULL OR lacks_bindings ORDER BY queue LIMIT 10",
+	    vhost);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t len = strlen(names);
@@ -108,13 +100,13 @@ relmq_code relmq__broker_row_require_none(relmq__db *db, relmq_error *err)
 	relmq__broker_row row;
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__broker_row_offer(db, RELMQ__BROKER_NONE, &row, &why);
-	if (code != RELMQ_OK)
-		return relmq__fail_from(err, why.code, why.flags, why.origin, why.native, "%s", why.text);
-
-	if (row.unreadable)
+	if (code == RELMQ_EDB && relmq__db_is_refusal((unsigned) why.native))
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "\"broker\": \"none\" needs the table relmq_broker: run `relmq setup`, and check the account's"
 		    " rights: %s",
 		    why.text);
+	if (code != RELMQ_OK)
+		return relmq__fail_from(err, why.code, why.flags, why.origin, why.native, "%s", why.text);
+
 	return row.broker == RELMQ__BROKER_NONE ? RELMQ_OK : relmq__broker_row_differs(err);
 }

@@ -12,12 +12,12 @@
 #define RELMQ__BROKER_ROW_SHARED "SELECT broker = 'none' FROM relmq_broker WHERE id = 1 LOCK IN SHARE MODE"
 
 typedef struct relmq__broker_row {
-	bool unreadable; /* the table is missing, or the account may not read it */
+	bool unreadable; /* after a failure: the table is missing, or the account may not read it */
 	bool chosen;     /* false: there is no row, and no relay has ever run */
 	int broker;      /* relmq__broker; RabbitMQ unless the row says otherwise */
 } relmq__broker_row;
 
-/** Reads relmq_broker with one statement, which takes no lock. An unreadable table is no failure. */
+/** Reads relmq_broker with one statement, which takes no lock. */
 RELMQ_CHECK relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_error *err);
 /** Writes `broker` if none is chosen yet, and reads the row under a shared lock. */
 RELMQ_CHECK relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err);

@@ -36,7 +36,7 @@ static void write_states(relmq__deferred_sql *out, const char *awaits_service)
 
 relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq_error *err)
 {
-	bool has_column = false; /* before addition 20, no row waits for its service */
+	bool has_column = false; /* status and trace work on any schema */
 	relmq_code code = relmq__schema_has(db, "message_deferred", "judged_at", &has_column, err);
 
 	out->outage_since =
@@ -44,9 +44,4 @@ relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, rel
 	out->failing_since = has_column ? "IF(f.judged_at IS NULL, NULL, f.failing_since)" : "NULL";
 	write_states(out, has_column ? "f.judged_at IS NOT NULL" : "FALSE");
 	return code;
-}
-
-void relmq__deferred_sql_ignore_service(relmq__deferred_sql *sql)
-{
-	write_states(sql, "FALSE");
 }

@@ -52,7 +52,5 @@ typedef struct relmq__deferred_sql { /* expressions that suit one database's sch
 
 /** One round trip that reads no row. */
 RELMQ_CHECK relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq_error *err);
-/** From now on no row has the state SERVICE, or is held by such a row. `outage_since` stays. */
-void relmq__deferred_sql_ignore_service(relmq__deferred_sql *sql);
 
 #endif

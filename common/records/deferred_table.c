@@ -107,8 +107,7 @@ void relmq__deferred_table_add_or_join(
 	relmq__sql_addf(sql, "IF(@relmq_other, CONCAT(%.*s:bytes, %s:bytes), %.*s:bytes))",
 	    (int) (row->id.len < kept ? row->id.len : kept), id, suffix, (int) row->id.len, id);
 	relmq__deferred_table_or_join(t);
-	if (t->keeps_copy_time)
-		relmq__buf_addf(sql, NOTE_COPY("%lld"), created_us(msg));
+	relmq__buf_addf(sql, NOTE_COPY("%lld"), created_us(msg));
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 }
 
@@ -127,14 +126,13 @@ void relmq__deferred_table_join(relmq__deferred_table *t, relmq__multi_query *mu
 	relmq__buf_reset(&t->sql);
 	relmq__list_join(&t->sql, "UPDATE", copies, RELMQ__LIST_ID ", us BIGINT",
 	    RELMQ__JOIN_BY_POSITION " SET d.copies = d.copies + 1");
-	if (t->keeps_copy_time)
-		relmq__buf_adds(&t->sql, NOTE_COPY("j.us"));
+	relmq__buf_adds(&t->sql, NOTE_COPY("j.us"));
 	(void) relmq__multi_query_add(multi, &t->sql, RELMQ__MULTI_PLAIN);
 }
 
 int64_t relmq__deferred_table_last_copy_us(relmq__db *db, uint64_t position)
 {
-	relmq_error ignored; /* such as the missing column of a database that was not migrated */
+	relmq_error ignored;
 	int64_t us = 0;
 	relmq_code code = relmq__db_number(db, 0, &us, &ignored,
 	    "SELECT COALESCE(copy_created_us, 0) FROM message_deferred WHERE position = %llu",

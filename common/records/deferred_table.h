@@ -9,7 +9,7 @@
 
 enum { RELMQ__DEFERRED_NAME_BYTES = 255 }; /* of a business key, and of a message id */
 
-typedef struct relmq__deferred_history { /* the columns of addition 20; each is NULL if its member is 0 */
+typedef struct relmq__deferred_history { /* three columns of message_deferred; each is NULL if its member is 0 */
 	uint64_t judged_ago_us, failing_ago_us;
 	uint64_t failures; /* 1 more than `strikes` */
 } relmq__deferred_history;
@@ -31,7 +31,6 @@ typedef struct relmq__deferred_row { /* borrows all that it points to */
 typedef struct relmq__deferred_table { /* zero at first */
 	relmq__buf sql;                /* the statement that is being built */
 	relmq__buf properties, headers;
-	bool keeps_copy_time; /* message_deferred is known to have the column copy_created_us */
 } relmq__deferred_table;
 
 void relmq__deferred_table_free(relmq__deferred_table *t);

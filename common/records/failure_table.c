@@ -22,51 +22,36 @@ enum { SHORT_MAX = 255, STATEMENT_BYTES = 256 << 10 };
 	" AND p.digest IS NOT NULL AND p.replayed_at IS NULL LIMIT 1)"
 
 /* A key that is longer than its column, as a foreign publisher may send, is stored as empty. */
-static void add_failure(relmq__buf *sql, const relmq__failure *f, bool names_copy)
+static void add_failure(relmq__buf *sql, const relmq__failure *f)
 {
 	relmq__sql_addf(sql, "(%s:bytes,%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,%d," RELMQ__FROM_NOW,
 	    f->consumer, RELMQ__BYTES(f->id), f->queue, f->key.len <= SHORT_MAX ? (int) f->key.len : 0,
 	    (const char *) f->key.bytes, f->reason, f->reason, f->attempt, (int) f->state,
 	    (long long) f->delay_ms * 1000);
-	if (names_copy)
-		relmq__buf_addf(
-		    sql, ",%lld,%llu,NOW(6)", (long long) f->created_us, (unsigned long long) f->payload_hash);
-	relmq__buf_adds(sql, ")");
+	relmq__buf_addf(sql, ",%lld,%llu,NOW(6))", (long long) f->created_us, (unsigned long long) f->payload_hash);
 }
 
-static relmq_code write_rows(
-    relmq__db *db, const relmq__failure *failures, size_t count, bool names_copy, relmq_error *err)
+relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
-	relmq__buf_addf(&sql,
-	    "INSERT INTO message_failure"
-	    " (consumer, msg_id, queue, business_key, first_reason, reason, attempt, state, state_at%s) VALUES ",
-	    names_copy ? ", copy_created_us, copy_hash, copy_failed_at" : "");
+	relmq__buf_adds(&sql,
+	    "INSERT INTO message_failure (consumer, msg_id, queue, business_key, first_reason, reason, attempt, state,"
+	    " state_at, copy_created_us, copy_hash, copy_failed_at) VALUES ");
 
 	for (size_t i = 0; i < count; i++) {
 		relmq__buf_adds(&sql, i > 0 ? "," : "");
-		add_failure(&sql, &failures[i], names_copy);
+		add_failure(&sql, &failures[i]);
 	}
 
 	relmq__buf_adds(&sql,
 	    " ON DUPLICATE KEY UPDATE failures = failures + 1, failed_at = NOW(6), queue = VALUES(queue),"
 	    " business_key = VALUES(business_key), reason = VALUES(reason), attempt = VALUES(attempt),"
-	    " state = VALUES(state), state_at = VALUES(state_at)");
-	if (names_copy)
-		relmq__buf_adds(&sql,
-		    ", copy_created_us = VALUES(copy_created_us), copy_hash = VALUES(copy_hash), copy_failed_at = NOW(6)");
+	    " state = VALUES(state), state_at = VALUES(state_at), copy_created_us = VALUES(copy_created_us),"
+	    " copy_hash = VALUES(copy_hash), copy_failed_at = NOW(6)");
 
 	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
-}
-
-/* A database that was not migrated lacks the columns about the copy. */
-relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err)
-{
-	relmq_code code = write_rows(db, failures, count, true, err);
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? write_rows(db, failures, count, false, err)
-	                                                              : code;
 }
 
 /* A NUL follows each row, so that a long list can be written by several statements. */

@@ -1,5 +1,5 @@
 /* records/failure_table.h - the statements that change message_failure. Consumers write the rows, and so does each
- * command that parks or drops a message. relmq-dlx updates them, and `relmq trace` reads them. Without the table,
+ * command that parks or drops a message. `relmq parked` updates them, and `relmq trace` reads them. Without the table,
  * messages are delivered all the same. */
 #ifndef RELMQ_RECORDS_FAILURE_TABLE_H
 #define RELMQ_RECORDS_FAILURE_TABLE_H

@@ -34,13 +34,8 @@ static const char *server(const relmq__db *db)
 	return db->is_mariadb ? "CONCAT(@@server_id)" : "@@server_uuid";
 }
 
-static bool lacks_column(relmq_code code, const relmq_error *err)
-{
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR;
-}
-
 /* Sets *had_us as SELECT_UNCLEAN does, if the newest heartbeat is from another server. That says nothing in a cluster,
- * whose members have all commits. Programs up to 0.4.0 name no server, so a process that ran beside them counts. */
+ * whose members have all commits. Rows that releases up to 0.4.0 have left name no server. */
 static relmq_code find_other_server(relmq__db *db, int64_t *had_us, relmq_error *err)
 {
 	MYSQL_RES *cluster = NULL;
@@ -58,7 +53,7 @@ static relmq_code find_other_server(relmq__db *db, int64_t *had_us, relmq_error 
 	if (code != RELMQ_OK || (cluster != NULL && mysql_num_rows(cluster) > 0))
 		*had_us = 0;
 	mysql_free_result(cluster);
-	return lacks_column(code, err) ? RELMQ_OK : code;
+	return code;
 }
 
 static relmq_code record_loss(
@@ -139,7 +134,7 @@ static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, 
 	int64_t now_us = 0;
 	code =
 	    relmq__db_runf(db, NULL, err, "UPDATE relmq_process SET server = %s WHERE id = %s:text", server(db), h->id);
-	if (code == RELMQ_OK || lacks_column(code, err))
+	if (code == RELMQ_OK)
 		code = relmq__db_number(db, 0, &now_us, err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
 	h->beat_us = code == RELMQ_OK ? now_us : h->beat_us;
 	return code;
@@ -154,7 +149,6 @@ relmq_code relmq__heartbeat_write(
 
 	int64_t lifetime_ms = interval_ms > 0 ? interval_ms + 2 * (int64_t) GAP_MS : 0;
 	relmq_code code = beat(h, db, lifetime_ms * 1000, lacks_commit, &failure);
-	relmq__db_note_right(code, &failure, "a restore of the database would go unnoticed");
 	if (code == RELMQ_EDB && (db->class == RELMQ__DB_RECONNECT || db->class == RELMQ__DB_FAIL_OVER)) {
 		if (err != NULL)
 			*err = failure;

@@ -42,16 +42,13 @@ static void add_columns(relmq__buf *sql, const relmq__db *db)
 	        : "@@server_uuid");
 }
 
-/* An account with grants by table may lack the two tables that a consumer needs for nothing else. From defaults 0.6
- * on the inbox alone then tells, so that the queue is still guarded. Older files keep running unguarded. */
-static void add_used_before(relmq__buf *sql, bool by_inbox_alone)
+static void add_used_before(relmq__buf *sql)
 {
 	relmq__buf_adds(sql, ", l.home_place IS NULL AND (");
-	if (!by_inbox_alone)
-		relmq__buf_addf(sql,
-		    "l.vhost = q.vhost AND l.changed_at < (SELECT applied_at FROM relmq_schema_addition WHERE version = %d)"
-		    " OR NOT EXISTS (SELECT 1 FROM relmq_broker WHERE broker = 'none') AND ",
-		    ADDITION);
+	relmq__buf_addf(sql,
+	    "l.vhost = q.vhost AND l.changed_at < (SELECT applied_at FROM relmq_schema_addition WHERE version = %d)"
+	    " OR NOT EXISTS (SELECT 1 FROM relmq_broker WHERE broker = 'none') AND ",
+	    ADDITION);
 	relmq__buf_adds(sql, "(SELECT 1 FROM message_inbox WHERE consumer = UNHEX(j.inbox) LIMIT 1) IS NOT NULL)");
 }
 
@@ -79,13 +76,15 @@ static void add_tables(relmq__buf *sql, relmq__home *const *homes, size_t count,
 	    " ON c.queue = UNHEX(j.name)");
 }
 
-static relmq_code read_homes(relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s,
-    bool by_inbox_alone, relmq_error *err)
+relmq_code relmq__homes_read(
+    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err)
 {
+	if (count == 0)
+		return RELMQ_OK;
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
 	add_columns(&sql, db);
-	add_used_before(&sql, by_inbox_alone);
+	add_used_before(&sql);
 	add_tables(&sql, homes, count, s);
 
 	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
@@ -103,14 +102,6 @@ static relmq_code read_homes(relmq__home *const *homes, size_t count, relmq__db 
 	mysql_free_result(rows);
 	relmq__buf_free(&sql);
 	return code;
-}
-
-relmq_code relmq__homes_read(
-    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err)
-{
-	relmq_code code = count > 0 ? read_homes(homes, count, db, s, false, err) : RELMQ_OK;
-	bool is_denied = code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR;
-	return is_denied && s->defaults >= RELMQ__DEFAULTS_0_6 ? read_homes(homes, count, db, s, true, err) : code;
 }
 
 relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err)

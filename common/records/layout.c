@@ -61,20 +61,18 @@ relmq_code relmq__layouts_read(relmq__db *db, relmq__layouts *out, relmq_error *
 	relmq_error why = RELMQ_ERROR_INIT;
 
 	relmq_code code = relmq__db_askf(db, &rows, &why, "%s", select_all);
-	relmq__db_note_right(code, &why, "partitions are not followed");
-	now.unreadable = why.native == ER_NO_SUCH_TABLE || why.native == ER_TABLEACCESS_DENIED_ERROR;
+	out->unreadable = why.native == ER_NO_SUCH_TABLE || why.native == ER_TABLEACCESS_DENIED_ERROR;
 	if (code == RELMQ_OK)
 		code = read_rows(db, rows, &now, &why);
 	mysql_free_result(rows);
 
-	if (code != RELMQ_OK && !now.unreadable) {
+	if (code != RELMQ_OK) {
 		free(now.all);
 		if (err != NULL)
 			*err = why;
 		return code;
 	}
 
-	db->class = RELMQ__DB_OK;
 	free(out->all);
 	*out = now;
 	return RELMQ_OK;

@@ -28,11 +28,11 @@ typedef struct relmq__layout {
 typedef struct relmq__layouts {
 	relmq__layout *all;
 	size_t count;
-	bool unreadable; /* the table is missing, or the account may not read it */
+	bool unreadable; /* after a failure: the table is missing, or the account may not read it */
 } relmq__layouts;
 
 /** One statement, which takes no lock. Replaces what `out` holds, which is zero at first and stays as it is after a
- *  failure. An unreadable table is no failure, and has no rows. */
+ *  failure. */
 RELMQ_CHECK relmq_code relmq__layouts_read(relmq__db *db, relmq__layouts *out, relmq_error *err);
 /** Borrowed, and never NULL: a queue that never had partitions has epoch 0, count 1 and no name. */
 const relmq__layout *relmq__layouts_find(const relmq__layouts *layouts, const char *queue);

@@ -137,7 +137,7 @@ relmq_code relmq__loss_of_queue(
 	return relmq__db_finish(db, code, err);
 }
 
-/* Nothing was noticed, and the time says so to all who look for the last loss, also to programs before 0.6.0. */
+/* Nothing was noticed, and the time says so to all who look for the last loss. */
 relmq_code relmq__loss_accept(
     relmq__db *db, const char *setting, const char *risk, const char *who, const char *why, relmq_error *err)
 {

@@ -15,10 +15,16 @@ static relmq_code refuse(const char *queue, const char *risk, const char *remedy
 	    queue, risk, remedy);
 }
 
-/* A consumer needs no right to the tables of sagas, of parked messages and of the outbox. */
-static relmq_code unless_denied(const relmq__db *db, relmq_code code)
+/* A consumer needs no right to the tables of sagas, of parked messages and of the outbox. Without it, nobody knows
+ * whether the old name is still needed. */
+static relmq_code refuse_if_denied(const char *queue, relmq_code code, relmq_error *err)
 {
-	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+	if (code != RELMQ_EDB || err->native != ER_TABLEACCESS_DENIED_ERROR)
+		return code;
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "queue %s: a change of its \"name\" cannot be checked: keep the name, or grant the account SELECT on"
+	    " message_saga, message_outbox and message_parked",
+	    queue);
 }
 
 /* --- sagas ----------------------------------------------------------------------------------- */
@@ -45,7 +51,7 @@ static relmq_code check_sagas(relmq__db *db, const relmq__settings *s, const rel
 	if (code == RELMQ_OK && example[0] != '\0')
 		return refuse(q->queue, "a message of an open saga could take effect twice",
 		    " until `relmq saga list` shows no open saga", err);
-	return unless_denied(db, code);
+	return code;
 }
 
 /* --- messages -------------------------------------------------------------------------------- */
@@ -120,7 +126,6 @@ static relmq_code check_messages(
 	message_counts counts = { 0 };
 	relmq_code code = relmq__db_number(db, 0, &counts.parked, err,
 	    "SELECT 1 FROM message_parked WHERE queue = %s:bytes AND replayed_at IS NULL LIMIT 1", queue);
-	code = unless_denied(db, code);
 
 	if (code == RELMQ_OK && counts.parked == 0 && s->broker != RELMQ__BROKER_NONE)
 		code = count_in_broker(db, s, queue, tiers, &counts, err);
@@ -147,7 +152,7 @@ static relmq_code check_outbox(relmq__db *db, const relmq__queue_row *row, relmq
 	    " WHERE o.status IN (" RELMQ__SQL_PENDING ", " RELMQ__SQL_FAILED ", " RELMQ__SQL_ABANDONED ") LIMIT 1",
 	    row->inbox);
 	if (code != RELMQ_OK || id == 0)
-		return unless_denied(db, code);
+		return code;
 
 	(void) snprintf(risk, sizeof(risk), "row %lld of the outbox could take effect twice", (long long) id);
 	return refuse(row->queue, risk, " until that row is sent or deleted; see `relmq outbox show`", err);
@@ -162,15 +167,13 @@ static relmq_code has_rows(relmq__db *db, const char *table, const char *name, b
 	    relmq__db_number(db, 0, &found, err, "SELECT 1 FROM %s WHERE consumer = %s:bytes LIMIT 1", table, name);
 
 	*has = found != 0;
-	return unless_denied(db, code);
+	return code;
 }
 
 relmq_code relmq__name_change_check(relmq__db *db, const relmq__settings *s, const relmq__consumer_queue *q,
     const relmq__queue_row *row, relmq_error *err)
 {
 	bool has_ids = false, has_steps = false;
-	if (s->defaults < RELMQ__DEFAULTS_0_7)
-		return RELMQ_OK;
 
 	/* A name without ids and steps has nothing to forget, as after a deploy that has only parked messages. */
 	relmq_code code = has_rows(db, "message_inbox", row->inbox, &has_ids, err);
@@ -184,5 +187,7 @@ relmq_code relmq__name_change_check(relmq__db *db, const relmq__settings *s, con
 		code = check_sagas(db, s, q, err);
 	if (code == RELMQ_OK)
 		code = check_outbox(db, row, err);
-	return code == RELMQ_OK ? check_messages(db, s, q->queue, row->tiers, err) : code;
+	if (code == RELMQ_OK)
+		code = check_messages(db, s, q->queue, row->tiers, err);
+	return refuse_if_denied(q->queue, code, err);
 }

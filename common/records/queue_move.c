@@ -16,7 +16,6 @@ typedef struct old_queue {
 	unsigned messages, consumers;
 } old_queue;
 
-/* Relays that report no virtual host are taken to send where the outbox does. */
 static relmq_code find_users(
     relmq__db *db, const relmq__queue_row *row, const char *outbox, bool *is_used, relmq_error *err)
 {
@@ -26,7 +25,7 @@ static relmq_code find_users(
 	if (code == RELMQ_OK)
 		code = relmq__reports_read(db, &reports, err);
 
-	*is_used = relays.sending > relays.older;
+	*is_used = relays.sending > 0;
 	for (size_t i = 0; i < reports.process_count; i++) {
 		const relmq__process_report *p = &reports.processes[i];
 		if (p->live && strcmp(p->queue, row->queue) == 0 && strcmp(p->report.wants.vhost, row->vhost) == 0)
@@ -34,7 +33,7 @@ static relmq_code find_users(
 	}
 
 	relmq__reports_free(&reports);
-	return code == RELMQ_ESCHEMA ? RELMQ_OK : code;
+	return code;
 }
 
 /* Without its work queue, the virtual host may be another broker's of the same name. */

@@ -67,10 +67,9 @@ relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_e
 	*out = (relmq__queue_rows){ 0 };
 
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", select_all);
-	relmq__db_note_right(code, err, "pauses and other consumers' settings are not followed");
 	out->unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
 	if (code != RELMQ_OK)
-		return out->unreadable ? RELMQ_OK : code;
+		return code;
 
 	out->all = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*out->all));
 	for (MYSQL_ROW row; out->all != NULL && (row = mysql_fetch_row(rows)) != NULL;)

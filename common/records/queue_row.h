@@ -36,10 +36,10 @@ typedef struct relmq__queue_row {
 typedef struct relmq__queue_rows {
 	relmq__queue_row *all; /* sorted by queue */
 	size_t count;
-	bool unreadable; /* the table or its columns are missing, or the account may not read them */
+	bool unreadable; /* after a failure: the table or its columns are missing, or the account may not read them */
 } relmq__queue_rows;
 
-/** Reads all rows with one statement, which takes no lock. An unreadable table is no failure, and has no rows. */
+/** Reads all rows with one statement, which takes no lock. After a failure there are none. */
 RELMQ_CHECK relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_error *err);
 /** The queue's row, borrowed; NULL: the queue has no row. */
 const relmq__queue_row *relmq__queue_rows_find(const relmq__queue_rows *rows, const char *queue);

@@ -99,9 +99,8 @@ relmq_code relmq__queue_row_add_named(
 
 relmq_code relmq__queue_row_set_key_from(relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err)
 {
-	relmq_code code = run_short(db, NULL, err, UPDATE "key_from = NULLIF(%s:bytes, '')" OF_QUEUE,
+	return run_short(db, NULL, err, UPDATE "key_from = NULLIF(%s:bytes, '')" OF_QUEUE,
 	    entry->key_from != NULL ? entry->key_from : "", entry->queue);
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code;
 }
 
 relmq_code relmq__queue_row_set_vhost(relmq__db *db, const char *queue, const char *vhost, relmq_error *err)
@@ -253,14 +252,10 @@ relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t unt
 	    (long long) until_us, queue);
 }
 
-/* A consumer that records its retention also moves retention_at. Otherwise its first message after an outage would look
- * like the work of a consumer that does not. If another kind of consumer has finished a message since retention_at,
- * that time stays, so that retention.c can still detect a consumer before 0.5.0. */
-relmq_code relmq__queue_finished(relmq__db *db, const char *queue, bool records_retention, relmq_error *err)
+/* Also moves retention_at, or the first message after an outage would look like the work of a consumer before 0.5.0,
+ * which recorded no retention. If such a consumer has finished a message since, that time stays for retention.c. */
+relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq_error *err)
 {
-	if (!records_retention)
-		return run_short(db, NULL, err, UPDATE FINISHED OF_QUEUE, queue);
-
 	return run_short(db, NULL, err,
 	    UPDATE "retention_at = IF(finished_at > retention_at, retention_at, NOW(6)), " FINISHED OF_QUEUE, queue);
 }

@@ -78,8 +78,7 @@ RELMQ_CHECK relmq_code relmq__queues_set_retention(
 /* Set the queue's clock of progress. _finished(): a message was finished, and `records_retention` says whether this
  * process records its retention. _waits(): work waits, which counts as known for `lifetime_ms`. _idle(): this process
  * sees no work, which stops the clock unless another process has seen work. It changes the array. */
-RELMQ_CHECK relmq_code relmq__queue_finished(
-    relmq__db *db, const char *queue, bool records_retention, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime_ms, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__queues_idle(relmq__db *db, const char **queues, size_t count, relmq_error *err);
 

@@ -187,11 +187,12 @@ static json_t *partitions_json(const relmq__report_partitions *p)
 	    set_json(p->refusing), "trouble", p->trouble, "trouble_ms", (json_int_t) p->trouble_ms);
 }
 
+/* Without "records_retention", 0.7.0 would take the process for one before 0.5.0, and so would retention.c. */
 static json_t *wants_json(const relmq__report_wants *w)
 {
 	return json_pack("{ss ss sI sb sI sb ss sb sb sI sb}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
 	    (json_int_t) w->prefetch, "holds_keys", w->holds_keys, "in_hand", (json_int_t) w->unacked_count, "failing",
-	    w->failing, "note", w->note, "without_broker", w->without_broker, "records_retention", w->records_retention,
+	    w->failing, "note", w->note, "without_broker", w->without_broker, "records_retention", true,
 	    "stopped_for_us", (json_int_t) w->stopped_for_us, "holds_commands", w->holds_commands);
 }
 
@@ -240,7 +241,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "broker_denial", json_string(r->sessions.broker_denial)) == 0 &&
 	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
 	    json_object_set_new(all, "database_fault", failure_json(&r->database_fault)) == 0 &&
-	    (!r->lists_bindings || json_object_set_new(all, "bindings", bindings_json(r)) == 0) &&
+	    json_object_set_new(all, "bindings", bindings_json(r)) == 0 &&
 	    (!r->heeds_pauses || json_object_set_new(all, "heeds_pauses", json_true()) == 0) &&
 	    json_object_set_new(all, "other_payload", incident_json(&r->other_payload)) == 0 &&
 	    json_object_set_new(all, "former_credentials", incident_json(&r->former_credentials)) == 0 &&
@@ -351,7 +352,6 @@ static void read_wants(relmq__report_wants *w, const json_t *object)
 	w->prefetch = number(object, "prefetch");
 	w->holds_keys = json_is_true(json_object_get(object, "holds_keys"));
 	w->without_broker = json_is_true(json_object_get(object, "without_broker"));
-	w->records_retention = json_is_true(json_object_get(object, "records_retention"));
 	w->holds_commands = json_is_true(json_object_get(object, "holds_commands"));
 	w->stopped_for_us = number(object, "stopped_for_us");
 	w->unacked_count = number(object, "in_hand");
@@ -389,11 +389,9 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 		r->ready[r->ready_count++] = json_is_integer(sample) ? json_integer_value(sample) : -1;
 	}
 
-	r->lists_bindings = json_is_array(bindings);
 	for (size_t i = 0; i < RELMQ__BINDINGS_MAX && i < json_array_size(bindings); i++)
 		r->bindings[r->binding_count++] = (uint32_t) json_integer_value(json_array_get(bindings, i));
 
-	r->heeds_pauses = json_is_true(json_object_get(all, "heeds_pauses"));
 	r->timeout_ms = number(all, "timeout_ms");
 	r->batch_gain_percent = number(all, "batch_gain_percent");
 	r->rate = number(all, "rate_thousandths");

@@ -95,8 +95,8 @@ typedef struct relmq__report_bottleneck { /* what holds the queue back */
 } relmq__report_bottleneck;
 
 typedef struct relmq__report_partitions {
-	/* The process's setting `partitions`. 0: the process does not follow the layout, because it is of 0.2.0 or
-	 * cannot read the table. While such a report is live, the queue's other processes go back to no partitions. */
+	/* The process's setting `partitions`. 0: the process does not follow the layout, because it has only just
+	 * started. While such a report is live, the queue's other processes go back to no partitions. */
 	int64_t wanted;
 	bool routes;                /* the work queue delivers to this process, and its messages go to the router */
 	relmq__partition_set owned; /* the partitions that are assigned to this process */
@@ -109,10 +109,9 @@ typedef struct relmq__report_partitions {
 
 typedef struct relmq__report_wants { /* what the process needs the queue's other processes to know */
 	char vhost[RELMQ__REPORT_NAME_SIZE], inbox[RELMQ__REPORT_NAME_SIZE];
-	int64_t prefetch; /* 0: the process is of 0.3.0 or earlier, and the whole struct is zero */
+	int64_t prefetch; /* 0: the process has only just started, and the whole struct is zero */
 	bool holds_keys;
 	bool without_broker;          /* the process's configuration has "broker": "none" */
-	bool records_retention;       /* false: the process is before 0.5.0, or cannot write: see retention.h */
 	int64_t unacked_count;        /* unacknowledged deliveries */
 	bool failing;                 /* the process's last calls have failed, so no other steps down for it */
 	bool holds_commands;          /* a saga's commands wait, because the outbox has another virtual host */
@@ -129,7 +128,7 @@ enum { RELMQ__IDLE_REPORT_MS = 50 };
 enum { RELMQ__RUNNING_LOCKS = 32 };
 
 typedef struct relmq__report_unacked { /* the process's unacknowledged deliveries, for the audit */
-	int64_t at_ms;                 /* when the receiver looked at them; 0: the process is before 0.5.0 */
+	int64_t at_ms;                 /* when the receiver looked at them; 0: not yet */
 	int64_t steady_ms;             /* how long it had then neither subscribed nor given a delivery back */
 	int64_t oldest_us;             /* the earliest time at which one was written or due; 0: none is from a relay */
 	/* One that is from a relay and has no priority came from the work queue, or from these partitions. So the broker
@@ -175,11 +174,10 @@ typedef struct relmq__report {
 	int64_t backlog_until_ms; /* until this time, the process may have a backlog in its prefetch; 0: never */
 	int64_t timeout_ms;       /* of an external handler's call; else 0 */
 	int64_t rate;             /* the queue's setting `rate`, in thousandths */
-	bool heeds_pauses;        /* the process is a coordinator whose sagas wait for a queue that is paused by hand */
-	bool lists_bindings;      /* false: the process is of 0.4.0 or earlier */
+	bool heeds_pauses;        /* the process is a coordinator whose sagas wait for a paused queue; for 0.7.0 */
 	size_t binding_count;
 	uint32_t bindings[RELMQ__BINDINGS_MAX]; /* of the process's file, as relmq__binding_checksum() */
-	char config[RELMQ__FINGERPRINT_SIZE];   /* relmq__settings_fingerprint() of the queue; "" before 0.5.0 */
+	char config[RELMQ__FINGERPRINT_SIZE];   /* relmq__settings_fingerprint() of the queue */
 } relmq__report;
 
 /** Adds an incident to the list, which keeps the newest incidents and each message only once. */

@@ -63,7 +63,7 @@ relmq_code relmq__retention_read(
 {
 	int64_t retired_us = 0;
 	relmq_code code = read_recorded(db, s, queue, out, err);
-	if (code == RELMQ_OK && s->defaults >= RELMQ__DEFAULTS_0_7)
+	if (code == RELMQ_OK)
 		code = relmq__retired_before_return(db, queue, &retired_us, err);
 
 	if (retired_us > out->forgotten_us)
@@ -133,12 +133,9 @@ relmq_code relmq__retentions_renew(
 
 /* The ids stay under the former name, where the queue no longer finds them. Later, nobody can tell whose they were:
  * another queue may have that name too, and `relmq purge ids` may delete them. */
-relmq_code relmq__retention_end_name(
-    relmq__db *db, const relmq__settings *s, const char *queue, const char *former, relmq_error *err)
+relmq_code relmq__retention_end_name(relmq__db *db, const char *queue, const char *former, relmq_error *err)
 {
 	int64_t newest_us = 0;
-	if (s->defaults < RELMQ__DEFAULTS_0_7) /* scripts may rely on a resend of what was lost before the change */
-		return RELMQ_OK;
 
 	relmq_code code = relmq__db_number(db, 0, &newest_us, err,
 	    "SELECT %s FROM message_inbox FORCE INDEX (processed_at) WHERE consumer = %s:bytes",
@@ -154,11 +151,9 @@ relmq_code relmq__retention_hand_over(
     relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox, const char *heir, relmq_error *err)
 {
 	relmq__retention kept;
-	if (s->defaults < RELMQ__DEFAULTS_0_7)
-		return RELMQ_OK;
 
 	relmq_code code = relmq__retention_read(db, s, queue, &kept, err);
 	if (code == RELMQ_OK && kept.forgotten_us > 0)
 		code = relmq__queue_forget_ids(db, heir, kept.forgotten_us, err);
-	return code == RELMQ_OK ? relmq__retention_end_name(db, s, heir, inbox, err) : code;
+	return code == RELMQ_OK ? relmq__retention_end_name(db, heir, inbox, err) : code;
 }

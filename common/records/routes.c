@@ -58,11 +58,9 @@ bool relmq__topic_matches(amqp_bytes_t pattern, amqp_bytes_t routing_key)
 
 /* --- reading --------------------------------------------------------------------------------- */
 
-size_t relmq__routes_ask(relmq__multi_query *multi, bool has_key_from)
+size_t relmq__routes_ask(relmq__multi_query *multi)
 {
-	size_t at = relmq__multi_query_ask(multi,
-	    has_key_from ? "SELECT queue, NULLIF(inbox, ''), key_from FROM relmq_layout"
-	                 : "SELECT queue, NULLIF(inbox, ''), NULL FROM relmq_layout");
+	size_t at = relmq__multi_query_ask(multi, "SELECT queue, NULLIF(inbox, ''), key_from FROM relmq_layout");
 	(void) relmq__multi_query_ask(multi, "SELECT queue, exchange, routing_key FROM relmq_binding");
 	return at;
 }
@@ -132,8 +130,6 @@ bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq_
 	return true;
 }
 
-/* A consumer of 0.4.0 holds nothing up where no binding was ever recorded: such an installation would miss events
- * during its upgrade. */
 relmq_code relmq__routes_withhold(relmq__routes *r, relmq__db *db, const relmq__settings *s, relmq_error *err)
 {
 	relmq__bindings all = { 0 };
@@ -151,7 +147,7 @@ relmq_code relmq__routes_withhold(relmq__routes *r, relmq__db *db, const relmq__
 			code = relmq__bindings_read(db, s, &all, err);
 		const relmq__queue_binding *k =
 		    relmq__bindings_find(&all, b->to->queue, b->exchange.bytes, b->pattern.bytes);
-		if (k != NULL && (k->postponed || (k->holder[0] != '\0' && (rows < end || !k->holder_is_older))))
+		if (k != NULL && (k->postponed || k->holder[0] != '\0'))
 			b->exchange = amqp_empty_bytes; /* no binding matches the default exchange */
 	}
 

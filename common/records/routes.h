@@ -22,9 +22,8 @@ typedef struct relmq__routes { /* borrows from the settings and from the multi-q
 	size_t binding_count, configured_count; /* the configured bindings come first */
 } relmq__routes;
 
-/** Adds the SELECTs of queues and bindings to a multi-query, and returns the position of the first.
- *  `has_key_from`: relmq_layout has that column. */
-size_t relmq__routes_ask(relmq__multi_query *multi, bool has_key_from);
+/** Adds the SELECTs of queues and bindings to a multi-query, and returns the position of the first. */
+size_t relmq__routes_ask(relmq__multi_query *multi);
 /** Reads the results of relmq__routes_ask() after the multi-query has run. False: out of memory; free `r` all the
  *  same. */
 bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__multi_query *multi, size_t at);

@@ -33,4 +33,5 @@ list(APPEND relmq_library_sources
     common/records/source.c
     common/records/successes.c
     common/records/transitions.c
+    common/records/upgrade.c
     common/records/vhost.c)

@@ -12,7 +12,7 @@
 	" AND LEFT(lease_owner, LENGTH('" RELMQ__INBOX_REPLACED "')) <> '" RELMQ__INBOX_REPLACED "'"
 
 /* The SQL condition that once_per has not dropped the message of such a row. A dropped message meets
- * RELMQ__SQL_SUCCEEDED, although no handler has run for it. The column comes with addition 32. */
+ * RELMQ__SQL_SUCCEEDED, although no handler has run for it. */
 #define RELMQ__SQL_NOT_DUPLICATE "duplicate_of IS NULL"
 
 typedef struct relmq__success {

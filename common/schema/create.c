@@ -7,8 +7,9 @@
 
 #define TEXT(t) (t).len, (t).at /* for "%.*s" */
 
-static relmq_code count_existing(relmq__db *db, int64_t *count, relmq_error *err)
+relmq_code relmq__schema_is_absent(relmq__db *db, bool *is_absent, relmq_error *err)
 {
+	int64_t count = 0;
 	relmq__buf sql = { 0 };
 	relmq__ddl_statement s;
 	relmq__buf_adds(&sql,
@@ -17,7 +18,8 @@ static relmq_code count_existing(relmq__db *db, int64_t *count, relmq_error *err
 		relmq__sql_addf(&sql, ", %.*s:text", TEXT(s.table));
 	relmq__buf_adds(&sql, ")");
 
-	relmq_code code = relmq__db_number(db, 0, count, err, "%s", relmq__buf_text(&sql));
+	relmq_code code = relmq__db_number(db, 0, &count, err, "%s", relmq__buf_text(&sql));
+	*is_absent = code == RELMQ_OK && count == 0;
 	relmq__buf_free(&sql);
 	return code;
 }
@@ -40,14 +42,29 @@ static void add_table(relmq__buf *sql, const relmq__ddl_statement *s, const char
 	relmq__buf_addf(sql, "\n)%.*s", TEXT(s->options));
 }
 
+static void add_statement(relmq__buf *sql, const relmq__ddl_statement *s, const char *outbox_keys)
+{
+	if (s->kind == RELMQ__DDL_TABLE)
+		add_table(sql, s, relmq__ddl_is(s->table, "message_outbox") ? outbox_keys : NULL);
+	else
+		relmq__buf_addf(sql, "%.*s", TEXT(s->text));
+}
+
+void relmq__schema_add_script(relmq__buf *sql, const char *outbox_keys)
+{
+	relmq__ddl_statement s;
+	for (const char *at = relmq__tables_sql; relmq__ddl_next_statement(&at, &s);) {
+		relmq__buf_adds(sql, "\n");
+		add_statement(sql, &s, outbox_keys);
+		relmq__buf_adds(sql, ";\n");
+	}
+}
+
 static relmq_code create_one(
     const relmq__migrate_lock *lock, const relmq__ddl_statement *s, const char *outbox_keys, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
-	if (s->kind == RELMQ__DDL_TABLE)
-		add_table(&sql, s, relmq__ddl_is(s->table, "message_outbox") ? outbox_keys : NULL);
-	else
-		relmq__buf_addf(&sql, "%.*s", TEXT(s->text));
+	add_statement(&sql, s, outbox_keys);
 
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
 	if (code == RELMQ_OK)
@@ -59,10 +76,8 @@ static relmq_code create_one(
 relmq_code relmq__schema_create(
     const relmq__migrate_lock *lock, const char *outbox_keys, bool *created, relmq_error *err)
 {
-	int64_t existing = 0;
 	relmq__ddl_statement s;
-	relmq_code code = count_existing(lock->db, &existing, err);
-	*created = code == RELMQ_OK && existing == 0;
+	relmq_code code = relmq__schema_is_absent(lock->db, created, err);
 	for (const char *at = relmq__tables_sql; *created && code == RELMQ_OK && relmq__ddl_next_statement(&at, &s);)
 		code = create_one(lock, &s, outbox_keys, err);
 	return code;

@@ -118,12 +118,29 @@ static relmq_code run(
 	return code;
 }
 
-static relmq_code record(const relmq__migrate_lock *lock, const char *table, int first, int last, relmq_error *err)
+/* The rows of relmq_schema say whether this release has made the database from nothing: see records/upgrade.h. */
+static void add_record(relmq__buf *sql, const relmq__migrations *series, int first, int last, bool is_new)
+{
+	bool names_release = is_new && series == &relmq__versions;
+	relmq__buf_addf(sql, "INSERT INTO %s (version%s) VALUES ", series->table, names_release ? ", created_by" : "");
+	for (int version = first; version <= last; version++)
+		relmq__buf_addf(sql, "%s(%d%s)", version > first ? ", " : "", version,
+		    names_release ? ", '" RELMQ_VERSION "'" : "");
+}
+
+void relmq__migrate_add_records(relmq__buf *sql)
+{
+	add_record(sql, &relmq__additions, 1, relmq__additions.count, true);
+	relmq__buf_adds(sql, ";\n");
+	add_record(sql, &relmq__versions, 1, RELMQ__SCHEMA_ONE_INDEX, true);
+	relmq__buf_adds(sql, ";\n");
+}
+
+static relmq_code record(const relmq__migrate_lock *lock, const relmq__migrations *series, int first, int last,
+    bool is_new, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
-	relmq__buf_addf(&sql, "INSERT INTO %s (version) VALUES (%d)", table, first);
-	for (int version = first + 1; version <= last; version++)
-		relmq__buf_addf(&sql, ", (%d)", version);
+	add_record(&sql, series, first, last, is_new);
 
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
 	if (code == RELMQ_OK)
@@ -135,24 +152,24 @@ static relmq_code record(const relmq__migrate_lock *lock, const char *table, int
 /* After a kill in here, the migrations finish the work. The versions are recorded last, because a waiting program
  * begins when it finds its version. */
 static relmq_code create_if_new(
-    const relmq__migrate_lock *lock, int target, const char *outbox_keys, bool *created, relmq_error *err)
+    const relmq__migrate_lock *lock, const char *outbox_keys, bool *created, relmq_error *err)
 {
-	int version = outbox_keys != NULL && target > RELMQ__SCHEMA_BASE ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE;
+	int version = outbox_keys != NULL ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE;
 	relmq_code code = relmq__schema_create(lock, outbox_keys, created, err);
 	if (code != RELMQ_OK || !*created)
 		return code;
-	code = record(lock, relmq__additions.table, 1, relmq__additions.count, err);
-	return code == RELMQ_OK ? record(lock, relmq__versions.table, 1, version, err) : code;
+	code = record(lock, &relmq__additions, 1, relmq__additions.count, true, err);
+	return code == RELMQ_OK ? record(lock, &relmq__versions, 1, version, true, err) : code;
 }
 
-static relmq_code apply(const relmq__migrate_lock *lock, const char *table, const relmq__migration *m,
+static relmq_code apply(const relmq__migrate_lock *lock, const relmq__migrations *series, const relmq__migration *m,
     relmq__fix_note *note, relmq_error *err)
 {
 	relmq__ddl_statement s;
 	relmq_code code = RELMQ_OK;
 	for (const char *at = m->sql; code == RELMQ_OK && relmq__ddl_next_statement(&at, &s);)
 		code = run(lock, &s, note, err);
-	return code == RELMQ_OK ? record(lock, table, m->version, m->version, err) : code;
+	return code == RELMQ_OK ? record(lock, series, m->version, m->version, false, err) : code;
 }
 
 static relmq_code advance(const relmq__migrate_lock *lock, const relmq__migrations *series, int target,
@@ -166,7 +183,7 @@ static relmq_code advance(const relmq__migrate_lock *lock, const relmq__migratio
 		const relmq__migration *m = &series->items[i];
 		if (m->version <= span->from || m->version > target)
 			continue;
-		code = apply(lock, series->table, m, note, err);
+		code = apply(lock, series, m, note, err);
 		if (code == RELMQ_OK)
 			span->to = m->version;
 	}
@@ -220,7 +237,7 @@ relmq_code relmq__migrate_to(
 	if (code != RELMQ_OK)
 		return code;
 
-	code = create_if_new(&lock, target, outbox_keys, &created, err);
+	code = create_if_new(&lock, outbox_keys, &created, err);
 	if (code == RELMQ_OK && differs)
 		code = fix(&lock, note, &left, err);
 	if (code == RELMQ_OK)
@@ -229,6 +246,10 @@ relmq_code relmq__migrate_to(
 		code = refuse_newer(db, done->versions.from, err);
 	if (code == RELMQ_OK)
 		code = advance(&lock, &relmq__additions, relmq__additions.count, note, &done->additions, err);
+
+	/* Tables without any record are new too: a framework has loaded them, or their creation was cut short. */
+	if (code == RELMQ_OK && done->versions.from == 0)
+		code = relmq__db_runf(db, NULL, err, "%s", RELMQ__SQL_MARK_AS_NEW);
 	relmq__migrate_lock_release(&lock);
 
 	if (created)
@@ -245,11 +266,6 @@ relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq_error *err)
 	*from = done.versions.from;
 	*to = done.versions.to;
 	return code;
-}
-
-relmq_code relmq__migrate_forget(relmq__db *db, int version, relmq_error *err)
-{
-	return relmq__db_runf(db, NULL, err, "DELETE FROM relmq_schema WHERE version = %d", version);
 }
 
 relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_error *err)
@@ -280,7 +296,7 @@ static relmq_code record_if_empty(
 	int version = 0;
 	bool table_missing = false;
 	relmq_code code = read_version(lock->db, series, &version, &table_missing, err);
-	return code == RELMQ_OK && version == 0 ? record(lock, series->table, 1, last, err) : code;
+	return code == RELMQ_OK && version == 0 ? record(lock, series, 1, last, true, err) : code;
 }
 
 /* Runs in a transaction, in which the comparison sees the new rows. RELMQ_ESCHEMA: the tables are not as they say. */
@@ -326,12 +342,7 @@ relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err)
 
 /* --- checking -------------------------------------------------------------------------------- */
 
-relmq_code relmq__schema_check(relmq__db *db, relmq_error *err)
-{
-	return relmq__schema_recheck(db, false, err);
-}
-
-relmq_code relmq__schema_recheck(relmq__db *db, bool has_passed, relmq_error *err)
+relmq_code relmq__schema_check_version(relmq__db *db, bool has_passed, relmq_error *err)
 {
 	int version = 0;
 	bool table_missing = false;
@@ -351,6 +362,20 @@ relmq_code relmq__schema_recheck(relmq__db *db, bool has_passed, relmq_error *er
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 	    "database %s has relmq schema version %d and this program needs %d: run `relmq setup`",
 	    db->settings->database, version, RELMQ__SCHEMA_BASE);
+}
+
+/* The additions are applied in their order, and every account may read relmq_schema. */
+relmq_code relmq__schema_check(relmq__db *db, relmq_error *err)
+{
+	bool has_last_addition = false;
+	relmq_code code = relmq__schema_check_version(db, false, err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_has(db, "relmq_schema", "created_by", &has_last_addition, err);
+	if (code != RELMQ_OK || has_last_addition)
+		return code;
+
+	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
+	    "database %s has the tables of an earlier release: run `relmq setup`", db->settings->database);
 }
 
 /* Asks for the column itself and not for the count of additions: an account with rights on single tables may be

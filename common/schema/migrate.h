@@ -2,9 +2,13 @@
 #ifndef RELMQ_SCHEMA_MIGRATE_H
 #define RELMQ_SCHEMA_MIGRATE_H
 
+#include <relmq/version.h>
+
 #include "db/session.h"
 #include "schema/fix.h"
 #include "schema/schema.h"
+
+#define RELMQ__SQL_MARK_AS_NEW "UPDATE relmq_schema SET created_by = '" RELMQ_VERSION "' WHERE version = 1"
 
 /** The newest version that this library knows: the number of the last file in common/schema. */
 int relmq__schema_newest(void);
@@ -30,8 +34,8 @@ RELMQ_CHECK relmq_code relmq__server_verify(relmq__db *db, relmq_error *err);
  * Fix the tables that exist, then apply the missing versions up to `target`, then the missing additions. Several
  * callers may run at once, and the next call finishes a migration that was cut short. Nothing is ever taken back.
  *
- * A database without any of relmq's tables gets its final ones instead. `outbox_keys` are then the secondary keys of
- * its outbox, and must suit `target`; NULL: those of tables.sql.
+ * A database without any of relmq's tables gets its final ones instead, whatever `target` is. `outbox_keys` are then
+ * the secondary keys of its outbox at version 7; NULL: those of tables.sql, at version 6.
  * @retval RELMQ_ESCHEMA the database is newer than this library, the server is unsuitable, or a table is foreign
  * (nothing was changed); or all else is done, and a table still differs
  */
@@ -39,8 +43,8 @@ RELMQ_CHECK relmq_code relmq__migrate_to(
     relmq__db *db, int target, const char *outbox_keys, relmq__fix_note *note, relmq__migrated *done, relmq_error *err);
 /** Like relmq__migrate_to(), up to RELMQ__SCHEMA_BASE. @param[out] from,to versions before and after */
 RELMQ_CHECK relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq_error *err);
-/** Deletes the record of a version. The caller sees to it that the tables suit the version before. */
-RELMQ_CHECK relmq_code relmq__migrate_forget(relmq__db *db, int version, relmq_error *err);
+/** Appends the statements that record all migrations in a database whose tables were just created, at version 7. */
+void relmq__migrate_add_records(relmq__buf *sql);
 /** Fills an emptied relmq_schema or relmq_schema_addition, if the tables are those that all migrations make. Otherwise
  *  changes nothing, which is no failure. Runs no DDL on the tables. */
 RELMQ_CHECK relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err);
@@ -49,20 +53,21 @@ RELMQ_CHECK relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *wo
 
 /**
  * RELMQ_OK when the database has a version from RELMQ__SCHEMA_BASE to the newest, whatever its additions are.
- * Otherwise RELMQ_ESCHEMA with RELMQ_F_FATAL and one line that says what to do.
+ * Otherwise RELMQ_ESCHEMA with RELMQ_F_FATAL and one line that says what to do. If an earlier session of a daemon
+ * `has_passed`, an emptied relmq_schema passes too.
  */
+RELMQ_CHECK relmq_code relmq__schema_check_version(relmq__db *db, bool has_passed, relmq_error *err);
+/** For a command: the same, and the database must have all additions. */
 RELMQ_CHECK relmq_code relmq__schema_check(relmq__db *db, relmq_error *err);
-/** The same for a daemon's new session. If an earlier one `has_passed`, an emptied relmq_schema passes too. */
-RELMQ_CHECK relmq_code relmq__schema_recheck(relmq__db *db, bool has_passed, relmq_error *err);
 
 /**
- * Can this session read a column that an addition brings? *has is false when the table or the column is missing or
+ * For status, trace and uninstall, which work on any schema: can this session read a column? *has is false when the table or the column is missing or
  * the account has no right to it. One round trip that reads no row; call it outside a transaction. `relmq migrate`
  * can turn a no into a yes at any time. `table` and `column` are constants: they are not quoted.
  */
 RELMQ_CHECK relmq_code relmq__schema_has(
     relmq__db *db, const char *table, const char *column, bool *has, relmq_error *err);
-/** For a feature that cannot do without its addition. Asks as relmq__schema_has() does.
+/** For a command that cannot do without a table. Asks as relmq__schema_has() does.
  *  @retval RELMQ_ESCHEMA the column cannot be read; the text says what to do */
 RELMQ_CHECK relmq_code relmq__schema_require(relmq__db *db, const char *table, const char *column, relmq_error *err);
 

@@ -2,19 +2,19 @@
  * older one. There are two series of migrations, each numbered from 1.
  *
  * VERSIONS (common/schema, counted in relmq_schema). A program ends when it finds a version that it does not know.
- * So a version above RELMQ__SCHEMA_BASE is applied only by `relmq migrate --to VERSION`.
+ * A new database has the newest. An older one stays at RELMQ__SCHEMA_BASE until `relmq migrate --to VERSION`, because
+ * version 7 rebuilds an index of the outbox.
  *
- * ADDITIONS (common/schema/additions, counted in relmq_schema_addition). Older programs keep running beside them: an
+ * ADDITIONS (common/schema/additions, counted in relmq_schema_addition). The last release keeps running beside them: an
  * addition is a new table or view, a nullable, invisible column, a new default, or a table's comment. Every
- * `relmq migrate` applies them. What a release did without an addition keeps working without it. A new feature calls
- * relmq__schema_require().
+ * `relmq migrate` applies them. Today's programs need them all, and refuse to run without: see schema/needs.h.
  *
  * Every statement must be harmless when it runs again, also after later statements have run. */
 #ifndef RELMQ_SCHEMA_SCHEMA_H
 #define RELMQ_SCHEMA_SCHEMA_H
 
 enum {
-	RELMQ__SCHEMA_BASE = 6,     /* the version that the programs need, and the newest that 0.1.0 accepts */
+	RELMQ__SCHEMA_BASE = 6,     /* the version that the programs need */
 	RELMQ__SCHEMA_ONE_INDEX = 7 /* differs only in the outbox's keys, and lets the programs do without `due` */
 };
 

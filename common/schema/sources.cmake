@@ -6,6 +6,7 @@ list(APPEND relmq_library_sources
     common/schema/fix.c
     common/schema/migrate.c
     common/schema/migrate_lock.c
+    common/schema/needs.c
     common/schema/statement.c)
 # tables.sql is compiled in as an array of bytes, like the migrations.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS common/schema/tables.sql)
@@ -61,4 +62,5 @@ relmq_embed_migrations(relmq_schema_c additions relmq_schema_addition
     common/schema/additions/0031_outbox_vhost.sql
     common/schema/additions/0032_once_per.sql
     common/schema/additions/0033_on_park.sql
-    common/schema/additions/0034_merge_threshold.sql)
+    common/schema/additions/0034_merge_threshold.sql
+    common/schema/additions/0035_upgrade.sql)

@@ -153,6 +153,8 @@ CREATE TABLE IF NOT EXISTS outbox_lease (
 	-- When the outbox left former_vhost (UTC), and the shard's epoch at that time.
 	moved_at DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	moved_epoch BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- In a database of a release before 0.8.0: when a relay's file has confirmed today's defaults (UTC).
+	confirmed_at DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (shard),
 	CONSTRAINT lease_shard_0_to_15 CHECK (shard <= 15),
 	CONSTRAINT lease_owner_0_to_255_bytes CHECK (OCTET_LENGTH(owner) <= 255)
@@ -596,6 +598,9 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 	refusals_since DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- The queue's key_from, for relays that make its lists without a broker. NULL: none.
 	key_from VARBINARY(1024) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- In a database of a release before 0.8.0: when the file of the queue's consumer has confirmed today's
+	-- defaults (UTC).
+	confirmed_at DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
@@ -938,5 +943,7 @@ CREATE TABLE IF NOT EXISTS relmq_schema_addition (
 CREATE TABLE IF NOT EXISTS relmq_schema (
 	version INT UNSIGNED NOT NULL,
 	applied_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
+	-- The release that has made the database from nothing. NULL in all rows: it was one before 0.8.0.
+	created_by VARBINARY(32) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (version)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;

@@ -189,6 +189,10 @@ static relmq_code read_choice(reader *r, const relmq__config_key *k, json_t *val
 			*at = i;
 			return RELMQ_OK;
 		}
+
+	const char *step = text != NULL && k->key != NULL ? relmq__config_removed(k->key, text) : NULL;
+	if (step != NULL)
+		return relmq__config_refuse(r->err, place(r, NULL), "%s: \"%s\" is gone: %s", r->path, text, step);
 	return refuse(r, k, value);
 }
 
@@ -340,7 +344,11 @@ static relmq_code refuse_unknown(reader *r, const relmq__config_key *table, json
 			continue;
 
 		relmq__buf text = { 0 };
-		relmq__config_unknown(table, key, &text);
+		const char *step = relmq__config_removed(key, NULL);
+		if (step != NULL)
+			relmq__buf_addf(&text, "the key \"%s\" is gone: %s", key, step);
+		else
+			relmq__config_unknown(table, key, &text);
 		relmq_code rc = relmq__config_refuse(r->err, place(r, key), "%s%s%s", r->path,
 		    r->path[0] != '\0' ? ": " : "", text.failed ? "unknown key" : text.data);
 		relmq__buf_free(&text);

@@ -74,8 +74,6 @@ bool relmq__settings_copy_servers(relmq__settings *to, const relmq__settings *fr
 {
 	to->mysql.credential = from->mysql.credential; /* static strings, which no key describes */
 	to->rabbitmq.credential = from->rabbitmq.credential;
-	to->mysql.refuses_cleartext = from->mysql.refuses_cleartext;
-	to->mysql.unmarks_commands = from->mysql.unmarks_commands;
 
 	for (const relmq__config_key *key = relmq__settings_keys; key->key != NULL; key++) {
 		bool wanted = strcmp(key->key, "mysql") == 0 || strcmp(key->key, "rabbitmq") == 0;

@@ -6,13 +6,12 @@
 #include "settings/keys_rows.h"
 
 static const char *const brokers[] = { "rabbitmq", "none", NULL };
-const char *const relmq__defaults_names[] = { "0.4", "0.5", "0.6", "0.7", NULL };
+static const char *const confirmations[] = { "none", "0.6", "0.7", NULL };
 
 const relmq__config_key relmq__settings_keys[] = {
-	{ "defaults", CHOICE(settings, defaults), UNSET(settings, defaults), .fallback = "0.4",
-	    .choices = relmq__defaults_names,
-	    .help = "The release whose recommended values apply to the keys that you leave out. 0.5 to 0.7: as each "
-	            "key's description says, and each includes the one before; 0.4: as in 0.4.0 and before" },
+	{ "defaults", CHOICE(settings, defaults), .fallback = "none", .choices = confirmations,
+	    .help = "Changes no setting. On a database that a release before 0.8.0 has made, 0.6 or 0.7 confirms that "
+	            "this file suits today's defaults; the key may go once the programs have run with it" },
 	{ "broker", CHOICE(settings, broker), .fallback = "rabbitmq", .choices = brokers,
 	    .help = "Where messages wait for their consumers. rabbitmq: in RabbitMQ; none: in the table "
 	            "message_deferred, and no program connects to RabbitMQ" },

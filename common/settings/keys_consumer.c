@@ -65,10 +65,10 @@ static const relmq__config_key handler_keys[] = {
 	{ "type_from", TEXT(handler_settings, type_from), .fallback = "", .max = 1024,
 	    .help = "sql: where to read the type when a message has no type property: header.NAME or "
 	            "payload.path.to[0].field" },
-	{ "missing", CHOICE(handler_settings, missing), UNSET(handler_settings, missing), .fallback = "null",
+	{ "missing", CHOICE(handler_settings, missing), UNSET(handler_settings, missing), .fallback = "reject",
 	    .choices = missings,
 	    .help = "sql: what happens when a header or payload path is missing. null: the value is NULL; reject: "
-	            "the message is parked, unless the parameter ends in ?. With defaults 0.5: reject" },
+	            "the message is parked, unless the parameter ends in ?" },
 	{ "path", FILE_AT(handler_settings, path), .fallback = "",
 	    .help = "plugin, required: the shared object to load" },
 	{ "argument", TEXT(handler_settings, argument), .fallback = "", .max = 4 * KIB, .flags = RELMQ__CONFIG_CODE,
@@ -105,7 +105,7 @@ static const relmq__config_key binding_keys[] = {
 static const relmq__config_key binding_item = { .type = RELMQ__CONFIG_OBJECT, .sub = binding_keys };
 
 static const char *const retries[] = { "pass", "hold_key", NULL };
-static const char *const error_costs[] = { "attempt", "outage", "by_cause", NULL };
+static const char *const error_costs[] = { "attempt", "by_cause", NULL };
 static const char *const isolation_levels[] = { "read committed", "server", "repeatable read", "serializable", NULL };
 static const char *const consumer_counts[] = { "one", "all", NULL };
 
@@ -148,8 +148,7 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	            "queue: all messages run in one order, whatever their keys; empty: messages without a key run in "
 	            "any order" },
 	{ "once_per", TEXT(consumer_queue, once_per), .fallback = "", .max = 1024,
-	    WHEN_SAFE(
-	        "in each updated process, after `relmq migrate`; it does not know the values of earlier messages"),
+	    WHEN_SAFE("in each updated process; it does not know the values of earlier messages"),
 	    .help =
 	        "Where to read the value, such as an order's number, for which each type of message takes effect "
 	        "only once, even under a new id: business_key, header.NAME, payload.path.to[0].field, "
@@ -178,17 +177,16 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    .help = "How long a message may wait for its handler's service, or for a table that its handler "
 	            "needs, from its first failure on, before each failure costs an attempt; 0s: every failure "
 	            "counts. Waiting for locks costs one attempt each time that it has lasted so long; with 0s, 6h" },
-	{ "on_error", CHOICE(consumer_queue, on_error), UNSET(consumer_queue, on_error), .fallback = "attempt",
+	{ "on_error", CHOICE(consumer_queue, on_error), UNSET(consumer_queue, on_error), .fallback = "by_cause",
 	    .choices = error_costs, HARMLESS,
 	    .help = "What an ordinary RETRY costs, such as HTTP 500 or a SQL error. attempt: one of max_attempts; "
-	            "outage: nothing while other messages fail too, and the message keeps its key's order; "
-	            "by_cause: as outage, but a SQL error about the message's data always costs an attempt, and one "
-	            "about the schema or the rights none before outage_limit. With defaults 0.7: by_cause, if "
-	            "max_attempts is above 1; 0.6 has outage instead, and 0.5 always has outage" },
-	{ "isolation", CHOICE(consumer_queue, isolation), UNSET(consumer_queue, isolation),
-	    .fallback = "read committed", .choices = isolation_levels, WHEN_SAFE("in each updated process"),
+	            "by_cause: nothing while other messages fail too, but a SQL error about the message's data always "
+	            "costs an attempt, and one about the schema or the rights none before outage_limit. If "
+	            "max_attempts is 1, the default is attempt" },
+	{ "isolation", CHOICE(consumer_queue, isolation), .fallback = "server", .choices = isolation_levels,
+	    WHEN_SAFE("in each updated process"),
 	    .help = "sql, plugin: the isolation level of the handler's transaction. server: the level that a new "
-	            "session gets. With defaults 0.6: server" },
+	            "session gets" },
 	{ "time_zone", TEXT(consumer_queue, time_zone), .fallback = "UTC", .min = 1, .max = 64,
 	    WHEN_SAFE("in each updated process"),
 	    .help =
@@ -196,9 +194,8 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	        "new session gets; an offset such as +08:00; or a name such as Asia/Shanghai" },
 	{ "batch_max", INT(consumer_queue, batch_max), .fallback = "0", .min = 0, .max = 1000,
 	    WHEN_SAFE("in each updated process; see also prefetch"),
-	    .help =
-	        "Maximum number of this queue's messages in one transaction; 0: consumer.batch_max. With "
-	        "defaults 0.6, 0 means 1 for a sql or C handler, unless it has only plain INSERTs or a batch function" },
+	    .help = "Maximum number of this queue's messages in one transaction; 0: consumer.batch_max, "
+	            "but 1 for a sql or C handler, unless it has only plain INSERTs or a batch function" },
 	{ "concurrency", INT(consumer_queue, concurrency), .fallback = "0", .min = 0, .max = 10000,
 	    WHEN_SAFE("at once; see also prefetch"),
 	    .help = "exec, http: maximum number of concurrent calls in one process, each for a different key; 0: "
@@ -207,15 +204,16 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    WHEN_SAFE("in each updated process; calls of the other processes are not counted"),
 	    .help = "Maximum handler calls per second across all processes, including retries; 0.5: one call "
 	            "in two seconds; 0: no limit" },
-	{ "on_retry", CHOICE(consumer_queue, on_retry), UNSET(consumer_queue, on_retry), .fallback = "pass",
+	{ "on_retry", CHOICE(consumer_queue, on_retry), UNSET(consumer_queue, on_retry), .fallback = "hold_key",
 	    .choices = retries,
 	    WHEN_SAFE("at once for hold_key, but earlier retries can still be overtaken; for pass, when all "
 	              "consumers have it"),
 	    .help = "What happens to later messages with the same business key while one message waits for a "
 	            "retry. pass: they are handled first; hold_key: they wait, so the key stays in order (the "
-	            "queue needs a single active consumer). With defaults 0.5: hold_key, where the queue allows it" },
+	            "queue needs a single active consumer). The default is pass with \"consumers\": \"all\", "
+	            "\"ordering\": \"none\" or a foreign work queue" },
 	{ "on_park", CHOICE(consumer_queue, on_park), .fallback = "pass", .choices = retries,
-	    WHEN_SAFE("in each updated process, after `relmq migrate`; a key that is held stays so until its message "
+	    WHEN_SAFE("in each updated process; a key that is held stays so until its message "
 	              "is replayed or dropped"),
 	    .help = "What happens to later messages with the same business key while one message is parked. pass: "
 	            "they are handled; hold_key: they wait until it is replayed or dropped, so the key stays in "
@@ -249,9 +247,9 @@ static const relmq__config_key consumer_queue_item = { .type = RELMQ__CONFIG_OBJ
 static const char *const id_forms[] = { "uuid", "derived", NULL };
 
 const relmq__config_key relmq__consumer_keys[] = {
-	{ "workers", INT(consumer_settings, workers), UNSET(consumer_settings, workers), .fallback = "2", .min = 1,
+	{ "workers", INT(consumer_settings, workers), UNSET(consumer_settings, workers), .fallback = "4", .min = 1,
 	    .max = 64, WHEN_SAFE("at once; see also prefetch"),
-	    .help = "Number of worker threads. Each has its own database session. With defaults 0.6: 4" },
+	    .help = "Number of worker threads. Each has its own database session" },
 	{ "batch_max", INT(consumer_settings, batch_max), .fallback = "100", .min = 1, .max = 1000,
 	    WHEN_SAFE("at once; see also prefetch"),
 	    .help = "Maximum number of messages in one transaction, for a queue that has batches and no batch_max "

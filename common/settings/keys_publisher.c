@@ -2,8 +2,7 @@
 #include "settings/keys_rows.h"
 
 static const char *const orderings[] = { "key", "none", "pipelined", NULL };
-static const char *const keyed_priorities[] = { "warn", "drop", "keep", NULL };
-static const char *const index_choices[] = { "all", "needed", NULL };
+static const char *const keyed_priorities[] = { "drop", "keep", NULL };
 static const char *const unroutables[] = { "wait", "set_aside", "drop", NULL };
 
 static const relmq__config_key event_keys[] = {
@@ -19,11 +18,9 @@ static const relmq__config_key event_keys[] = {
 static const relmq__config_key event_item = { .type = RELMQ__CONFIG_OBJECT, .sub = event_keys };
 
 static const relmq__config_key unroutable_keys[] = {
-	{ "default", CHOICE(unroutable_settings, otherwise), UNSET(unroutable_settings, otherwise), .fallback = "wait",
-	    .choices = unroutables,
+	{ "default", CHOICE(unroutable_settings, otherwise), .fallback = "set_aside", .choices = unroutables,
 	    .help = "wait: the row is retried, and holds up the later rows of its key; set_aside: the row is "
-	            "abandoned at once, which is a problem; drop: the row counts as sent, and status counts it. "
-	            "With defaults 0.5: set_aside" },
+	            "abandoned at once, which is a problem; drop: the row counts as sent, and status counts it" },
 	{ "events", LIST(unroutable_settings, events, relmq__unroutable_event *, event_count), .max = 256,
 	    .sub = &event_item, .help = "Exceptions to the default; the first entry that matches counts" },
 	{ .key = NULL },
@@ -40,16 +37,9 @@ const relmq__config_key relmq__publisher_keys[] = {
 	{ "ordering", CHOICE(publisher_settings, ordering), .fallback = "key", .choices = orderings,
 	    .help = "key: messages with the same business key are sent in order; pipelined: up to 500 messages "
 	            "of a key are in flight, and stay in order unless the broker refuses one; none: any order" },
-	{ "keyed_priority", CHOICE(publisher_settings, keyed_priority), UNSET(publisher_settings, keyed_priority),
-	    .fallback = "warn", .choices = keyed_priorities,
+	{ "keyed_priority", CHOICE(publisher_settings, keyed_priority), .fallback = "drop", .choices = keyed_priorities,
 	    .help = "What to do with the priority of a row that has a business key, since RabbitMQ 4 lets "
-	            "priority override the key's order. drop: remove it; keep: send it; warn: send it, and "
-	            "report a problem. With defaults 0.5: drop" },
-	{ "indexes", CHOICE(publisher_settings, indexes), UNSET(publisher_settings, indexes), .fallback = "all",
-	    .choices = index_choices,
-	    .help = "Which indexes relmq setup creates on a new outbox. needed: only those that this "
-	            "configuration needs, which is faster, but programs of 0.1.0 cannot run. A later setup "
-	            "adds indexes that have become necessary. With defaults 0.5: needed" },
+	            "priority override the key's order. drop: remove it; keep: send it" },
 	{ "lease", DURATION(publisher_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,
 	    .help = "Duration of a relay's lease on its rows. When a relay dies, a relay on another machine can "
 	            "take over after this time" },

@@ -86,7 +86,7 @@ const relmq__config_key relmq__rabbitmq_keys[] = {
 	{ "password", SECRET(rabbitmq_settings, password) },
 	{ "connect_timeout", DURATION(rabbitmq_settings, connect_timeout_ms), .fallback = "5s", .min = 100,
 	    .max = 10 * MINUTE,
-	    .help = "Time-out for connecting and logging in. relmq-dlx also waits this long for a queue to answer" },
+	    .help = "Time-out for connecting and logging in. relmq parked also waits this long for a queue to answer" },
 	{ "send_timeout", DURATION(rabbitmq_settings, send_timeout_ms), .fallback = "15s", .min = SECOND,
 	    .max = 10 * MINUTE,
 	    .help = "Time-out for sending: relmq closes the connection when the broker accepts no data for this "

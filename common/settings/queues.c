@@ -30,7 +30,7 @@ static relmq_code check_handler(const relmq__handler_settings *h, size_t i, cons
 		    h->when_count == 0 ? "at least one" : NULL },
 		{ "when", RELMQ__HANDLER_SQL, h->when_count > 0, NULL },
 		{ "type_from", RELMQ__HANDLER_SQL, is_there(h->type_from), NULL },
-		{ "missing", RELMQ__HANDLER_SQL, h->missing != RELMQ__MISSING_NULL, NULL },
+		{ "missing", RELMQ__HANDLER_SQL, !h->missing_unset && h->missing != RELMQ__MISSING_NULL, NULL },
 		{ "path", RELMQ__HANDLER_PLUGIN, is_there(h->path), "its shared object" },
 		{ "argument", RELMQ__HANDLER_PLUGIN, is_there(h->argument), NULL },
 		{ "url", RELMQ__HANDLER_HTTP, is_there(h->url), "an address" },
@@ -79,7 +79,7 @@ int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t conc
 	enum { PER_CALL = 4 }; /* a call's message, later ones of its key, and done ones whose ack waits */
 	if (c->prefetch != 0)
 		return c->prefetch;
-	int64_t workers = c->workers_unset ? 2 : c->workers; /* a change of `defaults` leaves the prefetch as it is */
+	int64_t workers = c->workers_unset ? 2 : c->workers; /* more would only wait in memory */
 	int64_t for_batches = relmq__earlier(2 * workers * c->batch_max, RELMQ__PREFETCH_MAX);
 	return for_batches > PER_CALL * concurrency ? for_batches : PER_CALL * concurrency;
 }

@@ -23,7 +23,7 @@ bool relmq__file_changed(relmq__file_version *v, const char *path);
 
 /** Call at each use of a file's content. Notes the fallback to the former content, or ends it. */
 void relmq__file_note_use(const char *path, bool is_unusable);
-/** Whether the former content has been in use for a minute. With defaults 0.7, that ends it where it could do harm: in
+/** Whether the former content has been in use for a minute. That ends it where it could do harm: in
  *  a handler's calls, which could reach the wrong account, and in the logins that `relmq serve` accepts. */
 bool relmq__file_is_overdue(const char *path);
 

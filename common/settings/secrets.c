@@ -295,10 +295,10 @@ static bool are_urls(char *urls)
 }
 
 /* Whoever empties or deletes the file means to revoke the secret. Takes `secret`. */
-static char *unless_overdue(char *secret, const relmq__serve_settings *s, const char *file, const char *credential)
+static char *unless_overdue(char *secret, const char *file, const char *credential)
 {
 	char joined[PATH_MAX];
-	if (!s->limits_former_secrets || !relmq__file_is_overdue(relmq__secret_path(file, credential, joined)))
+	if (!relmq__file_is_overdue(relmq__secret_path(file, credential, joined)))
 		return secret;
 
 	relmq__secret_free(secret);
@@ -308,13 +308,13 @@ static char *unless_overdue(char *secret, const relmq__serve_settings *s, const 
 char *relmq__serve_password_now(const relmq__serve_settings *s)
 {
 	char *password = relmq__secret_now(s->password, s->password_file, s->password_credential, NULL);
-	return unless_overdue(noted(serve.key, password), s, s->password_file, s->password_credential);
+	return unless_overdue(noted(serve.key, password), s->password_file, s->password_credential);
 }
 
 char *relmq__serve_secret_now(const relmq__serve_settings *s)
 {
 	char *secret = relmq__secret_now(s->secret, s->secret_file, s->secret_credential, is_service_secret);
-	return unless_overdue(noted(serve_secret.key, secret), s, s->secret_file, s->secret_credential);
+	return unless_overdue(noted(serve_secret.key, secret), s->secret_file, s->secret_credential);
 }
 
 char *relmq__service_secret_now(const relmq__service_settings *s)

@@ -89,15 +89,8 @@ RELMQ_CHECK relmq_code relmq__settings_complete_services(relmq__settings *s, con
 
 /* --- defaults.c ------------------------------------------------------------------------------ */
 
-/* The key `defaults`, which gives the recommended value to each key that is left out. */
-
-/** Sets the keys that are left to `defaults`. relmq__settings_share() includes this step, and may repeat it. */
+/** Sets the keys whose defaults depend on other keys. relmq__settings_share() includes this step, and may repeat it. */
 void relmq__settings_apply_defaults(relmq__settings *s);
-/** Finds the next key that "defaults": "0.5" sets, or would set, in this configuration. `*at` starts as 0. The texts
- *  are static. False: there is no more. */
-bool relmq__settings_next_default(const relmq__settings *s, size_t *at, const char **path, const char **value);
-/** For an application that embeds relmq, and may never see the hint of `relmq setup`. `subject` is a literal. */
-void relmq__settings_warn_without_defaults(const relmq__settings *s, const char *subject);
 
 /* --- sagas.c --------------------------------------------------------------------------------- */
 

@@ -21,6 +21,7 @@ list(APPEND relmq_library_sources
     common/settings/login.c
     common/settings/monitoring.c
     common/settings/queues.c
+    common/settings/removed.c
     common/settings/renewed.c
     common/settings/sagas.c
     common/settings/secrets.c

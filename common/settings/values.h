@@ -1,5 +1,5 @@
 /* settings/values.h - the whole configuration as plain structs. keys*.c describe each key. A member
- * KEY_unset is true if neither the file nor a variable has set KEY, so that `defaults` may: see defaults.c. */
+ * KEY_unset is true if neither the file nor a variable has set KEY, whose default depends on other keys. */
 #ifndef RELMQ_SETTINGS_VALUES_H
 #define RELMQ_SETTINGS_VALUES_H
 
@@ -36,10 +36,6 @@ typedef struct relmq__mysql_settings {
 	int64_t
 	    handler_timeout_ms; /* no key: the longest time-out of the handlers that use the session; see db/timeout.c */
 	bool minimal_row_images; /* see relmq__db_log_less() */
-	bool follows_sql_mode;   /* no key: with defaults 0.6; see db/server_defaults.c */
-	bool refuses_cleartext;  /* no key: with defaults 0.6; see db/cleartext.h */
-	bool sends_ahead;        /* no key: with defaults 0.7; see db/send_ahead.h */
-	bool unmarks_commands;   /* no key: with defaults 0.7, in the server's errors; see base/code_span.h */
 	relmq__tls_settings tls;
 } relmq__mysql_settings;
 
@@ -61,16 +57,7 @@ typedef struct relmq__rabbitmq_settings {
 } relmq__rabbitmq_settings;
 
 typedef enum relmq__ordering { RELMQ__ORDER_KEY = 0, RELMQ__ORDER_NONE, RELMQ__ORDER_PIPELINED } relmq__ordering;
-typedef enum relmq__keyed_priority {
-	RELMQ__PRIORITY_WARN = 0,
-	RELMQ__PRIORITY_DROP,
-	RELMQ__PRIORITY_KEEP
-} relmq__keyed_priority;
-typedef enum relmq__index_choice {
-	RELMQ__INDEXES_ALL = 0,
-	RELMQ__INDEXES_NEEDED,
-	RELMQ__INDEXES_AT_LEAST_NEEDED /* adds the needed indexes and drops none; no key has this value */
-} relmq__index_choice;
+typedef enum relmq__keyed_priority { RELMQ__PRIORITY_DROP = 0, RELMQ__PRIORITY_KEEP } relmq__keyed_priority;
 
 typedef enum relmq__unroutable {
 	RELMQ__UNROUTABLE_WAIT = 0,
@@ -86,7 +73,6 @@ typedef struct relmq__unroutable_event {
 
 typedef struct relmq__unroutable_settings {
 	int otherwise; /* relmq__unroutable */
-	bool otherwise_unset;
 	relmq__unroutable_event *events;
 	size_t event_count;
 } relmq__unroutable_settings;
@@ -96,8 +82,6 @@ typedef struct relmq__publisher_settings {
 	int64_t window_bytes; /* payload bytes in flight on each connection */
 	int ordering;         /* relmq__ordering           */
 	int keyed_priority;   /* relmq__keyed_priority     */
-	int indexes;          /* relmq__index_choice       */
-	bool keyed_priority_unset, indexes_unset;
 	int64_t lease_ms, poll_max_ms, confirm_timeout_ms, shutdown_timeout_ms;
 	int64_t *retry_delays_ms;
 	size_t retry_delay_count;
@@ -174,7 +158,7 @@ typedef enum relmq__on_retry { RELMQ__RETRY_PASS = 0, RELMQ__RETRY_HOLD_KEY } re
 
 typedef enum relmq__on_park { RELMQ__PARK_PASS = 0, RELMQ__PARK_HOLD_KEY } relmq__on_park;
 
-typedef enum relmq__on_error { RELMQ__ERROR_ATTEMPT = 0, RELMQ__ERROR_OUTAGE, RELMQ__ERROR_BY_CAUSE } relmq__on_error;
+typedef enum relmq__on_error { RELMQ__ERROR_ATTEMPT = 0, RELMQ__ERROR_BY_CAUSE } relmq__on_error;
 
 typedef enum relmq__consumers { RELMQ__CONSUMERS_ONE = 0, RELMQ__CONSUMERS_ALL } relmq__consumers;
 
@@ -182,15 +166,6 @@ typedef struct relmq__binding {
 	char *exchange;
 	char *routing_key; /* a topic pattern */
 } relmq__binding;
-
-typedef enum relmq__defaults {
-	RELMQ__DEFAULTS_0_4 = 0,
-	RELMQ__DEFAULTS_0_5,
-	RELMQ__DEFAULTS_0_6,
-	RELMQ__DEFAULTS_0_7
-} relmq__defaults;
-
-extern const char *const relmq__defaults_names[]; /* such as "0.7" */
 
 typedef enum relmq__isolation_level {
 	RELMQ__LEVEL_READ_COMMITTED = 0,
@@ -201,7 +176,6 @@ typedef enum relmq__isolation_level {
 } relmq__isolation_level;
 
 typedef struct relmq__consumer_queue {
-	int defaults; /* relmq__defaults: the configuration's, for the rules that have no key of their own */
 	char *queue;
 	char *name;     /* in message_inbox; never "" after loading */
 	char *id_from;  /* see consumer/delivery/identity.h; "": nowhere */
@@ -217,7 +191,7 @@ typedef struct relmq__consumer_queue {
 	int on_error;        /* relmq__on_error */
 	int isolation;       /* relmq__isolation_level */
 	char *time_zone;     /* NULL or "UTC", "server", or a value of the server's variable time_zone */
-	bool on_retry_unset, on_error_unset, isolation_unset;
+	bool on_retry_unset, on_error_unset;
 	int64_t batch_max;  /* 0: not set */
 	int consumers;      /* relmq__consumers */
 	int64_t partitions; /* 1: none */
@@ -318,8 +292,7 @@ typedef struct relmq__serve_settings {
 	const char *password_credential, *secret_credential; /* like mysql.credential */
 	int64_t timeout_ms, cache_ms, retention_ms, action_retention_ms;
 	bool actions;
-	bool limits_former_secrets; /* with defaults 0.7: see relmq__file_is_overdue() */
-	char *user_header;          /* "": the name comes from the login */
+	char *user_header; /* "": the name comes from the login */
 } relmq__serve_settings;
 
 enum { RELMQ__SERVICES_MAX = 16, RELMQ__SERVICE_NAME_MAX = 64 };
@@ -394,9 +367,8 @@ typedef struct relmq__log_settings {
 typedef enum relmq__broker { RELMQ__BROKER_RABBITMQ = 0, RELMQ__BROKER_NONE } relmq__broker;
 
 typedef struct relmq__settings {
-	int defaults; /* relmq__defaults */
-	bool defaults_unset;
-	int broker; /* relmq__broker */
+	int defaults; /* 0: the key is left out; see records/upgrade.h */
+	int broker;   /* relmq__broker */
 	bool audit;
 	relmq__mysql_settings mysql;
 	relmq__rabbitmq_settings rabbitmq;
@@ -415,11 +387,5 @@ typedef struct relmq__settings {
 	relmq__probes_settings probes;
 	relmq__log_settings log;
 } relmq__settings;
-
-/** Does the configuration ask for the values of 0.5? Code that has a key of its own reads that key instead. */
-static inline bool relmq__settings_has_defaults(const relmq__settings *s)
-{
-	return s->defaults >= RELMQ__DEFAULTS_0_5;
-}
 
 #endif

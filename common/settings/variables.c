@@ -188,13 +188,6 @@ void relmq__variables_show(const relmq__settings *s, const relmq__sources *from,
 			lines += fprintf(out, "%s: from %s\n", v->path, place) > 0;
 	}
 
-	const char *path, *value, *release = relmq__defaults_names[s->defaults];
-	for (size_t at = 0; relmq__settings_has_defaults(s) && relmq__settings_next_default(s, &at, &path, &value);)
-		(void) fprintf(out, "%s: \"%s\" from defaults %s\n", path, value, release);
-	if (s->consumer.workers_unset && s->defaults >= RELMQ__DEFAULTS_0_6 && s->consumer.queue_count > 0)
-		(void) fprintf(
-		    out, "consumer.workers: %lld from defaults %s\n", (long long) s->consumer.workers, release);
-
 	if (lines > 0)
 		(void) fputs("all other keys: default\n", out);
 }

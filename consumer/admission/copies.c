@@ -118,11 +118,6 @@ static bool is_covered_by(const relmq__recorder *r, const relmq_delivery *d, MYS
 	if (!is_same_event && !was_written_before(d, dropped_us))
 		return false;
 
-	/* A script for 0.6.0 may run a dropped message again by making its kept outbox row pending. */
-	bool is_same_row = !is_other && !is_same_event && d->row.copies == 0;
-	if (is_same_row && !r->drops_same_row)
-		return false;
-
 	return !has_later_copy(r->db, d, dropped_us);
 }
 

@@ -124,7 +124,7 @@ static relmq_code insert(
 	relmq_code code = RELMQ_OK;
 	bool with_history = false;
 	for (size_t i = 0; i < n && !with_history; i++)
-		with_history = ds[i]->history.waits && atomic_load(deferred->keeps_history);
+		with_history = ds[i]->history.waits;
 
 	for (size_t i = 0; i < n && code == RELMQ_OK;) {
 		size_t from = i;
@@ -136,7 +136,7 @@ static relmq_code insert(
 
 		relmq__deferred_table_or_join(&deferred->table);
 		code = relmq__db_run_short_wait(deferred->db, sql, &affected, err);
-		if (code == RELMQ_OK && affected > i - from && deferred->db->has_payload_hash)
+		if (code == RELMQ_OK && affected > i - from)
 			code = read_hashes(deferred, ds + from, i - from, err);
 	}
 

@@ -13,9 +13,8 @@
 typedef struct relmq__deferred {
 	relmq__db *db;
 	const relmq__bodies *bodies;
-	const atomic_bool *keeps_history; /* the table has the columns of addition 20 */
-	bool full;                        /* set by the worker: the table is full, so only a held key may add rows */
-	bool saw_no_lists;                /* set by relmq__deferred_follow(): no key of the consumer had a list */
+	bool full;         /* set by the worker: the table is full, so only a held key may add rows */
+	bool saw_no_lists; /* set by relmq__deferred_follow(): no key of the consumer had a list */
 	relmq__buf sql;
 	relmq__deferred_table table;
 	relmq__multi_query multi;

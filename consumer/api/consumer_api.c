@@ -84,7 +84,7 @@ static int64_t clamp_option(const char *name, int64_t given, int64_t max)
 	return used;
 }
 
-/* Applies the numeric options without the configuration's ranges, which programs made for 0.1.0 and 0.2.0 exceed. */
+/* Applies the numeric options without the configuration's ranges, as relmq/consumer.h promises. */
 static void apply_numbers(relmq_consumer *c, const relmq_consumer_opts *o)
 {
 	relmq__consumer_settings *s = &c->settings.consumer;
@@ -349,7 +349,6 @@ static relmq_code run(relmq_consumer *c, relmq_error *err)
 	}
 
 	warn_of_kinds(c);
-	relmq__settings_warn_without_defaults(&c->settings, "consumer");
 
 	(void) pthread_sigmask(SIG_BLOCK, NULL, &e->handler_mask);
 	return relmq__engine_run(e, err);

@@ -63,7 +63,7 @@ void relmq__delivery_begin_run(relmq_delivery *d)
 	d->handler.retry_after_ms = d->handler.pause_ms = 0;
 }
 
-/* An unknown member of `emit` is no error, because handlers that were written for 0.3.0 may send one. */
+/* An unknown member of `emit` is no error, as docs/reference/PROTOCOLS.md promises. */
 relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_error *err)
 {
 	relmq_code code =

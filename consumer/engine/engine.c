@@ -100,9 +100,7 @@ static void join(const thread *t)
 
 static relmq__recorder recorder_of(relmq__engine *e)
 {
-	return (relmq__recorder){ .mysql = &e->settings->mysql,
-		.error_logged = &e->recorder_error_logged,
-		.drops_same_row = e->settings->defaults >= RELMQ__DEFAULTS_0_7 };
+	return (relmq__recorder){ .mysql = &e->settings->mysql, .error_logged = &e->recorder_error_logged };
 }
 
 static bool start_failure_publisher(relmq__engine *e, threads *t)
@@ -126,8 +124,7 @@ static bool start_router(relmq__engine *e, threads *t)
 		.control = &e->control,
 		.mailboxes = &e->mailboxes,
 		.sessions = &e->sessions,
-		.reporter = t->reporter,
-		.layouts_unreadable = &e->layouts_unreadable };
+		.reporter = t->reporter };
 	return start(&t->router, "router", relmq__router_main, &t->router_env);
 }
 
@@ -158,8 +155,7 @@ static bool start_worker(relmq__engine *e, threads *t, size_t i)
 		.reporter = t->reporter,
 		.stats = &e->stats,
 		.agreement = t->agreement,
-		.recorder = recorder_of(e),
-		.layouts_unreadable = &e->layouts_unreadable };
+		.recorder = recorder_of(e) };
 	return start(&t->workers[i].thread, "worker", relmq__worker_main, &t->workers[i].env);
 }
 

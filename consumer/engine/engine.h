@@ -17,7 +17,7 @@ typedef struct relmq__engine {
 	relmq__mailboxes mailboxes;
 	relmq__session_pool sessions;
 	relmq__totals stats;
-	atomic_bool layouts_unreadable, recorder_error_logged;
+	atomic_bool recorder_error_logged;
 	struct relmq__engine_threads *threads; /* NULL: no thread runs */
 } relmq__engine;
 

@@ -27,7 +27,6 @@ static bool needs_session(const relmq__recorder *r, int64_t began_ms)
 static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
 {
 	int64_t now_ms = relmq__now_ms();
-	relmq__db_class class = r->db->class;
 
 	r->from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
 	if (needs_session(r, began_ms))
@@ -36,8 +35,7 @@ static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_er
 	(void) relmq__fallback_note(RELMQ__FALLBACK_UNRECORDED_FAILURES, "",
 	    "relmq trace misses failures that cannot be recorded: %s", err->text);
 	if (!atomic_exchange(r->error_logged, true))
-		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s%s", err->text,
-		    class == RELMQ__DB_PERMANENT ? "; run relmq migrate, and check the account's rights" : "");
+		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s", err->text);
 }
 
 /* Pauses the writes after an error, unless a new session ends it: the thread's next statement notices that need. */

@@ -11,9 +11,8 @@ typedef struct relmq__recorder {
 	const relmq__rabbitmq_settings *rabbitmq; /* set only by workers */
 	atomic_bool *error_logged;                /* shared by the recorders of a consumer */
 	relmq__db *db;
-	bool drops_same_row; /* defaults 0.7: a drop also covers a second sending of the message's own outbox row */
-	int64_t from_ms;     /* after an error, nothing is written until then */
-	struct {             /* the sessions in a row that were lost at a write */
+	int64_t from_ms; /* after an error, nothing is written until then */
+	struct {         /* the sessions in a row that were lost at a write */
 		unsigned count;
 		unsigned long id; /* mysql_thread_id() of the last one */
 		/* After too many, what the worker takes from message_deferred until this time gets no row. */

@@ -111,8 +111,7 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 	amqp_bytes_t body = column(row, len, ROW_BODY);
 	d->consumer = t->due->consumer;
 	d->row.due_us = relmq__field_number(row[ROW_DUE_US]);
-	if (t->keys->keeps_history)
-		d->history = read_history(t, row, d->row.due_us);
+	d->history = read_history(t, row, d->row.due_us);
 
 	d->row.position = c->position;
 	d->row.born_us = strtoull(row[ROW_BORN], NULL, 10);
@@ -147,8 +146,7 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 		relmq__deferred_keys_name(t->keys, t->rows[i].position, i);
 	t->asked_us = relmq__now_us();
 
-	relmq_code code = relmq__deferred_keys_lock(
-	    t->keys, t->keys->keeps_history ? ROW_COLUMNS HISTORY_COLUMNS " FROM" : ROW_COLUMNS " FROM", &res, err);
+	relmq_code code = relmq__deferred_keys_lock(t->keys, ROW_COLUMNS HISTORY_COLUMNS " FROM", &res, err);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__chosen_row *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];

@@ -24,13 +24,11 @@ typedef struct relmq__deferred_keys {
 	int64_t lease_ms;
 	int64_t opened_ms; /* when the session was opened */
 	bool without_broker;
-	bool keeps_history; /* the table has the columns of addition 20 */
-	char owner[48];     /* this process's name in lease_lock and relmq_lease; "": the table has no lease_lock */
-	bool has_lock;      /* the session holds the named lock `owner`, and free locks show dead sessions */
+	char owner[48];             /* this process's name in lease_lock and relmq_lease*/
+	bool has_lock;              /* the session holds the named lock `owner`, and free locks show dead sessions */
 	int64_t trusts_locks_at_ms; /* after a lost session, live processes may lack their locks until then */
-	bool may_lease, has_lease;  /* relmq_lease has not been refused; it has this process's row */
+	bool has_lease;             /* relmq_lease has this process's row */
 	bool in_grace;              /* the database was away, so no process counts as dead */
-	bool beside_older;          /* another consumer reads only the leases of rows, so those are short */
 	bool has_far_leases;        /* a row's lease was renewed, so it may end later than a first one */
 	bool gave_due_times;        /* the last relmq__deferred_keys_settle() may have given a row a due time */
 } relmq__deferred_keys;
@@ -73,11 +71,11 @@ RELMQ_CHECK relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *keys, i
 RELMQ_CHECK relmq_code relmq__deferred_keys_wake(
     relmq__deferred_keys *keys, const char *consumer, size_t *lists, relmq_error *err);
 
-/** Writes or renews this process's row in relmq_lease, if it may. */
+/** Writes or renews this process's row in relmq_lease. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq_error *err);
 /** Deletes that row. Call when no key batch is in flight. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_end_lease(relmq__deferred_keys *keys, relmq_error *err);
-/** Sets `may_lease` anew. Deletes leases that ended long ago, and cuts those that end too far ahead. */
+/** Deletes leases that ended long ago, and cuts those that end too far ahead. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq_error *err);
 /** Sets *checksum to a number that changes when a process dies: its lease has run out, or its named lock is free. 0:
  *  there is no such process. */

@@ -79,9 +79,10 @@ static void add_due_range(const choosing *c, size_t limit)
 static void begin_due_columns(const choosing *c, const char *hint)
 {
 	relmq__deferred_keys_begin(c->keys, "");
-	relmq__buf_addf(&c->keys->sql, "SELECT %s position, business_key, attempts > 0%s", hint,
-	    c->keys->keeps_history ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL"
-	                           : ", 0");
+	relmq__buf_addf(&c->keys->sql,
+	    "SELECT %s position, business_key, attempts > 0 OR strikes IS NOT NULL OR failing_since IS NOT NULL,"
+	    " judged_at IS NOT NULL",
+	    hint);
 }
 
 static relmq_code lock_range(const choosing *c, size_t most, MYSQL_RES **rows, relmq_error *err)

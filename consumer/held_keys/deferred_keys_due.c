@@ -106,8 +106,6 @@ relmq_code relmq__deferred_keys_due(
 			continue;
 		due[i].new_ms = due[i].waiting_ms = INT64_MAX;
 		due[i].new_us = 0;
-		if (!keys->keeps_history)
-			due[i].waits_before_us = 0;
 		add_select(&keys->sql, i, &due[i], quick);
 	}
 

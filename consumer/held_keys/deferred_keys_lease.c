@@ -15,7 +15,7 @@
 
 enum {
 	PAGE_ROWS = 1000,
-	ROW_LEASE_MS = 900000, /* consumers before 0.3.0 wait this long for the rows of a killed process */
+	ROW_LEASE_MS = 900000, /* the row of a killed process is freed sooner, when its owner's lease has ended */
 	LEASE_LEAST_MS = 10000 /* assumed for another consumer's lease, whose setting is not known */
 };
 
@@ -27,37 +27,23 @@ long long relmq__deferred_keys_longest_lease_us(const relmq__deferred_keys *keys
 
 /* --- the process's lease ------------------------------------------------------------------ */
 
-/* A refusal is no error: without the table, or the right to write it, each row is renewed by itself. */
-static relmq_code unless_refused(relmq__deferred_keys *keys, relmq_code code)
-{
-	if (code != RELMQ_EDB || keys->db->class != RELMQ__DB_PERMANENT)
-		return code;
-	keys->may_lease = keys->has_lease = false;
-	return RELMQ_OK;
-}
-
 relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq_error *err)
 {
-	if (!keys->may_lease)
-		return RELMQ_OK;
-
 	relmq_code code = relmq__db_runf(keys->db, NULL, err,
 	    "INSERT INTO relmq_lease (owner, expires_at) VALUES (%s:bytes, " RELMQ__FROM_NOW ")"
 	    " ON DUPLICATE KEY UPDATE expires_at = VALUES(expires_at)",
 	    keys->owner, (long long) keys->lease_ms * 1000);
 
 	keys->has_lease = keys->has_lease || code == RELMQ_OK;
-	return unless_refused(keys, code);
+	return code;
 }
 
 relmq_code relmq__deferred_keys_end_lease(relmq__deferred_keys *keys, relmq_error *err)
 {
-	bool had_lease = keys->has_lease;
+	if (!keys->has_lease)
+		return RELMQ_OK;
 	keys->has_lease = false;
-	return unless_refused(keys,
-	    had_lease
-	        ? relmq__db_runf(keys->db, NULL, err, "DELETE FROM relmq_lease WHERE owner = %s:bytes", keys->owner)
-	        : RELMQ_OK);
+	return relmq__db_runf(keys->db, NULL, err, "DELETE FROM relmq_lease WHERE owner = %s:bytes", keys->owner);
 }
 
 /* A live owner renews its lease before the cut one ends. */
@@ -65,7 +51,6 @@ relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq_er
 {
 	long long longest_us = relmq__deferred_keys_longest_lease_us(keys);
 	int64_t any = 0;
-	keys->may_lease = keys->owner[0] != '\0';
 
 	relmq_code code = relmq__db_number(keys->db, 0, &any, err, "SELECT 1 FROM relmq_lease LIMIT 1");
 	if (code == RELMQ_OK && any)
@@ -76,23 +61,18 @@ relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq_er
 		    "UPDATE relmq_lease SET expires_at = " RELMQ__FROM_NOW " WHERE expires_at > " RELMQ__FROM_NOW,
 		    longest_us, longest_us);
 
-	return unless_refused(keys, code);
+	return code;
 }
 
 /* --- the leases of rows ------------------------------------------------------------------- */
 
-static bool is_long(const relmq__deferred_keys *keys)
-{
-	return keys->has_lease && !keys->beside_older;
-}
-
 /* The lease grows with the time in flight, so that even a call of a day needs only a few renewals. */
 int64_t relmq__deferred_keys_set_lease(const relmq__deferred_keys *keys, int64_t taken_ms, relmq__buf *how)
 {
-	int64_t now_ms = relmq__now_ms(), ms = is_long(keys) ? ROW_LEASE_MS + 3 * (now_ms - taken_ms) : keys->lease_ms;
-	relmq__sql_addf(how, " SET d.next_attempt_at = " RELMQ__FROM_NOW, (long long) ms * 1000);
-	if (keys->owner[0] != '\0')
-		relmq__sql_addf(how, ", d.lease_lock = %s:bytes", keys->owner);
+	int64_t now_ms = relmq__now_ms(),
+	        ms = keys->has_lease ? ROW_LEASE_MS + 3 * (now_ms - taken_ms) : keys->lease_ms;
+	relmq__sql_addf(how, " SET d.next_attempt_at = " RELMQ__FROM_NOW ", d.lease_lock = %s:bytes",
+	    (long long) ms * 1000, keys->owner);
 	return now_ms + ms;
 }
 
@@ -100,7 +80,7 @@ static bool needs_renewal(
     const relmq__deferred_keys *keys, const relmq__key_batch *batch, unsigned queue_index, int64_t now_ms)
 {
 	return batch->ds[0]->queue_index == queue_index &&
-	    (!is_long(keys) || batch->leased_until_ms - now_ms < ROW_LEASE_MS / 3);
+	    (!keys->has_lease || batch->leased_until_ms - now_ms < ROW_LEASE_MS / 3);
 }
 
 relmq_code relmq__deferred_keys_renew(
@@ -114,7 +94,7 @@ relmq_code relmq__deferred_keys_renew(
 			continue;
 		relmq__deferred_keys_name_taken(keys, batch->ds[0], 0);
 		taken_ms = relmq__earlier(taken_ms, batch->taken_ms);
-		keys->has_far_leases = keys->has_far_leases || is_long(keys);
+		keys->has_far_leases = keys->has_far_leases || keys->has_lease;
 	}
 
 	int64_t until_ms = relmq__deferred_keys_set_lease(keys, taken_ms, &how);
@@ -141,12 +121,9 @@ void relmq__deferred_keys_add_is_dead(const relmq__deferred_keys *keys, relmq__b
 
 relmq_code relmq__deferred_keys_find_dead(relmq__deferred_keys *keys, int64_t *checksum, relmq_error *err)
 {
-	*checksum = 0;
-	if (!keys->may_lease)
-		return RELMQ_OK;
 	relmq__deferred_keys_begin(keys, "SELECT SUM(1 + CRC32(CONCAT(owner, expires_at))) FROM relmq_lease WHERE ");
 	relmq__deferred_keys_add_is_dead(keys, &keys->sql);
-	return unless_refused(keys, relmq__db_number(keys->db, 0, checksum, err, "%s", relmq__buf_text(&keys->sql)));
+	return relmq__db_number(keys->db, 0, checksum, err, "%s", relmq__buf_text(&keys->sql));
 }
 
 static void add_range(const relmq__deferred_keys *keys, const relmq__lease_search *search, relmq__buf *sql)

@@ -40,12 +40,7 @@ static row_outcome outcome_of(const relmq__deferred_keys *keys, const relmq_deli
 	return d->state == RELMQ__DELIVERY_FORWARDED && !keys->without_broker ? SENT_ON : RECORDED;
 }
 
-/* The SET clause that ends a lease. It clears lease_lock, because an older consumer leases a row without writing
- * that. */
-static const char *set_unleased(const relmq__deferred_keys *keys)
-{
-	return keys->owner[0] != '\0' ? " SET d.starts = 0, d.lease_lock = NULL" : " SET d.starts = 0";
-}
+#define SET_UNLEASED " SET d.starts = 0, d.lease_lock = NULL"
 
 /* Names the rows that have one of the `outcomes`, each with its count of copies. */
 static void name_rows(relmq__deferred_keys *keys, const struct relmq__key_batch_list *list, unsigned outcomes)
@@ -138,11 +133,9 @@ static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_ba
 
 	relmq__buf_addf(&keys->sql,
 	    "%s, d.attempts = j.tries, d.next_attempt_at = " RELMQ__NOW_PLUS("j.us") ", d.reason = j.why",
-	    set_unleased(keys));
-	if (keys->keeps_history)
-		relmq__buf_addf(&keys->sql,
-		    ", d.judged_at = %s, d.failing_since = %s, d.strikes = NULLIF(j.failures, 0) - 1",
-		    RELMQ__SQL_AGO("j.judged"), RELMQ__SQL_AGO("j.failing"));
+	    SET_UNLEASED);
+	relmq__buf_addf(&keys->sql, ", d.judged_at = %s, d.failing_since = %s, d.strikes = NULLIF(j.failures, 0) - 1",
+	    RELMQ__SQL_AGO("j.judged"), RELMQ__SQL_AGO("j.failing"));
 	if (any_leaves)
 		relmq__buf_adds(&keys->sql,
 		    ", d.business_key = CASE WHEN j.goes = 0 THEN d.business_key WHEN d.business_key <> d.msg_id"
@@ -172,7 +165,7 @@ static void keep_places(relmq__deferred_keys *keys, const struct relmq__key_batc
 	    " d.reason = COALESCE((SELECT reason FROM message_parked WHERE id = j.n), d.reason),"
 	    " d.judged_at = NULL, d.failing_since = NULL, d.strikes = NULL,"
 	    " d.next_attempt_at = IF(" ITS_PARKED_ROW " IS NULL, NOW(6), " RELMQ__SQL_NEVER_DUE ")",
-	    set_unleased(keys));
+	    SET_UNLEASED);
 	relmq__deferred_keys_write(keys, "UPDATE", relmq__buf_text(&how));
 	relmq__buf_free(&how);
 }
@@ -191,7 +184,7 @@ static void release_rows(relmq__deferred_keys *keys, const struct relmq__key_bat
 
 	relmq__buf_addf(&how,
 	    "%s, d.next_attempt_at = CASE WHEN j.n > 0 THEN %s WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END",
-	    set_unleased(keys), RELMQ__TIME_AT("j.n"));
+	    SET_UNLEASED, RELMQ__TIME_AT("j.n"));
 	relmq__deferred_keys_write(keys, "UPDATE", relmq__buf_text(&how));
 	relmq__buf_free(&how);
 }
@@ -269,8 +262,7 @@ static void make_next_rows_due(relmq__deferred_keys *keys, const struct relmq__k
 		return;
 	relmq__buf_adds(&keys->sql,
 	    " STRAIGHT_JOIN" FRONT_ROW " SET d.next_attempt_at = IF(e.t > 0, " RELMQ__TIME_AT("e.t") ", NOW(6))");
-	if (keys->keeps_history)
-		relmq__buf_adds(&keys->sql, ", d.failing_since = COALESCE(" RELMQ__SQL_AGO("e.f") ", d.failing_since)");
+	relmq__buf_adds(&keys->sql, ", d.failing_since = COALESCE(" RELMQ__SQL_AGO("e.f") ", d.failing_since)");
 	(void) relmq__multi_query_add(&keys->multi, &keys->sql, RELMQ__MULTI_PLAIN);
 }
 

@@ -29,11 +29,10 @@ static void build_page(relmq__deferred_keys *keys, const char *consumer, size_t 
 	    " WHEN " RELMQ__SQL_IS_PLACEHOLDER("d") " THEN %d WHEN " LEASED " + INTERVAL %lld MICROSECOND",
 	    STALLED, PLACEHOLDER, relmq__deferred_keys_longest_lease_us(keys));
 
-	if (keys->may_lease) { /* a live process has leased its rows for a long time */
-		relmq__buf_adds(&keys->sql, " AND (SELECT 1 FROM relmq_lease WHERE owner = d.lease_lock AND NOT (");
-		relmq__deferred_keys_add_is_dead(keys, &keys->sql);
-		relmq__buf_adds(&keys->sql, ")) IS NULL");
-	}
+	/* A live process has leased its rows for a long time. */
+	relmq__buf_adds(&keys->sql, " AND (SELECT 1 FROM relmq_lease WHERE owner = d.lease_lock AND NOT (");
+	relmq__deferred_keys_add_is_dead(keys, &keys->sql);
+	relmq__buf_adds(&keys->sql, ")) IS NULL");
 
 	relmq__buf_addf(&keys->sql,
 	    " THEN %d ELSE %d END"
@@ -94,7 +93,7 @@ static relmq_code restart_stalled(relmq__deferred_keys *keys, relmq_error *err)
 	return relmq__deferred_keys_change(keys, how, err);
 }
 
-/* A DELETE by hand, and a command of 0.6.0 or earlier, change only message_parked. If the parked message was dropped
+/* A DELETE or a replay by SQL changes only message_parked. If the parked message was dropped
  * so, its key goes on. If it was replayed so, it runs in its place, and the copy that was sent is a duplicate. A
  * placeholder that has counted a copy also runs, because that copy may have been sent anew after the drop. */
 static relmq_code follow_parked_rows(relmq__deferred_keys *keys, const relmq__buf *placeholders, relmq_error *err)

@@ -12,7 +12,7 @@
 enum {
 	SESSION_RETRY_MS = 100, /* between tries to open a session, which another thread may have released */
 	GATHER_MS = 20,         /* between two turns at message_deferred, while workers still have held messages */
-	ADDITIONS_MS = 60000,   /* between two checks of the schema */
+	TIDY_MS = 60000,        /* between two purges of relmq_lease */
 	STEP_US = 1'000'000     /* if the database's clock goes back by more, leases may end too late */
 };
 
@@ -37,11 +37,10 @@ static bool is_needed(const relmq__scheduler *scheduler)
  * naming the lock of an earlier session, which is free. */
 static void take_lock(relmq__scheduler *scheduler)
 {
-	relmq_error ignored; /* a lost session fails the next statement too */
 	relmq__deferred_keys *keys = &scheduler->keys;
 	char prefix[RELMQ__LOCK_NAME_SIZE];
 	const char *process = relmq__reporter_id(scheduler->env->sessions->reporter);
-	bool has_column = false, had_lock = keys->has_lock;
+	bool had_lock = keys->has_lock;
 
 	if (scheduler->opened_ms != 0) { /* other processes may have lost their sessions too */
 		keys->trusts_locks_at_ms = relmq__now_ms() + keys->lease_ms;
@@ -52,34 +51,26 @@ static void take_lock(relmq__scheduler *scheduler)
 	relmq__liveness_prefix(prefix, process);
 	keys->has_lock = relmq__liveness_take(&scheduler->db, process, RELMQ__AS_SCHEDULER);
 
-	keys->owner[0] = '\0';
-	relmq_code code = relmq__schema_has(&scheduler->db, "message_deferred", "lease_lock", &has_column, &ignored);
-	if (code == RELMQ_OK && has_column)
-		(void) snprintf(keys->owner, sizeof(keys->owner), "%s%s.%d", keys->has_lock ? "" : "none.", prefix,
-		    RELMQ__AS_SCHEDULER);
+	(void) snprintf(
+	    keys->owner, sizeof(keys->owner), "%s%s.%d", keys->has_lock ? "" : "none.", prefix, RELMQ__AS_SCHEDULER);
 
 	for (relmq__key_batch *batch = TAILQ_FIRST(&scheduler->in_flight); batch != NULL && keys->has_lock != had_lock;
 	     batch = TAILQ_NEXT(batch, link))
 		batch->leased_until_ms = 0;
 
-	scheduler->renew_at_ms = scheduler->additions_at_ms = scheduler->dead.check_at_ms = 0;
+	scheduler->renew_at_ms = scheduler->tidy_at_ms = scheduler->dead.check_at_ms = 0;
 }
 
-/* `relmq migrate` may add what the table lacks at any time, and a restore may take it away. */
-static relmq_code find_additions(relmq__scheduler *scheduler, relmq_error *err)
+static relmq_code tidy_leases(relmq__scheduler *scheduler, relmq_error *err)
 {
-	if (relmq__now_ms() < scheduler->additions_at_ms)
+	if (relmq__now_ms() < scheduler->tidy_at_ms)
 		return RELMQ_OK;
 
-	relmq_code code =
-	    relmq__schema_has(&scheduler->db, "message_deferred", "strikes", &scheduler->keys.keeps_history, err);
-	if (code == RELMQ_OK)
-		code = relmq__deferred_keys_tidy_leases(&scheduler->keys, err);
+	relmq_code code = relmq__deferred_keys_tidy_leases(&scheduler->keys, err);
 	if (code != RELMQ_OK)
 		return code;
 
-	atomic_store(&scheduler->env->sessions->keeps_history, scheduler->keys.keeps_history);
-	scheduler->additions_at_ms = relmq__now_ms() + ADDITIONS_MS;
+	scheduler->tidy_at_ms = relmq__now_ms() + TIDY_MS;
 	scheduler->dead.is_wanted = true;
 	scheduler->newest = 0; /* the positions may have gone back */
 	return RELMQ_OK;
@@ -110,7 +101,7 @@ static void follow_clock(relmq__scheduler *scheduler)
 {
 	int64_t ahead_us = atomic_load(&scheduler->env->stats->clock_ahead_us);
 	if (ahead_us < scheduler->clock_ahead_us - STEP_US) {
-		scheduler->wake_at_ms = scheduler->additions_at_ms = 0;
+		scheduler->wake_at_ms = scheduler->tidy_at_ms = 0;
 		relmq__scheduler_doubt_leases(scheduler);
 	}
 	scheduler->clock_ahead_us = ahead_us;
@@ -118,11 +109,9 @@ static void follow_clock(relmq__scheduler *scheduler)
 
 static void follow_queues(relmq__scheduler *scheduler)
 {
-	scheduler->holds = scheduler->keys.beside_older = false;
+	scheduler->holds = false;
 	for (size_t i = 0; i < scheduler->env->queue_count; i++) {
 		scheduler->holds = scheduler->holds || has_deferred_keys(scheduler, i);
-		scheduler->keys.beside_older =
-		    scheduler->keys.beside_older || atomic_load(&scheduler->env->queues[i].agreed.renews_rows);
 		if (atomic_exchange(&scheduler->env->queues[i].has_deferred_keys, false))
 			scheduler->leftovers = true;
 	}
@@ -148,7 +137,7 @@ static int64_t turn(relmq__scheduler *scheduler)
 		return scheduler->slot.refused_ms != 0 ? relmq__earlier(wait_ms, SESSION_RETRY_MS) : wait_ms;
 	scheduler->work_at_ms = relmq__now_ms() + (scheduler->env->without_broker ? ARRIVAL_MIN_MS : GATHER_MS);
 
-	relmq_code code = find_additions(scheduler, &err);
+	relmq_code code = tidy_leases(scheduler, &err);
 	if (code == RELMQ_OK)
 		code = relmq__scheduler_settle(scheduler, &err);
 	if (code == RELMQ_OK)

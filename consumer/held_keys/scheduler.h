@@ -72,7 +72,7 @@ typedef struct relmq__scheduler {
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when key batches with locked rows are tried again */
 	int64_t isolated_at_ms; /* when key batches that waited for a lock are tried again */
-	int64_t log_at_ms, work_at_ms, additions_at_ms;
+	int64_t log_at_ms, work_at_ms, tidy_at_ms;
 	int64_t took_ms;        /* the last try to take rows */
 	int64_t opened_ms;      /* when the session that took the named lock was opened */
 	int64_t clock_ahead_us; /* the database's clock minus the monotonic clock, at the last turn */

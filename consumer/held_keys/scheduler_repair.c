@@ -57,7 +57,7 @@ static relmq_code check_processes(relmq__scheduler *scheduler, relmq_error *err)
 
 	s->check_at_ms = relmq__now_ms() + DEAD_MS;
 	scheduler->keys.in_grace = relmq__now_ms() < atomic_load(&sessions->grace_until_ms);
-	if (code != RELMQ_OK || !scheduler->keys.may_lease)
+	if (code != RELMQ_OK)
 		return code;
 
 	bool is_news = checksum != s->checksum;
@@ -128,10 +128,8 @@ static relmq_code search_for_a_while(relmq__scheduler *scheduler, relmq_error *e
 relmq_code relmq__scheduler_end_dead_leases(relmq__scheduler *scheduler, int64_t *wait_ms, relmq_error *err)
 {
 	relmq__dead_search *s = &scheduler->dead;
-	relmq_code code =
-	    scheduler->keys.may_lease && relmq__now_ms() >= s->check_at_ms ? check_processes(scheduler, err) : RELMQ_OK;
+	relmq_code code = relmq__now_ms() >= s->check_at_ms ? check_processes(scheduler, err) : RELMQ_OK;
 
-	s->runs = s->runs && scheduler->keys.may_lease;
 	if (code == RELMQ_OK && s->runs && relmq__now_ms() >= s->page_at_ms)
 		code = search_for_a_while(scheduler, err);
 

@@ -2,7 +2,6 @@
 #include "consumer/held_keys/scheduler.h"
 
 enum {
-	FAILS_MS = 10000,   /* a failed call counts this long; longer than the pauses of an outage */
 	KEY_BATCH_PART = 8, /* one key of an external handler gets an eighth of the room: its call may hang */
 	UNCALLED_MS = 5000, /* after a search for a waiting row that has never failed has found none */
 	GATE_MS = 200       /* between two checks whether the service lets more rows be taken */
@@ -20,10 +19,7 @@ relmq__take relmq__scheduler_bounds(relmq__scheduler *scheduler, unsigned queue_
 			.keys = relmq__take_size_next(&scheduler->sizes[queue_index], q->held_in_flight, true).keys,
 			.per_key = relmq__handler_is_external(q->handler) ? 1 + room / KEY_BATCH_PART : room };
 
-	/* Without addition 20, failed messages stay in flight, and others need room beside them. */
-	int64_t failed_ms = scheduler->keys.keeps_history ? 0 : relmq__breaker_health(&q->breaker).failed_us / 1000;
-	bool fails = failed_ms != 0 && relmq__now_ms() - failed_ms < FAILS_MS;
-	return relmq__take_size_next(&scheduler->sizes[queue_index], q->held_in_flight, fails);
+	return relmq__take_size_next(&scheduler->sizes[queue_index], q->held_in_flight, false);
 }
 
 /* Whether a key batch of that kind is in flight that can be the next probe. A key batch that was taken before the last
@@ -45,7 +41,7 @@ static int64_t pass_gate(const relmq__scheduler *scheduler, unsigned queue_index
 	relmq__work_queue *q = &scheduler->env->queues[queue_index];
 	const relmq__gate gate = relmq__breaker_gate(&q->breaker);
 	int64_t now_us = relmq__now_us();
-	if (!scheduler->keys.keeps_history || (bounds->kind == RELMQ__TAKE_NEW && !gate.paused))
+	if (bounds->kind == RELMQ__TAKE_NEW && !gate.paused)
 		return 0;
 
 	if (gate.paused && has_probe(scheduler, queue_index, false)) /* a new message goes first */

@@ -11,19 +11,6 @@
 #include "db/literal.h"
 #include "schema/migrate.h"
 
-relmq_code relmq__inbox_check(relmq__db *db, relmq_error *err)
-{
-	bool has = false;
-	relmq_code code = relmq__schema_has(db, "message_inbox", "1", &has, err);
-	if (code != RELMQ_OK || has)
-		return code;
-
-	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
-	    "database %s has the relmq schema but no readable table message_inbox:"
-	    " restore it, nothing can be recognised without it",
-	    db->settings->database);
-}
-
 static bool has_id(const relmq_delivery *d, const char *id, size_t len)
 {
 	amqp_bytes_t have = relmq__delivery_id_bytes(d);
@@ -48,8 +35,7 @@ relmq_code relmq__inbox_known(
 		states[i] = RELMQ__INBOX_NONE;
 
 	relmq__buf_reset(sql);
-	relmq__buf_addf(
-	    sql, "SELECT msg_id, state%s FROM message_inbox FORCE INDEX (PRIMARY)", relmq__payload_hash_selected(db));
+	relmq__buf_adds(sql, "SELECT msg_id, state, payload_hash FROM message_inbox FORCE INDEX (PRIMARY)");
 	relmq__inbox_add_where_in(sql, ds, n);
 
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
@@ -83,13 +69,14 @@ void relmq__inbox_claims(
 	const char *columns = has_named_zone(db) ? ", processed_at" : "";
 	if (txn_token != 0)
 		columns = ", state, processed_at, lease_owner";
-	relmq__buf_addf(sql, "INSERT%s INTO message_inbox (consumer, msg_id%s%s%s) VALUES ", utc_hint(db),
-	    relmq__payload_hash_column(db), relmq__key_hash_column(db), columns);
+	relmq__buf_addf(sql,
+	    "INSERT%s INTO message_inbox (consumer, msg_id, payload_hash, business_key_hash%s) VALUES ", utc_hint(db),
+	    columns);
 
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
-		relmq__payload_hash_add_value(db, sql, sorted[i]->inbox.payload_hash);
-		relmq__key_hash_add_value(db, sql, sorted[i]->inbox.key_hash);
+		relmq__hash_add_value(sql, sorted[i]->inbox.payload_hash);
+		relmq__hash_add_value(sql, sorted[i]->inbox.key_hash);
 		if (txn_token != 0) {
 			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),");
 			relmq__inbox_add_txn_token(sql, together || sorted[i] == ds[0] ? txn_token : 0);
@@ -210,11 +197,10 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	*starts = 0;
 
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql,
-	    "SELECT state, attempts%s, " RELMQ__SQL_INBOX_WAS_EXTERNAL
+	relmq__buf_adds(sql,
+	    "SELECT state, attempts, payload_hash, " RELMQ__SQL_INBOX_WAS_EXTERNAL
 	    ", (NOW(6) BETWEEN processed_at AND lease_until) IS TRUE,"
-	    " lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%%' FROM message_inbox",
-	    relmq__payload_hash_selected(db));
+	    " lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%' FROM message_inbox");
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, lock);
 
@@ -260,12 +246,11 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 	    utc_hint(db), claimed_state(key));
 	relmq__inbox_add_txn_token(sql, key.txn_token);
 
-	if (db->has_payload_hash && key.payload_hash != 0)
+	if (key.payload_hash != 0)
 		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
-	if (db->has_key_hash && key.key_hash != 0)
+	if (key.key_hash != 0)
 		relmq__buf_addf(sql, ", business_key_hash = %llu", (unsigned long long) key.key_hash);
-	if (db->has_key_hash)
-		relmq__buf_adds(sql, ", idempotency_key = NULL");
+	relmq__buf_adds(sql, ", idempotency_key = NULL");
 	relmq__inbox_add_where(sql, key);
 
 	return relmq__db_run(db, sql, NULL, err);
@@ -274,13 +259,14 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key key)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql, "INSERT%s IGNORE INTO message_inbox (consumer, msg_id%s%s, state, processed_at%s) VALUES ",
-	    utc_hint(db), relmq__payload_hash_column(db), relmq__key_hash_column(db),
-	    key.txn_token != 0 ? ", lease_owner" : "");
+	relmq__buf_addf(sql,
+	    "INSERT%s IGNORE INTO message_inbox (consumer, msg_id, payload_hash, business_key_hash, state,"
+	    " processed_at%s) VALUES ",
+	    utc_hint(db), key.txn_token != 0 ? ", lease_owner" : "");
 
 	relmq__inbox_add_row(sql, 0, key);
-	relmq__payload_hash_add_value(db, sql, key.payload_hash);
-	relmq__key_hash_add_value(db, sql, key.key_hash);
+	relmq__hash_add_value(sql, key.payload_hash);
+	relmq__hash_add_value(sql, key.key_hash);
 	relmq__buf_addf(sql, ",%d,NOW(6)%s", claimed_state(key), key.txn_token != 0 ? "," : "");
 	if (key.txn_token != 0)
 		relmq__inbox_add_txn_token(sql, key.txn_token);
@@ -291,8 +277,6 @@ static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 static relmq_code read_called_as(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	if (!db->has_key_hash)
-		return RELMQ_OK;
 
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql, "SELECT LEFT(idempotency_key, %zu) FROM message_inbox", sizeof(key.past->called_as));

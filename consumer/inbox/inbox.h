@@ -18,9 +18,6 @@
 #include "db/multi_query.h"
 #include "records/inbox.h"
 
-/** Checks that message_inbox exists and can be read. RELMQ_ESCHEMA with RELMQ_F_FATAL: it cannot. */
-RELMQ_CHECK relmq_code relmq__inbox_check(relmq__db *db, relmq_error *err);
-
 /** Reads the states of `n` ids of one consumer, without a lock. Sets inbox.known_hash of each delivery that has a
  *  row. */
 RELMQ_CHECK relmq_code relmq__inbox_known(

@@ -67,13 +67,13 @@ static void build_insert(relmq__claimer *c, relmq_delivery *const *sorted, size_
 	relmq__buf_reset(b);
 	relmq__buf_addf(b,
 	    "INSERT INTO message_inbox"
-	    " (consumer, msg_id%s%s, state, processed_at, attempts, epoch, lease_owner, lease_until)"
+	    " (consumer, msg_id, business_key_hash%s, state, processed_at, attempts, epoch, lease_owner, lease_until)"
 	    " VALUES ",
-	    relmq__key_hash_column(c->db), has_steps ? ", step_hash, once_per_hash" : "");
+	    has_steps ? ", step_hash, once_per_hash" : "");
 
 	for (size_t i = 0; i < n; i++) {
 		relmq__inbox_add_row(b, i, relmq__inbox_key_of(sorted[i]));
-		relmq__key_hash_add_value(c->db, b, sorted[i]->inbox.key_hash);
+		relmq__hash_add_value(b, sorted[i]->inbox.key_hash);
 		if (has_steps) {
 			relmq__hash_add_value(b, relmq__once_step_hash(sorted[i]));
 			relmq__hash_add_value(b, sorted[i]->once.once_per_hash);
@@ -150,9 +150,8 @@ static void build_read(relmq__claimer *c, relmq_delivery *const *ds, size_t n)
 	relmq__buf_reset(b);
 	relmq__sql_addf(b,
 	    "SELECT msg_id, state, epoch, attempts, lease_owner LIKE %s:bytes,"
-	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000%s, %s FROM message_inbox FORCE INDEX (PRIMARY)",
-	    c->any_owner, relmq__payload_hash_selected(c->db),
-	    c->db->has_key_hash ? RELMQ__ONCE_CALL_COLUMNS : "NULL, NULL, NULL, NULL");
+	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000, payload_hash, %s FROM message_inbox FORCE INDEX (PRIMARY)",
+	    c->any_owner, RELMQ__ONCE_CALL_COLUMNS);
 	relmq__inbox_add_where_in(b, ds, n);
 }
 
@@ -379,19 +378,16 @@ static relmq_code finish_alike(relmq__claimer *c, relmq_delivery *const *ds, siz
 	relmq__buf *b = &c->sql;
 
 	relmq__buf_reset(b);
-	relmq__sql_addf(
-	    b, "INSERT INTO message_inbox (consumer, msg_id%s, epoch) VALUES ", relmq__payload_hash_column(c->db));
+	relmq__buf_adds(b, "INSERT INTO message_inbox (consumer, msg_id, payload_hash, epoch) VALUES ");
 	for (size_t i = 0; i < n; i++) {
 		relmq__inbox_add_row(b, i, relmq__inbox_key_of(ds[i]));
-		relmq__payload_hash_add_value(c->db, b, ds[i]->inbox.payload_hash);
+		relmq__hash_add_value(b, ds[i]->inbox.payload_hash);
 		relmq__sql_addf(b, ",%llu)", epoch);
 	}
 
 	relmq__buf_adds(b, " ON DUPLICATE KEY UPDATE");
-	if (c->db->has_payload_hash)
-		relmq__sql_addf(b,
-		    " payload_hash = CASE WHEN " OURS " THEN VALUES(payload_hash) ELSE payload_hash END,", epoch,
-		    c->any_owner);
+	relmq__sql_addf(b, " payload_hash = CASE WHEN " OURS " THEN VALUES(payload_hash) ELSE payload_hash END,", epoch,
+	    c->any_owner);
 	relmq__sql_addf(b,
 	    " processed_at = CASE WHEN " OURS " THEN NOW(6) ELSE processed_at END,"
 	    " lease_until = CASE WHEN " OURS " THEN NULL ELSE lease_until END,"
@@ -413,8 +409,7 @@ relmq_code relmq__claim_finish(relmq__claimer *c, relmq_delivery *const *ds, siz
 	if (alike == n) /* the usual case: all claims have the same epoch */
 		return finish_alike(c, ds, n, all, err);
 
-	relmq_code code = change(c, ds, n,
-	    c->db->has_payload_hash ? DONE ", i.payload_hash = NULLIF(CONV(j.hash, 16, 10), '0')" : DONE, &marked, err);
+	relmq_code code = change(c, ds, n, DONE ", i.payload_hash = NULLIF(CONV(j.hash, 16, 10), '0')", &marked, err);
 	*all = marked == n;
 	return code;
 }

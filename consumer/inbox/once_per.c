@@ -20,7 +20,6 @@
 relmq_code relmq__once_check(relmq__db *db, relmq_error *err)
 {
 	static const char *const probes[] = {
-		"SELECT business_key_hash FROM message_inbox LIMIT 0",
 		"SELECT business_key_hash FROM message_step FORCE INDEX (PRIMARY) LIMIT 0",
 		"INSERT INTO message_step (consumer, entity, step) SELECT '', '', '' FROM DUAL WHERE FALSE",
 		"DELETE FROM message_step WHERE consumer = '' AND entity = '' AND step = ''",
@@ -39,8 +38,7 @@ relmq_code relmq__once_check(relmq__db *db, relmq_error *err)
 	}
 
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
-	    "once_per cannot use its tables (error %d): run `relmq migrate`, and grant the account SELECT, INSERT and"
-	    " DELETE on message_step",
+	    "once_per cannot use its tables (error %d): message_step must be relmq's own table, and not a view",
 	    why.native);
 }
 

@@ -43,10 +43,9 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
 	    "SELECT j.n, CASE WHEN lease_owner = " PREEMPTED " THEN %d WHEN state = %d THEN %d"
-	    " WHEN lease_until > NOW(6) THEN %d ELSE %d END%s, lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN
+	    " WHEN lease_until > NOW(6) THEN %d ELSE %d END, payload_hash, lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN
 	    "%%', " RELMQ__SQL_INBOX_WAS_EXTERNAL,
-	    RELMQ__ID_PREEMPTED, RELMQ__INBOX_DONE, RELMQ__ID_DONE, RELMQ__ID_LEASED, RELMQ__ID_BEGUN,
-	    relmq__payload_hash_selected(db));
+	    RELMQ__ID_PREEMPTED, RELMQ__INBOX_DONE, RELMQ__ID_DONE, RELMQ__ID_LEASED, RELMQ__ID_BEGUN);
 
 	relmq__list_begin(sql, " FROM");
 	for (size_t i = 0; i < n; i++) {

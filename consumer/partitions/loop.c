@@ -96,45 +96,22 @@ static void take_new(router *t)
 
 /* --- the database ---------------------------------------------------------------------------- */
 
-/* If relmq_layout cannot be read, a queue without partitions goes on. For a queue with partitions that is an error. */
 static relmq_code read_layouts(router *t, relmq_error *err)
 {
 	relmq__queue_router *r;
-	relmq_error why;
 	relmq_code code = relmq__layouts_read(&t->db, &t->layouts, err);
 	if (code != RELMQ_OK)
 		return code;
 
-	atomic_store(t->env->layouts_unreadable, t->layouts.unreadable);
 	EACH_ROUTE (t, r) {
-		if (!t->layouts.unreadable) {
-			relmq__resize_follow(r, relmq__layouts_find(&t->layouts, r->name));
-			continue;
-		}
-
-		(void) relmq__fail(&why, RELMQ_ESCHEMA, 0,
-		    "partitions need the table relmq_layout: run `relmq migrate`, and give the account rights to it");
-		relmq__resize_blocked(r, &why);
-		if (r->layout.count > 1 || relmq__layout_resizes(&r->layout)) {
-			*err = why;
-			code = why.code;
-		}
+		relmq__resize_follow(r, relmq__layouts_find(&t->layouts, r->name));
 	}
-	return code;
+	return RELMQ_OK;
 }
-
-/* A refused write blocks only the resize: an account that may only read relmq_layout still routes by it. */
 static relmq_code advance_layout(router *t, relmq__queue_router *r, bool *changed, relmq_error *err)
 {
 	relmq_code code = relmq__members_refresh(r, &t->db, err);
-	if (code == RELMQ_OK)
-		code = relmq__resize_advance(r, &t->db, changed, err);
-
-	if (code != RELMQ_EDB || t->db.class != RELMQ__DB_PERMANENT)
-		return code;
-	relmq__resize_blocked(r, err);
-	r->agreed = 0;
-	return RELMQ_OK;
+	return code == RELMQ_OK ? relmq__resize_advance(r, &t->db, changed, err) : code;
 }
 
 /* Reads the layouts, and advances the resizes. True: each route's layout was just read. */
@@ -155,7 +132,7 @@ static bool refresh_layouts(router *t)
 
 	relmq_code code = read_layouts(t, &err);
 	EACH_ROUTE (t, r) {
-		if (code == RELMQ_OK && !t->layouts.unreadable && !atomic_load(&e->control->draining))
+		if (code == RELMQ_OK && !atomic_load(&e->control->draining))
 			code = advance_layout(t, r, &changed, &err);
 	}
 	if (code == RELMQ_OK && changed)
@@ -216,7 +193,7 @@ static void report(router *t)
 
 	for (size_t i = 0; i < e->queue_count; i++) {
 		relmq__report_partitions now = { 0 };
-		now.wanted = atomic_load(e->layouts_unreadable) ? 0 : e->queues[i].settings->partitions;
+		now.wanted = e->queues[i].settings->partitions;
 		if (t->routes[i] != NULL)
 			describe(t, t->routes[i], &now);
 		relmq__reporter_partitions(

@@ -67,8 +67,6 @@ static bool add_row(members *m, const relmq__queue_router *r, MYSQL_ROW row, int
 		(void) snprintf(m->wanted_by, sizeof(m->wanted_by), "%lld on %s", (long long) report.pid, report.host);
 	}
 
-	if (report.wants.prefetch == 0) /* an older consumer, beside which only idle partitions move */
-		atomic_store(&r->queue->agreed.beside_older, true);
 	int64_t age_ms = strtoll(row[AGE_MS], NULL, 10);
 	if (p->wanted > 0 && age_ms < MEMBER_MS && (report.subscribed || p->subscribed != 0))
 		add(m, p->subscribed, asked_ms - (age_ms > 0 ? age_ms : 0));
@@ -154,18 +152,12 @@ relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_e
 		return RELMQ_OK;
 
 	relmq_code code = read_members(&m, r, db, err);
-	const char *remedy = code != RELMQ_OK ? relmq__reports_remedy(err) : NULL;
-	if (code != RELMQ_OK && remedy == NULL)
+	if (code != RELMQ_OK)
 		return code;
 
 	r->refresh_at_ms = relmq__now_ms() + relmq__earlier(r->env->settings->consumer.report_interval_ms, REFRESH_MS);
 	assign(r, &m);
 	agree(r, &m);
 
-	if (remedy != NULL) {
-		r->agreed = 0;
-		(void) relmq__fail(err, RELMQ_ESCHEMA, 0, "the processes cannot share partitions: %s", remedy);
-		relmq__resize_blocked(r, err);
-	}
 	return RELMQ_OK;
 }

@@ -132,7 +132,7 @@ static void send_marker(relmq__queue_router *r, unsigned partition, int64_t epoc
  * earlier ones of their keys are in the partition. */
 static void follow_refusals(relmq__queue_router *r, relmq__db *db)
 {
-	relmq_error ignored; /* relmq_layout may lack the column `refusing` */
+	relmq_error ignored; /* a later turn writes it again */
 	relmq__partition_set in_use = r->layout.count > 1 ? relmq__partitions_below(r->layout.count) : 0;
 	relmq__partition_set noted = atomic_load(&r->queue->partitioning.refusing);
 	relmq__partition_set now = ((noted & ~r->taking) | relmq__forward_near_limit(r)) & in_use;

@@ -15,7 +15,6 @@ typedef struct relmq__router_env {
 	relmq__mailboxes *mailboxes;
 	relmq__session_pool *sessions;
 	relmq__reporter *reporter;
-	atomic_bool *layouts_unreadable; /* at the last read, relmq_layout was missing or forbidden */
 } relmq__router_env;
 
 void *relmq__router_main(void *arg); /* `arg` is a relmq__router_env * */

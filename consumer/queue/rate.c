@@ -16,7 +16,7 @@ enum {
 	CATCH_UP_US = 25000, /* a permit that is at most this late delays no later permit */
 	DELAY_US = 25000,    /* the time allowed for the claim, between a permit and its calls */
 	SPREAD_MS = 15,      /* random addition to a wait, so that no worker always wins */
-	ALONE_MS = 10000     /* after the queue's row was unusable, until it is tried again */
+	NO_ROW_MS = 200      /* between two looks for a queue's missing row, which the next agreement adds */
 };
 
 /* Spaces the calls with a margin: a second may begin with a late call and end with a whole burst, and must still have
@@ -37,97 +37,49 @@ void relmq__call_rate_init(relmq__call_rate *r, int64_t thousandths)
 
 /* Ignores a `next_us` that is too far ahead: it was set under a lower rate, or before the database's clock went
  * back. */
-relmq__permit relmq__call_rate_plan(
-    const relmq__call_rate *r, size_t shares, size_t calls, int64_t next_us, int64_t now_us)
+relmq__permit relmq__call_rate_plan(const relmq__call_rate *r, size_t calls, int64_t next_us, int64_t now_us)
 {
-	int64_t gap_us = r->gap_us * (int64_t) shares;
 	relmq__permit p = { .was_us = next_us };
 
-	if (next_us > now_us + gap_us * (int64_t) r->burst + SECOND_US)
+	if (next_us > now_us + r->gap_us * (int64_t) r->burst + SECOND_US)
 		next_us = now_us;
 
 	if (next_us > now_us)
 		p.wait_ms = (next_us - now_us + 999) / 1000;
 	else
 		p.next_us =
-		    (next_us > now_us - CATCH_UP_US ? next_us : now_us - CATCH_UP_US) + gap_us * (int64_t) calls;
+		    (next_us > now_us - CATCH_UP_US ? next_us : now_us - CATCH_UP_US) + r->gap_us * (int64_t) calls;
 	return p;
 }
 
-static relmq_code plan_by_row(const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls,
-    relmq__permit *out, bool *found, relmq_error *err)
+relmq_code relmq__call_rate_ask(
+    const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
+	*out = (relmq__permit){ .wait_ms = NO_ROW_MS };
 
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SELECT COALESCE(next_call_us, 0), " RELMQ__EPOCH_US("NOW(6)") " FROM relmq_layout WHERE queue = %s:bytes",
 	    queue);
-
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
-	*found = row != NULL;
 	if (row != NULL)
-		*out = relmq__call_rate_plan(r, 1, calls, strtoll(row[0], NULL, 10), strtoll(row[1], NULL, 10));
-
+		*out = relmq__call_rate_plan(r, calls, strtoll(row[0], NULL, 10), strtoll(row[1], NULL, 10));
 	mysql_free_result(rows);
-	return code;
-}
 
-/* Takes a permit from the queue's row. Leaves `out->in_row` false if the row is missing or may not be written. */
-static relmq_code ask_row(
-    const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err)
-{
-	bool found = false;
-	uint64_t moved = 0;
-	relmq_code code = plan_by_row(r, db, queue, calls, out, &found, err);
-
-	if (found && out->wait_ms == 0) {
+	if (out->wait_ms == 0) {
+		uint64_t moved = 0;
 		code = relmq__queue_move_next_call(db, queue, out->was_us, out->next_us, &moved, err);
 		out->wait_ms = moved == 0; /* another worker moved the time first: ask again in 1 ms */
 	}
 
-	out->in_row = found && code == RELMQ_OK;
-	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
-}
-
-static relmq__permit ask_alone(relmq__call_rate *r, size_t calls)
-{
-	int64_t next_us = atomic_load(&r->own_next_us);
-	relmq__permit p = relmq__call_rate_plan(r, 1 + atomic_load(&r->peers), calls, next_us, relmq__now_us());
-	if (p.wait_ms == 0 && !atomic_compare_exchange_strong(&r->own_next_us, &next_us, p.next_us))
-		p.wait_ms = 1;
-	return p;
-}
-
-bool relmq__call_rate_is_alone(const relmq__call_rate *r)
-{
-	return atomic_load(&r->alone_until_ms) != 0;
-}
-
-relmq_code relmq__call_rate_ask(
-    relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err)
-{
-	*out = (relmq__permit){ 0 };
-
-	if (relmq__now_ms() >= atomic_load(&r->alone_until_ms)) {
-		relmq_code code = ask_row(r, db, queue, calls, out, err);
-		if (code != RELMQ_OK)
-			return code;
-		atomic_store(&r->alone_until_ms, out->in_row ? 0 : relmq__now_ms() + ALONE_MS);
-	}
-
-	if (!out->in_row)
-		*out = ask_alone(r, calls);
 	if (out->wait_ms > 0)
 		out->wait_ms += (int64_t) relmq__random_below(SPREAD_MS);
-	return RELMQ_OK;
+	return code;
 }
 
-void relmq__call_rate_give_back(relmq__call_rate *r, relmq__db *db, const char *queue, const relmq__permit *permit)
+void relmq__call_rate_give_back(relmq__db *db, const char *queue, const relmq__permit *permit)
 {
 	relmq_error ignored;
-	int64_t next_us = permit->next_us;
-	if (!permit->in_row)
-		(void) atomic_compare_exchange_strong(&r->own_next_us, &next_us, permit->was_us);
-	else if (db->mysql != NULL)
-		(void) !relmq__queue_move_next_call(db, queue, next_us, permit->was_us, NULL, &ignored);
+	if (db->mysql != NULL)
+		(void) !relmq__queue_move_next_call(db, queue, permit->next_us, permit->was_us, NULL, &ignored);
 }

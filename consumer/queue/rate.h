@@ -5,39 +5,28 @@
 #ifndef RELMQ_CONSUMER_QUEUE_RATE_H
 #define RELMQ_CONSUMER_QUEUE_RATE_H
 
-#include <stdatomic.h>
-
 #include "db/session.h"
 
 typedef struct relmq__call_rate {
 	size_t burst;   /* the most calls that begin together; 0: the queue has no rate */
 	int64_t gap_us; /* how far each call moves the time of the next call */
-	/* While the queue's row in relmq_layout cannot be used, each process allows itself an equal share of the
-	 * rate. */
-	_Atomic int64_t alone_until_ms;
-	_Atomic int64_t own_next_us; /* the time of this process's next call, by the monotonic clock */
-	_Atomic size_t peers;        /* other processes that report the queue */
 } relmq__call_rate;
 
 typedef struct relmq__permit {
 	int64_t wait_ms;         /* 0: the calls may begin now; else ask again after this time */
 	int64_t was_us, next_us; /* the time of the next call, before and after this permit */
-	bool in_row;
 } relmq__permit;
 
 /** `thousandths` is the rate, in thousandths of a call per second; 0: no limit. */
 void relmq__call_rate_init(relmq__call_rate *r, int64_t thousandths);
 /** May `calls` calls begin at `now_us`, if the next call is due at `next_us`? Uses no clock and no database. */
-relmq__permit relmq__call_rate_plan(
-    const relmq__call_rate *r, size_t shares, size_t calls, int64_t next_us, int64_t now_us);
+relmq__permit relmq__call_rate_plan(const relmq__call_rate *r, size_t calls, int64_t next_us, int64_t now_us);
 
 /** Asks to begin up to `burst` calls. Call outside a transaction. RELMQ_EDB: an outage, or the queue's row is
  *  locked. */
 RELMQ_CHECK relmq_code relmq__call_rate_ask(
-    relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err);
+    const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err);
 /** Takes back a permit whose calls were all unneeded. A database failure shows at the caller's next statement. */
-void relmq__call_rate_give_back(relmq__call_rate *r, relmq__db *db, const char *queue, const relmq__permit *permit);
-/** True if this process limits the rate by itself, because the queue's row is missing or may not be written. */
-bool relmq__call_rate_is_alone(const relmq__call_rate *r);
+void relmq__call_rate_give_back(relmq__db *db, const char *queue, const relmq__permit *permit);
 
 #endif

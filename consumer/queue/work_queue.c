@@ -45,7 +45,7 @@ static size_t prefetch_for(const relmq__work_queue *q, const relmq__consumer_set
 static bool runs_singly(const relmq__work_queue *q)
 {
 	const relmq__handler *h = q->handler;
-	if (q->settings->defaults < RELMQ__DEFAULTS_0_6 || q->settings->batch_max != 0)
+	if (q->settings->batch_max != 0)
 		return false;
 	if (h->ops->runs_user_code)
 		return h->ops->run_batch == NULL;

@@ -45,10 +45,8 @@ typedef struct relmq__work_queue {
 		atomic_bool paused;        /* an operator has paused the queue */
 		atomic_bool leaves;        /* the queue is paused, or this process steps down for another */
 		_Atomic int64_t paused_ms; /* the length of the last pause by hand, which is added to the retention */
-		atomic_bool beside_older;  /* a consumer of 0.3.0 or earlier runs, which ignores these values */
 		atomic_bool shares_name;   /* another queue has this name in the inbox, and would run these rows */
 		atomic_bool cannot_answer; /* the outbox sends to another virtual host, so a saga's commands wait */
-		atomic_bool renews_rows;   /* a consumer runs that does not read relmq_lease */
 		/* With cannot_answer: when the outbox left this virtual host, or 0. Older commands still run. */
 		_Atomic int64_t outbox_left_us;
 		/* The longest retention that another process has recorded for this name in the inbox, and that this one
@@ -85,7 +83,7 @@ typedef struct relmq__work_queue {
 	_Atomic int64_t paused_until_ms;   /* the end of a pause that a C handler has asked for; 0: never */
 	atomic_int single_runs;            /* messages still to run without batches: see transaction/ended.c */
 	_Atomic size_t batch_max;          /* the most messages in one transaction */
-	atomic_bool could_batch;           /* only defaults 0.6 make batch_max 1 */
+	atomic_bool could_batch;           /* batch_max is 1 only because the file does not set it */
 	_Atomic int64_t read_schema_at_ms; /* when the handler's knowledge of the schema is out of date */
 	relmq__turns turns;
 	relmq__queue_share share;

@@ -5,7 +5,7 @@
  * back without closing the channel, and serves the subscription again. So a lower number shows a changed order only if
  * the message is no copy of one that the subscription has delivered.
  *
- * Relays before 0.5.0 and other publishers send no number. A message has been delivered at least as often as each later
+ * Other publishers send no number, nor did relays before 0.5.0. A message has been delivered at least as often as each later
  * one of its queue, so there a count that rises within a key is the sign. But the count also rises for the messages
  * that follow such copies. */
 #ifndef RELMQ_CONSUMER_RECEIVE_ARRIVALS_H

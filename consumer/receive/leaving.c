@@ -33,8 +33,7 @@ bool relmq__channel_may_release(const relmq__channel *c)
 	const relmq__work_queue *q = &c->receiver->env->queues[c->queue_index];
 	size_t agreed = atomic_load(&q->agreed.prefetch);
 	int64_t changed_ms = atomic_load(&q->agreed.prefetch_changed_ms);
-	bool others_have_it =
-	    !atomic_load(&q->agreed.beside_older) && (changed_ms == 0 || relmq__now_ms() - changed_ms >= RENEWED_MS);
+	bool others_have_it = changed_ms == 0 || relmq__now_ms() - changed_ms >= RENEWED_MS;
 	bool fits = c->prefetch == agreed || (c->prefetch < agreed && !c->gets_returned);
 	if (c->often_redelivered > 0)
 		return false;

@@ -36,7 +36,7 @@ static relmq_code write_clock(relmq__progress_clock *p, relmq__db *db, const cha
 		p->idle_since_ms = now_ms;
 
 	if (finished != p->finished)
-		code = relmq__queue_finished(db, queue, r->wants.records_retention, err);
+		code = relmq__queue_finished(db, queue, err);
 	else if (sees_work(p, r))
 		code = relmq__queue_waits(db, queue, lifetime_ms, err);
 	else if (now_ms - p->idle_since_ms >= lifetime_ms) {

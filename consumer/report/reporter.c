@@ -89,7 +89,6 @@ relmq__reporter *relmq__reporter_new(
 	r->workers_down = (int) workers;
 	r->queue_count = queues;
 	r->without_broker = settings->broker == RELMQ__BROKER_NONE;
-	r->defaults_heed_pauses = settings->defaults >= RELMQ__DEFAULTS_0_7;
 	r->interval_ms = settings->consumer.report_interval_ms;
 	r->retention_ms = settings->consumer.inbox_retention_ms;
 	r->step_ms = settings->alerts.window_ms / RELMQ__REPORT_STEPS;
@@ -132,9 +131,8 @@ void relmq__reporter_name_queue(relmq__reporter *r, size_t queue, const relmq__c
 	    (settings->handler.kind != RELMQ__HANDLER_SAGA && settings->handler_timeout_ms != DEFAULT_TIMEOUT_MS);
 	q->report.timeout_ms = is_bounded ? settings->handler_timeout_ms : 0;
 	q->report.rate = settings->rate;
-	q->report.heeds_pauses = r->defaults_heed_pauses && settings->handler.kind == RELMQ__HANDLER_SAGA;
+	q->report.heeds_pauses = settings->handler.kind == RELMQ__HANDLER_SAGA;
 
-	q->report.lists_bindings = true;
 	for (size_t i = 0; i < settings->binding_count && i < RELMQ__BINDINGS_MAX; i++)
 		q->report.bindings[q->report.binding_count++] =
 		    relmq__binding_checksum(settings->bindings[i].exchange, settings->bindings[i].routing_key);

@@ -62,7 +62,6 @@ typedef struct relmq__reporter {
 	/* Used by the reporter's thread, or by a worker that lends its session. Either holds `turn` meanwhile. */
 	pthread_mutex_t turn;
 	relmq__settings servers;
-	bool defaults_heed_pauses; /* coordinators of this process wait for a queue that is paused by hand */
 	int64_t interval_ms, step_ms, ready_every_ms, retention_ms;
 	relmq__heartbeat heartbeat;
 	char id[RELMQ__UUID_SIZE];

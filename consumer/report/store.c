@@ -78,11 +78,9 @@ static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime
 
 static void log_once(relmq__reporter *r, const relmq_error *err)
 {
-	const char *remedy = relmq__reports_remedy(err);
 	(void) pthread_mutex_lock(&r->log_lock);
 	if (!r->logged && !r->abandoned)
-		LOG_INFO("reporter", "the consumer works, but cannot keep its reports for `relmq status`: %s",
-		    remedy != NULL ? remedy : err->text);
+		LOG_INFO("reporter", "the reports for `relmq status` are not written: %s", err->text);
 	(void) pthread_mutex_unlock(&r->log_lock);
 	r->logged = true;
 }

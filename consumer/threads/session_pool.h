@@ -11,6 +11,7 @@
 #include "base/outage.h"
 #include "consumer/report/reporter.h"
 #include "consumer/threads/mailboxes.h"
+#include "schema/needs.h"
 
 enum { RELMQ__LOCK_WAIT_S = 10 }; /* how long a worker's session waits for a locked row */
 
@@ -31,7 +32,7 @@ typedef struct relmq__session_pool { /* any thread may use it */
 	atomic_bool checking, checked; /* a worker is checking the handlers; that check has succeeded */
 
 	/* Written by the key scheduler and the workers. */
-	atomic_bool keeps_history;      /* message_deferred has the columns of addition 20 */
+	relmq__needs needs;             /* the tables and rights */
 	_Atomic int64_t grace_until_ms; /* until then no other's lease counts as ended; 0: no session was opened yet */
 
 	/* For the time when the server allows no more sessions. A time of 0 means never. */

@@ -53,7 +53,7 @@ void relmq__handler_session_compare(
 		relmq__server_defaults_compare(db, any_in_utc, warn);
 }
 
-/* Before 0.5.0 only the read time-out bounded a statement, and nothing a function. So the default shortens neither. */
+/* At its default, handler_timeout neither bounds a function, nor shortens the read time-out of a statement. */
 relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s)
 {
 	enum { DEFAULT_MS = 30000 };

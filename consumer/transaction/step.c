@@ -98,9 +98,12 @@ static relmq_code insert_row(relmq__db *db, relmq__buf *sql, const step *s, bool
 	*ours = false;
 
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql, "INSERT IGNORE INTO message_step (consumer, entity, step%s)", relmq__key_hash_column(db));
+	bool has_key_hash = s->steps != NULL && s->steps->has_key_hash;
+	relmq__buf_addf(sql, "INSERT IGNORE INTO message_step (consumer, entity, step%s)",
+	    has_key_hash ? ", business_key_hash" : "");
 	add_key(sql, s, as_values);
-	relmq__key_hash_add_value(db, sql, s->key_hash);
+	if (has_key_hash)
+		relmq__hash_add_value(sql, s->key_hash);
 	relmq__buf_adds(sql, ")");
 
 	relmq_code code = relmq__db_run(db, sql, &affected, err);
@@ -251,28 +254,13 @@ static relmq_code mark_done(
 	    err, RELMQ_EREFUSED, RELMQ_F_RETRY, "step %s: it ended the transaction it was given", s->name);
 }
 
-/* Inserts the step's row, and renames it to running->name. Without the right to UPDATE, the row keeps its true
- * name. */
+/* Inserts the step's row, and renames it to running->name. */
 static relmq_code mark_running(
     relmq__db *db, relmq__buf *sql, const step *s, step *running, bool *ours, relmq_error *err)
 {
 	bool found = false;
-	relmq_error why = RELMQ_ERROR_INIT;
-
 	relmq_code code = insert_row(db, sql, s, ours, err);
-	if (code != RELMQ_OK || !*ours)
-		return code;
-
-	code = rename_row(db, sql, s, running, &found, &why);
-	relmq__db_note_right(code, &why, "a step that commits by itself can be left half done");
-	if (code == RELMQ_OK)
-		return RELMQ_OK;
-
-	running->name = s->name;
-	if (why.native == ER_TABLEACCESS_DENIED_ERROR || why.native == ER_COLUMNACCESS_DENIED_ERROR)
-		return relmq__db_runf(db, NULL, err, "DO 0"); /* clears the error, which the step must not see */
-	*err = why;
-	return why.code;
+	return code == RELMQ_OK && *ours ? rename_row(db, sql, s, running, &found, err) : code;
 }
 
 /* Calls the step's function, and restores the session. RELMQ_EDB: the transaction is lost. */
@@ -337,20 +325,12 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 
 /* --- in a handler --------------------------------------------------------------------------- */
 
-/* Asks only if the inbox has the column. message_step may be a view without it, or get it in a later migration. */
-static relmq_code find_key_hash(relmq__steps *s, relmq_error *err)
-{
-	enum { ASK_AGAIN_MS = 60000 };
-	if (!s->beside->has_key_hash || s->db.has_key_hash || relmq__now_ms() < s->db.ask_schema_at_ms)
-		return RELMQ_OK;
-
-	s->db.ask_schema_at_ms = relmq__now_ms() + ASK_AGAIN_MS;
-	return relmq__schema_has(&s->db, "message_step", "business_key_hash", &s->db.has_key_hash, err);
-}
-
 static relmq_code begin_in_session(relmq__steps *s, relmq_error *err)
 {
-	relmq_code code = find_key_hash(s, err);
+	relmq_code code = RELMQ_OK;
+	if (!s->has_asked)
+		code = relmq__schema_has(&s->db, "message_step", "business_key_hash", &s->has_key_hash, err);
+	s->has_asked = code == RELMQ_OK;
 	if (code == RELMQ_OK)
 		code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, s->zone, err);
 	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
@@ -366,6 +346,7 @@ static relmq_code begin(relmq__steps *s, relmq_error *err)
 	}
 
 	relmq__db_close(&s->db);
+	s->has_asked = false;
 	s->db.hosts = s->beside->hosts;
 	relmq_code code = relmq__db_open(&s->db, s->beside->settings, LOCK_WAIT_S, err);
 

@@ -17,6 +17,7 @@ typedef struct relmq__steps {
 	relmq__db db;            /* closed until the first step */
 	relmq__buf sql;
 	bool running;
+	bool has_asked, has_key_hash; /* whether message_step has that column: a user's view may lack it */
 	relmq__time_limit limit;      /* of the current handler, and of each of its steps */
 	relmq__isolation_level level; /* of the current handler, and of each of its steps */
 	const char *zone;             /* likewise */

@@ -190,7 +190,7 @@ relmq_code relmq__trial_find_lasting(relmq__trial *t, const char *sql, relmq__bu
 		name_table(&r, tables, false, why);
 	if (r.file && why->len == 0)
 		relmq__buf_adds(why, "may write a file");
-	if (r.server != NULL && why->len == 0 && t->settings->defaults >= RELMQ__DEFAULTS_0_7)
+	if (r.server != NULL && why->len == 0)
 		relmq__buf_adds(why, r.server);
 
 	mysql_free_result(tables);

@@ -41,7 +41,7 @@ void relmq__trial_roll_back(relmq__trial *t);
 
 /* --- lasting.c ------------------------------------------------------------------------------- */
 
-/** Says in `why` what a statement may change for good: a table without transactions, a file, or from defaults 0.7 on
+/** Says in `why` what a statement may change for good: a table without transactions, a file, or
  *  the server's variables and sessions; nothing if there is none. Follows names through the views, triggers and
  *  routines that the account sees, and errs on the safe side. */
 RELMQ_CHECK relmq_code relmq__trial_find_lasting(relmq__trial *t, const char *sql, relmq__buf *why, relmq_error *err);

@@ -28,7 +28,7 @@ void relmq__trial_call_twice(relmq__trial *t, relmq__twice *twice);
 
 /** Runs the message, in the form in which the relay would send it. */
 RELMQ_CHECK relmq_code relmq__trial_run(relmq__trial *t, const relmq_msg *msg, relmq__trial_end *end, relmq_error *err);
-/** Runs a record of `relmq-dlx export`, as a replay would send it. RELMQ_EINVAL: the record is wrong. */
+/** Runs a record of `relmq parked export`, as a replay would send it. RELMQ_EINVAL: the record is wrong. */
 RELMQ_CHECK relmq_code relmq__trial_run_parked(
     relmq__trial *t, const char *record, size_t len, relmq__trial_end *end, relmq_error *err);
 

@@ -19,7 +19,7 @@
 enum {
 	ROUND_MS = 2000,
 	QUIET_ROUNDS = 5,   /* rounds between two reads of the reports, while nothing fails or waits */
-	DENIED_ROUNDS = 30, /* rounds without a write to relmq_layout, after one was refused */
+	DENIED_ROUNDS = 30, /* rounds without a new binding, after the broker has refused one */
 	RECORD_ROUNDS = 30  /* rounds between two writes of the retention to relmq_layout */
 };
 
@@ -52,25 +52,9 @@ static void follow_pause(relmq__agreement_step *s)
 	relmq__tally_resumed(relmq__reporter_tally(s->a->sessions->reporter), q->index, p->resumed_us);
 }
 
-static void share_rate(relmq__agreement_step *s)
-{
-	atomic_store(&s->q->rate.peers, s->peers->count);
-	if (relmq__call_rate_is_alone(&s->q->rate))
-		RELMQ__EXPLAIN(s,
-		    "it cannot write relmq_layout, so it uses only an equal share of the rate, even if others are idle");
-}
-
-static void explain_retention(relmq__agreement_step *s)
-{
-	int64_t ms = s->a->settings->consumer.inbox_retention_ms;
-	if (!s->state->wants.records_retention && ms > 0 && atomic_load(&s->q->agreed.others_retention_ms) > ms)
-		RELMQ__EXPLAIN(
-		    s, "it cannot write relmq_layout, so it keeps ids for the longer retention in that table");
-}
-
 /* --- a round --------------------------------------------------------------------------------- */
 
-/* A consumer with an older file may have cleared a row's key_from, or the column is new. */
+/* A consumer with an older file may have cleared a row's key_from. */
 static relmq_code compare_key_from(relmq__agreement *a, relmq__db *db, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
@@ -101,11 +85,7 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 	relmq__agreement *a = s->a;
 	relmq_code code = RELMQ_OK;
 
-	/* The start waits until a new name is recorded: otherwise `relmq resend` would seek ids under the old one. */
 	bool renames = a->round == 0 && s->row->inbox[0] != '\0' && strcmp(s->row->inbox, s->q->consumer) != 0;
-	bool must_write = renames && a->settings->defaults >= RELMQ__DEFAULTS_0_7;
-	if (a->round < a->write_from && !must_write)
-		return code;
 
 	if (a->round == 0 || s->row->inbox[0] == '\0') {
 		code = relmq__queue_row_add(
@@ -114,26 +94,15 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 	}
 
 	if (code == RELMQ_OK && renames)
-		code = relmq__retention_end_name(s->db, a->settings, s->q->settings->queue, s->row->inbox, err);
+		code = relmq__retention_end_name(s->db, s->q->settings->queue, s->row->inbox, err);
 
 	bool may_lack_key_from = a->round == 0 || !s->state->has_key_from;
 	if (code == RELMQ_OK && s->q->without_broker && may_lack_key_from)
 		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_row_agree(s->db, s->q->settings->queue, &s->change, err);
-	if (must_write)
-		return code;
-
-	relmq__db_note_right(code, err, "a deploy can break the order of messages");
-	if (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)
-		return relmq__only_lost_session(s->db, code);
-
-	a->write_from = a->round + DENIED_ROUNDS;
-	if (!a->logged)
-		LOG_INFO("worker", "the consumer works, but needs the right to write relmq_layout for safe deploys: %s",
-		    err->text);
-	a->logged = true;
-	return RELMQ_OK;
+	/* The start waits until a new name is recorded: otherwise `relmq resend` would seek ids under the old one. */
+	return renames ? code : relmq__only_lost_session(s->db, code);
 }
 
 /* Also learns the retention of other queues with the same name in the inbox, whose ids this process purges too.
@@ -147,14 +116,9 @@ static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_
 
 	relmq_code code =
 	    relmq__retention_record(s->db, s->a->settings, s->q->settings->queue, s->q->consumer, &found, err);
-	bool refused = code == RELMQ_EDB && s->db->class == RELMQ__DB_PERMANENT;
-	s->state->records_alone = code != RELMQ_OK && !refused;
-
-	if (code == RELMQ_OK || refused) {
+	s->state->records_alone = code != RELMQ_OK;
+	if (code == RELMQ_OK)
 		s->state->record_at_ms = s->a->began_ms + RECORD_ROUNDS * s->a->round_ms;
-		s->state->wants.records_retention = !refused;
-		relmq__reporter_wants(s->a->sessions->reporter, s->q->index, &s->state->wants);
-	}
 
 	int64_t least_ms = code != RELMQ_OK && found.own_ms > found.others_ms ? found.own_ms : found.others_ms;
 	if (!s->state->records_alone || least_ms > 0) /* otherwise the read may have failed */
@@ -181,7 +145,6 @@ static relmq_code renew_retentions(relmq__agreement *a, relmq__db *db, const rel
 		if (a->names[i] == NULL)
 			continue;
 		a->states[i].record_at_ms = a->began_ms + RECORD_ROUNDS * a->round_ms;
-		a->states[i].wants.records_retention = true;
 		atomic_store(&a->queues[i].agreed.others_retention_ms, 0);
 	}
 
@@ -213,11 +176,10 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 
 	bool has_vhost = row != NULL && row->vhost[0] != '\0' && !s->q->without_broker;
 	bool is_elsewhere = has_vhost && strcmp(row->vhost, s->a->settings->rabbitmq.vhost) != 0;
-	bool is_own = !rows->unreadable && !is_elsewhere;
+	bool is_own = !is_elsewhere;
 	s->row = is_own && row != NULL ? row : &none;
 
-	if (!rows->unreadable) /* a pause must not end because the row became unreadable */
-		follow_pause(s);
+	follow_pause(s);
 	s->health = relmq__breaker_health(&s->q->breaker);
 
 	relmq_code code = s->a->round == 0 ? relmq__agreement_check_name(s, err) : RELMQ_OK;
@@ -230,9 +192,7 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	s->state->wants.holds_commands =
 	    atomic_load(&s->q->agreed.cannot_answer) && relmq__now_ms() < atomic_load(&s->q->holds_commands_until_ms);
 
-	explain_retention(s);
 	relmq__agree_on_values(s);
-	share_rate(s);
 	relmq__agree_on_outage(s, is_own);
 
 	atomic_store(&s->q->partitioning.refusing, s->row->refusing);
@@ -259,19 +219,13 @@ static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *er
 	bool due = a->round >= a->peers_at;
 
 	for (size_t i = 0; i < a->count && !due; i++)
-		due = a->states[i].wants.failing || a->states[i].wants.note[0] != '\0' || a->peers[i].older;
+		due = a->states[i].wants.failing || a->states[i].wants.note[0] != '\0';
 	if (!due)
 		return RELMQ_OK;
 
 	a->peers_at = a->round + QUIET_ROUNDS;
 	relmq__liveness_end_silent(db, process, a->settings->consumer.lease_ms);
 	relmq_code code = relmq__peers_read(db, a->settings, process, a->queues, a->count, a->peers, err);
-	relmq__db_note_right(code, err, "other consumers are not known");
-
-	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {
-		atomic_store(&a->queues[i].agreed.beside_older, a->peers[i].older);
-		atomic_store(&a->queues[i].agreed.renews_rows, a->peers[i].lacks_lease);
-	}
 	return relmq__only_lost_session(db, code);
 }
 
@@ -371,7 +325,11 @@ relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error
 	if (relmq__now_ms() < due_ms || !atomic_load(&a->sessions->checked) ||
 	    !atomic_compare_exchange_strong(&a->due_ms, &due_ms, INT64_MAX))
 		return RELMQ_OK;
-	relmq_code code = relmq__only_lost_session(db, run_round(a, db, err));
+
+	/* While a table or a right is missing, every worker fails here in turn, and so the whole process waits. */
+	relmq_code code = relmq__needs_check(&a->sessions->needs, RELMQ__DAEMON_CONSUMER, db, a->settings, err);
+	if (code == RELMQ_OK)
+		code = relmq__only_lost_session(db, run_round(a, db, err));
 	atomic_store(&a->due_ms, code == RELMQ_OK ? relmq__now_ms() + a->round_ms : due_ms);
 	return code;
 }
@@ -397,7 +355,6 @@ relmq__agreement *relmq__agreement_new(
 		w->prefetch = (int64_t) queues[i].prefetch;
 		w->holds_keys = queues[i].settings->on_retry == RELMQ__RETRY_HOLD_KEY;
 		w->without_broker = s->broker == RELMQ__BROKER_NONE;
-		w->records_retention = true;
 		relmq__reporter_wants(sessions->reporter, i, w);
 	}
 

@@ -30,7 +30,7 @@ static void keep_outage_clock(relmq__agreement_step *s)
 	else if (!succeeded && !runs && has_failed_lately)
 		s->change.failing = RELMQ__TURN_ON;
 
-	bool starts = s->change.failing == RELMQ__TURN_ON && s->a->round >= s->a->write_from;
+	bool starts = s->change.failing == RELMQ__TURN_ON;
 	if (succeeded)
 		s->state->failing_ms = 0;
 	else

@@ -32,9 +32,9 @@ struct relmq__agreement {
 	size_t count;
 	relmq__session_pool *sessions;
 	_Atomic int64_t due_ms; /* of the next round; INT64_MAX while a worker runs one, and owns the rest */
-	int64_t round_ms, began_ms, last_ms;  /* between rounds; the start of the current round, and of the last */
-	uint64_t round, write_from, peers_at; /* the current round; the next that may write; that reads reports */
-	bool logged, broker_logged;
+	int64_t round_ms, began_ms, last_ms; /* between rounds; the start of the current round, and of the last */
+	uint64_t round, peers_at;            /* the current round; the next that reads reports */
+	bool broker_logged;
 	relmq__peers *peers;
 	const char **names; /* by index of the queue, for a statement about many queues */
 	relmq__agreed_queue states[];

@@ -26,17 +26,13 @@ static int64_t has_rows(relmq__db *db, const char *table, const char *consumer)
 	return code == RELMQ_OK ? found : -1;
 }
 
-/* Refuses an unsafe change of the queue's `name`. An older process does not report its name. But if it finishes
- * messages and message_inbox has no row of this process's name, it uses another. */
+/* Refuses an unsafe change of the queue's `name`. */
 relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_error *err)
 {
 	const char *queue = s->q->settings->queue, *was = s->row->inbox;
 	bool renamed = was[0] != '\0' && strcmp(was, s->q->consumer) != 0;
 
-	bool peers_differ = s->peers->other_inbox;
-	if (!peers_differ && s->peers->older_works)
-		peers_differ = has_rows(s->db, "message_inbox", s->q->consumer) == 0;
-	if (peers_differ)
+	if (s->peers->other_inbox)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "queue %s: its running consumers have another \"name\", so a message could take effect twice: keep"
 		    " the name, or let the queue run empty and stop them all first",
@@ -87,7 +83,7 @@ static bool all_is_subscribed(const relmq__agreement_step *s)
 static bool may_fall_to(relmq__agreement_step *s, int64_t wanted)
 {
 	relmq__agreed_queue *state = s->state;
-	bool fits = !s->peers->older && s->peers->unacked <= wanted && state->wants.unacked_count <= wanted;
+	bool fits = s->peers->unacked <= wanted && state->wants.unacked_count <= wanted;
 	bool has_looked = relmq__now_ms() - s->a->last_ms < STEADY_ROUNDS * s->a->round_ms;
 	if (fits && has_looked && all_is_subscribed(s))
 		state->small_rounds++;
@@ -119,7 +115,7 @@ static void agree_on_prefetch(relmq__agreement_step *s)
 
 	if (value > own)
 		RELMQ__EXPLAIN(s, "its prefetch falls from %lld to %lld when %s", (long long) value, (long long) own,
-		    wanted > own || s->peers->older ? "all consumers want that" : "the queue has no backlog");
+		    wanted > own ? "all consumers want that" : "the queue has no backlog");
 }
 
 /* The change back to "pass" is safe: messages join their key's list under any on_retry, so a held key stays in

@@ -25,16 +25,10 @@ relmq_code relmq__agreement_compare_vhost(
 	if (code != RELMQ_OK)
 		return a->round > 0 ? relmq__only_lost_session(db, code) : code;
 
-	/* The manual of 0.5.0 gave a consumer no right to read the record, so a wrong presumption would never end. */
-	bool may_guess = now.record.is_readable || a->settings->defaults >= RELMQ__DEFAULTS_0_6;
-	bool differs = now.fit != RELMQ__VHOST_FITS && !relmq__vhost_has_moved_before(&now);
-	if (now.is_presumed && !may_guess)
-		differs = false;
-
 	bool was_here = strcmp(now.record.former, a->settings->rabbitmq.vhost) == 0;
 	for (size_t i = 0; i < a->count; i++) {
 		atomic_store(&a->queues[i].agreed.outbox_left_us, was_here ? now.record.moved_us : 0);
-		atomic_store(&a->queues[i].agreed.cannot_answer, differs);
+		atomic_store(&a->queues[i].agreed.cannot_answer, !now.fits);
 	}
 	return a->round == 0 ? relmq__vhost_check_answers(&now, a->settings, rows, err) : RELMQ_OK;
 }

@@ -90,14 +90,8 @@ static size_t reject_without_id(relmq__worker_context *w)
 
 static size_t hash_messages(relmq__worker_context *w)
 {
-	relmq_error err;
-	if (relmq__hashes_find_columns(&w->db, &err) != RELMQ_OK) {
-		relmq__worker_recover(w, &err);
-		return 0;
-	}
-
 	for (size_t i = 0; i < w->picked_count; i++)
-		relmq__hashes_set(&w->db, w->picked[i]);
+		relmq__hashes_set(w->picked[i]);
 	return w->picked_count;
 }
 

@@ -1,12 +1,15 @@
 /* consumer/worker/context.c - opens a worker's session, checks the schema, and backs off after failures. */
 #include "base/clock.h"
 #include "base/contact.h"
+#include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/inbox/once_per.h"
 #include "consumer/worker/parts.h"
+#include "db/literal.h"
 #include "records/saga_needs.h"
+#include "records/upgrade.h"
 #include "schema/migrate.h"
 
 enum { CALLER_LOCK_WAIT_S = 1 }; /* short: all open calls wait with the caller, and their leases run */
@@ -103,12 +106,30 @@ static void put_off_schema(relmq__work_queue *q, int64_t took_ms)
 	atomic_store(&q->read_schema_at_ms, relmq__now_ms() + relmq__earlier(rest_ms, SCHEMA_MAX_MS));
 }
 
+/* Joins the queues' other consumers, unless the file could give waiting messages a new meaning. */
+static relmq_code confirm_and_join(relmq__worker_context *w, relmq_error *err)
+{
+	const relmq__worker_env *e = w->env;
+	relmq__buf queues = { 0 };
+	bool must_record = false;
+
+	for (size_t i = 0; i < e->queue_count; i++)
+		relmq__sql_addf(&queues, "%s%s:bytes", i > 0 ? "," : "", e->queues[i].settings->queue);
+
+	relmq_code code = queues.failed ? relmq__fail_nomem(err)
+	                                : relmq__upgrade_check(&w->db, e->settings, queues.data, &must_record, err);
+	if (code == RELMQ_OK)
+		code = relmq__agreement_join(e->agreement, &w->db, err);
+	if (code == RELMQ_OK && must_record)
+		code = relmq__upgrade_record(&w->db, queues.data, err);
+
+	relmq__buf_free(&queues);
+	return code;
+}
+
 static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 {
-	bool keeps_history = false; /* the key scheduler checks that too, but may start later */
-	relmq_code code = relmq__schema_has(&w->db, "message_deferred", "strikes", &keeps_history, err);
-	atomic_store(&w->env->sessions->keeps_history, keeps_history);
-
+	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++) {
 		code = check_queue(w, &w->env->queues[i], err);
 		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
@@ -123,7 +144,7 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__sagas_fit(&w->db, w->env->settings, true, err);
 	if (code == RELMQ_OK)
-		code = relmq__agreement_join(w->env->agreement, &w->db, err);
+		code = confirm_and_join(w, err);
 	return code == RELMQ_OK ? relmq__worker_read_layouts(w->env, &w->db, err) : code;
 }
 
@@ -178,13 +199,14 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 	if (code == RELMQ_OK && !w->self->is_caller)
 		code = relmq__server_defaults_note(&w->db, err);
 	if (code == RELMQ_OK)
-		code = relmq__schema_recheck(&w->db, atomic_load(&w->env->sessions->checked), err);
+		code = relmq__schema_check_version(&w->db, atomic_load(&w->env->sessions->checked), err);
+	if (code == RELMQ_OK)
+		code =
+		    relmq__needs_check(&w->env->sessions->needs, RELMQ__DAEMON_CONSUMER, &w->db, w->env->settings, err);
 	if (code == RELMQ_OK)
 		relmq__claimer_opened(&w->external.claimer);
 	if (code == RELMQ_OK)
 		relmq__session_pool_note_outage(w->env->sessions, &w->db, w->outage.down);
-	if (code == RELMQ_OK && !w->inbox_seen) /* fatal only at the start; later, a missing inbox is an outage */
-		code = relmq__inbox_check(&w->db, err);
 	return code == RELMQ_OK ? check_handlers(w, err) : code;
 }
 
@@ -224,7 +246,6 @@ static void open_for_steps(relmq__worker_context *w)
 static void note_opened(relmq__worker_context *w)
 {
 	const relmq__worker_env *e = w->env;
-	w->inbox_seen = true;
 	atomic_store(&e->sessions->answered_ms, relmq__now_ms());
 	atomic_store(&e->sessions->server_at, w->db.hosts.at);
 

@@ -45,8 +45,7 @@ static relmq_code count_up_to(
 	return relmq__deferred_count(&w->outcomes.deferred, q->consumer, max, count, err);
 }
 
-/* Counts the queue's rows in message_deferred. A refusal is no error: an account that never held keys may lack the
- * right. */
+/* Counts the queue's rows in message_deferred. */
 static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err)
 {
 	relmq__deferral_state *known = &w->deferrals[q->index];
@@ -57,8 +56,7 @@ static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, rel
 	bool may_have_first_rows = known->rows == 0 && (resizes || version != known->version);
 	if (now_ms >= known->until_ms || may_have_first_rows) {
 		relmq_code code = count_up_to(w, q, max + 1, &known->rows, err);
-		relmq__db_note_right(code, err, "messages cannot wait in the database");
-		if (code != RELMQ_OK && (code != RELMQ_EDB || w->db.class != RELMQ__DB_PERMANENT))
+		if (code != RELMQ_OK)
 			return code;
 		known->version = version;
 		known->until_ms = now_ms + COUNT_MS + known->rows / ROWS_PER_MS;
@@ -104,12 +102,10 @@ static bool has_idle_worker(const relmq__mailboxes *m)
 	return false;
 }
 
-/* Whether a queue may begin lists that its on_retry does not need. A consumer of 0.3.0 or earlier would overtake them,
- * and another queue with the same name would run them. */
+/* Whether a queue may begin lists that its on_retry does not need. Another queue with the same name would run them. */
 static bool may_begin_lists(const relmq__work_queue *q)
 {
-	return atomic_load(&q->agreed.holds_keys) ||
-	    (!atomic_load(&q->agreed.beside_older) && !atomic_load(&q->agreed.shares_name));
+	return atomic_load(&q->agreed.holds_keys) || !atomic_load(&q->agreed.shares_name);
 }
 
 /* Whether the prefetch is full although a message of another key could start. */
@@ -211,11 +207,11 @@ static bool expires_in_broker(const relmq_delivery *d)
 }
 
 /* Makes all deliveries before a failed probe wait, and chooses the keys of all that wait for the service.
- * If the table cannot store what is known against them, they stay in the worker. True: some are left to move. */
+ * True: some are left to move. */
 static bool choose_waiting(move *m)
 {
 	const relmq__gate *gate = &m->w->queue.queues[m->q->index].gate;
-	bool keeps_history = atomic_load(&m->w->env->sessions->keeps_history), any = false;
+	bool any = false;
 
 	for (relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
@@ -230,13 +226,13 @@ static bool choose_waiting(move *m)
 		if (!d->history.waits)
 			continue;
 
-		if (keeps_history && d->row.key_batch != NULL) {
+		if (d->row.key_batch != NULL) {
 			return_to_row(m, d, gate);
 			continue;
 		}
 
 		any = true;
-		if (keeps_history && may_begin_lists(m->q))
+		if (may_begin_lists(m->q))
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	}
 	return any;
@@ -280,7 +276,7 @@ static relmq_code gather(move *m, relmq_error *err)
 		}
 
 		if (!relmq__delivery_is_leased(d))
-			relmq__hashes_set(&m->w->db, d);
+			relmq__hashes_set(d);
 		d->deferral.leads = !relmq__idset_has(&m->begun, d->key.order);
 		(void) relmq__idset_add(&m->begun, d->key.order);
 		bytes += d->msg->body.len;
@@ -306,9 +302,7 @@ static relmq_code move_keys(move *m, relmq_error *err)
 	relmq__worker_context *w = m->w;
 	bool may_run = false;
 
-	relmq_code code = relmq__hashes_find_columns(&w->db, err);
-	if (code == RELMQ_OK)
-		code = gather(m, err);
+	relmq_code code = gather(m, err);
 	if (code == RELMQ_OK && m->count > 0)
 		code = relmq__worker_check_layout(w->env, &w->db, m->ds, m->count, &may_run, err);
 

@@ -19,7 +19,7 @@ static relmq_code read_layouts(
 	if (code != RELMQ_OK)
 		return code;
 
-	bool news = atomic_exchange(e->layouts_unreadable, layouts.unreadable) != layouts.unreadable;
+	bool news = false;
 
 	for (size_t i = 0; i < e->queue_count; i++) {
 		relmq__partitioning *p = &e->queues[i].partitioning;

@@ -192,7 +192,6 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 
 	w->transaction.db = w->outcomes.deferred.db = w->outcomes.recorder.db = &w->db;
 	w->outcomes.recorder.rabbitmq = &e->settings->rabbitmq;
-	w->outcomes.deferred.keeps_history = &e->sessions->keeps_history;
 	w->outcomes.deferred.bodies = &e->mailboxes->bodies;
 	w->transaction.steps.beside = &w->db;
 	w->transaction.batch_time_ms = s->batch_time_ms;

@@ -14,7 +14,7 @@ relmq_code relmq__on_park_check(relmq__db *db, relmq_error *err)
 
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
 		return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
-		    "on_park cannot use its tables (error %d): run `relmq migrate`, and grant the account SELECT, INSERT"
+		    "on_park cannot use its table (error %d): grant the account SELECT, INSERT"
 		    " and UPDATE on message_parked",
 		    why.native);
 	if (code != RELMQ_OK)

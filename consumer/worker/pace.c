@@ -59,7 +59,7 @@ void relmq__pace_give_back(relmq__worker_context *w)
 {
 	relmq__work_queue *q = w->transaction.queue;
 	if (q->rate.burst > 0)
-		relmq__call_rate_give_back(&q->rate, &w->db, q->settings->queue, &w->permit);
+		relmq__call_rate_give_back(&w->db, q->settings->queue, &w->permit);
 }
 
 /* Shrinks the next pick if a slow handler got to only a part of its batch, because the rest of the rate's permit is

@@ -128,7 +128,6 @@ typedef struct relmq__worker_context {
 	relmq__session_slot slot, second_slot; /* for the worker's own session, and for its steps' session */
 	unsigned recoveries, failovers;        /* the session pool's counts, at the last try to open a session */
 	bool up;
-	bool inbox_seen;
 	bool needs_two; /* a step was once refused its session */
 	unsigned conflicts;
 	unsigned failures;         /* failures in a row of messages that ran by themselves */
@@ -218,7 +217,7 @@ void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds
 
 /* For outcome.c: "on_park": "hold_key". After RELMQ_EDB the delivery keeps its state; try again. */
 
-/** Checks at the start that the tables have addition 33, and the account its rights. RELMQ_ESCHEMA says what to do. */
+/** Checks at the start that the account has its rights on message_parked. RELMQ_ESCHEMA says what to do. */
 RELMQ_CHECK relmq_code relmq__on_park_check(relmq__db *db, relmq_error *err);
 /** For a delivery that is to be parked: whether it holds its key. */
 bool relmq__on_park_holds_key(const relmq__work_queue *q, const relmq_delivery *d);

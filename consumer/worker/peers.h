@@ -11,8 +11,6 @@ typedef struct relmq__peers { /* the other processes of one queue, in this virtu
 	bool holds_keys;                 /* a peer wants on_retry "hold_key" */
 	bool can_work;                   /* a peer is subscribed, and its handler does not fail */
 	bool other_inbox;                /* a peer has another `name` in message_inbox */
-	bool lacks_lease;                /* a peer does not read relmq_lease: it is older, or lacks rights */
-	bool older, older_works;         /* a peer is of 0.3.0 or earlier; such a peer has finished messages lately */
 } relmq__peers;
 
 /** Reads the peers of each queue into out[0..count), which is valid also after a failure. `process` is this process's

@@ -237,8 +237,7 @@ static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t boun
 	atomic_fetch_add(&w->shared->pages_begun, 1);
 	relmq_code code = relmq__db_begin(db, err);
 	bool expires = describe(p, w, service, &rows);
-	bool asks_participants = w->kind->owner == OF_SAGA && p->env->settings->defaults >= RELMQ__DEFAULTS_0_7;
-	if (code == RELMQ_OK && expires && asks_participants)
+	if (code == RELMQ_OK && expires && w->kind->owner == OF_SAGA)
 		code = outlast_participants(p, w, db, &rows, &expires, err);
 
 	int64_t began_ms = relmq__now_ms();

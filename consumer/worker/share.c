@@ -44,7 +44,7 @@ static bool must_leave_a_worker(const relmq__worker_context *w, const relmq__wor
 {
 	const relmq__worker_env *e = w->env;
 	bool has_met_conflict = w->picked[0]->worker.conflicts > 0;
-	if (e->mailboxes->ordinary_count == 1 || e->settings->defaults < RELMQ__DEFAULTS_0_6)
+	if (e->mailboxes->ordinary_count == 1)
 		return false;
 
 	return quicker_has_work(e, slow, has_met_conflict ? 0 : now_ms - DELIVERY_MS);
@@ -125,7 +125,7 @@ void relmq__share_check_rollback(relmq__worker_context *w, relmq__work_queue *q)
 	relmq_error ignored; /* the waits stay long, and a lost session fails the next statement too */
 	int64_t has_such_table = 0;
 	bool is_plain_sql = q->settings->handler.kind == RELMQ__HANDLER_SQL && !q->handler->calls_procedures;
-	if (w->env->queue_count == 1 || w->env->settings->defaults < RELMQ__DEFAULTS_0_6 || !is_plain_sql)
+	if (w->env->queue_count == 1 || !is_plain_sql)
 		return;
 
 	relmq_code code = relmq__db_number(&w->db, 0, &has_such_table, &ignored,

@@ -26,8 +26,7 @@ typedef struct relmq__worker_env {
 	relmq__reporter *reporter;
 	relmq__totals *stats;
 	relmq__agreement *agreement;
-	relmq__recorder recorder;        /* to be copied; the thread sets the copy's `db` */
-	atomic_bool *layouts_unreadable; /* at the last read, relmq_layout was missing or forbidden */
+	relmq__recorder recorder; /* to be copied; the thread sets the copy's `db` */
 } relmq__worker_env;
 
 void *relmq__worker_main(void *arg); /* `arg` is a relmq__worker_env * */

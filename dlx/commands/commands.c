@@ -1,4 +1,4 @@
-/* dlx/commands/commands.c - the table of the commands and their options, for relmq-dlx and `relmq parked`. */
+/* dlx/commands/commands.c - the table of the commands and their options, for `relmq parked`. */
 #include "dlx/commands/commands.h"
 
 #include "program/action.h"
@@ -54,8 +54,9 @@ static const relmq__option replay_options[] = {
 	{ "--verbose", .help = "name all messages, not only the first 100" },
 	{ "--edit", "FILE", .help = "for one ID: take the body from FILE", .offer = RELMQ__OFFER_FILE },
 	{ "--force",
-	    .help = "with --edit, also take a body that is empty, invalid or not compressed; with defaults 0.7, also "
-	            "replay messages whose effect could be repeated or lost" },
+	    .help =
+	        "also replay messages whose effect could be repeated or lost; with --edit, also take a body that is "
+	        "empty, invalid or not compressed" },
 	{ "--header", "NAME=VALUE", .help = "for one ID: set a header; may be repeated" },
 	{ "--no-header", "NAME", .help = "for one ID: remove a header; may be repeated" },
 	RELMQ__WHY_OPTION,
@@ -83,9 +84,7 @@ static const relmq__option import_options[] = {
 	{ 0 },
 };
 
-const relmq__command relmq__dlx_commands[] = {
-	{ "declare", "[--queue Q]", "declare work queues, retry tiers and parking queues", .run = relmq__dlx_declare,
-	    .options = one_queue, .no_operands = true },
+const relmq__command relmq__parked_commands[] = {
 	{ "list", "[--json] [--by WHAT] [WHICH]", "list parked messages, one a line", .run = relmq__dlx_list,
 	    .options = list_options, .filters = &filters },
 	{ "show", "[--json | --body FORM] WHICH", "show parked messages in full", .run = relmq__dlx_show,
@@ -95,8 +94,7 @@ const relmq__command relmq__dlx_commands[] = {
 	{ "drop", "[OPTION]... --all|WHICH", "write parked messages to a file and remove them; asks for their number",
 	    .run = relmq__dlx_drop, .options = drop_options, .filters = &filters },
 	{ "export", "[--save FILE] [WHICH]",
-	    "write parked messages as lines of JSON; they stay parked. With defaults 0.7, exit 3 when a pipe closes "
-	    "before all are written",
+	    "write parked messages as lines of JSON; they stay parked. Exits with 3 when a pipe closes before all are written",
 	    .run = relmq__dlx_export, .options = export_options, .filters = &filters },
 	{ "import", "[--yes] [--queue Q] FILE|-",
 	    "park again what export or drop has written; a dry run without --yes. Messages that are parked already "

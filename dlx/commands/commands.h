@@ -1,15 +1,12 @@
-/* dlx/commands/commands.h - the commands of relmq-dlx and `relmq parked`. Each returns the exit status. */
+/* dlx/commands/commands.h - the commands of `relmq parked`. Each returns the exit status. */
 #ifndef RELMQ_DLX_COMMANDS_COMMANDS_H
 #define RELMQ_DLX_COMMANDS_COMMANDS_H
 
 #include "program/args.h"
 #include "program/program.h"
 
-extern const relmq__command relmq__dlx_commands[];
-/* The subcommands of `relmq parked`: all but the first command, `declare`, whose work `relmq setup` does. */
-#define RELMQ__PARKED_COMMANDS (relmq__dlx_commands + 1)
+extern const relmq__command relmq__parked_commands[];
 
-int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a);
 int relmq__dlx_list(const relmq__settings *s, const relmq__args *a);
 int relmq__dlx_show(const relmq__settings *s, const relmq__args *a);
 int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a);

@@ -1,4 +1,4 @@
-/* dlx/commands/drop.c - `relmq-dlx drop`: writes parked messages to a file, then removes them.
+/* dlx/commands/drop.c - `relmq parked drop`: writes parked messages to a file, then removes them.
  *
  * The first walk counts, so no message is held while a person checks the number. The second walk drops only the
  * counted messages, even if others were parked meanwhile. */

@@ -1,4 +1,4 @@
-/* dlx/commands/export.c - `relmq-dlx export`: writes parked messages as lines of JSON to standard output or a file.
+/* dlx/commands/export.c - `relmq parked export`: writes parked messages as lines of JSON to standard output or a file.
  * The messages stay parked. */
 #include <errno.h>
 #include <stdio.h>
@@ -88,8 +88,8 @@ static int fail(const relmq_error *err, const char *more)
 }
 
 /* A reader that leaves early gets no error message. But a script may drop the messages after an export that ends with
- * 0, so from defaults 0.7 on the exit status says that some were not written. */
-static int to_output(exporting *e, relmq__defaults defaults)
+ * 0, so the exit status says that some were not written. */
+static int to_output(exporting *e)
 {
 	relmq_error err;
 	if (!relmq__printout_open(&e->spool))
@@ -101,7 +101,7 @@ static int to_output(exporting *e, relmq__defaults defaults)
 
 	if (code != RELMQ_OK && code != RELMQ_ECLOSED)
 		return fail(&err, "");
-	if (status == RELMQ__EXIT_OK && e->spool.gone && defaults >= RELMQ__DEFAULTS_0_7)
+	if (status == RELMQ__EXIT_OK && e->spool.gone)
 		return RELMQ__EXIT_STOPPED;
 	return status != RELMQ__EXIT_OK ? status : relmq__selector_tell_missing(&e->selected, &e->walk);
 }
@@ -138,5 +138,5 @@ int relmq__dlx_export(const relmq__settings *s, const relmq__args *a)
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	e.path = relmq__args_text(a, "--save");
-	return e.path != NULL ? to_file(&e) : to_output(&e, (relmq__defaults) s->defaults);
+	return e.path != NULL ? to_file(&e) : to_output(&e);
 }

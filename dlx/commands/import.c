@@ -1,4 +1,4 @@
-/* dlx/commands/import.c - `relmq-dlx import`: parks the messages that `export` or `drop` has written.
+/* dlx/commands/import.c - `relmq parked import`: parks the messages that `export` or `drop` has written.
  *
  * The first pass checks every record. A bad record stops the import before any message is sent, because half an
  * import is hard to repair. The second pass sends the messages that are not parked yet, so a killed import can
@@ -339,7 +339,7 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 		return relmq__program_misuse("import takes one file (- is standard input), --queue and --yes");
 
 	in.settings = s;
-	relmq__selector_all(&in.selected, s, a, RELMQ__TO_SEND);
+	relmq__selector_all(&in.selected, s, RELMQ__TO_SEND);
 	in.stop = relmq__program_catch_stop();
 	in.path = a->operands[0];
 	in.yes = relmq__args_has(a, "--yes");

@@ -1,4 +1,4 @@
-/* dlx/commands/list.c - `relmq-dlx list`: prints a table, one JSON object a line, or the count of each kind. The
+/* dlx/commands/list.c - `relmq parked list`: prints a table, one JSON object a line, or the count of each kind. The
  * text comes from messages, so control bytes are never printed raw. */
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
@@ -25,7 +25,7 @@ typedef struct listing {
 /* --- the table ---------------------------------------------------------------------------------- */
 
 static relmq__table_column columns[] = {
-	{ "ID", 36, .whole = true }, /* never cut: `relmq-dlx show` needs the whole id */
+	{ "ID", 36, .whole = true }, /* never cut: `relmq parked show` needs the whole id */
 	{ "KEY", .width = 16 },
 	{ "TYPE", .width = 16 },
 	[QUEUE_COLUMN] = { "QUEUE", 20, .whole = true },

@@ -1,4 +1,4 @@
-/* dlx/commands/replay.c - `relmq-dlx replay`: sends parked messages again, unchanged or edited. */
+/* dlx/commands/replay.c - `relmq parked replay`: sends parked messages again, unchanged or edited. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +35,6 @@ typedef struct replay_job {
 	relmq__buf body;
 	bool yes, verbose;
 	bool refuses_risks;
-	bool has_database;               /* the configuration names one */
 	destination direct, by_exchange; /* with --to origin, messages of both kinds may alternate */
 	relmq_error unread;              /* why a destination's facts could not be read */
 	uint64_t at_risk[RELMQ__RISKS];  /* messages that stay parked for each risk */
@@ -101,8 +100,6 @@ static int take_edit(replay_job *c, const relmq__args *a)
 
 	if (c->mover.edit != NULL && a->operand_count != 1)
 		return relmq__program_misuse("an edit is for one message: name its id");
-	if (action->forced && e->source == NULL && !relmq__refuses_risks(c->selected.rows.settings))
-		return relmq__program_misuse("--force goes with --edit");
 	if (relmq__edit_check(e, &err) != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);
 
@@ -115,7 +112,7 @@ static int take_options(replay_job *c, const relmq__args *a)
 	const char *to = relmq__args_text(a, "--to"), *routing_key = relmq__args_text(a, "--routing-key");
 	c->yes = relmq__args_has(a, "--yes");
 	c->verbose = relmq__args_has(a, "--verbose");
-	c->refuses_risks = relmq__refuses_risks(c->selected.rows.settings) && !relmq__args_has(a, "--force");
+	c->refuses_risks = !relmq__args_has(a, "--force");
 	c->mover.walk.rate = relmq__args_number(a, "--rate", 0);
 
 	if (to != NULL && !relmq__target_parse(target, to))
@@ -181,7 +178,7 @@ static void print_edit(const relmq__buf *what)
 static relmq_code open_database(replay_job *c, relmq__db **db, relmq_error *err)
 {
 	relmq__parked_rows *rows = &c->selected.rows;
-	bool is_needed = c->refuses_risks && c->has_database;
+	bool is_needed = c->refuses_risks;
 	*db = NULL;
 	if (c->selected.no_database && !is_needed)
 		return RELMQ_OK;
@@ -372,7 +369,6 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	if (status != RELMQ__EXIT_OK)
 		return status;
 
-	c.has_database = !c.selected.no_database; /* the walk also sets no_database after a failure */
 	c.mover.dry = !c.yes;
 	c.selected.rows.changes = c.yes;
 	relmq__mover_init(&c.mover, s, &c.command.record, relmq__program_catch_stop());

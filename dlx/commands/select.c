@@ -36,26 +36,13 @@ int relmq__selector_check_queue(const relmq__settings *settings, const char *que
 	return relmq__program_fail("%s", why);
 }
 
-/* Does the configuration name a database? It does if any of these values differs from its default. */
-static bool names_database(const relmq__mysql_settings *m)
+void relmq__selector_all(relmq__selector *s, const relmq__settings *settings, relmq__selector_use use)
 {
-	return (m->password != NULL && m->password[0] != '\0') || m->host_count > 0 || m->socket[0] != '\0' ||
-	    m->port != 3306 || strcmp(m->host, "127.0.0.1") != 0 || strcmp(m->user, "relmq") != 0 ||
-	    strcmp(m->database, "relmq") != 0;
-}
-
-void relmq__selector_all(
-    relmq__selector *s, const relmq__settings *settings, const relmq__args *a, relmq__selector_use use)
-{
-	bool broker = settings->broker != RELMQ__BROKER_NONE, is_relmq_dlx = a->subcommand == NULL;
-	bool rows_optional = broker && (is_relmq_dlx || use == RELMQ__FOR_PEOPLE);
-
-	*s = (relmq__selector){ .rows = { settings, .hurried = rows_optional },
+	bool broker = settings->broker != RELMQ__BROKER_NONE;
+	*s = (relmq__selector){ .rows = { settings, .hurried = broker && use == RELMQ__FOR_PEOPLE },
 		.use = use,
 		.from_queue = broker,
-		.from_table = !rows_optional || use == RELMQ__FOR_PEOPLE,
-		.by_default = rows_optional,
-		.no_database = broker && is_relmq_dlx && !names_database(&settings->mysql) };
+		.from_table = true };
 }
 
 static int take_from(relmq__selector *s, const char *from)
@@ -68,9 +55,7 @@ static int take_from(relmq__selector *s, const char *from)
 
 	s->from_queue = s->from_queue && strcmp(from, "table") != 0;
 	s->from_table = strcmp(from, "queue") != 0;
-	s->by_default = false;
 	s->rows.hurried = !s->from_table;
-	s->no_database = s->no_database && !s->from_table;
 	return RELMQ__EXIT_OK;
 }
 
@@ -80,7 +65,7 @@ int relmq__selector_init(
 	if (a->operand_count > RELMQ__SELECT_IDS_MAX)
 		return relmq__program_misuse("more than %d ids", RELMQ__SELECT_IDS_MAX);
 
-	relmq__selector_all(s, settings, a, use);
+	relmq__selector_all(s, settings, use);
 	s->queue = relmq__args_text(a, "--queue");
 	s->key = relmq__args_text(a, "--key");
 	s->type = relmq__args_text(a, "--type");
@@ -292,24 +277,6 @@ void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p)
 	    (unsigned long long) w->there, done);
 }
 
-static void tell_of_rows(relmq__selector *s)
-{
-	const relmq__dlx_settings *dlx = &s->rows.settings->dlx;
-	relmq_error unread;
-	bool any = false;
-
-	for (size_t i = 0; i < dlx->queue_count && !any && !s->no_database; i++)
-		if (is_selected(s, dlx->queues[i].queue))
-			s->no_database =
-			    relmq__parked_rows_any(&s->rows, dlx->queues[i].queue, &any, &unread) != RELMQ_OK;
-	relmq__parked_rows_close(&s->rows);
-
-	(void) fflush(stdout);
-	if (any)
-		(void) relmq__program_fail(
-		    "warning: rows of message_parked are left out; --from table or --from both takes them");
-}
-
 /* An id counts as missing only if the walk has seen all messages. */
 int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w)
 {
@@ -331,7 +298,5 @@ int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w)
 		    relmq__program_fail("%llu row(s) of message_parked cannot be read: correct or delete them by SQL",
 		        (unsigned long long) s->rows.damaged);
 
-	if (s->by_default && !s->from_table && (s->use != RELMQ__FOR_PROGRAMS || status != RELMQ__EXIT_OK))
-		tell_of_rows(s);
 	return status;
 }

@@ -1,9 +1,8 @@
 /* dlx/commands/select.h - the filters and ids that select parked messages, the same for all commands of
- * relmq-dlx, and the walk over the selected queues and their rows in message_parked.
+ * `relmq parked`, and the walk over the selected queues and their rows in message_parked.
  *
- * Without a broker, only the table is read. With a broker, `relmq parked` takes both. A script that was written for
- * relmq-dlx 0.3.0 must see and change only the parking queue, and needs no database, so that program takes the rows
- * only with --from. In both programs, output for people has the rows if they can be read. */
+ * Without a broker, only the table is read. With a broker, a command takes both, unless --from chooses. Output for
+ * people does without the rows if they cannot be read. */
 #ifndef RELMQ_DLX_COMMANDS_SELECT_H
 #define RELMQ_DLX_COMMANDS_SELECT_H
 
@@ -35,8 +34,7 @@ typedef struct relmq__selector {
 	relmq__parked_rows rows; /* the command sets `changes` for a walk that replays or drops */
 	relmq__selector_use use;
 	bool from_queue, from_table;
-	bool by_default;      /* there is a broker and no --from, and the command can do without the rows */
-	bool no_database;     /* with `by_default`: no database is configured, or it has failed */
+	bool no_database;     /* it has failed, and the command can do without it */
 	bool offers_from;     /* there is a broker, and the command could have been given --from */
 	relmq_error left_out; /* why message_parked could not be read, until that is printed */
 } relmq__selector;
@@ -48,8 +46,7 @@ int relmq__selector_init(
  *  reason unless it is 0. */
 int relmq__selector_check_queue(const relmq__settings *settings, const char *queue);
 /** Selects every message, as a command without options would. */
-void relmq__selector_all(
-    relmq__selector *s, const relmq__settings *settings, const relmq__args *a, relmq__selector_use use);
+void relmq__selector_all(relmq__selector *s, const relmq__settings *settings, relmq__selector_use use);
 /** Says that `queue` is not configured, and which queues are. */
 void relmq__selector_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE]);
 
@@ -64,7 +61,7 @@ bool relmq__selector_is_over(const relmq__selector *s);
 RELMQ_CHECK relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq_error *err);
 /** For the walk's meanwhile(): prints the progress when a report is due. */
 void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p);
-/** After the walk: reports unseen messages, each id that no message had, and rows that were left out. Returns the
+/** After the walk: reports unseen messages, and each id that no message had. Returns the
  *  exit status. */
 int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w);
 

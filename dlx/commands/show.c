@@ -1,4 +1,4 @@
-/* dlx/commands/show.c - `relmq-dlx show`: prints all parts of a parked message. Only `--body raw`, which writes just
+/* dlx/commands/show.c - `relmq parked show`: prints all parts of a parked message. Only `--body raw`, which writes just
  * the body, prints control bytes unchanged. */
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* dlx/commands/watch.c - `relmq-dlx watch`: a daemon that moves parked messages from the broker into the table
+/* dlx/commands/watch.c - `relmq parked watch`: a daemon that moves parked messages from the broker into the table
  * message_parked, and replays the rows that a person has marked (row_replay.h). Without a broker it only replays.
  *
  * Moving is a walk (walk.h) that drops each stored message: INSERT, COMMIT, ack. So a message is always in the
@@ -114,7 +114,7 @@ static bool open_broker(watch *w)
 	if (relmq__outage_wait_ms(&w->rabbitmq) > 0)
 		return false;
 
-	if (relmq__conn_open(&w->conn, &w->counting, "relmq-dlx watch", &err) == RELMQ_OK) {
+	if (relmq__conn_open(&w->conn, &w->counting, "relmq parked watch", &err) == RELMQ_OK) {
 		relmq__outage_over(&w->rabbitmq);
 		relmq__contact_made(RELMQ__WITH_BROKER);
 		return true;

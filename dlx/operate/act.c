@@ -108,7 +108,7 @@ relmq_code relmq__catalog_choose(
 		code = relmq__catalog_search(catalog, db, &s, err);
 	relmq__risk_free(&c.facts);
 
-	if (code == RELMQ_OK && relmq__refuses_risks(settings))
+	if (code == RELMQ_OK)
 		code = check_risks(&c, err);
 	if (code == RELMQ_OK && c.edit.code != RELMQ_OK)
 		return relmq__fail(err, c.edit.code, 0, "%s", c.edit.text);
@@ -121,11 +121,6 @@ relmq_code relmq__catalog_choose(
 
 	if (p != NULL && s.note[0] != '\0')
 		(void) relmq__fit_text(p->warning, sizeof(p->warning), "%s", s.note);
-	else if (p != NULL && c.at_risk[RELMQ__RISK_FORGOTTEN] > 0)
-		(void) snprintf(p->warning, sizeof(p->warning),
-		    "%llu message(s) are older than consumer.inbox_retention: the inbox may have forgotten that one had its"
-		    " effect, and then it has it again",
-		    (unsigned long long) c.at_risk[RELMQ__RISK_FORGOTTEN]);
 	return code;
 }
 

@@ -11,6 +11,7 @@
 #include "records/failure_table.h"
 #include "records/inbox.h"
 #include "records/queue_row.h"
+#include "schema/migrate.h"
 
 /* once_per gives all calls for one step the same idempotency key. While the queue has that once_per and an external
  * handler, the consumer gives a new key to a replay that is for another step. After a change, it keeps the old key.
@@ -31,7 +32,7 @@ static relmq_code read_shared_keys(
 	    entry->queue, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_REPLAYED, RELMQ__FAILURE_DROPPED,
 	    chooses_keys ? entry->once_per : "", entry->name);
 	if (code != RELMQ_OK)
-		return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+		return code;
 
 	bool has_room = relmq__idset_init(ids, (size_t) mysql_num_rows(rows));
 	for (MYSQL_ROW row; has_room && (row = mysql_fetch_row(rows)) != NULL;)
@@ -64,7 +65,7 @@ static relmq_code prove_queue(relmq__risk_facts *facts, relmq__db *db, const rel
 		facts->unrecorded_us = kept.forgotten_us;
 		(void) snprintf(facts->unrecorded, sizeof(facts->unrecorded), "%s", queue);
 	}
-	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+	return code;
 }
 
 /* facts->kept.recorded tells only of the queues that have a row, so `queue` is checked in any case. */
@@ -90,14 +91,14 @@ relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq
 	relmq__risk_free(facts);
 	facts->kept.ms = s->consumer.inbox_retention_ms;
 
+	/* relmq__retention_read() does without these tables, for the sake of status. A replay must not. */
+	static const char *const tables[] = { "relmq_layout", "relmq_consumer", "relmq_retired" };
 	relmq_code code = RELMQ_OK;
-	if (db != NULL)
-		code = relmq__retention_read(db, s, reaches_others ? "" : queue, &facts->kept, err);
+	for (size_t i = 0; code == RELMQ_OK && db != NULL && i < sizeof(tables) / sizeof(tables[0]); i++)
+		code = relmq__schema_require(db, tables[i], "queue", err);
 
-	if (!relmq__refuses_risks(s)) { /* the warning goes by the retention alone, and is no reason to fail */
-		facts->kept.forgotten_us = 0;
-		return RELMQ_OK;
-	}
+	if (code == RELMQ_OK && db != NULL)
+		code = relmq__retention_read(db, s, reaches_others ? "" : queue, &facts->kept, err);
 
 	if (code == RELMQ_OK && db != NULL)
 		code = prove_reached_queues(facts, db, s, queue, reaches_others, err);

@@ -26,12 +26,6 @@ typedef struct relmq__risk_facts { /* zero: nothing is read yet */
 	char unrecorded[RELMQ__QUEUE_NAME_SIZE];
 } relmq__risk_facts;
 
-/** Whether a replay with a risk is refused. Earlier releases only warned, and their scripts rely on that. */
-static inline bool relmq__refuses_risks(const relmq__settings *s)
-{
-	return s->defaults >= RELMQ__DEFAULTS_0_7;
-}
-
 /** Replaces the facts by those for replays to `queue`. `reaches_others`: the replays pass an exchange, so the memory of
  *  every queue counts. `db` may be NULL. Without it, and for tables that are missing or may not be read, only the
  *  configured retention counts. `facts` is usable after a failure too, and must then be freed. */

@@ -69,15 +69,12 @@ static relmq_code find_drop(relmq__transfer *t, const relmq__msg *m, int64_t las
 	if (!may_be_copy && !t->shares_inbox)
 		return RELMQ_OK;
 
-	relmq_code code = relmq__db_number(t->db, 0, found, err,
+	return relmq__db_number(t->db, 0, found, err,
 	    "SELECT 1 FROM message_failure WHERE consumer = %s:bytes AND msg_id = %.*s:bytes"
 	    " AND state = " RELMQ__SQL_FAILURE_DROPPED " AND (%d AND queue = %s:bytes AND copy_created_us = %lld"
 	    " OR %d AND copy_hash = %llu AND " RELMQ__TIMESTAMP_US("state_at") " >= %lld)",
 	    t->inbox, RELMQ__BYTES(m->props.message_id), t->shares_inbox, to, created_us, may_be_copy,
 	    (unsigned long long) relmq__payload_hash(m->body.bytes, m->body.len), written_us);
-
-	/* A database that was not migrated knows no drops. Nor does an account that may not read them. */
-	return code == RELMQ_EDB && t->db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }
 
 /* Sends `m` to the queue `to`, unless it has had its effect or was dropped there, and takes `m`. A parked message is

@@ -76,7 +76,7 @@ static relmq_code open_holder(relmq__parking *p, relmq_error *err)
 	p->holders[p->holder_count++] = h;
 	relmq__dispatcher_init(&h->dispatcher, &h->conn, &events, p);
 
-	relmq_code code = relmq__conn_open_any(&h->conn, &p->settings, "relmq-dlx", err);
+	relmq_code code = relmq__conn_open_any(&h->conn, &p->settings, "relmq parked", err);
 	return code == RELMQ_OK ? relmq__conn_take_long_headers(&h->conn, err) : code;
 }
 

@@ -35,7 +35,7 @@ static relmq_code end_channel(const relmq__parking *p, relmq__holder *h)
 	relmq_error unread;
 	if (p->closed_code != 0) {
 		relmq__conn_close(&h->conn, true);
-		return relmq__conn_open_any(&h->conn, &p->settings, "relmq-dlx", &unread);
+		return relmq__conn_open_any(&h->conn, &p->settings, "relmq parked", &unread);
 	}
 
 	relmq__conn_begin(&h->conn);

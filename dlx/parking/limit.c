@@ -110,7 +110,7 @@ static bool may_be_limited(const relmq__parking *p, const char *work_queue, relm
 	if (p->version < RELMQ_FAIL_NUMBER("dlx.limited_since", RELMQ__LIMITED_SINCE))
 		return false;
 
-	if (relmq__conn_open_any(&conn, &p->settings, "relmq-dlx", &unread) == RELMQ_OK) {
+	if (relmq__conn_open_any(&conn, &p->settings, "relmq parked", &unread) == RELMQ_OK) {
 		if (relmq__ladder_is_unlimited(&conn, work_queue))
 			*limit = RELMQ__LIMIT_IGNORE;
 	}

@@ -167,9 +167,9 @@ static relmq_code add_to_batch(relmq__resend *r, sent *s, relmq_error *err)
 /* Tries each broker of the list once. */
 static relmq_code open_sender(relmq__resend *r, relmq_error *err)
 {
-	relmq_code code = relmq__sender_open(&r->sender, r->settings, "relmq-dlx replay", err);
+	relmq_code code = relmq__sender_open(&r->sender, r->settings, "relmq parked replay", err);
 	for (size_t left = r->settings->host_count; code != RELMQ_OK && left > 1; left--)
-		code = relmq__sender_open(&r->sender, r->settings, "relmq-dlx replay", err);
+		code = relmq__sender_open(&r->sender, r->settings, "relmq parked replay", err);
 	return code;
 }
 
@@ -323,6 +323,8 @@ relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq_er
 {
 	relmq__broker_row row;
 	relmq_code code = relmq__broker_row_read(db, &row, err);
+	if (row.unreadable && s->broker != RELMQ__BROKER_NONE) /* with RabbitMQ, the command needs no right to it */
+		return RELMQ_OK;
 	if (code != RELMQ_OK || !row.chosen || row.broker == s->broker)
 		return code;
 

@@ -83,22 +83,19 @@ void relmq__failure_updates_write(relmq__failure_updates *m)
 {
 	relmq__db db;
 	relmq_error err;
-	bool has_table = false;
 	if (m->list.count == 0)
 		return;
 
 	relmq_code code = relmq__db_open_any(&db, &m->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
-		code = relmq__schema_has(&db, "message_failure", "state", &has_table, &err);
-	if (code == RELMQ_OK && has_table)
 		code = move(m, &db, &err);
-	if (code == RELMQ_OK && has_table)
+	if (code == RELMQ_OK)
 		code = relmq__failure_write_moved(&db, &m->rows, m->state, false, &err);
 
 	relmq__db_close(&db);
 	relmq__failure_updates_free(m);
 
-	m->given_up = code != RELMQ_OK || !has_table;
+	m->given_up = code != RELMQ_OK;
 	if (code != RELMQ_OK)
 		m->failure = err;
 }

@@ -33,7 +33,7 @@ RELMQ_CHECK relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq_e
 RELMQ_CHECK relmq_code relmq__parked_table_insert(
     relmq__db *db, const relmq__msg *msg, const char *queue, uint64_t placeholder, uint64_t *id, relmq_error *err);
 
-/** Fails as an INSERT with a placeholder would, for the lack of addition 33 or of a right. Stores nothing. */
+/** Fails as an INSERT with a placeholder would, for the lack of a right. Stores nothing. */
 RELMQ_CHECK relmq_code relmq__parked_table_check_insert(relmq__db *db, relmq_error *err);
 
 typedef struct relmq__parked_row {

@@ -45,7 +45,7 @@ static relmq_code ask_for_any(relmq__db *db, const relmq__row_name *names, size_
 	relmq__buf_free(&sql);
 
 	*any = found > 0;
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code; /* addition 33 is missing */
+	return code;
 }
 
 /* Fails with RELMQ__PARKING_BUSY if one of the lists is leased. */

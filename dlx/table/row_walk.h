@@ -1,5 +1,5 @@
 /* dlx/table/row_walk.h - a walk (parking/walk.h) over chosen rows of message_parked instead of a queue. A replayed row
- * is marked after the confirm, and a dropped one is deleted after save(). It needs no `relmq-dlx watch`. */
+ * is marked after the confirm, and a dropped one is deleted after save(). It needs no `relmq parked watch`. */
 #ifndef RELMQ_DLX_TABLE_ROW_WALK_H
 #define RELMQ_DLX_TABLE_ROW_WALK_H
 

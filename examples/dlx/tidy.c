@@ -3,7 +3,7 @@
  *     tidy QUEUE FILE
  *
  * A message that failed because a service was down is replayed. A price that is a day old is worthless, so its message
- * is written to FILE and dropped. All other messages stay for `relmq-dlx list`. Start reading at decide().
+ * is written to FILE and dropped. All other messages stay for `relmq parked list`. Start reading at decide().
  *
  * The broker's address comes from the environment: RELMQ_AMQP_URI=amqp://user:password@host/vhost. Or
  * RELMQ_CONFIG names the programs' configuration file, which may also say "broker": "none".

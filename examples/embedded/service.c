@@ -97,7 +97,7 @@ int main(int argc, char **argv)
 	char client_file[PATH_MAX]; /* libmysqlclient ignores a bare name, and both libraries a missing file */
 	if (argc != 3 || realpath(argv[2], client_file) == NULL)
 		fail("usage: service relmq.json client.cnf");
-	const relmq_setup_opts setup = { sizeof(setup), .config_file = argv[1] }; /* it has "defaults": "0.7" */
+	const relmq_setup_opts setup = { sizeof(setup), .config_file = argv[1] };
 	const relmq_publisher_opts relaying = { sizeof(relaying), .config_file = argv[1] };
 	const relmq_consumer_opts consuming = { sizeof(consuming), .config_file = argv[1] };
 	relmq_log_set(log_line, RELMQ_LOG_INFO, stderr);

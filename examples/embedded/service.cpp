@@ -80,7 +80,7 @@ int main(int argc, char **argv)
 			throw std::invalid_argument("usage: service relmq.json client.cnf");
 		/* libmysqlclient ignores a bare name, and both libraries a missing file. */
 		const auto client_file = std::filesystem::canonical(argv[2]);
-		serve(relmq::Config{ argv[1] }, client_file.c_str()); /* relmq.json has "defaults": "0.7" */
+		serve(relmq::Config{ argv[1] }, client_file.c_str());
 	} catch (const std::exception &e) {
 		fail(e);
 	}

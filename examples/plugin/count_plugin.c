@@ -12,7 +12,7 @@
  *     gcc -shared -fPIC -o count_plugin.so count_plugin.c \
  *         $(pkg-config --cflags relmq libmariadb) $(pkg-config --libs libmariadb)
  *
- * Name the plugin in the handler of a queue, in a configuration with "defaults": "0.7":
+ * Name the plugin in the handler of a queue:
  *
  *     "handler": { "kind": "plugin", "path": "/usr/local/lib/relmq/count_plugin.so" }
  */

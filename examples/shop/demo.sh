@@ -45,7 +45,7 @@ last_words() {
 # The demo must not remove a folder that contains other files.
 prepare_folder() {
 	local program
-	for program in relmq relmq-publisher relmq-consumer relmq-dlx examples/shop/shop; do
+	for program in relmq relmq-publisher relmq-consumer examples/shop/shop; do
 		[[ -x $build/$program ]] || die "$build/$program is not there: build first (./dev build)"
 	done
 	mkdir -p -- "$dir"
@@ -97,10 +97,9 @@ prepare_tables_and_queues() {
 	say "creating tables, queues and policies"
 	{
 		sql <"$here/schema.sql"
-		"$build/relmq" migrate
 		# A quorum queue counts its messages every five seconds; the demo needs five counts a second.
 		"$stack" ctl "$dir" -q eval 'application:set_env(rabbit, quorum_tick_interval, 200).'
-		"$build/relmq-dlx" declare
+		"$build/relmq" setup
 		api PUT exchanges/%2F/shop '{"type":"direct","durable":true}'
 		api PUT queues/%2F/audit '{"durable":true,"arguments":{"x-queue-type":"quorum"}}'
 		api POST bindings/%2F/e/shop/q/orders '{"routing_key":"orders"}'

@@ -9,7 +9,7 @@
  *
  *     gcc -shared -fPIC -o order_steps.so order_steps.c $(pkg-config --cflags relmq libmariadb)
  *
- * Name the plugin in the handler of a queue, in a configuration with "defaults": "0.7":
+ * Name the plugin in the handler of a queue:
  *
  *     "handler": { "kind": "plugin", "path": "/usr/local/lib/relmq/order_steps.so" }
  */

@@ -29,7 +29,6 @@
  *             relmq_consumer_opts o = RELMQ_CONSUMER_OPTS_INIT;
  *             o.amqp_uri = "amqp://app:secret@broker/";
  *             o.mysql_dsn = "mysql://app:secret@database/shop";
- *             o.config = "{\"defaults\":\"0.7\"}";
  *             relmq_code code = relmq_consumer_open(&c, &o, err);
  *             if (code == RELMQ_OK)
  *                     code = relmq_consumer_handle(c, "orders", on_order, NULL, err); // once for each queue
@@ -67,8 +66,8 @@ typedef struct relmq_delivery relmq_delivery;
  * 0 is deliberately not a verdict: if a handler forgets to choose, the message is retried and the reason says so.
  * docs/guides/ORDER_AND_SCALE.md describes what happens to later messages of the same key during a retry.
  *
- * With "defaults" 0.5 or later, a RETRY costs no attempt while other messages fail too, because that may be an outage:
- * see the queue's key `on_error`. With "defaults" 0.7, the last SQL error on `tx` decides if it can: bad data always
+ * A RETRY costs no attempt while other messages fail too, because that may be an outage:
+ * see the queue's key `on_error`. The last SQL error on `tx` decides if it can: bad data always
  * costs an attempt, and a missing table or right none. The handler may close its statements before it returns. */
 typedef enum relmq_verdict {
 	RELMQ_DONE = 1,  /**< commit, then ack */
@@ -98,7 +97,7 @@ typedef enum relmq_verdict {
  * Another thread keeps the broker connection alive meanwhile, but nothing keeps `tx` alive. The server closes `tx`
  * after a minute of silence (or two read time-outs, if that is longer), which counts as a failed attempt.
  *
- * With "defaults" 0.6 or later, `tx` has the isolation level of a new session; otherwise READ COMMITTED. The queue's
+ * `tx` has the isolation level of a new session. The queue's
  * key `isolation` chooses another. In these points `tx`, and a step's connection, differ from a new session:
  *
  *   - time_zone is UTC, also for NOW(), unless the queue has the key `time_zone`. relmq cannot see which zone the
@@ -149,9 +148,9 @@ typedef struct relmq_consumer_opts {
 	/** The database's address; required; copied: `mysql://user:pass@host:port/db`, or with TLS
 	 * `mysql://user:pass@host:port/db?tls=on&cacertfile=/ca.pem` */
 	const char *mysql_dsn;
-	unsigned workers;  /**< threads that run handlers; 0: 2, or 4 from the defaults 0.6 on */
+	unsigned workers;  /**< threads that run handlers; 0: 4 */
 	uint16_t prefetch; /**< unacked deliveries; 0: 2 * workers (2 if not given) * batch_max, at most 2000 */
-	/** The most messages in a transaction; 0: 100, or as "defaults" says. Set 1 if effects lie outside `tx`. */
+	/** The most messages in a transaction; 0: as for the queue's key `batch_max`. Set 1 if effects lie outside `tx`. */
 	unsigned batch_max;
 	unsigned max_attempts;       /**< attempts before a message is parked; 0: 5 */
 	const char *retry_tiers;     /**< NULL: "5s,30s,5m"; copied. relmq_consumer_declare() makes these queues */
@@ -160,7 +159,7 @@ typedef struct relmq_consumer_opts {
 	 * "correlation_id", or "random" (a redelivery repeats the effect). Copied. NULL: such messages are parked. */
 	const char *id_from;
 	/** All other settings, and other defaults for the members above: either the path of a configuration file or its
-	 * content, such as {"defaults":"0.7"}, but not both. With a configuration the addresses
+	 * content, such as {"consumer":{"workers":8}}, but not both. With a configuration the addresses
 	 * may be left out. The keys of a queue, except `handler`, apply to the handler that is registered for that
 	 * queue. Queues without a registered handler are not consumed. `relmq-consumer --help-config` lists the
 	 * keys. */
@@ -262,7 +261,7 @@ typedef struct relmq_consumer_stats {
 	 * scheduled or replayed message is included. */
 	relmq_histogram latency;
 	/** A counter: deliveries that were dropped as copies although their payload differs from that
-	 * of the first message with their id. Stays 0 in a database that `relmq migrate` has not updated. */
+	 * of the first message with their id. */
 	uint64_t ids_reused;
 	/** @name Since 0.6 */
 	/** How many queues now wait for the end of an outage, or of relmq_delivery_pause_queue(). Such failures cost no

@@ -1,7 +1,7 @@
 /* relmq/dlx.h - decide in your own program whether each parked message of a queue is kept, replayed or dropped.
  *
  * A consumer parks a message that was rejected or has no attempts left. A person lists, shows and replays parked
- * messages with `relmq-dlx`; this interface is for decisions that a program can make.
+ * messages with `relmq parked`; this interface is for decisions that a program can make.
  *
  *     #include <string.h>
  *
@@ -16,7 +16,6 @@
  *             relmq_dlx *x = NULL;
  *             relmq_dlx_opts o = RELMQ_DLX_OPTS_INIT;
  *             o.amqp_uri = "amqp://app:secret@broker/";
- *             o.config = "{\"defaults\":\"0.7\"}";
  *             relmq_code code = relmq_dlx_open(&x, &o, err);
  *             if (code == RELMQ_OK)
  *                     code = relmq_dlx_each(x, "orders", decide, NULL, NULL, err);

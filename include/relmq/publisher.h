@@ -10,9 +10,6 @@
  * BLOCKING   Only relmq_publisher_run(). Several relays may run at once, in one process
  *            or on several machines: they share the work and do not send each other's rows.
  *
- * Put "defaults": "0.7" into the configuration. Without that key the relay keeps the less safe behaviour of 0.4, and
- * logs a warning: see docs/CONFIGURATION.md.
- *
  * The order of calls:
  *
  *     relmq_code run_relay(relmq_error *err)
@@ -21,7 +18,7 @@
  *             relmq_publisher_opts o = RELMQ_PUBLISHER_OPTS_INIT;
  *             o.amqp_uri = "amqp://app:secret@broker/";
  *             o.mysql_dsn = "mysql://app:secret@database/shop";
- *             o.config = "{\"defaults\":\"0.7\",\"publisher\":{\"window\":500}}";
+ *             o.config = "{\"publisher\":{\"window\":500}}";
  *             relmq_code code = relmq_publisher_open(&relay, &o, err);
  *             if (code == RELMQ_OK)
  *                     code = relmq_publisher_run(relay, err); // until relmq_publisher_stop(relay)

@@ -76,8 +76,7 @@ private:
 	relmq_error record_;
 };
 
-/** Where the settings come from. An empty member is not given. Without `file` and `json`, "defaults" is "0.6"; with
- *  either, put that key there. */
+/** Where the settings come from. An empty member is not given. */
 struct Config {
 	std::string file{};      /**< the path of a configuration file */
 	std::string json{};      /**< the content of such a file, instead of `file` */
@@ -178,7 +177,7 @@ template <class Opts> Opts opts(const Config &config)
 		return o;
 	if (o.mysql_dsn == nullptr && o.amqp_uri == nullptr)
 		refuse("config: all members are empty: give a file, JSON, or the addresses");
-	o.config = R"({"defaults":"0.6"})";
+	o.config = R"({"defaults":"0.7"})"; /* such a program has no file in which to confirm an upgrade */
 	return o;
 }
 

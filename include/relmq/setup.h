@@ -1,5 +1,5 @@
-/* relmq/setup.h - create relmq's tables and queues from your own program, as `relmq migrate` and `relmq-dlx declare`
- * do. Both calls are idempotent, and several processes may make them at once, so a service can call them at each start.
+/* relmq/setup.h - create relmq's tables and queues from your own program, as `relmq setup` does.
+ * Both calls are idempotent, and several processes may make them at once, so a service can call them at each start.
  *
  * OWNERSHIP  The options are borrowed for the call. Each call opens and closes a connection of its own.
  * THREADS    Any thread, several at once.
@@ -12,12 +12,10 @@
  *             relmq_setup_opts o = RELMQ_SETUP_OPTS_INIT;
  *             o.mysql_dsn = "mysql://owner:secret@database/shop";
  *             o.amqp_uri = "amqp://owner:secret@broker/";
- *             o.config = "{\"defaults\":\"0.7\",\"dlx\":{\"queues\":[{\"queue\":\"orders\"}]}}";
+ *             o.config = "{\"dlx\":{\"queues\":[{\"queue\":\"orders\"}]}}";
  *             relmq_code code = relmq_migrate(&o, err);
  *             return code == RELMQ_OK ? relmq_declare(&o, err) : code;
  *     }
- *
- * Give setup, relay and consumer the same "defaults". We recommend "0.7": see docs/CONFIGURATION.md.
  *
  * One task is left: the broker's policies, which limit a queue's length and redeliveries. AMQP cannot set them. Run
  * `relmq setup` once with the same configuration and rabbitmq.management_url, or rabbit-policies/apply.sh. The log has
@@ -46,8 +44,8 @@ typedef struct relmq_setup_opts {
 	const char *amqp_uri;    /**< the broker's address, written as in consumer.h; overrides the configuration */
 	const char *mysql_dsn;   /**< the database's address, likewise */
 	/** @name The options of relmq migrate */
-	int64_t schema_version; /**< --to; 0: version 6, which every release accepts */
-	const char *indexes;    /**< --indexes: "needed" or "all"; NULL: the outbox's indexes stay as they are */
+	int64_t schema_version; /**< --to; 0: an outbox of version 6 is not rebuilt */
+	const char *indexes;    /**< --indexes: "needed" or "all"; NULL: an existing outbox keeps its own */
 } relmq_setup_opts;
 /** The initializer of a relmq_setup_opts. */
 #define RELMQ_SETUP_OPTS_INIT                              \

@@ -9,11 +9,11 @@
 /** The first number of RELMQ_VERSION, and the number in the soname. */
 #define RELMQ_VERSION_MAJOR 0
 /** The second number, which rises with new features. */
-#define RELMQ_VERSION_MINOR 7
+#define RELMQ_VERSION_MINOR 8
 /** The third number, which rises with fixes. */
 #define RELMQ_VERSION_PATCH 0
 /** The version of these headers. relmq_version() has that of the library. */
-#define RELMQ_VERSION "0.7.0"
+#define RELMQ_VERSION "0.8.0"
 
 #ifdef __cplusplus
 extern "C" {

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: relmq
 description: Reliable messages between MySQL and RabbitMQ
-version: 0.7.0
-appVersion: 0.7.0
+version: 0.8.0
+appVersion: 0.8.0

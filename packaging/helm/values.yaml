@@ -1,6 +1,6 @@
 # docs/guides/INSTALLING.md explains the chart. Database and broker are not part of it.
 
-# relmq.json, with the keys of docs/CONFIGURATION.md. Begin a new one with `defaults: "0.7"`.
+# relmq.json, with the keys of docs/CONFIGURATION.md.
 config: {}
 
 # Secret variables, such as RELMQ_MYSQL_URL, RELMQ_RABBITMQ_URL and RELMQ_SERVE_PASSWORD. The chart makes a Secret of
@@ -9,7 +9,7 @@ secrets: {}
 
 # For all parts. Each part below takes the same keys: its maps are merged with these, and other values replace these.
 common:
-  image: "" # required, such as registry.example.org/relmq:0.7.0
+  image: "" # required, such as registry.example.org/relmq:0.8.0
   existingSecret: "" # instead of `secrets`; each key becomes a variable
   env: # NAME: value, or NAME: {valueFrom: ...}
     RELMQ_LOG_FORMAT: json
@@ -45,7 +45,7 @@ serve:
   env:
     RELMQ_SERVE_HOST: 0.0.0.0 # "::" in a cluster with IPv6
 
-# `relmq-dlx watch`, which moves parked messages into a table.
+# `relmq parked watch`, which moves parked messages into a table.
 watch:
   replicas: 0
 

@@ -76,4 +76,4 @@ _relmq() {
 	done
 }
 
-complete -F _relmq relmq relmq-publisher relmq-consumer relmq-dlx
+complete -F _relmq relmq relmq-publisher relmq-consumer

@@ -1,4 +1,4 @@
-#compdef relmq relmq-publisher relmq-consumer relmq-dlx
+#compdef relmq relmq-publisher relmq-consumer
 # Completion of the relmq programs for zsh. `PROGRAM --complete` knows the words; zsh matches and quotes them.
 # Nothing from the command line or the configuration is evaluated.
 

@@ -4,7 +4,7 @@ set(RELMQ_ZSH_COMPLETION_DIR ${CMAKE_INSTALL_DATADIR}/zsh/site-functions CACHE S
 set(RELMQ_NATIVE_PROGRAMS "" CACHE PATH "For a cross build: folder of relmq programs that can print the man pages")
 
 install(FILES ${CMAKE_CURRENT_LIST_DIR}/completion.zsh DESTINATION ${RELMQ_ZSH_COMPLETION_DIR} RENAME _relmq)
-foreach(name relmq relmq-publisher relmq-consumer relmq-dlx)
+foreach(name relmq relmq-publisher relmq-consumer)
   install(FILES ${CMAKE_CURRENT_LIST_DIR}/completion.bash
       DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME ${name})
 endforeach()
@@ -51,7 +51,7 @@ function(relmq_man_page name section program option)
 endfunction()
 
 set(relmq_pages "")
-foreach(name relmq relmq-publisher relmq-consumer relmq-dlx)
+foreach(name relmq relmq-publisher relmq-consumer)
   relmq_man_page(${name} 1 ${name} --man-page)
 endforeach()
 relmq_man_page(relmq.json 5 relmq --man-page-config)

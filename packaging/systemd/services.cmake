@@ -55,7 +55,7 @@ relmq_service(relmq-consumer "relmq consumer" ${daemon}
 relmq_service(relmq-consumer@ "relmq consumer" ${daemon}
     COMMAND relmq-consumer CONFINEMENT runs_user_code)
 relmq_service(relmq-dlx-watch "relmq watch of parked messages" ${daemon}
-    COMMAND relmq-dlx watch CONFINEMENT own_code_only)
+    COMMAND relmq parked watch CONFINEMENT own_code_only)
 relmq_service(relmq-serve "relmq alerts, metrics and page" ${daemon}
     CREDENTIALS serve-password serve-secret alerts-url alerts-secret
     COMMAND relmq serve CONFINEMENT runs_user_code)

@@ -178,7 +178,7 @@ static relmq_code watch_ids(mover *m, const listed *rows, size_t count, bool *st
 	relmq_code code = relmq__taken_ids_read(m->db, m->adopted, &m->ids, err);
 	if (code == RELMQ_OK)
 		code = relmq__taken_ids_check(m->db, m->adopted, &m->ids, lowest, stops, err);
-	if (code != RELMQ_OK || *stops || !m->ids.kept)
+	if (code != RELMQ_OK || *stops)
 		return code;
 
 	for (size_t i = 0; i < count; i++)

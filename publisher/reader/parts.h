@@ -44,7 +44,6 @@ typedef struct relmq__taken_row {
 
 /** The columns highest_taken and reused_up_to of relmq_adoption. Use them while the table's row there is locked. */
 typedef struct relmq__taken_ids {
-	bool kept;                                  /* false: the columns are missing */
 	relmq__taken_row rows[RELMQ__HIGHEST_ROWS]; /* the highest id first */
 	size_t count;
 	bool reused;

@@ -49,7 +49,6 @@ relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *adopted, r
 	    "SELECT a.reused_up_to, j.id, j.sum FROM relmq_adoption a, JSON_TABLE(a.highest_taken, '$[*]'"
 	    " COLUMNS (id BIGINT PATH '$[0]', sum BIGINT PATH '$[1]')) j WHERE a.id = %s",
 	    adopted->id);
-	ids->kept = code == RELMQ_OK;
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		ids->reused = row[0] != NULL;
@@ -59,7 +58,7 @@ relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *adopted, r
 	}
 
 	mysql_free_result(res);
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code; /* it lacks addition 28 */
+	return code;
 }
 
 /* Looks at the rows that were taken, from the highest down. One that is unsent again with other contents is a new row.

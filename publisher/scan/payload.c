@@ -10,7 +10,6 @@
 #include "base/failpoint.h"
 #include "db/list.h"
 #include "db/times.h"
-#include "outbox/copy_request.h"
 #include "publisher/scan/state.h"
 #include "records/envelope.h"
 
@@ -151,7 +150,7 @@ static uint8_t status_of(const relmq__candidate *c, MYSQL_ROW row)
 	return row[COL_DUE] != NULL ? RELMQ__SCHEDULED : c->status;
 }
 
-/* NULL: out of memory. A row that AMQP cannot carry is returned as REFUSED, as is a request for copies. */
+/* NULL: out of memory. A row that AMQP cannot carry is returned as REFUSED. */
 static relmq__row *make_row(const page *p, const relmq__candidate *c, MYSQL_ROW row, const unsigned long *len)
 {
 	relmq__row *r = relmq__row_new();
@@ -187,8 +186,6 @@ static relmq__row *make_row(const page *p, const relmq__candidate *c, MYSQL_ROW 
 
 	r->outcome = RELMQ__REFUSED;
 	r->item.permanent = true;
-	r->requests_copies =
-	    c->status == RELMQ__PENDING && relmq__copies_are_requested(columns.properties.data, columns.properties.len);
 	return r;
 }
 

@@ -25,8 +25,10 @@ size_t relmq__store_row_room(const relmq__store *s)
 
 bool relmq__store_may_hand_out(const relmq__store *s)
 {
+	const relmq__lease *lease = &s->relay->lease;
+	bool has_vhost = lease->has_compared_vhost && !lease->must_record_vhost;
 	return s->stop_by_ms == 0 && atomic_load(&s->relay->wire_up) && atomic_load(&s->relay->stats.blocked) == 0 &&
-	    relmq__store_row_room(s) > 0 && (s->relay->lease.without_broker || s->relay->lease.standby.may_send);
+	    relmq__store_row_room(s) > 0 && (lease->without_broker || has_vhost);
 }
 
 size_t relmq__store_byte_room(const relmq__store *s)
@@ -160,8 +162,6 @@ static void end_pipeline(relmq__store *s, const relmq__row *first)
 
 void relmq__store_sort_outcome(relmq__store *s, relmq__row *row)
 {
-	if (row->reordered && row->outcome == RELMQ__CONFIRMED)
-		relmq__relay_report_priority(&s->report, row);
 	if (row->delay_ms > 0 && row->outcome == RELMQ__CONFIRMED)
 		relmq__delayed_note(&s->report.delayed, row);
 
@@ -237,11 +237,6 @@ void relmq__store_hand_out(void *arg, relmq__row *row)
 	s->outstanding++;
 	s->relay->stats.read++;
 
-	if (row->requests_copies) {
-		row->next = s->requests;
-		s->requests = row;
-		return;
-	}
 	if (row->outcome == RELMQ__REFUSED) { /* AMQP cannot carry the row, so the broker is not asked */
 		relmq__span_open(&row->span, row->msg);
 		relmq__row_end_span(row, &s->relay->stats);

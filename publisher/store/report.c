@@ -11,7 +11,6 @@
 #include "base/log_output.h"
 #include "db/literal.h"
 #include "outbox/backlog.h"
-#include "outbox/copy_request.h"
 #include "outbox/edit.h"
 #include "records/adoption.h"
 #include "records/fallbacks.h"
@@ -23,36 +22,6 @@ enum {
 	PAUSED_TOLD = 20, /* paused destinations that a report names; the rest are counted */
 	HOT_MS = 1000     /* a hot key's rows are at least this old, and their confirms at most this far apart */
 };
-
-void relmq__relay_report_priority(relmq__relay_reporter *r, const relmq__row *row)
-{
-	enum { LOG_MS = 60000 };
-
-	r->priority.at_ms = relmq__now_ms();
-	(void) relmq__bytes_text(row->msg->props.message_id, r->priority.msg_id, sizeof(r->priority.msg_id));
-	(void) relmq__bytes_text(row->item.routing_key, r->priority.routing_key, sizeof(r->priority.routing_key));
-
-	r->priority.rows++;
-	if (r->priority.rows > 1 && r->priority.at_ms - r->priority.logged_ms < LOG_MS)
-		return;
-
-	r->priority.logged_ms = r->priority.at_ms;
-	LOG_WARN("store",
-	    "message %s for %s has priority %u, so the broker may deliver its key out of order (%llu so far):"
-	    " set publisher.keyed_priority",
-	    r->priority.msg_id, r->priority.routing_key, row->msg->props.priority,
-	    (unsigned long long) r->priority.rows);
-}
-
-static void write_priority(const relmq__relay_reporter *r, relmq__buf *text, int64_t clock_us)
-{
-	relmq__json_object(text, "priority");
-	relmq__json_uint(text, "rows", r->priority.rows);
-	relmq__json_int(text, "at_us", clock_us - (relmq__now_ms() - r->priority.at_ms) * 1000);
-	relmq__json_string(text, "msg_id", r->priority.msg_id);
-	relmq__json_string(text, "routing_key", r->priority.routing_key);
-	relmq__json_end_object(text);
-}
 
 void relmq__relay_report_key_waited(relmq__relay_reporter *r, const relmq__relay *relay, const relmq__row *row)
 {
@@ -134,8 +103,7 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 
 	relmq__json_int(text, "keep_sent", relay->settings->publisher.keep_sent);
 	relmq__json_bool(text, RELMQ__READS_TABLES, true);
-	relmq__json_bool(text, RELMQ__RESENT_FROM, true);
-	relmq__json_bool(text, RELMQ__COPY_TO, true);
+	relmq__json_bool(text, RELMQ__RESENT_FROM, true); /* `relmq resend` of 0.7.0 looks for this */
 
 	if (relay->settings->audit)
 		relmq__json_bool(text, "audit", true);
@@ -143,10 +111,6 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 		relmq__json_bool(text, "without_broker", true);
 	else
 		relmq__json_string(text, "vhost", relay->lease.vhost);
-	if (relay->lease.standby.outbox[0] != '\0')
-		relmq__json_string(text, "stands_by_for", relay->lease.standby.outbox);
-	if (relay->lease.standby.awaits_older)
-		relmq__json_bool(text, "awaits_older", true);
 	if (relay->lease.awaited[0] != '\0')
 		relmq__json_string(text, "awaits", relay->lease.awaited);
 	if (relay->lease.makes_way)
@@ -158,8 +122,6 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 	free(dropped);
 
 	relmq__delayed_json(&r->delayed, text, clock_us);
-	if (r->priority.rows > 0)
-		write_priority(r, text, clock_us);
 	if (relmq__now_ms() - r->hot.last_ms < HOT_MS)
 		write_hot_key(r, text);
 	if (relay->settings->publisher.ordering == RELMQ__ORDER_PIPELINED && !relay->lease.without_broker)

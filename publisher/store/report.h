@@ -16,12 +16,7 @@ typedef struct relmq__relay_reporter {
 	int64_t logged_ms;            /* the time of the last log line, or of the start */
 	int64_t check_passwords_ms;   /* see relmq__passwords_check() */
 	int64_t overtaken_us;         /* the database's clock at the last report of an overtaken row; 0: none */
-	struct {                      /* rows whose priority may have broken their key's order */
-		uint64_t rows;
-		int64_t at_ms, logged_ms;
-		char msg_id[256], routing_key[256]; /* of the last row whose priority was counted */
-	} priority;
-	struct { /* a key whose old rows are sent one after another */
+	struct {                      /* a key whose old rows are sent one after another */
 		uint32_t key_hash;
 		int64_t since_ms, last_ms; /* its first and its last confirm, with no long gap between */
 		char key[256];
@@ -31,8 +26,6 @@ typedef struct relmq__relay_reporter {
 	const relmq__unrouted *unrouted;
 } relmq__relay_reporter;
 
-/** Counts a confirmed row whose priority may have broken its key's order, and warns at most once a minute. */
-void relmq__relay_report_priority(relmq__relay_reporter *r, const relmq__row *row);
 /** Call when `row` could be sent only because its key's previous row has been confirmed, and few keys are in flight. */
 void relmq__relay_report_key_waited(relmq__relay_reporter *r, const relmq__relay *relay, const relmq__row *row);
 /** Logs the statistics if stats_interval has passed. */

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/contact.h"
 #include "base/log.h"
+#include "records/upgrade.h"
 #include "schema/migrate.h"
 
 enum { LOCK_WAIT_PARTS = 4 }; /* a lock wait lasts at most 1/4 of a lease */
@@ -26,6 +27,17 @@ void relmq__store_init_session(relmq__store *s)
 	s->conflicts = (relmq__backoff){ .first_ms = CONFLICT_FIRST_MS, .cap_ms = CONFLICT_MAX_MS };
 }
 
+static relmq_code confirm_defaults(relmq__store *s, relmq_error *err)
+{
+	bool must_record = false;
+	relmq_code code = relmq__upgrade_check(&s->db, s->relay->settings, NULL, &must_record, err);
+	if (code == RELMQ_OK && must_record)
+		code = relmq__upgrade_record(&s->db, NULL, err);
+
+	s->is_confirmed = code == RELMQ_OK;
+	return code;
+}
+
 relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 {
 	relmq_code code = relmq__db_open(&s->db, &s->mysql, lock_wait_s(s->settings), err);
@@ -35,7 +47,11 @@ relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 	if (code == RELMQ_OK && s->db.is_mariadb)
 		code = relmq__db_runf(&s->db, NULL, err, "SET SESSION check_constraint_checks = 0");
 	if (code == RELMQ_OK)
-		code = relmq__schema_recheck(&s->db, s->relay->lease.emptied.had_leases, err);
+		code = relmq__schema_check_version(&s->db, s->relay->lease.emptied.had_leases, err);
+	if (code == RELMQ_OK)
+		code = relmq__needs_check(&s->needs, RELMQ__DAEMON_RELAY, &s->db, s->relay->settings, err);
+	if (code == RELMQ_OK && !s->is_confirmed)
+		code = confirm_defaults(s, err);
 	if (code != RELMQ_OK) {
 		relmq__db_close(&s->db); /* a conflict would otherwise keep a session that was never checked */
 		return code;

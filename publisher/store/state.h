@@ -9,6 +9,7 @@
 #include "publisher/store/purge.h"
 #include "publisher/store/report.h"
 #include "publisher/store/settler.h"
+#include "schema/needs.h"
 
 typedef struct relmq__store {
 	relmq__relay *relay;
@@ -24,10 +25,11 @@ typedef struct relmq__store {
 	int64_t retry_at_ms;      /* the end of the pause after a failure; no statement runs before it */
 	relmq__settler settler;
 	relmq__unrouted unrouted;
-	relmq__row *requests; /* handed out, and waiting for copies.c; linked by `next` */
-	size_t outstanding;   /* rows handed out and not yet settled */
-	size_t with_wire;     /* outstanding rows that the wire thread still has */
-	size_t unsignalled;   /* rows for which the wire thread has not been woken */
+	relmq__needs needs;
+	bool is_confirmed;  /* the file suits the database: see records/upgrade.h */
+	size_t outstanding; /* rows handed out and not yet settled */
+	size_t with_wire;   /* outstanding rows that the wire thread still has */
+	size_t unsignalled; /* rows for which the wire thread has not been woken */
 	bool idle;
 	bool lost;          /* the session has ended in an outage, and is not replaced yet */
 	int64_t stop_by_ms; /* the deadline of the shutdown; 0: not stopping */

@@ -11,7 +11,6 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "publisher/scan/scan.h"
-#include "publisher/store/copies.h"
 #include "publisher/store/flight.h"
 #include "publisher/store/session.h"
 
@@ -96,7 +95,7 @@ static relmq_code follow_key_from(relmq__store *s, relmq_error *err)
 		code = relmq__db_number(&s->db, 0, &any, err, "SELECT COUNT(key_from) FROM relmq_layout");
 
 	s->scan.by_id = s->scan.by_key && any > 0;
-	return code == RELMQ_EDB && s->db.class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* it may lack addition 26 */
+	return code;
 }
 
 static relmq_code tick(relmq__store *s, relmq_error *err)
@@ -110,8 +109,10 @@ static relmq_code tick(relmq__store *s, relmq_error *err)
 	s->scan.has_resting_rows = s->scan.has_resting_rows && !due;
 
 	if (due)
+		code = relmq__needs_check(&s->needs, RELMQ__DAEMON_RELAY, &s->db, s->relay->settings, err);
+	if (code == RELMQ_OK && due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
-	if (due && (s->relay->lease.standby.has_decided || s->relay->lease.without_broker))
+	if (due && (s->relay->lease.has_compared_vhost || s->relay->lease.without_broker))
 		atomic_store(&s->relay->is_admitted, true);
 
 	if (code == RELMQ_OK && due)
@@ -138,8 +139,6 @@ static relmq_code work(relmq__store *s, relmq_error *err)
 
 	if (code == RELMQ_OK && relmq__now_ms() >= next_scan_ms(s))
 		code = scan(s, err);
-	if (code == RELMQ_OK)
-		code = relmq__store_write_copies(s, err);
 
 	if (code == RELMQ_OK && s->stop_by_ms == 0)
 		code = relmq__purge_tick(&s->purge, &s->db, s->relay, s->idle, err);
@@ -277,7 +276,6 @@ relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
 
 	end_wire(r, wire);
 	relmq__store_collect(s); /* the wire thread has left wire_up false, so no follower is handed out */
-	relmq__store_leave_requests(s);
 
 	if (code == RELMQ_OK)
 		code = settle_and_release(s, err);

@@ -21,10 +21,6 @@ relmq_code relmq__unrouted_refresh(relmq__unrouted *u, relmq__db *db, relmq_erro
 		return RELMQ_OK;
 
 	relmq_code code = relmq__bindings_read(db, u->settings, &fresh, err);
-	if (code == RELMQ_OK && fresh.unreadable && !u->bindings.unreadable)
-		LOG_WARN("store",
-		    "relmq_binding cannot be read, so all events without a subscriber wait: run `relmq setup`, and check"
-		    " the account's rights");
 
 	relmq__bindings_free(&u->bindings);
 	u->bindings = fresh;
@@ -73,7 +69,7 @@ void relmq__unrouted_judge(relmq__unrouted *u, relmq__row *row)
 		return;
 
 	/* An event is dropped or set aside only if the recorded bindings are known, and none of them wants it. */
-	if (u->read_ms == 0 || u->bindings.unreadable)
+	if (u->read_ms == 0)
 		return;
 	if (is_bound_by(u, row, "CC") || is_bound_by(u, row, "BCC"))
 		return;

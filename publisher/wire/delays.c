@@ -99,10 +99,6 @@ void relmq__delays_judge(relmq__delays *d, const relmq__settings *s, const relmq
 		return;
 	}
 
-	/* Before defaults 0.7, a row that is not known to be kept waits for a binding like any other. */
-	if (s->defaults < RELMQ__DEFAULTS_0_7)
-		return;
-
 	if (delaying == RELMQ__DELAYING_OTHER_TYPE)
 		set_aside(item, "");
 	else if (delaying == RELMQ__DELAYING_NO_RIGHT)

@@ -118,11 +118,8 @@ static bool keeps_order(relmq__pipeline *p, const relmq__link *link)
 	return p == NULL || (!p->broken && p->link == link);
 }
 
-/* A quorum queue treats a message without a priority like one with 4. RabbitMQ 3 ignores priorities there, 4.0 to 4.2
- * know only normal and higher ones, and later versions each level. */
-static void apply_keyed_priority(wire *w, relmq__row *row, const relmq__link *link)
+static void apply_keyed_priority(wire *w, relmq__row *row)
 {
-	enum { NORMAL = 4 };
 	const relmq__publisher_settings *s = &w->relay->settings->publisher;
 	amqp_basic_properties_t *p = &row->msg->props;
 
@@ -132,11 +129,6 @@ static void apply_keyed_priority(wire *w, relmq__row *row, const relmq__link *li
 	if (s->keyed_priority == RELMQ__PRIORITY_DROP)
 		relmq__msg_remove_priority(row->msg, &w->priority_told, "wire",
 		    "it has a business key, whose order a priority would break; publisher.keyed_priority \"keep\" sends it");
-	if (s->keyed_priority != RELMQ__PRIORITY_WARN || s->ordering == RELMQ__ORDER_NONE)
-		return;
-
-	int64_t version = RELMQ_FAIL_NUMBER("publisher.broker_version", relmq__conn_version(&link->sender.conn));
-	row->reordered = version >= 40300 ? p->priority != NORMAL : version >= 40000 && p->priority > NORMAL;
 }
 
 /* Publishes the row or gives it back to the store thread. After ROUTE_FULL or ROUTE_NO_LINK the row is still the
@@ -163,7 +155,7 @@ static relmq__link_verdict offer(wire *w, relmq__row *row)
 	} else if (verdict == RELMQ__ROUTE_GO) {
 		(void) relmq__rate_take(&w->rate, relmq__now_us());
 		relmq__span_open(&row->span, row->msg);
-		apply_keyed_priority(w, row, link);
+		apply_keyed_priority(w, row);
 		relmq__link_publish(link, row);
 		RELMQ_FAIL_POINT("publisher.sent");
 	}

@@ -18,7 +18,6 @@ def prefetch: if (.prefetch // 0) > 0 then .prefetch
 	else [([2 * (.workers // 2) * (.batch_max // 100), 2000] | min), 4 * (.queues[].concurrency // 0)] | max end;
 
 (.publisher.ordering != "none") as $ordered
-| ((.defaults // "0.4") != "0.4") as $recommended
 | (.consumer.queues // []) as $listed
 | ($listed + ([(.sagas // [])[].queue] - [$listed[].queue] | map({queue: .}))) as $consumed
 | [$consumed[] | select(.handler.kind | IN("http", "exec")) | .handler_timeout // "30s" | milliseconds] as $handlers
@@ -34,7 +33,7 @@ def prefetch: if (.prefetch // 0) > 0 then .prefetch
 		| (.tiers // ["5s", "30s", "5m"]) as $tiers
 		| (.retry == "native") as $native
 		| (first($consumed[] | select(.queue == $queue)) // {}) as $entry
-		| ($recommended and $ordered and $entry != {} and $entry.consumers != "all"
+		| ( $ordered and $entry != {} and $entry.consumers != "all"
 			and .work_queue != "foreign") as $may
 		| (($entry.on_retry // if $may then "hold_key" else "pass" end) == "hold_key") as $holds
 		| {

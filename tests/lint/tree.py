@@ -227,11 +227,11 @@ def check_links(tree: Tree) -> Findings:
 
 
 def check_released(tree: Tree) -> Findings:
-    """The pages that a release names must still exist, or their successors."""
+    """The pages that a release names must still exist."""
     for path, number, line in lines({RELEASED_PATHS: tree.get(RELEASED_PATHS, "")}):
-        page, _, anchor = ("" if line.startswith("#") else line.split(" ")[-1]).partition("#")
+        page, _, anchor = ("" if line.startswith("#") else line).partition("#")
         if page and (page not in tree or anchor and anchor not in anchors(tree[page])):
-            yield f"{path}:{number}: a release names {line}: keep that page, or name its successor here"
+            yield f"{path}:{number}: a release names {line}: keep that page"
 
 
 def check_paths(tree: Tree) -> Findings:

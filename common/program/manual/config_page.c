@@ -24,7 +24,6 @@ static const char description[] =
     "means each object of a list.";
 
 static const char example[] = "{\n"
-                              "  \"defaults\": \"0.7\",\n"
                               "  \"mysql\": { \"database\": \"shop\", \"password_file\": \"db.password\" },\n"
                               "  \"rabbitmq\": { \"password_file\": \"broker.password\" },\n"
                               "  \"consumer\": { \"queues\": [ {\n"

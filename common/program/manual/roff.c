@@ -108,7 +108,7 @@ void relmq__roff_inputs(const relmq__term *more, const char *default_config)
 
 void relmq__roff_end(const char *name)
 {
-	static const char *const pages[] = { "relmq", "relmq-consumer", "relmq-dlx", "relmq-publisher", "relmq.json" };
+	static const char *const pages[] = { "relmq", "relmq-consumer", "relmq-publisher", "relmq.json" };
 	const char *before = ".SH \"SEE ALSO\"\n.BR ";
 
 	for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {

@@ -100,13 +100,12 @@ static void charge_failure(program *p)
 }
 
 /* One error can leave a program unable to do any message, as when its ORM has closed the session. Its failures would
- * park good messages, so from defaults 0.6 on it is stopped while it has no call. */
+ * park good messages, so it is stopped while it has no call. */
 static void stop_if_only_retrying(program *p)
 {
 	char how[RELMQ__CHILD_END_SIZE];
 	const relmq__protocol *protocol = &p->protocol;
-	if (p->child.pid == 0 || protocol->retries < RESTART_RETRIES || protocol->open + protocol->abandoned > 0 ||
-	    protocol->calls->queue->defaults < RELMQ__DEFAULTS_0_6)
+	if (p->child.pid == 0 || protocol->retries < RESTART_RETRIES || protocol->open + protocol->abandoned > 0)
 		return;
 
 	/* A child that has done no message shows that the last restart did not help, as in an outage. */

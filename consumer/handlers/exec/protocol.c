@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/code_span.h"
 #include "base/fit.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -125,7 +126,7 @@ static bool take_answer(relmq__protocol *protocol, const char *line, size_t len)
 			    " (invalid JSON at byte %d)", why.position);
 	} else if (d != NULL) {
 		relmq__answer_apply(d, answer);
-		relmq__calls_unmark_reason(protocol->calls, d);
+		relmq__code_unmark_commands(d->reason);
 		protocol->retries = d->verdict == RELMQ_DONE ? 0 : protocol->retries + (d->verdict == RELMQ_RETRY);
 		protocol->has_done = protocol->has_done || d->verdict == RELMQ_DONE;
 		adapt_window(protocol, d);

@@ -44,8 +44,6 @@ bool relmq__http_blame_files(const relmq__http_request *r)
 {
 	const relmq__http_site *s = r->site;
 	const char *const paths[] = { s->headers.path, s->tls != NULL ? s->tls->cert_file : NULL };
-	if (s->calls->queue->defaults < RELMQ__DEFAULTS_0_7)
-		return false;
 
 	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
 		if (paths[i] == NULL || !relmq__file_is_overdue(paths[i]))

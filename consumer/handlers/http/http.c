@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/code_span.h"
 #include "base/error.h"
 #include "base/fit.h"
 #include "base/log.h"
@@ -157,7 +158,7 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	}
 
 	relmq__http_answer_apply(&r->answer, r->delivery);
-	relmq__calls_unmark_reason(w->site.calls, r->delivery);
+	relmq__code_unmark_commands(r->delivery->reason);
 	note_body(w, r);
 	note_large_headers(r, result);
 

@@ -20,7 +20,6 @@ enum { GROUP_BYTES = 256 << 10 }; /* bounds the payloads of the messages in one 
 typedef struct coordinator {
 	relmq__handler base;
 	const relmq__saga_settings *kind;
-	bool heeds_pauses;
 } coordinator;
 
 /* The messages whose sagas are locked by one statement, and written by one multi-query. */
@@ -158,7 +157,7 @@ static relmq_code note_pause(group *g, relmq__saga *s, relmq_error *err)
 		return RELMQ_OK;
 
 	relmq_code code = RELMQ_OK;
-	if (g->queues.all == NULL && !g->queues.unreadable)
+	if (g->queues.all == NULL)
 		code = relmq__queue_rows_read(g->store.db, &g->queues, err);
 
 	const relmq__queue_row *row = relmq__queue_rows_find(&g->queues, relmq__saga_needed_queue(s));
@@ -179,7 +178,7 @@ static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **
 
 	for (size_t i = 0; i < g->count; i++) {
 		relmq__saga *s = saga_with(g, &g->inputs[i]);
-		relmq_code code = c->heeds_pauses ? note_pause(g, s, &err) : RELMQ_OK;
+		relmq_code code = note_pause(g, s, &err);
 		if (code != RELMQ_OK)
 			return failed(ds[0], &err);
 
@@ -235,8 +234,7 @@ static void close_coordinator(relmq__handler *base)
 	free(base);
 }
 
-relmq_code relmq__handler_saga_open(
-    relmq__handler **out, const relmq__saga_settings *kind, bool heeds_pauses, relmq_error *err)
+relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_settings *kind, relmq_error *err)
 {
 	static const relmq__handler_ops ops = {
 		.run = run, .run_batch = run_batch, .check = check, .close = close_coordinator
@@ -246,7 +244,7 @@ relmq_code relmq__handler_saga_open(
 	if (c == NULL)
 		return relmq__fail_nomem(err);
 
-	*c = (coordinator){ .base = { .ops = &ops }, .kind = kind, .heeds_pauses = heeds_pauses };
+	*c = (coordinator){ .base = { .ops = &ops }, .kind = kind };
 	*out = &c->base;
 	return RELMQ_OK;
 }
@@ -254,8 +252,7 @@ relmq_code relmq__handler_saga_open(
 static relmq_code open_saga(
     relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
 {
-	return relmq__handler_saga_open(
-	    out, relmq__settings_saga(s, q->queue), s->defaults >= RELMQ__DEFAULTS_0_7, err);
+	return relmq__handler_saga_open(out, relmq__settings_saga(s, q->queue), err);
 }
 
 const relmq__handler_factory relmq__saga_factory = { .open = open_saga };

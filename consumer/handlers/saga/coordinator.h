@@ -4,9 +4,9 @@
 
 #include "consumer/queue/handler.h"
 
-/** `kind` must outlive the handler. With `heeds_pauses`, no saga times out for a queue that is paused by hand.
+/** `kind` must outlive the handler. No saga times out for a queue that is paused by hand.
  *  No I/O. RELMQ_ENOMEM. */
 RELMQ_CHECK relmq_code relmq__handler_saga_open(
-    relmq__handler **out, const relmq__saga_settings *kind, bool heeds_pauses, relmq_error *err);
+    relmq__handler **out, const relmq__saga_settings *kind, relmq_error *err);
 
 #endif

@@ -275,8 +275,5 @@ void relmq__saga_begin(relmq__saga *s, const relmq__saga_settings *kind, const r
 	keep_start(s, start);
 
 	s->progress = json_pack("{s[]}", "steps");
-	/* Coordinators up to 0.4.0 read written_us, to know a start that was sent again after a restore. */
-	relmq__saga_set(s, s->progress, "written_us",
-	    json_integer(relmq__msg_header_int(start->msg, "x-relmq-created-us", s->now_us)));
 	s->history = json_array();
 }

@@ -180,7 +180,7 @@ relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, re
 	    (order->step == NULL || strcmp(order->step, relmq__saga_awaited(&saga)) == 0);
 	if (meant && order->event == RELMQ__SAGA_ON_SKIP)
 		code = prepare_skip(db, &saga, order->forced, out, err);
-	if (code == RELMQ_OK && saga.input.unconfirmed && order->claims_ids)
+	if (code == RELMQ_OK && saga.input.unconfirmed)
 		code = claim_step(db, &saga, err);
 
 	if (meant && code == RELMQ_OK) {

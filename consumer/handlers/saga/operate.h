@@ -10,7 +10,6 @@ typedef struct relmq__saga_order {
 	const char *name, *id;
 	relmq__saga_event event; /* RELMQ__SAGA_ON_RETRY, _SKIP or _UNDO */
 	bool forced;             /* for a skip: do not ask the participant to confirm it */
-	bool claims_ids;         /* a skip that is not confirmed claims the step's ids in this database's inbox */
 	const char *step;        /* nothing changes unless this step is awaited; NULL: any */
 } relmq__saga_order;
 

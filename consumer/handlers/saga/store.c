@@ -263,9 +263,6 @@ relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err)
 	if (code == RELMQ_OK || db->class != RELMQ__DB_PERMANENT)
 		return code;
 
-	if (mysql_errno(db->mysql) == ER_NO_SUCH_TABLE)
-		return relmq__fail(
-		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "sagas need the table message_saga: run relmq migrate");
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "sagas need rights on message_saga and message_outbox: %s", mysql_error(db->mysql));
 }

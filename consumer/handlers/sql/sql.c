@@ -31,8 +31,7 @@ typedef struct sql_handler {
 	statements *sets; /* the set for all other messages comes last */
 	size_t count;
 	bool strict, unbatched;
-	bool may_be_self_contained; /* only from defaults 0.7 on, because a new trigger is not noticed at once */
-	atomic_bool quick;          /* the last batch took less than QUICK_US for each message */
+	atomic_bool quick; /* the last batch took less than QUICK_US for each message */
 	relmq__source type_from;
 	const relmq__sql_observer *observer;
 } sql_handler;
@@ -280,7 +279,7 @@ static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq_error *
 {
 	const sql_handler *h = (const sql_handler *) base;
 	relmq_code code = RELMQ_OK;
-	bool locks_rows = false, is_self_contained = h->may_be_self_contained && !base->calls_procedures;
+	bool locks_rows = false, is_self_contained = !base->calls_procedures;
 
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
 		code = relmq__sql_hidden_find(db, s, err);
@@ -430,10 +429,8 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 static relmq_code open_sql(
     relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
 {
-	relmq_code code = relmq__handler_sql_open(out, &q->handler, err);
-	if (code == RELMQ_OK)
-		((sql_handler *) *out)->may_be_self_contained = s->defaults >= RELMQ__DEFAULTS_0_7;
-	return code;
+	(void) s;
+	return relmq__handler_sql_open(out, &q->handler, err);
 }
 
 const relmq__handler_factory relmq__sql_factory = { .open = open_sql };

@@ -27,7 +27,7 @@ pod:
 
 {{- include "relmq.inputs" (list . (dict "name" (include "relmq.name" .))) }}
 
-{{- $commands := dict "relay" "relmq-publisher" "serve" "relmq serve" "watch" "relmq-dlx watch" }}
+{{- $commands := dict "relay" "relmq-publisher" "serve" "relmq serve" "watch" "relmq parked watch" }}
 {{- if include "relmq.consumes" . }}
 {{- $_ := set $commands "consumer" "relmq-consumer" }}
 {{- end }}

@@ -256,7 +256,7 @@ static relmq_delivery *give_a1(int64_t created_us)
 	relmq_delivery *d = give("a1", "retry");
 
 	cr_assert(relmq__msg_edit_headers(d->msg, NULL, 0, &created, 1));
-	relmq__hashes_set(&worker.db, d);
+	relmq__hashes_set(d);
 	return d;
 }
 

@@ -1,0 +1,25 @@
+/* records/upgrade.h - keeps an upgrade from giving waiting messages a new meaning.
+ *
+ * Before 0.8.0, a file without the key `defaults` had other values for five keys. So on a database of such a release,
+ * a file must have that key. A daemon that has run with it records so for its own part: a consumer for its queues, a
+ * relay for the outbox. From then on that part needs no key. Setup records nothing, because it sees only one of a
+ * database's files. `err` is required everywhere. */
+#ifndef RELMQ_RECORDS_UPGRADE_H
+#define RELMQ_RECORDS_UPGRADE_H
+
+#include "db/session.h"
+
+/** For a daemon's start. `queues` is SQL: the names of a consumer's queues, with commas between them; NULL for a relay.
+ *  One confirmed queue stands for all, so a confirmed file may get further queues. If `*must_record` is set, call
+ *  relmq__upgrade_record() once the queues have their rows.
+ *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the file has not confirmed today's defaults */
+RELMQ_CHECK relmq_code relmq__upgrade_check(
+    relmq__db *db, const relmq__settings *s, const char *queues, bool *must_record, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__upgrade_record(relmq__db *db, const char *queues, relmq_error *err);
+
+/** For setup, before it changes anything, on tables of any age. Checks the file as its consumer would, or without
+ *  queues as its relay would. Also fails while a program before 0.7.0 runs, or the outbox has rows that only a relay of
+ *  0.7.0 can finish. May read all unsent rows. */
+RELMQ_CHECK relmq_code relmq__upgrade_check_setup(relmq__db *db, const relmq__settings *s, relmq_error *err);
+
+#endif

@@ -1,0 +1,24 @@
+/* schema/needs.h - the tables, columns and rights that a relay or a consumer needs. It runs with all of them or not at
+ * all, so no other code has a second way for a missing one. docs/reference/RIGHTS.md has the same list. */
+#ifndef RELMQ_SCHEMA_NEEDS_H
+#define RELMQ_SCHEMA_NEEDS_H
+
+#include <stdatomic.h>
+
+#include "db/session.h"
+
+typedef enum relmq__daemon { RELMQ__DAEMON_RELAY, RELMQ__DAEMON_CONSUMER } relmq__daemon;
+
+/** Zero at first. All sessions of a daemon share one. */
+typedef struct relmq__needs {
+	_Atomic uint64_t passed_at; /* 1 more than relmq__db_refusals() at the last check that has passed */
+} relmq__needs;
+
+/** Asks the server at the first call, and again if it has refused a statement of this process since. Otherwise does no
+ *  I/O. Reads and changes no row. Call outside a transaction.
+ *  @retval RELMQ_ESCHEMA the text has the command or the GRANT to run. Until a check has passed, RELMQ_F_FATAL is set;
+ *      afterwards the lack is an outage. */
+RELMQ_CHECK relmq_code relmq__needs_check(
+    relmq__needs *needs, relmq__daemon daemon, relmq__db *db, const relmq__settings *s, relmq_error *err);
+
+#endif
