@@ -80,9 +80,13 @@ list(FILTER unit_targets INCLUDE REGEX "^(test|print)_")
 add_custom_target(relmq_unit_tests)
 add_dependencies(relmq_unit_tests ${unit_targets} ${relmq_programs})
 
+add_executable(relmq-test-declare support/declare.c $<TARGET_OBJECTS:relmq_objects>)
+relmq_compile_as_test(relmq-test-declare)
+set_target_properties(relmq-test-declare PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+
 # What any test may start or load. ./dev test builds this, and the programs of the tests that it runs.
 add_custom_target(relmq_test_tools)
-add_dependencies(relmq_test_tools relmq_product test_plugin sql_plugin print_configuration_page)
+add_dependencies(relmq_test_tools relmq_product relmq-test-declare test_plugin sql_plugin print_configuration_page)
 
 add_subdirectory(fuzz)
 if(NOT RELMQ_VALGRIND) # valgrind is too slow for these

@@ -60,7 +60,7 @@ def park(count: int) -> None:
                        "x-relmq-routing-key": "orders"}
             print(json.dumps({"id": f"order-{n}", "queue": "orders", "headers": headers,
                               "body": f'{{"n":{n},"pad":"'.ljust(BODY_BYTES - 2, "x") + '"}'}), file=file)
-    run("relmq-dlx", "import", "--yes", "parked.jsonl")
+    run("relmq", "parked", "import", "--yes", "parked.jsonl")
 
 
 class Person:
@@ -134,10 +134,10 @@ def main() -> None:
     os.chdir(folder)
     Path("relmq.json").write_text(json.dumps(CONFIG))
     run("relmq", "migrate")
-    run("relmq-dlx", "declare")
+    run("relmq", "setup")
     park(count)
     queue = browse(count)
-    with daemon("relmq-dlx", "watch") as log:
+    with daemon("relmq", "parked", "watch") as log:
         until(lambda: "moved to message_parked" in log.read_text() and rows() == count - 1)
     print(json.dumps({"bench": "page", "messages": count, "queue": queue, "table": browse(count - 1)}))
 

@@ -92,7 +92,7 @@ static void run(bench *b, bool saga, int64_t count, bench_tally *sum)
 	bench_empty_tables(b);
 	bench_sql(b, "TRUNCATE TABLE message_saga");
 	configure(b, saga);
-	(void) bench_run(b, "relmq-dlx", (char *[]){ "declare", NULL });
+	(void) bench_run(b, "relmq", (char *[]){ "setup", NULL });
 	bench_fill(b, count, false);
 	bench_wait_quiet(b);
 	bench_begin(b, &span, 0);

@@ -166,7 +166,7 @@ class Readers(Shop):
         del self.config["defaults"]  # that release has no such key
         with self.step("0.2.0"):
             self.call("relmq", "migrate")
-            self.call("relmq-dlx", "declare")
+            self.call("relmq-test-declare")
             self.traffic()
         self.assertEqual(self.number("SELECT MAX(version) FROM relmq_schema_addition"), 8)
         self.programs = BUILD

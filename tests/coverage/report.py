@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
-PROGRAMS = ["relmq", "relmq-publisher", "relmq-consumer", "relmq-dlx"]  # each holds the whole library
+PROGRAMS = ["relmq", "relmq-publisher", "relmq-consumer"]  # each holds the whole library
 FOLDERS = ["admin", "common", "consumer", "dlx", "publisher"]
 
 

@@ -9,7 +9,7 @@ from tests.rig import BUILD, ENV, SOURCE, Case, run
 
 HERE = Path(__file__).resolve().parent
 VERSION = re.search(r'define RELMQ_VERSION +"(.*)"', (SOURCE / "include/relmq/version.h").read_text())[1]
-PROGRAMS = ["relmq", "relmq-consumer", "relmq-dlx", "relmq-publisher"]
+PROGRAMS = ["relmq", "relmq-consumer", "relmq-publisher"]
 LIBRARY_NEEDS = [ENV.get("MYSQL_PACKAGE", "libmariadb"), "librabbitmq", "openssl", "jansson", "zlib"]
 PROGRAMS_NEED = ["libcurl", "libmicrohttpd"]
 

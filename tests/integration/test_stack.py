@@ -45,4 +45,4 @@ class DeadLetters(Case):
             end || Supervisor <- [whereis(rabbit_fifo_dlx_sup)], is_pid(Supervisor)]."""
         stack("ctl", "eval", crash)
         self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["1s"]}]})
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")

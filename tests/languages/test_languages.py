@@ -50,7 +50,7 @@ class Language:
         shop.config["consumer"]["queues"][0]["max_attempts"] = 1000  # the proxy turns an outage into failed calls
         shop.config["dlx"] = {"queues": [{"queue": queue, "tiers": ["200ms"]} for queue in ("prices", "announcements")]}
         shop.file.write_text(json.dumps(shop.config))
-        shop.tool("relmq-dlx", "declare")
+        shop.tool("relmq-test-declare")
         shop.open()
         shop.start()
 

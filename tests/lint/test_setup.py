@@ -76,7 +76,7 @@ class Setup(unittest.TestCase):
         self.assertRegex(said, "will now install: .* gcc .*\n.* 7 new packages, 1 upgraded, 9 MB on disk\n"
                                "setup: installing: 10% .* 100% ")
         self.assertEqual((self.folder / "built").read_text().split("--target ")[1],
-                         "relmq relmq-publisher relmq-consumer relmq-dlx shop\n")
+                         "relmq relmq-publisher relmq-consumer shop\n")
 
     def test_the_demo_shows_progress_in_a_few_lines_and_takes_no_warning_for_an_error(self):
         said = self.dev("demo")

@@ -128,7 +128,7 @@ class Neighbour:
     def test_sends_equal_messages_without_any_id(self):
         self.client("send", "notes", *[{"item": "hello", "count": 1}] * 2)
         self.assertEqual(self.rows("SELECT body LIKE '%hello%' FROM notes", 2), [(1,), (1,)])
-        self.shop.tool("relmq-dlx", "declare")  # the queue now exists with the neighbour's arguments
+        self.shop.tool("relmq-test-declare")  # the queue now exists with the neighbour's arguments
 
     def test_calls_with_a_reply_queue(self):
         self.call("call")

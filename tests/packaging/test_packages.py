@@ -8,7 +8,7 @@ import unittest
 from scratch import ROOT, TAG, VERSION, Clone, main
 
 PACKAGES = ("relmq", "librelmq0", "librelmq-dev")
-PROGRAMS = ("relmq", "relmq-publisher", "relmq-consumer", "relmq-dlx")
+PROGRAMS = ("relmq", "relmq-publisher", "relmq-consumer")
 HTTP = re.compile("libcurl|libmicrohttpd")
 
 

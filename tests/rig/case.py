@@ -37,7 +37,7 @@ class Case(Web, unittest.TestCase):
     """
 
     servers = ("mysql", "rabbitmq")  # a server that is left out is down: its section names self.dead_port
-    defaults = "0.7"  # that key of the configuration; None leaves it out, as a file of an older release may have to
+    defaults = None  # that key of the configuration, for a test with a database of an earlier release
     shared = False  # True: the tests of the class share folder, database, virtual host and what prepare() makes
     programs = BUILD  # the folder of the commands whose names begin with "relmq"
     maxDiff = None

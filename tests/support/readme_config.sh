@@ -14,7 +14,7 @@ umask 077
 . "$stack/env"
 
 first_config() {
-	jq -n '{defaults: "0.7", mysql: {host: "127.0.0.1", user: "relmq", password_file: "mysql.password"},
+	jq -n '{ mysql: {host: "127.0.0.1", user: "relmq", password_file: "mysql.password"},
 		consumer: {queues: [{queue: "orders", handler: {kind: "sql", statements: [
 			"INSERT INTO shipments (order_id, customer) VALUES (:payload.order_id, :business_key)"]}}]}}'
 }

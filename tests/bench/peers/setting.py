@@ -31,7 +31,7 @@ def reset():
     sql("DROP DATABASE IF EXISTS relmq", "CREATE DATABASE relmq CHARACTER SET utf8mb4",
         "CREATE TABLE relmq.effects (number INT)", "FLUSH BINARY LOGS", "PURGE BINARY LOGS BEFORE NOW()")
     run(BUILD / "relmq", "migrate")
-    run(BUILD / "relmq-dlx", "declare")
+    run(BUILD / "relmq", "setup")
     os.sync()  # what a build or the turn before has written would slow the commits
 
 

@@ -141,7 +141,7 @@ void bench_fresh_queue(bench *b, bool by_dlx)
 	bench_connect(b, &mq, "bench");
 	(void) amqp_queue_delete(mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(BENCH_QUEUE), 0, 0);
 	if (by_dlx)
-		(void) bench_run(b, "relmq-dlx", (char *[]){ "declare", NULL });
+		(void) bench_run(b, "relmq", (char *[]){ "setup", NULL });
 	else
 		must(relmq__queue_declare(&mq, BENCH_QUEUE, (amqp_table_t){ 1, &type }, &err), &err);
 	relmq__conn_close(&mq, true);

@@ -61,7 +61,7 @@ int64_t bench_number(bench *b, const char *sql);
 /** A number of SHOW GLOBAL STATUS. */
 int64_t bench_status(bench *b, const char *name);
 void bench_empty_tables(bench *b);
-/** Recreates BENCH_QUEUE: as a plain quorum queue, or with everything that relmq-dlx declares. */
+/** Recreates BENCH_QUEUE: as a plain quorum queue, or with everything that relmq declares. */
 void bench_fresh_queue(bench *b, bool by_dlx);
 /** Messages in BENCH_QUEUE. */
 uint32_t bench_queue_depth(bench *b);

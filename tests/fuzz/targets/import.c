@@ -1,4 +1,4 @@
-/* import.c - a line that `relmq-dlx import` accepts is a message that can be sent, and `export` writes that message as
+/* import.c - a line that `relmq parked import` accepts is a message that can be sent, and `export` writes that message as
  * an equivalent line. */
 #include "dlx/table/parked_json.h"
 #include "fuzz/fuzz.h"

@@ -339,7 +339,7 @@ static void use_file(const char *path)
 	f = fopen(e.config, "w");
 	cr_assert_not_null(f);
 	(void) fprintf(f,
-	    "{" DEFAULTS ",\"mysql\":{\"port\":%lld,\"user\":\"%s\",\"password_file\":\"%s\",\"database\":\"%s\"},"
+	    "{\"mysql\":{\"port\":%lld,\"user\":\"%s\",\"password_file\":\"%s\",\"database\":\"%s\"},"
 	    "\"rabbitmq\":{\"port\":%lld,\"user\":\"%s\",\"password_file\":\"%s\"}}",
 	    (long long) e.settings.mysql.port, e.settings.mysql.user, path, e.name,
 	    (long long) e.settings.rabbitmq.port, e.settings.rabbitmq.user, path);

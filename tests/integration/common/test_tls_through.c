@@ -128,7 +128,6 @@ static void open_own(void)
 	(void) snprintf(mysql, sizeof(mysql), "mysql://%s:%s@localhost:%lld/%s?tls=on&cacertfile=%s",
 	    e.settings.mysql.user, e.settings.mysql.password, (long long) db_door.port, e.name,
 	    e.settings.mysql.tls.ca_file);
-	p.config = c.config = "{" DEFAULTS "}";
 	p.amqp_uri = c.amqp_uri = amqp;
 	p.mysql_dsn = c.mysql_dsn = mysql;
 	c.retry_tiers = "200ms";

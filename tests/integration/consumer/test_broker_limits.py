@@ -126,7 +126,7 @@ class ConsumersOfAChannel(Limited):
         self.limit("consumer_max_per_channel", 2)
         manage("DELETE", f"queues/{self.name}/q1")
         self.until_logged(self.start("relmq-consumer"), "consuming 2 queue(s)")
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.backlog(20)
         self.all_take_effect_in_order()
 

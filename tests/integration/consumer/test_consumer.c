@@ -237,7 +237,7 @@ Test(consumer, queue_is_declared_later)
 	char *line = strstr(log, e.queue);
 	cr_assert(line != NULL && strstr(line, "run `relmq setup") != NULL, "%s", log);
 	free(log);
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 10);
 	cr_assert_eq(lines_with(&p, "does not exist"), 1, "once, and not at each try");
@@ -256,7 +256,7 @@ Test(consumer, queue_is_deleted_and_comes_back)
 	env_delete_queue(&e, e.queue);
 	EVENTUALLY(10000, proc_said(&p, "cancelled the consumer (queue deleted or moved"));
 	cr_assert(proc_running(&p));
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	put_numbered(&e, e.queue, 11, 10, 3, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 20);
 	consumer_stop(&p);
@@ -274,7 +274,7 @@ Test(consumer, queue_is_deleted_and_declared_at_once, GATE)
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 10 && env_ready(&e, e.queue) == 0);
 	env_delete_queue(&e, e.queue);
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	put_numbered(&e, e.queue, 11, 10, 3, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 20);
 	consumer_stop(&p);

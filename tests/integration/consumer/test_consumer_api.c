@@ -270,7 +270,7 @@ Test(consumer_api, a_retention_that_is_too_short)
 	app a = { 0 };
 	relmq_error err;
 	relmq_consumer_opts o = options();
-	o.config = "{" DEFAULTS ",\"consumer\":{\"inbox_retention\":\"1h\",\"parking_age\":\"1h\"}}";
+	o.config = "{\"consumer\":{\"inbox_retention\":\"1h\",\"parking_age\":\"1h\"}}";
 	open_consumer(o, &a);
 	cr_assert_eq(relmq_consumer_run(consumer, &err), RELMQ_ECONFIG);
 	cr_expect_not_null(strstr(err.text, "inbox_retention: 1h is too short"), "%s", err.text);

@@ -39,7 +39,7 @@ static void open_two(const char *handler, const char *both)
 	    "\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]},"
 	    "{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]}" LOGS_EACH,
 	    e.queue, both, handler, other, both, e.queue, other);
-	cr_assert_eq(dlx(&e, &output, "declare", NULL), 0, "%s", output);
+	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 0, "%s", output);
 	free(output);
 }
 
@@ -68,13 +68,13 @@ Test(neighbours, a_queue_that_is_missing, QUICK)
 	put_numbered(&e, other, 1, 10, 3, NULL);
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 10);
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	put_numbered(&e, e.queue, 11, 10, 3, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 20);
 	env_delete_queue(&e, e.queue);
 	put_numbered(&e, other, 21, 10, 3, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 30);
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	put_numbered(&e, e.queue, 31, 10, 3, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 40);
 	consumer_stop(&consumer);

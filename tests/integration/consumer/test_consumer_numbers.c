@@ -61,7 +61,7 @@ Test(consumer_api, numbers_before_while_and_after_it_runs, QUICK)
 {
 	app a = { 0 };
 	relmq_consumer_opts o = options();
-	o.config = "{" DEFAULTS ",\"consumer\":{\"stats_interval\":\"20ms\"}}";
+	o.config = "{\"consumer\":{\"stats_interval\":\"20ms\"}}";
 	open_consumer(o, &a);
 	cr_expect_eq(stats().received + stats().workers_up + stats().broker_up, 0);
 	relmq_log_set(count_lines, RELMQ_LOG_INFO, NULL);

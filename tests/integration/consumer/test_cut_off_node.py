@@ -21,7 +21,7 @@ QUEUES = ("plain", "shared")
 OUT_OF_ORDER = """SELECT COUNT(*) FROM (SELECT n, LAG(n) OVER (PARTITION BY q, n % 5 ORDER BY id) AS earlier
                   FROM effects) e WHERE earlier >= n"""
 LASTING = {"relmq-consumer receiver", "relmq-consumer partition", "relmq-consumer router",
-           "relmq-consumer failure publisher", "relmq-dlx watch"}
+           "relmq-consumer failure publisher", "relmq parked watch"}
 
 
 class Node:
@@ -131,7 +131,7 @@ class Cluster(Case):
 
     def set_up(self, leader):
         """A queue's first leader is the node that has declared it, unless a policy is there before."""
-        self.call("relmq-dlx", "declare", config=self.only(leader))
+        self.call("relmq-test-declare", config=self.only(leader))
         self.call("relmq", "setup", config={"rabbitmq": {"management_url": leader.api}})
 
     def write(self, each):

@@ -278,7 +278,7 @@ class OnlyMysql(Lists):
         self.drains()
         self.assertEqual(self.sql("SELECT DISTINCT msg_id FROM message_parked"), "m1")
         self.sql("INSERT INTO allowed (n) VALUES (1)")
-        self.call("relmq-dlx", "replay", "m1", "--yes")
+        self.call("relmq", "parked", "replay", "m1", "--yes")
         self.drains()
         self.assertEqual(self.effects(), [1])
         self.stop(process)

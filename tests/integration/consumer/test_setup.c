@@ -100,7 +100,7 @@ Test(setup, from_nothing_to_an_effect_without_a_broker)
 	relmq_dlx *parking;
 	relmq_dlx_counts counts = RELMQ_DLX_COUNTS_INIT;
 	relmq_consumer_opts embedded = RELMQ_CONSUMER_OPTS_INIT;
-	const char *none = "{" DEFAULTS ",\"broker\":\"none\"}";
+	const char *none = "{\"broker\":\"none\"}";
 	const relmq_publisher_opts sends = { sizeof(sends), .config = none, .amqp_uri = o.amqp_uri,
 		.mysql_dsn = o.mysql_dsn };
 	const relmq_dlx_opts tidies = { sizeof(tidies), .config = none, .amqp_uri = o.amqp_uri,
@@ -166,7 +166,7 @@ Test(setup, declares_what_the_program_declares_or_nothing, QUICK)
 	cr_assert_eq(relmq_declare(&o, NULL), RELMQ_OK);
 	cr_expect(
 	    env_ready(&e, e.queue) == 0 && env_ready(&e, tier(&e, "200ms")) == 0 && env_ready(&e, parked(&e)) == 0);
-	env_expect_line(&e, "relmq-dlx", (char *[]){ "declare", NULL }, 0, "are declared");
+	env_expect_line(&e, DECLARE, NULL, 0, "are declared");
 }
 
 Test(setup, refuses_wrong_options, QUICK)

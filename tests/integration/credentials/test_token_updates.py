@@ -193,7 +193,7 @@ class Updates(WithTokens):
         self.stop(relay)
         del self.config["consumer"]
         self.configure(dlx={"queues": [{"queue": "heir", "tiers": ["100ms"]}]})
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
 
         def a_second():
             end = time.time() + 1

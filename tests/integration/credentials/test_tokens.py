@@ -48,7 +48,7 @@ class Connected(Shop):
 
     def start_all(self):
         self.relay(), self.consumer()
-        self.daemon("relmq-dlx", "watch", says="watch")
+        self.daemon("relmq", "parked", "watch", says="watch")
 
     def reject(self, count=1):
         rows = ["('orders', 'reject')"] * count
@@ -213,7 +213,7 @@ class Tokens(WithTokens):
             erlang("application:set_env(rabbit, initial_frame_max, 8192).")  # so that the login over AMQP works
             self.assertIn("max_header_value_length", self.call("relmq", "setup", status=1))
         self.renew("large", padding=next(n for n in range(48000, 50000) if len(token("large", 2**31, n)) >= 2**16))
-        self.assertIn("initial_frame_max", self.call("relmq-dlx", "declare", status=1))
+        self.assertIn("initial_frame_max", self.call("relmq-test-declare", status=1))
         self.addCleanup(self.restart_broker, "[].\n")
         guide = (SOURCE / "docs/guides/CREDENTIALS.md").read_text()
         before, after = re.search(r"(?s)```erlang\n(.*?){port, 15672}(.*?)```", guide).groups()
@@ -241,5 +241,5 @@ class ClientCertificates(Connected):
 
     def test_an_expired_certificate_is_named(self):
         certificates.install(self.folder, "old", until_s=-60)
-        self.assertIn("rabbitmq.tls.cert_file expired at", self.call("relmq-dlx", "declare", status=1))
+        self.assertIn("rabbitmq.tls.cert_file expired at", self.call("relmq-test-declare", status=1))
         self.assertIn("mysql.tls.cert_file expired at", self.call("relmq", "migrate", status=1))

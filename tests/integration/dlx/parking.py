@@ -15,7 +15,7 @@ def erlang(text):
 class Parking(Relayed):
     def prepare(self):
         super().prepare()
-        self.call("relmq-dlx", "declare", config=CONFIG)
+        self.call("relmq-test-declare", config=CONFIG)
         manage("DELETE", f"queues/{self.name}/orders")  # the API cannot read a queue with a single active consumer
         manage("PUT", f"queues/{self.name}/orders", {"durable": True})
 
@@ -32,4 +32,4 @@ class Parking(Relayed):
         return [base64.b64decode(message["payload"]) for message in answer]
 
     def dlx(self, *words, **options):
-        return self.call("relmq-dlx", *words, config=CONFIG, **options)
+        return self.call("relmq", "parked", *words, config=CONFIG, **options)

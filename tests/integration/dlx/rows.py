@@ -40,7 +40,7 @@ class NoBroker(Relayed):
                  + "REPLACE INTO relmq_broker VALUES (1, 'none', NOW())")
 
     def dlx(self, *words, config=CONFIG, **options):
-        return self.call("relmq-dlx", *words, config=config, **options)
+        return self.call("relmq", "parked", *words, config=config, **options)
 
     def take(self, queue="orders"):
         """Empties the queue's lists, and returns the bodies."""

@@ -1,4 +1,4 @@
-/* test_dlx.c - relmq-dlx declares queues, shows parked messages, and replays without loss after a refusal or a kill. */
+/* test_dlx.c - relmq declares queues, shows parked messages, and replays without loss after a refusal or a kill. */
 #include <criterion/criterion.h>
 #include <signal.h>
 #include <stdio.h>
@@ -44,14 +44,14 @@ static void take_work(size_t count)
 Test(dlx, declare_twice, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1s\"", .undeclared = true });
-	RUN(0, "declare");
+	RUN_DECLARE(0);
 	cr_assert(printed(e.queue) && printed("2 tier(s)"));
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
 	cr_assert_eq(env_ready(&e, tier(&e, "200ms")), 0);
 	cr_assert_eq(env_ready(&e, tier(&e, "1s")), 0);
 	put_numbered(&e, e.queue, 1, 3, 1, NULL);
-	RUN(0, "declare");
+	RUN_DECLARE(0);
 	cr_assert_eq(env_ready(&e, e.queue), 3, "a queue that is there keeps what it has");
 }
 
@@ -70,7 +70,7 @@ Test(dlx, tiers_return_after_their_delay, QUICK)
 /* One line names the difference, and no queue is made, not even a missing one. */
 static void declare_refuses(const char *what)
 {
-	RUN(1, "declare");
+	RUN_DECLARE(1);
 	cr_assert(printed("inequivalent arg") && printed(what), "%s", output);
 	cr_assert(printed("nothing was changed"), "%s", output);
 	cr_assert_eq(strchr(output, '\n'), output + strlen(output) - 1, "one line: %s", output);
@@ -309,7 +309,7 @@ Test(dlx, replay_is_killed)
 	char *args[] = { "replay", "--yes", NULL };
 	consumer_open(&e, &(setup){ 0 });
 	park_numbered(5);
-	proc r = env_start(&e, "relmq-dlx", "dlx.replayed=kill@3", args);
+	proc r = env_start(&e, "relmq parked", "dlx.replayed=kill@3", args);
 	cr_assert_eq(proc_wait(&r, SOON_MS), 128 + SIGKILL);
 	int64_t sent = env_ready(&e, e.queue);
 	cr_assert(sent >= 3);
@@ -336,7 +336,7 @@ Test(dlx, walks_keep_the_order)
 	park_numbered(COUNT);
 	RUN(0, "show", "m-002000");
 	RUN(0, "replay"); /* dry */
-	proc l = env_start(&e, "relmq-dlx", "dlx.decided=kill@4000", args);
+	proc l = env_start(&e, "relmq parked", "dlx.decided=kill@4000", args);
 	cr_assert_eq(proc_wait(&l, SOON_MS), 128 + SIGKILL);
 	EVENTUALLY(10000, env_ready(&e, parked(&e)) == COUNT);
 	RUN(0, "list");

@@ -23,7 +23,6 @@ static void start(void)
 	consumer_open(&e, &(setup){ 0 });
 	(void) snprintf(amqp_uri, sizeof(amqp_uri), "amqp://%s:%s@%s:%lld/%%2F", e.settings.rabbitmq.user,
 	    e.settings.rabbitmq.password, e.settings.rabbitmq.host, (long long) e.settings.rabbitmq.port);
-	o.config = "{" DEFAULTS "}";
 	o.amqp_uri = amqp_uri;
 	cr_assert_eq(relmq_dlx_open(&parking, &o, &err), RELMQ_OK, "%s", err.text);
 }

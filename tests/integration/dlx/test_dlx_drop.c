@@ -122,7 +122,7 @@ static proc start_at_terminal(int *terminal)
 	cr_assert(*terminal >= 0 && grantpt(*terminal) == 0 && unlockpt(*terminal) == 0);
 	int screen = open(ptsname(*terminal), O_RDWR | O_NOCTTY | O_CLOEXEC);
 	cr_assert_eq(dup2(screen, STDIN_FILENO), STDIN_FILENO);
-	proc p = env_start(&e, "relmq-dlx", NULL, args);
+	proc p = env_start(&e, "relmq parked", NULL, args);
 	if (keys >= 0)
 		(void) dup2(keys, STDIN_FILENO);
 	(void) close(keys);
@@ -144,7 +144,7 @@ Test(drop, asks_at_the_terminal, GATE)
 	p = start_at_terminal(&terminal);
 	proc_signal(&p, SIGINT);
 	cr_expect_eq(proc_wait(&p, SOON_MS), 3);
-	cr_expect(proc_said(&p, "do it: \nrelmq-dlx: nothing was dropped\n"));
+	cr_expect(proc_said(&p, "do it: \nrelmq: nothing was dropped\n"));
 	(void) close(terminal);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 10);
 	p = start_at_terminal(&terminal);
@@ -204,7 +204,7 @@ Test(drop, killed_at_any_line, GATE)
 		int times[COUNT] = { 0 };
 		name_file((int) i);
 		park_numbered(1, COUNT);
-		proc d = env_start(&e, "relmq-dlx", points[i].fail, args);
+		proc d = env_start(&e, "relmq parked", points[i].fail, args);
 		cr_assert_eq(proc_wait(&d, SOON_MS), 128 + SIGKILL, "%s", points[i].fail);
 		EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == points[i].left);
 		queue_take(&e, parked(&e), &got);
@@ -236,7 +236,7 @@ static bool takes_some(unsigned seed, unsigned round)
 	char *drop[] = { "drop", "--limit", limit, "--yes", limit, "--save", file, NULL };
 	if (ready == 0)
 		return false;
-	proc p = env_start(&e, "relmq-dlx", fail, drops ? drop : replay);
+	proc p = env_start(&e, "relmq parked", fail, drops ? drop : replay);
 	return proc_wait(&p, SOON_MS) == 128 + SIGKILL;
 }
 

@@ -173,7 +173,7 @@ Test(dlx_export, spoilt_files, QUICK)
 static int import_piped(const char *filter, const char *operand)
 {
 	char line[1500];
-	(void) snprintf(line, sizeof(line), "(%s) <'%s' | '%s/relmq-dlx' --config '%s' import --yes %s >'%s' 2>&1",
+	(void) snprintf(line, sizeof(line), "(%s) <'%s' | '%s/relmq' --config '%s' parked import --yes %s >'%s' 2>&1",
 	    filter, files[0], RELMQ_BINARY_DIR, e.config, operand, files[1]);
 	int status = system(line);
 	return WEXITSTATUS(status);
@@ -231,7 +231,7 @@ Test(dlx_export, sighup_ends_the_wait_for_a_pipe)
 	int fd;
 	(void) signal(SIGHUP, SIG_DFL);
 	cr_assert_eq(mkfifo(files[0], 0600), 0);
-	proc p = env_start(&e, "relmq-dlx", NULL, (char *[]){ "import", "--yes", files[0], NULL });
+	proc p = env_start(&e, "relmq parked", NULL, (char *[]){ "import", "--yes", files[0], NULL });
 	EVENTUALLY(10000, (fd = open(files[0], O_WRONLY | O_NONBLOCK)) >= 0);
 	cr_assert_gt(dprintf(fd, "{\"queue\":\"%s\",\"body\":\"\"}\n", e.queue), 0);
 	proc_signal(&p, SIGHUP);
@@ -244,7 +244,7 @@ Test(dlx_export, sighup_ends_the_wait_for_a_pipe)
 
 static void killed(const char *at, char *const *args)
 {
-	proc p = env_start(&e, "relmq-dlx", at, args);
+	proc p = env_start(&e, "relmq parked", at, args);
 	int status = proc_wait(&p, SOON_MS);
 	char *log = proc_log(&p);
 	cr_assert_eq(status, 128 + SIGKILL, "%s: %d: %s", at, status, log);

@@ -1,4 +1,4 @@
-/* test_dlx_list.c - relmq-dlx list and show: the filters, and the output for people and scripts. */
+/* test_dlx_list.c - relmq parked list and show: the filters, and the output for people and scripts. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,14 +27,14 @@ TestSuite(dlx_list, .fini = close_env, .timeout = 60);
 enum { WORDS = 6 };
 typedef char *const words[WORDS + 1]; /* ended by NULL */
 
-/* Runs relmq-dlx COMMAND with these words, and keeps the output. */
+/* Runs relmq parked COMMAND with these words, and keeps the output. */
 static int run_command(const char *command, char *const *args)
 {
 	char *all[WORDS + 2] = { (char *) (uintptr_t) command };
 	for (int i = 0; i < WORDS && args[i] != NULL; i++)
 		all[i + 1] = args[i];
 	free(output);
-	return env_run(&e, &output, "relmq-dlx", all);
+	return env_run(&e, &output, "relmq parked", all);
 }
 
 #define COMMAND(status, command, ...) cr_assert_eq(run_command(command, (words){ __VA_ARGS__ }), status, "%s", output)
@@ -232,7 +232,7 @@ Test(dlx_list, groups_without_room_are_told, QUICK)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, parked(&e), 1, 5, 5, NULL);
-	proc p = env_start(&e, "relmq-dlx", "dlx.groups_max=3", (char *[]){ "list", "--by", "key", NULL });
+	proc p = env_start(&e, "relmq parked", "dlx.groups_max=3", (char *[]){ "list", "--by", "key", NULL });
 	cr_expect_eq(proc_wait(&p, 30000), 1);
 	cr_expect(proc_said(&p, "2 message(s) are in none"));
 }

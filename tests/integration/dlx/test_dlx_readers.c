@@ -52,7 +52,7 @@ static FILE *start_line(const char *format, ...)
 	va_start(args, format);
 	(void) vsnprintf(command, sizeof(command), format, args);
 	va_end(args);
-	(void) snprintf(line, sizeof(line), "exec timeout 60 bash -c 'DLX() { %s/relmq-dlx --config %s \"$@\"; }; %s'",
+	(void) snprintf(line, sizeof(line), "exec timeout 60 bash -c 'DLX() { %s/relmq --config %s parked \"$@\"; }; %s'",
 	    RELMQ_BINARY_DIR, e.config, command);
 	FILE *out = popen(line, "r");
 	cr_assert_not_null(out);
@@ -102,7 +102,7 @@ Test(dlx_readers, a_signal_ends_the_wait_for_a_reader)
 {
 	char line[400];
 	open_with_parked();
-	FILE *out = start_line("echo $$; exec %s/relmq-dlx --config %s list", RELMQ_BINARY_DIR, e.config);
+	FILE *out = start_line("echo $$; exec %s/relmq --config %s parked list", RELMQ_BINARY_DIR, e.config);
 	cr_assert_not_null(fgets(line, sizeof(line), out));
 	pid_t pid = (pid_t) strtol(line, NULL, 10);
 	cr_assert_not_null(fgets(line, sizeof(line), out));
@@ -123,7 +123,7 @@ static void walk_and_die(unsigned i)
 	char *args[] = { i % 2 == 0 ? "list" : "replay", NULL };
 	char fail[64];
 	(void) snprintf(fail, sizeof(fail), "dlx.decided=kill@%u", 1 + chance(seed, 1, i, 0, COUNT));
-	proc p = env_start(&e, "relmq-dlx", fail, args);
+	proc p = env_start(&e, "relmq parked", fail, args);
 	cr_assert_eq(proc_wait(&p, SOON_MS), 128 + SIGKILL);
 }
 
@@ -131,7 +131,7 @@ static void walk_and_die(unsigned i)
 static void walk_and_die_at_any_time(unsigned i)
 {
 	char *args[] = { "list", "--json", NULL };
-	proc p = env_start(&e, "relmq-dlx", NULL, args);
+	proc p = env_start(&e, "relmq parked", NULL, args);
 	pause_ms((int) chance(seed, 2, i, 0, 150));
 	proc_kill(&p);
 }

@@ -258,7 +258,7 @@ Test(replay, longer_than_the_consumer_timeout, .fini = env_default_timeout)
 static proc start_slow(char *rate)
 {
 	char *args[] = { "replay", "--yes", "--rate", rate, NULL };
-	proc r = env_start(&e, "relmq-dlx", NULL, args);
+	proc r = env_start(&e, "relmq parked", NULL, args);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) >= 5);
 	return r;
 }
@@ -426,10 +426,10 @@ Test(replay, what_killed_its_consumers_is_corrected_and_done_once)
 /* After a kill at any fail point no message is lost, and the same command finishes the work. */
 static void is_killed_at(const char *fail, char *const *args, int count)
 {
-	proc r = env_start(&e, "relmq-dlx", fail, args);
+	proc r = env_start(&e, "relmq parked", fail, args);
 	cr_assert_eq(proc_wait(&r, SOON_MS), 128 + SIGKILL, "%s", fail);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) + env_ready(&e, e.queue) >= count);
-	r = env_start(&e, "relmq-dlx", NULL, args);
+	r = env_start(&e, "relmq parked", NULL, args);
 	int status = proc_wait(&r, SOON_MS);
 	cr_expect(status == 0 || env_ready(&e, parked(&e)) == 0, "%s: %d", fail, status);
 	take_all();

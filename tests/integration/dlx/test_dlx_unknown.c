@@ -60,7 +60,6 @@ static relmq_code walk_by_library(relmq_parked_fn fn, relmq_error *err)
 	const relmq__rabbitmq_settings *r = &e.settings.rabbitmq;
 	(void) snprintf(
 	    uri, sizeof(uri), "amqp://%s:%s@%s:%lld/%%2F", r->user, r->password, r->host, (long long) r->port);
-	o.config = "{" DEFAULTS "}";
 	o.amqp_uri = uri;
 	cr_assert_eq(relmq_dlx_open(&parking, &o, err), RELMQ_OK, "%s", err->text);
 	relmq_code code = relmq_dlx_each(parking, e.queue, fn, NULL, NULL, err);
@@ -101,7 +100,7 @@ Test(dlx_unknown, a_queue_without_a_leader)
 	}
 	cr_expect_eq(walk_by_library(list_meanwhile, &err), RELMQ_EBROKER);
 	cr_expect_eq(err.native, 541);
-	other = env_start(&e, "relmq-dlx", NULL, (char *[]){ "watch", NULL });
+	other = env_start(&e, "relmq parked", NULL, (char *[]){ "watch", NULL });
 	EVENTUALLY(SOON_MS, proc_said(&other, "does not answer"));
 	stop_leader(false);
 	EVENTUALLY(SOON_MS, proc_said(&other, " is back after "));
@@ -115,7 +114,7 @@ Test(dlx_unknown, a_slow_leader)
 	e.settings.rabbitmq.connect_timeout_ms = e.settings.rabbitmq.send_timeout_ms = 60000;
 	consumer_config(&e, &(setup){ 0 });
 	env_silence(parked(&e), silent = true);
-	other = env_start(&e, "relmq-dlx", NULL, (char *[]){ "list", NULL });
+	other = env_start(&e, "relmq parked", NULL, (char *[]){ "list", NULL });
 	cr_expect_eq(walk_by_library(list_meanwhile, &err), RELMQ_EBROKER);
 	cr_expect_eq(err.native, 541);
 	env_silence(parked(&e), silent = false);

@@ -35,7 +35,7 @@ TestSuite(dlx_watch, .fini = close_env, .timeout = 120);
 static void start_watch(const char *fail)
 {
 	char *args[] = { "watch", NULL };
-	watch = env_start(&e, "relmq-dlx", fail, args);
+	watch = env_start(&e, "relmq parked", fail, args);
 }
 
 static void stop_watch(void)

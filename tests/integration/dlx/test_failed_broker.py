@@ -48,7 +48,7 @@ class Failures(Rows, Actions):
         self.put("row")
         for source in "queue", "table":
             self.broker.at("basic.publish", alarm)
-            replay = self.start("relmq-dlx", "replay", "--yes", "--from", source, config=CONFIG)
+            replay = self.start("relmq", "parked", "replay", "--yes", "--from", source, config=CONFIG)
             self.until_logged(replay, "blocks publishers")
             replay.send_signal(signal.SIGINT)
             self.ends(replay, 1)
@@ -83,7 +83,7 @@ class Failures(Rows, Actions):
         """While one reader holds the first block, the last message is redelivered often. It returns last."""
         def reader(name):
             (hold := self.folder / name).touch()
-            process = self.start("relmq-dlx", "list", config=CONFIG,
+            process = self.start("relmq", "parked", "list", config=CONFIG,
                                  fail=f"dlx.limited_since=999999,dlx.decided=hold:{hold}")
             self.until(hold.read_bytes)
             return process, hold
@@ -117,7 +117,7 @@ class Failures(Rows, Actions):
             self.park(msg_id, msg_id.encode() * 300000)
         self.statements.at("^INSERT INTO message_parked", error())
         self.statements.at("^INSERT INTO message_parked", error(), nth=2)
-        watch = self.start("relmq-dlx", "watch", config=CONFIG)
+        watch = self.start("relmq", "parked", "watch", config=CONFIG)
         self.until_logged(watch, "moved to message_parked")
         self.until(lambda: sorted(self.waiting()), list("abc"))
         self.stop(watch)
@@ -127,7 +127,7 @@ class Failures(Rows, Actions):
         """The first connection only counts the parked messages. The second is that of the move."""
         self.park("a", b"a")
         self.broker.at("connection.open", cut, nth=2)
-        watch = self.start("relmq-dlx", "watch", config=CONFIG)
+        watch = self.start("relmq", "parked", "watch", config=CONFIG)
         self.until_logged(watch, "moved to message_parked")
         self.stop(watch)
         self.assertRegex(watch.log(), "(?s)trying again with backoff.*rabbitmq is back")
@@ -139,7 +139,7 @@ class Failures(Rows, Actions):
         self.broker.at("confirm.select", cut)
         self.broker.at("basic.publish", cut)
         self.broker.at("basic.publish", alarm)
-        watch = self.start("relmq-dlx", "watch", config=CONFIG)
+        watch = self.start("relmq", "parked", "watch", config=CONFIG)
 
         def blocked():
             self.sql("UPDATE message_parked SET replay_at = NOW(6)")  # ends the lease

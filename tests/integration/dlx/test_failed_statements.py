@@ -32,7 +32,7 @@ class EachStatement(Failing):
             if parked:
                 self.put(*parked)
             self.proxy.at("", error(), nth=n)
-            done = self.capture("relmq-dlx", *words, config=CONFIG, status=(0, 1), fail="dlx.turn_s=30")
+            done = self.capture("relmq", "parked", *words, config=CONFIG, status=(0, 1), fail="dlx.turn_s=30")
             yield done, f"statement {n}: {done.stdout}{done.stderr}"
             if not self.proxy.used_up():
                 self.assertEqual((done.returncode, n > 10), (0, True), done.stderr)
@@ -122,7 +122,7 @@ class IdsBeginAgain(Failing):
     def test_watch_does_not_mark_the_new_row(self):
         self.go_back_at("SET p.replayed_at")
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")
-        watch = self.start("relmq-dlx", "watch", config=CONFIG)
+        watch = self.start("relmq", "parked", "watch", config=CONFIG)
         self.until_logged(watch, "1 message(s) of message_parked replayed")
         self.stop(watch)
         self.assertEqual((self.waiting(), self.arrived()), (["new"], ["old"]))
@@ -168,7 +168,7 @@ class Watch(Failing):
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")
         for pattern in patterns:
             self.proxy.at(pattern, error())
-        return self.start("relmq-dlx", "watch", config=CONFIG)
+        return self.start("relmq", "parked", "watch", config=CONFIG)
 
     def copies(self):
         return self.number("SELECT SUM(copies) FROM message_deferred")

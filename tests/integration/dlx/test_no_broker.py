@@ -45,7 +45,7 @@ class Commands(Rows, NoBroker):
         self.assertIn("no parked message has id gone", self.dlx("show", "a", "gone", status=1))
         self.assertIn("1 of 3 parked message(s) would be replayed", self.dlx("replay", "a"))
         self.assertIn("add --yes 3", self.dlx("drop", "--all"))
-        self.assertIn("nothing to declare", self.dlx("declare"))
+        self.assertIn("nothing to declare", self.call("relmq-test-declare"))
         self.assertIn("needs a broker", self.dlx("list", "--from", "queue", status=2))
         self.assertEqual(self.dlx("list", "--from", "both"), self.dlx("list"))
         self.assertEqual((self.sql("CHECKSUM TABLE message_parked"), self.take()), (before, []))
@@ -113,7 +113,7 @@ class Commands(Rows, NoBroker):
     def test_a_slow_replay_keeps_other_actions_away_and_stops(self):
         ids = [f"m{n}" for n in range(200)]
         self.put(*ids)
-        slow = self.start("relmq-dlx", "replay", "--yes", "--rate", "5", config=CONFIG)
+        slow = self.start("relmq", "parked", "replay", "--yes", "--rate", "5", config=CONFIG)
         self.until(lambda: len(self.waiting()) < 200)
         self.assertIn("another action is at work on queue orders",
                       self.dlx("drop", "--yes", "1", "--save", self.new_file(), "m199", fail="dlx.turn_s=0", status=1))
@@ -145,7 +145,7 @@ class Commands(Rows, NoBroker):
     @quick
     def test_watch_replays_what_is_due_and_ends_when_the_outbox_goes_to_rabbitmq(self):
         self.put(*"abc")
-        watch = self.start("relmq-dlx", "watch", config=CONFIG)
+        watch = self.start("relmq", "parked", "watch", config=CONFIG)
         self.sql("UPDATE message_parked SET replay_at = NOW(6) WHERE msg_id <> 'b'")
         self.until(self.waiting, ["b"])
         self.assertEqual(self.take(), bodies("ac"))

@@ -83,20 +83,20 @@ class Beside(Rows, Parking):
     def test_only_from_needs_the_database(self):
         for mysql in {"port": self.dead_port}, {"user": "nobody"}, {"database": "information_schema"}:
             config = CONFIG | {"mysql": mysql}
-            self.assertRegex(self.call("relmq-dlx", "list", config=config),
+            self.assertRegex(self.call("relmq", "parked", "list", config=config),
                              r"(?s)rows .* left out: .*\n1 parked message")
-            self.assertNotIn("warning", self.call("relmq-dlx", "replay", "--force", config=config))
-            self.call("relmq-dlx", "list", "--from", "both", config=config, status=1)
+            self.assertNotIn("warning", self.call("relmq", "parked", "replay", "--force", config=config))
+            self.call("relmq", "parked", "list", "--from", "both", config=config, status=1)
 
     @quick
     def test_messages_are_replayed_after_a_change_of_the_broker_in_either_direction(self):
         self.choose("none")
         self.assertIn("warning: this database's messages go through no broker", self.dlx("list"))
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")
-        watch = self.start("relmq-dlx", "watch", config=CONFIG)
+        watch = self.start("relmq", "parked", "watch", config=CONFIG)
         self.until(lambda: (self.waiting(), "through no broker" in watch.log()), (["row", "queued"], True))
         self.stop(watch)
-        self.call("relmq-dlx", "replay", "--yes", "queued", config=NONE)
+        self.call("relmq", "parked", "replay", "--yes", "queued", config=NONE)
         self.assertEqual((self.take(), self.sql("SELECT payload FROM message_deferred")), ([], "queued"))
         self.choose("rabbitmq")
         self.sql("UPDATE message_parked SET replay_at = NULL")

@@ -61,7 +61,7 @@ class Rag(unittest.TestCase):
         self.library.upload("fit", b"A lamp.")
         self.assertEqual(self.passages("fit"), ["A lamp."])
         for reason in unfit:
-            self.stage.wait_for(reason, lambda: reason in self.library.tool("relmq-dlx", "list", "--json"))
+            self.stage.wait_for(reason, lambda: reason in self.library.tool("relmq", "parked", "list", "--json"))
 
     def test_a_batch_gives_a_document_the_vector_that_it_gets_alone(self):
         texts = ["A much longer text, which makes the model pad the others of its batch.", "A candle.", "Tax law."]

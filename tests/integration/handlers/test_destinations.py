@@ -40,7 +40,7 @@ class Destinations(Case):
                  " VALUES (%s, %s, %s, 'anna', '')", exchange, routing_key, kind or "")
 
     def parked(self):
-        return [json.loads(line) for line in self.capture("relmq-dlx", "export").stdout.splitlines()]
+        return [json.loads(line) for line in self.capture("relmq", "parked", "export").stdout.splitlines()]
 
     def test_in_every_attempt_and_in_a_replay(self):
         calls, opened = self.folder / "calls", self.folder / "open"
@@ -73,13 +73,13 @@ class Destinations(Case):
         self.send("shop", "order.cancelled")
         self.until(lambda: len(self.parked()), len(queues))
 
-        (self.folder / "export").write_text(self.capture("relmq-dlx", "export", "--queue", "sqlheld").stdout)
+        (self.folder / "export").write_text(self.capture("relmq", "parked", "export", "--queue", "sqlheld").stdout)
         self.sql("DELETE FROM two")
         self.assertIn("'shop'\n    :routing_key = 'order.cancelled'", self.call("relmq", "try", "sqlheld", "export"))
         opened.touch()
         names = [each["queue"] for each in queues]
         for name in names:
-            self.call("relmq-dlx", "replay", "--queue", name, "--yes")
+            self.call("relmq", "parked", "replay", "--queue", name, "--yes")
         self.until(lambda: sorted(calls.read_text().splitlines()), sorted(
             f"{name} {attempt} shop order.cancelled" for name in names if "sql" not in name for attempt in (1, 2, 1)))
         self.until(lambda: sorted(self.rows("SELECT queue, exchange, routing_key FROM got")), sorted(
@@ -94,7 +94,7 @@ class Destinations(Case):
         self.send("shop", routing_key)
         self.until(self.parked)
         self.sql("DELETE FROM two; ALTER TABLE got MODIFY routing_key VARBINARY(40)")
-        self.call("relmq-dlx", "replay", "--queue", "mail", "--yes")
+        self.call("relmq", "parked", "replay", "--queue", "mail", "--yes")
         self.until_sql("SELECT HEX(routing_key) FROM got", routing_key.encode().hex().upper())
 
     @quick

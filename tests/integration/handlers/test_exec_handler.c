@@ -377,7 +377,7 @@ Test(exec_handler, example_keeps_each_document_once)
 	env_open(&e);
 	copy_example(folder);
 	(void) snprintf(e.queue, sizeof(e.queue), "documents");
-	cr_assert_eq(dlx(&e, &output, "declare", NULL), 0, "%s", output);
+	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 0, "%s", output);
 	free(output);
 	put_numbered(&e, e.queue, 1, COUNT, 100, NULL);
 	proc p = consumer_start(&e, NULL);

@@ -33,7 +33,7 @@ Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUIC
 	env_sql(&e, "CREATE PROCEDURE fails(seen VARCHAR(99)) SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = seen");
 	cr_assert_eq(env_ready(&e, e.queue), -1);
 	cr_assert_eq(relmq__queue_declare(&e.mq, e.queue, amqp_empty_table, &err), RELMQ_OK, "%s", err.text);
-	cr_expect_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_expect_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	put(&e, e.queue, &(note){ .body = amqp_cstring_bytes("hello") }, 1);
 	consumer = consumer_start(&e, NULL);
 	relmq__msg *msg = queue_wait(&e, parked(&e), SOON_MS);
@@ -45,7 +45,7 @@ Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUIC
 	relmq__msg_free(msg);
 
 	consumer_config(&e, &(setup){ .ladder = FOREIGN ",\"retry\":\"native\"" });
-	env_expect_line(&e, "relmq-dlx", (char *[]){ (char[]){ "declare" }, NULL }, 2, "dlx.queues[0].work_queue");
+	env_expect_line(&e, "relmq parked", (char *[]){ (char[]){ "declare" }, NULL }, 2, "dlx.queues[0].work_queue");
 }
 
 Test(foreign, the_envelope_chooses_the_statements_also_in_a_batch)

@@ -384,7 +384,7 @@ Test(http_handler, the_example_ships_each_order_once)
 	read_port(port);
 	configure_example(port);
 	(void) snprintf(e.queue, sizeof(e.queue), "paid");
-	cr_assert_eq(dlx(&e, &output, "declare", NULL), 0, "%s", output);
+	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 0, "%s", output);
 	free(output);
 	put_orders(COUNT);
 	consumer = consumer_start(&e, "consumer.external_ran=kill@4");

@@ -78,7 +78,7 @@ class Services(Relayed):
         queues.append({"queue": "long", "name": LONG_NAME, "handler": handlers["orders"]})
         config = {"consumer": {"queues": queues},
                   "dlx": {"queues": [{"queue": name, "tiers": ["100ms"]} for name in [*handlers, "long"]]}}
-        self.call("relmq-dlx", "declare", config=config)
+        self.call("relmq-test-declare", config=config)
         self.process = self.start("relmq-consumer", config=config)
         self.addCleanup(self.stop, self.process)
 

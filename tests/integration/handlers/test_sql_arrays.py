@@ -38,7 +38,7 @@ class Orders(Case):
                        f"m{n:03}", json.dumps(body))
         self.daemon = self.start("relmq", "run")
         if "rabbitmq" in self.servers:
-            self.start("relmq-dlx", "watch")
+            self.start("relmq", "parked", "watch")
         self.until_sql("SELECT COUNT(*) FROM (SELECT msg_id FROM message_inbox WHERE state = 1"
                        " UNION SELECT msg_id FROM message_parked) AS effects", str(len(bodies)))
         return self.sql("SELECT reason FROM message_parked ORDER BY msg_id").splitlines()

@@ -247,7 +247,7 @@ Test(sql_example, runs_as_it_stands)
 	delete_queues();
 	configure_example();
 	run_example("schema.sql");
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	proc publisher = relay_start(&e, NULL);
 	proc consumer = consumer_start(&e, NULL);
 	run_example("message.sql");

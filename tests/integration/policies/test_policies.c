@@ -258,7 +258,7 @@ Test(policies, the_consumer_timeout_outlasts_the_handler)
 	script_does("verify.sh", "--config %s", e.config);
 }
 
-/* --- what is not as relmq-dlx declares it -------------------------------------------------------- */
+/* --- what is not as relmq declares it -------------------------------------------------------- */
 
 /* verify.sh names missing queues, and the missing arguments of other queues. */
 Test(policies, wrong_queues)

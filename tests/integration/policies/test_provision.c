@@ -60,8 +60,8 @@ static void dlx_does(const char *command, const char *option, const char *expect
 {
 	char *said;
 	int status = dlx(&e, &said, command, option, NULL);
-	cr_assert_eq(status, 0, "relmq-dlx %s: %s", command, said);
-	cr_assert_not_null(strstr(said, expected), "relmq-dlx %s: %s", command, said);
+	cr_assert_eq(status, 0, "relmq parked %s: %s", command, said);
+	cr_assert_not_null(strstr(said, expected), "relmq parked %s: %s", command, said);
 	free(said);
 }
 
@@ -122,7 +122,7 @@ static void declares_nothing_without(right lost)
 	char *said;
 	take_away("dlx", lost);
 	consumer_config(&e, &(setup){ .tiers = "\"200ms\",\"1h\"" });
-	cr_assert_eq(dlx(&e, &said, "declare", NULL), 1, "%s", said);
+	cr_assert_eq(env_run(&e, &said, DECLARE, NULL), 1, "%s", said);
 	cr_assert_not_null(strstr(said, "403"), "%s", said);
 	free(said);
 }

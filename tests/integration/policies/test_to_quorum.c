@@ -57,13 +57,13 @@ static int migrate(const char *deadly, const char *arguments)
 	return kills;
 }
 
-/* relmq-dlx would refuse a queue with other arguments. */
+/* relmq parked would refuse a queue with other arguments. */
 static void is_as_declared(void)
 {
 	char *said;
 	env_reopen_mq(&e);
 	env_delete_queue(&e, tier(&e, "200ms")); /* the test's own tier has no delay */
-	cr_assert_eq(dlx(&e, &said, "declare", NULL), 0, "%s", said);
+	cr_assert_eq(env_run(&e, &said, DECLARE, NULL), 0, "%s", said);
 	free(said);
 }
 

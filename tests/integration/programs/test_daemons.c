@@ -44,7 +44,7 @@ Test(daemons, sighup_ends_none_of_them, QUICK)
 {
 	daemons[0] = relay_start(&e, NULL);
 	daemons[1] = consumer_start(&e, NULL);
-	daemons[2] = env_start(&e, "relmq-dlx", NULL, (char *[]){ "watch", NULL });
+	daemons[2] = env_start(&e, "relmq parked", NULL, (char *[]){ "watch", NULL });
 	all_work(1);
 	e.settings.rabbitmq.frame_max = 65536;
 	consumer_config(&e, &(setup){ 0 });

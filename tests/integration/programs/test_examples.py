@@ -16,7 +16,7 @@ from tests.rig import BUILD, ENV, SOURCE, manage, quick, run
 from .orders import HANDLER, Orders
 
 CHECKED = set()
-OTHER_PROGRAMS = "relmq-publisher", "relmq-consumer", "relmq-dlx"
+OTHER_PROGRAMS = "relmq-publisher", "relmq-consumer"
 
 
 def example(line):
@@ -342,7 +342,7 @@ class Examples(Orders):
         self.assertRegex(self.run_example(), r"(?m)^ *2 .*is no number\n *1 .*timeout")
 
     test_parked_list = example("relmq parked list --by reason --queue orders")(check_list_by_reason)
-    test_dlx_list = example("relmq-dlx list --by reason --queue orders")(check_list_by_reason)
+    test_dlx_list = example("relmq parked list --by reason --queue orders")(check_list_by_reason)
 
     @example("relmq parked replay order-17 --edit fixed.json --yes")
     def test_parked_replay(self):
@@ -353,7 +353,7 @@ class Examples(Orders):
         self.handle_all()
         self.assertEqual((self.effects(), self.parked()), (["17"], ["order-18"]))
 
-    @example("relmq-dlx replay --reason timeout --rate 50 --yes")
+    @example("relmq parked replay --reason timeout --rate 50 --yes")
     def test_dlx_replay(self):
         self.set_up()
         self.sql("ALTER TABLE effects ADD CONSTRAINT timeout CHECK (n <> 17)")
@@ -363,8 +363,8 @@ class Examples(Orders):
         self.handle_all()
         self.assertEqual((self.effects(), self.parked()), (["17"], ["order-18"]))
 
-    @example("relmq-dlx show order-17 --body raw >order.json\n$EDITOR order.json\n"
-             "relmq-dlx replay order-17 --edit order.json --yes")
+    @example("relmq parked show order-17 --body raw >order.json\n$EDITOR order.json\n"
+             "relmq parked replay order-17 --edit order.json --yes")
     def test_dlx_edit(self):
         self.set_up()
         self.park(order_17="bad")

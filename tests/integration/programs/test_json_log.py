@@ -54,7 +54,7 @@ class JsonLog(Relayed):
         config = LOG | {"consumer": {"workers": 1, "report_interval": "100ms", "queues": queues},
                         "serve": {"port": 0, "cache": "0s"},
                         "alerts": {"interval": "100ms", "after": "0s"}}
-        self.call("relmq-dlx", "declare", config=config)
+        self.call("relmq-test-declare", config=config)
         process = self.start("relmq", "run", config=config)
         for queue in handlers:
             self.send(f'm"{queue}', PARENT, queue, PAYLOAD)

@@ -78,7 +78,7 @@ class ClosedPipe(Orders):
                 self.assertEqual(said.count("cannot write"), 1, said)
 
         self.assertEqual(self.unread("status --problems", status=1), "", "the status still tells of the problems")
-        for program in "relmq-publisher", "relmq-consumer", "relmq-dlx":
+        for program in "relmq-publisher", "relmq-consumer":
             with closed_pipe() as pipe:
                 self.assertEqual(self.capture(program, "--help", stdout=pipe).stderr, "")
 

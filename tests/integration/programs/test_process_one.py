@@ -39,7 +39,7 @@ class ProcessOne(Relayed):
         self.until(lambda: len(children(first)), 1)
 
     def test_the_consumer_keeps_no_zombie_reloads_and_stops(self):
-        self.call("relmq-dlx", "declare", config=CONSUMER)
+        self.call("relmq-test-declare", config=CONSUMER)
         process, first = self.contain(CONSUMER, "relmq-consumer")
         for n in range(3):
             self.send(f"m{n}")

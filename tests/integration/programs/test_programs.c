@@ -26,9 +26,9 @@ static const struct {
 } one_shots[] = {
 	{ "relmq", { (char *) "migrate", NULL }, false },
 	{ "relmq", { (char *) "status", (char *) "--history", (char *) "1h", NULL }, false },
-	{ "relmq-dlx", { (char *) "declare", NULL }, true },
-	{ "relmq-dlx", { (char *) "list", NULL }, true },
-	{ "relmq-dlx", { (char *) "replay", NULL }, true },
+	{ "relmq parked", { (char *) "declare", NULL }, true },
+	{ "relmq parked", { (char *) "list", NULL }, true },
+	{ "relmq parked", { (char *) "replay", NULL }, true },
 };
 
 #define EACH(i, list) for (size_t i = 0; i < sizeof(list) / sizeof((list)[0]); i++)
@@ -101,7 +101,7 @@ static void declare_queues(void)
 {
 	char *said;
 	char *declare[] = { (char *) "declare", NULL };
-	int status = env_run(&e, &said, "relmq-dlx", declare);
+	int status = env_run(&e, &said, "relmq parked", declare);
 	cr_assert_eq(status, 0, "%s", said);
 	free(said);
 }
@@ -384,6 +384,6 @@ Test(programs, a_queue_that_exists_with_other_arguments)
 {
 	char *declare[] = { (char *) "declare", NULL };
 	env_declare(&e, e.queue, NULL);
-	env_expect_line(&e, "relmq-dlx", declare, FAILED, e.queue);
+	env_expect_line(&e, "relmq parked", declare, FAILED, e.queue);
 	cr_expect_eq(env_ready(&e, e.queue), 0, "it was touched");
 }

@@ -12,7 +12,7 @@ enum { USAGE = 2 };
 
 static env e;
 
-static const char *const programs[] = { "relmq-publisher", "relmq-consumer", "relmq-dlx", "relmq" };
+static const char *const programs[] = { "relmq-publisher", "relmq-consumer", "relmq parked", "relmq" };
 
 #define EACH(i, list) for (size_t i = 0; i < sizeof(list) / sizeof((list)[0]); i++)
 
@@ -82,7 +82,7 @@ Test(options, usage_that_is_wrong)
 		env_expect_line(&e, programs[i], command, USAGE, "no-such-command");
 	}
 	env_expect_line(&e, "relmq", NULL, USAGE, "command");
-	env_expect_line(&e, "relmq-dlx", NULL, USAGE, "command");
+	env_expect_line(&e, "relmq parked", NULL, USAGE, "command");
 }
 
 /* --- configuration ------------------------------------------------------------------------- */
@@ -109,14 +109,14 @@ Test(options, configuration_that_is_wrong)
 		write_config(bad_configs[i].text);
 		env_expect_line(&e, "relmq-publisher", NULL, USAGE, bad_configs[i].what);
 		env_expect_line(&e, "relmq-consumer", NULL, USAGE, bad_configs[i].what);
-		env_expect_line(&e, "relmq-dlx", list, USAGE, bad_configs[i].what);
+		env_expect_line(&e, "relmq parked", list, USAGE, bad_configs[i].what);
 		env_expect_line(&e, "relmq", migrate, USAGE, bad_configs[i].what);
 	}
 	const char *file = strrchr(e.config, '/') + 1; /* of a long path only the end is shown */
 	(void) remove(e.config);
 	env_expect_line(&e, "relmq-publisher", NULL, USAGE, file);
 	env_expect_line(&e, "relmq-consumer", NULL, USAGE, file);
-	env_expect_line(&e, "relmq-dlx", list, USAGE, file);
+	env_expect_line(&e, "relmq parked", list, USAGE, file);
 	env_expect_line(&e, "relmq", migrate, USAGE, file);
 }
 

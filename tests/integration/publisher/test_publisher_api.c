@@ -76,7 +76,7 @@ static relmq_publisher_stats stats(void)
 Test(publisher_api, run_stats_and_stop_from_another_thread, QUICK)
 {
 	cr_assert_eq(setenv("RELMQ_FAIL", FAKE_NEVER_LATE, 1), 0);
-	open_with("{" DEFAULTS ",\"publisher\":{" STEADY_LEASE ",\"retry_delays\":[\"1h\"]}}");
+	open_with("{\"publisher\":{" STEADY_LEASE ",\"retry_delays\":[\"1h\"]}}");
 	cr_expect_eq(stats().oldest_ready_age_us, -1, "before it runs");
 	outbox_fill(&e, e.queue, 0, 1000, 10);
 	outbox_row(&e, "lost", "no.such.queue", "", "");
@@ -112,7 +112,7 @@ Test(publisher_api, run_stats_and_stop_from_another_thread, QUICK)
 /* The age is measured by the database's clock, not the process's. */
 Test(publisher_api, the_age_of_the_oldest_row_and_the_latency)
 {
-	open_with("{" DEFAULTS ",\"publisher\":{\"lease\":\"1s\"}}");
+	open_with("{\"publisher\":{\"lease\":\"1s\"}}");
 	env_sql(&e,
 	    "INSERT INTO message_outbox (routing_key, payload, created_at)"
 	    " VALUES ('%s', 'x', NOW(6) - INTERVAL 1800000 MICROSECOND)",
@@ -137,7 +137,7 @@ Test(publisher_api, stopped_by_a_signal_handler)
 {
 	struct sigaction action = { .sa_handler = on_signal };
 	(void) sigaction(SIGUSR1, &action, NULL);
-	open_with("{" DEFAULTS "}");
+	open_with("{}");
 	outbox_fill(&e, e.queue, 0, 10, 0);
 	run();
 	EVENTUALLY(SOON_MS, stats().confirmed == 10);
@@ -147,7 +147,7 @@ Test(publisher_api, stopped_by_a_signal_handler)
 
 Test(publisher_api, stopped_before_it_runs)
 {
-	open_with("{" DEFAULTS "}");
+	open_with("{}");
 	outbox_fill(&e, e.queue, 0, 10, 0);
 	relmq_publisher_stop(publisher);
 	run();
@@ -159,12 +159,12 @@ Test(publisher_api, two_in_one_process_share_the_work)
 {
 	relmq_publisher *first = NULL;
 	pthread_t first_runner;
-	open_with("{" DEFAULTS ",\"publisher\":{" STEADY_LEASE "}}");
+	open_with("{\"publisher\":{" STEADY_LEASE "}}");
 	run();
 	EVENTUALLY(SOON_MS, stats().shards == 16);
 	first = publisher;
 	first_runner = runner;
-	open_with("{" DEFAULTS ",\"publisher\":{" STEADY_LEASE "}}");
+	open_with("{\"publisher\":{" STEADY_LEASE "}}");
 	run();
 	EVENTUALLY(SOON_MS, stats().shards == 8);
 	outbox_fill(&e, e.queue, 0, 2000, 100);
@@ -218,7 +218,7 @@ Test(publisher_api, bad_options, QUICK)
 /* A schema that is not there ends run() at once. */
 Test(publisher_api, a_missing_schema_is_fatal, QUICK)
 {
-	open_with("{" DEFAULTS "}");
+	open_with("{}");
 	env_sql(&e, "DROP TABLE relmq_schema");
 	run();
 	(void) pthread_join(runner, NULL);

@@ -22,7 +22,7 @@ class Exporter(Watched):
 
     def prepare(self):
         super().prepare()
-        self.call("relmq-dlx", "declare", config={"dlx": {"queues": [{"queue": "sink"}]}})
+        self.call("relmq-test-declare", config={"dlx": {"queues": [{"queue": "sink"}]}})
 
     def test_without_an_endpoint_no_header_changes(self):
         self.otel = {}

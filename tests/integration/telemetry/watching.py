@@ -123,7 +123,7 @@ class Watched(Sagas):
         config = {"consumer": {"queues": queues}} | more
         names = [each["queue"] for each in [*queues, *more.get("sagas", [])]]
         config["dlx"] = {"queues": [{"queue": name, "tiers": ["10ms"]} for name in names]}
-        self.call("relmq-dlx", "declare", config=config)
+        self.call("relmq-test-declare", config=config)
         return config
 
     def daemon(self, config, *command, fail="", **variables):

@@ -29,7 +29,6 @@ void close_env(void)
 relmq_consumer_opts options(void)
 {
 	relmq_consumer_opts o = RELMQ_CONSUMER_OPTS_INIT;
-	o.config = "{" DEFAULTS "}";
 	o.amqp_uri = amqp_uri;
 	o.mysql_dsn = mysql_dsn;
 	o.retry_tiers = "200ms";

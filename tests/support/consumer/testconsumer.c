@@ -49,7 +49,7 @@ void consumer_open(env *e, const setup *s)
 		int64_t end_ms = deadline_ms(30000);
 		int status;
 		/* After a memory alarm, the broker writes out its log, and may answer a declaration too late. */
-		while ((status = dlx(e, &output, "declare", NULL)) != 0 && strstr(output, "timed out") != NULL &&
+		while ((status = env_run(e, &output, DECLARE, NULL)) != 0 && strstr(output, "timed out") != NULL &&
 		    now_ms() < end_ms)
 			free(output);
 		cr_assert_eq(status, 0, "%s", output);
@@ -134,7 +134,7 @@ int dlx(env *e, char **output, ...)
 	for (size_t i = 0; i < DLX_ARGS - 1 && (args[i] = va_arg(list, char *)) != NULL;)
 		i++;
 	va_end(list);
-	return env_run(e, output, "relmq-dlx", args);
+	return env_run(e, output, "relmq parked", args);
 }
 
 /* --- messages --------------------------------------------------------------------------- */

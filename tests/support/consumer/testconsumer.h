@@ -29,7 +29,7 @@ typedef struct setup {
 	bool logs_each;       /* a line for each failed message, not one a minute */
 } setup;
 
-/** env_open(), the table `effects`, the configuration, and the queues by relmq-dlx. */
+/** env_open(), the table `effects`, the configuration, and the queues. */
 void consumer_open(env *e, const setup *s);
 /** Write the configuration anew. */
 void consumer_config(env *e, const setup *s);
@@ -47,7 +47,7 @@ void consumer_stop(proc *p);
  *  empties that tier and the work queue, and must meet nothing that fails. */
 void only_copies_are_left(env *e, const char *delay);
 
-/** relmq-dlx with these operands (NULL-ended list): its exit status. */
+/** relmq parked with these operands (NULL-ended list): its exit status. */
 int dlx(env *e, char **output, ...) __attribute__((sentinel));
 
 /* --- messages --- */

@@ -1,4 +1,4 @@
-/* support/consumer/testdlx.c - one call of relmq-dlx. */
+/* support/consumer/testdlx.c - one call of relmq parked. */
 #include "support/consumer/testdlx.h"
 
 #include <string.h>

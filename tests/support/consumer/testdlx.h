@@ -1,4 +1,4 @@
-/* support/consumer/testdlx.h - runs relmq-dlx and keeps its output. */
+/* support/consumer/testdlx.h - runs relmq parked and keeps its output. */
 #ifndef RELMQ_TEST_DLX_H
 #define RELMQ_TEST_DLX_H
 
@@ -9,11 +9,18 @@
 
 extern char *output; /* of the last run; the test frees it */
 
-/* relmq-dlx with these words, in the test's own env `e`. */
+/* relmq parked with these words, in the test's own env `e`. */
 #define RUN(status, ...)                                                                 \
 	do {                                                                             \
 		free(output);                                                            \
 		cr_assert_eq(dlx(&e, &output, __VA_ARGS__, NULL), status, "%s", output); \
+	} while (0)
+
+/* The same for the declaration of the configuration's queues. */
+#define RUN_DECLARE(status) \
+	do { \
+		free(output); \
+		cr_assert_eq(env_run(&e, &output, DECLARE, NULL), status, "%s", output); \
 	} while (0)
 
 /** Is it in `output`? */

@@ -56,8 +56,6 @@ static void read_settings(env *e)
 {
 	relmq_error err;
 	cr_assert_eq(relmq__settings_default(&e->settings, &err), RELMQ_OK, "%s", err.text);
-	e->settings.defaults = RELMQ__DEFAULTS_0_7;
-	relmq__settings_apply_defaults(&e->settings);
 
 	relmq__mysql_settings *m = &e->settings.mysql;
 	relmq__rabbitmq_settings *r = &e->settings.rabbitmq;
@@ -177,7 +175,7 @@ void env_config(env *e, const char *sections, ...)
 	(void) snprintf(draft, sizeof(draft), "%s.new", e->config);
 	FILE *f = fopen(draft, "w");
 	cr_assert_not_null(f);
-	(void) fprintf(f, "{\"defaults\":\"%s\",\"mysql\":{", relmq__defaults_names[e->settings.defaults]);
+	(void) fputs("{\"mysql\":{", f);
 	write_server(f, m->hosts, m->host_count, m->host, m->port, &m->tls);
 	(void) fprintf(f,
 	    "\"connect_timeout\":\"%lldms\",\"read_timeout\":\"%lldms\",\"user\":\"%s\","

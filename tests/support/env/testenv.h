@@ -18,8 +18,8 @@
 #include "settings/settings.h"
 #include "support/tiers.h"
 
-/* The first member of a configuration that a test gives to the library as text. */
-#define DEFAULTS "\"defaults\":\"0.7\""
+/* The program that only declares the configuration's queues: see support/declare.c. */
+#define DECLARE "relmq-test-declare"
 /* Keys of a queue, each for a test that is about what the key does. */
 #define IN_BATCHES       "\"batch_max\":100"        /* a transaction has several messages */
 #define ON_RETRY_PASS    "\"on_retry\":\"pass\""    /* a retry with a key waits in a tier, and is overtaken */
@@ -30,7 +30,7 @@ typedef struct env {
 	char queue[96];           /* NAME.q */
 	char dir[128];            /* scratch: configuration, logs */
 	char config[256];         /* path of the configuration file */
-	relmq__settings settings; /* only defaults, mysql and rabbitmq are meant to be used */
+	relmq__settings settings; /* only mysql and rabbitmq are meant to be used */
 	relmq__db db;             /* on the test's own database */
 	relmq__conn mq;           /* a channel for the test itself */
 } env;
@@ -39,7 +39,7 @@ typedef struct env {
 void env_open(env *e);
 void env_close(env *e);
 
-/** Write the configuration file. The key `defaults`, and host, port, user, frame_max and time-outs of the servers are
+/** Write the configuration file. Host, port, user, frame_max and time-outs of the servers are
  *  those of `settings`, which a test may change before; `sections` is JSON text that follows mysql and rabbitmq,
  *  e.g. "\"publisher\":{\"lease\":\"2s\"}". printf-like. */
 void env_config(env *e, const char *sections, ...) __attribute__((format(printf, 2, 3)));
@@ -85,7 +85,7 @@ typedef struct proc {
 	char log[320];
 } proc;
 
-/** Start NAME from the build folder, e.g. "relmq-publisher", with --config of this env.
+/** Start NAME from the build folder, e.g. "relmq-publisher" or "relmq parked", with --config of this env.
  *  `fail` is RELMQ_FAIL for it, or NULL. `args` (NULL-ended) may be NULL. */
 proc env_start(env *e, const char *name, const char *fail, char *const *args);
 /** With SIGSTOP, returns when all threads have stopped. They run on until one of them has taken the signal. */

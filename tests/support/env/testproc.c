@@ -25,13 +25,16 @@ static void child(env *e, const char *name, const char *fail, char *const *args,
 	char path[256];
 	char *argv[ARGS_MAX] = { path, (char *) "--config", e->config };
 	int n = 3;
+	const char *command = strchr(name, ' ');
+	if (command != NULL)
+		argv[n++] = strdup(command + 1);
 	for (; args != NULL && *args != NULL && n < ARGS_MAX - 1; args++)
 		argv[n++] = *args;
 	(void) prctl(PR_SET_PDEATHSIG, SIGKILL); /* a test that dies leaves nothing running */
 	int fd = open(log, O_WRONLY | O_CREAT | O_TRUNC, 0644);
 	(void) dup2(fd, STDOUT_FILENO);
 	(void) dup2(fd, STDERR_FILENO);
-	(void) snprintf(path, sizeof(path), "%s/%s", RELMQ_BINARY_DIR, name);
+	(void) snprintf(path, sizeof(path), "%s/%.*s", RELMQ_BINARY_DIR, (int) strcspn(name, " "), name);
 	if (fail != NULL)
 		(void) setenv("RELMQ_FAIL", fail, 1);
 	(void) execv(path, argv);

@@ -31,7 +31,7 @@ void exec_open(env *e, const char *consumer, const char *queue, const char *how)
 	exec_handler(e, handler, sizeof(handler), how);
 	consumer_config(e, &s);
 	char *output;
-	cr_assert_eq(dlx(e, &output, "declare", NULL), 0, "%s", output);
+	cr_assert_eq(env_run(e, &output, DECLARE, NULL), 0, "%s", output);
 	free(output);
 }
 

@@ -34,7 +34,7 @@ class Typing:
         os.mkfifo(cls.home / "pipe")
         shutil.copy(SCRIPTS / "completion.zsh", cls.home / "_relmq")
         (cls.home / "completions").mkdir()
-        for name in "relmq", "relmq-dlx", "relmq-consumer", "relmq-publisher":
+        for name in "relmq", "relmq-consumer", "relmq-publisher":
             shutil.copy(SCRIPTS / "completion.bash", cls.home / "completions" / name)
         env = {**os.environ, "HOME": str(cls.home), "RELMQ_CONFIG": "relmq.json", "TERM": "dumb", "LC_ALL": "C.UTF-8",
                "PATH": f"{BUILD}:{os.environ['PATH']}", "INPUTRC": "/dev/null",
@@ -80,13 +80,13 @@ class Typing:
         self.expect("relmq saga show --saga \t", "trip")
         self.expect("relmq reconcile \t", "stock")
         self.expect("relmq outbox list --status=failed,a\t", "--status=failed,abandoned")
-        self.expect("relmq-dlx replay --to q\tv\t--y\t", "queue:voyages", "--yes")
-        self.expect("relmq-dlx list --key my\t", "my")
+        self.expect("relmq parked replay --to q\tv\t--y\t", "queue:voyages", "--yes")
+        self.expect("relmq parked list --key my\t", "my")
 
     def test_files(self):
         self.expect("relmq --config my\t", "my file.json")
         self.expect("relmq --config=my\t", "--config=my file.json")
-        self.expect("relmq-dlx import my\t", "my file.json")
+        self.expect("relmq parked import my\t", "my file.json")
 
     def test_the_line_names_the_configuration(self):
         for config in " 'my file.json'", r"=my\ file.json", r" ~/my\ file.json", ' "${HOME}/my file.json"':
@@ -94,23 +94,23 @@ class Typing:
 
     def test_a_bad_configuration_offers_nothing(self):
         for config in "bad.json", "missing", "pipe", "'$(touch ran)'":
-            self.expect(f"relmq-dlx list --config {config} --queue o\t", "o")
+            self.expect(f"relmq parked list --config {config} --queue o\t", "o")
 
     def test_names_stay_text(self):
         for name in ODD:
             for quote in "", "'", '"':
                 with self.subTest(quote + name):
-                    self.expect(f"relmq-dlx list --queue {quote}{name[0]}\t", "--queue", name)
-        self.expect("relmq-dlx list --queue l\t", "l")
+                    self.expect(f"relmq parked list --queue {quote}{name[0]}\t", "--queue", name)
+        self.expect("relmq parked list --queue l\t", "l")
 
     def test_names_that_are_partly_typed(self):
-        self.expect("relmq-dlx list --queue a\\ b\t", "a b  c")
-        self.expect("relmq-dlx list --queue='a b\t", "--queue=a b  c")
-        self.expect("relmq-dlx replay --to=queue:d:e=f@\t", "--to=queue:d:e=f@g")
-        self.expect("relmq-dlx list --queue tw\t \t", "two one")  # the common start ends with a backslash
+        self.expect("relmq parked list --queue a\\ b\t", "a b  c")
+        self.expect("relmq parked list --queue='a b\t", "--queue=a b  c")
+        self.expect("relmq parked replay --to=queue:d:e=f@\t", "--to=queue:d:e=f@g")
+        self.expect("relmq parked list --queue tw\t \t", "two one")  # the common start ends with a backslash
 
     def test_in_the_middle_of_a_line(self):
-        self.expect("relmq-dlx list --queue o --json" + "\002" * 7 + "\t", "orders", "--json")
+        self.expect("relmq parked list --queue o --json" + "\002" * 7 + "\t", "orders", "--json")
 
 
 class BareBash(Typing, unittest.TestCase):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.rig import BUILD, ENV, SOURCE, run
 
-PROGRAMS = {"relmq": "admin dlx/commands", "relmq-dlx": "dlx", "relmq-publisher": "publisher",
+PROGRAMS = {"relmq": "admin dlx/commands": "dlx", "relmq-publisher": "publisher",
             "relmq-consumer": "consumer"}
 PLAIN = {"PATH": f"{BUILD}:{ENV['PATH']}", "RELMQ_CONFIG": "", "LC_ALL": "C.UTF-8", "MANWIDTH": "80"}
 

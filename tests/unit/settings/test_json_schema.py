@@ -9,7 +9,7 @@ import jsonschema
 
 from tests.rig import SOURCE, Case
 
-PROGRAMS = "relmq", "relmq-publisher", "relmq-consumer", "relmq-dlx"
+PROGRAMS = "relmq", "relmq-publisher", "relmq-consumer"
 FOLDERS = "admin", "common", "consumer", "dlx", "docs", "monitoring", "packaging", "publisher", "rabbit-policies"
 PAGES = "*.md", "examples/*/*.md", "examples/languages/*/*.md", *(f"{folder}/**/*.md" for folder in FOLDERS)
 OTHER_DOCUMENTS = {"emit", "level", "outcome", "body"}  # a member of an answer, a log line, a result and an export

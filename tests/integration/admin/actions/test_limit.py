@@ -95,7 +95,7 @@ class Limit(Actions):
     def test_a_queue_that_relmq_has_declared_needs_nothing(self):
         manage("DELETE", f"queues/{self.name}/orders.parked")
         manage("DELETE", f"queues/{self.name}/orders")
-        self.call("relmq-dlx", "declare", config=CONFIG)
+        self.call("relmq-test-declare", config=CONFIG)
         manage("DELETE", f"queues/{self.name}/orders")
         manage("PUT", f"queues/{self.name}/orders", {"durable": True})
         self.in_queue("a")

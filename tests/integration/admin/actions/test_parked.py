@@ -144,7 +144,7 @@ class InQueue(Cases, Actions):
     def test_an_action_waits_for_another_only_so_long(self):
         self.put(*map(str, range(200)))
         request = self.preview("drop", queue="orders", search="199")
-        slow = self.start("relmq-dlx", "replay", "--yes", "--rate", "4", config=CONFIG)
+        slow = self.start("relmq", "parked", "replay", "--yes", "--rate", "4", config=CONFIG)
         self.until(lambda: self.ask("record").get("state"), "running")
         answer = self.answers(self.begin(request, fail="action.turn_ms=1"))[0]
         self.assertIn("another action is at work", answer["result"])

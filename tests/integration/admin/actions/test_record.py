@@ -24,7 +24,7 @@ class Record(Actions):
         self.assertEqual(self.sql(HEAD), "")
         self.assertNotIn("warning", self.dlx("replay", "--yes", "--why", "ticket 17", "a"))
         self.assertEqual(self.sql(HEAD), "replay orders ticket 17 2 1")
-        self.assertEqual(self.sql("SELECT what FROM message_action WHERE what <> ''"), "relmq-dlx replay --yes a")
+        self.assertEqual(self.sql("SELECT what FROM message_action WHERE what <> ''"), "relmq parked replay --yes a")
         self.assertRegex(self.trace("a"), rf"action +a +replay by \S+@{socket.gethostname()}, in action \d+: ticket 17")
         self.call("relmq", "trace", "b", config=CONFIG, status=1)
 
@@ -62,7 +62,7 @@ class Record(Actions):
 
     def test_a_running_replay_is_no_problem_shows_progress_and_can_be_stopped(self):
         self.in_queue(*map(str, range(200)))
-        slow = self.start("relmq-dlx", "replay", "--yes", "--rate", "4", config=CONFIG)
+        slow = self.start("relmq", "parked", "replay", "--yes", "--rate", "4", config=CONFIG)
         self.until(lambda: self.ask("record").get("done", 0) > 0)
         self.assertEqual(self.cut_short(), "")
         self.assertIn(" 0 action", self.call("relmq", "acknowledge", "--action", str(self.ask("record")["id"]),
@@ -77,7 +77,7 @@ class Record(Actions):
 
     def test_an_action_that_was_cut_short_can_be_acknowledged(self):
         self.in_queue("a", "b")
-        self.call("relmq-dlx", "replay", "--yes", config=CONFIG, fail="action.recorded=kill", status=-9)
+        self.call("relmq", "parked", "replay", "--yes", config=CONFIG, fail="action.recorded=kill", status=-9)
         self.until(self.cut_short)
         number = self.ask("record")["id"]
         self.assertIn(" 0 action", self.call("relmq", "acknowledge", "--action", str(number + 1), status=1))
@@ -98,7 +98,7 @@ class Record(Actions):
                 self.in_queue("a", "b")
                 for words in (["replay", "--yes", "--force", "a"],  # without a database, the inbox cannot be asked
                               ["drop", "--yes", "1", "--save", self.folder / f"w{n}", "b"]):
-                    said = self.call("relmq-dlx", *words, config=config)
+                    said = self.call("relmq", "parked", *words, config=config)
                     self.assertEqual((said.count("warning"), said.count(NOTHING)), (1, 1), said)
                 self.assertEqual((self.take(), self.take("orders.parked")), ([b"{}"], []))
         self.assertEqual(self.sql("SELECT COUNT(*) FROM away"), "0")

@@ -62,7 +62,7 @@ class Sagas(sagas.Sagas, Actions):
         queues = ["order.saga"] + [queue for s in steps for queue in (s["command"], s["undo"])]
         config = {"sagas": [{"name": "order", "queue": "order.saga", "steps": steps}],
                   "dlx": {"queues": [{"queue": queue, "tiers": ["1s"]} for queue in queues]}}
-        self.call("relmq-dlx", "declare", config=config)
+        self.call("relmq-test-declare", config=config)
         self.consumer(config)
         self.send(self.saga)
         which = {"saga": "order", "saga_id": self.saga}

@@ -33,7 +33,7 @@ class Designs(Adopting):
         self.configure(
             dlx={"queues": [{"queue": "orders"}]},
             consumer={"queues": [{"queue": "orders", "handler": {"kind": "sql", "statements": [effect]}}]})
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.counts = defaultdict(int)
         self.failures = []
         self.writing = True

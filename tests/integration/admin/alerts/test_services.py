@@ -265,7 +265,7 @@ class Alertmanager(Case):
         first.wait()
         self.alertmanager()
         self.until(lambda: self.firing() == {"queue-missing": labels})
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.until_sql("SELECT url_told FROM relmq_problem WHERE name = 'queue-missing'", "2")
         self.assertNotIn("queue-missing", self.firing())
 
@@ -296,7 +296,7 @@ class Alertmanager(Case):
         self.configure(alerts={"url": self.gateway(lambda: chance.choice(members)).url})
         first = self.serve()
         self.until(fire, [True, True])
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.until(fire, [False, False])
         self.stop(first)
         state = "SELECT url_told, url_after IS NULL FROM relmq_problem WHERE name = 'queue-missing'"
@@ -315,7 +315,7 @@ class Alertmanager(Case):
         self.until(fire, [True, True])
         route[0] = None
         self.assertIn("address 1 of 2: answered with HTTP status 502", self.call("relmq", "test-alert", status=1))
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.until(lambda: "alert-undelivered" in self.firing())
         self.assertEqual(fire(), [False, True])
         route[0] = members[1]

@@ -46,7 +46,7 @@ class Shop:
                 {"queue": "stock.count", "handler": RETRIES, "on_error": "attempt", "tiers": ["1h"]}]},
             "sagas": [{"name": "order", "queue": "order.saga",
                        "steps": [{"name": "stock", "command": "stock.reserve", "undo": "stock.release"}]}]}
-        system.shell(self.sections, "relmq migrate && relmq-dlx declare")
+        system.shell(self.sections, "relmq migrate && relmq-test-declare")
         self.accounts = self.create_accounts()
 
     def create_accounts(self):

@@ -81,7 +81,7 @@ def checks(system, browser):
 def one_problem(system, browser):
     running = dict(consumer=queues("orders", CHINESE),
                    publisher={"keep_sent": True, "max_attempts": 1})
-    system.shell(dict(consumer=queues("orders", CHINESE, LONG)), "relmq-dlx declare")
+    system.shell(dict(consumer=queues("orders", CHINESE, LONG)), "relmq-test-declare")
     system.start("relmq-publisher", config=running, fail="publisher.late_ms=3600000")
     system.start("relmq-consumer", config=running)
     write_history(system, "orders", "")
@@ -121,7 +121,7 @@ def eight_queues(system, browser):
     consumer = {"report_interval": REPORT_INTERVAL, "workers": 1,
                 "queues": [{"queue": name, "handler": {"kind": "sql", "statements": ["DO 1"]}} for name in others]}
     config = dict(consumer=consumer)
-    system.shell(config, "relmq-dlx declare")
+    system.shell(config, "relmq-test-declare")
     process = system.start("relmq-consumer", config=config)
     write_history(system, "orders", *others)
     for n, name in enumerate(others):
@@ -240,7 +240,7 @@ def sagas(system, browser):
     consumer = queues("stock.reserve", "stock.release")
     consumer["queues"][1]["undoes"] = "stock.reserve"
     config = dict(sagas=kinds, consumer=consumer)
-    system.shell(config, "relmq-dlx declare")
+    system.shell(config, "relmq-test-declare")
     system.start("relmq-consumer", config=config)
     send(system, "order.saga", ODD_ID + "7", "carl", verdict="reject", reason=SCRIPT)
     until(lambda: system.rows("SELECT 1 FROM message_saga WHERE state = 3"))
@@ -282,7 +282,7 @@ class Messages(System):
         consumer["queues"][0] |= {"on_error": "attempt", "tiers": ["1h"]}
         self.configure(consumer=consumer, publisher={"max_attempts": 1}, alerts={"keys_held": "1s"})
         self.call("relmq", "migrate")
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.daemons = self.start("relmq-publisher"), self.start("relmq-consumer")
         self.url = self.page({})
 

@@ -201,7 +201,7 @@ Test(problems, queue_missing_and_no_consumer, QUICK)
 	expect_status("queue-missing", 1, "problems\n  queue-missing ");
 	expect_status("no-consumer", 1, "problems\n  queue-missing ");
 	expect_status("rows-abandoned", 0, "no problems found\n");
-	cr_assert_eq(dlx(&e, NULL, "declare", "--queue", e.queue, NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	problem_ends(&e, "queue-missing", e.queue);
 
 	start_consumer("", "");

@@ -334,7 +334,7 @@ Test(relay_problems, policy_missing)
 {
 	char *said = NULL;
 	env_config(&e, "\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"5s\"]}]}", e.queue);
-	cr_assert_eq(env_run(&e, &said, "relmq-dlx", (char *[]){ "declare", NULL }), 0, "%s", said);
+	cr_assert_eq(env_run(&e, &said, DECLARE, NULL), 0, "%s", said);
 	free(said);
 	cr_expect_eq(problem_answer(&e, "policy-missing", NULL), NOT_KNOWN, "%s", problem_output);
 	problem_says("verify.sh");

@@ -226,7 +226,7 @@ class WithRabbitMQ(Tools):
         self.configure(consumer={"queues": [{"queue": "orders", "handler": HANDLER}]},
                        dlx={"queues": [{"queue": "orders"}]})
         self.relmq("migrate")
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.report()
         self.choose("none", LONG_AGO)
         self.assertEqual(set(self.problems()), {"broker-differs"})

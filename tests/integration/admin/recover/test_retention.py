@@ -255,11 +255,11 @@ class Retention(Shop):
         self.sql("INSERT INTO message_parked SET queue = 'orders', msg_id = 'a', payload = '', headers = '{}',"
                  " properties = JSON_OBJECT('timestamp', UNIX_TIMESTAMP() - 3 * 86400),"
                  f" published_at = {DAYS_AGO % 3}")
-        self.assertIn("inbox_retention (2d)", self.call("relmq-dlx", "replay", "--from", "table"))
+        self.assertIn("inbox_retention (2d)", self.call("relmq", "parked", "replay", "--from", "table"))
         self.serve_actions()
         self.assertIn("older than consumer.inbox_retention", self.page("/preview?do=replay&all=1&queue=orders"))
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")
-        self.until_logged(self.start("relmq-dlx", "watch"), "older than consumer.inbox_retention")
+        self.until_logged(self.start("relmq", "parked", "watch"), "older than consumer.inbox_retention")
 
 
 class Replays(Shop):

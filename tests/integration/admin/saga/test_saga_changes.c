@@ -38,7 +38,7 @@ static void open_env(void)
 	env_sql(&e, "CREATE TABLE shelf (taken INT NOT NULL, is_open BOOL NOT NULL)");
 	env_sql(&e, "INSERT INTO shelf VALUES (0, FALSE)");
 	configure("1h");
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 }
 
 static void close_env(void)

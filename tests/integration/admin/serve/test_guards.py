@@ -150,7 +150,7 @@ class OnTheStack(WithActions):
 
     def park(self):
         self.call("relmq", "migrate")
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.sql("INSERT INTO message_parked (queue, msg_id, reason, properties, headers, payload) VALUES " +
                  ",".join(f"('orders', 'm{n}', '<u>', '{{}}', '{{}}', '[{n}]')" for n in range(120)))
 

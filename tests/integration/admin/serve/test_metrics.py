@@ -22,7 +22,7 @@ class Metrics(Case):
         self.configure(
             consumer={"report_interval": "200ms", "queues": [{"queue": QUEUE, "max_attempts": 1, "handler": handler}]},
             dlx={"queues": [{"queue": QUEUE, "tiers": ["1s"]}]}, serve={"cache": "100ms"}, alerts={"interval": "300ms"})
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
 
     def send(self, msg_id, payload='{"n": 1}'):
         self.sql(f"INSERT INTO message_outbox (routing_key, msg_id, payload)"
@@ -89,7 +89,7 @@ class Metrics(Case):
     def check_partitions_left_over(self):
         handler = {"kind": "sql", "statements": ["DO 1"]}
         self.configure(consumer={"queues": [{"queue": QUEUE, "partitions": 2, "handler": handler}]})
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.sql(f"REPLACE INTO relmq_layout (queue, highest, changed_at) VALUES ('{QUEUE}', 2, NOW())")
         expected = {f"queue_partitions{{{LABEL}}}": 1, f'partition_ready_messages{{{LABEL},partition="1"}}': 0}
         self.until(lambda: expected.items() <= self.metrics().items())

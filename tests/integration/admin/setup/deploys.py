@@ -49,7 +49,7 @@ class Deploys(Services):
         return [n for n, in self.rows("SELECT n FROM effects ORDER BY n")]
 
     def parked(self):
-        return len(self.capture("relmq-dlx", "export").stdout.splitlines())
+        return len(self.capture("relmq", "parked", "export").stdout.splitlines())
 
     def problems(self):
         said = json.loads(self.capture("relmq", "status", "--json").stdout)

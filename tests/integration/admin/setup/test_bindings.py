@@ -121,7 +121,7 @@ class Bindings(Fresh):
     def test_declare_binds_with_the_account_of_the_script(self):
         self.configure(defaults="0.6")
         def declare(status=0):
-            return self.capture("relmq-dlx", "declare", status=status)
+            return self.capture("relmq-test-declare", status=status)
 
         self.use("order.*", "x")
         self.script("provision.sh", "--passwords", self.folder, "--prefix", self.queue)

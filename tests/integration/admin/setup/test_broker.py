@@ -95,7 +95,7 @@ class Broker(Fresh):
             self.put("vhost-limits", limit, {"value": 0})
             self.addCleanup(manage, "DELETE", f"vhost-limits/{self.vhost}/{limit}")
             self.refused("is reached", "list_vhost_limits")
-            said = self.stderr + self.capture("relmq-dlx", "declare", status=1).stderr
+            said = self.stderr + self.capture("relmq-test-declare", status=1).stderr
             self.assertNotRegex(said, "other arguments|delete|set_permissions")
 
     def test_an_address_with_api_and_passwords_with_line_ends(self):

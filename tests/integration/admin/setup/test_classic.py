@@ -62,7 +62,7 @@ class Classic(Neighbour):
 
     def test_the_scripts(self):
         self.script("apply.sh")
-        self.capture("relmq-dlx", "declare")
+        self.capture("relmq-test-declare")
         self.script("verify.sh")
         self.assertNotIn("created", self.setup())
         self.assert_unharmed()

@@ -217,7 +217,7 @@ class Homes(Services):
     def test_staging_removes_nothing_of_production(self):
         self.make_staging()
         before = self.queues(), self.exchanges(), manage("GET", f"policies/{self.name}")
-        watch = self.start("relmq-dlx", "watch", config=self.staging)
+        watch = self.start("relmq", "parked", "watch", config=self.staging)
         self.until_logged(watch, REFUSED)
         self.stop(watch)
         self.assertIn("another database", self.call("relmq", "uninstall", "--yes", config=self.staging))

@@ -34,7 +34,7 @@ class NewBindings(Services):
         return self.number(f"SELECT COUNT(*) FROM effects WHERE n = {self.written - 2}") == 1
 
     def parked(self, config):
-        return [json.loads(line) for line in self.capture("relmq-dlx", "export", config=config).stdout.splitlines()]
+        return [json.loads(line) for line in self.capture("relmq", "parked", "export", config=config).stdout.splitlines()]
 
     def begin(self, config):
         """With one worker, effects keep their order. The relay has the new file from the start."""
@@ -70,7 +70,7 @@ class NewBindings(Services):
         self.assertIn("lacks this event's binding", self.until(lambda: self.parked(OLD))[0]["reason"])
         self.stop(old)
         self.consumer(NEW)
-        self.call("relmq-dlx", "replay", "--queue", "ship", "--yes", config=NEW)
+        self.call("relmq", "parked", "replay", "--queue", "ship", "--yes", config=NEW)
         self.until_sql(f"SELECT COUNT(*) FROM effects WHERE n = {self.written - 2}", 1)
 
     def test_the_upgrade_first(self):
@@ -183,10 +183,10 @@ class WithoutBroker(NewBindings):
 class Declaring(Services):
     def test_relmq_dlx_leaves_bindings_to_setup(self):
         self.call("relmq", "setup", config=OLD)
-        self.assertIn("run `relmq setup", self.call("relmq-dlx", "declare", config=NEW, status=1))
+        self.assertIn("run `relmq setup", self.call("relmq-test-declare", config=NEW, status=1))
         self.assertEqual(self.bound(), ["order.placed"])
-        self.call("relmq-dlx", "declare", config=self.service("mail"))
-        self.call("relmq-dlx", "declare", config=NEW | {"defaults": "0.6"})
+        self.call("relmq-test-declare", config=self.service("mail"))
+        self.call("relmq-test-declare", config=NEW | {"defaults": "0.6"})
         self.assertEqual(self.bound(), ["order.cancelled", "order.placed"])
 
     def bound(self):

@@ -25,12 +25,12 @@ class Pruning(Deploys):
         self.send(1)
         self.consume_until(self.outcomes, ([20], 20))
         self.deploy(OLD)
-        self.call("relmq-dlx", "replay", "--queue", "ship", "--yes")
+        self.call("relmq", "parked", "replay", "--queue", "ship", "--yes")
         self.consume_until(self.outcomes, ([20], 20))
         self.assertEqual(self.problems(), {("parked", "ship"), ("no-consumer", "ship")})
 
         self.deploy(NEW)
-        self.call("relmq-dlx", "replay", "--queue", "ship", "--yes")
+        self.call("relmq", "parked", "replay", "--queue", "ship", "--yes")
         self.consume_until(self.outcomes, (list(range(21)), 0))
 
     def test_the_first_binding_of_a_queue(self):
@@ -58,7 +58,7 @@ class Pruning(Deploys):
     def test_the_guard_ends_when_no_event_can_be_left(self):
         self.roll_back()
         self.consume_until(self.parked, 20)
-        self.call("relmq-dlx", "drop", "--queue", "ship", "--all", "--yes", "20", "--save", self.folder / "dropped")
+        self.call("relmq", "parked", "drop", "--queue", "ship", "--all", "--yes", "20", "--save", self.folder / "dropped")
         daemon = self.start("relmq", "run")
         self.until_sql("SELECT (SELECT COUNT(*) FROM outbox_relay) * COUNT(*) FROM relmq_consumer"
                        " WHERE expires_at > UTC_TIMESTAMP(6)", 1)

@@ -30,7 +30,7 @@ class Scripts(Fresh):
     def test_setup_finds_nothing_to_do(self):
         self.configure_all_kinds(self.native)
         self.script("apply.sh", "--max-length", "500")
-        self.capture("relmq-dlx", "declare")
+        self.capture("relmq-test-declare")
         self.assertNotRegex(self.setup(), "policy|created")
         printed = json.loads(self.setup("--print", "definitions"))["policies"]
         self.assertEqual({policy["name"]: policy for policy in printed}, self.listed("policies"))
@@ -72,7 +72,7 @@ class Scripts(Fresh):
         self.script("apply.sh", "--max-length", "500")
         entry["partitions"] = 2
         self.assertIn(f"{self.queue}.p1: queue: missing", self.script("verify.sh", status=1))
-        self.capture("relmq-dlx", "declare")
+        self.capture("relmq-test-declare")
         self.assertCountEqual([line.split(",")[0] for line in self.script("verify.sh", status=1).splitlines()],
                               [f"{self.queue}.p{n}: policy: none applies" for n in range(2)])
         entry["partitions"] = 1  # they stay in use
@@ -99,7 +99,7 @@ class Scripts(Fresh):
         for program in "publisher", "consumer", "dlx":
             self.addCleanup(manage, "DELETE", f"users/{self.queue}-{program}")
         self.assertNotIn("p[0-9]", str(manage("GET", f"users/{self.queue}-consumer/permissions")))
-        self.capture("relmq-dlx", "declare")
+        self.capture("relmq-test-declare")
         self.config["consumer"]["queues"][0]["partitions"] = 2
         self.assertIn(f"rights of {self.queue}-consumer: set", self.script(*provision))
         self.config["rabbitmq"] |= {"user": f"{self.queue}-consumer",
@@ -159,4 +159,4 @@ class Scripts(Fresh):
         for program in "relmq-publisher", "relmq-consumer":
             self.start(program)
         self.until(lambda: self.sql("SELECT n FROM seen"), "1")
-        self.until(lambda: "\n1 parked" in self.capture("relmq-dlx", "list").stdout)
+        self.until(lambda: "\n1 parked" in self.capture("relmq", "parked", "list").stdout)

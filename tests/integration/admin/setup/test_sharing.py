@@ -22,7 +22,7 @@ class Shared(Fresh):
         self.config["consumer"] = {"report_interval": "100ms", "queues": [self.entry]}
 
     def dlx(self, *arguments, status=0):
-        ended = self.capture("relmq-dlx", *arguments, status=status)
+        ended = self.capture("relmq", "parked", *arguments, status=status)
         return ended.stdout + ended.stderr
 
     def daemon(self, *command):
@@ -85,7 +85,7 @@ class Declared(Shared):
         self.assertEqual([queues[name]["policy"] for name in names], [self.work] * 3)
         self.assertEqual(queues[names[2]]["arguments"], queues[self.queue]["arguments"] | {
             "x-delivery-limit": narrow["definition"]["delivery-limit"], "x-max-length": 10000})
-        self.assertIn("work queue, 3 partitions, 1 tier(s)", self.dlx("declare"))
+        self.assertIn("work queue, 3 partitions, 1 tier(s)", self.call("relmq-test-declare"))
 
         self.put("policies", self.work, narrow)  # as the apply.sh of a release does
         self.assertIn(f"queue {names[0]} lacks the policy {self.work}", self.problem("policy-missing"))
@@ -106,7 +106,7 @@ class Declared(Shared):
         self.entry["partitions"] = 3
         self.refused("is named like one of them", status=2)
         self.config["dlx"]["queues"].pop()
-        self.assertIn(f"queue {self.queue}.p1 is no partition", self.dlx("declare", status=1))
+        self.assertIn(f"queue {self.queue}.p1 is no partition", self.call("relmq-test-declare", status=1))
         self.refused("is no partition, but is named like one: rename it")
         manage("DELETE", f"queues/{self.vhost}/{self.queue}.p1")
         self.refused(f"queue {self.queue}.p7 is no partition")
@@ -142,7 +142,7 @@ class Declared(Shared):
         self.until(self.done, 40)
         self.assertNotIn("warn", consumers[0].log().lower())
         self.entry["consumers"] = "one"
-        self.assertIn("rabbit-policies/migrate-to-quorum.sh --consumers one", self.dlx("declare", status=1))
+        self.assertIn("rabbit-policies/migrate-to-quorum.sh --consumers one", self.call("relmq-test-declare", status=1))
 
     def test_all_on_a_queue_that_exists_names_the_ways_there(self):
         self.entry["partitions"] = 1
@@ -193,7 +193,7 @@ class Running(Shared):
         self.assertIn(f"no queue {self.queue}.p1", self.problem("queue-missing"))
 
     def test_a_dead_letter_of_a_partition_is_replayed_to_the_work_queue(self):
-        self.dlx("declare")  # no policy
+        self.call("relmq-test-declare")  # no policy
         self.publish(f"{self.queue}.p1", message_id="late", expiration="0", delivery_mode=2)
         self.until(lambda: "late" in self.dlx("list"))  # it is parked
         self.assertEqual(json.loads(self.dlx("list", "--json").splitlines()[0])["queue"], self.queue)
@@ -201,7 +201,7 @@ class Running(Shared):
         self.assertRegex(self.relmq("trace", "none", status=1), rf"queue {self.queue} reports 1 ready")
 
     def test_a_routed_message_that_the_broker_parks_keeps_its_origin(self):
-        self.dlx("declare")
+        self.call("relmq-test-declare")
         self.policy(0, {"delivery-limit": 1}, pattern=f"^{self.queue}.p[0-9]")
         self.pace(9)
         consumer = self.daemon("relmq-consumer")
@@ -233,7 +233,7 @@ class Running(Shared):
         self.until_no_problem("partition-no-consumer")
 
     def test_a_full_partition(self):
-        self.dlx("declare")
+        self.call("relmq-test-declare")
         self.policy(0, {"max-length": 3}, pattern=f"^{self.queue}.p[0-9]")
         self.config["consumer"] |= {"prefetch": 2, "batch_max": 1}
         self.pace(1)

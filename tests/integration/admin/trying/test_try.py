@@ -250,7 +250,7 @@ class Parked(Trial):
         self.assertIn("    :header.by = 'me'\n    :business_key = 'k'\n    :attempt = 1\n", out)
         self.relmq("try", "orders", "--parked", "c", status=1)
         self.assertIn("no parked message has this id", self.said)
-        export = self.relmq("export", program="relmq-dlx")
+        export = self.relmq("parked", "export")
         (self.folder / "lines").write_text(export)
         (self.folder / "array.json").write_text(json.dumps([json.loads(m) for m in export.splitlines()], indent=2))
         for name in "lines", "array.json":

@@ -259,7 +259,7 @@ Test(consumer_hold, queue_that_holds_no_longer)
 	cr_assert_not_null(strstr(output, "\"deferred\":{\"messages\":3,\"keys\":1,\"oldest_age_s\":"), "%s", output);
 	free(output);
 	consumer_config(&e, &(setup){ .tiers = "\"1s\"", .queue = ON_RETRY_PASS });
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	make_due("m-000001");
 	p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 3 && waiting() == 0);

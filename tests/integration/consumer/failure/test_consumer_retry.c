@@ -362,7 +362,7 @@ Test(consumer_retry, missing_ladder_holds_the_failed_ones_only)
 	EVENTUALLY(SOON_MS, effects(&e) == 100);
 	EVENTUALLY(SOON_MS, proc_said(&p, "refused message"));
 	cr_assert(proc_running(&p));
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	EVENTUALLY(30000, env_ready(&e, parked(&e)) >= 10);
 	consumer_stop(&p);
 	cr_assert_eq(env_ready(&e, parked(&e)), 10, "a message was parked twice");

@@ -72,7 +72,7 @@ class Copies(Desk):
 
     def replay_is_run(self, number):
         self.sql("DELETE FROM gate")
-        self.relmq("replay", "--yes", program="relmq-dlx")
+        self.relmq("parked", "replay", "--yes")
         self.until_sql("SELECT id FROM runs", str(number))
 
 
@@ -96,7 +96,7 @@ class WithoutBroker(Copies):
         self.use(handler=service.handler(), on_error="attempt", **keys)
         self.fail_copies()
         service.follow(lambda _: 200)
-        self.relmq("replay", "--yes", program="relmq-dlx")
+        self.relmq("parked", "replay", "--yes")
         self.until_sql("SELECT state FROM message_inbox", "1")
         self.assertEqual([call.attempt for call in service.calls], [1, 2, 1])
 
@@ -154,7 +154,7 @@ class WithoutBroker(Copies):
         self.until_parked()
         self.write(payload="[]")
         self.until_parked(2)
-        self.relmq("drop", "--all", "--yes", "2", program="relmq-dlx")
+        self.relmq("parked", "drop", "--all", "--yes", "2")
         self.sql("DELETE FROM gate")
         self.write(payload="[]")
         self.until_sql("SELECT id FROM runs", "3")
@@ -181,7 +181,7 @@ class MisleadingRow(Copies):
         self.stop(consumer)
         self.write()
         self.until_sql("SELECT copies FROM message_deferred", "0")
-        self.relmq("replay", "--yes", program="relmq-dlx")
+        self.relmq("parked", "replay", "--yes")
         self.sql("UPDATE message_failure SET state = 2; DELETE FROM gate")
         self.start("relmq-consumer")
         self.until_sql("SELECT id FROM runs", "3")
@@ -220,7 +220,7 @@ class WithBroker(WithoutBroker):
         self.start("relmq", "run")
         self.until_parked(2)
         self.sql("DELETE FROM gate")
-        self.drops(lambda: self.relmq("replay", "--yes", program="relmq-dlx"))
+        self.drops(lambda: self.relmq("parked", "replay", "--yes"))
         self.until_sql("SELECT COUNT(*) FROM runs", "1")
 
     def hold_a_failure(self):
@@ -337,7 +337,7 @@ class WithBroker(WithoutBroker):
     @quick
     def test_a_copy_runs_after_the_parked_row_was_deleted(self):
         self.park_some_time_ago()
-        self.start("relmq-dlx", "watch")
+        self.start("relmq", "parked", "watch")
         self.until_sql("SELECT COUNT(*) FROM message_parked", "1")
         self.until_parked(0)  # in the parking queue
         self.drops(self.write)

@@ -44,7 +44,7 @@ proc start(int partitions, const char *fail)
 void declare(void)
 {
 	char *output;
-	cr_assert_eq(dlx(&e, &output, "declare", NULL), 0, "%s", output);
+	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 0, "%s", output);
 	free(output);
 }
 

@@ -15,7 +15,7 @@ void rig_close(void);
 
 /** Starts a consumer that has this number, and waits until it consumes; 0: it has no such key. */
 proc start(int partitions, const char *fail);
-/** `relmq-dlx declare`, with the configuration of the last start. */
+/** `relmq parked declare`, with the configuration of the last start. */
 void declare(void);
 /** Are these the layout's numbers? */
 bool layout_is(int count, int wanted);

@@ -167,7 +167,7 @@ Test(locks, a_gap_in_the_way_of_all_leases_stops_no_other_queue)
 	    "\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]},"
 	    "{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]}",
 	    e.queue, other, e.queue, other);
-	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	lock_times_from(300);
 	put(&e, e.queue, &(note){ .id = "stuck", .key = "stuck", .order = "until:2" }, 1);
 	consumer = consumer_start(&e, NULL);

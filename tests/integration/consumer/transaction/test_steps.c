@@ -266,7 +266,6 @@ static void consume(relmq_handler_fn handler, relmq_batch_fn batch)
 	    amqp, sizeof(amqp), "amqp://%s:%s@%s:%lld/%%2F", r->user, r->password, r->host, (long long) r->port);
 	(void) snprintf(mysql, sizeof(mysql), "mysql://%s:%s@%s:%lld/%s", m->user, m->password, m->host,
 	    (long long) m->port, e.name);
-	o.config = "{" DEFAULTS "}";
 	o.amqp_uri = amqp;
 	o.mysql_dsn = mysql;
 	o.workers = 1;

@@ -259,8 +259,8 @@ class Http(Calls):
         self.until(self.marked, [msg_id for msg_id in messages if msg_id != deadly])
         self.until(lambda: self.status()["queues"][0]["parked"], 1)
         self.stop(self.process)
-        self.assertIn("the consumer ended 5 times", self.call("relmq-dlx", "export", config=self.sections))
-        self.call("relmq-dlx", "drop", "--yes", "1", "--save", str(self.folder / self.inbox), deadly,
+        self.assertIn("the consumer ended 5 times", self.call("relmq", "parked", "export", config=self.sections))
+        self.call("relmq", "parked", "drop", "--yes", "1", "--save", str(self.folder / self.inbox), deadly,
                   config=self.sections)
         self.assertEqual(self.column("SELECT msg_id FROM message_inbox WHERE consumer = %s AND attempts > 4 ORDER BY 1",
                                      self.inbox), sorted(group))

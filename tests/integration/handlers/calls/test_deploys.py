@@ -150,7 +150,7 @@ class Deploys(Calls):
 
     def test_status_names_the_retries_from_before_hold_key(self):
         self.dlx = {"queues": [{"queue": "work", "tiers": ["1h"]}]}
-        self.call("relmq-dlx", "declare", config={"dlx": self.dlx})
+        self.call("relmq-test-declare", config={"dlx": self.dlx})
         self.service.follow(lambda _: 500)
         self.put(["a.0", ".keyless"])
         self.start_with(on_retry="pass", on_error="attempt")

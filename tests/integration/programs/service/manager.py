@@ -7,7 +7,7 @@ import threading
 
 from tests.rig import Case
 
-DAEMONS = "relmq-publisher", "relmq-consumer", "relmq serve", "relmq-dlx watch", "relmq run"
+DAEMONS = "relmq-publisher", "relmq-consumer", "relmq serve", "relmq parked watch", "relmq run"
 RELAY, CONSUMER, SERVE, WATCH, RUN = DAEMONS
 CONNECTED = "connected to the database and the broker"
 FED = "WATCHDOG=1"

@@ -57,7 +57,7 @@ class Serve(WithCredentials):
 
 class Logins(WithCredentials):
     def test_file_then_variable_then_credential(self):
-        for section, command in ("mysql", ["relmq", "migrate"]), ("rabbitmq", ["relmq-dlx", "declare"]):
+        for section, command in ("mysql", ["relmq", "migrate"]), ("rabbitmq", ["relmq-test-declare"]):
             variable, name = f"RELMQ_{section.upper()}_PASSWORD", f"relmq.{section}-password"
             self.give(name, "wrong")
             self.call(*command)

@@ -38,7 +38,7 @@ class Running(Managed):
     def setUp(self):
         super().setUp()
         self.call("relmq", "migrate")
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.sql("CREATE TABLE shipments (seq SERIAL, k VARCHAR(9), n INT)")
         self.handle(SHIP)
 

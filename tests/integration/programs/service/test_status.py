@@ -92,7 +92,7 @@ class ServersUp(Managed):
         self.shows(serve, CONNECTED)
         consumer = self.supervise(CONSUMER)
         self.shows(consumer, "relmq setup")
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.shows(consumer, CONNECTED)
         self.configure(rabbitmq={"port": self.dead_port})
         for command in DAEMONS:

@@ -11,7 +11,7 @@ class Installed(Managed):
     def setUp(self):
         super().setUp()
         self.call("relmq", "migrate")
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('orders', '{}')")
 
     def are_fed(self, daemons, feeds=FEEDS):

@@ -19,7 +19,7 @@ class Shop(Case):
         self.daemons = []
         self.configure(publisher={"lease": "2s"}, dlx={"queues": [{"queue": "orders", "tiers": ["100ms"]}]})
         self.handle(PLUGIN)
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.make_tables()
 
     def make_tables(self):

@@ -49,7 +49,7 @@ class Rotation(Shop):
 
     def start_all(self):
         self.relay(), self.consumer()
-        self.daemon("relmq-dlx", "watch", says="watch")
+        self.daemon("relmq", "parked", "watch", says="watch")
         self.serve(cache="0s")
 
     def test_files(self):
@@ -96,7 +96,7 @@ class Rotation(Shop):
         self.assertRegex(self.capture("relmq", "--check-config").stderr,
                          "mysql.password_file: .*relmq.mysql-password is empty")
         self.assertIn("relmq.mysql-password is empty", self.capture("relmq", "migrate", status=1).stderr)
-        self.assertIn("relmq.rabbitmq-password is empty", self.capture("relmq-dlx", "declare", status=1).stderr)
+        self.assertIn("relmq.rabbitmq-password is empty", self.capture("relmq-test-declare", status=1).stderr)
         relay = self.daemon("relmq-publisher", says="1045")
         self.tell_files("first")
         self.until_logged(relay, "owns 16 of")

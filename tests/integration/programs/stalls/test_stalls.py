@@ -56,7 +56,7 @@ class ReadOnly(Shop):
             "INSERT INTO effects (id, `key`) VALUES (:msg_id, :business_key)", f"DO GET_LOCK('{self.name}', 9)",
             f"DO RELEASE_LOCK('{self.name}')"]})
         relay, consumer = self.relay(), self.consumer()
-        watch = self.daemon("relmq-dlx", "watch", says="watch")
+        watch = self.daemon("relmq", "parked", "watch", says="watch")
         with self.session() as gate:
             self.assertEqual(gate.number(f"SELECT GET_LOCK('{self.name}', {SOON_S})"), 1)
             self.write(20)
@@ -122,7 +122,7 @@ class LeasesAhead(Shop):
         self.env["RELMQ_FAIL"] = "consumer.least_lease_ms=1000"
         self.handle(PLUGIN, on_retry="hold_key")
         self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["1h"]}]})
-        self.call("relmq-dlx", "declare")
+        self.call("relmq-test-declare")
         self.relay()
         consumer = self.consumer()
         self.write(2, body="until:2")

@@ -18,7 +18,7 @@ def config(**keys):
 class Coordinator(Sagas):
     def prepare(self):
         super().prepare()
-        self.call("relmq-dlx", "declare", config=config())
+        self.call("relmq-test-declare", config=config())
         for queue in "stock stock.undo gift gift.undo ship ship.undo cancel confirm".split():  # sms is refused
             manage("PUT", f"queues/{self.name}/{queue}", {"durable": True})
 
@@ -170,7 +170,7 @@ class Coordinator(Sagas):
         for msg_id, reason in reasons.items():
             self.until_sql(f"SELECT state, failures, reason LIKE '%{reason}%' FROM message_failure"
                            f" WHERE msg_id = '{msg_id}'", "2 1 1")
-        self.until(lambda: "has no message_id" in self.call("relmq-dlx", "export", config=config()))
+        self.until(lambda: "has no message_id" in self.call("relmq", "parked", "export", config=config()))
         self.assertEqual(len(self.history()), 1)
 
     def test_a_damaged_row_is_left_unchanged(self):

@@ -18,7 +18,7 @@ class Partitions(Sagas):
 
     def test_sagas_end_and_time_out_across_a_resize(self):
         self.sql("CREATE TABLE effect (n SERIAL, msg_id VARCHAR(255))")
-        self.call("relmq-dlx", "declare", config=shared(2))
+        self.call("relmq-test-declare", config=shared(2))
         first = self.consumer(shared(2))
         self.until_sql("SELECT COUNT(*) FROM relmq_layout WHERE partitions = 2", 5)
         self.begin(0, 40)

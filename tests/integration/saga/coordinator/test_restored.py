@@ -12,7 +12,7 @@ ALL_UNDOS = ["ship.undo", "pay.undo", "check.undo", "cancel"]
 class Restored(Sagas):
     def prepare(self):
         super().prepare()
-        self.call("relmq-dlx", "declare", config=CONFIG)
+        self.call("relmq-test-declare", config=CONFIG)
         for queue in "check", "pay", "ship", *ALL_UNDOS:
             manage("PUT", f"queues/{self.name}/{queue}", {"durable": True})
 

@@ -25,7 +25,7 @@ class Together(Sagas):
         super().prepare()
         self.sql("CREATE TABLE effect (n SERIAL, msg_id VARCHAR(255))")
         (self.folder / "shipping.log").touch()
-        self.call("relmq-dlx", "declare", config=COORDINATOR | services("stock", "ship"))
+        self.call("relmq-test-declare", config=COORDINATOR | services("stock", "ship"))
         # Without a single active consumer, so that two coordinators both get messages.
         manage("DELETE", f"queues/{self.name}/order.saga")
         manage("PUT", f"queues/{self.name}/order.saga", {"durable": True, "arguments": {"x-queue-type": "quorum"}})

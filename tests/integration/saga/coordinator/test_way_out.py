@@ -24,7 +24,7 @@ class Shop(Sagas):
     def prepare(self):
         super().prepare()
         self.sql("CREATE TABLE effect (n SERIAL, msg_id VARCHAR(255), tenant VARCHAR(9), shop INT)")
-        self.call("relmq-dlx", "declare", config=config(step("nobody")))
+        self.call("relmq-test-declare", config=config(step("nobody")))
         for queue in "nobody", "nobody.undo", "spare.undo":
             manage("PUT", f"queues/{self.name}/{queue}", {"durable": True})
 

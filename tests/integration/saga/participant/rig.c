@@ -54,7 +54,7 @@ void rig_open(kind k, setup s)
 	if (relmq__conn_version(&e.mq) < 40301) /* such a broker has only the ladder */
 		s.ladder = NULL;
 	configure(&s);
-	cr_assert_eq(dlx(&e, &output, "declare", NULL), 0, "%s", output);
+	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 0, "%s", output);
 	free(output);
 	env_declare(&e, saga_queue, NULL);
 	relay = env_start(&e, "relmq-publisher", FAKE_NEVER_LATE, NULL);

@@ -34,7 +34,7 @@ class Points(Relayed):
         super().prepare()
         self.sql("CREATE TABLE orders (id BIGINT PRIMARY KEY, points INT);"
                  "CREATE TABLE booked (order_id BIGINT PRIMARY KEY, points INT)")
-        self.call("relmq-dlx", "declare", config=service())
+        self.call("relmq-test-declare", config=service())
 
     def setUp(self):
         super().setUp()

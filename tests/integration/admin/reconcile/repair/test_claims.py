@@ -42,7 +42,7 @@ class Claims(Relayed):
                          for kind in KINDS[:3]))
         self.sections = {"consumer": {"queues": queues(server.server_port)},
                          "dlx": {"queues": [{"queue": kind, "tiers": ["100ms"]} for kind in KINDS]}}
-        self.call("relmq-dlx", "declare", config=self.sections)
+        self.call("relmq-test-declare", config=self.sections)
         self.addCleanup(self.stop, self.start("relmq-consumer", config=self.sections))
 
     def setUp(self):
@@ -85,7 +85,7 @@ class Claims(Relayed):
 
     def replay(self, msg_id):
         for kind in KINDS:
-            self.call("relmq-dlx", "replay", "--yes", "--queue", kind, msg_id, config=self.sections)
+            self.call("relmq", "parked", "replay", "--yes", "--queue", kind, msg_id, config=self.sections)
         self.until_sql(f"SELECT COUNT(*) FROM message_failure WHERE msg_id = '{msg_id}' AND state = 2", 0)
 
     def age_original(self):

@@ -181,5 +181,5 @@ class Effects(Points):
         self.let_pass(1)
         self.repair(parked=1)
         parked = self.sql("SELECT msg_id FROM message_failure")
-        self.call("relmq-dlx", "replay", "--yes", "--queue", "points", parked, config=service())
+        self.call("relmq", "parked", "replay", "--yes", "--queue", "points", parked, config=service())
         self.ends_well()
