@@ -145,20 +145,19 @@ class Mapping(Adopting):
         self.assertIn("A constraint names status", self.adopt("even", *Q))
         self.refused("error", "even", *Q)
 
-    def is_hazard(self, what, table, *options):
-        """A new adoption is refused. One that older defaults have allowed gets a warning when it is repeated."""
-        self.refused(what, table, *Q, *options)
-        for defaults in "0.5", self.defaults:
-            self.configure(defaults=defaults)
-            self.assertRegex(self.adopt(table, *Q, *options, "--yes"), f"warning: .*{what}")
+    def test_a_hazard_of_a_table_that_is_adopted_already_is_a_warning(self):
+        self.sql("CREATE TABLE t (id SERIAL, payload TEXT, ref INT, status INT DEFAULT 0)")
+        self.adopt("t", *Q, "--yes")
+        self.sql("ALTER TABLE t ADD UNIQUE KEY once (ref, status)")
+        self.assertRegex(self.adopt("t", *Q, "--yes"), "warning: .*unique key once")
 
     def test_hazard_of_a_unique_key_with_a_marked_column(self):
         for n, key in enumerate(("ref, status", "ref, sent_at", "ref, owner", "ref, status", "status, id", "owner")):
             self.sql(f"CREATE TABLE t{n} (id SERIAL, payload TEXT, ref INT, status INT DEFAULT 0, sent_at DATETIME,"
                      f" owner INT, UNIQUE KEY once ({key}))")
-        self.is_hazard("unique key once", "t0")
-        self.is_hazard("unique key once", "t1")
-        self.is_hazard("unique key once", "t2", "--set", "owner=0")
+        self.refused("unique key once", "t0", *Q)
+        self.refused("unique key once", "t1", *Q)
+        self.refused("unique key once", "t2", *Q, "--set", "owner=0")
         self.assertIn("unique key once", self.adopt("t3", *Q, *READING, "--map", "msg_id=id"))
         self.adopt("t3", *Q, "--no-mark", "--yes")
         self.assertNotIn("unique key", self.adopt("t4", *Q) + self.adopt("t5", *Q, "--set", "owner=NULL"))
@@ -180,7 +179,7 @@ class Mapping(Adopting):
                 ("DATETIME DEFAULT '2000-01-01'", "DEFAULT", ()), ("BIGINT", "0", ("--map", "sent_at=sent_at")))):
             app.sql(f"CREATE TABLE t{n} (id SERIAL, payload TEXT, sent_at {column});"
                     f" INSERT INTO t{n} (sent_at) VALUES ({value})")
-            self.is_hazard("only NULL in sent_at", f"t{n}", *options)
+            self.refused("only NULL in sent_at", f"t{n}", *Q, *options)
         app.sql("CREATE TABLE t (id SERIAL, payload TEXT, sent_at DATETIME DEFAULT '0000-00-00');"
                 " INSERT INTO t (payload, sent_at) VALUES ('sent', NOW()), ('unsent', DEFAULT)")
         self.assertNotIn("warning", self.adopt("t", *Q, "--only-new"))
@@ -197,7 +196,7 @@ class Mapping(Adopting):
         self.refused("created_at has ON UPDATE", "t", *Q)
         self.assertIn("created_at has ON UPDATE", self.adopt("t", *Q, "--map", "order=created_at"))
         self.assertNotIn("ON UPDATE", self.adopt("t", *Q, "--map", "business_key="))
-        self.is_hazard("created_at has ON UPDATE", "t", *READING)
+        self.refused("created_at has ON UPDATE", "t", *Q, *READING)
 
     def test_no_value_fails_an_insert_or_gets_lost(self):
         self.sql("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, msg_id VARCHAR(300) UNIQUE,"

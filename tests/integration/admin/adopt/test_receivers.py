@@ -128,11 +128,9 @@ class Question(Receivers):
 
     def test_rows_outrank_an_ordinary_word_in_the_name(self):
         rows = [(n, "RabbitHandler") for n in range(30)] + [(n, "MailHandler") for n in range(8)]
-        for defaults, names in ("0.7", ["source"]), ("0.6", ["request_handler", "handler_hash", "listener_source"]):
-            self.configure(defaults=defaults)
-            for name in names:
-                self.create(f"{name} CHAR(20)", rows)
-                self.asks(f"{name} differs")
+        for name in "source", "request_handler", "handler_hash", "listener_source":
+            self.create(f"{name} CHAR(20)", rows)
+            self.asks(f"{name} differs")
 
     def test_other_names_of_the_events_id(self):
         for name in "event_uuid", "domain_event_id", "EventGuid":
@@ -161,10 +159,7 @@ class Question(Receivers):
             self.asks("handler differs", "--map", pair)
         self.passes(*READING, "--map", "msg_id=id", "--map", "hold=handler <> 'mq'")
 
-    def test_older_defaults_stop_only_where_the_rows_show_a_wrong_result(self):
-        self.configure(defaults="0.6")
-        self.create("handler CHAR(20)", [(1, "RabbitHandler"), (2, "MailHandler"), (2, "RabbitHandler")])
-        self.assertIn(f"-- warning: {self.app}.t {QUESTION}", self.adopt("t", *Q))
+    def test_three_events_are_enough_to_show_receivers(self):
         self.create("x CHAR(9)", [(n, x) for n in range(3) for x in "ab"])
         self.asks("x differs")
 

@@ -190,15 +190,6 @@ class Reading(Ids):
         self.relay()
         self.expect(11)
 
-    def test_without_the_addition_rows_are_still_read(self):
-        columns = "highest_taken", "reused_up_to"
-        table = f"{self.name}.relmq_adoption"
-        for column in columns:
-            self.sql(f"ALTER TABLE {table} RENAME COLUMN {column} TO {column}_gone")
-            self.addCleanup(self.sql, f"ALTER TABLE {table} RENAME COLUMN {column}_gone TO {column}")
-        self.send(1, 2)
-        self.adopt("t", *Q, *READING, *BY_ID, "--yes")
-
 
 class Triggers(Ids):
     def test_no_new_row_repeats_an_id(self):
@@ -212,14 +203,13 @@ class Triggers(Ids):
         self.assertRegex(self.ids()[1], r"^1/\d+$")
         self.assertIn("is adopted", self.adopt("t", *Q, "--yes"))
 
-    def test_triggers_of_older_defaults_keep_their_ids_until_they_are_renewed(self):
-        self.configure(defaults="0.5")
-        self.adopt("t", *Q, "--yes")
-        self.configure(defaults=self.defaults)
+    def test_triggers_without_a_checksum_keep_their_ids_until_they_are_renewed(self):
+        self.adopt("t", *Q, "--no-mark", "--yes")
         self.assertIn("looks like a duplicate", self.adopt("t", *Q))
         self.adopt("t", *Q, "--yes")
         self.write(1)
         self.assertEqual(self.ids(), ["1"])
+
         self.sql(f"DELETE FROM {self.name}.message_outbox")
         self.adopt("t", "--undo", "--yes")
         self.adopt("t", *Q, "--yes")

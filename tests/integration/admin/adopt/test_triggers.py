@@ -95,13 +95,11 @@ class Uninstall(Events):
 
         self.assertIn("trigger(s) write to message_outbox", self.call("relmq", "uninstall", "--yes", status=1))
         self.assertIn(hidden, self.call("relmq", "uninstall", "--yes", config=blind, status=1))
-        self.assertIn(hidden, self.capture("relmq", "uninstall", config=blind | {"defaults": "0.6"}).stderr)
         self.write(1)
         self.expect(1)
 
         undo, unseen = ("relmq", "adopt", f"{self.app}.t", "--undo"), "cannot see whether"
         self.assertIn(unseen, self.call(*undo, "--yes", config=blind, status=1))
-        self.assertIn(unseen, self.call(*undo, config=blind | {"defaults": "0.6"}))
         self.sql(f"GRANT SELECT ON {self.app}.* TO {user}; RENAME TABLE t TO away")  # the triggers follow
         self.assertIn(unseen, self.call(*undo, "--yes", config=blind, status=1))
         self.sql("RENAME TABLE away TO t")

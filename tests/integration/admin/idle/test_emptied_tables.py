@@ -105,10 +105,3 @@ class WithBroker(Both, Suite):
             self.empty(*way)
             self.flows()
         self.stop(daemon)
-
-    def test_a_relay_that_stands_by_writes_the_outboxs_virtual_host_and_not_its_own(self):
-        self.set_up()
-        self.sql("UPDATE outbox_lease SET vhost = 'other', vhost_pinned = 1")
-        self.until_logged(self.start("relmq-publisher", config={"defaults": "0.5"}), "stands by")
-        self.empty()
-        self.until_sql("SELECT COUNT(*) FROM outbox_lease WHERE vhost = 'other' AND vhost_pinned AND owner = ''", 16)

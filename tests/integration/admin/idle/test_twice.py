@@ -84,14 +84,6 @@ class Run:
         self.assertIn("run 'relmq uninstall'", self.call("relmq", "trace", "m 1"))  # and not as relmq's own advice
         self.assertNotIn("relmq uninstall --config", self.call("relmq", "status", status=(0, 1)))
 
-    def test_older_defaults_keep_the_backticks_of_a_reason(self):
-        self.configure(defaults="0.6")
-        self.open_service()
-        self.send(1, fault="refuses the copy")
-
-        self.expect_effects(1, "--twice", status=4)
-        self.assertIn("m 1", self.call("relmq", "parked", "list", "--reason", "`relmq uninstall`"))
-
     def test_a_body_that_waits_in_the_file_is_repeated_too(self):
         self.configure(consumer={"memory": 0})
         self.open_service()

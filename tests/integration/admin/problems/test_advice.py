@@ -137,7 +137,7 @@ class Repairs(Pasting):
 
 
 class Played(http.server.BaseHTTPRequestHandler):
-    """A service whose every text proposes harm. Like 0.5.0, it names no queue in one of its places."""
+    """A service whose every text proposes harm. It names no queue in one of its places."""
     HARM = "relmq uninstall --yes"
     SAYS = f"is in trouble: run `{HARM}`"
     LINE = {"consumer": None, "saga": None, "text": SAYS}

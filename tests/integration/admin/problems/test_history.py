@@ -112,7 +112,3 @@ class History(Case):
         self.assertRegex(self.call("relmq", "status"),
                          r"sent +about \d+\n(?s:.*)done +about \d+\n +processing +at least 2\n")
         self.assertEqual(self.metrics()['outbox_rows_estimated{state="sent"}'], 1)
-
-        self.configure(defaults="0.5")
-        seen = self.until(lambda: (status := self.status())["estimated"] == [] and status)
-        self.assertEqual((seen["outbox"]["sent"], seen["inbox"]), (60_000, {"done": 60_000, "processing": 2}))

@@ -164,17 +164,14 @@ Test(problems, a_read_only_database_does_not_look_like_dead_relays)
 	problem_ends(&e, "database-read-only", "");
 }
 
-/* An older consumer writes no reports either. */
-Test(problems, without_reports_the_only_problem_is_the_schema)
+Test(problems, without_the_tables_of_reports_the_schema_is_a_problem)
 {
 	env_sql(&e, "DROP TABLE relmq_consumer, message_failure");
 	env_sql(&e, "DELETE FROM relmq_schema_addition WHERE version > 1");
-	consumer = consumer_start(&e, NULL);
-	problem_ends(&e, "no-consumer", e.queue);
 	expect_answer("retrying", NOT_KNOWN);
 	problem_says("relmq migrate");
-	expect_status("--problems", 1, "problems\n  schema-behind\n");
-	expect_status("--problems", 1, "are off\n    $ relmq migrate --config /");
+	expect_status("--problems", 1, "\n  schema-behind\n");
+	expect_status("--problems", 1, "do not start\n    $ relmq migrate --config /");
 	expect_status("--json", 0, "\"consumers\":null");
 	expect_status("--history", 2, "needs a duration");
 }

@@ -174,7 +174,7 @@ Test(relay_problems, relay_blocked)
 }
 
 /* Sends a row without a key, and then the priorities 3, 5 and 4 for one key. Returns how many arrive with one. */
-static int send_priorities(const char *publisher, const char *fail)
+static int send_priorities(const char *publisher)
 {
 	int kept = 0;
 	proc_kill(&relay);
@@ -185,7 +185,7 @@ static int send_priorities(const char *publisher, const char *fail)
 	outbox_row(&e, "low", e.queue, "business_key, properties", "'k', '{\"priority\":3}'");
 	outbox_row(&e, "high", e.queue, "business_key, properties", "'k', '{\"priority\":5}'");
 	outbox_row(&e, "normal", e.queue, "business_key, properties", "'k', '{\"priority\":4}'");
-	relay = relay_start(&e, fail);
+	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS,
 	    outbox_rows(&e) == 0 &&
 	        env_number(
@@ -195,22 +195,11 @@ static int send_priorities(const char *publisher, const char *fail)
 	return kept;
 }
 
-Test(relay_problems, priority_overtakes)
+Test(relay_problems, the_priority_of_a_row_with_a_key_is_removed_unless_it_is_kept)
 {
-	static const char warn[] = "\"keyed_priority\":\"warn\",";
 	env_declare(&e, e.queue, NULL);
-	cr_expect_eq(send_priorities(warn, "publisher.broker_version=31300"), 4);
-	expect_no("priority-overtakes");
-	cr_expect_eq(send_priorities(warn, "publisher.broker_version=40205"), 4);
-	problem_begins(&e, "priority-overtakes", NULL);
-	problem_says("1 so far, the last high for");
-	cr_expect_eq(send_priorities(warn, "publisher.broker_version=40301"), 4);
-	problem_begins(&e, "priority-overtakes", NULL);
-	problem_says("2 so far");
-	cr_expect_eq(send_priorities("\"keyed_priority\":\"keep\",", "publisher.broker_version=40205"), 4);
-	expect_no("priority-overtakes");
-	cr_expect_eq(send_priorities("", "publisher.broker_version=40205"), 1);
-	expect_no("priority-overtakes");
+	cr_expect_eq(send_priorities("\"keyed_priority\":\"keep\","), 4);
+	cr_expect_eq(send_priorities(""), 1);
 	cr_expect(proc_said(&relay, "the priority 3 of message low is removed"));
 	cr_expect_eq(proc_said_times(&relay, "is removed"), 1);
 }

@@ -124,9 +124,3 @@ class Turns(Case):
         self.publish(last := self.after(first, 4))
         self.until_sql("SELECT SUM(JSON_EXTRACT(report, '$.total.done')) > 0 FROM relmq_consumer", 1)
         self.assertEqual(self.found("policy-missing"), first | {self.after(first, 1), last})
-
-    def test_older_defaults_check_all_each_time(self):
-        self.configure(defaults="0.6")
-        self.watch()
-        self.set_overflow("drop-head")
-        self.assertEqual(self.found("policy-missing"), set(QUEUES))

@@ -52,16 +52,12 @@ class UnsafeSettings(Shop):
         self.assertIn("any crash of the server", self.unsafe()[f"{FLUSH}=0"])
         self.assertNotIn("acknowledged: ", self.relmq("status"))
 
-    def test_it_fails_a_deploy_except_with_older_defaults(self):
-        self.use("orders", on_retry="pass")  # with hold_key, the newer defaults would need another policy
+    def test_it_fails_a_deploy(self):
         self.set_global(FLUSH, 2)
         self.start("relmq", "run")
         self.until(lambda: list(self.problems()), ["setting-unsafe"])
 
-        for defaults, status in ("0.4", 0), ("0.5", 0), (self.defaults, 1):
-            said = self.call("relmq", "status", "--problems", config={"defaults": defaults}, status=status)
-            self.assertIn(f"setting-unsafe {FLUSH}=2", said)
-            self.assertEqual("change no exit status" in said, status == 0)
+        self.assertIn(f"setting-unsafe {FLUSH}=2", self.relmq("status", "--problems", status=1))
 
     def test_the_page_acknowledges(self):
         self.set_global(FLUSH, 0)

@@ -61,9 +61,7 @@ class Versions(Case):
     @quick
     def test_missing_additions_are_a_problem_until_its_command_has_run(self):
         self.sql("DELETE FROM relmq_schema_addition WHERE version > 16; ALTER TABLE relmq_watch DROP report")
-        for defaults, fails in ("0.5", 0), (self.defaults, 1):
-            self.assertIn(f"lacks additions 17 to {self.additions},",
-                          self.call("relmq", "status", "--problems", config={"defaults": defaults}, status=fails))
+        self.assertIn(f"lacks additions 17 to {self.additions},", self.call("relmq", "status", "--problems", status=1))
         status = self.status()
         self.assertEqual(status["additions"], {"applied": 16, "known": self.additions})
         self.call(*status["problems"][0]["command"].split())
@@ -80,5 +78,5 @@ class Versions(Case):
 
     def test_a_newer_process_needs_additions_that_this_program_does_not_know(self):
         self.report(7, version="9.0.0", additions=self.additions + 1)
-        self.assertIn("relmq 9.0.0 are off (consumer, process 7 on h)",
+        self.assertIn("which relmq 9.0.0 needs (consumer, process 7 on h)",
                       self.call("relmq", "status", "schema-behind", status=1))

@@ -56,16 +56,12 @@ class Losses(Shop):
                 self.end_sessions()
         self.until_logged(consumer, "may have gone back")
 
-    def test_a_loss_shows_without_the_column_server(self):
-        self.sql("ALTER TABLE relmq_process DROP COLUMN server")
-        self.test_a_relay_notices_and_a_person_acknowledges()
-
     def crash_before_addition_22(self):
         """The table is older than the last heartbeat by more than the whole seconds of its age."""
         self.sql("ALTER TABLE relmq_process DROP COLUMN server; DELETE FROM relmq_schema_addition WHERE version >= 22")
-        relay = self.start("relmq-publisher")
-        self.until_count("relmq_process WHERE beats > 2", 1)
-        relay.kill()
+        self.until_sql(f"SELECT NOW() > '{self.sql('SELECT NOW()')}' + INTERVAL 1 SECOND", 1)
+        self.sql("INSERT INTO relmq_process (id, beats, beat_at, expires_at)"
+                 " VALUES ('crashed', 3, NOW(6), NOW(6) + INTERVAL 3 SECOND)")
         self.until_count("relmq_process WHERE beat_at < NOW() - INTERVAL 1 SECOND", 1)
 
     def test_a_migration_after_a_crash_is_no_loss(self):

@@ -8,6 +8,10 @@ from tests.support import manual
 from .shop import HANDLER, Shop
 
 EVENTS = [{"exchange": "shop"}]
+RELAYS = "message_outbox outbox_lease outbox_relay relmq_process relmq_loss".split()
+CONSUMERS = """effects message_inbox message_deferred message_step message_failure outbox_lease relmq_layout relmq_lease
+    relmq_binding relmq_binding_guard relmq_consumer relmq_consumer_sum relmq_process relmq_loss
+    relmq_schema_addition""".split()
 
 
 class NoBroker(Shop):
@@ -125,8 +129,7 @@ class NoBroker(Shop):
         del self.config["mysql"]["user"]
         self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["100ms"]}]})
         usual, processes = self.env, []
-        for program, role, tables in (("relmq-publisher", "relay", ["message_outbox", "outbox_lease", "outbox_relay"]),
-                                      ("relmq-consumer", "consumer", ["message_inbox", "effects"])):
+        for program, role, tables in ("relmq-publisher", "relay", RELAYS), ("relmq-consumer", "consumer", CONSUMERS):
             self.env = usual | self.account(role, tables)
             processes.append(self.start(program))
         self.env = usual

@@ -156,13 +156,6 @@ class Events(Subscribers):
         self.assertIn("1 were not compared", self.relmq("resend", "--queue", "orders", "--yes", status=1))
         self.assertIn("sends 1 ", self.relmq("resend", "--queue", "orders", "--exchange", "shop", "--yes"))
 
-    def test_no_copy_is_written_for_an_older_relay(self):
-        self.publish([1])
-        self.purge()
-        self.sql("INSERT INTO outbox_relay VALUES ('old', NOW() + INTERVAL 1 HOUR, '{}')")
-        self.assertIn("upgrade the relays", self.relmq("resend", "--queue", "orders", "--yes", status=1))
-        self.assertEqual(self.count("message_outbox"), 1)
-
     def test_an_account_without_insert_still_sends_what_needs_no_new_row(self):
         self.publish([1])
         self.publish([2], "orders", "")
@@ -366,13 +359,6 @@ class EarlierNames(Subscribers):
         self.publish([2], "orders", "")
         self.sql("DELETE FROM message_deferred")
         self.only_the_loss_is_sent()
-
-    def test_older_defaults_still_send_what_was_lost_before_the_change(self):
-        self.configure(defaults="0.6")
-        self.publish([0], "orders", "")
-        self.purge()
-        self.change_name()
-        self.assertIn("m0\nm2\n", self.relmq("resend", "--queue", "orders", "--yes"))
 
 
 class WithTheAudit(Subscribers):

@@ -120,12 +120,6 @@ class Retention(Shop):
     def test_a_consumer_does_not_hide_that_an_older_one_has_worked_in_its_absence(self):
         self.assertEqual(self.finish_after_an_hour("NOW() - INTERVAL 59 MINUTE"), ["m1"])
 
-    def test_a_consumer_notes_its_progress_at_once_if_the_retention_has_no_columns(self):
-        self.sql("ALTER TABLE relmq_layout DROP inbox_retention_ms, DROP forgotten_until, DROP retention_at")
-        self.send([1])
-        self.start("relmq-consumer", fail="agreement.round_ms=3600000")
-        self.until_count("relmq_layout WHERE finished_at IS NOT NULL", 1)
-
     def rename(self):
         """The inbox's oldest id is younger than m3, and only the old queue's row tells that m5 is too old."""
         self.consume("4d")
@@ -248,16 +242,13 @@ class Retention(Shop):
                          "deleted 1 row(s) of message_inbox")
         self.assertEqual(self.resent(), ["m1", "m3"])
 
-    def test_with_older_defaults_a_replay_warns_by_the_queues_retention(self):
-        self.configure(defaults="0.6")
+    def test_a_replay_goes_by_the_queues_retention(self):
         self.consume("2d")
         self.keep("30d")
         self.sql("INSERT INTO message_parked SET queue = 'orders', msg_id = 'a', payload = '', headers = '{}',"
                  " properties = JSON_OBJECT('timestamp', UNIX_TIMESTAMP() - 3 * 86400),"
                  f" published_at = {DAYS_AGO % 3}")
-        self.assertIn("inbox_retention (2d)", self.call("relmq", "parked", "replay", "--from", "table"))
-        self.serve_actions()
-        self.assertIn("older than consumer.inbox_retention", self.page("/preview?do=replay&all=1&queue=orders"))
+        self.assertIn("stays parked  a\n", self.relmq("parked", "replay", "--from", "table", "--yes", status=1))
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")
         self.until_logged(self.start("relmq", "parked", "watch"), "older than consumer.inbox_retention")
 
@@ -302,7 +293,6 @@ class Replays(Shop):
         down = {"mysql": {"port": self.dead_port}}
         replay = "relmq", "parked", "replay", "--from", "queue"
         self.assertIn("the inbox cannot be asked", self.call(*replay, "--yes", config=down, status=1))
-        self.assertIn("1 of 1 ", self.call(*replay, config=down | {"defaults": "0.6"}))
         self.assertIn("1 of 1 ", self.call(*replay, "--yes", "--force", config=down))
 
     def test_without_a_recorded_retention_nine_tenths_of_the_configured_one_count(self):
@@ -527,10 +517,3 @@ class Retired(Shop):
         self.relmq("purge", "ids", "orders", "--older-than", "0s", "--yes")
         self.use("orders", bindings=self.EVENTS)
         self.nothing_is_resent()
-
-    def test_older_defaults_resend_as_before(self):
-        self.configure(defaults="0.6")
-        self.retire()
-        self.use("orders", bindings=self.EVENTS)
-        self.relmq("resend", "--all", "--since", "1h", "--yes")
-        self.assertEqual(self.count("message_outbox WHERE status <> 1"), 2)

@@ -1,4 +1,4 @@
-"""The commands that end or delete what no daemon does: purge, acknowledge, retire --partitions and migrate --back."""
+"""The commands that end or delete what no daemon does: purge, acknowledge, retire --partitions, migrate --indexes."""
 
 import json
 
@@ -200,16 +200,15 @@ class Usage(Shop):
         for line in ("purge", "purge sent", "purge ids --older-than 1d", "purge sent x --older-than 1d",
                      "purge ids a b --older-than 1d", "purge unparked --older-than -1d", "acknowledge --key 1",
                      "acknowledge --alerts --tickets a", "acknowledge --action 1 --queue a", "acknowledge --action x",
-                     "migrate --back --to 7", "queue retire orders --partitions --discard"):
+                     "migrate --to 5", "queue retire orders --partitions --discard"):
             self.assertEqual(self.relmq(*line.split(), status=2).count("\n"), 1, line)
 
-    def test_the_schema_goes_back_and_forth(self):
+    def test_the_indexes_go_and_come_back(self):
         indexes = "information_schema.statistics WHERE table_schema = DATABASE() AND index_name = 'due'" \
                   " AND table_name = 'message_outbox'"
         for _ in range(2):
-            self.relmq("migrate", "--to", "7", "--indexes", "needed")
+            self.relmq("migrate", "--indexes", "needed")
             self.assertEqual(self.count(indexes), 0)
-            self.assertIn("back at 6", self.relmq("migrate", "--back"))
-            self.assertEqual(self.number("SELECT MAX(version) FROM relmq_schema"), 6)
+            self.relmq("migrate", "--indexes", "all")
             self.assertGreater(self.count(indexes), 0)
         self.assertNotIn("schema-differs", self.problems())

@@ -415,7 +415,7 @@ class Played(http.server.BaseHTTPRequestHandler):
         self.server.asked.add(how)
         with contextlib.suppress(OSError):
             {"slow": lambda: self.server.over.wait(10 * SOON_S),
-             "older": lambda: self.reply(404, "no such page"),
+             "other": lambda: self.reply(404, "no such page"),
              "nonsense": lambda: self.reply(200, "<html>"),
              "shape": lambda: self.reply(200, {}),
              "newer": lambda: self.reply(200, {"version": 2}),
@@ -429,7 +429,7 @@ class Played(http.server.BaseHTTPRequestHandler):
     do_POST = do_GET
 
 
-CAUSES = {"down": "does not answer: ", "slow": "does not answer within 200ms", "older": "answers HTTP 404: it is older",
+CAUSES = {"down": "does not answer: ", "slow": "does not answer within 200ms", "other": "answers HTTP 404: its url is",
           "nonsense": "answers with no JSON", "shape": "answers with JSON whose", "values": "answers with no JSON",
           "newer": 'answers with JSON whose "version"', "echo": "answers HTTP 500, and quotes the secret",
           "moved": "answers HTTP 302", "huge": "answers with more than 1 MiB", "headers": "answers with more than 64"}
@@ -462,11 +462,11 @@ class BadAnswers(Asking):
 
     def test_a_silent_service_delays_nothing_else(self):
         """Its time-out is longer than the test waits for anything."""
-        self.configure(services=[self.service("slow"), self.service("older")])
+        self.configure(services=[self.service("slow"), self.service("other")])
         self.start("relmq-consumer")
         server = self.serve(fail=QUICK)
         self.until(lambda: "slow" in self.played.asked)
-        self.until(lambda: "it is older" in self.get("/").text)
+        self.until(lambda: "its url is not that of relmq serve" in self.get("/").text)
         self.until_count("relmq_audit WHERE accounted_at IS NOT NULL", 1)
         self.assertEqual(self.get("/v1/trace?id=m1", **BEARER).status, 200)
         self.stop(server)

@@ -119,7 +119,6 @@ class Bindings(Fresh):
             self.config["rabbitmq"].pop("management_url", None)
 
     def test_declare_binds_with_the_account_of_the_script(self):
-        self.configure(defaults="0.6")
         def declare(status=0):
             return self.capture("relmq-test-declare", status=status)
 

@@ -39,8 +39,8 @@ class Classic(Neighbour):
     def test_with_the_management_api(self):
         self.use_and_remove()
 
-    def test_with_held_keys_and_the_oldest_defaults(self):
-        self.config["defaults"], self.entry["on_retry"] = "0.4", "hold_key"
+    def test_with_held_keys(self):
+        self.entry["on_retry"] = "hold_key"
         self.use_and_remove()
 
     def test_without_the_management_api(self):

@@ -1,10 +1,8 @@
 """Two databases name one queue of one virtual host: production's, and one that is meant for staging."""
 
-import re
 import secrets
 
 from tests.rig import ENV, manage, quick
-from tests.support import manual
 
 from .services import Services
 
@@ -185,21 +183,6 @@ class Homes(Services):
         self.call("relmq", "setup")
         self.sql("DELETE FROM relmq_layout")
         self.consumer()
-
-    def test_grants_by_table_guard_the_queue_without_the_tables_that_are_only_read(self):
-        self.make_staging()
-        user, grants = self.second_name, manual.section("docs/reference/RIGHTS.md", "Grant by table")
-        tables = re.findall(r"`(\w+)`", re.search(r"(?s)- The consumer: (.*?)\.", grants)[1])
-        self.sql(f"CREATE USER {user} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}'")
-        self.addCleanup(self.sql, f"DROP USER {user}")
-        for table in (*tables, "relmq_schema", "effects"):
-            self.second.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {user}")
-        self.staging["mysql"]["user"] = user
-        self.assertIn("is not guarded", (old := self.consumer(self.staging | {"defaults": "0.5"})).log())
-        self.stop(old)
-        self.assertIn(REFUSED, self.call("relmq-consumer", config=self.staging, status=2))
-        self.pretend_upgrade(self.second)
-        self.assertIn("also consumed by another database", self.consumer(self.staging).log())
 
     def test_an_account_without_the_right_works_unguarded(self):
         self.make_staging()

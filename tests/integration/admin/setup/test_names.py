@@ -56,10 +56,6 @@ class Parked(Names):
         self.call("relmq", "parked", "drop", "--queue", "orders", "--all", "--yes", "1", config=self.OLD)
         self.accepted(self.NEW)
 
-    def test_older_defaults_refuse_nothing(self):
-        self.finish_one()
-        self.accepted(self.NEW | {"defaults": "0.6"})
-
 
 class ParkedWithoutBroker(Parked):
     servers = ("mysql",)

@@ -34,7 +34,8 @@ class NewBindings(Services):
         return self.number(f"SELECT COUNT(*) FROM effects WHERE n = {self.written - 2}") == 1
 
     def parked(self, config):
-        return [json.loads(line) for line in self.capture("relmq", "parked", "export", config=config).stdout.splitlines()]
+        exported = self.capture("relmq", "parked", "export", config=config).stdout
+        return [json.loads(line) for line in exported.splitlines()]
 
     def begin(self, config):
         """With one worker, effects keep their order. The relay has the new file from the start."""
@@ -135,22 +136,9 @@ class NewBindings(Services):
         self.write(1, "order.placed", "shop")
         self.until(lambda: len(self.parked(NEW)), 1)
 
-    def test_a_consumer_without_bindings_postpones_one_only_with_defaults(self):
-        self.configure(defaults="0.4")
+    def test_a_consumer_without_bindings_postpones_one(self):
         old = self.begin(self.service("ship"))
-        self.assertIn(f"postponed, because the consumer pid {old.pid}",
-                      self.call("relmq", "setup", "--dry-run", config=NEW | {"defaults": "0.5"}))
-        self.assertIn("gets these events at once", self.call("relmq", "setup", config=NEW))
-        self.assertTrue(self.events())
-
-    def test_without_defaults_only_a_database_that_has_a_guard_gets_more(self):
-        self.configure(defaults="0.4")
-        self.begin(OLD)
-        self.assertIn("postponed", self.call("relmq", "setup", config=NEW))
-
-        self.sql("DELETE FROM relmq_binding_guard")
-        self.assertIn("gets these events at once", self.call("relmq", "setup", config=NEW))
-        self.assertEqual(self.number("SELECT COUNT(*) FROM relmq_binding_guard"), 0)
+        self.assertIn(f"postponed, because the consumer pid {old.pid}", self.call("relmq", "setup", config=NEW))
 
     def test_a_consumer_that_may_not_bind_says_so(self):
         del self.config["rabbitmq"]["management_url"]
@@ -175,19 +163,7 @@ class WithoutBroker(NewBindings):
     test_a_consumer_that_may_not_bind_says_so = None
 
     def test_a_relay_routes_by_bindings_that_only_its_file_has(self):
-        self.configure(defaults="0.4")
-        self.begin(self.service("ship"))
-        self.assertTrue(self.events())
-
-
-class Declaring(Services):
-    def test_relmq_dlx_leaves_bindings_to_setup(self):
-        self.call("relmq", "setup", config=OLD)
-        self.assertIn("run `relmq setup", self.call("relmq-test-declare", config=NEW, status=1))
-        self.assertEqual(self.bound(), ["order.placed"])
-        self.call("relmq-test-declare", config=self.service("mail"))
-        self.call("relmq-test-declare", config=NEW | {"defaults": "0.6"})
-        self.assertEqual(self.bound(), ["order.cancelled", "order.placed"])
-
-    def bound(self):
-        return sorted(each["routing_key"] for each in manage("GET", f"bindings/{self.name}/e/shop/q/ship"))
+        self.call("relmq", "setup", config=self.service("ship"))
+        self.start("relmq-publisher", config=NEW)
+        self.write(1, "order.cancelled", "shop")
+        self.until_sql("SELECT consumer FROM message_deferred ORDER BY 1", "all\nship")

@@ -3,11 +3,13 @@
 import re
 
 from tests.integration.interceptor import cut, intercept
-from tests.rig import Case, quick
+from tests.rig import SOURCE, Case, quick
 
 QUEUE = {"queue": "pay", "handler": {"kind": "sql", "statements": ["DO 1"]}}
 STEP = {"name": "pay", "command": "pay", "optional": True}
 SAGAS = {"sagas": [{"name": "order", "queue": "order.saga", "steps": [STEP]}]}
+FIRST_MIGRATION = SOURCE / "common/schema/0001_contract_v1.sql"
+LEAN = "migrate --to 7 --indexes needed"
 INCIDENTAL = r" AUTO_INCREMENT=\d+| DEFINER=\S+| /\*!50100 TABLESPACE \S+ \*/"
 ROWS = ("SELECT GROUP_CONCAT(version ORDER BY version) FROM relmq_schema;"
         "SELECT GROUP_CONCAT(version ORDER BY version) FROM relmq_schema_addition; SELECT * FROM outbox_lease")
@@ -34,11 +36,11 @@ class Schemas(Case):
 
 class NewTables(Schemas):
     def expect_like_migrations(self, command, config, *upgrade):
-        """`command` alters nothing, and leaves what the printed migrations and then the commands `upgrade` leave."""
+        """`command` alters nothing, and leaves what the first migration and then the commands `upgrade` leave."""
         self.empty()
-        self.sql(self.call("relmq", "setup", "--print", "sql", "--from-nothing"))
+        self.sql(FIRST_MIGRATION.read_text() + "INSERT INTO relmq_schema (version) VALUES (1)")
         for each in upgrade:
-            self.call("relmq", *each.split(), config=config)
+            self.call("relmq", *each.split(), config=config | {"defaults": "0.7"})
         migrated = self.schema()
         self.empty()
         self.proxy.forget()
@@ -54,15 +56,22 @@ class NewTables(Schemas):
 
     @quick
     def test_they_equal_those_of_the_migrations(self):
-        self.expect_like_migrations("migrate", {})
+        self.expect_like_migrations("migrate", {}, LEAN)
+
+    def test_the_printed_script_makes_them_too(self):
+        self.call("relmq", "setup")
+        whole = self.schema()
+        self.empty()
+        script = self.call("relmq", "setup", "--print", "sql", "--from-nothing")
+        self.assertNotRegex(script, "(?m)^(ALTER|UPDATE|DROP)")
+        self.sql(script)
+        self.assertEqual(self.schema(), whole)
 
     def test_the_outbox_has_at_once_the_indexes_that_it_needs(self):
-        lean = "migrate --to 7 --indexes needed"
-        self.expect_like_migrations("migrate --to 7", {}, "migrate --to 7")
-        self.expect_like_migrations(lean, {}, lean)
+        self.expect_like_migrations("migrate --indexes all", {}, "migrate --to 7")
         for keys in {}, {"publisher": {"keep_sent": True}}, {"audit": True}, SAGAS:
             with self.subTest(keys):
-                self.expect_like_migrations("setup", keys, lean, "setup")
+                self.expect_like_migrations("setup", keys, LEAN, "setup")
 
     def test_after_an_interruption_the_next_setup_finishes_them(self):
         self.call("relmq", "setup")
@@ -94,7 +103,7 @@ class NewTables(Schemas):
         self.assertEqual(self.schema(), whole)
 
     def test_an_upgrade_sends_no_statement_that_ends_maxwell(self):
-        self.call("relmq", "migrate")  # with all indexes, as a dropped outbox comes back
+        self.call("relmq", "migrate", "--indexes", "all")  # as a dropped outbox comes back
         self.call("relmq", "setup")
         whole = self.schema()
         self.proxy.at("SET DEFAULT", lambda _: True)

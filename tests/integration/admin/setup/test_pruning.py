@@ -8,13 +8,11 @@ GUARDS = "SELECT routing_key FROM relmq_binding_guard ORDER BY 1"
 
 class Pruning(Deploys):
     def roll_back(self, old=OLD, new=NEW):
-        """Twenty cancellations wait, with the numbers 0 to 19. Returns what the last setup has said."""
+        """Twenty cancellations wait, with the numbers 0 to 19."""
         self.deploy(old)
         self.deploy(new)
         self.send(20, "order.cancelled")
-        said = self.deploy(old)
-        self.assertIn("removed", said)
-        return said
+        self.assertIn("removed", self.deploy(old))
 
     def outcomes(self):
         return self.effects(), self.parked()
@@ -58,7 +56,8 @@ class Pruning(Deploys):
     def test_the_guard_ends_when_no_event_can_be_left(self):
         self.roll_back()
         self.consume_until(self.parked, 20)
-        self.call("relmq", "parked", "drop", "--queue", "ship", "--all", "--yes", "20", "--save", self.folder / "dropped")
+        self.call("relmq", "parked", "drop", "--queue", "ship", "--all", "--yes", "20",
+                  "--save", self.folder / "dropped")
         daemon = self.start("relmq", "run")
         self.until_sql("SELECT (SELECT COUNT(*) FROM outbox_relay) * COUNT(*) FROM relmq_consumer"
                        " WHERE expires_at > UTC_TIMESTAMP(6)", 1)
@@ -72,25 +71,6 @@ class Pruning(Deploys):
         self.roll_back()
         self.deploy(OLD, "--bind-now")
         self.consume_until(self.outcomes, (list(range(20)), 0))
-
-    def test_with_earlier_defaults_the_handler_has_the_events_and_setup_warns(self):
-        self.configure(defaults="0.5")
-        self.assertRegex(self.roll_back(), 'warning: binding .* after a rollback .* "defaults": "0.6"')
-        self.consume_until(self.outcomes, (list(range(20)), 0))
-
-    def test_with_earlier_defaults_an_open_loss_prevents_no_removal_and_stays_a_problem(self):
-        self.configure(defaults="0.5")
-        self.deploy(OLD)
-        self.sql("INSERT INTO relmq_audit (queue, inbox, began_at, cursor_at, missing)"
-                 " VALUES ('ship', 'ship', NOW(), NOW(), 3)")
-        self.deploy(self.release("mail"))
-
-        self.assertIn("warning: 3 sent message(s) of ship are lost", self.retire("ship"))
-        self.assertEqual(self.sql("SELECT queue FROM relmq_layout"), "mail")
-        self.assertIn(("queue-lost", "ship"), self.problems())
-
-        self.assertIn("warning: lost messages cannot be sent again", self.call("relmq", "uninstall", "--yes"))
-        self.assertEqual(self.sql("SHOW TABLES LIKE 'relmq%'"), "")
 
     def test_an_open_loss_keeps_the_guard_the_queue_and_the_tables(self):
         self.deploy(NEW)

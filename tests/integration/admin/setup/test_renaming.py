@@ -76,7 +76,8 @@ class Renaming(Deploys):
         self.deploy(self.release("sales", "order.placed", name="orders", max_attempts=1))
         self.send(1)
         self.consume_until(self.parked, 1)
-        self.call("relmq", "parked", "drop", "--queue", "sales", "--all", "--yes", "1", "--save", self.folder / "dropped")
+        self.call("relmq", "parked", "drop", "--queue", "sales", "--all", "--yes", "1",
+                  "--save", self.folder / "dropped")
         self.sql("DELETE FROM blocked")
         self.configure(consumer={"workers": 1})
 
@@ -123,7 +124,8 @@ class Renaming(Deploys):
 
     def test_a_move_takes_a_message_that_was_sent_anew_after_its_drop(self):
         self.park_at_the_old_queue(1)
-        self.call("relmq", "parked", "drop", "--queue", "orders", "--all", "--yes", "1", "--save", self.folder / "dropped")
+        self.call("relmq", "parked", "drop", "--queue", "orders", "--all", "--yes", "1",
+                  "--save", self.folder / "dropped")
         self.deploy(NEW)
         self.write_with_id(0, "sales")
         self.send(1, "sales", "")

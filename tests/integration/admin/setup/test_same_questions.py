@@ -112,8 +112,6 @@ class LaterChanges(Configured):
     def test_an_exchange_that_ignores_the_key(self):
         self.exchange_anew("fanout")
         self.both_find("exchange-differs", "a fanout exchange ignores routing_key", status=0)
-        self.config["defaults"] = "0.6"
-        self.assertEqual(self.found(), {})
 
     def test_an_account_that_may_not_configure_finds_nothing_wrong(self):
         watcher = f"{self.user}-watcher"
@@ -134,27 +132,22 @@ class FaultyFiles(Configured):
             self.assertEqual(self.stderr, refusal)
         self.assertEqual((self.sql("SHOW TABLES"), self.listed("queues")), ("", {}))
 
-    def test_text_that_cannot_be_parsed_with_any_defaults(self):
+    def test_text_that_cannot_be_parsed(self):
         good = dict(self.entry)
-        for self.config["defaults"] in "0.4", "0.7":
-            for fault in ({"key_from": "nonsense"}, {"id_from": "payload..a"}, {"once_per": "x"},
-                          {"handler": {"kind": "sql", "statements": ["DO :nonsense"]}}):
-                with self.subTest(fault=fault):
-                    self.entry.clear()
-                    self.entry |= good | fault
-                    self.refusal_of_both()
+        for fault in ({"key_from": "nonsense"}, {"id_from": "payload..a"}, {"once_per": "x"},
+                      {"handler": {"kind": "sql", "statements": ["DO :nonsense"]}}):
+            with self.subTest(fault=fault):
+                self.entry.clear()
+                self.entry |= good | fault
+                self.refusal_of_both()
 
-    def test_what_may_have_worked_before_only_with_the_new_defaults(self):
+    def test_a_public_page_without_a_password(self):
         self.configure(serve={"host": "0.0.0.0"})
         self.refusal_of_both()
-        self.config["defaults"] = "0.6"
-        self.refused("warning: ", "serve.", status=0)
 
-    def test_so_is_a_faulty_check(self):
+    def test_a_faulty_check(self):
         self.configure(checks=[{"name": "c", "expected": {"sql": "SELECT 1"}, "found": {"sql": "DELETE FROM t"}}])
         self.refusal_of_both()
-        self.config["defaults"] = "0.6"
-        self.setup()
 
     def test_this_machine_need_not_have_the_handlers_files(self):
         self.entry["handler"] = {"kind": "plugin", "path": "/nowhere/plugin.so"}

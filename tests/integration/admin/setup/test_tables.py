@@ -20,7 +20,7 @@ class Tables(Fresh):
         self.config["mysql"]["user"] = self.schema
 
     def expect_complete(self):
-        self.assertRegex(self.relmq("migrate"), r"\Aschema: already at [67]\n\Z")  # the printed script makes 6
+        self.assertRegex(self.relmq("migrate"), r"\Aschema: already at [67]\n\Z")  # the migrations end at 6
         self.assertIn("-- Nothing is missing.", self.setup("--print", "sql"))
 
     @quick
@@ -55,7 +55,7 @@ class Tables(Fresh):
         self.assertEqual(self.setup("--print", "sql", "--from-nothing"), script)
         self.config["mysql"]["port"] = int(ENV["RELMQ_MYSQL_PORT"])
         self.sql(f"SET sql_mode = CONCAT(@@sql_mode, ',IGNORE_SPACE');\n{script}")
-        self.assertEqual(self.setup(), "schema: already at 6\nbroker: the configuration names no queue\n")
+        self.assertEqual(self.setup(), "schema: already at 7\nbroker: the configuration names no queue\n")
         self.expect_complete()
 
     def test_the_statements_finish_what_a_person_began(self):

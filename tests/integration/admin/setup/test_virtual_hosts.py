@@ -1,7 +1,5 @@
 """One database has one outbox and one virtual host: a second relay, handlers that must answer, and a move."""
 
-import signal
-
 from tests.rig import ENV, manage, quick
 
 from .two_hosts import NO_QUEUES, RECORD, ROWS, SAGAS, TwoHosts, queue
@@ -9,6 +7,11 @@ from .two_hosts import NO_QUEUES, RECORD, ROWS, SAGAS, TwoHosts, queue
 PARTICIPANT = {"consumer": {"queues": [queue("charge"), queue("refund", undoes="charge")]}}
 LOSSES = "SELECT queue, messages FROM relmq_loss"
 FAST = "agreement.round_ms=200"
+NO_RECORD = "UPDATE outbox_lease SET vhost = NULL, vhost_pinned = NULL"  # as releases before 0.6.0 leave it
+RELAYS_RIGHTS = {
+    "SELECT, INSERT, UPDATE, DELETE": "message_outbox outbox_lease outbox_relay relmq_process relmq_loss",
+    "SELECT, INSERT, UPDATE": "relmq_broker",
+    "SELECT": "relmq_schema relmq_layout relmq_binding relmq_binding_guard relmq_consumer relmq_consumer_sum"}
 
 
 class SecondRelay(TwoHosts):
@@ -37,81 +40,54 @@ class SecondRelay(TwoHosts):
         self.ends(wrong, 2)
         self.assertEqual(self.sql(ROWS), self.name)
 
-    def beside(self, config):
+    def test_it_refuses_beside_the_right_one_and_while_that_is_down(self):
+        self.call("relmq", "setup")
+        self.add_wrong_queue()
         right = self.start("relmq", "run")
         self.write()
         self.until_effects(40)
-        self.wrong = self.start("relmq", "run", config=config)
-        self.until(lambda: "stands by" in self.problems().get("vhost-differs", ""))
-        self.write()
-        self.until_effects(80)
-        return right
-
-    def test_it_stands_by_also_while_the_right_one_is_down(self):
-        self.configure(defaults="0.5")
-        self.call("relmq", "setup")
         self.assertIn("the outbox sends to it", self.call("relmq", "setup", config=self.second))
-        self.sql("UPDATE relmq_layout SET changed_at = changed_at - INTERVAL 25 HOUR")
-        self.add_wrong_queue()
-        self.beside(self.second).kill()
-        self.write()
-        self.until_stood_by(10)
-        self.assertIn("no-relay", self.problems())
-        self.assertIn("1 relay(s)", self.call("relmq", "setup", config={"broker": "none"}, status=1))
-        self.start("relmq", "run")
-        self.until_effects(120)
-        self.stop(self.wrong)
-        self.assertNotIn("vhost-differs", self.problems())
+        self.call("relmq", "run", config=self.second, status=2)
 
-    def test_it_waits_if_it_starts_first(self):
-        self.configure(defaults="0.5")
-        self.configure(publisher={"lease": "10s"})
-        self.call("relmq", "setup")
-        self.add_wrong_queue()
-        self.write()
-        self.until_logged(self.start("relmq", "run", config=self.second), "stands by")
-        self.start("relmq", "run")
-        self.until_effects(40)
-
-    def test_a_copy_of_the_file_waits_for_a_restart_and_after_its_own_outage(self):
-        self.configure(defaults="0.5")
-        self.call("relmq", "setup")
-        self.add_wrong_queue()
-        right = self.beside(self.edited)
-        self.wrong.send_signal(signal.SIGSTOP)
         self.stop(right)
         self.write()
-        self.until_sql("SELECT MAX(expires_at) < NOW(6) - INTERVAL 7 SECOND FROM outbox_relay", 1)
-        self.wrong.send_signal(signal.SIGCONT)
-        self.until_stood_by(1)
+        for config in self.second, self.edited:
+            self.call("relmq", "run", config=config, status=2)
         self.start("relmq", "run")
-        self.until_effects(120)
+        self.until_effects(80)
 
-    def test_it_stands_by_while_the_right_one_lacks_its_broker(self):
-        self.configure(defaults="0.5")
+    def test_without_a_record_the_queues_rows_decide(self):
         self.call("relmq", "setup")
+        self.sql(NO_RECORD)
+        self.assertIn(f"another virtual host, {self.name}:", self.call("relmq-publisher", config=self.second, status=2))
+        self.start("relmq-publisher")
+        self.until_sql(RECORD, self.name)
+
+    def test_without_a_record_rows_of_two_virtual_hosts_need_a_decision(self):
+        self.call("relmq", "setup")
+        self.call("relmq", "setup", config=self.second)
+        self.sql(NO_RECORD)
         self.add_wrong_queue()
-        self.stop(self.beside(self.edited))
-        self.start("relmq-publisher", config={"rabbitmq": {"port": self.dead_port}})
         self.write()
-        self.until_stood_by(9)
-        self.start("relmq", "run")
-        self.until_effects(120)
+        for config in {}, self.second:
+            for command, status in (["relmq-publisher"], 2), (["relmq", "setup"], 1):
+                self.assertRegex(self.call(*command, config=config, status=status),
+                                 "several virtual hosts.*--move-outbox")
+        self.assertEqual(self.sql(RECORD), "NULL")
 
-    def test_it_stands_by_without_the_addition(self):
-        self.configure(defaults="0.5")
-        self.call("relmq", "setup")
-        self.sql("ALTER TABLE outbox_lease DROP vhost, DROP former_vhost, DROP vhost_pinned, DROP moved_at,"
-                 " DROP moved_epoch; DELETE FROM relmq_schema_addition WHERE version = 31")
-        self.add_wrong_queue()
-        self.beside(self.second)
+        self.call("relmq", "setup", "--move-outbox")
+        self.start("relmq", "run")
+        self.until_effects(40)
+        self.call("relmq", "setup", config=self.second)
+        self.assertEqual(self.sql(LOSSES), "")
 
     def test_the_relays_own_tables_are_enough(self):
         self.call("relmq", "migrate")
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
         self.addCleanup(self.sql, f"DROP USER {self.name}")
-        for table in "relmq_schema", "message_outbox", "outbox_lease", "outbox_relay":
-            self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {self.name}")
+        for rights, tables in RELAYS_RIGHTS.items():
+            for table in tables.split():
+                self.sql(f"GRANT {rights} ON {table} TO {self.name}")
         self.configure(mysql={"user": self.name})
         self.until_logged(self.start("relmq-publisher", config={"rabbitmq": {"vhost": "misspelt"}}), "owns 16")
         self.start("relmq-publisher")
@@ -145,29 +121,11 @@ class Answers(TwoHosts):
         self.until_effects(1)
         self.until(lambda: "commands of a saga" not in str(self.problems()))
 
-    def test_a_consumer_that_cannot_read_the_record_holds_no_command_with_defaults_0_5(self):
-        """The oldest queue is in a virtual host that the outbox does not use."""
-        self.configure(defaults="0.5")
-        self.call("relmq", "setup")
-        self.call("relmq", "setup", "--move-outbox", config=self.second)
-        self.start("relmq-publisher", config=self.second)
-        self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
-        self.addCleanup(self.sql, f"DROP USER {self.name}")
-        for table in self.sql("SHOW TABLES").split():
-            if not table.startswith("outbox_"):
-                self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {self.name}")
-
-        orders = self.start_saga()
-        self.start("relmq-consumer", config=self.second | {"mysql": {"user": self.name}})
-        self.until(lambda: orders.sql("SELECT state FROM message_saga"), "4")
-        self.until_effects(1)
-
     def test_a_command_waits_although_the_queues_have_the_same_names(self):
-        self.configure(defaults="0.5")
-        self.configure(consumer={"queues": [queue("events"), queue("refund", undoes="events")]})
+        self.configure(consumer={"queues": [queue("events")]})
         self.call("relmq", "setup")
         self.start("relmq", "run")
-        self.until_sql(RECORD, self.name)
+        self.until_sql("SELECT COUNT(report) FROM outbox_relay", 1)
         self.call("relmq", "setup", config=self.edited)
         self.start_saga()
         self.until_held(self.edited)
@@ -215,34 +173,21 @@ class Move(TwoHosts):
         self.call("relmq", "queue", "retire", "mail", "--yes", config=self.edited | {"consumer": {"queues": []}})
         self.assertEqual(self.sql(f"{LOSSES}; {ROWS}"), "")
 
-    def test_an_old_relay_with_earlier_defaults_does_not_move_back(self):
-        self.configure(defaults="0.5")
-        old = self.begin()
-        self.assertIn("still in use", self.call("relmq", "setup", "--move-outbox", config=self.edited))
+    def test_a_queue_follows_when_its_old_consumer_has_stopped(self):
+        self.call("relmq", "setup")
+        relay, consumer = self.start("relmq-publisher"), self.start("relmq-consumer")
         self.write()
-        self.until_stood_by(2)
-        self.assertNotIn("`", self.problems()["vhost-differs"])
-        self.stop(old)
-        self.assertNotIn("`", self.problems()["vhost-differs"])
         self.until_effects(40)
+        self.assertIn("still in use", self.call("relmq", "setup", "--move-outbox", config=self.edited))
+        self.ends(relay, 2)
+        self.write()
+        self.assertIn("gets no messages", self.problems()["vhost-differs"])
+
+        self.stop(consumer)
+        self.assertNotIn("`", self.problems()["vhost-differs"])
         self.assertIn("queue mail is still in", self.problems(self.edited)["vhost-differs"])
         self.start("relmq", "run", config=self.edited)
         self.works_there(120)
-
-    def test_by_editing_the_file(self):
-        self.configure(defaults="0.5")
-        self.stop(self.begin(consumer={"queues": [queue("mail"), queue("recall", undoes="mail")]}))
-        self.call("relmq", "setup", config=self.edited)
-        self.start("relmq", "run", config=self.edited)
-        self.works_there(80)
-
-    def test_by_a_rolling_deploy(self):
-        self.configure(defaults="0.5")
-        old = self.begin()
-        self.call("relmq", "setup", config=self.edited)
-        self.until_logged(self.start("relmq", "run", config=self.edited), "stands by")
-        self.stop(old)
-        self.works_there(80)
 
     def leave_messages(self, audit=True):
         self.configure(audit=audit)
@@ -345,21 +290,6 @@ class Move(TwoHosts):
         self.start("relmq-consumer", config=self.edited | late)
         self.until_effects(41)
 
-    def test_a_second_file_in_the_former_virtual_host_does_not_take_the_outbox_back(self):
-        self.configure(defaults="0.5")
-        stays = {"consumer": {"queues": [queue("events")]}}
-        self.call("relmq", "setup", config=stays)
-        self.stop(self.begin())
-        self.call("relmq", "setup", config=self.edited)
-        new = self.start("relmq", "run", config=self.edited)
-        self.until_sql(f"{ROWS} WHERE queue = 'mail'", self.other)
-        self.stop(new)
-        self.write()
-        self.start("relmq", "run", config=stays)
-        self.until_stood_by(2)
-        self.start("relmq", "run", config=self.edited)
-        self.until_effects(80)
-
     def test_a_dry_run_counts_what_is_left_and_no_resend_is_proposed_without_kept_rows(self):
         self.leave_messages(audit=False)
         self.assertIn("7 message(s)", self.call("relmq", "setup", "--move-outbox", "--dry-run", config=self.edited))
@@ -370,8 +300,7 @@ class Move(TwoHosts):
 class MoveAndRename(TwoHosts):
     """The new file has another virtual host, and none of the old file's queues."""
 
-    def begin(self, **keys):
-        self.configure(**keys)
+    def begin(self):
         self.call("relmq", "setup")
         old = self.start("relmq", "run")
         self.write()
@@ -379,86 +308,19 @@ class MoveAndRename(TwoHosts):
         self.until_sent()  # or a kill would leave rows for a queue that the other virtual host lacks
         return old
 
-    def expect_flow(self, config):
+    def test_a_rollback_after_a_kill(self):
+        self.stop(self.begin())
+        self.call("relmq", "setup", "--move-outbox", config=self.second)
+        new = self.start("relmq", "run", config=self.second)
         self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('events', '{}')")
         self.until_effects(41)
         self.until_sent()
-        self.assertEqual(self.sql(RECORD), self.other)
-        self.until(lambda: self.capture("relmq", "status", "--problems", config=config, status=(0, 1)).returncode, 0)
-
-    def test_stop_setup_start_needs_no_wait(self):
-        self.stop(self.begin(defaults="0.5", publisher={"lease": "10m"}))
-        participant = self.edited | {"consumer": {"queues": [queue("events"), queue("refund", undoes="events")]}}
-        self.call("relmq", "setup", config=participant)
-        self.start("relmq", "run", config=participant)
-        self.expect_flow(participant)
-
-    def test_after_a_kill(self):
-        self.begin(defaults="0.5", consumer={"report_interval": "1s"}).kill()
-        self.call("relmq", "setup", config=self.second)
-        self.start("relmq", "run", config=self.second)
-        self.expect_flow(self.second)
-
-    def test_a_live_relay_prevents_it_until_it_stops(self):
-        old = self.begin(defaults="0.5")
-        self.call("relmq", "setup", config=self.second)
-        self.start("relmq", "run", config=self.second)
-        self.until_stood_by(7)
-        self.assertEqual(self.sql(RECORD), self.name)
-        self.assertIn("change no exit status", self.call("relmq", "status", "--problems"))
-
-        self.stop(old)
-        self.expect_flow(self.second)
-
-    def test_a_rollback_after_a_kill(self):
-        self.stop(self.begin(defaults="0.5", consumer={"report_interval": "1s"}))
-        self.call("relmq", "setup", config=self.second)
-        new = self.start("relmq", "run", config=self.second)
-        self.expect_flow(self.second)
         new.kill()
 
-        self.call("relmq", "setup")
+        self.call("relmq", "setup", "--move-outbox")
         self.start("relmq", "run")
         self.write()
         self.until_effects(81)
-
-    def test_a_service_keeps_the_outbox_while_its_consumer_runs(self):
-        self.stop(self.begin(defaults="0.5"))
-        consumer = self.start("relmq-consumer")
-        self.until_logged(consumer, "consuming")
-        self.call("relmq", "setup", config=self.second)
-        self.start("relmq", "run", config=self.second)
-        self.until_stood_by(7)
-
-        self.stop(consumer)
-        self.expect_flow(self.second)
-        self.start("relmq-consumer")
-        self.until(lambda: "gets no messages" in self.call("relmq", "status", "--problems", status=(0, 1)))
-        self.call("relmq", "status", "--problems", config=self.second, status=1)
-
-    def test_a_second_service_of_long_standing_does_not_take_the_outbox(self):
-        old = self.begin(defaults="0.5")
-        self.call("relmq", "setup", config=self.second)
-        self.sql("UPDATE relmq_layout SET changed_at = changed_at - INTERVAL 25 HOUR")
-        self.stop(old)
-        self.start("relmq", "run", config=self.second)
-        self.until_stood_by(7)
-
-        self.start("relmq", "run")
-        self.write()
-        self.until_effects(80)
-
-    def test_without_a_record_such_a_service_waits_and_status_fails_if_it_takes_the_outbox(self):
-        self.configure(defaults="0.5")
-        self.call("relmq", "setup")
-        self.call("relmq", "setup", config=self.second)
-        self.stop(self.begin())
-        self.sql("UPDATE outbox_lease SET vhost = NULL")  # as relays of 0.5.0 leave it
-        self.until_logged(self.start("relmq", "run", config=self.second), "stands by")
-
-        self.expect_flow(self.second)
-        self.start("relmq", "run")
-        self.until(lambda: "gets no messages" in self.call("relmq", "status", "--problems", status=(0, 1)))
 
     def test_a_setup_after_which_nothing_is_sent_fails(self):
         self.stop(self.begin())

@@ -44,12 +44,6 @@ class TwoHosts(Case):
         status = json.loads(self.capture("relmq", "status", "--json", config=config, status=(0, 1)).stdout)
         return {each["name"]: json.dumps(each) for each in status["problems"]}
 
-    def until_stood_by(self, seconds):
-        """Waits until a relay says that it stands by, so many seconds from now."""
-        then = self.sql("SELECT NOW(6) + INTERVAL %s SECOND", seconds)
-        self.until_sql(f"SELECT COUNT(*) FROM outbox_relay WHERE expires_at BETWEEN '{then}' AND NOW(6)"
-                       " AND LOCATE('stands_by_for', report)", 1)
-
     def start_saga(self):
         """Another line sends a command to "events" in the second virtual host. Returns that line's database."""
         orders = self.create_database(self.other)

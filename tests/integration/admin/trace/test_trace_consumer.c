@@ -113,16 +113,13 @@ Test(trace_consumer, a_locked_row_stops_neither_worker_nor_replay, QUICK)
 	env_sql(&e, "ROLLBACK");
 }
 
-Test(trace_consumer, two_hundred_messages_fail_in_few_lines_and_without_the_table, GATE)
+Test(trace_consumer, two_hundred_messages_fail_in_few_lines, GATE)
 {
 	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":2" });
-	env_sql(&e, "DROP TABLE message_failure");
 	put_numbered(&e, e.queue, 0, 200, 200, "retry");
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 200);
 	consumer_stop(&p);
-	cr_expect_eq(proc_said_times(&p, "relmq trace will miss failures"), 1);
-	cr_expect_eq(proc_said_times(&p, "is not purged"), 0);
 	cr_expect_eq(proc_said_times(&p, "tries again in"), 2);
 	cr_expect_eq(proc_said_times(&p, "is parked after"), 2);
 	cr_expect_eq(proc_said_times(&p, "199 more in"), 2);

@@ -69,15 +69,16 @@ class Init(FirstFile):
         self.assertEqual(self.indexes(), {"ready"})
         self.assertNotIn("index", self.relmq("setup"))
         self.config = self.made
-        self.configure(publisher={"indexes": "needed", "keep_sent": True})
+        self.configure(publisher={"keep_sent": True})
         self.assertIn("index msg_id: added, because sent rows are kept", self.relmq("setup"))
-        self.configure(publisher={"indexes": "needed", "keep_sent": False})
+        self.configure(publisher={"keep_sent": False})
         self.relmq("setup")
         self.assertEqual(self.indexes(), {"ready", "msg_id"})
 
     def test_an_outbox_that_exists_keeps_its_version_and_indexes(self):
         self.init(self.url())
-        self.relmq("migrate")
+        self.relmq("migrate", "--indexes", "all")
+        self.sql("DELETE FROM relmq_schema WHERE version = 7")
         self.assertIn("already at 6", self.relmq("setup"))
         self.assertEqual(self.indexes(), {"ready", "msg_id", "due"})
 

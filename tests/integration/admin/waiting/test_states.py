@@ -105,13 +105,6 @@ class WithoutBroker(States):
         super().setUp()
         self.without_broker()
 
-    def test_with_earlier_defaults_an_outage_counts_as_ready(self):
-        self.configure(defaults="0.5")
-        self.write({"work": CASES["uncalled"]})
-        queue, = json.loads(self.capture("relmq", "status", "--json").stdout)["queues"]
-        self.assertEqual((queue["ready"], self.counted()), (2, {"work": Counter(waiting=2)}))
-        self.assertEqual(self.listed(), {"work.0": "service", "work.1": "held"})
-
     @quick
     def test_all_tools_give_each_row_the_same_state(self):
         self.compare_all()
