@@ -103,6 +103,8 @@ static const struct {
 	{ 4038, RELMQ__CAUSED_BY_MESSAGE },  /* a JSON text is invalid (MariaDB) */
 	{ 144, RELMQ__CAUSED_BY_DATABASE },  /* a table has crashed, and its repair has failed */
 	{ 145, RELMQ__CAUSED_BY_DATABASE },  /* a table has crashed */
+	{ 167, RELMQ__CAUSED_BY_DATABASE },  /* an AUTO_INCREMENT column has run out (MariaDB) */
+	{ 1467, RELMQ__CAUSED_BY_DATABASE }, /* one of 64 bits has run out */
 	{ 1036, RELMQ__CAUSED_BY_DATABASE }, /* a table is read-only */
 	{ 1044, RELMQ__CAUSED_BY_DATABASE }, /* access to a database is denied */
 	{ 1049, RELMQ__CAUSED_BY_DATABASE }, /* unknown database */
@@ -156,10 +158,27 @@ bool relmq__db_is_signal(const char *sqlstate)
 	return strncmp(sqlstate, "45", 2) == 0;
 }
 
-relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate)
+/* When an AUTO_INCREMENT column has run out, MySQL gives each new row the highest value of its type, and reports only a
+ * duplicate key. The quoted value is the one sign of that, in every language of the server. */
+static bool quotes_highest_integer(const char *text)
+{
+	static const char *const highest[] = { "'127'", "'255'", "'32767'", "'65535'", "'8388607'", "'16777215'",
+		"'2147483647'", "'4294967295'", "'9223372036854775807'" };
+
+	for (size_t i = 0; i < sizeof(highest) / sizeof(highest[0]); i++)
+		if (strstr(text, highest[i]) != NULL)
+			return true;
+	return false;
+}
+
+relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate, const char *text)
 {
 	if (relmq__db_is_signal(sqlstate))
 		return RELMQ__CAUSED_BY_MESSAGE;
+
+	/* A message may repeat such a value too, so the other messages must show whose fault it is. */
+	if (error_number == ER_DUP_ENTRY && quotes_highest_integer(text))
+		return RELMQ__CAUSED_BY_UNKNOWN;
 
 	for (size_t i = 0; i < sizeof(causes_by_number) / sizeof(causes_by_number[0]); i++)
 		if (causes_by_number[i].number == error_number)

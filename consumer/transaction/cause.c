@@ -31,7 +31,7 @@ void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d)
 	if (!t->queue->handler->ops->runs_user_code || mysql_errno(mysql) == 0)
 		return;
 
-	d->handler.cause = relmq__db_cause_of(mysql_errno(mysql), mysql_sqlstate(mysql));
+	d->handler.cause = relmq__db_cause_of(mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql));
 	if (d->handler.cause == RELMQ__CAUSED_BY_DATABASE)
 		add_servers_words(mysql, d);
 }

@@ -188,7 +188,8 @@ static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, re
 
 	bool has_sql_error = db->mysql != NULL && mysql_errno(db->mysql) != 0;
 	if (has_sql_error && s->steps != NULL)
-		s->steps->cause = relmq__db_cause_of(mysql_errno(db->mysql), mysql_sqlstate(db->mysql));
+		s->steps->cause =
+		    relmq__db_cause_of(mysql_errno(db->mysql), mysql_sqlstate(db->mysql), mysql_error(db->mysql));
 
 	if (has_sql_error)
 		(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);

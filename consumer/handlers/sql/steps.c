@@ -140,7 +140,7 @@ void relmq__sql_step_fail_with(batch *b, const step *s, const relmq_error *err)
 	const char *advice = has_met_key && lacks_once_per ? "; to drop repeats, set once_per" : "";
 
 	if (err->code == RELMQ_EDB)
-		d->handler.cause = relmq__db_cause_of((unsigned) err->native, err->sqlstate);
+		d->handler.cause = relmq__db_cause_of((unsigned) err->native, err->sqlstate, err->text);
 
 	relmq_delivery_reason(d, "%s: %s%s", relmq__sql_step_name(s, name), without_statement(err), advice);
 	relmq__sql_batch_fail(b, s->message, refused ? RELMQ_REJECT : RELMQ_RETRY,

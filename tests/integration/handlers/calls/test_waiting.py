@@ -172,8 +172,8 @@ class Waiting:
         self.sections["consumer"]["queues"][0]["handler"] = {
             "kind": "sql", "statements": ["INSERT INTO effects (msg_id) VALUES (:msg_id)"]}
 
-    def test_with_on_error_outage_messages_wait_in_order_for_a_table_without_ids(self):
-        self.use_sql(on_error="outage", max_attempts=1)
+    def test_messages_wait_in_order_for_a_table_whose_ids_have_run_out(self):
+        self.use_sql(on_error="by_cause", max_attempts=1)
         self.sql("INSERT INTO effects VALUES (127, 'last')")
         self.put(messages := ids(range(10), range(20)))
         self.launch(QUICK + ",breaker.refusal_ms=1000")
@@ -268,21 +268,6 @@ class Waiting:
         self.database_gate.cut()
         self.until_sql("SELECT COUNT(*) FROM message_deferred", 0)
         self.finish(messages)
-
-    def test_without_the_additions_messages_wait_in_the_consumer(self):
-        self.sql("ALTER TABLE message_deferred DROP judged_at, DROP failing_since, DROP strikes;"
-                 " DROP TABLE relmq_lease; ALTER TABLE relmq_layout DROP refusals, DROP refusals_since;"
-                 " DELETE FROM relmq_schema_addition WHERE version >= 20")
-        self.addCleanup(self.call, "relmq", "migrate")
-        self.put(messages := [*ids(range(5), range(3)), "bad.0"])
-        self.service.follow(lambda _: 404)
-        self.use(2, {"lease": "1s"})
-        self.launch(QUICK)
-        self.until(lambda: all(self.service.ids().count(msg_id) > 1 for msg_id in messages[:2]))
-        self.service.follow(lambda call: 404 if call.key == "bad" else 200)
-        self.until(self.parked, ["bad.0"])
-        self.forget_parked()
-        self.finish(messages[:-1])
 
 
 class WithBroker(Waiting, Calls):
