@@ -19,7 +19,7 @@ static const relmq__command commands[] = {
 	    "create or update the tables, policies, queues and bindings, and verify them; safe to run again",
 	    .run = relmq__admin_setup, .options = relmq__usage_setup_options, .no_operands = true,
 	    .checks_config = true },
-	{ "migrate", "[OPTION]...", "create or update relmq's tables; safe to run again, and while older programs run",
+	{ "migrate", "[OPTION]...", "create or update relmq's tables; safe to run again, and while messages flow",
 	    .run = relmq__admin_migrate, .options = relmq__usage_migrate_options, .no_operands = true },
 	{ "run", "[OPTION]...", "run the relay, the consumer and serve in one process, until it is stopped",
 	    .run = relmq__admin_run, .options = relmq__usage_run_options, .ends_with = "--until-idle",

@@ -1,4 +1,4 @@
-/* consumer/review.h - judges the text of the queues, their handlers and the checks. All four programs use it, so that
+/* consumer/review.h - judges the text of the queues, their handlers and the checks. All programs use it, so that
  * they agree on a configuration. Opens none of a handler's files, and runs no statement. */
 #ifndef RELMQ_CONSUMER_REVIEW_H
 #define RELMQ_CONSUMER_REVIEW_H

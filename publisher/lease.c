@@ -134,7 +134,8 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 	return code;
 }
 
-/* The length of the lease of the relay `r` in microseconds, from its report. Without a report, this relay's own lease counts. */
+/* The length of the lease of the relay `r` in microseconds, from its report. Without a report, this relay's
+ * own lease counts. */
 #define REPORTED(member) "CAST(JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$." member "') AS SIGNED)"
 #define ITS_LEASE        "LEAST(600000000, COALESCE(1000 * " REPORTED("lease_ms") ", %lld))"
 

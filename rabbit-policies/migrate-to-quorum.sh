@@ -259,7 +259,7 @@ move() { # FROM TO
 
 # -------------------------------------------------------------------- queues
 
-# Declares the queue with the arguments of relmq-dlx. Harmless when the queue exists: definitions only add.
+# Declares the queue with the arguments of `relmq setup`. Harmless when the queue exists: definitions only add.
 declare_anew() {
 	input=$(state -c .anew)
 	add_definitions "queue $queue, its bindings and policies"

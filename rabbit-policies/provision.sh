@@ -12,7 +12,7 @@ usage: provision.sh [OPTIONS] --passwords DIR --vhost V QUEUE...
        provision.sh [OPTIONS] --passwords DIR --config relmq.json
 
 Makes the virtual host V and the accounts V-publisher, V-consumer and V-dlx for relmq-publisher,
-relmq-consumer and relmq-dlx, with rights on the work queues QUEUE, their tiers and parking.
+relmq-consumer and relmq parked, with rights on the work queues QUEUE, their tiers and parking.
 
   --passwords DIR      folder with a file for each account, called after it: its first line is the
                        password. A file that is missing is made, with a new one. rabbitmq.password_file

@@ -105,7 +105,8 @@ static void check_unreported(relmq__evaluation *e)
 	(void) relmq__evaluation_knows_queue(e, &q->work);
 	if (subscribers > reporting)
 		relmq__evaluation_yes(e, 0,
-		    "the broker counts %lld consumer(s), and only %lld report; another program can run a key out of order: stop it",
+		    "the broker counts %lld consumer(s), and only %lld report; another program can run a key out of"
+		    " order: stop it",
 		    subscribers, reporting);
 }
 

@@ -95,8 +95,8 @@ static bool is_served(const relmq__evaluation *e)
 	            e->snapshot->clock_us / 1000 - q->report->reported_at_ms < e->limits->message_stuck_ms));
 }
 
-/* A consumer that has only just started has not recorded its name in the inbox. So rows of message_deferred under an unknown name
- * count only when they are long overdue. */
+/* A consumer that has only just started has not recorded its name in the inbox. So rows of message_deferred under
+ * an unknown name count only when they are long overdue. */
 static void check_orphans(relmq__evaluation *e)
 {
 	const relmq__seen_deferred *d = &e->queue->progress.orphans;

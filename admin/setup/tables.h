@@ -10,7 +10,7 @@ RELMQ_CHECK relmq_code relmq__tables_migrate(
 /** Adds and drops the outbox's optional indexes, and prints why. */
 RELMQ_CHECK relmq_code relmq__tables_set_indexes(
     relmq__db *db, const relmq__settings *s, relmq__index_choice choice, relmq_error *err);
-/** Migrates, and adds the indexes that are needed. An index is dropped only in a database that had no tables of relmq. */
+/** Migrates, and adds the indexes that are needed. It drops an index only in a database that was new. */
 RELMQ_CHECK relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq_error *err);
 /** Changes nothing. Prints what a migration would change, or with `as_sql` its statements. A NULL `db` stands for an
  *  empty database. That gets the final tables, and no ALTER.

@@ -1,4 +1,4 @@
-/* db/refusal.c - counts the statements that the server refuses, and notes what relmq does without if it can spare one. */
+/* db/refusal.c - counts the statements that the server refuses, and notes those that relmq can do without. */
 #include <stdatomic.h>
 
 #include "base/fallback.h"

@@ -9,7 +9,7 @@
 #include "db/session.h"
 #include "outbox/status.h"
 
-/* The property of a row that relmq__outbox_copy_rows() has written: the first exchange and routing key, in hex digits. */
+/* The property of a row that relmq__outbox_copy_rows() has written: the first exchange and routing key, in hex. */
 #define RELMQ__RESENT_FROM "resent_from"
 
 typedef enum relmq__edit_kind {

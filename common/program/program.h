@@ -1,4 +1,4 @@
-/* program/program.h - the common frame of the four programs: options, configuration, signals, log and exit status. A
+/* program/program.h - the common frame of relmq's programs: options, configuration, signals, log and exit status. A
  * main.c has a table and one call. Knows no MySQL and no AMQP. */
 #ifndef RELMQ_PROGRAM_PROGRAM_H
 #define RELMQ_PROGRAM_PROGRAM_H

@@ -6,8 +6,8 @@
 #include "records/queue_row.h"
 #include "settings/values.h"
 
-/** Checks that the queue may give up the name in its `row`. It may connect to the broker, to count the queue's messages. It does not see those that a consumer holds, nor the rows
- *  of message_deferred. `err` is required.
+/** Checks that the queue may give up the name in its `row`. It may connect to the broker, to count the queue's
+ *  messages. It does not see those that a consumer holds, nor the rows of message_deferred. `err` is required.
  *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: a saga or a message may need the ids under the old name
  *  @retval RELMQ_EINVAL with RELMQ_F_FATAL: the broker gives no answer, so a supervisor must try again */
 RELMQ_CHECK relmq_code relmq__name_change_check(relmq__db *db, const relmq__settings *s, const relmq__consumer_queue *q,

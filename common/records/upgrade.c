@@ -1,9 +1,10 @@
-/* records/upgrade.c - reads and writes the confirmations of today's defaults, and finds what stands in an upgrade's way. */
+/* records/upgrade.c - the confirmations of today's defaults, and what stands in an upgrade's way. */
 #include "records/upgrade.h"
 
 #include <string.h>
 
 #include "base/error.h"
+#include "base/shipped.h"
 #include "db/literal.h"
 #include "outbox/status.h"
 #include "records/report_read.h"
@@ -53,7 +54,8 @@ relmq_code relmq__upgrade_check(
 
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "the database is from before 0.8.0, where missing, isolation, on_retry, on_error and unroutable.default had"
-	    " other defaults: read UPGRADING.md, set them as you need, and confirm that with \"defaults\": \"0.7\"");
+	    " other defaults: set them as you need, and confirm that with \"defaults\": \"0.7\"; see %s",
+	    relmq__shipped("docs/guides/UPGRADING.md").path);
 }
 
 relmq_code relmq__upgrade_record(relmq__db *db, const char *queues, relmq_error *err)
@@ -65,9 +67,17 @@ relmq_code relmq__upgrade_record(relmq__db *db, const char *queues, relmq_error 
 	    "UPDATE relmq_layout SET confirmed_at = NOW(6) WHERE confirmed_at IS NULL AND queue IN (%s)", queues);
 }
 
-/* --- setup ----------------------------------------------------------------------------------- */
-
 #define REPORTED(member) "JSON_UNQUOTE(JSON_EXTRACT(IF(JSON_VALID(report), report, NULL), '$." member "'))"
+
+/* A process that has only just started has a row, but no report with `stats` or `pid` yet. */
+/* clang-format off */
+static const char live_relays[] =
+    "SELECT owner, " REPORTED("version") " FROM outbox_relay"
+    " WHERE expires_at > NOW(6) AND " REPORTED("stats") " IS NOT NULL";
+static const char live_consumers[] =
+    "SELECT CONCAT(" REPORTED("host") ", ':', " REPORTED("pid") "), " REPORTED("version") " FROM relmq_consumer"
+    " WHERE " RELMQ__REPORT_LIVE " AND " REPORTED("pid") " IS NOT NULL";
+/* clang-format on */
 
 /* `sql` gives the name and the version of each live process of one kind. Releases before 0.6.0 report no version. */
 static relmq_code refuse_older(relmq__db *db, const char *kind, const char *sql, relmq_error *err)
@@ -80,7 +90,7 @@ static relmq_code refuse_older(relmq__db *db, const char *kind, const char *sql,
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		if (row[1] == NULL || strverscmp(row[1], "0.7.0") < 0)
 			code = relmq__fail(err, RELMQ_EINVAL, 0,
-			    "the %s %.80s is older than 0.7.0, and cannot run beside this release: stop all such relays and"
+			    "the %s %s is older than 0.7.0, and cannot run beside this release: stop all such relays and"
 			    " consumers, and run this again",
 			    kind, row[0] != NULL ? row[0] : "");
 
@@ -88,9 +98,7 @@ static relmq_code refuse_older(relmq__db *db, const char *kind, const char *sql,
 	return code;
 }
 
-/* With older defaults and without the right to INSERT, `relmq resend` of 0.7.0 made a sent row PENDING, and asked the
- * relay for a copy by the property copy_to. Today's relay would abandon such a row. */
-static relmq_code refuse_copy_requests(relmq__db *db, relmq_error *err)
+relmq_code relmq__upgrade_check_outbox(relmq__db *db, relmq_error *err)
 {
 	bool is_old = false, has_new_relay_run = false;
 	int64_t id = 0;
@@ -107,7 +115,7 @@ static relmq_code refuse_copy_requests(relmq__db *db, relmq_error *err)
 	if (id == 0)
 		return is_missing(code, err) ? RELMQ_OK : code;
 
-	return relmq__fail(err, RELMQ_EINVAL, 0,
+	return relmq__fail(err, RELMQ_EINVAL, RELMQ_F_FATAL,
 	    "row %lld of the outbox was resent by 0.7.0, and only that release's relay can finish it: let such a relay"
 	    " run until the outbox is empty, and run this again",
 	    (long long) id);
@@ -124,18 +132,9 @@ relmq_code relmq__upgrade_check_setup(relmq__db *db, const relmq__settings *s, r
 	    queues.failed ? relmq__fail_nomem(err) : relmq__upgrade_check(db, s, queues.data, &must_record, err);
 	relmq__buf_free(&queues);
 
-	/* A process that has only just started has a row, but no report with `stats` or `pid` yet. */
 	if (code == RELMQ_OK)
-		code = refuse_older(db, "relay",
-		    "SELECT owner, " REPORTED("version") " FROM outbox_relay"
-		                                         " WHERE expires_at > NOW(6) AND " REPORTED(
-		                                             "stats") " IS NOT NULL",
-		    err);
+		code = refuse_older(db, "relay", live_relays, err);
 	if (code == RELMQ_OK)
-		code = refuse_older(db, "consumer",
-		    "SELECT CONCAT(" REPORTED("host") ", ':', " REPORTED("pid") "), " REPORTED(
-		        "version") " FROM relmq_consumer WHERE " RELMQ__REPORT_LIVE
-		                   " AND " REPORTED("pid") " IS NOT NULL",
-		    err);
-	return code == RELMQ_OK ? refuse_copy_requests(db, err) : code;
+		code = refuse_older(db, "consumer", live_consumers, err);
+	return code == RELMQ_OK ? relmq__upgrade_check_outbox(db, err) : code;
 }

@@ -61,9 +61,10 @@ RELMQ_CHECK relmq_code relmq__schema_check_version(relmq__db *db, bool has_passe
 RELMQ_CHECK relmq_code relmq__schema_check(relmq__db *db, relmq_error *err);
 
 /**
- * For status, trace and uninstall, which work on any schema: can this session read a column? *has is false when the table or the column is missing or
- * the account has no right to it. One round trip that reads no row; call it outside a transaction. `relmq migrate`
- * can turn a no into a yes at any time. `table` and `column` are constants: they are not quoted.
+ * For status, trace and uninstall, which work on any schema: can this session read a column? *has is false when the
+ * table or the column is missing or the account has no right to it. One round trip that reads no row; call it outside a
+ * transaction. `relmq migrate` can turn a no into a yes at any time. `table` and `column` are constants: they are not
+ * quoted.
  */
 RELMQ_CHECK relmq_code relmq__schema_has(
     relmq__db *db, const char *table, const char *column, bool *has, relmq_error *err);

@@ -1,10 +1,11 @@
-/* schema/needs.c - prepares a statement for each table and right. The server then checks both, although nothing runs. */
+/* schema/needs.c - prepares a statement for each table and right. The server checks both, although nothing runs. */
 #include "schema/needs.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "base/shipped.h"
 #include "db/literal.h"
 
 enum { SELECT = 1, INSERT = 2, UPDATE = 4, DELETE = 8, DML = SELECT | INSERT | UPDATE | DELETE };
@@ -113,8 +114,8 @@ static relmq_code refuse_account(
 
 	if (tables > 1)
 		code = relmq__fail(err, RELMQ_ESCHEMA, flags,
-		    "the account lacks rights on %u tables, which RIGHTS.md lists; begin with: %s", tables,
-		    relmq__buf_text(&grant));
+		    "the account lacks rights on %u tables, which %s lists; begin with: %s", tables,
+		    relmq__shipped("docs/reference/RIGHTS.md").path, relmq__buf_text(&grant));
 	else
 		code = relmq__fail(err, RELMQ_ESCHEMA, flags, "the account lacks a right: %s", relmq__buf_text(&grant));
 	relmq__buf_free(&grant);

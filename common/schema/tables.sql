@@ -620,13 +620,12 @@ CREATE TABLE IF NOT EXISTS relmq_binding (
 	PRIMARY KEY (queue, exchange, routing_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The bindings that `relmq setup` has added since release 0.5.0. A consumer whose configuration lacks one of these
--- bindings may have a handler that does not know the binding's events. So that consumer parks those events instead of
--- handling them. While such a consumer runs, setup also postpones a new binding. A postponed binding has a row here,
--- but none in `relmq_binding` yet, because a relay of release 0.4.0 would begin to route events by that row
--- immediately.
+-- The bindings that `relmq setup` has added, except with a release before 0.5.0. A consumer whose configuration lacks
+-- one of these bindings may have a handler that does not know the binding's events. So that consumer parks those events
+-- instead of handling them. While such a consumer runs, setup also postpones a new binding. A postponed binding has a
+-- row here, but none in `relmq_binding` yet.
 -- Written by: `relmq setup`, and consumers.
--- Size: One row for each binding that setup has added since release 0.5.0.
+-- Size: One row for each such binding.
 -- Deleted: `relmq setup --prune` deletes a row when the binding has been removed, and none of its events can still be
 -- waiting. `relmq queue retire` deletes the queue's rows.
 CREATE TABLE IF NOT EXISTS relmq_binding_guard (

@@ -23,8 +23,8 @@ const char *relmq__config_advice(const relmq__config_key *k, const json_t *value
 json_t *relmq__config_value(const relmq__config_key *k, const char *text);
 /** Appends a text such as `unknown key "hots"; did you mean "host"? Allowed here: ...`. */
 void relmq__config_unknown(const relmq__config_key *table, const char *key, relmq__buf *out);
-/** What to do about a value that the key has lost, or with a NULL `value` about a key that is gone. NULL: no release had
- *  it. */
+/** What to do about a value that the key has lost, or with a NULL `value` about a key that is gone. NULL: no release
+ *  had it. */
 const char *relmq__config_removed(const char *key, const char *value);
 
 #endif

@@ -3,9 +3,9 @@
 
 #include "settings/config_inside.h"
 
-#define OLD_DEFAULTS                                                                                          \
-	"missing, isolation, on_retry, on_error and unroutable.default have new defaults; read UPGRADING.md," \
-	" set them as you need, and write \"0.7\""
+#define OLD_DEFAULTS                                                                                       \
+	"missing, isolation, on_retry, on_error and unroutable.default have new defaults; set them as the" \
+	" guide to upgrading says, and write \"0.7\""
 
 static const struct {
 	const char *key;

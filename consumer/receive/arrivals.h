@@ -5,9 +5,9 @@
  * back without closing the channel, and serves the subscription again. So a lower number shows a changed order only if
  * the message is no copy of one that the subscription has delivered.
  *
- * Other publishers send no number, nor did relays before 0.5.0. A message has been delivered at least as often as each later
- * one of its queue, so there a count that rises within a key is the sign. But the count also rises for the messages
- * that follow such copies. */
+ * Other publishers send no number, nor did relays before 0.5.0. A message has been delivered at least as often as each
+ * later one of its queue, so there a count that rises within a key is the sign. But the count also rises for the
+ * messages that follow such copies. */
 #ifndef RELMQ_CONSUMER_RECEIVE_ARRIVALS_H
 #define RELMQ_CONSUMER_RECEIVE_ARRIVALS_H
 

@@ -14,7 +14,8 @@ typedef struct relmq__agreement relmq__agreement;
 /** Borrows its arguments, and tells the pool's reporter what this process wants. NULL: out of memory. To be freed. */
 relmq__agreement *relmq__agreement_new(
     const relmq__settings *s, relmq__work_queue *queues, size_t count, relmq__session_pool *sessions);
-/** Runs the first round. Call until it succeeds, before the first subscription. *  RELMQ_ECONFIG: a queue's `name` has changed when that is not safe. */
+/** Runs the first round. Call until it succeeds, before the first subscription.
+ *  RELMQ_ECONFIG: a queue's `name` has changed when that is not safe. */
 RELMQ_CHECK relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq_error *err);
 /** Runs a round if one is due and no other worker runs it. RELMQ_EDB: the session is unusable.
  *  RELMQ_ESCHEMA: a table or a right is missing. */

@@ -94,7 +94,8 @@ const relmq__command relmq__parked_commands[] = {
 	{ "drop", "[OPTION]... --all|WHICH", "write parked messages to a file and remove them; asks for their number",
 	    .run = relmq__dlx_drop, .options = drop_options, .filters = &filters },
 	{ "export", "[--save FILE] [WHICH]",
-	    "write parked messages as lines of JSON; they stay parked. Exits with 3 when a pipe closes before all are written",
+	    "write parked messages as lines of JSON; they stay parked. Exits with 3 when a pipe closes before all"
+	    " are written",
 	    .run = relmq__dlx_export, .options = export_options, .filters = &filters },
 	{ "import", "[--yes] [--queue Q] FILE|-",
 	    "park again what export or drop has written; a dry run without --yes. Messages that are parked already "

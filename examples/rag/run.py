@@ -62,12 +62,14 @@ def parks(library: Library) -> None:
     library.stage.scene("3. A document is uploaded, and not searchable")
     library.upload("warranty", b"%PDF-1.7\n%\xe2\xe3\xcf\xd3\n")
     library.stage.say("library", "uploads warranty as a PDF file")
-    library.stage.wait_for("the parked document", lambda: "is a PDF" in library.tool("relmq", "parked", "list", "--json"))
+    library.stage.wait_for("the parked document",
+                           lambda: "is a PDF" in library.tool("relmq", "parked", "list", "--json"))
     library.show("relmq", "parked", "list", "--by", "reason")
     library.reconcile(missing=1)
     library.upload("warranty", b"We repair or replace a defective lamp free of charge for five years.")
     library.stage.say("library", "uploads the text of warranty, and drops the parked message")
-    library.tool("relmq", "parked", "drop", "--all", "--yes", "1", "--save", str(library.stage.folder / "dropped.jsonl"))
+    library.tool("relmq", "parked", "drop", "--all", "--yes", "1",
+                 "--save", str(library.stage.folder / "dropped.jsonl"))
     library.await_handled(but=1)
     ask(library, {"My lamp broke. Will you fix it?": "warranty"})
 

@@ -32,6 +32,8 @@ static relmq_code confirm_defaults(relmq__store *s, relmq_error *err)
 	bool must_record = false;
 	relmq_code code = relmq__upgrade_check(&s->db, s->relay->settings, NULL, &must_record, err);
 	if (code == RELMQ_OK && must_record)
+		code = relmq__upgrade_check_outbox(&s->db, err);
+	if (code == RELMQ_OK && must_record)
 		code = relmq__upgrade_record(&s->db, NULL, err);
 
 	s->is_confirmed = code == RELMQ_OK;

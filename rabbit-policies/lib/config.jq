@@ -15,7 +15,7 @@ def milliseconds: (capture("^(?<n>[0-9]+)(?<unit>ms|s|m|h|d)$") // error("not a 
 	| (.n | tonumber) * {ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000}[.unit];
 
 def prefetch: if (.prefetch // 0) > 0 then .prefetch
-	else [([2 * (.workers // 2) * (.batch_max // 100), 2000] | min), 4 * (.queues[].concurrency // 0)] | max end;
+	else [([2 * (.workers // 4) * (.batch_max // 100), 2000] | min), 4 * (.queues[].concurrency // 0)] | max end;
 
 (.publisher.ordering != "none") as $ordered
 | (.consumer.queues // []) as $listed
@@ -33,7 +33,7 @@ def prefetch: if (.prefetch // 0) > 0 then .prefetch
 		| (.tiers // ["5s", "30s", "5m"]) as $tiers
 		| (.retry == "native") as $native
 		| (first($consumed[] | select(.queue == $queue)) // {}) as $entry
-		| ( $ordered and $entry != {} and $entry.consumers != "all"
+		| ($ordered and $entry != {} and $entry.consumers != "all"
 			and .work_queue != "foreign") as $may
 		| (($entry.on_retry // if $may then "hold_key" else "pass" end) == "hold_key") as $holds
 		| {

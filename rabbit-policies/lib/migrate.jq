@@ -20,7 +20,7 @@
 # The parameter is JSON inside a string, because versions differ in how they print an object.
 def open: if type == "string" then fromjson | open else . end;
 
-# The arguments that relmq-dlx gives to a new queue.
+# The arguments that `relmq setup` gives to a new queue.
 def new_arguments:
 	{"x-queue-type": "quorum"}
 	+ if $queue | endswith(".parked") then

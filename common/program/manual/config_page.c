@@ -6,7 +6,7 @@
 #include "settings/keys.h"
 
 static const char description[] =
-    "All four programs read the same file. It is strict JSON in UTF-8, at most 1 MiB: no comments, no trailing "
+    "All programs read the same file. It is strict JSON in UTF-8, at most 1 MiB: no comments, no trailing "
     "commas, no key twice. A key that is left out has its default. An unknown key or a bad value ends the program "
     "with status 2. Every program checks the file with --check-config, and prints the values in force with "
     "--show-config.\n"
