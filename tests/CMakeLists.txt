@@ -80,8 +80,10 @@ list(FILTER unit_targets INCLUDE REGEX "^(test|print)_")
 add_custom_target(relmq_unit_tests)
 add_dependencies(relmq_unit_tests ${unit_targets} ${relmq_programs})
 
+# Without Criterion, which aborts a program that one of its cases has started.
 add_executable(relmq-test-declare support/declare.c $<TARGET_OBJECTS:relmq_objects>)
-relmq_compile_as_test(relmq-test-declare)
+target_include_directories(relmq-test-declare PRIVATE ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(relmq-test-declare PRIVATE relmq_flags ${relmq_links})
 set_target_properties(relmq-test-declare PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 # What any test may start or load. ./dev test builds this, and the programs of the tests that it runs.

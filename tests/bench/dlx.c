@@ -1,4 +1,4 @@
-/* dlx.c - measures the time and memory that relmq-dlx needs to list parked messages, and its replay rate. For
+/* dlx.c - measures the time and memory that relmq parked needs to list parked messages, and its replay rate. For
  * comparison a relay sends as many messages of the same kind.
  *
  * relmq-consumer parks the messages, because its handler asks for a missing field. So they carry all headers of a
@@ -14,7 +14,7 @@ enum { COUNT_DEFAULT = 100000, COUNT_MAX = 10000000, LARGE_COUNT = 20000, LARGE_
 
 typedef struct command {
 	const char *name;
-	char *args[3];
+	char *args[4];
 	double seconds;
 	int64_t peak_kib;
 } command;
@@ -49,7 +49,7 @@ static void run(bench *b, command *c, int64_t count)
 {
 	bench_span span;
 	bench_begin(b, &span, 0);
-	int64_t kib = bench_run(b, "relmq-dlx", c->args);
+	int64_t kib = bench_run(b, "relmq", c->args);
 	bench_measure(b, &span, 0);
 	bench_say("%s: %lld in %.2f s, %.0f/s, %lld KiB", c->name, (long long) count, span.seconds,
 	    (double) count / span.seconds, (long long) kib);
@@ -69,8 +69,8 @@ int main(int argc, char **argv)
 {
 	bench b;
 	bench_tally relay = { 0 };
-	command list = { .name = "list", .args = { "list" } };
-	command replay = { .name = "replay", .args = { "replay", "--yes" } };
+	command list = { .name = "list", .args = { "parked", "list" } };
+	command replay = { .name = "replay", .args = { "parked", "replay", "--yes" } };
 	bool large = bench_flag(&argc, argv, "--large");
 	int64_t count = bench_operand(argc, argv, 1, large ? LARGE_COUNT : COUNT_DEFAULT, COUNT_MAX);
 	bench_open(&b);

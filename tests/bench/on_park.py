@@ -39,7 +39,7 @@ class Bench:
             entries = [{"queue": queue, "on_park": "hold_key", "handler": {"kind": "sql", "statements": [EFFECT]}}
                        for queue in queues]
             (FOLDER / f"{name}.json").write_text(json.dumps(
-                {"defaults": "0.7", "broker": broker, "mysql": MYSQL, "rabbitmq": RABBITMQ, "log": {"level": "error"},
+                {"broker": broker, "mysql": MYSQL, "rabbitmq": RABBITMQ, "log": {"level": "error"},
                  "consumer": {"queues": entries}}))
 
         self.relmq("setup")

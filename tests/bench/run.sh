@@ -61,7 +61,7 @@ usage: run.sh NAME [ARGS]
     --rounds N                of --router (1)
     --prefetch N              of the consumers
   held [MESSAGES]             retries of 1000 held keys, whose messages all fail four times (2000)
-  dlx [MESSAGES]              relmq-dlx list and replay, beside relmq-publisher (100000)
+  dlx [MESSAGES]              relmq parked list and replay, beside relmq-publisher (100000)
     --large                   instead: their memory with messages of 20 KB (20000)
   page [MESSAGES]             the page of relmq serve with parked messages, in a queue and in the table (100000)
   latency [RATE [SECONDS]]    from commit to effect (500 messages/s for 20 s)
@@ -107,7 +107,7 @@ For relay, consumer, single, service, claiming, inbox, held, latency, saga and c
 
 Environment:
   RELMQ_BUILD_DIR   folder with the programs (default build/release)
-  RELMQ_DEFAULTS    the key "defaults" of all programs (0.7); with --against, give one that both builds know
+  RELMQ_DEFAULTS    the key "defaults" of all programs (0.7); for --against with a release that needs the key
   RELMQ_STACK_DIR   folder for the servers, wiped before and after (default .stack/bench);
                     while another benchmark uses it, the same name with .2, .3 and so on
 USAGE

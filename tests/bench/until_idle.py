@@ -17,7 +17,7 @@ ENV = os.environ | {"RELMQ_CONFIG": str(FILE), "RELMQ_RABBITMQ_PASSWORD": os.env
 MYSQL = {"host": "127.0.0.1", "port": int(ENV["RELMQ_MYSQL_PORT"]), "user": ENV["RELMQ_MYSQL_USER"],
          "database": ENV["RELMQ_MYSQL_DATABASE"]}
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects (n) VALUES (:payload.n)"]}
-CONFIG = {"defaults": "0.7", "mysql": MYSQL, "log": {"level": "error"},
+CONFIG = {"mysql": MYSQL, "log": {"level": "error"},
           "consumer": {"queues": [{"queue": "orders", "handler": HANDLER}]},
           "rabbitmq": {"host": "127.0.0.1", "port": int(ENV["RELMQ_AMQP_PORT"]), "user": ENV["RELMQ_AMQP_USER"]}}
 

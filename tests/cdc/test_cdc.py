@@ -163,14 +163,13 @@ class Readers(Shop):
 
     def test_an_upgrade_from_a_release_before_addition_9(self):
         self.programs = programs_of("0.2.0")
-        del self.config["defaults"]  # that release has no such key
         with self.step("0.2.0"):
             self.call("relmq", "migrate")
-            self.call("relmq-test-declare")
+            self.call("relmq-dlx", "declare")
             self.traffic()
         self.assertEqual(self.number("SELECT MAX(version) FROM relmq_schema_addition"), 8)
         self.programs = BUILD
-        self.configure(defaults=self.defaults)
+        self.configure(defaults="0.7")
         with self.step("setup"):
             self.call("relmq", "setup")
         with self.step("migrate --to 7"):

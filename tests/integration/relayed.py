@@ -12,9 +12,10 @@ class Relayed(Case):
     with_relay = True
 
     def prepare(self):
-        self.call("relmq", "migrate")
+        keep_sent = {"publisher": {"keep_sent": True}}  # which also gives the outbox the index msg_id
+        self.call("relmq", "migrate", config=keep_sent)
         if self.with_relay:
-            self.addCleanup(self.stop, self.start("relmq-publisher", config={"publisher": {"keep_sent": True}}))
+            self.addCleanup(self.stop, self.start("relmq-publisher", config=keep_sent))
 
     def setUp(self):
         super().setUp()

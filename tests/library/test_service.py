@@ -26,7 +26,7 @@ class SharedFile(ServiceCase):
         service = self.start_service(SERVICE)
         self.until_coupons(21)
         self.stop(service, daemon)
-        self.assertNotRegex(service.log(), r"(?m)^! .*(embedded|defaults|policies)")
+        self.assertNotRegex(service.log(), r"(?m)^! .*(embedded|policies)")
 
     @quick
     def test_relmq_run_leaves_the_queue_to_the_service(self):
@@ -47,14 +47,12 @@ class SharedFile(ServiceCase):
         self.stop(daemon)
 
     def test_the_log_names_what_is_left_to_do(self):
-        del self.config["defaults"]
         self.configure(consumer={"queues": [{"queue": "orders", "handler": {"kind": "sql", "statements": ["DO 0"]}},
                                             {"queue": "mail", "handler": {"kind": "embedded"}}]})
         service = self.start_service(SERVICE)
         self.until_coupons(1)
         self.stop(service)
         for line in ("! declare: queue orders is created, but the library neither sets nor verifies its policies",
-                     '! relay: the configuration has no "defaults"', '! consumer: the configuration has no "defaults"',
                      "! consumer: queue orders: `relmq run` and relmq-consumer would give its messages to the",
                      "! consumer: queue mail is embedded, but has no handler here"):
             self.assertIn(line, service.log())

@@ -31,7 +31,7 @@ def configuration(page):
     entries = map(json.loads, blocks(COMMON, "json") + blocks(page, "json"))
     queues = [entry | {"work_queue": "foreign"} if entry["queue"] in FOREIGN else entry
               for entry in entries if "handler" in entry]
-    config = {"defaults": "0.7", "consumer": {"workers": 1, "queues": queues}}
+    config = {"consumer": {"workers": 1, "queues": queues}}
     config["publisher"] = {"keep_sent": True, "max_attempts": 1}  # a refusal stays visible
     return config
 

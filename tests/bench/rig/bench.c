@@ -27,25 +27,12 @@ static void replace(char **at, const char *value)
 		bench_die("out of memory");
 }
 
-static relmq__defaults read_defaults(void)
-{
-	const char *name = bench_variable("RELMQ_DEFAULTS");
-
-	for (size_t i = 0; relmq__defaults_names[i] != NULL; i++) {
-		if (strcmp(relmq__defaults_names[i], name) == 0)
-			return (relmq__defaults) i;
-	}
-	bench_die("RELMQ_DEFAULTS is %s, which the benchmarks do not know", name);
-}
-
 static void read_settings(bench *b)
 {
 	relmq_error err;
 	relmq__mysql_settings *m = &b->settings.mysql;
 	relmq__rabbitmq_settings *r = &b->settings.rabbitmq;
 	must(relmq__settings_default(&b->settings, &err), &err);
-	b->settings.defaults = (int) read_defaults();
-	relmq__settings_apply_defaults(&b->settings);
 
 	replace(&m->host, bench_variable("RELMQ_MYSQL_HOST"));
 	replace(&m->user, bench_variable("RELMQ_MYSQL_USER"));
@@ -169,9 +156,9 @@ static void write_consumer(const bench *b, FILE *f)
 	(void) fprintf(f,
 	    "\"consumer\":{\"prefetch\":%lld,\"workers\":%lld,\"queues\":[{\"queue\":\"" BENCH_QUEUE "\",",
 	    (long long) (b->concurrency > 0 ? c->prefetch : relmq__settings_prefetch(c, 0)), (long long) c->workers);
-	if (b->batches && b->settings.defaults >= RELMQ__DEFAULTS_0_6) /* earlier defaults have batches without a key */
+	if (b->batches)
 		(void) fprintf(f, "\"batch_max\":%lld,", (long long) c->batch_max);
-	if (b->tier != NULL && b->settings.defaults > RELMQ__DEFAULTS_0_4) /* or all failures are an outage */
+	if (b->tier != NULL) /* or all failures are an outage */
 		(void) fputs("\"on_error\":\"attempt\",", f);
 	if (b->concurrency > 0)
 		(void) fprintf(f, "\"concurrency\":%lld,", (long long) b->concurrency);

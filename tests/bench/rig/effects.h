@@ -4,7 +4,7 @@
 
 #include "bench.h"
 
-/** Empties the tables, and fills a fresh queue of relmq-dlx as bench_publish_as() does. */
+/** Empties the tables, and fills a fresh queue of relmq setup as bench_publish_as() does. */
 void bench_refill(bench *b, int64_t count, size_t size, const bench_id *ids);
 /** The ids that the inbox has as DONE. */
 int64_t bench_count_done(bench *b);

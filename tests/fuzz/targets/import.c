@@ -1,5 +1,5 @@
-/* import.c - a line that `relmq parked import` accepts is a message that can be sent, and `export` writes that message as
- * an equivalent line. */
+/* import.c - a line that `relmq parked import` accepts is a message that can be sent, and `export` writes that message
+ * as an equivalent line. */
 #include "dlx/table/parked_json.h"
 #include "fuzz/fuzz.h"
 #include "mq/encode.h"

@@ -38,7 +38,7 @@ Test(indexes, go_step_by_step_and_come_back)
 {
 	RELMQ(0, "already at 6", "migrate");
 	expect_indexes("due,msg_id,ready");
-	RELMQ(0, "index due: kept, because relays of relmq 0.1.0 need it", "migrate", "--indexes", "needed");
+	RELMQ(0, "index due: kept, because schema version 6 needs it", "migrate", "--indexes", "needed");
 	expect_indexes("due,ready");
 	NEEDED("schema: version 6 -> 7\nindex due: dropped\nindex msg_id: dropped already\n");
 	RELMQ(0, "already at 7", "migrate");

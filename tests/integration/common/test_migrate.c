@@ -186,10 +186,11 @@ static void migrate_without_additions(void)
 	cr_assert(!run_first(&relmq__versions, INT_MAX, &version));
 }
 
-Test(migrate, programs_need_no_addition_and_accept_unknown_ones)
+Test(migrate, programs_need_all_additions_and_accept_unknown_ones)
 {
 	migrate_without_additions();
-	cr_expect_eq(relmq__schema_check(&db, &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(relmq__schema_check(&db, &err), RELMQ_ESCHEMA);
+	cr_expect_eq(relmq__schema_check_version(&db, false, &err), RELMQ_OK, "%s", err.text);
 	cr_expect(!has("message_inbox", "payload_hash"));
 	cr_expect(!has("relmq_schema_addition", "version"));
 	cr_expect_eq(migrate_to(RELMQ__SCHEMA_BASE).additions.to, relmq__additions.count);

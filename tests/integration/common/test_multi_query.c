@@ -251,7 +251,6 @@ Test(multi_query, multi_statements_are_on_only_where_needed)
 
 static void lend_far(void)
 {
-	far_settings.sends_ahead = true;
 	cr_assert_eq(relmq__multi_query_lend(&far, &err), RELMQ_OK);
 	relmq__multi_query_reset(&multi);
 }

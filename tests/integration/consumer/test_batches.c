@@ -128,7 +128,7 @@ static relmq_verdict coordinate(relmq_delivery **batch, size_t n)
 	static const relmq__saga_settings kind = { "order", "order.saga", "", "done", 3600000, 60000, 0, steps, 2 };
 	relmq__handler *h;
 	size_t ran = 0;
-	OK(relmq__handler_saga_open(&h, &kind, true, &err));
+	OK(relmq__handler_saga_open(&h, &kind, &err));
 	OK(relmq__db_begin(&db, &err));
 	atomic_store(&proxy.trips, 0);
 	relmq_verdict verdict = h->ops->run_batch(h, batch, n, &ran, &db, &sql, INT64_MAX);

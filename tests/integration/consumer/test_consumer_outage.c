@@ -196,14 +196,13 @@ Test(consumer_outage, a_start_without_the_broker_is_logged_when_it_comes)
 Test(consumer_outage, a_commit_without_an_answer)
 {
 	open_behind_door_with(&e.settings.mysql.port, ON_RETRY_PASS ",\"max_attempts\":1");
-	env_sql(&e, "DROP TABLE relmq_consumer"); /* the reporter leaves after one try */
 	gate_misbehave(&door, GATE_STRIP_TLS);
 	hold commit = hold_at(&e, "consumer.before_commit", 1);
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
 	consumer = consumer_start(&e, commit.fail);
 	EVENTUALLY(SOON_MS, hold_reached(&commit));
-	/* With "pass", the key scheduler leaves after its scan, so the remaining session is the worker's. */
-	EVENTUALLY(SOON_MS, atomic_load(&door.callers) == 3 && atomic_load(&door.inside) == 1);
+	/* With "pass", the key scheduler leaves after its scan, so only the worker and the reporter remain. */
+	EVENTUALLY(SOON_MS, atomic_load(&door.callers) == 3 && atomic_load(&door.inside) == 2);
 	int64_t begun = effects_begun(&e);
 	gate_misbehave(&door, GATE_CUT_COMMIT);
 	hold_end(&commit);

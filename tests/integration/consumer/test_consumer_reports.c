@@ -189,20 +189,20 @@ Test(reports, only_the_sums_of_unused_queues_are_deleted, QUICK)
 	cr_expect_eq(report()->sum.total.done, 4);
 }
 
-Test(reports, a_missing_table_costs_one_line_and_no_count, QUICK)
+Test(reports, a_table_that_goes_missing_is_an_outage_and_costs_no_count, QUICK)
 {
 	relmq_error err;
 	relmq__reports all;
 	open_door(&e.settings.mysql.port, "");
+	first = consumer_start(&e, NULL);
+	consumer_consumes(&first);
 	env_sql(&e, "RENAME TABLE relmq_consumer TO elsewhere");
 	cr_expect_eq(relmq__reports_read(&e.db, &all, &err), RELMQ_ESCHEMA);
 	cr_expect_not_null(strstr(err.text, "relmq migrate"));
+	EVENTUALLY(SOON_MS, proc_said(&first, "has no table relmq_consumer"));
 	put_numbered(&e, e.queue, 1, 3, 1, NULL);
-	first = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, effects(&e) == 3 && atomic_load(&door.callers) > 5);
 	env_sql(&e, "RENAME TABLE elsewhere TO relmq_consumer");
 	EVENTUALLY(SOON_MS, report()->sum.total.done == 3);
-	cr_expect_eq(proc_said_times(&first, "reporter: "), 1);
 }
 
 static relmq_verdict stop_when_reported(relmq_delivery *d, MYSQL *tx, void *arg)

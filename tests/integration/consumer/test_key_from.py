@@ -243,11 +243,6 @@ class WithoutBroker(Stream, Case):
             self.config["consumer"]["queues"][0]["key_from"] = wrong
             self.call("relmq-consumer", "--check-config", status=2)
 
-    def test_a_relay_with_the_entry_needs_no_addition(self):
-        self.use("payload.k")
-        self.sql("ALTER TABLE relmq_layout DROP COLUMN key_from")
-        self.assertEqual(self.older_effects(changes(50)), 0)
-
     def test_status_counts_rows_that_are_older_than_key_from(self):
         self.use("")
         self.write(changes(2))

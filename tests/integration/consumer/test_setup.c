@@ -106,7 +106,7 @@ Test(setup, from_nothing_to_an_effect_without_a_broker)
 	const relmq_dlx_opts tidies = { sizeof(tidies), .config = none, .amqp_uri = o.amqp_uri,
 		.mysql_dsn = o.mysql_dsn };
 	(void) snprintf(config, sizeof(config),
-	    "{" DEFAULTS
+	    "{"
 	    ",\"broker\":\"none\",\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]},\"consumer\":{\"queues\":"
 	    "[{\"queue\":\"%s\",\"bindings\":[{\"exchange\":\"shop\"}],"
 	    "\"handler\":{\"kind\":\"sql\",\"statements\":[\"DO 0\"]}}]}}",
@@ -166,7 +166,7 @@ Test(setup, declares_what_the_program_declares_or_nothing, QUICK)
 	cr_assert_eq(relmq_declare(&o, NULL), RELMQ_OK);
 	cr_expect(
 	    env_ready(&e, e.queue) == 0 && env_ready(&e, tier(&e, "200ms")) == 0 && env_ready(&e, parked(&e)) == 0);
-	env_expect_line(&e, DECLARE, NULL, 0, "are declared");
+	cr_expect_eq(relmq_declare(&o, NULL), RELMQ_OK, "a second time");
 }
 
 Test(setup, refuses_wrong_options, QUICK)

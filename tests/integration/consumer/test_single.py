@@ -61,14 +61,6 @@ class Costs(Single):
         self.until_sql("SELECT n FROM totals", "80")
         self.assertEqual(cost(self.cheapest(proxy)), (2, 6), "beside a held key, each message asks for its own")
 
-    def test_older_defaults_keep_seven_statements(self):
-        self.use(UPDATE, INSERT)
-        self.configure(defaults="0.6")
-        self.send(*((n, n, {"n": 1}) for n in range(40)))
-        proxy = self.record()
-        self.until_sql("SELECT n FROM totals", "40")
-        self.assertEqual(cost(self.cheapest(proxy)), (2, 7))
-
     @gate
     def test_an_http_call(self):
         class Service(http.server.BaseHTTPRequestHandler):
@@ -286,10 +278,9 @@ class Workers(Case):
     servers = ()
 
     @quick
-    def test_defaults_give_four_unless_the_key_is_set(self):
-        for defaults, keys, env, workers in [("0.5", {}, {}, 2), ("0.7", {}, {}, 4), ("0.7", {"workers": 2}, {}, 2),
-                                             ("0.7", {}, {"RELMQ_CONSUMER_WORKERS": "2"}, 2)]:
+    def test_there_are_four_unless_the_key_is_set(self):
+        for keys, env, workers in ({}, {}, 4), ({"workers": 2}, {}, 2), ({}, {"RELMQ_CONSUMER_WORKERS": "2"}, 2):
             queues = [{"queue": "orders", "handler": {"kind": "sql", "statements": [UPDATE]}}]
             shown = self.capture("relmq-consumer", "--show-config", env=env,
-                                 config={"defaults": defaults, "consumer": {"queues": queues, **keys}})
+                                 config={"consumer": {"queues": queues, **keys}})
             self.assertEqual(json.loads(shown.stdout)["consumer"]["workers"], workers)

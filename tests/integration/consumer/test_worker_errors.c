@@ -175,7 +175,7 @@ Test(worker_errors, a_coordinator_that_cannot_read_its_saga_does_not_ack_an_answ
 	relmq_error err;
 	worker_open(C_HANDLER, "");
 	relmq__handler_close(queue.handler);
-	cr_assert_eq(relmq__handler_saga_open(&queue.handler, &kind, true, &err), RELMQ_OK);
+	cr_assert_eq(relmq__handler_saga_open(&queue.handler, &kind, &err), RELMQ_OK);
 	worker.external.queues[0].calls.handler = queue.handler;
 	cr_assert(relmq__msg_edit_headers(give("s", "")->msg, saga_headers, 3, NULL, 0));
 	expect_end("done", "done=s answers=late"); /* the step's time-out waits in the outbox */
@@ -345,23 +345,18 @@ Test(worker_errors, a_message_without_an_id_or_a_channel_gets_no_row, QUICK)
 	expect_end("FOR_PARKING DROPPED", "");
 }
 
-/* Before a move the worker may ask for the column payload_hash, and for the limit of a statement's size. */
+/* Before a move the worker may ask for the limit of a statement's size. */
 Test(worker_errors, a_session_that_is_lost_before_a_move_acks_nothing)
 {
 	static char body[600000];
 	memset(body, '.', sizeof(body) - 1);
 	worker_open(C_HANDLER, "");
-	for (int knows_column = 0; knows_column <= 1; knows_column++) {
-		worker_reset();
-		give("a1", body)->broker.delivered = RELMQ__DELIVERED_OFTEN;
-		worker.db.has_payload_hash = knows_column;
-		worker.db.ask_schema_at_ms = 0;
-		worker.db.together.max_packet = 0;
-		end_session();
-		cr_expect_not(defer(false));
-		(void) run_turns(0);
-		expect_now("kept", "");
-		relmq__db_close(&worker.db); /* as after the worker's next statement */
-		expect_end("DEFERRED", "waiting=a1");
-	}
+	give("a1", body)->broker.delivered = RELMQ__DELIVERED_OFTEN;
+	worker.db.together.max_packet = 0;
+	end_session();
+	cr_expect_not(defer(false));
+	(void) run_turns(0);
+	expect_now("kept", "");
+	relmq__db_close(&worker.db); /* as after the worker's next statement */
+	expect_end("DEFERRED", "waiting=a1");
 }

@@ -76,13 +76,6 @@ class Cleartext(Case):
             self.assertEqual(self.log_in(FAR, asks=b"dialog\0\x05Password: "), set())
 
     @quick
-    def test_earlier_defaults_warn(self):
-        self.env["LIBMYSQL_ENABLE_CLEARTEXT_PLUGIN"] = "1"  # without it, Oracle's library has never sent it
-        self.configure(defaults="0.5")
-        self.assertEqual(self.log_in(FAR), {"readable"})
-        self.assertEqual(self.said.count("in cleartext and without TLS"), 1)
-
-    @quick
     def test_a_socket_and_loopback_are_allowed(self):
         for host in None, "127.0.0.1", "localhost":
             self.assertEqual(self.log_in(host), {"readable"})

@@ -150,14 +150,6 @@ class Running(Case):
             consumer.send_signal(signal.SIGHUP)
             self.until(lambda: set(fallbacks(self)), shown)
 
-    def test_a_right_that_is_revoked_and_granted_again(self):
-        self.launch_consumer()
-        self.sql(f"REVOKE ALL ON {self.name}.relmq_process FROM {self.name}")
-        self.shows("missing-right", "a restore of the database would go unnoticed until you grant the right")
-        self.assertIn("relmq_process", fallbacks(self)["missing-right"])
-        self.sql(f"GRANT ALL ON {self.name}.relmq_process TO {self.name}")
-        self.shows_none()
-
     def test_the_grants_of_the_manual_need_no_fallback(self):
         relay, consumer = manual.section("docs/reference/RIGHTS.md", "Grant by table").split("\n- ")[1:3]
         for program, text, filled, count in (("relmq-publisher", relay, "message_outbox", 0),
@@ -243,11 +235,6 @@ class Files(Peers):
 
     def test_calls_wait_for_a_missing_headers_file(self):
         self.expect_calls_to_wait(lambda file: file.unlink())
-
-    def test_calls_go_on_with_earlier_defaults(self):
-        self.call_with_spoiled_headers(lambda file: file.unlink(), defaults="0.6")
-        self.all_are_done()
-        self.assertEqual(set(self.seen), {"sandbox"})
 
     def test_an_emptied_password_of_serve_is_revoked(self):
         def status_with(login):

@@ -52,8 +52,9 @@ static FILE *start_line(const char *format, ...)
 	va_start(args, format);
 	(void) vsnprintf(command, sizeof(command), format, args);
 	va_end(args);
-	(void) snprintf(line, sizeof(line), "exec timeout 60 bash -c 'DLX() { %s/relmq --config %s parked \"$@\"; }; %s'",
-	    RELMQ_BINARY_DIR, e.config, command);
+	(void) snprintf(line, sizeof(line),
+	    "exec timeout 60 bash -c 'DLX() { %s/relmq --config %s parked \"$@\"; }; %s'", RELMQ_BINARY_DIR, e.config,
+	    command);
 	FILE *out = popen(line, "r");
 	cr_assert_not_null(out);
 	return out;

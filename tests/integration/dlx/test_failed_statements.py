@@ -1,4 +1,4 @@
-"""No failed statement makes relmq-dlx mark or delete a row whose message is nowhere else. There is no broker."""
+"""No failed statement makes relmq parked mark or delete a row whose message is nowhere else. There is no broker."""
 
 import itertools
 import json

@@ -155,7 +155,7 @@ Test(ladder, messages_that_enter_a_tier_during_its_declaration_go_to_the_work_qu
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 50);
 
 	put_numbered(&e, tier(&e, "1h"), 51, 1, 1, NULL);
-	RUN_DECLARE(0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 1); /* a tier that exists keeps its messages */
 	cr_expect_eq(env_ready(&e, e.queue), 50);
 }
@@ -185,7 +185,7 @@ Test(ladder, a_tier_that_is_configured_no_more)
 	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1s")) == 1);
 	consumer_stop(&consumer);
 	consumer_config(&e, &(setup){ .tiers = "\"300ms\"" });
-	RUN_DECLARE(0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects_of(&e, "a") == 1);
 	consumer_stop(&consumer);
@@ -247,7 +247,7 @@ Test(ladder, queues_of_another_type)
 	declare_classic(e.queue);
 	declare_classic(parked(&e));
 	put_numbered(&e, e.queue, 1, 3, 1, NULL);
-	RUN_DECLARE(1);
+	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 1, "%s", output);
 	PRINTED("x-queue-type");
 	PRINTED(parked(&e));
 	PRINTED("nothing was changed");
@@ -417,7 +417,7 @@ static const setup native = { .tiers = "\"300ms\"",
 /* A broker without native retry reports no error, and would redeliver the message at once, for ever. */
 static void refused_by_an_older_broker(void)
 {
-	RUN_DECLARE(1);
+	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 1, "%s", output);
 	PRINTED("retry \"native\" needs RabbitMQ 4.3.3 or later");
 	cr_assert_eq(env_ready(&e, e.queue), -1);
 	env_declare(&e, e.queue, NULL);
@@ -429,7 +429,7 @@ static void refused_by_an_older_broker(void)
 
 static void retried_by_the_queue(void)
 {
-	RUN_DECLARE(0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	cr_assert_eq(env_ready(&e, tier(&e, "300ms")), -1, "it needs none");
 	put(&e, e.queue, &(note){ .id = "bad", .order = "retry" }, 1);
 	put_numbered(&e, e.queue, 1, 50, 5, NULL);
@@ -472,7 +472,7 @@ Test(ladder, native_retry_lets_a_later_message_pass)
 	        .ladder = native.ladder,
 	        .handler = handler,
 	        .queue = "\"outage_limit\":\"1s\"," ON_RETRY_PASS ",\"max_attempts\":3" });
-	RUN_DECLARE(0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = "retry" }, 1);
 	put(&e, e.queue, &(note){ .id = "later", .key = "k" }, 1);
 	consumer = consumer_start(&e, NULL);
@@ -522,7 +522,7 @@ Test(ladder, native_retry_charges_no_attempt_for_a_consumer_timeout)
 		refused_by_an_older_broker();
 		return;
 	}
-	RUN_DECLARE(0);
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	ctl("set_policy --apply-to queues test.%s '^%s$' '{\"consumer-timeout\":1000}'", e.name, e.queue);
 	env_reopen_db(&e);
 	put(&e, e.queue, &(note){ .id = "slow", .key = "k", .order = "sleep:3000" }, 1);

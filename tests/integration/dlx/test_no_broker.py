@@ -1,4 +1,4 @@
-"""relmq-dlx and relmq/dlx.h with "broker": "none". No consumer runs, so a replayed message stays in its list."""
+"""relmq parked and relmq/dlx.h with "broker": "none". No consumer runs, so a replayed message stays in its list."""
 
 import json
 import secrets
@@ -45,7 +45,6 @@ class Commands(Rows, NoBroker):
         self.assertIn("no parked message has id gone", self.dlx("show", "a", "gone", status=1))
         self.assertIn("1 of 3 parked message(s) would be replayed", self.dlx("replay", "a"))
         self.assertIn("add --yes 3", self.dlx("drop", "--all"))
-        self.assertIn("nothing to declare", self.call("relmq-test-declare"))
         self.assertIn("needs a broker", self.dlx("list", "--from", "queue", status=2))
         self.assertEqual(self.dlx("list", "--from", "both"), self.dlx("list"))
         self.assertEqual((self.sql("CHECKSUM TABLE message_parked"), self.take()), (before, []))

@@ -45,7 +45,7 @@ Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUIC
 	relmq__msg_free(msg);
 
 	consumer_config(&e, &(setup){ .ladder = FOREIGN ",\"retry\":\"native\"" });
-	env_expect_line(&e, "relmq parked", (char *[]){ (char[]){ "declare" }, NULL }, 2, "dlx.queues[0].work_queue");
+	env_expect_line(&e, "relmq", (char *[]){ (char[]){ "setup" }, NULL }, 2, "dlx.queues[0].work_queue");
 }
 
 Test(foreign, the_envelope_chooses_the_statements_also_in_a_batch)

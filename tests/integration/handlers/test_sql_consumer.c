@@ -214,9 +214,7 @@ static void configure_example(void)
 	char *text = example("relmq.json"), *end = strrchr(text, '}');
 	cr_assert(text[0] == '{' && end != NULL);
 	*end = '\0';
-	const char *sections = strstr(text, "\"defaults\": \"0.7\","); /* env_config() writes that key itself */
-	cr_assert_not_null(sections);
-	env_config(&e, "%s", strchr(sections, ',') + 1);
+	env_config(&e, "%s", text + 1);
 	free(text);
 }
 

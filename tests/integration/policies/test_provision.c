@@ -69,7 +69,7 @@ static void dlx_does(const char *command, const char *option, const char *expect
 static void work(void)
 {
 	log_in_as("dlx");
-	dlx_does("declare", NULL, "are declared");
+	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 
 	outbox_row(&e, "good", e.queue, "", "");
 	outbox_row(&e, "again", e.queue, "headers", "'{\"x-test-verdict\":\"retry\"}'");

@@ -56,10 +56,10 @@ class Service(Case):
         self.http = {"kind": "http", "url": self.http_server(Answer).url}
         self.addCleanup(over.set)
 
-    def set_up(self, *queues, defaults=Case.defaults):
+    def set_up(self, *queues):
         """The queues are named q0, q1 and so on. Returns what setup says."""
         self.queues = [f"q{n}" for n in range(len(queues))]
-        self.configure(defaults=defaults, consumer={"queues": [
+        self.configure(consumer={"queues": [
             {"queue": name, "tiers": ["100ms"], "handler": self.http} | own for name, own in zip(self.queues, queues)]})
         return self.call("relmq", "setup")
 
@@ -110,13 +110,6 @@ class Attempts(Service):
         self.consume()
         self.until_beside_good_messages("SELECT COUNT(*) FROM message_saga WHERE state = 4", 1)  # DONE
 
-    def test_with_earlier_defaults_a_refusal_parks(self):
-        self.set_up({}, defaults="0.5")
-        ids = self.send("404 200", "403 200")
-        self.consume()
-        self.until_beside_good_messages(PARKED, 2)
-        self.assertEqual(self.last_attempts(ids), [1, 1])
-
     def test_an_error_is_the_one_attempt_of_a_service(self):
         self.set_up({"max_attempts": 1}, {"max_attempts": 1, "concurrency": 4})
         ids = self.send("500", "500", "500")
@@ -150,22 +143,15 @@ class Attempts(Service):
         self.until_sql(f"SELECT ({DONE}), ({PARKED})", "36 20")
         self.assert_each_called_once(ids)
 
-    def run_a_program_that_only_retries(self, defaults):
+    def test_a_program_that_only_retries_is_restarted(self):
         self.configure(consumer={"workers": 1})
         self.set_up(*({"max_attempts": 7, "on_error": "attempt", "concurrency": n,
                        "handler": {"kind": "exec", "command": ["python3", "-c", FIRST_COPY_FAILS, f"started{n}"]}}
-                      for n in (0, 4)), defaults=defaults)
+                      for n in (0, 4)))
         self.send("")
         self.consume()
         self.until_sql(f"SELECT ({DONE}) + ({PARKED})", 2)
-
-    def test_a_program_that_only_retries_is_restarted(self):
-        self.run_a_program_that_only_retries(self.defaults)
         self.assertEqual(self.number(PARKED), 0)
-
-    def test_with_earlier_defaults_a_program_that_only_retries_stays(self):
-        self.run_a_program_that_only_retries("0.5")
-        self.assertEqual(self.number(PARKED), 2)
 
     def crash_a_program(self, **keys):
         self.set_up({"max_attempts": 1, "outage_limit": "0s", "handler": EXEC} | keys)
@@ -192,17 +178,14 @@ class Commands(Service):
     @quick
     def test_try_shows_what_a_refusal_costs(self):
         self.set_up({})
-        for defaults, outcome in (self.defaults, "retry in 100ms"), ("0.5", "parked"):
-            said = self.call("relmq", "try", "--call", "q0", "--text", "404", config={"defaults": defaults}, status=4)
-            self.assertIn(f"outcome: {outcome}: HTTP 404", said)
+        said = self.call("relmq", "try", "--call", "q0", "--text", "404", status=4)
+        self.assertIn("outcome: retry in 100ms: HTTP 404", said)
 
     @quick
     def test_setup_and_the_configuration_say_what_one_attempt_means(self):
         one = {"max_attempts": 1}
-        for defaults, first, warnings, notes in (self.defaults, "attempt", 0, 1), ("0.5", "outage", 1, 2):
-            said = self.set_up(one, one | {"outage_limit": "0s"}, one | {"on_error": "outage"}, {}, defaults=defaults)
-            self.assertEqual((said.count("max_attempts is 1"), said.count("stops that")), (warnings, notes), said)
-            self.assertRegex(said, 'queue q0: .*"outage_limit": "0s"')
-            shown = json.loads(self.capture("relmq", "--show-config").stdout)["consumer"]["queues"]
-            self.assertEqual([queue["on_error"] for queue in shown],
-                             [first, first, "outage", "outage" if defaults == "0.5" else "by_cause"])
+        said = self.set_up(one, one | {"outage_limit": "0s"}, one | {"on_error": "by_cause"}, {})
+        self.assertEqual(said.count("stops that"), 1, said)
+        self.assertRegex(said, 'queue q0: .*"outage_limit": "0s"')
+        shown = json.loads(self.capture("relmq", "--show-config").stdout)["consumer"]["queues"]
+        self.assertEqual([queue["on_error"] for queue in shown], ["attempt", "attempt", "by_cause", "by_cause"])

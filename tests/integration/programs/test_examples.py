@@ -335,14 +335,12 @@ class Examples(Orders):
 
     # Repair
 
-    def check_list_by_reason(self):
+    @example("relmq parked list --by reason --queue orders")
+    def test_parked_list(self):
         self.set_up()
         self.sql("ALTER TABLE effects ADD CONSTRAINT timeout CHECK (n <> 17)")
         self.park(order_17=17, order_18="bad", order_19="bad")
         self.assertRegex(self.run_example(), r"(?m)^ *2 .*is no number\n *1 .*timeout")
-
-    test_parked_list = example("relmq parked list --by reason --queue orders")(check_list_by_reason)
-    test_dlx_list = example("relmq parked list --by reason --queue orders")(check_list_by_reason)
 
     @example("relmq parked replay order-17 --edit fixed.json --yes")
     def test_parked_replay(self):
@@ -352,25 +350,6 @@ class Examples(Orders):
         self.run_example()
         self.handle_all()
         self.assertEqual((self.effects(), self.parked()), (["17"], ["order-18"]))
-
-    @example("relmq parked replay --reason timeout --rate 50 --yes")
-    def test_dlx_replay(self):
-        self.set_up()
-        self.sql("ALTER TABLE effects ADD CONSTRAINT timeout CHECK (n <> 17)")
-        self.park(order_17=17, order_18="bad")
-        self.sql("ALTER TABLE effects DROP CONSTRAINT timeout")
-        self.assertNotIn("order-18", self.run_example())
-        self.handle_all()
-        self.assertEqual((self.effects(), self.parked()), (["17"], ["order-18"]))
-
-    @example("relmq parked show order-17 --body raw >order.json\n$EDITOR order.json\n"
-             "relmq parked replay order-17 --edit order.json --yes")
-    def test_dlx_edit(self):
-        self.set_up()
-        self.park(order_17="bad")
-        self.run_example(env={"EDITOR": "sed -i s/bad/17/"})
-        self.handle_all()
-        self.assertEqual((self.effects(), self.parked()), (["17"], []))
 
     def fail_at_service(self):
         """Leaves order-17 waiting for its retry after HTTP 500, and order-18 behind it.

@@ -102,7 +102,6 @@ class ClosedPipe(Orders):
         self.set_up()
         self.park(order_17="bad")
         self.assertEqual(self.unread("parked export", status=3), "")
-        self.assertEqual(self.unread("parked export", config={"defaults": "0.6"}), "")
 
         self.assertIn("/dev/stdout", self.unread("parked drop --all --yes 1 --save /dev/stdout", status=1))
         self.assertEqual(self.parked(), ["order-17"])

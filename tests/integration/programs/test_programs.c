@@ -1,4 +1,4 @@
-/* test_programs.c - all four programs with missing servers, wrong passwords and wrong schemas. One line says what is
+/* test_programs.c - all programs with missing servers, wrong passwords and wrong schemas. One line says what is
  * wrong and where. A daemon logs that line once, and continues when the server is back. */
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -26,7 +26,6 @@ static const struct {
 } one_shots[] = {
 	{ "relmq", { (char *) "migrate", NULL }, false },
 	{ "relmq", { (char *) "status", (char *) "--history", (char *) "1h", NULL }, false },
-	{ "relmq parked", { (char *) "declare", NULL }, true },
 	{ "relmq parked", { (char *) "list", NULL }, true },
 	{ "relmq parked", { (char *) "replay", NULL }, true },
 };
@@ -100,8 +99,7 @@ static void expect_patience(const char *name, const char *what)
 static void declare_queues(void)
 {
 	char *said;
-	char *declare[] = { (char *) "declare", NULL };
-	int status = env_run(&e, &said, "relmq parked", declare);
+	int status = env_run(&e, &said, DECLARE, NULL);
 	cr_assert_eq(status, 0, "%s", said);
 	free(said);
 }
@@ -382,8 +380,7 @@ Test(programs, a_binary_log_of_statements)
 /* The test's queue exists, but without the arguments of a work queue. */
 Test(programs, a_queue_that_exists_with_other_arguments)
 {
-	char *declare[] = { (char *) "declare", NULL };
 	env_declare(&e, e.queue, NULL);
-	env_expect_line(&e, "relmq parked", declare, FAILED, e.queue);
+	env_expect_line(&e, DECLARE, NULL, FAILED, e.queue);
 	cr_expect_eq(env_ready(&e, e.queue), 0, "it was touched");
 }

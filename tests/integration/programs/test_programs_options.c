@@ -1,4 +1,4 @@
-/* test_programs_options.c - the options of all four programs, and configurations that are wrong. */
+/* test_programs_options.c - the options of all programs, and configurations that are wrong. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

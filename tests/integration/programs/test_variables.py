@@ -11,6 +11,7 @@ from tests.integration.relayed import Relayed
 from tests.rig import ALL_RIGHTS, BUILD, ENV, SOON_S, manage, quick
 
 PASSWORD = "s3cr@t/%&#?: +é"
+READ_BROKER = "relmq", "parked", "list", "--from", "queue"
 HANDLER = """while read -r line; do env >"$0"; echo "$line" | jq -c '{id, verdict: "done"}'; done"""
 
 
@@ -53,7 +54,7 @@ class Variables(Relayed):
         variables = {"RELMQ_CONSUMER_QUEUES": json.dumps(queues), "RELMQ_CONSUMER_WORKERS": "1",
                      "RELMQ_SERVE_PASSWORD": "s3cret", "RELMQ_ALERTS_URL": "http://127.0.0.1:1/s3cret",
                      "RELMQ_SERVE_PORT": "tcp://127.0.0.1:1", "RELMQ_PUBLISHER_WINDWO": "5"}
-        self.attempt(variables, "relmq-test-declare")
+        self.attempt(variables, "relmq", "setup")
         daemons = [self.daemon(variables, program) for program in ("relmq-publisher", "relmq-consumer")]
         self.send("m")
         self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1", 1)
@@ -78,8 +79,8 @@ class Variables(Relayed):
                 self.attempt({"RELMQ_MYSQL_URL": jdbc + query}, "relmq", "outbox", "list", status=status)
         amqps = f"amqps://{self.name}:{self.password}@localhost:{ENV['RELMQ_AMQP_TLS_PORT']}/{self.name}"
         variables = {"RELMQ_RABBITMQ_URL": amqps, "RELMQ_DLX_QUEUES": '[{"queue": "secure"}]'}
-        self.assertIn("certificate", self.attempt(variables, "relmq-test-declare", status=1).stderr)
-        self.attempt(variables | {"RELMQ_RABBITMQ_TLS_CA_FILE": authority}, "relmq-test-declare")
+        self.assertIn("certificate", self.attempt(variables, *READ_BROKER, status=1).stderr)
+        self.attempt(variables | {"RELMQ_RABBITMQ_TLS_CA_FILE": authority}, *READ_BROKER)
 
     def test_a_chain_is_checked_without_the_name_or_with_another(self):
         """The servers' certificate is for localhost only."""
@@ -92,7 +93,7 @@ class Variables(Relayed):
             url = (f"amqps://{self.name}:{self.password}@127.0.0.1:{ENV['RELMQ_AMQP_TLS_PORT']}/{self.name}"
                    f"?cacertfile={authority}&server_name_indication={name}&password=phrase")
             self.attempt({"RELMQ_RABBITMQ_URL": url, "RELMQ_DLX_QUEUES": '[{"queue": "secure"}]'},
-                         "declare", status=status)
+                         *READ_BROKER, status=status)
 
     def first_bytes(self, greeting, variable, url, *command):
         """What the program sends to a server that says nothing but the greeting."""
@@ -108,7 +109,7 @@ class Variables(Relayed):
 
     def test_the_server_name_is_sent(self):
         url = "amqps://127.0.0.1:{}?server_name_indication=mq.test"
-        self.assertIn(b"mq.test", self.first_bytes(b"", "RELMQ_RABBITMQ_URL", url, "relmq-test-declare"))
+        self.assertIn(b"mq.test", self.first_bytes(b"", "RELMQ_RABBITMQ_URL", url, *READ_BROKER))
 
     def test_with_any_name_a_database_without_tls_gets_no_login(self):
         with socket.create_connection(("127.0.0.1", int(ENV["RELMQ_MYSQL_PORT"]))) as database:

@@ -111,14 +111,6 @@ class WithThePlugin(Broker):
         self.until(self.arrived, ["50", "60"])
         self.assertIn("needs the right configure", self.problems()["rows-abandoned"]["sentence"])
 
-    def test_with_older_defaults_a_plain_exchange_still_waits_for_its_binding(self):
-        self.configure(defaults="0.6")
-        self.waits_for_its_binding()
-
-    def test_also_with_an_account_that_cannot_find_out(self):
-        self.configure(defaults="0.6")
-        self.waits_for_its_binding(config=self.account_without_configure())
-
     def test_status_follows_an_alternate_exchange_of_a_policy(self):
         self.exchange("plain", "topic")
         self.write("plain", 50)

@@ -167,7 +167,7 @@ Test(outage, the_database_is_restarted_and_killed)
 }
 
 /* Confirmed rows that cannot be deleted: an outage too, and no reason to send them again. */
-Test(outage, a_right_that_is_missing_stops_the_relay_and_repeats_nothing, GATE)
+Test(outage, a_right_that_is_revoked_stops_the_relay_and_repeats_nothing, GATE)
 {
 	char sql[512];
 	char user[128];
@@ -176,14 +176,21 @@ Test(outage, a_right_that_is_missing_stops_the_relay_and_repeats_nothing, GATE)
 	admin_sql(&e, sql);
 	(void) snprintf(sql, sizeof(sql), "GRANT SELECT, INSERT, UPDATE ON %s.* TO '%s'@'%%'", e.name, user);
 	admin_sql(&e, sql);
-	(void) snprintf(sql, sizeof(sql), "GRANT DELETE ON %s.outbox_relay TO '%s'@'%%'", e.name, user);
-	admin_sql(&e, sql);
+	static const char *const deleted[] = { "outbox_relay", "outbox_lease", "relmq_process", "relmq_loss",
+		"message_outbox" };
+	for (size_t i = 0; i < sizeof(deleted) / sizeof(deleted[0]); i++) {
+		(void) snprintf(sql, sizeof(sql), "GRANT DELETE ON %s.%s TO '%s'@'%%'", e.name, deleted[i], user);
+		admin_sql(&e, sql);
+	}
 	char *usual_user = e.settings.mysql.user;
 	e.settings.mysql.user = user;
 	env_config(&e, "\"publisher\":{\"lease\":\"30s\",\"window\":100}");
 	e.settings.mysql.user = usual_user;
-	outbox_fill(&e, e.queue, 0, 1000, 0);
 	relay = relay_start(&e, NULL);
+	EVENTUALLY(SOON_MS, proc_said(&relay, "owns 16"));
+	(void) snprintf(sql, sizeof(sql), "REVOKE DELETE ON %s.message_outbox FROM '%s'@'%%'", e.name, user);
+	admin_sql(&e, sql);
+	outbox_fill(&e, e.queue, 0, 1000, 0);
 	EVENTUALLY(SOON_MS, proc_said(&relay, "DELETE command denied"));
 	for (int64_t end = now_ms() + 2000; now_ms() < end;)
 		pause_ms(50);

@@ -97,7 +97,6 @@ def the_first_release_leaves_messages_waiting(server):
     server.apt("install /mnt/old/relmq_*.deb")
     shop = server.shop = Shop(f"{server.suite}_old")
     server.config = shop.adapt(server.example)
-    del server.config["defaults"]  # that release does not know the key
     server.config["consumer"]["queues"][0]["max_attempts"] = 1
     server.configure()
     for name, password in PASSWORDS.items():
@@ -105,10 +104,10 @@ def the_first_release_leaves_messages_waiting(server):
     for unit in DAEMONS[:2]:
         server.write(f"/etc/systemd/system/{unit}.service", OWN_UNIT)
     shop.sql("ALTER TABLE shipments ADD CONSTRAINT closed CHECK (order_id < 0)")
-    server.sh(f"export RELMQ_CONFIG={CONFIG}; relmq migrate; relmq setup; systemctl daemon-reload")
+    server.sh(f"export RELMQ_CONFIG={CONFIG}; relmq migrate; relmq-dlx declare; systemctl daemon-reload")
     server.systemctl("start", DAEMONS[:2])
     shop.order()
-    wait_for("five parked messages", lambda: server.sh(f"relmq parked list --config {CONFIG} --json").count("anna") >= 5)
+    wait_for("five parked messages", lambda: server.sh(f"relmq-dlx --config {CONFIG} list --json").count("anna") >= 5)
     server.systemctl("stop", ["relmq-consumer"])
     shop.sql("ALTER TABLE shipments DROP CONSTRAINT closed")
     shop.order()
@@ -123,9 +122,12 @@ def after_the_upgrade_each_waiting_message_takes_effect_once(server):
     server.apt("install /mnt/new/relmq_*.deb")
     assert server.sh("relmq --version") != old
     expect(json.loads(server.path(CONFIG).read_text()), server.config)
-    server.systemctl("start", DAEMONS[:2])  # the administrator's units, and the old tables
+    assert "UPGRADING.md" in server.sh("! sudo -u relmq relmq setup")
+    server.configure(defaults="0.7")
+    server.sh("sudo -u relmq relmq setup")
+    server.systemctl("start", DAEMONS[:2])  # the administrator's units
     server.shop.wait_for_count("shipments", 10)
     server.follow("Replace units of your own")
     expect(server.show("relmq-consumer", "Type", "SubState", "UnitFileState"), "notify running enabled")
-    server.sh("sudo -u relmq relmq migrate; sudo -u relmq relmq parked replay --yes")
+    server.sh("sudo -u relmq relmq parked replay --yes")
     server.shop.expect_flow()

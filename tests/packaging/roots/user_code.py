@@ -37,7 +37,7 @@ def handlers_in_python_node_and_java_work(server):
     server.configure(consumer={"workers": 1, "queues": [
         {"queue": command[0], "handler_timeout": "2m",
          "handler": {"kind": "exec", "command": command, "directory": "/var/lib/relmq"}} for command in commands]})
-    server.sh(f"relmq-dlx --config {CONFIG} declare; systemctl restart relmq-consumer")
+    server.sh(f"relmq --config {CONFIG} setup; systemctl restart relmq-consumer")
     for queue, *_ in commands:
         server.shop.send(queue, "{}")
         server.shop.wait_for_count(f"message_inbox WHERE consumer = '{queue}' AND state = 1", 1)

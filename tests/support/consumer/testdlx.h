@@ -17,9 +17,9 @@ extern char *output; /* of the last run; the test frees it */
 	} while (0)
 
 /* The same for the declaration of the configuration's queues. */
-#define RUN_DECLARE(status) \
-	do { \
-		free(output); \
+#define RUN_DECLARE(status)                                                              \
+	do {                                                                             \
+		free(output);                                                            \
 		cr_assert_eq(env_run(&e, &output, DECLARE, NULL), status, "%s", output); \
 	} while (0)
 

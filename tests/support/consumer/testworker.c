@@ -182,8 +182,7 @@ static void open_parts(void)
 		.reporter = reporter,
 		.stats = &engine.stats,
 		.agreement = relmq__agreement_new(&worker_settings, &queue, 1, &engine.sessions),
-		.recorder = { .mysql = &worker_settings.mysql, .error_logged = &engine.recorder_error_logged },
-		.layouts_unreadable = &engine.layouts_unreadable };
+		.recorder = { .mysql = &worker_settings.mysql, .error_logged = &engine.recorder_error_logged } };
 }
 
 void worker_open(handler_kind kind, const char *keys)

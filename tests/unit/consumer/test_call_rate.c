@@ -17,7 +17,7 @@ Test(rate, no_second_has_more_calls_than_the_rate)
 		relmq__call_rate_init(&r, rates[k] * 1000);
 		for (size_t turn = 0; count + r.burst <= CALLS; turn++) {
 			size_t calls = turn % 5 == 0 ? 1 : r.burst;
-			relmq__permit p = relmq__call_rate_plan(&r, 1, calls, next_us, now_us);
+			relmq__permit p = relmq__call_rate_plan(&r, calls, next_us, now_us);
 			now_us += p.wait_ms > 0 ? (p.wait_ms + (int64_t) (turn % 15)) * 1000 : 0;
 			next_us = p.wait_ms > 0 ? next_us : p.next_us;
 			for (size_t i = 0; p.wait_ms == 0 && i < calls; i++)
@@ -34,14 +34,14 @@ Test(rate, an_idle_time_saves_nothing_up)
 {
 	relmq__call_rate r;
 	relmq__call_rate_init(&r, 500);
-	relmq__permit first = relmq__call_rate_plan(&r, 1, 1, 0, 100 * (int64_t) SECOND_US);
+	relmq__permit first = relmq__call_rate_plan(&r, 1, 0, 100 * (int64_t) SECOND_US);
 	cr_expect_eq(first.wait_ms, 0);
-	cr_expect_geq(relmq__call_rate_plan(&r, 1, 1, first.next_us, 100 * (int64_t) SECOND_US).wait_ms, 2000);
+	cr_expect_geq(relmq__call_rate_plan(&r, 1, first.next_us, 100 * (int64_t) SECOND_US).wait_ms, 2000);
 }
 
 Test(rate, a_clock_that_went_back_stops_nothing)
 {
 	relmq__call_rate r;
 	relmq__call_rate_init(&r, 10000);
-	cr_expect_eq(relmq__call_rate_plan(&r, 1, 1, 3600 * (int64_t) SECOND_US, SECOND_US).wait_ms, 0);
+	cr_expect_eq(relmq__call_rate_plan(&r, 1, 3600 * (int64_t) SECOND_US, SECOND_US).wait_ms, 0);
 }

@@ -13,7 +13,6 @@ static relmq_delivery answers[WINDOW];
 /* Begins with a full window of open calls. */
 static void begin(void)
 {
-	queue.defaults = RELMQ__DEFAULTS_0_7;
 	relmq__breaker_init(&breaker, WINDOW, 0);
 	calls = (relmq__calls){ .queue = &queue, .breaker = &breaker, .count = WINDOW, .open_count = WINDOW };
 	relmq__calls_init(&calls);
@@ -83,12 +82,5 @@ Test(gathering, a_failure_ends_the_wait)
 {
 	answer(NOW_MS, 100);
 	answer(NOW_MS, 100)->state = RELMQ__DELIVERY_RETRY;
-	cr_expect_eq(relmq__calls_settle_at_ms(&calls), AT_ONCE);
-}
-
-Test(gathering, nothing_waits_with_older_defaults)
-{
-	queue.defaults = RELMQ__DEFAULTS_0_6;
-	answer(NOW_MS, 100);
 	cr_expect_eq(relmq__calls_settle_at_ms(&calls), AT_ONCE);
 }

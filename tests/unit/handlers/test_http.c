@@ -146,7 +146,7 @@ static bool say_strange_bytes(web_caller *c, const web_request *r, const void *a
 	memcpy(text, begin, sizeof(begin));
 	for (size_t i = sizeof(begin); i < sizeof(text); i++)
 		text[i] = i % 2 == sizeof(begin) % 2 ? 0xc3 : 0xa4;
-	(void) web_say(c, "HTTP/1.1 404 No\r\nContent-Length: 4000\r\n\r\n", 41);
+	(void) web_say(c, "HTTP/1.1 410 No\r\nContent-Length: 4000\r\n\r\n", 41);
 	return web_say(c, text, sizeof(text));
 }
 
@@ -157,7 +157,7 @@ Test(http, a_long_reason_is_cut_between_characters)
 	run(&d, 1);
 	cr_expect_eq(d->verdict, RELMQ_REJECT);
 	cr_expect_eq(
-	    strncmp(d->reason, "HTTP 404: \xc3\xbc\xef\xbf\xbd\xef\xbf\xbd\x1b[2J\n\xc3\xa4", 25), 0, "%s", d->reason);
+	    strncmp(d->reason, "HTTP 410: \xc3\xbc\xef\xbf\xbd\xef\xbf\xbd\x1b[2J\n\xc3\xa4", 25), 0, "%s", d->reason);
 	cr_expect_gt(strlen(d->reason), 1000);
 	cr_expect_leq(strlen(d->reason), RELMQ__REASON_MAX);
 	cr_expect_str_eq(d->reason + strlen(d->reason) - 2, "\xc3\xa4");
@@ -184,7 +184,7 @@ static const answer floods[] = {
 	{ "HTTP/1.1 200 OK\r\n" GIB, true, RELMQ_DONE, "" },
 	{ "HTTP/1.1 200 OK\r\nContent-Type: application/json; charset=utf-8\r\n" GIB, true, RELMQ_DONE, "" },
 	{ "HTTP/1.1 500 Oh\r\n" GIB, true, RELMQ_RETRY, "HTTP 500: aaa" },
-	{ "HTTP/1.1 404 No\r\n" GIB, true, RELMQ_REJECT, "HTTP 404: aaa" },
+	{ "HTTP/1.1 410 No\r\n" GIB, true, RELMQ_REJECT, "HTTP 410: aaa" },
 	{ OK "X: ", true, RELMQ_DONE, "" },
 	{ OK JSON "X: ", true, RELMQ_RETRY, "http://127.0.0.1:" },
 };

@@ -90,7 +90,7 @@ class Typing:
 
     def test_the_line_names_the_configuration(self):
         for config in " 'my file.json'", r"=my\ file.json", r" ~/my\ file.json", ' "${HOME}/my file.json"':
-            self.expect(f"relmq-dlx --config{config} list --queue o\t", "other")
+            self.expect(f"relmq --config{config} parked list --queue o\t", "other")
 
     def test_a_bad_configuration_offers_nothing(self):
         for config in "bad.json", "missing", "pipe", "'$(touch ran)'":
@@ -123,7 +123,7 @@ class Bash(Typing, unittest.TestCase):
     setup = ". /usr/share/bash-completion/bash_completion"
 
     def test_after_sudo(self):
-        self.expect("sudo -u relmq relmq-dlx rep\t--to queue:o\t", "replay", "--to", "queue:orders")
+        self.expect("sudo -u relmq relmq parked rep\t--to queue:o\t", "replay", "--to", "queue:orders")
 
 
 class Zsh(Typing, unittest.TestCase):

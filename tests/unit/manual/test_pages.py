@@ -8,8 +8,7 @@ from pathlib import Path
 
 from tests.rig import BUILD, ENV, SOURCE, run
 
-PROGRAMS = {"relmq": "admin dlx/commands": "dlx", "relmq-publisher": "publisher",
-            "relmq-consumer": "consumer"}
+PROGRAMS = {"relmq": "admin dlx/commands", "relmq-publisher": "publisher", "relmq-consumer": "consumer"}
 PLAIN = {"PATH": f"{BUILD}:{ENV['PATH']}", "RELMQ_CONFIG": "", "LC_ALL": "C.UTF-8", "MANWIDTH": "80"}
 
 
@@ -141,7 +140,7 @@ class Pages(unittest.TestCase):
                 self.assertLessEqual(set(offers(*command, "-")), set(re.findall(r"^ +(--\S+)", page, re.M)))
 
     def test_problems(self):
-        rules = (SOURCE / "admin/problems/rules.c").read_text().split("relmq__newer_rules")[0]
+        rules = (SOURCE / "admin/problems/rules.c").read_text().split("relmq__rules_without_broker")[0]
         names = re.findall(r'^\t\{ "(.+?)"', rules, re.M)
         self.assertEqual(list(offers("relmq", "status", "")), names)
         self.assertLessEqual(set(names), set(self.render("relmq", "--man-page").split()))

@@ -83,6 +83,6 @@ Test(audit, an_older_consumer_gives_a_watermark_only_while_it_is_idle)
 {
 	WATERMARK_IF(
 	    SECOND, idle(), r->unacked.at_ms = 0, p->reported_at_ms = AGO_MS(SECOND), r->started_at_ms = AGO_MS(DAY));
-	NO_WATERMARK_IF("older than 0.5.0", idle(), r->unacked.at_ms = 0, r->wants.unacked_count = 1);
-	NO_WATERMARK_IF("0.3.0", idle(), r->wants.prefetch = 0);
+	NO_WATERMARK_IF("has not yet reported", idle(), r->unacked.at_ms = 0, r->wants.unacked_count = 1);
+	NO_WATERMARK_IF("only just started", idle(), r->wants.prefetch = 0);
 }

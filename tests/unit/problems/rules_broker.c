@@ -77,45 +77,16 @@ static void left_in_broker_cases(void)
 	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());
 }
 
-/* The lists are left from the time without a broker, and the consumer is of 0.3.0. */
-static void left_in_lists_cases(void)
-{
-	GIVEN(the.subject = "orders", s->uses_lists = q->deferred.part.known = true, r->wants.prefetch = 0,
-	    q->progress.deferred = (relmq__seen_deferred){ 3, AGO_US(5 * MINUTE) });
-	YES("wait in message_deferred ... too old ... upgrade", .since_ms = 5 * MINUTE, .flow = STANDS_STILL);
-	YES_IF((second_consumer(), second->live = false), "too old");
-	YES_IF((second_consumer(), TEXT(second->queue, "mail")), "too old");
-	NO_IF(second_consumer());
-	NO_IF(q->progress.deferred.due_us++);
-	NO_IF(q->progress.deferred = (relmq__seen_deferred){ 0 });
-	NO_IF(q->deferred.of[RELMQ__DEFERRED_RUNNING].count = 1);
-	NO_IF(q->work.consumers = 0);
-	NO_IF(s->uses_lists = q->deferred.part.known = false);
-	NOT_KNOWN_IF(UNREADABLE, MISSING(q->deferred.part));
-	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());
-}
-
 RULE(vhost_differs, "")
 {
 	static relmq__queue_row left = { .queue = "mail", .vhost = "old" };
-	GIVEN(s->relays.standby.owner = (relmq__name){ "relay-3", 7 }, TEXT(s->relays.standby.vhost, "order"),
-	    TEXT(s->relays.standby.outbox, "payment"));
-	YES("relay relay-3 stands by ... sends to payment, and its file has order ... --move-outbox", .flow = MOVES);
-	NO_IF(s->relays.standby.outbox[0] = '\0');
-	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
 
 	GIVEN(TEXT(s->relays.vhost.name, "/"), TEXT(s->relays.vhost.former, "old"), s->rows.all = &left,
 	    s->rows.count = 1);
-	YES("has moved to /, but queue mail is still in old", .command = "");
+	YES("has moved to /, but queue mail is still in old", .command = "", .flow = MOVES);
 	NO_IF(TEXT(s->relays.vhost.former, "older"));
 	NO_IF(without_broker());
-
-	GIVEN(TEXT(s->relays.vhost.name, "/"), TEXT(r->wants.vhost, "order"),
-	    the.relays[1].owner = (relmq__name){ "app1:41:0", 9 });
-	YES("relay app1:41:0 is too old to stand by ... order instead of /");
-	NO_IF(TEXT(r->wants.vhost, "/"));
-	NO_IF(relay_reports("{'vhost':'/'}"));
-	NO_IF(r->pid = 4);
+	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
 
 	GIVEN(TEXT(r->wants.vhost, "order"), r->wants.holds_commands = true);
 	YES("commands of a saga wait in queue orders of order");
@@ -128,7 +99,6 @@ RULE(broker_differs, "")
 	configuration_cases();
 	consumer_cases();
 	left_in_broker_cases();
-	left_in_lists_cases();
 }
 
 RULE(queue_stranger, "orders")

@@ -90,22 +90,6 @@ RULE(rows_overtaken, "relay-2")
 	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
 }
 
-static void sent_with_priority(int64_t ms_ago)
-{
-	relay_reports(
-	    "{'priority':{'at_us':%lld,'rows':7,'msg_id':'m-1','routing_key':'orders'}}", (long long) AGO_US(ms_ago));
-}
-
-RULE(priority_overtakes, "relay-2")
-{
-	GIVEN(sent_with_priority(5 * MINUTE - 1));
-	YES("7 so far ... m-1 for orders ... publisher.keyed_priority", .command = "relmq trace m-1", .flow = MOVES);
-	NO_IF(sent_with_priority(5 * MINUTE));
-	NO_IF(relay_reports("{'priority':{'routing_key':null}}"));
-	NO_IF(s->relays.count = 1);
-	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
-}
-
 /* --- destinations ------------------------------------------------------------------- */
 
 /* `destination` is the members of a JSON object. */
@@ -173,6 +157,7 @@ RULE(rows_failed, "orders")
 	    (rows_for(&s->failed, "oders", "312 NO_ROUTE")), "no queue \"oders\": add it ... did you mean \"orders\"?");
 	YES_IF((rows_for(&s->failed, "invoices", "312 NO_ROUTE")), "no queue \"invoices\": add it ... `relmq setup`");
 	YES_IF((rows_for(&s->failed, "paid", "312 NO_ROUTE"), NAME(the.destination.exchange, "shop"),
+	           the.settings.publisher.unroutable.otherwise = RELMQ__UNROUTABLE_WAIT,
 	           the.subject = "shop/paid"),
 	    "no queue is bound ... `relmq outbox skip --all --exchange shop --routing-key paid`");
 }

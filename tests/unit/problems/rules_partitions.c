@@ -84,7 +84,7 @@ RULE(partitions_differ, "orders")
 
 	/* A consumer writes no report. */
 	GIVEN(partitioned());
-	YES_IF((q->policies.subscribers = 2), "counts 2 consumer(s), and only 1 report ... upgrade or stop it");
+	YES_IF((q->policies.subscribers = 2), "counts 2 consumer(s), and only 1 report ... out of order: stop it");
 	YES_IF((s->consumers.process_count = 0), "counts 1 consumer(s), and only 0 report");
 	NO_IF(q->policies.subscribers = 1);
 	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());

@@ -13,9 +13,8 @@ RULE(pause_ignored, "orders")
 	GIVEN(paused_by_hand(FOLLOW), r->wants.stopped_for_us = AGO_US(FOLLOW), r->subscribed = false,
 	    q->work.consumers = 0);
 	NO_IF(0);
-	YES_IF((r->wants.prefetch = 0), "process 41 on app1 is of 0.3.0 or earlier ... upgrade or stop it",
-	    .command = "relmq queue pause orders", .since_ms = FOLLOW, .flow = MOVES);
-	YES_IF((q->work.consumers = 1), "writes no report ... stop it", .since_ms = FOLLOW);
+	YES_IF((q->work.consumers = 1), "writes no report ... stop it", .command = "relmq queue pause orders",
+	    .since_ms = FOLLOW, .flow = MOVES);
 	NO_IF(q->work.consumers = 1, the.row.pause.lasted_ms--);
 	NO_IF(q->work.consumers = 1, r->subscribed = true);
 	NO_IF(q->work.consumers = 1, without_broker());
@@ -24,7 +23,7 @@ RULE(pause_ignored, "orders")
 
 	/* The consumer may only be busy. */
 	GIVEN(paused_by_hand(FOLLOW + 5 * MINUTE));
-	YES("process 41 on app1 has not stopped; ... cannot read relmq_layout", .since_ms = FOLLOW + 5 * MINUTE);
+	YES("process 41 on app1 has not stopped; ... has lost the database", .since_ms = FOLLOW + 5 * MINUTE);
 	YES_IF((r->longest_ms = MINUTE, TEXT(r->longest_id, "m-1")), "has not stopped, and has m-1");
 	YES_IF((r->timeout_ms = HOUR, paused_by_hand(FOLLOW + HOUR)), "has not stopped");
 	NO_IF(r->timeout_ms = HOUR, paused_by_hand(FOLLOW + HOUR - 1));

@@ -1,4 +1,4 @@
-/* test_program.c - what all four programs do with their command line and with signals:
+/* test_program.c - what all programs do with their command line and with signals:
  * relmq__program_main() in a child, as a shell would see it. */
 #include <criterion/criterion.h>
 #include <poll.h>
@@ -240,7 +240,7 @@ static const struct {
 	{ { "--check-config", "--config", "bad.json" }, 2, "", "tool: bad.json: log: must be" },
 	{ { "--check-config" }, 0, "no file, defaults: ok\n", "" },
 	{ { "--show-config" }, 0, "{\n  \"defaults\": ", "" },
-	{ { "--help-config" }, 0, "defaults = \"0.4\"\n", "" },
+	{ { "--help-config" }, 0, "defaults = \"none\"\n", "" },
 	{ { "--version" }, 0, "tool ", "" },
 	{ { "--help" }, 0, "tool - a tool\n\nusage: tool [OPTION]... COMMAND", "" },
 	{ { "echo", "--help", "--config", "bad.json" }, 0, "tool - a tool\n", "" },

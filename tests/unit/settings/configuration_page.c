@@ -47,26 +47,11 @@ static const char *type_name(const relmq__config_key *k)
 	abort();
 }
 
-/* Finds VALUE in a help text that ends in ". With defaults 0.5: VALUE", or returns NULL. `*len` becomes the length of
- * the text before that sentence. */
-static const char *recommended_value(const char *help, int *len)
-{
-	const char *sentence = strstr(help, ". With defaults ");
-	const char *colon = sentence != NULL ? strstr(sentence, ": ") : NULL;
-	*len = (int) (colon != NULL ? (size_t) (sentence - help) : strlen(help));
-	return colon != NULL ? colon + strlen(": ") : NULL;
-}
-
-/* Prints the default as JSON, so that a reader can copy it into a file. A recommended value, if there is one, takes
- * the default's place, and links to the table of older defaults. */
-static void print_default(const relmq__config_key *k, const char *recommended)
+/* Prints the default as JSON, so that a reader can copy it into a file. */
+static void print_default(const relmq__config_key *k)
 {
 	const char *text = k->fallback != NULL ? k->fallback : "";
-	if (recommended != NULL) {
-		const char *quote = relmq__config_is_bare(k) ? "" : "\"";
-		int len = (int) strcspn(recommended, ",;");
-		(void) printf("`%s%.*s%s` [with defaults 0.7](#defaults)", quote, len, recommended, quote);
-	} else if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
+	if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
 		(void) printf("required");
 	} else if (relmq__config_is_bare(k)) {
 		(void) printf("`%s`", text);
@@ -215,11 +200,10 @@ static void print_rows(const relmq__config_key *table, const char *parent, const
 		begun = true;
 		print_name(k, parent);
 		(void) printf(" ");
-		int help_len;
-		print_default(k, recommended_value(help_of(k), &help_len));
+		print_default(k);
 		(void) printf(" | ");
 		print_values(k);
-		(void) printf(" | %.*s. |", help_len, help_of(k));
+		(void) printf(" | %s. |", help_of(k));
 		if (deploys)
 			(void) printf(" %s |", deploy_of(k));
 		(void) printf("\n");

@@ -47,7 +47,7 @@ Test(settings, the_documented_defaults)
 	cr_expect_str_eq(s.publisher.default_content_type, "application/octet-stream");
 	cr_expect_not(s.publisher.keep_sent);
 	cr_expect_eq(s.publisher.sent_retention_ms, INT64_C(7) * 86400 * 1000);
-	cr_expect_eq(s.consumer.workers, 2);
+	cr_expect_eq(s.consumer.workers, 4);
 	cr_expect_eq(s.consumer.batch_max, 100);
 	cr_expect_eq(s.consumer.prefetch, 0);
 	cr_expect_eq(s.consumer.batch_time_ms, 100);

@@ -64,7 +64,7 @@ Test(sharing, defaults_yield_to_an_option)
 	relmq_consumer *c = NULL;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_consumer_opts o = RELMQ_CONSUMER_OPTS_INIT;
-	o.config = "{\"defaults\":\"0.5\",\"consumer\":{\"queues\":[" QUEUE("a", "\"max_attempts\":2") "]}}";
+	o.config = "{\"consumer\":{\"queues\":[" QUEUE("a", "\"max_attempts\":2") "]}}";
 	o.consumers = "all";
 	cr_assert_eq(relmq_consumer_open(&c, &o, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(relmq_consumer_handle(c, "a", never, NULL, &err), RELMQ_OK, "%s", err.text);

@@ -78,7 +78,3 @@ class Sizes(Stock):
     def test_the_queues_key_wins_over_the_consumers(self):
         self.configure(consumer={"batch_max": 2, "prefetch": 100})
         self.assertEqual(self.largest_batch(TAKE, batch_max=5), 5)
-
-    def test_earlier_defaults_keep_their_batches(self):
-        self.configure(defaults="0.5")
-        self.assertGreater(self.largest_batch(TAKE), 1)

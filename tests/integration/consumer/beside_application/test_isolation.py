@@ -69,11 +69,6 @@ class Levels(Rooms):
         self.use("CALL book()")
         self.assertEqual(self.bookings_of_two_guests("INSERT INTO bookings"), 1)
 
-    def test_earlier_defaults_keep_read_committed(self):
-        self.configure(defaults="0.5")
-        self.use(BOOK, STOP)
-        self.assertEqual(self.bookings_of_two_guests("UPDATE stops"), 2)
-
     def test_a_deadlock_over_the_auto_increment_lock_costs_no_attempt(self):
         """MariaDB keeps that lock through an INSERT .. SELECT, and reports its deadlock as error 1467."""
         self.sql("CREATE TABLE offers (id INT PRIMARY KEY, n INT); INSERT INTO offers VALUES "
@@ -106,7 +101,6 @@ class Levels(Rooms):
         for kind in KINDS:
             self.use(fails_otherwise, kind=kind)
             self.call("relmq", "try", "--call", "q", "--text", self.body(1))
-            self.call("relmq", "try", "--call", "q", "--text", self.body(1), config={"defaults": "0.5"}, status=4)
 
     def test_each_queue_has_its_level_and_relmq_keeps_its_own(self):
         """One worker serves all queues, and parks a message of each between two good ones."""

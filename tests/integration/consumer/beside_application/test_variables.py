@@ -43,13 +43,10 @@ class Variables(Shop):
 
     def test_a_handler_follows_the_sql_mode_and_stays_strict(self):
         self.set_global("sql_mode", "PIPES_AS_CONCAT,ANSI_QUOTES")
-        for defaults, joined, named in ((self.defaults, "21", "ANSI_QUOTES;"),
-                                        ("0.5", "1", "ANSI_QUOTES,PIPES_AS_CONCAT;")):
-            self.configure(defaults=defaults)
-            for kind in KINDS:
-                self.assertIn(named, self.use("INSERT INTO seen VALUES (2 || :payload.n, @@sql_mode)", kind=kind))
-                self.assertIn(named, self.run_one())
-                self.assertRegex(self.sql("SELECT * FROM seen"), f"^{joined} .*STRICT_ALL_TABLES")
+        for kind in KINDS:
+            self.assertIn("ANSI_QUOTES;", self.use("INSERT INTO seen VALUES (2 || :payload.n, @@sql_mode)", kind=kind))
+            self.assertIn("ANSI_QUOTES;", self.run_one())
+            self.assertRegex(self.sql("SELECT * FROM seen"), "^21 .*STRICT_ALL_TABLES")
 
     def test_what_init_connect_sets_is_named_too(self):
         self.set_global("init_connect", "SET sql_mode = 'ANSI_QUOTES', time_zone = '+02:00'")

@@ -102,13 +102,6 @@ class Sql(Prices):
         self.lose_table(outage_limit="3s")
         self.until(lambda: "a.2" in self.parked())
 
-    def test_defaults_of_0_6_still_guess(self):
-        self.configure(defaults="0.6")
-        self.use()
-        self.write(*(change(key, 1, "missing") for key in "abcd"))
-        self.until_logged(self.consumer(), "no attempts are counted")
-        self.assertEqual(self.parked(), [])
-
     def test_a_row_that_is_too_large_to_sort_is_its_messages_fault(self):
         if "MariaDB" in self.sql("SELECT VERSION()"):
             statement = "CALL fake_sort()"  # MariaDB sorts by row ids when the rows do not fit
@@ -117,9 +110,8 @@ class Sql(Prices):
         self.sql(FAULTS + "; CREATE TABLE documents (name VARCHAR(9), body JSON);"
                  "INSERT INTO documents VALUES ('a', JSON_ARRAY(REPEAT('x', 1000000))), ('b', '[]')")
 
-        for n, defaults in enumerate(("0.4", "0.6", "0.7")):
-            self.configure(defaults=defaults)
-            self.use(handler=sql_handler(statement))
+        for n, on_error in enumerate(("attempt", "by_cause")):
+            self.use(handler=sql_handler(statement), on_error=on_error)
             consumer = self.consumer(fail="breaker.refusal_ms=1")
             self.write(change("a", n))
             self.until(lambda n=n: f"a.{n}" in self.parked())
@@ -340,8 +332,8 @@ class Dropped(Prices):
             self.call("relmq", "queue", "retire", "prices", "--to", "refunds", "--yes")
         self.consumer()
 
-    def send_the_dropped_row_again(self, defaults):
-        self.configure(defaults=defaults, publisher={"keep_sent": True})
+    def test_a_second_sending_of_the_dropped_row_is_dropped(self):
+        self.configure(publisher={"keep_sent": True})
         self.use()
         consumer = self.consumer()
         self.refund()
@@ -353,14 +345,7 @@ class Dropped(Prices):
         self.sql("UPDATE message_outbox SET status = 0")
         self.write(change("refund", 2))
         self.consumer()
-
-    def test_a_second_sending_of_the_dropped_row_is_dropped(self):
-        self.send_the_dropped_row_again("0.7")
         self.until(self.effects, {"refund": [2]})
-
-    def test_a_second_sending_of_the_dropped_row_runs_with_older_defaults(self):
-        self.send_the_dropped_row_again("0.6")
-        self.until(self.effects, {"refund": [1, 2]})
 
     def test_several_copies_from_before_the_drop_are_dropped(self):
         self.repeat_around_a_drop(before=3, after=0)

@@ -282,8 +282,3 @@ class Limits(Held):
                               ({"consumer": {"queues": [queue | {"on_retry": "pass"}]}}, "on_retry"),
                               ({"consumer": {"queues": [queue]}, "sagas": [saga]}, "saga")):
             self.assertRegex(self.call("relmq", "setup", config=config, status=2), f"on_park: .*{words}")
-
-    def test_a_consumer_does_not_start_without_the_addition(self):
-        self.use()
-        self.sql("ALTER TABLE message_parked DROP COLUMN placeholder")
-        self.assertIn("on_park cannot use its tables", self.call("relmq-consumer", status=1))

@@ -177,28 +177,8 @@ class Start(Orders):
             self.configure(consumer={"queues": self.queues(once_per=source)})
             self.assertIn("once_per must be business_key, header.NAME", self.call("relmq-consumer", status=2))
 
-    def test_the_consumer_does_not_start_without_the_columns_or_the_rights(self):
-        advice = "run `relmq migrate`, and grant the account SELECT, INSERT and DELETE on message_step"
+    def test_the_consumer_does_not_start_on_a_view_that_lacks_the_columns(self):
         self.use()
-        self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
-        self.addCleanup(self.sql, f"DROP USER {self.name}")
-        self.sql(f"GRANT SELECT, INSERT, UPDATE ON {self.name}.* TO {self.name}")
-        self.assertIn(advice, self.call("relmq-consumer", config={"mysql": {"user": self.name}}, status=1))
-
-        self.forget_addition()
-        self.assertIn(advice, self.call("relmq-consumer", status=1))
-
-    def forget_addition(self):
-        self.sql("ALTER TABLE message_inbox DROP duplicate_of, DROP idempotency_key, DROP business_key_hash,"
-                 " DROP step_hash, DROP once_per_hash, DROP untouched_epoch;"
-                 "ALTER TABLE message_step DROP msg_id, DROP payload_hash, DROP idempotency_key,"
-                 " DROP business_key_hash, DROP once_per_hash;"
-                 "DELETE FROM relmq_schema_addition WHERE version >= 32")
-
-    def test_a_queue_without_the_key_needs_no_addition(self):
-        self.use(once_per=None)
-        self.forget_addition()
-        self.consumer()
-        self.run_each(message("a", 42), message("b", 42))
-        self.assertEqual(self.sql(EFFECTS), "42:placed:a,42:placed:b")
-        self.assertEqual(self.number("SELECT COUNT(payload_hash) FROM message_inbox"), 2)
+        self.sql("RENAME TABLE message_step TO own_steps;"
+                 "CREATE VIEW message_step AS SELECT consumer, entity, step, created_at FROM own_steps")
+        self.assertIn("message_step must be relmq's own table", self.call("relmq-consumer", status=1))

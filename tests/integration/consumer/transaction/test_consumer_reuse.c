@@ -124,23 +124,3 @@ Test(reuse, rows_without_a_hash_say_nothing)
 	consume_copies();
 	expect_no_line();
 }
-
-static void run_without_the_column(void)
-{
-	env_sql(&e, "ALTER TABLE message_inbox DROP COLUMN payload_hash");
-	consume_originals();
-	consume_copies();
-	expect_no_line();
-}
-
-Test(reuse, not_migrated)
-{
-	consumer_open(&e, &(setup){ .consumer = ONE_WORKER });
-	run_without_the_column();
-}
-
-Test(reuse, not_migrated_with_an_external_handler)
-{
-	exec_open(&e, ONE_WORKER, NULL, "");
-	run_without_the_column();
-}

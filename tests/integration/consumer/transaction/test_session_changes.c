@@ -104,7 +104,6 @@ static void start(void)
 	env_sql(&e, "CREATE TABLE poked (id VARBINARY(9))");
 	env_sql(&e, "CREATE PROCEDURE two_results () BEGIN SELECT 1; SELECT 2; END");
 	settings = e.settings.mysql;
-	settings.sends_ahead = true;
 	open_session();
 	relmq_log_set(count_error, RELMQ_LOG_ERROR, NULL);
 }

@@ -203,33 +203,23 @@ Test(step_on, the_second_waits_and_skips)
 static relmq_verdict work_and_cut(MYSQL *tx, void *arg)
 {
 	cr_assert_eq(mysql_query(tx, WORK), 0);
-	gate_misbehave(arg, GATE_CUT); /* what is answered next is the COMMIT */
+	gate_misbehave(arg, GATE_CUT_COMMIT);
 	return RELMQ_DONE;
 }
 
-/* An account without UPDATE sends nothing between the function and the COMMIT. */
 Test(step_on, a_commit_without_an_answer_is_settled_by_the_next_call)
 {
 	gate door;
 	relmq__db through = { 0 };
 	order o = { .first = WORK, .verdict = RELMQ_DONE };
-	char sql[200], password[] = "No-upd4te";
-	relmq__mysql_settings narrow = e.settings.mysql;
-	(void) snprintf(sql, sizeof(sql), "CREATE USER '%s' IDENTIFIED BY '%s'", e.name, password);
-	admin_sql(&e, sql);
-	(void) snprintf(sql, sizeof(sql), "GRANT SELECT, INSERT ON %s.* TO '%s'", e.name, e.name);
-	admin_sql(&e, sql);
-	gate_start(&door, narrow.port);
+	relmq__mysql_settings gated = e.settings.mysql;
+	gate_start(&door, gated.port);
 	gate_set(&door, true);
-	narrow.port = door.port;
-	narrow.user = e.name;
-	narrow.password = password;
-	cr_assert_eq(relmq__db_open(&through, &narrow, 5, &err), RELMQ_OK, "%s", err.text);
+	gated.port = door.port;
+	cr_assert_eq(relmq__db_open(&through, &gated, 5, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(relmq_step_on(through.mysql, "shop", "order-1", "pay", work_and_cut, &door, &err), RELMQ_EDB);
 	cr_expect_eq(err.flags & RELMQ_F_RETRY, RELMQ_F_RETRY, "%s", err.text);
 	relmq__db_close(&through);
-	(void) snprintf(sql, sizeof(sql), "DROP USER '%s'", e.name);
-	admin_sql(&e, sql);
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(o.calls, 0);
 	cr_expect_eq(worked(), 1);

@@ -65,7 +65,6 @@ static void open_transaction(void)
 	gate_set(&proxy, true);
 	far = e.settings.mysql;
 	far.port = proxy.port;
-	far.sends_ahead = true;
 	cr_assert_eq(relmq__db_open(&db, &far, 5, &err), RELMQ_OK, "%s", err.text);
 	open_sql_handler(&s);
 	cr_assert_eq(relmq__handler_callback_open(&c_queue.handler, try_two_statements, NULL, NULL, &err), RELMQ_OK);
@@ -172,7 +171,7 @@ static relmq_verdict do_nothing_for_all(relmq_delivery *const *ds, size_t n, MYS
 }
 
 /* START TRANSACTION, SAVEPOINT and the claim; RELEASE and the question about changes to the session; DONE; COMMIT and
- * the release of the handler's named locks. Before defaults 0.7, each of these is a round trip. */
+ * the release of the handler's named locks. */
 Test(transaction_trips, are_four_around_a_c_function_or_batch_function, GATE)
 {
 	relmq__handler_close(c_queue.handler);
@@ -180,10 +179,6 @@ Test(transaction_trips, are_four_around_a_c_function_or_batch_function, GATE)
 	    relmq__handler_callback_open(&c_queue.handler, do_nothing, do_nothing_for_all, NULL, NULL), RELMQ_OK);
 	expect_trips(&c_queue, 1, 4);
 	expect_trips(&c_queue, MOST, 4);
-
-	far.sends_ahead = false;
-	expect_trips(&c_queue, 1, 8);
-	expect_trips(&c_queue, MOST, 8);
 }
 
 Test(transaction_trips, are_the_same_for_a_procedure, GATE)

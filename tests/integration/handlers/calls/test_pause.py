@@ -137,11 +137,6 @@ class Pause(Paused):
 
     def test_a_consumer_that_cannot_pause_is_named(self):
         self.use(0)
-        self.sql("INSERT INTO relmq_consumer (id, queue, report, reported_at, expires_at) VALUES ('old', 'work', %s,"
-                 " NOW(6), NOW(6) + INTERVAL 1 HOUR)", json.dumps({"host": "web1", "pid": 7, "subscribed": True}))
-        self.assertIn("process 7 on web1 is of 0.3.0 or earlier", self.relmq("queue", "pause", "work", status=1))
-        self.assertIn("process 7 on web1", self.problems()["pause-ignored"])
-        self.sql("DELETE FROM relmq_consumer")
         self.assertNotIn("pause-ignored", self.problems())
         self.create_database(f"{self.name}_b")
         elsewhere = self.sections | {"mysql": {"database": f"{self.name}_b"}}
@@ -168,16 +163,6 @@ class Pause(Paused):
         self.addCleanup(self.sql, "ALTER TABLE relmq_layout RENAME COLUMN gone TO paused_at")
         self.assertIn("run `relmq migrate ", self.relmq("queue", "pause", "work", status=1))
         self.assertEqual(self.column("SELECT kind FROM message_action"), ["pause"])
-
-    def test_the_command_tells_of_time_outs_that_go_on(self):
-        steps = [{"name": "pay", "command": "work", "undo": "work.undo"}]
-        self.sections = {"sagas": [{"name": "order", "queue": "next", "steps": steps}], "dlx": self.dlx}
-        self.assertNotIn("time-outs", self.relmq("queue", "pause", "work"))  # the saga waits for the pause's end
-
-        self.sections["defaults"] = "0.6"
-        self.assertIn("to prevent that: relmq queue pause next", self.relmq("queue", "pause", "work"))
-        self.relmq("queue", "pause", "next")
-        self.assertNotIn("time-outs", self.relmq("queue", "pause", "work"))
 
 
 class Slow(Paused):

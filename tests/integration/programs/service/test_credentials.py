@@ -57,7 +57,8 @@ class Serve(WithCredentials):
 
 class Logins(WithCredentials):
     def test_file_then_variable_then_credential(self):
-        for section, command in ("mysql", ["relmq", "migrate"]), ("rabbitmq", ["relmq-test-declare"]):
+        self.call("relmq", "setup")
+        for section, command in ("mysql", ["relmq", "migrate"]), ("rabbitmq", ["relmq", "parked", "list"]):
             variable, name = f"RELMQ_{section.upper()}_PASSWORD", f"relmq.{section}-password"
             self.give(name, "wrong")
             self.call(*command)

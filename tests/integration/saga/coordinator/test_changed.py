@@ -99,15 +99,14 @@ class Retention(Case):
     """A saga's row must outlast its ids at the participants, or a repeated start undoes a saga that is done."""
     servers = ("mysql",)
 
-    def set_up(self, retention, queues, defaults="0.7", status=0):
-        config = shop([MAIL, step("pay")], queues) | {"defaults": defaults}
+    def set_up(self, retention, queues, status=0):
+        config = shop([MAIL, step("pay")], queues)
         config["sagas"][0]["retention"] = retention
         return self.capture("relmq", "setup", config=config, status=status).stderr
 
     def test_setup_compares_it_with_the_file_and_with_other_services(self):
         self.without_broker()
         self.assertIn('set "retention": "30d"', self.set_up("7d", pair("pay"), status=1))
-        self.assertIn("warning: saga order: its retention", self.set_up("7d", pair("pay"), defaults="0.6"))
         for retention, queues in ("30d", pair("pay")), ("0s", pair("pay")), ("7d", pair("mail")[:1]):
             self.assertNotIn("its retention", self.set_up(retention, queues))
         self.assertIn("no consumer has recorded the inbox_retention of queue pay", self.set_up("7d", []))

@@ -194,11 +194,13 @@ class Coordinator(Sagas):
     def test_a_missing_table_or_right_ends_the_start(self):
         self.sql("RENAME TABLE message_saga TO hidden")
         try:
-            self.assertIn("run relmq migrate", self.call("relmq-consumer", config=config(), status=2))
+            self.assertIn("message_saga' doesn't exist", self.call("relmq-consumer", config=config(), status=2))
         finally:
             self.sql("RENAME TABLE hidden TO message_saga")
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}';"
                  f"GRANT SELECT, INSERT, UPDATE ON {self.name}.* TO {self.name}")
+        for table, in self.rows("SHOW TABLES WHERE Tables_in_" + self.name + " <> 'message_outbox'"):
+            self.sql(f"GRANT DELETE ON {table} TO {self.name}")
         self.addCleanup(self.sql, f"DROP USER {self.name}")
         limited = config() | {"mysql": {"user": self.name}}
         self.assertIn("DELETE command denied", self.call("relmq-consumer", config=limited, status=2))

@@ -18,10 +18,10 @@ ORDER = shop([step("pay"), step("ship")], QUEUES)  # the table's constraint refu
 class ForcedSkip(Case):
     servers = ("mysql",)
 
-    def begin(self, defaults):
+    def begin(self):
         self.sql("CREATE TABLE effects (n INT, CONSTRAINT positive CHECK (n > 0))")
         self.without_broker()
-        self.configure(defaults=defaults, **ORDER)
+        self.configure(**ORDER)
         self.call("relmq", "setup")
         self.start("relmq", "run")
 
@@ -32,23 +32,17 @@ class ForcedSkip(Case):
         self.until_sql("SELECT (SELECT COUNT(*) FROM message_deferred) + (SELECT COUNT(*) FROM message_outbox)", 0)
         return self.sql("SELECT n FROM effects ORDER BY n DESC").split()
 
-    def replay_after_the_skip(self, defaults):
-        self.begin(defaults)
+    def test_a_replayed_undo_does_not_run(self):
+        self.begin()
         self.start_saga()
         self.until_sql(f"SELECT {STATE}, (SELECT COUNT(*) FROM message_parked) FROM message_saga", "STUCK 1")
         self.call("relmq", "saga", "skip", "--force", "a")
         self.sql("ALTER TABLE effects DROP CONSTRAINT positive")
         self.call("relmq", "parked", "replay", "--yes")
-        return self.effects_at_the_end()
-
-    def test_a_replayed_undo_does_not_run(self):
-        self.assertEqual(self.replay_after_the_skip("0.7"), ["1"])
-
-    def test_with_older_defaults_it_does(self):
-        self.assertEqual(self.replay_after_the_skip("0.6"), ["1", "-1"])
+        self.assertEqual(self.effects_at_the_end(), ["1"])
 
     def test_a_queued_command_does_not_run_without_its_undo(self):
-        self.begin("0.7")
+        self.begin()
         for queue in "pay", "pay.undo":
             self.call("relmq", "queue", "pause", queue)
         self.start_saga()

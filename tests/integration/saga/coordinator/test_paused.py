@@ -18,8 +18,7 @@ class Paused(Sagas):
         self.call("relmq", "setup", config=ORDER | PARTICIPANTS)
         super().prepare()
 
-    def begin(self, defaults):
-        self.configure(defaults=defaults)
+    def begin(self):
         self.consumer(ORDER)
         self.until_handled(self.send(self.saga))
         self.until_sql("SELECT COUNT(*) FROM relmq_consumer WHERE queue = 'order.saga' AND expires_at > NOW(6)", 1)
@@ -37,7 +36,7 @@ class Paused(Sagas):
 
     @quick
     def test_a_step_has_its_whole_time_after_the_pause(self):
-        self.begin("0.7")
+        self.begin()
         self.assertNotIn("time-outs", self.pause("stock"))
         for _ in range(4):  # an outage restarts the wait only three times
             self.expires_to("RUNNING stock")
@@ -48,20 +47,10 @@ class Paused(Sagas):
         self.expires_to("UNDOING ship")
 
     def test_an_undo_waits_too_but_no_optional_step(self):
-        self.begin("0.7")
+        self.begin()
         self.pause("gift")
         self.pause("ship.undo")
         self.until_handled(self.answer("stock", "done"))
         self.expires_to("RUNNING ship")
         self.expires_to("UNDOING ship")
         self.expires_to("UNDOING ship")
-
-    def test_with_older_defaults_the_time_out_counts(self):
-        self.begin("0.6")
-        self.assertIn("the time-outs of saga order go on", self.pause("stock"))
-        self.expires_to("UNDOING ship")
-
-    def test_the_running_coordinator_counts_and_not_only_the_file(self):
-        self.begin("0.6")
-        self.configure(defaults=self.defaults)
-        self.assertIn("the time-outs of saga order go on", self.pause("stock"))

@@ -63,12 +63,6 @@ class Restored(Sagas):
                 self.assertIn("an undo that the saga does not know", self.row("reason"))
         self.assertEqual(self.coordinator.log().count("was DONE, and is undone"), 2)
 
-    def test_the_row_says_when_the_start_was_written(self):
-        """Without that time, a coordinator of 0.4.0 undoes too few steps of a saga whose start was sent again."""
-        self.begin()
-        written = f"SELECT FLOOR(UNIX_TIMESTAMP(created_at) * 1000000) FROM message_outbox WHERE msg_id = '{self.saga}'"
-        self.assertEqual(self.row("JSON_EXTRACT(progress, '$.written_us')"), self.sql(written))
-
     @quick
     def test_an_overdue_answer_counts_whatever_was_reported(self):
         self.begin("check")

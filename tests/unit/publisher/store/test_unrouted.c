@@ -111,12 +111,6 @@ Test(unrouted, an_event_waits_until_the_bindings_are_read)
 	expect_row_is_not_lost();
 }
 
-Test(unrouted, an_event_waits_while_the_bindings_are_unreadable)
-{
-	unrouted.bindings.unreadable = true;
-	expect_row_is_not_lost();
-}
-
 /* The queue subscribes until `relmq setup --prune` has run. */
 Test(unrouted, an_event_waits_for_a_recorded_binding_that_has_left_the_file)
 {
