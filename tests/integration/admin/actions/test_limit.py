@@ -82,7 +82,7 @@ class Limit(Actions):
             for look in self.looks(LOOKS):
                 self.assertEqual(list(look["entries"]), ["row"])
                 self.assertRegex(look["note"], "^orders: .*delivery limit.*relmq setup")
-        self.assertEqual(self.listed(), ([("a", "timeout")], ""))
+        self.assertEqual(self.listed(), ([("row", "timeout"), ("a", "timeout")], ""))
         if self.is_4:  # an older broker has no such policy
             policy = {"pattern": "parked", "definition": {"delivery-limit": -1}}
             manage("PUT", f"policies/{self.name}/parked", policy)

@@ -98,7 +98,7 @@ class Record(Actions):
                 self.in_queue("a", "b")
                 for words in (["replay", "--yes", "--force", "a"],  # without a database, the inbox cannot be asked
                               ["drop", "--yes", "1", "--save", self.folder / f"w{n}", "b"]):
-                    said = self.call("relmq", "parked", *words, config=config)
+                    said = self.call("relmq", "parked", *words, "--from", "queue", config=config)
                     self.assertEqual((said.count("warning"), said.count(NOTHING)), (1, 1), said)
                 self.assertEqual((self.take(), self.take("orders.parked")), ([b"{}"], []))
         self.assertEqual(self.sql("SELECT COUNT(*) FROM away"), "0")

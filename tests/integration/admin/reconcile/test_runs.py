@@ -73,7 +73,7 @@ class Runs(Checks):
         self.addCleanup(self.sql, "RENAME TABLE a TO message_check")
         self.check([], [])
         self.reconcile(status=1)
-        self.assertIn("run relmq migrate", self.stderr)
+        self.assertIn("message_check cannot be read: run `relmq migrate", self.stderr)
 
     @quick
     def test_retention_keeps_the_last_complete_run(self):

@@ -1,17 +1,12 @@
 """The operator's commands with "broker": "none". None of them connects to a broker, or speaks of one."""
 
-import re
-
 from tests.rig import KILLED
-from tests.support import manual
 
+from ..rights import DML, grants_by_table, grants_without_broker
 from .shop import HANDLER, Shop
 
 EVENTS = [{"exchange": "shop"}]
-RELAYS = "message_outbox outbox_lease outbox_relay relmq_process relmq_loss".split()
-CONSUMERS = """effects message_inbox message_deferred message_step message_failure outbox_lease relmq_layout relmq_lease
-    relmq_binding relmq_binding_guard relmq_consumer relmq_consumer_sum relmq_process relmq_loss
-    relmq_schema_addition""".split()
+FOR_BINDINGS = "relmq_binding", "relmq_binding_guard"
 
 
 class NoBroker(Shop):
@@ -111,14 +106,10 @@ class NoBroker(Shop):
         self.assertEqual([value for name, value in self.metrics().items() if name.startswith("queue_ready")], [3])
         self.call("promtool", "check", "metrics", input=self.get("/metrics").text)
 
-    def account(self, role, usual):
-        """Has `usual`, and what the manual adds for the role."""
+    def account(self, role, tables):
+        """Has what the manual lists for the role, and DML on `tables`."""
         user = f"{role}_{self.name[-8:]}"
-        text = manual.section("docs/reference/RIGHTS.md", "Grant by table without a broker")
-        rows = re.findall(r"(?m)^\| ([^|]*) \| (`[^|]*) \| ([A-Z, ]+) \|$", text)
-        grants = [(rights, table) for who, tables, rights in rows if role in who
-                  for table in re.findall("`(.*?)`", tables)]
-        grants += [("SELECT, INSERT, UPDATE, DELETE", table) for table in usual] + [("SELECT", "relmq_schema")]
+        grants = grants_by_table(role) + grants_without_broker(role) + [(DML, table) for table in tables]
         self.sql(f"CREATE USER {user} IDENTIFIED BY '{self.env['RELMQ_MYSQL_PASSWORD']}'")
         self.addCleanup(self.sql, f"DROP USER {user}")
         self.sql(";".join(f"GRANT {rights} ON {self.name}.{table} TO {user}" for rights, table in grants))
@@ -129,7 +120,8 @@ class NoBroker(Shop):
         del self.config["mysql"]["user"]
         self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["100ms"]}]})
         usual, processes = self.env, []
-        for program, role, tables in ("relmq-publisher", "relay", RELAYS), ("relmq-consumer", "consumer", CONSUMERS):
+        for program, role, tables in (("relmq-publisher", "relay", []),
+                                      ("relmq-consumer", "consumer", ["effects", *FOR_BINDINGS])):
             self.env = usual | self.account(role, tables)
             processes.append(self.start(program))
         self.env = usual

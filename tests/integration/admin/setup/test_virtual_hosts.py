@@ -2,16 +2,13 @@
 
 from tests.rig import ENV, manage, quick
 
+from ..rights import grants_by_table
 from .two_hosts import NO_QUEUES, RECORD, ROWS, SAGAS, TwoHosts, queue
 
 PARTICIPANT = {"consumer": {"queues": [queue("charge"), queue("refund", undoes="charge")]}}
 LOSSES = "SELECT queue, messages FROM relmq_loss"
 FAST = "agreement.round_ms=200"
 NO_RECORD = "UPDATE outbox_lease SET vhost = NULL, vhost_pinned = NULL"  # as releases before 0.6.0 leave it
-RELAYS_RIGHTS = {
-    "SELECT, INSERT, UPDATE, DELETE": "message_outbox outbox_lease outbox_relay relmq_process relmq_loss",
-    "SELECT, INSERT, UPDATE": "relmq_broker",
-    "SELECT": "relmq_schema relmq_layout relmq_binding relmq_binding_guard relmq_consumer relmq_consumer_sum"}
 
 
 class SecondRelay(TwoHosts):
@@ -85,9 +82,8 @@ class SecondRelay(TwoHosts):
         self.call("relmq", "migrate")
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
         self.addCleanup(self.sql, f"DROP USER {self.name}")
-        for rights, tables in RELAYS_RIGHTS.items():
-            for table in tables.split():
-                self.sql(f"GRANT {rights} ON {table} TO {self.name}")
+        for rights, table in grants_by_table("relay"):
+            self.sql(f"GRANT {rights} ON {table} TO {self.name}")
         self.configure(mysql={"user": self.name})
         self.until_logged(self.start("relmq-publisher", config={"rabbitmq": {"vhost": "misspelt"}}), "owns 16")
         self.start("relmq-publisher")

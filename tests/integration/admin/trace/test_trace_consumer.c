@@ -1,5 +1,5 @@
-/* test_trace_consumer.c - what a running consumer and relmq parked leave for a trace: rows of message_failure, the ids of
- * written messages, and a short log. */
+/* test_trace_consumer.c - what a running consumer and relmq parked leave for a trace: rows of message_failure, the
+ * ids of written messages, and a short log. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <string.h>
