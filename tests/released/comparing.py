@@ -9,32 +9,14 @@ from tests.rig import until
 
 # Members that differ from one call to the next. A trace's `now` has ages in its text.
 TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
-# Since 0.6.0, status names the version of the program that prints it, and how many additions that program has.
+# Status names the version of the program that prints it, and how many additions that program has.
 OWN_VERSION = r"^0\.(version|additions\.known)$"
-# A note of `relmq trace --key` that is no longer true.
-FINDS_NO_FINISHED = "without publisher.keep_sent, a key finds only messages that wait or failed"
-# For a row that no queue gets, the releases advise a retry that cannot help, a redirection or a skip. Today's texts
-# agree up to the broker's answer.
-NO_ROUTE, ON_ROWS = "312 NO_ROUTE", r"^relmq (setup && relmq )?outbox (retry|skip|show) "
-# For a message that waits, they advise nothing or a trace. They have no `relmq waiting`, nor `relmq parked`.
-NO_REMEDY, WAITING = r"^$|^relmq trace ", "relmq waiting "
-# Today's commands name the configuration, the database's server, and the queue that they are about.
-ADDED = r" --config [^ `]+|(?<=relmq acknowledge) --queue [^ `]+|(?<=relmq resend)( --missing)?( --queue [^ `]+)?"
-CLIENT = r"^(MYSQL_PWD=.* )?mysql .*"
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 
 def ageless(value: Any) -> Any:
     """A second may pass between the two programs."""
     return re.sub(r"\b\d+s ago\b", "some time ago", value) if isinstance(value, str) else value
-
-
-def without_advice(value: Any) -> Any:
-    """Leaves out what today's version proposes differently on purpose."""
-    if not isinstance(value, str):
-        return value
-    value = re.sub(CLIENT, "mysql", re.sub(ADDED, "", ageless(value)))
-    return "relmq outbox" if re.search(ON_ROWS, value) else "".join(value.partition(NO_ROUTE)[:2])
 
 
 def leaves(value: Any, path: tuple = ()) -> dict[tuple, Any]:
@@ -68,16 +50,9 @@ class Comparing:
         """Each member of `old` is in `new`, with the same value unless its path matches `varying`."""
         have = leaves(new)
         for path, value in leaves(old).items():
-            if value == FINDS_NO_FINISHED:
-                continue
             self.assertTrue(path in have, f"{path}, which was {value!r}, is gone")
             if not re.search(varying, ".".join(map(str, path))):
-                today, then = without_advice(have[path]), without_advice(value)
-                if "relmq parked " in str(today):
-                    then = today if then == "mysql" else then.replace("relmq-dlx ", "relmq parked ")
-                if path[-1] == "command" and str(today).startswith(WAITING) and re.search(NO_REMEDY, then or ""):
-                    continue
-                self.assertEqual(today, then, path)
+                self.assertEqual(ageless(have[path]), ageless(value), path)
             elif value is not None and have[path] is not None:
                 self.assertEqual(isinstance(have[path], str), isinstance(value, str), path)
 

@@ -63,14 +63,3 @@ class Numbered(OldAndNew):
     def late(self):
         return self.number("SELECT COUNT(*) FROM effects a JOIN effects b USING (business_key)"
                            " WHERE a.id < b.id AND a.n > b.n")
-
-
-class Partitioned(Numbered):
-    def begin(self, programs):
-        self.migrate(programs)
-        self.call(OLD / "relmq-dlx", "declare")
-        self.start(programs / "relmq-publisher")
-
-    def until_layout(self, count, wanted=None):
-        self.until_sql("SELECT COALESCE(MAX(partitions), 1), COALESCE(MAX(wanted), 1) FROM relmq_layout",
-                       f"{count} {wanted or count}")

@@ -13,11 +13,16 @@ from tests.rig import BUILD, ENV, Case, Process, stack_command
 from .comparing import OWN_VERSION, TIMES, Comparing, documents
 
 VERSION = tuple(map(int, ENV["RELEASED_VERSION"].split(".")))
-FIRST = VERSION == (0, 1, 0)
+LAST = VERSION == (0, 7, 0)
+RECOMMENDED = f"{VERSION[0]}.{VERSION[1]}"  # the key `defaults` in the manual, from 0.5.0 on
 OLD_SOURCE = BUILD / "released" / ENV["RELEASED_VERSION"] / "source"
 OLD = OLD_SOURCE.with_name("build")
 NEW = BUILD
 HERE = Path(__file__).resolve().parent
+OF_SERVE = {"relmq_problem", "relmq_watch", "relmq_minute", "relmq_layout"}  # `relmq run` watches until it ends
+# Releases before 0.5.0 record no retention, so once today's consumer has run, it doubts that the inbox knows their ids.
+FORCE = ("--force",) if VERSION < (0, 5) else ()
+STILL_RUNS = "is older than 0.7.0"
 
 
 def blocks(page: str, language: str) -> list[str]:
@@ -26,10 +31,11 @@ def blocks(page: str, language: str) -> list[str]:
 
 
 class OldAndNew(Comparing, Case):
-    """The programs' account has only the rights that the release asks for. migrate() and set_up() use the owner's.
+    """The programs' account has only the rights that the release asks for. install() and set_up() use the owner's.
     A program that links the shared library gets today's."""
 
-    defaults = None  # a release knows no later defaults than its own
+    defaults = "0.7" if LAST else None  # an earlier release does not know that value
+    programs = OLD  # until upgrade()
 
     def prepare(self) -> None:
         password = secrets.token_hex(16)
@@ -38,8 +44,7 @@ class OldAndNew(Comparing, Case):
         self.addCleanup(self.sql, f"DROP USER {self.name}")
         self.owner = self.config["mysql"] | {"password_file": "owner.password"}
         (self.folder / "owner.password").write_text(ENV["RELMQ_MYSQL_PASSWORD"])
-        (self.folder / "owner.json").write_text(json.dumps({"mysql": self.owner}))
-        if FIRST:
+        if VERSION < (0, 2):
             del self.config["serve"]
         self.configure(mysql={"user": self.name})
         self.env |= {
@@ -52,14 +57,49 @@ class OldAndNew(Comparing, Case):
         """Takes a configuration of the release, but with this test's servers."""
         self.configure(**example | {name: example.get(name, {}) | self.config[name] for name in ("mysql", "rabbitmq")})
 
-    def migrate(self, programs: Path, *words: str) -> None:
-        self.call(programs / "relmq", "migrate", "--config", "owner.json", *words)
-
-    def set_up(self, programs: Path, *words: str) -> None:
+    def as_owner(self, **sections: Any) -> dict:
         config = {"mysql": self.owner}
         if "rabbitmq" in self.servers:
             config["rabbitmq"] = {"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"}
-        self.call(programs / "relmq", "setup", *words, config=config)
+        return config | sections
+
+    def set_up(self, programs: Path, *words: str, status: int = 0) -> str:
+        return self.call(programs / "relmq", "setup", *words, config=self.as_owner(), status=status)
+
+    def install(self) -> None:
+        """The release makes its tables and queues."""
+        if VERSION >= (0, 3):
+            self.set_up(OLD)
+        else:
+            self.call(OLD / "relmq", "migrate", config={"mysql": self.owner})
+            self.call(OLD / "relmq-dlx", "declare")
+
+    def upgrade(self) -> None:
+        """Confirms today's defaults, and runs setup. That refuses while a killed program's report is still valid."""
+        def set_up() -> bool:
+            ended = self.capture("relmq", "setup", config=self.as_owner(), status=(0, 1))
+            self.assertTrue(ended.returncode == 0 or STILL_RUNS in ended.stderr, ended.stdout + ended.stderr)
+            return ended.returncode == 0
+
+        self.programs = NEW
+        self.configure(defaults="0.7")
+        self.until(set_up)
+
+    def definitions(self) -> list[str]:
+        return [re.sub(r" AUTO_INCREMENT=\d+", "", self.sql(f"SHOW CREATE TABLE {table}"))
+                for table in self.sql("SHOW TABLES").split()]
+
+    def refusal(self, program: str, *words: str, **options: Any) -> str:
+        """Runs a program of today that must end without a change of any table or row, and returns its output."""
+        tables = set(self.sql("SHOW TABLES").split()) - (OF_SERVE if "run" in words else set())
+
+        def state() -> list[str]:
+            return self.definitions() + self.sql(f"CHECKSUM TABLE {', '.join(sorted(tables))}").splitlines()
+
+        before = state()
+        said = self.call(NEW / program, *words, **options)
+        self.assertEqual(state(), before)
+        return said
 
     def send(self, queue: str, msg_id: str, payload: str = "{}", key: str = "") -> None:
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, payload)"
@@ -95,8 +135,12 @@ class OldAndNew(Comparing, Case):
         process.kill()
         process.wait()
 
+    def parking(self) -> tuple[str, ...]:
+        """The beginning of a command for parked messages, in the installed version."""
+        return ("relmq-dlx",) if self.programs == OLD and VERSION < (0, 5) else ("relmq", "parked")
+
     def parked(self) -> int:
-        return len(self.output(OLD / "relmq-dlx", "export").splitlines())
+        return len(self.output(*self.parking(), "export").splitlines())
 
     def status(self, programs: Path, *words: str, status: int = 0) -> str:
         """The output of `relmq status`. It gives a slow server up, and may then end with the other exit status."""
@@ -116,20 +160,25 @@ class OldAndNew(Comparing, Case):
         status = json.loads(self.status(programs, "--json", *words))
         return {problem["name"] for problem in status["problems"]}
 
-    def compare(self, program: str, *words: str, status: int = 0, varying: str = TIMES) -> list:
-        """A command that changes nothing ends alike in both versions, and today's JSON has all of the release's."""
+    def compare(self, *words: str, status: int = 0, varying: str = TIMES) -> list:
+        """Runs a command of today's `relmq` that changes nothing, and returns its JSON. The last release's command
+        must end alike, and today's JSON must have all of its members."""
         def output(programs: Path) -> str:
             if words[0] == "status":
                 return self.status(programs, *words[1:], status=status)
-            return self.output(programs / program, *words, status=status)
+            return self.output(programs / "relmq", *words, status=status)
 
-        if {"--json", "export"} & set(words):
+        is_json = bool({"--json", "export"} & set(words))
+        if is_json and LAST:
             varying += f"|{OWN_VERSION}"
             return self.expect_alike(lambda programs: documents(output(programs)), (OLD, NEW), varying)
-        old, new = output(OLD), output(NEW)
-        if {"raw", "--payload"} & set(words):
-            self.assertEqual(new, old)
-        return []
+
+        new = output(NEW)
+        if LAST:
+            old = output(OLD)
+            if {"raw", "--payload"} & set(words):
+                self.assertEqual(new, old)
+        return documents(new) if is_json else []
 
     def gated(self, queue: str, **keys: Any) -> dict:
         command = ["/usr/bin/python3", "-S", str(HERE / "gate.py"), "gate.log"]

@@ -1,10 +1,10 @@
-"""Numbered events for queues that subscribe to them, with defaults 0.6 and kept rows."""
+"""Numbered events for queues that subscribe to them, with the release's defaults and kept rows."""
 
 import json
 
-from tests.rig import ENV, manage
+from tests.rig import manage
 
-from .old_and_new import OldAndNew
+from .old_and_new import RECOMMENDED, OldAndNew
 
 NOTE = "INSERT INTO effects (queue, n, exchange, routing_key) VALUES (:queue, :payload.n, :exchange, :routing_key)"
 
@@ -19,7 +19,7 @@ class Subscribers(OldAndNew):
         super().prepare()
         self.sql("CREATE TABLE effects (id SERIAL PRIMARY KEY, queue VARCHAR(20), n INT, exchange VARCHAR(20),"
                  " routing_key VARCHAR(20))")
-        self.configure(defaults="0.6", publisher={"keep_sent": True})
+        self.configure(defaults=RECOMMENDED, publisher={"keep_sent": True})
 
     def subscribe(self, programs, *queues):
         self.configure(consumer={"queues": list(queues)})
@@ -47,6 +47,4 @@ class Subscribers(OldAndNew):
         return self.call(programs / "relmq", "resend", "--yes", *words)
 
     def retire(self, programs, *words):
-        management = {"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"}
-        self.call(programs / "relmq", "queue", "retire", "--yes", *words,
-                  config={"mysql": self.owner, "rabbitmq": management})
+        self.call(programs / "relmq", "queue", "retire", "--yes", *words, config=self.as_owner())

@@ -8,10 +8,10 @@ import yaml
 from tests.rig import SOURCE, run
 
 from .comparing import leaves
-from .old_and_new import HERE, OLD_SOURCE, VERSION, blocks
+from .old_and_new import HERE, OLD_SOURCE, blocks
 
 OLD_CHART = OLD_SOURCE / "packaging/helm"
-PAGE = "packaging/helm/README.md" if VERSION >= (0, 4) else "docs/install/CONTAINERS.md"
+PAGE = "packaging/helm/README.md"
 PARTS = ("common", "relay", "consumer", "serve", "watch", "setup", "checks")
 
 

@@ -1,4 +1,4 @@
-"""The runs and the open repairs of one version count for the other, and `relmq reconcile` keeps its JSON."""
+"""The runs and the open repairs of the release count today, and `relmq reconcile` keeps its JSON."""
 
 import json
 
@@ -23,35 +23,29 @@ class Checks(OldAndNew):
         report, = documents(self.output(programs / "relmq", *REPAIR, status=1))
         return {name: count for name, count in report["repair"].items() if count and name != "examples"}
 
-    def hand_over(self, first, second):
-        self.migrate(first)
-        self.call(first / "relmq-dlx", "declare")
-        self.assertEqual(self.repair(first), {"new": 2, "written": 2})
-        self.migrate(second)
-        self.call(second / "relmq", "reconcile", "--due")
+    def test_today_goes_on_from_the_release(self):
+        self.install()
+        self.assertEqual(self.repair(OLD), {"new": 2, "written": 2})
+        self.upgrade()
+        self.call(NEW / "relmq", "reconcile", "--due")
         self.assertEqual(self.sql("SELECT COUNT(*) FROM message_check"), "1")
-        self.compare("relmq", "status", "--json", "check-differs", status=1)
-        self.assertEqual(self.repair(second), {"on_its_way": 2})
-        self.daemons(second)
+        self.compare("status", "--json", "check-differs", status=1)
+        self.assertEqual(self.repair(NEW), {"on_its_way": 2})
+        self.daemons(NEW)
         self.sql("INSERT INTO message_outbox (msg_id, routing_key, business_key, payload)"
                  """ VALUES ('order-1', 'points', '1', '{"id": 1, "points": 10}')""")  # the original comes late
         self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
         self.send("points", "last", '{"id": 3, "points": 30}', key="1")
         self.until_sql("SELECT * FROM booked ORDER BY 1", "1 10\n2 20\n3 30")
         self.sql("INSERT INTO orders VALUES (3, 30)")
-        self.call(second / "relmq", "reconcile")
-        self.status(first, "check-differs")
-
-    def test_today_goes_on_from_the_release(self):
-        self.hand_over(OLD, NEW)
-
-    def test_the_release_goes_on_from_today(self):
-        self.hand_over(NEW, OLD)
+        self.call(NEW / "relmq", "reconcile")
+        self.status(NEW, "check-differs")
 
     def test_json(self):
-        self.migrate(NEW)
+        self.install()
+        self.upgrade()
         self.sql("INSERT INTO booked VALUES (2, 21), (3, 30)")
-        result, = self.compare("relmq", "reconcile", "--json", "--limit", "all", "--repair", status=1)
+        result, = self.compare("reconcile", "--json", "--limit", "all", "--repair", status=1)
         self.assertEqual([finding["kind"] for finding in result["findings"]], ["missing", "different", "extra"])
         self.sql("DROP TABLE booked")
-        self.compare("relmq", "reconcile", "--json", status=1, varying="error")
+        self.compare("reconcile", "--json", status=1, varying="error")

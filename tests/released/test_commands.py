@@ -5,47 +5,81 @@ import re
 
 from tests.rig import ENV, SOON_S, SOURCE
 
-from .old_and_new import FIRST, HERE, NEW, OLD, OLD_SOURCE, VERSION, OldAndNew
+from .old_and_new import HERE, NEW, OLD, OLD_SOURCE, OldAndNew
 
-PROGRAMS = ("relmq", "relmq-dlx", "relmq-publisher", "relmq-consumer")
-COMMON = ("--help", "--version", "--help-config", "--show-config", "--config relmq.json --check-config")
-# Exit status and command. No command changes anything, so both programs see the same data.
+PROGRAMS = ("relmq", "relmq-publisher", "relmq-consumer")
+COMMON = ("--help", "--version", "--help-config", "--show-config", "--config relmq.json --check-config",
+          "--config-schema")
+# Exit status and command of `relmq`. No command changes anything, so both programs see the same data.
 LOOKING = """\
-0 relmq status --json
-0 relmq status --max-age 1h
-1 relmq status --max-age 1ms
-0 relmq outbox list --json
-0 relmq outbox list --json --status failed,abandoned --key failed --routing-key nowhere --limit 1
-0 relmq outbox list --exchange other
-0 relmq outbox show --json failed
-0 relmq outbox show --msg-id failed --payload
-1 relmq outbox show unknown
-0 relmq outbox retry --all
-2 relmq migrate now
-0 relmq-dlx declare --queue work
-0 relmq-dlx list --json
-0 relmq-dlx list --json --by reason
-0 relmq-dlx list --json --by type
-0 relmq-dlx list --json --by queue
-0 relmq-dlx list --json --by key
-0 relmq-dlx list --json --queue work --key a --type placed --reason 503 --older 1ms --newer 1h --attempts 1 --limit 1
-0 relmq-dlx show --json a
-0 relmq-dlx show --body text a
-0 relmq-dlx show --body json a
-0 relmq-dlx show --body hex a
-0 relmq-dlx show --body raw a
-1 relmq-dlx show unknown
-0 relmq-dlx export
-0 relmq-dlx replay --to origin --rate 10 --verbose
-0 relmq-dlx replay --to queue:work
-0 relmq-dlx replay --to exchange:amq.direct --routing-key work
-2 relmq-dlx list --unknown"""
+0 status --json
+0 status --max-age 1h
+1 status --max-age 1ms
+0 outbox list --json
+0 outbox list --json --status failed,abandoned --key failed --routing-key nowhere --limit 1
+0 outbox list --exchange other
+0 outbox show --json failed
+0 outbox show --msg-id failed --payload
+1 outbox show unknown
+0 outbox retry --all
+2 migrate now
+0 migrate --to 7 --indexes needed --help
+0 parked list --json
+0 parked list --json --by reason
+0 parked list --json --by type
+0 parked list --json --by queue
+0 parked list --json --by key
+0 parked list --json --queue work --key a --type placed --reason 503 --older 1ms --newer 1h --attempts 1 --limit 1
+0 parked show --json a
+0 parked show --body text a
+0 parked show --body json a
+0 parked show --body hex a
+0 parked show --body raw a
+1 parked show unknown
+0 parked export
+0 parked replay --to origin --rate 10 --verbose
+0 parked replay --to queue:work
+0 parked replay --to exchange:amq.direct --routing-key work
+2 parked list --unknown
+1 status --problems --json
+1 status rows-failed --json
+0 status --problems saga-stuck
+0 trace --json a
+0 trace --json --key failed
+1 trace unknown
+0 outbox retry --all --routing-key nowhere --to-queue work
+0 outbox retry --all --routing-key nowhere --to-exchange amq.direct --to-routing-key work
+0 outbox list --help
+0 setup --print sql --from-nothing
+0 setup --print definitions --rabbitmq 4.1 --nodes 3
+0 parked list --json --queue=work
+1 queue pause unknown
+2 queue
+0 parked list --json --from both
+0 parked export --from queue
+0 outbox skip --all --routing-key nowhere
+0 purge sent --older-than 1h
+0 queue retire work --partitions
+0 queue retire --discard --help
+0 setup --bind-now --take-queues --help
+0 setup --share-queues --help
+0 restored --copy --help
+0 acknowledge --action 1 --alerts --tickets work --repairs c --help
+2 audit
+0 erase --key a
+0 erase --key a --all-queues
+0 outbox retry --msg-id failed
+0 purge ids former --older-than 1h --queue work
+0 run --until-idle --due-within 1s --twice --help
+0 adopt --all-unsent --set note=1 --help
+0 resend --missing --help
+1 acknowledge --left-in unknown"""
 CHANGING = """\
-relmq outbox skip failed
-relmq outbox retry --all --yes
-relmq-dlx drop --all --yes 1 --save dropped.jsonl --verbose
-relmq-dlx import --yes --queue work dropped.jsonl
-relmq-dlx replay --yes --edit body --header new=1 --no-header old --why mended a"""
+outbox skip failed
+outbox retry --all --yes
+parked drop --all --yes 1 --save dropped.jsonl --verbose
+parked import --yes --queue work dropped.jsonl
+parked replay --yes --edit body --header new=1 --no-header old --why mended a"""
 SCRIPTS = """\
 apply.sh --dry-run --vhost {vhost} --node {node} --nodes 1 --max-length 5 --max-length-bytes 10G work
 apply.sh --config relmq.json
@@ -54,64 +88,16 @@ provision.sh --dry-run --passwords . --config relmq.json --vhost {vhost} --node 
 --max-connections 9 --max-queues 9
 migrate-to-quorum.sh --dry-run --vhost {vhost} --node {node} --publisher relmq --move work
 migrate-to-quorum.sh --dry-run --vhost {vhost} --stopped work
-migrate-to-quorum.sh --cancel --help"""
-ELSEWHERE = []  # the tests that try the flags which need other data
-if not FIRST:
-    LOOKING += """
-1 relmq status --problems --json
-1 relmq status rows-failed --json
-0 relmq status --problems saga-stuck
-0 relmq trace --json a
-0 relmq trace --json --key failed
-1 relmq trace unknown
-0 relmq outbox retry --all --routing-key nowhere --to-queue work
-0 relmq outbox retry --all --routing-key nowhere --to-exchange amq.direct --to-routing-key work
-0 relmq outbox list --help"""
-    SCRIPTS += """
+migrate-to-quorum.sh --cancel --help
 apply.sh --consumer-timeout 2h --help
-verify.sh --config relmq.json --longest-handler 1m"""
-    ELSEWHERE += ["checks", "sagas", "upgrade", "watching", "adopted", "actions", "variables"]
-if VERSION >= (0, 3):
-    LOOKING += """
-0 relmq setup --print sql --from-nothing
-0 relmq setup --print definitions --rabbitmq 4.1 --nodes 3
-0 relmq-dlx list --json --queue=work"""
-    SCRIPTS += """
+verify.sh --config relmq.json --longest-handler 1m
 apply.sh --dry-run --vhost {vhost} --partitions 2 work
 provision.sh --dry-run --passwords . --vhost {vhost} --partitions 2 work
 migrate-to-quorum.sh --dry-run --vhost {vhost} --stopped --consumers one work"""
-if VERSION >= (0, 4):
-    COMMON += ("--config-schema",)
-    LOOKING += """
-1 relmq queue pause unknown
-2 relmq queue
-0 relmq-dlx list --json --from both
-0 relmq-dlx export --from queue"""
-    ELSEWHERE += ["first_steps", "bindings", "reading", "losses"]
-if VERSION >= (0, 5):
-    LOOKING += """
-0 relmq parked list --json
-0 relmq parked show --json a
-0 relmq parked export
-0 relmq outbox skip --all --routing-key nowhere
-0 relmq purge sent --older-than 1h
-0 relmq queue retire work --partitions
-0 relmq queue retire --discard --help
-0 relmq setup --bind-now --take-queues --help
-0 relmq setup --share-queues --help
-0 relmq restored --copy --help
-0 relmq acknowledge --action 1 --alerts --tickets work --repairs c --help
-2 relmq audit"""
-if VERSION >= (0, 6):
-    LOOKING += """
-0 relmq erase --key a
-0 relmq outbox retry --msg-id failed
-0 relmq purge ids former --older-than 1h --queue work
-0 relmq run --until-idle --due-within 1s --help
-0 relmq adopt --all-unsent --help
-0 relmq resend --missing --help
-1 relmq acknowledge --left-in unknown"""
-    ELSEWHERE += ["given_up", "accepted", "recorded_host"]
+# The tests that try the flags which need other data.
+ELSEWHERE = ("checks sagas watching adopted actions variables first_steps bindings reading losses given_up accepted"
+             " recorded_host").split()
+GONE = {"--back"}
 
 
 def flags(text):
@@ -123,15 +109,15 @@ class Commands(OldAndNew):
         super().prepare()
         self.configure(publisher={"retry_delays": ["1h"], "breaker_after": 2, "breaker_pause": "5m"},
                        consumer={"queues": [self.gated("work")]})
-        self.migrate(NEW)
-        self.call(OLD / "relmq-dlx", "declare")
+        self.install()
+        self.upgrade()
 
     def test_flags_of_all_programs(self):
         elsewhere = " ".join((HERE / f"test_{name}.py").read_text() for name in ELSEWHERE)
         tried = flags(f"{COMMON} {LOOKING} {CHANGING} {elsewhere}")
         for program in PROGRAMS:
-            whole_help = ("help", "all") if program == "relmq" and VERSION >= (0, 5) else ("--help",)
-            self.assertLessEqual(flags(self.output(OLD / program, *whole_help)), tried)
+            whole_help = ("help", "all") if program == "relmq" else ("--help",)
+            self.assertEqual(flags(self.output(OLD / program, *whole_help)) - tried - GONE, set())
             for line in COMMON:
                 self.call(NEW / program, *line.split())
             self.call(NEW / program, "--unknown", status=2)
@@ -142,7 +128,7 @@ class Commands(OldAndNew):
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, headers, payload)"
                  """ VALUES ('work', 'a', 'a', 'placed', '{"old": 1}', '"reject"')""")
         self.send("nowhere", "failed")
-        aged = (OLD / "relmq-dlx", "export", "--older", "1ms")  # an age is whole seconds
+        aged = ("relmq", "parked", "export", "--older", "1ms")  # an age is whole seconds
         self.until(lambda: len(self.output(*aged).splitlines()), 1)  # it is parked
         self.until_sql("SELECT GROUP_CONCAT(status) FROM message_outbox", 2)
         self.stop(*running)
@@ -151,9 +137,9 @@ class Commands(OldAndNew):
             with self.subTest(command):
                 self.compare(*command, status=int(status))
         (self.folder / "body").write_text('"done"')
-        for program, *words in map(str.split, CHANGING.splitlines()):
-            self.call(NEW / program, *words)
-        self.start(OLD / "relmq-consumer")
+        for words in map(str.split, CHANGING.splitlines()):
+            self.call(NEW / "relmq", *words)
+        self.start(NEW / "relmq-consumer")
         self.until(lambda: [{"old", "new"} & set(m["headers"]) for m in self.handled("done")], [{"new"}])
 
     def test_relay_reports(self):
@@ -165,8 +151,10 @@ class Commands(OldAndNew):
             relay = self.start(programs / "relmq-publisher")
             self.until_sql("SELECT JSON_LENGTH(report, '$.breakers') FROM outbox_relay", 1)
             reports.append(json.loads(self.sql("SELECT report FROM outbox_relay")))
-            self.compare("relmq", "status", "--json", varying=".")
+            self.compare("status", "--json", varying=".")
             self.stop(relay)
+        del reports[0]["copy_to"]  # or the release's `relmq resend` would ask today's relay for copies
+        self.assertNotIn("copy_to", reports[1])
         self.expect_superset(*reports, ".")
 
     def test_scripts(self):

@@ -7,9 +7,7 @@ import shutil
 import sqlite3
 import subprocess
 
-from tests.rig import ENV, SOON_S, SOURCE
-
-from .old_and_new import FIRST, NEW, OLD, OLD_SOURCE, VERSION, OldAndNew, blocks
+from .old_and_new import NEW, OLD, OLD_SOURCE, OldAndNew, blocks
 
 
 class Examples(OldAndNew):
@@ -21,62 +19,29 @@ class Examples(OldAndNew):
 
     def run_with(self, config):
         self.configure_example(config)
-        self.migrate(NEW)
-        self.call(NEW / "relmq-dlx", "declare")
+        self.install()
+        self.upgrade()
         self.daemons(NEW)
 
     def run_plugin(self, path):
         handler = {"kind": "plugin", "path": str(OLD / "examples" / path)}
         self.run_with({"consumer": {"queues": [{"queue": "work", "handler": handler}]}})
 
-    def follow_readme(self):
-        for server in ("mysql", "rabbitmq"):
-            (self.folder / f"{server}.password").write_text(self.env.pop(f"RELMQ_{server.upper()}_PASSWORD"))
-        readme = (OLD_SOURCE / "README.md").read_text()
-        tables, message = re.findall(r"<<'SQL'\n(.*?)^SQL", readme, re.M | re.S) or blocks("README.md", "sql")
-        config, = blocks("README.md", "json")[:1] or re.findall(r"<<JSON\n(.*?)^JSON", readme, re.M | re.S)
-        self.sql(tables)
-        config = config.replace("$MANAGEMENT_PORT", ENV["RELMQ_MGMT_PORT"])
-        self.call(OLD_SOURCE / "rabbit-policies/apply.sh", "--vhost", self.name, "orders", timeout=3 * SOON_S)
-        self.run_with(json.loads(re.sub(r"\$\w+_PORT", "0", config)))
-        self.call(SOURCE / "rabbit-policies/verify.sh", "--vhost", self.name, "orders", timeout=3 * SOON_S)
-        self.sql(message)
-        self.until_sql("SELECT * FROM shipments", "4711 anna")
-        self.send("orders", "ID" if FIRST else "order-4712", "no JSON")
-        self.until(self.parked, 1)
-        (self.folder / "build").mkdir()
-        (self.folder / "build/order.json").write_text('{"order_id": 4712}')
-        lines = re.findall(r"^ *(relmq (?:status(?! --problems)|outbox|trace)[^#\n]*|relmq-dlx [^#\n]*)", readme, re.M)
-        self.assertEqual(len(lines), 7 if VERSION == (0, 2, 0) else 6)
-        for program, *words in map(str.split, lines):
-            self.call(NEW / program, *words)
-
-    def send_the_message_of_the_readme(self):
-        """Since 0.4.0, the steps are on the page that test_first_steps.py follows."""
+    def test_readme(self):
+        """Its further steps are on the page that test_first_steps.py follows."""
         self.run_with({"consumer": {"queues": [self.gated("orders")]}})
         (self.folder / "open").touch()
         self.sql(*blocks("README.md", "sql"))
         self.until(lambda: [(message["key"], message["body"]) for message in self.handled("done")],
                    [("anna", '{"order_id": 4711}')])
 
-    test_readme = send_the_message_of_the_readme if VERSION >= (0, 4) else follow_readme
-
     def test_sql_of_the_manual(self):
-        self.migrate(NEW)
+        self.set_up(NEW)
         self.sql("CREATE TABLE customers (id INT); CREATE TABLE orders (id INT, state TEXT)")
-        writing = ("WRITING", "INBOX")
-        if VERSION >= (0, 4):
-            writing = ("guides/WRITING", "guides/HANDLERS", "guides/AMQP_CLIENTS")
-            pages = ("ORDER_AND_SCALE", "FAILURES", "MONITORING", "CHECKS")
-            operating = [block for page in pages for block in blocks(f"docs/guides/{page}.md", "sql")]
-        elif FIRST:
-            page = (OLD_SOURCE / "docs/OPERATING.md").read_text()
-            operating = re.findall(r"^    (?:SELECT|UPDATE|DELETE) [^;]*;", page, re.M)
-        else:
-            pages = ("HELD_KEYS", "RETRIES", "monitoring/ALERTS", "checks/REPAIR")
-            operating = [block for page in pages for block in blocks(f"docs/{page}.md", "sql")]
-        self.assertEqual(len(operating), 6 if FIRST else 4 if VERSION < (0, 5) else 0)  # 0.5.0 has commands instead
-        for script in operating + [block for page in writing for block in blocks(f"docs/{page}.md", "sql")]:
+        scripts = [block for page in ("WRITING", "HANDLERS", "AMQP_CLIENTS")
+                   for block in blocks(f"docs/guides/{page}.md", "sql")]
+        self.assertGreater(len(scripts), 3)
+        for script in scripts:
             script = re.sub(r":(msg_id|business_key|payload)\b", r"'\1'", script)  # a handler's parameters
             self.sql(script.replace("(?, ?)", "('name', 'id')").replace("'service'@", f"'{self.name}'@"))
 
@@ -123,7 +88,7 @@ class Examples(OldAndNew):
     def test_inbox(self):
         self.sql("CREATE TABLE accounts (id VARCHAR(64), cents BIGINT); INSERT INTO accounts VALUES ('anna', 100)")
         for programs, answer in ((OLD, "paid\n"), (NEW, "was paid before\n")):
-            self.migrate(programs)
+            self.set_up(programs)
             self.assertEqual(self.output(OLD / "examples/inbox/pay", "request", "anna", "30"), answer)
         self.assertEqual(self.sql("SELECT cents FROM accounts"), "70")
 

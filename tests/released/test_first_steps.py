@@ -1,4 +1,5 @@
-"""The release's tutorial works with today's programs, and so do its command lines for trying and for removing."""
+"""The first part of the release's tutorial works with today's programs, and so do its command lines for trying and
+for removing."""
 
 import json
 import re
@@ -19,10 +20,11 @@ class FirstSteps(OldAndNew):
         self.call(programs / "relmq", "init", database, *words,
                   env={"RELMQ_MYSQL_PASSWORD": ENV["RELMQ_MYSQL_PASSWORD"]}, **options)
 
-    def begin(self, programs):
+    def begin(self):
         self.configure(consumer={"queues": [self.gated("work", bindings=[{"exchange": "shop"}])]})
-        self.set_up(programs)
-        return self.daemons(programs)
+        self.install()
+        self.upgrade()
+        return self.daemons(NEW)
 
     def test_the_tutorial(self):
         """The release writes the configuration and the tables, and today's programs do the rest."""
@@ -34,13 +36,15 @@ class FirstSteps(OldAndNew):
         run = self.start(NEW / "relmq", "run", env={"RELMQ_SERVE_PORT": "0"})
         self.sql(re.search(r"<<'SQL'\n(.*?)^SQL", script, re.M | re.S)[1])
         (self.folder / "order.json").write_text(re.search(r"echo '(.*)' >order.json", script)[1])
-        lines = re.findall(r"^(?:relmq (?:send|try|trace|status|parked)|relmq-dlx)\b.*", script, re.M)
+        lines = re.findall(r"^relmq (?:send|try|trace|status|parked)\b.*", script, re.M)
+        del lines[lines.index("relmq status") + 1:]  # the second part needs two services
         self.assertEqual(len(lines), 6)
         for line in lines:
             if line == "relmq status":
                 self.status(NEW)
             else:
-                self.call(*shlex.split(line, comments=True), status=4 if "# parked:" in line else 0)
+                self.call(NEW / "relmq", *shlex.split(line, comments=True)[1:],
+                          status=4 if "# parked:" in line else 0)
         self.until_sql("SELECT order_id, customer FROM shipments ORDER BY 1", "4711 anna\n4712 ben\n4713 cleo")
         self.stop(run)
 
@@ -60,7 +64,7 @@ class FirstSteps(OldAndNew):
                          [("work", service)])
 
     def test_send_and_tail(self):
-        self.begin(OLD)
+        self.begin()
         said = []
         for programs, msg_id in ((OLD, "old"), (NEW, "new")):
             said.append(json.loads(self.output(
@@ -72,11 +76,11 @@ class FirstSteps(OldAndNew):
         self.call(NEW / "relmq", "send", "--timeout", "1ms", "--delay", "1h", "work", "{}", status=3)
         self.call(NEW / "relmq", "send", "nowhere", "{}", status=2)
         self.call(NEW / "relmq", "send", "--force", "nowhere", "{}")
-        tail = ("relmq", "tail", "--json", "--once", "--since", "1h", "work")
+        tail = ("tail", "--json", "--once", "--since", "1h", "work")
         self.until(lambda: [line["outcome"] for line in self.compare(*tail)], ["done", "done", "parked"])
 
     def test_try(self):
-        running = self.begin(OLD)
+        running = self.begin()
         self.send("work", "parked", '"reject"')
         self.until(self.parked, 1)
         self.stop(*running)
@@ -96,12 +100,13 @@ class FirstSteps(OldAndNew):
         self.send("retired", "moved", '"done"')
         self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
         self.stop(relay)
+        self.upgrade()
         self.configure(consumer={"queues": [self.gated("work")]}, mysql=self.owner,
                        rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"})
         self.call(NEW / "relmq", "queue", "retire", "retired", "--to", "work", "--yes")
         self.call(NEW / "relmq", "queue", "retire", "kept", "--keep-queue", "--yes")
         self.assertEqual(queues(), {"work", "kept"})
-        consumer = self.start(OLD / "relmq-consumer")
+        consumer = self.start(NEW / "relmq-consumer")
         self.until(lambda: [message["id"] for message in self.handled("done")], ["moved"])
         self.stop(consumer)
         self.call(NEW / "relmq", "uninstall", "--yes")

@@ -54,7 +54,7 @@ class Headers(OldAndNew):
         self.link("embedded")
         self.assertIn(f"{NEW}/librelmq.so.0", self.output("ldd", "embedded"))
         self.configure(dlx={"queues": [{"queue": "work"}]})
-        self.migrate(OLD)
-        self.call(OLD / "relmq-dlx", "declare")
+        self.install()
+        self.upgrade()
         self.send("work", "a")
         self.assertEqual(self.output("./embedded"), "a placed\n1 1\n")  # handled once

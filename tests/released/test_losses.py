@@ -1,4 +1,4 @@
-"""A loss that one version has recorded stays open in the other, which sends the messages again and acknowledges it."""
+"""A loss that the release has recorded stays open today, until its messages are sent again and it is acknowledged."""
 
 import base64
 import html
@@ -14,11 +14,11 @@ LOGIN = {"Authorization": "Basic " + base64.b64encode(b"anna:sesame").decode()}
 
 
 class Losses(Numbered):
-    def begin(self, programs):
+    def begin(self):
         """Returns the relay, which has sent the first messages and kept their rows."""
         self.configure(publisher={"keep_sent": True})
-        self.set_up(programs)
-        relay = self.start(programs / "relmq-publisher")
+        self.install()
+        relay = self.start(OLD / "relmq-publisher")
         self.insert()
         self.until_sent()
         return relay
@@ -27,18 +27,18 @@ class Losses(Numbered):
         self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE status <> 1", 0)
 
     def expect_open(self, problem):
-        status, = self.compare("relmq", "status", "--json", problem, status=1)
+        status, = self.compare("status", "--json", problem, status=1)
         self.assertEqual([each["name"] for each in status["problems"]], [problem])
 
-    def resend(self, programs, *words):
-        self.call(programs / "relmq", "resend", "--yes", "--why", "was lost", *words)
-        self.daemons(programs)
+    def resend(self, *words):
+        self.call(NEW / "relmq", "resend", "--yes", "--why", "was lost", *words)
+        self.daemons(NEW)
         self.until_handled()
         self.until_sent()
         self.assertEqual(self.late(), 0)
 
-    def restore(self, first, second):
-        relay, consumer = self.begin(first), self.consumer(first)
+    def test_today_ends_a_restore_that_the_release_has_recorded(self):
+        relay, consumer = self.begin(), self.consumer(OLD)
         self.until_handled()
         self.sql("CREATE TABLE backup AS SELECT msg_id FROM message_inbox")
         kept = self.written
@@ -47,33 +47,28 @@ class Losses(Numbered):
         self.stop(relay, consumer)
         self.sql("DELETE FROM message_inbox WHERE msg_id NOT IN (SELECT * FROM backup);"
                  f"DELETE FROM effects WHERE n >= {kept}")
-        self.call(first / "relmq", "restored", "--age", "1h")
-        self.set_up(second)
+        self.call(OLD / "relmq", "restored", "--age", "1h")
+        self.upgrade()
         self.expect_open("database-went-back")
-        self.resend(second)
+        self.resend()
         self.expect_open("database-went-back")
-        self.call(second / "relmq", "acknowledge", "--why", "sent again")
-        self.assertNotIn("database-went-back", self.problems(OLD) | self.problems(NEW))
+        self.call(NEW / "relmq", "acknowledge", "--why", "sent again")
+        self.assertNotIn("database-went-back", self.problems(NEW))
         self.assertEqual(self.sql("SELECT why FROM relmq_loss"), "sent again")
 
-    def test_today_ends_a_restore_that_the_release_has_recorded(self):
-        self.restore(OLD, NEW)
-
-    def test_the_release_ends_a_restore_that_today_has_recorded(self):
-        self.restore(NEW, OLD)
-
     def lose_queue(self, noticed_by):
-        self.stop(self.begin(OLD))
+        self.stop(self.begin())
         self.set_up(OLD)  # counts the queue's messages
         manage("DELETE", f"queues/{self.name}/work")
-        self.set_up(noticed_by)
-        self.set_up(NEW)
+        if noticed_by == OLD:
+            self.set_up(OLD)
+        self.upgrade()
         self.expect_open("queue-lost")
         self.assertEqual(self.sql("SELECT queue, messages FROM relmq_loss"), f"work {self.written}")
 
     def test_a_lost_queue_of_the_release_is_acknowledged_on_the_page(self):
         self.lose_queue(OLD)
-        self.resend(NEW)
+        self.resend()
         (self.folder / "serve.password").write_text("sesame")
         self.serve(actions=True, password_file="serve.password")
         fields = self.until(lambda: re.findall("type='hidden' name='(.*?)' value='(.*?)'",
@@ -82,13 +77,13 @@ class Losses(Numbered):
         headers = LOGIN | {"Origin": f"http://127.0.0.1:{self.port}",
                            "Content-Type": "application/x-www-form-urlencoded"}
         self.assertEqual(self.get("/acknowledge", "POST", form, **headers).status, 303)
-        self.assertNotIn("queue-lost", self.problems(OLD) | self.problems(NEW))
+        self.assertNotIn("queue-lost", self.problems(NEW))
         self.assertEqual(self.sql("SELECT who, why FROM relmq_loss"), "anna sent again")
 
     def test_today_misses_a_queue_that_the_release_has_counted(self):
         self.lose_queue(NEW)
-        self.resend(NEW, "--all", "--since", "1h", "--queue", "work", "--routing-key", "work")
+        self.resend("--all", "--since", "1h", "--queue", "work", "--routing-key", "work")
         self.call(NEW / "relmq", "acknowledge", "--queue", "work")
-        self.assertNotIn("queue-lost", self.problems(OLD))
+        self.assertNotIn("queue-lost", self.problems(NEW))
         self.call(NEW / "relmq", "restored", "--broker")
-        self.until_problem("queue-lost", OLD)
+        self.until_problem("queue-lost", NEW)

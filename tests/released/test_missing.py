@@ -22,43 +22,40 @@ class Missing(Numbered):
         return serve
 
     def prepare(self):
-        """The release loses its first messages to a purge, and finds that out. Its relay and consumer run on."""
+        """The release loses its first messages to a purge, and finds that out."""
         super().prepare()
         # The audit waits for one heartbeat interval before it calls a message missing.
         self.configure(audit=True, rabbitmq={"heartbeat": "5s"}, alerts={"interval": "1s"}, serve={"cache": "0s"})
-        self.set_up(OLD)
-        self.running = [self.start(OLD / "relmq-publisher")]
+        self.install()
+        running = [self.start(OLD / "relmq-publisher")]
         self.write_kept()
         manage("DELETE", f"queues/{self.name}/work/contents")
         self.lost = self.sql("SELECT msg_id FROM message_outbox ORDER BY 1").split()
-        self.running.append(self.consumer(OLD))
+        running.append(self.consumer(OLD))
         serve = self.audit(OLD)
         self.until_sql("SELECT missing FROM relmq_audit", len(self.lost))
-        self.stop(serve)
+        self.stop(serve, *running)
         self.finding = self.sql(FINDING)
-        self.set_up(NEW)
+        self.upgrade()
 
-    def test_today_audits_on_beside_the_release_and_sends_them_again(self):
-        status, = self.compare("relmq", "status", "--json", "messages-missing", status=1)
+    def test_today_audits_on_and_sends_them_again(self):
+        status, = self.compare("status", "--json", "messages-missing", status=1)
         self.assertEqual([problem["name"] for problem in status["problems"]], ["messages-missing"])
         self.start(NEW / "relmq-publisher")
         self.join(self.consumer(NEW))
-        self.until_relays(2)
         self.write_kept()
         self.audit(NEW)
         self.assertEqual((self.sql(FINDING), sorted(self.sql(MISSING).split())), (self.finding, sorted(self.lost)))
-        self.stop(*self.running)
         self.assertIn(f"sends {len(self.lost)} message(s) again",
                       self.call(NEW / "relmq", "resend", "--queue", "work", "--yes"))
         self.until_handled()
         self.until_sql("SELECT missing, (SELECT COUNT(*) FROM message_sought) FROM relmq_audit", "0 0")
-        for programs in (OLD, NEW):
-            self.status(programs, "messages-missing")
+        self.status(NEW, "messages-missing")
 
     def test_today_gives_them_up(self):
         self.assertIn(f"acknowledged: {len(self.lost)} message(s)",
                       self.call(NEW / "relmq", "acknowledge", "--queue", "work", "--why", "not needed"))
-        self.audit(OLD)
+        self.consumer(NEW)
+        self.audit(NEW)
         self.assertEqual((self.sql("SELECT missing, why FROM relmq_audit"), self.sql(MISSING)), ("0 not needed", ""))
-        for programs in (OLD, NEW):
-            self.status(programs, "messages-missing")
+        self.status(NEW, "messages-missing")

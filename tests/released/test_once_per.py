@@ -1,16 +1,15 @@
-"""The release replaces a consumer that has `once_per`, or is replaced by one, while a call's answer is lost."""
+"""Today's consumer knows the values of `once_per` that the release has stored, also that of a call whose answer
+was lost."""
 
 import http.server
 import signal
 
-from .old_and_new import NEW, OLD, OldAndNew
+from .old_and_new import NEW, OLD, OldAndNew, WithoutBroker
 
 
 class OncePer(OldAndNew):
     def prepare(self):
         super().prepare()
-        if "rabbitmq" not in self.servers:
-            self.without_broker()
         self.keys = keys = []
         case = self
 
@@ -18,42 +17,33 @@ class OncePer(OldAndNew):
             def do_POST(self):
                 self.rfile.read(int(self.headers["Content-Length"]))
                 keys.append((self.headers["Idempotency-Key"], self.headers["X-Relmq-Inbox-Id"]))
-                if len(keys) == 1:
-                    case.first.kill()
+                if len(keys) == 2:
+                    case.consumer.kill()
                     return
                 self.send_response_only(204)
                 self.end_headers()
 
-        queue = {"queue": "work", "handler": {"kind": "http", "url": self.http_server(Service).url}}
-        self.with_key = {"consumer": {"queues": [queue | {"once_per": "payload.order"}]}}
-        self.configure(defaults="0.6", consumer={"queues": [queue], "lease": "2s"})
-        self.set_up(NEW)
-        self.start(OLD / "relmq-publisher")
+        handler = {"kind": "http", "url": self.http_server(Service).url}
+        self.configure(consumer={"lease": "2s",
+                                 "queues": [{"queue": "work", "once_per": "payload.order", "handler": handler}]})
 
-    def consumer(self, programs):
-        return self.start(programs / "relmq-consumer", config=self.with_key if programs == NEW else None)
-
-    def lose_answer(self, first, second):
-        """Both calls have the same key, so the service has one effect. Today's consumer then drops a repeat."""
-        self.first = self.consumer(first)
-        self.send("work", "a", '{"order": 42}')
-        self.ends(self.first, -signal.SIGKILL)
-        consumer = self.consumer(second)
+    def test_the_open_call_is_repeated_with_its_key_and_repeats_are_dropped(self):
+        self.install()
+        relay, self.consumer = self.daemons(OLD)
+        self.send("work", "a", '{"order": 41}')
         self.until_sql("SELECT state FROM message_inbox", 1)
-        self.stop(consumer)
-
-        self.consumer(NEW)
         self.send("work", "b", '{"order": 42}')
-        self.until_sql("SELECT duplicate_of FROM message_inbox WHERE msg_id = 'b'", "a")
-        self.assertEqual(self.keys, [("a", "a")] * 2)  # effects
-        self.assertIn("was done", self.call(OLD / "relmq", "trace", "b"))
+        self.ends(self.consumer, -signal.SIGKILL)
+        self.stop(relay)
 
-    def test_the_release_is_replaced(self):
-        self.lose_answer(OLD, NEW)
+        self.upgrade()
+        self.daemons(NEW)
+        self.until_sql("SELECT state FROM message_inbox WHERE msg_id = 'b'", 1)
+        self.send("work", "c", '{"order": 41}')
+        self.send("work", "d", '{"order": 42}')
+        self.until_sql("SELECT msg_id, duplicate_of FROM message_inbox WHERE msg_id > 'b' ORDER BY 1", "c a\nd b")
+        self.assertEqual(self.keys[2:], [self.keys[1]])  # effects
 
-    def test_the_release_comes_back(self):
-        self.lose_answer(NEW, OLD)
 
-
-class OncePerWithoutBroker(OncePer):
-    servers = ("mysql",)
+class OncePerWithoutBroker(WithoutBroker, OncePer):
+    pass

@@ -1,5 +1,5 @@
-"""Rows that wait for their service under one version wait on under the other, and cost no attempt. When the service is
-back, each takes effect once and in its key's order."""
+"""Rows that wait for their service under the release wait on today, and cost no attempt. When the service is back,
+each takes effect once and in its key's order."""
 
 import http.server
 import json
@@ -40,41 +40,34 @@ class Outage(OldAndNew):
         calls = [call for call in self.service.calls if call["status"] == 200]
         return {key: [call["n"] for call in calls if call["key"] == key] for key in KEYS}
 
-    def hand_over(self, first, second, finishing):
+    def test_today_finishes_those_of_the_release(self):
         self.service = self.http_server(Service)
         self.service.status, self.service.calls = 503, []
         self.configure(**self.use("first"))
-        self.set_up(first)
+        self.install()
         self.write(0)
         self.write(1)
-        _, consumer = self.daemons(first)
+        running = self.daemons(OLD)
         self.until_sql("SELECT COUNT(*), COUNT(failing_since) >= 2 FROM message_deferred", f"{2 * len(KEYS)} 1")
-        self.stop(consumer)
+        self.stop(*running)
         self.sql("UPDATE message_deferred SET failing_since = failing_since - INTERVAL 2 HOUR")  # the outage lasts
         rows, failing = self.rows(ROWS), self.rows(LONG_FAILING)
 
-        self.set_up(second)
-        self.compare("relmq", "waiting", "list", "--json")
-        waiting = documents(self.output(second / "relmq", "waiting", "list", "--json", "--state", "service"))
+        self.upgrade()
+        self.compare("waiting", "list", "--json")
+        waiting = documents(self.output(NEW / "relmq", "waiting", "list", "--json", "--state", "service"))
         self.assertGreaterEqual(len(waiting), len(failing))
-        self.start(second / "relmq-consumer", config=self.use("second"))
+        self.start(NEW / "relmq-consumer", config=self.use("second"))
         self.until(lambda: sum(call["by"] == "second" for call in self.service.calls) >= 2)
         self.assertCountEqual(self.rows(ROWS), rows)
         self.assertCountEqual(self.rows(LONG_FAILING), failing, "outage_limit counts from the first failure")
 
-        if first in finishing:
-            self.until_logged(self.start(first / "relmq-consumer"), "consuming 1 queue")
+        self.start(NEW / "relmq-publisher")
         self.write(2)
         self.service.status = 200
         self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1", 3 * len(KEYS))
         self.until_sql("SELECT COUNT(*) FROM message_deferred", 0)
         self.assertEqual((self.done(), self.parked()), (dict.fromkeys(KEYS, [0, 1, 2]), 0))
-
-    def test_today_finishes_those_of_the_release(self):
-        self.hand_over(OLD, NEW, finishing=[NEW])
-
-    def test_both_finish_those_of_today(self):
-        self.hand_over(NEW, OLD, finishing=[OLD, NEW])
 
 
 class OutageWithoutBroker(WithoutBroker, Outage):

@@ -1,4 +1,4 @@
-"""Today's consumer is killed after its procedure has committed a batch's claims. The release finishes those rows,
+"""The release's consumer is killed after its procedure has committed a batch's claims. Today's finishes those rows,
 also with a handler of another kind."""
 
 from .old_and_new import NEW, OLD, OldAndNew
@@ -10,9 +10,8 @@ CUT_OFF = IDS[7]
 class Procedures(OldAndNew):
     def kill_after_commit(self):
         self.configure(consumer={"workers": 1, "batch_time": "1m", "queues": [
-            {"queue": "work", "handler": {"kind": "sql", "statements": ["CALL take(:msg_id)"]}}]})
-        self.migrate(OLD)
-        self.call(OLD / "relmq-dlx", "declare")
+            {"queue": "work", "batch_max": 100, "handler": {"kind": "sql", "statements": ["CALL take(:msg_id)"]}}]})
+        self.install()
         self.sql(f"GRANT EXECUTE ON {self.name}.* TO {self.name};"
                  "CREATE TABLE effects (n SERIAL, id VARCHAR(9)); CREATE TABLE mended (n SERIAL);"
                  "CREATE PROCEDURE take (m VARCHAR(9)) BEGIN INSERT INTO effects (id) VALUES (m);"
@@ -20,26 +19,28 @@ class Procedures(OldAndNew):
                  " COMMIT; DO GET_LOCK(DATABASE(), 60); END IF; END")
         for msg_id in IDS:
             self.send("work", msg_id, '"done"', "key")
-        self.start(OLD / "relmq-publisher")
+        relay = self.start(OLD / "relmq-publisher")
         self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+        self.stop(relay)
         with self.session() as gate:
             gate.sql("DO GET_LOCK(DATABASE(), 0)")
-            consumer = self.start(NEW / "relmq-consumer")
+            consumer = self.start(OLD / "relmq-consumer")
             self.until_sql("SELECT MAX(id) FROM effects", CUT_OFF)
             self.kill(consumer)
         self.sql("INSERT INTO mended () VALUES ()")
 
-    def finish_with_the_release(self):
-        self.start(OLD / "relmq-consumer")
+    def finish(self):
+        self.upgrade()
+        self.start(NEW / "relmq-consumer")
         self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1", len(IDS))
 
-    def test_the_release_repeats_one_message(self):
+    def test_today_repeats_one_message(self):
         self.kill_after_commit()
-        self.finish_with_the_release()
+        self.finish()
         self.assertEqual(self.sql("SELECT id FROM effects ORDER BY id").split(), sorted([*IDS, CUT_OFF]))
 
     def test_an_external_handler_gets_what_is_not_done(self):
         self.kill_after_commit()
         self.config["consumer"] = {"queues": [self.gated("work")]}
-        self.finish_with_the_release()
+        self.finish()
         self.assertEqual(sorted(message["id"] for message in self.handled("done")), IDS[IDS.index(CUT_OFF):])

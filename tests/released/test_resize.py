@@ -1,12 +1,25 @@
-"""Both versions share partitions, and each finishes a resize that the other has begun, with every key in order."""
+"""Today's consumer finishes a resize that the release has begun, with every key in order and in its partition."""
 
 from tests.rig import manage
 
-from .numbered import WAIT, Partitioned
+from .numbered import WAIT, Numbered
 from .old_and_new import NEW, OLD
 
 
-class Resize(Partitioned):
+class Resize(Numbered):
+    def prepare(self):
+        super().prepare()
+        self.install()
+        self.relay = self.start(OLD / "relmq-publisher")
+
+    def upgrade(self):
+        self.stop(self.relay)
+        super().upgrade()
+        self.start(NEW / "relmq-publisher")
+
+    def until_layout(self, count):
+        self.until_sql("SELECT partitions, wanted FROM relmq_layout", f"{count} {count}")
+
     def block_handlers(self):
         """They wait until the returned session commits."""
         session = self.session()
@@ -14,46 +27,40 @@ class Resize(Partitioned):
         session.sql("SELECT id FROM barrier FOR UPDATE")
         return session
 
-    def hand_over(self, first, second, before, after):
-        self.begin(first)
-        consumer = self.join(self.consumer(first, partitions=before))
+    def test_today_finishes_that_of_the_release(self):
+        before, after = 2, 3
+        consumer = self.join(self.consumer(OLD, partitions=before))
         self.until_layout(before)
         barrier = self.block_handlers()
         self.write(keys=1)
         self.until_sql("SELECT COUNT(*) > 0 FROM information_schema.processlist"
                        f" WHERE db = DATABASE() AND info LIKE '{WAIT}%'", 1)
         self.kill(consumer)
-        consumer = self.consumer(first, partitions=after)
+        consumer = self.consumer(OLD, partitions=after)
         # Only the partition of that one key cannot answer its marker.
         self.until_sql("SELECT partitions, wanted, BIT_COUNT(drained) FROM relmq_layout",
                        f"{before} {after} {before - 1}")
         self.write()
         self.kill(consumer)
-        self.migrate(second)
+        self.upgrade()
         barrier.commit()
-        self.consumer(second, partitions=after)
+        self.consumer(NEW, partitions=after)
         self.until_layout(after)
         self.until_handled()
-        self.consumer(first, partitions=after)
-        self.until(self.versions_at_work, 2)
+        self.handled_by("new")
         self.assertEqual((self.late(), self.parked()), (0, 0))
-
-    def test_today_finishes_that_of_the_release(self):
-        self.hand_over(OLD, NEW, 2, 3)
-
-    def test_the_release_finishes_that_of_today(self):
-        self.hand_over(NEW, OLD, 3, 2)
 
     def test_a_key_keeps_its_partition(self):
         """Key number n has 2^n messages, so the length of a partition tells its keys."""
         def lengths():
             return [manage("GET", f"queues/{self.name}/work.p{n}").get("messages", 0) for n in range(3)]
 
-        self.begin(OLD)
         self.block_handlers()
         rows = [f"('work', 'key-{n}', '{{}}')" for n in range(6) for _ in range(2 ** n)]
         seen = []
         for rounds, programs in enumerate((OLD, NEW), 1):
+            if programs == NEW:
+                self.upgrade()
             consumer = self.join(self.consumer(programs, partitions=3))
             self.until_layout(3)
             self.sql("INSERT INTO message_outbox (routing_key, business_key, payload) VALUES " + ", ".join(rows))

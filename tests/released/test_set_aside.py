@@ -1,6 +1,6 @@
-"""Events that one version has set aside hold up no key in the other, which sends them when they have a subscriber."""
+"""Events that the release has set aside hold up no key today, and are sent when they have a subscriber."""
 
-from .old_and_new import NEW, OLD, OldAndNew, WithoutBroker
+from .old_and_new import NEW, OLD, RECOMMENDED, OldAndNew, WithoutBroker
 
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects (msg_id, n) VALUES (:msg_id, :payload.n)"]}
 EFFECTS = "SELECT msg_id, n FROM effects ORDER BY id"
@@ -14,7 +14,7 @@ def effects_of(event):
 class SetAside(OldAndNew):
     def subscribe(self, programs, *events):
         bindings = [{"exchange": "shop", "routing_key": event} for event in events]
-        self.configure(defaults="0.5", consumer={"queues": [{"queue": "q", "bindings": bindings, "handler": HANDLER}]})
+        self.configure(consumer={"queues": [{"queue": "q", "bindings": bindings, "handler": HANDLER}]})
         self.set_up(programs)
 
     def view_and_pay(self, n):
@@ -25,37 +25,32 @@ class SetAside(OldAndNew):
         self.until_sql(EFFECTS, "\n".join(effects_of("paid")[:n]))
         self.until_sql("SELECT routing_key, status, COUNT(*) FROM message_outbox GROUP BY 1, 2", f"viewed 3 {n}")
 
-    def hand_over(self, first, second):
+    def test_today_sends_those_of_the_release(self):
         self.sql("CREATE TABLE effects (id SERIAL PRIMARY KEY, msg_id VARCHAR(9), n INT)")
-        self.subscribe(first, "paid")
-        leaving = self.daemons(first)
+        self.configure(defaults=RECOMMENDED)
+        self.subscribe(OLD, "paid")
+        leaving = self.daemons(OLD)
         self.view_and_pay(1)
         row = self.sql(FIRST_ROW)
-        self.set_up(second)
-        staying = self.daemons(second)
-        self.until_relays(2)
         self.view_and_pay(2)
         self.stop(*leaving)
+
+        self.upgrade()
+        staying = self.daemons(NEW)
         self.view_and_pay(3)
         self.stop(*staying)
         self.assertEqual(self.sql(FIRST_ROW), row)
-        self.compare("relmq", "outbox", "list", "--json")
-        self.compare("relmq", "trace", "--json", "viewed-1")
-        self.compare("relmq", "status", "--json", "rows-abandoned", status=1)
+        self.compare("outbox", "list", "--json")
+        self.compare("trace", "--json", "viewed-1")
+        self.compare("status", "--json", "rows-abandoned", status=1)
 
-        self.subscribe(second, "paid", "viewed")
-        self.start(second / "relmq-consumer")
+        self.subscribe(NEW, "paid", "viewed")
+        self.start(NEW / "relmq-consumer")
         self.until_sql("SELECT COUNT(*) FROM relmq_binding", 2)
-        self.call(second / "relmq", "outbox", "retry", "--all", "--status", "abandoned", "--yes")
-        self.start(second / "relmq-publisher")
+        self.call(NEW / "relmq", "outbox", "retry", "--all", "--status", "abandoned", "--yes")
+        self.start(NEW / "relmq-publisher")
         self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
         self.until_sql(EFFECTS, "\n".join(effects_of("paid") + effects_of("viewed")))
-
-    def test_today_sends_those_of_the_release(self):
-        self.hand_over(OLD, NEW)
-
-    def test_the_release_sends_those_of_today(self):
-        self.hand_over(NEW, OLD)
 
 
 class SetAsideWithoutBroker(WithoutBroker, SetAside):

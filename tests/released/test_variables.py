@@ -5,8 +5,8 @@ import re
 
 from tests.rig import ENV, free_port
 
-from .old_and_new import NEW, OLD, VERSION, OldAndNew
-from .test_config import QUEUES, QUICK, TLS, WRITTEN, edge_values
+from .old_and_new import NEW, OLD, OldAndNew
+from .test_config import GONE, QUEUES, QUICK, TLS, WRITTEN, edge_values, settings
 
 FILES = "{}={ca_file}&{}={cert_file}&{}={key_file}"
 MYSQL_URLS = [
@@ -16,17 +16,15 @@ MYSQL_URLS = [
         "socket=/s", "unix_socket=/s", "ssl=true", "useSSL=false", "requireSSL=true", "tls=skip-verify",
         "ssl-mode=REQUIRED", "ssl_mode=PREFERRED", "sslMode=VERIFY_CA", "ssl-mode=DISABLED", "sslaccept=strict",
         "verifyServerCertificate=false", "trustServerCertificate=true",
-        FILES.format("ssl-ca", "ssl-cert", "ssl-key", **TLS)))]
+        FILES.format("ssl-ca", "ssl-cert", "ssl-key", **TLS))),
+    *(f"{scheme}://u:p@127.0.0.2/d" for scheme in ("trilogy", "mysqli", "r2dbc:mysql", "pdo-mysql")),
+    *("mysql://127.0.0.2/d?" + query.format(**TLS) for query in (
+        "sslcert={ca_file}", "serverSslCert={ca_file}&sslMode=verify-full", "ssl-ca={ca_file}&ssl-mode=VERIFY_CA",
+        "ssl-ca={ca_file}&ssl_check_hostname=false", "ssl=true&enabledTLSProtocols=TLSv1.3", "sslMode=trust"))]
 RABBITMQ_URLS = ["amqp://u:p@127.0.0.2", "amqp://127.0.0.2:1,[::1]/%2Fv", "amqps://127.0.0.2/v?verify=verify_none",
-                 "amqps://127.0.0.2?" + FILES.format("cacertfile", "certfile", "keyfile", **TLS)]
-if VERSION >= (0, 4):
-    MYSQL_URLS += [
-        *(f"{scheme}://u:p@127.0.0.2/d" for scheme in ("trilogy", "mysqli", "r2dbc:mysql", "pdo-mysql")),
-        *("mysql://127.0.0.2/d?" + query.format(**TLS) for query in (
-            "sslcert={ca_file}", "serverSslCert={ca_file}&sslMode=verify-full", "ssl-ca={ca_file}&ssl-mode=VERIFY_CA",
-            "ssl-ca={ca_file}&ssl_check_hostname=false", "ssl=true&enabledTLSProtocols=TLSv1.3", "sslMode=trust"))]
-    RABBITMQ_URLS += ["pyamqp://u:p@127.0.0.2//", "rabbitmq://127.0.0.2/v",
-                      "amqps://127.0.0.2?server_name_indication=mq.example&password=passphrase"]
+                 "amqps://127.0.0.2?" + FILES.format("cacertfile", "certfile", "keyfile", **TLS),
+                 "pyamqp://u:p@127.0.0.2//", "rabbitmq://127.0.0.2/v",
+                 "amqps://127.0.0.2?server_name_indication=mq.example&password=passphrase"]
 
 
 def variables_of(value, name="RELMQ"):
@@ -37,7 +35,7 @@ def variables_of(value, name="RELMQ"):
 
 class Variables(OldAndNew):
     def use(self, variables):
-        self.env = {"PATH": ENV["PATH"], "RELMQ_CONFIG": ""} | variables
+        self.env = {"PATH": ENV["PATH"], "RELMQ_CONFIG": "", "RELMQ_DEFAULTS": "0.7"} | variables
 
     def is_taken_alike(self, variables):
         """False if the release refuses them."""
@@ -45,7 +43,7 @@ class Variables(OldAndNew):
         old = self.capture(OLD / QUICK, "--show-config", status=(0, 2))
         if old.returncode == 0:
             with self.subTest(variables):
-                self.expect_superset(json.loads(old.stdout), json.loads(self.output(NEW / QUICK, "--show-config")))
+                self.expect_superset(settings(old.stdout), json.loads(self.output(NEW / QUICK, "--show-config")))
         return old.returncode == 0
 
     def test_every_key(self):
@@ -58,8 +56,9 @@ class Variables(OldAndNew):
         keys = re.findall(r"^([\w.]+) = (.*)\n +(.*)", self.output(OLD / "relmq", "--help-config"), re.M)
         self.assertGreater(len(keys), 80)
         for key, default, description in keys:
-            if not set(variables_of({key: ""})) <= tried:
-                values = (value for value in edge_values(description) if json.dumps(value) != default)
+            if key not in ("defaults", "publisher.indexes") and not set(variables_of({key: ""})) <= tried:
+                values = (value for value in edge_values(description)
+                          if json.dumps(value) != default and value not in GONE.get(key, ()))
                 self.assertTrue(any(self.is_taken_alike(variables_of({key: value})) for value in values), key)
 
     def test_urls_and_precedence(self):
@@ -83,7 +82,7 @@ class Variables(OldAndNew):
                          "management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"},
             "serve": {"port": 0}, "probes": {"port": self.port},
             "alerts": {"command": ["sh", "-c", "cat >>alerts"]}}))
-        for programs, *words in ((OLD,), (NEW, "--dry-run"), (NEW,), (NEW, "--force"), (OLD,)):
+        for programs, *words in ((OLD,), (NEW, "--dry-run"), (NEW,), (NEW, "--force")):
             self.call(programs / "relmq", "setup", *words)
         self.call(NEW / "relmq", "test-alert", "--close")
         self.assertEqual(json.loads((self.folder / "alerts").read_text())["event"], "closed")

@@ -6,14 +6,12 @@ import re
 from tests.rig import ENV
 
 from .comparing import documents
-from .old_and_new import NEW, OLD, OLD_SOURCE, VERSION, OldAndNew
+from .old_and_new import NEW, OLD, OLD_SOURCE, OldAndNew
 
 CHECK = {"name": "c", "grace": "0s", "expected": {"sql": "SELECT 1"}, "found": {"sql": "SELECT 2"}}
-SHARING = {"partitions": 2} if VERSION >= (0, 3) else {}
-METRICS = "monitoring/README.md" if VERSION >= (0, 4) else "docs/monitoring/METRICS.md"
-PATHS = ["/", "/trace?id=a", "/trace?key=a", "/metrics", "/health", "/unknown"]
-if VERSION >= (0, 4):
-    PATHS += ["/queue?name=work", "/queue?name=unknown", "/style.css", "/live.js"]
+PATHS = ["/", "/trace?id=a", "/trace?key=a", "/metrics", "/health", "/unknown", "/queue?name=work",
+         "/queue?name=unknown", "/style.css", "/live.js"]
+GONE = {'relmq_problem{problem="priority-overtakes",subject=""}'}
 SAGA = {"name": "s", "queue": "s", "steps": [{"name": "a", "command": "work", "optional": True}]}
 
 
@@ -24,11 +22,10 @@ class Watching(OldAndNew):
         self.alerts.touch()
         self.today = self.output(NEW / "relmq", "--version").split()[1]
         self.configure(
-            consumer={"report_interval": "100ms", "queues": [self.gated("work", **SHARING)]}, sagas=[SAGA],
+            consumer={"report_interval": "100ms", "queues": [self.gated("work")]}, sagas=[SAGA],
             checks=[CHECK | {"every": "0s"}], serve={"cache": "0ms"},
             alerts={"interval": "200ms", "after": "0s", "command": ["sh", "-c", "cat >>alerts"]})
-        self.migrate(OLD)
-        self.call(OLD / "relmq-dlx", "declare")
+        self.install()
 
     def watch(self, programs):
         process = self.await_page(self.start(programs / "relmq", "serve"))
@@ -49,35 +46,40 @@ class Watching(OldAndNew):
         lines = self.alerts.read_text().split("\n")[:-1]
         return {alert["key"]: alert for alert in map(json.loads, lines) if alert["event"] == event}
 
+
+class Routes(Watching):
     def test_routes_and_metrics(self):
-        self.migrate(NEW)
+        self.configure(consumer={"queues": [self.gated("work", partitions=2)]})
+        self.upgrade()
         for programs in (OLD, NEW):
             self.daemons(programs)
         self.send("work", "a", '"done"')
         self.send("s", "b", '"retry"')
         self.call(OLD / "relmq", "reconcile", status=1)
         old, new = self.watch(OLD), self.watch(NEW)
-        named = set(re.findall(r"^\| `(relmq_\w+)`", (OLD_SOURCE / METRICS).read_text(), re.M))
+        named = set(re.findall(r"^\| `(relmq_\w+)`", (OLD_SOURCE / "monitoring/README.md").read_text(), re.M))
         self.assertGreater(len(named), 30)
         self.until(lambda: named - set(re.findall(r"relmq_\w+", " ".join(self.series(old)))), set())
-        self.until(lambda: self.series(old) - self.series(new), set())
+        self.until(lambda: self.series(old) - self.series(new), GONE)
         for path in PATHS:
             self.expect_alike(lambda serve: [{path: list(self.ask(serve, path)[:2])}], (old, new))
         self.expect_alike(lambda serve: documents(self.ask(serve, "/health")[2]), (old, new), "since|sentence")
 
+
+class Tickets(Watching):
     def test_a_ticket_of_the_release_is_closed_today(self):
         self.send("work", "a", '"done"')
         old = self.watch(OLD)
         self.until(lambda: "no-relay" in self.told("opened"), True)
         self.until_sql("SELECT COUNT(*) FROM relmq_problem WHERE command_told = 0 AND opened_at IS NOT NULL", 0)
         self.stop(old)
-        self.migrate(NEW)
-        self.compare("relmq", "status", "--history", "1h", "--json", varying="since$|until$")
+        self.upgrade()
+        self.compare("status", "--history", "1h", "--json", varying="since$|until$")
         self.daemons(NEW)
         self.watch(NEW)
         self.until(lambda: "no-relay" in self.told("closed"), True)
         opened, closed = self.told("opened")["no-relay"], self.told("closed")["no-relay"]
-        self.expect_superset(opened, closed, "event|text|until|closed_at|sentence")
-        history, = documents(self.output(OLD / "relmq", "status", "--history", "1h", "--json"))
+        self.expect_superset(opened, closed, "event|text|until|closed_at|sentence|command")
+        history, = documents(self.output(NEW / "relmq", "status", "--history", "1h", "--json"))
         self.assertEqual([ticket["closed_at"] for ticket in history["problems"] if ticket["name"] == "no-relay"],
                          [closed["closed_at"]])

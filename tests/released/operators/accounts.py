@@ -1,20 +1,20 @@
-"""Accounts on both servers with exactly the rights that the release's manual gave each program. Where the manual
-offers a choice, the accounts get the narrowest rights, unless a procedure asks for WHOLE_DATABASE. Never add a right
-here to make today's programs pass."""
+"""Accounts on both servers with exactly the rights that the last release's manual gave each program. Where the
+manual offers a choice, the accounts get the narrowest rights. Add a right for today's programs only under UPGRADED,
+and only if the changelog's upgrade steps name it."""
 
 import re
 import secrets
 
 from tests.rig import Case, manage
 
-from .release import since, statements
+from .release import statements
 
 DML = "SELECT, INSERT, UPDATE, DELETE"
 READ_ALL = [("SELECT", "*")]
 
 # A use of relmq for which the manual names further rights.
 EVENTS, NO_BROKER, SAGAS, AUDIT = "events", "no broker", "sagas", "audit"
-WHOLE_DATABASE = "whole database"  # the daemons have DML on all tables, which the manual also offers
+UPGRADED = "upgraded"  # the account has the grants that the upgrade adds
 
 Grants = list[tuple[str, str]]  # privileges and a table, or "*" for the whole database
 
@@ -23,14 +23,7 @@ def on(privileges: str, tables: str) -> Grants:
     return [(privileges, table) for table in tables.split()]
 
 
-def by_table(uses: frozenset) -> bool:
-    """From 0.4.0 on, the manual lists the tables of each daemon."""
-    return since("0.4") and WHOLE_DATABASE not in uses
-
-
 def owner(_uses: frozenset) -> Grants:
-    if not since("0.3"):
-        return on("ALL PRIVILEGES", "*")
     return on(f"{DML}, CREATE, ALTER, DROP, CREATE VIEW", "*")
 
 
@@ -39,55 +32,43 @@ def uninstaller(uses: frozenset) -> Grants:
 
 
 def relay(uses: frozenset) -> Grants:
-    if not by_table(uses):
-        return on(DML, "*")
-
-    grants = on("SELECT", "relmq_schema") + on(DML, "message_outbox outbox_lease outbox_relay relmq_process relmq_loss")
-    if since("0.5"):
-        grants += on("SELECT", "relmq_binding")
-
+    grants = on("SELECT", "relmq_schema relmq_binding")
+    grants += on(DML, "message_outbox outbox_lease outbox_relay relmq_process relmq_loss")
     if NO_BROKER in uses:
-        grants += on("SELECT, INSERT, UPDATE", "message_deferred relmq_broker")
-        grants += on("SELECT", "relmq_layout relmq_binding")
-    if NO_BROKER in uses and since("0.5"):
-        grants += on("SELECT", "relmq_binding_guard relmq_consumer relmq_consumer_sum")
+        grants += on("SELECT, INSERT, UPDATE", "message_deferred")
+    if NO_BROKER in uses or UPGRADED in uses:
+        grants += on("SELECT, INSERT, UPDATE", "relmq_broker")
+        grants += on("SELECT", "relmq_layout relmq_binding_guard relmq_consumer relmq_consumer_sum")
     return grants
 
 
 def consumer(uses: frozenset) -> Grants:
-    if not by_table(uses):
-        return on(DML, "*")
-
     for_handlers = on("INSERT", "effects refusals") + on("SELECT", "faults")
-    grants = for_handlers + on("SELECT", "relmq_schema") + on(DML, "message_inbox message_deferred relmq_layout")
+    grants = for_handlers + on("SELECT", "relmq_schema relmq_broker relmq_schema_addition outbox_lease")
+    grants += on(DML, "message_inbox message_deferred message_step relmq_layout relmq_lease")
     grants += on(DML, "relmq_process relmq_loss relmq_consumer relmq_consumer_sum message_failure")
-    if since("0.5"):
-        grants += on(DML, "relmq_lease")
-    if since("0.6"):
-        grants += on(DML, "message_step") + on("SELECT", "relmq_broker relmq_schema_addition outbox_lease")
+    if UPGRADED in uses:
+        grants += on("SELECT", "relmq_binding relmq_binding_guard")
 
-    if EVENTS in uses and since("0.5"):
+    if EVENTS in uses:
         grants += on(DML, "relmq_binding relmq_binding_guard")
     if SAGAS in uses:
         grants += on(DML, "message_saga message_outbox")
     if NO_BROKER in uses:
-        grants += on("SELECT, INSERT, UPDATE", "message_parked") + on("SELECT", "relmq_broker")
+        grants += on("SELECT, INSERT, UPDATE", "message_parked")
     return grants
 
 
 def parked(uses: frozenset) -> Grants:
-    if not by_table(uses):
-        return on(DML, "*")
-
     grants = on("SELECT", "relmq_schema") + on(DML, "message_parked message_failure message_action")
+    grants += on("SELECT", "message_inbox relmq_layout relmq_consumer relmq_retired")  # to check that a replay is safe
     if NO_BROKER in uses:
-        grants += on("SELECT, INSERT, UPDATE", "message_deferred")
-        grants += on("SELECT", "relmq_layout relmq_binding relmq_broker")
+        grants += on("SELECT, INSERT, UPDATE", "message_deferred") + on("SELECT", "relmq_binding relmq_broker")
     return grants
 
 
 def waiting(uses: frozenset) -> Grants:
-    return parked(uses) + on(DML, "message_deferred") + on("SELECT", "message_inbox relmq_layout")
+    return parked(uses) + on(DML, "message_deferred")
 
 
 def status(_uses: frozenset) -> Grants:
@@ -95,72 +76,22 @@ def status(_uses: frozenset) -> Grants:
 
 
 def serve(uses: frozenset) -> Grants:
-    grants = READ_ALL + on(DML, "relmq_problem relmq_watch relmq_minute")
-    if since("0.3"):
-        grants += on(DML, "message_action")
-    if since("0.4"):
-        grants += on(DML, "relmq_layout relmq_loss")
+    grants = READ_ALL + on(DML, "relmq_problem relmq_watch relmq_minute message_action relmq_layout relmq_loss")
     if AUDIT in uses:
         grants += on(DML, "relmq_audit message_sought")
     return grants
 
 
 def actions(uses: frozenset) -> Grants:
-    if since("0.7"):
-        lines = statements("reference/RIGHTS.md", "Grant the rights for actions", "GRANT")
-    elif since("0.4"):
-        lines = statements("guides/PRODUCTION.md", "Grant the rights for actions", "GRANT")
-    else:
-        lines = statements("monitoring/ACTIONS.md", "Turning actions on", "GRANT")
-
-    if since("0.4") and NO_BROKER not in uses:
+    lines = statements("reference/RIGHTS.md", "Grant the rights for actions", "GRANT")
+    if NO_BROKER not in uses:
         lines.pop()  # the section's last GRANT replaces the rights on the broker
     return serve(uses) + re.findall(r"GRANT (.*) ON shop\.(\S+) TO", "\n".join(lines))
 
 
-def changing(grants: Grants) -> Grants:
-    """The rights of a command that changes something. From 0.6.0 on, the manual gives all of them the same."""
-    if since("0.6"):
-        return on(DML, "*")
-    if since("0.3"):
-        return READ_ALL + grants + on(DML, "message_action")
-    return READ_ALL + grants
-
-
-def outbox(_uses: frozenset) -> Grants:
-    return changing(on("UPDATE", "message_outbox"))
-
-
-def pause(_uses: frozenset) -> Grants:
-    return changing(on("INSERT, UPDATE", "relmq_layout"))
-
-
-def recover(_uses: frozenset) -> Grants:
-    grants = on("INSERT, UPDATE", "relmq_loss") + on("UPDATE", "relmq_layout message_outbox")
-    if since("0.5"):
-        grants += on("UPDATE", "relmq_problem message_repair")
-    return changing(grants)
-
-
-def acknowledge(uses: frozenset) -> Grants:
-    """0.5.0's manual names the audit's two tables only for `relmq serve`. Without them 0.5.0's own command exits
-    with 1, so a script that worked had these rights too."""
-    if not since("0.5"):
-        return recover(uses)
-    return recover(uses) + on(DML, "relmq_audit message_sought")
-
-
-def saga(_uses: frozenset) -> Grants:
-    return changing(on("INSERT, UPDATE", "message_saga") + on("INSERT, DELETE", "message_outbox"))
-
-
-def purge(table: str):
-    def grants(_uses: frozenset) -> Grants:
-        if since("0.6"):
-            return on(DML, "*")
-        return READ_ALL + on("DELETE", table) + on("INSERT, UPDATE", "message_action")
-
-    return grants
+def changing(_uses: frozenset) -> Grants:
+    """The other commands that change something."""
+    return on(DML, "*")
 
 
 def person(_uses: frozenset) -> Grants:
@@ -195,9 +126,8 @@ def replaying(_uses: frozenset) -> tuple[list, list, list]:
 
 def consuming(uses: frozenset) -> tuple[list, list, list]:
     configure, write, read = replaying(uses)
-    if since("0.5"):
-        write.append(HOMES)
-    if since("0.5") and EVENTS in uses:
+    write.append(HOMES)
+    if EVENTS in uses:
         write.append(WORK_QUEUES)
         read.append(SHOP)
     return configure, write, read
@@ -210,9 +140,6 @@ def declaring(uses: frozenset) -> tuple[list, list, list]:
     return configure, write, read
 
 
-REPAIRING = replaying if since("0.6") else no_access
-MONITORING = "monitoring" if since("0.3") else ""  # before 0.3.0 no program sets the policies that this tag checks
-
 # The beginning of a command line: its rights in the database, its rights on the broker, and its tag there.
 ROLES = {
     "relmq migrate": (owner, no_access, ""),
@@ -221,22 +148,13 @@ ROLES = {
     "relmq uninstall": (uninstaller, declaring, "policymaker"),
     "relmq-publisher": (relay, sending, ""),
     "relmq-consumer": (consumer, consuming, ""),
-    "relmq-dlx": (parked, replaying, ""),
     "relmq parked": (parked, replaying, ""),
     "relmq waiting": (waiting, replaying, ""),
-    "relmq status": (status, watching, MONITORING),
-    "relmq serve": (serve, watching, MONITORING),
-    "relmq queue pause": (pause, replaying if since("0.6") else watching, ""),
-    "relmq queue resume": (pause, replaying if since("0.6") else watching, ""),
-    "relmq outbox": (outbox, REPAIRING, ""),
-    "relmq restored": (recover, REPAIRING, ""),
-    "relmq acknowledge": (acknowledge, REPAIRING, ""),
-    "relmq resend": (recover, REPAIRING, ""),
-    "relmq saga": (saga, REPAIRING, ""),
-    "relmq purge sent": (purge("message_outbox"), REPAIRING, ""),
-    "relmq purge unparked": (purge("message_parked"), REPAIRING, ""),
-    "relmq purge ids": (purge("message_inbox"), REPAIRING, ""),
-    "page with actions": (actions, replaying, MONITORING),
+    "relmq status": (status, watching, "monitoring"),
+    "relmq serve": (serve, watching, "monitoring"),
+    **{f"relmq {command}": (changing, replaying, "")
+       for command in ("queue pause", "queue resume", "outbox", "restored", "acknowledge", "resend", "saga", "purge")},
+    "page with actions": (actions, replaying, "monitoring"),
     "person": (person, no_access, ""),
 }
 

@@ -1,32 +1,19 @@
-"""Plays a procedure with the release's programs and then with today's, and compares the two records.
-
-The variable RELMQ_TODAY names another folder as that of today's programs, such as the build of a later release."""
+"""Plays a procedure with the last release's programs and then with today's, and compares the two records."""
 
 import difflib
 import functools
 import traceback
-from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
-from tests.rig import ENV, Case
+from tests.rig import Case
 
 from ..old_and_new import NEW, OLD
-from .release import since as release_is_since
-
-TODAY = Path(ENV.get("RELMQ_TODAY", NEW)).resolve()
-
-
-class Corrected(NamedTuple):
-    """A result that today's programs give on purpose, because that of the release was wrong."""
-
-    today: Any
-    reason: str
 
 
 class Recorded(Case):
     """One run of a procedure. `programs` is the release's folder in the first run, and today's in the second."""
 
-    defaults = None  # each procedure sets those of its release
+    defaults = "0.7"
     programs = OLD
     is_release = True
 
@@ -34,13 +21,11 @@ class Recorded(Case):
         self.record: list[str] = []
         self.outputs: list[str] = []  # what the commands wrote, for the report of a failure
 
-    def expect(self, step: str, result: Any, expected: Any, corrected: Corrected | None = None) -> None:
+    def expect(self, step: str, result: Any, expected: Any) -> None:
         """Records a result. The release must give the expected one, so that two broken runs do not pass as equal.
         Today's run goes on after a difference, so that the report shows what follows from it."""
         if self.is_release:
             self.assertEqual(result, expected, f"the release, at: {step}\n{self.transcript()}")
-        if self.is_release and corrected is not None:
-            result = corrected.today
         self.record.append(f"{step}: {result}")
 
     def transcript(self) -> str:
@@ -54,7 +39,7 @@ def play_twice(case: Recorded, steps) -> None:
     case.assertTrue(of_release, "the procedure has recorded nothing")
     case.doCleanups()
 
-    case.programs = TODAY
+    case.programs = NEW
     case.is_release = False
     case.setUp()
     try:
@@ -68,19 +53,10 @@ def play_twice(case: Recorded, steps) -> None:
         case.fail(f"the effects or the exit statuses differ:\n{changes}\n\nToday's run:\n{case.transcript()}")
 
 
-def procedure(since: str = "0.1", before: str | None = None):
-    """Makes a method of a Recorded a test, for the releases whose manual had the procedure. For other releases the
-    test does not exist, because a skipped test would fail the run."""
-    def decorate(steps):
-        if not release_is_since(since):
-            return None
-        if before is not None and release_is_since(before):
-            return None
+def procedure(steps):
+    """Makes a method of a Recorded a test."""
+    @functools.wraps(steps)
+    def test(case: Recorded) -> None:
+        play_twice(case, steps)
 
-        @functools.wraps(steps)
-        def test(case: Recorded) -> None:
-            play_twice(case, steps)
-
-        return test
-
-    return decorate
+    return test

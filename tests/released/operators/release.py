@@ -1,19 +1,10 @@
-"""The release whose procedures are played: its version, its recommended defaults, and the text of its manual."""
+"""The text of the last release's manual."""
 
 import re
 
 from tests.support.manual import section
 
-from ..old_and_new import OLD_SOURCE, VERSION
-
-
-def since(version: str) -> bool:
-    """Whether the release is this one, such as "0.4", or a later one."""
-    return VERSION >= tuple(map(int, version.split(".")))
-
-
-DEFAULTS = {"defaults": f"{VERSION[0]}.{VERSION[1]}"} if since("0.5") else {}
-PARKED = "relmq parked" if since("0.5") else "relmq-dlx"
+from ..old_and_new import OLD_SOURCE
 
 
 def lines(page: str, heading: str, beginning: str) -> list[str]:

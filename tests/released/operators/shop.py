@@ -6,13 +6,12 @@ import itertools
 import json
 import shlex
 import subprocess
-from pathlib import Path
 
 from tests.rig import ALL_RIGHTS, ENV, Process, manage
 
-from .accounts import EVENTS, NO_BROKER, WHOLE_DATABASE, Account, role_of
-from .harness import Corrected, Recorded
-from .release import DEFAULTS, PARKED, since
+from ..old_and_new import OLD
+from .accounts import EVENTS, NO_BROKER, UPGRADED, Account, role_of
+from .harness import Recorded
 
 RELAY, CONSUMER = "relmq-publisher", "relmq-consumer"
 ORDERS, BILLING, MAIL, SALES = "orders", "orders_billing", "orders_mail", "orders_sales"
@@ -34,8 +33,7 @@ def queue(queue_name: str, *routing_keys: str, **keys) -> dict:
     entry = {"queue": queue_name, "max_attempts": 1, "handler": {"kind": "sql", "statements": [
         f"INSERT INTO refusals SELECT 1 FROM faults WHERE queue = '{queue_name}' AND batch = :payload.batch",
         f"INSERT INTO effects (queue, batch, n) VALUES ('{queue_name}', :payload.batch, :payload.n)"]}}
-    if since("0.5"):
-        entry["on_error"] = "attempt"  # the defaults would take a failing batch for an outage
+    entry["on_error"] = "attempt"  # the default would take a failing batch for an outage
     if routing_keys:
         entry["bindings"] = [{"exchange": "shop", "routing_key": key} for key in routing_keys]
     return entry | keys
@@ -64,9 +62,6 @@ class Shop(Recorded):
         self.markers = itertools.count(1)
 
         self.sql(TABLES)
-        if not since("0.2"):
-            del self.config["serve"]
-        self.configure(**DEFAULTS)
         self.consume(queue(ORDERS))
 
     # The configuration
@@ -114,7 +109,7 @@ class Shop(Recorded):
 
     def account(self, role: str) -> Account:
         """Creates the account at its first use, because a grant on a table needs that table."""
-        key = role, frozenset(self.uses)
+        key = role, frozenset(self.uses if self.programs == OLD else self.uses | {UPGRADED})
         if key not in self.accounts:
             self.accounts[key] = Account(self, *key)
             for vhost in self.vhosts:
@@ -130,23 +125,20 @@ class Shop(Recorded):
         return {"config": {"mysql": {"user": account.name}, "rabbitmq": broker},
                 "env": {"RELMQ_MYSQL_PASSWORD": account.password, "RELMQ_RABBITMQ_PASSWORD": account.password}}
 
-    def attempt(self, line: str, programs: Path | None = None, **options) -> subprocess.CompletedProcess:
+    def attempt(self, line: str, **options) -> subprocess.CompletedProcess:
         """Runs a command line under its account, and records nothing."""
-        program, *words = shlex.split(line, comments=True)
-        path = (programs or self.programs) / program
-        return self.capture(path, *words, status=ANY_STATUS, **self.login(role_of(line)), **options)
+        command = shlex.split(line, comments=True)
+        return self.capture(*command, status=ANY_STATUS, **self.login(role_of(line)), **options)
 
-    def operate(self, line: str, status: int = 0, corrected: Corrected | None = None, **options) -> str:
+    def operate(self, line: str, status: int = 0, **options) -> str:
         """Runs a command line under its account, records the exit status, and returns the standard output."""
         ended = self.attempt(line, **options)
         self.outputs.append(f"$ {line}\n{ended.stdout[-1500:]}{ended.stderr[-1500:]}")
-        self.expect(line, ended.returncode, status, corrected)
+        self.expect(line, ended.returncode, status)
         return ended.stdout
 
-    def install(self, programs: Path | None = None) -> None:
-        """Creates or updates the tables and queues."""
-        for line in ["relmq setup"] if since("0.3") else ["relmq migrate", "relmq-dlx declare"]:
-            self.operate(line, programs=programs)
+    def install(self) -> None:
+        self.operate("relmq setup")
 
     def launch(self, *lines: str) -> None:
         """Starts these daemons, or else the relay and the consumer."""
@@ -201,7 +193,7 @@ class Shop(Recorded):
         self.until_sql("SELECT COUNT(*), SUM(attempts) FROM message_deferred", "6 1")
 
     def parked(self) -> list[tuple[str, int]]:
-        listing = self.attempt(f"{PARKED} list --json")
+        listing = self.attempt("relmq parked list --json")
         self.assertEqual(listing.returncode, 0, listing.stderr)
         ids = (json.loads(line)["id"].split("-") for line in listing.stdout.splitlines())
         return sorted((batch, int(n)) for batch, n in ids)
@@ -227,9 +219,9 @@ class Shop(Recorded):
         by_queue = itertools.groupby(rows, lambda row: row[0])
         return {name: ranges([(batch, n) for _, batch, n in group]) for name, group in by_queue}
 
-    def expect_effects(self, expected: dict[str, str], corrected: Corrected | None = None, key: str = KEY) -> None:
+    def expect_effects(self, expected: dict[str, str], key: str = KEY) -> None:
         self.settle(key)
-        self.expect("effects", self.effects(), dict(sorted(expected.items())), corrected)
+        self.expect("effects", self.effects(), dict(sorted(expected.items())))
 
     def expect_parked(self, expected: str) -> None:
         """A consumer parks beside its work, so a marker can take effect first. A clean stop ends the parking."""
@@ -243,12 +235,3 @@ class WithoutBroker:
     def prepare(self) -> None:
         super().prepare()
         self.use_no_broker()
-
-
-class WithWholeDatabase:
-    """Stands before a class of procedures, to play them without grants by table. The daemons then read further records,
-    and may act on them."""
-
-    def prepare(self) -> None:
-        super().prepare()
-        self.uses.add(WHOLE_DATABASE)

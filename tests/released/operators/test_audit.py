@@ -2,7 +2,6 @@
 
 from .accounts import AUDIT
 from .harness import procedure
-from .release import since
 from .shop import BILLING, CONSUMER, MAIL, ORDERS, RELAY, Shop, queue
 
 
@@ -27,7 +26,7 @@ class Audit(Shop):
         self.until_sql("SELECT SUM(missing) FROM relmq_audit", 20 * len(queues))
         self.operate("relmq status messages-missing", 1)
 
-    @procedure(since="0.5")
+    @procedure
     def test_acknowledge_to_silence_the_pager_and_then_resend(self):
         self.begin(queue(ORDERS))
         self.write("lost", 20)
@@ -36,12 +35,11 @@ class Audit(Shop):
         self.operate("relmq acknowledge")
         self.operate("relmq status messages-missing")
         self.operate("relmq resend --yes")
-        if since("0.6"):
-            self.expect_effects({})
-            self.operate("relmq resend --given-up --yes")
+        self.expect_effects({})
+        self.operate("relmq resend --given-up --yes")
         self.expect_effects({ORDERS: "lost 1-20"})
 
-    @procedure(since="0.5")
+    @procedure
     def test_resend_the_events_that_two_subscribers_lack(self):
         self.begin(queue(BILLING, "order.placed"), queue(MAIL, "order.*"))
         self.publish("lost", 20)

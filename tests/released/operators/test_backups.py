@@ -4,8 +4,8 @@ import shlex
 
 from tests.rig import stack
 
-from .harness import Corrected, procedure
-from .release import PARKED, lines, since
+from .harness import procedure
+from .release import lines
 from .shop import BILLING, CONSUMER, MAIL, ORDERS, Shop, queue
 
 PAGE = "guides/BACKUPS.md"
@@ -33,7 +33,7 @@ class Backups(Shop):
         self.sql(f"DROP DATABASE {self.name}; CREATE DATABASE {self.name}")
         stack("sql", self.name, input=backup)
 
-    @procedure(since="0.4")
+    @procedure
     def test_restore_the_database(self):
         self.begin()
         backup = self.back_up()
@@ -54,7 +54,7 @@ class Backups(Shop):
         self.expect_effects({ORDERS: "done 1-5, lost 1-20"})
         self.operate("relmq status database-went-back")
 
-    @procedure(since="0.4")
+    @procedure
     def test_replace_the_broker(self):
         self.begin()
         self.halt()
@@ -66,7 +66,7 @@ class Backups(Shop):
         self.expect_effects({ORDERS: "done 1-5, lost 1-20"})
         self.operate("relmq status queue-lost")
 
-    @procedure(since="0.4")
+    @procedure
     def test_replace_the_broker_in_which_events_waited(self):
         self.consume(queue(ORDERS), queue(BILLING, "order.placed"), queue(MAIL, "order.*"))
         self.begin()
@@ -80,12 +80,9 @@ class Backups(Shop):
         self.launch()
         direct = {ORDERS: "done 1-5, lost 1-20"}
         repaired = direct | {BILLING: "event 1-20", MAIL: "event 1-20"}
-        if since("0.6"):
-            self.expect_effects(repaired)
-        else:
-            self.expect_effects(direct, Corrected(repaired, "The manual's steps left lost events lost."))
+        self.expect_effects(repaired)
 
-    @procedure(since="0.4")
+    @procedure
     def test_replace_the_broker_with_imported_definitions(self):
         self.begin()
         self.purge(ORDERS)
@@ -98,7 +95,7 @@ class Backups(Shop):
         self.expect_effects({ORDERS: "done 1-5, lost 1-20"})
         self.operate("relmq status queue-lost")
 
-    @procedure(since="0.4")
+    @procedure
     def test_acknowledge_a_lost_broker_before_the_resend(self):
         self.begin()
         self.halt()
@@ -108,19 +105,18 @@ class Backups(Shop):
 
         self.operate("relmq acknowledge --why 'seen'")
         self.operate("relmq resend --yes")
-        if since("0.6"):
-            self.expect_effects({ORDERS: "done 1-5"})
-            self.operate("relmq resend --given-up --yes")
+        self.expect_effects({ORDERS: "done 1-5"})
+        self.operate("relmq resend --given-up --yes")
         self.expect_effects({ORDERS: "done 1-5, lost 1-20"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_a_lost_parked_message_comes_back_and_a_dropped_one_does_not(self):
         self.configure(publisher={"keep_sent": True})
         self.install()
         self.launch()
         self.park("dropped", 2)
         self.park("parked", 2)
-        self.operate(f"{PARKED} drop --key dropped --yes 2")
+        self.operate("relmq parked drop --key dropped --yes 2")
         self.halt()
         self.mend_handlers()
         self.replace_broker()

@@ -1,8 +1,7 @@
 """Adding and removing a binding, and a subscriber."""
 
 from .harness import procedure
-from .release import PARKED, since
-from .shop import BILLING, CONSUMER, MAIL, RELAY, Shop, WithoutBroker, WithWholeDatabase, queue
+from .shop import BILLING, CONSUMER, MAIL, RELAY, Shop, WithoutBroker, queue
 
 # The queue for mail takes every event, so that no event lacks a subscriber.
 PLACED = queue(BILLING, "order.placed"), queue(MAIL, "order.*")
@@ -17,7 +16,7 @@ class Bindings(Shop):
         self.launch()
         self.settle()
 
-    @procedure(since="0.4")
+    @procedure
     def test_add_a_binding_by_a_deploy_and_then_setup(self):
         self.begin(PLACED)
         self.publish("early", 5, "order.paid")
@@ -31,15 +30,7 @@ class Bindings(Shop):
         self.publish("paid", 5, "order.paid")
         self.expect_effects({BILLING: "paid 1-5", MAIL: "early 1-5, paid 1-5"})
 
-    @procedure(since="0.4", before="0.5")
-    def test_add_a_binding_whose_events_the_running_handler_knows(self):
-        self.begin(PLACED)
-        self.consume(*PLACED_AND_PAID)
-        self.operate("relmq setup")
-        self.publish("paid", 5, "order.paid")
-        self.expect_effects({BILLING: "paid 1-5", MAIL: "paid 1-5"})
-
-    @procedure(since="0.5")
+    @procedure
     def test_add_a_binding_by_setup_and_then_a_deploy(self):
         self.begin(PLACED)
         self.consume(*PLACED_AND_PAID)
@@ -52,7 +43,7 @@ class Bindings(Shop):
         self.publish("paid", 5, "order.paid")
         self.expect_effects({BILLING: "paid 1-5", MAIL: "early 1-5, paid 1-5"})
 
-    @procedure(since="0.5")
+    @procedure
     def test_add_a_binding_at_once(self):
         self.begin(PLACED)
         self.consume(*PLACED_AND_PAID)
@@ -72,14 +63,10 @@ class Bindings(Shop):
         self.launch()
         self.publish("late", 5, "order.paid")
 
-        if since("0.6"):
-            self.expect_effects({MAIL: "waiting 1-20, late 1-5"})
-            self.expect_parked("waiting 1-20")
-        else:
-            self.expect_effects({BILLING: "waiting 1-20", MAIL: "waiting 1-20, late 1-5"})
-            self.expect_parked("")
+        self.expect_effects({MAIL: "waiting 1-20, late 1-5"})
+        self.expect_parked("waiting 1-20")
 
-    @procedure(since="0.4")
+    @procedure
     def test_remove_a_binding_that_the_queue_always_had(self):
         self.begin(PLACED_AND_PAID)
         self.remove_a_binding_while_its_events_wait()
@@ -92,12 +79,12 @@ class Bindings(Shop):
         self.operate("relmq setup")
         self.until(lambda: "binding-missing" not in self.problems())
 
-    @procedure(since="0.4")
+    @procedure
     def test_remove_a_binding_that_was_added_later(self):
         self.add_a_binding()
         self.remove_a_binding_while_its_events_wait()
 
-    @procedure(since="0.5")
+    @procedure
     def test_roll_a_binding_back_and_replay_its_events_later(self):
         self.add_a_binding()
         self.consume(*PLACED)
@@ -108,10 +95,10 @@ class Bindings(Shop):
 
         self.consume(*PLACED_AND_PAID)
         self.restart(CONSUMER)
-        self.operate(f"{PARKED} replay --yes")
+        self.operate("relmq parked replay --yes")
         self.expect_effects({BILLING: "paid 1-5", MAIL: "paid 1-5"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_remove_a_subscriber(self):
         self.begin(PLACED)
         self.publish("first", 5)
@@ -127,5 +114,5 @@ class Bindings(Shop):
         self.operate("relmq status --problems")
 
 
-class BindingsWithoutBroker(WithoutBroker, WithWholeDatabase, Bindings):
-    """With the manual's grants by table and no broker, a consumer of 0.5.0 never makes a postponed binding."""
+class BindingsWithoutBroker(WithoutBroker, Bindings):
+    pass

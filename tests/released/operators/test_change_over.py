@@ -1,7 +1,6 @@
 """The change from "broker": "none" to RabbitMQ, and back."""
 
 from .harness import procedure
-from .release import PARKED, since
 from .shop import CONSUMER, ORDERS, RELAY, Shop
 
 BROKER = "SELECT broker FROM relmq_broker"
@@ -17,11 +16,11 @@ class ChangeOver(Shop):
         self.settle()
 
     def replay_from_the_table(self):
-        self.operate(f"{PARKED} replay --yes" if since("0.5") else f"{PARKED} replay --from table --yes")
+        self.operate("relmq parked replay --yes")
         self.expect_effects({ORDERS: "before 1-5, during 1-20, after 1-5, parked 1-2"}, key="parked")
         self.operate("relmq status --problems")
 
-    @procedure(since="0.4")
+    @procedure
     def test_move_to_rabbitmq(self):
         self.use_no_broker()
         self.begin()
@@ -39,12 +38,12 @@ class ChangeOver(Shop):
         self.expect_effects({ORDERS: "before 1-5, during 1-20, after 1-5"})
         self.replay_from_the_table()
 
-    @procedure(since="0.4")
+    @procedure
     def test_leave_rabbitmq(self):
         self.begin()
         self.halt()
         self.write("during", 20)
-        self.launch(f"{PARKED} watch")
+        self.launch("relmq parked watch")
         self.until_sql("SELECT COUNT(*) FROM message_parked", 2)
         self.halt()
 

@@ -1,7 +1,7 @@
 """Repairing, cancelling and purging rows of the outbox."""
 
 from .harness import procedure
-from .release import since, statements
+from .release import statements
 from .shop import KEY, MAIL, ORDERS, Shop, WithoutBroker, queue
 
 UNSENT = "SELECT msg_id, status FROM message_outbox WHERE status <> 1 ORDER BY id"
@@ -19,7 +19,7 @@ class Outbox(Shop):
         self.write("behind", 5)
         self.until_sql("SELECT status FROM message_outbox WHERE msg_id = 'refused-1'", 2)
 
-    @procedure()
+    @procedure
     def test_create_the_missing_queue_and_retry(self):
         self.begin()
         self.refuse(MAIL)
@@ -32,7 +32,7 @@ class Outbox(Shop):
         self.operate("relmq outbox retry refused-1")
         self.expect_effects({ORDERS: "behind 1-5", MAIL: "refused 1"})
 
-    @procedure()
+    @procedure
     def test_skip_a_row_and_retry_it_later(self):
         self.begin()
         self.refuse(MAIL)
@@ -46,14 +46,14 @@ class Outbox(Shop):
         self.operate("relmq outbox retry --all --status abandoned --yes")
         self.expect_effects({ORDERS: "behind 1-5", MAIL: "refused 1"})
 
-    @procedure(since="0.2")
+    @procedure
     def test_redirect_rows_with_a_wrong_routing_key(self):
         self.begin()
         self.refuse("odrers")
         self.operate("relmq outbox retry --all --routing-key odrers --to-queue orders --yes")
         self.expect_effects({ORDERS: "refused 1, behind 1-5"})
 
-    @procedure(since="0.5")
+    @procedure
     def test_cancel_a_scheduled_message(self):
         self.begin()
         for n in 17, 18:
@@ -68,7 +68,7 @@ class Outbox(Shop):
         self.until_sql(UNSENT, "")
         self.expect_effects({ORDERS: "reminder 18"})
 
-    @procedure(since="0.5")
+    @procedure
     def test_purge_sent_rows_and_the_ids_of_a_retired_queue(self):
         self.configure(publisher={"keep_sent": True})
         self.consume(queue(ORDERS), queue(MAIL))
@@ -87,6 +87,5 @@ class Outbox(Shop):
         self.expect("names in the inbox", self.sql("SELECT DISTINCT consumer FROM message_inbox"), ORDERS)
 
 
-if since("0.4"):
-    class OutboxWithoutBroker(WithoutBroker, Outbox):
-        pass
+class OutboxWithoutBroker(WithoutBroker, Outbox):
+    pass

@@ -6,7 +6,6 @@ import re
 import urllib.parse
 
 from .harness import procedure
-from .release import since
 from .shop import CONSUMER, HOLDING, MAIL, ORDERS, Shop, WithoutBroker, queue
 
 LOGIN = {"Authorization": "Basic " + base64.b64encode(b"anna:sesame").decode()}
@@ -46,7 +45,7 @@ class Page(Shop):
         self.outputs.append(f"{action}: {self.sql(f'SELECT result {record}')}")
         self.expect(f"state of {action}", self.sql(f"SELECT state {record}"), DONE)
 
-    @procedure(since="0.3")
+    @procedure
     def test_drop_some_parked_messages_and_replay_the_others(self):
         self.begin()
         self.park("first", 3)
@@ -59,7 +58,7 @@ class Page(Shop):
         self.expect_effects({ORDERS: "first 1-3"}, key="first")
         self.expect_parked("")
 
-    @procedure(since="0.3")
+    @procedure
     def test_retry_and_redirect_rows_of_the_outbox(self):
         self.begin()
         self.write("refused", 1, MAIL)
@@ -74,7 +73,7 @@ class Page(Shop):
         self.settle("ben")
         self.expect_effects({ORDERS: "misspelt 1", MAIL: "refused 1"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_pause_and_resume(self):
         self.begin(queue(MAIL))
         self.settle()
@@ -88,7 +87,7 @@ class Page(Shop):
         self.act(f"resume&queue={ORDERS}")
         self.expect_effects({ORDERS: "paused 1-20", MAIL: "mail 1"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_acknowledge_a_loss(self):
         self.begin()
         self.operate("relmq restored --age 1h")
@@ -96,7 +95,7 @@ class Page(Shop):
         self.submit("/loss", "/acknowledge")
         self.operate("relmq status database-went-back")
 
-    @procedure(since="0.5")
+    @procedure
     def test_retry_a_waiting_message(self):
         self.begin(**HOLDING)
         self.hold_key()
@@ -104,7 +103,7 @@ class Page(Shop):
         self.act(f"retry-now&queue={ORDERS}")
         self.expect_effects({ORDERS: "failing 1, behind 1-5"})
 
-    @procedure(since="0.5")
+    @procedure
     def test_park_a_message_that_waits_in_a_retry_tier(self):
         self.begin(on_retry="pass", max_attempts=5)
         self.break_handler("failing")
@@ -113,7 +112,7 @@ class Page(Shop):
         self.act(f"park&queue={ORDERS}")
         self.expect_parked("failing 1")
 
-    @procedure(since="0.5")
+    @procedure
     def test_park_waiting_messages_and_replay_them(self):
         self.begin(**HOLDING)
         self.hold_key()
@@ -125,6 +124,5 @@ class Page(Shop):
         self.expect_effects({ORDERS: "failing 1, behind 1-5"})
 
 
-if since("0.4"):
-    class PageWithoutBroker(WithoutBroker, Page):
-        pass
+class PageWithoutBroker(WithoutBroker, Page):
+    pass

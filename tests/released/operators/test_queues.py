@@ -1,7 +1,7 @@
 """Retiring and renaming a queue, and removing relmq."""
 
 from .harness import procedure
-from .release import lines, since
+from .release import lines
 from .shop import CONSUMER, MAIL, ORDERS, RELAY, SALES, Shop, WithoutBroker, queue
 
 PAGE = "guides/INSTALLING.md"
@@ -22,9 +22,8 @@ class Removals(Shop):
         self.halt()
 
     def rename(self, *routing_keys, status=0):
-        """The manual of 0.6.0 keeps the queue's old name as its name in the inbox."""
-        keys = {"name": ORDERS} if since("0.6") else {}
-        self.consume(queue(SALES, *routing_keys, **keys), queue(MAIL))
+        """The manual keeps the queue's old name as its name in the inbox."""
+        self.consume(queue(SALES, *routing_keys, name=ORDERS), queue(MAIL))
         self.operate("relmq setup")
         self.launch()
 
@@ -41,7 +40,7 @@ class Removals(Shop):
 
 
 class Queues(Removals):
-    @procedure(since="0.4")
+    @procedure
     def test_retire_a_queue_once_its_messages_are_done(self):
         self.begin()
         self.leave_messages()
@@ -60,7 +59,7 @@ class Queues(Removals):
         self.settle()
         self.operate("relmq status --problems")
 
-    @procedure(since="0.4")
+    @procedure
     def test_rename_a_queue_in_which_messages_wait(self):
         self.begin()
         self.leave_messages()
@@ -69,7 +68,7 @@ class Queues(Removals):
         self.expect_effects({ORDERS: "first 1-5", SALES: "left 1-20, late 1-5"})
         self.operate("relmq status --problems")
 
-    @procedure(since="0.4")
+    @procedure
     def test_rename_a_subscriber(self):
         self.consume(queue(ORDERS, "order.*"), queue(MAIL))
         self.install()
@@ -83,7 +82,7 @@ class Queues(Removals):
         self.expect_effects({SALES: "left 1-20, late 1-5"})
         self.operate("relmq status --problems")
 
-    @procedure(since="0.4")
+    @procedure
     def test_uninstall(self):
         self.begin()
         self.operate("relmq uninstall --yes", 1)
@@ -101,35 +100,30 @@ class QueuesWithoutBroker(WithoutBroker, Queues):
 
 
 class BesideAnOpenLoss(Removals):
-    """The commands of 0.6.0 refuse while a loss is open. Those of earlier releases go on."""
-
-    STATUS = 1 if since("0.6") else 0
+    """The commands refuse while a loss is open."""
 
     def begin(self):
         super().begin()
         self.operate("relmq restored --broker")
 
-    @procedure(since="0.4")
+    @procedure
     def test_retire(self):
         self.begin()
         self.consume(queue(MAIL))
         self.restart()
-        self.operate(f"relmq queue retire {ORDERS} --yes", self.STATUS)
-        self.expect("queues in the broker", self.work_queues(), [ORDERS, MAIL] if since("0.6") else [MAIL])
+        self.operate(f"relmq queue retire {ORDERS} --yes", 1)
+        self.expect("queues in the broker", self.work_queues(), [ORDERS, MAIL])
 
-    @procedure(since="0.4")
+    @procedure
     def test_rename(self):
         self.begin()
         self.leave_messages()
-        self.rename(status=self.STATUS)
-        if since("0.6"):
-            self.expect_effects({ORDERS: "first 1-5"})
-        else:
-            self.expect_effects({ORDERS: "first 1-5", SALES: "left 1-20"})
+        self.rename(status=1)
+        self.expect_effects({ORDERS: "first 1-5"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_uninstall(self):
         self.begin()
         self.halt()
-        self.uninstall(self.STATUS)
-        self.expect_tables(of_relmq=since("0.6"))
+        self.uninstall(1)
+        self.expect_tables(of_relmq=True)

@@ -2,14 +2,11 @@
 
 from tests.rig import manage
 
-from ..old_and_new import OLD
 from .accounts import EVENTS
-from .harness import Corrected, procedure
-from .release import PARKED, since
+from .harness import procedure
 from .shop import BILLING, CONSUMER, MAIL, ORDERS, Shop, queue
 
 BOTH = queue(BILLING, "order.placed"), queue(MAIL, "order.*")
-ONE_QUEUE = "A resent event reached every subscriber, also one that had dropped it or had subscribed later."
 
 
 def resend_events(to, routing_key="order.placed"):
@@ -17,11 +14,11 @@ def resend_events(to, routing_key="order.placed"):
 
 
 class Resend(Shop):
-    def begin(self, *queues, programs=None):
+    def begin(self, *queues):
         """Only the relay runs, so that messages wait in the queues."""
         self.consume(*queues)
         self.configure(publisher={"keep_sent": True, "sent_retention": "60d"})
-        self.install(programs)
+        self.install()
         self.launch()
         self.settle()
         self.halt(CONSUMER)
@@ -37,7 +34,7 @@ class Resend(Shop):
         for key in routing_keys:
             manage("POST", f"bindings/{self.name}/e/shop/q/{name}", {"routing_key": key})
 
-    @procedure(since="0.4")
+    @procedure
     def test_a_dry_run_and_then_one_queue_after_the_other(self):
         self.begin(queue(ORDERS), queue(MAIL))
         self.write("lost", 20)
@@ -52,8 +49,9 @@ class Resend(Shop):
             self.operate("relmq resend --yes")
             self.expect_effects({ORDERS: "lost 1-20", MAIL: "mail 1-20"})
 
-    def repair_one_subscriber(self, programs=None):
-        self.begin(*BOTH, programs=programs)
+    @procedure
+    def test_events_that_one_subscriber_lacks(self):
+        self.begin(*BOTH)
         self.publish("lost", 20)
         self.lose(BILLING)
         self.expect_effects({MAIL: "lost 1-20"})
@@ -61,15 +59,7 @@ class Resend(Shop):
         self.operate(resend_events(BILLING))
         self.expect_effects({BILLING: "lost 1-20", MAIL: "lost 1-20"})
 
-    @procedure(since="0.4")
-    def test_events_that_one_subscriber_lacks(self):
-        self.repair_one_subscriber()
-
-    @procedure(since="0.4")
-    def test_events_while_the_tables_are_those_of_the_release(self):
-        self.repair_one_subscriber(OLD)
-
-    @procedure(since="0.4")
+    @procedure
     def test_events_that_two_subscribers_lack(self):
         self.begin(*BOTH)
         self.publish("lost", 20)
@@ -80,7 +70,7 @@ class Resend(Shop):
         self.operate(resend_events(MAIL))
         self.expect_effects({BILLING: "lost 1-20", MAIL: "lost 1-20"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_events_for_two_subscribers_before_the_relay_is_started(self):
         self.begin(*BOTH)
         self.publish("lost", 20)
@@ -88,27 +78,24 @@ class Resend(Shop):
         self.halt()
 
         self.operate(resend_events(BILLING))
-        self.attempt(resend_events(MAIL))  # fails before 0.6.0, where the first command has left no sent row
+        self.operate(resend_events(MAIL))
         self.launch()
         self.expect_effects({BILLING: "lost 1-20", MAIL: "lost 1-20"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_events_that_another_subscriber_has_dropped(self):
         self.begin(*BOTH)
         self.break_handler("lost", MAIL)
         self.publish("lost", 2)
         self.lose(BILLING)
         self.until(lambda: len(self.parked()), 2)
-        self.operate(f"{PARKED} drop --all --yes 2")
+        self.operate("relmq parked drop --all --yes 2")
         self.mend_handlers()
 
         self.operate(resend_events(BILLING))
-        if since("0.6"):
-            self.expect_effects({BILLING: "lost 1-2"})
-        else:
-            self.expect_effects({BILLING: "lost 1-2", MAIL: "lost 1-2"}, Corrected({BILLING: "lost 1-2"}, ONE_QUEUE))
+        self.expect_effects({BILLING: "lost 1-2"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_events_from_before_the_binding(self):
         self.begin(queue(MAIL, "order.*"))
         self.publish("early", 20)
@@ -121,15 +108,15 @@ class Resend(Shop):
         self.operate(f"relmq resend --queue {BILLING} --exchange shop --yes")
         self.expect_effects({BILLING: "early 1-20", MAIL: "early 1-20"})
 
-    def lose_events_of_a_queue_that_is_bound_by_hand(self, *others):
+    def lose_events_of_a_queue_that_is_bound_by_hand(self):
         self.uses.add(EVENTS)
-        self.begin(queue(BILLING), *others)
+        self.begin(queue(BILLING))
         self.bind_by_hand(BILLING, "order.placed", "order.paid")
         self.publish("placed", 10)
         self.publish("paid", 10, "order.paid")
         self.lose(BILLING)
 
-    @procedure(since="0.4")
+    @procedure
     def test_a_queue_that_is_bound_by_hand_with_a_command_for_each_routing_key(self):
         self.lose_events_of_a_queue_that_is_bound_by_hand()
         self.operate(resend_events(BILLING))
@@ -137,19 +124,7 @@ class Resend(Shop):
         self.operate(resend_events(BILLING, "order.paid"))
         self.expect_effects({BILLING: "placed 1-10, paid 1-10"})
 
-    @procedure(since="0.4", before="0.6")
-    def test_a_queue_that_is_bound_by_hand_with_one_command_for_the_exchange(self):
-        self.lose_events_of_a_queue_that_is_bound_by_hand()
-        self.operate(f"relmq resend --queue {BILLING} --exchange shop --yes")
-        self.expect_effects({BILLING: "placed 1-10, paid 1-10"})
-
-    @procedure(since="0.4", before="0.6")
-    def test_a_queue_that_is_bound_by_hand_beside_another_subscriber(self):
-        self.lose_events_of_a_queue_that_is_bound_by_hand(queue(MAIL, "order.*"))
-        self.operate(f"relmq resend --queue {BILLING} --exchange shop --yes")
-        self.expect_effects({BILLING: "placed 1-10, paid 1-10", MAIL: "placed 1-10, paid 1-10"})
-
-    @procedure(since="0.4")
+    @procedure
     def test_all_recent_events_with_the_file_of_the_writer(self):
         self.lose_events_of_a_queue_that_is_bound_by_hand()
         self.consume()
@@ -157,7 +132,7 @@ class Resend(Shop):
         self.consume(queue(BILLING))
         self.expect_effects({BILLING: "placed 1-10"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_the_same_events_are_lost_a_second_time(self):
         self.begin(*BOTH)
         self.publish("lost", 20)
@@ -170,7 +145,7 @@ class Resend(Shop):
         self.operate(resend_events(BILLING))
         self.expect_effects({BILLING: "lost 1-20", MAIL: "lost 1-20"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_all_recent_messages_with_the_file_of_the_writer(self):
         self.begin(queue(ORDERS))
         self.write("lost", 20)
@@ -183,7 +158,7 @@ class Resend(Shop):
         self.consume(queue(ORDERS))
         self.expect_effects({ORDERS: "done 1-5, lost 1-20"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_all_recent_events(self):
         self.begin(*BOTH)
         self.publish("lost", 20)
@@ -192,7 +167,7 @@ class Resend(Shop):
         self.operate(f"{resend_events(BILLING)} --all --since 6h")
         self.expect_effects({BILLING: "lost 1-20", MAIL: "lost 1-20"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_rows_that_are_too_old_for_the_inbox_stay(self):
         self.begin(queue(ORDERS))
         self.write("old", 5)
@@ -201,10 +176,10 @@ class Resend(Shop):
         self.sql("UPDATE message_outbox SET created_at = created_at - INTERVAL 40 DAY,"
                  " updated_at = updated_at - INTERVAL 40 DAY WHERE msg_id LIKE 'old-%'")
 
-        self.operate("relmq resend --yes", 1 if since("0.6") else 0)
+        self.operate("relmq resend --yes", 1)
         self.expect_effects({ORDERS: "lost 1-20"})
 
-    @procedure(since="0.4")
+    @procedure
     def test_after_a_change_of_name(self):
         self.begin(queue(ORDERS))
         self.write("done", 5)
@@ -215,13 +190,11 @@ class Resend(Shop):
         self.consume(queue(ORDERS, name="sales"))
         self.install()
         self.launch(CONSUMER)
+        self.until_sql("SELECT inbox FROM relmq_layout", "sales")  # it would refuse the name while a message waits
         self.settle()
         self.halt(CONSUMER)
         self.write("lost", 20)
         self.lose(ORDERS)
 
-        if since("0.6"):
-            self.operate("relmq resend --yes", 1, Corrected(0, "The command failed although it had repaired all."))
-        else:
-            self.operate("relmq resend --yes")
+        self.operate("relmq resend --yes")
         self.expect_effects({ORDERS: "done 1-5, lost 1-20"})

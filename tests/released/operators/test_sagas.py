@@ -2,7 +2,6 @@
 
 from .accounts import SAGAS
 from .harness import procedure
-from .release import PARKED, since
 from .shop import CONSUMER, Shop, WithoutBroker, queue
 
 SAGA, RESERVE, RELEASE, BOOK, CANCEL = (f"orders_{name}" for name in ("saga", "reserve", "release", "book", "cancel"))
@@ -33,29 +32,29 @@ class Sagas(Shop):
         self.until_sql(STATE, "undone")
         self.expect("effects", self.effects(), dict.fromkeys(sorted(queues), "order 1"))
 
-    @procedure(since="0.2")
+    @procedure
     def test_retry_a_failed_undo_and_drop_its_parked_copy(self):
         self.get_stuck()
         self.expect("the saga is listed", "order-1" in self.operate("relmq saga list --stuck"), True)
         self.operate("relmq saga show order-1")
         self.operate("relmq saga retry order-1")
         self.expect_undone(RESERVE, RELEASE)
-        self.operate(f"{PARKED} drop --all --yes 1")
+        self.operate("relmq parked drop --all --yes 1")
 
-    @procedure(since="0.2")
+    @procedure
     def test_skip_a_failed_undo(self):
         self.get_stuck()
         self.operate("relmq saga skip order-1")
         self.expect_undone(RESERVE)
 
-    @procedure(since="0.3")
+    @procedure
     def test_go_on_without_the_participant(self):
         self.get_stuck()
         self.halt(CONSUMER)
         self.operate("relmq saga skip --force order-1")
         self.expect_undone(RESERVE)
 
-    @procedure(since="0.2")
+    @procedure
     def test_undo_a_saga_whose_step_waits_for_a_retry(self):
         self.begin(attempts=5)
         self.break_handler("order", BOOK)
@@ -65,6 +64,5 @@ class Sagas(Shop):
         self.expect_undone(RESERVE, RELEASE)
 
 
-if since("0.4"):
-    class SagasWithoutBroker(WithoutBroker, Sagas):
-        pass
+class SagasWithoutBroker(WithoutBroker, Sagas):
+    pass
