@@ -11,11 +11,11 @@ SILENT, UNNAMED, FALSE_ALARM = "silent standstills", "harms not named", "false a
 TELLS_OF = {
     "lost": {"ids-reused", "transaction-ended", "database-went-back", "queue-lost", "messages-missing"},
     "doubled": {"transaction-ended"},
-    "out of order": {"out-of-order", "rows-overtaken", "priority-overtakes"},
+    "out of order": {"out-of-order", "rows-overtaken"},
     "wrong effects": {"saga-stuck", "effect-uncertain"},
     "parked": {"parked"},
 }
-OF_RELAYS = {"rows-overtaken", "priority-overtakes"}  # their subject is no queue
+OF_RELAYS = {"rows-overtaken"}  # their subject is no queue
 
 
 class Problem(NamedTuple):

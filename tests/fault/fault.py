@@ -30,7 +30,7 @@ JUDGING_S = 900  # for one query of a checker, which may read millions of rows
 JOBS = min(2 * len(os.sched_getaffinity(0)), 12)
 # The kinds of run that take an option; "" is the run with faults, which alone takes all others.
 MODES = {**dict.fromkeys(("operations", "scenes", "list"), ("--operations",)),
-         **dict.fromkeys(("sequences", "steps", "replay", "release", "shorten"), ("--sequences",)),
+         **dict.fromkeys(("sequences", "steps", "replay", "shorten"), ("--sequences",)),
          **dict.fromkeys(("fail_points", "only"), ("", "--operations")), "jobs": ("--operations", "--sequences")}
 
 
@@ -164,8 +164,7 @@ def positive(text: str) -> int:
 def read_arguments():
     parser = argparse.ArgumentParser(prog="./dev fault", description="messages, while everything around them dies")
     parser.add_argument("--saga", action="store_true", help="sagas over three services (10000), in place of messages")
-    parser.add_argument("--restores", action="store_true",
-                        help="with --saga: the coordinator's database goes back, and releases are participants")
+    parser.add_argument("--restores", action="store_true", help="with --saga: the coordinator's database goes back")
     parser.add_argument("--seconds", type=int, help="how long faults happen (180)")
     parser.add_argument("--messages", type=int, help="until so many are committed (--saga: started), instead")
     parser.add_argument("--long", action="store_const", dest="seconds", const=3600, help="an hour")
@@ -175,7 +174,8 @@ def read_arguments():
                         help="with --no-broker or --operations: a development build, which also dies at fail points")
     parser.add_argument("--batches", action="store_true",
                         help="one consumer of `orders` runs many messages in a transaction (not with --saga)")
-    parser.add_argument("--one-index", action="store_true", help="drop the outbox's other indexes (not with --saga)")
+    parser.add_argument("--one-index", action="store_true",
+                        help="the outbox has only the indexes of a new installation, and not all (not with --saga)")
     parser.add_argument("--pipelined", action="store_true", help="that ordering; a refusal may then change the order")
     parser.add_argument("--partitions", action="store_true",
                         help="consumers share the queues, come and go, and resize them (not with --saga)")
@@ -208,7 +208,6 @@ def read_arguments():
     drawn.add_argument("--steps", type=positive, default=300, metavar="N", help="until about so many are taken (300)")
     drawn.add_argument("--replay", nargs="+", type=Path, default=[], metavar="PATH",
                        help="play the sequences of these files or folders instead")
-    drawn.add_argument("--release", default="", choices=["0.5.0"], help="run the programs of this release")
     drawn.add_argument("--shorten", type=int, default=300, metavar="SECONDS",
                        help="how long each kind of failure is shortened (300)")
     args = parser.parse_args()
@@ -219,7 +218,7 @@ def read_arguments():
             why = f"is not for {mode}" if mode else f"needs {' or '.join(modes)}"
             parser.error(f"--{name.replace('_', '-')} {why}")
     if args.saga and args.one_index:
-        parser.error("sagas need all indexes: leave out --one-index")
+        parser.error("the sagas' run has the indexes that setup chooses: leave out --one-index")
     if args.saga and args.batches:
         parser.error("the sagas' run has no queue `orders` with a `sql` handler: leave out --batches")
     if args.saga and args.partitions:

@@ -128,8 +128,8 @@ class MessageWorld(World):
         if args.repeats:
             self.repeats = Repeats(self)
         self._prepare(ladders(self.QUEUES), args.audit)
-        if args.one_index:
-            self.tool("relmq", "migrate", "--to", "7", "--indexes", "needed")
+        if not args.one_index:
+            self.tool("relmq", "migrate", "--indexes", "all")
         self._start_writers(args.rate)
         consumers = self._start_daemons(args.partitions, args.batches, ladders(self.QUEUES))
         if args.partitions:
@@ -219,10 +219,9 @@ class MessageWorld(World):
                 or bool(self.database.ask("SELECT 1 FROM message_parked WHERE replayed_at IS NULL LIMIT 1")))
 
     def replay(self, *which, killed_after=None, fail_point=""):
-        if self.parking_holds and self.has_broker:  # a message that holds its key is parked in the table
-            which += ("--from", "both")
         with self.hands:
-            return self.tool("relmq-dlx", "replay", "--yes", *which, killed_after=killed_after, fail_point=fail_point)
+            return self.tool("relmq", "parked", "replay", "--yes", *which, killed_after=killed_after,
+                             fail_point=fail_point)
 
     def replay_until_killed(self, fail_point: str) -> bool:
         """False if the replay has ended before that point, as when no key is held."""

@@ -35,7 +35,6 @@ BATCHES = {"batch_max": 100}  # of a queue
 
 # Timeouts are a few seconds, so that the faults reach them.
 SETTINGS = {
-    "defaults": "0.7",
     "publisher": {
         "lease": "3s",
         "confirm_timeout": "8s",
@@ -162,14 +161,11 @@ class World:
     def _run(self, name, command, clock=None, **environment):
         self.programs[name] = Program(name, command, {**self.environment, **environment}, self.folder, clock)
 
-    def _run_daemon(self, name, program, build="", **sections):
+    def _run_daemon(self, name, program, **sections):
         config = self._configure(name, **sections)
-        if build not in ("", self.build):  # the releases that take part are older than the key
-            with self.configuration(name) as old:
-                del old["defaults"]
         self.consumer_names += [name] if program == "relmq-consumer" else []
         clock = os.path.join(self.build, "tests/fault/moved_clock.so")
-        self._run(name, [os.path.join(build or self.build, program)], clock, RELMQ_CONFIG=config)
+        self._run(name, [os.path.join(self.build, program)], clock, RELMQ_CONFIG=config)
 
     def configure_for_the_end(self) -> None:
         """Some messages fail until their third attempt. An external handler's failure costs an attempt only while other
@@ -177,7 +173,7 @@ class World:
         handlers get batches, or the backlog of a long run would take another half hour."""
         for name in self.consumer_names:
             with self.configuration(name) as config:
-                for queue in config["consumer"]["queues"] if "defaults" in config else ():
+                for queue in config["consumer"]["queues"]:
                     queue |= BATCHES if queue["handler"]["kind"] == "sql" else {"on_error": "attempt"}
             self.programs[name].strike(signal.SIGTERM)
 
@@ -284,8 +280,7 @@ class World:
         return output
 
     def declare(self):
-        command = ("relmq-dlx", "declare") if self.has_broker else ("relmq", "setup")
-        wait_until(lambda: self.tool(*command) is not None, 60, "queues declared")
+        wait_until(lambda: self.tool("relmq", "setup") is not None, 60, "queues declared")
 
     def sleep(self, seconds):
         """A fault lasts so long, or until the run is over."""

@@ -46,7 +46,6 @@ def queue(handler: str | Config = "sql", name: str = "orders", **keys: object) -
 
 def of_queues(*queues: Config, **consumer: object) -> Config:
     return copy.deepcopy({
-        "defaults": "0.7",
         "mysql": {"connect_timeout": "2s"},
         "rabbitmq": {"connect_timeout": "15s", "heartbeat": "3s"},
         "publisher": {"lease": "3s", "poll_max": "200ms", "retry_delays": ["500ms", "2s"], "max_attempts": 100,

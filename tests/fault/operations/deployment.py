@@ -51,8 +51,8 @@ class Client:
         if deployment.in_place_of_broker:
             config = with_participants(config) if deployment.adds_participants else config
             config = config | deployment.in_place_of_broker
-        if version == "0.1.0":
-            releases.remove_monitoring(config)
+        if version:
+            config = config | {"defaults": "0.7"}  # the release needs it to behave as today's programs
         text = json.dumps(config, indent=2)
         for word, value in (("BUILD", deployment.build), ("TLS", env["RELMQ_TLS_DIR"]), ("FOLDER", deployment.folder),
                             ("SERVICE", str(self.to_service.number))):

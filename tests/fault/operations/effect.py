@@ -15,8 +15,8 @@ class Effects:
         self.db = pymysql.connect(**login, read_timeout=60)
 
     def take(self, message: dict[str, Any]) -> bool:
-        """`message` has the members of an exec handler's line. Consumers before 0.3.0 send no name for the claim."""
-        body, inbox = json.loads(message["body"]), message.get("inbox") or f"{message['queue']}/relmq-handler"
+        """`message` has the members of an exec handler's line."""
+        body, inbox = json.loads(message["body"]), message["inbox"]
         try:
             with self.db.cursor() as cursor:
                 cursor.execute("CALL claim_and_commit(%s, %s, %s, %s, %s)",

@@ -190,8 +190,7 @@ class Installation:
             return False
         if any(entry.get("consumers") == "all" or entry["handler"]["kind"] == "saga" for entry in entries):
             return False
-        usual = "hold_key" if all(config.get("defaults", "0.4") != "0.4" for config in self.configs) else "pass"
-        holds_keys = all(entry.get("on_retry", usual) == "hold_key" for entry in entries)
+        holds_keys = all(entry.get("on_retry", "hold_key") == "hold_key" for entry in entries)
         return message.says == "" or (message.says == "late" and holds_keys)
 
     def _find_harms(self, facts: audit.Facts) -> audit.Harms:

@@ -19,6 +19,7 @@ UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 # Patterns of the keys that no drawn deploy changes, with the reason.
 LEFT_OUT = {
+    r"defaults": "changes no setting",
     r"(mysql|rabbitmq)\.(hosts?|port|socket|user|password_file|database|vhost|management_url)":
         "says where the servers are, which only the rig knows",
     r".*\.tls\.\w+_file": "names a file, which only the rig knows",
@@ -33,7 +34,6 @@ LEFT_OUT = {
 }
 # The values that a type does not give, or where most values would break the application itself.
 VALUES: dict[str, list[Any]] = {
-    "defaults": ["0.4", "0.5", "0.6", "0.7"],
     "rabbitmq.server_name": ["localhost"],
     **{f"{server}.tls.min_version": ["1.3"] for server in SERVERS},
     "rabbitmq.heartbeat": ["2s", "12s"],
@@ -130,7 +130,7 @@ def other_values(key: Key, config: Config) -> list[Any]:
 
 
 def draw_queue(chance: random.Random, handlers: tuple[str, ...] = tuple(configs.HANDLERS), **keys: object) -> Config:
-    """A queue as a team might have it. A key with its default is left out, so that older releases take the queue."""
+    """A queue as a team might have it. A key with its default is left out."""
     handler = chance.choice(handlers)
     drawn = {"on_retry": chance.choice((None, None, "pass")), "partitions": chance.choice((None, None, 3)),
              "concurrency": chance.choice((None, 10)) if handler in configs.EXTERNAL else None}

@@ -1,7 +1,7 @@
 """restores.py - the run with sagas, in which the order service's database goes back, and nobody tells relmq.
 
-That database moves between two servers, which play a primary and a replica that lags. The participants' databases stay.
-Released versions are among the participants."""
+That database moves between two servers, which play a primary and a replica that lags. The participants' databases
+stay."""
 import contextlib
 import signal
 import time
@@ -9,13 +9,11 @@ from collections import Counter
 
 import bystander
 from faults import Fault
-from operations import releases
 from rig.servers import ERRORS, Database, Stack, wait_until
 from world import PATIENCE_S, database_options
 
 from saga.shop import ORDER_QUEUES, SAGAS, STUCK, SagaWorld
 
-VERSIONS = {"stock": ("0.2.0", "0.4.0", ""), "payment": ("0.3.0", "0.4.0", ""), "order": ("", "")}  # "": today's
 DAEMONS = ("relay-order-1", "order-1", "order-2")  # of the order service
 CLIENTS = (*DAEMONS, "person", "person-order")
 KINDS = [saga["queue"] for saga in SAGAS]
@@ -35,7 +33,6 @@ class RestoredWorld(SagaWorld):
     SAGAS = [SAGAS[0], SAGAS[1] | {"within": "15s"}]  # a saga whose answer is forgotten waits for its time-out
 
     def __init__(self, args):
-        self.builds = {version: releases.build(version) for version in ("0.2.0", "0.3.0", "0.4.0")}
         self.away = self.takes_no_orders = False
         self.gone_back, self.unknown = Counter(), 0
         super().__init__(args)
@@ -46,9 +43,6 @@ class RestoredWorld(SagaWorld):
                                     database_options(self.folder, 0) | {"server-id": 2}, "up-db"))
         bystander.create_accounts(self.spare)
         self.spare.ask(f"ALTER USER relmq IDENTIFIED BY '{self.database.stack.env['RELMQ_MYSQL_PASSWORD']}'")
-
-    def _builds(self, service):
-        return [self.builds.get(version, self.build) for version in VERSIONS[service]]
 
     def _port(self):
         """Port 0 refuses everybody."""
@@ -116,10 +110,10 @@ class RestoredWorld(SagaWorld):
     def _drop_unknown(self):
         """The answers for a saga whose start was lost are parked. Any other parked message fails the run."""
         for queue in KINDS:
-            parked = [line for line in self.tool("relmq-dlx", "export", "--queue", queue).splitlines()
+            parked = [line for line in self.tool("relmq", "parked", "export", "--queue", queue).splitlines()
                       if line.startswith("{")]
             if parked and all("is unknown" in message for message in parked):
-                self.tool("relmq-dlx", "drop", "--queue", queue, "--all", "--yes", str(len(parked)),
+                self.tool("relmq", "parked", "drop", "--queue", queue, "--all", "--yes", str(len(parked)),
                           "--save", self.path(f"{queue}.jsonl"))
             self.unknown += len(parked)
 

@@ -120,15 +120,11 @@ class SagaWorld(World):
         self.declare()
         self._serve()
         self._run_daemon(f"relay-{name}-1", "relmq-publisher", **sections)
-        for i, build in enumerate(self._builds(name), 1):
-            self._run_daemon(f"{name}-{i}", "relmq-consumer", build, **sections)
+        for i in 1, 2:
+            self._run_daemon(f"{name}-{i}", "relmq-consumer", **sections)
 
     def _bystanders_database(self):
         return self.orders
-
-    def _builds(self, _service):
-        """The folder of the program, for each consumer of a service."""
-        return self.build, self.build
 
     def _server(self, database):
         return self.orders if database == "relmq" else self.database

@@ -80,11 +80,10 @@ def queue_of(name: str) -> str:
 
 
 class Model:
-    def __init__(self, has_broker: bool, has_audit: bool, parking_holds: bool = False,
-                 drops_late_copies: bool = True) -> None:
+    def __init__(self, has_broker: bool, has_audit: bool, parking_holds: bool = False) -> None:
         """`parking_holds`: all queues have "on_park": "hold_key"."""
         self.has_broker, self.has_audit = has_broker, has_audit
-        self.parking_holds, self.drops_late_copies = parking_holds, drops_late_copies
+        self.parking_holds = parking_holds
         self.entries: dict[str, Entry] = {}  # of the deployed files, by queue
         self.bound: dict[str, frozenset[str]] = {}  # the events of each name that exists
         self.messages: dict[str, Message] = {}
@@ -95,7 +94,6 @@ class Model:
         self.for_plain: collections.Counter[Pair] = collections.Counter()  # without an inbox, each writing counts
         self.blows: dict[Pair, str] = {}  # what may have destroyed the message since it was last seen
         self.optional: set[Pair] = set()  # the manual promises neither an effect nor that a loss is named
-        self.copies: set[Pair] = set()  # were written again, and the copy may still wait in a backlog
         self.twins: set[Pair] = set()  # events that went to both names of a renamed queue; each copy has its attempts
         self.turns: dict[Pair, int] = {}  # of the open messages that are promised a place in the order of their key
         self.next_turn = itertools.count()
@@ -147,8 +145,6 @@ class Model:
             if queue == PLAIN:
                 self.for_plain[pair] += 1
                 continue
-            if pair in self.fates:
-                self.copies.add(pair)
             if names > 1:
                 self.twins.add(pair)
             if pair not in self.fates or self.fates[pair] == Fate.DROPPED:
@@ -191,11 +187,8 @@ class Model:
     def drop(self, pairs: Iterable[Pair]) -> None:
         """A drop also counts for the copies that were written before it."""
         for pair in pairs:
-            copy_may_run = pair in self.copies and not self.drops_late_copies
-            if copy_may_run:
-                self.optional.add(pair)
             if self.fates[pair] in OPEN:
-                self.fates[pair] = Fate.OWED if copy_may_run else Fate.DROPPED
+                self.fates[pair] = Fate.DROPPED
             self.turns.pop(pair, None)
 
     def acknowledge(self, named: Iterable[Pair], doubtful: Iterable[Pair] = ()) -> None:
@@ -329,7 +322,6 @@ class Model:
         if self.parking_holds:
             self._see_order(sight, holders)
         self.optional.update(pair for pair in self.pairs(Fate.LOST) if not self._is_wanted(pair))
-        self.copies = {pair for pair in self.copies if pair[0] in sight.backlogs}
         self.effects, self.last = sight.effects, sight
 
     def _is_wanted(self, pair: Pair) -> bool:

@@ -15,7 +15,7 @@ import pika.exceptions
 
 from rig.servers import Broker, Database, NoBroker, Stack
 from sequences.model import PLAIN_EVENTS, Pair, Sight, queue_of
-from sequences.service import EXCHANGE, TIER, Programs, Service, expect
+from sequences.service import EXCHANGE, TIER, Service, expect
 from sequences.steps import OWNERS, PLAIN, SERVICES
 
 # The queues with a key that is due or running. Behind a first row that waits for its retry, the whole key waits.
@@ -49,7 +49,7 @@ class Place:
         self.connection: pika.BlockingConnection | None = None
         self.ports = {service: reserve_port() for service in (*SERVICES, "no broker")}
 
-    def _keys(self, service: str, programs: Programs) -> dict[str, Any]:
+    def _keys(self, service: str) -> dict[str, Any]:
         ports = {name: reserved.getsockname()[1] for name, reserved in self.ports.items()}
         rabbitmq: dict[str, Any] = {"host": "127.0.0.1", "port": ports["no broker"]}
         if self.has_broker:
@@ -57,7 +57,7 @@ class Place:
         if "management" in self.traits:
             rabbitmq["management_url"] = f"http://127.0.0.1:{self.stack.env['RELMQ_MGMT_PORT']}"
         queue = {"on_retry": "hold_key" if "hold-key" in self.traits else "pass"}
-        if self.parking_holds(programs):
+        if self.parking_holds:
             queue["on_park"] = "hold_key"
         return {"broker": "rabbitmq" if self.has_broker else "none", "rabbitmq": rabbitmq,
                 "audit": "audit" in self.traits, "serve": {"port": ports[service], "cache": "1s"},
@@ -65,13 +65,14 @@ class Place:
                              for other in SERVICES if other != service],
                 "queue": queue}
 
-    def parking_holds(self, programs: Programs) -> bool:
-        return "park-holds" in self.traits and programs.know_on_park
+    @property
+    def parking_holds(self) -> bool:
+        return "park-holds" in self.traits
 
-    def open(self, folder: Path, programs: Programs, note: Callable[[str], None]) -> None:
+    def open(self, folder: Path, programs: str, note: Callable[[str], None]) -> None:
         for service in SERVICES:
             self.services[service] = Service(service, self.stack, f"relmq_{self.name}_{service}", folder, programs,
-                                             self._keys(service, programs), note)
+                                             self._keys(service), note)
         if self.has_broker:
             self.add_vhost()
 
@@ -162,7 +163,7 @@ class Place:
             self.channel.basic_publish("", name, json.dumps({"id": marker, "request": marker}), pika.BasicProperties(
                 message_id=marker, content_type="application/json"))
         for name in consumed:
-            service, inbox = self.owner(name), self.owner(name).inbox_of(name)
+            service, inbox = self.owner(name), queue_of(name)
             if self.has_broker:
                 self._until(lambda: service.ask("SELECT 1 FROM effects WHERE queue = %s AND message = %s",
                                                 queue_of(name), marker), f"the marker of {name}")
@@ -172,7 +173,7 @@ class Place:
         """Reads the places in the order in which a message passes them."""
         sight = Sight(collections.Counter(), set(), set(), set(), {})
         for service in self.services.values():
-            inboxes = {service.inbox_of(name) for name in consumed}
+            inboxes = {queue_of(name) for name in consumed}
             sight.waiting.update((queue_of(name), id_) for name, id_ in service.ask(
                 "SELECT routing_key, msg_id FROM message_outbox WHERE status <> 1 AND exchange = ''")
                 + service.ask(FAILED_LISTS if not self.has_broker else "SELECT consumer, msg_id FROM message_deferred"))
@@ -189,15 +190,15 @@ class Place:
             self.at_plain.update((PLAIN, id_) for id_ in self._take_all(PLAIN, auto_ack=True))
         sight.effects.update(self.at_plain)
         for service in self.services.values():
-            if service.programs.know_once_per:  # before the effects, so that each duplicate's holder is among them
-                sight.duplicates.update(((inbox, id_), first) for inbox, id_, first in service.ask(DUPLICATES))
+            # Before the effects, so that each duplicate's holder is among them.
+            sight.duplicates.update(((inbox, id_), first) for inbox, id_, first in service.ask(DUPLICATES))
             sight.effects.update(service.ask(EFFECTS))
         return sight
 
     def first_failed(self, name: str) -> list[str]:
         """The ids of the failed messages that are first in their key's list."""
         owner = self.owner(name)
-        return [id_ for (id_,) in owner.ask(FIRST_FAILED, owner.inbox_of(name))]
+        return [id_ for (id_,) in owner.ask(FIRST_FAILED, queue_of(name))]
 
     def missing(self, service: Service) -> set[tuple[str, str]]:
         """The manual's list of what the audit names, as pairs of a queue's name and an id."""

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from sequences.model import NAMED, ONCE_PER, Broken, Entry, Fate, Message, Model, Pair, Told, queue_of
 from sequences.place import Place
-from sequences.service import EXCHANGE, LAG_S, ROLES, Problem, Programs, Service, expect, poll
+from sequences.service import EXCHANGE, LAG_S, ROLES, Problem, Service, expect, poll
 from sequences.steps import EVENTS, OWNERS, PLAIN, Step
 
 NAMING_LOOKS = 10  # of 5 lags of the audit each. Without load, status names a loss within 12 lags.
@@ -23,10 +23,10 @@ FIRST_EVENTS = frozenset(EVENTS[:1])
 
 
 class Play:
-    def __init__(self, place: Place, folder: Path, programs: Programs) -> None:
+    def __init__(self, place: Place, folder: Path, programs: str) -> None:
         self.place, self.programs, self.has_audit = place, programs, "audit" in place.traits
-        self.model = Model(place.has_broker, self.has_audit, place.parking_holds(programs), programs.drop_late_copies)
-        self.begins_once_per = "once-per" in place.traits and programs.know_once_per
+        self.model = Model(place.has_broker, self.has_audit, place.parking_holds)
+        self.begins_once_per = "once-per" in place.traits
         self.commands: list[str] = []
         self.log = folder / "commands.log"
         self.batches: dict[str, dict[str, str]] = {}  # the ids of each writing step, with their requests
@@ -223,7 +223,7 @@ class Play:
         elif any(pair[0] == queue for pair in self.model.last.waiting):
             return False
         else:
-            owner.change(f"DELETE FROM message_deferred WHERE consumer = '{owner.inbox_of(name)}'")
+            owner.change(f"DELETE FROM message_deferred WHERE consumer = '{queue_of(name)}'")
         self.model.strike(queue, "purge")
         return True
 
@@ -316,8 +316,7 @@ class Play:
         return bool(ids)
 
     def erase(self, key: str) -> bool:
-        """Releases up to 0.5.0 lack the command."""
-        if self.programs.release == "0.5.0" or all(message.key != key for message in self.model.messages.values()):
+        if all(message.key != key for message in self.model.messages.values()):
             return False
         self.place.contents.clear()
         for service in self.services.values():
@@ -434,7 +433,7 @@ class Play:
     def switch_once_per(self, queue: str) -> bool:
         """Adds the key to the queue, or takes it away."""
         entry = self.model.entries.get(queue)
-        if entry is None or not self.programs.know_once_per:
+        if entry is None:
             return False
         return self._change(queue, entry._replace(once_per=not entry.once_per))
 

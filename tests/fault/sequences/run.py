@@ -13,14 +13,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from operations import releases
 from operations.run import begin_session
 from rig.servers import Broker, Database, Failed, NoBroker, Stack
 from sequences import steps
 from sequences.model import Broken
 from sequences.place import Place
 from sequences.play import Play
-from sequences.service import Programs
 from sequences.shorten import shorten
 from sequences.steps import Sequence
 from world import describe_servers, write_broker_files
@@ -35,7 +33,7 @@ class Job(NamedTuple):
     name: str
     sequence: Sequence
     folder: Path
-    programs: Programs
+    programs: str  # their folder
     keeps_data: bool = False
 
 
@@ -147,10 +145,9 @@ def tell(result: Result) -> None:
 def tell_failure(result: Result, args: argparse.Namespace) -> None:
     file = Path(args.folder, f"{result.job.name}.txt")
     file.write_text(f"# {result.how}\n{result.taken.text()}", encoding="utf-8")
-    release = f" --release {args.release}" * bool(args.release)
     print(f"--- FAILED {result.job.name}; the promise: {result.promise}", *result.commands,
           f"=> {result.how}: {result.detail}", f"logs: {result.job.folder}",
-          f"again: ./dev fault --sequences{release} --replay {file}", sep="\n    ", flush=True)
+          f"again: ./dev fault --sequences --replay {file}", sep="\n    ", flush=True)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -159,11 +156,9 @@ def run(args: argparse.Namespace) -> int:
         del os.environ[name]  # a variable would override the services' files
     saved = {name: each for name, each in read_saved(args.replay).items()
              if not (args.no_broker and "broker" in each.traits)}
-    folder = releases.build(args.release, has_fail_points=True) if args.release else args.build
-    programs = Programs(folder, args.release)
     servers.append(start_servers(args.folder, not args.no_broker))
     print(f"fault: {f'{len(saved)} saved sequence(s)' if args.replay else f'seeds from {args.seed}'},"
-          f" {args.release or 'this tree'}, {describe_servers(Database(servers[0][0]), servers[0][1])};"
+          f" {describe_servers(Database(servers[0][0]), servers[0][1])};"
           f" logs in {args.folder}", flush=True)
     begun, results = time.monotonic(), []
 
@@ -176,7 +171,7 @@ def run(args: argparse.Namespace) -> int:
 
     with multiprocessing.get_context("fork").Pool(args.jobs, begin_session, maxtasksperchild=1) as pool:
         players = Players(pool, args.jobs)
-        for result in players.play_all(Job(name, sequence, Path(args.folder, name), programs, args.keep)
+        for result in players.play_all(Job(name, sequence, Path(args.folder, name), args.build, args.keep)
                                        for name, sequence in (saved.items() if args.replay else drawn())):
             tell(result)
             results.append(result)

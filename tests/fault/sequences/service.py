@@ -24,26 +24,6 @@ PATIENCE_S = 60
 ROLES = {"relay": ["relmq-publisher"], "serve": ["relmq", "serve"], "consumer": ["relmq-consumer"]}
 
 
-class Programs(NamedTuple):
-    folder: str
-    release: str  # empty: this tree's
-
-    @property
-    def know_once_per(self) -> bool:
-        """Releases up to 0.6.0 refuse the key."""
-        return not self.release
-
-    @property
-    def know_on_park(self) -> bool:
-        """Releases up to 0.6.0 refuse the key."""
-        return not self.release
-
-    @property
-    def drop_late_copies(self) -> bool:
-        """Releases up to 0.6.0 run a copy that they get after the drop of its message, whenever it was written."""
-        return not self.release
-
-
 class Problem(NamedTuple):
     name: str
     subject: str
@@ -66,9 +46,9 @@ def expect(check: Callable[[], T], what: str) -> T:
 
 
 class Service:
-    def __init__(self, name: str, stack: Stack, database: str, folder: Path, programs: Programs,
+    def __init__(self, name: str, stack: Stack, database: str, folder: Path, programs: str,
                  common: dict[str, Any], note: Callable[[str], None]) -> None:
-        """`common` has the keys that depend on the world. `note` gets each command."""
+        """`programs` is their folder. `common` has the keys that depend on the world. `note` gets each command."""
         self.name, self.programs, self.common, self.note = name, programs, common, note
         self.folder = folder / name
         (self.folder / "bin").mkdir(parents=True)
@@ -86,7 +66,7 @@ class Service:
 
     def _fill_path(self, stack: Stack) -> None:
         """The shell finds only these programs, so no proposed command reaches the machine's own servers."""
-        (self.folder / "bin/relmq").symlink_to(Path(self.programs.folder, "relmq"))
+        (self.folder / "bin/relmq").symlink_to(Path(self.programs, "relmq"))
         login = self.folder / "my.cnf"
         login.write_text(f"[client]\nhost = 127.0.0.1\nport = {self.database.port}\n"
                          f"user = {stack.env['RELMQ_MYSQL_USER']}\npassword = {stack.env['RELMQ_MYSQL_PASSWORD']}\n")
@@ -107,19 +87,14 @@ class Service:
 
     # --- the file
 
-    def inbox_of(self, name: str) -> str:
-        """A renamed queue keeps its `name`, but not in the manual of 0.5.0."""
-        return name if self.programs.release == "0.5.0" else queue_of(name)
-
     def _queue_keys(self, entry: Entry) -> dict[str, Any]:
         queue = queue_of(entry.name)
         insert = (f"INSERT INTO effects (queue, message) SELECT '{queue}', :payload.id::text FROM DUAL WHERE NOT EXISTS"
                   f" (SELECT * FROM broken WHERE queue = '{queue}' AND how = 'reject')"
                   " OR :payload.id::text LIKE 'marker-%'")
-        keeps_name = entry.name != self.inbox_of(entry.name)
-        counts_errors = {"on_error": "attempt"} if self.programs.release else {}  # by_cause counts a SIGNAL too
+        keeps_name = entry.name != queue  # in the inbox, after a renaming
         return {"queue": entry.name, **({"name": queue} if keeps_name else {}), **self.common["queue"],
-                "max_attempts": 2, "tiers": [TIER], **counts_errors,
+                "max_attempts": 2, "tiers": [TIER],
                 **({"once_per": "payload.request"} if entry.once_per else {}),
                 "bindings": [{"exchange": EXCHANGE, "routing_key": event} for event in sorted(entry.bindings)],
                 "handler": {"kind": "sql", "statements": [{"sql": insert, "changes": "required"}]}}
@@ -129,7 +104,6 @@ class Service:
         much of a run's processor time, and only the audit needs them often."""
         queues = [self._queue_keys(entry) for entry in entries.values()]
         config = {key: value for key, value in self.common.items() if key != "queue"} | {
-            "defaults": self.programs.release[:3] or "0.7",
             "mysql": {"host": "127.0.0.1", "port": self.database.port, "database": self.database.name},
             "publisher": {"keep_sent": True, "poll_max": "100ms", "retry_delays": ["500ms"], "max_attempts": 1000,
                           "unroutable": {"events": [{"exchange": EXCHANGE, "then": "drop"}]}},
@@ -146,7 +120,7 @@ class Service:
     def start(self, *roles: str) -> None:
         for role in roles:
             program, *arguments = ROLES[role]
-            self.running[role] = Program(role, [os.path.join(self.programs.folder, program), *arguments],
+            self.running[role] = Program(role, [os.path.join(self.programs, program), *arguments],
                                          self.environment, str(self.folder))
         for role in roles:
             expect(lambda: self.running[role].process, f"the start of the {role} of {self.name}")

@@ -107,13 +107,6 @@ class Fates(unittest.TestCase):
         self.breaks(ONCE, "vanished", self.see)
         self.see(M)
 
-    def test_a_release_may_run_a_copy_that_was_written_before_the_drop(self):
-        self.model.drops_late_copies = False
-        self.park()
-        self.model.write("m", DIRECT)
-        self.model.drop([M])
-        self.see(M)
-
     def test_an_erased_message_never_takes_effect(self):
         self.park()
         self.model.erase("ben")

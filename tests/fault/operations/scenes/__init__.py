@@ -3,7 +3,7 @@ import fnmatch
 import functools
 from collections.abc import Callable
 
-from operations import keys, releases
+from operations import keys
 from operations.installation import Installation
 from operations.scenes import (adoption, broker, deploy, healthy, locks, losses, message, orchestrator, outage, pace,
                                queue, restore, services, trying)
@@ -16,7 +16,6 @@ WITH_OWN_SERVERS = {  # their folders
 ON_REQUEST = ("healthy/ten-minutes", "outage/an-hour")  # too long for a pattern to choose them
 # The scenes that a run with --no-broker leaves out.
 NEED_A_BROKER = ("broker/*", "*-broker-*", "*/broker", "*brokers-limit", "*partitions", "orchestrator/owner-*",
-                 *(f"deploy/from-{version}" for version in releases.NEED_A_BROKER),
                  "key/rabbitmq.*", "key/*.queues.retry", "key/*.queues.work_queue", "queue/moved", "services/*",
                  "restore/running", "restore/stopped", "restore/replica", "restore/new-address", "restore/coordinator",
                  "restore/chmod", "losses/*", "message/reordered", "pace/hot-key")

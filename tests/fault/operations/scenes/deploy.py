@@ -30,8 +30,6 @@ def roll(it: Installation, old: Config, new: Config, version: str) -> None:
         it.deploy(new, pause)
     else:
         it.notes.append("rolled back halfway")
-        if version == "0.1.0":  # its consumers write no reports, so status cannot tell them from strangers
-            it.true_alarms.add("queue-stranger")
         it.deploy(old, pause, version, only=it.deploy(new, pause, only=it.shop.processes[:2]))
 
 
@@ -43,8 +41,7 @@ def can_begin_with(it: Installation, config: Config) -> bool:
 
 
 def change_key(it: Installation, key: keys.Key) -> None:
-    """In one deploy of three, the old programs and their defaults are those of a release. relmq may refuse the
-    change."""
+    """In one deploy of three, the old programs are those of the last release. relmq may refuse the change."""
     if key.path.startswith(keys.HANDLER + "tls."):
         it.service.use_tls(it.shop.stack.env["RELMQ_TLS_DIR"])
     for old, new in keys.draw_changes(key, it.chance):
@@ -52,11 +49,7 @@ def change_key(it: Installation, key: keys.Key) -> None:
             break
     else:
         raise Failed(f"relmq accepts no drawn change of {key.path}: give the key a line in VALUES of keys.py")
-    version = it.chance.choice([each for each in releases.COMMITS
-                                if it.has_broker or each not in releases.NEED_A_BROKER])
-    if it.chance.randrange(3) > 0 or not it.shop.accepts(releases.with_defaults_of(version, old), version):
-        version = ""
-    old = releases.with_defaults_of(version, old)
+    version = releases.LAST if it.chance.randrange(3) == 0 and it.shop.accepts(old, releases.LAST) else ""
     before, after = (json.dumps(configs.value_of(config, key.path, "default"))[:40] for config in (old, new))
     it.notes.append(f"{before} to {after}" + f", from {version}" * bool(version))
     try:
@@ -67,38 +60,10 @@ def change_key(it: Installation, key: keys.Key) -> None:
         it.notes.append(f"refused: {refusal}")
 
 
-def upgrade(it: Installation, version: str) -> None:
-    """The file stays as it is."""
-    def draw() -> Config:
-        queue = keys.draw_queue(it.chance, on_retry=it.chance.choice((None, "hold_key")))
-        return releases.with_defaults_of(version, configs.shop(queue))
-
-    config = next(config for config in (draw() for _ in range(100)) if it.shop.accepts(config, version))
-    roll(it, config, config, version)
-
-
-def add_defaults(it: Installation) -> None:
-    """In one deploy of two, the key comes together with the upgrade from 0.4.0."""
-    config, version = configs.shop(keys.draw_queue(it.chance, on_retry=None)), it.chance.choice(("", "0.4.0"))
-    it.notes.append(f"from {version or 'today'}")
-    roll(it, releases.with_defaults_of("0.4.0", config), config, version)
-
-
-def change_defaults_and_back(it: Installation, handler: str, before: str, after: str) -> None:
-    """Each consumer has a backlog. In one scene of two, the older defaults run with the programs of their release."""
-    old = configs.shop(keys.draw_queue(it.chance, (handler,), on_retry=None)) | {"defaults": before}
-    version = it.chance.choice(("", f"{before}.0"))
-    it.notes.append(f"from {version or 'today'}")
-
-    def add_backlog() -> None:
-        it.traffic.write(3, says="late")
-        it.traffic.write(200, ms=20)
-        it.await_sent()
-
-    it.start(old, version=version)
-    add_backlog()
-    it.deploy(old | {"defaults": after}, add_backlog)
-    it.deploy(old, add_backlog, version)
+def upgrade(it: Installation) -> None:
+    """Today's setup has run, and the last release's programs are replaced. The file stays as it is."""
+    config = configs.shop(keys.draw_queue(it.chance))
+    roll(it, config, config, releases.LAST)
 
 
 def change_concurrency(it: Installation, before: int, after: int, partitions: int) -> None:
@@ -111,11 +76,11 @@ def change_concurrency(it: Installation, before: int, after: int, partitions: in
     it.deploy(configs.changed(config, {QUEUE + "concurrency": after}), lambda: it.last(1))
 
 
-def hold_keys(it: Installation, before: Config) -> None:
+def hold_keys(it: Installation) -> None:
     """Retries wait in a tier when `hold_key` arrives. Later messages wait for them, or status says that they do not."""
     config = configs.changed(configs.shop(configs.queue()), LONG_TIER)
     it.traffic.some_are_late = False
-    it.start(configs.changed(config, before))
+    it.start(configs.changed(config, {QUEUE + "on_retry": "pass"}))
     retries = {key: it.traffic.write(1, key=key, says="fails")[0] for key in "abcdefghijklmnopqrst"}
     wait_until(lambda: len(retries) == (it.broker.queues(it.vhost)["orders.retry.15s"] if it.has_broker
                                         else it.count("message_deferred WHERE attempts > 0")), 60, "the retries")
@@ -145,12 +110,7 @@ def rename_inbox(it: Installation) -> None:
 SCENES = {
     "concurrency-falls": functools.partial(change_concurrency, before=400, after=20, partitions=2),
     "concurrency-rises": functools.partial(change_concurrency, before=20, after=400, partitions=6),
-    "hold-keys": functools.partial(hold_keys, before={QUEUE + "on_retry": "pass"}),
-    "defaults-added": add_defaults,
-    "defaults-hold-keys": functools.partial(hold_keys, before={"defaults": "0.4"}),
-    **{f"defaults-{after}-and-back-{handler}":
-       functools.partial(change_defaults_and_back, handler=handler, before=before, after=after)
-       for before, after in (("0.5", "0.6"), ("0.6", "0.7")) for handler in ("sql", "call", "plugin", "http")},
+    "hold-keys": hold_keys,
     "inbox-renamed": rename_inbox,
-    **{f"from-{version}": functools.partial(upgrade, version=version) for version in releases.COMMITS},
+    "from-last-release": upgrade,
 }

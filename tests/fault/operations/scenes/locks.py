@@ -1,13 +1,10 @@
-"""locks.py - relmq, or a statement of its manual, meets the bystander at a lock. A scene whose name ends in a version
-has that release's programs and manual, and shows that the bystander finds their faults."""
+"""locks.py - relmq, or a statement of its manual, meets the bystander at a lock."""
 import concurrent.futures
 import contextlib
-import functools
 import re
 import signal
 import time
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import bystander
 from check_bystander import HELD_UP, LIMIT_MS, LONG_WAITS, RELMQ
@@ -20,10 +17,10 @@ SETUPS, BACKUP_S, CANCEL_S = 4, 45, 15
 REMINDER = "message_outbox WHERE msg_id = 'reminder-17'"
 
 
-def start(it: Installation, version: str, orders: Config, consumers: int = 2) -> Config:
-    config = releases.with_defaults_of(version, configs.changed(configs.shop(orders), {"alerts.latency": "30s"}))
+def start(it: Installation, orders: Config, consumers: int = 2) -> Config:
+    config = configs.changed(configs.shop(orders), {"alerts.latency": "30s"})
     it.traffic.some_are_late = False
-    it.start(config, consumers, version)
+    it.start(config, consumers)
     return config
 
 
@@ -36,19 +33,19 @@ def transaction(it: Installation, account: str) -> Iterator[Callable[[str], tupl
         session.ask("COMMIT")
 
 
-def setups(it: Installation, version: str) -> None:
+def setups(it: Installation) -> None:
     """Four instances run setup in a deploy that begins to keep sent rows, and so adds an index to the outbox. A
     backup has read that table, and its transaction stays open. Short waits must not add up to half of that time."""
     index = ("information_schema.statistics WHERE table_schema = DATABASE() AND table_name = 'message_outbox'"
              " AND index_name = 'msg_id'")
-    config = configs.changed(start(it, version, configs.queue()), {"publisher.keep_sent": True})
+    config = configs.changed(start(it, configs.queue()), {"publisher.keep_sent": True})
     if it.count(index):
         raise Failed("the outbox has the index msg_id already")
     with concurrent.futures.ThreadPoolExecutor(SETUPS) as pool:
         with transaction(it, "backup") as ask:
             ask("SELECT COUNT(*) FROM message_outbox")
-            runs = [pool.submit(it.shop.tool, "relmq", "setup", config=config, version=version, name=f"setup-{n}",
-                                good=(0, 1) if version else (0,)) for n in range(SETUPS)]
+            runs = [pool.submit(it.shop.tool, "relmq", "setup", config=config, name=f"setup-{n}")
+                    for n in range(SETUPS)]
             it.last(BACKUP_S)
         for run in runs:
             run.result()
@@ -57,24 +54,24 @@ def setups(it: Installation, version: str) -> None:
     it.notes.append(f"the bystander waited for {waited_s:.1f} of {BACKUP_S} s")
     if sum(it.bystander.waited_ms(RELMQ)) > 1000 * BACKUP_S / 2:
         it.report(LONG_WAITS, ["its waits have added up"])
-    if not version and not it.count(index):
+    if not it.count(index):
         it.report("failed steps", ["the setups have not added the index"])
-    it.deploy(config, lambda: None, version)
+    it.deploy(config, lambda: None)
 
 
-def cancelling_statements(version: str) -> list[str]:
-    tree = Path(releases.build(version)).with_name("source") if version else releases.ROOT
-    section = (tree / "docs/guides/WRITING.md").read_text("utf-8").split("\n## Cancel a scheduled message\n")[1]
+def cancelling_statements() -> list[str]:
+    page = (releases.ROOT / "docs/guides/WRITING.md").read_text("utf-8")
+    section = page.split("\n## Cancel a scheduled message\n")[1]
     return [each for each in re.findall(r"(?s)```sql\n(.*?)```", section)[0].split(";") if each.strip()]
 
 
-def cancel(it: Installation, version: str) -> None:
+def cancel(it: Installation) -> None:
     """The application cancels a reminder as the manual says, and then has more to do in that transaction."""
-    start(it, version, configs.queue())
+    start(it, configs.queue())
     it.database.ask("INSERT INTO message_outbox (msg_id, routing_key, payload, next_retry_at)"
                     " VALUES ('reminder-17', 'mails', '{}', NOW(6) + INTERVAL 1 DAY)")
     with transaction(it, "manual") as ask:
-        for statement in cancelling_statements(version):
+        for statement in cancelling_statements():
             ask(statement)
         it.last(CANCEL_S)
     it.report("failed steps", ["the reminder is still there"] * it.count(REMINDER))
@@ -85,11 +82,11 @@ def book(rows: str) -> Config:
     return configs.queue(configs.sql(update, configs.INSERT))
 
 
-def handlers(it: Installation, version: str) -> None:
+def handlers(it: Installation) -> None:
     """Each message changes one account, and the bystander changes ten in the order of their ids. One message
     cannot deadlock with that."""
     it.bystander.accounts_at_once = 10
-    start(it, version, book(f"id = :payload.n * 37 MOD {bystander.ACCOUNTS}"))
+    start(it, book(f"id = :payload.n * 37 MOD {bystander.ACCOUNTS}"))
     for _ in range(3):
         it.await_effects(it.traffic.write(400, ms=20))
 
@@ -97,7 +94,7 @@ def handlers(it: Installation, version: str) -> None:
 def frozen_handler(it: Installation) -> None:
     """A consumer stops in the middle of a handler. It keeps its locks until another consumer ends its session. The
     run has caused that wait, so the bystander only notes it."""
-    start(it, "", book("id >= 0 AND :payload.ms > 0"), consumers=1)
+    start(it, book("id >= 0 AND :payload.ms > 0"), consumers=1)
     program = it.consumers[0].program
     numbers = it.traffic.write(1, ms=1000)
     wait_until(lambda: it.count("information_schema.processlist WHERE db = DATABASE() AND info LIKE 'DO SLEEP%'"), 60,
@@ -115,5 +112,4 @@ def frozen_handler(it: Installation) -> None:
         raise Failed("the frozen consumer held no lock")
 
 
-SCENES = {f"{scene.__name__}{'-' * bool(version)}{version}": functools.partial(scene, version=version)
-          for scene in (setups, cancel, handlers) for version in ("", "0.5.0")} | {"frozen-handler": frozen_handler}
+SCENES = {"setups": setups, "cancel": cancel, "handlers": handlers, "frozen-handler": frozen_handler}

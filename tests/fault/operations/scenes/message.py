@@ -32,7 +32,7 @@ def key_fails(it: Installation) -> None:
     wait_until(it.parked, 60, "a parked message")
     it.database.ask("INSERT INTO mended VALUES (1)")
     it.come_to_rest()
-    it.shop.tool("relmq-dlx", "replay", "--yes")
+    it.shop.tool("relmq", "parked", "replay", "--yes")
 
 
 def released_by_hand(it: Installation) -> None:
@@ -79,7 +79,7 @@ def copies_fail(it: Installation) -> None:
     if (failures, it.parked()) != (2, 1):
         raise Failed(f"the job failed {failures} times, and {it.parked()} messages are parked")
     it.database.ask("INSERT INTO mended VALUES (1)")
-    it.shop.tool("relmq-dlx", "replay", "--yes")
+    it.shop.tool("relmq", "parked", "replay", "--yes")
     it.await_effects(range(number, number + 1))
 
 
@@ -154,21 +154,18 @@ def slow_statement(it: Installation) -> None:
     wait_until(lambda: not it.count(running), 60, "the end of the statement")
 
 
-def priority(it: Installation, choice: str = "warn") -> None:
-    """Keyed messages with a priority come behind a backlog. They keep their place, or status names them."""
-    config = configs.shop(configs.queue())
-    it.start(configs.changed(config, {"publisher.keyed_priority": choice}), consumers=1)
+def priority(it: Installation) -> None:
+    """Keyed messages with a priority come behind a backlog. They keep their place."""
+    it.start(configs.shop(configs.queue()), consumers=1)
     it.shop.stop(*it.consumers)
     it.traffic.write(200)
     it.traffic.write(20, priority=5)
     it.await_sent()
     it.shop.start("consumer")
-    if choice == "warn":
-        it.accepted["out of order"], it.all_is_well = it.traffic.count, False
 
 
 def reordered(it: Installation) -> None:
-    """Consumers that do not agree on the prefetch, as before 0.4.0, stop one after another. The second returns its
+    """Consumers that do not agree on the prefetch stop one after another. The second returns its
     messages behind those of the first, which status must name."""
     def config(prefetch: int) -> configs.Config:
         return configs.shop(configs.queue("http", concurrency=10), prefetch=prefetch)
@@ -245,5 +242,5 @@ SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_lock
           "released-by-hand": released_by_hand, "reordered": reordered,
           "events-set-aside": lambda it: no_subscriber(it, "set_aside"),
           "events-dropped": lambda it: no_subscriber(it, "drop"),
-          "priority": priority, "priority-dropped": lambda it: priority(it, "drop"),
+          "priority": priority,
           "number-meets-text": number_meets_text, "number-meets-text-in-procedure": number_meets_text_in_procedure}

@@ -73,7 +73,7 @@ def an_hour(it: Installation) -> None:
     it.traffic.rates = {"orders": 2, "sales": 2, "mails": 2}
     it.traffic.some_are_late = it.all_is_well = False
     it.standstill_s = 330
-    it.start({"defaults": "0.7", "rabbitmq": {}, "publisher": {}, "consumer": {"queues": queues}, "serve": {"port": 0}})
+    it.start({"rabbitmq": {}, "publisher": {}, "consumer": {"queues": queues}, "serve": {"port": 0}})
     it.service.behave("503")
     it.last(3600)
     it.notes.append(f"{it.count('message_deferred')} deferred, {it.count('message_failure')} charged")

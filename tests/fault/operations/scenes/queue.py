@@ -5,7 +5,7 @@ import json
 import math
 
 import check_status
-from operations import configs, keys, releases, service
+from operations import configs, keys, service
 from operations.deployment import Refused
 from operations.installation import Installation
 from operations.scenes.deploy import LONG_TIER
@@ -103,7 +103,7 @@ def unbound(it: Installation) -> None:
     send(range(40, 60), *keys_of)
 
 
-def bind(it: Installation, setup_first: bool, version: str = "") -> None:
+def bind(it: Installation, setup_first: bool) -> None:
     """A deploy subscribes `ship` to cancellations, and is then rolled back. The old handler takes every event for an
     order, so it must get no cancellation. `news` has always had them."""
     def config(handler: configs.Config, *routing_keys: str) -> configs.Config:
@@ -126,7 +126,7 @@ def bind(it: Installation, setup_first: bool, version: str = "") -> None:
     old = config(configs.sql(*step("ship")), "order.placed")
     new = config(configs.sql(*step("ship")) | {"when": [{"routing_key": "*.cancelled", "statements": step("cancel")}]},
                  "order.placed", "order.cancelled")
-    it.start(releases.with_defaults_of(version, old), version=version)
+    it.start(old)
     it.deploy(new, send, sets_up=setup_first)
     if not setup_first:
         it.shop.set_up(new)
@@ -138,7 +138,7 @@ def bind(it: Installation, setup_first: bool, version: str = "") -> None:
     send()
     wait_until(lambda: it.parked("ship") == 10, 60, "the parking of the cancellations")
     it.deploy(new, lambda: None)
-    it.shop.tool("relmq-dlx", "replay", "--queue", "ship", "--yes")
+    it.shop.tool("relmq", "parked", "replay", "--queue", "ship", "--yes")
     wait_until(lambda: it.count("steps WHERE step = 'cancel'") >= cancelled + 20, 60, "the replay")
     it.harms["ship", "wrong effects"] = it.count("steps WHERE step = 'ship' AND sign = -1")
 
@@ -229,7 +229,6 @@ SCENES = {"after-broker-upgrade": upgrade_broker, "its-broker-node-stops": stop_
           "step-renamed": functools.partial(change_step, renamed=True),
           "bound-before-upgrade": functools.partial(bind, setup_first=True),
           "bound-after-upgrade": functools.partial(bind, setup_first=False),
-          "bound-beside-0.4.0": lambda it: bind(it, it.chance.random() < 0.5, "0.4.0"),
           "unbound": unbound, "past-the-brokers-limit": past_the_brokers_limit,
           "added": add, "renamed": rename, "moved": move, "retired": retire,
           "http-to-sql": lambda it: from_http(it, "sql"),
