@@ -27,7 +27,7 @@ class Checks(Case):
         self.sql(f"ALTER DATABASE {self.name} CHARACTER SET utf8mb4")
         self.server = dict(self.config["mysql"])
         self.keep_session(init_command="SET time_zone = '+00:00'")
-        self.call("relmq", "migrate", "--indexes", "all")
+        self.call("relmq", "migrate")
 
     def setUp(self):
         super().setUp()
