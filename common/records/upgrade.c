@@ -28,17 +28,22 @@ static relmq_code read_is_old(relmq__db *db, bool *is_old, relmq_error *err)
 	return is_missing(code, err) ? RELMQ_OK : code;
 }
 
+/* Only consumers write prefetch and retention_at. So a queue with one of them, but without a confirmation, was consumed
+ * by an earlier release, perhaps with this file. */
 static relmq_code read_is_confirmed(relmq__db *db, const char *queues, bool *is_confirmed, relmq_error *err)
 {
-	int64_t rows = 0;
+	int64_t answer = 0;
 	relmq_code code;
 	if (queues == NULL)
-		code = relmq__db_number(db, 0, &rows, err, "SELECT COUNT(confirmed_at) FROM outbox_lease");
+		code = relmq__db_number(db, 0, &answer, err, "SELECT COUNT(confirmed_at) FROM outbox_lease");
 	else
-		code = relmq__db_number(
-		    db, 0, &rows, err, "SELECT COUNT(confirmed_at) FROM relmq_layout WHERE queue IN (%s)", queues);
+		code = relmq__db_number(db, 0, &answer, err,
+		    "SELECT COUNT(confirmed_at) > 0"
+		    " AND NOT MAX(confirmed_at IS NULL AND (prefetch IS NOT NULL OR retention_at IS NOT NULL))"
+		    " FROM relmq_layout WHERE queue IN (%s)",
+		    queues);
 
-	*is_confirmed = rows > 0;
+	*is_confirmed = answer > 0;
 	return is_missing(code, err) ? RELMQ_OK : code;
 }
 
@@ -117,7 +122,7 @@ relmq_code relmq__upgrade_check_outbox(relmq__db *db, relmq_error *err)
 
 	return relmq__fail(err, RELMQ_EINVAL, RELMQ_F_FATAL,
 	    "row %lld of the outbox was resent by 0.7.0, and only that release's relay can finish it: let such a relay"
-	    " run until the outbox is empty, and run this again",
+	    " run until it has sent those rows, and run this again",
 	    (long long) id);
 }
 

@@ -10,8 +10,8 @@
 #include "db/session.h"
 
 /** For a daemon's start. `queues` is SQL: the names of a consumer's queues, with commas between them; NULL for a relay.
- *  One confirmed queue stands for all, so a confirmed file may get further queues. If `*must_record` is set, call
- *  relmq__upgrade_record() once the queues have their rows.
+ *  A file is confirmed if one of its queues is, and no other has had a consumer. So a confirmed file may get new
+ *  queues. If `*must_record` is set, call relmq__upgrade_record(), which marks the queues that have their rows.
  *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the file has not confirmed today's defaults */
 RELMQ_CHECK relmq_code relmq__upgrade_check(
     relmq__db *db, const relmq__settings *s, const char *queues, bool *must_record, relmq_error *err);

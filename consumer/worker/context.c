@@ -118,6 +118,10 @@ static relmq_code confirm_and_join(relmq__worker_context *w, relmq_error *err)
 
 	relmq_code code = queues.failed ? relmq__fail_nomem(err)
 	                                : relmq__upgrade_check(&w->db, e->settings, queues.data, &must_record, err);
+	/* Before the join, or another consumer of this file would take a new queue for one of an earlier release. And
+	 * after it, because the join adds the rows that are missing. */
+	if (code == RELMQ_OK && must_record)
+		code = relmq__upgrade_record(&w->db, queues.data, err);
 	if (code == RELMQ_OK)
 		code = relmq__agreement_join(e->agreement, &w->db, err);
 	if (code == RELMQ_OK && must_record)
