@@ -19,7 +19,7 @@ static const char select_all[] = "SELECT 0, owner, " TIMES ", report FROM outbox
                                  " SELECT 1, owner, " TIMES ", NULL FROM outbox_lease ORDER BY 1, 2";
 
 /* Whether a relay's row expires later than its last renewal allows, as after the database's clock went back. A relay
- * reports after each renewal; older relays do not report their lease's length. */
+ * reports after each renewal; a report that a release before 0.7.0 has left may lack the lease's length. */
 static bool expires_too_late(const relmq__snapshot *s, const json_t *report, int64_t expires_us, int64_t clock_us)
 {
 	const json_t *at_us = json_object_get(report, "at_us"), *lease_ms = json_object_get(report, "lease_ms");

@@ -247,7 +247,7 @@ static bool may_have_prefetched_backlog(const relmq__evaluation *e)
 }
 
 /* A late retry is a problem only if the message can be nowhere else: it returns to the end of its queue, and the broker
- * and older consumers retry or park a message without updating message_failure. */
+ * and other programs retry or park a message without updating message_failure. */
 static void check_late_retry(relmq__evaluation *e)
 {
 	const relmq__seen_queue *q = e->queue;
@@ -257,7 +257,7 @@ static void check_late_retry(relmq__evaluation *e)
 	if (q->ready != 0 || may_have_prefetched_backlog(e) || q->parking.ready != 0 || q->parking.consumers != 0 ||
 	    q->work.consumers > (int64_t) q->report->subscribed) {
 		relmq__evaluation_not_known(
-		    e, "a retry is late, but the message may be in the backlog, parked, or at an older consumer");
+		    e, "a retry is late, but the message may be in the backlog, parked, or at another program");
 		return;
 	}
 

@@ -167,7 +167,7 @@ static void add_held_keys(const relmq__seen_queue *q, long long in_broker, relmq
 	if (parks_with_key(q) && in_broker + in_table > 0)
 		relmq__buf_addf(text,
 		    "; %lld of the parked messages hold no key in spite of on_park, so if they have one, later messages of"
-		    " that key have gone on: they may be too large for the table, or parked by an older consumer or by hand",
+		    " that key have gone on: they may be too large for the table, or parked by hand or before on_park was set",
 		    in_broker + in_table);
 }
 

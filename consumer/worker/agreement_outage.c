@@ -15,8 +15,8 @@ static bool fails(const relmq__service_health *h)
 	return h->first_failures > 1;
 }
 
-/* Keeps the start of an outage in the queue's row, for `relmq status` and for consumers of 0.4.0. If another process
- * has stopped that clock, the service works, and this process has only probed a bad message. */
+/* Keeps the start of an outage in the queue's row, for `relmq status`. If another process has stopped that
+ * clock, the service works, and this process has only probed a bad message. */
 static void keep_outage_clock(relmq__agreement_step *s)
 {
 	bool succeeded = s->health.successes != s->state->successes, runs = s->row->failing_ms > 0;

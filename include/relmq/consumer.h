@@ -8,15 +8,11 @@
  * the worker skips the message.
  *
  * A worker runs waiting deliveries in batches, one transaction per batch. A failed batch is rolled back and halved
- * until the failing message has a transaction of its own: see relmq_batch_fn. With "defaults" 0.6 or later in the
- * configuration, which we recommend, only a queue with a batch function or a batch_max has batches, because they can
- * deadlock with the application's transactions.
+ * until the failing message has a transaction of its own: see relmq_batch_fn. Only a queue with a batch function or a
+ * batch_max has batches, because they can deadlock with the application's transactions.
  *
  * The worker answers the commands and undos of a saga. A command that is given up is answered instead of being parked:
  * see docs/guides/SAGAS.md.
- *
- * Put "defaults": "0.7" into the configuration. Without that key the consumer keeps the less safe behaviour of 0.4,
- * where later messages of a key pass a failed one, and logs a warning: see docs/CONFIGURATION.md.
  *
  * In a configuration, give each queue of this program "handler": {"kind": "embedded"}. relmq's programs can then use
  * the same file: they set the queue up and watch it, but never consume it.

@@ -14,8 +14,9 @@
 def milliseconds: (capture("^(?<n>[0-9]+)(?<unit>ms|s|m|h|d)$") // error("not a duration"))
 	| (.n | tonumber) * {ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000}[.unit];
 
+# As in the consumer, two workers count if the key is left out.
 def prefetch: if (.prefetch // 0) > 0 then .prefetch
-	else [([2 * (.workers // 4) * (.batch_max // 100), 2000] | min), 4 * (.queues[].concurrency // 0)] | max end;
+	else [([2 * (.workers // 2) * (.batch_max // 100), 2000] | min), 4 * (.queues[].concurrency // 0)] | max end;
 
 (.publisher.ordering != "none") as $ordered
 | (.consumer.queues // []) as $listed

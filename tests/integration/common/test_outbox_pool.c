@@ -128,12 +128,19 @@ Test(pool, a_message_goes_to_the_outbox_of_the_current_database)
 	cr_expect_eq(mysql_affected_rows(app), 2);
 }
 
-Test(pool, in_a_database_without_an_outbox_the_former_one_serves)
+Test(pool, a_database_without_an_outbox_takes_no_message)
 {
+	relmq_msg m = message("x");
 	create_other_database();
 	serve_a_request();
 	run_for_other("USE", "");
+
+	app_run("START TRANSACTION");
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_EDB);
+	app_run("COMMIT");
+	cr_expect_eq(rows(), 2);
+
+	cr_assert_eq(mysql_select_db(app, database), 0);
 	serve_a_request();
 	cr_expect_eq(rows(), 4);
-	cr_expect_eq(mysql_errno(app), 0);
 }

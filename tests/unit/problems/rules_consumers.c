@@ -177,7 +177,7 @@ RULE(message_stuck, "orders")
 	YES_IF((r->backlog_until_ms = AGO_MS(0)), "m-2", .since_ms = HOUR);
 	NOT_KNOWN_IF("parked", q->parking.ready = 1);
 	NOT_KNOWN_IF("parked", q->parking.consumers = 1);
-	NOT_KNOWN_IF("an older consumer", q->work.consumers = 2);
+	NOT_KNOWN_IF("another program", q->work.consumers = 2);
 	NOT_KNOWN_IF(UNREADABLE, MISSING(q->late.part));
 }
 

@@ -38,7 +38,7 @@ class Calls(Relayed):
         self.keep_session()
 
     def declare(self):
-        self.call(*(("relmq-test-declare") if self.has_broker else ("relmq", "setup")), config={"dlx": self.dlx})
+        self.call(*(("relmq-test-declare",) if self.has_broker else ("relmq", "setup")), config={"dlx": self.dlx})
 
     def column(self, query, *values):
         return [row[0].decode() if isinstance(row[0], bytes) else row[0] for row in self.rows(query, *values)]
