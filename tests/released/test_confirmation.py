@@ -159,7 +159,9 @@ class Waiting(Unconfirmed):
             self.assertIn("`relmq setup`", self.refusal(*command, status=1))
 
         self.call(NEW / "relmq", "migrate", config=self.as_owner())  # makes the tables without the checks of setup
-        self.assertIn("was resent by 0.7.0", self.refusal(*RELAY, status=1))
+        relay = self.start(NEW / "relmq-publisher")
+        self.until_logged(relay, "was resent by 0.7.0")
+        self.ends(relay, 1)
 
         self.relay_all()
         self.upgrade()

@@ -13,7 +13,7 @@ DML = "SELECT, INSERT, UPDATE, DELETE"
 READ_ALL = [("SELECT", "*")]
 
 # A use of relmq for which the manual names further rights.
-EVENTS, NO_BROKER, SAGAS, AUDIT = "events", "no broker", "sagas", "audit"
+EVENTS, NO_BROKER, SAGAS, AUDIT, NEW_NAME = "events", "no broker", "sagas", "audit", "new name"
 UPGRADED = "upgraded"  # the account has the grants that the upgrade adds
 
 Grants = list[tuple[str, str]]  # privileges and a table, or "*" for the whole database
@@ -49,6 +49,8 @@ def consumer(uses: frozenset) -> Grants:
     grants += on(DML, "relmq_process relmq_loss relmq_consumer relmq_consumer_sum message_failure")
     if UPGRADED in uses:
         grants += on("SELECT", "relmq_binding relmq_binding_guard")
+    if UPGRADED in uses and NEW_NAME in uses:
+        grants += on("SELECT", "message_saga message_outbox message_parked")
 
     if EVENTS in uses:
         grants += on(DML, "relmq_binding relmq_binding_guard")

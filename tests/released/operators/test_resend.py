@@ -2,7 +2,7 @@
 
 from tests.rig import manage
 
-from .accounts import EVENTS
+from .accounts import EVENTS, NEW_NAME
 from .harness import procedure
 from .shop import BILLING, CONSUMER, MAIL, ORDERS, Shop, queue
 
@@ -187,6 +187,7 @@ class Resend(Shop):
         self.settle()
         self.halt(CONSUMER)
 
+        self.uses.add(NEW_NAME)
         self.consume(queue(ORDERS, name="sales"))
         self.install()
         self.launch(CONSUMER)
