@@ -49,7 +49,7 @@ def reload_until(browser, url, selector, expected):
 
 def no_data(system, browser):
     config = {}
-    system.shell(config, "relmq migrate")
+    system.shell(config, "relmq migrate --indexes all")  # "took" of a success needs the index msg_id
     browser.open(system.page(config))
     browser.check("empty")
     assert browser.texts("h1") == ["No problems"]
