@@ -37,6 +37,11 @@ relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_e
 	    err);
 }
 
+relmq_code relmq__broker_row_read_alone(relmq__db *db, relmq__broker_row *out, relmq_error *err)
+{
+	return ask(db, "SELECT broker = 'none' FROM relmq_broker WHERE id = 1", out, err);
+}
+
 relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err)
 {
 	relmq_code code = ask(db, RELMQ__BROKER_ROW_SHARED, out, err);

@@ -19,6 +19,8 @@ typedef struct relmq__broker_row {
 
 /** Reads relmq_broker with one statement, which takes no lock. */
 RELMQ_CHECK relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_error *err);
+/** Asks relmq_broker alone, for an account without the right to outbox_lease. So it misses a relay before 0.4.0. */
+RELMQ_CHECK relmq_code relmq__broker_row_read_alone(relmq__db *db, relmq__broker_row *out, relmq_error *err);
 /** Writes `broker` if none is chosen yet, and reads the row under a shared lock. */
 RELMQ_CHECK relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err);
 /** For tables that were emptied: writes "none" if the row is missing, even though a relay has run. */

@@ -120,7 +120,7 @@ relmq_code relmq__upgrade_check_outbox(relmq__db *db, relmq_error *err)
 	if (id == 0)
 		return is_missing(code, err) ? RELMQ_OK : code;
 
-	return relmq__fail(err, RELMQ_EINVAL, RELMQ_F_FATAL,
+	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 	    "row %lld of the outbox was resent by 0.7.0, and only that release's relay can finish it: let such a relay"
 	    " run until it has sent those rows, and run this again",
 	    (long long) id);

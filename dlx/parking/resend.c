@@ -322,7 +322,7 @@ void relmq__resend_through(relmq__resend *r, const relmq__settings *s, relmq__db
 relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq_error *err)
 {
 	relmq__broker_row row;
-	relmq_code code = relmq__broker_row_read(db, &row, err);
+	relmq_code code = relmq__broker_row_read_alone(db, &row, err);
 	if (row.unreadable && s->broker != RELMQ__BROKER_NONE) /* with RabbitMQ, the command needs no right to it */
 		return RELMQ_OK;
 	if (code != RELMQ_OK || !row.chosen || row.broker == s->broker)
