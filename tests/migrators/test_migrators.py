@@ -91,7 +91,7 @@ class Tool:
         self.apply(folders)
         for folder in folders:
             self.assertEqual(contents(folder.name), contents(model.name), folder.name)
-            self.assertEqual(self.relmq(folder, "migrate"), "schema: already at 6\n")
+            self.assertEqual(self.relmq(folder, "migrate"), "schema: already at 7\n")
             message_id = sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('q', 'x');"
                              "SELECT msg_id FROM message_outbox_text", folder.name)
             self.assertRegex(message_id, "^[0-9a-f]{8}-[0-9a-f]{4}-7")

@@ -51,6 +51,10 @@ relmq_release(0.5.0 89ca5974c040f65af1eef9366bde880bd2798aad ${since_0_5} setup_
 relmq_release(0.6.0 6963f411c5ee4165a04e3725837cfc8850665bc5 ${since_0_6} setup_first.Setup)
 relmq_release(0.7.0 8dbfce2e9a94c99344905b935fcb51a5dcf2deb9 ${since_0_7} ${last})
 
+# This one needs the fixture of the coordinator's tests, so it lies beside them.
+relmq_python_test(released.0.2.0.stuck_saga tests.integration.saga.coordinator.test_released SERVERS
+    FIXTURES 0.2.0 ENVIRONMENT RELEASED_DIR=${PROJECT_BINARY_DIR}/released/0.2.0)
+
 relmq_label(needs:chart released.0.7.0.chart)
 relmq_label(needs:cxx released.0.7.0.cxx)
 relmq_label(needs:dump released.0.7.0.operators_backups)

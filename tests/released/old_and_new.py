@@ -12,10 +12,12 @@ from tests.rig import BUILD, ENV, Case, Process, stack_command
 
 from .comparing import OWN_VERSION, TIMES, Comparing, documents
 
-VERSION = tuple(map(int, ENV["RELEASED_VERSION"].split(".")))
-LAST = VERSION == (0, 7, 0)
+LAST_RELEASE = "0.7.0"
+RELEASE = ENV.get("RELEASED_VERSION", LAST_RELEASE)
+VERSION = tuple(map(int, RELEASE.split(".")))
+LAST = RELEASE == LAST_RELEASE
 RECOMMENDED = f"{VERSION[0]}.{VERSION[1]}"  # the key `defaults` in the manual, from 0.5.0 on
-OLD_SOURCE = BUILD / "released" / ENV["RELEASED_VERSION"] / "source"
+OLD_SOURCE = BUILD / "released" / RELEASE / "source"
 OLD = OLD_SOURCE.with_name("build")
 NEW = BUILD
 HERE = Path(__file__).resolve().parent

@@ -199,6 +199,16 @@ class Once(Unconfirmed):
         self.expect_handled("work", "without-key")
         self.expect_handled("further", "in-further-queue")
 
+    def test_a_shared_queue_does_not_confirm_one_that_the_release_has_consumed(self):
+        for program, config in (OLD, self.other), (NEW, {"defaults": "0.7"}):
+            consumer = self.start(program / "relmq-consumer", config=config)
+            self.until_logged(consumer, "consuming 1 queue")
+            self.stop(consumer)
+
+        self.config["consumer"]["queues"].append(self.gated("other"))
+        self.expect_refusal(CONSUMER)
+        self.expect_refusal_by_setup()
+
     def test_a_consumer_does_not_confirm_the_file_of_the_relay(self):
         consumer = self.start(NEW / "relmq-consumer", config={"defaults": "0.7"})
         self.until_logged(consumer, "consuming 1 queue")

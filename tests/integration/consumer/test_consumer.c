@@ -9,6 +9,7 @@
 #include "mq/topology.h"
 #include "support/consumer/testconsumer.h"
 #include "support/consumer/testhold.h"
+#include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
 static env e;
@@ -307,31 +308,33 @@ Test(consumer, no_inbox_ends_it)
 	ends_with_one_line("message_inbox", "restore it");
 }
 
-static int64_t newest_session(void)
-{
-	return env_number(&e,
-	    "SELECT COALESCE(MAX(id), 0) FROM information_schema.processlist"
-	    " WHERE db = '%s'",
-	    e.name);
-}
-
 /* The table is dropped under a running consumer. That is an outage: no message is charged or parked. */
 Test(consumer, inbox_goes_and_comes_back, QUICK)
 {
-	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":1" });
+	enum { THREADS = 4 }; /* two workers, the key scheduler and the reporter */
+	const setup s = { .queue = "\"max_attempts\":1", .consumer = "\"workers\":2" };
+	gate door;
+	consumer_open(&e, &s);
+	gate_start(&door, e.settings.mysql.port);
+	gate_set(&door, true);
+	e.settings.mysql.port = door.port;
+	consumer_config(&e, &s);
+	e.settings.mysql.port = door.server;
+
 	proc p = consumer_start(&e, NULL);
 	consumer_consumes(&p);
 	env_sql(&e, "RENAME TABLE message_inbox TO elsewhere");
 	put_numbered(&e, e.queue, 1, 20, 3, NULL);
-	EVENTUALLY(SOON_MS, proc_said(&p, "message_inbox"));
-	int64_t session = newest_session();
-	EVENTUALLY(SOON_MS, newest_session() >= session + 6); /* three more tries of each worker */
+	EVENTUALLY(SOON_MS, proc_said(&p, "has no table message_inbox: run `relmq setup`"));
+	int sessions = atomic_load(&door.callers);
+	EVENTUALLY(SOON_MS, atomic_load(&door.callers) >= sessions + 3 * THREADS);
 	cr_assert_eq(effects(&e), 0);
 	env_sql(&e, "RENAME TABLE elsewhere TO message_inbox");
 	EVENTUALLY(SOON_MS, effects(&e) == 20);
 	consumer_stop(&p);
-	/* two workers, and the key scheduler if it scanned meanwhile */
-	cr_assert_leq(lines_with(&p, "trying again"), 3, "a line for each thread, not each try");
+	gate_stop(&door);
+	cr_assert_leq(
+	    lines_with(&p, "trying again"), 2 * THREADS, "the error and the advice once a thread, not each try");
 	effects_are(&e, 1, 20);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
 	cr_assert_eq(env_ready(&e, e.queue), 0);

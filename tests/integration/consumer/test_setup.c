@@ -63,7 +63,7 @@ Test(setup, from_nothing_to_an_effect, QUICK)
 	cr_assert_eq(pthread_create(&other, NULL, migrate, NULL), 0);
 	(void) migrate(NULL);
 	(void) pthread_join(other, NULL);
-	env_expect_line(&e, "relmq", (char *[]){ "migrate", NULL }, 0, "schema: already at 6\n");
+	env_expect_line(&e, "relmq", (char *[]){ "migrate", NULL }, 0, "schema: already at 7\n");
 	env_sql(&e, "CREATE TABLE effects (id VARBINARY(255), `key` BLOB, body BLOB, attempt INT)");
 	cr_assert_eq(relmq_consumer_open(&consumer, &embedded, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(relmq_consumer_handle(consumer, e.queue, stop_at_the_retry, &a, &err), RELMQ_OK, "%s", err.text);
@@ -106,8 +106,7 @@ Test(setup, from_nothing_to_an_effect_without_a_broker)
 	const relmq_dlx_opts tidies = { sizeof(tidies), .config = none, .amqp_uri = o.amqp_uri,
 		.mysql_dsn = o.mysql_dsn };
 	(void) snprintf(config, sizeof(config),
-	    "{"
-	    ",\"broker\":\"none\",\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]},\"consumer\":{\"queues\":"
+	    "{\"broker\":\"none\",\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]},\"consumer\":{\"queues\":"
 	    "[{\"queue\":\"%s\",\"bindings\":[{\"exchange\":\"shop\"}],"
 	    "\"handler\":{\"kind\":\"sql\",\"statements\":[\"DO 0\"]}}]}}",
 	    e.queue, e.queue);

@@ -28,7 +28,9 @@ static void begin(void)
 	};
 	relmq_error err;
 	worker_open(EXTERNAL_HANDLER, "");
-	atomic_store(&queue.agreed.shares_name, true); /* a message that waits stays in the worker */
+	/* With both, a message that waits stays in the worker. */
+	atomic_store(&queue.agreed.holds_keys, false);
+	atomic_store(&queue.agreed.shares_name, true);
 	worker_settings.consumer.queues[0].handler_timeout_ms = TIMEOUT_MS;
 	(void) snprintf(directory, sizeof(directory), "%s/program", e.dir);
 	cr_assert_eq(mkdir(directory, 0700), 0);

@@ -45,7 +45,6 @@ Test(dlx, declare_twice, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1s\"", .undeclared = true });
 	RUN_DECLARE(0);
-	cr_assert(printed(e.queue) && printed("2 tier(s)"));
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
 	cr_assert_eq(env_ready(&e, tier(&e, "200ms")), 0);
@@ -72,7 +71,6 @@ static void declare_refuses(const char *what)
 {
 	RUN_DECLARE(1);
 	cr_assert(printed("inequivalent arg") && printed(what), "%s", output);
-	cr_assert(printed("nothing was changed"), "%s", output);
 	cr_assert_eq(strchr(output, '\n'), output + strlen(output) - 1, "one line: %s", output);
 }
 

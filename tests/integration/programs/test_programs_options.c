@@ -12,7 +12,7 @@ enum { USAGE = 2 };
 
 static env e;
 
-static const char *const programs[] = { "relmq-publisher", "relmq-consumer", "relmq parked", "relmq" };
+static const char *const programs[] = { "relmq-publisher", "relmq-consumer", "relmq" };
 
 #define EACH(i, list) for (size_t i = 0; i < sizeof(list) / sizeof((list)[0]); i++)
 

@@ -96,7 +96,8 @@ check "an old flag" 1 'broker: feature flag stream_queue: disabled'
 configure() { # HANDLER_TIMEOUT [RETRY]
 	jq -n --arg timeout "$1" --arg retry "${2:-ladder}" '{dlx: {queues: [{queue: "q", tiers: ["5s"], $retry}]},
 		consumer: {prefetch: 4,
-			queues: [{queue: "q", on_retry: "pass", handler_timeout: $timeout, handler: {kind: "http"}}]}}' >"$dir/config"
+			queues: [{queue: "q", on_retry: "pass", handler_timeout: $timeout,
+				handler: {kind: "http"}}]}}' >"$dir/config"
 }
 
 applies_timeout() { # WHAT MILLISECONDS ARGUMENTS...

@@ -157,8 +157,7 @@ RULE(rows_failed, "orders")
 	    (rows_for(&s->failed, "oders", "312 NO_ROUTE")), "no queue \"oders\": add it ... did you mean \"orders\"?");
 	YES_IF((rows_for(&s->failed, "invoices", "312 NO_ROUTE")), "no queue \"invoices\": add it ... `relmq setup`");
 	YES_IF((rows_for(&s->failed, "paid", "312 NO_ROUTE"), NAME(the.destination.exchange, "shop"),
-	           the.settings.publisher.unroutable.otherwise = RELMQ__UNROUTABLE_WAIT,
-	           the.subject = "shop/paid"),
+	           the.settings.publisher.unroutable.otherwise = RELMQ__UNROUTABLE_WAIT, the.subject = "shop/paid"),
 	    "no queue is bound ... `relmq outbox skip --all --exchange shop --routing-key paid`");
 }
 

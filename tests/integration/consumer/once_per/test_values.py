@@ -3,7 +3,7 @@
 import json
 
 from tests.integration.interceptor import Recorder, cost
-from tests.rig import ENV, gate, manage, quick
+from tests.rig import gate, manage, quick
 
 from .orders import DROPPED, EFFECTS, STORE, Orders, message
 
