@@ -91,9 +91,9 @@ typedef struct relmq__resender {
 	relmq__idset listed; /* hashes of the queue and id of each missing message */
 
 	/* send.c */
-	bool may_insert;  /* the account may write copies */
-	bool copies;      /* an event has got a new row, so later messages get one too, and keep their order */
-	size_t copy_rows; /* in one statement */
+	bool lacks_insert; /* the account may not write copies */
+	bool copies;       /* an event has got a new row, so later messages get one too, and keep their order */
+	size_t copy_rows;  /* in one statement */
 
 	unsigned long long counts[VERDICTS], through_exchange;
 	bool has_events;             /* an event was compared */

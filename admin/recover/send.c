@@ -19,13 +19,12 @@ enum { IDS_SHOWN = 10, COPY_MS = 20 };
 relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
 {
 	r->copy_rows = 1;
-	r->may_insert = true;
 	if (!r->changes)
 		return RELMQ_OK;
 
 	relmq_code code = relmq__outbox_copy_rows(&r->db, &(relmq__buf){ 0 }, "none", NULL, err);
-	r->may_insert = code != RELMQ_EDB || err->native != ER_TABLEACCESS_DENIED_ERROR;
-	return r->may_insert ? code : RELMQ_OK;
+	r->lacks_insert = code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR;
+	return r->lacks_insert ? RELMQ_OK : code;
 }
 
 static bool needs_copy(relmq__resender *r, const relmq__receiver *receiver, const relmq__pair *p)
@@ -134,7 +133,7 @@ static relmq_code take_pair(relmq__resender *r, relmq__receiver *receiver, size_
 		relmq_code code = list_once(r, &r->places[i], &is_new, err);
 		if (code != RELMQ_OK || !is_new)
 			return code;
-		if (is_copy && !r->may_insert)
+		if (is_copy && r->lacks_insert)
 			v = NO_RIGHT;
 	}
 
