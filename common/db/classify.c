@@ -159,15 +159,16 @@ bool relmq__db_is_signal(const char *sqlstate)
 }
 
 /* When an AUTO_INCREMENT column has run out, MySQL gives each new row the highest value of its type, and reports only a
- * duplicate key. The quoted value is the one sign of that, in every language of the server. */
-static bool quotes_highest_integer(const char *text)
+ * duplicate key. The quoted value is the one sign of that, in every language of the server. Only MySQL puts the
+ * table's name before PRIMARY. */
+static bool may_be_last_id(const char *text)
 {
 	static const char *const highest[] = { "'127'", "'255'", "'32767'", "'65535'", "'8388607'", "'16777215'",
 		"'2147483647'", "'4294967295'", "'9223372036854775807'" };
 
 	for (size_t i = 0; i < sizeof(highest) / sizeof(highest[0]); i++)
 		if (strstr(text, highest[i]) != NULL)
-			return true;
+			return strstr(text, ".PRIMARY'") != NULL;
 	return false;
 }
 
@@ -177,7 +178,7 @@ relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate, 
 		return RELMQ__CAUSED_BY_MESSAGE;
 
 	/* A message may repeat such a value too, so the other messages must show whose fault it is. */
-	if (error_number == ER_DUP_ENTRY && quotes_highest_integer(text))
+	if (error_number == ER_DUP_ENTRY && may_be_last_id(text))
 		return RELMQ__CAUSED_BY_UNKNOWN;
 
 	for (size_t i = 0; i < sizeof(causes_by_number) / sizeof(causes_by_number[0]); i++)

@@ -110,6 +110,10 @@ Test(db_classify, the_number_overrules_the_sqlstate_except_that_of_a_signal)
 {
 	cr_expect_eq(relmq__db_cause_of(1062, "23000", ""), RELMQ__CAUSED_BY_MESSAGE);
 	cr_expect_eq(
+	    relmq__db_cause_of(1062, "23000", "Duplicate entry '127' for key 't.n'"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(
+	    relmq__db_cause_of(1062, "23000", "Duplicate entry '127' for key 'PRIMARY'"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(
 	    relmq__db_cause_of(1062, "23000", "Duplicate entry '1270' for key 't.PRIMARY'"), RELMQ__CAUSED_BY_MESSAGE);
 	cr_expect_eq(relmq__db_cause_of(1062, "23000", "Duplicate entry '2147483647' for key 't.PRIMARY'"),
 	    RELMQ__CAUSED_BY_UNKNOWN);
