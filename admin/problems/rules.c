@@ -148,7 +148,7 @@ const relmq__rule relmq__rules[] = {
 	                 " @@innodb_flush_method",
 	    { NULL } },
 	{ "schema-behind", RELMQ__OF_WHOLE, relmq__find_schema_behind, MOVES, "The schema is behind the programs",
-	    "relmq migrate", { "database-read-only" } },
+	    "relmq setup", { "database-read-only" } },
 	{ "fallback", RELMQ__OF_FALLBACK, relmq__find_fallback, MOVES, "A process uses the fallback @",
 	    RELMQ__NO_COMMAND, { NULL } },
 	{ "alert-undelivered", RELMQ__OF_WHOLE, relmq__find_alert_undelivered, MOVES, "Alerts do not arrive",

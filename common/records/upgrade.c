@@ -94,7 +94,7 @@ static relmq_code refuse_older(relmq__db *db, const char *kind, const char *sql,
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		if (row[1] == NULL || strverscmp(row[1], "0.7.0") < 0)
-			code = relmq__fail(err, RELMQ_EINVAL, 0,
+			code = relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 			    "the %s %s is older than 0.7.0, and cannot run beside this release: stop all such relays and"
 			    " consumers, and run this again",
 			    kind, row[0] != NULL ? row[0] : "");
@@ -103,7 +103,9 @@ static relmq_code refuse_older(relmq__db *db, const char *kind, const char *sql,
 	return code;
 }
 
-relmq_code relmq__upgrade_check_outbox(relmq__db *db, relmq_error *err)
+/* With older defaults and without the right to INSERT, `relmq resend` of 0.7.0 made a sent row PENDING, and asked the
+ * relay for a copy by the property copy_to. Today's relay would abandon such a row. */
+static relmq_code refuse_copy_requests(relmq__db *db, relmq_error *err)
 {
 	bool is_old = false, has_new_relay_run = false;
 	int64_t id = 0;
@@ -126,6 +128,19 @@ relmq_code relmq__upgrade_check_outbox(relmq__db *db, relmq_error *err)
 	    (long long) id);
 }
 
+relmq_code relmq__upgrade_check_consumer(relmq__db *db, relmq_error *err)
+{
+	return refuse_older(db, "consumer", live_consumers, err);
+}
+
+relmq_code relmq__upgrade_check_relay(relmq__db *db, relmq_error *err)
+{
+	relmq_code code = refuse_older(db, "relay", live_relays, err);
+	if (code == RELMQ_OK)
+		code = relmq__upgrade_check_consumer(db, err);
+	return code == RELMQ_OK ? refuse_copy_requests(db, err) : code;
+}
+
 relmq_code relmq__upgrade_check_setup(relmq__db *db, const relmq__settings *s, relmq_error *err)
 {
 	relmq__buf queues = { 0 };
@@ -136,10 +151,5 @@ relmq_code relmq__upgrade_check_setup(relmq__db *db, const relmq__settings *s, r
 	relmq_code code =
 	    queues.failed ? relmq__fail_nomem(err) : relmq__upgrade_check(db, s, queues.data, &must_record, err);
 	relmq__buf_free(&queues);
-
-	if (code == RELMQ_OK)
-		code = refuse_older(db, "relay", live_relays, err);
-	if (code == RELMQ_OK)
-		code = refuse_older(db, "consumer", live_consumers, err);
-	return code == RELMQ_OK ? relmq__upgrade_check_outbox(db, err) : code;
+	return code == RELMQ_OK ? relmq__upgrade_check_relay(db, err) : code;
 }

@@ -17,14 +17,14 @@ RELMQ_CHECK relmq_code relmq__upgrade_check(
     relmq__db *db, const relmq__settings *s, const char *queues, bool *must_record, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__upgrade_record(relmq__db *db, const char *queues, relmq_error *err);
 
-/** With older defaults and without the right to INSERT, `relmq resend` of 0.7.0 made a sent row PENDING, and asked the
- *  relay for a copy by the property copy_to. Today's relay would abandon such a row, so this fails with RELMQ_F_FATAL
- *  if there is one. It reads all unsent rows, but only until a relay has recorded its confirmation. */
-RELMQ_CHECK relmq_code relmq__upgrade_check_outbox(relmq__db *db, relmq_error *err);
+/** For a daemon's start, if `*must_record` is set, because `relmq migrate` and a DBA's script pass no check of setup.
+ *  Both fail with RELMQ_F_FATAL while a consumer before 0.7.0 runs. The relay's also fails for such a relay, and for a
+ *  row that only a relay of 0.7.0 can finish. It reads all unsent rows until a relay has recorded its confirmation. */
+RELMQ_CHECK relmq_code relmq__upgrade_check_consumer(relmq__db *db, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__upgrade_check_relay(relmq__db *db, relmq_error *err);
 
 /** For setup, before it changes anything, on tables of any age. Checks the file as its consumer would, or without
- *  queues as its relay would. Also fails while a program before 0.7.0 runs, or the outbox has rows that only a relay of
- *  0.7.0 can finish. */
+ *  queues as its relay would. Also fails where relmq__upgrade_check_relay() does. */
 RELMQ_CHECK relmq_code relmq__upgrade_check_setup(relmq__db *db, const relmq__settings *s, relmq_error *err);
 
 #endif

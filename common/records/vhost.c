@@ -177,6 +177,11 @@ relmq_code relmq__vhost_check_relay(const relmq__vhost *v, relmq_error *err)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "the database has queues in several virtual hosts, and no record of the outbox's: run"
 		    " relmq setup --move-outbox with the relay's file");
+	if (v->record.name[0] == '\0')
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "the outbox has no record of its virtual host, and the database's queues are in %s: if the outbox"
+		    " belongs to this file's, run relmq setup --move-outbox with this file",
+		    v->name);
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "the outbox sends to another virtual host, %s: run only relmq-consumer, " RELMQ__VHOST_REMEDY, v->name);
 }

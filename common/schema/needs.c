@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/shipped.h"
 #include "db/literal.h"
+#include "schema/migrate.h"
 
 enum { SELECT = 1, INSERT = 2, UPDATE = 4, DELETE = 8, DML = SELECT | INSERT | UPDATE | DELETE };
 
@@ -20,6 +21,7 @@ typedef struct need {
 } need;
 
 static const need all_needs[] = {
+	{ "relmq_schema", "version", { [RELAY] = SELECT, [CONSUMER] = SELECT } },
 	{ "message_outbox", "status", { [RELAY] = DML } },
 	{ "message_inbox", "business_key_hash", { [CONSUMER] = DML } },
 	{ "outbox_lease", "confirmed_at", { [RELAY] = DML, [CONSUMER] = SELECT } },
@@ -159,4 +161,15 @@ relmq_code relmq__needs_check(
 
 	atomic_store(&needs->passed_at, now);
 	return RELMQ_OK;
+}
+
+relmq_code relmq__needs_check_session(relmq__needs *needs, relmq__daemon daemon, relmq__db *db,
+    const relmq__settings *s, bool has_passed, relmq_error *err)
+{
+	relmq_code code = relmq__schema_check_version(db, has_passed, err);
+	if (code != RELMQ_OK && err->native != ER_TABLEACCESS_DENIED_ERROR)
+		return code;
+
+	relmq_code named = relmq__needs_check(needs, daemon, db, s, err); /* after a refusal, it has the GRANT */
+	return named != RELMQ_OK ? named : code;
 }

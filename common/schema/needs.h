@@ -20,5 +20,8 @@ typedef struct relmq__needs {
  *      afterwards the lack is an outage. */
 RELMQ_CHECK relmq_code relmq__needs_check(
     relmq__needs *needs, relmq__daemon daemon, relmq__db *db, const relmq__settings *s, relmq_error *err);
+/** For a new session: relmq__schema_check_version() with `has_passed`, and then the check above. */
+RELMQ_CHECK relmq_code relmq__needs_check_session(relmq__needs *needs, relmq__daemon daemon, relmq__db *db,
+    const relmq__settings *s, bool has_passed, relmq_error *err);
 
 #endif

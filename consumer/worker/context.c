@@ -118,6 +118,9 @@ static relmq_code confirm_and_join(relmq__worker_context *w, relmq_error *err)
 
 	relmq_code code = queues.failed ? relmq__fail_nomem(err)
 	                                : relmq__upgrade_check(&w->db, e->settings, queues.data, &must_record, err);
+	if (code == RELMQ_OK && must_record)
+		code = relmq__upgrade_check_consumer(&w->db, err);
+
 	/* Before the join, or another consumer of this file would take a new queue for one of an earlier release. And
 	 * after it, because the join adds the rows that are missing. */
 	if (code == RELMQ_OK && must_record)
@@ -203,10 +206,8 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 	if (code == RELMQ_OK && !w->self->is_caller)
 		code = relmq__server_defaults_note(&w->db, err);
 	if (code == RELMQ_OK)
-		code = relmq__schema_check_version(&w->db, atomic_load(&w->env->sessions->checked), err);
-	if (code == RELMQ_OK)
-		code =
-		    relmq__needs_check(&w->env->sessions->needs, RELMQ__DAEMON_CONSUMER, &w->db, w->env->settings, err);
+		code = relmq__needs_check_session(&w->env->sessions->needs, RELMQ__DAEMON_CONSUMER, &w->db,
+		    w->env->settings, atomic_load(&w->env->sessions->checked), err);
 	if (code == RELMQ_OK)
 		relmq__claimer_opened(&w->external.claimer);
 	if (code == RELMQ_OK)

@@ -32,7 +32,7 @@ static relmq_code confirm_defaults(relmq__store *s, relmq_error *err)
 	bool must_record = false;
 	relmq_code code = relmq__upgrade_check(&s->db, s->relay->settings, NULL, &must_record, err);
 	if (code == RELMQ_OK && must_record)
-		code = relmq__upgrade_check_outbox(&s->db, err);
+		code = relmq__upgrade_check_relay(&s->db, err);
 	if (code == RELMQ_OK && must_record)
 		code = relmq__upgrade_record(&s->db, NULL, err);
 
@@ -49,9 +49,8 @@ relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 	if (code == RELMQ_OK && s->db.is_mariadb)
 		code = relmq__db_runf(&s->db, NULL, err, "SET SESSION check_constraint_checks = 0");
 	if (code == RELMQ_OK)
-		code = relmq__schema_check_version(&s->db, s->relay->lease.emptied.had_leases, err);
-	if (code == RELMQ_OK)
-		code = relmq__needs_check(&s->needs, RELMQ__DAEMON_RELAY, &s->db, s->relay->settings, err);
+		code = relmq__needs_check_session(&s->needs, RELMQ__DAEMON_RELAY, &s->db, s->relay->settings,
+		    s->relay->lease.emptied.had_leases, err);
 	if (code == RELMQ_OK && !s->is_confirmed)
 		code = confirm_defaults(s, err);
 	if (code != RELMQ_OK) {

@@ -31,6 +31,9 @@ class Setup(Installed):
         self.assertRegex(said, f"the {kind} .* {STILL_RUNS}")
         self.assertEqual(self.definitions(), tables)
 
+        self.call(NEW / "relmq", "migrate", config=self.as_owner())  # makes the tables without the checks of setup
+        self.assertRegex(self.refusal(program, config={"defaults": "0.7"}, status=1), f"the {kind} .* {STILL_RUNS}")
+
         self.stop(daemon)
         self.call(NEW / "relmq", "setup", config=self.as_owner(defaults="0.7"))
 

@@ -16,7 +16,7 @@ class Needs(Case):
         self.call("relmq", "setup")
 
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}';"
-                 f"GRANT SELECT ON relmq_schema TO {self.name}; GRANT INSERT ON effects TO {self.name}")
+                 f"GRANT INSERT ON effects TO {self.name}")
         self.addCleanup(self.sql, f"DROP USER {self.name}")
         self.own = {"mysql": {"user": self.name}}
 

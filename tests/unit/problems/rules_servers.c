@@ -49,7 +49,7 @@ RULE(schema_behind, "")
 	NOT_KNOWN_IF("grant this account", s->differences.additions = -1);
 
 	GIVEN(s->differences.additions = 16);
-	YES("lacks additions 17 to ... do not start", .command = "relmq migrate", .flow = MOVES);
+	YES("lacks additions 17 to ... do not start", .command = "relmq setup", .flow = MOVES);
 	YES_IF((table_differs("message_inbox"), the.difference.gone = true, the.subject = ""), "additions 17 to",
 	    .command = "");
 	YES_IF((MISSING(s->processes.part)), "additions 17 to");

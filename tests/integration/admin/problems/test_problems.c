@@ -171,7 +171,7 @@ Test(problems, without_the_tables_of_reports_the_schema_is_a_problem)
 	expect_answer("retrying", NOT_KNOWN);
 	problem_says("relmq migrate");
 	expect_status("--problems", 1, "\n  schema-behind\n");
-	expect_status("--problems", 1, "do not start\n    $ relmq migrate --config /");
+	expect_status("--problems", 1, "do not start\n    $ relmq setup --config /");
 	expect_status("--json", 0, "\"consumers\":null");
 	expect_status("--history", 2, "needs a duration");
 }

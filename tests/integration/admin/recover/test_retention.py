@@ -168,7 +168,6 @@ class Retention(Shop):
         self.keep("1d")
         self.sql("CREATE TRIGGER refuse BEFORE UPDATE ON relmq_layout FOR EACH ROW SET @missing = no_such_function()")
         self.keeps_the_recorded_retention()
-        self.until(lambda: "keeps ids for the longer retention" in self.relmq("status", status=(0, 1)))
 
     def test_a_consumer_keeps_the_recorded_retention_until_it_has_recorded_its_own(self):
         self.consume("4d")

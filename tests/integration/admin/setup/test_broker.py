@@ -19,7 +19,7 @@ class Broker(Fresh):
         super().setUp()
         self.relmq("migrate")
         self.work = f"relmq.work.{self.queue}"
-        self.unchanged = f"schema: already at 6\nqueue {self.queue}: verified, with its ladder\n"
+        self.unchanged = f"schema: already at 7\nqueue {self.queue}: verified, with its ladder\n"
 
     def state(self):
         return self.listed("policies"), set(self.listed("queues"))

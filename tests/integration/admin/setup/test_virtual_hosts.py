@@ -56,7 +56,8 @@ class SecondRelay(TwoHosts):
     def test_without_a_record_the_queues_rows_decide(self):
         self.call("relmq", "setup")
         self.sql(NO_RECORD)
-        self.assertIn(f"another virtual host, {self.name}:", self.call("relmq-publisher", config=self.second, status=2))
+        self.assertRegex(self.call("relmq-publisher", config=self.second, status=2),
+                         f"no record .* queues are in {self.name}: .*--move-outbox")
         self.start("relmq-publisher")
         self.until_sql(RECORD, self.name)
 
