@@ -81,15 +81,16 @@ static relmq_code claim(relmq_inbox *in, const void *id, size_t id_len, relmq_er
 
 	relmq__guest_hold(in->mysql);
 	relmq__db db = relmq__guest_session(in->mysql);
-	relmq__inbox_key key = {
-		.consumer = in->consumer, .id = { id_len, (void *) (uintptr_t) id }, .skips_external = true
-	};
+	relmq__inbox_key key = { .consumer = in->consumer,
+		.id = { id_len, (void *) (uintptr_t) id },
+		.through_view = true,
+		.skips_external = true };
 	code = relmq__inbox_claim_one(&db, &in->sql, key, &state, err);
 
 	/* The id is claimed for an external handler, which may be calling this very service. If that claim became DONE
 	 * here, the consumer would take its message for a duplicate, and drop the answer's `emit` and `reply`. */
 	if (code == RELMQ_OK && state == RELMQ__INBOX_EXTERNAL) {
-		key = (relmq__inbox_key){ .consumer = in->service, .id = key.id };
+		key = (relmq__inbox_key){ .consumer = in->service, .id = key.id, .through_view = true };
 		code = relmq__inbox_claim_one(&db, &in->sql, key, &state, err);
 	}
 

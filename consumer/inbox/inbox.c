@@ -197,10 +197,11 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	*starts = 0;
 
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql,
-	    "SELECT state, attempts, payload_hash, " RELMQ__SQL_INBOX_WAS_EXTERNAL
+	relmq__buf_addf(sql,
+	    "SELECT state, attempts, %s, " RELMQ__SQL_INBOX_WAS_EXTERNAL
 	    ", (NOW(6) BETWEEN processed_at AND lease_until) IS TRUE,"
-	    " lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%' FROM message_inbox");
+	    " lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%%' FROM message_inbox",
+	    key.through_view ? "NULL" : "payload_hash");
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, lock);
 
@@ -250,7 +251,8 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
 	if (key.key_hash != 0)
 		relmq__buf_addf(sql, ", business_key_hash = %llu", (unsigned long long) key.key_hash);
-	relmq__buf_adds(sql, ", idempotency_key = NULL");
+	if (!key.through_view)
+		relmq__buf_adds(sql, ", idempotency_key = NULL");
 	relmq__inbox_add_where(sql, key);
 
 	return relmq__db_run(db, sql, NULL, err);
@@ -259,14 +261,15 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key key)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql,
-	    "INSERT%s IGNORE INTO message_inbox (consumer, msg_id, payload_hash, business_key_hash, state,"
-	    " processed_at%s) VALUES ",
-	    utc_hint(db), key.txn_token != 0 ? ", lease_owner" : "");
+	relmq__buf_addf(sql, "INSERT%s IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at%s) VALUES ",
+	    utc_hint(db), key.through_view ? "" : ", payload_hash, business_key_hash",
+	    key.txn_token != 0 ? ", lease_owner" : "");
 
 	relmq__inbox_add_row(sql, 0, key);
-	relmq__hash_add_value(sql, key.payload_hash);
-	relmq__hash_add_value(sql, key.key_hash);
+	if (!key.through_view) {
+		relmq__hash_add_value(sql, key.payload_hash);
+		relmq__hash_add_value(sql, key.key_hash);
+	}
 	relmq__buf_addf(sql, ",%d,NOW(6)%s", claimed_state(key), key.txn_token != 0 ? "," : "");
 	if (key.txn_token != 0)
 		relmq__inbox_add_txn_token(sql, key.txn_token);
