@@ -29,7 +29,7 @@ class Cluster(TwoPrimaries, Case):
 
     def expect_whole(self, database):
         for node in self.nodes:
-            self.assertEqual(node.using(database).rows("SELECT COUNT(*) FROM relmq_schema"), [(6,)])
+            self.assertEqual(node.using(database).rows("SELECT COUNT(*) FROM relmq_schema"), [(7,)])
             self.assertEqual(node.using(database).rows("SELECT payload_hash FROM message_inbox"), [])
             self.assertEqual(node.rows("SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1], "2")
 

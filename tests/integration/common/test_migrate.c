@@ -207,7 +207,7 @@ Test(migrate, a_crash_in_an_addition_is_mended_by_the_next_run, .timeout = REBUI
 		int applied = 0;
 		migrate_without_additions();
 		more = run_first(&relmq__additions, count, &applied);
-		cr_expect_eq(relmq__schema_check(&db, &err), RELMQ_OK, "%s", err.text);
+		cr_expect_eq(relmq__schema_check_version(&db, false, &err), RELMQ_OK, "%s", err.text);
 		cr_expect_eq(migrate_to(RELMQ__SCHEMA_BASE).additions.from, applied);
 		expect_whole();
 		empty_database();

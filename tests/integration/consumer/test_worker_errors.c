@@ -209,16 +209,6 @@ Test(worker_errors, a_step_whose_row_is_ignored_does_not_count_as_taken)
 	expect_reason(d, "message_step refused it");
 }
 
-Test(worker_errors, a_step_that_commits_is_done_without_the_right_to_update)
-{
-	worker_open(C_HANDLER, "");
-	create_trigger("denies BEFORE UPDATE ON message_step FOR EACH ROW SIGNAL SQLSTATE '42000' SET MYSQL_ERRNO = %d",
-	    ER_TABLEACCESS_DENIED_ERROR);
-	(void) give("a1", "step commits");
-	expect_end("done", "effects=a1,step done=a1");
-	expect_one_step_row("a1");
-}
-
 /* The trigger's row stands for a rival's row, which has come since the step's COMMIT. */
 Test(worker_errors, a_step_that_commits_is_done_if_a_rival_has_marked_it_since)
 {

@@ -28,9 +28,6 @@ static void begin(void)
 	};
 	relmq_error err;
 	worker_open(EXTERNAL_HANDLER, "");
-	/* With both, a message that waits stays in the worker. */
-	atomic_store(&queue.agreed.holds_keys, false);
-	atomic_store(&queue.agreed.shares_name, true);
 	worker_settings.consumer.queues[0].handler_timeout_ms = TIMEOUT_MS;
 	(void) snprintf(directory, sizeof(directory), "%s/program", e.dir);
 	cr_assert_eq(mkdir(directory, 0700), 0);
@@ -48,6 +45,13 @@ static void end(void)
 
 TestSuite(worker_exec, .init = begin, .fini = end, .timeout = 120);
 
+/* Otherwise they would wait in message_deferred, and need the key scheduler. */
+static void keep_waiting_messages(void)
+{
+	atomic_store(&queue.agreed.holds_keys, false);
+	atomic_store(&queue.agreed.shares_name, true);
+}
+
 static void expect_end_after_pause(const char *expected_states, const char *expected_tables)
 {
 	cr_expect(calls->outage.down);
@@ -57,6 +61,7 @@ static void expect_end_after_pause(const char *expected_states, const char *expe
 
 Test(worker_exec, a_program_that_cannot_start_costs_no_attempt, QUICK)
 {
+	keep_waiting_messages();
 	cr_assert_eq(rmdir(directory), 0);
 	(void) give("a1", "");
 	(void) run_turns(3);
@@ -68,6 +73,7 @@ Test(worker_exec, a_program_that_cannot_start_costs_no_attempt, QUICK)
 Test(worker_exec, a_program_that_gets_no_pipes_costs_no_attempt)
 {
 	struct rlimit usual;
+	keep_waiting_messages();
 	cr_assert_eq(getrlimit(RLIMIT_NOFILE, &usual), 0);
 	(void) give("a1", "");
 	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 8, usual.rlim_max }), 0);
@@ -79,6 +85,7 @@ Test(worker_exec, a_program_that_gets_no_pipes_costs_no_attempt)
 
 Test(worker_exec, a_program_that_ends_between_two_messages_costs_no_attempt)
 {
+	keep_waiting_messages();
 	const relmq_delivery *last = give("a1", "last");
 	run_to_end();
 	struct pollfd output = { .fd = ((relmq__protocol *) last->call.with)->from, .events = POLLIN };

@@ -4,10 +4,10 @@ import json
 import re
 import signal
 
+from tests.integration.admin.rights import grants_by_table
 from tests.integration.interceptor import Recorder
 from tests.rig import Case
 from tests.rig.broker import ALL_RIGHTS, manage
-from tests.support import manual
 
 from .test_files import Peers, basic
 
@@ -151,12 +151,11 @@ class Running(Case):
             self.until(lambda: set(fallbacks(self)), shown)
 
     def test_the_grants_of_the_manual_need_no_fallback(self):
-        relay, consumer = manual.section("docs/reference/RIGHTS.md", "Grant by table").split("\n- ")[1:3]
-        for program, text, filled, count in (("relmq-publisher", relay, "message_outbox", 0),
-                                             ("relmq-consumer", consumer, "message_inbox", 1)):
+        for program, role, filled, count in (("relmq-publisher", "relay", "message_outbox", 0),
+                                             ("relmq-consumer", "consumer", "message_inbox", 1)):
             self.sql(f"REVOKE ALL PRIVILEGES, GRANT OPTION FROM {self.name}")
-            for table in ["relmq_schema", *re.findall("`([a-z]+_[a-z_]+)`", text)]:
-                self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {self.name}.{table} TO {self.name}")
+            for rights, table in grants_by_table(role):
+                self.sql(f"GRANT {rights} ON {self.name}.{table} TO {self.name}")
 
             daemon = self.launch(program)
             self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('work', %s)", '{"n": 1}')

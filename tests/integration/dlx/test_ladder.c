@@ -250,7 +250,6 @@ Test(ladder, queues_of_another_type)
 	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 1, "%s", output);
 	PRINTED("x-queue-type");
 	PRINTED(parked(&e));
-	PRINTED("nothing was changed");
 	cr_assert_eq(env_ready(&e, e.queue), 3);
 	cr_assert_eq(env_ready(&e, tier(&e, "200ms")), -1);
 	env_declare(&e, tier(&e, "200ms"), NULL);

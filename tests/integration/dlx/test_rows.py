@@ -9,7 +9,6 @@ from .parking import CONFIG, Parking
 from .rows import Rows
 
 NONE = CONFIG | {"broker": "none"}
-LEFT_OUT = "rows of message_parked are left out; --from table"
 
 
 class Beside(Rows, Parking):
@@ -25,23 +24,16 @@ class Beside(Rows, Parking):
     def ids(self, *words):
         return [json.loads(line)["id"] for line in self.dlx(*words).splitlines()]
 
-    def test_a_person_sees_the_rows_and_a_script_of_an_earlier_release_does_not(self):
+    def test_rows_are_listed_and_shown_with_the_queue(self):
         self.assertRegex(self.dlx("list"), r"(?s)\nrow .*\nqueued .*\n2 parked message\(s\), 1 of them in the table")
         self.assertRegex(self.dlx("show", "row"), r"row \d+ of message_parked")
         self.assertNotIn("row", self.dlx("list", "--from", "queue"))
-        for words in ("list", "--json"), ("export",), ("show", "--json", "--key", "k"):
-            self.assertEqual(self.ids(*words), ["queued"])
-            self.assertEqual(self.ids(*words, "--from", "both"), ["row", "queued"])
-        for words in ("show", "--body", "raw"), ("replay", "--yes"), ("drop", "--yes", "1"):
-            self.assertIn(LEFT_OUT, self.dlx(*words, "row", status=1))
-        self.assertIn("add --yes 1 ", self.dlx("drop", "--all"))
-        self.assertIn(LEFT_OUT, self.dlx("replay", "--yes"))
-        self.assertEqual((self.take(), self.waiting()), ([b"queued"], ["row"]))
+        self.assertIn("add --yes 2 ", self.dlx("drop", "--all"))
 
     def test_from_both_and_from_table(self):
         self.put("dropped")
         self.dlx("drop", "--from", "table", "--yes", "1", "--save", self.folder / "dropped", "dropped")
-        self.assertNotIn(LEFT_OUT, self.dlx("replay", "--yes", "--from", "both"))
+        self.dlx("replay", "--yes", "--from", "both")
         self.assertEqual((self.take(), self.waiting()), ([b"row", b"queued"], []))
 
     def parked(self, *words, config=CONFIG, **options):
@@ -80,12 +72,12 @@ class Beside(Rows, Parking):
         self.until(lambda: "was read again" in watch.log())
         self.stop(watch)
 
-    def test_only_from_needs_the_database(self):
+    def test_from_queue_needs_no_database(self):
         for mysql in {"port": self.dead_port}, {"user": "nobody"}, {"database": "information_schema"}:
             config = CONFIG | {"mysql": mysql}
             self.assertRegex(self.call("relmq", "parked", "list", config=config),
                              r"(?s)rows .* left out: .*\n1 parked message")
-            self.assertNotIn("warning", self.call("relmq", "parked", "replay", "--force", config=config))
+            self.assertNotIn("warning", self.parked("replay", "--from", "queue", "--force", config=config))
             self.call("relmq", "parked", "list", "--from", "both", config=config, status=1)
 
     @quick

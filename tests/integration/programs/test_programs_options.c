@@ -82,7 +82,7 @@ Test(options, usage_that_is_wrong)
 		env_expect_line(&e, programs[i], command, USAGE, "no-such-command");
 	}
 	env_expect_line(&e, "relmq", NULL, USAGE, "command");
-	env_expect_line(&e, "relmq parked", NULL, USAGE, "command");
+	env_expect_line(&e, "relmq parked", NULL, USAGE, "parked takes list");
 }
 
 /* --- configuration ------------------------------------------------------------------------- */

@@ -25,6 +25,7 @@ class Variables(Relayed):
         manage("PUT", f"users/{self.name}", {"password": PASSWORD, "tags": ""})
         self.addCleanup(manage, "DELETE", f"users/{self.name}")
         manage("PUT", f"permissions/{self.name}/{self.name}", ALL_RIGHTS)
+        self.call("relmq-test-declare", config={"dlx": {"queues": [{"queue": "secure"}]}})
         self.password = quote(PASSWORD, safe="")
         login = f"{self.name}:{self.password}@127.0.0.1"
         self.urls = {"RELMQ_MYSQL_URL": f"mysql://{login}:{ENV['RELMQ_MYSQL_PORT']}/{self.name}?reconnect=true",

@@ -137,6 +137,7 @@ class Pause(Paused):
 
     def test_a_consumer_that_cannot_pause_is_named(self):
         self.use(0)
+        self.relmq("queue", "pause", "work")
         self.assertNotIn("pause-ignored", self.problems())
         self.create_database(f"{self.name}_b")
         elsewhere = self.sections | {"mysql": {"database": f"{self.name}_b"}}

@@ -119,15 +119,6 @@ class Rate(Rated):
         self.finish_timed(messages)
         self.check_rate(10, began)
 
-    def test_without_the_row_each_process_has_an_equal_share(self):
-        self.sql("ALTER TABLE relmq_layout RENAME COLUMN next_call_us TO gone")
-        self.addCleanup(self.sql, "ALTER TABLE relmq_layout RENAME COLUMN gone TO next_call_us")
-        self.use(0, rate=20)
-        standby = self.launch(ROUNDS)
-        self.until(self.subscribed, [True])
-        self.stop(standby)
-        self.run_at(20, ids(range(15)), processes=2)
-
 
 class Figures(Rated):
     def measure(self, rate, processes):

@@ -96,7 +96,7 @@ class Rotation(Shop):
         self.assertRegex(self.capture("relmq", "--check-config").stderr,
                          "mysql.password_file: .*relmq.mysql-password is empty")
         self.assertIn("relmq.mysql-password is empty", self.capture("relmq", "migrate", status=1).stderr)
-        self.assertIn("relmq.rabbitmq-password is empty", self.capture("relmq-test-declare", status=1).stderr)
+        self.assertIn("relmq.rabbitmq-password is empty", self.call("relmq", "parked", "list", status=1))
         relay = self.daemon("relmq-publisher", says="1045")
         self.tell_files("first")
         self.until_logged(relay, "owns 16 of")

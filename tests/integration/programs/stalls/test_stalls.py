@@ -87,18 +87,17 @@ class ReadOnly(Shop):
 
 class LeasesAhead(Shop):
     def test_shards(self):
-        """Shards of a dead relay of this release and of an older one, of one that left no row, and released ones. A
-        fifth relay has a long lease, which is its right."""
+        """Shards of dead relays, of one that left no row, and released ones. A further relay has a long lease, which is
+        its right."""
         first = self.start("relmq-publisher")  # records the virtual host
         self.until_logged(first, "owns 16 of")
         self.stop(first)
-        at_us = f"CAST(UNIX_TIMESTAMP({AHEAD}) * 1000000 - 500000 AS SIGNED)"
         self.sql(f"UPDATE outbox_lease SET expires_at = {AHEAD},"
                  " owner = IF(shard = 15, 'patient', ELT(1 + shard % 4, 'new', 'o''ld', 'unlisted', ''));"
                  "INSERT INTO outbox_relay (owner, expires_at, report) VALUES"
                  f" ('new', {AHEAD}, '{{\"lease_ms\": 1000}}'),"
-                 f" ('o''ld', {AHEAD}, JSON_OBJECT('at_us', {at_us})), ('garbled', {AHEAD}, '{{'),"
-                 f" ('patient', {AHEAD}, JSON_OBJECT('at_us', {at_us} - 300000000))")
+                 f" ('o''ld', {AHEAD}, NULL), ('garbled', {AHEAD}, '{{'),"
+                 f" ('patient', {AHEAD}, JSON_OBJECT('lease_ms', 600000))")
         relay = self.daemon("relmq-publisher", says="clock has gone back")
         self.until(lambda: self.number("SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)") == 2)
         self.assertEqual(self.sql("SELECT owner FROM outbox_lease WHERE expires_at > NOW() + INTERVAL 1 MINUTE"),
