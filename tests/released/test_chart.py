@@ -30,6 +30,8 @@ COMMON = {
                "serve": {"port": 1, "names": ["a.example"]}, "probes": {"port": 2}},
     "relay": {"replicas": 3}, "consumer": {"replicas": 4}, "serve": {"replicas": 5}, "watch": {"replicas": 6},
     "setup": {"enabled": True}, "checks": {"enabled": False, "schedule": "1 * * * *"},
+    "autoscaling": {"enabled": True, "minReplicas": 1, "messagesPerReplica": 7, "pollingInterval": 8,
+                    "cooldownPeriod": 9},
     "monitoring": {"serviceMonitor": True, "rules": True, "labels": {"team": "a"}}}
 OWN = COMMON | {name: COMMON[name] | part(name) for name in PARTS}
 LEAST = {"common": {"image": "relmq"}, "serve": {"replicas": 0}, "setup": {"enabled": False}, "global": {"a": 1}}
