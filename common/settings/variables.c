@@ -114,6 +114,25 @@ static bool begins_with_section(const char *rest)
 	return false;
 }
 
+/* The variable with the least distance below `limit`, or NULL. Each start asks for each foreign variable, so most
+ * names are ruled out by their lengths. */
+static const char *find_nearest(const char *name, size_t limit)
+{
+	const char *nearest = NULL;
+	size_t len = strlen(name);
+
+	for (size_t i = 0; i <= count; i++) {
+		const char *known = i == 0 ? "RELMQ_CONFIG" : all[i - 1].name;
+		size_t known_len = strlen(known), gap = known_len > len ? known_len - len : len - known_len;
+		size_t distance = gap < limit ? relmq__distance(name, known) : gap;
+		if (distance < limit) {
+			nearest = known;
+			limit = distance;
+		}
+	}
+	return nearest;
+}
+
 /* Warns of an unknown variable that looks like a mistyped key. No error: scripts have their own RELMQ_ variables. */
 static void remark_unknown(relmq__config_notes *notes, const char *entry)
 {
@@ -126,12 +145,8 @@ static void remark_unknown(relmq__config_notes *notes, const char *entry)
 	    belongs_to_others(name) || strcmp(name, "RELMQ_CONFIG") == 0 || strcmp(name, "RELMQ_CHECK") == 0)
 		return;
 
-	const char *nearest = "RELMQ_CONFIG";
-	for (const variable *v = all; v < all + count; v++)
-		if (relmq__distance(name, v->name) < relmq__distance(name, nearest))
-			nearest = v->name;
-
-	if (relmq__distance(name, nearest) <= NEAR || begins_with_section(name + strlen(prefix)))
+	const char *nearest = find_nearest(name, begins_with_section(name + strlen(prefix)) ? SIZE_MAX : NEAR + 1);
+	if (nearest != NULL)
 		relmq__config_remark(
 		    notes, RELMQ_LOG_WARN, "%s: relmq has no such variable; did you mean %s?", name, nearest);
 }
