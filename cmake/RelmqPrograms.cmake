@@ -1,4 +1,4 @@
-# The four programs, and what only they need. relmq_programs lists their targets.
+# The programs, and what only they need. relmq_programs lists their targets.
 pkg_check_modules(relmq_curl REQUIRED IMPORTED_TARGET libcurl>=7.68)
 pkg_check_modules(relmq_microhttpd REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.71)
 

@@ -24,7 +24,7 @@ set(relmq_failing_output "Tested: 0 " ": Assertion [Ff]ailed" "CRASH!")
 # The optimizer would double the build of the tests. Without it, gcc misjudges the lengths of texts.
 set(relmq_unoptimized -O0 $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
 
-# Each test program links the whole library, and gold does that in a third of the time.
+# Each test program links much of the library, and gold does that in a third of the time.
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=gold relmq_has_gold)
 
@@ -49,9 +49,11 @@ function(relmq_test_support out)
   set(${out} ${objects} PARENT_SCOPE)
 endfunction()
 
-# A Criterion program, linked with the library's objects so that tests can call hidden functions.
+# A Criterion program. It links the static library, so that tests can call hidden functions. With the library's objects
+# listed for each program, CMake would take four times as long.
 function(relmq_test_program name)
-  add_executable(${name} ${ARGN} $<TARGET_OBJECTS:relmq_objects>)
+  add_executable(${name} ${ARGN})
+  target_link_libraries(${name} PRIVATE relmq_static)
   relmq_compile_as_test(${name})
   target_compile_options(${name} PRIVATE ${relmq_coverage}) # some tests compile files of the programs
   target_link_options(${name} PRIVATE $<$<BOOL:${relmq_has_gold}>:-fuse-ld=gold>)
@@ -81,9 +83,8 @@ add_custom_target(relmq_unit_tests)
 add_dependencies(relmq_unit_tests ${unit_targets} ${relmq_programs})
 
 # Without Criterion, which aborts a program that one of its cases has started.
-add_executable(relmq-test-declare support/declare.c $<TARGET_OBJECTS:relmq_objects>)
-target_include_directories(relmq-test-declare PRIVATE ${PROJECT_SOURCE_DIR}/include)
-target_link_libraries(relmq-test-declare PRIVATE relmq_flags ${relmq_links})
+add_executable(relmq-test-declare support/declare.c)
+target_link_libraries(relmq-test-declare PRIVATE relmq_static relmq_flags)
 set_target_properties(relmq-test-declare PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 # What any test may start or load. ./dev test builds this, and the programs of the tests that it runs.
