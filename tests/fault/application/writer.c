@@ -36,8 +36,13 @@ static int chance(int below)
 	return (int) (random() % below);
 }
 
+/* Some of the first messages are parked, because a run goes on until a parked message has held its key. */
 static const char *choose_word(void)
 {
+	static int chosen;
+	if (chosen < 80 && ++chosen % 10 == 0)
+		return "parks";
+
 	int n = chance(1000);
 	return n < 5 ? "late" : n < 6 ? "parks" : "";
 }
