@@ -9,7 +9,7 @@ relmq_integration_test(sql_inserts handlers/testsql env/testdb)
 relmq_integration_test(sql_trips handlers/testsql env/testdb)
 relmq_integration_test(sql_values handlers/testsql env/testdb)
 set_target_properties(test_plugin_handler PROPERTIES ENABLE_EXPORTS ON)
-target_sources(test_plugin_handler PRIVATE $<TARGET_OBJECTS:relmq_objects>) # a plugin calls functions that the test does not
+target_sources(test_plugin_handler PRIVATE $<TARGET_OBJECTS:relmq_objects>) # all that a plugin may call
 target_compile_definitions(test_plugin_handler PRIVATE
     TEST_PLUGIN="$<TARGET_FILE:test_plugin>" COUNT_PLUGIN="$<TARGET_FILE:test_count_plugin>")
 add_dependencies(test_plugin_handler test_plugin test_count_plugin)

@@ -19,7 +19,7 @@ endforeach()
 target_compile_definitions(test_plugin_old PRIVATE TEST_PLUGIN_ABI=99)
 set_target_properties(test_plugin sql_plugin PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 set_target_properties(test_handlers PROPERTIES ENABLE_EXPORTS ON)
-target_sources(test_handlers PRIVATE $<TARGET_OBJECTS:relmq_objects>) # a plugin calls functions that the test does not
+target_sources(test_handlers PRIVATE $<TARGET_OBJECTS:relmq_objects>) # all that a plugin may call
 target_compile_definitions(test_handlers PRIVATE
     TEST_PLUGIN="$<TARGET_FILE:test_plugin>" TEST_PLUGIN_OLD="$<TARGET_FILE:test_plugin_old>")
 add_dependencies(test_handlers test_plugin test_plugin_old)
