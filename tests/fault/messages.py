@@ -39,6 +39,11 @@ ORDERS = {
 HELD_ROWS = """SELECT COUNT(*) FROM message_deferred JOIN (SELECT DISTINCT consumer, business_key FROM message_deferred
     WHERE parked_id IS NOT NULL) AS held USING (consumer, business_key)"""
 
+FAILING_ORDERS = """SELECT msg_id FROM message_deferred JOIN written
+    ON stream = JSON_EXTRACT(CONVERT(payload USING utf8mb4), '$.stream')
+    AND seq = JSON_EXTRACT(CONVERT(payload USING utf8mb4), '$.seq')
+    WHERE consumer = 'orders' AND attempts > 0 AND parked_id IS NULL AND says = 'parks'"""
+
 # The bystander has the streams below 0, in queue `orders`. The effects of the first streams also change its accounts.
 BYSTANDERS_STREAMS = range(-bystander.KEYS, 0)
 BESIDE_THE_BYSTANDER = (
@@ -82,6 +87,7 @@ def replay_some(world, _target, seconds):
     try:
         world.mend_some_orders()
         world.replay("--type", "parks", "--limit", "50", killed_after=seconds)
+        world.park_first_orders()
     except ERRORS:
         pass
 
@@ -239,6 +245,15 @@ class MessageWorld(World):
                                             " AND replayed_at IS NULL AND id MOD 2 = 0"):
             order = json.loads(payload)
             self.database.ask(f"INSERT IGNORE INTO mended_orders VALUES ({order['stream']}, {order['seq']})")
+
+    def park_first_orders(self) -> None:
+        """Until a key has been held, parks the failing orders by hand. Under faults their attempts last a minute."""
+        if not self.parking_holds or self.most_held > 0:
+            return
+        ids = [msg_id.decode() for (msg_id,) in self.database.ask(FAILING_ORDERS)]
+        if ids:
+            with self.hands:  # the command takes on_park from its file
+                self.tool("relmq", "--config", self.path("orders-1.json"), "waiting", "park", "--yes", *ids, seconds=10)
 
     def held(self) -> int:
         """The rows of message_deferred that are meant to wait for a replay."""
