@@ -81,8 +81,11 @@ class Tool:
                   f"{BUILT}:{BUILT}/libraries/*", "Migrate", type(self).__name__.lower(), *targets, env=self.env)
 
     def test_migrate_has_nothing_left_to_do(self):
-        model, empty = self.database("model"), self.database("empty")
-        self.relmq(model, "migrate")
+        new, upgraded = self.database("new"), self.database("upgraded", released(RELEASES["first"]))
+        self.relmq(new, "migrate")
+        self.relmq(upgraded, "migrate")  # keeps the outbox's indexes
+
+        empty = self.database("empty")
         folders = [empty] + [self.database(name, released(commit)) for name, commit in RELEASES.items()]
         for folder in folders:
             script = self.relmq(folder, "setup", "--print", "sql", *["--from-nothing"] * (folder == empty))
@@ -90,8 +93,9 @@ class Tool:
             (folder / "relmq.sql").write_text(script)
         self.apply(folders)
         for folder in folders:
+            model, version = (new, 7) if folder == empty else (upgraded, 6)
             self.assertEqual(contents(folder.name), contents(model.name), folder.name)
-            self.assertEqual(self.relmq(folder, "migrate"), "schema: already at 7\n")
+            self.assertEqual(self.relmq(folder, "migrate"), f"schema: already at {version}\n")
             message_id = sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('q', 'x');"
                              "SELECT msg_id FROM message_outbox_text", folder.name)
             self.assertRegex(message_id, "^[0-9a-f]{8}-[0-9a-f]{4}-7")

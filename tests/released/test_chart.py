@@ -57,6 +57,9 @@ class Chart(unittest.TestCase):
     def expect_alike(self, values):
         old, new = render(OLD_CHART, values), render(SOURCE / "packaging/helm", values)
         self.assertIn(("Deployment", "main-relmq-relay"), old)
+        if watch := old.get(("Deployment", "main-relmq-watch")):  # relmq-dlx is gone
+            watch["spec"]["template"]["spec"]["containers"]["watch"]["command"] = ["relmq", "parked", "watch"]
+
         have = leaves(new)
         for path, value in leaves(old).items():
             if value != {} and not {"checksum/inputs", "groups"} & set(path):  # the alerting rules may change
