@@ -51,13 +51,22 @@ interface() { # COMMIT
 	} | sort -u
 }
 
+# A key may go if the changelog's newest section names it, with the upgrade step.
+without_explained_keys() {
+	local kind name changes
+	changes=$(file_at "$commit" CHANGELOG.md | awk '/^## / { sections++ } sections == 1')
+	while read -r kind name; do
+		[[ $kind == key && $changes == *"\`$name\`"* ]] || echo "$kind $name"
+	done
+}
+
 check_step() {
 	local old old_commit major minor lost added rules='see docs/guides/UPGRADING.md#versions'
 	read -r old old_commit < <(releases_in "$commit" | grep -vxF "$version $commit" | tail -n 1) ||
 		die "no release lies before $tag: tag a commit after $first_release"
 	dpkg --compare-versions "$version" gt "$old" || die "$tag has $old in its history: take a higher version"
 	IFS=. read -r major minor _ <<<"$old"
-	lost=$(comm -23 <(interface "$old_commit") <(interface "$commit") | sed -n 1p)
+	lost=$(comm -23 <(interface "$old_commit") <(interface "$commit") | without_explained_keys | sed -n 1p)
 	added=$(comm -13 <(interface "$old_commit") <(interface "$commit") | sed -n 1p)
 	[[ -z $lost || $version != "$major".* ]] ||
 		die "$tag lacks the $lost of $old: bring it back, or release $((major + 1)).0.0; $rules"

@@ -98,13 +98,19 @@ class Versions(unittest.TestCase):
         self.clone.git("mv", SYMBOLS, f"debian/librelmq{MAJOR + 1}.symbols")
         self.accepts(NEXT_MAJOR)
 
+    def test_a_key_may_go_only_with_its_upgrade_step(self):
+        self.clone.edit("docs/CONFIGURATION.md", r"^\| `frame_max`.*\n", "")
+        self.refuses(NEXT_MINOR, "lacks the key rabbitmq.frame_max")
+        self.clone.edit("CHANGELOG.md", "^### Removed$", "### Removed\n\nRemove `rabbitmq.frame_max`.")
+        self.accepts(NEXT_MINOR)
+
     def test_the_versions_of_packages_follow_the_history(self):
         def version(*words):
             return self.clone.call("packaging/package.sh", "--print-version", *words)
 
-        released = ("d681088", "b3bc83a", "79f4b5a", "3591330", "89ca597", "6963f41")
+        released = ("d681088", "b3bc83a", "79f4b5a", "3591330", "89ca597", "6963f41", "8dbfce2")
         versions = [version("--commit", commit) for commit in released] + [version()]
-        self.assertEqual(versions, ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", VERSION])
+        self.assertEqual(versions, ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", VERSION])
         for change in ((self.clone.path / "one").touch, (self.clone.path / "two").touch,
                        lambda: self.set_version(NEXT_PATCH)):
             change()
