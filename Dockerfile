@@ -1,4 +1,4 @@
-# The image of relmq's four programs: docs/guides/INSTALLING.md#run-in-containers.
+# The image of relmq's programs: docs/guides/INSTALLING.md#run-in-containers.
 ARG BASE=debian:12-slim
 
 FROM ${BASE} AS build

@@ -103,8 +103,8 @@ class TheImage(Case):
     def test_has_what_relmq_needs_and_no_more(self):
         relmq = image("relmq")
         said = output_of("buildah", "run", "--isolation", "chroot", relmq.container, "sh", "-ec",
-                         "id -u; for p in '' -publisher -consumer -dlx; do relmq$p --version; done").split()
-        self.assertEqual(said[::2], ["10472"] + 4 * [VERSION])
+                         "id -u; for p in '' -publisher -consumer; do relmq$p --version; done").split()
+        self.assertEqual(said[::2], ["10472"] + 3 * [VERSION])
         for path in "etc/ssl/certs/ca-certificates.crt", "usr/local/share/relmq/rabbit-policies/work.json":
             self.assertGreater((relmq.root / path).stat().st_size, 0)
         for path in "usr/bin/cc", "src", "usr/local/bin/shop":

@@ -78,7 +78,7 @@ class Packages(unittest.TestCase):
 
     def test_every_link_of_the_manual_works(self):
         self.assertIn("](docs/guides/WRITING.md)", (self.usr / "share/doc/relmq/README.md").read_text())
-        for name in "examples/adoption/README.md", "monitoring/README.md", "docs/install/SERVICES.md":
+        for name in "examples/adoption/README.md", "monitoring/README.md":
             self.assertTrue((self.usr / "share/doc/relmq" / name).is_file(), name)
         self.call("tests/lint/tree.py", "--root", self.usr / "share", "links")
 

@@ -63,7 +63,7 @@ class Typing:
     def expect(self, keys, *last_words):
         screen = self.press(f"{keys}\001show ")
         self.assertEqual(re.findall("\036(.*?)\037", screen)[-len(last_words):], list(last_words), repr(screen))
-        self.assertNotRegex(screen, r"relmq(-dlx)?:|bash:")
+        self.assertNotRegex(screen, r"relmq:|bash:")
         self.assertFalse((self.home / "ran").exists())
 
     def test_commands_and_options(self):
