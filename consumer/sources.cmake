@@ -64,7 +64,6 @@ list(APPEND relmq_library_sources
     consumer/receive/loop.c
     consumer/receive/nodes.c
     consumer/receive/presence.c
-    consumer/receive/redelivered.c
     consumer/receive/rotation.c
     consumer/receive/sides.c
     consumer/receive/spread.c
@@ -112,6 +111,7 @@ list(APPEND relmq_library_sources
     consumer/worker/pace.c
     consumer/worker/peers.c
     consumer/worker/purge.c
+    consumer/worker/room.c
     consumer/worker/run.c
     consumer/worker/run_external.c
     consumer/worker/run_transaction.c

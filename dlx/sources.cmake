@@ -41,6 +41,6 @@ list(APPEND relmq_admin_sources
     dlx/operate/browse.c
     dlx/operate/catalog.c
     dlx/operate/copy.c
-    dlx/operate/ladder_walk.c
+    dlx/operate/sweep.c
     dlx/operate/transfer.c
     dlx/operate/waiting.c)

@@ -1,4 +1,4 @@
-/* admin/audit/failed.c - finds what the counts of a queue's retry tiers and parking queue prove about its messages. */
+/* admin/audit/failed.c - finds what the count of a parking queue proves about its work queue's messages. */
 #include "admin/audit/parts.h"
 #include "base/clock.h"
 #include "db/times.h"
@@ -27,40 +27,27 @@ static relmq_code count_recorded(
 	    (long long) waiting_in(&q->parking) + 1);
 }
 
-/* message_failure has no row for what the broker parks by itself, and may lack others. The tiers were counted a moment
- * ago, so a retry that has ended since then explains a message too. */
+/* message_failure has no row for what the broker parks by itself, and may lack others. */
 static relmq_code find_unrecorded(
     relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, relmq__failed *f, relmq_error *err)
 {
-	int64_t in_tiers = 0, parked = waiting_in(&q->parking), retrying = 0, recorded = 0, arrived = 0;
+	int64_t parked = waiting_in(&q->parking), recorded = 0, arrived = 0;
 	relmq_code code = RELMQ_OK;
 
-	for (size_t i = 0; i < q->tier_count; i++)
-		in_tiers += waiting_in(&q->tiers[i]);
-
-	if (in_tiers > 0)
-		code = relmq__db_number(db, 0, &retrying, err,
-		    "SELECT COUNT(*) FROM (SELECT 1 FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
-		    " AND state IN (%d, %d, %d) AND state_at > " RELMQ__MOMENT " LIMIT %lld) few",
-		    q->name, RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_DONE,
-		    (long long) (s->clock_us - RELMQ__AUDIT_LAG_US), (long long) in_tiers);
-
-	if (code == RELMQ_OK && parked > 0)
+	if (parked > 0)
 		code = count_recorded(db, q, f->emptied_us, INT64_MAX, &recorded, err);
 	/* A row is written before its message reaches the parking queue, so only older rows show that one has left. */
 	if (code == RELMQ_OK && recorded > parked)
 		code = count_recorded(db, q, f->emptied_us, s->clock_us - RELMQ__AUDIT_LAG_US, &arrived, err);
 
-	if (in_tiers > retrying)
-		f->unexplained = 0;
-	else if (arrived > parked)
+	if (arrived > parked)
 		f->unexplained = parked;
 	else
 		f->unexplained = parked - relmq__earlier(recorded, parked);
 
 	f->has_reader = q->parking.consumers > 0;
 	f->lacks_parked = arrived > parked && !f->has_reader;
-	f->has_unrecorded = in_tiers > retrying || parked > recorded || f->has_reader;
+	f->has_unrecorded = parked > recorded || f->has_reader;
 	return code;
 }
 

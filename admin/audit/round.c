@@ -27,7 +27,7 @@ typedef struct audit {
 	int64_t deadline_ms;
 	relmq__subscriber to;
 	relmq__cursor cursor;
-	bool may_be_parked; /* the parking queue or a retry tier may have all messages that are not found */
+	bool may_be_parked; /* the parking queue may have all messages that are not found */
 	bool has_given_up;  /* message_sought has messages of the queue that were given up */
 	int64_t lost_us;    /* when the newest acknowledged loss of the queue was noticed */
 
@@ -405,8 +405,8 @@ static const char *why_unsure(const audit *a, bool has_priority)
 	if (a->to.failed.has_reader)
 		return "messages are not found, but a reader of the parking queue may hold them: let it finish, or stop it";
 	if (a->to.failed.has_unrecorded)
-		return "messages are not found, but the parking queue or a retry tier has some that "
-		       "no table knows: see `relmq parked list`";
+		return "messages are not found, but the parking queue has some that no table knows: "
+		       "see `relmq parked list`";
 	if (a->may_be_parked)
 		return "messages are not found, and may be parked in place of some that another program has taken: "
 		       "see `relmq parked list`";

@@ -108,8 +108,7 @@ static relmq_code run_rounds(relmq__erasure *e, relmq_error *err)
 static relmq_code check_complete(const relmq__erasure *e, relmq_error *err)
 {
 	if (e->unread.code != RELMQ_OK)
-		return relmq__fail(
-		    err, e->unread.code, 0, "parking queues or retry tiers are left out: %s", e->unread.text);
+		return relmq__fail(err, e->unread.code, 0, "queues in RabbitMQ are left out: %s", e->unread.text);
 
 	if (e->left == 0 || !e->changes)
 		return RELMQ_OK;

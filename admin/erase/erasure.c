@@ -211,14 +211,14 @@ void relmq__erasure_list_ids(const relmq__erasure *e, size_t *at, relmq__buf *li
 typedef struct walking {
 	relmq__erasure *e;
 	const relmq__route_queue *queue;
-	bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg, bool in_tier);
+	bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg);
 	volatile sig_atomic_t stop;
 } walking;
 
-static bool on_message(void *arg, relmq__msg *msg, bool in_tier)
+static bool on_message(void *arg, relmq__msg *msg)
 {
 	walking *s = arg;
-	return s->drops(s->e, s->queue, msg, in_tier);
+	return s->drops(s->e, s->queue, msg);
 }
 
 /* The caller's next tick reports the failure. */
@@ -231,20 +231,24 @@ static void on_meanwhile(void *arg)
 
 /* After a failure that is no answer of the broker, the next queue would only wait for the same time-out. */
 void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
-    bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg, bool in_tier))
+    bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg))
 {
 	walking s = { e, queue, drops, 0 };
-	relmq__ladder_walk walk = { on_message, on_meanwhile, &s, false };
-	relmq__waiting_queue ladder;
+	relmq__sweep sweep = { on_message, on_meanwhile, &s, &s.stop };
+	relmq__waiting_queue known;
 	relmq_error err = RELMQ_ERROR_INIT;
 
 	if (e->finder.settings->broker == RELMQ__BROKER_NONE || !relmq__scope_has(e, queue->queue) ||
 	    (e->unread.code != RELMQ_OK && e->unread.origin != RELMQ_FROM_AMQP) ||
-	    !relmq__waiting_queue_of(&e->finder, queue->queue, 0, &ladder))
+	    !relmq__waiting_queue_of(&e->finder, queue->queue, 0, &known))
 		return;
 
-	ladder.stop = &s.stop;
-	relmq_code code = relmq__ladder_walk_run(&ladder, &walk, &err);
+	relmq_code code = relmq__sweep_run(&e->finder.settings->rabbitmq, queue->queue, &sweep, &err);
+	const relmq__queue_row *row = relmq__queue_rows_find(&e->finder.queues, queue->queue);
+	if (code == RELMQ_OK && row != NULL && row->tiers[0] != '\0')
+		code = relmq__fail_from(&err, RELMQ_EBROKER, 0, RELMQ_FROM_AMQP, 0,
+		    "%s still has the retry tiers of 0.7.0, which are not searched: let `relmq setup` delete them",
+		    queue->queue);
 	if (code != RELMQ_OK && e->unread.code == RELMQ_OK)
 		e->unread = err;
 }

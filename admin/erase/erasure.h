@@ -18,7 +18,6 @@
 #define RELMQ__ERASE_PLACE_LIST(X)                       \
 	X(OUTBOX, "row(s) of message_outbox")            \
 	X(DEFERRED, "row(s) of message_deferred")        \
-	X(TIER, "message(s) in retry tiers")             \
 	X(PARKING, "message(s) in parking queues")       \
 	X(PARKED, "row(s) of message_parked")            \
 	X(ACTION, "saved message(s) in message_action")  \
@@ -135,10 +134,10 @@ RELMQ_CHECK relmq_code relmq__erasure_scan(relmq__erasure *e, const char *table,
 void relmq__erasure_list_ids(const relmq__erasure *e, size_t *at, relmq__buf *list);
 #define RELMQ__ERASURE_ID_COLUMNS "id VARCHAR(510), queue VARCHAR(510), born_us BIGINT UNSIGNED"
 
-/** Reads a queue's retry tiers and parking queue, and drops the messages for which `drops` returns true. A failure
+/** Reads a queue's parking queue, and drops the messages for which `drops` returns true. A failure
  *  becomes e->unread, so that the database is erased all the same. Does nothing without a broker. */
 void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
-    bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg, bool in_tier));
+    bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg));
 
 /* --- scope.c --------------------------------------------------------------------------------- */
 

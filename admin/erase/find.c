@@ -195,7 +195,7 @@ static relmq_code find_deferred(relmq__erasure *e, relmq_error *err)
 
 /* --- parked messages ------------------------------------------------------------------------- */
 
-static bool take_from_broker(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg, bool in_tier)
+static bool take_from_broker(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg)
 {
 	if (!relmq__erasure_covers(e, msg, queue))
 		return false;
@@ -203,8 +203,8 @@ static bool take_from_broker(relmq__erasure *e, const relmq__route_queue *queue,
 	relmq__erasure_check_saga(e, msg);
 	relmq__erasure_note_reason(e, relmq__msg_header_text(msg, "x-relmq-reason"));
 	relmq__erasure_add(e,
-	    (relmq__stored){ in_tier ? RELMQ__IN_TIER : RELMQ__IN_PARKING, .id = relmq__id_of(msg),
-	        .queue = queue->queue, .inbox = queue->consumer, .is_live = true });
+	    (relmq__stored){ RELMQ__IN_PARKING, .id = relmq__id_of(msg), .queue = queue->queue,
+	        .inbox = queue->consumer, .is_live = true });
 	return false;
 }
 

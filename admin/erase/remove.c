@@ -198,33 +198,32 @@ static relmq_code remove_deferred(relmq__erasure *e, relmq_error *err)
 /* --- the broker ------------------------------------------------------------------------------ */
 
 /* A message that has come since the search has no claim yet, and stays for the next round. */
-static bool drops(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg, bool in_tier)
+static bool drops(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg)
 {
 	amqp_bytes_t id = relmq__id_of(msg);
 	if (!relmq__erasure_covers(e, msg, queue) || relmq__idset_has(&e->running, relmq__id_hash(id)))
 		return false;
 	bool is_settled = id.len == 0 || relmq__idset_has(&e->settled, relmq__stored_name(queue->queue, id));
-	*(is_settled ? &e->counts[in_tier ? RELMQ__IN_TIER : RELMQ__IN_PARKING] : &e->left) += 1;
+	*(is_settled ? &e->counts[RELMQ__IN_PARKING] : &e->left) += 1;
 	return is_settled;
 }
 
 /* A message that has gone since the search may now be in message_parked, so it counts as left. */
 static relmq_code remove_from_broker(relmq__erasure *e, const relmq__route_queue *queue, relmq_error *err)
 {
-	uint64_t *counts = e->counts, expected = counts[RELMQ__IN_TIER] + counts[RELMQ__IN_PARKING];
+	uint64_t *counts = e->counts, expected = counts[RELMQ__IN_PARKING];
 
 	for (const relmq__stored *m = e->stored; m < e->stored + e->count; m++) {
-		if ((m->place != RELMQ__IN_TIER && m->place != RELMQ__IN_PARKING) || relmq__stored_runs(e, m) ||
-		    strcmp(m->queue, queue->queue) != 0)
+		if (m->place != RELMQ__IN_PARKING || relmq__stored_runs(e, m) || strcmp(m->queue, queue->queue) != 0)
 			continue;
 		expected++;
 		counts[m->place] += !e->changes;
 	}
 
-	if (expected > counts[RELMQ__IN_TIER] + counts[RELMQ__IN_PARKING])
+	if (expected > counts[RELMQ__IN_PARKING])
 		relmq__erasure_walk(e, queue, drops);
-	if (expected > counts[RELMQ__IN_TIER] + counts[RELMQ__IN_PARKING])
-		e->left += expected - counts[RELMQ__IN_TIER] - counts[RELMQ__IN_PARKING];
+	if (expected > counts[RELMQ__IN_PARKING])
+		e->left += expected - counts[RELMQ__IN_PARKING];
 
 	return relmq__erasure_tick(e, err);
 }

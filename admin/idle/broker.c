@@ -101,7 +101,7 @@ static void judge_consumed(
 
 static relmq_code judge_ladder(relmq__idle *idle, const relmq__idle_queue *q, const relmq__inventory *inventory)
 {
-	int64_t in_tiers = 0, parked = 0;
+	int64_t parked = 0;
 	bool exists = false;
 
 	for (const struct relmq__member *m = inventory->members; m < inventory->members + inventory->member_count;
@@ -111,19 +111,18 @@ static relmq_code judge_ladder(relmq__idle *idle, const relmq__idle_queue *q, co
 		exists = exists || is_work;
 		if (is_work || partition >= 0)
 			judge_consumed(idle, q, m, partition);
-		else
-			*(m->parks ? &parked : &in_tiers) += m->ready;
+		else if (m->parks)
+			parked = m->ready;
+		else if (m->ready > 0)
+			relmq__left_add(&idle->left, RELMQ__LEFT_FAILED,
+			    "%lld message(s) wait in %s, a retry tier of 0.7.0", (long long) m->ready, m->name);
 	}
 
 	if (!exists && q->is_own)
 		return relmq__fail(&idle->servers.err, RELMQ_EBROKER, RELMQ_F_FATAL,
 		    "there is no queue %s: run `relmq setup`", q->name);
 
-	relmq_code code = relmq__idle_read_failures(idle, q, &in_tiers, &parked);
-	if (in_tiers > 0)
-		relmq__left_add(&idle->left, RELMQ__LEFT_FAILED,
-		    "%lld message(s) in the retry tiers of %s, without a row in message_failure", (long long) in_tiers,
-		    q->name);
+	relmq_code code = relmq__idle_read_parked(idle, q, &parked);
 	if (parked > 0)
 		relmq__left_add(&idle->left, RELMQ__LEFT_PARKED,
 		    "%lld message(s) in the parking queue of %s, without a row in message_failure", (long long) parked,

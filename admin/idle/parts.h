@@ -58,9 +58,8 @@ RELMQ_CHECK relmq_code relmq__idle_read_old_probes(relmq__idle *idle);
 /** The outbox, the adopted tables, message_parked and the sagas. */
 RELMQ_CHECK relmq_code relmq__idle_read_tables(relmq__idle *idle);
 RELMQ_CHECK relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue *q);
-/** The failed messages that the broker has, as message_failure knows them. Lowers the broker's counts by those. */
-RELMQ_CHECK relmq_code relmq__idle_read_failures(
-    relmq__idle *idle, const relmq__idle_queue *q, int64_t *in_tiers, int64_t *parked);
+/** The messages in the parking queue, as message_failure knows them. Lowers the broker's count by those. */
+RELMQ_CHECK relmq_code relmq__idle_read_parked(relmq__idle *idle, const relmq__idle_queue *q, int64_t *parked);
 RELMQ_CHECK relmq_code relmq__idle_read_consumers(relmq__idle *idle);
 RELMQ_CHECK relmq_code relmq__idle_read_broker(relmq__idle *idle, const relmq__idle_queue *q);
 

@@ -18,7 +18,6 @@ typedef enum state {
 	UNSENT,
 	UNREAD,
 	UNHANDLED,
-	RETRY_DUE,
 	ABANDONED,
 	PARKED,
 	STUCK,
@@ -42,7 +41,6 @@ static const struct {
 	[UNSENT] = { RELMQ__LEFT_DUE, "message", "for", "is not sent yet" },
 	[UNREAD] = { RELMQ__LEFT_DUE, "row", "of", "is not sent yet" },
 	[UNHANDLED] = { RELMQ__LEFT_DUE, "message", "in", "is not handled yet" },
-	[RETRY_DUE] = { RELMQ__LEFT_DUE, "message", "in", "has not finished its retry" },
 	[ABANDONED] = { RELMQ__LEFT_PARKED, "message", "for", "is abandoned in the outbox" },
 	[PARKED] = { RELMQ__LEFT_PARKED, "message", "in", "has failed for good" },
 	[STUCK] = { RELMQ__LEFT_PARKED, "saga", "at", "is stuck" },
@@ -215,24 +213,10 @@ relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue 
 	return list(idle, &sql, q->obstacle, NULL);
 }
 
-/* The broker counts neither a native retry, nor a message on its way from a tier to the work queue. So a retry counts
- * by its row. The row of a message that was parked before this run may have outlasted a purge of the parking queue. */
-relmq_code relmq__idle_read_failures(relmq__idle *idle, const relmq__idle_queue *q, int64_t *in_tiers, int64_t *parked)
+/* The row of a message that was parked before this run may have outlasted a purge of the parking queue. */
+relmq_code relmq__idle_read_parked(relmq__idle *idle, const relmq__idle_queue *q, int64_t *parked)
 {
-	relmq__buf retries = { 0 }, parkings = { 0 };
-
-	relmq__sql_addf(&retries,
-	    "SELECT IF(state_at > " RELMQ__MOMENT " OR %d, %d, %d), d.msg_id, queue, reason, " SECONDS_TO("state_at"),
-	    horizon_us(idle), q->obstacle != NULL, RETRYING, RETRY_DUE);
-	relmq__sql_addf(&retries,
-	    " FROM message_failure d" RELMQ__SQL_JOIN_INBOX " WHERE queue = %s:bytes"
-	    " AND d.state = " RELMQ__SQL_FAILURE_RETRYING " AND " RELMQ__SQL_IS_NOT_DONE
-	    " AND NOT EXISTS (SELECT 1 FROM message_deferred l WHERE l.consumer = d.consumer AND l.msg_id = d.msg_id)",
-	    q->name);
-	relmq_code code = list(idle, &retries, NULL, in_tiers);
-	if (code != RELMQ_OK)
-		return code;
-
+	relmq__buf parkings = { 0 };
 	relmq__sql_addf(&parkings,
 	    "SELECT %d, msg_id, queue, reason, NULL FROM message_failure f WHERE queue = %s:bytes"
 	    " AND state = " RELMQ__SQL_FAILURE_PARKED " AND (%d OR failed_at >= " RELMQ__MOMENT

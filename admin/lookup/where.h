@@ -11,7 +11,7 @@
 typedef enum relmq__where_state {
 	RELMQ__IS_UNKNOWN,  /* in a queue or a handler, lost, forgotten, or known only to another database */
 	RELMQ__IS_STARTED,  /* a handler began, and no outcome is recorded */
-	RELMQ__IS_RETRYING, /* the broker delays the message until at_us */
+	RELMQ__IS_RETRYING, /* its retry is due at at_us, but it has no row in message_deferred */
 	RELMQ__IS_REPLAYED, /* replayed at at_us, and no outcome is recorded since */
 	RELMQ__IS_LOST,     /* was parked, and may be gone: a loss of its queue was noticed at at_us */
 	RELMQ__IS_UNSENT,   /* in the outbox, as are REFUSED and ABANDONED messages */

@@ -43,7 +43,7 @@ static void write_amount(relmq__buf *out, const char *lead, relmq__amount a, con
 static void write_messages(relmq__buf *out, const relmq__snapshot *s, const relmq__seen_queue *queue)
 {
 	const relmq__deferred_counts *l = &queue->deferred;
-	const int64_t retrying = relmq__figures_delayed(s, queue);
+	const int64_t retrying = relmq__seen_delayed(queue).count;
 
 	if (!relmq__without_broker(s)) {
 		RELMQ__HTML(out, "<dt>Messages</dt><dd>%s ready", relmq__label_count(queue->ready).text);

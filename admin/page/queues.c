@@ -88,7 +88,7 @@ static void write_row(relmq__buf *out, const relmq__view *view, const relmq__see
 	RELMQ__HTML(out, "</small></th>");
 
 	write_count(out, "", now.ready, relmq__without_broker(s) && queue->deferred.of[RELMQ__DEFERRED_WAITING].cut);
-	write_count(out, "", relmq__figures_delayed(s, queue), relmq__seen_delayed(queue).cut);
+	write_count(out, "", relmq__seen_delayed(queue).count, relmq__seen_delayed(queue).cut);
 	write_count(out, now.parked > 0 ? "tone warn" : "", now.parked, relmq__seen_parked(queue).cut);
 	RELMQ__HTML(out, "<td class='wide%s'>%s</td>", now.latency_ms < 0 ? " zero" : "",
 	    relmq__label_span(now.latency_ms).text);

@@ -73,22 +73,6 @@ relmq__minute relmq__figures_of_queue(const relmq__snapshot *s, const relmq__see
 	return m;
 }
 
-int64_t relmq__figures_retrying(const relmq__snapshot *s, const relmq__seen_queue *q)
-{
-	if (relmq__without_broker(s))
-		return q->deferred.part.known ? q->deferred.of[RELMQ__DEFERRED_RETRYING].count : -1;
-	int64_t sum = q->tier_count > 0 ? 0 : -1; /* no tiers: the broker does not count native retries */
-	for (size_t i = 0; i < q->tier_count; i++)
-		sum = relmq__figures_add(sum, q->tiers[i].ready);
-	return sum;
-}
-
-int64_t relmq__figures_delayed(const relmq__snapshot *s, const relmq__seen_queue *q)
-{
-	const int64_t in_table = relmq__seen_delayed(q).count;
-	return relmq__without_broker(s) ? in_table : relmq__figures_add(in_table, relmq__figures_retrying(s, q));
-}
-
 relmq__rule_answer relmq__figures_standstill(const relmq__view *view)
 {
 	for (size_t i = 0; i < view->findings->count; i++)

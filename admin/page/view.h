@@ -57,10 +57,6 @@ int64_t relmq__figures_add(int64_t a, int64_t b);
 /** The current figures, in which `done` and `retried` are running totals, and not rates. */
 relmq__minute relmq__figures_of_outbox(const relmq__snapshot *s);
 relmq__minute relmq__figures_of_queue(const relmq__snapshot *s, const relmq__seen_queue *q);
-/** The messages in all retry tiers of a queue; without a broker, those that wait for a retry. */
-int64_t relmq__figures_retrying(const relmq__snapshot *s, const relmq__seen_queue *q);
-/** Those, and the rows of message_deferred that wait for a retry, for their service, or behind a held key. */
-int64_t relmq__figures_delayed(const relmq__snapshot *s, const relmq__seen_queue *q);
 /** YES if `view` has a problem of a kind that stops messages; NOT_KNOWN if the inspection cannot rule that out. */
 relmq__rule_answer relmq__figures_standstill(const relmq__view *view);
 

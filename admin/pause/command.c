@@ -51,7 +51,7 @@ static relmq_code find_row(job *j, bool adds)
 
 	relmq_code code = relmq__pause_read(&j->db, j->queue, &j->row, &j->err);
 	if (code == RELMQ_EINVAL && ladder != NULL) {
-		code = adds ? relmq__queue_row_add(&j->db, vhost, ladder, &j->err) : RELMQ_OK;
+		code = adds ? relmq__queue_row_add(&j->db, vhost, j->queue, &j->err) : RELMQ_OK;
 		j->err.code = code;
 	}
 

@@ -98,8 +98,4 @@ void relmq__in_force_compare(const relmq__in_force *f, relmq__buf *out)
 	json_object_foreach (json_object_get(p->file, "forbidden"), key, value) {
 		compare(out, key, in_force(f, operators, key), NULL, relmq__member_text(value, "why"));
 	}
-
-	relmq__setting ttl = in_force(f, operators, "message-ttl");
-	if (json_integer_value(ttl.value) < f->delay_ms)
-		compare(out, "message-ttl", ttl, NULL, "messages use up their attempts too early");
 }

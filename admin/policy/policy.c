@@ -61,7 +61,7 @@ static int64_t unacked_ms(const relmq__settings *s, const relmq__dlx_queue *q)
 	const relmq__consumer_settings *c = &s->consumer;
 	int64_t sum = 0, prefetch = 0;
 
-	if (q->retry == RELMQ__RETRY_NATIVE || relmq__policy_holds_keys(s, q->queue))
+	if (relmq__policy_holds_keys(s, q->queue))
 		return TIMEOUT_MAX_MS;
 
 	for (size_t i = 0; i < c->queue_count; i++) {
@@ -84,22 +84,10 @@ static void add_name(relmq__buf *out, const char *name, bool as_pattern)
 	}
 }
 
-static const char *template_of(const char *kind)
-{
-	switch (kind[0]) {
-	case 'w':
-		return relmq__policy_work;
-	case 't':
-		return relmq__policy_tier;
-	default:
-		return relmq__policy_parked;
-	}
-}
-
 static json_t *load_file(const char *kind, const char *queue)
 {
 	relmq__buf text = { 0 };
-	const char *at = template_of(kind);
+	const char *at = strcmp(kind, "work") == 0 ? relmq__policy_work : relmq__policy_parked;
 
 	for (const char *placeholder; (placeholder = strstr(at, "@QUEUE")) != NULL;
 	     at = strchr(placeholder + 1, '@') + 1) {
@@ -151,21 +139,13 @@ static bool put_file_keys(json_t *definition, json_t *keys, const relmq__cluster
 	return ok;
 }
 
-/* Sets the keys that follow from the configuration. An existing consumer-timeout stays if it is longer than the longest
- * handler_timeout. */
-static bool put_configured_keys(
-    json_t *definition, const relmq__settings *s, const relmq__dlx_queue *q, unsigned version)
+/* An existing consumer-timeout stays if it is longer than the longest handler_timeout. */
+static bool put_timeout(json_t *definition, const relmq__settings *s, const relmq__dlx_queue *q, unsigned version)
 {
-	bool native = q->retry == RELMQ__RETRY_NATIVE;
-	int64_t delay_ms = native ? relmq__duration_ms(q->tiers[0]) : 0, timeout_ms = unacked_ms(s, q);
-
+	int64_t timeout_ms = unacked_ms(s, q);
 	bool stays = version < RELMQ__RABBITMQ_3_12 || timeout_ms == 0 ||
 	    json_integer_value(json_object_get(definition, "consumer-timeout")) > relmq__policy_handler_ms(s);
-
-	return put(definition, "delayed-retry-type", native, json_string("returned")) &&
-	    put(definition, "delayed-retry-min", native, json_integer(delay_ms)) &&
-	    put(definition, "delayed-retry-max", native, json_integer(delay_ms)) &&
-	    (stays || put(definition, "consumer-timeout", true, json_integer(timeout_ms)));
+	return stays || put(definition, "consumer-timeout", true, json_integer(timeout_ms));
 }
 
 bool relmq__policy_make(
@@ -185,7 +165,7 @@ bool relmq__policy_make(
 	    "definition", definition);
 
 	return out->wanted != NULL && put_file_keys(definition, json_object_get(out->file, "definition"), c) &&
-	    (!work || put_configured_keys(definition, s, q, c->version));
+	    (!work || put_timeout(definition, s, q, c->version));
 }
 
 void relmq__policy_free(relmq__policy *p)

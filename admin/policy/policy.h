@@ -12,7 +12,7 @@ enum { RELMQ__POLICY_PRIORITY = 100, RELMQ__RABBITMQ_3_12 = 31200, RELMQ__RABBIT
 
 #define RELMQ__PATTERN_SIGNS "\\.^$|?*+()[]{}" /* in a pattern, each needs a backslash */
 
-extern const char relmq__policy_work[], relmq__policy_tier[], relmq__policy_parked[];
+extern const char relmq__policy_work[], relmq__policy_parked[];
 
 typedef struct relmq__cluster {
 	unsigned version;             /* as relmq__conn_version() */
@@ -21,13 +21,13 @@ typedef struct relmq__cluster {
 } relmq__cluster;
 
 typedef struct relmq__policy {
-	json_t *file;      /* work.json, tier.json or parked.json, for this work queue */
+	json_t *file;      /* work.json or parked.json, for this work queue */
 	json_t *wanted;    /* the policy to be set, in the format of the management API */
 	const json_t *now; /* the broker's policy of that name, borrowed from the cluster; or NULL */
 	const char *name;
 } relmq__policy;
 
-/** `kind` is "work", "tier" or "parked". Keys that relmq has no value for stay as they are. False: out of memory. Free
+/** `kind` is "work" or "parked". Keys that relmq has no value for stay as they are. False: out of memory. Free
  *  `out` in both cases. */
 bool relmq__policy_make(
     const relmq__settings *s, const relmq__dlx_queue *q, const char *kind, const relmq__cluster *c, relmq__policy *out);
@@ -89,7 +89,6 @@ typedef struct relmq__in_force {
 	const relmq__policy *policy;
 	const char *queue;
 	const json_t *listed; /* the queue as the management API gives it, with its arguments; or NULL */
-	int64_t delay_ms;     /* of a retry tier; else 0 */
 	bool as_if_set;       /* assumes the wanted policy in place of the broker's */
 	bool without_arguments, without_operators; /* leave out what a foreign queue's owner or operator has chosen */
 } relmq__in_force;

@@ -1,6 +1,6 @@
 # The scripts' policies are compiled in, so the program and the scripts have one source.
 set(relmq_policies "")
-foreach(kind work tier parked)
+foreach(kind work parked)
   set(file ${CMAKE_CURRENT_SOURCE_DIR}/rabbit-policies/${kind}.json)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
   file(READ ${file} bytes HEX)

@@ -3,7 +3,7 @@
  * A quorum queue reports 0 messages and 0 consumers when it is empty, when it has no leader, and when its leader is
  * slow. The time of the answer shows a slow leader. Only basic.get tells the first two apart, but a message that it
  * takes counts as delivered. So basic.get never goes to a work queue, where deliveries count towards parking, and goes
- * to a retry tier or parking queue only directly after a prompt count of 0. */
+ * to a parking queue only directly after a prompt count of 0. */
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
@@ -98,13 +98,6 @@ static void confirm_empty(visit *v, relmq__broker_queue *q)
 	set_uncounted(q, unanswered && broker_answers ? RELMQ__QUEUE_NO_LEADER : RELMQ__QUEUE_UNKNOWN, err.text);
 }
 
-static void ask_ladder(visit *v, relmq__seen_queue *q, void (*ask)(visit *, relmq__broker_queue *))
-{
-	ask(v, &q->parking);
-	for (size_t i = 0; i < q->tier_count; i++)
-		ask(v, &q->tiers[i]);
-}
-
 /* Without the management API, only a declaration shows a queue's type and arguments. */
 static void compare_arguments(visit *v, relmq__snapshot *s)
 {
@@ -156,7 +149,7 @@ void relmq__inspect_broker(relmq__snapshot *s, relmq__policy_job *policies)
 	for (size_t i = 0; i < s->queue_count; i++)
 		count(&v, &s->queues[i].work);
 	for (size_t i = 0; i < s->queue_count; i++)
-		ask_ladder(&v, &s->queues[i], count);
+		count(&v, &s->queues[i].parking);
 
 	relmq__conn_close(&v.conn, true);
 	relmq__inspect_policies_await(policies);
@@ -184,7 +177,7 @@ static void count_further_queues(visit *v, relmq__snapshot *s)
 
 		if (n >= s->queue_count) {
 			count(v, &q->work);
-			ask_ladder(v, q, count);
+			count(v, &q->parking);
 		}
 		q->ready = backlog(q);
 	}
@@ -197,7 +190,7 @@ static void check_ladders(visit *v, relmq__snapshot *s)
 
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		if (!q->rests)
-			ask_ladder(v, q, confirm_empty);
+			confirm_empty(v, &q->parking);
 	}
 	compare_arguments(v, s);
 }

@@ -2,7 +2,6 @@
  * table may be large. A part that cannot be read leaves the other parts known. */
 #include <stdlib.h>
 
-#include "admin/lookup/where.h"
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -12,14 +11,12 @@
 #include "db/times.h"
 #include "outbox/backlog.h"
 #include "outbox/indexes.h"
-#include "records/failure_table.h"
-#include "records/retention.h"
+#include "outbox/status.h"
 #include "schema/migrate.h"
 
 #define CREATED_US RELMQ__EPOCH_US("created_at")
 #define UPDATED_US RELMQ__EPOCH_US("updated_at")
 #define PARKED_US  RELMQ__EPOCH_US("parked_at")
-#define STATE_US   RELMQ__EPOCH_US("f.state_at")
 
 enum {
 	LOCK_WAIT_S = 5,
@@ -165,78 +162,7 @@ static relmq__seen_messages *select_held(relmq__buf *sql, relmq__seen_queue *q, 
 	return &q->held;
 }
 
-/* Selects the queue's rows of message_failure whose retry is overdue by alerts.message_stuck, for read_late(). */
-static relmq__seen_messages *select_late(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
-{
-	relmq__sql_addf(sql,
-	    "SELECT consumer, " STATE_US ", msg_id, business_key, reason FROM message_failure f FORCE INDEX (state)"
-	    " WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_RETRYING " AND state_at < " RELMQ__BEFORE_NOW
-	    " ORDER BY state_at DESC LIMIT %d",
-	    q->name, (long long) settings->alerts.message_stuck_ms * 1000, RELMQ__ROWS_SAMPLED);
-	return &q->late;
-}
-
-/* Takes the oldest of select_late()'s rows whose message is nowhere else. After a crash a row can still say "waits for
- * a retry" although the message went on. A row that is older than the inbox's memory cannot be judged. */
-static relmq_code read_late(
-    relmq__db *db, const relmq__snapshot *s, const relmq__buf *sql, relmq__seen_queue *q, relmq_error *err)
-{
-	enum { INBOX, SINCE, MSG_ID, KEY, REASON };
-	const relmq__finder finder = { .db = db, .settings = s->settings, .has_failures = true };
-	MYSQL_RES *res = NULL;
-	size_t count = 0;
-	relmq__retention kept = { 0 };
-
-	relmq__where *all = calloc(RELMQ__ROWS_SAMPLED, sizeof(*all));
-	if (all == NULL)
-		return relmq__fail_nomem(err);
-
-	relmq_code code = relmq__db_ask(db, sql, &res, err);
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
-		all[count++] = (relmq__where){ .id = row[MSG_ID],
-			.id_len = mysql_fetch_lengths(res)[MSG_ID],
-			.queue = q->name,
-			.inbox = row[INBOX] };
-
-	if (code == RELMQ_OK)
-		code = relmq__where_find(&finder, all, count, false, err);
-	if (code == RELMQ_OK && count > 0)
-		code = relmq__retention_read(db, s->settings, q->name, &kept, err);
-
-	int64_t forgotten_us = kept.ms > 0 ? s->clock_us - kept.ms * 1000 : 0;
-	while (count > 0 && (all[count - 1].state != RELMQ__IS_RETRYING || all[count - 1].failed_us < forgotten_us))
-		count--;
-
-	if (code == RELMQ_OK && count > 0) {
-		mysql_data_seek(res, count - 1);
-		MYSQL_ROW row = mysql_fetch_row(res);
-		q->late.count = 1;
-		q->late.since_us = relmq__field_number(row[SINCE]);
-		relmq__field_name(&q->late.msg_id, res, row, MSG_ID);
-		relmq__field_name(&q->late.key, res, row, KEY);
-		relmq__report_copy_text(q->late.reason, sizeof(q->late.reason), row[REASON]);
-	}
-
-	mysql_free_result(res);
-	free(all);
-	return code;
-}
-
-static relmq__seen_messages *select_retrying(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
-{
-	(void) settings;
-	relmq__sql_addf(sql,
-	    "SELECT 1, 0, msg_id, business_key, '' FROM"
-	    " (SELECT msg_id, business_key FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
-	    " AND state = " RELMQ__SQL_FAILURE_RETRYING
-	    " AND state_at > NOW(6) - INTERVAL 1 SECOND LIMIT %d) f ORDER BY business_key = '' LIMIT 1",
-	    q->name, RELMQ__ROWS_SAMPLED);
-	return &q->retrying;
-}
-
 static const relmq__sought_rows parked_rows = { "message_parked USE INDEX (queue)", "queue", "TRUE" };
-static const relmq__sought_rows retrying_rows = { "message_failure USE INDEX (state)", "queue",
-	"state = " RELMQ__SQL_FAILURE_RETRYING };
 
 /* A queue that has none of `rows` is not asked for. */
 static void read_for_each_queue(
@@ -257,8 +183,6 @@ static void read_for_each_queue(
 			code = RELMQ_OK;
 		else if (relmq__now_ms() >= deadline_ms)
 			code = relmq__fail(&err, RELMQ_EDB, 0, "reading %s took too long", table);
-		else if (out == &q->late)
-			code = read_late(db, s, &sql, q, &err);
 		else
 			code = relmq__inspect_messages(db, &sql, out, &err);
 
@@ -353,8 +277,6 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	if (!relmq__without_broker(s)) {
 		relmq__inspect_layouts(db, s);
 		relmq__inspect_homes(db, s);
-		read_for_each_queue(db, s, "message_failure", &retrying_rows, select_late);
-		read_for_each_queue(db, s, "message_failure", &retrying_rows, select_retrying);
 	}
 
 	(void) relmq__known_set(&s->sagas.part, relmq__inspect_sagas(db, s, &err), &err);
@@ -398,8 +320,7 @@ void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting)
 		relmq__inspect_audit(NULL, s);
 		s->cut_short.part = s->unfinished.part = s->broken.part = s->stalled.part = s->layouts = s->tables;
 		for (size_t i = 0; i < s->queue_count; i++)
-			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].late.part =
-			    s->queues[i].deferred.part = s->tables;
+			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].deferred.part = s->tables;
 		for (size_t i = 0; i < s->check_count; i++)
 			s->checks[i].part = s->tables;
 	}

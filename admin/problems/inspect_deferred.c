@@ -290,10 +290,10 @@ static relmq_code find_left_placeholder(reading *r, relmq__seen_queue *q, relmq_
 	return code;
 }
 
-/* Finds a message that failed before "hold_key" was set, and so has left its key's list. */
+/* Finds a message that failed before "hold_key" was set, and so is not in its key's list. */
 static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_error *err)
 {
-	if (r->s->settings->broker != RELMQ__BROKER_NONE || q->row == NULL || !q->row->holds_keys)
+	if (q->row == NULL || !q->row->holds_keys)
 		return RELMQ_OK;
 
 	relmq__buf_reset(&r->sql);
@@ -302,7 +302,7 @@ static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_erro
 	    " AND LOCATE('x-relmq-key', f.headers) > 0 LIMIT 1",
 	    r->name.data, r->first_rows, r->deferred.holds_key);
 
-	return relmq__inspect_messages(r->db, &r->sql, &q->retrying, err);
+	return relmq__inspect_messages(r->db, &r->sql, &q->passed_retry, err);
 }
 
 /* --- all queues --------------------------------------------------------------------- */
@@ -315,6 +315,13 @@ static relmq_code prepare(reading *r, relmq_error *err)
 		code = relmq__schema_has(r->db, "message_failure", "state", &r->has_failures, err);
 	r->is_prepared = code == RELMQ_OK;
 	return code;
+}
+
+/* False also for a message that has no key, and has not failed. */
+static bool is_in_own_list(const relmq__seen_messages *m)
+{
+	return m->key.len > 0 && m->key.text[m->key.len - 1] == RELMQ__DEFERRED_OWN_LIST[0] &&
+	    m->key.len <= m->msg_id.len + 1 && memcmp(m->key.text, m->msg_id.text, m->key.len - 1) == 0;
 }
 
 static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms, relmq_error *err)
@@ -337,15 +344,17 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 		code = count(r, q, has_time, err);
 	if (code == RELMQ_OK)
 		code = find_leased_row(r, &q->deferred, has_time, err);
+	if (code == RELMQ_OK)
+		code = find_passed_retry(r, q, err);
 
-	/* With a broker, the queue's oldest row stands for the held keys, unless that may wait for a parked message. */
+	/* With a broker, the queue's oldest row stands for the held keys, unless that may wait for a parked message, or
+	 * is a retry that holds no key. */
 	bool has_placeholders = q->deferred.of[RELMQ__DEFERRED_PLACEHOLDER].count > 0;
-	if (code != RELMQ_OK || (!r->s->uses_lists && !has_placeholders))
+	if (code != RELMQ_OK || (!r->s->uses_lists && !has_placeholders && !is_in_own_list(&q->held)))
 		return code;
 
 	q->held = (relmq__seen_messages){ .part = q->held.part };
-	code = find_passed_retry(r, q, err);
-	if (code == RELMQ_OK && has_placeholders)
+	if (has_placeholders)
 		code = find_left_placeholder(r, q, err);
 	if (code == RELMQ_OK && q->held.count == 0)
 		code = find_held_key(r, q, err);

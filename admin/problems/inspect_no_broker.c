@@ -36,7 +36,7 @@ void relmq__inspect_choice(relmq__db *db, relmq__snapshot *s)
 /* --- in the place of a broker ------------------------------------------------------- */
 
 /* Fills in the broker's facts when there is no broker. Each process that reports a queue is its consumer. There are no
- * tiers and no partitions, and nothing is parked outside message_parked. */
+ * partitions, and nothing is parked outside message_parked. */
 static void stand_in(const relmq__snapshot *s, relmq__seen_queue *q)
 {
 	const relmq__known *part = !s->reports.known ? &s->reports : &q->deferred.part;
@@ -53,10 +53,8 @@ static void stand_in(const relmq__snapshot *s, relmq__seen_queue *q)
 
 	q->parking.state = RELMQ__QUEUE_COUNTED;
 	q->parking.ready = q->parking.consumers = 0;
-	q->tier_count = 0;
 
 	q->layout = (relmq__layout){ .count = 1, .wanted = 1 };
-	q->late.part = q->retrying.part = s->tables;
 }
 
 void relmq__inspect_without_broker(relmq__snapshot *s)

@@ -36,7 +36,7 @@ static relmq_code add_other(relmq__snapshot *s, const char *name, relmq_error *e
 	if (s->other_count == OTHERS_MAX)
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "only %d queues outside the configuration are watched", OTHERS_MAX);
-	return relmq__snapshot_add_other(s, name, row) ? RELMQ_OK : relmq__fail_nomem(err);
+	return relmq__snapshot_add_other(s, name) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
 static bool is_known_inbox(const relmq__snapshot *s, const char *name)

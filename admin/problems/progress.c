@@ -72,14 +72,6 @@ static int64_t counted(const relmq__broker_queue *q)
 	return q->ready > 0 ? q->ready : 0;
 }
 
-int64_t relmq__seen_in_tiers(const relmq__seen_queue *q)
-{
-	int64_t sum = 0;
-	for (size_t i = 0; i < q->tier_count; i++)
-		sum += counted(&q->tiers[i]);
-	return sum;
-}
-
 int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__buf *text)
 {
 	int64_t in_partitions = 0, sum = 0;
@@ -95,7 +87,6 @@ int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q
 		{ relmq__without_broker(s) ? 0 : counted(&q->work), "ready", false },
 		{ in_partitions, "in partitions", false },
 		{ q->work.consumers > 0 ? q->policies.unacknowledged : 0, "unacknowledged", false },
-		{ relmq__seen_in_tiers(q), "in retry tiers", false },
 		{ q->progress.deferred.count + q->progress.orphans.count, "in message_deferred", true },
 		{ counted(&q->parking), "parked", false },
 		{ q->parked.count, "in message_parked", true },

@@ -113,7 +113,7 @@ static void check_left_in_broker(relmq__evaluation *e)
 {
 	const relmq__seen_queue *q = e->queue;
 	const relmq__process_report *p = relmq__consumer_with(e, true);
-	long long left = (q->ready > 0 ? q->ready : 0) + relmq__seen_in_tiers(q);
+	long long left = q->ready > 0 ? q->ready : 0;
 
 	if (relmq__without_broker(e->snapshot) || p == NULL || !relmq__evaluation_knows_queue(e, &q->work) ||
 	    q->work.consumers != 0 || left == 0)

@@ -240,42 +240,11 @@ void relmq__find_statement_fails(relmq__evaluation *e)
 	    counts ? "" : relmq__uncounted_end(until_us).text);
 }
 
-/* The broker does not count prefetched messages as ready, so only the reports show a backlog among them. */
-static bool may_have_prefetched_backlog(const relmq__evaluation *e)
-{
-	return e->snapshot->clock_us / 1000 < e->queue->report->sum.backlog_until_ms;
-}
-
-/* A late retry is a problem only if the message can be nowhere else: it returns to the end of its queue, and the broker
- * and other programs retry or park a message without updating message_failure. */
-static void check_late_retry(relmq__evaluation *e)
-{
-	const relmq__seen_queue *q = e->queue;
-	if (!relmq__evaluation_knows(e, &q->late.part) || q->late.count == 0)
-		return;
-
-	if (q->ready != 0 || may_have_prefetched_backlog(e) || q->parking.ready != 0 || q->parking.consumers != 0 ||
-	    q->work.consumers > (int64_t) q->report->subscribed) {
-		relmq__evaluation_not_known(
-		    e, "a retry is late, but the message may be in the backlog, parked, or at another program");
-		return;
-	}
-
-	relmq__evaluation_trace(e, q->late.msg_id.text, q->late.msg_id.len);
-	relmq__evaluation_yes(
-	    e, q->late.since_us, "%s has not come back for its retry (%s)", q->late.msg_id.text, q->late.reason);
-}
-
 void relmq__find_message_stuck(relmq__evaluation *e)
 {
 	const relmq__report *r = live_report(e);
-	if (r == NULL)
+	if (r == NULL || r->longest_ms < e->limits->message_stuck_ms)
 		return;
-
-	if (r->longest_ms < e->limits->message_stuck_ms) {
-		check_late_retry(e);
-		return;
-	}
 
 	relmq__evaluation_trace(e, r->longest_id, strlen(r->longest_id));
 	relmq__evaluation_yes(e, (e->queue->report->reported_at_ms - r->longest_ms) * 1000,

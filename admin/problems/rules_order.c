@@ -18,21 +18,17 @@ static void check_redeliveries(relmq__evaluation *e)
 	    relmq__evaluation_ago(e, last->at_ms).text, last->msg_id);
 }
 
-/* Only a retry with a key counts: messages without a key use the retry tiers even with "hold_key". */
-static void check_tiers(relmq__evaluation *e)
+static void check_passed_retry(relmq__evaluation *e)
 {
-	const relmq__seen_queue *q = e->queue;
-	const relmq__seen_messages *retry = &q->retrying;
-	if (!relmq__evaluation_knows(e, &retry->part))
+	const relmq__seen_messages *retry = &e->queue->passed_retry;
+	if (!relmq__evaluation_knows(e, &e->queue->deferred.part) || retry->count == 0)
 		return;
 
-	if (retry->key.len > 0) {
-		relmq__evaluation_trace(e, retry->msg_id.text, retry->msg_id.len);
-		relmq__evaluation_yes(e, 0,
-		    "retries from before \"hold_key\" wait in a tier, such as %s; later messages of their keys pass them"
-		    " until they are back",
-		    retry->msg_id.text);
-	}
+	relmq__evaluation_trace(e, retry->msg_id.text, retry->msg_id.len);
+	relmq__evaluation_yes(e, 0,
+	    "retries from before \"hold_key\" do not hold their keys, such as %s; later messages of their keys pass them"
+	    " until they are done",
+	    retry->msg_id.text);
 }
 
 void relmq__find_out_of_order(relmq__evaluation *e)
@@ -47,5 +43,5 @@ void relmq__find_out_of_order(relmq__evaluation *e)
 
 	check_redeliveries(e);
 	if (holds_keys)
-		check_tiers(e);
+		check_passed_retry(e);
 }

@@ -24,8 +24,6 @@ static void require_backlog(relmq__evaluation *e)
 static void require_all_places(relmq__evaluation *e)
 {
 	require_backlog(e);
-	for (size_t i = 0; i < e->queue->tier_count; i++)
-		(void) relmq__evaluation_knows_queue(e, &e->queue->tiers[i]);
 	(void) relmq__evaluation_knows_queue(e, &e->queue->parking);
 	(void) relmq__evaluation_knows(e, &e->queue->parked.part);
 }

@@ -6,14 +6,12 @@
 static const char died_or_no_leader[] =
     "the broker counts no consumer: the consumer has died since its last report, or the queue has lost its leader";
 
-/* The work queue, the parking queue, the retry tiers, and the partitions in use; NULL after the last. */
+/* The work queue, the parking queue, and the partitions in use; NULL after the last. */
 static const relmq__broker_queue *member(const relmq__seen_queue *q, size_t index)
 {
 	if (index < 2)
 		return index == 0 ? &q->work : &q->parking;
-	if (index - 2 < q->tier_count)
-		return &q->tiers[index - 2];
-	unsigned partition = (unsigned) (index - 2 - q->tier_count);
+	unsigned partition = (unsigned) (index - 2);
 	return partition < q->partition_count && relmq__seen_partition_in_use(q, partition)
 	    ? &q->partitions[partition].queue
 	    : NULL;

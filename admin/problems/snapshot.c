@@ -18,9 +18,8 @@ static void name_queue(relmq__seen_queue *q, const char *name)
 	relmq__ladder_parked_name(q->parking.name, name);
 }
 
-bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name, const relmq__queue_row *row)
+bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name)
 {
-	char delays[sizeof(row->tiers)], *rest = NULL;
 	relmq__seen_queue **others = realloc(s->others, (s->other_count + 1) * sizeof(relmq__seen_queue *));
 	if (others == NULL)
 		return false;
@@ -33,14 +32,7 @@ bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name, const relmq
 
 	name_queue(q, name);
 	q->name = q->inbox = q->work.name;
-
-	(void) snprintf(delays, sizeof(delays), "%s", row != NULL ? row->tiers : "");
-	q->tiers = calloc(strlen(delays) / 2 + 1, sizeof(*q->tiers));
-	for (char *d = strtok_r(delays, ",", &rest); q->tiers != NULL && d != NULL; d = strtok_r(NULL, ",", &rest)) {
-		q->tiers[q->tier_count] = unasked;
-		relmq__ladder_tier_name(q->tiers[q->tier_count++].name, name, d);
-	}
-	return q->tiers != NULL;
+	return true;
 }
 
 relmq__seen_queue *relmq__snapshot_queue(const relmq__snapshot *s, size_t index)
@@ -50,11 +42,11 @@ relmq__seen_queue *relmq__snapshot_queue(const relmq__snapshot *s, size_t index)
 	return index - s->queue_count < s->other_count ? s->others[index - s->queue_count] : NULL;
 }
 
-static bool add_queue(relmq__snapshot *s, const char *name, const relmq__consumer_queue *consumer)
+static void add_queue(relmq__snapshot *s, const char *name, const relmq__consumer_queue *consumer)
 {
 	for (size_t i = 0; i < s->queue_count; i++)
 		if (strcmp(s->queues[i].name, name) == 0)
-			return true;
+			return;
 
 	relmq__seen_queue *q = &s->queues[s->queue_count++];
 	name_queue(q, name);
@@ -62,20 +54,6 @@ static bool add_queue(relmq__snapshot *s, const char *name, const relmq__consume
 	q->inbox = consumer != NULL ? consumer->name : name;
 	q->consumer = consumer;
 	q->ladder = relmq__settings_dlx(s->settings, name);
-
-	if (q->ladder == NULL || q->ladder->retry == RELMQ__RETRY_NATIVE)
-		return true;
-
-	q->tiers = calloc(q->ladder->tier_count + 1, sizeof(*q->tiers));
-	if (q->tiers == NULL)
-		return false;
-
-	q->tier_count = q->ladder->tier_count;
-	for (size_t i = 0; i < q->tier_count; i++) {
-		q->tiers[i] = unasked;
-		relmq__ladder_tier_name(q->tiers[i].name, name, q->ladder->tiers[i]);
-	}
-	return true;
 }
 
 static bool add_queues(relmq__snapshot *s)
@@ -84,13 +62,14 @@ static bool add_queues(relmq__snapshot *s)
 	const relmq__dlx_settings *dlx = &s->settings->dlx;
 
 	s->queues = calloc(consumer->queue_count + dlx->queue_count + 1, sizeof(*s->queues));
-	bool ok = s->queues != NULL;
+	if (s->queues == NULL)
+		return false;
 
-	for (size_t i = 0; ok && i < consumer->queue_count; i++)
-		ok = add_queue(s, consumer->queues[i].queue, &consumer->queues[i]);
-	for (size_t i = 0; ok && i < dlx->queue_count; i++)
-		ok = add_queue(s, dlx->queues[i].queue, NULL);
-	return ok;
+	for (size_t i = 0; i < consumer->queue_count; i++)
+		add_queue(s, consumer->queues[i].queue, &consumer->queues[i]);
+	for (size_t i = 0; i < dlx->queue_count; i++)
+		add_queue(s, dlx->queues[i].queue, NULL);
+	return true;
 }
 
 static bool add_checks(relmq__snapshot *s)
@@ -144,10 +123,8 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 		json_decref(snapshot->relays.items[i].report);
 
 	relmq__seen_queue *q;
-	for (size_t i = 0; (q = relmq__snapshot_queue(snapshot, i)) != NULL; i++) {
-		free(q->tiers);
+	for (size_t i = 0; (q = relmq__snapshot_queue(snapshot, i)) != NULL; i++)
 		free(q->partitions);
-	}
 	for (size_t i = 0; i < snapshot->other_count; i++)
 		free(snapshot->others[i]);
 

@@ -203,17 +203,15 @@ typedef struct relmq__seen_queue {
 	relmq__deferred_counts deferred;
 	const relmq__consumer_queue *consumer; /* NULL: only in dlx.queues */
 	const relmq__dlx_queue *ladder;        /* NULL: only in consumer.queues */
-	relmq__broker_queue work, parking, *tiers;
-	size_t tier_count;
+	relmq__broker_queue work, parking;
 	relmq__seen_partition *partitions; /* all that are consumed, also those beyond the layout's count */
 	unsigned partition_count;
-	relmq__layout layout;          /* `count` is 0 while it is not known */
-	int64_t ready;                 /* in the work queue and its partitions; or RELMQ__UNCOUNTED */
-	int64_t consumers;             /* of the work queue, with those that stand by; or RELMQ__UNCOUNTED */
-	relmq__seen_messages parked;   /* message_parked, not yet replayed */
-	relmq__seen_messages held;     /* message_deferred: the key that is held longest; the count is 0 or 1 */
-	relmq__seen_messages late;     /* message_failure: the next attempt is overdue */
-	relmq__seen_messages retrying; /* message_failure: waits in a tier; one with a key, if there is any */
+	relmq__layout layout;              /* `count` is 0 while it is not known */
+	int64_t ready;                     /* in the work queue and its partitions; or RELMQ__UNCOUNTED */
+	int64_t consumers;                 /* of the work queue, with those that stand by; or RELMQ__UNCOUNTED */
+	relmq__seen_messages parked;       /* message_parked, not yet replayed */
+	relmq__seen_messages held;         /* message_deferred: the key that is held longest; the count is 0 or 1 */
+	relmq__seen_messages passed_retry; /* with "hold_key": a retry that has a key, but does not hold it */
 	/* The queue is idle, and it is not its turn (turns.c). So `policies`, `bindings` and the broker's part of `home`
 	 * are those of an earlier inspection, and no empty queue of its ladder was asked whether it has a leader. */
 	bool rests;
@@ -376,7 +374,7 @@ typedef struct relmq__snapshot {
 relmq__snapshot *relmq__snapshot_new(const relmq__settings *s);
 void relmq__snapshot_free(relmq__snapshot *snapshot);
 /** Adds a queue that only the database names. `row` may be NULL. False: out of memory. */
-bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name, const relmq__queue_row *row);
+bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name);
 /** The configured queues, and then the others; NULL after the last. */
 relmq__seen_queue *relmq__snapshot_queue(const relmq__snapshot *s, size_t index);
 
@@ -465,7 +463,6 @@ const relmq__process_report *relmq__silent_consumer(
 /** Since when work has waited and nothing was finished; not before the snapshot's clock if nothing waits. */
 int64_t relmq__standstill_since_us(const relmq__snapshot *s, const relmq__seen_queue *q, bool at_worst);
 int64_t relmq__standstill_limit_ms(const relmq__snapshot *s, const relmq__seen_queue *q);
-int64_t relmq__seen_in_tiers(const relmq__seen_queue *q);
 /** Counts the queue's messages in all places, and appends a text such as "3 ready, 2 parked". */
 int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__buf *text);
 

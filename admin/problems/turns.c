@@ -17,10 +17,6 @@ static bool is_empty(const relmq__broker_queue *q)
 
 static bool has_empty_ladder(const relmq__seen_queue *q)
 {
-	for (size_t i = 0; i < q->tier_count; i++) {
-		if (!is_empty(&q->tiers[i]))
-			return false;
-	}
 	return is_empty(&q->work) && is_empty(&q->parking) && q->ready == 0;
 }
 

@@ -116,6 +116,7 @@ static relmq_code add_member(relmq__remover *r, relmq__inventory *inventory, con
 	return RELMQ_OK;
 }
 
+/* The retry tiers of 0.7.0 may have messages until setup has deleted them. */
 static relmq_code add_tier(relmq__remover *r, relmq__inventory *inventory, const char *delay)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
@@ -168,8 +169,6 @@ relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *inven
 	relmq_code code = r->api.broker != NULL ? add_listed(r, inventory, parking, &partitions) : RELMQ_OK;
 	for (char *d = strtok_r(delays, ",", &rest); code == RELMQ_OK && d != NULL; d = strtok_r(NULL, ",", &rest))
 		code = add_tier(r, inventory, d);
-	for (size_t i = 0; code == RELMQ_OK && ladder != NULL && i < ladder->tier_count; i++)
-		code = add_tier(r, inventory, ladder->tiers[i]);
 	for (unsigned i = 0; code == RELMQ_OK && i < partitions; i++) {
 		relmq__partition_name(name, inventory->queue, i);
 		code = add_member(r, inventory, name, false);

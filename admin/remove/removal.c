@@ -68,7 +68,7 @@ relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue)
 	return code;
 }
 
-static relmq_code delete_queue(relmq__remover *r, const char *queue)
+relmq_code relmq__remover_delete_queue(relmq__remover *r, const char *queue)
 {
 	relmq_code code = relmq__remover_check_empty(r, queue);
 	if (code != RELMQ_OK)
@@ -88,8 +88,8 @@ static relmq_code delete_queue(relmq__remover *r, const char *queue)
 	return lost > 0 ? fail_lost(r, queue, lost) : RELMQ_OK;
 }
 
-/* The layout is changed last: until then consumers take a late message from any partition that is left. A broker may
- * leave the messages of native retry out of its count, so message_failure must show none. */
+/* The layout is changed last: until then consumers take a late message from any partition that is left. A broker does
+ * not count the messages that it delays for a consumer of 0.7.0, so message_failure must show none. */
 relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inventory)
 {
 	const relmq__layout *l = relmq__layouts_find(&r->layouts, inventory->queue);
@@ -101,12 +101,8 @@ relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inve
 		    "%s must be this database's queue on RabbitMQ, and run with the partitions of this configuration",
 		    inventory->queue);
 
-	relmq_code code = ladder->retry != RELMQ__RETRY_NATIVE
-	    ? RELMQ_OK
-	    : relmq__remover_sql(r,
-	          "SELECT COUNT(*) FROM message_failure WHERE state = " RELMQ__SQL_FAILURE_RETRYING
-	          " AND state_at > NOW(6) AND queue = ",
-	          inventory->queue, &delayed);
+	relmq_code code =
+	    relmq__failure_count_in_broker(&r->db, inventory->queue, RELMQ__RETRIES_DELAYED, &delayed, &r->err);
 
 	for (const struct relmq__member *m = inventory->members;
 	     code == RELMQ_OK && m < inventory->members + inventory->member_count; m++) {
@@ -116,7 +112,7 @@ relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inve
 		if (m->ready + delayed > 0)
 			return relmq__fail(&r->err, RELMQ_EINVAL, 0, "%s %s messages: let a consumer finish them",
 			    m->name, m->ready > 0 ? "has" : "may have delayed");
-		code = r->changes ? delete_queue(r, m->name) : RELMQ_OK;
+		code = r->changes ? relmq__remover_delete_queue(r, m->name) : RELMQ_OK;
 		if (code == RELMQ_OK)
 			relmq__remover_say(r, "queue", m->name);
 	}
@@ -139,9 +135,8 @@ static relmq_code remove_policy(relmq__remover *r, const json_t *policies, const
 	return code;
 }
 
-static relmq_code remove_policies(relmq__remover *r, const char *queue)
+relmq_code relmq__remover_remove_policies(relmq__remover *r, const char *queue, const char *const *kinds)
 {
-	static const char *const kinds[] = { "work", "tier", "parked" };
 	json_t *policies = NULL;
 
 	if (r->api.broker == NULL) {
@@ -154,7 +149,7 @@ static relmq_code remove_policies(relmq__remover *r, const char *queue)
 
 	relmq__management_request request = { .resource = "policies", .vhost = r->settings->rabbitmq.vhost };
 	relmq_code code = relmq__management_list(&r->api, request, &policies, &r->err);
-	for (size_t i = 0; code == RELMQ_OK && i < sizeof(kinds) / sizeof(kinds[0]); i++)
+	for (size_t i = 0; code == RELMQ_OK && kinds[i] != NULL; i++)
 		code = remove_policy(r, policies, kinds[i], queue);
 
 	json_decref(policies);
@@ -310,13 +305,14 @@ relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *in
 		code = RELMQ_OK;
 
 	for (size_t i = 0; code == RELMQ_OK && i < inventory->member_count; i++) {
-		code = r->changes ? delete_queue(r, inventory->members[i].name) : RELMQ_OK;
+		code = r->changes ? relmq__remover_delete_queue(r, inventory->members[i].name) : RELMQ_OK;
 		if (code == RELMQ_OK)
 			relmq__remover_say(r, "queue", inventory->members[i].name);
 	}
 
 	if (code == RELMQ_OK)
-		code = remove_policies(r, inventory->queue);
+		code = relmq__remover_remove_policies(
+		    r, inventory->queue, (const char *[]){ "work", "tier", "parked", NULL });
 
 	if (code == RELMQ_OK && r->changes) {
 		bool is_forgotten = relmq__home_forget(&r->conn, inventory->queue, &r->err) == RELMQ_OK;

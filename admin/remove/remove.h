@@ -42,7 +42,7 @@ typedef struct relmq__inventory {
 		char name[RELMQ__QUEUE_NAME_SIZE];
 		int64_t ready, consumers;
 		bool parks;
-	} members[RELMQ__MEMBERS_MAX]; /* the queues that exist: tiers, partitions, the work queue, the parking queue */
+	} members[RELMQ__MEMBERS_MAX]; /* the queues that exist: old tiers, partitions, work and parking queue */
 	size_t member_count;
 	int64_t deferred, parked, unsent;    /* rows of message_deferred, message_parked and message_outbox */
 	int64_t waiting;                     /* messages in the member queues and in the tables together */
@@ -89,6 +89,10 @@ bool relmq__inventory_is_needed(const relmq__inventory *inventory);
 /** Fails unless the queue's leader confirms that it has no message and no consumer. Stays subscribed until
  *  the next call. */
 RELMQ_CHECK relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue);
+/** Deletes a queue that passes relmq__remover_check_empty(). A message that comes in between is recorded as lost. */
+RELMQ_CHECK relmq_code relmq__remover_delete_queue(relmq__remover *r, const char *queue);
+/** Removes those of the policies relmq.KIND.QUEUE that exist. `kinds` ends with NULL. */
+RELMQ_CHECK relmq_code relmq__remover_remove_policies(relmq__remover *r, const char *queue, const char *const *kinds);
 /** Removes the bindings that relmq has made, so that no more events come. May be repeated. */
 RELMQ_CHECK relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *inventory);
 /** Removes the partitions that the queue no longer uses, which must be empty. No consumer may run. */

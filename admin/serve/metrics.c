@@ -202,14 +202,15 @@ static void add_queues(writer *w, const relmq__snapshot *s)
 	for (size_t i = 0; i < s->queue_count && s->all_queues.known; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__seen_pause(&q[i]) != NULL);
 
-	family(w, "queue_retrying_messages", "gauge", "Messages that wait in the retry tiers.");
+	family(w, "queue_retrying_messages", "gauge", "Messages that wait for the delay before their retry.");
 	for (size_t i = 0; i < s->queue_count; i++)
-		sample(w, LABELS("queue", q[i].name), relmq__figures_retrying(s, &q[i]));
+		sample(w, LABELS("queue", q[i].name),
+		    q[i].deferred.part.known ? q[i].deferred.of[RELMQ__DEFERRED_RETRYING].count : RELMQ__UNCOUNTED);
 
 	family(w, "queue_delayed_messages", "gauge",
-	    "Messages that wait for a retry, in any place, for their service, or behind a held key.");
+	    "Messages that wait for a retry, for their service, or behind a held key.");
 	for (size_t i = 0; i < s->queue_count; i++)
-		sample(w, LABELS("queue", q[i].name), relmq__figures_delayed(s, &q[i]));
+		sample(w, LABELS("queue", q[i].name), relmq__seen_delayed(&q[i]).count);
 
 	family(w, "queue_parked_messages", "gauge", "Messages in the parking queue, and up to 1000 in message_parked.");
 	for (size_t i = 0; i < s->queue_count; i++)

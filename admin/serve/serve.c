@@ -79,9 +79,8 @@ static relmq_code write_count(
 	if (q->ready < 0 || q->parking.ready < 0)
 		return RELMQ_OK;
 
-	int64_t in_ladder = relmq__seen_in_tiers(q) + q->parking.ready;
-	if (q->ready != 0 || in_ladder != 0)
-		return relmq__queues_counted(db, (const char *[]){ q->name }, 1, q->ready, in_ladder, err);
+	if (q->ready != 0 || q->parking.ready != 0)
+		return relmq__queues_counted(db, (const char *[]){ q->name }, 1, q->ready, q->parking.ready, err);
 
 	*empty = q->name;
 	return RELMQ_OK;

@@ -18,13 +18,12 @@ typedef struct relmq__watermark {
 } relmq__watermark;
 
 typedef struct relmq__failed {
-	bool has_unrecorded; /* the retry tiers or the parking queue may have messages that no table knows */
+	bool has_unrecorded; /* the parking queue may have messages that no table knows */
 	bool has_reader;     /* a consumer of the parking queue may hold messages; implies has_unrecorded */
-	int64_t
-	    unexplained;   /* if above 0: at most so many messages that no table knows are parked, and none in a tier */
-	bool lacks_parked; /* the parking queue has some messages, but fewer than the tables say */
-	bool is_empty;     /* the parking queue was empty at the last count */
-	int64_t emptied_us; /* what was parked until this time has left the parking queue; 0: not known */
+	int64_t unexplained; /* if above 0: at most so many messages that no table knows are parked */
+	bool lacks_parked;   /* the parking queue has some messages, but fewer than the tables say */
+	bool is_empty;       /* the parking queue was empty at the last count */
+	int64_t emptied_us;  /* what was parked until this time has left the parking queue; 0: not known */
 } relmq__failed;
 
 typedef struct relmq__expected {

@@ -59,8 +59,7 @@ static int64_t sum(int64_t a, int64_t b)
 /* Without a broker, `ready` is the count of the lists that wait. */
 static int64_t count_waiting(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
-	int64_t count = sum(q->ready,
-	    relmq__without_broker(s) ? 0 : q->deferred.of[RELMQ__DEFERRED_WAITING].count + relmq__seen_in_tiers(q));
+	int64_t count = sum(q->ready, relmq__without_broker(s) ? 0 : q->deferred.of[RELMQ__DEFERRED_WAITING].count);
 	return sum(count, relmq__seen_delayed(q).count);
 }
 

@@ -14,7 +14,7 @@
 
 typedef bool step(relmq__setup *setup, const relmq__place *at);
 
-enum { KINDS = 3 };
+enum { KINDS = 2 };
 
 static bool has_api(const relmq__setup *setup)
 {
@@ -155,10 +155,9 @@ static bool excludes_policy(const relmq__setup *setup, relmq__queue_control cont
 	return control == RELMQ__OWNER_DEAD_LETTERS;
 }
 
-/* A queue with native retry gets the tiers' policy too: tiers from an earlier configuration may still hold messages. */
 bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, void *arg)
 {
-	static const char *const kinds[KINDS] = { "work", "tier", "parked" };
+	static const char *const kinds[KINDS] = { "work", "parked" };
 	bool ok = true;
 	for (size_t i = 0; ok && i < KINDS * setup->settings->dlx.queue_count; i++) {
 		if (i % KINDS == 0 && excludes_policy(setup, setup->controls[i / KINDS]))
@@ -431,8 +430,8 @@ static bool say_verified(relmq__setup *setup, const relmq__place *at)
 {
 	if (at->listed != NULL && strcmp(at->part.name, at->ladder->queue) == 0)
 		relmq__setup_say(setup, false, "queue", at->part.name,
-		    at->ladder->partitions > 1 ? "verified, with its ladder and partitions"
-		                               : "verified, with its ladder");
+		    at->ladder->partitions > 1 ? "verified, with its parking queue and partitions"
+		                               : "verified, with its parking queue");
 	return true;
 }
 

@@ -39,7 +39,7 @@ bool relmq__setup_broker(relmq__setup *setup);
 void relmq__setup_close(relmq__setup *setup);
 
 typedef bool relmq__policy_step(relmq__setup *setup, const relmq__policy *p, void *arg);
-/** Calls `take` for the three policies of each work queue, without the first for a queue that keeps its owner's. */
+/** Calls `take` for the two policies of each work queue, without the first for a queue that keeps its owner's. */
 bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, void *arg);
 
 /** Prints the policies and queues in RabbitMQ's import format; `with_vhost`: and the virtual host. */
@@ -51,6 +51,12 @@ bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost);
 bool relmq__setup_compare_ladders(relmq__setup *setup);
 /** Creates the queues that are missing. */
 bool relmq__setup_declare_ladders(relmq__setup *setup);
+
+/* --- old_tiers.c ----------------------------------------------------------------------------- */
+
+/** Deletes the retry tiers of 0.7.0 that nothing needs any more, and says why the others stay. Call when the queues
+ *  have their rows. */
+void relmq__setup_delete_old_tiers(relmq__setup *setup);
 
 /* --- rows.c ---------------------------------------------------------------------------------- */
 
@@ -109,7 +115,7 @@ void relmq__setup_review_guards(relmq__setup *setup);
 
 /* --- names.c --------------------------------------------------------------------------------- */
 
-/** Fails if a consumer of the file would refuse to change a queue's name. Needs the session. */
+/** Fails if the file gives a queue another name than the recorded one. Needs the session. */
 RELMQ_CHECK relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err);
 /** Says which queues share a name in the inbox, and which seem to be renamed without keeping theirs. */
 void relmq__setup_tell_of_names(const relmq__setup *setup);

@@ -262,6 +262,7 @@ static bool set_up(relmq__setup *setup, const relmq__args *a)
 	if (!relmq__setup_tell_of_others(setup))
 		return false;
 
+	relmq__setup_delete_old_tiers(setup);
 	if (s->rabbitmq.management_url[0] == '\0')
 		print_script_call(a);
 	return true;

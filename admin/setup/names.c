@@ -4,7 +4,6 @@
 
 #include "admin/setup/broker.h"
 #include "program/program.h"
-#include "records/name_change.h"
 #include "records/queue_write.h"
 #include "records/retention.h"
 
@@ -58,8 +57,7 @@ void relmq__setup_tell_of_names(const relmq__setup *setup)
 	}
 }
 
-/* Without a broker, setup may change a queue's name itself. Otherwise the consumer's start does, and this check lets a
- * deploy fail before the old consumers are stopped. */
+/* A consumer refuses the same. This check lets a deploy fail before the old consumers are stopped. */
 relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err)
 {
 	const relmq__settings *s = setup->settings;
@@ -69,12 +67,12 @@ relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err)
 
 	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
 		const relmq__queue_row *row = relmq__queue_rows_find(&rows, q->queue);
-		if (row == NULL || row->inbox[0] == '\0' || strcmp(row->inbox, q->name) == 0)
+		if (row == NULL)
 			continue;
 
 		bool has_vhost = row->vhost[0] != '\0' && s->broker != RELMQ__BROKER_NONE;
 		if (!has_vhost || strcmp(row->vhost, s->rabbitmq.vhost) == 0)
-			code = relmq__name_change_check(&setup->db, s, q, row, err);
+			code = relmq__queue_row_check_name(row, q->name, err);
 	}
 
 	relmq__queue_rows_free(&rows);
@@ -94,7 +92,7 @@ relmq_code relmq__setup_inherit_retention(relmq__setup *setup, const relmq__cons
 	if (code != RELMQ_OK || !kept.recorded)
 		return code;
 
-	code = relmq__queue_row_add(&setup->db, NULL, relmq__settings_dlx(setup->settings, queue), err);
+	code = relmq__queue_row_add(&setup->db, NULL, queue, err);
 	return code == RELMQ_OK ? relmq__queues_set_retention(&setup->db, &queue, 1, kept.ms, kept.forgotten_us, err)
 	                        : code;
 }

@@ -9,43 +9,21 @@
 #include "base/fit.h"
 #include "program/program.h"
 #include "records/queue_write.h"
-#include "records/retention.h"
-
-/* Has the queue waiting messages under its inbox name, or a consumer's report? Then only a consumer's start may change
- * that name, because it checks what waits and who runs. */
-static relmq_code is_in_use(relmq__db *db, const relmq__queue_row *row, int64_t *used, relmq_error *err)
-{
-	return relmq__db_number(db, 0, used, err,
-	    "SELECT EXISTS (SELECT 1 FROM message_deferred WHERE consumer = %s:bytes"
-	    ") OR EXISTS (SELECT 1 FROM relmq_consumer WHERE queue = %s:bytes)",
-	    row->inbox, row->queue);
-}
 
 static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const relmq__queue_row *row, relmq_error *err)
 {
 	char how[RELMQ__QUEUE_NAME_SIZE + 32];
-	int64_t used = 0;
 	/* NULL: only dlx.queues names the queue. */
 	const relmq__consumer_queue *consumed = relmq__settings_consumed(setup->settings, queue);
 	const char *inbox = consumed != NULL ? consumed->name : queue;
-	bool named = row != NULL && row->inbox[0] != '\0';
-	if (named && (consumed == NULL || strcmp(inbox, row->inbox) == 0))
+	relmq_code code = RELMQ_OK;
+	if (row != NULL && row->inbox[0] != '\0')
 		return RELMQ_OK;
-
-	relmq_code code = named ? is_in_use(&setup->db, row, &used, err) : RELMQ_OK;
-	if (used != 0)
-		(void) relmq__program_fail("setup: warning: queue %s keeps the name %s until a consumer starts as %s, "
-		                           "which needs an empty queue and no other consumer",
-		    queue, row->inbox, inbox);
-	if (code != RELMQ_OK || used != 0)
-		return code;
 
 	if (!setup->dry_run && consumed != NULL)
 		code = relmq__setup_inherit_retention(setup, consumed, err);
-	if (!setup->dry_run && code == RELMQ_OK && named)
-		code = relmq__retention_end_name(&setup->db, queue, row->inbox, err);
 	if (!setup->dry_run && code == RELMQ_OK)
-		code = relmq__queue_row_add_named(&setup->db, queue, inbox, true, err);
+		code = relmq__queue_row_add_named(&setup->db, queue, inbox, err);
 
 	(void) relmq__fit_text(how, sizeof(how), "its name is now %s", inbox);
 	if (code == RELMQ_OK)

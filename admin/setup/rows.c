@@ -93,7 +93,7 @@ static relmq_code add_row(relmq__setup *setup, const relmq__dlx_queue *q, relmq_
 {
 	relmq__ladder_part part;
 	int64_t ready = 0, in_ladder = 0;
-	relmq_code code = relmq__queue_row_add(&setup->db, setup->settings->rabbitmq.vhost, q, err);
+	relmq_code code = relmq__queue_row_add(&setup->db, setup->settings->rabbitmq.vhost, q->queue, err);
 	if (code == RELMQ_OK && has_no_broker_yet(setup))
 		code = relmq__queue_row_set_vhost(&setup->db, q->queue, setup->settings->rabbitmq.vhost, err);
 

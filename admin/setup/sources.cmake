@@ -7,6 +7,7 @@ list(APPEND relmq_admin_sources
     admin/setup/ladders.c
     admin/setup/names.c
     admin/setup/no_broker.c
+    admin/setup/old_tiers.c
     admin/setup/prune.c
     admin/setup/refusals.c
     admin/setup/rows.c

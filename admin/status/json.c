@@ -275,14 +275,6 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 		relmq__json_count(
 		    b, "parked", relmq__without_broker(s) ? relmq__seen_parked(q).count : q->parking.ready);
 
-		relmq__json_array(b, "tiers");
-		for (size_t i = 0; i < q->tier_count; i++) {
-			begin_item(b, "queue", q->tiers[i].name);
-			relmq__json_count(b, "ready", q->tiers[i].ready);
-			relmq__json_end_object(b);
-		}
-		relmq__json_end_array(b);
-
 		add_partitions(b, s, q);
 		add_pause(b, relmq__seen_pause(q));
 		add_deferred(b, s, &q->deferred);

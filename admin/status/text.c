@@ -345,8 +345,6 @@ static void print_queues(const relmq__snapshot *s)
 			print_broker_queue(&q->work, q->consumers - q->work.consumers);
 
 		print_pause(relmq__seen_pause(q));
-		for (size_t i = 0; i < q->tier_count; i++)
-			print_broker_queue(&q->tiers[i], 0);
 		print_broker_queue(&q->parking, 0);
 
 		if (q->progress.deferred.count > 0) {

@@ -103,17 +103,14 @@ enum {
 	F_IN_TABLE
 };
 
+/* Counts only if the message has no row in message_deferred, as when a consumer of 0.7.0 has left it to the broker. */
 static void offer_retry(relmq__traced *traced)
 {
 	const char *next = TEXT("attempt %lld %s", (long long) number(traced, F_ATTEMPT) + 1, due(traced, F_STATE_AT));
-	const relmq__dlx_queue *ladder = relmq__settings_dlx(traced->search->settings, traced->queue);
 
 	if (is_future(traced, F_STATE_AT))
 		relmq__trace_offer(traced, RELMQ__IS_RETRYING, "retrying",
-		    TEXT("waits for a retry in queue %s; %s", text(traced, F_QUEUE), next),
-		    ladder != NULL && ladder->retry == RELMQ__RETRY_NATIVE
-		        ? ""
-		        : relmq__trace_waiting(traced, "retry", traced->operand));
+		    TEXT("waits for a retry in queue %s; %s", text(traced, F_QUEUE), next), "");
 	else
 		relmq__trace_offer(traced, RELMQ__IS_RETRYING, "due",
 		    TEXT("should be back in queue %s; %s", text(traced, F_QUEUE), next), RELMQ__TRACE_ASK_STATUS);

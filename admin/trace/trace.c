@@ -201,11 +201,6 @@ static relmq_code count_ladder(relmq__trace *t, relmq__conn *c, const relmq__dlx
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq_code code = count_queue(t, c, q->queue, true, err);
 
-	for (size_t i = 0; i < q->tier_count && q->retry == RELMQ__RETRY_LADDER && code == RELMQ_OK; i++) {
-		relmq__ladder_tier_name(name, q->queue, q->tiers[i]);
-		code = count_queue(t, c, name, false, err);
-	}
-
 	for (unsigned i = 0; i < relmq__layouts_find(&t->layouts, q->queue)->highest && code == RELMQ_OK; i++) {
 		relmq__partition_name(name, q->queue, i);
 		code = count_queue(t, c, name, false, err);

@@ -182,7 +182,7 @@ static void verify_consumer_timeout(const subject *q)
 	}
 
 	/* From RabbitMQ 4.3 on, the consumer of such a queue asks for a long time-out of its own. */
-	bool waits_long = relmq__policy_holds_keys(s, ladder->queue) || ladder->retry == RELMQ__RETRY_NATIVE;
+	bool waits_long = relmq__policy_holds_keys(s, ladder->queue);
 	if (waits_long && version >= RELMQ__RABBITMQ_4_3)
 		return;
 
@@ -297,7 +297,7 @@ static const struct demand {
 void relmq__verify_queue(const relmq__verifier *v, const relmq__place *at)
 {
 	const subject q = { v, at,
-		{ v->cluster, &at->policy, at->part.name, at->listed, at->part.delay_ms, v->as_if_set,
+		{ v->cluster, &at->policy, at->part.name, at->listed, v->as_if_set,
 		    .without_arguments = at->part.foreign } };
 	const char *type = relmq__member_text(at->listed, "type");
 

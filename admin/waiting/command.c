@@ -27,7 +27,7 @@ typedef struct job {
 	bool shows, acts, more, failed;
 	relmq__table table;
 	relmq__buf chosen;          /* relmq__chosen, of this queue */
-	relmq__idset found;         /* the handles that the ids of the matching messages would have in a tier */
+	relmq__idset found;         /* the hashes of the matching messages' ids */
 	relmq__uncounted uncounted; /* of this queue */
 	uint64_t count, done;       /* of all queues */
 	relmq_error err;
@@ -99,9 +99,9 @@ static void take(void *arg, const relmq__waiter *w)
 	const bool changes = j->kind != RELMQ__ACT_KINDS;
 	const char *refusal = changes ? relmq__waiter_refusal(w, j->kind) : NULL;
 
-	if (j->filter.id_count > 0 && !relmq__idset_add(&j->found, relmq__waiting_handle(w->id, w->id_len)))
+	if (j->filter.id_count > 0 && !relmq__idset_add(&j->found, relmq__hash(w->id, w->id_len)))
 		j->chosen.failed = true;
-	if (refusal != NULL && (j->filter.id_count > 0 || (w->name.handle == 0 && w->failed)))
+	if (refusal != NULL && j->filter.id_count > 0)
 		j->failed = relmq__program_fail("message %s %s%s", w->id, refusal, w->holder) != RELMQ__EXIT_OK;
 
 	j->more = j->more || (!changes && (int64_t) j->count + 1 == j->filter.limit);
@@ -238,7 +238,7 @@ static int sum_up(job *j, relmq_code code)
 	}
 
 	for (char *const *id = j->filter.ids; *id != NULL && !j->more; id++)
-		if (!relmq__idset_has(&j->found, relmq__waiting_handle(*id, strlen(*id))))
+		if (!relmq__idset_has(&j->found, relmq__hash(*id, strlen(*id))))
 			j->failed = relmq__program_fail("no waiting message %s matches: relmq trace says where it is",
 			                *id) != RELMQ__EXIT_OK;
 

@@ -7,7 +7,6 @@
 #include "db/list.h"
 #include "db/times.h"
 #include "records/deferred_row.h"
-#include "records/failure_table.h"
 #include "schema/migrate.h"
 
 enum { INBOX_ROWS = 20000 }; /* the newest rows of the inbox, among which open calls are sought */
@@ -28,7 +27,7 @@ enum {
 	IS_BEHIND_PARKED,
 	COLUMNS
 };
-typedef enum place { CALLS, FIRST_ROWS, TIERS, LATER_ROWS, PLACES } place;
+typedef enum place { CALLS, FIRST_ROWS, LATER_ROWS, PLACES } place;
 
 #define JOIN(table, a, b) \
 	" LEFT JOIN message_" table " " a " ON " a ".consumer = " b ".consumer AND " a ".msg_id = " b ".msg_id"
@@ -49,16 +48,9 @@ bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t in
 	const char *inbox = relmq__finder_inbox(f, name);
 
 	*q = (relmq__waiting_queue){ f->settings, f->db, name, inbox != NULL ? inbox : name,
-		.native = ladder != NULL && ladder->retry == RELMQ__RETRY_NATIVE,
 		.paused = row != NULL && row->pause.since_us != 0,
 		.resumed_us = row != NULL ? row->pause.resumed_us : 0 };
 
-	if (row != NULL && row->tiers[0] != '\0')
-		(void) snprintf(q->tiers, sizeof(q->tiers), "%s", row->tiers);
-	else
-		for (size_t i = 0, n = 0; ladder != NULL && i < ladder->tier_count && n < sizeof(q->tiers); i++)
-			n += (size_t) snprintf(
-			    q->tiers + n, sizeof(q->tiers) - n, "%s%s", i > 0 ? "," : "", ladder->tiers[i]);
 	return row != NULL || ladder != NULL;
 }
 
@@ -90,19 +82,6 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 	return " ORDER BY i.processed_at";
 }
 
-/* A message that is overdue is back in its work queue. */
-static const char *select_tiers(relmq__buf *sql, const char *queue, const relmq__waiting_filter *f)
-{
-	relmq__sql_addf(sql,
-	    "SELECT %d AS st, m.msg_id AS id, m.business_key AS k, m.reason AS why, '', m.attempt, %s, 1, 0, 0, 0, %s, 0, 0"
-	    " FROM message_failure m%s WHERE m.queue = %s:bytes AND m.state = " RELMQ__SQL_FAILURE_RETRYING
-	    " AND m.state_at > NOW(6) AND d.position IS NULL AND " RELMQ__SQL_IS_NOT_DONE,
-	    RELMQ__DEFERRED_RETRYING, RELMQ__EPOCH_US("m.state_at"), RELMQ__EPOCH_US("NOW(6)"),
-	    JOIN("inbox", "i", "m") JOIN("deferred", "d", "m"), queue);
-	add_ids(sql, "m.msg_id", f);
-	return " ORDER BY m.failed_at, m.msg_id";
-}
-
 /* A row in a list of its own has its key only in message_failure. */
 static const char *select_rows(
     relmq__buf *sql, const char *state, const char *inbox, const relmq__waiting_filter *f, bool first)
@@ -110,7 +89,7 @@ static const char *select_rows(
 	const char *index = first ? "due" : "PRIMARY";
 	relmq__sql_addf(sql, "SELECT %s AS st, d.msg_id AS id,", state);
 	relmq__sql_addf(sql,
-	    " IF(d.business_key IN (d.msg_id, CONCAT(d.msg_id, '" RELMQ__DEFERRED_OWN_LIST "')),"
+	    " IF(d.business_key IN (d.msg_id, CONCAT(LEFT(d.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "')),"
 	    " COALESCE(m.business_key, IF(LOCATE('x-relmq-key', d.headers), d.business_key, '')), d.business_key) AS k,"
 	    " COALESCE(d.reason, '') AS why,"
 	    " IF(f.position = d.position, '', f.msg_id), d.attempts, %s, %s, d.position, %s, f.position, %s",
@@ -135,13 +114,8 @@ static const char *select_rows(
 static void build(
     relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, place p)
 {
-	const char *order;
-	if (p == CALLS)
-		order = select_calls(sql, q->inbox, f);
-	else if (p == TIERS)
-		order = select_tiers(sql, q->queue, f);
-	else
-		order = select_rows(sql, state, q->inbox, f, p == FIRST_ROWS);
+	const char *order =
+	    p == CALLS ? select_calls(sql, q->inbox, f) : select_rows(sql, state, q->inbox, f, p == FIRST_ROWS);
 
 	relmq__sql_addf(sql, " HAVING (1 << st) & %u", f->states != 0 ? f->states : ~0U);
 	if (f->key != NULL)
@@ -157,16 +131,13 @@ static void build(
 
 /* --- the rows -------------------------------------------------------------------------------- */
 
-static relmq__waiter read_waiter(const relmq__waiting_queue *q, place p, MYSQL_ROW row, const unsigned long *len)
+static relmq__waiter read_waiter(const relmq__waiting_queue *q, MYSQL_ROW row, const unsigned long *len)
 {
 	int64_t n[COLUMNS];
 	for (int i = 0; i < COLUMNS; i++)
 		n[i] = relmq__field_number(row[i]);
 
 	relmq__chosen name = { (uint64_t) n[POSITION], (uint64_t) n[FIRST], (uint64_t) n[BORN] };
-	if (p == TIERS && !q->native)
-		name = (relmq__chosen){ relmq__waiting_handle(row[ID], len[ID]), .size = UINT64_MAX };
-
 	relmq__waiter w = { (relmq__deferred_state) n[STATE], name, row[ID], row[KEY], row[REASON], row[HOLDER],
 		len[ID], len[KEY], n[ATTEMPTS], n[AT], (n[AT] - n[NOW]) / 1000, n[FAILED] != 0,
 		.is_behind_parked = n[IS_BEHIND_PARKED] != 0 };
@@ -183,12 +154,10 @@ static relmq__waiter read_waiter(const relmq__waiting_queue *q, place p, MYSQL_R
 	return w;
 }
 
-static bool may_have(place p, const relmq__waiting_queue *q, const relmq__waiting_filter *f)
+static bool may_have(place p, const relmq__waiting_filter *f)
 {
 	const unsigned states = f->states != 0 ? f->states : ~0U;
 	const unsigned only_first = 1U << RELMQ__DEFERRED_RETRYING | 1U << RELMQ__DEFERRED_SERVICE;
-	if (p == TIERS)
-		return (states & 1U << RELMQ__DEFERRED_RETRYING) != 0 && q->settings->broker != RELMQ__BROKER_NONE;
 	if (p == CALLS)
 		return (states & 1U << RELMQ__DEFERRED_RUNNING) != 0;
 	return p == FIRST_ROWS || (!f->only_first && (states & ~only_first) != 0);
@@ -205,7 +174,7 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 
 	for (place p = CALLS; p < PLACES && code == RELMQ_OK; p++) {
 		MYSQL_RES *res = NULL;
-		if (!may_have(p, q, filter))
+		if (!may_have(p, filter))
 			continue;
 
 		relmq__buf_reset(&sql);
@@ -215,7 +184,7 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 			break;
 
 		for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
-			const relmq__waiter w = read_waiter(q, p, row, mysql_fetch_lengths(res));
+			const relmq__waiter w = read_waiter(q, row, mysql_fetch_lengths(res));
 			fn(arg, &w);
 		}
 		code = relmq__db_end(q->db, res, err);
@@ -251,8 +220,6 @@ void relmq__uncounted_note(relmq__uncounted *all, const relmq__waiter *w)
  * make a preview invalid. */
 const char *relmq__waiter_refusal(const relmq__waiter *w, relmq__action_kind kind)
 {
-	if (w->name.handle == 0 && w->state == RELMQ__DEFERRED_RETRYING)
-		return "waits in its work queue (retry \"native\"), where no command can reach it";
 	if (w->state == RELMQ__DEFERRED_RUNNING && (w->name.handle == 0 || (kind != RELMQ__ACT_PARK && !w->failed)))
 		return "is being handled";
 	if (kind == RELMQ__ACT_PARK)

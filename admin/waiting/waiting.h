@@ -7,7 +7,7 @@
 #include "dlx/operate/operate.h"
 #include "records/deferred_state.h"
 
-/* The names of the states, for --state. An open call without a row is running too, and a message in a tier retrying. */
+/* The names of the states, for --state. An open call without a row is running too. */
 #define RELMQ__WAIT_CHOICE(constant, name, words) " " name
 #define RELMQ__WAIT_CHOICES                       (&RELMQ__DEFERRED_STATE_LIST(RELMQ__WAIT_CHOICE)[1])
 
@@ -42,8 +42,8 @@ typedef struct relmq__waiting_filter { /* zero and NULL mean any */
 /** Fills `q` with the known queue `name`; with NULL, with the one at `index` of those that the configuration names, or
  *  if it names none, of those in the database. `q` borrows from `f`. False: there is no such queue. */
 bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t index, relmq__waiting_queue *q);
-/** Calls `fn`, which must not use the session, for open calls, first rows of lists (the latest due first), messages in
- *  retry tiers, and then the other rows. */
+/** Calls `fn`, which must not use the session, for open calls, first rows of lists (the latest due first), and
+ *  then the other rows. */
 RELMQ_CHECK relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiting_filter *filter,
     void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq_error *err);
 /** What the message waits for, in a few words. The id `w->holder` belongs behind them. */

@@ -21,6 +21,7 @@
 	X(LADDER_ARGUMENTS, "ladder-arguments", true, false)         \
 	X(UNORDERED_QUEUE, "unordered-queue", false, false)          \
 	X(BODIES_IN_MEMORY, "bodies-in-memory", true, true)          \
+	X(RETRIES_IN_MEMORY, "retries-in-memory", true, true)        \
 	X(UNRECORDED_FAILURES, "unrecorded-failures", false, true)   \
 	X(REFUSED_FEATURE, "refused-feature", false, false)
 

@@ -88,8 +88,7 @@ relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t a
 	(void) relmq__fit_text(refusal, sizeof(refusal), "%s", err->text);
 	const char *reason = strstr(refusal, "406 ");
 	return relmq__fail_from(err, code, err->flags, RELMQ_FROM_AMQP, AMQP_RESOURCE_ERROR,
-	    "the broker refuses a new queue: %s; at a limit, raise max-queues or use fewer tiers",
-	    reason != NULL ? reason : refusal);
+	    "the broker refuses a new queue: %s; at a limit, raise max-queues", reason != NULL ? reason : refusal);
 }
 
 relmq_code relmq__exchange_declare_as(relmq__conn *c, const char *name, relmq__exchange_form form, relmq_error *err)
@@ -307,41 +306,4 @@ relmq_code relmq__queue_ask_leader(relmq__conn *c, const char *queue, int64_t wi
 	(void) amqp_set_rpc_timeout(c->state, &usual);
 
 	return reply.reply_type == AMQP_RESPONSE_NORMAL ? RELMQ_OK : refused(c, "queue", queue, err);
-}
-
-/* Sets `behind` to the number of messages that were ready behind the rejected one. */
-static relmq_code reject_first(relmq__conn *c, const char *queue, uint32_t *behind, relmq_error *err)
-{
-	amqp_message_t message;
-	*behind = 0;
-
-	relmq__conn_begin(c);
-	amqp_rpc_reply_t reply = amqp_basic_get(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), 0);
-	if (reply.reply_type == AMQP_RESPONSE_NORMAL && reply.reply.id == AMQP_BASIC_GET_OK_METHOD) {
-		const amqp_basic_get_ok_t got = *(amqp_basic_get_ok_t *) reply.reply.decoded;
-		*behind = got.message_count;
-
-		reply = amqp_read_message(c->state, RELMQ__CHANNEL, &message, 0);
-		if (reply.reply_type == AMQP_RESPONSE_NORMAL) {
-			amqp_destroy_message(&message);
-			reply.library_error = amqp_basic_reject(c->state, RELMQ__CHANNEL, got.delivery_tag, 0);
-			if (reply.library_error != AMQP_STATUS_OK)
-				reply.reply_type = AMQP_RESPONSE_LIBRARY_EXCEPTION;
-		}
-	}
-	relmq__conn_end(c);
-
-	if (reply.reply_type != AMQP_RESPONSE_NORMAL)
-		return relmq__conn_fail_reply(c, reply, queue, err);
-	amqp_maybe_release_buffers(c->state);
-	return RELMQ_OK;
-}
-
-relmq_code relmq__queue_reject_ready(relmq__conn *c, const char *queue, relmq_error *err)
-{
-	uint32_t behind = 0;
-	relmq_code code = reject_first(c, queue, &behind, err);
-	for (uint32_t left = behind; code == RELMQ_OK && left > 0 && behind > 0; left--)
-		code = reject_first(c, queue, &behind, err);
-	return code;
 }

@@ -71,10 +71,6 @@ RELMQ_CHECK relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, u
 /** Ends that subscription, if there is one. Its unacked messages go back when the channel closes. */
 RELMQ_CHECK relmq_code relmq__queue_cancel(relmq__conn *c, relmq_error *err);
 
-/** Rejects the messages that are ready now, so that the queue dead-letters them. Blocks for one answer of the broker
- *  for each message. */
-RELMQ_CHECK relmq_code relmq__queue_reject_ready(relmq__conn *c, const char *queue, relmq_error *err);
-
 /** Has a quorum queue commit a command, by a basic.get. Call only for a queue that seems empty. If a message comes all
  *  the same, or no answer within `within_ms`, close the connection next; the message then goes back to its place.
  *  @retval RELMQ_EBROKER native 403 or 404: the channel is open again; 541 or a time-out: no leader with a majority */

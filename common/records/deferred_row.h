@@ -22,19 +22,23 @@
 /* Joins a list (db/list.h) whose column `id` has positions to the rows, which get the alias `d`. */
 #define RELMQ__JOIN_BY_POSITION " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.id"
 
+/* The SQL condition that `headers`, as AMQP encodes them, have the header `name` with a text of up to 255 bytes. */
+#define RELMQ__SQL_HAS_HEADER(headers, name, text) \
+	"LOCATE(CONCAT('" name "S', X'000000', CHAR(LENGTH(" text ")), " text "), " headers ") > 0"
+
 /* The header that keeps a message's exchange, which has no column. An append without a broker adds it, so `relmq` also
  * takes it as the sign of such an append. */
 #define RELMQ__DEFERRED_EXCHANGE                  "x-relmq-exchange"
 #define RELMQ__SQL_DEFERRED_HAS_EXCHANGE(headers) "LOCATE('" RELMQ__DEFERRED_EXCHANGE "', " headers ") > 0"
 
-/* A row that leaves its key's list gets its message's id as business_key. This suffix follows if that id is also the
- * name of the old list. */
+/* The list of a retry that holds no key is named by its message's id and this suffix. A message without a key that gets
+ * its row before it has failed has just its id as business_key. */
 #define RELMQ__DEFERRED_OWN_LIST "/"
 /* The SQL condition that the list of the row `f` is named after its message, and not after a key. A key may equal the
- * id, so the header x-relmq-key is looked for, as AMQP encodes it. */
+ * id, so the header x-relmq-key is looked for. */
 #define RELMQ__SQL_IN_OWN_LIST                                                                           \
 	"(f.business_key IN (f.msg_id, CONCAT(LEFT(f.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "')) AND" \
-	" LOCATE(CONCAT('x-relmq-keyS', X'000000', CHAR(LENGTH(f.business_key)), f.business_key), f.headers) = 0)"
+	" NOT " RELMQ__SQL_HAS_HEADER("f.headers", "x-relmq-key", "f.business_key") ")"
 /* The format of the suffix of msg_id, if the id has a row with another payload. Takes this payload's CRC-32. */
 #define RELMQ__DEFERRED_OTHER_PAYLOAD "#%08lx"
 

@@ -7,6 +7,7 @@
 #include "db/list.h"
 #include "db/literal.h"
 #include "db/times.h"
+#include "records/inbox.h"
 #include "records/loss.h"
 
 enum { SHORT_MAX = 255, STATEMENT_BYTES = 256 << 10 };
@@ -195,6 +196,18 @@ relmq_code relmq__failure_count_parked(relmq__db *db, const char *queue, int64_t
 	relmq_code code = count_parked(db, queue, " AND " IN_TABLE " IS NULL", most, count, err);
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? count_parked(db, queue, "", most, count, err)
 	                                                             : code;
+}
+
+relmq_code relmq__failure_count_in_broker(
+    relmq__db *db, const char *queue, relmq__retries which, int64_t *count, relmq_error *err)
+{
+	return relmq__db_number(db, 0, count, err,
+	    "SELECT COUNT(*) FROM message_failure f WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_RETRYING
+	    " AND state_at %s NOW(6)"
+	    " AND NOT EXISTS (SELECT 1 FROM message_deferred d WHERE d.consumer = f.consumer AND d.msg_id = f.msg_id)"
+	    " AND NOT EXISTS (SELECT 1 FROM message_inbox i WHERE i.consumer = f.consumer AND i.msg_id = f.msg_id"
+	    " AND i.state = " RELMQ__SQL_INBOX_DONE ")",
+	    queue, which == RELMQ__RETRIES_DUE ? "<=" : ">");
 }
 
 void relmq__failure_list_add(relmq__failure_list *list, amqp_bytes_t queue, amqp_bytes_t id)

@@ -8,12 +8,12 @@
 #include "mq/amqp.h"
 
 typedef enum relmq__failure_state {
-	RELMQ__FAILURE_RETRYING = 1, /* the broker delays the message until state_at */
+	RELMQ__FAILURE_RETRYING = 1, /* the message waits until state_at, and holds no key */
 	RELMQ__FAILURE_PARKED,
 	RELMQ__FAILURE_DONE, /* a later attempt succeeded */
 	RELMQ__FAILURE_REPLAYED,
 	RELMQ__FAILURE_DROPPED,
-	RELMQ__FAILURE_HELD,    /* the message waits in message_deferred until state_at */
+	RELMQ__FAILURE_HELD,    /* the message waits until state_at, and holds its key */
 	RELMQ__FAILURE_ANSWERED /* a saga's command was answered `failed`, and not parked */
 } relmq__failure_state;
 
@@ -87,5 +87,11 @@ RELMQ_CHECK relmq_code relmq__failure_read_parked(
 /** Counts, up to `most`, the messages that should be in the queue's parking queue by now. */
 RELMQ_CHECK relmq_code relmq__failure_count_parked(
     relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq_error *err);
+
+typedef enum relmq__retries { RELMQ__RETRIES_DELAYED, RELMQ__RETRIES_DUE } relmq__retries;
+/** Counts the queue's unfinished retries that have no row in message_deferred. A consumer of 0.7.0 has left them to the
+ *  broker. */
+RELMQ_CHECK relmq_code relmq__failure_count_in_broker(
+    relmq__db *db, const char *queue, relmq__retries which, int64_t *count, relmq_error *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* records/ladder_names.h - the names of a work queue's retry tiers, parking queue and partitions. */
+/* records/ladder_names.h - the names of a work queue's parking queue and partitions. */
 #ifndef RELMQ_RECORDS_LADDER_NAMES_H
 #define RELMQ_RECORDS_LADDER_NAMES_H
 
@@ -8,6 +8,7 @@
 
 enum { RELMQ__QUEUE_NAME_SIZE = 256 };
 
+/** A retry tier is a queue in which 0.7.0 let retries wait for the delay `tier`. It may still have messages. */
 static inline void relmq__ladder_tier_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue, const char *tier)
 {
 	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%s.retry.%s", queue, tier);

@@ -94,6 +94,15 @@ const char *relmq__queue_rows_sharer(const relmq__queue_rows *rows, const char *
 	return NULL;
 }
 
+relmq_code relmq__queue_row_check_name(const relmq__queue_row *row, const char *inbox, relmq_error *err)
+{
+	if (row->inbox[0] == '\0' || strcmp(row->inbox, inbox) == 0)
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "queue %s: under a new \"name\", a message could take effect twice: keep the old one, \"name\": \"%s\"",
+	    row->queue, row->inbox);
+}
+
 void relmq__queue_rows_free(relmq__queue_rows *rows)
 {
 	free(rows->all);

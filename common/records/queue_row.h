@@ -23,7 +23,7 @@ typedef struct relmq__hand_pause { /* times are since 1970, by the database's cl
 typedef struct relmq__queue_row {
 	char queue[RELMQ__QUEUE_NAME_SIZE];
 	char vhost[256];
-	char tiers[1001]; /* the delays of all retry tiers that may hold messages: "5s,30s" */
+	char tiers[1001]; /* the delays of the retry tiers that 0.7.0 has made, until setup deletes those: "5s,30s" */
 	relmq__hand_pause pause;
 	/* The members below are zero until a consumer has written them. */
 	char inbox[256]; /* the name in message_inbox and message_deferred */
@@ -45,6 +45,9 @@ RELMQ_CHECK relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *
 const relmq__queue_row *relmq__queue_rows_find(const relmq__queue_rows *rows, const char *queue);
 /** The name of a queue other than `queue` whose name in the inbox is `inbox`, borrowed; NULL: there is none. */
 const char *relmq__queue_rows_sharer(const relmq__queue_rows *rows, const char *queue, const char *inbox);
+/** A recorded name in the inbox never changes: the queue would forget its ids, and leave its waiting messages behind.
+ *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the row has another name than `inbox` */
+RELMQ_CHECK relmq_code relmq__queue_row_check_name(const relmq__queue_row *row, const char *inbox, relmq_error *err);
 void relmq__queue_rows_free(relmq__queue_rows *rows);
 
 #endif

@@ -10,12 +10,14 @@
 
 enum { TEXT_BYTES = 255, CONFLICTS_MAX = 3 };
 
-#define UPDATE    "UPDATE relmq_layout SET "
-#define OF_QUEUE  " WHERE queue = %s:bytes"
-#define OF_EPOCH  OF_QUEUE " AND epoch = %lld"
-#define FINISHED  "finished_at = NOW(6), waiting_since = NULL"
-#define NO_COUNTS "counted_at = NULL, ready = NULL, in_ladder = NULL"
-#define NO_CLOCKS "failing_since = NULL, waiting_since = NULL"
+#define UPDATE             "UPDATE relmq_layout SET "
+#define OF_QUEUE           " WHERE queue = %s:bytes"
+#define OF_EPOCH           OF_QUEUE " AND epoch = %lld"
+#define FINISHED           "finished_at = NOW(6), waiting_since = NULL"
+#define NO_COUNTS          "counted_at = NULL, ready = NULL, in_ladder = NULL"
+#define NO_CLOCKS          "failing_since = NULL, waiting_since = NULL"
+
+#define NAME_IF_NONE(name) "inbox = COALESCE(NULLIF(inbox, ''), " name ")"
 
 __attribute__((format(printf, 4, 5))) static relmq_code run_short(
     relmq__db *db, uint64_t *rows, relmq_error *err, const char *fmt, ...)
@@ -60,41 +62,25 @@ static relmq_code run_for_all(relmq__db *db, relmq__buf *sql, const char *const 
 
 /* --- the row's life --------------------------------------------------------------------------- */
 
-relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const relmq__dlx_queue *ladder, relmq_error *err)
+relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const char *queue, relmq_error *err)
 {
-	relmq__buf sql = { 0 };
-	size_t tiers = ladder->retry == RELMQ__RETRY_NATIVE ? 0 : ladder->tier_count;
-	relmq__sql_addf(&sql, "INSERT INTO relmq_layout (changed_at, queue, vhost, tiers) VALUES (NOW(6), %s:bytes, ",
-	    ladder->queue);
-
-	if (vhost != NULL)
-		relmq__sql_bytes(&sql, vhost, strlen(vhost));
-	else
-		relmq__buf_adds(&sql, "NULL");
-
-	relmq__buf_adds(&sql, ", CONCAT(''");
-	for (size_t i = 0; i < tiers; i++)
-		relmq__sql_addf(&sql, "%s, %s:text", i > 0 ? ", ','" : "", ladder->tiers[i]);
-	relmq__buf_adds(&sql,
-	    ")) ON DUPLICATE KEY UPDATE vhost = COALESCE(vhost, VALUES(vhost)), tiers = CONCAT_WS(',', NULLIF(tiers, '')");
-
-	for (size_t i = 0; i < tiers; i++)
-		relmq__sql_addf(
-		    &sql, ", IF(FIND_IN_SET(%s:text, tiers), NULL, %s:text)", ladder->tiers[i], ladder->tiers[i]);
-	relmq__buf_adds(&sql, ")");
-
-	relmq_code code = relmq__db_run(db, &sql, NULL, err);
-	relmq__buf_free(&sql);
-	return code;
+	return relmq__db_runf(db, NULL, err,
+	    "INSERT INTO relmq_layout (changed_at, queue, vhost) VALUES (NOW(6), %s:bytes, NULLIF(%s:bytes, ''))"
+	    " ON DUPLICATE KEY UPDATE vhost = COALESCE(vhost, VALUES(vhost))",
+	    queue, vhost != NULL ? vhost : "");
 }
 
-relmq_code relmq__queue_row_add_named(
-    relmq__db *db, const char *queue, const char *inbox, bool renames, relmq_error *err)
+relmq_code relmq__queue_row_add_named(relmq__db *db, const char *queue, const char *inbox, relmq_error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_layout (changed_at, queue, inbox) VALUES (NOW(6), %s:bytes, %s:bytes)"
-	    " ON DUPLICATE KEY UPDATE inbox = %s",
-	    queue, inbox, renames ? "VALUES(inbox)" : "inbox");
+	    " ON DUPLICATE KEY UPDATE " NAME_IF_NONE("VALUES(inbox)"),
+	    queue, inbox);
+}
+
+relmq_code relmq__queue_row_forget_tiers(relmq__db *db, const char *queue, relmq_error *err)
+{
+	return run_short(db, NULL, err, UPDATE "tiers = NULL" OF_QUEUE, queue);
 }
 
 relmq_code relmq__queue_row_set_key_from(relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err)
@@ -201,7 +187,7 @@ relmq_code relmq__queue_row_agree(relmq__db *db, const char *queue, const relmq_
 		relmq__buf_addf(&set, ", failing_since = %s",
 		    change->failing == RELMQ__TURN_ON ? "COALESCE(failing_since, NOW(6))" : "NULL");
 	if (change->inbox != NULL)
-		relmq__sql_addf(&set, ", inbox = %s:bytes", change->inbox);
+		relmq__sql_addf(&set, ", " NAME_IF_NONE("%s:bytes"), change->inbox);
 
 	if (set.failed)
 		code = relmq__fail_nomem(err);

@@ -9,13 +9,14 @@
 
 /* --- the row's life --------------------------------------------------------------------------- */
 
-/** Inserts the queue's row, or adds the ladder's tiers to the existing row. A virtual host in that row stays. */
-RELMQ_CHECK relmq_code relmq__queue_row_add(
-    relmq__db *db, const char *vhost, const relmq__dlx_queue *ladder, relmq_error *err);
+/** Inserts the queue's row, unless it exists. A row without a virtual host gets `vhost`, which may be NULL. */
+RELMQ_CHECK relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const char *queue, relmq_error *err);
 /** Inserts the queue's row when there is no broker. The row gets no virtual host: the first virtual host that uses the
- *  queue will own it. An existing row gets `inbox` as its name only if `renames`. */
+ *  queue will own it. An existing row gets `inbox` as its name only if it has none. */
 RELMQ_CHECK relmq_code relmq__queue_row_add_named(
-    relmq__db *db, const char *queue, const char *inbox, bool renames, relmq_error *err);
+    relmq__db *db, const char *queue, const char *inbox, relmq_error *err);
+/** Call when the retry tiers that the row names are deleted; short. */
+RELMQ_CHECK relmq_code relmq__queue_row_forget_tiers(relmq__db *db, const char *queue, relmq_error *err);
 /** Stores the entry's key_from for relays without a broker. Does nothing while the table lacks that column. */
 RELMQ_CHECK relmq_code relmq__queue_row_set_key_from(
     relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err);
@@ -57,8 +58,8 @@ RELMQ_CHECK relmq_code relmq__queue_row_resume(relmq__db *db, const char *queue,
 
 typedef enum relmq__switch { RELMQ__UNCHANGED, RELMQ__TURN_ON, RELMQ__TURN_OFF } relmq__switch;
 
-typedef struct relmq__queue_change { /* a member that is zero changes nothing */
-	const char *inbox;
+typedef struct relmq__queue_change {    /* a member that is zero changes nothing */
+	const char *inbox;              /* is written only if the row has no name yet */
 	int64_t prefetch, prefetch_was; /* if the row's prefetch has risen above prefetch_was, it does not fall */
 	relmq__switch holds_keys, failing;
 } relmq__queue_change;

@@ -64,8 +64,6 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 	relmq__report_counts_add(&sum->total, &r->total);
 	add_successes(sum->successes, r->successes);
 
-	if (r->backlog_until_ms > sum->backlog_until_ms)
-		sum->backlog_until_ms = r->backlog_until_ms;
 	if (r->overtaken.at_ms > sum->overtaken.at_ms)
 		sum->overtaken = r->overtaken;
 	if (r->failure.at_ms > sum->failure.at_ms)
@@ -233,7 +231,6 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "fallbacks", relmq__fallbacks_to_json(&r->fallbacks)) == 0 &&
 	    json_object_set_new(all, "hand", unacked_json(&r->unacked)) == 0 &&
 	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
-	    json_object_set_new(all, "backlog_until_ms", json_integer(r->backlog_until_ms)) == 0 &&
 	    json_object_set_new(all, "rate_thousandths", json_integer(r->rate)) == 0 &&
 	    json_object_set_new(all, "batch_gain_percent", json_integer(r->batch_gain_percent)) == 0 &&
 	    json_object_set_new(all, "config", json_string(r->config)) == 0 &&
@@ -396,7 +393,6 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	r->batch_gain_percent = number(all, "batch_gain_percent");
 	r->rate = number(all, "rate_thousandths");
 	read_text(r->config, sizeof(r->config), all, "config");
-	r->backlog_until_ms = number(all, "backlog_until_ms");
 	r->longest_ms = number(all, "longest_ms");
 	read_text(r->longest_id, sizeof(r->longest_id), all, "longest_id");
 

@@ -171,10 +171,9 @@ typedef struct relmq__report {
 	size_t ready_count;
 	int64_t longest_ms; /* how long a worker had had `longest_id` at the time of the report; 0: no delivery */
 	char longest_id[RELMQ__REPORT_NAME_SIZE];
-	int64_t backlog_until_ms; /* until this time, the process may have a backlog in its prefetch; 0: never */
-	int64_t timeout_ms;       /* of an external handler's call; else 0 */
-	int64_t rate;             /* the queue's setting `rate`, in thousandths */
-	bool heeds_pauses;        /* the process is a coordinator whose sagas wait for a paused queue; for 0.7.0 */
+	int64_t timeout_ms; /* of an external handler's call; else 0 */
+	int64_t rate;       /* the queue's setting `rate`, in thousandths */
+	bool heeds_pauses;  /* the process is a coordinator whose sagas wait for a paused queue; for 0.7.0 */
 	size_t binding_count;
 	uint32_t bindings[RELMQ__BINDINGS_MAX]; /* of the process's file, as relmq__binding_checksum() */
 	char config[RELMQ__FINGERPRINT_SIZE];   /* relmq__settings_fingerprint() of the queue */

@@ -133,7 +133,8 @@ relmq_code relmq__retentions_renew(
 
 /* The ids stay under the former name, where the queue no longer finds them. Later, nobody can tell whose they were:
  * another queue may have that name too, and `relmq purge ids` may delete them. */
-relmq_code relmq__retention_end_name(relmq__db *db, const char *queue, const char *former, relmq_error *err)
+/* All that was written until the newest id under the name `former` counts as forgotten by the queue. */
+static relmq_code forget_ids_of(relmq__db *db, const char *queue, const char *former, relmq_error *err)
 {
 	int64_t newest_us = 0;
 
@@ -155,5 +156,5 @@ relmq_code relmq__retention_hand_over(
 	relmq_code code = relmq__retention_read(db, s, queue, &kept, err);
 	if (code == RELMQ_OK && kept.forgotten_us > 0)
 		code = relmq__queue_forget_ids(db, heir, kept.forgotten_us, err);
-	return code == RELMQ_OK ? relmq__retention_end_name(db, heir, inbox, err) : code;
+	return code == RELMQ_OK ? forget_ids_of(db, heir, inbox, err) : code;
 }

@@ -35,12 +35,9 @@ RELMQ_CHECK relmq_code relmq__retention_record(relmq__db *db, const relmq__setti
 RELMQ_CHECK relmq_code relmq__retentions_renew(
     relmq__db *db, const relmq__settings *s, const char **queues, size_t count, relmq_error *err);
 
-/** Call before the queue's row gets another name than `former`. All that was written until the
- *  newest id under that name then counts as forgotten. */
-RELMQ_CHECK relmq_code relmq__retention_end_name(
-    relmq__db *db, const char *queue, const char *former, relmq_error *err);
-/** Call before `heir` gets the messages of `queue`, unless it has that queue's name `inbox`. That
- *  counts as a change of the heir's name. Does nothing if the heir has no row in this database. */
+/** Call before `heir` gets the messages of `queue`, unless it has that queue's name `inbox`. All that was written until
+ *  the newest id of `queue` then counts as forgotten by the heir. Does nothing if the heir has no row in this
+ *  database. */
 RELMQ_CHECK relmq_code relmq__retention_hand_over(
     relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox, const char *heir, relmq_error *err);
 

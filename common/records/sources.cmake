@@ -14,7 +14,6 @@ list(APPEND relmq_library_sources
     common/records/inbox.c
     common/records/layout.c
     common/records/loss.c
-    common/records/name_change.c
     common/records/password_check.c
     common/records/queue_move.c
     common/records/queue_row.c

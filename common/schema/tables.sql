@@ -554,7 +554,7 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 	-- The virtual host, and the queue's name in message_inbox.
 	vhost VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	inbox VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
-	-- The delays of all retry tiers that the queue has had, with commas between them.
+	-- The delays of the retry tiers that 0.7.0 has made, with commas between them. NULL once setup has deleted those.
 	tiers VARBINARY(1000) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	prefetch INT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- 1: on_retry is "hold_key".
@@ -568,7 +568,7 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 	finished_at DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	waiting_since DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	waiting_until DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
-	-- What the broker last had: in the work queue and its partitions, and in the retry tiers and the parking queue.
+	-- What the broker last had: in the work queue and its partitions, and in the parking queue.
 	-- counted_at is NULL while the queue is not known to exist.
 	ready BIGINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	in_ladder BIGINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,

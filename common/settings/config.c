@@ -208,16 +208,6 @@ static relmq_code read_secret(reader *r, json_t *value, char **at)
 
 /* --- lists -------------------------------------------------------------------------- */
 
-static relmq_code check_unique(reader *r, char *const *texts, size_t count)
-{
-	for (size_t i = 0; i < count; i++)
-		for (size_t j = 0; j < i; j++)
-			if (relmq__duration_ms(texts[i]) == relmq__duration_ms(texts[j]))
-				return relmq__config_refuse(r->err, place(r, NULL),
-				    "%s[%zu]: \"%s\" is the same as \"%s\" before it", r->path, i, texts[i], texts[j]);
-	return RELMQ_OK;
-}
-
 /* The count is set before the items are read, so that a partly read list can be freed. */
 static relmq_code read_list(reader *r, const relmq__config_key *k, json_t *value, char *base)
 {
@@ -237,9 +227,6 @@ static relmq_code read_list(reader *r, const relmq__config_key *k, json_t *value
 		rc = read_value(r, k->sub, json_array_get(value, i), items + i * k->size);
 		leave(r, len);
 	}
-
-	if (rc == RELMQ_OK && (k->flags & RELMQ__CONFIG_UNIQUE) != 0)
-		rc = check_unique(r, (char **) (void *) items, count);
 	return rc;
 }
 

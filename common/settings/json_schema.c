@@ -199,7 +199,6 @@ static void add_type(relmq__buf *b, const relmq__config_key *k)
 	case RELMQ__CONFIG_LIST:
 		relmq__json_string(b, "type", "array");
 		add_range(b, "minItems", "maxItems", k);
-		relmq__json_bool(b, "uniqueItems", (k->flags & RELMQ__CONFIG_UNIQUE) != 0);
 		relmq__json_object(b, "items");
 		add_type(b, k->sub);
 		relmq__json_end_object(b);

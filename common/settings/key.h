@@ -23,7 +23,6 @@ typedef enum relmq__config_type {
 enum {                                   /* flags */
 	RELMQ__CONFIG_REQUIRED = 1,      /* no default: the file must have it */
 	RELMQ__CONFIG_WHOLE_SECONDS = 2, /* DURATION: only whole seconds */
-	RELMQ__CONFIG_UNIQUE = 4,        /* LIST of DURATION_TEXT: no delay twice */
 	RELMQ__CONFIG_HIDDEN = 8,        /* STRING: allowed in the file, but never shown */
 	RELMQ__CONFIG_OR_TEXT = 16,      /* OBJECT of a STRING and CHOICEs: may be written as the STRING alone */
 	RELMQ__CONFIG_LINES = 32,        /* STRING: may be written as a list of lines */

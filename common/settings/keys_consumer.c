@@ -112,17 +112,11 @@ static const char *const consumer_counts[] = { "one", "all", NULL };
 static const relmq__config_key tier_item = { .type = RELMQ__CONFIG_DURATION_TEXT, .min = 1, .max = 30 * DAY };
 
 static const char *const work_queues[] = { "own", "foreign", NULL };
-static const char *const retry_places[] = { "ladder", "native", NULL };
 
 /* The keys of a ladder, which an entry of consumer.queues and one of dlx.queues both have. */
-#define TIERS(S)                                                             \
-	"tiers", LIST(S, tiers, char **, tier_count),                        \
-	    .fallback = "5s 30s 5m", .min = 1, .max = 10, .sub = &tier_item, \
-	    WHEN_SAFE("after `relmq setup`; the old tiers still return their messages")
-#define RETRY(S)                                           \
-	"retry", CHOICE(S, retry),                         \
-	    .fallback = "ladder", .choices = retry_places, \
-	    WHEN_SAFE("after `relmq setup`, unless that reports arguments of the queue that cannot change")
+#define TIERS(S)                                                                                                       \
+	"tiers", LIST(S, tiers, char **, tier_count), .fallback = "5s 30s 5m", .min = 1, .max = 10, .sub = &tier_item, \
+	                                              HARMLESS
 #define WORK_QUEUE(S) "work_queue", CHOICE(S, work_queue), .fallback = "own", .choices = work_queues, HARMLESS
 
 const relmq__config_key relmq__consumer_queue_keys[] = {
@@ -130,7 +124,7 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    WHEN_SAFE("after `relmq setup`; the old queue is monitored until you retire it"),
 	    .help = "Name of the work queue" },
 	{ "name", TEXT(consumer_queue, name), .fallback = "", .max = 255,
-	    REFUSED("first drain the queue and its held keys, and stop all its consumers"),
+	    REFUSED("make a new queue, and retire this one into it"),
 	    .help =
 	        "Name of the consumer in message_inbox and message_deferred. Each queue of a database needs a "
 	        "different name, also in other files, but a renamed queue keeps its name; empty: the name of the queue" },
@@ -158,13 +152,9 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000, HARMLESS,
 	    .help = "Number of failed attempts after which a message is parked. For only one call, also set "
 	            "outage_limit to 0s" },
-	{ TIERS(consumer_queue), .flags = RELMQ__CONFIG_UNIQUE | RELMQ__CONFIG_LATE,
+	{ TIERS(consumer_queue), .flags = RELMQ__CONFIG_LATE,
 	    .help = "Back-off: the delay before the first retry, before the second, and so on. The last delay "
-	            "repeats. The delays must all differ, and have no jitter. In a ladder, each delay is a queue: "
-	            "30s for the work queue orders gives orders.retry.30s" },
-	{ RETRY(consumer_queue), .flags = RELMQ__CONFIG_LATE,
-	    .help = "Where a retry waits if it does not wait in message_deferred. ladder: in a retry tier; native: in "
-	            "the work queue (needs RabbitMQ 4.3.3 or later, and exactly one entry in tiers)" },
+	            "repeats. The delays have no jitter" },
 	{ WORK_QUEUE(consumer_queue), .flags = RELMQ__CONFIG_LATE,
 	    .help = "own: relmq declares the work queue; foreign: another program declares it, with any "
 	            "arguments" },
@@ -277,7 +267,7 @@ const relmq__config_key relmq__consumer_keys[] = {
 	{ "inbox_retention", DURATION(consumer_settings, inbox_retention_ms), .fallback = "30d", .min = 0,
 	    .max = 3650 * DAY, HARMLESS,
 	    .help = "How long message_inbox keeps a message id to detect duplicates. Must be at least parking_age "
-	            "+ (max_attempts - 1) * the longest retry tier; 0s: forever" },
+	            "+ (max_attempts - 1) * the longest delay of tiers; 0s: forever" },
 	{ "parking_age", DURATION(consumer_settings, parking_age_ms), .fallback = "14d", .min = 0, .max = 3650 * DAY,
 	    HARMLESS,
 	    .help = "The longest time that you plan to leave a message parked before you replay it. relmq checks "
@@ -347,8 +337,7 @@ const relmq__config_key relmq__dlx_queue_keys[] = {
 	{ "queue", TEXT(dlx_queue, queue), .flags = RELMQ__CONFIG_REQUIRED, .min = 1, .max = 200,
 	    WHEN_SAFE("after `relmq setup`; the old queue is monitored until you retire it"),
 	    .help = "Name of the work queue" },
-	{ TIERS(dlx_queue), .flags = RELMQ__CONFIG_UNIQUE, .help = "As in consumer.queues" },
-	{ RETRY(dlx_queue), .help = "As in consumer.queues" },
+	{ TIERS(dlx_queue), .help = "As in consumer.queues" },
 	{ WORK_QUEUE(dlx_queue), .help = "As in consumer.queues" },
 	{ .key = NULL },
 };

@@ -45,8 +45,8 @@ const relmq__config_key relmq__alerts_keys[] = {
 	{ "rows_locked", DURATION(alerts_settings, rows_locked_ms), .fallback = "10s", .min = 1, .max = DAY,
 	    .help = "rows-locked: how long a confirmed row may stay locked" },
 	{ "message_stuck", DURATION(alerts_settings, message_stuck_ms), .fallback = "5m", .min = 1, .max = 30 * DAY,
-	    .help = "message-stuck: how long a worker may spend on one message, and how long a retry may be "
-	            "overdue. standstill, stranded, queue-paused and other problems wait this long too" },
+	    .help = "message-stuck: how long a worker may spend on one message. standstill, stranded, "
+	            "queue-paused and other problems wait this long too" },
 	{ "keys_held", DURATION(alerts_settings, keys_held_ms), .fallback = "5m", .min = 0, .max = 30 * DAY,
 	    .help = "keys-held: how long a message may wait behind a held key" },
 	{ "ids_reused", DURATION(alerts_settings, ids_reused_ms), .fallback = "1d", .min = 0, .max = 30 * DAY,

@@ -19,19 +19,10 @@ const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char
 static relmq_code check_ladder(
     const relmq__settings *s, const relmq__dlx_queue *d, const char *list, size_t i, const char *file, relmq_error *err)
 {
-	bool native = d->retry == RELMQ__RETRY_NATIVE, foreign = d->work_queue == RELMQ__QUEUE_FOREIGN;
-	if (native && foreign)
+	if (s->broker == RELMQ__BROKER_NONE && d->work_queue == RELMQ__QUEUE_FOREIGN)
 		return relmq__config_refuse(err, file,
-		    "%s.queues[%zu].work_queue: a foreign queue might not delay messages: use retry \"ladder\"", list,
-		    i);
-	if (native && d->tier_count != 1)
-		return relmq__config_refuse(err, file,
-		    "%s.queues[%zu].tiers: with retry \"native\" the broker has one wait for all attempts: name one, not %zu",
-		    list, i, d->tier_count);
-	if (s->broker == RELMQ__BROKER_NONE && (native || foreign))
-		return relmq__config_refuse(err, file,
-		    "%s.queues[%zu].%s needs a broker, but broker is \"none\": remove the key", list, i,
-		    native ? "retry: \"native\"" : "work_queue: \"foreign\"");
+		    "%s.queues[%zu].work_queue: \"foreign\" needs a broker, but broker is \"none\": remove the key",
+		    list, i);
 	return RELMQ_OK;
 }
 
@@ -65,7 +56,6 @@ relmq__dlx_queue *relmq__settings_add_dlx(relmq__dlx_settings *x, const relmq__c
 	if (d->queue == NULL)
 		return NULL;
 
-	d->retry = q->retry >= 0 ? q->retry : d->retry;
 	d->work_queue = q->work_queue >= 0 ? q->work_queue : d->work_queue;
 	return q->tier_count == 0 || copy_tiers(&d->tiers, &d->tier_count, q->tiers, q->tier_count) ? d : NULL;
 }
@@ -76,8 +66,6 @@ static const char *contradiction(const relmq__consumer_queue *q, const relmq__dl
 	for (size_t i = 0; i < q->tier_count; i++)
 		if (q->tier_count != d->tier_count || strcmp(q->tiers[i], d->tiers[i]) != 0)
 			return "tiers";
-	if (q->retry >= 0 && q->retry != d->retry)
-		return "retry";
 	return q->work_queue >= 0 && q->work_queue != d->work_queue ? "work_queue" : NULL;
 }
 
@@ -101,7 +89,6 @@ static relmq_code complete_ladder(relmq__settings *s, size_t i, const char *file
 	if (d == NULL || !copy_tiers(&q->tiers, &q->tier_count, d->tiers, d->tier_count))
 		return relmq__fail_nomem(err);
 
-	q->retry = d->retry;
 	q->work_queue = d->work_queue;
 	return check_ladder(s, d, "consumer", i, file, err);
 }
@@ -124,8 +111,8 @@ relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file
 
 /* --- what the inbox remembers ------------------------------------------------------- */
 
-/* The longest time that a message can spend in retry tiers. Every retry counts with the longest tier, because a handler
- * may ask for a longer delay than that of the next tier. */
+/* The time that a message can spend waiting for retries, unless its handler asks for more. Every retry counts with the
+ * longest delay. */
 static int64_t ladder_ms(const relmq__dlx_queue *d, int64_t max_attempts)
 {
 	int64_t longest = 0;

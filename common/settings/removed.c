@@ -16,6 +16,7 @@ static const struct {
 	{ "defaults", "0.5", OLD_DEFAULTS },
 	{ "indexes", NULL,
 	    "remove it; setup adds the indexes that are needed, and `relmq migrate --indexes all` the others" },
+	{ "retry", NULL, "remove it; every retry waits in message_deferred, for the delays of tiers" },
 	{ "keyed_priority", "warn",
 	    "remove the key, which keeps each key's order, or write \"keep\" to send priorities" },
 	{ "on_error", "outage", "remove the key, or write \"by_cause\", which also waits while other messages fail" },

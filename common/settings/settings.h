@@ -75,7 +75,7 @@ const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char
 /** Appends the ladder that the queue's own entry describes. NULL: out of memory. */
 relmq__dlx_queue *relmq__settings_add_dlx(relmq__dlx_settings *x, const relmq__consumer_queue *q);
 
-/** Checks that the inbox remembers an id for as long as a copy of the message can stay in retry tiers and parking.
+/** Checks that the inbox remembers an id for as long as a copy of the message can wait for retries and in parking.
  *  Loading includes this check. The text of RELMQ_ECONFIG begins with `file`. */
 RELMQ_CHECK relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq_error *err);
 

@@ -199,7 +199,7 @@ typedef struct relmq__consumer_queue {
 	/* The ladder's keys, for the file only. Programs read the ladder: see relmq__settings_dlx(). */
 	char **tiers;
 	size_t tier_count;
-	int retry, work_queue;
+	int work_queue;
 	relmq__binding *bindings;
 	size_t binding_count;
 	relmq__handler_settings handler;
@@ -226,15 +226,12 @@ typedef struct relmq__consumer_settings {
 	size_t queue_count;
 } relmq__consumer_settings;
 
-typedef enum relmq__retry { RELMQ__RETRY_LADDER = 0, RELMQ__RETRY_NATIVE } relmq__retry;
-
 typedef enum relmq__queue_ownership { RELMQ__QUEUE_OWN = 0, RELMQ__QUEUE_FOREIGN } relmq__queue_ownership;
 
 typedef struct relmq__dlx_queue {
 	char *queue;
-	char **tiers; /* as written: "5s", "30s", "5m"; part of the queue's name */
+	char **tiers; /* the delays before retries, as written: "5s", "30s", "5m" */
 	size_t tier_count;
-	int retry;      /* relmq__retry; native: one delay and no tier queue */
 	int work_queue; /* relmq__queue_ownership */
 	/* Not keys of the file: loading copies these two from the queue's entry in consumer.queues. */
 	int consumers;      /* relmq__consumers */

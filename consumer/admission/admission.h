@@ -52,6 +52,6 @@ RELMQ_CHECK relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq
 /** Call before QUEUED deliveries of one queue run. True: some have become DUPLICATE. Usually needs no round trip. */
 bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *const *ds, size_t n);
 /** Call after RETRY or REJECT, before the failure is recorded. True: the delivery is DUPLICATE now. */
-bool relmq__copies_drop_failed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *d, bool stays_in_list);
+bool relmq__copies_drop_failed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *d, bool retries);
 
 #endif

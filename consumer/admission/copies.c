@@ -216,10 +216,10 @@ bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	return any;
 }
 
-bool relmq__copies_drop_failed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *d, bool stays_in_list)
+bool relmq__copies_drop_failed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *d, bool retries)
 {
 	remember(q, d);
-	if (stays_in_list)
+	if (retries)
 		return false;
 	return drop_copies(r, q, &d, 1, true);
 }

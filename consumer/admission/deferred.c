@@ -42,6 +42,24 @@ static void add_where(relmq__buf *sql, const relmq_delivery *d)
 
 /* --- writing --------------------------------------------------------------------------------- */
 
+/* Whether the later messages of its key must wait for a delivery that has failed. One that is parked gets a row only in
+ * order to hold its key. */
+static bool holds_key(const relmq_delivery *d)
+{
+	return d->key.on_retry == RELMQ__WAITS_WITH_KEY || d->worker.delay_ms == 0;
+}
+
+/* The name of the list of a retry that holds no key. The suffix keeps it apart from a key that equals the id. */
+static amqp_bytes_t own_list(const relmq_delivery *d, char name[RELMQ__DEFERRED_NAME_BYTES])
+{
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+	size_t len = id.len < RELMQ__DEFERRED_NAME_BYTES ? id.len : RELMQ__DEFERRED_NAME_BYTES - 1;
+
+	memcpy(name, id.bytes, len);
+	name[len] = RELMQ__DEFERRED_OWN_LIST[0];
+	return (amqp_bytes_t){ len + 1, name };
+}
+
 /* Adds the delivery to the INSERT. Reads a body from its file into a copy, because the body of an open call must stay
  * where it is. */
 static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t delay_ms, bool with_history)
@@ -68,8 +86,10 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 		due_in_ms = delay_ms;
 	else if (leads)
 		due_in_ms = pause_ms > 0 ? pause_ms : 0;
+
+	char name[RELMQ__DEFERRED_NAME_BYTES];
 	const relmq__deferred_row row = { .consumer = d->consumer,
-		.key = relmq__delivery_list_key(d),
+		.key = tried && !holds_key(d) ? own_list(d, name) : relmq__delivery_list_key(d),
 		.id = relmq__delivery_id_bytes(d),
 		.body = { len, in_file ? copy : d->msg->body.bytes },
 		.props = &d->msg->props,
@@ -151,7 +171,8 @@ void relmq__deferred_refuse(relmq_delivery *d, const char *why)
 
 	(void) strncpy(was, d->reason, sizeof(was) - 1);
 	was[sizeof(was) - 1] = '\0';
-	relmq_delivery_reason(d, "its key cannot be held: %s%s%s", why, was[0] != '\0' ? "; " : "", was);
+	relmq_delivery_reason(d, "%s: %s%s%s", holds_key(d) ? "its key cannot be held" : "it cannot wait for a retry",
+	    why, was[0] != '\0' ? "; " : "", was);
 	if (d->state != RELMQ__DELIVERY_REJECT)
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }
@@ -199,6 +220,15 @@ relmq_code relmq__deferred_count_lists(
 	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
 	    " AND next_attempt_at < " RELMQ__SQL_NEVER_DUE " LIMIT %lld) d",
 	    consumer, (long long) max);
+}
+
+relmq_code relmq__deferred_count_retries(
+    relmq__deferred *deferred, const char *consumer, int64_t *retries, relmq_error *err)
+{
+	return relmq__db_number(deferred->db, 0, retries, err,
+	    "SELECT COUNT(*) FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
+	    " AND next_attempt_at < " RELMQ__SQL_NEVER_DUE " AND attempts > 0",
+	    consumer);
 }
 
 /* ~0 + TRUE overflows, which is an error in every sql_mode. */
@@ -506,9 +536,9 @@ relmq_code relmq__deferred_follow(
 
 /* --- beginning ------------------------------------------------------------------------------- */
 
-relmq_code relmq__deferred_prepare_to_hold(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__deferred_prepare_failed(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
 {
-	if (relmq__delivery_order_key(d).len > RELMQ__DEFERRED_NAME_BYTES)
+	if (holds_key(d) && relmq__delivery_order_key(d).len > RELMQ__DEFERRED_NAME_BYTES)
 		return relmq__fail(err, RELMQ_ETOOBIG, 0, "it is longer than 255 bytes");
 	return relmq__deferred_prepare(deferred, d, err);
 }
@@ -548,7 +578,7 @@ relmq_code relmq__deferred_write_failed(
 relmq_code relmq__deferred_begin(relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
-	relmq_code code = relmq__deferred_prepare_to_hold(deferred, d, err);
+	relmq_code code = relmq__deferred_prepare_failed(deferred, d, err);
 	if (code == RELMQ_ETOOBIG)
 		relmq__deferred_refuse(d, err->text);
 	if (code != RELMQ_OK)

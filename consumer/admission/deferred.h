@@ -1,6 +1,6 @@
-/* consumer/admission/deferred.h - how a worker writes message_deferred. A message with RETRY begins the list of its
- * key, and later messages of the key are appended. held_keys/deferred_keys.h takes them from there. Knows no AMQP and
- * no thread.
+/* consumer/admission/deferred.h - how a worker writes message_deferred. A message with RETRY begins a list. If that
+ * is the list of its key, later messages of the key are appended. held_keys/deferred_keys.h takes them from there.
+ * Knows no AMQP and no thread.
  *
  * A worker that appends keeps a row of the list locked, and the key scheduler needs that lock to remove the row. So a
  * list cannot end between being found and being appended to. */
@@ -39,14 +39,14 @@ void relmq__deferred_build_guard(relmq__buf *sql, const relmq_delivery *d);
 RELMQ_CHECK relmq_code relmq__deferred_follow(
     relmq__deferred *deferred, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err);
 
-/** Writes a delivery in state RETRY as the first row of its key's list, due in `delay_ms`; if another consumer has
- *  begun a list meanwhile, behind that. The delivery becomes DEFERRED, DUPLICATE, or REJECT if the table cannot take
- *  it. */
+/** Writes a delivery in state RETRY as the first row of the list that key.on_retry names, due in `delay_ms`; if another
+ *  consumer has begun its key's list meanwhile, behind that. The delivery becomes DEFERRED, DUPLICATE, or REJECT if the
+ *  table cannot take it. */
 RELMQ_CHECK relmq_code relmq__deferred_begin(
     relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq_error *err);
 
-/** As relmq__deferred_prepare(), for a message that is to hold its key. RELMQ_ETOOBIG also if the key is too long. */
-RELMQ_CHECK relmq_code relmq__deferred_prepare_to_hold(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err);
+/** As relmq__deferred_prepare(), for a message that has failed. RELMQ_ETOOBIG also if its key is too long to hold. */
+RELMQ_CHECK relmq_code relmq__deferred_prepare_failed(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err);
 /** Whether the delivery's key has a list. */
 RELMQ_CHECK relmq_code relmq__deferred_has_list(
     relmq__deferred *deferred, const relmq_delivery *d, bool *has_list, relmq_error *err);
@@ -54,12 +54,15 @@ RELMQ_CHECK relmq_code relmq__deferred_has_list(
  *  position of its row; 0: the id had a row already, which only counts a copy. Changes no state. */
 RELMQ_CHECK relmq_code relmq__deferred_write_failed(
     relmq__deferred *deferred, relmq_delivery *d, uint64_t *position, relmq_error *err);
-/** Rejects a message that message_deferred cannot take, with a reason that names the break in its key's order. */
+/** Rejects a message that message_deferred cannot take, with a reason that says what it could not do. */
 void relmq__deferred_refuse(relmq_delivery *d, const char *why);
 
 /** Counts the consumer's lists that no parked message holds, up to `max`. */
 RELMQ_CHECK relmq_code relmq__deferred_count_lists(
     relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *lists, relmq_error *err);
+/** Counts the consumer's retries: the first rows of lists that have used an attempt, and are not parked. */
+RELMQ_CHECK relmq_code relmq__deferred_count_retries(
+    relmq__deferred *deferred, const char *consumer, int64_t *retries, relmq_error *err);
 /** Counts the consumer's rows in message_deferred, up to `max`. */
 RELMQ_CHECK relmq_code relmq__deferred_count(
     relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq_error *err);

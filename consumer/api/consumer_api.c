@@ -146,7 +146,7 @@ static void free_tiers(relmq__dlx_queue *q)
 	q->tier_count = 0;
 }
 
-/* Parses retry_tiers. Unlike in the configuration, it may be empty, and a delay may repeat or exceed 30 days. */
+/* Parses retry_tiers. Unlike in the configuration, it may be empty, and a delay may exceed 30 days. */
 static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error *err)
 {
 	free_tiers(q);
@@ -169,10 +169,6 @@ static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error
 		q->tiers[q->tier_count++] = tier;
 		text += text[n] == ',' ? n + 1 : n;
 	}
-
-	if (q->tier_count > 1 && q->retry == RELMQ__RETRY_NATIVE)
-		LOG_WARN("consumer",
-		    "opts: queue %s has retry \"native\", which has one delay: name one in retry_tiers", q->queue);
 	return RELMQ_OK;
 }
 

@@ -120,14 +120,13 @@ static relmq_code declare_on_broker(
 	return code;
 }
 
-/* An existing row of relmq_layout keeps its name for message_inbox: only a consumer's start may change that name. */
 static relmq_code add_queue_row(relmq__db *db, const relmq__consumer_settings *c, const char *queue, relmq_error *err)
 {
 	const relmq__consumer_queue *entry = NULL;
 	for (size_t i = 0; i < c->queue_count; i++)
 		if (strcmp(c->queues[i].queue, queue) == 0)
 			entry = &c->queues[i];
-	relmq_code code = relmq__queue_row_add_named(db, queue, entry != NULL ? entry->name : queue, false, err);
+	relmq_code code = relmq__queue_row_add_named(db, queue, entry != NULL ? entry->name : queue, err);
 	return code == RELMQ_OK && entry != NULL ? relmq__queue_row_set_key_from(db, entry, err) : code;
 }
 

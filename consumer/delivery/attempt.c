@@ -1,7 +1,7 @@
 /* consumer/delivery/attempt.c - the span of an attempt: from the handler's first run to the outcome, with the commit.
  * A message that runs again without an outcome, as in half a batch, keeps its span.
  *
- * Meanwhile the message's traceparent names that span, for every kind of handler. The message goes on to a retry tier,
+ * Meanwhile the message's traceparent names that span, for every kind of handler. The message goes on to its retry,
  * a held key or parking with the header that it came with, so its attempts are siblings. The reason of a failure is
  * left out, because a database or a service may quote the payload in it. */
 #include "base/clock.h"

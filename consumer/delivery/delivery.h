@@ -59,11 +59,10 @@ typedef enum relmq__saga_role {
 	RELMQ__ROLE_SAGA_UNDO /* the saga's own undo, which has no command */
 } relmq__saga_role;
 
-typedef enum relmq__retry_place { /* where a message waits after RETRY */
-	RELMQ__WAITS_IN_BROKER,   /* in a retry tier, or in its work queue */
-	RELMQ__WAITS_WITH_KEY,    /* in message_deferred, and the later messages of its key wait behind it */
-	RELMQ__WAITS_IN_OWN_LIST, /* in its row of message_deferred, which is not in its key's list */
-	RELMQ__WAITS_IN_NEW_LIST  /* its row moves to a list of its own, so that its key goes on */
+typedef enum relmq__retry_place { /* the list of message_deferred in which a message waits after RETRY */
+	RELMQ__WAITS_IN_OWN_LIST, /* a list of its own, which holds nothing back */
+	RELMQ__WAITS_WITH_KEY,    /* its key's list, where the later messages of its key wait behind it */
+	RELMQ__WAITS_IN_NEW_LIST  /* its row leaves its key's list for one of its own, so that its key goes on */
 } relmq__retry_place;
 
 typedef enum relmq__delivery_path { /* where the receiver got a delivery, and whom it gave it to */
@@ -121,7 +120,7 @@ struct relmq_delivery {
 	const char *consumer; /* borrowed: the name in message_inbox */
 	unsigned queue_index;
 	unsigned attempt; /* from the header x-relmq-attempt; 1 when absent */
-	bool may_crash;   /* the message may have killed a consumer: see receive/redelivered.h */
+	bool may_crash;   /* the message may have killed a consumer: see receive/handover.c */
 	struct {
 		uint64_t hash;  /* of the order key, else of the id */
 		uint64_t order; /* equal for deliveries of one key and queue, which keep their order */
@@ -238,6 +237,7 @@ struct relmq_delivery {
 		int64_t taken_ms;     /* when the worker took the delivery from its mailbox */
 		int64_t picked_ms;    /* when the worker first picked the delivery to run */
 		int64_t delay_ms;     /* with RETRY: the delay until the next run; 0: the message is parked */
+		size_t tier;          /* with a delay: the position of its entry in `tiers` */
 		bool isolated;        /* the delivery may have caused a failure, and shares no batch any more */
 		bool in_small_group;  /* after crashes: called in a small group, while no other call is open */
 		unsigned db_failures; /* runs that the database ended */
@@ -248,7 +248,7 @@ struct relmq_delivery {
 	struct {
 		bool prepared;    /* the message has the headers that a row in message_deferred needs */
 		bool is_refused;  /* the table cannot take the message, which is parked and holds no key */
-		bool awaits_list; /* the message could not join its key's list, and waits for the list's end */
+		bool awaits_list; /* the table cannot take the message yet; the rows of its key may pass it */
 		bool leads;       /* the first of its key among the deliveries that move to message_deferred */
 		bool has_row;     /* the message was copied to message_deferred during its call */
 	} deferral;
@@ -261,7 +261,6 @@ struct relmq_delivery {
 
 	/* Owner: the failure publisher, in failure/. */
 	struct {
-		size_t tier; /* the retry tier that has confirmed the message */
 		relmq__crashes crashes;
 		bool has_other_copy; /* set by admission/: DUPLICATE, although the message has had no effect */
 	} failure;

@@ -76,7 +76,7 @@ const char *relmq_delivery_content_encoding(const relmq_delivery *d)
 	return text(relmq__encoding_of(d->msg));
 }
 
-/* A message that has waited in a retry tier, in parking or in message_deferred has its first destination in headers. */
+/* A message that has waited in parking or in message_deferred has its first destination in headers. */
 static amqp_bytes_t first(const relmq_delivery *d, const char *header, amqp_bytes_t delivered)
 {
 	bool has_waited = relmq__msg_header(d->msg, "x-relmq-exchange") != NULL;

@@ -1,6 +1,6 @@
 /* consumer/delivery/identity.h - finds the id, the type and the key of a message that lacks them, as `id_from`,
  * `type_from` and `key_from` say, and the entity and step for `once_per`. Each delivery of a message finds the same
- * id, unless the id is "random". In retry tiers and in parking, id, type and key travel with the message. Knows no
+ * id, unless the id is "random". In message_deferred and in parking, id, type and key travel with the message. Knows no
  * database and no connection. */
 #ifndef RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 #define RELMQ_CONSUMER_DELIVERY_IDENTITY_H

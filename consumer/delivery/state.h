@@ -26,22 +26,20 @@
 	X(JOINING,        NONE,   NOTHING, TO(QUEUED) TO(REJECT) TO(DEFERRED) TO(DUPLICATE)) \
 	/* A verdict that is not recorded yet. It is void if the service is at fault, or the claim was taken over. */ \
 	X(DONE,           DONE,   NOTHING, TO(CLAIMED) TO(RETRY) TO(COMMITTED) TO(DUPLICATE) TO(DROPPED)) \
-	X(RETRY,          RETRY,  NOTHING, TO(QUEUED) TO(CLAIMED) TO(REJECT) TO(FOR_TIER) TO(FOR_PARKING) \
-	                                   TO(DEFERRED) TO(REQUEUED) TO(ANSWERED) TO(DUPLICATE) TO(DROPPED)) \
+	X(RETRY,          RETRY,  NOTHING, TO(QUEUED) TO(CLAIMED) TO(REJECT) TO(FOR_PARKING) TO(DEFERRED) \
+	                                   TO(ANSWERED) TO(DUPLICATE) TO(DROPPED)) \
 	X(REJECT,         REJECT, NOTHING, TO(QUEUED) TO(CLAIMED) TO(FOR_PARKING) TO(ANSWERED) TO(DUPLICATE) \
 	                                   TO(DROPPED)) \
 	/* With the failure publisher. UNSENDABLE: the broker will not take the message. */ \
-	X(FOR_TIER,       RETRY,  NOTHING, TO(FOR_PARKING) TO(UNSENDABLE) TO(FORWARDED) TO(DROPPED)) \
 	X(FOR_PARKING,    REJECT, NOTHING, TO(UNSENDABLE) TO(FORWARDED) TO(DROPPED)) \
-	X(UNSENDABLE,     SAME,   NOTHING, TO(FOR_TIER) TO(FOR_PARKING) TO(DEAD_LETTERED) TO(DROPPED)) \
+	X(UNSENDABLE,     REJECT, NOTHING, TO(FOR_PARKING) TO(DEAD_LETTERED) TO(DROPPED)) \
 	/* Final states. A state with ACK says where the message, or its effect, is safe. */ \
 	X(COMMITTED,      DONE,   ACK,     FINAL) /* the inbox has the effect on record */ \
 	X(DUPLICATE,      NONE,   ACK,     FINAL) /* another delivery had the effect, or goes on failing */ \
 	X(DEFERRED,       SAME,   ACK,     FINAL) /* the message waits in message_deferred */ \
-	X(FORWARDED,      SAME,   ACK,     FINAL) /* a retry tier, the parking queue or message_parked has it */ \
+	X(FORWARDED,      REJECT, ACK,     FINAL) /* the parking queue or message_parked has it */ \
 	X(ROUTED,         NONE,   ACK,     FINAL) /* its partition has it */ \
 	X(ANSWERED,       REJECT, ACK,     FINAL) /* a saga's command is given up, and the outbox has `failed` */ \
-	X(REQUEUED,       RETRY,  NACK,    FINAL) /* the work queue delays the message (retry "native") */ \
 	X(DEAD_LETTERED,  REJECT, NACK,    FINAL) /* the work queue parks the message */ \
 	X(DROPPED,        NONE,   NOTHING, FINAL) /* the message is redelivered */
 /* clang-format on */

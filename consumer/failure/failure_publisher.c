@@ -16,11 +16,9 @@
 #include "base/outage.h"
 #include "consumer/failure/parking.h"
 #include "consumer/failure/parts.h"
-#include "dlx/ladder/ladder.h"
 #include "mq/window.h"
 
 enum {
-	DESTINATIONS = 1 + RELMQ_TIERS_MAX, /* of each work queue: parking and the retry tiers */
 	WINDOW = 100,
 	WINDOW_BYTES = 8 << 20,
 	CONFIRM_TIMEOUT_MS = 30000,
@@ -38,7 +36,7 @@ static const relmq__pause_rules pause_rules = { .after = 1, .first_ms = 100, .ma
 
 TAILQ_HEAD(relmq__waiting, relmq_delivery);
 
-/* A tier or a parking queue. */
+/* A parking queue. */
 typedef struct destination {
 	relmq__window window; /* paused while the queue is full, missing or silent; narrow while it may be silent */
 	relmq__outage outage; /* logs the pauses of `window` */
@@ -50,9 +48,8 @@ typedef struct failure_publisher {
 	const relmq__failure_publisher_env *env;
 	relmq__sender sender;
 	relmq__unsendable unsendable;
-	relmq__outage broker;      /* of the connection to the broker */
-	destination *destinations; /* of each work queue: parking, then each retry tier */
-	size_t destination_count;
+	relmq__outage broker;          /* of the connection to the broker */
+	destination *destinations;     /* by index of the work queue */
 	struct relmq__waiting waiting; /* the deliveries that are not in flight, in order */
 	size_t count;
 	relmq_delivery *last_isolated;        /* the last of the isolated deliveries at the front of `waiting` */
@@ -96,15 +93,9 @@ static relmq_delivery *take(failure_publisher *p)
 	return d;
 }
 
-static size_t tier_of(const failure_publisher *p, const relmq_delivery *d)
-{
-	return relmq__ladder_tier_after(p->env->queues[d->queue_index].dlx, d->attempt, d->handler.retry_after_ms);
-}
-
 static destination *destination_of(const failure_publisher *p, const relmq_delivery *d)
 {
-	size_t parking = d->queue_index * DESTINATIONS;
-	return &p->destinations[relmq__goes_to_parking(d) ? parking : parking + 1 + tier_of(p, d)];
+	return &p->destinations[d->queue_index];
 }
 
 /* The time until the delivery may be sent. */
@@ -118,14 +109,6 @@ static int64_t wait_ms(const failure_publisher *p, const relmq_delivery *d)
 static bool has_room(const failure_publisher *p, const relmq_delivery *d)
 {
 	return relmq__window_room(&destination_of(p, d)->window) > 0;
-}
-
-static void note_forwarded(failure_publisher *p, relmq_delivery *d)
-{
-	if (relmq__goes_to_parking(d))
-		relmq__parking_log(&p->env->queues[d->queue_index], d);
-	else
-		d->failure.tier = tier_of(p, d);
 }
 
 /* Did the channel or the connection end right after the message was sent, so that the message may be the cause? */
@@ -158,7 +141,7 @@ static void note_answer(failure_publisher *p, destination *to)
 	if (to->timeout_ms == 0)
 		return;
 	to->timeout_ms = 0;
-	for (size_t i = 0; i < p->destination_count; i++)
+	for (size_t i = 0; i < p->env->queue_count; i++)
 		if (p->destinations[i].timeout_ms != 0)
 			p->destinations[i].window.until_ms = 0;
 }
@@ -193,7 +176,7 @@ static void note_silence(failure_publisher *p, destination *to, const relmq_deli
 	relmq_error err;
 
 	to->timeout_ms = longer < PROBE_MAX_MS ? longer : PROBE_MAX_MS;
-	for (size_t i = 0; i < p->destination_count; i++)
+	for (size_t i = 0; i < p->env->queue_count; i++)
 		all_ms += p->destinations[i].timeout_ms;
 
 	(void) relmq__fail_from(&err, RELMQ_ETIMEDOUT, RELMQ_F_RETRY, RELMQ_FROM_AMQP, RELMQ_ETIMEDOUT,
@@ -236,7 +219,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	 * thread, which sends it again, or gives it up as UNSENDABLE. */
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("consumer.forwarded");
-		note_forwarded(p, d);
+		relmq__parking_log(&p->env->queues[d->queue_index], d);
 		note_confirm(to);
 		relmq__delivery_move(d, RELMQ__DELIVERY_FORWARDED);
 		relmq__mailboxes_finish(p->env->mailboxes, d);
@@ -349,7 +332,7 @@ static relmq_code publish(failure_publisher *p, relmq_error *err)
 			drop(p, d);
 		else if (d->state == RELMQ__DELIVERY_UNSENDABLE)
 			park(p, d);
-		else if (relmq__failed_address(d, p->env->queues[d->queue_index].dlx, &p->sender))
+		else if (relmq__failed_address(d, &p->sender))
 			code = send(p, d, err);
 		else
 			put_back(p, d);
@@ -397,7 +380,7 @@ static void show_state(const failure_publisher *p)
 {
 	relmq__totals *stats = p->env->stats;
 	bool up = relmq__sender_is_open(&p->sender), refusing = false;
-	for (size_t i = 0; i < p->destination_count; i++)
+	for (size_t i = 0; i < p->env->queue_count; i++)
 		refusing = refusing || p->destinations[i].window.paused;
 	atomic_store(&stats->ladder_up, up);
 	atomic_store(&stats->ladder_blocked, up && p->sender.blocked);
@@ -450,12 +433,11 @@ static bool init(failure_publisher *p, const relmq__failure_publisher_env *e)
 	p->broker = (relmq__outage) RELMQ__OUTAGE_INIT("failure publisher", "rabbitmq");
 	p->broker.where = p->sender.conn.hosts.text;
 
-	p->destination_count = e->queue_count * DESTINATIONS;
-	p->destinations = calloc(p->destination_count, sizeof(*p->destinations));
-	for (size_t i = 0; p->destinations != NULL && i < p->destination_count; i++) {
-		p->destinations[i].outage = (relmq__outage) RELMQ__OUTAGE_INIT(
-		    "failure publisher", i % DESTINATIONS == 0 ? "the parking queue" : "a tier");
-		p->destinations[i].outage.where = e->queues[i / DESTINATIONS].settings->queue;
+	p->destinations = calloc(e->queue_count, sizeof(*p->destinations));
+	for (size_t i = 0; p->destinations != NULL && i < e->queue_count; i++) {
+		p->destinations[i].outage =
+		    (relmq__outage) RELMQ__OUTAGE_INIT("failure publisher", "the parking queue");
+		p->destinations[i].outage.where = e->queues[i].settings->queue;
 	}
 
 	TAILQ_INIT(&p->waiting);

@@ -1,5 +1,5 @@
-/* consumer/failure/failure_publisher.h - the thread that publishes failed messages to a retry tier or to the parking
- * queue. The receiver acks a message only after that publish is confirmed.
+/* consumer/failure/failure_publisher.h - the thread that publishes failed messages to their parking queue.
+ * The receiver acks a message only after that publish is confirmed.
  *
  * An unconfirmed publish is repeated while the delivery's channel lives. A crash or a lost confirm leaves at most one
  * more copy with the same id and attempt, and loses nothing. */

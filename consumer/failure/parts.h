@@ -8,12 +8,11 @@
 
 /* --- address.c ------------------------------------------------------------------------------- */
 
-/* Prepares a failed message for its retry tier or its parking queue. Sends nothing. */
+/* Prepares a failed message for its parking queue. Sends nothing. */
 
-bool relmq__goes_to_parking(const relmq_delivery *d);
 /** Fills d->item for the open `sender`. The address is written only once, even if the message is sent again. False: out
  *  of memory. */
-bool relmq__failed_address(relmq_delivery *d, const relmq__dlx_queue *ladder, const relmq__sender *sender);
+bool relmq__failed_address(relmq_delivery *d, const relmq__sender *sender);
 
 /* --- unsendable.c ---------------------------------------------------------------------------- */
 

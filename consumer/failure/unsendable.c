@@ -1,11 +1,9 @@
 /* consumer/failure/unsendable.c - has the work queue dead-letter a message, or inserts it into message_parked. */
 #include "base/backoff.h"
 #include "base/clock.h"
-#include "base/error.h"
 #include "base/log.h"
 #include "consumer/failure/parking.h"
 #include "consumer/failure/parts.h"
-#include "dlx/ladder/ladder.h"
 #include "records/reason.h"
 #include "spans/context.h"
 
@@ -17,12 +15,6 @@ enum {
 
 static relmq_code insert(relmq__unsendable *u, relmq_delivery *d, relmq_error *err)
 {
-	if (d->verdict != RELMQ_REJECT && !relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason))
-		return relmq__fail_nomem(err);
-
-	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING); /* a later publish, if any, goes to parking */
-	d->item.routing_key = d->msg->routing_key;
-
 	relmq_code code = relmq__db_open(&u->db, u->sessions->mysql, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
 		code = relmq__parking_insert(&u->db, d, err);
@@ -62,9 +54,7 @@ bool relmq__unsendable_park(relmq__unsendable *u, const relmq__work_queue *q, re
 
 	/* A message that has no other place stays unacked. */
 	if (!is_parked) {
-		if (d->state == RELMQ__DELIVERY_UNSENDABLE) /* try a publish again next time */
-			relmq__delivery_move(
-			    d, d->verdict == RELMQ_REJECT ? RELMQ__DELIVERY_FOR_PARKING : RELMQ__DELIVERY_FOR_TIER);
+		relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING); /* the next try begins with a publish */
 		d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(AGAIN_MS);
 		relmq__bodies_store(&u->mailboxes->bodies, d);
 		return false;

@@ -41,6 +41,7 @@ void relmq__deferred_keys_free(relmq__deferred_keys *keys);
  * by the database's clock. */
 typedef struct relmq__next_due {
 	const char *consumer;       /* NULL: this entry is skipped, and stays as it is */
+	const char *only_of;        /* a work queue, if another has its name in the table too; else NULL */
 	int64_t waits_before_us;    /* rows that are due before this time are waiting; 0: no waiting row is known */
 	int64_t new_us;             /* the due time of the next new row; 0: there is none */
 	int64_t empty_before_us;    /* the last poll found no row with an earlier due time; 0: not known */

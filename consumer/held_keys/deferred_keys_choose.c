@@ -16,11 +16,8 @@ enum {
 	SCAN_PER_ROOM = 2     /* rows that read_as_one() may read for each row that can be taken */
 };
 
-#define FRONT_COLUMNS "SELECT position, business_key, starts, OCTET_LENGTH(payload), " RELMQ__MAY_BE_TAKEN ", attempts"
-#define FROM_LISTS    " FROM message_deferred FORCE INDEX (PRIMARY) WHERE consumer = "
-
 enum { DUE_POSITION, DUE_KEY, DUE_FAILED, DUE_WAITS };
-enum { FRONT_POSITION, FRONT_KEY, FRONT_STARTS, FRONT_LENGTH, FRONT_DUE, FRONT_ATTEMPTS };
+enum { FRONT_POSITION, FRONT_KEY, FRONT_STARTS, FRONT_LENGTH, FRONT_DUE, FRONT_ATTEMPTS, FRONT_IS_OWN };
 
 typedef struct due_row {
 	uint64_t position, hash;
@@ -63,13 +60,31 @@ static bool takes_waiting(const choosing *c)
 	return c->bounds->kind == RELMQ__TAKE_OLDEST || c->bounds->kind == RELMQ__TAKE_UNCALLED;
 }
 
+/* Appends the condition that the row is for this queue's handler. During a rename, two queues have their rows under one
+ * name. A row is then left to the queue that its message came to, which the header x-relmq-queue names. Consumers renew
+ * retention_at each minute, so the rows of a queue without consumers are taken over, and no key stands still. */
+static void add_is_own(const choosing *c)
+{
+	if (c->next->only_of == NULL) {
+		relmq__buf_adds(&c->keys->sql, "TRUE");
+		return;
+	}
+
+	relmq__sql_addf(&c->keys->sql,
+	    "(SELECT 1 FROM relmq_layout l WHERE l.inbox = %s:bytes AND l.queue <> %s:bytes"
+	    " AND l.retention_at > NOW(6) - INTERVAL 2 MINUTE"
+	    " AND " RELMQ__SQL_HAS_HEADER("message_deferred.headers", "x-relmq-queue", "l.queue") " LIMIT 1) IS NULL",
+	    c->consumer, c->next->only_of);
+}
+
 /* An open snapshot keeps deleted entries in the index. So the range begins at the row that the poll has found. */
 static void add_due_range(const choosing *c, size_t limit)
 {
 	relmq__buf *sql = &c->keys->sql;
 	relmq__sql_addf(sql,
-	    " FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes",
+	    " FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes AND ",
 	    c->consumer);
+	add_is_own(c);
 	if (!takes_waiting(c) && c->next->new_us != 0)
 		relmq__buf_addf(sql, " AND next_attempt_at >= " RELMQ__TIME_AT("%lld"), (long long) c->next->new_us);
 	relmq__buf_addf(
@@ -162,11 +177,21 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 
 /* --- the first rows of the due lists, read again now that one row of each is locked --------- */
 
+/* Appends a SELECT of the consumer's rows, which further conditions may follow. */
+static void add_fronts_select(const choosing *c)
+{
+	relmq__buf_adds(&c->keys->sql,
+	    "SELECT position, business_key, starts, OCTET_LENGTH(payload), " RELMQ__MAY_BE_TAKEN ", attempts, ");
+	add_is_own(c);
+	relmq__sql_addf(
+	    &c->keys->sql, " FROM message_deferred FORCE INDEX (PRIMARY) WHERE consumer = %s:bytes", c->consumer);
+}
+
 static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
 {
 	relmq__buf *sql = &c->keys->sql;
-	relmq__deferred_keys_begin(c->keys, FRONT_COLUMNS FROM_LISTS);
-	relmq__deferred_keys_add_consumer(c->keys, c->consumer);
+	relmq__deferred_keys_begin(c->keys, "");
+	add_fronts_select(c);
 
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
 		if (d->list != d)
@@ -189,8 +214,8 @@ static relmq_code read_each(choosing *c, relmq_error *err)
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
 		if (d->list != d)
 			continue;
-		relmq__buf_addf(sql, "%s(" FRONT_COLUMNS FROM_LISTS, d == c->due ? "" : " UNION ALL ");
-		relmq__deferred_keys_add_consumer(c->keys, c->consumer);
+		relmq__buf_adds(sql, d == c->due ? "(" : " UNION ALL (");
+		add_fronts_select(c);
 		relmq__buf_adds(sql, " AND business_key = ");
 		relmq__sql_bytes(sql, d->key.bytes, d->key.len);
 		relmq__buf_addf(sql, " ORDER BY position LIMIT %zu)", d->share);
@@ -241,6 +266,8 @@ static void choose(choosing *c, const due_row *d)
 		MYSQL_ROW row = mysql_fetch_row(c->fronts);
 		size_t bytes = strtoul(row[FRONT_LENGTH], NULL, 10);
 		if (i == 0 && row[FRONT_DUE][0] != '1')
+			return;
+		if (row[FRONT_IS_OWN][0] != '1')
 			return;
 		if (c->count > 0 && c->bytes + bytes > TAKE_BYTES)
 			return;

@@ -98,7 +98,7 @@ static void remove_gone(relmq__deferred_keys *keys, const struct relmq__key_batc
 }
 
 /* Postpones the rows of failed messages. `attempts` is set and not raised, so the statement may be repeated. A row that
- * leaves its list gets its message's id as the key, with a '/' if that is the name of the old list. */
+ * leaves its list gets a list of its own. */
 static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_batch_list *list)
 {
 	const relmq__key_batch *batch;
@@ -138,8 +138,8 @@ static void postpone_rows(relmq__deferred_keys *keys, const struct relmq__key_ba
 	    RELMQ__SQL_AGO("j.judged"), RELMQ__SQL_AGO("j.failing"));
 	if (any_leaves)
 		relmq__buf_adds(&keys->sql,
-		    ", d.business_key = CASE WHEN j.goes = 0 THEN d.business_key WHEN d.business_key <> d.msg_id"
-		    " THEN d.msg_id ELSE CONCAT(LEFT(d.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "') END");
+		    ", d.business_key = IF(j.goes = 0, d.business_key,"
+		    " CONCAT(LEFT(d.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "'))");
 
 	relmq__buf_free(&rows);
 	(void) relmq__multi_query_add(&keys->multi, &keys->sql, RELMQ__MULTI_PLAIN);

@@ -67,13 +67,21 @@ static int64_t pass_gate(const relmq__scheduler *scheduler, unsigned queue_index
 	return 0;
 }
 
+/* Without a broker, two queues with one name share all their messages. */
+static bool shares_name(const relmq__work_queue *q)
+{
+	return !q->without_broker && atomic_load(&q->agreed.shares_name);
+}
+
 static relmq_code take(
     relmq__scheduler *scheduler, unsigned queue_index, const relmq__take *bounds, size_t *keys, relmq_error *err)
 {
 	struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken);
+	const relmq__work_queue *q = &scheduler->env->queues[queue_index];
 	size_t rows = 0, failed = 0;
 
 	scheduler->took_ms = relmq__now_ms();
+	scheduler->due[queue_index].only_of = shares_name(q) ? q->settings->queue : NULL;
 	relmq_code code = scheduler->keys.has_lease ? RELMQ_OK : relmq__deferred_keys_hold_lease(&scheduler->keys, err);
 	if (code == RELMQ_OK)
 		code = relmq__deferred_keys_take(&scheduler->keys, &scheduler->due[queue_index], bounds, &taken, err);
@@ -114,6 +122,8 @@ static relmq_code take_due(
 
 	if (keys > 0)
 		scheduler->found_ms = relmq__now_ms();
+	else if (scheduler->due[queue_index].only_of != NULL) /* the due rows may be the other queue's, for long */
+		*due_ms = GATE_MS;
 	else /* the due rows are locked by another session, or the queue has no room */
 		*due_ms = scheduler->env->without_broker ? relmq__scheduler_arrival_poll_ms(scheduler) : POLL_MIN_MS;
 	if (keys > 0 && keys == scheduler->due[queue_index].arrived) { /* all arrivals are taken */

@@ -67,7 +67,7 @@ RELMQ_CHECK relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query
  *  crash. Returns the state and the number of recorded starts. */
 RELMQ_CHECK relmq_code relmq__inbox_record_start(
     relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__inbox_state *state, unsigned *starts, relmq_error *err);
-/** Sets the message's recorded starts to 0, as for a fresh copy from a retry tier or a replay. */
+/** Sets the message's recorded starts to 0, as for a fresh copy from a replay. */
 RELMQ_CHECK relmq_code relmq__inbox_reset_starts(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
 
 /* --- done.c ----------------------------------------------------------------------------------- */

@@ -186,19 +186,17 @@ static unsigned partition_of(const relmq_delivery *d, unsigned count)
 	return (unsigned) (crc32(0, key.bytes, (uInt) key.len) % count);
 }
 
-/* Addresses the message to its partition. The attempt becomes a header, because the copy loses the broker's counts, in
- * which retry "native" keeps it. From RabbitMQ 4.0 to 4.2 the priority is removed: one message in three overtakes those
- * with a high priority, and that one could be a marker. */
+/* Addresses the message to its partition. From RabbitMQ 4.0 to 4.2 the priority is removed: one message in three
+ * overtakes those with a high priority, and that one could be a marker. */
 static bool address(relmq__queue_router *r, relmq_delivery *d, unsigned partition)
 {
-	static const char *const own[] = { RELMQ__H_MARKER, "x-relmq-attempt" };
+	static const char *const marker[] = { RELMQ__H_MARKER };
 	relmq__msg *m = d->msg;
 	unsigned version = relmq__conn_version(&r->sender.conn);
-	amqp_table_entry_t attempt = { amqp_cstring_bytes(own[1]), { AMQP_FIELD_KIND_I64, { .i64 = d->attempt } } };
-	bool edits = d->attempt > 1 || relmq__msg_header(m, own[0]) != NULL;
 
-	if ((edits && !relmq__msg_edit_headers(m, own, 2, &attempt, d->attempt > 1)) ||
-	    !relmq__ladder_to_partition(m, r->name, partition))
+	if (relmq__msg_header(m, RELMQ__H_MARKER) != NULL && !relmq__msg_edit_headers(m, marker, 1, NULL, 0))
+		return false;
+	if (!relmq__ladder_to_partition(m, r->name, partition))
 		return false;
 
 	static atomic_bool priority_told;

@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "consumer/delivery/saga_answer.h"
-#include "dlx/ladder/ladder.h"
 #include "mq/fields.h"
 #include "records/reason.h"
 #include "records/repair.h"
@@ -70,6 +69,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 
 	atomic_store(&q->agreed.prefetch, q->prefetch);
 	atomic_store(&q->agreed.holds_keys, q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);
+	atomic_store(&q->agreed.shares_name, true); /* until the queues' rows have been read */
 	atomic_store(&q->partitioning.in_use, q->settings->partitions > 1);
 
 	relmq__breaker_init(&q->breaker, q->concurrency, q->settings->outage_limit_ms);
@@ -137,26 +137,21 @@ static bool is_in_list_of_key(const relmq_delivery *d)
 {
 	const relmq__key_batch *batch = d->row.key_batch;
 	amqp_bytes_t list = relmq__delivery_list_key(d);
-	return batch != NULL && relmq__delivery_order_key(d).len > 0 && batch->list_len == list.len &&
+	return relmq__delivery_order_key(d).len > 0 && batch->list_len == list.len &&
 	    memcmp(batch->list, list.bytes, list.len) == 0;
 }
 
-/* A message that has used an attempt in its key's list stays there. Without a broker or with native retry, a row has no
- * retry tier to go to, and a list for one message takes the tier's place. It does so too for a message with a clock for
- * outage_limit, which a tier would lose. */
+/* A message that has used an attempt in its key's list stays there, also if the queue has stopped holding keys. */
 static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_delivery *d)
 {
-	bool has_tiers = !q->without_broker && q->dlx->retry != RELMQ__RETRY_NATIVE;
-	bool keeps_row = d->row.key_batch != NULL && (!has_tiers || d->history.failing_us != 0);
-	bool was_retried_in_list = d->reason[0] != '\0' && !d->history.has_failed;
-
-	if (keeps_row && !is_in_list_of_key(d))
+	bool holds_key = relmq__delivery_order_key(d).len > 0 && atomic_load(&q->agreed.holds_keys);
+	if (d->row.key_batch == NULL)
+		return holds_key ? RELMQ__WAITS_WITH_KEY : RELMQ__WAITS_IN_OWN_LIST;
+	if (!is_in_list_of_key(d))
 		return RELMQ__WAITS_IN_OWN_LIST;
-	if (d->row.key_batch != NULL && was_retried_in_list)
-		return RELMQ__WAITS_WITH_KEY;
-	if (relmq__delivery_order_key(d).len > 0 && atomic_load(&q->agreed.holds_keys))
-		return RELMQ__WAITS_WITH_KEY;
-	return keeps_row ? RELMQ__WAITS_IN_NEW_LIST : RELMQ__WAITS_IN_BROKER;
+
+	bool was_retried_in_list = d->reason[0] != '\0' && !d->history.has_failed;
+	return holds_key || was_retried_in_list ? RELMQ__WAITS_WITH_KEY : RELMQ__WAITS_IN_NEW_LIST;
 }
 
 /* Whether the message is a repair whose check has declared that it may take effect again and again. */
@@ -206,17 +201,18 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	    q->concurrency > 0 || (d->key.on_retry == RELMQ__WAITS_WITH_KEY && relmq__handler_is_external(q->handler));
 }
 
+size_t relmq__work_queue_tier(const relmq__work_queue *q, const relmq_delivery *d)
+{
+	return (d->attempt < q->dlx->tier_count ? d->attempt : q->dlx->tier_count) - 1;
+}
+
 int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_delivery *d)
 {
-	if (d->verdict == RELMQ_REJECT || q->dlx->tier_count == 0 || (int64_t) d->attempt >= q->settings->max_attempts)
+	if (d->verdict != RELMQ_RETRY || q->dlx->tier_count == 0 || (int64_t) d->attempt >= q->settings->max_attempts)
 		return 0;
 
-	/* A retry tier has a fixed delay, but a row in message_deferred can wait for any time that the handler asks
-	 * for. */
-	bool held = d->key.on_retry != RELMQ__WAITS_IN_BROKER;
-	size_t tier = relmq__ladder_tier_after(q->dlx, d->attempt, held ? 0 : d->handler.retry_after_ms);
-	int64_t delay_ms = relmq__duration_ms(q->dlx->tiers[tier]);
-	return held && delay_ms < d->handler.retry_after_ms ? d->handler.retry_after_ms : delay_ms;
+	int64_t delay_ms = relmq__duration_ms(q->dlx->tiers[relmq__work_queue_tier(q, d)]);
+	return delay_ms < d->handler.retry_after_ms ? d->handler.retry_after_ms : delay_ms;
 }
 
 int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d)

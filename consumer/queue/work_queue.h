@@ -45,7 +45,7 @@ typedef struct relmq__work_queue {
 		atomic_bool paused;        /* an operator has paused the queue */
 		atomic_bool leaves;        /* the queue is paused, or this process steps down for another */
 		_Atomic int64_t paused_ms; /* the length of the last pause by hand, which is added to the retention */
-		atomic_bool shares_name;   /* another queue has this name in the inbox, and would run these rows */
+		atomic_bool shares_name;   /* another queue has this name in message_inbox and message_deferred */
 		atomic_bool cannot_answer; /* the outbox sends to another virtual host, so a saga's commands wait */
 		/* With cannot_answer: when the outbox left this virtual host, or 0. Older commands still run. */
 		_Atomic int64_t outbox_left_us;
@@ -128,6 +128,8 @@ bool relmq__work_queue_must_wait(const relmq__work_queue *q);
 /** Sets the delivery's queue, its name in message_inbox, its role in a saga, its key and the rules for that,
  *  and its step. Moves a delivery to REJECT if key_from or once_per finds no value in it. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d);
+/** The position in `tiers` of the delay that follows the delivery's attempt. The queue must have a delay. */
+size_t relmq__work_queue_tier(const relmq__work_queue *q, const relmq_delivery *d);
 /** The delay between RETRY and the next attempt; 0: there is no next attempt, and the message is parked. */
 int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_delivery *d);
 /** Pauses the queue for the delivery's pause_ms, unless a pause that ends later is in force. Logs the reason. Returns

@@ -66,14 +66,12 @@ static void name_partition(const relmq__channel *c, char name[RELMQ__QUEUE_NAME_
 
 /* --- opening and closing --------------------------------------------------------------------- */
 
-/* The receiver asks for a consumer timeout of 24 days where a timeout of RabbitMQ 4.3 would do harm:
- * - with hold_key or partitions, the broker takes back only the late messages, which then run out of order;
- * - with native retry, the broker counts a timeout like a nack, so a message that only waited loses an attempt.
- * Brokers before 4.3 ignore the argument. They close the channel, which returns all messages in order. */
+/* With hold_key or partitions, the receiver asks for a consumer timeout of 24 days. At a timeout, RabbitMQ 4.3 takes
+ * back only the late messages, which then run out of order. Brokers before 4.3 ignore the argument. They close the
+ * channel, which returns all messages in order. */
 static amqp_table_t consume_arguments(const relmq__work_queue *q, amqp_table_entry_t *timeout)
 {
-	bool long_timeout = atomic_load(&q->agreed.holds_keys) || q->dlx->retry == RELMQ__RETRY_NATIVE ||
-	    atomic_load(&q->partitioning.in_use);
+	bool long_timeout = atomic_load(&q->agreed.holds_keys) || atomic_load(&q->partitioning.in_use);
 	timeout->key = amqp_cstring_bytes("x-consumer-timeout");
 	timeout->value.kind = AMQP_FIELD_KIND_I64;
 	timeout->value.value.i64 = INT64_C(24) * 24 * 60 * 60 * 1000;

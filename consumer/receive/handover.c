@@ -48,25 +48,10 @@ static bool queue_of(const relmq__receiver *r, amqp_bytes_t consumer_tag, unsign
 	return end != tag && n < r->env->queue_count;
 }
 
-/* Stops the consumer if a queue does not delay requeued messages: a failed message would come back at full speed. */
-static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
-{
-	relmq_error err;
-	if (relmq__redelivered_read(&r->requeued, d))
-		return;
-
-	(void) relmq__fail(&err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "queue %s gives back at once what is to wait: retry \"native\" needs "
-	    "delayed-retry-type \"returned\" there, by `relmq setup` or by a policy",
-	    d->queue);
-	relmq__control_fail(r->env->control, &err);
-}
-
-/* Competing consumers, retries, replays and messages that the broker has delayed have no order to keep. On RabbitMQ 4,
- * reading a retry tier even raises the delivery count that a retry arrives with. */
+/* Competing consumers, retries, replays and messages that the broker has delayed have no order to keep. */
 static bool has_order(const relmq__work_queue *q, const relmq_delivery *d)
 {
-	if (q->settings->consumers == RELMQ__CONSUMERS_ALL || q->dlx->retry == RELMQ__RETRY_NATIVE)
+	if (q->settings->consumers == RELMQ__CONSUMERS_ALL)
 		return false;
 	if (q->dlx->work_queue == RELMQ__QUEUE_FOREIGN && d->key.on_retry != RELMQ__WAITS_WITH_KEY)
 		return false;
@@ -103,8 +88,6 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 
 	relmq__identity_give(&q->identity, d);
 	relmq__work_queue_assign(q, d);
-	if (q->dlx->retry == RELMQ__RETRY_NATIVE)
-		check_requeue_delay(r, d);
 
 	relmq__bodies_store(&e->mailboxes->bodies, d);
 	d->broker.has_priority = (d->msg->props._flags & AMQP_BASIC_PRIORITY_FLAG) != 0;
@@ -128,6 +111,23 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 
 	r->presence.last_delivery_ms[queue_index] = relmq__now_ms();
 	relmq__sides_give(r, d);
+}
+
+/* Whether the message may have killed its last consumer. All messages of a dead consumer are redelivered, and recording
+ * their starts costs a commit more. So a message that was redelivered once runs as any other, and may kill one more
+ * process. A classic queue has no count, so there the first redelivery is enough. A foreign queue may be classic, and a
+ * count may then be a header from an earlier queue, which never rises. */
+static bool may_crash(const relmq__work_queue *q, const relmq__msg *msg, bool redelivered)
+{
+	enum { UNKNOWN = 2 };
+	if (!redelivered)
+		return false;
+	if (q->dlx->work_queue == RELMQ__QUEUE_FOREIGN)
+		return true;
+
+	/* RabbitMQ 4.3 also sends x-acquired-count, and leaves out x-delivery-count while that is 0. */
+	int64_t otherwise = relmq__msg_header_int(msg, "x-acquired-count", 0) > 0 ? 0 : UNKNOWN;
+	return relmq__msg_header_int(msg, "x-delivery-count", otherwise) > 1;
 }
 
 static relmq__delivered how_often(const relmq__msg *msg, bool redelivered)
@@ -168,9 +168,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	d->broker.generation = c->generation;
 	d->broker.tag = tag;
 	c->gets_returned = redelivered;
-	/* A foreign queue may be classic. There a count is a header from an earlier queue, and never rises. */
-	d->may_crash = relmq__redelivered_may_crash(msg, redelivered) ||
-	    (redelivered && c->receiver->env->queues[index].dlx->work_queue == RELMQ__QUEUE_FOREIGN);
+	d->may_crash = may_crash(&c->receiver->env->queues[index], msg, redelivered);
 	d->broker.delivered = how_often(msg, redelivered);
 
 	/* An unwanted message gets no ack, so the broker takes it back when the channel closes. */
@@ -191,21 +189,18 @@ const relmq__events relmq__receiver_events = {
 
 /* --- finished deliveries -------------------------------------------------------------------- */
 
-/* Has the work queue delay or park the message. basic.reject would count towards the delivery-limit. */
+/* Has the work queue park the message. */
 static void nack(relmq__channel *c, const relmq_delivery *d)
 {
 	(void) relmq__acks_given_back(&c->acks, d->broker.tag, relmq__now_ms()); /* a tag is finished only once */
 
 	RELMQ_FAIL_POINT("consumer.before_ack");
 	relmq__conn_begin(&c->conn);
-	int rc = amqp_basic_nack(c->conn.state, RELMQ__CHANNEL, d->broker.tag, 0, d->state == RELMQ__DELIVERY_REQUEUED);
+	int rc = amqp_basic_nack(c->conn.state, RELMQ__CHANNEL, d->broker.tag, 0, 0);
 	relmq__conn_end(&c->conn);
 
 	if (rc != AMQP_STATUS_OK)
 		relmq__channel_break(c, rc, "took no basic.nack", amqp_error_string2(rc));
-
-	if (d->state == RELMQ__DELIVERY_REQUEUED)
-		relmq__redelivered_note(&c->receiver->requeued, d);
 }
 
 /* The only place where a user's message gets its ack or nack. subscriptions.c acks relmq's markers and probes. */

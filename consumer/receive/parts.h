@@ -6,7 +6,6 @@
 #include "consumer/queue/work_queue.h"
 #include "consumer/receive/arrivals.h"
 #include "consumer/receive/receiver.h"
-#include "consumer/receive/redelivered.h"
 #include "dlx/ladder/majority.h"
 #include "mq/acks.h"
 #include "mq/connection.h"
@@ -161,7 +160,6 @@ struct relmq__receiver {
 	bool router_needs_wake;             /* the router got deliveries and was not woken */
 	bool has_begun;                     /* the start has been logged */
 	bool was_woken;                     /* another thread has ended the last wait */
-	relmq__redelivered requeued;
 	relmq__presence presence;
 	relmq__rotation rotation;
 	relmq__majority majority;

@@ -72,11 +72,10 @@ static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relm
 	bool holds = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY;
 	bool all = q->dlx->consumers == RELMQ__CONSUMERS_ALL && q->dlx->work_queue == RELMQ__QUEUE_OWN;
 
-	relmq_code code = relmq__ladder_compare_around(c, q->dlx, &err);
+	relmq_code code = relmq__ladder_compare_parking(c, q->dlx, &err);
 	if (code != RELMQ_OK && err.native == AMQP_ACCESS_REFUSED)
 		return true; /* the other declarations would be refused, too */
-	note_difference(
-	    RELMQ__FALLBACK_LADDER_ARGUMENTS, q, code, &err, "what fails may be lost there, or not come back");
+	note_difference(RELMQ__FALLBACK_LADDER_ARGUMENTS, q, code, &err, "what is parked may be lost there");
 	bool is_as_expected = code == RELMQ_OK;
 
 	bool parks = relmq__ladder_parks_itself(c, q->dlx);
@@ -93,7 +92,7 @@ static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relm
 }
 
 /* A queue gets other arguments only by being deleted, which ends its subscription. So each new connection compares
- * again. A tier or a parking queue can be replaced unnoticed, so one that differs is also compared every minute. */
+ * again. A parking queue can be replaced unnoticed, so one that differs is also compared every minute. */
 static void check_all_arguments(relmq__presence *p, size_t first, size_t end)
 {
 	relmq_error err;

@@ -14,7 +14,6 @@
 enum {
 	LIFETIME_INTERVALS = 4, /* report intervals until a report expires */
 	LIFETIME_MIN_MS = 2000,
-	HANDOVER_MS = 2000, /* for a backlog to move to a process that has not reported the backlog yet */
 	RECONNECT_MS = 1000,
 	STOP_RETRY_MS = 50,
 	LOCK_WAIT_S = 1,
@@ -41,8 +40,6 @@ static void get_dated(void *arg, size_t index, relmq__report *out)
 	memcpy(out, &r->queues[index].report, sizeof(*out));
 	out->started_at_ms += r->ahead_ms;
 
-	if (out->backlog_until_ms != 0)
-		out->backlog_until_ms += r->ahead_ms + LIFETIME_INTERVALS * r->interval_ms + HANDOVER_MS;
 	for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
 		*times[i] += *times[i] != 0 ? r->ahead_ms : 0;
 	for (size_t i = 0; i < RELMQ__REPORT_REPEATS && out->repeats[i].at_ms != 0; i++)

@@ -11,10 +11,7 @@
 #include "base/log.h"
 #include "consumer/report/bottleneck.h"
 
-enum {
-	REUSE_SLOTS = 4096,
-	BACKLOG_MS = 1000 /* a delivery that has waited this long in a worker queue shows a backlog */
-};
+enum { REUSE_SLOTS = 4096 };
 
 typedef struct queue_tally {
 #define X(name) _Atomic uint64_t name;
@@ -22,7 +19,7 @@ typedef struct queue_tally {
 #undef X
 	relmq__histogram latency;
 	atomic_bool subscribed;
-	_Atomic int64_t resumed_us, backlog_at_ms;
+	_Atomic int64_t resumed_us;
 	relmq__report_failure failure, uncertain,
 	    database_fault; /* these and all later members are under queues_lock */
 	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
@@ -41,7 +38,6 @@ typedef struct queue_tally {
 typedef struct oldest { /* the oldest delivery of one worker and queue */
 	uint64_t turn;  /* the worker's last turn with a delivery of this queue */
 	int64_t since_ms;
-	int64_t taken_ms; /* when the worker got its first delivery that is not in a call; 0: it has none */
 	uint64_t tag;
 	unsigned attempt;
 	char id[RELMQ__REPORT_NAME_SIZE];
@@ -205,8 +201,7 @@ static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery 
 	if (d->verdict == RELMQ_RETRY) {
 		q->retried++;
 		t->stats->retried++;
-		if (d->state != RELMQ__DELIVERY_DEFERRED) /* native retry counts as the first tier */
-			t->stats->retried_by_tier[d->failure.tier]++;
+		t->stats->retried_by_tier[d->worker.tier]++;
 	} else if (d->state != RELMQ__DELIVERY_ANSWERED) {
 		q->parked++;
 		t->stats->parked++;
@@ -293,7 +288,6 @@ static void note_oldest(oldest *o, const relmq_delivery *d, uint64_t turn)
 	    o->turn == turn - 1 && o->tag == d->broker.tag && o->attempt == d->attempt && strcmp(o->id, id) == 0;
 
 	o->turn = turn;
-	o->taken_ms = 0;
 	if (same)
 		return;
 
@@ -315,11 +309,9 @@ void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery 
 
 	for (const relmq_delivery *d = first; d != NULL && found < t->queue_count; d = TAILQ_NEXT(d, link)) {
 		oldest *o = &w->by_queue[d->queue_index];
-		if (o->turn != w->turn)
-			note_oldest(o, d, w->turn);
-		if (o->taken_ms != 0 || relmq__delivery_is_leased(d))
+		if (o->turn == w->turn)
 			continue;
-		o->taken_ms = d->worker.taken_ms;
+		note_oldest(o, d, w->turn);
 		found++;
 	}
 
@@ -430,10 +422,7 @@ void relmq__tally_nothing_waits(relmq__tally *t, size_t queue)
 
 bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed)
 {
-	queue_tally *q = &t->queues[queue];
-	if (subscribed && !atomic_load(&q->subscribed)) /* the prefetch may fill before the next report */
-		atomic_store(&q->backlog_at_ms, relmq__now_ms());
-	return atomic_exchange(&q->subscribed, subscribed) != subscribed;
+	return atomic_exchange(&t->queues[queue].subscribed, subscribed) != subscribed;
 }
 
 /* --- reading --------------------------------------------------------------------------------- */
@@ -462,8 +451,6 @@ static bool read_workers(relmq__tally *t, size_t queue, relmq__report *out, bool
 			out->longest_ms = now_ms - o->since_ms;
 			relmq__report_copy_text(out->longest_id, sizeof(out->longest_id), o->id);
 		}
-		if (o->turn == w->turn && o->taken_ms != 0 && now_ms - o->taken_ms >= BACKLOG_MS)
-			atomic_store(&t->queues[queue].backlog_at_ms, now_ms);
 
 		(void) pthread_mutex_unlock(&w->lock);
 		if (behind_ms >= t->burst_ms) {
@@ -559,7 +546,6 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	relmq__histogram_read(&q->latency, &out->total.latency);
 
 	bool lags = false, has_deliveries = read_workers(t, queue, out, &lags);
-	out->backlog_until_ms = atomic_load(&q->backlog_at_ms); /* store.c adds the time that a report is valid */
 
 	(void) pthread_mutex_lock(&t->queues_lock);
 	if (!has_deliveries)

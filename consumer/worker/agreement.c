@@ -85,24 +85,18 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 	relmq__agreement *a = s->a;
 	relmq_code code = RELMQ_OK;
 
-	bool renames = a->round == 0 && s->row->inbox[0] != '\0' && strcmp(s->row->inbox, s->q->consumer) != 0;
-
 	if (a->round == 0 || s->row->inbox[0] == '\0') {
 		code = relmq__queue_row_add(
-		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->dlx, err);
+		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->settings->queue, err);
 		s->change.inbox = s->q->consumer;
 	}
-
-	if (code == RELMQ_OK && renames)
-		code = relmq__retention_end_name(s->db, s->q->settings->queue, s->row->inbox, err);
 
 	bool may_lack_key_from = a->round == 0 || !s->state->has_key_from;
 	if (code == RELMQ_OK && s->q->without_broker && may_lack_key_from)
 		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_row_agree(s->db, s->q->settings->queue, &s->change, err);
-	/* The start waits until a new name is recorded: otherwise `relmq resend` would seek ids under the old one. */
-	return renames ? code : relmq__only_lost_session(s->db, code);
+	return relmq__only_lost_session(s->db, code);
 }
 
 /* Also learns the retention of other queues with the same name in the inbox, whose ids this process purges too.

@@ -1,64 +1,30 @@
 /* consumer/worker/agreement_values.c - what a queue's consumers must share: name, prefetch and on_retry. */
-#include <string.h>
-
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "consumer/worker/agreement_parts.h"
-#include "db/literal.h"
-#include "records/name_change.h"
 
 enum { STEADY_ROUNDS = 5 }; /* rounds before an agreed value falls: whoever raised it may not have reported yet */
 
 /* --- the inbox's name ------------------------------------------------------------------------ */
 
-/* 1 if the table has a row of this consumer, 0 if not, -1 after a failure. */
-static int64_t has_rows(relmq__db *db, const char *table, const char *consumer)
-{
-	relmq_error ignored;
-	relmq__buf sql = { 0 };
-	int64_t found = 0;
-
-	relmq__sql_addf(&sql, "SELECT 1 FROM %s WHERE consumer = %s:bytes LIMIT 1", table, consumer);
-	relmq_code code = sql.failed ? RELMQ_ENOMEM : relmq__db_number(db, 0, &found, &ignored, "%s", sql.data);
-
-	relmq__buf_free(&sql);
-	return code == RELMQ_OK ? found : -1;
-}
-
-/* Refuses an unsafe change of the queue's `name`. */
+/* The reports count too, because the queue's row may be that of another virtual host. */
 relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_error *err)
 {
-	const char *queue = s->q->settings->queue, *was = s->row->inbox;
-	bool renamed = was[0] != '\0' && strcmp(was, s->q->consumer) != 0;
-
-	if (s->peers->other_inbox)
+	relmq_code code = relmq__queue_row_check_name(s->row, s->q->consumer, err);
+	if (code == RELMQ_OK && s->peers->other_inbox)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-		    "queue %s: its running consumers have another \"name\", so a message could take effect twice: keep"
-		    " the name, or let the queue run empty and stop them all first",
-		    queue);
-	if (!renamed)
-		return RELMQ_OK;
-
-	if (has_rows(s->db, "message_deferred", was) == 1)
-		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-		    "queue %s: messages wait in message_deferred under the name %s: keep that \"name\" until they"
-		    " are done, then stop all consumers and change it",
-		    queue, was);
-
-	relmq_code code = relmq__name_change_check(s->db, s->a->settings, s->q->settings, s->row, err);
-	if (code != RELMQ_OK)
-		return code;
-
-	LOG_WARN("worker", "queue %s: its name changes from %s to %s, so copies of earlier messages would run again",
-	    queue, was, s->q->consumer);
-	return RELMQ_OK;
+		    "queue %s: its running consumers have another \"name\", so a message could take effect twice: use"
+		    " their name",
+		    s->q->settings->queue);
+	return code;
 }
 
 void relmq__agreement_find_shared_name(const relmq__agreement_step *s, const relmq__queue_rows *rows)
 {
 	const char *other = relmq__queue_rows_sharer(rows, s->q->settings->queue, s->q->consumer);
-	if (!atomic_exchange(&s->q->agreed.shares_name, other != NULL) && other != NULL)
+	bool was_known = atomic_exchange(&s->q->agreed.shares_name, other != NULL) && s->a->round > 0;
+	if (other != NULL && !was_known)
 		LOG_WARN("worker", "queue %s: " RELMQ__SHARED_NAME, s->q->settings->queue, other, s->q->consumer);
 }
 

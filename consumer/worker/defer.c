@@ -16,10 +16,7 @@
 enum {
 	BLOCKED_MS = 2000, /* a waiting key counts as blocked this long after its delivery's first try */
 	LOOK_MS = 100,
-	RATE_MS = 300000,  /* the longest wait for the rate; the broker's consumer timeout is 30 minutes by default */
-	COUNT_MS = 1000,   /* how long a count of the rows in message_deferred is trusted */
-	ROWS_PER_MS = 20,  /* a count of many rows is trusted longer, because it is costly */
-	ROWS_MAX = 100000, /* in message_deferred; a longer backlog stays in the broker */
+	RATE_MS = 300000, /* the longest wait for the rate; the broker's consumer timeout is 30 minutes by default */
 	MOVE_MAX = 1000,
 	MOVE_BYTES = 4 << 20
 };
@@ -32,48 +29,6 @@ typedef struct move {
 	size_t count, returned; /* the deliveries in `ds`; those that went back to the key scheduler */
 	const char *why;
 } move;
-
-/* --- the lists that exist -------------------------------------------------------------------- */
-
-/* Any number of rows can wait behind a parked message for weeks. They must not use up the room that other keys need, so
- * such a queue's limit is on its other lists. */
-static relmq_code count_up_to(
-    relmq__worker_context *w, const relmq__work_queue *q, int64_t max, int64_t *count, relmq_error *err)
-{
-	if (q->settings->on_park == RELMQ__PARK_HOLD_KEY)
-		return relmq__deferred_count_lists(&w->outcomes.deferred, q->consumer, max, count, err);
-	return relmq__deferred_count(&w->outcomes.deferred, q->consumer, max, count, err);
-}
-
-/* Counts the queue's rows in message_deferred. */
-static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err)
-{
-	relmq__deferral_state *known = &w->deferrals[q->index];
-	int64_t now_ms = relmq__now_ms(), max = RELMQ_FAIL_NUMBER("defer.rows_max", ROWS_MAX);
-	bool resizes = atomic_load(&q->partitioning.resizes);
-	unsigned version = atomic_load(&q->deferred_version);
-
-	bool may_have_first_rows = known->rows == 0 && (resizes || version != known->version);
-	if (now_ms >= known->until_ms || may_have_first_rows) {
-		relmq_code code = count_up_to(w, q, max + 1, &known->rows, err);
-		if (code != RELMQ_OK)
-			return code;
-		known->version = version;
-		known->until_ms = now_ms + COUNT_MS + known->rows / ROWS_PER_MS;
-	}
-
-	w->outcomes.deferred.full = known->rows >= max;
-	return RELMQ_OK;
-}
-
-relmq_code relmq__worker_has_deferred_keys(relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err)
-{
-	bool always = atomic_load(&q->agreed.holds_keys) || atomic_load(&q->agreed.gets_appends) || q->without_broker;
-	w->outcomes.deferred.full = false;
-	relmq_code code = always ? RELMQ_OK : count_rows(w, q, err);
-	*any = always || w->deferrals[q->index].rows > 0;
-	return code;
-}
 
 /* --- which keys ------------------------------------------------------------------------------ */
 
@@ -102,12 +57,6 @@ static bool has_idle_worker(const relmq__mailboxes *m)
 	return false;
 }
 
-/* Whether a queue may begin lists that its on_retry does not need. Another queue with the same name would run them. */
-static bool may_begin_lists(const relmq__work_queue *q)
-{
-	return atomic_load(&q->agreed.holds_keys) || !atomic_load(&q->agreed.shares_name);
-}
-
 /* Whether the prefetch is full although a message of another key could start. */
 static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *q, bool stuck)
 {
@@ -116,7 +65,7 @@ static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *
 
 	size_t prefetch = atomic_load(&q->agreed.prefetch);
 	prefetch = q->prefetch < prefetch ? q->prefetch : prefetch; /* a subscription may predate the agreement */
-	if (atomic_load(&q->unacked) < prefetch - prefetch / 8 || !may_begin_lists(q))
+	if (atomic_load(&q->unacked) < prefetch - prefetch / 8)
 		return false;
 
 	if (q->concurrency > 0)
@@ -160,7 +109,7 @@ static bool choose_often_redelivered(move *m)
 static bool choose_overdue(move *m)
 {
 	int64_t before_ms = relmq__now_ms() - RELMQ_FAIL_NUMBER("defer.rate_ms", RATE_MS);
-	if (m->q->rate.burst == 0 || !may_begin_lists(m->q))
+	if (m->q->rate.burst == 0)
 		return false;
 
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link)) {
@@ -232,8 +181,7 @@ static bool choose_waiting(move *m)
 		}
 
 		any = true;
-		if (may_begin_lists(m->q))
-			(void) relmq__idset_add(&m->keys, d->key.order);
+		(void) relmq__idset_add(&m->keys, d->key.order);
 	}
 	return any;
 }
@@ -349,7 +297,7 @@ static void give_keys_back(move *m)
 
 static relmq_code move_unless_full(move *m, relmq_error *err)
 {
-	relmq_code code = count_rows(m->w, m->q, err);
+	relmq_code code = relmq__room_count(m->w, m->q, err);
 	return code == RELMQ_OK && !m->w->outcomes.deferred.full ? move_keys(m, err) : code;
 }
 

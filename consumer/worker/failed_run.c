@@ -10,6 +10,7 @@ enum {
 	DOUBLINGS_MAX = 7,    /* of a message's pause after conflicts */
 	DB_FAILURES_MAX = 10, /* database failures of one message until it is charged an attempt */
 	STALL_MS = 1000,      /* the most time of a first database failure that counts as the message's cost */
+	ROOM_MS = 1000,       /* between two tries of a retry for which message_deferred has no room */
 	BACKOFF_MS = 5        /* the pause after the first database failure; doubles with each */
 };
 
@@ -31,8 +32,19 @@ bool relmq__worker_pass_on(relmq__worker_context *w, relmq_delivery *d)
 	relmq_error err;
 	bool was_backing_off = d->worker.db_failures > 0;
 	int64_t began_ms = relmq__now_ms();
+	bool lacks_room = false;
 
-	if (relmq__outcomes_pass(&w->outcomes, d, &err) == RELMQ_OK) {
+	relmq_code code = relmq__room_for_retry(w, d, &lacks_room, &err);
+	if (lacks_room) {
+		d->deferral.awaits_list = true; /* only the rows that run can make room, so none may wait for it */
+		d->not_before_ms = began_ms + ROOM_MS;
+		relmq__bodies_store(&w->env->mailboxes->bodies, d);
+		return false;
+	}
+
+	if (code == RELMQ_OK)
+		code = relmq__outcomes_pass(&w->outcomes, d, &err);
+	if (code == RELMQ_OK) {
 		if (was_backing_off)
 			relmq__worker_queue_end_backoffs(&w->queue);
 		return true;

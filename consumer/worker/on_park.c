@@ -38,7 +38,7 @@ relmq_code relmq__on_park_await_turn(relmq__outcomes *o, relmq_delivery *d, relm
 		return RELMQ_OK;
 	}
 
-	relmq_code code = relmq__deferred_prepare_to_hold(&o->deferred, d, err);
+	relmq_code code = relmq__deferred_prepare_failed(&o->deferred, d, err);
 	if (code == RELMQ_ETOOBIG) {
 		relmq__deferred_refuse(d, err->text);
 		return RELMQ_OK;

@@ -1,4 +1,4 @@
-/* consumer/worker/outcome.c - chooses where a failed message waits, and wakes the next thread. */
+/* consumer/worker/outcome.c - lets a failed message wait for its retry, or gives it up, and wakes the next thread. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -9,7 +9,6 @@
 #include "consumer/admission/admission.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/failure/parking.h"
-#include "consumer/inbox/inbox.h"
 #include "consumer/worker/parts.h"
 #include "dlx/ladder/ladder.h"
 #include "records/reason.h"
@@ -18,6 +17,8 @@
 /* A busy worker gathers the messages that are done after a failure: each write to message_failure waits for the
  * disk. */
 enum { GATHER_ROWS = 100, GATHER_MS = 100 };
+/* The key scheduler learns of a new list within a second. Only a retry that is due about so soon must wake it. */
+enum { SOON_MS = 2000 };
 
 /* --- giving back -------------------------------------------------------------------------- */
 
@@ -53,7 +54,9 @@ void relmq__outcomes_flush(relmq__outcomes *o)
 		o->stats->batches++;
 	if (o->receiver_needs_wake)
 		relmq__mailboxes_wake_receiver(o->mailboxes);
-	o->effects = o->receiver_needs_wake = false;
+	if (o->scheduler_needs_wake)
+		relmq__queue_wake(o->mailboxes->to_scheduler);
+	o->effects = o->receiver_needs_wake = o->scheduler_needs_wake = false;
 
 	bool gathers = o->queue->count > 0 && o->recovered.count < GATHER_ROWS && relmq__now_ms() < o->record_at_ms;
 	if (o->recovered.count == 0 || gathers)
@@ -65,13 +68,9 @@ void relmq__outcomes_flush(relmq__outcomes *o)
 
 /* --- passing on --------------------------------------------------------------------------- */
 
-/* Logs each retry: a message in a retry tier cannot be seen, and may be there for an hour before it is parked. */
 static void log_retry(const relmq__outcomes *o, const relmq_delivery *d)
 {
 	char delay[RELMQ__DURATION_SIZE];
-	if (d->worker.delay_ms == 0 || d->verdict != RELMQ_RETRY)
-		return; /* the failure publisher logs parked messages */
-
 	relmq__duration_text(d->worker.delay_ms, delay);
 	LOG_ABOUT(d->msg, d->queue,
 	    relmq__repeats_log(&o->queues[d->queue_index].retry_log,
@@ -79,26 +78,39 @@ static void log_retry(const relmq__outcomes *o, const relmq_delivery *d)
 	        d->attempt, delay, relmq__reason_logged(d->reason)));
 }
 
-static bool is_native(const relmq__outcomes *o, const relmq_delivery *d)
+/* Leaves the message to its row in message_deferred, which a delivery from the broker gets here. The state becomes
+ * final, or REJECT if the table cannot take the message. */
+static relmq_code await_retry(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
-	return o->queues[d->queue_index].dlx->retry == RELMQ__RETRY_NATIVE;
-}
+	relmq_error ignored; /* the row in message_deferred shows the failure too */
+	relmq__work_queue *q = &o->queues[d->queue_index];
+	d->worker.tier = relmq__work_queue_tier(q, d);
 
-/* For retry "native": the broker keeps the message until its next attempt. Resets the recorded starts, which count
- * possible crashes, because this run was no crash. */
-static relmq_code requeue(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
-{
-	relmq__deferred *deferred = &o->deferred;
-	relmq_code code =
-	    d->inbox.starts > 0 ? relmq__inbox_reset_starts(deferred->db, &deferred->sql, d, err) : RELMQ_OK;
-	if (code == RELMQ_OK)
-		relmq__delivery_move(d, RELMQ__DELIVERY_REQUEUED);
-	return code;
-}
+	if (d->row.key_batch != NULL) { /* the key scheduler postpones the row, and records the failure */
+		relmq__delivery_move(d, RELMQ__DELIVERY_DEFERRED);
+		log_retry(o, d);
+		return RELMQ_OK;
+	}
+	if (relmq__delivery_channel_gone(d)) { /* another consumer may have the message already */
+		relmq__delivery_move(d, RELMQ__DELIVERY_DROPPED);
+		return RELMQ_OK;
+	}
 
-static bool is_given_up(const relmq_delivery *d)
-{
-	return d->state == RELMQ__DELIVERY_REJECT || (d->state == RELMQ__DELIVERY_RETRY && d->worker.delay_ms == 0);
+	relmq_code code = relmq__deferred_begin(&o->deferred, d, d->worker.delay_ms, err);
+	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_DEFERRED)
+		return code;
+
+	if (d->key.on_retry == RELMQ__WAITS_WITH_KEY)
+		q->deferred_version++;
+	atomic_store(&q->has_deferred_keys, true);
+	if (d->worker.delay_ms < SOON_MS && !atomic_load(&q->agreed.holds_keys))
+		o->scheduler_needs_wake = true;
+	RELMQ_FAIL_POINT("consumer.deferred");
+
+	(void) !relmq__record_failure(&o->recorder, d, &ignored);
+	RELMQ_FAIL_POINT("consumer.failure_recorded");
+	log_retry(o, d);
+	return RELMQ_OK;
 }
 
 /* Answers a saga that its command or undo has failed. A command ends there. An undo needs a person, and is also
@@ -159,70 +171,62 @@ static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 		d->row.copies = (uint64_t) copies;
 }
 
-/* Decides where a message waits after RETRY. The state stays RETRY or REJECT if the failure publisher is needed. */
+/* Ends a message that gets no retry. The state stays RETRY or REJECT if the failure publisher is to park it. */
+static relmq_code give_up(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+{
+	relmq__work_queue *q = &o->queues[d->queue_index];
+	relmq_code code;
+
+	if (d->row.key_batch != NULL)
+		recount_copies(o, d);
+
+	/* Decided before the answer to a saga, which takes an undo's role away. */
+	bool may_hold_key = relmq__on_park_holds_key(q, d);
+	if (may_hold_key) {
+		code = relmq__on_park_await_turn(o, d, err);
+		if (code != RELMQ_OK || relmq__state_is_final(d->state))
+			return code;
+	}
+
+	if (d->saga.role != RELMQ__ROLE_NONE) {
+		code = answer_failed(o, d, err);
+		if (code != RELMQ_OK)
+			return code;
+	}
+
+	/* Only this row shows a message in the parking queue, so such a message waits for a session. */
+	code = relmq__record_failure(&o->recorder, d, err);
+	if (code != RELMQ_OK && d->state != RELMQ__DELIVERY_ANSWERED)
+		return code;
+	RELMQ_FAIL_POINT("consumer.failure_recorded");
+
+	if (may_hold_key && !d->deferral.is_refused) {
+		code = relmq__on_park_hold(o, d, err);
+		if (code != RELMQ_OK)
+			return code;
+	}
+	return q->without_broker && !relmq__state_is_final(d->state) ? park(o, d, err) : RELMQ_OK;
+}
+
 static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
 	relmq__work_queue *q = &o->queues[d->queue_index];
 	RELMQ_FAIL_POINT("consumer.refused");
 
 	d->worker.delay_ms = relmq__work_queue_delay_ms(q, d);
-	bool has_tiers = !q->without_broker;
-	bool waits = d->key.on_retry != RELMQ__WAITS_IN_BROKER && d->worker.delay_ms > 0;
-
-	if (relmq__copies_drop_failed(&o->recorder, q, d, waits))
+	bool retries = d->worker.delay_ms > 0;
+	if (relmq__copies_drop_failed(&o->recorder, q, d, retries))
 		return RELMQ_OK;
 
-	if (d->row.key_batch != NULL && !waits)
-		recount_copies(o, d);
-	if (d->row.key_batch != NULL) { /* the key scheduler records the outcome */
-		d->row.key_batch->broken = d->row.key_batch->broken || d->key.on_retry != RELMQ__WAITS_IN_NEW_LIST;
-		if (waits)
-			relmq__delivery_move(d, RELMQ__DELIVERY_DEFERRED);
-	} else if (waits && relmq__delivery_channel_gone(d)) {
-		relmq__delivery_move(d, RELMQ__DELIVERY_DROPPED); /* another consumer may have the message already */
-	} else if (waits) {
-		relmq_code code = relmq__deferred_begin(&o->deferred, d, d->worker.delay_ms, err);
-		if (code != RELMQ_OK)
-			return code;
-		q->deferred_version++;
-		RELMQ_FAIL_POINT("consumer.deferred");
-	} else if (d->worker.delay_ms > 0 && is_native(o, d)) {
-		relmq_code code = requeue(o, d, err);
-		if (code != RELMQ_OK)
+	if (d->row.key_batch != NULL && d->key.on_retry != RELMQ__WAITS_IN_NEW_LIST)
+		d->row.key_batch->broken = true;
+
+	if (retries) {
+		relmq_code code = await_retry(o, d, err);
+		if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_REJECT)
 			return code;
 	}
-
-	/* Decided before the answer to a saga, which takes an undo's role away. */
-	bool may_hold_key = is_given_up(d) && relmq__on_park_holds_key(q, d);
-	if (may_hold_key) {
-		relmq_code code = relmq__on_park_await_turn(o, d, err);
-		if (code != RELMQ_OK || relmq__state_is_final(d->state))
-			return code;
-	}
-
-	if (d->saga.role != RELMQ__ROLE_NONE && is_given_up(d)) {
-		relmq_code code = answer_failed(o, d, err);
-		if (code != RELMQ_OK)
-			return code;
-	}
-
-	bool stays_in_list = d->row.key_batch != NULL && waits;
-	if ((d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) && !stays_in_list) {
-		/* Only this row shows a message in a tier or parking queue, so the message waits for a session. */
-		relmq_code code = relmq__record_failure(&o->recorder, d, err);
-		if (code != RELMQ_OK && !relmq__state_is_final(d->state))
-			return code;
-	}
-
-	RELMQ_FAIL_POINT("consumer.failure_recorded");
-	log_retry(o, d);
-
-	if (may_hold_key && !d->deferral.is_refused) {
-		relmq_code code = relmq__on_park_hold(o, d, err);
-		if (code != RELMQ_OK)
-			return code;
-	}
-	return has_tiers || relmq__state_is_final(d->state) ? RELMQ_OK : park(o, d, err);
+	return give_up(o, d, err);
 }
 
 /* Whether a delivery that arrived behind a later one is the first copy of its message. Another copy may have kept the
@@ -263,9 +267,8 @@ relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_err
 
 	/* The original stays unacked until the failure publisher has a confirm for its copy. */
 	assert(d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT);
-	bool retries = d->state == RELMQ__DELIVERY_RETRY && d->worker.delay_ms > 0;
-	relmq__delivery_move(d, retries ? RELMQ__DELIVERY_FOR_TIER : RELMQ__DELIVERY_FOR_PARKING);
-	relmq__bodies_store(&o->mailboxes->bodies, d); /* it may wait long, if its retry tier is full or unreachable */
+	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING);
+	relmq__bodies_store(&o->mailboxes->bodies, d); /* it may wait long, if the parking queue is full or missing */
 	if (!relmq__queue_push(o->mailboxes->to_failure_publisher, d)) /* has room for all in flight */
 		abort();
 	return RELMQ_OK;

@@ -60,6 +60,7 @@ typedef struct relmq__outcomes {
 	relmq__failure_list recovered; /* messages that are done after a failure, for message_failure */
 	int64_t record_at_ms;          /* when a busy worker writes `recovered` */
 	bool receiver_needs_wake;      /* deliveries were given back, and the receiver is not woken yet */
+	bool scheduler_needs_wake;     /* a retry is due soon, and the key scheduler may not be polling for it */
 	bool effects;                  /* a message was committed in this turn */
 	uint64_t uncommitted;          /* deliveries that have left the worker in any other state than COMMITTED */
 } relmq__outcomes;
@@ -85,8 +86,9 @@ typedef struct relmq__no_lists { /* the moment before the database said that a q
 	unsigned version;     /* the queue's deferred_version */
 } relmq__no_lists;
 
-typedef struct relmq__deferral_state { /* what a worker knows of one queue's lists: see defer.c */
+typedef struct relmq__deferral_state { /* what a worker knows of one queue's lists: see room.c and defer.c */
 	int64_t rows, until_ms;        /* the queue's rows in message_deferred; until when that count is trusted */
+	int64_t retries;               /* among these; while the rows are few, only those written since the count */
 	unsigned version;              /* the queue's deferred_version before the count */
 	int64_t defer_at_ms;           /* the next search for deliveries that cannot start */
 	bool has_waiting;              /* the worker queue may hold a delivery that waits for the service */
@@ -166,13 +168,24 @@ void relmq__worker_succeeded(relmq__worker_context *w);
 /** Lets each handler that has messages here read the schema again, if that is due. */
 void relmq__worker_read_schemas(relmq__worker_context *w);
 
-/* --- defer.c --------------------------------------------------------------------------------- */
+/* --- room.c ---------------------------------------------------------------------------------- */
 
-/* Moves deliveries that cannot start soon to message_deferred, whatever the queue's on_retry. */
+/* The two bounds on a queue's rows in message_deferred: one for retries, and one for all other rows. */
 
 /** Sets *any if a key of the queue may have a list in message_deferred, which its messages must join. */
 RELMQ_CHECK relmq_code relmq__worker_has_deferred_keys(
     relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err);
+/** Counts the queue's rows, unless the last count is recent, and sets outcomes.deferred.full. */
+RELMQ_CHECK relmq_code relmq__room_count(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err);
+/** For a delivery that is about to be passed on. Sets *must_wait if it needs a row for its retry, and the queue has no
+ *  room for one. */
+RELMQ_CHECK relmq_code relmq__room_for_retry(
+    relmq__worker_context *w, const relmq_delivery *d, bool *must_wait, relmq_error *err);
+
+/* --- defer.c --------------------------------------------------------------------------------- */
+
+/* Moves deliveries that cannot start soon to message_deferred, whatever the queue's on_retry. */
+
 /** Call between transactions, with a session. `stuck`: the worker has long been waiting for a call, and so can start
  *  nothing. True: deliveries were moved. */
 bool relmq__worker_defer(relmq__worker_context *w, bool stuck);

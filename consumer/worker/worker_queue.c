@@ -113,7 +113,7 @@ static bool may_start(relmq__worker_queue *q, const relmq_delivery *d, int64_t n
 	return !limits->wants_more && !limits->drains;
 }
 
-/* A delivery that waits for the end of its key's list blocks the inverted key, so that the list's own messages pass. */
+/* A delivery that waits for the end of a list blocks the inverted key, so that the messages from the lists pass. */
 static uint64_t blocked_by(const relmq_delivery *d)
 {
 	return d->deferral.awaits_list ? ~d->key.order : d->key.order;

@@ -6,12 +6,13 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/shipped.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/fields.h"
 
-enum { DELIVERY_LIMIT = 50 }; /* as in rabbit-policies/work.json */
+enum { DELIVERY_LIMIT = 50 };            /* as in rabbit-policies/work.json */
+enum { PARKING, WORK, FIRST_PARTITION }; /* the indexes of a ladder's queues */
 
 /* --- the queues of a ladder ------------------------------------------------------------------ */
 
@@ -53,27 +54,6 @@ static void describe_parked(part *a, const char *queue, unsigned version)
 		add_int(a, "x-delivery-limit", -1);
 }
 
-static void describe_tier(part *a, const char *queue, const char *tier)
-{
-	a->kind = "tier";
-	a->delay_ms = relmq__duration_ms(tier);
-	relmq__ladder_tier_name(a->name, queue, tier);
-	add_int(a, "x-message-ttl", a->delay_ms);
-	add_dead_letter_target(a, queue);
-}
-
-/* Adds the arguments for retry "native". With the type "returned", only a nacked message is delayed, so the prefetched
- * messages of a stopped consumer keep their place. */
-static void add_retry(part *a, const relmq__dlx_queue *q)
-{
-	if (q->retry != RELMQ__RETRY_NATIVE || q->tier_count == 0)
-		return;
-	int64_t wait_ms = relmq__duration_ms(q->tiers[0]);
-	add_text(a, "x-delayed-retry-type", "returned");
-	add_int(a, "x-delayed-retry-min", wait_ms);
-	add_int(a, "x-delayed-retry-max", wait_ms);
-}
-
 static void add_single_active(part *a)
 {
 	a->entries[a->count++] = relmq__entry_true("x-single-active-consumer");
@@ -90,8 +70,6 @@ static void describe_work(part *a, const relmq__dlx_queue *q)
 		add_single_active(a);
 	enough_so_far(a);
 	add_dead_letter_target(a, a->target);
-	enough_so_far(a);
-	add_retry(a, q);
 }
 
 /* A consumer may declare a partition at any time, even under a policy that is older than partitions. So the delivery
@@ -107,18 +85,6 @@ static void describe_partition(part *a, const relmq__dlx_queue *q, unsigned numb
 	add_dead_letter_target(a, a->target);
 	add_int(a, "x-delivery-limit", DELIVERY_LIMIT);
 	add_int(a, "x-max-length", RELMQ__PARTITION_LENGTH);
-	enough_so_far(a);
-	add_retry(a, q);
-}
-
-static size_t tier_queues(const relmq__dlx_queue *q)
-{
-	return q->retry == RELMQ__RETRY_NATIVE ? 0 : q->tier_count;
-}
-
-static size_t work_at(const relmq__dlx_queue *q)
-{
-	return tier_queues(q) + 1;
 }
 
 bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t index, part *a)
@@ -126,22 +92,29 @@ bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t i
 	*a = (part){ 0 };
 	add_text(a, "x-queue-type", "quorum");
 
-	if (index == 0)
+	if (index == PARKING)
 		describe_parked(a, q->queue, version);
-	else if (index <= tier_queues(q))
-		describe_tier(a, q->queue, q->tiers[index - 1]);
-	else if (index == work_at(q))
+	else if (index == WORK)
 		describe_work(a, q);
 	else
-		describe_partition(a, q, (unsigned) (index - work_at(q) - 1));
+		describe_partition(a, q, (unsigned) (index - FIRST_PARTITION));
 
-	return index <= work_at(q) + (q->partitions > 1 ? (size_t) q->partitions : 0);
+	return index < FIRST_PARTITION + (q->partitions > 1 ? (size_t) q->partitions : 0);
 }
 
 /* --- one queue ------------------------------------------------------------------------------- */
 
 /* Whether only the existing queues of a ladder are compared, or missing ones are created too. */
 typedef enum pass { EXISTING, ALL } pass;
+
+/* A queue that 0.7.0 has declared for native retry keeps its arguments x-delayed-retry-*. They delay only a message that
+ * is nacked back into the queue, which relmq never does. The broker names them after any other difference. */
+static bool differs_only_in_delay(const relmq_error *err)
+{
+	char refusal[RELMQ__FIT_WHOLE_SIZE];
+	(void) relmq__fit_text(refusal, sizeof(refusal), "%s", err->text);
+	return strstr(refusal, "inequivalent arg 'x-delayed-retry-") != NULL;
+}
 
 /* Declares the queue with each argument list that `enough` allows, because only a declaration shows whether the
  * arguments match. The longest is the usual one, and comes first, since the broker logs each refusal. If all are
@@ -156,20 +129,15 @@ static relmq_code compare(relmq__conn *c, part *a, unsigned enough, relmq_error 
 		code = relmq__queue_declare(c, a->name, (amqp_table_t){ n, a->entries }, err);
 		if (code == RELMQ_OK || err->native != AMQP_PRECONDITION_FAILED)
 			break;
+		if (differs_only_in_delay(err))
+			return RELMQ_OK;
 	}
 	return code;
 }
 
-/* A new quorum queue can accept a message before the broker has applied x-message-ttl. That message never expires, and
- * all later messages wait behind it. So whatever has entered a tier during its declaration goes to the work queue at
- * once. An account that may declare a dead-letter target may also read the queue. */
 relmq_code relmq__ladder_create_part(relmq__conn *c, part *a, relmq_error *err)
 {
-	relmq_code code = relmq__queue_create(c, a->name, (amqp_table_t){ a->count, a->entries }, err);
-	if (code != RELMQ_OK || a->delay_ms == 0)
-		return code;
-	RELMQ_FAIL_POINT("dlx.tier_created");
-	return relmq__queue_reject_ready(c, a->name, err);
+	return relmq__queue_create(c, a->name, (amqp_table_t){ a->count, a->entries }, err);
 }
 
 static relmq_code declare_one(relmq__conn *c, part *a, pass which, relmq_error *err)
@@ -189,7 +157,7 @@ static bool has_other_consumers(relmq__conn *c, const relmq__dlx_queue *q)
 	relmq_error ignored;
 	relmq__dlx_queue other = *q;
 	other.consumers = q->consumers == RELMQ__CONSUMERS_ALL ? RELMQ__CONSUMERS_ONE : RELMQ__CONSUMERS_ALL;
-	(void) relmq__ladder_part_at(&other, relmq__conn_version(c), work_at(q), &a);
+	(void) relmq__ladder_part_at(&other, relmq__conn_version(c), WORK, &a);
 	return compare(c, &a, a.enough | 1U << a.count, &ignored) == RELMQ_OK;
 }
 
@@ -235,7 +203,7 @@ relmq_code relmq__ladder_declare_partitions(relmq__conn *c, const relmq__dlx_que
 {
 	relmq__dlx_queue any = *q;
 	any.partitions = RELMQ__PARTITIONS_MAX;
-	return declare_parts(c, &any, work_at(q) + 1, work_at(q) + 1 + count, ALL, err);
+	return declare_parts(c, &any, FIRST_PARTITION, FIRST_PARTITION + count, ALL, err);
 }
 
 bool relmq__ladder_parks_itself(relmq__conn *c, const relmq__dlx_queue *q)
@@ -243,12 +211,11 @@ bool relmq__ladder_parks_itself(relmq__conn *c, const relmq__dlx_queue *q)
 	part a;
 	relmq_error ignored;
 	relmq__queue_info info;
-	(void) relmq__ladder_part_at(q, relmq__conn_version(c), work_at(q), &a);
-	unsigned with_target = (a.enough & (a.enough - 1)) | 1U << a.count; /* not the shortest argument list */
+	(void) relmq__ladder_part_at(q, relmq__conn_version(c), WORK, &a);
 
 	if (relmq__queue_inspect(c, q->queue, &info, &ignored) != RELMQ_OK)
 		return false;
-	return compare(c, &a, with_target, &ignored) == RELMQ_OK;
+	return compare(c, &a, 1U << a.count, &ignored) == RELMQ_OK;
 }
 
 bool relmq__ladder_is_unlimited(relmq__conn *c, const char *queue)
@@ -256,35 +223,15 @@ bool relmq__ladder_is_unlimited(relmq__conn *c, const char *queue)
 	part a;
 	relmq_error ignored;
 	const relmq__dlx_queue q = { .queue = (char *) queue };
-	(void) relmq__ladder_part_at(&q, RELMQ__LIMITED_SINCE, 0, &a);
+	(void) relmq__ladder_part_at(&q, RELMQ__LIMITED_SINCE, PARKING, &a);
 	return compare(c, &a, 1U << a.count, &ignored) == RELMQ_OK;
 }
 
 /* --- a ladder ---------------------------------------------------------------------------------- */
 
-/* Refuses retry "native" on a broker without it, which would redeliver a failed message at once, in an endless loop. */
-static relmq_code check_retry(const relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
-{
-	if (q->retry != RELMQ__RETRY_NATIVE || relmq__conn_version(c) >= RELMQ__NATIVE_SINCE)
-		return RELMQ_OK;
-	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "queue %s: retry \"native\" needs RabbitMQ 4.3.3 or later, which %s is not: use "
-	    "\"ladder\"",
-	    q->queue, c->hosts.text);
-}
-
-static relmq_code declare_around(relmq__conn *c, const relmq__dlx_queue *q, pass which, relmq_error *err)
-{
-	relmq_code code = check_retry(c, q, err);
-	return code == RELMQ_OK ? declare_parts(c, q, 0, work_at(q), which, err) : code;
-}
-
 static relmq_code declare_all(relmq__conn *c, const relmq__dlx_queue *q, pass which, relmq_error *err)
 {
-	relmq_code code = declare_around(c, q, which, err);
-	if (code != RELMQ_OK || q->work_queue == RELMQ__QUEUE_FOREIGN)
-		return code;
-	return declare_parts(c, q, work_at(q), SIZE_MAX, which, err);
+	return declare_parts(c, q, PARKING, q->work_queue == RELMQ__QUEUE_FOREIGN ? WORK : SIZE_MAX, which, err);
 }
 
 relmq_code relmq__ladder_compare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
@@ -292,14 +239,14 @@ relmq_code relmq__ladder_compare(relmq__conn *c, const relmq__dlx_queue *q, relm
 	return declare_all(c, q, EXISTING, err);
 }
 
-relmq_code relmq__ladder_compare_around(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
+relmq_code relmq__ladder_compare_parking(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
 {
-	return declare_around(c, q, EXISTING, err);
+	return declare_parts(c, q, PARKING, PARKING + 1, EXISTING, err);
 }
 
 relmq_code relmq__ladder_compare_work(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
 {
-	return declare_parts(c, q, work_at(q), work_at(q) + 1, EXISTING, err);
+	return declare_parts(c, q, WORK, WORK + 1, EXISTING, err);
 }
 
 relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
@@ -349,14 +296,7 @@ relmq_code relmq__ladder_check(relmq__conn *c, const relmq__dlx_queue *q, relmq_
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq__queue_info info;
-	relmq_code code = check_retry(c, q, err);
-	if (code == RELMQ_OK)
-		code = find_work(c, q, &info, err);
-
-	for (size_t i = 0; i < tier_queues(q) && code == RELMQ_OK; i++) {
-		relmq__ladder_tier_name(name, q->queue, q->tiers[i]);
-		code = relmq__ladder_find(c, name, &info, err);
-	}
+	relmq_code code = find_work(c, q, &info, err);
 
 	relmq__ladder_parked_name(name, q->queue);
 	return code == RELMQ_OK ? relmq__ladder_find(c, name, &info, err) : code;

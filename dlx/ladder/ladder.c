@@ -1,4 +1,4 @@
-/* dlx/ladder/ladder.c - rewrites the headers and the address of a message for a retry, parking or a replay. */
+/* dlx/ladder/ladder.c - rewrites the headers and the address of a message for parking, a partition or a replay. */
 #include "dlx/ladder/ladder.h"
 
 #include <string.h>
@@ -64,40 +64,18 @@ static bool address_to_queue(relmq__msg *m, amqp_bytes_t queue)
 	return m->routing_key.bytes != NULL;
 }
 
-static bool readdress(relmq__msg *m, const char *to, const char *queue, unsigned attempt, const char *reason)
-{
-	amqp_table_entry_t added[ORIGIN + 2];
-	describe_origin(m, queue, added);
-	added[ORIGIN] = relmq__entry_int("x-relmq-attempt", attempt);
-	added[ORIGIN + 1] = relmq__entry_text("x-relmq-reason", amqp_cstring_bytes(reason));
-	return neutralise(m) && relmq__msg_edit_headers(m, dropped, DROPPED, added, ORIGIN + 2) &&
-	    address_to_queue(m, amqp_cstring_bytes(to));
-}
-
-size_t relmq__ladder_tier_after(const relmq__dlx_queue *q, unsigned attempt, int64_t wait_ms)
-{
-	if (q->retry == RELMQ__RETRY_NATIVE)
-		return 0;
-	size_t tier = attempt - 1 < q->tier_count ? attempt - 1 : q->tier_count - 1;
-	while (tier + 1 < q->tier_count && relmq__duration_ms(q->tiers[tier]) < wait_ms)
-		tier++;
-	return tier;
-}
-
-bool relmq__ladder_to_tier(
-    relmq__msg *m, const relmq__dlx_queue *q, unsigned attempt, int64_t wait_ms, const char *reason)
-{
-	char name[RELMQ__QUEUE_NAME_SIZE];
-	size_t tier = relmq__ladder_tier_after(q, attempt, wait_ms);
-	relmq__ladder_tier_name(name, q->queue, q->tiers[tier]);
-	return readdress(m, name, q->queue, attempt + 1, reason);
-}
-
 bool relmq__ladder_to_parking(relmq__msg *m, const char *queue, unsigned attempt, const char *reason)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
+	amqp_table_entry_t added[ORIGIN + 2];
+
 	relmq__ladder_parked_name(name, queue);
-	return readdress(m, name, queue, attempt, reason);
+	describe_origin(m, queue, added);
+	added[ORIGIN] = relmq__entry_int("x-relmq-attempt", attempt);
+	added[ORIGIN + 1] = relmq__entry_text("x-relmq-reason", amqp_cstring_bytes(reason));
+
+	return neutralise(m) && relmq__msg_edit_headers(m, dropped, DROPPED, added, ORIGIN + 2) &&
+	    address_to_queue(m, amqp_cstring_bytes(name));
 }
 
 bool relmq__ladder_to_partition(relmq__msg *m, const char *queue, unsigned partition)

@@ -1,9 +1,8 @@
-/* dlx/ladder/ladder.h - the retry tiers and the parking queue of a work queue: their declaration, and the headers
- * of a message that goes there. Knows no database, and no other folder of dlx/.
+/* dlx/ladder/ladder.h - a work queue's ladder, which is the queue with its parking queue and its partitions: their
+ * declaration, and the headers of a message that goes there. Knows no database, and no other folder of dlx/.
  *
- * Work queue Q with tiers 5s and 30s has the quorum queues Q.retry.5s and Q.retry.30s, whose messages expire into Q
- * by the default exchange, and Q.parked, which also takes Q's dead letters. With retry "native" there are no tiers:
- * Q itself delays a nacked message. The partitions Q.p0, Q.p1, ... send their dead letters to Q.parked too. */
+ * Work queue Q has the quorum queue Q.parked, which also takes the dead letters of Q, and of its partitions Q.p0, Q.p1
+ * and so on. */
 #ifndef RELMQ_DLX_LADDER_LADDER_H
 #define RELMQ_DLX_LADDER_LADDER_H
 
@@ -14,20 +13,17 @@
 
 enum { RELMQ__PARTITION_LENGTH = 10000 }; /* ready messages in a partition; the rest stays in the work queue */
 enum { RELMQ__LIMITED_SINCE = 40000 };    /* from RabbitMQ 4.0.0 on, the default delivery limit is 20 */
-/* RabbitMQ 4.3.1 has delayed retries. Errors ask for 4.3.3, because earlier releases of 4.3 can lose messages. */
-enum { RELMQ__NATIVE_SINCE = 40301 };
 
 #define RELMQ__NO_PARTITION \
 	"queue %s is no partition, but is named like one: rename it or the work queue, or remove \"partitions\""
 
 /** One queue of a ladder. Its arguments point into the struct and into the settings. */
 typedef struct relmq__ladder_part {
-	const char *kind; /* of its policy: "parked", "tier" or "work" */
+	const char *kind; /* of its policy: "parked" or "work" */
 	char name[RELMQ__QUEUE_NAME_SIZE], target[RELMQ__QUEUE_NAME_SIZE];
-	bool foreign;     /* a work queue that another program declares */
-	bool partition;   /* a partition of the work queue; its `kind` is "work" */
-	int64_t delay_ms; /* of a tier */
-	amqp_table_entry_t entries[11];
+	bool foreign;   /* a work queue that another program declares */
+	bool partition; /* a partition of the work queue; its `kind` is "work" */
+	amqp_table_entry_t entries[8];
 	int count;
 	unsigned enough; /* bit N: an existing queue may have just the first N arguments */
 } relmq__ladder_part;
@@ -37,8 +33,8 @@ typedef struct relmq__ladder_part {
 bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t index, relmq__ladder_part *a);
 /** Creates a part that is missing, with the errors of relmq__queue_create(). */
 RELMQ_CHECK relmq_code relmq__ladder_create_part(relmq__conn *c, relmq__ladder_part *a, relmq_error *err);
-/** Declares the parking queue, the tiers, the work queue and its configured partitions in this order, so the work
- *  queue never exists without its ladder. Harmless when the queues exist as wanted.
+/** Declares the parking queue, the work queue and its configured partitions in this order, so the work
+ *  queue never exists without its parking queue. Harmless when the queues exist as wanted.
  *  @retval RELMQ_EBROKER native 406: a queue exists with other arguments (the text names which)
  *  @retval RELMQ_ECONFIG native 406: the same, because of `consumers` or `partitions` (the text says what to do) */
 RELMQ_CHECK relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
@@ -54,8 +50,8 @@ RELMQ_CHECK relmq_code relmq__ladder_declare_partitions(
 /** Declares only the queues that exist, so that a difference shows before any queue is made.
  *  @retval RELMQ_EBROKER native 406, as for relmq__ladder_declare() */
 RELMQ_CHECK relmq_code relmq__ladder_compare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
-/** Two parts of relmq__ladder_compare(): tiers and parking queue; the work queue without its partitions. */
-RELMQ_CHECK relmq_code relmq__ladder_compare_around(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
+/** Two parts of relmq__ladder_compare(): the parking queue; the work queue without its partitions. */
+RELMQ_CHECK relmq_code relmq__ladder_compare_parking(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__ladder_compare_work(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
 /** Do the work queue's arguments send dead letters to the parking queue? Then no policy can lose a rejected message.
  *  Also false when the account may not find out. */
@@ -66,18 +62,11 @@ bool relmq__ladder_is_unlimited(relmq__conn *c, const char *queue);
 /** Inspects a queue that must exist. `err` is required.
  *  @retval RELMQ_EBROKER native 404: the queue is missing; the text says what to do */
 RELMQ_CHECK relmq_code relmq__ladder_find(relmq__conn *c, const char *queue, relmq__queue_info *info, relmq_error *err);
-/** Do the work queue, all tiers and the parking queue exist? RELMQ_ECONFIG: the broker is too old for
- *  what is configured. */
+/** Do the work queue and the parking queue exist? Fails as relmq__ladder_find() does. */
 RELMQ_CHECK relmq_code relmq__ladder_check(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
 
-/** The tier that follows `attempt` (from 1), or the first later tier that delays by `wait_ms`, or else the last
- *  tier. `q` has at least one tier. */
-size_t relmq__ladder_tier_after(const relmq__dlx_queue *q, unsigned attempt, int64_t wait_ms);
-/** Addresses the message to the tier that relmq__ladder_tier_after() picks, and sets its headers: x-relmq-attempt + 1,
- *  the reason, the work queue and the first destination. False: out of memory. */
-bool relmq__ladder_to_tier(
-    relmq__msg *m, const relmq__dlx_queue *q, unsigned attempt, int64_t wait_ms, const char *reason);
-/** As relmq__ladder_to_tier(), but to the parking queue, and `attempt` is not raised. */
+/** Addresses the message to the parking queue, and sets its headers: the attempt, the reason, the work queue and the
+ *  first destination. False: out of memory. */
 bool relmq__ladder_to_parking(relmq__msg *m, const char *queue, unsigned attempt, const char *reason);
 /** Addresses the message to a partition of `queue`, and notes its origin. Attempt and reason stay as they are. */
 bool relmq__ladder_to_partition(relmq__msg *m, const char *queue, unsigned partition);
@@ -87,7 +76,7 @@ bool relmq__ladder_note_origin(relmq__msg *m, const char *queue);
 /** For a message whose headers no longer fit a frame: removes the longest header that the ladder did not write.
  *  Returns the header's name, or NULL if there is no such header. */
 amqp_bytes_t relmq__ladder_drop_longest_header(relmq__msg *m);
-/** Does a retry, parking or replay write or remove this header? */
+/** Does parking or a replay write or remove this header? */
 bool relmq__ladder_rewrites(const char *header);
 /** Prepares a parked message for a replay. The id and the first destination stay; the counters are reset. */
 bool relmq__ladder_leave(relmq__msg *m, amqp_bytes_t exchange, amqp_bytes_t routing_key);

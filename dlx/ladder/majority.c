@@ -134,26 +134,8 @@ static verdict ask_host(const relmq__conn *beside, size_t offset, const char *qu
 	return v;
 }
 
-/* The parts of a ladder are its tiers, and then its parking queue. */
-static size_t tiers_of(const relmq__dlx_queue *q)
+static void skip_queue(relmq__majority *m)
 {
-	return q->retry == RELMQ__RETRY_NATIVE ? 0 : q->tier_count;
-}
-
-static void name_part(const relmq__majority *m, char name[RELMQ__QUEUE_NAME_SIZE])
-{
-	const relmq__dlx_queue *q = &m->settings->dlx.queues[m->ladder];
-	if (m->part < tiers_of(q))
-		relmq__ladder_tier_name(name, q->queue, q->tiers[m->part]);
-	else
-		relmq__ladder_parked_name(name, q->queue);
-}
-
-static void skip_part(relmq__majority *m)
-{
-	if (m->part++ < tiers_of(&m->settings->dlx.queues[m->ladder]))
-		return;
-	m->part = 0;
 	m->ladder = (m->ladder + 1) % m->settings->dlx.queue_count;
 }
 
@@ -168,12 +150,12 @@ static verdict ask_any(relmq__majority *m, const relmq__conn *beside, char name[
 		return NOT_KNOWN;
 
 	for (int i = 0; i < QUEUES_TRIED; i++) {
-		name_part(m, name);
+		relmq__ladder_parked_name(name, m->settings->dlx.queues[m->ladder].queue);
 		v = ask(&c, name);
 		if (v != IS_UNFIT && v != IS_DENIED)
 			break;
 		denials += v == IS_DENIED;
-		skip_part(m);
+		skip_queue(m);
 	}
 
 	if (denials == QUEUES_TRIED)
@@ -204,7 +186,7 @@ relmq_code relmq__majority_compare(relmq__majority *m, const relmq__conn *c, rel
 		return RELMQ_OK;
 
 	if (!answers_elsewhere(c, name)) {
-		skip_part(m); /* this queue has no leader at all, so it says nothing about a node */
+		skip_queue(m); /* this queue has no leader at all, so it says nothing about a node */
 		return RELMQ_OK;
 	}
 

@@ -7,7 +7,7 @@
  * only a node with a majority answers. The probe depends on no queue, and runs on the connection in question, so it
  * also works behind a load balancer. It needs the right to configure that name.
  *
- * The comparison asks an empty tier or parking queue for a message, through this node and through another one of
+ * The comparison asks an empty parking queue for a message, through this node and through another one of
  * `rabbitmq.hosts`. It serves older brokers, and accounts without that right. One thread. */
 #ifndef RELMQ_DLX_LADDER_MAJORITY_H
 #define RELMQ_DLX_LADDER_MAJORITY_H
@@ -20,7 +20,7 @@ typedef struct relmq__majority { /* zero at first, but for the first two members
 	const relmq__settings *settings;
 	const char *queue; /* a work queue, whose name begins the probe's */
 	enum { RELMQ__PROBE_UNTRIED, RELMQ__PROBE_ALLOWED, RELMQ__PROBE_DENIED } probe;
-	size_t ladder, part;   /* the queue that the next comparison tries first */
+	size_t ladder;         /* the one whose parking queue the next comparison tries first */
 	int64_t compare_at_ms; /* no comparison until then, because the account may read none of the queues */
 } relmq__majority;
 

@@ -93,39 +93,33 @@ typedef struct relmq__waiting_queue { /* where the messages of a work queue wait
 	const relmq__settings *settings;
 	relmq__db *db;
 	const char *queue, *inbox;
-	char tiers[1001];        /* their delays, with commas */
-	bool native, paused;     /* the work queue delays its retries itself; the queue is paused by hand */
+	bool paused;             /* by hand */
 	int64_t resumed_us;      /* the end of its last pause by hand, since 1970; or 0 */
 	relmq__catalog *catalog; /* these two stop a change; each may be NULL */
 	const volatile sig_atomic_t *stop;
 } relmq__waiting_queue;
 
-/** The handle of a message in a retry tier. That of a row of message_deferred is its position. */
-static inline uint64_t relmq__waiting_handle(const char *id, size_t len)
-{
-	return relmq__hash(id, len) | RELMQ__NO_ROW;
-}
-
 /** Retries or parks waiting messages, as the record's action says, and counts them in r->done. Leaves out those that
- *  have gone, or that a consumer may have. A row's `size` is the position of its list's first row, and that of a
- *  message in a tier is UINT64_MAX. Sorts `chosen`. */
+ *  have gone, or that a consumer may have. A row's `handle` is its position, and its `size` that of its list's first
+ *  row. Sorts `chosen`. */
 RELMQ_CHECK relmq_code relmq__waiting_change(
     const relmq__waiting_queue *q, relmq__record *r, relmq__chosen *chosen, size_t count, relmq_error *err);
 /** Reads a waiting message, without its entry. Free `out` in any case. RELMQ_EINVAL: the message has gone. */
 RELMQ_CHECK relmq_code relmq__waiting_open(
     const relmq__waiting_queue *q, relmq__chosen c, relmq__opened *out, relmq_error *err);
 
-typedef struct relmq__ladder_walk {
+typedef struct relmq__sweep {
 	/** Called once for each message. True drops it, and no copy is saved. */
-	bool (*drops)(void *arg, relmq__msg *msg, bool in_tier);
+	bool (*drops)(void *arg, relmq__msg *msg);
 	void (*meanwhile)(void *arg); /* called between two messages, and during a wait */
 	void *arg;
-	bool in_tier; /* private */
-} relmq__ladder_walk;
+	const volatile sig_atomic_t *stop;
+} relmq__sweep;
 
-/** Reads the queue's retry tiers and then its parking queue, as far as they exist. The other messages keep their order.
+/** Reads the parking queue of `queue`, if it exists. The messages that stay keep their order.
  *  @retval RELMQ_EBROKER also if another reader may have held messages back */
-RELMQ_CHECK relmq_code relmq__ladder_walk_run(const relmq__waiting_queue *q, relmq__ladder_walk *s, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__sweep_run(
+    const relmq__rabbitmq_settings *broker, const char *queue, relmq__sweep *s, relmq_error *err);
 
 /** Moves the messages of a queue that is retired, with their ids and with their attempts reset. */
 typedef struct relmq__transfer {

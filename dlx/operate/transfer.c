@@ -217,7 +217,7 @@ relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const ch
 
 /* --- from a queue ------------------------------------------------------------------- */
 
-/* *tag stays as it is if no message comes: those of a retry tier may have expired since the count. */
+/* *tag stays as it is if no message comes: those of a retry tier of 0.7.0 may have expired since the count. */
 static relmq_code receive(relmq__conn *c, const char *queue, relmq__msg *m, uint64_t *tag, relmq_error *err)
 {
 	amqp_envelope_t e;

@@ -1,5 +1,5 @@
-/* dlx/operate/waiting.c - retries, parks and reads messages that wait in message_deferred or in a retry tier. Parking
- * always goes into message_parked. admin/waiting/README.md says why this is safe beside consumers. */
+/* dlx/operate/waiting.c - retries, parks and reads messages that wait in message_deferred. Parking always
+ * goes into message_parked. admin/waiting/README.md says why this is safe beside consumers. */
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +12,6 @@
 #include "db/times.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/operate/operate.h"
-#include "dlx/parking/walk.h"
 #include "dlx/table/failure_updates.h"
 #include "dlx/table/parked_json.h"
 #include "dlx/table/parked_table.h"
@@ -29,18 +28,11 @@ enum { KEY, ID, ATTEMPTS, REASON, PROPERTIES, HEADERS, PAYLOAD, IS_OPEN };
 
 typedef struct moving {
 	const relmq__waiting_queue *q;
-	relmq__record *record; /* NULL: a message is only read, into `opened` */
-	relmq__opened *opened;
+	relmq__record *record; /* NULL: a message is only read */
 	bool parks;
-	char began[96]; /* SQL for the time before the first change */
 	relmq__parked_table table;
-	relmq__buf failures;  /* the rows of `table` that come from lists, for message_failure */
-	relmq__buf ids;       /* of changed messages, each with a NUL */
-	size_t recorded;      /* bytes of `ids` that are in the record */
-	relmq__idset handles; /* of the chosen messages that no retry tier has shown yet */
-	relmq__idset parked;  /* the handles of those that were parked */
-	relmq_error failure;  /* in a function of the walk */
-	volatile sig_atomic_t stop;
+	relmq__buf failures; /* the rows of `table`, for message_failure */
+	relmq__buf ids;      /* of the messages that the open transaction has changed, each with a NUL */
 } moving;
 
 static void note(moving *m, const char *id)
@@ -48,54 +40,24 @@ static void note(moving *m, const char *id)
 	relmq__buf_add(&m->ids, id, strlen(id) + 1);
 }
 
-/* Records the newly noted messages if their change has `happened`, and otherwise forgets them. */
+/* Records the noted messages if their change has `happened`, and forgets them. */
 static void record(moving *m, bool happened)
 {
-	while (happened && m->recorded < m->ids.len) {
-		const relmq__touched t = { m->ids.data + m->recorded, .msg_id_len = strlen(m->ids.data + m->recorded) };
+	for (size_t at = 0; happened && at < m->ids.len;) {
+		const relmq__touched t = { m->ids.data + at, .msg_id_len = strlen(m->ids.data + at) };
 		(void) relmq__record_add(m->record, &t);
 		m->record->done++;
-		m->recorded += t.msg_id_len + 1;
+		at += t.msg_id_len + 1;
 	}
 
-	m->ids.len = m->recorded;
+	relmq__buf_reset(&m->ids);
 	relmq__buf_reset(&m->table.sql);
 	relmq__buf_free(&m->failures);
 }
 
-/* Forgets the recorded messages, and with `updates_failures` first tells message_failure where they are. The list reads
- * the tiers from there, so a tier's message is marked only after its ack. A retried message may have failed again
- * already, so its row changes only if it is older than the action. */
-static void end_noted(moving *m, bool updates_failures)
+static bool is_stopped(const relmq__waiting_queue *q)
 {
-	relmq_error ignored; /* the messages have moved all the same */
-	for (size_t at = 0; updates_failures && at < m->recorded;) {
-		relmq__failure_list ids = { 0 };
-		for (size_t n = 0; n < BATCH && at < m->recorded; n++, at += strlen(m->ids.data + at) + 1)
-			relmq__failure_list_add(
-			    &ids, amqp_cstring_bytes(m->q->queue), amqp_cstring_bytes(m->ids.data + at));
-
-		(void) !relmq__failure_move(m->q->db, &ids, m->parks ? RELMQ__FAILURE_PARKED : RELMQ__FAILURE_RETRYING,
-		    m->parks ? "NOW(6)" : m->began, &ignored);
-		relmq__failure_list_free(&ids);
-	}
-
-	m->ids.len = m->recorded = 0;
-}
-
-static void meanwhile(void *arg)
-{
-	moving *m = arg;
-	const relmq__waiting_queue *q = m->q;
-	if (m->record == NULL)
-		return;
-
-	relmq__record_tick(m->record);
-	if (m->failure.code == RELMQ_OK)
-		m->failure.code = relmq__record_check(m->record, &m->failure);
-
-	m->stop = m->failure.code != RELMQ_OK || (q->stop != NULL && *q->stop) ||
-	    (q->catalog != NULL && relmq__catalog_is_stopped(q->catalog));
+	return (q->stop != NULL && *q->stop) || (q->catalog != NULL && relmq__catalog_is_stopped(q->catalog));
 }
 
 /* False: out of memory. */
@@ -268,103 +230,12 @@ static relmq_code change_batch(moving *m, const relmq__chosen *rows, size_t coun
 	code = relmq__db_finish(m->q->db, code, err);
 
 	record(m, code == RELMQ_OK);
-	end_noted(m, m->parks);
 	return code;
 }
 
-/* --- retry tiers ----------------------------------------------------------------------------- */
+/* --- the actions ----------------------------------------------------------------------------- */
 
-static bool seeks_more(const moving *m)
-{
-	return m->handles.count > 0 || m->parked.count > 0;
-}
-
-/* A tier's message has the number of its next attempt. For a retry, the ladder's headers are written again, which
- * removes those of the broker; the walk then addresses the message to the work queue.
- *
- * A crash can leave several copies of a message in the tiers. Parking takes them all, or one would still run. */
-static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *what)
-{
-	moving *m = arg;
-	uint64_t handle = relmq__waiting_handle(what->id, strlen(what->id));
-	const bool is_first = relmq__idset_has(&m->handles, handle);
-
-	if (!seeks_more(m) || m->failure.code != RELMQ_OK)
-		return RELMQ__ENOUGH;
-	if (!is_first && !relmq__idset_has(&m->parked, handle))
-		return RELMQ__KEEP;
-
-	relmq__idset_remove(&m->handles, handle);
-	if (m->record == NULL) {
-		copy_out(m->opened, msg);
-		return RELMQ__ENOUGH;
-	}
-
-	if (m->parks) {
-		if (is_first)
-			note(m, what->id);
-		m->failure.code = relmq__idset_add(&m->parked, handle)
-		    ? park(m, msg, what->attempts - 1, what->reason, &m->failure)
-		    : relmq__fail_nomem(&m->failure);
-	} else if (!relmq__ladder_to_parking(msg, m->q->queue, (unsigned) what->attempts, what->reason)) {
-		m->failure.code = relmq__fail_nomem(&m->failure);
-	}
-
-	if (m->failure.code != RELMQ_OK)
-		return RELMQ__ENOUGH;
-	return m->parks ? RELMQ__DROP : RELMQ__REPLAY;
-}
-
-static relmq_code save(void *arg, relmq_error *err)
-{
-	moving *m = arg;
-	relmq_code code = m->failure.code;
-	if (code == RELMQ_OK)
-		code = relmq__parked_table_write(&m->table, err);
-	else
-		*err = m->failure;
-
-	record(m, code == RELMQ_OK);
-	return code;
-}
-
-static void arrived(void *arg, const relmq__msg *msg)
-{
-	moving *m = arg;
-	note(m, msg->props.message_id.bytes);
-	record(m, true);
-}
-
-/* No table says which tier has a message, so they are read in turn. An old tier may have been deleted. */
-static relmq_code walk_tiers(moving *m, const relmq__chosen *chosen, size_t count, relmq_error *err)
-{
-	char tiers[sizeof(m->q->tiers)], name[RELMQ__QUEUE_NAME_SIZE],
-	    *rest = memcpy(tiers, m->q->tiers, sizeof(tiers));
-
-	bool room = relmq__idset_init(&m->handles, count) && relmq__idset_init(&m->parked, 0);
-	for (size_t i = 0; i < count && room; i++)
-		room = relmq__idset_add(&m->handles, chosen[i].handle);
-	relmq_code code = room ? RELMQ_OK : relmq__fail_nomem(err);
-
-	for (const char *tier; code == RELMQ_OK && seeks_more(m) && (tier = strsep(&rest, ",")) != NULL;) {
-		relmq__walk w = { &m->q->settings->rabbitmq, m->q->queue, decide, save, arrived, meanwhile, m,
-			.stop = &m->stop, .limit = RELMQ__LIMIT_IGNORE, .tier = name };
-		relmq__ladder_tier_name(name, m->q->queue, tier);
-
-		code = relmq__walk_run(&w, err);
-		end_noted(m, code == RELMQ_OK);
-		if (code == RELMQ_EBROKER && err->native == AMQP_NOT_FOUND && w.seen == 0)
-			code = RELMQ_OK;
-	}
-
-	relmq__idset_free(&m->handles);
-	relmq__idset_free(&m->parked);
-	return code;
-}
-
-/* --- both ------------------------------------------------------------------------------------ */
-
-/* By list and position; the messages of tiers come last. */
+/* By list and position. */
 static int by_list(const void *a, const void *b)
 {
 	const relmq__chosen *x = a, *y = b;
@@ -376,33 +247,23 @@ relmq_code relmq__waiting_change(
     const relmq__waiting_queue *q, relmq__record *r, relmq__chosen *chosen, size_t count, relmq_error *err)
 {
 	moving m = { q, r, .parks = r->action->kind == RELMQ__ACT_PARK, .table.db = q->db };
-	size_t rows = count, at = 0;
-	int64_t now_us = 0;
+	relmq_code code = RELMQ_OK;
 
 	qsort(chosen, count, sizeof(*chosen), by_list);
-	while (rows > 0 && (chosen[rows - 1].handle & RELMQ__NO_ROW) != 0)
-		rows--;
-
 	(void) relmq__record_begin(r);
-	relmq_code code = relmq__db_number(q->db, 0, &now_us, err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
-	(void) snprintf(m.began, sizeof(m.began), RELMQ__TIME_AT("%lld"), (long long) now_us);
 
-	for (meanwhile(&m); code == RELMQ_OK && at < rows && !m.stop; meanwhile(&m)) {
-		size_t taken = 0;
+	for (size_t at = 0, taken = 0; code == RELMQ_OK; at += taken) {
+		relmq__record_tick(r);
+		code = relmq__record_check(r, err);
+		if (code != RELMQ_OK || at == count || is_stopped(q))
+			break;
+
 		unsigned tries = 0;
 		do
-			code = change_batch(&m, chosen + at, rows - at, &taken, err);
+			code = change_batch(&m, chosen + at, count - at, &taken, err);
 		while (relmq__db_again(q->db, code, &tries, TRIES));
-		at += taken;
 	}
 
-	if (code == RELMQ_OK && !m.stop)
-		code = walk_tiers(&m, chosen + rows, count - rows, err);
-
-	if (code == RELMQ_OK && m.failure.code != RELMQ_OK) {
-		code = m.failure.code;
-		*err = m.failure;
-	}
 	if (m.parks && r->done > 0) /* afterwards each consumer drops a copy of these messages */
 		(void) poll(NULL, 0, RELMQ__PARKED_IDS_MS);
 
@@ -413,13 +274,12 @@ relmq_code relmq__waiting_change(
 
 relmq_code relmq__waiting_open(const relmq__waiting_queue *q, relmq__chosen c, relmq__opened *out, relmq_error *err)
 {
-	moving m = { q, .opened = out };
+	moving m = { .q = q };
 	MYSQL_RES *res = NULL;
 	MYSQL_ROW row;
 	relmq__msg *msg = NULL;
 
-	relmq_code code =
-	    (c.handle & RELMQ__NO_ROW) != 0 ? walk_tiers(&m, &c, 1, err) : read_row(&m, &c, &res, &row, &msg, err);
+	relmq_code code = read_row(&m, &c, &res, &row, &msg, err);
 	if (code == RELMQ_OK && msg != NULL)
 		copy_out(out, msg);
 

@@ -42,7 +42,7 @@ typedef struct relmq__parking {
 	relmq__order order;
 } relmq__parking;
 
-/** The ready messages of `queue`, a parking queue or a retry tier; 0 is certain. Uses a connection of its own. If a
+/** The ready messages of the parking queue `queue`; 0 is certain. Uses a connection of its own. If a
  *  message reaches the confirming consumer, the call ends as slowly as relmq__parking_close(). `err` is required.
  *  @retval RELMQ_EBROKER the number is not known: native 404 (no such queue), RELMQ__PARKING_BUSY,
  *          RELMQ__PARKING_UNANSWERED, or no broker */

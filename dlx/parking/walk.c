@@ -217,10 +217,8 @@ static relmq_code session(run *r, relmq_error *err)
 	uint64_t before = r->decided;
 	r->lost = (relmq_error) RELMQ_ERROR_INIT;
 
-	relmq_code code = r->walk->tier != NULL
-	    ? relmq__parking_open_queue(&r->parking, r->walk->settings, r->walk->tier, err)
-	    : relmq__limit_open(
-	          &r->parking, r->walk->settings, r->walk->queue, (uint64_t) r->walk->rate * PORTION_S, &r->limit, err);
+	relmq_code code = relmq__limit_open(
+	    &r->parking, r->walk->settings, r->walk->queue, (uint64_t) r->walk->rate * PORTION_S, &r->limit, err);
 	if (code != RELMQ_OK)
 		return code;
 
@@ -259,7 +257,6 @@ static bool init(run *r, relmq__walk *w)
 	r->length_ms = RELMQ_FAIL_NUMBER("dlx.session_ms", SESSION_MS);
 
 	r->resend.settings = w->settings;
-	r->resend.parks = w->tier != NULL;
 	r->resend.rate.per_s = w->rate;
 	r->resend.stop = w->stop;
 	r->resend.arrived = on_arrived;

@@ -41,7 +41,6 @@ typedef struct relmq__walk {
 	int64_t rate;                      /* replays a second; 0: no limit    */
 	const volatile sig_atomic_t *stop; /* when true, the walk ends cleanly and soon; may be NULL */
 	relmq__limit limit;
-	const char *tier;   /* NULL, or a retry tier to read instead, with LIMIT_IGNORE; a replay keeps its counters */
 	uint64_t row;       /* during decide(): the id of the message's row in message_parked; 0: it is in the queue */
 	uint64_t parked_us; /* during decide(): that row's parked_at, since 1970; 0: the message is in the queue */
 	/* Results so far. They are never cleared, so several walks add up. */

@@ -149,7 +149,7 @@ typedef struct relmq_consumer_opts {
 	/** The most messages in a transaction; 0: as for the queue's key `batch_max`. Set 1 if effects lie outside `tx`. */
 	unsigned batch_max;
 	unsigned max_attempts;       /**< attempts before a message is parked; 0: 5 */
-	const char *retry_tiers;     /**< NULL: "5s,30s,5m"; copied. relmq_consumer_declare() makes these queues */
+	const char *retry_tiers;     /**< the delays before retries; the last repeats. NULL: "5s,30s,5m"; copied */
 	int64_t shutdown_timeout_ms; /**< how long a stop waits for handlers; 0: 30000 */
 	/** Where to find the id of a message without message_id: "header.NAME", "payload.path.to[0].field" (JSON),
 	 * "correlation_id", or "random" (a redelivery repeats the effect). Copied. NULL: such messages are parked. */
@@ -183,8 +183,8 @@ typedef struct relmq_consumer_opts {
  * keyfile name the client's certificate and key. verify=verify_none turns the verification off.
  *
  * Of the options, only `partitions` must lie in the range of its key in the configuration. A `prefetch` above 2000
- * counts as 2000, and a negative `shutdown_timeout_ms` as no wait; the log has a warning for each. `retry_tiers` may
- * repeat a delay, and with "" a failed message is parked at once.
+ * counts as 2000, and a negative `shutdown_timeout_ms` as no wait; the log has a warning for each. With
+ * `retry_tiers` "", a failed message is parked at once.
  *
  * @retval RELMQ_EINVAL, RELMQ_ENOMEM, RELMQ_ECONFIG
  */
@@ -203,7 +203,7 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_consumer_handle_batch(
     relmq_consumer *c, const char *queue, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err);
 
 /**
- * Declare each queue that has a handler, with its retry tiers and its parking queue, exactly as this consumer needs
+ * Declare each queue that has a handler, with its parking queue, exactly as this consumer needs
  * them. In all else, such as waits, codes and results, the call is like relmq_declare() of relmq/setup.h.
  *
  * Call before relmq_consumer_run(), on the thread that registered the handlers. `c` stays the caller's.
@@ -224,7 +224,7 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_consumer_run(relmq_consumer *c, relmq_err
 RELMQ_API void relmq_consumer_stop(relmq_consumer *c);
 
 enum {
-	RELMQ_TIERS_MAX = 10 /**< the most retry tiers that one queue can have */
+	RELMQ_TIERS_MAX = 10 /**< the most delays in `retry_tiers` that one queue can have */
 };
 
 /** A consumer's counters since run() began, and its current state. Counters only rise. */
@@ -240,14 +240,14 @@ typedef struct relmq_consumer_stats {
 	uint64_t dropped;                          /**< unfinished at a lost connection or a stop; redelivered */
 	uint64_t batches;                          /**< batches with effects; effects / batches is their mean size */
 	uint64_t purged;                           /**< deleted rows of ids and steps, older than inbox_retention */
-	uint64_t retried_by_tier[RELMQ_TIERS_MAX]; /**< `retried` for each retry tier in order, over all queues */
+	uint64_t retried_by_tier[RELMQ_TIERS_MAX]; /**< `retried` by the position of its delay, over all queues */
 	/** @name Current state */
 	uint64_t in_flight;       /**< delivered and not yet finished */
 	uint32_t workers_up;      /**< workers that have a database session */
 	uint32_t broker_up;       /**< 1: connected to the broker; without one, consuming has begun */
-	uint32_t ladder_up;       /**< 1: the failure publisher, which retries and parks, is connected */
-	uint32_t ladder_blocked;  /**< 1: the broker has an alarm; failed messages wait */
-	uint32_t ladder_refusing; /**< 1: a retry tier or the parking queue is full or missing; failed messages wait */
+	uint32_t ladder_up;       /**< 1: the failure publisher, which parks, is connected */
+	uint32_t ladder_blocked;  /**< 1: the broker has an alarm; messages wait to be parked */
+	uint32_t ladder_refusing; /**< 1: a parking queue is full or missing; messages wait to be parked */
 	uint32_t reserved;        /**< always 0 */
 	/** @name Durations, and a further counter */
 	/** The handler's time per message. The time of a call with several messages is divided among them. */
@@ -371,9 +371,8 @@ RELMQ_API RELMQ_CHECK relmq_verdict relmq_delivery_saga_reply(relmq_delivery *d,
 /**
  * With RELMQ_RETRY: ask for a longer delay before the next attempt, as HTTP's Retry-After does. Cannot fail.
  *
- * The message waits in the first retry tier that is long enough, or else in the last. It never gets an earlier tier
- * than its attempt calls for. A held key (on_retry "hold_key") waits for `delay_ms` itself, if that is longer than
- * the tier. Retry "native" has only one delay. The attempt counts as usual. A batch function's delay is ignored.
+ * The message waits for `delay_ms`, if that is longer than the delay that its attempt calls for. The attempt counts as
+ * usual. A batch function's delay is ignored.
  *
  * @param delay_ms cut to 30 days; 0 or less: the usual delay.
  */

@@ -74,15 +74,14 @@ typedef struct relmq_setup_opts {
 RELMQ_API RELMQ_CHECK relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err);
 
 /**
- * Declare every work queue of the configuration, with its retry tiers, its parking queue and its bindings. The call
+ * Declare every work queue of the configuration, with its parking queue and its bindings. The call
  * removes no binding, and sets no policies: see rabbit-policies/README.md.
  *
  * With "broker": "none", the call writes the rows of the queues and bindings instead, after relmq_migrate(). It then
  * fails with RELMQ_EDB, or with RELMQ_ECONFIG if the database's messages go through RabbitMQ.
  *
  * The call makes a few round trips for each queue, and the time-outs of the section `rabbitmq` bound each of them.
- * After a failure or a crash, the next call declares the rest. A work queue is made only after its retry tiers and
- * its parking queue.
+ * After a failure or a crash, the next call declares the rest. A work queue is made only after its parking queue.
  *
  * @retval RELMQ_OK      all queues exist, except a "foreign" work queue that its owner has not declared yet.
  * @retval RELMQ_EBROKER see err->native. 406: a queue exists with other arguments, and nothing was changed.

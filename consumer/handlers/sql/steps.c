@@ -148,7 +148,7 @@ void relmq__sql_step_fail_with(batch *b, const step *s, const relmq_error *err)
 }
 
 /* A required change is missing. That is a REJECT: "no stock left" is an answer, for which a saga should not wait
- * through the retry tiers. The reason goes to other services, so it quotes the SQL only up to its first string, which
+ * through its retries. The reason goes to other services, so it quotes the SQL only up to its first string, which
  * may be secret. */
 static void fail_unchanged(batch *b, const step *s)
 {
