@@ -154,7 +154,7 @@ inline read_row()
 	saw_rabbitmq = row == NEW || mutation == ALWAYS_TRUSTED || mutation == ROW_REMEMBERED && saw_rabbitmq
 }
 
-/* consumer/worker/defer.c:relmq__worker_has_deferred_keys */
+/* consumer/worker/room.c:relmq__worker_has_deferred_keys */
 inline look()
 {
 	d_step { may_trust = 1; read_row() };

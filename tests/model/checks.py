@@ -77,11 +77,16 @@ def opening_without(rule: str, about: str, promise: str, hazards: str = "", **si
 consumer("no_retries", "three messages of a key, two consumers")
 consumer("ladder", "RETRY, parking and replay; later ones of the key pass", NO_ORDER, ROWS=2, RETRIES=2, REPLAYS=1,
          FAULTS=1)
+consumer("own_list_two_faults", "a retry in a list of its own, and two faults", NO_ORDER, ROWS=2, RETRIES=2)
+consumer("parked_at_once", "the first failure parks, and the message has no row", NO_ORDER, MAX_ATTEMPTS=1, ROWS=2,
+         RETRIES=2, REPLAYS=1, FAULTS=1)
 consumer("held_key", "RETRY, parking and replay; later ones of the key wait", HOLD_KEY=1, ROWS=2, RETRIES=2, REPLAYS=1,
          FAULTS=1)
 consumer("held_keys", "three messages of two keys", HOLD_KEY=1, KEYS=0b0100, RETRIES=2, FAULTS=1)
 consumer("held_key_two_faults", "two faults", HOLD_KEY=1, ROWS=2, RETRIES=2)
 consumer("killer", "a message ends each process that runs it", NO_ORDER, "CRASH CUT NO_CONFIRM", KILLER=1, FAULTS=1)
+consumer("killer_retried", "... from a list of its own", NO_ORDER, "CRASH CUT NO_CONFIRM", KILLER=2, ROWS=2, RETRIES=1,
+         FAULTS=1)
 consumer("killer_held", "... and its key is held", NO_ORDER, "CRASH CUT NO_CONFIRM", KILLER=2, HOLD_KEY=1, ROWS=2,
          RETRIES=1, FAULTS=1)
 
@@ -89,8 +94,8 @@ consumer("ack_before_commit", "the delivery is acked when its handler begins", "
 consumer("claim_in_its_own_transaction", "the inbox row commits before the effect", "LOST", "CRASH", "CLAIM_APART",
          FAULTS=1)
 consumer("no_inbox", "ids are not recorded", "DOUBLED", "TWICE", "NO_INBOX", FAULTS=1)
-consumer("ladder_ack_before_confirm", "acked before ladder or parking have confirmed", "LOST", "CRASH",
-         "LADDER_ACK_FIRST", RETRIES=1, FAULTS=1)
+consumer("ladder_ack_before_confirm", "acked before the parking queue has confirmed", "LOST", "CRASH",
+         "LADDER_ACK_FIRST", MAX_ATTEMPTS=1, RETRIES=1, FAULTS=1)
 consumer("old_outcome_on_new_channel", "an outcome counts on a later channel", "LOST", "CRASH CUT", "OLD_OUTCOME")
 consumer("competing_consumers", "no single active consumer", "LATE", "", "COMPETING", FAULTS=0)
 consumer("start_not_recorded", "the start of an isolated message is not committed first", "ENDLESS", "",
@@ -105,8 +110,14 @@ consumer("removed_before_parked", "a held message leaves the table before parkin
          "UNPARKED", HOLD_KEY=1, RETRIES=2, FAULTS=1)
 consumer("copy_not_seen", "a parked message leaves the table although it has come back", "LOST", "", "COPY_UNSEEN",
          HOLD_KEY=1, RETRIES=2, REPLAYS=1, FAULTS=0)
+consumer("own_list_copy_not_seen", "... and the replay has failed, which only counts a copy in the row", "LOST", "",
+         "COPY_UNSEEN", ROWS=1, RETRIES=3, REPLAYS=1, FAULTS=0)
+consumer("own_list_copy_not_seen_control", "... the same size holds with the rule", NO_ORDER, "", ROWS=1, RETRIES=3,
+         REPLAYS=1, FAULTS=0)
 consumer("hold_ack_before_commit", "acked before the row in message_deferred has committed", "LOST", "CRASH",
          "HOLD_ACK_FIRST", HOLD_KEY=1, RETRIES=1, FAULTS=1)
+consumer("own_list_ack_before_commit", "... of a retry that holds no key", "LOST", "CRASH", "HOLD_ACK_FIRST", RETRIES=1,
+         FAULTS=1)
 consumer("removed_before_run", "a held message leaves the table when its handler begins", "LOST", "CRASH",
          "REMOVED_FIRST", HOLD_KEY=1, ROWS=1, RETRIES=1, FAULTS=1)
 
@@ -481,8 +492,8 @@ saga("limit_reply", "a reply has come after the backup", "BARE_UNDO", RESTORED, 
 
 # The test suite runs the checks that take seconds, and every check of a missing rule.
 QUICK = {name for name, check in CHECKS.items() if check["without"]} | {
-    "ranges", "one_relay", "two_relays", "no_retries", "ladder", "held_key", "killer", "external", "external_awake",
-    "external_copies", "external_killer"} | {
+    "ranges", "one_relay", "two_relays", "no_retries", "ladder", "parked_at_once", "held_key", "killer", "external",
+    "external_awake", "external_copies", "external_killer"} | {
     name for name in CHECKS
     if name.startswith(("marks_", "calls_", "once_per_", "returns_", "partitions_", "broker_", "saga_"))
     and not name.endswith(("_two_faults", "_large", "_control"))}

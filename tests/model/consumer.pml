@@ -1,5 +1,8 @@
 /* consumer.pml - from the work queue to the effect, as in consumer/ and dlx/. Each of two processes has a receiver, a
- * worker, a failure publisher and a key scheduler. The ladder, parking and replay are included.
+ * worker, a failure publisher and a key scheduler. Parking and replay are included.
+ *
+ * Every retry waits in message_deferred: in its key's list with on_retry "hold_key", and otherwise in a list of its
+ * own. So a message from the broker is always on its first attempt.
  *
  * There are up to four messages of two keys. The publisher is ideal: messages come in order, and sometimes twice.
  * Messages are handled one by one. A batch equals several steps with no other thread in between; a failed batch is
@@ -20,6 +23,7 @@ static int given(const char *name)
 
 #define MOST 5 /* messages 1 to 4 */
 #define KEY(i) ((keys >> (i)) & 1)
+#define LIST(i) (hold_key -> KEY(i) : (i) - 1) /* the list in which message i waits */
 #define PREFETCH 2
 
 /* --- what is given --------------------------------------------------------------------------- */
@@ -57,7 +61,7 @@ hidden byte lost, late, stuck, doubled, endless, needless;
 #define ACK_FIRST 1       /* acked before COMMIT */
 #define CLAIM_APART 2     /* the inbox row has a transaction of its own */
 #define NO_INBOX 3
-#define LADDER_ACK_FIRST 4 /* acked before the ladder has confirmed */
+#define LADDER_ACK_FIRST 4 /* acked before the parking queue has confirmed */
 #define OLD_OUTCOME 5     /* an outcome of an earlier channel acks on this one */
 #define COMPETING 6       /* no single active consumer */
 #define START_UNRECORDED 7    /* the start of an isolated message is not recorded */
@@ -79,13 +83,11 @@ hidden byte lost, late, stuck, doubled, endless, needless;
 
 /* --- the broker ------------------------------------------------------------------------------ */
 
-chan fresh = [6] of { byte, byte };              /* message, attempt */
-chan redelivered = [6] of { byte, byte, byte };     /* also the count; these go before fresh */
-chan unacked[2] = [PREFETCH] of { byte, byte, byte };
+chan fresh = [6] of { byte };                    /* message */
+chan redelivered = [6] of { byte, byte };        /* also the count; these go before fresh */
+chan unacked[2] = [PREFETCH] of { byte, byte };
 bit open[2];
 byte served;                                     /* the consumer; 2: none */
-chan short_tier = [4] of { byte, byte };
-chan long_tier = [4] of { byte, byte };
 chan parked = [8] of { byte };
 byte sent;
 
@@ -93,7 +95,8 @@ byte sent;
 
 byte done;                /* message_inbox: DONE, a bit each */
 byte starts[MOST];        /* recorded starts of unfinished messages */
-chan list[2] = [4] of { byte }; /* message_deferred: a key's messages in their order */
+chan list[4] = [4] of { byte }; /* message_deferred: each list's messages in their order */
+#define DEFERRED_ROWS (len(list[0]) + len(list[1]) + len(list[2]) + len(list[3]))
 mtype = { NEVER, DUE, LEASED };
 mtype time[MOST];         /* next_attempt_at, which always comes in the end */
 byte tries[MOST];         /* attempts */
@@ -102,18 +105,18 @@ byte copies[MOST];        /* copies */
 
 /* --- a consumer ------------------------------------------------------------------------------ */
 
-chan worker_queue[2] = [4] of { byte, byte, byte }; /* not begun: message, attempt, redeliveries */
-chan failures[2] = [4] of { byte, byte, bit, bit };  /* message, attempt, to parking, channel gone */
-chan ended[2] = [4] of { byte, byte, bit };        /* to be acked: message, attempt, channel gone */
+chan worker_queue[2] = [4] of { byte, byte };      /* not begun: message, redeliveries */
+chan failures[2] = [4] of { byte, bit };           /* to be parked: message, channel gone */
+chan ended[2] = [4] of { byte, bit };              /* to be acked: message, channel gone */
 
 mtype = { IDLE, CHECK_KEY, BEHIND, GUARDED, START, RUN, CLAIMED, FAILED, BEGIN, PARK, SETTLE };
 mtype worker[2];
-byte at[2], attempt[2];                            /* the worker's message */
+byte at[2];                                        /* the worker's message */
 bit again[2], gone[2];                             /* isolated; channel gone */
 bit first_run[2];                                  /* it is not redelivered, and no opening of it has failed */
 byte unheld[2];                                    /* how many messages, from this one on, share "no lists" */
 
-/* The key scheduler and its worker, which run a batch of one or two messages of a key. */
+/* The key scheduler and its worker, which run a batch of one or two messages of a list. */
 #define IN(c, j) ((c) * 2 + (j))
 mtype = { UNTOUCHED, OVER, LATER };
 mtype scheduler[2];
@@ -162,13 +165,13 @@ inline deliver()
 {
 	do
 	:: TAKES(served) && len(redelivered) > 0 ->
-		redelivered?x,y,p;
-		unacked[served]!x,y,p;
-		worker_queue[served]!x,y,p
+		redelivered?x,p;
+		unacked[served]!x,p;
+		worker_queue[served]!x,p
 	:: TAKES(served) && len(redelivered) == 0 && len(fresh) > 0 ->
-		fresh?x,y;
-		unacked[served]!x,y,0;
-		worker_queue[served]!x,y,0;
+		fresh?x;
+		unacked[served]!x,0;
+		worker_queue[served]!x,0;
 		served = (mutation == COMPETING && TAKES(1 - served) && open[1 - served] -> 1 - served : served)
 	:: !TAKES(served) && mutation == COMPETING && served < 2 && open[1 - served] && TAKES(1 - served) &&
 		len(redelivered) + len(fresh) > 0 -> served = 1 - served
@@ -176,8 +179,7 @@ inline deliver()
 		!(!TAKES(served) && mutation == COMPETING && served < 2 && open[1 - served] && TAKES(1 - served) &&
 		len(redelivered) + len(fresh) > 0) -> break
 	od;
-	x = 0;
-	y = 0
+	x = 0
 }
 
 /* consumer/receive/channel.c:relmq__channel_lost, consumer/worker/loop.c:drop_stale: messages that were not begun
@@ -187,22 +189,22 @@ inline lose_channel(c)
 {
 	open[c] = 0;
 	do
-	:: len(unacked[c]) > 0 -> unacked[c]?x,y,p; redelivered!x,y,(p < 2 -> p + 1 : 2)
+	:: len(unacked[c]) > 0 -> unacked[c]?x,p; redelivered!x,(p < 2 -> p + 1 : 2)
 	:: len(unacked[c]) == 0 -> break
 	od;
 	do
-	:: len(worker_queue[c]) > 0 -> worker_queue[c]?x,y,p
+	:: len(worker_queue[c]) > 0 -> worker_queue[c]?x,p
 	:: len(worker_queue[c]) == 0 -> break
 	od;
 	m = len(failures[c]);
 	do
-	:: m > 0 -> failures[c]?x,y,p,q; failures[c]!x,y,p,1; m--
+	:: m > 0 -> failures[c]?x,p; failures[c]!x,1; m--
 	:: m == 0 -> break
 	od;
 	m = len(ended[c]);
 	do
-	:: m > 0 && mutation == OLD_OUTCOME -> ended[c]?x,y,p; ended[c]!x,y,1; m--
-	:: m > 0 && mutation != OLD_OUTCOME -> ended[c]?x,y,p; m--
+	:: m > 0 && mutation == OLD_OUTCOME -> ended[c]?x,p; ended[c]!x,1; m--
+	:: m > 0 && mutation != OLD_OUTCOME -> ended[c]?x,p; m--
 	:: m == 0 -> break
 	od;
 	gone[c] = worker[c] != IDLE;
@@ -217,15 +219,14 @@ inline die(c)
 	worker[c] = IDLE;
 	lose_channel(c);
 	do
-	:: len(failures[c]) > 0 -> failures[c]?x,y,p,q
+	:: len(failures[c]) > 0 -> failures[c]?x,p
 	:: len(failures[c]) == 0 -> break
 	od;
 	do
-	:: len(ended[c]) > 0 -> ended[c]?x,y,p
+	:: len(ended[c]) > 0 -> ended[c]?x,p
 	:: len(ended[c]) == 0 -> break
 	od;
 	at[c] = 0;
-	attempt[c] = 0;
 	again[c] = 0;
 	first_run[c] = 0;
 	if
@@ -252,7 +253,7 @@ inline kill_by(c, i)
 inline finish(c)
 {
 	if
-	:: !gone[c] || mutation == OLD_OUTCOME -> ended[c]!at[c],attempt[c],gone[c]
+	:: !gone[c] || mutation == OLD_OUTCOME -> ended[c]!at[c],gone[c]
 	:: else
 	fi;
 	rest(c)
@@ -264,15 +265,14 @@ inline rest(c)
 	unheld[c] = (mutation == ANSWER_OUTLASTS && unheld[c] > 0 -> unheld[c] - 1 : 0);
 	worker[c] = IDLE;
 	at[c] = 0;
-	attempt[c] = 0;
 	again[c] = 0;
 	first_run[c] = 0;
 	gone[c] = 0
 }
 
-inline to_failures(c, parks)
+inline to_failures(c)
 {
-	failures[c]!at[c],attempt[c],parks,gone[c];
+	failures[c]!at[c],gone[c];
 	if
 	:: mutation == LADDER_ACK_FIRST -> finish(c)
 	:: else -> rest(c)
@@ -286,12 +286,12 @@ inline record_start(i)
 	printf("consumer: start %d of message %d is recorded\n", starts[i], i)
 }
 
-/* consumer/admission/deferred.c:insert. A copy of a message that is already held is only counted. */
+/* consumer/admission/deferred.c:insert. A copy of a message that already has a row is only counted. */
 inline hold(i, when, had)
 {
 	if
 	:: time[i] == 0 ->
-		list[KEY(i)]!i;
+		list[LIST(i)]!i;
 		time[i] = when;
 		tries[i] = had;
 		printf("consumer: message %d is held\n", i)
@@ -335,7 +335,7 @@ inline check_attempts(i)
  * that answer. */
 inline note_lists(c)
 {
-	unheld[c] = (len(list[0]) + len(list[1]) == 0 && !gone[c] -> 1 + len(worker_queue[c]) : 0)
+	unheld[c] = (DEFERRED_ROWS == 0 && !gone[c] -> 1 + len(worker_queue[c]) : 0)
 }
 
 /* --- the opening ----------------------------------------------------------------------------- */
@@ -355,9 +355,9 @@ inline back_to_queue(c)
 	if
 	:: !gone[c] ->
 		m = (mutation == PLACE_LOST -> 0 : len(worker_queue[c]));
-		worker_queue[c]!at[c],attempt[c],1;
+		worker_queue[c]!at[c],1;
 		do
-		:: m > 0 -> worker_queue[c]?x,y,p; worker_queue[c]!x,y,p; m--
+		:: m > 0 -> worker_queue[c]?x,p; worker_queue[c]!x,p; m--
 		:: m == 0 -> break
 		od
 	:: else
@@ -384,7 +384,7 @@ inline undo_opening(c, has_guard)
 
 /* --- what a scheduler does ------------------------------------------------------------------- */
 
-#define IS_DUE(i, key) (KEY(i) == key && time[i] == DUE)
+#define IS_DUE(i, key) (LIST(i) == key && time[i] == DUE)
 #define ANY_DUE(key) (IS_DUE(1, key) || IS_DUE(2, key) || IS_DUE(3, key) || IS_DUE(4, key))
 
 inline forget_series(c)
@@ -476,7 +476,7 @@ inline goes_on(c, how)
 /* consumer/held_keys/deferred_keys_settle.c:name_rows */
 inline remove(i)
 {
-	list[KEY(i)]??eval(i);
+	list[LIST(i)]??eval(i);
 	time[i] = 0;
 	tries[i] = 0;
 	taken[i] = 0;
@@ -499,7 +499,7 @@ inline remove(i)
  * (consumer/held_keys/deferred_keys_settle.c:make_next_rows_due). */
 inline settle(c)
 {
-	p = KEY(batch_of[IN(c, 0)]);
+	p = LIST(batch_of[IN(c, 0)]);
 	q = 0;
 	n = 0;
 	do
@@ -535,20 +535,18 @@ inline settle(c)
 	forget_series(c)
 }
 
-/* dlx/ladder/ladder.c:relmq__ladder_to_tier, dlx/ladder/ladder.c:relmq__ladder_to_parking */
-inline forward(i, a, parks)
+/* dlx/ladder/ladder.c:relmq__ladder_to_parking */
+inline park(i)
 {
-	if
-	:: parks -> parked!i; shown = shown | (1 << i); printf("parking: message %d\n", i)
-	:: !parks && a == 1 -> short_tier!i,a + 1; printf("ladder: message %d\n", i)
-	:: !parks && a > 1 -> long_tier!i,a + 1; printf("ladder: message %d\n", i)
-	fi
+	parked!i;
+	shown = shown | (1 << i);
+	printf("parking: message %d\n", i)
 }
 
 proctype consumer(byte c)
 {
-	byte i, a;
-	bit parks, stale;
+	byte i;
+	bit stale;
 end:
 	do
 	/* consumer/receive/channel.c:relmq__channel_may_open, consumer/receive/channel.c:open_all */
@@ -558,22 +556,19 @@ end:
 		deliver() }
 
 	/* consumer/worker/worker_queue.c:relmq__worker_queue_pick. A message redelivered once may only have been near a
-	 * crash; a message redelivered twice has its starts recorded. The model has no batches, and so no notes
-	 * (consumer/receive/redelivered.c:relmq__redelivered_may_crash). */
+	 * crash; a message redelivered twice has its starts recorded. */
 	:: d_step { worker[c] == IDLE && len(worker_queue[c]) > 0 && len(ended[c]) + len(failures[c]) < 4 ->
-		worker_queue[c]?i,a,p;
+		worker_queue[c]?i,p;
 		at[c] = i;
-		attempt[c] = a;
 		again[c] = p > 1;
 		first_run[c] = p == 0;
 		worker[c] = (hold_key && mutation != NO_LIST -> CHECK_KEY : START);
-		printf("consumer %d: has message %d, attempt %d\n", c, i, a);
+		printf("consumer %d: has message %d\n", c, i);
 		if
-		:: mutation == ACK_FIRST -> ended[c]!i,a,0; gone[c] = 1
+		:: mutation == ACK_FIRST -> ended[c]!i,0; gone[c] = 1
 		:: else
 		fi;
 		i = 0;
-		a = 0;
 		stale = 0 }
 	/* consumer/admission/deferred.c:find_held, consumer/admission/deferred.c:leave_out_known */
 	:: d_step { worker[c] == CHECK_KEY ->
@@ -591,7 +586,7 @@ end:
 	 * (consumer/admission/deferred.c:hold_lists) */
 	:: d_step { worker[c] == BEHIND ->
 		if
-		:: len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED -> hold(at[c], NEVER, attempt[c] - 1); finish(c)
+		:: len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED -> hold(at[c], NEVER, 0); finish(c)
 		:: !(len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED) -> worker[c] = START
 		fi }
 
@@ -650,7 +645,7 @@ end:
 		:: again[c] && !DONE(at[c]) ->
 			record_start(at[c]);
 			if
-			:: starts[at[c]] > max_attempts -> to_failures(c, 1)
+			:: starts[at[c]] > max_attempts -> to_failures(c)
 			:: else -> worker[c] = RUN
 			fi
 		fi }
@@ -669,76 +664,72 @@ end:
 		printf("consumer %d: message %d says RETRY\n", c, at[c]);
 		worker[c] = FAILED }
 	/* consumer/worker/outcome.c:note_failure, consumer/queue/work_queue.c:relmq__work_queue_delay_ms,
-	 * consumer/admission/deferred.c:relmq__deferred_begin */
+	 * consumer/admission/deferred.c:relmq__deferred_begin. A message that is too large for message_deferred is
+	 * parked like one that has a single attempt. */
 	:: d_step { worker[c] == FAILED ->
 		if
-		:: attempt[c] >= max_attempts -> check_attempts(at[c]); to_failures(c, 1)
-		:: attempt[c] < max_attempts && !hold_key -> to_failures(c, 0)
-		:: attempt[c] < max_attempts && hold_key && (gone[c] || DONE(at[c])) -> finish(c)
-		:: attempt[c] < max_attempts && hold_key && !gone[c] && !DONE(at[c]) ->
+		:: max_attempts == 1 -> check_attempts(at[c]); to_failures(c)
+		:: max_attempts > 1 && (gone[c] || DONE(at[c])) -> finish(c)
+		:: max_attempts > 1 && !gone[c] && !DONE(at[c]) ->
 			worker[c] = BEGIN;
 			if
-			:: mutation == HOLD_ACK_FIRST -> ended[c]!at[c],attempt[c],0; gone[c] = 1
+			:: mutation == HOLD_ACK_FIRST -> ended[c]!at[c],0; gone[c] = 1
 			:: else
 			fi
 		fi }
-	:: d_step { worker[c] == BEGIN -> hold(at[c], DUE, attempt[c]); finish(c) }
+	/* The row commits before the delivery is acked. */
+	:: d_step { worker[c] == BEGIN -> hold(at[c], DUE, 1); finish(c) }
 
 	/* consumer/failure/failure_publisher.c:publish, consumer/failure/failure_publisher.c:on_outcome */
 	:: d_step { len(failures[c]) > 0 ->
-		failures[c]?i,a,parks,stale;
-		forward(i, a, parks);
+		failures[c]?i,stale;
+		park(i);
 		if
-		:: !stale && mutation != LADDER_ACK_FIRST -> ended[c]!i,a,0
+		:: !stale && mutation != LADDER_ACK_FIRST -> ended[c]!i,0
 		:: else
 		fi;
 		i = 0;
-		a = 0;
-		parks = 0;
 		stale = 0 }
 	/* The message is sent again: common/mq/sender.c:finish_in_flight,
 	 * consumer/failure/failure_publisher.c:put_back */
 	:: d_step { MAY(NO_CONFIRM) && len(failures[c]) > 0 ->
 		faults--;
-		failures[c]?<i,a,parks,stale>;
-		forward(i, a, parks);
+		failures[c]?<i,stale>;
+		park(i);
 		i = 0;
-		a = 0;
-		parks = 0;
 		stale = 0 }
 	/* consumer/failure/failure_publisher.c:drop_stale */
-	:: d_step { len(failures[c]) > 0 && failures[c]?[_,_,_,1] && mutation != LADDER_ACK_FIRST ->
-		failures[c]?i,a,parks,stale;
+	:: d_step { len(failures[c]) > 0 && failures[c]?[_,1] && mutation != LADDER_ACK_FIRST ->
+		failures[c]?i,stale;
 		i = 0;
-		a = 0;
-		parks = 0;
 		stale = 0 }
 
 	/* consumer/receive/channel.c:relmq__channel_send_acks. Tags begin at 1 on every channel, so an old tag names
 	 * another message on the new channel. */
 	:: d_step { len(ended[c]) > 0 ->
-		ended[c]?i,a,stale;
+		ended[c]?i,stale;
 		if
-		:: !stale && unacked[c]??[eval(i),eval(a),_] -> unacked[c]??eval(i),eval(a),_; deliver()
-		:: !stale && !(unacked[c]??[eval(i),eval(a),_]) -> assert(mutation == OLD_OUTCOME)
+		:: !stale && unacked[c]??[eval(i),_] -> unacked[c]??eval(i),_; deliver()
+		:: !stale && !(unacked[c]??[eval(i),_]) -> assert(mutation == OLD_OUTCOME)
 		:: stale && len(unacked[c]) > 0 ->
 			m = len(unacked[c]) - 1;
 			do
-			:: m > 0 -> unacked[c]?x,y,p; unacked[c]!x,y,p; m--
+			:: m > 0 -> unacked[c]?x,p; unacked[c]!x,p; m--
 			:: m == 0 -> break
 			od;
-			unacked[c]?x,y,p;
+			unacked[c]?x,p;
 			printf("consumer %d: its old outcome acks message %d\n", c, x);
 			deliver()
 		:: stale && len(unacked[c]) == 0
 		fi;
 		i = 0;
-		a = 0;
 		stale = 0 }
 
 	/* consumer/held_keys/scheduler_scan.c:take_due */
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(0) -> take(c, 0) }
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(1) -> take(c, 1) }
+	:: d_step { scheduler[c] == IDLE && ANY_DUE(2) -> take(c, 2) }
+	:: d_step { scheduler[c] == IDLE && ANY_DUE(3) -> take(c, 3) }
 	/* consumer/transaction/transaction.c:run_with_opening. The opening of a held message has no guard
 	 * (consumer/admission/deferred.c:relmq__deferred_may_follow). Its RETRY, and its kill, end in the same state
 	 * as after the ordinary claim below. */
@@ -792,8 +783,8 @@ end:
 		:: else -> goes_on(c, LATER)
 		fi }
 	/* consumer/failure/failure_publisher.c:publish */
-	:: d_step { scheduler[c] == PARK -> forward(CURRENT(c), 0, 1); goes_on(c, OVER) }
-	:: d_step { MAY(NO_CONFIRM) && scheduler[c] == PARK -> faults--; forward(CURRENT(c), 0, 1) }
+	:: d_step { scheduler[c] == PARK -> park(CURRENT(c)); goes_on(c, OVER) }
+	:: d_step { MAY(NO_CONFIRM) && scheduler[c] == PARK -> faults--; park(CURRENT(c)) }
 	/* consumer/held_keys/scheduler_batches.c:settle_group */
 	:: d_step { scheduler[c] == SETTLE -> settle(c) }
 	/* consumer/held_keys/scheduler_batches.c:relmq__scheduler_renew ran too late */
@@ -813,18 +804,7 @@ end:
 	od
 }
 
-/* --- ladder, replay -------------------------------------------------------------------------- */
-
-/* dlx/ladder/declare.c:describe_tier: a tier's messages go back when their time is over */
-proctype ladder()
-{
-	byte i, a;
-end:
-	do
-	:: d_step { len(short_tier) > 0 -> short_tier?i,a; fresh!i,a; deliver(); i = 0; a = 0 }
-	:: d_step { len(long_tier) > 0 -> long_tier?i,a; fresh!i,a; deliver(); i = 0; a = 0 }
-	od
-}
+/* --- replay ---------------------------------------------------------------------------------- */
 
 /* dlx/parking/walk.c:replay */
 proctype replay()
@@ -839,13 +819,13 @@ end:
 		in_flight = 1;
 		if
 		:: mutation == REPLAY_ACK_FIRST -> parked?i
-		:: mutation != REPLAY_ACK_FIRST -> parked?<i>; fresh!i,1; deliver(); i = 0
+		:: mutation != REPLAY_ACK_FIRST -> parked?<i>; fresh!i; deliver(); i = 0
 		fi }
 	/* dlx/parking/resend.c:on_outcome, dlx/parking/walk.c:on_arrived */
 	:: d_step { in_flight ->
 		in_flight = 0;
 		if
-		:: mutation == REPLAY_ACK_FIRST -> fresh!i,1; deliver()
+		:: mutation == REPLAY_ACK_FIRST -> fresh!i; deliver()
 		:: mutation != REPLAY_ACK_FIRST -> parked?i
 		fi;
 		i = 0 }
@@ -859,9 +839,9 @@ proctype publisher()
 {
 end:
 	do
-	:: d_step { sent < messages -> sent++; fresh!sent,1; printf("queue: message %d\n", sent); deliver() }
-	:: d_step { MAY(TWICE) && sent > 0 -> faults--; fresh!sent,1; printf("queue: message %d again\n", sent); deliver() }
-	:: d_step { MAY(TWICE) && sent > 1 -> faults--; fresh!1,1; printf("queue: message 1 again\n"); deliver() }
+	:: d_step { sent < messages -> sent++; fresh!sent; printf("queue: message %d\n", sent); deliver() }
+	:: d_step { MAY(TWICE) && sent > 0 -> faults--; fresh!sent; printf("queue: message %d again\n", sent); deliver() }
+	:: d_step { MAY(TWICE) && sent > 1 -> faults--; fresh!1; printf("queue: message 1 again\n"); deliver() }
 	od
 }
 
@@ -874,8 +854,8 @@ proctype judge()
 end:
 	atomic { timeout ->
 		/* nothing waits for ever */
-		stuck = len(fresh) + len(redelivered) + len(unacked[0]) + len(unacked[1]) + len(list[0]) + len(list[1]) +
-			len(short_tier) + len(long_tier) > 0 || sent < messages;
+		stuck = len(fresh) + len(redelivered) + len(unacked[0]) + len(unacked[1]) + DEFERRED_ROWS > 0 ||
+			sent < messages;
 		assert(!stuck || !(promises & STUCK));
 		i = 1;
 		do
@@ -924,7 +904,6 @@ init {
 		:: consumers > 1 -> run consumer(1)
 		:: else
 		fi;
-		run ladder();
 		run replay();
 		run judge()
 	}

@@ -81,7 +81,7 @@ inline finish(w)
 #define MORE(n) ((n) < 2 -> (n) + 1 : 2)
 inline give_back(w) { copies[MORE(redeliveries[w])]++ }
 
-/* consumer/receive/redelivered.c:relmq__redelivered_may_crash: a message redelivered once may only have been near a
+/* consumer/receive/handover.c:may_crash: a message redelivered once may only have been near a
  * crash */
 #define ISOLATED(w) (redeliveries[w] > 1)
 
@@ -174,7 +174,7 @@ end:
 		:: else -> under[w] = 0; had[w] = 0; worker[w] = HAS; printf("worker %d: the claim was taken over\n", w)
 		fi }
 	:: d_step { MAY(NO_ANSWER) && worker[w] == RAN && OWNS(w) -> faults--; state = DONE; lease = FREE }
-	/* consumer/external/settle.c:release, consumer/inbox/lease.c:relmq__claim_release; then ladder or parking,
+	/* consumer/external/settle.c:release, consumer/inbox/lease.c:relmq__claim_release; then a retry or parking,
 	 * and the ack */
 	:: d_step { worker[w] == FAILED || worker[w] == GIVEN_UP ->
 		if

@@ -75,7 +75,7 @@ hidden byte lost, stuck, doubled, repeated, needless;
 #define HASH 4
 #define EITHER(value, otherwise) ((value) != 0 -> (value) : (otherwise))
 
-byte copies[4];           /* in the queue or a retry tier; they come in any order */
+byte copies[4];           /* in the queue, or waiting for a retry; they come in any order */
 byte parked[4];
 
 /* message_inbox */
@@ -212,7 +212,7 @@ inline ack(w)
 
 inline retry(w)
 {
-	printf("worker %d: sends message %d to a retry tier\n", w, M);
+	printf("worker %d: lets message %d wait for its retry\n", w, M);
 	copies[M]++;
 	let_go(w)
 }

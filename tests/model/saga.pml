@@ -1,7 +1,7 @@
 /* saga.pml - one saga of two steps and its own undo, as in handlers/saga/: coordinators, a participant for each step,
  * and an operator.
  *
- * Any message of a queue may be the next one, which covers retry tiers, and commands and undos in different queues.
+ * Any message of a queue may be the next one, which covers retries, and commands and undos in different queues.
  * README.md explains steps, hazards and the references to functions. */
 
 c_decl {
