@@ -333,7 +333,7 @@ collect() {
 		case $name in
 		audit) n[published]=$value ;;
 		orders.parked) n[parked]=$value ;;
-		orders | orders.retry.*) n[queued]=$((${n[queued]:-0} + value)) ;;
+		orders) n[queued]=$value ;;
 		esac
 	done < <(messages_in_queues)
 	[[ -n ${n[calm_ms]:-} && -n ${n[published]:-} && -n ${n[parked]:-} && -n ${n[queued]:-} ]] ||
