@@ -32,6 +32,7 @@ list(APPEND relmq_admin_sources
     dlx/commands/spool.c
     dlx/commands/summary.c
     dlx/commands/watch.c
+    dlx/operate/discard.c
     dlx/operate/edit.c
     dlx/operate/mover.c
     dlx/operate/risk.c
@@ -41,6 +42,5 @@ list(APPEND relmq_admin_sources
     dlx/operate/browse.c
     dlx/operate/catalog.c
     dlx/operate/copy.c
-    dlx/operate/sweep.c
     dlx/operate/transfer.c
     dlx/operate/waiting.c)

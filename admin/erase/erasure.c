@@ -234,7 +234,7 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
     bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg))
 {
 	walking s = { e, queue, drops, 0 };
-	relmq__sweep sweep = { on_message, on_meanwhile, &s, &s.stop };
+	relmq__discarder discarder = { on_message, on_meanwhile, &s, &s.stop };
 	relmq__waiting_queue known;
 	relmq_error err = RELMQ_ERROR_INIT;
 
@@ -243,7 +243,7 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 	    !relmq__waiting_queue_of(&e->finder, queue->queue, 0, &known))
 		return;
 
-	relmq_code code = relmq__sweep_run(&e->finder.settings->rabbitmq, queue->queue, &sweep, &err);
+	relmq_code code = relmq__discard_parked(&e->finder.settings->rabbitmq, queue->queue, &discarder, &err);
 	const relmq__queue_row *row = relmq__queue_rows_find(&e->finder.queues, queue->queue);
 	if (code == RELMQ_OK && row != NULL && row->tiers[0] != '\0')
 		code = relmq__fail_from(&err, RELMQ_EBROKER, 0, RELMQ_FROM_AMQP, 0,

@@ -22,9 +22,10 @@
 /* Joins a list (db/list.h) whose column `id` has positions to the rows, which get the alias `d`. */
 #define RELMQ__JOIN_BY_POSITION " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.id"
 
-/* The SQL condition that `headers`, as AMQP encodes them, have the header `name` with a text of up to 255 bytes. */
+/* The SQL condition that `headers`, as AMQP encodes them, have a header with a text of up to 255 bytes. All three
+ * are SQL. */
 #define RELMQ__SQL_HAS_HEADER(headers, name, text) \
-	"LOCATE(CONCAT('" name "S', X'000000', CHAR(LENGTH(" text ")), " text "), " headers ") > 0"
+	"LOCATE(CONCAT(" name ", 'S', X'000000', CHAR(LENGTH(" text ")), " text "), " headers ") > 0"
 
 /* The header that keeps a message's exchange, which has no column. An append without a broker adds it, so `relmq` also
  * takes it as the sign of such an append. */
@@ -38,7 +39,7 @@
  * id, so the header x-relmq-key is looked for. */
 #define RELMQ__SQL_IN_OWN_LIST                                                                           \
 	"(f.business_key IN (f.msg_id, CONCAT(LEFT(f.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "')) AND" \
-	" NOT " RELMQ__SQL_HAS_HEADER("f.headers", "x-relmq-key", "f.business_key") ")"
+	" NOT " RELMQ__SQL_HAS_HEADER("f.headers", "'x-relmq-key'", "f.business_key") ")"
 /* The format of the suffix of msg_id, if the id has a row with another payload. Takes this payload's CRC-32. */
 #define RELMQ__DEFERRED_OTHER_PAYLOAD "#%08lx"
 

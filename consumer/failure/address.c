@@ -1,5 +1,5 @@
-/* consumer/failure/address.c - writes the parking queue and the ladder's headers into a failed message, and makes them fit
- * into one frame. */
+/* consumer/failure/address.c - writes the parking queue and the ladder's headers into a failed message, and makes them
+ * fit into one frame. */
 #include <stdio.h>
 #include <string.h>
 

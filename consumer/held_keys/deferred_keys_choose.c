@@ -73,7 +73,7 @@ static void add_is_own(const choosing *c)
 	relmq__sql_addf(&c->keys->sql,
 	    "(SELECT 1 FROM relmq_layout l WHERE l.inbox = %s:bytes AND l.queue <> %s:bytes"
 	    " AND l.retention_at > NOW(6) - INTERVAL 2 MINUTE"
-	    " AND " RELMQ__SQL_HAS_HEADER("message_deferred.headers", "x-relmq-queue", "l.queue") " LIMIT 1) IS NULL",
+	    " AND " RELMQ__SQL_HAS_HEADER("message_deferred.headers", "'x-relmq-queue'", "l.queue") " LIMIT 1) IS NULL",
 	    c->consumer, c->next->only_of);
 }
 

@@ -33,8 +33,8 @@ static relmq_code count_up_to(
 	return relmq__deferred_count(&w->outcomes.deferred, q->consumer, max, count, err);
 }
 
-/* No index tells a retry from another row. So the retries are counted only if the two kinds together reach a bound. That
- * count has no limit, or the retries above it would be taken for the other kind. It reads only first rows of lists. */
+/* No index tells a retry from another row. So the retries are counted only if the two kinds together reach a bound.
+ * That count has no limit, or the retries above it would be taken for the other kind. It reads only first rows. */
 static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *q, relmq_error *err)
 {
 	relmq__deferral_state *known = &w->deferrals[q->index];

@@ -107,8 +107,8 @@ bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t i
 /* Whether only the existing queues of a ladder are compared, or missing ones are created too. */
 typedef enum pass { EXISTING, ALL } pass;
 
-/* A queue that 0.7.0 has declared for native retry keeps its arguments x-delayed-retry-*. They delay only a message that
- * is nacked back into the queue, which relmq never does. The broker names them after any other difference. */
+/* A queue that 0.7.0 has declared for native retry keeps its arguments x-delayed-retry-*. They delay only a message
+ * that is nacked back into the queue, which relmq never does. The broker names them after any other difference. */
 static bool differs_only_in_delay(const relmq_error *err)
 {
 	char refusal[RELMQ__FIT_WHOLE_SIZE];

@@ -108,18 +108,18 @@ RELMQ_CHECK relmq_code relmq__waiting_change(
 RELMQ_CHECK relmq_code relmq__waiting_open(
     const relmq__waiting_queue *q, relmq__chosen c, relmq__opened *out, relmq_error *err);
 
-typedef struct relmq__sweep {
+typedef struct relmq__discarder {
 	/** Called once for each message. True drops it, and no copy is saved. */
 	bool (*drops)(void *arg, relmq__msg *msg);
 	void (*meanwhile)(void *arg); /* called between two messages, and during a wait */
 	void *arg;
 	const volatile sig_atomic_t *stop;
-} relmq__sweep;
+} relmq__discarder;
 
 /** Reads the parking queue of `queue`, if it exists. The messages that stay keep their order.
  *  @retval RELMQ_EBROKER also if another reader may have held messages back */
-RELMQ_CHECK relmq_code relmq__sweep_run(
-    const relmq__rabbitmq_settings *broker, const char *queue, relmq__sweep *s, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__discard_parked(
+    const relmq__rabbitmq_settings *broker, const char *queue, relmq__discarder *s, relmq_error *err);
 
 /** Moves the messages of a queue that is retired, with their ids and with their attempts reset. */
 typedef struct relmq__transfer {

@@ -1,4 +1,4 @@
-/* dlx/operate/sweep.c - walks a parking queue, and drops messages without saving them. */
+/* dlx/operate/discard.c - walks a parking queue, and drops messages without saving them. */
 #include "base/error.h"
 #include "dlx/operate/operate.h"
 #include "dlx/parking/walk.h"
@@ -6,19 +6,19 @@
 
 static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
-	const relmq__sweep *s = arg;
+	const relmq__discarder *s = arg;
 	(void) what;
 	return s->drops(s->arg, msg) ? RELMQ__DROP : RELMQ__KEEP;
 }
 
 static void meanwhile(void *arg)
 {
-	const relmq__sweep *s = arg;
+	const relmq__discarder *s = arg;
 	s->meanwhile(s->arg);
 }
 
-relmq_code relmq__sweep_run(
-    const relmq__rabbitmq_settings *broker, const char *queue, relmq__sweep *s, relmq_error *err)
+relmq_code relmq__discard_parked(
+    const relmq__rabbitmq_settings *broker, const char *queue, relmq__discarder *s, relmq_error *err)
 {
 	relmq__walk w = { broker, queue, decide, .meanwhile = meanwhile, .arg = s, .stop = s->stop,
 		.limit = RELMQ__LIMIT_RENEW };
