@@ -95,7 +95,7 @@ static size_t address_retry(size_t length, relmq_delivery **d)
 	(*d)->broker.delivered = RELMQ__DELIVERED_AGAIN;
 	run_to_end();
 	relmq_delivery_reason(*d, "%0400d", 0);
-	cr_assert(relmq__failed_address(*d, queue.dlx, &sender));
+	cr_assert(relmq__failed_address(*d, &sender));
 	cr_assert_leq(relmq__props_size((*d)->item.props), relmq__sender_room(&sender));
 	return relmq__sender_room(&sender) - relmq__props_size((*d)->item.props);
 }

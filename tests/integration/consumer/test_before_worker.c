@@ -119,10 +119,15 @@ Test(receiver, a_message_whose_ack_cannot_be_written_comes_again_as_a_duplicate,
 
 Test(receiver, a_message_whose_nack_cannot_be_written_is_not_acked, QUICK)
 {
-	worker_settings.dlx.queues[0].retry = RELMQ__RETRY_NATIVE;
-	atomic_store(&queue.agreed.holds_keys, false); /* or the retry would wait in the table */
-	publish("a1", "retry");
+	publish("a1", "reject");
 	receive_and_run_one();
+
+	/* As the failure publisher does with a message that the broker will not take. */
+	relmq_delivery *d = relmq__queue_pop(engine.mailboxes.to_failure_publisher);
+	relmq__delivery_move(d, RELMQ__DELIVERY_UNSENDABLE);
+	relmq__delivery_move(d, RELMQ__DELIVERY_DEAD_LETTERED);
+	relmq__mailboxes_finish(&engine.mailboxes, d);
+
 	fail_writes(&channel->conn);
 	relmq__receiver_collect(&receiver);
 	cr_assert(channel->is_broken && strstr(channel->broken.text, "took no basic.nack") != NULL);

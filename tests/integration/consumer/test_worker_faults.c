@@ -21,8 +21,6 @@ static struct {
 	char text[256];   /* describes the fault, once it has happened */
 } plan;
 
-static int inbox_updates; /* the requests so far that update message_inbox */
-
 static int send_query(MYSQL *mysql, const char *sql, unsigned long len)
 {
 	int (*real)(MYSQL *, const char *, unsigned long);
@@ -61,9 +59,6 @@ static int fail_query(MYSQL *mysql, const char *sql, unsigned long len)
 /* Replaces the client library's function. A refusal of the handler's own statement would rightly cost an attempt. */
 int mysql_real_query(MYSQL *mysql, const char *sql, unsigned long len) /* NOLINT(readability-inconsistent-*) */
 {
-	if (memmem(sql, len, "UPDATE message_inbox", strlen("UPDATE message_inbox")) != NULL)
-		inbox_updates++;
-
 	bool counts = plan.target > 0 && mysql != e.db.mysql &&
 	    (plan.fault != REFUSAL || memmem(sql, len, "effects", strlen("effects")) == NULL);
 	return counts && ++plan.seen == plan.target ? fail_query(mysql, sql, len) : send_query(mysql, sql, len);
@@ -178,29 +173,13 @@ Test(worker_faults, a_step)
 	}
 }
 
-Test(worker_faults, native_retry_after_a_recorded_start)
+Test(worker_faults, a_retry_in_its_own_list_after_a_recorded_start)
 {
 	worker_open(C_HANDLER, ON_RETRY_PASS ",");
-	worker_settings.dlx.queues[0].retry = RELMQ__RETRY_NATIVE;
 	while (next_round()) {
 		give("a1", "retry")->may_crash = true;
-		EXPECT(ends_as("REQUEUED", "") && env_number(&e, "SELECT SUM(attempts) FROM message_inbox") == 0);
+		EXPECT(ends_as("DEFERRED", "waiting=a1"));
 	}
-}
-
-Test(worker_faults, native_retry_updates_the_inbox_only_after_a_recorded_start, QUICK)
-{
-	worker_open(C_HANDLER, ON_RETRY_PASS ",");
-	worker_settings.dlx.queues[0].retry = RELMQ__RETRY_NATIVE;
-
-	(void) give("a1", "retry");
-	expect_end("REQUEUED", "");
-	cr_expect_eq(inbox_updates, 0);
-
-	give("b1", "retry")->may_crash = true;
-	expect_end("REQUEUED REQUEUED", "");
-	cr_expect_gt(inbox_updates, 0);
-	cr_expect_eq(env_number(&e, "SELECT SUM(attempts) FROM message_inbox"), 0);
 }
 
 /* --- lists ---------------------------------------------------------------------------------- */

@@ -1,10 +1,9 @@
-/* test_last_answers.c - the ack or reject with which a tool lets a message leave its queue. If that answer or a
+/* test_last_answers.c - the ack with which a tool lets a message leave its queue. If that ack or a
  * step before it fails or hangs, the caller gets an error, and the message stays. */
 #include <criterion/criterion.h>
 #include <dlfcn.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/resource.h>
 
 #include "dlx/operate/operate.h"
 #include "dlx/parking/holder.h"
@@ -33,33 +32,21 @@ TestSuite(last_answers, .init = start, .fini = stop, .timeout = 120);
 
 /* --- the client library ----------------------------------------------------------------------- */
 
-/* A write that hangs ends when its socket is shut down, as a write to a full socket does. */
-static int write_answer(
-    const char *function, amqp_connection_state_t state, amqp_channel_t channel, uint64_t tag, amqp_boolean_t flag)
+/* Replaces the client library's function. A write that hangs ends when its socket is shut down, as a write to a full
+ * socket does. NOLINTNEXTLINE(readability-inconsistent-*) */
+int amqp_basic_ack(amqp_connection_state_t state, amqp_channel_t channel, uint64_t tag, amqp_boolean_t multiple)
 {
 	if (writes == WRITES_HANG) {
 		struct pollfd socket = { .fd = amqp_get_sockfd(state) };
-		cr_expect_eq(poll(&socket, 1, SOON_MS), 1, "nothing ends %s()", function);
+		cr_expect_eq(poll(&socket, 1, SOON_MS), 1, "nothing ends amqp_basic_ack()");
 	}
 	if (writes != WRITES_WORK)
 		return AMQP_STATUS_SOCKET_ERROR;
 
 	__typeof__(amqp_basic_ack) *real;
-	void *found = dlsym(RTLD_NEXT, function);
+	void *found = dlsym(RTLD_NEXT, "amqp_basic_ack");
 	memcpy(&real, &found, sizeof(real));
-	return real(state, channel, tag, flag);
-}
-
-/* Replaces the client library's function. NOLINTNEXTLINE(readability-inconsistent-*) */
-int amqp_basic_ack(amqp_connection_state_t state, amqp_channel_t channel, uint64_t tag, amqp_boolean_t multiple)
-{
-	return write_answer("amqp_basic_ack", state, channel, tag, multiple);
-}
-
-/* Replaces the client library's function. NOLINTNEXTLINE(readability-inconsistent-*) */
-int amqp_basic_reject(amqp_connection_state_t state, amqp_channel_t channel, uint64_t tag, amqp_boolean_t requeue)
-{
-	return write_answer("amqp_basic_reject", state, channel, tag, requeue);
+	return real(state, channel, tag, multiple);
 }
 
 static void put_message(void)
@@ -175,65 +162,4 @@ Test(last_answers, send_timeout_ends_the_ack_of_a_transfer)
 	expect_message_not_lost();
 	EVENTUALLY(SOON_MS, env_ready(&e, e.name) == 1); /* the copy is not lost either */
 	env_delete_queue(&e, e.name);
-}
-
-/* --- a new retry tier ------------------------------------------------------------------------- */
-
-Test(last_answers, a_connection_may_idle_after_its_rejects, QUICK)
-{
-	put_message();
-	cr_expect_eq(relmq__queue_reject_ready(&e.mq, e.queue, &err), RELMQ_OK, "%s", err.text);
-	expect_no_deadline(&e.mq);
-}
-
-/* Rejects on a connection of its own, which gives the message back as it ends. */
-static relmq_code reject_one_message(int64_t send_timeout_ms)
-{
-	relmq__rabbitmq_settings broker = e.settings.rabbitmq;
-	relmq__conn c = { 0 };
-	put_message();
-	cr_assert_eq(relmq__conn_open(&c, &broker, "test", &err), RELMQ_OK, "%s", err.text);
-
-	broker.send_timeout_ms = send_timeout_ms;
-	relmq_code code = relmq__queue_reject_ready(&c, e.queue, &err);
-	relmq__conn_close(&c, false);
-	return code;
-}
-
-Test(last_answers, a_reject_that_cannot_be_written_is_reported, QUICK)
-{
-	writes = WRITES_FAIL;
-	cr_expect_eq(reject_one_message(SOON_MS), RELMQ_EBROKER);
-	cr_expect_eq(err.native, AMQP_STATUS_SOCKET_ERROR, "%s", err.text);
-	expect_message_not_lost();
-}
-
-Test(last_answers, send_timeout_ends_a_reject)
-{
-	writes = WRITES_HANG;
-	expect_timed_out(reject_one_message(SHORT_SEND_TIMEOUT_MS));
-	expect_message_not_lost();
-}
-
-static long peak_memory_kb(void)
-{
-	struct rusage usage;
-	cr_assert_eq(getrusage(RUSAGE_SELF, &usage), 0);
-	return usage.ru_maxrss;
-}
-
-Test(last_answers, rejected_messages_do_not_pile_up_in_memory)
-{
-	enum { COUNT = 64, BODY_KB = 512 };
-	static char body[BODY_KB << 10];
-	for (int i = 0; i < COUNT; i++)
-		env_publish(&e, e.queue, "a", NULL, body, sizeof(body));
-
-	long before_kb = peak_memory_kb();
-	cr_expect_eq(relmq__queue_reject_ready(&e.mq, e.queue, &err), RELMQ_OK, "%s", err.text);
-	long growth_kb = peak_memory_kb() - before_kb;
-
-	cr_expect_eq(env_ready(&e, e.queue), 0);
-	if (MEMORY_IS_ITS_OWN)
-		cr_expect_lt(growth_kb, COUNT * BODY_KB / 4);
 }

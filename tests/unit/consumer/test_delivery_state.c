@@ -44,7 +44,7 @@ Test(delivery_state, an_ack_follows_only_the_states_that_make_the_message_safe)
 	cr_expect_eq(before(BIT(COMMITTED)), BIT(QUEUED) | BIT(IN_TRANSACTION) | BIT(DONE));
 	cr_expect_eq(before(BIT(ROUTED)), BIT(CONFIRMED));
 	cr_expect_eq(before(BIT(CONFIRMED)), BIT(PUBLISHED));
-	cr_expect_eq(before(BIT(FORWARDED)), BIT(FOR_TIER) | BIT(FOR_PARKING));
+	cr_expect_eq(before(BIT(FORWARDED)), BIT(FOR_PARKING));
 	cr_expect_eq(before(BIT(DEFERRED)), BIT(JOINING) | BIT(RETRY));
 	cr_expect_not(relmq__state_is_final(S(DONE)), "DONE is not recorded yet");
 }
@@ -154,7 +154,6 @@ Test(delivery_state, only_the_final_states_that_the_architecture_page_names_get_
 
 Test(delivery_state, no_handler_runs_after_the_failure_publisher)
 {
-	cr_expect_not(leads_to(S(FOR_TIER), BIT(QUEUED) | BIT(COMMITTED)));
 	cr_expect_not(leads_to(S(FOR_PARKING), BIT(QUEUED) | BIT(COMMITTED)));
 }
 
@@ -164,7 +163,7 @@ Test(delivery_state, the_verdict_follows_the_state)
 		relmq__delivery_state to;
 		relmq_verdict verdict;
 	} path[] = { { S(CLAIMED), 0 }, { S(IN_CALL), 0 }, { S(DONE), RELMQ_DONE }, { S(CLAIMED), 0 },
-		{ S(RETRY), RELMQ_RETRY }, { S(FOR_TIER), RELMQ_RETRY }, { S(UNSENDABLE), RELMQ_RETRY },
+		{ S(RETRY), RELMQ_RETRY }, { S(FOR_PARKING), RELMQ_REJECT }, { S(UNSENDABLE), RELMQ_REJECT },
 		{ S(FOR_PARKING), RELMQ_REJECT }, { S(FORWARDED), RELMQ_REJECT } };
 	relmq_delivery *d = relmq__delivery_new(relmq__msg_new());
 	for (size_t i = 0; i < sizeof(path) / sizeof(path[0]); i++) {

@@ -47,17 +47,15 @@ static void configure(void)
 static void begin_snapshot(void)
 {
 	relmq__snapshot *made = relmq__snapshot_new(&the.settings);
-	cr_assert(made != NULL && made->queues[0].tier_count == 3 && relmq__snapshot_add_other(made, "legacy", NULL));
+	cr_assert(made != NULL && relmq__snapshot_add_other(made, "legacy"));
 	*s = *made;
 	*q = made->queues[0];
-	memcpy(the.tiers, q->tiers, sizeof(the.tiers));
 	the.legacy = *made->others[0];
 	the.check = made->checks[0];
 	relmq__snapshot_free(made);
 
 	s->clock_us = AGO_US(0);
 	s->queues = q;
-	q->tiers = the.legacy.tiers = the.tiers;
 	q->partitions = the.partitions;
 	the.legacy.name = the.legacy.inbox = "legacy";
 	the.others[0] = &the.legacy;
@@ -85,10 +83,8 @@ static void inspect_queue(relmq__seen_queue *queue, int64_t consumers)
 {
 	count(&queue->work, consumers);
 	count(&queue->parking, 0);
-	for (size_t i = 0; i < queue->tier_count; i++)
-		count(&queue->tiers[i], 0);
 	queue->layout = (relmq__layout){ .count = 1, .wanted = 1 };
-	queue->parked.part = queue->held.part = queue->late.part = queue->retrying.part = known;
+	queue->parked.part = queue->held.part = known;
 	queue->bindings.part = queue->home.part = queue->audit.part = known;
 	queue->policies.state = RELMQ__POLICY_APPLIED;
 	queue->policies.is_verified = true;
@@ -253,7 +249,6 @@ void without_broker(void)
 	the.settings.broker = s->choice.row.broker = RELMQ__BROKER_NONE;
 	s->uses_lists = r->wants.without_broker = true;
 	q->deferred.part = known;
-	q->tier_count = 0;
 	relay_reports("{'without_broker':true}");
 }
 
@@ -272,8 +267,6 @@ void broker_down(void)
 	for (size_t n = 0; (queue = relmq__snapshot_queue(s, n)) != NULL; n++) {
 		UNCOUNTED(queue->work);
 		UNCOUNTED(queue->parking);
-		for (size_t i = 0; i < queue->tier_count; i++)
-			UNCOUNTED(queue->tiers[i]);
 		for (unsigned i = 0; i < queue->partition_count; i++)
 			UNCOUNTED(queue->partitions[i].queue);
 		queue->bindings.part = s->broker;

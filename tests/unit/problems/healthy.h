@@ -35,7 +35,6 @@ typedef struct facts {
 	relmq__snapshot snapshot;
 	relmq__seen_queue orders, legacy, *others[1];
 	relmq__queue_row row;
-	relmq__broker_queue tiers[3];
 	relmq__seen_partition partitions[4];
 	relmq__process_report processes[2];
 	relmq__queue_report sums[2];

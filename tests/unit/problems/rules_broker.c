@@ -70,7 +70,7 @@ static void left_in_broker_cases(void)
 	    changed(SECOND));
 	YES("1 message of orders waits in RabbitMQ ... process 41 on app1; run one with RabbitMQ",
 	    .flow = STANDS_STILL);
-	YES_IF((the.tiers[0].ready = 2), "3 messages of orders wait in");
+	YES_IF((q->work.ready = 3), "3 messages of orders wait in");
 	NO_IF(q->work.ready = 0);
 	NO_IF(q->work.consumers = 1);
 	NO_IF(without_broker());

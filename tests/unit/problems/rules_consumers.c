@@ -167,18 +167,6 @@ RULE(message_stuck, "orders")
 	NO_IF(limits->message_stuck_ms++);
 	NO_IF(paused_by_hand(SECOND));
 	HIDDEN_IF("queue-paused", bottleneck(RELMQ__CAUSE_REFUSAL, SECOND));
-
-	/* The inspection names a retry only when it is overdue by alerts.message_stuck. */
-	GIVEN(q->late.count = 1, q->late.since_us = AGO_US(HOUR), NAME(q->late.msg_id, "m-2"),
-	    TEXT(q->late.reason, "deadlock"));
-	YES("m-2 has not come back for its retry (deadlock)", .command = "relmq trace m-2", .since_ms = HOUR);
-	NOT_KNOWN_IF("in the backlog", q->work.ready = 1);
-	NOT_KNOWN_IF("in the backlog", r->backlog_until_ms = AGO_MS(-1));
-	YES_IF((r->backlog_until_ms = AGO_MS(0)), "m-2", .since_ms = HOUR);
-	NOT_KNOWN_IF("parked", q->parking.ready = 1);
-	NOT_KNOWN_IF("parked", q->parking.consumers = 1);
-	NOT_KNOWN_IF("another program", q->work.consumers = 2);
-	NOT_KNOWN_IF(UNREADABLE, MISSING(q->late.part));
 }
 
 static void attempts(uint64_t retried, uint64_t done, uint64_t parked)

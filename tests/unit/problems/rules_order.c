@@ -12,21 +12,21 @@ static void redelivery_cases(void)
 	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
 }
 
-static void tier_cases(void)
+static void passed_retry_cases(void)
 {
-	GIVEN(r->wants.holds_keys = true, the.tiers[1].ready = 3, q->retrying.count = 1,
-	    NAME(q->retrying.msg_id, "m-2"), NAME(q->retrying.key, "customer-7"));
-	YES("retries from before \"hold_key\" wait in a tier ... m-2", .command = "relmq trace m-2");
+	GIVEN(r->wants.holds_keys = true, q->deferred.part.known = true, q->passed_retry.count = 1,
+	    NAME(q->passed_retry.msg_id, "m-2"));
+	YES("retries from before \"hold_key\" do not hold their keys ... m-2", .command = "relmq trace m-2");
 	YES_IF((second_consumer()), "m-2");
 	NO_IF(r->wants.holds_keys = false);
-	NO_IF(q->retrying.key.len = 0);
+	NO_IF(q->passed_retry.count = 0);
 	NO_IF(second_consumer(), p->live = false);
 	NO_IF(second_consumer(), TEXT(p->queue, "mail"));
-	NOT_KNOWN_IF(UNREADABLE, MISSING(q->retrying.part));
+	NOT_KNOWN_IF(UNREADABLE, MISSING(q->deferred.part));
 }
 
 RULE(out_of_order, "orders")
 {
 	redelivery_cases();
-	tier_cases();
+	passed_retry_cases();
 }

@@ -12,11 +12,11 @@ static void backlog_cases(void)
 	YES_IF((q->work.ready = 0, q->policies.unacknowledged = 2), "2 unacknowledged");
 	YES_IF((s->consumers.process_count = 0), "0 consumer(s) report");
 	YES_IF((r->failure = (relmq__report_failure){ AGO_MS(MINUTE), "m-1", "deadlock" }), "m-1 (deadlock)");
-	YES_IF((partitioned(), the.partitions[0].queue.ready = 2, the.tiers[0].ready = 3),
-	    "7 ready, 2 in partitions, 3 in retry tiers");
+	YES_IF((partitioned(), the.partitions[0].queue.ready = 2, q->progress.deferred.count = 3),
+	    "7 ready, 2 in partitions, 3 in message_deferred");
 	NO_IF(q->progress.finished_us++);
 	NO_IF(q->progress.waiting_us = AGO_US(5 * MINUTE - 1));
-	NO_IF(q->work.ready = 0, the.tiers[0].ready = 3); /* a message that waits for its retry is not due */
+	NO_IF(q->work.ready = 0, q->progress.deferred.count = 3); /* a message that waits for its retry is not due */
 	NO_IF(limits->message_stuck_ms++);
 	HIDDEN_IF("no-consumer", consumer_ended(MINUTE));
 	HIDDEN_IF("sessions-lacking", r->sessions.lacking = 1);
@@ -132,12 +132,11 @@ RULE(stranded, "legacy")
 	GIVEN(legacy_queue());
 	NO_IF(0);
 	YES_IF((legacy->parking.ready = 2, legacy->parked.count = 1), "2 parked, 1 in message_parked", .flow = MOVES);
-	YES_IF((legacy->tier_count = 1, the.tiers[0].ready = 4), "4 in retry tiers", .flow = STANDS_STILL);
+	YES_IF((legacy->progress.deferred.count = 4), "4 in message_deferred", .flow = STANDS_STILL);
 	NO_IF(uncounted(&legacy->parking, RELMQ__QUEUE_MISSING));
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->progress));
 	NOT_KNOWN_IF(UNREADABLE, MISSING(legacy->parked.part));
 	NOT_KNOWN_IF(BROKER_IS_DOWN, UNCOUNTED(legacy->parking));
-	NOT_KNOWN_IF(BROKER_IS_DOWN, legacy->tier_count = 1, UNCOUNTED(the.tiers[0]));
 	NOT_KNOWN_IF(BROKER_IS_DOWN, legacy->partitions = the.partitions, legacy->partition_count = 1,
 	    UNCOUNTED(the.partitions[0].queue));
 	orphan_cases();

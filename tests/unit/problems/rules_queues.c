@@ -23,7 +23,7 @@ RULE(queue_missing, "orders")
 {
 	YES_IF((lacks(&q->work)), "has no queue orders", .command = "relmq setup", .flow = STANDS_STILL);
 	YES_IF((lacks(&q->parking)), "has no queue orders.parked");
-	YES_IF((lacks(&the.tiers[2]), UNCOUNTED(q->work)), "has no queue orders.retry.5m");
+	YES_IF((lacks(&q->parking), UNCOUNTED(q->work)), "has no queue orders.parked");
 	YES_IF((partitioned(), lacks(&the.partitions[3].queue)), "has no queue orders.p3");
 	YES_IF((lacks(&q->work), the.ladder.work_queue = RELMQ__QUEUE_FOREIGN), "start the program that declares it");
 	YES_IF((lacks(&q->parking), the.ladder.work_queue = RELMQ__QUEUE_FOREIGN), "orders.parked");
@@ -62,8 +62,8 @@ RULE(binding_missing, "orders")
 
 RULE(queue_no_leader, "orders")
 {
-	YES_IF((uncounted(&the.tiers[0], RELMQ__QUEUE_NO_LEADER)), "orders.retry.5s does not answer",
-	    .command = "rabbitmq-queues quorum_status --vhost / orders.retry.5s", .flow = STANDS_STILL);
+	YES_IF((uncounted(&q->parking, RELMQ__QUEUE_NO_LEADER)), "orders.parked does not answer",
+	    .command = "rabbitmq-queues quorum_status --vhost / orders.parked", .flow = STANDS_STILL);
 	YES_IF((uncounted(&q->work, RELMQ__QUEUE_UNKNOWN), q->work.down = true), "orders exists, but its node",
 	    .command = "rabbitmqctl cluster_status", .flow = STANDS_STILL);
 	NO_IF(without_broker(), q->work.consumers = 0);

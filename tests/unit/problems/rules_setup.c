@@ -49,10 +49,6 @@ RULE(broker_unfit, "")
 	NO_IF(s->broker_version = 40209);
 	NO_IF(without_broker());
 	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());
-
-	GIVEN(the.ladder.retry = RELMQ__RETRY_NATIVE);
-	NO_IF(0);
-	YES_IF((s->broker_version = 40209), "retry \"native\" of queue orders needs");
 }
 
 RULE(database_unfit, "")

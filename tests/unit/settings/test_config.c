@@ -64,8 +64,8 @@ static const relmq__config_key table[] = {
 	    .sub = &word_item, .size = sizeof(char *) },
 	{ "waits", RELMQ__CONFIG_LIST, OUTER(waits, int64_t *), COUNT(wait_count), .fallback = "5ms", .min = 1,
 	    .max = 2, .sub = &wait_item, .size = sizeof(int64_t) },
-	{ "tiers", RELMQ__CONFIG_LIST, OUTER(tiers, char **), COUNT(tier_count), .max = 9,
-	    .flags = RELMQ__CONFIG_UNIQUE, .sub = &tier_item, .size = sizeof(char *) },
+	{ "tiers", RELMQ__CONFIG_LIST, OUTER(tiers, char **), COUNT(tier_count), .max = 9, .sub = &tier_item,
+	    .size = sizeof(char *) },
 	{ "list", RELMQ__CONFIG_LIST, OUTER(list, inner *), COUNT(list_count), .max = 3, .sub = &inner_item,
 	    .size = sizeof(inner) },
 	{ "sub", RELMQ__CONFIG_OBJECT, .offset = offsetof(outer, sub), .sub = sub_keys },
@@ -218,9 +218,6 @@ static const struct {
 	    "list of 4" },
 	{ "{\"words\":[\"a\",\"\"]}", ": words[1]: must be text of 1 to 3 bytes, is \"\"" },
 	{ "{\"waits\":[]}", ": waits: must be a list of 1 to 2 durations, is a list of 0" },
-	{ "{\"tiers\":[\"1s\",\"5s\",\"1000ms\"]}",
-	    ": tiers[2]: \"1000ms\" is the same as \"1s\" "
-	    "before it" },
 	{ "{\"list\":[5]}", ": list[0]: must be an object, is 5" },
 	{ "{\"list\":[{\"must\":\"a\"},{\"n\":1}]}",
 	    ": list[1].must: is missing; must be text of 1 "

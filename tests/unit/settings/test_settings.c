@@ -163,16 +163,16 @@ Test(settings, a_queue_describes_its_own_ladder_also_beside_listed_ones)
 	relmq__settings s;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code rc = load("{\"consumer\":{\"queues\":["
-	                     "{\"queue\":\"a\",\"tiers\":[\"7s\"],\"retry\":\"native\"," SQL "},"
+	                     "{\"queue\":\"a\",\"tiers\":[\"7s\",\"7s\"]," SQL "},"
 	                     "{\"queue\":\"b\",\"work_queue\":\"foreign\"," SQL "},{\"queue\":\"c\"," SQL "}]},"
 	                     "\"dlx\":{\"queues\":[{\"queue\":\"c\",\"tiers\":[\"9s\"]}]}}",
 	    &s, &err);
 	cr_assert_eq(rc, RELMQ_OK, "%s", err.text);
 	cr_assert_eq(s.dlx.queue_count, 3);
 	const relmq__dlx_queue *a = relmq__settings_dlx(&s, "a"), *b = relmq__settings_dlx(&s, "b");
-	cr_expect(a->tier_count == 1 && a->retry == RELMQ__RETRY_NATIVE && a->work_queue == RELMQ__QUEUE_OWN);
-	cr_expect_str_eq(a->tiers[0], "7s");
-	cr_expect(b->tier_count == 3 && b->retry == RELMQ__RETRY_LADDER && b->work_queue == RELMQ__QUEUE_FOREIGN);
+	cr_expect(a->tier_count == 2 && a->work_queue == RELMQ__QUEUE_OWN);
+	cr_expect_str_eq(a->tiers[1], "7s", "a delay may repeat");
+	cr_expect(b->tier_count == 3 && b->work_queue == RELMQ__QUEUE_FOREIGN);
 	cr_expect_str_eq(s.consumer.queues[2].tiers[0], "9s", "--show-config prints the tiers in force");
 	relmq__settings_free(&s);
 }
@@ -366,21 +366,18 @@ static const struct {
 	    "20m of retries and 14d of consumer.parking_age" },
 	{ BOTH("\"tiers\":[\"1s\"]", "\"tiers\":[\"1s\",\"2s\"]"),
 	    "consumer.queues[0].tiers: dlx.queues[0] describes this queue differently: move its keys here, and remove it" },
-	{ BOTH("\"retry\":\"ladder\"", "\"retry\":\"native\",\"tiers\":[\"1s\"]"),
-	    "consumer.queues[0].retry: dlx.queues[0] describes this queue differently: move its keys here, and remove it" },
 	{ BOTH("\"work_queue\":\"foreign\"", "\"tiers\":[\"1s\"]"),
 	    "consumer.queues[0].work_queue: dlx.queues[0] describes this queue differently: move its keys here, and "
 	    "remove it" },
 	{ QUEUES("{\"queue\":\"a\",\"retry\":\"native\"," SQL "}"),
-	    "consumer.queues[0].tiers: with retry \"native\" the broker has one wait for all attempts: name one, not 3" },
+	    "consumer.queues[0]: the key \"retry\" is gone: remove it; every retry waits in message_deferred, for the"
+	    " delays of tiers" },
 	{ "{\"broker\":\"none\",\"consumer\":{\"queues\":[{\"queue\":\"a\",\"work_queue\":\"foreign\"," SQL "}]}}",
 	    "consumer.queues[0].work_queue: \"foreign\" needs a broker, but broker is \"none\": remove the key" },
 	{ LADDERS("{\"queue\":\"a\"},{\"queue\":\"a\"}"), "dlx.queues[1].queue: \"a\" is there twice" },
-	{ LADDERS("{\"queue\":\"a\",\"tiers\":[\"60s\",\"1m\"]}"),
-	    "dlx.queues[0].tiers[1]: \"1m\" is the same as \"60s\" before it" },
-	{ LADDERS("{\"queue\":\"a\",\"retry\":\"native\"}"),
-	    "dlx.queues[0].tiers: with retry \"native\" the broker has one wait for all attempts: "
-	    "name one, not 3" },
+	{ LADDERS("{\"queue\":\"a\",\"retry\":\"ladder\"}"),
+	    "dlx.queues[0]: the key \"retry\" is gone: remove it; every retry waits in message_deferred, for the delays"
+	    " of tiers" },
 	{ LADDERS("{\"queue\":\"a\",\"tiers\":[]}"),
 	    "dlx.queues[0].tiers: must be a list of 1 to 10 durations, is a list of 0" },
 };
