@@ -584,7 +584,9 @@ relmq_code relmq__deferred_begin(relmq__deferred *deferred, relmq_delivery *d, i
 	if (code != RELMQ_OK)
 		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;
 
-	code = relmq__inbox_known(deferred->db, &deferred->sql, &d, 1, &state, err);
+	/* Another copy may have taken effect meanwhile. A row that holds no key can wait for its retry to show that. */
+	if (holds_key(d))
+		code = relmq__inbox_known(deferred->db, &deferred->sql, &d, 1, &state, err);
 	bool duplicate = state == RELMQ__INBOX_DONE;
 	if (code == RELMQ_OK && !duplicate)
 		code = insert(deferred, &d, 1, delay_ms, err);

@@ -19,6 +19,7 @@
 enum { GATHER_ROWS = 100, GATHER_MS = 100 };
 /* The key scheduler learns of a new list within a second. Only a retry that is due about so soon must wake it. */
 enum { SOON_MS = 2000 };
+enum { STEPS_PER_DELAY = 10, STEP_MAX_MS = 250 }; /* see due_in_ms() */
 
 /* --- giving back -------------------------------------------------------------------------- */
 
@@ -78,6 +79,17 @@ static void log_retry(const relmq__outcomes *o, const relmq_delivery *d)
 	        d->attempt, delay, relmq__reason_logged(d->reason)));
 }
 
+/* A take and a batch cost the database about as much for one retry as for many. So the retries that hold no key are
+ * delayed a little longer, until the next of the moments that they all share. */
+static int64_t due_in_ms(const relmq_delivery *d)
+{
+	int64_t delay_ms = d->worker.delay_ms;
+	int64_t step_ms = relmq__earlier(delay_ms / STEPS_PER_DELAY, STEP_MAX_MS);
+	if (d->key.on_retry == RELMQ__WAITS_WITH_KEY || step_ms == 0)
+		return delay_ms;
+	return delay_ms + step_ms - (relmq__now_ms() + delay_ms) % step_ms;
+}
+
 /* Leaves the message to its row in message_deferred, which a delivery from the broker gets here. The state becomes
  * final, or REJECT if the table cannot take the message. */
 static relmq_code await_retry(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
@@ -96,7 +108,7 @@ static relmq_code await_retry(relmq__outcomes *o, relmq_delivery *d, relmq_error
 		return RELMQ_OK;
 	}
 
-	relmq_code code = relmq__deferred_begin(&o->deferred, d, d->worker.delay_ms, err);
+	relmq_code code = relmq__deferred_begin(&o->deferred, d, due_in_ms(d), err);
 	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_DEFERRED)
 		return code;
 

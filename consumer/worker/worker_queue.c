@@ -81,6 +81,8 @@ static bool fits(relmq__worker_queue *q, relmq_delivery **out, size_t n, const r
 		return true;
 	if (is_isolated(d) || d->may_crash != out[0]->may_crash)
 		return false;
+	if ((d->attempt > 1) != (out[0]->attempt > 1)) /* the failures of one kind must not split the other's batches */
+		return false;
 	if (d->worker.batch_limit > 0 && n >= d->worker.batch_limit)
 		return false;
 

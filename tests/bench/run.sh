@@ -61,6 +61,9 @@ usage: run.sh NAME [ARGS]
     --rounds N                of --router (1)
     --prefetch N              of the consumers
   held [MESSAGES]             retries of 1000 held keys, whose messages all fail four times (2000)
+  retry [MESSAGES]            the database's work for a message without a key that fails once (5000)
+    --batch N                 the queue's batch_max (100)
+    --against FOLDER          also the programs of another build, in --rounds N turns (3)
   dlx [MESSAGES]              relmq parked list and replay, beside relmq-publisher (100000)
     --large                   instead: their memory with messages of 20 KB (20000)
   page [MESSAGES]             the page of relmq serve with parked messages, in a queue and in the table (100000)
@@ -152,7 +155,7 @@ main() {
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
 	single | partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit | until-idle) ;;
-	once_per | on_park | claiming) ;;
+	once_per | on_park | retry | claiming) ;;
 	-h | --help | help)
 		usage
 		return 0
@@ -174,8 +177,8 @@ main() {
 		[[ $name != outage && $name != binlog ]] || database_options log-bin=binlog binlog-format=ROW server-id=1
 		program=$root/tests/bench/direct/$name.py up=up-db
 		export PYTHONPATH=$root/tests/bench/peers
-	elif [[ $name == on_park ]]; then
-		program=$root/tests/bench/on_park.py
+	elif [[ $name == on_park || $name == retry ]]; then
+		program=$root/tests/bench/$name.py
 	elif [[ " $* " == *' --doorbell '* ]]; then
 		database_options log-bin=binlog sync-binlog=0 server-id=1
 	elif [[ $name == inbox ]]; then

@@ -33,7 +33,7 @@ typedef struct bench {
 	char dir[256];        /* scratch: configuration, logs */
 	char config[300];     /* path of the configuration    */
 	const char *handler;  /* of the consumer, as JSON; NULL: sql, with BENCH_STATEMENT */
-	const char *tier;     /* the queue's one retry tier, with which it holds keys; NULL: the defaults */
+	const char *tier;     /* the queue's one retry delay, with which it holds keys; NULL: the defaults */
 	const char *once_per; /* of the queue; NULL: the key is left out */
 	const char *programs; /* the folder from which programs start; NULL: this build's */
 	int64_t concurrency;  /* of the queue; 0: the key is left out */
