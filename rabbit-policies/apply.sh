@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
-# apply.sh - set relmq's policies for work queues, their retry tiers and their parking queues. Safe to run again: a
-# policy that is right is not set again.
+# apply.sh - set relmq's policies for work queues and their parking queues. Safe to run again: a policy that is right
+# is not set again.
 
 set -euo pipefail
 
@@ -10,8 +10,8 @@ usage() {
 usage: apply.sh [OPTIONS] QUEUE...
        apply.sh [OPTIONS] --config relmq.json
 
-Sets three policies for each work queue QUEUE: one for QUEUE, one for
-QUEUE.retry.*, one for QUEUE.parked. The queues need not exist yet.
+Sets two policies for each work queue QUEUE: one for QUEUE, and one for
+QUEUE.parked. The queues need not exist yet.
 
   --config FILE            take queues and virtual host from the programs' configuration
   --vhost V                virtual host (default /)

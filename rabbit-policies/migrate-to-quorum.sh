@@ -47,8 +47,6 @@ main() {
 	take_queues
 	((${#queues[@]} == 1)) || die "one queue at a time"
 	queue=${queues[0]}
-	[[ ! $queue =~ \.retry\.[0-9]+[a-z]+$ ]] ||
-		die "$queue is a retry tier: wait until it is empty, delete it, and let relmq setup declare it"
 	[[ -n ${option[publisher]:-}${option[stopped]:-}${option[cancel]:-} ]] ||
 		die "who publishes to $queue? Name the accounts (--publisher), or stop them and say so (--stopped)"
 	consumers=${option[consumers]:-}

@@ -12,7 +12,7 @@ usage: provision.sh [OPTIONS] --passwords DIR --vhost V QUEUE...
        provision.sh [OPTIONS] --passwords DIR --config relmq.json
 
 Makes the virtual host V and the accounts V-publisher, V-consumer and V-dlx for relmq-publisher,
-relmq-consumer and relmq parked, with rights on the work queues QUEUE, their tiers and parking.
+relmq-consumer and relmq parked, with rights on the work queues QUEUE and their parking queues.
 
   --passwords DIR      folder with a file for each account, called after it: its first line is the
                        password. A file that is missing is made, with a new one. rabbitmq.password_file
@@ -135,10 +135,9 @@ make_password() { # FILE
 
 # What each program needs, and why, is a table in README.md; a test takes each right away in turn.
 provide_rights() { # USER PROGRAM
-	local work home ladder partitions='' configure='^$' write='^amq\.default$' read='^$'
+	local work home partitions='' configure='^$' write='^amq\.default$' read='^$'
 	work="($(alternatives "${queues[@]}"))"
 	home="^$work\\.relmq-home"
-	ladder='(\.retry\.[0-9]+[a-z]+|\.parked)'
 	((${#partitioned[@]} == 0)) || partitions="|^($(alternatives "${partitioned[@]}"))\\.p[0-9]+\$"
 	mapfile -t exchanges < <(printf '%s' "${option[exchange]:-}")
 	exchanges+=("${bound[@]}")
@@ -147,7 +146,7 @@ provide_rights() { # USER PROGRAM
 	fi
 	case $2 in
 	consumer)
-		configure="^$work$ladder?\$$partitions"
+		configure="^$work(\\.parked)?\$$partitions"
 		read="^$work\$$partitions"
 		if ((${#bound[@]} > 0)); then # to make a postponed binding
 			read+="|^($(alternatives "${bound[@]}"))\$"
@@ -155,7 +154,7 @@ provide_rights() { # USER PROGRAM
 		fi
 		;;
 	dlx)
-		configure="^$work$ladder?\$$partitions"
+		configure="^$work(\\.parked)?\$$partitions"
 		if ((${#bound[@]} > 0)); then # a binding reads its exchange, and writes to its queue
 			configure+="|^($(alternatives "${bound[@]}"))\$"
 			write+="|^$work\$"

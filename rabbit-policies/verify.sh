@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
-# verify.sh - name each setting of work queues, retry tiers and parking queues that differs from relmq's policies. The
-# script checks what is in force, so other policies, operator policies and queue arguments all count.
+# verify.sh - name each setting of work queues and parking queues that differs from relmq's policies. The script checks
+# what is in force, so other policies, operator policies and queue arguments all count.
 
 set -euo pipefail
 
@@ -10,11 +10,11 @@ usage() {
 usage: verify.sh [OPTIONS] QUEUE...
        verify.sh [OPTIONS] --config relmq.json
 
-Checks each work queue QUEUE with its partitions, QUEUE.retry.* and QUEUE.parked: that it is
+Checks each work queue QUEUE with its partitions and QUEUE.parked: that it is
 a quorum queue with enough members, which policy applies, each key of the policy and
 of the arguments, where dead letters go, and that the consumer timeout is longer than the longest handler.
 
-  --config FILE   take queues, tiers, partitions and virtual host from the programs' configuration, and
+  --config FILE   take queues, partitions and virtual host from the programs' configuration, and
                   whether messages are to keep an order (without it: yes)
   --longest-handler D
                   how long a handler may take, e.g. 45m (default: the longest handler_timeout

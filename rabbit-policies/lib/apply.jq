@@ -10,14 +10,10 @@ def consumer_timeout: policy("work"; .queue).name as $name
 		else {"consumer-timeout": ([.unacked_ms, node_timeout] | max)} end;
 
 first("refused\u001f" + strangers($ladders[].queue)) // ($ladders[]
-| (if .tiers == null then {} else # the configuration turns native retry on, and also off
-	{"delayed-retry-type": (if .native then "returned" else null end),
-		"delayed-retry-min": .native, "delayed-retry-max": .native}
-	end) as $native
 # A foreign classic queue keeps its own policy, because the broker applies none with a delivery-limit to it.
 # A foreign quorum queue would lose its own policy, or the routing key of its dead letters, so it gets none.
 | owners(.) as $owners | ("relmq.work." + .queue) as $work
-| wanted_policies(.queue; consumer_timeout + $limits + $native; if .foreign then .queue else null end)
+| wanted_policies(.queue; consumer_timeout + $limits; if .foreign then .queue else null end)
 | if .policy.name != $work or ($owners | IN(null, "classic")) then .
 	elif any($policies[]; .name == $work) then .state = "unwanted"
 	else .state = "foreign" end

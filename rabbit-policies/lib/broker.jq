@@ -5,7 +5,7 @@
 #   $ladders           the work queues that were named; see config.jq
 #   $node_timeout      consumer_timeout of the nodes: milliseconds, "none", or null if it was not asked for
 #   $cluster, $definitions, $queues     cluster_status, export_definitions, list_queues
-#   $kinds             work.json, tier.json, parked.json
+#   $kinds             work.json, parked.json
 
 # rabbitmqctl prints some tables as lists: of name and value, or of name, type and value.
 def table: if type == "array" then map({key: .[0], value: .[-1]}) | from_entries

@@ -93,7 +93,7 @@ duration_option() { # NAME
 }
 
 # Queues and virtual host; both may come from the configuration file of the programs. $ladders holds what
-# config.jq says of each queue. For a queue that the file does not have, `tiers` is null.
+# config.jq says of each queue.
 take_queues() {
 	local queue config=${option[config]:-/dev/null} known
 	known=$(jq -c -f "$lib/config.jq" "$config" 2>/dev/null) ||
@@ -102,7 +102,7 @@ take_queues() {
 	vhost=${option[vhost]:-$(jq -r .vhost <<<"$known")}
 	ladders=$(jq -c '.ladders as $known | if $ARGS.positional == [] then $known else
 		$ARGS.positional | map(. as $queue
-			| first(($known[] | select(.queue == $queue)), {$queue, tiers: null, order: true, native: null})) end' \
+			| first(($known[] | select(.queue == $queue)), {$queue, order: true})) end' \
 		--args -- "${queues[@]}" <<<"$known")
 	[[ -z ${option[partitions]:-} ]] || ladders=$(jq -c 'map(.partitions |= ([., 2] | max))' <<<"$ladders")
 	mapfile -t queues < <(jq -r '.[].queue' <<<"$ladders")
@@ -112,7 +112,7 @@ take_queues() {
 	}
 	for queue in "${queues[@]}"; do
 		[[ -n $queue ]] || die "a queue's name is empty"
-		# 255 bytes is AMQP's limit for a name; the tiers and the parking queue add to it.
+		# 255 bytes is AMQP's limit for a name; the parking queue and the partitions add to it.
 		(($(printf '%s' "$queue" | wc -c) <= 240)) || die "queue name too long: $queue"
 	done
 }
@@ -262,7 +262,7 @@ evaluate() { # NAME JQ-OPTIONS...
 	shift
 	jq -n -r --arg vhost "$vhost" --arg version "$version" --argjson nodes "$nodes" --argjson ladders "$ladders" \
 		--slurpfile cluster "$tmp/cluster" --slurpfile definitions "$tmp/definitions" --slurpfile queues "$tmp/queues" \
-		--slurpfile kinds <(cat -- "$lib"/../{work,tier,parked}.json) --argjson node_timeout "$node_timeout" "$@" \
+		--slurpfile kinds <(cat -- "$lib"/../{work,parked}.json) --argjson node_timeout "$node_timeout" "$@" \
 		"$(cat -- "$lib"/{broker,policy,"$name"}.jq)" || die "what rabbitmqctl says could not be read"
 }
 

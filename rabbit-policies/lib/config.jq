@@ -1,11 +1,10 @@
 # config.jq - what the scripts need of the programs' configuration: {vhost, ladders}. A ladder has:
 #
-#   queue, tiers
+#   queue        the work queue's name
 #   order        messages are to keep their order
 #   all          every consumer is to work
 #   foreign      another program declares the work queue
 #   partitions   their configured number; 1: none
-#   native       milliseconds for which the queue itself keeps a failed message, or null
 #   handler_ms   the longest handler_timeout of the external handlers, or null. Queues share their workers, so the
 #                handlers of all queues count for each.
 #   patient      the consumer asks RabbitMQ 4.3 and later for a consumer timeout of 24 days
@@ -31,22 +30,18 @@ def prefetch: if (.prefetch // 0) > 0 then .prefetch
 	ladders: ((.dlx.queues // []) | [.[].queue] as $named
 	| . + [$consumed[] | select(.queue | IN($named[]) | not)] | map(
 		.queue as $queue
-		| (.tiers // ["5s", "30s", "5m"]) as $tiers
-		| (.retry == "native") as $native
 		| (first($consumed[] | select(.queue == $queue)) // {}) as $entry
 		| ($ordered and $entry != {} and $entry.consumers != "all"
 			and .work_queue != "foreign") as $may
 		| (($entry.on_retry // if $may then "hold_key" else "pass" end) == "hold_key") as $holds
 		| {
 			$queue,
-			tiers: (if $native then [] else $tiers end),
 			order: (($ordered or $holds or $entry.partitions > 1) and $entry.consumers != "all"),
 			all: ($entry.consumers == "all"),
 			foreign: (.work_queue == "foreign"),
 			partitions: ($entry.partitions // 1),
-			native: (if $native then $tiers[0] | milliseconds else null end),
 			handler_ms: ($handlers | max),
-			patient: ($holds or $native),
-			unacked_ms: (if $holds or $native then $longest else $backlog end)
+			patient: $holds,
+			unacked_ms: (if $holds then $longest else $backlog end)
 		}))
 }

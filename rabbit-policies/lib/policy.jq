@@ -1,5 +1,5 @@
-# policy.jq - the policies that a work queue should have, made of work.json, tier.json and parked.json for
-# this version and this number of nodes. Follows broker.jq.
+# policy.jq - the policies that a work queue should have, made of work.json and parked.json for this version and
+# this number of nodes. Follows broker.jq.
 
 def number: split(".")[0:2] | map(gsub("[^0-9].*$"; "") | tonumber) | .[0] * 1000 + .[1];
 def fill($from; $to): split($from) | join($to);
@@ -46,7 +46,7 @@ def owners($ladder): first(find($ladder.queue) | owners_because($ladder)) // nul
 # "nodes" is dropped on fewer; one without a value is the operator's, and may have an initial value.
 def policy($kind; $queue):
 	def here: .since == null or (.since | number) <= $have;
-	$kinds[{work: 0, tier: 1, parked: 2}[$kind]]
+	$kinds[{work: 0, parked: 1}[$kind]]
 	| walk(if type == "string" then fill("@QUEUE_RE@"; $queue | literal) | fill("@QUEUE@"; $queue) else . end)
 	| {
 		name,
@@ -60,11 +60,12 @@ def policy($kind; $queue):
 		because: ((.definition + .arguments) | map_values(.else // ""))
 	};
 
-# The three policies of a queue, each with its state, "unchanged" or "set". `classic` names a queue that the policy
+# The two policies of a queue, each with its state, "unchanged" or "set". `classic` names a queue that the policy
 # would harm: before 3.12 a policy cannot be for quorum queues only, and would hide the policy that mirrors a classic
-# queue. The operator's own values stay, unless $chosen replaces them.
+# queue. The operator's own values stay, unless $chosen replaces them. So do the keys delayed-retry-*, which a
+# consumer of 0.7.0 may need during a rolling upgrade.
 def wanted_policies($queue; $chosen; $but):
-	("work", "tier", "parked") as $kind
+	("work", "parked") as $kind
 	| policy($kind; $queue) as $wanted
 	| (first($policies[] | select(.name == $wanted.name)) // {}) as $now
 	| ($now.definition // {}

@@ -3,14 +3,14 @@
 
 def release: [scan("[0-9]+") | tonumber][0:3];
 
-# Faults of RabbitMQ 4.3 that work queues, tiers and parking queues meet, by the release notes of 4.3.1 and 4.3.3.
+# Faults of RabbitMQ 4.3 that work queues and parking queues meet, by the release notes of 4.3.1 and 4.3.3.
 def faults: release as $release
-	| ([1, "may send the commands of at-least-once dead-lettering to the wrong member of a tier or work queue"],
+	| ([1, "may send the commands of at-least-once dead-lettering to the wrong member of a work queue"],
 		[1, "may crash a quorum queue that recovers from an unclean shutdown"],
 		[1, "may crash a quorum queue that is given a negative priority"],
 		[1, "may take a virtual host for deleted when the metadata store fails to answer"],
 		[3, "may lose what a quorum queue has confirmed when its leader changes"],
-		[3, "may stop dead-lettering for good after changes of a queue's members, so that messages stay in their tier"])
+		[3, "may stop dead-lettering for good after changes of a queue's members, so that it parks nothing"])
 	| select($release >= [4, 3, 0] and $release < [4, 3, .[0]]) | .[1];
 
 # With the flag stream_queue off (a node upgraded from 3.8) the broker accepts the policy, but still dead-letters at
@@ -18,9 +18,7 @@ def faults: release as $release
 def broker_differs:
 	($cluster.feature_flags // [] | .[] | select($have < 4000 and .name == "stream_queue" and .state != "enabled")
 		| "broker: feature flag stream_queue: \(.state), must be enabled for dead-letter-strategy at-least-once"),
-	([$cluster.versions[].rabbitmq_version] | unique[] | "broker: version: \(.) \(faults), must be 4.3.3 or later"),
-	(select(any($ladders[]; .native) and ($version | release) < [4, 3, 1])
-		| "broker: version: \($version) cannot do retry \"native\", must be 4.3.3 or later");
+	([$cluster.versions[].rabbitmq_version] | unique[] | "broker: version: \(.) \(faults), must be 4.3.3 or later");
 
 # ------------------------------------------------------------------- dead letters
 
@@ -47,10 +45,6 @@ def cycle: .name as $start
 
 def reason: if . == null or . == "" then "" else "; else \(.)" end;
 
-# The delay that the name of a tier states.
-def delay_ms: capture("\\.retry\\.(?<n>[0-9]+)(?<unit>ms|s|m|h|d)$")
-	| (.n | tonumber) * {ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000}[.unit];
-
 def policy_differs($spec): applied as $policy
 	| if $policy == null then "policy: none applies, must be \($spec.name | tojson) (apply.sh sets it)"
 		elif $policy.name != $spec.name then
@@ -71,20 +65,13 @@ def keys_differ($spec): . as $queue | arguments as $arguments
 		else "\($key): \(if $found == null then "not set" else $found | tojson end),"
 			+ " must be \($value | tojson)\($reason)" end;
 
-def arguments_differ($spec; $ladder): .name as $name | arguments as $arguments
+def arguments_differ($spec; $ladder): arguments as $arguments
 	| $spec.arguments | to_entries[] | . as {$key, $value}
 	| select($ladder.order or ($spec.ordering | index([$key]) | not))
-	| (if $value == "@DELAY_MS@" then $name | delay_ms else $value end) as $value
 	| select($arguments[$key] != $value)
 	| "\($key): \(if $arguments | has($key) then $arguments[$key] | tojson else "not given" end),"
 		+ " must be \($value | tojson)"
 		+ " (an argument: declare the queue anew)\($spec.because[$key] | reason)";
-
-# Of a tier's own delay and a policy's message-ttl the shorter counts.
-def delay_differs: (.name | delay_ms) as $delay | in_force."message-ttl"
-	| select(. != null and . < $delay)
-	| "message-ttl: \(.) by policy, must not be below the tier's \($delay);"
-		+ " else messages use up their attempts too early";
 
 def forbidden($spec): in_force as $force | arguments as $arguments
 	| $spec.forbidden | to_entries[] | . as {$key, value: $why}
@@ -104,15 +91,6 @@ def sharing_differs($ladder):
 	select(.name == $ladder.queue and $ladder.all and arguments."x-single-active-consumer")
 	| "x-single-active-consumer: true, must not be given for \"consumers\": \"all\""
 		+ " (migrate-to-quorum.sh --consumers all); else one consumer works and the others stand by";
-
-# What the key retry asks for: the queue keeps a message until its next attempt.
-def native_differs($ladder):
-	select($ladder.native != null and is_consumed($ladder))
-	| (["type", "returned"], ["min", $ladder.native], ["max", $ladder.native]) as [$key, $value]
-	| effective("delayed-retry-" + $key) as $found
-	| select($found != $value)
-	| "delayed-retry-\($key): \(if $found == null then "not set" else $found | tojson end),"
-			+ " must be \($value | tojson) for retry \"native\"";
 
 def duration: . as $ms
 	| first((["d", 86400000], ["h", 3600000], ["m", 60000], ["s", 1000], ["ms", 1])
@@ -135,8 +113,8 @@ def differs($spec; $ladder): .name as $name
 	| if .type != "quorum" then "type: \(.type), must be quorum (migrate-to-quorum.sh)"
 		elif .unknown then arguments_differ($spec; $ladder)
 		else policy_differs($spec), (select(applied != null) | keys_differ($spec)), arguments_differ($spec; $ladder),
-			forbidden($spec), delay_differs, falls_back, too_few_members,
-			native_differs($ladder), timeout_differs($ladder), sharing_differs($ladder)
+			forbidden($spec), falls_back, too_few_members,
+			timeout_differs($ladder), sharing_differs($ladder)
 		end
 	| "\($name): \(.)";
 
@@ -150,19 +128,15 @@ def foreign_differs($ladder): policy("work"; $ladder.queue) as $spec | owners($l
 			| differs($spec + {arguments: {}}; $ladder + {all: false})
 		end;
 
-def is_tier_of($queue): startswith($queue + ".retry.")
-	and (.[($queue | length):] | test("^\\.retry\\.[0-9]+(ms|s|m|h|d)$"));
-
 def queue_differs($ladder): $ladder.queue as $queue
-	| ([$queue, $queue + ".parked", "\($queue).retry.\($ladder.tiers[]?)",
-			"\($queue).p\(range($ladder.partitions | select(. > 1)))"] - ($queues | map(.name))
+	| ([$queue, $queue + ".parked", "\($queue).p\(range($ladder.partitions | select(. > 1)))"]
+		- ($queues | map(.name))
 		| .[] | "\(.): queue: missing (relmq setup declares it)"),
 	strangers($queue),
 	($queues[]
 		| if .name == $queue and $ladder.foreign then foreign_differs($ladder)
 			elif .name == $queue then differs(policy("work"; $queue); $ladder), (cycle | "\($queue): \(.)")
 			elif .name == $queue + ".parked" then differs(policy("parked"; $queue); $ladder)
-			elif .name | is_tier_of($queue) then differs(policy("tier"; $queue); $ladder)
 			elif is_partition_of($queue) then differs(policy("work"; $queue); $ladder + {order: true})
 			else empty end);
 
@@ -171,7 +145,7 @@ def not_known:
 		| "broker: feature flag stream_queue: not known, the broker does not list it"),
 	($ladders[].queue as $queue | $queues[]
 		| select(.unknown)
-		| select(is_partition_of($queue) or (.name | IN($queue, $queue + ".parked") or is_tier_of($queue)))
+		| select(is_partition_of($queue) or (.name | IN($queue, $queue + ".parked")))
 		| "\(.name): not known: \(.unknown); verify again when its nodes are back");
 
 [not_known] as $unknown
@@ -180,5 +154,5 @@ def not_known:
 	elif $unknown != [] then "unknown", $unknown[]
 	else "right", ($ladders[].queue | . as $queue
 		| ([$queues[] | select(is_partition_of($queue))]
-			| if . == [] then "" else "\(length) partitions, " end) as $parts
-		| "OK: \(.) with \($parts)\([$queues[].name | select(is_tier_of($queue))] | length) tiers and parking") end
+			| if . == [] then "" else "\(length) partitions and " end) as $parts
+		| "OK: \(.) with \($parts)its parking queue") end

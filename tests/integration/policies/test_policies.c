@@ -26,10 +26,9 @@ TestSuite(policies, .fini = close_env, .timeout = 180);
 /* The first run sets all policies, and the second changes nothing. */
 Test(policies, apply_and_verify)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1s\"" });
+	consumer_open(&e, &(setup){ 0 });
 	cr_assert_eq(script("verify.sh", "%s", e.queue), 1, "%s", output);
 	expect("%s: policy: none applies, must be \"relmq.work.%s\"", e.queue, e.queue);
-	expect("%s.retry.200ms: policy: none applies, must be \"relmq.tier.%s\"", e.queue, e.queue);
 	expect("%s.parked: policy: none applies", e.queue);
 
 	script_does("apply.sh", "--dry-run %s", e.queue);
@@ -37,10 +36,9 @@ Test(policies, apply_and_verify)
 
 	script_does("apply.sh", "%s", e.queue);
 	expect("relmq.work.%s: set\n", e.queue); /* the dry run had set nothing */
-	expect("relmq.tier.%s: set\n", e.queue);
 	expect("relmq.parked.%s: set\n", e.queue);
 	script_does("verify.sh", "--config %s", e.config);
-	expect("OK: %s with 2 tiers and parking", e.queue);
+	expect("OK: %s with its parking queue", e.queue);
 	cr_assert_eq(lines(), 1, "%s", output);
 
 	script_does("apply.sh", "--config=%s", e.config);
@@ -48,25 +46,17 @@ Test(policies, apply_and_verify)
 	cr_assert_null(strstr(output, ": set"), "%s", output);
 }
 
-/* A queue without dead-letter arguments gets its dead-letter target from the policy. */
-static void open_with_plain_work_queue(void)
-{
-	consumer_open(&e, &(setup){ .tiers = "\"200ms\"" });
-	env_delete_queue(&e, e.queue);
-	env_declare(&e, e.queue, &(queue_args){ .single_active = true });
-}
-
 /* Only one policy applies to a queue, so another policy with a higher priority hides relmq's. Its keys delete queues
  * with their messages, and send dead letters round until the broker drops them. */
 Test(policies, another_policy_hides_relmqs, GATE)
 {
-	open_with_plain_work_queue();
+	consumer_open(&e, &(setup){ 0 });
 	script_does("apply.sh", "--nodes 1 %s", e.queue);
 	ctl("set_policy --priority 200 --apply-to queues foreign.%s '^%s'"
 	    " '{\"expires\":600000,\"message-ttl\":60000,\"delivery-limit\":3,"
 	    "\"overflow\":\"drop-head\","
 	    "\"dead-letter-strategy\":\"at-least-once\",\"dead-letter-exchange\":\"\","
-	    "\"dead-letter-routing-key\":\"%s.retry.200ms\"}'",
+	    "\"dead-letter-routing-key\":\"%s\"}'",
 	    e.name, e.name, e.queue);
 	int status = script("verify.sh", "%s", e.queue);
 	ctl("set_policy --priority 100 --apply-to all foreign.%s '^%s' '{\"delivery-limit\":3}'", e.name, e.name);
@@ -76,9 +66,9 @@ Test(policies, another_policy_hides_relmqs, GATE)
 	expect("%s: delivery-limit: 3, must be 50; else ", e.queue);
 	expect("%s: message-ttl: 60000 by policy, must not be set: ", e.queue);
 	expect("%s: dead-letter-strategy: at-least-once falls back to at-most-once", e.queue);
-	expect("%s: dead letters: go round (%s -> %s.retry.200ms -> %s)", e.queue, e.queue, e.queue, e.queue);
-	expect("%s.retry.200ms: overflow: \"drop-head\", must be \"reject-publish\"", e.queue);
-	expect("%s.retry.200ms: expires: 600000 by policy, must not be set: deletes the queue", e.queue);
+	expect("%s: dead letters: go round (%s -> %s.parked -> %s)", e.queue, e.queue, e.queue, e.queue);
+	expect("%s.parked: overflow: \"drop-head\", must be \"reject-publish\"", e.queue);
+	expect("%s.parked: expires: 600000 by policy, must not be set: deletes the queue", e.queue);
 	expect("%s.parked: delivery-limit: 3", e.queue);
 	expect("%s.parked: dead-letter-exchange: \"\" by policy, must not be set", e.queue);
 
@@ -155,18 +145,6 @@ static void wait_for_parking(void)
 	arrived_free(&got);
 }
 
-/* A message's delay ends while the work queue is missing. */
-static void wait_for_the_work_queue(void)
-{
-	env_delete_queue(&e, e.queue);
-	put(&e, tier(&e, "200ms"), &(note){ .id = "late" }, 1);
-	EVENTUALLY(10000, env_ready(&e, tier(&e, "200ms")) == 0);
-	env_declare(&e, e.queue, NULL);
-	relmq__msg *msg = queue_wait(&e, e.queue, SOON_MS);
-	cr_assert(bytes_are(msg->props.message_id, "late"));
-	relmq__msg_free(msg);
-}
-
 /* How long the broker waits until it tries a dead letter again; read when a queue is set up. */
 static void retry_dead_letters_after(int ms)
 {
@@ -177,13 +155,14 @@ static void retry_dead_letters_after(int ms)
 Test(policies, nothing_is_dropped)
 {
 	retry_dead_letters_after(500);
-	open_with_plain_work_queue();
+	consumer_open(&e, &(setup){ 0 });
+	env_delete_queue(&e, e.queue); /* without arguments, the queue has its dead-letter target from the policy */
+	env_declare(&e, e.queue, &(queue_args){ .single_active = true });
 	script_does("apply.sh", "--nodes 1 %s", e.queue);
 	retry_dead_letters_after(180000);
 	env_reopen_mq(&e);
 	parked_by_the_broker();
 	wait_for_parking();
-	wait_for_the_work_queue();
 }
 
 /* --- options ---------------------------------------------------------------------------------- */
@@ -220,13 +199,13 @@ static void verify_for_three_nodes(void)
 	if (three)
 		return;
 	expect("%s: members: 1, must be 3", e.queue);
-	cr_assert_eq(lines(), 3, "and nothing else: %s", output);
+	cr_assert_eq(lines(), 2, "and nothing else: %s", output);
 }
 
 /* The operator's own limits, and what is right for three nodes. */
 Test(policies, options_of_apply)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"200ms\"" });
+	consumer_open(&e, &(setup){ 0 });
 	script_does("apply.sh", "--nodes 1 --max-length 5 --max-length-bytes=1G %s", e.queue);
 	script_does("apply.sh", "--nodes 3 --max-length-bytes none --dry-run %s", e.queue);
 	expect("\"max-length\":5}"); /* stays until it is changed */
@@ -244,9 +223,8 @@ Test(policies, options_of_apply)
 Test(policies, the_consumer_timeout_outlasts_the_handler)
 {
 	consumer_open(&e,
-	    &(setup){ .tiers = "\"200ms\"",
-	        .queue = "\"handler_timeout\":\"45m\"",
-	        .handler = "{\"kind\":\"exec\",\"command\":[\"/bin/cat\"]}" });
+	    &(setup){
+	        .queue = "\"handler_timeout\":\"45m\"", .handler = "{\"kind\":\"exec\",\"command\":[\"/bin/cat\"]}" });
 	bool has_policy_key = relmq__conn_version(&e.mq) >= 31200;
 	cr_assert_eq(script("verify.sh", "--config %s", e.config), 1, "%s", output);
 	expect("%s: consumer-timeout: 30m, must be longer than the longest handler, 45m", e.queue);
@@ -265,24 +243,21 @@ Test(policies, wrong_queues)
 {
 	consumer_open(&e, &(setup){ .undeclared = true });
 	env_declare(&e, e.queue, NULL);
-	env_declare(&e, tier(&e, "200ms"), NULL); /* no delay and no dead-letter target */
-	cr_assert_not_null(amqp_queue_declare(
-	    e.mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(tier(&e, "1s")), 0, 1, 0, 0, amqp_empty_table));
 	cr_assert_eq(script("verify.sh", "%s", e.queue), 1, "%s", output);
 	expect("%s.parked: queue: missing (relmq setup declares it)", e.queue);
 	expect("%s: x-single-active-consumer: not given, must be true", e.queue);
 	expect("its order is lost, also with on_retry hold_key");
-	expect("%s.retry.200ms: x-message-ttl: not given, must be 200", e.queue);
-	expect("%s.retry.200ms: x-dead-letter-routing-key: not given, must be \"%s\"", e.queue, e.queue);
-	expect("%s.retry.1s: type: classic, must be quorum", e.queue);
 
-	/* This configuration asks for no order, and names the tiers that must exist. */
+	/* Now the parking queue is a classic one, and the configuration asks for no order. */
+	env_reopen_mq(&e);
+	cr_assert_not_null(amqp_queue_declare(
+	    e.mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(parked(&e)), 0, 1, 0, 0, amqp_empty_table));
 	env_config(&e,
 	    "\"publisher\":{\"ordering\":\"none\"},"
-	    "\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"5s\"]}]}",
+	    "\"dlx\":{\"queues\":[{\"queue\":\"%s\"}]}",
 	    e.queue);
 	cr_assert_eq(script("verify.sh", "--config %s", e.config), 1, "%s", output);
-	expect("%s.retry.5s: queue: missing", e.queue);
+	expect("%s.parked: type: classic, must be quorum", e.queue);
 	cr_assert_null(strstr(output, "x-single-active-consumer"), "%s", output);
 }
 

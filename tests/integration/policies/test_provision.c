@@ -10,7 +10,7 @@
 #include "support/outbox/testoutbox.h"
 
 static env e;
-static const setup one_tier = { .tiers = "\"200ms\"", .queue = "\"max_attempts\":2", .logs_each = true };
+static const setup one_retry = { .tiers = "\"200ms\"", .queue = "\"max_attempts\":2", .logs_each = true };
 static char passwords[300]; /* a folder */
 
 static void set(char **at, const char *value)
@@ -36,7 +36,7 @@ static void log_in_as(const char *program)
 	set(&e.settings.rabbitmq.user, user);
 	set(&e.settings.rabbitmq.password, password);
 	set(&e.settings.rabbitmq.vhost, e.name);
-	consumer_config(&e, &one_tier);
+	consumer_config(&e, &one_retry);
 }
 
 static void close_env(void)
@@ -116,12 +116,11 @@ static void waits_without(const char *program, right lost)
 	cr_assert_eq(proc_stop(&p, SOON_MS), 0);
 }
 
-/* To declare a new tier, an account must be allowed to read the tier and to write to the default exchange. */
+/* To declare a work queue, an account must be allowed to read the queue and to write to the default exchange. */
 static void declares_nothing_without(right lost)
 {
 	char *said;
 	take_away("dlx", lost);
-	consumer_config(&e, &(setup){ .tiers = "\"200ms\",\"1h\"" });
 	cr_assert_eq(env_run(&e, &said, DECLARE, NULL), 1, "%s", said);
 	cr_assert_not_null(strstr(said, "403"), "%s", said);
 	free(said);
@@ -144,6 +143,7 @@ Test(provision, each_right_is_needed_and_no_more)
 	outbox_row(&e, "late", e.queue, "", "");
 	waits_without("publisher", WRITE);
 	cr_assert_eq(outbox_rows(&e), 1);
+	ctl("delete_queue -p %s %s", e.name, e.queue);
 	declares_nothing_without(CONFIGURE);
 	declares_nothing_without(WRITE);
 	declares_nothing_without(READ);

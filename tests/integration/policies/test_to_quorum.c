@@ -18,11 +18,16 @@ enum { KEYS = 20, RUNS_MAX = 12, KILLED = 128 + 9 };
 static env e;
 static char through[700];
 
+/* A queue whose dead letters go to the work queue. */
+static char feeder[200];
+
 static void close_env(void)
 {
 	free(output);
 	env_reopen_db(&e); /* rabbitmqctl outlasts the idle timeouts of both servers */
 	env_reopen_mq(&e);
+	if (feeder[0] != '\0')
+		env_delete_queue(&e, feeder);
 	consumer_close(&e);
 }
 
@@ -33,6 +38,17 @@ static void declare_classic(void)
 {
 	cr_assert_not_null(
 	    amqp_queue_declare(e.mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(e.queue), 0, 1, 0, 0, amqp_empty_table));
+}
+
+/* Its messages expire after `delay_ms`. */
+static void declare_feeder(int delay_ms, const char *strategy)
+{
+	(void) snprintf(feeder, sizeof(feeder), "%s.feeder", e.queue);
+	env_declare(&e, feeder, NULL);
+	ctl("set_policy test.%s '^%s$' '{\"message-ttl\":%d,\"dead-letter-strategy\":\"%s\","
+	    "\"overflow\":\"reject-publish\",\"dead-letter-exchange\":\"\",\"dead-letter-routing-key\":\"%s\"}'",
+	    e.name, feeder, delay_ms, strategy, e.queue);
+	env_reopen_mq(&e);
 }
 
 static void kill_behind(const char *commands)
@@ -62,7 +78,6 @@ static void is_as_declared(void)
 {
 	char *said;
 	env_reopen_mq(&e);
-	env_delete_queue(&e, tier(&e, "200ms")); /* the test's own tier has no delay */
 	cr_assert_eq(env_run(&e, &said, DECLARE, NULL), 0, "%s", said);
 	free(said);
 }
@@ -151,12 +166,11 @@ static int migrate_at_work(const setup *s, int kills_due, const char *options)
 
 Test(to_quorum, while_all_are_at_work_and_it_is_killed)
 {
-	const setup one_tier = { .undeclared = true };
-	consumer_open(&e, &one_tier);
+	const setup undeclared = { .undeclared = true };
+	consumer_open(&e, &undeclared);
 	declare_classic();
 	env_declare(&e, parked(&e), NULL);
-	env_declare(&e, tier(&e, "200ms"), NULL);
-	effects_are(&e, 0, migrate_at_work(&one_tier, 4, ""));
+	effects_are(&e, 0, migrate_at_work(&undeclared, 4, ""));
 	effects_in_order(&e);
 	is_as_declared();
 }
@@ -171,10 +185,11 @@ Test(to_quorum, to_all_consumers_while_all_are_at_work_and_it_is_killed)
 }
 
 /* The broker deletes a quorum queue whatever it holds, so only the script's count protects the messages. */
-Test(to_quorum, back_to_one_consumer_with_a_backlog_and_retries_to_come)
+Test(to_quorum, back_to_one_consumer_with_a_backlog_and_dead_letters_to_come)
 {
 	arrived got = { 0 };
-	consumer_open(&e, &(setup){ .queue = all.queue, .tiers = "\"8s\"" });
+	consumer_open(&e, &(setup){ .queue = all.queue });
+	declare_feeder(8000, "at-least-once");
 	put_numbered(&e, e.queue, 0, 300, 1, NULL);
 	script_does("migrate-to-quorum.sh", "--stopped --consumers all %s", e.queue);
 	cr_assert_eq(lines(), 1, "nothing was changed: %s", output);
@@ -184,9 +199,9 @@ Test(to_quorum, back_to_one_consumer_with_a_backlog_and_retries_to_come)
 	cr_assert_eq(script("migrate-to-quorum.sh", "--stopped --consumers all %s", e.queue), 2, "%s", output);
 	expect("has begun with other --consumers");
 	env_reopen_mq(&e);
-	put_numbered(&e, tier(&e, "8s"), 300, 20, 1, NULL);
+	put_numbered(&e, feeder, 300, 20, 1, NULL);
 	(void) migrate("delete_queue", "--stopped --consumers one");
-	consumer_config(&e, &(setup){ .tiers = "\"8s\"" });
+	consumer_config(&e, &(setup){ 0 });
 	is_as_declared();
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 320, 1, 1);
@@ -245,9 +260,9 @@ Test(to_quorum, given_up)
 	cr_assert_eq(env_ready(&e, e.queue), 4);
 }
 
-static void tell_tier(const char *what)
+static void tell_feeder(const char *what)
 {
-	ctl("eval 'sys:%s(list_to_atom(\"%%2F_%s\")).'", what, tier(&e, "200ms"));
+	ctl("eval 'sys:%s(list_to_atom(\"%%2F_%s\")).'", what, feeder);
 }
 
 /* list_queues says "running" and repeats an old count for a quorum queue that does not answer. */
@@ -255,17 +270,14 @@ Test(to_quorum, a_silent_queue_is_not_taken_for_empty)
 {
 	consumer_open(&e, &(setup){ .undeclared = true });
 	declare_classic();
-	env_declare(&e, tier(&e, "200ms"), NULL);
-	ctl("set_policy test.%s '^%s$' '{\"dead-letter-exchange\":\"\",\"dead-letter-routing-key\":\"%s\"}'", e.name,
-	    tier(&e, "200ms"), e.queue);
-	env_reopen_mq(&e);
-	put_numbered(&e, tier(&e, "200ms"), 0, 7, 1, NULL);
-	tell_tier("suspend");
+	declare_feeder(3600 * 1000, "at-most-once");
+	put_numbered(&e, feeder, 0, 7, 1, NULL);
+	tell_feeder("suspend");
 	int status = script("migrate-to-quorum.sh", "--stopped %s", e.queue);
-	tell_tier("resume");
+	tell_feeder("resume");
 	cr_assert_eq(status, 2, "%s", output);
-	expect("the number of messages is not known in %s", tier(&e, "200ms"));
+	expect("the number of messages is not known in %s", feeder);
 	cr_assert_eq(lines(), 1, "nothing was changed: %s", output);
 	script_does("migrate-to-quorum.sh", "--stopped --dry-run %s", e.queue);
-	expect("7 in %s will return", tier(&e, "200ms"));
+	expect("7 in %s will return", feeder);
 }

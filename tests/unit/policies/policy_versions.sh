@@ -33,9 +33,12 @@ begin() { # VERSION NODES
 	jq -n -c --argjson nodes "$2" '
 		def queue($name; $arguments): {$name, type: "quorum", messages: 0, consumers: 0,
 			members: [range($nodes) | "rabbit@n\(.)"], arguments: ({"x-queue-type": "quorum"} + $arguments)};
-		[queue("q"; {"x-single-active-consumer": true}), queue("q.parked"; {}),
-			queue("q.retry.5s"; {"x-message-ttl": 5000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q",
-				"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"})]' >"$dir/queues"
+		[queue("q"; {"x-single-active-consumer": true}), queue("q.parked"; {})]' >"$dir/queues"
+}
+
+rewrite() { # FILE JQ-CHANGE
+	jq -c "$2" "$dir/$1" >"$dir/rewritten"
+	mv -- "$dir/rewritten" "$dir/$1"
 }
 
 while read -r version nodes; do
@@ -43,9 +46,9 @@ while read -r version nodes; do
 	run apply.sh q
 	check apply 0 'relmq.work.q: set' 'relmq.parked.q: set'
 	run verify.sh q
-	check verify 0 'OK: q with 1 tiers'
+	check verify 0 'OK: q with its parking queue'
 	run apply.sh q
-	check "apply again" 0 'relmq.work.q: unchanged' 'relmq.tier.q: unchanged'
+	check "apply again" 0 'relmq.work.q: unchanged' 'relmq.parked.q: unchanged'
 done <<'VERSIONS'
 3.10.8 3
 3.12.14 1
@@ -81,9 +84,11 @@ done
 begin 4.3.6 1
 printf '[{"name":"all","pattern":".*","apply-to":"all","priority":500,"vhost":"/",
 		"definition":{"overflow":"drop-head","dead-letter-routing-key":"q.parked"}}]' >"$dir/policies"
+rewrite queues '.[0].arguments += {"x-overflow": "reject-publish", "x-dead-letter-strategy": "at-least-once",
+	"x-dead-letter-routing-key": "elsewhere"}'
 run verify.sh q
-check "arguments and policy" 1 'q.retry.5s: overflow: "drop-head"' \
-	'q.retry.5s: dead-letter-strategy: at-least-once falls back'
+check "arguments and policy" 1 'q: overflow: "drop-head"' 'q: dead-letter-strategy: at-least-once falls back' \
+	'q: dead-letter-routing-key: argument x-dead-letter-routing-key is "elsewhere" and overrides the policy'
 
 # A node that was upgraded from 3.8.
 begin 3.10.8 1
@@ -93,11 +98,9 @@ check "an old flag" 1 'broker: feature flag stream_queue: disabled'
 
 # ------------------------------------------------------------ the consumer timeout
 
-configure() { # HANDLER_TIMEOUT [RETRY]
-	jq -n --arg timeout "$1" --arg retry "${2:-ladder}" '{dlx: {queues: [{queue: "q", tiers: ["5s"], $retry}]},
-		consumer: {prefetch: 4,
-			queues: [{queue: "q", on_retry: "pass", handler_timeout: $timeout,
-				handler: {kind: "http"}}]}}' >"$dir/config"
+configure() { # HANDLER_TIMEOUT [ON_RETRY]
+	jq -n --arg timeout "$1" --arg on_retry "${2:-pass}" '{consumer: {prefetch: 4,
+		queues: [{queue: "q", $on_retry, handler_timeout: $timeout, handler: {kind: "http"}}]}}' >"$dir/config"
 }
 
 applies_timeout() { # WHAT MILLISECONDS ARGUMENTS...
@@ -107,9 +110,9 @@ applies_timeout() { # WHAT MILLISECONDS ARGUMENTS...
 }
 
 begin 3.13.7 1
-jq -n '{dlx: {queues: [{queue: "other"}]}, consumer: {queues: [{queue: "q", tiers: ["7s"]}]}}' >"$dir/config"
+jq -n '{dlx: {queues: [{queue: "other"}]}, consumer: {queues: [{queue: "own"}]}}' >"$dir/config"
 run verify.sh --config "$dir/config"
-check "a queue's own tiers, beside dlx.queues" 1 'q.retry.7s: queue: missing' 'other.retry.30s: queue: missing'
+check "a consumed queue, beside dlx.queues" 1 'own.parked: queue: missing' 'other.parked: queue: missing'
 applies_timeout "no handler is known" null q
 configure 30s
 run verify.sh --config "$dir/config"
@@ -141,8 +144,28 @@ run apply.sh --consumer-timeout 2h q
 check "no such key, asked for" 2 'needs RabbitMQ 3.12'
 
 begin 4.3.6 1
-configure 45m native
-applies_timeout "native retry" 2073600000 --config "$dir/config"
+configure 45m hold_key
+applies_timeout "held keys" 2073600000 --config "$dir/config"
+
+# ------------------------------------------------------------ a rolling upgrade
+
+# Consumers of 0.7.0 still need their retry queues, the policy of those, and the broker's own delayed retry.
+begin 4.3.6 1
+configure 30s
+run apply.sh --config "$dir/config"
+rewrite policies 'map(select(.name == "relmq.work.q").definition +=
+		{"delayed-retry-type": "returned", "delayed-retry-min": 5000, "delayed-retry-max": 5000})
+	+ [{vhost: "/", name: "relmq.tier.q", pattern: "^q\\.retry\\.[0-9]+(ms|s|m|h|d)$", "apply-to": "quorum_queues",
+		priority: 100, definition: {"dead-letter-strategy": "at-least-once", overflow: "reject-publish"}}]'
+rewrite queues '. + [.[1] | .name = "q.retry.5s"
+		| .arguments += {"x-message-ttl": 5000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q"}]
+	| .[0].arguments += {"x-delayed-retry-type": "returned", "x-delayed-retry-min": 5000, "x-delayed-retry-max": 5000}'
+run verify.sh --config "$dir/config"
+check "what 0.7.0 needs is no fault" 0 'OK: q with its parking queue'
+run apply.sh --config "$dir/config" --max-length 5
+output+=$(<"$dir/policies")
+check "what 0.7.0 needs stays" 0 'relmq.work.q: set' '"relmq.tier.q"' '"delayed-retry-type":"returned"' \
+	'"delayed-retry-min":5000' '"delayed-retry-max":5000'
 
 # ------------------------------------------------------------ answers of real brokers
 
@@ -155,23 +178,26 @@ replay() { # RECORDING [JQ-CHANGE]
 for version in 3.12.13 3.13.7 4.2.5; do
 	replay "$version-operator"
 	run verify.sh --longest-handler 45m q
-	check "an operator policy" 1 q{,.retry.5s,.parked}': overflow: "drop-head"' 'q: consumer-timeout: 30m'
+	check "an operator policy" 1 q{,.parked}': overflow: "drop-head"' 'q: consumer-timeout: 30m'
 done
 
 replay 3.10.8-operator
 run verify.sh q
-check "an operator policy" 1 'q: delivery-limit: 3' 'q: expires: 86400000' q{,.retry.5s}': message-ttl: 1000' \
+check "an operator policy" 1 'q: delivery-limit: 3' 'q: expires: 86400000' 'q: message-ttl: 1000' \
 	'q.parked: not known: its state is down'
 
 replay 4.2.5-operator '.cluster_status.versions.upgraded = {rabbitmq_version: "4.3.2"}'
 run verify.sh --config "$dir/config"
-check "half upgraded" 1 'version: 4.3.2 may stop dead-lettering' 'version: 4.2.5 cannot do retry "native"'
+check "half upgraded" 1 'version: 4.3.2 may stop dead-lettering'
 
 # One node of two is stopped. It has the leader of q.parked, and the classic queues "away" and "feeder", whose dead
 # letters go to "fed" by a policy. Each of the three has 7 messages.
 replay 3.13.7-node-down
 run verify.sh --nodes 1 q
-check verify 2 'q.parked: not known' 'q.retry.5s: not known: 1 of its 2 members' 'second@localhost does not answer'
+check verify 2 'q.parked: not known' 'second@localhost does not answer'
+replay 3.13.7-node-down 'walk(if . == "q.retry.5s" then "half" else . end)'
+run verify.sh --nodes 1 half
+check "no majority" 1 'half: not known: 1 of its 2 members'
 run migrate-to-quorum.sh --stopped away
 check "the queue is down" 2 'not known in away'
 run migrate-to-quorum.sh --stopped fed

@@ -14,7 +14,7 @@ class Configured(Fresh):
     def setUp(self):
         super().setUp()
         del self.config["dlx"]
-        self.entry = {"queue": self.queue, "tiers": ["1s"], "handler": dict(HANDLER),
+        self.entry = {"queue": self.queue, "handler": dict(HANDLER),
                       "bindings": [{"exchange": self.queue, "routing_key": "order.*"}]}
         self.configure(consumer={"queues": [self.entry]})
 
@@ -54,8 +54,8 @@ class LaterChanges(Configured):
         self.entry["consumers"] = "all"
         self.both_find("queue-differs", "x-single-active-consumer")
 
-    def test_a_tier_with_a_longer_delay(self):
-        self.declare_anew(f"{self.queue}.retry.1s", **{"x-message-ttl": 3600000})
+    def test_a_parking_queue_whose_messages_expire(self):
+        self.declare_anew(f"{self.queue}.parked", **{"x-message-ttl": 3600000})
         self.both_find("queue-differs", "x-message-ttl")
         self.without_api()
         self.both_find("queue-differs", "x-message-ttl")
@@ -64,9 +64,9 @@ class LaterChanges(Configured):
         for name, value in {"x-queue-leader-locator": "balanced", "x-quorum-initial-group-size": 1,
                             "x-max-in-memory-length": 5, "x-max-in-memory-bytes": 5}.items():
             with self.subTest(name):
-                self.declare_anew(f"{self.queue}.retry.1s", **{name: value})
+                self.declare_anew(f"{self.queue}.parked", **{name: value})
                 self.both_find("queue-differs", name, "inequivalent arg")
-                self.declare_anew(f"{self.queue}.retry.1s", **{name: None})
+                self.declare_anew(f"{self.queue}.parked", **{name: None})
 
     def test_a_policy_with_another_priority(self):
         name = f"relmq.work.{self.queue}"

@@ -12,23 +12,22 @@ EXEC = {"kind": "exec", "command": ["true"]}
 
 
 class Scripts(Fresh):
-    def configure_all_kinds(self, native):
-        names = [self.queue + tail for tail in ("", '.(a+%20"订单\\ /?@QUEUE', "-held", "-native")][:4 if native else 3]
-        self.config["dlx"]["queues"] = [{"queue": name, "tiers": ["1s", "2m"]} for name in names[:3]] + [
-            {"queue": name, "tiers": ["3s"], "retry": "native"} for name in names[3:]]
+    def configure_all_kinds(self):
+        names = [self.queue + tail for tail in ("", '.(a+%20"订单\\ /?@QUEUE', "-held")]
+        self.config["dlx"]["queues"] = [{"queue": name} for name in names]
         self.config["consumer"] = {"queues": [
             {"queue": names[0], "handler": EXEC, "handler_timeout": "20s", "concurrency": 150, "consumers": "all"},
             {"queue": names[1], "handler": EXEC, "partitions": 2, "on_retry": "pass"},
             {"queue": names[2], "handler": {"kind": "sql", "statements": ["DO 1"]}}]}
 
     def test_the_scripts_find_nothing_to_do(self):
-        self.configure_all_kinds(self.native)
+        self.configure_all_kinds()
         self.setup()
         self.assertNotIn("would run", self.script("apply.sh", "--dry-run"))
         self.script("verify.sh")
 
     def test_setup_finds_nothing_to_do(self):
-        self.configure_all_kinds(self.native)
+        self.configure_all_kinds()
         self.script("apply.sh", "--max-length", "500")
         self.capture("relmq-test-declare")
         self.assertNotRegex(self.setup(), "policy|created")
@@ -39,13 +38,12 @@ class Scripts(Fresh):
         quorum = {"queue_type": "quorum", "single_active_consumer": True}
         cases = [  # the arguments of a foreign work queue; another policy; the queues that are wrong
             (quorum, (99, {"expires": 3600000}), []),
-            (quorum, (100, {"max-length": 5}), ["", ".parked", ".retry.1s"]),
+            (quorum, (100, {"max-length": 5}), ["", ".parked"]),
             (quorum, (101, {"max-length": 5}, "policies", r"^(?=@)\w+\.parked"), [".parked"]),
             (quorum, (0, {"max-length": 5}, "operator-policies"), []),
             (quorum, (0, {"delivery-limit": 2}, "operator-policies", "^@$"), []),
-            (quorum, (0, {"expires": 3600000}, "operator-policies"), [".parked", ".retry.1s"]),
-            (quorum, (0, {"message-ttl": 500}, "operator-policies", "^@.retry"), [".retry.1s"]),
-            (quorum, (0, {"message-ttl": 5000}, "operator-policies", "^@.retry"), []),
+            (quorum, (0, {"expires": 3600000}, "operator-policies"), [".parked"]),
+            (quorum, (0, {"message-ttl": 500}, "operator-policies", "^@.parked"), [".parked"]),
             (quorum, (101, {"max-length": 5}, "policies", "^@$"), [""]),  # --force has set relmq's policy
             ({"queue_type": "quorum"}, None, []),
             (quorum | {"dead_letter_exchange": "", "dead_letter_routing_key": "elsewhere"}, None, []),
@@ -56,7 +54,7 @@ class Scripts(Fresh):
         self.config["dlx"]["queues"], expected, first = [], set(), self.queue
         for number, (arguments, policy, wrong) in enumerate(cases):
             self.queue = f"{first}{number:x}"
-            self.config["dlx"]["queues"].append({"queue": self.queue, "tiers": ["1s"], "work_queue": "foreign"})
+            self.config["dlx"]["queues"].append({"queue": self.queue, "work_queue": "foreign"})
             self.declare(self.queue, **arguments)
             if policy:
                 self.policy(*policy[:3], *[pattern.replace("@", self.queue) for pattern in policy[3:]])
@@ -77,7 +75,7 @@ class Scripts(Fresh):
                               [f"{self.queue}.p{n}: policy: none applies" for n in range(2)])
         entry["partitions"] = 1  # they stay in use
         self.script("apply.sh")
-        self.assertIn("with 2 partitions, 1 tiers", self.script("verify.sh"))
+        self.assertIn("with 2 partitions and its parking queue", self.script("verify.sh"))
         self.assertEqual(self.listed("policies")[f"relmq.work.{self.queue}"]["definition"]["max-length"], 500)
         entry["consumers"] = "all"
         self.assertIn("migrate-to-quorum.sh --consumers all", self.script("verify.sh", status=1))
@@ -124,7 +122,7 @@ class Scripts(Fresh):
     def test_the_policies_of_other_versions_and_of_clusters(self):
         self.config |= {"rabbitmq": {"port": 1}}
         for version, nodes in itertools.product(["3.10.8", "3.12.14", "3.13.7", "4.0.5", "4.3.6"], [1, 3]):
-            self.configure_all_kinds(version == "4.3.6")
+            self.configure_all_kinds()
             if nodes == 3:
                 self.config["consumer"]["prefetch"] = 200
             answers = {"version": version, "policies": "[]", "queues": "[]", "timeout": "1800000",
@@ -150,7 +148,7 @@ class Scripts(Fresh):
         self.until(lambda: {"name": self.queue} in manage("GET", "queues?columns=name&disable_stats=true"))
         manage("PUT", f"permissions/{self.vhost}/{ENV['RELMQ_AMQP_USER']}", ALL_RIGHTS)
         self.until(lambda: [queue.get("state") in ("live", "running") for queue in self.listed("queues").values()],
-                   [True] * 3)
+                   [True] * 2)
         self.script("verify.sh")
         self.assertNotRegex(self.setup(), "policy|created")
         self.sql("CREATE TABLE seen (n INT NOT NULL); CREATE TRIGGER busy BEFORE INSERT ON seen FOR EACH ROW"
