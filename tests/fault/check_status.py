@@ -25,7 +25,7 @@ class Problem(NamedTuple):
 
     @property
     def queue(self) -> str:
-        """Tiers, partitions and the like have the name of their work queue before a dot."""
+        """Parking queues, partitions and the like have the name of their work queue before a dot."""
         return self.subject.partition(".")[0]
 
 

@@ -32,7 +32,7 @@ RETIRED = {
     r"keepers?": "key scheduler",
     r"intakes?": "receiver",
     r"outlets?": "failure publisher",
-    r"rungs?": "retry tier",
+    r"rungs?": "delay",
     r"suspects?|(an?|the|no) closer(?! look)|closers": "isolated",
     r"outside handlers?": "external handler",
     r"under ?way": "in flight",

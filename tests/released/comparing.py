@@ -11,6 +11,8 @@ from tests.rig import until
 TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
 # Status names the version of the program that prints it, and how many additions that program has.
 OWN_VERSION = r"^0\.(version|additions\.known)$"
+# Members that have an upgrade step instead: a queue's retry tiers in status, and its key `retry`.
+GONE = r"\bqueues\.\d+\.(tiers\.\d+\.(queue|ready)|retry)$"
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 
@@ -50,6 +52,8 @@ class Comparing:
         """Each member of `old` is in `new`, with the same value unless its path matches `varying`."""
         have = leaves(new)
         for path, value in leaves(old).items():
+            if re.search(GONE, ".".join(map(str, path))):
+                continue
             self.assertTrue(path in have, f"{path}, which was {value!r}, is gone")
             if not re.search(varying, ".".join(map(str, path))):
                 self.assertEqual(ageless(have[path]), ageless(value), path)

@@ -12,7 +12,8 @@ from .old_and_new import NEW, OLD, OldAndNew
 QUICK = "relmq-publisher"  # all programs share the table of keys, and this one starts fastest
 # The values that the upgrade steps name; publisher.indexes is gone altogether.
 GONE = {"defaults": ("0.4", "0.5"), "publisher.indexes": ("all", "needed"), "publisher.keyed_priority": ("warn",),
-        "consumer.queues[].on_error": ("outage",)}
+        "consumer.queues[].on_error": ("outage",), "consumer.queues[].retry": ("ladder",),
+        "dlx.queues[].retry": ("ladder",)}
 TLS = {"verify": True} | {key: f"{ENV['RELMQ_TLS_DIR']}/{file}" for key, file in
                           (("ca_file", "ca.pem"), ("cert_file", "client.pem"), ("key_file", "client.key"))}
 HANDLERS = [
@@ -63,7 +64,7 @@ WRITTEN = [
                               "bindings": [{"exchange": "a"}, {"exchange": "b", "routing_key": "c.*"}]}]},
      "rabbitmq": SERVER | {"server_name": "mq.example"}, "alerts": {"installation": "staging"}},
     {"$schema": "relmq.schema.json", "rabbitmq": {"management_url": "http://127.0.0.1:1/api"}},
-    {"consumer": {"queues": [{"queue": "q", "tiers": ["7s"], "retry": "native", "bindings": [{"exchange": "a"}],
+    {"consumer": {"queues": [{"queue": "q", "tiers": ["7s"], "bindings": [{"exchange": "a"}],
                               "handler": HANDLERS[0] | {"when": WHEN}},
                              {"queue": "f", "work_queue": "foreign", "handler": HANDLERS[0]}]},
      "publisher": {"unroutable": {"events": [{"exchange": "a", "routing_key": "*.b", "then": "wait"}]}},
@@ -108,7 +109,7 @@ class Config(OldAndNew):
         (self.folder / "url").write_text("https://127.0.0.1/\n")
         keys = dict(re.findall(r"^(\S+) .*\n +(.*)", self.output(OLD / "relmq", "--help-config"), re.M))
         self.assertGreater(len(keys), 80)
-        untried = set(keys) - {"defaults", "publisher.indexes"}
+        untried = set(keys) - {"defaults", "publisher.indexes", "consumer.queues[].retry", "dlx.queues[].retry"}
         edges = [with_key(key, value) for key in sorted(untried) for value in edge_values(keys[key])
                  if value not in GONE.get(key, ())]
         for config in WRITTEN + edges:

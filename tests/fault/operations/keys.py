@@ -83,10 +83,9 @@ BESIDE: dict[str, dict[str, Any]] = {
        for server in SERVERS for key in ("verify", "any_name", "min_version")},
     "rabbitmq.server_name": {"rabbitmq.host": "localhost", "rabbitmq.tls": WITH_TLS},
     **{f"{HANDLER}tls.{key}": {QUEUE + "handler": HTTPS} for key in ("verify", "any_name", "min_version")},
-    "dlx.queues[].retry": {"dlx.queues[].tiers": ["500ms"]},
     # The queue's own entry describes its ladder, and dlx.queues only that of the other queue.
     **{QUEUE + key: {"dlx.queues": [{"queue": "mails", "tiers": configs.TIERS}], QUEUE + "tiers": ["500ms"]}
-       for key in ("tiers", "retry", "work_queue")},
+       for key in ("tiers", "work_queue")},
 }
 
 

@@ -15,7 +15,7 @@ import pika.exceptions
 
 from rig.servers import Broker, Database, NoBroker, Stack
 from sequences.model import PLAIN_EVENTS, Pair, Sight, queue_of
-from sequences.service import EXCHANGE, TIER, Service, expect
+from sequences.service import EXCHANGE, Service, expect
 from sequences.steps import OWNERS, PLAIN, SERVICES
 
 # The queues with a key that is due or running. Behind a first row that waits for its retry, the whole key waits.
@@ -184,7 +184,6 @@ class Place:
         for name in names if self.has_broker else ():
             if name not in consumed and self.count(name):
                 sight.backlogs.add(queue_of(name))
-            sight.waiting.update((queue_of(name), id_) for id_ in self._read(f"{name}.retry.{TIER}"))
             sight.parked.update((queue_of(name), id_) for id_ in self._read(f"{name}.parked"))
         if self.has_broker:
             self.at_plain.update((PLAIN, id_) for id_ in self._take_all(PLAIN, auto_ack=True))

@@ -15,7 +15,7 @@ from sequences.service import EXCHANGE, LAG_S, ROLES, Problem, Service, expect, 
 from sequences.steps import EVENTS, OWNERS, PLAIN, Step
 
 NAMING_LOOKS = 10  # of 5 lags of the audit each. Without load, status names a loss within 12 lags.
-FORWARDING_S = 15  # that a failed message may take to reach its retry tier or parking queue
+FORWARDING_S = 15  # that a failed message may take to reach message_deferred or its parking queue
 REPAIR_ROUNDS = 4
 DAEMONS = re.compile(r"relmq-consumer|relmq-publisher|relmq (serve|run)\b")
 MAY_CHANGE = re.compile(r"relmq (?!status|trace|audit|\w+ list)")  # the others name --yes only for another command

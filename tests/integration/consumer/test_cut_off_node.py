@@ -259,13 +259,13 @@ class Cluster(Case):
         self.within_a_minute("parked", lambda: self.number("SELECT COUNT(*) FROM message_parked"), 1)
 
     def stays(self):
-        """Stops two of the three members of a tier and of a work queue, and raises an alarm."""
+        """Stops two of the three members of a parking queue and of a work queue, and raises an alarm."""
         self.start_on_victim(fail="majority.ms=3000")
         begun = len(self.consumer.log())
         for node in self.others:
             node.ctl("eval", f'[ra:stop_server(quorum_queues, {{element(1, amqqueue:get_pid(Q)), node()}})'
                              f' || Q <- rabbit_amqqueue:list(<<"{self.name}">>),'
-                             ' re:run(element(4, amqqueue:get_name(Q)), "^plain(.retry.5s)?$") =/= nomatch].')
+                             ' re:run(element(4, amqqueue:get_name(Q)), "^plain(.parked)?$") =/= nomatch].')
         self.victim.ctl("set_vm_memory_high_watermark", "absolute", "1")
         self.addCleanup(self.victim.ctl, "set_vm_memory_high_watermark", "absolute", "2GB")
 

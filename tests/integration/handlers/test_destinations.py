@@ -62,7 +62,7 @@ class Destinations(Case):
                     "exec": {"kind": "exec", "command": ["/usr/bin/python3", "-S", "-c", PROGRAM]},
                     "sql": {"kind": "sql",
                             "when": [{"routing_key": "*.cancelled", "statements": [gate, *insert("c")]}]}}
-        ways = {"tier": {"on_retry": "pass"}, "held": {}, "part": {"partitions": 2}}
+        ways = {"pass": {"on_retry": "pass"}, "held": {}, "part": {"partitions": 2}}
         twice = {"max_attempts": 2, "on_error": "attempt"}
         queues = [{"queue": kind + way, "handler": handler, "bindings": BINDINGS} | twice | keys
                   for kind, handler in handlers.items() for way, keys in ways.items()

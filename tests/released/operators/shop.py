@@ -101,7 +101,7 @@ class Shop(Recorded):
             manage("DELETE", f"queues/{self.name}/{name}/contents")
 
     def work_queues(self) -> list[str]:
-        """The names of the broker's queues. A retry tier or a parking queue counts under the name of its work queue."""
+        """The names of the broker's queues. A parking queue counts under the name of its work queue."""
         queues = manage("GET", f"queues/{self.name}?columns=name")
         return sorted({each["name"].split(".")[0] for each in queues})
 

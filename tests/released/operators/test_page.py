@@ -104,7 +104,7 @@ class Page(Shop):
         self.expect_effects({ORDERS: "failing 1, behind 1-5"})
 
     @procedure
-    def test_park_a_message_that_waits_in_a_retry_tier(self):
+    def test_park_a_message_whose_retry_holds_no_key(self):
         self.begin(on_retry="pass", max_attempts=5)
         self.break_handler("failing")
         self.write("failing", 1)

@@ -33,11 +33,10 @@ def roll(it: Installation, old: Config, new: Config, version: str) -> None:
         it.deploy(old, pause, version, only=it.deploy(new, pause, only=it.shop.processes[:2]))
 
 
-def can_begin_with(it: Installation, config: Config) -> bool:
-    """Nobody else declares a foreign queue here, and native retry needs a newer broker than most."""
+def can_begin_with(config: Config) -> bool:
+    """Nobody else declares a foreign queue here."""
     ladder = config["dlx"]["queues"][0] | config["consumer"]["queues"][0]
-    too_old = ladder.get("retry") == "native" and it.broker.version() < (4, 3, 3)
-    return ladder.get("work_queue") != "foreign" and not too_old
+    return ladder.get("work_queue") != "foreign"
 
 
 def change_key(it: Installation, key: keys.Key) -> None:
@@ -45,7 +44,7 @@ def change_key(it: Installation, key: keys.Key) -> None:
     if key.path.startswith(keys.HANDLER + "tls."):
         it.service.use_tls(it.shop.stack.env["RELMQ_TLS_DIR"])
     for old, new in keys.draw_changes(key, it.chance):
-        if can_begin_with(it, old) and it.shop.accepts(old) and it.shop.accepts(new):
+        if can_begin_with(old) and it.shop.accepts(old) and it.shop.accepts(new):
             break
     else:
         raise Failed(f"relmq accepts no drawn change of {key.path}: give the key a line in VALUES of keys.py")
@@ -77,13 +76,12 @@ def change_concurrency(it: Installation, before: int, after: int, partitions: in
 
 
 def hold_keys(it: Installation) -> None:
-    """Retries wait in a tier when `hold_key` arrives. Later messages wait for them, or status says that they do not."""
+    """Retries hold no key when `hold_key` arrives. Later messages wait for them, or status says that they do not."""
     config = configs.changed(configs.shop(configs.queue()), LONG_TIER)
     it.traffic.some_are_late = False
     it.start(configs.changed(config, {QUEUE + "on_retry": "pass"}))
     retries = {key: it.traffic.write(1, key=key, says="fails")[0] for key in "abcdefghijklmnopqrst"}
-    wait_until(lambda: len(retries) == (it.broker.queues(it.vhost)["orders.retry.15s"] if it.has_broker
-                                        else it.count("message_deferred WHERE attempts > 0")), 60, "the retries")
+    wait_until(lambda: len(retries) == it.count("message_deferred WHERE attempts > 0"), 60, "the retries")
     it.deploy(config, lambda: None)
     followers = {key: it.traffic.write(1, key=key)[0] for key in retries}
     it.await_effects(it.traffic.write(1))

@@ -21,9 +21,9 @@ for line in sys.stdin:
     print(json.dumps(answer | {"reply" if verdict == "done" else "reason": "about " + body["secret"]}), flush=True)
 """
 HANDLER = {"kind": "exec", "command": [sys.executable, "-c", PROGRAM]}
-# A retry waits for an hour, in a tier if there is a broker; or it holds its key, and waits for the handler's service.
-IN_TIER = {"on_error": "attempt", "on_retry": "pass"}
-QUEUES = {"orders": IN_TIER, "held": {}}
+# A retry waits for an hour, in a list of its own; or it holds its key, and waits for the handler's service.
+PASSING = {"on_error": "attempt", "on_retry": "pass"}
+QUEUES = {"orders": PASSING, "held": {}}
 
 
 def secret(customer):
@@ -79,12 +79,12 @@ class Customers(Case):
                 .stdout.splitlines()]
 
     def contents(self):
-        """Each row of each table, and each message of each ladder, as a text that begins with its place."""
+        """Each row of each table, and each message of each parking queue, as a text that begins with its place."""
         tables = self.column("SELECT table_name FROM information_schema.tables"
                              " WHERE table_schema = DATABASE() AND table_type = 'BASE TABLE'")
         with self.database.session() as session:
             found = [f"{table} {row}" for table in tables for row in session.rows(f"SELECT * FROM {table}")]
-        for name in (queue + end for queue in self.queues for end in (".parked", ".retry.1h") if self.has_broker):
+        for name in (f"{queue}.parked" for queue in self.queues if self.has_broker):
             for message in manage("POST", f"queues/{self.name}/{name}/get",
                                   {"count": 1000, "ackmode": "ack_requeue_true", "encoding": "base64"}):
                 message["properties"].get("headers", {}).pop("x-delivery-count", None)

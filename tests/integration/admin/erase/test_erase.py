@@ -6,7 +6,7 @@ import time
 
 from tests.rig import manage
 
-from .customers import IN_TIER, Customers, secret
+from .customers import PASSING, Customers, secret
 
 LATER = "2037-01-01 00:00:00"
 UNFINISHED = ["abandoned", "failed", "held1", "held2", "parked", "pending", "retry", "scheduled", "table"]
@@ -55,7 +55,7 @@ class Erase:
         places = {"message_outbox", "message_deferred", "message_failure", "message_parked", "message_action",
                   "message_check", "relmq_consumer_sum"}
         self.assertEqual(self.places_of("anna"),
-                         places | ({"orders.parked", "orders.retry.1h"} if self.has_broker else set()))
+                         places | ({"orders.parked"} if self.has_broker else set()))
         before, berts = sorted(self.contents()), self.data_of("bert")
         dry = self.relmq("erase", "--key", "anna", "--all-queues")
         self.assertEqual(sorted(self.contents()), before)
@@ -192,7 +192,7 @@ class Erase:
     def test_each_copy_of_an_event_goes_if_one_queue_finds_the_key_in_it(self):
         bindings = [{"exchange": "events", "routing_key": "#"}]
         self.configure(publisher={"keep_sent": False})
-        self.set_up(derived={"key_from": "payload.who", "bindings": bindings}, plain={"bindings": bindings} | IN_TIER)
+        self.set_up(derived={"key_from": "payload.who", "bindings": bindings}, plain={"bindings": bindings} | PASSING)
         daemon = self.start("relmq", "run")
         for who in ("bert", "anna"):
             for then in ("reject", "retry"):

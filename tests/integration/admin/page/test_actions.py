@@ -97,7 +97,7 @@ def edit(shop, person, tag):
 
 
 def waiting(shop, person, tag):
-    """Two messages of one key wait in message_deferred, and one without a key in a retry tier."""
+    """Two messages of one key and one without a key wait in message_deferred."""
     shop.system.insert("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, payload)"
                        " VALUES ('stock.count', %s, 'anna', %s, '{}')", [(f"{tag}-w{n}", SCRIPT) for n in (0, 1)])
     shop.send([("stock.count", f"{tag}-w2", "the scales are off", "{}")],

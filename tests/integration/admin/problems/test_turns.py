@@ -33,7 +33,7 @@ class Turns(Case):
 
     def set_overflow(self, value):
         for name in QUEUES:
-            policy = manage("GET", path := f"policies/{self.name}/relmq.tier.{name}")
+            policy = manage("GET", path := f"policies/{self.name}/relmq.parked.{name}")
             policy["definition"]["overflow"] = value
             manage("PUT", path, policy)
 
@@ -97,7 +97,7 @@ class Turns(Case):
         del self.config["rabbitmq"]["management_url"]
         self.watch()
         for name in QUEUES:
-            manage("DELETE", path := f"queues/{self.name}/{name}.retry.1s")
+            manage("DELETE", path := f"queues/{self.name}/{name}.parked")
             manage("PUT", path, {"durable": True})
         self.expect_one_more_each_time("queue-differs")
 

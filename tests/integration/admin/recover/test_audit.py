@@ -202,7 +202,7 @@ class Losses(Audited):
         self.until(lambda: "orders: 1 missing" in self.audit(1))  # no run may end with 0
 
     def test_a_replayed_message_is_sought_before_its_next_search_is_due(self):
-        """The audit has last seen m1 in a retry tier, and m2 behind many parked messages."""
+        """The audit has last seen m1 in an open call, and m2 behind many parked messages."""
         self.send([1, 2], body="no JSON")
         self.consume_until("message_failure WHERE state = 2", 2)
         self.until(lambda: self.status_of("orders")["parked"], 2)
@@ -255,20 +255,14 @@ class Losses(Audited):
         self.assertEqual(self.count("states_when_accounted WHERE state <> 4"), 0)
 
     def park_after_a_retry(self):
-        """The audit sees m1 in a retry tier, and would seek it again only after an hour. Then m1 is parked."""
-        self.configure(alerts={"message_stuck": "1h"})
+        """The audit passes m1 while it waits for its retry. Then m1 is parked."""
         self.queues({"queue": "orders", "tiers": ["1h"], "max_attempts": 2, "on_retry": "pass"})
         self.run_all()
         self.sql("INSERT INTO effects (n) VALUES (1)")
         self.write([1])
-        self.until_count("message_sought WHERE state = 1", 1)
+        self.until_count("relmq_audit JOIN message_deferred d ON accounted_at > d.created_at", 1)
 
-        with self.foreign_program() as broker:  # ends the wait in the tier
-            channel = broker.channel()
-            channel.confirm_delivery()
-            delivery, properties, body = next(channel.consume("orders.retry.1h", inactivity_timeout=SOON_S))
-            channel.basic_publish("", "orders", body, properties)
-            channel.basic_ack(delivery.delivery_tag)
+        self.relmq("waiting", "retry", "m1", "--yes")
         self.until(lambda: self.status_of("orders")["parked"], 1)
 
     def test_a_message_that_is_parked_after_a_retry_and_purged(self):
@@ -448,7 +442,7 @@ class NoFalseAlarm(Audited):
         self.until(lambda: self.status_of("orders")["parked"], 2)
         self.sql("UPDATE message_outbox SET properties = NULL")  # as if a policy had made them expire
         self.start("relmq-consumer")
-        self.until(lambda: "the parking queue or a retry tier has some that no table knows" in self.audit(1))
+        self.until(lambda: "the parking queue has some that no table knows" in self.audit(1))
         self.relmq("parked", "drop", "m4", "--yes", "1", "--save", str(self.folder / "dropped"))
         self.relmq("parked", "replay", "--yes")
         self.until(lambda: self.capture("relmq", "audit", status=(0, 1), fail=QUICK).returncode == 0)

@@ -59,12 +59,11 @@ class Uncertain(Shop):
         self.assertRegex(self.handle(1), "m1: .*malformed header")
 
     def test_two_queues_with_one_name(self):
-        """With "pass", no message waits in message_deferred, where the other queue's handler would run it."""
         services, files, consumers = {}, {}, {}
         for queue in "billing", "mail":
             services[queue] = Service("http")
             self.addCleanup(services[queue].close)
-            entry = {"queue": queue, "name": "app", "on_retry": "pass", "handler": services[queue].handler()}
+            entry = {"queue": queue, "name": "app", "handler": services[queue].handler()}
             files[queue] = {"consumer": {"queues": [entry]}}
             said = self.call("relmq", "setup", config=files[queue])
             self.assertEqual('queue billing has the same "name", app' in said, queue == "mail", said)
@@ -83,7 +82,6 @@ class Uncertain(Shop):
         self.sql("INSERT INTO message_outbox (msg_id, business_key, routing_key, payload)"
                  " VALUES ('a.0', 'a', 'billing', ''), ('b.0', 'b', 'billing', '')")
         self.until(lambda: len(billing.ids(503)) >= 3)
-        self.assertEqual(self.count("message_deferred"), 0)
         billing.follow(lambda _: 200)
         self.until(lambda: sorted(billing.ids(200)), ["a.0", "b.0"])
         self.assertEqual(services["mail"].ids(), [])

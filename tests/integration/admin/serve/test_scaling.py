@@ -14,7 +14,7 @@ DONE = "SELECT COUNT(*) FROM message_inbox WHERE state = 1"
 class Scaled(Case):
     consumer = None
 
-    def begin(self, tier="1h", retry="ladder", **keys):
+    def begin(self, tier="1h", **keys):
         """The service gives the answer self.answer, as soon as self.gate is open."""
         class Service(http.server.BaseHTTPRequestHandler):
             def do_POST(request):
@@ -34,7 +34,7 @@ class Scaled(Case):
         server.handle_error = lambda *_: None  # a killed consumer reads no answer
         queue = {"queue": "work", "handler": {"kind": "http", "url": server.url}, "outage_limit": "0s"} | keys
         self.configure(consumer={"report_interval": "100ms", "queues": [queue]},
-                       dlx={"queues": [{"queue": "work", "tiers": [tier], "retry": retry}]})
+                       dlx={"queues": [{"queue": "work", "tiers": [tier]}]})
         self.call("relmq", "setup")
         self.start("relmq-publisher")
         self.serve(cache="0s")
@@ -287,10 +287,8 @@ class WithBroker(Cases, Scaled):
         self.until(lambda: sum(self.in_partitions()), 4)
         self.is_due(4)
 
-    def test_a_retry_in_the_broker(self):
-        version = tuple(int(part) for part in manage("GET", "overview")["rabbitmq_version"].split(".")[:3])
-        self.configure(rabbitmq={"management_url": f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"})
-        self.begin("8s", "native" if version >= (4, 3, 3) else "ladder", on_retry="pass")
+    def test_a_retry_that_holds_no_key(self):
+        self.begin("8s", on_retry="pass")
         self.answer = 500, {}
         self.write("a")
         self.scale_until("SELECT COUNT(*) FROM message_failure", 1)

@@ -13,7 +13,6 @@ class Fresh(Case):
     def prepare(self):
         self.vhost = self.user = self.name
         self.api = f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"
-        self.native = manage("GET", "overview")["rabbitmq_version"] >= "4.3"
         manage("PUT", f"users/{self.user}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": "policymaker"})
         self.addCleanup(manage, "DELETE", f"users/{self.user}")
         manage("PUT", f"permissions/{self.vhost}/{self.user}", ALL_RIGHTS)

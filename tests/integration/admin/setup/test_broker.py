@@ -19,7 +19,7 @@ class Broker(Fresh):
         super().setUp()
         self.relmq("migrate")
         self.work = f"relmq.work.{self.queue}"
-        self.unchanged = f"schema: already at 7\nqueue {self.queue}: verified, with its ladder\n"
+        self.unchanged = f"schema: already at 7\nqueue {self.queue}: verified, with its parking queue\n"
 
     def state(self):
         return self.listed("policies"), set(self.listed("queues"))
@@ -34,10 +34,9 @@ class Broker(Fresh):
         self.assertEqual(self.state(), ({}, set()))
         *changes, last = self.setup().splitlines()
         self.assertEqual(changes, plan.replace("would change: ", "").splitlines())
-        self.assertEqual((len(changes), self.stderr), (7, ""))
+        self.assertEqual((len(changes), self.stderr), (5, ""))
         self.assertEqual({name: queue["policy"] for name, queue in self.listed("queues").items()}, {
-            self.queue: self.work, f"{self.queue}.retry.1s": f"relmq.tier.{self.queue}",
-            f"{self.queue}.parked": f"relmq.parked.{self.queue}"})
+            self.queue: self.work, f"{self.queue}.parked": f"relmq.parked.{self.queue}"})
         self.assertEqual(self.setup(), self.unchanged)
         self.assertIn(f"policy {self.work}: queue-leader-locator not set -> \"balanced\"",
                       self.refused("it has 1 of 3 members", arguments=["--nodes", "3"]))
@@ -144,9 +143,9 @@ class Broker(Fresh):
     def test_a_policy_that_wins_is_named(self):
         self.policy(101, {"max-length": 7})
         self.refused(f"mine-{self.queue} (priority 101) hides {self.work}", arguments=["--dry-run"])
-        self.policy(101, {"max-length": 7}, pattern=f"^(?!amq){self.queue}\\.retry\\.\\d")
+        self.policy(101, {"max-length": 7}, pattern=f"^(?!amq){self.queue}\\.parke\\w")
         self.refused("not known whether", arguments=["--dry-run"], status=0)
-        self.assertNotIn("verified", self.refused(f"(priority 101) hides relmq.tier.{self.queue}"))
+        self.assertNotIn("verified", self.refused(f"(priority 101) hides relmq.parked.{self.queue}"))
         self.assertEqual(self.stderr.count("\n"), 1)
         self.policy(100, {"max-length": 7})
         self.refused("(priority 100) may at any time hide")
@@ -158,7 +157,7 @@ class Broker(Fresh):
         self.declare(self.queue, queue_type="quorum")
         self.policy(0, {"delivery-limit": 2, "message-ttl": 500}, "operator-policies")
         self.refused(f"{self.queue}: delivery-limit is 2 and must be 50", "change the operator policy",
-                     f"{self.queue}.retry.1s: message-ttl is 500", f"{self.queue}.parked: message-ttl is 500")
+                     f"{self.queue}.parked: message-ttl is 500")
 
     def policy_problem(self):
         problems = json.loads(self.relmq("status", "--problems", "--json", status=1))["problems"]
@@ -170,18 +169,18 @@ class Broker(Fresh):
         self.addCleanup(manage, "PUT", f"users/{self.user}",
                         {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": "policymaker"})
         self.assertEqual(self.policy_problem(), "")
-        self.policy(0, {"message-ttl": 500}, "operator-policies", pattern=f"^{self.queue}.retry")
-        self.assertRegex(self.policy_problem(), r"\.retry\.1s on .* message-ttl is 500 .* the operator policy")
+        self.policy(0, {"message-ttl": 500}, "operator-policies", pattern=f"^{self.queue}.parked")
+        self.assertRegex(self.policy_problem(), r"\.parked on .* message-ttl is 500 .* the operator policy")
         self.edit(overflow="drop-head")
         self.assertRegex(self.policy_problem(),
                          r'overflow is "drop-head" and must be "reject-publish".*; relmq setup --config \S+$')
 
     def test_the_broker_says_which_operator_policy_applies(self):
         self.setup()
-        self.policy(0, {"message-ttl": 500}, "operator-policies", pattern=f"^(?!amq){self.queue}.retry")
+        self.policy(0, {"message-ttl": 500}, "operator-policies", pattern=f"^(?!amq){self.queue}.parked")
         self.until(lambda: "message-ttl is 500" in self.policy_problem())
         if manage("GET", "overview")["rabbitmq_version"] >= "4.2":
-            self.refused(f"{self.queue}.retry.1s: message-ttl is 500")
+            self.refused(f"{self.queue}.parked: message-ttl is 500")
         else:  # in 3.10 and 4.0, the list of queues has no operator policy
             self.setup()
             self.assertIn("not known whether the pattern of policy", self.stderr)

@@ -54,7 +54,7 @@ class Classic(Neighbour):
         self.declare_work_queue()
         self.assert_unharmed()
         self.assertNotIn("policy-missing", self.problems())
-        manage("DELETE", f"policies/{self.vhost}/relmq.tier.{self.queue}")
+        manage("DELETE", f"policies/{self.vhost}/relmq.parked.{self.queue}")
         self.until(lambda: "policy-missing" in self.problems())
         del self.config["consumer"]
         self.relmq("queue", "retire", self.queue, "--keep-queue", "--yes")

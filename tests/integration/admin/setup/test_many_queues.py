@@ -21,7 +21,7 @@ class ManyQueues(Fresh):
         made = [line.split()[1][:-1] for line in printed.splitlines() if line.startswith("queue") and "created" in line]
         self.assertCountEqual(made, self.listed("queues"))
         for name in self.ladders:
-            parts = [f"{name}.parked", f"{name}.retry.1s", name]
+            parts = [f"{name}.parked", name]
             self.assertEqual([each for each in made if each in parts], parts)
             self.assertIn(f"queue {name}: verified", printed)
 

@@ -70,13 +70,9 @@ class NoBroker(Fresh):
         self.setup()
         self.assertEqual(missing_bindings(self), {})
 
-    def test_a_name_changes_only_while_it_is_not_in_use(self):
-        self.use(entry("billing"))
-        self.setup()
+    def test_setup_records_a_name_for_good(self):
         self.use(entry("billing", name="bills"))
-        self.assertIn("its name is now bills", self.setup())
-        self.sql("INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload)"
-                 " VALUES ('bills', 'k', 'm', '', '', '')")
+        self.setup()
         self.use(entry("billing"))
-        self.refused("keeps the name bills", status=0)
+        self.refused('keep the old one, "name": "bills"')
         self.assertEqual(self.stored(), ["none", "billing bills"])

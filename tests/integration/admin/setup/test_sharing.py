@@ -78,7 +78,7 @@ class Declared(Shared):
         names = [f"{self.queue}.p{n}" for n in range(3)]
         printed = json.loads(self.setup("--print", "definitions"))["queues"]
         plan = self.setup("--dry-run")
-        self.assertEqual(len(self.listed("queues")), 3)
+        self.assertEqual(len(self.listed("queues")), 2)
         self.assertEqual(self.setup().splitlines()[:-1], plan.replace("would change: ", "").splitlines())
         queues = self.listed("queues")
         self.assertEqual({q["name"]: q["arguments"] for q in printed}, {n: q["arguments"] for n, q in queues.items()})
@@ -90,7 +90,7 @@ class Declared(Shared):
         self.put("policies", self.work, narrow)  # as the apply.sh of a release does
         self.assertIn(f"queue {names[0]} lacks the policy {self.work}", self.problem("policy-missing"))
         self.entry["partitions"] = 1
-        self.assertIn("verified, with its ladder and partitions", self.setup())
+        self.assertIn("verified, with its parking queue and partitions", self.setup())
         self.assertEqual(self.listed("queues")[names[2]]["policy"], self.work)
         self.policy(101, {"max-length": 5}, pattern=f"^{self.queue}.p1")
         self.refused(f"queue {names[1]}: your policy")
@@ -114,8 +114,6 @@ class Declared(Shared):
 
     def test_the_longest_name_has_room_for_partitions(self):
         self.entry["queue"] = self.config["dlx"]["queues"][0]["queue"] = self.queue.ljust(200, "x")
-        if self.native:
-            self.config["dlx"]["queues"][0]["retry"] = "native"
         self.assertIn("verified", self.setup())
         self.entry["queue"] += "x"
         self.refused("consumer.queues[0].queue", "200", status=2)
@@ -124,7 +122,7 @@ class Declared(Shared):
         user = self.config["rabbitmq"]["user"] = self.queue
         manage("PUT", f"users/{user}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": "policymaker"})
         self.addCleanup(manage, "DELETE", f"users/{user}")
-        released = f"^{self.queue}(.retry.*|.parked)?$"
+        released = f"^{self.queue}(.parked)?$"
         manage("PUT", f"permissions/{self.vhost}/{user}", ALL_RIGHTS | {"configure": released})
         self.refused(f"{self.queue}.p0: 403 ACCESS_REFUSED")
         rights = shlex.split(re.search("rabbitmqctl .*", self.stderr)[0])[5:]

@@ -3,7 +3,7 @@
 import json
 
 from tests.integration.handlers.calls.calls import QUICK, Calls, done, ids
-from tests.rig import manage, quick
+from tests.rig import quick
 
 A0, A1, A2, B0, B1 = *ids([1], range(3)), *ids([2], range(2))
 
@@ -15,15 +15,13 @@ class Commands:
         self.dlx = {"queues": [{"queue": "work", "tiers": [tier]}]}
         self.declare()
         self.sql("DELETE FROM message_action; DELETE FROM message_parked; DELETE FROM message_failure")
-        if self.has_broker:
-            manage("DELETE", f"queues/{self.name}/work.retry.{tier}/contents")
         self.service.follow(rule)
         self.use(4, **keys)
         self.put(messages)
         self.launch(QUICK)
 
-    def fail_into_tier(self, messages, **keys):
-        """Without a broker, each message waits in a list of its own."""
+    def fail_without_holding(self, messages, **keys):
+        """Each message waits in a list of its own."""
         self.begin(messages, lambda _: 500, on_retry="pass", on_error="attempt", **keys)
 
     def hold(self):
@@ -151,10 +149,8 @@ class Commands:
         self.until(self.states, {A0: "retrying"})
 
     def test_retries_that_hold_no_key(self):
-        """With a broker, they wait in a retry tier."""
-        self.fail_into_tier([A0, A1, B0])
+        self.fail_without_holding([A0, A1, B0])
         self.until(self.states, dict.fromkeys((A0, A1, B0), "retrying"))
-        self.until_in_tier(3)
         self.assertEqual(sorted(self.states("--key", "k0001")), [A0, A1])
         self.assertEqual(self.waiting("show", "--payload", B0), "xx")
         self.waiting("retry", A1, "--yes")
@@ -162,15 +158,9 @@ class Commands:
         self.service.follow(done)
         self.waiting("park", A0, "--yes")
         self.assertEqual(self.sql("SELECT msg_id, attempts FROM message_parked"), f"{A0} 1")
-        self.until_in_tier(2)
         self.assertIn("2 message(s) retried", self.waiting("retry", "--reason", "500", "--yes"))
         self.until(self.marked, [A1, B0])
-        self.until_in_tier(0)
         self.assertEqual(self.states(), {})
-
-    def until_in_tier(self, count):
-        if self.has_broker:
-            self.until(lambda: self.status()["queues"][0]["tiers"][0]["ready"], count)
 
 
 class WithBroker(Commands, Calls):
@@ -181,54 +171,23 @@ class WithBroker(Commands, Calls):
         self.service.follow(done)
         self.until(self.states, {})
 
-    def test_the_other_messages_of_a_tier_come_back_by_themselves(self):
-        self.fail_into_tier([A0, A1, B0], tier="15s")
-        self.until_in_tier(3)
+    def test_the_other_retries_keep_their_time(self):
+        self.fail_without_holding([A0, A1, B0], tier="15s")
+        self.until(self.states, dict.fromkeys((A0, A1, B0), "retrying"))
         self.service.follow(done)
         self.waiting("park", A1, "--yes")
         self.until(self.marked, [A0, B0])
         self.assertEqual(self.parked(), [A1])
 
     @quick
-    def test_a_kill_loses_no_message_of_a_tier(self):
-        self.fail_into_tier([A0, B0])
-        self.until_in_tier(2)
-        self.service.follow(done)
-        for verb, msg_id, point in ("park", A0, "dlx.saved"), ("retry", B0, "dlx.decided"):
-            self.waiting(verb, msg_id, "--yes", fail=point + "=kill", status=-9)
-            self.until_in_tier(2)
-        self.waiting("park", A0, "--yes")
-        self.waiting("retry", "--all", "--yes")
-        self.until(self.marked, [B0])
+    def test_parking_needs_only_the_database(self):
+        self.fail_without_holding([A0])
+        self.until(self.states, {A0: "retrying"})
+        said = self.call("relmq", "waiting", "park", A0, "--yes", status=1,
+                         config=self.sections | {"mysql": {"port": self.dead_port}})
+        self.assertTrue(str(self.dead_port) in said and "message(s)" not in said, said)
+        self.call("relmq", "waiting", "park", A0, "--yes", config=self.sections | {"rabbitmq": {"port": self.dead_port}})
         self.assertEqual(self.parked(), [A0])
-
-    def test_parking_takes_each_copy_out_of_a_tier(self):
-        self.fail_into_tier([A0, B0])
-        self.until_in_tier(2)
-        self.waiting("retry", A0, "--yes", fail="dlx.replayed=kill", status=-9)
-        self.until_in_tier(3)
-        self.assertIn("1 message(s) parked", self.waiting("park", A0, "--yes"))
-        self.until_in_tier(1)
-        self.assertEqual(self.sql("SELECT msg_id, attempts FROM message_parked ORDER BY 2"), f"{A0} 1\n{A0} 2")
-
-    def test_a_server_that_is_down_gives_only_its_error(self):
-        self.fail_into_tier([A0])
-        self.until(self.states, {A0: "retrying"})
-        for server in "mysql", "rabbitmq":
-            said = self.call("relmq", "waiting", "park", A0, "--yes", status=1,
-                             config=self.sections | {server: {"port": self.dead_port}})
-            self.assertTrue(str(self.dead_port) in said and "message(s)" not in said, said)
-
-    def test_native_retries_are_only_listed(self):
-        """The list reads message_failure, whose rows are the same as for a tier. So an older broker will do."""
-        self.fail_into_tier([A0])
-        self.until(self.states, {A0: "retrying"})
-        self.sections["dlx"] = {"queues": [{"queue": "work", "tiers": ["1h"], "retry": "native"}]}
-        self.assertRegex(self.waiting("list"), rf"{A0} +retrying +1 +in \d+m +k0001 +its delay +HTTP 500")
-        for verb in "retry", "park":
-            self.assertIn(f'{A0} waits in its work queue (retry "native")',
-                          self.waiting(verb, "--all", "--yes", status=1))
-        self.assertEqual((self.states(), self.actions()), ({A0: "retrying"}, ""))
 
 
 class WithoutBroker(Commands, Calls):

@@ -159,27 +159,17 @@ class Deploys(Calls):
         self.stop(self.process)
         self.start_with()
         self.until(lambda: "such as a.0" in self.disorder())
-        self.sql("DELETE FROM message_failure WHERE msg_id = 'a.0'")
+        self.sql("DELETE FROM message_deferred WHERE msg_id = 'a.0'")
         self.assertEqual(self.disorder(), "")
         self.stop(self.process)
-        manage("DELETE", f"queues/{self.name}/work.retry.1h")
 
-    def test_another_name_is_refused_until_that_is_safe(self):
-        def refusal():
-            self.use(1, name="other")
-            return self.call("relmq-consumer", config=self.sections, status=2)
-
-        self.service.follow(lambda _: 500)
-        self.put(["a.0"])
-        self.start_with(on_retry="hold_key", max_attempts=1000)
-        self.assertIn('its running consumers have another "name"', refusal())
-        self.until(lambda: len(self.service.calls) > 1)
-        self.stop(self.process)
-        self.assertIn(f"messages wait in message_deferred under the name {self.inbox}", refusal())
-        self.start_with(max_attempts=1000)
-        self.finish(["a.0"])
-        self.stop(self.start_with(name="other"))
-        self.assertEqual(self.row("inbox"), ["other"])
+    def test_beside_the_row_of_another_virtual_host_the_running_consumers_give_the_name(self):
+        self.sql("INSERT INTO relmq_layout (queue, changed_at, vhost, inbox) VALUES ('work', NOW(), 'staging', 'other')")
+        self.start_with()
+        self.until(lambda: any(report["subscribed"] for report in self.reports()))
+        self.use(1, name="third")
+        self.assertIn('its running consumers have another "name"',
+                      self.call("relmq-consumer", config=self.sections, status=2))
 
     def test_the_row_of_another_virtual_host_is_left_alone(self):
         self.sql("INSERT INTO relmq_layout (queue, changed_at, vhost, inbox, prefetch)"

@@ -28,7 +28,7 @@ def queues(port):
     handlers["plugin"] = {"kind": "plugin", "path": str(BUILD / "tests/test_plugin.so"), "argument": "by_plugin"}
     handlers["exec"] = {"kind": "exec", "command": ["/usr/bin/python3", sink.__file__]}
     handlers["http"] = {"kind": "http", "url": f"http://127.0.0.1:{port}/"}
-    more = {"passing": {"on_retry": "pass"}}  # a retry goes through a tier, and not through the table
+    more = {"passing": {"on_retry": "pass"}}  # a retry holds no key
     return [{"queue": kind, "max_attempts": 2, "handler": handler} | more.get(kind, {})
             for kind, handler in handlers.items()]
 
