@@ -21,9 +21,14 @@ static bool is_tier(const relmq__inventory *inventory, const struct relmq__membe
 }
 
 /* Why a consumer may still publish to the queue's tiers; or NULL. Only its report tells a consumer's release. */
-static const char *find_user(
-    const relmq__setup *setup, const relmq__queue_row *row, const relmq__reports *reports, int64_t consumers)
+static const char *find_user(const relmq__setup *setup, const relmq__queue_row *row, const relmq__reports *reports,
+    const relmq__inventory *inventory)
 {
+	int64_t consumers = 0;
+	for (const struct relmq__member *m = inventory->members; m < inventory->members + inventory->member_count; m++)
+		if (!m->parks && m->consumers > consumers)
+			consumers = m->consumers;
+
 	if (relmq__settings_consumed(setup->settings, row->queue) == NULL && row->inbox[0] == '\0')
 		return "no consumer of the queue has used this database";
 
@@ -51,7 +56,7 @@ static relmq_code delete_tiers(const relmq__setup *setup, relmq__remover *r, con
 	if (code == RELMQ_OK)
 		code = relmq__failure_count_in_broker(&r->db, row->queue, RELMQ__RETRIES_DUE, &overdue, &r->err);
 
-	const char *keeps_all = find_user(setup, row, reports, inventory.consumers);
+	const char *keeps_all = find_user(setup, row, reports, &inventory);
 	if (keeps_all == NULL && overdue > 0)
 		keeps_all = "a retry is on its way back, and no consumer has run it yet";
 
@@ -113,6 +118,8 @@ void relmq__setup_delete_old_tiers(relmq__setup *setup)
 
 	relmq__conn_close(&setup->conn, true); /* the remover opens its own, and the broker may limit their number */
 	relmq_code code = relmq__remover_open(&r);
+	if (code == RELMQ_OK)
+		code = relmq__conn_open_any(&r.conn, &setup->settings->rabbitmq, "relmq setup", &r.err);
 	if (code == RELMQ_OK)
 		code = relmq__reports_read(&r.db, &reports, &r.err);
 
