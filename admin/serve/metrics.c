@@ -152,7 +152,7 @@ static void add_tables(writer *w, const relmq__snapshot *s)
 	    w, "outbox_oldest_ready_age_seconds", "gauge", "How long the oldest ready row has waited; 0 without one.");
 	sample_seconds(w, NULL, relmq__figures_of_outbox(s).latency_ms * 1000);
 
-	family(w, "deferred_messages", "gauge", "Messages that wait in the database because their key is held.");
+	family(w, "deferred_messages", "gauge", "Messages that wait in the database for a retry, or behind their key.");
 	sample(w, NULL, s->uses_lists ? of_held_keys(s) : s->counts.deferred);
 }
 

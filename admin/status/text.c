@@ -539,7 +539,7 @@ void relmq__status_print_state(const relmq__snapshot *s)
 
 	(void) printf("%s\n", s->uses_lists ? "message_deferred" : "deferred");
 	line("messages", s->counts.deferred);
-	line(s->uses_lists ? "lists" : "keys held by them", s->counts.deferred_keys);
+	line(s->uses_lists ? "lists" : "keys and retries", s->counts.deferred_keys);
 	line_age("oldest", s->oldest_deferred_us);
 
 	(void) printf(

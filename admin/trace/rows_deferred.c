@@ -42,7 +42,9 @@ static void read_deferred_row(relmq__traced *traced)
 	}
 
 	const char *name = relmq__deferred_state_names[state];
-	if (without_broker(traced) || number(traced, D_APPENDED) != 0)
+	if (number(traced, D_OWN_LIST) != 0)
+		event(traced, D_CREATED, "queued", "in message_deferred");
+	else if (without_broker(traced) || number(traced, D_APPENDED) != 0)
 		event(traced, D_CREATED, "queued",
 		    strcmp(key, traced->id) != 0 ? TEXT("in message_deferred, with key %s", key)
 		                                 : "in message_deferred");

@@ -114,9 +114,10 @@ static relmq_code await_retry(relmq__outcomes *o, relmq_delivery *d, relmq_error
 
 	if (d->key.on_retry == RELMQ__WAITS_WITH_KEY)
 		q->deferred_version++;
-	atomic_store(&q->has_deferred_keys, true);
-	if (d->worker.delay_ms < SOON_MS && !atomic_load(&q->agreed.holds_keys))
-		o->scheduler_needs_wake = true;
+	if (!atomic_load(&q->agreed.holds_keys)) { /* otherwise the key scheduler polls for the queue anyway */
+		atomic_store(&q->has_deferred_keys, true);
+		o->scheduler_needs_wake = o->scheduler_needs_wake || d->worker.delay_ms < SOON_MS;
+	}
 	RELMQ_FAIL_POINT("consumer.deferred");
 
 	(void) !relmq__record_failure(&o->recorder, d, &ignored);

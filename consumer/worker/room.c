@@ -10,7 +10,9 @@
 
 enum {
 	COUNT_MS = 1000,  /* how long a count is trusted */
-	ROWS_PER_MS = 20, /* a count of many rows is trusted longer, because it is costly */
+	REST_FACTOR = 50, /* and this multiple of the time that it took, because a count of many rows is costly */
+	REST_MAX_MS = 10000,
+	MANY_ROWS = 1000, /* a slow count of fewer rows only shows a busy server */
 	ROWS_MAX = 100000 /* of each of the two kinds; a longer backlog stays in the broker */
 };
 
@@ -38,7 +40,7 @@ static relmq_code count_up_to(
 static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *q, relmq_error *err)
 {
 	relmq__deferral_state *known = &w->deferrals[q->index];
-	int64_t max = rows_max(), rows = 0, retries = 0;
+	int64_t max = rows_max(), rows = 0, retries = 0, began_ms = relmq__now_ms();
 
 	relmq_code code = count_up_to(w, q, max, &rows, err);
 	if (code == RELMQ_OK && rows == max)
@@ -50,7 +52,9 @@ static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *
 
 	known->rows = rows;
 	known->retries = retries;
-	known->until_ms = relmq__now_ms() + COUNT_MS + rows / ROWS_PER_MS;
+	int64_t now_ms = relmq__now_ms();
+	int64_t rest_ms = rows >= MANY_ROWS ? relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS) : 0;
+	known->until_ms = now_ms + COUNT_MS + rest_ms;
 	return RELMQ_OK;
 }
 

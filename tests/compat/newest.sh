@@ -19,5 +19,5 @@ root=$(tests/compat/newest-servers.sh)
 export RELMQ_STACK_ROOT=$root RELMQ_TEST_BROKER_SINCE=40301
 ./dev test -R "^(integration\.($programs)|released\.0\.7\.0\.tiers_tiers)\$"
 
-trap 'tests/support/with-stack.sh build/dev/stack' EXIT # stops the servers
-tests/support/with-stack.sh build/dev/stack /usr/bin/python3 -B -m unittest -v tests.released.test_tiers.Native
+trap 'tests/support/stack.sh wipe build/dev/stack-native' EXIT
+tests/support/with-stack.sh build/dev/stack-native /usr/bin/python3 -B -m unittest -v tests.released.test_tiers.Native
