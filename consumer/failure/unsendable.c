@@ -49,12 +49,13 @@ bool relmq__unsendable_park(relmq__unsendable *u, const relmq__work_queue *q, re
 {
 	bool by_queue = d->row.key_batch == NULL && q->parks;
 	bool is_parked = by_queue;
-	if (!by_queue)
+	if (!by_queue) {
+		relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING); /* a next try, if any, begins with a publish */
 		is_parked = park_in_table(u, d);
+	}
 
 	/* A message that has no other place stays unacked. */
 	if (!is_parked) {
-		relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING); /* the next try begins with a publish */
 		d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(AGAIN_MS);
 		relmq__bodies_store(&u->mailboxes->bodies, d);
 		return false;
