@@ -29,7 +29,7 @@ static void stop_thread(void)
 
 static void begin(void)
 {
-	worker_open(C_HANDLER, ON_RETRY_PASS ",");
+	worker_open(C_HANDLER, "");
 }
 
 static void end(void)
@@ -75,24 +75,22 @@ Test(after_worker, a_lost_body_is_not_parked_and_not_acked, QUICK)
 
 Test(after_worker, what_is_unsent_at_the_end_is_not_acked, QUICK)
 {
-	relmq_delivery *d = give("a1", "retry");
-	expect_end("FOR_TIER", "");
+	relmq_delivery *d = give("a1", "reject");
+	expect_end("FOR_PARKING", "");
 	atomic_store(&engine.control.quit, true);
 	start_failure_publisher(d);
 	expect_it_dropped(d);
 }
 
-/* Addresses a retry whose header "long" has this length, and returns the room that is left in the frame. */
-static size_t address_retry(size_t length, relmq_delivery **d)
+/* Addresses a rejected message whose header "long" has this length, and returns the room that is left in the frame. */
+static size_t address_rejected(size_t length, relmq_delivery **d)
 {
 	static char value[1 << 18];
 	const relmq__sender sender = { .conn = e.mq };
 	cr_assert_lt(length, sizeof(value));
 	memset(value, 'x', length);
 	value[length] = '\0';
-	*d = give_with("a1", "retry", (const char *[]){ "long", value, NULL });
-	/* A first delivery would be a second copy of a message that awaits its retry. */
-	(*d)->broker.delivered = RELMQ__DELIVERED_AGAIN;
+	*d = give_with("a1", "reject", (const char *[]){ "long", value, NULL });
 	run_to_end();
 	relmq_delivery_reason(*d, "%0400d", 0);
 	cr_assert(relmq__failed_address(*d, &sender));
@@ -100,16 +98,16 @@ static size_t address_retry(size_t length, relmq_delivery **d)
 	return relmq__sender_room(&sender) - relmq__props_size((*d)->item.props);
 }
 
-Test(after_worker, a_retry_that_overfills_its_frame_is_parked_only_if_a_header_must_go)
+Test(after_worker, a_message_that_overfills_its_frame_loses_a_header_only_if_a_shorter_reason_does_not_help)
 {
 	relmq_delivery *d;
-	size_t room = address_retry(0, &d);
-	(void) address_retry(room + 10, &d);
+	size_t room = address_rejected(0, &d);
+	(void) address_rejected(room + 10, &d);
 	cr_expect_eq(strlen(d->reason), 390);
 	cr_expect_eq(relmq__msg_header_bytes(d->msg, "long").len, room + 10);
-	(void) address_retry(room + 400, &d);
+	(void) address_rejected(room + 400, &d);
 	cr_expect_not_null(strstr(d->reason, "its header long was left out"), "%s", d->reason);
-	expect_now("FOR_TIER FOR_TIER FOR_PARKING", "");
+	expect_now("FOR_PARKING FOR_PARKING FOR_PARKING", "");
 }
 
 /* --- the key scheduler ---------------------------------------------------------------------- */

@@ -148,6 +148,43 @@ Test(receiver, a_delivery_that_was_not_asked_for_is_neither_run_nor_acked)
 	expect_back_in_queue(1);
 }
 
+/* Plays RabbitMQ 4.3, which counts all redeliveries, and apart from that those after a lost consumer. It leaves out a
+ * count of 0. */
+static bool may_crash_after(int64_t taken_back, int64_t lost, bool redelivered)
+{
+	static uint64_t tag;
+	const amqp_table_entry_t counts[] = {
+		{ amqp_cstring_bytes("x-acquired-count"), { AMQP_FIELD_KIND_I64, { .i64 = taken_back } } },
+		{ amqp_cstring_bytes("x-delivery-count"), { AMQP_FIELD_KIND_I64, { .i64 = lost } } },
+	};
+	relmq__msg *msg = relmq__msg_new();
+	cr_assert_not_null(msg);
+	cr_assert(relmq__msg_edit_headers(msg, NULL, 0, counts, (size_t) (taken_back > 0) + (lost > 0)));
+	msg->props.message_id = relmq__msg_text(msg, "a1");
+	msg->props._flags |= AMQP_BASIC_MESSAGE_ID_FLAG;
+	relmq__receiver_events.deliver(channel, msg, amqp_cstring_bytes("0:q"), ++tag, redelivered);
+
+	relmq__worker_take_new(&worker);
+	const relmq_delivery *d = TAILQ_FIRST(&worker.queue.all);
+	cr_assert_not_null(d);
+	bool may_crash = d->may_crash;
+
+	run_worker();
+	relmq__receiver_collect(&receiver);
+	return may_crash;
+}
+
+Test(receiver, a_message_that_has_lost_two_consumers_may_crash, QUICK)
+{
+	subscribe("0:q");
+	cr_expect_not(may_crash_after(1, 1, true), "others came back with it");
+	cr_expect(may_crash_after(2, 2, true));
+	cr_expect_not(may_crash_after(2, 2, false), "the counts are of an earlier queue");
+	cr_expect_not(may_crash_after(5, 0, true), "no consumer was lost");
+	cr_expect(may_crash_after(0, 0, true), "a classic queue does not count");
+	relmq__conn_close(&channel->conn, false); /* without acks: the broker has sent none of these tags */
+}
+
 Test(receiver, a_delivery_during_a_recall_follows_the_recalled_one)
 {
 	subscribe("0:q");

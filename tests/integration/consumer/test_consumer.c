@@ -35,7 +35,6 @@ static void declare_plain(void)
 {
 	env_declare(&e, e.queue, NULL);
 	env_declare(&e, parked(&e), NULL);
-	env_declare(&e, tier(&e, "200ms"), NULL);
 }
 
 /* A global prefetch would make a quorum queue refuse its consumer. */
@@ -59,7 +58,6 @@ Test(consumer, classic_queue, QUICK)
 	consumer_open(&e, &(setup){ .undeclared = true, .queue = "\"on_retry\":\"hold_key\"" });
 	declare_classic(e.queue);
 	env_declare(&e, parked(&e), NULL);
-	env_declare(&e, tier(&e, "200ms"), NULL);
 	put_numbered(&e, e.queue, 1, 300, 10, NULL);
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 300);

@@ -75,8 +75,6 @@ static void declare_second(char *queue, size_t size)
 	env_declare(&e, queue, NULL);
 	(void) snprintf(name, sizeof(name), "%s.parked", queue);
 	env_declare(&e, name, NULL);
-	(void) snprintf(name, sizeof(name), "%s.retry.200ms", queue);
-	env_declare(&e, name, NULL);
 }
 
 /* A handler each; the queue's name is the consumer's, so one id has its effect in both. */

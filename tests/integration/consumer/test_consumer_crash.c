@@ -1,5 +1,5 @@
 /* test_consumer_crash.c - consumers that die between any two lines, and consumers that are
- * asked to stop: one effect each, at most one more copy on the ladder, order kept. */
+ * asked to stop: one effect each, at most one more copy in the parking queue, order kept. */
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
 #include <signal.h>
@@ -135,74 +135,111 @@ Test(consumer_crash, killed_inside_the_handler)
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 }
 
-/* --- the ladder's path -------------------------------------------------------------- */
+/* --- a retry that holds no key ---------------------------------------------------------- */
 
-static void expect_copies(const char *queue, size_t count, int attempt, const char *reason)
+/* The broker delivers the message again, because it got no ack. That copy must neither add a row nor reset the
+ * attempts, and each attempt that the row has used counts. */
+static void killed_at_a_failure(const char *fail, const char *key, int attempts_then)
 {
-	arrived got = { 0 };
-	queue_take(&e, queue, &got);
-	cr_assert_eq(got.count, count, "%zu copies in %s", got.count, queue);
-	for (size_t i = 0; i < got.count; i++) {
-		const relmq__msg *msg = got.msgs[i];
-		cr_assert_str_eq(text_of(msg->props.message_id), "bad");
-		cr_assert_eq(relmq__msg_header_int(msg, "x-relmq-attempt", 0), attempt);
-		cr_assert_str_eq(header_of(msg, "x-relmq-reason"), reason);
-		cr_assert_str_eq(text_of(msg->body), "bad");
-	}
-	arrived_free(&got);
-}
-
-static void killed_on_the_ladder(const char *fail, const char *order, const char *to, size_t copies_then)
-{
-	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = order }, 1);
+	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .consumer = "\"workers\":1", .queue = ON_RETRY_PASS });
+	put(&e, e.queue, &(note){ .id = "bad", .key = key, .order = "until:3" }, 1);
 	proc p = consumer_start(&e, fail);
 	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
-	cr_assert_eq(env_ready(&e, to), (int64_t) copies_then);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1); /* not lost */
+	cr_assert_eq(attempts_in_row(&e, "bad"), attempts_then);
+
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, env_ready(&e, to) == (int64_t) copies_then + 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
+	put(&e, e.queue, &(note){ .id = "later", .key = key }, 1);
+	EVENTUALLY(SOON_MS, effects_of(&e, "later") == 1 && attempts_in_row(&e, "bad") == 1);
+	cr_assert_eq(retries_waiting(&e), 1, "a row is doubled");
+
+	retry_now(&e, "bad");
+	EVENTUALLY(SOON_MS, attempts_in_row(&e, "bad") == 2);
+	proc_kill(&p);
+
+	p = consumer_start(&e, NULL);
+	retry_now(&e, "bad");
+	EVENTUALLY(SOON_MS, effects_of(&e, "bad") == 1 && retries_waiting(&e) == 0);
 	consumer_stop(&p);
+	cr_assert_eq(env_number(&e, "SELECT attempt FROM effects WHERE id = 'bad'"), 3);
+	cr_assert_eq(effects(&e), 2);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
-	cr_assert_eq(effects(&e), 0);
+	cr_assert_eq(env_ready(&e, parked(&e)), 0);
 }
 
-Test(consumer_crash, killed_before_the_ladder, QUICK)
+Test(consumer_crash, killed_before_the_row_of_a_retry, QUICK)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = ON_RETRY_PASS });
-	killed_on_the_ladder("consumer.refused=kill", "retry", tier(&e, "1h"), 0);
-	expect_copies(tier(&e, "1h"), 1, 2, "told to retry");
+	killed_at_a_failure("consumer.refused=kill", "k", 0);
 }
 
-Test(consumer_crash, killed_between_the_ladder_and_the_ack, QUICK)
+Test(consumer_crash, killed_between_the_row_of_a_retry_and_its_record, QUICK)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = ON_RETRY_PASS });
-	killed_on_the_ladder("consumer.forwarded=kill", "retry", tier(&e, "1h"), 1);
-	expect_copies(tier(&e, "1h"), 2, 2, "told to retry");
+	killed_at_a_failure("consumer.deferred=kill", "k", 1);
 }
 
-Test(consumer_crash, killed_between_parking_and_the_ack, QUICK)
+Test(consumer_crash, killed_between_the_row_of_a_keyless_retry_and_its_record)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
-	killed_on_the_ladder("consumer.forwarded=kill", "reject", parked(&e), 1);
-	expect_copies(parked(&e), 2, 1, "told to reject");
+	killed_at_a_failure("consumer.deferred=kill", NULL, 1);
 }
 
-/* Two copies of one id come back from the ladder: one effect. */
+Test(consumer_crash, killed_between_the_record_of_a_retry_and_the_ack)
+{
+	killed_at_a_failure("consumer.failure_recorded=kill", "k", 1);
+}
+
+Test(consumer_crash, killed_between_the_record_of_a_keyless_retry_and_the_ack)
+{
+	killed_at_a_failure("consumer.failure_recorded=kill", NULL, 1);
+}
+
+/* The row is due, and the broker delivers the message again. */
 Test(consumer_crash, both_copies_come_back_to_one_effect, QUICK)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1s\"", .consumer = "\"workers\":1" });
+	consumer_open(&e, &(setup){ .tiers = "\"1ms\"", .consumer = "\"workers\":1" });
 	put(&e, e.queue, &(note){ .id = "bad", .order = "until:2" }, 1);
-	proc p = consumer_start(&e, "consumer.forwarded=kill");
+	proc p = consumer_start(&e, "consumer.deferred=kill");
 	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1s")) == 0); /* the copy is back, too */
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 2);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1); /* not lost */
+	cr_assert_eq(retries_waiting(&e), 1);
+
 	p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	put(&e, e.queue, &(note){ .id = "last" }, 1);
-	EVENTUALLY(SOON_MS, effects_of(&e, "last") == 1 && env_ready(&e, tier(&e, "1s")) == 0);
+	EVENTUALLY(SOON_MS, effects_of(&e, "last") == 1 && retries_waiting(&e) == 0);
 	consumer_stop(&p);
 	cr_assert_eq(effects_of(&e, "bad"), 1);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
+}
+
+/* --- parking ---------------------------------------------------------------------------- */
+
+Test(consumer_crash, killed_between_parking_and_the_ack, QUICK)
+{
+	arrived got = { 0 };
+	consumer_open(&e, &(setup){ 0 });
+	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = "reject" }, 1);
+	proc p = consumer_start(&e, "consumer.forwarded=kill");
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1); /* not lost */
+	cr_assert_eq(env_ready(&e, parked(&e)), 1);
+
+	p = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 2);
+	consumer_stop(&p);
+	cr_assert_eq(env_ready(&e, e.queue), 0);
+	cr_assert_eq(effects(&e), 0);
+
+	queue_take(&e, parked(&e), &got);
+	cr_assert_eq(got.count, 2, "%zu copies are parked", got.count);
+	for (size_t i = 0; i < got.count; i++) {
+		const relmq__msg *msg = got.msgs[i];
+		cr_assert_str_eq(text_of(msg->props.message_id), "bad");
+		cr_assert_eq(relmq__msg_header_int(msg, "x-relmq-attempt", 0), 1);
+		cr_assert_str_eq(header_of(msg, "x-relmq-reason"), "told to reject");
+		cr_assert_str_eq(text_of(msg->body), "bad");
+	}
+	arrived_free(&got);
 }
 
 /* --- a message that kills its process ------------------------------------------------ */
@@ -253,7 +290,6 @@ Test(consumer_crash, message_that_kills_its_process_on_a_classic_queue)
 	consumer_open(&e, &s);
 	cr_assert_eq(relmq__queue_declare(&e.mq, e.queue, amqp_empty_table, &err), RELMQ_OK, "%s", err.text);
 	env_declare(&e, parked(&e), NULL);
-	env_declare(&e, tier(&e, "200ms"), NULL);
 	kills_its_process(2); /* a classic queue does not count redeliveries */
 }
 

@@ -94,7 +94,7 @@ static void reads_the_same_in_a_retry_and_a_replay(const char *keys)
 	free(output);
 }
 
-Test(consumer_handlers, reads_through_a_retry_tier, QUICK)
+Test(consumer_handlers, reads_through_a_retry_that_holds_no_key, QUICK)
 {
 	reads_the_same_in_a_retry_and_a_replay(ON_RETRY_PASS);
 }
@@ -120,21 +120,47 @@ static void put_delay(const char *ms, const char *key)
 	put(&e, e.queue, &(note){ .id = ms, .key = key, .body = amqp_cstring_bytes(ms) }, 1);
 }
 
-Test(consumer_handlers, a_delay_chooses_the_tier)
+/* The whole minutes from each retry's failure to its `time`, in rising order. */
+static void expect_minutes(const char *time, const char *expected)
+{
+	char *minutes = env_text(&e,
+	    "SELECT GROUP_CONCAT(ROUND(TIMESTAMPDIFF(SECOND, f.failed_at, %s) / 60) ORDER BY d.next_attempt_at)"
+	    " FROM message_deferred d JOIN message_failure f USING (consumer, msg_id)",
+	    time);
+	cr_expect_str_eq(minutes, expected, "%s: %s", time, minutes);
+	free(minutes);
+}
+
+/* A handler's delay is not rounded to an entry of `tiers`, and never shortens the usual delay. */
+Test(consumer_handlers, a_retry_without_a_key_waits_for_the_delay_itself)
+{
+	put_delay("-1", NULL);
+	put_delay("60000", NULL);
+	put_delay("1020000", NULL);
+	put_delay("7200000", NULL);
+	put_delay("9223372036854775807", NULL);
+	start("10m,1h", NULL, ask_for_delay, NULL);
+	EVENTUALLY(SOON_MS, retries_waiting(&e) == 5 && env_number(&e, "SELECT COUNT(*) FROM message_failure") == 5);
+
+	expect_minutes("d.next_attempt_at", "10,10,17,120,43200");
+	expect_minutes("f.state_at", "10,10,17,120,43200");
+}
+
+/* Equal delays have counters of their own, the last counter takes all further retries, and a handler's delay does not
+ * choose the counter. */
+Test(consumer_handlers, retries_are_counted_by_the_position_of_their_delay, QUICK)
 {
 	relmq_consumer_stats stats = RELMQ_CONSUMER_STATS_INIT;
-	put_delay("-1", NULL);
-	put_delay("1001", NULL);
-	put_delay("9223372036854775807", NULL);
-	start("200ms,1s,1h", "\"max_attempts\":2", ask_for_delay, NULL);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 2 && env_ready(&e, parked(&e)) == 1);
-	EVENTUALLY(SOON_MS, (relmq_consumer_stats_get(consumer, &stats), stats.retried == 3)); /* no retry is lost */
-	cr_expect(stats.retried_by_tier[0] == 1 && stats.retried_by_tier[1] == 0);
-	/* The record has the tier's time, and not the handler's. */
-	EVENTUALLY(SOON_MS,
-	    env_number(&e,
-	        "SELECT COUNT(*) FROM message_failure WHERE TIMESTAMPDIFF(MINUTE, NOW(6), state_at) BETWEEN 55 AND 60") ==
-	        2);
+	put_delay("0", NULL);
+	put_delay("-1", "a");
+	put_delay("7200000", NULL);
+	start("10ms,10ms,20ms", "\"max_attempts\":5", ask_for_delay, NULL);
+	EVENTUALLY(SOON_MS, (relmq_consumer_stats_get(consumer, &stats), stats.parked == 2 && stats.retried == 9));
+
+	cr_expect_eq(stats.retried_by_tier[0], 3);
+	cr_expect_eq(stats.retried_by_tier[1], 2);
+	cr_expect_eq(stats.retried_by_tier[2], 4);
+	cr_expect_eq(stats.retried_by_tier[3], 0);
 }
 
 Test(consumer_handlers, a_held_key_waits_for_the_delay_itself, QUICK)

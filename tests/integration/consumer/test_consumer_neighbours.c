@@ -12,7 +12,7 @@ static char other[128]; /* a second work queue */
 
 static void close_env(void)
 {
-	static const char *const ladder[] = { "", ".parked", ".retry.200ms" };
+	static const char *const ladder[] = { "", ".parked" };
 	char name[160];
 	proc_kill(&consumer);
 	for (size_t i = 0; other[0] != '\0' && i < sizeof(ladder) / sizeof(ladder[0]); i++) {
@@ -115,9 +115,10 @@ Test(neighbours, held_keys_of_a_queue_without_its_parking)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_deferred"), KEYS);
 }
 
-/* A retry tier without a leader gives no answer, and the broker delays all later publishes: once for the whole confirm
- * time-out, then only briefly. A confirm from the parking queue does not count for the tier. */
-Test(neighbours, a_tier_that_gives_no_answer, .timeout = 180)
+/* A parking queue without a leader gives no answer, and the broker delays all later publishes: once for the whole
+ * confirm time-out, then only briefly. A confirm from another parking queue does not count for the silent one. Retries
+ * need no parking queue, and go on. */
+Test(neighbours, a_parking_queue_that_gives_no_answer, .timeout = 180)
 {
 	enum { COUNT = 50, ONCE_MS = 45000 };
 	char name[160];
@@ -125,26 +126,33 @@ Test(neighbours, a_tier_that_gives_no_answer, .timeout = 180)
 	consumer = consumer_start(&e, NULL);
 	consumer_consumes(&consumer);
 	(void) snprintf(name, sizeof(name), "%s.parked", other);
-	env_silence(tier(&e, "200ms"), true);
-	put_numbered(&e, e.queue, 1, 4, NO_KEY, "until:2");
-	EVENTUALLY(SOON_MS, proc_said(&consumer, "message m-000004 failed"));
+
+	env_silence(parked(&e), true);
+	put_numbered(&e, e.queue, 11, 4, NO_KEY, "reject");
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_failure") == 4);
 	put_numbered(&e, other, 101, COUNT, 50, "reject");
 	EVENTUALLY(ONCE_MS, env_ready(&e, name) >= COUNT);
+
 	int64_t from = now_ms();
 	for (int i = 1; i <= 5; i++) {
-		put_numbered(&e, e.queue, 100 * i, 1, 1, "reject");
-		EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) >= i);
+		put_numbered(&e, e.queue, i, 1, NO_KEY, "until:2");
+		EVENTUALLY(SOON_MS, effects(&e) == i);
 		put_numbered(&e, other, 1000 * i, COUNT, 50, "reject");
 		EVENTUALLY(SOON_MS, env_ready(&e, name) >= COUNT * (i + 1));
 	}
 	int64_t took = now_ms() - from;
-	env_silence(tier(&e, "200ms"), false);
-	EVENTUALLY(ONCE_MS, effects(&e) == 4);
+
+	env_silence(parked(&e), false);
+	for (int i = 11; i <= 14; i++) {
+		char line[40];
+		(void) snprintf(line, sizeof(line), "message m-%06d is parked", i);
+		EVENTUALLY(ONCE_MS, proc_said(&consumer, line));
+	}
 	cr_expect_lt(took, ONCE_MS / 2 * RELMQ_TEST_SLOWER);
 	cr_expect(proc_said(&consumer, "gives no answer"));
 	consumer_stop(&consumer);
-	only_copies_are_left(&e, "200ms");
-	effects_are(&e, 1, 4);
+	cr_expect_geq(env_ready(&e, parked(&e)), 4);
+	effects_are(&e, 1, 5);
 }
 
 /* --- messages ---------------------------------------------------------------------------------- */

@@ -54,7 +54,7 @@ static void count_lines(relmq_log_level level, const char *subject, const char *
 	if (strcmp(subject, "stats") != 0)
 		return;
 	lines++;
-	good_lines += strstr(text, "{\"received\":27,") == text && strstr(text, ",\"retried_by_tier\":[1],") != NULL;
+	good_lines += strstr(text, "{\"received\":26,") == text && strstr(text, ",\"retried_by_tier\":[1],") != NULL;
 }
 
 Test(consumer_api, numbers_before_while_and_after_it_runs, QUICK)
@@ -78,7 +78,7 @@ Test(consumer_api, numbers_before_while_and_after_it_runs, QUICK)
 	end();
 	relmq_log_set(NULL, RELMQ_LOG_ERROR, NULL);
 	relmq_consumer_stats s = stats();
-	cr_expect_eq(s.received, 27);
+	cr_expect_eq(s.received, 26, "a retry comes from its row, and not from the broker");
 	cr_expect_eq(s.effects, 22);
 	cr_expect_eq(s.duplicates, 3);
 	cr_expect_eq(s.retried, 1);

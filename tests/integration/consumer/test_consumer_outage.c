@@ -72,7 +72,7 @@ static void run_through(bool killed)
 	effects_in_order(&e);
 	EVENTUALLY(10000, env_ready(&e, e.queue) == 0);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0, "an outage charges no message");
-	cr_assert_eq(env_ready(&e, tier(&e, "200ms")), 0);
+	cr_assert_eq(retries_waiting(&e), 0);
 }
 
 Test(consumer_outage, servers_restart)
@@ -261,23 +261,23 @@ Test(consumer_outage, a_stop_during_an_alarm)
 	cr_expect_leq(env_ready(&e, parked(&e)), 40);
 }
 
-/* Messages in retry tiers and in parking are persistent, too. */
-Test(consumer_outage, parked_and_waiting_messages_survive_the_broker)
+/* Parked messages are persistent, too. */
+Test(consumer_outage, parked_messages_survive_the_broker)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
+	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":2" });
 	put_numbered(&e, e.queue, 1, 20, 5, "reject");
-	put_numbered(&e, e.queue, 21, 20, NO_KEY, "retry");
+	put_numbered(&e, e.queue, 21, 20, NO_KEY, "retry"); /* these are parked from their rows */
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 20 && env_ready(&e, tier(&e, "1h")) == 20);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 40);
 	consumer_stop(&p);
+
 	env_stack("kill-broker");
 	env_stack("start-broker");
 	env_reopen_mq(&e);
-	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 20 && env_ready(&e, tier(&e, "1h")) == 20);
-	relmq__msg *msg = env_get(&e, parked(&e));
-	cr_assert_eq(msg->props.delivery_mode, AMQP_DELIVERY_PERSISTENT);
-	relmq__msg_free(msg);
-	msg = env_get(&e, tier(&e, "1h"));
-	cr_assert_eq(msg->props.delivery_mode, AMQP_DELIVERY_PERSISTENT);
-	relmq__msg_free(msg);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 40);
+	for (int i = 0; i < 40; i++) {
+		relmq__msg *msg = env_get(&e, parked(&e));
+		cr_assert_eq(msg->props.delivery_mode, AMQP_DELIVERY_PERSISTENT);
+		relmq__msg_free(msg);
+	}
 }

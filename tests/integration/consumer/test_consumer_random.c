@@ -185,8 +185,7 @@ static void rough_times(fleet *f)
 
 static int64_t left(void)
 {
-	return env_ready(&e, e.queue) + env_ready(&e, tier(&e, "200ms")) +
-	    env_number(&e, "SELECT COUNT(*) FROM message_deferred");
+	return env_ready(&e, e.queue) + env_number(&e, "SELECT COUNT(*) FROM message_deferred");
 }
 
 static int64_t ended(const arrived *in_parking)

@@ -24,7 +24,7 @@ static void on_account(const char *before, const char *after)
 
 static void begin(void)
 {
-	worker_open(C_HANDLER, ON_RETRY_PASS ",");
+	worker_open(C_HANDLER, "");
 	queue.parks = false;
 	fake_start(&broker);
 }
@@ -140,11 +140,11 @@ Test(failure_publisher, a_message_that_has_ended_connections_is_sent_alone, GATE
 
 /* --- message_parked ------------------------------------------------------------------------- */
 
-Test(failure_publisher, a_retry_that_fits_no_frame_without_its_headers_is_parked_in_the_table, QUICK)
+Test(failure_publisher, a_message_that_fits_no_frame_without_its_headers_is_parked_in_the_table, QUICK)
 {
 	static char value[1 << 17]; /* the scripted broker's frame */
 	memset(value, 'x', sizeof(value) - 1);
-	relmq_delivery *d = give_with("a1", "retry", (const char *[]){ "x-relmq-exchange", value, NULL });
+	relmq_delivery *d = give_with("a1", "reject", (const char *[]){ "x-relmq-exchange", value, NULL });
 	start_with(&d, 1);
 	expect_ack(d);
 	expect_now("FORWARDED", "parked=a1");
@@ -157,15 +157,15 @@ static bool park_as_unsendable(relmq__unsendable *u, relmq_delivery *d)
 	return relmq__unsendable_park(u, &queue, d);
 }
 
-Test(failure_publisher, an_unsendable_retry_stays_a_retry_while_the_table_is_not_tried)
+Test(failure_publisher, an_unsendable_message_stays_unacked_while_the_table_is_not_tried)
 {
 	relmq__unsendable u = {
 		.mailboxes = &engine.mailboxes, .sessions = &engine.sessions, .retry_at_ms = INT64_MAX
 	};
-	relmq_delivery *d = give("a1", "retry");
+	relmq_delivery *d = give("a1", "reject");
 	run_to_end();
 	cr_expect_not(park_as_unsendable(&u, d));
-	expect_now("FOR_TIER", "");
+	expect_now("FOR_PARKING", "");
 	u.retry_at_ms = 0;
 	cr_expect(park_as_unsendable(&u, d));
 	expect_now("FORWARDED", "parked=a1");

@@ -18,7 +18,6 @@ static void open_empty(void)
 {
 	open_env();
 	env_delete_queue(&e, e.queue);
-	env_delete_queue(&e, tier(&e, "200ms"));
 	env_delete_queue(&e, parked(&e));
 	env_sql(&e, "DROP DATABASE %s", e.name);
 	env_sql(&e, "CREATE DATABASE %s", e.name);
@@ -163,8 +162,7 @@ Test(setup, declares_what_the_program_declares_or_nothing, QUICK)
 	cr_expect_eq(env_ready(&e, parked(&e)), -1);
 	env_delete_queue(&e, e.queue);
 	cr_assert_eq(relmq_declare(&o, NULL), RELMQ_OK);
-	cr_expect(
-	    env_ready(&e, e.queue) == 0 && env_ready(&e, tier(&e, "200ms")) == 0 && env_ready(&e, parked(&e)) == 0);
+	cr_expect(env_ready(&e, e.queue) == 0 && env_ready(&e, parked(&e)) == 0);
 	cr_expect_eq(relmq_declare(&o, NULL), RELMQ_OK, "a second time");
 }
 

@@ -45,11 +45,11 @@ static void end(void)
 
 TestSuite(worker_exec, .init = begin, .fini = end, .timeout = 120);
 
-/* Otherwise they would wait in message_deferred, and need the key scheduler. */
+/* Makes message_deferred count as full. Otherwise the messages would wait there, and need the key scheduler. */
 static void keep_waiting_messages(void)
 {
 	atomic_store(&queue.agreed.holds_keys, false);
-	atomic_store(&queue.agreed.shares_name, true);
+	worker.deferrals[0] = (relmq__deferral_state){ .rows = INT32_MAX, .until_ms = INT64_MAX };
 }
 
 static void expect_end_after_pause(const char *expected_states, const char *expected_tables)

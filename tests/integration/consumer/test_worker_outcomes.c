@@ -74,6 +74,20 @@ Test(worker_outcomes, a_message_too_large_for_its_held_key_is_parked)
 	expect_reason(d, "its key cannot be held");
 }
 
+Test(worker_outcomes, a_message_too_large_to_wait_is_parked_at_its_first_failure, QUICK)
+{
+	static const char why[] = "it cannot wait for a retry: ";
+	worker_open(C_HANDLER, ON_RETRY_PASS ",");
+	worker.db.together.max_packet = LARGE_BYTES;
+	const relmq_delivery *d = give("a1", large("retry"));
+	(void) give("a2", "retry");
+	expect_end("FOR_PARKING DEFERRED", "waiting=a2");
+
+	cr_expect_eq(strncmp(d->reason, why, strlen(why)), 0, "%s", d->reason);
+	cr_expect_eq(d->attempt, 1);
+	cr_expect_eq(env_number(&e, "SELECT state FROM message_failure WHERE msg_id = 'a1'"), RELMQ__FAILURE_PARKED);
+}
+
 Test(worker_outcomes, without_hold_key_it_waits_for_the_end_of_the_list)
 {
 	worker_open(C_HANDLER, ON_RETRY_PASS ",");
@@ -260,12 +274,12 @@ static relmq_delivery *give_a1(int64_t created_us)
 	return d;
 }
 
-/* Leaves a1 in a retry tier. Only message_failure knows that, as if a1 had failed in another process. */
+/* Lets a1 wait for a retry that holds no key. Only the tables know that, as if a1 had failed in another process. */
 static void fail_a1_elsewhere(void)
 {
 	worker_open(C_HANDLER, ON_RETRY_PASS ",");
 	(void) give_a1(1);
-	expect_end("FOR_TIER", "");
+	expect_end("DEFERRED", "waiting=a1");
 
 	for (size_t i = 0; i < RELMQ__FAILED_ID_SLOTS; i++)
 		atomic_store(&queue.failed_ids[i], 0);
@@ -285,7 +299,7 @@ Test(worker_outcomes, the_copy_of_a_message_that_failed_elsewhere_is_dropped_whe
 
 	atomic_store(&queue.ask_failures_at_ms, 0);
 	cr_expect(is_dropped(copy));
-	expect_end("FOR_TIER done", "");
+	expect_end("DEFERRED done", "waiting=a1");
 }
 
 Test(worker_outcomes, a_queue_that_shares_its_name_always_looks_for_a_failed_copy, QUICK)
@@ -293,7 +307,7 @@ Test(worker_outcomes, a_queue_that_shares_its_name_always_looks_for_a_failed_cop
 	fail_a1_elsewhere();
 	atomic_store(&queue.agreed.shares_name, true);
 	cr_expect(is_dropped(give_a1(2)));
-	expect_end("FOR_TIER done", "");
+	expect_end("DEFERRED done", "waiting=a1");
 }
 
 /* --- sagas and repairs ---------------------------------------------------------------------- */

@@ -43,27 +43,16 @@ static void take_work(size_t count)
 
 Test(dlx, declare_twice, QUICK)
 {
+	char old_tier[128];
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1s\"", .undeclared = true });
 	RUN_DECLARE(0);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
-	cr_assert_eq(env_ready(&e, tier(&e, "200ms")), 0);
-	cr_assert_eq(env_ready(&e, tier(&e, "1s")), 0);
+	(void) snprintf(old_tier, sizeof(old_tier), "%s.retry.200ms", e.queue);
+	cr_assert_eq(env_ready(&e, old_tier), -1, "a delay needs no queue");
 	put_numbered(&e, e.queue, 1, 3, 1, NULL);
 	RUN_DECLARE(0);
 	cr_assert_eq(env_ready(&e, e.queue), 3, "a queue that is there keeps what it has");
-}
-
-/* Each tier has its own delay, and leads back to the work queue. */
-Test(dlx, tiers_return_after_their_delay, QUICK)
-{
-	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1h\"" });
-	put(&e, tier(&e, "1h"), &(note){ .id = "late" }, 1);
-	put(&e, tier(&e, "200ms"), &(note){ .id = "soon" }, 1);
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
-	take_work(1);
-	cr_assert_str_eq(text_of(work.msgs[0]->props.message_id), "soon");
-	cr_assert_eq(env_ready(&e, tier(&e, "1h")), 1);
 }
 
 /* One line names the difference, and no queue is made, not even a missing one. */
@@ -81,16 +70,15 @@ Test(dlx, declare_against_another_work_queue, QUICK)
 	declare_refuses("x-single-active-consumer");
 	cr_assert(printed(e.queue));
 	cr_assert_eq(env_ready(&e, parked(&e)), -1);
-	cr_assert_eq(env_ready(&e, tier(&e, "200ms")), -1);
 }
 
-Test(dlx, declare_against_another_tier)
+Test(dlx, declare_against_another_parking_queue)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1s\"", .undeclared = true });
-	env_declare(&e, tier(&e, "1s"), NULL); /* without its delay */
-	declare_refuses(tier(&e, "1s"));
+	relmq_error err;
+	consumer_open(&e, &(setup){ .undeclared = true });
+	cr_assert_eq(relmq__queue_declare(&e.mq, parked(&e), amqp_empty_table, &err), RELMQ_OK, "%s", err.text);
+	declare_refuses(parked(&e)); /* it is a classic queue */
 	cr_assert_eq(env_ready(&e, e.queue), -1);
-	cr_assert_eq(env_ready(&e, tier(&e, "200ms")), -1);
 }
 
 /* --- list and show -------------------------------------------------------------------------- */

@@ -1,5 +1,5 @@
-/* test_ladder.c - on every supported RabbitMQ a failed message goes through the tiers and back, or is parked by the
- * consumer or the broker, and goes nowhere else. */
+/* test_ladder.c - on every supported RabbitMQ a failed message waits for its retry, or is parked by the consumer or the
+ * broker, and goes nowhere else. */
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
 #include <signal.h>
@@ -13,8 +13,6 @@
 #include "support/fakes/testgate.h"
 #include "support/handlers/testexec.h"
 #include "support/outbox/testoutbox.h"
-
-enum { NATIVE_SINCE = 40301 };
 
 static env e;
 static proc consumer;
@@ -111,17 +109,19 @@ static void publish_laden(void)
 }
 
 /* The copy neither expires nor fans out, whichever account published it. The original values stay readable. */
-Test(ladder, what_a_copy_carries, QUICK)
+static void expect_what_a_copy_carries(int attempts)
 {
 	static const amqp_flags_t gone = AMQP_BASIC_EXPIRATION_FLAG | AMQP_BASIC_USER_ID_FLAG;
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
+	char keys[32];
+	(void) snprintf(keys, sizeof(keys), "\"max_attempts\":%d", attempts);
+	consumer_open(&e, &(setup){ .queue = keys });
 	(void) snprintf(beside, sizeof(beside), "%s.beside", e.name);
 	env_declare(&e, beside, NULL);
 	publish_laden();
 	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&consumer);
-	relmq__msg *msg = env_get(&e, tier(&e, "1h"));
+	relmq__msg *msg = env_get(&e, parked(&e));
 	const amqp_basic_properties_t *p = &msg->props;
 	cr_expect_eq(p->_flags & gone, 0);
 	cr_expect_eq(p->delivery_mode, AMQP_DELIVERY_PERSISTENT);
@@ -130,7 +130,7 @@ Test(ladder, what_a_copy_carries, QUICK)
 	cr_expect_str_eq(text_of(p->message_id), "laden");
 	cr_expect_str_eq(text_of(p->reply_to), "answers");
 	cr_expect_str_eq(text_of(p->correlation_id), "c-1");
-	cr_expect_eq(relmq__msg_header_int(msg, "x-relmq-attempt", 0), 2);
+	cr_expect_eq(relmq__msg_header_int(msg, "x-relmq-attempt", 0), attempts);
 	cr_expect_str_eq(header_of(msg, "x-relmq-expiration"), "60000");
 	cr_expect_str_eq(header_of(msg, "x-relmq-user-id"), e.settings.rabbitmq.user);
 	const amqp_field_value_t *cc = relmq__msg_header(msg, "x-relmq-cc");
@@ -139,26 +139,17 @@ Test(ladder, what_a_copy_carries, QUICK)
 	cr_expect_eq(env_ready(&e, beside), 1, "its first publish went there, and nothing since");
 }
 
-/* --- delays --------------------------------------------------------------------------------- */
-
-/* The broker may have given such messages no delay, and then they would never leave. An hour stands for that here. */
-Test(ladder, messages_that_enter_a_tier_during_its_declaration_go_to_the_work_queue, QUICK)
+Test(ladder, what_a_copy_carries)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
-	env_delete_queue(&e, tier(&e, "1h"));
-	hold created = hold_at(&e, "dlx.tier_created", 1);
-	proc declare = env_start(&e, DECLARE, created.fail, NULL);
-	EVENTUALLY(SOON_MS, hold_reached(&created));
-	put_numbered(&e, tier(&e, "1h"), 1, 50, 1, NULL);
-	hold_end(&created);
-	cr_assert_eq(proc_wait(&declare, SOON_MS), 0);
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 50);
-
-	put_numbered(&e, tier(&e, "1h"), 51, 1, 1, NULL);
-	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 1); /* a tier that exists keeps its messages */
-	cr_expect_eq(env_ready(&e, e.queue), 50);
+	expect_what_a_copy_carries(1);
 }
+
+Test(ladder, what_a_copy_carries_after_a_retry, QUICK)
+{
+	expect_what_a_copy_carries(2);
+}
+
+/* --- delays --------------------------------------------------------------------------------- */
 
 /* A message with a long delay does not block a message with a short delay. */
 Test(ladder, a_short_wait_passes_a_long_one)
@@ -172,38 +163,61 @@ Test(ladder, a_short_wait_passes_a_long_one)
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects_of(&e, "short") == 1);
 	consumer_stop(&consumer);
-	cr_assert_eq(env_ready(&e, tier(&e, "1h")), 1);
+	cr_assert_eq(attempts_in_row(&e, "long"), 1);
 }
 
-/* A tier is removed from the configuration, or gets another delay. A message in that tier still comes back, and
- * keeps its count of attempts. */
-Test(ladder, a_tier_that_is_configured_no_more)
+/* Other delays need no setup. A message that waits meanwhile keeps its count of attempts. */
+Test(ladder, attempts_count_on_when_the_delays_change)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1s\"" });
+	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
 	put(&e, e.queue, &(note){ .id = "a", .order = "until:3" }, 1);
 	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1s")) == 1);
+	EVENTUALLY(SOON_MS, attempts_in_row(&e, "a") == 1);
 	consumer_stop(&consumer);
+
 	consumer_config(&e, &(setup){ .tiers = "\"300ms\"" });
-	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
 	consumer = consumer_start(&e, NULL);
+	retry_now(&e, "a");
 	EVENTUALLY(SOON_MS, effects_of(&e, "a") == 1);
 	consumer_stop(&consumer);
 	cr_assert_eq(env_number(&e, "SELECT attempt FROM effects"), 3);
 	cr_assert_eq(consumer_total(&consumer, "retried"), 1);
-	cr_assert_eq(env_ready(&e, tier(&e, "1s")), 0, "it is there until a person deletes it");
+}
+
+/* Until the failure costs an attempt, both messages wait in their key's list. Then the failed one leaves that list. */
+Test(ladder, a_retry_leaves_its_list_and_lets_a_later_message_pass)
+{
+	char handler[1024];
+	consumer_open(&e, &(setup){ 0 });
+	exec_handler(&e, handler, sizeof(handler), "");
+	consumer_config(&e,
+	    &(setup){ .tiers = "\"1h\"",
+	        .handler = handler,
+	        .queue = "\"outage_limit\":\"1s\"," ON_RETRY_PASS ",\"max_attempts\":3" });
+	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = "retry" }, 1);
+	put(&e, e.queue, &(note){ .id = "later", .key = "k" }, 1);
+	consumer = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1") == 1);
+	consumer_stop(&consumer);
+	cr_assert_eq(env_number(&e, "SELECT attempts FROM message_deferred WHERE business_key = 'bad/'"), 1);
+
+	env_sql(&e, "UPDATE message_deferred SET attempts = 2, next_attempt_at = NOW(6)");
+	consumer = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
+	consumer_stop(&consumer);
+	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM message_deferred"), 0);
 }
 
 /* --- nothing is dropped ----------------------------------------------------------------------- */
 
-/* Messages expire in the tier, in the work queue, and after a replay in the work queue again. A broker that saw a
- * cycle in x-death would drop them. */
+/* Messages expire in the work queue, and after a replay there again. A broker that saw a cycle in x-death would drop
+ * them. */
 Test(ladder, expiry_after_expiry_loses_none)
 {
 	enum { COUNT = 20 };
-	consumer_open(&e, &(setup){ .tiers = "\"300ms\"" });
+	consumer_open(&e, &(setup){ 0 });
 	ctl("set_policy --apply-to queues test.%s '^%s$' '{\"message-ttl\":300}'", e.name, e.queue);
-	put_numbered(&e, tier(&e, "300ms"), 1, COUNT, 5, NULL);
+	put_numbered(&e, e.queue, 1, COUNT, 5, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == COUNT);
 	RUN(0, "list");
 	PRINTED("expired");
@@ -217,19 +231,19 @@ Test(ladder, expiry_after_expiry_loses_none)
 	effects_are(&e, 1, COUNT);
 }
 
-/* A policy for all queues deletes unused queues. A policy like tier.json protects the tiers. The tier is older than
- * the unrelated queue, so without protection the tier would be deleted first. */
-Test(ladder, a_tier_outlives_a_policy_that_deletes_queues)
+/* A policy for all queues deletes unused queues. A policy of its own protects the parking queue. That is older than
+ * the unrelated queue, so without protection it would be deleted first. */
+Test(ladder, the_parking_queue_outlives_a_policy_that_deletes_queues)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
+	consumer_open(&e, &(setup){ 0 });
 	ctl("set_policy --priority 100 --apply-to queues test.%s '^%s' '{\"overflow\":\"reject-publish\"}'", e.name,
 	    e.queue);
 	ctl("set_policy --priority 0 --apply-to queues foreign.%s '^%s' '{\"expires\":1000}'", e.name, e.name);
-	put(&e, tier(&e, "1h"), &(note){ .id = "a" }, 1);
+	put(&e, parked(&e), &(note){ .id = "a" }, 1);
 	(void) snprintf(beside, sizeof(beside), "%s.beside", e.name);
 	env_declare(&e, beside, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, beside) == -1);
-	cr_assert_eq(env_ready(&e, tier(&e, "1h")), 1);
+	cr_assert_eq(env_ready(&e, parked(&e)), 1);
 }
 
 /* --- queues of another make --------------------------------------------------------------------- */
@@ -251,13 +265,11 @@ Test(ladder, queues_of_another_type)
 	PRINTED("x-queue-type");
 	PRINTED(parked(&e));
 	cr_assert_eq(env_ready(&e, e.queue), 3);
-	cr_assert_eq(env_ready(&e, tier(&e, "200ms")), -1);
-	env_declare(&e, tier(&e, "200ms"), NULL);
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 3);
 	consumer_stop(&consumer);
 	cr_assert(proc_said(&consumer, "x-queue-type"));
-	cr_assert(proc_said(&consumer, "what fails may be lost there"));
+	cr_assert(proc_said(&consumer, "what is parked may be lost there"));
 }
 
 /* --- between publish, confirm and ack ------------------------------------------------------------- */
@@ -278,7 +290,7 @@ ParameterizedTestParameters(ladder, connections_end_midway)
 static void run_to(const hold *h)
 {
 	put(&e, e.queue, &(note){ .id = "first", .order = "reject" }, 1);
-	put(&e, e.queue, &(note){ .id = "bad", .order = "retry" }, 1);
+	put(&e, e.queue, &(note){ .id = "bad", .order = "reject" }, 1);
 	lose();
 	lose();
 	consumer = consumer_start(&e, h->fail);
@@ -287,10 +299,10 @@ static void run_to(const hold *h)
 }
 
 /* A lost confirm or ack loses no message, and adds at most one copy of the same attempt. test_consumer_crash.c
- * covers kill -9, and test_consumer_retry.c a missing or full tier. */
+ * covers kill -9, and test_consumer_retry.c a missing or full parking queue. */
 ParameterizedTest(cut *c, ladder, connections_end_midway)
 {
-	const setup s = { .tiers = "\"1h\"", .consumer = "\"workers\":1" };
+	const setup s = { .consumer = "\"workers\":1" };
 	consumer_open(&e, &s);
 	int64_t port = e.settings.rabbitmq.port;
 	gate_start(&door, port);
@@ -301,7 +313,7 @@ ParameterizedTest(cut *c, ladder, connections_end_midway)
 	hold h = hold_at(&e, c->point, 2);
 	run_to(&h);
 	if (c->confirmed) {
-		EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 1);
+		EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 2);
 		gate_set(&door, false);
 		EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
 		gate_set(&door, true);
@@ -309,31 +321,47 @@ ParameterizedTest(cut *c, ladder, connections_end_midway)
 		gate_misbehave(&door, GATE_CUT);
 	}
 	hold_end(&h);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 2);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 3);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
 	consumer_stop(&consumer);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
-	queue_take(&e, tier(&e, "1h"), &got);
-	cr_assert_eq(got.count, 2);
-	for (size_t i = 0; i < got.count; i++) {
+	queue_take(&e, parked(&e), &got);
+	cr_assert_eq(got.count, 3);
+	for (size_t i = 1; i < got.count; i++) {
 		cr_assert_str_eq(text_of(got.msgs[i]->props.message_id), "bad");
-		cr_assert_eq(relmq__msg_header_int(got.msgs[i], "x-relmq-attempt", 0), 2);
+		cr_assert_eq(relmq__msg_header_int(got.msgs[i], "x-relmq-attempt", 0), 1);
 	}
 }
 
 /* --- what the broker parks -------------------------------------------------------------------------- */
 
-/* A message fails once and then kills every consumer. The broker parks it without a policy. Both reasons are shown,
- * and the message can be replayed. */
+/* The message crashes each consumer, and the delivery limit is reached before relmq's own count of starts. */
+Test(ladder, the_broker_parks_what_crashes_its_consumer)
+{
+	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":100" });
+	ctl("set_policy --apply-to queues test.%s '^%s$' '{\"delivery-limit\":2}'", e.name, e.queue);
+	env_reopen_db(&e);
+	put(&e, e.queue, &(note){ .id = "deadly", .order = "abort" }, 1);
+	for (int i = 0; i < 3; i++) {
+		consumer = consumer_start(&e, NULL);
+		cr_assert_eq(proc_wait(&consumer, SOON_MS), 128 + SIGABRT);
+	}
+
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
+	cr_assert_eq(env_ready(&e, e.queue), 0);
+	cr_assert_eq(effects(&e), 0);
+	RUN(0, "list", "--reason", "delivery_limit");
+	PRINTED("deadly");
+}
+
+/* The message has failed before, as one that a retry tier of 0.7.0 gives back, and then kills every consumer. The
+ * broker parks it without a policy. Both reasons are shown, and the message can be replayed. */
 Test(ladder, the_broker_parks_what_kills_every_consumer)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"300ms\"" });
+	const amqp_table_entry_t reason = { amqp_cstring_bytes("x-relmq-reason"), text_field("told to until:2") };
+	consumer_open(&e, &(setup){ 0 });
 	ctl("set_policy --apply-to queues test.%s '^%s$' '{\"delivery-limit\":2}'", e.name, e.queue);
-	put(&e, e.queue, &(note){ .id = "deadly", .order = "until:2" }, 1);
-	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, proc_said(&consumer, "message deadly failed (attempt 1)"));
-	consumer_stop(&consumer);
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
+	put(&e, e.queue, &(note){ .id = "deadly", .order = "until:2", .header = &reason }, 1);
 	for (int i = 0; i < 3; i++)
 		lose();
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
@@ -346,7 +374,7 @@ Test(ladder, the_broker_parks_what_kills_every_consumer)
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects_of(&e, "deadly") == 1);
 	consumer_stop(&consumer);
-	cr_assert_eq(consumer_total(&consumer, "retried"), 1, "its attempts are counted anew");
+	cr_assert_eq(consumer_total(&consumer, "retried"), 1);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
 }
 
@@ -355,8 +383,8 @@ Test(ladder, what_became_too_large_is_parked, GATE)
 {
 	enum { SIZE = 200000 };
 	char *body = calloc(1, SIZE);
-	const note big = { .id = "big", .order = "retry", .body = { SIZE, body } };
-	consumer_open(&e, &(setup){ .tiers = "\"300ms\"" });
+	const note big = { .id = "big", .order = "reject", .body = { SIZE, body } };
+	consumer_open(&e, &(setup){ 0 });
 	put(&e, e.queue, &big, 1);
 	put(&e, e.queue, &(note){ .id = "small", .order = "until:2" }, 1);
 	env_message_limit(100000);
@@ -373,162 +401,48 @@ Test(ladder, what_became_too_large_is_parked, GATE)
 	cr_assert_eq(msg->body.len, SIZE);
 	relmq__msg_free(msg);
 	free(body);
-	cr_assert(proc_said(&consumer, "its queue parks it, without the reason: told to retry"));
-	only_copies_are_left(&e, "300ms");
+	cr_assert(proc_said(&consumer, "its queue parks it, without the reason: told to reject"));
+	cr_assert_eq(env_ready(&e, e.queue), 0);
+}
+
+/* Empties the parking queue, and marks the number of each message in `seen`; any other id counts as 0. Returns how many
+ * of the numbers up to `last` are marked. */
+static int take_parked_ids(bool *seen, int last)
+{
+	for (relmq__msg *msg; (msg = env_get(&e, parked(&e))) != NULL; relmq__msg_free(msg))
+		seen[strtol(text_of(msg->props.message_id) + 2, NULL, 10)] = true;
+
+	int marked = 0;
+	for (int i = 0; i <= last; i++)
+		marked += seen[i];
+	return marked;
 }
 
 /* One of hundreds of failed messages closes the channel. Its neighbours are sent once more, not at every close. */
 Test(ladder, what_closes_the_channel_is_found_among_many)
 {
 	enum { COUNT = 400, SIZE = 200000 };
+	bool seen[COUNT + 1] = { false };
 	char *body = calloc(1, SIZE);
-	const note big = { .id = "big", .order = "retry", .body = { SIZE, body } };
-	consumer_open(
-	    &e, &(setup){ .tiers = "\"1h\"", .consumer = "\"workers\":1,\"prefetch\":1000", .logs_each = true });
-	put_numbered(&e, e.queue, 1, 50, NO_KEY, "retry");
+	const note big = { .id = "big", .order = "reject", .body = { SIZE, body } };
+	consumer_open(&e, &(setup){ .consumer = "\"workers\":1,\"prefetch\":1000" });
+	put_numbered(&e, e.queue, 1, 50, NO_KEY, "reject");
 	put(&e, e.queue, &big, 1);
-	put_numbered(&e, e.queue, 51, COUNT - 50, NO_KEY, "retry");
+	put_numbered(&e, e.queue, 51, COUNT - 50, NO_KEY, "reject");
 	free(body);
 	hold first = hold_at(&e, "consumer.forwarded", 1);
 	env_message_limit(100000);
 	consumer = consumer_start(&e, first.fail);
 	int64_t end = now_ms() + (int64_t) SOON_MS * RELMQ_TEST_SLOWER;
-	while (!proc_said(&consumer, "message m-000400 failed") && now_ms() < end)
+	while (env_number(&e, "SELECT COUNT(*) FROM message_failure") <= COUNT && now_ms() < end)
 		pause_ms(10);
 	hold_end(&first);
-	while (env_ready(&e, parked(&e)) < 1 && now_ms() < end)
+	while (!proc_said(&consumer, "its queue parks it") && now_ms() < end)
 		pause_ms(10);
 	env_message_limit(0); /* before any assertion: other tests need the default */
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) >= COUNT && env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, take_parked_ids(seen, COUNT) == COUNT + 1); /* none is lost */
 	consumer_stop(&consumer);
-	cr_assert_eq(env_ready(&e, parked(&e)), 1);
-	cr_assert_eq(proc_said_times(&consumer, "sending them one at a time"), 1);
-}
-
-/* --- retry "native" ------------------------------------------------------------------------------------ */
-
-static const setup native = { .tiers = "\"300ms\"",
-	.ladder = "\"retry\":\"native\"",
-	.consumer = "\"workers\":1",
-	.queue = "\"max_attempts\":3",
-	.undeclared = true };
-
-/* A broker without native retry reports no error, and would redeliver the message at once, for ever. */
-static void refused_by_an_older_broker(void)
-{
-	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 1, "%s", output);
-	PRINTED("retry \"native\" needs RabbitMQ 4.3.3 or later");
-	cr_assert_eq(env_ready(&e, e.queue), -1);
-	env_declare(&e, e.queue, NULL);
-	env_declare(&e, parked(&e), NULL);
-	consumer = consumer_start(&e, NULL);
-	cr_assert_eq(proc_wait(&consumer, SOON_MS), 2);
-	cr_assert(proc_said(&consumer, "retry \"native\" needs RabbitMQ 4.3.3 or later"));
-}
-
-static void retried_by_the_queue(void)
-{
-	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
-	cr_assert_eq(env_ready(&e, tier(&e, "300ms")), -1, "it needs none");
-	put(&e, e.queue, &(note){ .id = "bad", .order = "retry" }, 1);
-	put_numbered(&e, e.queue, 1, 50, 5, NULL);
-	lose(); /* costs no message an attempt */
-	put(&e, e.queue, &(note){ .id = "third time", .order = "until:3" }, 1);
-	int64_t from = now_ms();
-	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, effects(&e) == 51 && env_ready(&e, parked(&e)) == 1);
-	cr_assert_geq(now_ms() - from, 2 * 300, "the wait lies between the attempts");
-	consumer_stop(&consumer);
-	cr_assert_eq(consumer_total(&consumer, "received"), 50 + 3 + 3);
-	cr_assert_eq(consumer_total(&consumer, "retried"), 4);
-	relmq__msg *msg = env_get(&e, parked(&e));
-	cr_assert_str_eq(text_of(msg->props.message_id), "bad");
-	cr_assert_eq(relmq__msg_header_int(msg, "x-relmq-attempt", 0), 3);
-	cr_assert_str_eq(header_of(msg, "x-relmq-reason"), "told to retry");
-	relmq__msg_free(msg);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
-}
-
-Test(ladder, native_retry)
-{
-	consumer_open(&e, &native);
-	if (relmq__conn_version(&e.mq) < NATIVE_SINCE)
-		refused_by_an_older_broker();
-	else
-		retried_by_the_queue();
-}
-
-/* Until the failure costs an attempt, both messages wait in their key's list in message_deferred. */
-Test(ladder, native_retry_lets_a_later_message_pass)
-{
-	char handler[1024];
-	consumer_open(&e, &native);
-	if (relmq__conn_version(&e.mq) < NATIVE_SINCE)
-		return;
-	exec_handler(&e, handler, sizeof(handler), "");
-	consumer_config(&e,
-	    &(setup){ .tiers = "\"1h\"",
-	        .ladder = native.ladder,
-	        .handler = handler,
-	        .queue = "\"outage_limit\":\"1s\"," ON_RETRY_PASS ",\"max_attempts\":3" });
-	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
-	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = "retry" }, 1);
-	put(&e, e.queue, &(note){ .id = "later", .key = "k" }, 1);
-	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1") == 1);
-	consumer_stop(&consumer);
-	cr_assert_eq(env_number(&e, "SELECT attempts FROM message_deferred WHERE msg_id = 'bad'"), 1);
-
-	env_sql(&e, "UPDATE message_deferred SET attempts = 2, next_attempt_at = NOW(6)");
-	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
-	consumer_stop(&consumer);
-	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM message_deferred"), 0);
-}
-
-/* The queue was declared without native retry. The first failed message shows that, without a storm of redeliveries.
- * A policy repairs the queue. */
-Test(ladder, native_retry_that_the_queue_does_not_know, QUICK)
-{
-	consumer_open(&e, &native);
-	env_declare(&e, e.queue, &(queue_args){ .single_active = true });
-	env_declare(&e, parked(&e), NULL);
-	put(&e, e.queue, &(note){ .id = "bad", .order = "retry" }, 1);
-	consumer = consumer_start(&e, NULL);
-	cr_assert_eq(proc_wait(&consumer, SOON_MS), 2);
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
-	if (relmq__conn_version(&e.mq) < NATIVE_SINCE)
-		return;
-	cr_assert(proc_said(&consumer, "gives back at once what is to wait"));
-	cr_assert_leq(consumer_total(&consumer, "received"), 3);
-	ctl("set_policy --apply-to queues test.%s '^%s$' '{\"delayed-retry-type\":\"returned\","
-	    "\"delayed-retry-min\":300,\"delayed-retry-max\":300}'",
-	    e.name, e.queue);
-	put(&e, e.queue, &(note){ .id = "second time", .order = "until:2" }, 1);
-	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, effects(&e) == 1 && env_ready(&e, parked(&e)) == 1);
-	consumer_stop(&consumer);
-}
-
-/* RabbitMQ 4.3 counts a message that it takes back after the consumer timeout like one that was nacked. A message
- * that has only waited behind a slow one must keep all its attempts. */
-Test(ladder, native_retry_charges_no_attempt_for_a_consumer_timeout)
-{
-	setup one_by_one = native;
-	one_by_one.consumer = "\"workers\":1,\"batch_max\":1";
-	consumer_open(&e, &one_by_one);
-	if (relmq__conn_version(&e.mq) < NATIVE_SINCE) {
-		refused_by_an_older_broker();
-		return;
-	}
-	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
-	ctl("set_policy --apply-to queues test.%s '^%s$' '{\"consumer-timeout\":1000}'", e.name, e.queue);
-	env_reopen_db(&e);
-	put(&e, e.queue, &(note){ .id = "slow", .key = "k", .order = "sleep:3000" }, 1);
-	put(&e, e.queue, &(note){ .id = "behind", .key = "k" }, 1);
-	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, effects(&e) == 2);
-	consumer_stop(&consumer);
-	int64_t attempt = env_number(&e, "SELECT MAX(attempt) FROM effects");
-	cr_assert_eq(attempt, 1, "attempt %lld", (long long) attempt);
+	cr_assert_eq(proc_said_times(&consumer, "its queue parks it"), 1);
+	cr_assert_eq(proc_said_times(&consumer, "sending them one at a time"), 1);
 }

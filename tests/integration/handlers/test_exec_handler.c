@@ -373,7 +373,6 @@ Test(exec_handler, example_keeps_each_document_once)
 {
 	enum { COUNT = 2000 };
 	char folder[300], *output;
-	static const char *const tiers[] = { "5s", "30s", "5m" };
 	env_open(&e);
 	copy_example(folder);
 	(void) snprintf(e.queue, sizeof(e.queue), "documents");
@@ -386,6 +385,4 @@ Test(exec_handler, example_keeps_each_document_once)
 	cr_expect_eq(documents(folder), COUNT);
 	cr_expect_eq(env_ready(&e, e.queue), 0);
 	cr_expect_eq(env_ready(&e, parked(&e)), 0);
-	for (size_t i = 0; i < sizeof(tiers) / sizeof(tiers[0]); i++)
-		env_delete_queue(&e, tier(&e, tiers[i]));
 }

@@ -43,9 +43,6 @@ Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUIC
 	seen[0] = '1';
 	cr_expect(proc_said(&consumer, seen), "the first attempt had another id");
 	relmq__msg_free(msg);
-
-	consumer_config(&e, &(setup){ .ladder = FOREIGN ",\"retry\":\"native\"" });
-	env_expect_line(&e, "relmq", (char *[]){ (char[]){ "setup" }, NULL }, 2, "dlx.queues[0].work_queue");
 }
 
 Test(foreign, the_envelope_chooses_the_statements_also_in_a_batch)

@@ -129,7 +129,7 @@ static bool be_busy_twice(web_caller *c, const web_request *r, const void *arg)
 	return web_answer(c, r->number < 3 ? 503 : 200, r->number < 3 ? "Retry-After: 1\r\n" : "", "");
 }
 
-/* The first tier would be over too early. */
+/* The first delay of `tiers` would be over too early. */
 Test(http_handler, not_before_the_time_of_retry_after, QUICK)
 {
 	start_server(be_busy_twice);
@@ -397,7 +397,7 @@ Test(http_handler, the_example_ships_each_order_once)
 	expect_nothing_left();
 	expect_shipped(port, "{\"shipments\": 100, \"orders\": 100}");
 	proc_kill(&receiver);
-	static const char *const others[] = { "paid.retry.5s", "mails", "mails.retry.1s", "mails.parked" };
+	static const char *const others[] = { "mails", "mails.parked" };
 	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
 		env_delete_queue(&e, others[i]);
 }

@@ -221,13 +221,9 @@ static void configure_example(void)
 /* The example's queues have fixed names, so an earlier run may have left messages in them. */
 static void delete_queues(void)
 {
-	static const char *const queues[] = { "orders", "invoices" };
-	static const char *const kinds[] = { "", ".parked", ".retry.5s", ".retry.30s", ".retry.5m" };
-	for (size_t i = 0; i < 10; i++) {
-		char name[64];
-		(void) snprintf(name, sizeof(name), "%s%s", queues[i / 5], kinds[i % 5]);
-		env_delete_queue(&e, name);
-	}
+	static const char *const queues[] = { "orders", "orders.parked", "invoices", "invoices.parked" };
+	for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++)
+		env_delete_queue(&e, queues[i]);
 }
 
 static void close_example(void)

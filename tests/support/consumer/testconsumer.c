@@ -62,13 +62,8 @@ void consumer_open(env *e, const setup *s)
 void consumer_close(env *e)
 {
 	char name[128];
-	static const char *const delays[] = { "200ms", "300ms", "1s", "1h" };
 	env_delete_queue(e, e->queue);
 	env_delete_queue(e, parked(e));
-	for (size_t i = 0; i < sizeof(delays) / sizeof(delays[0]); i++) {
-		(void) snprintf(name, sizeof(name), "%s.retry.%s", e->queue, delays[i]);
-		env_delete_queue(e, name);
-	}
 	for (int place = 0; place < 2; place++) { /* an example's queue has the same name in each run */
 		(void) snprintf(name, sizeof(name), "%.100s.relmq-home%s", e->queue, place ? ".place" : "");
 		(void) amqp_exchange_delete(e->mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(name), 0);
@@ -114,16 +109,6 @@ void consumer_stop(proc *p)
 	char *log = proc_log(p);
 	cr_assert_eq(status, 0, "exit status %d; its log:\n%s", status, log);
 	free(log);
-}
-
-void only_copies_are_left(env *e, const char *delay)
-{
-	proc p = consumer_start(e, NULL);
-	consumer_consumes(&p);
-	EVENTUALLY(SOON_MS, env_ready(e, tier(e, delay)) == 0 && env_ready(e, e->queue) == 0);
-	consumer_stop(&p);
-	cr_expect_eq(consumer_total(&p, "parked"), 0);
-	cr_expect_eq(consumer_total(&p, "retried"), 0);
 }
 
 int dlx(env *e, char **output, ...)
@@ -269,13 +254,6 @@ const char *parked(const env *e)
 	return name;
 }
 
-const char *tier(const env *e, const char *delay)
-{
-	char *name = name_space();
-	(void) snprintf(name, 160, "%s.retry.%s", e->queue, delay);
-	return name;
-}
-
 const char *text_of(amqp_bytes_t bytes)
 {
 	return bytes.bytes != NULL ? bytes.bytes : "";
@@ -284,6 +262,26 @@ const char *text_of(amqp_bytes_t bytes)
 const char *header_of(const relmq__msg *msg, const char *name)
 {
 	return text_of(relmq__msg_header_bytes(msg, name));
+}
+
+/* --- retries ------------------------------------------------------------------------------ */
+
+int64_t retries_waiting(env *e)
+{
+	return env_number(e, "SELECT COUNT(*) FROM message_deferred WHERE attempts > 0");
+}
+
+int64_t attempts_in_row(env *e, const char *id)
+{
+	return env_number(e, "SELECT COALESCE(MAX(attempts), 0) FROM message_deferred WHERE msg_id = '%s'", id);
+}
+
+void retry_now(env *e, const char *id)
+{
+	env_sql(e,
+	    "UPDATE message_deferred FORCE INDEX (msg_id) SET next_attempt_at = NOW(6)"
+	    " WHERE consumer = '%s' AND msg_id = '%s'",
+	    e->queue, id);
 }
 
 /* --- effects ------------------------------------------------------------------------------ */

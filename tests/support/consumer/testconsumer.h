@@ -23,7 +23,7 @@ typedef struct setup {
 	const char *consumer; /* keys of section consumer, e.g. "\"workers\":3"       */
 	const char *queue;    /* keys of the queue, e.g. "\"max_attempts\":3"         */
 	const char *handler;  /* PLUGIN                                               */
-	const char *ladder;   /* keys of its ladder, e.g. "\"retry\":\"native\""        */
+	const char *ladder;   /* keys of its ladder, e.g. work_queue                  */
 	bool undeclared;      /* the test declares the queues itself */
 	bool keeps_order;     /* delivery-limit, so that redelivered messages keep their place */
 	bool logs_each;       /* a line for each failed message, not one a minute */
@@ -43,9 +43,6 @@ void consumer_consumes(proc *p);
 int64_t consumer_total(const proc *p, const char *what);
 /** Sends SIGTERM, and expects success. */
 void consumer_stop(proc *p);
-/** After a stop. A publish to a tier that was repeated leaves a copy, which may come at any time. Another consumer
- *  empties that tier and the work queue, and must meet nothing that fails. */
-void only_copies_are_left(env *e, const char *delay);
 
 /** relmq parked with these operands (NULL-ended list): its exit status. */
 int dlx(env *e, char **output, ...) __attribute__((sentinel));
@@ -63,7 +60,7 @@ typedef struct note {
 
 /** Publish with confirms, on one connection, in this order. */
 void put(env *e, const char *queue, const note *notes, size_t count);
-/** For `keys`. Only a message without a key waits for its retry in a tier; any other holds its key in the table. */
+/** For `keys`. The retry of a message without a key has a list of its own, and holds nothing back. */
 enum { NO_KEY = 0 };
 /** Messages FIRST to FIRST + COUNT - 1, all with this order (or NULL). */
 void put_numbered(env *e, const char *queue, int first, int count, int keys, const char *order);
@@ -71,12 +68,19 @@ void put_numbered(env *e, const char *queue, int first, int count, int keys, con
 /** Publishes a message that expires at once in its work queue, so that the broker itself parks it. */
 void put_expiring(env *e, const char *id);
 
-/** Names of the ladder's queues; valid until the next few calls. */
+/** The name of the parking queue; valid until the next few calls. */
 const char *parked(const env *e);
-const char *tier(const env *e, const char *delay);
 const char *text_of(amqp_bytes_t bytes);
 /** A header of a message as text, "" when it has none. */
 const char *header_of(const relmq__msg *msg, const char *name);
+
+/* --- retries --- */
+/** The rows of message_deferred that have used an attempt. */
+int64_t retries_waiting(env *e);
+/** The attempts that the message's row in message_deferred has used; 0 also if it has no row. */
+int64_t attempts_in_row(env *e, const char *id);
+/** Ends the delay of the message's row. */
+void retry_now(env *e, const char *id);
 
 /* --- effects --- */
 int64_t effects(env *e);

@@ -22,7 +22,7 @@
 #define DECLARE "relmq-test-declare"
 /* Keys of a queue, each for a test that is about what the key does. */
 #define IN_BATCHES       "\"batch_max\":100"        /* a transaction has several messages */
-#define ON_RETRY_PASS    "\"on_retry\":\"pass\""    /* a retry with a key waits in a tier, and is overtaken */
+#define ON_RETRY_PASS    "\"on_retry\":\"pass\""    /* later messages of its key overtake a retry */
 #define ON_ERROR_ATTEMPT "\"on_error\":\"attempt\"" /* a failure of unknown cause costs an attempt at once */
 
 typedef struct env {

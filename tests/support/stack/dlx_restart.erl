@@ -3,7 +3,7 @@
 %
 % Each queue that dead-letters at least once has such a worker. If the queue is deleted within milliseconds of getting
 % its leader, the worker may crash, and so does each restart. The workers' supervisor then ends for good, and the node
-% answers each declaration of a retry tier with error 541. On a node without that supervisor this file does nothing.
+% answers each declaration of such a queue with error 541. On a node without that supervisor this file does nothing.
 %
 % The boot and each `rabbitmqctl start_app` start a new supervisor, so a process stays behind and changes each new one.
 

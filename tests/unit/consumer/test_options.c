@@ -58,9 +58,6 @@ Test(options, that_cannot_be_obeyed_get_a_warning)
 	o.prefetch = 2001, expect_open(o, RELMQ_OK, "prefetch is 2001, so 2000 is used");
 	o = good, o.shutdown_timeout_ms = -1, expect_open(o, RELMQ_OK, "shutdown_timeout_ms is -1, so 0 is used");
 	o = good, o.shutdown_timeout_ms = INT64_MAX, expect_open(o, RELMQ_OK, "so 4611686018427387903 is used");
-	o = good, o.retry_tiers = "1s,2s";
-	o.config = "{\"dlx\":{\"queues\":[{\"queue\":\"q\",\"retry\":\"native\",\"tiers\":[\"1s\"]}]}}";
-	expect_open(o, RELMQ_OK, "name one in retry_tiers");
 }
 
 Test(options, that_no_release_took_are_refused)

@@ -7,7 +7,6 @@ from tests.rig import SOURCE, Case, run
 SQL, HTTP = {"kind": "sql", "statements": ["DO 0"]}, {"kind": "http", "url": "http://127.0.0.1:1/"}
 SAGA = {"name": "s", "queue": "saga", "within": "1h", "steps": [{"name": "a", "command": "a", "undo": "b"}]}
 KINDS = [{"queue": "plain", "handler": HTTP}, {"queue": "parts", "partitions": 2, "handler": SQL},
-         {"queue": "native", "retry": "native", "tiers": ["1s"], "handler": SQL},
          {"queue": "shared", "consumers": "all", "handler": SQL}, {"queue": "set", "on_retry": "pass", "handler": SQL},
          {"queue": "foreign", "work_queue": "foreign", "handler": SQL}, {"queue": "listed", "handler": SQL}]
 
@@ -42,12 +41,12 @@ class Defaults(Case):
     def test_keys_are_held_where_the_queue_allows_it_and_the_scripts_agree(self):
         self.configure(sagas=[SAGA], consumer={"queues": KINDS},
                        dlx={"queues": [{"queue": "listed", "work_queue": "foreign"}, {"queue": "unconsumed"}]})
-        for ordering, expected in ("key", ["native", "parts", "plain", "saga"]), ("none", []):
+        for ordering, expected in ("key", ["parts", "plain", "saga"]), ("none", []):
             self.configure(publisher={"ordering": ordering})
             queues = self.shown()["consumer"]["queues"]
             self.assertEqual(sorted(each["queue"] for each in queues if each["on_retry"] == "hold_key"), expected)
             ladders = json.loads(run("jq", "-f", SOURCE / "rabbit-policies/lib/config.jq", self.file).stdout)["ladders"]
-            self.assertEqual({each["queue"] for each in ladders if each["patient"]}, {*expected, "native"})
+            self.assertEqual({each["queue"] for each in ladders if each["patient"]}, set(expected))
 
     def test_the_shown_values_load_again(self):
         self.config = shown = self.shown(sagas=[SAGA], consumer={"queues": KINDS})

@@ -190,9 +190,9 @@ static bool status_shows_a_subscriber(void)
 
 Test(problems, queue_missing_and_no_consumer, QUICK)
 {
-	env_delete_queue(&e, tier(&e, "1h"));
+	env_delete_queue(&e, parked(&e));
 	problem_begins(&e, "queue-missing", e.queue);
-	problem_says(tier(&e, "1h"));
+	problem_says(parked(&e));
 	expect_answer("no-consumer", NOT_KNOWN);
 	problem_says("hidden_by=queue-missing");
 	expect_status("queue-missing", 1, "problems\n  queue-missing ");
@@ -290,21 +290,14 @@ Test(problems, a_message_that_arrives_during_an_inspection_keeps_its_place)
 /* A slow leader reports an empty queue, and would answer a basic.get later with a message. */
 Test(problems, an_inspection_delivers_no_waiting_message)
 {
-	char queues[2][128];
-	for (int i = 0; i < 2; i++) {
-		(void) snprintf(
-		    queues[i], sizeof(queues[i]), "%s%s", e.queue, (const char *[]){ ".retry.1h", ".parked" }[i]);
-		put_numbered(&e, queues[i], 1, 2, 1, NULL);
-	}
+	put_numbered(&e, parked(&e), 1, 2, 1, NULL);
 	problem_begins(&e, "parked", e.queue);
 	problem_says("parked: 2 in ");
 	silence(parked(&e));
 	expect_answer("parked", NOT_KNOWN);
 	silence(NULL);
-	for (int i = 0; i < 2; i++) {
-		expect_next(queues[i], "m-000001", false);
-		expect_next(queues[i], "m-000002", false);
-	}
+	expect_next(parked(&e), "m-000001", false);
+	expect_next(parked(&e), "m-000002", false);
 	problem_ends(&e, "parked", e.queue);
 }
 
@@ -371,50 +364,6 @@ Test(problems, message_stuck)
 	problem_says("command=relmq trace m-000001 --config /");
 	relmq__db_close(&locker);
 	problem_ends(&e, "message-stuck", e.queue);
-
-	put_numbered(&e, e.queue, 2, 1, NO_KEY, "retry");
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) > 0);
-	problem_ends(&e, "message-stuck", e.queue);
-	env_sql(&e, "UPDATE message_failure SET state_at = NOW(6) - INTERVAL 1 MINUTE WHERE msg_id = 'm-000002'");
-	problem_begins(&e, "message-stuck", e.queue);
-	problem_says("m-000002 has not come back");
-	put_numbered(&e, e.queue, 2, 1, NO_KEY, NULL);
-	problem_ends(&e, "message-stuck", e.queue);
-}
-
-static void await_report(const char *condition)
-{
-	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM relmq_consumer WHERE %s", condition) > 0);
-}
-
-/* The rate lets one message start in 1,000 s, so the retry waits in the consumer and is not ready at the broker. */
-Test(problems, a_retry_that_waits_in_the_prefetch_is_not_stuck)
-{
-	env_config(&e,
-	    "\"consumer\":{\"report_interval\":\"100ms\",\"queues\":[{\"queue\":\"%s\",\"rate\":0.001,"
-	    "\"handler\":" PLUGIN "}]},\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"1h\"]}]}",
-	    e.queue, e.queue);
-	put_numbered(&e, e.queue, 1, 1, NO_KEY, "retry");
-	consumer = consumer_start(&e, LAST_REPORT);
-	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_failure") == 1);
-	put_numbered(&e, e.queue, 1, 1, NO_KEY, NULL); /* in place of the copy in the tier */
-	env_sql(&e, "UPDATE message_failure SET state_at = NOW(6) - INTERVAL 1 HOUR");
-	await_report("JSON_EXTRACT(report, '$.backlog_until_ms') > JSON_EXTRACT(report, '$.failure.at_ms') + 5400");
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
-	expect_answer("message-stuck", NOT_KNOWN);
-
-	consumer_stop(&consumer); /* a standby would get the backlog now, so its time must outlast the process */
-	cr_expect_gt(env_number(&e, "SELECT JSON_EXTRACT(report, '$.backlog_until_ms') FROM relmq_consumer_sum"), 0);
-
-	/* After a long stop, a new process has written only the report of its subscription. */
-	env_sql(&e, "DELETE FROM relmq_consumer_sum");
-	cr_assert_eq(setenv("RELMQ_CONSUMER_REPORT_INTERVAL", "1m", 1), 0);
-	consumer = consumer_start(&e, NULL);
-	await_report("report LIKE '%\"subscribed\":true%'");
-	/* The backlog lasts by the consumer's interval, which status need not know. */
-	await_report("JSON_EXTRACT(report, '$.backlog_until_ms') > UNIX_TIMESTAMP() * 1000 + 120000");
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
-	expect_answer("message-stuck", NOT_KNOWN);
 }
 
 Test(problems, retrying)

@@ -44,7 +44,7 @@ static void open_env(void)
 static void close_env(void)
 {
 	static const char *const queues[] = { "q", "reserve", "release", "book", "cancel" };
-	static const char *const ends[] = { "", ".retry.1s", ".parked" };
+	static const char *const ends[] = { "", ".parked" };
 	proc_kill(&consumer);
 	proc_kill(&relay);
 	for (size_t q = 0; q < sizeof(queues) / sizeof(queues[0]); q++)

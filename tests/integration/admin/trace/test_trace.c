@@ -92,9 +92,9 @@ static const struct {
 	    "now: m (c) was started and has no outcome: a handler or the broker has it" STATUS },
 	{ { FAILURE("m", 1, BEFORE), INBOX("c", "m", ", state = 2, lease_owner = 'w', lease_until = " LATER) },
 	    "now: m (c) is claimed for a handler by w; the lease ends in 5h\n" },
+	/* No command reaches a retry without a row, which a consumer of 0.7.0 has left to the broker. */
 	{ { FAILURE("m", 1, LATER), INBOX("c", "m", ", state = 2") },
-	    "now: m (c) waits for a retry in queue q; attempt 2 is due in 5h" THEN
-	    "relmq waiting retry --queue q m\n" },
+	    "now: m (c) waits for a retry in queue q; attempt 2 is due in 5h\n" },
 	{ { FAILURE("m", 1, BEFORE) }, "now: m (c) should be back in queue q; attempt 2 was due 5h ago" STATUS },
 	{ { FAILURE("m", 2, BEFORE), INBOX("c", "m", "") }, "now: m (c) was done 5h ago\n" },
 	{ { FAILURE("m", 2, BEFORE), INBOX("d", "m", "") },
@@ -119,8 +119,7 @@ static const struct {
 	{ { FAILURE("m", 2, BEFORE), PARKED("m", ", replayed_at = " BEFORE) },
 	    "now: m (c) was replayed 5h ago, and has no outcome here since" STATUS },
 	{ { PARKED("m", ", parked_at = NOW() - INTERVAL 1 DAY, replayed_at = " BEFORE), FAILURE("m", 1, LATER) },
-	    "now: m (c) waits for a retry in queue q; attempt 2 is due in 5h" THEN
-	    "relmq waiting retry --queue q m\n" },
+	    "now: m (c) waits for a retry in queue q; attempt 2 is due in 5h\n" },
 	/* A consumer without a broker writes the failure after the row of message_parked. */
 	{ { PARKED("m", ", parked_at = NOW() - INTERVAL 361 MINUTE"), FAILURE("m", 2, "failed_at") },
 	    "now: m (c) is parked in row 9 of message_parked" THEN "relmq parked replay --from table --queue q m\n" },

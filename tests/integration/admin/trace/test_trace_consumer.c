@@ -40,7 +40,7 @@ static int64_t failures(const char *where)
 		free(said);                                                     \
 	} while (0)
 
-Test(trace_consumer, a_message_is_found_in_its_tier_and_done_counts_more, QUICK)
+Test(trace_consumer, a_retry_is_found_and_done_counts_more, QUICK)
 {
 	const note notes[] = { { .id = "fine" }, { .id = "second", .order = "until:2" },
 		{ .id = "never", .key = "k", .order = "retry" } };
@@ -51,9 +51,8 @@ Test(trace_consumer, a_message_is_found_in_its_tier_and_done_counts_more, QUICK)
 	    e.queue);
 	put(&e, e.queue, notes, 3);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 1);
-	cr_expect(says("--key=k", "attempt 3 is due in "));
-	cr_expect(says("never", "first of 2 failures"));
+	EVENTUALLY(SOON_MS, attempts_in_row(&e, "never") == 2 && says("never", "first of 2 failures"));
+	cr_expect(says("--key=k", "waits for a retry; the next attempt is due in "));
 	EVENTUALLY(SOON_MS, effects(&e) == 2 && failures("msg_id = 'second' AND state = 3") == 1);
 	cr_expect(says("second", ") was done "));
 	EVENTUALLY(SOON_MS, failures("msg_id IN ('old', 'fine')") == 0);

@@ -33,11 +33,6 @@ static int64_t waiting(void)
 #define BY_ID "message_deferred FORCE INDEX (msg_id)"
 #define OF_ID " WHERE consumer = '%s' AND msg_id = '%s'"
 
-static void make_due(const char *id)
-{
-	env_sql(&e, "UPDATE " BY_ID " SET next_attempt_at = NOW(6)" OF_ID, e.queue, id);
-}
-
 /* Messages 1, 2, ... of key "k", each with its instruction for the handler; "" is none. */
 static void put_orders(const char *const *orders, int count)
 {
@@ -107,7 +102,6 @@ Test(consumer_hold, key_waits_and_the_others_go_on, QUICK)
 	cr_assert_eq(consumer_total(&p, "retried"), 2);
 	cr_assert_eq(consumer_total(&p, "deferred"), 20);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
-	cr_assert_eq(env_ready(&e, tier(&e, "1s")), 0, "the ladder is for others");
 }
 
 /* A key can wait for hours and through restarts, until an operator makes it due. */
@@ -154,7 +148,7 @@ Test(consumer_hold, parked_ones_let_the_next_run, GATE)
 	cr_assert_eq(consumer_total(&p, "parked"), 3);
 }
 
-/* A message without a key takes the ladder. One whose key does not fit the table is parked, with the reason. */
+/* A message without a key gets a list of its own. One whose key does not fit the table is parked, with the reason. */
 Test(consumer_hold, what_cannot_be_held, QUICK)
 {
 	char key[300];
@@ -167,10 +161,10 @@ Test(consumer_hold, what_cannot_be_held, QUICK)
 	        { .id = "next", .key = key } },
 	    3);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, effects_of(&e, "next") == 1 && env_ready(&e, tier(&e, "1h")) == 1);
+	EVENTUALLY(SOON_MS, effects_of(&e, "next") == 1 && attempts_in_row(&e, "free") == 1);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&p);
-	cr_assert_eq(waiting(), 0);
+	cr_assert_eq(waiting(), 1);
 	relmq__msg *msg = env_get(&e, parked(&e));
 	cr_assert_str_eq(text_of(msg->props.message_id), "long");
 	cr_assert_str_eq(
@@ -260,7 +254,7 @@ Test(consumer_hold, queue_that_holds_no_longer)
 	free(output);
 	consumer_config(&e, &(setup){ .tiers = "\"1s\"", .queue = ON_RETRY_PASS });
 	cr_assert_eq(env_run(&e, NULL, DECLARE, NULL), 0);
-	make_due("m-000001");
+	retry_now(&e, "m-000001");
 	p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 3 && waiting() == 0);
 	consumer_stop(&p);
@@ -272,7 +266,6 @@ Test(consumer_hold, shared_queue_is_told)
 	consumer_open(&e, &(setup){ .undeclared = true, .queue = HOLDS });
 	env_declare(&e, e.queue, NULL);
 	env_declare(&e, parked(&e), NULL);
-	env_declare(&e, tier(&e, "200ms"), NULL);
 	proc p = consumer_start(&e, NULL);
 	consumer_consumes(&p);
 	cr_assert(proc_said(&p, "only where the queue has a single active consumer"));
@@ -320,7 +313,7 @@ Test(consumer_hold, locked_rows_keep_no_other_list)
 	put_numbered(&e, e.queue, 101, 5, 5, "until:2");
 	proc p = consumer_start(&e, refused.fail);
 	EVENTUALLY(SOON_MS, waiting() == 4 + 1 + 5);
-	make_due("slow");
+	retry_now(&e, "slow");
 	EVENTUALLY(SOON_MS, hold_reached(&refused));
 	env_session(&e, &person);
 	cr_assert_eq(relmq__db_runf(&person, NULL, &err, "START TRANSACTION"), RELMQ_OK);
@@ -328,12 +321,12 @@ Test(consumer_hold, locked_rows_keep_no_other_list)
 		cr_assert_eq(relmq__db_runf(&person, NULL, &err, "DELETE message_deferred FROM " BY_ID OF_ID, e.queue,
 		                 i == 0 ? "slow" : "m-000003"),
 		    RELMQ_OK, "%s", err.text);
-	make_due("m-000001");
+	retry_now(&e, "m-000001");
 	EVENTUALLY(7000, effects(&e) == 2);
 	for (int i = 1; i <= 5; i++) {
 		char id[16];
 		(void) snprintf(id, sizeof(id), "m-%06d", 100 + i);
-		make_due(id);
+		retry_now(&e, id);
 		EVENTUALLY(7000, effects(&e) == 2 + i);
 	}
 	cr_assert_eq(relmq__db_runf(&person, NULL, &err, "COMMIT"), RELMQ_OK);

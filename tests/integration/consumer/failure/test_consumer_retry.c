@@ -1,5 +1,5 @@
 /* test_consumer_retry.c - messages that fail: attempts and delays, parking and its reasons, other messages that are not
- * charged, ladders that are missing or full. */
+ * charged, parking queues that are missing or full. */
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
 #include <signal.h>
@@ -58,7 +58,7 @@ Test(consumer_retry, parked_after_its_attempts_and_replayed, QUICK)
 	cr_assert_geq(now_ms() - from, 500, "both delays must have passed");
 	proc_signal(&p, SIGTERM);
 	cr_assert_eq(proc_wait(&p, SOON_MS), 0);
-	cr_assert_eq(consumer_total(&p, "received"), 3);
+	cr_assert_eq(consumer_total(&p, "received"), 1, "a retry does not come from the broker");
 	cr_assert_eq(consumer_total(&p, "retried"), 2);
 	cr_assert_eq(consumer_total(&p, "parked"), 1);
 
@@ -106,9 +106,9 @@ Test(consumer_retry, one_that_always_fails_is_called_with_delay)
 	int64_t took = now_ms() - from;
 	consumer_stop(&p);
 	expect_parked("bad", 3, "told to retry");
-	cr_assert_eq(consumer_total(&p, "received"), 99 + 3, "three calls of the bad one");
+	cr_assert_eq(consumer_total(&p, "received"), 99 + 1);
 	cr_assert_eq(consumer_total(&p, "retried"), 2);
-	cr_assert_geq(took, 2 * 300, "the tier's delay lies between its calls");
+	cr_assert_geq(took, 2 * 300, "the delay lies between its calls");
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 }
 
@@ -171,6 +171,46 @@ Test(consumer_retry, handler_that_lets_its_transaction_idle)
 	consumer_stop(&p);
 	expect_parked("slow", 1, "its handler left its transaction alone for too long");
 	cr_assert_eq(effects(&e), 0);
+}
+
+/* --- retries that hold no key ------------------------------------------------------------- */
+
+/* The retry "k" has `key`. Later messages have that key, or one that equals the retry's id. */
+static void waits_in_a_list_of_its_own(const char *key, const char *queue_keys)
+{
+	consumer_open(&e, &(setup){ .tiers = "\"1h\",\"200ms\"", .queue = queue_keys });
+	put(&e, e.queue, &(note){ .id = "k", .key = key, .order = "until:3" }, 1);
+	proc p = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, attempts_in_row(&e, "k") == 1);
+	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_deferred WHERE business_key = 'k/'"), 1);
+
+	put(&e, e.queue, (note[]){ { .id = "same key", .key = key }, { .id = "key like the id", .key = "k" } }, 2);
+	EVENTUALLY(SOON_MS, effects(&e) == 2);
+	cr_expect_eq(effects_of(&e, "k"), 0);
+
+	retry_now(&e, "k");
+	EVENTUALLY(SOON_MS, effects_of(&e, "k") == 1 && retries_waiting(&e) == 0);
+	consumer_stop(&p);
+	cr_expect_eq(env_number(&e, "SELECT attempt FROM effects WHERE id = 'k'"), 3);
+	cr_expect_eq(
+	    env_number(&e, "SELECT COALESCE(`key`, '') = '%s' FROM effects WHERE id = 'k'", key != NULL ? key : ""), 1,
+	    "the handler gets the message's key, and not the name of its list");
+	cr_expect_eq(env_ready(&e, e.queue), 0);
+}
+
+Test(consumer_retry, without_a_key_it_holds_no_key_that_equals_its_id, QUICK)
+{
+	waits_in_a_list_of_its_own(NULL, NULL);
+}
+
+Test(consumer_retry, with_pass_it_does_not_hold_its_key, QUICK)
+{
+	waits_in_a_list_of_its_own("customer", ON_RETRY_PASS);
+}
+
+Test(consumer_retry, with_pass_it_does_not_hold_a_key_that_is_also_its_id)
+{
+	waits_in_a_list_of_its_own("k", ON_RETRY_PASS);
 }
 
 /* --- neighbours ----------------------------------------------------------------------------- */
@@ -267,8 +307,7 @@ static int named(const relmq__msg *msg, const char *name)
 	return n;
 }
 
-/* A header name that occurs twice, one that differs in case, and an empty body. (RabbitMQ 4 keeps the first of two when
- * a message leaves a retry tier.) */
+/* A header name that occurs twice, one that differs in case, and an empty body. */
 Test(consumer_retry, headers_are_forwarded_as_they_are)
 {
 	amqp_table_entry_t twice = { .key = BYTES("x-test-verdict") };
@@ -284,11 +323,10 @@ Test(consumer_retry, headers_are_forwarded_as_they_are)
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 2);
 	consumer_stop(&p);
-	int both = relmq__conn_version(&e.mq) < 40000 ? 2 : 1;
 	for (int i = 0; i < 2; i++) {
 		relmq__msg *msg = env_get(&e, parked(&e));
 		bool is_twice = strcmp(text_of(msg->props.message_id), "twice") == 0;
-		cr_expect_eq(named(msg, "x-test-verdict"), is_twice ? both : 1);
+		cr_expect_eq(named(msg, "x-test-verdict"), is_twice ? 2 : 1);
 		cr_expect_eq(named(msg, "X-Test-Verdict"), is_twice ? 0 : 1);
 		cr_expect_str_eq(header_of(msg, "x-test-verdict"), "retry", "the first one first");
 		cr_expect_eq(msg->body.len, 0);
@@ -346,15 +384,14 @@ ParameterizedTest(way *w, consumer_retry, bodies_arrive_as_they_were_sent)
 	free(big);
 }
 
-/* --- the ladder is not there ------------------------------------------------------------------ */
+/* --- the parking queue is not there ----------------------------------------------------------- */
 
 /* Failed messages wait unacked, good ones go on, and none is lost. */
-Test(consumer_retry, missing_ladder_holds_the_failed_ones_only)
+Test(consumer_retry, missing_parking_holds_the_failed_ones_only)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"300ms\"", .queue = "\"max_attempts\":2" });
 	proc p = consumer_start(&e, NULL);
 	consumer_consumes(&p);
-	env_delete_queue(&e, tier(&e, "300ms"));
 	env_delete_queue(&e, parked(&e));
 	put_numbered(&e, e.queue, 1001, 5, NO_KEY, "retry");
 	put_numbered(&e, e.queue, 2001, 5, NO_KEY, "reject");
@@ -378,34 +415,33 @@ static int64_t numbered_from(const arrived *got, int first)
 	return n;
 }
 
-enum { STUFFED = 4 }; /* one more than the tier's length */
+enum { STUFFED = 4 }; /* one more than the parking queue's length */
 
-/* The same with a full ladder and a stop: the waiting messages go back to the work queue. (A quorum queue may forget
- * acks that came just before the channel closed, so some good messages can be there too, as duplicates.) */
-Test(consumer_retry, full_ladder_holds_the_failed_ones_only)
+/* The same with a full parking queue and a stop: the waiting messages go back to the work queue. (A quorum queue may
+ * forget acks that came just before the channel closed, so some good messages can be there too, as duplicates.) */
+Test(consumer_retry, full_parking_holds_the_failed_ones_only)
 {
 	consumer_open(&e, &(setup){ .undeclared = true });
 	env_declare(&e, e.queue, NULL);
-	env_declare(&e, parked(&e), NULL);
-	env_declare(&e, tier(&e, "200ms"), &(queue_args){ .max_length = 3 });
-	/* The tier must be over its limit beforehand, because it accepts all messages of one burst. */
+	env_declare(&e, parked(&e), &(queue_args){ .max_length = 3 });
+	/* The queue must be over its limit beforehand, because it accepts all messages of one burst. */
 	for (int i = 0; i < STUFFED; i++)
-		put_numbered(&e, tier(&e, "200ms"), 5001 + i, 1, 1, NULL);
-	put_numbered(&e, e.queue, 1001, 30, NO_KEY, "retry");
+		put_numbered(&e, parked(&e), 5001 + i, 1, 1, NULL);
+	put_numbered(&e, e.queue, 1001, 30, NO_KEY, "reject");
 	put_numbered(&e, e.queue, 1, 100, 10, NULL);
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, effects(&e) == 100);
 	EVENTUALLY(SOON_MS, proc_said(&p, "refused message"));
-	int64_t in_tier = env_ready(&e, tier(&e, "200ms")) - STUFFED;
-	cr_assert(in_tier >= 0 && in_tier < 30, "%lld in the tier", (long long) in_tier);
+	int64_t taken = env_ready(&e, parked(&e)) - STUFFED;
+	cr_assert(taken >= 0 && taken < 30, "%lld are parked", (long long) taken);
 	int64_t from = now_ms();
 	consumer_stop(&p);
-	cr_assert_lt(now_ms() - from, 5000 * RELMQ_TEST_SLOWER, "a full ladder must not hold up the end");
-	in_tier = env_ready(&e, tier(&e, "200ms")) - STUFFED;
+	cr_assert_lt(now_ms() - from, 5000 * RELMQ_TEST_SLOWER, "a full parking queue must not hold up the end");
+	taken = env_ready(&e, parked(&e)) - STUFFED;
 	effects_are(&e, 1, 100);
-	EVENTUALLY(10000, env_ready(&e, e.queue) >= 30 - in_tier);
+	EVENTUALLY(10000, env_ready(&e, e.queue) >= 30 - taken);
 	arrived got = { 0 };
 	queue_take(&e, e.queue, &got);
-	cr_assert_eq(numbered_from(&got, 1001), 30 - in_tier, "lost, or kept in both queues");
+	cr_assert_eq(numbered_from(&got, 1001), 30 - taken, "lost, or kept in both queues");
 	arrived_free(&got);
 }

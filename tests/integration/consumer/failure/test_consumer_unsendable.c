@@ -1,4 +1,4 @@
-/* test_consumer_unsendable.c - a failed message that the broker takes neither into a retry tier nor into parking. */
+/* test_consumer_unsendable.c - a failed message that the broker does not take into its parking queue. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,11 +37,11 @@ static void lift_limit(void)
 
 TestSuite(too_large, .fini = lift_limit, .timeout = 120);
 
-static void start_with_a_large_message(void)
+static void start_with_a_large_message(const char *order)
 {
 	static char body[SIZE];
 	put(&e, e.queue,
-	    (note[]){ { .id = "big", .key = "k", .order = "retry", .body = { SIZE, body } },
+	    (note[]){ { .id = "big", .key = "k", .order = order, .body = { SIZE, body } },
 	        { .id = "next", .key = "k", .order = "until:2" } },
 	    2);
 	env_message_limit(SIZE / 2);
@@ -61,7 +61,7 @@ static void expect_it_whole_in_the_table(void)
 Test(too_large, a_held_key_goes_on, GATE)
 {
 	consumer_open(&e, &(setup){ .queue = "\"on_retry\":\"hold_key\",\"max_attempts\":2" });
-	start_with_a_large_message();
+	start_with_a_large_message("retry");
 	expect_it_whole_in_the_table();
 }
 
@@ -70,7 +70,7 @@ Test(too_large, a_plain_queue_keeps_the_message_until_the_table_has_it, GATE)
 	consumer_open(&e, &(setup){ .queue = ON_RETRY_PASS });
 	make_queue_plain();
 	env_sql(&e, "RENAME TABLE message_parked TO away");
-	start_with_a_large_message();
+	start_with_a_large_message("reject");
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "message big waits"));
 	EVENTUALLY(SOON_MS, effects_of(&e, "next") == 1);
 	env_sql(&e, "RENAME TABLE away TO message_parked");
@@ -109,23 +109,31 @@ static void remove_faulty_plugin(void)
 
 TestSuite(crashes, .fini = remove_faulty_plugin, .timeout = 180);
 
+static bool is_parked(int number)
+{
+	char line[40];
+	(void) snprintf(line, sizeof(line), "message m-%06d is parked", number);
+	return proc_said(&consumer, line);
+}
+
 Test(crashes, the_messages_that_cause_them_are_parked_and_no_other)
 {
 	int others = 10;
-	consumer_open(&e, &(setup){ .consumer = "\"workers\":1" });
+	consumer_open(&e, &(setup){ .consumer = "\"workers\":1", .logs_each = true });
 	make_queue_plain();
-	put(&e, e.queue, (note[]){ { .id = "crash", .order = "retry" }, { .id = "cut", .order = "retry" } }, 2);
-	put_numbered(&e, e.queue, 1, others, NO_KEY, "until:2");
+	put(&e, e.queue, (note[]){ { .id = "crash", .order = "reject" }, { .id = "cut", .order = "reject" } }, 2);
+	put_numbered(&e, e.queue, 1, others, NO_KEY, "reject");
 	install_faulty_plugin();
 	consumer = consumer_start(&e, NULL);
 	while (in_table("crash") + in_table("cut") < 2) {
 		cr_assert_lt(others, 100, "they are tried for ever");
-		put_numbered(&e, e.queue, ++others, 1, NO_KEY, "until:2");
-		EVENTUALLY(SOON_MS, effects(&e) == others);
+		put_numbered(&e, e.queue, ++others, 1, NO_KEY, "reject");
+		EVENTUALLY(SOON_MS, is_parked(others));
 	}
 	consumer_stop(&consumer);
 	cr_expect(proc_said(&consumer, "541 INTERNAL_ERROR"));
-	cr_expect_eq(consumer_total(&consumer, "parked"), 2);
+	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_parked"), 2);
+	cr_expect_geq(env_ready(&e, parked(&e)), others);
 }
 
 /* --- the decision --------------------------------------------------------------------------------- */

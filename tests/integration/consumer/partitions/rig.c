@@ -7,6 +7,7 @@
 enum { MOST = 8 }; /* partitions in a test */
 
 setup base;
+bool has_retries;
 
 void rig_open(void)
 {
@@ -33,10 +34,11 @@ proc start(int partitions, const char *fail)
 	s.consumer = section;
 	s.queue = queue;
 	consumer_config(&e, &s);
-	/* The table takes no waiting messages, so that a pause of the plugin leaves the backlog in the broker. */
+
+	/* The table takes no rows, so that a pause of the plugin leaves the backlog in the broker. */
 	(void) snprintf(
 	    points, sizeof(points), "%s%sdefer.rows_max=0", fail != NULL ? fail : "", fail != NULL ? "," : "");
-	proc p = consumer_start(&e, points);
+	proc p = consumer_start(&e, has_retries ? fail : points);
 	consumer_consumes(&p);
 	return p;
 }

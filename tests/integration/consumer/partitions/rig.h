@@ -8,6 +8,7 @@
 
 /* What start() adds to; a test sets it first. `consumer` and `queue` end with a comma. */
 extern setup base;
+extern bool has_retries; /* otherwise start() leaves no room in message_deferred, not even for a retry */
 
 /** A TestSuite's .init and .fini. */
 void rig_open(void);

@@ -8,7 +8,7 @@
 #include "support/fakes/fakeweb.h"
 #include "support/handlers/testexec.h"
 
-enum { KEYS = 20, STEP = 200, NATIVE_SINCE = 40301 };
+enum { KEYS = 20, STEP = 200 };
 
 TestSuite(handlers, .init = rig_open, .fini = rig_close, .timeout = 300);
 
@@ -85,12 +85,14 @@ Test(handlers, http_with_concurrency)
 
 Test(handlers, held_keys_stay_in_order)
 {
+	has_retries = true;
 	flow_through_a_resize("until:2");
 	all_done(3 * STEP);
 }
 
-Test(handlers, retries_come_back_through_the_work_queue)
+Test(handlers, retries_that_hold_no_key_keep_their_attempts)
 {
+	has_retries = true;
 	base.queue = ON_RETRY_PASS ",";
 	flow_through_a_resize("until:3");
 	effects_are(&e, 0, 3 * STEP);
@@ -100,13 +102,12 @@ Test(handlers, retries_come_back_through_the_work_queue)
 Test(handlers, attempts_count_on_across_a_resize_and_a_replay_is_routed)
 {
 	char *output;
+	has_retries = true;
 	base.tiers = "\"1s\"";
-	consumer_config(&e, &base);
-	declare();
 	base.queue = ON_RETRY_PASS ",";
 	proc p = start_with_all(2, NULL);
 	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = "retry" }, 1);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1s")) == 1);
+	EVENTUALLY(SOON_MS, retries_waiting(&e) == 1);
 	consumer_stop(&p);
 	int64_t received = consumer_total(&p, "received");
 	p = start_with_all(3, NULL);
@@ -114,38 +115,32 @@ Test(handlers, attempts_count_on_across_a_resize_and_a_replay_is_routed)
 	EVENTUALLY(SOON_MS, proc_said(&p, "message bad is parked after attempt 3"));
 	cr_assert_eq(dlx(&e, &output, "replay", "--yes", "bad", NULL), 0, "%s", output);
 	free(output);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1s")) == 1);
+	EVENTUALLY(SOON_MS, retries_waiting(&e) == 1);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&p);
-	cr_expect_eq(received + consumer_total(&p, "received"), 6);
+	cr_expect_eq(received + consumer_total(&p, "received"), 2, "the message, and its replay");
 	relmq__msg *msg = env_get(&e, parked(&e));
 	cr_expect_str_eq(header_of(msg, "x-relmq-queue"), e.queue);
 	cr_expect_str_eq(header_of(msg, "x-relmq-routing-key"), e.queue);
 	relmq__msg_free(msg);
 }
 
-/* A message that has failed in the work queue keeps its attempts in its partition. */
-Test(handlers, native_retry_where_the_broker_has_it)
+Test(handlers, a_retry_from_before_the_partitions_keeps_its_attempts)
 {
-	if (relmq__conn_version(&e.mq) < NATIVE_SINCE)
-		return;
-	base = (setup){ .tiers = "\"1s\"", .ladder = "\"retry\":\"native\"" };
-	env_delete_queue(&e, e.queue);
-	consumer_config(&e, &base);
-	declare();
+	has_retries = true;
+	base.tiers = "\"1h\",\"200ms\"";
 	base.queue = ON_RETRY_PASS ",";
 	proc p = start(0, NULL);
 	put(&e, e.queue, &(note){ .id = "bad", .order = "retry" }, 1);
 	EVENTUALLY(SOON_MS, proc_said(&p, "failed (attempt 1)"));
 	consumer_stop(&p);
-	int64_t retried = consumer_total(&p, "retried");
+
 	p = start_with_all(2, NULL);
+	retry_now(&e, "bad");
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&p);
-	cr_expect_eq(retried + consumer_total(&p, "retried"), 2);
-	relmq__msg_free(env_get(&e, parked(&e)));
-	flow_through_a_resize("until:3");
-	effects_are(&e, 0, 3 * STEP);
+	cr_expect(proc_said(&p, "message bad is parked after attempt 3"));
+	cr_expect_eq(consumer_total(&p, "retried"), 1);
 }
 
 /* The repair has no key, and so may be in another partition than its original. */

@@ -18,7 +18,7 @@ static char other[128]; /* a second work queue */
 
 static void close_env(void)
 {
-	static const char *const ladder[] = { "", ".parked", ".retry.200ms" };
+	static const char *const ladder[] = { "", ".parked" };
 	char name[160];
 	proc_kill(&consumer);
 	relmq__db_close(&person);

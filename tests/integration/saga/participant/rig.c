@@ -23,15 +23,15 @@ static const char *given(const char *text, const char *otherwise)
 /* The commands' queue has another name in the inbox, which the undo must find. */
 static void configure(const setup *s)
 {
-	const char *queue = given(s->queue, "\"max_attempts\":2"), *ladder = given(s->ladder, "\"retry\":\"ladder\"");
+	const char *queue = given(s->queue, "\"max_attempts\":2");
 	env_config(&e,
 	    "\"publisher\":{\"keep_sent\":true},"
 	    "\"consumer\":{%s,\"queues\":[{\"queue\":\"%s\",\"name\":\"reserve\",%s,\"handler\":%s},"
 	    "{\"queue\":\"%s\",\"undoes\":\"%s\",%s,\"handler\":%s}]},"
-	    "\"dlx\":{\"queues\":[{\"queue\":\"%s\",%s,\"tiers\":[\"200ms\"]},"
-	    "{\"queue\":\"%s\",%s,\"tiers\":[\"200ms\"]}]}",
+	    "\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]},"
+	    "{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]}",
 	    given(s->consumer, "\"lease\":\"5m\""), e.queue, queue, given(s->handler, PLUGIN), undo_queue, e.queue,
-	    queue, given(s->handler, PLUGIN), e.queue, ladder, undo_queue, ladder);
+	    queue, given(s->handler, PLUGIN), e.queue, undo_queue);
 }
 
 void rig_open(kind k, setup s)
@@ -62,13 +62,10 @@ void rig_open(kind k, setup s)
 
 void rig_close(void)
 {
-	char undo_tier[128];
 	if (participant.pid != 0)
 		consumer_stop(&participant);
 	proc_kill(&relay);
-	(void) snprintf(undo_tier, sizeof(undo_tier), "%s.retry.200ms", undo_queue);
 	env_delete_queue(&e, undo_queue);
-	env_delete_queue(&e, undo_tier);
 	env_delete_queue(&e, undo_parked);
 	env_delete_queue(&e, saga_queue);
 	consumer_close(&e);

@@ -80,16 +80,15 @@ static void only_the_last_attempt_is_answered(kind k, setup s)
 	    env_number(&e, "SELECT COUNT(*) FROM message_failure WHERE state = %d", RELMQ__FAILURE_ANSWERED), 3);
 }
 
-Test(answers, with_a_ladder, GATE)
+Test(answers, with_retries_that_hold_no_key, GATE)
 {
 	only_the_last_attempt_is_answered(OTHER, (setup){ .queue = "\"max_attempts\":2," ON_RETRY_PASS });
 }
 
-Test(answers, with_native_retry_where_the_broker_has_it, GATE)
+Test(answers, with_an_external_handler_whose_retries_hold_no_key, GATE)
 {
-	only_the_last_attempt_is_answered(EXEC,
-	    (setup){
-	        .queue = "\"max_attempts\":2," ON_ERROR_ATTEMPT "," ON_RETRY_PASS, .ladder = "\"retry\":\"native\"" });
+	only_the_last_attempt_is_answered(
+	    EXEC, (setup){ .queue = "\"max_attempts\":2," ON_ERROR_ATTEMPT "," ON_RETRY_PASS });
 }
 
 Test(answers, plugin_with_a_held_key, GATE)
