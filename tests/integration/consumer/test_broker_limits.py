@@ -197,9 +197,9 @@ class OtherLimits(Limited):
         self.until(lambda: "524288" in self.sql("SELECT last_error FROM message_outbox"))
 
     def test_setup_names_the_limit_of_queues(self):
-        self.limit("cluster_queue_limit", len(manage("GET", "queues?columns=name")) + 4)
+        self.limit("cluster_queue_limit", len(manage("GET", "queues?columns=name")) + 3)
         if manage("GET", "overview")["rabbitmq_version"].startswith("3."):  # which limits only a virtual host
-            manage("PUT", f"vhost-limits/{self.name}/max-queues", {"value": 4})
+            manage("PUT", f"vhost-limits/{self.name}/max-queues", {"value": 3})
         with self.assertRaisesRegex(AssertionError, "refuses a new queue.*limit"):
             self.use(2)
 

@@ -291,7 +291,7 @@ class WithBroker(Erase, Customers):
         self.stop(daemon)
         self.assertIn("go through RabbitMQ", self.erase(config={"broker": "none"}, status=1))
         said = self.erase(config={"rabbitmq": {"port": self.dead_port}}, status=1)
-        self.assertRegex(said, "parking queues or retry tiers are left out.*run this again")
+        self.assertRegex(said, "queues in RabbitMQ are left out.*run this again")
         self.assertEqual(self.places_of("anna"), {"orders.parked"})
         self.erase()
         self.assertEqual(self.data_of("anna"), [])

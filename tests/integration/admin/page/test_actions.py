@@ -101,8 +101,7 @@ def waiting(shop, person, tag):
     shop.system.insert("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, payload)"
                        " VALUES ('stock.count', %s, 'anna', %s, '{}')", [(f"{tag}-w{n}", SCRIPT) for n in (0, 1)])
     shop.send([("stock.count", f"{tag}-w2", "the scales are off", "{}")],
-              "SELECT (SELECT COUNT(*) FROM message_deferred) + COUNT(*) = 3 FROM message_failure"
-              f" WHERE msg_id = '{tag}-w2'")
+              "SELECT COUNT(*) = 3 AND SUM(attempts) = 2 FROM message_deferred")
     person.press("Waiting", "nav")
     person.tick(f"{tag}-w1")
     person.check("waiting")

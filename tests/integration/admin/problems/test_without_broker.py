@@ -83,7 +83,7 @@ class WithoutBroker(Tools):
         self.sql("INSERT INTO message_parked (queue, msg_id, reason, properties, headers, payload)"
                  " VALUES ('orders', 'p', 'no', '{}', '{}', '')")
         queue = self.status()["queues"][0]
-        self.assertEqual(queue, {"queue": "orders", "ready": 3, "consumers": 1, "parked": 1, "tiers": [], "lists": {
+        self.assertEqual(queue, {"queue": "orders", "ready": 3, "consumers": 1, "parked": 1, "lists": {
             "waiting": 3, "running": 1, "retrying": 2, "service": 0, "held": 3, "at_least": False, "estimated": False}})
         text = self.relmq("status")
         self.assertRegex(text, r"orders +3 waiting, 1 running, 2 retrying, 3 held, 1 parked, 1 consumer\n")

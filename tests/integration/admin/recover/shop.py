@@ -27,6 +27,13 @@ class Shop(Case):
                        dlx={"queues": [{"queue": queue, "tiers": ["1h"]}]})
         self.relmq("setup")
 
+    def store_new_name(self, queue, name):
+        """Leaves the queue's row as 0.7.0 did when the queue got another `name`."""
+        newest = self.sql("SELECT COALESCE(MAX(processed_at), '1970-01-02') FROM message_inbox"
+                          " JOIN relmq_layout ON consumer = inbox WHERE queue = %s", queue)
+        self.sql("UPDATE relmq_layout SET inbox = %s, forgotten_until = GREATEST(COALESCE(forgotten_until, %s), %s)"
+                 " WHERE queue = %s AND inbox <> %s", name, newest, newest, queue, name)
+
     def relmq(self, *arguments, status=0, fail=""):
         return self.call("relmq", *arguments, status=status, fail=fail)
 

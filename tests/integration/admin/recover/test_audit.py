@@ -157,14 +157,15 @@ class Losses(Audited):
         self.until_sql("SELECT GROUP_CONCAT(n ORDER BY n) FROM effects", "2,4,5")
         self.until_sql("SELECT SUM(missing) FROM relmq_audit", 0)
 
-    def test_a_purged_retry_is_named_when_it_is_overdue(self):
+    def test_a_retry_without_a_row_is_named_when_it_is_overdue(self):
+        """A consumer of 0.7.0 leaves such a retry to the broker."""
         self.sql("INSERT INTO effects (n) VALUES (1)")
         self.queues({"queue": "orders", "tiers": ["1h"]})
+        self.send([1])
+        self.consume_until("message_failure", 1)
+        self.sql("DELETE FROM message_deferred")
         self.run_all()
-        self.write([1])
         self.until_sql("SELECT msg_id, state FROM message_sought", "m1 1")
-        self.until(lambda: self.status_of("orders")["tiers"][0]["ready"], 1)
-        self.purge(self.status_of("orders")["tiers"][0]["queue"])
         self.until_audited()
         self.assertEqual(self.sql(MISSING), "")
         self.sql("UPDATE message_failure SET state_at = NOW() - INTERVAL 1 MINUTE;"
@@ -510,6 +511,7 @@ class NoFalseAlarm(Audited):
         self.watch_for_alarms()
         self.send([1])
         self.consume_until("effects", 1)
+        self.store_new_name("orders", "sales")
         self.queues({"queue": "orders", "name": "sales"})
         self.run_all()
 

@@ -79,15 +79,6 @@ class Places(Shop):
         self.without_broker()
         self.assertIn("0 of 1 sent", self.relmq("resend"))
 
-    def test_a_retry_is_late_only_if_no_other_table_has_the_message(self):
-        self.use("orders", name="shop")
-        self.until_logged(self.start("relmq-consumer"), "consuming")
-        self.add(100, failure(1, "NOW(6) - INTERVAL 1 MINUTE"))  # status names the oldest, and this is the newest
-        for number, (rows, _, _) in enumerate(PLACES):
-            if failure(1) in rows and DEFERRED not in rows:
-                self.add(number, rows)
-        self.assertIn("m100 has not come back", self.problem("message-stuck")["sentence"])
-
     def test_a_replay_that_has_no_failure_is_found_under_the_queues_name_in_the_inbox(self):
         self.add(1, action("replay") + inbox())
         self.serve_actions()

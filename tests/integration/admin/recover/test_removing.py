@@ -15,14 +15,14 @@ class Removing(Shop):
         self.send(range(1, 61), key="held")
         self.send([100])
         self.send([101], body="bad")
-        self.consume_until("(SELECT 1 FROM message_deferred UNION ALL SELECT 1 FROM message_failure) AS both_kinds", 63)
+        self.consume_until("(SELECT 1 FROM message_deferred UNION ALL SELECT 1 FROM message_failure) AS both_kinds", 64)
         self.send([61, 62, 999], key="held")
         self.sql("DELETE FROM effects; INSERT INTO message_inbox (consumer, msg_id) VALUES ('orders', 'm999')")
         self.write([63], key="held")
         self.refused("still names", "queue", "retire", "orders")
 
         self.use("sales")
-        places = "3 ready, 1 in retry tiers, 60 in message_deferred, 1 parked"
+        places = "3 ready, 61 in message_deferred, 1 parked"
         self.refused("66 message(s) of orders wait", "queue", "retire", "orders", "--yes")
         self.refused("no queue typo", "queue", "retire", "orders", "--to", "typo", "--yes")
         self.refused("no work queue", "queue", "retire", "orders.parked", "--yes")
@@ -32,8 +32,8 @@ class Removing(Shop):
         self.serve()
         retire = ("queue", "retire", "orders", "--to", "sales", "--yes")
         self.relmq(*retire, fail="transfer.confirmed=kill@2", status=KILLED)
-        self.assertEqual(self.sql("SELECT COUNT(*), COUNT(next_attempt_at) FROM message_deferred").split(), ["10", "1"])
-        self.relmq(*retire, fail="remove.queue_deleted=kill@3", status=KILLED)
+        self.assertEqual(self.sql("SELECT COUNT(*), COUNT(next_attempt_at) FROM message_deferred").split(), ["11", "2"])
+        self.relmq(*retire, fail="remove.queue_deleted=kill@2", status=KILLED)
         self.relmq(*retire)
         self.assertNotIn("orders", self.at_broker())
         self.assertEqual(self.sql("SELECT queue FROM relmq_layout"), "sales")
@@ -77,7 +77,7 @@ class Removing(Shop):
         self.use("sales")
         hold = self.folder / "hold"
         hold.touch()
-        self.env["RELMQ_FAIL"] = f"remove.found_empty=hold:{hold}@2"
+        self.env["RELMQ_FAIL"] = f"remove.found_empty=hold:{hold}@1"
         retire = self.start("relmq", "queue", "retire", "orders", "--yes")
         self.until(hold.read_bytes)
         self.send([1, 2, 3])

@@ -250,11 +250,14 @@ class Losses(Subscribers):
         self.assertIn("m3\nm4\n2 of 4 ", self.relmq("resend", "--queue", "sales", "--yes"))
         self.deliver(5)
         self.assertEqual(self.got("sales"), [3, 4])
+        self.store_new_name("sales", "sales")
         self.queues({"queue": "sales", "handler": NOTE, "bindings": EVENTS})
         self.consume_until("relmq_layout WHERE inbox = 'sales'", 1)
         self.assertIn("sends 0 ", self.relmq("resend", "--queue", "sales", "--yes"))
 
     def change_name(self, *renamed):
+        for queue in renamed:
+            self.store_new_name(queue, f"{queue}-2")
         self.queues(*({"queue": queue, "name": queue + "-2" * (queue in renamed), "handler": NOTE, "bindings": EVENTS}
                       for queue in ("orders", "mails")))
         self.consume_until("relmq_layout WHERE inbox LIKE '%-2'", len(renamed))
@@ -311,6 +314,7 @@ class EarlierNames(Subscribers):
 
     def give_name(self, queue, name):
         """Each queue has a file of its own, because one file cannot give two queues the same name."""
+        self.store_new_name(queue, name)
         self.queues({"queue": queue, "name": name, "handler": NOTE})
         self.consume_until(f"relmq_layout WHERE queue = '{queue}' AND inbox = '{name}'", 1)
 
@@ -346,14 +350,14 @@ class EarlierNames(Subscribers):
         self.change_name()
         self.only_the_loss_is_sent("--all", "--since", "1h")
 
-    def test_setup_changes_the_name_without_a_broker(self):
+    def test_without_a_broker(self):
         self.sql("DELETE FROM relmq_layout; DELETE FROM relmq_broker")
         self.without_broker()
         self.relmq("setup")
         self.publish([1], "orders", "")
         self.consume_until("got", 1)
-        self.sql("DELETE FROM relmq_consumer")
 
+        self.store_new_name("orders", "after")
         self.queues({"queue": "orders", "name": "after", "handler": NOTE})
         self.relmq("purge", "ids", "orders", "--older-than", "0s", "--yes")
         self.publish([2], "orders", "")

@@ -183,6 +183,7 @@ class Retention(Shop):
     def test_ids_that_are_purged_under_an_earlier_name_count_as_forgotten_for_that_queue(self):
         self.consume("30d", "mails")
         self.consume("30d", name="before")
+        self.store_new_name("orders", "after")
         self.consume("30d", name="after")
         self.were_sent([1, 3])
         self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
@@ -223,6 +224,7 @@ class Retention(Shop):
 
     def test_a_purge_that_ends_before_its_delete_has_recorded_the_time(self):
         self.consume("30d", name="before")
+        self.store_new_name("orders", "after")
         self.consume("30d", name="after")
         self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
         self.sql("CREATE TRIGGER kept BEFORE DELETE ON message_inbox FOR EACH ROW "
@@ -420,6 +422,7 @@ class Replays(Shop):
     def test_a_change_of_the_name_counts(self):
         self.consume("30d", name="before")
         self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
+        self.store_new_name("orders", "after")
         self.consume("30d", name="after")
         self.park(1, 3)
         self.refused("1 message(s) stay", "parked", "replay", "--yes")

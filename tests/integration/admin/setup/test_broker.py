@@ -43,7 +43,7 @@ class Broker(Fresh):
         self.assertEqual(self.setup(), self.unchanged)  # this account cannot count the nodes
 
     def test_a_killed_run_is_finished_by_the_next(self):
-        for point in "setup.policy_set=kill@1", "setup.policy_set=kill@2", *["setup.queue_declared=kill"] * 2:
+        for point in "setup.policy_set=kill@1", "setup.policy_set=kill@2", "setup.queue_declared=kill":
             self.setup(RELMQ_FAIL=point, status=-signal.SIGKILL)
         self.assertEqual(self.setup().splitlines()[1:-1], [f"queue {self.queue}: created"])
 
@@ -109,7 +109,7 @@ class Broker(Fresh):
     def test_without_the_api_it_names_the_script(self):
         del self.config["rabbitmq"]["management_url"]
         self.assertNotIn("verified", self.refused(f"apply.sh --config {self.file}\n", status=0))
-        self.assertEqual((len(self.listed("queues")), self.listed("policies")), (3, {}))
+        self.assertEqual((len(self.listed("queues")), self.listed("policies")), (2, {}))
 
     def test_a_missing_foreign_queue_is_not_called_verified(self):
         self.config["dlx"]["queues"][0]["work_queue"] = "foreign"

@@ -170,7 +170,7 @@ class Running(Shared):
         pids = {consumer.pid for consumer in consumers}
         self.until(lambda: all((p["consumer"] or {}).get("pid") in pids for p in self.seen()["partitions"]["queues"]))
         self.assertRegex(self.relmq("status"), rf"{self.queue} +0 ready, 2 consumers, 3 partitions, routed by process "
-                         rf"\d+ on .*(\n  {self.queue}\.p\d +0 ready, process \d+ on .*){{3}}\n  {self.queue}\.retry")
+                         rf"\d+ on .*(\n  {self.queue}\.p\d +0 ready, process \d+ on .*){{3}}\n  {self.queue}\.parked")
         self.assertRegex(self.web()[0], r"<b>p2</b> 0 ready<small> · process \d+ on ")
 
         self.stop(*consumers)

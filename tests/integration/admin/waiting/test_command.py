@@ -76,7 +76,7 @@ class Commands:
         server = self.await_page(self.start("relmq", "serve", config=self.sections | {"serve": {"port": 0}}))
         self.addCleanup(self.stop, server)
         series = [f'queue_{name}_messages{{queue="work"}}' for name in ("delayed", "retrying")]
-        self.until(lambda: list(map(self.metrics().get, series)), [5, 0 if self.has_broker else 2])
+        self.until(lambda: list(map(self.metrics().get, series)), [5, 2])
         page = self.get("/waiting").text  # without serve.actions
         self.assertTrue(f"waits for message {A0}" in page and "Park" not in page, page)
 

@@ -198,9 +198,11 @@ class Blocked(Calls):
         self.pass_and_finish()
 
     def test_a_retry_is_still_passed(self):
-        self.hang(4, keys={"on_retry": "pass", "on_error": "attempt"})
+        self.hang(4, keys={"on_retry": "pass", "on_error": "attempt", "max_attempts": 1000})
         self.until(self.marked, sorted(self.others))
-        self.service.follow(lambda call: 500 if call.id == self.slow[0] and call.attempt == 1 else 200)
+        self.service.follow(lambda call: 500 if call.id == self.slow[0] else 200)
+        self.until(self.marked, sorted(self.slow[1:] + self.others))
+        self.service.follow(done)
         self.until(self.marked, sorted(self.slow + self.others))
         self.stop(self.process)
         self.assertEqual(self.service.ids(200)[len(self.others):], self.slow[1:] + self.slow[:1])
