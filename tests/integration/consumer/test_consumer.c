@@ -182,7 +182,7 @@ Test(consumer, message_without_id_is_parked)
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 }
 
-/* An id from the payload is the same at each delivery: attempts are counted, and a copy is a duplicate. In the ladder
+/* An id from the payload is the same at each delivery: attempts are counted, and a copy is a duplicate. After a failure
  * the id travels as message_id. */
 Test(consumer, id_comes_from_the_payload)
 {

@@ -178,7 +178,7 @@ Test(dlx_list, several_queues)
 	consumer_open(&e, &(setup){ 0 });
 	(void) snprintf(other, sizeof(other), "%s.b", e.queue);
 	(void) snprintf(parking, sizeof(parking), "%s.parked", other);
-	(void) snprintf(ladder, sizeof(ladder), "\"queue\":\"%s\"},{\"retry\":\"ladder\"", other);
+	(void) snprintf(ladder, sizeof(ladder), "\"queue\":\"%s\"},{\"work_queue\":\"own\"", other);
 	consumer_config(&e, &(setup){ .ladder = ladder });
 	env_declare(&e, parking, NULL);
 	put(&e, parking, &(note){ .id = "one" }, 1);

@@ -272,7 +272,7 @@ static void consume(relmq_handler_fn handler, relmq_batch_fn batch)
 static int handler_calls;
 static order step_work = { .first = WORK, .verdict = RELMQ_DONE };
 
-/* 1: the session dies inside a step. 2: the step is run again, at once and not by the ladder.
+/* 1: the session dies inside a step. 2: the step is run again, at once and not as a retry.
  * 3: the next message, after the session has died unseen. */
 static relmq_verdict on_message_with_dying_sessions(relmq_delivery *d, MYSQL *tx, void *arg)
 {

@@ -51,8 +51,6 @@ void rig_open(kind k, setup s)
 		exec_handler(&e, handler, sizeof(handler), "");
 	if (k != OTHER)
 		s.handler = handler;
-	if (relmq__conn_version(&e.mq) < 40301) /* such a broker has only the ladder */
-		s.ladder = NULL;
 	configure(&s);
 	cr_assert_eq(env_run(&e, &output, DECLARE, NULL), 0, "%s", output);
 	free(output);
