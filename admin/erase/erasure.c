@@ -247,7 +247,8 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 	const relmq__queue_row *row = relmq__queue_rows_find(&e->finder.queues, queue->queue);
 	if (code == RELMQ_OK && row != NULL && row->tiers[0] != '\0')
 		code = relmq__fail_from(&err, RELMQ_EBROKER, 0, RELMQ_FROM_AMQP, 0,
-		    "%s still has the retry tiers of 0.7.0, which are not searched: let `relmq setup` delete them",
+		    "%s still has the retry tiers of 0.7.0, which are not searched: let `relmq setup` with its file"
+		    " delete them, or retire the queue",
 		    queue->queue);
 	if (code != RELMQ_OK && e->unread.code == RELMQ_OK)
 		e->unread = err;

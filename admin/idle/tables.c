@@ -210,6 +210,10 @@ relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue 
 	    " AND NOT " RELMQ__SQL_IS_PLACEHOLDER("d"),
 	    q->inbox);
 
+	bool has_sharer = relmq__queue_rows_sharer(&idle->servers.rows, q->name, q->inbox) != NULL;
+	if (has_sharer && idle->settings->broker != RELMQ__BROKER_NONE)
+		relmq__sql_addf(&sql, " AND " RELMQ__SQL_IS_OWN_ROW("d"), q->name);
+
 	return list(idle, &sql, q->obstacle, NULL);
 }
 

@@ -20,27 +20,36 @@ static bool is_tier(const relmq__inventory *inventory, const struct relmq__membe
 	return !m->parks && !is_work_queue && relmq__partition_number(m->name, inventory->queue) < 0;
 }
 
-/* Why a consumer may still publish to the queue's tiers; or NULL. Only its report tells a consumer's release. */
-static const char *find_user(const relmq__setup *setup, const relmq__queue_row *row, const relmq__reports *reports,
-    const relmq__inventory *inventory)
+/* Why a consumer may still publish to the queue's tiers; or NULL. Only its report tells a consumer's release. One of
+ * 0.7.0 may be only stopped, and would wait for its tiers, so it counts as left until today's `has_taken_over`. */
+static const char *find_user(const relmq__inventory *inventory, const relmq__reports *reports, bool has_taken_over)
 {
 	int64_t consumers = 0;
 	for (const struct relmq__member *m = inventory->members; m < inventory->members + inventory->member_count; m++)
 		if (!m->parks && m->consumers > consumers)
 			consumers = m->consumers;
 
-	if (relmq__settings_consumed(setup->settings, row->queue) == NULL && row->inbox[0] == '\0')
-		return "no consumer of the queue has used this database";
-
 	for (size_t i = 0; i < reports->process_count; i++) {
 		const relmq__process_report *p = &reports->processes[i];
-		if (!p->live || strcmp(p->queue, row->queue) != 0)
+		if (!p->live || strcmp(p->queue, inventory->queue) != 0)
 			continue;
 		if (strverscmp(p->report.version, "0.8.0") < 0)
 			return "a consumer of 0.7.0 runs";
+		has_taken_over = true;
 		consumers--;
 	}
-	return consumers > 0 ? "it has a consumer that does not report to this database" : NULL;
+
+	if (consumers > 0)
+		return "it has a consumer that does not report to this database";
+	return has_taken_over ? NULL : "no consumer of this release has run for it with this database";
+}
+
+/* In a database of an earlier release, today's consumer confirms its queue at its first start. */
+static relmq_code read_is_confirmed(const relmq__setup *setup, relmq__remover *r, const char *queue, int64_t *confirmed)
+{
+	relmq_code code = relmq__db_number(&r->db, 0, confirmed, &r->err,
+	    "SELECT confirmed_at IS NOT NULL FROM relmq_layout WHERE queue = %s:bytes", queue);
+	return relmq__setup_unless_unmigrated(setup, code, &r->err);
 }
 
 /* Deletes the empty tiers. Sets *obstacle if a tier stays. */
@@ -48,17 +57,19 @@ static relmq_code delete_tiers(const relmq__setup *setup, relmq__remover *r, con
     const relmq__reports *reports, const char **obstacle)
 {
 	relmq__inventory inventory = { .queue = row->queue };
-	int64_t overdue = 0;
+	int64_t overdue = 0, confirmed = 0;
 
 	/* The broker does not count a message that has expired, but that the work queue has not accepted yet. Its row in
 	 * message_failure is read after the count, so that a message which expires in between is not missed. */
 	relmq_code code = relmq__inventory_of_broker(r, &inventory);
 	if (code == RELMQ_OK)
 		code = relmq__failure_count_in_broker(&r->db, row->queue, RELMQ__RETRIES_DUE, &overdue, &r->err);
+	if (code == RELMQ_OK)
+		code = read_is_confirmed(setup, r, row->queue, &confirmed);
 
-	const char *keeps_all = find_user(setup, row, reports, &inventory);
+	const char *keeps_all = find_user(&inventory, reports, confirmed != 0);
 	if (keeps_all == NULL && overdue > 0)
-		keeps_all = "a retry is on its way back, and no consumer has run it yet";
+		keeps_all = "a retry is on its way back (if it was purged, delete them yourself)";
 
 	for (size_t i = 0; code == RELMQ_OK && i < inventory.member_count; i++) {
 		const struct relmq__member *m = &inventory.members[i];

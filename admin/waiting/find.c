@@ -51,6 +51,8 @@ bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t in
 		.paused = row != NULL && row->pause.since_us != 0,
 		.resumed_us = row != NULL ? row->pause.resumed_us : 0 };
 
+	q->shares_name =
+	    f->settings->broker != RELMQ__BROKER_NONE && relmq__queue_rows_sharer(&f->queues, name, q->inbox) != NULL;
 	return row != NULL || ladder != NULL;
 }
 
@@ -84,7 +86,7 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 
 /* A row in a list of its own has its key only in message_failure. */
 static const char *select_rows(
-    relmq__buf *sql, const char *state, const char *inbox, const relmq__waiting_filter *f, bool first)
+    relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, bool first)
 {
 	const char *index = first ? "due" : "PRIMARY";
 	relmq__sql_addf(sql, "SELECT %s AS st, d.msg_id AS id,", state);
@@ -103,8 +105,10 @@ static const char *select_rows(
 	    " FROM message_deferred d FORCE INDEX (%s)" RELMQ__SQL_JOIN_FIRST_ROW RELMQ__SQL_JOIN_INBOX
 	    "%s WHERE d.consumer = %s:bytes AND d.next_attempt_at IS %s AND " RELMQ__SQL_IS_NOT_DONE
 	    " AND NOT " RELMQ__SQL_IS_PLACEHOLDER("d"),
-	    f->id_count > 0 ? "msg_id" : index, JOIN("failure", "m", "d"), inbox, first ? "NOT NULL" : "NULL");
+	    f->id_count > 0 ? "msg_id" : index, JOIN("failure", "m", "d"), q->inbox, first ? "NOT NULL" : "NULL");
 
+	if (q->shares_name)
+		relmq__sql_addf(sql, " AND " RELMQ__SQL_IS_OWN_ROW("d"), q->queue);
 	add_ids(sql, "d.msg_id", f);
 	if (f->key != NULL)
 		relmq__sql_addf(sql, " AND (d.business_key = %s:bytes%s)", f->key, first ? " OR " HAS_FAILED : "");
@@ -115,7 +119,7 @@ static void build(
     relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, place p)
 {
 	const char *order =
-	    p == CALLS ? select_calls(sql, q->inbox, f) : select_rows(sql, state, q->inbox, f, p == FIRST_ROWS);
+	    p == CALLS ? select_calls(sql, q->inbox, f) : select_rows(sql, state, q, f, p == FIRST_ROWS);
 
 	relmq__sql_addf(sql, " HAVING (1 << st) & %u", f->states != 0 ? f->states : ~0U);
 	if (f->key != NULL)

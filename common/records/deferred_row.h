@@ -27,6 +27,15 @@
 #define RELMQ__SQL_HAS_HEADER(headers, name, text) \
 	"LOCATE(CONCAT(" name ", 'S', X'000000', CHAR(LENGTH(" text ")), " text "), " headers ") > 0"
 
+/* The SQL condition that `row` is not left to another queue. As a format, it takes the name of a work queue. During a
+ * rename, two queues have their rows under one name. A row is then left to the queue that its message came to, which the
+ * header x-relmq-queue names. Consumers renew retention_at each minute, so the rows of a queue without consumers are
+ * taken over, and no key stands still. */
+#define RELMQ__SQL_IS_OWN_ROW(row)                                                                           \
+	"(SELECT 1 FROM relmq_layout other WHERE other.inbox = " row ".consumer AND other.queue <> %s:bytes" \
+	" AND other.retention_at > NOW(6) - INTERVAL 2 MINUTE"                                               \
+	" AND " RELMQ__SQL_HAS_HEADER(row ".headers", "'x-relmq-queue'", "other.queue") " LIMIT 1) IS NULL"
+
 /* The header that keeps a message's exchange, which has no column. An append without a broker adds it, so `relmq` also
  * takes it as the sign of such an append. */
 #define RELMQ__DEFERRED_EXCHANGE                  "x-relmq-exchange"

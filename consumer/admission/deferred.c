@@ -14,6 +14,7 @@
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/encode.h"
+#include "mq/fields.h"
 #include "records/deferred_row.h"
 
 enum {
@@ -136,12 +137,46 @@ static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *
 	return code;
 }
 
-/* Inserts the rows. A copy of an existing row only raises `copies`: see held_keys/deferred_keys_settle.c. */
+/* For a delivery that has joined the row of its message. If that row is another queue's, the message has come to both
+ * queues, and either may run it. So the row gets headers that name no queue. */
+static relmq_code share_row(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
+{
+	static const char *const owner[] = { "x-relmq-queue" };
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+	relmq__deferred_table *t = &deferred->table;
+
+	d->deferral.prepared = false;
+	if (!relmq__msg_edit_headers(d->msg, owner, 1, NULL, 0))
+		return relmq__fail_nomem(err);
+
+	relmq__buf_reset(&t->properties);
+	relmq__buf_reset(&t->headers);
+	relmq__props_encode(&d->msg->props, &t->properties, &t->headers);
+	if (t->headers.failed)
+		return relmq__fail_nomem(err);
+
+	relmq__buf_reset(&deferred->sql);
+	relmq__sql_addf(&deferred->sql,
+	    "UPDATE message_deferred SET headers = %.*s:bytes WHERE consumer = %s:bytes AND msg_id = %.*s:bytes"
+	    " AND " RELMQ__PAYLOAD_HASH_SQL " = %llu AND NOT " RELMQ__SQL_IS_OWN_ROW("message_deferred"),
+	    (int) t->headers.len, t->headers.data, d->consumer, RELMQ__BYTES(id),
+	    (unsigned long long) d->inbox.payload_hash, d->queue);
+	return relmq__db_run_short_wait(deferred->db, &deferred->sql, NULL, err);
+}
+
+/* Inserts the rows. A copy of an existing row only raises `copies`: see held_keys/deferred_keys_settle.c.
+ *
+ * During a rename, the other queue's consumer may be inserting the same messages. An INSERT of several rows reserves all
+ * its positions first, so one of its rows could get a lower position than an earlier message that the other consumer
+ * inserts meanwhile. Each row then gets a statement of its own. */
 static relmq_code insert(
     relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, int64_t delay_ms, relmq_error *err)
 {
 	relmq__buf *sql = &deferred->table.sql;
 	relmq_code code = RELMQ_OK;
+	bool shares_name = n > 0 && ds[n - 1]->shares_name;
+	size_t most_bytes = shares_name ? 0 : STATEMENT_BYTES;
+
 	bool with_history = false;
 	for (size_t i = 0; i < n && !with_history; i++)
 		with_history = ds[i]->history.waits;
@@ -151,13 +186,17 @@ static relmq_code insert(
 		uint64_t affected = 0; /* the upsert counts a copy of an existing row as two */
 
 		relmq__buf_reset(sql);
-		for (; i < n && (i == from || sql->len + 2 * ds[i]->msg->body.len < STATEMENT_BYTES); i++)
+		for (; i < n && (i == from || sql->len + 2 * ds[i]->msg->body.len < most_bytes); i++)
 			add_row(deferred, ds[i], delay_ms, with_history);
 
 		relmq__deferred_table_or_join(&deferred->table);
 		code = relmq__db_run_short_wait(deferred->db, sql, &affected, err);
-		if (code == RELMQ_OK && affected > i - from)
-			code = read_hashes(deferred, ds + from, i - from, err);
+		if (code != RELMQ_OK || affected <= i - from)
+			continue;
+
+		code = read_hashes(deferred, ds + from, i - from, err);
+		if (code == RELMQ_OK && shares_name)
+			code = share_row(deferred, ds[from], err);
 	}
 
 	relmq__buf_trim(sql, STATEMENT_BYTES);
@@ -223,12 +262,12 @@ relmq_code relmq__deferred_count_lists(
 }
 
 relmq_code relmq__deferred_count_retries(
-    relmq__deferred *deferred, const char *consumer, int64_t *retries, relmq_error *err)
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *retries, relmq_error *err)
 {
 	return relmq__db_number(deferred->db, 0, retries, err,
-	    "SELECT COUNT(*) FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
-	    " AND next_attempt_at < " RELMQ__SQL_NEVER_DUE " AND attempts > 0",
-	    consumer);
+	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
+	    " AND next_attempt_at < " RELMQ__SQL_NEVER_DUE " AND attempts > 0 LIMIT %lld) d",
+	    consumer, (long long) max);
 }
 
 /* ~0 + TRUE overflows, which is an error in every sql_mode. */

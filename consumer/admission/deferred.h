@@ -60,9 +60,10 @@ void relmq__deferred_refuse(relmq_delivery *d, const char *why);
 /** Counts the consumer's lists that no parked message holds, up to `max`. */
 RELMQ_CHECK relmq_code relmq__deferred_count_lists(
     relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *lists, relmq_error *err);
-/** Counts the consumer's retries: the first rows of lists that have used an attempt, and are not parked. */
+/** Counts the consumer's retries, up to `max`: the first rows of lists that have used an attempt, and are not
+ *  parked. */
 RELMQ_CHECK relmq_code relmq__deferred_count_retries(
-    relmq__deferred *deferred, const char *consumer, int64_t *retries, relmq_error *err);
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *retries, relmq_error *err);
 /** Counts the consumer's rows in message_deferred, up to `max`. */
 RELMQ_CHECK relmq_code relmq__deferred_count(
     relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq_error *err);

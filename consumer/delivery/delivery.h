@@ -120,6 +120,7 @@ struct relmq_delivery {
 	const char *consumer; /* borrowed: the name in message_inbox */
 	unsigned queue_index;
 	unsigned attempt; /* from the header x-relmq-attempt; 1 when absent */
+	bool shares_name; /* another queue has the name `consumer` too */
 	bool may_crash;   /* the message may have killed a consumer: see receive/handover.c */
 	struct {
 		uint64_t hash;  /* of the order key, else of the id */

@@ -60,21 +60,13 @@ static bool takes_waiting(const choosing *c)
 	return c->bounds->kind == RELMQ__TAKE_OLDEST || c->bounds->kind == RELMQ__TAKE_UNCALLED;
 }
 
-/* Appends the condition that the row is for this queue's handler. During a rename, two queues have their rows under one
- * name. A row is then left to the queue that its message came to, which the header x-relmq-queue names. Consumers renew
- * retention_at each minute, so the rows of a queue without consumers are taken over, and no key stands still. */
+/* Appends the condition that the row is for this queue's handler. */
 static void add_is_own(const choosing *c)
 {
-	if (c->next->only_of == NULL) {
+	if (c->next->only_of != NULL)
+		relmq__sql_addf(&c->keys->sql, RELMQ__SQL_IS_OWN_ROW("message_deferred"), c->next->only_of);
+	else
 		relmq__buf_adds(&c->keys->sql, "TRUE");
-		return;
-	}
-
-	relmq__sql_addf(&c->keys->sql,
-	    "(SELECT 1 FROM relmq_layout l WHERE l.inbox = %s:bytes AND l.queue <> %s:bytes"
-	    " AND l.retention_at > NOW(6) - INTERVAL 2 MINUTE"
-	    " AND " RELMQ__SQL_HAS_HEADER("message_deferred.headers", "'x-relmq-queue'", "l.queue") " LIMIT 1) IS NULL",
-	    c->consumer, c->next->only_of);
 }
 
 /* An open snapshot keeps deleted entries in the index. So the range begins at the row that the poll has found. */

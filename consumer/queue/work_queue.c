@@ -186,6 +186,7 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	d->queue_index = q->index;
 	d->queue = q->settings->queue;
 	d->consumer = q->consumer;
+	d->shares_name = atomic_load(&q->agreed.shares_name);
 
 	d->saga.role = relmq__participant_role(d);
 	relmq__identity_give_key(&q->key_from, d);

@@ -267,6 +267,7 @@ static relmq_code move_keys(move *m, relmq_error *err)
 	RELMQ_FAIL_POINT("consumer.moved");
 
 	w->deferrals[m->q->index].rows += (int64_t) m->count;
+	w->deferrals[m->q->index].lists += (int64_t) m->count;
 	for (size_t i = 0; i < m->count; i++) {
 		m->ds[i]->deferral.has_row = true;
 		if (relmq__delivery_is_leased(m->ds[i]))
@@ -319,7 +320,9 @@ static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 		code = move_keys(m, err);
 	} else if (m->keys.count > 0) {
 		m->why = "they wait for the handler's service";
-		code = move_unless_full(m, err);
+		code = relmq__room_count(m->w, m->q, err);
+		if (code == RELMQ_OK && relmq__room_for_outage(m->w, m->q))
+			code = move_keys(m, err);
 	} else if (needs_room(m->w, m->q, stuck) && choose_blocked(m, stuck)) {
 		m->why = "their keys are blocked and fill the prefetch";
 		if (m->q->without_broker)

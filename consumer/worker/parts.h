@@ -88,6 +88,7 @@ typedef struct relmq__no_lists { /* the moment before the database said that a q
 
 typedef struct relmq__deferral_state { /* what a worker knows of one queue's lists: see room.c and defer.c */
 	int64_t rows, until_ms;        /* the queue's rows in message_deferred; until when that count is trusted */
+	int64_t lists;                 /* the same; if the rows are many and keys are held, only the first rows */
 	int64_t retries;               /* among these; while the rows are few, only those written since the count */
 	unsigned version;              /* the queue's deferred_version before the count */
 	int64_t defer_at_ms;           /* the next search for deliveries that cannot start */
@@ -177,6 +178,8 @@ RELMQ_CHECK relmq_code relmq__worker_has_deferred_keys(
     relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err);
 /** Counts the queue's rows, unless the last count is recent, and sets outcomes.deferred.full. */
 RELMQ_CHECK relmq_code relmq__room_count(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err);
+/** Call after relmq__room_count(). Whether messages that wait for their service may get rows. */
+bool relmq__room_for_outage(const relmq__worker_context *w, const relmq__work_queue *q);
 /** For a delivery that is about to be passed on. Sets *must_wait if it needs a row for its retry, and the queue has no
  *  room for one. */
 RELMQ_CHECK relmq_code relmq__room_for_retry(

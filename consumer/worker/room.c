@@ -36,7 +36,9 @@ static relmq_code count_up_to(
 }
 
 /* No index tells a retry from another row. So the retries are counted only if the two kinds together reach a bound.
- * That count has no limit, or the retries above it would be taken for the other kind. It reads only first rows. */
+ *
+ * A row that waits for its service becomes a retry without asking for room. Retries above their bound therefore count as
+ * the other kind, so that both together never exceed the two bounds. */
 static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *q, relmq_error *err)
 {
 	relmq__deferral_state *known = &w->deferrals[q->index];
@@ -44,14 +46,20 @@ static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *
 
 	relmq_code code = count_up_to(w, q, max, &rows, err);
 	if (code == RELMQ_OK && rows == max)
-		code = relmq__deferred_count_retries(&w->outcomes.deferred, q->consumer, &retries, err);
+		code = relmq__deferred_count_retries(&w->outcomes.deferred, q->consumer, max, &retries, err);
 	if (code == RELMQ_OK && retries > 0)
 		code = count_up_to(w, q, max + retries, &rows, err);
+
+	int64_t lists = rows;
+	if (code == RELMQ_OK && rows == max + retries && atomic_load(&q->agreed.holds_keys))
+		code = relmq__deferred_count_lists(&w->outcomes.deferred, q->consumer, max + retries, &lists, err);
 	if (code != RELMQ_OK)
 		return code;
 
 	known->rows = rows;
+	known->lists = lists;
 	known->retries = retries;
+
 	int64_t now_ms = relmq__now_ms();
 	int64_t rest_ms = rows >= MANY_ROWS ? relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS) : 0;
 	known->until_ms = now_ms + COUNT_MS + rest_ms;
@@ -74,6 +82,14 @@ relmq_code relmq__room_count(relmq__worker_context *w, relmq__work_queue *q, rel
 
 	w->outcomes.deferred.full = known->rows - known->retries >= rows_max();
 	return RELMQ_OK;
+}
+
+/* The later messages of a held key join its list without any bound. So only lists count, or one busy key behind a retry
+ * could use up the room. */
+bool relmq__room_for_outage(const relmq__worker_context *w, const relmq__work_queue *q)
+{
+	const relmq__deferral_state *known = &w->deferrals[q->index];
+	return known->lists - known->retries < rows_max();
 }
 
 relmq_code relmq__worker_has_deferred_keys(relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err)
@@ -108,6 +124,7 @@ relmq_code relmq__room_for_retry(relmq__worker_context *w, const relmq_delivery 
 
 	relmq__fallback_end(RELMQ__FALLBACK_RETRIES_IN_MEMORY, d->queue);
 	known->rows++;
+	known->lists++;
 	known->retries++;
 	return RELMQ_OK;
 }

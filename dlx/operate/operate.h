@@ -94,6 +94,7 @@ typedef struct relmq__waiting_queue { /* where the messages of a work queue wait
 	relmq__db *db;
 	const char *queue, *inbox;
 	bool paused;             /* by hand */
+	bool shares_name;        /* with another queue, which runs some of the rows */
 	int64_t resumed_us;      /* the end of its last pause by hand, since 1970; or 0 */
 	relmq__catalog *catalog; /* these two stop a change; each may be NULL */
 	const volatile sig_atomic_t *stop;

@@ -11,8 +11,9 @@ from tests.rig import until
 TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
 # Status names the version of the program that prints it, and how many additions that program has.
 OWN_VERSION = r"^0\.(version|additions\.known)$"
-# Members that have an upgrade step instead: a queue's retry tiers in status, and its key `retry`.
-GONE = r"\bqueues\.\d+\.(tiers\.\d+\.(queue|ready)|retry)$"
+# Members that have an upgrade step instead: a queue's retry tiers in status, and its key `retry`. The manual never
+# showed the last one.
+GONE = r"\bqueues\.\d+\.(tiers(\.\d+\.(queue|ready))?|retry)$|\bbacklog_until_ms$"
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 

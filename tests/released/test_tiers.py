@@ -41,6 +41,11 @@ class Retries(OldAndNew):
         status = json.loads(self.status(OLD, "--json"))
         return next(tier["ready"] for tier in status["queues"][0]["tiers"] if tier["queue"].endswith(delay))
 
+    def take_over(self):
+        """Today's consumer runs for a moment, with no message for it."""
+        self.assertIn("no consumer of this release has run", self.set_up(NEW))
+        self.stop(self.consumer(NEW))
+
     def expect_no_tiers(self):
         self.assertEqual(self.names("queues"), ["work", "work.parked"])
         self.assertEqual(self.names("policies"), ["relmq.parked.work", "relmq.work.work"])
@@ -72,18 +77,19 @@ class Tiers(Retries):
         self.expect_no_tiers()
 
     def test_a_tier_stays_until_its_retries_have_run(self):
-        self.use("100ms", "8s")
+        self.use("100ms", "15s")
         self.install()
         self.start(OLD / "relmq-publisher")
         old = self.consumer(OLD)
         self.write(5, fails=2)
-        self.until(lambda: self.in_tier("8s"), 5)
+        self.until(lambda: self.in_tier("15s"), 5)
         self.stop(old)
+        self.take_over()
 
         self.assertIn("would change: queue work.retry.100ms: deleted", self.set_up(NEW, "--dry-run"))
         self.assertIn("work.retry.100ms", self.names("queues"))
         self.assertIn("its retry tiers stay, because retries still wait there", self.set_up(NEW))
-        self.assertEqual(self.names("queues"), ["work", "work.parked", "work.retry.8s"])
+        self.assertEqual(self.names("queues"), ["work", "work.parked", "work.retry.15s"])
         said = self.call(NEW / "relmq", "erase", "--key", "k", "--all-queues", "--yes", status=1)
         self.assertIn("work still has the retry tiers of 0.7.0", said)
 
@@ -99,6 +105,7 @@ class Tiers(Retries):
     def test_a_killed_setup_is_finished_by_the_next(self):
         self.use("1s", "2s")
         self.install()
+        self.take_over()
         self.call(NEW / "relmq", "setup", config=self.as_owner(), fail="remove.queue_deleted=kill", status=-9)
         self.set_up(NEW)
         self.expect_no_tiers()
@@ -106,14 +113,24 @@ class Tiers(Retries):
     def test_the_tiers_of_another_databases_consumer_stay(self):
         self.configure(dlx={"queues": [{"queue": "work", "tiers": ["1s"]}]})
         self.install()
-        self.assertIn("no consumer of the queue has used this database", self.set_up(NEW))
+        self.assertIn("no consumer of this release has run", self.set_up(NEW))
         manage("DELETE", f"queues/{self.name}/work.retry.1s")
         self.set_up(NEW)
         self.expect_no_tiers()
 
+    def test_a_stopped_consumer_of_the_release_starts_after_the_first_setup(self):
+        self.use("100ms")
+        self.install()
+        self.assertNotIn("warning", self.set_up(NEW, "--dry-run"))
+        self.set_up(NEW)
+        self.daemons(OLD)
+        self.write(5, fails=1)
+        self.until_done()
+
     def test_the_release_runs_again_after_its_own_setup(self):
         self.use("100ms")
         self.install()
+        self.take_over()
         self.set_up(NEW)
         self.expect_no_tiers()
 

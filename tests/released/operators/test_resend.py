@@ -188,6 +188,9 @@ class Resend(Shop):
         self.halt(CONSUMER)
 
         self.uses.add(NEW_NAME)
+        if not self.is_release:  # only the release changes a name, and leaves this
+            self.sql("UPDATE relmq_layout SET inbox = 'sales',"
+                     " forgotten_until = (SELECT MAX(processed_at) FROM message_inbox)")
         self.consume(queue(ORDERS, name="sales"))
         self.install()
         self.launch(CONSUMER)

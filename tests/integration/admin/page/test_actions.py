@@ -110,11 +110,13 @@ def waiting(shop, person, tag):
     assert f"retry or park that one, {tag}-w0" in person.texts("#error")[0]
     person.press("Waiting", "nav")
     person.press("Retry all")
-    assert person.confirm("Retry 2 messages") == "2 of 2" and shop.ids("stock.count") == [f"{tag}-w2"]
+    assert person.confirm("Retry 2 messages") == "2 of 2"
+    assert shop.system.number("SELECT COUNT(*) FROM message_deferred WHERE next_attempt_at <= NOW(6)") == 2
     person.press("See what is left")
     person.press("Park all")
-    assert person.confirm("Park 2 messages") == "2 of 2"
-    assert shop.system.sql("SELECT msg_id FROM message_parked ORDER BY id").split() == [f"{tag}-w0", f"{tag}-w1"]
+    assert person.confirm("Park 3 messages") == "3 of 3"
+    parked = shop.system.sql("SELECT msg_id FROM message_parked ORDER BY business_key = 'anna' DESC, id").split()
+    assert parked == [f"{tag}-w{n}" for n in range(3)]
     shop.system.sql("DELETE FROM message_parked")
 
 

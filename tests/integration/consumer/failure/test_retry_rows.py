@@ -42,6 +42,13 @@ class Room(Rows):
         self.call("relmq", "setup")
         self.start("relmq-publisher")
         self.consumer = self.start("relmq-consumer", fail=SMALL)
+        self.until_logged(self.consumer, "consuming")
+
+    def add_rows(self, count, column, value):
+        for n in range(count):
+            self.sql(f"INSERT INTO message_deferred SET consumer = 'work', business_key = {n}, msg_id = {n},"
+                     " properties = '', headers = '', payload = '', next_attempt_at = NOW() + INTERVAL 1 HOUR,"
+                     f" {column} = {value}")
 
     def until_full(self):
         self.until_logged(self.consumer, f"{ROOM} retries wait in message_deferred")
@@ -98,11 +105,26 @@ class Room(Rows):
         self.sql("RENAME TABLE away TO effects")
         self.finish()
 
+    def test_the_messages_behind_a_retry_leave_it_too(self):
+        self.use()
+        self.write("work", ROOM + 2, key="one")
+        self.until_count("SELECT COUNT(*) FROM message_deferred", ROOM + 2)
+
+        self.sql("RENAME TABLE effects TO away")
+        self.write("work", ROOM - 2, behind_gate=0)
+        self.until_count("SELECT COUNT(*) FROM message_deferred", 2 * ROOM)
+
+    def test_rows_of_an_outage_that_have_become_retries_are_bounded_too(self):
+        self.use()
+        self.add_rows(2 * ROOM, "attempts", 1)
+        self.sql("RENAME TABLE effects TO away")
+        self.write("work", 3, behind_gate=0)
+        self.until(lambda: "statement-fails" in self.problems())
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_deferred"), 2 * ROOM)
+
     def test_an_outage_leaves_the_room_for_retries(self):
         self.use()
-        for n in range(2 * ROOM):
-            self.sql("INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload,"
-                     f" next_attempt_at, judged_at) VALUES ('work', {n}, {n}, '', '', '', NOW() + INTERVAL 1 HOUR, NOW())")
+        self.add_rows(2 * ROOM, "judged_at", "NOW()")
         self.write("work", ROOM + 1)
         self.until_full()
 
@@ -139,6 +161,10 @@ class SharedName(Rows):
         self.write("orders", 10, key)
         self.write("sales", 10, key)
         self.until_count("SELECT COUNT(*) FROM message_deferred WHERE attempts > 3", 20)
+        for queue, first in ("orders", 0), ("sales", 10):
+            listed = self.capture("relmq", "waiting", "list", "--json", config=self.files[queue]).stdout
+            self.assertEqual({json.loads(line)["id"] for line in listed.splitlines()},
+                             {f"m{n}" for n in range(first, first + 10)})
         self.open_gate()
         self.until_count("SELECT COUNT(*) FROM effects", 20)
         self.assertEqual(self.sql("SELECT who, MIN(n), MAX(n) FROM effects GROUP BY who ORDER BY who"),
@@ -162,6 +188,17 @@ class SharedName(Rows):
             self.until_count("SELECT COUNT(*) FROM message_deferred", self.written)
         self.open_gate()
         self.until(self.effects, ["orders0", "sales1", "orders2", "orders3", "sales4"])
+
+    def test_a_message_that_has_come_to_both_runs_in_either(self):
+        self.use()
+        self.write("orders", 2, "one")
+        self.until_count("SELECT COUNT(*) FROM message_deferred", 2)
+        self.call("relmq", "queue", "pause", "orders", config=self.files["orders"])
+        self.written = 0
+        self.write("sales", 2, "one")
+        self.until_sql("SELECT SUM(copies) FROM message_deferred", 2)
+        self.open_gate()
+        self.until(self.effects, ["sales0", "sales1"])
 
     def leave_a_retry_to_the_old_queue(self):
         """Returns when the new queue has run a later retry of its own."""

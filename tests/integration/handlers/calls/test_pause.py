@@ -195,10 +195,12 @@ class Slow(Paused):
         manage("PUT", f"policies/{self.name}/order", policy)
         self.use(1, {"prefetch": 40})
         self.put(messages := ids([0], range(40)))
-        self.join()
-        for _ in range(24):
+        consumer = self.join()
+        for pauses in range(1, 25):
             self.until_open(1)
             self.relmq("queue", "pause", "work", "--wait", "0s")
+            # A call from message_deferred can begin before the consumer has subscribed again.
+            self.until(lambda: consumer.log().count("is paused by hand"), pauses)
             self.until(self.subscribed, [False])
             self.service.release(self.service.open_ids()[0])
             self.until(self.stopped, [True])

@@ -16,6 +16,7 @@ class Released(test_way_out.Shop):
 
     def test_a_saga_that_the_old_skip_left_stuck_goes_on(self):
         with self.released():
+            self.call("relmq-dlx", "declare", config={"dlx": {"queues": [{"queue": "order.saga"}]}})  # its retry tiers
             old = self.consumer({"sagas": config(step("typo"))["sagas"]})
             self.until_handled(self.send(self.saga, TENANT | {"tenant": "acme"}))
             self.answer("stock", "done")
