@@ -11,6 +11,8 @@
 #include "base/failpoint.h"
 #include "db/purger.h"
 #include "mq/fields.h"
+#include "mq/topology.h"
+#include "records/ladder_names.h"
 #include "records/saga.h"
 #include "records/source.h"
 
@@ -229,6 +231,29 @@ static void on_meanwhile(void *arg)
 	s->stop = relmq__erasure_tick(s->e, &ignored) != RELMQ_OK;
 }
 
+/* The retry tiers of 0.7.0 are not searched, so they must be empty. */
+static relmq_code check_old_tiers(const relmq__rabbitmq_settings *broker, relmq__queue_row row, relmq_error *err)
+{
+	char name[RELMQ__QUEUE_NAME_SIZE], *rest = row.tiers;
+	relmq__conn conn = { 0 };
+
+	relmq_code code = relmq__conn_open_any(&conn, broker, "relmq erase", err);
+	while (code == RELMQ_OK && rest != NULL) {
+		relmq__queue_info info = { 0 };
+		relmq__ladder_tier_name(name, row.queue, strsep(&rest, ","));
+
+		code = relmq__queue_inspect(&conn, name, &info, err);
+		if (code != RELMQ_OK && err->native == AMQP_NOT_FOUND)
+			code = RELMQ_OK;
+		else if (code == RELMQ_OK && info.ready > 0)
+			code = relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_AMQP, 0,
+			    "%s, a retry tier of 0.7.0, is not searched: wait until its messages have come back", name);
+	}
+
+	relmq__conn_close(&conn, true);
+	return code;
+}
+
 /* After a failure that is no answer of the broker, the next queue would only wait for the same time-out. */
 void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
     bool (*drops)(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg *msg))
@@ -246,10 +271,7 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 	relmq_code code = relmq__discard_parked(&e->finder.settings->rabbitmq, queue->queue, &discarder, &err);
 	const relmq__queue_row *row = relmq__queue_rows_find(&e->finder.queues, queue->queue);
 	if (code == RELMQ_OK && row != NULL && row->tiers[0] != '\0')
-		code = relmq__fail_from(&err, RELMQ_EBROKER, 0, RELMQ_FROM_AMQP, 0,
-		    "%s still has the retry tiers of 0.7.0, which are not searched: let `relmq setup` with its file"
-		    " delete them, or retire the queue",
-		    queue->queue);
+		code = check_old_tiers(&e->finder.settings->rabbitmq, *row, &err);
 	if (code != RELMQ_OK && e->unread.code == RELMQ_OK)
 		e->unread = err;
 }

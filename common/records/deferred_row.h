@@ -16,6 +16,9 @@
 #define RELMQ__SQL_NEVER_DUE           "TIMESTAMP '2038-01-17 00:00:00'"
 #define RELMQ__SQL_IS_PLACEHOLDER(row) row ".next_attempt_at <=> " RELMQ__SQL_NEVER_DUE
 
+/* relmq__payload_hash() of the row, as a SQL expression. */
+#define RELMQ__PAYLOAD_HASH_SQL "CONV(LEFT(SHA2(payload, 256), 16), 16, 10)"
+
 /* The time that lies `age_us` back, or NULL for an age of 0. */
 #define RELMQ__SQL_AGO(age_us) RELMQ__NOW_MINUS("NULLIF(" age_us ", 0)")
 
@@ -28,9 +31,9 @@
 	"LOCATE(CONCAT(" name ", 'S', X'000000', CHAR(LENGTH(" text ")), " text "), " headers ") > 0"
 
 /* The SQL condition that `row` is not left to another queue. As a format, it takes the name of a work queue. During a
- * rename, two queues have their rows under one name. A row is then left to the queue that its message came to, which the
- * header x-relmq-queue names. Consumers renew retention_at each minute, so the rows of a queue without consumers are
- * taken over, and no key stands still. */
+ * rename, two queues have their rows under one name. A row is then left to the queue that its message came to, which
+ * the header x-relmq-queue names. Consumers renew retention_at each minute, so the rows of a queue without consumers
+ * are taken over, and no key stands still. */
 #define RELMQ__SQL_IS_OWN_ROW(row)                                                                           \
 	"(SELECT 1 FROM relmq_layout other WHERE other.inbox = " row ".consumer AND other.queue <> %s:bytes" \
 	" AND other.retention_at > NOW(6) - INTERVAL 2 MINUTE"                                               \

@@ -230,6 +230,25 @@ relmq_code relmq__deferred_table_keep_place(relmq__db *db, uint64_t position, ui
 	    (unsigned long long) parked_id, (unsigned long long) position);
 }
 
+relmq_code relmq__deferred_table_share(
+    relmq__db *db, const relmq__deferred_row *row, uint64_t payload_hash, const char *queue, relmq_error *err)
+{
+	relmq__deferred_table t = { 0 };
+	relmq__props_encode(row->props, &t.properties, &t.headers);
+	t.sql.failed = t.headers.failed;
+
+	relmq__buf_adds(&t.sql, "UPDATE message_deferred SET headers = ");
+	relmq__sql_bytes(&t.sql, t.headers.data, t.headers.len);
+	relmq__sql_addf(&t.sql,
+	    " WHERE consumer = %s:bytes AND msg_id = %.*s:bytes AND " RELMQ__PAYLOAD_HASH_SQL " = %llu"
+	    " AND NOT " RELMQ__SQL_IS_OWN_ROW("message_deferred"),
+	    row->consumer, RELMQ__BYTES(row->id), (unsigned long long) payload_hash, queue);
+
+	relmq_code code = relmq__db_run_short_wait(db, &t.sql, NULL, err);
+	relmq__deferred_table_free(&t);
+	return code;
+}
+
 relmq_code relmq__deferred_table_renew(relmq__db *db, uint64_t position, const relmq__msg *msg, relmq_error *err)
 {
 	relmq__deferred_table t = { 0 };

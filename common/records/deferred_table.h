@@ -84,4 +84,9 @@ RELMQ_CHECK relmq_code relmq__deferred_table_keep_place(
 RELMQ_CHECK relmq_code relmq__deferred_table_renew(
     relmq__db *db, uint64_t position, const relmq__msg *msg, relmq_error *err);
 
+/** Gives the row of row->id the headers of row->props, if it has this payload, and is left to another queue than
+ *  `queue`. Waits at most a second for a lock. */
+RELMQ_CHECK relmq_code relmq__deferred_table_share(
+    relmq__db *db, const relmq__deferred_row *row, uint64_t payload_hash, const char *queue, relmq_error *err);
+
 #endif

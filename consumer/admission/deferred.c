@@ -142,33 +142,22 @@ static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *
 static relmq_code share_row(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
 {
 	static const char *const owner[] = { "x-relmq-queue" };
-	amqp_bytes_t id = relmq__delivery_id_bytes(d);
-	relmq__deferred_table *t = &deferred->table;
 
 	d->deferral.prepared = false;
 	if (!relmq__msg_edit_headers(d->msg, owner, 1, NULL, 0))
 		return relmq__fail_nomem(err);
 
-	relmq__buf_reset(&t->properties);
-	relmq__buf_reset(&t->headers);
-	relmq__props_encode(&d->msg->props, &t->properties, &t->headers);
-	if (t->headers.failed)
-		return relmq__fail_nomem(err);
-
-	relmq__buf_reset(&deferred->sql);
-	relmq__sql_addf(&deferred->sql,
-	    "UPDATE message_deferred SET headers = %.*s:bytes WHERE consumer = %s:bytes AND msg_id = %.*s:bytes"
-	    " AND " RELMQ__PAYLOAD_HASH_SQL " = %llu AND NOT " RELMQ__SQL_IS_OWN_ROW("message_deferred"),
-	    (int) t->headers.len, t->headers.data, d->consumer, RELMQ__BYTES(id),
-	    (unsigned long long) d->inbox.payload_hash, d->queue);
-	return relmq__db_run_short_wait(deferred->db, &deferred->sql, NULL, err);
+	const relmq__deferred_row row = {
+		.consumer = d->consumer, .id = relmq__delivery_id_bytes(d), .props = &d->msg->props
+	};
+	return relmq__deferred_table_share(deferred->db, &row, d->inbox.payload_hash, d->queue, err);
 }
 
 /* Inserts the rows. A copy of an existing row only raises `copies`: see held_keys/deferred_keys_settle.c.
  *
- * During a rename, the other queue's consumer may be inserting the same messages. An INSERT of several rows reserves all
- * its positions first, so one of its rows could get a lower position than an earlier message that the other consumer
- * inserts meanwhile. Each row then gets a statement of its own. */
+ * During a rename, the other queue's consumer may be inserting the same messages. An INSERT of several rows reserves
+ * all its positions first, so one of its rows could get a lower position than an earlier message that the other
+ * consumer inserts meanwhile. Each row then gets a statement of its own. */
 static relmq_code insert(
     relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, int64_t delay_ms, relmq_error *err)
 {

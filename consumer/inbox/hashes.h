@@ -12,9 +12,6 @@
 #include "consumer/delivery/delivery.h"
 #include "db/session.h"
 
-/* The payload hash as a SQL expression, of a column `payload`. */
-#define RELMQ__PAYLOAD_HASH_SQL "CONV(LEFT(SHA2(payload, 256), 16), 16, 10)"
-
 /** Sets both hashes in d->inbox. The body must be in memory. */
 void relmq__hashes_set(relmq_delivery *d);
 

@@ -37,8 +37,8 @@ static relmq_code count_up_to(
 
 /* No index tells a retry from another row. So the retries are counted only if the two kinds together reach a bound.
  *
- * A row that waits for its service becomes a retry without asking for room. Retries above their bound therefore count as
- * the other kind, so that both together never exceed the two bounds. */
+ * A row that waits for its service becomes a retry without asking for room. Retries above their bound therefore count
+ * as the other kind, so that both together never exceed the two bounds. */
 static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *q, relmq_error *err)
 {
 	relmq__deferral_state *known = &w->deferrals[q->index];

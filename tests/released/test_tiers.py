@@ -91,7 +91,7 @@ class Tiers(Retries):
         self.assertIn("its retry tiers stay, because retries still wait there", self.set_up(NEW))
         self.assertEqual(self.names("queues"), ["work", "work.parked", "work.retry.15s"])
         said = self.call(NEW / "relmq", "erase", "--key", "k", "--all-queues", "--yes", status=1)
-        self.assertIn("work still has the retry tiers of 0.7.0", said)
+        self.assertIn("work.retry.15s, a retry tier of 0.7.0, is not searched", said)
 
         # The broker would not count a retry that has expired, but that the work queue has not accepted.
         self.until(lambda: "a retry is on its way back" in self.set_up(NEW))

@@ -5,7 +5,7 @@ import json
 import signal
 import threading
 
-from tests.rig import ENV, SOON_S, Case, manage
+from tests.rig import SOON_S, Case, manage
 
 DUE = 'queue_due_messages{queue="work"}'
 DONE = "SELECT COUNT(*) FROM message_inbox WHERE state = 1"

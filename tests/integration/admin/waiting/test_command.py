@@ -186,7 +186,8 @@ class WithBroker(Commands, Calls):
         said = self.call("relmq", "waiting", "park", A0, "--yes", status=1,
                          config=self.sections | {"mysql": {"port": self.dead_port}})
         self.assertTrue(str(self.dead_port) in said and "message(s)" not in said, said)
-        self.call("relmq", "waiting", "park", A0, "--yes", config=self.sections | {"rabbitmq": {"port": self.dead_port}})
+        self.call("relmq", "waiting", "park", A0, "--yes",
+                  config=self.sections | {"rabbitmq": {"port": self.dead_port}})
         self.assertEqual(self.parked(), [A0])
 
 

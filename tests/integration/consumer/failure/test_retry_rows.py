@@ -92,7 +92,7 @@ class Room(Rows):
         self.until_full()
 
         self.finish()
-        self.assertEqual(self.sql(f"SELECT n - {ROOM} FROM effects WHERE n >= {ROOM} ORDER BY id").split(), list("0123"))
+        self.assertEqual(self.sql(f"SELECT n - {ROOM} FROM effects WHERE n >= {ROOM} ORDER BY id"), "0\n1\n2\n3")
 
     def test_retries_leave_the_room_for_an_outage(self):
         self.use()

@@ -164,7 +164,8 @@ class Deploys(Calls):
         self.stop(self.process)
 
     def test_beside_the_row_of_another_virtual_host_the_running_consumers_give_the_name(self):
-        self.sql("INSERT INTO relmq_layout (queue, changed_at, vhost, inbox) VALUES ('work', NOW(), 'staging', 'other')")
+        self.sql("INSERT INTO relmq_layout (queue, changed_at, vhost, inbox)"
+                 " VALUES ('work', NOW(), 'staging', 'other')")
         self.start_with()
         self.until(lambda: any(report["subscribed"] for report in self.reports()))
         self.use(1, name="third")
