@@ -214,7 +214,8 @@ class MessageWorld(World):
             f"INSERT INTO written (stream, seq, says, writer) VALUES ({stream}, @seq, '', 'bystander')",
             "INSERT INTO message_outbox (routing_key, business_key, payload)"
             f" VALUES ('orders', 'stream-{stream}',"
-            f" JSON_OBJECT('stream', {stream}, 'seq', @seq, 'request', CONCAT('{stream}:', @seq)))"], True)
+            f" JSON_OBJECT('stream', {stream}, 'seq', CAST(@seq AS SIGNED),"  # MariaDB makes a string of a variable
+            f" 'request', CONCAT('{stream}:', @seq)))"], True)
 
     def reaching(self, point: str) -> list[str]:
         kinds = ["relay"] if point in RELAY_POINTS else ["calls", "documents"] if "external" in point else ["orders"]
