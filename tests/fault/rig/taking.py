@@ -21,16 +21,14 @@ def take(broker: Broker, queue: str, most: int) -> Iterator[tuple[str, bytes]]:
     try:
         with pika.BlockingConnection(nodes) as connection:
             channel = connection.channel()
-            channel.basic_qos(prefetch_count=most)
-            last, end = None, time.monotonic() + TAKING_S
+            channel.basic_qos(prefetch_count=1)  # several messages could go back to the queue in another order
+            end = time.monotonic() + TAKING_S
             for delivery, properties, body in itertools.islice(channel.consume(queue, inactivity_timeout=1), most):
                 if delivery:
-                    last = delivery.delivery_tag
                     yield properties.message_id, body
+                    channel.basic_ack(delivery.delivery_tag)
                 if time.monotonic() > end:
                     break
             channel.cancel()
-            if last:
-                channel.basic_ack(last, multiple=True)
     except (AMQPError, AMQPConnectorException) as error:
         raise Failed(repr(error)) from error
