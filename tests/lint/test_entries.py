@@ -9,7 +9,8 @@ from tests.rig import BUILD, SOURCE, run
 from tests.support import manual
 
 FOLDERS = "unit", "integration", "install", "released", "lint", "runner"
-RUN_BY_STORES_SH = {"tests.integration.examples.test_mongodb", "tests.integration.examples.test_rag"}
+RUN_BY_STORES_SH = "tests.integration.examples.test_mongodb", "tests.integration.examples.test_rag"
+RUN_BY_NEWEST_SH = ("tests.released.test_tiers.Native",)
 
 
 def dotted(path):
@@ -50,7 +51,8 @@ class Entries(unittest.TestCase):
     def test_every_test_has_an_entry(self):
         files = [file for folder in FOLDERS for file in SOURCE.glob(f"tests/{folder}/**/test_*.py")]
         self.assertGreater(len(files), 100)
-        missing = {name for file in files for name in not_run(file, self.named)} - RUN_BY_STORES_SH
+        missing = {name for file in files for name in not_run(file, self.named)
+                   if not name.startswith(RUN_BY_STORES_SH + RUN_BY_NEWEST_SH)}
         self.assertEqual(missing, set(), "add relmq_python_test() to the CMake file beside each")
 
     def test_a_module_or_class_without_an_entry_is_found(self):

@@ -49,7 +49,7 @@ TestSuite(worker_exec, .init = begin, .fini = end, .timeout = 120);
 static void keep_waiting_messages(void)
 {
 	atomic_store(&queue.agreed.holds_keys, false);
-	worker.deferrals[0] = (relmq__deferral_state){ .rows = INT32_MAX, .until_ms = INT64_MAX };
+	worker.deferrals[0] = (relmq__deferral_state){ .rows = INT32_MAX, .lists = INT32_MAX, .until_ms = INT64_MAX };
 }
 
 static void expect_end_after_pause(const char *expected_states, const char *expected_tables)
