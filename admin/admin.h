@@ -80,7 +80,7 @@ int relmq__admin_run(const relmq__settings *s, const relmq__args *a);
 /** Stops `serve` or `run`. For any thread; async-signal-safe. */
 void relmq__admin_stop(void);
 
-/* --- reconcile/command.c --------------------------------------------------------------------- */
+/* --- checks/command.c ------------------------------------------------------------------------ */
 
 /** `relmq reconcile` runs checks one after the other. Exit status 1: a check has a finding, or has failed; the other
  *  checks still run. */
@@ -88,7 +88,7 @@ int relmq__admin_reconcile(const relmq__settings *s, const relmq__args *a);
 /** For --check-config: whether this machine knows the time zones. */
 RELMQ_CHECK relmq_code relmq__reconcile_check(const relmq__settings *s, relmq_error *err);
 
-/* --- serve/serve.c --------------------------------------------------------------------------- */
+/* --- show/serve/serve.c ---------------------------------------------------------------------- */
 
 /** Serves alerts, metrics and the page, for `relmq serve` and `relmq run`; call once in a process. Runs on the main
  *  thread until the stop, and returns the exit status. `start_others` may be NULL. It is called when the port is open,

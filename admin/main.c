@@ -1,8 +1,8 @@
 /* admin/main.c - the program `relmq`: the table of its commands. */
 #include "admin/admin.h"
-#include "admin/alerts/notifier.h"
-#include "admin/init/init.h"
-#include "admin/serve/access.h"
+#include "admin/health/alerts/notifier.h"
+#include "admin/install/init/init.h"
+#include "admin/show/serve/access.h"
 #include "admin/usage/usage.h"
 #include "base/log.h"
 #include "consumer/daemon.h"

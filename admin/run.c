@@ -2,12 +2,12 @@
  *
  * Whatever can refuse the start comes before the first message: the handlers, the virtual host, then the port. All
  * parts stop at the same time, so one shutdown_timeout bounds the stop, and serve raises no alarm about the other
- * two. With --until-idle, admin/idle takes the place of serve. */
+ * two. With --until-idle, admin/develop/idle takes the place of serve. */
 #include <mysql.h>
 #include <pthread.h>
 
 #include "admin/admin.h"
-#include "admin/idle/idle.h"
+#include "admin/develop/idle/idle.h"
 #include "base/log.h"
 #include "base/log_output.h"
 #include "base/thread.h"

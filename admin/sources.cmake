@@ -1,10 +1,12 @@
 list(APPEND relmq_admin_sources
     admin/main.c
-    admin/migrate.c
-    admin/purge.c
+    admin/install/migrate.c
+    admin/install/purge.c
     admin/run.c
     admin/shell.c)
-foreach(folder adopt init setup policy verify pause remove recover erase outbox status problems alerts trace trying
-    reconcile saga lookup waiting audit services actions serve page idle usage)
+foreach(folder adopt audit/recover audit/rounds audit/services broker/policy broker/verify checks develop/idle
+    develop/trying health/alerts health/inspect health/rules install/erase install/init install/remove install/setup
+    lookup messages/outbox messages/pause messages/waiting show/page show/serve show/status trace/actions trace/saga
+    trace/timeline usage)
   include(admin/${folder}/sources.cmake)
 endforeach()

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "records/broker_row.h"
+#include "records/homes/broker_row.h"
 #include "schema/migrate.h"
 
 enum { REFILL_AFTER_MS = 100 }; /* so that a suite can finish emptying, or write its own rows */

@@ -5,7 +5,7 @@
 #ifndef RELMQ_PUBLISHER_EMPTIED_H
 #define RELMQ_PUBLISHER_EMPTIED_H
 
-#include "records/vhost.h"
+#include "records/homes/vhost.h"
 
 typedef struct relmq__emptied {    /* zero at first */
 	relmq__vhost_record vhost; /* as last read; set by the caller */

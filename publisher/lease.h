@@ -12,7 +12,7 @@
 #include "db/session.h"
 #include "publisher/emptied.h"
 #include "publisher/owner.h"
-#include "records/broker_row.h"
+#include "records/homes/broker_row.h"
 #include "settings/settings.h"
 
 typedef struct relmq__lease_shard {
@@ -50,7 +50,7 @@ void relmq__lease_note_scan(relmq__lease *l, const uint64_t epochs[RELMQ__SHARDS
 /** Call whenever the relay may have gained or lost its broker. */
 void relmq__lease_note_broker(relmq__lease *l, bool up);
 /** Renew, count the live relays, claim or drain towards the fair share. A few short
- *  transactions. With a claim, a relay with RabbitMQ makes that the outbox's broker: see records/broker_row.h.
+ *  transactions. With a claim, a relay with RabbitMQ makes that the outbox's broker: see records/homes/broker_row.h.
  *  @retval RELMQ_ECONFIG the outbox has another broker or virtual host than this relay; or `turns` was set */
 RELMQ_CHECK relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err);
 /** Stores this relay's report in its row of outbox_relay. */

@@ -8,8 +8,8 @@
 #include "db/session.h"
 #include "outbox/status.h"
 #include "program/args.h"
-#include "records/adoption.h"
-#include "records/check_row.h"
+#include "records/reports/adoption.h"
+#include "records/reports/check_row.h"
 
 #define RELMQ__FRESH_ID "CAST(UUID() AS CHAR)"
 

@@ -12,7 +12,7 @@
 #include "admin/adopt/session.h"
 #include "admin/adopt/table.h"
 #include "admin/adopt/triggers.h"
-#include "admin/problems/no_route.h"
+#include "admin/health/inspect/no_route.h"
 #include "base/cell.h"
 #include "outbox/columns.h"
 

@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "db/session.h"
-#include "records/transitions.h"
+#include "records/saga/transitions.h"
 
 enum { RELMQ__SAGA_KINDS_MAX = 100 };
 

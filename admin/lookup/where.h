@@ -5,7 +5,7 @@
 #define RELMQ_ADMIN_LOOKUP_WHERE_H
 
 #include "outbox/status.h"
-#include "records/queue_row.h"
+#include "records/queues/queue_row.h"
 
 /* README.md says which state counts if several tables know a message. */
 typedef enum relmq__where_state {

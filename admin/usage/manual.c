@@ -1,5 +1,5 @@
 /* admin/usage/manual.c - what the help and the man page say beyond the options: overview, examples and problems. */
-#include "admin/problems/rule.h"
+#include "admin/health/rules/rule.h"
 #include "admin/usage/usage.h"
 
 static const relmq__term examples[] = {

@@ -1,9 +1,9 @@
 /* admin/usage/repair.c - the subcommands and options that act on rows, waiting messages, sagas, queues and keys. */
 #include "admin/admin.h"
+#include "admin/messages/waiting/waiting.h"
 #include "admin/usage/usage.h"
-#include "admin/waiting/waiting.h"
 #include "program/action.h"
-#include "records/saga.h"
+#include "records/saga/saga.h"
 
 /* --- outbox ------------------------------------------------------------------------- */
 

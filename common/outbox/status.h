@@ -40,7 +40,7 @@ enum { RELMQ__OUTBOX_UNSENT = ((1 << RELMQ__OUTBOX_STATES) - 1) & ~(1 << RELMQ__
 	"status = " RELMQ__SQL_SCHEDULED " AND next_retry_at = " RELMQ__MARKER_AT \
 	" AND routing_key = '" RELMQ__MARKER_ROUTING_KEY "'"
 /* The columns in which the marker keeps its facts. */
-#define RELMQ__MARKER_TAG      "msg_id"      /* the adopted table's tag; see records/check_row.h */
+#define RELMQ__MARKER_TAG      "msg_id"      /* the adopted table's tag; see records/reports/check_row.h */
 #define RELMQ__MARKER_TABLE    "last_error"  /* the adopted table's name */
 #define RELMQ__MARKER_COMMAND  "payload"     /* the command that finishes the work */
 #define RELMQ__MARKER_IDS_LEFT "retry_count" /* how many ids below the marker's own are still free for old rows */

@@ -4,7 +4,7 @@
 #define RELMQ_PROGRAM_ACTION_H
 
 #include "program/args.h"
-#include "records/action_table.h"
+#include "records/actions/action_table.h"
 
 #define RELMQ__WHY_OPTION                                                             \
 	{                                                                             \

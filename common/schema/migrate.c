@@ -118,7 +118,7 @@ static relmq_code run(
 	return code;
 }
 
-/* The rows of relmq_schema say whether this release has made the database from nothing: see records/upgrade.h. */
+/* The rows of relmq_schema say whether this release has made the database from nothing: see records/homes/upgrade.h. */
 static void add_record(relmq__buf *sql, const relmq__migrations *series, int first, int last, bool is_new)
 {
 	bool names_release = is_new && series == &relmq__versions;

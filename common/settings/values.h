@@ -364,7 +364,7 @@ typedef struct relmq__log_settings {
 typedef enum relmq__broker { RELMQ__BROKER_RABBITMQ = 0, RELMQ__BROKER_NONE } relmq__broker;
 
 typedef struct relmq__settings {
-	int defaults; /* 0: the key is left out; see records/upgrade.h */
+	int defaults; /* 0: the key is left out; see records/homes/upgrade.h */
 	int broker;   /* relmq__broker */
 	bool audit;
 	relmq__mysql_settings mysql;

@@ -32,7 +32,7 @@ RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__participant *p, rel
 /* --- repair.c -------------------------------------------------------------------------------- */
 
 /* Decides whether a repair goes to its handler. The claim of the original is committed first, so no kind of handler has
- * to know of a second id. admin/reconcile/repair/README.md has the rules. Knows no thread. */
+ * to know of a second id. admin/checks/repair/README.md has the rules. Knows no thread. */
 
 /** Is the message a repair that stands in for other messages? */
 bool relmq__is_repair(const relmq_delivery *d);

@@ -8,7 +8,7 @@
 #include "consumer/admission/admission.h"
 #include "consumer/inbox/hashes.h"
 #include "db/list.h"
-#include "records/deferred_table.h"
+#include "records/waiting/deferred_table.h"
 #include "spans/context.h"
 
 enum {

@@ -15,7 +15,7 @@
 #include "dlx/ladder/ladder.h"
 #include "mq/encode.h"
 #include "mq/fields.h"
-#include "records/deferred_row.h"
+#include "records/waiting/deferred_row.h"
 
 enum {
 	STATEMENT_BYTES = 1 << 20, /* of an INSERT; a longer one is no faster */

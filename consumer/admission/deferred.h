@@ -8,7 +8,7 @@
 #define RELMQ_CONSUMER_ADMISSION_DEFERRED_H
 
 #include "consumer/delivery/bodies.h"
-#include "records/deferred_table.h"
+#include "records/waiting/deferred_table.h"
 
 typedef struct relmq__deferred {
 	relmq__db *db;

@@ -11,8 +11,8 @@
 #include "consumer/admission/admission.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/inbox/preempt.h"
-#include "records/saga.h"
-#include "records/vhost.h"
+#include "records/homes/vhost.h"
+#include "records/saga/saga.h"
 #include "spans/context.h"
 
 enum {

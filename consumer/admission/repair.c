@@ -8,7 +8,7 @@
 #include "consumer/admission/admission.h"
 #include "consumer/inbox/preempt.h"
 #include "mq/fields.h"
-#include "records/repair.h"
+#include "records/message/repair.h"
 #include "spans/context.h"
 
 /* The messages that would double the repair's effect. */

@@ -10,7 +10,7 @@
 #include "consumer/handlers/callback.h"
 #include "consumer/transaction/step.h"
 #include "outbox/json.h"
-#include "records/envelope.h"
+#include "records/message/envelope.h"
 
 /* Builds in `out` the AMQP message that the relay would make of the row that relmq_outbox_add() writes for `m`. */
 static bool fill(relmq__msg *out, const relmq_msg *m, const relmq__buf *headers, const relmq__buf *properties,

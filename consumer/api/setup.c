@@ -12,9 +12,9 @@
 #include "dlx/ladder/ladder.h"
 #include "outbox/indexes.h"
 #include "program/sigpipe.h"
-#include "records/bindings.h"
-#include "records/broker_row.h"
-#include "records/queue_write.h"
+#include "records/homes/broker_row.h"
+#include "records/queues/queue_write.h"
+#include "records/routes/bindings.h"
 #include "settings/uri.h"
 
 /* The caller frees `s`, also after a failure. */

@@ -11,8 +11,8 @@
 #include "consumer/delivery/emit.h"
 #include "mq/encoding.h"
 #include "mq/fields.h"
-#include "records/saga.h"
-#include "records/source.h"
+#include "records/message/source.h"
+#include "records/saga/saga.h"
 #include "spans/context.h"
 
 /* Restores content_encoding from a header. A saga repeats the body of its start, and the outbox lacks that property. */

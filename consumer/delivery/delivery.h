@@ -18,7 +18,7 @@
 #include "db/classify.h"
 #include "mq/message.h"
 #include "mq/sender.h"
-#include "records/deferred_table.h"
+#include "records/waiting/deferred_table.h"
 #include "spans/span.h"
 
 enum { RELMQ__REASON_MAX = RELMQ_REASON_SIZE - 1 };

@@ -11,7 +11,7 @@
 #include "consumer/delivery/delivery.h"
 #include "mq/encoding.h"
 #include "mq/table.h"
-#include "records/saga.h"
+#include "records/saga/saga.h"
 
 /* The longest delay and the longest pause are the same as for the `http` handler's Retry-After. */
 static const int64_t delay_max_ms = INT64_C(30) * 86400 * 1000, pause_min_ms = 100, pause_max_ms = INT64_C(3600) * 1000;

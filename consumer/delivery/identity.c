@@ -10,7 +10,7 @@
 #include "consumer/delivery/cloudevent.h"
 #include "mq/encoding.h"
 #include "mq/fields.h"
-#include "records/step_row.h"
+#include "records/message/step_row.h"
 
 relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_error *err)
 {

@@ -6,7 +6,7 @@
 #define RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 
 #include "consumer/delivery/delivery.h"
-#include "records/source.h"
+#include "records/message/source.h"
 
 /** Parses `id_from`. `from` is borrowed as long as `id` is used; "" means message_id only. RELMQ_ECONFIG. */
 RELMQ_CHECK relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_error *err);

@@ -10,7 +10,7 @@
 #include "base/uuid.h"
 #include "outbox/parent.h"
 #include "outbox/saga_rows.h"
-#include "records/saga.h"
+#include "records/saga/saga.h"
 #include "spans/span.h"
 
 enum { STATEMENT_BYTES = 256 << 10 }; /* of one INSERT; well below any usual max_allowed_packet */

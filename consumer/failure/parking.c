@@ -2,7 +2,7 @@
 #include "consumer/failure/parking.h"
 
 #include "dlx/table/parked_table.h"
-#include "records/reason.h"
+#include "records/message/reason.h"
 #include "spans/context.h"
 
 relmq_code relmq__parking_insert(relmq__db *db, const relmq_delivery *d, relmq_error *err)

@@ -6,7 +6,7 @@
 #include "base/fallback.h"
 #include "base/log.h"
 #include "mq/topology.h"
-#include "records/ladder_names.h"
+#include "records/queues/ladder_names.h"
 
 enum {
 	ROWS_MAX = 100,   /* rows in one INSERT into message_failure */

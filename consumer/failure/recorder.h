@@ -4,7 +4,7 @@
 #define RELMQ_CONSUMER_FAILURE_RECORDER_H
 
 #include "consumer/delivery/delivery.h"
-#include "records/failure_table.h"
+#include "records/waiting/failure_table.h"
 
 typedef struct relmq__recorder {
 	const relmq__mysql_settings *mysql;

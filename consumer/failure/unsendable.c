@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "consumer/failure/parking.h"
 #include "consumer/failure/parts.h"
-#include "records/reason.h"
+#include "records/message/reason.h"
 #include "spans/context.h"
 
 enum {

@@ -11,7 +11,7 @@
 #include "consumer/delivery/delivery.h"
 #include "consumer/held_keys/take_size.h"
 #include "db/multi_query.h"
-#include "records/deferred_row.h"
+#include "records/waiting/deferred_row.h"
 
 TAILQ_HEAD(relmq__key_batch_list, relmq__key_batch);
 

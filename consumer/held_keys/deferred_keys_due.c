@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "consumer/held_keys/deferred_keys.h"
 #include "db/times.h"
-#include "records/sift.h"
+#include "records/queues/sift.h"
 
 enum {
 	PAGE_ROWS = 500,

@@ -11,7 +11,7 @@
 #include "consumer/threads/liveness.h"
 #include "db/literal.h"
 #include "db/times.h"
-#include "records/sift.h"
+#include "records/queues/sift.h"
 
 enum {
 	PAGE_ROWS = 1000,

@@ -10,7 +10,7 @@
 #include "db/list.h"
 #include "db/literal.h"
 #include "db/times.h"
-#include "records/inbox.h"
+#include "records/message/inbox.h"
 
 typedef enum row_outcome {
 	RECORDED = 1,  /* the inbox or message_parked has the message: delete the row */

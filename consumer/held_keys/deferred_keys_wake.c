@@ -9,7 +9,7 @@
 #include "db/literal.h"
 #include "db/times.h"
 #include "dlx/table/placeholder.h"
-#include "records/inbox.h"
+#include "records/message/inbox.h"
 
 enum { HEALTHY, STALLED, LEASED_TOO_FAR, PLACEHOLDER };
 enum { LIST_POSITION, LIST_KEY, LIST_STATE };

@@ -13,7 +13,7 @@
 #include "consumer/held_keys/deferred_keys.h"
 #include "consumer/threads/control.h"
 #include "consumer/threads/session_pool.h"
-#include "records/arrivals.h"
+#include "records/waiting/arrivals.h"
 
 /* What the key scheduler thread borrows until it ends. */
 typedef struct relmq__scheduler_env {

@@ -3,7 +3,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "consumer/held_keys/scheduler.h"
-#include "records/sift.h"
+#include "records/queues/sift.h"
 
 enum {
 	WAKE_MS = 60000,     /* between scans for stalled lists */

@@ -16,7 +16,7 @@
 #include "consumer/delivery/delivery.h"
 #include "consumer/inbox/keys.h"
 #include "db/multi_query.h"
-#include "records/inbox.h"
+#include "records/message/inbox.h"
 
 /** Reads the states of `n` ids of one consumer, without a lock. Sets inbox.known_hash of each delivery that has a
  *  row. */
@@ -82,8 +82,8 @@ RELMQ_CHECK relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sq
 
 /* --- service.c -------------------------------------------------------------------------------- */
 
-/* A service's claim is the row that an external handler's service writes with its effect (records/inbox.h). After a
- * change of the handler's kind, only that row tells whether an unanswered call had its effect. `key` is the
+/* A service's claim is the row that an external handler's service writes with its effect (records/message/inbox.h).
+ * After a change of the handler's kind, only that row tells whether an unanswered call had its effect. `key` is the
  * consumer's. */
 
 /** Has the service committed its claim? Locks nothing. */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "db/literal.h"
-#include "records/inbox.h"
+#include "records/message/inbox.h"
 
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
 {

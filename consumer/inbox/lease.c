@@ -17,7 +17,7 @@
 #include "db/literal.h"
 #include "db/times.h"
 #include "mq/fields.h"
-#include "records/inbox.h"
+#include "records/message/inbox.h"
 
 #define OURS        "state = " RELMQ__SQL_INBOX_PROCESSING " AND epoch = %llu AND lease_owner LIKE %s:bytes"
 #define DONE        "i.state = " RELMQ__SQL_INBOX_DONE ", i.processed_at = NOW(6), i.lease_until = NULL"

@@ -13,7 +13,7 @@
 #include "db/list.h"
 #include "db/literal.h"
 #include "mq/fields.h"
-#include "records/step_row.h"
+#include "records/message/step_row.h"
 #include "schema/migrate.h"
 
 /* The statements change no row, but the server checks their columns and rights all the same. */

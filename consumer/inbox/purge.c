@@ -1,7 +1,7 @@
 /* consumer/inbox/purge.c - describes the expiring rows of message_inbox to db/expiry.h. */
 #include "consumer/inbox/purge.h"
 
-#include "records/inbox.h"
+#include "records/message/inbox.h"
 
 /* Keeps the purge away from a row with a running lease, whose message an external handler has. */
 #define NO_LEASE " AND (state = " RELMQ__SQL_INBOX_DONE " OR lease_until IS NULL OR lease_until < NOW(6))"

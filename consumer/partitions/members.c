@@ -11,7 +11,7 @@
 #include "consumer/partitions/route.h"
 #include "db/literal.h"
 #include "db/times.h"
-#include "records/report_read.h"
+#include "records/reports/report_read.h"
 
 enum { ID, REPORT, AGE_MS };
 enum {

@@ -10,7 +10,7 @@
 #include "consumer/partitions/route.h"
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
-#include "records/queue_write.h"
+#include "records/queues/queue_write.h"
 
 enum { DECLARE_AGAIN_MS = 2000, NOTE_AGAIN_MS = 60000 };
 

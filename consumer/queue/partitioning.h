@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 
 #include "consumer/delivery/delivery.h"
-#include "records/layout.h"
+#include "records/queues/layout.h"
 
 #define RELMQ__H_MARKER    "x-relmq-marker" /* the header of a marker; its value is the epoch */
 #define RELMQ__PROBE_EPOCH (INT64_MAX - 1)  /* marks a probe: does the partition have room? */

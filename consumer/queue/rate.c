@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "db/literal.h"
 #include "db/times.h"
-#include "records/queue_write.h"
+#include "records/queues/queue_write.h"
 
 enum {
 	SECOND_US = 1'000'000,

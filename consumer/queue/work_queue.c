@@ -7,9 +7,9 @@
 #include "base/error.h"
 #include "consumer/delivery/saga_answer.h"
 #include "mq/fields.h"
-#include "records/reason.h"
-#include "records/repair.h"
-#include "records/saga.h"
+#include "records/message/reason.h"
+#include "records/message/repair.h"
+#include "records/saga/saga.h"
 #include "spans/context.h"
 
 relmq_code relmq__work_queue_configure(

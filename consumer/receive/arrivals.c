@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "records/sequence.h"
+#include "records/message/sequence.h"
 
 enum {
 	PREFETCHES = 2, /* the ring of ids holds two prefetches: a queue may take back more than the latest */

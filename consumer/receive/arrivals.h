@@ -1,9 +1,9 @@
 /* consumer/receive/arrivals.h - remembers what a subscription has delivered, to tell when the broker has changed the
  * order of a key. Knows no connection.
  *
- * A relay numbers its messages (records/sequence.h). When the broker's nodes lose touch, a queue takes its messages
- * back without closing the channel, and serves the subscription again. So a lower number shows a changed order only if
- * the message is no copy of one that the subscription has delivered.
+ * A relay numbers its messages (records/message/sequence.h). When the broker's nodes lose touch, a queue takes its
+ * messages back without closing the channel, and serves the subscription again. So a lower number shows a changed order
+ * only if the message is no copy of one that the subscription has delivered.
  *
  * Other publishers send no number, nor did relays before 0.5.0. A message has been delivered at least as often as each
  * later one of its queue, so there a count that rises within a key is the sign. But the count also rises for the

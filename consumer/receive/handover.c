@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "consumer/receive/parts.h"
-#include "records/sequence.h"
+#include "records/message/sequence.h"
 
 enum {
 	MANY_REDELIVERIES = 15, /* near the limit: a close adds one, and RabbitMQ 4 parks a message at 20 by default */

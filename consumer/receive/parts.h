@@ -10,7 +10,7 @@
 #include "mq/acks.h"
 #include "mq/connection.h"
 #include "mq/dispatcher.h"
-#include "records/home.h"
+#include "records/homes/home.h"
 
 /* --- presence.c ------------------------------------------------------------------------------ */
 

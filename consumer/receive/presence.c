@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "consumer/receive/parts.h"
 #include "dlx/ladder/ladder.h"
-#include "records/queue_write.h"
+#include "records/queues/queue_write.h"
 
 enum { CHECK_MS = 2000, REVIEW_MS = 60000, HOME_TRIES = 3, LOCK_WAIT_S = 1 };
 

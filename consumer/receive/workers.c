@@ -2,7 +2,7 @@
 #include <assert.h>
 
 #include "consumer/receive/parts.h"
-#include "records/sequence.h"
+#include "records/message/sequence.h"
 
 /* The slot of the delivery's key. NULL: the queue has `concurrency`, so all its deliveries go to its caller. */
 static relmq__key_slot *slot_of(relmq__receiver *r, const relmq_delivery *d)

@@ -3,7 +3,7 @@
 #ifndef RELMQ_CONSUMER_REPORT_BOTTLENECK_H
 #define RELMQ_CONSUMER_REPORT_BOTTLENECK_H
 
-#include "records/report.h"
+#include "records/reports/report.h"
 
 /** Follows a condition that may come and go many times a second. */
 typedef struct relmq__pressure {

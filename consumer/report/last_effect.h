@@ -6,7 +6,7 @@
 #include <pthread.h>
 
 #include "consumer/delivery/delivery.h"
-#include "records/heartbeat.h"
+#include "records/losses/heartbeat.h"
 
 typedef struct relmq__effect {
 	char consumer[256], id[256];

@@ -5,7 +5,7 @@
  * nothing. */
 #include "base/clock.h"
 #include "consumer/report/state.h"
-#include "records/queue_write.h"
+#include "records/queues/queue_write.h"
 
 enum { UNACKED_AGE_MS = 3000 }; /* the greatest age of a report's `unacked_count` */
 

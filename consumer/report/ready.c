@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "consumer/report/state.h"
 #include "db/literal.h"
-#include "records/sift.h"
+#include "records/queues/sift.h"
 
 enum { ROWS_MAX = 100000 }; /* the most rows of message_deferred that are counted for a queue */
 

@@ -9,7 +9,7 @@
 #include "base/failpoint.h"
 #include "base/thread.h"
 #include "consumer/report/state.h"
-#include "records/bindings.h"
+#include "records/routes/bindings.h"
 
 enum { SHARING_MS = 1000 }; /* the most between two reports, while processes share partitions by their reports */
 

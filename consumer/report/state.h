@@ -8,7 +8,7 @@
 #include "base/uuid.h"
 #include "consumer/report/tally.h"
 #include "mq/topology.h"
-#include "records/report_write.h"
+#include "records/reports/report_write.h"
 #include "settings/settings.h"
 
 enum {

@@ -8,8 +8,8 @@
 #include "consumer/report/state.h"
 #include "db/lock.h"
 #include "db/times.h"
-#include "records/password_check.h"
-#include "records/report_read.h"
+#include "records/reports/password_check.h"
+#include "records/reports/report_read.h"
 
 enum {
 	LIFETIME_INTERVALS = 4, /* report intervals until a report expires */

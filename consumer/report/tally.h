@@ -6,7 +6,7 @@
 #include "consumer/delivery/delivery.h"
 #include "consumer/report/last_effect.h"
 #include "consumer/report/stats.h"
-#include "records/report.h"
+#include "records/reports/report.h"
 
 typedef struct relmq__tally relmq__tally;
 

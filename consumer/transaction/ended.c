@@ -5,7 +5,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/transaction/transaction.h"
-#include "records/reason.h"
+#include "records/message/reason.h"
 #include "spans/context.h"
 
 /* --- telling the operator --------------------------------------------------------------------- */

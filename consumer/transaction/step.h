@@ -5,7 +5,7 @@
 
 #include "consumer/delivery/delivery.h"
 #include "db/session.h"
-#include "records/step_row.h"
+#include "records/message/step_row.h"
 
 typedef struct relmq__step_faults {
 	bool ended;      /* a step's function has ended its transaction */

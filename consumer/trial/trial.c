@@ -21,7 +21,7 @@
 #include "dlx/ladder/parked.h"
 #include "dlx/table/parked_json.h"
 #include "outbox/parent.h"
-#include "records/report_read.h"
+#include "records/reports/report_read.h"
 
 static int kind_of(const relmq__trial *t)
 {

@@ -12,9 +12,9 @@
 #include "consumer/threads/liveness.h"
 #include "consumer/worker/agreement_parts.h"
 #include "db/literal.h"
-#include "records/broker_row.h"
-#include "records/retention.h"
-#include "records/sift.h"
+#include "records/homes/broker_row.h"
+#include "records/queues/retention.h"
+#include "records/queues/sift.h"
 
 enum {
 	ROUND_MS = 2000,

@@ -6,8 +6,8 @@
 #define RELMQ_CONSUMER_WORKER_AGREEMENT_H
 
 #include "consumer/threads/session_pool.h"
-#include "records/bindings.h"
-#include "records/queue_row.h"
+#include "records/queues/queue_row.h"
+#include "records/routes/bindings.h"
 
 typedef struct relmq__agreement relmq__agreement;
 

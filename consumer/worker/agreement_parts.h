@@ -6,9 +6,9 @@
 
 #include "consumer/threads/session_pool.h"
 #include "consumer/worker/peers.h"
-#include "records/bindings.h"
-#include "records/queue_write.h"
-#include "records/vhost.h"
+#include "records/homes/vhost.h"
+#include "records/queues/queue_write.h"
+#include "records/routes/bindings.h"
 
 typedef struct relmq__agreed_queue {
 	relmq__report_wants wants;

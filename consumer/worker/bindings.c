@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "consumer/worker/agreement.h"
 #include "mq/topology.h"
-#include "records/queue_write.h"
-#include "records/routes.h"
+#include "records/queues/queue_write.h"
+#include "records/routes/routes.h"
 
 static bool has_name(const relmq__queue_rows *rows, const relmq__queue_binding *b, const relmq__work_queue *q)
 {

@@ -8,8 +8,8 @@
 #include "consumer/inbox/once_per.h"
 #include "consumer/worker/parts.h"
 #include "db/literal.h"
-#include "records/saga_needs.h"
-#include "records/upgrade.h"
+#include "records/homes/upgrade.h"
+#include "records/saga/saga_needs.h"
 #include "schema/migrate.h"
 
 enum { CALLER_LOCK_WAIT_S = 1 }; /* short: all open calls wait with the caller, and their leases run */

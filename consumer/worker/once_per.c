@@ -8,7 +8,7 @@
 #include "consumer/admission/admission.h"
 #include "consumer/worker/parts.h"
 #include "mq/fields.h"
-#include "records/envelope.h"
+#include "records/message/envelope.h"
 #include "spans/context.h"
 
 enum {

@@ -11,7 +11,7 @@
 #include "consumer/failure/parking.h"
 #include "consumer/worker/parts.h"
 #include "dlx/ladder/ladder.h"
-#include "records/reason.h"
+#include "records/message/reason.h"
 #include "spans/context.h"
 
 /* A busy worker gathers the messages that are done after a failure: each write to message_failure waits for the

@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 #include "db/literal.h"
-#include "records/report_read.h"
+#include "records/reports/report_read.h"
 
 static void add(relmq__peers *p, const relmq__settings *s, const relmq__work_queue *q, const relmq__report *r)
 {

@@ -7,9 +7,9 @@
 
 #include "base/clock.h"
 #include "consumer/inbox/purge.h"
-#include "records/inbox.h"
-#include "records/retention.h"
-#include "records/transitions.h"
+#include "records/message/inbox.h"
+#include "records/queues/retention.h"
+#include "records/saga/transitions.h"
 
 enum {
 	LOOK_QUEUES = 50, /* that one statement asks about */
@@ -201,8 +201,8 @@ static void adapt_page_size(relmq__worker_purge *p, int64_t took_ms, int64_t bou
 		p->page_rows = p->page_rows * 2 < PAGE_MAX ? p->page_rows * 2 : PAGE_MAX;
 }
 
-/* A saga's row must outlast its ids at the participants: see admin/setup/sagas.c. A participant may have raised its
- * retention since the coordinator's setup. Sets *expires to false if one keeps its ids for ever. */
+/* A saga's row must outlast its ids at the participants: see admin/install/setup/sagas.c. A participant may have raised
+ * its retention since the coordinator's setup. Sets *expires to false if one keeps its ids for ever. */
 static relmq_code outlast_participants(
     const relmq__worker_purge *p, const walk *w, relmq__db *db, relmq__expired *rows, bool *expires, relmq_error *err)
 {

@@ -14,7 +14,7 @@
 #include "dlx/operate/risk.h"
 #include "program/action.h"
 #include "program/table.h"
-#include "records/ladder_names.h"
+#include "records/queues/ladder_names.h"
 
 enum {
 	SAY_ROWS = 100,

@@ -8,7 +8,7 @@
 #include "base/fit.h"
 #include "dlx/parking/resend.h"
 #include "program/program.h"
-#include "records/ladder_names.h"
+#include "records/queues/ladder_names.h"
 
 void relmq__selector_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE])
 {

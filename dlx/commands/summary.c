@@ -10,7 +10,7 @@
 #include "base/failpoint.h"
 #include "base/utf8.h"
 #include "program/table.h"
-#include "records/reason.h"
+#include "records/message/reason.h"
 #include "json/write.h"
 
 enum { TEXT_MAX = RELMQ__FOLDED_MAX, GROUPS_MAX = 100000, WIDTH = 120 };

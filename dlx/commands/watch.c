@@ -21,7 +21,7 @@
 #include "dlx/table/failure_updates.h"
 #include "dlx/table/parked_table.h"
 #include "dlx/table/row_replay.h"
-#include "records/home.h"
+#include "records/homes/home.h"
 #include "schema/migrate.h"
 
 enum {

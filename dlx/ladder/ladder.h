@@ -8,7 +8,7 @@
 
 #include "mq/message.h"
 #include "mq/topology.h"
-#include "records/ladder_names.h"
+#include "records/queues/ladder_names.h"
 #include "settings/settings.h"
 
 enum { RELMQ__PARTITION_LENGTH = 10000 }; /* ready messages in a partition; the rest stays in the work queue */

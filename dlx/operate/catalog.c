@@ -14,7 +14,7 @@
 #include "dlx/table/parked_table.h"
 #include "http/management.h"
 #include "mq/connection.h"
-#include "records/ladder_names.h"
+#include "records/queues/ladder_names.h"
 
 enum {
 	QUICK_MS = 500,  /* a queue that is copied in less time is copied for every search */

@@ -13,8 +13,8 @@
 #include "base/temp_file.h"
 #include "dlx/parking/decided.h"
 #include "dlx/table/parked_json.h"
-#include "records/reason.h"
-#include "records/selection.h"
+#include "records/actions/selection.h"
+#include "records/message/reason.h"
 
 /* Once half of FILE_BYTES or MEMORY_BYTES is used, each further body is cut to SHORT_BODY bytes. */
 enum { FILE_BYTES = 1 << 30, MEMORY_BYTES = 64 << 20, SHORT_BODY = 256, ITEM_KEPT = 64 << 10 };

@@ -5,8 +5,8 @@
 
 #include "base/buf.h"
 #include "mq/message.h"
-#include "records/action.h"
-#include "records/envelope.h"
+#include "records/actions/action.h"
+#include "records/message/envelope.h"
 
 enum { RELMQ__EDIT_HEADERS_MAX = 32 };
 

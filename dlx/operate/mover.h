@@ -9,7 +9,7 @@
 #include "dlx/operate/edit.h"
 #include "dlx/parking/walk.h"
 #include "dlx/table/failure_updates.h"
-#include "records/action_table.h"
+#include "records/actions/action_table.h"
 
 typedef struct relmq__mover {
 	/* Set by the owner. The functions are those of a walk; all but the first may be NULL. */

@@ -10,8 +10,8 @@
 
 #include "base/hash.h"
 #include "mq/message.h"
-#include "records/action_table.h"
-#include "records/selection.h"
+#include "records/actions/action_table.h"
+#include "records/actions/selection.h"
 
 enum { RELMQ__BROWSE_GROUPS = 50, RELMQ__BROWSE_ENTRIES = 50 };
 

@@ -8,9 +8,9 @@
 
 #include "base/error.h"
 #include "base/hash.h"
-#include "records/failure_table.h"
-#include "records/inbox.h"
-#include "records/queue_row.h"
+#include "records/message/inbox.h"
+#include "records/queues/queue_row.h"
+#include "records/waiting/failure_table.h"
 #include "schema/migrate.h"
 
 /* once_per gives all calls for one step the same idempotency key. While the queue has that once_per and an external

@@ -4,8 +4,8 @@
 #define RELMQ_DLX_OPERATE_RISK_H
 
 #include "base/idset.h"
-#include "records/ladder_names.h"
-#include "records/retention.h"
+#include "records/queues/ladder_names.h"
+#include "records/queues/retention.h"
 
 typedef enum relmq__risk {
 	RELMQ__RISK_NONE,

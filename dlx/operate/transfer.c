@@ -15,10 +15,10 @@
 #include "mq/encode.h"
 #include "mq/topology.h"
 #include "outbox/moved.h"
-#include "records/deferred_row.h"
-#include "records/deferred_table.h"
-#include "records/failure_table.h"
-#include "records/inbox.h"
+#include "records/message/inbox.h"
+#include "records/waiting/deferred_row.h"
+#include "records/waiting/deferred_table.h"
+#include "records/waiting/failure_table.h"
 
 enum { BATCH = 50, RECEIVE_MS = 3000 };
 

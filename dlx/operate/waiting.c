@@ -1,5 +1,5 @@
 /* dlx/operate/waiting.c - retries, parks and reads messages that wait in message_deferred. Parking always
- * goes into message_parked. admin/waiting/README.md says why this is safe beside consumers. */
+ * goes into message_parked. admin/messages/waiting/README.md says why this is safe beside consumers. */
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,11 +17,11 @@
 #include "dlx/table/parked_table.h"
 #include "mq/encode.h"
 #include "mq/fields.h"
-#include "records/deferred_row.h"
-#include "records/deferred_table.h"
-#include "records/failure_table.h"
-#include "records/inbox.h"
-#include "records/source.h"
+#include "records/message/inbox.h"
+#include "records/message/source.h"
+#include "records/waiting/deferred_row.h"
+#include "records/waiting/deferred_table.h"
+#include "records/waiting/failure_table.h"
 
 enum { BATCH = 100, TRIES = 3 };
 enum { KEY, ID, ATTEMPTS, REASON, PROPERTIES, HEADERS, PAYLOAD, IS_OPEN };

@@ -11,7 +11,7 @@
 #include "base/failpoint.h"
 #include "base/hash.h"
 #include "dlx/ladder/ladder.h"
-#include "records/broker_row.h"
+#include "records/homes/broker_row.h"
 
 enum { WINDOW = 1000, WINDOW_BYTES = 8 << 20, CONFIRM_TIMEOUT_MS = 30000, TICK_MS = 100, ID_BYTES = 255 };
 

@@ -1,7 +1,7 @@
 /* dlx/parking/resend.h - publishes parked messages with confirms, within a window and a rate, and reports each one that
  * has arrived. Does not know where the messages come from. One thread.
  *
- * Without a broker it appends them in batches instead (records/append.h), and the COMMIT is the confirm.
+ * Without a broker it appends them in batches instead (records/waiting/append.h), and the COMMIT is the confirm.
  *
  * A message that can never be taken (too large) does not count against its destination. A destination that refuses ten
  * messages in a row is missing or full, and is sent nothing more. */
@@ -14,7 +14,7 @@
 #include "dlx/parking/target.h"
 #include "mq/sender.h"
 #include "mq/window.h"
-#include "records/append.h"
+#include "records/waiting/append.h"
 
 enum { RELMQ__RESEND_ROWS = 64 };
 

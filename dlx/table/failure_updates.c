@@ -9,8 +9,8 @@
 #include "db/times.h"
 #include "dlx/ladder/parked.h"
 #include "program/program.h"
-#include "records/ladder_names.h"
-#include "records/report.h"
+#include "records/queues/ladder_names.h"
+#include "records/reports/report.h"
 #include "schema/migrate.h"
 
 enum {

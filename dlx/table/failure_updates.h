@@ -4,7 +4,7 @@
 #define RELMQ_DLX_TABLE_FAILURE_UPDATES_H
 
 #include "mq/message.h"
-#include "records/failure_table.h"
+#include "records/waiting/failure_table.h"
 #include "settings/settings.h"
 
 typedef struct relmq__failure_updates {

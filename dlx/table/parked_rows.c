@@ -9,7 +9,7 @@
 #include "db/literal.h"
 #include "dlx/table/parked_table.h"
 #include "dlx/table/row_walk.h"
-#include "records/action_table.h"
+#include "records/actions/action_table.h"
 
 enum { LOCK_WAIT_S = 10, TURN_S = 3, HURRIED_CONNECT_MS = 2000, HURRIED_STATEMENT_MS = 5000 };
 

@@ -10,8 +10,8 @@
 #include "base/failpoint.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/parking/session.h"
-#include "records/deferred_state.h"
-#include "records/deferred_table.h"
+#include "records/waiting/deferred_state.h"
+#include "records/waiting/deferred_table.h"
 
 enum { LEASE_WAIT_MS = 3000, ASK_AGAIN_MS = 20, TRIES = 3 };
 

@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "dlx/ladder/parked.h"
-#include "records/retention.h"
+#include "records/queues/retention.h"
 
 enum { ALARM_MS = 5000 }; /* a replay that the broker blocks for so long is put off */
 

@@ -10,7 +10,7 @@
 #include "dlx/parking/resend.h"
 #include "dlx/table/parked_table.h"
 #include "dlx/table/placeholder.h"
-#include "records/ladder_names.h"
+#include "records/queues/ladder_names.h"
 
 enum { PORTION_BYTES = 8 << 20, SETTLE_MS = 1000 /* the longest time for which decisions are collected */ };
 

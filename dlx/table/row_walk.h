@@ -4,7 +4,7 @@
 #define RELMQ_DLX_TABLE_ROW_WALK_H
 
 #include "dlx/parking/walk.h"
-#include "records/selection.h"
+#include "records/actions/selection.h"
 
 typedef struct relmq__row_source {
 	const relmq__settings *settings;

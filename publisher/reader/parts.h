@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 
 #include "db/session.h"
-#include "records/adoption.h"
+#include "records/reports/adoption.h"
 
 /** A row of relmq_adoption. `table` is quoted, with its database. */
 typedef struct relmq__adopted {

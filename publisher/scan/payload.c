@@ -11,7 +11,7 @@
 #include "db/list.h"
 #include "db/times.h"
 #include "publisher/scan/state.h"
-#include "records/envelope.h"
+#include "records/message/envelope.h"
 
 enum {
 	PAGE_ROWS = 2000,            /* the followers of a default window in one round trip; the rows are streamed */

@@ -12,9 +12,9 @@
 #include "db/literal.h"
 #include "outbox/backlog.h"
 #include "outbox/edit.h"
-#include "records/adoption.h"
-#include "records/fallbacks.h"
-#include "records/password_check.h"
+#include "records/reports/adoption.h"
+#include "records/reports/fallbacks.h"
+#include "records/reports/password_check.h"
 #include "schema/schema.h"
 #include "json/write.h"
 

@@ -8,7 +8,7 @@
 #include "publisher/store/destinations.h"
 #include "publisher/store/settler.h"
 #include "publisher/store/unroutable.h"
-#include "records/heartbeat.h"
+#include "records/losses/heartbeat.h"
 
 typedef struct relmq__relay_reporter {
 	relmq_publisher_stats logged; /* the statistics at the last log line */

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/contact.h"
 #include "base/log.h"
-#include "records/upgrade.h"
+#include "records/homes/upgrade.h"
 #include "schema/migrate.h"
 
 enum { LOCK_WAIT_PARTS = 4 }; /* a lock wait lasts at most 1/4 of a lease */

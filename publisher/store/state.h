@@ -26,7 +26,7 @@ typedef struct relmq__store {
 	relmq__settler settler;
 	relmq__unrouted unrouted;
 	relmq__needs needs;
-	bool is_confirmed;  /* the file suits the database: see records/upgrade.h */
+	bool is_confirmed;  /* the file suits the database: see records/homes/upgrade.h */
 	size_t outstanding; /* rows handed out and not yet settled */
 	size_t with_wire;   /* outstanding rows that the wire thread still has */
 	size_t unsignalled; /* rows for which the wire thread has not been woken */

@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "base/utf8.h"
 #include "mq/connection.h"
-#include "records/routes.h"
+#include "records/routes/routes.h"
 
 enum { BINDINGS_MS = 250 /* a scan uses no older copy of relmq_binding */, NAMED_MAX = 100 };
 

@@ -7,7 +7,7 @@
 
 #include "base/repeats.h"
 #include "publisher/row.h"
-#include "records/bindings.h"
+#include "records/routes/bindings.h"
 
 typedef struct relmq__unrouted {
 	const relmq__settings *settings;

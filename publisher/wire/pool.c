@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/thread.h"
-#include "records/sequence.h"
+#include "records/message/sequence.h"
 
 enum {
 	IDLE_MS = 200,

@@ -36,7 +36,7 @@ typedef struct relmq__link {
 	bool named;                  /* in use OWN: the log has named the silent destination */
 	bool yields;                 /* in use OWN: takes no more rows, because another destination waits for a link */
 	int64_t refused_ms;          /* first nack on this connection; 0: none */
-	uint64_t sequence;           /* the number of the channel's last message: see records/sequence.h */
+	uint64_t sequence;           /* the number of the channel's last message: see records/message/sequence.h */
 	bool renews;                 /* the connection is to be replaced once nothing is in flight */
 } relmq__link;
 

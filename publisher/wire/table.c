@@ -9,7 +9,7 @@
 #include "base/loops.h"
 #include "base/outage.h"
 #include "publisher/context.h"
-#include "records/append.h"
+#include "records/waiting/append.h"
 
 enum {
 	BATCH_BYTES = 4 << 20, /* of payloads in one transaction; the first row is taken at any size */

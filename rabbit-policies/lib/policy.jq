@@ -24,7 +24,7 @@ def strangers($queue): select(has_partitions($queue))
 	| "\(.name): queue: is no partition of \($queue), but is named like one:"
 		+ " rename one of them, or remove \"partitions\"";
 
-# Who chooses the settings of a foreign work queue, as in admin/policy/foreign.c: "classic", "dead letters",
+# Who chooses the settings of a foreign work queue, as in admin/broker/policy/foreign.c: "classic", "dead letters",
 # "policy" or "overflow" if its owner does. Otherwise `owners` is null.
 def owners_because($ladder): select($ladder.foreign and .name == $ladder.queue)
 	| if .type == "classic" then "classic"

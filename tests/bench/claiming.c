@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "admin/init/init.h"
+#include "admin/install/init/init.h"
 #include "rig/effects.h"
 #include "rig/loopback.h"
 #include "rig/service.h"

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "mq/topology.h"
-#include "records/ladder_names.h"
+#include "records/queues/ladder_names.h"
 #include "rig/effects.h"
 #include "rig/turns.h"
 

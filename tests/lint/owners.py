@@ -12,7 +12,7 @@ WRITES_NOTHING = ("common/sql/", "common/schema/ddl.c", "common/schema/fit.c", "
                   "admin/adopt/sent.c", "common/schema/needs.c")
 KNOWS_NO_TABLE = "common/db/"  # writes the table that its caller names
 # Files that only print a statement, and its table.
-PRINTS = {"admin/trace/": "message_parked", "admin/adopt/print.c": "message_outbox"}
+PRINTS = {"admin/trace/timeline/": "message_parked", "admin/adopt/print.c": "message_outbox"}
 
 C_TOKEN = re.compile(r"""(?s)/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\w+|[^\s\\]""")
 C_MACRO = re.compile(r"(?m)^#\s*define (\w+)(?:\(([^)]*)\))?((?:.*\\\n)*.*)")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 SOURCES = ("admin/", "common/", "consumer/", "dlx/", "publisher/")
-EXEMPT = ("admin/page/", "common/db/literal.", "common/db/list.")  # HTML; the code that writes the quotes
+EXEMPT = ("admin/show/page/", "common/db/literal.", "common/db/list.")  # HTML; the code that writes the quotes
 
 QUOTING = re.compile(r"relmq__(sql_addf|db_(runf|askf|number|in_pages)|adopt_(run|ask|number|value))")
 NOT_QUOTING = re.compile(r"\w*printf|relmq__buf_add[sf]|relmq__(multi_query_say|list_\w+)")

@@ -46,21 +46,25 @@ RETIRED = {
 # From the bottom up: a file includes only files of its own layer and of the layers before it. A layer is a
 # folder, or a .c file with its header.
 LAYERS = ["include", "common/base", "common/json", "common/settings", "common/http", "common/sql", "common/db",
-          "common/mq", "common/spans", "common/schema", "common/outbox", "common/records", "common/child",
-          "common/program", "publisher", "dlx",
+          "common/mq", "common/spans", "common/schema", "common/outbox",
+          *(f"common/records/{part}" for part in ("message", "actions", "queues", "reports", "losses", "homes",
+                                                  "routes", "waiting", "saga")),
+          "common/child", "common/program", "publisher", "dlx",
           "consumer/delivery", "consumer/queue", "consumer/report", "consumer/threads", "consumer/failure",
           "consumer/inbox", "consumer/admission", "consumer/external", "consumer/transaction", "consumer/handlers",
           "consumer/worker", "consumer/held_keys", "consumer/partitions", "consumer/receive", "consumer/engine",
           "consumer/api", "consumer",
-          "admin/admin", "admin/shell", "admin/lookup", "admin/policy", "admin/verify",
-          "admin/outbox", "admin/waiting", "admin/pause", "admin/reconcile", "admin/problems", "admin/services",
-          "admin/audit", "admin/trace", "admin/saga", "admin/actions", "admin/alerts", "admin/status", "admin/page",
-          "admin/serve", "admin/trying", "admin/recover",
+          "admin/admin", "admin/shell", "admin/lookup", "admin/broker/policy", "admin/broker/verify",
+          "admin/messages/outbox", "admin/messages/waiting", "admin/messages/pause", "admin/checks",
+          "admin/health/inspect", "admin/health/rules", "admin/health/alerts",
+          "admin/audit/services", "admin/audit/rounds", "admin/audit/recover",
+          "admin/trace/timeline", "admin/trace/saga", "admin/trace/actions",
+          "admin/show/status", "admin/show/page", "admin/show/serve",
           *(f"admin/adopt/{part}" for part in ("adopt", "session", "table", "expression", "mapping", "sent",
                                                "receivers", "questions", "record", "triggers", "renamed", "takeover",
                                                "reading", "print")),
-          "admin/adopt", "admin/erase", "admin/remove", "admin/setup", "admin/init", "admin/usage", "admin",
-          "examples", "tests"]
+          "admin/adopt", "admin/install/erase", "admin/install/remove", "admin/install/setup", "admin/install/init",
+          "admin/install", "admin/develop/trying", "admin/develop/idle", "admin/usage", "admin", "examples", "tests"]
 # A program's parts are its own. These are the only headers of a program that another program may include.
 PROGRAMS = ("publisher/", "dlx/", "consumer/", "admin/")
 DOORS = {

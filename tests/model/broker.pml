@@ -109,13 +109,13 @@ proctype relay(bit p)
 {
 end:
 	do
-	/* common/records/broker_row.c:relmq__broker_row_require_none */
+	/* common/records/homes/broker_row.c:relmq__broker_row_require_none */
 	:: d_step { p == OLD && !runs[p] && row == OLD -> runs[p] = 1; printf("relay 0: starts\n") }
 	:: d_step { p == OLD && !runs[p] && row == NEW && MAY(RESTART) ->
 		faults--;
 		runs[p] = 1;
 		printf("relay 0: starts, and has read the row just before its change\n") }
-	/* common/records/broker_row.c:relmq__broker_row_set */
+	/* common/records/homes/broker_row.c:relmq__broker_row_set */
 	:: d_step { p == NEW && !runs[p] && MAY_SET ->
 		runs[p] = 1;
 		row = (mutation == ROW_NOT_SET -> row : NEW);
@@ -130,13 +130,13 @@ end:
 		has_read[p] = 1;
 		next[p] = first;
 		printf("relay %d: takes the shard\n", p) }
-	/* common/records/append.c:append_once */
+	/* common/records/waiting/append.c:append_once */
 	:: d_step { p == OLD && MAY_SEND(p) && !appending && !exclusive ->
 		if
 		:: row == NEW && mutation != ROW_UNREAD -> end_relay(p)
 		:: else -> appending = 1; shared = mutation != ROW_UNREAD && mutation != ROW_UNLOCKED
 		fi }
-	/* common/records/append.c:insert_and_commit */
+	/* common/records/waiting/append.c:insert_and_commit */
 	:: d_step { p == OLD && appending -> m = next[p]; append(); next[p]++; appending = 0; shared = 0 }
 	:: d_step { p == NEW && MAY_SEND(p) && len(queue) < 4 * N ->
 		printf("message %d: is published\n", next[p]);

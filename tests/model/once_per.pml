@@ -92,7 +92,7 @@ byte stored_key[4];
 byte holder;              /* 0: there is no row */
 byte row_key;
 
-/* RELMQ__SQL_STEP_IS_DONE in common/records/step_row.h */
+/* RELMQ__SQL_STEP_IS_DONE in common/records/message/step_row.h */
 #define STEP_IS_DONE (state[holder] == DONE && !is_duplicate[holder] && stored_key[holder] == row_key)
 
 /* --- the service ----------------------------------------------------------------------------- */

@@ -359,8 +359,8 @@ end:
 	:: d_step { MAY(SLEEP) && mutation == CALLED_OFF_SILENTLY && draining -> faults--; draining = 0 }
 	:: d_step { MAY(CUT) && mutation == ONLY_STARTER && draining -> faults--; orphaned = 1 }
 
-	/* common/records/queue_write.c:relmq__layout_end_resize: a process has read that the row is draining, and wakes
-	 * up when others have gone on. */
+	/* common/records/queues/queue_write.c:relmq__layout_end_resize: a process has read that the row is draining, and
+	 * wakes up when others have gone on. */
 	:: d_step { MAY(SLEEP) && draining && !sleeper -> faults--; sleeper = 1 + epoch }
 	:: d_step { sleeper && COUNT_OF(sleeper - 1) > 1 && HAS_ROOM(PARTITION_OF(sleeper - 1)) ->
 		printf("a sleeper sends the marker of epoch %d\n", sleeper - 1);

@@ -218,7 +218,7 @@ inline undo_all(few)
 #define KNOWS_NO_UNDO (read_saga == RUNNING && mutation != RUNNING_IGNORES_UNDONE || \
 	read_saga == DONE && mutation != DONE_IGNORES_UNDONE)
 
-/* common/records/transitions.c:relmq__saga_transition */
+/* common/records/saga/transitions.c:relmq__saga_transition */
 inline transition()
 {
 	/* consumer/handlers/saga/coordinator.c:is_effect_after_skip parks the answer, which calls the operator. */

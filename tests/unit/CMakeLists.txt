@@ -11,8 +11,8 @@ endfunction()
 
 relmq_test_support(fakebroker fakes/fakebroker fakes/fakesay)
 
-foreach(part base consumer db dlx handlers json manual mq
-    policies problems program publisher reconcile records settings spans)
+foreach(part base checks consumer db dlx handlers json manual mq policies program publisher records rules
+    settings spans)
   include(${part}/tests.cmake)
 endforeach()
 relmq_label(needs:manual unit.manual_completion unit.manual_pages)

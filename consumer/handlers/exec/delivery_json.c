@@ -8,7 +8,7 @@
 #include "mq/fields.h"
 #include "mq/table.h"
 #include "mq/typed_json.h"
-#include "records/inbox.h"
+#include "records/message/inbox.h"
 #include "json/write.h"
 
 static void add_text(relmq__buf *out, const char *name, amqp_bytes_t value)

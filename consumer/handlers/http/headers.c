@@ -11,8 +11,8 @@
 #include "base/utf8.h"
 #include "consumer/delivery/cloudevent.h"
 #include "mq/encoding.h"
-#include "records/inbox.h"
-#include "records/saga.h"
+#include "records/message/inbox.h"
+#include "records/saga/saga.h"
 #include "spans/context.h"
 
 bool relmq__http_headers_append(struct curl_slist **list, const char *line)

@@ -11,7 +11,7 @@
 #include "base/log_json.h"
 #include "consumer/handlers/factory.h"
 #include "consumer/handlers/saga/parts.h"
-#include "records/queue_row.h"
+#include "records/queues/queue_row.h"
 #include "settings/settings.h"
 #include "spans/context.h"
 

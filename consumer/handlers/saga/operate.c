@@ -12,7 +12,7 @@
 #include "consumer/inbox/preempt.h"
 #include "db/list.h"
 #include "outbox/edit.h"
-#include "records/queue_row.h"
+#include "records/queues/queue_row.h"
 
 /* The awaited step's command and undos that are still in the outbox. */
 typedef struct unsent {

@@ -4,7 +4,7 @@
 #define RELMQ_CONSUMER_HANDLERS_SAGA_OPERATE_H
 
 #include "db/session.h"
-#include "records/transitions.h"
+#include "records/saga/transitions.h"
 
 typedef struct relmq__saga_order {
 	const char *name, *id;

@@ -11,7 +11,7 @@
 #include "consumer/delivery/delivery.h"
 #include "db/multi_query.h"
 #include "mq/amqp.h"
-#include "records/transitions.h"
+#include "records/saga/transitions.h"
 #include "settings/values.h"
 
 /* --- record.c -------------------------------------------------------------------------------- */
@@ -102,7 +102,7 @@ void relmq__saga_step_span_encode(const relmq__saga *s, relmq__buf *out);
 
 /* --- apply.c --------------------------------------------------------------------------------- */
 
-/* Carries out the actions of common/records/transitions.h in memory. No I/O. */
+/* Carries out the actions of common/records/saga/transitions.h in memory. No I/O. */
 
 /** The queue whose answer the saga cannot do without, borrowed; "" if it awaits none, or only an optional step's. */
 const char *relmq__saga_needed_queue(const relmq__saga *s);

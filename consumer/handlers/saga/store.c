@@ -7,7 +7,7 @@
 #include "db/list.h"
 #include "db/times.h"
 #include "outbox/saga_rows.h"
-#include "records/saga.h"
+#include "records/saga/saga.h"
 
 enum {
 	PAYLOAD_READ_MAX = 4096, /* bytes; a larger payload is not read, but copied inside the server */

@@ -10,7 +10,7 @@
 #include "consumer/transaction/done_cursor.h"
 #include "db/guest.h"
 #include "db/session.h"
-#include "records/reason.h"
+#include "records/message/reason.h"
 #include "spans/context.h"
 
 enum {

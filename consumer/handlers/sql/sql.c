@@ -18,7 +18,7 @@
 #include "consumer/transaction/done_cursor.h"
 #include "db/session.h"
 #include "mq/fields.h"
-#include "records/routes.h"
+#include "records/routes/routes.h"
 
 /* A check of the clock costs the server a statement. So it follows every eighth message while messages are quick. */
 enum { QUICK_US = 1000, QUICK_STRIDE = 8 };

@@ -1,6 +1,6 @@
 /* envelope.c - a row of message_outbox with arbitrary columns becomes a message that can be sent, or is refused with a
  * reason. Parts: headers, properties, payload, message id, business key, exchange, routing key, type, content type. */
-#include "records/envelope.h"
+#include "records/message/envelope.h"
 
 #include "fuzz/fuzz.h"
 #include "mq/encode.h"

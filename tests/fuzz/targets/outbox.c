@@ -4,7 +4,7 @@
 #include "fuzz/fuzz.h"
 #include "outbox/json.h"
 #include "publisher/row.h"
-#include "records/envelope.h"
+#include "records/message/envelope.h"
 
 enum { TEXTS = 9, HEADERS = 8, PARTS = TEXTS + 2 * HEADERS };
 

@@ -2,8 +2,8 @@
  * a number keeps its value. */
 #include <jansson.h>
 
-#include "admin/reconcile/form.h"
-#include "admin/reconcile/line.h"
+#include "admin/checks/form.h"
+#include "admin/checks/line.h"
 #include "fuzz/fuzz.h"
 
 static double number_of(relmq__check_value v)

@@ -1,9 +1,9 @@
 /* service.c - the answer of another service. The first byte chooses the question and the HTTP status. A refused answer
  * has a cause in printable ASCII, and an accepted one has only what the code behind the check relies on. */
-#include "admin/services/answer.h"
+#include "admin/audit/services/answer.h"
 #include "base/redact.h"
 #include "fuzz/fuzz.h"
-#include "records/report.h"
+#include "records/reports/report.h"
 
 static void check_list(const json_t *answer, const char *list, size_t max, const char *name, const char *number)
 {

@@ -1,4 +1,5 @@
-foreach(folder actions adopt alerts erase idle outbox page problems recover reconcile saga serve setup trace trying
-    waiting)
+foreach(folder adopt audit/recover audit/rounds checks develop/idle develop/trying health/alerts health/problems
+    install/erase install/init install/remove install/setup messages/outbox messages/waiting show/page show/serve
+    trace/actions trace/saga trace/timeline)
   include(${CMAKE_CURRENT_LIST_DIR}/${folder}/tests.cmake)
 endforeach()

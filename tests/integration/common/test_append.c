@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "mq/fields.h"
-#include "records/append.h"
+#include "records/waiting/append.h"
 #include "support/env/testenv.h"
 
 enum { MOST = 4, FILLS_AN_INSERT = 200000 };

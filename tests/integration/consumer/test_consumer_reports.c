@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "records/report_read.h"
+#include "records/reports/report_read.h"
 #include "support/consumer/testapp.h"
 #include "support/consumer/testhold.h"
 #include "support/fakes/testgate.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "consumer/held_keys/deferred_keys.h"
-#include "records/sift.h"
+#include "records/queues/sift.h"
 #include "support/env/testenv.h"
 
 #define OK(call) cr_assert_eq(call, RELMQ_OK, "%s", err.text)

@@ -6,7 +6,7 @@
 
 #include "consumer/handlers/saga/coordinator.h"
 #include "consumer/worker/worker.h"
-#include "records/saga.h"
+#include "records/saga/saga.h"
 #include "support/consumer/testworker.h"
 #include "support/outbox/testoutbox.h"
 

@@ -5,8 +5,8 @@
 
 #include "consumer/admission/admission.h"
 #include "consumer/inbox/hashes.h"
-#include "records/repair.h"
-#include "records/saga.h"
+#include "records/message/repair.h"
+#include "records/saga/saga.h"
 #include "support/consumer/testworker.h"
 #include "support/outbox/testoutbox.h"
 

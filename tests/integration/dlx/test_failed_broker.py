@@ -4,7 +4,7 @@ import itertools
 import json
 import signal
 
-from tests.integration.admin.actions.actions import Actions
+from tests.integration.admin.trace.actions.actions import Actions
 from tests.integration.interceptor import alarm, cut, error, intercept, nack, twice
 from tests.rig import manage, quick
 

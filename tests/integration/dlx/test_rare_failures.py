@@ -4,7 +4,7 @@ import ctypes
 import itertools
 import struct
 
-from tests.integration.admin.actions.actions import Actions
+from tests.integration.admin.trace.actions.actions import Actions
 from tests.integration.interceptor import alarm, cut, error, intercept, method_frame
 from tests.rig import manage, quick
 

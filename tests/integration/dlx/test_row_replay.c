@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "dlx/table/row_replay.h"
-#include "records/broker_row.h"
+#include "records/homes/broker_row.h"
 #include "support/env/testenv.h"
 
 static env e;

@@ -4,7 +4,7 @@ import json
 import re
 import shlex
 
-from tests.integration.admin.serve.test_http import login
+from tests.integration.admin.show.serve.test_http import login
 from tests.rig import Case, manage, quick
 
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO paid (n) VALUES (:payload.n)"]}

@@ -11,7 +11,7 @@
 #include "base/error.h"
 #include "consumer/handlers/callback.h"
 #include "consumer/handlers/sql/sql.h"
-#include "records/repair.h"
+#include "records/message/repair.h"
 #include "support/outbox/testoutbox.h"
 
 #define OK(call) cr_assert_eq(call, RELMQ_OK, "%s", err.text)

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "consumer/receive/arrivals.h"
-#include "records/sequence.h"
+#include "records/message/sequence.h"
 
 enum { PREFETCH = 10 };
 

@@ -140,7 +140,7 @@ class Pages(unittest.TestCase):
                 self.assertLessEqual(set(offers(*command, "-")), set(re.findall(r"^ +(--\S+)", page, re.M)))
 
     def test_problems(self):
-        rules = (SOURCE / "admin/problems/rules.c").read_text().split("relmq__rules_without_broker")[0]
+        rules = (SOURCE / "admin/health/rules/rules.c").read_text().split("relmq__rules_without_broker")[0]
         names = re.findall(r'^\t\{ "(.+?)"', rules, re.M)
         self.assertEqual(list(offers("relmq", "status", "")), names)
         self.assertLessEqual(set(names), set(self.render("relmq", "--man-page").split()))

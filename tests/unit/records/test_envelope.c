@@ -7,7 +7,7 @@
 
 #include "mq/table.h"
 #include "publisher/row.h"
-#include "records/envelope.h"
+#include "records/message/envelope.h"
 #include "json/text.h"
 
 #define COLUMN(text) ((relmq__column){ text, strlen(text) })

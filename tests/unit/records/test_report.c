@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "records/report.h"
+#include "records/reports/report.h"
 
 /* Gives each counter and each bucket a value of its own: `step`, twice `step`, and so on. */
 static relmq__report_counts distinct_counts(uint64_t step)

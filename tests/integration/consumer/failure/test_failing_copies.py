@@ -9,7 +9,7 @@ import time
 
 import pymysql
 
-from tests.integration.admin.trying.desk import Desk, sql_queue
+from tests.integration.admin.develop.trying.desk import Desk, sql_queue
 from tests.integration.handlers.calls.service import Service
 from tests.rig import gate, manage, quick
 from tests.rig.servers import stack_folder

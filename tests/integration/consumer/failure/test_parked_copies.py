@@ -2,7 +2,7 @@
 
 import json
 
-from tests.integration.admin.trying.desk import Desk, sql_queue
+from tests.integration.admin.develop.trying.desk import Desk, sql_queue
 from tests.rig import manage
 
 IDS = [f"m{n}" for n in range(10)]

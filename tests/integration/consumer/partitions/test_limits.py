@@ -1,6 +1,6 @@
 """Eight partitions on a broker that allows fewer connections or channels."""
 
-from tests.integration.admin.setup.fresh import Fresh
+from tests.integration.admin.install.setup.fresh import Fresh
 from tests.rig import manage
 
 COUNT = 400

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "records/repair.h"
+#include "records/message/repair.h"
 #include "rig.h"
 #include "support/fakes/fakeweb.h"
 #include "support/handlers/testexec.h"

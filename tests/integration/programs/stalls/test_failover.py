@@ -190,7 +190,7 @@ class Failover(OwnServers):
         self.stop_all()
 
     def test_the_check_of_the_manual_finds_and_repairs_lost_effects(self):
-        check, = manual.blocks("admin/reconcile/repair/README.md", "Find lost messages", "json")
+        check, = manual.blocks("admin/checks/repair/README.md", "Find lost messages", "json")
         check = json.loads(check.replace("'points'", "'orders'").replace("1 HOUR", "-1 HOUR"))
         self.configure(publisher={"keep_sent": True}, checks=[check | {"grace": "100ms"}])
         self.stop(self.consumer())  # the replica must know that the queue is this database's

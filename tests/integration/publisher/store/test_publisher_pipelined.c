@@ -3,7 +3,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "integration/admin/problems/rig.h"
+#include "integration/admin/health/problems/rig.h"
 #include "publisher/store/pipeline.h"
 #include "support/fakes/fakebroker.h"
 #include "support/fakes/testgate.h"

@@ -6,7 +6,7 @@
 #include <relmq/consumer.h>
 
 #include "integration/saga/participant/rig.h"
-#include "records/failure_table.h"
+#include "records/waiting/failure_table.h"
 #include "support/fakes/fakeweb.h"
 
 TestSuite(answers, .fini = rig_close);

@@ -1,3 +1,0 @@
-foreach(name alerts command formats history merge notifier spool store tickets)
-  list(APPEND relmq_admin_sources admin/alerts/${name}.c)
-endforeach()

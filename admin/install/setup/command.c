@@ -1,0 +1,338 @@
+/* admin/install/setup/command.c - `relmq setup`: reads the options, and runs the database's part and then the
+ * broker's. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/audit/rounds/audit.h"
+#include "admin/health/inspect/durability.h"
+#include "admin/install/setup/broker.h"
+#include "admin/install/setup/tables.h"
+#include "admin/shell.h"
+#include "base/shipped.h"
+#include "outbox/indexes.h"
+#include "program/program.h"
+#include "records/homes/upgrade.h"
+#include "records/saga/saga_needs.h"
+
+enum { RABBITMQ_OLDEST = 31000 };
+
+typedef enum mode { SET_UP = -1, PRINT_SQL, PRINT_DEFINITIONS } mode; /* the choices of --print */
+
+/* Parses a version such as "4.1" or "4.1.2" into a number like that of relmq__conn_version(). 0: not valid. */
+static unsigned version_of(const char *text)
+{
+	unsigned long parts[3] = { 0 };
+	for (size_t i = 0; i < 3; i++) {
+		size_t digits = strspn(text, "0123456789");
+		if (digits < 1 || digits > 2)
+			return 0;
+		parts[i] = strtoul(text, NULL, 10);
+		if (text[digits] != '.')
+			return i > 0 && text[digits] == '\0' ? (unsigned) (parts[0] * 10000 + parts[1] * 100 + parts[2])
+			                                     : 0;
+		text += digits + 1;
+	}
+	return 0;
+}
+
+static const char *misuse_in(const relmq__args *a, mode m)
+{
+	const char *version = relmq__args_text(a, "--rabbitmq");
+
+	if (m != SET_UP && (relmq__args_has(a, "--dry-run") || relmq__args_has(a, "--force")))
+		return "--print changes nothing, and takes neither --dry-run nor --force";
+	if (m != SET_UP && (relmq__args_has(a, "--prune") || relmq__args_has(a, "--bind-now")))
+		return "--print changes nothing, and does not take --prune or --bind-now";
+	if (m != SET_UP && relmq__args_has(a, "--move-outbox"))
+		return "--print changes nothing, and does not take --move-outbox";
+	if ((m != SET_UP) + relmq__args_has(a, "--take-queues") + relmq__args_has(a, "--share-queues") > 1)
+		return "give only one of --print, --take-queues and --share-queues";
+	if (m != PRINT_SQL && relmq__args_has(a, "--from-nothing"))
+		return "--from-nothing needs --print sql";
+	if (m == PRINT_SQL && relmq__args_has(a, "--nodes"))
+		return "--print sql does not take --nodes";
+	if (m != PRINT_DEFINITIONS && version != NULL)
+		return "--rabbitmq needs --print definitions";
+	return version != NULL && version_of(version) < RABBITMQ_OLDEST
+	    ? "--rabbitmq takes a version from 3.10 on, such as 4.1"
+	    : NULL;
+}
+
+static relmq_code index_for_audit(relmq__db *db, relmq_error *err)
+{
+	bool changed = false;
+	relmq_code code = relmq__index_widen_due(db, &changed, err);
+	if (changed)
+		(void) printf("index due: now has the destination too, for the audit\n");
+	return code;
+}
+
+/* If the settings cannot be read, `relmq status` says that they are not known. */
+static void warn_of_unsafe_settings(relmq__db *db)
+{
+	relmq__unsafe_settings all;
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	if (db->read_only)
+		return;
+	if (relmq__unsafe_settings_read(db, &all, &ignored) != RELMQ_OK)
+		return;
+	for (const relmq__unsafe_setting *s = all.items; s < all.items + all.count; s++)
+		if (!s->is_acknowledged)
+			(void) relmq__program_fail("setup: warning: the database has %s: " RELMQ__UNSAFE_SETTING,
+			    s->subject, s->risk, s->remedy, s->subject);
+}
+
+static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
+{
+	relmq__db db;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__mysql_settings long_timeouts = s->mysql;
+
+	relmq_code code = changes ? relmq__migrate_open(&db, &long_timeouts, &err)
+	                          : relmq__db_open_any(&db, &s->mysql, 10, false, &err);
+	if (code == RELMQ_OK && !as_sql)
+		code = relmq__upgrade_check_setup(&db, s, &err);
+	if (code == RELMQ_OK)
+		code = changes ? relmq__tables_set_up(&db, s, &err) : relmq__tables_preview(&db, s, as_sql, &err);
+
+	if (code == RELMQ_OK && changes && s->audit)
+		code = index_for_audit(&db, &err);
+	if (code == RELMQ_OK && !as_sql)
+		warn_of_unsafe_settings(&db);
+
+	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
+}
+
+static int print_sql(const relmq__settings *s, bool from_nothing)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (!from_nothing)
+		return set_up_tables(s, false, true);
+
+	if (relmq__tables_preview(NULL, s, true, &err) != RELMQ_OK)
+		return relmq__program_fail("setup: %s", err.text);
+	return RELMQ__EXIT_OK;
+}
+
+static bool print_definitions(relmq__setup *setup, const char *version)
+{
+	if (version != NULL)
+		setup->cluster.version = version_of(version);
+	else if (!relmq__setup_connect(setup))
+		return false;
+	if (setup->cluster.nodes == 0)
+		(void) relmq__program_fail("setup: these definitions are for one node; for a cluster give --nodes 3");
+	return relmq__setup_print_definitions(setup, version != NULL);
+}
+
+static void print_script_call(const relmq__args *a)
+{
+	relmq__buf file = { 0 };
+	const char *named = relmq__args_text(a, "--config"), *config = named != NULL ? named : getenv("RELMQ_CONFIG");
+	config = config != NULL ? config : a->program->default_config;
+	if (config != NULL)
+		relmq__shell_word(&file, config, strlen(config));
+
+	(void) relmq__program_fail(
+	    "setup: policies were neither set nor verified: set rabbitmq.management_url, or run on a "
+	    "node of the broker: %s --config %s",
+	    relmq__shell_quoted(relmq__shipped("rabbit-policies/apply.sh").path).text,
+	    file.len > 0 ? file.data : "FILE");
+	relmq__buf_free(&file);
+}
+
+static bool set_up_without_broker(relmq__setup *setup)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__setup_without_broker(setup, &err);
+	return relmq__tables_close(&setup->db, "setup", &setup->settings->mysql, code, &err) == RELMQ__EXIT_OK;
+}
+
+static bool read_rows(relmq__setup *setup)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__setup_session(setup, &err);
+	if (code == RELMQ_OK)
+		code = relmq__setup_unless_unmigrated(
+		    setup, relmq__broker_row_read(&setup->db, &setup->choice, &err), &err);
+	if (code == RELMQ_OK)
+		code = relmq__setup_read_rows(setup, &err);
+	if (code == RELMQ_OK)
+		return true;
+
+	(void) relmq__program_fail("setup: %s", err.text);
+	return false;
+}
+
+/* Does the file suit the sagas and the messages that exist? */
+static bool suits_open_work(relmq__setup *setup)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__setup_session(setup, &err);
+	if (code == RELMQ_OK)
+		code = relmq__sagas_fit(&setup->db, setup->settings, false, &err);
+	if (code == RELMQ_OK)
+		code = relmq__setup_check_names(setup, &err);
+	if (code == RELMQ_OK)
+		code = relmq__setup_check_saga_retentions(setup, &err);
+	if (code == RELMQ_OK)
+		return true;
+
+	(void) relmq__program_fail("setup: %s", err.text);
+	return false;
+}
+
+static bool begin_audit(relmq__setup *setup)
+{
+	const relmq__consumer_settings *c = &setup->settings->consumer;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && setup->settings->audit && !setup->dry_run && i < c->queue_count; i++)
+		code = relmq__audit_begin(&setup->db, c->queues[i].queue, c->queues[i].name, &err);
+	if (code == RELMQ_OK)
+		return true;
+
+	return relmq__tables_close(&setup->db, "setup", &setup->settings->mysql, code, &err) == RELMQ__EXIT_OK;
+}
+
+static bool check_and_connect(relmq__setup *setup)
+{
+	if (!read_rows(setup))
+		return false;
+	if (!relmq__setup_check_vhost(setup))
+		return false;
+	if (!begin_audit(setup))
+		return false;
+	return relmq__setup_connect(setup);
+}
+
+static bool set_up_queues(relmq__setup *setup)
+{
+	if (!relmq__setup_check_homes(setup))
+		return false;
+	if (!relmq__setup_note_late_queues(setup))
+		return false;
+	if (!relmq__setup_rows(setup, false))
+		return false;
+
+	if (!relmq__setup_broker(setup))
+		return false;
+
+	if (!relmq__setup_rows(setup, true))
+		return false;
+	if (!relmq__setup_record_homes(setup))
+		return false;
+	if (!relmq__setup_record_shared_names(setup))
+		return false;
+	return relmq__setup_bindings(setup);
+}
+
+static bool set_up(relmq__setup *setup, const relmq__args *a)
+{
+	const relmq__settings *s = setup->settings;
+	if (set_up_tables(s, !setup->dry_run, false) != RELMQ__EXIT_OK)
+		return false;
+	(void) fflush(stdout);
+
+	if (!suits_open_work(setup))
+		return false;
+
+	if (s->broker == RELMQ__BROKER_NONE) {
+		if (!begin_audit(setup))
+			return false;
+		return set_up_without_broker(setup);
+	}
+	if (s->dlx.queue_count == 0 && !setup->moves_outbox) {
+		if (printf("broker: the configuration names no queue\n") <= 0)
+			return false;
+		return relmq__setup_record_vhost(setup);
+	}
+
+	if (!check_and_connect(setup))
+		return false;
+	if (s->dlx.queue_count == 0)
+		return relmq__setup_vhost(setup);
+
+	if (!set_up_queues(setup))
+		return false;
+	if (setup->faults > 0)
+		return false;
+	if (!relmq__setup_vhost(setup))
+		return false;
+	if (!relmq__setup_tell_of_others(setup))
+		return false;
+
+	relmq__setup_delete_old_tiers(setup);
+	if (s->rabbitmq.management_url[0] == '\0')
+		print_script_call(a);
+	return true;
+}
+
+/* A user who allows one attempt expects one call. A file that sets "on_error": "by_cause" asks for more. */
+static void tell_of_repeats(const relmq__setup *setup, const relmq__consumer_queue *q)
+{
+	bool expects_one_call = q->max_attempts == 1 && q->on_error == RELMQ__ERROR_ATTEMPT;
+	if (expects_one_call && q->outage_limit_ms > 0 && relmq__handler_kind_is_external(q->handler.kind))
+		relmq__setup_say(setup, false, "note: queue", q->queue,
+		    "even one attempt repeats its call after a time-out, a crash of the service, or HTTP 401, 403, 404,"
+		    " 429 or 502 to 504; \"outage_limit\": \"0s\" stops that");
+}
+
+int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
+{
+	mode m = (mode) relmq__args_number(a, "--print", SET_UP);
+	const char *misuse = misuse_in(a, m);
+	if (misuse != NULL)
+		return relmq__program_misuse("setup: %s", misuse);
+
+	if (m == PRINT_SQL)
+		return print_sql(s, relmq__args_has(a, "--from-nothing"));
+
+	if (s->broker == RELMQ__BROKER_NONE && (m == PRINT_DEFINITIONS || relmq__args_has(a, "--nodes")))
+		return relmq__program_misuse("setup: %s needs a broker, but broker is \"none\"",
+		    m == PRINT_DEFINITIONS ? "--print definitions" : "--nodes");
+	if (s->broker == RELMQ__BROKER_NONE && relmq__args_has(a, "--move-outbox"))
+		return relmq__program_misuse("setup: --move-outbox needs a broker, but broker is \"none\"");
+	if (m == PRINT_DEFINITIONS && s->dlx.queue_count == 0)
+		return relmq__program_misuse("setup: the configuration names no queue, so there are no definitions");
+
+	relmq__dlx_queue ladders[2 * RELMQ__QUEUES_MAX]; /* each saga can add a queue */
+	relmq__settings own = *s;
+	own.dlx.queues = ladders;
+	for (size_t i = 0; i < s->dlx.queue_count; i++)
+		ladders[i] = s->dlx.queues[i];
+
+	relmq__setup setup = { .settings = &own,
+		.ladders = ladders,
+		.dry_run = relmq__args_has(a, "--dry-run"),
+		.force = relmq__args_has(a, "--force"),
+		.prune = relmq__args_has(a, "--prune"),
+		.binds_now = relmq__args_has(a, "--bind-now"),
+		.moves_outbox = relmq__args_has(a, "--move-outbox"),
+		.wish = RELMQ__HOME_KEEP,
+		.homes = calloc(s->consumer.queue_count + 1, sizeof(relmq__home)),
+		.cluster.nodes = (size_t) relmq__args_number(a, "--nodes", 0) };
+	if (setup.homes == NULL)
+		return relmq__program_fail("setup: out of memory");
+	if (relmq__args_has(a, "--take-queues"))
+		setup.wish = RELMQ__HOME_TAKE;
+	else if (relmq__args_has(a, "--share-queues"))
+		setup.wish = RELMQ__HOME_SHARE;
+
+	bool ok = m == SET_UP ? set_up(&setup, a) : print_definitions(&setup, relmq__args_text(a, "--rabbitmq"));
+	relmq__setup_tell_of_names(&setup);
+	if (ok && setup.prune && setup.bindings.removed > 0) {
+		relmq__conn_close(
+		    &setup.conn, true); /* the inventory opens its own, and the broker may limit their number */
+		relmq__setup_review_guards(&setup);
+	}
+
+	for (size_t i = 0; ok && m == SET_UP && i < s->consumer.queue_count; i++)
+		tell_of_repeats(&setup, &s->consumer.queues[i]);
+	relmq__setup_close(&setup);
+
+	if (ok && m == SET_UP && !setup.dry_run)
+		relmq__setup_statements(s);
+	return ok ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+}

@@ -1,0 +1,7 @@
+list(APPEND relmq_admin_sources
+    admin/messages/outbox/change.c
+    admin/messages/outbox/command.c
+    admin/messages/outbox/list.c
+    admin/messages/outbox/retry.c
+    admin/messages/outbox/rows.c
+    admin/messages/outbox/show.c)

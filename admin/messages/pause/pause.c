@@ -1,0 +1,79 @@
+/* admin/messages/pause/pause.c - changes the pause in a queue's row, and finds in the reports who has obeyed it. */
+#include "admin/messages/pause/pause.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/nearest.h"
+#include "records/queues/queue_write.h"
+
+static relmq_code fail_unknown(const relmq__queue_rows *rows, const char *queue, relmq_error *err)
+{
+	relmq__nearest near = { .word = queue };
+	for (size_t i = 0; i < rows->count; i++)
+		relmq__nearest_offer(&near, rows->all[i].queue);
+	if (near.best != NULL)
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "relmq has no work queue %s; did you mean %s?", queue, near.best);
+	return relmq__fail(err, RELMQ_EINVAL, 0, "relmq has no work queue %s; `relmq status` lists them", queue);
+}
+
+relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row *out, relmq_error *err)
+{
+	relmq__queue_rows rows;
+	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+	const relmq__queue_row *row = relmq__queue_rows_find(&rows, queue);
+
+	if (rows.unreadable)
+		code = relmq__fail(err, RELMQ_ESCHEMA, 0,
+		    "a pause is kept in relmq_layout: run `relmq migrate`, and give the account rights to that table");
+	else if (code == RELMQ_OK && row == NULL)
+		code = fail_unknown(&rows, queue, err);
+	else if (code == RELMQ_OK)
+		*out = *row;
+
+	relmq__queue_rows_free(&rows);
+	return code;
+}
+
+relmq_code relmq__pause_switch(relmq__record *r, relmq_error *err)
+{
+	const relmq__action *a = r->action;
+	bool changed = false;
+
+	r->total = 1;
+	if (!relmq__record_begin(r))
+		return relmq__record_check(r, err);
+
+	relmq_code code = a->kind == RELMQ__ACT_PAUSE
+	    ? relmq__queue_row_pause(r->db, r->subject, a->who, a->why, &changed, err)
+	    : relmq__queue_row_resume(r->db, r->subject, &changed, err);
+	RELMQ_FAIL_POINT("pause.switched");
+	r->done = changed;
+	return code;
+}
+
+/* A report names the pause for which its process has stopped, so a stop for an earlier pause does not count. */
+relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const relmq__queue_row *row)
+{
+	relmq__pause_progress p = { 0 };
+	for (size_t i = 0; i < all->process_count; i++) {
+		const relmq__report *r = &all->processes[i].report;
+		bool has_just_started = r->wants.prefetch == 0;
+		bool is_elsewhere = !has_just_started && !r->wants.without_broker && row->vhost[0] != '\0' &&
+		    strcmp(r->wants.vhost, row->vhost) != 0;
+		if (!all->processes[i].live || strcmp(all->processes[i].queue, row->queue) != 0 || is_elsewhere)
+			continue;
+
+		p.subscribed += r->subscribed;
+		if (r->wants.stopped_for_us == row->pause.since_us) {
+			p.stopped++;
+		} else {
+			if (p.going == 0 || r->started_at_ms < p.first->started_at_ms)
+				p.first = r;
+			p.going++;
+		}
+	}
+	return p;
+}

@@ -1,0 +1,25 @@
+/* admin/messages/pause/pause.h - a queue's pause by hand, for the command, the page and the rules. Prints nothing. */
+#ifndef RELMQ_ADMIN_MESSAGES_PAUSE_PAUSE_H
+#define RELMQ_ADMIN_MESSAGES_PAUSE_PAUSE_H
+
+#include "records/actions/action_table.h"
+#include "records/queues/queue_row.h"
+#include "records/reports/report_read.h"
+
+/** Reads the queue's row.
+ *  @retval RELMQ_EINVAL the queue has no row; the text offers a similar name
+ *  @retval RELMQ_ESCHEMA the columns are missing, or the account may not read them */
+RELMQ_CHECK relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row *out, relmq_error *err);
+/** Pauses or resumes the queue r->subject, as r->action says. r->done stays 0 if the queue was in that state
+ *  already. */
+RELMQ_CHECK relmq_code relmq__pause_switch(relmq__record *r, relmq_error *err);
+
+typedef struct relmq__pause_progress { /* how far a queue's consumers obey its pause; borrows the reports */
+	size_t stopped, going;         /* `going`: not stopped yet */
+	size_t subscribed;             /* processes that are subscribed, in whichever state */
+	const relmq__report *first;    /* the process that started first among those `going` */
+} relmq__pause_progress;
+
+relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const relmq__queue_row *row);
+
+#endif

@@ -1,3 +1,0 @@
-list(APPEND relmq_admin_sources
-    admin/pause/command.c
-    admin/pause/pause.c)

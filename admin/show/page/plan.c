@@ -1,0 +1,86 @@
+/* admin/show/page/plan.c - one field for each member of an action. A missing field is NULL, and an empty one is "". */
+#include "admin/show/page/plan.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/show/page/html.h"
+#include "base/error.h"
+
+#define TEXTS(X) \
+	X(token) \
+	X(seal) X(queue) X(search) X(exchange) X(routing_key) X(saga) X(saga_id) X(to_exchange) X(to_routing_key)
+
+static void add(relmq__buf *out, const char *name, const char *value, size_t len)
+{
+	if (value == NULL)
+		return;
+	relmq__buf_addf(out, "&%s=", name);
+	relmq__html_url_value(out, value, len);
+}
+
+void relmq__plan_write(relmq__buf *out, const relmq__action *a)
+{
+	relmq__buf_addf(out, "do=%s%s%s", relmq__action_names[a->kind], a->item_count == 0 ? "&all=1" : "",
+	    a->forced ? "&forced=1" : "");
+#define X(member) add(out, #member, a->member, a->member != NULL ? strlen(a->member) : 0);
+	TEXTS(X)
+#undef X
+	if (a->group != 0)
+		relmq__buf_addf(out, "&group=%s", relmq__label_number(a->group).text);
+	for (size_t i = 0; i < a->item_count; i++)
+		relmq__buf_addf(out, "&item=%s", relmq__label_number(a->items[i]).text);
+	add(out, "body", a->body, a->body_len);
+}
+
+static const char *value_of(const relmq__form *form, const char *name)
+{
+	const relmq__field *f = relmq__form_find(form, name);
+	return f != NULL ? f->value : NULL;
+}
+
+static void read_action(relmq__plan *p)
+{
+	relmq__action *a = &p->action;
+	const char *kind = value_of(&p->form, "do");
+
+	while (a->kind < RELMQ__ACT_KINDS && (kind == NULL || strcmp(kind, relmq__action_names[a->kind]) != 0))
+		a->kind++;
+
+#define X(member) a->member = value_of(&p->form, #member);
+	TEXTS(X)
+#undef X
+	a->group = relmq__form_number(&p->form, "group");
+	a->forced = value_of(&p->form, "forced") != NULL;
+
+	a->items = p->items;
+	for (const relmq__field *f = p->form.fields; f < p->form.fields + p->form.count; f++) {
+		if (strcmp(f->name, "item") == 0)
+			p->items[a->item_count++] = strtoull(f->value, NULL, 10);
+		if (strcmp(f->name, "body") == 0) {
+			a->body = f->value;
+			a->body_len = f->len;
+		}
+	}
+}
+
+relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq_error *err)
+{
+	if (form != NULL)
+		p->form = *form;
+	if (text != NULL) {
+		p->text = strdup(text);
+		if (p->text == NULL)
+			return relmq__fail_nomem(err);
+	}
+
+	relmq__form_parse(&p->form, p->text);
+	read_action(p);
+	if (p->action.kind == RELMQ__ACT_KINDS || p->form.too_many)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "this address names no action");
+
+	/* A form in which no box is ticked must not mean everything. */
+	if (p->action.item_count == 0 && value_of(&p->form, "all") == NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing is chosen: go back, and tick at least one box");
+	return RELMQ_OK;
+}

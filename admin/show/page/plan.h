@@ -1,0 +1,25 @@
+/* admin/show/page/plan.h - an action as the fields of a link or a form. A link carries the fields to a preview, which
+ * signs them, so the server keeps nothing between a preview and its confirmation. */
+#ifndef RELMQ_ADMIN_SHOW_PAGE_PLAN_H
+#define RELMQ_ADMIN_SHOW_PAGE_PLAN_H
+
+#include <relmq/error.h>
+
+#include "admin/show/page/form.h"
+#include "base/buf.h"
+#include "records/actions/action.h"
+
+typedef struct relmq__plan {
+	relmq__action action;
+	relmq__form form;
+	uint64_t items[RELMQ__FORM_FIELDS];
+	char *text;
+} relmq__plan;
+
+/** Appends the query of a URL: all of `a` but who, why and rate. */
+void relmq__plan_write(relmq__buf *out, const relmq__action *a);
+/** Reads the action from the fields of `form`, which it borrows, and then from `text`. Either may be NULL. `p` must be
+ *  zero; free `p->text` in any case. */
+RELMQ_CHECK relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq_error *err);
+
+#endif

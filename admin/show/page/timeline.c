@@ -1,0 +1,153 @@
+/* admin/show/page/timeline.c - the page "/trace". Where a message is now comes before its timeline, because a phone
+ * shows the top of a page first. */
+#include <string.h>
+
+#include "admin/show/page/acting.h"
+#include "admin/trace/timeline/trace.h"
+
+static const int64_t day_us = 86'400'000'000;
+
+/* The tone of an event's name or a place's state. */
+static const char *tone_of(const char *word)
+{
+	static const struct {
+		const char *word, *tone;
+	} tones[] = { { "done", "good" }, { "failed", "warn" }, { "refused", "warn" }, { "retrying", "warn" },
+		{ "held", "warn" }, { "holding", "warn" }, { "behind", "warn" }, { "paused", "warn" },
+		{ "parked", "warn" }, { "abandoned", "warn" }, { "lost", "warn" }, { "undoing", "warn" },
+		{ "stuck", "warn" }, { "service", "warn" }, { RELMQ__TRACE_STEP, "good" } };
+
+	for (size_t i = 0; i < sizeof(tones) / sizeof(tones[0]); i++)
+		if (strcmp(tones[i].word, word) == 0)
+			return tones[i].tone;
+	return "";
+}
+
+/* Names the message unless the headline does. An id with an escaped byte gets no link: the link would not find it. */
+static void write_subject(relmq__buf *out, const relmq__page_search *search, const char *msg_id, const char *consumer,
+    const char *saga, const char *service)
+{
+	const size_t len = strlen(msg_id);
+	const bool named = len > 0 && (search->by_key || len != search->len || memcmp(msg_id, search->text, len) != 0);
+
+	RELMQ__HTML(out, "<small>");
+	if (named && strstr(msg_id, "\\x") == NULL)
+		relmq__page_trace_link(out, msg_id, len);
+	else if (named)
+		RELMQ__HTML(out, "%s", msg_id);
+	if (consumer[0] != '\0')
+		RELMQ__HTML(out, "%sconsumer %s", named ? " · " : "", consumer);
+	if (saga[0] != '\0')
+		RELMQ__HTML(out, "%ssaga %s", named ? " · " : "", saga);
+	if (service != NULL)
+		RELMQ__HTML(
+		    out, "%sat <b>%s</b>", named || consumer[0] != '\0' || saga[0] != '\0' ? " · " : "", service);
+	RELMQ__HTML(out, "</small>");
+}
+
+static void write_buttons(relmq__buf *out, const relmq__trace_place *place)
+{
+	const bool parked = strcmp(place->state, "parked") == 0;
+	if (!relmq__page_acts || place->service != NULL || strstr(place->msg_id, "\\x") != NULL)
+		return;
+
+	for (relmq__saga_state s = RELMQ__SAGA_RUNNING; place->saga[0] != '\0' && s <= RELMQ__SAGA_STUCK; s++)
+		if (strcmp(place->state, relmq__sagas_state_word(s)) == 0)
+			relmq__page_saga_buttons(out, place->saga, place->msg_id, s);
+
+	if (strcmp(place->state, "paused") == 0) {
+		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='./'>See the problem</a></div>");
+	} else if (strstr(place->command, "relmq waiting") == place->command) {
+		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='waiting?");
+		relmq__html_parameter(out, "search", place->msg_id);
+		RELMQ__HTML(out, "'>Retry or park</a></div>");
+	} else if (parked || strstr(place->command, "relmq outbox") == place->command) {
+		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?", parked ? "message" : "outbox");
+		relmq__html_parameter(out, "id", parked ? place->msg_id : NULL);
+		RELMQ__HTML(out, "'>%s</a></div>", parked ? "Open the message" : "See the failed rows");
+	}
+}
+
+/* Links a duplicate to the message that came first. The link changes nothing, so a read-only page has it too. */
+static void write_first(relmq__buf *out, const relmq__trace_place *place)
+{
+	const char *first = place->duplicate_of;
+	if (first == NULL || first[0] == '\0' || strstr(first, "\\x") != NULL)
+		return;
+
+	RELMQ__HTML(out, "<p>The message that came first: ");
+	relmq__page_trace_link(out, first, strlen(first));
+	RELMQ__HTML(out, "</p>");
+}
+
+static void write_places(relmq__buf *out, const relmq__page_search *search, const relmq__trace *trace)
+{
+	const char *subject = search->by_key && trace->message_count == 0 ? "This" : "The message";
+
+	RELMQ__HTML(out, "<section id='now'><h2>Now</h2>\n");
+	for (size_t i = 0; i < trace->place_count; i++) {
+		const relmq__trace_place *place = &trace->places[i];
+
+		RELMQ__HTML(out, "<article class='card %s'><div class='head'><h3 class='tone'>%s</h3>",
+		    tone_of(place->state), place->state);
+		write_subject(out, search, place->msg_id, place->consumer, place->saga, place->service);
+		RELMQ__HTML(out, "</div><p>%s ", place->saga[0] != '\0' ? "The saga" : subject);
+		relmq__html_prose(out, place->text);
+		RELMQ__HTML(out, "</p>");
+
+		write_first(out, place);
+		relmq__page_command(out, place->command);
+		write_buttons(out, place);
+		RELMQ__HTML(out, "</article>\n");
+	}
+
+	for (size_t i = 0; i < trace->note_count; i++)
+		relmq__page_prose(out, "quiet", trace->notes[i]);
+	RELMQ__HTML(out, "</section>\n");
+}
+
+void relmq__page_timeline(relmq__buf *out, const relmq__page_search *search, const relmq__trace *trace)
+{
+	if (trace->event_count == 0)
+		return;
+
+	RELMQ__HTML(out, "<section id='timeline'><h2>Timeline, UTC</h2><div class='card'><ol class='timeline'>\n");
+	for (size_t i = 0; i < trace->event_count; i++) {
+		const relmq__trace_event *event = &trace->events[i];
+		const relmq__label at = relmq__label_time(event->at_us);
+		const char *hour = strchr(at.text, ' ');
+		const bool same_day = i > 0 && event->at_us / day_us == event[-1].at_us / day_us;
+
+		RELMQ__HTML(out, "<li class='%s'><div class='head'><b>%s</b><small><time>%s</time>",
+		    tone_of(event->name), event->name, same_day && hour != NULL ? hour + 1 : at.text);
+		if (i > 0 && event->at_us - event[-1].at_us >= 1000)
+			RELMQ__HTML(out, " · +%s", relmq__label_span((event->at_us - event[-1].at_us) / 1000).text);
+		RELMQ__HTML(out, "</small></div><p>%s</p>", event->text);
+		write_subject(out, search, event->msg_id, event->consumer, event->saga, event->service);
+		RELMQ__HTML(out, "</li>\n");
+	}
+
+	RELMQ__HTML(out, "</ol></div></section>\n");
+}
+
+void relmq__page_trace(const relmq__page_search *search, const relmq__trace *trace, const char *error, relmq__buf *out)
+{
+	relmq__page_begin(out, "Trace");
+	if (search->len > 0)
+		RELMQ__HTML(out, "<h1 class='search'><small>Trace of the %s</small><br>%.*s</h1>\n",
+		    search->by_key ? "business key" : "message id", (int) search->len, search->text);
+	else
+		RELMQ__HTML(out, "<h1>Trace a message</h1>\n");
+
+	relmq__page_trace_form(out, search);
+	if (trace != NULL) {
+		if (trace->more)
+			RELMQ__HTML(out, "<p class='card warn'>More messages match than are shown.</p>\n");
+		write_places(out, search, trace);
+		relmq__page_timeline(out, search, trace);
+	} else if (error != NULL) {
+		relmq__page_sentence(out, error);
+	}
+
+	relmq__page_end(out);
+}

@@ -1,0 +1,120 @@
+/* admin/trace/timeline/command.c - `relmq trace`: prints a trace as text or JSON. */
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/trace/timeline/search.h"
+#include "admin/trace/timeline/trace.h"
+#include "base/error.h"
+#include "program/program.h"
+#include "program/proposal.h"
+#include "schema/migrate.h"
+#include "json/write.h"
+
+enum { LOCK_WAIT_S = 5 };
+
+typedef struct trace_options {
+	const char *what;
+	bool by_key, json;
+	int64_t since_ms; /* 0: not given */
+} trace_options;
+
+/* Returns an exit status. */
+static int read_request(trace_options *r, const relmq__args *a)
+{
+	const char *key = relmq__args_text(a, "--key");
+	size_t count = a->operand_count;
+	for (size_t i = 0; i < a->option_count; i++)
+		count += strcmp(a->options[i].name, "--key") == 0;
+
+	*r = (trace_options){ key != NULL ? key : a->operands[0], key != NULL, relmq__args_has(a, "--json"),
+		relmq__args_number(a, "--since", 0) };
+	if (count != 1)
+		return relmq__program_misuse("trace takes one ID, one PREFIX/ or --key KEY");
+	if (r->since_ms > 0 && !r->by_key)
+		return relmq__program_misuse("trace: --since needs --key; an id is found at any age");
+	if (r->what[0] == '\0' || strlen(r->what) > RELMQ__TRACE_ID_MAX)
+		return relmq__program_misuse("trace: an id or key has 1 to %d bytes", RELMQ__TRACE_ID_MAX);
+	return RELMQ__EXIT_OK;
+}
+
+static void print_subject(const char *msg_id, const char *consumer, const char *saga, const char *service)
+{
+	(void) printf("%s", msg_id);
+	if (consumer[0] != '\0')
+		(void) printf(" (%s)", consumer);
+	if (saga[0] != '\0')
+		(void) printf(" (saga %s)", saga);
+	if (service != NULL)
+		(void) printf(" at %s", service);
+}
+
+static void print_text(const relmq__trace *t)
+{
+	bool proposes = false;
+
+	for (size_t i = 0; i < t->event_count; i++) {
+		const relmq__trace_event *e = &t->events[i];
+		relmq__trace_begin_line(e, 9);
+		print_subject(e->msg_id, e->consumer, e->saga, e->service);
+		(void) printf("  %s\n", e->text);
+	}
+	if (t->event_count > 0)
+		(void) printf("\n");
+
+	for (size_t i = 0; i < t->note_count; i++)
+		(void) printf("note: %s\n", t->notes[i]);
+
+	for (size_t i = 0; i < t->place_count; i++) {
+		const relmq__trace_place *p = &t->places[i];
+		(void) printf("now: ");
+		print_subject(p->msg_id, p->consumer, p->saga, p->service);
+		(void) printf(" %s\n", p->text);
+		if (p->command[0] != '\0')
+			(void) printf("     %s\n", p->command);
+		proposes = proposes || (p->command[0] != '\0' && p->service == NULL);
+	}
+
+	if (proposes && relmq__proposal_note()[0] != '\0')
+		(void) printf("note: %s\n", relmq__proposal_note());
+}
+
+int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
+{
+	trace_options r;
+	relmq__db db;
+	relmq__trace t = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+
+	int status = read_request(&r, a);
+	if (status != RELMQ__EXIT_OK)
+		return status;
+
+	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_check_version(&db, false, &err);
+	if (code == RELMQ_OK && r.by_key)
+		code = relmq__trace_read_key(&t, &db, s, r.what, r.since_ms, &err);
+	else if (code == RELMQ_OK)
+		code = relmq__trace_read(&t, &db, s, r.what, false, &err);
+	relmq__db_close(&db);
+
+	if (code == RELMQ_OK) {
+		relmq__buf json = { 0 };
+		relmq__trace_ask_services(&t, s, r.what, r.by_key);
+		relmq__trace_count_queues(&t, s);
+
+		bool printed = true;
+		if (r.json) {
+			relmq__trace_json(&t, false, &json);
+			printed = relmq__json_put(&json, stdout);
+		} else {
+			print_text(&t);
+		}
+		if (!printed || t.failed)
+			code = relmq__fail_nomem(&err);
+	}
+
+	status = t.message_count + t.saga_count + t.step_count > 0 ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+	relmq__trace_free(&t);
+	return code == RELMQ_OK ? status : relmq__program_fail("trace: %s", err.text);
+}

@@ -1,0 +1,96 @@
+/* admin/trace/timeline/message.c - turns the rows of one message id into events and places. Several tables may know a
+ * message. Each row offers a place in words, and lookup/where.h says which offer is true for each consumer. */
+#include <string.h>
+
+#include "admin/audit/rounds/audit.h"
+#include "admin/trace/timeline/rows.h"
+
+/* The first offer with the state that relmq__where_find() has given for the question; or NULL. A duplicate is done for
+ * that function, and its row of message_failure may say "done" too, so a duplicate's offer goes before the others. */
+static const struct offer *true_offer(const relmq__traced *traced, size_t question)
+{
+	const struct offer *found = NULL;
+
+	for (const struct offer *o = traced->offers; o < traced->offers + traced->offer_count; o++) {
+		if (o->question != question || o->state != traced->questions[question].state)
+			continue;
+		if (found == NULL || o->place.duplicate_of != NULL)
+			found = o;
+	}
+	return found;
+}
+
+/* Adds one of the offered places to the trace for each consumer. */
+static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
+{
+	relmq__trace_search *s = traced->search;
+
+	for (size_t i = 0; i < traced->question_count; i++) {
+		traced->questions[i].id = id->bytes;
+		traced->questions[i].id_len = id->len;
+	}
+
+	if (s->code == RELMQ_OK)
+		s->code = relmq__where_find(&s->finder, traced->questions, traced->question_count, false, s->err);
+
+	for (size_t i = 0; i < traced->question_count; i++) {
+		const struct offer *o = true_offer(traced, i);
+		if (o == NULL)
+			continue;
+
+		relmq__trace_add_place(traced->trace, &o->place);
+		traced->trace->in_broker = traced->trace->in_broker || relmq__trace_asks_status(o->place.command);
+		traced->sent = false;
+	}
+}
+
+static void note_missing(relmq__traced *traced)
+{
+	relmq__trace_add_note(
+	    traced->trace, TEXT("the audit has found %s missing at queue %s", traced->id, text(traced, 1)));
+}
+
+/* An event may be done at one subscriber, and lost at another, which then has no row of it. */
+static void read_sought(relmq__traced *traced)
+{
+	relmq__trace_rows(traced, note_missing,
+	    TEXT("SELECT '', queue FROM message_sought FORCE INDEX (msg_id) WHERE msg_id = %s AND state = %d LIMIT %d",
+	        traced->literal, RELMQ__SOUGHT_MISSING, ROWS_MAX));
+}
+
+void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
+{
+	relmq__trace *t = s->trace;
+	size_t places_before = t->place_count;
+	relmq__traced traced = { .search = s, .trace = t };
+
+	traced.id = relmq__trace_printable(t, id->bytes, id->len);
+	traced.literal = relmq__trace_literal(t, id->bytes, id->len);
+	traced.operand = relmq__trace_operand(t, id->bytes, id->len);
+
+	if (s->finder.has_actions)
+		relmq__trace_actions(&traced);
+	relmq__trace_outbox(&traced);
+	if (s->finder.has_failures)
+		relmq__trace_failures(&traced);
+	relmq__trace_parked(&traced);
+	relmq__trace_deferred(&traced);
+	relmq__trace_inbox(&traced);
+	relmq__trace_steps_of_id(s, id);
+	if (s->has_sought)
+		read_sought(&traced);
+	if (traced.acted_on != NULL)
+		relmq__trace_offer_recorded(&traced);
+
+	choose_places(&traced, id);
+	if (traced.sent) {
+		place(&traced, "sent",
+		    without_broker(&traced)
+		        ? "was sent, and no queue has a record of it any more"
+		        : "was sent: it lies in a queue, a handler has it, or another program took it",
+		    RELMQ__TRACE_ASK_STATUS);
+		t->in_broker = true;
+	}
+
+	t->message_count += t->place_count > places_before;
+}

@@ -1,0 +1,84 @@
+/* admin/trace/timeline/timeline.h - a trace as data. Knows no table. Without memory, a function sets `failed` and
+ * returns "", so the caller checks once at the end.
+ *
+ * The trace owns all its texts. They are never NULL, and are printable UTF-8 in one line: other bytes show as \xNN.
+ * They hold what users wrote, so HTML must escape them. */
+#ifndef RELMQ_ADMIN_TRACE_TIMELINE_TIMELINE_H
+#define RELMQ_ADMIN_TRACE_TIMELINE_TIMELINE_H
+
+#include "base/buf.h"
+#include "records/queues/layout.h"
+
+#define RELMQ__TRACE_ASK_STATUS "relmq status --problems" /* the command of a message that may lie in a queue */
+
+/* The names of the events for a step that is done, and for one that is not. */
+#define RELMQ__TRACE_STEP       "step"
+#define RELMQ__TRACE_STEP_BEGUN "begun"
+
+enum { RELMQ__TRACE_MESSAGES_MAX = 100, RELMQ__TRACE_TIME_SIZE = 32 };
+
+typedef struct relmq__trace_event {
+	int64_t at_us;        /* since 1970, by the database's clock */
+	const char *msg_id;   /* for a step that names no message: its entity */
+	const char *consumer; /* "": the outbox */
+	const char *name;     /* one word: "written", "failed", "done" ... */
+	const char *text;
+	const char *saga;    /* the kind of saga whose id is `msg_id`; "": the event is about a message */
+	const char *service; /* that knows the event; NULL: this database */
+} relmq__trace_event;
+
+/* Where a message is now. A message has one place for each consumer that knows it. */
+typedef struct relmq__trace_place {
+	const char *msg_id, *consumer;
+	const char *state; /* one word: see monitoring/README.md#trace-states */
+	const char *text;
+	const char *command;      /* for a shell; "": no command helps */
+	const char *saga;         /* the kind of saga whose id is `msg_id`; "": this is a message's place */
+	const char *service;      /* that knows the place, and where `command` is to be run; NULL: this database */
+	const char *queue;        /* in which the message is parked or waits; NULL or "": not known */
+	const char *duplicate_of; /* in the state "duplicate": the message that came first, or ""; otherwise NULL */
+} relmq__trace_place;
+
+typedef struct relmq__trace {
+	relmq__trace_event *events; /* oldest first */
+	size_t event_count;
+	relmq__trace_place *places; /* at least one: the state is "unknown" without a message or saga */
+	size_t place_count;
+	const char **notes; /* sentences about what the trace could not see */
+	size_t note_count;
+	size_t message_count, saga_count, step_count; /* all 0: nothing was found */
+	bool more;                                    /* more messages match than the trace has */
+	bool in_broker;         /* the message may lie in a work queue: relmq__trace_count_queues() tells more */
+	bool failed;            /* out of memory */
+	relmq__layouts layouts; /* the queues' partitions; read only if `in_broker` */
+	struct relmq__trace_text *texts;
+} relmq__trace;
+
+void relmq__trace_free(relmq__trace *t);
+
+/* Formats a text. The trace owns it, like the texts that the next functions return. */
+const char *relmq__trace_format(relmq__trace *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/** Copies the buffer's text into the trace, and frees the buffer. */
+const char *relmq__trace_take(relmq__trace *t, relmq__buf *buf);
+/** Any bytes as printable text. */
+const char *relmq__trace_printable(relmq__trace *t, const char *bytes, size_t len);
+/** Any bytes as one word of a shell command. */
+const char *relmq__trace_word(relmq__trace *t, const char *bytes, size_t len);
+/** The same as a command's last operand, with the blank before it. */
+const char *relmq__trace_operand(relmq__trace *t, const char *bytes, size_t len);
+/** The command with this process's configuration. */
+const char *relmq__trace_command(relmq__trace *t, const char *command);
+/** Is the command RELMQ__TRACE_ASK_STATUS, for any configuration? */
+bool relmq__trace_asks_status(const char *command);
+/** Writes a time such as "2026-03-01 09:30:00.123", in UTC. */
+void relmq__trace_time(int64_t at_us, char out[RELMQ__TRACE_TIME_SIZE]);
+/** Prints the event's time, and its name in a column of `width`. The caller continues the line. */
+void relmq__trace_begin_line(const relmq__trace_event *e, int width);
+
+/** Keeps the events in the order of their times. */
+void relmq__trace_add_event(relmq__trace *t, const relmq__trace_event *event);
+/** Names this process's configuration in the commands of a place of this database. */
+void relmq__trace_add_place(relmq__trace *t, const relmq__trace_place *place);
+void relmq__trace_add_note(relmq__trace *t, const char *note);
+
+#endif

@@ -1,3 +1,0 @@
-list(APPEND relmq_admin_sources
-    admin/waiting/command.c
-    admin/waiting/find.c)

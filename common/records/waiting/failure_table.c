@@ -1,0 +1,265 @@
+/* records/waiting/failure_table.c - INSERTs for new failures and parked messages, and joined UPDATEs for their later
+ * states. */
+#include "records/waiting/failure_table.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "db/list.h"
+#include "db/literal.h"
+#include "db/times.h"
+#include "records/losses/loss.h"
+#include "records/message/inbox.h"
+
+enum { SHORT_MAX = 255, STATEMENT_BYTES = 256 << 10 };
+
+/* A failure is recorded before the message is parked. After this time, the parking queue should have the message. */
+#define ARRIVED    "f.state = " RELMQ__SQL_FAILURE_PARKED " AND f.state_at < NOW(6) - INTERVAL 2 SECOND"
+
+#define IS_DROPPED "f.state = " RELMQ__SQL_FAILURE_DROPPED
+
+/* The message of the row `f` has a row in message_parked, whose replay has not begun. */
+#define IN_TABLE                                                                                               \
+	"(SELECT 1 FROM message_parked p FORCE INDEX (msg_id) WHERE p.msg_id = f.msg_id AND p.queue = f.queue" \
+	" AND p.digest IS NOT NULL AND p.replayed_at IS NULL LIMIT 1)"
+
+/* A key that is longer than its column, as a foreign publisher may send, is stored as empty. */
+static void add_failure(relmq__buf *sql, const relmq__failure *f)
+{
+	relmq__sql_addf(sql, "(%s:bytes,%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,%d," RELMQ__FROM_NOW,
+	    f->consumer, RELMQ__BYTES(f->id), f->queue, f->key.len <= SHORT_MAX ? (int) f->key.len : 0,
+	    (const char *) f->key.bytes, f->reason, f->reason, f->attempt, (int) f->state,
+	    (long long) f->delay_ms * 1000);
+	relmq__buf_addf(sql, ",%lld,%llu,NOW(6))", (long long) f->created_us, (unsigned long long) f->payload_hash);
+}
+
+relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql,
+	    "INSERT INTO message_failure (consumer, msg_id, queue, business_key, first_reason, reason, attempt, state,"
+	    " state_at, copy_created_us, copy_hash, copy_failed_at) VALUES ");
+
+	for (size_t i = 0; i < count; i++) {
+		relmq__buf_adds(&sql, i > 0 ? "," : "");
+		add_failure(&sql, &failures[i]);
+	}
+
+	relmq__buf_adds(&sql,
+	    " ON DUPLICATE KEY UPDATE failures = failures + 1, failed_at = NOW(6), queue = VALUES(queue),"
+	    " business_key = VALUES(business_key), reason = VALUES(reason), attempt = VALUES(attempt),"
+	    " state = VALUES(state), state_at = VALUES(state_at), copy_created_us = VALUES(copy_created_us),"
+	    " copy_hash = VALUES(copy_hash), copy_failed_at = NOW(6)");
+
+	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* A NUL follows each row, so that a long list can be written by several statements. */
+void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f)
+{
+	if (f->id.len == 0)
+		return;
+
+	if (f->consumer != NULL)
+		relmq__sql_addf(rows, "(%s:bytes", f->consumer);
+	else
+		relmq__sql_addf(rows, "((SELECT NULLIF(inbox, '') FROM relmq_layout WHERE queue = %s:bytes)", f->queue);
+
+	relmq__sql_addf(rows, ",%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,0,%d,%lld,%llu,NOW(6))",
+	    RELMQ__BYTES(f->id), f->queue, f->key.len <= SHORT_MAX ? (int) f->key.len : 0, (const char *) f->key.bytes,
+	    f->reason, f->reason, f->attempt, (int) f->state, (long long) f->created_us,
+	    (unsigned long long) f->payload_hash);
+	relmq__buf_add(rows, "", 1);
+}
+
+/* The assignments run in their order, so `state` and `queue` come after those that read them. */
+static void add_parked_again(relmq__buf *sql)
+{
+	relmq__buf_addf(sql,
+	    "state_at = IF(state = %d OR state = VALUES(state) AND queue = VALUES(queue), state_at, NOW(6)),"
+	    " state = IF(state = %d, state, VALUES(state)), queue = VALUES(queue),"
+	    " copy_created_us = VALUES(copy_created_us), copy_hash = VALUES(copy_hash), copy_failed_at = failed_at",
+	    RELMQ__FAILURE_DONE, RELMQ__FAILURE_DONE);
+}
+
+relmq_code relmq__failure_write_moved(
+    relmq__db *db, relmq__buf *rows, relmq__failure_state state, bool in_transaction, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq_code code = rows->failed ? relmq__fail_nomem(err) : RELMQ_OK;
+	for (size_t at = 0; code == RELMQ_OK && at < rows->len;) {
+		relmq__buf_reset(&sql);
+		relmq__buf_adds(&sql,
+		    "INSERT INTO message_failure (consumer, msg_id, queue, business_key, first_reason, reason, attempt,"
+		    " failures, state, copy_created_us, copy_hash, copy_failed_at) VALUES ");
+		for (size_t first = at; at < rows->len && at - first < STATEMENT_BYTES;
+		     at += strlen(rows->data + at) + 1)
+			relmq__buf_addf(&sql, "%s%s", at > first ? "," : "", rows->data + at);
+
+		relmq__buf_adds(&sql, " ON DUPLICATE KEY UPDATE ");
+		if (state == RELMQ__FAILURE_PARKED)
+			add_parked_again(&sql);
+		else
+			relmq__buf_adds(&sql, "state = state");
+
+		code =
+		    in_transaction ? relmq__db_run(db, &sql, NULL, err) : relmq__db_run_short_wait(db, &sql, NULL, err);
+	}
+
+	relmq__buf_free(&sql);
+	relmq__buf_free(rows);
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+}
+
+static void add_short_select(const relmq__db *db, relmq__buf *sql)
+{
+	relmq__buf_adds(
+	    sql, db->is_mariadb ? RELMQ__DB_MARIADB_SHORT_SELECT : "SELECT /*+ SET_VAR(lock_wait_timeout = 1) */");
+}
+
+/* A retry that is a minute overdue may have been lost, so it no longer counts as waiting. */
+relmq_code relmq__failure_read_waiting(
+    relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	add_short_select(db, &sql);
+	relmq__list_join(&sql,
+	    " j.n, f.copy_created_us, f.copy_hash, IF(j.in_table = 0 AND " ARRIVED ", f.queue, NULL), "
+	    "IF(" IS_DROPPED ", " RELMQ__TIMESTAMP_US("f.state_at") ", NULL), f.queue FROM",
+	    ids, "n INT, id VARCHAR(510), in_table INT",
+	    " STRAIGHT_JOIN message_failure f FORCE INDEX (PRIMARY) ON f.msg_id = UNHEX(j.id)");
+
+	relmq__sql_addf(&sql,
+	    " AND f.consumer = %s:bytes WHERE f.copy_failed_at = f.failed_at AND (f.state = " RELMQ__SQL_FAILURE_PARKED
+	    " OR f.state = " RELMQ__SQL_FAILURE_RETRYING " AND f.state_at > NOW(6) - INTERVAL 1 MINUTE"
+	    " OR " IS_DROPPED ")",
+	    consumer);
+	if (any_in_table) /* with RabbitMQ, a consumer may lack the right to read message_parked */
+		relmq__buf_adds(&sql, " AND (j.in_table = 0 OR " IS_DROPPED " OR " IN_TABLE ")");
+
+	relmq_code code = relmq__db_ask(db, &sql, rows, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+relmq_code relmq__failure_exists(relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	int64_t count = 0;
+	add_short_select(db, &sql);
+	relmq__sql_addf(&sql, " COUNT(*) FROM message_failure WHERE consumer = %s:bytes AND msg_id = %.*s:bytes",
+	    consumer, RELMQ__BYTES(id));
+
+	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, 0, &count, err, "%s", sql.data);
+	relmq__buf_free(&sql);
+	*exists = count > 0;
+	return code;
+}
+
+relmq_code relmq__failure_read_parked(relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	add_short_select(db, &sql);
+	relmq__sql_addf(&sql,
+	    " NULL, %s FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
+	    " AND state = " RELMQ__SQL_FAILURE_DROPPED,
+	    RELMQ__TIMESTAMP_US("MAX(state_at)"), queue);
+	relmq__sql_addf(&sql,
+	    " UNION ALL (SELECT msg_id, NULL FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
+	    " AND state = " RELMQ__SQL_FAILURE_PARKED " LIMIT %d)",
+	    queue, most);
+
+	relmq_code code = relmq__db_ask(db, &sql, rows, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static relmq_code count_parked(
+    relmq__db *db, const char *queue, const char *condition, int64_t most, int64_t *count, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	add_short_select(db, &sql);
+	relmq__sql_addf(&sql,
+	    " COUNT(*) FROM (SELECT 1 FROM message_failure f WHERE f.queue = %s:bytes AND " ARRIVED
+	    "%s LIMIT %lld) few",
+	    queue, condition, (long long) most);
+
+	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, 0, count, err, "%s", sql.data);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* With RabbitMQ, a consumer may lack the right to read message_parked. */
+relmq_code relmq__failure_count_parked(relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq_error *err)
+{
+	relmq_code code = count_parked(db, queue, " AND " IN_TABLE " IS NULL", most, count, err);
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? count_parked(db, queue, "", most, count, err)
+	                                                             : code;
+}
+
+relmq_code relmq__failure_count_in_broker(
+    relmq__db *db, const char *queue, relmq__retries which, int64_t *count, relmq_error *err)
+{
+	return relmq__db_number(db, 0, count, err,
+	    "SELECT COUNT(*) FROM message_failure f WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_RETRYING
+	    " AND state_at %s NOW(6)"
+	    " AND NOT EXISTS (SELECT 1 FROM message_deferred d WHERE d.consumer = f.consumer AND d.msg_id = f.msg_id)"
+	    " AND NOT EXISTS (SELECT 1 FROM message_inbox i WHERE i.consumer = f.consumer AND i.msg_id = f.msg_id"
+	    " AND i.state = " RELMQ__SQL_INBOX_DONE ")",
+	    queue, which == RELMQ__RETRIES_DUE ? "<=" : ">");
+}
+
+void relmq__failure_list_add(relmq__failure_list *list, amqp_bytes_t queue, amqp_bytes_t id)
+{
+	if (id.len == 0)
+		return;
+	relmq__list_row(&list->json);
+	relmq__list_bytes(&list->json, queue.bytes, queue.len);
+	relmq__list_bytes(&list->json, id.bytes, id.len);
+	list->count++;
+}
+
+void relmq__failure_list_free(relmq__failure_list *list)
+{
+	relmq__buf_free(&list->json);
+	*list = (relmq__failure_list){ 0 };
+}
+
+relmq_code relmq__failure_move(
+    relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	if (list->json.failed)
+		return relmq__fail_nomem(err);
+
+	relmq__list_join(&sql, "UPDATE", &list->json, "queue VARCHAR(510), id VARCHAR(510)",
+	    " STRAIGHT_JOIN message_failure f FORCE INDEX (msg_id)"
+	    " ON f.msg_id = UNHEX(j.id) AND f.queue = UNHEX(j.queue)");
+	relmq__buf_addf(&sql, " SET f.state = %d, f.state_at = %s WHERE f.state <> %d AND f.failed_at <= %s", (int) to,
+	    at, RELMQ__FAILURE_DONE, at);
+
+	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* A parked message that was lost with its queue is left out, or it would seem to be parked at `heir`. */
+relmq_code relmq__failures_hand_over(
+    relmq__db *db, const char *queue, const char *heir, const char *inbox, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err,
+	    "UPDATE IGNORE message_failure f SET queue = %s:bytes, consumer = %s:bytes,"
+	    " state_at = IF(state = " RELMQ__SQL_FAILURE_RETRYING ", NOW(6), state_at),"
+	    " state = IF(state = " RELMQ__SQL_FAILURE_RETRYING ", %d, state) WHERE queue = %s:bytes"
+	    " AND IF(state = " RELMQ__SQL_FAILURE_PARKED ", NOT EXISTS (SELECT 1 FROM relmq_loss l"
+	    " WHERE l.queue = f.queue AND l.noticed_at > f.state_at AND " RELMQ__SQL_TOOK_PARKED
+	    "), consumer = %s:bytes)",
+	    heir, inbox, RELMQ__FAILURE_REPLAYED, queue, inbox);
+}
+
+relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err, "DELETE FROM message_failure WHERE queue = %s:bytes", queue);
+}

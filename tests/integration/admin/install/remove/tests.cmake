@@ -1,0 +1,1 @@
+relmq_python_test(integration.admin_removing test_removing SERVERS TIMEOUT 900)
