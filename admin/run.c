@@ -10,6 +10,7 @@
 #include "admin/develop/idle/idle.h"
 #include "base/log.h"
 #include "base/log_output.h"
+#include "base/minmax.h"
 #include "base/thread.h"
 #include "consumer/daemon.h"
 #include "program/program.h"
@@ -92,7 +93,7 @@ static int run_all(const relmq__settings *s, const relmq__idle_options *idle, bo
 	relmq__admin_stop();
 	for (size_t i = 0; i < started; i++) {
 		(void) pthread_join(parts[i].thread, NULL);
-		parts_status = parts[i].status > parts_status ? parts[i].status : parts_status;
+		parts_status = relmq__max(parts[i].status, parts_status);
 	}
 	relmq__exporter_stop();
 

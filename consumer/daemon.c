@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/engine/engine.h"
 #include "consumer/external/twice.h"
 #include "consumer/handlers/factory.h"
@@ -89,7 +90,7 @@ static relmq_code allow_open_files(const relmq__consumer_settings *s, relmq_erro
 	if (calls == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
 		return RELMQ_OK;
 
-	limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
+	limit.rlim_cur = relmq__min(wanted, limit.rlim_max);
 	if (limit.rlim_cur >= least && setrlimit(RLIMIT_NOFILE, &limit) == 0)
 		return RELMQ_OK;
 

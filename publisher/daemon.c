@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "base/log.h"
+#include "base/minmax.h"
 #include "program/usage.h"
 #include "publisher/relay.h"
 
@@ -19,7 +20,7 @@ int relmq__relay_daemon_check(const relmq__settings *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 
 	relmq__mysql_settings mysql = relmq__lease_bound_session(s, LOCK_WAIT_S);
-	mysql.connect_timeout_ms = relmq__earlier(mysql.connect_timeout_ms, CHECK_MS);
+	mysql.connect_timeout_ms = relmq__min(mysql.connect_timeout_ms, CHECK_MS);
 	relmq_code code = RELMQ_OK;
 	if (s->broker != RELMQ__BROKER_NONE) {
 		code = relmq__db_open(&db, &mysql, LOCK_WAIT_S, &err);

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/times.h"
 
@@ -32,9 +33,9 @@ relmq__mysql_settings relmq__lease_bound_session(const relmq__settings *s, unsig
 {
 	relmq__mysql_settings mysql = s->mysql;
 	int64_t half = s->publisher.lease_ms / 2, locked = (int64_t) lock_wait_s * 1000 + 1000;
-	int64_t bound = half > locked ? half : locked;
-	mysql.read_timeout_ms = relmq__earlier(mysql.read_timeout_ms, bound);
-	mysql.write_timeout_ms = relmq__earlier(mysql.write_timeout_ms, bound);
+	int64_t bound = relmq__max(half, locked);
+	mysql.read_timeout_ms = relmq__min(mysql.read_timeout_ms, bound);
+	mysql.write_timeout_ms = relmq__min(mysql.write_timeout_ms, bound);
 	return mysql;
 }
 

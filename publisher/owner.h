@@ -5,8 +5,6 @@
 #ifndef RELMQ_PUBLISHER_OWNER_H
 #define RELMQ_PUBLISHER_OWNER_H
 
-#include <stdbool.h>
-
 enum { RELMQ__OWNER_SIZE = 64 };
 
 /** Makes a new name for a relay. If /proc does not tell the boot id and PID namespace, PLACE is random too. */

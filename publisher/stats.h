@@ -4,7 +4,6 @@
 #define RELMQ_PUBLISHER_STATS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include <relmq/publisher.h>
 

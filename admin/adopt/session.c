@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 
 typedef struct kept {
 	struct kept *next;
@@ -220,7 +221,7 @@ int64_t relmq__adopt_count_if_allowed(relmq__adoption *a, const char *from)
 void relmq__adopt_pause(int64_t began_ms)
 {
 	enum { LOOK_MS = 200 };
-	(void) poll(NULL, 0, LOOK_MS + (int) relmq__earlier(relmq__now_ms() - began_ms, RELMQ__ADOPT_WAIT_MS));
+	(void) poll(NULL, 0, LOOK_MS + (int) relmq__min(relmq__now_ms() - began_ms, RELMQ__ADOPT_WAIT_MS));
 }
 
 void relmq__adopt_close(relmq__adoption *a)

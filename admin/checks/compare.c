@@ -8,6 +8,7 @@
 #include "admin/checks/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 
 enum { POLL_MS = 100, KEYS_PER_TICK = 4096, LOOKS_MAX = 5 };
 enum { WITHDRAWN_MAX = 10 }; /* so many differences may end in normal use, by the deletion of their rows */
@@ -263,7 +264,7 @@ static relmq_code wait_grace(const relmq__check_result *run, relmq__supervision 
 		if (left_ms <= 0)
 			break;
 
-		(void) poll(NULL, 0, (int) relmq__earlier(left_ms, POLL_MS));
+		(void) poll(NULL, 0, (int) relmq__min(left_ms, POLL_MS));
 		rc = relmq__supervision_tick(supervision, err, "differences: %" PRIu64 "; %s look in %" PRId64 " s",
 		    count_findings(run), run->looks == 1 ? "second" : "next", (left_ms + 999) / 1000);
 	}
@@ -288,7 +289,7 @@ relmq_code relmq__check_compare(
 	relmq_code rc = take_look(s, run, supervision, err);
 
 	const uint64_t expected = run->expected_rows, found = run->found_rows;
-	const uint64_t withdrawn = run->changing < WITHDRAWN_MAX ? run->changing : WITHDRAWN_MAX;
+	const uint64_t withdrawn = relmq__min(run->changing, WITHDRAWN_MAX);
 	const uint64_t surplus = run->counts[RELMQ__CHECK_EXTRA] + run->counts[RELMQ__CHECK_TWICE];
 
 	while (rc == RELMQ_OK && run->changing > 0 && run->looks < LOOKS_MAX) {

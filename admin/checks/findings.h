@@ -3,7 +3,6 @@
 #ifndef RELMQ_ADMIN_CHECKS_FINDINGS_H
 #define RELMQ_ADMIN_CHECKS_FINDINGS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -51,14 +50,15 @@ typedef struct relmq__check_findings relmq__check_findings;
 const char *relmq__check_kind_name(relmq__check_kind kind);
 
 /** `directory` is borrowed. */
-RELMQ_CHECK relmq_code relmq__check_findings_new(relmq__check_findings **out, const char *directory, relmq_error *err);
+[[nodiscard]] relmq_code relmq__check_findings_new(
+    relmq__check_findings **out, const char *directory, relmq_error *err);
 void relmq__check_findings_free(relmq__check_findings *all);
-RELMQ_CHECK relmq_code relmq__check_findings_add(
+[[nodiscard]] relmq_code relmq__check_findings_add(
     relmq__check_findings *all, const relmq__check_finding *finding, relmq_error *err);
 /** Begins to read at the first key. May be called any number of times. */
-RELMQ_CHECK relmq_code relmq__check_findings_rewind(relmq__check_findings *all, relmq_error *err);
+[[nodiscard]] relmq_code relmq__check_findings_rewind(relmq__check_findings *all, relmq_error *err);
 /** *out is NULL at the end, and otherwise valid until the next call. */
-RELMQ_CHECK relmq_code relmq__check_findings_next(
+[[nodiscard]] relmq_code relmq__check_findings_next(
     relmq__check_findings *all, const relmq__check_finding **out, relmq_error *err);
 
 #endif

@@ -18,7 +18,8 @@ typedef struct relmq__check_line {                      /* zeroed before the fir
 
 /** Parses one line; true and false become the numbers 1 and 0. The error text of RELMQ_EINVAL continues a sentence that
  *  begins like "line 7 ". */
-RELMQ_CHECK relmq_code relmq__check_line_parse(relmq__check_line *line, const char *text, size_t len, relmq_error *err);
+[[nodiscard]] relmq_code relmq__check_line_parse(
+    relmq__check_line *line, const char *text, size_t len, relmq_error *err);
 void relmq__check_line_free(relmq__check_line *line);
 
 #endif

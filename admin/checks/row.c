@@ -4,6 +4,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 enum { KEY_IS_NUMBER = 1, VALUE_IS_NUMBER = 2, VALUE_IS_NULL = 4 };
 
 typedef struct head {
@@ -17,7 +19,7 @@ _Static_assert(RELMQ__CHECK_VALUE_MAX <= 0xfffff && RELMQ__CHECK_KEY_MAX <= 0xff
 
 int relmq__check_order(const relmq__check_value *a, const relmq__check_value *b)
 {
-	int order = memcmp(a->bytes, b->bytes, a->len < b->len ? a->len : b->len);
+	int order = memcmp(a->bytes, b->bytes, relmq__min(a->len, b->len));
 	return order != 0 ? order : (a->len > b->len) - (a->len < b->len);
 }
 

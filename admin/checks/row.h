@@ -2,7 +2,6 @@
 #ifndef RELMQ_ADMIN_CHECKS_ROW_H
 #define RELMQ_ADMIN_CHECKS_ROW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { RELMQ__CHECK_KEY_MAX = 3072, RELMQ__CHECK_VALUE_MAX = 65536, RELMQ__CHECK_ID_MAX = 255 }; /* in bytes */

@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 
 enum { WAYS_MAX = 128 };
 
@@ -250,17 +251,12 @@ static relmq_code merge_oldest(relmq__sorter *s, size_t count, relmq_error *err)
 	return end_run(s, err);
 }
 
-static size_t smaller(size_t a, size_t b)
-{
-	return a < b ? a : b;
-}
-
 relmq_code relmq__sorter_finish(relmq__sorter *s, bool *ready, relmq_error *err)
 {
 	relmq_code rc = s->row_count > 0 ? spill(s, err) : RELMQ_OK;
-	size_t readers = smaller(s->size / RELMQ__SORTER_RUN_BYTES, WAYS_MAX), left = s->runs - s->merged;
+	size_t readers = relmq__min(s->size / RELMQ__SORTER_RUN_BYTES, WAYS_MAX), left = s->runs - s->merged;
 	*ready = left <= readers;
 	if (rc != RELMQ_OK)
 		return rc;
-	return *ready ? open_ways(s, left, err) : merge_oldest(s, smaller(left - readers + 1, readers), err);
+	return *ready ? open_ways(s, left, err) : merge_oldest(s, relmq__min(left - readers + 1, readers), err);
 }

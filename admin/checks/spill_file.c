@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "base/temp_file.h"
 
 static relmq_code fail(const relmq__spill_file *t, const char *verb, int why, relmq_error *err)
@@ -94,7 +94,7 @@ relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **reco
 		r->at = 0;
 
 		int64_t room = (int64_t) (r->capacity - r->end), left = r->to - r->from;
-		ssize_t n = pread(r->file->fd, r->buffer + r->end, (size_t) (left < room ? left : room), r->from);
+		ssize_t n = pread(r->file->fd, r->buffer + r->end, (size_t) (relmq__min(left, room)), r->from);
 		if (n <= 0)
 			return fail(r->file, "read", n < 0 ? errno : EIO, err);
 

@@ -26,15 +26,15 @@ typedef struct relmq__spill_file_reader {
 	size_t at, end; /* the unread part of `buffer`; zero at first */
 } relmq__spill_file_reader;
 
-RELMQ_CHECK relmq_code relmq__spill_file_open(relmq__spill_file *t, const char *directory, relmq_error *err);
+[[nodiscard]] relmq_code relmq__spill_file_open(relmq__spill_file *t, const char *directory, relmq_error *err);
 /** Also accepts a zeroed struct. */
 void relmq__spill_file_close(relmq__spill_file *t);
 /** Appends a record, whose `size` bytes the caller then writes to *record. The record must fit the buffer. */
-RELMQ_CHECK relmq_code relmq__spill_file_append(relmq__spill_file *t, size_t size, char **record, relmq_error *err);
-RELMQ_CHECK relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq_error *err);
+[[nodiscard]] relmq_code relmq__spill_file_append(relmq__spill_file *t, size_t size, char **record, relmq_error *err);
+[[nodiscard]] relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq_error *err);
 /** Frees the disk space before `offset`, where the file system can. */
 void relmq__spill_file_discard(const relmq__spill_file *t, int64_t offset);
 /** *record is NULL at the end, and otherwise valid until the next call. */
-RELMQ_CHECK relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **record, relmq_error *err);
+[[nodiscard]] relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **record, relmq_error *err);
 
 #endif

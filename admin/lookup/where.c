@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/list.h"
 #include "db/times.h"
 #include "outbox/indexes.h"
@@ -174,9 +175,9 @@ static void take_row(relmq__where *all, MYSQL_ROW row)
 		n[i] = relmq__field_number(row[i]);
 
 	relmq__where *w = &all[n[QUESTION]];
-	w->failed_us = n[FAILED] > w->failed_us ? n[FAILED] : w->failed_us;
-	w->handled_us = n[HANDLED] > w->handled_us ? n[HANDLED] : w->handled_us;
-	w->redirected_us = n[REDIRECTED] > w->redirected_us ? n[REDIRECTED] : w->redirected_us;
+	w->failed_us = relmq__max(n[FAILED], w->failed_us);
+	w->handled_us = relmq__max(n[HANDLED], w->handled_us);
+	w->redirected_us = relmq__max(n[REDIRECTED], w->redirected_us);
 	w->is_redirected = w->redirected_us > w->failed_us;
 
 	if (n[RANK] == OF_NOTHING || n[RANK] < w->rank || (n[RANK] == w->rank && n[SINCE] <= w->since_us))
@@ -200,7 +201,7 @@ relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t c
 	for (size_t first = 0; first < count && code == RELMQ_OK; first += PAGE_IDS) {
 		MYSQL_RES *rows = NULL;
 		relmq__buf_reset(&sql);
-		add_questions(&sql, f, all + first, count - first < PAGE_IDS ? count - first : PAGE_IDS);
+		add_questions(&sql, f, all + first, relmq__min(count - first, PAGE_IDS));
 		add_required_tables(&sql);
 		if (f->has_failures)
 			add_failures(&sql, f->has_losses);

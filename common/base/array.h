@@ -3,7 +3,6 @@
 #ifndef RELMQ_BASE_ARRAY_H
 #define RELMQ_BASE_ARRAY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /** Makes room for an element behind the first `count`. *room is how many fit; it doubles. False: out of memory. */

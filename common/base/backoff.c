@@ -4,6 +4,7 @@
 #include <sys/random.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 
 uint64_t relmq__random_below(uint64_t bound)
 {
@@ -46,7 +47,7 @@ int64_t relmq__jitter_ms(int64_t ms)
 int64_t relmq__rest_ms(int64_t took_ms, int64_t factor)
 {
 	enum { REST_MAX_MS = 10000 };
-	return relmq__earlier(took_ms * factor, REST_MAX_MS);
+	return relmq__min(took_ms * factor, REST_MAX_MS);
 }
 
 #define SECOND_NS   INT64_C(1'000'000'000)

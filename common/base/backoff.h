@@ -2,7 +2,6 @@
 #ifndef RELMQ_BASE_BACKOFF_H
 #define RELMQ_BASE_BACKOFF_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Delays for reconnects: random, below a doubling and capped bound, so that many processes do not reach a recovering

@@ -3,13 +3,15 @@
 
 #include <openssl/evp.h>
 
+#include "base/minmax.h"
+
 enum { BYTES = 3 << 18, TEXT = 4 << 18 }; /* size of one part, decoded and encoded */
 
 void relmq__base64_add(relmq__buf *out, const void *bytes, size_t n)
 {
 	const unsigned char *from = bytes;
 	while (n > 0) {
-		size_t part = n < BYTES ? n : BYTES;
+		size_t part = relmq__min(n, BYTES);
 		char *to = relmq__buf_reserve(out, (part + 2) / 3 * 4 + 1);
 		if (to == NULL)
 			return;
@@ -49,7 +51,7 @@ bool relmq__base64_read(relmq__buf *out, const char *text, size_t n)
 		return false;
 
 	while (n > 0) {
-		size_t part = n < TEXT ? n : TEXT;
+		size_t part = relmq__min(n, TEXT);
 		if (!read_part(out, text, part, part == n))
 			return false;
 		text += part;

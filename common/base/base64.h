@@ -2,7 +2,6 @@
 #ifndef RELMQ_BASE_BASE64_H
 #define RELMQ_BASE_BASE64_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

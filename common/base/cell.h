@@ -3,7 +3,6 @@
 #ifndef RELMQ_BASE_CELL_H
 #define RELMQ_BASE_CELL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -19,11 +19,6 @@ int64_t relmq__now_ms(void)
 	return relmq__now_us() / 1000;
 }
 
-int64_t relmq__earlier(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
-
 void relmq__cond_init(pthread_cond_t *cond)
 {
 	pthread_condattr_t attr;

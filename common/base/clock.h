@@ -8,7 +8,6 @@
 
 int64_t relmq__now_us(void);
 int64_t relmq__now_ms(void);
-int64_t relmq__earlier(int64_t a, int64_t b);
 
 /** Initializes a condition variable whose pthread_cond_timedwait() takes a time of this clock. */
 void relmq__cond_init(pthread_cond_t *cond);

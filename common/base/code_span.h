@@ -2,8 +2,6 @@
 #ifndef RELMQ_BASE_CODE_SPAN_H
 #define RELMQ_BASE_CODE_SPAN_H
 
-#include <stdbool.h>
-
 /** The backtick that opens the first piece of code in a text, and in `*close` its end; or NULL. */
 const char *relmq__code_span(const char *text, const char **close);
 /** Does the code begin with a call of one of relmq's programs? */

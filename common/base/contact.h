@@ -3,7 +3,6 @@
 #ifndef RELMQ_BASE_CONTACT_H
 #define RELMQ_BASE_CONTACT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 typedef enum relmq__contact { RELMQ__WITH_DATABASE, RELMQ__WITH_BROKER, RELMQ__CONTACTS } relmq__contact;

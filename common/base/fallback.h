@@ -4,7 +4,6 @@
 #ifndef RELMQ_BASE_FALLBACK_H
 #define RELMQ_BASE_FALLBACK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

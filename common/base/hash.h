@@ -2,7 +2,6 @@
 #ifndef RELMQ_BASE_HASH_H
 #define RELMQ_BASE_HASH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

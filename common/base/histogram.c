@@ -3,6 +3,8 @@
 
 #include <stddef.h>
 
+#include "base/minmax.h"
+
 static const int64_t bounds_ms[] = {
 #define X(ms) ms,
 	RELMQ_LATENCY_BOUNDS_MS(X)
@@ -13,7 +15,7 @@ enum { BOUNDS = RELMQ_LATENCY_BUCKETS - 1 };
 void relmq__histogram_add(relmq__histogram *h, int64_t us, uint64_t count)
 {
 	size_t at = 0;
-	us = us > 0 ? us : 0;
+	us = relmq__max(us, 0);
 	while (at < BOUNDS && us > bounds_ms[at] * 1000)
 		at++;
 	atomic_fetch_add_explicit(&h->buckets[at], count, memory_order_relaxed);

@@ -3,7 +3,6 @@
 #ifndef RELMQ_BASE_IDSET_H
 #define RELMQ_BASE_IDSET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef RELMQ_BASE_LOG_H
 #define RELMQ_BASE_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <relmq/log.h>

@@ -5,7 +5,6 @@
 #ifndef RELMQ_BASE_LOG_JSON_H
 #define RELMQ_BASE_LOG_JSON_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <relmq/log.h>

@@ -8,11 +8,11 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "base/thread.h"
 
 enum {
@@ -48,7 +48,7 @@ static bool write_whole(const char *line, size_t len)
 			(void) poll(&(struct pollfd){ .fd = STDERR_FILENO, .events = POLLOUT }, 1, -1);
 		else if (n == 0 || (n < 0 && errno != EINTR))
 			return false;
-		line += n > 0 ? n : 0;
+		line += relmq__max(n, 0);
 		len -= n > 0 ? (size_t) n : 0;
 	}
 	return true;
@@ -181,7 +181,7 @@ void relmq__log_output_flush(void)
 	int64_t end_ms = relmq__now_ms() + FLUSH_MS;
 	(void) pthread_mutex_lock(&lock);
 	while (is_writing && relmq__now_ms() < end_ms)
-		if (!await_writer(relmq__earlier(relmq__now_ms() + FLUSH_STEP_MS, end_ms)))
+		if (!await_writer(relmq__min(relmq__now_ms() + FLUSH_STEP_MS, end_ms)))
 			break;
 	(void) pthread_mutex_unlock(&lock);
 }

@@ -6,6 +6,7 @@
 #include <sys/queue.h>
 
 #include "base/failpoint.h"
+#include "base/minmax.h"
 
 enum { SERVER_MARGIN_MS = 10 * 60 * 1000 };
 
@@ -62,7 +63,7 @@ void relmq__loop_wait(int64_t ms)
 {
 	unsigned steps = atomic_load_explicit(&self.steps, memory_order_relaxed);
 	atomic_store_explicit(&self.steps, steps + 1, memory_order_relaxed);
-	atomic_store_explicit(&self.wait_ms, ms > 0 ? ms : 0, memory_order_release);
+	atomic_store_explicit(&self.wait_ms, relmq__max(ms, 0), memory_order_release);
 }
 
 void relmq__loop_wait_for_server(int64_t timeout_ms)

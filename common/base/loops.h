@@ -7,7 +7,6 @@
 #ifndef RELMQ_BASE_LOOPS_H
 #define RELMQ_BASE_LOOPS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /** Watches the calling thread, which must call relmq__loop_end() before it ends. `name` is a literal. */

@@ -2,21 +2,17 @@
 #include "base/nearest.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 #include <strings.h>
+
+#include "base/minmax.h"
 
 enum { NAME_MAX_BYTES = 255, START_MIN = 3 };
 
 static bool same(char a, char b)
 {
 	return tolower((unsigned char) a) == tolower((unsigned char) b);
-}
-
-static size_t least(size_t a, size_t b)
-{
-	return a < b ? a : b;
 }
 
 size_t relmq__distance(const char *a, const char *b)
@@ -34,9 +30,10 @@ size_t relmq__distance(const char *a, const char *b)
 		const size_t *above = rows[(i + 2) % 3], *two_above = rows[(i + 1) % 3];
 		row[0] = i;
 		for (size_t j = 1; j <= n; j++) {
-			row[j] = least(above[j - 1] + !same(a[i - 1], b[j - 1]), least(above[j], row[j - 1]) + 1);
+			row[j] =
+			    relmq__min(above[j - 1] + !same(a[i - 1], b[j - 1]), relmq__min(above[j], row[j - 1]) + 1);
 			if (i > 1 && j > 1 && same(a[i - 1], b[j - 2]) && same(a[i - 2], b[j - 1]))
-				row[j] = least(row[j], two_above[j - 2] + 1);
+				row[j] = relmq__min(row[j], two_above[j - 2] + 1);
 		}
 	}
 

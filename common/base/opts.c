@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 
 relmq_code relmq__opts_read(void *to, size_t size, const void *from, const char *init, relmq_error *err)
 {
@@ -20,7 +21,7 @@ relmq_code relmq__opts_read(void *to, size_t size, const void *from, const char 
 		if (bytes[i] != 0)
 			return relmq__fail(err, RELMQ_EINVAL, 0, "opts: a member this library does not know is set");
 
-	memcpy(to, from, given < size ? given : size);
+	memcpy(to, from, relmq__min(given, size));
 	return RELMQ_OK;
 }
 
@@ -28,6 +29,6 @@ void relmq__opts_answer(void *to, const void *from, size_t size)
 {
 	size_t asked;
 	memcpy(&asked, to, sizeof(asked));
-	memcpy(to, from, asked < size ? asked : size);
+	memcpy(to, from, relmq__min(asked, size));
 	memcpy(to, &asked, sizeof(asked));
 }

@@ -11,7 +11,7 @@
  *  zero. `init` names the initializer macro, for the error text.
  *
  *  @retval RELMQ_EINVAL the caller did not use the macro, or set a member that this library does not know */
-RELMQ_CHECK relmq_code relmq__opts_read(void *to, size_t size, const void *from, const char *init, relmq_error *err);
+[[nodiscard]] relmq_code relmq__opts_read(void *to, size_t size, const void *from, const char *init, relmq_error *err);
 /** Copies the library's struct of `size` bytes to the caller. Members that only a newer caller has stay unchanged. */
 void relmq__opts_answer(void *to, const void *from, size_t size);
 

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/minmax.h"
 
 /* A reason that was logged for one server is logged again for another server. */
 static bool is_new_reason(relmq__outage *o, int native)
@@ -55,5 +56,5 @@ void relmq__outage_retry_now(relmq__outage *o)
 int64_t relmq__outage_wait_ms(const relmq__outage *o)
 {
 	int64_t left = o->retry_at_ms - relmq__now_ms();
-	return left > 0 ? left : 0;
+	return relmq__max(left, 0);
 }

@@ -3,7 +3,6 @@
 #ifndef RELMQ_BASE_OUTAGE_H
 #define RELMQ_BASE_OUTAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <relmq/error.h>

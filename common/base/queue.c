@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/loops.h"
+#include "base/minmax.h"
 
 struct relmq__queue {
 	pthread_mutex_t lock;
@@ -99,7 +100,7 @@ bool relmq__queue_put(relmq__queue *q, void *item)
 size_t relmq__queue_pop_many(relmq__queue *q, void **items, size_t max)
 {
 	(void) pthread_mutex_lock(&q->lock);
-	size_t n = q->count < max ? q->count : max;
+	size_t n = relmq__min(q->count, max);
 
 	for (size_t i = 0; i < n; i++) {
 		items[i] = q->items[q->head];

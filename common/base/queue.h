@@ -5,7 +5,6 @@
 #ifndef RELMQ_BASE_QUEUE_H
 #define RELMQ_BASE_QUEUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 typedef struct relmq__queue relmq__queue;

@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/idset.h"
+#include "base/minmax.h"
 
 enum {
 	RUN = 12,     /* so many letters of a secret are found anywhere; a shorter secret only as whole words */
@@ -193,7 +194,7 @@ static bool is_boundary(const letters *l, size_t i)
 static size_t secret_length(const letters *l, size_t i)
 {
 	size_t least = is_boundary(l, i) ? SHORTEST : RUN;
-	for (size_t len = l->count - i < RUN ? l->count - i : RUN; len >= least; len--) {
+	for (size_t len = relmq__min(l->count - i, RUN); len >= least; len--) {
 		if (len < RUN && !is_boundary(l, i + len))
 			continue;
 

@@ -1,10 +1,10 @@
 /* base/shorten.c - takes a sentence word by word. A piece of code between backticks belongs to one word. */
 #include "base/shorten.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/code_span.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 
 enum {
@@ -98,7 +98,7 @@ static const char *last_clauses(const char *text, size_t room, size_t name_bytes
 /* The most bytes that each name may keep so that the text fits into `room`; the least, if it never fits. */
 static size_t room_for_names(const char *text, size_t room)
 {
-	size_t least = room / 2 < NAME_BYTES ? room / 2 : NAME_BYTES;
+	size_t least = relmq__min(room / 2, NAME_BYTES);
 	size_t most = room;
 
 	while (least < most) {

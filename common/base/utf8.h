@@ -2,7 +2,6 @@
 #ifndef RELMQ_BASE_UTF8_H
 #define RELMQ_BASE_UTF8_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /** Length of the character at `s` (1 to 4 bytes), or 0 when the character is malformed. Overlong forms, surrogates and

@@ -15,7 +15,7 @@ typedef struct relmq__child_command { /* read-only after init */
 
 /** Finds the program as a shell does. `words` (at least one) and `directory` are borrowed. RELMQ_ECONFIG: the program
  *  is missing or not executable. Free `c` after a failure too. */
-RELMQ_CHECK relmq_code relmq__child_command_init(
+[[nodiscard]] relmq_code relmq__child_command_init(
     relmq__child_command *c, char *const *words, size_t count, const char *directory, relmq_error *err);
 void relmq__child_command_free(relmq__child_command *c);
 

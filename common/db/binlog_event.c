@@ -1,7 +1,6 @@
 /* db/binlog_event.c - the kinds of event of MySQL and MariaDB, and where the names stand in them. */
 #include "db/binlog_event.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -5,7 +5,6 @@
 
 #include <errmsg.h>
 #include <mysqld_error.h>
-#include <stdbool.h>
 
 #include <relmq/error.h>
 

@@ -23,7 +23,7 @@ typedef enum relmq__client_use { RELMQ__CLIENT_TEXT, RELMQ__CLIENT_PREPARED } re
  *
  *  @param subject begins the error text.
  *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: relmq cannot use this MYSQL. The text names both libraries. */
-RELMQ_CHECK relmq_code relmq__client_check(
+[[nodiscard]] relmq_code relmq__client_check(
     const MYSQL *mysql, relmq__client_use use, const char *subject, relmq_error *err);
 
 /** Logs a warning if a handler is linked with a client library that cannot use relmq's `tx`. Such a handler is not

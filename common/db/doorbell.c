@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/outage.h"
 #include "db/binlog_event.h"
 #include "db/session.h"
@@ -96,7 +97,7 @@ static relmq_code ask_for_end(relmq__db *db, MYSQL_RES **res, relmq_error *err)
  * statements. The heartbeat also lets the server notice a reader that has gone, and end that reader's thread. */
 static relmq_code set_reader_variables(relmq__db *db, relmq_error *err)
 {
-	long long ns = relmq__earlier(HEARTBEAT_MS, db->settings->read_timeout_ms / 2) * 1'000'000;
+	long long ns = relmq__min(HEARTBEAT_MS, db->settings->read_timeout_ms / 2) * 1'000'000;
 	return relmq__db_runf(db, NULL, err,
 	    "SET @master_binlog_checksum = @@global.binlog_checksum, @source_binlog_checksum = @@global.binlog_checksum,"
 	    " @master_heartbeat_period = %lld, @source_heartbeat_period = %lld, @mariadb_slave_capability = 4",

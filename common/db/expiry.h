@@ -37,7 +37,7 @@ typedef struct relmq__expiry_page {
 void relmq__expiry_add_look(relmq__buf *sql, const relmq__expired *e);
 /** Locks and deletes one page, inside the caller's transaction, which must have written nothing yet. Uses the purger's
  *  buffers. */
-RELMQ_CHECK relmq_code relmq__expiry_delete(
+[[nodiscard]] relmq_code relmq__expiry_delete(
     relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq_error *err);
 
 #endif

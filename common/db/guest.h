@@ -11,13 +11,14 @@ bool relmq__guest_in_transaction(const MYSQL *mysql);
 
 /** Asks the server for the transaction's state, unless its last answer has told it. `subject` begins an error text.
  *  `last_error` gets the number of the error that may have changed that state, or 0. */
-RELMQ_CHECK relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *last_error, relmq_error *err);
+[[nodiscard]] relmq_code relmq__guest_refresh(
+    MYSQL *mysql, const char *subject, unsigned *last_error, relmq_error *err);
 
 /** Checks that the next statement will belong to the application's transaction. `subject` begins an error text.
  *
  *  @retval RELMQ_ENOTX no transaction is open
  *  @retval RELMQ_EDB   an earlier error has ended the transaction, or the connection is lost */
-RELMQ_CHECK relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *err);
+[[nodiscard]] relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *err);
 
 /** Call before text statements in the transaction. Stops a client with automatic reconnect from sending them on a new
  *  connection, where each would commit at once. */

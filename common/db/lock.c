@@ -101,7 +101,7 @@ relmq_code relmq__lock_take(relmq__db *db, const char *name, int wait_s, bool *m
 	code = take_lease(db, name, end_ms, mine, err);
 	*mine = *mine && code == RELMQ_OK;
 	if (!*mine) /* RELEASE_LOCK may fail: a lost session has lost its named locks anyway */
-		(void) !relmq__db_runf(db, NULL, &ignored, "DO RELEASE_LOCK(%s)", name);
+		(void) relmq__db_runf(db, NULL, &ignored, "DO RELEASE_LOCK(%s)", name);
 	return code;
 }
 

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "db/send_ahead.h"
 #include "db/tls.h"
 
@@ -148,7 +149,7 @@ static void let_results_gather(size_t left, int64_t *since_us)
 {
 	int64_t sleep_us = (relmq__now_us() - *since_us) * (int64_t) left / PACE_RESULTS / 2;
 	if (sleep_us >= SLEEP_MIN_US)
-		(void) nanosleep(&(struct timespec){ 0, relmq__earlier(sleep_us, SLEEP_MAX_US) * 1000 }, NULL);
+		(void) nanosleep(&(struct timespec){ 0, relmq__min(sleep_us, SLEEP_MAX_US) * 1000 }, NULL);
 	*since_us = relmq__now_us();
 }
 

@@ -6,6 +6,7 @@
 #include "base/fallback.h"
 #include "base/fit.h"
 #include "base/log.h"
+#include "base/minmax.h"
 
 enum { PAGE_MIN_MS = 20, ROUND_MIN_MS = 100, ROUND_MAX_MS = 60000, ROUND_PARTS = 10, SOME_PAGES_MS = 200 };
 
@@ -30,7 +31,7 @@ int64_t relmq__purge_next_page_ms(int64_t began_ms, int factor)
 {
 	int64_t now = relmq__now_ms();
 	int64_t ms = relmq__rest_ms(now - began_ms, factor);
-	return now + (ms > PAGE_MIN_MS ? ms : PAGE_MIN_MS);
+	return now + relmq__max(ms, PAGE_MIN_MS);
 }
 
 int64_t relmq__purge_next_round_ms(int64_t retention_ms)

@@ -18,7 +18,7 @@ typedef enum relmq__pages {
 
 /** Appends a LIMIT to a DELETE or an UPDATE, and repeats the statement while it changes a full page of rows. A changed
  *  row must no longer match. */
-RELMQ_CHECK relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq_error *err, const char *fmt, ...)
+[[nodiscard]] relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq_error *err, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
 enum {                         /* the pause after a page, as a multiple of the page's time */

@@ -17,10 +17,10 @@ bool relmq__send_ahead_is_possible(const relmq__db *db);
 /** Holds the following requests back, so that they leave in one packet of the network. */
 void relmq__send_ahead_begin(relmq__db *db);
 /** Sends one statement, which must be shorter than 16 MiB and have one result. False: the connection has an error. */
-RELMQ_CHECK bool relmq__send_ahead_add(relmq__db *db, const char *sql, size_t len);
+[[nodiscard]] bool relmq__send_ahead_add(relmq__db *db, const char *sql, size_t len);
 void relmq__send_ahead_flush(relmq__db *db);
 /** Waits for the next statement's result, up to the session's read time-out. False: the connection has an error. */
-RELMQ_CHECK bool relmq__send_ahead_await(relmq__db *db);
+[[nodiscard]] bool relmq__send_ahead_await(relmq__db *db);
 /** If the session was lost at its first try, or after the first of these requests `was_answered`, no session of the
  *  process sends ahead for an hour. */
 void relmq__send_ahead_end(relmq__db *db, bool is_lost, bool was_answered);

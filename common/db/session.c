@@ -15,6 +15,7 @@
 #include "base/fit.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "base/redact.h"
 #include "db/cleartext.h"
 #include "db/client.h"
@@ -178,7 +179,7 @@ void relmq__db_end_wait(const relmq__db *db)
 static void set_options(MYSQL *mysql, const relmq__mysql_settings *s)
 {
 	unsigned connect_s = whole_seconds(s->connect_timeout_ms);
-	int64_t longest_ms = s->handler_timeout_ms > s->read_timeout_ms ? s->handler_timeout_ms : s->read_timeout_ms;
+	int64_t longest_ms = relmq__max(s->handler_timeout_ms, s->read_timeout_ms);
 	/* db/timeout.c ends the waits of a session for handlers, and needs the time for a connection of its own. */
 	unsigned read_s = whole_seconds(longest_ms + (s->handler_timeout_ms > 0 ? s->connect_timeout_ms : 0));
 	unsigned write_s = whole_seconds(s->write_timeout_ms);

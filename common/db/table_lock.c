@@ -11,6 +11,7 @@
 #include "base/failpoint.h"
 #include "base/fit.h"
 #include "base/log.h"
+#include "base/minmax.h"
 
 enum {
 	PATIENCE_MS = 1000 * RELMQ__TABLE_LOCK_PATIENCE_S,
@@ -154,7 +155,7 @@ relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char 
 	while (code != RELMQ_OK && was_in_use(&failure)) {
 		relmq__db_log_blockers(db, what, table);
 		pause_for(RELMQ_FAIL_NUMBER("table_lock.pause_ms", pause_ms));
-		pause_ms = relmq__earlier(2 * pause_ms, LONGEST_PAUSE_MS);
+		pause_ms = relmq__min(2 * pause_ms, LONGEST_PAUSE_MS);
 
 		if (relmq__now_ms() - began_ms >= RELMQ_FAIL_NUMBER("table_lock.patience_ms", PATIENCE_MS)) {
 			(void) relmq__fit_text(failure.text, sizeof(failure.text),

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/thread.h"
 #include "db/lock.h"
 #include "db/session.h"
@@ -150,9 +151,9 @@ static void *watch_main(void *arg)
 	while (poll(&(struct pollfd){ .fd = w->stop, .events = POLLIN }, 1, TICK_MS) <= 0) {
 		(void) pthread_mutex_lock(&w->lock);
 		int64_t since_ms = w->since_ms, limit_ms = w->limit.ms;
-		int64_t due_ms = (looked_ms > since_ms ? looked_ms : since_ms) + s->read_timeout_ms;
+		int64_t due_ms = relmq__max(looked_ms, since_ms) + s->read_timeout_ms;
 		if (limit_ms > 0 && looked_ms < since_ms + limit_ms)
-			due_ms = relmq__earlier(due_ms, since_ms + limit_ms);
+			due_ms = relmq__min(due_ms, since_ms + limit_ms);
 
 		if (since_ms != 0 && relmq__now_ms() >= due_ms) {
 			(void) pthread_mutex_unlock(&w->lock);

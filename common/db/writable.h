@@ -13,7 +13,6 @@
 #define RELMQ_DB_WRITABLE_H
 
 #include <mysql.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #define RELMQ_HTTP_CLIENT_H
 
 #include <curl/curl.h>
-#include <stdbool.h>
 
 #include "settings/tls.h"
 

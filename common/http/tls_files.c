@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "http/client.h"
 
 enum { SPELLINGS = 64 };
@@ -41,7 +42,7 @@ static void read_pair(relmq__tls_files *t)
 	relmq__key_pair read = { 0 };
 	read.validity = relmq__certificate_read(t->settings->cert_file, t->settings->key_file, &read.chain, &read.key);
 
-	int64_t due_s = relmq__earlier(read.validity.from_s, t->pair.validity.until_s);
+	int64_t due_s = relmq__min(read.validity.from_s, t->pair.validity.until_s);
 	t->read_again_s = due_s > time(NULL) && !t->pair.is_invalid ? due_s : 0;
 	t->is_damaged = read.validity.until_s == 0;
 	if (t->is_damaged || t->read_again_s != 0) {

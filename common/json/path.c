@@ -1,7 +1,6 @@
 /* json/path.c - parses a path, and skips through checked text to its value. */
 #include "json/path.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 #ifndef RELMQ_JSON_PATH_H
 #define RELMQ_JSON_PATH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { RELMQ__JSON_STEPS_MAX = 32 };

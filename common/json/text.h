@@ -7,7 +7,6 @@
 #define RELMQ_JSON_TEXT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -14,7 +14,6 @@
 #ifndef RELMQ_JSON_WRITE_H
 #define RELMQ_JSON_WRITE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -6,7 +6,6 @@
 #ifndef RELMQ_MQ_ACKS_H
 #define RELMQ_MQ_ACKS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 bool relmq__confirms_init(relmq__confirms *c, size_t capacity)
 {
 	/* Four times the capacity: publishing goes on behind a tag whose confirm is late. */
@@ -68,7 +70,7 @@ void relmq__confirms_settle(relmq__confirms *c, uint64_t tag, bool multiple, boo
 
 void *relmq__confirms_next(const relmq__confirms *c, uint64_t *tag)
 {
-	for (uint64_t t = *tag > c->base ? *tag : c->base; t < c->next; t++) {
+	for (uint64_t t = relmq__max(*tag, c->base); t < c->next; t++) {
 		if (c->slots[t & c->mask] != NULL) {
 			*tag = t + 1;
 			return c->slots[t & c->mask];

@@ -6,7 +6,6 @@
 #ifndef RELMQ_MQ_CONFIRM_H
 #define RELMQ_MQ_CONFIRM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -15,6 +15,7 @@
 #include "base/fit.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "base/redact.h"
 #include "mq/fields.h"
 #include "settings/login.h"
@@ -29,7 +30,7 @@ static struct timeval to_timeval(int64_t ms)
 
 const char *relmq__bytes_text(amqp_bytes_t bytes, char *out, size_t size)
 {
-	size_t n = bytes.len < size - 1 ? bytes.len : size - 1;
+	size_t n = relmq__min(bytes.len, size - 1);
 	if (n > 0)
 		memcpy(out, bytes.bytes, n);
 	out[n] = '\0';
@@ -517,7 +518,7 @@ static void send_close(relmq__conn *c)
 		.method = AMQP_CONNECTION_CLOSE_METHOD,
 		.arguments = &arguments,
 		.answer = AMQP_CONNECTION_CLOSE_OK_METHOD };
-	(void) !relmq__conn_call(c, &call, &ignored);
+	(void) relmq__conn_call(c, &call, &ignored);
 }
 
 void relmq__conn_close(relmq__conn *c, bool graceful)

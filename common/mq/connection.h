@@ -5,8 +5,6 @@
 #ifndef RELMQ_MQ_CONNECTION_H
 #define RELMQ_MQ_CONNECTION_H
 
-#include <stdbool.h>
-
 #include <relmq/error.h>
 
 #include "mq/amqp.h"
@@ -48,20 +46,20 @@ typedef struct relmq__conn {
  *
  *  One call tries one broker. The first broker of a list is chosen at random, so that many programs spread. After a
  *  failed opening or a lost connection, the next call tries the next broker. */
-RELMQ_CHECK relmq_code relmq__conn_open(
+[[nodiscard]] relmq_code relmq__conn_open(
     relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
 /** Try every broker of the list in turn; for a tool that runs once. */
-RELMQ_CHECK relmq_code relmq__conn_open_any(
+[[nodiscard]] relmq_code relmq__conn_open_any(
     relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
 /** Like relmq__conn_open_any(), but without heartbeats; for a tool that waits for something else between its requests.
  *  rabbitmq-c sends heartbeats only inside its calls, so the broker would close the connection meanwhile. */
-RELMQ_CHECK relmq_code relmq__conn_open_idle(
+[[nodiscard]] relmq_code relmq__conn_open_idle(
     relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
 /** Open channel 1 again after the broker closed it. */
-RELMQ_CHECK relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err);
 /** Accepts header frames over the agreed frame size: the broker adds its own headers to a full frame, and sends the
  *  result as one frame. Call this right after opening, and never on a connection that publishes. */
-RELMQ_CHECK relmq_code relmq__conn_take_long_headers(relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_take_long_headers(relmq__conn *c, relmq_error *err);
 /** The version of the connected broker: 40301 for RabbitMQ 4.3.1; 0 for another product. */
 unsigned relmq__conn_version(const relmq__conn *c);
 /** `graceful` tells the broker and waits for its answer, bounded by send_timeout; otherwise the
@@ -75,7 +73,7 @@ typedef relmq_code relmq__frame_fn(void *arg, const amqp_frame_t *frame, relmq_e
  *  make the connection outdated. After a change of a file, this first tests the files with a login of its own, and then
  *  blocks like relmq__conn_open(): files that do not work must end no working connection.
  *  RELMQ_EBROKER: the connection is lost, close it. */
-RELMQ_CHECK relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq_error *err);
 /** For a connection that only asks: closes it if it is outdated or lost. The owner then opens it again. */
 void relmq__conn_renew_or_close(relmq__conn *c);
 /** For a connection that publishes, which a broker with an alarm does not answer: only begins the update
@@ -88,7 +86,7 @@ bool relmq__conn_is_outdated(const relmq__conn *c);
 bool relmq__conn_token_has_expired(const relmq__conn *c);
 /** For renewal.c and connection.c: the version of the files as they are now; and that login. */
 uint64_t relmq__conn_read_files(relmq__conn *c, uint64_t *tls_version);
-RELMQ_CHECK relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq_error *err);
 
 int relmq__conn_fd(const relmq__conn *c); /* -1 while closed */
 /** True when a wait for the fd would sleep on frames that are already in memory. */
@@ -139,9 +137,9 @@ typedef struct relmq__method_call {
 
 /** Sends a method, and waits for its answer. A connection that has a consumer must use this function: rabbitmq-c's own
  *  calls keep all deliveries in memory that come before the answer, which can be the whole prefetch. */
-RELMQ_CHECK relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
 /** The second half of relmq__conn_call(): waits for `answer`. */
-RELMQ_CHECK relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
 /** Reads the next frame, and sends heartbeats that are due. Returns a status of rabbitmq-c. */
 int relmq__conn_read_frame(relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms);
 

@@ -2,9 +2,9 @@
 #ifndef RELMQ_MQ_FIELDS_H
 #define RELMQ_MQ_FIELDS_H
 
-#include <stdbool.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "mq/amqp.h"
 
 static inline bool relmq__bytes_equal(amqp_bytes_t a, amqp_bytes_t b)
@@ -20,7 +20,7 @@ static inline bool relmq__bytes_are(amqp_bytes_t bytes, const char *text)
 /** Compares as strcmp() does. */
 static inline int relmq__bytes_compare(amqp_bytes_t a, amqp_bytes_t b)
 {
-	size_t common = a.len < b.len ? a.len : b.len;
+	size_t common = relmq__min(a.len, b.len);
 	int order = common > 0 ? memcmp(a.bytes, b.bytes, common) : 0;
 	return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }

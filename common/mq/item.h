@@ -2,7 +2,6 @@
 #ifndef RELMQ_MQ_ITEM_H
 #define RELMQ_MQ_ITEM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "mq/amqp.h"

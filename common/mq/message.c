@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "mq/fields.h"
 
 enum { POOL_PAGE = 640, BODY_MAX_BITS = 32 };
@@ -218,7 +219,7 @@ bool relmq__msg_edit_headers(
     relmq__msg *m, const char *const *drop, size_t count, const amqp_table_entry_t *added, size_t added_count)
 {
 	amqp_table_t old = m->props.headers;
-	size_t room = (size_t) (old.num_entries > 0 ? old.num_entries : 0) + added_count;
+	size_t room = (size_t) relmq__max(old.num_entries, 0) + added_count;
 	amqp_table_entry_t *entries = amqp_pool_alloc(&m->pool, (room + 1) * sizeof(*entries));
 	if (entries == NULL)
 		return false;

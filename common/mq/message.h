@@ -2,7 +2,6 @@
 #ifndef RELMQ_MQ_MESSAGE_H
 #define RELMQ_MQ_MESSAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,6 +4,8 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "base/minmax.h"
+
 bool relmq__field_int(const amqp_field_value_t *v, int64_t *out)
 {
 	switch (v->kind) {
@@ -85,7 +87,7 @@ static void write_decimal(relmq__buf *out, const amqp_decimal_t *d)
 	relmq__buf_adds(out, ".");
 	for (int i = whole; i < 0; i++)
 		relmq__buf_adds(out, "0");
-	relmq__buf_add(out, digits + (whole > 0 ? whole : 0), (size_t) (whole > 0 ? n - whole : n));
+	relmq__buf_add(out, digits + (relmq__max(whole, 0)), (size_t) (whole > 0 ? n - whole : n));
 }
 
 bool relmq__number_write(relmq__buf *out, const amqp_field_value_t *v)

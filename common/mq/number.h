@@ -2,8 +2,6 @@
 #ifndef RELMQ_MQ_NUMBER_H
 #define RELMQ_MQ_NUMBER_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "mq/amqp.h"
 

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum {
 	FRAME_OVERHEAD = 8, /* bytes of a frame that are not payload */
@@ -51,7 +52,7 @@ static bool find_room(relmq__output *o, const relmq__conn *conn)
 
 static void count_written(relmq__output *o, size_t head, size_t body)
 {
-	o->room -= head + body < o->room ? head + body : o->room;
+	o->room -= relmq__min(head + body, o->room);
 	o->written += head + body;
 	o->moved_ms = relmq__now_ms();
 
@@ -212,7 +213,7 @@ static int write_part(relmq__output *o, relmq__conn *conn, size_t part, size_t f
 	int status;
 	relmq__conn_begin(conn);
 	if (o->head_bytes == 0)
-		status = write_body(o, conn->state, part < o->room ? part : o->room);
+		status = write_body(o, conn->state, relmq__min(part, o->room));
 	else if (part < frame && o->head_bytes + part <= o->room)
 		status = write_whole(o, conn->state);
 	else
@@ -227,7 +228,7 @@ relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error 
 	int status = AMQP_STATUS_OK;
 
 	while (status == AMQP_STATUS_OK && relmq__output_busy(o)) {
-		size_t part = o->rest.len < frame ? o->rest.len : frame;
+		size_t part = relmq__min(o->rest.len, frame);
 		if (fits_burst(o, frame)) {
 			status = add_to_burst(o);
 			count_written(o, o->head_bytes, o->rest.len);

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum {
 	UPDATE_SECRET = 0x000A0046,
@@ -228,6 +229,6 @@ int relmq__update_read_frame(relmq__secret_update *u, amqp_frame_t *frame, int64
 		int64_t left_ms = end_ms - relmq__now_ms();
 		if (status != AMQP_STATUS_TIMEOUT || left_ms <= 0)
 			return status;
-		(void) is_ready(u, POLLIN, relmq__earlier(left_ms, NAP_MS));
+		(void) is_ready(u, POLLIN, relmq__min(left_ms, NAP_MS));
 	}
 }

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/idset.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "mq/fields.h"
 #include "mq/item.h"
 
@@ -469,7 +470,7 @@ static bool follow_credentials(relmq__sender *s)
 	if (!relmq__update_is_in_flight(&c->update))
 		return relmq__conn_is_outdated(c);
 
-	int64_t asked_ms = c->update.began_ms > s->clock_from_ms ? c->update.began_ms : s->clock_from_ms;
+	int64_t asked_ms = relmq__max(c->update.began_ms, s->clock_from_ms);
 	return relmq__now_ms() - asked_ms > c->settings->connect_timeout_ms;
 }
 
@@ -529,5 +530,5 @@ int relmq__sender_sleep_ms(const relmq__sender *s)
 		return 0;
 	if (!relmq__output_busy(&s->output))
 		return SLEEP_MAX_MS;
-	return (int) relmq__earlier((relmq__now_ms() - s->output.moved_ms) / 2 + 1, SLEEP_MAX_MS);
+	return (int) relmq__min((relmq__now_ms() - s->output.moved_ms) / 2 + 1, SLEEP_MAX_MS);
 }

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 
 /* Marks all items in flight as late, and counts those older than `limit_ms`. If the broker has confirmed anything since
  * an item was sent, the broker works and the item's destination is at fault. (A broker that freezes between two
@@ -47,12 +48,12 @@ int64_t relmq__sender_unconfirmed_ms(const relmq__sender *s)
 	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
 	if (oldest == NULL || s->blocked)
 		return 0;
-	return relmq__now_ms() - (oldest->sent_ms > s->clock_from_ms ? oldest->sent_ms : s->clock_from_ms);
+	return relmq__now_ms() - relmq__max(oldest->sent_ms, s->clock_from_ms);
 }
 
 int64_t relmq__sender_stalled_ms(const relmq__sender *s)
 {
-	return relmq__earlier(relmq__sender_unconfirmed_ms(s), relmq__now_ms() - s->advanced_ms);
+	return relmq__min(relmq__sender_unconfirmed_ms(s), relmq__now_ms() - s->advanced_ms);
 }
 
 void relmq__sender_give_up(relmq__sender *s)
@@ -75,7 +76,7 @@ relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err)
 
 	int64_t limit_ms = s->confirm_timeout_ms;
 	if (oldest->timeout_ms != 0)
-		limit_ms = relmq__earlier(limit_ms, oldest->timeout_ms);
+		limit_ms = relmq__min(limit_ms, oldest->timeout_ms);
 	if (relmq__sender_unconfirmed_ms(s) >= limit_ms)
 		return fail_overdue(s, oldest, limit_ms, "no confirm within", mark_overdue(s, limit_ms), err);
 

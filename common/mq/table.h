@@ -17,8 +17,6 @@
 #ifndef RELMQ_MQ_TABLE_H
 #define RELMQ_MQ_TABLE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "mq/message.h"
 #include "mq/number.h"

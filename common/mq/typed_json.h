@@ -20,7 +20,6 @@
 #define RELMQ_MQ_TYPED_JSON_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "mq/message.h"

@@ -11,7 +11,6 @@
 #define RELMQ_MQ_WATCHDOG_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct relmq__watch {

@@ -3,11 +3,12 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 
 int64_t relmq__window_wait_ms(const relmq__window *w)
 {
 	int64_t left = w->paused ? w->until_ms - relmq__now_ms() : 0;
-	return left > 0 ? left : 0;
+	return relmq__max(left, 0);
 }
 
 size_t relmq__window_room(const relmq__window *w)
@@ -30,7 +31,7 @@ bool relmq__window_refused(relmq__window *w, const relmq__pause_rules *rules, bo
 	w->refusals++;
 	if (w->paused ? !probe : w->refusals < rules->after)
 		return false;
-	w->pause_ms = relmq__earlier(w->paused ? 2 * w->pause_ms : rules->first_ms, rules->max_ms);
+	w->pause_ms = relmq__min(w->paused ? 2 * w->pause_ms : rules->first_ms, rules->max_ms);
 	w->until_ms = relmq__now_ms() + with_jitter(w->pause_ms, rules);
 	w->paused = true;
 	return true;

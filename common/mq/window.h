@@ -9,7 +9,6 @@
 #ifndef RELMQ_MQ_WINDOW_H
 #define RELMQ_MQ_WINDOW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

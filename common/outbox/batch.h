@@ -7,8 +7,8 @@
 
 /** Checks the message and gives it its id. Borrows what `msg` points to until the flush. Flushes by itself after 1,000
  *  messages or 256 KiB. */
-RELMQ_CHECK relmq_code relmq__outbox_gather(relmq_outbox *ob, const relmq_msg *msg, relmq_error *err);
+[[nodiscard]] relmq_code relmq__outbox_gather(relmq_outbox *ob, const relmq_msg *msg, relmq_error *err);
 /** Inserts the gathered messages in their order. Two round trips; one if the last flush had as many messages. */
-RELMQ_CHECK relmq_code relmq__outbox_flush(relmq_outbox *ob, relmq_error *err);
+[[nodiscard]] relmq_code relmq__outbox_flush(relmq_outbox *ob, relmq_error *err);
 
 #endif

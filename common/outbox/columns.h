@@ -3,7 +3,6 @@
 #ifndef RELMQ_OUTBOX_COLUMNS_H
 #define RELMQ_OUTBOX_COLUMNS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "outbox/columns.h"
 #include "outbox/json.h"
 
@@ -26,7 +27,7 @@ static relmq_code copy_known(relmq_msg *out, const relmq_msg *msg, relmq_error *
 			return relmq__fail(err, RELMQ_EINVAL, 0,
 			    "message: a member is set that this version of the library does not know");
 
-	memcpy(out, msg, size < sizeof(*out) ? size : sizeof(*out));
+	memcpy(out, msg, relmq__min(size, sizeof(*out)));
 	return RELMQ_OK;
 }
 

@@ -2,7 +2,6 @@
  * caller's connection. The writer has no session of its own, and must work with any character set, sql_mode and time
  * zone. So byte strings are bound as bytes, and all text is ASCII. */
 #include <errno.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/uuid.h"
 #include "db/client.h"
 #include "db/guest.h"
@@ -314,7 +314,7 @@ relmq_code relmq__outbox_flush(relmq_outbox *ob, relmq_error *err)
 
 	int64_t longest_us = 0;
 	for (size_t r = 0; r < ob->count; r++)
-		longest_us = ob->rows[r].delay_us > longest_us ? ob->rows[r].delay_us : longest_us;
+		longest_us = relmq__max(ob->rows[r].delay_us, longest_us);
 
 	relmq_code code = relmq__guest_check(ob->db, subject, err);
 	if (code == RELMQ_OK)

@@ -7,8 +7,6 @@
 #ifndef RELMQ_OUTBOX_PARENT_H
 #define RELMQ_OUTBOX_PARENT_H
 
-#include <stdbool.h>
-
 #include <relmq/outbox.h>
 
 #include "mq/message.h"

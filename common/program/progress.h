@@ -3,7 +3,6 @@
 #ifndef RELMQ_PROGRAM_PROGRESS_H
 #define RELMQ_PROGRAM_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct relmq__progress_line { /* zero at first */

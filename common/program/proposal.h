@@ -25,7 +25,7 @@ relmq__quoted relmq__shell_last(const char *name);
 
 /** Once, before the first thread. `file` is the configuration that commands must name, or NULL. `variables` are the
  *  `count` variables that have set a key, with NULL for gaps. False: out of memory. */
-RELMQ_CHECK bool relmq__proposal_setup(const char *file, const char *const *variables, size_t count);
+[[nodiscard]] bool relmq__proposal_setup(const char *file, const char *const *variables, size_t count);
 /** Once, before the first thread. `file` is borrowed: the configuration that relmq's programs find by themselves. */
 void relmq__proposal_set_usual_file(const char *file);
 /** Appends the call of a policy script. A script finds no configuration by itself, so the usual file is named too. */

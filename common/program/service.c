@@ -20,6 +20,7 @@
 #include "base/fit.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "base/queue.h"
 #include "base/thread.h"
 
@@ -186,7 +187,7 @@ static void tell_running(const char *hung, int64_t ran_ms)
 static int64_t grace_ms(void)
 {
 	int64_t ms = manager.watchdog_ms > 0 ? manager.watchdog_ms / 2 : RELMQ_FAIL_NUMBER("patience_ms", GRACE_MS);
-	return ms > GRACE_MIN_MS ? ms : GRACE_MIN_MS;
+	return relmq__max(ms, GRACE_MIN_MS);
 }
 
 static void feed_watchdog(void)
@@ -202,12 +203,12 @@ static void feed_watchdog(void)
  * whole process must not count as a thread's hang. */
 static int64_t wait_for_work(bool live)
 {
-	int64_t tick_ms = manager.watchdog_ms > 0 ? relmq__earlier(TICK_MS, manager.watchdog_ms / FEEDS + 1) : TICK_MS;
+	int64_t tick_ms = manager.watchdog_ms > 0 ? relmq__min(TICK_MS, manager.watchdog_ms / FEEDS + 1) : TICK_MS;
 	int64_t began_ms = relmq__now_ms();
 	bool ready = live && !stopping && relmq__loops_main() == RELMQ__LOOP_RUNS && relmq__contact_reached_both();
 	relmq__probes_wait(relmq__queue_fd(wake), (int) tick_ms, live, ready);
 	relmq__queue_clear_wake(wake);
-	return relmq__earlier(relmq__now_ms() - began_ms, tick_ms);
+	return relmq__min(relmq__now_ms() - began_ms, tick_ms);
 }
 
 static void *inform(void *arg)

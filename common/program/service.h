@@ -5,8 +5,6 @@
 #ifndef RELMQ_PROGRAM_SERVICE_H
 #define RELMQ_PROGRAM_SERVICE_H
 
-#include <stdbool.h>
-
 #include "settings/settings.h"
 
 enum { RELMQ__STATUS_SIZE = 1024 }; /* a longer status line is cut */

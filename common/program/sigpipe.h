@@ -7,7 +7,6 @@
 #define RELMQ_PROGRAM_SIGPIPE_H
 
 #include <signal.h>
-#include <stdbool.h>
 
 typedef struct relmq__sigpipe {
 	sigset_t mask;

@@ -7,7 +7,6 @@
 #ifndef RELMQ_PROGRAM_TABLE_H
 #define RELMQ_PROGRAM_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -28,7 +28,7 @@ typedef struct relmq__differences {
 
 /** One round trip for each table. A database that is newer than `versions` has no differences. `out` is empty after a
  *  failure. */
-RELMQ_CHECK relmq_code relmq__schema_compare(
+[[nodiscard]] relmq_code relmq__schema_compare(
     relmq__db *db, const relmq__migrations *versions, relmq__differences *out, relmq_error *err);
 void relmq__differences_free(relmq__differences *all);
 /** The first foreign table, or NULL. */

@@ -3,7 +3,6 @@
 #ifndef RELMQ_SCHEMA_DDL_H
 #define RELMQ_SCHEMA_DDL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 typedef struct relmq__ddl_text { /* borrowed from the statement; not ended by a NUL */

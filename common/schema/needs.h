@@ -18,10 +18,10 @@ typedef struct relmq__needs {
  *  I/O. Reads and changes no row. Call outside a transaction.
  *  @retval RELMQ_ESCHEMA the text has the command or the GRANT to run. Until a check has passed, RELMQ_F_FATAL is set;
  *      afterwards the lack is an outage. */
-RELMQ_CHECK relmq_code relmq__needs_check(
+[[nodiscard]] relmq_code relmq__needs_check(
     relmq__needs *needs, relmq__daemon daemon, relmq__db *db, const relmq__settings *s, relmq_error *err);
 /** For a new session: relmq__schema_check_version() with `has_passed`, and then the check above. */
-RELMQ_CHECK relmq_code relmq__needs_check_session(relmq__needs *needs, relmq__daemon daemon, relmq__db *db,
+[[nodiscard]] relmq_code relmq__needs_check_session(relmq__needs *needs, relmq__daemon daemon, relmq__db *db,
     const relmq__settings *s, bool has_passed, relmq_error *err);
 
 #endif

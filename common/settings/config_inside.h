@@ -3,7 +3,6 @@
 #define RELMQ_SETTINGS_CONFIG_INSIDE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include <relmq/error.h>
 

@@ -1,5 +1,4 @@
 /* settings/config_show.c - prints values as JSON, lists the keys that changed, and writes the text of --help-config. */
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -11,6 +11,7 @@
 #include "base/base64.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "settings/config.h"
 #include "settings/renewed.h"
 
@@ -117,7 +118,7 @@ static relmq__validity validity_of(BIO *chain, BIO *key_text)
 		bool is_issuer = X509_check_issued(next, last) == X509_V_OK;
 		X509_free(is_issuer ? last : next);
 		last = is_issuer ? next : last;
-		v.until_s = relmq__earlier(v.until_s, seconds_of(X509_get0_notAfter(last)));
+		v.until_s = relmq__min(v.until_s, seconds_of(X509_get0_notAfter(last)));
 	}
 
 	X509_free(last);

@@ -2,8 +2,6 @@
 #ifndef RELMQ_SETTINGS_HANDLER_KINDS_H
 #define RELMQ_SETTINGS_HANDLER_KINDS_H
 
-#include <stdbool.h>
-
 /* A row X(ID, name, external) gives the constant RELMQ__HANDLER_ID and the value "name" of the key `handler.kind`. The
  * build takes the kind's code from the folder `name` in consumer/handlers/, which defines relmq__name_factory. An
  * external handler acts outside the transaction. */

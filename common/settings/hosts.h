@@ -5,7 +5,6 @@
 #ifndef RELMQ_SETTINGS_HOSTS_H
 #define RELMQ_SETTINGS_HOSTS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef RELMQ_SETTINGS_JSON_SCHEMA_H
 #define RELMQ_SETTINGS_JSON_SCHEMA_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 /** False: out of memory. An error of `out` stays in ferror(). */

@@ -2,7 +2,6 @@
 #ifndef RELMQ_SETTINGS_KEY_H
 #define RELMQ_SETTINGS_KEY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

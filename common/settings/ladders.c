@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "settings/config.h"
 #include "settings/keys.h"
 #include "settings/settings.h"
@@ -118,10 +119,10 @@ static int64_t ladder_ms(const relmq__dlx_queue *d, int64_t max_attempts)
 	int64_t longest = 0;
 	for (size_t i = 0; i < d->tier_count; i++) {
 		int64_t wait = relmq__duration_ms(d->tiers[i]);
-		longest = wait > longest ? wait : longest;
+		longest = relmq__max(wait, longest);
 	}
 	/* Avoids an overflow: the options of relmq/consumer.h have no upper bounds. */
-	return relmq__earlier(longest, INT64_MAX / 2 / max_attempts) * (max_attempts - 1);
+	return relmq__min(longest, INT64_MAX / 2 / max_attempts) * (max_attempts - 1);
 }
 
 relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq_error *err)

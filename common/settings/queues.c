@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "settings/config.h"
 #include "settings/hosts.h"
 #include "settings/settings.h"
@@ -80,8 +81,8 @@ int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t conc
 	if (c->prefetch != 0)
 		return c->prefetch;
 	int64_t workers = c->workers_unset ? 2 : c->workers; /* more would only wait in memory */
-	int64_t for_batches = relmq__earlier(2 * workers * c->batch_max, RELMQ__PREFETCH_MAX);
-	return for_batches > PER_CALL * concurrency ? for_batches : PER_CALL * concurrency;
+	int64_t for_batches = relmq__min(2 * workers * c->batch_max, RELMQ__PREFETCH_MAX);
+	return relmq__max(for_batches, PER_CALL * concurrency);
 }
 
 static relmq_code check_concurrency(const relmq__consumer_settings *c, size_t i, const char *file, relmq_error *err)

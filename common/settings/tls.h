@@ -3,7 +3,6 @@
 #ifndef RELMQ_SETTINGS_TLS_H
 #define RELMQ_SETTINGS_TLS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <relmq/error.h>

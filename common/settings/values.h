@@ -3,7 +3,6 @@
 #ifndef RELMQ_SETTINGS_VALUES_H
 #define RELMQ_SETTINGS_VALUES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

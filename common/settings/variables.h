@@ -4,7 +4,6 @@
 #ifndef RELMQ_SETTINGS_VARIABLES_H
 #define RELMQ_SETTINGS_VARIABLES_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "settings/config.h"
@@ -20,7 +19,7 @@ typedef struct relmq__sources { /* where the values came from */
 
 /** Like relmq__settings_load(). RELMQ_ECONFIG begins with the variable, if one is at fault, and shows no secret. Free
  *  `from` also after a failure. */
-RELMQ_CHECK relmq_code relmq__variables_load(
+[[nodiscard]] relmq_code relmq__variables_load(
     relmq__settings *s, const char *path, relmq__sources *from, relmq_error *err);
 void relmq__variables_free(relmq__sources *from);
 

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/outage.h"
 #include "base/thread.h"
 #include "http/tls_files.h"
@@ -72,7 +73,7 @@ static size_t on_answer(char *bytes, size_t size, size_t n, void *arg)
 {
 	(void) arg;
 	relmq__buf_add(
-	    &x.answer, bytes, (size_t) relmq__earlier((int64_t) (size * n), ANSWER_MAX - (int64_t) x.answer.len));
+	    &x.answer, bytes, (size_t) relmq__min((int64_t) (size * n), ANSWER_MAX - (int64_t) x.answer.len));
 	return size * n;
 }
 
@@ -89,7 +90,7 @@ static uint64_t count_rejected(void)
 
 	if (outer != PARTIAL_SUCCESS || len == 0 || inner != REJECTED_SPANS)
 		return 0;
-	return count < x.batch->count ? count : x.batch->count;
+	return relmq__min(count, x.batch->count);
 }
 
 /* How long the exporter may still wait. After a stop that is STOP_MS, counted from `began_ms` for a request that was
@@ -99,7 +100,7 @@ static int64_t left_ms(int64_t began_ms)
 	int64_t stopped_ms = atomic_load(&x.stopped_ms);
 	if (stopped_ms == 0)
 		return TURN_MS;
-	return x.outage.down ? 0 : relmq__earlier(stopped_ms, began_ms) + STOP_MS - relmq__now_ms();
+	return x.outage.down ? 0 : relmq__min(stopped_ms, began_ms) + STOP_MS - relmq__now_ms();
 }
 
 /* CURLE_ABORTED_BY_CALLBACK: a stop has left no time for the answer. */
@@ -151,7 +152,7 @@ static void note_failure(CURLcode result, long status)
 
 	relmq__outage_failed(&x.outage, &err);
 	if (result == CURLE_OK && x.retry_after_ms > 0)
-		x.outage.retry_at_ms = relmq__now_ms() + relmq__earlier(x.retry_after_ms, GIVE_UP_MS);
+		x.outage.retry_at_ms = relmq__now_ms() + relmq__min(x.retry_after_ms, GIVE_UP_MS);
 }
 
 /* Posts the batch once, and frees it unless it is to be sent again. False: a stop left no time for the answer. */

@@ -9,6 +9,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "spans/protobuf.h"
 
 static _Atomic(relmq__queue *) full; /* NULL: spans are off */
@@ -118,7 +119,7 @@ static void add_times(relmq__buf *b, const relmq__span_facts *f)
 	struct timespec wall;
 	(void) clock_gettime(CLOCK_REALTIME, &wall);
 	int64_t ahead_us = (int64_t) wall.tv_sec * 1'000'000 + wall.tv_nsec / 1000 - relmq__now_us();
-	relmq__proto_fixed64(b, START, (uint64_t) (relmq__earlier(f->began_us, f->ended_us) + ahead_us) * 1000);
+	relmq__proto_fixed64(b, START, (uint64_t) (relmq__min(f->began_us, f->ended_us) + ahead_us) * 1000);
 	relmq__proto_fixed64(b, END, (uint64_t) (f->ended_us + ahead_us) * 1000);
 }
 

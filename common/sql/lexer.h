@@ -3,7 +3,6 @@
 #ifndef RELMQ_SQL_LEXER_H
 #define RELMQ_SQL_LEXER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 typedef enum relmq__sql_token_kind {

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/inbox/inbox.h"
 #include "db/list.h"
@@ -86,7 +87,7 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 	if (tried)
 		due_in_ms = delay_ms;
 	else if (leads)
-		due_in_ms = pause_ms > 0 ? pause_ms : 0;
+		due_in_ms = relmq__max(pause_ms, 0);
 
 	char name[RELMQ__DEFERRED_NAME_BYTES];
 	const relmq__deferred_row row = { .consumer = d->consumer,
@@ -317,7 +318,7 @@ static int by_key(const void *a, const void *b)
 {
 	amqp_bytes_t x = relmq__delivery_list_key(*(relmq_delivery *const *) a);
 	amqp_bytes_t y = relmq__delivery_list_key(*(relmq_delivery *const *) b);
-	size_t common = x.len < y.len ? x.len : y.len;
+	size_t common = relmq__min(x.len, y.len);
 	int order = memcmp(x.bytes, y.bytes, common);
 	if (order != 0)
 		return order;

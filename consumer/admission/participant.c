@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/admission/admission.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/inbox/preempt.h"
@@ -78,7 +79,7 @@ static relmq_code find_horizon(admission *a, relmq_error *err)
 	if (ahead_us == 0) /* the first worker has not read the database's clock yet */
 		code = relmq__db_number(a->db, 0, &now_us, err, "SELECT UNIX_TIMESTAMP() * 1000000");
 
-	a->horizon_us = now_us - 1000 * (retention_ms - relmq__earlier(retention_ms / MARGIN_PARTS, MARGIN_MAX_MS));
+	a->horizon_us = now_us - 1000 * (retention_ms - relmq__min(retention_ms / MARGIN_PARTS, MARGIN_MAX_MS));
 	return code;
 }
 

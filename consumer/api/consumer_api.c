@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/opts.h"
 #include "consumer/api/setup.h"
 #include "consumer/engine/engine.h"
@@ -77,7 +78,7 @@ static relmq_code read_consumers(relmq_consumer *c, const char *choice, relmq_er
 
 static int64_t clamp_option(const char *name, int64_t given, int64_t max)
 {
-	int64_t used = given < 0 ? 0 : relmq__earlier(given, max);
+	int64_t used = given < 0 ? 0 : relmq__min(given, max);
 	if (used != given)
 		LOG_WARN("consumer", "opts: %s is %lld, so %lld is used: give 0 to %lld", name, (long long) given,
 		    (long long) used, (long long) max);

@@ -5,7 +5,7 @@
 #include "settings/settings.h"
 
 /** Does what relmq_declare() does, for the given queues. */
-RELMQ_CHECK relmq_code relmq__setup_declare(
+[[nodiscard]] relmq_code relmq__setup_declare(
     const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err);
 
 #endif

@@ -1,6 +1,8 @@
 /* consumer/delivery/crashes.c - counts a message's crashes, and derives its pause and when it is given up. */
 #include "consumer/delivery/crashes.h"
 
+#include "base/minmax.h"
+
 enum {
 	ISOLATE_AFTER = 2, /* crashes until a message is isolated */
 	ISOLATED_MAX = 3,
@@ -33,5 +35,5 @@ int64_t relmq__crashes_pause_ms(const relmq__crashes *c)
 	int64_t pause_ms = ((int64_t) c->count - ISOLATE_AFTER) * PAUSE_MS;
 	if (pause_ms < 0)
 		return 0;
-	return pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS;
+	return relmq__min(pause_ms, PAUSE_MAX_MS);
 }

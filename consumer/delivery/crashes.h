@@ -4,7 +4,6 @@
 #ifndef RELMQ_CONSUMER_DELIVERY_CRASHES_H
 #define RELMQ_CONSUMER_DELIVERY_CRASHES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct relmq__crashes {  /* counts the crashes of one message; zero at first */

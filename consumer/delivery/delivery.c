@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/delivery/emit.h"
 #include "mq/encoding.h"
 #include "mq/fields.h"
@@ -188,7 +189,7 @@ int relmq__delivery_by_id(const void *a, const void *b)
 {
 	amqp_bytes_t x = relmq__delivery_id_bytes(*(relmq_delivery *const *) a);
 	amqp_bytes_t y = relmq__delivery_id_bytes(*(relmq_delivery *const *) b);
-	size_t common = x.len < y.len ? x.len : y.len;
+	size_t common = relmq__min(x.len, y.len);
 	int order = common > 0 ? memcmp(x.bytes, y.bytes, common) : 0;
 	if (order != 0)
 		return order;

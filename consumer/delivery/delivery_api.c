@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/fit.h"
+#include "base/minmax.h"
 #include "base/redact.h"
 #include "base/utf8.h"
 #include "consumer/delivery/delivery.h"
@@ -179,7 +180,7 @@ static int64_t within(int64_t ms, int64_t least, int64_t most)
 {
 	if (ms < least)
 		return least;
-	return ms > most ? most : ms;
+	return relmq__min(ms, most);
 }
 
 void relmq_delivery_retry_after(relmq_delivery *d, int64_t delay_ms)

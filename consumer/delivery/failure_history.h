@@ -4,7 +4,6 @@
 #ifndef RELMQ_CONSUMER_DELIVERY_FAILURE_HISTORY_H
 #define RELMQ_CONSUMER_DELIVERY_FAILURE_HISTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define RELMQ__NEVER INT64_MIN /* the time of an event that has not happened; lies before any other */

@@ -4,7 +4,6 @@
 #define RELMQ_CONSUMER_DELIVERY_STATE_H
 
 #include <relmq/consumer.h>
-#include <stdbool.h>
 
 /* X(state, its verdict, what the receiver tells the broker, the states that may follow). The verdict SAME is that of
  * the state before. A new delivery has the first state. The pending states come before JOINING. */

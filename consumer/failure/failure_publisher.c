@@ -13,6 +13,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "base/outage.h"
 #include "consumer/failure/parking.h"
 #include "consumer/failure/parts.h"
@@ -103,7 +104,7 @@ static int64_t wait_ms(const failure_publisher *p, const relmq_delivery *d)
 {
 	int64_t own_ms = d->not_before_ms - relmq__now_ms();
 	int64_t all_ms = relmq__window_wait_ms(&destination_of(p, d)->window);
-	return own_ms > all_ms ? own_ms : all_ms;
+	return relmq__max(own_ms, all_ms);
 }
 
 static bool has_room(const failure_publisher *p, const relmq_delivery *d)
@@ -175,7 +176,7 @@ static void note_silence(failure_publisher *p, destination *to, const relmq_deli
 	int64_t all_ms = 0;
 	relmq_error err;
 
-	to->timeout_ms = longer < PROBE_MAX_MS ? longer : PROBE_MAX_MS;
+	to->timeout_ms = relmq__min(longer, PROBE_MAX_MS);
 	for (size_t i = 0; i < p->env->queue_count; i++)
 		all_ms += p->destinations[i].timeout_ms;
 
@@ -351,7 +352,7 @@ static void replace_if_refusing(failure_publisher *p)
 	relmq__sender_close(&p->sender);
 	relmq__hosts_leave(&p->sender.conn.hosts);
 	p->nacked_from_ms = p->nacked_to_ms = 0;
-	p->nacks_ms = relmq__earlier(2 * p->nacks_ms, NACKS_MAX_MS);
+	p->nacks_ms = relmq__min(2 * p->nacks_ms, NACKS_MAX_MS);
 }
 
 static relmq_code turn(failure_publisher *p, relmq_error *err)
@@ -394,7 +395,7 @@ static int64_t due_ms(const failure_publisher *p, int64_t max_ms)
 	TAILQ_FOREACH (d, &p->waiting, link) {
 		int64_t wait = wait_ms(p, d);
 		if (wait > 0 || has_room(p, d)) /* without room, the outcome of a message in flight wakes the thread */
-			max_ms = relmq__earlier(wait, max_ms);
+			max_ms = relmq__min(wait, max_ms);
 		if (max_ms <= 0)
 			break;
 	}

@@ -5,6 +5,7 @@
 #include "base/failpoint.h"
 #include "base/fallback.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "mq/topology.h"
 #include "records/queues/ladder_names.h"
 
@@ -28,7 +29,7 @@ static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_er
 {
 	int64_t now_ms = relmq__now_ms();
 
-	r->from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
+	r->from_ms = now_ms + relmq__min(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
 	if (needs_session(r, began_ms))
 		r->lost.until_ms = now_ms + RELMQ_FAIL_NUMBER("recorder.rest_ms", REST_MAX_MS);
 

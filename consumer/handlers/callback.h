@@ -17,7 +17,7 @@ relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__d
 relmq_verdict relmq__callback_run_batch(relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
     relmq__buf *scratch, int64_t until_ms);
 /** Makes a handler of the C callbacks of relmq/consumer.h. `batch` may be NULL. */
-RELMQ_CHECK relmq_code relmq__handler_callback_open(
+[[nodiscard]] relmq_code relmq__handler_callback_open(
     relmq__handler **out, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err);
 
 #endif

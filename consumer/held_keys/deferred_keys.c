@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "db/list.h"
 #include "db/times.h"
 #include "mq/encode.h"
@@ -92,7 +93,7 @@ static relmq__failure_history read_history(const taking *t, MYSQL_ROW row, int64
 		history.waits = true;
 		history.judged_us = t->asked_us - relmq__field_number(row[ROW_JUDGED_AGO]);
 		history.has_failed = row[ROW_STRIKES] != NULL;
-		history.strikes = (unsigned) relmq__earlier(relmq__field_number(row[ROW_STRIKES]), STRIKES_MAX);
+		history.strikes = (unsigned) relmq__min(relmq__field_number(row[ROW_STRIKES]), STRIKES_MAX);
 	}
 
 	if (row[ROW_FAILING_AGO] != NULL)
@@ -117,7 +118,7 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 	d->row.born_us = strtoull(row[ROW_BORN], NULL, 10);
 	d->may_crash = c->may_crash;
 	d->row.copies = strtoull(row[ROW_COPIES], NULL, 10);
-	d->attempt = 1 + (unsigned) (attempts < ATTEMPTS_MAX ? attempts : ATTEMPTS_MAX);
+	d->attempt = 1 + (unsigned) relmq__min(attempts, ATTEMPTS_MAX);
 	if (row[ROW_REASON] != NULL)
 		relmq_delivery_reason(d, "%s", row[ROW_REASON]);
 
@@ -181,7 +182,7 @@ static relmq_code lease(taking *t, struct relmq__key_batch_list *out, relmq_erro
 		batch->taken_ms = now_ms;
 		batch->leased_until_ms = until_ms;
 		batch->waits = t->rows[i].d->history.waits;
-		batch->list_len = t->rows[i].list.len < sizeof(batch->list) ? t->rows[i].list.len : sizeof(batch->list);
+		batch->list_len = relmq__min(t->rows[i].list.len, sizeof(batch->list));
 		memcpy(batch->list, t->rows[i].list.bytes, batch->list_len);
 
 		relmq__deferred_keys_name(t->keys, t->rows[i].position, 0);

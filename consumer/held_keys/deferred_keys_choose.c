@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "consumer/held_keys/deferred_keys.h"
 #include "db/literal.h"
 #include "db/times.h"
@@ -309,7 +310,7 @@ static relmq_code choose_among_due(choosing *c, relmq_error *err)
 relmq_code relmq__deferred_keys_choose(relmq__deferred_keys *keys, relmq__next_due *due, const relmq__take *bounds,
     relmq__chosen_row *rows, size_t *count, relmq_error *err)
 {
-	size_t max_keys = bounds->rows < bounds->keys ? bounds->rows : bounds->keys;
+	size_t max_keys = relmq__min(bounds->rows, bounds->keys);
 	choosing c = { .keys = keys, .consumer = due->consumer, .next = due, .bounds = bounds, .rows = rows };
 	c.due = calloc(max_keys, sizeof(*c.due));
 	relmq_code code = c.due != NULL ? find_due(&c, max_keys, err) : relmq__fail_nomem(err);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "consumer/held_keys/deferred_keys.h"
 #include "db/times.h"
 #include "records/queues/sift.h"
@@ -66,14 +67,14 @@ static int64_t wait_ms(int64_t at_us, int64_t now_us)
 static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quick)
 {
 	int64_t latest_ms = reads_all(due, quick) ? INT64_MAX : AHEAD_MS;
-	due->empty_before_us = relmq__earlier(n[FIRST_US] != 0 ? n[FIRST_US] : INT64_MAX, n[NOW_US] - COMMIT_US);
+	due->empty_before_us = relmq__min(n[FIRST_US] != 0 ? n[FIRST_US] : INT64_MAX, n[NOW_US] - COMMIT_US);
 
 	/* Waiting rows with the same due time as the first new row may fill a take of new rows. */
 	bool new_is_first = n[FIRST_US] == n[NEW_US] && (n[FIRST_US] == 0 || n[FIRST_US] != n[WAITING_US]);
 	if (due->waits_before_us == 0 || new_is_first) { /* no waiting row is in front, or no row at all */
 		due->waits_before_us = 0;
 		due->new_us = n[FIRST_US];
-		due->new_ms = relmq__earlier(wait_ms(n[FIRST_US], n[NOW_US]), latest_ms);
+		due->new_ms = relmq__min(wait_ms(n[FIRST_US], n[NOW_US]), latest_ms);
 		return;
 	}
 
@@ -83,7 +84,7 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quic
 		passed_us = n[NEW_US];
 	else if (may_be_more)
 		passed_us = n[LAST_US] + 1;
-	passed_us = relmq__earlier(passed_us, n[NOW_US] - COMMIT_US);
+	passed_us = relmq__min(passed_us, n[NOW_US] - COMMIT_US);
 
 	due->new_us = n[NEW_US];
 	due->new_ms = may_be_more && passed_us > n[LAST_US] ? 1 : wait_ms(n[NEW_US], n[NOW_US]);

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "consumer/held_keys/deferred_keys.h"
 #include "consumer/threads/liveness.h"
 #include "db/literal.h"
@@ -22,7 +23,7 @@ enum {
 long long relmq__deferred_keys_longest_lease_us(const relmq__deferred_keys *keys)
 {
 	int64_t least_ms = RELMQ_FAIL_NUMBER("consumer.least_lease_ms", LEASE_LEAST_MS);
-	return (keys->lease_ms > least_ms ? keys->lease_ms : least_ms) * 1000LL;
+	return relmq__max(keys->lease_ms, least_ms) * 1000LL;
 }
 
 /* --- the process's lease ------------------------------------------------------------------ */
@@ -93,7 +94,7 @@ relmq_code relmq__deferred_keys_renew(
 		if (!needs_renewal(keys, batch, queue_index, now_ms))
 			continue;
 		relmq__deferred_keys_name_taken(keys, batch->ds[0], 0);
-		taken_ms = relmq__earlier(taken_ms, batch->taken_ms);
+		taken_ms = relmq__min(taken_ms, batch->taken_ms);
 		keys->has_far_leases = keys->has_far_leases || keys->has_lease;
 	}
 

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "consumer/threads/liveness.h"
 #include "schema/migrate.h"
 
@@ -134,7 +135,7 @@ static int64_t turn(relmq__scheduler *scheduler)
 		return gather_ms;
 
 	if (!may_work(scheduler))
-		return scheduler->slot.refused_ms != 0 ? relmq__earlier(wait_ms, SESSION_RETRY_MS) : wait_ms;
+		return scheduler->slot.refused_ms != 0 ? relmq__min(wait_ms, SESSION_RETRY_MS) : wait_ms;
 	scheduler->work_at_ms = relmq__now_ms() + (scheduler->env->without_broker ? ARRIVAL_MIN_MS : GATHER_MS);
 
 	relmq_code code = tidy_leases(scheduler, &err);
@@ -163,7 +164,7 @@ static int64_t turn(relmq__scheduler *scheduler)
 		wait_ms = scheduler->locked_at_ms - now;
 	int64_t renew_ms =
 	    TAILQ_EMPTY(&scheduler->in_flight) && !scheduler->keys.has_lease ? INT64_MAX : scheduler->renew_at_ms - now;
-	return renew_ms < wait_ms ? renew_ms : wait_ms;
+	return relmq__min(renew_ms, wait_ms);
 }
 
 /* Half of the shortest retry delay, between POLL_MIN_MS and POLL_MAX_MS. */
@@ -179,7 +180,7 @@ static int64_t poll_interval(const relmq__scheduler *scheduler)
 			poll_ms = half;
 	}
 
-	return poll_ms < POLL_MIN_MS ? POLL_MIN_MS : poll_ms;
+	return relmq__max(poll_ms, POLL_MIN_MS);
 }
 
 static bool init(relmq__scheduler *scheduler, const relmq__scheduler_env *e)
@@ -246,7 +247,7 @@ static void fini(relmq__scheduler *scheduler)
 	/* A lease that is left makes the next process search all held keys for its rows. */
 	bool leaves_rows = !TAILQ_EMPTY(&scheduler->ended) || scheduler->dead.runs || scheduler->dead.is_wanted;
 	if (scheduler->db.mysql != NULL && !leaves_rows)
-		(void) !relmq__deferred_keys_end_lease(&scheduler->keys, &err);
+		(void) relmq__deferred_keys_end_lease(&scheduler->keys, &err);
 	relmq__scheduler_free_batches(scheduler, &scheduler->ended);
 
 	relmq__arrivals_leave(&scheduler->listener);

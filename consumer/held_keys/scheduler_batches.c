@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/held_keys/scheduler.h"
 
 enum {
@@ -201,9 +202,8 @@ relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err
 
 	/* A first retry may be quick, because an append locks only briefly. */
 	bool again = TAILQ_FIRST(&scheduler->ended)->locked;
-	scheduler->locked_ms = again || !scheduler->env->without_broker
-	    ? relmq__earlier(2 * scheduler->locked_ms, LOCKED_MS)
-	    : ARRIVAL_MIN_MS;
+	scheduler->locked_ms =
+	    again || !scheduler->env->without_broker ? relmq__min(2 * scheduler->locked_ms, LOCKED_MS) : ARRIVAL_MIN_MS;
 
 	while (code == RELMQ_OK && !TAILQ_EMPTY(&scheduler->ended)) {
 		struct relmq__key_batch_list group = TAILQ_HEAD_INITIALIZER(group);
@@ -230,7 +230,7 @@ relmq_code relmq__scheduler_renew(relmq__scheduler *scheduler, relmq_error *err)
 
 	if (now < scheduler->renew_at_ms)
 		return RELMQ_OK;
-	scheduler->renew_at_ms = now + relmq__earlier(scheduler->keys.lease_ms / RENEWALS, RENEW_MAX_MS);
+	scheduler->renew_at_ms = now + relmq__min(scheduler->keys.lease_ms / RENEWALS, RENEW_MAX_MS);
 
 	relmq_code code = relmq__deferred_keys_hold_lease(&scheduler->keys, err);
 	for (unsigned i = 0; i < scheduler->env->queue_count && code == RELMQ_OK; i++)

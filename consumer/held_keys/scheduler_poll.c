@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "consumer/held_keys/scheduler.h"
 
 enum {
@@ -16,19 +17,19 @@ enum {
 
 int64_t relmq__scheduler_arrival_poll_ms(const relmq__scheduler *scheduler)
 {
-	int64_t ms = relmq__earlier((relmq__now_ms() - scheduler->found_ms) / IDLE_PART, ARRIVAL_MAX_MS);
-	int64_t rest_ms = relmq__earlier(REST_FACTOR * scheduler->poll_cost_us / 1000, POLL_MAX_MS);
-	ms = ms > rest_ms ? ms : rest_ms;
-	return ms > ARRIVAL_MIN_MS ? ms : ARRIVAL_MIN_MS;
+	int64_t ms = relmq__min((relmq__now_ms() - scheduler->found_ms) / IDLE_PART, ARRIVAL_MAX_MS);
+	int64_t rest_ms = relmq__min(REST_FACTOR * scheduler->poll_cost_us / 1000, POLL_MAX_MS);
+	ms = relmq__max(ms, rest_ms);
+	return relmq__max(ms, ARRIVAL_MIN_MS);
 }
 
 /* A late commit follows another new row, so full polls may become rare while no row comes. */
 static bool is_full_poll_due(const relmq__scheduler *scheduler)
 {
 	int64_t now_ms = relmq__now_ms(), rest_ms = REST_FACTOR * scheduler->full_cost_us / 1000;
-	int64_t idle_ms = relmq__earlier(now_ms - scheduler->found_ms, now_ms - scheduler->newest_ms);
-	int64_t ms = relmq__earlier(idle_ms / IDLE_PART, IDLE_FACTOR * scheduler->full_cost_us / 1000);
-	ms = relmq__earlier(ms > rest_ms ? ms : rest_ms, POLL_MAX_MS - ARRIVAL_MAX_MS);
+	int64_t idle_ms = relmq__min(now_ms - scheduler->found_ms, now_ms - scheduler->newest_ms);
+	int64_t ms = relmq__min(idle_ms / IDLE_PART, IDLE_FACTOR * scheduler->full_cost_us / 1000);
+	ms = relmq__min(relmq__max(ms, rest_ms), POLL_MAX_MS - ARRIVAL_MAX_MS);
 	return now_ms - scheduler->full_poll_ms >= RELMQ_FAIL_NUMBER("consumer.poll_all_ms", ms);
 }
 
@@ -44,7 +45,7 @@ static void note_arrival(void *arg, const char *consumer, int64_t due_us)
 		if (due_us == 0 || due->waits_before_us != 0) {
 			due->quiet_until_ms = 0;
 		} else {
-			due->new_us = due->arrived == 0 ? due_us : relmq__earlier(due->new_us, due_us);
+			due->new_us = due->arrived == 0 ? due_us : relmq__min(due->new_us, due_us);
 			due->arrived++;
 		}
 	}
@@ -135,7 +136,7 @@ relmq_code relmq__scheduler_poll(relmq__scheduler *scheduler, bool all, relmq_er
 	}
 
 	/* After one slow quick poll, the pause may be so long that only full polls follow. */
-	scheduler->poll_cost_us = scheduler->poll_is_full ? relmq__earlier(cost_us, scheduler->poll_cost_us) : cost_us;
+	scheduler->poll_cost_us = scheduler->poll_is_full ? relmq__min(cost_us, scheduler->poll_cost_us) : cost_us;
 	return code;
 }
 
@@ -151,7 +152,7 @@ void relmq__scheduler_note_quiet(relmq__scheduler *scheduler, unsigned queue_ind
 	if (due_ms == INT64_MAX && atomic_load(&q->unacked) == 0)
 		relmq__tally_nothing_waits(relmq__reporter_tally(scheduler->env->sessions->reporter), queue_index);
 
-	due->quiet_until_ms = is_quiet ? relmq__now_ms() + relmq__earlier(due_ms, QUIET_MAX_MS) : 0;
+	due->quiet_until_ms = is_quiet ? relmq__now_ms() + relmq__min(due_ms, QUIET_MAX_MS) : 0;
 	bool may_rest = scheduler->poll_is_full && scheduler->env->queue_count >= MANY_QUEUES;
 	due->rests = false;
 	if (may_rest && is_idle && has_no_work)

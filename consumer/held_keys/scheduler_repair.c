@@ -2,6 +2,7 @@
  * be millions of lists, so both searches go in pages, and due rows are taken between them. */
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "consumer/held_keys/scheduler.h"
 #include "records/queues/sift.h"
 
@@ -121,7 +122,7 @@ static relmq_code search_for_a_while(relmq__scheduler *scheduler, relmq_error *e
 		code = search_page(scheduler, &in_flight, err);
 	relmq__idset_free(&in_flight);
 
-	s->page_at_ms = relmq__now_ms() + relmq__earlier(spent_ms * (s->page.reads_all ? ALL_REST_FACTOR : 1), DEAD_MS);
+	s->page_at_ms = relmq__now_ms() + relmq__min(spent_ms * (s->page.reads_all ? ALL_REST_FACTOR : 1), DEAD_MS);
 	return code;
 }
 
@@ -134,7 +135,7 @@ relmq_code relmq__scheduler_end_dead_leases(relmq__scheduler *scheduler, int64_t
 		code = search_for_a_while(scheduler, err);
 
 	if (s->runs)
-		*wait_ms = relmq__earlier(*wait_ms, s->page_at_ms - relmq__now_ms());
+		*wait_ms = relmq__min(*wait_ms, s->page_at_ms - relmq__now_ms());
 	return code;
 }
 

@@ -1,4 +1,5 @@
 /* consumer/held_keys/scheduler_scan.c - takes the due lists that each queue has room for. */
+#include "base/minmax.h"
 #include "consumer/held_keys/scheduler.h"
 
 enum {
@@ -54,7 +55,7 @@ static int64_t pass_gate(const relmq__scheduler *scheduler, unsigned queue_index
 	if (gate.waiting_room == 0 && gate.waiting_probe_at_us > now_us) {
 		if (gate.probe_at_us > now_us || scheduler->due[queue_index].uncalled_at_ms > now_us / 1000 ||
 		    has_probe(scheduler, queue_index, true))
-			return relmq__earlier((gate.waiting_probe_at_us - now_us) / 1000 + 1, GATE_MS);
+			return relmq__min((gate.waiting_probe_at_us - now_us) / 1000 + 1, GATE_MS);
 		*bounds = (relmq__take){ 1, 1, 1, RELMQ__TAKE_UNCALLED }; /* only failed messages rest so long */
 		return 0;
 	}
@@ -63,7 +64,7 @@ static int64_t pass_gate(const relmq__scheduler *scheduler, unsigned queue_index
 	                                     : !has_probe(scheduler, queue_index, true);
 	if (room <= 0)
 		return GATE_MS;
-	bounds->rows = (size_t) relmq__earlier((int64_t) bounds->rows, room);
+	bounds->rows = relmq__min(bounds->rows, (size_t) room);
 	return 0;
 }
 
@@ -166,10 +167,10 @@ relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, 
 	for (unsigned i = 0; i < scheduler->env->queue_count && code == RELMQ_OK; i++) {
 		bool was_due = scheduler->due[i].new_ms == 0;
 		code = take_both(scheduler, i, err);
-		int64_t due_ms = relmq__earlier(scheduler->due[i].new_ms, scheduler->due[i].waiting_ms);
+		int64_t due_ms = relmq__min(scheduler->due[i].new_ms, scheduler->due[i].waiting_ms);
 		if (scheduler->due[i].consumer != NULL)
 			relmq__scheduler_note_quiet(scheduler, i, was_due, due_ms);
-		*wait_ms = relmq__earlier(due_ms, *wait_ms);
+		*wait_ms = relmq__min(due_ms, *wait_ms);
 		leftovers = leftovers || (!has_deferred_keys(scheduler, i) && due_ms != INT64_MAX);
 	}
 

@@ -5,7 +5,6 @@
 #ifndef RELMQ_CONSUMER_HELD_KEYS_TAKE_SIZE_H
 #define RELMQ_CONSUMER_HELD_KEYS_TAKE_SIZE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

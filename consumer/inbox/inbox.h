@@ -20,7 +20,7 @@
 
 /** Reads the states of `n` ids of one consumer, without a lock. Sets inbox.known_hash of each delivery that has a
  *  row. */
-RELMQ_CHECK relmq_code relmq__inbox_known(
+[[nodiscard]] relmq_code relmq__inbox_known(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq_error *err);
 
 /** Builds the claim of `n` new ids: one INSERT, sorted by id so that two workers cannot deadlock. The INSERT fails with
@@ -34,8 +34,8 @@ void relmq__inbox_claims(
 void relmq__inbox_send_claim_ahead(relmq__multi_query *multi, uint64_t txn_token);
 /** Counts the PROCESSING rows with this token, and finds the first such delivery. In a transaction, locks those
  *  rows. */
-RELMQ_CHECK relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n,
-    uint64_t txn_token, size_t *first, size_t *count, relmq_error *err);
+[[nodiscard]] relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds,
+    size_t n, uint64_t txn_token, size_t *first, size_t *count, relmq_error *err);
 /** Builds the statement that takes back the claims of deliveries that did not run. */
 void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 /** Like relmq__inbox_unclaims(), but spares claims that another worker has taken since the handler committed. Also
@@ -44,11 +44,11 @@ void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, 
 
 /** Records that messages which may crash the consumer start beside others. The rows are committed by themselves, so
  *  they survive the crash. A row that is there stays as it is. */
-RELMQ_CHECK relmq_code relmq__inbox_add_shared_starts(
+[[nodiscard]] relmq_code relmq__inbox_add_shared_starts(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
 /** Records a shared start of one message that runs without a batch; such a row has a processed_at. Not *is_first: the
  *  row had one already, and stays as it is. */
-RELMQ_CHECK relmq_code relmq__inbox_add_single_start(
+[[nodiscard]] relmq_code relmq__inbox_add_single_start(
     relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *is_first, relmq_error *err);
 /** Builds the DELETE of the rows of relmq__inbox_add_shared_starts(), so that the same transaction can insert the
  *  claims. */
@@ -56,19 +56,19 @@ void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds,
 
 /** Claims one id, and waits for any transaction that has it. State DONE: the message is a duplicate. EXTERNAL:
  *  nothing was claimed. Otherwise the claim is part of the caller's transaction. */
-RELMQ_CHECK relmq_code relmq__inbox_claim_one(
+[[nodiscard]] relmq_code relmq__inbox_claim_one(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
 
 /** Runs `multi`, which begins a transaction, and claims one id in the same round trip. */
-RELMQ_CHECK relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, relmq__buf *sql,
+[[nodiscard]] relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, relmq__buf *sql,
     relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
 
 /** Records the start of a message that may crash the consumer. The row is committed by itself, so it survives the
  *  crash. Returns the state and the number of recorded starts. */
-RELMQ_CHECK relmq_code relmq__inbox_record_start(
+[[nodiscard]] relmq_code relmq__inbox_record_start(
     relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__inbox_state *state, unsigned *starts, relmq_error *err);
 /** Sets the message's recorded starts to 0, as for a fresh copy from a replay. */
-RELMQ_CHECK relmq_code relmq__inbox_reset_starts(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__inbox_reset_starts(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
 
 /* --- done.c ----------------------------------------------------------------------------------- */
 
@@ -77,7 +77,7 @@ void relmq__inbox_build_done(
     relmq__buf *sql, uint64_t txn_token, relmq_delivery *const *ds, size_t n, relmq_delivery *next);
 /** Makes `done` DONE if its row still has the token, and moves the token to `next` unless another worker has taken that
  *  claim. *moved: both rows have changed. */
-RELMQ_CHECK relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sql, uint64_t txn_token,
+[[nodiscard]] relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sql, uint64_t txn_token,
     relmq_delivery *done, relmq_delivery *next, bool *moved, relmq_error *err);
 
 /* --- service.c -------------------------------------------------------------------------------- */
@@ -87,12 +87,12 @@ RELMQ_CHECK relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sq
  * consumer's. */
 
 /** Has the service committed its claim? Locks nothing. */
-RELMQ_CHECK relmq_code relmq__service_is_done(
+[[nodiscard]] relmq_code relmq__service_is_done(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq_error *err);
 /** Inside a transaction: waits for a service that has the message, and blocks a late service until the transaction
  *  ends. Writes the service's claim, unless `key` has a token: then relmq__service_claim() must follow when the id
  *  is marked DONE. */
-RELMQ_CHECK relmq_code relmq__service_lock(
+[[nodiscard]] relmq_code relmq__service_lock(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq_error *err);
 /** Builds the service's claim, after which a late call is a duplicate. */
 void relmq__service_claim(relmq__buf *sql, relmq__inbox_key key);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/host.h"
+#include "base/minmax.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/inbox/keys.h"
 #include "consumer/inbox/once_per.h"
@@ -167,7 +168,7 @@ static int64_t recheck_at_ms(const char *left)
 	int64_t ms = left != NULL ? strtoll(left, NULL, 10) : 0;
 	if (ms < 0)
 		return relmq__now_ms() + GRACE_CHECK_MS;
-	return relmq__now_ms() + relmq__earlier(ms + 1, RECHECK_MS);
+	return relmq__now_ms() + relmq__min(ms + 1, RECHECK_MS);
 }
 
 /* For a claim that this worker took, an unchanged epoch shows that it was not taken over, even after a release. */
@@ -307,7 +308,7 @@ relmq_code relmq__claim_find_locked(relmq__claimer *c, relmq_delivery *const *ds
 	for (size_t at = 0, part = n; at < n;) {
 		MYSQL_RES *res = NULL;
 
-		part = part < n - at ? part : n - at;
+		part = relmq__min(part, n - at);
 		build_read(c, ds + at, part);
 		relmq__buf_adds(&c->sql, " FOR UPDATE NOWAIT");
 		relmq_code code = relmq__db_ask(c->db, &c->sql, &res, err);

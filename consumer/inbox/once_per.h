@@ -14,7 +14,7 @@
 
 /** Checks that the tables have the columns, and the account the rights. RELMQ_ESCHEMA with RELMQ_F_FATAL: they do
  *  not. */
-RELMQ_CHECK relmq_code relmq__once_check(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__once_check(relmq__db *db, relmq_error *err);
 
 /* --- claiming --------------------------------------------------------------------------------- */
 
@@ -36,10 +36,10 @@ amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d);
 /** The columns of message_inbox that tell of a message's earlier calls. */
 #define RELMQ__ONCE_CALL_COLUMNS "idempotency_key, step_hash, once_per_hash, untouched_epoch"
 /** Reads these columns into `inbox`, also if the queue no longer has once_per. RELMQ_ENOMEM. */
-RELMQ_CHECK relmq_code relmq__once_read_calls(
+[[nodiscard]] relmq_code relmq__once_read_calls(
     relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err);
 /** Sets `inbox` as a claim of the id would, but writes and locks nothing. */
-RELMQ_CHECK relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
 /** For an external handler, once the id is claimed: sets inbox.idempotency_key, mostly to the key of the step's earlier
  *  calls. True: the key or the step has changed, which relmq__once_build_key() must store. */
 bool relmq__once_choose_key(relmq_delivery *d);
@@ -63,11 +63,11 @@ typedef struct relmq__once_look {
 
 /** Call outside a transaction. Sets `once.found` of each delivery, by one read that locks nothing. Ends a lease that
  *  has run out, if it keeps another message from its step. */
-RELMQ_CHECK relmq_code relmq__once_look_up(
+[[nodiscard]] relmq_code relmq__once_look_up(
     const relmq__once_look *look, relmq_delivery *const *ds, size_t n, relmq_error *err);
 
 /** Call outside a transaction. Makes the id of each delivery DONE whose step was found done, as a duplicate. */
-RELMQ_CHECK relmq_code relmq__once_record_duplicates(
+[[nodiscard]] relmq_code relmq__once_record_duplicates(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
 
 #endif

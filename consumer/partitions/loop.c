@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "consumer/partitions/route.h"
 #include "consumer/partitions/router.h"
 
@@ -255,8 +256,8 @@ static void wait_for_work(router *t)
 
 	t->fds[n++] = (struct pollfd){ .fd = relmq__queue_fd(t->env->mailboxes->to_router), .events = POLLIN };
 	EACH_ROUTE (t, r) {
-		wait_ms = relmq__earlier(wait_ms, is_busy(r) ? BUSY_MS : 2 * REPORT_MS);
-		wait_ms = relmq__earlier(wait_ms, relmq__sender_sleep_ms(&r->sender));
+		wait_ms = relmq__min(wait_ms, is_busy(r) ? BUSY_MS : 2 * REPORT_MS);
+		wait_ms = relmq__min(wait_ms, relmq__sender_sleep_ms(&r->sender));
 		t->fds[n++] = (struct pollfd){ .fd = relmq__conn_fd(&r->sender.conn), .events = POLLIN };
 	}
 

@@ -8,6 +8,7 @@
 #include "base/fit.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/partitions/route.h"
 #include "db/literal.h"
 #include "db/times.h"
@@ -69,7 +70,7 @@ static bool add_row(members *m, const relmq__queue_router *r, MYSQL_ROW row, int
 
 	int64_t age_ms = strtoll(row[AGE_MS], NULL, 10);
 	if (p->wanted > 0 && age_ms < MEMBER_MS && (report.subscribed || p->subscribed != 0))
-		add(m, p->subscribed, asked_ms - (age_ms > 0 ? age_ms : 0));
+		add(m, p->subscribed, asked_ms - (relmq__max(age_ms, 0)));
 	return true;
 }
 
@@ -155,7 +156,7 @@ relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_e
 	if (code != RELMQ_OK)
 		return code;
 
-	r->refresh_at_ms = relmq__now_ms() + relmq__earlier(r->env->settings->consumer.report_interval_ms, REFRESH_MS);
+	r->refresh_at_ms = relmq__now_ms() + relmq__min(r->env->settings->consumer.report_interval_ms, REFRESH_MS);
 	assign(r, &m);
 	agree(r, &m);
 

@@ -66,14 +66,14 @@ relmq__partition_set relmq__forward_near_limit(const relmq__queue_router *r);
 /* --- members.c: the processes --- */
 
 /** Reads the reports, if that is due. Sets `agreed`, and this process's share of the partitions. */
-RELMQ_CHECK relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_error *err);
 
 /* --- resize.c: the layout --- */
 
 /** Adopts a layout that was just read from relmq_layout. */
 void relmq__resize_follow(relmq__queue_router *r, const relmq__layout *now);
 /** Answers markers, and begins, continues or ends a resize. Sets `changed` if it wrote to the row. */
-RELMQ_CHECK relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err);
+[[nodiscard]] relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err);
 /** Notes why the layout cannot be changed, and logs a new reason. */
 void relmq__resize_blocked(relmq__queue_router *r, const relmq_error *why);
 

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 
 enum {
 	OPEN_CALLS_MIN = 32, /* a window shrinks from at least this: fewer calls say little of the capacity */
@@ -42,11 +43,6 @@ static const struct kind {
 	[RELMQ__CALL_LOST] = { .overloads = true },
 	[RELMQ__CALL_DENIED] = { .overloads = true, .denies = true },
 };
-
-static int64_t later(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
 
 static void forget_failures(relmq__breaker *b)
 {
@@ -149,8 +145,8 @@ static void shrink(relmq__breaker *b, const relmq__ended_call *call)
 		return;
 
 	double open = call->others < OPEN_CALLS_MIN ? OPEN_CALLS_MIN : (double) call->others + 1;
-	double half = (b->window < open ? b->window : open) / 2;
-	b->window = half > 1 ? half : 1;
+	double half = relmq__min(b->window, open) / 2;
+	b->window = relmq__max(half, 1);
 	if (b->recovers) /* after an outage, the window returns quickly to what worked before */
 		b->threshold = b->window;
 	b->recovers = false;
@@ -166,7 +162,7 @@ static void grow(relmq__breaker *b, const relmq__ended_call *call)
 	if (b->window < b->threshold)
 		b->window += 1;
 	else
-		b->window += 1 / (b->window < GROWTH ? b->window : GROWTH);
+		b->window += 1 / relmq__min(b->window, GROWTH);
 	if (b->window > (double) b->concurrency)
 		b->window = (double) b->concurrency;
 }
@@ -187,7 +183,7 @@ static void note_last_call(relmq__breaker *b, const relmq__ended_call *call, boo
 		return;
 
 	b->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
-	b->gate.answered_us = later(b->gate.answered_us, began_us);
+	b->gate.answered_us = relmq__max(b->gate.answered_us, began_us);
 	if (began_us >= b->succeeded_us)
 		b->succeeded_us = accepts && b->recovering == 0 ? began_us : RELMQ__NEVER;
 }
@@ -233,16 +229,15 @@ static void delay_probes(relmq__breaker *b, const relmq__ended_call *call, bool 
 
 	for (unsigned i = 0; i < in_a_row && pause_us < PROBE_PAUSE_MAX_US; i++)
 		pause_us *= 2;
-	pause_us = relmq__earlier(pause_us, PROBE_PAUSE_MAX_US);
+	pause_us = relmq__min(pause_us, PROBE_PAUSE_MAX_US);
 	pause_us -= (int64_t) (relmq__hash(&now_us, sizeof(now_us)) % (uint64_t) (pause_us / 5));
 
 	g->probe_at_us = now_us + (call->pause_us > 0 ? call->pause_us : pause_us);
-	g->waiting_probe_at_us = later(g->waiting_probe_at_us, g->probe_at_us);
+	g->waiting_probe_at_us = relmq__max(g->waiting_probe_at_us, g->probe_at_us);
 
 	if (call->end == RELMQ__CALL_TIMED_OUT && call->start.is_probe && !is_first)
-		g->waiting_probe_at_us = later(g->probe_at_us,
-		    now_us +
-		        relmq__earlier(TIMED_OUT_FACTOR * (now_us - call->start.began_us), timed_out_pause_max_us));
+		g->waiting_probe_at_us = relmq__max(g->probe_at_us,
+		    now_us + relmq__min(TIMED_OUT_FACTOR * (now_us - call->start.began_us), timed_out_pause_max_us));
 }
 
 /* Only a message's first failure says much about the service, so that one bad message cannot pause the queue. */
@@ -263,14 +258,13 @@ static void note_failure(relmq__breaker *b, const relmq__ended_call *call, bool 
 	delay_probes(b, call, is_first, now_us);
 
 	if (!is_first && !call->start.is_probe)
-		b->failed_again_us = later(b->failed_again_us, call->start.began_us);
+		b->failed_again_us = relmq__max(b->failed_again_us, call->start.began_us);
 	if (!is_first)
 		return;
 
 	count_first_failure(&b->health, now_us);
 	if (!b->gate.paused && kind->overloads && b->health.first_failures > 1) {
-		b->probes_needed =
-		    b->probes_needed == 0 ? 1 : (unsigned) relmq__earlier(2L * b->probes_needed, PROBES_MAX);
+		b->probes_needed = b->probes_needed == 0 ? 1 : (unsigned) relmq__min(2L * b->probes_needed, PROBES_MAX);
 		b->probes_answered = 0;
 	}
 
@@ -299,14 +293,14 @@ static bool note_refusal(relmq__breaker *b, uint64_t id_hash, bool is_first, int
 	}
 
 	int64_t limit_us = RELMQ_FAIL_NUMBER("breaker.refusal_ms", REFUSAL_LIMIT_MS) * INT64_C(1000);
-	return are_few_refused(b) && now_us - b->refused_us >= relmq__earlier(limit_us, b->outage_limit_us);
+	return are_few_refused(b) && now_us - b->refused_us >= relmq__min(limit_us, b->outage_limit_us);
 }
 
 /* --- what a failure costs its message ----------------------------------------------------- */
 
 static int64_t limit_at_us(const relmq__breaker *b, const relmq__failure_history *history)
 {
-	return history->failing_us != 0 ? later(history->failing_us, b->resumed_us) + b->outage_limit_us : 0;
+	return history->failing_us != 0 ? relmq__max(history->failing_us, b->resumed_us) + b->outage_limit_us : 0;
 }
 
 static bool exceeds_limit(const relmq__breaker *b, const relmq__failure_history *history, int64_t now_us)
@@ -324,7 +318,7 @@ static int64_t message_pause_ms(const relmq__ended_call *call, const relmq__fail
 		return (int64_t) MESSAGE_PAUSE_MS << history->strikes;
 
 	int64_t waited_ms = (now_us - history->failing_us) / 1000;
-	return later(MESSAGE_PAUSE_MS, relmq__earlier(waited_ms / EXCUSED_PAUSE_DIVISOR, EXCUSED_PAUSE_MAX_MS));
+	return relmq__max(MESSAGE_PAUSE_MS, relmq__min(waited_ms / EXCUSED_PAUSE_DIVISOR, EXCUSED_PAUSE_MAX_MS));
 }
 
 static relmq__cost blame(

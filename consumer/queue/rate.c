@@ -6,6 +6,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/times.h"
 #include "records/queues/queue_write.h"
@@ -29,7 +30,7 @@ void relmq__call_rate_init(relmq__call_rate *r, int64_t thousandths)
 
 	int64_t burst = thousandths / 1000 > BURSTS ? thousandths / 1000 / BURSTS : 1;
 	int64_t spaced = thousandths - (burst - 1) * 1000, margin_us = CATCH_UP_US + DELAY_US;
-	int64_t whole_us = INT64_C(1000) * SECOND_US + margin_us * relmq__earlier(thousandths, 1000);
+	int64_t whole_us = INT64_C(1000) * SECOND_US + margin_us * relmq__min(thousandths, 1000);
 
 	r->burst = (size_t) burst;
 	r->gap_us = (whole_us + spaced - 1) / spaced;
@@ -47,8 +48,7 @@ relmq__permit relmq__call_rate_plan(const relmq__call_rate *r, size_t calls, int
 	if (next_us > now_us)
 		p.wait_ms = (next_us - now_us + 999) / 1000;
 	else
-		p.next_us =
-		    (next_us > now_us - CATCH_UP_US ? next_us : now_us - CATCH_UP_US) + r->gap_us * (int64_t) calls;
+		p.next_us = relmq__max(next_us, now_us - CATCH_UP_US) + r->gap_us * (int64_t) calls;
 	return p;
 }
 
@@ -81,5 +81,5 @@ void relmq__call_rate_give_back(relmq__db *db, const char *queue, const relmq__p
 {
 	relmq_error ignored;
 	if (db->mysql != NULL)
-		(void) !relmq__queue_move_next_call(db, queue, permit->next_us, permit->was_us, NULL, &ignored);
+		(void) relmq__queue_move_next_call(db, queue, permit->next_us, permit->was_us, NULL, &ignored);
 }

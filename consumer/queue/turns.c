@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 
 enum {
 	SPAN_MIN = 4,
@@ -50,7 +51,7 @@ uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *
 	relmq__loop_wait(WAIT_MS + POLL_MS);
 
 	lock_turns();
-	while (t->count < t->span && relmq__now_ms() < relmq__earlier(held_until_ms, end_ms) && !atomic_load(draining))
+	while (t->count < t->span && relmq__now_ms() < relmq__min(held_until_ms, end_ms) && !atomic_load(draining))
 		wait_a_little();
 	if (t->count < t->span) {
 		turn = ++newest_turn;

@@ -10,7 +10,6 @@
 #define RELMQ_CONSUMER_QUEUE_TURNS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct relmq__turns {  /* of one queue; zero at first */

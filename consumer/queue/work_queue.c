@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "consumer/delivery/saga_answer.h"
 #include "mq/fields.h"
 #include "records/message/reason.h"
@@ -36,7 +37,7 @@ static size_t prefetch_for(const relmq__work_queue *q, const relmq__consumer_set
 	int64_t prefetch = relmq__settings_prefetch(s, (int64_t) q->concurrency);
 	bool has_long_calls = q->concurrency > 0 && entry->handler_timeout_ms > RATE_PREFETCH_MS;
 	int64_t soon = entry->rate * (has_long_calls ? entry->handler_timeout_ms : RATE_PREFETCH_MS) / 1'000'000;
-	return (size_t) (entry->rate > 0 ? relmq__earlier(prefetch, 2 + soon / entry->partitions) : prefetch);
+	return (size_t) (entry->rate > 0 ? relmq__min(prefetch, 2 + soon / entry->partitions) : prefetch);
 }
 
 /* A batch locks the rows of all its messages in the order of their arrival, so it can deadlock with an application
@@ -204,7 +205,7 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 
 size_t relmq__work_queue_tier(const relmq__work_queue *q, const relmq_delivery *d)
 {
-	return (d->attempt < q->dlx->tier_count ? d->attempt : q->dlx->tier_count) - 1;
+	return relmq__min(d->attempt, q->dlx->tier_count) - 1;
 }
 
 int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_delivery *d)
@@ -213,7 +214,7 @@ int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_deliv
 		return 0;
 
 	int64_t delay_ms = relmq__duration_ms(q->dlx->tiers[relmq__work_queue_tier(q, d)]);
-	return delay_ms < d->handler.retry_after_ms ? d->handler.retry_after_ms : delay_ms;
+	return relmq__max(delay_ms, d->handler.retry_after_ms);
 }
 
 int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d)

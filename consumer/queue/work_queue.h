@@ -110,7 +110,7 @@ typedef struct relmq__work_queue {
 } relmq__work_queue;
 
 /** Takes the rules from `entry`, which is one of s->consumer.queues and is borrowed. RELMQ_ECONFIG. */
-RELMQ_CHECK relmq_code relmq__work_queue_configure(
+[[nodiscard]] relmq_code relmq__work_queue_configure(
     relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err);
 /** Call for a configured queue with a handler, before the threads start. */
 void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__consumer_settings *s);
@@ -136,7 +136,7 @@ int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_deliv
  *  the end of the delivery's pause. */
 int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d);
 /** Calls the handler's `check`, with the same results, and puts the queue's name into the error. */
-RELMQ_CHECK relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq_error *err);
 /** Copies `why` to `err`, with the queue's name in front. */
 relmq_code relmq__work_queue_error(const relmq__work_queue *q, const relmq_error *why, relmq_error *err);
 

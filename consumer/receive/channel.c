@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/receive/parts.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/topology.h"
@@ -176,7 +177,7 @@ static relmq_code make_room_for_all(relmq__channel *c, relmq_error *err)
 	for (size_t i = c->queue_index; i < c->queue_end; i++) {
 		size_t prefetch = r->by_queue[i].prefetch = atomic_load(&r->env->queues[i].agreed.prefetch);
 		sum += prefetch;
-		least = prefetch < least ? prefetch : least;
+		least = relmq__min(prefetch, least);
 	}
 	return make_room(c, sum, least, err);
 }

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/receive/parts.h"
 
 enum {
@@ -95,8 +96,7 @@ static int64_t cut_off_for_ms(relmq__receiver *r, int64_t limit_ms)
 	if (atomic_load(&pool->workers_up) == 0)
 		return now_ms - r->had_session_ms;
 	r->had_session_ms = now_ms;
-	return waits_ms > limit_ms / 2 ? relmq__earlier(now_ms - atomic_load(&pool->answered_ms), waits_ms + limit_ms)
-	                               : 0;
+	return waits_ms > limit_ms / 2 ? relmq__min(now_ms - atomic_load(&pool->answered_ms), waits_ms + limit_ms) : 0;
 }
 
 static void leave_for_database(relmq__channel *c)

@@ -45,7 +45,7 @@ void relmq__presence_free(relmq__presence *p);
 
 /** Call before consuming the queues from `first` to before `end` on the channel. RELMQ_EBROKER: an outage, or these
  *  are all queues and none can be consumed. RELMQ_ECONFIG: a queue belongs to another database. */
-RELMQ_CHECK relmq_code relmq__presence_check(
+[[nodiscard]] relmq_code relmq__presence_check(
     relmq__presence *p, relmq__conn *c, size_t first, size_t end, relmq_error *err);
 /** True if a missing queue exists now; sets *index. Asks the broker every few seconds while a queue is missing. */
 bool relmq__presence_found(relmq__presence *p, unsigned *index);
@@ -187,9 +187,9 @@ bool relmq__channel_open_if_due(relmq__channel *c);
 /** Subscribes to the queues that were missing and exist now, and to those that no longer have to wait. */
 void relmq__receiver_consume_found(relmq__receiver *r);
 /** Opens a partition's channel, and consumes. */
-RELMQ_CHECK relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err);
 /** Sends the acks that are due, or `all` that are ready. */
-RELMQ_CHECK relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *err);
+[[nodiscard]] relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *err);
 /** One round trip, whose answer follows all deliveries that the queues have given to the channel. True: none came. */
 bool relmq__channel_is_drained(relmq__channel *c);
 /** Notes that the channel cannot be used any more. The first reason is kept. `code` is 0 if there is none. */

@@ -137,7 +137,7 @@ static relmq_code take_home(const relmq__settings *s, relmq__home *h, relmq__db 
 	if (code == RELMQ_OK && !relmq__home_refuses(h, NULL))
 		code = relmq__home_record(h, db, c, s, RELMQ__HOME_KEEP, err);
 	if (h->state == RELMQ__HOME_OTHER && h->place[0] == '\0')
-		(void) !relmq__queue_leave_vhost(db, h->queue, NULL);
+		(void) relmq__queue_leave_vhost(db, h->queue, NULL);
 	return code;
 }
 

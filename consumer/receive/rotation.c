@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/receive/parts.h"
 
 enum {
@@ -29,7 +30,7 @@ static bool waits(const relmq__channel *c)
 static int64_t turn_ends_ms(const relmq__channel *c)
 {
 	int64_t latest_ms = c->opened_ms + RELMQ_FAIL_NUMBER("receiver.turn_ms", TURN_MS);
-	return c->in_flight > 0 ? latest_ms : relmq__earlier(latest_ms, c->last_delivery_ms + EMPTY_MS);
+	return c->in_flight > 0 ? latest_ms : relmq__min(latest_ms, c->last_delivery_ms + EMPTY_MS);
 }
 
 static census count(const relmq__receiver *r)

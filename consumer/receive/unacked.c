@@ -1,5 +1,6 @@
 /* consumer/receive/unacked.c - tells the reporter which deliveries of each queue are not finished. */
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "consumer/receive/parts.h"
 
 enum { TELL_UNACKED_MS = 250 };
@@ -16,12 +17,12 @@ static relmq__report_unacked describe_unacked(const relmq__receiver *r, unsigned
 	const relmq__queue_deliveries *in = &r->by_queue[index];
 	const relmq__channel *c = relmq__spread_channel_of(r, index);
 	relmq__report_unacked unacked = { .at_ms = now_ms, .changes = r->changes, .is_idle = is_idle };
-	unacked.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(c, now_ms));
+	unacked.steady_ms = relmq__min(now_ms - in->unsteady_ms, now_ms - unsteady_ms(c, now_ms));
 
 	for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 		if (in->partitions[i] != NULL)
 			unacked.steady_ms =
-			    relmq__earlier(unacked.steady_ms, now_ms - unsteady_ms(in->partitions[i], now_ms));
+			    relmq__min(unacked.steady_ms, now_ms - unsteady_ms(in->partitions[i], now_ms));
 
 	for (const relmq_delivery *d = LIST_FIRST(&in->unacked); d != NULL; d = LIST_NEXT(d, broker.unacked)) {
 		if (d->broker.due_us <= 0)

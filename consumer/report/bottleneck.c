@@ -2,6 +2,7 @@
 #include "consumer/report/bottleneck.h"
 
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum {
 	CREDIT_MAX_MS = 2000,
@@ -14,7 +15,7 @@ enum {
 void relmq__pressure_set(relmq__pressure *p, bool on, int64_t now_ms)
 {
 	int64_t passed_ms = now_ms - p->at_ms;
-	p->credit_ms = relmq__earlier(p->credit_ms + (p->on ? passed_ms : -passed_ms), CREDIT_MAX_MS);
+	p->credit_ms = relmq__min(p->credit_ms + (p->on ? passed_ms : -passed_ms), CREDIT_MAX_MS);
 	if (p->credit_ms <= 0) {
 		p->credit_ms = 0;
 		p->since_ms = now_ms;
@@ -32,7 +33,7 @@ int64_t relmq__pressure_ms(relmq__pressure *p, int64_t now_ms)
 
 bool relmq__pauses_last(const relmq__pauses *p, uint64_t done, int64_t now_ms)
 {
-	int64_t last_ms = p->probed_ms > p->until_ms ? p->probed_ms : p->until_ms;
+	int64_t last_ms = relmq__max(p->probed_ms, p->until_ms);
 	return now_ms < p->until_ms || (last_ms != 0 && now_ms < last_ms + PROBE_MS && done == p->done);
 }
 

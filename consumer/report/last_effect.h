@@ -33,7 +33,7 @@ void relmq__last_effect_note(relmq__last_effect *l, const relmq_delivery *d);
 void relmq__last_effect_session_ended(relmq__last_effect *l);
 bool relmq__last_effect_is_unverified(relmq__last_effect *l);
 /** Looks in message_inbox for the unverified messages, and passes the result to relmq__heartbeat_write(). */
-RELMQ_CHECK relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, relmq__db *db,
+[[nodiscard]] relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, relmq__db *db,
     int64_t interval_ms, int64_t retention_ms, relmq_error *err);
 
 #endif

@@ -64,7 +64,7 @@ static void sift_due(relmq__reporter *r)
 	for (size_t i = 0; i < r->queue_count; i++)
 		r->names[i] = r->queues[i].inbox;
 	if (r->db.mysql != NULL)
-		(void) !relmq__sift(&r->db, &due, r->names, r->queue_count, &ignored);
+		(void) relmq__sift(&r->db, &due, r->names, r->queue_count, &ignored);
 }
 
 static int64_t count_queue(relmq__reporter *r, const relmq__reported_queue *q, int64_t end_ms)
@@ -93,7 +93,7 @@ void relmq__reporter_count_ready(relmq__reporter *r)
 	for (size_t i = 0; i < r->queue_count; i++)
 		subscribed = subscribed || r->queues[i].report.subscribed;
 	if (subscribed && !r->without_broker)
-		(void) !relmq__conn_open(&r->conn, &r->servers.rabbitmq, "relmq-consumer reporter", &ignored);
+		(void) relmq__conn_open(&r->conn, &r->servers.rabbitmq, "relmq-consumer reporter", &ignored);
 
 	int64_t end_ms = relmq__now_ms() + RELMQ__REPORTER_BROKER_MS;
 	if (r->without_broker)

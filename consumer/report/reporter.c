@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "base/thread.h"
 #include "consumer/report/state.h"
 #include "records/routes/bindings.h"
@@ -36,9 +37,9 @@ static int64_t report(relmq__reporter *r, int64_t *all_at_ms)
 	int64_t wait_ms = relmq__reporter_store(r), now_ms = relmq__now_ms();
 	atomic_store(&r->asked_ms, 0);
 
-	*all_at_ms = relmq__earlier(now_ms + wait_ms, r->only_shared ? *all_at_ms : INT64_MAX);
+	*all_at_ms = relmq__min(now_ms + wait_ms, r->only_shared ? *all_at_ms : INT64_MAX);
 	r->only_shared = false;
-	return relmq__earlier(*all_at_ms - now_ms, shares_partitions(r) ? SHARING_MS : INT64_MAX);
+	return relmq__min(*all_at_ms - now_ms, shares_partitions(r) ? SHARING_MS : INT64_MAX);
 }
 
 static void *reporter_main(void *arg)
@@ -54,9 +55,9 @@ static void *reporter_main(void *arg)
 		int64_t wait_ms = report(r, &all_at_ms);
 		(void) pthread_mutex_unlock(&r->turn);
 
-		wait_ms = relmq__earlier(wait_ms, r->ready_at_ms - relmq__now_ms());
+		wait_ms = relmq__min(wait_ms, r->ready_at_ms - relmq__now_ms());
 		if (atomic_load(&r->is_awaited))
-			wait_ms = relmq__earlier(wait_ms, RELMQ__IDLE_REPORT_MS);
+			wait_ms = relmq__min(wait_ms, RELMQ__IDLE_REPORT_MS);
 		relmq__queue_wait(r->wake, wait_ms > 0 ? (int) wait_ms : 0);
 	}
 
@@ -107,8 +108,8 @@ relmq__reporter *relmq__reporter_new(
 
 	r->servers.broker = settings->broker;
 	relmq__rabbitmq_settings *broker = &r->servers.rabbitmq;
-	broker->connect_timeout_ms = relmq__earlier(broker->connect_timeout_ms, RELMQ__REPORTER_BROKER_MS);
-	broker->send_timeout_ms = relmq__earlier(broker->send_timeout_ms, RELMQ__REPORTER_BROKER_MS);
+	broker->connect_timeout_ms = relmq__min(broker->connect_timeout_ms, RELMQ__REPORTER_BROKER_MS);
+	broker->send_timeout_ms = relmq__min(broker->send_timeout_ms, RELMQ__REPORTER_BROKER_MS);
 	return r;
 }
 

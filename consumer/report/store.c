@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/report/reporter.h"
 #include "consumer/report/state.h"
 #include "db/lock.h"
@@ -85,7 +86,7 @@ static void log_once(relmq__reporter *r, const relmq_error *err)
 static int64_t lifetime_of(const relmq__reporter *r)
 {
 	int64_t ms = LIFETIME_INTERVALS * r->interval_ms;
-	return ms > LIFETIME_MIN_MS ? ms : LIFETIME_MIN_MS;
+	return relmq__max(ms, LIFETIME_MIN_MS);
 }
 
 static relmq_code take_running_lock(relmq__db *db, relmq_error *err)
@@ -136,7 +137,7 @@ static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, 
 int64_t relmq__reporter_store(relmq__reporter *r)
 {
 	relmq_error err;
-	int64_t soon_ms = relmq__earlier(r->interval_ms, RECONNECT_MS);
+	int64_t soon_ms = relmq__min(r->interval_ms, RECONNECT_MS);
 
 	if (relmq__reporter_sessions(r).lacking > 0)
 		relmq__db_close(&r->db);
@@ -218,7 +219,7 @@ static void write_last_rows(relmq__reporter *r)
 	relmq_code code = write_rows(r, &r->db, 0, &ignored);
 	code = relmq__db_finish(&r->db, code, &ignored);
 	if (code == RELMQ_OK)
-		(void) !relmq__report_retire(&r->db, r->id, &ignored);
+		(void) relmq__report_retire(&r->db, r->id, &ignored);
 }
 
 /* The last reports share one commit and expire at once. If they cannot be moved to the sums, another consumer does
@@ -242,5 +243,5 @@ void relmq__reporter_store_last(relmq__reporter *r)
 
 	write_last_rows(r);
 	if (r->db.mysql != NULL)
-		(void) !write_progress(r, &r->db, true, &ignored);
+		(void) write_progress(r, &r->db, true, &ignored);
 }

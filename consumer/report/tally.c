@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/histogram.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/report/bottleneck.h"
 
 enum { REUSE_SLOTS = 4096 };
@@ -152,11 +153,11 @@ static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery 
 		return;
 
 	int64_t now_us = relmq__now_us() + ahead_us, due_us = relmq__msg_header_int(d->msg, "x-relmq-due-us", 0);
-	int64_t resumed_us = relmq__earlier(atomic_load(&q->resumed_us), now_us);
-	due_us = resumed_us > due_us ? resumed_us : due_us;
+	int64_t resumed_us = relmq__min(atomic_load(&q->resumed_us), now_us);
+	due_us = relmq__max(resumed_us, due_us);
 
 	if (relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) == 0) {
-		int64_t late_us = now_us - (due_us > created_us ? due_us : created_us);
+		int64_t late_us = now_us - relmq__max(due_us, created_us);
 		relmq__histogram_add(&q->latency, late_us, 1);
 		relmq__histogram_add(&t->stats->due_latency, late_us, 1);
 	}
@@ -416,7 +417,7 @@ void relmq__tally_nothing_waits(relmq__tally *t, size_t queue)
 {
 	relmq__pauses *p = &t->queues[queue].pauses;
 	(void) pthread_mutex_lock(&t->queues_lock);
-	p->probed_ms = relmq__earlier(p->probed_ms, relmq__now_ms());
+	p->probed_ms = relmq__min(p->probed_ms, relmq__now_ms());
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
@@ -455,7 +456,7 @@ static bool read_workers(relmq__tally *t, size_t queue, relmq__report *out, bool
 		(void) pthread_mutex_unlock(&w->lock);
 		if (behind_ms >= t->burst_ms) {
 			behind++;
-			least_ms = relmq__earlier(least_ms, behind_ms);
+			least_ms = relmq__min(least_ms, behind_ms);
 		}
 	}
 

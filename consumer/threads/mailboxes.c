@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/minmax.h"
 
 /* The queues with `concurrency` get workers of their own. If there is no other queue, one ordinary worker is left for
  * the upkeep. */
@@ -17,7 +18,7 @@ static bool plan_workers(relmq__mailboxes *m, size_t workers, relmq__work_queue 
 
 	assert(workers > 0);
 	m->ordinary_count = concurrent > 0 && concurrent == queue_count ? 1 : workers;
-	size_t count = m->ordinary_count + (concurrent < workers ? concurrent : workers);
+	size_t count = m->ordinary_count + relmq__min(concurrent, workers);
 
 	m->workers = calloc(count, sizeof(*m->workers));
 	if (m->workers == NULL)

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/contact.h"
 #include "base/log.h"
+#include "base/minmax.h"
 
 enum {
 	LOG_LIMIT_MS = 600000, /* between two warnings that the server allows too few sessions */
@@ -44,7 +45,7 @@ int64_t relmq__session_wait_ms(
 	if (!has_work && is_within(atomic_load(&pool->requested_ms), RESERVED_MS, now_ms))
 		return IDLE_RETRY_MS;
 	int64_t wait_ms = slot->refused_ms + (has_work ? BUSY_RETRY_MS : IDLE_RETRY_MS) - now_ms;
-	return wait_ms > 0 ? wait_ms : 0;
+	return relmq__max(wait_ms, 0);
 }
 
 /* Clears the open request for a session. Any other thread that still waits will ask again. */
@@ -88,7 +89,7 @@ void relmq__session_pool_note_outage(relmq__session_pool *pool, relmq__db *db, b
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 
 	int64_t left_ms =
-	    row != NULL ? relmq__earlier(pool->lease_ms, RECONNECT_MS) - relmq__field_number(row[1]) * 1000 : 0;
+	    row != NULL ? relmq__min(pool->lease_ms, RECONNECT_MS) - relmq__field_number(row[1]) * 1000 : 0;
 	until_ms = left_ms > 0 ? relmq__now_ms() + left_ms : until_ms;
 	(void) atomic_compare_exchange_strong(&pool->grace_until_ms, &none, until_ms);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum { FREE_LOCKS_MS = 100 }; /* between two releases of named locks, after handlers that should have taken none */
 
@@ -173,7 +174,7 @@ static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq_error *err)
 		code = relmq__db_number(
 		    db, INT64_MAX, &db->state.own_limit_ms, err, "SELECT CEIL(NULLIF(@@max_statement_time, 0) * 1000)");
 
-	ms = relmq__earlier(ms, db->state.own_limit_ms);
+	ms = relmq__min(ms, db->state.own_limit_ms);
 	if (code == RELMQ_OK && ms != db->state.limit_ms)
 		code = relmq__db_runf(db, NULL, err, "SET max_statement_time = %lld / 1000", (long long) ms);
 	db->state.limit_ms = ms;

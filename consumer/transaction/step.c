@@ -150,7 +150,7 @@ static bool in_transaction(const relmq__db *db)
 static relmq_code give_up(relmq__db *db, relmq_code code)
 {
 	relmq_error ignored;
-	(void) !relmq__db_runf(db, NULL, &ignored, "ROLLBACK");
+	(void) relmq__db_runf(db, NULL, &ignored, "ROLLBACK");
 	return code;
 }
 
@@ -226,7 +226,7 @@ static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const s
 	}
 
 	if (in_transaction(db)) /* the step's function may have switched autocommit off */
-		(void) !relmq__db_runf(db, NULL, &ignored, deleted > 0 ? "COMMIT" : "ROLLBACK");
+		(void) relmq__db_runf(db, NULL, &ignored, deleted > 0 ? "COMMIT" : "ROLLBACK");
 	return code;
 }
 

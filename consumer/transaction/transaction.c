@@ -11,6 +11,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "db/last_error.h"
 #include "spans/context.h"
 
@@ -78,7 +79,7 @@ static relmq_code drop_early_claims(relmq__transaction *t, relmq_delivery **ds, 
 		return code;
 
 	relmq__inbox_drop_token_claims(&t->sql, ds, n, t->cursor.txn_token);
-	(void) !relmq__db_run(t->db, &t->sql, NULL, &ignored);
+	(void) relmq__db_run(t->db, &t->sql, NULL, &ignored);
 	if (t->db->mysql != NULL && t->db->class != RELMQ__DB_RECONNECT)
 		t->db->class = class;
 	return code;
@@ -227,8 +228,8 @@ static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t
 	int64_t began_us = relmq__now_us();
 	enter_handler(t);
 
-	relmq_verdict verdict = h->ops->run_batch(
-	    h, ds, n, ran, t->db, &t->scratch, relmq__earlier(end_ms, began_us / 1000 + STOP_CHECK_MS));
+	relmq_verdict verdict =
+	    h->ops->run_batch(h, ds, n, ran, t->db, &t->scratch, relmq__min(end_ms, began_us / 1000 + STOP_CHECK_MS));
 	verdict = leave_handler(t, ds[0], verdict);
 
 	if (*ran > 0)

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "consumer/external/calls.h"
 #include "consumer/handlers/exec/protocol.h"
 #include "consumer/handlers/http/headers.h"
@@ -90,7 +91,7 @@ relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *er
 		struct pollfd fds[RELMQ__WATCHED_MAX];
 		size_t count = 0;
 		relmq__calls_step(&calls);
-		int64_t wait_ms = relmq__earlier(relmq__calls_watch(&calls, fds, &count), STEP_MS);
+		int64_t wait_ms = relmq__min(relmq__calls_watch(&calls, fds, &count), STEP_MS);
 		(void) poll(fds, count, relmq__calls_busy(&calls) ? (int) wait_ms : 0);
 	}
 

@@ -126,8 +126,8 @@ void relmq__trial_roll_back(relmq__trial *t)
 	bool lasts = t->is_restored ? t->lasts : has_lasting_changes(&t->db);
 
 	if (is_open && t->xid[0] != '\0') {
-		(void) !relmq__db_runf(&t->db, NULL, &ignored, "XA END %s:text", t->xid);
-		(void) !relmq__db_runf(&t->db, NULL, &ignored, "XA ROLLBACK %s:text", t->xid);
+		(void) relmq__db_runf(&t->db, NULL, &ignored, "XA END %s:text", t->xid);
+		(void) relmq__db_runf(&t->db, NULL, &ignored, "XA ROLLBACK %s:text", t->xid);
 	} else if (is_open) {
 		(void) relmq__db_give_up(&t->db, RELMQ_OK);
 	}

@@ -16,10 +16,10 @@ relmq__agreement *relmq__agreement_new(
     const relmq__settings *s, relmq__work_queue *queues, size_t count, relmq__session_pool *sessions);
 /** Runs the first round. Call until it succeeds, before the first subscription.
  *  RELMQ_ECONFIG: a queue's `name` has changed when that is not safe. */
-RELMQ_CHECK relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq_error *err);
 /** Runs a round if one is due and no other worker runs it. RELMQ_EDB: the session is unusable.
  *  RELMQ_ESCHEMA: a table or a right is missing. */
-RELMQ_CHECK relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error *err);
 
 /** Notes the queue's guarded bindings that this process's file lacks. */
 void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *bindings);
@@ -28,7 +28,7 @@ bool relmq__foreign_bindings_match(relmq__work_queue *q, const relmq_delivery *d
 /** Does RabbitMQ give copies of an event to two queues with this queue's name in the inbox, as during a rename? */
 bool relmq__bindings_give_copies(const relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *all);
 /** Makes the queue's postponed bindings that all live consumers have, for which it connects to the broker. */
-RELMQ_CHECK relmq_code relmq__own_bindings_complete(
+[[nodiscard]] relmq_code relmq__own_bindings_complete(
     relmq__db *db, const relmq__settings *s, const relmq__work_queue *q, const relmq__bindings *all, relmq_error *err);
 
 #endif

@@ -1,6 +1,7 @@
 /* consumer/worker/agreement_outage.c - what a queue's consumers do together while their handler's service fails. */
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/worker/agreement_parts.h"
 
 enum {
@@ -49,8 +50,7 @@ relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq_error
 
 	relmq_code code = relmq__queue_add_refusals(s->db, s->q->settings->queue, s->health.new_refusals, &total, err);
 	if (code == RELMQ_OK)
-		relmq__breaker_share_refusals(
-		    &s->q->breaker, &s->health, (unsigned) relmq__earlier(total, RELMQ__SEVERAL));
+		relmq__breaker_share_refusals(&s->q->breaker, &s->health, (unsigned) relmq__min(total, RELMQ__SEVERAL));
 	return relmq__only_lost_session(s->db, code);
 }
 

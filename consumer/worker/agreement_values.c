@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/worker/agreement_parts.h"
 
 enum { STEADY_ROUNDS = 5 }; /* rounds before an agreed value falls: whoever raised it may not have reported yet */
@@ -61,7 +62,7 @@ static bool may_fall_to(relmq__agreement_step *s, int64_t wanted)
 static void agree_on_prefetch(relmq__agreement_step *s)
 {
 	int64_t own = s->state->wants.prefetch, value = s->row->prefetch;
-	int64_t wanted = s->peers->prefetch > own ? s->peers->prefetch : own;
+	int64_t wanted = relmq__max(s->peers->prefetch, own);
 	int64_t was = s->a->round == 0 ? value : (int64_t) atomic_load(&s->q->agreed.prefetch);
 
 	if (value != was || !atomic_load(&s->q->partitioning.consumed) || atomic_load(&s->q->agreed.paused))

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/worker/parts.h"
 
@@ -142,6 +143,6 @@ void relmq__alone_end(relmq__worker_context *w)
 {
 	relmq__mailboxes *m = w->env->mailboxes;
 	int64_t now_ms = relmq__now_ms(), took_ms = now_ms - (atomic_load(&m->alone_until_ms) - WAIT_MS);
-	atomic_store(&m->alone_from_ms, now_ms + relmq__earlier(took_ms, WAIT_MS) / REST_SHARE);
+	atomic_store(&m->alone_from_ms, now_ms + relmq__min(took_ms, WAIT_MS) / REST_SHARE);
 	atomic_store(&m->alone_until_ms, 0);
 }

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/inbox/once_per.h"
 #include "consumer/worker/parts.h"
@@ -103,7 +104,7 @@ static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue 
 static void put_off_schema(relmq__work_queue *q, int64_t took_ms)
 {
 	int64_t rest_ms = RELMQ_FAIL_NUMBER("worker.schema_ms", SCHEMA_MS + SCHEMA_REST_FACTOR * took_ms);
-	atomic_store(&q->read_schema_at_ms, relmq__now_ms() + relmq__earlier(rest_ms, SCHEMA_MAX_MS));
+	atomic_store(&q->read_schema_at_ms, relmq__now_ms() + relmq__min(rest_ms, SCHEMA_MAX_MS));
 }
 
 /* Joins the queues' other consumers, unless the file could give waiting messages a new meaning. */

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/worker/parts.h"
 
@@ -64,7 +65,7 @@ static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *
 		return has_idle_worker(w->env->mailboxes);
 
 	size_t prefetch = atomic_load(&q->agreed.prefetch);
-	prefetch = q->prefetch < prefetch ? q->prefetch : prefetch; /* a subscription may predate the agreement */
+	prefetch = relmq__min(q->prefetch, prefetch); /* a subscription may predate the agreement */
 	if (atomic_load(&q->unacked) < prefetch - prefetch / 8)
 		return false;
 
@@ -138,7 +139,7 @@ static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 		d->row.key_batch->broken = true;
 		d->worker.delay_ms = d->not_before_ms > relmq__now_ms() ? d->not_before_ms - relmq__now_ms() : 0;
 		relmq__worker_leave_to_row(d);
-		(void) !relmq__outcomes_pass(&m->w->outcomes, d, &ignored);
+		(void) relmq__outcomes_pass(&m->w->outcomes, d, &ignored);
 	} else if (d->worker.taken_ms * 1000 <= gate->failed_probe_us && !relmq__gate_passes(gate, &d->history)) {
 		d->row.keeps_turn = true;
 		relmq__outcomes_drop(&m->w->outcomes, d);
@@ -273,7 +274,7 @@ static relmq_code move_keys(move *m, relmq_error *err)
 		if (relmq__delivery_is_leased(m->ds[i]))
 			continue;
 		relmq__worker_leave_to_row(m->ds[i]);
-		(void) !relmq__outcomes_pass(&w->outcomes, m->ds[i], err); /* a final state needs no database */
+		(void) relmq__outcomes_pass(&w->outcomes, m->ds[i], err); /* a final state needs no database */
 	}
 
 	atomic_store(&m->q->has_deferred_keys, true);

@@ -1,6 +1,7 @@
 /* consumer/worker/failed_run.c - what a failed run costs its deliveries: a pause, a smaller batch, or an attempt. */
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/worker/parts.h"
 #include "spans/context.h"
@@ -19,9 +20,9 @@ enum {
  * message. */
 static void back_off(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, bool likely_again)
 {
-	took_ms = relmq__earlier(took_ms, likely_again ? RELMQ__LOCK_WAIT_S * 1000 : STALL_MS);
+	took_ms = relmq__min(took_ms, likely_again ? RELMQ__LOCK_WAIT_S * 1000 : STALL_MS);
 	int64_t wait_ms = relmq__outage_wait_ms(&w->work_outage);
-	unsigned doublings = d->worker.db_failures > d->worker.conflicts ? d->worker.db_failures : d->worker.conflicts;
+	unsigned doublings = relmq__max(d->worker.db_failures, d->worker.conflicts);
 	int64_t least_ms = wait_ms + relmq__jitter_ms(BACKOFF_MS << doublings);
 	relmq__worker_queue_back_off(&w->queue, d, relmq__now_ms() + least_ms, took_ms + wait_ms);
 	relmq__bodies_store(&w->env->mailboxes->bodies, d);
@@ -96,7 +97,7 @@ static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_e
 	        " open transaction: %s",
 	        d->queue, relmq_delivery_id(d), err->text));
 	if (d->inbox.starts > 0)
-		(void) !relmq__inbox_reset_starts(&w->db, &w->transaction.sql, d, &ignored);
+		(void) relmq__inbox_reset_starts(&w->db, &w->transaction.sql, d, &ignored);
 }
 
 /* A message that loses its session or a deadlock again and again while others succeed is charged an attempt. A message

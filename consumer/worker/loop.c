@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "consumer/worker/parts.h"
 #include "consumer/worker/worker.h"
 #include "outbox/parent.h"
@@ -252,12 +253,12 @@ static int64_t rest_ms(const relmq__worker_context *w)
 	if (atomic_load(&w->env->control->fatal))
 		wait = IDLE_MS;
 	else if (!up || (w->queue.count > 0 && outage > 0))
-		wait = relmq__earlier(wait, outage);
+		wait = relmq__min(wait, outage);
 	else if (w->queue.count > 0)
-		wait = relmq__earlier(wait, relmq__worker_queue_due_ms(&w->queue) - relmq__now_ms());
+		wait = relmq__min(wait, relmq__worker_queue_due_ms(&w->queue) - relmq__now_ms());
 
 	if (up && outage == 0 && does_upkeep(w))
-		wait = relmq__earlier(wait, relmq__upkeep_wait_ms(&w->upkeep));
+		wait = relmq__min(wait, relmq__upkeep_wait_ms(&w->upkeep));
 	return wait;
 }
 

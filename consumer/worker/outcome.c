@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/admission/admission.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/failure/parking.h"
@@ -84,7 +85,7 @@ static void log_retry(const relmq__outcomes *o, const relmq_delivery *d)
 static int64_t due_in_ms(const relmq_delivery *d)
 {
 	int64_t delay_ms = d->worker.delay_ms;
-	int64_t step_ms = relmq__earlier(delay_ms / STEPS_PER_DELAY, STEP_MAX_MS);
+	int64_t step_ms = relmq__min(delay_ms / STEPS_PER_DELAY, STEP_MAX_MS);
 	if (d->key.on_retry == RELMQ__WAITS_WITH_KEY || step_ms == 0)
 		return delay_ms;
 	return delay_ms + step_ms - (relmq__now_ms() + delay_ms) % step_ms;
@@ -120,7 +121,7 @@ static relmq_code await_retry(relmq__outcomes *o, relmq_delivery *d, relmq_error
 	}
 	RELMQ_FAIL_POINT("consumer.deferred");
 
-	(void) !relmq__record_failure(&o->recorder, d, &ignored);
+	(void) relmq__record_failure(&o->recorder, d, &ignored);
 	RELMQ_FAIL_POINT("consumer.failure_recorded");
 	log_retry(o, d);
 	return RELMQ_OK;
@@ -302,5 +303,5 @@ void relmq__outcomes_drop(relmq__outcomes *o, relmq_delivery *d)
 	relmq__delivery_drop(d);
 	if (d->row.key_batch != NULL)
 		d->row.key_batch->broken = true;
-	(void) !relmq__outcomes_pass(o, d, &ignored);
+	(void) relmq__outcomes_pass(o, d, &ignored);
 }

@@ -15,7 +15,7 @@ typedef struct relmq__peers { /* the other processes of one queue, in this virtu
 
 /** Reads the peers of each queue into out[0..count), which is valid also after a failure. `process` is this process's
  *  id. */
-RELMQ_CHECK relmq_code relmq__peers_read(relmq__db *db, const relmq__settings *s, const char *process,
+[[nodiscard]] relmq_code relmq__peers_read(relmq__db *db, const relmq__settings *s, const char *process,
     const relmq__work_queue *queues, size_t count, relmq__peers *out, relmq_error *err);
 
 #endif

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "consumer/inbox/purge.h"
 #include "records/message/inbox.h"
 #include "records/queues/retention.h"
@@ -196,9 +197,9 @@ static relmq_code look(relmq__worker_purge *p, relmq__db *db, relmq_error *err)
 static void adapt_page_size(relmq__worker_purge *p, int64_t took_ms, int64_t bound_ms)
 {
 	if (took_ms > bound_ms)
-		p->page_rows = p->page_rows / 2 > PAGE_MIN ? p->page_rows / 2 : PAGE_MIN;
+		p->page_rows = relmq__max(p->page_rows / 2, PAGE_MIN);
 	else if (took_ms < bound_ms / 2)
-		p->page_rows = p->page_rows * 2 < PAGE_MAX ? p->page_rows * 2 : PAGE_MAX;
+		p->page_rows = relmq__min(p->page_rows * 2, PAGE_MAX);
 }
 
 /* A saga's row must outlast its ids at the participants: see admin/install/setup/sagas.c. A participant may have raised
@@ -276,7 +277,7 @@ static void count_page(const relmq__worker_purge *p, const walk *w)
 {
 	uint64_t covered = atomic_load(&w->shared->covered);
 	uint64_t next = covered + messages_of_page(p), done = done_count(p, w);
-	(void) atomic_compare_exchange_strong(&w->shared->covered, &covered, next < done ? next : done);
+	(void) atomic_compare_exchange_strong(&w->shared->covered, &covered, relmq__min(next, done));
 }
 
 /* Workers that delete at once meet each other's locks, so their pages become lists, which cost more. */
@@ -345,7 +346,7 @@ relmq_code relmq__worker_purge_keep_up(relmq__worker_purge *p, relmq__db *db, re
 		took_ms = relmq__now_ms() - began_ms;
 	}
 
-	p->late_ms = relmq__now_ms() + (took_ms / 2 > RECOUNT_MS ? took_ms / 2 : RECOUNT_MS);
+	p->late_ms = relmq__now_ms() + relmq__max(took_ms / 2, RECOUNT_MS);
 	return code;
 }
 
@@ -353,7 +354,7 @@ int64_t relmq__worker_purge_due_ms(const relmq__worker_purge *p)
 {
 	if (p->shortest_ms == 0 || !atomic_load(&p->env->sessions->checked))
 		return INT64_MAX;
-	return p->has_open ? relmq__earlier(p->look_ms, p->page_ms) : p->look_ms;
+	return p->has_open ? relmq__min(p->look_ms, p->page_ms) : p->look_ms;
 }
 
 relmq_code relmq__worker_purge_tick(relmq__worker_purge *p, relmq__db *db, relmq_error *err)

@@ -6,6 +6,7 @@
 #include "base/failpoint.h"
 #include "base/fallback.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/worker/parts.h"
 
 enum {
@@ -61,7 +62,7 @@ static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *
 	known->retries = retries;
 
 	int64_t now_ms = relmq__now_ms();
-	int64_t rest_ms = rows >= MANY_ROWS ? relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS) : 0;
+	int64_t rest_ms = rows >= MANY_ROWS ? relmq__min(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS) : 0;
 	known->until_ms = now_ms + COUNT_MS + rest_ms;
 	return RELMQ_OK;
 }

@@ -7,6 +7,7 @@
  *
  * Queues that are about equally slow count as one, so a quick queue gets half of the time beside any number of them. */
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "consumer/worker/parts.h"
 
 enum {
@@ -63,7 +64,7 @@ static int64_t expects_until_ms(const relmq__worker_context *w, const relmq__wor
 			until_ms = its_ms;
 	}
 
-	return relmq__earlier(until_ms, w->shares[slow->index].owes_until_ms);
+	return relmq__min(until_ms, w->shares[slow->index].owes_until_ms);
 }
 
 /* The workers that run this queue, or another that is no quicker. Call under the lock of slow_runs. */
@@ -190,7 +191,7 @@ void relmq__share_end_run(relmq__worker_context *w, unsigned queue_index, int64_
 	int64_t took_us = relmq__now_us() - began_us;
 	int64_t faded_us = atomic_load(&q->share.run_us) * 3 / 4;
 	own->ended_ms = relmq__now_ms();
-	atomic_store(&q->share.run_us, took_us > faded_us ? took_us : faded_us);
+	atomic_store(&q->share.run_us, relmq__max(took_us, faded_us));
 	atomic_store(&q->share.ran_ms, own->ended_ms);
 	judge_long_wait(w, q, took_us / 1000);
 

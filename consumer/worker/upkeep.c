@@ -1,5 +1,6 @@
 /* consumer/worker/upkeep.c - reads the database's clock and the layouts, and gives the purge its turns. */
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "consumer/worker/parts.h"
 #include "db/times.h"
 
@@ -46,6 +47,6 @@ int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u)
 {
 	if (atomic_load(&u->env->control->draining))
 		return INT64_MAX;
-	int64_t wait = relmq__earlier(u->clock_ms, relmq__worker_purge_due_ms(&u->purge)) - relmq__now_ms();
-	return wait > 0 ? wait : 0;
+	int64_t wait = relmq__min(u->clock_ms, relmq__worker_purge_due_ms(&u->purge)) - relmq__now_ms();
+	return relmq__max(wait, 0);
 }

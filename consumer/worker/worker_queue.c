@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 enum { BATCH_BYTES = 4 << 20 };
 
 bool relmq__worker_queue_init(relmq__worker_queue *q, size_t batch_size, size_t queues)
@@ -56,7 +58,7 @@ static int64_t held_back_until_ms(const relmq__pick_limits *limits)
 	int64_t until_ms = limits->paused_until_ms;
 	if (limits->not_before_ms > until_ms)
 		until_ms = limits->not_before_ms;
-	return limits->yields_until_ms > until_ms ? limits->yields_until_ms : until_ms;
+	return relmq__max(limits->yields_until_ms, until_ms);
 }
 
 static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
@@ -66,7 +68,7 @@ static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
 	int64_t opens_us = relmq__gate_opens_us(&limits->gate, &d->history);
 	if (opens_us != RELMQ__AT_ONCE && is_for_handler(d) && opens_us / 1000 >= paused)
 		paused = opens_us / 1000 + 1;
-	return paused > d->not_before_ms ? paused : d->not_before_ms;
+	return relmq__max(paused, d->not_before_ms);
 }
 
 static bool is_isolated(const relmq_delivery *d)
@@ -94,7 +96,7 @@ static bool fits(relmq__worker_queue *q, relmq_delivery **out, size_t n, const r
 static size_t pick_limit(const relmq__worker_queue *q, const relmq_delivery *first, size_t max)
 {
 	const relmq__pick_limits *limits = &q->queues[first->queue_index];
-	size_t least = limits->batch_size < max ? limits->batch_size : max;
+	size_t least = relmq__min(limits->batch_size, max);
 	if (limits->most > 0 && limits->most < least)
 		least = limits->most;
 	if (first->worker.batch_limit > 0 && first->worker.batch_limit < least)

@@ -13,6 +13,7 @@
 
 #include "base/error.h"
 #include "base/idset.h"
+#include "base/minmax.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/safe_file.h"
 #include "dlx/commands/select.h"
@@ -157,7 +158,7 @@ static bool write_line(dropping *d)
 		ssize_t n = write(d->file, at, (size_t) (end - at));
 		if (n < 0 && errno != EINTR)
 			break;
-		at += n > 0 ? n : 0;
+		at += relmq__max(n, 0);
 	}
 
 	if (at == end) {

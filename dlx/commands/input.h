@@ -36,12 +36,12 @@ typedef struct relmq__input {
 
 /** `path` "-" is standard input. A pipe or terminal is copied, while it is read, to a file without a name in $TMPDIR
  *  (else /var/tmp). Reading it blocks until bytes come, or `stop` (RELMQ_ECLOSED). Close `r` after a failure too. */
-RELMQ_CHECK relmq_code relmq__input_open(
+[[nodiscard]] relmq_code relmq__input_open(
     relmq__input *input, const char *path, const volatile sig_atomic_t *stop, relmq_error *err);
 /** Starts reading again at the first record. */
-RELMQ_CHECK relmq_code relmq__input_rewind(relmq__input *input, relmq_error *err);
+[[nodiscard]] relmq_code relmq__input_rewind(relmq__input *input, relmq_error *err);
 /** `*found` is false at the end of the input, and after `stop`. RELMQ_EINVAL: the input is past a limit. */
-RELMQ_CHECK relmq_code relmq__input_next(relmq__input *input, bool *found, relmq_error *err);
+[[nodiscard]] relmq_code relmq__input_next(relmq__input *input, bool *found, relmq_error *err);
 void relmq__input_close(relmq__input *input);
 
 #endif

@@ -4,7 +4,6 @@
 #ifndef RELMQ_DLX_COMMANDS_SAFE_FILE_H
 #define RELMQ_DLX_COMMANDS_SAFE_FILE_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include <relmq/error.h>
@@ -16,9 +15,9 @@ typedef struct relmq__safe_file {
 } relmq__safe_file;
 
 /** Borrows `path`. Fails if a file of that name exists. */
-RELMQ_CHECK relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq_error *err);
+[[nodiscard]] relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq_error *err);
 /** Syncs and renames the file; also fails if an earlier write failed. Always closes and frees `f`. */
-RELMQ_CHECK relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq_error *err);
+[[nodiscard]] relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq_error *err);
 /** Closes and removes the temporary file. */
 void relmq__safe_file_drop(relmq__safe_file *f);
 

@@ -58,7 +58,7 @@ bool relmq__selector_is_over(const relmq__selector *s);
 
 /** Walks the rows and then the parking queue of each selected queue, and sets w->queue. The counts add up: `there`
  *  covers all these queues, even if the walk ends early. Refusals make the call fail at the end. */
-RELMQ_CHECK relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq_error *err);
+[[nodiscard]] relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq_error *err);
 /** For the walk's meanwhile(): prints the progress when a report is due. */
 void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p);
 /** After the walk: reports unseen messages, and each id that no message had. Returns the

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "base/temp_file.h"
 #include "program/program.h"
 
@@ -30,7 +31,7 @@ static void write_all(relmq__printout *s, const char *bytes, size_t n)
 		if (poll(&fd, 1, POLL_MS) <= 0)
 			continue;
 
-		ssize_t done = write(STDOUT_FILENO, bytes, n < PIPE_BUF ? n : PIPE_BUF);
+		ssize_t done = write(STDOUT_FILENO, bytes, relmq__min(n, PIPE_BUF));
 		if (done < 0 && errno != EAGAIN && errno != EINTR)
 			note_failure(s);
 		if (done > 0) {

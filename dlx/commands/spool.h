@@ -7,7 +7,6 @@
 #define RELMQ_DLX_COMMANDS_SPOOL_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 typedef struct relmq__printout {

@@ -2,7 +2,6 @@
 #ifndef RELMQ_DLX_COMMANDS_SUMMARY_H
 #define RELMQ_DLX_COMMANDS_SUMMARY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -189,7 +189,7 @@ static relmq_code commit(void *arg, relmq_error *err)
 	relmq_error ignored;
 
 	if (w->failure.code == RELMQ_OK)
-		(void) !relmq__failure_write_moved(&w->db, &w->failures, RELMQ__FAILURE_PARKED, false, &ignored);
+		(void) relmq__failure_write_moved(&w->db, &w->failures, RELMQ__FAILURE_PARKED, false, &ignored);
 	if (w->failure.code == RELMQ_OK)
 		w->failure.code = relmq__parked_table_write(&w->table, &w->failure);
 
@@ -269,7 +269,7 @@ static bool is_at_home(watch *w, place *p)
 	if (p->home.queue == NULL)
 		return true;
 
-	(void) !relmq__home_look(&p->home, &w->db, &w->conn, w->settings, &err);
+	(void) relmq__home_look(&p->home, &w->db, &w->conn, w->settings, &err);
 	if (relmq__home_refuses(&p->home, &err)) {
 		relmq__outage_failed(&p->stranger, &err);
 		return false;

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/fit.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "dlx/operate/catalog.h"
 #include "dlx/operate/edit.h"
@@ -22,7 +23,7 @@ static void set_text(char *out, size_t size, const relmq__found *m, relmq__found
 static void set_entry(relmq__parked_entry *e, const char *queue, const relmq__found *m)
 {
 	int64_t age_s = (int64_t) time(NULL) - m->written_s;
-	*e = (relmq__parked_entry){ m->handle, queue, .attempts = m->attempts, .age_s = age_s > 0 ? age_s : 0,
+	*e = (relmq__parked_entry){ m->handle, queue, .attempts = m->attempts, .age_s = relmq__max(age_s, 0),
 		.size = m->size, .in_table = (m->handle & RELMQ__NO_ROW) == 0 };
 	if (m->written_s < 0)
 		e->age_s = -1;

@@ -209,7 +209,7 @@ static void while_copying(void *arg)
 	relmq_error unread;
 	r->stop = relmq__catalog_is_stopped(r->catalog);
 	if (relmq__now_ms() - r->db->used_ms > PING_MS)
-		(void) !relmq__db_runf(r->db, NULL, &unread, "DO 1");
+		(void) relmq__db_runf(r->db, NULL, &unread, "DO 1");
 }
 
 /* Does the management API show the parking queue without a delivery limit? A queue from before RabbitMQ 4 lacks the
@@ -227,7 +227,7 @@ static bool is_listed_unlimited(const relmq__rabbitmq_settings *broker, const ch
 	relmq__ladder_parked_name(name, queue);
 	const relmq__management_request request = { "queues", broker->vhost, .name = name };
 	relmq__management_open(&api, broker, relmq__now_ms() + broker->connect_timeout_ms);
-	(void) !relmq__management_ask(&api, request, &entry, &unread);
+	(void) relmq__management_ask(&api, request, &entry, &unread);
 	relmq__management_close(&api);
 
 	const json_t *limit = json_object_get(json_object_get(entry, "effective_policy_definition"), "delivery-limit");

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "base/temp_file.h"
 #include "dlx/parking/decided.h"
 #include "dlx/table/parked_json.h"
@@ -75,7 +76,7 @@ static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked 
 	relmq__buf_trim(&c->item, ITEM_KEPT);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		add_part(c, &m.parts[i], texts[i], strlen(texts[i]));
-	add_part(c, &m.parts[RELMQ__FOUND_BODY], msg->body.bytes, msg->body.len < body_max ? msg->body.len : body_max);
+	add_part(c, &m.parts[RELMQ__FOUND_BODY], msg->body.bytes, relmq__min(msg->body.len, body_max));
 	relmq__parked_props_write(&c->json, &msg->props);
 	add_json(c, &m.parts[RELMQ__FOUND_PROPERTIES]);
 	relmq__parked_headers_write(&c->json, msg);

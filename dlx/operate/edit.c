@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/fit.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/encoding.h"
@@ -181,7 +182,7 @@ static bool body_fits(const relmq__msg *m, amqp_bytes_t body, char why[RELMQ__BO
 static const char *split(const char *header, char name[256])
 {
 	size_t n = strcspn(header, "=");
-	(void) snprintf(name, 256, "%.*s", (int) (n < 255 ? n : 255), header);
+	(void) snprintf(name, 256, "%.*s", (int) (relmq__min(n, 255)), header);
 	return header[n] == '=' ? header + n + 1 : NULL;
 }
 
@@ -231,7 +232,7 @@ static bool is_word(char c)
 /* Leaves out the common start and end of the two bodies, but keeps words whole. */
 static void add_difference(relmq__buf *out, const char *a, size_t a_len, const char *b, size_t b_len)
 {
-	size_t least = a_len < b_len ? a_len : b_len;
+	size_t least = relmq__min(a_len, b_len);
 	size_t from = 0, behind = 0;
 	while (from < least && a[from] == b[from])
 		from++;

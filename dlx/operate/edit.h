@@ -19,10 +19,10 @@ typedef struct relmq__edit {
 } relmq__edit;
 
 /** @retval RELMQ_EINVAL a header's name is one that relmq writes */
-RELMQ_CHECK relmq_code relmq__edit_check(const relmq__edit *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__edit_check(const relmq__edit *e, relmq_error *err);
 
 /** Changes the message. `what` gets the line that the header records.
  *  @retval RELMQ_EINVAL the edit changes nothing, the body is refused (edit.c), or a value does not fit its header */
-RELMQ_CHECK relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err);
+[[nodiscard]] relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err);
 
 #endif

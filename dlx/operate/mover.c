@@ -42,7 +42,7 @@ static void enter_queue(relmq__mover *m)
 	}
 
 	if (r->failure.code == RELMQ_OK)
-		(void) !relmq__subject_lock(r->db, r->subject, 0, &mine, &unread);
+		(void) relmq__subject_lock(r->db, r->subject, 0, &mine, &unread);
 	(void) relmq__record_begin(r); /* a record that is not required stops nothing */
 }
 

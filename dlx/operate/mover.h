@@ -37,7 +37,7 @@ void relmq__mover_init(
     relmq__mover *m, const relmq__settings *s, relmq__record *record, const volatile sig_atomic_t *stop);
 /** Call after the walks, with their code. Writes the rest of the record. Returns the code of m->failed if that is set,
  *  else `code`. */
-RELMQ_CHECK relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq_error *err);
+[[nodiscard]] relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq_error *err);
 void relmq__mover_free(relmq__mover *m);
 
 #endif

@@ -29,7 +29,7 @@ typedef struct relmq__risk_facts { /* zero: nothing is read yet */
 /** Replaces the facts by those for replays to `queue`. `reaches_others`: the replays pass an exchange, so the memory of
  *  every queue counts. `db` may be NULL. Without it, and for tables that are missing or may not be read, only the
  *  configured retention counts. `facts` is usable after a failure too, and must then be freed. */
-RELMQ_CHECK relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
+[[nodiscard]] relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
     const char *queue, bool reaches_others, relmq_error *err);
 void relmq__risk_free(relmq__risk_facts *facts);
 

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "db/times.h"
@@ -64,7 +65,7 @@ static relmq_code find_drop(relmq__transfer *t, const relmq__msg *m, int64_t las
     bool is_parked, int64_t *found, relmq_error *err)
 {
 	long long created_us = relmq__msg_header_int(m, "x-relmq-created-us", 0);
-	long long written_us = last_copy_us > created_us ? last_copy_us : created_us;
+	long long written_us = relmq__max(last_copy_us, created_us);
 	bool may_be_copy = created_us != 0 && !is_parked && relmq__msg_header(m, "x-relmq-replayed") == NULL;
 	if (!may_be_copy && !t->shares_inbox)
 		return RELMQ_OK;

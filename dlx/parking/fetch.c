@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/parking/holder.h"
 
@@ -47,7 +48,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	p->fresh = p->fresh || !redelivered;
 
 	int64_t returns = redelivered ? relmq__msg_header_int(msg, p->counter, 0) : 0;
-	p->max_redeliveries = returns > p->max_redeliveries ? returns : p->max_redeliveries;
+	p->max_redeliveries = relmq__max(returns, p->max_redeliveries);
 	relmq__order_add(&p->order, returns);
 }
 
@@ -119,7 +120,7 @@ static size_t block_size(const relmq__parking *p)
 		size = BLOCK_BYTES / (p->bytes / p->fetched) + 1;
 	if (size > BLOCK_MAX)
 		size = BLOCK_MAX;
-	return (size_t) (size < p->left ? size : p->left);
+	return (size_t) relmq__min(size, p->left);
 }
 
 static relmq_code consume(relmq__holder *h, const char *queue, const char *name, size_t size, relmq_error *err)
@@ -177,7 +178,7 @@ void relmq__holder_wait_for_acks(const relmq__parking *p, relmq__holder *h)
 	if (h->conn.state == NULL || !relmq__acks_unsure(&h->acks, relmq__now_ms()))
 		return;
 	(void) snprintf(name, sizeof(name), "relmq.%09u", h->blocks++);
-	(void) !relmq__queue_finish_acks(&h->conn, p->queue, name, &ignored);
+	(void) relmq__queue_finish_acks(&h->conn, p->queue, name, &ignored);
 }
 
 relmq_code relmq__holder_next(relmq__parking *p, relmq_error *err)

@@ -20,7 +20,7 @@ enum { RELMQ__PARKING_LIMITED = 1000 }; /* `native` of the error of relmq__LIMIT
 /** As relmq__parking_open(), and sets `portion`. If messages are near the delivery limit, first publishes all to the
  *  queue again. That renewal logs a warning, and takes as long as a replay of the whole queue; its failure is only a
  *  warning too. Sets `limit` to IGNORE if the queue has no limit or cannot be renewed. */
-RELMQ_CHECK relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *settings,
+[[nodiscard]] relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *settings,
     const char *work_queue, uint64_t portion, relmq__limit *limit, relmq_error *err);
 /** As relmq__parking_close(). Then renews the queue if the session has met a message near the delivery limit. */
 void relmq__limit_close(relmq__parking *p, const char *work_queue, relmq__limit *limit);

@@ -8,7 +8,6 @@
 #ifndef RELMQ_DLX_PARKING_ORDER_H
 #define RELMQ_DLX_PARKING_ORDER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -53,6 +53,6 @@ typedef struct relmq__walk {
 
 /** Blocks until the last message is decided and settled. After a refusal the walk goes on, and fails at the end with
  *  the first refusal's reason. A destination that refuses ten messages in a row gets no more. */
-RELMQ_CHECK relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err);
+[[nodiscard]] relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err);
 
 #endif

@@ -23,18 +23,18 @@ void relmq__parked_table_free(relmq__parked_table *t);
 /** Adds a message to the INSERT, which is sent when it is long. An exact copy of a stored message that is not yet
  *  replayed makes no second row.
  *  @retval RELMQ_ETOOBIG the server takes no statement of that length; the message is left out */
-RELMQ_CHECK relmq_code relmq__parked_table_add(
+[[nodiscard]] relmq_code relmq__parked_table_add(
     relmq__parked_table *t, const relmq__msg *msg, const char *queue, relmq_error *err);
 /** Commits the added messages. After a failure none of them may count as written. */
-RELMQ_CHECK relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq_error *err);
 
 /** Stores one message, like the two functions above. `placeholder` is the position of the row of message_deferred that
  *  keeps the message's place, or 0. With a placeholder, *id becomes the id of the message's row. */
-RELMQ_CHECK relmq_code relmq__parked_table_insert(
+[[nodiscard]] relmq_code relmq__parked_table_insert(
     relmq__db *db, const relmq__msg *msg, const char *queue, uint64_t placeholder, uint64_t *id, relmq_error *err);
 
 /** Fails as an INSERT with a placeholder would, for the lack of a right. Stores nothing. */
-RELMQ_CHECK relmq_code relmq__parked_table_check_insert(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parked_table_check_insert(relmq__db *db, relmq_error *err);
 
 typedef struct relmq__parked_row {
 	relmq__row_name name;
@@ -44,22 +44,23 @@ typedef struct relmq__parked_row {
 
 /** Leases the rows whose replay_at has come, earliest first, for one minute. A row that is not marked as replayed by
  *  then is due again. An unreadable row is logged and waits for a person. After a failure `*count` is 0. */
-RELMQ_CHECK relmq_code relmq__parked_table_take(
+[[nodiscard]] relmq_code relmq__parked_table_take(
     relmq__parked_table *t, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, relmq_error *err);
 /** Reads up to RELMQ__TAKE_MAX named rows, lowest id first, and changes nothing. Leaves out rows that are gone or
  *  replayed, and with `unleased` those that are leased. An unreadable row is logged, and counted in `*damaged`. */
-RELMQ_CHECK relmq_code relmq__parked_table_read(relmq__parked_table *t, const relmq__row_name *names, size_t name_count,
-    bool unleased, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, size_t *damaged, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parked_table_read(relmq__parked_table *t, const relmq__row_name *names,
+    size_t name_count, bool unleased, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, size_t *damaged,
+    relmq_error *err);
 /** Call before rows that were read are replayed or dropped. The ids ascend. Sets `claimed[i]`, unless the row is gone,
  *  replayed or leased by now. */
-RELMQ_CHECK relmq_code relmq__parked_table_claim(
+[[nodiscard]] relmq_code relmq__parked_table_claim(
     relmq__parked_table *t, const relmq__row_name *names, size_t count, bool *claimed, relmq_error *err);
-RELMQ_CHECK relmq_code relmq__parked_table_delete(
+[[nodiscard]] relmq_code relmq__parked_table_delete(
     relmq__parked_table *t, const relmq__row_name *names, size_t count, relmq_error *err);
 /** Sets replayed_at for the rows whose messages were confirmed. */
-RELMQ_CHECK relmq_code relmq__parked_table_replayed(
+[[nodiscard]] relmq_code relmq__parked_table_replayed(
     relmq__parked_table *t, const relmq__row_name *names, size_t count, relmq_error *err);
 /** Gives the rows of the work queue `from` that are not yet replayed to the work queue `to`. */
-RELMQ_CHECK relmq_code relmq__parked_table_move(relmq__db *db, const char *from, const char *to, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parked_table_move(relmq__db *db, const char *from, const char *to, relmq_error *err);
 
 #endif

@@ -62,7 +62,7 @@ static void warn_of_forgotten(const relmq__row_replay *r, const relmq__parked_ro
 	for (size_t i = 0; i < count; i++) {
 		relmq__parked what;
 		if (i == 0 || strcmp(rows[i].queue, rows[i - 1].queue) != 0)
-			(void) !relmq__retention_read(
+			(void) relmq__retention_read(
 			    r->table->db, r->settings, rows[i].queue, &kept, &(relmq_error){ 0 });
 		relmq__parked_read(rows[i].msg, rows[i].queue, &what);
 		forgotten += kept.ms > 0 && what.age_s > kept.ms / 1000;

@@ -18,7 +18,7 @@ typedef struct relmq__row_source {
 
 /** Walks the rows, and adds their number to w->there. With from->changes, a row that `watch` is replaying is left
  *  out. */
-RELMQ_CHECK relmq_code relmq__row_walk_run(
+[[nodiscard]] relmq_code relmq__row_walk_run(
     relmq__walk *w, relmq__row_source *from, const relmq__chosen *rows, size_t count, relmq_error *err);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "db/list.h"
 #include "publisher/reader/parts.h"
 
@@ -245,12 +246,12 @@ static relmq_code move_listed(mover *m, listed *rows, size_t total, relmq_error 
 			continue;
 		}
 
-		size_t count = total - at < size ? total - at : size;
+		size_t count = relmq__min(total - at, size);
 		int64_t began_us = relmq__now_us();
 		relmq_code code = move_batch(m, rows + at, &count, err);
 		if (code == RELMQ_OK) {
 			at += count;
-			size = 2 * size < BATCH_ROWS ? 2 * size : BATCH_ROWS;
+			size = relmq__min(2 * size, BATCH_ROWS);
 			continue;
 		}
 

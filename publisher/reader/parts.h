@@ -24,10 +24,10 @@ typedef struct relmq__move_result {
 } relmq__move_result;
 
 /** Lists unsent rows and moves them. `out` starts as zero, and is valid after a failure too. */
-RELMQ_CHECK relmq_code relmq__reader_move(
+[[nodiscard]] relmq_code relmq__reader_move(
     const atomic_bool *stop, relmq__db *db, const relmq__adopted *adopted, relmq__move_result *out, relmq_error *err);
 /** Appends to `name` the name of a renamed table that still has unsent rows of `adopted`, if there is one. */
-RELMQ_CHECK relmq_code relmq__reader_find_swapped(
+[[nodiscard]] relmq_code relmq__reader_find_swapped(
     relmq__db *db, const relmq__adopted *adopted, relmq__buf *name, relmq_error *err);
 
 /* --- reused.c -------------------------------------------------------------------------------- */
@@ -52,15 +52,15 @@ typedef struct relmq__taken_ids {
 
 /** Is the row id the only column of which the message id is made? */
 bool relmq__reader_ids_are_row_ids(const relmq__adopted *adopted);
-RELMQ_CHECK relmq_code relmq__taken_ids_read(
+[[nodiscard]] relmq_code relmq__taken_ids_read(
     relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, relmq_error *err);
 /** Sets `*stops` if a batch whose lowest row id is `lowest` may repeat ids, and records that. */
-RELMQ_CHECK relmq_code relmq__taken_ids_check(
+[[nodiscard]] relmq_code relmq__taken_ids_check(
     relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, int64_t lowest, bool *stops, relmq_error *err);
 /** Keeps the row in memory, if it is among the highest. */
 void relmq__taken_ids_add(relmq__taken_ids *ids, relmq__taken_row row);
 /** In reader.c, with the relay's other writes to relmq_adoption. */
-RELMQ_CHECK relmq_code relmq__taken_ids_write(
+[[nodiscard]] relmq_code relmq__taken_ids_write(
     relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids, relmq_error *err);
 
 #endif

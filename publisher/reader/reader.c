@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/outage.h"
 #include "db/literal.h"
 #include "db/times.h"
@@ -108,7 +109,7 @@ static int64_t pause_after(const reading *r, const relmq__move_result *pass)
 	        idle_ms = r->reader->settings->publisher.poll_max_ms;
 	if (pass->moved > 0)
 		return pass->more ? 0 : pause_ms;
-	return pause_ms > idle_ms ? pause_ms : idle_ms;
+	return relmq__max(pause_ms, idle_ms);
 }
 
 static bool is_conflict(const reading *r, relmq_code code)
@@ -205,7 +206,7 @@ static relmq_code read_tables(reading *r, int64_t *wake_ms, relmq_error *err)
 
 	for (size_t i = 0; code == RELMQ_OK && i < r->count; i++) {
 		code = read_if_due(r, mysql_fetch_row(res), &r->tables[i], err);
-		*wake_ms = relmq__earlier(*wake_ms, r->tables[i].pass_ms);
+		*wake_ms = relmq__min(*wake_ms, r->tables[i].pass_ms);
 	}
 
 	mysql_free_result(res);
@@ -225,7 +226,7 @@ void *relmq__reader_main(void *reader)
 			relmq__db_close(&r.db);
 		} else if (read_tables(&r, &wake_ms, &err) == RELMQ_OK) {
 			relmq__outage_over(&outage);
-			wait_ms = wake_ms - relmq__earlier(wake_ms, relmq__now_ms());
+			wait_ms = wake_ms - relmq__min(wake_ms, relmq__now_ms());
 		} else {
 			relmq__db_close(&r.db);
 			relmq__outage_failed(&outage, &err);

@@ -1,6 +1,8 @@
 /* publisher/scan/depth.c - raises and lowers each shard's factor after a scan. */
 #include "publisher/scan/depth.h"
 
+#include "base/minmax.h"
+
 enum {
 	STEP = 4,
 	SPARE = 3, /* a range is halved when the choice needed only its first third */
@@ -18,13 +20,13 @@ static size_t factor_of(const relmq__depth_shard *s)
 size_t relmq__depth_limit(const relmq__depth *d, unsigned shard, size_t need)
 {
 	size_t limit = need * factor_of(&d->shards[shard]);
-	return limit < RANGE_MAX ? limit : RANGE_MAX;
+	return relmq__min(limit, RANGE_MAX);
 }
 
 static void deeper(relmq__depth_shard *s)
 {
 	size_t factor = factor_of(s) * STEP;
-	s->factor = factor < FACTOR_MAX ? factor : FACTOR_MAX;
+	s->factor = relmq__min(factor, FACTOR_MAX);
 }
 
 static void shorten(relmq__depth_shard *s, size_t needed, size_t limit)

@@ -6,7 +6,6 @@
 #ifndef RELMQ_PUBLISHER_SCAN_DEPTH_H
 #define RELMQ_PUBLISHER_SCAN_DEPTH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef RELMQ_PUBLISHER_SCAN_FOLLOWERS_H
 #define RELMQ_PUBLISHER_SCAN_FOLLOWERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "publisher/row.h"

@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "db/list.h"
 #include "db/times.h"
 #include "publisher/scan/state.h"
@@ -98,7 +99,7 @@ static void build_columns(relmq__buf *sql, size_t largest)
 /* Reads only PENDING rows: SCHEDULED rows may have the next ids, and each poll would fetch their payloads again. */
 void relmq__scan_build_new_rows(relmq__scan *s)
 {
-	build_columns(&s->sql, s->max_bytes < SMALL_BYTES ? s->max_bytes : SMALL_BYTES);
+	build_columns(&s->sql, relmq__min(s->max_bytes, SMALL_BYTES));
 	relmq__buf_addf(&s->sql,
 	    " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE o.id > %llu AND o.id <= %llu"
 	    " AND o.status = " RELMQ__SQL_PENDING " ORDER BY o.id LIMIT %d",
@@ -250,7 +251,7 @@ static relmq_code read_page(relmq__db *db, relmq__buf *sql, page *p, size_t larg
 	MYSQL_RES *res;
 
 	RELMQ_FAIL_POINT("publisher.before_read");
-	build(sql, p->c, p->n, largest < p->limits->message ? largest : p->limits->message);
+	build(sql, p->c, p->n, relmq__min(largest, p->limits->message));
 	relmq_code code = relmq__db_stream(db, sql, &res, err);
 	if (code != RELMQ_OK)
 		return code;
@@ -319,14 +320,14 @@ relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate 
 			break;
 		size_t fit = (limits->room - p.used) / limits->row + 1;
 		p.c = c + at;
-		p.n = n - at < most ? n - at : most;
-		p.n = page_length(p.c, p.n < fit ? p.n : fit);
+		p.n = relmq__min(n - at, most);
+		p.n = page_length(p.c, relmq__min(p.n, fit));
 
 		code = read_small(s, db, &p, err);
 
 		if (p.cut > 0)
 			p.n = most = p.cut;
-		most = 2 * most < PAGE_ROWS ? 2 * most : PAGE_ROWS;
+		most = relmq__min(2 * most, PAGE_ROWS);
 		p.cut = 0;
 		p.left_large = false;
 

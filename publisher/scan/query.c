@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "db/times.h"
 #include "outbox/status.h"
 #include "publisher/scan/state.h"
@@ -166,9 +167,9 @@ static void remember_failed(relmq__scan *s)
 static size_t wanted_of(const relmq__scan *s, const relmq__lease *lease, unsigned shard, size_t want)
 {
 	size_t ahead = s->followers.max > s->followers.expected ? s->followers.max - s->followers.expected : 0;
-	size_t part = (want + (ahead > want ? ahead : want)) / lease->held_count + NEED_LEAST;
+	size_t part = (want + (relmq__max(ahead, want))) / lease->held_count + NEED_LEAST;
 	size_t lately = s->yield[shard] * 2 + NEED_MORE;
-	return part < lately ? part : lately;
+	return relmq__min(part, lately);
 }
 
 /* One short range for each shard: a UNION ALL of those is read in milliseconds where one range over all shards would

@@ -9,6 +9,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/list.h"
 #include "publisher/scan/state.h"
 
@@ -159,7 +160,7 @@ static void adapt_pass(relmq__busy_filter *p, size_t went, bool blocked, int64_t
 	int64_t now = relmq__now_ms();
 	if (p->now) {
 		int64_t longer = p->wait_ms != 0 ? p->wait_ms * 2 : PASS_WAIT_MS;
-		p->wait_ms = longer < PASS_WAIT_MAX_MS ? longer : PASS_WAIT_MAX_MS;
+		p->wait_ms = relmq__min(longer, PASS_WAIT_MAX_MS);
 		if (went > 0)
 			p->wait_ms = 0;
 		p->not_before_ms = now + p->wait_ms + query_ms * PASS_COST;
@@ -194,7 +195,7 @@ static void adapt(relmq__scan *s, const relmq__lease *lease, const relmq__query_
 		adapt_pass(&s->pass[i], v->chosen[i] - v->ahead[i], blocked, s->query_us / 1000);
 
 		size_t before = s->yield[i] * 3 / 4;
-		s->yield[i] = v->chosen[i] > before ? v->chosen[i] : before;
+		s->yield[i] = relmq__max(v->chosen[i], before);
 	}
 }
 
@@ -284,7 +285,7 @@ static relmq_code hand_out_chosen(
 {
 	relmq__scan *s = h->scan;
 	int64_t query_ms = s->query_us / 1000; /* after a long query, holding may take equally long */
-	int64_t end_ms = relmq__now_ms() + (query_ms > HOLDING_MS ? query_ms : HOLDING_MS);
+	int64_t end_ms = relmq__now_ms() + relmq__max(query_ms, HOLDING_MS);
 	relmq_code code = RELMQ_OK;
 	size_t full = s->bytes + room;
 	bool goes_on;
@@ -312,7 +313,7 @@ static void bound_followers(relmq__scan *s)
 {
 	size_t fit = s->ahead_bytes / s->row_bytes + 1;
 	size_t most = s->window * AHEAD_WINDOWS;
-	s->followers.max = fit < most ? fit : most;
+	s->followers.max = relmq__min(fit, most);
 }
 
 relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, uint32_t shards, size_t want,

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 
 enum {
 	SCAN_ROWS = 500, /* rows that a cheap scan hands out at most */
@@ -20,11 +21,6 @@ enum {
 	SLEEP_MAX_MS = 1000, /* the longest sleep with the doorbell */
 	COSTLY_US = 5000     /* a scan that takes longer fills all free room */
 };
-
-static int64_t longer(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
 
 /* A scan reads past all rows in flight, so few large scans are cheaper than many small scans. Half a window keeps the
  * broker as busy as a full window, and the wire thread should still have that much when the scan ends. While rows wait
@@ -46,7 +42,7 @@ bool relmq__schedule_wants_scan(const relmq__schedule *t, const relmq__scan *sca
 	bool busy = with_wire > relmq__scan_enough(scan);
 	if (runs_low(t, scan, with_wire) && !(busy && scan->followers.expected > scan->window / 2))
 		return true;
-	int64_t longer_ms = busy ? relmq__earlier(scan->query_us * BUSY_FACTOR / 1000, BUSY_MAX_MS) : 0;
+	int64_t longer_ms = busy ? relmq__min(scan->query_us * BUSY_FACTOR / 1000, BUSY_MAX_MS) : 0;
 	return now_ms - t->scanned_ms >= t->poll_max_ms + longer_ms;
 }
 
@@ -79,17 +75,17 @@ int64_t relmq__schedule_sleep_ms(const relmq__schedule *t, unsigned ring, int64_
 void relmq__schedule_pause(
     relmq__schedule *t, int64_t took_us, size_t moved, size_t want, unsigned ring, int64_t sleep_ms)
 {
-	int64_t cost_us = relmq__earlier(took_us, t->took_us);
+	int64_t cost_us = relmq__min(took_us, t->took_us);
 	t->took_us = took_us;
 	cost_us = cost_us > CHEAP_US ? cost_us - CHEAP_US : 0;
 	int64_t cost_ms = cost_us * IDLE_FACTOR / 1000;
 	if (moved > 0 && moved <= want)
 		cost_ms = cost_us * COST_FACTOR * (int64_t) (want - moved) / (int64_t) want / 1000;
-	cost_ms = relmq__earlier(cost_ms, PAUSE_MAX_MS);
+	cost_ms = relmq__min(cost_ms, PAUSE_MAX_MS);
 
 	if (moved > 0 || ring >= RELMQ__RING_INSERT)
 		t->found_ms = t->scanned_ms;
-	int64_t pause_ms = relmq__earlier(POLL_MIN_MS + (t->scanned_ms - t->found_ms) / IDLE_PART, t->poll_max_ms);
+	int64_t pause_ms = relmq__min(POLL_MIN_MS + (t->scanned_ms - t->found_ms) / IDLE_PART, t->poll_max_ms);
 
 	if (sleep_ms == 0)
 		t->active_ms = t->scanned_ms;
@@ -101,9 +97,9 @@ void relmq__schedule_pause(
 		return;
 	}
 
-	t->insert_ms = t->scanned_ms + longer(moved > 0 ? GATHER_MS : POLL_MIN_MS, cost_ms);
-	t->maybe_ms = longer(t->insert_ms, t->scanned_ms + pause_ms);
-	t->silent_ms = longer(t->maybe_ms, t->scanned_ms + sleep_ms);
+	t->insert_ms = t->scanned_ms + relmq__max(moved > 0 ? GATHER_MS : POLL_MIN_MS, cost_ms);
+	t->maybe_ms = relmq__max(t->insert_ms, t->scanned_ms + pause_ms);
+	t->silent_ms = relmq__max(t->maybe_ms, t->scanned_ms + sleep_ms);
 }
 
 int64_t relmq__schedule_due_ms(const relmq__schedule *t, unsigned ring)

@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "json/write.h"
 
 enum {
@@ -289,7 +290,7 @@ static void release_due(relmq__destinations *destinations, relmq__destination *d
 	if (room == 0 && d->release == 1 && !unseen)
 		return;
 
-	release(destinations, d, room > d->release ? room : d->release);
+	release(destinations, d, relmq__max(room, d->release));
 	d->release *= 2;
 	d->release_ms = now + RELEASE_MS;
 	d->seen_ms = now;

@@ -8,6 +8,7 @@
 #include "base/failpoint.h"
 #include "base/fit.h"
 #include "base/log.h"
+#include "base/minmax.h"
 
 enum {
 	EXCHANGE_LEAST = 32, /* rows in an exchange's narrow window: more than it gets connections (wire/routing.c) */
@@ -22,7 +23,7 @@ enum {
 static void shrink(relmq__destination *d, size_t size)
 {
 	size_t least = d->extent == RELMQ__EXACT ? 1 : EXCHANGE_LEAST;
-	d->window.narrow = size > least ? size : least;
+	d->window.narrow = relmq__max(size, least);
 }
 
 static void note_late(relmq__destinations *destinations, const relmq__row *row, relmq__extent extent, bool cause)
@@ -98,7 +99,7 @@ static relmq__pause_rules rules_for(const relmq__publisher_settings *settings, r
 	if (why == FORBIDDEN || why == SILENCE)
 		rules.after = extent == RELMQ__EXACT ? 1 : FORBIDDEN_KEYS;
 	if (why == FORBIDDEN)
-		rules.max_ms = relmq__earlier(rules.first_ms, rules.max_ms);
+		rules.max_ms = relmq__min(rules.first_ms, rules.max_ms);
 	return rules;
 }
 

@@ -11,6 +11,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/times.h"
 #include "outbox/status.h"
 #include "publisher/store/settle.h"
@@ -155,7 +156,7 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay 
 	uint64_t confirmed = atomic_load(&relay->stats.confirmed);
 
 	if (p->finds_old)
-		p->owed = relmq__earlier(p->owed + (int64_t) (confirmed * 5 / 4 - p->confirmed * 5 / 4), OWED_MAX);
+		p->owed = relmq__min(p->owed + (int64_t) (confirmed * 5 / 4 - p->confirmed * 5 / 4), OWED_MAX);
 	p->confirmed = confirmed;
 
 	if (!s->keep_sent || s->sent_retention_ms == 0)

@@ -34,10 +34,10 @@ void relmq__relay_report_log(relmq__relay_reporter *r, const relmq__relay *relay
  * Without a new report, `relmq status` would say that a relay that has just started has no broker. */
 bool relmq__relay_report_outdated(const relmq__relay_reporter *r, const relmq__relay *relay);
 /** Reads the backlog's age and the database's clock, and writes the report to outbox_relay. */
-RELMQ_CHECK relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *relay, relmq__db *db,
+[[nodiscard]] relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *relay, relmq__db *db,
     const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err);
 /** Writes the heartbeat. `interval_ms` 0: the relay stops. */
-RELMQ_CHECK relmq_code relmq__relay_report_beat(
+[[nodiscard]] relmq_code relmq__relay_report_beat(
     relmq__relay_reporter *r, relmq__db *db, int64_t interval_ms, relmq_error *err);
 
 #endif

@@ -7,7 +7,7 @@
 /** Derives the time-outs from the lease. Does not connect. */
 void relmq__store_init_session(relmq__store *s);
 /** Connects, checks the schema, and makes the renewal of the leases due. */
-RELMQ_CHECK relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err);
 /** Call after a failure: sets `retry_at_ms`, and may close the session. */
 void relmq__store_recover(relmq__store *s, const relmq_error *err);
 /** Call after a turn without a failure: ends an outage, and makes the pauses short again. */

@@ -10,6 +10,7 @@
 #include "base/failpoint.h"
 #include "base/fit.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "publisher/store/settle.h"
 #include "spans/context.h"
 #include "json/write.h"
@@ -259,7 +260,7 @@ static relmq_code settle_batch(relmq__settler *s, relmq__settle_list *p, relmq__
 {
 	relmq_error local = RELMQ_ERROR_INIT;
 	size_t most = p->confirmed ? BATCH_ROWS : ENOUGH_ROWS; /* a refusal adds its reason to the statement */
-	size_t n = p->count < most ? p->count : most;
+	size_t n = relmq__min(p->count, most);
 	uint64_t settled = 0;
 
 	if (p->aside == NULL || relmq__now_ms() < s->around_until_ms || has_scheduled(p, n))
@@ -297,14 +298,14 @@ static int64_t due_ms(const relmq__settler *s, const relmq__settle_list *p)
 	if (p->count == 0)
 		return INT64_MAX;
 	int64_t due = p->count >= ENOUGH_ROWS ? 0 : p->since_ms + wait_ms;
-	return due > p->not_before_ms ? due : p->not_before_ms;
+	return relmq__max(due, p->not_before_ms);
 }
 
 int64_t relmq__settler_due_ms(const relmq__settler *s)
 {
 	int64_t due = INT64_MAX;
 	for (int i = 0; i < RELMQ__LISTS; i++)
-		due = relmq__earlier(due, due_ms(s, &s->lists[i]));
+		due = relmq__min(due, due_ms(s, &s->lists[i]));
 	return due;
 }
 

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "publisher/scan/scan.h"
 #include "publisher/store/flight.h"
 #include "publisher/store/session.h"
@@ -155,15 +156,15 @@ static void wait_for_work(relmq__store *s)
 	if (wake == INT64_MAX)
 		wake = now + s->settings->poll_max_ms;
 
-	wake = relmq__earlier(wake, relmq__settler_due_ms(&s->settler));
-	wake = relmq__earlier(wake, s->relay->lease.next_tick_ms);
+	wake = relmq__min(wake, relmq__settler_due_ms(&s->settler));
+	wake = relmq__min(wake, s->relay->lease.next_tick_ms);
 	if (s->purge.next_ms > now)
-		wake = relmq__earlier(wake, s->purge.next_ms);
+		wake = relmq__min(wake, s->purge.next_ms);
 
 	if (wake < s->retry_at_ms) /* work that has failed is still due */
 		wake = s->retry_at_ms;
 	if (s->stop_by_ms != 0)
-		wake = relmq__earlier(wake, s->stop_by_ms);
+		wake = relmq__min(wake, s->stop_by_ms);
 
 	if (wake > now)
 		relmq__queue_wait(s->relay->to_store, (int) (wake - now));

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "base/thread.h"
 #include "records/message/sequence.h"
 
@@ -313,16 +314,16 @@ bool relmq__pool_wait(const relmq__pool *p, int fd, int64_t max_ms)
 {
 	struct pollfd fds[1 + RELMQ__LINKS] = { { .fd = fd, .events = POLLIN } };
 	nfds_t count = 1;
-	int64_t ms = relmq__earlier(max_ms, p->opening.link != NULL ? OPENING_MS : IDLE_MS);
+	int64_t ms = relmq__min(max_ms, p->opening.link != NULL ? OPENING_MS : IDLE_MS);
 	int64_t retry_ms = relmq__outage_wait_ms(&p->outage);
 
 	for (const relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
 		if (l->use == RELMQ__LINK_CLOSED)
 			continue;
 		fds[count++] = (struct pollfd){ .fd = relmq__conn_fd(&l->sender.conn), .events = POLLIN };
-		ms = relmq__earlier(ms, relmq__sender_sleep_ms(&l->sender));
+		ms = relmq__min(ms, relmq__sender_sleep_ms(&l->sender));
 	}
 
-	(void) poll(fds, count, (int) (retry_ms > 0 ? relmq__earlier(ms, retry_ms) : ms));
+	(void) poll(fds, count, (int) (retry_ms > 0 ? relmq__min(ms, retry_ms) : ms));
 	return (fds[0].revents & POLLIN) != 0;
 }

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "base/outage.h"
 #include "publisher/context.h"
 #include "records/waiting/append.h"
@@ -158,7 +159,7 @@ static void size_next_batch(table_wire *w, bool done)
 	if (!done)
 		w->most = (w->count + 3) / 4;
 	else if (w->count == w->most)
-		w->most = (size_t) relmq__earlier((int64_t) (w->most + w->most / 4 + 1), RELMQ__APPEND_MAX);
+		w->most = (size_t) relmq__min((int64_t) (w->most + w->most / 4 + 1), RELMQ__APPEND_MAX);
 }
 
 static void append(table_wire *w)
@@ -187,9 +188,9 @@ static void append(table_wire *w)
 
 static void wait_for_work(table_wire *w)
 {
-	int64_t wait_ms = w->db.mysql != NULL ? IDLE_MS : relmq__earlier(IDLE_MS, relmq__outage_wait_ms(&w->outage));
+	int64_t wait_ms = w->db.mysql != NULL ? IDLE_MS : relmq__min(IDLE_MS, relmq__outage_wait_ms(&w->outage));
 	if (relmq__queue_count(w->relay->to_wire) > 0)
-		wait_ms = relmq__earlier(wait_ms, limited_ms(w));
+		wait_ms = relmq__min(wait_ms, limited_ms(w));
 	if (wait_ms > 0)
 		relmq__queue_wait(w->relay->to_wire, (int) wait_ms);
 }

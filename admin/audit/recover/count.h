@@ -8,7 +8,7 @@
 
 /** Counts the messages that `relmq resend --queue QUEUE` would send, which include those that wait in the broker. Reads
  *  the whole outbox through a session of its own, and changes and prints nothing. */
-RELMQ_CHECK relmq_code relmq__resend_count(
+[[nodiscard]] relmq_code relmq__resend_count(
     const relmq__settings *s, const char *queue, int64_t *count, relmq_error *err);
 
 #endif

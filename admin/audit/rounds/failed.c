@@ -1,6 +1,7 @@
 /* admin/audit/rounds/failed.c - finds what the count of a parking queue proves about its work queue's messages. */
 #include "admin/audit/rounds/parts.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "db/times.h"
 #include "records/waiting/failure_table.h"
 
@@ -43,7 +44,7 @@ static relmq_code find_unrecorded(
 	if (arrived > parked)
 		f->unexplained = parked;
 	else
-		f->unexplained = parked - relmq__earlier(recorded, parked);
+		f->unexplained = parked - relmq__min(recorded, parked);
 
 	f->has_reader = q->parking.consumers > 0;
 	f->lacks_parked = arrived > parked && !f->has_reader;
@@ -54,7 +55,7 @@ static relmq_code find_unrecorded(
 relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, int64_t watermark_us,
     int64_t emptied_us, relmq__failed *f, relmq_error *err)
 {
-	*f = (relmq__failed){ .emptied_us = emptied_us > 0 ? emptied_us : 0 };
+	*f = (relmq__failed){ .emptied_us = relmq__max(emptied_us, 0) };
 	if (relmq__without_broker(s))
 		return RELMQ_OK;
 

@@ -8,6 +8,7 @@
 #include "admin/audit/rounds/parts.h"
 #include "admin/health/inspect/obstacles.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 
 typedef struct all_unacked { /* of all live consumers of a queue */
 	int64_t watermark_us;
@@ -38,9 +39,9 @@ static const char *add_unacked(all_unacked *all, const relmq__process_report *p)
 	all->any_busy = all->any_busy || is_busy;
 	all->in_order = all->in_order || r->unacked.in_order;
 	all->partitions_in_order |= r->unacked.partitions_in_order;
-	all->watermark_us = relmq__earlier(all->watermark_us, at_us);
+	all->watermark_us = relmq__min(all->watermark_us, at_us);
 	if (r->unacked.oldest_us != 0)
-		all->watermark_us = relmq__earlier(all->watermark_us, r->unacked.oldest_us);
+		all->watermark_us = relmq__min(all->watermark_us, r->unacked.oldest_us);
 	return NULL;
 }
 

@@ -4,6 +4,7 @@
 
 #include "admin/audit/services/subscriber.h"
 #include "admin/health/inspect/obstacles.h"
+#include "base/minmax.h"
 #include "db/times.h"
 #include "records/homes/home.h"
 #include "records/losses/loss.h"
@@ -69,7 +70,7 @@ relmq_code relmq__subscriber_given_up(
 	for (size_t i = 0; code == RELMQ_OK && i < to->former.count; i++) {
 		int64_t its_us = 0;
 		code = relmq__loss_given_up(db, to->former.all[i].queue, false, &its_us, err);
-		*until_us = its_us > *until_us ? its_us : *until_us;
+		*until_us = relmq__max(its_us, *until_us);
 	}
 	return code;
 }
@@ -88,7 +89,7 @@ relmq_code relmq__subscriber_read_inbox(
 		code = relmq__retired_read(db, to->queue, &to->former, err);
 
 	int64_t by_file_us = kept.ms > 0 ? now_us - kept.ms * 900 : 0;
-	to->forgotten_us = by_file_us > kept.forgotten_us ? by_file_us : kept.forgotten_us;
+	to->forgotten_us = relmq__max(by_file_us, kept.forgotten_us);
 	to->lacks_retention = !kept.recorded && !is_configured;
 
 	if (code != RELMQ_OK || s->broker == RELMQ__BROKER_NONE)

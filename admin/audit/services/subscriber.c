@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/times.h"
 #include "json/write.h"
 
@@ -56,7 +57,7 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 	const json_t *json = to->answer.json, *b;
 	int64_t now_us = relmq__answer_number(json, "now_us"), watermark_us = relmq__answer_number(json, "mark_us");
 	int64_t forgotten_us = relmq__answer_number(json, "forgotten_us");
-	watermark_us = relmq__earlier(watermark_us, before_us + relmq__earlier(watermark_us - now_us, 0));
+	watermark_us = relmq__min(watermark_us, before_us + relmq__min(watermark_us - now_us, 0));
 
 	to->ahead_us = after_us - now_us;
 	to->inbox = relmq__answer_text(json, "inbox");
@@ -71,12 +72,12 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 	to->failed.unexplained = relmq__answer_number(json, "parking_unexplained");
 	to->failed.is_empty = relmq__answer_is(json, "parking_empty");
 
-	int64_t retired_us = relmq__earlier(relmq__answer_number(json, "retired_us"), now_us);
+	int64_t retired_us = relmq__min(relmq__answer_number(json, "retired_us"), now_us);
 	to->former = (relmq__former_queues){ .own_until_us = retired_us > 0 ? retired_us + to->ahead_us : 0 };
 	for (size_t i = 0; i < RELMQ__FORMER_MAX && (b = relmq__answer_item(json, "former_queues", i)) != NULL; i++) {
 		struct relmq__former_queue *f = &to->former.all[to->former.count++];
 		(void) snprintf(f->queue, sizeof(f->queue), "%s", relmq__answer_text(b, "queue"));
-		f->until_us = relmq__earlier(relmq__answer_number(b, "until_us"), now_us) + to->ahead_us;
+		f->until_us = relmq__min(relmq__answer_number(b, "until_us"), now_us) + to->ahead_us;
 	}
 
 	for (to->binding_count = 0; (b = relmq__answer_item(json, "bindings", to->binding_count)) != NULL;)

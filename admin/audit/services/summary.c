@@ -145,7 +145,7 @@ void relmq__summary_write(relmq__buf *out, relmq__db *db, const relmq__snapshot 
 	relmq_error ignored;
 	relmq__home home = { .queue = "" };
 	if (db != NULL)
-		(void) !relmq__home_read(&home, db, s->settings, &ignored);
+		(void) relmq__home_read(&home, db, s->settings, &ignored);
 
 	relmq__answer_begin(out);
 	add_name(out, "database", s->settings->mysql.database);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "http/management.h"
 #include "settings/settings.h"
 
@@ -30,11 +31,6 @@ void relmq__add_value(relmq__buf *out, const json_t *value)
 
 /* --- the consumer timeout --------------------------------------------------------------------- */
 
-static int64_t larger(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
-
 static int64_t external_ms(const relmq__consumer_queue *q)
 {
 	return relmq__handler_kind_is_external(q->handler.kind) ? q->handler_timeout_ms : 0;
@@ -44,7 +40,7 @@ int64_t relmq__policy_handler_ms(const relmq__settings *s)
 {
 	int64_t longest = 0;
 	for (size_t i = 0; i < s->consumer.queue_count; i++)
-		longest = larger(longest, external_ms(&s->consumer.queues[i]));
+		longest = relmq__max(longest, external_ms(&s->consumer.queues[i]));
 	return longest;
 }
 
@@ -67,9 +63,9 @@ static int64_t unacked_ms(const relmq__settings *s, const relmq__dlx_queue *q)
 
 	for (size_t i = 0; i < c->queue_count; i++) {
 		sum += external_ms(&c->queues[i]);
-		prefetch = larger(prefetch, relmq__settings_prefetch(c, c->queues[i].concurrency));
+		prefetch = relmq__max(prefetch, relmq__settings_prefetch(c, c->queues[i].concurrency));
 	}
-	return sum > 0 ? relmq__earlier(prefetch * sum + HOUR_MS, TIMEOUT_MAX_MS) : 0;
+	return sum > 0 ? relmq__min(prefetch * sum + HOUR_MS, TIMEOUT_MAX_MS) : 0;
 }
 
 /* --- the wanted policy ------------------------------------------------------------------------ */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin/broker/verify/verify.h"
+#include "base/minmax.h"
 #include "base/shipped.h"
 #include "mq/fields.h"
 
@@ -266,7 +267,7 @@ static void verify_members(const subject *q)
 	size_t members = json_array_size(json_object_get(q->at->listed, "members"));
 	size_t online = json_array_size(json_object_get(q->at->listed, "online"));
 	size_t nodes = q->verifier->cluster->nodes;
-	size_t wanted = nodes < 3 ? nodes : 3;
+	size_t wanted = relmq__min(nodes, 3);
 
 	if (members > 0 && members < wanted)
 		FOUND(q, OTHER, "it has %zu of %zu members: `rabbitmq-queues grow NODE all` adds one", members, wanted);

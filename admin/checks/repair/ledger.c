@@ -5,6 +5,7 @@
 #include "admin/checks/repair/repair.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/purger.h"
 #include "db/times.h"
@@ -137,7 +138,7 @@ relmq_code relmq__ledger_close(relmq__repairer *r, relmq_error *err)
 	if (code != RELMQ_OK || retention_ms == 0 || kept.others_ms == INT64_MAX)
 		return code;
 
-	retention_ms = kept.others_ms > retention_ms ? kept.others_ms : retention_ms;
+	retention_ms = relmq__max(kept.others_ms, retention_ms);
 	return relmq__db_in_pages(r->db, RELMQ__PAGES_ALL, err,
 	    "DELETE FROM message_repair WHERE name = %s:text AND closed_at < " RELMQ__MOMENT, name,
 	    (long long) (r->result->started_us - retention_ms * 1000));

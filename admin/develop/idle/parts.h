@@ -55,13 +55,13 @@ void relmq__left_free(relmq__left *left);
 /* --- tables.c and broker.c: each function adds to idle->left, and fails with idle->servers.err */
 
 /** Call once, before the consumer starts. Only sets old_probes_us. */
-RELMQ_CHECK relmq_code relmq__idle_read_old_probes(relmq__idle *idle);
+[[nodiscard]] relmq_code relmq__idle_read_old_probes(relmq__idle *idle);
 /** The outbox, the adopted tables, message_parked and the sagas. */
-RELMQ_CHECK relmq_code relmq__idle_read_tables(relmq__idle *idle);
-RELMQ_CHECK relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue *q);
+[[nodiscard]] relmq_code relmq__idle_read_tables(relmq__idle *idle);
+[[nodiscard]] relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue *q);
 /** The messages in the parking queue, as message_failure knows them. Lowers the broker's count by those. */
-RELMQ_CHECK relmq_code relmq__idle_read_parked(relmq__idle *idle, const relmq__idle_queue *q, int64_t *parked);
-RELMQ_CHECK relmq_code relmq__idle_read_consumers(relmq__idle *idle);
-RELMQ_CHECK relmq_code relmq__idle_read_broker(relmq__idle *idle, const relmq__idle_queue *q);
+[[nodiscard]] relmq_code relmq__idle_read_parked(relmq__idle *idle, const relmq__idle_queue *q, int64_t *parked);
+[[nodiscard]] relmq_code relmq__idle_read_consumers(relmq__idle *idle);
+[[nodiscard]] relmq_code relmq__idle_read_broker(relmq__idle *idle, const relmq__idle_queue *q);
 
 #endif

@@ -2,6 +2,7 @@
  * id, its place, a reason or NULL, and the seconds until it is due or NULL. */
 #include "admin/develop/idle/parts.h"
 #include "base/cell.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/times.h"
 #include "outbox/status.h"
@@ -70,7 +71,7 @@ static void add_line(relmq__left *left, state is, MYSQL_ROW row, const char *obs
 	int64_t due_s = relmq__field_number(row[DUE_S]);
 	bool has_reason = reason != NULL && reason[0] != '\0';
 	bool has_time = is == REFUSED || is == RETRYING || is == SCHEDULED || is == DELAYED;
-	const relmq__age due = relmq__age_of(due_s > 0 ? due_s : 0);
+	const relmq__age due = relmq__age_of(relmq__max(due_s, 0));
 
 	relmq__left_add(left, states[is].kind, "%s %s %s %s %s%s%s%s%s", states[is].thing,
 	    row[ID] != NULL ? row[ID] : "without an id", states[is].before_place, row[PLACE], states[is].words,

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "db/lock.h"
 #include "db/times.h"
 #include "program/program.h"
@@ -23,7 +24,7 @@ enum {
 
 static void lower(int64_t *ms, int64_t most_ms)
 {
-	*ms = relmq__earlier(*ms, most_ms);
+	*ms = relmq__min(*ms, most_ms);
 }
 
 relmq__settings relmq__idle_settings(const relmq__settings *s, const relmq__idle_options *options)
@@ -131,7 +132,7 @@ static bool keeps_failing(const relmq__idle *idle, const char *queue)
 	for (size_t i = 0; !has_broker(idle) && i < idle->reports.process_count; i++) {
 		const relmq__process_report *p = &idle->reports.processes[i];
 		const relmq__report_bottleneck *b = &p->report.bottleneck;
-		int64_t in_this_run_ms = relmq__earlier(b->for_ms, p->reported_at_ms - idle->began_us / 1000);
+		int64_t in_this_run_ms = relmq__min(b->for_ms, p->reported_at_ms - idle->began_us / 1000);
 		if (p->live && strcmp(p->queue, queue) == 0 &&
 		    (b->cause == RELMQ__CAUSE_PAUSE || b->cause == RELMQ__CAUSE_REFUSAL) &&
 		    in_this_run_ms >= idle->options->within_ms + FAILING_MS)

@@ -9,6 +9,7 @@
 #include "base/failpoint.h"
 #include "base/hash.h"
 #include "base/idset.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/times.h"
 #include "records/losses/loss.h"
@@ -47,11 +48,6 @@ static const char *time_column(const source *s)
 	return s->failures ? "failed_at" : "processed_at";
 }
 
-static int64_t later(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
-
 static row_key key_of(MYSQL_RES *res, MYSQL_ROW row)
 {
 	int64_t at_us = strtoll(row[AT], NULL, 10);
@@ -82,9 +78,9 @@ static relmq_code read_rows(const look *l, const char *isolation, MYSQL_RES **ou
 	relmq__buf_addf(&sql, "SELECT msg_id, " RELMQ__EPOCH_US("%s") "%s", time_column(s),
 	    s->failures ? ", state, attempt, business_key, reason" : "");
 	add_from(&sql, s);
-	add_range(&sql, s, " AND (", later(s->floor_us, s->looked_us - OVERLAP_US), l->now_us);
+	add_range(&sql, s, " AND (", relmq__max(s->floor_us, s->looked_us - OVERLAP_US), l->now_us);
 	if (l->now_us - again_us() >= s->floor_us)
-		add_range(&sql, s, " OR ", later(s->floor_us, s->looked_us - again_us()), l->now_us - again_us());
+		add_range(&sql, s, " OR ", relmq__max(s->floor_us, s->looked_us - again_us()), l->now_us - again_us());
 	for (size_t i = 0; i < s->open.len / sizeof(*open); i++)
 		add_range(&sql, s, " OR ", open[i], open[i]);
 	relmq__buf_adds(&sql, ")");
@@ -108,8 +104,8 @@ static relmq_code count_skipped(const look *l, int64_t to_us, int64_t *skipped)
 {
 	const source *s = l->source;
 	const row_key *found = (const row_key *) (const void *) s->found.data;
-	int64_t from_us = later(s->floor_us, s->looked_us - OVERLAP_US);
-	from_us = to_us < from_us ? to_us : from_us; /* the rows of a slow statement are older than the last look */
+	int64_t from_us = relmq__max(s->floor_us, s->looked_us - OVERLAP_US);
+	from_us = relmq__min(to_us, from_us); /* the rows of a slow statement are older than the last look */
 
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, "SELECT COUNT(*)");
@@ -221,7 +217,7 @@ static void forget_old(source *s)
 	row_key *found = (row_key *) (void *) s->found.data;
 	size_t kept = 0;
 	for (size_t i = 0; i < s->found.len / sizeof(*found); i++)
-		if (found[i].at_us >= later(s->floor_us, s->looked_us - again_us()) || is_open(s, found[i].at_us))
+		if (found[i].at_us >= relmq__max(s->floor_us, s->looked_us - again_us()) || is_open(s, found[i].at_us))
 			found[kept++] = found[i];
 	s->found.len = kept * sizeof(*found);
 }
@@ -252,7 +248,7 @@ static relmq_code read_twice(look *l, relmq__buf *out, int64_t *skipped)
 	if (committed != NULL)
 		report_new(l, committed, out);
 
-	int64_t cut_us = later(cut_at(written), cut_at(committed));
+	int64_t cut_us = relmq__max(cut_at(written), cut_at(committed));
 	/* If only the uncommitted result was cut at its LIMIT, the skipped rows cannot be counted yet, so the next look
 	 * reads this range again. */
 	bool goes_on = committed == NULL || cut_us == 0 || cut_at(committed) != 0;
@@ -262,7 +258,7 @@ static relmq_code read_twice(look *l, relmq__buf *out, int64_t *skipped)
 	if (code == RELMQ_OK && goes_on) {
 		keep_open_up_to(s, cut_us);
 		list_unreported(l, written, &s->open);
-		s->floor_us = later(s->floor_us, cut_us + 1);
+		s->floor_us = relmq__max(s->floor_us, cut_us + 1);
 		s->looked_us = l->now_us;
 		forget_old(s);
 	}
@@ -284,7 +280,7 @@ relmq_code relmq__finished_look(
 	*skipped = 0;
 	if (now_us < s->looked_us) { /* the clock has gone back */
 		s->looked_us = now_us;
-		s->floor_us = now_us < s->floor_us ? now_us : s->floor_us;
+		s->floor_us = relmq__min(now_us, s->floor_us);
 	}
 
 	bool has_memory = relmq__idset_init(&l.found, count);

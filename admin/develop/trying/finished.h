@@ -35,7 +35,7 @@ typedef struct relmq__finished_source {
 /** Appends a relmq__finished to `out` for each new row; the caller frees their `id`, which includes key and reason.
  *  Sets *skipped to about the number of new rows that are left out because there were over RELMQ__FINISHED_MAX. After a
  *  failure, the next look goes on where the last good one has ended. `now_us` is the database's time. */
-RELMQ_CHECK relmq_code relmq__finished_look(
+[[nodiscard]] relmq_code relmq__finished_look(
     relmq__finished_source *s, relmq__db *db, int64_t now_us, relmq__buf *out, int64_t *skipped, relmq_error *err);
 void relmq__finished_source_free(relmq__finished_source *s);
 

@@ -11,7 +11,7 @@ typedef struct relmq__known_queues {
 } relmq__known_queues;
 
 /** Leaves out a table that is missing, or that the account may not read. Free `k` in any case. */
-RELMQ_CHECK relmq_code relmq__known_queues_read(
+[[nodiscard]] relmq_code relmq__known_queues_read(
     relmq__known_queues *k, relmq__db *db, const relmq__settings *s, relmq_error *err);
 void relmq__known_queues_free(relmq__known_queues *k);
 

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/idset.h"
+#include "base/minmax.h"
 #include "program/program.h"
 #include "program/proposal.h"
 #include "records/queues/queue_row.h"
@@ -300,7 +301,7 @@ int relmq__wait_for_message(const relmq__wait *w)
 	relmq__idset told;
 	int status = relmq__idset_init(&told, 0) ? -1 : relmq__program_fail("out of memory");
 
-	for (int64_t pause_ms = FIRST_PAUSE_MS; status < 0; pause_ms = relmq__earlier(pause_ms * 3 / 2, PAUSE_MAX_MS)) {
+	for (int64_t pause_ms = FIRST_PAUSE_MS; status < 0; pause_ms = relmq__min(pause_ms * 3 / 2, PAUSE_MAX_MS)) {
 		look l;
 		(void) poll(NULL, 0, (int) pause_ms);
 

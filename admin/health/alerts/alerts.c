@@ -17,6 +17,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "base/thread.h"
 #include "program/reload.h"
 
@@ -168,7 +169,7 @@ static int64_t repeat_at(const sender *s, const relmq__ticket *t, int64_t now, i
 		return retry_at;
 	if (now - t->closed >= for_ms && relmq__now_ms() - s->missed_at_ms >= for_ms)
 		return 0;
-	return now + relmq__jitter_ms(relmq__earlier(a->settings->alerts.retry_delay_ms, CLOSINGS_EVERY_MS));
+	return now + relmq__jitter_ms(relmq__min(a->settings->alerts.retry_delay_ms, CLOSINGS_EVERY_MS));
 }
 
 /* Records whether a ticket's alert was delivered. An opening needs to reach only one member of an Alertmanager cluster.
@@ -195,7 +196,7 @@ static void note_told(
 static void extend_pause(const sender *s, relmq__pause *pause, int64_t now, int64_t wait_ms)
 {
 	int64_t gap_ms = s->to == RELMQ__TO_URL ? s->alerts->notifier.service->gap_ms : 0;
-	int64_t until = now + (wait_ms > gap_ms ? wait_ms : gap_ms);
+	int64_t until = now + relmq__max(wait_ms, gap_ms);
 	if (until > now && until > pause->until)
 		*pause = (relmq__pause){ now, until };
 }
@@ -254,7 +255,7 @@ static leases advance(const relmq__alerts *a, relmq__tickets *all)
 	relmq__observation v = { &in->findings, in->at_ms + a->offset_ms, in->previous_ms + a->offset_ms };
 	int64_t lease_ms = START_MS + s->timeout_ms + END_MS;
 
-	relmq__tickets_rewind(all, now, now + (lease_ms > s->retry_delay_ms ? lease_ms : s->retry_delay_ms));
+	relmq__tickets_rewind(all, now, now + (relmq__max(lease_ms, s->retry_delay_ms)));
 	if (in->fresh)
 		relmq__tickets_update(all, &v, s);
 
@@ -300,7 +301,7 @@ static relmq_code read_table(relmq__alerts *a, relmq__tickets *table, relmq_erro
 
 	for (size_t i = 0; i < a->tickets.count; i++)
 		if (a->tickets.items[i].changed)
-			from = relmq__earlier(from, a->tickets.items[i].first_yes);
+			from = relmq__min(from, a->tickets.items[i].first_yes);
 
 	if (rc == RELMQ_OK)
 		rc = relmq__tickets_load(&a->db, from, table, err);
@@ -462,8 +463,7 @@ static int64_t age_ms(const relmq__snapshot *snapshot)
 {
 	int64_t age = relmq__calendar_ms() - snapshot->clock_us / 1000;
 	const relmq__mysql_settings *m = &snapshot->settings->mysql;
-	return snapshot->database.known || age < 0 ? 0
-	                                           : relmq__earlier(age, m->connect_timeout_ms + m->read_timeout_ms);
+	return snapshot->database.known || age < 0 ? 0 : relmq__min(age, m->connect_timeout_ms + m->read_timeout_ms);
 }
 
 /* A newer inspection replaces one that the thread has not taken yet. */
@@ -503,8 +503,8 @@ relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, re
 
 	a->settings = s;
 	a->mysql = s->mysql;
-	a->mysql.read_timeout_ms = relmq__earlier(s->mysql.read_timeout_ms, DATABASE_MS);
-	a->mysql.write_timeout_ms = relmq__earlier(s->mysql.write_timeout_ms, DATABASE_MS);
+	a->mysql.read_timeout_ms = relmq__min(s->mysql.read_timeout_ms, DATABASE_MS);
+	a->mysql.write_timeout_ms = relmq__min(s->mysql.write_timeout_ms, DATABASE_MS);
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
 		a->senders[to].alerts = a;
 		a->senders[to].to = to;

@@ -11,6 +11,7 @@
 #include "admin/health/rules/rule.h"
 #include "base/base64.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "json/write.h"
 
@@ -231,7 +232,7 @@ static void compose_alertmanager(const relmq__alert *a, relmq__buf *out)
 {
 	const relmq__ticket *t = a->ticket;
 	int64_t until = relmq__ticket_until(t);
-	int64_t end = a->closing ? relmq__earlier(until, a->now_ms) : a->now_ms + RELMQ__OPENING_LASTS_MS;
+	int64_t end = a->closing ? relmq__min(until, a->now_ms) : a->now_ms + RELMQ__OPENING_LASTS_MS;
 
 	relmq__json_object(out, "labels");
 	relmq__json_string(out, "alertname", t->name);
@@ -247,7 +248,7 @@ static void compose_alertmanager(const relmq__alert *a, relmq__buf *out)
 	relmq__json_string(out, "command", t->command);
 	relmq__json_end_object(out);
 
-	relmq__json_time(out, "startsAt", (t->since < end ? t->since : end) * 1000, 3);
+	relmq__json_time(out, "startsAt", relmq__min(t->since, end) * 1000, 3);
 	relmq__json_time(out, "endsAt", end * 1000, 3);
 }
 

@@ -7,6 +7,7 @@
 #include "base/cell.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "program/table.h"
 #include "json/write.h"
 
@@ -30,7 +31,7 @@ static void add_gaps(history *h, MYSQL_RES *spans)
 	int64_t covered = h->from;
 
 	for (MYSQL_ROW row; (row = mysql_fetch_row(spans)) != NULL;) {
-		int64_t start = relmq__earlier(strtoll(row[0], NULL, 10), h->now), end = strtoll(row[1], NULL, 10);
+		int64_t start = relmq__min(strtoll(row[0], NULL, 10), h->now), end = strtoll(row[1], NULL, 10);
 		if (end <= covered)
 			continue;
 		if (start - covered >= SHORTEST_GAP_MS)

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "base/redact.h"
 #include "base/utf8.h"
 #include "child/child.h"
@@ -220,7 +221,7 @@ static bool send_to_address(
 	                               r.body.failed ? "the answer is too long for alerts.format" : r.failure);
 
 	if (!accepted && r.retry_after_ms > 0)
-		*wait_ms = relmq__earlier(r.retry_after_ms, WAIT_MAX_MS);
+		*wait_ms = relmq__min(r.retry_after_ms, WAIT_MAX_MS);
 	else if (r.status == TOO_MANY_REQUESTS)
 		*wait_ms = n->settings->alerts.retry_delay_ms;
 

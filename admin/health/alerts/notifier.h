@@ -16,9 +16,9 @@ typedef struct relmq__notifier {
 } relmq__notifier;
 
 /** For --check-config: fails if alerts.format needs a secret that is missing. */
-RELMQ_CHECK relmq_code relmq__notifier_check(const relmq__alerts_settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__notifier_check(const relmq__alerts_settings *s, relmq_error *err);
 /** `n` must be zeroed. Free it after a failure too. */
-RELMQ_CHECK relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, relmq_error *err);
 void relmq__notifier_free(relmq__notifier *n);
 
 typedef struct relmq__sending { /* one message */

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/log_json.h"
+#include "base/minmax.h"
 #include "base/shorten.h"
 #include "program/proposal.h"
 #include "json/write.h"
@@ -126,7 +127,7 @@ static void note_no(relmq__ticket *t, const relmq__observation *v, const relmq__
 	if (t->opened == 0) {
 		t->deleted = true;
 	} else if (v->at - t->first_no >= s->after_ms) {
-		t->closed = v->at > t->opened ? v->at : t->opened;
+		t->closed = relmq__max(v->at, t->opened);
 		t->to_log = true;
 	}
 	t->changed = true;

@@ -32,7 +32,7 @@ static relmq_code read_late(relmq__db *db, relmq__snapshot *s, const char *to, b
 static void read_unread_since(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error ignored;
-	(void) !relmq__db_number(db, 0, &s->unread_since_us, &ignored,
+	(void) relmq__db_number(db, 0, &s->unread_since_us, &ignored,
 	    "SELECT %s FROM relmq_problem WHERE name = 'cannot-check' AND closed_at IS NULL", RELMQ__EPOCH_US("since"));
 }
 

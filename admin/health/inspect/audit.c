@@ -3,6 +3,7 @@
 #include "admin/health/inspect/parts.h"
 #include "base/error.h"
 #include "base/fit.h"
+#include "base/minmax.h"
 #include "db/times.h"
 #include "program/proposal.h"
 
@@ -24,7 +25,7 @@ static void take_row(const relmq__snapshot *s, relmq__seen_audit *a, MYSQL_ROW r
 
 	int64_t stalled_us = relmq__field_number(row[STALLED]);
 	if (stalled_us != 0 && row[OBSTACLE][0] != '\0')
-		a->stalled_us = stalled_us > a->until_us ? stalled_us : a->until_us;
+		a->stalled_us = relmq__max(stalled_us, a->until_us);
 
 	relmq__report_copy_text(a->obstacle, sizeof(a->obstacle), row[OBSTACLE]);
 	relmq__report_copy_text(a->examples, sizeof(a->examples), row[EXAMPLES] != NULL ? row[EXAMPLES] : "");

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/fit.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "outbox/status.h"
 #include "records/message/inbox.h"
@@ -212,7 +213,7 @@ static void count_inbox(relmq__db *db, relmq__snapshot *s, int64_t deadline_ms)
 		return;
 
 	int64_t newest = h.is_estimated ? find_processing(db, s, deadline_ms) : 0;
-	int64_t processing = newest > h.ones ? newest : h.ones;
+	int64_t processing = relmq__max(newest, h.ones);
 	s->counts.inbox[0] = h.rows > processing ? h.rows - processing : 0;
 	s->counts.inbox[1] = processing;
 	s->counts.inbox_is_estimated = h.is_estimated;

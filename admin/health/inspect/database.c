@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/fit.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/times.h"
 #include "outbox/backlog.h"
@@ -141,7 +142,7 @@ static relmq__seen_messages *select_parked(relmq__buf *sql, relmq__seen_queue *q
 	    " (SELECT COUNT(*) AS n, MIN(id) AS oldest FROM"
 	    " (SELECT id FROM message_parked WHERE replayed_at IS NULL AND queue = %s:bytes"
 	    " LIMIT %lld) AS sample) AS counted JOIN message_parked ON id = oldest",
-	    q->name, (long long) (enough > RELMQ__ROWS_SAMPLED ? enough : RELMQ__ROWS_SAMPLED));
+	    q->name, (long long) (relmq__max(enough, RELMQ__ROWS_SAMPLED)));
 	return &q->parked;
 }
 

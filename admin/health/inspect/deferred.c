@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/times.h"
 #include "records/waiting/deferred_row.h"
@@ -113,7 +114,7 @@ static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq_er
 	relmq__buf_addf(&r->sql, ", " COUNT_OF(POSITIONS "next_attempt_at IS NULL LIMIT %d"), name, most);
 	relmq__buf_addf(&r->sql,
 	    ", " COUNT_OF("SELECT 1 FROM " HOLDERS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " BEHIND_IT " LIMIT %d"), name,
-	    r->first_rows, r->deferred.holds_key, most < HELD_MAX ? most : HELD_MAX);
+	    r->first_rows, r->deferred.holds_key, relmq__min(most, HELD_MAX));
 
 	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
@@ -136,7 +137,7 @@ static void select_first_rows(reading *r, const char *range, const char *directi
 static relmq_code count_first_rows(
     reading *r, const char *range, relmq__amount rows, relmq__deferred_counts *out, relmq_error *err)
 {
-	int64_t n[KINDS] = { 0 }, read = relmq__earlier(rows.count, r->first_rows);
+	int64_t n[KINDS] = { 0 }, read = relmq__min(rows.count, r->first_rows);
 	int commonest = RELMQ__DEFERRED_WAITING;
 
 	if (rows.count == 0)
@@ -162,7 +163,7 @@ static relmq_code count_first_rows(
  * If too few first rows were read to tell which rows are held, no row behind any first row counts as waiting. */
 static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int most, relmq_error *err)
 {
-	int64_t n[RANGES], seen = relmq__earlier(most, r->first_rows);
+	int64_t n[RANGES], seen = relmq__min(most, r->first_rows);
 
 	memset(out->of, 0, sizeof(out->of));
 	relmq_code code = count_ranges(r, most, n, err);
@@ -175,7 +176,7 @@ static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int mo
 
 	out->estimated = n[DUE] + n[LATER] >= seen;
 	bool missed_holders = n[LATER] >= seen || out->of[RELMQ__DEFERRED_SERVICE].count >= seen;
-	bool cut = n[HELD] >= (most < HELD_MAX ? most : HELD_MAX) || (n[BEHIND] > n[HELD] && missed_holders);
+	bool cut = n[HELD] >= relmq__min(most, HELD_MAX) || (n[BEHIND] > n[HELD] && missed_holders);
 
 	out->of[RELMQ__DEFERRED_HELD] = (relmq__amount){ n[HELD], cut };
 	out->of[RELMQ__DEFERRED_WAITING].count += cut || n[BEHIND] < n[HELD] ? 0 : n[BEHIND] - n[HELD];
@@ -371,7 +372,7 @@ static int first_rows_of_each(const relmq__snapshot *s)
 	int share = with_many > 0 ? FIRST_ROWS_ALL / with_many : FIRST_ROWS_MAX;
 	if (share > FIRST_ROWS_MAX)
 		return FIRST_ROWS_MAX;
-	return share > FIRST_ROWS_LEAST ? share : FIRST_ROWS_LEAST;
+	return relmq__max(share, FIRST_ROWS_LEAST);
 }
 
 void relmq__inspect_deferred(relmq__db *db, relmq__snapshot *s)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin/health/inspect/snapshot.h"
+#include "base/minmax.h"
 
 /* Between two probes of a service, no row is due for a few seconds. The consumer is needed in that time too. */
 enum { PROBE_PAUSE_US = 10'000'000 };
@@ -37,7 +38,7 @@ static int64_t unacknowledged(const relmq__snapshot *s, const relmq__seen_queue 
 
 	if (!has_report && q->policies.subscribers == 0)
 		return RELMQ__UNCOUNTED;
-	return reported > q->policies.unacknowledged ? reported : q->policies.unacknowledged;
+	return relmq__max(reported, q->policies.unacknowledged);
 }
 
 /* A row that counts as running may be left from a killed consumer, and only the next consumer frees it. A held row is

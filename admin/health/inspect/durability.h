@@ -22,9 +22,9 @@ typedef struct relmq__unsafe_settings {
 } relmq__unsafe_settings;
 
 /** Needs no right. Without relmq_loss, its column or the right to read it, nothing counts as acknowledged. */
-RELMQ_CHECK relmq_code relmq__unsafe_settings_read(relmq__db *db, relmq__unsafe_settings *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__unsafe_settings_read(relmq__db *db, relmq__unsafe_settings *out, relmq_error *err);
 /** Finds one of these settings by its subject. RELMQ_EINVAL: the server does not have that value, or it is safe. */
-RELMQ_CHECK relmq_code relmq__unsafe_setting_find(
+[[nodiscard]] relmq_code relmq__unsafe_setting_find(
     relmq__db *db, const char *subject, relmq__unsafe_setting *out, relmq_error *err);
 
 /** A format that takes the risk, the remedy and the subject. */

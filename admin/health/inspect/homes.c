@@ -4,6 +4,7 @@
 #include "admin/health/inspect/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "http/management.h"
 
 enum { LOCK_WAIT_S = 5 };
@@ -82,9 +83,9 @@ static void count_strangers(const relmq__snapshot *s, relmq__seen_queue *q, cons
 	    (q->ladder != NULL && q->ladder->work_queue == RELMQ__QUEUE_FOREIGN))
 		return;
 	int64_t all = count_listed(listed, q), own = count_reports(&s->consumers, q->name);
-	all = all > q->work.consumers ? all : q->work.consumers;
+	all = relmq__max(all, q->work.consumers);
 	int64_t later = all > own ? count_reports_again(s, q->name) : own;
-	q->home.strangers = all - (later > own ? later : own);
+	q->home.strangers = all - relmq__max(later, own);
 }
 
 static json_t *list_consumers(const relmq__snapshot *s)
@@ -98,7 +99,7 @@ static json_t *list_consumers(const relmq__snapshot *s)
 
 	relmq__management_open(&api, broker, relmq__now_ms() + broker->connect_timeout_ms);
 	relmq__management_request r = { .resource = "consumers", .vhost = broker->vhost };
-	(void) !relmq__management_ask(&api, r, &listed, &ignored);
+	(void) relmq__management_ask(&api, r, &listed, &ignored);
 	relmq__management_close(&api);
 	return listed;
 }

@@ -4,7 +4,6 @@
 #ifndef RELMQ_ADMIN_HEALTH_INSPECT_OBSTACLES_H
 #define RELMQ_ADMIN_HEALTH_INSPECT_OBSTACLES_H
 
-#include <stdbool.h>
 #include <string.h>
 
 #define RELMQ__OBSTACLE_PAUSED     "the queue is paused by hand"

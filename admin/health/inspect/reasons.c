@@ -7,6 +7,7 @@
 
 #include "admin/health/inspect/parts.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "records/message/inbox.h"
 #include "records/message/reason.h"
@@ -21,8 +22,7 @@ typedef struct tally {
 
 int64_t relmq__reasons_parked(const relmq__seen_queue *queue)
 {
-	return (queue->parking.ready > 0 ? queue->parking.ready : 0) +
-	    (queue->parked.count > 0 ? queue->parked.count : 0);
+	return relmq__max(queue->parking.ready, 0) + relmq__max(queue->parked.count, 0);
 }
 
 static void set_example(relmq__reason_group *group, MYSQL_RES *rows, MYSQL_ROW row)

@@ -3,8 +3,6 @@
 #ifndef RELMQ_ADMIN_HEALTH_INSPECT_ROUTE_H
 #define RELMQ_ADMIN_HEALTH_INSPECT_ROUTE_H
 
-#include <stdbool.h>
-
 struct relmq__management;
 
 /* SQL for a row of message_outbox: would the delayed-message plugin keep its message? */

@@ -4,6 +4,7 @@
 
 #include "admin/health/inspect/snapshot.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 
 /* A killed process leaves an expired report too. So an expired report shows a silent consumer only if the broker counts
  * more consumers of the queue than there are live, subscribed reports. */
@@ -37,17 +38,17 @@ int64_t relmq__standstill_since_us(const relmq__snapshot *s, const relmq__seen_q
 
 	int64_t since_us = s->clock_us;
 	if (p->waiting_us > 0 && (p->seen_waiting || at_broker))
-		since_us = relmq__earlier(since_us, p->waiting_us);
+		since_us = relmq__min(since_us, p->waiting_us);
 	if (p->deferred.due_us > 0)
-		since_us = relmq__earlier(since_us, p->deferred.due_us);
+		since_us = relmq__min(since_us, p->deferred.due_us);
 	if (q->report != NULL && q->report->sum.longest_ms > 0)
-		since_us = relmq__earlier(since_us, s->clock_us - q->report->sum.longest_ms * 1000);
+		since_us = relmq__min(since_us, s->clock_us - q->report->sum.longest_ms * 1000);
 	if (q->report != NULL && q->report->sum.bottleneck.cause >= RELMQ__CAUSE_PAUSE && p->finished_us == 0)
-		since_us = relmq__earlier(since_us, s->clock_us - q->report->sum.bottleneck.for_ms * 1000);
+		since_us = relmq__min(since_us, s->clock_us - q->report->sum.bottleneck.for_ms * 1000);
 	if (silent != NULL && at_broker)
-		since_us = relmq__earlier(since_us, silent->reported_at_ms * 1000);
+		since_us = relmq__min(since_us, silent->reported_at_ms * 1000);
 
-	return relmq__seen_unpaused_us(q, p->finished_us > since_us ? p->finished_us : since_us);
+	return relmq__seen_unpaused_us(q, relmq__max(p->finished_us, since_us));
 }
 
 /* A call of the handler that is within its time-out is no standstill, unless the calls before it have failed. */
@@ -65,12 +66,12 @@ int64_t relmq__standstill_limit_ms(const relmq__snapshot *s, const relmq__seen_q
 
 	bool external = q->consumer != NULL && relmq__handler_kind_is_external(q->consumer->handler.kind);
 	int64_t call_ms = r->timeout_ms == 0 && external ? q->consumer->handler_timeout_ms : r->timeout_ms;
-	return call_ms > limit_ms ? call_ms : limit_ms;
+	return relmq__max(call_ms, limit_ms);
 }
 
 static int64_t counted(const relmq__broker_queue *q)
 {
-	return q->ready > 0 ? q->ready : 0;
+	return relmq__max(q->ready, 0);
 }
 
 int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__buf *text)

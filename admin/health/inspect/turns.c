@@ -4,6 +4,7 @@
  * over from an earlier inspection: each inspection finds it anew, until it has ended. */
 #include "admin/health/inspect/parts.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 
 enum {
 	TURNS_MIN = 10,   /* queues that have their turn in each inspection */
@@ -99,7 +100,7 @@ static size_t count_turns(const relmq__snapshot *s, const relmq__snapshot *befor
 	int64_t passed_ms = s->began_ms - before->began_ms;
 	size_t due = (size_t) (((int64_t) s->queue_count * passed_ms + ROUND_MS - 1) / ROUND_MS);
 	size_t least = (size_t) RELMQ_FAIL_NUMBER("inspection.turns", TURNS_MIN);
-	return due > least ? due : least;
+	return relmq__max(due, least);
 }
 
 void relmq__turns_choose(relmq__snapshot *s, const relmq__snapshot *before)

@@ -1,6 +1,7 @@
 /* admin/health/rules/broker.c - the rule that the configuration, the live processes and relmq_broker agree on the
  * broker. A change-over gets alerts.message_stuck for its deploy, unless messages wait that nobody will serve. */
 #include "admin/health/rules/rule.h"
+#include "base/minmax.h"
 
 /* Whether the outbox uses no broker. Until a relay has run, the configuration is the best guess. */
 static bool outbox_has_none(const relmq__snapshot *s)
@@ -113,7 +114,7 @@ static void check_left_in_broker(relmq__evaluation *e)
 {
 	const relmq__seen_queue *q = e->queue;
 	const relmq__process_report *p = relmq__consumer_with(e, true);
-	long long left = q->ready > 0 ? q->ready : 0;
+	long long left = relmq__max(q->ready, 0);
 
 	if (relmq__without_broker(e->snapshot) || p == NULL || !relmq__evaluation_knows_queue(e, &q->work) ||
 	    q->work.consumers != 0 || left == 0)

@@ -4,6 +4,7 @@
 #include "admin/health/rules/findings.h"
 #include "admin/health/rules/rule.h"
 #include "base/cell.h"
+#include "base/minmax.h"
 #include "program/uncounted.h"
 
 const relmq__process_report *relmq__next_consumer(const relmq__evaluation *e, const relmq__process_report *p)
@@ -116,7 +117,7 @@ static bool may_be_renaming(
 {
 	const relmq__report *a = &own->report, *b = &other->report;
 	const char *name = e->queue->row->inbox;
-	int64_t since_ms = a->started_at_ms > b->started_at_ms ? a->started_at_ms : b->started_at_ms;
+	int64_t since_ms = relmq__max(a->started_at_ms, b->started_at_ms);
 	return other->reported_at_ms - since_ms < e->limits->message_stuck_ms &&
 	    (strcmp(name, own->queue) == 0 || strcmp(name, other->queue) == 0 ||
 	        (a->binding_count > 0 && b->binding_count > 0 && a->bindings[0] == b->bindings[0]));

@@ -31,7 +31,7 @@ typedef struct relmq__findings {
 } relmq__findings;
 
 /** Applies every rule. The findings do not point into the snapshot. False: out of memory, and `out` is empty. */
-RELMQ_CHECK bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out);
+[[nodiscard]] bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out);
 void relmq__findings_free(relmq__findings *findings);
 /** Keeps only the findings with these names, and the causes that hide them: a hidden problem is no all-clear. */
 void relmq__findings_keep(relmq__findings *findings, char *const *names, size_t count);

@@ -1,5 +1,6 @@
 /* admin/health/rules/partitions.c - the rules about a queue's partitions and their number. */
 #include "admin/health/rules/rule.h"
+#include "base/minmax.h"
 #include "dlx/ladder/ladder.h"
 
 enum { FULL = RELMQ__PARTITION_LENGTH * 9 / 10 }; /* the length of a full partition swings below its limit */
@@ -68,7 +69,7 @@ void relmq__find_partition_full(relmq__evaluation *e)
 	for (unsigned i = 0; i < q->partition_count; i++) {
 		const relmq__broker_queue *p = &q->partitions[i].queue;
 		(void) relmq__evaluation_knows_queue(e, p);
-		all += p->ready > 0 ? p->ready : 0;
+		all += relmq__max(p->ready, 0);
 		if ((p->ready >= FULL || (p->ready >= 0 && refusing >> i & 1)) &&
 		    (fullest == NULL || p->ready > fullest->ready))
 			fullest = p;
@@ -97,7 +98,7 @@ static void check_unreported(relmq__evaluation *e)
 	const relmq__seen_queue *q = e->queue;
 	long long reporting = q->report != NULL ? (long long) q->report->live : 0,
 	          listed = (long long) q->policies.subscribers;
-	long long subscribers = listed > q->work.consumers ? listed : q->work.consumers;
+	long long subscribers = relmq__max(listed, q->work.consumers);
 
 	if (!knows_layout(e) || q->layout.count <= 1)
 		return;
@@ -153,7 +154,7 @@ static void say_late_resize(relmq__evaluation *e)
 		relmq__evaluation_yes(e, since_us,
 		    "from %u to %u; new messages wait until the partitions are empty, such as %s with %lld ready; if that "
 		    "number does not fall, read the log of its consumer",
-		    l->count, l->wanted, longest->name, (long long) (longest->ready > 0 ? longest->ready : 0));
+		    l->count, l->wanted, longest->name, (long long) (relmq__max(longest->ready, 0)));
 }
 
 /* Leaves out a router whose partition is full or missing: partition-full and queue-missing report that. */

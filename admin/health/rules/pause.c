@@ -5,6 +5,7 @@
 #include "admin/messages/pause/pause.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 
 /* The time that all consumers need to read a pause in the queue's row, change their subscriptions, and report that. */
 static int64_t follow_ms(void)
@@ -34,8 +35,8 @@ bool relmq__pause_explains(const relmq__evaluation *e)
 static bool is_late(const relmq__evaluation *e, const relmq__report *r)
 {
 	const relmq__snapshot *s = e->snapshot;
-	int64_t for_ms = relmq__earlier(e->queue->row->pause.lasted_ms, s->clock_us / 1000 - r->started_at_ms);
-	int64_t limit_ms = r->timeout_ms > e->limits->message_stuck_ms ? r->timeout_ms : e->limits->message_stuck_ms;
+	int64_t for_ms = relmq__min(e->queue->row->pause.lasted_ms, s->clock_us / 1000 - r->started_at_ms);
+	int64_t limit_ms = relmq__max(r->timeout_ms, e->limits->message_stuck_ms);
 	return for_ms >= follow_ms() + limit_ms;
 }
 

@@ -4,6 +4,7 @@
 
 #include "admin/health/rules/rule.h"
 #include "base/cell.h"
+#include "base/minmax.h"
 
 static void say(relmq__evaluation *e, int64_t since_us, relmq__buf *text)
 {
@@ -123,7 +124,7 @@ void relmq__find_stranded(relmq__evaluation *e)
 	if (!is_served(e) && q->work.state == RELMQ__QUEUE_UNKNOWN) {
 		relmq__evaluation_unread(e, q->work.why);
 	} else if (waiting > 0) {
-		e->stands_still = waiting > q->parked.count + (q->parking.ready > 0 ? q->parking.ready : 0);
+		e->stands_still = waiting > q->parked.count + relmq__max(q->parking.ready, 0);
 		relmq__buf_adds(
 		    &text, "; the queue has no consumer, and is not in this configuration: put it back, or retire it");
 		say(e, q->report != NULL ? q->report->reported_at_ms * 1000 : 0, &text);

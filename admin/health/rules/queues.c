@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admin/health/rules/rule.h"
+#include "base/minmax.h"
 
 static const char died_or_no_leader[] =
     "the broker counts no consumer: the consumer has died since its last report, or the queue has lost its leader";
@@ -175,7 +176,7 @@ void relmq__find_parked(relmq__evaluation *e)
 {
 	const relmq__broker_queue *q = &e->queue->parking;
 	const relmq__seen_messages *table = &e->queue->parked;
-	long long ready = q->ready > 0 ? q->ready : 0, parked = ready + table->count;
+	long long ready = relmq__max(q->ready, 0), parked = ready + table->count;
 
 	bool holds_keys = parks_with_key(e->queue) || e->queue->deferred.of[RELMQ__DEFERRED_PLACEHOLDER].count > 0;
 	if (parked >= e->limits->parked_messages || (holds_keys && parked > 0)) {

@@ -7,6 +7,7 @@
 #include "base/cell.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "outbox/status.h"
 #include "program/program.h"
@@ -113,7 +114,7 @@ static relmq_code add_member(relmq__remover *r, relmq__inventory *inventory, con
 	(void) snprintf(m->name, sizeof(m->name), "%s", name);
 
 	inventory->waiting += info.ready;
-	inventory->consumers = info.consumers > inventory->consumers ? info.consumers : inventory->consumers;
+	inventory->consumers = relmq__max(info.consumers, inventory->consumers);
 	return RELMQ_OK;
 }
 

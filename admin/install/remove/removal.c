@@ -20,7 +20,7 @@
  * empty", so they are lost. */
 static relmq_code fail_lost(relmq__remover *r, const char *queue, unsigned count)
 {
-	(void) !relmq__loss_of_messages(&r->db, queue, count, "they came while the queue was retired", &r->err);
+	(void) relmq__loss_of_messages(&r->db, queue, count, "they came while the queue was retired", &r->err);
 	return relmq__fail(&r->err, RELMQ_EBROKER, 0,
 	    "%u message(s) reached %s while it was deleted, and are lost: stop their writer, and send them again",
 	    count, queue);

@@ -66,19 +66,19 @@ static inline const char *relmq__renamed_to(const relmq__remover *r, const relmq
 /* --- inventory.c: changes nothing ---------------------------------------------------- */
 
 /** The caller sets `settings` and `changes`, and zeroes the rest. Close `r` also after a failure. */
-RELMQ_CHECK relmq_code relmq__remover_open(relmq__remover *r);
+[[nodiscard]] relmq_code relmq__remover_open(relmq__remover *r);
 void relmq__remover_free(relmq__remover *r);
 /** Frees, prints r->err after a failure, and returns the exit status. */
 int relmq__remover_close(relmq__remover *r, const char *command, relmq_code code);
 /** Runs `sql`, followed by `name` as a literal unless `name` is NULL. `number` gets the result of a SELECT, and is NULL
  *  for other statements. A missing table counts as empty. */
-RELMQ_CHECK relmq_code relmq__remover_sql(relmq__remover *r, const char *sql, const char *name, int64_t *number);
+[[nodiscard]] relmq_code relmq__remover_sql(relmq__remover *r, const char *sql, const char *name, int64_t *number);
 /** Prints a line such as "removed queue orders", or "would remove ...". */
 void relmq__remover_say(const relmq__remover *r, const char *what, const char *name);
 
-RELMQ_CHECK relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *inventory);
+[[nodiscard]] relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *inventory);
 /** The part of relmq__inventory_take() that asks the broker: fills `members`, and raises `waiting` and `consumers`. */
-RELMQ_CHECK relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *inventory);
+[[nodiscard]] relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *inventory);
 /** Prints a line for each thing that depends on the queue. */
 void relmq__inventory_print(const relmq__inventory *inventory);
 /** Does anything depend on the queue that no move of its messages can end? */
@@ -88,17 +88,17 @@ bool relmq__inventory_is_needed(const relmq__inventory *inventory);
 
 /** Fails unless the queue's leader confirms that it has no message and no consumer. Stays subscribed until
  *  the next call. */
-RELMQ_CHECK relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue);
+[[nodiscard]] relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue);
 /** Deletes a queue that passes relmq__remover_check_empty(). A message that comes in between is recorded as lost. */
-RELMQ_CHECK relmq_code relmq__remover_delete_queue(relmq__remover *r, const char *queue);
+[[nodiscard]] relmq_code relmq__remover_delete_queue(relmq__remover *r, const char *queue);
 /** Removes those of the policies relmq.KIND.QUEUE that exist. `kinds` ends with NULL. */
-RELMQ_CHECK relmq_code relmq__remover_remove_policies(relmq__remover *r, const char *queue, const char *const *kinds);
+[[nodiscard]] relmq_code relmq__remover_remove_policies(relmq__remover *r, const char *queue, const char *const *kinds);
 /** Removes the bindings that relmq has made, so that no more events come. May be repeated. */
-RELMQ_CHECK relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *inventory);
+[[nodiscard]] relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *inventory);
 /** Removes the partitions that the queue no longer uses, which must be empty. No consumer may run. */
-RELMQ_CHECK relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inventory);
+[[nodiscard]] relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *inventory);
 /** Removes the bindings, the member queues, which must be empty, the policies, and the queue's rows. The heir and the
  *  sharer get the rows that they still need. */
-RELMQ_CHECK relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *inventory);
+[[nodiscard]] relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *inventory);
 
 #endif

@@ -53,7 +53,7 @@ bool relmq__setup_check_vhost(relmq__setup *setup)
 		code = setup->moves_outbox ? check_move(&v, &err) : check_file(setup, &v, &err);
 
 	if (code == RELMQ_OK && !setup->dry_run && v.record.former[0] != '\0') /* before this file adds queues there */
-		(void) !relmq__vhost_forget_former(&setup->db, &err);
+		(void) relmq__vhost_forget_former(&setup->db, &err);
 	return report(code, &err);
 }
 

@@ -5,6 +5,7 @@
 #include "admin/messages/outbox/outbox.h"
 #include "base/error.h"
 #include "base/fit.h"
+#include "base/minmax.h"
 #include "db/list.h"
 #include "db/literal.h"
 
@@ -114,7 +115,7 @@ static relmq_code read_ids(walk *w, relmq__db *db, relmq_error *err)
 		unsigned long range = strtoul(row[1], NULL, 10) % RANGES_MAX;
 		uint64_t id = strtoull(row[0], NULL, 10);
 		read[range]++;
-		last[range] = id > last[range] ? id : last[range];
+		last[range] = relmq__max(id, last[range]);
 		if (w->count < (size_t) RANGES_MAX * DEPTH_MAX)
 			w->ids[w->count++] = id;
 	}
@@ -176,9 +177,9 @@ relmq_code relmq__outbox_each(relmq__db *db, const relmq__outbox_filter *filter,
 		code = read_ids(&w, db, err);
 		for (size_t at = 0; code == RELMQ_OK && !w.enough && at < w.count; at += PAGE_ROWS) {
 			size_t left = w.count - at;
-			code = read_rows(&w, db, at, left < PAGE_ROWS ? left : PAGE_ROWS, fn, arg, err);
+			code = read_rows(&w, db, at, relmq__min(left, PAGE_ROWS), fn, arg, err);
 		}
-		w.depth = w.depth * 2 < DEPTH_MAX ? w.depth * 2 : DEPTH_MAX;
+		w.depth = relmq__min(w.depth * 2, DEPTH_MAX);
 	} while (code == RELMQ_OK && w.more && !w.enough);
 
 	free(w.ids);

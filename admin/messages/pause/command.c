@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/minmax.h"
 #include "mq/topology.h"
 #include "program/action.h"
 #include "program/program.h"
@@ -142,7 +143,7 @@ static int look(job *j, int64_t *end_ms)
 	int64_t subscribers = p.going == 0 ? count_subscribers(j) : 0;
 
 	if (subscribers > 0 && p.subscribed == 0)
-		*end_ms = relmq__earlier(*end_ms, relmq__now_ms() + RELMQ_FAIL_NUMBER("pause.silent_ms", SILENT_MS));
+		*end_ms = relmq__min(*end_ms, relmq__now_ms() + RELMQ_FAIL_NUMBER("pause.silent_ms", SILENT_MS));
 	bool is_new = j->row.pause.lasted_ms < RELMQ_FAIL_NUMBER("pause.starting_ms", STARTING_MS);
 
 	int status = -1;

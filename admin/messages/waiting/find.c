@@ -4,6 +4,7 @@
 
 #include "admin/messages/waiting/waiting.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/list.h"
 #include "db/times.h"
 #include "records/waiting/deferred_row.h"
@@ -148,7 +149,7 @@ static relmq__waiter read_waiter(const relmq__waiting_queue *q, MYSQL_ROW row, c
 
 	const relmq__consumer_queue *entry = relmq__settings_consumed(q->settings, q->queue);
 	if (entry != NULL && n[FAILING] != 0) {
-		int64_t since_us = n[FAILING] > q->resumed_us ? n[FAILING] : q->resumed_us;
+		int64_t since_us = relmq__max(n[FAILING], q->resumed_us);
 		w.counts_from_us = since_us + entry->outage_limit_ms * 1000;
 	}
 

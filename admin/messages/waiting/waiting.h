@@ -44,7 +44,7 @@ typedef struct relmq__waiting_filter { /* zero and NULL mean any */
 bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t index, relmq__waiting_queue *q);
 /** Calls `fn`, which must not use the session, for open calls, first rows of lists (the latest due first), and
  *  then the other rows. */
-RELMQ_CHECK relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiting_filter *filter,
+[[nodiscard]] relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiting_filter *filter,
     void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq_error *err);
 /** What the message waits for, in a few words. The id `w->holder` belongs behind them. */
 const char *relmq__waiter_awaits(const relmq__waiting_queue *q, const relmq__waiter *w);

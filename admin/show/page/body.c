@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/show/page/html.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "json/text.h"
 
@@ -43,7 +44,7 @@ bool relmq__body_indent(relmq__buf *out, const char *bytes, size_t len)
 static void write_hex(relmq__buf *out, const char *bytes, size_t len)
 {
 	for (size_t at = 0; at < len; at += HEX_LINE) {
-		const size_t n = len - at < HEX_LINE ? len - at : HEX_LINE;
+		const size_t n = relmq__min(len - at, HEX_LINE);
 		char text[HEX_LINE];
 
 		relmq__buf_addf(out, "%04zx ", at);
@@ -60,7 +61,7 @@ static void write_hex(relmq__buf *out, const char *bytes, size_t len)
 void relmq__page_body(relmq__buf *out, const char *bytes, size_t len, uint64_t size)
 {
 	relmq__buf json = { 0 };
-	size_t shown = len < RELMQ__BODY_SHOWN ? len : RELMQ__BODY_SHOWN;
+	size_t shown = relmq__min(len, RELMQ__BODY_SHOWN);
 
 	if (shown < size && shown > 0)
 		shown = relmq__utf8_cut(bytes, shown, shown - 1); /* the last character may have lost its end */
@@ -74,7 +75,7 @@ void relmq__page_body(relmq__buf *out, const char *bytes, size_t len, uint64_t s
 		relmq__html_lines(out, bytes, shown);
 		RELMQ__HTML(out, "</pre>");
 	} else {
-		shown = len < HEX_SHOWN ? len : HEX_SHOWN;
+		shown = relmq__min(len, HEX_SHOWN);
 		RELMQ__HTML(out, "<pre class='hex'>");
 		write_hex(out, bytes, shown);
 		RELMQ__HTML(out, "</pre>");

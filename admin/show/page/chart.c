@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
+
 enum { DAY_MINUTES = 1440, MINUTE_US = 60'000'000, HEIGHT = 100, LAST = RELMQ__CHART_MINUTES - 1 };
 
 const relmq__time_series *relmq__chart_series(const relmq__view *view, const char *queue)
@@ -43,18 +45,13 @@ static void write_path(relmq__buf *out, const int64_t *values, int64_t peak)
 	}
 }
 
-static int64_t higher(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* The highest value before the present minute. If each point covers several minutes, the last point includes past
  * minutes too, and so counts. */
 static int64_t earlier_peak(const relmq__chart *chart, const relmq__time_series *series)
 {
 	int64_t peak = series != NULL && series->step > 1 ? value_at(chart, series, LAST) : -1;
 	for (int point = 0; point < LAST; point++)
-		peak = higher(peak, value_at(chart, series, point));
+		peak = relmq__max(peak, value_at(chart, series, point));
 	return peak;
 }
 
@@ -66,8 +63,8 @@ int64_t relmq__chart_draw(relmq__buf *out, const relmq__chart *chart, const relm
 
 	for (int point = 0; point <= LAST; point++)
 		values[point] = value_at(chart, series, point);
-	values[LAST] = series->step > 1 ? higher(now, values[LAST]) : now;
-	peak = higher(peak, values[LAST]);
+	values[LAST] = series->step > 1 ? relmq__max(now, values[LAST]) : now;
+	peak = relmq__max(peak, values[LAST]);
 
 	RELMQ__HTML(out, "<svg viewBox='%d 0 %d %d' preserveAspectRatio='none' aria-hidden='true'><path d='",
 	    series->first, LAST - series->first, HEIGHT);

@@ -4,6 +4,7 @@
 
 #include "admin/show/page/body.h"
 #include "admin/show/page/html.h"
+#include "base/minmax.h"
 
 /* If comparing needs more than CELLS_MAX pairs of lines, all lines between the first and last change are shown. */
 enum { CONTEXT = 3, CELLS_MAX = 1 << 20 };
@@ -50,7 +51,7 @@ static uint16_t count_common(const comparison *c, size_t i, size_t j)
 	const uint16_t down = common_from(c, i + 1, j), right = common_from(c, i, j + 1);
 	if (same(c, c->first + i, c->first + j))
 		return (uint16_t) (common_from(c, i + 1, j + 1) + 1);
-	return down > right ? down : right;
+	return (uint16_t) relmq__max(down, right);
 }
 
 static void compare(comparison *c)

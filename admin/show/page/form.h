@@ -2,7 +2,6 @@
 #ifndef RELMQ_ADMIN_SHOW_PAGE_FORM_H
 #define RELMQ_ADMIN_SHOW_PAGE_FORM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

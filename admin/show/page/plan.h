@@ -20,6 +20,6 @@ typedef struct relmq__plan {
 void relmq__plan_write(relmq__buf *out, const relmq__action *a);
 /** Reads the action from the fields of `form`, which it borrows, and then from `text`. Either may be NULL. `p` must be
  *  zero; free `p->text` in any case. */
-RELMQ_CHECK relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq_error *err);
+[[nodiscard]] relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq_error *err);
 
 #endif

@@ -3,7 +3,6 @@
 #ifndef RELMQ_ADMIN_SHOW_PAGE_VIEW_H
 #define RELMQ_ADMIN_SHOW_PAGE_VIEW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #define RELMQ_ADMIN_SHOW_SERVE_GUESSES_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { RELMQ__GUESSERS_MAX = 256, RELMQ__SOURCE_SIZE = 64 };

@@ -7,6 +7,7 @@
 
 #include "admin/show/page/view.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/purger.h"
 
@@ -71,7 +72,7 @@ static int64_t per_minute(int64_t before, int64_t now, int64_t span_ms)
 {
 	if (before < 0 || now < before || span_ms <= 0)
 		return -1;
-	span_ms = span_ms > MINUTE_MS ? span_ms : MINUTE_MS;
+	span_ms = relmq__max(span_ms, MINUTE_MS);
 	return ((now - before) * MINUTE_MS + span_ms / 2) / span_ms;
 }
 
@@ -101,11 +102,6 @@ static relmq__time_series *series_named(relmq__time_series *all, size_t count, c
 	return NULL;
 }
 
-static int64_t higher(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* The points begin at multiples of the step, so a chart keeps its shape as time goes by. */
 static void add_minute(relmq__time_series *series, int64_t ago_points, relmq__minute m)
 {
@@ -113,8 +109,9 @@ static void add_minute(relmq__time_series *series, int64_t ago_points, relmq__mi
 	if (point < series->first || point >= RELMQ__CHART_MINUTES)
 		return;
 	relmq__minute *p = &series->minutes[point];
-	*p = (relmq__minute){ higher(p->ready, m.ready), higher(p->parked, m.parked), higher(p->done, m.done),
-		higher(p->retried, m.retried), higher(p->latency_ms, m.latency_ms) };
+	*p = (relmq__minute){ relmq__max(p->ready, m.ready), relmq__max(p->parked, m.parked),
+		relmq__max(p->done, m.done), relmq__max(p->retried, m.retried),
+		relmq__max(p->latency_ms, m.latency_ms) };
 }
 
 static void fill(relmq__time_series *all, size_t count, int64_t last, MYSQL_RES *rows)

@@ -17,7 +17,8 @@ typedef struct relmq__web_routes {
 	sem_t traces; /* how many more traces may wait for other services or the broker */
 } relmq__web_routes;
 
-RELMQ_CHECK relmq_code relmq__web_routes_init(relmq__web_routes *routes, relmq__inspector *inspector, relmq_error *err);
+[[nodiscard]] relmq_code relmq__web_routes_init(
+    relmq__web_routes *routes, relmq__inspector *inspector, relmq_error *err);
 /** The `route` of relmq__web; `routes` is a relmq__web_routes. */
 void relmq__web_routes_answer(void *routes, relmq__web_request *request);
 /** Makes requests and actions end soon. */

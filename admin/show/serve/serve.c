@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/minmax.h"
 #include "base/thread.h"
 #include "program/args.h"
 #include "program/program.h"
@@ -133,7 +134,7 @@ static void audit(watcher *w, const relmq__snapshot *s)
 		return;
 
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq__round round = { .budget_ms = relmq__earlier(s->settings->alerts.interval_ms, ROUND_MS),
+	relmq__round round = { .budget_ms = relmq__min(s->settings->alerts.interval_ms, ROUND_MS),
 		.patience_ms = relmq__audit_patience_ms(s) };
 	bool failed = relmq__audit_round(s, &round, &err) != RELMQ_OK;
 

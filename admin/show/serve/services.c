@@ -4,20 +4,21 @@
 #include "admin/audit/rounds/audit.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/thread.h"
 
 enum { ROUND_MS = 10000, PATIENCE_MS = 60000, INSPECTION_WAIT_MS = 60000 };
 
 int64_t relmq__audit_patience_ms(const relmq__snapshot *s)
 {
-	return relmq__earlier(s->settings->alerts.message_stuck_ms, PATIENCE_MS);
+	return relmq__min(s->settings->alerts.message_stuck_ms, PATIENCE_MS);
 }
 
 static bool audit(relmq__inspector *inspector, relmq__service_answer *summary, relmq_error *err)
 {
 	int64_t interval_ms = inspector->settings->alerts.interval_ms;
 	relmq__inspection *in = relmq__inspector_get(inspector, interval_ms, INSPECTION_WAIT_MS);
-	relmq__round round = { relmq__earlier(interval_ms, ROUND_MS),
+	relmq__round round = { relmq__min(interval_ms, ROUND_MS),
 		in != NULL ? relmq__audit_patience_ms(in->snapshot) : 0, .service = summary };
 
 	relmq_code code = RELMQ_OK;

@@ -78,5 +78,5 @@ void relmq__actions_read_results(relmq__db *db, const relmq__settings *s, relmq_
 
 	free(page);
 	relmq__finder_free(&finder);
-	(void) !relmq__inspect_limit(db, 0, &ignored);
+	(void) relmq__inspect_limit(db, 0, &ignored);
 }

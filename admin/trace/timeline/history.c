@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "db/times.h"
 #include "records/message/inbox.h"
 
@@ -170,13 +171,13 @@ static range *next_range(scan *s)
 static void read_pages(scan *s)
 {
 	/* With many consumers the pages are smaller, so that each consumer gets one. */
-	int64_t usual = relmq__earlier(PAGE_ROWS, s->rows_left / (int64_t) s->range_count + 1);
+	int64_t usual = relmq__min(PAGE_ROWS, s->rows_left / (int64_t) s->range_count + 1);
 
 	for (range *r; s->search->code == RELMQ_OK && (r = next_range(s)) != NULL;) {
 		/* The rows of one INSERT share their time. If they fill a page, only a larger page gets past them. */
 		int64_t limit = r->tied_rows > 0 ? 2 * r->tied_rows : usual;
 		if (!is_wanted(s, r))
-			limit = relmq__earlier(limit, s->rows_left + 1);
+			limit = relmq__min(limit, s->rows_left + 1);
 		read_page(s, r, limit);
 	}
 }
@@ -210,7 +211,7 @@ static void note_bound(const scan *s, const char *key)
 	if (reached_us == 0)
 		return;
 
-	reached_us = relmq__earlier(reached_us, s->search->now_us);
+	reached_us = relmq__min(reached_us, s->search->now_us);
 	int64_t age_s = (s->search->now_us - reached_us) / 1'000'000;
 
 	char at[RELMQ__TRACE_TIME_SIZE], further[RELMQ__DURATION_SIZE];
@@ -273,7 +274,7 @@ void relmq__trace_find_in_history(relmq__trace_search *search, const char *key)
 	s->deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BOUND_MS);
 	s->wanted_us = INT64_MAX;
 	if (search->since_ms > 0)
-		s->wanted_us = search->now_us - relmq__earlier(search->since_ms, search->now_us / 1000) * 1000;
+		s->wanted_us = search->now_us - relmq__min(search->since_ms, search->now_us / 1000) * 1000;
 
 	unsigned long long hash = relmq__business_key_hash(key, strlen(key));
 	const char *has_key = relmq__trace_format(search->trace, "business_key_hash = %llu", hash);

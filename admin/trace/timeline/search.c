@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "schema/migrate.h"
 
@@ -94,7 +95,7 @@ static void find_consumers(relmq__trace_search *s)
 static int compare_ids(const void *a, const void *b)
 {
 	const relmq__trace_id *x = a, *y = b;
-	int order = memcmp(x->bytes, y->bytes, x->len < y->len ? x->len : y->len);
+	int order = memcmp(x->bytes, y->bytes, relmq__min(x->len, y->len));
 	return order != 0 ? order : (int) x->len - (int) y->len;
 }
 

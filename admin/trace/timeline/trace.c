@@ -77,7 +77,7 @@ static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s
 {
 	relmq_error ignored;
 	relmq__retention shortest;
-	(void) !relmq__retention_read(db, s, "", &shortest, &ignored);
+	(void) relmq__retention_read(db, s, "", &shortest, &ignored);
 
 	char kept[RELMQ__DURATION_SIZE];
 	relmq__duration_text(shortest.ms, kept);

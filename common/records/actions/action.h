@@ -2,7 +2,6 @@
 #ifndef RELMQ_RECORDS_ACTIONS_ACTION_H
 #define RELMQ_RECORDS_ACTIONS_ACTION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "db/literal.h"
 #include "records/actions/action_table.h"
@@ -88,7 +89,7 @@ bool relmq__selection_offer(relmq__selection *f, relmq__chosen c, const char *ms
 	uint64_t mixed = (c.handle + c.born_us + id_hash) * UINT64_C(0x9e3779b97f4a7c15);
 	f->found.sum += (mixed ^ mixed >> 29) * UINT64_C(0xbf58476d1ce4e5b9);
 	f->found.count++;
-	f->found.last_row = row > f->found.last_row ? row : f->found.last_row;
+	f->found.last_row = relmq__max(row, f->found.last_row);
 
 	if (p == NULL) {
 		relmq__buf_add(&f->chosen, &c, sizeof(c));

@@ -314,7 +314,7 @@ static relmq_code record_name(
 	if (code == RELMQ_OK && !same)
 		h->state = h->used_before ? RELMQ__HOME_BESIDE : RELMQ__HOME_OTHER;
 	if (code != RELMQ_OK && err->native == AMQP_ACCESS_REFUSED) /* so `relmq status` seeks no exchange */
-		(void) !relmq__queue_name_home(db, h->queue, NULL, false, NULL);
+		(void) relmq__queue_name_home(db, h->queue, NULL, false, NULL);
 	return relmq__home_refuses(h, err) ? RELMQ_ECONFIG : code;
 }
 

@@ -45,15 +45,15 @@ typedef struct relmq__home {
 } relmq__home;
 
 /** Reads the database's facts with one statement, which takes no lock. RELMQ_EDB also for a missing column or right. */
-RELMQ_CHECK relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err);
-RELMQ_CHECK relmq_code relmq__homes_read(
+[[nodiscard]] relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__homes_read(
     relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err);
 /** After relmq__home_read(): sets `state`, though never to COPY, and `other`. With HERE, `other` is the place of a copy
  *  that has used the queue since this database did. A refusal closes the channel, which is then opened again. */
-RELMQ_CHECK relmq_code relmq__home_ask(relmq__home *h, relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__home_ask(relmq__home *h, relmq__conn *c, relmq_error *err);
 /** Calls relmq__home_read() and _ask(), and changes neither server. Repeat while the state is MOVED, which becomes HERE
  *  or COPY within 15 s or the lifetime of a report. COPY can become HERE too. A failure keeps the state. */
-RELMQ_CHECK relmq_code relmq__home_look(
+[[nodiscard]] relmq_code relmq__home_look(
     relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq_error *err);
 /** True if this database must not take the queue's messages, for now or for good. Sets `why` to RELMQ_ECONFIG then. */
 bool relmq__home_refuses(const relmq__home *h, relmq_error *why);
@@ -62,10 +62,10 @@ typedef enum relmq__home_wish { RELMQ__HOME_KEEP, RELMQ__HOME_TAKE, RELMQ__HOME_
 
 /** Records the home in the queue's row, which must exist, and on the broker. With RELMQ__HOME_KEEP, first call
  *  relmq__home_look() and check relmq__home_refuses(). May be repeated. RELMQ_ECONFIG: another database was faster. */
-RELMQ_CHECK relmq_code relmq__home_record(
+[[nodiscard]] relmq_code relmq__home_record(
     relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__home_wish wish, relmq_error *err);
 /** Deletes the two exchanges that record the queue's home on the broker. */
-RELMQ_CHECK relmq_code relmq__home_forget(relmq__conn *c, const char *queue, relmq_error *err);
+[[nodiscard]] relmq_code relmq__home_forget(relmq__conn *c, const char *queue, relmq_error *err);
 
 /** Whether `err` means that the account lacks a right, or the schema the columns for homes. The caller then goes on,
  *  and the queue is not guarded against other databases. */

@@ -40,32 +40,32 @@ typedef struct relmq__other_relays {
 
 /* --- vhost.c: reads take no lock --------------------------------------------------------------- */
 
-RELMQ_CHECK relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_error *err);
 /** One statement if the file's virtual host is the recorded one. */
-RELMQ_CHECK relmq_code relmq__vhost_compare(
+[[nodiscard]] relmq_code relmq__vhost_compare(
     relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq_error *err);
-RELMQ_CHECK relmq_code relmq__vhost_other_relays(
+[[nodiscard]] relmq_code relmq__vhost_other_relays(
     relmq__db *db, const char *vhost, relmq__other_relays *out, relmq_error *err);
 
 /** RELMQ_ECONFIG: a relay with this file must end. */
-RELMQ_CHECK relmq_code relmq__vhost_check_relay(const relmq__vhost *v, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_check_relay(const relmq__vhost *v, relmq_error *err);
 /** RELMQ_ECONFIG: a relay with this file must end, and no other relay runs. */
-RELMQ_CHECK relmq_code relmq__vhost_check_sending(
+[[nodiscard]] relmq_code relmq__vhost_check_sending(
     relmq__db *db, const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err);
 /** RELMQ_ECONFIG: a handler of this file answers through the outbox, and the answer would not arrive. */
-RELMQ_CHECK relmq_code relmq__vhost_check_answers(
+[[nodiscard]] relmq_code relmq__vhost_check_answers(
     const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err);
 
 /** Records `vhost` with one statement, which changes nothing if the record is no longer the one in `v`. */
-RELMQ_CHECK relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *vhost, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *vhost, relmq_error *err);
 /** Replaces the whole record by `vhost`, which may be "". */
-RELMQ_CHECK relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err);
 /** Writes the rows of an emptied outbox_lease, without owners and with `record`. Rows that exist stay as they are. */
-RELMQ_CHECK relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *record, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *record, relmq_error *err);
 /** Clears `former`, if no queue is recorded there and no loss is open. */
-RELMQ_CHECK relmq_code relmq__vhost_forget_former(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_forget_former(relmq__db *db, relmq_error *err);
 /** Clears `former` if it has this name, whatever is left there. `ended` becomes 1 or 0. */
-RELMQ_CHECK relmq_code relmq__vhost_end_move(relmq__db *db, const char *former, uint64_t *ended, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_end_move(relmq__db *db, const char *former, uint64_t *ended, relmq_error *err);
 
 /* --- queue_move.c ----------------------------------------------------------------------------- */
 
@@ -78,10 +78,10 @@ typedef enum relmq__queue_move {
 
 /** Gives a queue's row to the file's virtual host, and records the messages that are left in the old one as a loss.
  *  `outbox` is the outbox's virtual host. Opens a connection to the old one, with the file's account. */
-RELMQ_CHECK relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const relmq__queue_row *row,
+[[nodiscard]] relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const relmq__queue_row *row,
     const char *outbox, relmq__queue_move *out, relmq_error *err);
 /** Changes nothing: the messages that such a move would leave behind now; -1: they cannot be counted. */
-RELMQ_CHECK relmq_code relmq__queue_count_left(
+[[nodiscard]] relmq_code relmq__queue_count_left(
     relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, int64_t *messages, relmq_error *err);
 
 #endif

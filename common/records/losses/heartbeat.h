@@ -26,7 +26,7 @@ typedef struct relmq__heartbeat { /* zero at first */
 /** Call at least every `interval_ms`, outside a transaction, and with 0 at a clean stop. `lacks_commit`: the caller
  *  misses something that it has committed since the last beat. Only an outage is a failure; without the table or the
  *  rights, nothing is noticed. */
-RELMQ_CHECK relmq_code relmq__heartbeat_write(
+[[nodiscard]] relmq_code relmq__heartbeat_write(
     relmq__heartbeat *h, relmq__db *db, int64_t interval_ms, bool lacks_commit, relmq_error *err);
 
 #endif

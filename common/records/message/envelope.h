@@ -2,8 +2,6 @@
 #ifndef RELMQ_RECORDS_MESSAGE_ENVELOPE_H
 #define RELMQ_RECORDS_MESSAGE_ENVELOPE_H
 
-#include <stdbool.h>
-
 #include "mq/item.h"
 #include "mq/message.h"
 #include "outbox/columns.h"

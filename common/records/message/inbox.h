@@ -2,7 +2,6 @@
 #ifndef RELMQ_RECORDS_MESSAGE_INBOX_H
 #define RELMQ_RECORDS_MESSAGE_INBOX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 typedef enum relmq__inbox_state { /* contract v1; 0: no row */

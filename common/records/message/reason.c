@@ -1,7 +1,6 @@
 /* records/message/reason.c - reduces a reason to the words that its group shares. */
 #include "records/message/reason.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

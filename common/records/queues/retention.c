@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "db/times.h"
 #include "records/message/inbox.h"
 #include "records/queues/queue_write.h"
@@ -85,7 +86,7 @@ relmq_code relmq__retention_prove(
 	    " (SELECT 0 FROM relmq_layout WHERE queue = %s:bytes AND finished_at IS NULL), " NOW_US ")",
 	    inbox, queue);
 
-	r->forgotten_us = proven_us > r->forgotten_us ? proven_us : r->forgotten_us;
+	r->forgotten_us = relmq__max(proven_us, r->forgotten_us);
 	return code;
 }
 

@@ -18,28 +18,28 @@ typedef struct relmq__retention {
 
 /** With the queue "", reads all queues together. Columns that are missing or may not be read are no failure. `out` is
  *  usable after a failure too. */
-RELMQ_CHECK relmq_code relmq__retention_read(
+[[nodiscard]] relmq_code relmq__retention_read(
     relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq_error *err);
 /** Unless r->recorded, raises r->forgotten_us to a time that the tables prove: that of the oldest id under the name
  *  `inbox`, because every release purges the oldest first. */
-RELMQ_CHECK relmq_code relmq__retention_prove(
+[[nodiscard]] relmq_code relmq__retention_prove(
     relmq__db *db, const char *queue, const char *inbox, relmq__retention *r, relmq_error *err);
 /** Finds that time for a queue whose name in the inbox is not recorded, as with a consumer before 0.4.0. */
-RELMQ_CHECK relmq_code relmq__retention_prove_unnamed(
+[[nodiscard]] relmq_code relmq__retention_prove_unnamed(
     relmq__db *db, const char *queue, int64_t *forgotten_us, relmq_error *err);
 /** For a consumer, before its first purge and then once a minute: records the retention of `s`. `out` gets what was
  *  recorded before. */
-RELMQ_CHECK relmq_code relmq__retention_record(relmq__db *db, const relmq__settings *s, const char *queue,
+[[nodiscard]] relmq_code relmq__retention_record(relmq__db *db, const relmq__settings *s, const char *queue,
     const char *inbox, relmq__retention *out, relmq_error *err);
 /** Does the same at once for those of `queues` whose consumers all record the retention of `s`, and sets the others to
  *  NULL. No queue may share its name in the inbox. */
-RELMQ_CHECK relmq_code relmq__retentions_renew(
+[[nodiscard]] relmq_code relmq__retentions_renew(
     relmq__db *db, const relmq__settings *s, const char **queues, size_t count, relmq_error *err);
 
 /** Call before `heir` gets the messages of `queue`, unless it has that queue's name `inbox`. All that was written until
  *  the newest id of `queue` then counts as forgotten by the heir. Does nothing if the heir has no row in this
  *  database. */
-RELMQ_CHECK relmq_code relmq__retention_hand_over(
+[[nodiscard]] relmq_code relmq__retention_hand_over(
     relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox, const char *heir, relmq_error *err);
 
 #endif

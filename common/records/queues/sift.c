@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "db/literal.h"
 
 enum {
@@ -76,6 +77,6 @@ relmq_code relmq__sift(
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t at = 0; at < count && code == RELMQ_OK; at += NAMES_MAX)
-		code = sift_some(db, rows, names + at, count - at < NAMES_MAX ? count - at : NAMES_MAX, err);
+		code = sift_some(db, rows, names + at, relmq__min(count - at, NAMES_MAX), err);
 	return code;
 }

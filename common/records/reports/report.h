@@ -3,8 +3,6 @@
 #ifndef RELMQ_RECORDS_REPORTS_REPORT_H
 #define RELMQ_RECORDS_REPORTS_REPORT_H
 
-#include <stdbool.h>
-
 #include <relmq/consumer.h>
 
 #include "base/fallback.h"

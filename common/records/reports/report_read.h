@@ -37,7 +37,7 @@ typedef struct relmq__reports { /* both lists are sorted by queue */
 
 /** One statement, which takes no row lock. `out` is empty after a failure.
  *  @retval RELMQ_ESCHEMA the tables are missing, or the account may not read them; the text says what to do */
-RELMQ_CHECK relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq_error *err);
 /** The queue's summed report, borrowed; NULL: no consumer has reported the queue. */
 const relmq__queue_report *relmq__reports_find(const relmq__reports *reports, const char *queue);
 void relmq__reports_free(relmq__reports *reports);

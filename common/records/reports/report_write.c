@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log_output.h"
+#include "base/minmax.h"
 #include "db/multi_query.h"
 #include "db/times.h"
 #include "records/message/erased.h"
@@ -139,7 +140,7 @@ static relmq_code run_update(
     relmq__db *db, const relmq__report_rows *rows, update *u, int64_t lifetime_ms, relmq_error *err)
 {
 	relmq__buf sql = { 0 }, names = { 0 };
-	size_t room = (size_t) relmq__earlier(UPDATE_BYTES, (int64_t) relmq__multi_query_room(db) / 2);
+	size_t room = (size_t) relmq__min(UPDATE_BYTES, (int64_t) relmq__multi_query_room(db) / 2);
 
 	relmq__buf_adds(&sql, "UPDATE relmq_consumer SET report = CASE queue WHEN NULL THEN report");
 	for (; u->end < rows->all + rows->count && (u->named == 0 || sql.len + names.len < room); u->end++) {

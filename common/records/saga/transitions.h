@@ -2,8 +2,6 @@
 #ifndef RELMQ_RECORDS_SAGA_TRANSITIONS_H
 #define RELMQ_RECORDS_SAGA_TRANSITIONS_H
 
-#include <stdbool.h>
-
 #include "records/saga/saga.h"
 
 /* The states, in the order of their numbers in message_saga.state. NEW is never stored. */

@@ -11,6 +11,7 @@
 #include "base/fit.h"
 #include "base/hash.h"
 #include "base/idset.h"
+#include "base/minmax.h"
 #include "base/uuid.h"
 #include "db/list.h"
 #include "mq/fields.h"
@@ -89,7 +90,7 @@ static bool name_row(row *r, relmq__msg *m)
 	r->key = relmq__msg_header_bytes(m, "x-relmq-key");
 	if (r->key.len == 0)
 		r->key = r->id;
-	r->key.len = r->key.len < RELMQ__DEFERRED_NAME_BYTES ? r->key.len : RELMQ__DEFERRED_NAME_BYTES;
+	r->key.len = relmq__min(r->key.len, RELMQ__DEFERRED_NAME_BYTES);
 	return r->id.bytes != NULL;
 }
 

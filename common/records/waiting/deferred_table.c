@@ -6,6 +6,7 @@
 #include <string.h>
 #include <zlib.h>
 
+#include "base/minmax.h"
 #include "db/literal.h"
 #include "db/times.h"
 #include "mq/encode.h"
@@ -106,7 +107,7 @@ void relmq__deferred_table_add_or_join(
 	relmq__buf_reset(sql);
 	begin_values(t, row);
 	relmq__sql_addf(sql, "IF(@relmq_other, CONCAT(%.*s:bytes, %s:bytes), %.*s:bytes))",
-	    (int) (row->id.len < kept ? row->id.len : kept), id, suffix, (int) row->id.len, id);
+	    (int) (relmq__min(row->id.len, kept)), id, suffix, (int) row->id.len, id);
 	relmq__deferred_table_or_join(t);
 	relmq__buf_addf(sql, NOTE_COPY("%lld"), created_us(msg));
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);

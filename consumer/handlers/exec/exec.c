@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/log_json.h"
+#include "base/minmax.h"
 #include "child/child.h"
 #include "consumer/handlers/exec/protocol.h"
 #include "consumer/handlers/factory.h"
@@ -196,7 +197,7 @@ static int64_t watch(void *own, struct pollfd *fds, size_t *count)
 	int64_t wait_ms = INT64_MAX;
 	for (const program *p = w->programs; p < w->programs + w->calls->programs; p++)
 		if (p->protocol.open > 0)
-			wait_ms = relmq__earlier(wait_ms, relmq__protocol_watch(&p->protocol, fds, count));
+			wait_ms = relmq__min(wait_ms, relmq__protocol_watch(&p->protocol, fds, count));
 	return wait_ms;
 }
 

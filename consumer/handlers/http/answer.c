@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "consumer/delivery/saga_answer.h"
 #include "http/client.h"
@@ -105,7 +106,7 @@ bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n
 bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 {
 	size_t room = is_good(a) ? 0 : RELMQ__REASON_MAX - a->body.len;
-	relmq__buf_add(&a->body, bytes, n < room ? n : room);
+	relmq__buf_add(&a->body, bytes, relmq__min(n, room));
 	a->body_bytes += n;
 
 	if (is_good(a) && a->json)

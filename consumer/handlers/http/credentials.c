@@ -7,6 +7,7 @@
 #include "base/failpoint.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "consumer/handlers/http/request.h"
 
 enum { SKEW_S = 60 }; /* the server's clock may differ by so much, or by a tenth of a short certificate's life */
@@ -154,7 +155,7 @@ bool relmq__http_blame_certificate(const relmq__http_request *r, CURLcode result
 	char when[RELMQ__VALIDITY_SIZE];
 	relmq__validity v = r->certificate;
 	int64_t margin_s =
-	    relmq__calls_never_repeat(r->site->calls) ? 0 : relmq__earlier(SKEW_S, (v.own_until_s - v.from_s) / 10);
+	    relmq__calls_never_repeat(r->site->calls) ? 0 : relmq__min(SKEW_S, (v.own_until_s - v.from_s) / 10);
 	if (!r->certificate_was_invalid && !relmq__is_invalid(v, margin_s))
 		return false;
 

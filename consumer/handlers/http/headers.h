@@ -14,7 +14,7 @@
 /** Appends the message's headers to *list, which the caller frees. A Content-Encoding or a CloudEvent attribute that is
  *  in the list already wins. CloudEvent attributes are sent unless `source` is NULL or ""; the body must then be in
  *  memory. False: out of memory. */
-RELMQ_CHECK bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const char *source);
+[[nodiscard]] bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const char *source);
 
 /** False: out of memory. */
 bool relmq__http_headers_append(struct curl_slist **list, const char *line);

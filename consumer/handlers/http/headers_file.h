@@ -10,7 +10,7 @@
 
 /** Appends the lines "Name: value" of a file, skipping empty lines and lines that start with #. RELMQ_ECONFIG names the
  *  file and the line number but not the content, which may be secret. */
-RELMQ_CHECK relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq_error *err);
 /** Overwrites and frees header lines, which may be secret. */
 void relmq__http_headers_wipe(struct curl_slist *list);
 

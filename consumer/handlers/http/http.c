@@ -14,6 +14,7 @@
 #include "base/error.h"
 #include "base/fit.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "base/redact.h"
 #include "consumer/handlers/factory.h"
 #include "consumer/handlers/http/request.h"
@@ -105,7 +106,7 @@ static relmq__call_end found_no_server(const http_worker *w, const relmq__http_r
 /* Retry-After describes the server, so the pause applies to all messages, up to RETRY_AFTER_MAX_MS. */
 static void obey_retry_after(const http_worker *w, const relmq__http_request *r)
 {
-	int64_t wait = relmq__earlier(r->answer.retry_after_ms, RETRY_AFTER_MAX_MS);
+	int64_t wait = relmq__min(r->answer.retry_after_ms, RETRY_AFTER_MAX_MS);
 	bool is_news = wait >= NEWS_MS && relmq__calls_paused_until_ms(w->site.calls) <= relmq__now_ms();
 	if (wait == 0)
 		return;

@@ -5,6 +5,8 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
+
 enum {
 	GROUP = 64, /* transfers of one multi handle; an HTTP/2 connection mostly allows 100 */
 	EVENTS = 256
@@ -81,7 +83,7 @@ int64_t relmq__http_pool_wait_ms(const relmq__http_pool *p)
 	int64_t least_ms = INT64_MAX;
 	for (size_t i = 0; i < p->group_count && least_ms > 0; i++) {
 		int64_t ms = wait_ms(&p->groups[i]);
-		least_ms = ms < least_ms ? ms : least_ms;
+		least_ms = relmq__min(ms, least_ms);
 	}
 	return least_ms;
 }

@@ -7,7 +7,6 @@
 #define RELMQ_CONSUMER_HANDLERS_HTTP_POOL_H
 
 #include <curl/curl.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct relmq__http_group relmq__http_group;

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/fit.h"
+#include "base/minmax.h"
 #include "consumer/handlers/http/headers.h"
 
 enum {
@@ -45,7 +46,7 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *arg)
 static size_t on_read(char *out, size_t size, size_t n, void *arg)
 {
 	relmq__http_request *r = arg;
-	size_t left = r->delivery->msg->body.len - r->offset, part = size * n < left ? size * n : left;
+	size_t left = r->delivery->msg->body.len - r->offset, part = relmq__min(size * n, left);
 	if (part == 0)
 		return 0;
 
@@ -138,7 +139,7 @@ static bool set_up(relmq__http_request *r)
 	return set_callbacks(r) && RELMQ__HTTP_SET(e, URL, q->handler.url) &&
 	    RELMQ__HTTP_SET(e, ACCEPT_ENCODING, "identity") && RELMQ__HTTP_SET(e, POST, 1L) &&
 	    RELMQ__HTTP_SET(e, SUPPRESS_CONNECT_HEADERS, 1L) &&
-	    RELMQ__HTTP_SET(e, CONNECTTIMEOUT_MS, (long) relmq__earlier(q->handler_timeout_ms, CONNECT_MS)) &&
+	    RELMQ__HTTP_SET(e, CONNECTTIMEOUT_MS, (long) relmq__min(q->handler_timeout_ms, CONNECT_MS)) &&
 	    RELMQ__HTTP_SET(e, VERBOSE, 1L); /* libcurl's verbose output goes to on_debug() only */
 }
 

@@ -5,7 +5,7 @@
 #include "consumer/queue/handler.h"
 
 /** `plugin`: loads the shared object, checks the ABI and calls the plugin's open(). RELMQ_ECONFIG. */
-RELMQ_CHECK relmq_code relmq__handler_plugin_open(
+[[nodiscard]] relmq_code relmq__handler_plugin_open(
     relmq__handler **out, const char *path, const char *argument, relmq_error *err);
 
 #endif

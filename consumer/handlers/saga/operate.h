@@ -26,7 +26,7 @@ typedef struct relmq__saga_change {
 bool relmq__saga_order_applies(const relmq__saga_order *order, relmq__saga_state state);
 /** Applies the order in a transaction of its own. Waits for the row as long as the session allows. RELMQ_OK also when
  *  nothing was found or changed. RELMQ_EINVAL: the row is damaged. */
-RELMQ_CHECK relmq_code relmq__saga_operate(
+[[nodiscard]] relmq_code relmq__saga_operate(
     relmq__db *db, const relmq__saga_order *order, relmq__saga_change *out, relmq_error *err);
 
 #endif

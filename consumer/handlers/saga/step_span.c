@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "consumer/handlers/saga/parts.h"
 #include "spans/span.h"
 
@@ -25,7 +26,7 @@ static int64_t began_us(const relmq__saga *s)
 	int64_t undo_us = relmq__saga_number(s->progress, "undo_us");
 	if (s->state == RELMQ__SAGA_RUNNING)
 		return relmq__saga_number(relmq__saga_step_in(s->progress, s->at), "command_us");
-	return undo_us > s->state_us ? undo_us : s->state_us;
+	return relmq__max(undo_us, s->state_us);
 }
 
 static void write_id(const relmq__saga *s, char out[RELMQ__SPAN_ID_LEN])

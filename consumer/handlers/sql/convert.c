@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "consumer/handlers/sql/instant.h"
 #include "json/text.h"
@@ -246,7 +247,7 @@ static const char *to_member(datum *v, const char *members)
 		return NULL;
 
 	(void) snprintf(quoted, sizeof(quoted), "'%.*s'", /* not SQL */
-	    (int) (v->len < sizeof(quoted) ? v->len : sizeof(quoted)), v->text);
+	    (int) (relmq__min(v->len, sizeof(quoted))), v->text);
 	return strstr(members, quoted) != NULL ? NULL : "is no member of its ENUM or SET";
 }
 

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 enum { EXPONENT_MAX = 100'000'000 }; /* of a parsed exponent: far beyond any column, and far from an overflow */
 
 static bool is_digit(const char *at, const char *end)
@@ -81,7 +83,7 @@ bool relmq__decimal_read(relmq__decimal *d, const char *text, size_t len)
 
 static bool fits(long whole, long scale)
 {
-	return scale <= RELMQ__DECIMAL_SCALE && (whole > 0 ? whole : 0) + scale <= RELMQ__DECIMAL_DIGITS;
+	return scale <= RELMQ__DECIMAL_SCALE && relmq__max(whole, 0) + scale <= RELMQ__DECIMAL_DIGITS;
 }
 
 size_t relmq__decimal_write(const relmq__decimal *d, char out[RELMQ__DECIMAL_SIZE])

@@ -2,7 +2,6 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_DECIMAL_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_DECIMAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum {

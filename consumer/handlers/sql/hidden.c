@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "consumer/handlers/sql/carry.h"
 #include "db/literal.h"
 
@@ -191,7 +192,7 @@ static finding find_in(search *s, const char *at, const char *end, bool only_str
 		else if (!only_strings && t.len == s->name.len && strncasecmp(t.at, s->name.at, t.len) == 0)
 			here = is_harmless(s, &c, t, end) ? HARMLESS : MATCHED;
 
-		worst = here > worst ? here : worst;
+		worst = relmq__max(here, worst);
 		advance(&c, t);
 	}
 	return worst;
@@ -209,7 +210,7 @@ static finding find(search *s, token name, bool in_handler_only)
 
 		s->unit = u;
 		finding here = find_in(s, u->text, u->text + strlen(u->text), u->name == NULL);
-		worst = here > worst ? here : worst;
+		worst = relmq__max(here, worst);
 	}
 	return worst;
 }

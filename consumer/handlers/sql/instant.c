@@ -5,6 +5,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/minmax.h"
+
 #define DIGITS "0123456789"
 
 enum { TEXT_MAX = 127, MILLION = 1'000'000 };
@@ -182,6 +184,6 @@ size_t relmq__instant_clock_length(const char *text, size_t len, int places)
 	if (*r.at == ',' || !take_fraction(&r) || *r.at != '\0' || r.minute >= 60 || r.second >= 60)
 		return 0;
 
-	places = places < r.places ? places : r.places;
+	places = relmq__min(places, r.places);
 	return whole + (size_t) (places > 0 ? places + 1 : 0);
 }

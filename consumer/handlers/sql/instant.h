@@ -12,7 +12,6 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_INSTANT_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_INSTANT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -37,7 +37,7 @@ typedef struct relmq__sql_statement {
 } relmq__sql_statement;
 
 /** Parses a statement; no I/O. RELMQ_ECONFIG. On failure nothing is left to close. `variables`: see carry.h. */
-RELMQ_CHECK relmq_code relmq__sql_statement_open(
+[[nodiscard]] relmq_code relmq__sql_statement_open(
     relmq__sql_statement *s, const relmq__statement *given, relmq__buf *variables, relmq_error *err);
 void relmq__sql_statement_close(relmq__sql_statement *s);
 /** Extends `clear`, which is empty or "SET @a = NULL, ...", by the user variables that `sql` may assign. */
@@ -45,7 +45,7 @@ void relmq__sql_add_assigned(relmq__buf *clear, const char *sql);
 
 /** Asks the server for the types if they are old, or if `at_once`. Must succeed once before the statement is
  *  rendered. */
-RELMQ_CHECK relmq_code relmq__sql_statement_refresh_types(
+[[nodiscard]] relmq_code relmq__sql_statement_refresh_types(
     relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err);
 /** Appends parts [from, to) with the values of `source`: see relmq__sql_value(). A statement with carriers is
  *  rendered as a whole. */
@@ -59,7 +59,7 @@ void relmq__sql_statement_render(
 
 /** One type for each use; UNKNOWN where the server refuses the query. *lasting is false if a table does not exist yet,
  *  so that the types must not be cached. Fails after an outage or a conflict. */
-RELMQ_CHECK relmq_code relmq__sql_types_ask(
+[[nodiscard]] relmq_code relmq__sql_types_ask(
     relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq_error *err);
 void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 
@@ -80,7 +80,7 @@ bool relmq__sql_is_plain_insert(const relmq__sql_template *t);
 /** For the plain INSERTs of one message: sets *locks if a target is a view, has an INSERT trigger, or has a foreign key
  *  to a table that no earlier statement inserts into. Finds only what the account may see. Fails after an outage or a
  *  conflict. */
-RELMQ_CHECK relmq_code relmq__sql_inserts_find_locks(
+[[nodiscard]] relmq_code relmq__sql_inserts_find_locks(
     relmq__db *db, const relmq__sql_statement *all, size_t count, bool *locks, relmq_error *err);
 
 /** Whether token `i` is a name before a "(" that a plain INSERT may not have. It may be a stored function. */
@@ -93,7 +93,7 @@ void relmq__sql_add_hides_triggers(relmq__buf *sql);
 
 /** Clears *is_self_contained unless the statement calls only built-in functions that take no named lock, and uses only
  *  InnoDB tables without triggers. In doubt, clears it. Fails after an outage or a conflict. */
-RELMQ_CHECK relmq_code relmq__sql_check_self_contained(
+[[nodiscard]] relmq_code relmq__sql_check_self_contained(
     relmq__db *db, const relmq__sql_statement *statement, bool *is_self_contained, relmq_error *err);
 
 #endif

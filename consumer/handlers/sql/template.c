@@ -2,7 +2,6 @@
 #include "consumer/handlers/sql/template.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -11,6 +10,7 @@
 
 #include "base/array.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "base/nearest.h"
 #include "base/utf8.h"
 #include "sql/lexer.h"
@@ -256,7 +256,7 @@ static bool add_text(relmq__sql_template *t, const char *from, size_t len)
 static relmq_code fail_param(const char *what, const char *at, size_t len, relmq_error *err)
 {
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s parameter %.*s (allowed: %s)", what,
-	    (int) (len < 60 ? len : 60), at, allowed);
+	    (int) (relmq__min(len, 60)), at, allowed);
 }
 
 static relmq_code fail_unknown(relmq__sql_token name, relmq_error *err)
@@ -329,7 +329,7 @@ static relmq_code add_cast(relmq__sql_part *part, relmq__sql_token *name, const 
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "unknown type in %.*s (allowed: text number integer boolean json date datetime epoch_s epoch_ms)",
-	    (int) (name->len < 60 ? name->len : 60), name->at);
+	    (int) (relmq__min(name->len, 60)), name->at);
 }
 
 /* Parses "?", if any. */

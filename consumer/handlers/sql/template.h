@@ -14,7 +14,6 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_TEMPLATE_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_TEMPLATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <relmq/error.h>
@@ -85,9 +84,9 @@ typedef struct relmq__sql_template {
 
 /** RELMQ_ECONFIG: an unknown parameter, an unclosed quote, several statements in one text, or a statement that would
  *  end the transaction. On failure nothing is left to free. */
-RELMQ_CHECK relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq_error *err);
 /** The same for a statement with for_each. Its tuple is shared by elements, and not by messages. */
-RELMQ_CHECK relmq_code relmq__sql_template_parse_repeated(relmq__sql_template *t, const char *sql, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sql_template_parse_repeated(relmq__sql_template *t, const char *sql, relmq_error *err);
 void relmq__sql_template_free(relmq__sql_template *t);
 
 /** The first name of a parameter that stands inside quotes, and so is plain text. An END token: there is none. */

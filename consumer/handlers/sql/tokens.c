@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/minmax.h"
 #include "db/literal.h"
 
 /* The tokens that end an operand. All these words are reserved, so no column has such a name without quotes. */
@@ -111,8 +112,8 @@ static int find_border(const relmq__sql_tokens *s, int i, int direction)
 relmq__sql_span relmq__sql_operand(const relmq__sql_tokens *s, int i)
 {
 	int other_end = relmq__sql_at(s, i).other_end;
-	return (relmq__sql_span){ find_border(s, other_end > i ? other_end : i, -1) + 1,
-		find_border(s, other_end < i ? other_end : i, 1) - 1 };
+	return (relmq__sql_span){ find_border(s, relmq__max(other_end, i), -1) + 1,
+		find_border(s, relmq__min(other_end, i), 1) - 1 };
 }
 
 relmq__sql_span relmq__sql_item(const relmq__sql_tokens *s, int open, int index)

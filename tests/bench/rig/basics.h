@@ -2,7 +2,6 @@
 #ifndef RELMQ_BENCH_BASICS_H
 #define RELMQ_BENCH_BASICS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

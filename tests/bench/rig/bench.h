@@ -6,7 +6,6 @@
 #ifndef RELMQ_BENCH_H
 #define RELMQ_BENCH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

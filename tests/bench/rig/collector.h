@@ -3,7 +3,6 @@
 #ifndef RELMQ_BENCH_COLLECTOR_H
 #define RELMQ_BENCH_COLLECTOR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { BENCH_TRACEPARENT_SIZE = 56 };

@@ -2,7 +2,6 @@
 #include <mysql.h>
 #include <relmq/outbox.h>
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,6 @@
 #include <relmq/plugin.h>
 
 #include <mysql.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

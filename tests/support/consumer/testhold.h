@@ -2,8 +2,6 @@
 #ifndef RELMQ_TEST_HOLD_H
 #define RELMQ_TEST_HOLD_H
 
-#include <stdbool.h>
-
 #include "support/env/testenv.h"
 
 typedef struct hold {

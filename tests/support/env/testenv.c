@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "mq/sender.h"
 #include "mq/topology.h"
 #include "schema/migrate.h"
@@ -35,7 +36,7 @@ void pause_ms(int ms)
 
 void pause_in_wait(int64_t since_ms)
 {
-	pause_ms((int) relmq__earlier(10 + (now_ms() - since_ms) / 20, 100));
+	pause_ms((int) relmq__min(10 + (now_ms() - since_ms) / 20, 100));
 }
 
 static const char *variable(const char *name)

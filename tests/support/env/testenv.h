@@ -7,7 +7,6 @@
 #define RELMQ_TEST_ENV_H
 
 #include <mysql.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

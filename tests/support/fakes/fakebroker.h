@@ -7,7 +7,6 @@
 #define RELMQ_TEST_FAKE_BROKER_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

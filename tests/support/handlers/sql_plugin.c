@@ -6,7 +6,6 @@
 #include <relmq/step.h>
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

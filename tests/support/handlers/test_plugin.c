@@ -23,7 +23,6 @@
 #include <relmq/plugin.h>
 
 #include <mysql.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

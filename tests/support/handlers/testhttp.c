@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "consumer/handlers/http/http.h"
 
 web server;
@@ -33,7 +34,7 @@ void run(relmq_delivery **ds, size_t n)
 	for (relmq__calls_step(&calls); relmq__calls_busy(&calls); relmq__calls_step(&calls)) {
 		size_t count = 0;
 		int64_t wait_ms = relmq__calls_watch(&calls, fds, &count);
-		(void) poll(fds, count, (int) relmq__earlier(wait_ms, 100));
+		(void) poll(fds, count, (int) relmq__min(wait_ms, 100));
 		ticks++;
 	}
 	for (size_t i = 0; i < n; i++)

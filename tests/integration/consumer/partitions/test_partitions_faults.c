@@ -274,7 +274,7 @@ static void lock_out_own_account(void)
 	const char *next = "SELECT MIN(id) FROM information_schema.processlist WHERE id <> CONNECTION_ID()"
 	                   " AND command <> 'Killed'"; /* an account sees only its own sessions */
 	for (int64_t id; relmq__db_number(&db, 0, &id, &err, "%s", next) == RELMQ_OK && id != 0;)
-		(void) !relmq__db_runf(&db, NULL, NULL, "KILL %lld", (long long) id);
+		(void) relmq__db_runf(&db, NULL, NULL, "KILL %lld", (long long) id);
 	relmq__db_close(&db);
 }
 
@@ -319,7 +319,7 @@ Test(faults, only_partitions_cost_a_session_and_it_comes_back)
 		    "SELECT MIN(id) FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID()"
 		    " AND command <> 'Killed' HAVING COUNT(*) > 0");
 		if (id[0] != '\0')
-			(void) !relmq__db_runf(&e.db, NULL, NULL, "KILL %s", id);
+			(void) relmq__db_runf(&e.db, NULL, NULL, "KILL %s", id);
 		free(id);
 	}
 	all_done(510);
