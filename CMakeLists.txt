@@ -1,5 +1,5 @@
 # relmq: one library (shared and static), four programs, tests. docs/C_LIBRARY.md describes options and targets.
-cmake_minimum_required(VERSION 3.25...4.4)
+cmake_minimum_required(VERSION 4.4)
 project(relmq LANGUAGES C DESCRIPTION "Reliable messages between MySQL and RabbitMQ")
 
 # The version stands in one place, the public header. project(VERSION) would also give it to a host that has none.

@@ -2,10 +2,14 @@
 ARG BASE=debian:12-slim
 
 FROM ${BASE} AS build
-RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev cmake ninja-build pkgconf \
+RUN apt-get update && apt-get install -y --no-install-recommends binutils libc6-dev ninja-build pkgconf \
+      python3-pip ca-certificates \
       librabbitmq-dev libmariadb-dev libssl-dev libjansson-dev libcurl4-openssl-dev libmicrohttpd-dev zlib1g-dev
+COPY cmake/toolchain.sh /
+RUN /toolchain.sh >/path
 COPY . /src
-RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O2 \
+RUN export PATH="$(cat /path)" \
+ && cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O2 \
       -DCMAKE_C_FLAGS="-fstack-protector-strong -D_FORTIFY_SOURCE=2" -DCMAKE_EXE_LINKER_FLAGS=-Wl,-z,now \
       -DRELMQ_TESTS=OFF -DRELMQ_BUILD_EXAMPLES=OFF -DRELMQ_BUILD_BENCH=OFF -DRELMQ_MAN_PAGES=OFF \
       -DRELMQ_DEFAULT_CONFIG=/etc/relmq/relmq.json \

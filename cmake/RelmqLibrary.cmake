@@ -23,7 +23,7 @@ foreach(part common/base common/json common/settings common/sql common/db common
   include(${part}/sources.cmake)
 endforeach()
 
-add_library(relmq_objects OBJECT ${relmq_library_sources} ${relmq_schema_c})
+add_library(relmq_objects OBJECT ${relmq_library_sources})
 relmq_compile_as_product(relmq_objects)
 set_target_properties(relmq_objects PROPERTIES POSITION_INDEPENDENT_CODE ON)
 

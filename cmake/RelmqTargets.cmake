@@ -1,4 +1,4 @@
-# The flags that all targets share, and the rule that turns migrations into C.
+# The flags that all targets share.
 
 # These variables hold for relmq's folders only, whatever a host has chosen for its own.
 set(CMAKE_C_STANDARD 23)
@@ -52,18 +52,4 @@ function(relmq_compile_as_product target)
   target_compile_options(${target} PRIVATE ${relmq_coverage})
   target_link_libraries(${target} PRIVATE relmq_flags ${relmq_links})
   set_target_properties(${target} PROPERTIES C_VISIBILITY_PRESET hidden)
-endfunction()
-
-# A series of numbered .sql files as one generated C file, appended to the list `out`: the programs carry their schema.
-function(relmq_embed_migrations out series table)
-  set(generated ${CMAKE_CURRENT_BINARY_DIR}/generated/schema_${series}.c)
-  list(TRANSFORM ARGN PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE files)
-  add_custom_command(
-      OUTPUT ${generated}
-      COMMAND ${CMAKE_COMMAND} "-DOUT=${generated}" -DSERIES=${series} -DTABLE=${table} "-DFILES=${files}"
-              -P ${CMAKE_CURRENT_SOURCE_DIR}/cmake/embed_migrations.cmake
-      DEPENDS ${files} ${CMAKE_CURRENT_SOURCE_DIR}/cmake/embed_migrations.cmake
-      COMMENT "Embedding the schema's ${series}"
-      VERBATIM)
-  set(${out} ${${out}} ${generated} PARENT_SCOPE)
 endfunction()

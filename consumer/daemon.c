@@ -66,7 +66,7 @@ relmq_code relmq__consumer_daemon_check(const relmq__settings *s, relmq_error *e
 /* RabbitMQ closes the channel of a consumer that keeps a message too long, and redelivers all its messages. */
 static void warn_slow(const relmq__work_queue *q)
 {
-	static const int64_t consumer_timeout_ms = INT64_C(30) * 60 * 1000; /* RabbitMQ's default */
+	constexpr int64_t consumer_timeout_ms = INT64_C(30) * 60 * 1000; /* RabbitMQ's default */
 	if (q->settings->handler_timeout_ms >= consumer_timeout_ms)
 		LOG_WARN("consumer",
 		    "queue %s: handler_timeout is not below RabbitMQ's consumer_timeout (30m unless it"

@@ -67,10 +67,12 @@ prepare_source() {
 	fi
 }
 
+# The profile tells dpkg that GCC and CMake are those in PATH, which need not come from packages.
 compile() {
 	echo "package: building $version (log: $out.log)"
 	if ! env -C "$source" DEB_BUILD_OPTIONS="noautodbgsym ${DEB_BUILD_OPTIONS:-}" \
-		dpkg-buildpackage --build=binary --no-sign --no-pre-clean >"$out.log" 2>&1; then
+		dpkg-buildpackage --build=binary --no-sign --no-pre-clean --build-profiles=pkg.relmq.own-toolchain \
+		>"$out.log" 2>&1; then
 		tail -n 40 "$out.log" >&2
 		die "the build failed: see $out.log"
 	fi
@@ -110,6 +112,7 @@ if $print_version; then
 fi
 
 claim "$out"
+PATH=$(cmake/toolchain.sh)
 source=$out.work/relmq
 export TMPDIR=$PWD/$out.work/tmp
 mkdir "$TMPDIR"

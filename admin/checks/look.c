@@ -12,7 +12,7 @@
 #include "base/thread.h"
 
 enum { EXPECTED, FOUND, SIDES };
-enum { SORT_BYTES = 7 << 20, POLL_MS = 5, RECENT_DAYS = 35 };
+enum : int64_t { SORT_BYTES = 7 << 20, POLL_MS = 5, RECENT_DAYS = 35 };
 
 typedef struct side {
 	const char *name;
@@ -70,7 +70,7 @@ static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq_error *err)
 	int64_t offset_s = relmq__zone_offset_s(at_s);
 	relmq__zone_offset_text(offset_s, offset);
 
-	if (sides->look == 1 && relmq__zone_offset_s(at_s - (int64_t) RECENT_DAYS * RELMQ__DAY_S) != offset_s)
+	if (sides->look == 1 && relmq__zone_offset_s(at_s - RECENT_DAYS * RELMQ__DAY_S) != offset_s)
 		LOG_WARN("reconcile",
 		    "%s: the server does not know %s and uses %s, also for the days before"
 		    " the recent clock change; load its time zone tables",

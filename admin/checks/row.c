@@ -14,8 +14,8 @@ typedef struct head {
 	uint8_t id_len, flags;
 } head;
 
-_Static_assert(sizeof(head) == RELMQ__CHECK_ROW_HEAD, "the head has no padding");
-_Static_assert(RELMQ__CHECK_VALUE_MAX <= 0xfffff && RELMQ__CHECK_KEY_MAX <= 0xfff, "the lengths fit the head");
+static_assert(sizeof(head) == RELMQ__CHECK_ROW_HEAD, "the head has no padding");
+static_assert(RELMQ__CHECK_VALUE_MAX <= 0xfffff && RELMQ__CHECK_KEY_MAX <= 0xfff, "the lengths fit the head");
 
 int relmq__check_order(const relmq__check_value *a, const relmq__check_value *b)
 {

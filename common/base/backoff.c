@@ -50,8 +50,8 @@ int64_t relmq__rest_ms(int64_t took_ms, int64_t factor)
 	return relmq__min(took_ms * factor, REST_MAX_MS);
 }
 
-#define SECOND_NS   INT64_C(1'000'000'000)
-#define CATCH_UP_NS INT64_C(20'000'000)
+constexpr int64_t SECOND_NS = 1'000'000'000;
+constexpr int64_t CATCH_UP_NS = 20'000'000;
 
 bool relmq__rate_take(relmq__rate *r, int64_t now_us)
 {

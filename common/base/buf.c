@@ -8,7 +8,7 @@
 
 #include "base/utf8.h"
 
-static const size_t default_max = (size_t) 1 << 30;
+constexpr size_t default_max = (size_t) 1 << 30;
 static const char hex_digits[] = "0123456789abcdef";
 
 void relmq__buf_free(relmq__buf *b)

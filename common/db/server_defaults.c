@@ -49,8 +49,8 @@ static void follow_modes(relmq__db *db, const char *sql_mode)
 {
 	static const char strict[] = "'" RELMQ__DB_STRICT_MODES, followed[] = FOLLOWED_MODES RELMQ__DB_ZERO_DATE_MODES;
 	char *literal = db->server_defaults.sql_mode;
-	_Static_assert(sizeof(strict) + sizeof(followed) < sizeof(db->server_defaults.sql_mode), "room for all modes");
-	_Static_assert(sizeof(UNFOLLOWED_MODES) < sizeof(db->server_defaults.lacking_modes), "room for all modes");
+	static_assert(sizeof(strict) + sizeof(followed) < sizeof(db->server_defaults.sql_mode), "room for all modes");
+	static_assert(sizeof(UNFOLLOWED_MODES) < sizeof(db->server_defaults.lacking_modes), "room for all modes");
 
 	select_modes(db->server_defaults.lacking_modes, sql_mode, UNFOLLOWED_MODES);
 

@@ -131,7 +131,7 @@ static bool check_escape(reader *r)
  * that was smaller than the subtrahend. */
 static bool is_plain_word(const char *at)
 {
-	const uint64_t each = UINT64_C(0x0101010101010101);
+	constexpr uint64_t each = 0x0101010101010101;
 	uint64_t word;
 	memcpy(&word, at, sizeof(word));
 	uint64_t high = word | (word - each * ' ') | ((word ^ each * '"') - each) | ((word ^ each * '\\') - each);

@@ -16,7 +16,7 @@ enum {
 	FIELD_EXTRA = 6          /* what an AMQP table needs beside a field's name and its value */
 };
 
-static const int64_t expiration_max_ms = INT64_C(315'360'000'000); /* ten years: RabbitMQ's bound */
+constexpr int64_t expiration_max_ms = 315'360'000'000; /* ten years: RabbitMQ's bound */
 
 static uint32_t code_point(const char *s, size_t width)
 {

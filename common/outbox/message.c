@@ -11,7 +11,7 @@ enum {
 	BODY_MAX = 512 << 20 /* RabbitMQ's own upper bound for max_message_size */
 };
 
-static const int64_t delay_max_ms = INT64_C(10) * 365 * 86400 * 1000;
+constexpr int64_t delay_max_ms = INT64_C(10) * 365 * 86400 * 1000;
 
 /* A caller compiled with an older header passes a shorter struct, and the rest gets defaults. A longer struct from a
  * newer header is accepted if all unknown members are zero. */

@@ -8,7 +8,7 @@
 /** Gets one line about a table. `fixed`: the line needs no action. May be NULL. */
 typedef void relmq__fix_note(bool fixed, const char *line);
 
-#define RELMQ__ANY_ROWS INT64_MAX
+constexpr int64_t RELMQ__ANY_ROWS = INT64_MAX;
 
 /** Renews the lock, and runs the statement as db/table_lock.h describes. `err` must not be NULL.
  *

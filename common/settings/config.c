@@ -16,7 +16,7 @@
 #include "json/text.h"
 
 enum { FILE_MAX_BYTES = 1 << 20 };
-static const double DOUBLE_ERROR = 1e-12; /* relative: a double has no exact 0.1 */
+constexpr double DOUBLE_ERROR = 1e-12; /* relative: a double has no exact 0.1 */
 
 typedef struct reader {
 	const char *file;

@@ -16,7 +16,7 @@
 #include "settings/renewed.h"
 
 enum { PEM_MAX = 1 << 20 };
-static const int64_t year_9999_s = 253402300799;
+constexpr int64_t year_9999_s = 253402300799;
 
 /* A token is HEADER.CLAIMS.SIGNATURE, each in the base64 of URLs and without padding. Returns a new
  * object; NULL for another password. */

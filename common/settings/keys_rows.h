@@ -23,11 +23,8 @@
 #define SECTION(S, m, T) .type = RELMQ__CONFIG_OBJECT, AT(S, m, T)
 /* clang-format on */
 
-#define SECOND INT64_C(1000)
-#define MINUTE (60 * SECOND)
-#define DAY    (24 * 60 * MINUTE)
-#define KIB    INT64_C(1024)
-#define MIB    (1024 * KIB)
+enum : int64_t { SECOND = 1000, MINUTE = 60 * SECOND, DAY = 24 * 60 * MINUTE };
+enum : int64_t { KIB = 1024, MIB = 1024 * KIB };
 
 extern const relmq__config_key relmq__host_item, relmq__word_item, relmq__saga_item, relmq__check_item,
     relmq__service_item;

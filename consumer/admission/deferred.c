@@ -24,9 +24,9 @@ enum {
 	PAUSE_MS = 20,             /* the shortest pause before a locked list is tried again */
 	PAUSE_MAX_MS = 5000        /* the longest such pause */
 };
-static const int64_t behind = -1;        /* as a delay: the row has no due time, and waits behind its list */
-static const int64_t if_leading = 0;     /* as a delay: the row is due at once if the delivery leads its key */
-static const int64_t locked = INT64_MAX; /* as not_before_ms: the list is locked; back_off() sets a time */
+constexpr int64_t behind = -1;        /* as a delay: the row has no due time, and waits behind its list */
+constexpr int64_t if_leading = 0;     /* as a delay: the row is due at once if the delivery leads its key */
+constexpr int64_t locked = INT64_MAX; /* as not_before_ms: the list is locked; back_off() sets a time */
 
 void relmq__deferred_free(relmq__deferred *deferred)
 {

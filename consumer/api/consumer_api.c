@@ -16,7 +16,7 @@
 #include "settings/settings.h"
 #include "settings/uri.h"
 
-static const int64_t shutdown_max_ms = INT64_MAX / 2; /* so that adding the current time cannot overflow */
+constexpr int64_t shutdown_max_ms = INT64_MAX / 2; /* so that adding the current time cannot overflow */
 
 struct relmq_consumer {
 	relmq__settings settings;

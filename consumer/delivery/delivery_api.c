@@ -15,7 +15,9 @@
 #include "records/saga/saga.h"
 
 /* The longest delay and the longest pause are the same as for the `http` handler's Retry-After. */
-static const int64_t delay_max_ms = INT64_C(30) * 86400 * 1000, pause_min_ms = 100, pause_max_ms = INT64_C(3600) * 1000;
+constexpr int64_t delay_max_ms = INT64_C(30) * 86400 * 1000;
+constexpr int64_t pause_min_ms = 100;
+constexpr int64_t pause_max_ms = INT64_C(3600) * 1000;
 
 /* --- reading ------------------------------------------------------------------------------ */
 

@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-#define RELMQ__NEVER INT64_MIN /* the time of an event that has not happened; lies before any other */
+constexpr int64_t RELMQ__NEVER = INT64_MIN; /* the time of an event that has not happened; lies before any other */
 
 typedef struct relmq__failure_history { /* zero for a new message; times are monotonic, and may be negative */
 	bool waits;                     /* the message waits for the service, and new messages go first */

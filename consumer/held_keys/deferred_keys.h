@@ -35,7 +35,7 @@ typedef struct relmq__deferred_keys {
 
 void relmq__deferred_keys_free(relmq__deferred_keys *keys);
 
-#define RELMQ__BEFORE_ALL_ROWS_US INT64_C(86'400'000'000) /* as a due time */
+constexpr int64_t RELMQ__BEFORE_ALL_ROWS_US = 86'400'000'000; /* as a due time */
 
 /* A row is *waiting* if its message waits for the service, and otherwise *new*. Times in microseconds are since 1970,
  * by the database's clock. */

@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/minmax.h"
 
-enum {
+enum : int64_t {
 	OPEN_CALLS_MIN = 32, /* a window shrinks from at least this: fewer calls say little of the capacity */
 	GROWTH = 8,          /* above its threshold, the window grows by an eighth in a round */
 	STRIKES = 3, /* until a failure counts; with 1, a service that sheds load at random would cost attempts */
@@ -23,7 +23,7 @@ enum {
 	TIMED_OUT_FACTOR = 10,  /* a waiting message's probe that timed out is followed by this multiple of its time */
 	REFUSAL_LIMIT_MS = 6000 /* in place of outage_limit, while only one or two messages are refused */
 };
-static const int64_t timed_out_pause_max_us = INT64_C(3600) * 1'000'000;
+constexpr int64_t timed_out_pause_max_us = INT64_C(3600) * 1'000'000;
 
 static const struct kind {
 	bool reaches;   /* the service had the message, so the failure can count */
@@ -315,7 +315,7 @@ static int64_t message_pause_ms(const relmq__ended_call *call, const relmq__fail
 	if (call->pause_us > 0)
 		return call->pause_us / 1000;
 	if (!kinds[call->end].excuses)
-		return (int64_t) MESSAGE_PAUSE_MS << history->strikes;
+		return MESSAGE_PAUSE_MS << history->strikes;
 
 	int64_t waited_ms = (now_us - history->failing_us) / 1000;
 	return relmq__max(MESSAGE_PAUSE_MS, relmq__min(waited_ms / EXCUSED_PAUSE_DIVISOR, EXCUSED_PAUSE_MAX_MS));

@@ -58,7 +58,7 @@ typedef struct relmq__judgement {
 	bool refuses_client; /* the service or its proxy seems to refuse this client, whatever the message */
 } relmq__judgement;
 
-#define RELMQ__AT_ONCE INT64_MIN /* as the earliest time of a call: there is no wait */
+constexpr int64_t RELMQ__AT_ONCE = INT64_MIN; /* as the earliest time of a call: there is no wait */
 
 /* Which messages may be called. A copy of the breaker's, so that a worker can ask for many messages without a lock. */
 typedef struct relmq__gate {

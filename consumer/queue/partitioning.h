@@ -7,8 +7,8 @@
 #include "consumer/delivery/delivery.h"
 #include "records/queues/layout.h"
 
-#define RELMQ__H_MARKER    "x-relmq-marker" /* the header of a marker; its value is the epoch */
-#define RELMQ__PROBE_EPOCH (INT64_MAX - 1)  /* marks a probe: does the partition have room? */
+#define RELMQ__H_MARKER "x-relmq-marker"              /* the header of a marker; its value is the epoch */
+constexpr int64_t RELMQ__PROBE_EPOCH = INT64_MAX - 1; /* marks a probe: does the partition have room? */
 
 enum {
 	RELMQ__DIRECT_MS = 1000, /* workers trust "no partitions" this long after the read began */

@@ -11,7 +11,7 @@
 #include "db/times.h"
 #include "records/queues/queue_write.h"
 
-enum {
+enum : int64_t {
 	SECOND_US = 1'000'000,
 	BURSTS = 20,         /* bursts of calls in a second, at most: each costs a commit */
 	CATCH_UP_US = 25000, /* a permit that is at most this late delays no later permit */
@@ -30,7 +30,7 @@ void relmq__call_rate_init(relmq__call_rate *r, int64_t thousandths)
 
 	int64_t burst = thousandths / 1000 > BURSTS ? thousandths / 1000 / BURSTS : 1;
 	int64_t spaced = thousandths - (burst - 1) * 1000, margin_us = CATCH_UP_US + DELAY_US;
-	int64_t whole_us = INT64_C(1000) * SECOND_US + margin_us * relmq__min(thousandths, 1000);
+	int64_t whole_us = 1000 * SECOND_US + margin_us * relmq__min(thousandths, 1000);
 
 	r->burst = (size_t) burst;
 	r->gap_us = (whole_us + spaced - 1) / spaced;

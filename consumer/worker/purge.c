@@ -48,8 +48,7 @@ static const struct kind {
 };
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
-_Static_assert(
-    KINDS * sizeof(struct relmq__expiry_walk) == sizeof(((relmq__work_queue *) NULL)->walks), "one for each");
+static_assert(KINDS * sizeof(struct relmq__expiry_walk) == sizeof(((relmq__work_queue *) NULL)->walks), "one for each");
 
 /* The purge of one kind of row for one queue. */
 typedef struct walk {

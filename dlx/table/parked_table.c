@@ -47,7 +47,8 @@ static void add_bytes(relmq__buf *sql, const char *text)
 /* The time comes from the relay's header, else from the timestamp. Either may be out of range for a date. */
 static void add_published(relmq__buf *sql, const relmq__msg *msg)
 {
-	static const int64_t second_us = 1'000'000, end_s = INT32_MAX;
+	constexpr int64_t second_us = 1'000'000;
+	constexpr int64_t end_s = INT32_MAX;
 	int64_t us = relmq__msg_header_int(msg, "x-relmq-created-us", 0);
 	bool stamped = (msg->props._flags & AMQP_BASIC_TIMESTAMP_FLAG) != 0;
 	if (us == 0 && stamped && msg->props.timestamp < (uint64_t) end_s)

@@ -1,5 +1,5 @@
 # Writes the services during the installation. install.cmake sets unitdir, bindir and datadir.
-cmake_policy(VERSION 3.25...4.4)
+cmake_policy(VERSION 4.4)
 
 foreach(folder unitdir bindir datadir)
   cmake_path(ABSOLUTE_PATH ${folder} BASE_DIRECTORY "${CMAKE_INSTALL_PREFIX}/")

@@ -24,7 +24,8 @@ versions() {
 	[[ -n $server ]] || printf 'MySQL %s, ' "$(mysqld --version | sed 's/.*Ver//' | first_number)"
 	library=$(pkg-config --modversion libmariadb 2>/dev/null) && printf 'libmariadb %s, ' "$library"
 	[[ -n $library ]] || printf 'libmysqlclient %s, ' "$(mysql_config --version)"
-	printf 'rabbitmq-c %s, gcc %s' "$(pkg-config --modversion librabbitmq)" "$(gcc -dumpfullversion)"
+	printf 'rabbitmq-c %s, gcc %s' "$(pkg-config --modversion librabbitmq)" \
+		"$(PATH=$(cmake/toolchain.sh) cc -dumpfullversion)"
 }
 
 # Runs a command, and prints its summary if the command succeeds.

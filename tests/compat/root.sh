@@ -29,6 +29,8 @@ make_root() { # FOLDER SUITE [MMDEBSTRAP OPTIONS]
 	unshare --mount --pid --fork --kill-child --mount-proc mmdebstrap "${@:3}" --aptopt="$root.apt" \
 		--dpkgopt=force-unsafe-io "$2" "$root.new" "$from" >"$root.log" 2>&1 ||
 		die "mmdebstrap failed; $root.log ends with:"$'\n'"$(tail -n 10 -- "$root.log")"
+	# A machine behind a proxy or a cache may need its own authorities to fetch the compiler.
+	[[ ! -d /usr/local/share/ca-certificates ]] || cp -r /usr/local/share/ca-certificates "$root.new/usr/local/share/"
 	adjust_root "$root.new"
 	mv -- "$root.new" "$root"
 }

@@ -29,9 +29,9 @@ def export(build: Path) -> str:
         sys.exit(f"coverage: {build}/counters is empty: choose tests that run relmq's code")
     merged = build / "counters.profdata"
     # A process that was killed while it created its file leaves a file that cannot be read.
-    subprocess.run(["llvm-profdata", "merge", "--failure-mode=all", "-o", merged, *counters], check=True)
+    subprocess.run(["llvm-profdata-22", "merge", "--failure-mode=all", "-o", merged, *counters], check=True)
     programs = [build / PROGRAMS[0], *(f"--object={build / name}" for name in PROGRAMS[1:])]
-    return subprocess.check_output(["llvm-cov", "export", "--format=lcov", "--skip-functions", "--instr-profile",
+    return subprocess.check_output(["llvm-cov-22", "export", "--format=lcov", "--skip-functions", "--instr-profile",
                                     merged, *programs, *(SOURCE / name for name in FOLDERS)], text=True)
 
 

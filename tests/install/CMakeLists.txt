@@ -9,7 +9,8 @@ if(RELMQ_INSTALL AND NOT RELMQ_SANITIZE)
     relmq_python_test(install.${name} test_${name} TIMEOUT 1200 ENVIRONMENT MYSQL_PACKAGE=${relmq_mysql_pc})
   endforeach()
   if(relmq_mysql_pc STREQUAL "libmariadb") # musl cannot load Debian's libmysqlclient, which needs libstdc++
-    relmq_python_test(install.musl test_musl SERVERS TIMEOUT 1200 LABELS needs:musl)
+    relmq_python_test(install.musl test_musl SERVERS TIMEOUT 1200 LABELS needs:musl
+        ENVIRONMENT REALGCC=${CMAKE_C_COMPILER}) # musl-gcc would take Debian's
   endif()
 endif()
 relmq_label(needs:install install.installed install.embedded)

@@ -18,9 +18,10 @@ FAKES = {
         esac""",
     "dpkg-query": 'for name; do ! grep -qwF -- "$name" installed || echo "ii  $name"; done',
     "systemctl": 'if [ "$1" = disable ]; then echo "$*" >>disabled; else echo "$SERVICE"; fi',
-    "cmake": """echo "$*" >>built; [[ $1 == --build ]] || exit 0
+    "bin/cmake": """echo "$*" >>built; [[ $1 == --build ]] || exit 0
         seq -f "[%g/500] Building" 250; echo "$BUILD_ERROR"; seq -f "[%g/500] Building" 251 500
         [[ -z $BUILD_ERROR ]]""",
+    "cmake/toolchain.sh": 'if [ "$1" = --ready ]; then test -z "$OLD_TOOLS"; else echo "$PATH"; fi',
     "tests/support/stack.sh": ":",
     "tests/support/readme_config.sh": ":",
     "examples/shop/demo.sh": ":",
@@ -30,7 +31,7 @@ FOR_TESTS_ONLY = {"libcriterion-dev", "chromium", "clang", "php-cli", "prometheu
 
 
 class Setup(unittest.TestCase):
-    def dev(self, command, service="", apt_status=0, **failures):
+    def dev(self, command, service="", apt_status=0, old_tools="", **failures):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         script = (SOURCE / "tests/support/setup.sh").read_text()
         self.assertIn("=/usr/sbin/policy-rc.d", script)
@@ -42,7 +43,8 @@ class Setup(unittest.TestCase):
             (self.folder / name).chmod(0o755)
         for name in ("disabled", "installed", "built"):
             (self.folder / name).touch()
-        env = {"PATH": f"{self.folder}:{os.environ['PATH']}", "SERVICE": service, "APT_STATUS": str(apt_status)}
+        env = {"PATH": f"{self.folder}:{self.folder}/bin:{os.environ['PATH']}", "SERVICE": service,
+               "APT_STATUS": str(apt_status), "OLD_TOOLS": old_tools}
         done = run(self.folder / "dev", *command.split(), env=env | failures, status=1 if failures else apt_status,
                    cwd=self.folder)
         self.assertFalse((self.folder / "policy").exists())
@@ -66,6 +68,11 @@ class Setup(unittest.TestCase):
             with self.subTest(command):
                 self.dev(command)
                 self.assertEqual(self.words("installed") & (both | FOR_TESTS_ONLY), needed)
+
+    def test_pip_is_installed_only_to_fetch_a_compiler(self):
+        for old_tools in "", "yes":
+            self.dev("build", old_tools=old_tools)
+            self.assertEqual("python3-pip" in self.words("installed"), bool(old_tools))
 
     def test_the_example_without_a_broker_installs_none(self):
         self.dev("example mongodb")

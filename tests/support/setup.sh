@@ -16,6 +16,7 @@ declare -A group=(
 	# jq and openssl: the policy scripts, and the tutorial's passwords
 	[build]='gcc libc6-dev cmake ninja-build pkgconf librabbitmq-dev libmariadb-dev|libmysqlclient-dev libssl-dev
 		libjansson-dev libcurl4-openssl-dev libmicrohttpd-dev zlib1g-dev jq openssl'
+	[toolchain]='python3-pip ca-certificates' # for cmake/toolchain.sh, if it has to fetch a tool
 	[servers]='rabbitmq-server mariadb-server-core|mysql-server-core mariadb-client-core|mysql-client-core
 		curl jq openssl'
 	[database]='mariadb-server-core|mysql-server-core mariadb-client-core|mysql-client-core curl jq openssl'
@@ -25,9 +26,9 @@ declare -A group=(
 	[examples]='python3-pika ca-certificates'
 	[package]='build-essential debhelper lintian git python3 doxygen mkdocs python3-pygments'
 	[docs]='doxygen mkdocs python3-pygments'
-	[lint]='clang-format clang-tidy cppcheck shellcheck pyflakes3 mypy git python3 mkdocs' # the last for its types
-	[coverage]='clang libclang-rt-dev llvm lcov'
-	[fuzz]='clang libclang-rt-dev'
+	[lint]='clang-format clang-tidy-22 cppcheck shellcheck pyflakes3 mypy git python3 mkdocs' # mkdocs for its types
+	[coverage]='clang-22 libclang-rt-22-dev llvm-22 lcov'
+	[fuzz]='clang-22 libclang-rt-22-dev'
 	# writers in PHP, a private disk to fill, and backups
 	[fault]='python3-pika php-cli php-mysql e2fsprogs mount libeatmydata1 mariadb-client|mysql-client-core'
 	[neighbours]='php-cli php-mysql php-amqp pyflakes3'

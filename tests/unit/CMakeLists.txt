@@ -12,7 +12,7 @@ endfunction()
 relmq_test_support(fakebroker fakes/fakebroker fakes/fakesay)
 
 foreach(part base checks consumer db dlx handlers json manual mq policies program publisher records rules
-    settings spans)
+    schema settings spans)
   include(${part}/tests.cmake)
 endforeach()
 relmq_label(needs:manual unit.manual_completion unit.manual_pages)

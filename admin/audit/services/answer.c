@@ -14,7 +14,7 @@
 enum { VALUES_MAX = 50000, NAME_BYTES = 255, TEXT_BYTES = 16384 };
 
 /* As a time, this is the year 5138. No sum of a few such numbers overflows. */
-static const int64_t number_max = INT64_C(100'000'000'000'000'000);
+constexpr int64_t number_max = 100'000'000'000'000'000;
 
 typedef struct member {
 	const char *name;

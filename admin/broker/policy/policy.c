@@ -81,10 +81,19 @@ static void add_name(relmq__buf *out, const char *name, bool as_pattern)
 	}
 }
 
+/* The scripts' policies are compiled in, so the program and the scripts have one source. */
+static const char work_file[] = {
+#embed "../../../rabbit-policies/work.json" suffix(, 0)
+};
+
+static const char parked_file[] = {
+#embed "../../../rabbit-policies/parked.json" suffix(, 0)
+};
+
 static json_t *load_file(const char *kind, const char *queue)
 {
 	relmq__buf text = { 0 };
-	const char *at = strcmp(kind, "work") == 0 ? relmq__policy_work : relmq__policy_parked;
+	const char *at = strcmp(kind, "work") == 0 ? work_file : parked_file;
 
 	for (const char *placeholder; (placeholder = strstr(at, "@QUEUE")) != NULL;
 	     at = strchr(placeholder + 1, '@') + 1) {

@@ -12,8 +12,6 @@ enum { RELMQ__POLICY_PRIORITY = 100, RELMQ__RABBITMQ_3_12 = 31200, RELMQ__RABBIT
 
 #define RELMQ__PATTERN_SIGNS "\\.^$|?*+()[]{}" /* in a pattern, each needs a backslash */
 
-extern const char relmq__policy_work[], relmq__policy_parked[];
-
 typedef struct relmq__cluster {
 	unsigned version;             /* as relmq__conn_version() */
 	size_t nodes;                 /* 0: not known */

@@ -4,7 +4,7 @@
 
 enum { ACTIONS_READ = 200 };
 
-static const int64_t told_us = INT64_C(86400) * 1'000'000;
+constexpr int64_t told_us = INT64_C(86400) * 1'000'000;
 
 /* Whether the action `a` was cut short recently, and no later action on the same subject has finished. The later
  * actions are those from `newest` up to `a`. A pause is never half done, and makes up for no other action. */

@@ -14,7 +14,7 @@
 #include "records/message/inbox.h"
 
 enum { BUDGET_MS = 500, SAGAS_MS = 250 /* the sagas' share of BUDGET_MS */, SAMPLED_MANY = 100 * RELMQ__ROWS_SAMPLED };
-enum { SHORT_HISTORY = 20000 /* rows, which are counted in about 10 ms */, NEWEST_IDS = 100 };
+enum : int64_t { SHORT_HISTORY = 20000 /* rows, which are counted in about 10 ms */, NEWEST_IDS = 100 };
 enum { SIFTED_LEAST = 4 /* queues */ };
 
 #define IS_PROCESSING "state = " RELMQ__SQL_INBOX_PROCESSING
@@ -151,7 +151,7 @@ static void measure(relmq__db *db, history *h, int64_t deadline_ms, relmq__count
 		return;
 	}
 
-	int64_t guess = all - h->other_rows, most = INT64_C(2) * SHORT_HISTORY; /* the guess can be off by half */
+	int64_t guess = all - h->other_rows, most = 2 * SHORT_HISTORY; /* the guess can be off by half */
 	if (guess <= SHORT_HISTORY) {
 		h->ones = 0;
 		h->rows = sample(db, h->select, most + 1, deadline_ms, &h->ones, counts);

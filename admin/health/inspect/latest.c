@@ -12,8 +12,8 @@
 
 enum { BUDGET_MS = 500 };
 
-_Static_assert((int) RELMQ__LATEST_MAX <= (int) RELMQ__REPORT_SUCCESSES, "a report can fill the list");
-_Static_assert((int) RELMQ__REPORT_NAME_SIZE <= (int) RELMQ__INBOX_TEXT_SIZE, "the list holds a report's id");
+static_assert((int) RELMQ__LATEST_MAX <= (int) RELMQ__REPORT_SUCCESSES, "a report can fill the list");
+static_assert((int) RELMQ__REPORT_NAME_SIZE <= (int) RELMQ__INBOX_TEXT_SIZE, "the list holds a report's id");
 
 /* Adds the facts that `from` has, which is a FROM with a WHERE. False: that table cannot be read. */
 static bool add_facts(relmq__db *db, relmq__latest *l, const char *columns, const char *from, const char *inbox)

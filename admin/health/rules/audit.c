@@ -15,7 +15,7 @@ typedef struct moment {
 /* A time in UTC, with its date unless that is the snapshot's. */
 static moment say_time(const relmq__snapshot *s, int64_t at_us)
 {
-	const int64_t day_us = INT64_C(86'400'000'000);
+	constexpr int64_t day_us = 86'400'000'000;
 	moment m;
 	struct tm utc;
 	time_t at = (time_t) (at_us / 1'000'000);

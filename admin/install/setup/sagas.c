@@ -8,7 +8,7 @@
 #include "program/program.h"
 #include "records/queues/retention.h"
 
-#define USUAL_KEPT_MS (INT64_C(30) * 24 * 3600 * 1000) /* the default of consumer.inbox_retention */
+constexpr int64_t USUAL_KEPT_MS = INT64_C(30) * 24 * 3600 * 1000; /* the default of consumer.inbox_retention */
 
 /* How long the inbox keeps the queue's ids. INT64_MAX: for ever. 0: neither the file nor the database tells. */
 static relmq_code read_kept_ms(relmq__setup *setup, const char *queue, int64_t *kept_ms, relmq_error *err)

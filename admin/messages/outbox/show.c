@@ -17,7 +17,7 @@ enum { PREVIEW_BYTES = 1024, SHOW_ROWS = 100 };
 /* The fields are the table's columns, with held_by after the attempts. The payload's column gives its length, and
  * one more field its first bytes. */
 enum { HELD_BY_AT = RELMQ__OUTBOX_COLUMN_retry_count + 1, PAYLOAD_BYTES = RELMQ__OUTBOX_COLUMN_COUNT, PAYLOAD };
-_Static_assert(RELMQ__OUTBOX_COLUMN_payload == RELMQ__OUTBOX_COLUMN_COUNT - 1, "the payload is the last column");
+static_assert(RELMQ__OUTBOX_COLUMN_payload == RELMQ__OUTBOX_COLUMN_COUNT - 1, "the payload is the last column");
 
 static const relmq__outbox_column *field(int i)
 {

@@ -7,7 +7,7 @@
 #include "base/buf.h"
 
 /** The texts of style.css and live.js, each ended by a NUL. */
-extern const char relmq__page_style[], relmq__page_script[];
+extern const char *const relmq__page_style, *const relmq__page_script;
 
 typedef struct relmq__page_search {
 	const char *text; /* what the user typed: any bytes */

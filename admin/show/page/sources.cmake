@@ -1,23 +1,9 @@
-# The style sheet and the script are compiled in, so the server opens no file.
-foreach(file style.css live.js)
-  get_filename_component(stem ${file} NAME_WE)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/${file})
-  file(READ ${CMAKE_CURRENT_LIST_DIR}/${file} hex HEX)
-  string(REGEX REPLACE "(..)" "'\\\\x\\1'," relmq_page_${stem} "${hex}")
-endforeach()
-file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/page_style.c CONTENT [[
-/* Generated from admin/show/page/style.css and live.js. */
-#include "admin/show/page/page.h"
-const char relmq__page_style[] = { @relmq_page_style@ 0 };
-const char relmq__page_script[] = { @relmq_page_live@ 0 };
-]])
-
 list(APPEND relmq_admin_sources
-    ${PROJECT_BINARY_DIR}/page_style.c
     admin/show/page/body.c
     admin/show/page/chart.c
     admin/show/page/checks.c
     admin/show/page/difference.c
+    admin/show/page/files.c
     admin/show/page/form.c
     admin/show/page/html.c
     admin/show/page/layout.c

@@ -5,7 +5,7 @@
 #include "admin/show/page/acting.h"
 #include "admin/trace/timeline/trace.h"
 
-static const int64_t day_us = 86'400'000'000;
+constexpr int64_t day_us = 86'400'000'000;
 
 /* The tone of an event's name or a place's state. */
 static const char *tone_of(const char *word)

@@ -13,7 +13,7 @@
 
 /* Login proxies add cookies and tokens to the headers. libmicrohttpd copies the cookies, and closes without an answer
  * if the connection's memory runs out, so CONNECTION_BYTES is several times HEADERS_MAX_BYTES. */
-enum { ANSWER_MAX_BYTES = 16 << 20, HEADERS_MAX_BYTES = 128 << 10, CONNECTION_BYTES = 512 << 10 };
+enum : size_t { ANSWER_MAX_BYTES = 16 << 20, HEADERS_MAX_BYTES = 128 << 10, CONNECTION_BYTES = 512 << 10 };
 
 #define POLICY                                                                                              \
 	"default-src 'none'; style-src 'self'; img-src 'self' data:; form-action 'self'; base-uri 'none'; " \
@@ -327,8 +327,8 @@ relmq_code relmq__web_start(relmq__web *web, relmq_error *err)
 	web->daemon = MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC, 0,
 	    NULL, NULL, on_request, web, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
 	    (unsigned) RELMQ__CLIENTS_MAX, MHD_OPTION_NOTIFY_CONNECTION, on_connection, web,
-	    MHD_OPTION_NOTIFY_COMPLETED, on_request_end, web, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-	    (size_t) CONNECTION_BYTES, MHD_OPTION_END);
+	    MHD_OPTION_NOTIFY_COMPLETED, on_request_end, web, MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_BYTES,
+	    MHD_OPTION_END);
 	if (web->daemon == NULL)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0,
 		    "cannot start the HTTP server on %s: check the limits for threads and open files", web->where);

@@ -13,7 +13,7 @@
 #include "db/session.h"
 #include "records/actions/action.h"
 
-#define RELMQ__NO_ROW (UINT64_C(1) << 63) /* set in a handle that is no row id */
+constexpr uint64_t RELMQ__NO_ROW = UINT64_C(1) << 63; /* set in a handle that is no row id */
 
 enum { RELMQ__SELECTION_MAX = 1'000'000 }; /* messages of one action */
 

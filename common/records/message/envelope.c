@@ -14,7 +14,7 @@
 
 enum { SHORTSTR_MAX = 255, PRIORITY_MAX = 255 };
 
-#define EXPIRATION_MAX_MS INT64_C(315'360'000'000) /* ten years: RabbitMQ's bound */
+constexpr int64_t EXPIRATION_MAX_MS = 315'360'000'000; /* ten years: RabbitMQ's bound */
 
 typedef struct draft {
 	relmq__item *item;

@@ -7,7 +7,7 @@
 
 #include "base/minmax.h"
 
-enum {
+enum : long {
 	GROUP = 64, /* transfers of one multi handle; an HTTP/2 connection mostly allows 100 */
 	EVENTS = 256
 };
@@ -66,7 +66,7 @@ CURLM *relmq__http_pool_multi(relmq__http_pool *p, size_t slot)
 
 	(void) curl_multi_setopt(g->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
 	(void) curl_multi_setopt(g->multi, CURLMOPT_SOCKETDATA, g);
-	(void) curl_multi_setopt(g->multi, CURLMOPT_MAXCONNECTS, left < GROUP ? (long) left : (long) GROUP);
+	(void) curl_multi_setopt(g->multi, CURLMOPT_MAXCONNECTS, left < GROUP ? (long) left : GROUP);
 	p->group_count++;
 	return g->multi;
 }

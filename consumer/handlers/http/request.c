@@ -10,7 +10,7 @@
 #include "base/minmax.h"
 #include "consumer/handlers/http/headers.h"
 
-enum {
+enum : long {
 	CONNECT_MS = 5000,            /* for DNS, TCP and TLS together */
 	UPLOAD_BYTES = 16 << 10,      /* with `concurrency`: the smallest upload buffer that libcurl allows */
 	ANSWER_BYTES = 4 << 10,       /* with `concurrency`: the buffer for answers; TLS keeps a larger one */
@@ -124,9 +124,9 @@ static bool set_callbacks(relmq__http_request *r)
 
 static void set_up_for_many(const relmq__http_request *r)
 {
-	(void) RELMQ__HTTP_SET(r->easy, UPLOAD_BUFFERSIZE, (long) UPLOAD_BYTES);
+	(void) RELMQ__HTTP_SET(r->easy, UPLOAD_BUFFERSIZE, UPLOAD_BYTES);
 	if (r->site->tls == NULL) {
-		(void) RELMQ__HTTP_SET(r->easy, BUFFERSIZE, (long) ANSWER_BYTES);
+		(void) RELMQ__HTTP_SET(r->easy, BUFFERSIZE, ANSWER_BYTES);
 		return;
 	}
 	relmq__http_keep_authorities(r->easy, r->site->tls, TRUST_S);

@@ -10,7 +10,7 @@
 #include "consumer/handlers/sql/instant.h"
 #include "json/text.h"
 
-#define DAY_US INT64_C(86'400'000'000)
+constexpr int64_t DAY_US = 86'400'000'000;
 
 enum { ANY_PLACES = -1, SECOND_DIGITS = 6, MILLISECOND_DIGITS = 3 };
 

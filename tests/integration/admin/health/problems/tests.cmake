@@ -11,7 +11,7 @@ target_sources(test_problem_probes PRIVATE ${relmq_http_client} ${PROJECT_SOURCE
     ${PROJECT_SOURCE_DIR}/admin/broker/policy/in_force.c ${PROJECT_SOURCE_DIR}/admin/broker/policy/policy.c
     ${PROJECT_SOURCE_DIR}/admin/broker/policy/foreign.c ${PROJECT_SOURCE_DIR}/admin/broker/policy/nodes.c
     ${PROJECT_SOURCE_DIR}/admin/broker/verify/flaw.c ${PROJECT_SOURCE_DIR}/admin/broker/verify/queue.c
-    ${PROJECT_SOURCE_DIR}/admin/broker/verify/partitions.c ${PROJECT_BINARY_DIR}/policy_files.c)
+    ${PROJECT_SOURCE_DIR}/admin/broker/verify/partitions.c)
 target_link_libraries(test_problem_probes PRIVATE PkgConfig::relmq_curl)
 relmq_integration_test(relay_problems env/testscript)
 relmq_python_test(integration.status_without_broker test_without_broker SERVERS)

@@ -1,0 +1,1 @@
+relmq_unit_test(series)
