@@ -86,7 +86,7 @@ void relmq__admin_stop(void);
  *  checks still run. */
 int relmq__admin_reconcile(const relmq__settings *s, const relmq__args *a);
 /** For --check-config: whether this machine knows the time zones. */
-[[nodiscard]] relmq_code relmq__reconcile_check(const relmq__settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__reconcile_check(const relmq__settings *s, relmq__error *err);
 
 /* --- show/serve/serve.c ---------------------------------------------------------------------- */
 

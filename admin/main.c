@@ -90,7 +90,7 @@ static const relmq__command commands[] = {
 
 /* For --check-config. A handler's missing file gives only a warning: an operator's machine need not have the consumer's
  * files. */
-static relmq_code check_config(const relmq__settings *s, relmq_error *err)
+static relmq_code check_config(const relmq__settings *s, relmq__error *err)
 {
 	if (relmq__consumer_daemon_check(s, err) != RELMQ_OK)
 		LOG_WARN("consumer", "cannot start on this machine: %s", err->text);

@@ -32,9 +32,9 @@ bool relmq__consumer_daemon_has_work(const relmq__settings *s)
 }
 
 static relmq_code open_queue(
-    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err)
+    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	if (relmq__work_queue_configure(q, s, entry, &why) != RELMQ_OK ||
 	    relmq__handler_factory_of(entry)->open(&q->handler, s, entry, &why) != RELMQ_OK)
 		return relmq__work_queue_error(q, &why, err);
@@ -42,9 +42,9 @@ static relmq_code open_queue(
 	return RELMQ_OK;
 }
 
-static relmq_code check_queue(const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err)
+static relmq_code check_queue(const relmq__settings *s, const relmq__consumer_queue *entry, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq__work_queue q = { 0 };
 	const relmq__handler_factory *factory = relmq__handler_factory_of(entry);
 
@@ -55,7 +55,7 @@ static relmq_code check_queue(const relmq__settings *s, const relmq__consumer_qu
 	return code == RELMQ_OK ? code : relmq__work_queue_error(&q, &why, err);
 }
 
-relmq_code relmq__consumer_daemon_check(const relmq__settings *s, relmq_error *err)
+relmq_code relmq__consumer_daemon_check(const relmq__settings *s, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < s->consumer.queue_count && code == RELMQ_OK; i++)
@@ -76,7 +76,7 @@ static void warn_slow(const relmq__work_queue *q)
 
 /* Raises the limit of open files: each call of an http handler may need a socket, and libcurl a few more for each group
  * of calls. The limit is raised only as needed, because child processes inherit it. */
-static relmq_code allow_open_files(const relmq__consumer_settings *s, relmq_error *err)
+static relmq_code allow_open_files(const relmq__consumer_settings *s, relmq__error *err)
 {
 	enum { OTHER_FILES = 256, SPARE_PART = 16 };
 	struct rlimit limit;
@@ -100,7 +100,7 @@ static relmq_code allow_open_files(const relmq__consumer_settings *s, relmq_erro
 	    (unsigned long long) calls, (unsigned long long) least, (unsigned long long) limit.rlim_max);
 }
 
-static relmq_code open_queues(relmq__engine *e, const relmq__settings *s, relmq_error *err)
+static relmq_code open_queues(relmq__engine *e, const relmq__settings *s, relmq__error *err)
 {
 	if (s->consumer.queue_count == 0)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
@@ -131,7 +131,7 @@ static relmq_code open_queues(relmq__engine *e, const relmq__settings *s, relmq_
 	return allow_open_files(&s->consumer, err);
 }
 
-static int exit_status(relmq_code code, const relmq_error *err)
+static int exit_status(relmq_code code, const relmq__error *err)
 {
 	if (code == RELMQ_OK)
 		return RELMQ__EXIT_OK;
@@ -141,7 +141,7 @@ static int exit_status(relmq_code code, const relmq_error *err)
 
 int relmq__consumer_daemon_open(const relmq__settings *s)
 {
-	relmq_error err;
+	relmq__error err;
 	/* If the parent process ignored SIGCHLD, the exit status of children would be lost. */
 	(void) signal(SIGCHLD, SIG_DFL);
 	return exit_status(open_queues(&engine, s, &err), &err);
@@ -149,7 +149,7 @@ int relmq__consumer_daemon_open(const relmq__settings *s)
 
 int relmq__consumer_daemon_call_twice(void)
 {
-	relmq_error err;
+	relmq__error err;
 
 	for (size_t i = 0; i < engine.queue_count; i++) {
 		relmq__work_queue *q = &engine.queues[i];
@@ -182,7 +182,7 @@ int relmq__consumer_daemon_print_twice(void)
 
 int relmq__consumer_daemon_run(const relmq__settings *s)
 {
-	relmq_error err;
+	relmq__error err;
 	engine.settings = s;
 	(void) sigemptyset(&engine.handler_mask);
 	(void) sigaddset(&engine.handler_mask, SIGHUP); /* the reload thread waits for it */

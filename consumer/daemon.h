@@ -7,7 +7,7 @@
 #include "settings/settings.h"
 
 /** For --check-config: contacts no server, and runs no code of a user. */
-[[nodiscard]] relmq_code relmq__consumer_daemon_check(const relmq__settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__consumer_daemon_check(const relmq__settings *s, relmq__error *err);
 /** False if no queue has a handler that a program runs: an `embedded` one runs only in its application. */
 bool relmq__consumer_daemon_has_work(const relmq__settings *s);
 /** Opens the handlers. `s` is borrowed until relmq__consumer_daemon_close(), which must follow even a failure. */

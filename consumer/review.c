@@ -49,7 +49,7 @@ static bool has_json_table_on_parameter(const relmq__sql_template *t)
 
 static void review_statement(const review *r, const relmq__statement *given, const char *key, const char *where)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__sql_statement s;
 	relmq__buf variables = { 0 };
 	relmq_code code = relmq__sql_statement_open(&s, given, &variables, &err);
@@ -101,7 +101,7 @@ static void review_handler(const review *r, const relmq__handler_settings *h)
 /* Several paths look like one value of several parts. Meant that way, they would drop messages that are no repeats. */
 static void review_once_per(const review *r)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__source entity = { 0 };
 
 	if (relmq__identity_parse_entity(&entity, r->queue->once_per, &err) != RELMQ_OK)
@@ -115,7 +115,7 @@ static void review_once_per(const review *r)
 static void review_side(relmq__config_notes *notes, size_t index, const char *side, const char *sql)
 {
 	char path[RELMQ__CONFIG_PATH_SIZE], text[1024];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (sql[0] == '\0' || relmq__select_check(sql, &err) == RELMQ_OK)
 		return;
 	(void) snprintf(path, sizeof(path), "checks[%zu].%s.sql", index, side);
@@ -126,7 +126,7 @@ static void review_side(relmq__config_notes *notes, size_t index, const char *si
 static void review_check(relmq__config_notes *notes, size_t index, const relmq__check_settings *c)
 {
 	char path[RELMQ__CONFIG_PATH_SIZE];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	review_side(notes, index, "expected", c->expected.sql);
 	review_side(notes, index, "found", c->found.sql);
 	(void) snprintf(path, sizeof(path), "checks[%zu].repair", index);
@@ -142,7 +142,7 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
 		const relmq__consumer_queue *q = &s->consumer.queues[i];
 		const review r = { notes, q, i };
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		relmq__source identity = { 0 };
 
 		if (relmq__identity_parse(&identity, q->id_from, &err) != RELMQ_OK)
@@ -165,7 +165,7 @@ void relmq__consumer_warn_of_keys(const relmq__consumer_queue *q)
 }
 
 relmq_code relmq__consumer_prepare(
-    const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line), relmq_error *err)
+    const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line), relmq__error *err)
 {
 	relmq__handler *h = NULL;
 	review_handler(&(review){ .queue = q }, &q->handler);

@@ -14,6 +14,6 @@ void relmq__consumer_warn_of_keys(const relmq__consumer_queue *q);
 /** Has the server prepare the statements of an sql handler, as a consumer does at its start. RELMQ_ECONFIG names the
  *  first statement that the server refuses. For `relmq setup`: also prints the warnings about the statements. */
 [[nodiscard]] relmq_code relmq__consumer_prepare(
-    const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line), relmq_error *err);
+    const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line), relmq__error *err);
 
 #endif

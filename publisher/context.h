@@ -51,6 +51,6 @@ static inline bool relmq__row_is_stale(const relmq__relay *r, const relmq__row *
 void *relmq__wire_main(void *relay);
 void *relmq__table_wire_main(void *relay);
 /** The store thread is the caller. Runs until the relay stops, then ends and joins the thread `wire`. */
-[[nodiscard]] relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err);
+[[nodiscard]] relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq__error *err);
 
 #endif

@@ -17,7 +17,7 @@ int relmq__relay_daemon_check(const relmq__settings *s)
 {
 	relmq__db db = { 0 };
 	relmq__vhost v = { .fits = true };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq__mysql_settings mysql = relmq__lease_bound_session(s, LOCK_WAIT_S);
 	mysql.connect_timeout_ms = relmq__min(mysql.connect_timeout_ms, CHECK_MS);
@@ -48,7 +48,7 @@ bool relmq__relay_daemon_await_check(void)
 
 int relmq__relay_daemon_run(const relmq__settings *s)
 {
-	relmq_error err;
+	relmq__error err;
 	if (relmq__relay_run(&relay, s, &err) == RELMQ_OK)
 		return RELMQ__EXIT_OK;
 	LOG_ERROR("relay", "%s", err.text);

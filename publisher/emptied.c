@@ -8,7 +8,7 @@
 
 enum { REFILL_AFTER_MS = 100 }; /* so that a suite can finish emptying, or write its own rows */
 
-static relmq_code read_creation(relmq__db *db, int64_t *created_s, relmq_error *err)
+static relmq_code read_creation(relmq__db *db, int64_t *created_s, relmq__error *err)
 {
 	return relmq__db_number(db, 0, created_s, err,
 	    "SELECT UNIX_TIMESTAMP(create_time) FROM information_schema.tables"
@@ -17,7 +17,7 @@ static relmq_code read_creation(relmq__db *db, int64_t *created_s, relmq_error *
 
 /* A restore creates the tables anew, and a row of the relay's would stop their load. So new tables count as emptied
  * only once the application has written a message into them. */
-static relmq_code is_emptied(relmq__emptied *e, relmq__db *db, bool *is, relmq_error *err)
+static relmq_code is_emptied(relmq__emptied *e, relmq__db *db, bool *is, relmq__error *err)
 {
 	int64_t created_s = 0, is_used = 1;
 	relmq_code code = read_creation(db, &created_s, err);
@@ -32,7 +32,7 @@ static relmq_code is_emptied(relmq__emptied *e, relmq__db *db, bool *is, relmq_e
 	return code;
 }
 
-static relmq_code refill(relmq__emptied *e, relmq__db *db, bool lacks_leases, relmq_error *err)
+static relmq_code refill(relmq__emptied *e, relmq__db *db, bool lacks_leases, relmq__error *err)
 {
 	relmq_code code = e->had_broker ? relmq__broker_row_refill(db, err) : RELMQ_OK;
 	if (code == RELMQ_OK && lacks_leases)
@@ -46,7 +46,7 @@ static relmq_code refill(relmq__emptied *e, relmq__db *db, bool lacks_leases, re
 	return RELMQ_OK;
 }
 
-relmq_code relmq__emptied_refill(relmq__emptied *e, relmq__db *db, relmq_error *err)
+relmq_code relmq__emptied_refill(relmq__emptied *e, relmq__db *db, relmq__error *err)
 {
 	int64_t leases = 0, brokers = 0, due_ms = e->refill_at_ms;
 	e->refill_at_ms = 0;

@@ -16,6 +16,6 @@ typedef struct relmq__emptied {    /* zero at first */
 } relmq__emptied;
 
 /** Call before each renewal of the leases. If `refill_at_ms` is set afterwards, call again at that time instead. */
-[[nodiscard]] relmq_code relmq__emptied_refill(relmq__emptied *e, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__emptied_refill(relmq__emptied *e, relmq__db *db, relmq__error *err);
 
 #endif

@@ -57,7 +57,7 @@ static void note_held(relmq__lease *l, unsigned shard, uint64_t epoch)
 }
 
 /* Reads which shards this relay owns now. */
-static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
+static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *res;
 	relmq_code code = relmq__db_askf(db, &res, err,
@@ -90,7 +90,7 @@ static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
 }
 
 /* A relay that makes way lets its own row expire, so that the other relays share the shards without it. */
-static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
+static relmq_code renew(relmq__lease *l, relmq__db *db, relmq__error *err)
 {
 	long long us = (long long) l->lease_ms * 1000;
 	long long own_us = l->makes_way ? 0 : us;
@@ -114,7 +114,7 @@ static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
 
 /* Ends the leases of the dead relay `owner`, and then its row in outbox_relay. In this order, a kill in between leaves
  * the dead relay listed, and the next relay repeats the work. */
-static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *err)
+static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq__error *err)
 {
 	static const char *const tables[] = { "outbox_lease", "outbox_relay" };
 	relmq__buf sql = { 0 };
@@ -142,7 +142,7 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 
 /* An expiry that lies more than a lease ahead was written before the database's clock went back, or by another server
  * before a failover. It is cut to one lease from now: a live owner renews in that time, and a dead one's lease ends. */
-static relmq_code cut_far_expiries(const relmq__lease *l, relmq__db *db, relmq_error *err)
+static relmq_code cut_far_expiries(const relmq__lease *l, relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 
@@ -172,7 +172,7 @@ static relmq_code cut_far_expiries(const relmq__lease *l, relmq__db *db, relmq_e
 
 /* Divides 16 shards by the live relays. The remainder goes to the first relays by name, so the shares add up to 16. If
  * each relay rounded up, the last relay could get nothing. */
-static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, relmq_error *err)
+static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, relmq__error *err)
 {
 	static const char sql[] = "SELECT owner FROM outbox_relay WHERE expires_at > NOW(6)";
 	MYSQL_RES *res;
@@ -199,7 +199,7 @@ static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, re
 
 /* While the change to RabbitMQ waits for a queue, a relay that has RabbitMQ must send without a broker, because it may
  * be the only relay. Sets l->turns and fails if this relay must begin anew with or without the broker. */
-static relmq_code follow_awaited(relmq__lease *l, relmq__db *db, relmq_error *err)
+static relmq_code follow_awaited(relmq__lease *l, relmq__db *db, relmq__error *err)
 {
 	relmq_code code = relmq__broker_row_awaited(db, l->vhost, l->awaited, err);
 	l->turns = code == RELMQ_OK && l->without_broker == (l->awaited[0] == '\0');
@@ -212,7 +212,7 @@ static relmq_code follow_awaited(relmq__lease *l, relmq__db *db, relmq_error *er
 
 /* Changes relmq_broker from "none" to RabbitMQ. That ends all relays without a broker, so only a relay that has reached
  * RabbitMQ makes the change. `*chosen`: the outbox uses RabbitMQ. */
-static relmq_code choose_rabbitmq(relmq__lease *l, relmq__db *db, bool *chosen, bool *changed, relmq_error *err)
+static relmq_code choose_rabbitmq(relmq__lease *l, relmq__db *db, bool *chosen, bool *changed, relmq__error *err)
 {
 	relmq__broker_row row;
 	relmq_code code = relmq__broker_row_offer(db, RELMQ__BROKER_RABBITMQ, &row, err);
@@ -228,7 +228,7 @@ static relmq_code choose_rabbitmq(relmq__lease *l, relmq__db *db, bool *chosen, 
 
 /* The row of relmq_broker stays locked until the shards are taken, so `relmq setup` cannot change the broker back in
  * between. No shard is taken if the outbox has just moved to another virtual host. */
-static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, uint64_t *got, relmq_error *err)
+static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, uint64_t *got, relmq__error *err)
 {
 	bool may_take = true, changed = false;
 	relmq__buf own_vhost = { 0 };
@@ -255,7 +255,7 @@ static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, ui
 	return code;
 }
 
-static relmq_code claim(relmq__lease *l, relmq__db *db, unsigned share, relmq_error *err)
+static relmq_code claim(relmq__lease *l, relmq__db *db, unsigned share, relmq__error *err)
 {
 	uint64_t got = 0;
 	relmq_code code = take_shards(l, db, share - l->held_count, &got, err);
@@ -267,7 +267,7 @@ static relmq_code claim(relmq__lease *l, relmq__db *db, unsigned share, relmq_er
 }
 
 /* The relay owns more than its share: its highest shards take no new rows, and are released once empty. */
-static relmq_code drain(relmq__lease *l, relmq__db *db, unsigned share, relmq_error *err)
+static relmq_code drain(relmq__lease *l, relmq__db *db, unsigned share, relmq__error *err)
 {
 	unsigned over = l->held_count - share;
 	relmq_code code = RELMQ_OK;
@@ -334,7 +334,7 @@ static bool lacks_broker(const relmq__lease *l)
 
 /* A relay that lacks its broker gives up its shards only if another relay has a broker, so an outage of the broker
  * itself moves no shard. It stays away until it connects, or no other relay is live. */
-static relmq_code decide_on_making_way(relmq__lease *l, relmq__db *db, relmq_error *err)
+static relmq_code decide_on_making_way(relmq__lease *l, relmq__db *db, relmq__error *err)
 {
 	int64_t others = 0;
 	relmq_code code = lacks_broker(l)
@@ -354,7 +354,7 @@ static relmq_code decide_on_making_way(relmq__lease *l, relmq__db *db, relmq_err
 
 /* RELMQ_ECONFIG: the outbox has another virtual host, and the relay must end. Only a relay that has reached its virtual
  * host records it, so that a misspelt name leaves no trace. */
-static relmq_code follow_vhost(relmq__lease *l, relmq__db *db, const relmq__settings *s, relmq_error *err)
+static relmq_code follow_vhost(relmq__lease *l, relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	relmq__vhost v;
 	relmq_code code = relmq__vhost_compare(db, s, &v, err);
@@ -381,7 +381,7 @@ static relmq_code follow_vhost(relmq__lease *l, relmq__db *db, const relmq__sett
 }
 
 /* Only the first check may write relmq_broker. A later one would record RabbitMQ if the table had just been emptied. */
-static relmq_code follow_none(relmq__lease *l, relmq__db *db, relmq_error *err)
+static relmq_code follow_none(relmq__lease *l, relmq__db *db, relmq__error *err)
 {
 	int64_t is_none = 0;
 	relmq_code code =
@@ -392,7 +392,7 @@ static relmq_code follow_none(relmq__lease *l, relmq__db *db, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
+relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq__error *err)
 {
 	unsigned share = 0;
 	relmq_code code = relmq__emptied_refill(&l->emptied, db, err);
@@ -434,13 +434,13 @@ relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__lease_write_report(const relmq__lease *l, relmq__db *db, const relmq__buf *json, relmq_error *err)
+relmq_code relmq__lease_write_report(const relmq__lease *l, relmq__db *db, const relmq__buf *json, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, "UPDATE outbox_relay SET report = %s:text WHERE owner = %s:text",
 	    relmq__buf_text(json), l->owner);
 }
 
-relmq_code relmq__lease_release_all(relmq__lease *l, relmq__db *db, relmq_error *err)
+relmq_code relmq__lease_release_all(relmq__lease *l, relmq__db *db, relmq__error *err)
 {
 	relmq_code code = relmq__db_runf(
 	    db, NULL, err, "UPDATE outbox_lease SET owner = '', expires_at = NOW(6) WHERE owner = %s:text", l->owner);

@@ -51,12 +51,12 @@ void relmq__lease_note_broker(relmq__lease *l, bool up);
 /** Renew, count the live relays, claim or drain towards the fair share. A few short
  *  transactions. With a claim, a relay with RabbitMQ makes that the outbox's broker: see records/homes/broker_row.h.
  *  @retval RELMQ_ECONFIG the outbox has another broker or virtual host than this relay; or `turns` was set */
-[[nodiscard]] relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq__error *err);
 /** Stores this relay's report in its row of outbox_relay. */
 [[nodiscard]] relmq_code relmq__lease_write_report(
-    const relmq__lease *l, relmq__db *db, const relmq__buf *json, relmq_error *err);
+    const relmq__lease *l, relmq__db *db, const relmq__buf *json, relmq__error *err);
 /** Releases all shards, so that another relay need not wait for the expiry. */
-[[nodiscard]] relmq_code relmq__lease_release_all(relmq__lease *l, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__lease_release_all(relmq__lease *l, relmq__db *db, relmq__error *err);
 /** The settings for a relay's database session, with time-outs that end a hung session well before the lease ends.
  *  Borrows the texts of `s`. */
 relmq__mysql_settings relmq__lease_bound_session(const relmq__settings *s, unsigned lock_wait_s);

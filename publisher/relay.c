@@ -21,7 +21,7 @@ static void log_totals(relmq__relay *r)
 	    (unsigned long long) s.abandoned, (unsigned long long) s.in_doubt);
 }
 
-static relmq_code run_wire_and_store(relmq__relay *r, bool without_broker, relmq_error *err)
+static relmq_code run_wire_and_store(relmq__relay *r, bool without_broker, relmq__error *err)
 {
 	pthread_t wire;
 
@@ -42,7 +42,7 @@ static relmq_code run_wire_and_store(relmq__relay *r, bool without_broker, relmq
 	return code;
 }
 
-static relmq_code run_with_reader(relmq__relay *r, relmq_error *err)
+static relmq_code run_with_reader(relmq__relay *r, relmq__error *err)
 {
 	pthread_t reader;
 
@@ -62,7 +62,7 @@ static relmq_code run_with_reader(relmq__relay *r, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__relay_run(relmq__relay *r, const relmq__settings *settings, relmq_error *err)
+relmq_code relmq__relay_run(relmq__relay *r, const relmq__settings *settings, relmq__error *err)
 {
 	pthread_t doorbell;
 	size_t room = (size_t) settings->publisher.window * RELMQ__WINDOWS_MAX;
@@ -116,7 +116,7 @@ struct relmq_publisher {
 	atomic_bool ran;
 };
 
-relmq_code relmq_publisher_open(relmq_publisher **out, const relmq_publisher_opts *opts, relmq_error *err)
+static relmq_code open_publisher(relmq_publisher **out, const relmq_publisher_opts *opts, relmq__error *err)
 {
 	relmq_publisher_opts o;
 
@@ -141,12 +141,19 @@ relmq_code relmq_publisher_open(relmq_publisher **out, const relmq_publisher_opt
 	return code;
 }
 
+relmq_code relmq_publisher_open(relmq_publisher **out, const relmq_publisher_opts *opts, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(open_publisher(out, opts, &failure), &failure, err);
+}
+
 relmq_code relmq_publisher_run(relmq_publisher *p, relmq_error *err)
 {
-	if (atomic_exchange(&p->ran, true))
-		return relmq__fail(err, RELMQ_ECLOSED, 0, "the relay has run: open another");
-	relmq_error failure = RELMQ_ERROR_INIT;
-	return relmq__error_return(relmq__relay_run(&p->relay, &p->settings, &failure), &failure, err);
+	relmq__error failure = {};
+	relmq_code code = atomic_exchange(&p->ran, true)
+	    ? relmq__fail(&failure, RELMQ_ECLOSED, 0, "the relay has run: open another")
+	    : relmq__relay_run(&p->relay, &p->settings, &failure);
+	return relmq__error_return(code, &failure, err);
 }
 
 void relmq_publisher_stop(relmq_publisher *p)

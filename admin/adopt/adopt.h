@@ -57,7 +57,7 @@ typedef struct relmq__adoption {
 	bool reads;   /* --by reading */
 	bool is_read; /* the table is adopted by reading already */
 	relmq__db db;
-	relmq_error err;
+	relmq__error err;
 	const char *refusal;   /* the whole message, of which err.text may hold only the start; or NULL */
 	uint64_t changed_rows; /* by the last relmq__adopt_run() */
 	void *texts;           /* owns every text of this struct */

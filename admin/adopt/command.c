@@ -227,7 +227,7 @@ static void run(relmq__adoption *a)
 int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args)
 {
 	relmq__mysql_settings long_timeouts = s->mysql; /* counting the rows of an old table can take long */
-	relmq__adoption a = { .args = args, .settings = s, .err = RELMQ_ERROR_INIT };
+	relmq__adoption a = { .args = args, .settings = s, .err = {} };
 
 	if (args->operand_count != 1)
 		return relmq__program_misuse("adopt: name one table, as DATABASE.TABLE");

@@ -184,7 +184,7 @@ static void print_subscribers(relmq__adoption *a)
 {
 	const char *exchange = a->constants[RELMQ__AS_EXCHANGE], *key = a->constants[RELMQ__AS_ROUTING_KEY];
 	relmq__bindings bindings = { 0 };
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 
 	if (exchange == NULL && a->roles[RELMQ__AS_EXCHANGE] != NULL)
 		exchange = relmq__adopt_value(

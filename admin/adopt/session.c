@@ -38,7 +38,7 @@ bool relmq__adopt_ignore_error(relmq__adoption *a, int number)
 {
 	if (a->err.code != RELMQ_EDB || a->err.native != number)
 		return false;
-	a->err = (relmq_error) RELMQ_ERROR_INIT;
+	a->err = (relmq__error){};
 	return true;
 }
 

@@ -207,7 +207,7 @@ static bool move_listed(relmq__adoption *a, batch *b, MYSQL_RES *res, long long 
 		int64_t moved;
 		unsigned tries = 0;
 		do {
-			a->err = (relmq_error) RELMQ_ERROR_INIT;
+			a->err = (relmq__error){};
 			moved = move_batch(a, b);
 		} while (relmq__db_again(&a->db, a->err.code, &tries, CONFLICTS_MAX));
 
@@ -333,8 +333,8 @@ static void begin(relmq__adoption *a)
 	if (a->triggers[RELMQ__STAGE] != NULL || relmq__db_is_outage(a->db.class))
 		return;
 
-	relmq_error why = a->err;
-	a->err = (relmq_error) RELMQ_ERROR_INIT;
+	relmq__error why = a->err;
+	a->err = (relmq__error){};
 	relmq__adopt_unlock(a);
 	remove_marker(a);
 	a->err = why;

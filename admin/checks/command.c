@@ -40,7 +40,7 @@ typedef struct run {
 	bool skipped; /* with --due: the check is not due, or another process runs it */
 } run;
 
-static relmq_code open_session(run *r, relmq_error *err)
+static relmq_code open_session(run *r, relmq__error *err)
 {
 	relmq_code rc = relmq__db_open_any(&r->db, &r->settings->mysql, LOCK_WAIT_S, true, err);
 	if (rc == RELMQ_OK)
@@ -49,7 +49,7 @@ static relmq_code open_session(run *r, relmq_error *err)
 }
 
 /* Whether a check is due is decided under its lock, so that the timers of two machines make one run. */
-static relmq_code begin(run *r, relmq_error *err)
+static relmq_code begin(run *r, relmq__error *err)
 {
 	const relmq__check_settings *check = r->result.check;
 	bool locked = false;
@@ -97,7 +97,7 @@ static bool has_shrunk(const relmq__check_result *r)
 	return !agree && relmq__check_below_half(r);
 }
 
-static relmq_code compare(run *r, relmq_error *err)
+static relmq_code compare(run *r, relmq__error *err)
 {
 	relmq__supervision supervision = {
 		.name = r->result.check->name, .stop = relmq__program_catch_stop(), .db = &r->db
@@ -138,7 +138,7 @@ static bool user_agrees(const run *r)
 	return strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0;
 }
 
-static relmq_code repair(run *r, relmq_error *err)
+static relmq_code repair(run *r, relmq__error *err)
 {
 	const relmq__check_repair *statements = &r->result.check->repair;
 	bool writes = r->options->yes && r->result.outcome == RELMQ__CHECK_DIFFERS &&
@@ -164,7 +164,7 @@ static relmq_code repair(run *r, relmq_error *err)
 }
 
 /* The run is recorded and each repair commits by itself, so from here a signal may end the process at once. */
-static relmq_code show_and_repair(run *r, relmq_error *err)
+static relmq_code show_and_repair(run *r, relmq__error *err)
 {
 	const volatile sig_atomic_t *stop = relmq__program_catch_stop();
 
@@ -183,7 +183,7 @@ static relmq_code show_and_repair(run *r, relmq_error *err)
 
 static void keep_history(run *r, const char *why)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq_code rc = RELMQ_OK;
 
 	bool is_connected = false;
@@ -204,7 +204,7 @@ static void keep_history(run *r, const char *why)
 }
 
 /* Prints the run as one line of JSON. Returns `rc`, or the error of printing. */
-static relmq_code print_json(const run *r, relmq_code rc, relmq_error *err)
+static relmq_code print_json(const run *r, relmq_code rc, relmq__error *err)
 {
 	relmq__buf json = { 0 };
 	bool complete = r->result.id != 0;
@@ -232,7 +232,7 @@ static relmq_code print_json(const run *r, relmq_code rc, relmq_error *err)
 static bool check_run(const relmq__settings *s, const relmq__check_settings *check, const relmq__check_options *options)
 {
 	run r = { .settings = s, .options = options, .result.check = check };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (options->due && check->every_ms == 0)
 		return true;
@@ -262,9 +262,9 @@ static bool check_run(const relmq__settings *s, const relmq__check_settings *che
 
 /* --- the command ----------------------------------------------------------------------------- */
 
-relmq_code relmq__reconcile_check(const relmq__settings *s, relmq_error *err)
+relmq_code relmq__reconcile_check(const relmq__settings *s, relmq__error *err)
 {
-	relmq_error why;
+	relmq__error why;
 	for (size_t i = 0; i < s->check_count; i++)
 		if (relmq__zone_enter(s->checks[i].time_zone, &why) != RELMQ_OK)
 			return relmq__fail(err, why.code, 0, "checks[%zu].%s", i, why.text);

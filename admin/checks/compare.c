@@ -89,7 +89,7 @@ static void phase_unseen(relmq__check_finding *f)
 
 /* --- the comparison -------------------------------------------------------------------------- */
 
-static relmq_code take_group(relmq__sorter *list, bool has_key, group *g, relmq_error *err)
+static relmq_code take_group(relmq__sorter *list, bool has_key, group *g, relmq__error *err)
 {
 	const relmq__check_row *row = relmq__sorter_top(list);
 	relmq_code rc;
@@ -112,7 +112,7 @@ static relmq_code take_group(relmq__sorter *list, bool has_key, group *g, relmq_
 }
 
 /* After the last key both groups are empty. */
-static relmq_code take_lowest_key(merge *m, relmq_error *err)
+static relmq_code take_lowest_key(merge *m, relmq__error *err)
 {
 	const relmq__check_row *e = relmq__sorter_top(m->look.expected), *f = relmq__sorter_top(m->look.found);
 	int order = e != NULL && f != NULL ? relmq__check_order(&e->key, &f->key) : 0;
@@ -140,7 +140,7 @@ static bool is_wanted(int only, uint64_t expected, uint64_t found)
 	}
 }
 
-static relmq_code note(merge *m, const relmq__check_finding *f, relmq_error *err)
+static relmq_code note(merge *m, const relmq__check_finding *f, relmq__error *err)
 {
 	m->run->counts[f->kind]++;
 	m->run->changing += relmq__check_is_changing(f);
@@ -148,7 +148,7 @@ static relmq_code note(merge *m, const relmq__check_finding *f, relmq_error *err
 }
 
 /* Notes `f` in place of the earlier look's entry for the same key. */
-static relmq_code replace_ahead(merge *m, const relmq__check_finding *f, relmq_error *err)
+static relmq_code replace_ahead(merge *m, const relmq__check_finding *f, relmq__error *err)
 {
 	relmq_code rc = note(m, f, err);
 	return rc == RELMQ_OK ? relmq__check_findings_next(m->earlier, &m->ahead, err) : rc;
@@ -156,7 +156,7 @@ static relmq_code replace_ahead(merge *m, const relmq__check_finding *f, relmq_e
 
 /* Notes the previous look's differences before `key` (NULL: all that are left) as unseen, because this look has not met
  * them. */
-static relmq_code note_unseen(merge *m, const relmq__check_value *key, relmq_error *err)
+static relmq_code note_unseen(merge *m, const relmq__check_value *key, relmq__error *err)
 {
 	relmq_code rc = RELMQ_OK;
 	while (
@@ -169,14 +169,14 @@ static relmq_code note_unseen(merge *m, const relmq__check_value *key, relmq_err
 }
 
 /* Both sides have the key once, with equal values. */
-static relmq_code note_agreement(merge *m, relmq_error *err)
+static relmq_code note_agreement(merge *m, relmq__error *err)
 {
 	relmq__check_finding f = *m->ahead;
 	enter(&f, RELMQ__CHECK_OVER, false);
 	return replace_ahead(m, &f, err);
 }
 
-static relmq_code note_difference(merge *m, const relmq__check_row *row, bool known, relmq_error *err)
+static relmq_code note_difference(merge *m, const relmq__check_row *row, bool known, relmq__error *err)
 {
 	const group *e = &m->expected, *f = &m->found;
 	relmq__check_finding now = { .key = relmq__check_row_key(row),
@@ -195,7 +195,7 @@ static relmq_code note_difference(merge *m, const relmq__check_row *row, bool kn
 	return known ? replace_ahead(m, &now, err) : note(m, &now, err);
 }
 
-static relmq_code compare_key(merge *m, relmq_error *err)
+static relmq_code compare_key(merge *m, relmq__error *err)
 {
 	const group *e = &m->expected, *f = &m->found;
 	const relmq__check_row *row = e->count > 0 ? &e->first : &f->first;
@@ -211,7 +211,7 @@ static relmq_code compare_key(merge *m, relmq_error *err)
 	return is_wanted(m->run->check->only, e->count, f->count) ? note_difference(m, row, known, err) : RELMQ_OK;
 }
 
-static relmq_code merge_lists(merge *m, relmq__supervision *supervision, relmq_error *err)
+static relmq_code merge_lists(merge *m, relmq__supervision *supervision, relmq__error *err)
 {
 	relmq_code rc = take_lowest_key(m, err);
 	for (uint64_t keys = 1; rc == RELMQ_OK && m->expected.count + m->found.count > 0; keys++) {
@@ -227,7 +227,7 @@ static relmq_code merge_lists(merge *m, relmq__supervision *supervision, relmq_e
 
 /* Reads both sides once, and replaces the findings of `run`. */
 static relmq_code take_look(
-    const relmq__settings *s, relmq__check_result *run, relmq__supervision *supervision, relmq_error *err)
+    const relmq__settings *s, relmq__check_result *run, relmq__supervision *supervision, relmq__error *err)
 {
 	merge m = { .look.number = ++run->looks, .run = run, .earlier = run->findings };
 
@@ -255,7 +255,7 @@ static uint64_t count_findings(const relmq__check_result *run)
 	return sum;
 }
 
-static relmq_code wait_grace(const relmq__check_result *run, relmq__supervision *supervision, relmq_error *err)
+static relmq_code wait_grace(const relmq__check_result *run, relmq__supervision *supervision, relmq__error *err)
 {
 	int64_t end_ms = relmq__now_ms() + run->check->grace_ms;
 	relmq_code rc = RELMQ_OK;
@@ -284,7 +284,7 @@ static void note_loss(relmq__check_result *run, uint64_t first, uint64_t leaving
 }
 
 relmq_code relmq__check_compare(
-    const relmq__settings *s, relmq__check_result *run, relmq__supervision *supervision, relmq_error *err)
+    const relmq__settings *s, relmq__check_result *run, relmq__supervision *supervision, relmq__error *err)
 {
 	relmq_code rc = take_look(s, run, supervision, err);
 

@@ -27,7 +27,7 @@ const char *relmq__check_kind_name(relmq__check_kind kind)
 	return names[kind];
 }
 
-relmq_code relmq__check_findings_new(relmq__check_findings **out, const char *directory, relmq_error *err)
+relmq_code relmq__check_findings_new(relmq__check_findings **out, const char *directory, relmq__error *err)
 {
 	*out = calloc(1, sizeof(**out));
 	return *out != NULL ? relmq__spill_file_open(&(*out)->file, directory, err) : relmq__fail_nomem(err);
@@ -40,7 +40,7 @@ void relmq__check_findings_free(relmq__check_findings *all)
 	free(all);
 }
 
-relmq_code relmq__check_findings_add(relmq__check_findings *all, const relmq__check_finding *finding, relmq_error *err)
+relmq_code relmq__check_findings_add(relmq__check_findings *all, const relmq__check_finding *finding, relmq__error *err)
 {
 	const head h = { finding->expected_rows, finding->found_rows, finding->kind, (uint16_t) finding->phase,
 		finding->watched };
@@ -62,7 +62,7 @@ relmq_code relmq__check_findings_add(relmq__check_findings *all, const relmq__ch
 	return RELMQ_OK;
 }
 
-relmq_code relmq__check_findings_rewind(relmq__check_findings *all, relmq_error *err)
+relmq_code relmq__check_findings_rewind(relmq__check_findings *all, relmq__error *err)
 {
 	relmq_code rc = relmq__spill_file_flush(&all->file, err);
 	all->reader = (relmq__spill_file_reader){
@@ -71,7 +71,7 @@ relmq_code relmq__check_findings_rewind(relmq__check_findings *all, relmq_error 
 	return rc;
 }
 
-relmq_code relmq__check_findings_next(relmq__check_findings *all, const relmq__check_finding **out, relmq_error *err)
+relmq_code relmq__check_findings_next(relmq__check_findings *all, const relmq__check_finding **out, relmq__error *err)
 {
 	head h;
 	relmq__check_row expected, found;

@@ -6,9 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <relmq/error.h>
-
 #include "admin/checks/row.h"
+#include "base/error.h"
 
 typedef enum relmq__check_kind {
 	RELMQ__CHECK_MISSING = 0,
@@ -51,14 +50,14 @@ const char *relmq__check_kind_name(relmq__check_kind kind);
 
 /** `directory` is borrowed. */
 [[nodiscard]] relmq_code relmq__check_findings_new(
-    relmq__check_findings **out, const char *directory, relmq_error *err);
+    relmq__check_findings **out, const char *directory, relmq__error *err);
 void relmq__check_findings_free(relmq__check_findings *all);
 [[nodiscard]] relmq_code relmq__check_findings_add(
-    relmq__check_findings *all, const relmq__check_finding *finding, relmq_error *err);
+    relmq__check_findings *all, const relmq__check_finding *finding, relmq__error *err);
 /** Begins to read at the first key. May be called any number of times. */
-[[nodiscard]] relmq_code relmq__check_findings_rewind(relmq__check_findings *all, relmq_error *err);
+[[nodiscard]] relmq_code relmq__check_findings_rewind(relmq__check_findings *all, relmq__error *err);
 /** *out is NULL at the end, and otherwise valid until the next call. */
 [[nodiscard]] relmq_code relmq__check_findings_next(
-    relmq__check_findings *all, const relmq__check_finding **out, relmq_error *err);
+    relmq__check_findings *all, const relmq__check_finding **out, relmq__error *err);
 
 #endif

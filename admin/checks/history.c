@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "admin/checks/parts.h"
+#include "base/fit.h"
 #include "db/literal.h"
 #include "db/lock.h"
 #include "db/purger.h"
@@ -15,7 +16,7 @@
 	"INSERT INTO message_check SET name = %s:text, outcome = %d, ended_at = NOW(3)," \
 	" started_at = " RELMQ__TIME_AT("%" PRId64)
 
-relmq_code relmq__check_lock(relmq__db *db, const char *name, bool *taken, relmq_error *err)
+relmq_code relmq__check_lock(relmq__db *db, const char *name, bool *taken, relmq__error *err)
 {
 	relmq__buf lock = { 0 };
 	relmq__sql_addf(&lock, LOCK_NAME, name);
@@ -32,7 +33,7 @@ void relmq__check_unlock(relmq__db *db, const char *name)
 	relmq__buf_free(&lock);
 }
 
-relmq_code relmq__check_begin(relmq__db *db, relmq__check_result *run, int64_t *last_ms, relmq_error *err)
+relmq_code relmq__check_begin(relmq__db *db, relmq__check_result *run, int64_t *last_ms, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 
@@ -55,7 +56,7 @@ relmq_code relmq__check_begin(relmq__db *db, relmq__check_result *run, int64_t *
 	return relmq__db_number(db, 0, &run->started_us, err, "SELECT " RELMQ__EPOCH_US("NOW(3)"));
 }
 
-relmq_code relmq__check_record(relmq__db *db, relmq__check_result *run, const relmq__buf *examples, relmq_error *err)
+relmq_code relmq__check_record(relmq__db *db, relmq__check_result *run, const relmq__buf *examples, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 
@@ -77,20 +78,23 @@ relmq_code relmq__check_record(relmq__db *db, relmq__check_result *run, const re
 	return rc;
 }
 
-relmq_code relmq__check_record_failure(relmq__db *db, const relmq__check_result *run, const char *why, relmq_error *err)
+relmq_code relmq__check_record_failure(
+    relmq__db *db, const relmq__check_result *run, const char *why, relmq__error *err)
 {
+	char error[1024]; /* as the column */
+	(void) relmq__fit_text(error, sizeof(error), "%s", why);
 	return relmq__db_runf(
-	    db, NULL, err, NEW_RUN ", error = %s:text", run->check->name, RELMQ__CHECK_FAILED, run->started_us, why);
+	    db, NULL, err, NEW_RUN ", error = %s:text", run->check->name, RELMQ__CHECK_FAILED, run->started_us, error);
 }
 
 relmq_code relmq__check_amend(
-    relmq__db *db, const relmq__check_result *run, uint64_t repaired, bool accepted, relmq_error *err)
+    relmq__db *db, const relmq__check_result *run, uint64_t repaired, bool accepted, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, "UPDATE message_check SET repaired = %" PRIu64 "%s WHERE id = %" PRIu64,
 	    repaired, accepted ? ", usual_expected = expected_rows, usual_found = found_rows" : "", run->id);
 }
 
-relmq_code relmq__check_purge(relmq__db *db, const char *name, int64_t retention_ms, relmq_error *err)
+relmq_code relmq__check_purge(relmq__db *db, const char *name, int64_t retention_ms, relmq__error *err)
 {
 	int64_t last = 0, complete = 0;
 	if (retention_ms == 0)

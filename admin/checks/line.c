@@ -5,65 +5,44 @@
 
 #include "base/error.h"
 #include "base/utf8.h"
+#include "json/path.h"
 #include "json/text.h"
 
-/* The take functions read checked JSON inside an array, and return the end of the item. */
-static const char *take_string(const char *at, relmq__check_value *item, relmq__buf *decoded)
+static relmq__check_value item_of(relmq__json_value v, relmq__buf *decoded)
 {
-	const char *start = at + 1;
-	bool escaped = false;
+	if (v.kind == RELMQ__JSON_NULL)
+		return (relmq__check_value){};
+	if (v.kind == RELMQ__JSON_TRUE || v.kind == RELMQ__JSON_FALSE)
+		return (relmq__check_value){ v.kind == RELMQ__JSON_TRUE ? "1" : "0", 1, true };
+	if (v.kind == RELMQ__JSON_NUMBER || memchr(v.text, '\\', v.len) == NULL)
+		return (relmq__check_value){ v.text, v.len, v.kind == RELMQ__JSON_NUMBER };
 
-	for (at = start; *at != '"'; at++) {
-		if (*at == '\\') {
-			escaped = true;
-			at++;
-		}
-	}
-
-	*item = (relmq__check_value){ start, (size_t) (at - start), false };
-	if (escaped) {
-		relmq__buf_reset(decoded);
-		relmq__json_unescape(decoded, start, item->len);
-		*item = (relmq__check_value){ decoded->data, decoded->len, false };
-	}
-	return at + 1;
+	relmq__buf_reset(decoded);
+	relmq__json_unescape(decoded, v.text, v.len);
+	return (relmq__check_value){ decoded->data, decoded->len, false };
 }
 
-static const char *take_word(const char *start, relmq__check_value *item)
+static relmq_code take_items(relmq__check_line *line, relmq__json_value array, relmq__error *err)
 {
-	const char *at = start;
-	while (*at > ' ' && *at != ',' && *at != ']')
-		at++;
-
-	if (*start == 't' || *start == 'f')
-		*item = (relmq__check_value){ *start == 't' ? "1" : "0", 1, true };
-	else if (*start != 'n')
-		*item = (relmq__check_value){ start, (size_t) (at - start), true };
-	return at;
-}
-
-static relmq_code take_items(relmq__check_line *line, const char *at, const char *end, relmq_error *err)
-{
-	while (*at != ']') {
-		at = relmq__json_skip_blanks(at + 1, end);
-
-		if (*at == ']' || line->count == RELMQ__CHECK_COLUMNS)
-			return relmq__fail(
-			    err, RELMQ_EINVAL, 0, "must have one to three items: key, value, message id");
-		if (*at == '[' || *at == '{')
+	relmq__json_value v = relmq__json_take_element(&array);
+	while (v.kind != RELMQ__JSON_MISSING && line->count < RELMQ__CHECK_COLUMNS) {
+		if (v.kind == RELMQ__JSON_ARRAY || v.kind == RELMQ__JSON_OBJECT)
 			return relmq__fail(
 			    err, RELMQ_EINVAL, 0, "has an array or object as an item; join its parts into one string");
 
 		unsigned i = line->count++;
-		at = *at == '"' ? take_string(at, &line->items[i], &line->decoded[i]) : take_word(at, &line->items[i]);
+		line->items[i] = item_of(v, &line->decoded[i]);
 		if (line->decoded[i].failed)
 			return relmq__fail_nomem(err);
-		at = relmq__json_skip_blanks(at, end);
+		v = relmq__json_take_element(&array);
 	}
+
+	if (line->count == 0 || v.kind != RELMQ__JSON_MISSING)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "must have one to three items: key, value, message id");
 	return RELMQ_OK;
 }
 
-relmq_code relmq__check_line_parse(relmq__check_line *line, const char *text, size_t len, relmq_error *err)
+relmq_code relmq__check_line_parse(relmq__check_line *line, const char *text, size_t len, relmq__error *err)
 {
 	char why[96] = "no array";
 	const char *end = text + len, *at = relmq__json_skip_blanks(text + relmq__utf8_bom(text, len), end);
@@ -74,7 +53,7 @@ relmq_code relmq__check_line_parse(relmq__check_line *line, const char *text, si
 		return RELMQ_OK;
 
 	if (*at == '[' && relmq__json_check(at, (size_t) (end - at), why, sizeof(why)))
-		return take_items(line, at, end, err);
+		return take_items(line, (relmq__json_value){ RELMQ__JSON_ARRAY, at, (size_t) (end - at) }, err);
 
 	const char *encoding = relmq__utf8_other_encoding(text, len);
 	if (encoding != NULL || !relmq__utf8_ok(text, len))

@@ -3,10 +3,9 @@
 #ifndef RELMQ_ADMIN_CHECKS_LINE_H
 #define RELMQ_ADMIN_CHECKS_LINE_H
 
-#include <relmq/error.h>
-
 #include "admin/checks/row.h"
 #include "base/buf.h"
+#include "base/error.h"
 
 enum { RELMQ__CHECK_COLUMNS = 3 };
 
@@ -19,7 +18,7 @@ typedef struct relmq__check_line {                      /* zeroed before the fir
 /** Parses one line; true and false become the numbers 1 and 0. The error text of RELMQ_EINVAL continues a sentence that
  *  begins like "line 7 ". */
 [[nodiscard]] relmq_code relmq__check_line_parse(
-    relmq__check_line *line, const char *text, size_t len, relmq_error *err);
+    relmq__check_line *line, const char *text, size_t len, relmq__error *err);
 void relmq__check_line_free(relmq__check_line *line);
 
 #endif

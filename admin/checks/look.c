@@ -24,10 +24,10 @@ typedef struct side {
 	pthread_t thread;
 	atomic_bool ended; /* set after `code` and `error` */
 	relmq_code code;
-	relmq_error error;
+	relmq__error error;
 } side;
 
-relmq_code relmq__supervision_tick(relmq__supervision *p, relmq_error *err, const char *fmt, ...)
+relmq_code relmq__supervision_tick(relmq__supervision *p, relmq__error *err, const char *fmt, ...)
 {
 	if (*p->stop)
 		return relmq__fail(err, RELMQ_ECLOSED, 0, "a signal stopped the run");
@@ -48,12 +48,12 @@ relmq_code relmq__supervision_tick(relmq__supervision *p, relmq_error *err, cons
 	return RELMQ_OK;
 }
 
-static relmq_code name_failed_side(const side *d, relmq_error *err)
+static relmq_code name_failed_side(const side *d, relmq__error *err)
 {
 	return relmq__fail(err, d->code, 0, "%s: %s", d->name, d->error.text);
 }
 
-static relmq_code open_side(side *d, const relmq__settings *s, relmq_error *err)
+static relmq_code open_side(side *d, const relmq__settings *s, relmq__error *err)
 {
 	d->code = relmq__sorter_new(&d->sink.sorter, s->reconcile.spill_directory, SORT_BYTES, &d->error);
 	if (d->code == RELMQ_OK && d->settings->sql[0] != '\0')
@@ -63,7 +63,7 @@ static relmq_code open_side(side *d, const relmq__settings *s, relmq_error *err)
 
 /* When one server does not know the check's zone, both sessions get its current offset, so that both show a TIMESTAMP
  * alike. */
-static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq_error *err)
+static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq__error *err)
 {
 	char offset[RELMQ__ZONE_OFFSET_SIZE];
 	const relmq__check_settings *check = sides->run->check;
@@ -87,7 +87,7 @@ static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq_error *err)
 
 /* Chooses one form for the keys and one for the values: the type of a column on either side decides how both sides are
  * read. */
-static relmq_code agree(side sides[SIDES], relmq__normal_form *values, relmq_error *err)
+static relmq_code agree(side sides[SIDES], relmq__normal_form *values, relmq__error *err)
 {
 	bool by_offset = sides[EXPECTED].select.lacks_zone || sides[FOUND].select.lacks_zone;
 	int64_t at_s = sides->run->started_us / 1'000'000;
@@ -116,7 +116,7 @@ static void *read_side(void *arg)
 	return NULL;
 }
 
-static relmq_code time_out(side *d, relmq_error *err)
+static relmq_code time_out(side *d, relmq__error *err)
 {
 	char limit[RELMQ__DURATION_SIZE];
 	relmq__duration_text(d->run->check->timeout_ms, limit);
@@ -125,7 +125,7 @@ static relmq_code time_out(side *d, relmq_error *err)
 	    d->name, limit, atomic_load(&d->sink.rows));
 }
 
-static relmq_code await(side sides[SIDES], relmq__supervision *supervision, relmq_error *err)
+static relmq_code await(side sides[SIDES], relmq__supervision *supervision, relmq__error *err)
 {
 	int64_t deadline_ms = relmq__now_ms() + sides->run->check->timeout_ms;
 	for (;;) {
@@ -159,7 +159,7 @@ static int start_threads(side sides[SIDES])
 	return started;
 }
 
-static relmq_code read_both(side sides[SIDES], relmq__supervision *supervision, relmq_error *err)
+static relmq_code read_both(side sides[SIDES], relmq__supervision *supervision, relmq__error *err)
 {
 	int started = start_threads(sides);
 	relmq_code rc = started == SIDES ? await(sides, supervision, err) : relmq__fail_nomem(err);
@@ -176,7 +176,7 @@ static relmq_code read_both(side sides[SIDES], relmq__supervision *supervision, 
 }
 
 relmq_code relmq__look_read(relmq__look *look, const relmq__settings *s, relmq__check_result *run,
-    relmq__supervision *supervision, relmq_error *err)
+    relmq__supervision *supervision, relmq__error *err)
 {
 	side sides[SIDES] = {
 		{ .name = "expected", .settings = &run->check->expected, .run = run, .look = look->number },

@@ -18,7 +18,7 @@ struct listing {
 	relmq__buf *json;
 };
 
-static relmq_code list_kind(const listing *l, const relmq__check_result *run, relmq__check_kind kind, relmq_error *err)
+static relmq_code list_kind(const listing *l, const relmq__check_result *run, relmq__check_kind kind, relmq__error *err)
 {
 	relmq_code rc = relmq__check_findings_rewind(run->findings, err);
 	for (uint64_t count = 0; rc == RELMQ_OK && count < l->limit && count < run->counts[kind];) {
@@ -118,7 +118,7 @@ static void print_summary(const relmq__check_result *run)
 		    run->usual_expected, run->usual_found);
 }
 
-relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, relmq_error *err)
+relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, relmq__error *err)
 {
 	listing l = { .show = print_line, .limit = limit, .max_bytes = SHORT_BYTES };
 	relmq_code rc = RELMQ_OK;
@@ -168,7 +168,7 @@ static void print_object(const listing *l, const relmq__check_finding *f)
 	relmq__json_flush(l->json, stdout);
 }
 
-static relmq_code add_findings(const listing *l, const char *name, const relmq__check_result *run, relmq_error *err)
+static relmq_code add_findings(const listing *l, const char *name, const relmq__check_result *run, relmq__error *err)
 {
 	relmq_code rc = RELMQ_OK;
 	relmq__json_array(l->json, name);
@@ -178,7 +178,7 @@ static relmq_code add_findings(const listing *l, const char *name, const relmq__
 	return l->json->failed ? relmq__fail_nomem(err) : rc;
 }
 
-relmq_code relmq__check_print_json(const relmq__check_result *run, uint64_t limit, relmq__buf *out, relmq_error *err)
+relmq_code relmq__check_print_json(const relmq__check_result *run, uint64_t limit, relmq__buf *out, relmq__error *err)
 {
 	listing l = { .show = print_object, .limit = limit, .max_bytes = SIZE_MAX, .json = out };
 	relmq__json_uint(out, "expected_rows", run->expected_rows);
@@ -189,7 +189,7 @@ relmq_code relmq__check_print_json(const relmq__check_result *run, uint64_t limi
 	return add_findings(&l, "findings", run, err);
 }
 
-relmq_code relmq__check_examples(const relmq__check_result *run, relmq__buf *out, relmq_error *err)
+relmq_code relmq__check_examples(const relmq__check_result *run, relmq__buf *out, relmq__error *err)
 {
 	listing l = { .show = add_object, .limit = EXAMPLES, .max_bytes = SHORT_BYTES, .json = out };
 	return add_findings(&l, NULL, run, err);

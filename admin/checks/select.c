@@ -127,7 +127,7 @@ enum { WARNINGS_MAX = 65535 }; /* of max_error_count, and of the count that the 
 
 /* Makes the server keep as many warnings as it can. MySQL lets only an administrator raise max_error_count from 1,024,
  * so that refusal is ignored. */
-static relmq_code keep_warnings(relmq__db *db, relmq_error *err)
+static relmq_code keep_warnings(relmq__db *db, relmq__error *err)
 {
 	relmq_code rc = relmq__db_runf(db, NULL, err, "SET sql_notes = 0");
 	if (rc == RELMQ_OK)
@@ -153,7 +153,7 @@ static bool tells_of_cut(long number)
 	return false;
 }
 
-static relmq_code read_warnings(MYSQL_RES *res, unsigned raised, relmq_error *err)
+static relmq_code read_warnings(MYSQL_RES *res, unsigned raised, relmq__error *err)
 {
 	const char *first = "none was kept";
 	unsigned kept = 0;
@@ -175,7 +175,7 @@ static relmq_code read_warnings(MYSQL_RES *res, unsigned raised, relmq_error *er
 }
 
 /* After the last row. Fails when a warning tells of a cut, or when the server has not kept every warning. */
-static relmq_code check_warnings(relmq__db *db, relmq_error *err)
+static relmq_code check_warnings(relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	unsigned raised = mysql_warning_count(db->mysql);
@@ -191,7 +191,7 @@ static relmq_code check_warnings(relmq__db *db, relmq_error *err)
 
 /* --- the session ----------------------------------------------------------------------------- */
 
-static relmq_code copy_socket(relmq__sql_side *q, relmq_error *err)
+static relmq_code copy_socket(relmq__sql_side *q, relmq__error *err)
 {
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
 	int fd = mysql_get_socket(q->db.mysql);
@@ -202,14 +202,14 @@ static relmq_code copy_socket(relmq__sql_side *q, relmq_error *err)
 	return q->socket >= 0 ? RELMQ_OK : relmq__fail(err, RELMQ_ENOMEM, 0, "cannot connect: %s", strerror(errno));
 }
 
-relmq_code relmq__sql_side_set_zone(relmq__sql_side *q, const char *zone, relmq_error *err)
+relmq_code relmq__sql_side_set_zone(relmq__sql_side *q, const char *zone, relmq__error *err)
 {
 	return relmq__db_runf(&q->db, NULL, err, "SET time_zone = %s:text", zone);
 }
 
 /* Fixes NOW() at `at_s`. SET timestamp also reaches views and stored functions, so the SELECT's text is changed only if
  * secure_timestamp forbids that statement. */
-static relmq_code stop_clock(relmq__sql_side *q, int64_t at_s, relmq_error *err)
+static relmq_code stop_clock(relmq__sql_side *q, int64_t at_s, relmq__error *err)
 {
 	relmq_code rc = relmq__db_runf(&q->db, NULL, err, "SET timestamp = %" PRId64, at_s);
 	if (rc != RELMQ_EDB ||
@@ -225,7 +225,7 @@ static relmq_code stop_clock(relmq__sql_side *q, int64_t at_s, relmq_error *err)
 
 /* The server gets the time limit too, so that the SELECT of a killed run ends. The server's own sql_select_limit and
  * group_concat_max_len would cut the list or its values without an error. */
-static relmq_code set_session(relmq__sql_side *q, const relmq__check_result *run, relmq_error *err)
+static relmq_code set_session(relmq__sql_side *q, const relmq__check_result *run, relmq__error *err)
 {
 	int64_t limit_ms = q->settings.read_timeout_ms;
 
@@ -269,7 +269,7 @@ static bool may_be_json(const relmq__sql_side *q, const MYSQL_FIELD *field)
 	return field->type == MYSQL_TYPE_JSON || builds_json(q->sql);
 }
 
-static relmq_code take_columns(relmq__sql_side *q, MYSQL_RES *res, relmq_error *err)
+static relmq_code take_columns(relmq__sql_side *q, MYSQL_RES *res, relmq__error *err)
 {
 	unsigned count = res != NULL ? mysql_num_fields(res) : 0;
 	if (count == 0 || count > RELMQ__CHECK_COLUMNS)
@@ -291,7 +291,7 @@ static relmq_code take_columns(relmq__sql_side *q, MYSQL_RES *res, relmq_error *
 	return RELMQ_OK;
 }
 
-static relmq_code describe_columns(relmq__sql_side *q, relmq_error *err)
+static relmq_code describe_columns(relmq__sql_side *q, relmq__error *err)
 {
 	relmq_code rc;
 	MYSQL_STMT *statement = mysql_stmt_init(q->db.mysql);
@@ -311,7 +311,7 @@ static relmq_code describe_columns(relmq__sql_side *q, relmq_error *err)
 }
 
 relmq_code relmq__sql_side_open(relmq__sql_side *q, const relmq__settings *s, const relmq__check_side *side,
-    const relmq__check_result *run, relmq_error *err)
+    const relmq__check_result *run, relmq__error *err)
 {
 	const relmq__check_server *other = relmq__settings_server(s, side->server);
 	relmq_code rc = relmq__select_check(side->sql, err);
@@ -372,7 +372,7 @@ void relmq__sql_side_cancel(const relmq__sql_side *q)
 		(void) shutdown(q->socket, SHUT_RDWR);
 }
 
-static relmq_code take_rows(relmq__sql_side *q, MYSQL_RES *res, relmq__sink *sink, relmq_error *err)
+static relmq_code take_rows(relmq__sql_side *q, MYSQL_RES *res, relmq__sink *sink, relmq__error *err)
 {
 	relmq__check_value items[RELMQ__CHECK_COLUMNS] = { 0 };
 
@@ -395,7 +395,7 @@ static relmq_code take_rows(relmq__sql_side *q, MYSQL_RES *res, relmq__sink *sin
 	return rc;
 }
 
-relmq_code relmq__sql_side_read(relmq__sql_side *q, relmq__sink *sink, relmq_error *err)
+relmq_code relmq__sql_side_read(relmq__sql_side *q, relmq__sink *sink, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	(void) mysql_thread_init();

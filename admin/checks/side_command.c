@@ -50,7 +50,7 @@ static void write_variables(char v[VARIABLES][VARIABLE_SIZE], const relmq__check
 }
 
 /* Replaces an inherited variable of the same name. */
-static relmq_code set_variable(relmq__child_command *c, char *variable, relmq_error *err)
+static relmq_code set_variable(relmq__child_command *c, char *variable, relmq__error *err)
 {
 	size_t i = 0;
 	while (c->environment[i] != NULL && strncmp(c->environment[i], variable, strcspn(variable, "=") + 1) != 0)
@@ -68,9 +68,9 @@ static relmq_code set_variable(relmq__child_command *c, char *variable, relmq_er
 	return RELMQ_OK;
 }
 
-static relmq_code take_line(reader *r, const char *text, size_t len, relmq_error *err)
+static relmq_code take_line(reader *r, const char *text, size_t len, relmq__error *err)
 {
-	relmq_error why;
+	relmq__error why;
 
 	r->number++;
 	if (relmq__check_line_parse(&r->line, text, len, &why) != RELMQ_OK)
@@ -88,7 +88,7 @@ static relmq_code take_line(reader *r, const char *text, size_t len, relmq_error
 }
 
 /* Leaves an unfinished line in the buffer. */
-static relmq_code take_lines(reader *r, relmq_error *err)
+static relmq_code take_lines(reader *r, relmq__error *err)
 {
 	const char *at = r->text, *end = r->text + r->len;
 
@@ -107,7 +107,7 @@ static relmq_code take_lines(reader *r, relmq_error *err)
 	    r->number + 1, LINE_BYTES - 1);
 }
 
-static relmq_code read_until_exit(reader *r, relmq_error *err)
+static relmq_code read_until_exit(reader *r, relmq__error *err)
 {
 	struct pollfd output = { .fd = r->child.from, .events = POLLIN };
 	while (!atomic_load(&r->sink->cancelled)) {
@@ -130,7 +130,7 @@ static relmq_code read_until_exit(reader *r, relmq_error *err)
 	return relmq__fail(err, RELMQ_ECLOSED, 0, "cancelled");
 }
 
-static relmq_code run_child(reader *r, relmq_error *err)
+static relmq_code run_child(reader *r, relmq__error *err)
 {
 	char how[RELMQ__CHILD_END_SIZE];
 	relmq_code rc = relmq__child_start(&r->child, &r->command, err);
@@ -152,7 +152,7 @@ static relmq_code run_child(reader *r, relmq_error *err)
 }
 
 relmq_code relmq__output_read(
-    const relmq__check_side *side, const relmq__check_result *run, int look, relmq__sink *sink, relmq_error *err)
+    const relmq__check_side *side, const relmq__check_result *run, int look, relmq__sink *sink, relmq__error *err)
 {
 	reader *r = calloc(1, sizeof(*r));
 	if (r == NULL)

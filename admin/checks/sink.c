@@ -4,7 +4,7 @@
 #include "admin/checks/parts.h"
 #include "base/error.h"
 
-static relmq_code too_long(uint64_t number, const char *item, int most, const char *advice, relmq_error *err)
+static relmq_code too_long(uint64_t number, const char *item, int most, const char *advice, relmq__error *err)
 {
 	return relmq__fail(
 	    err, RELMQ_EINVAL, 0, "the %s of row %" PRIu64 " has over %d bytes; %s", item, number, most, advice);
@@ -21,7 +21,7 @@ static void drop_precision(relmq__sink *sink, relmq__check_row *row)
 	row->key = plain;
 }
 
-relmq_code relmq__sink_add(relmq__sink *sink, const relmq__check_value items[RELMQ__CHECK_COLUMNS], relmq_error *err)
+relmq_code relmq__sink_add(relmq__sink *sink, const relmq__check_value items[RELMQ__CHECK_COLUMNS], relmq__error *err)
 {
 	static const char hash[] = "compare a hash such as SHA2(x, 256) instead";
 	char room[RELMQ__FORM_SIZE];

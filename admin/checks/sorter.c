@@ -89,7 +89,7 @@ static void sort(order_entry *e, size_t count, size_t depth, uint64_t *random)
 
 /* --- in the spill file ----------------------------------------------------------------------- */
 
-relmq_code relmq__sorter_new(relmq__sorter **out, const char *directory, size_t memory, relmq_error *err)
+relmq_code relmq__sorter_new(relmq__sorter **out, const char *directory, size_t memory, relmq__error *err)
 {
 	relmq__sorter *s = *out = calloc(1, sizeof(*s));
 	if (s == NULL)
@@ -114,7 +114,7 @@ void relmq__sorter_free(relmq__sorter *s)
 	free(s);
 }
 
-static relmq_code write_row(relmq__sorter *s, const relmq__check_row *row, relmq_error *err)
+static relmq_code write_row(relmq__sorter *s, const relmq__check_row *row, relmq__error *err)
 {
 	char *record = NULL;
 	relmq_code rc = relmq__spill_file_append(&s->file, relmq__check_row_size(row), &record, err);
@@ -123,7 +123,7 @@ static relmq_code write_row(relmq__sorter *s, const relmq__check_row *row, relmq
 	return rc;
 }
 
-static relmq_code end_run(relmq__sorter *s, relmq_error *err)
+static relmq_code end_run(relmq__sorter *s, relmq__error *err)
 {
 	int64_t *ends = realloc(s->ends, (s->runs + 1) * sizeof(*ends));
 	if (ends == NULL)
@@ -134,7 +134,7 @@ static relmq_code end_run(relmq__sorter *s, relmq_error *err)
 	return rc;
 }
 
-static relmq_code spill(relmq__sorter *s, relmq_error *err)
+static relmq_code spill(relmq__sorter *s, relmq__error *err)
 {
 	order_entry *entries = s->memory;
 	relmq_code rc = RELMQ_OK;
@@ -153,7 +153,7 @@ static relmq_code spill(relmq__sorter *s, relmq_error *err)
 	return rc == RELMQ_OK ? end_run(s, err) : rc;
 }
 
-relmq_code relmq__sorter_add(relmq__sorter *s, const relmq__check_row *row, relmq_error *err)
+relmq_code relmq__sorter_add(relmq__sorter *s, const relmq__check_row *row, relmq__error *err)
 {
 	order_entry *entries = s->memory;
 	size_t size = relmq__check_row_size(row);
@@ -190,7 +190,7 @@ const relmq__check_row *relmq__sorter_top(const relmq__sorter *s)
 
 /* The hole at the heap's top sinks to the bottom first, where most rows belong, and the next row then rises from there.
  * That halves the comparisons. */
-relmq_code relmq__sorter_pop(relmq__sorter *s, relmq_error *err)
+relmq_code relmq__sorter_pop(relmq__sorter *s, relmq__error *err)
 {
 	const char *record = NULL;
 	run_reader *w = s->heap[0];
@@ -212,7 +212,7 @@ relmq_code relmq__sorter_pop(relmq__sorter *s, relmq_error *err)
 }
 
 /* Begins to merge the `count` oldest runs. No run is empty. */
-static relmq_code open_ways(relmq__sorter *s, size_t count, relmq_error *err)
+static relmq_code open_ways(relmq__sorter *s, size_t count, relmq__error *err)
 {
 	for (size_t i = 0; i < count; i++, s->merged++) {
 		const char *record = NULL;
@@ -235,7 +235,7 @@ static relmq_code open_ways(relmq__sorter *s, size_t count, relmq_error *err)
 	return RELMQ_OK;
 }
 
-static relmq_code merge_oldest(relmq__sorter *s, size_t count, relmq_error *err)
+static relmq_code merge_oldest(relmq__sorter *s, size_t count, relmq__error *err)
 {
 	relmq_code rc = open_ways(s, count, err);
 	while (rc == RELMQ_OK && s->heap_count > 0) {
@@ -251,7 +251,7 @@ static relmq_code merge_oldest(relmq__sorter *s, size_t count, relmq_error *err)
 	return end_run(s, err);
 }
 
-relmq_code relmq__sorter_finish(relmq__sorter *s, bool *ready, relmq_error *err)
+relmq_code relmq__sorter_finish(relmq__sorter *s, bool *ready, relmq__error *err)
 {
 	relmq_code rc = s->row_count > 0 ? spill(s, err) : RELMQ_OK;
 	size_t readers = relmq__min(s->size / RELMQ__SORTER_RUN_BYTES, WAYS_MAX), left = s->runs - s->merged;

@@ -11,14 +11,14 @@
 #include "base/minmax.h"
 #include "base/temp_file.h"
 
-static relmq_code fail(const relmq__spill_file *t, const char *verb, int why, relmq_error *err)
+static relmq_code fail(const relmq__spill_file *t, const char *verb, int why, relmq__error *err)
 {
 	return relmq__fail_from(err, RELMQ_ENOMEM, 0, RELMQ_FROM_OS, why,
 	    "cannot %s a temporary file in %s: %s; set reconcile.spill_directory to a folder with free space", verb,
 	    t->directory, strerror(why));
 }
 
-relmq_code relmq__spill_file_open(relmq__spill_file *t, const char *directory, relmq_error *err)
+relmq_code relmq__spill_file_open(relmq__spill_file *t, const char *directory, relmq__error *err)
 {
 	*t = (relmq__spill_file){ .fd = relmq__temp_open(directory), .directory = directory };
 	if (t->fd < 0)
@@ -40,7 +40,7 @@ void relmq__spill_file_close(relmq__spill_file *t)
 	t->buffer = NULL;
 }
 
-relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq_error *err)
+relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq__error *err)
 {
 	for (size_t done = 0; done < t->pending;) {
 		ssize_t n = pwrite(t->fd, t->buffer + done, t->pending - done, t->size + (int64_t) done);
@@ -54,7 +54,7 @@ relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__spill_file_append(relmq__spill_file *t, size_t size, char **record, relmq_error *err)
+relmq_code relmq__spill_file_append(relmq__spill_file *t, size_t size, char **record, relmq__error *err)
 {
 	uint32_t head = (uint32_t) size;
 	relmq_code rc =
@@ -80,7 +80,7 @@ static bool has_record(const relmq__spill_file_reader *r, uint32_t *size)
 	return r->end - r->at - sizeof(*size) >= *size;
 }
 
-relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **record, relmq_error *err)
+relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **record, relmq__error *err)
 {
 	uint32_t size = 0;
 

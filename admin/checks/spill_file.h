@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <relmq/error.h>
+#include "base/error.h"
 
 enum { RELMQ__SPILL_BUFFER = 256 * 1024, RELMQ__SPILL_HEAD = sizeof(uint32_t) };
 
@@ -26,15 +26,15 @@ typedef struct relmq__spill_file_reader {
 	size_t at, end; /* the unread part of `buffer`; zero at first */
 } relmq__spill_file_reader;
 
-[[nodiscard]] relmq_code relmq__spill_file_open(relmq__spill_file *t, const char *directory, relmq_error *err);
+[[nodiscard]] relmq_code relmq__spill_file_open(relmq__spill_file *t, const char *directory, relmq__error *err);
 /** Also accepts a zeroed struct. */
 void relmq__spill_file_close(relmq__spill_file *t);
 /** Appends a record, whose `size` bytes the caller then writes to *record. The record must fit the buffer. */
-[[nodiscard]] relmq_code relmq__spill_file_append(relmq__spill_file *t, size_t size, char **record, relmq_error *err);
-[[nodiscard]] relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq_error *err);
+[[nodiscard]] relmq_code relmq__spill_file_append(relmq__spill_file *t, size_t size, char **record, relmq__error *err);
+[[nodiscard]] relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq__error *err);
 /** Frees the disk space before `offset`, where the file system can. */
 void relmq__spill_file_discard(const relmq__spill_file *t, int64_t offset);
 /** *record is NULL at the end, and otherwise valid until the next call. */
-[[nodiscard]] relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **record, relmq_error *err);
+[[nodiscard]] relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **record, relmq__error *err);
 
 #endif

@@ -32,7 +32,7 @@ static bool has_file(const char *zone)
 	return is_zone;
 }
 
-relmq_code relmq__zone_enter(const char *zone, relmq_error *err)
+relmq_code relmq__zone_enter(const char *zone, relmq__error *err)
 {
 	char rule[RELMQ__ZONE_OFFSET_SIZE];
 	if (fnmatch("[-+][01][0-9]:[0-5][0-9]", zone, 0) == 0 && strcmp(zone + 1, "14:00") <= 0) {

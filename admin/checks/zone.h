@@ -4,13 +4,13 @@
 
 #include <stdint.h>
 
-#include <relmq/error.h>
+#include "base/error.h"
 
 enum { RELMQ__ZONE_OFFSET_SIZE = 32, RELMQ__DAY_S = 86400 };
 
 /** Makes `zone` (a name, or an offset such as +08:00) the zone of the process and its children, by the variable TZ. No
  *  other thread may run. RELMQ_ECONFIG: there is no such zone. An accepted zone needs no escaping in SQL. */
-[[nodiscard]] relmq_code relmq__zone_enter(const char *zone, relmq_error *err);
+[[nodiscard]] relmq_code relmq__zone_enter(const char *zone, relmq__error *err);
 /** The offset of the process's zone, in seconds east of UTC, at a time since 1970. */
 int64_t relmq__zone_offset_s(int64_t at_s);
 /** Writes an offset such as "+08:00". */

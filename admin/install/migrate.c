@@ -22,7 +22,7 @@ static int read_target(const char *text, int *target)
 int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 {
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__mysql_settings long_timeouts = s->mysql;
 	const char *to = relmq__args_text(a, "--to"), *indexes = relmq__args_text(a, "--indexes");
 	int target = RELMQ__SCHEMA_BASE;

@@ -34,13 +34,13 @@ typedef struct selection {
 	int64_t count;   /* of the rows that were deleted, or would be */
 } selection;
 
-static relmq_code fail_in_use(const char *retention, relmq_error *err)
+static relmq_code fail_in_use(const char *retention, relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_EINVAL, 0,
 	    "these rows are in use, and a daemon purges them: shorten %s, or retire their queue", retention);
 }
 
-static relmq_code check_sent(relmq__db *db, const relmq__settings *s, relmq_error *err)
+static relmq_code check_sent(relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	int64_t keeps = 0;
 	relmq_code code = relmq__db_number(db, 0, &keeps, err,
@@ -55,7 +55,7 @@ static relmq_code check_sent(relmq__db *db, const relmq__settings *s, relmq_erro
 }
 
 /* A queue whose name in the inbox is `inbox` also needs the claims of its handler's service. */
-static relmq_code check_inbox(const char *inbox, const char *name, relmq_error *err)
+static relmq_code check_inbox(const char *inbox, const char *name, relmq__error *err)
 {
 	char claims[RELMQ__INBOX_TEXT_SIZE];
 	if (!relmq__inbox_handler_name(claims, inbox))
@@ -64,7 +64,8 @@ static relmq_code check_inbox(const char *inbox, const char *name, relmq_error *
 	return used ? fail_in_use("consumer.inbox_retention", err) : RELMQ_OK;
 }
 
-static relmq_code check_ids(const relmq__settings *s, const relmq__queue_rows *rows, const char *name, relmq_error *err)
+static relmq_code check_ids(
+    const relmq__settings *s, const relmq__queue_rows *rows, const char *name, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (const relmq__queue_row *q = rows->all; code == RELMQ_OK && q < rows->all + rows->count; q++)
@@ -76,7 +77,7 @@ static relmq_code check_ids(const relmq__settings *s, const relmq__queue_rows *r
 
 /* The kind may be another service's if its sagas name a queue that the database has, and this configuration lacks. */
 static relmq_code check_sagas(
-    relmq__db *db, const relmq__settings *s, const relmq__queue_rows *rows, const char *name, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const relmq__queue_rows *rows, const char *name, relmq__error *err)
 {
 	MYSQL_RES *queues = NULL;
 	bool used = false;
@@ -98,7 +99,7 @@ static relmq_code check_sagas(
 
 /* Rows that a daemon purges are needed until it does: for a resend, or to recognize a late copy of a message. The
  * database is asked too, because that daemon may have another configuration. */
-static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, const char *name, relmq_error *err)
+static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, const char *name, relmq__error *err)
 {
 	if (k < IDS)
 		return k == SENT ? check_sent(db, s, err) : RELMQ_OK;
@@ -125,7 +126,7 @@ static const char *queue_of(const relmq__arg *o)
 	return strcmp(o->name, "--queue") == 0 ? o->text : NULL;
 }
 
-static relmq_code check_queues(relmq__db *db, const relmq__args *a, relmq_error *err)
+static relmq_code check_queues(relmq__db *db, const relmq__args *a, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < a->option_count; i++) {
@@ -143,7 +144,7 @@ static relmq_code check_queues(relmq__db *db, const relmq__args *a, relmq_error 
 
 /* `relmq resend` also looks for a queue's ids under its earlier name, so the queue's row must say up to when they are
  * gone. Narrows `rows` to that time, because their age is counted anew at each page. */
-static relmq_code record_forgotten(relmq__db *db, const relmq__args *a, relmq__buf *rows, relmq_error *err)
+static relmq_code record_forgotten(relmq__db *db, const relmq__args *a, relmq__buf *rows, relmq__error *err)
 {
 	int64_t until_us = 0;
 
@@ -159,7 +160,8 @@ static relmq_code record_forgotten(relmq__db *db, const relmq__args *a, relmq__b
 }
 
 /* Says what a purge of these ids means for `relmq resend`, which looks under no handler's or retired queue's name. */
-static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char *name, int64_t count, relmq_error *err)
+static relmq_code tell_of_resend(
+    relmq__db *db, const relmq__args *a, const char *name, int64_t count, relmq__error *err)
 {
 	if (relmq__args_has(a, "--queue")) {
 		(void) puts(count > 0
@@ -182,7 +184,7 @@ static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char
 
 /* Chooses the old rows that once_per has written to message_step under a name of the inbox. The steps of relmq/step.h
  * stay, because a program may rely on them for ever. `steps` stays empty if the account cannot read such rows. */
-static relmq_code choose_steps(relmq__db *db, const char *name, int64_t age_s, selection *steps, relmq_error *err)
+static relmq_code choose_steps(relmq__db *db, const char *name, int64_t age_s, selection *steps, relmq__error *err)
 {
 	bool is_readable = false;
 	int64_t any = 0;
@@ -200,7 +202,7 @@ static relmq_code choose_steps(relmq__db *db, const char *name, int64_t age_s, s
 	return code;
 }
 
-static relmq_code count_rows(relmq__db *db, selection *s, relmq_error *err)
+static relmq_code count_rows(relmq__db *db, selection *s, relmq__error *err)
 {
 	if (s->rows.len == 0)
 		return RELMQ_OK;
@@ -208,7 +210,7 @@ static relmq_code count_rows(relmq__db *db, selection *s, relmq_error *err)
 }
 
 /* Deletes in pages, and keeps the action's record alive. */
-static relmq_code delete_rows(relmq__command_action *c, selection *s, bool is_recorded, relmq_error *err)
+static relmq_code delete_rows(relmq__command_action *c, selection *s, bool is_recorded, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 
@@ -229,7 +231,7 @@ static relmq_code delete_rows(relmq__command_action *c, selection *s, bool is_re
 
 /* Deletes as one recorded action, whose subject is `table`, and which counts only that table's rows. */
 static relmq_code purge(
-    relmq__db *db, const relmq__args *a, const char *table, selection *old, selection *steps, relmq_error *err)
+    relmq__db *db, const relmq__args *a, const char *table, selection *old, selection *steps, relmq__error *err)
 {
 	relmq__command_action c;
 
@@ -266,7 +268,7 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 
 	relmq__db db;
 	selection old = { 0 }, steps = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__mysql_settings long_timeouts = s->mysql;
 	const char *name = k >= IDS ? a->operands[0] : "";
 	bool yes = relmq__args_has(a, "--yes");

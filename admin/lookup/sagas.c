@@ -37,7 +37,7 @@ static void copy_row(relmq__seen_saga *saga, MYSQL_ROW row, const unsigned long 
 	(void) snprintf(saga->reason, sizeof(saga->reason), "%s", row[REASON]);
 }
 
-relmq_code relmq__sagas_read(relmq__db *db, const relmq__sagas_query *query, relmq__sagas *out, relmq_error *err)
+relmq_code relmq__sagas_read(relmq__db *db, const relmq__sagas_query *query, relmq__sagas *out, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -68,7 +68,7 @@ relmq_code relmq__sagas_read(relmq__db *db, const relmq__sagas_query *query, rel
 	return items != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-relmq_code relmq__sagas_with_id(relmq__db *db, const char *id, const char *name, relmq__sagas *out, relmq_error *err)
+relmq_code relmq__sagas_with_id(relmq__db *db, const char *id, const char *name, relmq__sagas *out, relmq__error *err)
 {
 	relmq__buf where = { 0 };
 	relmq__sql_addf(&where, "id = %s:bytes", id);
@@ -79,7 +79,7 @@ relmq_code relmq__sagas_with_id(relmq__db *db, const char *id, const char *name,
 }
 
 relmq_code relmq__sagas_in_state(
-    relmq__db *db, relmq__saga_state state, const char *name, size_t limit, relmq__sagas *out, relmq_error *err)
+    relmq__db *db, relmq__saga_state state, const char *name, size_t limit, relmq__sagas *out, relmq__error *err)
 {
 	char where[24];
 	const char *order = state >= RELMQ__SAGA_DONE ? "name DESC, state_at DESC" : "name, state_at";
@@ -87,7 +87,7 @@ relmq_code relmq__sagas_in_state(
 	return relmq__sagas_read(db, &(relmq__sagas_query){ "state", where, order, name, limit, false }, out, err);
 }
 
-relmq_code relmq__sagas_overdue(relmq__db *db, const char *name, size_t limit, relmq__sagas *out, relmq_error *err)
+relmq_code relmq__sagas_overdue(relmq__db *db, const char *name, size_t limit, relmq__sagas *out, relmq__error *err)
 {
 	const relmq__sagas_query query = { "due_at", RELMQ__SAGAS_OVERDUE, "due_at", name, limit, false };
 	return relmq__sagas_read(db, &query, out, err);
@@ -115,7 +115,7 @@ void relmq__saga_kinds_add(relmq__saga_kinds *kinds, const char *name)
 }
 
 /* One query for each kind, because SELECT DISTINCT might read the whole index. */
-relmq_code relmq__saga_kinds_read(relmq__db *db, relmq__saga_state state, relmq__saga_kinds *kinds, relmq_error *err)
+relmq_code relmq__saga_kinds_read(relmq__db *db, relmq__saga_state state, relmq__saga_kinds *kinds, relmq__error *err)
 {
 	char last[RELMQ__SAGA_NAME_MAX + 1] = "";
 	relmq_code code = RELMQ_OK;

@@ -47,24 +47,24 @@ typedef struct relmq__saga_kinds {
 /** This function, relmq__sagas_with_id(), _in_state() and _overdue() append to `out`, which must be freed also after a
  *  failure. */
 [[nodiscard]] relmq_code relmq__sagas_read(
-    relmq__db *db, const relmq__sagas_query *query, relmq__sagas *out, relmq_error *err);
+    relmq__db *db, const relmq__sagas_query *query, relmq__sagas *out, relmq__error *err);
 /** The sagas with this id, with their history. `name` limits them to one kind, and may be NULL. */
 [[nodiscard]] relmq_code relmq__sagas_with_id(
-    relmq__db *db, const char *id, const char *name, relmq__sagas *out, relmq_error *err);
+    relmq__db *db, const char *id, const char *name, relmq__sagas *out, relmq__error *err);
 /** The sagas in one state: oldest first, but DONE and UNDONE ones newest first. */
 [[nodiscard]] relmq_code relmq__sagas_in_state(
-    relmq__db *db, relmq__saga_state state, const char *name, size_t limit, relmq__sagas *out, relmq_error *err);
+    relmq__db *db, relmq__saga_state state, const char *name, size_t limit, relmq__sagas *out, relmq__error *err);
 /** The overdue sagas, oldest first. With a `name`, the server must still read the index entries of other kinds' overdue
  *  sagas. */
 [[nodiscard]] relmq_code relmq__sagas_overdue(
-    relmq__db *db, const char *name, size_t limit, relmq__sagas *out, relmq_error *err);
+    relmq__db *db, const char *name, size_t limit, relmq__sagas *out, relmq__error *err);
 void relmq__sagas_free(relmq__sagas *sagas);
 
 /** Adds a name unless `kinds` has it. */
 void relmq__saga_kinds_add(relmq__saga_kinds *kinds, const char *name);
 /** Adds the kinds that have a saga in this state, with one look into the index for each. */
 [[nodiscard]] relmq_code relmq__saga_kinds_read(
-    relmq__db *db, relmq__saga_state state, relmq__saga_kinds *kinds, relmq_error *err);
+    relmq__db *db, relmq__saga_state state, relmq__saga_kinds *kinds, relmq__error *err);
 
 /** "running" and so on, as options, labels and JSON spell a state. */
 const char *relmq__sagas_state_word(relmq__saga_state state);

@@ -28,7 +28,7 @@ enum { QUESTION, RANK, STATE, SINCE, AT, FAILED, HANDLED, REDIRECTED }; /* the c
 /* The ranks. */
 enum { OF_NOTHING, OF_START, OF_ACTION, OF_PAST, OF_ABANDONED, OF_PARKED, OF_UNSENT, OF_DEFERRED, OF_INBOX };
 
-relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__settings *s, relmq_error *err)
+relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	*f = (relmq__finder){ .db = db, .settings = s };
 	relmq_code code = relmq__schema_has(db, "message_failure", "state", &f->has_failures, err);
@@ -41,7 +41,7 @@ relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__sett
 	return f->queues.unreadable ? RELMQ_OK : code;
 }
 
-relmq_code relmq__finder_require_all(const relmq__finder *f, relmq_error *err)
+relmq_code relmq__finder_require_all(const relmq__finder *f, relmq__error *err)
 {
 	if (f->has_failures && f->has_actions && f->has_losses && !f->queues.unreadable)
 		return RELMQ_OK;
@@ -189,7 +189,7 @@ static void take_row(relmq__where *all, MYSQL_ROW row)
 	w->at_us = n[AT];
 }
 
-relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t count, bool in_outbox, relmq_error *err)
+relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t count, bool in_outbox, relmq__error *err)
 {
 	const char *outbox_index = in_outbox ? relmq__index_to_force(f->db, RELMQ__INDEX_MSG_ID) : NULL;
 	relmq__buf sql = { 0 };
@@ -231,7 +231,7 @@ static bool is_former_name(const relmq__finder *f, const char *name)
 }
 
 relmq_code relmq__where_renamed(
-    relmq__finder *f, const relmq__where *all, size_t count, unsigned *names, relmq_error *err)
+    relmq__finder *f, const relmq__where *all, size_t count, unsigned *names, relmq__error *err)
 {
 	relmq__where *again = calloc(count + 1, sizeof(*again));
 	relmq_code code = again != NULL ? RELMQ_OK : relmq__fail_nomem(err);
@@ -262,7 +262,7 @@ relmq_code relmq__where_renamed(
 
 bool relmq__destination_is_paused(relmq__db *db, const char *exchange, const char *routing_key)
 {
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	int64_t relays = 0;
 	relmq_code code = relmq__db_number(db, 0, &relays, &ignored,
 	    "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6) AND"

@@ -67,20 +67,20 @@ typedef struct relmq__finder {
 
 /** Borrows `db` and `s`. Free `f` also after a failure. */
 [[nodiscard]] relmq_code relmq__finder_open(
-    relmq__finder *f, relmq__db *db, const relmq__settings *s, relmq_error *err);
+    relmq__finder *f, relmq__db *db, const relmq__settings *s, relmq__error *err);
 /** For a command that acts on what it finds. RELMQ_ESCHEMA: a table that the finder has left out cannot be read. */
-[[nodiscard]] relmq_code relmq__finder_require_all(const relmq__finder *f, relmq_error *err);
+[[nodiscard]] relmq_code relmq__finder_require_all(const relmq__finder *f, relmq__error *err);
 void relmq__finder_free(relmq__finder *f);
 /** The queue's name in the inbox, from its row in relmq_layout or else from the configuration; NULL: in neither. */
 const char *relmq__finder_inbox(const relmq__finder *f, const char *queue);
 /** Sets the state and the times of each message in `all`. `in_outbox`: also finds unsent rows, which reads the whole
  *  outbox if its optional index `msg_id` was dropped. */
 [[nodiscard]] relmq_code relmq__where_find(
-    const relmq__finder *f, relmq__where *all, size_t count, bool in_outbox, relmq_error *err);
+    const relmq__finder *f, relmq__where *all, size_t count, bool in_outbox, relmq__error *err);
 /** Counts in names[i] the earlier names under which the inbox has finished all[i]: those that no queue has now, or was
  *  retired with. A copy of such a message may take effect again. */
 [[nodiscard]] relmq_code relmq__where_renamed(
-    relmq__finder *f, const relmq__where *all, size_t count, unsigned *names, relmq_error *err);
+    relmq__finder *f, const relmq__where *all, size_t count, unsigned *names, relmq__error *err);
 
 /* SQL for the id of the row that the outbox's row `o` waits for, or NULL: its key's first FAILED row, or else its first
  * PENDING row, as in publisher/scan/choice.c. The search for the latter can read a shard's whole backlog, so it runs

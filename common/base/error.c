@@ -2,9 +2,10 @@
 #include "base/error.h"
 
 #include <stdarg.h>
-#include <string.h>
+#include <stdio.h>
 
 #include "base/fit.h"
+#include "base/shorten.h"
 
 const char *relmq_code_name(relmq_code code)
 {
@@ -35,20 +36,20 @@ const char *relmq_code_text(relmq_code code)
 }
 
 static void fill(
-    relmq_error *err, relmq_code code, unsigned flags, relmq_origin origin, int native, const char *fmt, va_list args)
+    relmq__error *err, relmq_code code, unsigned flags, relmq_origin origin, int native, const char *fmt, va_list args)
 {
 	if (err == NULL)
 		return;
 
-	memset(err, 0, sizeof(*err));
 	err->code = code;
 	err->flags = flags;
 	err->origin = origin;
 	err->native = native;
+	err->sqlstate[0] = '\0';
 	(void) relmq__fit_vtext(err->text, sizeof(err->text), fmt, args);
 }
 
-relmq_code relmq__fail(relmq_error *err, relmq_code code, unsigned flags, const char *fmt, ...)
+relmq_code relmq__fail(relmq__error *err, relmq_code code, unsigned flags, const char *fmt, ...)
 {
 	va_list args;
 	va_start(args, fmt);
@@ -58,7 +59,7 @@ relmq_code relmq__fail(relmq_error *err, relmq_code code, unsigned flags, const 
 }
 
 relmq_code relmq__fail_from(
-    relmq_error *err, relmq_code code, unsigned flags, relmq_origin origin, int native, const char *fmt, ...)
+    relmq__error *err, relmq_code code, unsigned flags, relmq_origin origin, int native, const char *fmt, ...)
 {
 	va_list args;
 	va_start(args, fmt);
@@ -67,7 +68,18 @@ relmq_code relmq__fail_from(
 	return code;
 }
 
-relmq_code relmq__fail_nomem(relmq_error *err)
+relmq_code relmq__fail_nomem(relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_ENOMEM, RELMQ_F_RETRY, "out of memory");
+}
+
+relmq_code relmq__error_return(relmq_code code, const relmq__error *failure, relmq_error *err)
+{
+	if (code == RELMQ_OK || err == NULL)
+		return code;
+
+	*err = (relmq_error){ failure->code, failure->flags, failure->origin, failure->native, "", "" };
+	(void) snprintf(err->sqlstate, sizeof(err->sqlstate), "%s", failure->sqlstate);
+	relmq__shorten(err->text, sizeof(err->text), failure->text);
+	return code;
 }

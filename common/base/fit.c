@@ -1,4 +1,4 @@
-/* base/fit.c - formats a text, and keeps the whole form of those that a thread has had to shorten. */
+/* base/fit.c - formats a text whole, and then shortens it if it must. */
 #include "base/fit.h"
 
 #include <stdio.h>
@@ -8,51 +8,7 @@
 #include "base/shorten.h"
 #include "base/utf8.h"
 
-enum {
-	REMEMBERED = 4,       /* an error is often wrapped once or twice, and cleaning up may fail too */
-	SHORT_MIN_BYTES = 24, /* less could stand in another text by chance */
-	SHORT_SIZE = 400,
-	WORK_SIZE = 4096
-};
-
-typedef struct shortened {
-	char short_form[SHORT_SIZE]; /* "": the entry is unused */
-	char whole[RELMQ__FIT_WHOLE_SIZE];
-} shortened;
-
-static _Thread_local shortened recent[REMEMBERED]; /* the newest is first */
-
-static void remember(const char *short_form, const char *whole)
-{
-	size_t len = strlen(short_form);
-	if (len < SHORT_MIN_BYTES || len >= SHORT_SIZE)
-		return;
-
-	/* An entry with the same short form gives way, or else the oldest. */
-	size_t leaving = 0;
-	while (leaving < REMEMBERED - 1 && strcmp(recent[leaving].short_form, short_form) != 0)
-		leaving++;
-	memmove(&recent[1], &recent[0], leaving * sizeof(recent[0]));
-
-	memcpy(recent[0].short_form, short_form, len + 1);
-	relmq__shorten(recent[0].whole, sizeof(recent[0].whole), whole);
-}
-
-void relmq__fit_restore(char *text, size_t size)
-{
-	for (const shortened *s = recent; s < recent + REMEMBERED && s->short_form[0] != '\0'; s++) {
-		char *at = strstr(text, s->short_form);
-		if (at == NULL)
-			continue;
-
-		size_t short_len = strlen(s->short_form), whole_len = strlen(s->whole);
-		if (strlen(text) - short_len + whole_len >= size)
-			continue;
-
-		memmove(at + whole_len, at + short_len, strlen(at + short_len) + 1);
-		memcpy(at, s->whole, whole_len);
-	}
-}
+enum { WORK_SIZE = 4096 };
 
 /* For a text that is too long even for `work`, which holds its start. Without memory, that start has to do. */
 __attribute__((format(printf, 2, 0))) static void shorten_huge(char work[WORK_SIZE], const char *fmt, va_list args)
@@ -83,7 +39,6 @@ size_t relmq__fit_vtext(char *to, size_t size, const char *fmt, va_list args)
 		shorten_huge(work, fmt, again);
 	va_end(again);
 
-	relmq__fit_restore(work, sizeof(work));
 	size_t len = strlen(work);
 	if (len < size) {
 		memcpy(to, work, len + 1);
@@ -91,7 +46,6 @@ size_t relmq__fit_vtext(char *to, size_t size, const char *fmt, va_list args)
 	}
 
 	relmq__shorten(to, size, work);
-	remember(to, work);
 	return strlen(to);
 }
 

@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "base/minmax.h"
 
-relmq_code relmq__opts_read(void *to, size_t size, const void *from, const char *init, relmq_error *err)
+relmq_code relmq__opts_read(void *to, size_t size, const void *from, const char *init, relmq__error *err)
 {
 	const unsigned char *bytes = from;
 	size_t given = 0;

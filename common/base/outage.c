@@ -25,7 +25,7 @@ static bool is_new_reason(relmq__outage *o, int native)
 	return true;
 }
 
-void relmq__outage_failed(relmq__outage *o, const relmq_error *err)
+void relmq__outage_failed(relmq__outage *o, const relmq__error *err)
 {
 	int64_t now = relmq__now_ms();
 	if (!o->down)

@@ -5,9 +5,8 @@
 
 #include <stdint.h>
 
-#include <relmq/error.h>
-
 #include "base/backoff.h"
+#include "base/error.h"
 
 enum { RELMQ__OUTAGE_REASONS = 8 }; /* most reasons logged for one outage; reasons often alternate */
 
@@ -28,7 +27,7 @@ typedef struct relmq__outage {
 	}
 
 /** Records a failed attempt: logs a new reason, and sets the time of the next attempt. */
-void relmq__outage_failed(relmq__outage *o, const relmq_error *err);
+void relmq__outage_failed(relmq__outage *o, const relmq__error *err);
 /** Records a successful attempt, which ends the outage. */
 void relmq__outage_over(relmq__outage *o);
 /** Makes the next attempt due now, and the delays short again: the cause of the failures may have gone. */

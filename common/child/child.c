@@ -133,7 +133,7 @@ static void close_parent_ends(relmq__child *c)
 
 static void *log_lines(void *arg);
 
-relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *command, relmq_error *err)
+relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *command, relmq__error *err)
 {
 	int ends[PIPES][2];
 	memset(c, 0, sizeof(*c));

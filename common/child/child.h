@@ -24,7 +24,7 @@ typedef struct relmq__child {
 } relmq__child;
 
 /** Returns at once. If the program cannot be executed, the child exits, and relmq__child_end() tells why. */
-[[nodiscard]] relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *command, relmq_error *err);
+[[nodiscard]] relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *command, relmq__error *err);
 
 /** Whether the child has exited. */
 bool relmq__child_ended(const relmq__child *c);

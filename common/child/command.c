@@ -77,12 +77,12 @@ static char **copy_environment(void)
 	return copy;
 }
 
-static relmq_code refuse(const char *program, const char *why, relmq_error *err)
+static relmq_code refuse(const char *program, const char *why, relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "exec %s: %s", program, why);
 }
 
-static relmq_code check(const relmq__child_command *c, relmq_error *err)
+static relmq_code check(const relmq__child_command *c, relmq__error *err)
 {
 	struct stat st;
 	int why = cannot_execute(c->program);
@@ -97,7 +97,7 @@ static relmq_code check(const relmq__child_command *c, relmq_error *err)
 }
 
 relmq_code relmq__child_command_init(
-    relmq__child_command *c, char *const *words, size_t count, const char *directory, relmq_error *err)
+    relmq__child_command *c, char *const *words, size_t count, const char *directory, relmq__error *err)
 {
 	bool is_path = strchr(words[0], '/') != NULL;
 	*c = (relmq__child_command){ .directory = directory };

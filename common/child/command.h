@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include <relmq/error.h>
+#include "base/error.h"
 
 typedef struct relmq__child_command { /* read-only after init */
 	char *program;                /* the path at which the program was found */
@@ -16,7 +16,7 @@ typedef struct relmq__child_command { /* read-only after init */
 /** Finds the program as a shell does. `words` (at least one) and `directory` are borrowed. RELMQ_ECONFIG: the program
  *  is missing or not executable. Free `c` after a failure too. */
 [[nodiscard]] relmq_code relmq__child_command_init(
-    relmq__child_command *c, char *const *words, size_t count, const char *directory, relmq_error *err);
+    relmq__child_command *c, char *const *words, size_t count, const char *directory, relmq__error *err);
 void relmq__child_command_free(relmq__child_command *c);
 
 #endif

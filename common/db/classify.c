@@ -191,18 +191,18 @@ relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate, 
 	return RELMQ__CAUSED_BY_UNKNOWN;
 }
 
-bool relmq__db_took_too_long(const relmq_error *err)
+bool relmq__db_took_too_long(const relmq__error *err)
 {
 	return err->native == RELMQ__ER_MYSQL_QUERY_TIMEOUT || err->native == RELMQ__ER_MARIADB_STATEMENT_TIMEOUT;
 }
 
-bool relmq__db_met_lock(const relmq_error *err)
+bool relmq__db_met_lock(const relmq__error *err)
 {
 	return err->code == RELMQ_EDB &&
 	    (err->native == ER_LOCK_WAIT_TIMEOUT || err->native == RELMQ__ER_MYSQL_LOCK_NOWAIT);
 }
 
-bool relmq__db_too_many_sessions(const relmq_error *err)
+bool relmq__db_too_many_sessions(const relmq__error *err)
 {
 	return err->code == RELMQ_EDB &&
 	    (err->native == ER_CON_COUNT_ERROR || err->native == ER_TOO_MANY_USER_CONNECTIONS ||

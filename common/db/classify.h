@@ -6,7 +6,7 @@
 #include <errmsg.h>
 #include <mysqld_error.h>
 
-#include <relmq/error.h>
+#include "base/error.h"
 
 /* The server errors that one of the two client libraries has no ER_* name for. */
 enum {
@@ -48,11 +48,11 @@ bool relmq__db_is_signal(const char *sqlstate);
 relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate, const char *text);
 
 /** The server ended a statement that took longer than the session, or the server's owner, allows. */
-bool relmq__db_took_too_long(const relmq_error *err);
+bool relmq__db_took_too_long(const relmq__error *err);
 /** A statement gave up waiting for a lock of another session (or was told not to wait). A deadlock is not meant. */
-bool relmq__db_met_lock(const relmq_error *err);
+bool relmq__db_met_lock(const relmq__error *err);
 /** The server, or the account, has as many sessions as it may have. */
-bool relmq__db_too_many_sessions(const relmq_error *err);
+bool relmq__db_too_many_sessions(const relmq__error *err);
 /** True for the classes that mean an outage. An outage is not a message's fault, so no attempt is charged. */
 bool relmq__db_is_outage(relmq__db_class c);
 

@@ -122,7 +122,7 @@ static const char *maker_at(const MYSQL *mysql, ptrdiff_t shift)
 	return file_at(word);
 }
 
-static relmq_code refuse(const char *subject, unsigned long version, const char *file, relmq_error *err)
+static relmq_code refuse(const char *subject, unsigned long version, const char *file, relmq__error *err)
 {
 	char used[NAME_SIZE], wanted[NAME_SIZE];
 	const char *slash = strrchr(file, '/'), *name = slash != NULL ? slash + 1 : file;
@@ -137,7 +137,7 @@ static relmq_code refuse(const char *subject, unsigned long version, const char 
 	    subject, used, name_of(built_for, wanted));
 }
 
-relmq_code relmq__client_check(const MYSQL *mysql, relmq__client_use use, const char *subject, relmq_error *err)
+relmq_code relmq__client_check(const MYSQL *mysql, relmq__client_use use, const char *subject, relmq__error *err)
 {
 	const char *maker = maker_at(mysql, 0);
 	if (maker != NULL) { /* the layout is as relmq expects, but relmq's calls may go to another library */

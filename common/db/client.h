@@ -12,7 +12,7 @@
 
 #include <mysql.h>
 
-#include <relmq/error.h>
+#include "base/error.h"
 
 /* The kind of statements that relmq will send on a MYSQL. */
 typedef enum relmq__client_use { RELMQ__CLIENT_TEXT, RELMQ__CLIENT_PREPARED } relmq__client_use;
@@ -24,7 +24,7 @@ typedef enum relmq__client_use { RELMQ__CLIENT_TEXT, RELMQ__CLIENT_PREPARED } re
  *  @param subject begins the error text.
  *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: relmq cannot use this MYSQL. The text names both libraries. */
 [[nodiscard]] relmq_code relmq__client_check(
-    const MYSQL *mysql, relmq__client_use use, const char *subject, relmq_error *err);
+    const MYSQL *mysql, relmq__client_use use, const char *subject, relmq__error *err);
 
 /** Logs a warning if a handler is linked with a client library that cannot use relmq's `tx`. Such a handler is not
  *  refused, because it works as long as it calls that library only for connections of its own.

@@ -84,7 +84,7 @@ static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__
 #endif
 
 /* Asks for the file and position at which the binary log ends. MySQL 8.4 knows only SHOW BINARY LOG STATUS. */
-static relmq_code ask_for_end(relmq__db *db, MYSQL_RES **res, relmq_error *err)
+static relmq_code ask_for_end(relmq__db *db, MYSQL_RES **res, relmq__error *err)
 {
 	static const char older[] = "SHOW MASTER STATUS", newer[] = "SHOW BINARY LOG STATUS";
 	relmq_code code = relmq__db_askf(db, res, err, "%s", older);
@@ -95,7 +95,7 @@ static relmq_code ask_for_end(relmq__db *db, MYSQL_RES **res, relmq_error *err)
 
 /* Without the checksum's name a server refuses the reader, and without the capability MariaDB rewrites its GTIDs into
  * statements. The heartbeat also lets the server notice a reader that has gone, and end that reader's thread. */
-static relmq_code set_reader_variables(relmq__db *db, relmq_error *err)
+static relmq_code set_reader_variables(relmq__db *db, relmq__error *err)
 {
 	long long ns = relmq__min(HEARTBEAT_MS, db->settings->read_timeout_ms / 2) * 1'000'000;
 	return relmq__db_runf(db, NULL, err,
@@ -105,7 +105,7 @@ static relmq_code set_reader_variables(relmq__db *db, relmq_error *err)
 }
 
 /* Since 11.4 MariaDB keeps expired logs while too few replicas are connected, and it counts every reader as one. */
-static relmq_code refuse_if_counted_as_replica(relmq__db *db, relmq_error *err)
+static relmq_code refuse_if_counted_as_replica(relmq__db *db, relmq__error *err)
 {
 	int64_t counts = 0;
 	relmq_code code = relmq__db_number(db, 0, &counts, err,
@@ -123,7 +123,7 @@ static relmq_code refuse_if_counted_as_replica(relmq__db *db, relmq_error *err)
 }
 
 static relmq_code read_from(
-    relmq__db *db, MYSQL_RES *res, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq_error *err)
+    relmq__db *db, MYSQL_RES *res, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq__error *err)
 {
 	MYSQL_ROW end = mysql_num_fields(res) >= 2 ? mysql_fetch_row(res) : NULL;
 	if (end == NULL || end[0] == NULL || end[1] == NULL)
@@ -142,7 +142,7 @@ static relmq_code read_from(
  *
  * The server ends an earlier reader that has the same `reader_id`, even a replica. If the log is off or a right is
  * missing, `err` says what to do. */
-static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq_error *err)
+static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	if (!LIBRARY_READS_LOG)
@@ -181,7 +181,7 @@ static bool stop_at_once(void *arg, const unsigned char *event, size_t len)
 	return false;
 }
 
-relmq_code relmq__doorbell_try(relmq__db *db, relmq_error *err)
+relmq_code relmq__doorbell_try(relmq__db *db, relmq__error *err)
 {
 	return binlog_follow(db, new_reader_id(), stop_at_once, NULL, err);
 }
@@ -241,7 +241,7 @@ static bool on_event(void *arg, const unsigned char *event, size_t len)
 	return r->bell->unseen_renewals < GIVE_UP;
 }
 
-static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
+static void listen_once(reader *r, size_t server, uint32_t id, relmq__error *err)
 {
 	const relmq__mysql_settings *mysql = r->bell->mysql;
 	relmq__db db = { 0 };
@@ -278,7 +278,7 @@ void *relmq__doorbell_main(void *doorbell)
 	uint32_t id = new_reader_id();
 
 	for (;;) {
-		relmq_error err;
+		relmq__error err;
 		relmq__queue_wait(r.bell->wake, r.session == 0 ? -1 : (int) relmq__outage_wait_ms(&outage));
 		r.session = r.bell->sessions;
 		size_t server = r.bell->server;

@@ -28,7 +28,7 @@ typedef struct relmq__doorbell { /* the owner sets the first five members */
 } relmq__doorbell;
 
 /** Whether a doorbell could read the log of this session's server. The session can then only be closed. */
-[[nodiscard]] relmq_code relmq__doorbell_try(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__doorbell_try(relmq__db *db, relmq__error *err);
 /** The doorbell's thread, which must block all signals. It connects after the first relmq__doorbell_move(). */
 void *relmq__doorbell_main(void *doorbell);
 /** Points the doorbell at a server. Call for each new session of the owner, with that session's hosts.at. SIZE_MAX ends

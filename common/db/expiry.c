@@ -31,7 +31,7 @@ void relmq__expiry_add_look(relmq__buf *sql, const relmq__expired *e)
 
 /* Locks the oldest rows without waiting. Sets `*until_us` to the time of the newest, or to 0 if one must stay. */
 static relmq_code lock_range(relmq__db *db, relmq__buf *sql, const relmq__expired *e, const relmq__expiry_page *page,
-    int64_t *until_us, relmq_error *err)
+    int64_t *until_us, relmq__error *err)
 {
 	const relmq__expiring *t = e->rows;
 	MYSQL_RES *res = NULL;
@@ -53,7 +53,7 @@ static relmq_code lock_range(relmq__db *db, relmq__buf *sql, const relmq__expire
 /* The server also locks the row behind a range, so the range leaves out the rows of the newest time. No new row comes
  * into it, because that has the time of its INSERT. */
 static relmq_code delete_before(relmq__db *db, relmq__buf *sql, const relmq__expired *e, relmq__expiry_page *page,
-    int64_t until_us, relmq_error *err)
+    int64_t until_us, relmq__error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "DELETE t");
@@ -68,7 +68,7 @@ static relmq_code delete_before(relmq__db *db, relmq__buf *sql, const relmq__exp
 
 /* Deletes most of the page. Deletes nothing if one of its rows is locked by another session, or must stay. */
 static relmq_code delete_range(
-    relmq__db *db, relmq__buf *sql, const relmq__expired *e, relmq__expiry_page *page, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, const relmq__expired *e, relmq__expiry_page *page, relmq__error *err)
 {
 	int64_t until_us = 0;
 
@@ -102,7 +102,7 @@ static void build_lock(relmq__buf *sql, const relmq__expired *e, const relmq__ex
 
 /* Fills the page with the oldest rows that no other session has locked. Locks them, and lists them in p->ids. */
 static relmq_code lock_list(
-    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq_error *err)
+    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	build_lock(&p->sql, e, page);
@@ -122,7 +122,7 @@ static relmq_code lock_list(
 }
 
 static relmq_code delete_list(
-    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq_error *err)
+    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq__error *err)
 {
 	const relmq__expiring *rows = e->rows;
 	size_t found_before = page->found;
@@ -148,7 +148,7 @@ static relmq_code delete_list(
 /* --- a page ----------------------------------------------------------------------------------- */
 
 relmq_code relmq__expiry_delete(
-    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq_error *err)
+    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	page->found = page->deleted = 0;

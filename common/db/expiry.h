@@ -38,6 +38,6 @@ void relmq__expiry_add_look(relmq__buf *sql, const relmq__expired *e);
 /** Locks and deletes one page, inside the caller's transaction, which must have written nothing yet. Uses the purger's
  *  buffers. */
 [[nodiscard]] relmq_code relmq__expiry_delete(
-    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq_error *err);
+    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq__error *err);
 
 #endif

@@ -15,7 +15,7 @@ bool relmq__guest_in_transaction(const MYSQL *mysql)
 }
 
 relmq_code relmq__guest_fail(
-    const char *subject, unsigned number, const char *state, const char *text, relmq_error *err)
+    const char *subject, unsigned number, const char *state, const char *text, relmq__error *err)
 {
 	unsigned retry = relmq__db_classify(number) != RELMQ__DB_PERMANENT ? RELMQ_F_RETRY : 0;
 	(void) relmq__fail_from(
@@ -27,7 +27,7 @@ relmq_code relmq__guest_fail(
 
 /* The flags are stale after an error, whose packet has none, also once a closed statement has cleared that error.
  * libmariadb reads no flags after a reset or a ping either. Each of these leaves no count of affected rows. */
-relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *last_error, relmq_error *err)
+relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *last_error, relmq__error *err)
 {
 	*last_error = mysql_errno(mysql);
 	if (*last_error == 0 && mysql_affected_rows(mysql) != UINT64_MAX)
@@ -54,7 +54,7 @@ relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *las
 
 /* After a deadlock the transaction has ended, and the next statement would commit by itself. With autocommit off it
  * would begin a transaction that lacks the application's earlier changes. */
-relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *err)
+relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq__error *err)
 {
 	static const char ended[] = "an earlier error has ended the transaction: roll back";
 	relmq__db_clear_tls_errors();

@@ -12,13 +12,13 @@ bool relmq__guest_in_transaction(const MYSQL *mysql);
 /** Asks the server for the transaction's state, unless its last answer has told it. `subject` begins an error text.
  *  `last_error` gets the number of the error that may have changed that state, or 0. */
 [[nodiscard]] relmq_code relmq__guest_refresh(
-    MYSQL *mysql, const char *subject, unsigned *last_error, relmq_error *err);
+    MYSQL *mysql, const char *subject, unsigned *last_error, relmq__error *err);
 
 /** Checks that the next statement will belong to the application's transaction. `subject` begins an error text.
  *
  *  @retval RELMQ_ENOTX no transaction is open
  *  @retval RELMQ_EDB   an earlier error has ended the transaction, or the connection is lost */
-[[nodiscard]] relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *err);
+[[nodiscard]] relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq__error *err);
 
 /** Call before text statements in the transaction. Stops a client with automatic reconnect from sending them on a new
  *  connection, where each would commit at once. */
@@ -26,7 +26,7 @@ void relmq__guest_hold(MYSQL *mysql);
 
 /** Fills `err` with RELMQ_EDB and RELMQ_F_TX_LOST, and with RELMQ_F_RETRY unless the error `number` is permanent. */
 relmq_code relmq__guest_fail(
-    const char *subject, unsigned number, const char *state, const char *text, relmq_error *err);
+    const char *subject, unsigned number, const char *state, const char *text, relmq__error *err);
 
 /** Wraps the connection as a session. Never close that session. */
 relmq__db relmq__guest_session(MYSQL *mysql);

@@ -67,7 +67,7 @@ static relmq__db *session_of(const MYSQL *tx)
 	return db;
 }
 
-static relmq_code refuse_connection(relmq_error *err)
+static relmq_code refuse_connection(relmq__error *err)
 {
 	return relmq__fail(
 	    err, RELMQ_EINVAL, 0, "session: `tx` is not the connection of a handler or step that runs on this thread");
@@ -98,7 +98,7 @@ void *relmq_session_get(MYSQL *tx, const void *key)
 	return entry != NULL ? entry->state : NULL;
 }
 
-relmq_code relmq_session_set(MYSQL *tx, const void *key, void *state, relmq_release_fn release, relmq_error *err)
+static relmq_code set_state(MYSQL *tx, const void *key, void *state, relmq_release_fn release, relmq__error *err)
 {
 	relmq__db *db = session_of(tx);
 	if (db == NULL)
@@ -117,6 +117,12 @@ relmq_code relmq_session_set(MYSQL *tx, const void *key, void *state, relmq_rele
 		(*former)->release = NULL;
 	release_entry(former);
 	return RELMQ_OK;
+}
+
+relmq_code relmq_session_set(MYSQL *tx, const void *key, void *state, relmq_release_fn release, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(set_state(tx, key, state, release, &failure), &failure, err);
 }
 
 static void close_statement(void *stmt)
@@ -159,7 +165,7 @@ static bool has_long_data(const MYSQL_STMT *stmt)
 	return false;
 }
 
-relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, relmq_error *err)
+static relmq_code prepare_statement(MYSQL *tx, const char *sql, MYSQL_STMT **out, relmq__error *err)
 {
 	if (out != NULL)
 		*out = NULL;
@@ -188,4 +194,10 @@ relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, r
 
 	*out = stmt;
 	return RELMQ_OK;
+}
+
+relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(prepare_statement(tx, sql, out, &failure), &failure, err);
 }

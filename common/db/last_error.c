@@ -9,7 +9,7 @@
 static unsigned read_first_error(relmq__db *db, NET *error)
 {
 	enum { LEVEL, NUMBER, TEXT };
-	relmq_error ignored; /* the caller looks at the session's own error */
+	relmq__error ignored; /* the caller looks at the session's own error */
 	MYSQL_RES *rows = NULL;
 	if (relmq__db_askf(db, &rows, &ignored, "SHOW WARNINGS") != RELMQ_OK)
 		return 0;
@@ -32,7 +32,7 @@ static unsigned read_first_error(relmq__db *db, NET *error)
 /* Only GET DIAGNOSTICS shows a SQLSTATE, and only through a variable. */
 static void read_sqlstate(relmq__db *db, unsigned place, NET *error)
 {
-	relmq_error ignored; /* the error's number alone tells the cause in many cases */
+	relmq__error ignored; /* the error's number alone tells the cause in many cases */
 	MYSQL_RES *rows = NULL;
 
 	relmq_code code = relmq__db_runf(

@@ -11,7 +11,7 @@
 
 enum { CONFLICT_TRIES = 10 };
 
-relmq_code relmq__db_cluster(relmq__db *db, relmq__primaries *cluster, relmq_error *err)
+relmq_code relmq__db_cluster(relmq__db *db, relmq__primaries *cluster, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	size_t galera = 0;
@@ -38,7 +38,7 @@ relmq_code relmq__db_cluster(relmq__db *db, relmq__primaries *cluster, relmq_err
 
 /* Tries once to take the lease `name` in relmq_lock. Also deletes expired leases, and shortens another owner's lease
  * that a backward clock step has made too long. */
-static relmq_code try_lease(relmq__db *db, const char *name, bool *mine, relmq_error *err)
+static relmq_code try_lease(relmq__db *db, const char *name, bool *mine, relmq__error *err)
 {
 	const char *owner = relmq__renewer_owner(db->leases);
 	int64_t owned = 0;
@@ -57,7 +57,7 @@ static relmq_code try_lease(relmq__db *db, const char *name, bool *mine, relmq_e
 }
 
 /* Waits for the lease until `end_ms`. */
-static relmq_code take_lease(relmq__db *db, const char *name, int64_t end_ms, bool *mine, relmq_error *err)
+static relmq_code take_lease(relmq__db *db, const char *name, int64_t end_ms, bool *mine, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 
@@ -85,9 +85,9 @@ static relmq_code take_lease(relmq__db *db, const char *name, int64_t end_ms, bo
 	    err->native);
 }
 
-relmq_code relmq__lock_take(relmq__db *db, const char *name, int wait_s, bool *mine, relmq_error *err)
+relmq_code relmq__lock_take(relmq__db *db, const char *name, int wait_s, bool *mine, relmq__error *err)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
 	int64_t named = 0, end_ms = relmq__now_ms() + wait_s * INT64_C(1000);
 
@@ -137,7 +137,7 @@ const char *relmq__lock_is_free(relmq__db *db, const char *name, char out[RELMQ_
 
 bool relmq__db_locks_show_liveness(relmq__db *db)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
 	relmq_code code = relmq__db_cluster(db, &cluster, &ignored);
 	if (code != RELMQ_OK || cluster != RELMQ__ONE_PRIMARY)

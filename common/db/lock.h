@@ -15,12 +15,12 @@ typedef enum relmq__primaries {
 } relmq__primaries;
 
 /** Asks whether other servers take writes too. */
-[[nodiscard]] relmq_code relmq__db_cluster(relmq__db *db, relmq__primaries *cluster, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_cluster(relmq__db *db, relmq__primaries *cluster, relmq__error *err);
 
 /* `name` is SQL that gives at most 64 characters. NULL stands for a lack of memory. */
 
 /** Takes a lock, outside any transaction. *mine is false if another session has kept the lock for `wait_s`. */
-[[nodiscard]] relmq_code relmq__lock_take(relmq__db *db, const char *name, int wait_s, bool *mine, relmq_error *err);
+[[nodiscard]] relmq_code relmq__lock_take(relmq__db *db, const char *name, int wait_s, bool *mine, relmq__error *err);
 /** If the release fails, closes the session, which releases all its locks. */
 void relmq__lock_release(relmq__db *db, const char *name);
 

@@ -137,7 +137,7 @@ static bool read_result(MYSQL *mysql, relmq__multi_query_result *r, bool *has_ro
 	return true;
 }
 
-static relmq_code fail_next(relmq__db *db, const relmq__multi_query *multi, relmq_error *err)
+static relmq_code fail_next(relmq__db *db, const relmq__multi_query *multi, relmq__error *err)
 {
 	const relmq__multi_query_result *r = &multi->results[multi->done];
 	return relmq__db_fail_statement(db, multi->sql.data + r->from, r->to - r->from, err);
@@ -154,7 +154,7 @@ static void let_results_gather(size_t left, int64_t *since_us)
 }
 
 /* Sends the statements from multi->done to `last` in one round trip. All surplus results count as those of `last`. */
-static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last, relmq_error *err)
+static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last, relmq__error *err)
 {
 	size_t from = multi->results[multi->done].from;
 	relmq_code code = relmq__db_send(db, multi->sql.data + from, multi->results[last].to - from, err);
@@ -237,7 +237,7 @@ static void drop_answers(relmq__db *db, size_t count)
 }
 
 /* Sends each of the statements from multi->done to `last` as a request of its own, before it reads an answer. */
-static relmq_code run_requests(relmq__db *db, relmq__multi_query *multi, size_t last, relmq_error *err)
+static relmq_code run_requests(relmq__db *db, relmq__multi_query *multi, size_t last, relmq__error *err)
 {
 	const relmq__multi_query_result *first = &multi->results[multi->done];
 	relmq_code code = relmq__db_prepare_to_send(db, multi->sql.data + first->from, first->to - first->from, err);
@@ -258,7 +258,7 @@ static relmq_code run_requests(relmq__db *db, relmq__multi_query *multi, size_t 
 
 /* --- multi-statements ------------------------------------------------------------------------- */
 
-static relmq_code set_option(relmq__db *db, enum enum_mysql_set_option option, relmq_error *err)
+static relmq_code set_option(relmq__db *db, enum enum_mysql_set_option option, relmq__error *err)
 {
 	relmq__db_announce_wait(db);
 	db->state.count = 0; /* the server counts mysql_set_server_option() like a SET */
@@ -272,7 +272,7 @@ static relmq_code set_option(relmq__db *db, enum enum_mysql_set_option option, r
 
 /* Sends two statements as a test: a proxy may accept the multi-statement option and still not pass both on. The second
  * statement reads max_allowed_packet. */
-static relmq_code try_two(relmq__db *db, relmq_error *err)
+static relmq_code try_two(relmq__db *db, relmq__error *err)
 {
 	relmq__multi_query multi = { 0 };
 	(void) relmq__multi_query_say(&multi, "DO 0");
@@ -290,9 +290,9 @@ static relmq_code try_two(relmq__db *db, relmq_error *err)
 	return code;
 }
 
-static relmq_code switch_on(relmq__db *db, relmq_error *err)
+static relmq_code switch_on(relmq__db *db, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq__hosts hosts = db->hosts;
 
 	relmq_code code = set_option(db, MYSQL_OPTION_MULTI_STATEMENTS_ON, &why);
@@ -318,7 +318,7 @@ static relmq_code switch_on(relmq__db *db, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__multi_query_lend(relmq__db *db, relmq_error *err)
+relmq_code relmq__multi_query_lend(relmq__db *db, relmq__error *err)
 {
 	relmq_code code = db->together.on ? set_option(db, MYSQL_OPTION_MULTI_STATEMENTS_OFF, err) : RELMQ_OK;
 	db->together.lent = db->together.stays_off = true;
@@ -397,7 +397,7 @@ static size_t last_of_requests(const relmq__db *db, const relmq__multi_query *mu
 	return last;
 }
 
-static relmq_code run_round_trip(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+static relmq_code run_round_trip(relmq__db *db, relmq__multi_query *multi, relmq__error *err)
 {
 	size_t last = last_of_requests(db, multi);
 	if (last > multi->done)
@@ -411,7 +411,7 @@ static bool is_worth_switching(const relmq__db *db, const relmq__multi_query *mu
 	    multi->count - multi->done >= (db->together.lent ? WORTH_SWITCHING : 2);
 }
 
-relmq_code relmq__multi_query_run(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+relmq_code relmq__multi_query_run(relmq__db *db, relmq__multi_query *multi, relmq__error *err)
 {
 	bool guarded = multi->commits && db->mysql != NULL && db->writable.exempt;
 	relmq_code code = multi->sql.failed ? relmq__fail_nomem(err) : RELMQ_OK;

@@ -70,7 +70,7 @@ void relmq__multi_query_commit(relmq__multi_query *multi);
  *
  *  Takes one round trip for each megabyte, or for each max_allowed_packet if that is less. The session's read time-out
  *  bounds each statement. */
-[[nodiscard]] relmq_code relmq__multi_query_run(relmq__db *db, relmq__multi_query *multi, relmq_error *err);
+[[nodiscard]] relmq_code relmq__multi_query_run(relmq__db *db, relmq__multi_query *multi, relmq__error *err);
 
 /** The most bytes of SQL that one round trip carries. A longer statement is sent alone. */
 size_t relmq__multi_query_room(const relmq__db *db);
@@ -81,7 +81,7 @@ void relmq__multi_query_free(relmq__multi_query *multi);
 
 /** Call before an application's code gets db->mysql: switches multi-statements off, until
  *  relmq__multi_query_end_lending(). */
-[[nodiscard]] relmq_code relmq__multi_query_lend(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__multi_query_lend(relmq__db *db, relmq__error *err);
 /** Lets multi-queries switch multi-statements on again, if that saves more round trips than the switching costs. */
 static inline void relmq__multi_query_end_lending(relmq__db *db)
 {

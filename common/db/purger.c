@@ -10,7 +10,7 @@
 
 enum { PAGE_MIN_MS = 20, ROUND_MIN_MS = 100, ROUND_MAX_MS = 60000, ROUND_PARTS = 10, SOME_PAGES_MS = 200 };
 
-relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq_error *err, const char *fmt, ...)
+relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq__error *err, const char *fmt, ...)
 {
 	relmq__buf sql = { 0 };
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, fmt);
@@ -44,7 +44,7 @@ int64_t relmq__purge_next_round_ms(int64_t retention_ms)
 	return relmq__now_ms() + ms;
 }
 
-bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq_error *err,
+bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq__error *err,
     const char *component, const char *subject)
 {
 	char effect[RELMQ__FALLBACK_TEXT_SIZE];

@@ -18,7 +18,7 @@ typedef enum relmq__pages {
 
 /** Appends a LIMIT to a DELETE or an UPDATE, and repeats the statement while it changes a full page of rows. A changed
  *  row must no longer match. */
-[[nodiscard]] relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq_error *err, const char *fmt, ...)
+[[nodiscard]] relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq__error *err, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
 enum {                         /* the pause after a page, as a multiple of the page's time */
@@ -38,7 +38,7 @@ int64_t relmq__purge_next_page_ms(int64_t began_ms, int factor);
 int64_t relmq__purge_next_round_ms(int64_t retention_ms);
 /** After a failed page. True: the server refused it (a lock, a deadlock, a missing privilege), which only delays the
  *  purge. The first permanent refusal is logged as "`subject` not purged: ...", unless `subject` is NULL. */
-bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq_error *err,
+bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq__error *err,
     const char *component, const char *subject);
 void relmq__purger_free(relmq__purger *p);
 

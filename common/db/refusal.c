@@ -23,7 +23,7 @@ void relmq__db_count_refusal(unsigned number)
 		atomic_fetch_add(&refusals, 1);
 }
 
-void relmq__db_note_right(relmq_code code, const relmq_error *err, const char *effect)
+void relmq__db_note_right(relmq_code code, const relmq__error *err, const char *effect)
 {
 	bool is_denied = code == RELMQ_EDB && err != NULL &&
 	    (err->native == ER_TABLEACCESS_DENIED_ERROR || err->native == ER_COLUMNACCESS_DENIED_ERROR);

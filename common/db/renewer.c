@@ -24,7 +24,7 @@ struct relmq__renewer {
 
 static void write_leases(const relmq__renewer *r, relmq__db *db, bool stopping)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	unsigned tries = 0;
 	relmq_code code =
 	    db->mysql != NULL ? RELMQ_OK : relmq__db_open_any(db, r->settings, LOCK_WAIT_S, true, &ignored);

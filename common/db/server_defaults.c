@@ -59,7 +59,7 @@ static void follow_modes(relmq__db *db, const char *sql_mode)
 }
 
 /* SHOW passes over the name of the level that this server does not know. */
-relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
+relmq_code relmq__server_defaults_read(relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
@@ -88,7 +88,7 @@ relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
 
 enum { COMPARE_MS = 10000 };
 
-static relmq_code hash_globals(relmq__db *db, uint64_t *hash, relmq_error *err)
+static relmq_code hash_globals(relmq__db *db, uint64_t *hash, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
@@ -108,14 +108,14 @@ static relmq_code hash_globals(relmq__db *db, uint64_t *hash, relmq_error *err)
 	return is_refused ? RELMQ_OK : code;
 }
 
-relmq_code relmq__server_defaults_note(relmq__db *db, relmq_error *err)
+relmq_code relmq__server_defaults_note(relmq__db *db, relmq__error *err)
 {
 	return hash_globals(db, &db->globals.hash, err);
 }
 
 void relmq__db_close_if_outdated(relmq__db *db)
 {
-	relmq_error ignored; /* a lost session fails the owner's next statement too */
+	relmq__error ignored; /* a lost session fails the owner's next statement too */
 	uint64_t hash = db->globals.hash;
 	if (db->mysql == NULL || db->globals.compare_at_ms == 0 || relmq__now_ms() < db->globals.compare_at_ms)
 		return;
@@ -139,7 +139,7 @@ static const char *zone_value(const relmq__db *db, const char *zone)
 	return strcmp(zone, "server") == 0 ? db->server_defaults.time_zone : zone;
 }
 
-relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq_error *err)
+relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq__error *err)
 {
 	const char *value = zone_value(db, zone);
 	if (strcmp(value, db->time_zone) == 0)
@@ -151,7 +151,7 @@ relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq_error *err
 	return code;
 }
 
-relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq_error *err)
+relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq__error *err)
 {
 	const char *value = zone_value(db, zone);
 	int64_t is_known = 0;
@@ -171,7 +171,7 @@ relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq_error *er
 bool relmq__server_zone_differs(relmq__db *db)
 {
 	int64_t differs = 0;
-	relmq_error ignored; /* a lost session fails the caller's next statement too */
+	relmq__error ignored; /* a lost session fails the caller's next statement too */
 
 	relmq_code code = relmq__db_number(db, 0, &differs, &ignored,
 	    "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
@@ -184,7 +184,7 @@ bool relmq__db_zone_has_summer_time(relmq__db *db, const char *zone)
 {
 	const char *value = zone_value(db, zone);
 	int64_t offsets = 0;
-	relmq_error ignored; /* a lost session fails the caller's next statement too */
+	relmq__error ignored; /* a lost session fails the caller's next statement too */
 	if (value[0] == '\0')
 		return false;
 
@@ -198,7 +198,7 @@ bool relmq__db_zone_has_summer_time(relmq__db *db, const char *zone)
 
 /* --- the isolation level ---------------------------------------------------------------------- */
 
-relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq_error *err)
+relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq__error *err)
 {
 	level = level == RELMQ__LEVEL_SERVER ? db->server_defaults.level : level;
 	db->isolation.is_held = true;
@@ -218,7 +218,7 @@ static bool begins(const char *sql, size_t len, const char *words)
 }
 
 /* Outside a transaction, a single SELECT reads the same rows at every level from READ COMMITTED up. */
-relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq__error *err)
 {
 	if (db->isolation.is_held || db->mysql == NULL)
 		return RELMQ_OK;

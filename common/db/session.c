@@ -39,7 +39,7 @@ static bool lacks_right(unsigned number)
 }
 
 static relmq_code fail_as(
-    relmq__db *db, unsigned number, const char *state, const char *doing, const char *text, relmq_error *err)
+    relmq__db *db, unsigned number, const char *state, const char *doing, const char *text, relmq__error *err)
 {
 	db->class = relmq__db_classify(number);
 	if (number == RELMQ__ER_MYSQL_CLIENT_IDLE && db->is_mariadb)
@@ -54,16 +54,14 @@ static relmq_code fail_as(
 	if (err == NULL)
 		return RELMQ_EDB;
 
-	char line[RELMQ__FIT_WHOLE_SIZE];
-	(void) relmq__fit_text(line, sizeof(line), "%s: error %u: %s", doing, number, text);
-	make_one_line(line);
-
-	(void) relmq__fail_from(err, RELMQ_EDB, flags, RELMQ_FROM_MYSQL, (int) number, "%s", line);
+	(void) relmq__fail_from(
+	    err, RELMQ_EDB, flags, RELMQ_FROM_MYSQL, (int) number, "%s: error %u: %s", doing, number, text);
+	make_one_line(err->text);
 	(void) snprintf(err->sqlstate, sizeof(err->sqlstate), "%s", state);
 	return RELMQ_EDB;
 }
 
-static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
+static relmq_code fail_last(relmq__db *db, const char *doing, relmq__error *err)
 {
 	if (db->mysql == NULL)
 		return fail_as(db, CR_SERVER_GONE_ERROR, "HY000", doing, "not connected", err);
@@ -87,9 +85,9 @@ static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 }
 
 /* An error that means an outage names the server. */
-relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err)
+relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq__error *err)
 {
-	char at[128];
+	char at[RELMQ__ERROR_TEXT_SIZE];
 	unsigned number = db->mysql != NULL ? mysql_errno(db->mysql) : 0;
 	if (number == CR_SERVER_LOST && db->settings != NULL)
 		db->timed_out |= relmq__now_ms() - db->used_ms >= db->settings->read_timeout_ms;
@@ -101,7 +99,7 @@ relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err)
 }
 
 /* Only a deadlock ends the transaction, which the next reply shows. */
-bool relmq__db_lost_auto_increment(relmq__db *db, relmq_error *err)
+bool relmq__db_lost_auto_increment(relmq__db *db, relmq__error *err)
 {
 	MYSQL *m = db->mysql;
 	if (m == NULL || mysql_errno(m) != ER_AUTOINC_READ_FAILED || db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
@@ -125,7 +123,7 @@ void relmq__db_put_error_back(MYSQL *mysql, const NET *last)
 	memcpy(mysql->net.sqlstate, last->sqlstate, sizeof(last->sqlstate));
 }
 
-relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err)
+relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq__error *err)
 {
 	return fail_as(db, ER_READ_ONLY_MODE, "HY000", doing, "the server is read-only", err);
 }
@@ -221,7 +219,7 @@ static unsigned bound_lock_wait(const relmq__mysql_settings *s, unsigned wanted_
 	return lock_s > 0 ? lock_s : 1;
 }
 
-relmq_code relmq__db_limit_lock_waits(relmq__db *db, bool on, relmq_error *err)
+relmq_code relmq__db_limit_lock_waits(relmq__db *db, bool on, relmq__error *err)
 {
 	unsigned wait_s = on ? 1 : db->usual_lock_wait_s;
 	if (wait_s == db->lock_wait_s)
@@ -255,7 +253,7 @@ static const char *silence_limits(const relmq__db *db, char sql[SILENCE_SIZE])
 	return sql;
 }
 
-relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq_error *err)
+relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq__error *err)
 {
 	char limits[SILENCE_SIZE];
 	if (on == db->limits_silence)
@@ -290,7 +288,7 @@ const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTI
 	return sql;
 }
 
-static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *doing, relmq_error *err)
+static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *doing, relmq__error *err)
 {
 	/* The isolation level gets a statement of its own, because its variable's name differs between servers. */
 	static const char isolation[] = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED";
@@ -323,7 +321,7 @@ static bool splits_reads(relmq__db *db)
 }
 
 /* relmq leaves a replica even if the account could write there. */
-static relmq_code refuse_read_only(relmq__db *db, const char *doing, relmq_error *err)
+static relmq_code refuse_read_only(relmq__db *db, const char *doing, relmq__error *err)
 {
 	bool may_have_group = db->settings->host_count > 1 && !db->is_mariadb;
 	relmq__answer answer =
@@ -367,7 +365,7 @@ static const char *describe(const relmq__db *db, const char *remark, char *doing
 	return doing;
 }
 
-static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_cleartext, relmq_error *err)
+static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_cleartext, relmq__error *err)
 {
 	char doing[320];
 	const relmq__mysql_settings *s = db->settings;
@@ -412,7 +410,7 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_clear
 	return RELMQ_OK;
 }
 
-static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
+static relmq_code log_in_with_any(relmq__db *db, relmq__error *err)
 {
 	relmq__login login;
 	relmq__login_mysql(&login, db->settings);
@@ -434,7 +432,7 @@ static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
 }
 
 static relmq_code open_next(
-    relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, bool to_write, relmq_error *err)
+    relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, bool to_write, relmq__error *err)
 {
 	char doing[320];
 	*db = (relmq__db){ .settings = s, .hosts = db->hosts };
@@ -463,13 +461,13 @@ static relmq_code open_next(
 	return code;
 }
 
-relmq_code relmq__db_open(relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, relmq_error *err)
+relmq_code relmq__db_open(relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, relmq__error *err)
 {
 	return open_next(db, s, lock_wait_s, true, err);
 }
 
 static relmq_code try_each(relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, bool to_write,
-    bool *read_only, relmq_error *err)
+    bool *read_only, relmq__error *err)
 {
 	size_t left = s->host_count > 0 ? s->host_count : 1;
 	relmq_code code = open_next(db, s, lock_wait_s, to_write, err);
@@ -486,9 +484,9 @@ static relmq_code try_each(relmq__db *db, const relmq__mysql_settings *s, unsign
 }
 
 relmq_code relmq__db_open_any(
-    relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, bool to_write, relmq_error *err)
+    relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, bool to_write, relmq__error *err)
 {
-	relmq_error last;
+	relmq__error last;
 	bool read_only = false;
 
 	*db = (relmq__db){ .settings = s };
@@ -508,7 +506,7 @@ relmq_code relmq__db_open_any(
 void relmq__db_log_less(relmq__db *db)
 {
 	static atomic_flag told = ATOMIC_FLAG_INIT;
-	relmq_error err;
+	relmq__error err;
 	if (!db->settings->minimal_row_images)
 		return;
 	if (relmq__db_runf(db, NULL, &err, "SET SESSION binlog_row_image = MINIMAL") == RELMQ_OK)

@@ -11,9 +11,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include <relmq/error.h>
-
 #include "base/buf.h"
+#include "base/error.h"
 #include "db/classify.h"
 #include "db/literal.h"
 #include "db/writable.h"
@@ -96,11 +95,11 @@ typedef struct relmq__db {
  *  When the server becomes read-only, statements fail with the class RELMQ__DB_FAIL_OVER: see db/writable.h. A COMMIT
  *  that fails with that class has an unknown outcome, like one on a lost connection. */
 [[nodiscard]] relmq_code relmq__db_open(
-    relmq__db *db, const relmq__mysql_settings *settings, unsigned lock_wait_s, relmq_error *err);
+    relmq__db *db, const relmq__mysql_settings *settings, unsigned lock_wait_s, relmq__error *err);
 /** For a command that runs once: tries each server in order until one is writable. When none is writable and `to_write`
  *  is false, a read-only server is accepted. `db` need not be initialized. */
 [[nodiscard]] relmq_code relmq__db_open_any(
-    relmq__db *db, const relmq__mysql_settings *settings, unsigned lock_wait_s, bool to_write, relmq_error *err);
+    relmq__db *db, const relmq__mysql_settings *settings, unsigned lock_wait_s, bool to_write, relmq__error *err);
 /** For an open session that writes only relmq's own tables: with `minimal_row_images`, the binary log then gets only
  *  the keys and the changed columns of its rows. If the server refuses that, the process warns once and goes on. */
 void relmq__db_log_less(relmq__db *db);
@@ -115,9 +114,9 @@ int64_t relmq__db_idle_ms(const relmq__mysql_settings *settings);
 /** While `on`, the server drops the session after 8 s of silence already. So the locks of a transaction do not outlast
  *  a client that freezes or loses its network. Switch it off before the session may idle. Sends a statement only for a
  *  change. */
-[[nodiscard]] relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq__error *err);
 /** While `on`, the session waits only a second for a lock. Sends a statement only for a change. */
-[[nodiscard]] relmq_code relmq__db_limit_lock_waits(relmq__db *db, bool on, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_limit_lock_waits(relmq__db *db, bool on, relmq__error *err);
 
 /** Call before using db->mysql directly, so that the wait for the server is not taken for a hang: see
  *  base/loops.h. Also clears the thread's OpenSSL errors: see db/tls.h. */
@@ -136,16 +135,16 @@ const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTI
  * README.md says which function is for what. */
 
 /** Runs a statement, and drops any rows. `affected` may be NULL. */
-[[nodiscard]] relmq_code relmq__db_run(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err);
-[[nodiscard]] relmq_code relmq__db_runf(relmq__db *db, uint64_t *affected, relmq_error *err, const char *fmt, ...)
+[[nodiscard]] relmq_code relmq__db_run(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq__error *err);
+[[nodiscard]] relmq_code relmq__db_runf(relmq__db *db, uint64_t *affected, relmq__error *err, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 /** Stores the rows on the client. Free them with mysql_free_result(). *out is NULL after a failure. */
-[[nodiscard]] relmq_code relmq__db_ask(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq_error *err);
-[[nodiscard]] relmq_code relmq__db_askf(relmq__db *db, MYSQL_RES **out, relmq_error *err, const char *fmt, ...)
+[[nodiscard]] relmq_code relmq__db_ask(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq__error *err);
+[[nodiscard]] relmq_code relmq__db_askf(relmq__db *db, MYSQL_RES **out, relmq__error *err, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 /** Reads the first column of the first row as a number; `otherwise` when there is no row or it is NULL. For a buffer,
  *  pass "%s" and relmq__buf_text(). */
-[[nodiscard]] relmq_code relmq__db_number(relmq__db *db, int64_t otherwise, int64_t *out, relmq_error *err,
+[[nodiscard]] relmq_code relmq__db_number(relmq__db *db, int64_t otherwise, int64_t *out, relmq__error *err,
     const char *fmt, ...) __attribute__((format(printf, 5, 6)));
 /** A field of a result row as a number; 0 for NULL. */
 static inline int64_t relmq__field_number(const char *text)
@@ -154,22 +153,22 @@ static inline int64_t relmq__field_number(const char *text)
 }
 /** Like relmq__db_ask(), but streams the rows (mysql_use_result). Read all rows, then call relmq__db_end(), which
  *  reports a connection that was lost meanwhile. */
-[[nodiscard]] relmq_code relmq__db_stream(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq_error *err);
-[[nodiscard]] relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_stream(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq__error *err);
+[[nodiscard]] relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq__error *err);
 
 /** Like relmq__db_run(), but waits only a second for a row or gap lock: for a thread that has other work. The
  *  statement goes in a multi-query (db/multi_query.h). */
 [[nodiscard]] relmq_code relmq__db_run_short_wait(
-    relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err);
+    relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq__error *err);
 
 /** Call right after an INSERT IGNORE of one row. *inserted is false when the key exists, but also after other faults,
  *  which IGNORE turns into warnings: so the caller must read the row. An insert with a warning is RELMQ_EINTERNAL: the
  *  server changed a value, and two keys could have become equal. */
 [[nodiscard]] relmq_code relmq__db_inserted(
-    const relmq__db *db, const relmq__buf *sql, uint64_t affected, bool *inserted, relmq_error *err);
+    const relmq__db *db, const relmq__buf *sql, uint64_t affected, bool *inserted, relmq__error *err);
 /** Checks `len` against max_allowed_packet. The server drops a client that sends a larger statement, which would look
  *  like an outage. RELMQ_ETOOBIG names the limit. */
-[[nodiscard]] relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq__error *err);
 
 /* For db/multi_query.c. */
 
@@ -181,12 +180,12 @@ void relmq__db_put_error_back(MYSQL *mysql, const NET *last);
  *  would have to ask whether the transaction is still open (db/guest.c). */
 int relmq__db_next_result(MYSQL *mysql);
 /** Sends what must come before the statement, such as the question whether the server is still writable. */
-[[nodiscard]] relmq_code relmq__db_prepare_to_send(relmq__db *db, const char *sql, size_t len, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_prepare_to_send(relmq__db *db, const char *sql, size_t len, relmq__error *err);
 /** Sends one or more statements, and waits for the first result. */
-[[nodiscard]] relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq__error *err);
 /** Asks the server whether it is still writable (db/writable.h), and rolls back if not. `sql` only names the statement
  *  in the error. */
-[[nodiscard]] relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len, relmq__error *err);
 
 /* A transaction. Every path from its beginning, also from a failed one, leads to relmq__db_finish() or
  * relmq__db_give_up():
@@ -199,12 +198,12 @@ int relmq__db_next_result(MYSQL *mysql);
  *             code = relmq__db_finish(db, code, err);
  *     } while (relmq__db_again(db, code, &tries, 3));
  */
-[[nodiscard]] relmq_code relmq__db_begin(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_begin(relmq__db *db, relmq__error *err);
 /** Begins at the level REPEATABLE READ. Takes two round trips. */
-[[nodiscard]] relmq_code relmq__db_begin_snapshot(relmq__db *db, bool read_only, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_begin_snapshot(relmq__db *db, bool read_only, relmq__error *err);
 /** Commits if `code` is RELMQ_OK. After any other code, or a failed COMMIT, calls relmq__db_give_up() and returns that
  *  failure. A COMMIT that fails with an outage has an unknown outcome: the transaction may have been committed. */
-[[nodiscard]] relmq_code relmq__db_finish(relmq__db *db, relmq_code code, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_finish(relmq__db *db, relmq_code code, relmq__error *err);
 /** Rolls back after a failure. If ROLLBACK fails, the session is closed, which makes the server roll back. Returns
  *  `code` and keeps db->class. */
 relmq_code relmq__db_give_up(relmq__db *db, relmq_code code);
@@ -214,14 +213,14 @@ bool relmq__db_again(const relmq__db *db, relmq_code code, unsigned *tries, unsi
 
 /** Translate the connection's last error: fills `err` (RELMQ_EDB, native, sqlstate, one line of
  *  text; RELMQ_F_RETRY and RELMQ_F_TX_LOST unless permanent) and db->class. */
-relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err);
+relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq__error *err);
 /** For a handler's transaction: did the last statement end in a deadlock over an AUTO-INC lock? The servers give that
  *  the error of an exhausted counter. If so, fills `err` as for a deadlock; if not, the session keeps its error. */
-bool relmq__db_lost_auto_increment(relmq__db *db, relmq_error *err);
+bool relmq__db_lost_auto_increment(relmq__db *db, relmq__error *err);
 /** Like relmq__db_fail(), with the first words of the statement as `doing`. */
-relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err);
+relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, relmq__error *err);
 /** Fails with RELMQ__DB_FAIL_OVER as if the server had refused a write: for a server that was found to be read-only. */
-relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err);
+relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq__error *err);
 
 /* --- refusal.c ------------------------------------------------------------------------------- */
 
@@ -234,7 +233,7 @@ bool relmq__db_is_refusal(unsigned number);
 uint64_t relmq__db_refusals(void);
 void relmq__db_count_refusal(unsigned number);
 /** Call with the result of each statement that an optional feature goes on without if the account lacks the right. */
-void relmq__db_note_right(relmq_code code, const relmq_error *err, const char *effect);
+void relmq__db_note_right(relmq_code code, const relmq__error *err, const char *effect);
 /** Call when a session has asked for a feature. `effect` follows the words "the server or a proxy". */
 void relmq__db_note_feature(bool is_refused, const char *effect);
 
@@ -244,21 +243,21 @@ void relmq__db_note_feature(bool is_refused, const char *effect);
  * handler's session can follow each. docs/reference/SQL_HANDLERS.md lists what stays different. */
 
 /** Fills db->server_defaults. Call before the first SET of a new session, so that init_connect counts too. */
-[[nodiscard]] relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__server_defaults_read(relmq__db *db, relmq__error *err);
 
 /** Call for a new session that should follow a later SET GLOBAL: see relmq__db_close_if_outdated(). */
-[[nodiscard]] relmq_code relmq__server_defaults_note(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__server_defaults_note(relmq__db *db, relmq__error *err);
 /** Call outside any transaction. Closes the session if a new one would get another time zone, isolation level,
  *  sql_mode, max_allowed_packet, or checks of keys. Asks the server at most every 10 s. */
 void relmq__db_close_if_outdated(relmq__db *db);
 
 /** Gives the session a handler's isolation level, until relmq__db_release_level(). Call outside a transaction. The
  *  level is the session's, so it also holds for a transaction that a procedure begins by itself. */
-[[nodiscard]] relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq__error *err);
 /** Gives the session a queue's `time_zone`. Call after relmq__db_hold_level(); the zone is held as long. */
-[[nodiscard]] relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq__error *err);
 /** @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the server does not know this value of a queue's `time_zone` */
-[[nodiscard]] relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq__error *err);
 /** Whether a value of a queue's `time_zone` leaves the session as it is. */
 bool relmq__zone_is_utc(const char *zone);
 /** Whether new sessions get a time zone that differs from UTC, now or in half a year. False also after a failure. */
@@ -272,7 +271,7 @@ static inline void relmq__db_release_level(relmq__db *db)
 	db->isolation.is_held = false;
 }
 /** For relmq__db_send(): returns to READ COMMITTED if `sql` needs that. */
-[[nodiscard]] relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq__error *err);
 
 /** Calls `warn` for the modes of the server that a handler does not get. With `in_utc`, for a handler without a
  *  `time_zone`, also if the server has another zone. */
@@ -306,7 +305,7 @@ bool relmq__timeout_end(relmq__db *db);
 /* For session.c. */
 
 /** Notes how to find the newly opened session in the server, and starts the thread if the session is for handlers. */
-[[nodiscard]] relmq_code relmq__timeout_open(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__timeout_open(relmq__db *db, relmq__error *err);
 /** Notes that a wait for the server begins or has ended. */
 void relmq__timeout_wait(const relmq__db *db, bool waits);
 /** Stops the thread. After a time-out, ends the statement in the server; a silent server delays that by a second. */

@@ -25,7 +25,7 @@ static const char *summary(const char *sql, size_t len, char *out, size_t size)
 	return n > 0 ? out : "statement";
 }
 
-relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, relmq__error *err)
 {
 	char doing[64];
 	relmq__db_end_wait(db);
@@ -33,7 +33,7 @@ relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, 
 }
 
 /* On a read-only server the open transaction is rolled back, as the server does when it refuses a COMMIT. */
-relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len, relmq__error *err)
 {
 	static const char rollback[] = "ROLLBACK";
 	relmq__db_announce_wait(db);
@@ -67,7 +67,7 @@ static void take_new_rights(relmq__db *db)
 	relmq__db_end_wait(db);
 }
 
-relmq_code relmq__db_prepare_to_send(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+relmq_code relmq__db_prepare_to_send(relmq__db *db, const char *sql, size_t len, relmq__error *err)
 {
 	take_new_rights(db);
 
@@ -87,7 +87,7 @@ relmq_code relmq__db_prepare_to_send(relmq__db *db, const char *sql, size_t len,
 	return RELMQ_OK;
 }
 
-relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq__error *err)
 {
 	relmq_code code = relmq__db_prepare_to_send(db, sql, len, err);
 	if (code != RELMQ_OK)
@@ -112,7 +112,7 @@ int relmq__db_next_result(MYSQL *mysql)
 }
 
 /* Reads every result (a CALL has several). An unread result would be taken for the result of the next statement. */
-static relmq_code execute(relmq__db *db, const char *sql, size_t len, uint64_t *affected, relmq_error *err)
+static relmq_code execute(relmq__db *db, const char *sql, size_t len, uint64_t *affected, relmq__error *err)
 {
 	uint64_t rows = 0;
 	bool guarded = db->mysql != NULL && relmq__writable_guards(&db->writable, db->mysql, sql, len);
@@ -141,12 +141,12 @@ static relmq_code execute(relmq__db *db, const char *sql, size_t len, uint64_t *
 	return code;
 }
 
-relmq_code relmq__db_run(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
+relmq_code relmq__db_run(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq__error *err)
 {
 	return sql->failed ? relmq__fail_nomem(err) : execute(db, sql->data, sql->len, affected, err);
 }
 
-relmq_code relmq__db_runf(relmq__db *db, uint64_t *affected, relmq_error *err, const char *fmt, ...)
+relmq_code relmq__db_runf(relmq__db *db, uint64_t *affected, relmq__error *err, const char *fmt, ...)
 {
 	relmq__buf sql = { 0 };
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, fmt);
@@ -155,7 +155,7 @@ relmq_code relmq__db_runf(relmq__db *db, uint64_t *affected, relmq_error *err, c
 	return code;
 }
 
-relmq_code relmq__db_run_short_wait(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
+relmq_code relmq__db_run_short_wait(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq__error *err)
 {
 	char restore[64];
 	relmq__multi_query multi = { .commits = db->mysql != NULL &&
@@ -179,7 +179,7 @@ relmq_code relmq__db_run_short_wait(relmq__db *db, const relmq__buf *sql, uint64
 }
 
 relmq_code relmq__db_inserted(
-    const relmq__db *db, const relmq__buf *sql, uint64_t affected, bool *inserted, relmq_error *err)
+    const relmq__db *db, const relmq__buf *sql, uint64_t affected, bool *inserted, relmq__error *err)
 {
 	char doing[64];
 	*inserted = affected == 1;
@@ -189,7 +189,7 @@ relmq_code relmq__db_inserted(
 	return RELMQ_OK;
 }
 
-relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err)
+relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq__error *err)
 {
 	enum { ALWAYS = 1 << 20, HEAD_ROOM = 64 }; /* every server's default limit is above ALWAYS */
 	int64_t max = (int64_t) db->together.max_packet;
@@ -207,21 +207,21 @@ relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err)
 
 /* `take` is mysql_store_result or mysql_use_result. */
 static relmq_code query(
-    relmq__db *db, const relmq__buf *sql, MYSQL_RES *(*take)(MYSQL *), MYSQL_RES **out, relmq_error *err)
+    relmq__db *db, const relmq__buf *sql, MYSQL_RES *(*take)(MYSQL *), MYSQL_RES **out, relmq__error *err)
 {
 	relmq_code code = sql->failed ? relmq__fail_nomem(err) : relmq__db_send(db, sql->data, sql->len, err);
 	*out = code == RELMQ_OK ? take(db->mysql) : NULL;
 	return code == RELMQ_OK && *out == NULL ? relmq__db_fail_statement(db, sql->data, sql->len, err) : code;
 }
 
-relmq_code relmq__db_ask(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq_error *err)
+relmq_code relmq__db_ask(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq__error *err)
 {
 	relmq_code code = query(db, sql, mysql_store_result, out, err);
 	relmq__db_end_wait(db);
 	return code;
 }
 
-relmq_code relmq__db_askf(relmq__db *db, MYSQL_RES **out, relmq_error *err, const char *fmt, ...)
+relmq_code relmq__db_askf(relmq__db *db, MYSQL_RES **out, relmq__error *err, const char *fmt, ...)
 {
 	relmq__buf sql = { 0 };
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, fmt);
@@ -230,12 +230,12 @@ relmq_code relmq__db_askf(relmq__db *db, MYSQL_RES **out, relmq_error *err, cons
 	return code;
 }
 
-relmq_code relmq__db_stream(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq_error *err)
+relmq_code relmq__db_stream(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq__error *err)
 {
 	return query(db, sql, mysql_use_result, out, err);
 }
 
-relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error *err)
+relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq__error *err)
 {
 	if (res == NULL)
 		return RELMQ_OK;
@@ -249,7 +249,7 @@ relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__db_number(relmq__db *db, int64_t otherwise, int64_t *out, relmq_error *err, const char *fmt, ...)
+relmq_code relmq__db_number(relmq__db *db, int64_t otherwise, int64_t *out, relmq__error *err, const char *fmt, ...)
 {
 	MYSQL_RES *res = NULL;
 	relmq__buf sql = { 0 };
@@ -268,23 +268,23 @@ relmq_code relmq__db_number(relmq__db *db, int64_t otherwise, int64_t *out, relm
 
 /* --- transactions ------------------------------------------------------------------------- */
 
-static relmq_code say(relmq__db *db, const char *sql, relmq_error *err)
+static relmq_code say(relmq__db *db, const char *sql, relmq__error *err)
 {
 	return execute(db, sql, strlen(sql), NULL, err);
 }
 
-relmq_code relmq__db_begin(relmq__db *db, relmq_error *err)
+relmq_code relmq__db_begin(relmq__db *db, relmq__error *err)
 {
 	return say(db, "START TRANSACTION", err);
 }
 
-relmq_code relmq__db_begin_snapshot(relmq__db *db, bool read_only, relmq_error *err)
+relmq_code relmq__db_begin_snapshot(relmq__db *db, bool read_only, relmq__error *err)
 {
 	relmq_code code = say(db, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", err);
 	return code == RELMQ_OK ? say(db, read_only ? "START TRANSACTION READ ONLY" : "START TRANSACTION", err) : code;
 }
 
-relmq_code relmq__db_finish(relmq__db *db, relmq_code code, relmq_error *err)
+relmq_code relmq__db_finish(relmq__db *db, relmq_code code, relmq__error *err)
 {
 	if (code == RELMQ_OK)
 		code = say(db, "COMMIT", err);
@@ -293,7 +293,7 @@ relmq_code relmq__db_finish(relmq__db *db, relmq_code code, relmq_error *err)
 
 relmq_code relmq__db_give_up(relmq__db *db, relmq_code code)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__db_class class = db->class;
 	if (say(db, "ROLLBACK", &ignored) != RELMQ_OK)
 		relmq__db_close(db);

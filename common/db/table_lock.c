@@ -49,7 +49,7 @@ static relmq_code find_holders(relmq__db *db, const char *table, MYSQL_RES **out
 }
 
 /* The transactions that were open during the wait, first those of this database. Any of them may hold the lock. */
-static relmq_code find_old_transactions(relmq__db *db, MYSQL_RES **out, relmq_error *err)
+static relmq_code find_old_transactions(relmq__db *db, MYSQL_RES **out, relmq__error *err)
 {
 	return relmq__db_askf(db, out, err,
 	    "SELECT x.trx_mysql_thread_id, CONCAT(p.USER, '@', p.HOST), " TRANSACTION_AGE " AS age"
@@ -75,7 +75,7 @@ static void add_connections(relmq__buf *out, MYSQL_RES *res, const char *before,
 static void add_blockers(relmq__db *db, const char *table, relmq__buf *out)
 {
 	MYSQL_RES *res = NULL;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (table != NULL) {
 		if (find_holders(db, table, &res) == RELMQ_OK)
@@ -114,14 +114,14 @@ void relmq__db_log_blockers(relmq__db *db, const char *what, const char *table)
 /* --- the tries -------------------------------------------------------------------------------- */
 
 /* DDL also waits for InnoDB's lock on the table, which a prepared XA transaction holds without a metadata lock. */
-static relmq_code limit_waits(relmq__db *db, unsigned seconds, relmq_error *err)
+static relmq_code limit_waits(relmq__db *db, unsigned seconds, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "SET SESSION lock_wait_timeout = %u, SESSION innodb_lock_wait_timeout = %u", seconds, seconds);
 }
 
 /* A failure of `sql` keeps its error and its class. */
-static relmq_code try_once(relmq__db *db, const char *sql, relmq_error *err)
+static relmq_code try_once(relmq__db *db, const char *sql, relmq__error *err)
 {
 	relmq_code code = limit_waits(db, 1, err);
 	if (code == RELMQ_OK)
@@ -137,15 +137,15 @@ static relmq_code try_once(relmq__db *db, const char *sql, relmq_error *err)
 }
 
 /* Not for every conflict: a statement that an administrator has ended by KILL QUERY must not come again. */
-static bool was_in_use(const relmq_error *err)
+static bool was_in_use(const relmq__error *err)
 {
 	return relmq__db_met_lock(err) || (err->code == RELMQ_EDB && err->native == ER_LOCK_DEADLOCK);
 }
 
-relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char *sql, relmq_error *err)
+relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char *sql, relmq__error *err)
 {
-	char what[130];
-	relmq_error failure = RELMQ_ERROR_INIT;
+	char what[RELMQ__ERROR_TEXT_SIZE];
+	relmq__error failure = {};
 	int64_t pause_ms = FIRST_PAUSE_MS, began_ms = relmq__now_ms();
 	if (sql == NULL)
 		return relmq__fail_nomem(err);

@@ -16,7 +16,7 @@ enum { RELMQ__TABLE_LOCK_PATIENCE_S = 300 };
  *  The call also pauses after its last try. So callers that take turns under a lock never hold the table's users up for
  *  two seconds in a row.
  *  @retval RELMQ_EDB also: the table has been in use for RELMQ__TABLE_LOCK_PATIENCE_S */
-[[nodiscard]] relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char *sql, relmq_error *err);
+[[nodiscard]] relmq_code relmq__db_run_exclusive(relmq__db *db, const char *table, const char *sql, relmq__error *err);
 
 /** Call after a wait for a table has timed out. Warns that `what` is in use, and names the connections that use it, or
  *  the right that is needed to name them. `table` is in the session's database; NULL: another table, or several. */

@@ -53,7 +53,7 @@ static pthread_mutex_t watches_lock = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(watches, relmq__timeout) watches;
 
 /* Kills the session of `db` through the connection `second`. */
-static void kill_session(const relmq__db *db, relmq__db *second, relmq_error *err)
+static void kill_session(const relmq__db *db, relmq__db *second, relmq__error *err)
 {
 	relmq_code code = relmq__db_runf(second, NULL, err, "KILL %lu", db->self.id);
 	if (code != RELMQ_OK && err->native == ER_KILL_DENIED_ERROR)
@@ -71,7 +71,7 @@ static void kill_session(const relmq__db *db, relmq__db *second, relmq_error *er
 static finding look_once(const relmq__db *db, bool in_handler, bool kills, int64_t wait_ms)
 {
 	relmq__db second;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__mysql_settings s = *db->settings;
 	int64_t running = 1; /* assumed behind a proxy that hides the session */
 
@@ -248,7 +248,7 @@ static void free_watch(struct relmq__timeout *w)
 	free(w);
 }
 
-relmq_code relmq__timeout_open(relmq__db *db, relmq_error *err)
+relmq_code relmq__timeout_open(relmq__db *db, relmq__error *err)
 {
 	unsigned long id = mysql_thread_id(db->mysql);
 	relmq_code code =

@@ -121,7 +121,7 @@ static CURLcode perform(
 }
 
 /* Explains a 401 that no password or tag of an account would mend. False: the 401 is of another kind. */
-static bool explain_oauth(const relmq__management *m, const json_t *answer, relmq_error *err)
+static bool explain_oauth(const relmq__management *m, const json_t *answer, relmq__error *err)
 {
 	char when[RELMQ__VALIDITY_SIZE];
 	relmq__validity token = relmq__token_validity(m->login.password);
@@ -144,13 +144,13 @@ static bool explain_oauth(const relmq__management *m, const json_t *answer, relm
 	return true;
 }
 
-static relmq_code fail_unexpected(relmq_error *err)
+static relmq_code fail_unexpected(relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_EBROKER, 0, "rabbitmq.management_url does not answer like the management API");
 }
 
 static relmq_code check_response(
-    relmq__management_request r, CURLcode code, int status, const json_t *answer, relmq_error *err)
+    relmq__management_request r, CURLcode code, int status, const json_t *answer, relmq__error *err)
 {
 	char reason[RELMQ__REDACTED_MAX + 1];
 	const char *said = json_string_value(json_object_get(answer, "reason"));
@@ -216,7 +216,7 @@ static void follow_password(relmq__management *m)
 		restart_login(m);
 }
 
-relmq_code relmq__management_ask(relmq__management *m, relmq__management_request r, json_t **answer, relmq_error *err)
+relmq_code relmq__management_ask(relmq__management *m, relmq__management_request r, json_t **answer, relmq__error *err)
 {
 	long status = 0;
 	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
@@ -264,7 +264,7 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__management_request
 }
 
 static relmq_code read_page(
-    relmq__management *m, relmq__management_request r, json_t **list, json_int_t *pages, relmq_error *err)
+    relmq__management *m, relmq__management_request r, json_t **list, json_int_t *pages, relmq__error *err)
 {
 	json_t *answer = NULL;
 	relmq_code code = relmq__management_ask(m, r, &answer, err);
@@ -283,7 +283,7 @@ static relmq_code read_page(
 }
 
 /* Fails if any page fails: a caller would take a part of the list for the whole. */
-relmq_code relmq__management_list(relmq__management *m, relmq__management_request r, json_t **list, relmq_error *err)
+relmq_code relmq__management_list(relmq__management *m, relmq__management_request r, json_t **list, relmq__error *err)
 {
 	json_int_t pages = 0;
 	relmq__buf query = { 0 };
@@ -329,7 +329,7 @@ static void add_pattern(relmq__buf *query, const char *name)
 	}
 }
 
-relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue, json_t **queues, relmq_error *err)
+relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue, json_t **queues, relmq__error *err)
 {
 	relmq__buf query = { 0 };
 	relmq__buf_addf(
@@ -348,7 +348,7 @@ relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue
 	return code;
 }
 
-relmq_code relmq__management_bindings(relmq__management *m, const char *queue, json_t **bindings, relmq_error *err)
+relmq_code relmq__management_bindings(relmq__management *m, const char *queue, json_t **bindings, relmq__error *err)
 {
 	relmq__management_request r = { "queues", m->broker->vhost, queue, .below = "bindings" };
 	relmq_code code = relmq__management_ask(m, r, bindings, err);
@@ -377,7 +377,7 @@ bool relmq__management_binds(const json_t *bindings, const char *exchange, const
 }
 
 relmq_code relmq__management_exchange_type(
-    relmq__management *m, const char *exchange, char type[RELMQ__EXCHANGE_TYPE_SIZE], relmq_error *err)
+    relmq__management *m, const char *exchange, char type[RELMQ__EXCHANGE_TYPE_SIZE], relmq__error *err)
 {
 	json_t *answer = NULL;
 	relmq__management_request r = { "exchanges", m->broker->vhost, exchange, .query = "disable_stats=true" };

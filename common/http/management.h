@@ -5,9 +5,8 @@
 
 #include <jansson.h>
 
-#include <relmq/error.h>
-
 #include "base/buf.h"
+#include "base/error.h"
 #include "http/client.h"
 #include "settings/login.h"
 #include "settings/renewed.h"
@@ -46,21 +45,21 @@ void relmq__management_close(relmq__management *m);
  *  DELETE. `err` is required.
  *  @retval RELMQ_EBROKER `native` is the HTTP status, or 0 without an answer */
 [[nodiscard]] relmq_code relmq__management_ask(
-    relmq__management *m, relmq__management_request r, json_t **answer, relmq_error *err);
+    relmq__management *m, relmq__management_request r, json_t **answer, relmq__error *err);
 /** Like relmq__management_ask(), for an array of objects that have a `name`. Fetches all pages. */
 [[nodiscard]] relmq_code relmq__management_list(
-    relmq__management *m, relmq__management_request r, json_t **list, relmq_error *err);
+    relmq__management *m, relmq__management_request r, json_t **list, relmq__error *err);
 /** Lists a work queue and its ladder, and perhaps other queues, as an array. Asks without statistics, because only then
  *  does an entry always have its queue's policy. With `work_queue` NULL, lists all queues of the virtual host. */
 [[nodiscard]] relmq_code relmq__management_ladder(
-    relmq__management *m, const char *work_queue, json_t **queues, relmq_error *err);
+    relmq__management *m, const char *work_queue, json_t **queues, relmq__error *err);
 /** Lists the bindings of a queue, as an array. A queue that is missing has none. */
 [[nodiscard]] relmq_code relmq__management_bindings(
-    relmq__management *m, const char *queue, json_t **bindings, relmq_error *err);
+    relmq__management *m, const char *queue, json_t **bindings, relmq__error *err);
 /** Does the array from relmq__management_bindings() have this binding, without arguments? */
 bool relmq__management_binds(const json_t *bindings, const char *exchange, const char *routing_key);
 [[nodiscard]] relmq_code relmq__management_exchange_type(
-    relmq__management *m, const char *exchange, char type[RELMQ__EXCHANGE_TYPE_SIZE], relmq_error *err);
+    relmq__management *m, const char *exchange, char type[RELMQ__EXCHANGE_TYPE_SIZE], relmq__error *err);
 /** The entry of an array that has this `name`, or NULL. */
 json_t *relmq__management_find(const json_t *list, const char *name);
 

@@ -47,7 +47,7 @@ static const char *where(const relmq__conn *c, char *out, size_t size)
 	return out;
 }
 
-relmq_code relmq__conn_fail_status(const relmq__conn *c, int status, const char *doing, relmq_error *err)
+relmq_code relmq__conn_fail_status(const relmq__conn *c, int status, const char *doing, relmq__error *err)
 {
 	char at[96];
 	const char *text = amqp_error_string2(status);
@@ -82,12 +82,12 @@ static int native_of(int code, amqp_bytes_t reason)
 	return code == AMQP_NOT_ALLOWED && at_limit ? AMQP_RESOURCE_ERROR : code;
 }
 
-bool relmq__conn_at_limit(const relmq_error *err)
+bool relmq__conn_at_limit(const relmq__error *err)
 {
 	return err->code == RELMQ_EBROKER && err->origin == RELMQ_FROM_AMQP && err->native == AMQP_RESOURCE_ERROR;
 }
 
-relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, const char *doing, relmq_error *err)
+relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, const char *doing, relmq__error *err)
 {
 	char at[96];
 	char text[256];
@@ -202,7 +202,7 @@ static amqp_rpc_reply_t login(relmq__conn *c, const char *name, const char *pass
 	    AMQP_SASL_METHOD_PLAIN, s->user, password);
 }
 
-relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err)
+relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq__error *err)
 {
 	relmq__conn_begin(c);
 	bool opened = amqp_channel_open(c->state, RELMQ__CHANNEL) != NULL;
@@ -214,7 +214,7 @@ relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err)
 }
 
 /* The error tells a bad certificate, a server without TLS and a closed port apart. */
-static relmq_code fail_connect(const relmq__conn *c, int status, relmq_error *err)
+static relmq_code fail_connect(const relmq__conn *c, int status, relmq__error *err)
 {
 	char at[96];
 	const char *why = c->settings->tls.enabled ? relmq__tls_reason(status, c->tls.verdict) : NULL;
@@ -229,7 +229,7 @@ static relmq_code fail_connect(const relmq__conn *c, int status, relmq_error *er
 	    where(c, at, sizeof(at)), why);
 }
 
-static relmq_code connect_socket(relmq__conn *c, relmq_error *err)
+static relmq_code connect_socket(relmq__conn *c, relmq__error *err)
 {
 	const relmq__rabbitmq_settings *s = c->settings;
 	struct timeval bound = to_timeval(s->connect_timeout_ms);
@@ -276,7 +276,7 @@ static bool make_room_for(amqp_connection_state_t state, size_t password_len)
 	    amqp_tune_connection(state, 0, (int) password_len + LOGIN_BYTES, 0) == AMQP_STATUS_OK;
 }
 
-static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *as, relmq_error *err)
+static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *as, relmq__error *err)
 {
 	struct timeval bound = to_timeval(c->settings->connect_timeout_ms);
 	size_t password_len = strlen(as->password);
@@ -297,7 +297,7 @@ static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *a
 		    "rabbitmq %s wants frames of %d bytes: AMQP's least is %d", c->hosts.text,
 		    amqp_get_frame_max(c->state), AMQP_FRAME_MIN_SIZE);
 
-	char doing[192];
+	char doing[RELMQ__ERROR_TEXT_SIZE];
 	(void) relmq__fit_text(doing, sizeof(doing), "log in as %s%s", c->settings->user, as->remark);
 	/* RabbitMQ hangs up without a word over a frame that is too large for it. */
 	if (reply.reply_type == AMQP_RESPONSE_LIBRARY_EXCEPTION && password_len + LOGIN_BYTES > AMQP_FRAME_MIN_SIZE)
@@ -307,7 +307,7 @@ static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *a
 	return relmq__conn_fail_reply(c, reply, doing, err);
 }
 
-static relmq_code open_as(relmq__conn *c, const char *name, const relmq__login *as, relmq_error *err)
+static relmq_code open_as(relmq__conn *c, const char *name, const relmq__login *as, relmq__error *err)
 {
 	c->watched = false;
 	c->state = amqp_new_connection();
@@ -327,9 +327,9 @@ static relmq_code open_as(relmq__conn *c, const char *name, const relmq__login *
 
 /* Opens the connection to the broker of c->hosts. The files' version is read before the files themselves, so that no
  * change in between is missed. */
-static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_back, relmq_error *err)
+static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_back, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq__login as;
 	relmq__hosts picked = c->hosts;
 
@@ -364,7 +364,7 @@ static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_ba
 }
 
 relmq_code relmq__conn_open(
-    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
+    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err)
 {
 	const relmq__servers servers = { settings->hosts, settings->host_count, settings->host, settings->port };
 	relmq__hosts_pick(&c->hosts, &servers, true);
@@ -372,7 +372,7 @@ relmq_code relmq__conn_open(
 	return open_picked(c, name, true, err);
 }
 
-relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq_error *err)
+relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq__error *err)
 {
 	relmq__conn second = { .settings = c->settings, .hosts = c->hosts };
 	relmq_code code = open_picked(&second, "relmq check of new credentials", false, err);
@@ -381,9 +381,9 @@ relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq_error *err)
 }
 
 relmq_code relmq__conn_open_any(
-    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
+    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err)
 {
-	relmq_error last;
+	relmq__error last;
 	relmq_code code = relmq__conn_open(c, settings, name, &last);
 
 	for (size_t left = settings->host_count; code != RELMQ_OK && left > 1; left--) {
@@ -397,14 +397,14 @@ relmq_code relmq__conn_open_any(
 }
 
 relmq_code relmq__conn_open_idle(
-    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
+    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err)
 {
 	c->may_idle = true;
 	return relmq__conn_open_any(c, settings, name, err);
 }
 
 /* Raises the frame size only inside rabbitmq-c, which would otherwise end the connection at each oversized header. */
-relmq_code relmq__conn_take_long_headers(relmq__conn *c, relmq_error *err)
+relmq_code relmq__conn_take_long_headers(relmq__conn *c, relmq__error *err)
 {
 	enum { LONG_FRAME = 1 << 20 };
 	int rc =
@@ -472,7 +472,7 @@ static amqp_channel_t channel_of(amqp_method_number_t method)
 }
 
 /* Each frame renews the time-out. Their number has a bound, because no delivery is acked meanwhile. */
-relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, relmq_error *err)
+relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, relmq__error *err)
 {
 	const amqp_channel_t channel = channel_of(call->answer);
 
@@ -498,7 +498,7 @@ relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, rel
 	}
 }
 
-relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err)
+relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq__error *err)
 {
 	relmq__conn_begin(c);
 	int rc = amqp_send_method(c->state, channel_of(call->method), call->method, call->arguments);
@@ -511,7 +511,7 @@ relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relm
 
 static void send_close(relmq__conn *c)
 {
-	relmq_error ignored; /* the connection is destroyed anyway */
+	relmq__error ignored; /* the connection is destroyed anyway */
 	amqp_connection_close_t arguments = { .reply_code = AMQP_REPLY_SUCCESS,
 		.reply_text = amqp_cstring_bytes("200") };
 	const relmq__method_call call = { .doing = "connection.close",

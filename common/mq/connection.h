@@ -5,8 +5,7 @@
 #ifndef RELMQ_MQ_CONNECTION_H
 #define RELMQ_MQ_CONNECTION_H
 
-#include <relmq/error.h>
-
+#include "base/error.h"
 #include "mq/amqp.h"
 #include "mq/secret_update.h"
 #include "mq/tls.h"
@@ -47,33 +46,33 @@ typedef struct relmq__conn {
  *  One call tries one broker. The first broker of a list is chosen at random, so that many programs spread. After a
  *  failed opening or a lost connection, the next call tries the next broker. */
 [[nodiscard]] relmq_code relmq__conn_open(
-    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
+    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err);
 /** Try every broker of the list in turn; for a tool that runs once. */
 [[nodiscard]] relmq_code relmq__conn_open_any(
-    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
+    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err);
 /** Like relmq__conn_open_any(), but without heartbeats; for a tool that waits for something else between its requests.
  *  rabbitmq-c sends heartbeats only inside its calls, so the broker would close the connection meanwhile. */
 [[nodiscard]] relmq_code relmq__conn_open_idle(
-    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
+    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err);
 /** Open channel 1 again after the broker closed it. */
-[[nodiscard]] relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq__error *err);
 /** Accepts header frames over the agreed frame size: the broker adds its own headers to a full frame, and sends the
  *  result as one frame. Call this right after opening, and never on a connection that publishes. */
-[[nodiscard]] relmq_code relmq__conn_take_long_headers(relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_take_long_headers(relmq__conn *c, relmq__error *err);
 /** The version of the connected broker: 40301 for RabbitMQ 4.3.1; 0 for another product. */
 unsigned relmq__conn_version(const relmq__conn *c);
 /** `graceful` tells the broker and waits for its answer, bounded by send_timeout; otherwise the
  *  connection counts as lost. Idempotent. */
 void relmq__conn_close(relmq__conn *c, bool graceful);
 
-typedef relmq_code relmq__frame_fn(void *arg, const amqp_frame_t *frame, relmq_error *err);
+typedef relmq_code relmq__frame_fn(void *arg, const amqp_frame_t *frame, relmq__error *err);
 
 /** The owner of a lasting connection calls this often, or one of the next two functions. Gives the connection a new
  *  token of its user, and waits for the broker's answer; `on_frame` is as in relmq__method_call. Other new credentials
  *  make the connection outdated. After a change of a file, this first tests the files with a login of its own, and then
  *  blocks like relmq__conn_open(): files that do not work must end no working connection.
  *  RELMQ_EBROKER: the connection is lost, close it. */
-[[nodiscard]] relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq__error *err);
 /** For a connection that only asks: closes it if it is outdated or lost. The owner then opens it again. */
 void relmq__conn_renew_or_close(relmq__conn *c);
 /** For a connection that publishes, which a broker with an alarm does not answer: only begins the update
@@ -86,7 +85,7 @@ bool relmq__conn_is_outdated(const relmq__conn *c);
 bool relmq__conn_token_has_expired(const relmq__conn *c);
 /** For renewal.c and connection.c: the version of the files as they are now; and that login. */
 uint64_t relmq__conn_read_files(relmq__conn *c, uint64_t *tls_version);
-[[nodiscard]] relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq__error *err);
 
 int relmq__conn_fd(const relmq__conn *c); /* -1 while closed */
 /** True when a wait for the fd would sleep on frames that are already in memory. */
@@ -112,12 +111,12 @@ void relmq__conn_end(relmq__conn *c);
 enum { RELMQ__QUEUE_DOWN = 1404 };
 
 /** Turn a status of rabbitmq-c, or the reply of an RPC, into an error. */
-relmq_code relmq__conn_fail_status(const relmq__conn *c, int status, const char *doing, relmq_error *err);
-relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, const char *doing, relmq_error *err);
+relmq_code relmq__conn_fail_status(const relmq__conn *c, int status, const char *doing, relmq__error *err);
+relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, const char *doing, relmq__error *err);
 /** Was the failure a limit of the broker, such as max-connections, max-channels or max-queues? */
-bool relmq__conn_at_limit(const relmq_error *err);
+bool relmq__conn_at_limit(const relmq__error *err);
 /** Is the queue missing or down? That says nothing about other queues, and the connection can still be used. */
-static inline bool relmq__queue_is_away(const relmq_error *err)
+static inline bool relmq__queue_is_away(const relmq__error *err)
 {
 	return err->native == AMQP_NOT_FOUND || err->native == RELMQ__QUEUE_DOWN;
 }
@@ -137,9 +136,9 @@ typedef struct relmq__method_call {
 
 /** Sends a method, and waits for its answer. A connection that has a consumer must use this function: rabbitmq-c's own
  *  calls keep all deliveries in memory that come before the answer, which can be the whole prefetch. */
-[[nodiscard]] relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_call(relmq__conn *c, const relmq__method_call *call, relmq__error *err);
 /** The second half of relmq__conn_call(): waits for `answer`. */
-[[nodiscard]] relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, relmq_error *err);
+[[nodiscard]] relmq_code relmq__conn_await(relmq__conn *c, const relmq__method_call *call, relmq__error *err);
 /** Reads the next frame, and sends heartbeats that are due. Returns a status of rabbitmq-c. */
 int relmq__conn_read_frame(relmq__conn *c, amqp_frame_t *frame, int64_t wait_ms);
 

@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "base/fit.h"
 #include "mq/topology.h"
 
 /* 0 unless the bytes are digits, after an optional plus. */
@@ -45,16 +44,14 @@ int64_t relmq__msg_delay_ms(const relmq__msg *m)
 static int declare_as_delaying(relmq__conn *c, const char *exchange, bool transient, bool auto_delete)
 {
 	const relmq__exchange_form form = { RELMQ__DELAYED_EXCHANGE_TYPE, false, transient, auto_delete };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (relmq__exchange_declare_as(c, exchange, form, &err) == RELMQ_OK)
 		return 0;
 
 	/* The broker compares this argument last, so the type was right. Only the text tells that. If a later broker words
 	 * it differently, the exchange counts as one of another type, whose rows stay in the outbox. */
-	char whole[RELMQ__FIT_WHOLE_SIZE];
-	(void) relmq__fit_text(whole, sizeof(whole), "%s", err.text);
-	if (strstr(whole, "PRECONDITION_FAILED - inequivalent arg 'alternate-exchange'") != NULL)
+	if (strstr(err.text, "PRECONDITION_FAILED - inequivalent arg 'alternate-exchange'") != NULL)
 		return 0;
 	return err.native > 0 ? err.native : -1;
 }

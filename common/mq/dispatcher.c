@@ -25,7 +25,7 @@ void relmq__dispatcher_reset(relmq__dispatcher *d)
 }
 
 static relmq_code begin_content(relmq__dispatcher *d, amqp_method_number_t method, amqp_bytes_t exchange,
-    amqp_bytes_t routing_key, relmq_error *err)
+    amqp_bytes_t routing_key, relmq__error *err)
 {
 	relmq__dispatcher_reset(d);
 	d->msg = relmq__msg_new();
@@ -57,7 +57,7 @@ static void finish_content(relmq__dispatcher *d)
 	relmq__msg_free(msg);
 }
 
-static relmq_code content_header(relmq__dispatcher *d, const amqp_frame_t *f, relmq_error *err)
+static relmq_code content_header(relmq__dispatcher *d, const amqp_frame_t *f, relmq__error *err)
 {
 	if (d->pending == 0 || d->header_seen)
 		return RELMQ_OK; /* content that no method frame announced */
@@ -78,7 +78,7 @@ static relmq_code content_header(relmq__dispatcher *d, const amqp_frame_t *f, re
 	return RELMQ_OK;
 }
 
-static relmq_code content_body(relmq__dispatcher *d, const amqp_frame_t *f, relmq_error *err)
+static relmq_code content_body(relmq__dispatcher *d, const amqp_frame_t *f, relmq__error *err)
 {
 	amqp_bytes_t part = f->payload.body_fragment;
 	if (d->pending == 0 || !d->header_seen)
@@ -100,7 +100,7 @@ static void send_ok(relmq__dispatcher *d, amqp_channel_t channel, amqp_method_nu
 	relmq__conn_end(d->conn);
 }
 
-static relmq_code on_connection_close(relmq__dispatcher *d, const amqp_connection_close_t *m, relmq_error *err)
+static relmq_code on_connection_close(relmq__dispatcher *d, const amqp_connection_close_t *m, relmq__error *err)
 {
 	char text[256];
 	int code = m->reply_code;
@@ -132,14 +132,14 @@ static void on_channel_close(relmq__dispatcher *d, const amqp_channel_close_t *m
 		d->events->channel_closed(d->arg, code, amqp_cstring_bytes(text));
 }
 
-static relmq_code on_return(relmq__dispatcher *d, const amqp_basic_return_t *m, relmq_error *err)
+static relmq_code on_return(relmq__dispatcher *d, const amqp_basic_return_t *m, relmq__error *err)
 {
 	d->return_code = m->reply_code;
 	(void) relmq__bytes_text(m->reply_text, d->return_text, sizeof(d->return_text));
 	return begin_content(d, AMQP_BASIC_RETURN_METHOD, m->exchange, m->routing_key, err);
 }
 
-static relmq_code on_deliver(relmq__dispatcher *d, const amqp_basic_deliver_t *m, relmq_error *err)
+static relmq_code on_deliver(relmq__dispatcher *d, const amqp_basic_deliver_t *m, relmq__error *err)
 {
 	d->deliveries++;
 	d->delivery_tag = m->delivery_tag;
@@ -148,7 +148,7 @@ static relmq_code on_deliver(relmq__dispatcher *d, const amqp_basic_deliver_t *m
 	return begin_content(d, AMQP_BASIC_DELIVER_METHOD, m->exchange, m->routing_key, err);
 }
 
-static relmq_code on_method(relmq__dispatcher *d, const amqp_frame_t *f, relmq_error *err)
+static relmq_code on_method(relmq__dispatcher *d, const amqp_frame_t *f, relmq__error *err)
 {
 	const relmq__events *e = d->events;
 	void *decoded = f->payload.method.decoded;
@@ -195,7 +195,7 @@ static relmq_code on_method(relmq__dispatcher *d, const amqp_frame_t *f, relmq_e
 
 /* A frame of another channel must not count for this channel. And no frame but channel.close may interrupt a message:
  * after an incomplete return, the ack of the returned message would be taken for a confirm. */
-static relmq_code check_place(const relmq__dispatcher *d, const amqp_frame_t *f, relmq_error *err)
+static relmq_code check_place(const relmq__dispatcher *d, const amqp_frame_t *f, relmq__error *err)
 {
 	enum { CONNECTION_CLASS = 10 };
 	bool method = f->frame_type == AMQP_FRAME_METHOD;
@@ -214,7 +214,7 @@ static relmq_code check_place(const relmq__dispatcher *d, const amqp_frame_t *f,
 	return RELMQ_OK;
 }
 
-static relmq_code on_frame(void *dispatcher, const amqp_frame_t *f, relmq_error *err)
+static relmq_code on_frame(void *dispatcher, const amqp_frame_t *f, relmq__error *err)
 {
 	relmq__dispatcher *d = dispatcher;
 	relmq_code code = check_place(d, f, err);
@@ -233,7 +233,7 @@ static relmq_code on_frame(void *dispatcher, const amqp_frame_t *f, relmq_error 
 	}
 }
 
-relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq_error *err)
+relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq__error *err)
 {
 	amqp_connection_state_t state = d->conn->state;
 	relmq_code code = RELMQ_OK;
@@ -256,14 +256,14 @@ relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq_error *e
 	return code;
 }
 
-relmq_code relmq__dispatch_call(relmq__dispatcher *d, relmq__method_call call, relmq_error *err)
+relmq_code relmq__dispatch_call(relmq__dispatcher *d, relmq__method_call call, relmq__error *err)
 {
 	call.on_frame = on_frame;
 	call.arg = d;
 	return relmq__conn_call(d->conn, &call, err);
 }
 
-relmq_code relmq__dispatch_renew(relmq__dispatcher *d, relmq_error *err)
+relmq_code relmq__dispatch_renew(relmq__dispatcher *d, relmq__error *err)
 {
 	return relmq__conn_renew(d->conn, on_frame, d, err);
 }

@@ -50,10 +50,10 @@ void relmq__dispatcher_reset(relmq__dispatcher *d);
  * Handle what has arrived, at most `budget` frames, without waiting; sends heartbeats
  * that are due. RELMQ_EBROKER: the connection is lost, close it.
  */
-[[nodiscard]] relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq_error *err);
+[[nodiscard]] relmq_code relmq__dispatch(relmq__dispatcher *d, unsigned budget, relmq__error *err);
 /** Like relmq__conn_call(). The frames that come before the answer become events, as in relmq__dispatch(). */
-[[nodiscard]] relmq_code relmq__dispatch_call(relmq__dispatcher *d, relmq__method_call call, relmq_error *err);
+[[nodiscard]] relmq_code relmq__dispatch_call(relmq__dispatcher *d, relmq__method_call call, relmq__error *err);
 /** Like relmq__conn_renew(), with events as above. */
-[[nodiscard]] relmq_code relmq__dispatch_renew(relmq__dispatcher *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__dispatch_renew(relmq__dispatcher *d, relmq__error *err);
 
 #endif

@@ -7,15 +7,14 @@
 #include <strings.h>
 #include <zlib.h>
 
-#include "base/utf8.h"
-
 enum {
 	STEP = 16 << 10,
 	WRAPPED = MAX_WBITS + 32, /* zlib recognises the headers of gzip and zlib */
 	RAW = -MAX_WBITS
 };
 
-static const char damaged[] = "is damaged or cut short", no_memory[] = "does not fit into memory when decompressed";
+static const char damaged[] = "is damaged, cut short or not compressed",
+                  no_memory[] = "does not fit into memory when decompressed";
 
 amqp_bytes_t relmq__encoding_of(const relmq__msg *m)
 {
@@ -78,26 +77,27 @@ static const char *decompress(amqp_bytes_t compressed, int format, relmq__buf *o
 	return wrong;
 }
 
-const char *relmq__encoding_decompress(const relmq__msg *m, relmq__buf *room, amqp_bytes_t *body)
+const char *relmq__decompress(amqp_bytes_t encoding, amqp_bytes_t *body, relmq__buf *room)
 {
-	amqp_bytes_t rest = relmq__encoding_of(m);
-	const char *name = relmq__encoding_next(&rest),
-	           *wrong = "cannot be decompressed: relmq knows gzip and deflate, once";
-
-	*body = m->body;
+	const char *name = relmq__encoding_next(&encoding);
 	if (name == NULL)
 		return NULL;
 
-	bool deflate = strcmp(name, "deflate") == 0;
-	if ((deflate || strcmp(name, "gzip") == 0) && relmq__encoding_next(&rest) == NULL)
-		wrong = decompress(m->body, WRAPPED, room);
-	if (wrong == damaged && deflate) /* .NET and PHP write deflate without zlib's header */
-		wrong = decompress(m->body, RAW, room);
+	bool is_deflate = strcmp(name, "deflate") == 0;
+	if ((!is_deflate && strcmp(name, "gzip") != 0) || relmq__encoding_next(&encoding) != NULL)
+		return "cannot be decompressed: relmq knows gzip and deflate, once";
+
+	/* The name "deflate" stands for two formats: .NET and PHP write it without zlib's header. */
+	const char *wrong = decompress(*body, WRAPPED, room);
+	if (wrong == damaged && is_deflate)
+		wrong = decompress(*body, RAW, room);
 	if (wrong == NULL)
 		*body = (amqp_bytes_t){ room->len, room->data };
+	return wrong;
+}
 
-	/* A body that fails to decompress but is UTF-8 text is accepted as it is: some services decompress a body, and
-	 * pass it on with its old content_encoding. */
-	bool is_text = wrong != NULL && m->body.len > 1 && relmq__utf8_ok(m->body.bytes, m->body.len);
-	return is_text ? NULL : wrong;
+const char *relmq__encoding_decompress(const relmq__msg *m, relmq__buf *room, amqp_bytes_t *body)
+{
+	*body = m->body;
+	return relmq__decompress(relmq__encoding_of(m), body, room);
 }

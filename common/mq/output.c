@@ -157,7 +157,7 @@ void relmq__output_gather(relmq__output *o, const relmq__conn *conn, relmq__burs
 		o->burst = burst;
 }
 
-relmq_code relmq__output_flush(relmq__output *o, relmq__conn *conn, relmq_error *err)
+relmq_code relmq__output_flush(relmq__output *o, relmq__conn *conn, relmq__error *err)
 {
 	int status = AMQP_STATUS_OK;
 	if (o->burst == NULL)
@@ -222,7 +222,7 @@ static int write_part(relmq__output *o, relmq__conn *conn, size_t part, size_t f
 	return status;
 }
 
-relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error *err)
+relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq__error *err)
 {
 	size_t frame = (size_t) amqp_get_frame_max(conn->state) - FRAME_OVERHEAD;
 	int status = AMQP_STATUS_OK;

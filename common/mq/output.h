@@ -38,11 +38,11 @@ typedef struct relmq__output {
  *  Returns the value that `received` has when the peer has the whole message. */
 uint64_t relmq__output_begin(relmq__output *o, const relmq__item *item, size_t props_bytes);
 /** Write as much of the message as the socket takes now. RELMQ_EBROKER: the connection is lost. */
-[[nodiscard]] relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error *err);
+[[nodiscard]] relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq__error *err);
 /** Until the flush, messages are kept back and leave together. Nothing else may be sent or read in between. */
 void relmq__output_gather(relmq__output *o, const relmq__conn *conn, relmq__burst *burst);
 /** Sends the messages kept back since relmq__output_gather(). RELMQ_EBROKER: the connection is lost. */
-[[nodiscard]] relmq_code relmq__output_flush(relmq__output *o, relmq__conn *conn, relmq_error *err);
+[[nodiscard]] relmq_code relmq__output_flush(relmq__output *o, relmq__conn *conn, relmq__error *err);
 /** Bring `received` up to date. True if it grew. */
 bool relmq__output_measure(relmq__output *o, const relmq__conn *conn);
 

@@ -61,7 +61,7 @@ uint64_t relmq__conn_read_files(relmq__conn *c, uint64_t *tls_version)
 /* The broker checks its limit of connections after the credentials, and the old connection will make room. */
 static void log_in(const relmq__conn *c, trial *t)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int64_t began_ms = relmq__now_ms();
 	bool was_accepted = t->accepted;
 
@@ -162,7 +162,7 @@ void relmq__conn_follow_files(relmq__conn *c, bool may_update)
 		update_token(c);
 }
 
-relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq_error *err)
+relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *arg, relmq__error *err)
 {
 	relmq__conn_follow_files(c, true);
 	if (!relmq__update_is_in_flight(&c->update))
@@ -176,7 +176,7 @@ relmq_code relmq__conn_renew(relmq__conn *c, relmq__frame_fn *on_frame, void *ar
 
 void relmq__conn_renew_or_close(relmq__conn *c)
 {
-	relmq_error err;
+	relmq__error err;
 
 	if (relmq__conn_renew(c, NULL, NULL, &err) != RELMQ_OK) {
 		LOG_WARN("rabbitmq", "%s; connecting again", err.text);

@@ -261,7 +261,7 @@ static bool is_crash(relmq__sender *s)
 
 /* Notes whether a failed read or write means that the peer broke the connection, and returns `code`. A shutdown by the
  * watchdog does not count: a time-out says nothing about a message. */
-static relmq_code note_break(relmq__sender *s, relmq_code code, const relmq_error *err)
+static relmq_code note_break(relmq__sender *s, relmq_code code, const relmq__error *err)
 {
 	if (code != RELMQ_OK && err != NULL && !atomic_load(&s->conn.watch.fired))
 		s->broke = err->native == AMQP_STATUS_CONNECTION_CLOSED || err->native == AMQP_STATUS_SOCKET_ERROR ||
@@ -318,7 +318,7 @@ void relmq__sender_free(relmq__sender *s)
 	relmq__idset_free(&s->isolated);
 }
 
-static relmq_code start_confirms(relmq__sender *s, relmq_error *err)
+static relmq_code start_confirms(relmq__sender *s, relmq__error *err)
 {
 	relmq__conn_begin(&s->conn);
 	bool selected = amqp_confirm_select(s->conn.state, RELMQ__CHANNEL) != NULL;
@@ -334,7 +334,7 @@ static relmq_code start_confirms(relmq__sender *s, relmq_error *err)
 }
 
 relmq_code relmq__sender_open(
-    relmq__sender *s, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
+    relmq__sender *s, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err)
 {
 	relmq_code code = relmq__conn_open(&s->conn, settings, name, err);
 	s->blocked = s->is_outdated = false;
@@ -394,7 +394,7 @@ static bool refuse_locally(relmq__sender *s, relmq__item *item, size_t header)
 	return true;
 }
 
-relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_error *err)
+relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq__error *err)
 {
 	size_t header = relmq__props_size(item->props);
 
@@ -426,13 +426,13 @@ void relmq__sender_gather(relmq__sender *s, relmq__burst *burst)
 	relmq__output_gather(&s->output, &s->conn, burst);
 }
 
-relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err)
+relmq_code relmq__sender_flush(relmq__sender *s, relmq__error *err)
 {
 	return note_break(s, relmq__output_flush(&s->output, &s->conn, err), err);
 }
 
 /* Opens a new connection to the same host. */
-static relmq_code replace_connection(relmq__sender *s, relmq_error *err)
+static relmq_code replace_connection(relmq__sender *s, relmq__error *err)
 {
 	relmq__hosts same = s->conn.hosts;
 	relmq__sender_close(s);
@@ -440,7 +440,7 @@ static relmq_code replace_connection(relmq__sender *s, relmq_error *err)
 	return relmq__sender_open(s, s->conn.settings, s->name, err);
 }
 
-static relmq_code reopen_channel(relmq__sender *s, relmq_error *err)
+static relmq_code reopen_channel(relmq__sender *s, relmq__error *err)
 {
 	char when[RELMQ__VALIDITY_SIZE];
 	if (s->closed_code == AMQP_ACCESS_REFUSED && relmq__conn_token_has_expired(&s->conn))
@@ -474,7 +474,7 @@ static bool follow_credentials(relmq__sender *s)
 	return relmq__now_ms() - asked_ms > c->settings->connect_timeout_ms;
 }
 
-relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err)
+relmq_code relmq__sender_pump(relmq__sender *s, relmq__error *err)
 {
 	if (s->conn.update.request.len > 0) /* the read sends that request, which uses up room in the socket */
 		s->output.room = 0;

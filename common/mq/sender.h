@@ -54,7 +54,7 @@ bool relmq__sender_init(relmq__sender *s);
 void relmq__sender_free(relmq__sender *s);
 
 [[nodiscard]] relmq_code relmq__sender_open(
-    relmq__sender *s, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
+    relmq__sender *s, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err);
 bool relmq__sender_is_open(const relmq__sender *s);
 /** May the next item be published now? */
 bool relmq__sender_ready(const relmq__sender *s);
@@ -65,16 +65,16 @@ bool relmq__sender_takes(const relmq__sender *s, const relmq__item *item);
  * Does not wait: relmq__sender_pump() writes what the socket has no room for now.
  * RELMQ_EBROKER: the connection is lost; call relmq__sender_lost().
  */
-[[nodiscard]] relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq__error *err);
 /** Items published between relmq__sender_gather() and _flush() share few writes to the socket. Do not call _pump() in
  *  between. After relmq__sender_lost(), leave out the flush. RELMQ_EBROKER: the connection is lost. */
 void relmq__sender_gather(relmq__sender *s, relmq__burst *burst);
-[[nodiscard]] relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sender_flush(relmq__sender *s, relmq__error *err);
 /** Reads and writes what it can, and waits only to replace a channel or an outdated connection. RELMQ_EBROKER: the
  *  connection is lost, or a confirm is overdue; call relmq__sender_lost(). */
-[[nodiscard]] relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sender_pump(relmq__sender *s, relmq__error *err);
 /** The last step of a pump. RELMQ_EBROKER: a confirm is overdue, and the late items are marked. */
-[[nodiscard]] relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq__error *err);
 /** How long the oldest item has waited for its confirm; 0 while none waits or the broker is blocked. */
 int64_t relmq__sender_unconfirmed_ms(const relmq__sender *s);
 /** The part of relmq__sender_unconfirmed_ms() in which no earlier item had its answer either. */

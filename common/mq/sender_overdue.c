@@ -29,7 +29,7 @@ static size_t mark_overdue(relmq__sender *s, int64_t limit_ms)
 
 /* The error names the destination: nothing else tells a silent queue from a silent broker. */
 static relmq_code fail_overdue(const relmq__sender *s, const relmq__item *oldest, int64_t limit_ms, const char *what,
-    size_t late, relmq_error *err)
+    size_t late, relmq__error *err)
 {
 	char exchange[256];
 	char routing_key[256];
@@ -63,7 +63,7 @@ void relmq__sender_give_up(relmq__sender *s)
 
 /* A broker also stops reading when a queue does not answer. So a socket that stays full for send_timeout is blamed on
  * the destination, like a missing confirm. */
-relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err)
+relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq__error *err)
 {
 	uint64_t tag = 0;
 	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);

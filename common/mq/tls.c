@@ -55,13 +55,13 @@ static void on_progress(const SSL *ssl, int where, int result)
 		(void) SSL_set_tlsext_host_name(session->ssl, name);
 }
 
-static relmq_code fail_file(const char *key, const char *path, const char *host, relmq_error *err)
+static relmq_code fail_file(const char *key, const char *path, const char *host, relmq__error *err)
 {
 	return relmq__fail(
 	    err, RELMQ_EBROKER, RELMQ_F_RETRY, "rabbitmq %s: %s %s: %s", host, key, path, openssl_text());
 }
 
-static relmq_code load_files(SSL_CTX *ctx, const relmq__tls_settings *s, const char *host, relmq_error *err)
+static relmq_code load_files(SSL_CTX *ctx, const relmq__tls_settings *s, const char *host, relmq__error *err)
 {
 	bool own_ca = s->ca_file[0] != '\0';
 	ERR_clear_error();
@@ -89,7 +89,7 @@ static bool expect_host(SSL_CTX *ctx, const char *host)
 }
 
 amqp_socket_t *relmq__tls_socket(amqp_connection_state_t state, const relmq__tls_settings *s, const char *host,
-    relmq__tls_session *session, relmq_error *err)
+    relmq__tls_session *session, relmq__error *err)
 {
 	amqp_socket_t *socket = amqp_ssl_socket_new(state);
 	if (socket == NULL) {

@@ -5,8 +5,7 @@
 #ifndef RELMQ_MQ_TLS_H
 #define RELMQ_MQ_TLS_H
 
-#include <relmq/error.h>
-
+#include "base/error.h"
 #include "mq/amqp.h"
 #include "settings/settings.h"
 
@@ -19,7 +18,7 @@ typedef struct relmq__tls_session {
 /** A socket of `state`, not yet opened, that accepts only `host`. `*session` is written during the handshake, and must
  *  live as long as the socket. NULL: `err` names the file at fault. */
 amqp_socket_t *relmq__tls_socket(amqp_connection_state_t state, const relmq__tls_settings *s, const char *host,
-    relmq__tls_session *session, relmq_error *err);
+    relmq__tls_session *session, relmq__error *err);
 /** Why the socket failed to open with `status`, for a person; NULL when TLS was not the cause. */
 const char *relmq__tls_reason(int status, int verdict);
 

@@ -7,13 +7,12 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/fit.h"
 #include "mq/fields.h"
 
 static const char READER_TAG[] = "relmq.read"; /* of the consumer that relmq__queue_consume() starts */
 
 /* Turns the broker's last reply into an error. If the broker has closed the channel, opens the channel again. */
-static relmq_code refused(relmq__conn *c, const char *kind, const char *name, relmq_error *err)
+static relmq_code refused(relmq__conn *c, const char *kind, const char *name, relmq__error *err)
 {
 	char doing[300];
 	(void) snprintf(doing, sizeof(doing), "%s %s", kind, name);
@@ -22,7 +21,7 @@ static relmq_code refused(relmq__conn *c, const char *kind, const char *name, re
 	relmq_code code = relmq__conn_fail_reply(c, reply, doing, err);
 
 	if (relmq__reply_closed_channel(reply)) {
-		relmq_error again; /* replaces the refusal only if reopening fails too */
+		relmq__error again; /* replaces the refusal only if reopening fails too */
 		amqp_channel_close_ok_t close_ok = { 0 };
 		relmq__conn_begin(c);
 		(void) amqp_send_method(c->state, RELMQ__CHANNEL, AMQP_CHANNEL_CLOSE_OK_METHOD, &close_ok);
@@ -37,7 +36,7 @@ static relmq_code refused(relmq__conn *c, const char *kind, const char *name, re
 /* A new quorum queue may take longer than connect_timeout: after a memory alarm, the broker first writes out its log.
  * So a declaration may take until send_timeout. */
 static relmq_code declare(
-    relmq__conn *c, const char *queue, bool passive, amqp_table_t args, relmq__queue_info *info, relmq_error *err)
+    relmq__conn *c, const char *queue, bool passive, amqp_table_t args, relmq__queue_info *info, relmq__error *err)
 {
 	struct timeval usual = *amqp_get_rpc_timeout(c->state);
 	struct timeval longer = { .tv_sec = c->settings->send_timeout_ms / 1000 };
@@ -61,21 +60,21 @@ static relmq_code declare(
 	return refused(c, "queue", queue, err);
 }
 
-relmq_code relmq__queue_inspect(relmq__conn *c, const char *queue, relmq__queue_info *info, relmq_error *err)
+relmq_code relmq__queue_inspect(relmq__conn *c, const char *queue, relmq__queue_info *info, relmq__error *err)
 {
 	return declare(c, queue, true, amqp_empty_table, info, err);
 }
 
-relmq_code relmq__queue_declare(relmq__conn *c, const char *queue, amqp_table_t args, relmq_error *err)
+relmq_code relmq__queue_declare(relmq__conn *c, const char *queue, amqp_table_t args, relmq__error *err)
 {
 	return declare(c, queue, false, args, NULL, err);
 }
 
 /* 406 does not always mean that the queue exists with other arguments: the broker also answers 406 at max-queues, and
  * for an argument that it does not allow. A passive declare tells the cases apart. */
-relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t args, relmq_error *err)
+relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t args, relmq__error *err)
 {
-	relmq_error found = RELMQ_ERROR_INIT;
+	relmq__error found = {};
 	relmq_code code = relmq__queue_declare(c, queue, args, err);
 	if (code == RELMQ_OK || err->native != AMQP_PRECONDITION_FAILED)
 		return code;
@@ -84,14 +83,12 @@ relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t a
 	if (inspected == RELMQ_OK || found.native != AMQP_NOT_FOUND)
 		return code;
 
-	char refusal[RELMQ__FIT_WHOLE_SIZE];
-	(void) relmq__fit_text(refusal, sizeof(refusal), "%s", err->text);
-	const char *reason = strstr(refusal, "406 ");
+	const char *reason = strstr(err->text, "406 ");
 	return relmq__fail_from(err, code, err->flags, RELMQ_FROM_AMQP, AMQP_RESOURCE_ERROR,
-	    "the broker refuses a new queue: %s; at a limit, raise max-queues", reason != NULL ? reason : refusal);
+	    "the broker refuses a new queue: %s; at a limit, raise max-queues", reason != NULL ? reason : err->text);
 }
 
-relmq_code relmq__exchange_declare_as(relmq__conn *c, const char *name, relmq__exchange_form form, relmq_error *err)
+relmq_code relmq__exchange_declare_as(relmq__conn *c, const char *name, relmq__exchange_form form, relmq__error *err)
 {
 	relmq__conn_begin(c);
 	bool ok =
@@ -101,12 +98,12 @@ relmq_code relmq__exchange_declare_as(relmq__conn *c, const char *name, relmq__e
 	return ok ? RELMQ_OK : refused(c, "exchange", name, err);
 }
 
-relmq_code relmq__exchange_inspect(relmq__conn *c, const char *exchange, relmq_error *err)
+relmq_code relmq__exchange_inspect(relmq__conn *c, const char *exchange, relmq__error *err)
 {
 	return relmq__exchange_declare_as(c, exchange, (relmq__exchange_form){ "topic", .passive = true }, err);
 }
 
-relmq_code relmq__exchange_declare(relmq__conn *c, const char *exchange, const char *type, relmq_error *err)
+relmq_code relmq__exchange_declare(relmq__conn *c, const char *exchange, const char *type, relmq__error *err)
 {
 	return relmq__exchange_declare_as(c, exchange, (relmq__exchange_form){ .type = type }, err);
 }
@@ -125,7 +122,7 @@ static void copy_held(amqp_rpc_reply_t reply, char held[RELMQ__HELD_SIZE])
 }
 
 relmq_code relmq__exchange_hold(
-    relmq__conn *c, const char *exchange, const char *value, char held[RELMQ__HELD_SIZE], relmq_error *err)
+    relmq__conn *c, const char *exchange, const char *value, char held[RELMQ__HELD_SIZE], relmq__error *err)
 {
 	amqp_table_entry_t argument = relmq__entry_text("alternate-exchange", amqp_cstring_bytes(value));
 
@@ -146,7 +143,7 @@ relmq_code relmq__exchange_hold(
 	return code;
 }
 
-relmq_code relmq__exchange_delete(relmq__conn *c, const char *exchange, relmq_error *err)
+relmq_code relmq__exchange_delete(relmq__conn *c, const char *exchange, relmq__error *err)
 {
 	relmq__conn_begin(c);
 	bool ok = amqp_exchange_delete(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(exchange), 0) != NULL;
@@ -159,7 +156,8 @@ bool relmq__exchange_is_reserved(const char *exchange)
 	return strncmp(exchange, "amq.", strlen("amq.")) == 0;
 }
 
-relmq_code relmq__queue_bind(relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq_error *err)
+relmq_code relmq__queue_bind(
+    relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq__error *err)
 {
 	relmq__conn_begin(c);
 	bool ok = amqp_queue_bind(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_cstring_bytes(exchange),
@@ -169,7 +167,7 @@ relmq_code relmq__queue_bind(relmq__conn *c, const char *queue, const char *exch
 }
 
 relmq_code relmq__queue_unbind(
-    relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq_error *err)
+    relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq__error *err)
 {
 	relmq__conn_begin(c);
 	bool ok = amqp_queue_unbind(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_cstring_bytes(exchange),
@@ -190,7 +188,7 @@ bool relmq__key_is_pattern(const char *key)
 }
 
 /* The broker accepts a declaration of an existing exchange only with that exchange's type. */
-static bool exchange_is_direct(relmq__conn *c, const char *exchange, relmq_error *err)
+static bool exchange_is_direct(relmq__conn *c, const char *exchange, relmq__error *err)
 {
 	if (strcmp(exchange, "amq.direct") == 0)
 		return true;
@@ -199,7 +197,7 @@ static bool exchange_is_direct(relmq__conn *c, const char *exchange, relmq_error
 
 /* A pattern would never match on a direct exchange. AMQP cannot ask for an exchange's type, so the exchange is declared
  * as "direct": the broker accepts that only if it is one. */
-relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q, relmq_error *err)
+relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 
@@ -224,7 +222,7 @@ relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q,
 }
 
 /* Drops the deliveries that come meanwhile. The broker takes them back when the channel closes. */
-static relmq_code consume_and_cancel(relmq__conn *c, const char *queue, const char *tag, relmq_error *err)
+static relmq_code consume_and_cancel(relmq__conn *c, const char *queue, const char *tag, relmq__error *err)
 {
 	amqp_basic_qos_t qos = { .prefetch_count = 1 };
 	amqp_basic_consume_t consume = { .queue = amqp_cstring_bytes(queue), .consumer_tag = amqp_cstring_bytes(tag) };
@@ -253,7 +251,7 @@ void relmq__queue_await_acks(int64_t acked_ms)
  * when it is closed. Starting and cancelling a consumer waits for the queue. After the first consumer the channel knows
  * that its commands are done; after the second, the acks that were kept back have arrived too. With an expired token, a
  * consumer would make the broker close the channel, so the acks only get some time. */
-relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const char *tag, relmq_error *err)
+relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const char *tag, relmq__error *err)
 {
 	char name[256];
 	relmq_code code = RELMQ_OK;
@@ -271,7 +269,7 @@ relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const cha
 }
 
 /* The broker also answers if there is no such consumer. */
-relmq_code relmq__queue_cancel(relmq__conn *c, relmq_error *err)
+relmq_code relmq__queue_cancel(relmq__conn *c, relmq__error *err)
 {
 	relmq__conn_begin(c);
 	bool ok = amqp_basic_cancel(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(READER_TAG)) != NULL;
@@ -279,7 +277,7 @@ relmq_code relmq__queue_cancel(relmq__conn *c, relmq_error *err)
 	return ok ? RELMQ_OK : relmq__conn_fail_reply(c, amqp_get_rpc_reply(c->state), "basic.cancel", err);
 }
 
-relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq_error *err)
+relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq__error *err)
 {
 	relmq_code code = relmq__queue_cancel(c, err);
 	if (code != RELMQ_OK)
@@ -294,7 +292,7 @@ relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t pref
 	return reply.reply_type == AMQP_RESPONSE_NORMAL ? RELMQ_OK : relmq__conn_fail_reply(c, reply, queue, err);
 }
 
-relmq_code relmq__queue_ask_leader(relmq__conn *c, const char *queue, int64_t within_ms, relmq_error *err)
+relmq_code relmq__queue_ask_leader(relmq__conn *c, const char *queue, int64_t within_ms, relmq__error *err)
 {
 	struct timeval usual = *amqp_get_rpc_timeout(c->state);
 	struct timeval bound = { .tv_sec = within_ms / 1000, .tv_usec = within_ms % 1000 * 1000 };

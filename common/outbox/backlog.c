@@ -30,7 +30,7 @@ static void build(relmq__buf *sql)
 	    " WHERE status = " RELMQ__SQL_SCHEDULED " AND next_retry_at <= NOW(6)) AS ages");
 }
 
-relmq_code relmq__backlog_measure(relmq__db *db, int64_t *oldest_us, int64_t *clock_us, relmq_error *err)
+relmq_code relmq__backlog_measure(relmq__db *db, int64_t *oldest_us, int64_t *clock_us, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;

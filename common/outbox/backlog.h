@@ -7,6 +7,7 @@
 
 /** `*oldest_us`: the longest time that a ready row has waited, or -1 if no row is ready. `*clock_us`: the database's
  * clock, in microseconds since 1970. Reads only short index ranges. */
-[[nodiscard]] relmq_code relmq__backlog_measure(relmq__db *db, int64_t *oldest_us, int64_t *clock_us, relmq_error *err);
+[[nodiscard]] relmq_code relmq__backlog_measure(
+    relmq__db *db, int64_t *oldest_us, int64_t *clock_us, relmq__error *err);
 
 #endif

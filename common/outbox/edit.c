@@ -47,7 +47,7 @@ void relmq__outbox_add_states(relmq__buf *sql, unsigned states)
 }
 
 relmq_code relmq__outbox_edit_rows(
-    relmq__db *db, relmq__outbox_edit edit, const relmq__buf *ids, uint64_t *changed, relmq_error *err)
+    relmq__db *db, relmq__outbox_edit edit, const relmq__buf *ids, uint64_t *changed, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	const char *set = edits[edit.kind].set;
@@ -69,7 +69,7 @@ relmq_code relmq__outbox_edit_rows(
 
 /* Without `mandatory`, the broker would drop the copy in silence if the queue is missing. */
 relmq_code relmq__outbox_copy_rows(
-    relmq__db *db, const relmq__buf *ids, const char *queue, uint64_t *copied, relmq_error *err)
+    relmq__db *db, const relmq__buf *ids, const char *queue, uint64_t *copied, relmq__error *err)
 {
 	relmq__buf head = { 0 }, sql = { 0 };
 	relmq__sql_addf(&head,
@@ -88,7 +88,7 @@ relmq_code relmq__outbox_copy_rows(
 	return code;
 }
 
-relmq_code relmq__outbox_change_queue(relmq__db *db, const char *from, const char *to, relmq_error *err)
+relmq_code relmq__outbox_change_queue(relmq__db *db, const char *from, const char *to, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE message_outbox SET routing_key = %s:bytes"
@@ -97,7 +97,7 @@ relmq_code relmq__outbox_change_queue(relmq__db *db, const char *from, const cha
 }
 
 relmq_code relmq__outbox_add_headers(
-    relmq__db *db, uint64_t id, const relmq__outbox_header *headers, size_t count, relmq_error *err)
+    relmq__db *db, uint64_t id, const relmq__outbox_header *headers, size_t count, relmq__error *err)
 {
 	relmq__buf values = { 0 };
 	for (const relmq__outbox_header *h = headers; h < headers + count; h++) {

@@ -41,15 +41,15 @@ void relmq__outbox_add_states(relmq__buf *sql, unsigned states);
 
 /** Changes those rows of `ids`, a list of db/list.h, whose state allows the edit. `changed` may be NULL. */
 [[nodiscard]] relmq_code relmq__outbox_edit_rows(
-    relmq__db *db, relmq__outbox_edit edit, const relmq__buf *ids, uint64_t *changed, relmq_error *err);
+    relmq__db *db, relmq__outbox_edit edit, const relmq__buf *ids, uint64_t *changed, relmq__error *err);
 /** Writes a PENDING copy of each SENT row of `ids`, in their order, for the work queue `queue` alone. A copy keeps the
  *  message's id and its time of writing. */
 [[nodiscard]] relmq_code relmq__outbox_copy_rows(
-    relmq__db *db, const relmq__buf *ids, const char *queue, uint64_t *copied, relmq_error *err);
+    relmq__db *db, const relmq__buf *ids, const char *queue, uint64_t *copied, relmq__error *err);
 /** Addresses all unsent rows of the work queue `from` to the work queue `to`. Their states stay. */
-[[nodiscard]] relmq_code relmq__outbox_change_queue(relmq__db *db, const char *from, const char *to, relmq_error *err);
+[[nodiscard]] relmq_code relmq__outbox_change_queue(relmq__db *db, const char *from, const char *to, relmq__error *err);
 /** Adds headers to the row `id`, which the caller's transaction has inserted. */
 [[nodiscard]] relmq_code relmq__outbox_add_headers(
-    relmq__db *db, uint64_t id, const relmq__outbox_header *headers, size_t count, relmq_error *err);
+    relmq__db *db, uint64_t id, const relmq__outbox_header *headers, size_t count, relmq__error *err);
 
 #endif

@@ -22,7 +22,7 @@ const char *relmq__index_name(relmq__index index)
 	return indexes[index].name;
 }
 
-relmq_code relmq__index_exists(relmq__db *db, relmq__index index, bool *exists, relmq_error *err)
+relmq_code relmq__index_exists(relmq__db *db, relmq__index index, bool *exists, relmq__error *err)
 {
 	char table[64];
 	(void) snprintf(table, sizeof(table), "message_outbox FORCE INDEX (%s)", indexes[index].name);
@@ -36,7 +36,7 @@ const char *relmq__index_to_force(relmq__db *db, relmq__index index)
 	return exists || !known ? indexes[index].name : indexes[index].stand_in;
 }
 
-relmq_code relmq__count_scheduled(relmq__db *db, int64_t most, int64_t *count, relmq_error *err)
+relmq_code relmq__count_scheduled(relmq__db *db, int64_t most, int64_t *count, relmq__error *err)
 {
 	return relmq__db_number(db, 0, count, err,
 	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_outbox FORCE INDEX (ready)"
@@ -50,7 +50,7 @@ typedef struct contents { /* of the database */
 	int64_t version, sagas, sent, scheduled;
 } contents;
 
-static relmq_code read_contents(relmq__db *db, contents *c, relmq_error *err)
+static relmq_code read_contents(relmq__db *db, contents *c, relmq__error *err)
 {
 	relmq_code code = relmq__db_number(db, 0, &c->version, err, "SELECT MAX(version) FROM relmq_schema");
 	if (code == RELMQ_OK)
@@ -94,14 +94,14 @@ void relmq__indexes_of_new_outbox(
 }
 
 relmq_code relmq__migrate_with_indexes(relmq__db *db, const relmq__settings *settings, int target,
-    relmq__index_choice choice, relmq__fix_note *note, relmq__migrated *done, relmq_error *err)
+    relmq__index_choice choice, relmq__fix_note *note, relmq__migrated *done, relmq__error *err)
 {
 	char keys[RELMQ__OUTBOX_KEYS_SIZE];
 	relmq__indexes_of_new_outbox(settings, choice, keys);
 	return relmq__migrate_to(db, target, keys, note, done, err);
 }
 
-static relmq_code alter(relmq__db *db, bool drops, relmq__index_plan *plan, relmq_error *err)
+static relmq_code alter(relmq__db *db, bool drops, relmq__index_plan *plan, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -125,7 +125,7 @@ static relmq_code alter(relmq__db *db, bool drops, relmq__index_plan *plan, relm
 	return code;
 }
 
-relmq_code relmq__index_widen_due(relmq__db *db, bool *changed, relmq_error *err)
+relmq_code relmq__index_widen_due(relmq__db *db, bool *changed, relmq__error *err)
 {
 	relmq__migrate_lock lock;
 	int64_t has_key = 0; /* -1: the index is missing */
@@ -155,7 +155,7 @@ relmq__index_choice relmq__index_choice_of(const char *name)
 }
 
 relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, relmq__index_choice choice,
-    relmq__index_plan plan[RELMQ__INDEXES], relmq_error *err)
+    relmq__index_plan plan[RELMQ__INDEXES], relmq__error *err)
 {
 	relmq__migrate_lock lock;
 	bool all = choice == RELMQ__INDEXES_ALL;

@@ -59,7 +59,7 @@ static bool add_json_ascii(relmq__buf *b, const char *text)
 	return true;
 }
 
-static relmq_code check_header(const relmq_msg *m, size_t i, size_t *total, relmq_error *err)
+static relmq_code check_header(const relmq_msg *m, size_t i, size_t *total, relmq__error *err)
 {
 	const relmq_header *h = &m->headers[i];
 	if (h->name == NULL || h->name[0] == '\0' || h->value == NULL)
@@ -111,7 +111,7 @@ static void inherit_trace(relmq__buf *b, const relmq_msg *m, size_t total)
 	}
 }
 
-relmq_code relmq__outbox_headers(relmq__buf *b, const relmq_msg *m, relmq_error *err)
+relmq_code relmq__outbox_headers(relmq__buf *b, const relmq_msg *m, relmq__error *err)
 {
 	size_t total = 0;
 	relmq__buf_trim(b, HEADERS_MAX);
@@ -144,7 +144,7 @@ static relmq__buf *opened(relmq__buf *b)
 	return b;
 }
 
-static relmq_code add_text(relmq__buf *b, const char *name, const char *text, relmq_error *err)
+static relmq_code add_text(relmq__buf *b, const char *name, const char *text, relmq__error *err)
 {
 	if (text == NULL || text[0] == '\0')
 		return RELMQ_OK;
@@ -155,7 +155,7 @@ static relmq_code add_text(relmq__buf *b, const char *name, const char *text, re
 	return RELMQ_OK;
 }
 
-relmq_code relmq__outbox_properties(relmq__buf *b, const relmq_msg *m, relmq_error *err)
+relmq_code relmq__outbox_properties(relmq__buf *b, const relmq_msg *m, relmq__error *err)
 {
 	relmq__buf_reset(b);
 	if (m->expiration_ms < 0 || m->expiration_ms > expiration_max_ms)

@@ -15,7 +15,7 @@ constexpr int64_t delay_max_ms = INT64_C(10) * 365 * 86400 * 1000;
 
 /* A caller compiled with an older header passes a shorter struct, and the rest gets defaults. A longer struct from a
  * newer header is accepted if all unknown members are zero. */
-static relmq_code copy_known(relmq_msg *out, const relmq_msg *msg, relmq_error *err)
+static relmq_code copy_known(relmq_msg *out, const relmq_msg *msg, relmq__error *err)
 {
 	*out = (relmq_msg) RELMQ_MSG_INIT;
 	size_t size = msg->struct_size;
@@ -31,7 +31,7 @@ static relmq_code copy_known(relmq_msg *out, const relmq_msg *msg, relmq_error *
 	return RELMQ_OK;
 }
 
-static relmq_code check_text(relmq_msg *m, const relmq__outbox_column *c, relmq_error *err)
+static relmq_code check_text(relmq_msg *m, const relmq__outbox_column *c, relmq__error *err)
 {
 	const char **text = (const char **) (void *) ((char *) m + c->member_at);
 	if (*text == NULL)
@@ -47,7 +47,7 @@ static relmq_code check_text(relmq_msg *m, const relmq__outbox_column *c, relmq_
 	return RELMQ_OK;
 }
 
-static relmq_code check_message(relmq_msg *m, relmq_error *err)
+static relmq_code check_message(relmq_msg *m, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT && code == RELMQ_OK; i++)
@@ -67,13 +67,13 @@ static relmq_code check_message(relmq_msg *m, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__outbox_read(relmq_msg *out, const relmq_msg *msg, relmq_error *err)
+relmq_code relmq__outbox_read(relmq_msg *out, const relmq_msg *msg, relmq__error *err)
 {
 	relmq_code code = copy_known(out, msg, err);
 	return code == RELMQ_OK ? check_message(out, err) : code;
 }
 
-relmq_code relmq__outbox_check(const relmq_msg *msg, relmq_error *err)
+relmq_code relmq__outbox_check(const relmq_msg *msg, relmq__error *err)
 {
 	relmq_msg m;
 	relmq__buf json = { 0 };

@@ -9,7 +9,7 @@
 #define SENT_NOW     "IF(o.next_retry_at IS NULL, NULL, NOW(6))" /* only a relay with `audit` dates its rows */
 
 relmq_code relmq__outbox_note_moved(
-    relmq__db *db, const relmq__buf *ids, const char *from, const char *to, relmq_error *err)
+    relmq__db *db, const relmq__buf *ids, const char *from, const char *to, relmq__error *err)
 {
 	relmq__buf update = { 0 }, head = { 0 }, insert = { 0 };
 	relmq__list_join(

@@ -74,7 +74,7 @@ static bool name_ok(const char *name)
 	return second > 0 && second <= IDENTIFIER_MAX && name[first + 1 + second] == '\0';
 }
 
-relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db, const char *table, relmq_error *err)
+relmq_code relmq__outbox_open(relmq_outbox **out, MYSQL *db, const char *table, relmq__error *err)
 {
 	if (out == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "outbox: `out` is NULL");
@@ -102,6 +102,12 @@ relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db, const char *table, r
 	(void) snprintf(ob->table, sizeof(ob->table), "%s", table);
 	*out = ob;
 	return RELMQ_OK;
+}
+
+relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db, const char *table, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(relmq__outbox_open(out, db, table, &failure), &failure, err);
 }
 
 /* Closing a statement clears the connection's error. It is put back, because the caller, and the next add, know by it
@@ -138,7 +144,7 @@ void relmq_outbox_close(relmq_outbox *ob)
 
 /* --- the INSERT -------------------------------------------------------------------- */
 
-static relmq_code fail_stmt(const prepared *p, relmq_error *err)
+static relmq_code fail_stmt(const prepared *p, relmq__error *err)
 {
 	return relmq__guest_fail(
 	    subject, mysql_stmt_errno(p->stmt), mysql_stmt_sqlstate(p->stmt), mysql_stmt_error(p->stmt), err);
@@ -173,7 +179,7 @@ static void build_insert(relmq__buf *sql, const char *table, size_t rows, bool i
 }
 
 /* If the client reconnects by itself during the preparation, the caller's transaction is lost. */
-static relmq_code prepare_new(const relmq_outbox *ob, prepared *p, bool in_utc, relmq_error *err)
+static relmq_code prepare_new(const relmq_outbox *ob, prepared *p, bool in_utc, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -195,7 +201,7 @@ static relmq_code prepare_new(const relmq_outbox *ob, prepared *p, bool in_utc, 
 }
 
 /* A prepared statement belongs to one connection, and keeps the database that was current when it was made. */
-static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
+static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq__error *err)
 {
 	const char *database = ob->db->db != NULL ? ob->db->db : "";
 	bool is_usable = p->stmt != NULL && p->connection == mysql_thread_id(ob->db) && p->rows == ob->count;
@@ -258,7 +264,7 @@ static bool only_statement_lost(const relmq_outbox *ob, const prepared *p)
 
 /* Checks the first row against max_allowed_packet, because the server ends a connection that sends a larger packet.
  * Only a large message costs a query for the limit, and gather() puts such a message into an INSERT of its own. */
-static relmq_code check_size(const relmq_outbox *ob, relmq_error *err)
+static relmq_code check_size(const relmq_outbox *ob, relmq__error *err)
 {
 	relmq__db db = relmq__guest_session(ob->db);
 	const row *r = ob->rows;
@@ -268,7 +274,7 @@ static relmq_code check_size(const relmq_outbox *ob, relmq_error *err)
 /* Refuses a delay that ends beyond the range of a TIMESTAMP: next_retry_at would become NULL or zero, and the message
  * would be sent at once. The server is asked, because its clock counts, and newer MariaDB versions reach 2106. A delay
  * of under a day needs no query. */
-static relmq_code check_delay(const relmq_outbox *ob, int64_t longest_us, relmq_error *err)
+static relmq_code check_delay(const relmq_outbox *ob, int64_t longest_us, relmq__error *err)
 {
 	enum { SHORT_S = 86400 };
 	int64_t too_late = 0, delay_s = longest_us / 1'000'000 + 1;
@@ -287,7 +293,7 @@ static relmq_code check_delay(const relmq_outbox *ob, int64_t longest_us, relmq_
 	    "message: delay_ms ends after the last time that a TIMESTAMP holds (2038-01-19; 2106 from MariaDB 11.5)");
 }
 
-static relmq_code insert(relmq_outbox *ob, prepared *p, relmq_error *err)
+static relmq_code insert(relmq_outbox *ob, prepared *p, relmq__error *err)
 {
 	for (bool again = false;; again = true) {
 		relmq_code code = prepare(ob, p, err);
@@ -307,7 +313,7 @@ static relmq_code insert(relmq_outbox *ob, prepared *p, relmq_error *err)
 	}
 }
 
-relmq_code relmq__outbox_flush(relmq_outbox *ob, relmq_error *err)
+relmq_code relmq__outbox_flush(relmq_outbox *ob, relmq__error *err)
 {
 	if (ob->count == 0)
 		return RELMQ_OK;
@@ -350,7 +356,7 @@ static bool make_room(relmq_outbox *ob)
 	return true;
 }
 
-static relmq_code fill(row *r, const relmq_msg *msg, bool needs_uuid, relmq_error *err)
+static relmq_code fill(row *r, const relmq_msg *msg, bool needs_uuid, relmq__error *err)
 {
 	char uuid[RELMQ__UUID_SIZE], child[RELMQ_ID_SIZE];
 	relmq_code code = relmq__outbox_read(&r->m, msg, err);
@@ -384,7 +390,7 @@ static size_t size_of(const row *r)
 }
 
 /* Adds a row to the batch. If the row does not fit, the earlier rows are flushed, and the new row moves to index 0. */
-static relmq_code gather(relmq_outbox *ob, const relmq_msg *msg, bool needs_uuid, relmq_error *err)
+static relmq_code gather(relmq_outbox *ob, const relmq_msg *msg, bool needs_uuid, relmq__error *err)
 {
 	size_t at = ob->count;
 	relmq_code code = make_room(ob) ? fill(&ob->rows[at], msg, needs_uuid, err) : relmq__fail_nomem(err);
@@ -402,25 +408,30 @@ static relmq_code gather(relmq_outbox *ob, const relmq_msg *msg, bool needs_uuid
 	return code;
 }
 
-relmq_code relmq__outbox_gather(relmq_outbox *ob, const relmq_msg *msg, relmq_error *err)
+relmq_code relmq__outbox_gather(relmq_outbox *ob, const relmq_msg *msg, relmq__error *err)
 {
 	return gather(ob, msg, false, err);
 }
 
-relmq_code relmq_outbox_add(relmq_outbox *ob, const relmq_msg *msg, char id[RELMQ_ID_SIZE], relmq_error *err)
+relmq_code relmq__outbox_add(relmq_outbox *ob, const relmq_msg *msg, char id[RELMQ_ID_SIZE], relmq__error *err)
 {
 	if (ob == NULL || msg == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "outbox: writer or message is NULL");
 
-	relmq_error failure = RELMQ_ERROR_INIT;
 	/* A caller that asks for the id gets a UUID, never a longer derived id: its column may be made for a UUID. */
-	relmq_code code = gather(ob, msg, id != NULL, &failure);
+	relmq_code code = gather(ob, msg, id != NULL, err);
 	if (code == RELMQ_OK)
-		code = relmq__outbox_flush(ob, &failure);
+		code = relmq__outbox_flush(ob, err);
 
 	if (code == RELMQ_OK && id != NULL) {
 		relmq__column written = values_of(ob->rows).msg_id;
 		memmove(id, written.data, written.len + 1);
 	}
-	return relmq__error_return(code, &failure, err);
+	return code;
+}
+
+relmq_code relmq_outbox_add(relmq_outbox *ob, const relmq_msg *msg, char id[RELMQ_ID_SIZE], relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(relmq__outbox_add(ob, msg, id, &failure), &failure, err);
 }

@@ -49,7 +49,7 @@ void relmq__command_action_init(
 		add_word(c, a->operands[i]);
 }
 
-int relmq__command_action_end(relmq__command_action *c, int status, const relmq_error *err)
+int relmq__command_action_end(relmq__command_action *c, int status, const relmq__error *err)
 {
 	relmq__record *r = &c->record;
 	const char *result = status == RELMQ__EXIT_STOPPED ? "stopped by a signal" : "not all that was asked was done";

@@ -23,6 +23,6 @@ void relmq__login_name(char *out, size_t size);
 void relmq__command_action_init(
     relmq__command_action *c, relmq__action_kind kind, const char *why, const relmq__args *a);
 /** Ends the record by the exit status, which it returns. `err` is the reason for a failure, or NULL. */
-int relmq__command_action_end(relmq__command_action *c, int status, const relmq_error *err);
+int relmq__command_action_end(relmq__command_action *c, int status, const relmq__error *err);
 
 #endif

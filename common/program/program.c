@@ -353,7 +353,7 @@ static bool passes_checks(call *c, const relmq__settings *s)
 {
 	relmq__buf *remarks = &c->from.notes.remarks;
 	size_t from_loading = remarks->len;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (program->review != NULL)
 		program->review(s, &c->from.notes);
@@ -402,7 +402,7 @@ static int run(call *c, const relmq__settings *s)
 
 static int check_config(const call *c, const relmq__settings *s)
 {
-	relmq_error err;
+	relmq__error err;
 	const relmq__command *command = c->args.command;
 
 	relmq_log_set(relmq__log_stderr, RELMQ_LOG_WARN, NULL);
@@ -471,7 +471,7 @@ static int choose_default_config(call *c)
 static int with_settings(call *c)
 {
 	relmq__settings s;
-	relmq_error err;
+	relmq__error err;
 
 	if (c->mode == RUN && asks_for_daemon(c))
 		relmq__daemon_prepare(program);

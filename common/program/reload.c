@@ -151,7 +151,7 @@ static void apply(const relmq__reload *r, const relmq__settings *fresh, char *re
 	    whole ? "" : "; ", remark);
 }
 
-static relmq_code read_again(const char *file, relmq__settings *fresh, relmq_error *err)
+static relmq_code read_again(const char *file, relmq__settings *fresh, relmq__error *err)
 {
 	struct stat st;
 
@@ -172,7 +172,7 @@ static void *answer_signals(void *arg)
 	sigset_t hangup = hangup_only();
 	for (int sig; sigwait(&hangup, &sig) == 0 && !r->stopping;) {
 		relmq__settings fresh = { 0 };
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		char remark[RELMQ__STATUS_SIZE] = "";
 
 		relmq__service_reloading();

@@ -56,7 +56,7 @@ typedef struct relmq__command {
 	relmq__offer offer;    /* for the operands */
 	const struct relmq__command *subcommands; /* or NULL */
 	/** Follows the program's `check` when --check-config comes with this command; may be NULL. */
-	relmq_code (*check)(const relmq__settings *s, relmq_error *err);
+	relmq_code (*check)(const relmq__settings *s, relmq__error *err);
 } relmq__command;
 
 typedef struct relmq__term {
@@ -95,7 +95,7 @@ typedef struct relmq__program {
 	int (*run)(const relmq__settings *s);
 	/** The program's own checks for --check-config; may be NULL. Must not contact a server or run a user's code.
 	 *  Fails with RELMQ_ECONFIG. */
-	relmq_code (*check)(const relmq__settings *s, relmq_error *err);
+	relmq_code (*check)(const relmq__settings *s, relmq__error *err);
 	/** Adds a remark for each error or likely mistake in the handlers' text, such as their SQL; may be NULL. */
 	void (*review)(const relmq__settings *s, struct relmq__config_notes *notes);
 	/** Called at the first SIGTERM or SIGINT, perhaps before run() has begun. Must be async-signal-safe. */

@@ -29,14 +29,14 @@ typedef struct visit {
 	relmq__buf clauses, checks; /* two ALTER TABLEs, so that a failing CHECK does not stop the other fixes */
 } visit;
 
-static bool is_hidden(const relmq_error *err)
+static bool is_hidden(const relmq__error *err)
 {
 	return err->native == ER_TABLEACCESS_DENIED_ERROR || err->native == ER_COLUMNACCESS_DENIED_ERROR;
 }
 
 /* --- what is needed --------------------------------------------------------------------------- */
 
-static relmq_code add_series(relmq__db *db, const relmq__migrations *series, plan *p, int64_t *last, relmq_error *err)
+static relmq_code add_series(relmq__db *db, const relmq__migrations *series, plan *p, int64_t *last, relmq__error *err)
 {
 	relmq_code code = relmq__db_number(db, 0, last, err, "SELECT MAX(version) FROM %s", series->table);
 	if (series == &relmq__additions && code != RELMQ_OK && is_hidden(err))
@@ -274,7 +274,7 @@ static void compare_elements(visit *v)
 	add_alter(v, &v->checks);
 }
 
-static relmq_code compare_rows(relmq__db *db, visit *v, const step *insert, relmq_error *err)
+static relmq_code compare_rows(relmq__db *db, visit *v, const step *insert, relmq__error *err)
 {
 	int64_t needed = 0, found = 0;
 	relmq__ddl_text rows = insert->is.body;
@@ -292,7 +292,7 @@ static relmq_code compare_rows(relmq__db *db, visit *v, const step *insert, relm
 	return RELMQ_OK;
 }
 
-static relmq_code compare_table(relmq__db *db, visit *v, relmq_error *err)
+static relmq_code compare_table(relmq__db *db, visit *v, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	check_foreign(v);
@@ -307,7 +307,7 @@ static relmq_code compare_table(relmq__db *db, visit *v, relmq_error *err)
 }
 
 /* Selects the columns that relmq's view defines with AS, which needs no right to see the view's definition. */
-static relmq_code compare_view(relmq__db *db, visit *v, relmq_error *err)
+static relmq_code compare_view(relmq__db *db, visit *v, relmq__error *err)
 {
 	int64_t none = 0;
 	relmq__buf sql = { 0 };
@@ -358,7 +358,7 @@ static void say_missing(visit *v)
 }
 
 /* ER_VIEW_INVALID is no difference of the view: its table is missing, and is reported as such. */
-static relmq_code compare_one(relmq__db *db, visit *v, relmq_error *err)
+static relmq_code compare_one(relmq__db *db, visit *v, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	bool view = v->create->is.kind == RELMQ__DDL_VIEW;
@@ -388,7 +388,7 @@ static relmq_code compare_one(relmq__db *db, visit *v, relmq_error *err)
 /* --- all tables ------------------------------------------------------------------------------- */
 
 static relmq_code add_difference(
-    relmq__db *db, const plan *p, const step *create, relmq__differences *all, relmq_error *err)
+    relmq__db *db, const plan *p, const step *create, relmq__differences *all, relmq__error *err)
 {
 	relmq__difference *d = &all->items[all->count];
 	visit v = { .plan = p, .create = create, .end = p->steps + p->count, .out = d };
@@ -401,7 +401,7 @@ static relmq_code add_difference(
 	return failed ? relmq__fail_nomem(err) : code;
 }
 
-static relmq_code compare_all(relmq__db *db, const plan *p, relmq__differences *out, relmq_error *err)
+static relmq_code compare_all(relmq__db *db, const plan *p, relmq__differences *out, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	out->items = calloc(p->count + 1, sizeof(*out->items));
@@ -415,11 +415,11 @@ static relmq_code compare_all(relmq__db *db, const plan *p, relmq__differences *
 }
 
 relmq_code relmq__schema_compare(
-    relmq__db *db, const relmq__migrations *versions, relmq__differences *out, relmq_error *err)
+    relmq__db *db, const relmq__migrations *versions, relmq__differences *out, relmq__error *err)
 {
 	plan p = { 0 };
 	int64_t additions = 0;
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	*out = (relmq__differences){ 0 };
 
 	relmq_code code = add_series(db, versions, &p, &p.version, &failure);

@@ -29,7 +29,7 @@ typedef struct relmq__differences {
 /** One round trip for each table. A database that is newer than `versions` has no differences. `out` is empty after a
  *  failure. */
 [[nodiscard]] relmq_code relmq__schema_compare(
-    relmq__db *db, const relmq__migrations *versions, relmq__differences *out, relmq_error *err);
+    relmq__db *db, const relmq__migrations *versions, relmq__differences *out, relmq__error *err);
 void relmq__differences_free(relmq__differences *all);
 /** The first foreign table, or NULL. */
 const relmq__difference *relmq__differences_foreign(const relmq__differences *all);

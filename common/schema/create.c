@@ -7,7 +7,7 @@
 
 #define TEXT(t) (t).len, (t).at /* for "%.*s" */
 
-relmq_code relmq__schema_is_absent(relmq__db *db, bool *is_absent, relmq_error *err)
+relmq_code relmq__schema_is_absent(relmq__db *db, bool *is_absent, relmq__error *err)
 {
 	int64_t count = 0;
 	relmq__buf sql = { 0 };
@@ -61,7 +61,7 @@ void relmq__schema_add_script(relmq__buf *sql, const char *outbox_keys)
 }
 
 static relmq_code create_one(
-    const relmq__migrate_lock *lock, const relmq__ddl_statement *s, const char *outbox_keys, relmq_error *err)
+    const relmq__migrate_lock *lock, const relmq__ddl_statement *s, const char *outbox_keys, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	add_statement(&sql, s, outbox_keys);
@@ -74,7 +74,7 @@ static relmq_code create_one(
 }
 
 relmq_code relmq__schema_create(
-    const relmq__migrate_lock *lock, const char *outbox_keys, bool *created, relmq_error *err)
+    const relmq__migrate_lock *lock, const char *outbox_keys, bool *created, relmq__error *err)
 {
 	relmq__ddl_statement s;
 	relmq_code code = relmq__schema_is_absent(lock->db, created, err);

@@ -17,7 +17,7 @@ static void tell(relmq__fix_note *note, bool fixed, relmq__buf *line)
 }
 
 relmq_code relmq__fix_refuse_foreign(
-    const relmq__db *db, const relmq__differences *all, relmq__fix_note *note, relmq_error *err)
+    const relmq__db *db, const relmq__differences *all, relmq__fix_note *note, relmq__error *err)
 {
 	const relmq__difference *first = relmq__differences_foreign(all);
 	for (size_t i = 0; i < all->count; i++) {
@@ -36,10 +36,10 @@ relmq_code relmq__fix_refuse_foreign(
 
 /* Stops at the first statement that the server refuses, and notes what is left to do. */
 static relmq_code run_script(
-    const relmq__migrate_lock *lock, const relmq__difference *d, relmq__fix_note *note, bool *fixed, relmq_error *err)
+    const relmq__migrate_lock *lock, const relmq__difference *d, relmq__fix_note *note, bool *fixed, relmq__error *err)
 {
 	relmq__buf line = { 0 };
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	relmq_code code = RELMQ_OK;
 	relmq__ddl_statement s = { 0 };
 	int64_t few_rows = RELMQ_FAIL_NUMBER("schema.few_rows", FEW_ROWS);
@@ -63,7 +63,7 @@ static relmq_code run_script(
 }
 
 relmq_code relmq__fix(const relmq__migrate_lock *lock, const relmq__differences *all, relmq__fix_note *note,
-    relmq_error *left, relmq_error *err)
+    relmq__error *left, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < all->count && code == RELMQ_OK; i++) {

@@ -19,7 +19,7 @@ enum {
 /* Checks that a server has the features that relmq needs. The check tries the features and ignores the version, because
  * a proxy reports a version of its own. */
 
-static relmq_code fail_too_old(relmq__db *db, relmq_error *err)
+static relmq_code fail_too_old(relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_askf(db, &res, err, "SELECT VERSION()");
@@ -37,14 +37,14 @@ static relmq_code fail_too_old(relmq__db *db, relmq_error *err)
 
 /* The relay's statements need JSON_TABLE and SKIP LOCKED. Also, relmq's sessions are READ COMMITTED, and such sessions
  * may not write when the binary log holds statements (error 1665). */
-relmq_code relmq__server_verify(relmq__db *db, relmq_error *err)
+relmq_code relmq__server_verify(relmq__db *db, relmq__error *err)
 {
 	static const char sql[] = "SELECT @@log_bin AND @@binlog_format = 'STATEMENT'"
 	                          " FROM (SELECT n FROM JSON_TABLE('[1]', '$[*]' COLUMNS"
 	                          " (n INT PATH '$')) one) j"
 	                          " FOR UPDATE SKIP LOCKED";
 	int64_t by_statement = 0;
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 
 	relmq_code code = relmq__db_number(db, 0, &by_statement, &failure, "%s", sql);
 	if (code == RELMQ_EDB && failure.native == ER_PARSE_ERROR)
@@ -65,7 +65,7 @@ relmq_code relmq__server_verify(relmq__db *db, relmq_error *err)
 
 /* --- migrating ------------------------------------------------------------------------------- */
 
-relmq_code relmq__migrate_open(relmq__db *db, relmq__mysql_settings *settings, relmq_error *err)
+relmq_code relmq__migrate_open(relmq__db *db, relmq__mysql_settings *settings, relmq__error *err)
 {
 	settings->read_timeout_ms = ALTER_MAX_MS;
 	relmq_code code = relmq__db_open_any(db, settings, LOCK_WAIT_S, true, err);
@@ -80,10 +80,10 @@ int relmq__schema_newest(void)
 
 /* *version is 0 when there is no schema, or when the first migration did not finish. */
 static relmq_code read_version(
-    relmq__db *db, const relmq__migrations *series, int *version, bool *table_missing, relmq_error *err)
+    relmq__db *db, const relmq__migrations *series, int *version, bool *table_missing, relmq__error *err)
 {
 	int64_t number = 0;
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 
 	relmq_code code = relmq__db_number(db, 0, &number, &failure, "SELECT MAX(version) FROM %s", series->table);
 	*table_missing = code == RELMQ_EDB && failure.native == ER_NO_SUCH_TABLE;
@@ -96,7 +96,7 @@ static relmq_code read_version(
 	return code;
 }
 
-static relmq_code refuse_newer(const relmq__db *db, int version, relmq_error *err)
+static relmq_code refuse_newer(const relmq__db *db, int version, relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 	    "database %s has relmq schema version %d, newer than this program's %d: "
@@ -107,9 +107,9 @@ static relmq_code refuse_newer(const relmq__db *db, int version, relmq_error *er
 /* DDL commits by itself. An interrupted migration runs again from its beginning, and may find a column or key already
  * added. CREATE TABLE has IF NOT EXISTS on both servers, but ALTER TABLE only on MariaDB. */
 static relmq_code run(
-    const relmq__migrate_lock *lock, const relmq__ddl_statement *s, relmq__fix_note *note, relmq_error *err)
+    const relmq__migrate_lock *lock, const relmq__ddl_statement *s, relmq__fix_note *note, relmq__error *err)
 {
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	relmq_code code = relmq__statement_run(lock, s, RELMQ__ANY_ROWS, note, &failure);
 	if (code == RELMQ_OK || failure.native == ER_DUP_FIELDNAME || failure.native == ER_DUP_KEYNAME)
 		return RELMQ_OK;
@@ -137,7 +137,7 @@ void relmq__migrate_add_records(relmq__buf *sql)
 }
 
 static relmq_code record(const relmq__migrate_lock *lock, const relmq__migrations *series, int first, int last,
-    bool is_new, relmq_error *err)
+    bool is_new, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	add_record(&sql, series, first, last, is_new);
@@ -152,7 +152,7 @@ static relmq_code record(const relmq__migrate_lock *lock, const relmq__migration
 /* After a kill in here, the migrations finish the work. The versions are recorded last, because a waiting program
  * begins when it finds its version. */
 static relmq_code create_if_new(
-    const relmq__migrate_lock *lock, const char *outbox_keys, bool *created, relmq_error *err)
+    const relmq__migrate_lock *lock, const char *outbox_keys, bool *created, relmq__error *err)
 {
 	int version = outbox_keys != NULL ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE;
 	relmq_code code = relmq__schema_create(lock, outbox_keys, created, err);
@@ -163,7 +163,7 @@ static relmq_code create_if_new(
 }
 
 static relmq_code apply(const relmq__migrate_lock *lock, const relmq__migrations *series, const relmq__migration *m,
-    relmq__fix_note *note, relmq_error *err)
+    relmq__fix_note *note, relmq__error *err)
 {
 	relmq__ddl_statement s;
 	relmq_code code = RELMQ_OK;
@@ -173,7 +173,7 @@ static relmq_code apply(const relmq__migrate_lock *lock, const relmq__migrations
 }
 
 static relmq_code advance(const relmq__migrate_lock *lock, const relmq__migrations *series, int target,
-    relmq__fix_note *note, relmq__span *span, relmq_error *err)
+    relmq__fix_note *note, relmq__span *span, relmq__error *err)
 {
 	bool table_missing = false;
 	relmq_code code = read_version(lock->db, series, &span->from, &table_missing, err);
@@ -192,7 +192,7 @@ static relmq_code advance(const relmq__migrate_lock *lock, const relmq__migratio
 
 /* Compares the tables again under the lock, because another migration may have run meanwhile, and fixes them. `left`
  * gets a difference that stays. */
-static relmq_code fix(const relmq__migrate_lock *lock, relmq__fix_note *note, relmq_error *left, relmq_error *err)
+static relmq_code fix(const relmq__migrate_lock *lock, relmq__fix_note *note, relmq__error *left, relmq__error *err)
 {
 	relmq__differences all;
 	relmq_code code = relmq__schema_compare(lock->db, &relmq__versions, &all, err);
@@ -205,7 +205,7 @@ static relmq_code fix(const relmq__migrate_lock *lock, relmq__fix_note *note, re
 }
 
 /* Refuses foreign tables before the lock is taken: Galera's lock creates a table, and a refusal changes nothing. */
-static relmq_code check_before_lock(relmq__db *db, relmq__fix_note *note, bool *differs, relmq_error *err)
+static relmq_code check_before_lock(relmq__db *db, relmq__fix_note *note, bool *differs, relmq__error *err)
 {
 	relmq__differences all = { 0 };
 	relmq_code code = relmq__server_verify(db, err);
@@ -224,10 +224,10 @@ static relmq_code check_before_lock(relmq__db *db, relmq__fix_note *note, bool *
 }
 
 relmq_code relmq__migrate_to(
-    relmq__db *db, int target, const char *outbox_keys, relmq__fix_note *note, relmq__migrated *done, relmq_error *err)
+    relmq__db *db, int target, const char *outbox_keys, relmq__fix_note *note, relmq__migrated *done, relmq__error *err)
 {
 	relmq__migrate_lock lock;
-	relmq_error left = RELMQ_ERROR_INIT;
+	relmq__error left = {};
 	bool differs = false, created = false;
 	*done = (relmq__migrated){ 0 };
 
@@ -259,7 +259,7 @@ relmq_code relmq__migrate_to(
 	return code != RELMQ_OK ? code : left.code;
 }
 
-relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq_error *err)
+relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq__error *err)
 {
 	relmq__migrated done;
 	relmq_code code = relmq__migrate_to(db, RELMQ__SCHEMA_BASE, NULL, NULL, &done, err);
@@ -268,7 +268,7 @@ relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_error *err)
+relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq__error *err)
 {
 	bool table_missing = false;
 	*would = (relmq__migrated){ .versions.to = RELMQ__SCHEMA_BASE, .additions.to = relmq__additions.count };
@@ -291,7 +291,7 @@ relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_e
 /* --- emptied tables -------------------------------------------------------------------------- */
 
 static relmq_code record_if_empty(
-    const relmq__migrate_lock *lock, const relmq__migrations *series, int last, relmq_error *err)
+    const relmq__migrate_lock *lock, const relmq__migrations *series, int last, relmq__error *err)
 {
 	int version = 0;
 	bool table_missing = false;
@@ -300,7 +300,7 @@ static relmq_code record_if_empty(
 }
 
 /* Runs in a transaction, in which the comparison sees the new rows. RELMQ_ESCHEMA: the tables are not as they say. */
-static relmq_code record_and_compare(const relmq__migrate_lock *lock, relmq_error *err)
+static relmq_code record_and_compare(const relmq__migrate_lock *lock, relmq__error *err)
 {
 	relmq__differences all = { 0 };
 	int64_t one_index = 0;
@@ -321,7 +321,7 @@ static relmq_code record_and_compare(const relmq__migrate_lock *lock, relmq_erro
 	return code;
 }
 
-relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err)
+relmq_code relmq__migrate_refill(relmq__db *db, relmq__error *err)
 {
 	relmq__migrate_lock lock;
 	int64_t has_both = 0;
@@ -342,7 +342,7 @@ relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err)
 
 /* --- checking -------------------------------------------------------------------------------- */
 
-relmq_code relmq__schema_check_version(relmq__db *db, bool has_passed, relmq_error *err)
+relmq_code relmq__schema_check_version(relmq__db *db, bool has_passed, relmq__error *err)
 {
 	int version = 0;
 	bool table_missing = false;
@@ -365,7 +365,7 @@ relmq_code relmq__schema_check_version(relmq__db *db, bool has_passed, relmq_err
 }
 
 /* The additions are applied in their order, and every account may read relmq_schema. */
-relmq_code relmq__schema_check(relmq__db *db, relmq_error *err)
+relmq_code relmq__schema_check(relmq__db *db, relmq__error *err)
 {
 	bool has_last_addition = false;
 	relmq_code code = relmq__schema_check_version(db, false, err);
@@ -380,10 +380,10 @@ relmq_code relmq__schema_check(relmq__db *db, relmq_error *err)
 
 /* Asks for the column itself and not for the count of additions: an account with rights on single tables may be
  * unable to read the count, or the new table. */
-relmq_code relmq__schema_has(relmq__db *db, const char *table, const char *column, bool *has, relmq_error *err)
+relmq_code relmq__schema_has(relmq__db *db, const char *table, const char *column, bool *has, relmq__error *err)
 {
 	int64_t unused = 0;
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 
 	relmq_code code = relmq__db_number(db, 0, &unused, &failure, "SELECT %s FROM %s LIMIT 0", column, table);
 	*has = code == RELMQ_OK;
@@ -399,7 +399,7 @@ relmq_code relmq__schema_has(relmq__db *db, const char *table, const char *colum
 	return code;
 }
 
-relmq_code relmq__schema_require(relmq__db *db, const char *table, const char *column, relmq_error *err)
+relmq_code relmq__schema_require(relmq__db *db, const char *table, const char *column, relmq__error *err)
 {
 	bool has = false;
 	relmq_code code = relmq__schema_has(db, table, column, &has, err);

@@ -24,11 +24,11 @@ typedef struct relmq__migrated {
 
 /** Opens a session that suits migrations: one statement may take a day. Changes `settings`, which must outlive the
  *  session. `db` need not be initialized; close it also after a failure. */
-[[nodiscard]] relmq_code relmq__migrate_open(relmq__db *db, relmq__mysql_settings *settings, relmq_error *err);
+[[nodiscard]] relmq_code relmq__migrate_open(relmq__db *db, relmq__mysql_settings *settings, relmq__error *err);
 
 /** Makes one query.
  *  @retval RELMQ_ESCHEMA with RELMQ_F_FATAL: the server is unsuitable, and the text says what to do */
-[[nodiscard]] relmq_code relmq__server_verify(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__server_verify(relmq__db *db, relmq__error *err);
 
 /**
  * Fix the tables that exist, then apply the missing versions up to `target`, then the missing additions. Several
@@ -39,26 +39,26 @@ typedef struct relmq__migrated {
  * @retval RELMQ_ESCHEMA the database is newer than this library, the server is unsuitable, or a table is foreign
  * (nothing was changed); or all else is done, and a table still differs
  */
-[[nodiscard]] relmq_code relmq__migrate_to(
-    relmq__db *db, int target, const char *outbox_keys, relmq__fix_note *note, relmq__migrated *done, relmq_error *err);
+[[nodiscard]] relmq_code relmq__migrate_to(relmq__db *db, int target, const char *outbox_keys, relmq__fix_note *note,
+    relmq__migrated *done, relmq__error *err);
 /** Like relmq__migrate_to(), up to RELMQ__SCHEMA_BASE. @param[out] from,to versions before and after */
-[[nodiscard]] relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq_error *err);
+[[nodiscard]] relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq__error *err);
 /** Appends the statements that record all migrations in a database whose tables were just created, at version 7. */
 void relmq__migrate_add_records(relmq__buf *sql);
 /** Fills an emptied relmq_schema or relmq_schema_addition, if the tables are those that all migrations make. Otherwise
  *  changes nothing, which is no failure. Runs no DDL on the tables. */
-[[nodiscard]] relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__migrate_refill(relmq__db *db, relmq__error *err);
 /** The spans that relmq__migrate() would report. Changes nothing. */
-[[nodiscard]] relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_error *err);
+[[nodiscard]] relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq__error *err);
 
 /**
  * RELMQ_OK when the database has a version from RELMQ__SCHEMA_BASE to the newest, whatever its additions are.
  * Otherwise RELMQ_ESCHEMA with RELMQ_F_FATAL and one line that says what to do. If an earlier session of a daemon
  * `has_passed`, an emptied relmq_schema passes too.
  */
-[[nodiscard]] relmq_code relmq__schema_check_version(relmq__db *db, bool has_passed, relmq_error *err);
+[[nodiscard]] relmq_code relmq__schema_check_version(relmq__db *db, bool has_passed, relmq__error *err);
 /** For a command: the same, and the database must have all additions. */
-[[nodiscard]] relmq_code relmq__schema_check(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__schema_check(relmq__db *db, relmq__error *err);
 
 /**
  * For status, trace and uninstall, which work on any schema: can this session read a column? *has is false when the
@@ -67,9 +67,9 @@ void relmq__migrate_add_records(relmq__buf *sql);
  * quoted.
  */
 [[nodiscard]] relmq_code relmq__schema_has(
-    relmq__db *db, const char *table, const char *column, bool *has, relmq_error *err);
+    relmq__db *db, const char *table, const char *column, bool *has, relmq__error *err);
 /** For a command that cannot do without a table. Asks as relmq__schema_has() does.
  *  @retval RELMQ_ESCHEMA the column cannot be read; the text says what to do */
-[[nodiscard]] relmq_code relmq__schema_require(relmq__db *db, const char *table, const char *column, relmq_error *err);
+[[nodiscard]] relmq_code relmq__schema_require(relmq__db *db, const char *table, const char *column, relmq__error *err);
 
 #endif

@@ -21,7 +21,7 @@ enum {
 #define SET_LEASE "UPDATE relmq_migration_lock SET owner = @relmq_owner, expires_at = " RELMQ__LEASE_END
 
 /* The cluster rolls back a statement that conflicts with one of another node. */
-static relmq_code run_past_conflicts(relmq__db *db, const char *sql, uint64_t *affected, relmq_error *err)
+static relmq_code run_past_conflicts(relmq__db *db, const char *sql, uint64_t *affected, relmq__error *err)
 {
 	for (int tries = 1;; tries++) {
 		relmq_code code = relmq__db_runf(db, affected, err, "%s", sql);
@@ -31,7 +31,7 @@ static relmq_code run_past_conflicts(relmq__db *db, const char *sql, uint64_t *a
 }
 
 /* Prepares the lease that a migration takes in a cluster. Also creates relmq_lock, for all other locks (db/lock.h). */
-static relmq_code prepare_lease(relmq__migrate_lock *lock, relmq__primaries cluster, relmq_error *err)
+static relmq_code prepare_lease(relmq__migrate_lock *lock, relmq__primaries cluster, relmq__error *err)
 {
 	static const char *const statements[] = {
 		"CREATE TABLE IF NOT EXISTS relmq_migration_lock (id TINYINT UNSIGNED NOT NULL PRIMARY KEY,"
@@ -61,7 +61,7 @@ static relmq_code prepare_lease(relmq__migrate_lock *lock, relmq__primaries clus
 
 /* Tries to take the migration's lock for a second at most: one long wait could outlast the session's read time-out. In
  * Group Replication the named lock comes before the lease, because programs up to 0.4.0 take no lease there. */
-static relmq_code try_lock(relmq__migrate_lock *lock, relmq__primaries cluster, int64_t *mine, relmq_error *err)
+static relmq_code try_lock(relmq__migrate_lock *lock, relmq__primaries cluster, int64_t *mine, relmq__error *err)
 {
 	if (cluster != RELMQ__GALERA && !lock->is_named) {
 		relmq_code code = relmq__db_number(lock->db, 0, mine, err, "SELECT GET_LOCK(" LOCK_NAME ", 1)");
@@ -86,7 +86,7 @@ static relmq_code try_lock(relmq__migrate_lock *lock, relmq__primaries cluster, 
 }
 
 static relmq_code try_lock_for(
-    relmq__migrate_lock *lock, relmq__primaries cluster, int64_t seconds, int64_t *mine, relmq_error *err)
+    relmq__migrate_lock *lock, relmq__primaries cluster, int64_t seconds, int64_t *mine, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	int64_t deadline_ms = relmq__now_ms() + seconds * 1000;
@@ -95,7 +95,7 @@ static relmq_code try_lock_for(
 	return code;
 }
 
-relmq_code relmq__migrate_lock_take(relmq__migrate_lock *lock, relmq__db *db, relmq_error *err)
+relmq_code relmq__migrate_lock_take(relmq__migrate_lock *lock, relmq__db *db, relmq__error *err)
 {
 	*lock = (relmq__migrate_lock){ .db = db };
 	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
@@ -124,7 +124,7 @@ relmq_code relmq__migrate_lock_take(relmq__migrate_lock *lock, relmq__db *db, re
 
 /* On Galera, DDL may outlast the lease, because the cluster commits no renewal while DDL runs. The lease can change
  * hands only after that statement, and the former owner learns of it here, before its next one. */
-relmq_code relmq__migrate_lock_renew(const relmq__migrate_lock *lock, relmq_error *err)
+relmq_code relmq__migrate_lock_renew(const relmq__migrate_lock *lock, relmq__error *err)
 {
 	if (lock->lease == NULL)
 		return RELMQ_OK;

@@ -15,9 +15,9 @@ typedef struct relmq__migrate_lock {
 } relmq__migrate_lock;
 
 /** Waits up to ten minutes for another migration. @retval RELMQ_ETIMEDOUT the other migration still runs */
-[[nodiscard]] relmq_code relmq__migrate_lock_take(relmq__migrate_lock *lock, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__migrate_lock_take(relmq__migrate_lock *lock, relmq__db *db, relmq__error *err);
 /** Call before each statement. @retval RELMQ_ETIMEDOUT the lease ended and another migration took it */
-[[nodiscard]] relmq_code relmq__migrate_lock_renew(const relmq__migrate_lock *lock, relmq_error *err);
+[[nodiscard]] relmq_code relmq__migrate_lock_renew(const relmq__migrate_lock *lock, relmq__error *err);
 /** Best effort: a named lock ends with its session, a lease after 30 s. Keeps db->class. */
 void relmq__migrate_lock_release(const relmq__migrate_lock *lock);
 

@@ -65,7 +65,7 @@ static unsigned rights_of(const need *n, relmq__daemon daemon, const relmq__sett
 
 /* Sets *refusal to the server's error, if the table, the column or the right is missing. Any other lasting error says
  * nothing about them: a view may take no UPDATE, and max_prepared_stmt_count may be 0. */
-static relmq_code try_right(relmq__db *db, const need *n, unsigned right, unsigned *refusal, relmq_error *err)
+static relmq_code try_right(relmq__db *db, const need *n, unsigned right, unsigned *refusal, relmq__error *err)
 {
 	char sql[128];
 	if (right == SELECT)
@@ -95,7 +95,7 @@ static relmq_code try_right(relmq__db *db, const need *n, unsigned right, unsign
 }
 
 static relmq_code refuse_account(
-    relmq__db *db, const need *n, unsigned rights, unsigned tables, unsigned flags, relmq_error *err)
+    relmq__db *db, const need *n, unsigned rights, unsigned tables, unsigned flags, relmq__error *err)
 {
 	static const char *const names[] = { "SELECT", "INSERT", "UPDATE", "DELETE" };
 	relmq__buf grant = { 0 };
@@ -125,7 +125,7 @@ static relmq_code refuse_account(
 }
 
 relmq_code relmq__needs_check(
-    relmq__needs *needs, relmq__daemon daemon, relmq__db *db, const relmq__settings *s, relmq_error *err)
+    relmq__needs *needs, relmq__daemon daemon, relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	uint64_t passed_at = atomic_load(&needs->passed_at), now = 1 + relmq__db_refusals();
 	if (passed_at == now)
@@ -164,7 +164,7 @@ relmq_code relmq__needs_check(
 }
 
 relmq_code relmq__needs_check_session(relmq__needs *needs, relmq__daemon daemon, relmq__db *db,
-    const relmq__settings *s, bool has_passed, relmq_error *err)
+    const relmq__settings *s, bool has_passed, relmq__error *err)
 {
 	relmq_code code = relmq__schema_check_version(db, has_passed, err);
 	if (code != RELMQ_OK && err->native != ER_TABLEACCESS_DENIED_ERROR)

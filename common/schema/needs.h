@@ -19,9 +19,9 @@ typedef struct relmq__needs {
  *  @retval RELMQ_ESCHEMA the text has the command or the GRANT to run. Until a check has passed, RELMQ_F_FATAL is set;
  *      afterwards the lack is an outage. */
 [[nodiscard]] relmq_code relmq__needs_check(
-    relmq__needs *needs, relmq__daemon daemon, relmq__db *db, const relmq__settings *s, relmq_error *err);
+    relmq__needs *needs, relmq__daemon daemon, relmq__db *db, const relmq__settings *s, relmq__error *err);
 /** For a new session: relmq__schema_check_version() with `has_passed`, and then the check above. */
 [[nodiscard]] relmq_code relmq__needs_check_session(relmq__needs *needs, relmq__daemon daemon, relmq__db *db,
-    const relmq__settings *s, bool has_passed, relmq_error *err);
+    const relmq__settings *s, bool has_passed, relmq__error *err);
 
 #endif

@@ -15,7 +15,7 @@ enum { FEW_OUTBOX_ROWS = 1000 }; /* an outbox of this size is copied in a fracti
 
 /* Frees `sql`. */
 static relmq_code send_sql(
-    relmq__db *db, const relmq__ddl_statement *s, relmq__buf *sql, int64_t few_rows, relmq_error *err)
+    relmq__db *db, const relmq__ddl_statement *s, relmq__buf *sql, int64_t few_rows, relmq__error *err)
 {
 	int64_t large = 0;
 	relmq__ddl_name table = relmq__ddl_name_of(s->table);
@@ -31,7 +31,7 @@ static relmq_code send_sql(
 	return code;
 }
 
-static relmq_code send_unchanged(relmq__db *db, const relmq__ddl_statement *s, int64_t few_rows, relmq_error *err)
+static relmq_code send_unchanged(relmq__db *db, const relmq__ddl_statement *s, int64_t few_rows, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__buf_add(&sql, s->text.at, (size_t) s->text.len);
@@ -39,7 +39,7 @@ static relmq_code send_unchanged(relmq__db *db, const relmq__ddl_statement *s, i
 }
 
 /* Has the server refused an ALTER because it would have to copy or lock the table? */
-static bool needs_copy(const relmq_error *err)
+static bool needs_copy(const relmq__error *err)
 {
 	return err->native == ER_ALTER_OPERATION_NOT_SUPPORTED ||
 	    err->native == ER_ALTER_OPERATION_NOT_SUPPORTED_REASON;
@@ -47,7 +47,7 @@ static bool needs_copy(const relmq_error *err)
 
 /* --- the default of msg_id -------------------------------------------------------------------- */
 
-relmq_code relmq__default_id_is_old(relmq__db *db, bool *is_old, relmq_error *err)
+relmq_code relmq__default_id_is_old(relmq__db *db, bool *is_old, relmq__error *err)
 {
 	int64_t answer = 0;
 	relmq_code code =
@@ -58,7 +58,7 @@ relmq_code relmq__default_id_is_old(relmq__db *db, bool *is_old, relmq_error *er
 
 /* Maxwell parses all DDL of a server, and ends at ALTER COLUMN .. SET DEFAULT (expression). It can read the same
  * default in a column's definition, so the statement becomes a MODIFY, which keeps the column's type and comment. */
-static relmq_code modify_default(relmq__db *db, const relmq__ddl_statement *s, relmq_error *err)
+static relmq_code modify_default(relmq__db *db, const relmq__ddl_statement *s, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq__buf sql = { 0 };
@@ -79,7 +79,8 @@ static relmq_code modify_default(relmq__db *db, const relmq__ddl_statement *s, r
 }
 
 /* MySQL copies the outbox for a MODIFY. A large outbox keeps UUID() then, which only costs the inboxes some speed. */
-static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, relmq__fix_note *note, relmq_error *err)
+static relmq_code replace_default(
+    relmq__db *db, const relmq__ddl_statement *s, relmq__fix_note *note, relmq__error *err)
 {
 	bool is_old = false;
 	const char *why = "message_outbox.msg_id keeps its default, which is no longer UUID()";
@@ -110,7 +111,7 @@ static relmq_code replace_default(relmq__db *db, const relmq__ddl_statement *s, 
 
 /* `pattern` is for LIKE. */
 static relmq_code comment_matches(
-    relmq__db *db, relmq__ddl_text table, const char *pattern, bool *matches, relmq_error *err)
+    relmq__db *db, relmq__ddl_text table, const char *pattern, bool *matches, relmq__error *err)
 {
 	int64_t answer = 0;
 	relmq_code code = relmq__db_number(db, 0, &answer, err,
@@ -121,14 +122,14 @@ static relmq_code comment_matches(
 	return code;
 }
 
-relmq_code relmq__table_has_comment(relmq__db *db, relmq__ddl_text table, bool *has, relmq_error *err)
+relmq_code relmq__table_has_comment(relmq__db *db, relmq__ddl_text table, bool *has, relmq__error *err)
 {
 	return comment_matches(db, table, "_%", has, err);
 }
 
 /* Says why a table goes without the comment, unless the comment that it has sets a threshold too. */
 static relmq_code note_no_threshold(
-    relmq__db *db, relmq__ddl_text table, const char *why, relmq__fix_note *note, relmq_error *err)
+    relmq__db *db, relmq__ddl_text table, const char *why, relmq__fix_note *note, relmq__error *err)
 {
 	bool has_threshold = false;
 	relmq_code code = comment_matches(db, table, "%MERGE_THRESHOLD=%", &has_threshold, err);
@@ -144,7 +145,7 @@ static relmq_code note_no_threshold(
 }
 
 /* The comment only saves time, so a table that cannot take it is no reason to fail. */
-static relmq_code add_comment(relmq__db *db, const relmq__ddl_statement *s, relmq__fix_note *note, relmq_error *err)
+static relmq_code add_comment(relmq__db *db, const relmq__ddl_statement *s, relmq__fix_note *note, relmq__error *err)
 {
 	bool has_comment = false;
 	relmq_code code = relmq__table_has_comment(db, s->table, &has_comment, err);
@@ -162,7 +163,7 @@ static relmq_code add_comment(relmq__db *db, const relmq__ddl_statement *s, relm
 /* --- any statement ---------------------------------------------------------------------------- */
 
 relmq_code relmq__statement_run(const relmq__migrate_lock *lock, const relmq__ddl_statement *s, int64_t few_rows,
-    relmq__fix_note *note, relmq_error *err)
+    relmq__fix_note *note, relmq__error *err)
 {
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
 	if (code != RELMQ_OK)

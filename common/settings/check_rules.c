@@ -21,7 +21,7 @@ const relmq__check_server *relmq__settings_server(const relmq__settings *s, cons
 	return NULL;
 }
 
-relmq_code relmq__settings_server_password(const relmq__check_server *server, char **password, relmq_error *err)
+relmq_code relmq__settings_server_password(const relmq__check_server *server, char **password, relmq__error *err)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
 	*password = NULL;
@@ -48,7 +48,7 @@ static const char *side_fault(const relmq__settings *s, const relmq__check_side 
 	return NULL;
 }
 
-static relmq_code check_keys(const relmq__settings *s, const char *file, relmq_error *err)
+static relmq_code check_keys(const relmq__settings *s, const char *file, relmq__error *err)
 {
 	for (size_t i = 0; i < s->reconcile.server_count; i++) {
 		const relmq__check_server *server = &s->reconcile.servers[i];
@@ -74,7 +74,7 @@ static relmq_code check_keys(const relmq__settings *s, const char *file, relmq_e
 	return RELMQ_OK;
 }
 
-relmq_code relmq__settings_complete_checks(relmq__settings *s, const char *file, relmq_error *err)
+relmq_code relmq__settings_complete_checks(relmq__settings *s, const char *file, relmq__error *err)
 {
 	relmq_code rc = check_keys(s, file, err);
 	for (size_t i = 0; rc == RELMQ_OK && i < s->check_count; i++) {

@@ -26,7 +26,7 @@ typedef struct reader {
 	const char *folder;                 /* where relative paths start */
 	char path[RELMQ__CONFIG_PATH_SIZE]; /* of the current key: consumer.queues[0].queue */
 	relmq__config_notes *notes;         /* or NULL */
-	relmq_error *err;
+	relmq__error *err;
 } reader;
 
 static relmq_code read_value(reader *r, const relmq__config_key *k, json_t *value, void *at);
@@ -385,7 +385,7 @@ static relmq_code read_object(reader *r, const relmq__config_key *table, json_t 
 
 /* --- whole files -------------------------------------------------------------------- */
 
-relmq_code relmq__config_default(const relmq__config_key *table, void *out, relmq_error *err)
+relmq_code relmq__config_default(const relmq__config_key *table, void *out, relmq__error *err)
 {
 	reader r = { .file = "defaults", .err = err };
 	relmq_code rc = read_object(&r, table, NULL, out);
@@ -417,7 +417,7 @@ static relmq_code read_root(reader *r, const relmq__config_key *table, char *fol
 }
 
 relmq_code relmq__config_read(
-    const relmq__config_key *table, const char *file, void *out, relmq__config_notes *notes, relmq_error *err)
+    const relmq__config_key *table, const char *file, void *out, relmq__config_notes *notes, relmq__error *err)
 {
 	relmq__buf text = { 0 };
 	relmq_code rc = relmq__config_file_text(file, FILE_MAX_BYTES, &text, err);
@@ -436,7 +436,7 @@ relmq_code relmq__config_read(
 }
 
 relmq_code relmq__config_read_text(
-    const relmq__config_key *table, const char *name, const char *text, void *out, relmq_error *err)
+    const relmq__config_key *table, const char *name, const char *text, void *out, relmq__error *err)
 {
 	text += relmq__utf8_bom(text, strlen(text));
 	reader r = { .file = name, .text = text, .len = strlen(text), .err = err };
@@ -487,7 +487,7 @@ void relmq__config_free(const relmq__config_key *table, void *out)
 }
 
 relmq_code relmq__config_set(const relmq__config_key *key, const char *path, const char *text, void *base,
-    relmq__config_notes *notes, relmq_error *err)
+    relmq__config_notes *notes, relmq__error *err)
 {
 	char name[RELMQ__VARIABLE_SIZE], here[PATH_MAX];
 	void *at = (char *) base + key->offset;

@@ -8,10 +8,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <relmq/error.h>
 #include <relmq/log.h>
 
 #include "base/buf.h"
+#include "base/error.h"
 #include "settings/key.h"
 
 enum { RELMQ__CONFIG_PATH_SIZE = 192 };
@@ -27,20 +27,20 @@ typedef struct relmq__config_notes {
 
 /** Sets every key to its default; required keys stay zero. `out` must be zeroed first, and needs no freeing after
  *  RELMQ_ENOMEM. */
-[[nodiscard]] relmq_code relmq__config_default(const relmq__config_key *table, void *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__config_default(const relmq__config_key *table, void *out, relmq__error *err);
 /** Like relmq__config_default(), with the file's values on top. RELMQ_ECONFIG names the file, the key's path, the
  *  allowed and the given value, and the line if the file has several. With `notes`, a ${NAME} that nothing has replaced
  *  is a remark of the level error. */
 [[nodiscard]] relmq_code relmq__config_read(
-    const relmq__config_key *table, const char *file, void *out, relmq__config_notes *notes, relmq_error *err);
+    const relmq__config_key *table, const char *file, void *out, relmq__config_notes *notes, relmq__error *err);
 /** Like relmq__config_read(), for a text that messages call `name`. Relative paths start at the working directory. */
 [[nodiscard]] relmq_code relmq__config_read_text(
-    const relmq__config_key *table, const char *name, const char *text, void *out, relmq_error *err);
+    const relmq__config_key *table, const char *name, const char *text, void *out, relmq__error *err);
 /** Replaces the value of one key, in the struct `base` of its table, by the text of the key's variable. With `text`
  *  NULL, the key gets its default. Relative paths start at the working directory. After a failure the struct is only
  *  fit to be freed. */
 [[nodiscard]] relmq_code relmq__config_set(const relmq__config_key *key, const char *path, const char *text, void *base,
-    relmq__config_notes *notes, relmq_error *err);
+    relmq__config_notes *notes, relmq__error *err);
 void relmq__config_remark(relmq__config_notes *notes, relmq_log_level level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /** Adds a remark about the key at `path`. The text follows "FILE:LINE: " if the file has that key. */
@@ -54,7 +54,7 @@ char *relmq__config_folder(const char *file);
 /** Makes a program's relative path start at the folder of the configuration file. A command also runs in that folder
  *  by default, so that paths in its arguments start there too. */
 [[nodiscard]] relmq_code relmq__config_place_command(
-    char **command, char **directory, const char *file, relmq_error *err);
+    char **command, char **directory, const char *file, relmq__error *err);
 /** Frees what the reader allocated and sets the pointers to NULL. A zeroed struct is allowed. */
 void relmq__config_free(const relmq__config_key *table, void *out);
 
@@ -72,15 +72,15 @@ void relmq__config_allowed(const relmq__config_key *key, relmq__buf *out);
 /** True for the texts that are shown in place of a secret. */
 bool relmq__config_is_placeholder(const char *text);
 /** Returns RELMQ_ECONFIG with "FILE: text", shortened to fit the error record. */
-relmq_code relmq__config_refuse(relmq_error *err, const char *file, const char *fmt, ...)
+relmq_code relmq__config_refuse(relmq__error *err, const char *file, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /** Append a whole text file, at most `max` bytes, without its UTF-8 byte order mark. RELMQ_ECONFIG with
  *  "FILE: cannot read: why", or for UTF-16 and UTF-32. */
-[[nodiscard]] relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out, relmq__error *err);
 /** Replaces *secret by the first line of `file`, or if `file` is "", by the variable `env` (NULL: none), or by "".
  *  RELMQ_ECONFIG begins with `config` and `key`. */
 [[nodiscard]] relmq_code relmq__config_secret(
-    char **secret, const char *file, const char *env, const char *config, const char *key, relmq_error *err);
+    char **secret, const char *file, const char *env, const char *config, const char *key, relmq__error *err);
 /** The folder of systemd's credentials, or NULL. */
 const char *relmq__config_credentials(void);
 

@@ -15,7 +15,7 @@
 
 enum { STEP_BYTES = 4096 };
 
-static relmq_code cannot_read(relmq_error *err, const char *file, int why)
+static relmq_code cannot_read(relmq__error *err, const char *file, int why)
 {
 	relmq_code rc = relmq__config_refuse(err, file, "cannot read: %s", strerror(why));
 	if (err != NULL) {
@@ -26,7 +26,7 @@ static relmq_code cannot_read(relmq_error *err, const char *file, int why)
 }
 
 /* Refuses UTF-16 and UTF-32, and removes a byte order mark. The file's bytes are those of `out` from `start` on. */
-static relmq_code accept_text(const char *file, relmq__buf *out, size_t start, relmq_error *err)
+static relmq_code accept_text(const char *file, relmq__buf *out, size_t start, relmq__error *err)
 {
 	char *text = out->data + start;
 	size_t len = out->len - start;
@@ -41,7 +41,7 @@ static relmq_code accept_text(const char *file, relmq__buf *out, size_t start, r
 	return RELMQ_OK;
 }
 
-relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out, relmq_error *err)
+relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out, relmq__error *err)
 {
 	int fd = open(file, O_RDONLY | O_CLOEXEC | O_NOCTTY);
 	if (fd < 0)
@@ -70,7 +70,7 @@ relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out
 
 /* jansson quotes the text around a mistake, and that text may be a misplaced password. The quote is kept only for a
  * duplicate key; line and column are enough for other mistakes. */
-static relmq_code refuse_syntax(const char *file, json_error_t *e, relmq_error *err)
+static relmq_code refuse_syntax(const char *file, json_error_t *e, relmq__error *err)
 {
 	enum json_error_code why = json_error_code(e);
 	char *near = why != json_error_duplicate_key ? strstr(e->text, " near ") : NULL;
@@ -87,7 +87,7 @@ static relmq_code refuse_syntax(const char *file, json_error_t *e, relmq_error *
 	return rc;
 }
 
-relmq_code relmq__config_json(const char *file, const char *text, size_t len, json_t **root, relmq_error *err)
+relmq_code relmq__config_json(const char *file, const char *text, size_t len, json_t **root, relmq__error *err)
 {
 	json_error_t e;
 

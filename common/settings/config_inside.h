@@ -4,15 +4,14 @@
 
 #include <jansson.h>
 
-#include <relmq/error.h>
-
 #include "base/buf.h"
+#include "base/error.h"
 #include "settings/key.h"
 
 enum { RELMQ__CONFIG_SHOWN_SIZE = 64 };
 
 /** Parses a text, which messages call `file`, as a JSON object. The caller must json_decref() the root. */
-relmq_code relmq__config_json(const char *file, const char *text, size_t len, json_t **root, relmq_error *err);
+relmq_code relmq__config_json(const char *file, const char *text, size_t len, json_t **root, relmq__error *err);
 /** Describes a value briefly: `"x"`, `17`, `an object`, `a list of 3`. Does not show a URL. */
 void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SIZE]);
 /** What to do about a refused value that is nearly right, as "; ..."; else "". */

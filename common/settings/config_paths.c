@@ -15,7 +15,7 @@ char *relmq__config_folder(const char *file)
 	return folder;
 }
 
-relmq_code relmq__config_place_command(char **command, char **directory, const char *file, relmq_error *err)
+relmq_code relmq__config_place_command(char **command, char **directory, const char *file, relmq__error *err)
 {
 	char *folder = relmq__config_folder(file);
 	char *program = command[0];

@@ -192,7 +192,7 @@ void relmq__config_unknown(const relmq__config_key *table, const char *key, relm
 
 void relmq__config_remark(relmq__config_notes *notes, relmq_log_level level, const char *fmt, ...)
 {
-	char text[RELMQ__FIT_WHOLE_SIZE];
+	char text[RELMQ__ERROR_TEXT_SIZE];
 	va_list args;
 	va_start(args, fmt);
 	(void) relmq__fit_vtext(text, sizeof(text), fmt, args);
@@ -244,9 +244,9 @@ static void make_line(char *text)
 	}
 }
 
-relmq_code relmq__config_refuse(relmq_error *err, const char *file, const char *fmt, ...)
+relmq_code relmq__config_refuse(relmq__error *err, const char *file, const char *fmt, ...)
 {
-	char text[RELMQ__FIT_WHOLE_SIZE];
+	char text[RELMQ__ERROR_TEXT_SIZE];
 	va_list args;
 	va_start(args, fmt);
 	(void) relmq__fit_vtext(text, sizeof(text), fmt, args);

@@ -17,8 +17,8 @@ const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char
 }
 
 /* `list` and `i` name the entry that describes the ladder. */
-static relmq_code check_ladder(
-    const relmq__settings *s, const relmq__dlx_queue *d, const char *list, size_t i, const char *file, relmq_error *err)
+static relmq_code check_ladder(const relmq__settings *s, const relmq__dlx_queue *d, const char *list, size_t i,
+    const char *file, relmq__error *err)
 {
 	if (s->broker == RELMQ__BROKER_NONE && d->work_queue == RELMQ__QUEUE_FOREIGN)
 		return relmq__config_refuse(err, file,
@@ -72,7 +72,7 @@ static const char *contradiction(const relmq__consumer_queue *q, const relmq__dl
 
 /* Gives the queue a ladder, unless dlx.queues has one. The queue's entry then gets the ladder's values, so that
  * --show-config prints those in force, in a form that loads again. */
-static relmq_code complete_ladder(relmq__settings *s, size_t i, const char *file, relmq_error *err)
+static relmq_code complete_ladder(relmq__settings *s, size_t i, const char *file, relmq__error *err)
 {
 	relmq__consumer_queue *q = &s->consumer.queues[i];
 	const relmq__dlx_queue *d = relmq__settings_dlx(s, q->queue);
@@ -94,7 +94,7 @@ static relmq_code complete_ladder(relmq__settings *s, size_t i, const char *file
 	return check_ladder(s, d, "consumer", i, file, err);
 }
 
-relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file, relmq_error *err)
+relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file, relmq__error *err)
 {
 	relmq_code rc = RELMQ_OK;
 	for (size_t i = 0; rc == RELMQ_OK && i < s->dlx.queue_count; i++) {
@@ -125,7 +125,7 @@ static int64_t ladder_ms(const relmq__dlx_queue *d, int64_t max_attempts)
 	return relmq__min(longest, INT64_MAX / 2 / max_attempts) * (max_attempts - 1);
 }
 
-relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq_error *err)
+relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq__error *err)
 {
 	const relmq__consumer_settings *c = &s->consumer;
 	for (size_t i = 0; i < c->queue_count && c->inbox_retention_ms > 0; i++) {

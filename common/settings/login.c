@@ -220,7 +220,7 @@ bool relmq__login_has_worked(const relmq__login *l)
 	return has_worked;
 }
 
-void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *section, relmq_error *err)
+void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *section, relmq__error *err)
 {
 	char when[RELMQ__VALIDITY_SIZE];
 	relmq__buf chain = { 0 }, key = { 0 }, text = { 0 };

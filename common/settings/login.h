@@ -6,8 +6,7 @@
 #ifndef RELMQ_SETTINGS_LOGIN_H
 #define RELMQ_SETTINGS_LOGIN_H
 
-#include <relmq/error.h>
-
+#include "base/error.h"
 #include "settings/values.h"
 
 enum { RELMQ__PASSWORD_MAX = 64 << 10 };
@@ -43,6 +42,6 @@ void relmq__login_note_mysql(const relmq__mysql_settings *s, const char *passwor
 void relmq__login_note_rabbitmq(const relmq__rabbitmq_settings *s, const char *password);
 /** After a failed login: if the client certificate is out of date, says so at the start of the error's text. Servers
  *  only hang up over that. `section` is that of the key `tls`. */
-void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *section, relmq_error *err);
+void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *section, relmq__error *err);
 
 #endif

@@ -6,7 +6,7 @@
 #include "settings/hosts.h"
 #include "settings/settings.h"
 
-relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *file, relmq_error *err)
+relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *file, relmq__error *err)
 {
 	enum { AUDITED_MS = 600000 };
 	relmq__alerts_settings *a = &s->alerts;
@@ -34,7 +34,7 @@ relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *f
 	return rc;
 }
 
-relmq_code relmq__settings_complete_services(relmq__settings *s, const char *file, relmq_error *err)
+relmq_code relmq__settings_complete_services(relmq__settings *s, const char *file, relmq__error *err)
 {
 	for (size_t i = 0; i < s->service_count; i++) {
 		char *url = s->services[i].url;

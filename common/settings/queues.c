@@ -14,7 +14,7 @@ static bool is_there(const char *text)
 }
 
 /* Each key belongs to one kind of handler, and some keys are required for their kind. */
-static relmq_code check_handler(const relmq__handler_settings *h, size_t i, const char *file, relmq_error *err)
+static relmq_code check_handler(const relmq__handler_settings *h, size_t i, const char *file, relmq__error *err)
 {
 	static const char *const kinds[] = { RELMQ__HANDLER_KIND_NAMES };
 	const relmq__tls_settings *t = &h->tls;
@@ -59,7 +59,7 @@ static relmq_code check_handler(const relmq__handler_settings *h, size_t i, cons
 	return relmq__config_refuse(err, file, "consumer.queues[%zu].handler.url: %s", i, wrong);
 }
 
-static relmq_code name_consumers(relmq__consumer_settings *c, relmq_error *err)
+static relmq_code name_consumers(relmq__consumer_settings *c, relmq__error *err)
 {
 	for (size_t i = 0; i < c->queue_count; i++) {
 		relmq__consumer_queue *q = &c->queues[i];
@@ -85,7 +85,7 @@ int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t conc
 	return relmq__max(for_batches, PER_CALL * concurrency);
 }
 
-static relmq_code check_concurrency(const relmq__consumer_settings *c, size_t i, const char *file, relmq_error *err)
+static relmq_code check_concurrency(const relmq__consumer_settings *c, size_t i, const char *file, relmq__error *err)
 {
 	const relmq__consumer_queue *q = &c->queues[i];
 	if (q->concurrency > 0 && !relmq__handler_kind_is_external(q->handler.kind))
@@ -102,7 +102,7 @@ static relmq_code check_concurrency(const relmq__consumer_settings *c, size_t i,
 	return RELMQ_OK;
 }
 
-relmq_code relmq__settings_complete_queues(relmq__consumer_settings *c, const char *file, relmq_error *err)
+relmq_code relmq__settings_complete_queues(relmq__consumer_settings *c, const char *file, relmq__error *err)
 {
 	relmq_code rc = name_consumers(c, err);
 	for (size_t i = 0; rc == RELMQ_OK && i < c->queue_count; i++) {

@@ -117,7 +117,7 @@ static fault queue_fault(const relmq__settings *s, const relmq__consumer_queue *
 	return (fault){ 0 };
 }
 
-static relmq_code check_saga(const relmq__settings *s, size_t i, const char *file, relmq_error *err)
+static relmq_code check_saga(const relmq__settings *s, size_t i, const char *file, relmq__error *err)
 {
 	const relmq__saga_settings *saga = &s->sagas[i];
 	fault f = saga_fault(s, saga);
@@ -134,7 +134,7 @@ static relmq_code check_saga(const relmq__settings *s, size_t i, const char *fil
 }
 
 /* Adds a saga's queue to consumer.queues. The entry is parsed from JSON, so that it gets all defaults. */
-static relmq_code add_queue(relmq__consumer_settings *c, const char *queue, const char *file, relmq_error *err)
+static relmq_code add_queue(relmq__consumer_settings *c, const char *queue, const char *file, relmq__error *err)
 {
 	relmq__buf text = { 0 };
 	if (!relmq__array_extend(&c->queues, c->queue_count, sizeof(*c->queues)))
@@ -154,7 +154,7 @@ static relmq_code add_queue(relmq__consumer_settings *c, const char *queue, cons
 	return rc;
 }
 
-relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, relmq_error *err)
+relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, relmq__error *err)
 {
 	relmq_code rc = RELMQ_OK;
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {

@@ -22,7 +22,7 @@ enum {
 
 /* --- one secret ------------------------------------------------------------------------------ */
 
-static relmq_code first_line(const char *path, relmq__buf *line, relmq_error *err)
+static relmq_code first_line(const char *path, relmq__buf *line, relmq__error *err)
 {
 	relmq_code rc = relmq__config_file_text(path, PASSWORD_FILE_MAX, line, err);
 	if (rc != RELMQ_OK || line->len == 0)
@@ -40,7 +40,7 @@ static relmq_code first_line(const char *path, relmq__buf *line, relmq_error *er
 }
 
 /* A refusal names the key as well as the file that it points to. */
-static relmq_code name_key(const relmq_error *inner, const char *config, const char *key, relmq_error *err)
+static relmq_code name_key(const relmq__error *inner, const char *config, const char *key, relmq__error *err)
 {
 	if (inner->code != RELMQ_ECONFIG)
 		return relmq__fail_nomem(err);
@@ -53,7 +53,7 @@ static relmq_code name_key(const relmq_error *inner, const char *config, const c
 	return RELMQ_ECONFIG;
 }
 
-static relmq_code set_secret(char **secret, const relmq__buf *text, relmq_error *err)
+static relmq_code set_secret(char **secret, const relmq__buf *text, relmq__error *err)
 {
 	free(*secret);
 	*secret = text->len > 0 ? strndup(text->data, text->len) : strdup("");
@@ -64,10 +64,10 @@ static relmq_code set_secret(char **secret, const relmq__buf *text, relmq_error 
 }
 
 relmq_code relmq__config_secret(
-    char **secret, const char *file, const char *env, const char *config, const char *key, relmq_error *err)
+    char **secret, const char *file, const char *env, const char *config, const char *key, relmq__error *err)
 {
 	relmq__buf text = { 0 };
-	relmq_error inner = RELMQ_ERROR_INIT;
+	relmq__error inner = {};
 	relmq_code rc = RELMQ_OK;
 
 	if (file[0] != '\0')
@@ -88,7 +88,7 @@ const char *relmq__config_credentials(void)
 
 /* A missing or empty credential is no error: a systemd unit makes one optional by an empty fallback. But a secret on
  * the second line is refused, or relmq serve would run without a password. */
-static relmq_code read_credential(const char *path, relmq__buf *text, relmq_error *err)
+static relmq_code read_credential(const char *path, relmq__buf *text, relmq__error *err)
 {
 	relmq_code rc = first_line(path, text, err);
 	if (rc != RELMQ_OK)
@@ -99,14 +99,14 @@ static relmq_code read_credential(const char *path, relmq__buf *text, relmq_erro
 }
 
 /* Replaces *secret by the first line of the credential `name`. A missing or empty credential changes nothing. */
-static relmq_code take_credential(char **secret, const char *name, const char *config, relmq_error *err)
+static relmq_code take_credential(char **secret, const char *name, const char *config, relmq__error *err)
 {
 	const char *folder = relmq__config_credentials();
 	if (folder == NULL)
 		return RELMQ_OK;
 
 	relmq__buf path = { 0 }, text = { 0 };
-	relmq_error inner = RELMQ_ERROR_INIT;
+	relmq__error inner = {};
 	relmq__buf_addf(&path, "%s/%s", folder, name);
 	relmq_code rc = path.failed ? relmq__fail_nomem(&inner) : read_credential(path.data, &text, &inner);
 
@@ -134,7 +134,7 @@ static const source alerts = { "alerts.url_file", NULL, "relmq.alerts-url" };
 static const source alerts_secret = { "alerts.secret_file", NULL, "relmq.alerts-secret" };
 
 static relmq_code read_password(char **password, const char **credential, const char *file, const source *from,
-    const char *config, relmq_error *err)
+    const char *config, relmq__error *err)
 {
 	if (file[0] == '\0' && (*password)[0] != '\0') /* from a URL or a variable */
 		return RELMQ_OK;
@@ -145,7 +145,7 @@ static relmq_code read_password(char **password, const char **credential, const 
 	return take_credential(password, from->credential, config, err);
 }
 
-static relmq_code read_alerts_url(relmq__alerts_settings *a, const char *config, relmq_error *err)
+static relmq_code read_alerts_url(relmq__alerts_settings *a, const char *config, relmq__error *err)
 {
 	bool from_file = a->url_file[0] != '\0';
 	bool written = a->url[0] != '\0' && !relmq__config_is_placeholder(a->url);
@@ -187,7 +187,7 @@ static bool is_service_secret(char *secret)
 
 /* `key` names the secret's file. */
 static relmq_code check_service_secret(
-    const relmq__settings *s, char *secret, const char *key, const char *config, relmq_error *err)
+    const relmq__settings *s, char *secret, const char *key, const char *config, relmq__error *err)
 {
 	if (!is_service_secret(secret))
 		return relmq__config_refuse(err, config,
@@ -200,7 +200,7 @@ static relmq_code check_service_secret(
 }
 
 /* A missing secret is no error, because a relay or a consumer may have the same file and none of these secrets. */
-static relmq_code read_service_secrets(relmq__settings *s, const char *config, relmq_error *err)
+static relmq_code read_service_secrets(relmq__settings *s, const char *config, relmq__error *err)
 {
 	relmq_code rc = read_password(
 	    &s->serve.secret, &s->serve.secret_credential, s->serve.secret_file, &serve_secret, config, err);
@@ -240,7 +240,7 @@ static void note_all(const relmq__settings *s)
 		relmq__redact_note(s->services[i].url, s->services[i].secret);
 }
 
-relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq_error *err)
+relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq__error *err)
 {
 	relmq_code rc = read_alerts_url(&s->alerts, config, err);
 	if (rc == RELMQ_OK)

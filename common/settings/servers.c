@@ -12,7 +12,8 @@ static const char *shown(const char *host)
 	return strpbrk(host, "@/") != NULL ? "(a URL)" : host;
 }
 
-static relmq_code check_hosts(char *const *hosts, size_t count, const char *section, const char *file, relmq_error *err)
+static relmq_code check_hosts(
+    char *const *hosts, size_t count, const char *section, const char *file, relmq__error *err)
 {
 	for (size_t i = 0; i < count; i++) {
 		char name[RELMQ__HOST_SIZE];
@@ -26,7 +27,7 @@ static relmq_code check_hosts(char *const *hosts, size_t count, const char *sect
 }
 
 relmq_code relmq__settings_check_host(
-    const char *host, int64_t port, const char *section, const char *file, relmq_error *err)
+    const char *host, int64_t port, const char *section, const char *file, relmq__error *err)
 {
 	const char *wrong = relmq__host_alone(host, port);
 	if (wrong == NULL)
@@ -34,7 +35,7 @@ relmq_code relmq__settings_check_host(
 	return relmq__config_refuse(err, file, "%s.host: \"%s\" %s", section, shown(host), wrong);
 }
 
-static relmq_code check_tls(const relmq__tls_settings *t, const char *section, const char *file, relmq_error *err)
+static relmq_code check_tls(const relmq__tls_settings *t, const char *section, const char *file, relmq__error *err)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
 	if (relmq__tls_check(t, why))
@@ -42,7 +43,8 @@ static relmq_code check_tls(const relmq__tls_settings *t, const char *section, c
 	return relmq__config_refuse(err, file, "%s.tls.%s", section, why);
 }
 
-static relmq_code check_address(const relmq__mysql_settings *m, const char *section, const char *file, relmq_error *err)
+static relmq_code check_address(
+    const relmq__mysql_settings *m, const char *section, const char *file, relmq__error *err)
 {
 	relmq_code rc = relmq__settings_check_host(m->host, m->port, section, file, err);
 	if (rc == RELMQ_OK)
@@ -53,7 +55,7 @@ static relmq_code check_address(const relmq__mysql_settings *m, const char *sect
 	return rc;
 }
 
-relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *file, relmq_error *err)
+relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *file, relmq__error *err)
 {
 	const relmq__rabbitmq_settings *r = &s->rabbitmq;
 	relmq_code rc = check_address(&s->mysql, "mysql", file, err);

@@ -23,7 +23,7 @@ static void fill_port(relmq__rabbitmq_settings *r)
 		r->port = relmq__settings_amqp_port(r->tls.enabled);
 }
 
-relmq_code relmq__settings_default(relmq__settings *s, relmq_error *err)
+relmq_code relmq__settings_default(relmq__settings *s, relmq__error *err)
 {
 	memset(s, 0, sizeof(*s));
 	relmq_code rc = relmq__config_default(relmq__settings_keys, s, err);
@@ -39,7 +39,7 @@ void relmq__settings_free(relmq__settings *s)
 
 /* --- loading and showing ------------------------------------------------------------ */
 
-relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq_error *err)
+relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq__error *err)
 {
 	const char *file = path != NULL ? path : no_file;
 	fill_port(&s->rabbitmq);
@@ -70,7 +70,7 @@ relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq_
 	return rc;
 }
 
-relmq_code relmq__settings_load(relmq__settings *s, const char *path, relmq_error *err)
+relmq_code relmq__settings_load(relmq__settings *s, const char *path, relmq__error *err)
 {
 	memset(s, 0, sizeof(*s));
 	relmq_code rc = path != NULL ? relmq__config_read(relmq__settings_keys, path, s, NULL, err)
@@ -78,7 +78,7 @@ relmq_code relmq__settings_load(relmq__settings *s, const char *path, relmq_erro
 	return rc == RELMQ_OK ? relmq__settings_complete(s, path, err) : rc;
 }
 
-relmq_code relmq__settings_parse(relmq__settings *s, const char *text, relmq_error *err)
+relmq_code relmq__settings_parse(relmq__settings *s, const char *text, relmq__error *err)
 {
 	memset(s, 0, sizeof(*s));
 	relmq_code rc = relmq__config_read_text(relmq__settings_keys, no_file, text, s, err);

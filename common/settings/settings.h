@@ -7,14 +7,14 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include <relmq/error.h>
 #include <relmq/log.h>
 
 #include "base/clock.h"
+#include "base/error.h"
 #include "settings/values.h"
 
 /** Fills `s` with the defaults, and reads no file and no secret. Fails only with RELMQ_ENOMEM. */
-[[nodiscard]] relmq_code relmq__settings_default(relmq__settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_default(relmq__settings *s, relmq__error *err);
 
 /** Loads the defaults, the file `path` (NULL: none) and the passwords, and checks the keys against each other.
  *  RELMQ_ECONFIG names the file, the key's path and the allowed values. After a failure `s` is zero and needs no
@@ -24,13 +24,13 @@
  *  relative path starts at the file's folder and is made absolute. So is the program of an exec handler, unless its
  *  name has no slash and is searched in PATH. A consumer queue's `name` defaults to the queue's name. A consumer queue
  *  that `dlx.queues` lacks gets an entry there, with the ladder's keys of its own entry. */
-[[nodiscard]] relmq_code relmq__settings_load(relmq__settings *s, const char *path, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_load(relmq__settings *s, const char *path, relmq__error *err);
 
 /** Like relmq__settings_load(), for a JSON text. Relative paths start at the working directory. */
-[[nodiscard]] relmq_code relmq__settings_parse(relmq__settings *s, const char *text, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_parse(relmq__settings *s, const char *text, relmq__error *err);
 
 /** The second half of loading, for values that are read: the checks across keys, and the secrets. */
-[[nodiscard]] relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq__error *err);
 
 /** Writes the settings as JSON that can be loaded again: a password shows as "(hidden)" or "(none)", and the reader
  *  ignores both. alerts.url is hidden too, and loads again only from alerts.url_file. False: the write failed. */
@@ -51,16 +51,16 @@ int64_t relmq__settings_amqp_port(bool tls);
 
 /** Checks hosts and TLS of `mysql` and `rabbitmq`, and the addresses of reconcile.servers. RELMQ_ECONFIG begins with
  *  `file`. */
-[[nodiscard]] relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *file, relmq__error *err);
 /** Checks the key `host` of a section. */
 [[nodiscard]] relmq_code relmq__settings_check_host(
-    const char *host, int64_t port, const char *section, const char *file, relmq_error *err);
+    const char *host, int64_t port, const char *section, const char *file, relmq__error *err);
 
 /* --- queues.c --------------------------------------------------------------------------------- */
 
 /** Gives each consumer queue its name, and checks it and its handler. RELMQ_ECONFIG begins with `file`. */
 [[nodiscard]] relmq_code relmq__settings_complete_queues(
-    relmq__consumer_settings *c, const char *file, relmq_error *err);
+    relmq__consumer_settings *c, const char *file, relmq__error *err);
 
 enum { RELMQ__PREFETCH_MAX = 2000 }; /* `concurrency` can raise the prefetch above this */
 /** The prefetch of a queue with this `concurrency`, which may be 0. */
@@ -69,7 +69,7 @@ int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t conc
 /* --- ladders.c -------------------------------------------------------------------------------- */
 
 /** Checks dlx.queues, and adds a ladder for each consumer queue that has none. RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file, relmq__error *err);
 /** The entry of a work queue in `dlx.queues`, or NULL. */
 const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char *queue);
 /** Appends the ladder that the queue's own entry describes. NULL: out of memory. */
@@ -77,15 +77,15 @@ relmq__dlx_queue *relmq__settings_add_dlx(relmq__dlx_settings *x, const relmq__c
 
 /** Checks that the inbox remembers an id for as long as a copy of the message can wait for retries and in parking.
  *  Loading includes this check. The text of RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq__error *err);
 
 /* --- monitoring.c ----------------------------------------------------------------------------- */
 
 /** Completes and checks rabbitmq.management_url, `audit`, `alerts`, `serve` and `probes`. RELMQ_ECONFIG begins with
  *  `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *file, relmq__error *err);
 /** The same for `services`. */
-[[nodiscard]] relmq_code relmq__settings_complete_services(relmq__settings *s, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_complete_services(relmq__settings *s, const char *file, relmq__error *err);
 
 /* --- defaults.c ------------------------------------------------------------------------------ */
 
@@ -97,7 +97,7 @@ void relmq__settings_apply_defaults(relmq__settings *s);
 /* Completes and checks the keys `sagas` and `undoes`, and finds the saga of a queue. */
 
 /** Checks the sagas, and adds each saga's queue to consumer.queues if missing. RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, relmq__error *err);
 /** The saga whose queue this is, or NULL. */
 const relmq__saga_settings *relmq__settings_saga(const relmq__settings *s, const char *queue);
 /** Is this the saga's own queue, or one to which it sends? */
@@ -111,7 +111,7 @@ const relmq__consumer_queue *relmq__settings_consumed(const relmq__settings *s, 
 
 /** Checks `consumers` and `partitions` of each consumer queue, and copies them into its ladder. Loading includes this
  *  step. The text of RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq__error *err);
 
 /** N for a name of the form QUEUE.pN, and else -1. A larger N counts as RELMQ__PARTITIONS_MAX or a little more. */
 int64_t relmq__partition_number(const char *name, const char *queue);
@@ -122,21 +122,21 @@ int64_t relmq__partition_number(const char *name, const char *queue);
 
 /** Checks the keys of `checks` and `reconcile.servers` against each other, and completes the paths of the checks'
  *  commands. RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_checks(relmq__settings *s, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_complete_checks(relmq__settings *s, const char *file, relmq__error *err);
 /** The entry of that name, or NULL. */
 const relmq__check_settings *relmq__settings_check_named(const relmq__settings *s, const char *name);
 const relmq__check_server *relmq__settings_server(const relmq__settings *s, const char *name);
 /** Checks the TLS files of another server and reads its password, which the caller frees. Loading does neither, so
  *  that the daemons need no right to these files. */
 [[nodiscard]] relmq_code relmq__settings_server_password(
-    const relmq__check_server *server, char **password, relmq_error *err);
+    const relmq__check_server *server, char **password, relmq__error *err);
 
 /* --- secrets.c ------------------------------------------------------------------------------- */
 
 /* Where each secret comes from: the configuration's own key, else the environment, else a credential of systemd. */
 
 /** Fills the passwords and alerts.url. RELMQ_ECONFIG begins with `config`. */
-[[nodiscard]] relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq__error *err);
 /** Logs each secret whose file or credential is there and empty. That is no error: an account may need none. */
 void relmq__settings_tell_empty_secrets(const relmq__settings *s);
 

@@ -64,7 +64,7 @@ static const char *obstacle_to_holding(const relmq__settings *s, const relmq__co
 	return NULL;
 }
 
-relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq_error *err)
+relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq__error *err)
 {
 	relmq__settings_apply_defaults(s); /* here, because on_retry depends on `consumers` */
 

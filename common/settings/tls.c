@@ -15,7 +15,7 @@ enum { PEM_MAX = 1 << 20 };
 
 static bool readable(const char *key, const char *path, relmq__buf *text, char *why)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (path == NULL || path[0] == '\0')
 		return true;
 	if (relmq__config_file_text(path, PEM_MAX, text, &err) == RELMQ_OK)

@@ -369,7 +369,7 @@ static void take_servers(parts *p, char **host, char ***hosts, size_t *count, in
 	take(p, "host", host, &p->host);
 }
 
-static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq__uri_report *to, relmq_error *err)
+static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq__uri_report *to, relmq__error *err)
 {
 	bool tls = begins_with(uri, AMQPS_SCHEMES) > 0;
 	parts p = {
@@ -405,7 +405,7 @@ static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, r
 	return rc;
 }
 
-static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__uri_report *to, relmq_error *err)
+static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__uri_report *to, relmq__error *err)
 {
 	parts p = { .scheme = "mysql", .is_database = true, .report = to, .err = err };
 	relmq_code rc = parse(&p, uri);
@@ -439,18 +439,18 @@ static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__
 	return rc;
 }
 
-relmq_code relmq__uri_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq_error *err)
+relmq_code relmq__uri_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq__error *err)
 {
 	return apply_rabbitmq(uri, s, NULL, err);
 }
 
-relmq_code relmq__uri_mysql(const char *uri, relmq__mysql_settings *s, relmq_error *err)
+relmq_code relmq__uri_mysql(const char *uri, relmq__mysql_settings *s, relmq__error *err)
 {
 	return apply_mysql(uri, s, NULL, err);
 }
 
 relmq_code relmq__uri_apply(
-    const char *uri, const char *section, relmq__settings *s, relmq__uri_report *to, relmq_error *err)
+    const char *uri, const char *section, relmq__settings *s, relmq__uri_report *to, relmq__error *err)
 {
 	relmq_code rc = strcmp(section, "mysql") == 0 ? apply_mysql(uri, &s->mysql, to, err)
 	                                              : apply_rabbitmq(uri, &s->rabbitmq, to, err);
@@ -458,19 +458,17 @@ relmq_code relmq__uri_apply(
 }
 
 relmq_code relmq__uri_configure(relmq__settings *s, const char *file, const char *text, const char *amqp_uri,
-    const char *mysql_dsn, relmq_error *err)
+    const char *mysql_dsn, relmq__error *err)
 {
 	memset(s, 0, sizeof(*s));
 	if (file != NULL && text != NULL)
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "opts: config_file and config are both set; give one of the two");
 
-	relmq_error failure = RELMQ_ERROR_INIT;
-	relmq_code rc =
-	    text != NULL ? relmq__settings_parse(s, text, &failure) : relmq__settings_load(s, file, &failure);
+	relmq_code rc = text != NULL ? relmq__settings_parse(s, text, err) : relmq__settings_load(s, file, err);
 	if (rc == RELMQ_OK && amqp_uri != NULL)
-		rc = relmq__uri_rabbitmq(amqp_uri, &s->rabbitmq, &failure);
+		rc = relmq__uri_rabbitmq(amqp_uri, &s->rabbitmq, err);
 	if (rc == RELMQ_OK && mysql_dsn != NULL)
-		rc = relmq__uri_mysql(mysql_dsn, &s->mysql, &failure);
-	return relmq__error_return(rc, &failure, err);
+		rc = relmq__uri_mysql(mysql_dsn, &s->mysql, err);
+	return rc;
 }

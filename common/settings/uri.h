@@ -21,17 +21,17 @@
 
 /** Replaces what the address names; `s` must come from relmq__settings_default() or _load().
  *  RELMQ_ECONFIG names the part, never its text; after a failure `s` is as before. */
-[[nodiscard]] relmq_code relmq__uri_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq_error *err);
-[[nodiscard]] relmq_code relmq__uri_mysql(const char *uri, relmq__mysql_settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__uri_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq__error *err);
+[[nodiscard]] relmq_code relmq__uri_mysql(const char *uri, relmq__mysql_settings *s, relmq__error *err);
 
 /** Applies an address that a platform made for any client to the section "mysql" or "rabbitmq". A parameter that relmq
  *  does not know is reported and not refused, unless it is about TLS. */
 [[nodiscard]] relmq_code relmq__uri_apply(
-    const char *uri, const char *section, relmq__settings *s, relmq__uri_report *to, relmq_error *err);
+    const char *uri, const char *section, relmq__settings *s, relmq__uri_report *to, relmq__error *err);
 
 /** Loads the settings for a C API: from a file or a JSON text (not both), with the two addresses on top. Each of the
  *  four may be NULL. Free `s` also after a failure. */
 [[nodiscard]] relmq_code relmq__uri_configure(relmq__settings *s, const char *file, const char *text,
-    const char *amqp_uri, const char *mysql_dsn, relmq_error *err);
+    const char *amqp_uri, const char *mysql_dsn, relmq__error *err);
 
 #endif

@@ -2,9 +2,8 @@
 #ifndef RELMQ_SETTINGS_URI_PARTS_H
 #define RELMQ_SETTINGS_URI_PARTS_H
 
-#include <relmq/error.h>
-
 #include "base/buf.h"
+#include "base/error.h"
 
 typedef struct relmq__uri_report { /* the caller zeroes and frees it */
 	relmq__buf keys;           /* the section's keys that the address has set, each between blanks */
@@ -34,7 +33,7 @@ typedef struct relmq__uri_parts { /* NULL and 0: not there */
 	unsigned tls_options;
 	bool user_in_query;
 	relmq__uri_report *report; /* NULL: an unknown parameter is refused */
-	relmq_error *err;
+	relmq__error *err;
 } relmq__uri_parts;
 
 relmq_code relmq__uri_refuse(relmq__uri_parts *p, const char *part, const char *why);

@@ -27,7 +27,7 @@ typedef struct loader {
 	relmq__settings *s;
 	relmq__sources *from;
 	relmq__buf yielded; /* names of the variables that the file overrides, for one remark */
-	relmq_error *err;
+	relmq__error *err;
 } loader;
 
 /* --- the names ---------------------------------------------------------------------- */
@@ -309,7 +309,7 @@ static relmq_code apply_key(loader *l, const variable *v, const char *text)
 static relmq_code apply_url(loader *l, const variable *url, const char *text)
 {
 	relmq__uri_report report = { 0 };
-	relmq_error inner = RELMQ_ERROR_INIT;
+	relmq__error inner = {};
 	relmq_code rc = relmq__uri_apply(text, url->path, l->s, &report, &inner);
 	size_t section = strlen(url->path);
 
@@ -366,9 +366,9 @@ static relmq_code apply(loader *l, const variable *first, const variable *end)
 /* --- loading ------------------------------------------------------------------------ */
 
 /* The checks across keys write "FILE: KEY: what". If a variable gave that key, the variable's name replaces FILE. */
-static void blame_variable(const relmq__sources *from, relmq_error *err)
+static void blame_variable(const relmq__sources *from, relmq__error *err)
 {
-	const relmq_error told = *err;
+	const relmq__error told = *err;
 	const char *rest = strstr(told.text, ": ");
 	for (const variable *v = all + URLS; rest != NULL && v < all + count; v++) {
 		size_t len = strlen(v->path);
@@ -379,10 +379,10 @@ static void blame_variable(const relmq__sources *from, relmq_error *err)
 }
 
 /* If no variable gave the refused key, adds the key's line number to the file's name in the error. */
-static void blame_line(const relmq__sources *from, relmq_error *err)
+static void blame_line(const relmq__sources *from, relmq__error *err)
 {
 	char path[RELMQ__CONFIG_PATH_SIZE], place[PATH_MAX + 16];
-	const relmq_error told = *err;
+	const relmq__error told = *err;
 	const char *rest = strstr(told.text, ": ");
 	if (rest == NULL || from->file == NULL || strncmp(told.text, "RELMQ_", strlen("RELMQ_")) == 0)
 		return;
@@ -405,7 +405,7 @@ static void remark_yielded(loader *l)
 }
 
 /* Applies the keys' variables before the URLs, whose TLS depends on them, and again after, so that they win. */
-relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__sources *from, relmq_error *err)
+relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err)
 {
 	loader l = { .s = s, .from = from, .err = err };
 	memset(s, 0, sizeof(*s));

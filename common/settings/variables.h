@@ -20,7 +20,7 @@ typedef struct relmq__sources { /* where the values came from */
 /** Like relmq__settings_load(). RELMQ_ECONFIG begins with the variable, if one is at fault, and shows no secret. Free
  *  `from` also after a failure. */
 [[nodiscard]] relmq_code relmq__variables_load(
-    relmq__settings *s, const char *path, relmq__sources *from, relmq_error *err);
+    relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err);
 void relmq__variables_free(relmq__sources *from);
 
 /** Writes a line for each value that is no default: the key, and where the value came from. */

@@ -141,7 +141,7 @@ static CURLcode post(void)
 static void note_failure(CURLcode result, long status)
 {
 	char failure[RELMQ__HTTP_FAILURE_SIZE];
-	relmq_error err;
+	relmq__error err;
 	if (result != CURLE_OK)
 		(void) relmq__fail_from(&err, RELMQ_ECLOSED, RELMQ_F_RETRY, RELMQ_FROM_LIB, -(int) result,
 		    "collector %s: %s", x.otel.server, relmq__http_failure(x.easy, result, failure));

@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 
-relmq_code relmq__select_check(const char *sql, relmq_error *err)
+relmq_code relmq__select_check(const char *sql, relmq__error *err)
 {
 	const char *end = sql + strlen(sql), *wrong = NULL;
 	bool begun = false, ended = false;
@@ -93,14 +93,14 @@ static const char *repair_fault(const char *statement)
 	return has[RELMQ__PARAM_KEY] ? NULL : "must choose its row by :key";
 }
 
-static relmq_code check_statement(const char *name, const char *key, const char *statement, relmq_error *err)
+static relmq_code check_statement(const char *name, const char *key, const char *statement, relmq__error *err)
 {
 	const char *fault = statement[0] != '\0' ? repair_fault(statement) : NULL;
 	return fault == NULL ? RELMQ_OK
 	                     : relmq__fail(err, RELMQ_ECONFIG, 0, "check %s: repair.%s %s", name, key, fault);
 }
 
-relmq_code relmq__repair_check(const relmq__check_settings *check, relmq_error *err)
+relmq_code relmq__repair_check(const relmq__check_settings *check, relmq__error *err)
 {
 	if (check->repair.extra_sql[0] != '\0' && !check->repair.repeatable)
 		return relmq__fail(err, RELMQ_ECONFIG, 0,

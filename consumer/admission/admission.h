@@ -27,7 +27,7 @@ typedef struct relmq__participant {
  *
  * After an error `ds` and its deliveries are unchanged. RELMQ_EDB: an outage or a conflict. */
 [[nodiscard]] relmq_code relmq__participant_admit(const relmq__participant *p, relmq__db *db, relmq__buf *sql,
-    relmq_delivery **ds, size_t *n, bool *finished, relmq_error *err);
+    relmq_delivery **ds, size_t *n, bool *finished, relmq__error *err);
 
 /* --- repair.c -------------------------------------------------------------------------------- */
 
@@ -42,7 +42,7 @@ void relmq__repair_judge_step(relmq_delivery *d);
 
 /** Call outside a transaction, before each run of a QUEUED repair. It stays QUEUED if it may run. Otherwise it is
  *  DUPLICATE, or REJECT with a reason, and has claimed nothing. RELMQ_EDB: an outage or a conflict. */
-[[nodiscard]] relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err);
 
 /* --- copies.c -------------------------------------------------------------------------------- */
 

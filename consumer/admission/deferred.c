@@ -110,7 +110,7 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 
 /* Reads the payload hashes of the existing rows that some deliveries were copies of. Such a delivery does not count as
  * overtaken, because the row has kept its message's place. */
-static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq_error *err)
+static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq__buf_reset(&deferred->sql);
@@ -140,7 +140,7 @@ static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *
 
 /* For a delivery that has joined the row of its message. If that row is another queue's, the message has come to both
  * queues, and either may run it. So the row gets headers that name no queue. */
-static relmq_code share_row(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
+static relmq_code share_row(relmq__deferred *deferred, relmq_delivery *d, relmq__error *err)
 {
 	static const char *const owner[] = { "x-relmq-queue" };
 
@@ -160,7 +160,7 @@ static relmq_code share_row(relmq__deferred *deferred, relmq_delivery *d, relmq_
  * all its positions first, so one of its rows could get a lower position than an earlier message that the other
  * consumer inserts meanwhile. Each row then gets a statement of its own. */
 static relmq_code insert(
-    relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, int64_t delay_ms, relmq_error *err)
+    relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, int64_t delay_ms, relmq__error *err)
 {
 	relmq__buf *sql = &deferred->table.sql;
 	relmq_code code = RELMQ_OK;
@@ -206,7 +206,7 @@ void relmq__deferred_refuse(relmq_delivery *d, const char *why)
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }
 
-relmq_code relmq__deferred_prepare(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__deferred_prepare(relmq__deferred *deferred, relmq_delivery *d, relmq__error *err)
 {
 	size_t size = 2 * (d->msg->body.len + relmq__props_size(&d->msg->props) + RELMQ__REASON_MAX) + ROW_BYTES;
 	relmq_code code = relmq__db_check_size(deferred->db, size, err);
@@ -216,7 +216,7 @@ relmq_code relmq__deferred_prepare(relmq__deferred *deferred, relmq_delivery *d,
 	return d->deferral.prepared ? code : relmq__fail_nomem(err);
 }
 
-relmq_code relmq__deferred_write(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq_error *err)
+relmq_code relmq__deferred_write(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	relmq_code code = relmq__db_begin(deferred->db, err);
 	if (code == RELMQ_OK)
@@ -232,7 +232,7 @@ bool relmq__deferred_may_follow(const relmq_delivery *d)
 }
 
 relmq_code relmq__deferred_count(
-    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq_error *err)
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq__error *err)
 {
 	relmq__buf_reset(&deferred->sql);
 	relmq__buf_addf(&deferred->sql,
@@ -243,7 +243,7 @@ relmq_code relmq__deferred_count(
 }
 
 relmq_code relmq__deferred_count_lists(
-    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *lists, relmq_error *err)
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *lists, relmq__error *err)
 {
 	return relmq__db_number(deferred->db, 0, lists, err,
 	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
@@ -252,7 +252,7 @@ relmq_code relmq__deferred_count_lists(
 }
 
 relmq_code relmq__deferred_count_retries(
-    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *retries, relmq_error *err)
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *retries, relmq__error *err)
 {
 	return relmq__db_number(deferred->db, 0, retries, err,
 	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
@@ -293,7 +293,7 @@ static void build_find(relmq__deferred *deferred, relmq_delivery *const *ds, siz
 
 /* Lists, in order, the deliveries whose key seems to have a list, and moves them to JOINING. */
 static relmq_code find_held(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq_delivery **found,
-    size_t *count, relmq_error *err)
+    size_t *count, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 
@@ -328,7 +328,7 @@ static int by_key(const void *a, const void *b)
 /* Asks in one round trip whether each key of the sorted deliveries has a row. `how` is the SELECT's locking clause, or
  * "". Moves the deliveries for which no row is found to the front, and counts them in *n. */
 static relmq_code find_rows(
-    relmq__deferred *deferred, relmq_delivery **sorted, size_t *n, const char *how, relmq_error *err)
+    relmq__deferred *deferred, relmq_delivery **sorted, size_t *n, const char *how, relmq__error *err)
 {
 	size_t next = deferred->multi.count, missing = 0;
 
@@ -370,7 +370,7 @@ static relmq_code find_rows(
  *
  * A delivery whose list has ended is QUEUED again. If all rows are locked, another session is removing them or was left
  * open. Then the delivery tries again later, and other keys go on. */
-static relmq_code hold_lists(relmq__deferred *deferred, relmq_delivery *const *found, size_t n, relmq_error *err)
+static relmq_code hold_lists(relmq__deferred *deferred, relmq_delivery *const *found, size_t n, relmq__error *err)
 {
 	relmq_delivery **sorted = malloc(n * sizeof(*sorted));
 	if (sorted == NULL)
@@ -401,7 +401,7 @@ static relmq_code hold_lists(relmq__deferred *deferred, relmq_delivery *const *f
 
 /* Prepares ds[0] for its row. If the table cannot take the message, it is parked if its key is held. Otherwise it waits
  * in the worker until its key's list has ended, and so do the later messages of its key. */
-static relmq_code prepare_first(relmq__deferred *deferred, relmq_delivery **ds, size_t n, relmq_error *err)
+static relmq_code prepare_first(relmq__deferred *deferred, relmq_delivery **ds, size_t n, relmq__error *err)
 {
 	bool holds = ds[0]->key.on_retry == RELMQ__WAITS_WITH_KEY;
 	relmq_code code = deferred->full && !holds ? RELMQ_ETOOBIG : relmq__deferred_prepare(deferred, ds[0], err);
@@ -421,7 +421,7 @@ static relmq_code prepare_first(relmq__deferred *deferred, relmq_delivery **ds, 
 	return RELMQ_OK;
 }
 
-static relmq_code append(relmq__deferred *deferred, relmq_delivery **found, size_t n, relmq_error *err)
+static relmq_code append(relmq__deferred *deferred, relmq_delivery **found, size_t n, relmq__error *err)
 {
 	size_t count = 0;
 	relmq_code code = hold_lists(deferred, found, n, err);
@@ -445,7 +445,7 @@ static relmq_code append(relmq__deferred *deferred, relmq_delivery **found, size
 }
 
 /* Takes the duplicates out of `found`: a message whose id is DONE needs no place in a list. */
-static relmq_code leave_out_known(relmq__deferred *deferred, relmq_delivery **found, size_t *n, relmq_error *err)
+static relmq_code leave_out_known(relmq__deferred *deferred, relmq_delivery **found, size_t *n, relmq__error *err)
 {
 	size_t count = 0;
 	relmq__inbox_state *states = malloc(*n * sizeof(*states));
@@ -503,7 +503,7 @@ static size_t to_front(relmq_delivery **ds, size_t n, bool (*is_one)(const relmq
 	return count;
 }
 
-static relmq_code follow(relmq__deferred *deferred, relmq_delivery **ds, size_t n, relmq_error *err)
+static relmq_code follow(relmq__deferred *deferred, relmq_delivery **ds, size_t n, relmq__error *err)
 {
 	size_t count = 0;
 	relmq_delivery **found = malloc(n * sizeof(*found));
@@ -533,7 +533,7 @@ static void back_off(relmq__deferred *deferred, relmq_delivery **ds, size_t n, b
 }
 
 relmq_code relmq__deferred_follow(
-    relmq__deferred *deferred, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err)
+    relmq__deferred *deferred, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq__error *err)
 {
 	int64_t rows = 0, began_ms = relmq__now_ms();
 	*settled = 0;
@@ -565,7 +565,7 @@ relmq_code relmq__deferred_follow(
 
 /* --- beginning ------------------------------------------------------------------------------- */
 
-relmq_code relmq__deferred_prepare_failed(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__deferred_prepare_failed(relmq__deferred *deferred, relmq_delivery *d, relmq__error *err)
 {
 	if (holds_key(d) && relmq__delivery_order_key(d).len > RELMQ__DEFERRED_NAME_BYTES)
 		return relmq__fail(err, RELMQ_ETOOBIG, 0, "it is longer than 255 bytes");
@@ -573,7 +573,7 @@ relmq_code relmq__deferred_prepare_failed(relmq__deferred *deferred, relmq_deliv
 }
 
 relmq_code relmq__deferred_has_list(
-    relmq__deferred *deferred, const relmq_delivery *d, bool *has_list, relmq_error *err)
+    relmq__deferred *deferred, const relmq_delivery *d, bool *has_list, relmq__error *err)
 {
 	amqp_bytes_t key = relmq__delivery_list_key(d);
 	int64_t found = 0;
@@ -585,7 +585,7 @@ relmq_code relmq__deferred_has_list(
 }
 
 relmq_code relmq__deferred_write_failed(
-    relmq__deferred *deferred, relmq_delivery *d, uint64_t *position, relmq_error *err)
+    relmq__deferred *deferred, relmq_delivery *d, uint64_t *position, relmq__error *err)
 {
 	enum { ANY_DELAY_MS = 1 }; /* a row with a delay stores the attempt and its reason */
 	amqp_bytes_t id = relmq__delivery_id_bytes(d), key = relmq__delivery_list_key(d);
@@ -604,7 +604,7 @@ relmq_code relmq__deferred_write_failed(
 
 /* The row gets a due time even if another consumer has just begun a list for the key. The key scheduler then clears
  * that time, and the row waits for its turn. */
-relmq_code relmq__deferred_begin(relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq_error *err)
+relmq_code relmq__deferred_begin(relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq__error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	relmq_code code = relmq__deferred_prepare_failed(deferred, d, err);

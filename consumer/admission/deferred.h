@@ -37,41 +37,42 @@ void relmq__deferred_build_guard(relmq__buf *sql, const relmq_delivery *d);
  *
  * RELMQ_EDB: an outage; nothing is settled. */
 [[nodiscard]] relmq_code relmq__deferred_follow(
-    relmq__deferred *deferred, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err);
+    relmq__deferred *deferred, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq__error *err);
 
 /** Writes a delivery in state RETRY as the first row of the list that key.on_retry names, due in `delay_ms`; if another
  *  consumer has begun its key's list meanwhile, behind that. The delivery becomes DEFERRED, DUPLICATE, or REJECT if the
  *  table cannot take it. */
 [[nodiscard]] relmq_code relmq__deferred_begin(
-    relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq_error *err);
+    relmq__deferred *deferred, relmq_delivery *d, int64_t delay_ms, relmq__error *err);
 
 /** As relmq__deferred_prepare(), for a message that has failed. RELMQ_ETOOBIG also if its key is too long to hold. */
-[[nodiscard]] relmq_code relmq__deferred_prepare_failed(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_prepare_failed(
+    relmq__deferred *deferred, relmq_delivery *d, relmq__error *err);
 /** Whether the delivery's key has a list. */
 [[nodiscard]] relmq_code relmq__deferred_has_list(
-    relmq__deferred *deferred, const relmq_delivery *d, bool *has_list, relmq_error *err);
+    relmq__deferred *deferred, const relmq_delivery *d, bool *has_list, relmq__error *err);
 /** In the caller's transaction: writes a prepared delivery that has failed to the end of its key's list, and reads the
  *  position of its row; 0: the id had a row already, which only counts a copy. Changes no state. */
 [[nodiscard]] relmq_code relmq__deferred_write_failed(
-    relmq__deferred *deferred, relmq_delivery *d, uint64_t *position, relmq_error *err);
+    relmq__deferred *deferred, relmq_delivery *d, uint64_t *position, relmq__error *err);
 /** Rejects a message that message_deferred cannot take, with a reason that says what it could not do. */
 void relmq__deferred_refuse(relmq_delivery *d, const char *why);
 
 /** Counts the consumer's lists that no parked message holds, up to `max`. */
 [[nodiscard]] relmq_code relmq__deferred_count_lists(
-    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *lists, relmq_error *err);
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *lists, relmq__error *err);
 /** Counts the consumer's retries, up to `max`: the first rows of lists that have used an attempt, and are not
  *  parked. */
 [[nodiscard]] relmq_code relmq__deferred_count_retries(
-    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *retries, relmq_error *err);
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *retries, relmq__error *err);
 /** Counts the consumer's rows in message_deferred, up to `max`. */
 [[nodiscard]] relmq_code relmq__deferred_count(
-    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq_error *err);
+    relmq__deferred *deferred, const char *consumer, int64_t max, int64_t *rows, relmq__error *err);
 /** Adds the headers that a message needs in message_deferred. RELMQ_ETOOBIG: the table cannot take the message. */
-[[nodiscard]] relmq_code relmq__deferred_prepare(relmq__deferred *deferred, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_prepare(relmq__deferred *deferred, relmq_delivery *d, relmq__error *err);
 /** Writes prepared deliveries to the ends of their lists, in one transaction, and changes no state. The row of a
  *  delivery with `deferral.leads` is due at once, unless its key has a list already. */
 [[nodiscard]] relmq_code relmq__deferred_write(
-    relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq_error *err);
+    relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq__error *err);
 
 #endif

@@ -68,7 +68,7 @@ static bool says(const relmq_delivery *d, const char *header)
 
 /* Sets horizon_us: the start of inbox_retention plus a margin, which allows for a coordinator whose clock is ahead, and
  * for the time between this check and the claim. */
-static relmq_code find_horizon(admission *a, relmq_error *err)
+static relmq_code find_horizon(admission *a, relmq__error *err)
 {
 	int64_t retention_ms = a->participant->settings->inbox_retention_ms;
 	int64_t ahead_us = a->participant->clock_ahead_us, now_us = relmq__now_us() + ahead_us;
@@ -225,7 +225,7 @@ static size_t decide_all(admission *a)
 }
 
 /* Commits the claims and answers, if there are any. Usually an undo's command is DONE, and nothing is written. */
-static relmq_code commit(admission *a, size_t answered, relmq_error *err)
+static relmq_code commit(admission *a, size_t answered, relmq__error *err)
 {
 	relmq__multi_query multi = { 0 };
 	bool writes = answered > 0;
@@ -249,7 +249,7 @@ static relmq_code commit(admission *a, size_t answered, relmq_error *err)
 	return code == RELMQ_OK ? code : relmq__db_give_up(a->db, code);
 }
 
-static relmq_code decide_and_commit(admission *a, relmq_error *err)
+static relmq_code decide_and_commit(admission *a, relmq__error *err)
 {
 	unsigned tries = 0;
 	relmq_code code;
@@ -310,7 +310,7 @@ static size_t carry_out(const admission *a, relmq_delivery **ds, bool *finished)
 	return admitted;
 }
 
-static relmq_code admit(admission *a, relmq_delivery **ds, size_t *n, bool *finished, relmq_error *err)
+static relmq_code admit(admission *a, relmq_delivery **ds, size_t *n, bool *finished, relmq__error *err)
 {
 	for (size_t i = 0; i < a->count; i++) {
 		a->all[i].d = ds[i];
@@ -327,7 +327,7 @@ static relmq_code admit(admission *a, relmq_delivery **ds, size_t *n, bool *fini
 }
 
 relmq_code relmq__participant_admit(const relmq__participant *p, relmq__db *db, relmq__buf *sql, relmq_delivery **ds,
-    size_t *n, bool *finished, relmq_error *err)
+    size_t *n, bool *finished, relmq__error *err)
 {
 	size_t ordinary = 0;
 	*finished = false;

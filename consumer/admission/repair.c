@@ -86,7 +86,7 @@ void relmq__repair_judge_step(relmq_delivery *d)
 
 /* Claims all ids in `r`, or none. */
 static relmq_code claim(
-    relmq__db *db, relmq__buf *sql, const relmq_delivery *d, const replaced_ids *r, bool *claimed, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, const relmq_delivery *d, const replaced_ids *r, bool *claimed, relmq__error *err)
 {
 	relmq_code code = relmq__db_begin(db, err);
 	*claimed = true;
@@ -105,7 +105,7 @@ static relmq_code claim(
 	return code;
 }
 
-relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err)
 {
 	replaced_ids r = { 0 };
 	bool claimed = false;

@@ -30,7 +30,7 @@ struct relmq_consumer {
 	relmq__engine engine;
 };
 
-static relmq_code read_opts(relmq_consumer_opts *to, const relmq_consumer_opts *from, relmq_error *err)
+static relmq_code read_opts(relmq_consumer_opts *to, const relmq_consumer_opts *from, relmq__error *err)
 {
 	relmq_code code = relmq__opts_read(to, sizeof(*to), from, "RELMQ_CONSUMER_OPTS_INIT", err);
 	if (code == RELMQ_OK && (to->amqp_uri == NULL || to->mysql_dsn == NULL) && to->config_file == NULL &&
@@ -39,7 +39,7 @@ static relmq_code read_opts(relmq_consumer_opts *to, const relmq_consumer_opts *
 	return code;
 }
 
-static relmq_code copy_texts(relmq_consumer *c, const relmq_consumer_opts *o, relmq_error *err)
+static relmq_code copy_texts(relmq_consumer *c, const relmq_consumer_opts *o, relmq__error *err)
 {
 	relmq__source ignored;
 	if (o->retry_tiers != NULL) {
@@ -56,7 +56,7 @@ static relmq_code copy_texts(relmq_consumer *c, const relmq_consumer_opts *o, re
 	return relmq__identity_parse(&ignored, c->id_from, err);
 }
 
-static relmq_code read_partitions(relmq_consumer *c, unsigned count, relmq_error *err)
+static relmq_code read_partitions(relmq_consumer *c, unsigned count, relmq__error *err)
 {
 	c->partitions = count;
 	if (count <= RELMQ__PARTITIONS_MAX)
@@ -65,7 +65,7 @@ static relmq_code read_partitions(relmq_consumer *c, unsigned count, relmq_error
 	    err, RELMQ_EINVAL, 0, "opts: partitions must be 1 to %d, is %u", RELMQ__PARTITIONS_MAX, count);
 }
 
-static relmq_code read_consumers(relmq_consumer *c, const char *choice, relmq_error *err)
+static relmq_code read_consumers(relmq_consumer *c, const char *choice, relmq__error *err)
 {
 	c->consumers = -1;
 	if (choice == NULL)
@@ -105,7 +105,7 @@ static void apply_numbers(relmq_consumer *c, const relmq_consumer_opts *o)
 	c->batch_max = o->batch_max;
 }
 
-relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *opts, relmq_error *err)
+static relmq_code open_consumer(relmq_consumer **out, const relmq_consumer_opts *opts, relmq__error *err)
 {
 	relmq_consumer_opts o;
 	if (out == NULL)
@@ -138,6 +138,12 @@ relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *
 	return RELMQ_OK;
 }
 
+relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *opts, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(open_consumer(out, opts, &failure), &failure, err);
+}
+
 static void free_tiers(relmq__dlx_queue *q)
 {
 	for (size_t i = 0; i < q->tier_count; i++)
@@ -148,7 +154,7 @@ static void free_tiers(relmq__dlx_queue *q)
 }
 
 /* Parses retry_tiers. Unlike in the configuration, it may be empty, and a delay may exceed 30 days. */
-static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error *err)
+static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq__error *err)
 {
 	free_tiers(q);
 	q->tiers = calloc(RELMQ_TIERS_MAX, sizeof(char *));
@@ -174,7 +180,7 @@ static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error
 }
 
 /* Finds the queue's entry in the configuration, or adds one. */
-static relmq_code find_queue(relmq_consumer *c, const char *queue, size_t *at, relmq_error *err)
+static relmq_code find_queue(relmq_consumer *c, const char *queue, size_t *at, relmq__error *err)
 {
 	relmq__consumer_settings *s = &c->settings.consumer;
 	for (*at = 0; *at < s->queue_count; (*at)++)
@@ -207,7 +213,7 @@ static bool has_handler(const relmq_consumer *c, size_t entry)
 
 /* The options of relmq_consumer_open() override the configuration. */
 static relmq_code apply_to_queue(
-    const relmq_consumer *c, relmq__consumer_queue *q, relmq__dlx_queue *ladder, relmq_error *err)
+    const relmq_consumer *c, relmq__consumer_queue *q, relmq__dlx_queue *ladder, relmq__error *err)
 {
 	if (c->max_attempts != 0)
 		q->max_attempts = c->max_attempts;
@@ -228,7 +234,7 @@ static relmq_code apply_to_queue(
 	return c->tiers != NULL ? split_tiers(c->tiers, ladder, err) : RELMQ_OK;
 }
 
-static relmq_code add_queue(relmq_consumer *c, const char *queue, relmq_error *err)
+static relmq_code add_queue(relmq_consumer *c, const char *queue, relmq__error *err)
 {
 	size_t entry;
 	relmq_code code = find_queue(c, queue, &entry, err);
@@ -251,7 +257,7 @@ static relmq_code add_queue(relmq_consumer *c, const char *queue, relmq_error *e
 }
 
 static relmq_code register_handler(
-    relmq_consumer *c, const char *queue, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err)
+    relmq_consumer *c, const char *queue, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq__error *err)
 {
 	relmq__engine *e = &c->engine;
 	if (queue == NULL || queue[0] == '\0' || strlen(queue) > 200 || fn == NULL)
@@ -261,29 +267,30 @@ static relmq_code register_handler(
 	    !relmq__array_extend(&c->entries, e->queue_count, sizeof(*c->entries)))
 		return relmq__fail_nomem(err);
 
-	relmq_error failure = RELMQ_ERROR_INIT;
-	relmq_code code = add_queue(c, queue, &failure);
+	relmq_code code = add_queue(c, queue, err);
 	if (code == RELMQ_OK)
-		code = relmq__handler_callback_open(&e->queues[e->queue_count].handler, fn, batch, arg, &failure);
+		code = relmq__handler_callback_open(&e->queues[e->queue_count].handler, fn, batch, arg, err);
 	if (code == RELMQ_OK)
 		e->queue_count++;
-	return relmq__error_return(code, &failure, err);
+	return code;
 }
 
 relmq_code relmq_consumer_handle(relmq_consumer *c, const char *queue, relmq_handler_fn fn, void *arg, relmq_error *err)
 {
-	return register_handler(c, queue, fn, NULL, arg, err);
+	relmq__error failure = {};
+	return relmq__error_return(register_handler(c, queue, fn, NULL, arg, &failure), &failure, err);
 }
 
 relmq_code relmq_consumer_handle_batch(
     relmq_consumer *c, const char *queue, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err)
 {
-	if (batch == NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "a function for batches is required");
-	return register_handler(c, queue, fn, batch, arg, err);
+	relmq__error failure = {};
+	relmq_code code = batch != NULL ? register_handler(c, queue, fn, batch, arg, &failure)
+	                                : relmq__fail(&failure, RELMQ_EINVAL, 0, "a function for batches is required");
+	return relmq__error_return(code, &failure, err);
 }
 
-relmq_code relmq_consumer_declare(relmq_consumer *c, relmq_error *err)
+static relmq_code declare_ladders(relmq_consumer *c, relmq__error *err)
 {
 	size_t count = c->engine.queue_count;
 	if (count == 0)
@@ -298,6 +305,12 @@ relmq_code relmq_consumer_declare(relmq_consumer *c, relmq_error *err)
 	relmq_code code = relmq__setup_declare(&c->settings, ladders, count, err);
 	free(ladders);
 	return code;
+}
+
+relmq_code relmq_consumer_declare(relmq_consumer *c, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(declare_ladders(c, &failure), &failure, err);
 }
 
 /* The application and relmq's programs may share a file, and each queue must then belong to exactly one of them. */
@@ -325,7 +338,7 @@ static void warn_of_kinds(const relmq_consumer *c)
 	}
 }
 
-static relmq_code run(relmq_consumer *c, relmq_error *err)
+static relmq_code run(relmq_consumer *c, relmq__error *err)
 {
 	relmq__engine *e = &c->engine;
 	if (e->queue_count == 0)
@@ -353,7 +366,7 @@ static relmq_code run(relmq_consumer *c, relmq_error *err)
 
 relmq_code relmq_consumer_run(relmq_consumer *c, relmq_error *err)
 {
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	return relmq__error_return(run(c, &failure), &failure, err);
 }
 

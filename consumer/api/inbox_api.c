@@ -21,7 +21,7 @@ struct relmq_inbox {
 	char service[RELMQ__INBOX_TEXT_SIZE]; /* the name for ids that an external handler of `consumer` has */
 };
 
-relmq_code relmq_inbox_open(relmq_inbox **out, MYSQL *db, const char *consumer, relmq_error *err)
+static relmq_code open_inbox(relmq_inbox **out, MYSQL *db, const char *consumer, relmq__error *err)
 {
 	if (out == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "inbox: `out` is NULL");
@@ -49,6 +49,12 @@ relmq_code relmq_inbox_open(relmq_inbox **out, MYSQL *db, const char *consumer, 
 	return RELMQ_OK;
 }
 
+relmq_code relmq_inbox_open(relmq_inbox **out, MYSQL *db, const char *consumer, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(open_inbox(out, db, consumer, &failure), &failure, err);
+}
+
 void relmq_inbox_close(relmq_inbox *in)
 {
 	if (in == NULL)
@@ -57,7 +63,7 @@ void relmq_inbox_close(relmq_inbox *in)
 	free(in);
 }
 
-static relmq_code check_id(const void *id, size_t id_len, relmq_error *err)
+static relmq_code check_id(const void *id, size_t id_len, relmq__error *err)
 {
 	if (id == NULL || id_len == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "inbox: the id must not be empty");
@@ -67,7 +73,7 @@ static relmq_code check_id(const void *id, size_t id_len, relmq_error *err)
 	return RELMQ_OK;
 }
 
-static relmq_code claim(relmq_inbox *in, const void *id, size_t id_len, relmq_error *err)
+static relmq_code claim(relmq_inbox *in, const void *id, size_t id_len, relmq__error *err)
 {
 	relmq__inbox_state state;
 	if (in == NULL)
@@ -103,6 +109,6 @@ static relmq_code claim(relmq_inbox *in, const void *id, size_t id_len, relmq_er
 
 relmq_code relmq_inbox_claim(relmq_inbox *in, const void *id, size_t id_len, relmq_error *err)
 {
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	return relmq__error_return(claim(in, id, id_len, &failure), &failure, err);
 }

@@ -14,7 +14,7 @@
 
 /* Builds in `out` the AMQP message that the relay would make of the row that relmq_outbox_add() writes for `m`. */
 static bool fill(relmq__msg *out, const relmq_msg *m, const relmq__buf *headers, const relmq__buf *properties,
-    const char *default_content_type, relmq_error *err)
+    const char *default_content_type, relmq__error *err)
 {
 	relmq__item item = { 0 };
 	char made[RELMQ__UUID_SIZE] = "";
@@ -40,7 +40,7 @@ static bool fill(relmq__msg *out, const relmq_msg *m, const relmq__buf *headers,
 	return false;
 }
 
-relmq_delivery *relmq__local_delivery(const relmq_msg *msg, const char *default_content_type, relmq_error *err)
+relmq_delivery *relmq__local_delivery(const relmq_msg *msg, const char *default_content_type, relmq__error *err)
 {
 	relmq_msg m;
 	relmq_delivery *d = NULL;
@@ -71,7 +71,7 @@ relmq_delivery *relmq__local_delivery(const relmq_msg *msg, const char *default_
 relmq_verdict relmq_test_deliver(
     relmq_handler_fn fn, void *arg, const relmq_msg *msg, unsigned attempt, MYSQL *tx, char reason[RELMQ_REASON_SIZE])
 {
-	relmq_error err = { RELMQ_ENOMEM, 0, RELMQ_FROM_LIB, 0, "", "out of memory" };
+	relmq__error err = { RELMQ_ENOMEM, 0, RELMQ_FROM_LIB, 0, "", "out of memory" };
 	relmq__callback handler = { .fn = fn, .arg = arg };
 	relmq__steps steps = { .db = { .mysql = tx }, .is_test = true };
 	relmq_verdict verdict = 0;

@@ -5,8 +5,10 @@
 #include <relmq/consumer.h>
 #include <relmq/outbox.h>
 
+#include "base/error.h"
+
 /** `default_content_type` is the relay's setting, or NULL. Returns NULL on failure; `err` is set unless memory ran
  *  out. */
-relmq_delivery *relmq__local_delivery(const relmq_msg *msg, const char *default_content_type, relmq_error *err);
+relmq_delivery *relmq__local_delivery(const relmq_msg *msg, const char *default_content_type, relmq__error *err);
 
 #endif

@@ -18,7 +18,7 @@
 #include "settings/uri.h"
 
 /* The caller frees `s`, also after a failure. */
-static relmq_code configure(relmq__settings *s, relmq_setup_opts *o, const relmq_setup_opts *given, relmq_error *err)
+static relmq_code configure(relmq__settings *s, relmq_setup_opts *o, const relmq_setup_opts *given, relmq__error *err)
 {
 	memset(s, 0, sizeof(*s));
 	relmq_code code = relmq__opts_read(o, sizeof(*o), given, "RELMQ_SETUP_OPTS_INIT", err);
@@ -33,7 +33,7 @@ static void log_note(bool fixed, const char *line)
 	RELMQ_LOG(fixed ? RELMQ_LOG_INFO : RELMQ_LOG_WARN, "migrate", "%s", line);
 }
 
-static relmq_code migrate(const relmq__settings *s, const relmq_setup_opts *o, relmq_error *err)
+static relmq_code migrate(const relmq__settings *s, const relmq_setup_opts *o, relmq__error *err)
 {
 	relmq__db db;
 	relmq__sigpipe sigpipe;
@@ -65,7 +65,7 @@ relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err)
 {
 	relmq__settings s;
 	relmq_setup_opts o;
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 
 	relmq_code code = configure(&s, &o, opts, &failure);
 	if (code == RELMQ_OK)
@@ -78,7 +78,7 @@ relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err)
 
 static bool is_missing(relmq__conn *conn, const relmq__dlx_queue *q)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq__queue_info info;
 	if (q->work_queue == RELMQ__QUEUE_FOREIGN)
 		return false;
@@ -89,7 +89,7 @@ static bool is_missing(relmq__conn *conn, const relmq__dlx_queue *q)
 
 /* AMQP can neither set nor show a policy. A queue that exists may be from `relmq setup`, so only a new one is worth a
  * warning. */
-static relmq_code declare_ladder(relmq__conn *conn, const relmq__dlx_queue *q, relmq_error *err)
+static relmq_code declare_ladder(relmq__conn *conn, const relmq__dlx_queue *q, relmq__error *err)
 {
 	bool is_new = is_missing(conn, q);
 	relmq_code code = relmq__ladder_declare(conn, q, err);
@@ -104,7 +104,7 @@ static relmq_code declare_ladder(relmq__conn *conn, const relmq__dlx_queue *q, r
 
 /* All existing queues are compared first, so that a difference shows before any queue is made. */
 static relmq_code declare_on_broker(
-    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
+    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq__error *err)
 {
 	relmq__conn conn = { 0 };
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq declare", err);
@@ -120,7 +120,7 @@ static relmq_code declare_on_broker(
 	return code;
 }
 
-static relmq_code add_queue_row(relmq__db *db, const relmq__consumer_settings *c, const char *queue, relmq_error *err)
+static relmq_code add_queue_row(relmq__db *db, const relmq__consumer_settings *c, const char *queue, relmq__error *err)
 {
 	const relmq__consumer_queue *entry = NULL;
 	for (size_t i = 0; i < c->queue_count; i++)
@@ -133,7 +133,7 @@ static relmq_code add_queue_row(relmq__db *db, const relmq__consumer_settings *c
 /* Without a broker, declaring a queue or a binding writes its row. A relay with another configuration routes by those
  * rows. */
 static relmq_code declare_in_tables(
-    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
+    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq__error *err)
 {
 	enum { LOCK_WAIT_S = 10 };
 	relmq__db db;
@@ -159,28 +159,29 @@ static relmq_code declare_in_tables(
 }
 
 relmq_code relmq__setup_declare(
-    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
+    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq__error *err)
 {
 	relmq__sigpipe sigpipe;
-	relmq_error failure = RELMQ_ERROR_INIT;
 	relmq__sigpipe_hold(&sigpipe);
-	relmq_code code = s->broker == RELMQ__BROKER_NONE ? declare_in_tables(s, queues, count, &failure)
-	                                                  : declare_on_broker(s, queues, count, &failure);
+	relmq_code code = s->broker == RELMQ__BROKER_NONE ? declare_in_tables(s, queues, count, err)
+	                                                  : declare_on_broker(s, queues, count, err);
 	relmq__sigpipe_release(&sigpipe);
-	return relmq__error_return(code, &failure, err);
+	return code;
 }
 
 relmq_code relmq_declare(const relmq_setup_opts *opts, relmq_error *err)
 {
 	relmq__settings s;
 	relmq_setup_opts o;
+	relmq__error failure = {};
 
-	relmq_code code = configure(&s, &o, opts, err);
+	relmq_code code = configure(&s, &o, opts, &failure);
 	if (code == RELMQ_OK && s.dlx.queue_count == 0)
-		code = relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "dlx.queues is empty: name at least one queue");
+		code =
+		    relmq__fail(&failure, RELMQ_ECONFIG, RELMQ_F_FATAL, "dlx.queues is empty: name at least one queue");
 	if (code == RELMQ_OK)
-		code = relmq__setup_declare(&s, s.dlx.queues, s.dlx.queue_count, err);
+		code = relmq__setup_declare(&s, s.dlx.queues, s.dlx.queue_count, &failure);
 
 	relmq__settings_free(&s);
-	return code;
+	return relmq__error_return(code, &failure, err);
 }

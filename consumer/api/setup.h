@@ -6,6 +6,6 @@
 
 /** Does what relmq_declare() does, for the given queues. */
 [[nodiscard]] relmq_code relmq__setup_declare(
-    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err);
+    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq__error *err);
 
 #endif

@@ -123,7 +123,7 @@ void relmq__bodies_store(relmq__bodies *b, relmq_delivery *d)
 	atomic_fetch_sub(&b->held, n);
 }
 
-relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq__error *err)
 {
 	size_t n = d->msg->body.len;
 	if (d->body.place != RELMQ__BODY_IN_FILE)

@@ -9,8 +9,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include <relmq/error.h>
-
+#include "base/error.h"
 #include "consumer/delivery/delivery.h"
 
 typedef struct relmq__bodies {
@@ -28,7 +27,7 @@ void relmq__bodies_free(relmq__bodies *b);
 /** For a delivery that is going to wait: the body stays in memory if there is room, else it goes into the file. */
 void relmq__bodies_store(relmq__bodies *b, relmq_delivery *d);
 /** Brings the body into memory. RELMQ_EINTERNAL: the file cannot be read, and the broker must redeliver. */
-[[nodiscard]] relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq__error *err);
 /** Copies a part of a body that is in the file. False: the file cannot be read. */
 bool relmq__bodies_read(const relmq__bodies *b, const relmq_delivery *d, size_t from, char *out, size_t n);
 /** Releases the body's share of the memory or of the file. Call before the delivery is freed. */

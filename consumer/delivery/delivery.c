@@ -65,7 +65,7 @@ void relmq__delivery_begin_run(relmq_delivery *d)
 }
 
 /* An unknown member of `emit` is no error, as docs/reference/PROTOCOLS.md promises. */
-relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_error *err)
+relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq__error *err)
 {
 	relmq_code code =
 	    list == NULL || json_is_null(list) ? RELMQ_OK : relmq__emit_parse(&d->handler.emit, list, err);

@@ -292,7 +292,7 @@ void relmq__delivery_drop(relmq_delivery *d);
 /** Sets the handler's verdict, once in a run. Afterwards only DONE can be changed, and only to RETRY. */
 void relmq__delivery_answer(relmq_delivery *d, relmq_verdict verdict);
 /** Keeps the `emit` of an external handler's answer; NULL and null mean none. Fails as relmq__emit_parse() does. */
-[[nodiscard]] relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_error *err);
+[[nodiscard]] relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq__error *err);
 
 /** The failure history of the message, as its row in message_deferred stores it. */
 relmq__deferred_history relmq__delivery_stored_history(const relmq_delivery *d);

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/fit.h"
 #include "base/minmax.h"
 #include "base/redact.h"
 #include "base/utf8.h"
@@ -146,7 +145,6 @@ void relmq_delivery_reason(relmq_delivery *d, const char *fmt, ...)
 	va_start(args, fmt);
 	(void) vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	relmq__fit_restore(text, sizeof(text));
 
 	size_t len = relmq__utf8_cut(text, strlen(relmq__redact(text)), RELMQ__REASON_MAX - 1);
 	memcpy(d->reason, text, len);

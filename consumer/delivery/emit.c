@@ -44,7 +44,7 @@ static const struct {
 
 static const char *const others[] = { "mandatory", "headers", "body", "body_base64" };
 
-static relmq_code refuse(size_t index, const char *name, const char *why, relmq_error *err)
+static relmq_code refuse(size_t index, const char *name, const char *why, relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_EINVAL, 0, "emit[%zu]%s%s: %s", index, name[0] != '\0' ? "." : "", name, why);
 }
@@ -82,7 +82,7 @@ static bool has_unknown_member(json_t *object)
 	return unknown > 0;
 }
 
-static relmq_code read_members(emitted *m, json_t *object, size_t index, relmq_error *err)
+static relmq_code read_members(emitted *m, json_t *object, size_t index, relmq__error *err)
 {
 	char *base = (char *) &m->msg;
 
@@ -109,7 +109,7 @@ static relmq_code read_members(emitted *m, json_t *object, size_t index, relmq_e
 	return RELMQ_OK;
 }
 
-static relmq_code read_headers(emitted *m, json_t *headers, size_t index, relmq_error *err)
+static relmq_code read_headers(emitted *m, json_t *headers, size_t index, relmq__error *err)
 {
 	const char *name;
 	json_t *value;
@@ -131,7 +131,7 @@ static relmq_code read_headers(emitted *m, json_t *headers, size_t index, relmq_
 	return RELMQ_OK;
 }
 
-static relmq_code read_body(emitted *m, json_t *object, size_t index, relmq_error *err)
+static relmq_code read_body(emitted *m, json_t *object, size_t index, relmq__error *err)
 {
 	const json_t *text = member(object, "body");
 	const json_t *base64 = member(object, "body_base64");
@@ -150,9 +150,9 @@ static relmq_code read_body(emitted *m, json_t *object, size_t index, relmq_erro
 	return RELMQ_OK;
 }
 
-static relmq_code read_one(emitted *m, json_t *object, size_t index, relmq_error *err)
+static relmq_code read_one(emitted *m, json_t *object, size_t index, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	m->msg = (relmq_msg) RELMQ_MSG_INIT;
 	if (!json_is_object(object))
 		return refuse(index, "", "is not an object", err);
@@ -168,7 +168,7 @@ static relmq_code read_one(emitted *m, json_t *object, size_t index, relmq_error
 	return relmq__outbox_check(&m->msg, &why) == RELMQ_OK ? RELMQ_OK : refuse(index, "", why.text, err);
 }
 
-relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err)
+relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq__error *err)
 {
 	*out = NULL;
 	if (!json_is_array(list))
@@ -223,7 +223,7 @@ bool relmq__emit_has_unknown(const relmq__emit *e)
 	return e != NULL && e->has_unknown;
 }
 
-relmq_code relmq__emit_gather(const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq_error *err)
+relmq_code relmq__emit_gather(const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	relmq__outbox_set_parent(parent_id);

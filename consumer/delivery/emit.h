@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stddef.h>
 
+#include "base/error.h"
 #include "outbox/batch.h"
 
 typedef struct relmq__emit relmq__emit;
@@ -16,7 +17,7 @@ typedef struct relmq__emit relmq__emit;
  * expiration_ms, priority, mandatory. Keeps a reference to `list`. *out is NULL for an empty one.
  * RELMQ_EINVAL names the entry and the member; what relmq_outbox_add would refuse is refused here.
  */
-[[nodiscard]] relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err);
+[[nodiscard]] relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq__error *err);
 /** A hash of each message's exchange, routing key and type, in which their order does not count. 0 if `e` is NULL. */
 uint64_t relmq__emit_hash_of_destinations(const relmq__emit *e);
 /** True if an entry of `emit` has an unknown member, which is ignored. False if `e` is NULL. */
@@ -24,7 +25,7 @@ bool relmq__emit_has_unknown(const relmq__emit *e);
 /** Gathers the messages in the writer (outbox/batch.h), inside its connection's transaction; `e` must live until the
  *  flush. Messages without an id get one from `parent_id`. */
 [[nodiscard]] relmq_code relmq__emit_gather(
-    const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq_error *err);
+    const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq__error *err);
 void relmq__emit_free(relmq__emit *e); /* NULL is a no-op */
 
 #endif

@@ -12,7 +12,7 @@
 #include "mq/fields.h"
 #include "records/message/step_row.h"
 
-relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_error *err)
+relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq__error *err)
 {
 	if (relmq__source_parse(id, from))
 		return RELMQ_OK;
@@ -31,7 +31,7 @@ relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_erro
 	return RELMQ_OK;
 }
 
-relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, relmq_error *err)
+relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, relmq__error *err)
 {
 	if (relmq__source_parse(type, from))
 		return RELMQ_OK;
@@ -39,9 +39,9 @@ relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, rel
 	    "type_from must be header.NAME or payload.path.to[0].field, is \"%s\"", from);
 }
 
-relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq_error *err)
+relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq__error *err)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	if (from != NULL && strcmp(from, "business_key") == 0) {
 		*entity = (relmq__source){ .from = from, .source = RELMQ__SOURCE_BUSINESS_KEY };
 		return RELMQ_OK;

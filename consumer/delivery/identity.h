@@ -9,14 +9,14 @@
 #include "records/message/source.h"
 
 /** Parses `id_from`. `from` is borrowed as long as `id` is used; "" means message_id only. RELMQ_ECONFIG. */
-[[nodiscard]] relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_error *err);
+[[nodiscard]] relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq__error *err);
 
 /** Sets the id of a delivery that has none. If no id is found, the delivery's reason says why. An id is never cut.
  *  A CloudEvent that gets its id here gets its type too. Takes time linear in the payload at most. */
 void relmq__identity_give(const relmq__source *id, relmq_delivery *d);
 
 /** As relmq__identity_parse(), for `type_from`: only a header or a path. */
-[[nodiscard]] relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, relmq_error *err);
+[[nodiscard]] relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, relmq__error *err);
 
 /** Sets the type of a delivery that has none. False: the place that `type` names holds no type; d->reason says why. */
 bool relmq__identity_give_type(const relmq__source *type, relmq_delivery *d);
@@ -25,7 +25,7 @@ bool relmq__identity_give_type(const relmq__source *type, relmq_delivery *d);
 void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d);
 
 /** Parses `once_per`; NULL and "" name no source. RELMQ_ECONFIG. */
-[[nodiscard]] relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq_error *err);
+[[nodiscard]] relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq__error *err);
 
 /** Sets the entity and the step of a QUEUED delivery that has its key and its type. If either is not found, the
  *  delivery moves to REJECT. */

@@ -51,7 +51,7 @@ relmq__saga_role relmq__participant_role(const relmq_delivery *d)
 
 /* --- answering ---------------------------------------------------------------------------- */
 
-relmq_code relmq__participant_take_reply(relmq_delivery *d, const json_t *reply, relmq_error *err)
+relmq_code relmq__participant_take_reply(relmq_delivery *d, const json_t *reply, relmq__error *err)
 {
 	if (d->saga.role != RELMQ__ROLE_COMMAND || reply == NULL || json_is_null(reply))
 		return RELMQ_OK;
@@ -120,7 +120,7 @@ static bool build(relmq__buf *sql, relmq_delivery *const *ds, size_t n, bool suc
 }
 
 static relmq_code write_answers(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, bool succeeded, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, bool succeeded, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t next = 0; next < n && code == RELMQ_OK;)
@@ -137,12 +137,12 @@ void relmq__participant_add_answers(relmq__multi_query *multi, relmq__buf *sql, 
 }
 
 relmq_code relmq__participant_succeeded(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	return write_answers(db, sql, ds, n, true, err);
 }
 
-relmq_code relmq__participant_failed(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__participant_failed(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err)
 {
 	return write_answers(db, sql, &d, 1, false, err);
 }

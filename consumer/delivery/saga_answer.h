@@ -14,7 +14,7 @@ relmq__saga_role relmq__participant_role(const relmq_delivery *d);
 
 /** Keeps a copy of the `reply` that an external handler returned for a command; NULL and null mean none. Ignores the
  *  value for any other message. RELMQ_EINVAL: the value is not text of at most 1 KiB. */
-[[nodiscard]] relmq_code relmq__participant_take_reply(relmq_delivery *d, const json_t *reply, relmq_error *err);
+[[nodiscard]] relmq_code relmq__participant_take_reply(relmq_delivery *d, const json_t *reply, relmq__error *err);
 
 /* The functions below write a saga participant's answers into message_outbox, in the session's transaction if one is
  * open. A message that is no command or undo of a saga gets no answer. An answer always fits the table, whatever its
@@ -22,10 +22,11 @@ relmq__saga_role relmq__participant_role(const relmq_delivery *d);
 
 /** Writes the answer `done` or `undone` for each command or undo among `ds`. */
 [[nodiscard]] relmq_code relmq__participant_succeeded(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__error *err);
 /** Adds the statements of relmq__participant_succeeded() to a multi-query. */
 void relmq__participant_add_answers(relmq__multi_query *multi, relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 /** Answers `failed` or `undo-failed`, with the delivery's reason. */
-[[nodiscard]] relmq_code relmq__participant_failed(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__participant_failed(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err);
 
 #endif

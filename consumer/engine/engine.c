@@ -159,7 +159,7 @@ static bool start_worker(relmq__engine *e, threads *t, size_t i)
 	return start(&t->workers[i].thread, "worker", relmq__worker_main, &t->workers[i].env);
 }
 
-static relmq_code run_receiver(relmq__engine *e, threads *t, relmq_error *err)
+static relmq_code run_receiver(relmq__engine *e, threads *t, relmq__error *err)
 {
 	const relmq__receiver_env env = { .settings = e->settings,
 		.queues = e->queues,
@@ -221,7 +221,7 @@ static void log_totals(const relmq__engine *e)
 	    (unsigned long long) e->stats.dropped);
 }
 
-relmq_code relmq__engine_run(relmq__engine *e, relmq_error *err)
+relmq_code relmq__engine_run(relmq__engine *e, relmq__error *err)
 {
 	if (!open_parts(e)) {
 		close_parts(e);

@@ -23,7 +23,7 @@ typedef struct relmq__engine {
 
 /** Runs until relmq__control_stop().
  *  After RELMQ_ETIMEDOUT threads still run handlers: the process must end, nothing may be freed. */
-[[nodiscard]] relmq_code relmq__engine_run(relmq__engine *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__engine_run(relmq__engine *e, relmq__error *err);
 /** Call after relmq__engine_run(). False: handlers still use the engine, so its memory must stay. */
 bool relmq__engine_free(relmq__engine *e);
 /** May be called by any thread, at any time before relmq__engine_free(). */

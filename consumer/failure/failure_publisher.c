@@ -159,7 +159,7 @@ static void note_confirm(destination *to)
 static void note_refusal(destination *to, const relmq_delivery *d)
 {
 	const relmq__item *item = &d->item;
-	relmq_error err;
+	relmq__error err;
 	(void) relmq__fail_from(&err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, item->code,
 	    "%.*s refused message %s: %s", (int) item->routing_key.len, (const char *) item->routing_key.bytes,
 	    relmq_delivery_id(d), item->reason);
@@ -174,7 +174,7 @@ static void note_silence(failure_publisher *p, destination *to, const relmq_deli
 	const relmq__item *item = &d->item;
 	int64_t longer = to->timeout_ms > 0 ? 2 * to->timeout_ms : PROBE_MS;
 	int64_t all_ms = 0;
-	relmq_error err;
+	relmq__error err;
 
 	to->timeout_ms = relmq__min(longer, PROBE_MAX_MS);
 	for (size_t i = 0; i < p->env->queue_count; i++)
@@ -288,7 +288,7 @@ static void drop_stale(failure_publisher *p)
 
 /* A message for a silent queue delays the confirms of all later messages on the channel. So a message that may be for
  * such a queue is isolated, and gets a short time-out, because all other messages wait meanwhile. */
-static relmq_code send(failure_publisher *p, relmq_delivery *d, relmq_error *err)
+static relmq_code send(failure_publisher *p, relmq_delivery *d, relmq__error *err)
 {
 	destination *to = destination_of(p, d);
 
@@ -314,7 +314,7 @@ static void park(failure_publisher *p, relmq_delivery *d)
 		put_back(p, d);
 }
 
-static relmq_code publish(failure_publisher *p, relmq_error *err)
+static relmq_code publish(failure_publisher *p, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	p->drains = false;
@@ -355,7 +355,7 @@ static void replace_if_refusing(failure_publisher *p)
 	p->nacks_ms = relmq__min(2 * p->nacks_ms, NACKS_MAX_MS);
 }
 
-static relmq_code turn(failure_publisher *p, relmq_error *err)
+static relmq_code turn(failure_publisher *p, relmq__error *err)
 {
 	relmq__left_node_follow(&p->env->mailboxes->left_node, &p->sender, &p->followed_ms);
 	replace_if_refusing(p);
@@ -458,7 +458,7 @@ void *relmq__failure_publisher_main(void *arg)
 {
 	const relmq__failure_publisher_env *e = arg;
 	failure_publisher p;
-	relmq_error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
+	relmq__error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
 
 	if (!init(&p, e)) {
 		free(p.destinations);

@@ -5,7 +5,7 @@
 #include "records/message/reason.h"
 #include "spans/context.h"
 
-relmq_code relmq__parking_insert(relmq__db *db, const relmq_delivery *d, relmq_error *err)
+relmq_code relmq__parking_insert(relmq__db *db, const relmq_delivery *d, relmq__error *err)
 {
 	uint64_t id;
 	return relmq__parked_table_insert(db, d->msg, d->queue, 0, &id, err);

@@ -8,7 +8,7 @@
 
 /** Commits the row of a message whose body is in memory. The message has the headers of a parked one. Changes
  *  no state, and may be repeated: an exact copy makes no second row. */
-[[nodiscard]] relmq_code relmq__parking_insert(relmq__db *db, const relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parking_insert(relmq__db *db, const relmq_delivery *d, relmq__error *err);
 /** Logs that the message is parked, in the table or in its parking queue. */
 void relmq__parking_log(relmq__work_queue *q, const relmq_delivery *d);
 

@@ -25,7 +25,7 @@ static bool needs_session(const relmq__recorder *r, int64_t began_ms)
 	return r->db->class == RELMQ__DB_FAIL_OVER || (r->db->class == RELMQ__DB_RECONNECT && !may_be_lock);
 }
 
-static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
+static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq__error *err)
 {
 	int64_t now_ms = relmq__now_ms();
 
@@ -40,7 +40,7 @@ static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_er
 }
 
 /* Pauses the writes after an error, unless a new session ends it: the thread's next statement notices that need. */
-static void note_error(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
+static void note_error(relmq__recorder *r, int64_t began_ms, const relmq__error *err)
 {
 	if (!needs_session(r, began_ms))
 		pause_recording(r, began_ms, err);
@@ -79,7 +79,7 @@ static bool loses_every_session(relmq__recorder *r)
 }
 
 /* Fails only for lack of a session. */
-static relmq_code record(relmq__recorder *r, const relmq__failure *failures, size_t count, relmq_error *err)
+static relmq_code record(relmq__recorder *r, const relmq__failure *failures, size_t count, relmq__error *err)
 {
 	int64_t began_ms = relmq__now_ms();
 	if (count == 0 || began_ms < r->from_ms)
@@ -99,7 +99,7 @@ static relmq_code record(relmq__recorder *r, const relmq__failure *failures, siz
 
 /* A message of message_deferred runs again when a session is lost. So after too many, its next run must end without
  * the write, however long that run takes. */
-relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq_error *err)
+relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq__error *err)
 {
 	relmq__failure f = failure_of(d);
 	bool skips = d->row.key_batch != NULL && d->worker.taken_ms < r->lost.until_ms;
@@ -108,7 +108,7 @@ relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, re
 
 void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
 {
-	relmq_error ignored; /* the rows of message_deferred show these failures too */
+	relmq__error ignored; /* the rows of message_deferred show these failures too */
 	relmq__failure failures[ROWS_MAX];
 	size_t count = 0;
 
@@ -134,7 +134,7 @@ void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
  * truth. */
 void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms >= r->from_ms && relmq__failure_move(r->db, list, RELMQ__FAILURE_DONE, "NOW(6)", &err) != RELMQ_OK)
 		note_error(r, began_ms, &err);
@@ -144,7 +144,7 @@ void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list)
 /* A missing table or column is refused at once, and must not pause the writes. */
 MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, const relmq__buf *ids, bool any_in_table)
 {
-	relmq_error err;
+	relmq__error err;
 	MYSQL_RES *rows = NULL;
 	int64_t began_ms = relmq__now_ms();
 
@@ -159,7 +159,7 @@ MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, con
 
 MYSQL_RES *relmq__recorded_parked(relmq__recorder *r, const char *queue, int most)
 {
-	relmq_error err;
+	relmq__error err;
 	MYSQL_RES *rows = NULL;
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms >= r->from_ms && relmq__failure_read_parked(r->db, queue, most, &rows, &err) == RELMQ_EDB &&
@@ -170,7 +170,7 @@ MYSQL_RES *relmq__recorded_parked(relmq__recorder *r, const char *queue, int mos
 
 bool relmq__recorded_failure(relmq__recorder *r, const relmq_delivery *d)
 {
-	relmq_error err;
+	relmq__error err;
 	bool exists = false;
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms >= r->from_ms &&
@@ -182,7 +182,7 @@ bool relmq__recorded_failure(relmq__recorder *r, const relmq_delivery *d)
 bool relmq__recorded_parking_is_complete(relmq__recorder *r, const char *queue)
 {
 	char parking[RELMQ__QUEUE_NAME_SIZE];
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__conn conn = { 0 };
 	relmq__queue_info info = { 0 };
 	int64_t recorded = 0;

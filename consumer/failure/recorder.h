@@ -22,7 +22,7 @@ typedef struct relmq__recorder {
 
 /** Writes the row of a delivery whose verdict is RETRY or REJECT. Fails only if the session is lost or its server is
  *  read-only, and not for the third lost session in a row. `err` must not be NULL. */
-[[nodiscard]] relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq__error *err);
 /** Records the messages that failed and stay in message_deferred, for `first` and all key batches linked behind it.
  *  Each key batch is recorded once. */
 void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first);

@@ -13,7 +13,7 @@ enum {
 	REST_FACTOR = 4 /* after a failed INSERT, the pause is this multiple of the time that it took */
 };
 
-static relmq_code insert(relmq__unsendable *u, relmq_delivery *d, relmq_error *err)
+static relmq_code insert(relmq__unsendable *u, relmq_delivery *d, relmq__error *err)
 {
 	relmq_code code = relmq__db_open(&u->db, u->sessions->mysql, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
@@ -24,7 +24,7 @@ static relmq_code insert(relmq__unsendable *u, relmq_delivery *d, relmq_error *e
 
 static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms < u->retry_at_ms)
 		return false;

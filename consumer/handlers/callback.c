@@ -82,7 +82,7 @@ static void close_callback(relmq__handler *h)
 }
 
 relmq_code relmq__handler_callback_open(
-    relmq__handler **out, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err)
+    relmq__handler **out, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq__error *err)
 {
 	static const relmq__handler_ops singly = {
 		.run = relmq__callback_run, .close = close_callback, .runs_user_code = true

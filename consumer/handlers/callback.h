@@ -18,6 +18,6 @@ relmq_verdict relmq__callback_run_batch(relmq__handler *h, relmq_delivery **ds, 
     relmq__buf *scratch, int64_t until_ms);
 /** Makes a handler of the C callbacks of relmq/consumer.h. `batch` may be NULL. */
 [[nodiscard]] relmq_code relmq__handler_callback_open(
-    relmq__handler **out, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err);
+    relmq__handler **out, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq__error *err);
 
 #endif

@@ -9,10 +9,10 @@ typedef struct relmq__handler_factory {
 	/** Makes the handler. Contacts no server. `s` and its queue `q` are borrowed until the handler is closed.
 	 *  RELMQ_ECONFIG. */
 	relmq_code (*open)(
-	    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err);
+	    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq__error *err);
 	/** For --check-config, if `open` would run a user's code. NULL: that check opens and closes the handler
 	 *  instead. */
-	relmq_code (*check)(const relmq__consumer_queue *q, relmq_error *err);
+	relmq_code (*check)(const relmq__consumer_queue *q, relmq__error *err);
 	bool socket_per_call; /* each call needs a socket, so `concurrency` needs as many open files */
 } relmq__handler_factory;
 

@@ -137,7 +137,7 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 
 /* Makes a delivery of each chosen row that no other session has locked or deleted. Checks each list's first row again:
  * if the due row was a later one, another process may have leased the first row since it was chosen. */
-static relmq_code lock_and_read(taking *t, relmq_error *err)
+static relmq_code lock_and_read(taking *t, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	if (t->count == 0)
@@ -161,7 +161,7 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 }
 
 /* Makes a key batch of each key's rows, up to the first row that could not be read, and leases each key batch. */
-static relmq_code lease(taking *t, struct relmq__key_batch_list *out, relmq_error *err)
+static relmq_code lease(taking *t, struct relmq__key_batch_list *out, relmq__error *err)
 {
 	relmq__buf how = { 0 };
 	int64_t now_ms = relmq__now_ms(), until_ms = relmq__deferred_keys_set_lease(t->keys, now_ms, &how);
@@ -200,7 +200,7 @@ static relmq_code lease(taking *t, struct relmq__key_batch_list *out, relmq_erro
 }
 
 relmq_code relmq__deferred_keys_take(relmq__deferred_keys *keys, relmq__next_due *due, const relmq__take *bounds,
-    struct relmq__key_batch_list *out, relmq_error *err)
+    struct relmq__key_batch_list *out, relmq__error *err)
 {
 	taking t = { .keys = keys, .due = due, .rows = calloc(bounds->rows, sizeof(*t.rows)) };
 	if (t.rows == NULL)

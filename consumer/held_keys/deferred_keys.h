@@ -56,32 +56,32 @@ typedef struct relmq__next_due {
 /** Brings each entry up to date, by one statement at most. A `quick` poll reads only from empty_before_us to a second
  *  ahead, and so misses a row that has got an earlier time since. */
 [[nodiscard]] relmq_code relmq__deferred_keys_due(
-    relmq__deferred_keys *keys, relmq__next_due *due, size_t count, bool quick, relmq_error *err);
+    relmq__deferred_keys *keys, relmq__next_due *due, size_t count, bool quick, relmq__error *err);
 /** Sets those consumers to NULL that have no row which is due within a second, as relmq__sift() does. */
 [[nodiscard]] relmq_code relmq__deferred_keys_sift_due(
-    relmq__deferred_keys *keys, const char **consumers, size_t count, relmq_error *err);
+    relmq__deferred_keys *keys, const char **consumers, size_t count, relmq__error *err);
 /** Calls `fn` for each row above *position that has a due time, and raises *position to the last row. `due_us` is 0 if
  *  that time has not come. Sets *too_many instead of the calls if there are hundreds of rows. All this is a hint: a row
  *  can be committed after one with a higher position. */
 [[nodiscard]] relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *keys, int64_t *position, bool *too_many,
-    void (*fn)(void *arg, const char *consumer, int64_t due_us), void *arg, relmq_error *err);
+    void (*fn)(void *arg, const char *consumer, int64_t due_us), void *arg, relmq__error *err);
 /** Makes stalled lists due: an operator deleted the first row, or the first row has had its effect because two
  *  consumers had it at once. Also cuts a lease that ends too far ahead, because the database's clock has gone back.
  *  Ends a placeholder whose parked message has gone. Reads up to *lists lists, and lowers that number. If it becomes 0,
  *  call again for the same consumer. */
 [[nodiscard]] relmq_code relmq__deferred_keys_wake(
-    relmq__deferred_keys *keys, const char *consumer, size_t *lists, relmq_error *err);
+    relmq__deferred_keys *keys, const char *consumer, size_t *lists, relmq__error *err);
 
 /** Writes or renews this process's row in relmq_lease. */
-[[nodiscard]] relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq__error *err);
 /** Deletes that row. Call when no key batch is in flight. */
-[[nodiscard]] relmq_code relmq__deferred_keys_end_lease(relmq__deferred_keys *keys, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_keys_end_lease(relmq__deferred_keys *keys, relmq__error *err);
 /** Deletes leases that ended long ago, and cuts those that end too far ahead. */
-[[nodiscard]] relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq__error *err);
 /** Sets *checksum to a number that changes when a process dies: its lease has run out, or its named lock is free. 0:
  *  there is no such process. */
 [[nodiscard]] relmq_code relmq__deferred_keys_find_dead(
-    relmq__deferred_keys *keys, int64_t *checksum, relmq_error *err);
+    relmq__deferred_keys *keys, int64_t *checksum, relmq__error *err);
 
 /* No index tells a lease from a retry's delay, so a search for leases reads the rows that are due later. */
 typedef struct relmq__lease_search {
@@ -92,11 +92,11 @@ typedef struct relmq__lease_search {
 
 /** Sets those consumers to NULL that have no row for the search, as relmq__sift() does. */
 [[nodiscard]] relmq_code relmq__deferred_keys_sift_leases(relmq__deferred_keys *keys, const relmq__lease_search *search,
-    const char **consumers, size_t count, relmq_error *err);
+    const char **consumers, size_t count, relmq__error *err);
 /** Makes the rows of dead processes due, and those of this process whose positions are not `in_flight`. Handles one
  *  page. Unless search->after_us is then 0, call again for the same consumer. */
 [[nodiscard]] relmq_code relmq__deferred_keys_end_dead_leases(relmq__deferred_keys *keys, const char *consumer,
-    const relmq__idset *in_flight, relmq__lease_search *search, relmq_error *err);
+    const relmq__idset *in_flight, relmq__lease_search *search, relmq__error *err);
 
 /** Takes due messages within the bounds. Appends one key batch for each key to `out`. A delivery has its message,
  *  consumer, position, coming attempt, failure history and last reason, and may_crash if a consumer died with it. A
@@ -104,16 +104,16 @@ typedef struct relmq__lease_search {
  *
  * After a failure the caller frees the key batches in `out`, and calls relmq__deferred_keys_end_dead_leases() later. */
 [[nodiscard]] relmq_code relmq__deferred_keys_take(relmq__deferred_keys *keys, relmq__next_due *due,
-    const relmq__take *bounds, struct relmq__key_batch_list *out, relmq_error *err);
+    const relmq__take *bounds, struct relmq__key_batch_list *out, relmq__error *err);
 /** Renews those leases of one queue's key batches that need it. A locked row is skipped: no other consumer can take
  *  it. */
 [[nodiscard]] relmq_code relmq__deferred_keys_renew(
-    relmq__deferred_keys *keys, struct relmq__key_batch_list *list, unsigned queue_index, relmq_error *err);
+    relmq__deferred_keys *keys, struct relmq__key_batch_list *list, unsigned queue_index, relmq__error *err);
 /** Records finished key batches of one queue: removes, postpones or releases their rows, and makes the key's next row
  *  due. Doing it twice does no harm, nor does doing it in a database that has gone back. A key batch with a row that
  *  another session has locked moves from `list` to the end of `locked`. */
 [[nodiscard]] relmq_code relmq__deferred_keys_settle(relmq__deferred_keys *keys, struct relmq__key_batch_list *list,
-    struct relmq__key_batch_list *locked, relmq_error *err);
+    struct relmq__key_batch_list *locked, relmq__error *err);
 
 void relmq__key_batch_free(relmq__key_batch *batch); /* also frees the key batch's deliveries */
 
@@ -136,7 +136,7 @@ long long relmq__deferred_keys_longest_lease_us(const relmq__deferred_keys *keys
  * later one needs an answer, so its failure shows then. Result rows are valid until relmq__deferred_keys_commit(). */
 
 /** Runs the SELECT in keys->sql, after the statements that wait in keys->multi. */
-[[nodiscard]] relmq_code relmq__deferred_keys_ask(relmq__deferred_keys *keys, MYSQL_RES **rows, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_keys_ask(relmq__deferred_keys *keys, MYSQL_RES **rows, relmq__error *err);
 /** Adds a row to those that the next relmq__deferred_keys_lock(), _select(), _write() or _change() works on. Their SQL
  *  has the row as `d`, and the number `n` as `j.n`. */
 void relmq__deferred_keys_name(relmq__deferred_keys *keys, uint64_t position, uint64_t n);
@@ -145,16 +145,16 @@ void relmq__deferred_keys_name(relmq__deferred_keys *keys, uint64_t position, ui
 void relmq__deferred_keys_name_taken(relmq__deferred_keys *keys, const relmq_delivery *d, uint64_t n);
 /** Locks and reads the named rows, except those that another session has locked. `select` ends with FROM. */
 [[nodiscard]] relmq_code relmq__deferred_keys_lock(
-    relmq__deferred_keys *keys, const char *select, MYSQL_RES **rows, relmq_error *err);
+    relmq__deferred_keys *keys, const char *select, MYSQL_RES **rows, relmq__error *err);
 /** Adds a SELECT of the named rows to keys->multi, with or without locks. Returns its place in the multi-query. */
 size_t relmq__deferred_keys_select(relmq__deferred_keys *keys, const char *select, bool locking);
 /** Changes the named rows, if any, which this session must have locked. `how` is " SET .." or " AND ..", or
  *  NULL after a lack of memory. */
 void relmq__deferred_keys_write(relmq__deferred_keys *keys, const char *verb, const char *how);
 /** Locks and updates the named rows in a transaction of their own. Skips rows that another session has locked. */
-[[nodiscard]] relmq_code relmq__deferred_keys_change(relmq__deferred_keys *keys, const char *how, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_keys_change(relmq__deferred_keys *keys, const char *how, relmq__error *err);
 /** Commits if `code` is RELMQ_OK, and rolls back otherwise. */
-[[nodiscard]] relmq_code relmq__deferred_keys_commit(relmq__deferred_keys *keys, relmq_code code, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_keys_commit(relmq__deferred_keys *keys, relmq_code code, relmq__error *err);
 /** The end of relmq__deferred_keys_commit(), for a caller that has run the COMMIT itself in order to read results. */
 [[nodiscard]] relmq_code relmq__deferred_keys_end(relmq__deferred_keys *keys, relmq_code code);
 
@@ -167,6 +167,6 @@ typedef struct relmq__chosen_row {
 
 /** Locks due rows, and fills `rows` with the first rows of their lists, the longest due first. */
 [[nodiscard]] relmq_code relmq__deferred_keys_choose(relmq__deferred_keys *keys, relmq__next_due *due,
-    const relmq__take *bounds, relmq__chosen_row *rows, size_t *count, relmq_error *err);
+    const relmq__take *bounds, relmq__chosen_row *rows, size_t *count, relmq__error *err);
 
 #endif

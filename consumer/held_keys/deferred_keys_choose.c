@@ -93,7 +93,7 @@ static void begin_due_columns(const choosing *c, const char *hint)
 	    hint);
 }
 
-static relmq_code lock_range(const choosing *c, size_t most, MYSQL_RES **rows, relmq_error *err)
+static relmq_code lock_range(const choosing *c, size_t most, MYSQL_RES **rows, relmq__error *err)
 {
 	begin_due_columns(c, RELMQ__ENDS_AT_RANGE);
 	add_due_range(c, most);
@@ -104,7 +104,7 @@ static relmq_code lock_range(const choosing *c, size_t most, MYSQL_RES **rows, r
 /* MariaDB ends a range only at a live entry. A locking read would lock each deleted entry up to there, such as the
  * leases that an open snapshot keeps, at fifty times the cost of passing it. So the due rows are listed without locks,
  * and locked by position. The range itself is locked only if all listed rows are locked and more are due. */
-static relmq_code lock_listed(const choosing *c, size_t most, MYSQL_RES **rows, relmq_error *err)
+static relmq_code lock_listed(const choosing *c, size_t most, MYSQL_RES **rows, relmq__error *err)
 {
 	MYSQL_RES *more = NULL;
 	size_t listed = c->next->arrived > 0 ? c->next->arrived : most + SPARE_ROWS;
@@ -128,7 +128,7 @@ static relmq_code lock_listed(const choosing *c, size_t most, MYSQL_RES **rows, 
 /* Locks the due rows, and skips those that another session has locked and so works on. A row that has failed before is
  * taken without the later rows of its key, which would mostly be taken in vain. Waiting rows are left out here and not
  * by the server, whose scan would have no bound. */
-static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
+static relmq_code find_due(choosing *c, size_t most, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	bool seeks_probe = c->bounds->kind == RELMQ__TAKE_NEWEST || c->bounds->kind == RELMQ__TAKE_UNCALLED;
@@ -180,7 +180,7 @@ static void add_fronts_select(const choosing *c)
 	    &c->keys->sql, " FROM message_deferred FORCE INDEX (PRIMARY) WHERE consumer = %s:bytes", c->consumer);
 }
 
-static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
+static relmq_code read_as_one(choosing *c, size_t most, relmq__error *err)
 {
 	relmq__buf *sql = &c->keys->sql;
 	relmq__deferred_keys_begin(c->keys, "");
@@ -199,7 +199,7 @@ static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
 	return relmq__deferred_keys_ask(c->keys, &c->fronts, err);
 }
 
-static relmq_code read_each(choosing *c, relmq_error *err)
+static relmq_code read_each(choosing *c, relmq__error *err)
 {
 	relmq__buf *sql = &c->keys->sql;
 	relmq__deferred_keys_begin(c->keys, "");
@@ -219,7 +219,7 @@ static relmq_code read_each(choosing *c, relmq_error *err)
 
 /* Reads the first rows of each due list. A LIMIT for each list needs a branch of a UNION, which costs the server as
  * much as thirty rows. So all lists are first read whole, and one by one only if they are too long for that. */
-static relmq_code read_fronts(choosing *c, relmq_error *err)
+static relmq_code read_fronts(choosing *c, relmq__error *err)
 {
 	size_t most = SCAN_PER_ROOM * c->bounds->rows;
 	relmq_code code = c->due_count > 1 ? read_as_one(c, most, err) : RELMQ_OK;
@@ -280,7 +280,7 @@ static void choose(choosing *c, const due_row *d)
 /* A row can be due without being the first of its key: it was appended while the list was in flight, an operator
  * changed it, or two consumers began the list at once. Such a row waits for its turn. Its time is cleared only under
  * the lock of the first row, or a transaction that is just removing that row would leave the list without a time. */
-static relmq_code clear_misplaced_due_times(choosing *c, relmq_error *err)
+static relmq_code clear_misplaced_due_times(choosing *c, relmq__error *err)
 {
 	MYSQL_RES *locked = NULL;
 
@@ -297,7 +297,7 @@ static relmq_code clear_misplaced_due_times(choosing *c, relmq_error *err)
 	return code;
 }
 
-static relmq_code choose_among_due(choosing *c, relmq_error *err)
+static relmq_code choose_among_due(choosing *c, relmq__error *err)
 {
 	relmq_code code = read_fronts(c, err);
 	for (const due_row *d = c->due; code == RELMQ_OK && d < c->due + c->due_count; d++)
@@ -308,7 +308,7 @@ static relmq_code choose_among_due(choosing *c, relmq_error *err)
 }
 
 relmq_code relmq__deferred_keys_choose(relmq__deferred_keys *keys, relmq__next_due *due, const relmq__take *bounds,
-    relmq__chosen_row *rows, size_t *count, relmq_error *err)
+    relmq__chosen_row *rows, size_t *count, relmq__error *err)
 {
 	size_t max_keys = relmq__min(bounds->rows, bounds->keys);
 	choosing c = { .keys = keys, .consumer = due->consumer, .next = due, .bounds = bounds, .rows = rows };

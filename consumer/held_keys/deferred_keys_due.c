@@ -97,7 +97,7 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quic
 }
 
 relmq_code relmq__deferred_keys_due(
-    relmq__deferred_keys *keys, relmq__next_due *due, size_t count, bool quick, relmq_error *err)
+    relmq__deferred_keys *keys, relmq__next_due *due, size_t count, bool quick, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__deferred_keys_begin(keys, "");
@@ -126,7 +126,7 @@ relmq_code relmq__deferred_keys_due(
 }
 
 relmq_code relmq__deferred_keys_sift_due(
-    relmq__deferred_keys *keys, const char **consumers, size_t count, relmq_error *err)
+    relmq__deferred_keys *keys, const char **consumers, size_t count, relmq__error *err)
 {
 	char soon[64];
 	relmq__sought_rows rows = relmq__any_deferred_row;
@@ -137,7 +137,7 @@ relmq_code relmq__deferred_keys_sift_due(
 
 /* Reads upwards to the end of the index, and so passes none of the deleted entries of older rows. */
 relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *keys, int64_t *position, bool *too_many,
-    void (*fn)(void *arg, const char *consumer, int64_t due_us), void *arg, relmq_error *err)
+    void (*fn)(void *arg, const char *consumer, int64_t due_us), void *arg, relmq__error *err)
 {
 	enum { POSITION, CONSUMER, DUE_US };
 	MYSQL_RES *rows = NULL;

@@ -28,7 +28,7 @@ long long relmq__deferred_keys_longest_lease_us(const relmq__deferred_keys *keys
 
 /* --- the process's lease ------------------------------------------------------------------ */
 
-relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq_error *err)
+relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq__error *err)
 {
 	relmq_code code = relmq__db_runf(keys->db, NULL, err,
 	    "INSERT INTO relmq_lease (owner, expires_at) VALUES (%s:bytes, " RELMQ__FROM_NOW ")"
@@ -39,7 +39,7 @@ relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *keys, relmq_err
 	return code;
 }
 
-relmq_code relmq__deferred_keys_end_lease(relmq__deferred_keys *keys, relmq_error *err)
+relmq_code relmq__deferred_keys_end_lease(relmq__deferred_keys *keys, relmq__error *err)
 {
 	if (!keys->has_lease)
 		return RELMQ_OK;
@@ -48,7 +48,7 @@ relmq_code relmq__deferred_keys_end_lease(relmq__deferred_keys *keys, relmq_erro
 }
 
 /* A live owner renews its lease before the cut one ends. */
-relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq_error *err)
+relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *keys, relmq__error *err)
 {
 	long long longest_us = relmq__deferred_keys_longest_lease_us(keys);
 	int64_t any = 0;
@@ -85,7 +85,7 @@ static bool needs_renewal(
 }
 
 relmq_code relmq__deferred_keys_renew(
-    relmq__deferred_keys *keys, struct relmq__key_batch_list *list, unsigned queue_index, relmq_error *err)
+    relmq__deferred_keys *keys, struct relmq__key_batch_list *list, unsigned queue_index, relmq__error *err)
 {
 	relmq__buf how = { 0 };
 	int64_t now_ms = relmq__now_ms(), taken_ms = now_ms;
@@ -120,7 +120,7 @@ void relmq__deferred_keys_add_is_dead(const relmq__deferred_keys *keys, relmq__b
 	    !keys->in_grace, keys->owner, keys->has_lock && relmq__now_ms() >= keys->trusts_locks_at_ms);
 }
 
-relmq_code relmq__deferred_keys_find_dead(relmq__deferred_keys *keys, int64_t *checksum, relmq_error *err)
+relmq_code relmq__deferred_keys_find_dead(relmq__deferred_keys *keys, int64_t *checksum, relmq__error *err)
 {
 	relmq__deferred_keys_begin(keys, "SELECT SUM(1 + CRC32(CONCAT(owner, expires_at))) FROM relmq_lease WHERE ");
 	relmq__deferred_keys_add_is_dead(keys, &keys->sql);
@@ -138,7 +138,7 @@ static void add_range(const relmq__deferred_keys *keys, const relmq__lease_searc
 }
 
 relmq_code relmq__deferred_keys_sift_leases(relmq__deferred_keys *keys, const relmq__lease_search *search,
-    const char **consumers, size_t count, relmq_error *err)
+    const char **consumers, size_t count, relmq__error *err)
 {
 	relmq__sought_rows rows = relmq__any_deferred_row;
 	relmq__deferred_keys_begin(keys, "");
@@ -151,7 +151,7 @@ relmq_code relmq__deferred_keys_sift_leases(relmq__deferred_keys *keys, const re
 
 /* Sets *end_us to the due time that ends the search's next page, or to 0 if that page is the last. */
 static relmq_code find_page_end(relmq__deferred_keys *keys, const char *consumer, const relmq__lease_search *search,
-    int64_t *end_us, relmq_error *err)
+    int64_t *end_us, relmq__error *err)
 {
 	relmq__deferred_keys_begin(keys, "");
 	add_range(keys, search, &keys->sql);
@@ -161,7 +161,7 @@ static relmq_code find_page_end(relmq__deferred_keys *keys, const char *consumer
 }
 
 static relmq_code read_page(
-    relmq__deferred_keys *keys, const char *consumer, relmq__lease_search *search, MYSQL_RES **rows, relmq_error *err)
+    relmq__deferred_keys *keys, const char *consumer, relmq__lease_search *search, MYSQL_RES **rows, relmq__error *err)
 {
 	int64_t end_us = 0;
 	relmq_code code = find_page_end(keys, consumer, search, &end_us, err);
@@ -187,7 +187,7 @@ static relmq_code read_page(
 /* A row is leased by this process but not in flight after a take whose COMMIT got no answer, or after the database has
  * gone back. The UPDATE checks each row's owner again: another process may have freed and taken the row meanwhile. */
 relmq_code relmq__deferred_keys_end_dead_leases(relmq__deferred_keys *keys, const char *consumer,
-    const relmq__idset *in_flight, relmq__lease_search *search, relmq_error *err)
+    const relmq__idset *in_flight, relmq__lease_search *search, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = read_page(keys, consumer, search, &rows, err);

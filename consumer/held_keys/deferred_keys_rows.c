@@ -41,7 +41,7 @@ static void build(relmq__deferred_keys *keys, const char *before, const char *be
 	relmq__buf_reset(&keys->named);
 }
 
-relmq_code relmq__deferred_keys_ask(relmq__deferred_keys *keys, MYSQL_RES **rows, relmq_error *err)
+relmq_code relmq__deferred_keys_ask(relmq__deferred_keys *keys, MYSQL_RES **rows, relmq__error *err)
 {
 	size_t at = relmq__multi_query_add(&keys->multi, &keys->sql, RELMQ__MULTI_ROWS);
 	relmq_code code = relmq__multi_query_run(keys->db, &keys->multi, err);
@@ -55,7 +55,8 @@ size_t relmq__deferred_keys_select(relmq__deferred_keys *keys, const char *selec
 	return relmq__multi_query_add(&keys->multi, &keys->sql, RELMQ__MULTI_ROWS);
 }
 
-relmq_code relmq__deferred_keys_lock(relmq__deferred_keys *keys, const char *select, MYSQL_RES **rows, relmq_error *err)
+relmq_code relmq__deferred_keys_lock(
+    relmq__deferred_keys *keys, const char *select, MYSQL_RES **rows, relmq__error *err)
 {
 	build(keys, select, " FOR UPDATE SKIP LOCKED");
 	return relmq__deferred_keys_ask(keys, rows, err);
@@ -76,14 +77,14 @@ relmq_code relmq__deferred_keys_end(relmq__deferred_keys *keys, relmq_code code)
 	return code == RELMQ_OK ? code : relmq__db_give_up(keys->db, code);
 }
 
-relmq_code relmq__deferred_keys_commit(relmq__deferred_keys *keys, relmq_code code, relmq_error *err)
+relmq_code relmq__deferred_keys_commit(relmq__deferred_keys *keys, relmq_code code, relmq__error *err)
 {
 	relmq__multi_query_commit(&keys->multi);
 	return relmq__deferred_keys_end(
 	    keys, code == RELMQ_OK ? relmq__multi_query_run(keys->db, &keys->multi, err) : code);
 }
 
-relmq_code relmq__deferred_keys_change(relmq__deferred_keys *keys, const char *how, relmq_error *err)
+relmq_code relmq__deferred_keys_change(relmq__deferred_keys *keys, const char *how, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	if (keys->named.len == 0 && !keys->named.failed)

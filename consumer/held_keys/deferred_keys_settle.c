@@ -305,7 +305,7 @@ static bool name_key_batch(
  * has locked to `locked`. A plain read tells a skipped row from a deleted one. "+ 0" spares the server a range for each
  * key batch. */
 static relmq_code lock_or_set_aside(relmq__deferred_keys *keys, struct relmq__key_batch_list *list,
-    struct relmq__key_batch_list *locked, findings *found, relmq_error *err)
+    struct relmq__key_batch_list *locked, findings *found, relmq__error *err)
 {
 	MYSQL_RES *next = NULL;
 	relmq__idset acquired;
@@ -342,7 +342,7 @@ static relmq_code lock_or_set_aside(relmq__deferred_keys *keys, struct relmq__ke
 /* --- the transaction ---------------------------------------------------------------------- */
 
 relmq_code relmq__deferred_keys_settle(relmq__deferred_keys *keys, struct relmq__key_batch_list *list,
-    struct relmq__key_batch_list *locked, relmq_error *err)
+    struct relmq__key_batch_list *locked, relmq__error *err)
 {
 	findings found = { 0 };
 	for (const relmq__key_batch *batch = TAILQ_FIRST(list); batch != NULL; batch = TAILQ_NEXT(batch, link))

@@ -52,7 +52,7 @@ static void build_page(relmq__deferred_keys *keys, const char *consumer, size_t 
 /* Names the stalled lists' first rows for the next change, and lists the positions of placeholders in
  * `placeholders`. */
 static relmq_code find_stalled(
-    relmq__deferred_keys *keys, const char *consumer, size_t *left, relmq__buf *placeholders, relmq_error *err)
+    relmq__deferred_keys *keys, const char *consumer, size_t *left, relmq__buf *placeholders, relmq__error *err)
 {
 	MYSQL_RES *lists;
 	build_page(keys, consumer, *left);
@@ -83,7 +83,7 @@ static relmq_code find_stalled(
 	return RELMQ_OK;
 }
 
-static relmq_code restart_stalled(relmq__deferred_keys *keys, relmq_error *err)
+static relmq_code restart_stalled(relmq__deferred_keys *keys, relmq__error *err)
 {
 	char how[320]; /* checks each state again: a row may have been taken or settled meanwhile */
 	(void) snprintf(how, sizeof(how),
@@ -96,7 +96,7 @@ static relmq_code restart_stalled(relmq__deferred_keys *keys, relmq_error *err)
 /* A DELETE or a replay by SQL changes only message_parked. If the parked message was dropped
  * so, its key goes on. If it was replayed so, it runs in its place, and the copy that was sent is a duplicate. A
  * placeholder that has counted a copy also runs, because that copy may have been sent anew after the drop. */
-static relmq_code follow_parked_rows(relmq__deferred_keys *keys, const relmq__buf *placeholders, relmq_error *err)
+static relmq_code follow_parked_rows(relmq__deferred_keys *keys, const relmq__buf *placeholders, relmq__error *err)
 {
 	enum { POSITION, PARKED_ID, IS_GONE };
 	MYSQL_RES *rows = NULL;
@@ -127,7 +127,7 @@ static relmq_code follow_parked_rows(relmq__deferred_keys *keys, const relmq__bu
 	return code;
 }
 
-relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *keys, const char *consumer, size_t *lists, relmq_error *err)
+relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *keys, const char *consumer, size_t *lists, relmq__error *err)
 {
 	relmq__buf placeholders = { 0 };
 	relmq_code code = find_stalled(keys, consumer, lists, &placeholders, err);

@@ -18,7 +18,7 @@ enum {
 };
 
 /* A conflict is tried again after a moment, and is not logged. */
-static void recover(relmq__scheduler *scheduler, const relmq_error *err)
+static void recover(relmq__scheduler *scheduler, const relmq__error *err)
 {
 	if (scheduler->db.class == RELMQ__DB_RETRY_TX) {
 		relmq__queue_wait(scheduler->env->mailboxes->to_scheduler, (int) relmq__jitter_ms(5));
@@ -62,7 +62,7 @@ static void take_lock(relmq__scheduler *scheduler)
 	scheduler->renew_at_ms = scheduler->tidy_at_ms = scheduler->dead.check_at_ms = 0;
 }
 
-static relmq_code tidy_leases(relmq__scheduler *scheduler, relmq_error *err)
+static relmq_code tidy_leases(relmq__scheduler *scheduler, relmq__error *err)
 {
 	if (relmq__now_ms() < scheduler->tidy_at_ms)
 		return RELMQ_OK;
@@ -121,7 +121,7 @@ static void follow_queues(relmq__scheduler *scheduler)
 /* Settles, renews and takes what is due. Returns how long the thread may sleep. */
 static int64_t turn(relmq__scheduler *scheduler)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t wait_ms =
 	    scheduler->env->without_broker ? relmq__scheduler_arrival_poll_ms(scheduler) : scheduler->poll_ms;
 
@@ -224,7 +224,7 @@ static bool init(relmq__scheduler *scheduler, const relmq__scheduler_env *e)
  * the effect, and the row is free because the process's lease has ended. */
 static void fini(relmq__scheduler *scheduler)
 {
-	relmq_error err;
+	relmq__error err;
 	scheduler->locked_at_ms = scheduler->isolated_at_ms = 0; /* the last chance to settle locked key batches */
 	relmq__scheduler_take_back(scheduler);
 
@@ -265,7 +265,7 @@ static void fini(relmq__scheduler *scheduler)
 void *relmq__scheduler_main(void *arg)
 {
 	relmq__scheduler scheduler;
-	relmq_error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
+	relmq__error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
 
 	bool ready = init(&scheduler, arg);
 	if (!ready)

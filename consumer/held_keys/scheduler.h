@@ -100,32 +100,32 @@ void relmq__scheduler_hand_over(relmq__scheduler *scheduler, relmq__key_batch *b
 /** Moves the key batches whose deliveries have all come back from `in_flight` to `ended`. */
 void relmq__scheduler_take_back(relmq__scheduler *scheduler);
 /** Writes the outcomes of the key batches in `ended` to message_deferred, and frees those key batches. */
-[[nodiscard]] relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err);
+[[nodiscard]] relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq__error *err);
 /** Renews the process's lease, and those of rows that need it. Ends the lease if it is no longer needed. */
-[[nodiscard]] relmq_code relmq__scheduler_renew(relmq__scheduler *scheduler, relmq_error *err);
+[[nodiscard]] relmq_code relmq__scheduler_renew(relmq__scheduler *scheduler, relmq__error *err);
 /** Frees the key batches without writing their outcomes. */
 void relmq__scheduler_free_batches(relmq__scheduler *scheduler, struct relmq__key_batch_list *list);
 /** Returns `code`, except after a wait for a lock: then the queue is left alone for a time, and the result is
  *  RELMQ_OK. */
 relmq_code relmq__scheduler_pause_if_locked(
-    relmq__scheduler *scheduler, unsigned queue_index, relmq_code code, const relmq_error *err);
+    relmq__scheduler *scheduler, unsigned queue_index, relmq_code code, const relmq__error *err);
 
 /** Goes on freeing the rows of dead processes. Lowers *wait_ms to the time until the next page. */
 [[nodiscard]] relmq_code relmq__scheduler_end_dead_leases(
-    relmq__scheduler *scheduler, int64_t *wait_ms, relmq_error *err);
+    relmq__scheduler *scheduler, int64_t *wait_ms, relmq__error *err);
 /** Begins the search for such rows anew, and among all rows: the database or its clock may have gone back. */
 void relmq__scheduler_doubt_leases(relmq__scheduler *scheduler);
 /** Searches the next page for stalled lists, and sets wake_at_ms. */
-[[nodiscard]] relmq_code relmq__scheduler_wake(relmq__scheduler *scheduler, relmq_error *err);
+[[nodiscard]] relmq_code relmq__scheduler_wake(relmq__scheduler *scheduler, relmq__error *err);
 
 /** Brings `due` up to date. `all`: the poll is full, and includes the queues that do not routinely have lists. */
-[[nodiscard]] relmq_code relmq__scheduler_poll(relmq__scheduler *scheduler, bool all, relmq_error *err);
+[[nodiscard]] relmq_code relmq__scheduler_poll(relmq__scheduler *scheduler, bool all, relmq__error *err);
 /** Call after the takes of a queue that the poll has asked. `due_ms` is the time until its next take. */
 void relmq__scheduler_note_quiet(relmq__scheduler *scheduler, unsigned queue_index, bool was_due, int64_t due_ms);
 /** The bounds of the queue's next take. With 0 rows it gets nothing now; a finished delivery wakes this thread. */
 relmq__take relmq__scheduler_bounds(relmq__scheduler *scheduler, unsigned queue_index);
 /** Takes the due messages, and hands them to workers. Lowers *wait_ms to the time until the next key is due. */
-[[nodiscard]] relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, relmq_error *err);
+[[nodiscard]] relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, relmq__error *err);
 /** The time between two polls without a broker, where only a poll finds the rows that another process has appended. */
 int64_t relmq__scheduler_arrival_poll_ms(const relmq__scheduler *scheduler);
 

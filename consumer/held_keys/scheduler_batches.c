@@ -129,7 +129,7 @@ static void keep_locked(relmq__scheduler *scheduler, struct relmq__key_batch_lis
 
 /* Whether the error is a wait for a lock, which only puts off the work that met it. Locked rows are skipped, but no
  * statement can skip a locked gap, and a new next_attempt_at is an insert into the index `due`. */
-static bool met_lock(relmq__scheduler *scheduler, unsigned queue_index, relmq_code code, const relmq_error *err)
+static bool met_lock(relmq__scheduler *scheduler, unsigned queue_index, relmq_code code, const relmq__error *err)
 {
 	if (code == RELMQ_OK || !relmq__db_met_lock(err))
 		return false;
@@ -145,7 +145,7 @@ static bool met_lock(relmq__scheduler *scheduler, unsigned queue_index, relmq_co
 }
 
 relmq_code relmq__scheduler_pause_if_locked(
-    relmq__scheduler *scheduler, unsigned queue_index, relmq_code code, const relmq_error *err)
+    relmq__scheduler *scheduler, unsigned queue_index, relmq_code code, const relmq__error *err)
 {
 	if (!met_lock(scheduler, queue_index, code, err))
 		return code;
@@ -168,7 +168,7 @@ static void next_group(relmq__scheduler *scheduler, struct relmq__key_batch_list
 }
 
 static relmq_code settle_group(relmq__scheduler *scheduler, struct relmq__key_batch_list *group,
-    struct relmq__key_batch_list *locked, relmq_error *err)
+    struct relmq__key_batch_list *locked, relmq__error *err)
 {
 	relmq__key_batch *batch = TAILQ_FIRST(group);
 	unsigned queue_index = batch->ds[0]->queue_index;
@@ -191,7 +191,7 @@ static relmq_code settle_group(relmq__scheduler *scheduler, struct relmq__key_ba
 
 /* A key batch with a locked row stays in flight, and keeps its lease and its share of the prefetch. It goes behind the
  * key batches that were not tried, so that each is tried in turn. */
-relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err)
+relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq__error *err)
 {
 	struct relmq__key_batch_list locked = TAILQ_HEAD_INITIALIZER(locked);
 	relmq_code code = RELMQ_OK;
@@ -220,7 +220,7 @@ relmq_code relmq__scheduler_settle(relmq__scheduler *scheduler, relmq_error *err
 	return code;
 }
 
-relmq_code relmq__scheduler_renew(relmq__scheduler *scheduler, relmq_error *err)
+relmq_code relmq__scheduler_renew(relmq__scheduler *scheduler, relmq__error *err)
 {
 	int64_t now = relmq__now_ms();
 	bool has_batches = !TAILQ_EMPTY(&scheduler->in_flight) || !TAILQ_EMPTY(&scheduler->ended);

@@ -52,7 +52,7 @@ static void note_arrival(void *arg, const char *consumer, int64_t due_us)
 }
 
 /* Counts the new rows of quiet queues. If there are too many, the poll becomes a full one. */
-static relmq_code read_arrivals(relmq__scheduler *scheduler, relmq_error *err)
+static relmq_code read_arrivals(relmq__scheduler *scheduler, relmq__error *err)
 {
 	bool any_is_quiet = false;
 	int64_t now_ms = relmq__now_ms(), newest = scheduler->newest;
@@ -70,7 +70,7 @@ static relmq_code read_arrivals(relmq__scheduler *scheduler, relmq_error *err)
 }
 
 /* Only a resting queue without a row that is due soon stays quiet in a full poll. */
-static relmq_code sift_resting(relmq__scheduler *scheduler, relmq_error *err)
+static relmq_code sift_resting(relmq__scheduler *scheduler, relmq__error *err)
 {
 	size_t count = scheduler->env->queue_count;
 	for (size_t i = 0; i < count; i++)
@@ -84,7 +84,7 @@ static relmq_code sift_resting(relmq__scheduler *scheduler, relmq_error *err)
 }
 
 /* A queue that can take no message now is not asked for, and counts as having a list that is due at the next poll. */
-static relmq_code ask_queues(relmq__scheduler *scheduler, bool all, relmq_error *err)
+static relmq_code ask_queues(relmq__scheduler *scheduler, bool all, relmq__error *err)
 {
 	int64_t now_ms = relmq__now_ms();
 
@@ -109,7 +109,7 @@ static relmq_code ask_queues(relmq__scheduler *scheduler, bool all, relmq_error 
 	    &scheduler->keys, scheduler->due, scheduler->env->queue_count, !scheduler->poll_is_full, err);
 }
 
-relmq_code relmq__scheduler_poll(relmq__scheduler *scheduler, bool all, relmq_error *err)
+relmq_code relmq__scheduler_poll(relmq__scheduler *scheduler, bool all, relmq__error *err)
 {
 	int64_t began_us = relmq__now_us();
 	for (unsigned i = 0; i < scheduler->env->queue_count; i++)

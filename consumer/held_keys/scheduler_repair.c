@@ -32,7 +32,7 @@ static bool list_positions(const relmq__scheduler *scheduler, relmq__idset *posi
 	return ok;
 }
 
-static relmq_code begin_pass(relmq__scheduler *scheduler, bool reads_all, relmq_error *err)
+static relmq_code begin_pass(relmq__scheduler *scheduler, bool reads_all, relmq__error *err)
 {
 	relmq__dead_search *s = &scheduler->dead;
 	s->runs = true;
@@ -46,7 +46,7 @@ static relmq_code begin_pass(relmq__scheduler *scheduler, bool reads_all, relmq_
 }
 
 /* Begins a search if one is wanted and none runs, or if another process has died. */
-static relmq_code check_processes(relmq__scheduler *scheduler, relmq_error *err)
+static relmq_code check_processes(relmq__scheduler *scheduler, relmq__error *err)
 {
 	relmq__session_pool *sessions = scheduler->env->sessions;
 	relmq__dead_search *s = &scheduler->dead;
@@ -72,7 +72,7 @@ static relmq_code check_processes(relmq__scheduler *scheduler, relmq_error *err)
 }
 
 /* A pass is repeated until it finds nothing, because locked rows are skipped. */
-static relmq_code end_pass(relmq__scheduler *scheduler, relmq_error *err)
+static relmq_code end_pass(relmq__scheduler *scheduler, relmq__error *err)
 {
 	relmq__dead_search *s = &scheduler->dead;
 	s->runs = false;
@@ -83,7 +83,7 @@ static relmq_code end_pass(relmq__scheduler *scheduler, relmq_error *err)
 	return RELMQ_OK;
 }
 
-static relmq_code search_page(relmq__scheduler *scheduler, const relmq__idset *in_flight, relmq_error *err)
+static relmq_code search_page(relmq__scheduler *scheduler, const relmq__idset *in_flight, relmq__error *err)
 {
 	relmq__dead_search *s = &scheduler->dead;
 	relmq_code code = RELMQ_OK;
@@ -111,7 +111,7 @@ static relmq_code search_page(relmq__scheduler *scheduler, const relmq__idset *i
 	return code;
 }
 
-static relmq_code search_for_a_while(relmq__scheduler *scheduler, relmq_error *err)
+static relmq_code search_for_a_while(relmq__scheduler *scheduler, relmq__error *err)
 {
 	relmq__dead_search *s = &scheduler->dead;
 	relmq__idset in_flight;
@@ -126,7 +126,7 @@ static relmq_code search_for_a_while(relmq__scheduler *scheduler, relmq_error *e
 	return code;
 }
 
-relmq_code relmq__scheduler_end_dead_leases(relmq__scheduler *scheduler, int64_t *wait_ms, relmq_error *err)
+relmq_code relmq__scheduler_end_dead_leases(relmq__scheduler *scheduler, int64_t *wait_ms, relmq__error *err)
 {
 	relmq__dead_search *s = &scheduler->dead;
 	relmq_code code = relmq__now_ms() >= s->check_at_ms ? check_processes(scheduler, err) : RELMQ_OK;
@@ -147,7 +147,7 @@ void relmq__scheduler_doubt_leases(relmq__scheduler *scheduler)
 
 /* --- stalled lists -------------------------------------------------------------------------- */
 
-relmq_code relmq__scheduler_wake(relmq__scheduler *scheduler, relmq_error *err)
+relmq_code relmq__scheduler_wake(relmq__scheduler *scheduler, relmq__error *err)
 {
 	size_t lists = WAKE_LISTS;
 	relmq_code code = RELMQ_OK;

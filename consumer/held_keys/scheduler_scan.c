@@ -75,7 +75,7 @@ static bool shares_name(const relmq__work_queue *q)
 }
 
 static relmq_code take(
-    relmq__scheduler *scheduler, unsigned queue_index, const relmq__take *bounds, size_t *keys, relmq_error *err)
+    relmq__scheduler *scheduler, unsigned queue_index, const relmq__take *bounds, size_t *keys, relmq__error *err)
 {
 	struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken);
 	const relmq__work_queue *q = &scheduler->env->queues[queue_index];
@@ -104,7 +104,7 @@ static relmq_code take(
 
 /* Takes due rows of one kind, and hands them to workers. Leaves *due_ms at 0 if more may be due. */
 static relmq_code take_due(
-    relmq__scheduler *scheduler, unsigned queue_index, relmq__take_kind kind, int64_t *due_ms, relmq_error *err)
+    relmq__scheduler *scheduler, unsigned queue_index, relmq__take_kind kind, int64_t *due_ms, relmq__error *err)
 {
 	size_t keys = 0;
 	if (*due_ms != 0)
@@ -136,7 +136,7 @@ static relmq_code take_due(
 }
 
 /* While the service answers, waiting and new rows take turns to get the queue's room. */
-static relmq_code take_both(relmq__scheduler *scheduler, unsigned queue_index, relmq_error *err)
+static relmq_code take_both(relmq__scheduler *scheduler, unsigned queue_index, relmq__error *err)
 {
 	relmq__next_due *due = &scheduler->due[queue_index];
 	relmq_code code = RELMQ_OK;
@@ -154,7 +154,7 @@ static relmq_code take_both(relmq__scheduler *scheduler, unsigned queue_index, r
 	return code;
 }
 
-relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, relmq_error *err)
+relmq_code relmq__scheduler_scan(relmq__scheduler *scheduler, int64_t *wait_ms, relmq__error *err)
 {
 	bool all = relmq__now_ms() >= scheduler->wake_at_ms, leftovers = false;
 

@@ -24,7 +24,7 @@ void relmq__inbox_build_done(
 }
 
 relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sql, uint64_t txn_token, relmq_delivery *done,
-    relmq_delivery *next, bool *moved, relmq_error *err)
+    relmq_delivery *next, bool *moved, relmq__error *err)
 {
 	enum { BOTH_CHANGED = 4 }; /* an upsert counts each changed row as two */
 	uint64_t affected = 0;

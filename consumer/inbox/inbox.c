@@ -28,7 +28,7 @@ static void note_state(relmq_delivery *const *ds, size_t n, relmq__inbox_state *
 }
 
 relmq_code relmq__inbox_known(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq__error *err)
 {
 	MYSQL_RES *res;
 	for (size_t i = 0; i < n; i++)
@@ -96,7 +96,7 @@ void relmq__inbox_send_claim_ahead(relmq__multi_query *multi, uint64_t txn_token
 }
 
 relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n,
-    uint64_t txn_token, size_t *first, size_t *count, relmq_error *err)
+    uint64_t txn_token, size_t *first, size_t *count, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	*first = n;
@@ -144,7 +144,7 @@ void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, 
 }
 
 relmq_code relmq__inbox_add_shared_starts(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, relmq__delivery_by_id);
 
@@ -161,7 +161,7 @@ relmq_code relmq__inbox_add_shared_starts(
 }
 
 relmq_code relmq__inbox_add_single_start(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *is_first, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *is_first, relmq__error *err)
 {
 	uint64_t changed = 0;
 
@@ -189,7 +189,7 @@ void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds,
 /* A lease whose start lies in the future is ignored: the clock has gone back, and a dead owner's lease could last
  * hours. */
 static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, const char *lock,
-    relmq__inbox_state *state, unsigned *starts, relmq_error *err)
+    relmq__inbox_state *state, unsigned *starts, relmq__error *err)
 {
 	enum { STATE, ATTEMPTS, HASH, EXTERNAL, LEASED, HAS_TOKEN };
 	MYSQL_RES *res;
@@ -238,7 +238,7 @@ static relmq__inbox_state claimed_state(relmq__inbox_key key)
 
 /* Claims an existing row. Raises a nonzero epoch, which tells a stalled worker of an external handler that it has
  * lost. */
-static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
+static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
@@ -277,7 +277,7 @@ static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 }
 
 /* Reads the idempotency key that once_per has given the message, also if the queue no longer has once_per. */
-static relmq_code read_called_as(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
+static relmq_code read_called_as(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 
@@ -300,7 +300,7 @@ static relmq_code read_called_as(relmq__db *db, relmq__buf *sql, relmq__inbox_ke
 /* For an id that has a row already. The INSERT IGNORE has taken a shared lock on that row. The read takes a shared lock
  * too, so that two sessions that ask for the same id do not block each other. */
 static relmq_code claim_known(
-    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq__error *err)
 {
 	unsigned starts;
 
@@ -323,7 +323,7 @@ static relmq_code claim_known(
 }
 
 relmq_code relmq__inbox_claim_one(
-    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq__error *err)
 {
 	bool inserted = false;
 	uint64_t affected = 0;
@@ -338,7 +338,7 @@ relmq_code relmq__inbox_claim_one(
 }
 
 relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, relmq__buf *sql, relmq__inbox_key key,
-    relmq__inbox_state *state, relmq_error *err)
+    relmq__inbox_state *state, relmq__error *err)
 {
 	bool inserted = false;
 	*state = RELMQ__INBOX_NONE;
@@ -354,7 +354,7 @@ relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, rel
 }
 
 relmq_code relmq__inbox_record_start(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__inbox_state *state, unsigned *starts, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__inbox_state *state, unsigned *starts, relmq__error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, processed_at, attempts) VALUES ");
@@ -370,7 +370,7 @@ relmq_code relmq__inbox_record_start(
 	return code == RELMQ_OK ? read_row(db, sql, relmq__inbox_key_of(d), "", state, starts, err) : code;
 }
 
-relmq_code relmq__inbox_reset_starts(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__inbox_reset_starts(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "UPDATE message_inbox SET " RELMQ__SQL_INBOX_NO_STARTS);

@@ -21,7 +21,7 @@
 /** Reads the states of `n` ids of one consumer, without a lock. Sets inbox.known_hash of each delivery that has a
  *  row. */
 [[nodiscard]] relmq_code relmq__inbox_known(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq__error *err);
 
 /** Builds the claim of `n` new ids: one INSERT, sorted by id so that two workers cannot deadlock. The INSERT fails with
  *  ER_DUP_ENTRY if an id has a row already. Without a token the rows are DONE. With a token they are PROCESSING, and
@@ -35,7 +35,7 @@ void relmq__inbox_send_claim_ahead(relmq__multi_query *multi, uint64_t txn_token
 /** Counts the PROCESSING rows with this token, and finds the first such delivery. In a transaction, locks those
  *  rows. */
 [[nodiscard]] relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds,
-    size_t n, uint64_t txn_token, size_t *first, size_t *count, relmq_error *err);
+    size_t n, uint64_t txn_token, size_t *first, size_t *count, relmq__error *err);
 /** Builds the statement that takes back the claims of deliveries that did not run. */
 void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 /** Like relmq__inbox_unclaims(), but spares claims that another worker has taken since the handler committed. Also
@@ -45,11 +45,11 @@ void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, 
 /** Records that messages which may crash the consumer start beside others. The rows are committed by themselves, so
  *  they survive the crash. A row that is there stays as it is. */
 [[nodiscard]] relmq_code relmq__inbox_add_shared_starts(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__error *err);
 /** Records a shared start of one message that runs without a batch; such a row has a processed_at. Not *is_first: the
  *  row had one already, and stays as it is. */
 [[nodiscard]] relmq_code relmq__inbox_add_single_start(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *is_first, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *is_first, relmq__error *err);
 /** Builds the DELETE of the rows of relmq__inbox_add_shared_starts(), so that the same transaction can insert the
  *  claims. */
 void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
@@ -57,18 +57,19 @@ void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds,
 /** Claims one id, and waits for any transaction that has it. State DONE: the message is a duplicate. EXTERNAL:
  *  nothing was claimed. Otherwise the claim is part of the caller's transaction. */
 [[nodiscard]] relmq_code relmq__inbox_claim_one(
-    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq__error *err);
 
 /** Runs `multi`, which begins a transaction, and claims one id in the same round trip. */
 [[nodiscard]] relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, relmq__buf *sql,
-    relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
+    relmq__inbox_key key, relmq__inbox_state *state, relmq__error *err);
 
 /** Records the start of a message that may crash the consumer. The row is committed by itself, so it survives the
  *  crash. Returns the state and the number of recorded starts. */
 [[nodiscard]] relmq_code relmq__inbox_record_start(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__inbox_state *state, unsigned *starts, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__inbox_state *state, unsigned *starts, relmq__error *err);
 /** Sets the message's recorded starts to 0, as for a fresh copy from a replay. */
-[[nodiscard]] relmq_code relmq__inbox_reset_starts(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__inbox_reset_starts(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err);
 
 /* --- done.c ----------------------------------------------------------------------------------- */
 
@@ -78,7 +79,7 @@ void relmq__inbox_build_done(
 /** Makes `done` DONE if its row still has the token, and moves the token to `next` unless another worker has taken that
  *  claim. *moved: both rows have changed. */
 [[nodiscard]] relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sql, uint64_t txn_token,
-    relmq_delivery *done, relmq_delivery *next, bool *moved, relmq_error *err);
+    relmq_delivery *done, relmq_delivery *next, bool *moved, relmq__error *err);
 
 /* --- service.c -------------------------------------------------------------------------------- */
 
@@ -88,12 +89,12 @@ void relmq__inbox_build_done(
 
 /** Has the service committed its claim? Locks nothing. */
 [[nodiscard]] relmq_code relmq__service_is_done(
-    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq__error *err);
 /** Inside a transaction: waits for a service that has the message, and blocks a late service until the transaction
  *  ends. Writes the service's claim, unless `key` has a token: then relmq__service_claim() must follow when the id
  *  is marked DONE. */
 [[nodiscard]] relmq_code relmq__service_lock(
-    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq__error *err);
 /** Builds the service's claim, after which a late call is a duplicate. */
 void relmq__service_claim(relmq__buf *sql, relmq__inbox_key key);
 

@@ -194,7 +194,7 @@ static relmq__claim read_claim(relmq_delivery *d, MYSQL_ROW row)
 }
 
 static relmq_code read_claims(
-    relmq__claimer *c, relmq_delivery **sorted, size_t n, relmq__claim *claims, relmq_error *err)
+    relmq__claimer *c, relmq_delivery **sorted, size_t n, relmq__claim *claims, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	build_read(c, sorted, n);
@@ -217,7 +217,7 @@ static relmq_code read_claims(
 
 /* Usually all ids are new, and one plain INSERT claims them. Known ids come in bursts, so after that INSERT has met
  * one, the next batches go straight to the upsert. */
-static relmq_code take_fresh(relmq__claimer *c, relmq_delivery **sorted, size_t n, bool *taken, relmq_error *err)
+static relmq_code take_fresh(relmq__claimer *c, relmq_delivery **sorted, size_t n, bool *taken, relmq__error *err)
 {
 	*taken = false;
 	if (c->upsert_batches > 0 || sorted[0]->may_crash) {
@@ -236,7 +236,7 @@ static relmq_code take_fresh(relmq__claimer *c, relmq_delivery **sorted, size_t 
 	return RELMQ_OK;
 }
 
-static relmq_code take(relmq__claimer *c, relmq_delivery **sorted, size_t n, relmq__claim *claims, relmq_error *err)
+static relmq_code take(relmq__claimer *c, relmq_delivery **sorted, size_t n, relmq__claim *claims, relmq__error *err)
 {
 	bool taken;
 	relmq_code code = take_fresh(c, sorted, n, &taken, err);
@@ -261,11 +261,11 @@ static relmq_code take(relmq__claimer *c, relmq_delivery **sorted, size_t n, rel
 	return code == RELMQ_OK ? read_claims(c, sorted, n, claims, err) : code;
 }
 
-typedef relmq_code asking(relmq__claimer *, relmq_delivery **, size_t, relmq__claim *, relmq_error *);
+typedef relmq_code asking(relmq__claimer *, relmq_delivery **, size_t, relmq__claim *, relmq__error *);
 
 /* Calls `ask` with the deliveries sorted by id, so that two workers cannot deadlock. `claims` has the order of `ds`. */
 static relmq_code ask_sorted(
-    relmq__claimer *c, asking *ask, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq_error *err)
+    relmq__claimer *c, asking *ask, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq__error *err)
 {
 	relmq_delivery **sorted = malloc(n * sizeof(*sorted));
 	relmq__claim *found = calloc(n, sizeof(*found));
@@ -290,20 +290,20 @@ static relmq_code ask_sorted(
 }
 
 relmq_code relmq__claim_take(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq_error *err)
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq__error *err)
 {
 	return ask_sorted(c, take, ds, n, claims, err);
 }
 
 relmq_code relmq__claim_read(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq_error *err)
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq__error *err)
 {
 	return ask_sorted(c, read_claims, ds, n, claims, err);
 }
 
 /* Uses NOWAIT, because SKIP LOCKED could not tell a missing row from one that an open transaction has inserted. On
  * MySQL, NOWAIT still waits for a lock on the whole table; that wait is returned as a failure. */
-relmq_code relmq__claim_find_locked(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err)
+relmq_code relmq__claim_find_locked(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	for (size_t at = 0, part = n; at < n;) {
 		MYSQL_RES *res = NULL;
@@ -334,7 +334,7 @@ relmq_code relmq__claim_find_locked(relmq__claimer *c, relmq_delivery *const *ds
 /* --- this worker's claims ----------------------------------------------------------------- */
 
 static relmq_code change(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, const char *set, uint64_t *changed, relmq_error *err)
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, const char *set, uint64_t *changed, relmq__error *err)
 {
 	relmq__buf *b = &c->sql;
 	relmq__buf_reset(b);
@@ -360,7 +360,7 @@ static relmq_code change(
 	return relmq__db_run(c->db, &c->sql, changed, err);
 }
 
-relmq_code relmq__claim_renew(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err)
+relmq_code relmq__claim_renew(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	relmq__buf set = { 0 };
 	relmq__sql_addf(&set, "i.lease_until = " RELMQ__FROM_NOW ", i.lease_owner = %s:bytes",
@@ -372,7 +372,7 @@ relmq_code relmq__claim_renew(relmq__claimer *c, relmq_delivery *const *ds, size
 
 /* Marks claims of one epoch DONE by an upsert, which touches no other row and costs half of change(). A claim that was
  * deleted is inserted as DONE, which is true. Each changed row counts as two. */
-static relmq_code finish_alike(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err)
+static relmq_code finish_alike(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq__error *err)
 {
 	uint64_t affected = 0;
 	unsigned long long epoch = ds[0]->inbox.epoch;
@@ -400,7 +400,7 @@ static relmq_code finish_alike(relmq__claimer *c, relmq_delivery *const *ds, siz
 	return code;
 }
 
-relmq_code relmq__claim_finish(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err)
+relmq_code relmq__claim_finish(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq__error *err)
 {
 	uint64_t marked = 0;
 	size_t alike = 1;
@@ -415,12 +415,12 @@ relmq_code relmq__claim_finish(relmq__claimer *c, relmq_delivery *const *ds, siz
 	return code;
 }
 
-relmq_code relmq__claim_note_untouched(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err)
+relmq_code relmq__claim_note_untouched(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	return change(c, ds, n, "i.untouched_epoch = i.epoch", NULL, err);
 }
 
-relmq_code relmq__claim_release(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err)
+relmq_code relmq__claim_release(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq__error *err)
 {
 	uint64_t released = 0;
 	relmq_code code = change(c, ds, n, "i.lease_until = NULL, i.lease_owner = ''", &released, err);

@@ -40,25 +40,25 @@ void relmq__claimer_free(relmq__claimer *c);
 /** Claims deliveries of one consumer (no id twice, epoch 0). Sets the epoch and the recorded starts of the claimed
  *  ones. The count of starts goes on for a message with may_crash, and begins at zero for a fresh copy. */
 [[nodiscard]] relmq_code relmq__claim_take(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq_error *err);
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq__error *err);
 /** Reads claims that this worker took. RELMQ__CLAIM_OURS: the claim, released or not, was not taken over. */
 [[nodiscard]] relmq_code relmq__claim_read(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq_error *err);
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__claim *claims, relmq__error *err);
 /** Sets `inbox.locked` of each delivery whose claim another session has locked. Waits for no row. */
 [[nodiscard]] relmq_code relmq__claim_find_locked(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err);
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__error *err);
 /** Extends the leases of this worker's claims. */
-[[nodiscard]] relmq_code relmq__claim_renew(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err);
+[[nodiscard]] relmq_code relmq__claim_renew(relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__error *err);
 /** Marks the claims DONE. *all is false if some were marked before, or were taken over. */
 [[nodiscard]] relmq_code relmq__claim_finish(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err);
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq__error *err);
 /** For messages whose calls have certainly had no effect: records that, so that once_per may give them another
  *  idempotency key. */
 [[nodiscard]] relmq_code relmq__claim_note_untouched(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq_error *err);
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__error *err);
 /** Releases unfinished claims, so that any worker may take them at once. *all is false if some were released or taken
  *  over. */
 [[nodiscard]] relmq_code relmq__claim_release(
-    relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq_error *err);
+    relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq__error *err);
 
 #endif

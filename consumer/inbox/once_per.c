@@ -17,14 +17,14 @@
 #include "schema/migrate.h"
 
 /* The statements change no row, but the server checks their columns and rights all the same. */
-relmq_code relmq__once_check(relmq__db *db, relmq_error *err)
+relmq_code relmq__once_check(relmq__db *db, relmq__error *err)
 {
 	static const char *const probes[] = {
 		"SELECT business_key_hash FROM message_step FORCE INDEX (PRIMARY) LIMIT 0",
 		"INSERT INTO message_step (consumer, entity, step) SELECT '', '', '' FROM DUAL WHERE FALSE",
 		"DELETE FROM message_step WHERE consumer = '' AND entity = '' AND step = ''",
 	};
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq_code code = RELMQ_OK;
 
 	for (size_t i = 0; i < sizeof(probes) / sizeof(probes[0]) && code == RELMQ_OK; i++)
@@ -146,7 +146,7 @@ void relmq__once_add_claims(relmq__multi_query *multi, relmq__buf *sql, relmq_de
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 }
 
-bool relmq__once_met_row(const relmq_error *failure, relmq_delivery *const *ds, size_t n)
+bool relmq__once_met_row(const relmq__error *failure, relmq_delivery *const *ds, size_t n)
 {
 	if (failure->code != RELMQ_EDB || failure->native != ER_DUP_ENTRY || !relmq__once_any_step(ds, n))
 		return false;
@@ -184,7 +184,7 @@ static amqp_bytes_t new_key(relmq_delivery *d)
 	return has_uuid ? relmq__msg_bytes(d->msg, uuid, strlen(uuid)) : amqp_empty_bytes;
 }
 
-relmq_code relmq__once_read_calls(relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err)
+relmq_code relmq__once_read_calls(relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq__error *err)
 {
 	enum { KEY, STEP_HASH, SOURCE_HASH, UNTOUCHED_EPOCH };
 	d->inbox.step_hash = relmq__hash_read(row[STEP_HASH]);
@@ -195,7 +195,7 @@ relmq_code relmq__once_read_calls(relmq_delivery *d, MYSQL_ROW row, const unsign
 	return is_kept ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq__buf_reset(sql);
@@ -357,7 +357,7 @@ static relmq__step_state state_of(const relmq_delivery *d, MYSQL_ROW row, amqp_b
 
 /* Raises the epoch, so that a stalled worker of the holder cannot finish a step that another message has taken. No call
  * is made under the new epoch, so a holder that was untouched stays so. */
-static relmq_code end_lease(const relmq__once_look *look, const char *consumer, amqp_bytes_t holder, relmq_error *err)
+static relmq_code end_lease(const relmq__once_look *look, const char *consumer, amqp_bytes_t holder, relmq__error *err)
 {
 	relmq__buf_reset(look->sql);
 	relmq__buf_adds(
@@ -369,7 +369,7 @@ static relmq_code end_lease(const relmq__once_look *look, const char *consumer, 
 }
 
 static relmq_code read_row(
-    const relmq__once_look *look, relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err)
+    const relmq__once_look *look, relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq__error *err)
 {
 	relmq__found_step *found = &d->once.found;
 	amqp_bytes_t holder = { lengths[HOLDER], row[HOLDER] };
@@ -393,7 +393,7 @@ static relmq_code read_row(
 	return RELMQ_OK;
 }
 
-relmq_code relmq__once_look_up(const relmq__once_look *look, relmq_delivery *const *ds, size_t n, relmq_error *err)
+relmq_code relmq__once_look_up(const relmq__once_look *look, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	for (size_t i = 0; i < n; i++)
@@ -418,7 +418,7 @@ relmq_code relmq__once_look_up(const relmq__once_look *look, relmq_delivery *con
 #define UNLESS_DONE(column, value) column " = IF(state = " RELMQ__SQL_INBOX_DONE ", " column ", " value "), "
 
 relmq_code relmq__once_record_duplicates(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	size_t rows = 0;
 	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, relmq__delivery_by_id);

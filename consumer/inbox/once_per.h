@@ -14,7 +14,7 @@
 
 /** Checks that the tables have the columns, and the account the rights. RELMQ_ESCHEMA with RELMQ_F_FATAL: they do
  *  not. */
-[[nodiscard]] relmq_code relmq__once_check(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__once_check(relmq__db *db, relmq__error *err);
 
 /* --- claiming --------------------------------------------------------------------------------- */
 
@@ -24,7 +24,7 @@ bool relmq__once_any_step(relmq_delivery *const *ds, size_t n);
 void relmq__once_add_claims(relmq__multi_query *multi, relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 /** For the statement that relmq__once_add_claims() has added last, after it has failed: did a step have a row? If so,
  *  the deliveries must be looked up before their next claim. */
-bool relmq__once_met_row(const relmq_error *failure, relmq_delivery *const *ds, size_t n);
+bool relmq__once_met_row(const relmq__error *failure, relmq_delivery *const *ds, size_t n);
 
 /* --- the idempotency key ---------------------------------------------------------------------- */
 
@@ -37,9 +37,10 @@ amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d);
 #define RELMQ__ONCE_CALL_COLUMNS "idempotency_key, step_hash, once_per_hash, untouched_epoch"
 /** Reads these columns into `inbox`, also if the queue no longer has once_per. RELMQ_ENOMEM. */
 [[nodiscard]] relmq_code relmq__once_read_calls(
-    relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq_error *err);
+    relmq_delivery *d, MYSQL_ROW row, const unsigned long *lengths, relmq__error *err);
 /** Sets `inbox` as a claim of the id would, but writes and locks nothing. */
-[[nodiscard]] relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__once_preview_claim(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err);
 /** For an external handler, once the id is claimed: sets inbox.idempotency_key, mostly to the key of the step's earlier
  *  calls. True: the key or the step has changed, which relmq__once_build_key() must store. */
 bool relmq__once_choose_key(relmq_delivery *d);
@@ -64,10 +65,10 @@ typedef struct relmq__once_look {
 /** Call outside a transaction. Sets `once.found` of each delivery, by one read that locks nothing. Ends a lease that
  *  has run out, if it keeps another message from its step. */
 [[nodiscard]] relmq_code relmq__once_look_up(
-    const relmq__once_look *look, relmq_delivery *const *ds, size_t n, relmq_error *err);
+    const relmq__once_look *look, relmq_delivery *const *ds, size_t n, relmq__error *err);
 
 /** Call outside a transaction. Makes the id of each delivery DONE whose step was found done, as a duplicate. */
 [[nodiscard]] relmq_code relmq__once_record_duplicates(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__error *err);
 
 #endif

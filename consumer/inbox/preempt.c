@@ -35,7 +35,7 @@ static int by_key(const void *a, const void *b)
 	return order != 0 ? order : relmq__bytes_compare(x.id, y.id);
 }
 
-relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption **ps, size_t n, relmq_error *err)
+relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption **ps, size_t n, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	qsort(ps, n, sizeof(relmq__preemption *), by_key);
@@ -113,7 +113,7 @@ static size_t build_update(relmq__buf *sql, relmq__preemption *const *ps, size_t
 	return rows;
 }
 
-static relmq_code change(relmq__db *db, const relmq__buf *sql, size_t rows, relmq_error *err)
+static relmq_code change(relmq__db *db, const relmq__buf *sql, size_t rows, relmq__error *err)
 {
 	uint64_t changed = 0;
 	relmq_code code = rows > 0 ? relmq__db_run_short_wait(db, sql, &changed, err) : RELMQ_OK;
@@ -124,7 +124,7 @@ static relmq_code change(relmq__db *db, const relmq__buf *sql, size_t rows, relm
 }
 
 relmq_code relmq__preempt_write(
-    relmq__db *db, relmq__buf *sql, relmq__preemption *const *ps, size_t n, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq__preemption *const *ps, size_t n, relmq__error *err)
 {
 	relmq_code code = change(db, sql, build_insert(sql, ps, n), err);
 	return code == RELMQ_OK ? change(db, sql, build_update(sql, ps, n), err) : code;
@@ -133,7 +133,7 @@ relmq_code relmq__preempt_write(
 /* --- a repair ----------------------------------------------------------------------------- */
 
 /* Unlike INSERT IGNORE, this statement locks an existing row exclusively, so no lock has to be upgraded later. */
-static relmq_code insert_or_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
+static relmq_code insert_or_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, processed_at, lease_owner) VALUES ");
@@ -147,7 +147,7 @@ static relmq_code insert_or_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_ke
 /* Sets *settled if the message was replaced before, or no handler has had it since `settled_us`. A start counts like an
  * end, because an external handler that failed or died may have had its effect. */
 static relmq_code is_settled(
-    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, int64_t settled_us, bool *settled, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, int64_t settled_us, bool *settled, relmq__error *err)
 {
 	int64_t answer = 0;
 
@@ -165,7 +165,7 @@ static relmq_code is_settled(
 }
 
 relmq_code relmq__inbox_replace(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, const char *repair_id,
-    int64_t settled_us, bool *replaced, relmq_error *err)
+    int64_t settled_us, bool *replaced, relmq__error *err)
 {
 	*replaced = false;
 	relmq_code code = insert_or_lock(db, sql, key, err);

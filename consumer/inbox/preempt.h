@@ -25,18 +25,18 @@ typedef struct relmq__preemption {
 /** Sets `found` of each preemption, by one read that locks nothing. Sorts `ps` in the order in which a batch claims.
  *  Sets `has_effect` of a BEGUN message whose handler or service has committed by itself. */
 [[nodiscard]] relmq_code relmq__preempt_read(
-    relmq__db *db, relmq__buf *sql, relmq__preemption **ps, size_t n, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq__preemption **ps, size_t n, relmq__error *err);
 /** Whether relmq__preempt_write() will claim this id. */
 bool relmq__preempt_claims(const relmq__preemption *p);
 /** Makes the claims inside a transaction. Waits a second for a transaction that has one of the ids. RELMQ_EDB as a
  *  conflict: that wait was in vain, or a row is no longer as it was read. */
 [[nodiscard]] relmq_code relmq__preempt_write(
-    relmq__db *db, relmq__buf *sql, relmq__preemption *const *ps, size_t n, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq__preemption *const *ps, size_t n, relmq__error *err);
 
 /** Claims a message's id for a repair, inside a transaction. *replaced: the message will not run, and no handler has
  *  had it since `settled_us`. Otherwise nothing was changed. The row of a message that was done before that time
  *  stays. */
 [[nodiscard]] relmq_code relmq__inbox_replace(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
-    const char *repair_id, int64_t settled_us, bool *replaced, relmq_error *err);
+    const char *repair_id, int64_t settled_us, bool *replaced, relmq__error *err);
 
 #endif

@@ -40,7 +40,7 @@ void relmq__service_claim(relmq__buf *sql, relmq__inbox_key key)
 	(void) build_claim(sql, key);
 }
 
-relmq_code relmq__service_is_done(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq_error *err)
+relmq_code relmq__service_is_done(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq__error *err)
 {
 	int64_t found = 0;
 	relmq__buf_reset(sql);
@@ -53,7 +53,7 @@ relmq_code relmq__service_is_done(relmq__db *db, relmq__buf *sql, relmq__inbox_k
 
 /* Locks the claim by inserting it, because READ COMMITTED locks no gaps. The lock lasts even if the row is deleted
  * again. */
-relmq_code relmq__service_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq_error *err)
+relmq_code relmq__service_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq__error *err)
 {
 	uint64_t inserted = 0, rows = build_claim(sql, key);
 	relmq_code code = relmq__db_run(db, sql, &inserted, err);

@@ -124,7 +124,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	}
 }
 
-static void lose(relmq__queue_router *r, const relmq_error *err)
+static void lose(relmq__queue_router *r, const relmq__error *err)
 {
 	r->send_error = *err;
 	relmq__reporter_sender_failed(r->env->reporter, err);
@@ -134,7 +134,7 @@ static void lose(relmq__queue_router *r, const relmq_error *err)
 
 void relmq__forward_read_confirms(relmq__queue_router *r)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__left_node_follow(&r->env->mailboxes->left_node, &r->sender, &r->followed_ms);
 	if (relmq__sender_is_open(&r->sender)) {
 		relmq_code code = relmq__sender_pump(&r->sender, &err);
@@ -152,7 +152,7 @@ void relmq__forward_read_confirms(relmq__queue_router *r)
 
 static bool is_ready(relmq__queue_router *r)
 {
-	relmq_error err;
+	relmq__error err;
 	if (!relmq__sender_is_open(&r->sender) && relmq__outage_wait_ms(&r->broker) == 0) {
 		relmq_code code =
 		    relmq__sender_open(&r->sender, &r->env->settings->rabbitmq, "relmq-consumer router", &err);
@@ -166,7 +166,7 @@ static bool is_ready(relmq__queue_router *r)
 
 bool relmq__forward_send(relmq__queue_router *r, relmq__item *item)
 {
-	relmq_error err;
+	relmq__error err;
 	if (!is_ready(r))
 		return false;
 	if (!relmq__sender_takes(&r->sender, item))
@@ -210,7 +210,7 @@ static bool address(relmq__queue_router *r, relmq_delivery *d, unsigned partitio
 }
 
 /* False: send no later delivery in this pass, or an isolated message would never find the sender empty. */
-static bool try_to_send(relmq__queue_router *r, relmq_delivery *d, relmq_error *err)
+static bool try_to_send(relmq__queue_router *r, relmq_delivery *d, relmq__error *err)
 {
 	unsigned partition = partition_of(d, r->layout.count);
 	relmq__window *w = &r->windows[partition];
@@ -237,7 +237,7 @@ static bool try_to_send(relmq__queue_router *r, relmq_delivery *d, relmq_error *
 static void send_all(relmq__queue_router *r)
 {
 	relmq__burst burst;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq__idset_clear(&r->busy_keys);
 	relmq__sender_gather(&r->sender, &burst);

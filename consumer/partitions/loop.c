@@ -7,8 +7,10 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/loops.h"
 #include "base/minmax.h"
+#include "base/utf8.h"
 #include "consumer/partitions/route.h"
 #include "consumer/partitions/router.h"
 
@@ -67,7 +69,7 @@ static relmq__queue_router *new_route(const relmq__router_env *e, relmq__work_qu
 /* False: out of memory, and the consumer ends. */
 static bool add_route(router *t, size_t index)
 {
-	relmq_error err;
+	relmq__error err;
 	if (t->routes[index] == NULL)
 		t->routes[index] = new_route(t->env, &t->env->queues[index]);
 	if (t->routes[index] != NULL)
@@ -97,7 +99,7 @@ static void take_new(router *t)
 
 /* --- the database ---------------------------------------------------------------------------- */
 
-static relmq_code read_layouts(router *t, relmq_error *err)
+static relmq_code read_layouts(router *t, relmq__error *err)
 {
 	relmq__queue_router *r;
 	relmq_code code = relmq__layouts_read(&t->db, &t->layouts, err);
@@ -109,7 +111,7 @@ static relmq_code read_layouts(router *t, relmq_error *err)
 	}
 	return RELMQ_OK;
 }
-static relmq_code advance_layout(router *t, relmq__queue_router *r, bool *changed, relmq_error *err)
+static relmq_code advance_layout(router *t, relmq__queue_router *r, bool *changed, relmq__error *err)
 {
 	relmq_code code = relmq__members_refresh(r, &t->db, err);
 	return code == RELMQ_OK ? relmq__resize_advance(r, &t->db, changed, err) : code;
@@ -118,7 +120,7 @@ static relmq_code advance_layout(router *t, relmq__queue_router *r, bool *change
 /* Reads the layouts, and advances the resizes. True: each route's layout was just read. */
 static bool refresh_layouts(router *t)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__queue_router *r;
 	const relmq__router_env *e = t->env;
 	bool changed = false;
@@ -177,7 +179,7 @@ static void describe(const router *t, relmq__queue_router *r, relmq__report_part
 	out->refusing = relmq__forward_refusing(r);
 
 	const char *trouble = trouble_of(t, r, out->refusing != 0);
-	relmq__report_copy_text(out->trouble, sizeof(out->trouble), trouble);
+	relmq__utf8_sanitize(out->trouble, relmq__fit_text(out->trouble, sizeof(out->trouble), "%s", trouble));
 	if (trouble[0] == '\0' || r->trouble_since_ms == 0)
 		r->trouble_since_ms = trouble[0] != '\0' ? relmq__now_ms() : 0;
 	out->trouble_ms = trouble[0] != '\0' ? relmq__now_ms() - r->trouble_since_ms : 0;
@@ -290,7 +292,7 @@ static void run(router *t)
 
 void *relmq__router_main(void *arg)
 {
-	relmq_error err;
+	relmq__error err;
 	router t = { .env = arg };
 	t.outage = (relmq__outage) RELMQ__OUTAGE_INIT("router", "the database");
 	t.trouble = (relmq__outage) RELMQ__OUTAGE_INIT("router", "relmq_layout");

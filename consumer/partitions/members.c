@@ -74,7 +74,7 @@ static bool add_row(members *m, const relmq__queue_router *r, MYSQL_ROW row, int
 	return true;
 }
 
-static relmq_code read_members(members *m, const relmq__queue_router *r, relmq__db *db, relmq_error *err)
+static relmq_code read_members(members *m, const relmq__queue_router *r, relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *rows;
 	char queue[RELMQ__REPORT_NAME_SIZE];
@@ -146,7 +146,7 @@ static void agree(relmq__queue_router *r, const members *m)
 	r->logged_hash = hash;
 }
 
-relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_error *err)
+relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq__error *err)
 {
 	members m = { .self = SIZE_MAX, .other = -1 };
 	if (relmq__now_ms() < r->refresh_at_ms)

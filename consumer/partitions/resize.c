@@ -16,7 +16,7 @@ enum { DECLARE_AGAIN_MS = 2000, NOTE_AGAIN_MS = 60000 };
 
 static const char subject[] = "router";
 
-void relmq__resize_blocked(relmq__queue_router *r, const relmq_error *why)
+void relmq__resize_blocked(relmq__queue_router *r, const relmq__error *why)
 {
 	if (r->resize_error.code == RELMQ_OK || strcmp(r->resize_error.text, why->text) != 0)
 		LOG_WARN(subject, "queue %s: %s", r->name, why->text);
@@ -48,7 +48,7 @@ void relmq__resize_follow(relmq__queue_router *r, const relmq__layout *now)
 /* --- the partitions -------------------------------------------------------------------------- */
 
 /* Checks that the partitions exist: an account that may not declare queues uses those that `relmq setup` has made. */
-static relmq_code find_all(relmq__conn *c, const relmq__queue_router *r, unsigned count, relmq_error *err)
+static relmq_code find_all(relmq__conn *c, const relmq__queue_router *r, unsigned count, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq_code code = RELMQ_OK;
@@ -63,7 +63,7 @@ static relmq_code find_all(relmq__conn *c, const relmq__queue_router *r, unsigne
  * routers, and no order. */
 static bool declare(relmq__queue_router *r, unsigned count)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__conn conn = { .hosts = r->sender.conn.hosts };
 	if (relmq__now_ms() < r->declare_at_ms)
 		return false;
@@ -132,7 +132,7 @@ static void send_marker(relmq__queue_router *r, unsigned partition, int64_t epoc
  * earlier ones of their keys are in the partition. */
 static void follow_refusals(relmq__queue_router *r, relmq__db *db)
 {
-	relmq_error ignored; /* a later turn writes it again */
+	relmq__error ignored; /* a later turn writes it again */
 	relmq__partition_set in_use = r->layout.count > 1 ? relmq__partitions_below(r->layout.count) : 0;
 	relmq__partition_set noted = atomic_load(&r->queue->partitioning.refusing);
 	relmq__partition_set now = ((noted & ~r->taking) | relmq__forward_near_limit(r)) & in_use;
@@ -153,7 +153,7 @@ static void follow_refusals(relmq__queue_router *r, relmq__db *db)
 
 /* --- the row --------------------------------------------------------------------------------- */
 
-static relmq_code begin(relmq__queue_router *r, relmq__db *db, relmq_error *err)
+static relmq_code begin(relmq__queue_router *r, relmq__db *db, relmq__error *err)
 {
 	relmq_code code = relmq__layout_begin_resize(db, r->name, &r->layout, r->agreed, err);
 	if (code == RELMQ_OK)
@@ -162,7 +162,7 @@ static relmq_code begin(relmq__queue_router *r, relmq__db *db, relmq_error *err)
 }
 
 /* Notes in `drained` the partitions whose marker was reached. A marker of a newer epoch than was read waits a turn. */
-static relmq_code answer(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err)
+static relmq_code answer(relmq__queue_router *r, relmq__db *db, bool *changed, relmq__error *err)
 {
 	int64_t current = r->layout.epoch + 1;
 	relmq__partition_set reached = 0;
@@ -180,7 +180,7 @@ static relmq_code answer(relmq__queue_router *r, relmq__db *db, bool *changed, r
 	return code;
 }
 
-static relmq_code continue_resize(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err)
+static relmq_code continue_resize(relmq__queue_router *r, relmq__db *db, bool *changed, relmq__error *err)
 {
 	relmq__partition_set undrained = relmq__layout_undrained(&r->layout);
 	for (unsigned i = 0; i < r->layout.count; i++)
@@ -195,7 +195,7 @@ static relmq_code continue_resize(relmq__queue_router *r, relmq__db *db, bool *c
 	return relmq__layout_end_resize(db, &r->layout, err);
 }
 
-relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err)
+relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *changed, relmq__error *err)
 {
 	const relmq__layout *l = &r->layout;
 	if (atomic_load(&r->queue->agreed.paused)) /* nobody would take the markers out of the partitions */

@@ -26,7 +26,7 @@ typedef struct relmq__queue_router {
 	relmq__sender sender;
 	relmq__outage broker;
 	relmq__window windows[RELMQ__PARTITIONS_MAX];
-	relmq_error send_error;             /* the last refusal or outage */
+	relmq__error send_error;            /* the last refusal or outage */
 	int64_t nacks_from_ms, nacks_to_ms; /* the start and the end of the last run of nacks */
 	int64_t followed_ms;                /* see relmq__left_node_follow() */
 	bool missing;                       /* a message was returned: its partition does not exist */
@@ -40,9 +40,9 @@ typedef struct relmq__queue_router {
 	relmq__marker markers[RELMQ__PARTITIONS_MAX];
 	int64_t seen_ms; /* since when this process has known the layout's epoch and `wanted` */
 	int64_t declare_at_ms, note_at_ms;
-	relmq_error loss; /* tells of a partition that was deleted */
+	relmq__error loss; /* tells of a partition that was deleted */
 	int64_t lost_ms;
-	relmq_error resize_error; /* why the layout cannot be changed; RELMQ_OK: no obstacle */
+	relmq__error resize_error; /* why the layout cannot be changed; RELMQ_OK: no obstacle */
 	/* Written by loop.c. */
 	int64_t trouble_since_ms;
 } relmq__queue_router;
@@ -66,15 +66,15 @@ relmq__partition_set relmq__forward_near_limit(const relmq__queue_router *r);
 /* --- members.c: the processes --- */
 
 /** Reads the reports, if that is due. Sets `agreed`, and this process's share of the partitions. */
-[[nodiscard]] relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq__error *err);
 
 /* --- resize.c: the layout --- */
 
 /** Adopts a layout that was just read from relmq_layout. */
 void relmq__resize_follow(relmq__queue_router *r, const relmq__layout *now);
 /** Answers markers, and begins, continues or ends a resize. Sets `changed` if it wrote to the row. */
-[[nodiscard]] relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err);
+[[nodiscard]] relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *changed, relmq__error *err);
 /** Notes why the layout cannot be changed, and logs a new reason. */
-void relmq__resize_blocked(relmq__queue_router *r, const relmq_error *why);
+void relmq__resize_blocked(relmq__queue_router *r, const relmq__error *why);
 
 #endif

@@ -28,13 +28,13 @@ typedef struct relmq__handler_ops {
 	/** Checks once, before consuming, that the database is ready for the handler; changes nothing. May be NULL.
 	 *  RELMQ_ECONFIG with RELMQ_F_FATAL: not ready, and the program exits. RELMQ_EDB: an outage or a conflict, so
 	 *  call again. */
-	relmq_code (*check)(relmq__handler *h, relmq__db *db, relmq_error *err);
+	relmq_code (*check)(relmq__handler *h, relmq__db *db, relmq__error *err);
 	/** Reads again what `check` has concluded from the schema, while other workers run the handler. Call outside a
 	 *  transaction. After a failure, the earlier conclusions stay. May be NULL. */
-	relmq_code (*read_schema)(relmq__handler *h, relmq__db *db, relmq_error *err);
+	relmq_code (*read_schema)(relmq__handler *h, relmq__db *db, relmq__error *err);
 	/** Before a transaction that may keep a snapshot: reads what the runs of these deliveries need for themselves. In
 	 *  the transaction, such a read could fix the snapshot before the handler waits for a lock. May be NULL. */
-	relmq_code (*read_ahead)(relmq__handler *h, relmq_delivery **ds, size_t n, relmq__db *db, relmq_error *err);
+	relmq_code (*read_ahead)(relmq__handler *h, relmq_delivery **ds, size_t n, relmq__db *db, relmq__error *err);
 	/** False if `run` would have no effect for this delivery, because it ignores or rejects such messages. Gives the
 	 *  delivery its type, as `run` does. Any thread may call it. May be NULL. */
 	bool (*has_work)(const relmq__handler *h, relmq_delivery *d);

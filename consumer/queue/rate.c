@@ -53,7 +53,7 @@ relmq__permit relmq__call_rate_plan(const relmq__call_rate *r, size_t calls, int
 }
 
 relmq_code relmq__call_rate_ask(
-    const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err)
+    const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	*out = (relmq__permit){ .wait_ms = NO_ROW_MS };
@@ -79,7 +79,7 @@ relmq_code relmq__call_rate_ask(
 
 void relmq__call_rate_give_back(relmq__db *db, const char *queue, const relmq__permit *permit)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	if (db->mysql != NULL)
 		(void) relmq__queue_move_next_call(db, queue, permit->next_us, permit->was_us, NULL, &ignored);
 }

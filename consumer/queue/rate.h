@@ -25,7 +25,7 @@ relmq__permit relmq__call_rate_plan(const relmq__call_rate *r, size_t calls, int
 /** Asks to begin up to `burst` calls. Call outside a transaction. RELMQ_EDB: an outage, or the queue's row is
  *  locked. */
 [[nodiscard]] relmq_code relmq__call_rate_ask(
-    const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err);
+    const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq__error *err);
 /** Takes back a permit whose calls were all unneeded. A database failure shows at the caller's next statement. */
 void relmq__call_rate_give_back(relmq__db *db, const char *queue, const relmq__permit *permit);
 

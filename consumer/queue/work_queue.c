@@ -14,7 +14,7 @@
 #include "spans/context.h"
 
 relmq_code relmq__work_queue_configure(
-    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err)
+    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq__error *err)
 {
 	q->settings = entry;
 	q->dlx = relmq__settings_dlx(s, entry->queue);
@@ -232,15 +232,15 @@ int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d)
 	return until_ms;
 }
 
-relmq_code relmq__work_queue_error(const relmq__work_queue *q, const relmq_error *why, relmq_error *err)
+relmq_code relmq__work_queue_error(const relmq__work_queue *q, const relmq__error *why, relmq__error *err)
 {
 	return relmq__fail_from(
 	    err, why->code, why->flags, why->origin, why->native, "queue %s: %s", q->settings->queue, why->text);
 }
 
-relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq_error *err)
+relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq__handler *h = q->handler;
 	if (h->ops->check == NULL || h->ops->check(h, db, &why) == RELMQ_OK)
 		return RELMQ_OK;

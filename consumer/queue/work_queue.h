@@ -111,7 +111,7 @@ typedef struct relmq__work_queue {
 
 /** Takes the rules from `entry`, which is one of s->consumer.queues and is borrowed. RELMQ_ECONFIG. */
 [[nodiscard]] relmq_code relmq__work_queue_configure(
-    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err);
+    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq__error *err);
 /** Call for a configured queue with a handler, before the threads start. */
 void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__consumer_settings *s);
 /** Sets batch_max and could_batch. Call again after the handler's check, which may lower batch_max. */
@@ -136,8 +136,8 @@ int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_deliv
  *  the end of the delivery's pause. */
 int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d);
 /** Calls the handler's `check`, with the same results, and puts the queue's name into the error. */
-[[nodiscard]] relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq__error *err);
 /** Copies `why` to `err`, with the queue's name in front. */
-relmq_code relmq__work_queue_error(const relmq__work_queue *q, const relmq_error *why, relmq_error *err);
+relmq_code relmq__work_queue_error(const relmq__work_queue *q, const relmq__error *why, relmq__error *err);
 
 #endif

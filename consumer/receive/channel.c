@@ -81,7 +81,7 @@ static amqp_table_t consume_arguments(const relmq__work_queue *q, amqp_table_ent
 
 /* The queues that are subscribed already go on delivering during a call. Their messages go to the workers at once, so
  * that consumer.memory bounds them. */
-static relmq_code call(relmq__channel *c, relmq__method_call method, relmq_error *err)
+static relmq_code call(relmq__channel *c, relmq__method_call method, relmq__error *err)
 {
 	c->read_ms = relmq__now_ms();
 	relmq_code code = relmq__dispatch_call(&c->dispatcher, method, err);
@@ -91,7 +91,7 @@ static relmq_code call(relmq__channel *c, relmq__method_call method, relmq_error
 
 /* Sets the prefetch of each consumer that starts afterwards. Quorum queues refuse one for the whole channel
  * (global). */
-static relmq_code set_prefetch(relmq__channel *c, size_t prefetch, relmq_error *err)
+static relmq_code set_prefetch(relmq__channel *c, size_t prefetch, relmq__error *err)
 {
 	amqp_basic_qos_t qos = { .prefetch_count = (uint16_t) prefetch };
 	const relmq__method_call method = { "basic.qos", AMQP_BASIC_QOS_METHOD, AMQP_BASIC_QOS_OK_METHOD,
@@ -100,7 +100,7 @@ static relmq_code set_prefetch(relmq__channel *c, size_t prefetch, relmq_error *
 }
 
 /* Subscribes to the queue `name`, which is the work queue with this index or one of its partitions. */
-static relmq_code consume(relmq__channel *c, unsigned index, const char *name, size_t prefetch, relmq_error *err)
+static relmq_code consume(relmq__channel *c, unsigned index, const char *name, size_t prefetch, relmq__error *err)
 {
 	char tag[RELMQ__QUEUE_NAME_SIZE + 16];
 	amqp_table_entry_t timeout;
@@ -137,7 +137,7 @@ static void note_consumed(relmq__receiver *r, size_t index, bool consumed)
 }
 
 /* presence.c has checked the queue's ladder, before the channel had a consumer or on another connection. */
-static relmq_code consume_queue(relmq__channel *c, unsigned index, relmq_error *err)
+static relmq_code consume_queue(relmq__channel *c, unsigned index, relmq__error *err)
 {
 	relmq__receiver *r = c->receiver;
 	const relmq__work_queue *q = &r->env->queues[index];
@@ -153,14 +153,14 @@ static relmq_code consume_queue(relmq__channel *c, unsigned index, relmq_error *
 	return code;
 }
 
-static relmq_code open_connection(relmq__channel *c, const char *name, relmq_error *err)
+static relmq_code open_connection(relmq__channel *c, const char *name, relmq__error *err)
 {
 	relmq_code code = relmq__conn_open(&c->conn, &c->receiver->env->settings->rabbitmq, name, err);
 	return code == RELMQ_OK ? relmq__conn_take_long_headers(&c->conn, err) : code;
 }
 
 /* Sizes the mailboxes and the acks for the channel's `prefetch`. `least` is the smallest prefetch of its consumers. */
-static relmq_code make_room(relmq__channel *c, size_t prefetch, size_t least, relmq_error *err)
+static relmq_code make_room(relmq__channel *c, size_t prefetch, size_t least, relmq__error *err)
 {
 	if (prefetch > c->room && relmq__mailboxes_grow(c->receiver->env->mailboxes, prefetch - c->room))
 		c->room = prefetch;
@@ -170,7 +170,7 @@ static relmq_code make_room(relmq__channel *c, size_t prefetch, size_t least, re
 	return ok ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-static relmq_code make_room_for_all(relmq__channel *c, relmq_error *err)
+static relmq_code make_room_for_all(relmq__channel *c, relmq__error *err)
 {
 	relmq__receiver *r = c->receiver;
 	size_t sum = 0, least = UINT16_MAX;
@@ -197,7 +197,7 @@ static void begin_generation(relmq__channel *c)
 }
 
 /* All ladders are checked before the first consume, because a refusal closes the channel and cancels its deliveries. */
-static relmq_code open_all(relmq__channel *c, relmq_error *err)
+static relmq_code open_all(relmq__channel *c, relmq__error *err)
 {
 	relmq__presence *presence = &c->receiver->presence;
 
@@ -215,7 +215,7 @@ static relmq_code open_all(relmq__channel *c, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err)
+relmq_code relmq__channel_open_partition(relmq__channel *c, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	name_partition(c, name);
@@ -266,7 +266,7 @@ void relmq__channel_free(relmq__channel *c)
 }
 
 /* A missing partition that is out of use is no outage: an operator may delete it. */
-static void note_partition_lost(relmq__channel *c, const relmq_error *err)
+static void note_partition_lost(relmq__channel *c, const relmq__error *err)
 {
 	relmq__receiver *r = c->receiver;
 	unsigned count = atomic_load(&r->env->queues[c->queue_index].partitioning.count);
@@ -282,7 +282,7 @@ static void note_partition_lost(relmq__channel *c, const relmq_error *err)
 }
 
 /* A configuration that the broker cannot follow is fatal: no later try would help. */
-void relmq__channel_lost(relmq__channel *c, const relmq_error *err)
+void relmq__channel_lost(relmq__channel *c, const relmq__error *err)
 {
 	relmq__receiver *r = c->receiver;
 	end_generation(c, false);
@@ -313,7 +313,7 @@ bool relmq__channel_may_open(const relmq__channel *c)
 }
 
 /* Closes a channel of work queues that could not subscribe. The broker's limit of consumers is no outage. */
-static void fail_to_subscribe(relmq__channel *c, relmq_error *err)
+static void fail_to_subscribe(relmq__channel *c, relmq__error *err)
 {
 	if (!relmq__spread_note_refusal(c, err) || c->queue_end - c->queue_index <= c->consumers) {
 		relmq__channel_lost(c, err);
@@ -332,7 +332,7 @@ static void fail_to_subscribe(relmq__channel *c, relmq_error *err)
  * close, the outcome of a call that had failed meanwhile would be lost, and the call repeated. */
 static bool subscribe(relmq__channel *c)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__receiver *r = c->receiver;
 	const unsigned first = c->queue_index, end = c->queue_end;
 
@@ -391,7 +391,7 @@ bool relmq__channel_open_if_due(relmq__channel *c)
 /* A closed channel subscribes to the queue when it opens. */
 static void consume_later(relmq__receiver *r, unsigned index)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__channel *c = relmq__spread_channel_of(r, index);
 	if (c->conn.state == NULL)
 		return;
@@ -423,7 +423,7 @@ void relmq__receiver_consume_found(relmq__receiver *r)
 /* basic.qos needs no right, and changes nothing: each new subscription sets its own prefetch. */
 bool relmq__channel_is_drained(relmq__channel *c)
 {
-	relmq_error err;
+	relmq__error err;
 	if (c->is_broken || c->dispatcher.pending != 0 || c->node.probed_ms != 0 || atomic_load(&c->state->leaving))
 		return false;
 
@@ -437,7 +437,7 @@ bool relmq__channel_is_drained(relmq__channel *c)
 /* --- acks ------------------------------------------------------------------------------------ */
 
 /* Single acks come in bursts, when calls end out of order. A cork puts a burst into one packet. */
-relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *err)
+relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq__error *err)
 {
 	uint64_t tag;
 	bool multiple, is_corked = false;
@@ -466,7 +466,7 @@ enum { USUAL_LIMIT = 10 }; /* of a channel's consumers, where a hosted broker ha
 
 /* Waits until the queues have the last acks, or finished messages would be redelivered. After FINISH_MS no further
  * queue is asked. */
-static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
+static relmq_code finish_acks(relmq__channel *c, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	const relmq__receiver *r = c->receiver;
@@ -498,7 +498,7 @@ static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
 
 void relmq__channel_close(relmq__channel *c)
 {
-	relmq_error err;
+	relmq__error err;
 	if (c->conn.state == NULL)
 		return;
 

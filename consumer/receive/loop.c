@@ -24,7 +24,7 @@ static bool needs_read(const relmq__channel *c, const struct pollfd *fd)
 	    relmq__now_ms() - c->read_ms >= TICK_MS;
 }
 
-static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *err)
+static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq__error *err)
 {
 	relmq__receiver *r = c->receiver;
 	relmq_code code = RELMQ_OK;
@@ -112,7 +112,7 @@ static bool open_one(relmq__receiver *r)
 /* True: another channel may be waiting to be opened. */
 static bool serve_channels(relmq__receiver *r)
 {
-	relmq_error err;
+	relmq__error err;
 	bool has_tried = open_one(r);
 
 	for (size_t i = 0; i < r->channel_count; i++) {
@@ -201,7 +201,7 @@ static size_t all_in_flight(const relmq__receiver *r)
 /* All acks are sent first, so that the channels' waits for their queues overlap. */
 static void close_channels(relmq__receiver *r)
 {
-	relmq_error err;
+	relmq__error err;
 
 	for (size_t i = 0; i < r->channel_count; i++) {
 		if (r->channels[i]->conn.state == NULL)
@@ -214,7 +214,7 @@ static void close_channels(relmq__receiver *r)
 		relmq__channel_close(r->channels[i]);
 }
 
-static relmq_code loop(relmq__receiver *r, relmq_error *err)
+static relmq_code loop(relmq__receiver *r, relmq__error *err)
 {
 	const relmq__receiver_env *e = r->env;
 	int64_t stop_by = 0;
@@ -293,7 +293,7 @@ static void fini(relmq__receiver *r)
 	relmq__presence_free(&r->presence);
 }
 
-relmq_code relmq__receiver_run(const relmq__receiver_env *e, relmq_error *err)
+relmq_code relmq__receiver_run(const relmq__receiver_env *e, relmq__error *err)
 {
 	relmq__receiver *r = malloc(sizeof(*r)); /* the application's thread may have a stack of only 128 KiB */
 	if (r == NULL)

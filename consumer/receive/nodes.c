@@ -20,7 +20,7 @@ static int64_t patience_ms(void)
 	return RELMQ_FAIL_NUMBER("majority.ms", RELMQ__MAJORITY_MS);
 }
 
-static void leave_node(relmq__channel *c, const relmq_error *err)
+static void leave_node(relmq__channel *c, const relmq__error *err)
 {
 	const relmq__majority *m = &c->receiver->majority;
 	const char *probe_queue = m->probe == RELMQ__PROBE_ALLOWED ? m->queue : NULL;
@@ -67,7 +67,7 @@ static bool has_turn(const relmq__channel *c)
 
 static void send_probe(relmq__channel *c)
 {
-	relmq_error err;
+	relmq__error err;
 	if (!relmq__majority_may_probe(&c->receiver->majority, &c->conn))
 		return;
 
@@ -97,7 +97,7 @@ static bool ignores_probe(relmq__channel *c)
 
 static void probe(relmq__channel *c)
 {
-	relmq_error err;
+	relmq__error err;
 
 	if (ignores_probe(c)) {
 		(void) relmq__majority_fail(&c->conn, &err);
@@ -113,7 +113,7 @@ static void probe(relmq__channel *c)
 /* One comparison serves all channels of a host. */
 static void compare(relmq__channel *first)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__receiver *r = first->receiver;
 	const size_t host = first->conn.hosts.at;
 	relmq_code code = relmq__majority_compare(&r->majority, &first->conn, &err);

@@ -46,7 +46,7 @@ void relmq__presence_free(relmq__presence *p);
 /** Call before consuming the queues from `first` to before `end` on the channel. RELMQ_EBROKER: an outage, or these
  *  are all queues and none can be consumed. RELMQ_ECONFIG: a queue belongs to another database. */
 [[nodiscard]] relmq_code relmq__presence_check(
-    relmq__presence *p, relmq__conn *c, size_t first, size_t end, relmq_error *err);
+    relmq__presence *p, relmq__conn *c, size_t first, size_t end, relmq__error *err);
 /** True if a missing queue exists now; sets *index. Asks the broker every few seconds while a queue is missing. */
 bool relmq__presence_found(relmq__presence *p, unsigned *index);
 /** Repeats the checks of consumed queues that have failed or lacked a right, every minute. */
@@ -96,7 +96,7 @@ typedef struct relmq__channel {
 	int64_t leave_by_ms; /* while `state->leaving`: when the channel closes at the latest */
 	int64_t read_ms;     /* when the channel's frames were last read */
 	int64_t ack_at_ms;   /* when acks are sent even if no thread wakes the receiver */
-	relmq_error broken;  /* why the channel cannot be used any more */
+	relmq__error broken; /* why the channel cannot be used any more */
 	bool is_broken;
 	bool was_silent;             /* the channel was closed only to be opened again, with no delivery in flight */
 	bool renews;                 /* the receiver closed the connection on purpose, so the channel keeps its host */
@@ -187,15 +187,15 @@ bool relmq__channel_open_if_due(relmq__channel *c);
 /** Subscribes to the queues that were missing and exist now, and to those that no longer have to wait. */
 void relmq__receiver_consume_found(relmq__receiver *r);
 /** Opens a partition's channel, and consumes. */
-[[nodiscard]] relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__channel_open_partition(relmq__channel *c, relmq__error *err);
 /** Sends the acks that are due, or `all` that are ready. */
-[[nodiscard]] relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *err);
+[[nodiscard]] relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq__error *err);
 /** One round trip, whose answer follows all deliveries that the queues have given to the channel. True: none came. */
 bool relmq__channel_is_drained(relmq__channel *c);
 /** Notes that the channel cannot be used any more. The first reason is kept. `code` is 0 if there is none. */
 void relmq__channel_break(relmq__channel *c, int code, const char *what, const char *text);
 /** Closes the connection after a failure, and ends its generation. */
-void relmq__channel_lost(relmq__channel *c, const relmq_error *err);
+void relmq__channel_lost(relmq__channel *c, const relmq__error *err);
 /** Sends the last acks, and closes the connection. */
 void relmq__channel_close(relmq__channel *c);
 
@@ -204,7 +204,7 @@ void relmq__channel_close(relmq__channel *c);
 /** The channel of the work queue with this index. */
 relmq__channel *relmq__spread_channel_of(const relmq__receiver *r, unsigned index);
 /** Whether `err`, the failure of a basic.consume, shows the broker's limit of consumers. Notes that limit. */
-bool relmq__spread_note_refusal(relmq__channel *c, const relmq_error *err);
+bool relmq__spread_note_refusal(relmq__channel *c, const relmq__error *err);
 /** Gives the work queues that are beyond the limit to new channels. Call while `c` is closed. False: out of memory. */
 bool relmq__spread_queues(relmq__channel *c);
 

@@ -45,14 +45,14 @@ static void review_later(relmq__presence *p)
 
 /* --- arguments ------------------------------------------------------------------------------- */
 
-static bool differs(relmq_code code, const relmq_error *err)
+static bool differs(relmq_code code, const relmq__error *err)
 {
 	return code != RELMQ_OK && err->native == AMQP_PRECONDITION_FAILED;
 }
 
 /* Takes the result of a comparison. */
 static void note_difference(
-    relmq__fallback_kind kind, const relmq__work_queue *q, relmq_code code, const relmq_error *err, const char *effect)
+    relmq__fallback_kind kind, const relmq__work_queue *q, relmq_code code, const relmq__error *err, const char *effect)
 {
 	if (code == RELMQ_OK)
 		relmq__fallback_end(kind, q->settings->queue);
@@ -68,7 +68,7 @@ static void note_difference(
  * another time. */
 static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relmq__conn *c)
 {
-	relmq_error err;
+	relmq__error err;
 	bool holds = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY;
 	bool all = q->dlx->consumers == RELMQ__CONSUMERS_ALL && q->dlx->work_queue == RELMQ__QUEUE_OWN;
 
@@ -95,7 +95,7 @@ static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relm
  * again. A parking queue can be replaced unnoticed, so one that differs is also compared every minute. */
 static void check_all_arguments(relmq__presence *p, size_t first, size_t end)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn conn = { 0 };
 	relmq_code code = relmq__conn_open(&conn, &p->settings->rabbitmq, "relmq-consumer check", &err);
 
@@ -117,10 +117,10 @@ static void check_all_arguments(relmq__presence *p, size_t first, size_t end)
 /* All queues of one check share a session, and one try to open it: each costs Oracle's library a tenth of a second. */
 typedef struct session {
 	relmq__db db;
-	relmq_error refusal;
+	relmq__error refusal;
 } session;
 
-static relmq_code open_once(session *s, const relmq__mysql_settings *mysql, relmq_error *err)
+static relmq_code open_once(session *s, const relmq__mysql_settings *mysql, relmq__error *err)
 {
 	if (s->db.mysql == NULL && s->refusal.code == RELMQ_OK)
 		s->refusal.code = relmq__db_open_any(&s->db, mysql, LOCK_WAIT_S, true, &s->refusal);
@@ -131,7 +131,7 @@ static relmq_code open_once(session *s, const relmq__mysql_settings *mysql, relm
 
 /* Checks the queue's home, and records this database as the home unless it is refused. A refused database that has
  * never used the queue clears the virtual host in the queue's row, so that the right virtual host can have the row. */
-static relmq_code take_home(const relmq__settings *s, relmq__home *h, relmq__db *db, relmq__conn *c, relmq_error *err)
+static relmq_code take_home(const relmq__settings *s, relmq__home *h, relmq__db *db, relmq__conn *c, relmq__error *err)
 {
 	relmq_code code = relmq__home_look(h, db, c, s, err);
 	if (code == RELMQ_OK && !relmq__home_refuses(h, NULL))
@@ -141,7 +141,7 @@ static relmq_code take_home(const relmq__settings *s, relmq__home *h, relmq__db 
 	return code;
 }
 
-static relmq_code check_home(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq_error *why)
+static relmq_code check_home(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq__error *why)
 {
 	relmq__home_check *check = &p->homes[i];
 	check->home.queue = p->queues[i].settings->queue;
@@ -160,7 +160,7 @@ static relmq_code check_home(relmq__presence *p, relmq__conn *c, session *s, siz
 #define UNGUARDED "queue %s is not guarded against other databases: %s"
 
 /* Call after a check of a queue that is consumed, whatever the check has found. */
-static void note_guard(relmq__presence *p, const relmq__home_check *check, const relmq_error *why)
+static void note_guard(relmq__presence *p, const relmq__home_check *check, const relmq__error *why)
 {
 	const char *queue = check->home.queue;
 	if (check->is_guarded) {
@@ -174,7 +174,7 @@ static void note_guard(relmq__presence *p, const relmq__home_check *check, const
 }
 
 /* False: the queue is another database's, or may be, as `why` says. A check that fails refuses nothing. */
-static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq_error *why)
+static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq__error *why)
 {
 	relmq__home_check *check = &p->homes[i];
 	const relmq__home *h = &check->home;
@@ -205,7 +205,7 @@ static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i,
 /* A process that already consumes a queue is not refused here, because that could stop the right database. */
 static void review_homes(relmq__presence *p)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq__conn conn = { 0 };
 	session s = { 0 };
 
@@ -244,7 +244,7 @@ void relmq__presence_review(relmq__presence *p)
 /* --- presence -------------------------------------------------------------------------------- */
 
 /* A queue that is missing or down is logged once, and is no failure. */
-static relmq_code check_one(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq_error *err)
+static relmq_code check_one(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq__error *err)
 {
 	bool was_absent = p->absent[i];
 
@@ -261,9 +261,9 @@ static relmq_code check_one(relmq__presence *p, relmq__conn *c, session *s, size
 	return RELMQ_OK;
 }
 
-relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, size_t first, size_t end, relmq_error *err)
+relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, size_t first, size_t end, relmq__error *err)
 {
-	relmq_error missing = RELMQ_ERROR_INIT;
+	relmq__error missing = {};
 	relmq_code code = RELMQ_OK;
 	session s = { 0 };
 
@@ -291,7 +291,7 @@ relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, size_t firs
 
 bool relmq__presence_found(relmq__presence *p, unsigned *index)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn conn = { 0 };
 	session s = { 0 };
 	bool found = false;

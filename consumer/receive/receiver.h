@@ -19,6 +19,6 @@ typedef struct relmq__receiver_env {
 } relmq__receiver_env;
 
 /** Runs on the calling thread until the consumer stops. RELMQ_ETIMEDOUT: deliveries outlasted shutdown_timeout. */
-[[nodiscard]] relmq_code relmq__receiver_run(const relmq__receiver_env *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__receiver_run(const relmq__receiver_env *e, relmq__error *err);
 
 #endif

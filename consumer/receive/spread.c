@@ -20,7 +20,7 @@ relmq__channel *relmq__spread_channel_of(const relmq__receiver *r, unsigned inde
 }
 
 /* The only other cause of 530 is a consumer tag that is in use, and the receiver repeats none. */
-bool relmq__spread_note_refusal(relmq__channel *c, const relmq_error *err)
+bool relmq__spread_note_refusal(relmq__channel *c, const relmq__error *err)
 {
 	if (err->origin != RELMQ_FROM_AMQP || err->native != AMQP_NOT_ALLOWED || c->consumers == 0)
 		return false;

@@ -86,7 +86,7 @@ static relmq__channel *add_channel(relmq__receiver *r, unsigned queue_index, uns
 /* Opens a partition's channel, but only while the main channel is open, and on its host, which is known to answer. */
 static bool open_if_due(relmq__channel *c)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	const relmq__channel *first = &c->receiver->main;
 	unsigned count = atomic_load(&queue_of(c)->partitioning.count);
 

@@ -45,7 +45,7 @@ bool relmq__last_effect_is_unverified(relmq__last_effect *l)
 /* Whether message_inbox lacks the message. False after a failure: the heartbeat then decides alone, or fails too. */
 static bool is_missing(relmq__db *db, const relmq__effect *e)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	int64_t found = 0;
 	relmq_code code = relmq__db_number(db, 0, &found, &ignored,
 	    "SELECT 1 FROM message_inbox WHERE consumer = %s:bytes AND msg_id = %.*s:bytes", e->consumer,
@@ -54,7 +54,7 @@ static bool is_missing(relmq__db *db, const relmq__effect *e)
 }
 
 relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, relmq__db *db, int64_t interval_ms,
-    int64_t retention_ms, relmq_error *err)
+    int64_t retention_ms, relmq__error *err)
 {
 	int64_t began_ms = relmq__now_ms(), last_beat_us = h->beat_us;
 

@@ -34,6 +34,6 @@ void relmq__last_effect_session_ended(relmq__last_effect *l);
 bool relmq__last_effect_is_unverified(relmq__last_effect *l);
 /** Looks in message_inbox for the unverified messages, and passes the result to relmq__heartbeat_write(). */
 [[nodiscard]] relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, relmq__db *db,
-    int64_t interval_ms, int64_t retention_ms, relmq_error *err);
+    int64_t interval_ms, int64_t retention_ms, relmq__error *err);
 
 #endif

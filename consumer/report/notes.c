@@ -14,7 +14,7 @@ static void report_now(relmq__reporter *r)
 }
 
 /* A report has more room than an error's record, and must be UTF-8. */
-static void copy_error(char *to, size_t size, const relmq_error *err)
+static void copy_error(char *to, size_t size, const relmq__error *err)
 {
 	size_t len = relmq__fit_text(to, size, "%s", err->text);
 	relmq__utf8_sanitize(to, len);
@@ -36,7 +36,7 @@ void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 		report_now(r);
 }
 
-void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err)
+void relmq__reporter_broker_failed(relmq__reporter *r, const relmq__error *err)
 {
 	if (!relmq__conn_at_limit(err))
 		return;
@@ -46,7 +46,7 @@ void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err)
 	(void) pthread_mutex_unlock(&r->notes_lock);
 }
 
-void relmq__reporter_sender_failed(relmq__reporter *r, const relmq_error *err)
+void relmq__reporter_sender_failed(relmq__reporter *r, const relmq__error *err)
 {
 	relmq__reporter_broker_failed(r, err);
 	if (err->origin != RELMQ_FROM_AMQP || err->native != AMQP_ACCESS_REFUSED)
@@ -62,7 +62,7 @@ int64_t relmq__reporter_at_limit_ms(const relmq__reporter *r)
 	return atomic_load(&r->at_limit_ms);
 }
 
-void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err)
+void relmq__reporter_refused(relmq__reporter *r, const relmq__error *err)
 {
 	if (!relmq__db_too_many_sessions(err))
 		return;

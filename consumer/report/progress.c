@@ -26,7 +26,7 @@ static bool sees_work(const relmq__progress_clock *p, const relmq__report *r)
 
 /* A queue whose clock is to stop is only named in *idle. */
 static relmq_code write_clock(relmq__progress_clock *p, relmq__db *db, const char *queue, const relmq__report *r,
-    int64_t lifetime_ms, const char **idle, relmq_error *err)
+    int64_t lifetime_ms, const char **idle, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	uint64_t finished = r->total.done + r->total.parked + r->total.duplicates;
@@ -58,7 +58,7 @@ static relmq_code only_outage(const relmq__db *db, relmq_code code)
 }
 
 /* The empty queues share a statement. */
-static relmq_code write_counts(relmq__reporter *r, relmq__db *db, relmq_error *err)
+static relmq_code write_counts(relmq__reporter *r, relmq__db *db, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < r->queue_count && code == RELMQ_OK; i++) {
@@ -74,7 +74,7 @@ static relmq_code write_counts(relmq__reporter *r, relmq__db *db, relmq_error *e
 	                        : code;
 }
 
-relmq_code relmq__reporter_write_clocks(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err)
+relmq_code relmq__reporter_write_clocks(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < r->queue_count && code == RELMQ_OK; i++) {

@@ -12,7 +12,7 @@ enum { ROWS_MAX = 100000 }; /* the most rows of message_deferred that are counte
  * consumers. */
 static int64_t ask_ready(relmq__conn *conn, const char *queue, int64_t if_missing)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__queue_info info;
 	if (conn->state == NULL)
 		return -1;
@@ -41,7 +41,7 @@ static int64_t ask_with_partitions(relmq__reporter *r, const relmq__reported_que
  * ready. */
 static int64_t count_rows(relmq__reporter *r, const relmq__reported_queue *q)
 {
-	relmq_error ignored; /* a lost session fails the next report too */
+	relmq__error ignored; /* a lost session fails the next report too */
 	int64_t rows = -1;
 	if (r->db.mysql == NULL)
 		return -1;
@@ -58,7 +58,7 @@ static int64_t count_rows(relmq__reporter *r, const relmq__reported_queue *q)
 /* Leaves in r->names the queues that may have a due row. */
 static void sift_due(relmq__reporter *r)
 {
-	relmq_error ignored; /* then each queue is counted */
+	relmq__error ignored; /* then each queue is counted */
 	relmq__sought_rows due = relmq__any_deferred_row;
 	due.condition = "next_attempt_at <= NOW(6)";
 	for (size_t i = 0; i < r->queue_count; i++)
@@ -86,7 +86,7 @@ static void add_ready(relmq__report *report, int64_t ready)
 /* Uses a short connection of its own: on the receiver's channel a slow answer would delay deliveries and acks. */
 void relmq__reporter_count_ready(relmq__reporter *r)
 {
-	relmq_error ignored; /* the receiver logs an outage */
+	relmq__error ignored; /* the receiver logs an outage */
 	bool subscribed = false;
 
 	r->ready_at_ms = relmq__now_ms() + r->ready_every_ms;

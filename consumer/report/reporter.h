@@ -26,13 +26,13 @@ bool relmq__reporter_start(relmq__reporter *r);
 void relmq__reporter_worker_up(relmq__reporter *r, bool up);
 /** Notes why a thread got no session. If the server's limit is the reason, then until all threads have one the reports
  *  say so, and the reporter gives its own session up. */
-void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err);
+void relmq__reporter_refused(relmq__reporter *r, const relmq__error *err);
 /** Notes why a thread has no broker connection. If the broker's limit is the reason, the reports say so for twice
  *  RELMQ__ASK_BROKER_AGAIN_MS, within which each thread tries again. */
-void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err);
+void relmq__reporter_broker_failed(relmq__reporter *r, const relmq__error *err);
 /** The same for a thread that publishes. The reports also tell of refused credentials, because the process stays
  *  subscribed with an expired token, and would look healthy. */
-void relmq__reporter_sender_failed(relmq__reporter *r, const relmq_error *err);
+void relmq__reporter_sender_failed(relmq__reporter *r, const relmq__error *err);
 #define RELMQ__ASK_BROKER_AGAIN_MS RELMQ_FAIL_NUMBER("receiver.ask_again_ms", 10000)
 /** When a limit of the broker last refused a connection; 0: never. */
 int64_t relmq__reporter_at_limit_ms(const relmq__reporter *r);

@@ -89,7 +89,7 @@ void relmq__reporter_count_ready(relmq__reporter *r);
 /** Writes the queues' clocks of progress and counts. Only an outage is a failure: a row that cannot be written is tried
  *  again next time. */
 [[nodiscard]] relmq_code relmq__reporter_write_clocks(
-    relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err);
+    relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq__error *err);
 /** Writes the reports. Returns the time until the next are due. */
 int64_t relmq__reporter_store(relmq__reporter *r);
 void relmq__reporter_store_last(relmq__reporter *r);

@@ -20,7 +20,7 @@ enum {
 	LOCK_WAIT_S = 1,
 };
 
-static relmq_code open_session(relmq__reporter *r, relmq_error *err)
+static relmq_code open_session(relmq__reporter *r, relmq__error *err)
 {
 	relmq__db_close_if_dropped(&r->db);
 	if (r->db.mysql != NULL)
@@ -50,7 +50,7 @@ static void get_dated(void *arg, size_t index, relmq__report *out)
 }
 
 /* The difference of the clocks stays while the reading agrees with it, so that an idle queue's report stays too. */
-static relmq_code read_clock(relmq__reporter *r, relmq__db *db, relmq_error *err)
+static relmq_code read_clock(relmq__reporter *r, relmq__db *db, relmq__error *err)
 {
 	int64_t clock_ms = 0, asked_ms = relmq__now_ms();
 	relmq_code code = relmq__db_number(db, 0, &clock_ms, err, "SELECT " RELMQ__EPOCH_MS("NOW(6)"));
@@ -60,7 +60,7 @@ static relmq_code read_clock(relmq__reporter *r, relmq__db *db, relmq_error *err
 	return code;
 }
 
-static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err)
+static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq__error *err)
 {
 	const relmq__report_rows rows = { r->id, r->rows, r->queue_count, get_dated, r };
 	for (size_t i = 0; i < r->queue_count; i++)
@@ -74,7 +74,7 @@ static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime
 	return code;
 }
 
-static void log_once(relmq__reporter *r, const relmq_error *err)
+static void log_once(relmq__reporter *r, const relmq__error *err)
 {
 	(void) pthread_mutex_lock(&r->log_lock);
 	if (!r->logged && !r->abandoned)
@@ -89,7 +89,7 @@ static int64_t lifetime_of(const relmq__reporter *r)
 	return relmq__max(ms, LIFETIME_MIN_MS);
 }
 
-static relmq_code take_running_lock(relmq__db *db, relmq_error *err)
+static relmq_code take_running_lock(relmq__db *db, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, "DO CASE");
@@ -104,7 +104,7 @@ static relmq_code take_running_lock(relmq__db *db, relmq_error *err)
 
 /* Shows this process to `relmq run --until-idle`, and learns whether such a run waits. A server that refuses named
  * locks has no such run. */
-static relmq_code follow_idle_lock(relmq__reporter *r, relmq_error *err)
+static relmq_code follow_idle_lock(relmq__reporter *r, relmq__error *err)
 {
 	int64_t holder = 0;
 	relmq_code code = RELMQ_OK;
@@ -120,7 +120,7 @@ static relmq_code follow_idle_lock(relmq__reporter *r, relmq_error *err)
 }
 
 /* Writes the heartbeat, and each queue's clock of progress. */
-static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, relmq_error *err)
+static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, relmq__error *err)
 {
 	relmq_code code = relmq__last_effect_beat(
 	    relmq__tally_last_effect(r->tally), &r->heartbeat, db, stops ? 0 : r->interval_ms, r->retention_ms, err);
@@ -136,7 +136,7 @@ static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, 
 
 int64_t relmq__reporter_store(relmq__reporter *r)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t soon_ms = relmq__min(r->interval_ms, RECONNECT_MS);
 
 	if (relmq__reporter_sessions(r).lacking > 0)
@@ -179,7 +179,7 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 
 void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
 {
-	relmq_error err;
+	relmq__error err;
 	if (!atomic_load(&r->wants_session) || db->mysql == NULL || pthread_mutex_trylock(&r->turn) != 0)
 		return;
 
@@ -197,7 +197,7 @@ void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
  * theirs. */
 static bool open_last_session(relmq__reporter *r)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(RELMQ__REPORTER_STOP_MS);
 
 	while (open_session(r, &ignored) != RELMQ_OK) {
@@ -210,7 +210,7 @@ static bool open_last_session(relmq__reporter *r)
 
 static void write_last_rows(relmq__reporter *r)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	if (!open_last_session(r))
 		return;
 	if (relmq__db_begin(&r->db, &ignored) != RELMQ_OK)
@@ -226,7 +226,7 @@ static void write_last_rows(relmq__reporter *r)
  * that. */
 void relmq__reporter_store_last(relmq__reporter *r)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	bool has_counts = false;
 
 	relmq__reporter_gather(r);

@@ -4,8 +4,7 @@
 
 #include <stdatomic.h>
 
-#include <relmq/error.h>
-
+#include "base/error.h"
 #include "base/queue.h"
 
 typedef struct relmq__control { /* zero at first */
@@ -16,7 +15,7 @@ typedef struct relmq__control { /* zero at first */
 	atomic_bool scheduler_quit; /* the key scheduler ends, after the other threads */
 
 	atomic_bool fatal; /* only an operator can help: see fatal_error */
-	relmq_error fatal_error;
+	relmq__error fatal_error;
 	_Atomic(relmq__queue *) to_wake; /* the receiver's mailbox, once it exists */
 } relmq__control;
 
@@ -30,7 +29,7 @@ static inline void relmq__control_stop(relmq__control *c)
 }
 
 /** Stops the consumer for a fault that no retry helps, such as a wrong schema or statement. */
-static inline void relmq__control_fail(relmq__control *c, const relmq_error *err)
+static inline void relmq__control_fail(relmq__control *c, const relmq__error *err)
 {
 	if (!atomic_exchange(&c->fatal, true))
 		c->fatal_error = *err;

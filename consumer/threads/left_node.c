@@ -30,7 +30,7 @@ void relmq__left_node_follow(relmq__left_node *n, relmq__sender *s, int64_t *fol
 	relmq__sender_lost(s);
 }
 
-relmq_code relmq__left_node_check(relmq__left_node *n, relmq__sender *s, relmq_error *err)
+relmq_code relmq__left_node_check(relmq__left_node *n, relmq__sender *s, relmq__error *err)
 {
 	const char *queue = atomic_load(&n->probe_queue);
 	if (queue == NULL || !is_recent(atomic_load(&n->left_ms)))

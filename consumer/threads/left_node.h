@@ -20,6 +20,6 @@ void relmq__left_node_note(relmq__left_node *n, size_t host, const char *probe_q
 void relmq__left_node_follow(relmq__left_node *n, relmq__sender *s, int64_t *followed_ms);
 /** Call for a sender that was just opened: a load balancer may have led it to the same node. Blocks for one answer of
  *  the broker, and only within that minute. After a failure, call relmq__sender_lost(). */
-[[nodiscard]] relmq_code relmq__left_node_check(relmq__left_node *n, relmq__sender *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__left_node_check(relmq__left_node *n, relmq__sender *s, relmq__error *err);
 
 #endif

@@ -23,7 +23,7 @@ void relmq__liveness_prefix(char prefix[RELMQ__LOCK_NAME_SIZE], const char *proc
 
 static bool end_session(relmq__db *db, int64_t id)
 {
-	relmq_error ignored; /* the session may just have ended */
+	relmq__error ignored; /* the session may just have ended */
 	if (id <= 0)
 		return false;
 	return relmq__db_runf(db, NULL, &ignored, "KILL %lld", (long long) id) == RELMQ_OK;
@@ -34,7 +34,7 @@ static bool end_session(relmq__db *db, int64_t id)
 bool relmq__liveness_take(relmq__db *db, const char *process, unsigned worker)
 {
 	char prefix[RELMQ__LOCK_NAME_SIZE];
-	relmq_error ignored;
+	relmq__error ignored;
 	int64_t holder = 0, taken = 0;
 
 	relmq__liveness_prefix(prefix, process);
@@ -67,7 +67,7 @@ bool relmq__liveness_take(relmq__db *db, const char *process, unsigned worker)
  * now. */
 void relmq__liveness_end_silent(relmq__db *db, const char *process, int64_t lease_ms)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	MYSQL_RES *rows = NULL;
 
 	relmq_code code = relmq__db_askf(db, &rows, &ignored,

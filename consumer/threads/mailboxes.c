@@ -180,7 +180,7 @@ void relmq__mailboxes_wake_all(relmq__mailboxes *m)
 
 bool relmq__mailboxes_load_body(relmq__mailboxes *m, relmq_delivery *d)
 {
-	relmq_error err;
+	relmq__error err;
 	if (relmq__bodies_fetch(&m->bodies, d, &err) == RELMQ_OK)
 		return true;
 

@@ -76,7 +76,7 @@ bool relmq__session_should_release(relmq__session_slot *slot, relmq__session_poo
 
 void relmq__session_pool_note_outage(relmq__session_pool *pool, relmq__db *db, bool was_away)
 {
-	relmq_error ignored; /* a lost session fails the next statement too */
+	relmq__error ignored; /* a lost session fails the next statement too */
 	MYSQL_RES *rows = NULL;
 	int64_t none = 0, until_ms = 1;
 
@@ -111,7 +111,7 @@ bool relmq__session_pool_ready(const relmq__session_pool *pool)
 	return atomic_load(&pool->checked) && up > 0 && up + lacking >= pool->worker_count;
 }
 
-static void log_limit(relmq__session_pool *pool, const relmq_error *err, int64_t now_ms)
+static void log_limit(relmq__session_pool *pool, const relmq__error *err, int64_t now_ms)
 {
 	int64_t at_ms = atomic_load(&pool->log_limit_at_ms);
 	unsigned up = atomic_load(&pool->workers_up);
@@ -124,7 +124,7 @@ static void log_limit(relmq__session_pool *pool, const relmq_error *err, int64_t
 }
 
 bool relmq__session_pool_at_limit(
-    relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, bool has_work, const relmq_error *err)
+    relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, bool has_work, const relmq__error *err)
 {
 	int64_t now_ms = relmq__now_ms();
 	slot->refused_ms = 0;
@@ -165,7 +165,7 @@ static bool some_worker_can_work(const relmq__session_pool *pool)
 bool relmq__session_pool_open(
     relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, relmq__outage *outage, bool *waiting)
 {
-	relmq_error err;
+	relmq__error err;
 
 	if (db->mysql != NULL && !some_worker_can_work(pool) &&
 	    relmq__session_should_release(slot, pool, true, relmq__now_ms()))

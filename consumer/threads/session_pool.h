@@ -70,7 +70,7 @@ bool relmq__session_pool_ready(const relmq__session_pool *pool);
  *  with fewer sessions; that is logged and reported, and `db` will try the workers' server again.
  *  False: an outage. */
 bool relmq__session_pool_at_limit(
-    relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, bool has_work, const relmq_error *err);
+    relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, bool has_work, const relmq__error *err);
 /** For the key scheduler and the router: opens the thread's session if that is due. The thread releases its session on
  *  request only if no worker has all the sessions that it needs. `*waiting` starts as false. Returns false if there is
  *  no session now. */

@@ -36,7 +36,7 @@ void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d)
 		add_servers_words(mysql, d);
 }
 
-bool relmq__cause_is_handler(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err)
+bool relmq__cause_is_handler(const relmq__transaction *t, relmq_delivery *d, const relmq__error *err)
 {
 	char limit[RELMQ__DURATION_SIZE];
 	relmq__duration_text(t->steps.limit.ms, limit);
@@ -53,7 +53,7 @@ bool relmq__cause_is_handler(const relmq__transaction *t, relmq_delivery *d, con
 	return true;
 }
 
-bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err)
+bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d, const relmq__error *err)
 {
 	char limit[RELMQ__DURATION_SIZE];
 	int64_t outage_limit_ms = t->queue->settings->outage_limit_ms, now_ms = relmq__now_ms();

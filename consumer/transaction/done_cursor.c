@@ -14,7 +14,7 @@ void relmq__done_cursor_add(const relmq__done_cursor *m, relmq__multi_query *mul
 	relmq__participant_add_answers(multi, sql, ds, n);
 }
 
-relmq_code relmq__done_cursor_advance(relmq__done_cursor *m, relmq__db *db, relmq__buf *sql, relmq_error *err)
+relmq_code relmq__done_cursor_advance(relmq__done_cursor *m, relmq__db *db, relmq__buf *sql, relmq__error *err)
 {
 	bool moved = false;
 	relmq_code code =

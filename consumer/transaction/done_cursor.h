@@ -30,6 +30,6 @@ void relmq__done_cursor_add(const relmq__done_cursor *m, relmq__multi_query *mul
 /** Marks one delivery DONE and moves the token to the next, in a round trip of its own. If the token is gone, sets
  *  m->ended instead: the handler has undone earlier effects, and the caller must roll back. */
 [[nodiscard]] relmq_code relmq__done_cursor_advance(
-    relmq__done_cursor *m, relmq__db *db, relmq__buf *sql, relmq_error *err);
+    relmq__done_cursor *m, relmq__db *db, relmq__buf *sql, relmq__error *err);
 
 #endif

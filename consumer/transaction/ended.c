@@ -46,7 +46,7 @@ static void name_committed_failures(relmq_delivery **ds, size_t done)
 
 void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n)
 {
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	relmq_delivery **running = t->cursor.unmarked;
 	size_t first = 0, with_token = 0;
 	assert(t->cursor.txn_token != 0);
@@ -65,7 +65,7 @@ void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, s
 }
 
 relmq_code relmq__ended_keep_committed(
-    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq__error *err)
 {
 	size_t first = 0, with_token = 0;
 	relmq_code code =
@@ -94,7 +94,7 @@ relmq_code relmq__ended_keep_committed(
 
 /* --- the handler has succeeded ---------------------------------------------------------------- */
 
-relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq_error *err)
+relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq__error *err)
 {
 	if (t->cursor.ended)
 		return RELMQ_OK;
@@ -106,7 +106,7 @@ relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq_error *err)
 
 /* Claims the id and the step again: the handler has rolled back, which removed the claims, and had its effect in a new
  * transaction. */
-static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *claimed, relmq_error *err)
+static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *claimed, relmq__error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	relmq__inbox_key key = relmq__inbox_key_of(d);
@@ -127,7 +127,7 @@ static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *cl
 	return code;
 }
 
-relmq_code relmq__ended_resume(relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq_error *err)
+relmq_code relmq__ended_resume(relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq__error *err)
 {
 	size_t first = 0, with_token = 0;
 	relmq_delivery **ds = t->cursor.unmarked;

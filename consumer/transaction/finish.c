@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "consumer/transaction/transaction.h"
 
-bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err)
+bool relmq__transaction_lost(relmq__transaction *t, relmq__error *err)
 {
 	if (t->steps.lost.code != RELMQ_OK) {
 		*err = t->steps.lost;
@@ -26,7 +26,7 @@ bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err)
 
 /* Stops batches for a while if the handler has changed its session, because only the end of a transaction lets the
  * session be reset. A batch function has all its messages in one call, so it has no later message to protect. */
-static relmq_code restore_session(relmq__transaction *t, bool must_ask, bool succeeded, relmq_error *err)
+static relmq_code restore_session(relmq__transaction *t, bool must_ask, bool succeeded, relmq__error *err)
 {
 	relmq__handler *h = t->queue->handler;
 	relmq_code code = relmq__handler_session_restore(t->db, must_ask, succeeded, err);
@@ -64,9 +64,9 @@ static void roll_back_and_reset(relmq__transaction *t, relmq_code code)
 }
 
 relmq_code relmq__transaction_roll_back(
-    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq_error *err)
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq__db_class class = t->db->class;
 	*done = 0;
 
@@ -92,7 +92,7 @@ relmq_code relmq__transaction_roll_back(
 
 /* Finds out in one round trip whether a C handler has ended the transaction, or changed its session. A changed session
  * can make either question fail, which is then asked again after the session is restored. */
-static relmq_code check_after_code(relmq__transaction *t, relmq_error *err)
+static relmq_code check_after_code(relmq__transaction *t, relmq__error *err)
 {
 	relmq__multi_query *multi = &t->multi;
 	bool must_ask = true, has_savepoint = false;
@@ -149,7 +149,7 @@ static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, s
 }
 
 relmq_code relmq__transaction_commit(
-    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq__error *err)
 {
 	bool intact = true;
 	assert(*done <= n);

@@ -77,7 +77,7 @@ static relmq_code unless_refused(const relmq__db *db, relmq_code code)
 }
 
 /* Runs and frees the multi-query. Passes over refused statements. */
-static relmq_code run_what_works(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+static relmq_code run_what_works(relmq__db *db, relmq__multi_query *multi, relmq__error *err)
 {
 	relmq_code code = relmq__multi_query_run(db, multi, err);
 	while (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT && multi->done < multi->count) {
@@ -98,7 +98,7 @@ static const char tracking[] =
     " 'session_track_state_change,autocommit,time_zone,timestamp,sql_mode,character_set_client,"
     "character_set_results,collation_connection,innodb_lock_wait_timeout" DEFAULTS(AS_NAME) "'";
 
-static relmq_code track(relmq__db *db, relmq_error *err)
+static relmq_code track(relmq__db *db, relmq__error *err)
 {
 	relmq_code code = relmq__db_runf(db, NULL, err, "%s", tracking);
 	db->state.tracked = code == RELMQ_OK && (db->mysql->server_status & SERVER_SESSION_STATE_CHANGED) != 0;
@@ -111,7 +111,7 @@ static relmq_code track(relmq__db *db, relmq_error *err)
 }
 
 /* Keeps the session's roles as SET ROLE takes them, because a reset leaves the roles as they are. */
-static relmq_code note_roles(relmq__db *db, relmq_error *err)
+static relmq_code note_roles(relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 
@@ -128,7 +128,7 @@ static relmq_code note_roles(relmq__db *db, relmq_error *err)
 
 /* A worker that holds named locks of its own has chosen the statement already (threads/liveness.c). A cluster may
  * refuse named locks altogether. */
-static relmq_code prepare_to_free_locks(relmq__db *db, relmq_error *err)
+static relmq_code prepare_to_free_locks(relmq__db *db, relmq__error *err)
 {
 	static const char free_all[] = "DO RELEASE_ALL_LOCKS()";
 	if (db->state.renew_locks[0] != '\0')
@@ -153,7 +153,7 @@ static int64_t sum_changes(MYSQL_RES *rows)
 	return count;
 }
 
-static relmq_code count_changes(relmq__db *db, int64_t *count, relmq_error *err)
+static relmq_code count_changes(relmq__db *db, int64_t *count, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", ask_for_changes);
@@ -165,7 +165,7 @@ static relmq_code count_changes(relmq__db *db, int64_t *count, relmq_error *err)
 
 /* No KILL of relmq's account reaches a routine or trigger of another, but MariaDB can end each statement in it. The
  * limit also applies to relmq's statements, so it leaves them time to wait for a lock. */
-static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq_error *err)
+static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	ms = 1000 + (ms > db->lock_wait_s * INT64_C(1000) ? ms : db->lock_wait_s * INT64_C(1000));
@@ -183,7 +183,7 @@ static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq_error *err)
 }
 
 relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit,
-    relmq__isolation_level level, const char *zone, relmq_error *err)
+    relmq__isolation_level level, const char *zone, relmq__error *err)
 {
 	relmq__multi_query_end_lending(db); /* a transaction that failed at its claim has not ended it */
 
@@ -231,7 +231,7 @@ static void add_role_and_level(relmq__db *db, relmq__multi_query *multi)
 }
 
 /* The first statement goes by itself: a multi-query may have to ask the server something first. */
-static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 
@@ -263,7 +263,7 @@ void relmq__handler_session_read_changes(relmq__db *db, MYSQL_RES *rows)
 	db->state.changed |= rows == NULL || sum_changes(rows) != db->state.count;
 }
 
-relmq_code relmq__handler_session_restore(relmq__db *db, bool must_ask, bool succeeded, relmq_error *err)
+relmq_code relmq__handler_session_restore(relmq__db *db, bool must_ask, bool succeeded, relmq__error *err)
 {
 	relmq__multi_query multi = { 0 };
 	int64_t before = db->state.count, count = before;
@@ -307,7 +307,7 @@ void relmq__handler_session_add_locks_if_due(relmq__db *db, relmq__multi_query *
 }
 
 /* Waits twice as long as a COMMIT does, so a busy worker needs no round trip for this. */
-relmq_code relmq__handler_session_free_overdue_locks(relmq__db *db, relmq_error *err)
+relmq_code relmq__handler_session_free_overdue_locks(relmq__db *db, relmq__error *err)
 {
 	relmq__multi_query multi = { 0 };
 	if (!db->state.may_hold_locks || relmq__now_ms() - db->state.freed_locks_ms < 2 * FREE_LOCKS_MS)
@@ -317,7 +317,7 @@ relmq_code relmq__handler_session_free_overdue_locks(relmq__db *db, relmq_error 
 	return run_what_works(db, &multi, err);
 }
 
-static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq__error *err)
 {
 	const relmq__db old = *db;
 	relmq__db_close(db);
@@ -332,7 +332,7 @@ static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq_erro
  * refused, so the statements must go one by one. */
 static bool prepare_at_once(relmq__db *db)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__multi_query multi = { 0 };
 	relmq__buf sql = { 0 };
 
@@ -357,7 +357,7 @@ static bool prepare_at_once(relmq__db *db)
 
 /* A reset would close the statements that a C handler keeps by itself, and it undoes the server's init_connect. In both
  * cases the handler gets a new connection, which it must be ready for anyway. */
-static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq__error *err)
 {
 	int64_t has_init = 0;
 
@@ -391,7 +391,7 @@ static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *e
 
 void relmq__handler_session_end(relmq__db *db, bool has_locks)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__multi_query multi = { 0 };
 	relmq__db_class class = db->class;
 	if (db->settings == NULL || db->mysql == NULL)
@@ -413,7 +413,7 @@ void relmq__handler_session_end(relmq__db *db, bool has_locks)
  * INTO or := assigns is never reported. */
 void relmq__handler_session_roll_back(relmq__db *db)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__multi_query multi = { 0 };
 
 	size_t question = relmq__multi_query_say(&multi, "SET session_track_state_change = 0");

@@ -27,14 +27,15 @@ void relmq__handler_session_compare(
  *  (db/multi_query.h), and holds level and zone (db/server_defaults.c). Only code may leave its transaction alone for
  *  long, so any other handler's session gets the short limit of silence. */
 [[nodiscard]] relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit,
-    relmq__isolation_level level, const char *zone, relmq_error *err);
+    relmq__isolation_level level, const char *zone, relmq__error *err);
 /** Appends the question whether code has changed the session, and returns its position. */
 size_t relmq__handler_session_ask_for_changes(relmq__multi_query *multi);
 /** Sets db->state.changed by the answer to that question. */
 void relmq__handler_session_read_changes(relmq__db *db, MYSQL_RES *rows);
 /** If the session was changed, restores what relmq's own statements depend on. Leaves the transaction open, except
  *  that `succeeded` frees locked tables, which commits. `must_ask`: code has run since the last such question. */
-[[nodiscard]] relmq_code relmq__handler_session_restore(relmq__db *db, bool must_ask, bool succeeded, relmq_error *err);
+[[nodiscard]] relmq_code relmq__handler_session_restore(
+    relmq__db *db, bool must_ask, bool succeeded, relmq__error *err);
 
 /** Appends the statement that frees the handler's named locks, and takes relmq's own again. It follows the COMMIT. */
 void relmq__handler_session_add_locks(relmq__db *db, relmq__multi_query *multi);
@@ -42,7 +43,7 @@ void relmq__handler_session_add_locks(relmq__db *db, relmq__multi_query *multi);
  *  the locks of a trigger that is too new to be known. */
 void relmq__handler_session_add_locks_if_due(relmq__db *db, relmq__multi_query *multi);
 /** Call between transactions. Frees the named locks if no COMMIT has followed the one that left them alone. */
-[[nodiscard]] relmq_code relmq__handler_session_free_overdue_locks(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__handler_session_free_overdue_locks(relmq__db *db, relmq__error *err);
 
 /** On MariaDB: rolls back a `sql` handler's statements, and ends like relmq__handler_session_end(). That takes one
  *  round trip unless the failed statement has changed the session. */

@@ -22,7 +22,7 @@ void relmq__opening_add(relmq_delivery *d, const relmq__db *db, relmq__multi_que
 	d->txn.opening->count = multi->count;
 }
 
-void relmq__opening_read(relmq__opening *o, const relmq__multi_query *multi, const relmq_error *err)
+void relmq__opening_read(relmq__opening *o, const relmq__multi_query *multi, const relmq__error *err)
 {
 	o->has_claimed = !multi->sql.failed && multi->done >= o->count;
 	o->has_claimed_id = !multi->sql.failed && multi->done >= o->steps_from;

@@ -22,12 +22,12 @@ typedef struct relmq__opening {
 	bool saw_no_lists; /* with checks_list: no key of the queue had a list */
 	/* Set by the handler: a statement's warning went unread, so the message must run again. */
 	bool has_missed_warning;
-	relmq_error error; /* why a statement failed; RELMQ_OK also if none was sent */
+	relmq__error error; /* why a statement failed; RELMQ_OK also if none was sent */
 } relmq__opening;
 
 /** Adds the opening of `d` to an empty multi-query. */
 void relmq__opening_add(relmq_delivery *d, const relmq__db *db, relmq__multi_query *multi, relmq__buf *sql);
 /** Call after the multi-query has run, with its error. */
-void relmq__opening_read(relmq__opening *o, const relmq__multi_query *multi, const relmq_error *err);
+void relmq__opening_read(relmq__opening *o, const relmq__multi_query *multi, const relmq__error *err);
 
 #endif

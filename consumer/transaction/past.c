@@ -16,7 +16,7 @@ static relmq__inbox_key key_of_earlier_calls(const relmq__transaction *t, relmq_
 	return key;
 }
 
-relmq_code relmq__transaction_claim_step(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__transaction_claim_step(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
 	if (!relmq__delivery_has_step(d))
 		return RELMQ_OK;

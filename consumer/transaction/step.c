@@ -42,7 +42,7 @@ typedef struct step {
 	uint64_t key_hash;   /* of the message's business key; 0: none */
 } step;
 
-static relmq_code check(const step *s, relmq_error *err)
+static relmq_code check(const step *s, relmq__error *err)
 {
 	const struct {
 		const char *what;
@@ -75,7 +75,7 @@ static void add_key(relmq__buf *sql, const step *s, const char *const separators
 static const char *const as_values[] = { " VALUES (", ",", ",", "" };
 static const char *const as_where[] = { " WHERE consumer = ", " AND entity = ", " AND step = ", "" };
 
-static relmq_code is_marked(relmq__db *db, relmq__buf *sql, const step *s, bool *marked, relmq_error *err)
+static relmq_code is_marked(relmq__db *db, relmq__buf *sql, const step *s, bool *marked, relmq__error *err)
 {
 	int64_t there = 0;
 
@@ -91,7 +91,7 @@ static relmq_code is_marked(relmq__db *db, relmq__buf *sql, const step *s, bool 
 
 /* Inserts the step's row, and waits for any transaction that has marked the same step. Not *ours: the row was
  * there. */
-static relmq_code insert_row(relmq__db *db, relmq__buf *sql, const step *s, bool *ours, relmq_error *err)
+static relmq_code insert_row(relmq__db *db, relmq__buf *sql, const step *s, bool *ours, relmq__error *err)
 {
 	bool there = false;
 	uint64_t affected = 0;
@@ -118,7 +118,7 @@ static relmq_code insert_row(relmq__db *db, relmq__buf *sql, const step *s, bool
 	return code;
 }
 
-static relmq_code delete_row(relmq__db *db, relmq__buf *sql, const step *s, uint64_t *deleted, relmq_error *err)
+static relmq_code delete_row(relmq__db *db, relmq__buf *sql, const step *s, uint64_t *deleted, relmq__error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "DELETE FROM message_step");
@@ -128,7 +128,7 @@ static relmq_code delete_row(relmq__db *db, relmq__buf *sql, const step *s, uint
 
 /* Sets *found if the row existed. Uses no index hint, because message_step may be a view. */
 static relmq_code rename_row(
-    relmq__db *db, relmq__buf *sql, const step *from, const step *to, bool *found, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, const step *from, const step *to, bool *found, relmq__error *err)
 {
 	uint64_t changed = 0;
 	relmq__buf_reset(sql);
@@ -149,7 +149,7 @@ static bool in_transaction(const relmq__db *db)
 /* If the ROLLBACK fails, the session still reports an open transaction, and is not used again in that state. */
 static relmq_code give_up(relmq__db *db, relmq_code code)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	(void) relmq__db_runf(db, NULL, &ignored, "ROLLBACK");
 	return code;
 }
@@ -161,7 +161,7 @@ static const char *title(const step *s, char *out, size_t size)
 }
 
 /* Did an outage or a conflict end the step's last statement? Then the step's verdict does not count. */
-static bool was_lost(relmq__db *db, const step *s, relmq_error *err)
+static bool was_lost(relmq__db *db, const step *s, relmq__error *err)
 {
 	char doing[80];
 	relmq__db_class class = relmq__db_classify(mysql_errno(db->mysql));
@@ -182,7 +182,7 @@ static const char *word_of(relmq_verdict verdict)
 	return verdict == RELMQ_RETRY ? "RETRY" : "no verdict,";
 }
 
-static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, relmq_error *err)
+static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, relmq__error *err)
 {
 	char doing[80];
 
@@ -214,7 +214,7 @@ static void note_end(const step *s, bool may_repeat)
  * another session's, and is deleted only if the function has ended the transaction. */
 static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const step *running, relmq_code code)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	uint64_t deleted = 0;
 	bool may_be_ours = running->name != s->name || !in_transaction(db);
 
@@ -233,7 +233,7 @@ static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const s
 /* Gives the row the step's true name. If the row is gone, the step's function has rolled back. Not *ours: another
  * session has taken the step since that function ended the transaction. */
 static relmq_code mark_done(
-    relmq__db *db, relmq__buf *sql, const step *s, const step *running, bool *ours, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, const step *s, const step *running, bool *ours, relmq__error *err)
 {
 	bool was_open = in_transaction(db), found = true;
 	relmq_code code = RELMQ_OK;
@@ -257,7 +257,7 @@ static relmq_code mark_done(
 
 /* Inserts the step's row, and renames it to running->name. */
 static relmq_code mark_running(
-    relmq__db *db, relmq__buf *sql, const step *s, step *running, bool *ours, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, const step *s, step *running, bool *ours, relmq__error *err)
 {
 	bool found = false;
 	relmq_code code = insert_row(db, sql, s, ours, err);
@@ -265,9 +265,9 @@ static relmq_code mark_running(
 }
 
 /* Calls the step's function, and restores the session. RELMQ_EDB: the transaction is lost. */
-static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
+static relmq_code call(relmq__db *db, const step *s, relmq__error *err)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 
 	if (s->steps != NULL)
 		relmq__timeout_begin(db, s->steps->limit);
@@ -295,7 +295,7 @@ static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 }
 
 /* Runs the step in the transaction that was just begun, and ends that transaction. */
-static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error *err)
+static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq__error *err)
 {
 	bool ours = false;
 	char random_name[40];
@@ -326,7 +326,7 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 
 /* --- in a handler --------------------------------------------------------------------------- */
 
-static relmq_code begin_in_session(relmq__steps *s, relmq_error *err)
+static relmq_code begin_in_session(relmq__steps *s, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	if (!s->has_asked)
@@ -339,7 +339,7 @@ static relmq_code begin_in_session(relmq__steps *s, relmq_error *err)
 
 /* Begins a transaction on the session for steps. If the server has dropped that session as idle, the first statement
  * fails before anything has happened, and a new session takes over. */
-static relmq_code begin(relmq__steps *s, relmq_error *err)
+static relmq_code begin(relmq__steps *s, relmq__error *err)
 {
 	if (s->db.mysql != NULL && !in_transaction(&s->db)) {
 		if (begin_in_session(s, err) == RELMQ_OK)
@@ -356,7 +356,7 @@ static relmq_code begin(relmq__steps *s, relmq_error *err)
 
 /* Runs a step without a row and a COMMIT. Skips a step that this delivery has taken before, so that a test also shows
  * a name that is used for two steps. */
-static relmq_code run_in_test(relmq__steps *s, const step *what, relmq_error *err)
+static relmq_code run_in_test(relmq__steps *s, const step *what, relmq__error *err)
 {
 	static const char *const as_entry[] = { "(", ",", ",", ")" };
 
@@ -382,7 +382,7 @@ static relmq_code run_in_test(relmq__steps *s, const step *what, relmq_error *er
 	return refuse(&s->db, what, verdict, err);
 }
 
-static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
+static relmq_code take(relmq__steps *s, const step *what, relmq__error *err)
 {
 	if (s->running)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "step %s: it is called inside another step", what->name);
@@ -406,7 +406,7 @@ static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 }
 
 /* The handler's own transaction has the row of once_per, so a step with the same row would wait for it for ever. */
-static relmq_code check_beside_once_per(const step *s, const relmq_delivery *d, relmq_error *err)
+static relmq_code check_beside_once_per(const step *s, const relmq_delivery *d, relmq__error *err)
 {
 	if (!relmq__bytes_equal(s->entity, d->once.entity) || !relmq__bytes_are(d->once.step, s->name))
 		return RELMQ_OK;
@@ -417,7 +417,7 @@ static relmq_code check_beside_once_per(const step *s, const relmq_delivery *d, 
 relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name, relmq_step_fn fn, void *arg)
 {
 	relmq__steps *s = d->txn.steps;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	assert(s != NULL); /* the worker sets d->txn.steps while a handler runs */
 
 	const step what = { d->consumer, entity != NULL ? amqp_cstring_bytes(entity) : relmq__delivery_id_bytes(d),
@@ -454,7 +454,7 @@ void relmq__steps_free(relmq__steps *s)
 
 /* --- elsewhere ------------------------------------------------------------------------------ */
 
-static relmq_code take_on(MYSQL *mysql, const step *what, relmq_error *err)
+static relmq_code take_on(MYSQL *mysql, const step *what, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	if (mysql == NULL)
@@ -488,7 +488,7 @@ static relmq_code take_on(MYSQL *mysql, const step *what, relmq_error *err)
 relmq_code relmq_step_on(MYSQL *mysql, const char *consumer, const char *entity, const char *name, relmq_step_fn fn,
     void *arg, relmq_error *err)
 {
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	const step what = { consumer, entity != NULL ? amqp_cstring_bytes(entity) : amqp_empty_bytes, name, fn, arg,
 		&(relmq__step_faults){ 0 }, NULL, 0 };
 	return relmq__error_return(take_on(mysql, &what, &failure), &failure, err);

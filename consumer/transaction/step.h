@@ -24,7 +24,7 @@ typedef struct relmq__steps {
 	bool exceeded;                /* the handler or a step has exceeded `limit` */
 	relmq__step_faults faults;    /* since the worker last read and cleared them */
 	relmq__db_cause cause;        /* of the SQL error with which the last step has failed */
-	relmq_error lost;  /* RELMQ_EDB: the database broke off a step, so the current handler must run again */
+	relmq__error lost; /* RELMQ_EDB: the database broke off a step, so the current handler must run again */
 	bool is_test;      /* for relmq_test_deliver(): `db` is the test's or none; `sql` lists the steps taken */
 	bool skips_marked; /* with `is_test`, for `relmq try`: skip the steps that message_step has */
 } relmq__steps;

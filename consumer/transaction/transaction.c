@@ -29,7 +29,7 @@ static void take_turn(relmq__transaction *t)
 }
 
 /* Chooses the token, and prepares the session for the handler. Call before the transaction begins. */
-static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_error *err)
+static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq__error *err)
 {
 	relmq__handler *h = t->queue->handler;
 	bool may_end = h->ops->runs_user_code || h->calls_procedures;
@@ -73,7 +73,7 @@ static void add_begin(relmq__transaction *t)
  * committed, and would look like those of a handler that has committed. Returns `code`. */
 static relmq_code drop_early_claims(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_code code)
 {
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	relmq__db_class class = t->db->class;
 	if (code == RELMQ_OK || !t->multi.ran_past_failure || class == RELMQ__DB_RECONNECT)
 		return code;
@@ -102,7 +102,7 @@ static void before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n
 
 /* An error packet does not say whether a transaction is open. So if a C handler ignored an error, the server is
  * asked. */
-static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, relmq_error *err)
+static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, relmq__error *err)
 {
 	if (t->steps.faults.may_repeat)
 		relmq__transaction_name_repeat(t, *t->cursor.unmarked, "committed in a step that did not finish");
@@ -123,7 +123,7 @@ static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, re
 }
 
 /* Gives back what prepare() has taken. MariaDB's snapshot conflict wastes a transaction as a deadlock does. */
-static void release(relmq__transaction *t, relmq_code code, const relmq_error *err)
+static void release(relmq__transaction *t, relmq_code code, const relmq__error *err)
 {
 	bool conflict = code == RELMQ_EDB && (err->native == ER_LOCK_DEADLOCK || err->native == ER_CHECKREAD);
 	relmq__db_release_level(t->db);
@@ -194,7 +194,7 @@ void relmq__transaction_free(relmq__transaction *t)
 /* Lists in `fresh` the deliveries that are no duplicates. A message with an unfinished start may have killed its
  * consumer, and must run by itself: *n is cut before the first such message. */
 static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t *n, relmq_delivery **fresh,
-    size_t *fresh_count, relmq_error *err)
+    size_t *fresh_count, relmq__error *err)
 {
 	relmq__inbox_state *states = malloc(*n * sizeof(*states));
 	if (states == NULL)
@@ -246,7 +246,7 @@ static bool must_commit_early(const relmq__transaction *t, int64_t end_ms)
 
 /* Runs until a verdict is not DONE, the transaction has ended, batch_time is over, or the consumer stops. Then ends the
  * transaction; *done deliveries are committed. A `sql` handler marks its messages DONE itself. */
-static relmq_code run_claimed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
+static relmq_code run_claimed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq__error *err)
 {
 	before_handlers(t, ds, n);
 
@@ -281,7 +281,7 @@ static size_t count_up_to(relmq_delivery **ds, size_t n, const relmq_delivery *s
 	return i;
 }
 
-static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fresh, size_t n, relmq_error *err)
+static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fresh, size_t n, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	add_begin(t);
@@ -316,7 +316,7 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 /* Lists in `fresh` the deliveries to claim. Known ids are rare, and come in bursts after a publisher's restart. Reading
  * the inbox costs as much as claiming, so it is done only after a claim has met a known id, or if a consumer died. */
 static relmq_code choose(
-    relmq__transaction *t, relmq_delivery **ds, size_t *n, relmq_delivery **fresh, size_t *count, relmq_error *err)
+    relmq__transaction *t, relmq_delivery **ds, size_t *n, relmq_delivery **fresh, size_t *count, relmq__error *err)
 {
 	if (t->read_first_batches > 0 || ds[0]->may_crash) {
 		if (t->read_first_batches > 0)
@@ -334,7 +334,7 @@ static bool met_known(const relmq__transaction *t)
 }
 
 static relmq_code batch(
-    relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_delivery **fresh, size_t *ran, relmq_error *err)
+    relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_delivery **fresh, size_t *ran, relmq__error *err)
 {
 	size_t count = 0, done = 0;
 	bool asked = t->read_first_batches > 0 || ds[0]->may_crash;
@@ -372,7 +372,8 @@ static relmq_code batch(
 	return RELMQ_OK;
 }
 
-relmq_code relmq__transaction_batch(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err)
+relmq_code relmq__transaction_batch(
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq__error *err)
 {
 	relmq_delivery **fresh = malloc(n * sizeof(relmq_delivery *));
 	*ran = 0;
@@ -396,7 +397,7 @@ relmq_code relmq__transaction_batch(relmq__transaction *t, relmq_delivery **ds, 
 
 /* --- single ------------------------------------------------------------------------------ */
 
-relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	unsigned starts = 0;
@@ -419,7 +420,8 @@ relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery 
 	return RELMQ_OK;
 }
 
-static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
+static relmq_code begin_and_claim(
+    relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq__error *err)
 {
 	relmq__inbox_key key = relmq__inbox_key_of(d);
 	key.txn_token = t->cursor.txn_token;
@@ -433,7 +435,7 @@ static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relm
 
 /* Claims the id. For a fresh copy of a message, resets the recorded starts, and commits that before the handler can
  * crash. */
-static relmq_code claim_single(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
+static relmq_code claim_single(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq__error *err)
 {
 	relmq_code code = begin_and_claim(t, d, state, err);
 	if (code != RELMQ_OK || *state != RELMQ__INBOX_PROCESSING)
@@ -449,7 +451,7 @@ static relmq_code claim_single(relmq__transaction *t, relmq_delivery *d, relmq__
 
 /* Ends a message that an earlier external handler's service has committed. Writes the answer that a saga still
  * awaits. */
-static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq__multi_query_reset(&t->multi);
 	relmq__done_cursor_add(&t->cursor, &t->multi, &t->sql, &d, 1, NULL);
@@ -470,7 +472,7 @@ static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_
 }
 
 /* Ends the transaction after the handler's verdict. With `must_repeat`, that verdict is a RETRY that does not count. */
-static relmq_code end_single(relmq__transaction *t, relmq_verdict verdict, bool must_repeat, relmq_error *err)
+static relmq_code end_single(relmq__transaction *t, relmq_verdict verdict, bool must_repeat, relmq__error *err)
 {
 	relmq_delivery **ds = &t->single, *d = t->single;
 	size_t done = 1;
@@ -517,7 +519,7 @@ static relmq_code end_single(relmq__transaction *t, relmq_verdict verdict, bool 
 	return code;
 }
 
-static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
 	if (t->past.has_token)
 		relmq__transaction_name_repeat(t, d, "committed and was cut off");
@@ -528,7 +530,7 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq_err
 	return end_single(t, verdict, false, err);
 }
 
-static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	relmq_code code = claim_single(t, d, &state, err);
@@ -565,7 +567,7 @@ bool relmq__transaction_has_opening(const relmq__transaction *t, const relmq_del
 }
 
 /* No statement of the handler has run, so its verdict is void: a message that it refuses may be a duplicate. */
-static relmq_code undo_opening(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+static relmq_code undo_opening(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);
 	d->inbox.claims_first = true;
@@ -585,7 +587,7 @@ static relmq_code undo_opening(relmq__transaction *t, relmq_delivery *d, relmq_e
 	return is_lost ? RELMQ_EDB : RELMQ_OK;
 }
 
-static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
 	t->opening = (relmq__opening){ .checks_list = t->opening.checks_list };
 	before_handlers(t, &t->single, 1);
@@ -607,7 +609,7 @@ static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, rel
 	return claim_and_run(t, d, err);
 }
 
-relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
 	assert(d->state == RELMQ__DELIVERY_QUEUED);
 	t->single = d;

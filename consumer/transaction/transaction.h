@@ -42,18 +42,18 @@ typedef struct relmq__transaction {
  * *ran == 0: something failed and all was rolled back; try smaller batches, unless met_step is set.
  * RELMQ_EDB: an outage or a conflict. */
 [[nodiscard]] relmq_code relmq__transaction_batch(
-    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err);
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq__error *err);
 
 /** Records a start that counts as a crash if it stays unfinished. Call before the delivery runs alone in the process.
  *  May move the delivery to DUPLICATE, or to REJECT after too many such starts. */
-[[nodiscard]] relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery *d, relmq__error *err);
 
 /** Runs one QUEUED delivery in a transaction of its own. It becomes COMMITTED or DUPLICATE; or RETRY or REJECT, with a
  *  rollback and a reason. If the handler asks for a pause (pause_ms), it is QUEUED again after the rollback. Under an
  *  external handler's lease it stays QUEUED, and waits for not_before_ms. It also stays QUEUED if met_step is set.
  *
  * After an error it is QUEUED. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
-[[nodiscard]] relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq__error *err);
 
 /** Whether relmq__transaction_single() would let the handler send the opening. Only then may the caller set
  *  opening.checks_list. If that opening fails, the delivery stays QUEUED, and the answer here becomes false. */
@@ -73,10 +73,10 @@ void relmq__transaction_free(relmq__transaction *t);
 void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d);
 /** True, with a reason, if the session's failure `err` is the handler's doing, which each run would repeat: it took too
  *  long, or left rows half read or an XA transaction open. */
-bool relmq__cause_is_handler(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err);
+bool relmq__cause_is_handler(const relmq__transaction *t, relmq_delivery *d, const relmq__error *err);
 /** For a run that is void, because a statement of the handler has met a conflict or an outage. True, with a reason and
  *  a cause: the run counts as a RETRY all the same, so that the message cannot wait for ever. */
-bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d, const relmq_error *err);
+bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d, const relmq__error *err);
 
 /* --- ended.c ---------------------------------------------------------------------------------- */
 
@@ -97,16 +97,16 @@ void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, s
  *  to the number of deliveries before that token, whose ids are DONE, and removes the claims of the others. The
  *  failure of a delivery that has the token is blamed on its message. */
 [[nodiscard]] relmq_code relmq__ended_keep_committed(
-    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err);
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq__error *err);
 
 /** Sets cursor.ended if a C handler has ended the transaction. A `sql` handler checks savepoints of its own. */
-[[nodiscard]] relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq_error *err);
+[[nodiscard]] relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq__error *err);
 
 /** Goes on towards the COMMIT after the handler has ended the transaction. `unmarked` of the `n` claimed deliveries
  *  have run and are not DONE yet. *intact: each effect is committed or in the open transaction, and those rows are
  *  locked. */
 [[nodiscard]] relmq_code relmq__ended_resume(
-    relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq_error *err);
+    relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq__error *err);
 
 /* --- finish.c --------------------------------------------------------------------------------- */
 
@@ -114,17 +114,17 @@ void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, s
 
 /** Did an outage or a conflict end the handler's last statement, or one of its steps? Then no verdict counts, not even
  *  DONE. */
-bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err);
+bool relmq__transaction_lost(relmq__transaction *t, relmq__error *err);
 
 /** Commits. Call when the handler has said DONE for ds[0..*done), and the other claimed deliveries up to `n` have not
  *  run. Afterwards *done is the number of committed deliveries, which is lower if the handler has rolled back. */
 [[nodiscard]] relmq_code relmq__transaction_commit(
-    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err);
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq__error *err);
 
 /** Rolls back. Returns `code`, or a database error if `code` is RELMQ_OK. Sets *done to the number of deliveries that
  *  the handler had committed by itself, and whose ids are DONE. */
 [[nodiscard]] relmq_code relmq__transaction_roll_back(
-    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq_error *err);
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq__error *err);
 
 /* --- past.c ----------------------------------------------------------------------------------- */
 
@@ -132,7 +132,7 @@ bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err);
 
 /** Claims the step of a single delivery whose id the open transaction has claimed. Sets met_step if the step has a row,
  *  which is no error. Adds to t->past what another message has left of the step. */
-[[nodiscard]] relmq_code relmq__transaction_claim_step(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__transaction_claim_step(relmq__transaction *t, relmq_delivery *d, relmq__error *err);
 /** Adds to t->multi the service's claims that make a late call of an earlier external handler a duplicate. */
 void relmq__transaction_add_service_claims(relmq__transaction *t, relmq_delivery *d);
 

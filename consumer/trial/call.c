@@ -15,7 +15,7 @@
 enum { STEP_MS = 100 };
 
 /* Prints the request without the values of headers_file and the URL's login, path and query, which may be secret. */
-static relmq_code say_http(const relmq__handler_settings *h, relmq_delivery *d, relmq_error *err)
+static relmq_code say_http(const relmq__handler_settings *h, relmq_delivery *d, relmq__error *err)
 {
 	char server[RELMQ__HTTP_SERVER_SIZE];
 	struct curl_slist *lines = NULL;
@@ -49,7 +49,7 @@ static relmq_code say_http(const relmq__handler_settings *h, relmq_delivery *d, 
 }
 
 /* Prints the program's whole input line, so that a user can pipe it, but not its arguments, which may be secret. */
-static relmq_code say_exec(const relmq__handler_settings *h, const relmq_delivery *d, relmq_error *err)
+static relmq_code say_exec(const relmq__handler_settings *h, const relmq_delivery *d, relmq__error *err)
 {
 	relmq__buf line = { 0 };
 
@@ -64,7 +64,7 @@ static relmq_code say_exec(const relmq__handler_settings *h, const relmq_deliver
 	return code;
 }
 
-relmq_code relmq__trial_say_request(const relmq__trial *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__trial_say_request(const relmq__trial *t, relmq_delivery *d, relmq__error *err)
 {
 	const relmq__handler_settings *h = &t->queue.settings->handler;
 	return h->kind == RELMQ__HANDLER_HTTP ? say_http(h, d, err) : say_exec(h, d, err);
@@ -72,7 +72,7 @@ relmq_code relmq__trial_say_request(const relmq__trial *t, relmq_delivery *d, re
 
 /* The breaker gets an outage_limit of 0, so that each failure that the service has seen keeps its verdict and
  * reason. */
-relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq__breaker breaker = { 0 };
 	relmq__calls calls = {

@@ -141,7 +141,7 @@ static void add_definitions(reach *r, MYSQL_RES *rows)
 	}
 }
 
-static relmq_code follow(reach *r, relmq__db *db, relmq_error *err)
+static relmq_code follow(reach *r, relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *all[KINDS] = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -169,7 +169,7 @@ static void name_table(const reach *r, MYSQL_RES *tables, bool by_name, relmq__b
 			    by_name ? "" : "runs SQL that cannot be read, and so ", row[SCHEMA], row[NAME], row[TEXT]);
 }
 
-relmq_code relmq__trial_find_lasting(relmq__trial *t, const char *sql, relmq__buf *why, relmq_error *err)
+relmq_code relmq__trial_find_lasting(relmq__trial *t, const char *sql, relmq__buf *why, relmq__error *err)
 {
 	relmq__db *db = &t->db;
 	reach r = { 0 };

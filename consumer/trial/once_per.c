@@ -10,7 +10,7 @@ static bool is_external(const relmq__trial *t)
 	return relmq__handler_kind_is_external(t->queue.settings->handler.kind);
 }
 
-static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq_error *err)
+static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq__db db;
 	relmq__buf sql = { 0 };
@@ -63,7 +63,7 @@ static void choose_key(const relmq__trial *t, relmq_delivery *d)
 		relmq__trial_say("note: --call records no step, so a later message for this step runs too");
 }
 
-relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq__trial_say("once_per: entity %.*s, step %.*s", (int) d->once.entity.len,
 	    (const char *) d->once.entity.bytes, (int) d->once.step.len, (const char *) d->once.step.bytes);

@@ -31,11 +31,11 @@ void relmq__trial_say_body(const char *bytes, size_t len, size_t size);
 /* --- transaction.c --------------------------------------------------------------------------- */
 
 /** Begins an XA transaction, which no statement can commit. On a server without XA, begins a plain one; `xid` is "". */
-[[nodiscard]] relmq_code relmq__trial_begin(relmq__trial *t, relmq_error *err);
+[[nodiscard]] relmq_code relmq__trial_begin(relmq__trial *t, relmq__error *err);
 /** Call after the handler: undoes what it has done to the session. */
-[[nodiscard]] relmq_code relmq__trial_restore(relmq__trial *t, relmq_error *err);
+[[nodiscard]] relmq_code relmq__trial_restore(relmq__trial *t, relmq__error *err);
 /** Prints the rows that the transaction has added to the outbox. */
-[[nodiscard]] relmq_code relmq__trial_say_emits(relmq__trial *t, relmq_error *err);
+[[nodiscard]] relmq_code relmq__trial_say_emits(relmq__trial *t, relmq__error *err);
 /** Rolls back, says so, and closes the session. */
 void relmq__trial_roll_back(relmq__trial *t);
 
@@ -44,13 +44,14 @@ void relmq__trial_roll_back(relmq__trial *t);
 /** Says in `why` what a statement may change for good: a table without transactions, a file, or
  *  the server's variables and sessions; nothing if there is none. Follows names through the views, triggers and
  *  routines that the account sees, and errs on the safe side. */
-[[nodiscard]] relmq_code relmq__trial_find_lasting(relmq__trial *t, const char *sql, relmq__buf *why, relmq_error *err);
+[[nodiscard]] relmq_code relmq__trial_find_lasting(
+    relmq__trial *t, const char *sql, relmq__buf *why, relmq__error *err);
 
 /* --- statements.c ---------------------------------------------------------------------------- */
 
 /** For `sql`: says which of the message's statements no rollback would undo. */
 [[nodiscard]] relmq_code relmq__trial_check_statements(
-    relmq__trial *t, relmq_delivery *d, bool *lasts, relmq_error *err);
+    relmq__trial *t, relmq_delivery *d, bool *lasts, relmq__error *err);
 /** Runs the `sql` handler, and prints each statement with its values and its result. */
 relmq_verdict relmq__trial_run_statements(relmq__trial *t, relmq_delivery *d, relmq__buf *scratch);
 
@@ -58,21 +59,21 @@ relmq_verdict relmq__trial_run_statements(relmq__trial *t, relmq_delivery *d, re
 
 /** For a delivery with a step: names it, and sets `once.found`. If the step is done, prints that as the outcome. A
  *  repair may move to REJECT. */
-[[nodiscard]] relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq__error *err);
 /** After that: whether a consumer could repeat the effect of a call that is made now. */
 bool relmq__trial_may_repeat_step(const relmq_delivery *d);
 
 /* --- call.c ---------------------------------------------------------------------------------- */
 
 /** Prints what an external handler would get. */
-[[nodiscard]] relmq_code relmq__trial_say_request(const relmq__trial *t, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__trial_say_request(const relmq__trial *t, relmq_delivery *d, relmq__error *err);
 /** Makes one call. The delivery has no verdict if the service never had it; the log says why. */
-[[nodiscard]] relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq__error *err);
 
 /* --- twice.c --------------------------------------------------------------------------------- */
 
 /** Like relmq__trial_call(), but repeats a successful call, and says after each answer whether the service's claim is
  *  committed. The delivery has the last call's verdict. */
-[[nodiscard]] relmq_code relmq__trial_call_and_repeat(relmq__trial *t, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__trial_call_and_repeat(relmq__trial *t, relmq_delivery *d, relmq__error *err);
 
 #endif

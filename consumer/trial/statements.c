@@ -163,7 +163,7 @@ relmq_verdict relmq__trial_run_statements(relmq__trial *t, relmq_delivery *d, re
 
 /* --- before the run -------------------------------------------------------------------------- */
 
-relmq_code relmq__trial_check_statements(relmq__trial *t, relmq_delivery *d, bool *lasts, relmq_error *err)
+relmq_code relmq__trial_check_statements(relmq__trial *t, relmq_delivery *d, bool *lasts, relmq__error *err)
 {
 	const relmq__sql_set *set = relmq__handler_sql_choose(t->queue.handler, d);
 	relmq__buf why = { 0 };

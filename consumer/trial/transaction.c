@@ -18,7 +18,7 @@ enum { EMITS_SHOWN = 20, EMIT_BYTES = 4000 };
  * meanwhile. */
 static void prepare_for_emits(relmq__trial *t)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq_code code = relmq__db_number(&t->db, 0, &t->last_row, &ignored, "SELECT MAX(id) FROM message_outbox");
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(&t->db, NULL, &ignored, "SET @relmq_until = UNIX_TIMESTAMP(NOW(6))");
@@ -28,7 +28,7 @@ static void prepare_for_emits(relmq__trial *t)
 		t->last_row = -1;
 }
 
-relmq_code relmq__trial_begin(relmq__trial *t, relmq_error *err)
+relmq_code relmq__trial_begin(relmq__trial *t, relmq__error *err)
 {
 	t->is_restored = false;
 	prepare_for_emits(t);
@@ -45,7 +45,7 @@ relmq_code relmq__trial_begin(relmq__trial *t, relmq_error *err)
 /* Has the transaction changed a table without transactions? Any ROLLBACK TO then gives a warning. */
 static bool has_lasting_changes(relmq__db *db)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	if (db->mysql == NULL)
 		return false;
 
@@ -56,7 +56,7 @@ static bool has_lasting_changes(relmq__db *db)
 }
 
 /* Looks for lasting changes first, because the restoring drops temporary tables, which gives the same warning. */
-relmq_code relmq__trial_restore(relmq__trial *t, relmq_error *err)
+relmq_code relmq__trial_restore(relmq__trial *t, relmq__error *err)
 {
 	t->lasts = has_lasting_changes(&t->db);
 	t->is_restored = true;
@@ -93,7 +93,7 @@ static void say_emit(MYSQL_ROW row, const unsigned long *lengths)
 	relmq__buf_free(&line);
 }
 
-relmq_code relmq__trial_say_emits(relmq__trial *t, relmq_error *err)
+relmq_code relmq__trial_say_emits(relmq__trial *t, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	if (t->last_row < 0) {
@@ -121,7 +121,7 @@ relmq_code relmq__trial_say_emits(relmq__trial *t, relmq_error *err)
 /* The explicit rollback frees the locks before the close. */
 void relmq__trial_roll_back(relmq__trial *t)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	bool is_open = t->db.mysql != NULL;
 	bool lasts = t->is_restored ? t->lasts : has_lasting_changes(&t->db);
 

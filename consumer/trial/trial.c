@@ -20,6 +20,7 @@
 #include "dlx/ladder/ladder.h"
 #include "dlx/ladder/parked.h"
 #include "dlx/table/parked_json.h"
+#include "outbox/batch.h"
 #include "outbox/parent.h"
 #include "records/reports/report_read.h"
 
@@ -56,12 +57,12 @@ static relmq__trial_end say_outcome(const relmq__trial *t, relmq_delivery *d)
 }
 
 /* Writes and prints the outgoing messages that a consumer would commit with DONE: `emit`, and a saga's answer. */
-static relmq_code write_emits(relmq__trial *t, relmq_delivery *d, relmq_error *err)
+static relmq_code write_emits(relmq__trial *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq_outbox *writer = NULL;
 	relmq__buf sql = { 0 };
 
-	relmq_code code = d->handler.emit != NULL ? relmq_outbox_open(&writer, t->db.mysql, NULL, err) : RELMQ_OK;
+	relmq_code code = d->handler.emit != NULL ? relmq__outbox_open(&writer, t->db.mysql, NULL, err) : RELMQ_OK;
 	if (writer != NULL)
 		code = relmq__emit_gather(d->handler.emit, relmq_delivery_id(d), writer, err);
 	if (writer != NULL && code == RELMQ_OK)
@@ -77,7 +78,7 @@ static relmq_code write_emits(relmq__trial *t, relmq_delivery *d, relmq_error *e
 
 /* --- handlers -------------------------------------------------------------------------------- */
 
-static relmq_code run_external(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+static relmq_code run_external(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq__error *err)
 {
 	relmq_code code =
 	    t->queue.twice != NULL ? relmq__trial_call_and_repeat(t, d, err) : relmq__trial_call(t, d, err);
@@ -139,7 +140,7 @@ static relmq_verdict run_handler(relmq__trial *t, relmq_delivery *d)
 	return steps.lost.code == RELMQ_OK ? verdict : RELMQ_RETRY;
 }
 
-static relmq_code run_and_judge(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+static relmq_code run_and_judge(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq__error *err)
 {
 	relmq__delivery_move(d, RELMQ__DELIVERY_IN_TRANSACTION);
 	relmq__delivery_answer(d, run_handler(t, d));
@@ -165,7 +166,7 @@ static relmq_code run_and_judge(relmq__trial *t, relmq_delivery *d, relmq__trial
 	return RELMQ_OK;
 }
 
-static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq__error *err)
 {
 	const relmq__handler *h = t->queue.handler;
 	bool lasts = false;
@@ -206,7 +207,7 @@ static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__
 
 /* --- a delivery ------------------------------------------------------------------------------ */
 
-static relmq_code ask_inbox(relmq__trial *t, relmq_delivery *d, bool *is_done, relmq_error *err)
+static relmq_code ask_inbox(relmq__trial *t, relmq_delivery *d, bool *is_done, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__inbox_state state;
@@ -221,7 +222,7 @@ static void compare_with_consumers(relmq__trial *t)
 {
 	char own[RELMQ__FINGERPRINT_SIZE];
 	relmq__reports all;
-	relmq_error unread;
+	relmq__error unread;
 
 	t->has_compared = true;
 	relmq__settings_fingerprint(t->queue.settings, own);
@@ -248,7 +249,7 @@ static void say_note(const char *line)
 	relmq__trial_say("note: %s", line);
 }
 
-static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq__error *err)
 {
 	bool is_done = false;
 
@@ -285,7 +286,7 @@ static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__t
 	return code;
 }
 
-static relmq_code run(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+static relmq_code run(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq__error *err)
 {
 	bool is_external = relmq__handler_kind_is_external(kind_of(t));
 
@@ -328,7 +329,7 @@ static relmq_code run(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end,
 
 /* Runs the delivery, and frees it. `failure` is the reason for which the message was parked, or "". */
 static relmq_code deliver(
-    relmq__trial *t, relmq_delivery *d, const char *failure, relmq__trial_end *end, relmq_error *err)
+    relmq__trial *t, relmq_delivery *d, const char *failure, relmq__trial_end *end, relmq__error *err)
 {
 	static const char *const kinds[] = { RELMQ__HANDLER_KIND_NAMES };
 
@@ -347,7 +348,7 @@ static relmq_code deliver(
 	return code;
 }
 
-relmq_code relmq__trial_run(relmq__trial *t, const relmq_msg *msg, relmq__trial_end *end, relmq_error *err)
+relmq_code relmq__trial_run(relmq__trial *t, const relmq_msg *msg, relmq__trial_end *end, relmq__error *err)
 {
 	(void) relmq__fail_nomem(err);
 	relmq_delivery *d = relmq__local_delivery(msg, t->settings->publisher.default_content_type, err);
@@ -355,7 +356,7 @@ relmq_code relmq__trial_run(relmq__trial *t, const relmq_msg *msg, relmq__trial_
 }
 
 relmq_code relmq__trial_run_parked(
-    relmq__trial *t, const char *record, size_t len, relmq__trial_end *end, relmq_error *err)
+    relmq__trial *t, const char *record, size_t len, relmq__trial_end *end, relmq__error *err)
 {
 	char why[200], failure[RELMQ_REASON_SIZE];
 	const char *queue = NULL;
@@ -380,9 +381,9 @@ relmq_code relmq__trial_run_parked(
 /* --- opening --------------------------------------------------------------------------------- */
 
 relmq_code relmq__trial_open(
-    relmq__trial **out, const relmq__settings *s, const relmq__consumer_queue *queue, bool may_act, relmq_error *err)
+    relmq__trial **out, const relmq__settings *s, const relmq__consumer_queue *queue, bool may_act, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	const relmq__handler_factory *factory = relmq__handler_factory_of(queue);
 	relmq__trial *t = *out = calloc(1, sizeof(*t));
 	if (t == NULL)

@@ -3,7 +3,7 @@
 
 #include "consumer/trial/parts.h"
 
-static relmq_code call_and_judge(relmq__trial *t, relmq_delivery *d, relmq__twice_call *call, relmq_error *err)
+static relmq_code call_and_judge(relmq__trial *t, relmq_delivery *d, relmq__twice_call *call, relmq__error *err)
 {
 	*call = (relmq__twice_call){ 0 };
 	relmq_code code = relmq__trial_call(t, d, err);
@@ -25,7 +25,7 @@ static relmq_code call_and_judge(relmq__trial *t, relmq_delivery *d, relmq__twic
 	return code;
 }
 
-relmq_code relmq__trial_call_and_repeat(relmq__trial *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__trial_call_and_repeat(relmq__trial *t, relmq_delivery *d, relmq__error *err)
 {
 	relmq__twice_call call;
 

@@ -55,7 +55,7 @@ static void follow_pause(relmq__agreement_step *s)
 /* --- a round --------------------------------------------------------------------------------- */
 
 /* A consumer with an older file may have cleared a row's key_from. */
-static relmq_code compare_key_from(relmq__agreement *a, relmq__db *db, relmq_error *err)
+static relmq_code compare_key_from(relmq__agreement *a, relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	bool any = false;
@@ -80,7 +80,7 @@ static relmq_code compare_key_from(relmq__agreement *a, relmq__db *db, relmq_err
 	return relmq__only_lost_session(db, code);
 }
 
-static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
+static relmq_code write_row(relmq__agreement_step *s, relmq__error *err)
 {
 	relmq__agreement *a = s->a;
 	relmq_code code = RELMQ_OK;
@@ -102,7 +102,7 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 /* Also learns the retention of other queues with the same name in the inbox, whose ids this process purges too.
  * While one of them collects copies of events, no id is purged: a rollback or a move may yet run those copies.
  * A process that cannot record its retention keeps the recorded one too, because `relmq resend` relies on that. */
-static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq_error *err)
+static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq__error *err)
 {
 	relmq__retention found;
 	if (s->a->began_ms < s->state->record_at_ms)
@@ -122,7 +122,7 @@ static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_
 }
 
 /* Spares record_retention() the queues for which nothing has changed. After a failure, that function does them all. */
-static relmq_code renew_retentions(relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq_error *err)
+static relmq_code renew_retentions(relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq__error *err)
 {
 	for (size_t i = 0; i < a->count; i++) {
 		const relmq__work_queue *q = &a->queues[i];
@@ -146,7 +146,7 @@ static relmq_code renew_retentions(relmq__agreement *a, relmq__db *db, const rel
 }
 
 /* The first round makes no binding in RabbitMQ, so that a silent broker does not delay the start. */
-static relmq_code follow_bindings(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq_error *err)
+static relmq_code follow_bindings(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq__error *err)
 {
 	relmq__foreign_bindings_note(s->q, rows, s->bindings);
 	if (s->a->round < s->state->bind_from || (s->a->round == 0 && !s->q->without_broker))
@@ -163,7 +163,7 @@ static relmq_code follow_bindings(relmq__agreement_step *s, const relmq__queue_r
 }
 
 /* Applies all rules to one queue. If its row is missing or another virtual host's, only the reports decide. */
-static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq_error *err)
+static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq__error *err)
 {
 	static const relmq__queue_row none;
 	const relmq__queue_row *row = relmq__queue_rows_find(rows, s->q->settings->queue);
@@ -207,7 +207,7 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	return code == RELMQ_OK ? record_retention(s, rows, err) : code;
 }
 
-static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *err)
+static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq__error *err)
 {
 	const char *process = relmq__reporter_id(a->sessions->reporter);
 	bool due = a->round >= a->peers_at;
@@ -224,7 +224,7 @@ static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *er
 }
 
 /* Tells the key scheduler of lists that another process has left behind. It does not poll while it knows of none. */
-static relmq_code find_deferred_keys(relmq__agreement *a, relmq__db *db, relmq_error *err)
+static relmq_code find_deferred_keys(relmq__agreement *a, relmq__db *db, relmq__error *err)
 {
 	for (size_t i = 0; i < a->count; i++) {
 		const relmq__work_queue *q = &a->queues[i];
@@ -240,7 +240,7 @@ static relmq_code find_deferred_keys(relmq__agreement *a, relmq__db *db, relmq_e
 
 /* Reads relmq_broker. Once that says RabbitMQ, no relay appends to the lists, so a later count of 0 rows can be trusted
  * again. A consumer without a broker goes on with the lists that are left. */
-static relmq_code follow_broker(relmq__agreement *a, relmq__db *db, relmq_error *err)
+static relmq_code follow_broker(relmq__agreement *a, relmq__db *db, relmq__error *err)
 {
 	relmq__broker_row row;
 
@@ -264,7 +264,7 @@ static relmq_code follow_broker(relmq__agreement *a, relmq__db *db, relmq_error 
 	return a->round > 0 ? relmq__only_lost_session(db, code) : code;
 }
 
-static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err)
+static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq__error *err)
 {
 	relmq__queue_rows rows = { 0 };
 	relmq__bindings bindings = { 0 };
@@ -307,13 +307,13 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err
 	return code;
 }
 
-relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq_error *err)
+relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq__error *err)
 {
 	return a->round == 0 ? run_round(a, db, err) : RELMQ_OK;
 }
 
 /* If a round loses its session, the next worker runs one at once, so that idle workers notice an outage too. */
-relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error *err)
+relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq__error *err)
 {
 	int64_t due_ms = atomic_load(&a->due_ms);
 	if (relmq__now_ms() < due_ms || !atomic_load(&a->sessions->checked) ||

@@ -16,10 +16,10 @@ relmq__agreement *relmq__agreement_new(
     const relmq__settings *s, relmq__work_queue *queues, size_t count, relmq__session_pool *sessions);
 /** Runs the first round. Call until it succeeds, before the first subscription.
  *  RELMQ_ECONFIG: a queue's `name` has changed when that is not safe. */
-[[nodiscard]] relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq__error *err);
 /** Runs a round if one is due and no other worker runs it. RELMQ_EDB: the session is unusable.
  *  RELMQ_ESCHEMA: a table or a right is missing. */
-[[nodiscard]] relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq__error *err);
 
 /** Notes the queue's guarded bindings that this process's file lacks. */
 void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *bindings);
@@ -29,6 +29,6 @@ bool relmq__foreign_bindings_match(relmq__work_queue *q, const relmq_delivery *d
 bool relmq__bindings_give_copies(const relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *all);
 /** Makes the queue's postponed bindings that all live consumers have, for which it connects to the broker. */
 [[nodiscard]] relmq_code relmq__own_bindings_complete(
-    relmq__db *db, const relmq__settings *s, const relmq__work_queue *q, const relmq__bindings *all, relmq_error *err);
+    relmq__db *db, const relmq__settings *s, const relmq__work_queue *q, const relmq__bindings *all, relmq__error *err);
 
 #endif

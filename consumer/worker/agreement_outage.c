@@ -40,7 +40,7 @@ static void keep_outage_clock(relmq__agreement_step *s)
 
 /* Counts the refused messages of all processes in the queue's row. Otherwise each restart in an outage could park two
  * more. Without that column, or the right to write it, each process counts alone. */
-relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq_error *err)
+relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq__error *err)
 {
 	int64_t total = 0;
 	if (s->state->failing_ms == 0 || s->health.refused == 0)

@@ -65,7 +65,7 @@ static inline relmq_code relmq__only_lost_session(const relmq__db *db, relmq_cod
 /* --- agreement_values.c ----------------------------------------------------------------------- */
 
 /** For the first round. RELMQ_ECONFIG: the queue's `name` has changed when that is not safe. */
-[[nodiscard]] relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq__error *err);
 /** Notes whether another queue has the same name in the inbox, and warns when that begins. */
 void relmq__agreement_find_shared_name(const relmq__agreement_step *s, const relmq__queue_rows *rows);
 /** Sets the agreed prefetch and on_retry, and adds what differs from the queue's row to s->change. */
@@ -75,10 +75,10 @@ void relmq__agree_on_values(relmq__agreement_step *s);
 
 /** Sets each queue's `cannot_answer`. RELMQ_ECONFIG, only in the first round: the file has a handler that must. */
 [[nodiscard]] relmq_code relmq__agreement_compare_vhost(
-    struct relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq_error *err);
+    struct relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq__error *err);
 /** Takes the queue's row from the former virtual host, if this process has the outbox's and the old queue is unused. */
 [[nodiscard]] relmq_code relmq__agreement_move_row(
-    relmq__agreement_step *s, const relmq__queue_row *row, relmq_error *err);
+    relmq__agreement_step *s, const relmq__queue_row *row, relmq__error *err);
 
 /* --- agreement_outage.c ----------------------------------------------------------------------- */
 
@@ -86,6 +86,6 @@ void relmq__agree_on_values(relmq__agreement_step *s);
  *  host's, adds the start or the end of an outage to s->change. */
 void relmq__agree_on_outage(relmq__agreement_step *s, bool is_own);
 /** Call after the queue's row is written. RELMQ_EDB: the session is unusable. */
-[[nodiscard]] relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq__error *err);
 
 #endif

@@ -10,7 +10,7 @@ enum { STEADY_ROUNDS = 5 }; /* rounds before an agreed value falls: whoever rais
 /* --- the inbox's name ------------------------------------------------------------------------ */
 
 /* The reports count too, because the queue's row may be that of another virtual host. */
-relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_error *err)
+relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq__error *err)
 {
 	relmq_code code = relmq__queue_row_check_name(s->row, s->q->consumer, err);
 	if (code == RELMQ_OK && s->peers->other_inbox)

@@ -11,7 +11,7 @@ enum {
 };
 
 relmq_code relmq__agreement_compare_vhost(
-    struct relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq_error *err)
+    struct relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq__error *err)
 {
 	relmq__vhost now;
 	bool is_due = a->round % COMPARE_ROUNDS == 0;
@@ -35,7 +35,7 @@ relmq_code relmq__agreement_compare_vhost(
 
 /* The first round moves nothing, so that a silent broker does not delay the start. The record is read again, because
  * an outdated one would take the row back from the outbox's new virtual host. */
-relmq_code relmq__agreement_move_row(relmq__agreement_step *s, const relmq__queue_row *row, relmq_error *err)
+relmq_code relmq__agreement_move_row(relmq__agreement_step *s, const relmq__queue_row *row, relmq__error *err)
 {
 	const char *own = s->a->settings->rabbitmq.vhost;
 	relmq__vhost_record record;

@@ -54,7 +54,7 @@ static bool others_have_messages(const relmq__worker_context *w)
 /* After two restarts a whole prefetch has may_crash, which would take long one by one. So a message first gets a start
  * beside others, and runs alone only if an earlier process has left such a start unfinished. A start in a batch does
  * not count, so each crash leaves at most one message of each worker to run alone. */
-static relmq_code is_needed(relmq__worker_context *w, relmq_delivery *d, bool *needed, relmq_error *err)
+static relmq_code is_needed(relmq__worker_context *w, relmq_delivery *d, bool *needed, relmq__error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	*needed = d->may_crash && d->inbox.starts == 0;
@@ -119,7 +119,7 @@ size_t relmq__alone_begin_if_needed(relmq__worker_context *w)
 	if (w->picked_count > 1 || relmq__handler_is_external(w->transaction.queue->handler))
 		return w->picked_count;
 
-	relmq_error err;
+	relmq__error err;
 	relmq_delivery *d = w->picked[0];
 	w->run.single_began_ms = relmq__now_ms();
 	relmq_code code = is_needed(w, d, &w->run.is_alone, &err);

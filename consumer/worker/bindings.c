@@ -81,7 +81,7 @@ bool relmq__foreign_bindings_match(relmq__work_queue *q, const relmq_delivery *d
 }
 
 /* The binding counts as postponed until it is recorded, so after a kill or a refusal it is made again. */
-static relmq_code make(relmq__db *db, const relmq__settings *s, const relmq__queue_binding *b, relmq_error *err)
+static relmq_code make(relmq__db *db, const relmq__settings *s, const relmq__queue_binding *b, relmq__error *err)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
 	relmq__conn conn = { 0 };
@@ -103,7 +103,7 @@ static relmq_code make(relmq__db *db, const relmq__settings *s, const relmq__que
 
 /* A consumer without a broker makes no binding once the outbox goes to RabbitMQ: a row would not route anything. */
 relmq_code relmq__own_bindings_complete(
-    relmq__db *db, const relmq__settings *s, const relmq__work_queue *q, const relmq__bindings *all, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const relmq__work_queue *q, const relmq__bindings *all, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	bool may_make = !q->without_broker || atomic_load(&q->agreed.gets_appends);

@@ -28,7 +28,7 @@ static size_t end_silent_sessions(relmq__worker_context *w)
 
 static size_t follow_layout(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 	bool may_run = false;
 	if (relmq__worker_check_layout(w->env, &w->db, w->picked, w->picked_count, &may_run, &err) != RELMQ_OK)
 		relmq__worker_recover(w, &err);
@@ -110,7 +110,7 @@ static size_t drop_copies(relmq__worker_context *w)
 /* A later turn passes on a command or undo that gets its outcome here, so the order within its key is kept. */
 static size_t admit_saga_messages(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 	bool finished = false;
 	size_t n = w->picked_count;
 
@@ -159,7 +159,7 @@ static size_t admit_repair(relmq__worker_context *w)
 	if (ordinary > 0)
 		return ordinary;
 
-	relmq_error err;
+	relmq__error err;
 	relmq_delivery *d = w->picked[0];
 	int64_t began_ms = relmq__now_ms();
 	if (relmq__repair_admit(&w->db, &w->transaction.sql, d, &err) != RELMQ_OK) {

@@ -90,9 +90,9 @@ static void log_warning(const char *line)
 	LOG_WARN("worker", "%s", line);
 }
 
-static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue *q, relmq_error *err)
+static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue *q, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq_code code = q->once_per.source != RELMQ__SOURCE_NONE ? relmq__once_check(&w->db, &why) : RELMQ_OK;
 	if (code == RELMQ_OK && q->settings->on_park == RELMQ__PARK_HOLD_KEY)
 		code = relmq__on_park_check(&w->db, &why);
@@ -108,7 +108,7 @@ static void put_off_schema(relmq__work_queue *q, int64_t took_ms)
 }
 
 /* Joins the queues' other consumers, unless the file could give waiting messages a new meaning. */
-static relmq_code confirm_and_join(relmq__worker_context *w, relmq_error *err)
+static relmq_code confirm_and_join(relmq__worker_context *w, relmq__error *err)
 {
 	const relmq__worker_env *e = w->env;
 	relmq__buf queues = { 0 };
@@ -135,7 +135,7 @@ static relmq_code confirm_and_join(relmq__worker_context *w, relmq_error *err)
 	return code;
 }
 
-static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
+static relmq_code check_once(relmq__worker_context *w, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++) {
@@ -159,7 +159,7 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 /* Reads only for a queue that has messages, so an idle consumer costs the server nothing. */
 void relmq__worker_read_schemas(relmq__worker_context *w)
 {
-	relmq_error ignored; /* the handler keeps what it knew, and a lost session fails the next statement too */
+	relmq__error ignored; /* the handler keeps what it knew, and a lost session fails the next statement too */
 
 	for (relmq__work_queue *q = w->env->queues; q < w->env->queues + w->env->queue_count; q++) {
 		if (w->queue.queues[q->index].count == 0 || q->handler->ops->read_schema == NULL)
@@ -177,7 +177,7 @@ void relmq__worker_read_schemas(relmq__worker_context *w)
 }
 
 /* The first worker that has a session checks the handlers and reads the queues' rows. The receiver waits for that. */
-static relmq_code check_handlers(relmq__worker_context *w, relmq_error *err)
+static relmq_code check_handlers(relmq__worker_context *w, relmq__error *err)
 {
 	const relmq__worker_env *e = w->env;
 	if (atomic_load(&e->sessions->checked) || atomic_exchange(&e->sessions->checking, true))
@@ -190,7 +190,7 @@ static relmq_code check_handlers(relmq__worker_context *w, relmq_error *err)
 	return code;
 }
 
-static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
+static relmq_code open_and_check(relmq__worker_context *w, relmq__error *err)
 {
 	w->recoveries = atomic_load(&w->env->sessions->recoveries);
 	w->failovers = atomic_load(&w->env->sessions->failovers);
@@ -227,7 +227,7 @@ static void set_lacks_second(relmq__worker_context *w, bool lacks)
  * refused asks for its second session itself, and runs the messages that waited as soon as it has both. */
 static void open_for_steps(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 	const relmq__worker_env *e = w->env;
 	relmq__db *second = &w->transaction.steps.db;
 
@@ -269,7 +269,7 @@ static void note_opened(relmq__worker_context *w)
 	relmq__worker_set_up(w, true);
 }
 
-static void note_failure(relmq__worker_context *w, const relmq_error *err)
+static void note_failure(relmq__worker_context *w, const relmq__error *err)
 {
 	release_session(w);
 
@@ -284,7 +284,7 @@ static void note_failure(relmq__worker_context *w, const relmq_error *err)
 
 bool relmq__worker_open_session(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 	const relmq__worker_env *e = w->env;
 	if (w->db.mysql != NULL && relmq__session_should_release(&w->slot, e->sessions, has_work(w), relmq__now_ms()))
 		release_session(w);
@@ -319,7 +319,7 @@ bool relmq__worker_open_session(relmq__worker_context *w)
 }
 
 /* The messages stay in the worker queue. Only a successful transaction ends `work_outage`; a new session does not. */
-void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err)
+void relmq__worker_recover(relmq__worker_context *w, const relmq__error *err)
 {
 	if (w->db.class == RELMQ__DB_RETRY_TX) {
 		w->conflicts++;

@@ -133,7 +133,7 @@ void relmq__worker_note_waiting(relmq__worker_context *w, unsigned queue_index)
  * process may have a service that works. */
 static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 {
-	relmq_error ignored; /* a final state needs no database */
+	relmq__error ignored; /* a final state needs no database */
 
 	if (d->call.failed) {
 		d->row.key_batch->broken = true;
@@ -202,7 +202,7 @@ static bool can_move(const move *m, relmq_delivery *d)
 
 /* Lists in m->ds the deliveries of m->keys. A delivery that cannot move keeps the later ones of its key in the
  * worker. */
-static relmq_code gather(move *m, relmq_error *err)
+static relmq_code gather(move *m, relmq__error *err)
 {
 	size_t bytes = 0;
 	relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all);
@@ -246,7 +246,7 @@ void relmq__worker_leave_to_row(relmq_delivery *d)
 
 /* Writes the deliveries of m->keys to message_deferred, and counts them in m->count. Rows may exist even after a
  * failure. */
-static relmq_code move_keys(move *m, relmq_error *err)
+static relmq_code move_keys(move *m, relmq__error *err)
 {
 	relmq__worker_context *w = m->w;
 	bool may_run = false;
@@ -297,14 +297,14 @@ static void give_keys_back(move *m)
 	}
 }
 
-static relmq_code move_unless_full(move *m, relmq_error *err)
+static relmq_code move_unless_full(move *m, relmq__error *err)
 {
 	relmq_code code = relmq__room_count(m->w, m->q, err);
 	return code == RELMQ_OK && !m->w->outcomes.deferred.full ? move_keys(m, err) : code;
 }
 
 /* Moves the queue's deliveries that cannot start, and sets the time of the next search for them. */
-static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
+static relmq_code defer_queue(move *m, bool stuck, relmq__error *err)
 {
 	relmq__deferral_state *known = &m->w->deferrals[m->q->index];
 	relmq_code code = RELMQ_OK;
@@ -339,7 +339,7 @@ static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 /* Returns how many deliveries were moved. A failure moves none; a lost session shows at the worker's next statement. */
 static size_t try_queue(relmq__worker_context *w, relmq__work_queue *q, bool stuck)
 {
-	relmq_error err;
+	relmq__error err;
 	move m = { .w = w, .q = q };
 
 	bool has_memory = relmq__idset_init(&m.keys, 0) && relmq__idset_init(&m.begun, 0);

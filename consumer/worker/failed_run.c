@@ -30,7 +30,7 @@ static void back_off(relmq__worker_context *w, relmq_delivery *d, int64_t took_m
 
 bool relmq__worker_pass_on(relmq__worker_context *w, relmq_delivery *d)
 {
-	relmq_error err;
+	relmq__error err;
 	bool was_backing_off = d->worker.db_failures > 0;
 	int64_t began_ms = relmq__now_ms();
 	bool lacks_room = false;
@@ -74,16 +74,16 @@ void relmq__worker_isolate(relmq__worker_context *w, relmq_delivery **ds, size_t
 }
 
 /* A message does not cause an overloaded server (BACK_OFF). It may cause a statement that takes too long. */
-static bool may_be_caused_by_message(const relmq__worker_context *w, const relmq_error *err)
+static bool may_be_caused_by_message(const relmq__worker_context *w, const relmq__error *err)
 {
 	return w->db.class != RELMQ__DB_BACK_OFF || relmq__db_took_too_long(err);
 }
 
 /* Logs a wait for a lock, and resets the message's recorded starts. A lock may outlast the broker's consumer timeout
  * many times, and those redeliveries must not count as crashes. */
-static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_error *err)
+static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq__error *err)
 {
-	relmq_error ignored;                                          /* the next redelivery resets the starts again */
+	relmq__error ignored;                                         /* the next redelivery resets the starts again */
 	if (w->transaction.waits_briefly && d->worker.conflicts == 1) /* the next run tells whether the lock lasts */
 		return;
 	if (!relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_LOCK))
@@ -102,7 +102,7 @@ static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_e
 
 /* A message that loses its session or a deadlock again and again while others succeed is charged an attempt. A message
  * that waits for a lock never is. */
-void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, const relmq_error *err)
+void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, const relmq__error *err)
 {
 	bool conflict = w->db.class == RELMQ__DB_RETRY_TX;
 	/* The server drops a session that is idle so long. Another run of the C handler would take as long, so it is
@@ -131,7 +131,7 @@ void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_
 	relmq__delivery_move(d, RELMQ__DELIVERY_RETRY); /* passed on later: that needs a session */
 }
 
-void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, relmq_code code, const relmq_error *err)
+void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, relmq_code code, const relmq__error *err)
 {
 	if (code == RELMQ_EDB)
 		relmq__worker_db_failed(w, d, relmq__now_ms() - w->run.single_began_ms, err);
@@ -141,7 +141,7 @@ void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, re
 
 /* A deadlock is mostly chance, so the same batch runs again a few times before it is halved. Locked claims are looked
  * for directly, because halving would wait for the same lock again and again. */
-void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err)
+void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq__error *err)
 {
 	bool deadlock = w->db.class == RELMQ__DB_RETRY_TX && !relmq__db_met_lock(err);
 	bool claim_is_locked = false;

@@ -10,7 +10,7 @@ static bool is_direct(const relmq_delivery *d)
 
 /* If `picked` is not NULL, this worker has deliveries of that queue. They are recalled if the queue has partitions. */
 static relmq_code read_layouts(
-    const relmq__worker_env *e, relmq__db *db, const relmq__partitioning *picked, relmq_error *err)
+    const relmq__worker_env *e, relmq__db *db, const relmq__partitioning *picked, relmq__error *err)
 {
 	relmq__layouts layouts = { 0 };
 	int64_t until_ms = relmq__now_ms() + RELMQ__DIRECT_MS;
@@ -41,14 +41,14 @@ static relmq_code read_layouts(
 	return RELMQ_OK;
 }
 
-relmq_code relmq__worker_read_layouts(const relmq__worker_env *e, relmq__db *db, relmq_error *err)
+relmq_code relmq__worker_read_layouts(const relmq__worker_env *e, relmq__db *db, relmq__error *err)
 {
 	return read_layouts(e, db, NULL, err);
 }
 
 /* A read of the layout that began after the deliveries arrived lets them run, even if it outlasted RELMQ__DIRECT_MS. */
 relmq_code relmq__worker_check_layout(
-    const relmq__worker_env *e, relmq__db *db, relmq_delivery *const *ds, size_t n, bool *may_run, relmq_error *err)
+    const relmq__worker_env *e, relmq__db *db, relmq_delivery *const *ds, size_t n, bool *may_run, relmq__error *err)
 {
 	const relmq__partitioning *p = &e->queues[ds[0]->queue_index].partitioning;
 	bool any = false;

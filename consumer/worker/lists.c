@@ -32,7 +32,7 @@ static bool can_ask_in_opening(const relmq__worker_context *w, const relmq_deliv
 /* Asks the database, and appends each picked delivery whose key has a list to that list. */
 static size_t ask_and_join(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 	size_t settled = 0, unheld = 0;
 	unsigned queue_index = w->picked[0]->queue_index;
 
@@ -64,7 +64,7 @@ static size_t ask_and_join(relmq__worker_context *w)
 
 size_t relmq__lists_join(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 	bool has_lists = false;
 	if (relmq__worker_has_deferred_keys(w, w->transaction.queue, &has_lists, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);

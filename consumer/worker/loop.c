@@ -108,7 +108,7 @@ static bool does_upkeep(const relmq__worker_context *w)
 /* False: the session is lost. That loss is logged only if no new session can be opened. */
 static bool run_upkeep(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 
 	relmq_code code = relmq__handler_session_free_overdue_locks(&w->db, &err);
 	if (code == RELMQ_OK && relmq__now_ms() - w->db.used_ms >= QUIET_MS)
@@ -276,7 +276,7 @@ void *relmq__worker_main(void *arg)
 {
 	relmq__worker_context w;
 	if (!relmq__worker_init(&w, arg)) {
-		relmq_error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
+		relmq__error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
 		relmq__control_fail(w.env->control, &err);
 		return NULL;
 	}

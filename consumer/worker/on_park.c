@@ -7,9 +7,9 @@
 #include "dlx/ladder/ladder.h"
 #include "dlx/table/parked_table.h"
 
-relmq_code relmq__on_park_check(relmq__db *db, relmq_error *err)
+relmq_code relmq__on_park_check(relmq__db *db, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq_code code = relmq__parked_table_check_insert(db, &why);
 
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
@@ -29,7 +29,7 @@ bool relmq__on_park_holds_key(const relmq__work_queue *q, const relmq_delivery *
 	    relmq__delivery_order_key(d).len > 0 && relmq__delivery_id_bytes(d).len > 0 && !d->deferral.is_refused;
 }
 
-relmq_code relmq__on_park_await_turn(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__on_park_await_turn(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
 	if (d->row.key_batch != NULL)
 		return RELMQ_OK;
@@ -60,7 +60,7 @@ relmq_code relmq__on_park_await_turn(relmq__outcomes *o, relmq_delivery *d, relm
 
 /* For a delivery from the broker. One transaction writes both rows, so that no consumer can take the row in between. If
  * the id has a row already, that row stands for the message, and *parked_id stays 0. */
-static relmq_code write_both_rows(relmq__outcomes *o, relmq_delivery *d, uint64_t *parked_id, relmq_error *err)
+static relmq_code write_both_rows(relmq__outcomes *o, relmq_delivery *d, uint64_t *parked_id, relmq__error *err)
 {
 	relmq__db *db = o->deferred.db;
 	uint64_t position = 0;
@@ -81,14 +81,14 @@ static relmq_code write_both_rows(relmq__outcomes *o, relmq_delivery *d, uint64_
 
 /* For a delivery from a list. The key scheduler makes its row a placeholder when it settles the key batch. After a
  * crash before that, the message runs again, and the same failure makes no second row in message_parked. */
-static relmq_code write_parked_row(relmq__outcomes *o, relmq_delivery *d, uint64_t *parked_id, relmq_error *err)
+static relmq_code write_parked_row(relmq__outcomes *o, relmq_delivery *d, uint64_t *parked_id, relmq__error *err)
 {
 	if (!relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason))
 		return relmq__fail_nomem(err);
 	return relmq__parked_table_insert(o->deferred.db, d->msg, d->queue, d->row.position, parked_id, err);
 }
 
-relmq_code relmq__on_park_hold(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__on_park_hold(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
 	relmq__work_queue *q = &o->queues[d->queue_index];
 	uint64_t parked_id = 0;

@@ -47,7 +47,7 @@ static bool should_look(const relmq__worker_context *w)
 	return !failure_is_cheap && atomic_load(&w->transaction.queue->step_looks) > 0;
 }
 
-static relmq_code look_and_record(relmq__worker_context *w, relmq_error *err)
+static relmq_code look_and_record(relmq__worker_context *w, relmq__error *err)
 {
 	relmq__work_queue *q = w->transaction.queue;
 	const relmq__once_look look = { .db = &w->db,
@@ -143,7 +143,7 @@ static bool may_claim(const relmq__worker_context *w, relmq_delivery *d, size_t 
 
 size_t relmq__once_admit(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t began_ms = relmq__now_ms();
 	if (!should_look(w))
 		return w->picked_count;

@@ -93,9 +93,9 @@ static int64_t due_in_ms(const relmq_delivery *d)
 
 /* Leaves the message to its row in message_deferred, which a delivery from the broker gets here. The state becomes
  * final, or REJECT if the table cannot take the message. */
-static relmq_code await_retry(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+static relmq_code await_retry(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
-	relmq_error ignored; /* the row in message_deferred shows the failure too */
+	relmq__error ignored; /* the row in message_deferred shows the failure too */
 	relmq__work_queue *q = &o->queues[d->queue_index];
 	d->worker.tier = relmq__work_queue_tier(q, d);
 
@@ -129,7 +129,7 @@ static relmq_code await_retry(relmq__outcomes *o, relmq_delivery *d, relmq_error
 
 /* Answers a saga that its command or undo has failed. A command ends there. An undo needs a person, and is also
  * parked. */
-static relmq_code answer_failed(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+static relmq_code answer_failed(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
 	relmq_code code = relmq__participant_failed(o->deferred.db, &o->deferred.sql, d, err);
 	if (code != RELMQ_OK)
@@ -150,7 +150,7 @@ static relmq_code answer_failed(relmq__outcomes *o, relmq_delivery *d, relmq_err
 }
 
 /* Parks a message in message_parked, without a broker. The key scheduler then deletes its row in message_deferred. */
-static relmq_code park(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+static relmq_code park(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
 	if (!relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason))
 		return relmq__fail_nomem(err);
@@ -171,7 +171,7 @@ static relmq_code park(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
  * message was parked cannot be a replay, and must not make the row run again. */
 static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	int64_t copies = 0;
 	amqp_bytes_t id = relmq__delivery_id_bytes(d);
 
@@ -186,7 +186,7 @@ static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 }
 
 /* Ends a message that gets no retry. The state stays RETRY or REJECT if the failure publisher is to park it. */
-static relmq_code give_up(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+static relmq_code give_up(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
 	relmq__work_queue *q = &o->queues[d->queue_index];
 	relmq_code code;
@@ -222,7 +222,7 @@ static relmq_code give_up(relmq__outcomes *o, relmq_delivery *d, relmq_error *er
 	return q->without_broker && !relmq__state_is_final(d->state) ? park(o, d, err) : RELMQ_OK;
 }
 
-static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
 	relmq__work_queue *q = &o->queues[d->queue_index];
 	RELMQ_FAIL_POINT("consumer.refused");
@@ -247,7 +247,7 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
  * message's place, and failed there. And a delivery can move to message_deferred before its id is looked up. */
 static bool is_first_copy(relmq__outcomes *o, relmq_delivery *d)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__inbox_state state;
 	if (d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DROPPED)
 		return false;
@@ -260,7 +260,7 @@ static bool is_first_copy(relmq__outcomes *o, relmq_delivery *d)
 	return code == RELMQ_OK && state != RELMQ__INBOX_DONE;
 }
 
-relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
 	if (d->broker.overtaken)
 		d->broker.overtaken = is_first_copy(o, d);
@@ -299,7 +299,7 @@ void relmq__outcomes_recall(relmq__outcomes *o, relmq_delivery *d)
 
 void relmq__outcomes_drop(relmq__outcomes *o, relmq_delivery *d)
 {
-	relmq_error ignored; /* a delivery in a final state needs no database */
+	relmq__error ignored; /* a delivery in a final state needs no database */
 	relmq__delivery_drop(d);
 	if (d->row.key_batch != NULL)
 		d->row.key_batch->broken = true;

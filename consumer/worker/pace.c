@@ -26,7 +26,7 @@ size_t relmq__pace_obey_pause(relmq__worker_context *w)
 
 static bool rate_permits(relmq__worker_context *w, size_t calls)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__work_queue *q = w->transaction.queue;
 	relmq__pick_limits *limits = limits_of(w);
 	if (q->rate.burst == 0)

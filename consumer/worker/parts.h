@@ -19,10 +19,10 @@
  * partitions needs no further session, and at most one statement a second. */
 
 /** Reads the layouts of all queues. Call now and then also without deliveries: partitions may hold a backlog. */
-[[nodiscard]] relmq_code relmq__worker_read_layouts(const relmq__worker_env *e, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__worker_read_layouts(const relmq__worker_env *e, relmq__db *db, relmq__error *err);
 /** Call before running deliveries of one queue. If they may not run, the queue's deliveries go back to the receiver. */
 [[nodiscard]] relmq_code relmq__worker_check_layout(
-    const relmq__worker_env *e, relmq__db *db, relmq_delivery *const *ds, size_t n, bool *may_run, relmq_error *err);
+    const relmq__worker_env *e, relmq__db *db, relmq_delivery *const *ds, size_t n, bool *may_run, relmq__error *err);
 /** True if the worker must give the delivery back to the receiver, which passes it to the router. */
 bool relmq__worker_must_return(const relmq__worker_env *e, const relmq_delivery *d);
 
@@ -40,7 +40,7 @@ void relmq__upkeep_init(relmq__upkeep *u, const relmq__worker_env *e);
 void relmq__upkeep_free(relmq__upkeep *u);
 
 /** Reads the clock or purges a page, if due. RELMQ_EDB: the session is unusable. A skipped table is no error. */
-[[nodiscard]] relmq_code relmq__upkeep_tick(relmq__upkeep *u, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__upkeep_tick(relmq__upkeep *u, relmq__db *db, relmq__error *err);
 /** The time until relmq__upkeep_tick() has something to do. */
 int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u);
 
@@ -67,7 +67,7 @@ typedef struct relmq__outcomes {
 
 /** Takes a delivery with an outcome from the worker queue, and gives it to the next thread, which then owns it.
  *  RELMQ_EDB: the failure cannot be recorded now. The delivery stays in the worker queue in that state; try again. */
-[[nodiscard]] relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq__error *err);
 /** Passes on a stale delivery. Unless its state is final already, the message is delivered again. */
 void relmq__outcomes_drop(relmq__outcomes *o, relmq_delivery *d);
 /** Gives a QUEUED delivery back to the receiver, for the router. */
@@ -162,7 +162,7 @@ int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w);
  *  consumer. */
 bool relmq__worker_open_session(relmq__worker_context *w);
 /** Call after a transaction failed through no fault of its messages: backs off, and may close the session. */
-void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err);
+void relmq__worker_recover(relmq__worker_context *w, const relmq__error *err);
 /** Call after a transaction succeeded: ends the worker's back-off. */
 void relmq__worker_succeeded(relmq__worker_context *w);
 
@@ -175,15 +175,15 @@ void relmq__worker_read_schemas(relmq__worker_context *w);
 
 /** Sets *any if a key of the queue may have a list in message_deferred, which its messages must join. */
 [[nodiscard]] relmq_code relmq__worker_has_deferred_keys(
-    relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err);
+    relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq__error *err);
 /** Counts the queue's rows, unless the last count is recent, and sets outcomes.deferred.full. */
-[[nodiscard]] relmq_code relmq__room_count(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err);
+[[nodiscard]] relmq_code relmq__room_count(relmq__worker_context *w, relmq__work_queue *q, relmq__error *err);
 /** Call after relmq__room_count(). Whether messages that wait for their service may get rows. */
 bool relmq__room_for_outage(const relmq__worker_context *w, const relmq__work_queue *q);
 /** For a delivery that is about to be passed on. Sets *must_wait if it needs a row for its retry, and the queue has no
  *  room for one. */
 [[nodiscard]] relmq_code relmq__room_for_retry(
-    relmq__worker_context *w, const relmq_delivery *d, bool *must_wait, relmq_error *err);
+    relmq__worker_context *w, const relmq_delivery *d, bool *must_wait, relmq__error *err);
 
 /* --- defer.c --------------------------------------------------------------------------------- */
 
@@ -223,25 +223,25 @@ void relmq__worker_charge_attempt(relmq__worker_context *w, relmq_delivery *d, c
  *  only time. A delivery that ran by itself already is charged an attempt. */
 void relmq__worker_isolate(relmq__worker_context *w, relmq_delivery **ds, size_t n, const char *why);
 /** For a run of one delivery that the database ended: delays the delivery, so that others pass. */
-void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, const relmq_error *err);
+void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, const relmq__error *err);
 /** For a transaction of one delivery that ended with the error `code`: delays the delivery, or charges an attempt. */
-void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, relmq_code code, const relmq_error *err);
+void relmq__worker_single_failed(relmq__worker_context *w, relmq_delivery *d, relmq_code code, const relmq__error *err);
 /** For a batch that the database ended: it runs again, whole, in halves, or without its locked claims. */
-void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err);
+void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq__error *err);
 
 /* --- on_park.c -------------------------------------------------------------------------------- */
 
 /* For outcome.c: "on_park": "hold_key". After RELMQ_EDB the delivery keeps its state; try again. */
 
 /** Checks at the start that the account has its rights on message_parked. RELMQ_ESCHEMA says what to do. */
-[[nodiscard]] relmq_code relmq__on_park_check(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__on_park_check(relmq__db *db, relmq__error *err);
 /** For a delivery that is to be parked: whether it holds its key. */
 bool relmq__on_park_holds_key(const relmq__work_queue *q, const relmq_delivery *d);
 /** Call before the failure is recorded. A delivery from the broker can be rejected on arrival, while earlier messages
  *  of its key still wait in a list. It then joins that list and becomes DEFERRED, and is rejected again in its turn. */
-[[nodiscard]] relmq_code relmq__on_park_await_turn(relmq__outcomes *o, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__on_park_await_turn(relmq__outcomes *o, relmq_delivery *d, relmq__error *err);
 /** Parks the delivery, which gets a final state. If the tables cannot take it, it stays REJECT, and holds no key. */
-[[nodiscard]] relmq_code relmq__on_park_hold(relmq__outcomes *o, relmq_delivery *d, relmq_error *err);
+[[nodiscard]] relmq_code relmq__on_park_hold(relmq__outcomes *o, relmq_delivery *d, relmq__error *err);
 
 /* --- alone.c ---------------------------------------------------------------------------------- */
 

@@ -36,7 +36,7 @@ static void add(relmq__peers *p, const relmq__settings *s, const relmq__work_que
 }
 
 relmq_code relmq__peers_read(relmq__db *db, const relmq__settings *s, const char *process,
-    const relmq__work_queue *queues, size_t count, relmq__peers *out, relmq_error *err)
+    const relmq__work_queue *queues, size_t count, relmq__peers *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };

@@ -16,6 +16,6 @@ typedef struct relmq__peers { /* the other processes of one queue, in this virtu
 /** Reads the peers of each queue into out[0..count), which is valid also after a failure. `process` is this process's
  *  id. */
 [[nodiscard]] relmq_code relmq__peers_read(relmq__db *db, const relmq__settings *s, const char *process,
-    const relmq__work_queue *queues, size_t count, relmq__peers *out, relmq_error *err);
+    const relmq__work_queue *queues, size_t count, relmq__peers *out, relmq__error *err);
 
 #endif

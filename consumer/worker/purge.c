@@ -125,7 +125,7 @@ static bool describe(
 
 /* A deadlock, a missing privilege or a lack of memory only skips a table: the worker must go on with messages. */
 static relmq_code tolerate(
-    relmq__worker_purge *p, const struct kind *k, const relmq__db *db, relmq_code code, const relmq_error *err)
+    relmq__worker_purge *p, const struct kind *k, const relmq__db *db, relmq_code code, const relmq__error *err)
 {
 	char subject[32];
 	if (code != RELMQ_EDB && db->mysql != NULL)
@@ -164,7 +164,7 @@ static size_t build_look(relmq__worker_purge *p, walk asked[LOOK_QUEUES])
 	return n;
 }
 
-static relmq_code look(relmq__worker_purge *p, relmq__db *db, relmq_error *err)
+static relmq_code look(relmq__worker_purge *p, relmq__db *db, relmq__error *err)
 {
 	walk asked[LOOK_QUEUES];
 	MYSQL_RES *res = NULL;
@@ -204,7 +204,7 @@ static void adapt_page_size(relmq__worker_purge *p, int64_t took_ms, int64_t bou
 /* A saga's row must outlast its ids at the participants: see admin/install/setup/sagas.c. A participant may have raised
  * its retention since the coordinator's setup. Sets *expires to false if one keeps its ids for ever. */
 static relmq_code outlast_participants(
-    const relmq__worker_purge *p, const walk *w, relmq__db *db, relmq__expired *rows, bool *expires, relmq_error *err)
+    const relmq__worker_purge *p, const walk *w, relmq__db *db, relmq__expired *rows, bool *expires, relmq__error *err)
 {
 	const relmq__settings *s = p->env->settings;
 	const relmq__saga_settings *saga = relmq__settings_saga(s, w->queue->settings->queue);
@@ -228,7 +228,7 @@ static relmq_code outlast_participants(
 
 /* Deletes one page, and closes the walk unless the page was full. Workers that do so at once skip each other's rows.
  * Whatever is skipped and stays, the next look finds. */
-static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t bound_ms, relmq__db *db, relmq_error *err)
+static relmq_code purge_page(relmq__worker_purge *p, const walk *w, int64_t bound_ms, relmq__db *db, relmq__error *err)
 {
 	char service[RELMQ__INBOX_TEXT_SIZE];
 	relmq__expired rows;
@@ -310,7 +310,7 @@ static bool next_in_turn(const relmq__worker_purge *p, size_t *next, bool only_l
 	return false;
 }
 
-static relmq_code purge_next(relmq__worker_purge *p, relmq__db *db, relmq_error *err)
+static relmq_code purge_next(relmq__worker_purge *p, relmq__db *db, relmq__error *err)
 {
 	walk w;
 	uint64_t received = atomic_load(&p->env->stats->received);
@@ -330,7 +330,7 @@ static relmq_code purge_next(relmq__worker_purge *p, relmq__db *db, relmq_error 
 }
 
 /* However late the walks are, they leave a third of the time to the worker's other work. */
-relmq_code relmq__worker_purge_keep_up(relmq__worker_purge *p, relmq__db *db, relmq_error *err)
+relmq_code relmq__worker_purge_keep_up(relmq__worker_purge *p, relmq__db *db, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	int64_t began_ms = relmq__now_ms(), took_ms = 0;
@@ -356,7 +356,7 @@ int64_t relmq__worker_purge_due_ms(const relmq__worker_purge *p)
 	return p->has_open ? relmq__min(p->look_ms, p->page_ms) : p->look_ms;
 }
 
-relmq_code relmq__worker_purge_tick(relmq__worker_purge *p, relmq__db *db, relmq_error *err)
+relmq_code relmq__worker_purge_tick(relmq__worker_purge *p, relmq__db *db, relmq__error *err)
 {
 	int64_t now = relmq__now_ms();
 	relmq_code code = now >= p->look_ms ? look(p, db, err) : RELMQ_OK;

@@ -26,8 +26,8 @@ void relmq__worker_purge_free(relmq__worker_purge *p);
 int64_t relmq__worker_purge_due_ms(const relmq__worker_purge *p);
 /** For the one worker that does the upkeep, when due. RELMQ_EDB: the session is unusable.
  *  A skipped table is no error. */
-[[nodiscard]] relmq_code relmq__worker_purge_tick(relmq__worker_purge *p, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__worker_purge_tick(relmq__worker_purge *p, relmq__db *db, relmq__error *err);
 /** For any worker, between its turns: purges only for a queue whose messages come faster than its rows go. */
-[[nodiscard]] relmq_code relmq__worker_purge_keep_up(relmq__worker_purge *p, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__worker_purge_keep_up(relmq__worker_purge *p, relmq__db *db, relmq__error *err);
 
 #endif

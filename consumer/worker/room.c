@@ -29,7 +29,7 @@ static int64_t rows_max(void)
 /* Any number of rows can wait behind a parked message for weeks. They must not use up the room that other keys need, so
  * such a queue's limit is on its other lists. */
 static relmq_code count_up_to(
-    relmq__worker_context *w, const relmq__work_queue *q, int64_t max, int64_t *count, relmq_error *err)
+    relmq__worker_context *w, const relmq__work_queue *q, int64_t max, int64_t *count, relmq__error *err)
 {
 	if (q->settings->on_park == RELMQ__PARK_HOLD_KEY)
 		return relmq__deferred_count_lists(&w->outcomes.deferred, q->consumer, max, count, err);
@@ -40,7 +40,7 @@ static relmq_code count_up_to(
  *
  * A row that waits for its service becomes a retry without asking for room. Retries above their bound therefore count
  * as the other kind, so that both together never exceed the two bounds. */
-static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *q, relmq_error *err)
+static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *q, relmq__error *err)
 {
 	relmq__deferral_state *known = &w->deferrals[q->index];
 	int64_t max = rows_max(), rows = 0, retries = 0, began_ms = relmq__now_ms();
@@ -67,7 +67,7 @@ static relmq_code count_rows(relmq__worker_context *w, const relmq__work_queue *
 	return RELMQ_OK;
 }
 
-relmq_code relmq__room_count(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err)
+relmq_code relmq__room_count(relmq__worker_context *w, relmq__work_queue *q, relmq__error *err)
 {
 	relmq__deferral_state *known = &w->deferrals[q->index];
 	bool resizes = atomic_load(&q->partitioning.resizes);
@@ -93,7 +93,7 @@ bool relmq__room_for_outage(const relmq__worker_context *w, const relmq__work_qu
 	return known->lists - known->retries < rows_max();
 }
 
-relmq_code relmq__worker_has_deferred_keys(relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err)
+relmq_code relmq__worker_has_deferred_keys(relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq__error *err)
 {
 	bool always = atomic_load(&q->agreed.holds_keys) || atomic_load(&q->agreed.gets_appends) || q->without_broker;
 	w->outcomes.deferred.full = false;
@@ -102,7 +102,7 @@ relmq_code relmq__worker_has_deferred_keys(relmq__worker_context *w, relmq__work
 	return code;
 }
 
-relmq_code relmq__room_for_retry(relmq__worker_context *w, const relmq_delivery *d, bool *must_wait, relmq_error *err)
+relmq_code relmq__room_for_retry(relmq__worker_context *w, const relmq_delivery *d, bool *must_wait, relmq__error *err)
 {
 	relmq__work_queue *q = &w->env->queues[d->queue_index];
 	relmq__deferral_state *known = &w->deferrals[q->index];

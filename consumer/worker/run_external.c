@@ -18,7 +18,7 @@ static bool pass_on_call(relmq__worker_context *w, relmq_delivery *d)
 /* Until its outcome is recorded, a call keeps the later messages of its key waiting. */
 bool relmq__worker_settle_external(relmq__worker_context *w)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__external *e = &w->external;
 	bool all = true;
 
@@ -84,7 +84,7 @@ static void run_claimed(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 
 void relmq__worker_run_external(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t began_ms = relmq__now_ms();
 
 	w->external.claimer.in_grace = began_ms < atomic_load(&w->env->sessions->grace_until_ms);

@@ -18,7 +18,7 @@ static relmq__cost judge(relmq__worker_context *w, relmq_delivery *d, relmq__cal
 /* For a run without an outcome: it was no crash, and an outage may bring many redeliveries. */
 static void reset_starts(relmq__worker_context *w, relmq_delivery *d)
 {
-	relmq_error ignored; /* the next such run resets the starts again */
+	relmq__error ignored; /* the next such run resets the starts again */
 	if (d->inbox.starts == 0)
 		return;
 
@@ -67,7 +67,7 @@ static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t
 	return asked;
 }
 
-static relmq_code run_alone(relmq__worker_context *w, relmq_delivery *d, relmq_error *err)
+static relmq_code run_alone(relmq__worker_context *w, relmq_delivery *d, relmq__error *err)
 {
 	relmq_code code = relmq__transaction_count_start(&w->transaction, d, err);
 	if (code == RELMQ_OK && d->state == RELMQ__DELIVERY_QUEUED)
@@ -82,7 +82,7 @@ static relmq_code run_alone(relmq__worker_context *w, relmq_delivery *d, relmq_e
 
 static void run_single(relmq__worker_context *w, relmq_delivery *d)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq_code code = w->run.is_alone ? run_alone(w, d, &err) : relmq__transaction_single(&w->transaction, d, &err);
 	if (d->state == RELMQ__DELIVERY_DUPLICATE || w->transaction.met_step)
 		relmq__pace_give_back(w);
@@ -121,7 +121,7 @@ static void adapt_batch_size(relmq__worker_context *w, unsigned queue_index, siz
 
 static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
-	relmq_error err;
+	relmq__error err;
 	size_t ran = 0;
 	int64_t end_ms = relmq__now_ms() + w->transaction.batch_time_ms;
 

@@ -123,7 +123,7 @@ bool relmq__share_begin_run(relmq__worker_context *w, unsigned queue_index)
  * such table of the database counts. */
 void relmq__share_check_rollback(relmq__worker_context *w, relmq__work_queue *q)
 {
-	relmq_error ignored; /* the waits stay long, and a lost session fails the next statement too */
+	relmq__error ignored; /* the waits stay long, and a lost session fails the next statement too */
 	int64_t has_such_table = 0;
 	bool is_plain_sql = q->settings->handler.kind == RELMQ__HANDLER_SQL && !q->handler->calls_procedures;
 	if (w->env->queue_count == 1 || !is_plain_sql)

@@ -17,7 +17,7 @@ void relmq__upkeep_free(relmq__upkeep *u)
 	relmq__worker_purge_free(&u->purge);
 }
 
-static relmq_code read_clock(relmq__upkeep *u, relmq__db *db, relmq_error *err)
+static relmq_code read_clock(relmq__upkeep *u, relmq__db *db, relmq__error *err)
 {
 	int64_t clock_us = 0;
 	int64_t asked_us = relmq__now_us();
@@ -32,7 +32,7 @@ static relmq_code read_clock(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__upkeep_tick(relmq__upkeep *u, relmq__db *db, relmq_error *err)
+relmq_code relmq__upkeep_tick(relmq__upkeep *u, relmq__db *db, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	if (relmq__upkeep_wait_ms(u) > 0)

@@ -56,7 +56,7 @@ static const relmq__option replay_options[] = {
 	{ "--force",
 	    .help =
 	        "also replay messages whose effect could be repeated or lost; with --edit, also take a body that is "
-	        "empty, invalid or not compressed" },
+	        "empty, invalid JSON or no UTF-8 text" },
 	{ "--header", "NAME=VALUE", .help = "for one ID: set a header; may be repeated" },
 	{ "--no-header", "NAME", .help = "for one ID: remove a header; may be repeated" },
 	RELMQ__WHY_OPTION,

@@ -81,7 +81,7 @@ static relmq__decision count_one(void *arg, relmq__msg *msg, const relmq__parked
 	return RELMQ__KEEP;
 }
 
-static relmq_code walk(dropping *d, relmq_error *err)
+static relmq_code walk(dropping *d, relmq__error *err)
 {
 	relmq_code code = relmq__selector_walk(&d->selected, &d->mover.walk, err);
 	relmq__progress_line_clear(&d->progress);
@@ -129,7 +129,7 @@ static const char *ask(const dropping *d, char answer[64])
 
 /* --- dropping ----------------------------------------------------------------------------------- */
 
-static relmq_code check_file(dropping *d, bool ok, relmq_error *err)
+static relmq_code check_file(dropping *d, bool ok, relmq__error *err)
 {
 	if (!ok && d->error == 0)
 		d->error = errno;
@@ -140,7 +140,7 @@ static relmq_code check_file(dropping *d, bool ok, relmq_error *err)
 }
 
 /* Only the owner may read the file, because messages may hold secrets. */
-static relmq_code open_file(dropping *d, relmq_error *err)
+static relmq_code open_file(dropping *d, relmq__error *err)
 {
 	d->file = open(d->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (d->file < 0)
@@ -193,14 +193,14 @@ static relmq__decision drop_one(void *arg, relmq__msg *msg, const relmq__parked 
 	return RELMQ__DROP;
 }
 
-static relmq_code save(void *arg, relmq_error *err)
+static relmq_code save(void *arg, relmq__error *err)
 {
 	dropping *d = arg;
 	return check_file(d, fsync(d->file) == 0, err);
 }
 
 /* Walks the messages a second time, with fresh counters, and drops those that the first walk counted. */
-static relmq_code drop(dropping *d, const relmq__settings *s, relmq_error *err)
+static relmq_code drop(dropping *d, const relmq__settings *s, relmq__error *err)
 {
 	const volatile sig_atomic_t *stop = d->mover.walk.stop;
 
@@ -225,7 +225,7 @@ static relmq_code drop(dropping *d, const relmq__settings *s, relmq_error *err)
 	return code;
 }
 
-static int finish(const dropping *d, relmq_code code, const relmq_error *err)
+static int finish(const dropping *d, relmq_code code, const relmq__error *err)
 {
 	if (d->mover.walk.dropped > 0)
 		(void) printf("%llu parked message(s) dropped; %s has them\n",
@@ -255,7 +255,7 @@ static void name_file(dropping *d)
 
 static int ask_and_drop(dropping *d, const relmq__settings *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	char count[24], answer[64];
 	int missing = relmq__selector_tell_missing(&d->selected, &d->mover.walk);
 	if (missing != RELMQ__EXIT_OK && d->count == 0)
@@ -283,7 +283,7 @@ static int ask_and_drop(dropping *d, const relmq__settings *s)
 int relmq__dlx_drop(const relmq__settings *s, const relmq__args *a)
 {
 	static dropping d;
-	relmq_error err;
+	relmq__error err;
 	int status = relmq__selector_init(&d.selected, s, a, RELMQ__TO_DROP);
 	if (status != RELMQ__EXIT_OK)
 		return status;

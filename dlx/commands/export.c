@@ -61,7 +61,7 @@ static void report(void *arg)
 }
 
 /* RELMQ_ECLOSED: a signal has stopped the export. */
-static relmq_code run(exporting *e, relmq_error *err)
+static relmq_code run(exporting *e, relmq__error *err)
 {
 	e->walk =
 	    (relmq__walk){ .decide = write_one, .meanwhile = report, .arg = e, .stop = relmq__program_catch_stop() };
@@ -81,7 +81,7 @@ static relmq_code run(exporting *e, relmq_error *err)
 	return code;
 }
 
-static int fail(const relmq_error *err, const char *more)
+static int fail(const relmq__error *err, const char *more)
 {
 	(void) relmq__program_fail("%s%s", err->text, more);
 	return err->code == RELMQ_ECLOSED ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED;
@@ -91,7 +91,7 @@ static int fail(const relmq_error *err, const char *more)
  * 0, so the exit status says that some were not written. */
 static int to_output(exporting *e)
 {
-	relmq_error err;
+	relmq__error err;
 	if (!relmq__printout_open(&e->spool))
 		return relmq__program_fail("out of memory");
 
@@ -108,7 +108,7 @@ static int to_output(exporting *e)
 
 static int to_file(exporting *e)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq_code code = relmq__safe_file_open(&e->file, e->path, &err);
 	if (code != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);

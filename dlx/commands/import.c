@@ -39,8 +39,8 @@ typedef struct importing {
 	relmq__selector selected; /* finds what is parked already; without a broker, its session also inserts */
 	relmq__resend out;
 	relmq__parked_table table;
-	uint64_t unwritten;  /* messages added to `table` and not yet committed */
-	relmq_error refusal; /* why the first refused message was not imported; RELMQ_OK: none */
+	uint64_t unwritten;   /* messages added to `table` and not yet committed */
+	relmq__error refusal; /* why the first refused message was not imported; RELMQ_OK: none */
 	relmq__progress_line progress;
 	relmq__failure_updates failures;
 	const volatile sig_atomic_t *stop;
@@ -66,50 +66,45 @@ static place *place_of(const importing *in, const char *queue, char why[RELMQ__S
 }
 
 /* Handles one record of the input, and takes its message. */
-typedef relmq_code (*each_fn)(importing *in, relmq__msg *msg, place *p, relmq_error *err);
+typedef relmq_code (*each_fn)(importing *in, relmq__msg *msg, place *p, relmq__error *err);
 
-/* Returns the line to report for a bad record: that of its syntax error, else its first line. For a common mistake,
- * `why` gets a plainer text. */
-static uint64_t explain(const relmq__input *input, char why[RELMQ__SELECT_WHY_SIZE])
+/* For a common mistake in the JSON, `why` gets a plainer text. Returns whether the record breaks off. */
+static bool explain(const relmq__input *input, char why[RELMQ__SELECT_WHY_SIZE])
 {
 	json_error_t e;
-	json_t *root = json_loadb(input->text.data, input->text.len, JSON_REJECT_DUPLICATES, &e);
+	json_t *root = json_loadb(input->record, input->len, JSON_REJECT_DUPLICATES, &e);
 	bool parses = root != NULL;
 	json_decref(root);
 
-	if (parses || e.line < 1 || json_error_code(&e) == json_error_premature_end_of_input)
-		return input->line;
-
-	if (relmq__json_explain(input->text.data, input->text.len, &e))
+	if (parses || json_error_code(&e) == json_error_premature_end_of_input)
+		return !parses;
+	if (relmq__json_explain(input->record, input->len, &e))
 		(void) relmq__fit_text(why, RELMQ__SELECT_WHY_SIZE, "%s", e.text);
-	return input->line + (uint64_t) e.line - 1;
+	return false;
 }
 
-static relmq_code note_bad(importing *in, uint64_t line, const char *why)
-{
-	relmq__progress_line_clear(&in->progress);
-	in->bad++;
-	if (in->bad <= BAD_SHOWN)
-		(void) relmq__program_fail("line %llu: %s%s", (unsigned long long) line, why,
-		    in->input.cut ? " (the file ends in the middle of it)" : "");
-	return RELMQ_OK;
-}
-
-static relmq_code read_record(importing *in, each_fn fn, relmq_error *err)
+static relmq_code read_record(importing *in, each_fn fn, relmq__error *err)
 {
 	char why[RELMQ__SELECT_WHY_SIZE];
 	const char *queue;
 	const relmq__input *input = &in->input;
-	if (input->wrong != NULL)
-		return note_bad(in, input->line, input->wrong);
 
-	relmq__msg *msg = relmq__parked_from_json(input->text.data, input->text.len, &queue, why, sizeof(why));
+	relmq__msg *msg = relmq__parked_from_json(input->record, input->len, &queue, why, sizeof(why));
 	place *p = msg != NULL ? place_of(in, queue, why) : NULL;
 	if (p != NULL)
 		return fn(in, msg, p, err);
 
 	relmq__msg_free(msg);
-	return why[0] != '\0' ? note_bad(in, explain(input, why), why) : relmq__fail_nomem(err);
+	if (why[0] == '\0')
+		return relmq__fail_nomem(err);
+
+	if (++in->bad <= BAD_SHOWN) {
+		bool breaks_off = explain(input, why);
+		relmq__progress_line_clear(&in->progress);
+		(void) relmq__program_fail("line %llu: %s%s", (unsigned long long) input->line, why,
+		    breaks_off && input->cut ? " (the file ends in the middle of it)" : "");
+	}
+	return RELMQ_OK;
 }
 
 static void report(void *arg)
@@ -123,7 +118,7 @@ static void report(void *arg)
 }
 
 /* One pass over all records. A bad record ends the pass, unless `count_bad` is set. */
-static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq_error *err)
+static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq__error *err)
 {
 	bool found = true;
 	relmq_code code = relmq__input_rewind(&in->input, err);
@@ -144,7 +139,7 @@ static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq_err
 
 /* --- checking -------------------------------------------------------------------------------- */
 
-static relmq_code count_line(importing *in, relmq__msg *msg, place *p, relmq_error *err)
+static relmq_code count_line(importing *in, relmq__msg *msg, place *p, relmq__error *err)
 {
 	(void) in;
 	(void) err;
@@ -161,7 +156,7 @@ static relmq__decision note_parked(void *arg, relmq__msg *msg, const relmq__park
 	return p->nomem ? RELMQ__ENOUGH : RELMQ__KEEP;
 }
 
-static relmq_code check_input(importing *in, relmq_error *err)
+static relmq_code check_input(importing *in, relmq__error *err)
 {
 	relmq_code code = read_file(in, count_line, true, err);
 	if (code == RELMQ_OK && in->bad > 0)
@@ -197,7 +192,7 @@ static void on_arrived(void *arg, uint64_t tag, const relmq__msg *msg)
 	in->arrived++;
 }
 
-static relmq_code write_rows(importing *in, relmq_error *err)
+static relmq_code write_rows(importing *in, relmq__error *err)
 {
 	relmq_code code = relmq__parked_rows_open(&in->selected.rows, err);
 	if (code == RELMQ_OK)
@@ -211,7 +206,7 @@ static relmq_code write_rows(importing *in, relmq_error *err)
 }
 
 /* Adds the message to the INSERT into message_parked, and frees the message. */
-static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq_error *err)
+static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq__error *err)
 {
 	relmq_code code = relmq__parked_rows_open(&in->selected.rows, err);
 	if (code == RELMQ_OK && !relmq__ladder_park_again(msg, amqp_cstring_bytes(p->parked)))
@@ -232,7 +227,7 @@ static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq_
 	return in->unwritten == RELMQ__TAKE_MAX ? write_rows(in, err) : RELMQ_OK;
 }
 
-static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_error *err)
+static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq__error *err)
 {
 	bool known;
 	if (!relmq__copies_take(&p->copies, msg, &known)) {
@@ -254,9 +249,9 @@ static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_erro
 	return relmq__resend_tick(&in->out, err);
 }
 
-static relmq_code send_all(importing *in, relmq_error *err)
+static relmq_code send_all(importing *in, relmq__error *err)
 {
-	relmq_error later;
+	relmq__error later;
 
 	relmq__failure_updates_init(&in->failures, in->settings, RELMQ__FAILURE_PARKED);
 	in->out = (relmq__resend){ .settings = &in->settings->rabbitmq,
@@ -308,7 +303,7 @@ static void print_sum(const importing *in)
 
 static int run(importing *in)
 {
-	relmq_error err;
+	relmq__error err;
 
 	relmq_code code = relmq__input_open(&in->input, in->path, in->stop, &err);
 	if (code == RELMQ_OK)

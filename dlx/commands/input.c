@@ -1,4 +1,4 @@
-/* dlx/commands/input.c - copies a pipe to a file, and finds the ends of records by counting brackets. */
+/* dlx/commands/input.c - copies a pipe to a file, and reads that file line by line. */
 #include "dlx/commands/input.h"
 
 #include <errno.h>
@@ -12,23 +12,25 @@
 #include "base/error.h"
 #include "base/temp_file.h"
 #include "base/utf8.h"
+#include "json/path.h"
+#include "json/text.h"
 
 enum {
 	POLL_MS = 250,
-	AT_ONCE_BYTES = 1 << 20,     /* a longer record is measured first, and then read again */
-	SYNTAX_MAX_BYTES = 16 << 20, /* of a record outside its strings, and between two records */
+	AT_ONCE_BYTES = 1 << 20,     /* a longer line is measured first, and then read again */
+	BESIDE_MAX_BYTES = 16 << 20, /* of a line beside its body, and of blank lines in a row */
 	RECORD_MAX_BYTES = 768 << 20 /* RabbitMQ's largest message has 683 MiB in base64 */
 };
 
 /* --- an input that can be read twice --------------------------------------------------------- */
 
-static relmq_code fail_read(const relmq__input *input, relmq_error *err)
+static relmq_code fail_read(const relmq__input *input, relmq__error *err)
 {
 	return relmq__fail_from(
 	    err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno, "cannot read %s: %s", input->name, strerror(errno));
 }
 
-static relmq_code fail_copy(relmq_error *err)
+static relmq_code fail_copy(relmq__error *err)
 {
 	return relmq__fail_from(err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno,
 	    "cannot copy the input to %s: %s; set TMPDIR, or name a file", relmq__temp_folder(), strerror(errno));
@@ -91,23 +93,15 @@ static bool fill(relmq__input *input)
 	if (input->offset == input->copied)
 		(void) copy_more(input);
 
-	ssize_t n = *input->stop ? 0 : pread(input->file, input->part, sizeof(input->part) - 1, input->offset);
+	ssize_t n = *input->stop ? 0 : pread(input->file, input->part, sizeof(input->part), input->offset);
 	if (n < 0)
 		(void) fail_read(input, &input->failure);
 	input->part_len = n > 0 ? (size_t) n : 0;
 	return n > 0;
 }
 
-static int read_byte(relmq__input *input)
-{
-	if (input->at >= input->part_len) {
-		if (!fill(input))
-			return EOF;
-	}
-	return (unsigned char) input->part[input->at++];
-}
-
-relmq_code relmq__input_open(relmq__input *input, const char *path, const volatile sig_atomic_t *stop, relmq_error *err)
+relmq_code relmq__input_open(
+    relmq__input *input, const char *path, const volatile sig_atomic_t *stop, relmq__error *err)
 {
 	struct stat st;
 	/* /dev/stdin cannot be opened by name when it is a socket, or the pipe of another user. */
@@ -130,7 +124,7 @@ relmq_code relmq__input_open(relmq__input *input, const char *path, const volati
 	return input->file >= 0 ? RELMQ_OK : fail_copy(err);
 }
 
-relmq_code relmq__input_rewind(relmq__input *input, relmq_error *err)
+relmq_code relmq__input_rewind(relmq__input *input, relmq__error *err)
 {
 	char first[4];
 	while (input->copied < (off_t) sizeof(first))
@@ -147,9 +141,7 @@ relmq_code relmq__input_rewind(relmq__input *input, relmq_error *err)
 
 	input->offset = input->start;
 	input->at = input->part_len = 0;
-	input->next = read_byte(input);
-	input->next_line = input->line = 1;
-	input->last = 0;
+	input->line = 0;
 	return RELMQ_OK;
 }
 
@@ -163,198 +155,113 @@ void relmq__input_close(relmq__input *input)
 
 /* --- records --------------------------------------------------------------------------------- */
 
-static bool is_blank(int c)
+static relmq_code refuse(const relmq__input *input, const char *what, relmq__error *err)
 {
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+	return relmq__fail(err, RELMQ_EINVAL, 0, "line %llu: %s %s: give a file that `export` has written",
+	    (unsigned long long) input->line, input->name, what);
 }
 
-static void give_up(relmq__input *input, const char *why)
+/* The line's first byte that is neither a blank nor a byte order mark: files that were joined have one each. */
+static const char *start_of(const relmq__buf *line)
 {
-	input->why_ended = why;
-	input->next = EOF;
+	const char *text = line->len > 0 ? line->data : "";
+	return relmq__json_skip_blanks(text + relmq__utf8_bom(text, line->len), text + line->len);
 }
 
-static int skip(relmq__input *input)
-{
-	int c = input->next;
-	input->next_line += c == '\n';
-	input->next = read_byte(input);
-	return c;
-}
-
-static int take(relmq__input *input)
-{
-	input->len++;
-	if (input->len <= AT_ONCE_BYTES &&
-	    (input->text.len + 1 < input->text.cap || relmq__buf_reserve(&input->text, 1) != NULL))
-		input->text.data[input->text.len++] = (char) input->next;
-
-	int c = skip(input);
-	if (c == '\0')
-		give_up(input, "has a NUL byte, so it is no JSON; a record is text of at most 768 MiB");
-	else if (input->len > RECORD_MAX_BYTES)
-		give_up(input, "has a record of more than 768 MiB");
-	return c;
-}
-
-static bool in_line(const relmq__input *input)
-{
-	return input->next != EOF && input->next != '\n';
-}
-
-/* Passes over the buffered bytes of a long string that cannot end it, much quicker than take() does. */
-static void take_plain(relmq__input *input)
-{
-	const char *from = input->part + input->at - 1, *at = from, *last = input->part + input->part_len - 1;
-	input->part[input->part_len] = '\0';
-	for (;;) {
-		if (*at != '\\')
-			at += strcspn(at, "\"\\\n");
-		bool is_escape = at + 1 < last && *at == '\\' && at[1] >= ' ';
-		if (!is_escape)
-			break;
-		at += 2;
-	}
-
-	size_t len = (size_t) ((at < last ? at : last) - from);
-	input->len += len;
-	input->at += len;
-	input->next = (unsigned char) from[len];
-}
-
-static void count_syntax(relmq__input *input)
-{
-	input->syntax_len++;
-	if (input->syntax_len > SYNTAX_MAX_BYTES)
-		give_up(input, "has more than 16 MiB of blanks, brackets or other text outside strings");
-}
-
-/* Reads the rest of a JSON string whose opening quote is already read. False: the line ends first. */
-static bool take_string(relmq__input *input)
-{
-	while (in_line(input)) {
-		if (input->len > AT_ONCE_BYTES)
-			take_plain(input);
-
-		int c = take(input);
-		if (c == '"')
-			return true;
-		if (c == '\\' && in_line(input))
-			(void) take(input);
-	}
-	return false;
-}
-
-/* Reads one JSON object. An object that is never closed ends where a new line begins another object, so that each bad
- * line is reported. */
-static void take_object(relmq__input *input)
-{
-	bool value_due = false;
-	for (int64_t depth = 0; input->next != EOF;) {
-		int c = take(input);
-		count_syntax(input);
-		if (c == '"') {
-			if (!take_string(input))
-				break;
-		}
-		if (c == '\n' && input->next == '{' && !value_due)
-			break;
-
-		depth += (c == '{' || c == '[') - (c == '}' || c == ']');
-		if (depth == 0)
-			return;
-		if (!is_blank(c))
-			value_due = c == ':' || c == '[' || (c == ',' && depth > 1);
-	}
-	input->cut = input->next == EOF;
-}
-
-/* Reads text that is no JSON object, to the end of its line. A byte order mark is dropped: files that were joined have
- * one each. */
-static void take_other(relmq__input *input)
-{
-	while (in_line(input)) {
-		(void) take(input);
-		if (relmq__utf8_bom(input->text.data, input->text.len) > 0) {
-			input->text.len = input->len = 0;
-			return;
-		}
-
-		if (input->len > AT_ONCE_BYTES)
-			give_up(input, "has more than 1 MiB that is no JSON object");
-	}
-}
-
-/* Reads one record, or one bracket or comma of an array. */
-static void advance(relmq__input *input)
-{
-	if (input->next == ']' && input->last != 0) {
-		if (input->last == ',')
-			input->wrong = "a trailing comma is not allowed: remove it";
-		input->last = 0;
-		(void) skip(input);
-		return; /* `line` stays that of a trailing comma, for the error message */
-	}
-
-	input->line = input->next_line;
-	if ((input->next == '[' && input->last == 0) || (input->next == ',' && input->last == '}')) {
-		input->last = skip(input);
-	} else if (input->next == ',') {
-		input->wrong = "a comma belongs only between the items of an array: remove it";
-		(void) skip(input);
-	} else if (input->next == EOF) {
-		input->wrong = "the file ends in the middle of an array";
-		input->last = 0;
-	} else if (input->next != '{') {
-		take_other(input);
-	} else if (input->last == '}') {
-		input->wrong = "a comma is missing before this item";
-		input->last = ',';
-	} else {
-		take_object(input);
-		input->last = input->last != 0 && !input->cut ? '}' : 0;
-	}
-}
-
-/* Reads a long record again, whole, now that its length is known. The buffer gets the exact size: doubling might not
- * fit into memory. */
-static relmq_code read_whole(relmq__input *input, relmq_error *err)
+/* Reads a long line again, whole, now that its length is known. The buffer gets the exact size: doubling might not fit
+ * into memory. */
+static relmq_code read_whole(relmq__input *input, off_t from, size_t len, relmq__error *err)
 {
 	relmq__buf_free(&input->text);
-	char *all = malloc(input->len + 1);
+	char *all = malloc(len + 1);
 	if (all == NULL)
 		return relmq__fail_nomem(err);
-	input->text = (relmq__buf){ .data = all, .len = input->len, .cap = input->len + 1 };
 
-	off_t from = input->offset + (off_t) input->at - (input->next != EOF) - (off_t) input->len;
+	all[len] = '\0';
+	input->text = (relmq__buf){ .data = all, .len = len, .cap = len + 1 };
 	errno = EIO;
-	return pread(input->file, all, input->len, from) == (ssize_t) input->len ? RELMQ_OK : fail_read(input, err);
+	return pread(input->file, all, len, from) == (ssize_t) len ? RELMQ_OK : fail_read(input, err);
 }
 
-relmq_code relmq__input_next(relmq__input *input, bool *found, relmq_error *err)
+/* Reads the next line into `text`, without its end. Sets `cut` if the input ends first. */
+static relmq_code read_line(relmq__input *input, relmq__error *err)
 {
+	const off_t from = input->offset + (off_t) input->at;
+	size_t len = 0;
 	relmq__buf_reset(&input->text);
-	input->wrong = NULL;
-	input->len = input->syntax_len = 0;
-	input->cut = *found = false;
+	input->line++;
+	input->cut = true;
 
-	while (!*found && (input->next != EOF || input->last != 0)) {
-		if (is_blank(input->next))
-			(void) skip(input);
-		else
-			advance(input);
-		count_syntax(input);
-		*found = input->len > 0 || input->wrong != NULL;
+	while (input->cut && (input->at < input->part_len || fill(input))) {
+		const char *piece = input->part + input->at;
+		const char *end = memchr(piece, '\n', input->part_len - input->at);
+		size_t n = end != NULL ? (size_t) (end - piece) : input->part_len - input->at;
+		if (len < AT_ONCE_BYTES)
+			relmq__buf_add(&input->text, piece, n);
+		len += n;
+		input->at += n + (end != NULL);
+		input->cut = end == NULL;
+
+		if (input->text.failed)
+			return relmq__fail_nomem(err);
+		if (memchr(piece, '\0', n) != NULL)
+			return refuse(
+			    input, "has a NUL byte, so it is no JSON; a record is text of at most 768 MiB", err);
+		if (len > RECORD_MAX_BYTES)
+			return refuse(input, "has a record of more than 768 MiB", err);
+		if (len > AT_ONCE_BYTES && *start_of(&input->text) != '{')
+			return refuse(input, "has more than 1 MiB that is no JSON object", err);
 	}
 
 	if (input->failure.code != RELMQ_OK) {
 		*err = input->failure;
 		return err->code;
 	}
-	if (input->why_ended != NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "line %llu: %s %s: give a file that `export` has written",
-		    (unsigned long long) input->line, input->name, input->why_ended);
+	return len > input->text.len ? read_whole(input, from, len, err) : RELMQ_OK;
+}
 
-	*found = *found && !*input->stop;
-	return *found && input->len > input->text.len ? read_whole(input, err) : RELMQ_OK;
+/* jansson needs many times the memory of a text that has many values. So only the body may be long. */
+static relmq_code check_long_record(const relmq__input *input, relmq__error *err)
+{
+	static const relmq__json_step bodies[] = { { "body", sizeof("body") - 1, 0 },
+		{ "body_base64", sizeof("body_base64") - 1, 0 } };
+	char why[96], what[160];
+	if (!relmq__json_check(input->record, input->len, why, sizeof(why))) {
+		(void) snprintf(what, sizeof(what), "is no JSON: %s", why);
+		return refuse(input, what, err);
+	}
+
+	for (size_t i = 0; i < sizeof(bodies) / sizeof(bodies[0]); i++) {
+		relmq__json_value body = relmq__json_find(input->record, input->len, &bodies[i], 1);
+		if (body.kind == RELMQ__JSON_STRING && input->len - body.len <= BESIDE_MAX_BYTES)
+			return RELMQ_OK;
+	}
+	return refuse(input, "has more than 16 MiB beside a message's body", err);
+}
+
+relmq_code relmq__input_next(relmq__input *input, bool *found, relmq__error *err)
+{
+	*found = false;
+	for (size_t blanks = 0; blanks <= BESIDE_MAX_BYTES; blanks += input->text.len + 1) {
+		relmq_code code = read_line(input, err);
+		if (code != RELMQ_OK || *input->stop)
+			return code;
+
+		input->record = start_of(&input->text);
+		input->len = strlen(input->record);
+		if (input->len == 0 && input->cut)
+			return RELMQ_OK;
+		if (input->len == 0)
+			continue;
+
+		bool opens_object = strspn(input->record + 1, " \t\r") + 1 == input->len && input->record[0] == '{';
+		if (opens_object || input->record[0] == '[')
+			return relmq__fail(err, RELMQ_EINVAL, 0,
+			    "line %llu: %s must have one JSON object on each line: convert it with `jq -c %s`",
+			    (unsigned long long) input->line, input->name, opens_object ? "." : "'.[]'");
+
+		*found = true;
+		return input->len > BESIDE_MAX_BYTES ? check_long_record(input, err) : RELMQ_OK;
+	}
+	return refuse(input, "has more than 16 MiB of blank lines", err);
 }

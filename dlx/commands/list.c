@@ -108,7 +108,7 @@ static void print_end(listing *l)
 
 static int list_all(listing *l, const relmq__settings *s)
 {
-	relmq_error err;
+	relmq__error err;
 	l->walk = (relmq__walk){ .decide = list_one, .arg = l, .stop = relmq__program_catch_stop() };
 	columns[QUEUE_COLUMN].hidden = l->selected.queue != NULL || s->dlx.queue_count == 1;
 	if (!relmq__printout_open(&l->spool))

@@ -36,7 +36,7 @@ typedef struct replay_job {
 	bool yes, verbose;
 	bool refuses_risks;
 	destination direct, by_exchange; /* with --to origin, messages of both kinds may alternate */
-	relmq_error unread;              /* why a destination's facts could not be read */
+	relmq__error unread;             /* why a destination's facts could not be read */
 	uint64_t at_risk[RELMQ__RISKS];  /* messages that stay parked for each risk */
 	int64_t exceeded_ms;             /* the retention that the last message counted in `forgotten` has exceeded */
 	char unrecorded[RELMQ__QUEUE_NAME_SIZE]; /* the queue of the last RELMQ__RISK_UNRECORDED */
@@ -76,7 +76,7 @@ static int read_body(replay_job *c, const char *path)
 
 static int take_edit(replay_job *c, const relmq__args *a)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__action *action = &c->command.action;
 	relmq__edit *e = &c->edit;
 	*e = (relmq__edit){ action, relmq__args_text(a, "--edit"), .force = "--force" };
@@ -175,7 +175,7 @@ static void print_edit(const relmq__buf *what)
 
 /* Sets *db to NULL if the replay goes by the configuration alone. A database that is down may know of a changed name,
  * so that is a failure while risks are refused. */
-static relmq_code open_database(replay_job *c, relmq__db **db, relmq_error *err)
+static relmq_code open_database(replay_job *c, relmq__db **db, relmq__error *err)
 {
 	relmq__parked_rows *rows = &c->selected.rows;
 	bool is_needed = c->refuses_risks;
@@ -327,7 +327,7 @@ static void print_sum(const replay_job *c)
 		tell_of_risk(c, risk);
 }
 
-static int finish(replay_job *c, relmq_code code, const relmq_error *err)
+static int finish(replay_job *c, relmq_code code, const relmq__error *err)
 {
 	const relmq__walk *w = &c->mover.walk;
 	if (c->mover.failed.code == RELMQ_EINVAL)
@@ -359,7 +359,7 @@ static int finish(replay_job *c, relmq_code code, const relmq_error *err)
 int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 {
 	static replay_job c;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__command_action_init(&c.command, RELMQ__ACT_REPLAY, relmq__args_text(a, "--why"), a);
 	c.mover = (relmq__mover){ .choose = choose, .edited = print_edit, .meanwhile = report, .arg = &c };
 

@@ -10,13 +10,13 @@
 
 #include "base/error.h"
 
-static relmq_code fail(const relmq__safe_file *f, int error, relmq_error *err)
+static relmq_code fail(const relmq__safe_file *f, int error, relmq__error *err)
 {
 	return relmq__fail_from(
 	    err, RELMQ_EINVAL, 0, RELMQ_FROM_OS, error, "cannot write %s: %s", f->path, strerror(error));
 }
 
-relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq_error *err)
+relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq__error *err)
 {
 	*f = (relmq__safe_file){ .path = path };
 	if (access(path, F_OK) == 0)
@@ -72,7 +72,7 @@ static int sync_file(FILE *out)
 	return fsync(fileno(out)) == 0 ? 0 : errno;
 }
 
-relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq_error *err)
+relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq__error *err)
 {
 	int error = sync_file(f->out);
 	bool is_closed = fclose(f->out) == 0;

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include <relmq/error.h>
+#include "base/error.h"
 
 typedef struct relmq__safe_file {
 	FILE *out; /* the caller writes to this stream */
@@ -15,9 +15,9 @@ typedef struct relmq__safe_file {
 } relmq__safe_file;
 
 /** Borrows `path`. Fails if a file of that name exists. */
-[[nodiscard]] relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq_error *err);
+[[nodiscard]] relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq__error *err);
 /** Syncs and renames the file; also fails if an earlier write failed. Always closes and frees `f`. */
-[[nodiscard]] relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq_error *err);
+[[nodiscard]] relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq__error *err);
 /** Closes and removes the temporary file. */
 void relmq__safe_file_drop(relmq__safe_file *f);
 

@@ -123,7 +123,7 @@ bool relmq__selector_takes(relmq__selector *s, const relmq__parked *m)
 
 /* --- the walk ------------------------------------------------------------------------------- */
 
-static relmq_code count_parked(relmq__walk *w, relmq_error *err)
+static relmq_code count_parked(relmq__walk *w, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	uint64_t ready;
@@ -140,7 +140,7 @@ static relmq_code count_parked(relmq__walk *w, relmq_error *err)
 }
 
 /* Returns the database's error, or RELMQ_OK if the command can go on without the database. */
-static relmq_code database_failed(relmq__selector *s, relmq_error *err)
+static relmq_code database_failed(relmq__selector *s, relmq__error *err)
 {
 	if (!s->rows.hurried && s->offers_from && s->taken == 0)
 		(void) relmq__fit_text(
@@ -157,7 +157,7 @@ static relmq_code database_failed(relmq__selector *s, relmq_error *err)
 /* Checks that the configuration and the outbox use the same broker; `differs` gets the mismatch. With RabbitMQ in the
  * configuration, a mismatch stops only a command that sends: other commands can still save a parking queue's
  * messages. */
-static relmq_code check_broker(relmq__selector *s, relmq_error *differs, relmq_error *err)
+static relmq_code check_broker(relmq__selector *s, relmq__error *differs, relmq__error *err)
 {
 	const relmq__settings *settings = s->rows.settings;
 	if (s->no_database || (!s->from_table && s->use != RELMQ__TO_SEND))
@@ -173,7 +173,7 @@ static relmq_code check_broker(relmq__selector *s, relmq_error *differs, relmq_e
 	return settings->broker == RELMQ__BROKER_NONE || s->use == RELMQ__TO_SEND ? code : RELMQ_OK;
 }
 
-static relmq_code walk_rows(relmq__selector *s, relmq__walk *w, relmq_error *err)
+static relmq_code walk_rows(relmq__selector *s, relmq__walk *w, relmq__error *err)
 {
 	uint64_t unseen = w->there - w->seen;
 	if (!s->from_table || s->no_database || *w->stop)
@@ -187,7 +187,7 @@ static relmq_code walk_rows(relmq__selector *s, relmq__walk *w, relmq_error *err
 	return database_failed(s, err);
 }
 
-static relmq_code walk_queue(relmq__selector *s, relmq__walk *w, relmq_error *err)
+static relmq_code walk_queue(relmq__selector *s, relmq__walk *w, relmq__error *err)
 {
 	if (!s->from_queue)
 		return RELMQ_OK;
@@ -201,12 +201,12 @@ static bool is_selected(const relmq__selector *s, const char *queue)
 
 /* Walks each queue's rows in message_parked, which are older, and then its parking queue. The other queues are still
  * walked when one is missing, cannot be counted, or refuses replays. */
-static relmq_code walk_all(relmq__selector *s, relmq__walk *w, relmq_error *err)
+static relmq_code walk_all(relmq__selector *s, relmq__walk *w, relmq__error *err)
 {
 	const relmq__dlx_settings *dlx = &s->rows.settings->dlx;
 	relmq_code first = RELMQ_OK;
 	bool only_refusals = false;
-	relmq_error now;
+	relmq__error now;
 
 	for (size_t i = 0; i < 2 * dlx->queue_count; i++) {
 		w->queue = dlx->queues[i / 2].queue;
@@ -233,9 +233,9 @@ static relmq_code walk_all(relmq__selector *s, relmq__walk *w, relmq_error *err)
 	return first;
 }
 
-relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq_error *err)
+relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq__error *err)
 {
-	relmq_error differs = RELMQ_ERROR_INIT, now;
+	relmq__error differs = {}, now;
 	w->settings = &s->rows.settings->rabbitmq;
 	s->rows.damaged = 0;
 

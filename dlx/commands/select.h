@@ -34,9 +34,9 @@ typedef struct relmq__selector {
 	relmq__parked_rows rows; /* the command sets `changes` for a walk that replays or drops */
 	relmq__selector_use use;
 	bool from_queue, from_table;
-	bool no_database;     /* it has failed, and the command can do without it */
-	bool offers_from;     /* there is a broker, and the command could have been given --from */
-	relmq_error left_out; /* why message_parked could not be read, until that is printed */
+	bool no_database;      /* it has failed, and the command can do without it */
+	bool offers_from;      /* there is a broker, and the command could have been given --from */
+	relmq__error left_out; /* why message_parked could not be read, until that is printed */
 } relmq__selector;
 
 /** Takes the filters and ids from the command line. Returns the exit status, and prints the reason unless it is 0. */
@@ -58,7 +58,7 @@ bool relmq__selector_is_over(const relmq__selector *s);
 
 /** Walks the rows and then the parking queue of each selected queue, and sets w->queue. The counts add up: `there`
  *  covers all these queues, even if the walk ends early. Refusals make the call fail at the end. */
-[[nodiscard]] relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq_error *err);
+[[nodiscard]] relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq__error *err);
 /** For the walk's meanwhile(): prints the progress when a report is due. */
 void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p);
 /** After the walk: reports unseen messages, and each id that no message had. Returns the

@@ -235,7 +235,7 @@ static int tell_count(showing *s)
 
 static int show_all(showing *s)
 {
-	relmq_error err;
+	relmq__error err;
 	s->walk = (relmq__walk){ .decide = show_one, .arg = s, .stop = relmq__program_catch_stop() };
 	if (!relmq__printout_open(&s->spool))
 		return relmq__program_fail("show: out of memory");

@@ -58,8 +58,8 @@ typedef struct watch {
 	relmq__row_replay back;
 	place *places, *now;
 	size_t place_count;
-	uint64_t kept;       /* messages that this walk has left in the queue as too large */
-	relmq_error failure; /* of an INSERT into message_parked in this walk; RELMQ_OK: none */
+	uint64_t kept;        /* messages that this walk has left in the queue as too large */
+	relmq__error failure; /* of an INSERT into message_parked in this walk; RELMQ_OK: none */
 	uint64_t moved;
 } watch;
 
@@ -70,7 +70,7 @@ static bool has_broker(const watch *w)
 	return w->settings->broker != RELMQ__BROKER_NONE;
 }
 
-static void lost_database(watch *w, const relmq_error *err)
+static void lost_database(watch *w, const relmq__error *err)
 {
 	relmq__outage_failed(&w->database, err);
 	relmq__contact_lost(RELMQ__WITH_DATABASE, err->text);
@@ -78,7 +78,7 @@ static void lost_database(watch *w, const relmq_error *err)
 }
 
 /* False: try again later, unless `err` is fatal. */
-static bool open_database(watch *w, relmq_error *err)
+static bool open_database(watch *w, relmq__error *err)
 {
 	relmq__db_close_if_dropped(&w->db);
 	relmq__db_close_if_outdated(&w->db); /* a raised max_allowed_packet admits larger messages */
@@ -107,7 +107,7 @@ static bool open_database(watch *w, relmq_error *err)
 
 static bool open_broker(watch *w)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn_renew_or_close(&w->conn);
 	if (w->conn.state != NULL)
 		return true;
@@ -125,7 +125,7 @@ static bool open_broker(watch *w)
 	return false;
 }
 
-static void lost_broker(watch *w, const relmq_error *err)
+static void lost_broker(watch *w, const relmq__error *err)
 {
 	relmq__outage_failed(&w->rabbitmq, err);
 	relmq__contact_lost(RELMQ__WITH_BROKER, err->text);
@@ -135,7 +135,7 @@ static void lost_broker(watch *w, const relmq_error *err)
 /* A node that is cut off from its cluster goes on answering, with a count of 0 or with an old one. */
 static void test_node(watch *w)
 {
-	relmq_error err;
+	relmq__error err;
 	if (w->conn.state == NULL || relmq__now_ms() < w->test_node_at_ms)
 		return;
 
@@ -161,7 +161,7 @@ static void follow_host(watch *w)
 static relmq__decision move_one(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
 	watch *w = arg;
-	relmq_error err;
+	relmq__error err;
 	if (w->failure.code != RELMQ_OK)
 		return RELMQ__ENOUGH;
 
@@ -183,10 +183,10 @@ static relmq__decision move_one(void *arg, relmq__msg *msg, const relmq__parked 
 }
 
 /* message_failure has no row yet for a message that the broker itself has parked. That table must not stop the move. */
-static relmq_code commit(void *arg, relmq_error *err)
+static relmq_code commit(void *arg, relmq__error *err)
 {
 	watch *w = arg;
-	relmq_error ignored;
+	relmq__error ignored;
 
 	if (w->failure.code == RELMQ_OK)
 		(void) relmq__failure_write_moved(&w->db, &w->failures, RELMQ__FAILURE_PARKED, false, &ignored);
@@ -201,7 +201,7 @@ static relmq_code commit(void *arg, relmq_error *err)
 /* True: messages were moved, and more may be waiting. */
 static bool move(watch *w, place *p)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__walk walk = { .settings = &w->same_host.rabbitmq,
 		.queue = p->queue,
 		.decide = move_one,
@@ -239,7 +239,7 @@ static bool move(watch *w, place *p)
 /* Does the parking queue need a walk? A missing queue has its own outage, and does not delay the other queues. */
 static bool needs_walk(watch *w, place *p)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__queue_info info;
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	if (relmq__outage_wait_ms(&p->outage) > 0 || relmq__outage_wait_ms(&p->stranger) > 0)
@@ -265,7 +265,7 @@ static bool needs_walk(watch *w, place *p)
  * itself fails, the messages are moved. */
 static bool is_at_home(watch *w, place *p)
 {
-	relmq_error err;
+	relmq__error err;
 	if (p->home.queue == NULL)
 		return true;
 
@@ -282,7 +282,7 @@ static bool is_at_home(watch *w, place *p)
 /* --- the loop -------------------------------------------------------------------------------- */
 
 /* True: messages were moved. */
-static bool move_if_needed(watch *w, place *p, relmq_error *err)
+static bool move_if_needed(watch *w, place *p, relmq__error *err)
 {
 	if (!needs_walk(w, p))
 		return false;
@@ -294,7 +294,7 @@ static bool move_if_needed(watch *w, place *p, relmq_error *err)
 }
 
 /* True: messages were moved, so the next turn follows at once. */
-static bool turn(watch *w, relmq_error *err)
+static bool turn(watch *w, relmq__error *err)
 {
 	bool busy = false;
 	if (!open_database(w, err))
@@ -334,7 +334,7 @@ static int run(watch *w)
 		relmq__loop_turn();
 		relmq__conn_renew_or_close(&w->conn); /* also while no turn gets as far as the broker */
 
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		if (turn(w, &err))
 			continue;
 

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/fit.h"
 #include "base/shipped.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/fields.h"
@@ -109,17 +108,15 @@ typedef enum pass { EXISTING, ALL } pass;
 
 /* A queue that 0.7.0 has declared for native retry keeps its arguments x-delayed-retry-*. They delay only a message
  * that is nacked back into the queue, which relmq never does. The broker names them after any other difference. */
-static bool differs_only_in_delay(const relmq_error *err)
+static bool differs_only_in_delay(const relmq__error *err)
 {
-	char refusal[RELMQ__FIT_WHOLE_SIZE];
-	(void) relmq__fit_text(refusal, sizeof(refusal), "%s", err->text);
-	return strstr(refusal, "inequivalent arg 'x-delayed-retry-") != NULL;
+	return strstr(err->text, "inequivalent arg 'x-delayed-retry-") != NULL;
 }
 
 /* Declares the queue with each argument list that `enough` allows, because only a declaration shows whether the
  * arguments match. The longest is the usual one, and comes first, since the broker logs each refusal. If all are
  * refused, the refusal of the shortest is reported: it names an argument that no policy can replace. */
-static relmq_code compare(relmq__conn *c, part *a, unsigned enough, relmq_error *err)
+static relmq_code compare(relmq__conn *c, part *a, unsigned enough, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (int n = a->count; n >= 1; n--) {
@@ -135,12 +132,12 @@ static relmq_code compare(relmq__conn *c, part *a, unsigned enough, relmq_error 
 	return code;
 }
 
-relmq_code relmq__ladder_create_part(relmq__conn *c, part *a, relmq_error *err)
+relmq_code relmq__ladder_create_part(relmq__conn *c, part *a, relmq__error *err)
 {
 	return relmq__queue_create(c, a->name, (amqp_table_t){ a->count, a->entries }, err);
 }
 
-static relmq_code declare_one(relmq__conn *c, part *a, pass which, relmq_error *err)
+static relmq_code declare_one(relmq__conn *c, part *a, pass which, relmq__error *err)
 {
 	relmq__queue_info info;
 	relmq_code code = relmq__queue_inspect(c, a->name, &info, err);
@@ -154,7 +151,7 @@ static relmq_code declare_one(relmq__conn *c, part *a, pass which, relmq_error *
 static bool has_other_consumers(relmq__conn *c, const relmq__dlx_queue *q)
 {
 	part a;
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__dlx_queue other = *q;
 	other.consumers = q->consumers == RELMQ__CONSUMERS_ALL ? RELMQ__CONSUMERS_ONE : RELMQ__CONSUMERS_ALL;
 	(void) relmq__ladder_part_at(&other, relmq__conn_version(c), WORK, &a);
@@ -163,7 +160,7 @@ static bool has_other_consumers(relmq__conn *c, const relmq__dlx_queue *q)
 
 /* Rewords a refused declaration. The broker names only an argument; where the cause is known, the new text says what to
  * do. */
-static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part *a, relmq_error *err)
+static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part *a, relmq__error *err)
 {
 	const bool differs = err->native == AMQP_PRECONDITION_FAILED, all = q->consumers == RELMQ__CONSUMERS_ALL;
 
@@ -190,7 +187,7 @@ static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part 
 
 /* Declares the ladder's queues with an index from `first` to `end` - 1. */
 static relmq_code declare_parts(
-    relmq__conn *c, const relmq__dlx_queue *q, size_t first, size_t end, pass which, relmq_error *err)
+    relmq__conn *c, const relmq__dlx_queue *q, size_t first, size_t end, pass which, relmq__error *err)
 {
 	part a;
 	for (size_t i = first; i < end && relmq__ladder_part_at(q, relmq__conn_version(c), i, &a); i++)
@@ -199,7 +196,8 @@ static relmq_code declare_parts(
 	return RELMQ_OK;
 }
 
-relmq_code relmq__ladder_declare_partitions(relmq__conn *c, const relmq__dlx_queue *q, unsigned count, relmq_error *err)
+relmq_code relmq__ladder_declare_partitions(
+    relmq__conn *c, const relmq__dlx_queue *q, unsigned count, relmq__error *err)
 {
 	relmq__dlx_queue any = *q;
 	any.partitions = RELMQ__PARTITIONS_MAX;
@@ -209,7 +207,7 @@ relmq_code relmq__ladder_declare_partitions(relmq__conn *c, const relmq__dlx_que
 bool relmq__ladder_parks_itself(relmq__conn *c, const relmq__dlx_queue *q)
 {
 	part a;
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__queue_info info;
 	(void) relmq__ladder_part_at(q, relmq__conn_version(c), WORK, &a);
 
@@ -221,7 +219,7 @@ bool relmq__ladder_parks_itself(relmq__conn *c, const relmq__dlx_queue *q)
 bool relmq__ladder_is_unlimited(relmq__conn *c, const char *queue)
 {
 	part a;
-	relmq_error ignored;
+	relmq__error ignored;
 	const relmq__dlx_queue q = { .queue = (char *) queue };
 	(void) relmq__ladder_part_at(&q, RELMQ__LIMITED_SINCE, PARKING, &a);
 	return compare(c, &a, 1U << a.count, &ignored) == RELMQ_OK;
@@ -229,32 +227,32 @@ bool relmq__ladder_is_unlimited(relmq__conn *c, const char *queue)
 
 /* --- a ladder ---------------------------------------------------------------------------------- */
 
-static relmq_code declare_all(relmq__conn *c, const relmq__dlx_queue *q, pass which, relmq_error *err)
+static relmq_code declare_all(relmq__conn *c, const relmq__dlx_queue *q, pass which, relmq__error *err)
 {
 	return declare_parts(c, q, PARKING, q->work_queue == RELMQ__QUEUE_FOREIGN ? WORK : SIZE_MAX, which, err);
 }
 
-relmq_code relmq__ladder_compare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
+relmq_code relmq__ladder_compare(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err)
 {
 	return declare_all(c, q, EXISTING, err);
 }
 
-relmq_code relmq__ladder_compare_parking(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
+relmq_code relmq__ladder_compare_parking(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err)
 {
 	return declare_parts(c, q, PARKING, PARKING + 1, EXISTING, err);
 }
 
-relmq_code relmq__ladder_compare_work(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
+relmq_code relmq__ladder_compare_work(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err)
 {
 	return declare_parts(c, q, WORK, WORK + 1, EXISTING, err);
 }
 
-relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
+relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err)
 {
 	return declare_all(c, q, ALL, err);
 }
 
-relmq_code relmq__ladder_bind(relmq__conn *c, const relmq__settings *s, const relmq__dlx_queue *q, relmq_error *err)
+relmq_code relmq__ladder_bind(relmq__conn *c, const relmq__settings *s, const relmq__dlx_queue *q, relmq__error *err)
 {
 	relmq__queue_info info;
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
@@ -273,7 +271,7 @@ relmq_code relmq__ladder_bind(relmq__conn *c, const relmq__settings *s, const re
 
 /* --- existence -------------------------------------------------------------------------------- */
 
-relmq_code relmq__ladder_find(relmq__conn *c, const char *queue, relmq__queue_info *info, relmq_error *err)
+relmq_code relmq__ladder_find(relmq__conn *c, const char *queue, relmq__queue_info *info, relmq__error *err)
 {
 	relmq_code code = relmq__queue_inspect(c, queue, info, err);
 	if (code != RELMQ_OK && err->native == AMQP_NOT_FOUND)
@@ -282,7 +280,7 @@ relmq_code relmq__ladder_find(relmq__conn *c, const char *queue, relmq__queue_in
 	return code;
 }
 
-static relmq_code find_work(relmq__conn *c, const relmq__dlx_queue *q, relmq__queue_info *info, relmq_error *err)
+static relmq_code find_work(relmq__conn *c, const relmq__dlx_queue *q, relmq__queue_info *info, relmq__error *err)
 {
 	relmq_code code = relmq__ladder_find(c, q->queue, info, err);
 	if (code != RELMQ_OK && err->native == AMQP_NOT_FOUND && q->work_queue == RELMQ__QUEUE_FOREIGN)
@@ -292,7 +290,7 @@ static relmq_code find_work(relmq__conn *c, const relmq__dlx_queue *q, relmq__qu
 	return code;
 }
 
-relmq_code relmq__ladder_check(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
+relmq_code relmq__ladder_check(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq__queue_info info;

@@ -32,27 +32,27 @@ typedef struct relmq__ladder_part {
  *  `version` (relmq__conn_version()). False after the last queue. */
 bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t index, relmq__ladder_part *a);
 /** Creates a part that is missing, with the errors of relmq__queue_create(). */
-[[nodiscard]] relmq_code relmq__ladder_create_part(relmq__conn *c, relmq__ladder_part *a, relmq_error *err);
+[[nodiscard]] relmq_code relmq__ladder_create_part(relmq__conn *c, relmq__ladder_part *a, relmq__error *err);
 /** Declares the parking queue, the work queue and its configured partitions in this order, so the work
  *  queue never exists without its parking queue. Harmless when the queues exist as wanted.
  *  @retval RELMQ_EBROKER native 406: a queue exists with other arguments (the text names which)
  *  @retval RELMQ_ECONFIG native 406: the same, because of `consumers` or `partitions` (the text says what to do) */
-[[nodiscard]] relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
+[[nodiscard]] relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err);
 /** Call after relmq__ladder_declare(): makes the bindings that consumer.queues names for the work queue. A foreign
  *  queue that is missing gets none. */
 [[nodiscard]] relmq_code relmq__ladder_bind(
-    relmq__conn *c, const relmq__settings *s, const relmq__dlx_queue *q, relmq_error *err);
+    relmq__conn *c, const relmq__settings *s, const relmq__dlx_queue *q, relmq__error *err);
 /** Declares the first `count` partitions, whatever is configured. Their arguments make them safe without a policy.
  *  @retval RELMQ_ECONFIG native 406: another queue has such a name, and must not be used
  *  @retval RELMQ_EBROKER native 403: the account lacks a right */
 [[nodiscard]] relmq_code relmq__ladder_declare_partitions(
-    relmq__conn *c, const relmq__dlx_queue *q, unsigned count, relmq_error *err);
+    relmq__conn *c, const relmq__dlx_queue *q, unsigned count, relmq__error *err);
 /** Declares only the queues that exist, so that a difference shows before any queue is made.
  *  @retval RELMQ_EBROKER native 406, as for relmq__ladder_declare() */
-[[nodiscard]] relmq_code relmq__ladder_compare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
+[[nodiscard]] relmq_code relmq__ladder_compare(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err);
 /** Two parts of relmq__ladder_compare(): the parking queue; the work queue without its partitions. */
-[[nodiscard]] relmq_code relmq__ladder_compare_parking(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
-[[nodiscard]] relmq_code relmq__ladder_compare_work(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
+[[nodiscard]] relmq_code relmq__ladder_compare_parking(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err);
+[[nodiscard]] relmq_code relmq__ladder_compare_work(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err);
 /** Do the work queue's arguments send dead letters to the parking queue? Then no policy can lose a rejected message.
  *  Also false when the account may not find out. */
 bool relmq__ladder_parks_itself(relmq__conn *c, const relmq__dlx_queue *q);
@@ -62,9 +62,9 @@ bool relmq__ladder_is_unlimited(relmq__conn *c, const char *queue);
 /** Inspects a queue that must exist. `err` is required.
  *  @retval RELMQ_EBROKER native 404: the queue is missing; the text says what to do */
 [[nodiscard]] relmq_code relmq__ladder_find(
-    relmq__conn *c, const char *queue, relmq__queue_info *info, relmq_error *err);
+    relmq__conn *c, const char *queue, relmq__queue_info *info, relmq__error *err);
 /** Do the work queue and the parking queue exist? Fails as relmq__ladder_find() does. */
-[[nodiscard]] relmq_code relmq__ladder_check(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
+[[nodiscard]] relmq_code relmq__ladder_check(relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err);
 
 /** Addresses the message to the parking queue, and sets its headers: the attempt, the reason, the work queue and the
  *  first destination. False: out of memory. */

@@ -16,14 +16,14 @@ enum {
 
 static const char connection_name[] = "relmq check of a node";
 
-relmq_code relmq__majority_fail(const relmq__conn *c, relmq_error *err)
+relmq_code relmq__majority_fail(const relmq__conn *c, relmq__error *err)
 {
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, AMQP_STATUS_TIMEOUT,
 	    "rabbitmq %s seems to be cut off from its cluster: see `rabbitmqctl cluster_status` there", c->hosts.text);
 }
 
 /* Opens a connection to the host that comes `offset` places after that of `beside` in the list. */
-static relmq_code open_beside(relmq__conn *c, const relmq__conn *beside, size_t offset, relmq_error *err)
+static relmq_code open_beside(relmq__conn *c, const relmq__conn *beside, size_t offset, relmq__error *err)
 {
 	relmq__hosts_return(&c->hosts, beside->hosts.at + offset);
 	return relmq__conn_open(c, beside->settings, connection_name, err);
@@ -37,7 +37,7 @@ static void name_probe(const char *queue, char name[RELMQ__QUEUE_NAME_SIZE])
 	(void) snprintf(name, RELMQ__QUEUE_NAME_SIZE, "%.230s.relmq-home.none", queue);
 }
 
-relmq_code relmq__majority_probe(const char *queue, relmq__conn *c, relmq_error *err)
+relmq_code relmq__majority_probe(const char *queue, relmq__conn *c, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	name_probe(queue, name);
@@ -49,7 +49,7 @@ relmq_code relmq__majority_probe(const char *queue, relmq__conn *c, relmq_error 
 /* The broker refuses at once, so a probe that gets no answer was allowed. */
 static void try_probe(relmq__majority *m, const relmq__conn *beside)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn c = { 0 };
 	if (open_beside(&c, beside, 0, &err) != RELMQ_OK)
 		return;
@@ -71,7 +71,7 @@ bool relmq__majority_may_probe(relmq__majority *m, const relmq__conn *c)
 	return m->probe == RELMQ__PROBE_ALLOWED;
 }
 
-relmq_code relmq__majority_send_probe(const relmq__majority *m, relmq__conn *c, relmq_error *err)
+relmq_code relmq__majority_send_probe(const relmq__majority *m, relmq__conn *c, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	name_probe(m->queue, name);
@@ -93,7 +93,7 @@ typedef enum verdict {
 	NOT_KNOWN /* the connection has failed */
 } verdict;
 
-static verdict verdict_of(const relmq_error *err)
+static verdict verdict_of(const relmq__error *err)
 {
 	if (err->native == AMQP_ACCESS_REFUSED)
 		return IS_DENIED;
@@ -103,7 +103,7 @@ static verdict verdict_of(const relmq_error *err)
 /* Only an empty queue is asked, because a message that is taken and given back counts as delivered once more. */
 static verdict ask(relmq__conn *c, const char *queue)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__queue_info info;
 
 	if (relmq__queue_inspect(c, queue, &info, &err) != RELMQ_OK)
@@ -124,7 +124,7 @@ static void close_after(relmq__conn *c, verdict v)
 
 static verdict ask_host(const relmq__conn *beside, size_t offset, const char *queue)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn c = { 0 };
 	if (open_beside(&c, beside, offset, &err) != RELMQ_OK)
 		return NOT_KNOWN;
@@ -142,7 +142,7 @@ static void skip_queue(relmq__majority *m)
 /* Asks the first queue that is fit through the host of `beside`, and leaves its name in `name`. */
 static verdict ask_any(relmq__majority *m, const relmq__conn *beside, char name[RELMQ__QUEUE_NAME_SIZE])
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn c = { 0 };
 	verdict v = NOT_KNOWN;
 	unsigned denials = 0;
@@ -175,7 +175,7 @@ static bool answers_elsewhere(const relmq__conn *c, const char *queue)
 	return false;
 }
 
-relmq_code relmq__majority_compare(relmq__majority *m, const relmq__conn *c, relmq_error *err)
+relmq_code relmq__majority_compare(relmq__majority *m, const relmq__conn *c, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	bool has_probe = m->probe == RELMQ__PROBE_ALLOWED && relmq__conn_version(c) >= ONLY_KHEPRI;
@@ -194,7 +194,7 @@ relmq_code relmq__majority_compare(relmq__majority *m, const relmq__conn *c, rel
 	return ask_host(c, 0, name) == IS_SILENT ? relmq__majority_fail(c, err) : RELMQ_OK;
 }
 
-relmq_code relmq__majority_test(relmq__majority *m, relmq__conn *c, relmq_error *err)
+relmq_code relmq__majority_test(relmq__majority *m, relmq__conn *c, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	if (m->probe != RELMQ__PROBE_DENIED && !relmq__conn_token_has_expired(c))

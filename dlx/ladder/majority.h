@@ -29,15 +29,15 @@ typedef struct relmq__majority { /* zero at first, but for the first two members
 bool relmq__majority_may_probe(relmq__majority *m, const relmq__conn *c);
 /** Sends the probe that is named after `queue`, and waits for its answer until connect_timeout. After a failure other
  *  than 403, close `c`. */
-[[nodiscard]] relmq_code relmq__majority_probe(const char *queue, relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__majority_probe(const char *queue, relmq__conn *c, relmq__error *err);
 /** Sends the probe, and does not wait. The answer is exchange.delete-ok. */
-[[nodiscard]] relmq_code relmq__majority_send_probe(const relmq__majority *m, relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__majority_send_probe(const relmq__majority *m, relmq__conn *c, relmq__error *err);
 /** Makes the comparison for the host of `c`, unless the probe is enough or there is no other host. Uses connections of
  *  its own, and blocks for a few seconds if the queue does not answer. Fails only if the host is cut off. */
-[[nodiscard]] relmq_code relmq__majority_compare(relmq__majority *m, const relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__majority_compare(relmq__majority *m, const relmq__conn *c, relmq__error *err);
 /** Both tests, for a connection without a consumer. Waits for the probe's answer. After a failure, close `c`. */
-[[nodiscard]] relmq_code relmq__majority_test(relmq__majority *m, relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__majority_test(relmq__majority *m, relmq__conn *c, relmq__error *err);
 /** The error for a connection whose node has failed a test. */
-relmq_code relmq__majority_fail(const relmq__conn *c, relmq_error *err);
+relmq_code relmq__majority_fail(const relmq__conn *c, relmq__error *err);
 
 #endif

@@ -26,7 +26,7 @@ typedef struct parked_search {
 	const relmq__action *action;
 	relmq__risk_facts facts;        /* empty for a drop */
 	uint64_t at_risk[RELMQ__RISKS]; /* counts the chosen messages */
-	relmq_error edit;               /* why the edit cannot be made */
+	relmq__error edit;              /* why the edit cannot be made */
 } parked_search;
 
 /* Tries the edit on a copy of the message, so that a preview refuses what the run would refuse. */
@@ -64,9 +64,9 @@ static void choose_one(void *arg, const char *queue, const relmq__found *m)
 		try_edit(c, m);
 }
 
-static relmq_code check_broker(const relmq__catalog *catalog, relmq__db *db, relmq_error *err)
+static relmq_code check_broker(const relmq__catalog *catalog, relmq__db *db, relmq__error *err)
 {
-	relmq_error why;
+	relmq__error why;
 	relmq_code code = relmq__resend_check(relmq__catalog_settings(catalog), db, &why);
 	if (code == RELMQ_ECONFIG)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", why.text);
@@ -76,7 +76,7 @@ static relmq_code check_broker(const relmq__catalog *catalog, relmq__db *db, rel
 }
 
 /* The page cannot overrule this refusal, because the effects must first be checked outside relmq. */
-static relmq_code check_risks(const parked_search *c, relmq_error *err)
+static relmq_code check_risks(const parked_search *c, relmq__error *err)
 {
 	for (relmq__risk risk = RELMQ__RISK_FORGOTTEN; risk < RELMQ__RISKS; risk++)
 		if (c->at_risk[risk] > 0)
@@ -86,11 +86,11 @@ static relmq_code check_risks(const parked_search *c, relmq_error *err)
 }
 
 relmq_code relmq__catalog_choose(
-    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
+    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err)
 {
 	const relmq__settings *settings = relmq__catalog_settings(catalog);
 	bool edits = a->kind == RELMQ__ACT_EDIT;
-	parked_search c = { selection, a, .edit = RELMQ_ERROR_INIT };
+	parked_search c = { selection, a, .edit = {} };
 	relmq__search s = { a->queue, .handles = a->items, .handle_count = a->item_count, .whole = edits,
 		.found = choose_one, .arg = &c };
 	if (a->queue == NULL || (edits && (a->item_count != 1 || a->body == NULL)))
@@ -157,7 +157,7 @@ static void copy_stop(void *arg)
 	a->stop = relmq__catalog_is_stopped(a->catalog);
 }
 
-static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, size_t count, relmq_error *err)
+static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, size_t count, relmq__error *err)
 {
 	relmq__walk *w = &a->mover.walk;
 	size_t rows = 0;
@@ -176,7 +176,7 @@ static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, si
 	return code == RELMQ_OK && a->left > 0 && !w->enough ? relmq__walk_run(w, err) : code;
 }
 
-relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
+relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err)
 {
 	const relmq__action *action = r->action;
 	const relmq__edit edit = edit_of(action);

@@ -74,7 +74,7 @@ static int largest_first(const void *a, const void *b)
 	return strcmp(x->reason, y->reason);
 }
 
-relmq_code relmq__catalog_browse(relmq__catalog *c, relmq__db *db, relmq__browse *b, relmq_error *err)
+relmq_code relmq__catalog_browse(relmq__catalog *c, relmq__db *db, relmq__browse *b, relmq__error *err)
 {
 	tally *t = calloc(1, sizeof(*t));
 	if (t == NULL)
@@ -117,7 +117,7 @@ static void open_first(void *arg, const char *queue, const relmq__found *m)
 }
 
 relmq_code relmq__catalog_open(relmq__catalog *c, relmq__db *db, const char *queue, uint64_t handle, const char *msg_id,
-    relmq__opened *out, relmq_error *err)
+    relmq__opened *out, relmq__error *err)
 {
 	relmq__search s = { .queue = queue, .handles = &handle, .whole = true, .found = open_first, .arg = out };
 	*out = (relmq__opened){ 0 };
@@ -141,7 +141,7 @@ void relmq__opened_free(relmq__opened *o)
 	relmq__buf_free(&o->body);
 }
 
-relmq_code relmq__edit_line(relmq__buf *line, const relmq__action *a, const char *source, relmq_error *err)
+relmq_code relmq__edit_line(relmq__buf *line, const relmq__action *a, const char *source, relmq__error *err)
 {
 	char why[200];
 	const char *queue;
@@ -164,7 +164,7 @@ relmq_code relmq__edit_line(relmq__buf *line, const relmq__action *a, const char
 /* --- the record ------------------------------------------------------------------------------- */
 
 relmq_code relmq__touched_each(relmq__db *db, uint64_t action_id, size_t limit,
-    void (*fn)(void *arg, const relmq__touched *t), void *arg, relmq_error *err)
+    void (*fn)(void *arg, const relmq__touched *t), void *arg, relmq__error *err)
 {
 	char why[200];
 	relmq__buf sql = { 0 };

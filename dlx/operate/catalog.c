@@ -158,7 +158,7 @@ static void offer_row(const run *r, MYSQL_ROW row, const unsigned long *lengths)
 		r->search->found(r->search->arg, queue->queue, &m);
 }
 
-static relmq_code search_table(run *r, relmq_error *err)
+static relmq_code search_table(run *r, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -206,7 +206,7 @@ static void offer_copied(void *arg, const relmq__found *m)
 static void while_copying(void *arg)
 {
 	run *r = arg;
-	relmq_error unread;
+	relmq__error unread;
 	r->stop = relmq__catalog_is_stopped(r->catalog);
 	if (relmq__now_ms() - r->db->used_ms > PING_MS)
 		(void) relmq__db_runf(r->db, NULL, &unread, "DO 1");
@@ -219,7 +219,7 @@ static bool is_listed_unlimited(const relmq__rabbitmq_settings *broker, const ch
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq__management api;
-	relmq_error unread;
+	relmq__error unread;
 	json_t *entry = NULL;
 	if (broker->management_url[0] == '\0')
 		return false;
@@ -240,7 +240,7 @@ static bool is_listed_unlimited(const relmq__rabbitmq_settings *broker, const ch
 
 static void copy_queue(run *r, cached_queue *s)
 {
-	relmq_error err;
+	relmq__error err;
 	const relmq__walk careful = { &r->catalog->settings->rabbitmq, r->queue, .meanwhile = while_copying, .arg = r,
 		.stop = &r->stop, .limit = RELMQ__LIMIT_REFUSE };
 	relmq__walk w = careful;
@@ -271,7 +271,7 @@ static void copy_queue(run *r, cached_queue *s)
 
 /* Copies the parking queue again if its copy is outdated. That happens under the queue's lock, because a walk beside an
  * action would hide messages from the action. */
-static relmq_code renew(run *r, cached_queue *s, relmq_error *err)
+static relmq_code renew(run *r, cached_queue *s, relmq__error *err)
 {
 	uint64_t last_touch;
 	bool mine = false;
@@ -293,7 +293,7 @@ static relmq_code renew(run *r, cached_queue *s, relmq_error *err)
 	return code;
 }
 
-static relmq_code search_queue(run *r, cached_queue *s, relmq_error *err)
+static relmq_code search_queue(run *r, cached_queue *s, relmq__error *err)
 {
 	(void) pthread_mutex_lock(&s->mutex);
 	relmq_code code = renew(r, s, err);
@@ -315,7 +315,7 @@ static relmq_code search_queue(run *r, cached_queue *s, relmq_error *err)
 void relmq__catalog_removed(relmq__catalog *c, relmq__db *db, const char *queue, uint64_t last_touch,
     const relmq__idset *handles, uint64_t count)
 {
-	relmq_error unread;
+	relmq__error unread;
 	cached_queue *s = &c->cached[relmq__settings_dlx(c->settings, queue) - c->settings->dlx.queues];
 
 	(void) pthread_mutex_lock(&s->mutex);
@@ -329,7 +329,7 @@ void relmq__catalog_removed(relmq__catalog *c, relmq__db *db, const char *queue,
 	(void) pthread_mutex_unlock(&s->mutex);
 }
 
-relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search *s, relmq_error *err)
+relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search *s, relmq__error *err)
 {
 	const relmq__dlx_settings *dlx = &c->settings->dlx;
 	run r = { c, db, .search = s, .no_broker = c->settings->broker == RELMQ__BROKER_NONE };

@@ -24,7 +24,7 @@ typedef struct relmq__search {
 
 /** First the rows, then queue by queue.
  *  @retval RELMQ_EINVAL the queue is not configured */
-[[nodiscard]] relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search *s, relmq__error *err);
 /** Keeps a queue's copy in use after an action that has removed exactly these messages (relmq__copy_remove()). Call
  *  under the queue's lock. `last_touch` is the relmq__selection_last_touch() from before the action. */
 void relmq__catalog_removed(relmq__catalog *c, relmq__db *db, const char *queue, uint64_t last_touch,

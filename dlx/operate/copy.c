@@ -27,7 +27,7 @@ uint64_t relmq__found_group(const char *reason)
 	return relmq__hash(folded, strlen(folded)) | 1;
 }
 
-static relmq_code fail_file(relmq_error *err)
+static relmq_code fail_file(relmq__error *err)
 {
 	return relmq__fail_from(err, RELMQ_EINTERNAL, 0, RELMQ_FROM_OS, errno,
 	    "no copy can be kept in $TMPDIR or /var/tmp: %s", strerror(errno));
@@ -100,7 +100,7 @@ static void on_meanwhile(void *arg)
 	c->meanwhile(c->arg);
 }
 
-relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq_error *err)
+relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq__error *err)
 {
 	relmq__copy_free(c);
 
@@ -126,7 +126,7 @@ relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq_error *e
 }
 
 relmq_code relmq__copy_each(
-    relmq__queue_copy *c, void (*fn)(void *arg, const relmq__found *m), void *arg, relmq_error *err)
+    relmq__queue_copy *c, void (*fn)(void *arg, const relmq__found *m), void *arg, relmq__error *err)
 {
 	if (c->file != NULL) {
 		if (fseek(c->file, 0, SEEK_SET) != 0)
@@ -177,7 +177,7 @@ static void remove_one(void *arg, const relmq__found *m)
 
 bool relmq__copy_remove(relmq__queue_copy *c, const relmq__idset *handles, uint64_t count)
 {
-	relmq_error unread;
+	relmq__error unread;
 	if (count == 0 || c->file == NULL)
 		return count == 0;
 

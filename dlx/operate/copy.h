@@ -43,10 +43,10 @@ uint64_t relmq__found_group(const char *reason);
 
 /** Replaces the copy by a new copy of the parking queue of w->queue. Of w's functions only meanwhile() is called. After
  *  a failure of the broker, the copy has what was read. */
-[[nodiscard]] relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq_error *err);
+[[nodiscard]] relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq__error *err);
 /** Calls `fn` for each message, in the queue's order. */
 [[nodiscard]] relmq_code relmq__copy_each(
-    relmq__queue_copy *c, void (*fn)(void *arg, const relmq__found *m), void *arg, relmq_error *err);
+    relmq__queue_copy *c, void (*fn)(void *arg, const relmq__found *m), void *arg, relmq__error *err);
 /** Removes the first `count` messages that have one of these handles. False: the copy is of no further use. */
 bool relmq__copy_remove(relmq__queue_copy *c, const relmq__idset *handles, uint64_t count);
 void relmq__copy_free(relmq__queue_copy *c);

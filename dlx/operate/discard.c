@@ -18,7 +18,7 @@ static void meanwhile(void *arg)
 }
 
 relmq_code relmq__discard_parked(
-    const relmq__rabbitmq_settings *broker, const char *queue, relmq__discarder *s, relmq_error *err)
+    const relmq__rabbitmq_settings *broker, const char *queue, relmq__discarder *s, relmq__error *err)
 {
 	relmq__walk w = { broker, queue, decide, .meanwhile = meanwhile, .arg = s, .stop = s->stop,
 		.limit = RELMQ__LIMIT_RENEW };

@@ -3,13 +3,14 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #include "base/error.h"
-#include "base/fit.h"
 #include "base/minmax.h"
 #include "base/utf8.h"
 #include "dlx/ladder/ladder.h"
@@ -26,10 +27,6 @@ enum {
 
 /* --- the new body ---------------------------------------------------------------------------- */
 
-enum { RELMQ__BODY_WHY_SIZE = 160 };
-
-typedef enum format { BYTES, TEXT, JSON } format; /* TEXT and JSON are in UTF-8 */
-
 static bool ends_with(amqp_bytes_t b, const char *end)
 {
 	return b.len >= strlen(end) && memcmp((const char *) b.bytes + b.len - strlen(end), end, strlen(end)) == 0;
@@ -41,19 +38,13 @@ static amqp_bytes_t without_bom(amqp_bytes_t b)
 	return bom > 0 ? (amqp_bytes_t){ b.len - bom, (char *) b.bytes + bom } : b;
 }
 
-/* Text in UTF-8, or in a character set of one byte. */
-static bool is_plain(amqp_bytes_t b)
+static bool is_text(amqp_bytes_t b)
 {
 	const unsigned char *c = b.bytes;
 	for (size_t i = 0; i < b.len; i++)
 		if (c[i] < ' ' && !isspace(c[i]))
 			return false;
-	return true;
-}
-
-static bool is_text(amqp_bytes_t b)
-{
-	return is_plain(b) && relmq__utf8_ok(b.bytes, b.len);
+	return relmq__utf8_ok(b.bytes, b.len);
 }
 
 /* The first byte that is no white space, or 0. */
@@ -63,117 +54,58 @@ static char first_of(amqp_bytes_t b)
 	return (char) (at < start + b.len ? *at : '\0');
 }
 
-static bool is_compressed(const relmq__msg *m)
+/* A body is often parked because it is broken JSON, so without a content type a leading brace is enough. */
+static bool is_json(const relmq__msg *m)
 {
-	amqp_bytes_t rest = relmq__encoding_of(m);
-	return relmq__encoding_next(&rest) != NULL;
-}
+	char type[256] = "", why[96];
+	amqp_bytes_t given = m->props.content_type;
+	if ((m->props._flags & AMQP_BASIC_CONTENT_TYPE_FLAG) != 0 && given.len > 0)
+		(void) snprintf(type, sizeof(type), "%.*s", (int) given.len, (const char *) given.bytes);
+	type[strcspn(type, "; \t")] = '\0';
+	if (fnmatch("*[/+]json", type, FNM_CASEFOLD) == 0)
+		return true;
 
-/* Copies the message's content type, in lower case. */
-static void read_type(const relmq__msg *m, char type[256])
-{
-	amqp_bytes_t b =
-	    (m->props._flags & AMQP_BASIC_CONTENT_TYPE_FLAG) != 0 ? m->props.content_type : amqp_empty_bytes;
-	size_t n = 0;
-	for (; n < b.len && n < 255; n++)
-		type[n] = (char) tolower(((const unsigned char *) b.bytes)[n]);
-	type[n] = '\0';
-}
-
-/* The format that a new body must have, judged by the content type and the decompressed `old` body. A body is often
- * parked because it is broken JSON, so without a content type a leading brace is enough for JSON. */
-static format format_of(const relmq__msg *m, amqp_bytes_t old)
-{
-	char type[256], why[96];
-	read_type(m, type);
-	const char *charset = strstr(type, "charset=");
-	if (charset != NULL && strstr(charset, "utf-8") == NULL && strstr(charset, "utf8") == NULL)
-		return BYTES;
-
-	const amqp_bytes_t name = { strcspn(type, "; \t"), type };
-	if (ends_with(name, "/json") || ends_with(name, "+json"))
-		return JSON;
-
-	old = without_bom(old);
-	if (!is_text(old))
-		return BYTES;
-
-	bool unnamed = name.len == 0 || ends_with(name, "/octet-stream");
+	amqp_bytes_t old = without_bom(m->body);
 	char first = first_of(old);
-	bool was_json = (first == '{' || first == '[') && relmq__json_check(old.bytes, old.len, why, sizeof(why));
-	if (was_json || (unnamed && first == '{'))
-		return JSON;
-	return old.len > 0 || strncmp(type, "text/", strlen("text/")) == 0 ? TEXT : BYTES;
+	bool is_untyped = type[0] == '\0' || strcasecmp(type, "application/octet-stream") == 0;
+	if (is_untyped && first == '{')
+		return true;
+	return (first == '{' || first == '[') && relmq__json_check(old.bytes, old.len, why, sizeof(why));
 }
 
 /* The file without what editors add to a text: a final line end and a byte order mark. Binary data stays whole. */
-static amqp_bytes_t body_trim(const relmq__msg *m, amqp_bytes_t file)
+static amqp_bytes_t without_additions(const relmq__msg *m, amqp_bytes_t file)
 {
-	format f = is_compressed(m) ? BYTES : format_of(m, m->body);
-	if (!is_plain(file) || (f == BYTES && !is_plain(m->body)))
+	bool json = is_json(m);
+	if (!is_text(file) || (!json && !is_text(m->body)))
 		return file;
+
 	if (ends_with(file, "\n") && !ends_with(m->body, "\n"))
 		file.len -= ends_with(file, "\r\n") ? 2 : 1;
-	return f == JSON || relmq__utf8_bom(m->body.bytes, m->body.len) == 0 ? without_bom(file) : file;
+	return json || relmq__utf8_bom(m->body.bytes, m->body.len) == 0 ? without_bom(file) : file;
 }
 
-static bool refuse(char why[RELMQ__BODY_WHY_SIZE], const char *what, const char *detail, const char *end)
+static relmq_code check_body(const relmq__edit *e, const relmq__msg *m, amqp_bytes_t body, relmq__error *err)
 {
-	(void) relmq__fit_text(why, RELMQ__BODY_WHY_SIZE, "%s%s%s", what, detail, end);
-	return false;
-}
+	char why[128], syntax[96];
+	amqp_bytes_t encodings = relmq__encoding_of(m);
+	const char *compression = relmq__encoding_next(&encodings);
+	const char *other = body.len > 0 ? relmq__utf8_other_encoding(body.bytes, body.len) : NULL;
 
-static bool has_format(format f, amqp_bytes_t body, char why[RELMQ__BODY_WHY_SIZE])
-{
-	char syntax[96];
-	if (body.len == 0 || (f != BYTES && is_text(body) && first_of(without_bom(body)) == '\0'))
-		return refuse(why, "is empty", "", "");
-	if (f == BYTES)
-		return true;
-
-	const char *other = relmq__utf8_other_encoding(body.bytes, body.len);
-	if (other != NULL)
-		return refuse(why, "is ", other, " text: save it as UTF-8");
-	if (!relmq__utf8_ok(body.bytes, body.len))
-		return refuse(why, "is no UTF-8 text: save it as UTF-8", "", "");
-	if (f == JSON && !relmq__json_check(body.bytes, body.len, syntax, sizeof(syntax)))
-		return refuse(why, "is no JSON (", syntax, ")");
-	return true;
-}
-
-/* Is `body` compressed as the message's content encoding says, with fitting contents? An encoding that relmq cannot
- * decompress is taken on trust, unless the body is plain text. */
-static bool compressed_fits(const relmq__msg *m, amqp_bytes_t body, char why[RELMQ__BODY_WHY_SIZE])
-{
-	relmq__buf old_room = { 0 }, new_room = { 0 };
-	relmq__msg edited = *m;
-	amqp_bytes_t rest = relmq__encoding_of(m), old = amqp_empty_bytes, decompressed = amqp_empty_bytes;
-	const char *name = relmq__encoding_next(&rest);
-	bool readable =
-	    (strcmp(name, "gzip") == 0 || strcmp(name, "deflate") == 0) && relmq__encoding_next(&rest) == NULL;
-
-	if (is_text(body) && !is_text(m->body))
-		return refuse(why, "is not compressed, but the message's content encoding is ", name, ": compress it");
-	if (!readable)
-		return true;
-
-	edited.body = body;
-	const char *wrong = relmq__encoding_decompress(&edited, &new_room, &decompressed);
-	if (relmq__encoding_decompress(m, &old_room, &old) != NULL)
-		old = amqp_empty_bytes;
-	bool fits = wrong != NULL ? refuse(why, wrong, " as ", name) : has_format(format_of(m, old), decompressed, why);
-
-	relmq__buf_free(&old_room);
-	relmq__buf_free(&new_room);
-	return fits;
-}
-
-/* False: `body` is empty, or not what the message's properties and its old body call for. `why` then continues a
- * sentence that begins with the file's name. */
-static bool body_fits(const relmq__msg *m, amqp_bytes_t body, char why[RELMQ__BODY_WHY_SIZE])
-{
-	return body.len > 0 && is_compressed(m) ? compressed_fits(m, body, why)
-	                                        : has_format(format_of(m, m->body), body, why);
+	if (compression != NULL)
+		(void) snprintf(why, sizeof(why),
+		    "cannot be checked, because the message is compressed: compress it with %s too", compression);
+	else if (other != NULL)
+		(void) snprintf(why, sizeof(why), "is %s text: save it as UTF-8", other);
+	else if (!is_text(body))
+		(void) snprintf(why, sizeof(why), "is no UTF-8 text: save it as UTF-8");
+	else if (first_of(without_bom(body)) == '\0')
+		(void) snprintf(why, sizeof(why), "is empty");
+	else if (is_json(m) && !relmq__json_check(body.bytes, body.len, syntax, sizeof(syntax)))
+		(void) snprintf(why, sizeof(why), "is no JSON (%s)", syntax);
+	else
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_EINVAL, 0, "%s %s; %s sends it anyway", e->source, why, e->force);
 }
 
 /* --- what is asked for ----------------------------------------------------------------------- */
@@ -186,7 +118,7 @@ static const char *split(const char *header, char name[256])
 	return header[n] == '=' ? header + n + 1 : NULL;
 }
 
-relmq_code relmq__edit_check(const relmq__edit *e, relmq_error *err)
+relmq_code relmq__edit_check(const relmq__edit *e, relmq__error *err)
 {
 	for (int i = 0; i < e->header_count; i++) {
 		char name[256];
@@ -264,24 +196,16 @@ static void add_header(relmq__buf *out, const char *name, const amqp_field_value
 
 /* --- changing -------------------------------------------------------------------------------- */
 
-/* The last bytes of a long path, so that an error text has room for the reason. */
-static const char *file_end(const char *path)
+static relmq_code edit_body(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq__error *err)
 {
-	enum { SHOWN = 70 };
-	return strlen(path) > SHOWN ? path + strlen(path) - SHOWN : path;
-}
-
-static relmq_code edit_body(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err)
-{
-	char why[RELMQ__BODY_WHY_SIZE];
 	amqp_bytes_t given = { e->action->body_len, (void *) (uintptr_t) e->action->body };
-	amqp_bytes_t old = m->body, body = body_trim(m, given);
+	amqp_bytes_t old = m->body, body = without_additions(m, given);
 	if (relmq__bytes_equal(body, old))
 		return RELMQ_OK;
 
-	if (!e->action->forced && !body_fits(m, body, why))
-		return relmq__fail(
-		    err, RELMQ_EINVAL, 0, "%s %s; %s sends it anyway", file_end(e->source), why, e->force);
+	relmq_code code = e->action->forced ? RELMQ_OK : check_body(e, m, body, err);
+	if (code != RELMQ_OK)
+		return code;
 
 	add_difference(what, old.bytes, old.len, body.bytes, body.len);
 	return relmq__msg_set_body(m, body.len > 0 ? body.bytes : "", body.len) ? RELMQ_OK : relmq__fail_nomem(err);
@@ -315,7 +239,7 @@ static bool convert(const amqp_field_value_t *old, const char *text, amqp_field_
 	return end != NULL && end != text && *end == '\0' && errno == 0;
 }
 
-static relmq_code edit_header(relmq__msg *m, const char *header, relmq__buf *what, relmq_error *err)
+static relmq_code edit_header(relmq__msg *m, const char *header, relmq__buf *what, relmq__error *err)
 {
 	char name[256];
 	const char *const names[] = { name };
@@ -369,7 +293,7 @@ static bool note(relmq__msg *m, const relmq__buf *what)
 	return ok;
 }
 
-relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err)
+relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq__error *err)
 {
 	const relmq__action *a = e->action;
 	add_author(what, a->who);

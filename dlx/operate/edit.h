@@ -4,6 +4,7 @@
 #define RELMQ_DLX_OPERATE_EDIT_H
 
 #include "base/buf.h"
+#include "base/error.h"
 #include "mq/message.h"
 #include "records/actions/action.h"
 #include "records/message/envelope.h"
@@ -19,10 +20,10 @@ typedef struct relmq__edit {
 } relmq__edit;
 
 /** @retval RELMQ_EINVAL a header's name is one that relmq writes */
-[[nodiscard]] relmq_code relmq__edit_check(const relmq__edit *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__edit_check(const relmq__edit *e, relmq__error *err);
 
 /** Changes the message. `what` gets the line that the header records.
  *  @retval RELMQ_EINVAL the edit changes nothing, the body is refused (edit.c), or a value does not fit its header */
-[[nodiscard]] relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err);
+[[nodiscard]] relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq__error *err);
 
 #endif

@@ -29,7 +29,7 @@ static bool check_record(relmq__mover *m, bool goes_on)
 static void enter_queue(relmq__mover *m)
 {
 	relmq__record *r = m->record;
-	relmq_error unread;
+	relmq__error unread;
 	bool mine;
 	if (r->required || r->subject == m->walk.queue)
 		return;
@@ -115,7 +115,7 @@ static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *w
 	return decision;
 }
 
-static relmq_code save(void *arg, relmq_error *err)
+static relmq_code save(void *arg, relmq__error *err)
 {
 	relmq__mover *m = arg;
 	relmq_code code = m->save != NULL ? m->save(m->arg, err) : RELMQ_OK;
@@ -168,7 +168,7 @@ void relmq__mover_init(
 	m->walk.stop = stop;
 }
 
-relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq_error *err)
+relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq__error *err)
 {
 	m->record->done = m->walk.replayed + m->walk.dropped;
 	if (!drops(m))

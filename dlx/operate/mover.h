@@ -14,7 +14,7 @@
 typedef struct relmq__mover {
 	/* Set by the owner. The functions are those of a walk; all but the first may be NULL. */
 	relmq__decision (*choose)(void *arg, relmq__msg *msg, const relmq__parked *what);
-	relmq_code (*save)(void *arg, relmq_error *err);
+	relmq_code (*save)(void *arg, relmq__error *err);
 	void (*meanwhile)(void *arg);
 	void (*edited)(const relmq__buf *what);
 	void *arg;
@@ -22,7 +22,7 @@ typedef struct relmq__mover {
 	bool dry;                /* a dry run: tries the edit, and moves nothing */
 	relmq__walk walk;        /* the owner sets its `to` and `rate` */
 	/* results */
-	relmq_error failed; /* an edit that could not be made, or what relmq__record_check() says */
+	relmq__error failed; /* an edit that could not be made, or what relmq__record_check() says */
 	relmq__failure_updates failures;
 	/* private */
 	relmq__record *record;
@@ -37,7 +37,7 @@ void relmq__mover_init(
     relmq__mover *m, const relmq__settings *s, relmq__record *record, const volatile sig_atomic_t *stop);
 /** Call after the walks, with their code. Writes the rest of the record. Returns the code of m->failed if that is set,
  *  else `code`. */
-[[nodiscard]] relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq_error *err);
+[[nodiscard]] relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq__error *err);
 void relmq__mover_free(relmq__mover *m);
 
 #endif

@@ -60,7 +60,7 @@ typedef struct relmq__browse {
 
 /** Blocks while a parking queue is copied: some seconds for 100,000 messages. A queue that cannot be read gives a note.
  *  @retval RELMQ_EINVAL the queue is not configured */
-[[nodiscard]] relmq_code relmq__catalog_browse(relmq__catalog *c, relmq__db *db, relmq__browse *b, relmq_error *err);
+[[nodiscard]] relmq_code relmq__catalog_browse(relmq__catalog *c, relmq__db *db, relmq__browse *b, relmq__error *err);
 
 typedef struct relmq__opened {
 	relmq__parked_entry entry;
@@ -71,24 +71,24 @@ typedef struct relmq__opened {
 /** The message with this handle, or with handle 0 the first with `msg_id`. `queue` may be NULL. Free `out` in any case.
  *  @retval RELMQ_EINVAL no such message is parked */
 [[nodiscard]] relmq_code relmq__catalog_open(relmq__catalog *c, relmq__db *db, const char *queue, uint64_t handle,
-    const char *msg_id, relmq__opened *out, relmq_error *err);
+    const char *msg_id, relmq__opened *out, relmq__error *err);
 void relmq__opened_free(relmq__opened *o);
 /** Replaces a line of an export by the message that a replay with the edit `a` would send. `source` names the body.
  *  @retval RELMQ_EINVAL such a replay would be refused */
 [[nodiscard]] relmq_code relmq__edit_line(
-    relmq__buf *line, const relmq__action *a, const char *source, relmq_error *err);
+    relmq__buf *line, const relmq__action *a, const char *source, relmq__error *err);
 
 /** Calls `fn` for the first `limit` messages in the record of an action, with the body before an edit or a drop, and
  *  after an edit. `fn` must not use the session. */
 [[nodiscard]] relmq_code relmq__touched_each(relmq__db *db, uint64_t action_id, size_t limit,
-    void (*fn)(void *arg, const relmq__touched *t), void *arg, relmq_error *err);
+    void (*fn)(void *arg, const relmq__touched *t), void *arg, relmq__error *err);
 
 /** Finds the messages of a replay, an edit or a drop, and gives them to `selection`. */
 [[nodiscard]] relmq_code relmq__catalog_choose(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err);
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err);
 /** Runs the record's action on the messages that `selection` has chosen. Counts them in r->done. */
 [[nodiscard]] relmq_code relmq__catalog_act(
-    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err);
+    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err);
 
 typedef struct relmq__waiting_queue { /* where the messages of a work queue wait */
 	const relmq__settings *settings;
@@ -105,10 +105,10 @@ typedef struct relmq__waiting_queue { /* where the messages of a work queue wait
  *  have gone, or that a consumer may have. A row's `handle` is its position, and its `size` that of its list's first
  *  row. Sorts `chosen`. */
 [[nodiscard]] relmq_code relmq__waiting_change(
-    const relmq__waiting_queue *q, relmq__record *r, relmq__chosen *chosen, size_t count, relmq_error *err);
+    const relmq__waiting_queue *q, relmq__record *r, relmq__chosen *chosen, size_t count, relmq__error *err);
 /** Reads a waiting message, without its entry. Free `out` in any case. RELMQ_EINVAL: the message has gone. */
 [[nodiscard]] relmq_code relmq__waiting_open(
-    const relmq__waiting_queue *q, relmq__chosen c, relmq__opened *out, relmq_error *err);
+    const relmq__waiting_queue *q, relmq__chosen c, relmq__opened *out, relmq__error *err);
 
 typedef struct relmq__discarder {
 	/** Called once for each message. True drops it, and no copy is saved. */
@@ -121,7 +121,7 @@ typedef struct relmq__discarder {
 /** Reads the parking queue of `queue`, if it exists. The messages that stay keep their order.
  *  @retval RELMQ_EBROKER also if another reader may have held messages back */
 [[nodiscard]] relmq_code relmq__discard_parked(
-    const relmq__rabbitmq_settings *broker, const char *queue, relmq__discarder *s, relmq_error *err);
+    const relmq__rabbitmq_settings *broker, const char *queue, relmq__discarder *s, relmq__error *err);
 
 /** Moves the messages of a queue that is retired, with their ids and with their attempts reset. */
 typedef struct relmq__transfer {
@@ -136,12 +136,13 @@ typedef struct relmq__transfer {
 	relmq__buf ids;                  /* private: of the batch in flight; the caller frees it */
 } relmq__transfer;
 
-[[nodiscard]] relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_error *err);
+[[nodiscard]] relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq__error *err);
 /** Gives the waiting rows of message_parked to the work queue `to`. Does not count them. Call also if there are none,
  *  for the sent rows of the messages that stay in message_deferred under a shared name. */
-[[nodiscard]] relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const char *to, relmq_error *err);
+[[nodiscard]] relmq_code relmq__transfer_parked(
+    relmq__transfer *t, const char *from, const char *to, relmq__error *err);
 /** Moves as many messages as the queue `from` has at the start. `parks`: both queues are parking queues. */
 [[nodiscard]] relmq_code relmq__transfer_queue(
-    relmq__transfer *t, const char *from, const char *to, bool parks, relmq_error *err);
+    relmq__transfer *t, const char *from, const char *to, bool parks, relmq__error *err);
 
 #endif

@@ -17,7 +17,7 @@
  * handler, the consumer gives a new key to a replay that is for another step. After a change, it keeps the old key.
  * The subquery reads all ids of the queue, but only if a parked message was called under another once_per. */
 static relmq_code read_shared_keys(
-    relmq__idset *ids, relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err)
+    relmq__idset *ids, relmq__db *db, const relmq__consumer_queue *entry, relmq__error *err)
 {
 	bool chooses_keys = entry->once_per != NULL && relmq__handler_kind_is_external(entry->handler.kind);
 	MYSQL_RES *rows = NULL;
@@ -45,7 +45,7 @@ static relmq_code read_shared_keys(
 /* The configured retention says nothing of a queue that is not in consumer.queues. So if that queue's consumers have
  * recorded none, its inbox is trusted only back to its oldest id. */
 static relmq_code prove_queue(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
-    const relmq__queue_rows *rows, const char *queue, relmq_error *err)
+    const relmq__queue_rows *rows, const char *queue, relmq__error *err)
 {
 	if (relmq__settings_consumed(s, queue) != NULL)
 		return RELMQ_OK;
@@ -70,7 +70,7 @@ static relmq_code prove_queue(relmq__risk_facts *facts, relmq__db *db, const rel
 
 /* facts->kept.recorded tells only of the queues that have a row, so `queue` is checked in any case. */
 static relmq_code prove_reached_queues(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
-    const char *queue, bool reaches_others, relmq_error *err)
+    const char *queue, bool reaches_others, relmq__error *err)
 {
 	relmq__queue_rows rows;
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
@@ -86,7 +86,7 @@ static relmq_code prove_reached_queues(relmq__risk_facts *facts, relmq__db *db, 
 }
 
 relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s, const char *queue,
-    bool reaches_others, relmq_error *err)
+    bool reaches_others, relmq__error *err)
 {
 	relmq__risk_free(facts);
 	facts->kept.ms = s->consumer.inbox_retention_ms;

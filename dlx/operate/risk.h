@@ -30,7 +30,7 @@ typedef struct relmq__risk_facts { /* zero: nothing is read yet */
  *  every queue counts. `db` may be NULL. Without it, and for tables that are missing or may not be read, only the
  *  configured retention counts. `facts` is usable after a failure too, and must then be freed. */
 [[nodiscard]] relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
-    const char *queue, bool reaches_others, relmq_error *err);
+    const char *queue, bool reaches_others, relmq__error *err);
 void relmq__risk_free(relmq__risk_facts *facts);
 
 /** `written_s` is the message's time of writing, since 1970; -1: not known. Then `parked_us` counts, which is the time

@@ -35,7 +35,7 @@ static void on_wait(void *transfer)
 	(void) transfer;
 }
 
-static relmq_code open_resend(relmq__transfer *t, relmq__resend *r, bool parks, relmq_error *err)
+static relmq_code open_resend(relmq__transfer *t, relmq__resend *r, bool parks, relmq__error *err)
 {
 	*r = (relmq__resend){
 		.settings = t->broker, .parks = parks, .arrived = on_arrival, .meanwhile = on_wait, .arg = t
@@ -47,7 +47,7 @@ static relmq_code open_resend(relmq__transfer *t, relmq__resend *r, bool parks, 
 
 /* Asks whether the inbox has the id as DONE for the old queue. The new queue may have another name in the inbox, and
  * would then run such a message again. */
-static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *found, relmq_error *err)
+static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *found, relmq__error *err)
 {
 	char name[RELMQ__INBOX_TEXT_SIZE], claim[RELMQ__INBOX_TEXT_SIZE];
 	if (!relmq__inbox_handler_name(name, t->inbox) || !relmq__inbox_handler_id(claim, id.bytes, id.len))
@@ -62,7 +62,7 @@ static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *foun
  * or any copy after `m` was written. A message that was sent anew after the drop has a later x-relmq-created-us.
  * `last_copy_us` is that time for the copies which the row of `m` has counted, or 0. */
 static relmq_code find_drop(relmq__transfer *t, const relmq__msg *m, int64_t last_copy_us, const char *to,
-    bool is_parked, int64_t *found, relmq_error *err)
+    bool is_parked, int64_t *found, relmq__error *err)
 {
 	long long created_us = relmq__msg_header_int(m, "x-relmq-created-us", 0);
 	long long written_us = relmq__max(last_copy_us, created_us);
@@ -81,7 +81,7 @@ static relmq_code find_drop(relmq__transfer *t, const relmq__msg *m, int64_t las
 /* Sends `m` to the queue `to`, unless it has had its effect or was dropped there, and takes `m`. A parked message is
  * sent whatever the inbox says: a person must see it. */
 static relmq_code send_on(
-    relmq__transfer *t, relmq__resend *r, relmq__msg *m, int64_t last_copy_us, const char *to, relmq_error *err)
+    relmq__transfer *t, relmq__resend *r, relmq__msg *m, int64_t last_copy_us, const char *to, relmq__error *err)
 {
 	int64_t done = 0;
 	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
@@ -99,7 +99,7 @@ static relmq_code send_on(
 	return code == RELMQ_OK ? relmq__resend_tick(r, err) : code;
 }
 
-static relmq_code note_moved(relmq__transfer *t, relmq_error *err)
+static relmq_code note_moved(relmq__transfer *t, relmq__error *err)
 {
 	bool notes = t->sent_to != NULL && (t->ids.len > 0 || t->ids.failed);
 	relmq_code code = notes ? relmq__outbox_note_moved(t->db, &t->ids, t->sent_to, t->heir, err) : RELMQ_OK;
@@ -107,7 +107,7 @@ static relmq_code note_moved(relmq__transfer *t, relmq_error *err)
 	return code;
 }
 
-static relmq_code confirm(relmq__transfer *t, relmq__resend *r, relmq_error *err)
+static relmq_code confirm(relmq__transfer *t, relmq__resend *r, relmq__error *err)
 {
 	relmq_code code = relmq__resend_settle(r, err);
 	if (code == RELMQ_OK && r->refused > 0)
@@ -121,7 +121,7 @@ static relmq_code confirm(relmq__transfer *t, relmq__resend *r, relmq_error *err
 enum { POSITION, PROPERTIES, HEADERS, PAYLOAD, COPIES, BORN };
 
 static relmq_code send_row(
-    relmq__transfer *t, relmq__resend *r, MYSQL_ROW row, const unsigned long *len, const char *to, relmq_error *err)
+    relmq__transfer *t, relmq__resend *r, MYSQL_ROW row, const unsigned long *len, const char *to, relmq__error *err)
 {
 	int64_t last_copy_us = 0;
 	if (relmq__field_number(row[COPIES]) > 0)
@@ -140,7 +140,7 @@ static relmq_code send_row(
 }
 
 /* Moves one batch of message_deferred to the queue `to`, and counts its rows in *count. */
-static relmq_code move_rows(relmq__transfer *t, relmq__resend *r, const char *to, size_t *count, relmq_error *err)
+static relmq_code move_rows(relmq__transfer *t, relmq__resend *r, const char *to, size_t *count, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__row_name moved[BATCH];
@@ -166,7 +166,7 @@ static relmq_code move_rows(relmq__transfer *t, relmq__resend *r, const char *to
 }
 
 /* In the new queue, the later messages of such a key would run before the parked one. */
-static relmq_code refuse_placeholders(relmq__transfer *t, relmq_error *err)
+static relmq_code refuse_placeholders(relmq__transfer *t, relmq__error *err)
 {
 	int64_t any = 0;
 	relmq_code code = relmq__db_number(t->db, 0, &any, err,
@@ -179,7 +179,7 @@ static relmq_code refuse_placeholders(relmq__transfer *t, relmq_error *err)
 	    " parked list`");
 }
 
-relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_error *err)
+relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq__error *err)
 {
 	relmq__resend r;
 	relmq_code code = refuse_placeholders(t, err);
@@ -193,7 +193,7 @@ relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_er
 	return code;
 }
 
-relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const char *to, relmq_error *err)
+relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const char *to, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	size_t count = 0;
@@ -219,7 +219,7 @@ relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const ch
 /* --- from a queue ------------------------------------------------------------------- */
 
 /* *tag stays as it is if no message comes: those of a retry tier of 0.7.0 may have expired since the count. */
-static relmq_code receive(relmq__conn *c, const char *queue, relmq__msg *m, uint64_t *tag, relmq_error *err)
+static relmq_code receive(relmq__conn *c, const char *queue, relmq__msg *m, uint64_t *tag, relmq__error *err)
 {
 	amqp_envelope_t e;
 	struct timeval wait = { .tv_sec = RELMQ_FAIL_PATIENT(RECEIVE_MS) / 1000 };
@@ -245,7 +245,7 @@ static relmq_code receive(relmq__conn *c, const char *queue, relmq__msg *m, uint
 
 /* Moves up to BATCH messages, and subtracts them from *left. *left becomes 0 if the queue is empty. */
 static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *r, const char *from, const char *to,
-    int64_t *left, relmq_error *err)
+    int64_t *left, relmq__error *err)
 {
 	uint64_t tag = 0;
 	relmq_code code = RELMQ_OK;
@@ -284,13 +284,13 @@ static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *
 }
 
 /* The consumer is cancelled first, because the broker may allow only one on a channel. */
-static relmq_code finish_acks(relmq__conn *c, const char *queue, relmq_error *err)
+static relmq_code finish_acks(relmq__conn *c, const char *queue, relmq__error *err)
 {
 	relmq_code code = relmq__queue_cancel(c, err);
 	return code == RELMQ_OK ? relmq__queue_finish_acks(c, queue, "relmq.retire", err) : code;
 }
 
-relmq_code relmq__transfer_queue(relmq__transfer *t, const char *from, const char *to, bool parks, relmq_error *err)
+relmq_code relmq__transfer_queue(relmq__transfer *t, const char *from, const char *to, bool parks, relmq__error *err)
 {
 	relmq__resend r;
 	relmq__conn c = { 0 };

@@ -68,7 +68,7 @@ static bool address_to_parking(const moving *m, relmq__msg *msg, int64_t attempt
 	return relmq__ladder_to_parking(msg, m->q->queue, (unsigned) attempts, reason);
 }
 
-static relmq_code park(moving *m, relmq__msg *msg, int64_t attempts, const char *last, relmq_error *err)
+static relmq_code park(moving *m, relmq__msg *msg, int64_t attempts, const char *last, relmq__error *err)
 {
 	if (!address_to_parking(m, msg, attempts, last))
 		return relmq__fail_nomem(err);
@@ -87,7 +87,7 @@ static void copy_out(relmq__opened *out, const relmq__msg *msg)
 /* Reads and decodes a row. *msg is NULL if the row has gone, is parked or is damaged. The caller frees *res and *msg.
  * The column IS_OPEN is 1 during a call, 0 if the message is done, and otherwise NULL. */
 static relmq_code read_row(
-    const moving *m, const relmq__chosen *c, MYSQL_RES **res, MYSQL_ROW *row, relmq__msg **msg, relmq_error *err)
+    const moving *m, const relmq__chosen *c, MYSQL_RES **res, MYSQL_ROW *row, relmq__msg **msg, relmq__error *err)
 {
 	relmq_code code = relmq__db_askf(m->q->db, res, err,
 	    "SELECT business_key, msg_id, attempts, COALESCE(reason, ''), properties, headers, payload,"
@@ -127,7 +127,7 @@ typedef struct list { /* the list whose first row the transaction has locked */
 /* Asks whether the message will hold its key: its queue has "on_park": "hold_key", and it is first in that key's
  * list. */
 static relmq_code will_hold_key(
-    const moving *m, const list *l, uint64_t position, const relmq__msg *msg, bool *holds, relmq_error *err)
+    const moving *m, const list *l, uint64_t position, const relmq__msg *msg, bool *holds, relmq__error *err)
 {
 	const relmq__consumer_queue *entry = relmq__settings_consumed(m->q->settings, m->q->queue);
 	bool is_list_of_key = relmq__bytes_are(l->name, RELMQ__WHOLE_QUEUE) ||
@@ -145,7 +145,7 @@ static relmq_code will_hold_key(
 }
 
 /* Parks the message, and leaves its row as its placeholder. */
-static relmq_code park_in_place(const moving *m, uint64_t position, MYSQL_ROW row, relmq__msg *msg, relmq_error *err)
+static relmq_code park_in_place(const moving *m, uint64_t position, MYSQL_ROW row, relmq__msg *msg, relmq__error *err)
 {
 	uint64_t parked_id = 0;
 	if (!address_to_parking(m, msg, relmq__field_number(row[ATTEMPTS]), row[REASON]))
@@ -156,7 +156,7 @@ static relmq_code park_in_place(const moving *m, uint64_t position, MYSQL_ROW ro
 }
 
 static relmq_code park_row(
-    moving *m, list *l, const relmq__chosen *c, MYSQL_ROW row, size_t key_len, relmq__msg *msg, relmq_error *err)
+    moving *m, list *l, const relmq__chosen *c, MYSQL_ROW row, size_t key_len, relmq__msg *msg, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	if (l->name.len == 0 && key_len <= sizeof(l->key)) {
@@ -182,7 +182,7 @@ static relmq_code park_row(
 }
 
 /* Retries or parks rows of one list, in the open transaction. */
-static relmq_code change_list(moving *m, const relmq__chosen *rows, size_t count, relmq_error *err)
+static relmq_code change_list(moving *m, const relmq__chosen *rows, size_t count, relmq__error *err)
 {
 	list l = { .leased = false };
 	relmq_code code = RELMQ_OK;
@@ -212,7 +212,7 @@ static relmq_code change_list(moving *m, const relmq__chosen *rows, size_t count
 
 /* Changes whole lists in one transaction, until it has BATCH rows, and counts those rows in *taken. If a list were
  * split, a consumer could run the rest of it before the next transaction. */
-static relmq_code change_batch(moving *m, const relmq__chosen *rows, size_t count, size_t *taken, relmq_error *err)
+static relmq_code change_batch(moving *m, const relmq__chosen *rows, size_t count, size_t *taken, relmq__error *err)
 {
 	relmq_code code = relmq__db_begin(m->q->db, err);
 	for (size_t end = *taken = 0; code == RELMQ_OK && end < count && end < BATCH; *taken = end) {
@@ -244,7 +244,7 @@ static int by_list(const void *a, const void *b)
 }
 
 relmq_code relmq__waiting_change(
-    const relmq__waiting_queue *q, relmq__record *r, relmq__chosen *chosen, size_t count, relmq_error *err)
+    const relmq__waiting_queue *q, relmq__record *r, relmq__chosen *chosen, size_t count, relmq__error *err)
 {
 	moving m = { q, r, .parks = r->action->kind == RELMQ__ACT_PARK, .table.db = q->db };
 	relmq_code code = RELMQ_OK;
@@ -272,7 +272,7 @@ relmq_code relmq__waiting_change(
 	return code;
 }
 
-relmq_code relmq__waiting_open(const relmq__waiting_queue *q, relmq__chosen c, relmq__opened *out, relmq_error *err)
+relmq_code relmq__waiting_open(const relmq__waiting_queue *q, relmq__chosen c, relmq__opened *out, relmq__error *err)
 {
 	moving m = { .q = q };
 	MYSQL_RES *res = NULL;

@@ -64,7 +64,7 @@ static const relmq__events events = { .deliver = on_deliver, .channel_closed = o
 
 /* --- connections ------------------------------------------------------------------------- */
 
-static relmq_code open_holder(relmq__parking *p, relmq_error *err)
+static relmq_code open_holder(relmq__parking *p, relmq__error *err)
 {
 	relmq__holder *h = calloc(1, sizeof(*h));
 	if (h == NULL || !relmq__array_extend(&p->holders, p->holder_count, sizeof(relmq__holder *))) {
@@ -81,7 +81,7 @@ static relmq_code open_holder(relmq__parking *p, relmq_error *err)
 	return code == RELMQ_OK ? relmq__conn_take_long_headers(&h->conn, err) : code;
 }
 
-relmq_code relmq__holder_first(relmq__parking *p, relmq__queue_info *info, relmq_error *err)
+relmq_code relmq__holder_first(relmq__parking *p, relmq__queue_info *info, relmq__error *err)
 {
 	relmq_code code = open_holder(p, err);
 	if (code != RELMQ_OK)
@@ -91,14 +91,14 @@ relmq_code relmq__holder_first(relmq__parking *p, relmq__queue_info *info, relmq
 	return relmq__ladder_find(&fetcher(p)->conn, p->queue, info, err);
 }
 
-relmq_code relmq__holder_expect(relmq__parking *p, uint32_t count, relmq_error *err)
+relmq_code relmq__holder_expect(relmq__parking *p, uint32_t count, relmq__error *err)
 {
 	relmq__acks_free(&fetcher(p)->acks);
 	return relmq__acks_init(&fetcher(p)->acks, (size_t) count + 1, 1) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
 /* The earlier holders need a new token too: the broker would close their connections, and requeue what they hold. */
-static relmq_code renew_holders(relmq__parking *p, relmq_error *err)
+static relmq_code renew_holders(relmq__parking *p, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < p->holder_count && code == RELMQ_OK; i++)
@@ -123,7 +123,7 @@ static size_t block_size(const relmq__parking *p)
 	return (size_t) relmq__min(size, p->left);
 }
 
-static relmq_code consume(relmq__holder *h, const char *queue, const char *name, size_t size, relmq_error *err)
+static relmq_code consume(relmq__holder *h, const char *queue, const char *name, size_t size, relmq__error *err)
 {
 	amqp_connection_state_t state = h->conn.state;
 	relmq__conn_begin(&h->conn);
@@ -135,7 +135,7 @@ static relmq_code consume(relmq__holder *h, const char *queue, const char *name,
 	return ok ? RELMQ_OK : relmq__conn_fail_reply(&h->conn, amqp_get_rpc_reply(state), queue, err);
 }
 
-static relmq_code read_frames(relmq__parking *p, relmq__holder *h, relmq_error *err)
+static relmq_code read_frames(relmq__parking *p, relmq__holder *h, relmq__error *err)
 {
 	relmq_code code = relmq__dispatch(&h->dispatcher, FRAMES, err);
 	if (code == RELMQ_OK && p->failed)
@@ -145,7 +145,7 @@ static relmq_code read_frames(relmq__parking *p, relmq__holder *h, relmq_error *
 }
 
 /* Ends early when deliveries stop: another reader may have taken messages. */
-static relmq_code receive(relmq__parking *p, size_t size, relmq_error *err)
+static relmq_code receive(relmq__parking *p, size_t size, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	int64_t moved_ms = relmq__now_ms();
@@ -163,7 +163,7 @@ static relmq_code receive(relmq__parking *p, size_t size, relmq_error *err)
 	return code;
 }
 
-static relmq_code cancel(relmq__holder *h, const char *name, relmq_error *err)
+static relmq_code cancel(relmq__holder *h, const char *name, relmq__error *err)
 {
 	relmq__conn_begin(&h->conn);
 	bool ok = amqp_basic_cancel(h->conn.state, RELMQ__CHANNEL, amqp_cstring_bytes(name)) != NULL;
@@ -174,14 +174,14 @@ static relmq_code cancel(relmq__holder *h, const char *name, relmq_error *err)
 void relmq__holder_wait_for_acks(const relmq__parking *p, relmq__holder *h)
 {
 	char name[16];
-	relmq_error ignored; /* if the wait fails, the messages are only redelivered */
+	relmq__error ignored; /* if the wait fails, the messages are only redelivered */
 	if (h->conn.state == NULL || !relmq__acks_unsure(&h->acks, relmq__now_ms()))
 		return;
 	(void) snprintf(name, sizeof(name), "relmq.%09u", h->blocks++);
 	(void) relmq__queue_finish_acks(&h->conn, p->queue, name, &ignored);
 }
 
-relmq_code relmq__holder_next(relmq__parking *p, relmq_error *err)
+relmq_code relmq__holder_next(relmq__parking *p, relmq__error *err)
 {
 	for (size_t i = 0; i < p->holder_count; i++)
 		if (p->holders[i]->acks.first == p->holders[i]->acks.end) {
@@ -195,7 +195,7 @@ relmq_code relmq__holder_next(relmq__parking *p, relmq_error *err)
 	return code;
 }
 
-static relmq_code begin_block(relmq__parking *p, size_t size, relmq_error *err)
+static relmq_code begin_block(relmq__parking *p, size_t size, relmq__error *err)
 {
 	p->count = p->next = 0;
 	if (size <= p->room)
@@ -208,7 +208,7 @@ static relmq_code begin_block(relmq__parking *p, size_t size, relmq_error *err)
 
 /* Counts the queue's messages while this session consumes. An answer without a consumer did not come from the queue's
  * leader (mq/topology.h), so the question is repeated. */
-static relmq_code count_as_consumer(relmq__parking *p, relmq__queue_info *info, relmq_error *err)
+static relmq_code count_as_consumer(relmq__parking *p, relmq__queue_info *info, relmq__error *err)
 {
 	int64_t end_ms = relmq__now_ms() + p->settings.connect_timeout_ms;
 	for (;;) {
@@ -224,7 +224,7 @@ static relmq_code count_as_consumer(relmq__parking *p, relmq__queue_info *info, 
 }
 
 /* Cancels the block's consumer, and reads the deliveries that came before the answer to the cancel. */
-static relmq_code end_block(relmq__parking *p, const char *name, relmq_error *err)
+static relmq_code end_block(relmq__parking *p, const char *name, relmq__error *err)
 {
 	relmq_code code = cancel(fetcher(p), name, err);
 	while (code == RELMQ_OK && relmq__conn_has_buffered(&fetcher(p)->conn))
@@ -233,7 +233,7 @@ static relmq_code end_block(relmq__parking *p, const char *name, relmq_error *er
 }
 
 /* Fetches one block of messages. If none came, `info` gets the queue's count. */
-static relmq_code fetch(relmq__parking *p, relmq__queue_info *info, relmq_error *err)
+static relmq_code fetch(relmq__parking *p, relmq__queue_info *info, relmq__error *err)
 {
 	char name[16];
 	size_t size = block_size(p);
@@ -256,7 +256,7 @@ static relmq_code fetch(relmq__parking *p, relmq__queue_info *info, relmq_error 
 }
 
 /* After an empty block, the count tells whether the messages are gone or the broker is slow. */
-static relmq_code fetch_some(relmq__parking *p, relmq_error *err)
+static relmq_code fetch_some(relmq__parking *p, relmq__error *err)
 {
 	int64_t end_ms = relmq__now_ms() + SILENCE_MS;
 	for (;;) {
@@ -271,7 +271,7 @@ static relmq_code fetch_some(relmq__parking *p, relmq_error *err)
 	}
 }
 
-relmq_code relmq__parking_fetch(relmq__parking *p, relmq_error *err)
+relmq_code relmq__parking_fetch(relmq__parking *p, relmq__error *err)
 {
 	if (p->left == 0 || p->next < p->count)
 		return RELMQ_OK;
@@ -282,7 +282,7 @@ relmq_code relmq__parking_fetch(relmq__parking *p, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__parking_next(relmq__parking *p, relmq__msg **msg, uint64_t *tag, relmq_error *err)
+relmq_code relmq__parking_next(relmq__parking *p, relmq__msg **msg, uint64_t *tag, relmq__error *err)
 {
 	*msg = NULL;
 	relmq_code code = relmq__parking_fetch(p, err);
@@ -305,7 +305,7 @@ void relmq__parking_done(relmq__parking *p, uint64_t tag)
 }
 
 /* The broker ignores an ack on a channel that it has closed, so incoming frames are read first. */
-static relmq_code flush(relmq__parking *p, relmq__holder *h, bool all, relmq_error *err)
+static relmq_code flush(relmq__parking *p, relmq__holder *h, bool all, relmq__error *err)
 {
 	uint64_t tag;
 	bool multiple;
@@ -323,7 +323,7 @@ static relmq_code flush(relmq__parking *p, relmq__holder *h, bool all, relmq_err
 	return RELMQ_OK;
 }
 
-relmq_code relmq__parking_flush(relmq__parking *p, bool all, relmq_error *err)
+relmq_code relmq__parking_flush(relmq__parking *p, bool all, relmq__error *err)
 {
 	relmq_code code = renew_holders(p, err);
 	for (size_t i = 0; i < p->holder_count && code == RELMQ_OK; i++)
@@ -334,7 +334,7 @@ relmq_code relmq__parking_flush(relmq__parking *p, bool all, relmq_error *err)
 
 /* --- opening and counting ------------------------------------------------------------------- */
 
-static relmq_code fail_unanswered(relmq__parking *p, relmq_error *err)
+static relmq_code fail_unanswered(relmq__parking *p, relmq__error *err)
 {
 	p->lost = true;
 	relmq__conn_close(&fetcher(p)->conn, false); /* a channel that waits for its queue answers no close */
@@ -350,7 +350,7 @@ static relmq_code fail_unanswered(relmq__parking *p, relmq_error *err)
 
 /* Confirms a count of 0, by counting with a consumer of one message. If a message comes, it is the first block, and is
  * not counted in `info`. */
-static relmq_code count_again(relmq__parking *p, relmq__queue_info *info, relmq_error *err)
+static relmq_code count_again(relmq__parking *p, relmq__queue_info *info, relmq__error *err)
 {
 	char name[16];
 	(void) snprintf(name, sizeof(name), "relmq.%09u", fetcher(p)->blocks++);
@@ -374,7 +374,7 @@ static relmq_code count_again(relmq__parking *p, relmq__queue_info *info, relmq_
 }
 
 /* A queue is empty only when its leader says so and no other reader can hold messages of it. */
-static relmq_code confirm_count(relmq__parking *p, relmq__queue_info *info, relmq_error *err)
+static relmq_code confirm_count(relmq__parking *p, relmq__queue_info *info, relmq__error *err)
 {
 	int64_t end_ms = relmq__now_ms() + REQUEUE_MS;
 	relmq_code code = RELMQ_OK;
@@ -397,7 +397,7 @@ static relmq_code confirm_count(relmq__parking *p, relmq__queue_info *info, relm
 }
 
 relmq_code relmq__parking_open_queue(
-    relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *queue, relmq_error *err)
+    relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *queue, relmq__error *err)
 {
 	relmq__queue_info info;
 	memset(p, 0, sizeof(*p));
@@ -422,7 +422,7 @@ relmq_code relmq__parking_open_queue(
 }
 
 relmq_code relmq__parking_open(
-    relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *work_queue, relmq_error *err)
+    relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *work_queue, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq__ladder_parked_name(name, work_queue);
@@ -430,7 +430,7 @@ relmq_code relmq__parking_open(
 }
 
 relmq_code relmq__parking_count(
-    const relmq__rabbitmq_settings *settings, const char *queue, uint64_t *ready, relmq_error *err)
+    const relmq__rabbitmq_settings *settings, const char *queue, uint64_t *ready, relmq__error *err)
 {
 	relmq__parking p;
 	relmq_code code = relmq__parking_open_queue(&p, settings, queue, err);

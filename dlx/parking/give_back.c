@@ -16,7 +16,7 @@ static void hold_one(relmq__parking *p)
 {
 	relmq__msg *msg;
 	uint64_t tag;
-	relmq_error unread;
+	relmq__error unread;
 	if (relmq__parking_next(p, &msg, &tag, &unread) == RELMQ_OK)
 		relmq__msg_free(msg);
 }
@@ -32,7 +32,7 @@ static void hold_redelivered(relmq__parking *p)
 /* Replaces the channel, or the connection if the broker has closed a channel itself (consumer_timeout). */
 static relmq_code end_channel(const relmq__parking *p, relmq__holder *h)
 {
-	relmq_error unread;
+	relmq__error unread;
 	if (p->closed_code != 0) {
 		relmq__conn_close(&h->conn, true);
 		return relmq__conn_open_any(&h->conn, &p->settings, "relmq parked", &unread);
@@ -48,7 +48,7 @@ static relmq_code end_channel(const relmq__parking *p, relmq__holder *h)
  * find them. The wait has a bound, because another reader may take some meanwhile. */
 static void wait_until_requeued(const relmq__parking *p, relmq__holder *h, int wait_ms)
 {
-	relmq_error unread;
+	relmq__error unread;
 	relmq__queue_info info = { 0 };
 	int64_t end_ms = relmq__now_ms() + wait_ms;
 	uint64_t wanted = p->fetched - p->acked + p->left - (p->count - p->next) + p->parked_again;
@@ -90,7 +90,7 @@ static void give_back(relmq__parking *p, int wait_ms)
 /* Fetches the messages of one piece on a connection of their own, so that they can be given back together. */
 static bool hold_piece(relmq__parking *p, const relmq__piece *piece)
 {
-	relmq_error unread;
+	relmq__error unread;
 	p->left = piece->count;
 
 	if (p->fetched > 0) {
@@ -118,7 +118,7 @@ static void sort_holders(relmq__parking *p)
 /* Repairs the order after an earlier walk was killed. If another reader takes messages meanwhile, the order stays. */
 static void restore_order(relmq__parking *p, const relmq__order *order)
 {
-	relmq_error unread;
+	relmq__error unread;
 	relmq__queue_info info;
 	bool ok = relmq__holder_first(p, &info, &unread) == RELMQ_OK;
 	if (ok)

@@ -32,11 +32,11 @@ static inline relmq__holder *fetcher(const relmq__parking *p)
 }
 
 /** Opens the first connection and asks for the queue. A count of 0 in `info` is not certain. */
-relmq_code relmq__holder_first(relmq__parking *p, relmq__queue_info *info, relmq_error *err);
+relmq_code relmq__holder_first(relmq__parking *p, relmq__queue_info *info, relmq__error *err);
 /** Makes room for the acks. Call before the first delivery is read. */
-relmq_code relmq__holder_expect(relmq__parking *p, uint32_t count, relmq_error *err);
+relmq_code relmq__holder_expect(relmq__parking *p, uint32_t count, relmq__error *err);
 /** Opens one more connection, which fetches from now on. Closes the connections that no longer hold a message. */
-relmq_code relmq__holder_next(relmq__parking *p, relmq_error *err);
+relmq_code relmq__holder_next(relmq__parking *p, relmq__error *err);
 /** Blocks until the queue has handled the acks that were sent. */
 void relmq__holder_wait_for_acks(const relmq__parking *p, relmq__holder *h);
 

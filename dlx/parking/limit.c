@@ -34,7 +34,7 @@ static void on_meanwhile(void *arg)
 
 /* Publishes all messages to their parking queue again. The first goes alone, so that an alarm leaves only one message
  * in doubt. */
-static relmq_code send_all(renewal *r, relmq_error *err)
+static relmq_code send_all(renewal *r, relmq__error *err)
 {
 	relmq__parking *p = r->parking;
 	const relmq__address to = { amqp_empty_bytes, amqp_cstring_bytes(p->queue) };
@@ -56,7 +56,7 @@ static relmq_code send_all(renewal *r, relmq_error *err)
 	return code;
 }
 
-static void keep_first(relmq_error *first, relmq_code code, const relmq_error *err)
+static void keep_first(relmq__error *first, relmq_code code, const relmq__error *err)
 {
 	if (first->code == RELMQ_OK && code != RELMQ_OK)
 		*first = *err;
@@ -66,7 +66,7 @@ static void keep_first(relmq_error *first, relmq_code code, const relmq_error *e
  * half a renewal would change the order. */
 static void renew(relmq__parking *p, relmq__limit *limit)
 {
-	relmq_error err, failure = RELMQ_ERROR_INIT;
+	relmq__error err, failure = {};
 	renewal r = { .parking = p };
 	p->portion = 0;
 	r.resend = (relmq__resend){ .settings = &p->settings,
@@ -106,7 +106,7 @@ static void renew(relmq__parking *p, relmq__limit *limit)
 static bool may_be_limited(const relmq__parking *p, const char *work_queue, relmq__limit *limit)
 {
 	relmq__conn conn = { 0 };
-	relmq_error unread;
+	relmq__error unread;
 	if (p->version < RELMQ_FAIL_NUMBER("dlx.limited_since", RELMQ__LIMITED_SINCE))
 		return false;
 
@@ -126,7 +126,7 @@ static bool needs_renewal(const relmq__parking *p, const char *work_queue, relmq
 }
 
 relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *work_queue,
-    uint64_t portion, relmq__limit *limit, relmq_error *err)
+    uint64_t portion, relmq__limit *limit, relmq__error *err)
 {
 	relmq_code code = relmq__parking_open(p, settings, work_queue, err);
 	if (code != RELMQ_OK)
@@ -156,7 +156,7 @@ relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *
  * block. */
 void relmq__limit_close(relmq__parking *p, const char *work_queue, relmq__limit *limit)
 {
-	relmq_error unread;
+	relmq__error unread;
 	const relmq__rabbitmq_settings settings = p->settings;
 	bool due = false;
 	if (!p->lost && p->fetched > p->acked)

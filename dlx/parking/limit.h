@@ -21,7 +21,7 @@ enum { RELMQ__PARKING_LIMITED = 1000 }; /* `native` of the error of relmq__LIMIT
  *  queue again. That renewal logs a warning, and takes as long as a replay of the whole queue; its failure is only a
  *  warning too. Sets `limit` to IGNORE if the queue has no limit or cannot be renewed. */
 [[nodiscard]] relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *settings,
-    const char *work_queue, uint64_t portion, relmq__limit *limit, relmq_error *err);
+    const char *work_queue, uint64_t portion, relmq__limit *limit, relmq__error *err);
 /** As relmq__parking_close(). Then renews the queue if the session has met a message near the delivery limit. */
 void relmq__limit_close(relmq__parking *p, const char *work_queue, relmq__limit *limit);
 

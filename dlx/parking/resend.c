@@ -124,7 +124,7 @@ static void note_result(relmq__resend *r, sent *s, const relmq__append_item *app
 }
 
 /* After a failed append, arrived() is not called, so the messages stay parked, whether or not the COMMIT happened. */
-static relmq_code append_batch(relmq__resend *r, relmq_error *err)
+static relmq_code append_batch(relmq__resend *r, relmq__error *err)
 {
 	size_t count = r->in_flight;
 	if (count == 0)
@@ -147,7 +147,7 @@ static relmq_code append_batch(relmq__resend *r, relmq_error *err)
 }
 
 /* Refuses an id over ID_BYTES, which a row that was changed by hand may have: it would fail the whole batch. */
-static relmq_code add_to_batch(relmq__resend *r, sent *s, relmq_error *err)
+static relmq_code add_to_batch(relmq__resend *r, sent *s, relmq__error *err)
 {
 	if (s->msg->props.message_id.len > ID_BYTES) {
 		s->item.permanent = true;
@@ -165,7 +165,7 @@ static relmq_code add_to_batch(relmq__resend *r, sent *s, relmq_error *err)
 /* --- sending ------------------------------------------------------------------------------ */
 
 /* Tries each broker of the list once. */
-static relmq_code open_sender(relmq__resend *r, relmq_error *err)
+static relmq_code open_sender(relmq__resend *r, relmq__error *err)
 {
 	relmq_code code = relmq__sender_open(&r->sender, r->settings, "relmq parked replay", err);
 	for (size_t left = r->settings->host_count; code != RELMQ_OK && left > 1; left--)
@@ -173,7 +173,7 @@ static relmq_code open_sender(relmq__resend *r, relmq_error *err)
 	return code;
 }
 
-static relmq_code publish(relmq__resend *r, sent *s, relmq_error *err)
+static relmq_code publish(relmq__resend *r, sent *s, relmq__error *err)
 {
 	r->in_flight++;
 	relmq_code code = relmq__sender_publish(&r->sender, &s->item, err);
@@ -190,7 +190,7 @@ static sent *take_again(relmq__resend *r)
 	return s;
 }
 
-static relmq_code publish_again(relmq__resend *r, relmq_error *err)
+static relmq_code publish_again(relmq__resend *r, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	while (code == RELMQ_OK && r->again != NULL) {
@@ -208,7 +208,7 @@ static relmq_code publish_again(relmq__resend *r, relmq_error *err)
 }
 
 /* Takes outcomes, and sends the messages in doubt again. */
-static relmq_code tick(relmq__resend *r, relmq_error *err)
+static relmq_code tick(relmq__resend *r, relmq__error *err)
 {
 	relmq_code code = appends(r) ? append_batch(r, err) : relmq__sender_pump(&r->sender, err);
 	if (code == RELMQ_OK)
@@ -218,7 +218,7 @@ static relmq_code tick(relmq__resend *r, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__resend_tick(relmq__resend *r, relmq_error *err)
+relmq_code relmq__resend_tick(relmq__resend *r, relmq__error *err)
 {
 	bool due = (appends(r) || relmq__sender_is_open(&r->sender)) && relmq__now_ms() - r->tended_ms >= TICK_MS;
 	return due ? tick(r, err) : RELMQ_OK;
@@ -240,7 +240,7 @@ static bool may_go(relmq__resend *r, const sent *s)
 	return has_room && relmq__rate_take(&r->rate, relmq__now_us());
 }
 
-static relmq_code send_in_turn(relmq__resend *r, sent *s, relmq_error *err)
+static relmq_code send_in_turn(relmq__resend *r, sent *s, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	while (code == RELMQ_OK && !stopped(r) && !relmq__idset_has(&r->dead, s->target)) {
@@ -256,7 +256,7 @@ static relmq_code send_in_turn(relmq__resend *r, sent *s, relmq_error *err)
 }
 
 relmq_code relmq__resend_one(
-    relmq__resend *r, relmq__msg *msg, uint64_t tag, const relmq__address *to, relmq_error *err)
+    relmq__resend *r, relmq__msg *msg, uint64_t tag, const relmq__address *to, relmq__error *err)
 {
 	sent *s = calloc(1, sizeof(*s));
 	bool ok = r->parks ? relmq__ladder_park_again(msg, to->routing_key)
@@ -288,7 +288,7 @@ bool relmq__resend_is_dead(const relmq__resend *r, const relmq__address *to)
 	return r->dead.count > 0 && relmq__idset_has(&r->dead, hash_of(to));
 }
 
-relmq_code relmq__resend_settle(relmq__resend *r, relmq_error *err)
+relmq_code relmq__resend_settle(relmq__resend *r, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 
@@ -319,7 +319,7 @@ void relmq__resend_through(relmq__resend *r, const relmq__settings *s, relmq__db
 		r->appender = (relmq__appender){ .db = db, .settings = s };
 }
 
-relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq_error *err)
+relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq__error *err)
 {
 	relmq__broker_row row;
 	relmq_code code = relmq__broker_row_read_alone(db, &row, err);

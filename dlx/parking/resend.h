@@ -43,7 +43,7 @@ typedef struct relmq__resend {
 	void *arg;
 	/* results */
 	uint64_t refused;
-	relmq_error refusal; /* why the first message was refused; RELMQ_OK: none was */
+	relmq__error refusal; /* why the first message was refused; RELMQ_OK: none was */
 } relmq__resend;
 
 /** Sends through the broker of the settings or, if they have none, by appending on `db`. No transaction may be open on
@@ -51,7 +51,7 @@ typedef struct relmq__resend {
 void relmq__resend_through(relmq__resend *r, const relmq__settings *s, relmq__db *db);
 /** Messages must go where the outbox's go, or no consumer may ever see them. An unreadable relmq_broker is no failure.
  *  @retval RELMQ_ECONFIG the settings say otherwise; the text says what to do */
-[[nodiscard]] relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq__error *err);
 
 bool relmq__resend_init(relmq__resend *r); /* false: out of memory */
 void relmq__resend_free(relmq__resend *r);
@@ -60,13 +60,13 @@ void relmq__resend_free(relmq__resend *r);
  *  destination has been given up, the message is neither sent nor reported.
  *  @retval RELMQ_EBROKER the connection is lost. Without a broker, the failures are those of relmq__append() */
 [[nodiscard]] relmq_code relmq__resend_one(
-    relmq__resend *r, relmq__msg *msg, uint64_t tag, const relmq__address *to, relmq_error *err);
+    relmq__resend *r, relmq__msg *msg, uint64_t tag, const relmq__address *to, relmq__error *err);
 /** Was this destination given up, after ten refusals in a row? */
 bool relmq__resend_is_dead(const relmq__resend *r, const relmq__address *to);
 /** Takes outcomes and sends heartbeats, when it is time. Call it where nothing is sent for long. */
-[[nodiscard]] relmq_code relmq__resend_tick(relmq__resend *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__resend_tick(relmq__resend *r, relmq__error *err);
 /** Waits for the outcomes of the messages in flight, also through an alarm of the broker. An alarm may last for hours,
  *  so `stop` ends that wait. After a failure nothing is in flight. */
-[[nodiscard]] relmq_code relmq__resend_settle(relmq__resend *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__resend_settle(relmq__resend *r, relmq__error *err);
 
 #endif

@@ -47,24 +47,24 @@ typedef struct relmq__parking {
  *  @retval RELMQ_EBROKER the number is not known: native 404 (no such queue), RELMQ__PARKING_BUSY,
  *          RELMQ__PARKING_UNANSWERED, or no broker */
 [[nodiscard]] relmq_code relmq__parking_count(
-    const relmq__rabbitmq_settings *settings, const char *queue, uint64_t *ready, relmq_error *err);
+    const relmq__rabbitmq_settings *settings, const char *queue, uint64_t *ready, relmq__error *err);
 
 /** Connects to the parking queue of `work_queue` and counts. Fails as relmq__parking_count() does. */
 [[nodiscard]] relmq_code relmq__parking_open(
-    relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *work_queue, relmq_error *err);
+    relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *work_queue, relmq__error *err);
 /** The same for any queue, by its own name. */
 [[nodiscard]] relmq_code relmq__parking_open_queue(
-    relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *queue, relmq_error *err);
+    relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *queue, relmq__error *err);
 /** Fetches a block if none is in memory. Blocks while the broker sends it, for at most 30 s without a delivery. */
-[[nodiscard]] relmq_code relmq__parking_fetch(relmq__parking *p, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parking_fetch(relmq__parking *p, relmq__error *err);
 /** The next of the messages that were ready at the start, or NULL after the last. The caller frees the message.
  *  Fetches when needed. */
-[[nodiscard]] relmq_code relmq__parking_next(relmq__parking *p, relmq__msg **msg, uint64_t *tag, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parking_next(relmq__parking *p, relmq__msg **msg, uint64_t *tag, relmq__error *err);
 /** The message may leave the queue. relmq__parking_flush() sends the ack. */
 void relmq__parking_done(relmq__parking *p, uint64_t tag);
 /** Sends the acks once enough have gathered, or with `all` every ack.
  *  @retval RELMQ_EBROKER native 406: the broker's consumer_timeout is over, and the unacked messages are requeued */
-[[nodiscard]] relmq_code relmq__parking_flush(relmq__parking *p, bool all, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parking_flush(relmq__parking *p, bool all, relmq__error *err);
 /** Waits until the broker has handled the acks, and gives the other messages back in their order. For that it
  *  fetches the messages that only earlier sessions have read: a few seconds for 100,000. Idempotent. */
 void relmq__parking_close(relmq__parking *p);

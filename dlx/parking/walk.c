@@ -30,7 +30,7 @@ typedef struct run {
 	bool first, at_end;
 	relmq__limit limit;
 	int64_t length_ms;
-	relmq_error lost; /* why acks can no longer be sent; RELMQ_OK: acks work */
+	relmq__error lost; /* why acks can no longer be sent; RELMQ_OK: acks work */
 } run;
 
 static bool stopped(const run *r)
@@ -65,7 +65,7 @@ static void on_meanwhile(void *arg)
 
 /* Saves the dropped messages, and then acks them. After a failure they stay parked, and the save is not repeated: a
  * second fsync() would falsely report success. */
-static relmq_code save(run *r, relmq_error *err)
+static relmq_code save(run *r, relmq__error *err)
 {
 	size_t count = r->drop_count;
 	relmq_code code = RELMQ_OK;
@@ -86,7 +86,7 @@ static relmq_code save(run *r, relmq_error *err)
 /* --- one message ---------------------------------------------------------------------------- */
 
 /* Sends the message to the walk's target, unless that is unknown or given up. Takes the message. */
-static relmq_code replay(run *r, relmq__msg *msg, const relmq__parked *what, uint64_t tag, relmq_error *err)
+static relmq_code replay(run *r, relmq__msg *msg, const relmq__parked *what, uint64_t tag, relmq__error *err)
 {
 	relmq__address to;
 	bool known = relmq__target_address(&r->walk->to, what, r->walk->queue, &to);
@@ -101,7 +101,7 @@ static relmq_code replay(run *r, relmq__msg *msg, const relmq__parked *what, uin
 
 /* Asks the walk's decide() about a message that no earlier session has decided, and acts on the answer. Takes the
  * message. */
-static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq_error *err)
+static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq__error *err)
 {
 	relmq__walk *w = r->walk;
 	relmq__parked what;
@@ -139,7 +139,7 @@ static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq_error *err
 }
 
 /* Runs until all messages were seen, or the session has lasted long enough. */
-static relmq_code decide_until(run *r, int64_t end_ms, relmq_error *err)
+static relmq_code decide_until(run *r, int64_t end_ms, relmq__error *err)
 {
 	uint64_t before = r->decided;
 	while (r->more && !stopped(r) && (r->decided == before || relmq__now_ms() < end_ms)) {
@@ -169,9 +169,9 @@ static relmq_code decide_until(run *r, int64_t end_ms, relmq_error *err)
 /* --- sessions ------------------------------------------------------------------------------- */
 
 /* Acks the confirmed and the saved messages, also after a failure. Reports the first failure. */
-static relmq_code settle(run *r, relmq_code code, relmq_error *err)
+static relmq_code settle(run *r, relmq_code code, relmq__error *err)
 {
-	relmq_error later;
+	relmq__error later;
 	relmq_code then = relmq__resend_settle(&r->resend, &later);
 	if (then == RELMQ_OK)
 		then = save(r, &later);
@@ -190,7 +190,7 @@ static relmq_code settle(run *r, relmq_code code, relmq_error *err)
 
 /* Has the broker closed the channel because its consumer_timeout is shorter than a session? A message that was replayed
  * but not yet acked then also stays parked, and this walk skips it. */
-static bool timed_out(const relmq_error *err)
+static bool timed_out(const relmq__error *err)
 {
 	return err->origin == RELMQ_FROM_AMQP && err->native == AMQP_PRECONDITION_FAILED;
 }
@@ -212,10 +212,10 @@ static void prepare_next_session(run *r, bool acks_arrived)
 	r->more = true;
 }
 
-static relmq_code session(run *r, relmq_error *err)
+static relmq_code session(run *r, relmq__error *err)
 {
 	uint64_t before = r->decided;
-	r->lost = (relmq_error) RELMQ_ERROR_INIT;
+	r->lost = (relmq__error){};
 
 	relmq_code code = relmq__limit_open(
 	    &r->parking, r->walk->settings, r->walk->queue, (uint64_t) r->walk->rate * PORTION_S, &r->limit, err);
@@ -266,7 +266,7 @@ static bool init(run *r, relmq__walk *w)
 	return relmq__resend_init(&r->resend) && relmq__decided_init(&r->known);
 }
 
-relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err)
+relmq_code relmq__walk_run(relmq__walk *w, relmq__error *err)
 {
 	run *r = calloc(1, sizeof(*r));
 	if (r == NULL)

@@ -31,7 +31,7 @@ typedef struct relmq__walk {
 	relmq__decision (*decide)(void *arg, relmq__msg *msg, const relmq__parked *what);
 	/** Makes durable what decide() has written about dropped messages. May be NULL. After a failure these
 	 *  messages stay parked and the walk ends. */
-	relmq_code (*save)(void *arg, relmq_error *err);
+	relmq_code (*save)(void *arg, relmq__error *err);
 	/** The broker has confirmed a replayed message. May be NULL. */
 	void (*arrived)(void *arg, const relmq__msg *msg);
 	/** Called between two messages, and several times a second during a wait. May be NULL. */
@@ -53,6 +53,6 @@ typedef struct relmq__walk {
 
 /** Blocks until the last message is decided and settled. After a refusal the walk goes on, and fails at the end with
  *  the first refusal's reason. A destination that refuses ten messages in a row gets no more. */
-[[nodiscard]] relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err);
+[[nodiscard]] relmq_code relmq__walk_run(relmq__walk *w, relmq__error *err);
 
 #endif

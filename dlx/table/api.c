@@ -23,7 +23,7 @@ struct relmq_parked {
 	const relmq__parked *what;
 };
 
-relmq_code relmq_dlx_open(relmq_dlx **out, const relmq_dlx_opts *opts, relmq_error *err)
+static relmq_code open_dlx(relmq_dlx **out, const relmq_dlx_opts *opts, relmq__error *err)
 {
 	relmq_dlx_opts o;
 	if (out == NULL)
@@ -47,6 +47,12 @@ relmq_code relmq_dlx_open(relmq_dlx **out, const relmq_dlx_opts *opts, relmq_err
 	x->settings.rabbitmq.heartbeat_ms = 0; /* no thread sends heartbeats while `fn` runs */
 	*out = x;
 	return RELMQ_OK;
+}
+
+relmq_code relmq_dlx_open(relmq_dlx **out, const relmq_dlx_opts *opts, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(open_dlx(out, opts, &failure), &failure, err);
 }
 
 void relmq_dlx_close(relmq_dlx *x)
@@ -112,7 +118,7 @@ static void write_counts(const relmq__walk *w, uint64_t asked, relmq_dlx_counts 
 		relmq__opts_answer(counts, &all, sizeof(all));
 }
 
-static relmq_code walk(const relmq__settings *s, relmq__walk *w, relmq_error *err)
+static relmq_code walk(const relmq__settings *s, relmq__walk *w, relmq__error *err)
 {
 	relmq__parked_rows rows = { s, .changes = true };
 	if (s->broker != RELMQ__BROKER_NONE)
@@ -132,8 +138,8 @@ static relmq_code walk(const relmq__settings *s, relmq__walk *w, relmq_error *er
 	return code;
 }
 
-relmq_code relmq_dlx_each(
-    relmq_dlx *x, const char *queue, relmq_parked_fn fn, void *arg, relmq_dlx_counts *counts, relmq_error *err)
+static relmq_code each_parked(
+    relmq_dlx *x, const char *queue, relmq_parked_fn fn, void *arg, relmq_dlx_counts *counts, relmq__error *err)
 {
 	asking a = { .x = x, .fn = fn, .arg = arg };
 	relmq__walk w = { .settings = &x->settings.rabbitmq,
@@ -142,16 +148,22 @@ relmq_code relmq_dlx_each(
 		.meanwhile = copy_stop,
 		.arg = &a,
 		.stop = &a.stop };
-	relmq_error failure = RELMQ_ERROR_INIT;
 	if (queue == NULL || queue[0] == '\0' || fn == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a work queue and a function are required");
 
 	relmq__sigpipe_hold(&a.sigpipe);
-	relmq_code code = atomic_load(&x->stop) ? RELMQ_OK : walk(&x->settings, &w, &failure);
+	relmq_code code = atomic_load(&x->stop) ? RELMQ_OK : walk(&x->settings, &w, err);
 	relmq__sigpipe_release(&a.sigpipe);
 
 	write_counts(&w, a.asked, counts);
-	return relmq__error_return(code, &failure, err);
+	return code;
+}
+
+relmq_code relmq_dlx_each(
+    relmq_dlx *x, const char *queue, relmq_parked_fn fn, void *arg, relmq_dlx_counts *counts, relmq_error *err)
+{
+	relmq__error failure = {};
+	return relmq__error_return(each_parked(x, queue, fn, arg, counts, &failure), &failure, err);
 }
 
 /* --- a message ------------------------------------------------------------------------------- */

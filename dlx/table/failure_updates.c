@@ -69,7 +69,7 @@ void relmq__failure_updates_add(relmq__failure_updates *m, amqp_bytes_t queue, c
 
 /* Marks the listed messages, except those that failed again after the command's start. That start is converted to the
  * database's clock, and comes out early, never late, so no new failure is overwritten. */
-static relmq_code move(const relmq__failure_updates *m, relmq__db *db, relmq_error *err)
+static relmq_code move(const relmq__failure_updates *m, relmq__db *db, relmq__error *err)
 {
 	char began[64];
 	int64_t clock_us = 0;
@@ -82,7 +82,7 @@ static relmq_code move(const relmq__failure_updates *m, relmq__db *db, relmq_err
 void relmq__failure_updates_write(relmq__failure_updates *m)
 {
 	relmq__db db;
-	relmq_error err;
+	relmq__error err;
 	if (m->list.count == 0)
 		return;
 

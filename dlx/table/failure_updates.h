@@ -16,7 +16,7 @@ typedef struct relmq__failure_updates {
 	relmq__buf rows; /* the listed messages for relmq__failure_write_moved(); not for a replay */
 	const relmq__settings *settings;
 	bool given_up;
-	relmq_error failure; /* why marking was given up; RELMQ_OK if only the table is missing */
+	relmq__error failure; /* why marking was given up; RELMQ_OK if only the table is missing */
 } relmq__failure_updates;
 
 /** Adds a message to `rows`, for relmq__failure_write_moved(). Without that row, a consumer would run the next copy of

@@ -13,7 +13,7 @@
 
 enum { LOCK_WAIT_S = 10, TURN_S = 3, HURRIED_CONNECT_MS = 2000, HURRIED_STATEMENT_MS = 5000 };
 
-static relmq_code lock_queue(relmq__parked_rows *p, relmq_error *err)
+static relmq_code lock_queue(relmq__parked_rows *p, relmq__error *err)
 {
 	bool mine = false;
 	relmq_code code =
@@ -24,7 +24,7 @@ static relmq_code lock_queue(relmq__parked_rows *p, relmq_error *err)
 	    "another action is at work on queue %s: try again when it has ended", p->locked);
 }
 
-relmq_code relmq__parked_rows_open(relmq__parked_rows *p, relmq_error *err)
+relmq_code relmq__parked_rows_open(relmq__parked_rows *p, relmq__error *err)
 {
 	relmq__db_close_if_dropped(&p->db);
 	if (p->db.mysql != NULL)
@@ -64,7 +64,7 @@ static void add_waiting(relmq__buf *sql, const char *queue)
 	    sql, " FROM message_parked FORCE INDEX (replay) WHERE replayed_at IS NULL AND queue = %s:bytes", queue);
 }
 
-relmq_code relmq__parked_rows_any(relmq__parked_rows *p, const char *queue, bool *any, relmq_error *err)
+relmq_code relmq__parked_rows_any(relmq__parked_rows *p, const char *queue, bool *any, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	int64_t found = 0;
@@ -93,7 +93,7 @@ static int by_id(const void *a, const void *b)
 /* Lists the ids and sizes of the queue's waiting rows. They are streamed and sorted here: a sort by the server could
  * outlast the read time-out. */
 static relmq_code list_rows(
-    relmq__parked_rows *p, const char *queue, relmq__buf *rows, uint64_t *others, relmq_error *err)
+    relmq__parked_rows *p, const char *queue, relmq__buf *rows, uint64_t *others, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -129,12 +129,12 @@ static relmq_code list_rows(
 
 /* --- the walk --------------------------------------------------------------------------------- */
 
-static relmq_code revive(void *arg, relmq_error *err)
+static relmq_code revive(void *arg, relmq__error *err)
 {
 	return relmq__parked_rows_open(arg, err);
 }
 
-relmq_code relmq__parked_rows_walk(relmq__parked_rows *p, relmq__walk *w, relmq_error *err)
+relmq_code relmq__parked_rows_walk(relmq__parked_rows *p, relmq__walk *w, relmq__error *err)
 {
 	relmq__row_source from = { p->settings, &p->db, p->changes, revive, .arg = p };
 	relmq__buf rows = { 0 };

@@ -22,13 +22,13 @@ typedef struct relmq__parked_rows {
 } relmq__parked_rows;
 
 /** Opens the session, unless it is open and the server still has it. */
-[[nodiscard]] relmq_code relmq__parked_rows_open(relmq__parked_rows *p, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parked_rows_open(relmq__parked_rows *p, relmq__error *err);
 /** Walks the rows that w->queue has now, lowest id first, and needs 16 bytes of memory for each. A walk that changes
  *  rows holds the queue's named lock until the session is closed, so that no two actions have the same row.
  *  @retval RELMQ_EDB native RELMQ__PARKING_BUSY: another action has kept that lock for some seconds */
-[[nodiscard]] relmq_code relmq__parked_rows_walk(relmq__parked_rows *p, relmq__walk *w, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parked_rows_walk(relmq__parked_rows *p, relmq__walk *w, relmq__error *err);
 /** Sets `*any` if relmq__parked_rows_walk() would read a row of `queue`. */
-[[nodiscard]] relmq_code relmq__parked_rows_any(relmq__parked_rows *p, const char *queue, bool *any, relmq_error *err);
+[[nodiscard]] relmq_code relmq__parked_rows_any(relmq__parked_rows *p, const char *queue, bool *any, relmq__error *err);
 void relmq__parked_rows_close(relmq__parked_rows *p); /* idempotent */
 
 #endif

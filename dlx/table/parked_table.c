@@ -121,7 +121,7 @@ static bool build_row(relmq__parked_table *t, const relmq__msg *msg, const char 
 	return has_digest && !row->failed && !t->properties.failed && !t->headers.failed;
 }
 
-relmq_code relmq__parked_table_add(relmq__parked_table *t, const relmq__msg *msg, const char *queue, relmq_error *err)
+relmq_code relmq__parked_table_add(relmq__parked_table *t, const relmq__msg *msg, const char *queue, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	if (!build_row(t, msg, queue))
@@ -145,7 +145,7 @@ relmq_code relmq__parked_table_add(relmq__parked_table *t, const relmq__msg *msg
 	return RELMQ_OK;
 }
 
-relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq_error *err)
+relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq__error *err)
 {
 	if (t->sql.len == 0 && !t->sql.failed)
 		return RELMQ_OK;
@@ -160,7 +160,7 @@ relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq_error *err)
 }
 
 relmq_code relmq__parked_table_insert(
-    relmq__db *db, const relmq__msg *msg, const char *queue, uint64_t placeholder, uint64_t *id, relmq_error *err)
+    relmq__db *db, const relmq__msg *msg, const char *queue, uint64_t placeholder, uint64_t *id, relmq__error *err)
 {
 	relmq__parked_table t = { .db = db, .placeholder = placeholder };
 	relmq_code code = relmq__parked_table_add(&t, msg, queue, err);
@@ -176,7 +176,7 @@ relmq_code relmq__parked_table_insert(
 	return code;
 }
 
-relmq_code relmq__parked_table_check_insert(relmq__db *db, relmq_error *err)
+relmq_code relmq__parked_table_check_insert(relmq__db *db, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO message_parked (queue, properties, headers, payload, placeholder) SELECT '', '', '', '', 0"
@@ -206,7 +206,7 @@ static relmq__row_name name_in(MYSQL_ROW row)
 }
 
 static relmq_code update_rows(
-    relmq__parked_table *t, const char *change, const relmq__row_name *names, size_t count, relmq_error *err)
+    relmq__parked_table *t, const char *change, const relmq__row_name *names, size_t count, relmq__error *err)
 {
 	join_rows(&t->sql, "UPDATE", names, count);
 	relmq__buf_adds(&t->sql, change);
@@ -217,7 +217,7 @@ static relmq_code update_rows(
 
 /* Leases the due rows for a minute, and clears their digest: a message may fail and be parked again before its replay
  * is confirmed, and then needs a new row. */
-static relmq_code lease(relmq__parked_table *t, relmq__row_name *names, size_t *count, relmq_error *err)
+static relmq_code lease(relmq__parked_table *t, relmq__row_name *names, size_t *count, relmq__error *err)
 {
 	MYSQL_RES *due = NULL;
 	size_t bytes = 0;
@@ -298,7 +298,7 @@ typedef struct damage { /* rows that a manual change has made unreadable */
 } damage;
 
 static relmq_code read_rows(relmq__parked_table *t, const char *where, const relmq__row_name *names, size_t taken,
-    relmq__parked_row *rows, size_t *count, damage *damaged, relmq_error *err)
+    relmq__parked_row *rows, size_t *count, damage *damaged, relmq__error *err)
 {
 	char why[200] = "";
 	MYSQL_RES *res = NULL;
@@ -328,7 +328,7 @@ static relmq_code read_rows(relmq__parked_table *t, const char *where, const rel
 
 /* A damaged row loses its replay_at. Otherwise the row would be due again every minute. */
 static relmq_code read_leased(relmq__parked_table *t, const relmq__row_name *names, size_t taken,
-    relmq__parked_row *rows, size_t *count, relmq_error *err)
+    relmq__parked_row *rows, size_t *count, relmq__error *err)
 {
 	damage damaged = { .effect = "not replayed" };
 	relmq_code code = read_rows(t, "", names, taken, rows, count, &damaged, err);
@@ -340,7 +340,7 @@ static relmq_code read_leased(relmq__parked_table *t, const relmq__row_name *nam
 }
 
 relmq_code relmq__parked_table_take(
-    relmq__parked_table *t, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, relmq_error *err)
+    relmq__parked_table *t, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, relmq__error *err)
 {
 	relmq__row_name names[RELMQ__TAKE_MAX];
 	size_t taken = 0;
@@ -376,7 +376,7 @@ static int by_id(const void *a, const void *b)
 }
 
 relmq_code relmq__parked_table_read(relmq__parked_table *t, const relmq__row_name *names, size_t name_count,
-    bool unleased, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, size_t *damaged, relmq_error *err)
+    bool unleased, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, size_t *damaged, relmq__error *err)
 {
 	damage found = { .effect = "left out" };
 	*count = 0;
@@ -390,7 +390,7 @@ relmq_code relmq__parked_table_read(relmq__parked_table *t, const relmq__row_nam
 /* A claim removes replay_at from rows that are due soon, so `watch` leaves them alone, and after a crash they are
  * simply parked. It clears the digest, because a replayed message may be parked again, and then needs a new row. */
 relmq_code relmq__parked_table_claim(
-    relmq__parked_table *t, const relmq__row_name *names, size_t count, bool *claimed, relmq_error *err)
+    relmq__parked_table *t, const relmq__row_name *names, size_t count, bool *claimed, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq_code code = update_rows(t,
@@ -415,7 +415,7 @@ relmq_code relmq__parked_table_claim(
 }
 
 relmq_code relmq__parked_table_delete(
-    relmq__parked_table *t, const relmq__row_name *names, size_t count, relmq_error *err)
+    relmq__parked_table *t, const relmq__row_name *names, size_t count, relmq__error *err)
 {
 	join_rows(&t->sql, "DELETE p FROM", names, count);
 	relmq_code code = relmq__db_run(t->db, &t->sql, NULL, err);
@@ -424,12 +424,12 @@ relmq_code relmq__parked_table_delete(
 }
 
 relmq_code relmq__parked_table_replayed(
-    relmq__parked_table *t, const relmq__row_name *names, size_t count, relmq_error *err)
+    relmq__parked_table *t, const relmq__row_name *names, size_t count, relmq__error *err)
 {
 	return count == 0 ? RELMQ_OK : update_rows(t, " SET p.replayed_at = NOW(6)", names, count, err);
 }
 
-relmq_code relmq__parked_table_move(relmq__db *db, const char *from, const char *to, relmq_error *err)
+relmq_code relmq__parked_table_move(relmq__db *db, const char *from, const char *to, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE message_parked SET queue = %s:bytes WHERE replayed_at IS NULL AND queue = %s:bytes", to, from);

@@ -31,7 +31,7 @@ static void build_search(relmq__buf *sql, const relmq__row_name *names, size_t c
 }
 
 /* Reads only message_parked, so that an account without a right to message_deferred can replay all other messages. */
-static relmq_code ask_for_any(relmq__db *db, const relmq__row_name *names, size_t count, bool *any, relmq_error *err)
+static relmq_code ask_for_any(relmq__db *db, const relmq__row_name *names, size_t count, bool *any, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	int64_t found = 0;
@@ -50,7 +50,7 @@ static relmq_code ask_for_any(relmq__db *db, const relmq__row_name *names, size_
 
 /* Fails with RELMQ__PARKING_BUSY if one of the lists is leased. */
 static relmq_code search(relmq__db *db, const relmq__buf *sql, const relmq__row_name *names, size_t count,
-    relmq__placeholder *found, relmq_error *err)
+    relmq__placeholder *found, relmq__error *err)
 {
 	enum { PARKED_ID, POSITION, IS_LEASED, MSG_ID };
 	MYSQL_RES *rows = NULL;
@@ -76,7 +76,7 @@ static relmq_code search(relmq__db *db, const relmq__buf *sql, const relmq__row_
 }
 
 relmq_code relmq__placeholders_find(
-    relmq__db *db, const relmq__row_name *names, size_t count, relmq__placeholder *found, relmq_error *err)
+    relmq__db *db, const relmq__row_name *names, size_t count, relmq__placeholder *found, relmq__error *err)
 {
 	bool any = false;
 	memset(found, 0, count * sizeof(*found));
@@ -99,7 +99,7 @@ relmq_code relmq__placeholders_find(
 }
 
 relmq_code relmq__placeholder_is_of(
-    relmq__db *db, const relmq__settings *s, relmq__placeholder p, const char *queue, bool *is_of, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, relmq__placeholder p, const char *queue, bool *is_of, relmq__error *err)
 {
 	const relmq__consumer_queue *entry = relmq__settings_consumed(s, queue);
 	int64_t answer = 0;
@@ -123,7 +123,7 @@ relmq_code relmq__placeholder_is_of(
 
 /* In the open transaction: gives the placeholder the contents of `msg`, or with NULL deletes it. Locks the list's first
  * row before any other, as `relmq waiting` and the key scheduler do. */
-static relmq_code change(relmq__db *db, relmq__placeholder p, const relmq__msg *msg, bool *done, relmq_error *err)
+static relmq_code change(relmq__db *db, relmq__placeholder p, const relmq__msg *msg, bool *done, relmq__error *err)
 {
 	enum { CONSUMER, KEY };
 	MYSQL_RES *rows = NULL;
@@ -162,7 +162,7 @@ static relmq_code change(relmq__db *db, relmq__placeholder p, const relmq__msg *
 }
 
 static relmq_code commit_change(
-    relmq__db *db, relmq__placeholder p, const relmq__msg *msg, bool *done, relmq_error *err)
+    relmq__db *db, relmq__placeholder p, const relmq__msg *msg, bool *done, relmq__error *err)
 {
 	unsigned tries = 0;
 	relmq_code code;
@@ -179,7 +179,7 @@ static relmq_code commit_change(
 }
 
 relmq_code relmq__placeholder_replay(
-    relmq__db *db, relmq__placeholder p, relmq__msg *msg, const char *queue, bool *done, relmq_error *err)
+    relmq__db *db, relmq__placeholder p, relmq__msg *msg, const char *queue, bool *done, relmq__error *err)
 {
 	*done = false;
 	if (!relmq__ladder_leave(msg, amqp_empty_bytes, amqp_cstring_bytes(queue)) ||
@@ -188,7 +188,7 @@ relmq_code relmq__placeholder_replay(
 	return commit_change(db, p, msg, done, err);
 }
 
-relmq_code relmq__placeholders_remove(relmq__db *db, const relmq__placeholder *all, size_t count, relmq_error *err)
+relmq_code relmq__placeholders_remove(relmq__db *db, const relmq__placeholder *all, size_t count, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++) {

@@ -18,21 +18,21 @@ typedef struct relmq__placeholder {
  *  has for a moment after it has parked the message.
  *  @retval RELMQ_EDB native RELMQ__PARKING_BUSY: a consumer still has such a key */
 [[nodiscard]] relmq_code relmq__placeholders_find(
-    relmq__db *db, const relmq__row_name *names, size_t count, relmq__placeholder *found, relmq_error *err);
+    relmq__db *db, const relmq__row_name *names, size_t count, relmq__placeholder *found, relmq__error *err);
 
 /** Asks whether the placeholder's list is one of the work queue `queue`. */
 [[nodiscard]] relmq_code relmq__placeholder_is_of(
-    relmq__db *db, const relmq__settings *s, relmq__placeholder p, const char *queue, bool *is_of, relmq_error *err);
+    relmq__db *db, const relmq__settings *s, relmq__placeholder p, const char *queue, bool *is_of, relmq__error *err);
 
 /** Puts `msg` in the placeholder's place as a replay, so that it runs before the later messages of its key. Rewrites
  *  the headers of `msg` as a replay does. *done is false if the placeholder has gone, or a consumer has its key. */
 [[nodiscard]] relmq_code relmq__placeholder_replay(
-    relmq__db *db, relmq__placeholder p, relmq__msg *msg, const char *queue, bool *done, relmq_error *err);
+    relmq__db *db, relmq__placeholder p, relmq__msg *msg, const char *queue, bool *done, relmq__error *err);
 
 /** Deletes placeholders, so that the later messages of their keys go on. Leaves out one that has gone, that stands for
  *  another row of message_parked by now, or whose key a consumer has. Call it before the parked rows are marked or
  *  deleted, so that a kill leaves no key held by a message that nobody can see. */
 [[nodiscard]] relmq_code relmq__placeholders_remove(
-    relmq__db *db, const relmq__placeholder *all, size_t count, relmq_error *err);
+    relmq__db *db, const relmq__placeholder *all, size_t count, relmq__error *err);
 
 #endif

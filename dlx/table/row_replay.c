@@ -32,7 +32,7 @@ static void on_meanwhile(void *arg)
 
 /* Marks the confirmed rows as replayed. Runs before new rows are leased: a row that is sent but not marked is sent
  * again when its lease ends. */
-static relmq_code mark_replayed(relmq__row_replay *r, relmq_error *err)
+static relmq_code mark_replayed(relmq__row_replay *r, relmq__error *err)
 {
 	relmq_code code = relmq__placeholders_remove(r->table->db, r->arrived_places, r->arrived_count, err);
 	if (code == RELMQ_OK)
@@ -63,7 +63,7 @@ static void warn_of_forgotten(const relmq__row_replay *r, const relmq__parked_ro
 		relmq__parked what;
 		if (i == 0 || strcmp(rows[i].queue, rows[i - 1].queue) != 0)
 			(void) relmq__retention_read(
-			    r->table->db, r->settings, rows[i].queue, &kept, &(relmq_error){ 0 });
+			    r->table->db, r->settings, rows[i].queue, &kept, &(relmq__error){ 0 });
 		relmq__parked_read(rows[i].msg, rows[i].queue, &what);
 		forgotten += kept.ms > 0 && what.age_s > kept.ms / 1000;
 	}
@@ -75,7 +75,8 @@ static void warn_of_forgotten(const relmq__row_replay *r, const relmq__parked_ro
 		    forgotten);
 }
 
-static relmq_code find_placeholders(relmq__row_replay *r, const relmq__parked_row *rows, size_t count, relmq_error *err)
+static relmq_code find_placeholders(
+    relmq__row_replay *r, const relmq__parked_row *rows, size_t count, relmq__error *err)
 {
 	relmq__row_name names[RELMQ__TAKE_MAX];
 	for (size_t i = 0; i < count; i++)
@@ -84,7 +85,7 @@ static relmq_code find_placeholders(relmq__row_replay *r, const relmq__parked_ro
 }
 
 /* Takes the message. One that holds its key runs in its placeholder, unless a person has given it another queue. */
-static relmq_code replay(relmq__row_replay *r, const relmq__parked_row *row, size_t index, relmq_error *err)
+static relmq_code replay(relmq__row_replay *r, const relmq__parked_row *row, size_t index, relmq__error *err)
 {
 	const relmq__address to = { amqp_empty_bytes, amqp_cstring_bytes(row->queue) };
 	relmq__placeholder *p = &r->placeholders[index];
@@ -107,9 +108,9 @@ static relmq_code replay(relmq__row_replay *r, const relmq__parked_row *row, siz
 }
 
 /* Takes the messages. After a failure, those that have not arrived are due again when their leases end. */
-static relmq_code send_rows(relmq__row_replay *r, const relmq__parked_row *rows, size_t count, relmq_error *err)
+static relmq_code send_rows(relmq__row_replay *r, const relmq__parked_row *rows, size_t count, relmq__error *err)
 {
-	relmq_error later;
+	relmq__error later;
 	relmq_code code = find_placeholders(r, rows, count, err);
 	r->sending = rows;
 	r->sending_ms = relmq__now_ms();
@@ -128,9 +129,9 @@ static relmq_code send_rows(relmq__row_replay *r, const relmq__parked_row *rows,
 }
 
 /* Uses one connection for all due rows. */
-static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t count, relmq_error *err)
+static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t count, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq_code code = RELMQ_OK;
 
 	r->give_up = 0;
@@ -165,7 +166,7 @@ static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t
 	return code;
 }
 
-relmq_code relmq__row_replay_run(relmq__row_replay *r, relmq_error *err)
+relmq_code relmq__row_replay_run(relmq__row_replay *r, relmq__error *err)
 {
 	relmq__parked_row rows[RELMQ__TAKE_MAX];
 	size_t count = 0;

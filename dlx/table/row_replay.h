@@ -28,6 +28,6 @@ typedef struct relmq__row_replay {
 
 /** Replays all due rows. If a message is refused or blocked, or the outbox uses another broker, that is logged and
  *  the row is due again in a minute. Fails when the database fails. */
-[[nodiscard]] relmq_code relmq__row_replay_run(relmq__row_replay *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__row_replay_run(relmq__row_replay *r, relmq__error *err);
 
 #endif

@@ -44,7 +44,7 @@ static bool goes_on(const run *r)
 	return !r->walk->enough && !stopped(r) && !r->dead;
 }
 
-static relmq_code revive(const run *r, relmq_error *err)
+static relmq_code revive(const run *r, relmq__error *err)
 {
 	return r->from->revive != NULL ? r->from->revive(r->from->arg, err) : RELMQ_OK;
 }
@@ -83,7 +83,7 @@ static bool await_rate(run *r)
 
 /* Replays a message in its placeholder, if it holds its key and goes back to that queue. Sets *is_over unless the
  * message must also be sent, as for the other queues of its first destination. */
-static relmq_code replay_in_place(run *r, size_t index, bool *is_over, relmq_error *err)
+static relmq_code replay_in_place(run *r, size_t index, bool *is_over, relmq__error *err)
 {
 	const row_decision *c = &r->chosen[index];
 	relmq__placeholder *p = &r->placeholders[index];
@@ -114,7 +114,7 @@ static relmq_code replay_in_place(run *r, size_t index, bool *is_over, relmq_err
 }
 
 /* Takes the message. */
-static relmq_code replay(run *r, size_t index, relmq_error *err)
+static relmq_code replay(run *r, size_t index, relmq__error *err)
 {
 	const row_decision *c = &r->chosen[index];
 	bool is_over = false;
@@ -128,7 +128,7 @@ static relmq_code replay(run *r, size_t index, relmq_error *err)
 
 /* Claims the chosen rows, sends those to be replayed, and lists those to be dropped. A row that another program has
  * taken since it was read counts as not seen. */
-static relmq_code claim_and_send(run *r, relmq_error *err)
+static relmq_code claim_and_send(run *r, relmq__error *err)
 {
 	bool claimed[RELMQ__TAKE_MAX] = { false };
 	relmq_code code = revive(r, err);
@@ -155,13 +155,13 @@ static relmq_code claim_and_send(run *r, relmq_error *err)
 }
 
 /* Marks the confirmed rows, also after a failure. */
-static relmq_code mark_replayed(run *r, relmq_code code, relmq_error *err)
+static relmq_code mark_replayed(run *r, relmq_code code, relmq__error *err)
 {
-	relmq_error later;
+	relmq__error later;
 	relmq_code settled = relmq__resend_settle(&r->resend, code == RELMQ_OK ? err : &later);
 	code = code == RELMQ_OK ? settled : code;
 
-	relmq_error *why = code == RELMQ_OK ? err : &later;
+	relmq__error *why = code == RELMQ_OK ? err : &later;
 	relmq_code marked = r->arrived_count > 0 ? revive(r, why) : RELMQ_OK;
 	if (marked == RELMQ_OK)
 		marked = relmq__placeholders_remove(r->from->db, r->arrived_places, r->arrived_count, why);
@@ -170,7 +170,7 @@ static relmq_code mark_replayed(run *r, relmq_code code, relmq_error *err)
 	return code == RELMQ_OK ? marked : code;
 }
 
-static relmq_code settle(run *r, relmq_error *err)
+static relmq_code settle(run *r, relmq__error *err)
 {
 	relmq__walk *w = r->walk;
 	if (r->chosen_count == 0)
@@ -224,7 +224,8 @@ static void decide(run *r, const relmq__parked_row *row)
 	r->chosen[r->chosen_count++] = c;
 }
 
-static relmq_code read_portion(run *r, const relmq__row_name *names, size_t name_count, size_t *count, relmq_error *err)
+static relmq_code read_portion(
+    run *r, const relmq__row_name *names, size_t name_count, size_t *count, relmq__error *err)
 {
 	size_t damaged = 0;
 	relmq_code code = revive(r, err);
@@ -239,7 +240,7 @@ static relmq_code read_portion(run *r, const relmq__row_name *names, size_t name
 	return code;
 }
 
-static relmq_code run_portion(run *r, const relmq__row_name *names, size_t name_count, relmq_error *err)
+static relmq_code run_portion(run *r, const relmq__row_name *names, size_t name_count, relmq__error *err)
 {
 	size_t count = 0;
 	relmq_code code = read_portion(r, names, name_count, &count, err);
@@ -266,7 +267,7 @@ static relmq_code run_portion(run *r, const relmq__row_name *names, size_t name_
 
 /* With a rate limit, a portion has at most one second's rows, because a crash sends the portion's confirmed rows a
  * second time. */
-static relmq_code run_portions(run *r, const relmq__chosen *rows, size_t count, relmq_error *err)
+static relmq_code run_portions(run *r, const relmq__chosen *rows, size_t count, relmq__error *err)
 {
 	int64_t rate = r->from->changes ? r->walk->rate : 0;
 	size_t most = rate > 0 && rate < RELMQ__TAKE_MAX ? (size_t) rate : RELMQ__TAKE_MAX;
@@ -287,7 +288,7 @@ static relmq_code run_portions(run *r, const relmq__chosen *rows, size_t count, 
 }
 
 relmq_code relmq__row_walk_run(
-    relmq__walk *w, relmq__row_source *from, const relmq__chosen *rows, size_t count, relmq_error *err)
+    relmq__walk *w, relmq__row_source *from, const relmq__chosen *rows, size_t count, relmq__error *err)
 {
 	run *r = calloc(1, sizeof(*r));
 	if (r == NULL)

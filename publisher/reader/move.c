@@ -88,7 +88,7 @@ static void join(mover *m, const listed *rows, size_t count, bool locking)
 	    m->adopted->row_index, m->adopted->row_id, m->listed_id);
 }
 
-static relmq_code lock_rows(mover *m, listed *rows, size_t count, relmq_error *err)
+static relmq_code lock_rows(mover *m, listed *rows, size_t count, relmq__error *err)
 {
 	MYSQL_RES *res;
 
@@ -131,7 +131,7 @@ static size_t choose(mover *m, listed *rows, size_t *count)
 	return chosen;
 }
 
-static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relmq_error *err)
+static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relmq__error *err)
 {
 	int64_t unsent = 0;
 
@@ -168,7 +168,7 @@ static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relm
 }
 
 /* Records the highest of the chosen rows. Sets *stops instead if the table gives its row ids again. */
-static relmq_code watch_ids(mover *m, const listed *rows, size_t count, bool *stops, relmq_error *err)
+static relmq_code watch_ids(mover *m, const listed *rows, size_t count, bool *stops, relmq__error *err)
 {
 	int64_t lowest = INT64_MAX;
 
@@ -189,7 +189,7 @@ static relmq_code watch_ids(mover *m, const listed *rows, size_t count, bool *st
 	return relmq__taken_ids_write(m->db, m->adopted, &m->ids, err);
 }
 
-static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error *err)
+static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq__error *err)
 {
 	int64_t ours = 0;
 	size_t chosen = 0;
@@ -228,7 +228,7 @@ static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error 
 
 /* Could a single row have caused the error? Not in SQLSTATE class 42: a missing table, column or right fails every
  * row. */
-static bool may_be_one_row(const mover *m, const relmq_error *err)
+static bool may_be_one_row(const mover *m, const relmq__error *err)
 {
 	if (m->db->mysql == NULL)
 		return false;
@@ -238,7 +238,7 @@ static bool may_be_one_row(const mover *m, const relmq_error *err)
 }
 
 /* Moves the rows in batches. A batch that the server refuses is halved until the bad row is found. */
-static relmq_code move_listed(mover *m, listed *rows, size_t total, relmq_error *err)
+static relmq_code move_listed(mover *m, listed *rows, size_t total, relmq__error *err)
 {
 	for (size_t at = 0, size = BATCH_ROWS; at < total && !m->pass->taken && !atomic_load(m->stop);) {
 		if (is_held(m, &rows[at])) {
@@ -286,7 +286,7 @@ static void learn_id_type(mover *m, const MYSQL_FIELD *id, const char *charset, 
 		    "CONVERT(CONVERT(UNHEX(j.id) USING utf8mb4) USING %s) COLLATE %s", charset, collation);
 }
 
-static relmq_code list(mover *m, MYSQL_RES **res, relmq_error *err)
+static relmq_code list(mover *m, MYSQL_RES **res, relmq__error *err)
 {
 	const relmq__adopted *adopted = m->adopted;
 	long long limit = RELMQ_FAIL_NUMBER("reader.list_rows", LIST_ROWS);
@@ -306,7 +306,7 @@ static relmq_code list(mover *m, MYSQL_RES **res, relmq_error *err)
 	return code;
 }
 
-static relmq_code list_and_move(mover *m, relmq_error *err)
+static relmq_code list_and_move(mover *m, relmq__error *err)
 {
 	enum { ID, KEY, CHARSET, COLLATION };
 	MYSQL_RES *res;
@@ -334,7 +334,7 @@ static relmq_code list_and_move(mover *m, relmq_error *err)
 /* Rows of held keys may fill a whole list, so the table is listed again without those keys. The loop ends, because each
  * repeat needs a further held key. */
 relmq_code relmq__reader_move(
-    const atomic_bool *stop, relmq__db *db, const relmq__adopted *adopted, relmq__move_result *out, relmq_error *err)
+    const atomic_bool *stop, relmq__db *db, const relmq__adopted *adopted, relmq__move_result *out, relmq__error *err)
 {
 	mover m = { .stop = stop, .db = db, .adopted = adopted, .pass = out };
 	relmq_code code;

@@ -20,15 +20,15 @@ typedef struct relmq__move_result {
 	bool taken;           /* another relay is moving rows, or the mapping is gone */
 	int64_t overhead_us;  /* time spent on listing rows and on failed batches */
 	char oldest_row[256]; /* id of the first row that could not be moved; or "" */
-	relmq_error refusal;  /* why the server refused the first row that it refused */
+	relmq__error refusal; /* why the server refused the first row that it refused */
 } relmq__move_result;
 
 /** Lists unsent rows and moves them. `out` starts as zero, and is valid after a failure too. */
 [[nodiscard]] relmq_code relmq__reader_move(
-    const atomic_bool *stop, relmq__db *db, const relmq__adopted *adopted, relmq__move_result *out, relmq_error *err);
+    const atomic_bool *stop, relmq__db *db, const relmq__adopted *adopted, relmq__move_result *out, relmq__error *err);
 /** Appends to `name` the name of a renamed table that still has unsent rows of `adopted`, if there is one. */
 [[nodiscard]] relmq_code relmq__reader_find_swapped(
-    relmq__db *db, const relmq__adopted *adopted, relmq__buf *name, relmq_error *err);
+    relmq__db *db, const relmq__adopted *adopted, relmq__buf *name, relmq__error *err);
 
 /* --- reused.c -------------------------------------------------------------------------------- */
 
@@ -53,14 +53,14 @@ typedef struct relmq__taken_ids {
 /** Is the row id the only column of which the message id is made? */
 bool relmq__reader_ids_are_row_ids(const relmq__adopted *adopted);
 [[nodiscard]] relmq_code relmq__taken_ids_read(
-    relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, relmq_error *err);
+    relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, relmq__error *err);
 /** Sets `*stops` if a batch whose lowest row id is `lowest` may repeat ids, and records that. */
-[[nodiscard]] relmq_code relmq__taken_ids_check(
-    relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, int64_t lowest, bool *stops, relmq_error *err);
+[[nodiscard]] relmq_code relmq__taken_ids_check(relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids,
+    int64_t lowest, bool *stops, relmq__error *err);
 /** Keeps the row in memory, if it is among the highest. */
 void relmq__taken_ids_add(relmq__taken_ids *ids, relmq__taken_row row);
 /** In reader.c, with the relay's other writes to relmq_adoption. */
 [[nodiscard]] relmq_code relmq__taken_ids_write(
-    relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids, relmq_error *err);
+    relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids, relmq__error *err);
 
 #endif

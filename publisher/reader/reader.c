@@ -39,7 +39,7 @@ typedef struct reading {
 /* Records a pass over an adopted table in relmq_adoption. oldest_since stays while the same row is the oldest that
  * waits, or while the whole table keeps failing. */
 static relmq_code record(
-    relmq__db *db, const char *id, const relmq__move_result *pass, int64_t pause_ms, relmq_error *err)
+    relmq__db *db, const char *id, const relmq__move_result *pass, int64_t pause_ms, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_adoption SET oldest_since = IF(IFNULL(oldest_row, IF(last_error IS NULL, NULL, '')) = %s:text,"
@@ -49,7 +49,7 @@ static relmq_code record(
 }
 
 relmq_code relmq__taken_ids_write(
-    relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids, relmq_error *err)
+    relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 
@@ -68,7 +68,7 @@ relmq_code relmq__taken_ids_write(
 /* Records how many rows have a status that the mapping does not know. If the newest row has one, the application
  * probably writes every row so. A permanent error is ignored: the pass over the table meets the same error, and records
  * it. */
-static relmq_code count_unknown(relmq__db *db, const relmq__adopted *adopted, timers *next, relmq_error *err)
+static relmq_code count_unknown(relmq__db *db, const relmq__adopted *adopted, timers *next, relmq__error *err)
 {
 	int64_t rows = 0, newest = 0;
 	size_t first = strlen(adopted->row_order); /* row_order is "ROW_ID", or "COLUMN, ROW_ID" */
@@ -90,7 +90,7 @@ static relmq_code count_unknown(relmq__db *db, const relmq__adopted *adopted, ti
 	    (long long) rows, adopted->id);
 }
 
-static relmq_code record_swapped(relmq__db *db, const relmq__adopted *adopted, relmq_error *err)
+static relmq_code record_swapped(relmq__db *db, const relmq__adopted *adopted, relmq__error *err)
 {
 	relmq__buf name = { 0 };
 	relmq_code code = relmq__reader_find_swapped(db, adopted, &name, err);
@@ -119,9 +119,9 @@ static bool is_conflict(const reading *r, relmq_code code)
 
 /* Runs one pass over a table. A failure of this table alone is recorded, and does not stop the other tables. A deadlock
  * or lock time-out is not recorded as an error: only the age of the oldest row shows it. */
-static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *next, relmq_error *err)
+static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *next, relmq__error *err)
 {
-	relmq__move_result pass = { .refusal = RELMQ_ERROR_INIT };
+	relmq__move_result pass = { .refusal = {} };
 
 	relmq_code code = relmq__reader_move(r->reader->stop, &r->db, adopted, &pass, err);
 	int64_t pause_ms = pause_after(r, &pass), now_ms = relmq__now_ms();
@@ -165,7 +165,7 @@ static relmq_code read_table(reading *r, const relmq__adopted *adopted, timers *
 	return is_conflict(r, code) ? RELMQ_OK : code;
 }
 
-static relmq_code read_if_due(reading *r, MYSQL_ROW row, timers *next, relmq_error *err)
+static relmq_code read_if_due(reading *r, MYSQL_ROW row, timers *next, relmq__error *err)
 {
 	int64_t id = strtoll(row[0], NULL, 10);
 
@@ -183,7 +183,7 @@ static relmq_code read_if_due(reading *r, MYSQL_ROW row, timers *next, relmq_err
 	return code;
 }
 
-static relmq_code read_tables(reading *r, int64_t *wake_ms, relmq_error *err)
+static relmq_code read_tables(reading *r, int64_t *wake_ms, relmq__error *err)
 {
 	static const char sql[] =
 	    "SELECT id, " RELMQ__ADOPTED_DATABASE
@@ -219,7 +219,7 @@ void *relmq__reader_main(void *reader)
 	relmq__outage outage = RELMQ__OUTAGE_INIT("reader", "database");
 
 	while (!atomic_load(r.reader->stop)) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		int64_t wake_ms = relmq__now_ms() + RECORD_MS, wait_ms = -1;
 
 		if (!atomic_load(&r.reader->needed)) {
@@ -242,7 +242,7 @@ void *relmq__reader_main(void *reader)
 	return NULL;
 }
 
-relmq_code relmq__reader_look(relmq__reader *r, relmq__db *db, relmq_error *err)
+relmq_code relmq__reader_look(relmq__reader *r, relmq__db *db, relmq__error *err)
 {
 	int64_t any = 0;
 	relmq_code code = relmq__db_number(db, 0, &any, err, "SELECT 1 FROM relmq_adoption LIMIT 1");

@@ -19,6 +19,6 @@ typedef struct relmq__reader {
  *  ends. */
 void *relmq__reader_main(void *reader);
 /** Asks on another thread's session whether a table is adopted, and wakes the reader. Only an outage is a failure. */
-[[nodiscard]] relmq_code relmq__reader_look(relmq__reader *r, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__reader_look(relmq__reader *r, relmq__db *db, relmq__error *err);
 
 #endif

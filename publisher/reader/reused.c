@@ -40,7 +40,7 @@ void relmq__taken_ids_add(relmq__taken_ids *ids, relmq__taken_row row)
 	ids->rows[at] = row;
 }
 
-relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, relmq_error *err)
+relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, relmq__error *err)
 {
 	MYSQL_RES *res;
 
@@ -65,7 +65,7 @@ relmq_code relmq__taken_ids_read(relmq__db *db, const relmq__adopted *adopted, r
  * One that is unchanged and not unsent shows that the table still has its history. *has_highest is set if the first is
  * in the table. */
 static relmq_code compare_rows(relmq__db *db, const relmq__adopted *adopted, const relmq__taken_ids *ids,
-    bool *has_highest, bool *is_new, relmq_error *err)
+    bool *has_highest, bool *is_new, relmq__error *err)
 {
 	enum { ID, CHECKSUM, UNSENT };
 	relmq__buf sql = { 0 };
@@ -98,7 +98,7 @@ static relmq_code compare_rows(relmq__db *db, const relmq__adopted *adopted, con
 }
 
 /* A table without AUTO_INCREMENT gives INT64_MAX. MySQL would answer from a cache of up to a day. */
-static relmq_code read_next_id(relmq__db *db, const relmq__adopted *adopted, int64_t *next, relmq_error *err)
+static relmq_code read_next_id(relmq__db *db, const relmq__adopted *adopted, int64_t *next, relmq__error *err)
 {
 	relmq_code code = db->is_mariadb
 	    ? RELMQ_OK
@@ -112,7 +112,7 @@ static relmq_code read_next_id(relmq__db *db, const relmq__adopted *adopted, int
 }
 
 relmq_code relmq__taken_ids_check(
-    relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, int64_t lowest, bool *stops, relmq_error *err)
+    relmq__db *db, const relmq__adopted *adopted, relmq__taken_ids *ids, int64_t lowest, bool *stops, relmq__error *err)
 {
 	bool has_highest = false, is_new = false;
 	int64_t next = INT64_MAX;

@@ -8,7 +8,7 @@
 /* Has the table `name` unsent rows that the adopted table lacks? A row that both tables have was copied, and is sent
  * from the adopted table. */
 static relmq_code has_rows(
-    relmq__db *db, const relmq__adopted *adopted, const char *name, bool *found, relmq_error *err)
+    relmq__db *db, const relmq__adopted *adopted, const char *name, bool *found, relmq__error *err)
 {
 	MYSQL_RES *res;
 
@@ -26,7 +26,7 @@ static relmq_code has_rows(
 }
 
 /* Tables named _*_gho and _*_new are left out: gh-ost and pt-online-schema-change are still filling them. */
-relmq_code relmq__reader_find_swapped(relmq__db *db, const relmq__adopted *adopted, relmq__buf *name, relmq_error *err)
+relmq_code relmq__reader_find_swapped(relmq__db *db, const relmq__adopted *adopted, relmq__buf *name, relmq__error *err)
 {
 	MYSQL_RES *res;
 	MYSQL_ROW row = NULL;

@@ -13,7 +13,7 @@ static bool is_due(const char *name)
 	return name != NULL && strcmp(name, relmq__index_name(RELMQ__INDEX_DUE)) == 0;
 }
 
-relmq_code relmq__due_index_check(relmq__due_index *d, relmq__db *db, relmq_error *err)
+relmq_code relmq__due_index_check(relmq__due_index *d, relmq__db *db, relmq__error *err)
 {
 	int64_t scheduled = 0;
 

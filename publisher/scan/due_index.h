@@ -12,7 +12,7 @@ typedef struct relmq__due_index {
 
 /** Asks which index there is, and warns if scans are slow for lack of `due`. Call before the first scan, and then every
  *  few seconds. */
-[[nodiscard]] relmq_code relmq__due_index_check(relmq__due_index *d, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__due_index_check(relmq__due_index *d, relmq__db *db, relmq__error *err);
 /** Call after a statement has failed for a missing index. True: `due` was dropped since the last check, and the next
  *  scan will work. */
 bool relmq__due_index_gone(relmq__due_index *d, relmq__db *db);

@@ -246,7 +246,7 @@ static void accept_row(page *p, MYSQL_ROW row, const unsigned long *len)
 	p->used += len[COL_PAYLOAD];
 }
 
-static relmq_code read_page(relmq__db *db, relmq__buf *sql, page *p, size_t largest, relmq_error *err)
+static relmq_code read_page(relmq__db *db, relmq__buf *sql, page *p, size_t largest, relmq__error *err)
 {
 	MYSQL_RES *res;
 
@@ -272,7 +272,7 @@ static bool has_all(MYSQL_RES *rows, const page *p)
 	return i == p->n;
 }
 
-static relmq_code read_small(relmq__scan *s, relmq__db *db, page *p, relmq_error *err)
+static relmq_code read_small(relmq__scan *s, relmq__db *db, page *p, relmq__error *err)
 {
 	if (s->new_rows == NULL || !has_all(s->new_rows, p))
 		return read_page(db, &s->sql, p, SMALL_BYTES, err);
@@ -284,7 +284,7 @@ static relmq_code read_small(relmq__scan *s, relmq__db *db, page *p, relmq_error
 /* Reads the large payloads that the page left out, one by one while there is room. The first is always read, or a
  * steady flow of small payloads could delay it for ever. No large payload is read ahead: another scan costs its key
  * little, and other keys need the room. */
-static relmq_code read_large(relmq__db *db, relmq__buf *sql, page *p, relmq_error *err)
+static relmq_code read_large(relmq__db *db, relmq__buf *sql, page *p, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < p->n && code == RELMQ_OK; i++) {
@@ -309,7 +309,7 @@ static relmq_code read_large(relmq__db *db, relmq__buf *sql, page *p, relmq_erro
 }
 
 relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate *c, size_t n,
-    const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__accept_fn fn, void *arg, relmq_error *err)
+    const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__accept_fn fn, void *arg, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	page p = { .limits = limits, .by_id = s->by_id, .keeps = keeps, .fn = fn, .arg = arg };

@@ -297,7 +297,7 @@ static bool may_overtake(const relmq__scan *s, const relmq__query_result *v, con
 
 /* A scan past millions of rows can use up the lease, and the wire thread sends nothing near the expiry. The tick stays
  * due, so that store.c still writes its report. */
-static relmq_code renew_if_due(relmq__scan *s, relmq__lease *lease, relmq__db *db, relmq_error *err)
+static relmq_code renew_if_due(relmq__scan *s, relmq__lease *lease, relmq__db *db, relmq__error *err)
 {
 	RELMQ_FAIL_POINT("publisher.scanned");
 	if (relmq__now_ms() < lease->next_tick_ms)
@@ -325,7 +325,7 @@ static void keep_owned(relmq__scan *s, const relmq__lease *lease, const relmq__q
 	s->found_count = kept;
 }
 
-static relmq_code read_found(relmq__scan *s, relmq__db *db, relmq__query_result *v, relmq_error *err)
+static relmq_code read_found(relmq__scan *s, relmq__db *db, relmq__query_result *v, relmq__error *err)
 {
 	MYSQL_RES *res;
 	bool ok = !s->sql.failed;
@@ -351,7 +351,7 @@ static bool reads_new_rows(const relmq__scan *s, const relmq__db *db, const relm
 	    s->moved <= RELMQ__NEW_ROWS / 2 && lease->held_count == RELMQ__SHARDS && !db->together.refused;
 }
 
-static relmq_code read_found_and_new(relmq__scan *s, relmq__db *db, relmq__query_result *v, relmq_error *err)
+static relmq_code read_found_and_new(relmq__scan *s, relmq__db *db, relmq__query_result *v, relmq__error *err)
 {
 	relmq__multi_query_reset(&s->multi);
 	size_t found = relmq__multi_query_add(&s->multi, &s->sql, RELMQ__MULTI_ROWS);
@@ -386,7 +386,7 @@ static bool is_cut(const relmq__query_result *v)
 
 /* Uses the statement for a small backlog while its result is complete. An incomplete result is discarded. */
 relmq_code relmq__query(
-    relmq__scan *s, relmq__db *db, relmq__lease *lease, size_t want, relmq__query_result *v, relmq_error *err)
+    relmq__scan *s, relmq__db *db, relmq__lease *lease, size_t want, relmq__query_result *v, relmq__error *err)
 {
 	memset(v, 0, sizeof(*v));
 	s->new_rows = NULL;
@@ -435,7 +435,7 @@ bool relmq__query_begin(relmq__scan *s, const relmq__lease *lease, uint32_t shar
 /* An idle relay polls all day, and the server's time goes into planning. MIN() of an index needs no plan, and costs
  * about half as much as the ranges. But it only tells whether the outbox is empty. With FORCE INDEX, MySQL would
  * not count the ranges' rows, and read the whole index. */
-relmq_code relmq__query_probe(relmq__scan *s, relmq__db *db, int64_t ahead_ms, bool *any, relmq_error *err)
+relmq_code relmq__query_probe(relmq__scan *s, relmq__db *db, int64_t ahead_ms, bool *any, relmq__error *err)
 {
 	int64_t status = -1;
 

@@ -64,7 +64,7 @@ static size_t build_page(relmq__scan *s)
 	return count;
 }
 
-static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *count, relmq_error *err)
+static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *count, relmq__error *err)
 {
 	uint64_t held_ids[PAGE_ROWS];
 	MYSQL_RES *res = NULL;
@@ -89,7 +89,7 @@ static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *coun
 
 /* Reads one page, if one is due, and counts the released rows in `*released`, which is 0 before.
  * `found` must be sorted by id. */
-static relmq_code recheck_held(relmq__scan *s, relmq__db *db, size_t *released, relmq_error *err)
+static relmq_code recheck_held(relmq__scan *s, relmq__db *db, size_t *released, relmq__error *err)
 {
 	int64_t began_ms = relmq__now_ms();
 
@@ -281,7 +281,7 @@ static void close_gaps(relmq__scan *s, size_t chosen)
 /* A paused destination may have thousands of rows, and each must be read once to be held. One query serves for as
  * many of them as time allows. */
 static relmq_code hand_out_chosen(
-    hand_out *h, relmq__db *db, relmq__row_choice *c, size_t want, size_t room, relmq_error *err)
+    hand_out *h, relmq__db *db, relmq__row_choice *c, size_t want, size_t room, relmq__error *err)
 {
 	relmq__scan *s = h->scan;
 	int64_t query_ms = s->query_us / 1000; /* after a long query, holding may take equally long */
@@ -317,7 +317,7 @@ static void bound_followers(relmq__scan *s)
 }
 
 relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, uint32_t shards, size_t want,
-    size_t room, relmq__hand_out_fn fn, void *arg, size_t *moved, relmq_error *err)
+    size_t room, relmq__hand_out_fn fn, void *arg, size_t *moved, relmq__error *err)
 {
 	relmq__query_result v;
 	relmq__row_choice c;
@@ -363,7 +363,7 @@ static void withdraw(relmq__scan *s, relmq__lease *lease, relmq__row *row)
 }
 
 relmq_code relmq__scan_finish(relmq__scan *s, relmq__db *db, relmq__lease *lease, relmq_code code,
-    relmq__hand_out_fn fn, void *arg, relmq_error *err)
+    relmq__hand_out_fn fn, void *arg, relmq__error *err)
 {
 	if (code == RELMQ_OK && s->takes.count > 0)
 		code = relmq__take(s, db, err);

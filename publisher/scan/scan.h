@@ -15,11 +15,11 @@ void relmq__scan_free(relmq__scan *s);
  *  with outcome REFUSED and item.reason filled. `*moved` counts the rows that were handed out, read ahead, newly held
  *  for their destination, or released from such a hold. */
 [[nodiscard]] relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, uint32_t shards,
-    size_t want, size_t room, relmq__hand_out_fn fn, void *arg, size_t *moved, relmq_error *err);
+    size_t want, size_t room, relmq__hand_out_fn fn, void *arg, size_t *moved, relmq__error *err);
 /** Must follow each relmq__scan_run(), whose result is `code`. That function has kept the due SCHEDULED rows back. This
  *  one takes them (take.c), hands each taken row to `fn`, and forgets the others. */
 [[nodiscard]] relmq_code relmq__scan_finish(relmq__scan *s, relmq__db *db, relmq__lease *lease, relmq_code code,
-    relmq__hand_out_fn fn, void *arg, relmq_error *err);
+    relmq__hand_out_fn fn, void *arg, relmq__error *err);
 /** Shards in which a row waited for its key and a key has come free: they are worth a scan at once. */
 static inline uint32_t relmq__scan_freed_shards(const relmq__scan *s)
 {

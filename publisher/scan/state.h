@@ -146,10 +146,10 @@ typedef struct relmq__query_result {
 bool relmq__query_begin(relmq__scan *s, const relmq__lease *lease, uint32_t shards);
 /** Reads far enough to find about `want` rows that may be sent. Then renews the lease if that is due. */
 [[nodiscard]] relmq_code relmq__query(
-    relmq__scan *s, relmq__db *db, relmq__lease *lease, size_t want, relmq__query_result *v, relmq_error *err);
+    relmq__scan *s, relmq__db *db, relmq__lease *lease, size_t want, relmq__query_result *v, relmq__error *err);
 /** Asks whether any row may be ready, or due within `ahead_ms`. An idle relay runs this cheap query before a scan. */
 [[nodiscard]] relmq_code relmq__query_probe(
-    relmq__scan *s, relmq__db *db, int64_t ahead_ms, bool *any, relmq_error *err);
+    relmq__scan *s, relmq__db *db, int64_t ahead_ms, bool *any, relmq__error *err);
 
 /* --- choice.c -------------------------------------------------------------------------------- */
 
@@ -201,7 +201,7 @@ void relmq__scan_build_new_rows(relmq__scan *s);
 /** Reads the rows `c[0..n)` whose status has not changed since the query, and hands each to `fn` until the room is
  *  used. Sets `handed` for the rows that `fn` takes. If scan->new_rows has all rows, the server is not asked. */
 [[nodiscard]] relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate *c, size_t n,
-    const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__accept_fn fn, void *arg, relmq_error *err);
+    const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__accept_fn fn, void *arg, relmq__error *err);
 
 /* --- take.c ---------------------------------------------------------------------------------- */
 
@@ -210,9 +210,9 @@ void relmq__scan_build_new_rows(relmq__scan *s);
 
 /** Keeps the choice from the SCHEDULED rows that cannot be taken now. Asks the server only if a row was locked of late.
  *  scan->found must be sorted by id. */
-[[nodiscard]] relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq__error *err);
 /** Makes the rows of scan->takes PENDING in one transaction, and sets `taken` for them. Leaves out a row that another
  *  session has locked, or has changed since the read. `err` must not be NULL. */
-[[nodiscard]] relmq_code relmq__take(relmq__scan *s, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__take(relmq__scan *s, relmq__db *db, relmq__error *err);
 
 #endif

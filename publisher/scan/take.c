@@ -44,7 +44,7 @@ static int compare_id(const void *id, const void *candidate)
 
 /* A locked row that the choice took would make the later rows of its key its followers, and they would be dropped with
  * it in every scan. Many locked rows would also use up the share of the SCHEDULED rows. */
-relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq_error *err)
+relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq__error *err)
 {
 	int64_t now_ms = relmq__now_ms();
 	size_t locked = 0;
@@ -84,7 +84,7 @@ relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq_error *e
 /* Locks the rows that are still as the scan has read them, and returns their number in *count. The message id is
  * compared because row ids can be reused. */
 static relmq_code lock_unchanged(
-    relmq__rows_to_take *t, relmq__db *db, relmq__buf *sql, size_t *count, relmq_error *err)
+    relmq__rows_to_take *t, relmq__db *db, relmq__buf *sql, size_t *count, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 
@@ -107,7 +107,7 @@ static relmq_code lock_unchanged(
 	return code;
 }
 
-static relmq_code make_pending(const relmq__rows_to_take *t, relmq__db *db, relmq__buf *sql, relmq_error *err)
+static relmq_code make_pending(const relmq__rows_to_take *t, relmq__db *db, relmq__buf *sql, relmq__error *err)
 {
 	uint64_t ids[RELMQ__DUE_LIMIT];
 	size_t count = 0;
@@ -118,7 +118,7 @@ static relmq_code make_pending(const relmq__rows_to_take *t, relmq__db *db, relm
 }
 
 /* After a COMMIT with an unknown outcome no row counts as taken. A later scan finds each, in whichever state. */
-static relmq_code take_all(relmq__rows_to_take *t, relmq__db *db, relmq__buf *sql, relmq_error *err)
+static relmq_code take_all(relmq__rows_to_take *t, relmq__db *db, relmq__buf *sql, relmq__error *err)
 {
 	size_t count = 0;
 
@@ -140,7 +140,7 @@ static relmq_code take_all(relmq__rows_to_take *t, relmq__db *db, relmq__buf *sq
 }
 
 /* A failure that leaves the session usable stops only the SCHEDULED rows. `relmq status` shows their age. */
-relmq_code relmq__take(relmq__scan *s, relmq__db *db, relmq_error *err)
+relmq_code relmq__take(relmq__scan *s, relmq__db *db, relmq__error *err)
 {
 	relmq__rows_to_take *t = &s->takes;
 	int64_t began_ms = relmq__now_ms();

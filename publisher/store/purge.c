@@ -34,7 +34,7 @@ typedef struct page {
 } page;
 
 /* Skips the unsent rows, of which there may be millions. `*any` is false if no SENT row follows. */
-static relmq_code skip_unsent(relmq__purge *p, relmq__db *db, bool *any, relmq_error *err)
+static relmq_code skip_unsent(relmq__purge *p, relmq__db *db, bool *any, relmq__error *err)
 {
 	int64_t first = 0;
 	relmq__buf *sql = &p->purger.sql;
@@ -56,7 +56,7 @@ static relmq_code skip_unsent(relmq__purge *p, relmq__db *db, bool *any, relmq_e
 
 /* Takes no lock. */
 static relmq_code read_page(
-    const relmq__purge *p, relmq__db *db, long long retention_us, size_t limit, page *seen, relmq_error *err)
+    const relmq__purge *p, relmq__db *db, long long retention_us, size_t limit, page *seen, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 
@@ -79,7 +79,8 @@ static relmq_code read_page(
 }
 
 /* Locks the page's rows that are still SENT and old, except those that another session has locked, and deletes them. */
-static relmq_code purge_page(relmq__purge *p, relmq__db *db, long long retention_us, const page *seen, relmq_error *err)
+static relmq_code purge_page(
+    relmq__purge *p, relmq__db *db, long long retention_us, const page *seen, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	uint64_t ids[PAGE_ROWS], deleted = 0;
@@ -109,7 +110,7 @@ static relmq_code purge_page(relmq__purge *p, relmq__db *db, long long retention
 }
 
 /* Purges one page. `*goes_on` is false after the round's last. */
-static relmq_code step(relmq__purge *p, relmq__db *db, long long retention_us, bool *goes_on, relmq_error *err)
+static relmq_code step(relmq__purge *p, relmq__db *db, long long retention_us, bool *goes_on, relmq__error *err)
 {
 	page seen = { 0 };
 	int64_t began_ms = relmq__now_ms();
@@ -149,7 +150,7 @@ static bool owns_a_shard(const relmq__lease *lease)
 
 /* While there are old rows, the purge passes five for each four that the relay sends. So it keeps up with any rate,
  * also with its rest between two rounds. */
-relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay *relay, bool idle, relmq_error *err)
+relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay *relay, bool idle, relmq__error *err)
 {
 	const relmq__publisher_settings *s = &relay->settings->publisher;
 	int64_t began_ms = relmq__now_ms();

@@ -26,6 +26,6 @@ typedef struct relmq__purge {
 /** Purges the pages that are due; none begins after 200 ms. `idle`: the relay has no rows to send. An outage is
  *  returned as an error; a database error that only prevents the purge is not. */
 [[nodiscard]] relmq_code relmq__purge_tick(
-    relmq__purge *p, relmq__db *db, const relmq__relay *relay, bool idle, relmq_error *err);
+    relmq__purge *p, relmq__db *db, const relmq__relay *relay, bool idle, relmq__error *err);
 
 #endif

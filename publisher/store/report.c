@@ -133,7 +133,7 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 }
 
 relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *relay, relmq__db *db,
-    const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err)
+    const relmq__destinations *destinations, const relmq__settler *settler, relmq__error *err)
 {
 	int64_t oldest_us = -1;
 	int64_t clock_us = 0;
@@ -163,7 +163,7 @@ relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *rela
 	return code == RELMQ_OK ? relmq__reader_look(&relay->reader, db, err) : code;
 }
 
-relmq_code relmq__relay_report_beat(relmq__relay_reporter *r, relmq__db *db, int64_t interval_ms, relmq_error *err)
+relmq_code relmq__relay_report_beat(relmq__relay_reporter *r, relmq__db *db, int64_t interval_ms, relmq__error *err)
 {
 	relmq_code code = relmq__heartbeat_write(&r->heartbeat, db, interval_ms, false, err);
 	if (r->heartbeat.went_back)

@@ -35,9 +35,9 @@ void relmq__relay_report_log(relmq__relay_reporter *r, const relmq__relay *relay
 bool relmq__relay_report_outdated(const relmq__relay_reporter *r, const relmq__relay *relay);
 /** Reads the backlog's age and the database's clock, and writes the report to outbox_relay. */
 [[nodiscard]] relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *relay, relmq__db *db,
-    const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err);
+    const relmq__destinations *destinations, const relmq__settler *settler, relmq__error *err);
 /** Writes the heartbeat. `interval_ms` 0: the relay stops. */
 [[nodiscard]] relmq_code relmq__relay_report_beat(
-    relmq__relay_reporter *r, relmq__db *db, int64_t interval_ms, relmq_error *err);
+    relmq__relay_reporter *r, relmq__db *db, int64_t interval_ms, relmq__error *err);
 
 #endif

@@ -27,7 +27,7 @@ void relmq__store_init_session(relmq__store *s)
 	s->conflicts = (relmq__backoff){ .first_ms = CONFLICT_FIRST_MS, .cap_ms = CONFLICT_MAX_MS };
 }
 
-static relmq_code confirm_defaults(relmq__store *s, relmq_error *err)
+static relmq_code confirm_defaults(relmq__store *s, relmq__error *err)
 {
 	bool must_record = false;
 	relmq_code code = relmq__upgrade_check(&s->db, s->relay->settings, NULL, &must_record, err);
@@ -40,7 +40,7 @@ static relmq_code confirm_defaults(relmq__store *s, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
+relmq_code relmq__store_open_session(relmq__store *s, relmq__error *err)
 {
 	relmq_code code = relmq__db_open(&s->db, &s->mysql, lock_wait_s(s->settings), err);
 
@@ -75,7 +75,7 @@ relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 }
 
 /* A failed statement loses no row. The session is replaced, unless only the transaction has to run again. */
-void relmq__store_recover(relmq__store *s, const relmq_error *err)
+void relmq__store_recover(relmq__store *s, const relmq__error *err)
 {
 	bool has_other_index = false;
 	if (err->native == RELMQ__ER_NO_SUCH_INDEX)

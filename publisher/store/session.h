@@ -7,9 +7,9 @@
 /** Derives the time-outs from the lease. Does not connect. */
 void relmq__store_init_session(relmq__store *s);
 /** Connects, checks the schema, and makes the renewal of the leases due. */
-[[nodiscard]] relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__store_open_session(relmq__store *s, relmq__error *err);
 /** Call after a failure: sets `retry_at_ms`, and may close the session. */
-void relmq__store_recover(relmq__store *s, const relmq_error *err);
+void relmq__store_recover(relmq__store *s, const relmq__error *err);
 /** Call after a turn without a failure: ends an outage, and makes the pauses short again. */
 void relmq__store_note_success(relmq__store *s);
 

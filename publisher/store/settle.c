@@ -90,7 +90,7 @@ static void add_fences(relmq__buf *sql, const relmq__lease *lease, relmq__row *c
  * FORCE INDEX keeps it from reading the whole table. Otherwise a join from a list looks each row up twice, but can
  * touch no other row. */
 relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, relmq__buf *sql, relmq__row **rows,
-    size_t n, const relmq__settings *settings, bool by_ranges, uint64_t *settled, relmq_error *err)
+    size_t n, const relmq__settings *settings, bool by_ranges, uint64_t *settled, relmq__error *err)
 {
 	bool keep_sent = settings->publisher.keep_sent;
 	relmq__buf set_sent = { 0 };
@@ -158,7 +158,7 @@ static void add_refused(
 }
 
 relmq_code relmq__settle_refused(relmq__db *db, const relmq__lease *lease, relmq__buf *sql, relmq__row *const *rows,
-    size_t n, const relmq__publisher_settings *settings, uint64_t *settled, relmq_error *err)
+    size_t n, const relmq__publisher_settings *settings, uint64_t *settled, relmq__error *err)
 {
 	relmq__buf list = { 0 };
 
@@ -185,7 +185,7 @@ relmq_code relmq__settle_refused(relmq__db *db, const relmq__lease *lease, relmq
 
 /* The rows are locked, but their new index entries may fall into a gap that an application has locked. MariaDB then
  * gives up at once; MySQL has no wait of under a second. */
-relmq_code relmq__settle_make_pending(relmq__db *db, relmq__buf *sql, const uint64_t *ids, size_t n, relmq_error *err)
+relmq_code relmq__settle_make_pending(relmq__db *db, relmq__buf *sql, const uint64_t *ids, size_t n, relmq__error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__list_begin(sql, db->is_mariadb ? "SET STATEMENT innodb_lock_wait_timeout = 0 FOR UPDATE" : "UPDATE");
@@ -200,7 +200,7 @@ relmq_code relmq__settle_make_pending(relmq__db *db, relmq__buf *sql, const uint
 
 /* Runs the query, and sets returned[i] for each row whose id it returns. */
 static relmq_code find_returned(
-    relmq__db *db, const relmq__buf *sql, relmq__row *const *rows, size_t n, bool *returned, relmq_error *err)
+    relmq__db *db, const relmq__buf *sql, relmq__row *const *rows, size_t n, bool *returned, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 
@@ -227,7 +227,7 @@ static void build_select(relmq__buf *sql, relmq__row *const *rows, size_t n, con
 }
 
 relmq_code relmq__settle_find_locked(
-    relmq__db *db, relmq__buf *sql, relmq__row *const *rows, size_t n, bool *locked, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, relmq__row *const *rows, size_t n, bool *locked, relmq__error *err)
 {
 	bool acquired[RELMQ__SETTLE_MAX];
 	assert(n <= RELMQ__SETTLE_MAX);

@@ -19,22 +19,22 @@ void relmq__settle_add_ids(relmq__buf *sql, const uint64_t *ids, size_t n);
  * that still existed under this relay's lease. `by_ranges` is cheaper, and sorts `rows`. But if the last row of a run
  * is gone, that statement may wait for a lock on the next row of the table. */
 [[nodiscard]] relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, relmq__buf *sql,
-    relmq__row **rows, size_t n, const relmq__settings *settings, bool by_ranges, uint64_t *settled, relmq_error *err);
+    relmq__row **rows, size_t n, const relmq__settings *settings, bool by_ranges, uint64_t *settled, relmq__error *err);
 
 /** Marks refused rows FAILED, with the time of the next attempt, or ABANDONED. */
 [[nodiscard]] relmq_code relmq__settle_refused(relmq__db *db, const relmq__lease *lease, relmq__buf *sql,
-    relmq__row *const *rows, size_t n, const relmq__publisher_settings *settings, uint64_t *settled, relmq_error *err);
+    relmq__row *const *rows, size_t n, const relmq__publisher_settings *settings, uint64_t *settled, relmq__error *err);
 
 /** Sets `locked` for the rows that another session has locked, and locks the other rows in the open transaction. A
  * deleted row counts as not locked. Takes at most RELMQ__SETTLE_MAX rows and never waits for a lock. */
 [[nodiscard]] relmq_code relmq__settle_find_locked(
-    relmq__db *db, relmq__buf *sql, relmq__row *const *rows, size_t n, bool *locked, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, relmq__row *const *rows, size_t n, bool *locked, relmq__error *err);
 
 /** Does this refusal make the row ABANDONED? */
 bool relmq__settle_abandons(const relmq__row *row, const relmq__publisher_settings *settings);
 
 /** For scan/take.c: makes these rows PENDING. The open transaction must have locked them. */
 [[nodiscard]] relmq_code relmq__settle_make_pending(
-    relmq__db *db, relmq__buf *sql, const uint64_t *ids, size_t n, relmq_error *err);
+    relmq__db *db, relmq__buf *sql, const uint64_t *ids, size_t n, relmq__error *err);
 
 #endif

@@ -81,7 +81,7 @@ void relmq__settler_add(relmq__settler *s, relmq__row *row)
 /* --- one batch, the front of a list --------------------------------------------------- */
 
 static relmq_code write_batch(relmq__settler *s, const relmq__settle_list *p, relmq__db *db, size_t n, bool by_ranges,
-    uint64_t *settled, relmq_error *err)
+    uint64_t *settled, relmq__error *err)
 {
 	const relmq__publisher_settings *settings = &s->relay->settings->publisher;
 	const relmq__lease *lease = &s->relay->lease;
@@ -198,7 +198,7 @@ static size_t pass_locked(relmq__settler *s, relmq__settle_list *p, size_t n, co
 }
 
 /* Finds the locked rows and settles the others in one transaction, which never waits for the broker. */
-static relmq_code settle_around(relmq__settler *s, relmq__settle_list *p, relmq__db *db, size_t n, relmq_error *err)
+static relmq_code settle_around(relmq__settler *s, relmq__settle_list *p, relmq__db *db, size_t n, relmq__error *err)
 {
 	bool locked[BATCH_ROWS];
 	uint64_t settled = 0;
@@ -256,9 +256,9 @@ static bool has_scheduled(const relmq__settle_list *p, size_t n)
 	return false;
 }
 
-static relmq_code settle_batch(relmq__settler *s, relmq__settle_list *p, relmq__db *db, relmq_error *err)
+static relmq_code settle_batch(relmq__settler *s, relmq__settle_list *p, relmq__db *db, relmq__error *err)
 {
-	relmq_error local = RELMQ_ERROR_INIT;
+	relmq__error local = {};
 	size_t most = p->confirmed ? BATCH_ROWS : ENOUGH_ROWS; /* a refusal adds its reason to the statement */
 	size_t n = relmq__min(p->count, most);
 	uint64_t settled = 0;
@@ -332,7 +332,7 @@ static void leave_earlier_appends(relmq__settler *s, relmq__settle_list *p)
 	p->count = kept;
 }
 
-relmq_code relmq__settler_run(relmq__settler *s, relmq__db *db, bool last, relmq_error *err)
+relmq_code relmq__settler_run(relmq__settler *s, relmq__db *db, bool last, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 

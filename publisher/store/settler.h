@@ -43,7 +43,7 @@ void relmq__settler_free(relmq__settler *s);
 /** Takes a row whose outcome is CONFIRMED or REFUSED. */
 void relmq__settler_add(relmq__settler *s, relmq__row *row);
 /** Settles the batches that are due. `last`: no more rows will come, so no batch waits to fill. */
-[[nodiscard]] relmq_code relmq__settler_run(relmq__settler *s, relmq__db *db, bool last, relmq_error *err);
+[[nodiscard]] relmq_code relmq__settler_run(relmq__settler *s, relmq__db *db, bool last, relmq__error *err);
 /** When the next batch of outcomes is due; INT64_MAX: no row waits. */
 int64_t relmq__settler_due_ms(const relmq__settler *s);
 /** Writes the log lines that count repeated failures, when they are due. */

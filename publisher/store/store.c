@@ -18,7 +18,7 @@
 /* --- one turn --------------------------------------------------------------------- */
 
 /* A batch need not wait for more rows if none can come. */
-static relmq_code settle(relmq__store *s, relmq_error *err)
+static relmq_code settle(relmq__store *s, relmq__error *err)
 {
 	bool last = false;
 	if (s->with_wire == 0)
@@ -44,7 +44,7 @@ static int64_t next_scan_ms(const relmq__store *s)
 	return relmq__scan_freed_shards(&s->scan) != 0 ? 0 : scan_due_ms(s);
 }
 
-static relmq_code scan(relmq__store *s, relmq_error *err)
+static relmq_code scan(relmq__store *s, relmq__error *err)
 {
 	int64_t began_us = relmq__now_us();
 	size_t moved = 0;
@@ -83,7 +83,7 @@ static relmq_code scan(relmq__store *s, relmq_error *err)
 }
 
 /* Finds out whether any queue has key_from: in this file or, without a broker, in relmq_layout. */
-static relmq_code follow_key_from(relmq__store *s, relmq_error *err)
+static relmq_code follow_key_from(relmq__store *s, relmq__error *err)
 {
 	const relmq__consumer_settings *c = &s->relay->settings->consumer;
 	int64_t any = 0;
@@ -99,7 +99,7 @@ static relmq_code follow_key_from(relmq__store *s, relmq_error *err)
 	return code;
 }
 
-static relmq_code tick(relmq__store *s, relmq_error *err)
+static relmq_code tick(relmq__store *s, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 
@@ -127,7 +127,7 @@ static relmq_code tick(relmq__store *s, relmq_error *err)
 	return code;
 }
 
-static relmq_code work(relmq__store *s, relmq_error *err)
+static relmq_code work(relmq__store *s, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 
@@ -208,7 +208,7 @@ static void show(relmq__store *s)
 	relmq__repeats_tick(&s->unrouted.log);
 }
 
-static relmq_code loop(relmq__store *s, relmq_error *err)
+static relmq_code loop(relmq__store *s, relmq__error *err)
 {
 	while (!finished(s)) {
 		relmq__loop_turn();
@@ -232,7 +232,7 @@ static relmq_code loop(relmq__store *s, relmq_error *err)
 
 /* Settles the last outcomes and releases the leases. If the database is down, the rows stay unchanged and are sent
  * again later; the inbox absorbs the copies. */
-static relmq_code settle_and_release(relmq__store *s, relmq_error *err)
+static relmq_code settle_and_release(relmq__store *s, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 
@@ -258,7 +258,7 @@ static void end_wire(relmq__relay *r, pthread_t wire)
 	(void) pthread_join(wire, NULL); /* every wait of the wire thread is bounded */
 }
 
-relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
+relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq__error *err)
 {
 	relmq__store *s = calloc(1, sizeof(*s)); /* the application's thread may have a stack of only 128 KiB */
 	if (s == NULL) {
@@ -269,7 +269,7 @@ relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
 	s->relay = r;
 	s->settings = &r->settings->publisher;
 
-	relmq_error ignored;
+	relmq__error ignored;
 
 	relmq__loop_begin("store");
 	relmq_code code = init(s) ? loop(s, err) : relmq__fail_nomem(err);

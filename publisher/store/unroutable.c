@@ -11,7 +11,7 @@
 
 enum { BINDINGS_MS = 250 /* a scan uses no older copy of relmq_binding */, NAMED_MAX = 100 };
 
-relmq_code relmq__unrouted_refresh(relmq__unrouted *u, relmq__db *db, relmq_error *err)
+relmq_code relmq__unrouted_refresh(relmq__unrouted *u, relmq__db *db, relmq__error *err)
 {
 	const relmq__unroutable_settings *key = &u->settings->publisher.unroutable;
 	relmq__bindings fresh;

@@ -18,7 +18,7 @@ typedef struct relmq__unrouted {
 } relmq__unrouted;
 
 /** Reads the bindings again if they are old. Call it before each scan. Does nothing while all events wait. */
-[[nodiscard]] relmq_code relmq__unrouted_refresh(relmq__unrouted *u, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__unrouted_refresh(relmq__unrouted *u, relmq__db *db, relmq__error *err);
 /** Sets row->unroutable. The refusal of a row that is set aside becomes permanent, and a dropped row CONFIRMED. */
 void relmq__unrouted_judge(relmq__unrouted *u, relmq__row *row);
 

@@ -15,7 +15,7 @@ enum { ANSWER_LASTS_MS = 10000, ASK_AGAIN_MS = 1000 /* while the broker has give
 static relmq__delaying ask(const relmq__rabbitmq_settings *broker, const relmq__hosts *hosts, const char *exchange)
 {
 	relmq__conn conn = { .hosts = *hosts };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (relmq__conn_open(&conn, broker, "relmq-publisher, asking for an exchange's type", &err) != RELMQ_OK)
 		return RELMQ__DELAYING_NOT_KNOWN;

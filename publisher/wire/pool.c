@@ -121,7 +121,7 @@ static void *open_main(void *arg)
 	return NULL;
 }
 
-static void note_failure(relmq__pool *p, const relmq_error *err)
+static void note_failure(relmq__pool *p, const relmq__error *err)
 {
 	p->up = open_links(p) > 0;
 	if (!p->up)
@@ -189,7 +189,7 @@ bool relmq__pool_grow(relmq__pool *p)
 
 /* --- closing ------------------------------------------------------------------------- */
 
-static void lose(relmq__link *l, const relmq_error *err)
+static void lose(relmq__link *l, const relmq__error *err)
 {
 	relmq__pool *p = l->pool;
 	uint64_t tag = 0;
@@ -267,7 +267,7 @@ void relmq__pool_free(relmq__pool *p)
 
 void relmq__pool_pump(relmq__pool *p)
 {
-	relmq_error err;
+	relmq__error err;
 
 	if (p->opening.link != NULL && atomic_load(&p->opening.done))
 		end_opening(p);
@@ -292,7 +292,7 @@ void relmq__pool_pump(relmq__pool *p)
 
 void relmq__link_publish(relmq__link *l, relmq__row *row)
 {
-	relmq_error err;
+	relmq__error err;
 	if (l->sender.window.next == 1) /* the channel is new */
 		l->sequence = relmq__sequence_begin();
 	relmq__sequence_set(row->msg, ++l->sequence, relmq__sender_room(&l->sender));
@@ -302,7 +302,7 @@ void relmq__link_publish(relmq__link *l, relmq__row *row)
 
 void relmq__link_flush(relmq__link *l)
 {
-	relmq_error err;
+	relmq__error err;
 	if (l->use == RELMQ__LINK_CLOSED)
 		return;
 

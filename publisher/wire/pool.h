@@ -59,7 +59,7 @@ typedef struct relmq__pool {
 		pthread_t thread;
 		atomic_bool done;
 		relmq_code code;
-		relmq_error err;
+		relmq__error err;
 	} opening;
 } relmq__pool;
 

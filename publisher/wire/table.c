@@ -80,7 +80,7 @@ static void set_up(table_wire *w, bool up)
 /* --- to the table ---------------------------------------------------------------------------- */
 
 /* RELMQ_ECONFIG is not logged here: the outbox uses RabbitMQ now, and the store thread ends the relay and says why. */
-static void note_failure(table_wire *w, const relmq_error *err)
+static void note_failure(table_wire *w, const relmq__error *err)
 {
 	if (err->code == RELMQ_ECONFIG)
 		w->outage.retry_at_ms = relmq__now_ms() + IDLE_MS;
@@ -92,7 +92,7 @@ static void note_failure(table_wire *w, const relmq_error *err)
 
 static void open_if_due(table_wire *w)
 {
-	relmq_error err;
+	relmq__error err;
 
 	relmq__db_close_if_dropped(&w->db);
 	relmq__db_close_if_outdated(&w->db); /* a raised max_allowed_packet admits larger messages */
@@ -164,7 +164,7 @@ static void size_next_batch(table_wire *w, bool done)
 
 static void append(table_wire *w)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__relay_stats *stats = &w->relay->stats;
 
 	stats->published += w->count;

@@ -26,7 +26,7 @@ static bool may_have_got(const relmq__resender *r, const relmq__receiver *receiv
 	return relmq__subscriber_expects(&receiver->to, row->exchange, row->routing_key, row->sent_us) != NULL;
 }
 
-static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
+static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *receiver, relmq__error *err)
 {
 	r->pair_count = 0;
 
@@ -48,7 +48,7 @@ static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *receiver, re
 
 /* A writer may give one id to its messages for several queues. The earlier name that has the id may then be that of
  * any of them. */
-static relmq_code count_namesakes(relmq__resender *r, relmq_error *err)
+static relmq_code count_namesakes(relmq__resender *r, relmq__error *err)
 {
 	MYSQL_RES *counts = NULL;
 	relmq_code code = relmq__db_askf(&r->db, &counts, err,
@@ -73,7 +73,7 @@ static relmq_code count_namesakes(relmq__resender *r, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *err)
+relmq_code relmq__ask_all_queues(relmq__resender *r, relmq__error *err)
 {
 	relmq_code code = relmq__receivers_add_others(r, err);
 	for (size_t i = 0; code == RELMQ_OK && i < r->receiver_count; i++)

@@ -68,7 +68,7 @@ static relmq__resend_verdict by_memory(
 
 /* With --all, a row can go to a queue that relmq does not compare. If that queue was retired after the row was sent,
  * then whoever has the queue's name now does not know what the retired queue has done. */
-static relmq_code leave_retired(relmq__resender *r, relmq_error *err)
+static relmq_code leave_retired(relmq__resender *r, relmq__error *err)
 {
 	relmq__former_queues retired = { 0 };
 	const char *asked = NULL;
@@ -93,7 +93,7 @@ static relmq_code leave_retired(relmq__resender *r, relmq_error *err)
 /* A service's failure is no failure: the messages of its queue are left alone. */
 static void ask_service(relmq__resender *r, relmq__receiver *receiver, unsigned *names)
 {
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	bool knows = false;
 	if (receiver->to.answer.why[0] == '\0')
 		knows = relmq__subscriber_find(&receiver->to, r->places, r->pair_count, names, &failure) == RELMQ_OK;
@@ -108,7 +108,7 @@ static void ask_service(relmq__resender *r, relmq__receiver *receiver, unsigned 
 
 /* This database's tables are asked about every queue: it may have consumed the queue earlier, and its outbox may have
  * the copy already. A message that a queue has done under an earlier `name` would take effect again. */
-relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
+relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, relmq__error *err)
 {
 	unsigned names[RELMQ__RESEND_PAGE] = { 0 };
 

@@ -45,7 +45,7 @@ static bool is_bound_to(const relmq__receiver *receiver, const char *exchange, b
 
 /* A copy passes no exchange, so relmq must know that the exchange would have routed the event to the queue. If the
  * queue is bound by hand, only the operator can say so. */
-static relmq_code check_binding(relmq__resender *r, const relmq__buf *choice, relmq_error *err)
+static relmq_code check_binding(relmq__resender *r, const relmq__buf *choice, relmq__error *err)
 {
 	if (r->exchange == NULL || r->queue == NULL)
 		return RELMQ_OK;
@@ -149,13 +149,13 @@ static void pair_the_rest(relmq__resender *r)
 			r->counts[NOT_COMPARED]++;
 }
 
-static relmq_code judge_and_send(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
+static relmq_code judge_and_send(relmq__resender *r, relmq__receiver *receiver, relmq__error *err)
 {
 	relmq_code code = r->pair_count > 0 ? relmq__pairs_judge(r, receiver, err) : RELMQ_OK;
 	return code == RELMQ_OK ? relmq__pairs_send(r, receiver, err) : code;
 }
 
-static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
+static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, relmq__error *err)
 {
 	MYSQL_RES *notes = NULL;
 	relmq_code code = relmq__db_askf(&r->db, &notes, err,
@@ -188,7 +188,7 @@ static bool has_claiming_pair(const relmq__resender *r)
 	return false;
 }
 
-static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
+static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, relmq__error *err)
 {
 	relmq_code code = list_chosen(r, after, last, err);
 	if (code == RELMQ_OK && has_claiming_pair(r))
@@ -199,7 +199,8 @@ static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, rel
 }
 
 /* Lists one page of rows after the id *after, and moves *after on; to `end` when no row is left. */
-static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_t *after, int64_t end, relmq_error *err)
+static relmq_code read_page(
+    relmq__resender *r, const relmq__buf *choice, int64_t *after, int64_t end, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	int64_t first = *after;
@@ -240,7 +241,7 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 }
 
 /* Counts the messages that the audit names, and whose rows the relay has purged since. */
-static relmq_code count_without_row(relmq__resender *r, relmq_error *err)
+static relmq_code count_without_row(relmq__resender *r, relmq__error *err)
 {
 	int64_t count = 0;
 
@@ -256,7 +257,7 @@ static relmq_code count_without_row(relmq__resender *r, relmq_error *err)
 }
 
 /* The rows that the walk itself adds lie after `end`. */
-relmq_code relmq__resend_list(relmq__resender *r, relmq_error *err)
+relmq_code relmq__resend_list(relmq__resender *r, relmq__error *err)
 {
 	int64_t end = 0;
 	relmq__buf choice = { 0 };

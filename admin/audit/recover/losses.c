@@ -30,7 +30,7 @@ static void print_loss(const char *verb, const relmq__loss *l)
 	(void) printf("\n");
 }
 
-static relmq_code record_broker(relmq__db *db, const char *vhost, relmq_error *err)
+static relmq_code record_broker(relmq__db *db, const char *vhost, relmq__error *err)
 {
 	relmq__queue_rows rows;
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
@@ -41,7 +41,7 @@ static relmq_code record_broker(relmq__db *db, const char *vhost, relmq_error *e
 	return code;
 }
 
-static relmq_code forget_original(relmq__db *db, uint64_t *homes, relmq_error *err)
+static relmq_code forget_original(relmq__db *db, uint64_t *homes, relmq__error *err)
 {
 	relmq_code code = relmq__queue_rows_forget_home(db, homes, err);
 	return code == RELMQ_OK ? relmq__vhost_reset(db, "", err) : code;
@@ -52,7 +52,7 @@ static int change_records(const relmq__settings *s, const relmq__args *a, const 
 {
 	char who[128];
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	uint64_t count = 0;
 	const char *check = relmq__args_text(a, "--repairs");
 
@@ -83,7 +83,7 @@ int relmq__admin_restored(const relmq__settings *s, const relmq__args *a)
 {
 	relmq__db db;
 	relmq__losses losses = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	bool broker = relmq__args_has(a, "--broker");
 
 	if (relmq__args_has(a, "--copy"))
@@ -125,7 +125,7 @@ static int acknowledge_losses(const relmq__settings *s, const relmq__args *a)
 	char who[128];
 	relmq__db db;
 	relmq__losses losses = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	const char *why = relmq__args_text(a, "--why"), *queue = relmq__args_text(a, "--queue");
 	size_t count = 0;
 
@@ -168,7 +168,7 @@ static int acknowledge_setting(const relmq__settings *s, const char *subject, co
 	char who[128];
 	relmq__db db;
 	relmq__unsafe_setting setting;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq__login_name(who, sizeof(who));
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);

@@ -9,7 +9,7 @@
 #include "db/times.h"
 
 /* Sets *out to a new receiver, or to NULL if the queue has one already or is not listed. */
-static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **out, relmq_error *err)
+static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **out, relmq__error *err)
 {
 	bool is_chosen = r->queue == NULL || strcmp(r->queue, queue) == 0;
 	bool is_new = is_chosen || r->has_others;
@@ -30,7 +30,7 @@ static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **o
 	return RELMQ_OK;
 }
 
-static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *err)
+static relmq_code add_own(relmq__resender *r, const char *queue, relmq__error *err)
 {
 	relmq__receiver *receiver;
 	relmq_code code = add(r, queue, &receiver, err);
@@ -54,7 +54,7 @@ static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *er
 }
 
 /* A queue about which the service does not answer stays in the list, so that its messages count as left alone. */
-static relmq_code add_service(relmq__resender *r, relmq__service_answer *summary, relmq_error *err)
+static relmq_code add_service(relmq__resender *r, relmq__service_answer *summary, relmq__error *err)
 {
 	const json_t *item;
 	relmq_code code = RELMQ_OK;
@@ -66,7 +66,7 @@ static relmq_code add_service(relmq__resender *r, relmq__service_answer *summary
 
 	for (size_t i = 0; code == RELMQ_OK && (item = relmq__answer_item(summary->json, "queues", i)) != NULL; i++) {
 		relmq__receiver *receiver;
-		relmq_error failure = RELMQ_ERROR_INIT;
+		relmq__error failure = {};
 		code = add(r, relmq__answer_text(item, "queue"), &receiver, err);
 		if (receiver == NULL)
 			continue;
@@ -94,7 +94,7 @@ static bool needs_services(const relmq__resender *r)
 }
 
 /* The first source that names a queue counts: a queue that has moved to a service may have left its row here. */
-static relmq_code add_all(relmq__resender *r, relmq_error *err)
+static relmq_code add_all(relmq__resender *r, relmq__error *err)
 {
 	const relmq__settings *s = r->settings;
 	const relmq__queue_rows *rows = &r->finder.queues;
@@ -116,13 +116,13 @@ static relmq_code add_all(relmq__resender *r, relmq_error *err)
 	return code == RELMQ_OK && r->queue != NULL ? add_own(r, r->queue, err) : code;
 }
 
-relmq_code relmq__receivers_read(relmq__resender *r, relmq_error *err)
+relmq_code relmq__receivers_read(relmq__resender *r, relmq__error *err)
 {
 	relmq_code code = relmq__bindings_read(&r->db, r->settings, &r->bindings, err);
 	return code == RELMQ_OK ? add_all(r, err) : code;
 }
 
-relmq_code relmq__receivers_add_others(relmq__resender *r, relmq_error *err)
+relmq_code relmq__receivers_add_others(relmq__resender *r, relmq__error *err)
 {
 	if (r->queue == NULL || r->has_others)
 		return RELMQ_OK;

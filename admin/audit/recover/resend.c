@@ -91,7 +91,7 @@ static void print_counts(const relmq__resender *r)
 }
 
 /* A dry run does not fail for messages that it would leave alone, so a script gets as far as its --yes. */
-static relmq_code conclude(const relmq__resender *r, relmq_error *err)
+static relmq_code conclude(const relmq__resender *r, relmq__error *err)
 {
 	const relmq__service_answer *silent = relmq__receivers_unanswered(r);
 	unsigned long long pairs = 0, undone = 0;
@@ -119,11 +119,11 @@ static relmq_code conclude(const relmq__resender *r, relmq_error *err)
 
 /* With --all and --exchange, nothing else checks the queue's name. The relay would retry a copy for a missing queue,
  * and hold up the application's later rows of its key. A broker that cannot be asked is no obstacle. */
-static relmq_code check_queue(const relmq__resender *r, relmq_error *err)
+static relmq_code check_queue(const relmq__resender *r, relmq__error *err)
 {
 	relmq__conn conn = { 0 };
 	relmq__queue_info info;
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 
 	if (!r->all || r->queue == NULL || r->exchange == NULL || r->settings->broker == RELMQ__BROKER_NONE)
 		return RELMQ_OK;
@@ -140,7 +140,7 @@ static relmq_code check_queue(const relmq__resender *r, relmq_error *err)
 	    "the broker has no queue %s: check the name, or let its consumer declare it", r->queue);
 }
 
-static relmq_code run(relmq__resender *r, relmq_error *err)
+static relmq_code run(relmq__resender *r, relmq__error *err)
 {
 	relmq_code code = relmq__db_open_any(&r->db, &r->settings->mysql, LOCK_WAIT_S, r->changes, err);
 	if (code == RELMQ_OK)
@@ -173,7 +173,7 @@ static void free_resender(relmq__resender *r)
 	relmq__db_close(&r->db);
 }
 
-relmq_code relmq__resend_count(const relmq__settings *s, const char *queue, int64_t *count, relmq_error *err)
+relmq_code relmq__resend_count(const relmq__settings *s, const char *queue, int64_t *count, relmq__error *err)
 {
 	relmq__record unused = { 0 };
 	relmq__resender r = { s, queue, .is_quiet = true, .record = &unused };
@@ -186,7 +186,7 @@ relmq_code relmq__resend_count(const relmq__settings *s, const char *queue, int6
 int relmq__admin_resend(const relmq__settings *settings, const relmq__args *a)
 {
 	relmq__command_action action;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__resender r = { settings, relmq__args_text(a, "--queue"), relmq__args_text(a, "--exchange"),
 		relmq__args_text(a, "--routing-key"), relmq__args_number(a, "--since", 0), relmq__args_has(a, "--all"),
 		relmq__args_has(a, "--missing"), relmq__args_has(a, "--given-up"), relmq__args_has(a, "--yes"),

@@ -110,9 +110,9 @@ static inline bool relmq__goes_through_exchange(const relmq__resender *r, const 
 
 /** Lists the queues of this database and of `services`, or only r->queue. A service's failure is no failure. Free the
  *  list also after a failure. */
-[[nodiscard]] relmq_code relmq__receivers_read(relmq__resender *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__receivers_read(relmq__resender *r, relmq__error *err);
 /** Also lists the queues that r->queue leaves out, once. That moves r->receivers. */
-[[nodiscard]] relmq_code relmq__receivers_add_others(relmq__resender *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__receivers_add_others(relmq__resender *r, relmq__error *err);
 void relmq__receivers_free(relmq__resender *r);
 /** A service that may consume chosen queues, and has not answered; or NULL. */
 const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r);
@@ -120,7 +120,7 @@ const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *
 /* --- judge.c --------------------------------------------------------------------------------- */
 
 /** Gives each of r->pairs its verdict. With a `receiver` of NULL, the pairs are rows of no receiver. */
-[[nodiscard]] relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, relmq_error *err);
+[[nodiscard]] relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *receiver, relmq__error *err);
 
 /* --- all_queues.c ---------------------------------------------------------------------------- */
 
@@ -129,20 +129,20 @@ bool relmq__may_claim(const relmq__receiver *receiver, const relmq__sent_row *ro
 /** Gives the page's claiming pairs their verdicts in r->counts. If there are any, ask all queues first. */
 void relmq__count_claims(relmq__resender *r);
 /** Sets `claimants` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
-[[nodiscard]] relmq_code relmq__ask_all_queues(relmq__resender *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__ask_all_queues(relmq__resender *r, relmq__error *err);
 
 /* --- send.c ---------------------------------------------------------------------------------- */
 
 /** Sets r->may_insert. */
-[[nodiscard]] relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__resend_prepare(relmq__resender *r, relmq__error *err);
 /** Counts the verdicts of r->pairs, prints the first missing ids, and with --yes gives those messages to the relay. */
-[[nodiscard]] relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *receiver, relmq_error *err);
+[[nodiscard]] relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *receiver, relmq__error *err);
 
 /* --- list.c ---------------------------------------------------------------------------------- */
 
 /** Whether the event may reach the queue if it passes its exchange now. */
 bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row);
 /** Walks the chosen rows of the outbox, and judges and sends their pairs page by page. */
-[[nodiscard]] relmq_code relmq__resend_list(relmq__resender *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__resend_list(relmq__resender *r, relmq__error *err);
 
 #endif

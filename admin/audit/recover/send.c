@@ -16,7 +16,7 @@ enum { IDS_SHOWN = 10, COPY_MS = 20 };
 
 /* The right is tried with no rows, so that its lack does not stop the messages that need no new row. A dry run does not
  * try, because it may be on a read-only server. */
-relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
+relmq_code relmq__resend_prepare(relmq__resender *r, relmq__error *err)
 {
 	r->copy_rows = 1;
 	if (!r->changes)
@@ -37,7 +37,7 @@ static bool needs_copy(relmq__resender *r, const relmq__receiver *receiver, cons
 }
 
 /* Several rows can have one id: an earlier copy, or a message that was written twice. The first of them is sent. */
-static relmq_code list_once(relmq__resender *r, const relmq__where *place, bool *is_new, relmq_error *err)
+static relmq_code list_once(relmq__resender *r, const relmq__where *place, bool *is_new, relmq__error *err)
 {
 	uint64_t hash = relmq__hash(place->queue, strlen(place->queue)) * 31 + relmq__hash(place->id, place->id_len);
 	*is_new = place->queue[0] == '\0' || !relmq__idset_has(&r->listed, hash);
@@ -66,7 +66,7 @@ static void note_missing(relmq__resender *r, relmq__receiver *receiver, const re
 /* Sends the rows `ids`, and empties that list. With a `queue`, they are copied. An INSERT ... SELECT can hold the
  * outbox's AUTO_INCREMENT lock, and so the application's writers, to its end. So it gets more rows only while it is
  * quick. */
-static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, relmq_error *err)
+static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, relmq__error *err)
 {
 	uint64_t changed = 0;
 
@@ -98,7 +98,7 @@ typedef struct batch { /* the ids of the rows that are sent next */
 } batch;
 
 /* The rows that need no copy come first, because they are the earlier ones. */
-static relmq_code flush_batch(relmq__resender *r, const relmq__receiver *receiver, batch *b, relmq_error *err)
+static relmq_code flush_batch(relmq__resender *r, const relmq__receiver *receiver, batch *b, relmq__error *err)
 {
 	relmq_code code = flush(r, &b->in_place, NULL, err);
 	if (code == RELMQ_OK && receiver != NULL)
@@ -122,7 +122,7 @@ static bool leave_to_row(const relmq__resender *r, const relmq__receiver *receiv
 }
 
 /* Counts the pair with the index `i`, and adds its row to the batch if the message is to be sent. */
-static relmq_code take_pair(relmq__resender *r, relmq__receiver *receiver, size_t i, batch *b, relmq_error *err)
+static relmq_code take_pair(relmq__resender *r, relmq__receiver *receiver, size_t i, batch *b, relmq__error *err)
 {
 	const relmq__pair *p = &r->pairs[i];
 	relmq__resend_verdict v = p->verdict;
@@ -153,7 +153,7 @@ static relmq_code take_pair(relmq__resender *r, relmq__receiver *receiver, size_
 	return RELMQ_OK;
 }
 
-relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *receiver, relmq_error *err)
+relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *receiver, relmq__error *err)
 {
 	batch b = { 0 };
 	relmq_code code = RELMQ_OK;

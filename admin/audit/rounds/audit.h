@@ -33,31 +33,31 @@ typedef struct relmq__round {
 
 /** Moves the audit of each queue on as far as the snapshot allows, through a session of its own. Does nothing while
  *  another process audits. A queue's failure is stored as its obstacle. */
-[[nodiscard]] relmq_code relmq__audit_round(const relmq__snapshot *s, relmq__round *round, relmq_error *err);
+[[nodiscard]] relmq_code relmq__audit_round(const relmq__snapshot *s, relmq__round *round, relmq__error *err);
 
 /** Writes the answer to RELMQ__ASK_QUEUE about a queue of this database, through a session of its own. The asking
  *  audit knows that what was parked until `emptied_ago_us` ago has left the parking queue; 0: it does not. */
 [[nodiscard]] relmq_code relmq__audit_tell(
-    const relmq__snapshot *s, const relmq__seen_queue *q, int64_t emptied_ago_us, relmq__buf *out, relmq_error *err);
+    const relmq__snapshot *s, const relmq__seen_queue *q, int64_t emptied_ago_us, relmq__buf *out, relmq__error *err);
 
 /** Begins the audit of a queue at the present time, unless it has begun. */
-[[nodiscard]] relmq_code relmq__audit_begin(relmq__db *db, const char *queue, const char *inbox, relmq_error *err);
+[[nodiscard]] relmq_code relmq__audit_begin(relmq__db *db, const char *queue, const char *inbox, relmq__error *err);
 /** Records the type of an exchange; "" if it is not known. */
 [[nodiscard]] relmq_code relmq__audit_note_exchange(
-    relmq__db *db, const char *exchange, const char *type, relmq_error *err);
+    relmq__db *db, const char *exchange, const char *type, relmq__error *err);
 
 /** After a rename: the audit of `renamed_to` goes back to where that of `queue` stands, and takes its messages. The
  *  caller then deletes the queue's rows. */
 [[nodiscard]] relmq_code relmq__audit_hand_over(
-    relmq__db *db, const char *queue, const char *renamed_to, relmq_error *err);
+    relmq__db *db, const char *queue, const char *renamed_to, relmq__error *err);
 
 /* For the next two functions, tables that are missing or may not be read are no failure. */
 
 /** Gives up on the missing and the unjudged messages of `queue`, or with NULL of all queues, and counts them. The
  *  missing ones are remembered while the outbox has rows that old. */
 [[nodiscard]] relmq_code relmq__audit_acknowledge(
-    relmq__db *db, const char *queue, const char *who, const char *why, int64_t *count, relmq_error *err);
+    relmq__db *db, const char *queue, const char *who, const char *why, int64_t *count, relmq__error *err);
 /** Deletes the rows of a queue that is removed. */
-[[nodiscard]] relmq_code relmq__audit_delete(relmq__db *db, const char *queue, relmq_error *err);
+[[nodiscard]] relmq_code relmq__audit_delete(relmq__db *db, const char *queue, relmq__error *err);
 
 #endif

@@ -51,7 +51,7 @@ static bool print_queues(const relmq__snapshot *s, int64_t until_us, const relmq
 
 /* A service that has failed once is not asked again, so that its time-out passes only once. */
 static relmq_code run_rounds(
-    const relmq__snapshot *s, relmq__service_answer *services, relmq__round *round, relmq_error *err)
+    const relmq__snapshot *s, relmq__service_answer *services, relmq__round *round, relmq__error *err)
 {
 	relmq_code code = relmq__audit_round(s, round, err);
 	for (relmq__service_answer *a = services; code == RELMQ_OK && a < services + s->settings->service_count; a++) {
@@ -83,7 +83,7 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 	if (!s->audit)
 		return relmq__program_misuse("audit: set \"audit\": true in the configuration, and run `relmq setup`");
 
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__round round = { .budget_ms = ROUND_MS };
 	relmq__service_answer services[RELMQ__SERVICES_MAX];
 	relmq__services_ask_all(services, s, RELMQ__ASK_STATUS, NULL);

@@ -14,7 +14,7 @@ static int64_t waiting_in(const relmq__broker_queue *b)
 
 /* Counts the messages that were parked in a span and should be in the parking queue, up to one more than it has. */
 static relmq_code count_recorded(
-    relmq__db *db, const relmq__seen_queue *q, int64_t from_us, int64_t until_us, int64_t *count, relmq_error *err)
+    relmq__db *db, const relmq__seen_queue *q, int64_t from_us, int64_t until_us, int64_t *count, relmq__error *err)
 {
 	return relmq__db_number(db, 0, count, err,
 	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_failure f FORCE INDEX (state) WHERE queue = %s:bytes"
@@ -30,7 +30,7 @@ static relmq_code count_recorded(
 
 /* message_failure has no row for what the broker parks by itself, and may lack others. */
 static relmq_code find_unrecorded(
-    relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, relmq__failed *f, relmq_error *err)
+    relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, relmq__failed *f, relmq__error *err)
 {
 	int64_t parked = waiting_in(&q->parking), recorded = 0, arrived = 0;
 	relmq_code code = RELMQ_OK;
@@ -53,7 +53,7 @@ static relmq_code find_unrecorded(
 }
 
 relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, int64_t watermark_us,
-    int64_t emptied_us, relmq__failed *f, relmq_error *err)
+    int64_t emptied_us, relmq__failed *f, relmq__error *err)
 {
 	*f = (relmq__failed){ .emptied_us = relmq__max(emptied_us, 0) };
 	if (relmq__without_broker(s))

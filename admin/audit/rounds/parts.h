@@ -29,7 +29,7 @@ relmq__watermark relmq__watermark_of(const relmq__snapshot *s, const relmq__seen
 /** `watermark_us` is the queue's watermark, or 0. With an `emptied_us` of -1, also notes in relmq_audit whether the
  *  parking queue is empty, and takes that time from there. */
 [[nodiscard]] relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q,
-    int64_t watermark_us, int64_t emptied_us, relmq__failed *f, relmq_error *err);
+    int64_t watermark_us, int64_t emptied_us, relmq__failed *f, relmq__error *err);
 
 /* --- store.c --------------------------------------------------------------------------------- */
 
@@ -60,36 +60,36 @@ typedef struct relmq__sought_page {
 
 /** Reads the cursor. First moves it, and the audit's beginning, past what cannot be audited any more. */
 [[nodiscard]] relmq_code relmq__cursor_open(
-    relmq__db *db, const relmq__settings *s, const relmq__subscriber *to, relmq__cursor *out, relmq_error *err);
+    relmq__db *db, const relmq__settings *s, const relmq__subscriber *to, relmq__cursor *out, relmq__error *err);
 /** In one transaction: stores the messages' states, counts the unjudged ones, and stores the cursor. */
 [[nodiscard]] relmq_code relmq__sought_store(
-    relmq__db *db, const relmq__settings *s, const char *queue, const relmq__sought_page *page, relmq_error *err);
+    relmq__db *db, const relmq__settings *s, const char *queue, const relmq__sought_page *page, relmq__error *err);
 /** Deletes some given-up messages of the queue that are older than every sent row, and tells whether it had any. */
-[[nodiscard]] relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given_up, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given_up, relmq__error *err);
 /** Adds the sent messages whose state in message_failure is of this span, and leaves them with the broker. The cursor
  *  may have passed such a message while it was safe in message_deferred. They are due at once. */
 [[nodiscard]] relmq_code relmq__sought_add_failed(
-    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
+    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq__error *err);
 /** Makes the messages due that have moved in this span since they were last seen: those that were parked after a retry,
  *  and those that were replayed. They get the state RELMQ__SOUGHT_PARKED until they are sought. */
 [[nodiscard]] relmq_code relmq__sought_note_moves(
-    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
+    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq__error *err);
 /** Notes this round's count of the parking queue, and reads relmq__failed.emptied_us. */
 [[nodiscard]] relmq_code relmq__audit_note_parking(
-    relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq_error *err);
+    relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq__error *err);
 /** Sums the queue's rows of message_sought up in relmq_audit. Unless `moves_on`, accounted_at stays. It also stays
  *  while a message has moved and has not been sought since, because the cursor has passed that move already. */
 [[nodiscard]] relmq_code relmq__audit_sum_up(
-    relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq_error *err);
+    relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq__error *err);
 
 /* --- services.c ------------------------------------------------------------------------------ */
 
 /** SQL for the lock of a service's rounds, in `name`. Each service has its own, so a slow one delays no other. */
 const char *relmq__audit_lock_of(relmq__buf *name, const char *service);
 /** Takes the lock of each service, until the session ends. */
-[[nodiscard]] relmq_code relmq__audit_lock_services(relmq__db *db, bool *mine, relmq_error *err);
+[[nodiscard]] relmq_code relmq__audit_lock_services(relmq__db *db, bool *mine, relmq__error *err);
 /** The service's queues to audit, each with its `name` and `audit.missing`. Free `*out`, which starts as NULL. */
 [[nodiscard]] relmq_code relmq__audit_list_service(relmq__db *db, const relmq__snapshot *s,
-    const relmq__service_answer *from, relmq__seen_queue **out, size_t *count, relmq_error *err);
+    const relmq__service_answer *from, relmq__seen_queue **out, size_t *count, relmq__error *err);
 
 #endif

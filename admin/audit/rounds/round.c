@@ -44,7 +44,7 @@ static bool is_remote(const audit *a)
 
 /* --- what a queue expects -------------------------------------------------------------------- */
 
-static relmq_code read_bindings(audit *a, relmq_error *err)
+static relmq_code read_bindings(audit *a, relmq__error *err)
 {
 	if (!a->s->all_bindings.known)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", a->s->all_bindings.why);
@@ -52,7 +52,7 @@ static relmq_code read_bindings(audit *a, relmq_error *err)
 }
 
 /* This database's relays must keep their rows, whoever consumes the queue. */
-static relmq_code read_subscriber(audit *a, relmq_error *err)
+static relmq_code read_subscriber(audit *a, relmq__error *err)
 {
 	const relmq__watermark own = relmq__watermark_of(a->s, a->q);
 	a->to.queue = a->q->name;
@@ -169,7 +169,7 @@ static void take_row(audit *a, MYSQL_ROW row, const unsigned long *lengths, relm
 	a->count++;
 }
 
-static relmq_code seek(audit *a, bool are_new, relmq_error *err)
+static relmq_code seek(audit *a, bool are_new, relmq__error *err)
 {
 	int64_t unjudged = 0;
 	relmq_code code = is_remote(a) ? relmq__subscriber_find(&a->to, a->places, a->count, NULL, err)
@@ -199,7 +199,7 @@ static bool goes_on(audit *a, bool is_left)
 
 /* Seeks the messages in a state again that are due before `until_us`. Each gets a later time, or leaves the table.
  * Parked and missing ones may stay for days, so their search ends with a page in which nothing has changed. */
-static relmq_code seek_again(audit *a, relmq__sought_state state, int64_t until_us, relmq_error *err)
+static relmq_code seek_again(audit *a, relmq__sought_state state, int64_t until_us, relmq__error *err)
 {
 	bool may_stay = state == RELMQ__SOUGHT_PARKED || state == RELMQ__SOUGHT_MISSING;
 	relmq_code code;
@@ -234,7 +234,7 @@ static void add_span(relmq__buf *sql, relmq__cursor from, relmq__cursor end)
 }
 
 /* Moves `end` back so that at most SPAN_ROWS rows, of any destination, lie between the cursor and `end`. */
-static relmq_code bound_span(audit *a, relmq__cursor *end, relmq_error *err)
+static relmq_code bound_span(audit *a, relmq__cursor *end, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
@@ -255,7 +255,7 @@ static relmq_code bound_span(audit *a, relmq__cursor *end, relmq_error *err)
 
 /* Reads the span's first rows that the queue may expect. The index alone rules out those for other destinations. Done
  * messages are left out, unless one of them may have been missing until now. */
-static relmq_code read_span(audit *a, relmq__cursor end, MYSQL_RES **rows, relmq_error *err)
+static relmq_code read_span(audit *a, relmq__cursor end, MYSQL_RES **rows, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 
@@ -284,7 +284,7 @@ static relmq_code read_span(audit *a, relmq__cursor end, MYSQL_RES **rows, relmq
 }
 
 /* Seeks the next page of the outbox, and moves the cursor past it; to `end` after the last page. */
-static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
+static relmq_code seek_page(audit *a, relmq__cursor end, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = read_span(a, end, &rows, err);
@@ -315,7 +315,7 @@ static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
 }
 
 /* Takes up what message_failure tells of the time between the cursor and `until_us`. */
-static relmq_code follow_failures(audit *a, int64_t until_us, relmq_error *err)
+static relmq_code follow_failures(audit *a, int64_t until_us, relmq__error *err)
 {
 	relmq_code code = relmq__sought_add_failed(&a->db, a->q->name, a->cursor.at_us, until_us, err);
 	if (code == RELMQ_OK)
@@ -323,7 +323,7 @@ static relmq_code follow_failures(audit *a, int64_t until_us, relmq_error *err)
 	return code;
 }
 
-static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)
+static relmq_code seek_new(audit *a, int64_t until_us, relmq__error *err)
 {
 	relmq__cursor end = a->cursor;
 	relmq_code code = is_remote(a) ? RELMQ_OK : read_bindings(a, err);
@@ -343,7 +343,7 @@ static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)
 
 /* No table tells which messages the broker itself has parked, or which ones another program has taken. But if more
  * messages are not found than the parking queue can explain, some are lost for certain, and that must be named. */
-static relmq_code weigh_parking(audit *a, relmq_error *err)
+static relmq_code weigh_parking(audit *a, relmq__error *err)
 {
 	const relmq__failed *f = &a->to.failed;
 	int64_t not_found = 0;
@@ -359,7 +359,7 @@ static relmq_code weigh_parking(audit *a, relmq_error *err)
 	return code;
 }
 
-static relmq_code seek_all(audit *a, relmq_error *err)
+static relmq_code seek_all(audit *a, relmq__error *err)
 {
 	int64_t until_us = a->to.watermark.at_us - RELMQ__AUDIT_LAG_US;
 	relmq__failed *f = &a->to.failed;
@@ -391,7 +391,7 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 
 /* --- the round ------------------------------------------------------------------------------- */
 
-static relmq_code explain(relmq_code code, relmq_error *err)
+static relmq_code explain(relmq_code code, relmq__error *err)
 {
 	if (code == RELMQ_EDB &&
 	    (err->native == RELMQ__ER_NO_SUCH_INDEX || err->native == ER_BAD_FIELD_ERROR ||
@@ -414,9 +414,9 @@ static const char *why_unsure(const audit *a, bool has_priority)
 }
 
 /* A failure becomes the queue's obstacle, if that can still be stored. */
-static relmq_code audit_queue(audit *a, relmq_error *err)
+static relmq_code audit_queue(audit *a, relmq__error *err)
 {
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 
 	relmq_code code = read_subscriber(a, &failure);
 	if (code == RELMQ_OK)
@@ -452,7 +452,7 @@ static relmq_code audit_queue(audit *a, relmq_error *err)
 	return relmq__audit_sum_up(&a->db, a->q->name, obstacle, !lacks_parked, a->round->patience_ms, err);
 }
 
-static relmq_code audit_queues(audit *a, relmq_error *err)
+static relmq_code audit_queues(audit *a, relmq__error *err)
 {
 	relmq__service_answer *service = a->round->service;
 	relmq__seen_queue *remote = NULL;
@@ -484,7 +484,7 @@ static relmq_code audit_queues(audit *a, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__audit_round(const relmq__snapshot *s, relmq__round *round, relmq_error *err)
+relmq_code relmq__audit_round(const relmq__snapshot *s, relmq__round *round, relmq__error *err)
 {
 	bool mine = false;
 	round->behind = false;
@@ -519,7 +519,7 @@ relmq_code relmq__audit_round(const relmq__snapshot *s, relmq__round *round, rel
 
 /* Whether this database's relays keep their rows is nothing to the sender, so the watermark is taken without them. */
 relmq_code relmq__audit_tell(
-    const relmq__snapshot *s, const relmq__seen_queue *q, int64_t emptied_ago_us, relmq__buf *out, relmq_error *err)
+    const relmq__snapshot *s, const relmq__seen_queue *q, int64_t emptied_ago_us, relmq__buf *out, relmq__error *err)
 {
 	relmq__snapshot without_relays = *s;
 	without_relays.relays.count = 0;

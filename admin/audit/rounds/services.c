@@ -18,7 +18,7 @@ const char *relmq__audit_lock_of(relmq__buf *name, const char *service)
 	return relmq__buf_text(name);
 }
 
-relmq_code relmq__audit_lock_services(relmq__db *db, bool *mine, relmq_error *err)
+relmq_code relmq__audit_lock_services(relmq__db *db, bool *mine, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code =
@@ -38,7 +38,8 @@ relmq_code relmq__audit_lock_services(relmq__db *db, bool *mine, relmq_error *er
 /* Services that share a database name the same queues, so a queue stays with its service while the configuration lists
  * that. A queue that changes to this service gets the inbox '', so its audit begins anew. A service that keeps naming
  * new queues gets no more rows than one answer may list. */
-static relmq_code add_rows(relmq__db *db, const relmq__snapshot *s, const relmq__service_answer *from, relmq_error *err)
+static relmq_code add_rows(
+    relmq__db *db, const relmq__snapshot *s, const relmq__service_answer *from, relmq__error *err)
 {
 	const json_t *q;
 	const char *service = from->service->name;
@@ -69,7 +70,7 @@ static relmq_code add_rows(relmq__db *db, const relmq__snapshot *s, const relmq_
 
 /* A queue that the service has not listed for an hour is given up, unless it has messages to acknowledge. */
 relmq_code relmq__audit_list_service(relmq__db *db, const relmq__snapshot *s, const relmq__service_answer *from,
-    relmq__seen_queue **out, size_t *count, relmq_error *err)
+    relmq__seen_queue **out, size_t *count, relmq__error *err)
 {
 	enum { QUEUE, MISSING, MAY_GO };
 	MYSQL_RES *rows = NULL;

@@ -4,6 +4,7 @@
 #include "admin/audit/rounds/parts.h"
 #include "admin/health/inspect/obstacles.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "db/lock.h"
@@ -20,7 +21,7 @@
 
 enum { ROUND_WAIT_S = 20, EXAMPLES = 3, EMPTY_LAGS = 8, ROUNDS_APART_S = 60, PURGE_ROWS = 5000 };
 
-relmq_code relmq__audit_begin(relmq__db *db, const char *queue, const char *inbox, relmq_error *err)
+relmq_code relmq__audit_begin(relmq__db *db, const char *queue, const char *inbox, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_audit (queue, inbox, began_at, cursor_at) VALUES (%s:bytes, %s:bytes, NOW(6), NOW(6))"
@@ -28,7 +29,7 @@ relmq_code relmq__audit_begin(relmq__db *db, const char *queue, const char *inbo
 	    queue, inbox);
 }
 
-relmq_code relmq__audit_note_exchange(relmq__db *db, const char *exchange, const char *type, relmq_error *err)
+relmq_code relmq__audit_note_exchange(relmq__db *db, const char *exchange, const char *type, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_exchange (exchange, type) VALUES (%s:bytes, %s:bytes)"
@@ -37,7 +38,7 @@ relmq_code relmq__audit_note_exchange(relmq__db *db, const char *exchange, const
 }
 
 /* The messages that were done under a queue's earlier name in the inbox would look missing. */
-static relmq_code begin_anew(relmq__db *db, const relmq__subscriber *to, relmq_error *err)
+static relmq_code begin_anew(relmq__db *db, const relmq__subscriber *to, relmq__error *err)
 {
 	const char *service = to->answer.service != NULL ? to->answer.service->name : "";
 	uint64_t changed = 0;
@@ -55,7 +56,7 @@ static relmq_code begin_anew(relmq__db *db, const relmq__subscriber *to, relmq_e
 
 /* Between set-up and the first round, a relay without `audit` may have sent rows that no round can find. So the audit
  * begins with the first row that a relay has dated. */
-static relmq_code begin_at_first_row(relmq__db *db, const char *queue, relmq_error *err)
+static relmq_code begin_at_first_row(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_audit SET began_at = GREATEST(began_at, COALESCE((SELECT MIN(next_retry_at)"
@@ -66,7 +67,7 @@ static relmq_code begin_at_first_row(relmq__db *db, const char *queue, relmq_err
 
 /* A restore of another service's database does not take the cursor back with it, and may have undone any message.
  * The cursor judges the parked and held ones anew, because a row that vanishes would otherwise count as purged. */
-static relmq_code follow_restore(relmq__db *db, const relmq__subscriber *to, relmq_error *err)
+static relmq_code follow_restore(relmq__db *db, const relmq__subscriber *to, relmq__error *err)
 {
 	uint64_t changed = 0;
 	relmq_code code = relmq__db_runf(db, &changed, err,
@@ -83,7 +84,7 @@ static relmq_code follow_restore(relmq__db *db, const relmq__subscriber *to, rel
 }
 
 /* Both queues may seek an event. If a person has given it up for either, it is given up. */
-relmq_code relmq__audit_hand_over(relmq__db *db, const char *queue, const char *renamed_to, relmq_error *err)
+relmq_code relmq__audit_hand_over(relmq__db *db, const char *queue, const char *renamed_to, relmq__error *err)
 {
 	relmq_code code = relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_audit a JOIN relmq_audit former USING (inbox, service)"
@@ -105,7 +106,7 @@ relmq_code relmq__audit_hand_over(relmq__db *db, const char *queue, const char *
 }
 
 /* Another service has retired these queues, so only a round can hand their audits over. */
-static relmq_code take_former_queues(relmq__db *db, const relmq__subscriber *to, relmq_error *err)
+static relmq_code take_former_queues(relmq__db *db, const relmq__subscriber *to, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (const struct relmq__former_queue *f = to->former.all;
@@ -125,7 +126,7 @@ static relmq_code take_former_queues(relmq__db *db, const relmq__subscriber *to,
 
 /* The cursor must not lie before the sent rows that are still kept, nor in the future after the clock went back. */
 relmq_code relmq__cursor_open(
-    relmq__db *db, const relmq__settings *s, const relmq__subscriber *to, relmq__cursor *out, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const relmq__subscriber *to, relmq__cursor *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	long long kept_s = s->publisher.sent_retention_ms / 1000;
@@ -184,7 +185,7 @@ static void add_row(relmq__buf *sql, const char *queue, const relmq__sought *m, 
 	" written_at = GREATEST(written_at, VALUES(written_at))"
 
 relmq_code relmq__sought_store(
-    relmq__db *db, const relmq__settings *s, const char *queue, const relmq__sought_page *page, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const char *queue, const relmq__sought_page *page, relmq__error *err)
 {
 	bool deletes = page->may_have_rows && page->count > 0;
 	relmq__buf insert = { 0 }, delete = { 0 };
@@ -219,7 +220,7 @@ relmq_code relmq__sought_store(
 	return relmq__db_finish(db, code, err);
 }
 
-relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given_up, relmq_error *err)
+relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given_up, relmq__error *err)
 {
 	int64_t kept_us = 0;
 	relmq_code code = relmq__db_number(db, 0, &kept_us, err,
@@ -239,7 +240,7 @@ relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given
 }
 
 relmq_code relmq__sought_add_failed(
-    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err)
+    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq__error *err)
 {
 	bool has_index = false;
 	relmq_code code = relmq__index_exists(db, RELMQ__INDEX_MSG_ID, &has_index, err);
@@ -259,7 +260,7 @@ relmq_code relmq__sought_add_failed(
 	    (long long) until_us);
 }
 
-static relmq_code make_due(relmq__db *db, const char *queue, MYSQL_RES *ids, uint64_t *changed, relmq_error *err)
+static relmq_code make_due(relmq__db *db, const char *queue, MYSQL_RES *ids, uint64_t *changed, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 
@@ -278,7 +279,7 @@ static relmq_code make_due(relmq__db *db, const char *queue, MYSQL_RES *ids, uin
 
 /* Reads the ids first, because an UPDATE with this join would lock the consumers' rows of message_failure. */
 relmq_code relmq__sought_note_moves(
-    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err)
+    relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq__error *err)
 {
 	uint64_t changed;
 	relmq_code code;
@@ -306,7 +307,7 @@ relmq_code relmq__sought_note_moves(
  * longer time, and the watermark must have passed that time: a message is recorded as parked while it is still in
  * hand. */
 relmq_code relmq__audit_note_parking(
-    relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq_error *err)
+    relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq__error *err)
 {
 	long long before_us = watermark_us != 0 ? watermark_us - EMPTY_LAGS * RELMQ__AUDIT_LAG_US : 0;
 	relmq_code code = relmq__db_runf(db, NULL, err,
@@ -323,7 +324,7 @@ relmq_code relmq__audit_note_parking(
 
 /* Call before looked_at moves. A harmless obstacle stops the time and does not reset it, because on a busy queue it may
  * alternate with a lasting one. */
-static relmq_code note_stall(relmq__db *db, const char *queue, const char *obstacle, relmq_error *err)
+static relmq_code note_stall(relmq__db *db, const char *queue, const char *obstacle, relmq__error *err)
 {
 	const char *since;
 	if (obstacle[0] == '\0')
@@ -337,7 +338,7 @@ static relmq_code note_stall(relmq__db *db, const char *queue, const char *obsta
 }
 
 relmq_code relmq__audit_sum_up(
-    relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq_error *err)
+    relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq__error *err)
 {
 	int64_t has_unsought = 0;
 	relmq_code code = note_stall(db, queue, obstacle, err);
@@ -364,14 +365,15 @@ relmq_code relmq__audit_sum_up(
 	if (code != RELMQ_OK)
 		return code;
 
+	char stored[320]; /* as the column */
+	(void) relmq__fit_text(stored, sizeof(stored), "%s", obstacle);
 	return relmq__db_runf(db, NULL, err,
-	    "UPDATE relmq_audit SET obstacle = IF(accounted_at > NOW(6) - INTERVAL %lld SECOND, '', LEFT(%s:text, "
-	    "320))" OF_QUEUE,
-	    (long long) patience_ms / 1000, obstacle, queue);
+	    "UPDATE relmq_audit SET obstacle = IF(accounted_at > NOW(6) - INTERVAL %lld SECOND, '', %s:text)" OF_QUEUE,
+	    (long long) patience_ms / 1000, stored, queue);
 }
 
 static relmq_code give_up(
-    relmq__db *db, const char *queue, const char *who, const char *why, int64_t *count, relmq_error *err)
+    relmq__db *db, const char *queue, const char *who, const char *why, int64_t *count, relmq__error *err)
 {
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
@@ -400,7 +402,7 @@ static relmq_code give_up(
 
 /* Takes the lock of the rounds, because a round that runs meanwhile would write the missing messages again. */
 relmq_code relmq__audit_acknowledge(
-    relmq__db *db, const char *queue, const char *who, const char *why, int64_t *count, relmq_error *err)
+    relmq__db *db, const char *queue, const char *who, const char *why, int64_t *count, relmq__error *err)
 {
 	bool has = false, mine = false;
 	*count = 0;
@@ -423,7 +425,7 @@ relmq_code relmq__audit_acknowledge(
 	return code;
 }
 
-relmq_code relmq__audit_delete(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__audit_delete(relmq__db *db, const char *queue, relmq__error *err)
 {
 	bool has = false;
 	relmq_code code = relmq__schema_has(db, "message_sought", "state", &has, err);

@@ -24,7 +24,7 @@ static relmq__expected expected_by(const relmq__queue_binding *b, const char *ty
 }
 
 relmq_code relmq__subscriber_read_bindings(
-    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, const relmq__bindings *all, relmq_error *err)
+    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, const relmq__bindings *all, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
@@ -64,7 +64,7 @@ bool relmq__subscriber_is_named(const relmq__subscriber *to, const char *queue, 
 }
 
 relmq_code relmq__subscriber_given_up(
-    const relmq__subscriber *to, relmq__db *db, bool of_database, int64_t *until_us, relmq_error *err)
+    const relmq__subscriber *to, relmq__db *db, bool of_database, int64_t *until_us, relmq__error *err)
 {
 	relmq_code code = relmq__loss_given_up(db, to->queue, of_database, until_us, err);
 	for (size_t i = 0; code == RELMQ_OK && i < to->former.count; i++) {
@@ -77,7 +77,7 @@ relmq_code relmq__subscriber_given_up(
 
 /* If the queue's consumers record no retention, the configured one applies only to a queue in consumer.queues. */
 relmq_code relmq__subscriber_read_inbox(
-    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, int64_t now_us, relmq_error *err)
+    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, int64_t now_us, relmq__error *err)
 {
 	relmq__retention kept;
 	int64_t is_shared = 0;

@@ -33,7 +33,7 @@ static const char *const states[STATES] = { [RELMQ__IS_UNKNOWN] = "unknown",
 /* --- asking ---------------------------------------------------------------------------------- */
 
 /* Replaces a->json, and frees the form. HTTP 400 is about one queue, so the service is asked about the others. */
-static relmq_code ask(relmq__service_answer *a, relmq__question question, relmq__buf *form, relmq_error *err)
+static relmq_code ask(relmq__service_answer *a, relmq__question question, relmq__buf *form, relmq__error *err)
 {
 	json_decref(a->json);
 	a->json = NULL;
@@ -87,7 +87,7 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 			relmq__answer_is(b, "certain") };
 }
 
-relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq_error *err)
+relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq__error *err)
 {
 	int64_t before_us = 0, began_us = relmq__now_us();
 	relmq__buf form = { 0 };
@@ -119,7 +119,7 @@ static bool take_place(relmq__where *w, const json_t *item, const relmq__subscri
 }
 
 relmq_code relmq__subscriber_find(
-    relmq__subscriber *at, relmq__where *all, size_t count, unsigned *names, relmq_error *err)
+    relmq__subscriber *at, relmq__where *all, size_t count, unsigned *names, relmq__error *err)
 {
 	if (count == 0)
 		return RELMQ_OK;
@@ -155,7 +155,7 @@ relmq_code relmq__subscriber_find(
 
 /* --- answering ------------------------------------------------------------------------------- */
 
-relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__subscriber *own, relmq_error *err)
+relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__subscriber *own, relmq__error *err)
 {
 	int64_t now_us = 0, restored_us = 0;
 	relmq_code code = relmq__db_number(
@@ -228,7 +228,7 @@ static bool read_ids(asked_ids *to, const char *text, const char *queue, const c
 }
 
 relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const char *queue, const char *inbox,
-    const char *ids, bool with_renamed, relmq_error *err)
+    const char *ids, bool with_renamed, relmq__error *err)
 {
 	if (relmq__finder_require_all(f, err) != RELMQ_OK)
 		return RELMQ_ESCHEMA;

@@ -53,13 +53,13 @@ typedef struct relmq__subscriber { /* borrows its texts from a snapshot, or from
 
 /** Sets `bindings`, which borrow from `all`. */
 [[nodiscard]] relmq_code relmq__subscriber_read_bindings(
-    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, const relmq__bindings *all, relmq_error *err);
+    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, const relmq__bindings *all, relmq__error *err);
 /** Sets `forgotten_us`, `lacks_retention` and `former`; also `watermark`, if other databases share the queue. */
 [[nodiscard]] relmq_code relmq__subscriber_read_inbox(
-    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, int64_t now_us, relmq_error *err);
+    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, int64_t now_us, relmq__error *err);
 /** Like relmq__loss_given_up(), for any subscriber and its former queues. */
 [[nodiscard]] relmq_code relmq__subscriber_given_up(
-    const relmq__subscriber *to, relmq__db *db, bool of_database, int64_t *until_us, relmq_error *err);
+    const relmq__subscriber *to, relmq__db *db, bool of_database, int64_t *until_us, relmq__error *err);
 /** Whether what was sent to `queue` at `sent_us` is any subscriber's, now or before a rename. Does no I/O. */
 bool relmq__subscriber_is_named(const relmq__subscriber *to, const char *queue, int64_t sent_us);
 /** The binding by which any subscriber expects an event that was sent at `sent_us`, or NULL. Does no I/O. */
@@ -73,18 +73,18 @@ const relmq__expected *relmq__subscriber_expects(
 
 /** Fills in a subscriber that has `queue`, `answer.service` and `failed.emptied_us`. Free answer.json afterwards,
  *  but not between calls. */
-[[nodiscard]] relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq__error *err);
 /** Like relmq__where_find(), for at most RELMQ__ANSWER_IDS messages; sets only `state`, `at_us` and `is_redirected`.
  *  Unless `names` is NULL, also fills it as relmq__where_renamed() does, but with 1 at most. */
 [[nodiscard]] relmq_code relmq__subscriber_find(
-    relmq__subscriber *at, relmq__where *all, size_t count, unsigned *names, relmq_error *err);
+    relmq__subscriber *at, relmq__where *all, size_t count, unsigned *names, relmq__error *err);
 
 /* The answering side. */
 
 [[nodiscard]] relmq_code relmq__subscriber_write(
-    relmq__buf *out, relmq__db *db, const relmq__subscriber *own, relmq_error *err);
+    relmq__buf *out, relmq__db *db, const relmq__subscriber *own, relmq__error *err);
 /** `ids` is the field that relmq__subscriber_find() sends. RELMQ_EINVAL: it is not. */
 [[nodiscard]] relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const char *queue,
-    const char *inbox, const char *ids, bool with_renamed, relmq_error *err);
+    const char *inbox, const char *ids, bool with_renamed, relmq__error *err);
 
 #endif

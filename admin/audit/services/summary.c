@@ -102,7 +102,7 @@ static void add_bindings(relmq__buf *out, const relmq__bindings *bindings)
 
 static relmq_code read_sends(relmq__db *db, MYSQL_RES **rows)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq_code code = relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(STATEMENT_MS), &ignored);
 	if (code != RELMQ_OK)
 		return code;
@@ -142,7 +142,7 @@ static void add_sends(relmq__buf *out, relmq__db *db)
 
 void relmq__summary_write(relmq__buf *out, relmq__db *db, const relmq__snapshot *s, const relmq__findings *findings)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__home home = { .queue = "" };
 	if (db != NULL)
 		(void) relmq__home_read(&home, db, s->settings, &ignored);

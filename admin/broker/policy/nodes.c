@@ -11,7 +11,7 @@
 static bool ask_whether_may_list(relmq__management *api, bool *may)
 {
 	const relmq__management_request whoami = { .resource = "whoami" };
-	relmq_error ignored;
+	relmq__error ignored;
 	json_t *me = NULL;
 
 	if (relmq__management_ask(api, whoami, &me, &ignored) != RELMQ_OK)
@@ -43,7 +43,7 @@ bool relmq__cluster_read_nodes(relmq__cluster *c, relmq__management *api)
 {
 	const relmq__management_request with_versions = { "nodes", .query = "columns=name,applications" };
 	const relmq__management_request names = { "nodes", .query = "columns=name&disable_stats=true" };
-	relmq_error ignored;
+	relmq__error ignored;
 	json_t *nodes = NULL;
 	bool may_list = false;
 

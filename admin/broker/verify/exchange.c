@@ -7,7 +7,7 @@
 #include "mq/delayed.h"
 
 relmq_code relmq__exchange_kind_ask(
-    relmq__management *api, const char *exchange, relmq__exchange_kind *out, relmq_error *err)
+    relmq__management *api, const char *exchange, relmq__exchange_kind *out, relmq__error *err)
 {
 	json_t *answer = NULL;
 	const relmq__management_request r = { "exchanges", api->broker->vhost, exchange,
@@ -34,7 +34,7 @@ relmq_code relmq__exchange_kind_ask(
 const char *relmq__exchange_type_try(relmq__conn *conn, const char *exchange)
 {
 	static const char *const types[] = { "topic", "direct", "fanout", "headers" };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (strcmp(exchange, "amq.match") == 0)
 		return "headers";

@@ -39,7 +39,7 @@ typedef struct relmq__exchange_kind {
 
 /** Asks the management API. `err` is required. */
 [[nodiscard]] relmq_code relmq__exchange_kind_ask(
-    relmq__management *api, const char *exchange, relmq__exchange_kind *out, relmq_error *err);
+    relmq__management *api, const char *exchange, relmq__exchange_kind *out, relmq__error *err);
 /** The type of an exchange that exists, by AMQP alone; "" for a plugin's exchange, for one with an alternate exchange,
  *  and if the account may not configure it. AMQP can only declare the exchange again with each type; without `conn`,
  *  the type is known only for the broker's own exchanges. */

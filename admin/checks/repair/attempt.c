@@ -85,13 +85,13 @@ static void add_earlier(relmq__repair_entry *entry, const char *id)
 
 /* Under REPEATABLE READ, the repair's INSERT .. SELECT locks the rows that it reads. So an application's newer message
  * cannot get in front of a repair with the older value. */
-static relmq_code begin(attempt *a, relmq_error *err)
+static relmq_code begin(attempt *a, relmq__error *err)
 {
 	relmq_code code = relmq__db_begin_snapshot(a->r->db, false, err);
 	return code == RELMQ_OK ? relmq__ledger_read(a->r, a->finding->key, &a->last, err) : code;
 }
 
-static relmq_code check_last_repair(attempt *a, relmq_error *err)
+static relmq_code check_last_repair(attempt *a, relmq__error *err)
 {
 	relmq__repair_place place = RELMQ__PLACE_UNKNOWN;
 	if (a->last.id[0] == '\0')
@@ -115,7 +115,7 @@ static relmq_code check_last_repair(attempt *a, relmq_error *err)
 	return code;
 }
 
-static relmq_code choose_id(attempt *a, relmq_error *err)
+static relmq_code choose_id(attempt *a, relmq__error *err)
 {
 	if (a->outcome == RELMQ__REPAIR_REPEATED) {
 		a->next = a->last;
@@ -129,7 +129,7 @@ static relmq_code choose_id(attempt *a, relmq_error *err)
 	return RELMQ_OK;
 }
 
-static relmq_code run_statement(attempt *a, relmq_error *err)
+static relmq_code run_statement(attempt *a, relmq__error *err)
 {
 	uint64_t rows = 0;
 
@@ -149,7 +149,7 @@ static relmq_code run_statement(attempt *a, relmq_error *err)
 	return RELMQ_OK;
 }
 
-static relmq_code read_message(attempt *a, relmq_error *err)
+static relmq_code read_message(attempt *a, relmq__error *err)
 {
 	enum { ID, EXCHANGE, QUEUE, PAYLOAD };
 	MYSQL_RES *res = NULL;
@@ -180,7 +180,7 @@ static relmq_code read_message(attempt *a, relmq_error *err)
 
 /* Looks for the original message. That comes after the user's statement, because only the row that it inserts names the
  * queue. */
-static relmq_code check_original(attempt *a, relmq_error *err)
+static relmq_code check_original(attempt *a, relmq__error *err)
 {
 	relmq__repair_place place = RELMQ__PLACE_UNKNOWN;
 	if (a->next.original[0] == '\0')
@@ -201,7 +201,7 @@ static relmq_code check_original(attempt *a, relmq_error *err)
 
 /* Leaves the finding to another check that has an open repair of the same original: an hourly and a nightly check find
  * the same loss, and so does a check that was renamed. */
-static relmq_code check_other_repairs(attempt *a, relmq_error *err)
+static relmq_code check_other_repairs(attempt *a, relmq__error *err)
 {
 	enum { NAME, ID, CLOSED_AT };
 	MYSQL_RES *res = NULL;
@@ -231,7 +231,7 @@ static bool uses_once_per(const relmq__settings *s)
 
 /* Only a queue with once_per needs the header. Where none is known, an account that cannot change the row may still
  * write the repair. */
-static relmq_code mark_repeatable(attempt *a, relmq_error *err)
+static relmq_code mark_repeatable(attempt *a, relmq__error *err)
 {
 	const relmq__outbox_header header = { RELMQ__REPAIR_H_REPEATABLE, .text = a->next.id };
 	relmq_code code = relmq__outbox_add_headers(a->r->db, a->outbox_row, &header, 1, err);
@@ -240,7 +240,7 @@ static relmq_code mark_repeatable(attempt *a, relmq_error *err)
 	return is_lost || uses_once_per(a->r->settings) ? code : RELMQ_OK;
 }
 
-static relmq_code name_original(attempt *a, relmq_error *err)
+static relmq_code name_original(attempt *a, relmq__error *err)
 {
 	const relmq__outbox_header headers[] = { { RELMQ__REPAIR_H_ID, .text = a->next.id },
 		{ RELMQ__REPAIR_H_ORIGINAL, .text = a->next.original },
@@ -251,14 +251,14 @@ static relmq_code name_original(attempt *a, relmq_error *err)
 	return relmq__outbox_add_headers(a->r->db, a->outbox_row, headers, sizeof(headers) / sizeof(headers[0]), err);
 }
 
-static relmq_code remember(attempt *a, relmq_error *err)
+static relmq_code remember(attempt *a, relmq__error *err)
 {
 	return a->outcome == RELMQ__REPAIR_NEW ? relmq__ledger_write(a->r, a->finding->key, &a->next, err) : RELMQ_OK;
 }
 
-static relmq_code transact(attempt *a, relmq_error *err)
+static relmq_code transact(attempt *a, relmq__error *err)
 {
-	typedef relmq_code step(attempt *, relmq_error *);
+	typedef relmq_code step(attempt *, relmq__error *);
 	static step *const steps[] = { begin, check_last_repair, choose_id, run_statement, read_message, check_original,
 		check_other_repairs, name_original, remember, NULL };
 	relmq_code code = RELMQ_OK;
@@ -278,7 +278,7 @@ static relmq_code transact(attempt *a, relmq_error *err)
 }
 
 relmq_code relmq__repair_attempt(
-    relmq__repairer *r, const relmq__check_finding *f, relmq__repair_outcome *outcome, relmq_error *err)
+    relmq__repairer *r, const relmq__check_finding *f, relmq__repair_outcome *outcome, relmq__error *err)
 {
 	attempt a = { .r = r, .settings = &r->result->check->repair, .finding = f };
 	relmq__buf_reset(&r->detail);

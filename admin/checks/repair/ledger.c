@@ -22,7 +22,7 @@ static void add_digest(relmq__buf *sql, relmq__check_value key)
 		sql->failed = true;
 }
 
-relmq_code relmq__ledger_read(relmq__repairer *r, relmq__check_value key, relmq__repair_entry *out, relmq_error *err)
+relmq_code relmq__ledger_read(relmq__repairer *r, relmq__check_value key, relmq__repair_entry *out, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	*out = (relmq__repair_entry){ 0 };
@@ -50,7 +50,8 @@ relmq_code relmq__ledger_read(relmq__repairer *r, relmq__check_value key, relmq_
 	return code;
 }
 
-relmq_code relmq__ledger_others(relmq__repairer *r, const relmq__repair_entry *entry, MYSQL_RES **out, relmq_error *err)
+relmq_code relmq__ledger_others(
+    relmq__repairer *r, const relmq__repair_entry *entry, MYSQL_RES **out, relmq__error *err)
 {
 	return relmq__db_askf(r->db, out, err,
 	    "SELECT name, repair_id, closed_at FROM message_repair FORCE INDEX (original) WHERE name <> %s:text"
@@ -59,7 +60,7 @@ relmq_code relmq__ledger_others(relmq__repairer *r, const relmq__repair_entry *e
 }
 
 relmq_code relmq__ledger_write(
-    relmq__repairer *r, relmq__check_value key, const relmq__repair_entry *entry, relmq_error *err)
+    relmq__repairer *r, relmq__check_value key, const relmq__repair_entry *entry, relmq__error *err)
 {
 	relmq__buf_reset(&r->sql);
 	relmq__sql_addf(&r->sql,
@@ -74,7 +75,7 @@ relmq_code relmq__ledger_write(
 
 /* --- closing ------------------------------------------------------------------------------ */
 
-static relmq_code mark_batch(relmq__repairer *r, size_t *count, relmq_error *err)
+static relmq_code mark_batch(relmq__repairer *r, size_t *count, relmq__error *err)
 {
 	relmq__buf_reset(&r->sql);
 	relmq__sql_addf(&r->sql,
@@ -97,7 +98,7 @@ static relmq_code mark_batch(relmq__repairer *r, size_t *count, relmq_error *err
 	return *count > 0 ? relmq__db_run(r->db, &r->sql, NULL, err) : RELMQ_OK;
 }
 
-static relmq_code close_unseen(relmq__repairer *r, relmq_error *err)
+static relmq_code close_unseen(relmq__repairer *r, relmq__error *err)
 {
 	relmq_code code = relmq__check_findings_rewind(r->result->findings, err);
 	for (size_t count = BATCH; code == RELMQ_OK && count == BATCH;)
@@ -113,7 +114,7 @@ static relmq_code close_unseen(relmq__repairer *r, relmq_error *err)
 	    r->result->check->name, (long long) r->result->started_us);
 }
 
-relmq_code relmq__repairs_close(relmq__db *db, const char *check, const char *key, uint64_t *changed, relmq_error *err)
+relmq_code relmq__repairs_close(relmq__db *db, const char *check, const char *key, uint64_t *changed, relmq__error *err)
 {
 	return relmq__db_runf(db, changed, err,
 	    "UPDATE message_repair SET closed_at = UTC_TIMESTAMP(6) WHERE name = %s:bytes AND closed_at IS NULL"
@@ -122,7 +123,7 @@ relmq_code relmq__repairs_close(relmq__db *db, const char *check, const char *ke
 }
 
 /* A closed row stays for the longest inbox_retention, as long as a copy of its repair may still arrive. */
-relmq_code relmq__ledger_close(relmq__repairer *r, relmq_error *err)
+relmq_code relmq__ledger_close(relmq__repairer *r, relmq__error *err)
 {
 	const char *name = r->result->check->name;
 	int64_t any = 0, retention_ms = r->settings->consumer.inbox_retention_ms;

@@ -36,7 +36,7 @@ typedef enum relmq__repair_place {
 
 /** Finds where the message `id` for `queue` is. Locks nothing. */
 [[nodiscard]] relmq_code relmq__repair_find(
-    relmq__repairer *r, const char *queue, const char *id, relmq__repair_place *place, relmq_error *err);
+    relmq__repairer *r, const char *queue, const char *id, relmq__repair_place *place, relmq__error *err);
 
 /* --- ledger.c ----------------------------------------------------------------------------- */
 
@@ -51,22 +51,22 @@ typedef struct relmq__repair_entry { /* a row of message_repair */
 
 /** Reads the key's row of message_repair, and locks it until the transaction ends. */
 [[nodiscard]] relmq_code relmq__ledger_read(
-    relmq__repairer *r, relmq__check_value key, relmq__repair_entry *out, relmq_error *err);
+    relmq__repairer *r, relmq__check_value key, relmq__repair_entry *out, relmq__error *err);
 /** Locks the repairs that other checks have written for the same original and queue, open ones first. A row has the
  *  columns name, repair_id and closed_at. The caller frees the result. */
 [[nodiscard]] relmq_code relmq__ledger_others(
-    relmq__repairer *r, const relmq__repair_entry *entry, MYSQL_RES **out, relmq_error *err);
+    relmq__repairer *r, const relmq__repair_entry *entry, MYSQL_RES **out, relmq__error *err);
 /** Stores a new repair in place of the key's row. */
 [[nodiscard]] relmq_code relmq__ledger_write(
-    relmq__repairer *r, relmq__check_value key, const relmq__repair_entry *entry, relmq_error *err);
+    relmq__repairer *r, relmq__check_value key, const relmq__repair_entry *entry, relmq__error *err);
 /** Closes the repairs of keys that the run has not found differing or moving, and deletes rows that were closed long
  *  ago. */
-[[nodiscard]] relmq_code relmq__ledger_close(relmq__repairer *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__ledger_close(relmq__repairer *r, relmq__error *err);
 
 /* --- attempt.c ---------------------------------------------------------------------------- */
 
 /** Repairs one finding in one transaction, or says why not. RELMQ_EINVAL: the statement wrote a wrong row. */
 [[nodiscard]] relmq_code relmq__repair_attempt(
-    relmq__repairer *r, const relmq__check_finding *f, relmq__repair_outcome *outcome, relmq_error *err);
+    relmq__repairer *r, const relmq__check_finding *f, relmq__repair_outcome *outcome, relmq__error *err);
 
 #endif

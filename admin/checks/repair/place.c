@@ -31,7 +31,7 @@ static relmq__repair_place place_of(const relmq__where *w, int64_t settled_us)
 }
 
 relmq_code relmq__repair_find(
-    relmq__repairer *r, const char *queue, const char *id, relmq__repair_place *place, relmq_error *err)
+    relmq__repairer *r, const char *queue, const char *id, relmq__repair_place *place, relmq__error *err)
 {
 	relmq__where w = { .id = id, .id_len = strlen(id), .queue = queue };
 	relmq_code code = relmq__where_find(&r->finder, &w, 1, true, err);

@@ -17,7 +17,7 @@ enum {
 /* A failure that may be due to this key becomes the outcome FAILED and no error, so that one bad key does not block all
  * later ones. */
 static relmq_code repair_one(
-    relmq__repairer *r, const relmq__check_finding *f, relmq__repair_outcome *outcome, relmq_error *err)
+    relmq__repairer *r, const relmq__check_finding *f, relmq__repair_outcome *outcome, relmq__error *err)
 {
 	relmq_code code;
 	unsigned tries = 0;
@@ -36,7 +36,7 @@ static relmq_code repair_one(
 	return RELMQ_OK;
 }
 
-static relmq_code repair_each(relmq__repairer *r, relmq__repair_report *out, relmq_error *err)
+static relmq_code repair_each(relmq__repairer *r, relmq__repair_report *out, relmq__error *err)
 {
 	relmq__progress_line progress = { 0 };
 	uint64_t seen = 0;
@@ -74,7 +74,7 @@ static relmq_code repair_each(relmq__repairer *r, relmq__repair_report *out, rel
 }
 
 /* Sets the check's time zone, so that a key that is a time means in the repair what it meant in the SELECT. */
-static relmq_code set_zone(relmq__repairer *r, relmq_error *err)
+static relmq_code set_zone(relmq__repairer *r, relmq__error *err)
 {
 	char offset[RELMQ__ZONE_OFFSET_SIZE];
 	const char *zone = r->result->check->time_zone;
@@ -89,9 +89,9 @@ static relmq_code set_zone(relmq__repairer *r, relmq_error *err)
 	return relmq__db_runf(r->db, NULL, err, "SET time_zone = %s:text", offset);
 }
 
-static relmq_code repair_in_zone(relmq__repairer *r, relmq__repair_report *out, relmq_error *err)
+static relmq_code repair_in_zone(relmq__repairer *r, relmq__repair_report *out, relmq__error *err)
 {
-	relmq_error later;
+	relmq__error later;
 
 	relmq_code code = set_zone(r, err);
 	if (code == RELMQ_OK)
@@ -103,7 +103,7 @@ static relmq_code repair_in_zone(relmq__repairer *r, relmq__repair_report *out, 
 	return code != RELMQ_OK ? code : restored;
 }
 
-static relmq_code repair_findings(relmq__repairer *r, relmq__repair_report *out, relmq_error *err)
+static relmq_code repair_findings(relmq__repairer *r, relmq__repair_report *out, relmq__error *err)
 {
 	const relmq__check_result *result = r->result;
 	int64_t retention_ms = r->settings->consumer.inbox_retention_ms;
@@ -121,7 +121,7 @@ static relmq_code repair_findings(relmq__repairer *r, relmq__repair_report *out,
 }
 
 relmq_code relmq__repair_run(relmq__repair_report *out, relmq__db *db, const relmq__settings *settings,
-    const relmq__check_result *result, relmq__repair_mode mode, relmq_error *err)
+    const relmq__check_result *result, relmq__repair_mode mode, relmq__error *err)
 {
 	relmq__repairer r = { .db = db, .settings = settings, .result = result, .writes = mode == RELMQ__REPAIR_WRITE };
 	bool has_table = false;

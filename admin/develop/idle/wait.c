@@ -277,7 +277,7 @@ static int conclude(relmq__idle *idle, relmq_code code, bool is_idle)
 
 int relmq__idle_run(const relmq__settings *s, const relmq__idle_options *options, int (*start)(void))
 {
-	relmq__idle idle = { s, options, .servers = { .settings = s, .err = RELMQ_ERROR_INIT } };
+	relmq__idle idle = { s, options, .servers = { .settings = s, .err = {} } };
 	int64_t end_ms = relmq__now_ms() + options->timeout_ms;
 	relmq_code code;
 	bool has_started = false, is_idle = false;

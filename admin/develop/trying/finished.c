@@ -35,7 +35,7 @@ typedef struct look {
 	relmq__db *db;
 	int64_t now_us;
 	relmq__idset found; /* the hashes of source->found */
-	relmq_error *err;
+	relmq__error *err;
 } look;
 
 static int64_t again_us(void)
@@ -271,7 +271,7 @@ static relmq_code read_twice(look *l, relmq__buf *out, int64_t *skipped)
 }
 
 relmq_code relmq__finished_look(
-    source *s, relmq__db *db, int64_t now_us, relmq__buf *out, int64_t *skipped, relmq_error *err)
+    source *s, relmq__db *db, int64_t now_us, relmq__buf *out, int64_t *skipped, relmq__error *err)
 {
 	const row_key *found = (const row_key *) (const void *) s->found.data;
 	size_t count = s->found.len / sizeof(*found);

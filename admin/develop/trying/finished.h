@@ -36,7 +36,7 @@ typedef struct relmq__finished_source {
  *  Sets *skipped to about the number of new rows that are left out because there were over RELMQ__FINISHED_MAX. After a
  *  failure, the next look goes on where the last good one has ended. `now_us` is the database's time. */
 [[nodiscard]] relmq_code relmq__finished_look(
-    relmq__finished_source *s, relmq__db *db, int64_t now_us, relmq__buf *out, int64_t *skipped, relmq_error *err);
+    relmq__finished_source *s, relmq__db *db, int64_t now_us, relmq__buf *out, int64_t *skipped, relmq__error *err);
 void relmq__finished_source_free(relmq__finished_source *s);
 
 #endif

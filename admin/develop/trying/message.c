@@ -201,7 +201,7 @@ static int read_headers(relmq__typed_message *m, const relmq__args *a)
 
 int relmq__typed_message_build(relmq__typed_message *m, const relmq__args *a)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	const char *routing_key = relmq__args_text(a, "--routing-key");
 	m->msg = (relmq_msg){ .struct_size = sizeof(relmq_msg),
 		.exchange = relmq__args_text(a, "--exchange"),

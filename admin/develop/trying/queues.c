@@ -11,7 +11,7 @@
 /* Runs the multi-query's statements, but puts one without rows in the place of each that the server refuses, as for a
  * missing right. */
 static relmq_code run_what_may_run(
-    relmq__multi_query *out, relmq__db *db, const relmq__multi_query *wanted, relmq_error *err)
+    relmq__multi_query *out, relmq__db *db, const relmq__multi_query *wanted, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -37,7 +37,7 @@ static relmq_code run_what_may_run(
 	return code == RELMQ_OK ? relmq__multi_query_run(db, out, err) : code;
 }
 
-relmq_code relmq__known_queues_read(relmq__known_queues *k, relmq__db *db, const relmq__settings *s, relmq_error *err)
+relmq_code relmq__known_queues_read(relmq__known_queues *k, relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	*k = (relmq__known_queues){ 0 };
 	size_t at = relmq__routes_ask(&k->multi);

@@ -12,7 +12,7 @@ typedef struct relmq__known_queues {
 
 /** Leaves out a table that is missing, or that the account may not read. Free `k` in any case. */
 [[nodiscard]] relmq_code relmq__known_queues_read(
-    relmq__known_queues *k, relmq__db *db, const relmq__settings *s, relmq_error *err);
+    relmq__known_queues *k, relmq__db *db, const relmq__settings *s, relmq__error *err);
 void relmq__known_queues_free(relmq__known_queues *k);
 
 /** A hint for a mistyped queue: "; did you mean NAME?", or else a list of the first queues. Valid until the next

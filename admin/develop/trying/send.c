@@ -12,6 +12,7 @@
 #include "base/fit.h"
 #include "db/times.h"
 #include "mq/topology.h"
+#include "outbox/batch.h"
 #include "program/program.h"
 #include "json/write.h"
 
@@ -21,7 +22,7 @@ enum { LOCK_WAIT_S = 5, TIMEOUT_MS = 30000 };
 
 /* Asks the broker for a queue or exchange that relmq does not know: another program may have declared it. A refusal for
  * a missing right, or for an exclusive queue or one that is down, counts as found. */
-static relmq_code ask_broker(const relmq__settings *s, const relmq__msg *m, bool *found, relmq_error *err)
+static relmq_code ask_broker(const relmq__settings *s, const relmq__msg *m, bool *found, relmq__error *err)
 {
 	relmq__conn conn = { 0 };
 	relmq__queue_info info;
@@ -43,8 +44,8 @@ static relmq_code ask_broker(const relmq__settings *s, const relmq__msg *m, bool
  * exit status. */
 static int choose_queues(relmq__known_queues *k, const relmq__settings *s, const relmq_msg *msg, bool force)
 {
-	char why[300];
-	relmq_error err = RELMQ_ERROR_INIT;
+	char why[RELMQ__ERROR_TEXT_SIZE];
+	relmq__error err = {};
 	const relmq__msg m = { .exchange = amqp_cstring_bytes(msg->exchange != NULL ? msg->exchange : ""),
 		.routing_key = amqp_cstring_bytes(msg->routing_key) };
 
@@ -76,15 +77,15 @@ static int choose_queues(relmq__known_queues *k, const relmq__settings *s, const
 /* --- writing --------------------------------------------------------------------------------- */
 
 /* `id` stays empty unless the COMMIT was sent. */
-static relmq_code write_message(relmq__db *db, const relmq_msg *msg, char id[RELMQ_ID_SIZE], relmq_error *err)
+static relmq_code write_message(relmq__db *db, const relmq_msg *msg, char id[RELMQ_ID_SIZE], relmq__error *err)
 {
 	relmq_outbox *writer = NULL;
 
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
-		code = relmq_outbox_open(&writer, db->mysql, NULL, err);
+		code = relmq__outbox_open(&writer, db->mysql, NULL, err);
 	if (code == RELMQ_OK)
-		code = relmq_outbox_add(writer, msg, id, err);
+		code = relmq__outbox_add(writer, msg, id, err);
 
 	relmq_outbox_close(writer);
 	return relmq__db_finish(db, code, err);
@@ -113,7 +114,7 @@ static int write_and_wait(relmq__wait *w, const relmq_msg *msg, const relmq__arg
 {
 	char id[RELMQ_ID_SIZE] = "";
 	relmq__buf json = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = relmq__db_number(w->db, 0, &w->written_us, &err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
 	if (code == RELMQ_OK)
@@ -150,7 +151,7 @@ static int send_message(const relmq__settings *s, const relmq_msg *msg, const re
 {
 	relmq__db db;
 	relmq__known_queues known = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__wait w = { s, &db, &known.routes,
 		.timeout_ms = relmq__args_number(a, "--timeout", TIMEOUT_MS + msg->delay_ms) };
 

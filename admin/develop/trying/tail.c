@@ -101,12 +101,12 @@ static int by_time(const void *a, const void *b)
 
 /* --- looking --------------------------------------------------------------------------------- */
 
-static relmq_code read_clock(tail *t, int64_t *now_us, relmq_error *err)
+static relmq_code read_clock(tail *t, int64_t *now_us, relmq__error *err)
 {
 	return relmq__db_number(&t->db, 0, now_us, err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
 }
 
-static relmq_code look(tail *t, relmq_error *err)
+static relmq_code look(tail *t, relmq__error *err)
 {
 	relmq__buf found = { 0 };
 	int64_t now_us = 0, skipped = 0;
@@ -154,7 +154,7 @@ static int follow(tail *t, bool once)
 	struct pollfd output = { .fd = fileno(stdout) };
 
 	for (bool down = false; !*stop && output.revents == 0;) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		int64_t began_ms = relmq__now_ms();
 		relmq_code code = look(t, &err);
 		int64_t took_ms = relmq__now_ms() - began_ms;
@@ -212,7 +212,7 @@ static bool has_source(const tail *t, const char *consumer)
 	return false;
 }
 
-static relmq_code add_sources(tail *t, const relmq__routes *r, int64_t since_ms, relmq_error *err)
+static relmq_code add_sources(tail *t, const relmq__routes *r, int64_t since_ms, relmq__error *err)
 {
 	bool has_failures = false;
 	int64_t now_us = 0;
@@ -249,7 +249,7 @@ int relmq__admin_tail(const relmq__settings *s, const relmq__args *a)
 	tail t = { s, .json = relmq__args_has(a, "--json"),
 		.columns = { { "", 6, .whole = true }, { "", .whole = true }, { "", .open = true } } };
 	relmq__known_queues known = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = relmq__db_open_any(&t.db, &s->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)

@@ -24,7 +24,7 @@ typedef struct try_job {
 	size_t ends[RELMQ__TRIAL_UNKNOWN + 1]; /* messages counted by how their trial ended */
 } try_job;
 
-static int fail(const relmq_error *err)
+static int fail(const relmq__error *err)
 {
 	(void) relmq__program_fail("try: %s", err->text);
 	return err->code == RELMQ_ECONFIG || err->code == RELMQ_EINVAL ? RELMQ__EXIT_USAGE : RELMQ__EXIT_FAILED;
@@ -34,7 +34,7 @@ static int fail(const relmq_error *err)
 
 static int try_typed(try_job *r, relmq__typed_message *m, const relmq__args *a)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
 	int status = relmq__typed_message_build(m, a);
 	if (status == RELMQ__EXIT_OK) {
@@ -49,7 +49,7 @@ static int try_typed(try_job *r, relmq__typed_message *m, const relmq__args *a)
 
 /* --- a parked message ------------------------------------------------------------------------ */
 
-static relmq_code read_parked(const try_job *r, relmq__buf *record, relmq_error *err)
+static relmq_code read_parked(const try_job *r, relmq__buf *record, relmq__error *err)
 {
 	relmq__db db;
 	relmq__opened o = { 0 };
@@ -85,7 +85,7 @@ static int try_parked(try_job *r, const relmq__typed_message *body)
 	relmq__action edit = { .who = who, .body = body->payload.data, .body_len = body->payload.len };
 	relmq__login_name(who, sizeof(who));
 
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__buf record = { 0 };
 	relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
 	int status = RELMQ__EXIT_OK;
@@ -145,7 +145,7 @@ static int try_export(try_job *r, const relmq__typed_message *m)
 	int status = check_export(r, m);
 
 	while (status == RELMQ__EXIT_OK && relmq__typed_message_next(m, &e)) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
 		if (!is_chosen(r, &e))
 			continue;
@@ -213,7 +213,7 @@ static int try_twice(try_job *r, const relmq__args *a)
 int relmq__admin_try(const relmq__settings *s, const relmq__args *a)
 {
 	try_job r = { s, a->operands[0], relmq__args_text(a, "--parked"), .calls = relmq__args_has(a, "--call") };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (r.queue == NULL)
 		return relmq__program_misuse("try takes a QUEUE, and a payload or --parked ID");
 

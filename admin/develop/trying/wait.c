@@ -183,7 +183,7 @@ static void find_legs(look *l)
 static void read_causes(look *l)
 {
 	static const char relays[] = "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)";
-	relmq_error ignored;
+	relmq__error ignored;
 	l->has_reports = relmq__reports_read(l->wait->db, &l->reports, &ignored) == RELMQ_OK;
 	if (relmq__queue_rows_read(l->wait->db, &l->rows, &ignored) != RELMQ_OK)
 		relmq__queue_rows_free(&l->rows);
@@ -202,7 +202,7 @@ static void free_look(look *l)
 /* Reads the message's state once. A failure of the database becomes a leg that says so. False: out of memory. */
 static bool take_look(look *l, const relmq__wait *w)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	*l = (look){ .wait = w, .legs = calloc(w->routes->queue_count + 1, sizeof(leg)) };
 	relmq_code code = RELMQ_OK;
 

@@ -53,7 +53,7 @@ typedef struct sender {
 	size_t burst_max; /* alerts in one message; halved after a refusal, which one alert's text may cause */
 	int64_t start_by_ms;
 	bool accepted;
-	relmq_error why;
+	relmq__error why;
 	int64_t missed_at_ms; /* when an address last failed to accept an alert, or this instance started; monotonic */
 	int64_t quiet_until_ms; /* no failure is logged before this time; 0: the last alert was accepted */
 } sender;
@@ -123,7 +123,7 @@ static void start_sending(sender *s, const leases *taken)
 	s->message = (relmq__sending){ s->to, s->tickets, .count = taken->count[s->to] };
 	s->start_by_ms = taken->at_ms + START_MS;
 	s->accepted = s->finished = false;
-	s->why = (relmq_error) RELMQ_ERROR_INIT;
+	s->why = (relmq__error){};
 
 	if (relmq__thread_start(&s->thread, "notifier", send_alert, s) == 0)
 		s->state = SENDING;
@@ -283,7 +283,7 @@ static void extend_span(relmq__alerts *a)
 		    s->rabbitmq.connect_timeout_ms;
 }
 
-static relmq_code read_table(relmq__alerts *a, relmq__tickets *table, relmq_error *err)
+static relmq_code read_table(relmq__alerts *a, relmq__tickets *table, relmq__error *err)
 {
 	int64_t from = 0;
 
@@ -308,7 +308,7 @@ static relmq_code read_table(relmq__alerts *a, relmq__tickets *table, relmq_erro
 	return rc != RELMQ_OK || relmq__tickets_merge(table, &a->tickets) ? rc : relmq__fail_nomem(err);
 }
 
-static relmq_code transact(relmq__alerts *a, leases *taken, relmq_error *err)
+static relmq_code transact(relmq__alerts *a, leases *taken, relmq__error *err)
 {
 	relmq__tickets table = { 0 };
 
@@ -345,7 +345,7 @@ static relmq_code transact(relmq__alerts *a, leases *taken, relmq_error *err)
 	return RELMQ_OK;
 }
 
-static bool advance_in_table(relmq__alerts *a, leases *taken, relmq_error *err)
+static bool advance_in_table(relmq__alerts *a, leases *taken, relmq__error *err)
 {
 	if (!a->newest.writable) {
 		relmq__db_close(&a->db);
@@ -373,7 +373,7 @@ static bool advance_in_table(relmq__alerts *a, leases *taken, relmq_error *err)
 
 static void run_round(relmq__alerts *a)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	leases taken = { 0 };
 
 	if (a->offset_ms == 0)
@@ -494,7 +494,7 @@ static void destroy(relmq__alerts *a)
 	free(a);
 }
 
-relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, relmq_error *err)
+relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, relmq__error *err)
 {
 	relmq__alerts *a = calloc(1, sizeof(*a));
 	*out = NULL;

@@ -23,7 +23,7 @@ static int send_to_all(const relmq__notifier *n, bool closing)
 
 	int status = RELMQ__EXIT_OK;
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		if (!relmq__recipient_is_set(&n->settings->alerts, to))
 			continue;
 
@@ -48,7 +48,7 @@ int relmq__admin_test_alert(const relmq__settings *s, const relmq__args *a)
 		return relmq__program_misuse("there is no recipient: set alerts.command or alerts.url");
 
 	relmq__notifier n = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = relmq__notifier_init(&n, s, &err);
 	int status =
 	    code == RELMQ_OK ? send_to_all(&n, relmq__args_has(a, "--close")) : relmq__program_fail("%s", err.text);

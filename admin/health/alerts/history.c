@@ -52,7 +52,7 @@ static int by_time(const void *one, const void *other)
 	return strcmp(a->ticket != NULL ? a->ticket->id : "", b->ticket != NULL ? b->ticket->id : "");
 }
 
-static relmq_code list_entries(history *h, MYSQL_RES *spans, relmq_error *err)
+static relmq_code list_entries(history *h, MYSQL_RES *spans, relmq__error *err)
 {
 	h->truncated = h->tickets.count > TICKETS_SHOWN;
 	h->tickets.count -= h->truncated;
@@ -155,7 +155,7 @@ static void add_list(const history *h, bool tickets, relmq__buf *json)
 	relmq__json_end_array(json);
 }
 
-static relmq_code print_json(const history *h, FILE *out, relmq_error *err)
+static relmq_code print_json(const history *h, FILE *out, relmq__error *err)
 {
 	relmq__buf json = { 0 };
 
@@ -169,7 +169,7 @@ static relmq_code print_json(const history *h, FILE *out, relmq_error *err)
 	return relmq__json_put(&json, out) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-relmq_code relmq__history_print(relmq__db *db, int64_t span_ms, bool json, FILE *out, relmq_error *err)
+relmq_code relmq__history_print(relmq__db *db, int64_t span_ms, bool json, FILE *out, relmq__error *err)
 {
 	history h = { 0 };
 	MYSQL_RES *spans = NULL;

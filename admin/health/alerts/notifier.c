@@ -30,7 +30,7 @@ typedef struct response {
 	char failure[RELMQ__HTTP_FAILURE_SIZE];
 } response;
 
-static bool refused(relmq_error *err, int number, const char *reason)
+static bool refused(relmq__error *err, int number, const char *reason)
 {
 	(void) relmq__fail_from(err, RELMQ_EINTERNAL, RELMQ_F_RETRY, RELMQ_FROM_OS, number, "%s",
 	    number == TIMED_OUT ? "no answer within alerts.timeout" : reason);
@@ -76,7 +76,7 @@ static void feed(const relmq__notifier *n, relmq__child *child, const relmq__buf
 	}
 }
 
-static bool run_command(const relmq__notifier *n, const relmq__buf *body, relmq_error *err)
+static bool run_command(const relmq__notifier *n, const relmq__buf *body, relmq__error *err)
 {
 	relmq__child child;
 	siginfo_t end = { 0 };
@@ -182,7 +182,7 @@ static void add_reason(relmq__buf *out, const char *reason, const char *url)
 	}
 }
 
-static bool check_response(const relmq__notifier *n, long status, const char *text, const char *url, relmq_error *err)
+static bool check_response(const relmq__notifier *n, long status, const char *text, const char *url, relmq__error *err)
 {
 	json_t *json = *skip_blanks(text) == '{' ? json_loads(text, 0, NULL) : NULL;
 	const relmq__alert_answer answer = { status, text, json };
@@ -208,8 +208,8 @@ static bool is_whole(const relmq__buf *body)
 	    (strcmp(body->data, "ok") == 0 || relmq__json_check(body->data, body->len, why, sizeof(why)));
 }
 
-static bool send_to_address(
-    const relmq__notifier *n, const char *url, const char *body, int64_t timeout_ms, int64_t *wait_ms, relmq_error *err)
+static bool send_to_address(const relmq__notifier *n, const char *url, const char *body, int64_t timeout_ms,
+    int64_t *wait_ms, relmq__error *err)
 {
 	response r = { .body.max = ANSWER_MAX };
 	CURLcode result = post(n, url, body, timeout_ms, &r);
@@ -232,7 +232,7 @@ static bool send_to_address(
 /* The members of an Alertmanager cluster do not pass alerts on, so each address gets the alert, within its share of
  * alerts.timeout. */
 static bool send_to_url(
-    const relmq__notifier *n, const relmq__alert *alert, const char *body, relmq__sending *m, relmq_error *err)
+    const relmq__notifier *n, const relmq__alert *alert, const char *body, relmq__sending *m, relmq__error *err)
 {
 	relmq__buf urls = { 0 };
 	char *rest = NULL;
@@ -243,7 +243,7 @@ static bool send_to_url(
 		count++;
 
 	for (int i = 0; i < count; i++) {
-		relmq_error why = RELMQ_ERROR_INIT;
+		relmq__error why = {};
 		const char *url = strtok_r(i == 0 ? urls.data : NULL, " ", &rest);
 		if (send_to_address(n, url, body, n->settings->alerts.timeout_ms / count + 1, &m->wait_ms, &why))
 			accepted++;
@@ -264,7 +264,7 @@ static bool send_to_url(
 
 /* --- either recipient ------------------------------------------------------------------------- */
 
-bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq_error *err)
+bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq__error *err)
 {
 	const relmq__recipient to = m->to;
 	char *secret = relmq__alerts_secret_now(&n->settings->alerts);
@@ -298,7 +298,7 @@ bool relmq__notifier_repeats(const relmq__notifier *n, relmq__recipient to)
 	return to == RELMQ__TO_URL && n->service != NULL && n->service->forgets;
 }
 
-relmq_code relmq__notifier_check(const relmq__alerts_settings *s, relmq_error *err)
+relmq_code relmq__notifier_check(const relmq__alerts_settings *s, relmq__error *err)
 {
 	if (s->url[0] == '\0' || s->secret[0] != '\0' || !relmq__alert_service_of(s->format, "")->needs_secret)
 		return RELMQ_OK;
@@ -306,7 +306,7 @@ relmq_code relmq__notifier_check(const relmq__alerts_settings *s, relmq_error *e
 	    "alerts.format: this service needs its integration key; write the key into a file, and set alerts.secret_file");
 }
 
-static relmq_code init_url(relmq__notifier *n, const relmq__alerts_settings *s, relmq_error *err)
+static relmq_code init_url(relmq__notifier *n, const relmq__alerts_settings *s, relmq__error *err)
 {
 	char server[RELMQ__HTTP_SERVER_SIZE] = "";
 	n->has_curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
@@ -333,10 +333,10 @@ static relmq_code init_url(relmq__notifier *n, const relmq__alerts_settings *s, 
 	return relmq__notifier_check(s, err);
 }
 
-relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, relmq_error *err)
+relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, relmq__error *err)
 {
 	const relmq__alerts_settings *a = &s->alerts;
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 
 	n->settings = s;
 	atomic_init(&n->stop_at_ms, INT64_MAX);

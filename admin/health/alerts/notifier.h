@@ -16,9 +16,9 @@ typedef struct relmq__notifier {
 } relmq__notifier;
 
 /** For --check-config: fails if alerts.format needs a secret that is missing. */
-[[nodiscard]] relmq_code relmq__notifier_check(const relmq__alerts_settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__notifier_check(const relmq__alerts_settings *s, relmq__error *err);
 /** `n` must be zeroed. Free it after a failure too. */
-[[nodiscard]] relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, relmq__error *err);
 void relmq__notifier_free(relmq__notifier *n);
 
 typedef struct relmq__sending { /* one message */
@@ -31,7 +31,7 @@ typedef struct relmq__sending { /* one message */
 
 /** Sends each ticket's next alert. Blocks for alerts.timeout, and two seconds to kill a command. The thread
  *  must block SIGPIPE. False: no address has accepted, and `err` has the reason without the address. */
-bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq_error *err);
+bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq__error *err);
 /** True if the recipient wants openings and closings repeated. */
 bool relmq__notifier_repeats(const relmq__notifier *n, relmq__recipient to);
 

@@ -60,7 +60,7 @@ static literal time_literal(int64_t ms)
 	return out;
 }
 
-static relmq_code explain(relmq_code rc, relmq_error *err)
+static relmq_code explain(relmq_code rc, relmq__error *err)
 {
 	if (rc != RELMQ_EDB || err->native != ER_NO_SUCH_TABLE)
 		return rc;
@@ -83,7 +83,7 @@ static void read_value(const column *c, const char *text, void *to)
 }
 
 __attribute__((format(printf, 4, 5))) static relmq_code select_tickets(
-    relmq__db *db, relmq__tickets *out, relmq_error *err, const char *condition, ...)
+    relmq__db *db, relmq__tickets *out, relmq__error *err, const char *condition, ...)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -108,12 +108,12 @@ __attribute__((format(printf, 4, 5))) static relmq_code select_tickets(
 	return rc;
 }
 
-relmq_code relmq__tickets_clock(relmq__db *db, int64_t *now, relmq_error *err)
+relmq_code relmq__tickets_clock(relmq__db *db, int64_t *now, relmq__error *err)
 {
 	return relmq__db_number(db, 0, now, err, "SELECT " RELMQ__EPOCH_MS("NOW(6)"));
 }
 
-relmq_code relmq__tickets_load(relmq__db *db, int64_t closed_from, relmq__tickets *out, relmq_error *err)
+relmq_code relmq__tickets_load(relmq__db *db, int64_t closed_from, relmq__tickets *out, relmq__error *err)
 {
 	return select_tickets(db, out, err,
 	    "closed_at IS NULL OR closed_at >= %s OR command_told < " RELMQ__SQL_TOLD_CLOSED
@@ -122,7 +122,7 @@ relmq_code relmq__tickets_load(relmq__db *db, int64_t closed_from, relmq__ticket
 	    time_literal(closed_from).sql, time_literal(closed_from - RELMQ__OPENING_LASTS_MS).sql);
 }
 
-relmq_code relmq__pause_load(relmq__db *db, relmq__pause *out, relmq_error *err)
+relmq_code relmq__pause_load(relmq__db *db, relmq__pause *out, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq_code rc =
@@ -135,7 +135,7 @@ relmq_code relmq__pause_load(relmq__db *db, relmq__pause *out, relmq_error *err)
 	return rc;
 }
 
-relmq_code relmq__tickets_past(relmq__db *db, int64_t from, size_t limit, relmq__tickets *out, relmq_error *err)
+relmq_code relmq__tickets_past(relmq__db *db, int64_t from, size_t limit, relmq__tickets *out, relmq__error *err)
 {
 	return select_tickets(db, out, err,
 	    "opened_at IS NOT NULL AND (closed_at IS NULL OR closed_at >= %s)"
@@ -143,7 +143,7 @@ relmq_code relmq__tickets_past(relmq__db *db, int64_t from, size_t limit, relmq_
 	    time_literal(from).sql, limit);
 }
 
-relmq_code relmq__watched_past(relmq__db *db, int64_t from, int64_t now, MYSQL_RES **out, relmq_error *err)
+relmq_code relmq__watched_past(relmq__db *db, int64_t from, int64_t now, MYSQL_RES **out, relmq__error *err)
 {
 	relmq_code rc = relmq__db_askf(db, out, err,
 	    "SELECT %s, IF(overdue_at > %s, %lld, %s)"
@@ -156,7 +156,7 @@ relmq_code relmq__watched_past(relmq__db *db, int64_t from, int64_t now, MYSQL_R
 /* --- writing ---------------------------------------------------------------------------------- */
 
 /* The lock is a change of one row, so that Galera also refuses the second of two transactions on different nodes. */
-relmq_code relmq__tickets_lock(relmq__db *db, relmq_error *err)
+relmq_code relmq__tickets_lock(relmq__db *db, relmq__error *err)
 {
 	relmq_code rc = relmq__db_begin(db, err);
 	if (rc == RELMQ_OK)
@@ -190,7 +190,7 @@ static void add_assignments(relmq__buf *sql, const char *lead, const relmq__tick
 }
 
 /* New tickets are last in the list, so the old ticket of a problem is closed before the new ticket is inserted. */
-relmq_code relmq__tickets_save(relmq__db *db, const relmq__tickets *all, relmq_error *err)
+relmq_code relmq__tickets_save(relmq__db *db, const relmq__tickets *all, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_code rc = RELMQ_OK;
@@ -214,7 +214,7 @@ relmq_code relmq__tickets_save(relmq__db *db, const relmq__tickets *all, relmq_e
 	return rc;
 }
 
-relmq_code relmq__pause_save(relmq__db *db, relmq__pause pause, relmq_error *err)
+relmq_code relmq__pause_save(relmq__db *db, relmq__pause pause, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_watch SET " RELMQ__WATCH_PAUSE_FROM " = %s, " RELMQ__WATCH_PAUSE_UNTIL " = %s"
@@ -223,7 +223,7 @@ relmq_code relmq__pause_save(relmq__db *db, relmq__pause pause, relmq_error *err
 }
 
 /* A missing column is no failure, or the alert about the missing addition could not be stored. */
-static relmq_code save_report(relmq__db *db, const relmq__watched *span, relmq_error *err)
+static relmq_code save_report(relmq__db *db, const relmq__watched *span, relmq__error *err)
 {
 	char host[256];
 	relmq__host_name(host, sizeof(host));
@@ -238,7 +238,7 @@ static relmq_code save_report(relmq__db *db, const relmq__watched *span, relmq_e
 	return rc == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : rc;
 }
 
-relmq_code relmq__watched_save(relmq__db *db, const relmq__watched *span, relmq_error *err)
+relmq_code relmq__watched_save(relmq__db *db, const relmq__watched *span, relmq__error *err)
 {
 	relmq_code rc = relmq__db_runf(db, NULL, err,
 	    "REPLACE INTO relmq_watch (id, started_at, last_at, overdue_at) VALUES (%s:text, %s, %s, %s)", span->id,
@@ -246,7 +246,7 @@ relmq_code relmq__watched_save(relmq__db *db, const relmq__watched *span, relmq_
 	return rc == RELMQ_OK ? save_report(db, span, err) : rc;
 }
 
-relmq_code relmq__tickets_give_up(relmq__db *db, const char *subject, uint64_t *changed, relmq_error *err)
+relmq_code relmq__tickets_give_up(relmq__db *db, const char *subject, uint64_t *changed, relmq__error *err)
 {
 	return explain(
 	    relmq__db_runf(db, changed, err,
@@ -258,7 +258,7 @@ relmq_code relmq__tickets_give_up(relmq__db *db, const char *subject, uint64_t *
 }
 
 /* A ticket that never opened is kept one day longer, because alerts.after can be up to a day. */
-relmq_code relmq__tickets_purge(relmq__db *db, int64_t before, relmq_error *err)
+relmq_code relmq__tickets_purge(relmq__db *db, int64_t before, relmq__error *err)
 {
 	literal limit = time_literal(before);
 	relmq_code rc = relmq__db_in_pages(db, RELMQ__PAGES_SOME, err,

@@ -24,7 +24,7 @@ static bool is_open(const relmq__seen_action *newest, const relmq__seen_action *
 /* Without serve.actions, an installation need not have the table message_action. */
 void relmq__inspect_actions(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__seen_action *all = calloc(ACTIONS_READ, sizeof(*all));
 	size_t count = 0;
 

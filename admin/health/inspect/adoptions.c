@@ -37,7 +37,7 @@ static void note(relmq__seen_adoptions *all, MYSQL_ROW row, const char *details,
 
 /* Finds unfinished adoptions by their markers in the outbox. Staged messages only wait while `relmq adopt` runs, and
  * are at a standstill otherwise. If the marker was deleted, the name of their table is not known. */
-static relmq_code read_markers(relmq__db *db, relmq__seen_adoptions *out, relmq_error *err)
+static relmq_code read_markers(relmq__db *db, relmq__seen_adoptions *out, relmq__error *err)
 {
 	enum { DETAILS = FLOW + 1 };
 	char is_free[RELMQ__LOCK_SQL_SIZE];
@@ -80,7 +80,7 @@ static void add_columns(relmq__buf *sql, const char *body)
 /* Checks that the columns in `select` still exist: the server lets a migration rename or drop a column that a trigger
  * uses. */
 static relmq_code check_columns(
-    relmq__db *db, MYSQL_ROW row, relmq__buf *select, relmq__seen_adoptions *out, relmq_error *err)
+    relmq__db *db, MYSQL_ROW row, relmq__buf *select, relmq__seen_adoptions *out, relmq__error *err)
 {
 	MYSQL_RES *res;
 
@@ -97,7 +97,7 @@ static relmq_code check_columns(
 
 /* The server hides triggers from an account without the right TRIGGER. Only the account that created them is sure to
  * have that right. */
-static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptions *out, relmq_error *err)
+static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptions *out, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res;
@@ -129,7 +129,7 @@ static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptio
 
 /* Checks the adopted tables in random order, so that repeated inspections reach all of them even if each runs out of
  * time. */
-static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq_error *err)
+static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq__error *err)
 {
 	const int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TRIGGERS_MS);
 	MYSQL_RES *res = NULL;
@@ -158,7 +158,7 @@ static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq_
 
 /* Reads what the relays have recorded in relmq_adoption. Failures come first, and then the tables that have waited
  * longest. */
-static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq_error *err)
+static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq__error *err)
 {
 	enum { FAILURE = FLOW + 1, WAIT };
 	MYSQL_RES *res = NULL;
@@ -190,7 +190,7 @@ static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq
 
 void relmq__inspect_adoptions(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	(void) relmq__known_set(&s->unfinished.part, read_markers(db, &s->unfinished, &err), &err);
 	(void) relmq__known_set(&s->broken.part, read_records(db, &s->broken, &err), &err);
 	(void) relmq__known_set(&s->stalled.part, read_mappings(db, &s->stalled, &err), &err);

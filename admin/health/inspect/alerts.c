@@ -5,7 +5,7 @@
 /* Counts the alerts that are late for the recipient `to`, and finds when the oldest fell due. A recipient that this
  * configuration lacks (`is_set` is false) counts while another instance still tries to send there. Alerts about
  * alert-undelivered itself do not count: they would keep that problem open. */
-static relmq_code read_late(relmq__db *db, relmq__snapshot *s, const char *to, bool is_set, relmq_error *err)
+static relmq_code read_late(relmq__db *db, relmq__snapshot *s, const char *to, bool is_set, relmq__error *err)
 {
 	const relmq__alerts_settings *a = &s->settings->alerts;
 	MYSQL_RES *res = NULL;
@@ -31,14 +31,14 @@ static relmq_code read_late(relmq__db *db, relmq__snapshot *s, const char *to, b
 /* Only `relmq serve` can see that a fact stays unread. Its ticket tells `relmq status`, and a restarted instance. */
 static void read_unread_since(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	(void) relmq__db_number(db, 0, &s->unread_since_us, &ignored,
 	    "SELECT %s FROM relmq_problem WHERE name = 'cannot-check' AND closed_at IS NULL", RELMQ__EPOCH_US("since"));
 }
 
 void relmq__inspect_alerts(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = read_late(db, s, "url", s->settings->alerts.url[0] != '\0', &err);
 	if (code == RELMQ_OK)
 		code = read_late(db, s, "command", s->settings->alerts.command_count > 0, &err);

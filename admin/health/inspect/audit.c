@@ -2,7 +2,6 @@
 #include "admin/health/inspect/obstacles.h"
 #include "admin/health/inspect/parts.h"
 #include "base/error.h"
-#include "base/fit.h"
 #include "base/minmax.h"
 #include "db/times.h"
 #include "program/proposal.h"
@@ -84,7 +83,7 @@ static bool take_remote_rows(relmq__snapshot *s, MYSQL_RES *rows)
 }
 
 /* A database that was not migrated lacks stalled_at. */
-static bool read_rows(relmq__db *db, MYSQL_RES **rows, relmq_error *err)
+static bool read_rows(relmq__db *db, MYSQL_RES **rows, relmq__error *err)
 {
 	char columns[512];
 	(void) snprintf(columns, sizeof(columns),
@@ -95,7 +94,7 @@ static bool read_rows(relmq__db *db, MYSQL_RES **rows, relmq_error *err)
 	relmq_code code =
 	    relmq__db_askf(db, rows, err, "SELECT %s, %s FROM relmq_audit", columns, RELMQ__EPOCH_US("stalled_at"));
 	if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR) {
-		*err = (relmq_error) RELMQ_ERROR_INIT;
+		*err = (relmq__error){};
 		code = relmq__db_askf(db, rows, err, "SELECT %s, NULL FROM relmq_audit", columns);
 	}
 	return code == RELMQ_OK;
@@ -104,7 +103,7 @@ static bool read_rows(relmq__db *db, MYSQL_RES **rows, relmq_error *err)
 /* Reads the table also without the key `audit`, or one service's `relmq serve` would close another's tickets. */
 void relmq__inspect_audit(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	MYSQL_RES *rows = NULL;
 	relmq__seen_queue *q;
 

@@ -33,7 +33,7 @@ static bool has_bindings(const relmq__snapshot *s, const relmq__seen_queue *q)
 	return false;
 }
 
-static relmq_code list_bindings(search *f, const char *queue, json_t **listed, relmq_error *err)
+static relmq_code list_bindings(search *f, const char *queue, json_t **listed, relmq__error *err)
 {
 	if (f->api.broker == NULL)
 		return relmq__fail(
@@ -50,7 +50,7 @@ static relmq_code list_bindings(search *f, const char *queue, json_t **listed, r
 /* True only if the broker says that the exchange is missing. */
 static bool lacks_exchange(search *f, const char *exchange)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (relmq__now_ms() > f->deadline_ms)
 		return false;
 
@@ -64,7 +64,7 @@ static bool lacks_exchange(search *f, const char *exchange)
 	return code != RELMQ_OK && err.native == AMQP_NOT_FOUND;
 }
 
-static relmq_code check_rows(const relmq__snapshot *s, relmq_error *err)
+static relmq_code check_rows(const relmq__snapshot *s, relmq__error *err)
 {
 	if (!s->all_bindings.known)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", s->all_bindings.why);
@@ -90,7 +90,7 @@ static const char *type_of(search *f, const relmq__queue_binding *b)
 {
 	static relmq__declaring declaring;
 	relmq__exchange_kind kind = { .delays = false };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	const char *type = json_string_value(json_object_get(f->types, b->exchange));
 	if (type != NULL)
@@ -147,7 +147,7 @@ static void verify_exchange(search *f, const relmq__queue_binding *b, relmq__see
 
 static void check_queue(search *f, relmq__seen_queue *q)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	json_t *listed = NULL;
 
 	relmq_code code =
@@ -175,7 +175,7 @@ static void check_queue(search *f, relmq__seen_queue *q)
 
 bool relmq__inspect_bindings(relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__seen_queue *q;
 	search f = { .s = s, .broker = s->settings->rabbitmq };
 

@@ -29,7 +29,7 @@ static void set_uncounted(relmq__broker_queue *q, relmq__queue_state state, cons
 
 static bool reconnect(visit *v)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__conn_close(&v->conn, false);
 	return relmq__known_set(
 	    v->broker, relmq__conn_open_any(&v->conn, &v->settings, "relmq inspection", &err), &err);
@@ -42,7 +42,7 @@ static bool seems_empty(const relmq__broker_queue *q)
 
 static void count(visit *v, relmq__broker_queue *q)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__queue_info info;
 	int64_t asked_ms = relmq__now_ms();
 
@@ -91,7 +91,7 @@ static void confirm_empty(visit *v, relmq__broker_queue *q)
 		return;
 	}
 
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	(void) relmq__conn_fail_reply(&v->conn, reply, q->name, &err);
 	bool unanswered = err.native == AMQP_INTERNAL_ERROR || reply.library_error == AMQP_STATUS_TIMEOUT;
 	bool broker_answers = reconnect(v);
@@ -104,7 +104,7 @@ static void compare_arguments(visit *v, relmq__snapshot *s)
 	static relmq__declaring declaring;
 
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		if (!relmq__may_declare(&declaring, s))
 			return;
 		if (q->rests || q->ladder == NULL || q->work.state != RELMQ__QUEUE_COUNTED)

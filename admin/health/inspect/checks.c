@@ -81,7 +81,7 @@ static void note_run(relmq__seen_check *c, MYSQL_ROW row)
 		c->keys[kind] = relmq__field_number(row[KINDS + kind]);
 }
 
-static relmq_code read_check(relmq__db *db, relmq__seen_check *c, int64_t clock_us, relmq_error *err)
+static relmq_code read_check(relmq__db *db, relmq__seen_check *c, int64_t clock_us, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -106,7 +106,7 @@ void relmq__inspect_checks(relmq__db *db, relmq__snapshot *s)
 {
 	const int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TABLE_MS);
 	for (size_t i = 0; i < s->check_count; i++) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		relmq_code code = relmq__now_ms() < end_ms
 		    ? read_check(db, &s->checks[i], s->clock_us, &err)
 		    : relmq__fail(&err, RELMQ_EDB, 0, "reading message_check took too long");

@@ -20,7 +20,7 @@ enum { SIFTED_LEAST = 4 /* queues */ };
 #define IS_PROCESSING "state = " RELMQ__SQL_INBOX_PROCESSING
 #define OUTBOX_ROWS   "SELECT COUNT(*) FROM message_outbox WHERE status = "
 
-relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err)
+relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    db->is_mariadb ? "SET SESSION max_statement_time = %lld / 1000" : "SET SESSION max_execution_time = %lld",
@@ -29,7 +29,7 @@ relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err)
 
 const char **relmq__inspect_sift(relmq__db *db, const relmq__snapshot *s, const relmq__sought_rows *rows)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	const relmq__seen_queue *q;
 	size_t count = s->queue_count + s->other_count;
 	const char **names = count >= SIFTED_LEAST ? calloc(count, sizeof(*names)) : NULL;
@@ -45,7 +45,7 @@ const char **relmq__inspect_sift(relmq__db *db, const relmq__snapshot *s, const 
 	return NULL;
 }
 
-relmq_code relmq__inspect_messages(relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq_error *err)
+relmq_code relmq__inspect_messages(relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq__error *err)
 {
 	enum { COUNT, SINCE, MSG_ID, KEY, REASON };
 	MYSQL_RES *res = NULL;
@@ -68,7 +68,7 @@ relmq_code relmq__inspect_messages(relmq__db *db, const relmq__buf *sql, relmq__
 static MYSQL_RES *ask_before(relmq__db *db, const char *sql, int64_t deadline_ms, relmq__counts *counts)
 {
 	MYSQL_RES *res = NULL;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int64_t limit_ms = (deadline_ms - relmq__now_ms()) * 3 / 4;
 	if (limit_ms <= 0)
 		return NULL;

@@ -51,7 +51,7 @@ static void add_failing_since(relmq__buf *sql, const relmq__publisher_settings *
 	relmq__buf_adds(sql, ", " CREATED_US ")");
 }
 
-static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq__seen_rows *out, relmq_error *err)
+static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq__seen_rows *out, relmq__error *err)
 {
 	enum { EXCHANGE, ROUTING_KEY, ROWS, SINCE, REASON, HAS_DELAY, MSG_ID };
 	MYSQL_RES *res = NULL;
@@ -89,7 +89,7 @@ static relmq_code read_rows(relmq__db *db, int status, const char *since, relmq_
 
 static void read_refused_rows(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__buf since = { 0 };
 
 	add_failing_since(&since, &s->settings->publisher);
@@ -174,7 +174,7 @@ static void read_for_each_queue(
 	size_t count = s->queue_count + (write_select == select_parked ? s->other_count : 0);
 
 	for (size_t i = 0; i < count; i++) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		relmq__buf sql = { 0 };
 		relmq__seen_queue *q = relmq__snapshot_queue(s, i);
 		relmq__seen_messages *out = write_select(&sql, q, s->settings);
@@ -199,7 +199,7 @@ static void read_for_each_queue(
 
 /* --- the whole ---------------------------------------------------------------------- */
 
-static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *err)
+static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq__error *err)
 {
 	static const char deferred[] =
 	    "SELECT " RELMQ__AGE_US("created_at") " FROM message_deferred ORDER BY position LIMIT 1";
@@ -217,9 +217,9 @@ static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *er
 
 /* Compares the tables with the schema. `basics` is why read_basics() failed, if it did. Unless the schema may be the
  * cause, the comparison would only fail in the same way. */
-static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *basics)
+static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq__error *basics)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	bool schema_differs = basics->native == ER_NO_SUCH_TABLE || basics->native == ER_BAD_FIELD_ERROR ||
 	    basics->native == RELMQ__ER_NO_SUCH_INDEX;
 
@@ -234,7 +234,7 @@ static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *ba
 
 static void read_server_settings(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = relmq__server_verify(db, &err);
 	if (code == RELMQ_ESCHEMA)
@@ -247,7 +247,7 @@ static void read_server_settings(relmq__db *db, relmq__snapshot *s)
 
 static void read_parts(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	s->relays.part.known = true;
 	(void) relmq__known_set(&s->reports, relmq__reports_read(db, &s->consumers, &err), &err);
@@ -298,7 +298,7 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting)
 {
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &err);
 	s->database_at = db.hosts;

@@ -59,7 +59,7 @@ enum { KINDS = RELMQ__DEFERRED_PLACEHOLDER + 1 }; /* of row: the states, and pla
 
 /* Runs r->sql. Adds the count of each state to `n`, and notes in `out` whether rows are in an outage, and since
  * when. */
-static relmq_code read_states(reading *r, int64_t n[KINDS], relmq__deferred_counts *out, relmq_error *err)
+static relmq_code read_states(reading *r, int64_t n[KINDS], relmq__deferred_counts *out, relmq__error *err)
 {
 	enum { STATE, COUNT, IN_OUTAGE, FAILING_US };
 	MYSQL_RES *res = NULL;
@@ -82,7 +82,7 @@ static relmq_code read_states(reading *r, int64_t n[KINDS], relmq__deferred_coun
 	return code;
 }
 
-static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_error *err)
+static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq__error *err)
 {
 	int64_t n[KINDS] = { 0 };
 
@@ -103,7 +103,7 @@ static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_
 enum { DUE, LATER, BEHIND, HELD, RANGES };
 
 /* Counts the three ranges of the index `due`, and the held rows. Only a list's first row has a time. */
-static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq_error *err)
+static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	const char *name = r->name.data;
@@ -135,7 +135,7 @@ static void select_first_rows(reading *r, const char *range, const char *directi
 /* Adds the `rows` of a range of first rows to the counts. Of a long range only the two ends are read, where consumers
  * take rows and put them back. The rows between count as the state that most of those have. */
 static relmq_code count_first_rows(
-    reading *r, const char *range, relmq__amount rows, relmq__deferred_counts *out, relmq_error *err)
+    reading *r, const char *range, relmq__amount rows, relmq__deferred_counts *out, relmq__error *err)
 {
 	int64_t n[KINDS] = { 0 }, read = relmq__min(rows.count, r->first_rows);
 	int commonest = RELMQ__DEFERRED_WAITING;
@@ -161,7 +161,7 @@ static relmq_code count_first_rows(
 
 /* For a long queue. Reads no row of message_inbox, so one row counts as running for each key that a consumer has taken.
  * If too few first rows were read to tell which rows are held, no row behind any first row counts as waiting. */
-static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int most, relmq_error *err)
+static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int most, relmq__error *err)
 {
 	int64_t n[RANGES], seen = relmq__min(most, r->first_rows);
 
@@ -184,7 +184,7 @@ static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int mo
 	return code;
 }
 
-static relmq_code count_behind_parked(reading *r, relmq__deferred_counts *out, int most, relmq_error *err)
+static relmq_code count_behind_parked(reading *r, relmq__deferred_counts *out, int most, relmq__error *err)
 {
 	int64_t n = 0;
 	relmq_code code = relmq__db_number(r->db, 0, &n, err,
@@ -197,7 +197,7 @@ static relmq_code count_behind_parked(reading *r, relmq__deferred_counts *out, i
 	return code;
 }
 
-static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq_error *err)
+static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq__error *err)
 {
 	const bool is_short = q->progress.deferred.count < (has_time ? RELMQ__ROWS_SAMPLED : FEW_ROWS);
 	r->first_rows = is_short ? RELMQ__ROWS_SAMPLED : r->first_rows_share;
@@ -217,7 +217,7 @@ static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq_e
  * seconds, so their rows are due soon in any case. */
 static bool may_have_long_leases(reading *r)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	int64_t any = 0;
 	relmq_code code = relmq__db_number(r->db, 0, &any, &ignored, "SELECT 1 FROM relmq_lease LIMIT 1");
 	return code != RELMQ_OK || any != 0;
@@ -225,7 +225,7 @@ static bool may_have_long_leases(reading *r)
 
 /* A leased row needs a consumer: its owner, or the next one if the owner was killed. The counts miss such a row if its
  * message is done, or if it lies among many retries, because no index tells a lease from a retry's delay. */
-static relmq_code find_leased_row(reading *r, relmq__deferred_counts *out, bool has_time, relmq_error *err)
+static relmq_code find_leased_row(reading *r, relmq__deferred_counts *out, bool has_time, relmq__error *err)
 {
 	if (out->of[RELMQ__DEFERRED_WAITING].count > 0 || out->of[RELMQ__DEFERRED_RUNNING].count > 0)
 		return RELMQ_OK;
@@ -247,7 +247,7 @@ static relmq_code find_leased_row(reading *r, relmq__deferred_counts *out, bool 
 
 /* A key is held from the first failure of its first row, which may have waited long before that. A failed message in a
  * list of its own holds no key. A key that a parked message holds belongs to the problem `parked`. */
-static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *err)
+static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq__error *err)
 {
 	bool holds_keys =
 	    q->consumer != NULL ? q->consumer->on_retry == RELMQ__RETRY_HOLD_KEY : q->row != NULL && q->row->holds_keys;
@@ -268,7 +268,7 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 /* Finds a placeholder whose parked message a DELETE has taken away. The problem `parked` no longer covers its key. A
  * consumer frees that key, so one is needed if
  * there is such a placeholder, or if there are too many placeholders to compare. */
-static relmq_code find_left_placeholder(reading *r, relmq__seen_queue *q, relmq_error *err)
+static relmq_code find_left_placeholder(reading *r, relmq__seen_queue *q, relmq__error *err)
 {
 	int most = r->first_rows * SEARCH_FACTOR;
 	int64_t unread = 0;
@@ -292,7 +292,7 @@ static relmq_code find_left_placeholder(reading *r, relmq__seen_queue *q, relmq_
 }
 
 /* Finds a message that failed before "hold_key" was set, and so is not in its key's list. */
-static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_error *err)
+static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq__error *err)
 {
 	if (q->row == NULL || !q->row->holds_keys)
 		return RELMQ_OK;
@@ -308,7 +308,7 @@ static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_erro
 
 /* --- all queues --------------------------------------------------------------------- */
 
-static relmq_code prepare(reading *r, relmq_error *err)
+static relmq_code prepare(reading *r, relmq__error *err)
 {
 	relmq_code code = relmq__deferred_sql_make(r->db, &r->deferred, err);
 
@@ -325,7 +325,7 @@ static bool is_in_own_list(const relmq__seen_messages *m)
 	    m->key.len <= m->msg_id.len + 1 && memcmp(m->key.text, m->msg_id.text, m->key.len - 1) == 0;
 }
 
-static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms, relmq_error *err)
+static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms, relmq__error *err)
 {
 	if (!r->s->progress.known)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", r->s->progress.why);
@@ -377,7 +377,7 @@ static int first_rows_of_each(const relmq__snapshot *s)
 
 void relmq__inspect_deferred(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	reading r = { .db = db, .s = s, .first_rows_share = first_rows_of_each(s) };
 	relmq__seen_queue *q;
 	int64_t began_ms = relmq__now_ms();

@@ -16,14 +16,14 @@ typedef struct reading {
 	relmq__db *db;
 	relmq__unsafe_settings *out;
 	relmq_code code; /* of the first failure, after which no statement runs */
-	relmq_error *err;
+	relmq__error *err;
 } reading;
 
 typedef struct value {
 	char text[40]; /* "": the server has no such value */
 } value;
 
-static bool is_absent(const relmq_error *err)
+static bool is_absent(const relmq__error *err)
 {
 	return err->native == ER_UNKNOWN_SYSTEM_VARIABLE || err->native == ER_NO_SUCH_TABLE ||
 	    err->native == ER_TABLEACCESS_DENIED_ERROR;
@@ -137,7 +137,7 @@ static void judge_files(reading *r)
 		    "run ALTER INSTANCE ENABLE INNODB REDO_LOG");
 }
 
-relmq_code relmq__unsafe_settings_read(relmq__db *db, relmq__unsafe_settings *out, relmq_error *err)
+relmq_code relmq__unsafe_settings_read(relmq__db *db, relmq__unsafe_settings *out, relmq__error *err)
 {
 	reading r = { db, out, RELMQ_OK, err };
 	*out = (relmq__unsafe_settings){ .count = 0 };
@@ -148,7 +148,7 @@ relmq_code relmq__unsafe_settings_read(relmq__db *db, relmq__unsafe_settings *ou
 	return r.code;
 }
 
-relmq_code relmq__unsafe_setting_find(relmq__db *db, const char *subject, relmq__unsafe_setting *out, relmq_error *err)
+relmq_code relmq__unsafe_setting_find(relmq__db *db, const char *subject, relmq__unsafe_setting *out, relmq__error *err)
 {
 	relmq__unsafe_settings all;
 	relmq_code code = relmq__unsafe_settings_read(db, &all, err);

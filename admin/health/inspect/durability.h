@@ -22,10 +22,10 @@ typedef struct relmq__unsafe_settings {
 } relmq__unsafe_settings;
 
 /** Needs no right. Without relmq_loss, its column or the right to read it, nothing counts as acknowledged. */
-[[nodiscard]] relmq_code relmq__unsafe_settings_read(relmq__db *db, relmq__unsafe_settings *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__unsafe_settings_read(relmq__db *db, relmq__unsafe_settings *out, relmq__error *err);
 /** Finds one of these settings by its subject. RELMQ_EINVAL: the server does not have that value, or it is safe. */
 [[nodiscard]] relmq_code relmq__unsafe_setting_find(
-    relmq__db *db, const char *subject, relmq__unsafe_setting *out, relmq_error *err);
+    relmq__db *db, const char *subject, relmq__unsafe_setting *out, relmq__error *err);
 
 /** A format that takes the risk, the remedy and the subject. */
 #define RELMQ__UNSAFE_SETTING "%s; %s, or accept that with `relmq acknowledge --setting %s`"

@@ -12,7 +12,7 @@ enum { LOCK_WAIT_S = 5 };
 /* Reads each consumed queue's home. A missing column or right is no failure: no home was recorded then. */
 void relmq__inspect_homes(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	size_t count = 0;
 
 	relmq__home **homes = calloc(s->queue_count + 1, sizeof(relmq__home *));
@@ -62,7 +62,7 @@ static int64_t count_listed(const json_t *listed, relmq__seen_queue *q)
 static int64_t count_reports_again(const relmq__snapshot *s, const char *queue)
 {
 	relmq__db db;
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__reports all = { 0 };
 
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &ignored);
@@ -91,7 +91,7 @@ static void count_strangers(const relmq__snapshot *s, relmq__seen_queue *q, cons
 static json_t *list_consumers(const relmq__snapshot *s)
 {
 	relmq__management api;
-	relmq_error ignored;
+	relmq__error ignored;
 	json_t *listed = NULL;
 	const relmq__rabbitmq_settings *broker = &s->settings->rabbitmq;
 	if (broker->management_url[0] == '\0' || s->consumers.process_count == 0)
@@ -108,7 +108,7 @@ static json_t *list_consumers(const relmq__snapshot *s)
  * reports here: the broker logs each question for a missing exchange as an error. */
 void relmq__inspect_queue_homes(relmq__snapshot *s, relmq__conn *c, int64_t deadline_ms)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		relmq__home *h = &q->home.seen;

@@ -20,7 +20,7 @@ static bool add_facts(relmq__db *db, relmq__latest *l, const char *columns, cons
 {
 	enum { ID, KEY, TYPE, REASON, FAILURES, WRITTEN };
 	relmq__buf sql = { 0 };
-	relmq_error ignored;
+	relmq__error ignored;
 	MYSQL_RES *res = NULL;
 
 	relmq__sql_addf(&sql, "SELECT msg_id, business_key, %s FROM %s", columns, from);
@@ -98,7 +98,7 @@ static void add_reported(relmq__latest *l, const relmq__report *sum)
 relmq__latest *relmq__latest_new(relmq__db *db, const relmq__snapshot *snapshot)
 {
 	relmq__latest *all = calloc(snapshot->queue_count + 1, sizeof(*all));
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(BUDGET_MS), &err);
 
 	bool marks_duplicates = false;

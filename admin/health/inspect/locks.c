@@ -29,7 +29,7 @@ static const char list_transactions[] = "SELECT trx_mysql_thread_id, trx_started
 /* MySQL refuses FOR UPDATE to an account that may only read. A shared lock still waits for every writer. */
 static const char *strongest_lock(relmq__db *waiter)
 {
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	int64_t none;
 	relmq_code code =
 	    relmq__db_number(waiter, 0, &none, &ignored, "SELECT id FROM message_outbox LIMIT 0 FOR UPDATE");
@@ -38,7 +38,7 @@ static const char *strongest_lock(relmq__db *waiter)
 
 /* Sends a locking read of the row, and does not wait for the answer. With autocommit, a lock that is granted ends at
  * once. */
-static relmq_code begin_wait(relmq__db *waiter, uint64_t row_id, relmq_error *err)
+static relmq_code begin_wait(relmq__db *waiter, uint64_t row_id, relmq__error *err)
 {
 	char select[80], sql[200];
 
@@ -65,7 +65,7 @@ static void end_wait(relmq__db *waiter)
 }
 
 /* A transaction that only stands ahead in the lock's queue is left out. trx_started is in the system's time zone. */
-static relmq_code read_blockers(relmq__db *db, int64_t waiter_id, MYSQL_RES **out, relmq_error *err)
+static relmq_code read_blockers(relmq__db *db, int64_t waiter_id, MYSQL_RES **out, relmq__error *err)
 {
 	const char *id = db->is_mariadb ? "trx_id" : "engine_transaction_id";
 	return relmq__db_askf(db, out, err,
@@ -107,7 +107,7 @@ static void describe(MYSQL_ROW oldest, uint64_t count, relmq__lock_holder *out)
 	}
 }
 
-static relmq_code watch_waiter(relmq__db *db, int64_t waiter_id, relmq__lock_holder *out, relmq_error *err)
+static relmq_code watch_waiter(relmq__db *db, int64_t waiter_id, relmq__lock_holder *out, relmq__error *err)
 {
 	for (int i = 0; i < READS; i++) {
 		MYSQL_RES *res = NULL;
@@ -131,7 +131,7 @@ static relmq_code watch_waiter(relmq__db *db, int64_t waiter_id, relmq__lock_hol
 void relmq__lock_holder_find(relmq__db *db, uint64_t row_id, relmq__lock_holder *out)
 {
 	relmq__db waiter;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int64_t waiter_id = 0;
 
 	memset(out, 0, sizeof(*out));

@@ -14,7 +14,7 @@
 static const char select_left[] = "SELECT created_at <= (SELECT changed_at FROM relmq_broker WHERE id = 1)"
                                   " AND " HAS_EXCHANGE " FROM message_deferred ORDER BY position LIMIT 1";
 
-static relmq_code read_choice(relmq__db *db, relmq__snapshot *s, int64_t *left, relmq_error *err)
+static relmq_code read_choice(relmq__db *db, relmq__snapshot *s, int64_t *left, relmq__error *err)
 {
 	relmq_code code = relmq__broker_row_read(db, &s->choice.row, err);
 	if (code != RELMQ_OK || !s->choice.row.chosen)
@@ -26,7 +26,7 @@ static relmq_code read_choice(relmq__db *db, relmq__snapshot *s, int64_t *left, 
 
 void relmq__inspect_choice(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int64_t left = 0;
 	(void) relmq__known_set(&s->choice.part, read_choice(db, s, &left, &err), &err);
 	s->uses_lists =

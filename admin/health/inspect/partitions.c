@@ -4,7 +4,7 @@
 
 void relmq__inspect_layouts(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__layouts layouts = { 0 };
 
 	relmq_code code = relmq__layouts_read(db, &layouts, &err);

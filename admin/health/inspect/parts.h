@@ -15,17 +15,17 @@
 #include "records/queues/sift.h"
 
 /** Limits each further statement on the server, which would otherwise continue after the client has given up. */
-[[nodiscard]] relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err);
+[[nodiscard]] relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq__error *err);
 /** For each queue of the snapshot, its name in the inbox or its own, or NULL if it has no such row. To be freed. The
  *  result is NULL for few queues and after a failure: each queue is then asked by itself. */
 const char **relmq__inspect_sift(relmq__db *db, const relmq__snapshot *s, const relmq__sought_rows *rows);
 /** Adds the queues that only the database names. Call after the reports are read, and before any part that is about all
  *  queues. */
-[[nodiscard]] relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error *err);
-[[nodiscard]] relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq__error *err);
+[[nodiscard]] relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq__error *err);
 /** Runs a statement that selects (count, since, msg_id, key, reason). */
 [[nodiscard]] relmq_code relmq__inspect_messages(
-    relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq_error *err);
+    relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq__error *err);
 /** Reads relmq_broker. Call after relmq__inspect_relays(), because a relay changes that row before it takes a shard. */
 void relmq__inspect_choice(relmq__db *db, relmq__snapshot *s);
 /** Call after relmq__inspect_progress(). */
@@ -39,8 +39,8 @@ void relmq__inspect_actions(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_alerts(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_adoptions(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_checks(relmq__db *db, relmq__snapshot *s);
-[[nodiscard]] relmq_code relmq__inspect_sagas(relmq__db *db, relmq__snapshot *s, relmq_error *err);
-[[nodiscard]] relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__inspect_sagas(relmq__db *db, relmq__snapshot *s, relmq__error *err);
+[[nodiscard]] relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq__error *err);
 /** Call after the relays and the consumers' reports are read. */
 void relmq__inspect_processes(relmq__db *db, relmq__snapshot *s);
 /** Fills `holders`, which stay empty after a failure: they only add to the descriptions of problems. */
@@ -109,7 +109,7 @@ static inline void relmq__declaring_pause(relmq__declaring *d)
 }
 
 /** Marks the part as known, or as not known for the reason in `err`. Returns part->known. */
-static inline bool relmq__known_set(relmq__known *part, relmq_code code, const relmq_error *err)
+static inline bool relmq__known_set(relmq__known *part, relmq_code code, const relmq__error *err)
 {
 	part->known = code == RELMQ_OK;
 	(void) relmq__fit_text(part->why, sizeof(part->why), "%s", part->known ? "" : err->text);

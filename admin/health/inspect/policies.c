@@ -61,7 +61,7 @@ static void keep_flaw(void *arg, relmq__flaw kind, const char *text)
 /* The queue's entry in the management API's list, or NULL. An entry without the member `policy` has no policy. */
 static const json_t *find_listed(client *c)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	if (c->listed == NULL) {
 		if (relmq__management_ladder(&c->api, c->at.ladder->queue, &c->listed, &ignored) != RELMQ_OK)
 			return NULL;
@@ -142,7 +142,7 @@ static void verify_answer(client *c, const json_t *answer)
 /* False: asking about further queues is of no use. */
 static bool ask_and_verify(client *c)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	json_t *answer = NULL;
 	bool counts = is_work_queue(&c->at); /* AMQP counts only the active consumer, and the ready messages */
 
@@ -212,7 +212,7 @@ void relmq__policies_begin(
     relmq__policy_facts *v, const relmq__settings *s, unsigned version, bool asks, int64_t deadline_ms)
 {
 	relmq__management api;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	*v = (relmq__policy_facts){ s, deadline_ms, .cluster.version = version };
 	if (!asks || s->rabbitmq.management_url[0] == '\0')
@@ -239,7 +239,7 @@ void relmq__policies_begin(
 void relmq__policies_list_queues(relmq__policy_facts *v, size_t ladders)
 {
 	relmq__management api;
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	if (ladders < RELMQ__LADDERS_MANY || v->settings->rabbitmq.management_url[0] == '\0')
 		return;
 

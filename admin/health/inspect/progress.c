@@ -28,7 +28,7 @@ static bool is_elsewhere(const relmq__snapshot *s, const relmq__queue_row *row)
 	    strcmp(row->vhost, s->settings->rabbitmq.vhost) != 0;
 }
 
-static relmq_code add_other(relmq__snapshot *s, const char *name, relmq_error *err)
+static relmq_code add_other(relmq__snapshot *s, const char *name, relmq__error *err)
 {
 	const relmq__queue_row *row = relmq__queue_rows_find(&s->rows, name);
 	if (name[0] == '\0' || find(s, name, false) != NULL || is_elsewhere(s, row))
@@ -49,7 +49,7 @@ static bool is_known_inbox(const relmq__snapshot *s, const char *name)
 
 /* Adds the queues that the query `sql` returns. With `inboxes`, the query returns names in the inbox. A name that no
  * known queue uses is then taken for a queue's name, and its rows count as that queue's orphans. */
-static relmq_code add_from_table(relmq__db *db, relmq__snapshot *s, const char *sql, bool inboxes, relmq_error *err)
+static relmq_code add_from_table(relmq__db *db, relmq__snapshot *s, const char *sql, bool inboxes, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", sql);
@@ -67,7 +67,7 @@ static relmq_code add_from_table(relmq__db *db, relmq__snapshot *s, const char *
 	return code;
 }
 
-relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error *err)
+relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq__error *err)
 {
 	relmq_code code = relmq__queue_rows_read(db, &s->rows, err);
 	if (s->rows.unreadable)
@@ -103,7 +103,7 @@ static void read_clocks(relmq__db *db, relmq__snapshot *s)
 {
 	static const char sql[] =
 	    "SELECT queue, " FINISHED_US ", " WAITING_US ", waiting_until > NOW(6) FROM relmq_layout";
-	relmq_error ignored;
+	relmq__error ignored;
 	MYSQL_RES *rows = NULL;
 
 	if (relmq__db_askf(db, &rows, &ignored, "%s", sql) != RELMQ_OK)
@@ -122,7 +122,7 @@ static void read_clocks(relmq__db *db, relmq__snapshot *s)
 	mysql_free_result(rows);
 }
 
-static relmq_code read_deferred(relmq__db *db, const char *inbox, relmq__seen_deferred *out, relmq_error *err)
+static relmq_code read_deferred(relmq__db *db, const char *inbox, relmq__seen_deferred *out, relmq__error *err)
 {
 	relmq_code code = relmq__db_number(db, 0, &out->count, err,
 	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_deferred WHERE consumer = %s:bytes LIMIT %d) AS sample", inbox,
@@ -139,7 +139,7 @@ static relmq_code read_deferred(relmq__db *db, const char *inbox, relmq__seen_de
  * seconds old. The search may read all recent rows of other queues, so it runs only when a standstill is near. */
 static void read_inbox(relmq__db *db, const relmq__snapshot *s, relmq__seen_queue *q)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	int64_t since_us = s->clock_us - relmq__standstill_limit_ms(s, q) * 1000, done_us = 0;
 	if (relmq__standstill_since_us(s, q, true) > since_us)
 		return;
@@ -172,7 +172,7 @@ static bool leaves_rows_to_another(const relmq__snapshot *s, const relmq__seen_q
 	return false;
 }
 
-relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_error *err)
+relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq__error *err)
 {
 	relmq__seen_queue *q;
 	relmq_code code = RELMQ_OK;

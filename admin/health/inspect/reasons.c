@@ -41,7 +41,7 @@ static int largest_first(const void *a, const void *b)
 	                                        : strcmp(x->folded, y->folded);
 }
 
-static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq_error *err)
+static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq__error *err)
 {
 	tally *tallies = calloc(mysql_num_rows(rows) + 1, sizeof(*tallies));
 	if (tallies == NULL)
@@ -70,7 +70,7 @@ static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq_err
 
 /* Reads at most as many rows of message_failure as the queue has parked messages: a row outlives a message that expired
  * or was purged in the broker. */
-static relmq_code read_queue(relmq__db *db, const relmq__seen_queue *queue, relmq__reasons *reasons, relmq_error *err)
+static relmq_code read_queue(relmq__db *db, const relmq__seen_queue *queue, relmq__reasons *reasons, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
@@ -90,7 +90,7 @@ static relmq_code read_queue(relmq__db *db, const relmq__seen_queue *queue, relm
 relmq__reasons *relmq__reasons_new(relmq__db *db, const relmq__snapshot *snapshot)
 {
 	relmq__reasons *all = calloc(snapshot->queue_count + 1, sizeof(*all));
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = RELMQ_OK;
 
 	for (size_t i = 0; all != NULL && i < snapshot->queue_count; i++) {

@@ -67,7 +67,7 @@ static void note_lease(relmq__seen_relays *out, const relmq__name *owner, int64_
 		out->unrenewed_us = left_us;
 }
 
-relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq_error *err)
+relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq__error *err)
 {
 	relmq__seen_relays *out = &s->relays;
 	MYSQL_RES *res = NULL;

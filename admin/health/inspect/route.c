@@ -92,7 +92,7 @@ static void follow_bindings(search *s, const hop *at, const relmq__exchange_kind
 }
 
 /* An exchange's argument counts before its policy. */
-static relmq_code find_alternate_in_policy(search *s, relmq__exchange_kind *kind, relmq_error *err)
+static relmq_code find_alternate_in_policy(search *s, relmq__exchange_kind *kind, relmq__error *err)
 {
 	const relmq__management_request r = { "policies", s->api->broker->vhost, .name = kind->policy };
 	json_t *policy = NULL;
@@ -110,7 +110,7 @@ static void visit(search *s, const hop *at)
 {
 	const relmq__management_request r = { "exchanges", s->api->broker->vhost, at->exchange,
 		.below = "bindings/source" };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__exchange_kind kind;
 	json_t *bindings = NULL;
 

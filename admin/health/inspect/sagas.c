@@ -11,7 +11,7 @@
 
 enum { TABLE_MS = 2000 /* after this time no further kind is read */, EXAMPLES = 3 };
 
-static relmq_code read_kind(relmq__db *db, relmq__seen_kind *kind, relmq_error *err)
+static relmq_code read_kind(relmq__db *db, relmq__seen_kind *kind, relmq__error *err)
 {
 	relmq_code code = relmq__db_number(db, 0, &kind->stuck, err,
 	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_saga FORCE INDEX (state) WHERE state = " RELMQ__SQL_SAGA_STUCK
@@ -31,7 +31,7 @@ static relmq_code read_kind(relmq__db *db, relmq__seen_kind *kind, relmq_error *
 	return code;
 }
 
-static relmq_code read_kinds(relmq__db *db, const relmq__saga_kinds *kinds, relmq__seen_kinds *out, relmq_error *err)
+static relmq_code read_kinds(relmq__db *db, const relmq__saga_kinds *kinds, relmq__seen_kinds *out, relmq__error *err)
 {
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TABLE_MS), overdue = 0;
 	relmq_code code = RELMQ_OK;
@@ -56,7 +56,7 @@ static relmq_code read_kinds(relmq__db *db, const relmq__saga_kinds *kinds, relm
 	return code;
 }
 
-relmq_code relmq__inspect_sagas(relmq__db *db, relmq__snapshot *s, relmq_error *err)
+relmq_code relmq__inspect_sagas(relmq__db *db, relmq__snapshot *s, relmq__error *err)
 {
 	relmq__saga_kinds kinds = { 0 };
 	relmq_code code = RELMQ_OK;

@@ -66,7 +66,7 @@ void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s)
 	enum { EXCHANGE, ROUTING_KEY, STATUS, KEYS, ROWS, EXAMPLE };
 	relmq__seen_rows *out = &s->holders;
 	relmq__buf sql = { 0 };
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	MYSQL_RES *res = NULL;
 	int64_t rows = 0;
 	bool ordered = s->settings->publisher.ordering != RELMQ__ORDER_NONE;
@@ -108,7 +108,7 @@ void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s)
 int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 {
 	relmq__buf sql = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int64_t age_us = -1;
 	bool ordered = s->settings->publisher.ordering != RELMQ__ORDER_NONE;
 

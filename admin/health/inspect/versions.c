@@ -71,7 +71,7 @@ static size_t sort_and_merge(relmq__seen_process *all, size_t count)
 }
 
 /* *out stays NULL without the table or the right to read it: no instance of serve is then listed. */
-static relmq_code select_serve(relmq__db *db, MYSQL_RES **out, relmq_error *err)
+static relmq_code select_serve(relmq__db *db, MYSQL_RES **out, relmq__error *err)
 {
 	bool has_reports = false, has_table = true;
 
@@ -87,7 +87,7 @@ static relmq_code select_serve(relmq__db *db, MYSQL_RES **out, relmq_error *err)
 	    has_reports ? "report" : "NULL");
 }
 
-static relmq_code list_processes(relmq__snapshot *s, MYSQL_RES *serve, relmq_error *err)
+static relmq_code list_processes(relmq__snapshot *s, MYSQL_RES *serve, relmq__error *err)
 {
 	size_t n = 0, most = s->relays.count + s->consumers.process_count + (serve != NULL ? mysql_num_rows(serve) : 0);
 	relmq__seen_process *all = s->processes.items = calloc(most + 1, sizeof(*all));
@@ -111,7 +111,7 @@ static relmq_code list_processes(relmq__snapshot *s, MYSQL_RES *serve, relmq_err
 
 void relmq__inspect_processes(relmq__db *db, relmq__snapshot *s)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	MYSQL_RES *serve = NULL;
 
 	s->processes.part = s->reports;

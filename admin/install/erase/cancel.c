@@ -58,7 +58,7 @@ static bool is_open(const relmq__preemption *p)
 
 /* Claims `count` ids from `first` on, or none. The record has each message before its claim is committed: a consumer
  * may then drop the message at once, and after a kill nothing else would show it. */
-static relmq_code claim(batch *b, size_t first, size_t count, relmq_error *err)
+static relmq_code claim(batch *b, size_t first, size_t count, relmq__error *err)
 {
 	relmq__erasure *e = b->e;
 
@@ -87,7 +87,7 @@ static bool is_conflict(const relmq__erasure *e, relmq_code code)
 }
 
 /* After a conflict the ids are claimed one by one. One that conflicts again is in a handler's open transaction. */
-static relmq_code claim_batch(batch *b, relmq_error *err)
+static relmq_code claim_batch(batch *b, relmq__error *err)
 {
 	relmq__erasure *e = b->e;
 	relmq_code code = claim(b, 0, b->count, err);
@@ -111,7 +111,7 @@ static relmq_code claim_batch(batch *b, relmq_error *err)
 	return code;
 }
 
-static relmq_code claim_all(batch *b, relmq__idset *listed, relmq_error *err)
+static relmq_code claim_all(batch *b, relmq__idset *listed, relmq__error *err)
 {
 	relmq__erasure *e = b->e;
 	relmq_code code = RELMQ_OK;
@@ -133,7 +133,7 @@ static relmq_code claim_all(batch *b, relmq__idset *listed, relmq_error *err)
 }
 
 /* A message without an id, or for a queue of another database, has no claim: its removal cancels it. */
-relmq_code relmq__erase_cancel(relmq__erasure *e, relmq_error *err)
+relmq_code relmq__erase_cancel(relmq__erasure *e, relmq__error *err)
 {
 	batch b = { .e = e };
 	relmq__idset listed;

@@ -30,7 +30,7 @@ static const char elsewhere[] = "  the databases of other services: run this for
                                 "  backups and binary logs: run this again after a restore\n";
 
 /* The routes borrow from `multi`. */
-static relmq_code read_routes(relmq__erasure *e, const relmq__settings *s, relmq__multi_query *multi, relmq_error *err)
+static relmq_code read_routes(relmq__erasure *e, const relmq__settings *s, relmq__multi_query *multi, relmq__error *err)
 {
 	size_t at = relmq__routes_ask(multi);
 	relmq_code code = relmq__multi_query_run(&e->db, multi, err);
@@ -44,7 +44,7 @@ static relmq_code read_routes(relmq__erasure *e, const relmq__settings *s, relmq
 	return code;
 }
 
-static relmq_code begin(relmq__erasure *e, const relmq__settings *s, relmq__multi_query *multi, relmq_error *err)
+static relmq_code begin(relmq__erasure *e, const relmq__settings *s, relmq__multi_query *multi, relmq__error *err)
 {
 	relmq__broker_row outbox = { 0 };
 
@@ -62,7 +62,7 @@ static relmq_code begin(relmq__erasure *e, const relmq__settings *s, relmq__mult
 }
 
 /* The sagas are read again after the search, which may have found the commands of one that has begun meanwhile. */
-static relmq_code run_round(relmq__erasure *e, relmq_error *err)
+static relmq_code run_round(relmq__erasure *e, relmq__error *err)
 {
 	e->count = e->left = 0;
 	e->unread.code = RELMQ_OK;
@@ -93,7 +93,7 @@ static relmq_code run_round(relmq__erasure *e, relmq_error *err)
 
 /* A round that has cancelled messages is followed by another: a consumer may have had one of them just before its
  * claim, and then parks it or records its failure. */
-static relmq_code run_rounds(relmq__erasure *e, relmq_error *err)
+static relmq_code run_rounds(relmq__erasure *e, relmq__error *err)
 {
 	for (int round = 1;; round++) {
 		uint64_t cancelled = e->cancelled_count;
@@ -106,7 +106,7 @@ static relmq_code run_rounds(relmq__erasure *e, relmq_error *err)
 	}
 }
 
-static relmq_code check_complete(const relmq__erasure *e, relmq_error *err)
+static relmq_code check_complete(const relmq__erasure *e, relmq__error *err)
 {
 	if (e->unread.code != RELMQ_OK)
 		return relmq__fail(err, e->unread.code, 0, "queues in RabbitMQ are left out: %s", e->unread.text);
@@ -149,7 +149,7 @@ static void print_counts(const relmq__erasure *e, const relmq__settings *s, bool
 		(void) printf("this was a dry run: add --yes to erase for good; no copy is kept\n");
 }
 
-static int end(relmq__erasure *e, relmq__command_action *action, relmq_code code, const relmq_error *err)
+static int end(relmq__erasure *e, relmq__command_action *action, relmq_code code, const relmq__error *err)
 {
 	char result[64];
 
@@ -175,7 +175,7 @@ int relmq__admin_erase(const relmq__settings *s, const relmq__args *a)
 	char subject[32];
 	relmq__command_action action;
 	relmq__multi_query multi = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__erasure e = { relmq__args_text(a, "--key"), relmq__args_has(a, "--yes"), .record = &action.record };
 	relmq__idset *sets[] = { &e.saga_keys, &e.settled, &e.running, &e.ids, &e.reasons, &e.recorded, &e.cancelled,
 		&e.scope.queues, &e.scope.found };

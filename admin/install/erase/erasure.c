@@ -54,7 +54,7 @@ void relmq__erasure_add(relmq__erasure *e, relmq__stored m)
 		(void) relmq__erasure_note(e, &e->ids, relmq__id_hash(m.id));
 }
 
-relmq_code relmq__erasure_tick(relmq__erasure *e, relmq_error *err)
+relmq_code relmq__erasure_tick(relmq__erasure *e, relmq__error *err)
 {
 	relmq__record_tick(e->record);
 
@@ -86,7 +86,7 @@ static bool is_of_saga(const relmq__erasure *e, const relmq__msg *msg)
 static bool finds_key(const relmq__erasure *e, relmq__msg *msg, const relmq__route_queue *queue)
 {
 	char why[RELMQ__SOURCE_WHY_SIZE];
-	relmq_error ignored; /* no consumer starts with such a key_from */
+	relmq__error ignored; /* no consumer starts with such a key_from */
 	relmq__source from;
 	return queue != NULL && relmq__source_parse_key(&from, queue->key_from, &ignored) == RELMQ_OK &&
 	    relmq__bytes_are(relmq__source_read(&from, msg, why), e->key);
@@ -155,7 +155,7 @@ bool relmq__erasure_quotes(const relmq__erasure *e, const char *text)
 
 /* Streams the rows, because a page of payloads may not fit into memory. */
 static relmq_code read_page(
-    relmq__erasure *e, const relmq__buf *sql, relmq__erasure_row_fn fn, void *arg, relmq_error *err)
+    relmq__erasure *e, const relmq__buf *sql, relmq__erasure_row_fn fn, void *arg, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_stream(&e->db, sql, &rows, err);
@@ -169,7 +169,7 @@ static relmq_code read_page(
 }
 
 relmq_code relmq__erasure_scan(relmq__erasure *e, const char *table, const char *id, const char *columns,
-    const char *condition, relmq__erasure_row_fn fn, void *arg, relmq_error *err)
+    const char *condition, relmq__erasure_row_fn fn, void *arg, relmq__error *err)
 {
 	const char *index = strcmp(id, "id") == 0 ? "PRIMARY" : id;
 	const long long page = RELMQ_FAIL_NUMBER("erase.page_rows", RELMQ__PAGE_ROWS);
@@ -227,12 +227,12 @@ static bool on_message(void *arg, relmq__msg *msg)
 static void on_meanwhile(void *arg)
 {
 	walking *s = arg;
-	relmq_error ignored;
+	relmq__error ignored;
 	s->stop = relmq__erasure_tick(s->e, &ignored) != RELMQ_OK;
 }
 
 /* The retry tiers of 0.7.0 are not searched, so they must be empty. */
-static relmq_code check_old_tiers(const relmq__rabbitmq_settings *broker, relmq__queue_row row, relmq_error *err)
+static relmq_code check_old_tiers(const relmq__rabbitmq_settings *broker, relmq__queue_row row, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE], *rest = row.tiers;
 	relmq__conn conn = { 0 };
@@ -261,7 +261,7 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 	walking s = { e, queue, drops, 0 };
 	relmq__discarder discarder = { on_message, on_meanwhile, &s, &s.stop };
 	relmq__waiting_queue known;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (e->finder.settings->broker == RELMQ__BROKER_NONE || !relmq__scope_has(e, queue->queue) ||
 	    (e->unread.code != RELMQ_OK && e->unread.origin != RELMQ_FROM_AMQP) ||

@@ -72,8 +72,8 @@ typedef struct relmq__erasure {
 	relmq__idset settled;   /* by relmq__stored_name(): live messages that are done, or cancelled */
 	relmq__idset running;   /* ids that a handler has now; such a message stays in all places */
 	uint64_t left;          /* entries of `stored` that were not erased */
-	relmq_error unread;     /* the first failure to read or change a queue of the broker */
-	relmq_error failure;    /* in a function that cannot return one */
+	relmq__error unread;    /* the first failure to read or change a queue of the broker */
+	relmq__error failure;   /* in a function that cannot return one */
 
 	/* Of all rounds. */
 	relmq__idset ids, reasons;
@@ -110,7 +110,7 @@ bool relmq__erasure_note(relmq__erasure *e, relmq__idset *set, uint64_t hash);
 void relmq__erasure_add(relmq__erasure *e, relmq__stored m);
 /** Call between two statements, and during a wait: keeps the session and the record alive. Fails after e->failure, a
  *  signal, or a failure of the record. */
-[[nodiscard]] relmq_code relmq__erasure_tick(relmq__erasure *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__erasure_tick(relmq__erasure *e, relmq__error *err);
 
 /** Whether the message is one of the key, or of one of its sagas. `queue` has it, and may be NULL. Changes which
  *  queues of e->routes are chosen. */
@@ -128,7 +128,7 @@ typedef void (*relmq__erasure_row_fn)(relmq__erasure *e, MYSQL_ROW row, const un
 /** Calls `fn` for the rows of `table` that meet the SQL `condition`. Takes no lock, and reads at most a page of rows in
  *  each statement, by the table's unique number `id`. Rows that are inserted meanwhile are left out. */
 [[nodiscard]] relmq_code relmq__erasure_scan(relmq__erasure *e, const char *table, const char *id, const char *columns,
-    const char *condition, relmq__erasure_row_fn fn, void *arg, relmq_error *err);
+    const char *condition, relmq__erasure_row_fn fn, void *arg, relmq__error *err);
 
 /** Lists up to a page of e->stored from *at on, with id and queue in hex, without running ones, and moves *at on. */
 void relmq__erasure_list_ids(const relmq__erasure *e, size_t *at, relmq__buf *list);
@@ -143,26 +143,26 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 
 /** Takes --queue and --all-queues. Call when e->routes are read. */
 [[nodiscard]] relmq_code relmq__scope_read(
-    relmq__erasure *e, const relmq__settings *s, const relmq__args *a, relmq_error *err);
+    relmq__erasure *e, const relmq__settings *s, const relmq__args *a, relmq__error *err);
 /** Whether the key's messages for this queue are meant. */
 bool relmq__scope_has(const relmq__erasure *e, const char *queue);
 /** Notes that the key occurs in this queue; "" is no queue. */
 void relmq__scope_note(relmq__erasure *e, const char *queue);
 /** @retval RELMQ_EINVAL the key occurs in several queues, and the user must say which are meant */
-[[nodiscard]] relmq_code relmq__scope_check(const relmq__erasure *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__scope_check(const relmq__erasure *e, relmq__error *err);
 
 /* --- the steps ------------------------------------------------------------------------------- */
 
 /** Sets e->sagas. @retval RELMQ_EINVAL a saga of the key is open */
-[[nodiscard]] relmq_code relmq__erase_find_sagas(relmq__erasure *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__erase_find_sagas(relmq__erasure *e, relmq__error *err);
 /** Sets e->stored. Changes nothing. */
-[[nodiscard]] relmq_code relmq__erase_find(relmq__erasure *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__erase_find(relmq__erasure *e, relmq__error *err);
 /** Records the messages, and claims the ids of the live ones in message_inbox. Prints each that is cancelled. */
-[[nodiscard]] relmq_code relmq__erase_cancel(relmq__erasure *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__erase_cancel(relmq__erasure *e, relmq__error *err);
 /** Erases what checks, reports and tickets quote of the messages. */
-[[nodiscard]] relmq_code relmq__erase_quotes(relmq__erasure *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__erase_quotes(relmq__erasure *e, relmq__error *err);
 /** Erases the messages of e->stored, and sets e->left. */
-[[nodiscard]] relmq_code relmq__erase_remove(relmq__erasure *e, relmq_error *err);
-[[nodiscard]] relmq_code relmq__erase_sagas(relmq__erasure *e, relmq_error *err);
+[[nodiscard]] relmq_code relmq__erase_remove(relmq__erasure *e, relmq__error *err);
+[[nodiscard]] relmq_code relmq__erase_sagas(relmq__erasure *e, relmq__error *err);
 
 #endif

@@ -43,7 +43,7 @@ static relmq__msg *new_message(relmq__erasure *e, amqp_bytes_t body)
 
 /* Scans the rows that may be the key's. `is_keyless` is SQL, and so is `or_else` for further such rows. */
 static relmq_code scan(relmq__erasure *e, const char *table, const char *id, const char *columns,
-    const char *is_keyless, const char *or_else, relmq__erasure_row_fn fn, relmq_error *err)
+    const char *is_keyless, const char *or_else, relmq__erasure_row_fn fn, relmq__error *err)
 {
 	relmq__buf condition = { 0 };
 	relmq__sql_addf(&condition, "business_key = %s:bytes OR %s OR %s OR %s", e->key,
@@ -139,13 +139,13 @@ static void take_outbox_row(relmq__erasure *e, MYSQL_ROW row, const unsigned lon
 static bool take_indexed_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 {
 	relmq__erasure *e = arg;
-	relmq_error ignored; /* the next tick reports it */
+	relmq__error ignored; /* the next tick reports it */
 	take_outbox_row(e, row, lengths, NULL);
 	return relmq__erasure_tick(e, &ignored) == RELMQ_OK;
 }
 
 /* The index `ready` finds the rows that have the key in their column. Any others need a scan of the table. */
-static relmq_code find_in_outbox(relmq__erasure *e, relmq_error *err)
+static relmq_code find_in_outbox(relmq__erasure *e, relmq__error *err)
 {
 	const relmq__outbox_filter all = { .states = (1U << RELMQ__OUTBOX_STATES) - 1, .key = e->key };
 	if (!e->has_key_from && e->saga_keys.count == 0)
@@ -181,7 +181,7 @@ static void take_deferred_row(relmq__erasure *e, MYSQL_ROW row, const unsigned l
 	relmq__msg_free(msg);
 }
 
-static relmq_code find_deferred(relmq__erasure *e, relmq_error *err)
+static relmq_code find_deferred(relmq__erasure *e, relmq__error *err)
 {
 	relmq__buf in_headers = { 0 };
 	relmq__sql_addf(&in_headers, "LOCATE(%s:bytes, headers) > 0", e->key);
@@ -273,7 +273,7 @@ static bool is_undo(amqp_bytes_t id)
  * is not cancelled by this row alone, which does not tell whether its saga is open. With `found`, an unfinished message
  * counts only if that set has it. */
 static relmq_code take_failures(
-    relmq__erasure *e, relmq__buf *sql, const relmq__idset *found, relmq__idset *seen, relmq_error *err)
+    relmq__erasure *e, relmq__buf *sql, const relmq__idset *found, relmq__idset *seen, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_ask(&e->db, sql, &rows, err);
@@ -307,7 +307,7 @@ static relmq_code take_failures(
 
 /* The rows without a key that have the id of a message of the key. An id is unique only in its queue, so such a row
  * alone cancels nothing: it may be somebody else's. */
-static relmq_code find_keyless_failures(relmq__erasure *e, relmq__idset *seen, relmq_error *err)
+static relmq_code find_keyless_failures(relmq__erasure *e, relmq__idset *seen, relmq__error *err)
 {
 	relmq__buf sql = { 0 }, ids = { 0 };
 	relmq__idset found;
@@ -331,7 +331,7 @@ static relmq_code find_keyless_failures(relmq__erasure *e, relmq__idset *seen, r
 }
 
 /* A row without a key is also the key's if its id begins with ID/NAME/ of a saga. */
-static relmq_code find_failures(relmq__erasure *e, relmq_error *err)
+static relmq_code find_failures(relmq__erasure *e, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__idset seen;
@@ -358,7 +358,7 @@ static relmq_code find_failures(relmq__erasure *e, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__erase_find(relmq__erasure *e, relmq_error *err)
+relmq_code relmq__erase_find(relmq__erasure *e, relmq__error *err)
 {
 	relmq_code code = find_in_outbox(e, err);
 	if (code == RELMQ_OK)

@@ -18,7 +18,7 @@ static bool is_id(const relmq__erasure *e, const char *text)
 }
 
 /* Runs and frees the statement. */
-static relmq_code change(relmq__erasure *e, relmq__erase_place place, relmq__buf *sql, relmq_error *err)
+static relmq_code change(relmq__erasure *e, relmq__erase_place place, relmq__buf *sql, relmq__error *err)
 {
 	relmq_code code = e->changes ? relmq__db_run(&e->db, sql, NULL, err) : RELMQ_OK;
 	relmq__buf_free(sql);
@@ -78,7 +78,7 @@ static void take_run(relmq__erasure *e, MYSQL_ROW row, const unsigned long *leng
 	json_decref(findings);
 }
 
-static relmq_code erase_in_checks(relmq__erasure *e, relmq_error *err)
+static relmq_code erase_in_checks(relmq__erasure *e, relmq__error *err)
 {
 	updates u = { 0 };
 	relmq_code code = relmq__erasure_scan(e, "message_check", "id", "id, examples",
@@ -100,7 +100,7 @@ static relmq_code erase_in_checks(relmq__erasure *e, relmq_error *err)
 /* A report has the queue's last failure, its last fault of the database, and the reason of a pause, which names no
  * message. A running consumer keeps all three erased: see records/reports/report_write.c.
  * `process` and `queue` are the columns of the table's key. */
-static relmq_code erase_in_reports(relmq__erasure *e, const char *table, const char *process, relmq_error *err)
+static relmq_code erase_in_reports(relmq__erasure *e, const char *table, const char *process, relmq__error *err)
 {
 	enum { PROCESS, QUEUE, FAILED_ID, FAILURE, PAUSE, FAULT_ID, FAULT };
 	MYSQL_RES *rows = NULL;
@@ -166,7 +166,7 @@ static const char *find_quote(const relmq__erasure *e, const char *sentence)
 }
 
 /* Erases a page of tickets after the id `after`, and moves that on; to "" after the last page. */
-static relmq_code erase_in_page(relmq__erasure *e, char *after, size_t size, relmq_error *err)
+static relmq_code erase_in_page(relmq__erasure *e, char *after, size_t size, relmq__error *err)
 {
 	static const char erased[] = " (" RELMQ__ERASED ")";
 	MYSQL_RES *rows = NULL;
@@ -191,7 +191,7 @@ static relmq_code erase_in_page(relmq__erasure *e, char *after, size_t size, rel
 	return code;
 }
 
-relmq_code relmq__erase_quotes(relmq__erasure *e, relmq_error *err)
+relmq_code relmq__erase_quotes(relmq__erasure *e, relmq__error *err)
 {
 	char after[160] = "";
 

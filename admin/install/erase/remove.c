@@ -11,7 +11,7 @@
 
 enum { BATCH = 100, TRIES = 3 };
 
-static relmq_code run(relmq__erasure *e, relmq__buf *sql, relmq_error *err)
+static relmq_code run(relmq__erasure *e, relmq__buf *sql, relmq__error *err)
 {
 	unsigned tries = 0;
 	relmq_code code = RELMQ_OK;
@@ -33,7 +33,7 @@ static relmq_code run(relmq__erasure *e, relmq__buf *sql, relmq_error *err)
 	" AND (s.queue = UNHEX(j.queue) OR " RELMQ__IS_BORN("s.written_at") ")"
 
 /* The audit would go on asking for a message that nobody can send again. */
-static relmq_code end_searches(relmq__erasure *e, relmq_error *err)
+static relmq_code end_searches(relmq__erasure *e, relmq__error *err)
 {
 	relmq__buf ids = { 0 }, sql = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -97,7 +97,7 @@ static void list_row(relmq__buf *list, const relmq__stored *m)
 }
 
 /* Goes from the last row to the first. If the FAILED row that holds a key went first, a relay would send the others. */
-static relmq_code change_rows(relmq__erasure *e, const statement *s, relmq_error *err)
+static relmq_code change_rows(relmq__erasure *e, const statement *s, relmq__error *err)
 {
 	relmq__buf list = { 0 }, sql = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -134,7 +134,7 @@ static relmq_code change_rows(relmq__erasure *e, const statement *s, relmq_error
 /* Deletes rows of the list of `m`, and makes its next row due, in one transaction. Leaves a leased list alone: its key
  * scheduler counts on the rows. */
 static relmq_code delete_from_list(
-    relmq__erasure *e, const relmq__stored *m, const relmq__buf *rows, bool *leased, relmq_error *err)
+    relmq__erasure *e, const relmq__stored *m, const relmq__buf *rows, bool *leased, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__list_join(&sql, "DELETE d FROM", rows, RELMQ__LIST_NAMES,
@@ -158,7 +158,7 @@ static bool is_deferred(const relmq__erasure *e, const relmq__stored *m)
 }
 
 /* Goes from the last row to the first, so that no row of the key becomes due. */
-static relmq_code remove_deferred(relmq__erasure *e, relmq_error *err)
+static relmq_code remove_deferred(relmq__erasure *e, relmq__error *err)
 {
 	relmq__buf rows = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -209,7 +209,7 @@ static bool drops(relmq__erasure *e, const relmq__route_queue *queue, relmq__msg
 }
 
 /* A message that has gone since the search may now be in message_parked, so it counts as left. */
-static relmq_code remove_from_broker(relmq__erasure *e, const relmq__route_queue *queue, relmq_error *err)
+static relmq_code remove_from_broker(relmq__erasure *e, const relmq__route_queue *queue, relmq__error *err)
 {
 	uint64_t *counts = e->counts, expected = counts[RELMQ__IN_PARKING];
 
@@ -229,7 +229,7 @@ static relmq_code remove_from_broker(relmq__erasure *e, const relmq__route_queue
 }
 
 /* The rows that are found only by a message's id go first, so that after a kill the message still leads to them. */
-relmq_code relmq__erase_remove(relmq__erasure *e, relmq_error *err)
+relmq_code relmq__erase_remove(relmq__erasure *e, relmq__error *err)
 {
 	static const statement *const statements[] = { &failures, &outbox, &actions, &parked };
 	relmq_code code = end_searches(e, err);

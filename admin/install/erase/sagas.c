@@ -26,7 +26,7 @@ static const char *queue_of_saga(const relmq__erasure *e, const char *name)
 }
 
 /* ID/NAME is the business key of a saga's answers and time-outs, so it is a key of that saga too. */
-relmq_code relmq__erase_find_sagas(relmq__erasure *e, relmq_error *err)
+relmq_code relmq__erase_find_sagas(relmq__erasure *e, relmq__error *err)
 {
 	const char *slash = strrchr(e->key, '/');
 	const char *is_meant = e->scope.sagas.len > 0 ? e->scope.sagas.data : "TRUE";
@@ -77,7 +77,7 @@ static bool erase_texts(json_t *value)
 
 /* After a restore, a late answer can make a finished saga send undos. They take their properties from the plan, and the
  * relays of every release refuse a row with the property "erased". So no participant gets the empty payload. */
-static relmq_code write_saga(relmq__erasure *e, MYSQL_ROW saga, json_t *progress, json_t *history, relmq_error *err)
+static relmq_code write_saga(relmq__erasure *e, MYSQL_ROW saga, json_t *progress, json_t *history, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 
@@ -94,7 +94,7 @@ static relmq_code write_saga(relmq__erasure *e, MYSQL_ROW saga, json_t *progress
 }
 
 /* A saga that has opened again since it was found counts as left. */
-static relmq_code erase_saga(relmq__erasure *e, MYSQL_ROW saga, bool *has_data, relmq_error *err)
+static relmq_code erase_saga(relmq__erasure *e, MYSQL_ROW saga, bool *has_data, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(&e->db, &rows, err,
@@ -122,7 +122,7 @@ static relmq_code erase_saga(relmq__erasure *e, MYSQL_ROW saga, bool *has_data, 
 	return code;
 }
 
-relmq_code relmq__erase_sagas(relmq__erasure *e, relmq_error *err)
+relmq_code relmq__erase_sagas(relmq__erasure *e, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 

@@ -41,7 +41,7 @@ static void add_named(relmq__erasure *e, const relmq__settings *s, const char *q
 			add_saga(e, saga);
 }
 
-relmq_code relmq__scope_read(relmq__erasure *e, const relmq__settings *s, const relmq__args *a, relmq_error *err)
+relmq_code relmq__scope_read(relmq__erasure *e, const relmq__settings *s, const relmq__args *a, relmq__error *err)
 {
 	for (const relmq__arg *option = a->options; option < a->options + a->option_count; option++)
 		if (strcmp(option->name, "--queue") == 0)
@@ -64,7 +64,7 @@ void relmq__scope_note(relmq__erasure *e, const char *queue)
 	relmq__buf_addf(&e->scope.found_names, "%s%s", e->scope.found.count > 1 ? ", " : "", queue);
 }
 
-relmq_code relmq__scope_check(const relmq__erasure *e, relmq_error *err)
+relmq_code relmq__scope_check(const relmq__erasure *e, relmq__error *err)
 {
 	if (!e->scope.needs_one_queue || e->scope.found.count < 2)
 		return RELMQ_OK;

@@ -39,7 +39,7 @@ static int take_password(char **password, const char *name)
 static int take_url(relmq__init *in, const char *url, const char *section)
 {
 	relmq__uri_report report = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int status = RELMQ__EXIT_OK;
 
 	if (relmq__uri_apply(url, section, &in->s, &report, &err) != RELMQ_OK)
@@ -101,7 +101,7 @@ static int compose_and_check(relmq__init *in)
 {
 	relmq__settings s = { 0 };
 	relmq__config_notes notes = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (!relmq__init_compose(in))
 		return relmq__program_fail("out of memory");
@@ -188,7 +188,7 @@ static int init(relmq__init *in)
 int relmq__admin_init(const relmq__settings *none, const relmq__args *a)
 {
 	relmq__init in = { .args = a };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	(void) none;
 
 	int status = relmq__settings_default(&in.s, &err) == RELMQ_OK ? init(&in) : relmq__program_fail("%s", err.text);

@@ -5,7 +5,7 @@
 #include "mq/connection.h"
 #include "program/program.h"
 
-static int refuse(const relmq_error *err, const char *remedy)
+static int refuse(const relmq__error *err, const char *remedy)
 {
 	return relmq__program_fail("init: %s; %s, or add --offline to write the files anyway", err->text, remedy);
 }
@@ -13,7 +13,7 @@ static int refuse(const relmq_error *err, const char *remedy)
 int relmq__init_ask_servers(relmq__init *in)
 {
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__mysql_settings mysql = in->s.mysql;
 	mysql.handler_timeout_ms = mysql.read_timeout_ms; /* a handler's session reads the server's time zone */
 

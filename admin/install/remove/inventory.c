@@ -29,7 +29,7 @@ relmq_code relmq__remover_open(relmq__remover *r)
 {
 	const relmq__settings *s = r->settings;
 
-	r->err = (relmq_error) RELMQ_ERROR_INIT;
+	r->err = (relmq__error){};
 	if (s->broker != RELMQ__BROKER_NONE && s->rabbitmq.management_url[0] != '\0')
 		relmq__management_open(&r->api, &s->rabbitmq, 0);
 

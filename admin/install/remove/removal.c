@@ -258,7 +258,7 @@ static relmq_code hand_over(relmq__remover *r, const relmq__inventory *inventory
 /* message_inbox keeps its rows: a queue of this name may come back, and get copies of old messages. */
 static relmq_code delete_rows(relmq__remover *r, const relmq__inventory *inventory)
 {
-	static relmq_code (*const deletes[])(relmq__db *, const char *, relmq_error *) = { relmq__failures_delete,
+	static relmq_code (*const deletes[])(relmq__db *, const char *, relmq__error *) = { relmq__failures_delete,
 		relmq__reports_delete, relmq__audit_delete, relmq__queue_row_delete };
 
 	relmq_code code = relmq__db_begin(&r->db, &r->err);

@@ -25,7 +25,7 @@ typedef struct relmq__remover {
 	relmq__layouts layouts;
 	relmq__bindings bindings;
 	relmq__broker_row choice;
-	relmq_error err;
+	relmq__error err;
 } relmq__remover;
 
 enum { RELMQ__MEMBERS_MAX = 256 };

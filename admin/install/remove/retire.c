@@ -216,7 +216,7 @@ static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *inv
 /* Only while both queues of a rename exist does a drop at one count for the copy in the other. */
 static relmq_code check_dropped(relmq__remover *r, const relmq__inventory *inventory)
 {
-	relmq_error ignored = RELMQ_ERROR_INIT; /* without these tables, no drop counts for both */
+	relmq__error ignored = {}; /* without these tables, no drop counts for both */
 	relmq__queue_info other = { 0 };
 	int64_t dropped = 0;
 	if (inventory->sharer == NULL || inventory->only_rows)

@@ -13,7 +13,7 @@
 static relmq__exchange_kind kind_of(relmq__setup *setup, const char *exchange)
 {
 	relmq__exchange_kind kind = { .delays = false };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (setup->api.broker != NULL) {
 		if (relmq__exchange_kind_ask(&setup->api, exchange, &kind, &err) == RELMQ_OK)
@@ -28,7 +28,7 @@ static relmq__exchange_kind kind_of(relmq__setup *setup, const char *exchange)
 static bool check_binding(relmq__setup *setup, const relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__setup_verifier v;
 
 	relmq_code code = relmq__exchange_inspect(&setup->conn, b->exchange, &err);
@@ -72,7 +72,7 @@ static bool has_rows(const relmq__setup *setup, const char *queue)
 /* Adds a configured binding's rows, and deletes the row of any other. */
 static bool write_row(relmq__setup *setup, relmq__queue_binding *b, bool guards)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (!has_rows(setup, b->queue))
 		b->holder[0] = '\0';
@@ -90,7 +90,7 @@ static bool write_row(relmq__setup *setup, relmq__queue_binding *b, bool guards)
  * announce the exchange again for each. */
 static bool add_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
 		if (before->configured && strcmp(before->exchange, b->exchange) == 0)
@@ -115,7 +115,7 @@ static bool add_exchange(relmq__setup *setup, const relmq__queue_binding *b)
  * changes nothing if the binding exists. */
 static bool find(relmq__setup *setup, const relmq__queue_binding *b, bool *exists)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	json_t *listed = NULL;
 	*exists = b->recorded;
 	if (setup->api.broker == NULL)
@@ -131,7 +131,7 @@ static bool find(relmq__setup *setup, const relmq__queue_binding *b, bool *exist
 /* Is this the queue of another program, which has not declared it yet? */
 static bool lacks_foreign_queue(relmq__setup *setup, const char *queue)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (relmq__settings_dlx(setup->settings, queue)->work_queue != RELMQ__QUEUE_FOREIGN)
 		return false;
 
@@ -143,7 +143,7 @@ static bool lacks_foreign_queue(relmq__setup *setup, const char *queue)
 static bool add_binding(relmq__setup *setup, relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	bool exists = false, binds = !setup->dry_run;
 
 	if (lacks_foreign_queue(setup, b->queue)) {
@@ -176,7 +176,7 @@ static bool add_binding(relmq__setup *setup, relmq__queue_binding *b)
 
 static bool remove_binding(relmq__setup *setup, relmq__queue_binding *b)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (!setup->dry_run) {
 		relmq_code code = relmq__queue_unbind(&setup->conn, b->queue, b->exchange, b->routing_key, &err);
 		if (code != RELMQ_OK)
@@ -203,7 +203,7 @@ static bool is_wanted(const relmq__setup *setup, const relmq__queue_binding *b)
  * management API, the type of an exchange with an alternate exchange as its argument stays unknown. */
 static bool note_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
 		if (has_rows(setup, before->queue) && strcmp(before->exchange, b->exchange) == 0)

@@ -26,7 +26,7 @@ static bool has_api(const relmq__setup *setup)
 
 static bool read_list(relmq__setup *setup, const char *resource, json_t **list)
 {
-	relmq_error err;
+	relmq__error err;
 	json_decref(*list);
 	relmq__management_request r = { .resource = resource, .vhost = setup->settings->rabbitmq.vhost };
 	if (relmq__management_list(&setup->api, r, list, &err) != RELMQ_OK)
@@ -36,7 +36,7 @@ static bool read_list(relmq__setup *setup, const char *resource, json_t **list)
 
 static bool read_ladder(relmq__setup *setup, const char *queue, json_t **queues)
 {
-	relmq_error err;
+	relmq__error err;
 	if (relmq__management_ladder(&setup->api, queue, queues, &err) != RELMQ_OK)
 		return relmq__setup_fail_api(setup, &err);
 	return true;
@@ -109,7 +109,7 @@ static void read_nodes(relmq__setup *setup)
 
 bool relmq__setup_connect(relmq__setup *setup)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (relmq__conn_open_idle(&setup->conn, &setup->settings->rabbitmq, "relmq setup", &err) != RELMQ_OK)
 		return relmq__setup_fail_amqp(setup, false, &err);
@@ -281,7 +281,7 @@ static bool guard_listed(relmq__setup *setup, const relmq__place *at)
  * another `relmq setup` may have declared it since the list was read. */
 static bool guard_queue(relmq__setup *setup, const relmq__place *at)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__queue_info info;
 	json_t *queues = NULL;
 
@@ -324,7 +324,7 @@ static bool guard_values(relmq__setup *setup, const relmq__policy *p, void *unus
 
 static bool set_policy(relmq__setup *setup, const relmq__policy *p, void *unused)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__buf changes = { 0 };
 	relmq__management_request r = { "policies", setup->settings->rabbitmq.vhost, p->name, .put = p->wanted };
 	(void) unused;
@@ -352,7 +352,7 @@ static bool remove_excluded_policy(relmq__setup *setup, const relmq__place *at)
 {
 	const relmq__management_request r = { "policies", setup->settings->rabbitmq.vhost, at->policy.name,
 		.deletes = true };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (at->policy.now == NULL || !excludes_policy(setup, relmq__policy_control(at->ladder, at->listed)))
 		return true;

@@ -61,19 +61,19 @@ void relmq__setup_delete_old_tiers(relmq__setup *setup);
 /* --- rows.c ---------------------------------------------------------------------------------- */
 
 /** Opens setup->db, unless it is still open. */
-[[nodiscard]] relmq_code relmq__setup_session(relmq__setup *setup, relmq_error *err);
+[[nodiscard]] relmq_code relmq__setup_session(relmq__setup *setup, relmq__error *err);
 /** Reads the queues' rows and the bindings. */
-[[nodiscard]] relmq_code relmq__setup_read_rows(relmq__setup *setup, relmq_error *err);
+[[nodiscard]] relmq_code relmq__setup_read_rows(relmq__setup *setup, relmq__error *err);
 /** A dry run has not migrated the database. So for it, a missing table or column is no failure. */
 [[nodiscard]] relmq_code relmq__setup_unless_unmigrated(
-    const relmq__setup *setup, relmq_code code, const relmq_error *err);
+    const relmq__setup *setup, relmq_code code, const relmq__error *err);
 /** False: the queue's row is that of another virtual host. */
 bool relmq__setup_owns_row(const relmq__setup *setup, const char *queue);
 /** Call before the queues are `declared`, to record those that the broker has lost, and afterwards, to give each queue
  *  its row in relmq_layout. */
 bool relmq__setup_rows(relmq__setup *setup, bool declared);
 /** Reports a failure to write `what`. A missing right is only a warning. */
-bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq_error *err);
+bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq__error *err);
 /** Call after the bindings. Warns of other services' queues that the broker lacks. If the outbox still has no broker,
  *  records that the configured queues are ready for RabbitMQ, and prints what the change still waits for. */
 bool relmq__setup_tell_of_others(relmq__setup *setup);
@@ -108,7 +108,7 @@ bool relmq__setup_bindings(relmq__setup *setup);
 bool relmq__setup_prunes(const relmq__setup *setup, const relmq__queue_binding *b);
 /** Deletes the binding's row through setup->db, which must be open. Its guard stays, except with --bind-now. */
 [[nodiscard]] relmq_code relmq__setup_remove_binding(
-    relmq__setup *setup, const relmq__queue_binding *b, relmq_error *err);
+    relmq__setup *setup, const relmq__queue_binding *b, relmq__error *err);
 /** Ends the guard of each binding that an earlier set-up has removed, if none of its events can be left. A failure is
  *  only a warning. */
 void relmq__setup_review_guards(relmq__setup *setup);
@@ -116,7 +116,7 @@ void relmq__setup_review_guards(relmq__setup *setup);
 /* --- names.c --------------------------------------------------------------------------------- */
 
 /** Fails if the file gives a queue another name than the recorded one. Needs the session. */
-[[nodiscard]] relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err);
+[[nodiscard]] relmq_code relmq__setup_check_names(relmq__setup *setup, relmq__error *err);
 /** Says which queues share a name in the inbox, and which seem to be renamed without keeping theirs. */
 void relmq__setup_tell_of_names(const relmq__setup *setup);
 /** With RabbitMQ a queue's first consumer records its name. But a shared name must be known also if a deploy is rolled
@@ -125,26 +125,26 @@ bool relmq__setup_record_shared_names(relmq__setup *setup);
 /** For a queue that this run has made, before it gets its name: takes over the retention recorded for that name.
  *  Otherwise the next consumer would count all ids before the inbox's oldest as forgotten. */
 [[nodiscard]] relmq_code relmq__setup_inherit_retention(
-    relmq__setup *setup, const relmq__consumer_queue *q, relmq_error *err);
+    relmq__setup *setup, const relmq__consumer_queue *q, relmq__error *err);
 
 /* --- sagas.c --------------------------------------------------------------------------------- */
 
 /** Fails if a saga's retention is shorter than a participant's inbox_retention, as far as the file or the database
  *  tells. Needs the session. */
-[[nodiscard]] relmq_code relmq__setup_check_saga_retentions(relmq__setup *setup, relmq_error *err);
+[[nodiscard]] relmq_code relmq__setup_check_saga_retentions(relmq__setup *setup, relmq__error *err);
 
 /* --- no_broker.c and way_back.c: `err` is required, and the caller reports it ---------------- */
 
 /** The rest of the set-up after the tables, with "broker": "none": writes the rows of the queues and bindings. */
-[[nodiscard]] relmq_code relmq__setup_without_broker(relmq__setup *setup, relmq_error *err);
+[[nodiscard]] relmq_code relmq__setup_without_broker(relmq__setup *setup, relmq__error *err);
 /** Changes the outbox from RabbitMQ to no broker, if nothing speaks against it. Call in the transaction that has locked
  *  the row of relmq_broker. */
-[[nodiscard]] relmq_code relmq__setup_leave_broker(relmq__setup *setup, relmq_error *err);
+[[nodiscard]] relmq_code relmq__setup_leave_broker(relmq__setup *setup, relmq__error *err);
 
 /* --- refusals.c: both return false ----------------------------------------------------------- */
 
-bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const relmq_error *err);
-bool relmq__setup_fail_api(relmq__setup *setup, const relmq_error *err);
+bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const relmq__error *err);
+bool relmq__setup_fail_api(relmq__setup *setup, const relmq__error *err);
 
 /* --- say.c ----------------------------------------------------------------------------------- */
 

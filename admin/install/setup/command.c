@@ -59,7 +59,7 @@ static const char *misuse_in(const relmq__args *a, mode m)
 	    : NULL;
 }
 
-static relmq_code index_for_audit(relmq__db *db, relmq_error *err)
+static relmq_code index_for_audit(relmq__db *db, relmq__error *err)
 {
 	bool changed = false;
 	relmq_code code = relmq__index_widen_due(db, &changed, err);
@@ -72,7 +72,7 @@ static relmq_code index_for_audit(relmq__db *db, relmq_error *err)
 static void warn_of_unsafe_settings(relmq__db *db)
 {
 	relmq__unsafe_settings all;
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	if (db->read_only)
 		return;
 	if (relmq__unsafe_settings_read(db, &all, &ignored) != RELMQ_OK)
@@ -86,7 +86,7 @@ static void warn_of_unsafe_settings(relmq__db *db)
 static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 {
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__mysql_settings long_timeouts = s->mysql;
 
 	relmq_code code = changes ? relmq__migrate_open(&db, &long_timeouts, &err)
@@ -106,7 +106,7 @@ static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 
 static int print_sql(const relmq__settings *s, bool from_nothing)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (!from_nothing)
 		return set_up_tables(s, false, true);
 
@@ -144,14 +144,14 @@ static void print_script_call(const relmq__args *a)
 
 static bool set_up_without_broker(relmq__setup *setup)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = relmq__setup_without_broker(setup, &err);
 	return relmq__tables_close(&setup->db, "setup", &setup->settings->mysql, code, &err) == RELMQ__EXIT_OK;
 }
 
 static bool read_rows(relmq__setup *setup)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
 		code = relmq__setup_unless_unmigrated(
@@ -168,7 +168,7 @@ static bool read_rows(relmq__setup *setup)
 /* Does the file suit the sagas and the messages that exist? */
 static bool suits_open_work(relmq__setup *setup)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)
 		code = relmq__sagas_fit(&setup->db, setup->settings, false, &err);
@@ -186,7 +186,7 @@ static bool suits_open_work(relmq__setup *setup)
 static bool begin_audit(relmq__setup *setup)
 {
 	const relmq__consumer_settings *c = &setup->settings->consumer;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && setup->settings->audit && !setup->dry_run && i < c->queue_count; i++)
 		code = relmq__audit_begin(&setup->db, c->queues[i].queue, c->queues[i].name, &err);

@@ -16,7 +16,7 @@ static void warn(const char *queue, const char *what, const char *detail)
 
 /* A missing right to record the queue's home is only a warning, unless --take-queues or --share-queues was given: that
  * right on the broker is optional. */
-static bool is_tolerable(relmq__setup *setup, const char *queue, const relmq_error *err)
+static bool is_tolerable(relmq__setup *setup, const char *queue, const relmq__error *err)
 {
 	if (!relmq__home_is_denied(&setup->db, err) || setup->wish != RELMQ__HOME_KEEP)
 		return relmq__setup_fail_amqp(setup, true, err);
@@ -29,7 +29,7 @@ static bool is_tolerable(relmq__setup *setup, const char *queue, const relmq_err
 
 /* Checks the queue's home. Prints an error and returns false if another database consumes the queue. A server's failure
  * is left to the later steps of the set-up. */
-static bool look(relmq__setup *setup, relmq__home *h, relmq_error *err)
+static bool look(relmq__setup *setup, relmq__home *h, relmq__error *err)
 {
 	relmq_code code = relmq__setup_session(setup, err);
 	for (bool first = true; code == RELMQ_OK && (first || h->state == RELMQ__HOME_MOVED); first = false) {
@@ -46,7 +46,7 @@ static bool look(relmq__setup *setup, relmq__home *h, relmq_error *err)
 bool relmq__setup_check_homes(relmq__setup *setup)
 {
 	const relmq__consumer_settings *c = &setup->settings->consumer;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	bool ok = true;
 
 	for (size_t i = 0; i < c->queue_count; i++) {
@@ -63,7 +63,7 @@ bool relmq__setup_check_homes(relmq__setup *setup)
  * it here, the first consumer records the home instead: this database may never consume the queue. */
 static bool record(relmq__setup *setup, relmq__home *h)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	const relmq__queue_row *row = relmq__queue_rows_find(&setup->rows, h->queue);
 	bool keeps = setup->wish == RELMQ__HOME_KEEP;
 

@@ -27,7 +27,7 @@ typedef struct share {
 
 bool relmq__setup_compare_ladders(relmq__setup *setup)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	for (size_t i = 0; i < setup->settings->dlx.queue_count; i++) {
 		if (relmq__ladder_compare(&setup->conn, &setup->ladders[i], &err) != RELMQ_OK)
@@ -36,7 +36,7 @@ bool relmq__setup_compare_ladders(relmq__setup *setup)
 	return true;
 }
 
-static relmq_code declare(relmq__setup *setup, relmq__conn *conn, size_t ladder, relmq_error *err)
+static relmq_code declare(relmq__setup *setup, relmq__conn *conn, size_t ladder, relmq__error *err)
 {
 	const relmq__dlx_queue *q = &setup->ladders[ladder];
 	bool has_api = setup->settings->rabbitmq.management_url[0] != '\0';
@@ -70,7 +70,7 @@ static relmq_code declare(relmq__setup *setup, relmq__conn *conn, size_t ladder,
 
 static void take_ladders(share *s, relmq__conn *conn)
 {
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	job *j = s->job;
 
 	while (!atomic_load(&j->has_failed)) {
@@ -88,7 +88,7 @@ static void take_ladders(share *s, relmq__conn *conn)
 static void *run_further_connection(void *arg)
 {
 	share *s = arg;
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	relmq__conn conn = { 0 };
 
 	if (relmq__conn_open_idle(&conn, &s->job->setup->settings->rabbitmq, "relmq setup", &ignored) == RELMQ_OK)
@@ -99,7 +99,7 @@ static void *run_further_connection(void *arg)
 
 /* Stops at the first failure. Its cause may be the number of connections, as with max-channels, so the ladders that
  * have failed get a second try on one new connection. */
-static relmq_code declare_side_by_side(job *j, relmq_error *err)
+static relmq_code declare_side_by_side(job *j, relmq__error *err)
 {
 	relmq__setup *setup = j->setup;
 	share shares[CONNECTIONS_MAX] = { { .job = j } };
@@ -129,7 +129,7 @@ static relmq_code declare_side_by_side(job *j, relmq_error *err)
 bool relmq__setup_declare_ladders(relmq__setup *setup)
 {
 	const relmq__settings *s = setup->settings;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = RELMQ_OK;
 	job j = { .setup = setup };
 

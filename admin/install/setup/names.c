@@ -58,7 +58,7 @@ void relmq__setup_tell_of_names(const relmq__setup *setup)
 }
 
 /* A consumer refuses the same. This check lets a deploy fail before the old consumers are stopped. */
-relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err)
+relmq_code relmq__setup_check_names(relmq__setup *setup, relmq__error *err)
 {
 	const relmq__settings *s = setup->settings;
 	const relmq__consumer_settings *c = &s->consumer;
@@ -79,7 +79,7 @@ relmq_code relmq__setup_check_names(relmq__setup *setup, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__setup_inherit_retention(relmq__setup *setup, const relmq__consumer_queue *q, relmq_error *err)
+relmq_code relmq__setup_inherit_retention(relmq__setup *setup, const relmq__consumer_queue *q, relmq__error *err)
 {
 	relmq__retention kept = { 0 };
 	const char *queue = q->queue, *other = sharer_of(setup, q);
@@ -97,7 +97,7 @@ relmq_code relmq__setup_inherit_retention(relmq__setup *setup, const relmq__cons
 	                        : code;
 }
 
-static relmq_code record_name(relmq__setup *setup, const char *queue, const char *name, relmq_error *err)
+static relmq_code record_name(relmq__setup *setup, const char *queue, const char *name, relmq__error *err)
 {
 	const relmq__queue_row *row = relmq__queue_rows_find(&setup->rows, queue);
 	if ((row != NULL && row->inbox[0] != '\0') || !relmq__setup_owns_row(setup, queue))
@@ -111,7 +111,7 @@ static relmq_code record_name(relmq__setup *setup, const char *queue, const char
 bool relmq__setup_record_shared_names(relmq__setup *setup)
 {
 	const relmq__consumer_settings *c = &setup->settings->consumer;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = RELMQ_OK;
 
 	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {

@@ -11,7 +11,7 @@
 #include "program/program.h"
 #include "records/queues/queue_write.h"
 
-static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const relmq__queue_row *row, relmq_error *err)
+static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const relmq__queue_row *row, relmq__error *err)
 {
 	char how[RELMQ__QUEUE_NAME_SIZE + 32];
 	/* NULL: only dlx.queues names the queue. */
@@ -32,7 +32,7 @@ static relmq_code set_up_queue(relmq__setup *setup, const char *queue, const rel
 	return code;
 }
 
-static relmq_code set_up_queues(relmq__setup *setup, relmq_error *err)
+static relmq_code set_up_queues(relmq__setup *setup, relmq__error *err)
 {
 	const relmq__dlx_settings *dlx = &setup->settings->dlx;
 	relmq_code code = RELMQ_OK;
@@ -45,7 +45,7 @@ static relmq_code set_up_queues(relmq__setup *setup, relmq_error *err)
 	return code;
 }
 
-static relmq_code set_up_bindings(relmq__setup *setup, relmq_error *err)
+static relmq_code set_up_bindings(relmq__setup *setup, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < setup->bindings.count; i++) {
@@ -77,7 +77,7 @@ static bool leaves_broker(const relmq__setup *setup)
 }
 
 /* Writes all rows, inside the transaction. A dry run only reads, and accepts that the tables may not exist yet. */
-static relmq_code change(relmq__setup *setup, relmq_error *err)
+static relmq_code change(relmq__setup *setup, relmq__error *err)
 {
 	relmq_code code = setup->dry_run ? relmq__broker_row_read(&setup->db, &setup->choice, err)
 	                                 : relmq__broker_row_lock(&setup->db, &setup->choice, err);
@@ -110,7 +110,7 @@ static void say_concurrency(const relmq__setup *setup)
 	}
 }
 
-relmq_code relmq__setup_without_broker(relmq__setup *setup, relmq_error *err)
+relmq_code relmq__setup_without_broker(relmq__setup *setup, relmq__error *err)
 {
 	const relmq__dlx_settings *dlx = &setup->settings->dlx;
 	relmq_code code = relmq__setup_session(setup, err);

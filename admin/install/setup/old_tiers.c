@@ -93,7 +93,7 @@ static relmq_code delete_tiers(const relmq__setup *setup, relmq__remover *r, con
 static relmq_code tidy_queue(
     const relmq__setup *setup, relmq__remover *r, const relmq__queue_row *row, const relmq__reports *reports)
 {
-	char note[200];
+	char note[RELMQ__ERROR_TEXT_SIZE];
 	const char *obstacle = NULL;
 
 	relmq_code code = delete_tiers(setup, r, row, reports, &obstacle);

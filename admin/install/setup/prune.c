@@ -56,7 +56,7 @@ bool relmq__setup_prunes(const relmq__setup *setup, const relmq__queue_binding *
 	return b->dropped && setup->prune;
 }
 
-relmq_code relmq__setup_remove_binding(relmq__setup *setup, const relmq__queue_binding *b, relmq_error *err)
+relmq_code relmq__setup_remove_binding(relmq__setup *setup, const relmq__queue_binding *b, relmq__error *err)
 {
 	bool stays = b->guarded && !setup->binds_now;
 	return relmq__binding_remove(&setup->db, b, stays ? RELMQ__GUARD_STAYS : RELMQ__GUARD_ENDS, err);

@@ -3,7 +3,6 @@
 
 #include "admin/install/setup/broker.h"
 #include "admin/shell.h"
-#include "base/fit.h"
 #include "base/log.h"
 
 static void add_word(relmq__buf *out, const char *word)
@@ -13,12 +12,11 @@ static void add_word(relmq__buf *out, const char *word)
 }
 
 /* Prints the error with its `remedy`, frees `remedy`, and returns false. */
-static bool fail(const relmq_error *err, relmq__buf *remedy)
+static bool fail(const relmq__error *err, relmq__buf *remedy)
 {
 	(void) fflush(stdout); /* not relmq__program_fail(), which would cut a remedy for many queues */
-	char whole[RELMQ__FIT_WHOLE_SIZE], text[2 * sizeof(whole)];
-	(void) relmq__fit_text(whole, sizeof(whole), "%s", err->text);
-	relmq__log_escape(whole, text, sizeof(text));
+	char text[2 * sizeof(err->text)];
+	relmq__log_escape(err->text, text, sizeof(text));
 	(void) fprintf(stderr, "relmq: setup: %s%s\n", text, remedy->len > 0 ? remedy->data : "");
 	relmq__buf_free(remedy);
 	return false;
@@ -94,7 +92,7 @@ static void add_permissions(const relmq__setup *setup, relmq__buf *remedy)
 }
 
 /* `logged_in` is needed because a refused login and a refused queue have the same AMQP code, 403. */
-bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const relmq_error *err)
+bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const relmq__error *err)
 {
 	relmq__buf remedy = { 0 };
 
@@ -115,10 +113,10 @@ bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const rel
 }
 
 /* set_user_tags replaces all tags, so the command repeats those that the account has. */
-bool relmq__setup_fail_api(relmq__setup *setup, const relmq_error *err)
+bool relmq__setup_fail_api(relmq__setup *setup, const relmq__error *err)
 {
 	relmq__buf remedy = { 0 };
-	relmq_error ignored;
+	relmq__error ignored;
 	json_t *me = NULL;
 
 	if (err->code == RELMQ_EBROKER && (err->native == 0 || err->native == RELMQ__HTTP_NOT_FOUND))

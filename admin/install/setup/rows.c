@@ -11,7 +11,7 @@
 
 enum { NOT_KNOWN = -1, MISSING = -2 };
 
-relmq_code relmq__setup_session(relmq__setup *setup, relmq_error *err)
+relmq_code relmq__setup_session(relmq__setup *setup, relmq__error *err)
 {
 	if (setup->db.mysql != NULL)
 		relmq__db_close_if_dropped(&setup->db);
@@ -20,13 +20,13 @@ relmq_code relmq__setup_session(relmq__setup *setup, relmq_error *err)
 	    : relmq__db_open_any(&setup->db, &setup->settings->mysql, RELMQ__SETUP_LOCK_WAIT_S, !setup->dry_run, err);
 }
 
-relmq_code relmq__setup_unless_unmigrated(const relmq__setup *setup, relmq_code code, const relmq_error *err)
+relmq_code relmq__setup_unless_unmigrated(const relmq__setup *setup, relmq_code code, const relmq__error *err)
 {
 	bool is_missing = code == RELMQ_EDB && (err->native == ER_NO_SUCH_TABLE || err->native == ER_BAD_FIELD_ERROR);
 	return setup->dry_run && is_missing ? RELMQ_OK : code;
 }
 
-relmq_code relmq__setup_read_rows(relmq__setup *setup, relmq_error *err)
+relmq_code relmq__setup_read_rows(relmq__setup *setup, relmq__error *err)
 {
 	relmq_code code = relmq__queue_rows_read(&setup->db, &setup->rows, err);
 	if (relmq__setup_unless_unmigrated(setup, code, err) == RELMQ_OK)
@@ -52,7 +52,7 @@ bool relmq__setup_owns_row(const relmq__setup *setup, const char *queue)
  * again, and explains it. */
 static int64_t count(relmq__setup *setup, const char *name)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__queue_info info;
 	if (relmq__queue_inspect(&setup->conn, name, &info, &err) == RELMQ_OK)
 		return info.ready;
@@ -61,9 +61,9 @@ static int64_t count(relmq__setup *setup, const char *name)
 
 /* Operators delete an empty work queue to change its arguments, so a last count of 0 is no loss. But that count may be
  * old, and kept rows show what has come since. */
-static relmq_code note_uncounted_loss(relmq__setup *setup, const char *queue, relmq_error *err)
+static relmq_code note_uncounted_loss(relmq__setup *setup, const char *queue, relmq__error *err)
 {
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	int64_t is_counted = 0, lacking = 0;
 	relmq_code code = relmq__db_number(&setup->db, 0, &is_counted, err,
 	    "SELECT 1 FROM relmq_layout WHERE counted_at IS NOT NULL AND ready = 0 AND queue = %s:bytes", queue);
@@ -79,7 +79,7 @@ static relmq_code note_uncounted_loss(relmq__setup *setup, const char *queue, re
 	return code == RELMQ_OK ? relmq__queue_clear_counts(&setup->db, queue, err) : code;
 }
 
-static relmq_code note_loss(relmq__setup *setup, const char *queue, relmq_error *err)
+static relmq_code note_loss(relmq__setup *setup, const char *queue, relmq__error *err)
 {
 	char parking[RELMQ__QUEUE_NAME_SIZE];
 	if (count(setup, queue) != MISSING)
@@ -89,7 +89,7 @@ static relmq_code note_loss(relmq__setup *setup, const char *queue, relmq_error 
 	return code == RELMQ_OK ? note_uncounted_loss(setup, queue, err) : code;
 }
 
-static relmq_code add_row(relmq__setup *setup, const relmq__dlx_queue *q, relmq_error *err)
+static relmq_code add_row(relmq__setup *setup, const relmq__dlx_queue *q, relmq__error *err)
 {
 	relmq__ladder_part part;
 	int64_t ready = 0, in_ladder = 0;
@@ -109,7 +109,7 @@ static relmq_code add_row(relmq__setup *setup, const relmq__dlx_queue *q, relmq_
 	    : code;
 }
 
-static relmq_code print_losses(relmq__db *db, relmq_error *err)
+static relmq_code print_losses(relmq__db *db, relmq__error *err)
 {
 	relmq__losses losses;
 	relmq_code code = relmq__losses_read(db, &losses, err);
@@ -135,7 +135,7 @@ static bool subscribes(const relmq__bindings *bindings, const char *queue)
 
 /* While the outbox has no broker: marks queues as lacking their bindings before they are declared, and clears that flag
  * once the bindings are `made`. A service that only declares another service's queue does not make its bindings. */
-static relmq_code note_bindings(relmq__setup *setup, bool made, relmq_error *err)
+static relmq_code note_bindings(relmq__setup *setup, bool made, relmq__error *err)
 {
 	const relmq__settings *s = setup->settings;
 	relmq_code code = RELMQ_OK;
@@ -158,7 +158,7 @@ static relmq_code note_bindings(relmq__setup *setup, bool made, relmq_error *err
 
 /* While the outbox has no broker, a missing queue is no loss. But the record that the queue was set up, perhaps on
  * another broker with the same virtual host, is cleared: that record would allow the change to RabbitMQ. */
-static relmq_code forget_set_up(relmq__setup *setup, const char *queue, relmq_error *err)
+static relmq_code forget_set_up(relmq__setup *setup, const char *queue, relmq__error *err)
 {
 	if (count(setup, queue) != MISSING)
 		return RELMQ_OK;
@@ -168,7 +168,7 @@ static relmq_code forget_set_up(relmq__setup *setup, const char *queue, relmq_er
 	    : code;
 }
 
-static relmq_code write_rows(relmq__setup *setup, bool declared, relmq_error *err)
+static relmq_code write_rows(relmq__setup *setup, bool declared, relmq__error *err)
 {
 	const relmq__settings *s = setup->settings;
 	relmq_code code = relmq__setup_session(setup, err);
@@ -186,7 +186,7 @@ static relmq_code write_rows(relmq__setup *setup, bool declared, relmq_error *er
 	return code == RELMQ_OK && declared ? print_losses(&setup->db, err) : code;
 }
 
-bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq_error *err)
+bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq__error *err)
 {
 	if (code != RELMQ_OK)
 		(void) relmq__program_fail("setup: %s were not written: %s", what, err->text);
@@ -195,7 +195,7 @@ bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq_er
 
 bool relmq__setup_rows(relmq__setup *setup, bool declared)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (setup->dry_run)
 		return true;
 
@@ -208,7 +208,7 @@ bool relmq__setup_rows(relmq__setup *setup, bool declared)
 static bool tell_of_change(relmq__setup *setup)
 {
 	char awaited[RELMQ__AWAITED_SIZE];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK)

@@ -11,7 +11,7 @@
 constexpr int64_t USUAL_KEPT_MS = INT64_C(30) * 24 * 3600 * 1000; /* the default of consumer.inbox_retention */
 
 /* How long the inbox keeps the queue's ids. INT64_MAX: for ever. 0: neither the file nor the database tells. */
-static relmq_code read_kept_ms(relmq__setup *setup, const char *queue, int64_t *kept_ms, relmq_error *err)
+static relmq_code read_kept_ms(relmq__setup *setup, const char *queue, int64_t *kept_ms, relmq__error *err)
 {
 	const relmq__settings *s = setup->settings;
 	if (relmq__settings_consumed(s, queue) != NULL) {
@@ -25,7 +25,7 @@ static relmq_code read_kept_ms(relmq__setup *setup, const char *queue, int64_t *
 	return code;
 }
 
-static relmq_code check_retention(relmq__setup *setup, const relmq__saga_settings *saga, relmq_error *err)
+static relmq_code check_retention(relmq__setup *setup, const relmq__saga_settings *saga, relmq__error *err)
 {
 	const char *longest_queue = NULL;
 	int64_t longest_ms = saga->retention_ms;
@@ -61,7 +61,7 @@ static relmq_code check_retention(relmq__setup *setup, const relmq__saga_setting
 	    saga->name, longest_queue, needed);
 }
 
-relmq_code relmq__setup_check_saga_retentions(relmq__setup *setup, relmq_error *err)
+relmq_code relmq__setup_check_saga_retentions(relmq__setup *setup, relmq__error *err)
 {
 	const relmq__settings *s = setup->settings;
 

@@ -16,7 +16,7 @@ void relmq__setup_statements(const relmq__settings *s)
 	mysql.handler_timeout_ms = mysql.read_timeout_ms; /* gives the session a handler's sql_mode */
 
 	relmq__db db = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	bool any_in_utc = false;
 
 	for (const relmq__consumer_queue *q = s->consumer.queues; q < s->consumer.queues + s->consumer.queue_count;

@@ -34,7 +34,7 @@ static void print_spans(const char *before, const relmq__migrated *m)
 }
 
 relmq_code relmq__tables_migrate(
-    relmq__db *db, const relmq__settings *s, int target, relmq__index_choice choice, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, int target, relmq__index_choice choice, relmq__error *err)
 {
 	relmq__migrated done;
 	relmq_code code = relmq__migrate_with_indexes(db, s, target, choice, print_note, &done, err);
@@ -44,7 +44,7 @@ relmq_code relmq__tables_migrate(
 }
 
 relmq_code relmq__tables_set_indexes(
-    relmq__db *db, const relmq__settings *s, relmq__index_choice choice, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, relmq__index_choice choice, relmq__error *err)
 {
 	relmq__index_plan plan[RELMQ__INDEXES];
 	relmq_code code = relmq__indexes_set(db, s, choice, plan, err);
@@ -64,7 +64,7 @@ relmq_code relmq__tables_set_indexes(
 
 /* A new outbox is created with the right indexes. Some are left to drop only if the tables were there without the
  * record of their migrations, as after a kill. */
-relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq_error *err)
+relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	relmq__migrated would;
 
@@ -84,7 +84,7 @@ relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq_e
 
 /* Does the script need this statement? A migration that was cut short, or applied by hand, may have added its column
  * without recording its version. */
-static relmq_code is_needed(relmq__db *db, relmq__ddl_statement s, bool *needed, relmq_error *err)
+static relmq_code is_needed(relmq__db *db, relmq__ddl_statement s, bool *needed, relmq__error *err)
 {
 	bool has = false;
 	relmq__ddl_element added;
@@ -121,7 +121,7 @@ static void add_statement(relmq__buf *sql, relmq__ddl_text text)
 }
 
 static relmq_code add_series(
-    relmq__db *db, const relmq__migrations *series, relmq__span span, relmq__buf *sql, relmq_error *err)
+    relmq__db *db, const relmq__migrations *series, relmq__span span, relmq__buf *sql, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 
@@ -143,7 +143,7 @@ static relmq_code add_series(
 }
 
 /* Lists the fixes for tables that differ from the schema. `left` gets a difference that only a person can fix. */
-static relmq_code add_repairs(relmq__db *db, bool as_sql, relmq__buf *sql, relmq_error *left, relmq_error *err)
+static relmq_code add_repairs(relmq__db *db, bool as_sql, relmq__buf *sql, relmq__error *left, relmq__error *err)
 {
 	relmq__differences all;
 	relmq_code code = relmq__schema_compare(db, &relmq__versions, &all, err);
@@ -178,7 +178,7 @@ static void add_new_database(const relmq__settings *s, relmq__buf *sql)
 }
 
 static relmq_code add_migrations(
-    relmq__db *db, bool as_sql, relmq__migrated *would, relmq__buf *sql, relmq_error *left, relmq_error *err)
+    relmq__db *db, bool as_sql, relmq__migrated *would, relmq__buf *sql, relmq__error *left, relmq__error *err)
 {
 	relmq_code code = add_repairs(db, as_sql, sql, left, err);
 	if (code == RELMQ_OK)
@@ -193,10 +193,10 @@ static relmq_code add_migrations(
 	return code;
 }
 
-relmq_code relmq__tables_preview(relmq__db *db, const relmq__settings *s, bool as_sql, relmq_error *err)
+relmq_code relmq__tables_preview(relmq__db *db, const relmq__settings *s, bool as_sql, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
-	relmq_error left = RELMQ_ERROR_INIT;
+	relmq__error left = {};
 	relmq__migrated would = { { 0, RELMQ__SCHEMA_ONE_INDEX }, { 0, relmq__additions.count } };
 	bool is_new = true;
 
@@ -246,7 +246,7 @@ static void add_account(relmq__buf *out, const relmq__mysql_settings *s)
 }
 
 int relmq__tables_close(
-    relmq__db *db, const char *command, const relmq__mysql_settings *s, relmq_code code, const relmq_error *err)
+    relmq__db *db, const char *command, const relmq__mysql_settings *s, relmq_code code, const relmq__error *err)
 {
 	relmq__buf remedy = { 0 };
 	relmq__db_close(db);

@@ -16,26 +16,26 @@
 
 enum { LOOK_MS = 200, WAIT_LEASES = 2 };
 
-static bool report(relmq_code code, const relmq_error *err)
+static bool report(relmq_code code, const relmq__error *err)
 {
 	if (code != RELMQ_OK)
 		(void) relmq__program_fail("setup: %s", err->text);
 	return code == RELMQ_OK;
 }
 
-static relmq_code check_move(const relmq__vhost *v, relmq_error *err)
+static relmq_code check_move(const relmq__vhost *v, relmq__error *err)
 {
 	if (v->without_broker)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the outbox uses no broker yet: leave out --move-outbox");
 	return RELMQ_OK;
 }
 
-static relmq_code compare(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
+static relmq_code compare(relmq__setup *setup, relmq__vhost *v, relmq__error *err)
 {
 	return relmq__setup_unless_unmigrated(setup, relmq__vhost_compare(&setup->db, setup->settings, v, err), err);
 }
 
-static relmq_code check_file(relmq__setup *setup, const relmq__vhost *v, relmq_error *err)
+static relmq_code check_file(relmq__setup *setup, const relmq__vhost *v, relmq__error *err)
 {
 	relmq_code code = relmq__vhost_check_answers(v, setup->settings, &setup->rows, err);
 	if (code == RELMQ_OK)
@@ -46,7 +46,7 @@ static relmq_code check_file(relmq__setup *setup, const relmq__vhost *v, relmq_e
 bool relmq__setup_check_vhost(relmq__setup *setup)
 {
 	relmq__vhost v;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = compare(setup, &v, &err);
 	if (code == RELMQ_OK)
@@ -67,7 +67,7 @@ static bool names_broker(const relmq__settings *s)
 }
 
 /* Once a relay has run, only a relay knows where the outbox was sent. */
-static relmq_code record_first(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
+static relmq_code record_first(relmq__setup *setup, relmq__vhost *v, relmq__error *err)
 {
 	const relmq__settings *s = setup->settings;
 	bool is_first = v->record.name[0] == '\0' && !v->record.has_run && !v->without_broker;
@@ -79,7 +79,7 @@ static relmq_code record_first(relmq__setup *setup, relmq__vhost *v, relmq_error
 bool relmq__setup_record_vhost(relmq__setup *setup)
 {
 	relmq__vhost v;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = compare(setup, &v, &err);
 
 	/* This file has no queues, so a virtual host that it names can only be meant for a relay. */
@@ -95,7 +95,7 @@ bool relmq__setup_record_vhost(relmq__setup *setup)
 }
 
 /* A relay notices the move at its next renewal, and then releases its shards. */
-static relmq_code await_old_relays(relmq__setup *setup, relmq_error *err)
+static relmq_code await_old_relays(relmq__setup *setup, relmq__error *err)
 {
 	int64_t end_ms = relmq__now_ms() + WAIT_LEASES * setup->settings->publisher.lease_ms;
 
@@ -111,7 +111,7 @@ static relmq_code await_old_relays(relmq__setup *setup, relmq_error *err)
 	    "the outbox has moved, but a relay of the old virtual host still has shards: stop it, and run this again");
 }
 
-static relmq_code move_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
+static relmq_code move_outbox(relmq__setup *setup, relmq__vhost *v, relmq__error *err)
 {
 	const char *own = setup->settings->rabbitmq.vhost;
 
@@ -132,7 +132,7 @@ static relmq_code move_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error 
 
 /* Leaves in `v` where the outbox sends afterwards. Only --move-outbox moves it: an edited file may be that of a
  * consumer, whose relay stays where it is. */
-static relmq_code place_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error *err)
+static relmq_code place_outbox(relmq__setup *setup, relmq__vhost *v, relmq__error *err)
 {
 	if (setup->moves_outbox)
 		return move_outbox(setup, v, err);
@@ -147,7 +147,7 @@ static relmq_code place_outbox(relmq__setup *setup, relmq__vhost *v, relmq_error
 
 static bool is_missing(relmq__setup *setup, const char *queue)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__queue_info info;
 	relmq_code code = relmq__queue_inspect(&setup->conn, queue, &info, &err);
 	return code != RELMQ_OK && err.native == AMQP_NOT_FOUND;
@@ -156,7 +156,7 @@ static bool is_missing(relmq__setup *setup, const char *queue)
 bool relmq__setup_note_late_queues(relmq__setup *setup)
 {
 	relmq__vhost_record outbox = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = relmq__setup_session(setup, &err);
 	if (code == RELMQ_OK && !setup->dry_run)
@@ -175,7 +175,7 @@ bool relmq__setup_note_late_queues(relmq__setup *setup)
 }
 
 static relmq_code move_queue(
-    relmq__setup *setup, const relmq__queue_row *row, const char *outbox, bool *moved, relmq_error *err)
+    relmq__setup *setup, const relmq__queue_row *row, const char *outbox, bool *moved, relmq__error *err)
 {
 	static const char *const results[] = {
 		[RELMQ__MOVE_WAITS] = "is still in use; let its consumers empty it, and restart them with this file",
@@ -206,7 +206,7 @@ static relmq_code move_queue(
 
 /* Without --move-outbox, only the rows of the former virtual host move: elsewhere, a second queue of that name may be
  * in use. A queue that another service consumes moves with that service's file, which has its bindings. */
-static relmq_code move_queues(relmq__setup *setup, const relmq__vhost *v, bool *moved, relmq_error *err)
+static relmq_code move_queues(relmq__setup *setup, const relmq__vhost *v, bool *moved, relmq__error *err)
 {
 	const relmq__settings *s = setup->settings;
 	relmq_code code = RELMQ_OK;
@@ -232,7 +232,7 @@ static relmq_code move_queues(relmq__setup *setup, const relmq__vhost *v, bool *
 /* The earlier steps have written no counts and no bindings for the rows of another virtual host. */
 static bool complete_rows(relmq__setup *setup)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__queue_rows_free(&setup->rows);
 	relmq__bindings_free(&setup->bindings);
 	relmq_code code = relmq__setup_read_rows(setup, &err);
@@ -247,7 +247,7 @@ static bool complete_rows(relmq__setup *setup)
 bool relmq__setup_vhost(relmq__setup *setup)
 {
 	relmq__vhost v = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	bool moved = false;
 
 	relmq_code code = relmq__setup_session(setup, &err);

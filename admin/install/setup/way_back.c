@@ -21,7 +21,7 @@
 
 /* Refuses while a relay with RabbitMQ is live or holds a lease, and then ends all leases. A relay that makes
  * way is not counted, but it holds no lease either. */
-static relmq_code end_relays(relmq__setup *setup, relmq_error *err)
+static relmq_code end_relays(relmq__setup *setup, relmq__error *err)
 {
 	int64_t relays = 0;
 	relmq_code code = relmq__db_number(&setup->db, 0, &relays, err,
@@ -42,7 +42,7 @@ static relmq_code end_relays(relmq__setup *setup, relmq_error *err)
 }
 
 /* Refuses while a consumer runs with RabbitMQ: it would send its next retry into the broker. */
-static relmq_code check_consumers(relmq__setup *setup, relmq_error *err)
+static relmq_code check_consumers(relmq__setup *setup, relmq__error *err)
 {
 	relmq__reports reports;
 	relmq_code code = relmq__reports_read(&setup->db, &reports, err);
@@ -59,7 +59,7 @@ static relmq_code check_consumers(relmq__setup *setup, relmq_error *err)
 /* --- the broker ------------------------------------------------------------------------------ */
 
 /* Refuses a section rabbitmq that has only default values: it would mean whichever broker runs on this machine. */
-static relmq_code check_section(const relmq__rabbitmq_settings *r, relmq_error *err)
+static relmq_code check_section(const relmq__rabbitmq_settings *r, relmq__error *err)
 {
 	relmq__settings usual;
 	relmq_code code = relmq__settings_default(&usual, err);
@@ -186,7 +186,7 @@ static relmq_code check_subscribers(relmq__setup *setup, relmq__remover *r)
 
 /* A queue that was counted once, and cannot be counted now, may have had messages. Refuses, or with --force records the
  * loss. */
-static relmq_code give_up_queue(relmq__setup *setup, const char *queue, relmq_error *err)
+static relmq_code give_up_queue(relmq__setup *setup, const char *queue, relmq__error *err)
 {
 	int64_t counted = 0;
 	relmq_code code = RELMQ_OK;
@@ -267,9 +267,9 @@ static relmq_code check_queues(relmq__setup *setup, relmq__remover *r)
 	return code;
 }
 
-static relmq_code check_broker(relmq__setup *setup, relmq_error *err)
+static relmq_code check_broker(relmq__setup *setup, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq__settings with_broker = *setup->settings;
 	with_broker.broker = RELMQ__BROKER_RABBITMQ;
 	relmq__remover r = { .settings = &with_broker };
@@ -310,7 +310,7 @@ static relmq_code check_broker(relmq__setup *setup, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__setup_leave_broker(relmq__setup *setup, relmq_error *err)
+relmq_code relmq__setup_leave_broker(relmq__setup *setup, relmq__error *err)
 {
 	relmq_code code = end_relays(setup, err);
 	if (code == RELMQ_OK)

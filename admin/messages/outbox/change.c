@@ -86,7 +86,7 @@ const char *relmq__outbox_drop_warning(
 }
 
 relmq_code relmq__outbox_each_to_change(relmq__db *db, relmq__action_kind kind, relmq__outbox_filter filter,
-    relmq__outbox_row_fn fn, void *arg, relmq_error *err)
+    relmq__outbox_row_fn fn, void *arg, relmq__error *err)
 {
 	int64_t last = 0;
 	if (filter.states == 0)
@@ -97,7 +97,7 @@ relmq_code relmq__outbox_each_to_change(relmq__db *db, relmq__action_kind kind, 
 	                                    : code;
 }
 
-static relmq_code record_rows(relmq__record *r, const relmq__buf *ids, relmq_error *err)
+static relmq_code record_rows(relmq__record *r, const relmq__buf *ids, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -118,7 +118,7 @@ static relmq_code record_rows(relmq__record *r, const relmq__buf *ids, relmq_err
 	return RELMQ_OK;
 }
 
-static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq_error *err)
+static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq__error *err)
 {
 	const relmq__action *a = r->action;
 	relmq__outbox_edit edit = { .kind = verbs[a->kind].edit };
@@ -138,7 +138,7 @@ static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq_error
 	return code;
 }
 
-relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t count, relmq_error *err)
+relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t count, relmq__error *err)
 {
 	relmq__buf list = { 0 };
 

@@ -179,7 +179,7 @@ static int check(const relmq__outbox_request *r, verb v)
 static int run(const relmq__settings *s, verb v, const relmq__outbox_request *r)
 {
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int status;
 	bool writes = v == ON_RETRY || v == ON_SKIP;
 

@@ -96,7 +96,7 @@ static bool list_one(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 
 int relmq__outbox_list(relmq__db *db, const relmq__outbox_request *r)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	listing l = {
 		.request = r, .limit = r->limit != 0 ? r->limit : DEFAULT_LIMIT, .table = { stdout, .columns = layout }
 	};

@@ -53,11 +53,11 @@ typedef bool (*relmq__outbox_row_fn)(void *arg, MYSQL_ROW row, const unsigned lo
 /** Calls `fn` for the rows that pass the filter, lowest id first, and reads a page in each statement. `columns` name
  *  the outbox as o. */
 [[nodiscard]] relmq_code relmq__outbox_each(relmq__db *db, const relmq__outbox_filter *filter, const char *columns,
-    relmq__outbox_row_fn fn, void *arg, relmq_error *err);
+    relmq__outbox_row_fn fn, void *arg, relmq__error *err);
 
 /** The rows that `ref` names, lowest id first: several rows may have one msg_id. */
 [[nodiscard]] relmq_code relmq__outbox_named(
-    relmq__db *db, const relmq__outbox_ref *ref, const char *columns, int limit, MYSQL_RES **out, relmq_error *err);
+    relmq__db *db, const relmq__outbox_ref *ref, const char *columns, int limit, MYSQL_RES **out, relmq__error *err);
 
 int relmq__outbox_compare_ids(const void *a, const void *b); /* for qsort() of uint64_t */
 /** Writes "row 7" or "row with msg_id x", for an error message. */
@@ -94,9 +94,9 @@ const char *relmq__outbox_drop_warning(
 /** Calls `fn` with RELMQ__CHANGE_COLUMNS of the rows that pass the filter and exist at the start. A filter without
  *  states means all states that `kind` changes. */
 [[nodiscard]] relmq_code relmq__outbox_each_to_change(relmq__db *db, relmq__action_kind kind,
-    relmq__outbox_filter filter, relmq__outbox_row_fn fn, void *arg, relmq_error *err);
+    relmq__outbox_filter filter, relmq__outbox_row_fn fn, void *arg, relmq__error *err);
 /** Records and then changes those of the rows whose state allows the record's action. Counts them in r->done. `count`
  *  is at most RELMQ__CHANGE_ROWS. */
-[[nodiscard]] relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t count, relmq_error *err);
+[[nodiscard]] relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t count, relmq__error *err);
 
 #endif

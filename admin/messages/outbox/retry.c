@@ -19,7 +19,7 @@ typedef struct job {
 	size_t chunk_count;
 	relmq__bindings bindings; /* read only for a redirection */
 	bool warned;
-	relmq_error err; /* the first failure of a walk; RELMQ_OK: none */
+	relmq__error err; /* the first failure of a walk; RELMQ_OK: none */
 } job;
 
 /* --- many rows ---------------------------------------------------------------------------- */
@@ -129,7 +129,7 @@ static void say_redirected(const job *j)
 
 /* Reads the row if the action would change it. NULL: it would not, and the reason is printed; or the row could not be
  * read, and `err` says why. */
-static MYSQL_ROW read_row(const job *j, uint64_t id, MYSQL_RES **res, relmq_error *err)
+static MYSQL_ROW read_row(const job *j, uint64_t id, MYSQL_RES **res, relmq__error *err)
 {
 	err->code =
 	    relmq__outbox_named(j->record->db, &(relmq__outbox_ref){ .id = id }, RELMQ__CHANGE_COLUMNS, 1, res, err);
@@ -158,7 +158,7 @@ static int redirect_row(job *j, uint64_t id)
  * times. */
 static int change_row(job *j, uint64_t id)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	for (int i = 0; i < TRIES; i++) {
 		MYSQL_RES *res = NULL;
 		uint64_t before = j->record->done;
@@ -191,7 +191,7 @@ static int change_row(job *j, uint64_t id)
 static int find_ids(const job *j, const relmq__outbox_ref *ref, relmq__buf *ids)
 {
 	char name[300];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	MYSQL_RES *res = NULL;
 	int status = RELMQ__EXIT_OK;
 
@@ -256,7 +256,7 @@ int relmq__outbox_retry(relmq__db *db, const relmq__outbox_request *r)
 	relmq__command_action *c = r->change;
 	job j = { r, &c->record, c->action.kind, .verb = c->action.kind == RELMQ__ACT_SKIP ? "skip" : "retry" };
 	bool redirects = j.kind == RELMQ__ACT_REDIRECT;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	c->record.db = db;
 	c->action.to_exchange = r->to_queue != NULL ? "" : r->to_exchange;

@@ -101,7 +101,7 @@ static void keep_known(walk *w, const size_t *read, const uint64_t *last)
 		qsort(w->ids, kept, sizeof(w->ids[0]), relmq__outbox_compare_ids);
 }
 
-static relmq_code read_ids(walk *w, relmq__db *db, relmq_error *err)
+static relmq_code read_ids(walk *w, relmq__db *db, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	size_t read[RANGES_MAX] = { 0 };
@@ -151,7 +151,7 @@ static void build_rows(const walk *w, size_t from, size_t n)
 
 /* Reads the rows of `n` ids, and calls `fn` for each row that still passes the filter. */
 static relmq_code read_rows(
-    walk *w, relmq__db *db, size_t from, size_t n, relmq__outbox_row_fn fn, void *arg, relmq_error *err)
+    walk *w, relmq__db *db, size_t from, size_t n, relmq__outbox_row_fn fn, void *arg, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	build_rows(w, from, n);
@@ -163,7 +163,7 @@ static relmq_code read_rows(
 }
 
 relmq_code relmq__outbox_each(relmq__db *db, const relmq__outbox_filter *filter, const char *columns,
-    relmq__outbox_row_fn fn, void *arg, relmq_error *err)
+    relmq__outbox_row_fn fn, void *arg, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	walk w = { .filter = filter, .columns = columns, .sql = &sql, .depth = DEPTH_MIN };
@@ -190,7 +190,7 @@ relmq_code relmq__outbox_each(relmq__db *db, const relmq__outbox_filter *filter,
 /* --- by name ------------------------------------------------------------------------ */
 
 relmq_code relmq__outbox_named(
-    relmq__db *db, const relmq__outbox_ref *ref, const char *columns, int limit, MYSQL_RES **out, relmq_error *err)
+    relmq__db *db, const relmq__outbox_ref *ref, const char *columns, int limit, MYSQL_RES **out, relmq__error *err)
 {
 	if (ref->msg_id != NULL)
 		return relmq__db_askf(db, out, err,

@@ -130,7 +130,7 @@ static int print_payload(MYSQL_RES *res)
 int relmq__outbox_show(relmq__db *db, const relmq__outbox_request *r)
 {
 	char name[300];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__buf columns = { 0 };
 	MYSQL_RES *res = NULL;
 	int status;

@@ -29,7 +29,7 @@ typedef struct job {
 	relmq__db db;
 	relmq__conn conn;
 	relmq__queue_row row;
-	relmq_error err;
+	relmq__error err;
 } job;
 
 static void print_command(const char *before, const char *verb, const char *queue)
@@ -216,7 +216,7 @@ int relmq__admin_pause(const relmq__settings *s, const relmq__args *a)
 	if (a->operand_count != 1 || a->operands[0][0] == '\0')
 		return relmq__program_misuse("queue %s takes the name of one work queue", verb);
 
-	job j = { .settings = s, .queue = a->operands[0], .err = RELMQ_ERROR_INIT };
+	job j = { .settings = s, .queue = a->operands[0], .err = {} };
 	relmq_code code = relmq__db_open_any(&j.db, &s->mysql, LOCK_WAIT_S, true, &j.err);
 	if (code == RELMQ_OK)
 		code = find_row(&j, pauses);

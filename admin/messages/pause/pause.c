@@ -8,7 +8,7 @@
 #include "base/nearest.h"
 #include "records/queues/queue_write.h"
 
-static relmq_code fail_unknown(const relmq__queue_rows *rows, const char *queue, relmq_error *err)
+static relmq_code fail_unknown(const relmq__queue_rows *rows, const char *queue, relmq__error *err)
 {
 	relmq__nearest near = { .word = queue };
 	for (size_t i = 0; i < rows->count; i++)
@@ -19,7 +19,7 @@ static relmq_code fail_unknown(const relmq__queue_rows *rows, const char *queue,
 	return relmq__fail(err, RELMQ_EINVAL, 0, "relmq has no work queue %s; `relmq status` lists them", queue);
 }
 
-relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row *out, relmq_error *err)
+relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row *out, relmq__error *err)
 {
 	relmq__queue_rows rows;
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
@@ -37,7 +37,7 @@ relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row 
 	return code;
 }
 
-relmq_code relmq__pause_switch(relmq__record *r, relmq_error *err)
+relmq_code relmq__pause_switch(relmq__record *r, relmq__error *err)
 {
 	const relmq__action *a = r->action;
 	bool changed = false;

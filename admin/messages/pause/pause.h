@@ -9,10 +9,10 @@
 /** Reads the queue's row.
  *  @retval RELMQ_EINVAL the queue has no row; the text offers a similar name
  *  @retval RELMQ_ESCHEMA the columns are missing, or the account may not read them */
-[[nodiscard]] relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row *out, relmq__error *err);
 /** Pauses or resumes the queue r->subject, as r->action says. r->done stays 0 if the queue was in that state
  *  already. */
-[[nodiscard]] relmq_code relmq__pause_switch(relmq__record *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__pause_switch(relmq__record *r, relmq__error *err);
 
 typedef struct relmq__pause_progress { /* how far a queue's consumers obey its pause; borrows the reports */
 	size_t stopped, going;         /* `going`: not stopped yet */

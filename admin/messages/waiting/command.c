@@ -30,7 +30,7 @@ typedef struct job {
 	relmq__idset found;         /* the hashes of the matching messages' ids */
 	relmq__uncounted uncounted; /* of this queue */
 	uint64_t count, done;       /* of all queues */
-	relmq_error err;
+	relmq__error err;
 } job;
 
 /* --- one message ----------------------------------------------------------------------------- */

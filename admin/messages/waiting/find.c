@@ -169,7 +169,7 @@ static bool may_have(place p, const relmq__waiting_filter *f)
 }
 
 relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiting_filter *filter,
-    void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq_error *err)
+    void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__deferred_sql deferred;

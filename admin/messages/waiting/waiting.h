@@ -45,7 +45,7 @@ bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t in
 /** Calls `fn`, which must not use the session, for open calls, first rows of lists (the latest due first), and
  *  then the other rows. */
 [[nodiscard]] relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiting_filter *filter,
-    void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq_error *err);
+    void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq__error *err);
 /** What the message waits for, in a few words. The id `w->holder` belongs behind them. */
 const char *relmq__waiter_awaits(const relmq__waiting_queue *q, const relmq__waiter *w);
 /** Takes the message into account, if its failures cost no attempts. */

@@ -64,7 +64,7 @@ static void read_action(relmq__plan *p)
 	}
 }
 
-relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq_error *err)
+relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq__error *err)
 {
 	if (form != NULL)
 		p->form = *form;

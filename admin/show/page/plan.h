@@ -3,10 +3,9 @@
 #ifndef RELMQ_ADMIN_SHOW_PAGE_PLAN_H
 #define RELMQ_ADMIN_SHOW_PAGE_PLAN_H
 
-#include <relmq/error.h>
-
 #include "admin/show/page/form.h"
 #include "base/buf.h"
+#include "base/error.h"
 #include "records/actions/action.h"
 
 typedef struct relmq__plan {
@@ -20,6 +19,6 @@ typedef struct relmq__plan {
 void relmq__plan_write(relmq__buf *out, const relmq__action *a);
 /** Reads the action from the fields of `form`, which it borrows, and then from `text`. Either may be NULL. `p` must be
  *  zero; free `p->text` in any case. */
-[[nodiscard]] relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq_error *err);
+[[nodiscard]] relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq__error *err);
 
 #endif

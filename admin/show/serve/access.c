@@ -59,7 +59,7 @@ static bool is_loopback(address a)
 
 /* Refuses actions, and an address beyond loopback, without a password. `at` is NULL for a name that was not
  * resolved. */
-static relmq_code check_address(const relmq__serve_settings *s, const struct addrinfo *at, relmq_error *err)
+static relmq_code check_address(const relmq__serve_settings *s, const struct addrinfo *at, relmq__error *err)
 {
 	if (s->actions && !has_password(s))
 		return relmq__fail(err, RELMQ_ECONFIG, 0,
@@ -70,7 +70,7 @@ static relmq_code check_address(const relmq__serve_settings *s, const struct add
 	    "serve.host %s is beyond loopback: set serve.password_file or RELMQ_SERVE_PASSWORD", s->host);
 }
 
-relmq_code relmq__access_check(const relmq__settings *s, relmq_error *err)
+relmq_code relmq__access_check(const relmq__settings *s, relmq__error *err)
 {
 	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST };
 	struct addrinfo *found = NULL;
@@ -94,7 +94,7 @@ static int bind_and_listen(int fd, const struct addrinfo *at)
 	return 0;
 }
 
-static relmq_code listen_at(const struct addrinfo *at, int *fd, char *where, relmq_error *err)
+static relmq_code listen_at(const struct addrinfo *at, int *fd, char *where, relmq__error *err)
 {
 	join(as_text(at->ai_addr, at->ai_addrlen), where);
 
@@ -112,7 +112,7 @@ static relmq_code listen_at(const struct addrinfo *at, int *fd, char *where, rel
 }
 
 relmq_code relmq__access_listen(
-    const relmq__serve_settings *s, int *fd, char where[RELMQ__ADDRESS_SIZE], relmq_error *err)
+    const relmq__serve_settings *s, int *fd, char where[RELMQ__ADDRESS_SIZE], relmq__error *err)
 {
 	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV };
 	struct addrinfo *found = NULL;

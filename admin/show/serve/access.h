@@ -2,9 +2,8 @@
 #ifndef RELMQ_ADMIN_SHOW_SERVE_ACCESS_H
 #define RELMQ_ADMIN_SHOW_SERVE_ACCESS_H
 
-#include <relmq/error.h>
-
 #include "admin/show/serve/guesses.h"
+#include "base/error.h"
 #include "settings/hosts.h"
 #include "settings/settings.h"
 
@@ -13,10 +12,10 @@ enum { RELMQ__USER_SIZE = 128 };
 /** Opens the listening socket, and writes its "address:port" to `where`. RELMQ_ECONFIG: no password is set, and the
  *  address is beyond loopback or actions are on. */
 [[nodiscard]] relmq_code relmq__access_listen(
-    const relmq__serve_settings *s, int *fd, char where[RELMQ__ADDRESS_SIZE], relmq_error *err);
+    const relmq__serve_settings *s, int *fd, char where[RELMQ__ADDRESS_SIZE], relmq__error *err);
 /** For --check-config: the RELMQ_ECONFIG of relmq__access_listen(), without opening a socket. A host name is accepted
  *  without resolving it. */
-[[nodiscard]] relmq_code relmq__access_check(const relmq__settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__access_check(const relmq__settings *s, relmq__error *err);
 /** Does the Host header of a request on the socket `fd` name this server? A foreign web site can point its own name at
  *  loopback, and its scripts could then read the page. The port is ignored, because tunnels change the port. */
 bool relmq__access_host(const relmq__serve_settings *s, int fd, const char *header);

@@ -29,7 +29,7 @@ typedef struct draft {
 } draft;
 
 /* Loads the message to be edited. The action has no body until the person has submitted the editor's text. */
-static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, relmq_error *err)
+static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, relmq__error *err)
 {
 	relmq__action *a = &d->plan.action;
 	const relmq__buf *old = &d->message.body;
@@ -55,7 +55,7 @@ static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, 
 	return d->typed.failed || d->body.failed ? relmq__fail_nomem(err) : RELMQ_OK;
 }
 
-static relmq_code make_preview(relmq__web_routes *routes, relmq__db *db, draft *d, relmq_error *err)
+static relmq_code make_preview(relmq__web_routes *routes, relmq__db *db, draft *d, relmq__error *err)
 {
 	relmq__action a = d->plan.action;
 	char uuid[RELMQ__UUID_SIZE];
@@ -74,7 +74,7 @@ static relmq_code make_preview(relmq__web_routes *routes, relmq__db *db, draft *
 }
 
 static relmq_code answer_draft(
-    relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, draft *d, relmq_error *err)
+    relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, draft *d, relmq__error *err)
 {
 	relmq__action *a = &d->plan.action;
 	relmq__page_draft page = { a, .user = r->user, .message = &d->message, .typed = &d->typed };
@@ -108,7 +108,7 @@ static relmq_code answer_draft(
 	return RELMQ_OK;
 }
 
-relmq_code relmq__route_preview(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_preview(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	draft *d = calloc(1, sizeof(*d));
 	if (d == NULL)
@@ -151,7 +151,7 @@ static void lead_to_record(relmq__web_request *r, uint64_t id)
 	(void) snprintf(r->location, sizeof(r->location), "action?id=%llu", (unsigned long long) id);
 }
 
-static relmq_code read_job(relmq__job *job, const char *plan, const relmq__web_request *r, relmq_error *err)
+static relmq_code read_job(relmq__job *job, const char *plan, const relmq__web_request *r, relmq__error *err)
 {
 	relmq__action *a = &job->plan.action;
 	const char *why = relmq__form_text(&r->form, "why");
@@ -180,7 +180,7 @@ static relmq_code read_job(relmq__job *job, const char *plan, const relmq__web_r
 	return RELMQ_OK;
 }
 
-relmq_code relmq__route_act(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_act(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	(void) db;
 	const char *plan = signed_field(routes, r, "plan");
@@ -200,7 +200,7 @@ relmq_code relmq__route_act(relmq__web_routes *routes, relmq__db *db, relmq__web
 	return code;
 }
 
-relmq_code relmq__route_stop(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_stop(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	if (signed_field(routes, r, "id") == NULL)
 		return RELMQ_OK;
@@ -222,7 +222,7 @@ static relmq__label name_of(const relmq__loss *loss)
 	return name;
 }
 
-static relmq_code find_loss(relmq__db *db, const char *text, bool by_queue, relmq__loss *out, relmq_error *err)
+static relmq_code find_loss(relmq__db *db, const char *text, bool by_queue, relmq__loss *out, relmq__error *err)
 {
 	relmq__losses all;
 	relmq_code code = relmq__losses_read(db, &all, err);
@@ -242,7 +242,7 @@ static relmq_code find_loss(relmq__db *db, const char *text, bool by_queue, relm
 /* Like find_loss(), for the messages that the audit misses at a queue. They have no row of relmq_loss, so their count,
  * with a minus, stands for its id. */
 static relmq_code find_missing(
-    relmq__web_routes *routes, const char *text, bool by_queue, relmq__loss *out, relmq_error *err)
+    relmq__web_routes *routes, const char *text, bool by_queue, relmq__loss *out, relmq__error *err)
 {
 	relmq__inspection *in = relmq__inspector_get(routes->inspector, 0, AUDIT_INSPECTION_MS);
 	const relmq__seen_queue *q = NULL;
@@ -265,7 +265,7 @@ static relmq_code find_missing(
 }
 
 static relmq_code show_setting(
-    const relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, const char *subject, relmq_error *err)
+    const relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, const char *subject, relmq__error *err)
 {
 	relmq__unsafe_setting setting;
 	relmq_code code = relmq__unsafe_setting_find(db, subject, &setting, err);
@@ -275,7 +275,7 @@ static relmq_code show_setting(
 	return code;
 }
 
-relmq_code relmq__route_loss(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_loss(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	relmq__loss loss;
 	const char *setting = relmq__form_text(&r->form, "setting");
@@ -294,7 +294,7 @@ relmq_code relmq__route_loss(relmq__web_routes *routes, relmq__db *db, relmq__we
 }
 
 static relmq_code acknowledge_loss(
-    relmq__web_routes *routes, relmq__db *db, const char *name, const char *who, const char *why, relmq_error *err)
+    relmq__web_routes *routes, relmq__db *db, const char *name, const char *who, const char *why, relmq__error *err)
 {
 	relmq__loss loss;
 	int64_t count = 0;
@@ -309,14 +309,14 @@ static relmq_code acknowledge_loss(
 }
 
 static relmq_code acknowledge_setting(
-    relmq__db *db, const char *subject, const char *who, const char *why, relmq_error *err)
+    relmq__db *db, const char *subject, const char *who, const char *why, relmq__error *err)
 {
 	relmq__unsafe_setting setting;
 	relmq_code code = relmq__unsafe_setting_find(db, subject, &setting, err);
 	return code == RELMQ_OK ? relmq__loss_accept(db, setting.recorded, setting.risk, who, why, err) : code;
 }
 
-relmq_code relmq__route_acknowledge(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_acknowledge(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	const bool of_setting = relmq__form_find(&r->form, "setting") != NULL;
 	const char *name = signed_field(routes, r, of_setting ? "setting" : "loss");
@@ -343,7 +343,7 @@ relmq_code relmq__route_acknowledge(relmq__web_routes *routes, relmq__db *db, re
 
 /* --- the record ------------------------------------------------------------------------------ */
 
-relmq_code relmq__route_action(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_action(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	const uint64_t id = relmq__form_number(&r->form, "id");
 	relmq__seen_action action;
@@ -366,7 +366,7 @@ relmq_code relmq__route_action(relmq__web_routes *routes, relmq__db *db, relmq__
 	return code;
 }
 
-relmq_code relmq__route_actions(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_actions(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	const uint64_t last = relmq__form_number(&r->form, "last");
 	relmq__seen_action *actions = calloc(RELMQ__PAGE_ROWS + 1, sizeof(*actions));

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "outbox/status.h"
 
-relmq_code relmq__route_parked(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_parked(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	relmq__browse *b = calloc(1, sizeof(*b));
 	if (b == NULL)
@@ -28,7 +28,7 @@ relmq_code relmq__route_parked(relmq__web_routes *routes, relmq__db *db, relmq__
 	return code;
 }
 
-relmq_code relmq__route_message(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_message(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	const uint64_t item = relmq__form_number(&r->form, "item");
 	const char *id = relmq__form_text(&r->form, "id");
@@ -50,7 +50,7 @@ relmq_code relmq__route_message(relmq__web_routes *routes, relmq__db *db, relmq_
 	return code;
 }
 
-relmq_code relmq__route_waiting(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_waiting(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	relmq__finder finder;
 	const char *only = relmq__form_text(&r->form, "queue");
@@ -71,7 +71,7 @@ relmq_code relmq__route_waiting(relmq__web_routes *routes, relmq__db *db, relmq_
 	return code;
 }
 
-relmq_code relmq__route_outbox(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_outbox(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	const relmq__field *exchange = relmq__form_find(&r->form, "exchange");
 	const relmq__field *routing_key = relmq__form_find(&r->form, "routing_key");
@@ -92,7 +92,7 @@ relmq_code relmq__route_outbox(relmq__web_routes *routes, relmq__db *db, relmq__
 	return code;
 }
 
-relmq_code relmq__route_sagas(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+relmq_code relmq__route_sagas(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	(void) routes;
 	const char *state = relmq__form_text(&r->form, "state");

@@ -27,7 +27,7 @@ enum { LOCK_WAIT_S = 1, START_MS = 4000, START_STEP_MS = 200, SLOW_START_MS = 60
 enum { PAGE_MS = 600000, SLOW_MS = 1500 };
 
 /* Takes the start of each problem from its ticket if the snapshot cannot tell it, as for broker-down. */
-static relmq_code read_since(relmq__db *db, relmq__inspection *in, relmq_error *err)
+static relmq_code read_since(relmq__db *db, relmq__inspection *in, relmq__error *err)
 {
 	static const char sql[] =
 	    "SELECT name, subject, " RELMQ__EPOCH_US("since") " FROM relmq_problem WHERE closed_at IS NULL";
@@ -61,7 +61,7 @@ static void write_summary(relmq__inspection *in, relmq__db *db)
  * code that writes the table logs the warning. */
 static void read_for_page(relmq__inspection *in, relmq__db *db)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	in->view.reasons = in->reasons = relmq__reasons_new(db, in->snapshot);
 
 	if (db->mysql != NULL) {
@@ -78,7 +78,7 @@ static void read_for_page(relmq__inspection *in, relmq__db *db)
 static void complete_view(relmq__inspection *in)
 {
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (!in->snapshot->tables.known) {
 		write_summary(in, NULL);
 		return;

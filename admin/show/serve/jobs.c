@@ -60,7 +60,7 @@ static bool runs_on(relmq__job *job)
 	return pthread_timedjoin_np(job->thread, NULL, &until) != 0;
 }
 
-relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, relmq_error *err)
+relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, relmq__error *err)
 {
 	int slot = take_slot(all);
 	if (slot < 0) {

@@ -40,7 +40,7 @@ static void add_row(relmq__buf *sql, const relmq__snapshot *s, const char *queue
 	relmq__buf_adds(sql, ")");
 }
 
-relmq_code relmq__minutes_write(relmq__db *db, const relmq__snapshot *s, relmq_error *err)
+relmq_code relmq__minutes_write(relmq__db *db, const relmq__snapshot *s, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, "INSERT INTO relmq_minute (" COLUMNS ") VALUES ");
@@ -136,7 +136,7 @@ static void fill(relmq__time_series *all, size_t count, int64_t last, MYSQL_RES 
 
 /* With `only`, reads the rows of that one queue. */
 static relmq_code read_rows(relmq__db *db, const relmq__snapshot *s, const relmq__range *range, const char *only,
-    MYSQL_RES **rows, relmq_error *err)
+    MYSQL_RES **rows, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__buf_addf(&sql, "SELECT " COLUMNS " FROM relmq_minute WHERE minute >= %lld",
@@ -153,7 +153,7 @@ static relmq_code read_rows(relmq__db *db, const relmq__snapshot *s, const relmq
 }
 
 relmq_code relmq__minutes_read(
-    relmq__db *db, const relmq__snapshot *s, relmq__time_series **series, size_t *count, relmq_error *err)
+    relmq__db *db, const relmq__snapshot *s, relmq__time_series **series, size_t *count, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = read_rows(db, s, relmq__range_of_view, NULL, &rows, err);
@@ -174,7 +174,7 @@ relmq_code relmq__minutes_read(
 }
 
 relmq_code relmq__minutes_read_range(relmq__db *db, const relmq__snapshot *s, const char *queue,
-    const relmq__range *range, relmq__time_series *series, relmq_error *err)
+    const relmq__range *range, relmq__time_series *series, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = read_rows(db, s, range, queue, &rows, err);

@@ -101,7 +101,7 @@ static void end_session(relmq__web_routes *routes, relmq__db *db)
 	(void) sem_post(&routes->sessions);
 }
 
-static relmq_code await_slot(sem_t *slots, relmq_error *err)
+static relmq_code await_slot(sem_t *slots, relmq__error *err)
 {
 	struct timespec until;
 	(void) clock_gettime(CLOCK_REALTIME, &until);
@@ -112,7 +112,7 @@ static relmq_code await_slot(sem_t *slots, relmq_error *err)
 }
 
 /* Waits for a free slot, and opens a database session. After a success, the caller calls end_session(). */
-static relmq_code begin_session(relmq__web_routes *routes, relmq__db *db, bool to_write, relmq_error *err)
+static relmq_code begin_session(relmq__web_routes *routes, relmq__db *db, bool to_write, relmq__error *err)
 {
 	relmq_code code = await_slot(&routes->sessions, err);
 	if (code != RELMQ_OK)
@@ -124,7 +124,7 @@ static relmq_code begin_session(relmq__web_routes *routes, relmq__db *db, bool t
 }
 
 static relmq_code with_session(
-    relmq__web_routes *routes, relmq__web_request *r, relmq__web_route *route, relmq_error *err)
+    relmq__web_routes *routes, relmq__web_request *r, relmq__web_route *route, relmq__error *err)
 {
 	relmq__db db;
 	relmq_code code = begin_session(routes, &db, r->post && !r->of_service, err);
@@ -151,7 +151,7 @@ static void answer_live(
 {
 	relmq__db db;
 	relmq__time_series series;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__period period = { .range = range_of(r) };
 
 	if (period.range != relmq__range_of_view && view->series_count > 0) {
@@ -205,7 +205,7 @@ static relmq__page_search search_of(const relmq__web_request *r)
 
 /* Adds what the other services and the broker know to the trace, and writes the page. */
 static relmq_code show_trace(relmq__web_routes *routes, relmq__web_request *r, const relmq__page_search *search,
-    relmq__trace *trace, relmq_error *err)
+    relmq__trace *trace, relmq__error *err)
 {
 	const relmq__settings *s = routes->inspector->settings;
 	relmq_code code = await_slot(&routes->traces, err);
@@ -221,7 +221,7 @@ static relmq_code show_trace(relmq__web_routes *routes, relmq__web_request *r, c
 }
 
 /* Holds no session while it waits for other services, which may be asking this one at the same moment. */
-static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, relmq_error *err)
+static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, relmq__error *err)
 {
 	const relmq__settings *s = routes->inspector->settings;
 	const relmq__page_search search = search_of(r);
@@ -246,7 +246,7 @@ static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, r
 static void answer_trace(relmq__web_routes *routes, relmq__web_request *r)
 {
 	const relmq__page_search search = search_of(r);
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	r->type = html;
 	if (search.len == 0) {
@@ -289,7 +289,7 @@ static bool answer_for_actions(relmq__web_routes *routes, relmq__web_request *r)
 		    (routes->jobs.catalog == NULL && table[i].route != relmq__route_waiting))
 			continue;
 
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		r->type = html;
 		relmq_code code = table[i].changes && !r->post
 		    ? relmq__fail(&err, RELMQ_EINVAL, 0, "an action begins only with the button of its preview")
@@ -305,7 +305,7 @@ static bool answer_for_actions(relmq__web_routes *routes, relmq__web_request *r)
 	return false;
 }
 
-static relmq_code tell_ids(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
+static relmq_code tell_ids(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	relmq__finder finder;
 	relmq_code code = relmq__finder_open(&finder, db, routes->inspector->settings, err);
@@ -318,7 +318,7 @@ static relmq_code tell_ids(relmq__web_routes *routes, relmq__db *db, relmq__web_
 }
 
 static relmq_code tell_queue(
-    relmq__web_routes *routes, const relmq__snapshot *s, relmq__web_request *r, relmq_error *err)
+    relmq__web_routes *routes, const relmq__snapshot *s, relmq__web_request *r, relmq__error *err)
 {
 	const relmq__seen_queue *q = relmq__consumed_queue(s, relmq__form_text(&r->form, "name"));
 	if (!s->tables.known)
@@ -338,7 +338,7 @@ static relmq_code tell_queue(
 
 /* Answers with the facts of one queue, or with the summary. Without an inspection, get_inspection() has refused. */
 static relmq_code tell_from_inspection(
-    relmq__web_routes *routes, relmq__web_request *r, bool of_queue, relmq_error *err)
+    relmq__web_routes *routes, relmq__web_request *r, bool of_queue, relmq__error *err)
 {
 	relmq__inspection *in = get_inspection(routes, r, false);
 	if (in == NULL)
@@ -359,7 +359,7 @@ static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 {
 	const char *route = r->path + strlen(RELMQ__SERVICE_ROUTES);
 	const bool of_queue = strcmp(route, "queue") == 0;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = RELMQ_OK;
 
 	r->type = "application/json";
@@ -384,7 +384,7 @@ static void answer_file(relmq__web_request *r, const char *type, const char *tex
 	relmq__buf_adds(&r->body, text);
 }
 
-relmq_code relmq__web_routes_init(relmq__web_routes *routes, relmq__inspector *inspector, relmq_error *err)
+relmq_code relmq__web_routes_init(relmq__web_routes *routes, relmq__inspector *inspector, relmq__error *err)
 {
 	const relmq__settings *s = inspector->settings;
 	*routes = (relmq__web_routes){ inspector, .jobs = { s, .lock = PTHREAD_MUTEX_INITIALIZER } };

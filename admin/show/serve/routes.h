@@ -18,7 +18,7 @@ typedef struct relmq__web_routes {
 } relmq__web_routes;
 
 [[nodiscard]] relmq_code relmq__web_routes_init(
-    relmq__web_routes *routes, relmq__inspector *inspector, relmq_error *err);
+    relmq__web_routes *routes, relmq__inspector *inspector, relmq__error *err);
 /** The `route` of relmq__web; `routes` is a relmq__web_routes. */
 void relmq__web_routes_answer(void *routes, relmq__web_request *request);
 /** Makes requests and actions end soon. */
@@ -29,7 +29,7 @@ void relmq__web_routes_end(relmq__web_routes *routes);
 /** The HTTP status of a failure. */
 unsigned relmq__web_routes_status(relmq_code code);
 /** Writes a page into the request. After a failure, the caller replaces the page by the error. */
-typedef relmq_code relmq__web_route(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err);
+typedef relmq_code relmq__web_route(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err);
 /* metrics.c: a view in the text format of Prometheus. A value that is not known has no sample. */
 void relmq__metrics_render(const relmq__view *view, relmq__buf *out);
 /* browsing.c */

@@ -37,7 +37,7 @@ typedef struct watcher {
 /* Deletes old rows of message_action. A missing table is no failure: an installation need not have it. */
 static void purge_actions(watcher *w, relmq__db *db, int64_t retention_ms)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq_code code = retention_ms > 0 ? relmq__actions_purge(db, retention_ms, &err) : RELMQ_OK;
 	bool failed = code != RELMQ_OK && code != RELMQ_ESCHEMA;
 	if (failed && !w->cannot_purge)
@@ -51,7 +51,7 @@ static void write_minute(watcher *w, const relmq__snapshot *s)
 		return;
 
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = relmq__minutes_write(&db, s, &err);
@@ -70,7 +70,7 @@ static void write_minute(watcher *w, const relmq__snapshot *s)
 
 /* Stores a queue's count, or records its loss. An empty queue is only named in *empty. */
 static relmq_code write_count(
-    relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, const char **empty, relmq_error *err)
+    relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, const char **empty, relmq__error *err)
 {
 	bool with_ladder = q->parking.state == RELMQ__QUEUE_MISSING;
 	if (q->work.state == RELMQ__QUEUE_MISSING)
@@ -87,7 +87,7 @@ static relmq_code write_count(
 	return RELMQ_OK;
 }
 
-static relmq_code write_all_counts(relmq__db *db, const relmq__snapshot *s, relmq_error *err)
+static relmq_code write_all_counts(relmq__db *db, const relmq__snapshot *s, relmq__error *err)
 {
 	const relmq__seen_queue *q;
 	size_t count = s->queue_count + s->other_count;
@@ -113,7 +113,7 @@ static void write_counts(watcher *w, const relmq__snapshot *s)
 		return;
 
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = write_all_counts(&db, s, &err);
@@ -133,7 +133,7 @@ static void audit(watcher *w, const relmq__snapshot *s)
 	if (!s->settings->audit || !s->tables.known || s->read_only)
 		return;
 
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__round round = { .budget_ms = relmq__min(s->settings->alerts.interval_ms, ROUND_MS),
 		.patience_ms = relmq__audit_patience_ms(s) };
 	bool failed = relmq__audit_round(s, &round, &err) != RELMQ_OK;
@@ -215,7 +215,7 @@ static int serve(relmq__inspector *inspector, int (*start_others)(void), const s
 {
 	relmq__web_routes routes;
 	relmq__web web = { .settings = inspector->settings, .route = relmq__web_routes_answer, .arg = &routes };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__alerts *alerts = NULL;
 
 	relmq_code code = relmq__web_routes_init(&routes, inspector, &err);

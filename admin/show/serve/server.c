@@ -312,7 +312,7 @@ static void on_connection(
 		relmq__clients_move(&web->clients, *client, RELMQ__CLIENT_NONE);
 }
 
-relmq_code relmq__web_start(relmq__web *web, relmq_error *err)
+relmq_code relmq__web_start(relmq__web *web, relmq__error *err)
 {
 	int fd = -1;
 	relmq_code code = relmq__access_listen(&web->settings->serve, &fd, web->where, err);

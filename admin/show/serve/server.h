@@ -35,7 +35,7 @@ typedef struct relmq__web {
 	struct MHD_Daemon *daemon;
 } relmq__web;
 
-[[nodiscard]] relmq_code relmq__web_start(relmq__web *web, relmq_error *err);
+[[nodiscard]] relmq_code relmq__web_start(relmq__web *web, relmq__error *err);
 /** Drops slow clients. Call several times a second. */
 void relmq__web_tick(relmq__web *web);
 /** Closes all connections, and waits for the calls of `route` that still run. */

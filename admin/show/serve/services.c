@@ -14,7 +14,7 @@ int64_t relmq__audit_patience_ms(const relmq__snapshot *s)
 	return relmq__min(s->settings->alerts.message_stuck_ms, PATIENCE_MS);
 }
 
-static bool audit(relmq__inspector *inspector, relmq__service_answer *summary, relmq_error *err)
+static bool audit(relmq__inspector *inspector, relmq__service_answer *summary, relmq__error *err)
 {
 	int64_t interval_ms = inspector->settings->alerts.interval_ms;
 	relmq__inspection *in = relmq__inspector_get(inspector, interval_ms, INSPECTION_WAIT_MS);
@@ -37,7 +37,7 @@ static void *ask(void *arg)
 	bool was_silent = false, audit_failed = false; /* each failure is logged only once */
 
 	for (int64_t next_ms = 0; relmq__inspector_idle(a->inspector, next_ms);) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		relmq__service_answer fresh = { .service = a->newest.service };
 		next_ms = relmq__now_ms() + s->alerts.interval_ms;
 		relmq__services_ask(&fresh, 1, RELMQ__ASK_STATUS, NULL);

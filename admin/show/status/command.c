@@ -143,7 +143,7 @@ static int print_history(const options *o, const relmq__settings *s)
 {
 	enum { LOCK_WAIT_S = 5 };
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)

@@ -41,7 +41,7 @@ static target target_of(const relmq__action *a)
 
 /* Finds the action's messages and gives them to `selection`, which the caller frees also after a failure. */
 static relmq_code choose(relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__preview *preview,
-    relmq__selection *selection, relmq_error *err)
+    relmq__selection *selection, relmq__error *err)
 {
 	target t = target_of(a);
 	relmq_code code = relmq__selection_open(selection, db, t.subject, preview, a->seal, err);
@@ -51,7 +51,7 @@ static relmq_code choose(relmq__catalog *c, relmq__db *db, const relmq__action *
 }
 
 relmq_code relmq__action_preview(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__preview *out, relmq_error *err)
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__preview *out, relmq__error *err)
 {
 	relmq__selection selection;
 	relmq_code code = choose(c, db, a, out, &selection, err);
@@ -103,7 +103,7 @@ static void free_run(relmq__action_run *run)
 }
 
 relmq_code relmq__action_begin(relmq__catalog *c, const relmq__settings *s, const relmq__action *a, uint64_t *id,
-    relmq__action_run **out, relmq_error *err)
+    relmq__action_run **out, relmq__error *err)
 {
 	relmq__action_run *run = calloc(1, sizeof(*run));
 	*out = NULL;
@@ -132,7 +132,7 @@ relmq_code relmq__action_begin(relmq__catalog *c, const relmq__settings *s, cons
 
 /* Waits for the named lock of the action's subject. A pause or resume does not wait: a long replay that holds the lock
  * may be the reason for the pause. */
-static relmq_code wait_for_turn(relmq__action_run *run, relmq_error *err)
+static relmq_code wait_for_turn(relmq__action_run *run, relmq__error *err)
 {
 	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("action.turn_ms", TURN_MS);
 	bool mine = relmq__action_is_on_queue(run->record.action->kind);
@@ -151,7 +151,7 @@ static relmq_code wait_for_turn(relmq__action_run *run, relmq_error *err)
 	    err, RELMQ_ETIMEDOUT, 0, "nothing was done: another action is at work here; try again when it has ended");
 }
 
-static void end_record(relmq__action_run *run, relmq_code code, const relmq_error *err)
+static void end_record(relmq__action_run *run, relmq_code code, const relmq__error *err)
 {
 	relmq__record *r = &run->record;
 	char left[120] = "";
@@ -177,7 +177,7 @@ void relmq__action_finish(relmq__action_run *run)
 {
 	relmq__record *r = &run->record;
 	relmq__selection selection = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = wait_for_turn(run, &err);
 	if (code == RELMQ_OK)

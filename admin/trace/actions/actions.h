@@ -14,13 +14,13 @@ typedef struct relmq__action_run relmq__action_run;
 
 /** Finds what the action would change, and changes nothing. Blocks as relmq__catalog_browse() does. */
 [[nodiscard]] relmq_code relmq__action_preview(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__preview *out, relmq_error *err);
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__preview *out, relmq__error *err);
 
 /** Opens a session, and writes the action's row. `*run` is NULL if an action with this token has begun already, and
  *  `*id` is then that action's. Otherwise call relmq__action_finish(); `a` and `s` must live until it returns.
  *  @retval RELMQ_ESCHEMA message_action cannot be written, and nothing is done without a record */
 [[nodiscard]] relmq_code relmq__action_begin(relmq__catalog *c, const relmq__settings *s, const relmq__action *a,
-    uint64_t *id, relmq__action_run **run, relmq_error *err);
+    uint64_t *id, relmq__action_run **run, relmq__error *err);
 
 /** Does the work and frees `run`. May take hours; relmq__catalog_stop() ends it. Progress and outcome go into the
  *  record: see relmq__actions_read(). */

@@ -23,7 +23,7 @@ static void count_message(relmq__seen_action *a, const relmq__where *w)
 static void read_page(const relmq__finder *f, relmq__seen_action *a, relmq__where *page)
 {
 	enum { ROW, SUBJECT, ID, SAGA_STATE };
-	relmq_error ignored;
+	relmq__error ignored;
 	MYSQL_RES *rows = NULL;
 	size_t asked = 0;
 	bool of_sagas = a->kind >= RELMQ__ACT_SAGA_RETRY;
@@ -57,7 +57,7 @@ static void read_page(const relmq__finder *f, relmq__seen_action *a, relmq__wher
 /* The actions take turns, so that a large one does not use up the time of the others. */
 void relmq__actions_read_results(relmq__db *db, const relmq__settings *s, relmq__seen_action *actions, size_t count)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BUDGET_MS);
 	if (relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(BUDGET_MS), &ignored) != RELMQ_OK)
 		return;

@@ -62,7 +62,7 @@ static bool offer_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 
 /* Offers the named rows to the selection, lowest id first: of two rows of one key, the earlier must be changed first,
  * or the later could overtake it. */
-static relmq_code offer_named(relmq__db *db, const relmq__action *a, target_search *c, relmq_error *err)
+static relmq_code offer_named(relmq__db *db, const relmq__action *a, target_search *c, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -104,7 +104,7 @@ static const char *mistake_in(const relmq__action *a)
 }
 
 relmq_code relmq__choose_rows(
-    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
+    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err)
 {
 	const relmq__outbox_filter filter = { .exchange = a->exchange, .routing_key = a->routing_key };
 	target_search c = { selection, db, relmq__catalog_settings(catalog), .action = a };
@@ -125,7 +125,7 @@ relmq_code relmq__choose_rows(
 	return code;
 }
 
-relmq_code relmq__act_on_rows(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
+relmq_code relmq__act_on_rows(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err)
 {
 	const relmq__chosen *rows = (const void *) selection->chosen.data;
 	relmq_code code = RELMQ_OK;
@@ -166,7 +166,7 @@ static void offer_waiter(void *arg, const relmq__waiter *w)
 
 /* Free `f` also after a failure. */
 static relmq_code find_queue(relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__finder *f,
-    relmq__waiting_queue *q, relmq_error *err)
+    relmq__waiting_queue *q, relmq__error *err)
 {
 	relmq_code code = relmq__finder_open(f, db, relmq__catalog_settings(c), err);
 	if (code == RELMQ_OK && (a->queue == NULL || !relmq__waiting_queue_of(f, a->queue, 0, q)))
@@ -176,7 +176,7 @@ static relmq_code find_queue(relmq__catalog *c, relmq__db *db, const relmq__acti
 }
 
 relmq_code relmq__choose_waiting(
-    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
+    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err)
 {
 	relmq__finder finder;
 	relmq__waiting_queue q;
@@ -192,7 +192,7 @@ relmq_code relmq__choose_waiting(
 }
 
 relmq_code relmq__act_on_waiting(
-    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
+    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err)
 {
 	relmq__finder finder;
 	relmq__waiting_queue q;
@@ -213,7 +213,7 @@ static uint64_t handle_of(const relmq__seen_saga *s)
 	return (relmq__hash(step, strlen(step)) + s->state) | RELMQ__NO_ROW;
 }
 
-static relmq_code read_saga(relmq__db *db, const relmq__action *a, relmq__sagas *found, relmq_error *err)
+static relmq_code read_saga(relmq__db *db, const relmq__action *a, relmq__sagas *found, relmq__error *err)
 {
 	const relmq__saga_order order = relmq__sagas_order(a);
 	relmq_code code =
@@ -230,7 +230,7 @@ static relmq_code read_saga(relmq__db *db, const relmq__action *a, relmq__sagas 
 }
 
 relmq_code relmq__choose_saga(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err)
 {
 	char line[512];
 	relmq__sagas found = { 0 };
@@ -251,7 +251,7 @@ relmq_code relmq__choose_saga(
 	return code;
 }
 
-relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
+relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err)
 {
 	(void) c;
 	const relmq__chosen *chosen = (const void *) selection->chosen.data;
@@ -273,7 +273,7 @@ relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__
 /* Offers the queue to the selection. Its handle changes with each pause and resume, so an old preview cannot end a
  * later pause. */
 relmq_code relmq__choose_queue(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err)
 {
 	char line[600] = "is not paused by hand";
 	relmq__queue_row row;
@@ -295,7 +295,8 @@ relmq_code relmq__choose_queue(
 	return RELMQ_OK;
 }
 
-relmq_code relmq__act_on_queue(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
+relmq_code relmq__act_on_queue(
+    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err)
 {
 	(void) c;
 	(void) selection;

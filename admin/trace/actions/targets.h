@@ -7,9 +7,9 @@
 #include "dlx/operate/operate.h"
 
 typedef relmq_code relmq__choose_fn(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err);
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err);
 typedef relmq_code relmq__act_fn(
-    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err);
+    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err);
 
 relmq__choose_fn relmq__choose_rows, relmq__choose_saga, relmq__choose_queue, relmq__choose_waiting;
 relmq__act_fn relmq__act_on_rows, relmq__act_on_saga, relmq__act_on_queue, relmq__act_on_waiting;

@@ -70,7 +70,7 @@ relmq__saga_order relmq__sagas_order(const relmq__action *a)
 }
 
 relmq_code relmq__sagas_act(
-    relmq__record *r, const relmq__seen_saga *saga, bool as_seen, relmq__saga_change *out, relmq_error *err)
+    relmq__record *r, const relmq__seen_saga *saga, bool as_seen, relmq__saga_change *out, relmq__error *err)
 {
 	relmq__saga_order order = relmq__sagas_order(r->action);
 	const relmq__touched touched = { saga->id, .msg_id_len = strlen(saga->id) };
@@ -93,7 +93,7 @@ relmq_code relmq__sagas_act(
 }
 
 static int change_saga(
-    relmq__record *record, const relmq__seen_saga *saga, const relmq__sagas_request *r, relmq_error *err)
+    relmq__record *record, const relmq__seen_saga *saga, const relmq__sagas_request *r, relmq__error *err)
 {
 	relmq__saga_change change;
 
@@ -116,7 +116,7 @@ int relmq__sagas_change(relmq__db *db, const relmq__sagas *found, const relmq__s
 {
 	const relmq__seen_saga *saga = &found->items[0];
 	relmq__command_action c;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	if (found->count > 1)
 		return relmq__program_fail(
 		    "saga %s: %zu sagas have the id %s; choose one, as with --saga %s or --saga %s", r->verb,

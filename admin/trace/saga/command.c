@@ -69,7 +69,7 @@ static int read_request(relmq__sagas_request *r, const relmq__settings *s, const
 
 /* --- the database ------------------------------------------------------------------- */
 
-static relmq_code open_table(relmq__db *db, const relmq__settings *s, bool to_write, relmq_error *err)
+static relmq_code open_table(relmq__db *db, const relmq__settings *s, bool to_write, relmq__error *err)
 {
 	bool readable = false;
 
@@ -87,7 +87,7 @@ static relmq_code open_table(relmq__db *db, const relmq__settings *s, bool to_wr
 static int run_on_id(relmq__db *db, const relmq__sagas_request *r)
 {
 	relmq__sagas found = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	relmq_code code = relmq__sagas_with_id(db, r->id, r->name, &found, &err);
 	int status;
@@ -109,7 +109,7 @@ int relmq__admin_saga(const relmq__settings *s, const relmq__args *a)
 {
 	relmq__sagas_request r;
 	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	int status = read_request(&r, s, a);
 	if (status != RELMQ__EXIT_OK)

@@ -20,7 +20,7 @@ typedef struct relmq__sagas_request {
 
 /** The sagas that `list` shows. Free `out` also after a failure. */
 [[nodiscard]] relmq_code relmq__sagas_find(
-    relmq__db *db, const relmq__sagas_request *r, relmq__sagas *out, bool *more, relmq_error *err);
+    relmq__db *db, const relmq__sagas_request *r, relmq__sagas *out, bool *more, relmq__error *err);
 int relmq__sagas_list(relmq__db *db, const relmq__sagas_request *r);
 /** `found`: the sagas with the request's id, at least one. */
 int relmq__sagas_show(const relmq__sagas *found, const relmq__sagas_request *r);
@@ -31,7 +31,7 @@ relmq__saga_order relmq__sagas_order(const relmq__action *a);
 /** For the command and the page: records the action, and applies it. `saga` is the row as it was read; with `as_seen`,
  *  a retry or a skip is only for the step that was awaited then. Returns as relmq__saga_operate() does. */
 [[nodiscard]] relmq_code relmq__sagas_act(
-    relmq__record *r, const relmq__seen_saga *saga, bool as_seen, relmq__saga_change *out, relmq_error *err);
+    relmq__record *r, const relmq__seen_saga *saga, bool as_seen, relmq__saga_change *out, relmq__error *err);
 
 /** Writes a JSON member; NULL and "" become null. */
 void relmq__sagas_json_text(relmq__buf *out, const char *name, const char *text);

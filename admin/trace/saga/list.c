@@ -17,7 +17,7 @@ static int compare_times(const void *a, const void *b)
 /* The index is sorted by time only within a kind, so the kinds are merged here. Reads up to one saga over the limit,
  * which tells whether there are more. The sagas are read without their JSON, so lowering the count leaks nothing. */
 static relmq_code read_state(relmq__db *db, relmq__saga_state state, const relmq__sagas_request *r, relmq__sagas *out,
-    bool *more, relmq_error *err)
+    bool *more, relmq__error *err)
 {
 	relmq__saga_kinds kinds = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -41,7 +41,7 @@ static relmq_code read_state(relmq__db *db, relmq__saga_state state, const relmq
 
 /* Reads all states in one snapshot, so a saga that changes its state meanwhile is listed once. */
 relmq_code relmq__sagas_find(
-    relmq__db *db, const relmq__sagas_request *r, relmq__sagas *out, bool *more, relmq_error *err)
+    relmq__db *db, const relmq__sagas_request *r, relmq__sagas *out, bool *more, relmq__error *err)
 {
 	static const relmq__saga_state order[] = { RELMQ__SAGA_STUCK, RELMQ__SAGA_UNDOING, RELMQ__SAGA_RUNNING,
 		RELMQ__SAGA_UNDONE, RELMQ__SAGA_DONE };
@@ -115,7 +115,7 @@ int relmq__sagas_list(relmq__db *db, const relmq__sagas_request *r)
 {
 	relmq__sagas sagas;
 	bool more;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int status = RELMQ__EXIT_OK;
 
 	if (relmq__sagas_find(db, r, &sagas, &more, &err) != RELMQ_OK) {

@@ -83,7 +83,7 @@ int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 	trace_options r;
 	relmq__db db;
 	relmq__trace t = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	int status = read_request(&r, a);
 	if (status != RELMQ__EXIT_OK)

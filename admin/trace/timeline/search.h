@@ -36,7 +36,7 @@ typedef struct relmq__trace_search {
 	relmq__db *db;
 	const relmq__settings *settings;
 	relmq_code code; /* the first failure, after which no statement is sent */
-	relmq_error *err;
+	relmq__error *err;
 	relmq__finder finder;
 	relmq__deferred_sql deferred;
 	const char *msg_id_index; /* the index of message_outbox to force for msg_id; see outbox/indexes.h */

@@ -75,7 +75,7 @@ static const char *other_causes(const relmq__settings *s)
 
 static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	relmq__retention shortest;
 	(void) relmq__retention_read(db, s, "", &shortest, &ignored);
 
@@ -131,7 +131,7 @@ static void add_pauses(relmq__trace *t, const relmq__queue_rows *rows)
 }
 
 static relmq_code read_trace(relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key,
-    int64_t since_ms, relmq_error *err)
+    int64_t since_ms, relmq__error *err)
 {
 	*t = (relmq__trace){ 0 };
 	if (what[0] == '\0' || strlen(what) > RELMQ__TRACE_ID_MAX)
@@ -164,20 +164,20 @@ static relmq_code read_trace(relmq__trace *t, relmq__db *db, const relmq__settin
 }
 
 relmq_code relmq__trace_read(
-    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq_error *err)
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq__error *err)
 {
 	return read_trace(t, db, s, what, by_key, 0, err);
 }
 
 relmq_code relmq__trace_read_key(
-    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *key, int64_t since_ms, relmq_error *err)
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *key, int64_t since_ms, relmq__error *err)
 {
 	return read_trace(t, db, s, key, true, since_ms, err);
 }
 
 /* Adds a note with the queue's ready messages: always for a work queue, and for the rest of its ladder only if there
  * are any. */
-static relmq_code count_queue(relmq__trace *t, relmq__conn *c, const char *queue, bool is_work, relmq_error *err)
+static relmq_code count_queue(relmq__trace *t, relmq__conn *c, const char *queue, bool is_work, relmq__error *err)
 {
 	relmq__queue_info info;
 	const char *name = relmq__trace_printable(t, queue, strlen(queue));
@@ -197,7 +197,7 @@ static relmq_code count_queue(relmq__trace *t, relmq__conn *c, const char *queue
 	return RELMQ_OK;
 }
 
-static relmq_code count_ladder(relmq__trace *t, relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err)
+static relmq_code count_ladder(relmq__trace *t, relmq__conn *c, const relmq__dlx_queue *q, relmq__error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq_code code = count_queue(t, c, q->queue, true, err);
@@ -214,7 +214,7 @@ static relmq_code count_ladder(relmq__trace *t, relmq__conn *c, const relmq__dlx
 void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s)
 {
 	relmq__conn conn = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	if (!t->in_broker || s->broker == RELMQ__BROKER_NONE || s->dlx.queue_count == 0)
 		return;

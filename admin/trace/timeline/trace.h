@@ -10,11 +10,11 @@
 /** Traces a business key, or else an id with the messages that its handlers wrote, or else (`what` ends in '/') all ids
  *  with that prefix. Free `t` also after a failure. RELMQ_EINVAL: `what` does not have 1 to 255 bytes. */
 [[nodiscard]] relmq_code relmq__trace_read(
-    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq_error *err);
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq__error *err);
 /** The same for a business key. The search for its finished messages and steps has a bound, but goes back at least
  *  `since_ms`, however long that takes. relmq__trace_read() passes 0. */
 [[nodiscard]] relmq_code relmq__trace_read_key(
-    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *key, int64_t since_ms, relmq_error *err);
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *key, int64_t since_ms, relmq__error *err);
 /** Optional. If `in_broker`, connects to the broker and adds a note with the ready messages of each work queue. */
 void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s);
 /** Optional, before relmq__trace_count_queues(). Adds what the configured services know, or a note for each that does

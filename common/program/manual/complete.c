@@ -43,7 +43,7 @@ static void offer_names(const relmq__settings *s, relmq__offer kind)
 static void offer_configured(const char *config, relmq__offer kind)
 {
 	relmq__settings s = { 0 };
-	relmq_error err;
+	relmq__error err;
 	struct stat file;
 	if (config == NULL || stat(config, &file) != 0 || !S_ISREG(file.st_mode))
 		return;

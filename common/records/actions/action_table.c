@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fit.h"
 #include "base/utf8.h"
 #include "base/uuid.h"
 #include "db/literal.h"
@@ -30,7 +31,7 @@ static void add_text(relmq__buf *sql, const char *before, const char *text, size
 	relmq__sql_any_text(sql, text, relmq__utf8_cut(text, strlen(text), max));
 }
 
-static relmq_code check_table(relmq__db *db, relmq_error *err)
+static relmq_code check_table(relmq__db *db, relmq__error *err)
 {
 	return relmq__schema_require(db, "message_action", "run_lock", err);
 }
@@ -40,7 +41,7 @@ static relmq_code check_table(relmq__db *db, relmq_error *err)
 /* A lock's name is global to the server, and has at most 64 characters. */
 #define SUBJECT_LOCK "CONCAT('relmq.subject.', LEFT(SHA2(CONCAT(HEX(DATABASE()), '/', HEX(%s:bytes)), 256), 32))"
 
-relmq_code relmq__subject_lock(relmq__db *db, const char *subject, int wait_s, bool *mine, relmq_error *err)
+relmq_code relmq__subject_lock(relmq__db *db, const char *subject, int wait_s, bool *mine, relmq__error *err)
 {
 	relmq__buf name = { 0 };
 	relmq__sql_addf(&name, SUBJECT_LOCK, subject);
@@ -64,7 +65,7 @@ static bool goes_on(const relmq__record *r)
 	return r->failure.code == RELMQ_OK || !r->required;
 }
 
-relmq_code relmq__record_check(const relmq__record *r, relmq_error *err)
+relmq_code relmq__record_check(const relmq__record *r, relmq__error *err)
 {
 	if (r->stopped)
 		return relmq__fail(
@@ -75,7 +76,7 @@ relmq_code relmq__record_check(const relmq__record *r, relmq_error *err)
 	return err->code;
 }
 
-relmq_code relmq__action_stop(relmq__db *db, uint64_t id, const char *who, relmq_error *err)
+relmq_code relmq__action_stop(relmq__db *db, uint64_t id, const char *who, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	char is_free[RELMQ__LOCK_SQL_SIZE];
@@ -88,7 +89,7 @@ relmq_code relmq__action_stop(relmq__db *db, uint64_t id, const char *who, relmq
 	return code;
 }
 
-relmq_code relmq__action_give_up(relmq__db *db, uint64_t id, const char *who, uint64_t *changed, relmq_error *err)
+relmq_code relmq__action_give_up(relmq__db *db, uint64_t id, const char *who, uint64_t *changed, relmq__error *err)
 {
 	char is_free[RELMQ__LOCK_SQL_SIZE];
 	return relmq__db_runf(db, changed, err,
@@ -98,7 +99,7 @@ relmq_code relmq__action_give_up(relmq__db *db, uint64_t id, const char *who, ui
 	    relmq__lock_is_free(db, "run_lock", is_free));
 }
 
-static relmq_code insert_action(relmq__record *r, relmq_error *err)
+static relmq_code insert_action(relmq__record *r, relmq__error *err)
 {
 	const relmq__action *a = r->action;
 	relmq__buf sql = { 0 };
@@ -131,7 +132,7 @@ static relmq_code insert_action(relmq__record *r, relmq_error *err)
 
 /* The empty UPDATE tests the account's right to update: a row that cannot be ended would look cut short. The named lock
  * is taken before the row is inserted, because a RUNNING row with a free lock also counts as cut short. */
-static relmq_code begin(relmq__record *r, relmq_error *err)
+static relmq_code begin(relmq__record *r, relmq__error *err)
 {
 	if (relmq__uuid7(stpcpy(r->lock, "relmq.action.")) != 0)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the kernel gives no random bytes");
@@ -198,7 +199,7 @@ bool relmq__record_add(relmq__record *r, const relmq__touched *t)
 
 /* Writes the progress and, with a `result`, the end. Without a `result`, the row changes only if nobody has asked the
  * action to stop; an unchanged row sets r->stopped. */
-static relmq_code update_action(relmq__record *r, relmq__action_state state, const char *result, relmq_error *err)
+static relmq_code update_action(relmq__record *r, relmq__action_state state, const char *result, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	uint64_t changed = 0;
@@ -230,7 +231,7 @@ bool relmq__record_write(relmq__record *r)
  * look cut short. */
 void relmq__record_tick(relmq__record *r)
 {
-	relmq_error err;
+	relmq__error err;
 	if (r->id == 0 || relmq__now_ms() - r->written_ms < TICK_MS)
 		return;
 
@@ -246,8 +247,8 @@ void relmq__record_tick(relmq__record *r)
 
 void relmq__record_end(relmq__record *r, relmq__action_state state, const char *result)
 {
-	char text[2 * TEXT_BYTES];
-	relmq_error err;
+	char text[TEXT_BYTES + 1];
+	relmq__error err;
 
 	(void) relmq__record_write(r);
 	relmq__buf_free(&r->rows);
@@ -255,7 +256,7 @@ void relmq__record_end(relmq__record *r, relmq__action_state state, const char *
 		return;
 
 	bool lacks = r->failure.code != RELMQ_OK && !r->required;
-	(void) snprintf(text, sizeof(text), "%s%s%s%s", result, lacks && result[0] != '\0' ? "; " : "",
+	(void) relmq__fit_text(text, sizeof(text), "%s%s%s%s", result, lacks && result[0] != '\0' ? "; " : "",
 	    lacks ? "not all messages are in the record: " : "", lacks ? r->failure.text : "");
 	if (update_action(r, state, text, &err) == RELMQ_OK)
 		return;
@@ -303,7 +304,7 @@ static void read_action(relmq__seen_action *a, MYSQL_ROW row)
 /* An action may end after its row was read and before its lock is tested. So an action counts as cut short only after a
  * second reading of its row. */
 relmq_code relmq__actions_read(
-    relmq__db *db, uint64_t last_id, relmq__seen_action *out, size_t room, size_t *count, relmq_error *err)
+    relmq__db *db, uint64_t last_id, relmq__seen_action *out, size_t room, size_t *count, relmq__error *err)
 {
 	char sql[1024], is_free[RELMQ__LOCK_SQL_SIZE];
 	(void) snprintf(sql, sizeof(sql),
@@ -331,7 +332,7 @@ relmq_code relmq__actions_read(
 }
 
 /* Deletes every row with a lower id than the first action that is still within the retention. */
-relmq_code relmq__actions_purge(relmq__db *db, int64_t retention_ms, relmq_error *err)
+relmq_code relmq__actions_purge(relmq__db *db, int64_t retention_ms, relmq__error *err)
 {
 	int64_t kept = 0;
 	relmq_code code = check_table(db, err);

@@ -40,20 +40,20 @@ typedef struct relmq__seen_action {
 /** The `room` newest actions with an id up to `last_id`, newest first. For one action, check the id of the first.
  *  @retval RELMQ_ESCHEMA the table is missing, or the account may not read it */
 [[nodiscard]] relmq_code relmq__actions_read(
-    relmq__db *db, uint64_t last_id, relmq__seen_action *out, size_t room, size_t *count, relmq_error *err);
+    relmq__db *db, uint64_t last_id, relmq__seen_action *out, size_t room, size_t *count, relmq__error *err);
 /** Asks a running action of any process to stop. The action ends as FAILED within seconds. An action that is not
  *  running is left alone. */
-[[nodiscard]] relmq_code relmq__action_stop(relmq__db *db, uint64_t id, const char *who, relmq_error *err);
+[[nodiscard]] relmq_code relmq__action_stop(relmq__db *db, uint64_t id, const char *who, relmq__error *err);
 /** Ends the action as FAILED if it was cut short, and else leaves it alone. */
 [[nodiscard]] relmq_code relmq__action_give_up(
-    relmq__db *db, uint64_t id, const char *who, uint64_t *changed, relmq_error *err);
+    relmq__db *db, uint64_t id, const char *who, uint64_t *changed, relmq__error *err);
 /** Deletes some pages of the actions that ended more than `retention_ms` ago, with the rows of their messages. */
-[[nodiscard]] relmq_code relmq__actions_purge(relmq__db *db, int64_t retention_ms, relmq_error *err);
+[[nodiscard]] relmq_code relmq__actions_purge(relmq__db *db, int64_t retention_ms, relmq__error *err);
 
 /** Takes the named lock of an action's subject, such as a work queue. The lock ends with the session. `*mine` is false
  *  if another session has kept the lock for `wait_s`. */
 [[nodiscard]] relmq_code relmq__subject_lock(
-    relmq__db *db, const char *subject, int wait_s, bool *mine, relmq_error *err);
+    relmq__db *db, const char *subject, int wait_s, bool *mine, relmq__error *err);
 void relmq__subject_unlock(relmq__db *db, const char *subject);
 
 /* The record of one action while it is written. After the first failure no more messages are listed; progress and the
@@ -67,9 +67,9 @@ typedef struct relmq__record {
 	uint64_t done, total;
 	const char *kind; /* with RELMQ__ACT_UNKNOWN: the name of a kind that only a command has */
 	/* results */
-	uint64_t id;         /* 0: not begun */
-	bool repeated;       /* `id` is an earlier action with the same token */
-	relmq_error failure; /* the first failure to write the record; RELMQ_OK: none */
+	uint64_t id;          /* 0: not begun */
+	bool repeated;        /* `id` is an earlier action with the same token */
+	relmq__error failure; /* the first failure to write the record; RELMQ_OK: none */
 	/* private */
 	char lock[64]; /* the row's run_lock: after a restore or a failover, `id` may be another action's */
 	bool stopped;
@@ -86,7 +86,7 @@ typedef struct relmq__touched { /* a message that an action touches */
 
 /** Call before the next change. Fails if a required record has failed, or (RELMQ_ECLOSED) somebody has stopped the
  *  action. */
-[[nodiscard]] relmq_code relmq__record_check(const relmq__record *r, relmq_error *err);
+[[nodiscard]] relmq_code relmq__record_check(const relmq__record *r, relmq__error *err);
 
 /* relmq__record_begin(), _add() and _write() return false if a required record has failed. */
 

@@ -16,7 +16,7 @@
 
 #define FROM_TOUCHED " FROM message_action FORCE INDEX (subject) WHERE " RELMQ__SQL_IS_TOUCHED " AND subject = %s:bytes"
 
-relmq_code relmq__selection_last_touch(relmq__db *db, const char *subject, uint64_t *last_touch, relmq_error *err)
+relmq_code relmq__selection_last_touch(relmq__db *db, const char *subject, uint64_t *last_touch, relmq__error *err)
 {
 	int64_t id = 0;
 	bool has = false;
@@ -27,7 +27,7 @@ relmq_code relmq__selection_last_touch(relmq__db *db, const char *subject, uint6
 	return code;
 }
 
-static relmq_code read_touched(relmq__selection *f, relmq__db *db, const char *subject, relmq_error *err)
+static relmq_code read_touched(relmq__selection *f, relmq__db *db, const char *subject, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -47,7 +47,7 @@ static relmq_code read_touched(relmq__selection *f, relmq__db *db, const char *s
 }
 
 relmq_code relmq__selection_open(relmq__selection *f, relmq__db *db, const char *subject, relmq__preview *preview,
-    const char *text, relmq_error *err)
+    const char *text, relmq__error *err)
 {
 	*f = (relmq__selection){ .preview = preview };
 	if (preview != NULL) {
@@ -100,7 +100,7 @@ bool relmq__selection_offer(relmq__selection *f, relmq__chosen c, const char *ms
 	return true;
 }
 
-relmq_code relmq__selection_close(relmq__selection *f, relmq_error *err)
+relmq_code relmq__selection_close(relmq__selection *f, relmq__error *err)
 {
 	relmq__preview *p = f->preview;
 

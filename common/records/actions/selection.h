@@ -33,17 +33,17 @@ typedef struct relmq__selection {
 
 /** The id of the newest row of message_action that lists a message of `subject`; 0: none, or the table is missing. */
 [[nodiscard]] relmq_code relmq__selection_last_touch(
-    relmq__db *db, const char *subject, uint64_t *last_touch, relmq_error *err);
+    relmq__db *db, const char *subject, uint64_t *last_touch, relmq__error *err);
 
 /** Call before the search: with `preview` for a preview, or for a run with the preview's selection as `text`. Free `f`
  *  also after a failure. */
 [[nodiscard]] relmq_code relmq__selection_open(relmq__selection *f, relmq__db *db, const char *subject,
-    relmq__preview *preview, const char *text, relmq_error *err);
+    relmq__preview *preview, const char *text, relmq__error *err);
 /** Offers a message to the selection; preview and run must offer in the same order. `line` describes the message in a
  *  preview. True: the message is chosen. */
 bool relmq__selection_offer(relmq__selection *f, relmq__chosen c, const char *msg_id, const char *line);
 /** Ends the search. RELMQ_EINVAL: a preview has found nothing, or a run other messages than its preview. */
-[[nodiscard]] relmq_code relmq__selection_close(relmq__selection *f, relmq_error *err);
+[[nodiscard]] relmq_code relmq__selection_close(relmq__selection *f, relmq__error *err);
 void relmq__selection_free(relmq__selection *f);
 
 #endif

@@ -17,7 +17,7 @@ static const char *name_of(int broker)
 }
 
 /* `sql` gives 1 for "none", 0 for RabbitMQ, and NULL or no row if there is no choice. */
-static relmq_code ask(relmq__db *db, const char *sql, relmq__broker_row *out, relmq_error *err)
+static relmq_code ask(relmq__db *db, const char *sql, relmq__broker_row *out, relmq__error *err)
 {
 	int64_t is_none = -1;
 	relmq_code code = relmq__db_number(db, -1, &is_none, err, "%s", sql);
@@ -30,19 +30,19 @@ static relmq_code ask(relmq__db *db, const char *sql, relmq__broker_row *out, re
 	return RELMQ_OK;
 }
 
-relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_error *err)
+relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq__error *err)
 {
 	return ask(db,
 	    "SELECT COALESCE((SELECT broker = 'none' FROM relmq_broker WHERE id = 1), IF(" HAS_RUN ", 0, NULL))", out,
 	    err);
 }
 
-relmq_code relmq__broker_row_read_alone(relmq__db *db, relmq__broker_row *out, relmq_error *err)
+relmq_code relmq__broker_row_read_alone(relmq__db *db, relmq__broker_row *out, relmq__error *err)
 {
 	return ask(db, "SELECT broker = 'none' FROM relmq_broker WHERE id = 1", out, err);
 }
 
-relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err)
+relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq__error *err)
 {
 	relmq_code code = ask(db, RELMQ__BROKER_ROW_SHARED, out, err);
 	if (code != RELMQ_OK || out->chosen)
@@ -55,18 +55,18 @@ relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row 
 	return code == RELMQ_OK ? ask(db, RELMQ__BROKER_ROW_SHARED, out, err) : code;
 }
 
-relmq_code relmq__broker_row_refill(relmq__db *db, relmq_error *err)
+relmq_code relmq__broker_row_refill(relmq__db *db, relmq__error *err)
 {
 	return relmq__db_runf(
 	    db, NULL, err, "INSERT IGNORE INTO relmq_broker (id, broker, changed_at) VALUES (1, 'none', NOW(6))");
 }
 
-relmq_code relmq__broker_row_lock(relmq__db *db, relmq__broker_row *out, relmq_error *err)
+relmq_code relmq__broker_row_lock(relmq__db *db, relmq__broker_row *out, relmq__error *err)
 {
 	return ask(db, "SELECT broker = 'none' FROM relmq_broker WHERE id = 1 FOR UPDATE", out, err);
 }
 
-relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq_error *err)
+relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_broker (id, broker, changed_at) VALUES (1, %s:text, NOW(6)) ON DUPLICATE KEY UPDATE"
@@ -74,7 +74,7 @@ relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq_error *err)
 	    name_of(broker));
 }
 
-relmq_code relmq__broker_row_awaited(relmq__db *db, const char *vhost, char out[RELMQ__AWAITED_SIZE], relmq_error *err)
+relmq_code relmq__broker_row_awaited(relmq__db *db, const char *vhost, char out[RELMQ__AWAITED_SIZE], relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	char names[2 * RELMQ__AWAITED_SIZE] = "";
@@ -93,17 +93,17 @@ relmq_code relmq__broker_row_awaited(relmq__db *db, const char *vhost, char out[
 	return code;
 }
 
-relmq_code relmq__broker_row_differs(relmq_error *err)
+relmq_code relmq__broker_row_differs(relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "this database's messages go through RabbitMQ, but the configuration has \"broker\": \"none\": remove that"
 	    " key, or run `relmq setup` to leave RabbitMQ");
 }
 
-relmq_code relmq__broker_row_require_none(relmq__db *db, relmq_error *err)
+relmq_code relmq__broker_row_require_none(relmq__db *db, relmq__error *err)
 {
 	relmq__broker_row row;
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	relmq_code code = relmq__broker_row_offer(db, RELMQ__BROKER_NONE, &row, &why);
 	if (code == RELMQ_EDB && relmq__db_is_refusal((unsigned) why.native))
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,

@@ -18,17 +18,17 @@ typedef struct relmq__broker_row {
 } relmq__broker_row;
 
 /** Reads relmq_broker with one statement, which takes no lock. */
-[[nodiscard]] relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq__error *err);
 /** Asks relmq_broker alone, for an account without the right to outbox_lease. So it misses a relay before 0.4.0. */
-[[nodiscard]] relmq_code relmq__broker_row_read_alone(relmq__db *db, relmq__broker_row *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__broker_row_read_alone(relmq__db *db, relmq__broker_row *out, relmq__error *err);
 /** Writes `broker` if none is chosen yet, and reads the row under a shared lock. */
-[[nodiscard]] relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq__error *err);
 /** For tables that were emptied: writes "none" if the row is missing, even though a relay has run. */
-[[nodiscard]] relmq_code relmq__broker_row_refill(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__broker_row_refill(relmq__db *db, relmq__error *err);
 /** In a transaction: reads the row of relmq_broker, waits for the appends in flight, and keeps new appends waiting. */
-[[nodiscard]] relmq_code relmq__broker_row_lock(relmq__db *db, relmq__broker_row *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__broker_row_lock(relmq__db *db, relmq__broker_row *out, relmq__error *err);
 /** Writes relmq_broker. Waits for the appends in flight; inside a transaction, also keeps new appends waiting. */
-[[nodiscard]] relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq_error *err);
+[[nodiscard]] relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq__error *err);
 
 enum { RELMQ__AWAITED_SIZE = 256 };
 #define RELMQ__AWAITED_REMEDY \
@@ -38,13 +38,13 @@ enum { RELMQ__AWAITED_SIZE = 256 };
  *  `vhost`, or their bindings may be missing. Those queues would miss events without an error, because an event counts
  *  as sent when any queue has it. `out` is empty if no queue is awaited, or the outbox uses RabbitMQ. */
 [[nodiscard]] relmq_code relmq__broker_row_awaited(
-    relmq__db *db, const char *vhost, char out[RELMQ__AWAITED_SIZE], relmq_error *err);
+    relmq__db *db, const char *vhost, char out[RELMQ__AWAITED_SIZE], relmq__error *err);
 
 /** For a process with "broker": "none", before it writes messages: records "none" in relmq_broker unless a broker is
  *  chosen already.
  *  @retval RELMQ_ECONFIG the outbox uses RabbitMQ, or the table is unreadable; the text says what to do */
-[[nodiscard]] relmq_code relmq__broker_row_require_none(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__broker_row_require_none(relmq__db *db, relmq__error *err);
 /** Fails with RELMQ_ECONFIG: the configuration says "broker": "none", but the outbox uses RabbitMQ. */
-relmq_code relmq__broker_row_differs(relmq_error *err);
+relmq_code relmq__broker_row_differs(relmq__error *err);
 
 #endif

@@ -77,7 +77,7 @@ static void add_tables(relmq__buf *sql, relmq__home *const *homes, size_t count,
 }
 
 relmq_code relmq__homes_read(
-    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err)
+    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	if (count == 0)
 		return RELMQ_OK;
@@ -104,7 +104,7 @@ relmq_code relmq__homes_read(
 	return code;
 }
 
-relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err)
+relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	return relmq__homes_read(&h, 1, db, s, err);
 }
@@ -120,7 +120,7 @@ static const char *exchange_of(char out[RELMQ__QUEUE_NAME_SIZE], const char *que
 /* Creates the queue's exchange with this `suffix` and `value`, unless it exists. `*same`: the exchange holds `value`
  * now; if not, h->other gets the exchange's value, as far as the broker tells. */
 static relmq_code offer(
-    relmq__home *h, relmq__conn *c, const char *suffix, const char *value, bool *same, relmq_error *err)
+    relmq__home *h, relmq__conn *c, const char *suffix, const char *value, bool *same, relmq__error *err)
 {
 	char exchange[RELMQ__QUEUE_NAME_SIZE], text[RELMQ__QUEUE_NAME_SIZE + RELMQ__PLACE_SIZE], held[RELMQ__HELD_SIZE];
 	(void) snprintf(text, sizeof(text), "%.200s%s=%s", h->queue, of_name, value);
@@ -138,7 +138,7 @@ static relmq_code offer(
 /* Compares the value of the queue's exchange with `value`, and then with `second`, which may be empty. Creates nothing.
  * `*held` is the one that matches, "" if neither does, or NULL if the exchange is missing. */
 static relmq_code compare(relmq__home *h, relmq__conn *c, const char *suffix, const char *value, const char *second,
-    const char **held, relmq_error *err)
+    const char **held, relmq__error *err)
 {
 	char exchange[RELMQ__QUEUE_NAME_SIZE];
 	bool same = false;
@@ -161,7 +161,7 @@ static relmq_code compare(relmq__home *h, relmq__conn *c, const char *suffix, co
 	return code;
 }
 
-static relmq_code replace(relmq__home *h, relmq__conn *c, const char *suffix, const char *value, relmq_error *err)
+static relmq_code replace(relmq__home *h, relmq__conn *c, const char *suffix, const char *value, relmq__error *err)
 {
 	char exchange[RELMQ__QUEUE_NAME_SIZE];
 	bool same = false;
@@ -175,7 +175,7 @@ static relmq_code replace(relmq__home *h, relmq__conn *c, const char *suffix, co
 	return code == RELMQ_OK && !same ? err->code : code;
 }
 
-relmq_code relmq__home_forget(relmq__conn *c, const char *queue, relmq_error *err)
+relmq_code relmq__home_forget(relmq__conn *c, const char *queue, relmq__error *err)
 {
 	char exchange[RELMQ__QUEUE_NAME_SIZE];
 	relmq_code code = relmq__exchange_delete(c, exchange_of(exchange, queue, of_place), err);
@@ -186,7 +186,7 @@ relmq_code relmq__home_forget(relmq__conn *c, const char *queue, relmq_error *er
 
 /* If the broker holds this database's place, the database is the queue's home even if the recorded names differ: the
  * database was made anew at that place, or loaded from a backup. */
-relmq_code relmq__home_ask(relmq__home *h, relmq__conn *c, relmq_error *err)
+relmq_code relmq__home_ask(relmq__home *h, relmq__conn *c, relmq__error *err)
 {
 	const char *name = NULL, *place = NULL;
 	h->state = RELMQ__HOME_FREE;
@@ -241,7 +241,7 @@ static relmq__home_state watch_consumers(relmq__home *h, uint32_t consumers, boo
 }
 
 /* The consumers of a foreign queue are not counted: they may belong to the program that has declared the queue. */
-relmq_code relmq__home_look(relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq_error *err)
+relmq_code relmq__home_look(relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__error *err)
 {
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(s, h->queue);
 	relmq__queue_info info = { 0 };
@@ -265,7 +265,7 @@ relmq_code relmq__home_look(relmq__home *h, relmq__db *db, relmq__conn *c, const
 	return code;
 }
 
-bool relmq__home_refuses(const relmq__home *h, relmq_error *why)
+bool relmq__home_refuses(const relmq__home *h, relmq__error *why)
 {
 	if (h->state == RELMQ__HOME_MOVED)
 		(void) relmq__fail(why, RELMQ_ECONFIG, 0,
@@ -281,7 +281,7 @@ bool relmq__home_refuses(const relmq__home *h, relmq_error *why)
 	return true;
 }
 
-bool relmq__home_is_denied(const relmq__db *db, const relmq_error *err)
+bool relmq__home_is_denied(const relmq__db *db, const relmq__error *err)
 {
 	return err->code == RELMQ_EDB ? db->class == RELMQ__DB_PERMANENT
 	                              : err->native == AMQP_ACCESS_REFUSED || err->native == AMQP_RESOURCE_ERROR;
@@ -292,7 +292,7 @@ bool relmq__home_is_denied(const relmq__db *db, const relmq_error *err)
 /* Records the home's name in the queue's row, and then on the broker. In the other order, a failover in between would
  * leave the broker with a name that the database does not know. */
 static relmq_code record_name(
-    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__home_wish wish, relmq_error *err)
+    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__home_wish wish, relmq__error *err)
 {
 	bool same = false;
 	bool shared =
@@ -321,7 +321,7 @@ static relmq_code record_name(
 /* Records this database's place in the queue's row and on the broker. Processes on two nodes of a cluster may record
  * different places at once, so each reads the row again, and gives the broker the place that the row has then. */
 static relmq_code record_place(
-    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq_error *err)
+    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__error *err)
 {
 	char given[RELMQ__PLACE_SIZE] = "";
 	relmq_code code = relmq__queue_place_home(db, h->queue, h->here, err);
@@ -338,7 +338,7 @@ static relmq_code record_place(
 /* A second database on the queue (RELMQ__HOME_BESIDE) writes its place only to the broker, so that `relmq status` in
  * the home database can name the second one. */
 relmq_code relmq__home_record(
-    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__home_wish wish, relmq_error *err)
+    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__home_wish wish, relmq__error *err)
 {
 	relmq_code code = record_name(h, db, c, s, wish, err);
 	if (code != RELMQ_OK || h->name[0] == '\0')

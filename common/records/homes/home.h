@@ -45,30 +45,30 @@ typedef struct relmq__home {
 } relmq__home;
 
 /** Reads the database's facts with one statement, which takes no lock. RELMQ_EDB also for a missing column or right. */
-[[nodiscard]] relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err);
+[[nodiscard]] relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq__error *err);
 [[nodiscard]] relmq_code relmq__homes_read(
-    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err);
+    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq__error *err);
 /** After relmq__home_read(): sets `state`, though never to COPY, and `other`. With HERE, `other` is the place of a copy
  *  that has used the queue since this database did. A refusal closes the channel, which is then opened again. */
-[[nodiscard]] relmq_code relmq__home_ask(relmq__home *h, relmq__conn *c, relmq_error *err);
+[[nodiscard]] relmq_code relmq__home_ask(relmq__home *h, relmq__conn *c, relmq__error *err);
 /** Calls relmq__home_read() and _ask(), and changes neither server. Repeat while the state is MOVED, which becomes HERE
  *  or COPY within 15 s or the lifetime of a report. COPY can become HERE too. A failure keeps the state. */
 [[nodiscard]] relmq_code relmq__home_look(
-    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq_error *err);
+    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__error *err);
 /** True if this database must not take the queue's messages, for now or for good. Sets `why` to RELMQ_ECONFIG then. */
-bool relmq__home_refuses(const relmq__home *h, relmq_error *why);
+bool relmq__home_refuses(const relmq__home *h, relmq__error *why);
 
 typedef enum relmq__home_wish { RELMQ__HOME_KEEP, RELMQ__HOME_TAKE, RELMQ__HOME_SHARE } relmq__home_wish;
 
 /** Records the home in the queue's row, which must exist, and on the broker. With RELMQ__HOME_KEEP, first call
  *  relmq__home_look() and check relmq__home_refuses(). May be repeated. RELMQ_ECONFIG: another database was faster. */
 [[nodiscard]] relmq_code relmq__home_record(
-    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__home_wish wish, relmq_error *err);
+    relmq__home *h, relmq__db *db, relmq__conn *c, const relmq__settings *s, relmq__home_wish wish, relmq__error *err);
 /** Deletes the two exchanges that record the queue's home on the broker. */
-[[nodiscard]] relmq_code relmq__home_forget(relmq__conn *c, const char *queue, relmq_error *err);
+[[nodiscard]] relmq_code relmq__home_forget(relmq__conn *c, const char *queue, relmq__error *err);
 
 /** Whether `err` means that the account lacks a right, or the schema the columns for homes. The caller then goes on,
  *  and the queue is not guarded against other databases. */
-bool relmq__home_is_denied(const relmq__db *db, const relmq_error *err);
+bool relmq__home_is_denied(const relmq__db *db, const relmq__error *err);
 
 #endif

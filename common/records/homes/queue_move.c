@@ -17,7 +17,7 @@ typedef struct old_queue {
 } old_queue;
 
 static relmq_code find_users(
-    relmq__db *db, const relmq__queue_row *row, const char *outbox, bool *is_used, relmq_error *err)
+    relmq__db *db, const relmq__queue_row *row, const char *outbox, bool *is_used, relmq__error *err)
 {
 	relmq__other_relays relays;
 	relmq__reports reports = { 0 };
@@ -39,7 +39,7 @@ static relmq_code find_users(
 /* Without its work queue, the virtual host may be another broker's of the same name. */
 static void add_part(old_queue *q, const char *name, bool is_work)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__queue_info info = { 0 };
 	if (!q->is_counted)
 		return;
@@ -53,7 +53,7 @@ static void add_part(old_queue *q, const char *name, bool is_work)
 /* Counts in the order in which messages move by themselves, so that none is missed. */
 static void count(old_queue *q, const relmq__settings *s, const relmq__queue_row *row, unsigned partitions)
 {
-	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq__error ignored = {};
 	relmq__queue_row copy = *row;
 	relmq__rabbitmq_settings broker = s->rabbitmq;
 	char name[RELMQ__QUEUE_NAME_SIZE], queue[201], *rest = NULL;
@@ -79,7 +79,7 @@ static void count(old_queue *q, const relmq__settings *s, const relmq__queue_row
 }
 
 static relmq_code write_move(
-    relmq__db *db, const relmq__queue_row *row, const char *vhost, const old_queue *q, relmq_error *err)
+    relmq__db *db, const relmq__queue_row *row, const char *vhost, const old_queue *q, relmq__error *err)
 {
 	char evidence[200], old[100];
 	int64_t last_count = -1;
@@ -105,7 +105,7 @@ static relmq_code write_move(
 }
 
 static relmq_code count_parts(
-    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, old_queue *q, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, old_queue *q, relmq__error *err)
 {
 	int64_t partitions = 0;
 	relmq_code code = relmq__db_number(db, 0, &partitions, err,
@@ -117,7 +117,7 @@ static relmq_code count_parts(
 }
 
 relmq_code relmq__queue_count_left(
-    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, int64_t *messages, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, int64_t *messages, relmq__error *err)
 {
 	old_queue q = { 0 };
 	relmq_code code = count_parts(db, s, row, &q, err);
@@ -126,7 +126,7 @@ relmq_code relmq__queue_count_left(
 }
 
 relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const relmq__queue_row *row,
-    const char *outbox, relmq__queue_move *out, relmq_error *err)
+    const char *outbox, relmq__queue_move *out, relmq__error *err)
 {
 	old_queue q = { 0 };
 	bool is_used = false;

@@ -10,13 +10,13 @@
 #include "records/reports/report_read.h"
 
 /* A database of an earlier release lacks tables and columns until setup has migrated it. */
-static bool is_missing(relmq_code code, const relmq_error *err)
+static bool is_missing(relmq_code code, const relmq__error *err)
 {
 	return code == RELMQ_EDB && (err->native == ER_NO_SUCH_TABLE || err->native == ER_BAD_FIELD_ERROR);
 }
 
 /* Whether a release before 0.8.0 has made the database. One that has no schema yet is new. */
-static relmq_code read_is_old(relmq__db *db, bool *is_old, relmq_error *err)
+static relmq_code read_is_old(relmq__db *db, bool *is_old, relmq__error *err)
 {
 	int64_t answer = 0;
 	relmq_code code =
@@ -30,7 +30,7 @@ static relmq_code read_is_old(relmq__db *db, bool *is_old, relmq_error *err)
 
 /* Only consumers write prefetch and retention_at. So a queue with one of them, but without a confirmation, was consumed
  * by an earlier release, perhaps with this file. */
-static relmq_code read_is_confirmed(relmq__db *db, const char *queues, bool *is_confirmed, relmq_error *err)
+static relmq_code read_is_confirmed(relmq__db *db, const char *queues, bool *is_confirmed, relmq__error *err)
 {
 	int64_t answer = 0;
 	relmq_code code;
@@ -48,7 +48,7 @@ static relmq_code read_is_confirmed(relmq__db *db, const char *queues, bool *is_
 }
 
 relmq_code relmq__upgrade_check(
-    relmq__db *db, const relmq__settings *s, const char *queues, bool *must_record, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const char *queues, bool *must_record, relmq__error *err)
 {
 	bool is_confirmed = s->defaults != 0;
 	relmq_code code = read_is_old(db, must_record, err);
@@ -63,7 +63,7 @@ relmq_code relmq__upgrade_check(
 	    relmq__shipped("docs/guides/UPGRADING.md").path);
 }
 
-relmq_code relmq__upgrade_record(relmq__db *db, const char *queues, relmq_error *err)
+relmq_code relmq__upgrade_record(relmq__db *db, const char *queues, relmq__error *err)
 {
 	if (queues == NULL)
 		return relmq__db_runf(
@@ -85,7 +85,7 @@ static const char live_consumers[] =
 /* clang-format on */
 
 /* `sql` gives the name and the version of each live process of one kind. Releases before 0.6.0 report no version. */
-static relmq_code refuse_older(relmq__db *db, const char *kind, const char *sql, relmq_error *err)
+static relmq_code refuse_older(relmq__db *db, const char *kind, const char *sql, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err, "%s", sql);
@@ -105,7 +105,7 @@ static relmq_code refuse_older(relmq__db *db, const char *kind, const char *sql,
 
 /* With older defaults and without the right to INSERT, `relmq resend` of 0.7.0 made a sent row PENDING, and asked the
  * relay for a copy by the property copy_to. Today's relay would abandon such a row. */
-static relmq_code refuse_copy_requests(relmq__db *db, relmq_error *err)
+static relmq_code refuse_copy_requests(relmq__db *db, relmq__error *err)
 {
 	bool is_old = false, has_new_relay_run = false;
 	int64_t id = 0;
@@ -128,12 +128,12 @@ static relmq_code refuse_copy_requests(relmq__db *db, relmq_error *err)
 	    (long long) id);
 }
 
-relmq_code relmq__upgrade_check_consumer(relmq__db *db, relmq_error *err)
+relmq_code relmq__upgrade_check_consumer(relmq__db *db, relmq__error *err)
 {
 	return refuse_older(db, "consumer", live_consumers, err);
 }
 
-relmq_code relmq__upgrade_check_relay(relmq__db *db, relmq_error *err)
+relmq_code relmq__upgrade_check_relay(relmq__db *db, relmq__error *err)
 {
 	relmq_code code = refuse_older(db, "relay", live_relays, err);
 	if (code == RELMQ_OK)
@@ -141,7 +141,7 @@ relmq_code relmq__upgrade_check_relay(relmq__db *db, relmq_error *err)
 	return code == RELMQ_OK ? refuse_copy_requests(db, err) : code;
 }
 
-relmq_code relmq__upgrade_check_setup(relmq__db *db, const relmq__settings *s, relmq_error *err)
+relmq_code relmq__upgrade_check_setup(relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	relmq__buf queues = { 0 };
 	bool must_record = false;

@@ -15,7 +15,7 @@ static void copy_name(char to[RELMQ__VHOST_SIZE], const char *name)
 
 /* --- the record ------------------------------------------------------------------------------ */
 
-relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_error *err)
+relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq__error *err)
 {
 	enum { NAME, FORMER, PINNED, EPOCH, MOVED_US };
 	MYSQL_RES *rows = NULL;
@@ -38,7 +38,7 @@ relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_erro
 }
 
 /* Unless the record is pinned, a relay of 0.7.0 with older defaults may move the outbox by itself. */
-relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *vhost, relmq_error *err)
+relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *vhost, relmq__error *err)
 {
 	bool leaves = v->name[0] != '\0' && strcmp(v->name, vhost) != 0;
 	return relmq__db_runf(db, NULL, err,
@@ -50,7 +50,7 @@ relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *
 
 /* The epochs begin at the time in milliseconds, above all earlier ones. So no relay settles a row that it has read
  * under a lease from before. */
-relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *record, relmq_error *err)
+relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *record, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__buf_addf(&sql, "INSERT IGNORE INTO outbox_lease (shard, epoch%s) VALUES",
@@ -72,13 +72,13 @@ relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *
 	return code;
 }
 
-relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err)
+relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE outbox_lease SET vhost = NULLIF(%s:bytes, ''), former_vhost = NULL, vhost_pinned = NULL", vhost);
 }
 
-relmq_code relmq__vhost_forget_former(relmq__db *db, relmq_error *err)
+relmq_code relmq__vhost_forget_former(relmq__db *db, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE outbox_lease SET former_vhost = NULL WHERE former_vhost IS NOT NULL"
@@ -86,7 +86,7 @@ relmq_code relmq__vhost_forget_former(relmq__db *db, relmq_error *err)
 	    " AND NOT EXISTS (SELECT 1 FROM relmq_loss WHERE acknowledged_at IS NULL)");
 }
 
-relmq_code relmq__vhost_end_move(relmq__db *db, const char *former, uint64_t *ended, relmq_error *err)
+relmq_code relmq__vhost_end_move(relmq__db *db, const char *former, uint64_t *ended, relmq__error *err)
 {
 	uint64_t shards = 0;
 	relmq_code code = relmq__db_runf(
@@ -108,7 +108,7 @@ static void count_relay(relmq__other_relays *out, const char *own, const json_t 
 
 #define HOLDS_SHARD "EXISTS (SELECT 1 FROM outbox_lease l WHERE l.owner = r.owner AND l.expires_at > NOW(6))"
 
-relmq_code relmq__vhost_other_relays(relmq__db *db, const char *vhost, relmq__other_relays *out, relmq_error *err)
+relmq_code relmq__vhost_other_relays(relmq__db *db, const char *vhost, relmq__other_relays *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	*out = (relmq__other_relays){ 0 };
@@ -129,7 +129,7 @@ relmq_code relmq__vhost_other_relays(relmq__db *db, const char *vhost, relmq__ot
 /* --- a configuration ------------------------------------------------------------------------- */
 
 /* Without a record, the outbox's virtual host is that of the queues' rows, if they all have the same. */
-static relmq_code presume(relmq__db *db, relmq__vhost *v, relmq_error *err)
+static relmq_code presume(relmq__db *db, relmq__vhost *v, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code =
@@ -144,7 +144,7 @@ static relmq_code presume(relmq__db *db, relmq__vhost *v, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__vhost_compare(relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq_error *err)
+relmq_code relmq__vhost_compare(relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq__error *err)
 {
 	relmq__broker_row choice;
 	*out = (relmq__vhost){ .without_broker = s->broker == RELMQ__BROKER_NONE, .fits = true };
@@ -169,7 +169,7 @@ relmq_code relmq__vhost_compare(relmq__db *db, const relmq__settings *s, relmq__
 
 /* --- refusals -------------------------------------------------------------------------------- */
 
-relmq_code relmq__vhost_check_relay(const relmq__vhost *v, relmq_error *err)
+relmq_code relmq__vhost_check_relay(const relmq__vhost *v, relmq__error *err)
 {
 	if (v->fits)
 		return RELMQ_OK;
@@ -197,7 +197,7 @@ static bool has_queue_in(const relmq__queue_rows *rows, const char *vhost)
 /* A file of another virtual host is either a further consumer's, or a move that lacks --move-outbox. It is taken for
  * the former if its virtual host has recorded queues, or while the installation is new. */
 relmq_code relmq__vhost_check_sending(
-    relmq__db *db, const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err)
+    relmq__db *db, const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq__error *err)
 {
 	if (v->is_unclear)
 		return relmq__vhost_check_relay(v, err);
@@ -238,7 +238,7 @@ static bool answers(const relmq__settings *s, const relmq__consumer_queue *q)
 
 /* A file that empties its queues after a move passes. Its consumers hold each command that they cannot answer. */
 relmq_code relmq__vhost_check_answers(
-    const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err)
+    const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq__error *err)
 {
 	if (v->fits || v->is_unclear)
 		return RELMQ_OK;

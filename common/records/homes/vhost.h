@@ -40,32 +40,33 @@ typedef struct relmq__other_relays {
 
 /* --- vhost.c: reads take no lock --------------------------------------------------------------- */
 
-[[nodiscard]] relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq__error *err);
 /** One statement if the file's virtual host is the recorded one. */
 [[nodiscard]] relmq_code relmq__vhost_compare(
-    relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq_error *err);
+    relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq__error *err);
 [[nodiscard]] relmq_code relmq__vhost_other_relays(
-    relmq__db *db, const char *vhost, relmq__other_relays *out, relmq_error *err);
+    relmq__db *db, const char *vhost, relmq__other_relays *out, relmq__error *err);
 
 /** RELMQ_ECONFIG: a relay with this file must end. */
-[[nodiscard]] relmq_code relmq__vhost_check_relay(const relmq__vhost *v, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_check_relay(const relmq__vhost *v, relmq__error *err);
 /** RELMQ_ECONFIG: a relay with this file must end, and no other relay runs. */
 [[nodiscard]] relmq_code relmq__vhost_check_sending(
-    relmq__db *db, const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err);
+    relmq__db *db, const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq__error *err);
 /** RELMQ_ECONFIG: a handler of this file answers through the outbox, and the answer would not arrive. */
 [[nodiscard]] relmq_code relmq__vhost_check_answers(
-    const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err);
+    const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq__error *err);
 
 /** Records `vhost` with one statement, which changes nothing if the record is no longer the one in `v`. */
-[[nodiscard]] relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *vhost, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *vhost, relmq__error *err);
 /** Replaces the whole record by `vhost`, which may be "". */
-[[nodiscard]] relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq__error *err);
 /** Writes the rows of an emptied outbox_lease, without owners and with `record`. Rows that exist stay as they are. */
-[[nodiscard]] relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *record, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_refill_leases(
+    relmq__db *db, const relmq__vhost_record *record, relmq__error *err);
 /** Clears `former`, if no queue is recorded there and no loss is open. */
-[[nodiscard]] relmq_code relmq__vhost_forget_former(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_forget_former(relmq__db *db, relmq__error *err);
 /** Clears `former` if it has this name, whatever is left there. `ended` becomes 1 or 0. */
-[[nodiscard]] relmq_code relmq__vhost_end_move(relmq__db *db, const char *former, uint64_t *ended, relmq_error *err);
+[[nodiscard]] relmq_code relmq__vhost_end_move(relmq__db *db, const char *former, uint64_t *ended, relmq__error *err);
 
 /* --- queue_move.c ----------------------------------------------------------------------------- */
 
@@ -79,9 +80,9 @@ typedef enum relmq__queue_move {
 /** Gives a queue's row to the file's virtual host, and records the messages that are left in the old one as a loss.
  *  `outbox` is the outbox's virtual host. Opens a connection to the old one, with the file's account. */
 [[nodiscard]] relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const relmq__queue_row *row,
-    const char *outbox, relmq__queue_move *out, relmq_error *err);
+    const char *outbox, relmq__queue_move *out, relmq__error *err);
 /** Changes nothing: the messages that such a move would leave behind now; -1: they cannot be counted. */
 [[nodiscard]] relmq_code relmq__queue_count_left(
-    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, int64_t *messages, relmq_error *err);
+    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, int64_t *messages, relmq__error *err);
 
 #endif

@@ -36,7 +36,7 @@ static const char *server(const relmq__db *db)
 
 /* Sets *had_us as SELECT_UNCLEAN does, if the newest heartbeat is from another server. That says nothing in a cluster,
  * whose members have all commits. Rows that releases up to 0.4.0 have left name no server. */
-static relmq_code find_other_server(relmq__db *db, int64_t *had_us, relmq_error *err)
+static relmq_code find_other_server(relmq__db *db, int64_t *had_us, relmq__error *err)
 {
 	MYSQL_RES *cluster = NULL;
 	relmq_code code = relmq__db_number(db, 0, had_us, err,
@@ -57,7 +57,7 @@ static relmq_code find_other_server(relmq__db *db, int64_t *had_us, relmq_error 
 }
 
 static relmq_code record_loss(
-    relmq__heartbeat *h, relmq__db *db, int64_t had_us, const char *evidence, relmq_error *err)
+    relmq__heartbeat *h, relmq__db *db, int64_t had_us, const char *evidence, relmq__error *err)
 {
 	relmq_code code = relmq__loss_of_commits(db, had_us, evidence, err);
 	if (code == RELMQ_OK)
@@ -67,7 +67,7 @@ static relmq_code record_loss(
 
 /* Checks for a restore, purges old rows, and inserts this process's row. The row's id is new each time, so it collides
  * neither with an earlier INSERT whose outcome was unknown, nor with a dump that is being loaded. */
-static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, relmq_error *err)
+static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, relmq__error *err)
 {
 	int64_t had_us = 0;
 	const char *evidence = "it only may have: the programs last ran on another server, and did not stop cleanly";
@@ -103,7 +103,7 @@ static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us,
 
 /* Raises the count in this process's row. A missing count is a loss only if the next heartbeat misses it too: a node of
  * a cluster may still be applying the last commits. */
-static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, bool lacks_commit, relmq_error *err)
+static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, bool lacks_commit, relmq__error *err)
 {
 	uint64_t found = 0;
 	relmq_code code = RELMQ_OK;
@@ -141,9 +141,9 @@ static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, 
 }
 
 relmq_code relmq__heartbeat_write(
-    relmq__heartbeat *h, relmq__db *db, int64_t interval_ms, bool lacks_commit, relmq_error *err)
+    relmq__heartbeat *h, relmq__db *db, int64_t interval_ms, bool lacks_commit, relmq__error *err)
 {
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	if (interval_ms > 0 ? relmq__now_ms() < h->next_ms : h->beats == 0)
 		return RELMQ_OK;
 

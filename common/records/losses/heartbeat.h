@@ -27,6 +27,6 @@ typedef struct relmq__heartbeat { /* zero at first */
  *  misses something that it has committed since the last beat. Only an outage is a failure; without the table or the
  *  rights, nothing is noticed. */
 [[nodiscard]] relmq_code relmq__heartbeat_write(
-    relmq__heartbeat *h, relmq__db *db, int64_t interval_ms, bool lacks_commit, relmq_error *err);
+    relmq__heartbeat *h, relmq__db *db, int64_t interval_ms, bool lacks_commit, relmq__error *err);
 
 #endif

@@ -42,7 +42,7 @@ static void read_loss(relmq__loss *l, MYSQL_ROW row)
 		    row[MESSAGES], row[INTACT_AT], column(row, NOTICED_AT), row[EVIDENCE]);
 }
 
-relmq_code relmq__losses_read(relmq__db *db, relmq__losses *out, relmq_error *err)
+relmq_code relmq__losses_read(relmq__db *db, relmq__losses *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	*out = (relmq__losses){ 0 };
@@ -62,7 +62,7 @@ relmq_code relmq__losses_read(relmq__db *db, relmq__losses *out, relmq_error *er
 }
 
 relmq_code relmq__loss_acknowledge(
-    relmq__db *db, const relmq__loss *loss, const char *who, const char *why, relmq_error *err)
+    relmq__db *db, const relmq__loss *loss, const char *who, const char *why, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_loss SET acknowledged_at = NOW(6), who = %.*s:text, why = %.*s:text"
@@ -70,14 +70,15 @@ relmq_code relmq__loss_acknowledge(
 	    (int) strnlen(who, 255), who, (int) strnlen(why, 1024), why, (long long) loss->last_id, loss->queue);
 }
 
-relmq_code relmq__loss_given_up(relmq__db *db, const char *queue, bool of_database, int64_t *until_us, relmq_error *err)
+relmq_code relmq__loss_given_up(
+    relmq__db *db, const char *queue, bool of_database, int64_t *until_us, relmq__error *err)
 {
 	return relmq__db_number(db, 0, until_us, err,
 	    "SELECT %s FROM relmq_loss WHERE acknowledged_at IS NOT NULL AND (queue = %s:bytes OR queue = '' AND %d)",
 	    RELMQ__EPOCH_US("MAX(noticed_at)"), queue, of_database);
 }
 
-relmq_code relmq__loss_of_commits(relmq__db *db, int64_t had_us, const char *evidence, relmq_error *err)
+relmq_code relmq__loss_of_commits(relmq__db *db, int64_t had_us, const char *evidence, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_loss (intact_at, noticed_at, evidence)"
@@ -87,7 +88,7 @@ relmq_code relmq__loss_of_commits(relmq__db *db, int64_t had_us, const char *evi
 	    (long long) had_us, evidence, (long long) had_us);
 }
 
-relmq_code relmq__loss_of_restore(relmq__db *db, int64_t age_ms, const char *evidence, relmq_error *err)
+relmq_code relmq__loss_of_restore(relmq__db *db, int64_t age_ms, const char *evidence, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_loss (intact_at, noticed_at, evidence) SELECT IF(%lld > 0, NOW(6) - INTERVAL %lld SECOND,"
@@ -96,7 +97,7 @@ relmq_code relmq__loss_of_restore(relmq__db *db, int64_t age_ms, const char *evi
 }
 
 relmq_code relmq__loss_of_messages(
-    relmq__db *db, const char *queue, unsigned count, const char *evidence, relmq_error *err)
+    relmq__db *db, const char *queue, unsigned count, const char *evidence, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_loss (queue, intact_at, noticed_at, messages, evidence)"
@@ -104,7 +105,7 @@ relmq_code relmq__loss_of_messages(
 	    queue, count, evidence);
 }
 
-relmq_code relmq__loss_of_late_move(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__loss_of_late_move(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_loss (queue, intact_at, noticed_at, evidence)"
@@ -114,7 +115,7 @@ relmq_code relmq__loss_of_late_move(relmq__db *db, const char *queue, relmq_erro
 }
 
 relmq_code relmq__loss_of_count(
-    relmq__db *db, const char *queue, bool with_ladder, int64_t age_ms, const char *evidence, relmq_error *err)
+    relmq__db *db, const char *queue, bool with_ladder, int64_t age_ms, const char *evidence, relmq__error *err)
 {
 	uint64_t rows = 0;
 	relmq_code code = relmq__db_runf(db, &rows, err,
@@ -129,7 +130,7 @@ relmq_code relmq__loss_of_count(
 }
 
 relmq_code relmq__loss_of_queue(
-    relmq__db *db, const char *queue, bool with_ladder, int64_t age_ms, const char *evidence, relmq_error *err)
+    relmq__db *db, const char *queue, bool with_ladder, int64_t age_ms, const char *evidence, relmq__error *err)
 {
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
@@ -139,7 +140,7 @@ relmq_code relmq__loss_of_queue(
 
 /* Nothing was noticed, and the time says so to all who look for the last loss. */
 relmq_code relmq__loss_accept(
-    relmq__db *db, const char *setting, const char *risk, const char *who, const char *why, relmq_error *err)
+    relmq__db *db, const char *setting, const char *risk, const char *who, const char *why, relmq__error *err)
 {
 	relmq_code code = relmq__schema_require(db, "relmq_loss", "setting", err);
 	if (code != RELMQ_OK)
@@ -151,7 +152,7 @@ relmq_code relmq__loss_accept(
 }
 
 relmq_code relmq__loss_is_accepted(
-    relmq__db *db, const char *setting, bool *is_accepted, relmq__acknowledgement *out, relmq_error *err)
+    relmq__db *db, const char *setting, bool *is_accepted, relmq__acknowledgement *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__schema_has(db, "relmq_loss", "setting", is_accepted, err);

@@ -46,7 +46,7 @@ static bool parse_paths(relmq__source *key, const char *from)
 	return key->source == RELMQ__SOURCE_PAYLOAD;
 }
 
-relmq_code relmq__source_parse_key(relmq__source *key, const char *from, relmq_error *err)
+relmq_code relmq__source_parse_key(relmq__source *key, const char *from, relmq__error *err)
 {
 	from = from != NULL ? from : "";
 	if (parse_paths(key, from) || relmq__source_parse(key, from))

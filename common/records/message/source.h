@@ -3,6 +3,7 @@
 #ifndef RELMQ_RECORDS_MESSAGE_SOURCE_H
 #define RELMQ_RECORDS_MESSAGE_SOURCE_H
 
+#include "base/error.h"
 #include "mq/message.h"
 #include "json/path.h"
 
@@ -37,7 +38,7 @@ typedef struct relmq__source {
 /** False: `from` is not empty, and names neither a header nor a path. */
 bool relmq__source_parse(relmq__source *id, const char *from);
 /** Parses `key_from`; NULL and "" name no source. RELMQ_ECONFIG, after which `key` names none either. */
-[[nodiscard]] relmq_code relmq__source_parse_key(relmq__source *key, const char *from, relmq_error *err);
+[[nodiscard]] relmq_code relmq__source_parse_key(relmq__source *key, const char *from, relmq__error *err);
 
 /** The value, in the message's pool, and never cut. Empty: there is none, and `why` has a text such as "is missing".
  *  Takes time linear in the payload at most. */

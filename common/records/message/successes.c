@@ -10,7 +10,7 @@
 enum { FEW_ROWS = 100, MANY_ROWS = 10000 };
 
 static relmq_code read_among(relmq__db *db, const char *consumer, bool marks_duplicates, int rows, relmq__success *out,
-    size_t max, size_t *count, relmq_error *err)
+    size_t max, size_t *count, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_askf(db, &res, err,
@@ -37,7 +37,7 @@ static relmq_code read_among(relmq__db *db, const char *consumer, bool marks_dup
 
 /* Looks among a few of the newest rows, and then among many: the rows of open calls are among the newest too. */
 relmq_code relmq__successes_read(relmq__db *db, const char *consumer, bool marks_duplicates, relmq__success *out,
-    size_t max, size_t *count, relmq_error *err)
+    size_t max, size_t *count, relmq__error *err)
 {
 	relmq_code code = read_among(db, consumer, marks_duplicates, FEW_ROWS, out, max, count, err);
 	if (code == RELMQ_OK && *count < max)

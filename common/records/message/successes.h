@@ -24,6 +24,6 @@ typedef struct relmq__success {
 /** Fills at most `max` entries, newest first. `consumer` is the queue's name in the inbox. `marks_duplicates`: the
  *  inbox has the column duplicate_of. Takes no lock, and looks only among the newest 10,000 rows. */
 [[nodiscard]] relmq_code relmq__successes_read(relmq__db *db, const char *consumer, bool marks_duplicates,
-    relmq__success *out, size_t max, size_t *count, relmq_error *err);
+    relmq__success *out, size_t max, size_t *count, relmq__error *err);
 
 #endif

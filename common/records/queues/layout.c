@@ -39,7 +39,7 @@ static void read_row(relmq__layout *l, MYSQL_ROW row)
 	l->age_ms = relmq__field_number(row[AGE_MS]);
 }
 
-static relmq_code read_rows(relmq__db *db, MYSQL_RES *rows, relmq__layouts *out, relmq_error *err)
+static relmq_code read_rows(relmq__db *db, MYSQL_RES *rows, relmq__layouts *out, relmq__error *err)
 {
 	out->all = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*out->all));
 	if (out->all == NULL)
@@ -54,11 +54,11 @@ static relmq_code read_rows(relmq__db *db, MYSQL_RES *rows, relmq__layouts *out,
 	return RELMQ_OK;
 }
 
-relmq_code relmq__layouts_read(relmq__db *db, relmq__layouts *out, relmq_error *err)
+relmq_code relmq__layouts_read(relmq__db *db, relmq__layouts *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__layouts now = { 0 };
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 
 	relmq_code code = relmq__db_askf(db, &rows, &why, "%s", select_all);
 	out->unreadable = why.native == ER_NO_SUCH_TABLE || why.native == ER_TABLEACCESS_DENIED_ERROR;

@@ -33,7 +33,7 @@ typedef struct relmq__layouts {
 
 /** One statement, which takes no lock. Replaces what `out` holds, which is zero at first and stays as it is after a
  *  failure. */
-[[nodiscard]] relmq_code relmq__layouts_read(relmq__db *db, relmq__layouts *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__layouts_read(relmq__db *db, relmq__layouts *out, relmq__error *err);
 /** Borrowed, and never NULL: a queue that never had partitions has epoch 0, count 1 and no name. */
 const relmq__layout *relmq__layouts_find(const relmq__layouts *layouts, const char *queue);
 void relmq__layouts_free(relmq__layouts *layouts);

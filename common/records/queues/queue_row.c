@@ -61,7 +61,7 @@ static void read_row(relmq__queue_row *q, MYSQL_ROW row)
 	(void) snprintf(q->pause.why, sizeof(q->pause.why), "%s", column(row, WHY));
 }
 
-relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_error *err)
+relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	*out = (relmq__queue_rows){ 0 };
@@ -94,7 +94,7 @@ const char *relmq__queue_rows_sharer(const relmq__queue_rows *rows, const char *
 	return NULL;
 }
 
-relmq_code relmq__queue_row_check_name(const relmq__queue_row *row, const char *inbox, relmq_error *err)
+relmq_code relmq__queue_row_check_name(const relmq__queue_row *row, const char *inbox, relmq__error *err)
 {
 	if (row->inbox[0] == '\0' || strcmp(row->inbox, inbox) == 0)
 		return RELMQ_OK;

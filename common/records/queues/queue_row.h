@@ -40,14 +40,14 @@ typedef struct relmq__queue_rows {
 } relmq__queue_rows;
 
 /** Reads all rows with one statement, which takes no lock. After a failure there are none. */
-[[nodiscard]] relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq__error *err);
 /** The queue's row, borrowed; NULL: the queue has no row. */
 const relmq__queue_row *relmq__queue_rows_find(const relmq__queue_rows *rows, const char *queue);
 /** The name of a queue other than `queue` whose name in the inbox is `inbox`, borrowed; NULL: there is none. */
 const char *relmq__queue_rows_sharer(const relmq__queue_rows *rows, const char *queue, const char *inbox);
 /** A recorded name in the inbox never changes: the queue would forget its ids, and leave its waiting messages behind.
  *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the row has another name than `inbox` */
-[[nodiscard]] relmq_code relmq__queue_row_check_name(const relmq__queue_row *row, const char *inbox, relmq_error *err);
+[[nodiscard]] relmq_code relmq__queue_row_check_name(const relmq__queue_row *row, const char *inbox, relmq__error *err);
 void relmq__queue_rows_free(relmq__queue_rows *rows);
 
 #endif

@@ -20,7 +20,7 @@ enum { TEXT_BYTES = 255, CONFLICTS_MAX = 3 };
 #define NAME_IF_NONE(name) "inbox = COALESCE(NULLIF(inbox, ''), " name ")"
 
 __attribute__((format(printf, 4, 5))) static relmq_code run_short(
-    relmq__db *db, uint64_t *rows, relmq_error *err, const char *fmt, ...)
+    relmq__db *db, uint64_t *rows, relmq__error *err, const char *fmt, ...)
 {
 	relmq__buf sql = { 0 };
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, fmt);
@@ -31,7 +31,8 @@ __attribute__((format(printf, 4, 5))) static relmq_code run_short(
 
 /* Runs the UPDATE, which lacks its WHERE, for all queues at once. After a conflict it runs for each by itself, so that
  * one locked row does not keep the others from being written. Frees `sql`. */
-static relmq_code run_for_all(relmq__db *db, relmq__buf *sql, const char *const *queues, size_t count, relmq_error *err)
+static relmq_code run_for_all(
+    relmq__db *db, relmq__buf *sql, const char *const *queues, size_t count, relmq__error *err)
 {
 	int len = (int) sql->len;
 	size_t named = 0;
@@ -62,7 +63,7 @@ static relmq_code run_for_all(relmq__db *db, relmq__buf *sql, const char *const 
 
 /* --- the row's life --------------------------------------------------------------------------- */
 
-relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const char *queue, relmq_error *err)
+relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const char *queue, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_layout (changed_at, queue, vhost) VALUES (NOW(6), %s:bytes, NULLIF(%s:bytes, ''))"
@@ -70,7 +71,7 @@ relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const char *qu
 	    queue, vhost != NULL ? vhost : "");
 }
 
-relmq_code relmq__queue_row_add_named(relmq__db *db, const char *queue, const char *inbox, relmq_error *err)
+relmq_code relmq__queue_row_add_named(relmq__db *db, const char *queue, const char *inbox, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_layout (changed_at, queue, inbox) VALUES (NOW(6), %s:bytes, %s:bytes)"
@@ -78,48 +79,48 @@ relmq_code relmq__queue_row_add_named(relmq__db *db, const char *queue, const ch
 	    queue, inbox);
 }
 
-relmq_code relmq__queue_row_forget_tiers(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__queue_row_forget_tiers(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return run_short(db, NULL, err, UPDATE "tiers = NULL" OF_QUEUE, queue);
 }
 
-relmq_code relmq__queue_row_set_key_from(relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err)
+relmq_code relmq__queue_row_set_key_from(relmq__db *db, const relmq__consumer_queue *entry, relmq__error *err)
 {
 	return run_short(db, NULL, err, UPDATE "key_from = NULLIF(%s:bytes, '')" OF_QUEUE,
 	    entry->key_from != NULL ? entry->key_from : "", entry->queue);
 }
 
-relmq_code relmq__queue_row_set_vhost(relmq__db *db, const char *queue, const char *vhost, relmq_error *err)
+relmq_code relmq__queue_row_set_vhost(relmq__db *db, const char *queue, const char *vhost, relmq__error *err)
 {
 	return run_short(db, NULL, err, UPDATE "vhost = %s:bytes" OF_QUEUE, vhost, queue);
 }
 
-relmq_code relmq__queue_change_vhost(relmq__db *db, const char *queue, const char *vhost, relmq_error *err)
+relmq_code relmq__queue_change_vhost(relmq__db *db, const char *queue, const char *vhost, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    UPDATE "vhost = %s:bytes, refusing = NULL, " NO_COUNTS ", " NO_CLOCKS OF_QUEUE, vhost, queue);
 }
 
-relmq_code relmq__queue_rows_leave_broker(relmq__db *db, relmq_error *err)
+relmq_code relmq__queue_rows_leave_broker(relmq__db *db, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    UPDATE "vhost = NULL, " NO_COUNTS
 	           ", refusing = NULL, epoch = 0, partitions = 1, wanted = 1, highest = 0, drained = 0");
 }
 
-relmq_code relmq__queue_row_delete(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__queue_row_delete(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, "DELETE FROM relmq_layout" OF_QUEUE, queue);
 }
 
-relmq_code relmq__queue_lacks_bindings(relmq__db *db, const char *queue, bool lacks, relmq_error *err)
+relmq_code relmq__queue_lacks_bindings(relmq__db *db, const char *queue, bool lacks, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, UPDATE "lacks_bindings = %d" OF_QUEUE, lacks, queue);
 }
 
 /* --- the queue's home ------------------------------------------------------------------------- */
 
-relmq_code relmq__queue_name_home(relmq__db *db, const char *queue, const char *name, bool replaces, relmq_error *err)
+relmq_code relmq__queue_name_home(relmq__db *db, const char *queue, const char *name, bool replaces, relmq__error *err)
 {
 	if (name == NULL)
 		return run_short(db, NULL, err, UPDATE "home = NULL" OF_QUEUE " AND home_place IS NULL", queue);
@@ -127,18 +128,18 @@ relmq_code relmq__queue_name_home(relmq__db *db, const char *queue, const char *
 	    db, NULL, err, UPDATE "home = %s:bytes" OF_QUEUE " AND (home IS NULL OR %d)", name, queue, replaces);
 }
 
-relmq_code relmq__queue_place_home(relmq__db *db, const char *queue, const char *place, relmq_error *err)
+relmq_code relmq__queue_place_home(relmq__db *db, const char *queue, const char *place, relmq__error *err)
 {
 	return run_short(db, NULL, err, UPDATE "home_place = %s:bytes" OF_QUEUE, place, queue);
 }
 
-relmq_code relmq__queue_rows_forget_home(relmq__db *db, uint64_t *changed, relmq_error *err)
+relmq_code relmq__queue_rows_forget_home(relmq__db *db, uint64_t *changed, relmq__error *err)
 {
 	relmq_code code = relmq__db_runf(db, changed, err, UPDATE "home = NULL WHERE home IS NOT NULL");
 	return code == RELMQ_OK ? relmq__db_runf(db, NULL, err, UPDATE "vhost = NULL, " NO_COUNTS) : code;
 }
 
-relmq_code relmq__queue_leave_vhost(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__queue_leave_vhost(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return run_short(db, NULL, err, UPDATE "vhost = NULL, " NO_COUNTS OF_QUEUE, queue);
 }
@@ -151,7 +152,7 @@ static int cut(const char *text)
 }
 
 relmq_code relmq__queue_row_pause(
-    relmq__db *db, const char *queue, const char *who, const char *why, bool *changed, relmq_error *err)
+    relmq__db *db, const char *queue, const char *who, const char *why, bool *changed, relmq__error *err)
 {
 	uint64_t rows = 0;
 	relmq_code code = relmq__db_runf(db, &rows, err,
@@ -162,7 +163,7 @@ relmq_code relmq__queue_row_pause(
 	return code;
 }
 
-relmq_code relmq__queue_row_resume(relmq__db *db, const char *queue, bool *changed, relmq_error *err)
+relmq_code relmq__queue_row_resume(relmq__db *db, const char *queue, bool *changed, relmq__error *err)
 {
 	uint64_t rows = 0;
 	relmq_code code = relmq__db_runf(
@@ -173,7 +174,8 @@ relmq_code relmq__queue_row_resume(relmq__db *db, const char *queue, bool *chang
 
 /* --- what consumers share --------------------------------------------------------------------- */
 
-relmq_code relmq__queue_row_agree(relmq__db *db, const char *queue, const relmq__queue_change *change, relmq_error *err)
+relmq_code relmq__queue_row_agree(
+    relmq__db *db, const char *queue, const relmq__queue_change *change, relmq__error *err)
 {
 	relmq__buf set = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -199,7 +201,8 @@ relmq_code relmq__queue_row_agree(relmq__db *db, const char *queue, const relmq_
 
 #define REFUSALS "IF(refusals_since = failing_since, refusals, 0)"
 
-relmq_code relmq__queue_add_refusals(relmq__db *db, const char *queue, unsigned added, int64_t *total, relmq_error *err)
+relmq_code relmq__queue_add_refusals(
+    relmq__db *db, const char *queue, unsigned added, int64_t *total, relmq__error *err)
 {
 	relmq_code code = added == 0
 	    ? RELMQ_OK
@@ -211,7 +214,7 @@ relmq_code relmq__queue_add_refusals(relmq__db *db, const char *queue, unsigned 
 }
 
 relmq_code relmq__queue_move_next_call(
-    relmq__db *db, const char *queue, int64_t from_us, int64_t to_us, uint64_t *moved, relmq_error *err)
+    relmq__db *db, const char *queue, int64_t from_us, int64_t to_us, uint64_t *moved, relmq__error *err)
 {
 	return run_short(db, moved, err, UPDATE "next_call_us = %lld" OF_QUEUE " AND COALESCE(next_call_us, 0) = %lld",
 	    (long long) to_us, queue, (long long) from_us);
@@ -219,7 +222,7 @@ relmq_code relmq__queue_move_next_call(
 
 /* LEAST keeps forgotten_until out of the future after the database's clock has gone back. */
 relmq_code relmq__queues_set_retention(
-    relmq__db *db, const char *const *queues, size_t count, int64_t ms, int64_t forgotten_us, relmq_error *err)
+    relmq__db *db, const char *const *queues, size_t count, int64_t ms, int64_t forgotten_us, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__buf_addf(&sql,
@@ -230,7 +233,7 @@ relmq_code relmq__queues_set_retention(
 	return run_for_all(db, &sql, queues, count, err);
 }
 
-relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t until_us, relmq_error *err)
+relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t until_us, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    UPDATE "forgotten_until = GREATEST(COALESCE(forgotten_until, " RELMQ__EPOCH "),"
@@ -240,13 +243,13 @@ relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t unt
 
 /* Also moves retention_at, or the first message after an outage would look like the work of a consumer before 0.5.0,
  * which recorded no retention. If such a consumer has finished a message since, that time stays for retention.c. */
-relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return run_short(db, NULL, err,
 	    UPDATE "retention_at = IF(finished_at > retention_at, retention_at, NOW(6)), " FINISHED OF_QUEUE, queue);
 }
 
-relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime_ms, relmq_error *err)
+relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime_ms, relmq__error *err)
 {
 	return run_short(db, NULL, err,
 	    UPDATE "waiting_since = LEAST(COALESCE(waiting_since, NOW(6)), NOW(6)),"
@@ -254,7 +257,7 @@ relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime
 	    (long long) lifetime_ms * 1000, queue);
 }
 
-relmq_code relmq__queues_idle(relmq__db *db, const char **queues, size_t count, relmq_error *err)
+relmq_code relmq__queues_idle(relmq__db *db, const char **queues, size_t count, relmq__error *err)
 {
 	static const relmq__sought_rows running = { "relmq_layout", "queue", "waiting_since IS NOT NULL" };
 	relmq__buf sql = { 0 };
@@ -268,7 +271,7 @@ relmq_code relmq__queues_idle(relmq__db *db, const char **queues, size_t count, 
 /* --- the broker's counts ---------------------------------------------------------------------- */
 
 relmq_code relmq__queues_counted(
-    relmq__db *db, const char *const *queues, size_t count, int64_t ready, int64_t in_ladder, relmq_error *err)
+    relmq__db *db, const char *const *queues, size_t count, int64_t ready, int64_t in_ladder, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 
@@ -282,12 +285,12 @@ relmq_code relmq__queues_counted(
 	return run_for_all(db, &sql, queues, count, err);
 }
 
-relmq_code relmq__queue_clear_counts(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__queue_clear_counts(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, UPDATE NO_COUNTS OF_QUEUE, queue);
 }
 
-relmq_code relmq__queue_retiring(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__queue_retiring(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return relmq__db_runf(
 	    db, NULL, err, UPDATE "counted_at = NOW(6), ready = " RELMQ__SQL_RETIRING OF_QUEUE, queue);
@@ -298,7 +301,7 @@ relmq_code relmq__queue_retiring(relmq__db *db, const char *queue, relmq_error *
 /* A resize that is called off ends its epoch, because its markers and their answers say nothing about the messages that
  * follow. */
 relmq_code relmq__layout_begin_resize(
-    relmq__db *db, const char *queue, const relmq__layout *read, unsigned wanted, relmq_error *err)
+    relmq__db *db, const char *queue, const relmq__layout *read, unsigned wanted, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	if (read->queue[0] == '\0')
@@ -314,13 +317,13 @@ relmq_code relmq__layout_begin_resize(
 }
 
 relmq_code relmq__layout_add_drained(
-    relmq__db *db, const relmq__layout *read, relmq__partition_set drained, relmq_error *err)
+    relmq__db *db, const relmq__layout *read, relmq__partition_set drained, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, UPDATE "drained = drained | %llu" OF_EPOCH " AND wanted <> partitions",
 	    (unsigned long long) drained, read->queue, (long long) read->epoch);
 }
 
-relmq_code relmq__layout_end_resize(relmq__db *db, const relmq__layout *read, relmq_error *err)
+relmq_code relmq__layout_end_resize(relmq__db *db, const relmq__layout *read, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    UPDATE "partitions = wanted, epoch = epoch + 1, drained = 0, changed_at = NOW(6)" OF_EPOCH
@@ -328,13 +331,14 @@ relmq_code relmq__layout_end_resize(relmq__db *db, const relmq__layout *read, re
 	    read->queue, (long long) read->epoch, read->wanted);
 }
 
-relmq_code relmq__layout_trim(relmq__db *db, const relmq__layout *read, unsigned highest, relmq_error *err)
+relmq_code relmq__layout_trim(relmq__db *db, const relmq__layout *read, unsigned highest, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, UPDATE "highest = %u" OF_EPOCH " AND wanted = partitions", highest,
 	    read->queue, (long long) read->epoch);
 }
 
-relmq_code relmq__layout_set_refusing(relmq__db *db, const char *queue, relmq__partition_set refusing, relmq_error *err)
+relmq_code relmq__layout_set_refusing(
+    relmq__db *db, const char *queue, relmq__partition_set refusing, relmq__error *err)
 {
 	return run_short(db, NULL, err, UPDATE "refusing = %llu" OF_QUEUE, (unsigned long long) refusing, queue);
 }

@@ -36,7 +36,7 @@
 #define OLDEST_OF_UNNAMED_US OLDEST_US("COALESCE(" NAME_IN_FAILURES ", %s:bytes)")
 
 static relmq_code read_recorded(
-    relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq__error *err)
 {
 	enum { RECORDED, MS, OTHERS_MS, OWN_MS, FORGOTTEN_US, COLUMNS };
 	int64_t n[COLUMNS] = { 0 }, configured_ms = s->consumer.inbox_retention_ms;
@@ -61,7 +61,7 @@ static relmq_code read_recorded(
 
 /* A retired queue's forgotten_until has gone with its row, so the time of the retirement stands in for it. */
 relmq_code relmq__retention_read(
-    relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq__error *err)
 {
 	int64_t retired_us = 0;
 	relmq_code code = read_recorded(db, s, queue, out, err);
@@ -75,7 +75,7 @@ relmq_code relmq__retention_read(
 
 /* With an empty inbox, any id up to now may have been purged, unless the queue has never finished a message. */
 relmq_code relmq__retention_prove(
-    relmq__db *db, const char *queue, const char *inbox, relmq__retention *r, relmq_error *err)
+    relmq__db *db, const char *queue, const char *inbox, relmq__retention *r, relmq__error *err)
 {
 	int64_t proven_us = 0;
 	if (r->recorded)
@@ -92,7 +92,7 @@ relmq_code relmq__retention_prove(
 
 /* A failure has the name, and shows that a consumer has worked. Without a failure or an id, nothing shows that the
  * queue's consumers use this database at all. */
-relmq_code relmq__retention_prove_unnamed(relmq__db *db, const char *queue, int64_t *forgotten_us, relmq_error *err)
+relmq_code relmq__retention_prove_unnamed(relmq__db *db, const char *queue, int64_t *forgotten_us, relmq__error *err)
 {
 	return relmq__db_number(db, 0, forgotten_us, err,
 	    "SELECT COALESCE(" OLDEST_OF_UNNAMED_US ", IF(" NAME_IN_FAILURES " IS NULL, 0, " NOW_US "))", queue, queue,
@@ -101,7 +101,7 @@ relmq_code relmq__retention_prove_unnamed(relmq__db *db, const char *queue, int6
 
 /* Reads before it writes, so that forgotten_until covers what the previous retention may have purged up to now. */
 relmq_code relmq__retention_record(relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox,
-    relmq__retention *out, relmq_error *err)
+    relmq__retention *out, relmq__error *err)
 {
 	relmq_code code = read_recorded(db, s, queue, out, err);
 	if (code == RELMQ_OK)
@@ -113,7 +113,7 @@ relmq_code relmq__retention_record(relmq__db *db, const relmq__settings *s, cons
 }
 
 relmq_code relmq__retentions_renew(
-    relmq__db *db, const relmq__settings *s, const char **queues, size_t count, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const char **queues, size_t count, relmq__error *err)
 {
 	relmq__buf differs = { 0 };
 	int64_t ms = s->consumer.inbox_retention_ms;
@@ -136,7 +136,7 @@ relmq_code relmq__retentions_renew(
 /* The ids stay under the former name, where the queue no longer finds them. Later, nobody can tell whose they were:
  * another queue may have that name too, and `relmq purge ids` may delete them. */
 /* All that was written until the newest id under the name `former` counts as forgotten by the queue. */
-static relmq_code forget_ids_of(relmq__db *db, const char *queue, const char *former, relmq_error *err)
+static relmq_code forget_ids_of(relmq__db *db, const char *queue, const char *former, relmq__error *err)
 {
 	int64_t newest_us = 0;
 
@@ -151,7 +151,7 @@ static relmq_code forget_ids_of(relmq__db *db, const char *queue, const char *fo
 
 /* The inbox may have purged all ids of an idle queue, so what that queue had forgotten counts too. */
 relmq_code relmq__retention_hand_over(
-    relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox, const char *heir, relmq_error *err)
+    relmq__db *db, const relmq__settings *s, const char *queue, const char *inbox, const char *heir, relmq__error *err)
 {
 	relmq__retention kept;
 

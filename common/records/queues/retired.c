@@ -6,7 +6,7 @@
 
 #include "db/times.h"
 
-static relmq_code optional(relmq_code code, const relmq_error *err)
+static relmq_code optional(relmq_code code, const relmq__error *err)
 {
 	bool is_lacking =
 	    code == RELMQ_EDB && (err->native == ER_NO_SUCH_TABLE || err->native == ER_TABLEACCESS_DENIED_ERROR);
@@ -14,7 +14,7 @@ static relmq_code optional(relmq_code code, const relmq_error *err)
 }
 
 relmq_code relmq__retired_add(
-    relmq__db *db, const char *queue, const char *inbox, const char *renamed_to, relmq_error *err)
+    relmq__db *db, const char *queue, const char *inbox, const char *renamed_to, relmq__error *err)
 {
 	const char *to = renamed_to != NULL ? renamed_to : "";
 	relmq_code code = relmq__db_runf(
@@ -27,7 +27,7 @@ relmq_code relmq__retired_add(
 	return optional(code, err);
 }
 
-relmq_code relmq__retired_read(relmq__db *db, const char *queue, relmq__former_queues *out, relmq_error *err)
+relmq_code relmq__retired_read(relmq__db *db, const char *queue, relmq__former_queues *out, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
@@ -50,7 +50,7 @@ relmq_code relmq__retired_read(relmq__db *db, const char *queue, relmq__former_q
 	return optional(code, err);
 }
 
-relmq_code relmq__retired_before_return(relmq__db *db, const char *queue, int64_t *retired_us, relmq_error *err)
+relmq_code relmq__retired_before_return(relmq__db *db, const char *queue, int64_t *retired_us, relmq__error *err)
 {
 	relmq_code code = relmq__db_number(db, 0, retired_us, err,
 	    "SELECT %s FROM relmq_retired r JOIN relmq_layout l USING (queue)"
@@ -59,7 +59,7 @@ relmq_code relmq__retired_before_return(relmq__db *db, const char *queue, int64_
 	return optional(code, err);
 }
 
-relmq_code relmq__retired_has_inbox(relmq__db *db, const char *inbox, bool *has, relmq_error *err)
+relmq_code relmq__retired_has_inbox(relmq__db *db, const char *inbox, bool *has, relmq__error *err)
 {
 	int64_t count = 0;
 	relmq_code code = relmq__db_number(db, 0, &count, err,

@@ -21,15 +21,15 @@ typedef struct relmq__former_queues { /* the newest ones */
 
 /** Records that the queue is retired now. `renamed_to` may be NULL, and also takes over the queue's former queues. */
 [[nodiscard]] relmq_code relmq__retired_add(
-    relmq__db *db, const char *queue, const char *inbox, const char *renamed_to, relmq_error *err);
+    relmq__db *db, const char *queue, const char *inbox, const char *renamed_to, relmq__error *err);
 /** Reads the queues that were renamed to `queue`. */
 [[nodiscard]] relmq_code relmq__retired_read(
-    relmq__db *db, const char *queue, relmq__former_queues *out, relmq_error *err);
+    relmq__db *db, const char *queue, relmq__former_queues *out, relmq__error *err);
 /** When a queue that is set up again was retired, since 1970; with the queue "", the latest such time. 0: never, or the
  *  queue was only renamed, and has its name in the inbox again. */
 [[nodiscard]] relmq_code relmq__retired_before_return(
-    relmq__db *db, const char *queue, int64_t *retired_us, relmq_error *err);
+    relmq__db *db, const char *queue, int64_t *retired_us, relmq__error *err);
 /** Whether this name in the inbox has ended with a queue that was neither renamed nor set up again. */
-[[nodiscard]] relmq_code relmq__retired_has_inbox(relmq__db *db, const char *inbox, bool *has, relmq_error *err);
+[[nodiscard]] relmq_code relmq__retired_has_inbox(relmq__db *db, const char *inbox, bool *has, relmq__error *err);
 
 #endif

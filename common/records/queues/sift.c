@@ -46,7 +46,7 @@ static void read_page(MYSQL_RES *page, const char **open, const char **names, si
 }
 
 static relmq_code sift_some(
-    relmq__db *db, const relmq__sought_rows *rows, const char **names, size_t count, relmq_error *err)
+    relmq__db *db, const relmq__sought_rows *rows, const char **names, size_t count, relmq__error *err)
 {
 	const char *open[NAMES_MAX];
 	relmq__buf sql = { 0 };
@@ -73,7 +73,7 @@ static relmq_code sift_some(
 }
 
 relmq_code relmq__sift(
-    relmq__db *db, const relmq__sought_rows *rows, const char **names, size_t count, relmq_error *err)
+    relmq__db *db, const relmq__sought_rows *rows, const char **names, size_t count, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t at = 0; at < count && code == RELMQ_OK; at += NAMES_MAX)

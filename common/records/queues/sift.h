@@ -17,7 +17,7 @@ extern const relmq__sought_rows relmq__any_deferred_row;
 /** Sets names that have no such row to NULL. The read is bounded, so after a few names with hundreds of rows, the
  *  remaining names stay unchecked. Names also stay after a failure. Usually one statement for 199 names. */
 [[nodiscard]] relmq_code relmq__sift(
-    relmq__db *db, const relmq__sought_rows *rows, const char **names, size_t count, relmq_error *err);
+    relmq__db *db, const relmq__sought_rows *rows, const char **names, size_t count, relmq__error *err);
 /** Appends " IN (...)". False: all names are NULL, and nothing was appended. */
 bool relmq__sql_in_names(relmq__buf *sql, const char *const *names, size_t count);
 

@@ -16,7 +16,7 @@ enum { CHECK_MS = 10000, LOCK_WAIT_S = 1 };
 static bool refuses_all(const relmq__mysql_settings *s)
 {
 	relmq__db db;
-	relmq_error err;
+	relmq__error err;
 
 	relmq_code code = relmq__db_open_any(&db, s, LOCK_WAIT_S, false, &err);
 	relmq__db_close(&db);

@@ -79,7 +79,7 @@ static bool add_row(relmq__reports *all, MYSQL_ROW row)
 	return true;
 }
 
-const char *relmq__reports_remedy(const relmq_error *err)
+const char *relmq__reports_remedy(const relmq__error *err)
 {
 	if (err->native == ER_NO_SUCH_TABLE)
 		return "run `relmq migrate`";
@@ -88,7 +88,7 @@ const char *relmq__reports_remedy(const relmq_error *err)
 	return NULL;
 }
 
-relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq_error *err)
+relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq__error *err)
 {
 	MYSQL_RES *rows;
 	*out = (relmq__reports){ 0 };

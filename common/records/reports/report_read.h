@@ -37,12 +37,12 @@ typedef struct relmq__reports { /* both lists are sorted by queue */
 
 /** One statement, which takes no row lock. `out` is empty after a failure.
  *  @retval RELMQ_ESCHEMA the tables are missing, or the account may not read them; the text says what to do */
-[[nodiscard]] relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq__error *err);
 /** The queue's summed report, borrowed; NULL: no consumer has reported the queue. */
 const relmq__queue_report *relmq__reports_find(const relmq__reports *reports, const char *queue);
 void relmq__reports_free(relmq__reports *reports);
 
 /** What an operator can do if `err` means a missing table or right; else NULL. */
-const char *relmq__reports_remedy(const relmq_error *err);
+const char *relmq__reports_remedy(const relmq__error *err);
 
 #endif

@@ -60,7 +60,7 @@ static void add_value(relmq__buf *sql, const char *json, const relmq__report *r,
 	relmq__sql_addf(sql, "), %s:text)", json);
 }
 
-static relmq_code read_rows(relmq__db *db, const relmq__report_rows *rows, relmq_error *err)
+static relmq_code read_rows(relmq__db *db, const relmq__report_rows *rows, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq__report_row *end = rows->all + rows->count;
@@ -86,7 +86,7 @@ static relmq_code read_rows(relmq__db *db, const relmq__report_rows *rows, relmq
 
 /* A row is missing before the first report, and after another consumer has summed it. It is inserted without counts, so
  * that an INSERT with an unknown outcome loses none. */
-static relmq_code insert_missing(relmq__db *db, const relmq__report_rows *rows, relmq_error *err)
+static relmq_code insert_missing(relmq__db *db, const relmq__report_rows *rows, relmq__error *err)
 {
 	static const char head[] = "INSERT INTO relmq_consumer (id, queue, report, reported_at, expires_at) VALUES ";
 	relmq__buf sql = { 0 };
@@ -137,7 +137,7 @@ typedef struct update { /* one statement, for the due rows from `first` to befor
 } update;
 
 static relmq_code run_update(
-    relmq__db *db, const relmq__report_rows *rows, update *u, int64_t lifetime_ms, relmq_error *err)
+    relmq__db *db, const relmq__report_rows *rows, update *u, int64_t lifetime_ms, relmq__error *err)
 {
 	relmq__buf sql = { 0 }, names = { 0 };
 	size_t room = (size_t) relmq__min(UPDATE_BYTES, (int64_t) relmq__multi_query_room(db) / 2);
@@ -164,7 +164,7 @@ static relmq_code run_update(
 /* After an UPDATE that has missed rows, which another consumer has just summed. True: `exists` tells which. */
 static bool find_missed(relmq__db *db, const relmq__report_rows *rows, const update *u)
 {
-	relmq_error ignored; /* a lost session fails the next statement too */
+	relmq__error ignored; /* a lost session fails the next statement too */
 	uint64_t existing = 0;
 	if (read_rows(db, rows, &ignored) != RELMQ_OK)
 		return false;
@@ -175,7 +175,7 @@ static bool find_missed(relmq__db *db, const relmq__report_rows *rows, const upd
 
 /* In doubt a row counts as written: that can lose the counts of one report, but counts nothing twice. */
 static relmq_code update_rows(
-    relmq__db *db, const relmq__report_rows *rows, int64_t lifetime_ms, bool *missed, relmq_error *err)
+    relmq__db *db, const relmq__report_rows *rows, int64_t lifetime_ms, bool *missed, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	*missed = false;
@@ -197,7 +197,7 @@ static relmq_code update_rows(
 	return code;
 }
 
-relmq_code relmq__reports_write(relmq__db *db, const relmq__report_rows *rows, int64_t lifetime_ms, relmq_error *err)
+relmq_code relmq__reports_write(relmq__db *db, const relmq__report_rows *rows, int64_t lifetime_ms, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	bool missed = true;
@@ -214,7 +214,7 @@ relmq_code relmq__reports_write(relmq__db *db, const relmq__report_rows *rows, i
 /* --- the sums ------------------------------------------------------------------------------- */
 
 /* Locks the queue's row in relmq_consumer_sum, and creates that row if it is missing. */
-static relmq_code lock_sum(relmq__db *db, MYSQL_ROW row, relmq_error *err)
+static relmq_code lock_sum(relmq__db *db, MYSQL_ROW row, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "INSERT INTO relmq_consumer_sum (queue, report, reported_at) VALUES (%s:bytes, '{}', %s:text)"
@@ -222,7 +222,7 @@ static relmq_code lock_sum(relmq__db *db, MYSQL_ROW row, relmq_error *err)
 	    row[QUEUE], row[REPORTED_AT], row[REPORTED_AT]);
 }
 
-static relmq_code read_sum(relmq__db *db, const char *queue, relmq__report *sum, relmq_error *err)
+static relmq_code read_sum(relmq__db *db, const char *queue, relmq__report *sum, relmq__error *err)
 {
 	MYSQL_RES *rows;
 	relmq_code code =
@@ -236,7 +236,7 @@ static relmq_code read_sum(relmq__db *db, const char *queue, relmq__report *sum,
 	return ok ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-static relmq_code add_to_sum(relmq__db *db, MYSQL_ROW row, relmq_error *err)
+static relmq_code add_to_sum(relmq__db *db, MYSQL_ROW row, relmq__error *err)
 {
 	relmq__report sum, report;
 	relmq_code code =
@@ -254,7 +254,7 @@ static relmq_code add_to_sum(relmq__db *db, MYSQL_ROW row, relmq_error *err)
 	return code;
 }
 
-static relmq_code move_row(relmq__db *db, MYSQL_ROW row, relmq_error *err)
+static relmq_code move_row(relmq__db *db, MYSQL_ROW row, relmq__error *err)
 {
 	relmq_code code = add_to_sum(db, row, err);
 	if (code != RELMQ_OK)
@@ -265,7 +265,7 @@ static relmq_code move_row(relmq__db *db, MYSQL_ROW row, relmq_error *err)
 }
 
 /* `select` is ordered by queue, so that two processes lock the sums in the same order. */
-static relmq_code move_rows(relmq__db *db, const char *select, relmq_error *err)
+static relmq_code move_rows(relmq__db *db, const char *select, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_begin(db, err);
@@ -281,7 +281,7 @@ static relmq_code move_rows(relmq__db *db, const char *select, relmq_error *err)
 #define SELECT_ROWS  "SELECT id, queue, report, reported_at FROM relmq_consumer WHERE "
 #define LONG_EXPIRED "expires_at < NOW(6) - INTERVAL 10 MINUTE"
 
-relmq_code relmq__report_retire(relmq__db *db, const char *id, relmq_error *err)
+relmq_code relmq__report_retire(relmq__db *db, const char *id, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__sql_addf(&sql, SELECT_ROWS "id = %s:bytes ORDER BY queue FOR UPDATE", id);
@@ -295,7 +295,7 @@ relmq_code relmq__report_retire(relmq__db *db, const char *id, relmq_error *err)
 	" AND queue NOT IN (SELECT queue FROM relmq_consumer)"
 
 /* Usually nothing is due, and the first statement finds that out without a lock. */
-relmq_code relmq__report_purge(relmq__db *db, relmq_error *err)
+relmq_code relmq__report_purge(relmq__db *db, relmq__error *err)
 {
 	int64_t due = 0;
 	relmq_code code = relmq__db_number(
@@ -306,7 +306,7 @@ relmq_code relmq__report_purge(relmq__db *db, relmq_error *err)
 	return code == RELMQ_OK ? relmq__db_runf(db, NULL, err, "DELETE " UNUSED_SUMS) : code;
 }
 
-relmq_code relmq__reports_delete(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__reports_delete(relmq__db *db, const char *queue, relmq__error *err)
 {
 	relmq_code code = relmq__db_runf(db, NULL, err, "DELETE FROM relmq_consumer WHERE queue = %s:bytes", queue);
 	if (code != RELMQ_OK)

@@ -31,13 +31,13 @@ typedef struct relmq__report_rows {
 /** Writes the rows that are due, usually by one SELECT and one UPDATE. Of an unchanged report, only the times are
  *  written. Opens no transaction, so a frozen process holds no lock. */
 [[nodiscard]] relmq_code relmq__reports_write(
-    relmq__db *db, const relmq__report_rows *rows, int64_t lifetime_ms, relmq_error *err);
+    relmq__db *db, const relmq__report_rows *rows, int64_t lifetime_ms, relmq__error *err);
 /** Moves the rows of this process from relmq_consumer to relmq_consumer_sum. */
-[[nodiscard]] relmq_code relmq__report_retire(relmq__db *db, const char *id, relmq_error *err);
+[[nodiscard]] relmq_code relmq__report_retire(relmq__db *db, const char *id, relmq__error *err);
 /** Moves up to 200 rows that expired ten minutes ago to the sums, and deletes the sums of queues that have had no
  *  consumer for 90 days. */
-[[nodiscard]] relmq_code relmq__report_purge(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__report_purge(relmq__db *db, relmq__error *err);
 /** Deletes the reports and the sum of a queue that is removed. */
-[[nodiscard]] relmq_code relmq__reports_delete(relmq__db *db, const char *queue, relmq_error *err);
+[[nodiscard]] relmq_code relmq__reports_delete(relmq__db *db, const char *queue, relmq__error *err);
 
 #endif

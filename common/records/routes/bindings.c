@@ -126,7 +126,7 @@ static bool lacks(const relmq__process_report *p, const relmq__settings *s, cons
 }
 
 /* Reads the reports only if a binding has no row. If the account may not read them, a postponed binding stays so. */
-static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__bindings *all, relmq_error *err)
+static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__bindings *all, relmq__error *err)
 {
 	relmq__reports r = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -149,7 +149,7 @@ static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__b
 	return code == RELMQ_ESCHEMA ? RELMQ_OK : code;
 }
 
-relmq_code relmq__bindings_read(relmq__db *db, const relmq__settings *s, relmq__bindings *out, relmq_error *err)
+relmq_code relmq__bindings_read(relmq__db *db, const relmq__settings *s, relmq__bindings *out, relmq__error *err)
 {
 	static const char sql[] =
 	    "SELECT queue, exchange, routing_key, NULL, NULL FROM relmq_binding"
@@ -182,13 +182,13 @@ void relmq__bindings_free(relmq__bindings *bindings)
 }
 
 static relmq_code run_on_row(
-    relmq__db *db, const char *before, const relmq__queue_binding *b, const char *after, relmq_error *err)
+    relmq__db *db, const char *before, const relmq__queue_binding *b, const char *after, relmq__error *err)
 {
 	return relmq__db_runf(
 	    db, NULL, err, "%s (%s:bytes, %s:bytes, %s:bytes%s", before, b->queue, b->exchange, b->routing_key, after);
 }
 
-relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, relmq_error *err)
+relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, relmq__error *err)
 {
 	relmq_code code = run_on_row(db, "INSERT INTO relmq_binding (queue, exchange, routing_key) VALUES", b,
 	    ") ON DUPLICATE KEY UPDATE queue = queue", err);
@@ -197,7 +197,7 @@ relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, r
 	return run_on_row(db, "UPDATE relmq_binding_guard SET postponed = 0" OF_BINDING, b, ")", err);
 }
 
-relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guards, relmq_error *err)
+relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guards, relmq__error *err)
 {
 	relmq_code code;
 	if (guards)
@@ -213,13 +213,13 @@ relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guard
 	return code == RELMQ_OK && b->holder[0] == '\0' ? relmq__binding_record(db, b, err) : code;
 }
 
-relmq_code relmq__binding_consumed(relmq__db *db, const relmq__queue_binding *b, relmq_error *err)
+relmq_code relmq__binding_consumed(relmq__db *db, const relmq__queue_binding *b, relmq__error *err)
 {
 	return run_on_row(db, "UPDATE relmq_binding_guard SET consumed = 1" OF_BINDING, b, ")", err);
 }
 
 /* The guard is changed first, so that a kill in between leaves no guard that would make the binding again. */
-relmq_code relmq__binding_remove(relmq__db *db, const relmq__queue_binding *b, relmq__guard guard, relmq_error *err)
+relmq_code relmq__binding_remove(relmq__db *db, const relmq__queue_binding *b, relmq__guard guard, relmq__error *err)
 {
 	const char *change = guard == RELMQ__GUARD_ENDS ? "DELETE FROM relmq_binding_guard" OF_BINDING
 	                                                : "UPDATE relmq_binding_guard SET postponed = 0" OF_BINDING;
@@ -228,13 +228,13 @@ relmq_code relmq__binding_remove(relmq__db *db, const relmq__queue_binding *b, r
 	                                       : code;
 }
 
-relmq_code relmq__guards_hand_over(relmq__db *db, const char *queue, const char *heir, relmq_error *err)
+relmq_code relmq__guards_hand_over(relmq__db *db, const char *queue, const char *heir, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE IGNORE relmq_binding_guard SET queue = %s:bytes WHERE queue = %s:bytes", heir, queue);
 }
 
-relmq_code relmq__bindings_backdate(relmq__db *db, const char *queue, const char *renamed_to, relmq_error *err)
+relmq_code relmq__bindings_backdate(relmq__db *db, const char *queue, const char *renamed_to, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_binding b JOIN relmq_binding former USING (exchange, routing_key)"
@@ -243,7 +243,7 @@ relmq_code relmq__bindings_backdate(relmq__db *db, const char *queue, const char
 	    queue, renamed_to);
 }
 
-relmq_code relmq__guards_delete(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__guards_delete(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, "DELETE FROM relmq_binding_guard WHERE queue = %s:bytes", queue);
 }

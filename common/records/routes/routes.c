@@ -131,7 +131,7 @@ bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq_
 	return true;
 }
 
-relmq_code relmq__routes_withhold(relmq__routes *r, relmq__db *db, const relmq__settings *s, relmq_error *err)
+relmq_code relmq__routes_withhold(relmq__routes *r, relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
 	relmq__bindings all = { 0 };
 	relmq_code code = RELMQ_OK;

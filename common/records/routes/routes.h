@@ -29,7 +29,7 @@ size_t relmq__routes_ask(relmq__multi_query *multi);
 bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__multi_query *multi, size_t at);
 /** Leaves out each configured binding without a row that is postponed, or that a live consumer lacks. */
 [[nodiscard]] relmq_code relmq__routes_withhold(
-    relmq__routes *r, relmq__db *db, const relmq__settings *s, relmq_error *err);
+    relmq__routes *r, relmq__db *db, const relmq__settings *s, relmq__error *err);
 void relmq__routes_free(relmq__routes *r);
 
 /** Marks the queues that get the message, also by its headers CC and BCC, and returns their number. */

@@ -82,7 +82,7 @@ static void add_group(relmq__buf *all, MYSQL_ROW row)
 
 /* Fills `all` with an array of needs. Groups the sagas by a hash of the plan, because GROUP BY compares only the
  * beginning of a long text. STUCK sagas come last, so `moves` is false only for a queue that STUCK sagas alone need. */
-static relmq_code read_needs(relmq__db *db, const char *limit, relmq__buf *all, relmq_error *err)
+static relmq_code read_needs(relmq__db *db, const char *limit, relmq__buf *all, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_askf(db, &res, err,
@@ -101,7 +101,8 @@ static relmq_code read_needs(relmq__db *db, const char *limit, relmq__buf *all, 
 	return all->failed ? relmq__fail_nomem(err) : code;
 }
 
-relmq_code relmq__sagas_need(relmq__db *db, const char *queue, char example[RELMQ__SAGA_EXAMPLE_SIZE], relmq_error *err)
+relmq_code relmq__sagas_need(
+    relmq__db *db, const char *queue, char example[RELMQ__SAGA_EXAMPLE_SIZE], relmq__error *err)
 {
 	relmq__buf all = { 0 };
 	relmq_code code = read_needs(db, "", &all, err);
@@ -139,7 +140,7 @@ static const char *configured_undoes(const relmq__settings *s, const need *n)
 
 /* Sets *deserted if n->queue was once consumed with this database, and has no live consumer now. Processes that also
  * consume the saga's own queue do not count: the configuration that is being checked replaces them. */
-static relmq_code is_deserted(relmq__db *db, const need *n, int64_t *deserted, relmq_error *err)
+static relmq_code is_deserted(relmq__db *db, const need *n, int64_t *deserted, relmq__error *err)
 {
 	return relmq__db_number(db, 0, deserted, err,
 	    "SELECT 1 FROM relmq_layout WHERE queue = %s:bytes AND inbox IS NOT NULL AND NOT EXISTS"
@@ -151,7 +152,7 @@ static relmq_code is_deserted(relmq__db *db, const need *n, int64_t *deserted, r
 /* Fails if `s` does not serve the queue of `n` as the open sagas need. *certain stays false if the sagas may end all
  * the same (the queue may have another consumer), or if other open sagas need the undo queue as `s` has it. */
 static relmq_code judge(
-    relmq__db *db, const relmq__settings *s, const relmq__buf *all, const need *n, int64_t *certain, relmq_error *why)
+    relmq__db *db, const relmq__settings *s, const relmq__buf *all, const need *n, int64_t *certain, relmq__error *why)
 {
 	const char *undoes = n->undoes[0] != '\0' ? configured_undoes(s, n) : NULL;
 	if (undoes != NULL && !same(undoes, n->undoes)) {
@@ -176,7 +177,7 @@ static relmq_code judge(
 	    n->kind, n->example, n->queue);
 }
 
-relmq_code relmq__sagas_fit(relmq__db *db, const relmq__settings *s, bool at_start, relmq_error *err)
+relmq_code relmq__sagas_fit(relmq__db *db, const relmq__settings *s, bool at_start, relmq__error *err)
 {
 	relmq__buf all = { 0 };
 	bool takes_part = s->saga_count > 0;

@@ -98,7 +98,7 @@ static bool name_row(row *r, relmq__msg *m)
 static row with_key_from(row r, relmq__msg *m, const char *key_from)
 {
 	char why[RELMQ__SOURCE_WHY_SIZE];
-	relmq_error ignored; /* no consumer of this version starts with such a value */
+	relmq__error ignored; /* no consumer of this version starts with such a value */
 	relmq__source from;
 	if (relmq__source_parse_key(&from, key_from, &ignored) != RELMQ_OK || from.source == RELMQ__SOURCE_NONE)
 		return r;
@@ -141,7 +141,7 @@ static bool add_rows(batch *b, const relmq__routes *routes, relmq__msg *m, size_
 }
 
 /* Refuses a message whose INSERT into message_parked would exceed max_allowed_packet: it could never be parked. */
-static relmq_code check_size(relmq__db *db, relmq__append_item *item, relmq_error *err)
+static relmq_code check_size(relmq__db *db, relmq__append_item *item, relmq__error *err)
 {
 	const relmq__msg *m = item->msg;
 	size_t size = 2 * m->body.len + PARKED_GROWTH * relmq__props_size(&m->props) + ROW_BYTES;
@@ -164,7 +164,7 @@ static bool chain_is_broken(const batch *b, const relmq__append_item *item)
 	return false;
 }
 
-static relmq_code route(batch *b, relmq__routes *routes, relmq_error *err)
+static relmq_code route(batch *b, relmq__routes *routes, relmq__error *err)
 {
 	bool all = true;
 	for (relmq__append_item *item = b->items; item < b->items + b->item_count; item++) {
@@ -194,7 +194,7 @@ static relmq_code route(batch *b, relmq__routes *routes, relmq_error *err)
 
 /* Locks the rows of message_deferred that have the batch's ids. Locks through the index `position`, as the key
  * scheduler does: through the index msg_id, the two would lock in opposite orders and deadlock. */
-static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq_error *err)
+static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq__error *err)
 {
 	relmq__appender *a = b->a;
 	relmq__buf_reset(&a->table.sql);
@@ -219,7 +219,7 @@ static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq_error *err)
 }
 
 /* Takes each message that has a row with the same id and payload out of the batch, and raises that row's `copies`. */
-static relmq_code join_copies(batch *b, relmq_error *err)
+static relmq_code join_copies(batch *b, relmq__error *err)
 {
 	relmq__buf copies = { 0 };
 	MYSQL_RES *found;
@@ -277,7 +277,7 @@ static bool add_first_rows(batch *b)
  * due time. A last row that is in flight is not locked, because the key scheduler is about to need that lock. In that
  * case, and for a key without a list, the first new row is due; the key scheduler clears that time if the row has to
  * wait. */
-static relmq_code lock_ends(batch *b, relmq_error *err)
+static relmq_code lock_ends(batch *b, relmq__error *err)
 {
 	relmq__appender *a = b->a;
 
@@ -337,7 +337,7 @@ static void insert_new(batch *b)
 	}
 }
 
-static relmq_code insert_and_commit(batch *b, relmq_error *err)
+static relmq_code insert_and_commit(batch *b, relmq__error *err)
 {
 	relmq__appender *a = b->a;
 
@@ -359,7 +359,7 @@ static relmq_code insert_and_commit(batch *b, relmq_error *err)
 
 /* --- the transaction ------------------------------------------------------------------------- */
 
-static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
+static relmq_code append_once(batch *b, relmq__routes *routes, relmq__error *err)
 {
 	relmq__appender *a = b->a;
 
@@ -386,7 +386,7 @@ static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
 	return code == RELMQ_OK ? insert_and_commit(b, err) : code;
 }
 
-static bool met_copy(batch *b, relmq_code code, const relmq_error *err)
+static bool met_copy(batch *b, relmq_code code, const relmq__error *err)
 {
 	if (code != RELMQ_EDB || err->native != ER_DUP_ENTRY || b->way == ONE_BY_ONE || b->a->db->mysql == NULL)
 		return false;
@@ -394,7 +394,7 @@ static bool met_copy(batch *b, relmq_code code, const relmq_error *err)
 	return true;
 }
 
-relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t count, relmq_error *err)
+relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t count, relmq__error *err)
 {
 	batch b = { .a = a, .items = items, .item_count = count };
 	unsigned tries = 0;

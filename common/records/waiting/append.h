@@ -39,6 +39,6 @@ void relmq__appender_free(relmq__appender *a);
  *  message that is in message_deferred already only raises that row's `copies`. After a failure the results are void,
  *  and if the session was lost, the messages may have been appended all the same.
  *  @retval RELMQ_ECONFIG the outbox uses RabbitMQ: see broker_row.h */
-[[nodiscard]] relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t count, relmq_error *err);
+[[nodiscard]] relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t count, relmq__error *err);
 
 #endif

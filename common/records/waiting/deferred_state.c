@@ -34,7 +34,7 @@ static void write_states(relmq__deferred_sql *out, const char *awaits_service)
 	    RELMQ__DEFERRED_RUNNING, out->first_state, out->holds_key, RELMQ__DEFERRED_HELD, RELMQ__DEFERRED_WAITING);
 }
 
-relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq_error *err)
+relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq__error *err)
 {
 	bool has_column = false; /* status and trace work on any schema */
 	relmq_code code = relmq__schema_has(db, "message_deferred", "judged_at", &has_column, err);

@@ -51,6 +51,6 @@ typedef struct relmq__deferred_sql { /* expressions that suit one database's sch
 } relmq__deferred_sql;
 
 /** One round trip that reads no row. */
-[[nodiscard]] relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq__error *err);
 
 #endif

@@ -134,7 +134,7 @@ void relmq__deferred_table_join(relmq__deferred_table *t, relmq__multi_query *mu
 
 int64_t relmq__deferred_table_last_copy_us(relmq__db *db, uint64_t position)
 {
-	relmq_error ignored;
+	relmq__error ignored;
 	int64_t us = 0;
 	relmq_code code = relmq__db_number(db, 0, &us, &ignored,
 	    "SELECT COALESCE(copy_created_us, 0) FROM message_deferred WHERE position = %llu",
@@ -143,7 +143,7 @@ int64_t relmq__deferred_table_last_copy_us(relmq__db *db, uint64_t position)
 }
 
 relmq_code relmq__deferred_table_remove(
-    relmq__db *db, const char *consumer, const relmq__row_name *rows, size_t count, relmq_error *err)
+    relmq__db *db, const char *consumer, const relmq__row_name *rows, size_t count, relmq__error *err)
 {
 	unsigned long long last = rows[count - 1].id;
 	relmq__buf sql = { 0 };
@@ -167,7 +167,7 @@ relmq_code relmq__deferred_table_remove(
 	return relmq__db_finish(db, code, err);
 }
 
-relmq_code relmq__deferred_table_clear(relmq__db *db, const char *consumer, uint64_t *count, relmq_error *err)
+relmq_code relmq__deferred_table_clear(relmq__db *db, const char *consumer, uint64_t *count, relmq__error *err)
 {
 	uint64_t rows = 1;
 	relmq_code code = RELMQ_OK;
@@ -183,7 +183,7 @@ relmq_code relmq__deferred_table_clear(relmq__db *db, const char *consumer, uint
 
 /* The reason of a failure that the service may have caused goes with its strikes: a reason alone means a RETRY that
  * holds the key. */
-relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *changed, relmq_error *err)
+relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *changed, relmq__error *err)
 {
 	uint64_t rows = 0;
 	relmq_code code = relmq__db_runf(db, &rows, err,
@@ -197,7 +197,7 @@ relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *c
 }
 
 relmq_code relmq__deferred_table_lock_list(
-    relmq__db *db, const char *consumer, amqp_bytes_t key, bool *leased, relmq_error *err)
+    relmq__db *db, const char *consumer, amqp_bytes_t key, bool *leased, relmq__error *err)
 {
 	int64_t answer = 0;
 	relmq_code code = relmq__db_number(
@@ -206,13 +206,13 @@ relmq_code relmq__deferred_table_lock_list(
 	return code;
 }
 
-relmq_code relmq__deferred_table_delete(relmq__db *db, uint64_t position, relmq_error *err)
+relmq_code relmq__deferred_table_delete(relmq__db *db, uint64_t position, relmq__error *err)
 {
 	return relmq__db_runf(
 	    db, NULL, err, "DELETE FROM message_deferred WHERE position = %llu", (unsigned long long) position);
 }
 
-relmq_code relmq__deferred_table_resume_list(relmq__db *db, const char *consumer, amqp_bytes_t key, relmq_error *err)
+relmq_code relmq__deferred_table_resume_list(relmq__db *db, const char *consumer, amqp_bytes_t key, relmq__error *err)
 {
 	int64_t position = 0;
 	relmq_code code = relmq__db_number(db, 0, &position, err,
@@ -223,7 +223,7 @@ relmq_code relmq__deferred_table_resume_list(relmq__db *db, const char *consumer
 	    "UPDATE message_deferred SET next_attempt_at = NOW(6) WHERE position = %lld", (long long) position);
 }
 
-relmq_code relmq__deferred_table_keep_place(relmq__db *db, uint64_t position, uint64_t parked_id, relmq_error *err)
+relmq_code relmq__deferred_table_keep_place(relmq__db *db, uint64_t position, uint64_t parked_id, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE message_deferred SET parked_id = %llu, next_attempt_at = " RELMQ__SQL_NEVER_DUE ","
@@ -233,7 +233,7 @@ relmq_code relmq__deferred_table_keep_place(relmq__db *db, uint64_t position, ui
 }
 
 relmq_code relmq__deferred_table_share(
-    relmq__db *db, const relmq__deferred_row *row, uint64_t payload_hash, const char *queue, relmq_error *err)
+    relmq__db *db, const relmq__deferred_row *row, uint64_t payload_hash, const char *queue, relmq__error *err)
 {
 	relmq__deferred_table t = { 0 };
 	relmq__props_encode(row->props, &t.properties, &t.headers);
@@ -251,7 +251,7 @@ relmq_code relmq__deferred_table_share(
 	return code;
 }
 
-relmq_code relmq__deferred_table_renew(relmq__db *db, uint64_t position, const relmq__msg *msg, relmq_error *err)
+relmq_code relmq__deferred_table_renew(relmq__db *db, uint64_t position, const relmq__msg *msg, relmq__error *err)
 {
 	relmq__deferred_table t = { 0 };
 	relmq__props_encode(&msg->props, &t.properties, &t.headers);

@@ -56,37 +56,38 @@ int64_t relmq__deferred_table_last_copy_us(relmq__db *db, uint64_t position);
 /** Deletes the consumer's `rows`, in one transaction; their positions ascend. The next row of each key's list becomes
  *  due. */
 [[nodiscard]] relmq_code relmq__deferred_table_remove(
-    relmq__db *db, const char *consumer, const relmq__row_name *rows, size_t count, relmq_error *err);
+    relmq__db *db, const char *consumer, const relmq__row_name *rows, size_t count, relmq__error *err);
 /** Deletes all rows of the consumer, in short transactions. */
 [[nodiscard]] relmq_code relmq__deferred_table_clear(
-    relmq__db *db, const char *consumer, uint64_t *count, relmq_error *err);
+    relmq__db *db, const char *consumer, uint64_t *count, relmq__error *err);
 
 /* For `relmq waiting`. Each runs in the caller's transaction, which has locked the row at `position`. */
 
 /** Makes the row due as a new one, unless it is leased, is a placeholder, or waits behind another. */
-[[nodiscard]] relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *changed, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_table_retry(
+    relmq__db *db, uint64_t position, bool *changed, relmq__error *err);
 /** Locks the first row of a list, so that no key scheduler takes the list. *leased: one has the list already. */
 [[nodiscard]] relmq_code relmq__deferred_table_lock_list(
-    relmq__db *db, const char *consumer, amqp_bytes_t key, bool *leased, relmq_error *err);
+    relmq__db *db, const char *consumer, amqp_bytes_t key, bool *leased, relmq__error *err);
 /** Deletes a row of a locked list. Call relmq__deferred_table_resume_list() before the COMMIT. */
-[[nodiscard]] relmq_code relmq__deferred_table_delete(relmq__db *db, uint64_t position, relmq_error *err);
+[[nodiscard]] relmq_code relmq__deferred_table_delete(relmq__db *db, uint64_t position, relmq__error *err);
 /** Makes the list's first row due, if that row has no time. */
 [[nodiscard]] relmq_code relmq__deferred_table_resume_list(
-    relmq__db *db, const char *consumer, amqp_bytes_t key, relmq_error *err);
+    relmq__db *db, const char *consumer, amqp_bytes_t key, relmq__error *err);
 
 /* For placeholders (deferred_row.h). Each runs in the caller's transaction, which has locked the list. */
 
 /** Makes the row at `position` the placeholder of the row `parked_id` of message_parked. */
 [[nodiscard]] relmq_code relmq__deferred_table_keep_place(
-    relmq__db *db, uint64_t position, uint64_t parked_id, relmq_error *err);
+    relmq__db *db, uint64_t position, uint64_t parked_id, relmq__error *err);
 /** Gives the row at `position` the contents of `msg` and fresh attempts. Unless it waits behind another row, it is due
  *  at once. */
 [[nodiscard]] relmq_code relmq__deferred_table_renew(
-    relmq__db *db, uint64_t position, const relmq__msg *msg, relmq_error *err);
+    relmq__db *db, uint64_t position, const relmq__msg *msg, relmq__error *err);
 
 /** Gives the row of row->id the headers of row->props, if it has this payload, and is left to another queue than
  *  `queue`. Waits at most a second for a lock. */
 [[nodiscard]] relmq_code relmq__deferred_table_share(
-    relmq__db *db, const relmq__deferred_row *row, uint64_t payload_hash, const char *queue, relmq_error *err);
+    relmq__db *db, const relmq__deferred_row *row, uint64_t payload_hash, const char *queue, relmq__error *err);
 
 #endif

@@ -33,7 +33,7 @@ static void add_failure(relmq__buf *sql, const relmq__failure *f)
 	relmq__buf_addf(sql, ",%lld,%llu,NOW(6))", (long long) f->created_us, (unsigned long long) f->payload_hash);
 }
 
-relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err)
+relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, size_t count, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql,
@@ -85,7 +85,7 @@ static void add_parked_again(relmq__buf *sql)
 }
 
 relmq_code relmq__failure_write_moved(
-    relmq__db *db, relmq__buf *rows, relmq__failure_state state, bool in_transaction, relmq_error *err)
+    relmq__db *db, relmq__buf *rows, relmq__failure_state state, bool in_transaction, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_code code = rows->failed ? relmq__fail_nomem(err) : RELMQ_OK;
@@ -121,7 +121,7 @@ static void add_short_select(const relmq__db *db, relmq__buf *sql)
 
 /* A retry that is a minute overdue may have been lost, so it no longer counts as waiting. */
 relmq_code relmq__failure_read_waiting(
-    relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq_error *err)
+    relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	add_short_select(db, &sql);
@@ -144,7 +144,7 @@ relmq_code relmq__failure_read_waiting(
 	return code;
 }
 
-relmq_code relmq__failure_exists(relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq_error *err)
+relmq_code relmq__failure_exists(relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	int64_t count = 0;
@@ -158,7 +158,7 @@ relmq_code relmq__failure_exists(relmq__db *db, const char *consumer, amqp_bytes
 	return code;
 }
 
-relmq_code relmq__failure_read_parked(relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq_error *err)
+relmq_code relmq__failure_read_parked(relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	add_short_select(db, &sql);
@@ -177,7 +177,7 @@ relmq_code relmq__failure_read_parked(relmq__db *db, const char *queue, int most
 }
 
 static relmq_code count_parked(
-    relmq__db *db, const char *queue, const char *condition, int64_t most, int64_t *count, relmq_error *err)
+    relmq__db *db, const char *queue, const char *condition, int64_t most, int64_t *count, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	add_short_select(db, &sql);
@@ -192,7 +192,8 @@ static relmq_code count_parked(
 }
 
 /* With RabbitMQ, a consumer may lack the right to read message_parked. */
-relmq_code relmq__failure_count_parked(relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq_error *err)
+relmq_code relmq__failure_count_parked(
+    relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq__error *err)
 {
 	relmq_code code = count_parked(db, queue, " AND " IN_TABLE " IS NULL", most, count, err);
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? count_parked(db, queue, "", most, count, err)
@@ -200,7 +201,7 @@ relmq_code relmq__failure_count_parked(relmq__db *db, const char *queue, int64_t
 }
 
 relmq_code relmq__failure_count_in_broker(
-    relmq__db *db, const char *queue, relmq__retries which, int64_t *count, relmq_error *err)
+    relmq__db *db, const char *queue, relmq__retries which, int64_t *count, relmq__error *err)
 {
 	return relmq__db_number(db, 0, count, err,
 	    "SELECT COUNT(*) FROM message_failure f WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_RETRYING
@@ -228,7 +229,7 @@ void relmq__failure_list_free(relmq__failure_list *list)
 }
 
 relmq_code relmq__failure_move(
-    relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq_error *err)
+    relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	if (list->json.failed)
@@ -247,7 +248,7 @@ relmq_code relmq__failure_move(
 
 /* A parked message that was lost with its queue is left out, or it would seem to be parked at `heir`. */
 relmq_code relmq__failures_hand_over(
-    relmq__db *db, const char *queue, const char *heir, const char *inbox, relmq_error *err)
+    relmq__db *db, const char *queue, const char *heir, const char *inbox, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE IGNORE message_failure f SET queue = %s:bytes, consumer = %s:bytes,"
@@ -259,7 +260,7 @@ relmq_code relmq__failures_hand_over(
 	    heir, inbox, RELMQ__FAILURE_REPLAYED, queue, inbox);
 }
 
-relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq__error *err)
 {
 	return relmq__db_runf(db, NULL, err, "DELETE FROM message_failure WHERE queue = %s:bytes", queue);
 }

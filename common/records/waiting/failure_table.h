@@ -49,15 +49,15 @@ void relmq__failure_list_free(relmq__failure_list *list);
 
 /** Inserts each message's row, or updates it. `count` is 1 or more. */
 [[nodiscard]] relmq_code relmq__failure_write(
-    relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err);
+    relmq__db *db, const relmq__failure *failures, size_t count, relmq__error *err);
 /** Sets the state of the listed messages as of `at`, an SQL expression for a time. Leaves out rows that are DONE, or
  *  have failed again since `at`. The list must not be empty. */
 [[nodiscard]] relmq_code relmq__failure_move(
-    relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq_error *err);
+    relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq__error *err);
 /** Gives rows of a queue that is removed to `heir`, whose name in the inbox is `inbox`: those of its parked messages,
  *  and all others if both queues have that name. A message that awaited its retry counts as replayed. */
 [[nodiscard]] relmq_code relmq__failures_hand_over(
-    relmq__db *db, const char *queue, const char *heir, const char *inbox, relmq_error *err);
+    relmq__db *db, const char *queue, const char *heir, const char *inbox, relmq__error *err);
 /** Adds a message that a command has parked or dropped to `rows`, which starts as zero. Without `consumer`, the row
  *  gets the name that relmq_layout has for the queue. No I/O. */
 void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f);
@@ -65,9 +65,9 @@ void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f);
  *  parked message, and not if it is DONE. Waits for a lock at most a second, or in a transaction as long as the session
  *  does. A missing table, column or right is no error. */
 [[nodiscard]] relmq_code relmq__failure_write_moved(
-    relmq__db *db, relmq__buf *rows, relmq__failure_state state, bool in_transaction, relmq_error *err);
+    relmq__db *db, relmq__buf *rows, relmq__failure_state state, bool in_transaction, relmq__error *err);
 /** Deletes the rows of a queue that is removed. */
-[[nodiscard]] relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq_error *err);
+[[nodiscard]] relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq__error *err);
 
 /** Reads which copy has failed last, for each id in `ids` whose failed copy is parked, still awaits its retry, or was
  *  dropped. `ids` is a list (db/list.h) of a number, an id, and 1 if only a row of
@@ -75,23 +75,23 @@ void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f);
  *  should have the copy by now or else NULL, the time of its drop or else NULL, and its work queue. Waits at most a
  *  second for a locked table. */
 [[nodiscard]] relmq_code relmq__failure_read_waiting(
-    relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq_error *err);
+    relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq__error *err);
 /** Reads whether the message has a row, in any state. Waits at most a second for a locked table. */
 [[nodiscard]] relmq_code relmq__failure_exists(
-    relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq_error *err);
+    relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq__error *err);
 /** Reads the ids of up to `most` parked messages of the queue, each with NULL. A further row has NULL, and the time at
  *  which a message of the queue was last dropped, in microseconds since 1970. Waits at most a second for a locked
  *  table. */
 [[nodiscard]] relmq_code relmq__failure_read_parked(
-    relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq_error *err);
+    relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq__error *err);
 /** Counts, up to `most`, the messages that should be in the queue's parking queue by now. */
 [[nodiscard]] relmq_code relmq__failure_count_parked(
-    relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq_error *err);
+    relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq__error *err);
 
 typedef enum relmq__retries { RELMQ__RETRIES_DELAYED, RELMQ__RETRIES_DUE } relmq__retries;
 /** Counts the queue's unfinished retries that have no row in message_deferred. A consumer of 0.7.0 has left them to the
  *  broker. */
 [[nodiscard]] relmq_code relmq__failure_count_in_broker(
-    relmq__db *db, const char *queue, relmq__retries which, int64_t *count, relmq_error *err);
+    relmq__db *db, const char *queue, relmq__retries which, int64_t *count, relmq__error *err);
 
 #endif

@@ -4,7 +4,7 @@
 #include "consumer/handlers/factory.h"
 
 static relmq_code refuse(
-    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq__error *err)
 {
 	(void) out, (void) s, (void) q;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,

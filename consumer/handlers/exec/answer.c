@@ -39,7 +39,7 @@ static void retry_invalid(relmq_delivery *d, const char *why)
 
 void relmq__answer_apply(relmq_delivery *d, const json_t *answer)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	json_t *emit = json_object_get(answer, "emit");
 	relmq_verdict verdict = verdict_of(answer);
 

@@ -124,7 +124,7 @@ static void stop_if_only_retrying(program *p)
 /* Returns whether a child is ready, starting one if needed. No message is charged for what an idle child did. */
 static bool ensure_child(const exec_worker *w, program *p)
 {
-	relmq_error err;
+	relmq__error err;
 	stop_if_only_retrying(p);
 
 	if (p->child.pid != 0) {
@@ -203,7 +203,7 @@ static int64_t watch(void *own, struct pollfd *fds, size_t *count)
 
 /* --- the handler ------------------------------------------------------------------------------ */
 
-static relmq_code attach(relmq__handler *h, relmq__calls *calls, void **own, relmq_error *err)
+static relmq_code attach(relmq__handler *h, relmq__calls *calls, void **own, relmq__error *err)
 {
 	exec_worker *w = calloc(1, sizeof(*w) + calls->programs * sizeof(w->programs[0]));
 	if (w == NULL)
@@ -247,7 +247,7 @@ static void close_exec(relmq__handler *h)
 }
 
 static relmq_code open_exec(
-    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq__error *err)
 {
 	static const relmq__external_ops ops = { .base = { .close = close_exec, .external = true },
 		.attach = attach,

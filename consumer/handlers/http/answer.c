@@ -12,9 +12,14 @@
 #include "base/utf8.h"
 #include "consumer/delivery/saga_answer.h"
 #include "http/client.h"
+#include "mq/encoding.h"
+#include "json/path.h"
+#include "json/text.h"
 
 enum {
 	HEADERS_MAX = 256 << 10,
+	JSON_MAX = 64 << 20,
+	MEMBER_MAX = 1 << 20, /* of `emit` or `reply` */
 	DRAIN_MAX = 64 << 10, /* of an unneeded body: discarding this many bytes is cheaper than a new connection */
 	KEPT_MAX = 4 << 10    /* of the body's buffer, kept between two answers */
 };
@@ -23,14 +28,12 @@ void relmq__http_answer_reset(relmq__http_answer *a)
 {
 	relmq__buf body = a->body;
 	relmq__buf_trim(&body, KEPT_MAX);
-	relmq__http_members_free(&a->members);
 	*a = (relmq__http_answer){ .body = body };
 }
 
 void relmq__http_answer_free(relmq__http_answer *a)
 {
 	relmq__buf_free(&a->body);
-	relmq__http_members_free(&a->members);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -52,10 +55,10 @@ static void begin(relmq__http_answer *a, const char *line)
 {
 	const char *space = strchr(line, ' ');
 	a->status = space != NULL ? (int) strtol(space, NULL, 10) : 0;
-	a->typed = a->json = a->deflated = a->other_compression = false;
+	a->typed = a->json = false;
 	a->delimited = strncmp(line, "HTTP/1", strlen("HTTP/1")) != 0;
 	a->retry_after_ms = 0;
-	a->location[0] = '\0';
+	a->location[0] = a->encoding[0] = '\0';
 }
 
 static void take_header(relmq__http_answer *a, const char *name, const char *value)
@@ -64,9 +67,8 @@ static void take_header(relmq__http_answer *a, const char *name, const char *val
 		a->typed = true;
 		a->json = a->json || is_json(value);
 	} else if (strcasecmp(name, "Content-Encoding") == 0) {
-		a->deflated = a->deflated || strcasestr(value, "gzip") != NULL || strcasestr(value, "deflate") != NULL;
-		a->other_compression =
-		    a->other_compression || strcasecmp(value, "br") == 0 || strcasecmp(value, "zstd") == 0;
+		size_t len = strlen(a->encoding);
+		(void) snprintf(a->encoding + len, sizeof(a->encoding) - len, "%s,", value);
 	} else if (strcasecmp(name, "Content-Length") == 0 || strcasecmp(name, "Transfer-Encoding") == 0) {
 		a->delimited = true;
 	} else if (strcasecmp(name, "Retry-After") == 0) {
@@ -105,15 +107,48 @@ bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n
 
 bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 {
-	size_t room = is_good(a) ? 0 : RELMQ__REASON_MAX - a->body.len;
-	relmq__buf_add(&a->body, bytes, relmq__min(n, room));
-	a->body_bytes += n;
+	bool is_read = is_good(a) && a->json;
+	size_t kept_max = is_good(a) ? 0 : RELMQ__REASON_MAX;
+	if (is_read)
+		kept_max = JSON_MAX;
 
-	if (is_good(a) && a->json)
-		a->enough = !relmq__http_members_read(&a->members, bytes, n, a->deflated && !a->decompressed);
-	else
-		a->enough = a->body_bytes > DRAIN_MAX;
+	relmq__buf_add(&a->body, bytes, relmq__min(n, kept_max - a->body.len));
+	a->body_bytes += n;
+	a->enough = a->body_bytes > (is_read ? JSON_MAX : DRAIN_MAX);
 	return !a->enough;
+}
+
+/* The body of a 2xx answer in JSON, decompressed into `room` if need be, from its first byte that is neither a byte
+ * order mark nor a blank. Returns NULL, or what is wrong with the body. */
+static const char *json_text(const relmq__http_answer *a, relmq__buf *room, amqp_bytes_t *text)
+{
+	*text = (amqp_bytes_t){ a->body.len, a->body.data };
+	if (a->enough)
+		return "is longer than 64 MiB";
+	if (a->body.failed)
+		return "does not fit into memory";
+	if (text->len == 0)
+		return NULL;
+
+	const char *wrong = relmq__decompress(amqp_cstring_bytes(a->encoding), text, room);
+	const char *start = text->bytes, *end = start + text->len;
+	const char *first = relmq__json_skip_blanks(start + relmq__utf8_bom(start, text->len), end);
+	*text = (amqp_bytes_t){ (size_t) (end - first), (char *) first };
+	return wrong;
+}
+
+/* Whether the bytes that have not come could hold `emit` or `reply`. */
+static bool may_lack_members(const relmq__http_answer *a)
+{
+	char why[80];
+	relmq__buf room = {};
+	amqp_bytes_t text;
+
+	bool may_lack = json_text(a, &room, &text) != NULL || text.len == 0;
+	if (!may_lack && *(const char *) text.bytes == '{')
+		may_lack = !relmq__json_check(text.bytes, text.len, why, sizeof(why));
+	relmq__buf_free(&room);
+	return may_lack;
 }
 
 /* Only a 2xx answer in JSON can hold `emit` or `reply`. For any other answer, the status is enough. */
@@ -122,12 +157,14 @@ bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted)
 	enum { NO_CONTENT = 204 };
 	if (a->enough || !is_good(a) || a->status == NO_CONTENT)
 		return a->status >= 200;
-	return a->json ? !relmq__http_members_may_follow(&a->members) : a->typed || a->in_body || !interrupted;
+	return a->json ? !may_lack_members(a) : a->typed || a->in_body || !interrupted;
 }
 
 bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits)
 {
-	bool has_its_end = a->in_body && (a->delimited || (a->members.first == '\0' && !emits));
+	const char *body = a->body.len > 0 ? a->body.data : "";
+	bool is_blank = strspn(body, " \t\r\n") == a->body.len;
+	bool has_its_end = a->in_body && (a->delimited || (is_blank && !emits));
 	return has_its_end || !is_good(a) || relmq__http_answer_suffices(a, emits);
 }
 
@@ -171,53 +208,65 @@ static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answ
 		relmq_delivery_reason(d, "HTTP %d%s%s", a->status, text[0] != '\0' ? ": " : "", text);
 }
 
-/* The server has done its work, but the messages to emit may be incomplete. Repeating the request is better than
- * losing them. */
-static void retry_incomplete(relmq_delivery *d, const relmq__http_answer *a, const char *why)
+/* Parses the member `emit` or `reply` into *value, if the body has it. The rest of a body belongs to the service, and
+ * its 2xx holds even if that is no JSON. So only a body that could have the member must be valid: one in which the name
+ * occurs, and one that is no text, in which the name could hide. */
+static relmq_code read_member(amqp_bytes_t text, const char *name, json_t **value, relmq__error *err)
 {
-	relmq__delivery_answer(d, RELMQ_RETRY);
-	relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, why);
-}
+	char quoted[16], why[80];
+	size_t quoted_len = (size_t) snprintf(quoted, sizeof(quoted), "\"%s\"", name);
+	if (text.len == 0)
+		return RELMQ_OK;
+	if (memchr(text.bytes, '\0', text.len) != NULL)
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "is no UTF-8 text: if it is compressed, send Content-Encoding");
+	if (memmem(text.bytes, text.len, quoted, quoted_len) == NULL)
+		return RELMQ_OK;
+	if (!relmq__json_check(text.bytes, text.len, why, sizeof(why)))
+		return relmq__fail(err, RELMQ_EINVAL, 0, "cannot be read: %s", why);
 
-/* Parses `emit` or `reply` into *value. Returns NULL, or what is wrong. */
-static const char *parse_member(const relmq__http_member *m, json_t **value)
-{
-	if (m->value.failed)
-		return "has an emit or a reply of more than 1 MiB";
-	if (m->value.len > 0)
-		*value = json_loadb(m->value.data, m->value.len, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
-	return m->unplaced || (m->value.len > 0 && *value == NULL) ? "cannot be read" : NULL;
-}
+	relmq__json_value member =
+	    relmq__json_find(text.bytes, text.len, &(relmq__json_step){ name, strlen(name), 0 }, 1);
+	if (member.kind == RELMQ__JSON_MISSING)
+		return RELMQ_OK;
+	if (member.kind == RELMQ__JSON_TWICE)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "has the member %s twice", name);
+	if (member.len > MEMBER_MAX)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "has an emit or a reply of more than 1 MiB");
 
-static const char *why_unread(const relmq__http_answer *a)
-{
-	const relmq__http_members *m = &a->members;
-	if (a->other_compression && !a->decompressed && a->body_bytes > 0 && (m->first != '{' || m->depth > 0))
-		return "is compressed, though the request did not allow that";
-	if (!a->enough || !relmq__http_members_may_follow(m))
-		return NULL;
-	return m->damaged ? "cannot be decompressed" : "is longer than 64 MiB";
+	size_t quote = member.kind == RELMQ__JSON_STRING;
+	*value = json_loadb(member.text - quote, member.len + 2 * quote, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+	return *value != NULL ? RELMQ_OK : relmq__fail(err, RELMQ_EINVAL, 0, "cannot be read in its member %s", name);
 }
 
 static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err;
+	relmq__buf room = {};
+	amqp_bytes_t text;
 	json_t *list = NULL, *reply = NULL;
 
-	const char *wrong = why_unread(a);
-	if (wrong == NULL)
-		wrong = parse_member(&a->members.of[RELMQ__MEMBER_EMIT], &list);
-	if (wrong == NULL && d->saga.role == RELMQ__ROLE_COMMAND)
-		wrong = parse_member(&a->members.of[RELMQ__MEMBER_REPLY], &reply);
+	const char *wrong = json_text(a, &room, &text);
+	relmq_code code = wrong == NULL ? RELMQ_OK : relmq__fail(&err, RELMQ_EINVAL, 0, "%s", wrong);
+	if (code == RELMQ_OK)
+		code = read_member(text, "emit", &list, &err);
+	if (code == RELMQ_OK && d->saga.role == RELMQ__ROLE_COMMAND)
+		code = read_member(text, "reply", &reply, &err);
+	if (code == RELMQ_OK)
+		code = relmq__participant_take_reply(d, reply, &err);
+	if (code == RELMQ_OK)
+		code = relmq__delivery_take_emit(d, list, &err);
 
-	if (wrong != NULL)
-		retry_incomplete(d, a, wrong);
-	else if (relmq__participant_take_reply(d, reply, &err) != RELMQ_OK ||
-	    relmq__delivery_take_emit(d, list, &err) != RELMQ_OK)
-		retry_incomplete(d, a, err.text);
+	/* The server has done its work, but the messages to emit may be incomplete. Repeating the request is better than
+	 * losing them. */
+	if (code != RELMQ_OK) {
+		relmq__delivery_answer(d, RELMQ_RETRY);
+		relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, err.text);
+	}
 
 	json_decref(list);
 	json_decref(reply);
+	relmq__buf_free(&room);
 }
 
 /* Every request has an Idempotency-Key, so 409 says that an earlier request with this key is still running.

@@ -11,7 +11,6 @@
 
 #include "base/buf.h"
 #include "consumer/delivery/delivery.h"
-#include "consumer/handlers/http/members.h"
 
 enum { RELMQ__HTTP_LOCATION_SIZE = 256 };
 
@@ -20,14 +19,11 @@ typedef struct relmq__http_answer {
 	bool typed, json;       /* a Content-Type has come; that type is JSON */
 	bool in_body;           /* the headers are over */
 	bool delimited;         /* the body has a length or chunks, so a cut-off one can be told */
-	bool deflated;          /* Content-Encoding names gzip or deflate */
-	bool other_compression; /* Content-Encoding names br or zstd, which only libcurl decodes */
-	bool decompressed;      /* set by request.c: libcurl decompresses the body */
+	char encoding[64];      /* the values of Content-Encoding, each with a comma after it */
 	int64_t retry_after_ms; /* relative to now; 0: no Retry-After */
 	char location[RELMQ__HTTP_LOCATION_SIZE];
 	size_t header_bytes, body_bytes; /* received so far */
-	relmq__buf body;                 /* the beginning of a failure's body */
-	relmq__http_members members;     /* `emit` and `reply` of a 2xx answer in JSON */
+	relmq__buf body;                 /* of a 2xx answer in JSON, or the beginning of a failure's */
 	bool enough;   /* reading stopped within the body, because the rest is not needed or too long */
 	bool too_much; /* reading stopped at the headers' limit */
 } relmq__http_answer;

@@ -43,7 +43,7 @@ static const char *what_is_wrong(const char *line)
 	return is_taken(line, name) ? "has a header that relmq-consumer sets itself" : NULL;
 }
 
-static relmq_code read_line(struct curl_slist **list, const char *file, size_t number, char *line, relmq_error *err)
+static relmq_code read_line(struct curl_slist **list, const char *file, size_t number, char *line, relmq__error *err)
 {
 	size_t len = strlen(line);
 	if (len > 0 && line[len - 1] == '\r')
@@ -58,7 +58,7 @@ static relmq_code read_line(struct curl_slist **list, const char *file, size_t n
 	return relmq__http_headers_append(list, line) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq_error *err)
+relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq__error *err)
 {
 	relmq__buf text = { 0 };
 	relmq_code code = relmq__config_file_text(file, FILE_MAX, &text, err);
@@ -104,7 +104,7 @@ bool relmq__headers_file_init(relmq__headers_file *f, const char *path, const st
 static void read_again(relmq__headers_file *f)
 {
 	struct curl_slist *lines = NULL;
-	relmq_error err;
+	relmq__error err;
 
 	relmq_code code = relmq__http_headers_read(&lines, f->path, &err);
 	f->is_damaged = code != RELMQ_OK || lines == NULL;

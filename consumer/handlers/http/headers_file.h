@@ -4,13 +4,12 @@
 
 #include <curl/curl.h>
 
-#include <relmq/error.h>
-
+#include "base/error.h"
 #include "settings/renewed.h"
 
 /** Appends the lines "Name: value" of a file, skipping empty lines and lines that start with #. RELMQ_ECONFIG names the
  *  file and the line number but not the content, which may be secret. */
-[[nodiscard]] relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq_error *err);
+[[nodiscard]] relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq__error *err);
 /** Overwrites and frees header lines, which may be secret. */
 void relmq__http_headers_wipe(struct curl_slist *list);
 

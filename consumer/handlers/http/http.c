@@ -289,7 +289,7 @@ static void detach(void *own)
 	free(w);
 }
 
-static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, relmq_error *err)
+static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, relmq__error *err)
 {
 	http_handler *h = (http_handler *) base;
 	size_t most = calls->breaker->concurrency > 0 ? calls->breaker->concurrency : 1;
@@ -327,15 +327,15 @@ static void close_http(relmq__handler *base)
 
 /* --- opening ---------------------------------------------------------------------------------- */
 
-static relmq_code refuse(const char *key, const char *why, relmq_error *err)
+static relmq_code refuse(const char *key, const char *why, relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "handler.%s: %s", key, why);
 }
 
-static relmq_code read_settings(http_handler *h, relmq_error *err)
+static relmq_code read_settings(http_handler *h, relmq__error *err)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
-	relmq_error inner = RELMQ_ERROR_INIT;
+	relmq__error inner = {};
 	const relmq__handler_settings *s = &h->queue->handler;
 	h->tls = s->tls;
 
@@ -362,7 +362,7 @@ static relmq_code read_settings(http_handler *h, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__handler_http_open(relmq__handler **out, const relmq__consumer_queue *queue, relmq_error *err)
+relmq_code relmq__handler_http_open(relmq__handler **out, const relmq__consumer_queue *queue, relmq__error *err)
 {
 	static const relmq__external_ops ops = { .base = { .close = close_http, .external = true },
 		.attach = attach,
@@ -392,7 +392,7 @@ relmq_code relmq__handler_http_open(relmq__handler **out, const relmq__consumer_
 }
 
 static relmq_code open_http(
-    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq__error *err)
 {
 	(void) s;
 	return relmq__handler_http_open(out, q, err);

@@ -9,6 +9,6 @@
 /** Reads the configured files and makes no connection. `queue` is borrowed until the handler is closed. Do not call
  *  while another thread may be initialising libcurl. RELMQ_ECONFIG names the key. */
 [[nodiscard]] relmq_code relmq__handler_http_open(
-    relmq__handler **out, const relmq__consumer_queue *queue, relmq_error *err);
+    relmq__handler **out, const relmq__consumer_queue *queue, relmq__error *err);
 
 #endif

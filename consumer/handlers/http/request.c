@@ -39,7 +39,6 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
 static size_t on_body(char *bytes, size_t size, size_t n, void *arg)
 {
 	relmq__http_request *r = arg;
-	r->site->needs_decompression = r->site->needs_decompression || (r->answer.json && r->answer.other_compression);
 	return relmq__http_answer_body(&r->answer, bytes, size * n) ? size * n : 0;
 }
 
@@ -137,8 +136,8 @@ static bool set_up(relmq__http_request *r)
 	CURL *e = r->easy;
 	const relmq__consumer_queue *q = r->site->calls->queue;
 	return set_callbacks(r) && RELMQ__HTTP_SET(e, URL, q->handler.url) &&
-	    RELMQ__HTTP_SET(e, ACCEPT_ENCODING, "identity") && RELMQ__HTTP_SET(e, POST, 1L) &&
-	    RELMQ__HTTP_SET(e, SUPPRESS_CONNECT_HEADERS, 1L) &&
+	    RELMQ__HTTP_SET(e, ACCEPT_ENCODING, "identity") && RELMQ__HTTP_SET(e, HTTP_CONTENT_DECODING, 0L) &&
+	    RELMQ__HTTP_SET(e, POST, 1L) && RELMQ__HTTP_SET(e, SUPPRESS_CONNECT_HEADERS, 1L) &&
 	    RELMQ__HTTP_SET(e, CONNECTTIMEOUT_MS, (long) relmq__min(q->handler_timeout_ms, CONNECT_MS)) &&
 	    RELMQ__HTTP_SET(e, VERBOSE, 1L); /* libcurl's verbose output goes to on_debug() only */
 }
@@ -318,7 +317,6 @@ bool relmq__http_request_start(relmq__http_request *r)
 	r->sent = r->cert_refused = r->asked_proxy = false;
 	r->files_version = relmq__http_files_version(r->site);
 	set_certificate(r);
-	r->answer.decompressed = r->site->needs_decompression; /* on demand: libcurl fails on an unknown encoding */
 
 	set_connecting(r, true);
 	r->header_bytes = count_header_bytes(r);
@@ -326,7 +324,6 @@ bool relmq__http_request_start(relmq__http_request *r)
 	bool closes = relmq__calls_never_repeat(r->site->calls) || !fits_http2(r); /* keeps others off HTTP/1.1 */
 
 	if (has_headers && check_header_lengths(r) && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
-	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.decompressed) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
 	    RELMQ__HTTP_SET(r->easy, FORBID_REUSE, (long) closes) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&

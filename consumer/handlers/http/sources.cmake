@@ -7,7 +7,6 @@ set(relmq_http_handler
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/headers.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/headers_file.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/http.c
-    ${PROJECT_SOURCE_DIR}/consumer/handlers/http/members.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/pool.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/request.c)
 list(APPEND relmq_program_handlers ${relmq_http_handler})

@@ -20,14 +20,14 @@ typedef struct plugin {
 	const relmq_plugin *table;
 } plugin;
 
-static relmq_code refuse(const char *path, const char *why, relmq_error *err)
+static relmq_code refuse(const char *path, const char *why, relmq__error *err)
 {
 	(void) relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "plugin %s: %s", path, why);
 	return RELMQ_ECONFIG;
 }
 
 /* dlerror() usually starts with the path, which refuse() adds anyway. */
-static relmq_code refuse_dl(const char *path, relmq_error *err)
+static relmq_code refuse_dl(const char *path, relmq__error *err)
 {
 	const char *why = dlerror();
 	size_t len = strlen(path);
@@ -38,7 +38,7 @@ static relmq_code refuse_dl(const char *path, relmq_error *err)
 	return refuse(path, why, err);
 }
 
-static relmq_code check_table(const char *path, const relmq_plugin *table, relmq_error *err)
+static relmq_code check_table(const char *path, const relmq_plugin *table, relmq__error *err)
 {
 	if (table == NULL)
 		return refuse(path, "relmq_plugin_entry() returned no table", err);
@@ -51,7 +51,7 @@ static relmq_code check_table(const char *path, const relmq_plugin *table, relmq
 	return RELMQ_OK;
 }
 
-static relmq_code load(plugin *p, const char *path, relmq_error *err)
+static relmq_code load(plugin *p, const char *path, relmq__error *err)
 {
 	const relmq_plugin *(*entry)(void) = NULL;
 	p->object = dlopen(path, RTLD_NOW | RTLD_LOCAL);
@@ -68,7 +68,7 @@ static relmq_code load(plugin *p, const char *path, relmq_error *err)
 	return check_table(path, p->table, err);
 }
 
-static relmq_code start(plugin *p, const char *path, const char *argument, relmq_error *err)
+static relmq_code start(plugin *p, const char *path, const char *argument, relmq__error *err)
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	p->call.fn = p->table->handle;
@@ -88,7 +88,7 @@ static void close_plugin(relmq__handler *h)
 	free(p);
 }
 
-relmq_code relmq__handler_plugin_open(relmq__handler **out, const char *path, const char *argument, relmq_error *err)
+relmq_code relmq__handler_plugin_open(relmq__handler **out, const char *path, const char *argument, relmq__error *err)
 {
 	static const relmq__handler_ops singly = {
 		.run = relmq__callback_run, .close = close_plugin, .runs_user_code = true
@@ -118,7 +118,7 @@ relmq_code relmq__handler_plugin_open(relmq__handler **out, const char *path, co
 	return code;
 }
 
-static relmq_code check_file(const relmq__consumer_queue *q, relmq_error *err)
+static relmq_code check_file(const relmq__consumer_queue *q, relmq__error *err)
 {
 	if (access(q->handler.path, R_OK) == 0)
 		return RELMQ_OK;
@@ -127,7 +127,7 @@ static relmq_code check_file(const relmq__consumer_queue *q, relmq_error *err)
 }
 
 static relmq_code open_plugin(
-    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq__error *err)
 {
 	(void) s;
 	return relmq__handler_plugin_open(out, q->handler.path, q->handler.argument, err);

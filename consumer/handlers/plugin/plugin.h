@@ -6,6 +6,6 @@
 
 /** `plugin`: loads the shared object, checks the ABI and calls the plugin's open(). RELMQ_ECONFIG. */
 [[nodiscard]] relmq_code relmq__handler_plugin_open(
-    relmq__handler **out, const char *path, const char *argument, relmq_error *err);
+    relmq__handler **out, const char *path, const char *argument, relmq__error *err);
 
 #endif

@@ -143,7 +143,7 @@ static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery 
 	return RELMQ_DONE;
 }
 
-static relmq_verdict failed(relmq_delivery *d, const relmq_error *err)
+static relmq_verdict failed(relmq_delivery *d, const relmq__error *err)
 {
 	relmq_delivery_reason(d, "%s", err->text);
 	return err->code == RELMQ_ETOOBIG ? RELMQ_REJECT : RELMQ_RETRY;
@@ -151,7 +151,7 @@ static relmq_verdict failed(relmq_delivery *d, const relmq_error *err)
 
 /* A participant cannot answer while its queue is paused by hand, so a time-out does not count if the wait has met a
  * pause. Otherwise a pause would undo every saga that reaches the step. */
-static relmq_code note_pause(group *g, relmq__saga *s, relmq_error *err)
+static relmq_code note_pause(group *g, relmq__saga *s, relmq__error *err)
 {
 	if (!relmq__saga_is_timeout(s->input.event) || strcmp(s->input.message_id, s->timeout_id) != 0)
 		return RELMQ_OK;
@@ -169,7 +169,7 @@ static relmq_code note_pause(group *g, relmq__saga *s, relmq_error *err)
 /* The transitions run in the order of the messages, and several of one saga work on the same record in memory. */
 static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **ds)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	list_sagas(g);
 
 	if (relmq__saga_store_lock(&g->store, &err) != RELMQ_OK)
@@ -223,7 +223,7 @@ static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db,
 	return run_batch(base, &d, 1, &ran, db, scratch, 0);
 }
 
-static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
+static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 {
 	(void) base;
 	return relmq__saga_store_check(db, err);
@@ -234,7 +234,7 @@ static void close_coordinator(relmq__handler *base)
 	free(base);
 }
 
-relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_settings *kind, relmq_error *err)
+relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_settings *kind, relmq__error *err)
 {
 	static const relmq__handler_ops ops = {
 		.run = run, .run_batch = run_batch, .check = check, .close = close_coordinator
@@ -250,7 +250,7 @@ relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_sett
 }
 
 static relmq_code open_saga(
-    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq__error *err)
 {
 	return relmq__handler_saga_open(out, relmq__settings_saga(s, q->queue), err);
 }

@@ -7,6 +7,6 @@
 /** `kind` must outlive the handler. No saga times out for a queue that is paused by hand.
  *  No I/O. RELMQ_ENOMEM. */
 [[nodiscard]] relmq_code relmq__handler_saga_open(
-    relmq__handler **out, const relmq__saga_settings *kind, relmq_error *err);
+    relmq__handler **out, const relmq__saga_settings *kind, relmq__error *err);
 
 #endif

@@ -38,7 +38,7 @@ static step_ids awaited_ids(const relmq__saga *s)
 
 /* Finds the awaited step's unsent rows. A row counts as refused when any row of its destination is, because the relay
  * soon pauses such a destination and then tries no further row. */
-static relmq_code find_unsent(relmq__db *db, const relmq__saga *s, unsent *out, relmq_error *err)
+static relmq_code find_unsent(relmq__db *db, const relmq__saga *s, unsent *out, relmq__error *err)
 {
 	const step_ids ids = awaited_ids(s);
 	MYSQL_RES *res = NULL;
@@ -87,7 +87,7 @@ static const char *why_unconfirmed(const relmq__saga *s, const unsent *u, bool f
 
 /* Deletes the unsent rows: a refused command would hold its business key, and run without an undo once its queue
  * exists. */
-static relmq_code withdraw(relmq__db *db, const unsent *u, relmq_error *err)
+static relmq_code withdraw(relmq__db *db, const unsent *u, relmq__error *err)
 {
 	relmq__outbox_edit edit = { .kind = RELMQ__EDIT_WITHDRAW };
 	return u->rows.len > 0 ? relmq__outbox_edit_rows(db, edit, &u->rows, NULL, err) : RELMQ_OK;
@@ -95,7 +95,7 @@ static relmq_code withdraw(relmq__db *db, const unsent *u, relmq_error *err)
 
 /* Claims the id in the queue's inbox, if a consumer of the queue has used this database. */
 static relmq_code claim_id(
-    relmq__db *db, const relmq__queue_rows *rows, const char *queue, const char *id, relmq_error *err)
+    relmq__db *db, const relmq__queue_rows *rows, const char *queue, const char *id, relmq__error *err)
 {
 	const relmq__queue_row *row = relmq__queue_rows_find(rows, queue);
 	if (row == NULL || row->inbox[0] == '\0')
@@ -115,7 +115,7 @@ static relmq_code claim_id(
 
 /* Claims the step's ids as the participant would when it confirms a skip. Otherwise a queued or replayed undo would
  * repeat what the operator undoes by hand. A claimed undo no longer stops its command, so that is claimed too. */
-static relmq_code claim_step(relmq__db *db, const relmq__saga *s, relmq_error *err)
+static relmq_code claim_step(relmq__db *db, const relmq__saga *s, relmq__error *err)
 {
 	const json_t *plan = s->at >= 0 ? relmq__saga_step_in(s->plan, s->at) : s->plan;
 	const step_ids ids = awaited_ids(s);
@@ -136,7 +136,7 @@ static bool awaits_undo(relmq__saga_state state)
 	return state == RELMQ__SAGA_UNDOING || state == RELMQ__SAGA_STUCK;
 }
 
-static relmq_code prepare_skip(relmq__db *db, relmq__saga *s, bool forced, relmq__saga_change *out, relmq_error *err)
+static relmq_code prepare_skip(relmq__db *db, relmq__saga *s, bool forced, relmq__saga_change *out, relmq__error *err)
 {
 	unsent u = { 0 };
 	if (!awaits_undo(s->state))
@@ -166,7 +166,8 @@ bool relmq__saga_order_applies(const relmq__saga_order *order, relmq__saga_state
 	return relmq__saga_transition(state, order->event, RELMQ__SAGA_REQUIRED) != RELMQ__SAGA_IGNORE;
 }
 
-relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, relmq__saga_change *out, relmq_error *err)
+relmq_code relmq__saga_operate(
+    relmq__db *db, const relmq__saga_order *order, relmq__saga_change *out, relmq__error *err)
 {
 	relmq__saga saga = { .id = order->id, .name = order->name, .input = { .event = order->event } };
 	relmq__saga_store store = { .db = db, .sagas = &saga, .count = 1 };

@@ -27,6 +27,6 @@ bool relmq__saga_order_applies(const relmq__saga_order *order, relmq__saga_state
 /** Applies the order in a transaction of its own. Waits for the row as long as the session allows. RELMQ_OK also when
  *  nothing was found or changed. RELMQ_EINVAL: the row is damaged. */
 [[nodiscard]] relmq_code relmq__saga_operate(
-    relmq__db *db, const relmq__saga_order *order, relmq__saga_change *out, relmq_error *err);
+    relmq__db *db, const relmq__saga_order *order, relmq__saga_change *out, relmq__error *err);
 
 #endif

@@ -128,17 +128,17 @@ typedef struct relmq__saga_store {
 } relmq__saga_store;
 
 /** Locks and reads the row of each saga, by id and name. RELMQ_EINVAL: a row is damaged. */
-[[nodiscard]] relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq_error *err);
+[[nodiscard]] relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq__error *err);
 /** Call after each transition: moves s->message to the rows for the outbox. No I/O. */
 void relmq__saga_store_take(relmq__saga_store *store, relmq__saga *s);
 /** Writes the changed rows, their messages and time-outs, and deletes obsolete time-outs. RELMQ_ETOOBIG: a statement
  *  exceeds max_allowed_packet. */
-[[nodiscard]] relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err);
+[[nodiscard]] relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq__error *err);
 /** Frees the store's buffers, and what each of its sagas owns. */
 void relmq__saga_store_free(relmq__saga_store *store);
 
 /** Tries the statements of a transition, and changes nothing. RELMQ_ECONFIG with RELMQ_F_FATAL: message_saga or a right
  *  is missing. RELMQ_EDB: call again. */
-[[nodiscard]] relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err);
+[[nodiscard]] relmq_code relmq__saga_store_check(relmq__db *db, relmq__error *err);
 
 #endif

@@ -64,7 +64,7 @@ static bool is_whole(const relmq__saga *s)
 	    relmq__saga_step_in(s->plan, 0) != NULL && json_is_object(s->progress) && json_is_array(s->history);
 }
 
-static relmq_code read_row(relmq__saga *s, MYSQL_ROW row, const unsigned long *len, relmq_error *err)
+static relmq_code read_row(relmq__saga *s, MYSQL_ROW row, const unsigned long *len, relmq__error *err)
 {
 	s->now_us = relmq__field_number(row[NOW]);
 	s->at = RELMQ__SAGA_AT_NONE;
@@ -95,7 +95,7 @@ static relmq_code read_row(relmq__saga *s, MYSQL_ROW row, const unsigned long *l
 	    err, RELMQ_EINVAL, 0, "saga %s %s: its row in message_saga is damaged; restore the row", s->name, s->id);
 }
 
-relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq_error *err)
+relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq__error *err)
 {
 	build_lock(store);
 	relmq_code code = relmq__db_ask(store->db, &store->sql, &store->rows, err);
@@ -227,7 +227,7 @@ static void add_delete(relmq__saga_store *store)
 
 /* The DELETE comes last, because it may fail: without the index msg_id, an obsolete time-out stays in the outbox. It
  * arrives later, and changes nothing. */
-relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err)
+relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq__error *err)
 {
 	add_sagas(store, false);
 	add_sagas(store, true);
@@ -251,7 +251,7 @@ void relmq__saga_store_free(relmq__saga_store *store)
 	relmq__multi_query_free(&store->multi);
 }
 
-relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err)
+relmq_code relmq__saga_store_check(relmq__db *db, relmq__error *err)
 {
 	relmq_code code =
 	    relmq__db_runf(db, NULL, err, "INSERT INTO message_saga SELECT * FROM message_saga WHERE FALSE");

@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 
-relmq_code relmq__sql_array_parse(relmq__sql_array *a, const char *for_each, relmq_error *err)
+relmq_code relmq__sql_array_parse(relmq__sql_array *a, const char *for_each, relmq__error *err)
 {
 	size_t len = strlen("payload");
 	*a = (relmq__sql_array){ .name = for_each };

@@ -13,7 +13,7 @@ typedef struct relmq__sql_array {
 } relmq__sql_array;
 
 /** RELMQ_ECONFIG. `for_each` must outlive `a`. */
-[[nodiscard]] relmq_code relmq__sql_array_parse(relmq__sql_array *a, const char *for_each, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sql_array_parse(relmq__sql_array *a, const char *for_each, relmq__error *err);
 /** Turns the source to the first element, for the statement `t`. Returns NULL, or what is wrong with the array. */
 const char *relmq__sql_array_begin(relmq__sql_source *s, const relmq__sql_array *a, const relmq__sql_template *t);
 /** Turns the source to the next element. */

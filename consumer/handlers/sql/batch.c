@@ -26,7 +26,7 @@ typedef relmq__sql_step step;
 
 static bool refresh_types(batch *b, const step *s, bool at_once)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	statement *st = &s->set->all[s->index];
 	bool was_read_ahead =
 	    b->db->isolation.level != RELMQ__LEVEL_READ_COMMITTED && atomic_load(&st->types_until_ms) != 0;
@@ -92,7 +92,7 @@ static bool render_large(batch *b, const step *s)
 {
 	static const char ask[] = "SELECT LOCATE('utf8', @@character_set_client) = 1 AND"
 	                          " LOCATE('NO_BACKSLASH_ESCAPES', @@sql_mode) + LOCATE('ANSI_QUOTES', @@sql_mode) = 0";
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	statement *st = &s->set->all[s->index];
 	int64_t as_set_up = 0;
 

@@ -129,7 +129,7 @@ void relmq__sql_step_add_own(relmq__sql_batch *b, relmq__sql_step s, relmq__sql_
 bool relmq__sql_step_checks_warnings(const relmq__sql_step *s);
 /** Fails the batch, and isolates the message if it is at fault, slow, or waits for a lock. A deadlock or an outage
  *  isolates none. */
-void relmq__sql_step_fail_with(relmq__sql_batch *b, const relmq__sql_step *s, const relmq_error *err);
+void relmq__sql_step_fail_with(relmq__sql_batch *b, const relmq__sql_step *s, const relmq__error *err);
 void relmq__sql_batch_fail(relmq__sql_batch *b, size_t message, relmq_verdict verdict, bool is_message_fault);
 /** Sends the waiting statements, and checks their results. False: the batch has failed, or was cut short. */
 bool relmq__sql_batch_flush(relmq__sql_batch *b);

@@ -35,13 +35,13 @@ typedef struct search {
 	const unit *unit; /* the code that is being read */
 	token name;
 	relmq_code code;
-	relmq_error *err;
+	relmq__error *err;
 } search;
 
 /* Runs and frees `sql`. NULL: no result. A query that the server refuses does not fail the search. */
 static MYSQL_RES *ask(search *s, relmq__buf *sql)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	MYSQL_RES *res = NULL;
 	relmq_code code = s->code == RELMQ_OK ? relmq__db_ask(s->db, sql, &res, &why) : RELMQ_OK;
 
@@ -251,7 +251,7 @@ static void mark_hidden_uses(search *s, relmq__sql_set *set)
 }
 
 /* Replaces set->found, unless the code that the statements lead to needs the same as before. */
-static relmq_code renew_needs(const search *s, relmq__sql_set *set, relmq_error *err)
+static relmq_code renew_needs(const search *s, relmq__sql_set *set, relmq__error *err)
 {
 	relmq__sql_needs now = { .reads_id = set->may_end }; /* the account may be unable to read a procedure */
 	for (const unit *u = s->units; u < s->units + s->count; u++) {
@@ -294,7 +294,7 @@ static void add_units(search *s, const relmq__sql_statement *all, size_t count, 
 		reach(s, &s->units[i]);
 }
 
-relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq_error *err)
+relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq__error *err)
 {
 	search s = { .db = db, .err = err };
 	relmq__buf sql = { 0 };

@@ -8,7 +8,7 @@
 /** Sets `is_hidden` in the uses of the parameters that such code may match with text. Reads the routines and triggers
  *  that the account may see. Also renews set->found. Workers may use the set meanwhile.
  *  Fails after an outage or a conflict. */
-[[nodiscard]] relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq__error *err);
 /** Frees all that the searches have put into set->found. */
 void relmq__sql_hidden_free(relmq__sql_set *set);
 

@@ -112,7 +112,7 @@ static void add_hidden_triggers(relmq__buf *sql, const relmq__sql_statement *ins
 }
 
 relmq_code relmq__sql_inserts_find_locks(
-    relmq__db *db, const relmq__sql_statement *all, size_t count, bool *locks, relmq_error *err)
+    relmq__db *db, const relmq__sql_statement *all, size_t count, bool *locks, relmq__error *err)
 {
 	for (size_t i = 0; i < count && !*locks; i++) {
 		relmq__buf sql = { 0 };

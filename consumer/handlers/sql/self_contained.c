@@ -101,7 +101,7 @@ static void add_search(relmq__buf *sql, const relmq__db *db, const relmq__sql_to
 	relmq__buf_adds(sql, ")");
 }
 
-static relmq_code check_tables(relmq__db *db, const relmq__sql_tokens *s, bool *are_plain, relmq_error *err)
+static relmq_code check_tables(relmq__db *db, const relmq__sql_tokens *s, bool *are_plain, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *rows = NULL;
@@ -124,7 +124,7 @@ static relmq_code check_tables(relmq__db *db, const relmq__sql_tokens *s, bool *
 }
 
 relmq_code relmq__sql_check_self_contained(
-    relmq__db *db, const relmq__sql_statement *statement, bool *is_self_contained, relmq_error *err)
+    relmq__db *db, const relmq__sql_statement *statement, bool *is_self_contained, relmq__error *err)
 {
 	relmq__sql_tokens s;
 	if (!relmq__sql_tokens_read(&s, &statement->text))

@@ -54,9 +54,9 @@ static const char *error_position(unsigned number, const char *text)
 	return place != NULL ? place : text;
 }
 
-static relmq_code refused(relmq__db *db, relmq_error *err)
+static relmq_code refused(relmq__db *db, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	unsigned number = mysql_errno(db->mysql);
 	/* No mistake: some statements can be run but not prepared, and max_prepared_stmt_count may well be 0. */
 	if (number == ER_UNSUPPORTED_PS || number == ER_MAX_PREPARED_STMT_COUNT_REACHED)
@@ -73,7 +73,7 @@ static relmq_code refused(relmq__db *db, relmq_error *err)
 	    number, number == ER_PARSE_ERROR ? "syntax error " : "", error_position(number, mysql_error(db->mysql)));
 }
 
-static relmq_code prepare(relmq__db *db, const relmq__buf *sql, unsigned long params, relmq_error *err)
+static relmq_code prepare(relmq__db *db, const relmq__buf *sql, unsigned long params, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	MYSQL_STMT *stmt = mysql_stmt_init(db->mysql);
@@ -98,7 +98,7 @@ static relmq_code prepare(relmq__db *db, const relmq__buf *sql, unsigned long pa
  * RELMQ_ECONFIG with RELMQ_F_FATAL: the statement is wrong or not permitted. RELMQ_EDB: an outage or a conflict, which
  * says nothing about the statement.
  */
-static relmq_code check_statement(relmq__db *db, const relmq__sql_template *t, relmq_error *err)
+static relmq_code check_statement(relmq__db *db, const relmq__sql_template *t, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	unsigned long params = 0;
@@ -150,7 +150,7 @@ static statements *find(const sql_handler *h, relmq_delivery *d)
 /* --- messages -------------------------------------------------------------------------------- */
 
 /* MariaDB reads rows for some of the queries that ask for a type, in spite of their LIMIT 0. */
-static relmq_code read_ahead(relmq__handler *base, relmq_delivery **ds, size_t n, relmq__db *db, relmq_error *err)
+static relmq_code read_ahead(relmq__handler *base, relmq_delivery **ds, size_t n, relmq__db *db, relmq__error *err)
 {
 	relmq_code code = RELMQ_OK;
 	const statements *last = NULL;
@@ -225,7 +225,7 @@ void relmq__handler_sql_observe(relmq__handler *h, const relmq__sql_observer *ob
 
 /* Refuses an entry of `when` whose messages an earlier entry takes, such as "order.paid" behind "order.*". A pattern
  * with # stands for keys of any length, so it is compared only as text. */
-static relmq_code check_reached(const relmq__handler_case *all, size_t index, relmq_error *err)
+static relmq_code check_reached(const relmq__handler_case *all, size_t index, relmq__error *err)
 {
 	const relmq__handler_case *c = &all[index];
 	for (const relmq__handler_case *before = all; before < c; before++)
@@ -251,7 +251,7 @@ static const char *name_statement(const sql_handler *h, const statements *s, siz
 }
 
 static relmq_code fail_statement(
-    const sql_handler *h, const statements *s, size_t index, const relmq_error *why, relmq_error *err)
+    const sql_handler *h, const statements *s, size_t index, const relmq__error *why, relmq__error *err)
 {
 	char name[NAME_SIZE];
 	return relmq__fail_from(err, why->code, why->flags, why->origin, why->native, "%s: %s",
@@ -275,7 +275,7 @@ void relmq__handler_sql_warn(
 		}
 }
 
-static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq_error *err)
+static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq__error *err)
 {
 	const sql_handler *h = (const sql_handler *) base;
 	relmq_code code = RELMQ_OK;
@@ -296,10 +296,10 @@ static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq_error *
 	return RELMQ_OK;
 }
 
-static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
+static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 {
 	const sql_handler *h = (const sql_handler *) base;
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 
 	for (size_t i = 0; i < h->count; i++)
 		for (size_t j = 0; j < h->sets[i].count; j++)
@@ -327,9 +327,9 @@ static void close_sql(relmq__handler *base)
 }
 
 /* The count after for_each would be that of the last few elements, or of a statement of relmq's own. */
-static relmq_code check_counts(const sql_handler *h, const statements *s, relmq_error *err)
+static relmq_code check_counts(const sql_handler *h, const statements *s, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	for (size_t i = 0; i < s->count; i++)
 		if (s->all[i].reads_a_count && (s->all[i].text.repeats || (i > 0 && s->all[i - 1].text.repeats))) {
 			(void) relmq__fail(&why, RELMQ_ECONFIG, RELMQ_F_FATAL,
@@ -341,9 +341,9 @@ static relmq_code check_counts(const sql_handler *h, const statements *s, relmq_
 }
 
 static relmq_code add_set(
-    sql_handler *h, const relmq__handler_case *when, const relmq__statement *given, size_t count, relmq_error *err)
+    sql_handler *h, const relmq__handler_case *when, const relmq__statement *given, size_t count, relmq__error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__error why = {};
 	statements *s = &h->sets[h->count++];
 
 	s->when = when;
@@ -397,7 +397,7 @@ static sql_handler *new_handler(size_t sets)
 	return h;
 }
 
-relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_settings *settings, relmq_error *err)
+relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_settings *settings, relmq__error *err)
 {
 	sql_handler *h = new_handler(settings->when_count + 1);
 	relmq_code code = RELMQ_OK;
@@ -427,7 +427,7 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 }
 
 static relmq_code open_sql(
-    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq__error *err)
 {
 	(void) s;
 	return relmq__handler_sql_open(out, &q->handler, err);

@@ -7,7 +7,7 @@
 /** `sql`: statements with named parameters. Checks the templates; no I/O. `settings` must outlive the handler.
  *  RELMQ_ECONFIG. */
 [[nodiscard]] relmq_code relmq__handler_sql_open(
-    relmq__handler **out, const relmq__handler_settings *settings, relmq_error *err);
+    relmq__handler **out, const relmq__handler_settings *settings, relmq__error *err);
 
 /** For setup and `relmq try`: calls `warn` for each statement that would do harm in the session that the queue `q` gets
  *  from the server of `db`. Sends nothing. */

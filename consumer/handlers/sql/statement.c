@@ -47,7 +47,7 @@ static relmq__sql_token find_verb(const char *sql, const char *end)
 
 /* RELMQ_ECONFIG unless the server answers `sql` with the number of rows that it changed. After CALL, MySQL counts the
  * procedure's last statement and MariaDB all of them, and SELECT .. INTO counts rows that it only read. */
-static relmq_code check_counts_changes(const char *sql, relmq_error *err)
+static relmq_code check_counts_changes(const char *sql, relmq__error *err)
 {
 	const char *end = sql + strlen(sql);
 	relmq__sql_token t = find_verb(sql, end);
@@ -167,7 +167,7 @@ void relmq__sql_add_assigned(relmq__buf *clear, const char *sql)
 	}
 }
 
-static relmq_code parse(relmq__sql_statement *s, const relmq__statement *given, relmq_error *err)
+static relmq_code parse(relmq__sql_statement *s, const relmq__statement *given, relmq__error *err)
 {
 	if (given->for_each == NULL || given->for_each[0] == '\0')
 		return relmq__sql_template_parse(&s->text, given->sql, err);
@@ -176,7 +176,7 @@ static relmq_code parse(relmq__sql_statement *s, const relmq__statement *given, 
 }
 
 relmq_code relmq__sql_statement_open(
-    relmq__sql_statement *s, const relmq__statement *given, relmq__buf *variables, relmq_error *err)
+    relmq__sql_statement *s, const relmq__statement *given, relmq__buf *variables, relmq__error *err)
 {
 	*s = (relmq__sql_statement){ .must_change = given->changes == RELMQ__CHANGES_REQUIRED };
 	relmq_code code = s->must_change ? check_counts_changes(given->sql, err) : RELMQ_OK;
@@ -214,7 +214,7 @@ void relmq__sql_statement_close(relmq__sql_statement *s)
 	relmq__sql_template_free(&s->text);
 }
 
-relmq_code relmq__sql_statement_refresh_types(relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err)
+relmq_code relmq__sql_statement_refresh_types(relmq__sql_statement *s, relmq__db *db, bool at_once, relmq__error *err)
 {
 	relmq__sql_type *types = NULL;
 	bool lasting = false;

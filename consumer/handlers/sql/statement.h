@@ -38,7 +38,7 @@ typedef struct relmq__sql_statement {
 
 /** Parses a statement; no I/O. RELMQ_ECONFIG. On failure nothing is left to close. `variables`: see carry.h. */
 [[nodiscard]] relmq_code relmq__sql_statement_open(
-    relmq__sql_statement *s, const relmq__statement *given, relmq__buf *variables, relmq_error *err);
+    relmq__sql_statement *s, const relmq__statement *given, relmq__buf *variables, relmq__error *err);
 void relmq__sql_statement_close(relmq__sql_statement *s);
 /** Extends `clear`, which is empty or "SET @a = NULL, ...", by the user variables that `sql` may assign. */
 void relmq__sql_add_assigned(relmq__buf *clear, const char *sql);
@@ -46,7 +46,7 @@ void relmq__sql_add_assigned(relmq__buf *clear, const char *sql);
 /** Asks the server for the types if they are old, or if `at_once`. Must succeed once before the statement is
  *  rendered. */
 [[nodiscard]] relmq_code relmq__sql_statement_refresh_types(
-    relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err);
+    relmq__sql_statement *s, relmq__db *db, bool at_once, relmq__error *err);
 /** Appends parts [from, to) with the values of `source`: see relmq__sql_value(). A statement with carriers is
  *  rendered as a whole. */
 void relmq__sql_statement_render(
@@ -60,7 +60,7 @@ void relmq__sql_statement_render(
 /** One type for each use; UNKNOWN where the server refuses the query. *lasting is false if a table does not exist yet,
  *  so that the types must not be cached. Fails after an outage or a conflict. */
 [[nodiscard]] relmq_code relmq__sql_types_ask(
-    relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq_error *err);
+    relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq__error *err);
 void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 
 /* --- harm.c ---------------------------------------------------------------------------------- */
@@ -81,7 +81,7 @@ bool relmq__sql_is_plain_insert(const relmq__sql_template *t);
  *  to a table that no earlier statement inserts into. Finds only what the account may see. Fails after an outage or a
  *  conflict. */
 [[nodiscard]] relmq_code relmq__sql_inserts_find_locks(
-    relmq__db *db, const relmq__sql_statement *all, size_t count, bool *locks, relmq_error *err);
+    relmq__db *db, const relmq__sql_statement *all, size_t count, bool *locks, relmq__error *err);
 
 /** Whether token `i` is a name before a "(" that a plain INSERT may not have. It may be a stored function. */
 bool relmq__sql_is_unknown_call(const relmq__sql_tokens *s, int i);
@@ -94,6 +94,6 @@ void relmq__sql_add_hides_triggers(relmq__buf *sql);
 /** Clears *is_self_contained unless the statement calls only built-in functions that take no named lock, and uses only
  *  InnoDB tables without triggers. In doubt, clears it. Fails after an outage or a conflict. */
 [[nodiscard]] relmq_code relmq__sql_check_self_contained(
-    relmq__db *db, const relmq__sql_statement *statement, bool *is_self_contained, relmq_error *err);
+    relmq__db *db, const relmq__sql_statement *statement, bool *is_self_contained, relmq__error *err);
 
 #endif

@@ -49,7 +49,7 @@ static bool changes_a_value(long number)
 
 /* Reads the result of SHOW WARNINGS. RELMQ_EINVAL, with the server's words: a value was cut, clipped or misread.
  * Ignores the level Note, which tells of a computed result that its column rounded, as the statement intends. */
-static relmq_code read_warnings(MYSQL_RES *rows, relmq_error *err)
+static relmq_code read_warnings(MYSQL_RES *rows, relmq__error *err)
 {
 	enum { LEVEL, NUMBER, TEXT };
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
@@ -117,7 +117,7 @@ void relmq__sql_batch_fail(batch *b, size_t message, relmq_verdict verdict, bool
 
 /* Drops the quoted start of the statement from the error. The statement's number already identifies it, and a one-line
  * listing needs the room for the server's words. */
-static const char *without_statement(const relmq_error *err)
+static const char *without_statement(const relmq__error *err)
 {
 	char prefix[32];
 	(void) snprintf(prefix, sizeof(prefix), "error %d: ", err->native);
@@ -125,7 +125,7 @@ static const char *without_statement(const relmq_error *err)
 	return words != NULL ? words : err->text;
 }
 
-void relmq__sql_step_fail_with(batch *b, const step *s, const relmq_error *err)
+void relmq__sql_step_fail_with(batch *b, const step *s, const relmq__error *err)
 {
 	char name[RELMQ__STEP_NAME_SIZE];
 	bool refused = err->code == RELMQ_ETOOBIG || err->code == RELMQ_EINVAL;
@@ -176,7 +176,7 @@ bool relmq__sql_step_checks_warnings(const step *s)
  * message must run again. */
 static bool check_warnings(batch *b, size_t i)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	const step s = *step_at(b, i);
 	atomic_store(&s.set->all[s.index].warns_until_ms, relmq__now_ms() + WARNS_MS);
 
@@ -225,7 +225,7 @@ static bool check_result(batch *b, size_t i)
 	return false;
 }
 
-static void check_stop(batch *b, const step *s, bool has_failed, const relmq_error *err)
+static void check_stop(batch *b, const step *s, bool has_failed, const relmq__error *err)
 {
 	b->closed = true;
 	b->added = s->message;
@@ -241,7 +241,7 @@ static void check_stop(batch *b, const step *s, bool has_failed, const relmq_err
 
 bool relmq__sql_batch_flush(batch *b)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	size_t failed = SIZE_MAX; /* the message that failed last; only its first failure gives its reason */
 	if (b->steps.failed) {
 		relmq_delivery_reason(b->ds[0], "out of memory");

@@ -171,7 +171,7 @@ static bool find_tuple(const relmq__sql_template *t, const char *end, const char
 
 /* --- checking the statement ------------------------------------------------------------------ */
 
-static relmq_code check_first_word(relmq__sql_token word, relmq_error *err)
+static relmq_code check_first_word(relmq__sql_token word, relmq__error *err)
 {
 	for (size_t i = 0; i < sizeof(forbidden) / sizeof(forbidden[0]); i++)
 		if (relmq__sql_is_word(word, forbidden[i]))
@@ -194,7 +194,7 @@ static int excerpt_bytes(const char *at)
 }
 
 /* Finds the end of the only statement: its ";" or the end of the text. */
-static relmq_code find_end(const char *sql, const char **end, relmq_error *err)
+static relmq_code find_end(const char *sql, const char **end, relmq__error *err)
 {
 	const char *text_end = sql + strlen(sql);
 	relmq__sql_token first = { RELMQ__SQL_END, sql, 0 };
@@ -253,13 +253,13 @@ static bool add_text(relmq__sql_template *t, const char *from, size_t len)
 	return true;
 }
 
-static relmq_code fail_param(const char *what, const char *at, size_t len, relmq_error *err)
+static relmq_code fail_param(const char *what, const char *at, size_t len, relmq__error *err)
 {
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s parameter %.*s (allowed: %s)", what,
 	    (int) (relmq__min(len, 60)), at, allowed);
 }
 
-static relmq_code fail_unknown(relmq__sql_token name, relmq_error *err)
+static relmq_code fail_unknown(relmq__sql_token name, relmq__error *err)
 {
 	char word[61];
 	relmq__nearest near = { .word = word };
@@ -274,7 +274,7 @@ static relmq_code fail_unknown(relmq__sql_token name, relmq_error *err)
 }
 
 /* Parses ".NAME" after ":header". */
-static relmq_code add_header(relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq_error *err)
+static relmq_code add_header(relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq__error *err)
 {
 	static const char bytes[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
 	const char *at = name->at + name->len;
@@ -289,7 +289,7 @@ static relmq_code add_header(relmq__sql_part *part, relmq__sql_token *name, cons
 
 /* Parses the path after ":payload" or ":item", if any. */
 static relmq_code add_path(
-    relmq__sql_template *t, relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq_error *err)
+    relmq__sql_template *t, relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq__error *err)
 {
 	relmq__json_step steps[RELMQ__JSON_STEPS_MAX];
 	const char *at = name->at + name->len;
@@ -313,7 +313,7 @@ static relmq_code add_path(
 }
 
 /* Parses "::TYPE", if any. */
-static relmq_code add_cast(relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq_error *err)
+static relmq_code add_cast(relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq__error *err)
 {
 	const char *at = name->at + name->len;
 	if (end - at < 2 || memcmp(at, "::", 2) != 0)
@@ -353,7 +353,7 @@ static bool ends_inside_token(relmq__sql_token name, const char *end)
 }
 
 /* Extends `name` over the parameter's path or header name, and its type. */
-static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, const char *end, relmq_error *err)
+static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, const char *end, relmq__error *err)
 {
 	size_t i = 0, known = sizeof(params) / sizeof(params[0]);
 	while (i < known && (strlen(params[i].name) != name->len || memcmp(params[i].name, name->at, name->len) != 0))
@@ -405,7 +405,7 @@ static bool needs_blank(char neighbour)
 	    strchr("_$@.:]'\"`", neighbour) != NULL;
 }
 
-static relmq_code add_spaced_param(relmq__sql_template *t, relmq__sql_token *name, const char *end, relmq_error *err)
+static relmq_code add_spaced_param(relmq__sql_template *t, relmq__sql_token *name, const char *end, relmq__error *err)
 {
 	if (name->at > t->sql && needs_blank(name->at[-1]) && !add_text(t, " ", 1))
 		return relmq__fail_nomem(err);
@@ -417,7 +417,7 @@ static relmq_code add_spaced_param(relmq__sql_template *t, relmq__sql_token *nam
 }
 
 /* Cuts the statement into parts, at each parameter and at both ends of a shared INSERT's tuple. */
-static relmq_code cut(relmq__sql_template *t, const char *end, relmq_error *err)
+static relmq_code cut(relmq__sql_template *t, const char *end, relmq__error *err)
 {
 	const char *tuple_from = NULL, *tuple_to = NULL, *text = t->sql;
 	bool has_tuple = find_tuple(t, end, &tuple_from, &tuple_to);
@@ -444,7 +444,7 @@ static relmq_code cut(relmq__sql_template *t, const char *end, relmq_error *err)
 	}
 }
 
-static relmq_code parse(relmq__sql_template *t, const char *sql, bool repeats, relmq_error *err)
+static relmq_code parse(relmq__sql_template *t, const char *sql, bool repeats, relmq__error *err)
 {
 	const char *end = NULL;
 	*t = (relmq__sql_template){ .sql = strdup(sql), .repeats = repeats, .reads_json = repeats };
@@ -456,12 +456,12 @@ static relmq_code parse(relmq__sql_template *t, const char *sql, bool repeats, r
 	return code;
 }
 
-relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq_error *err)
+relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq__error *err)
 {
 	return parse(t, sql, false, err);
 }
 
-relmq_code relmq__sql_template_parse_repeated(relmq__sql_template *t, const char *sql, relmq_error *err)
+relmq_code relmq__sql_template_parse_repeated(relmq__sql_template *t, const char *sql, relmq__error *err)
 {
 	return parse(t, sql, true, err);
 }

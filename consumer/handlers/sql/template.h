@@ -16,9 +16,8 @@
 
 #include <stddef.h>
 
-#include <relmq/error.h>
-
 #include "base/buf.h"
+#include "base/error.h"
 #include "sql/lexer.h"
 #include "json/path.h"
 
@@ -84,9 +83,9 @@ typedef struct relmq__sql_template {
 
 /** RELMQ_ECONFIG: an unknown parameter, an unclosed quote, several statements in one text, or a statement that would
  *  end the transaction. On failure nothing is left to free. */
-[[nodiscard]] relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq__error *err);
 /** The same for a statement with for_each. Its tuple is shared by elements, and not by messages. */
-[[nodiscard]] relmq_code relmq__sql_template_parse_repeated(relmq__sql_template *t, const char *sql, relmq_error *err);
+[[nodiscard]] relmq_code relmq__sql_template_parse_repeated(relmq__sql_template *t, const char *sql, relmq__error *err);
 void relmq__sql_template_free(relmq__sql_template *t);
 
 /** The first name of a parameter that stands inside quotes, and so is plain text. An END token: there is none. */

@@ -25,14 +25,14 @@ typedef struct type_query {
 	question probe, columns, definition;
 	bool no_table;
 	relmq_code code;
-	relmq_error *err;
+	relmq__error *err;
 } type_query;
 
 /* Runs a->sql, unless `q` has its result already. NULL: the server refused the query, or a->code has an error. */
 static MYSQL_RES *ask(type_query *a, question *q)
 {
 	if (a->code == RELMQ_OK && (a->sql.failed || q->sql.len == 0 || strcmp(a->sql.data, q->sql.data) != 0)) {
-		relmq_error why = RELMQ_ERROR_INIT;
+		relmq__error why = {};
 		relmq__buf asked = a->sql;
 		a->sql = q->sql;
 		q->sql = asked;
@@ -236,7 +236,7 @@ static void forget(question *q)
 }
 
 relmq_code relmq__sql_types_ask(
-    relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq_error *err)
+    relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq__error *err)
 {
 	type_query a = { .db = db, .err = err };
 	relmq__sql_type *types = calloc(count, sizeof(*types));

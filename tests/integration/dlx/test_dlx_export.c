@@ -179,10 +179,10 @@ static int import_piped(const char *filter, const char *operand)
 	return WEXITSTATUS(status);
 }
 
-Test(dlx_export, pipes_spread_objects_arrays_and_byte_order_marks)
+Test(dlx_export, pipes_line_ends_blank_lines_and_byte_order_marks)
 {
-	static const char *const filters[] = { "cat", "jq .", "jq -s .", "jq -sc .", "jq -cj .",
-		"jq -s . | sed 's/^ *//; s/$/\\r/'", "sed 's/^/\ufeff/'" };
+	static const char *const filters[] = { "cat", "jq -s . | jq -c '.[]'", "sed 's/^/ /; s/$/\\r/'", "sed G",
+		"head -c -1", "sed 's/^/\ufeff/'" };
 	put(&e, parked(&e), (note[]){ { .id = "a\"}],\\" }, { .id = "[{\u20ac" } }, 2);
 	RUN(0, "export", "--save", files[0]);
 	for (size_t i = 0; i < sizeof(filters) / sizeof(filters[0]); i++) {
@@ -198,14 +198,13 @@ Test(dlx_export, pipes_spread_objects_arrays_and_byte_order_marks)
 Test(dlx_export, mistakes_are_named_with_their_line)
 {
 	static const char *const cases[][2] = {
-		{ "[{\"body\":\"\"},\n{\"body\":\"\"}", "line 2: the file ends in the middle of an array" },
-		{ "[\n{\"body\":\"\"},\n]", "line 2: a trailing comma" },
-		{ "[{\"body\":\"\"}\n{\"body\":\"\"}]", "line 2: a comma is missing" },
-		{ "\n{\n\"body\":\"\",\n}", "line 3: a trailing comma" },
+		{ "[{\"body\":\"\"}]", "each line: convert it with `jq -c '.[]'`" },
+		{ "\n{\r\n\"body\":\"\"\r\n}", "each line: convert it with `jq -c .`" },
+		{ "\n{\"body\":\"\",}", "line 2: a trailing comma" },
 		{ "{\"body\":\"\"}\n// x\n", "line 2: a comment" },
 		{ "{\"body\":\"\"\n{\"Body\":\"\"}\n", "line 2: Body means nothing here; keys are in lower case" },
 		{ "{\"properties\":{\"priority\":\"4\"}}", "line 1: priority is text: write a number without quotes" },
-		{ "[1]", "line 1: no JSON object" },
+		{ "1", "line 1: no JSON object" },
 		{ "\xff\xfe{", "is UTF-16 text" },
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -30,13 +30,15 @@ class Edits(Parking):
                 file.write(start)
                 file.truncate(4 << 30)  # takes no room
             self.assertIn(reason, self.dlx("import", huge, status=1))
+        for end, reason in (b"0]}", "more than 16 MiB beside"), (b"", "is no JSON"):
+            huge.write_bytes(b'{"body": "", "a": [' + b"0," * 2**23 + end)
+            self.assertIn(reason, self.dlx("import", huge, status=1))
         self.assertIn("NUL byte", self.dlx("import", "/dev/zero", status=1))
         self.assertIn("512 MiB", self.dlx("replay", "--edit", huge, "order", status=1))
 
     def test_an_endless_pipe_is_refused(self):
-        for start, rest, reason in (("", "x", "more than 1 MiB"), ("", " ", "16 MiB"), ("", "\n", "16 MiB"),
-                                    ('{"a":', "[", "16 MiB"), ('{"body": "', "x", "more than 768 MiB"),
-                                    ('{"body": "', "\\\\", "more than 768 MiB")):
+        for start, rest, reason in (("", "x", "more than 1 MiB"), ("", " ", "more than 1 MiB"), ("", "\n", "16 MiB"),
+                                    ('{"body": "', "x", "more than 768 MiB")):
             source = self.start("sh", "-c", 'printf %s "$0"; exec tr "\\0" "$1" </dev/zero', start, rest,
                                 stdout=subprocess.PIPE)
             self.assertIn(reason, self.dlx("import", "-", stdin=source.stdout, status=1))
@@ -48,6 +50,8 @@ class Edits(Parking):
         self.assertTrue(self.take("orders.parked") == [body[n:].encode() for n in range(2)])
 
     def test_refused_unless_forced(self):
+        ends_in_newline = zlib.compress(next(body for n in range(9999)
+                                             if zlib.compress(body := NEW + b"\t" * n).endswith(b"\n")))
         for old, properties, files in [
                 (OLD, JSON, {b"": "is empty", b" \r\n": "is empty", BOM: "is empty", NEW + NEW: "is no JSON",
                              NEW.decode().encode("utf-16"): "is UTF-16 text", NEW.decode().encode("utf-32"): "UTF-32",
@@ -57,10 +61,10 @@ class Edits(Parking):
                 (OLD, TEXT, {BROKEN: "is no JSON"}),
                 (b'{"order_id": 6', {"content_type": "application/octet-stream"}, {BROKEN: "is no JSON"}),
                 (b"six", {}, {"seven".encode("utf-16"): "is UTF-16 text"}),
-                (b"\x08\x06", {}, {b"": "is empty"}),
-                (gzip.compress(OLD), GZIP, {NEW: "is not compressed", PACKED[:-3]: "is damaged or cut short as gzip",
-                                            gzip.compress(b""): "is empty", gzip.compress(BROKEN): "is no JSON"}),
-                (b"\x1b\x00", {"content_encoding": "br"}, {NEW: "is not compressed"})]:
+                (b"s\xe9", {"content_type": "text/plain; charset=iso-8859-1"}, {b"t\xe9": "is no UTF-8"}),
+                (b"\x08\x06", {}, {b"": "is empty", b"\x08\n": "is no UTF-8"}),
+                (gzip.compress(OLD), GZIP, dict.fromkeys([NEW, PACKED], "is compressed: compress it with gzip")),
+                (zlib.compress(OLD), {"content_encoding": "deflate"}, {ends_in_newline: "with deflate"})]:
             with self.subTest(old=old, **properties):
                 self.park("order", old, **properties)
                 for file, why in files.items():
@@ -69,8 +73,6 @@ class Edits(Parking):
                 self.assertEqual(self.take(), [list(files)[-1]])
 
     def test_taken(self):
-        ends_in_newline = zlib.compress(next(body for n in range(9999)
-                                             if zlib.compress(body := NEW + b"\t" * n).endswith(b"\n")))
         for old, properties, file, body in [
                 (OLD, JSON, BOM + NEW + b"\r\n", NEW),
                 (BOM + OLD, JSON, BOM + OLD, OLD),
@@ -78,13 +80,7 @@ class Edits(Parking):
                 (OLD.decode().encode("utf-16"), JSON, BOM + NEW + b"\n", NEW),
                 (b"[info] six\n", TEXT, BOM + b"[info] seven\n", b"[info] seven\n"),
                 (BOM + b"a;6", {"content_type": "text/csv"}, BOM + b"a;7\n", BOM + b"a;7"),
-                (OLD + b"\n" + OLD, {"content_type": "application/x-ndjson"}, NEW + b"\n" + NEW, None),
-                (b"six", {"content_type": "text/plain; charset=iso-8859-1"}, b"s\xe9\n", b"s\xe9"),
-                (b"s\xe9", TEXT, b"t\xe9\n", b"t\xe9"),
-                (b"\x08\x06", {}, b"\x08\n", None),
-                (b"\x08\x06", {}, b"\xff\xfe\x00\n", None),
-                (gzip.compress(OLD), GZIP, PACKED, None),
-                (zlib.compress(OLD), JSON | {"content_encoding": "deflate"}, ends_in_newline, None)]:
+                (OLD + b"\n" + OLD, {"content_type": "application/x-ndjson"}, NEW + b"\n" + NEW, None)]:
             with self.subTest(old=old, file=file):
                 self.park("order", old, **properties)
                 self.edit(file)

@@ -96,7 +96,7 @@ class Services(Relayed):
         body = b'{"n":7}'
         forms = [("gzip", gzip.compress(body)), ("X-GZIP", gzip.compress(body[:3]) + gzip.compress(body[3:])),
                  ("gzip:UTF-8", gzip.compress(body)), ("deflate", zlib.compress(body)),
-                 ("deflate", zlib.compress(body, wbits=-15)), ("utf-8", body), ("gzip", body)]
+                 ("deflate", zlib.compress(body, wbits=-15)), ("utf-8", body)]
         for i, (encoding, packed) in enumerate(forms):
             self.publish("docs", f"form-{i}", encoding, packed)
         self.publish("docs", "", "gzip", gzip.compress(body))
@@ -108,6 +108,7 @@ class Services(Relayed):
         for msg_id, encoding, body, reason in [
                 ("cut", "gzip", packed[:-3], "gzip is damaged"), ("tail", "gzip", packed + b"x", "gzip is damaged"),
                 ("empty", "gzip", b"", "gzip is damaged"), ("br", "br", b"\x8b\x03\x80", "br cannot be decompressed"),
+                ("plain", "gzip", b'{"n":7}', "or not compressed"),
                 ("bomb", "gzip", gzip.compress(b" " * 2**20) * 1024, "more than 32 MiB")]:
             self.publish("docs", msg_id, encoding, body)
             self.until(lambda: reason in self.sql(f"SELECT reason FROM message_failure WHERE msg_id = '{msg_id}'"))

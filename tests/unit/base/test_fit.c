@@ -1,6 +1,5 @@
-/* test_fit.c - a sentence that is too long for its buffer keeps its advice, and is whole again in a larger one. */
+/* test_fit.c - a sentence that is too long for its buffer keeps its advice. */
 #include <criterion/criterion.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -74,44 +73,23 @@ static void keep_line(relmq_log_level level, const char *subject, const char *te
 	(void) snprintf(logged, sizeof(logged), "%s", text);
 }
 
-static void *log_error(void *err)
-{
-	LOG_WARN("test", "%s; trying again", ((const relmq_error *) err)->text);
-	return NULL;
-}
-
-Test(fit, a_wrapped_error_is_whole_in_the_log_of_its_thread)
+Test(fit, a_wrapped_error_is_whole_in_the_log_and_shortened_for_an_application)
 {
 	char name[256], whole[2048];
-	relmq_error inner, outer;
+	relmq__error err;
+	relmq_error public;
 	repeated(name, "q", 255);
-	(void) snprintf(whole, sizeof(whole), "cannot start: " SENTENCE "; trying again", name, name);
+	(void) snprintf(whole, sizeof(whole), "cannot start: " SENTENCE, name, name);
 	relmq_log_set(keep_line, RELMQ_LOG_WARN, NULL);
 
-	(void) relmq__fail(&inner, RELMQ_ECONFIG, 0, SENTENCE, name, name);
-	(void) relmq__fail(&outer, RELMQ_ECONFIG, 0, "cannot start: %s", inner.text);
-	cr_expect(ends_with(outer.text, ADVICE), "%s", outer.text);
-
-	(void) log_error(&outer);
+	(void) relmq__fail(&err, RELMQ_ECONFIG, 0, SENTENCE, name, name);
+	(void) relmq__fail(&err, RELMQ_EDB, RELMQ_F_FATAL, "cannot start: %s", err.text);
+	LOG_WARN("test", "%s", err.text);
 	cr_expect_str_eq(logged, whole);
 
-	pthread_t other;
-	cr_assert_eq(pthread_create(&other, NULL, log_error, &outer), 0);
-	cr_assert_eq(pthread_join(other, NULL), 0);
-	cr_expect_eq(strncmp(logged, outer.text, strlen(outer.text)), 0, "%s", logged);
-}
-
-Test(fit, of_two_texts_with_one_short_form_the_newer_is_restored)
-{
-	char side[201], first[100], second[100], out[1024];
-	repeated(side, "q", 200);
-
-	(void) relmq__fit_text(first, sizeof(first), "there is no queue %s1%s", side, side);
-	(void) relmq__fit_text(second, sizeof(second), "there is no queue %s2%s", side, side);
-	cr_assert_str_eq(first, second);
-
-	(void) relmq__fit_text(out, sizeof(out), "%s", second);
-	cr_expect_not_null(strchr(out, '2'));
+	cr_expect_eq(relmq__error_return(RELMQ_EDB, &err, &public), RELMQ_EDB);
+	cr_expect(public.code == RELMQ_EDB && public.flags == RELMQ_F_FATAL);
+	cr_expect(ends_with(public.text, ADVICE), "%s", public.text);
 }
 
 Test(fit, keeps_the_advice_of_a_huge_text_and_appends_in_place)

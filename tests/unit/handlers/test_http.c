@@ -375,8 +375,12 @@ static const emit_case emits[] = {
 	{ "application/json", "{\"emit\":[{\"routing_key\":\"mail\",\"body\":\"hi\"}]}", RELMQ_DONE, true, "" },
 	{ "Application/JSON;charset=utf-8", "{\"emit\":[{\"routing_key\":\"mail\"}]}", RELMQ_DONE, true, "" },
 	{ "text/plain", "{\"emit\":[{\"routing_key\":\"mail\"}]}", RELMQ_DONE, false, "" },
-	{ "application/json", "\xef\xbb\xbf{\"a\":NaN,\"emit\" : [{\"routing_key\":\"m,}\\\"\"}],\"b\":\"\xff\"}",
-	    RELMQ_DONE, true, "" },
+	{ "application/json", "\xef\xbb\xbf{\"emit\" : [{\"routing_key\":\"m,}\\\"\"}],\"b\":1}", RELMQ_DONE, true,
+	    "" },
+	{ "application/json", "{\"a\":NaN,\"b\":\"\xff\"}", RELMQ_DONE, false, "" },
+	{ "application/json", "{\"a\":NaN,\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false,
+	    "cannot be read: no JSON value (byte 5)" },
+	{ "application/json", "{\"emit\":[{\"routing_key\":\"m\"}],\"emit\":[]}", RELMQ_RETRY, false, "emit twice" },
 	{ "application/json", "{\"a\":\"emit\",\"b\":{\"emit\":1},\"\\\"emit\":1e999}", RELMQ_DONE, false, "" },
 	{ "application/json", "Warning: x {\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false, "cannot be read" },
 	{ "application/json", "{\"a\":\"5\"\",\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false,
@@ -424,16 +428,14 @@ static bool say_zstd(web_caller *c, const web_request *r, const void *arg)
 	return web_say(c, text, sizeof(text) - 1);
 }
 
-Test(http, another_compression_is_read_from_the_second_answer_on)
+Test(http, another_compression_is_refused_with_its_cause)
 {
 	start(say_zstd, NULL);
-	for (int i = 0; i < 2; i++) {
-		relmq_delivery *d = message("id", "x", 1);
-		run(&d, 1);
-		cr_expect_eq(d->verdict, i == 0 ? RELMQ_RETRY : RELMQ_DONE, "%s", d->reason);
-		cr_expect_eq(d->handler.emit != NULL, i == 1);
-		relmq__delivery_free(d);
-	}
+	relmq_delivery *d = message("id", "x", 1);
+	run(&d, 1);
+	cr_expect_eq(d->verdict, RELMQ_RETRY);
+	cr_expect_not_null(strstr(d->reason, "relmq knows gzip and deflate"), "%s", d->reason);
+	relmq__delivery_free(d);
 }
 
 static void expect_json(const char *header, const void *body, size_t len, const char *reason)
@@ -460,10 +462,12 @@ Test(http, emit_is_found_in_a_long_or_packed_body)
 	relmq__buf body = { 0 };
 	relmq__buf_addf(&body, "{\"text\":\"%*s\",\"emit\":[{\"routing_key\":\"mail\"}]}", MIB + 1, "");
 	cr_assert_eq(compress(packed, &len, (const Bytef *) body.data, body.len), Z_OK);
-	expect_json("Content-Encoding: gzip\r\n", body.data, body.len, "");
+	expect_json("Content-Encoding: utf-8\r\n", body.data, body.len, "");
+	expect_json("Content-Encoding: gzip\r\n", body.data, body.len, "not compressed");
+	expect_json("A: b\r\n", packed, len, "send Content-Encoding");
 	expect_json("Content-Encoding: deflate\r\n", packed, len, "");
-	expect_json("Content-Encoding: br\r\n", packed, len, "is compressed");
-	expect_json("Content-Encoding: gzip\r\n", "\x1f no", 4, "cannot be decompressed");
+	expect_json("Content-Encoding: br\r\n", packed, len, "cannot be decompressed");
+	expect_json("Content-Encoding: gzip\r\n", "\x1f no", 4, "is damaged");
 	relmq__buf_reset(&body);
 	relmq__buf_addf(&body, "{\"emit\":[%*s]}", MIB + 1, "");
 	expect_json("A: b\r\n", body.data, body.len, "more than 1 MiB");
